@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -14,9 +16,7 @@ import (
 func (p *testSession) attach(at *testNode, ctx context.Context, renewal fsm.Seq) <-chan fsm.Outcome {
 	p.w.t.Helper()
 	events, err := at.Attach(ctx, p.attachment(renewal))
-	if err != nil {
-		p.w.t.Fatal(err)
-	}
+	require.NoError(p.w.t, err)
 	return events
 }
 
@@ -114,9 +114,7 @@ func TestAttachRedeliversMissedEvents(t *testing.T) {
 	a := p.attachment(3)
 	a.Seen = 1
 	third, err := at.Attach(ctx, a)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if r := w.do(at, p.next(fsm.Command{Op: fsm.OpClose, Seen: 1})); r.Status != fsm.StatusOK {
 		t.Fatalf("%+v", r)
 	}
@@ -124,9 +122,8 @@ func TestAttachRedeliversMissedEvents(t *testing.T) {
 		t.Errorf("%+v", o)
 	}
 	w.closed(third)
-	if _, err := at.Attach(ctx, a); !errors.Is(err, lockapi.ErrSessionGone) {
-		t.Errorf("to a session that is gone: %v", err)
-	}
+	_, err = at.Attach(ctx, a)
+	assert.ErrorIs(t, err, lockapi.ErrSessionGone, "to a session that is gone")
 }
 
 // An attach without the secret gets no events and does not affect other listeners.
@@ -139,9 +136,8 @@ func TestAttachNeedsTheSecret(t *testing.T) {
 	events := p.attach(at, ctx, 1)
 	stranger := p.attachment(1)
 	stranger.Secret[0]++
-	if _, err := at.Attach(ctx, stranger); !errors.Is(err, lockapi.ErrDenied) {
-		t.Errorf("without the secret: %v", err)
-	}
+	_, err := at.Attach(ctx, stranger)
+	assert.ErrorIs(t, err, lockapi.ErrDenied, "without the secret")
 	w.do(at, p.next(fsm.Command{Op: fsm.OpClose}))
 	if o := w.next(events); o.Kind != fsm.OutcomeEnded {
 		t.Errorf("%+v", o)
@@ -156,9 +152,8 @@ func TestAttachEndsWithItsContext(t *testing.T) {
 	events := p.attach(at, ctx, 1)
 	cancel()
 	w.closed(events)
-	if _, err := at.Attach(ctx, p.attachment(2)); !errors.Is(err, context.Canceled) {
-		t.Errorf("with an ended context: %v", err)
-	}
+	_, err := at.Attach(ctx, p.attachment(2))
+	assert.ErrorIs(t, err, context.Canceled, "with an ended context")
 	if n := at.Metrics().Attached; n != 0 {
 		t.Errorf("%d subscriptions left", n)
 	}
@@ -176,9 +171,7 @@ func TestAttachEndsTheEarlierProcess(t *testing.T) {
 	now := p.attachment(1)
 	now.Incarnation = resumed.Incarnation
 	events, err := w.leader().Attach(ctx, now)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	w.closed(earlier)
 	select {
 	case o, open := <-events:
@@ -193,9 +186,7 @@ func TestAttachToAStoppedNode(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	node := w.leader()
 	p := w.open(node, time.Minute)
-	if err := node.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, node.Close())
 	_, err := node.Attach(t.Context(), p.attachment(1))
 	later := make(chan error, 1)
 	node.Subscribe(p.attachment(2), nil, func(err error) { later <- err })

@@ -8,11 +8,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -26,7 +27,7 @@ func TestWaitingChangeDoesNotBlockOthers(t *testing.T) {
 	waits, done := make(chan string, 9), make(chan error, 1)
 	go func() {
 		done <- w.leader().ChangeMembers(ctx, admin.MemberChange{Action: admin.AddMember, ID: "d",
-			Address: clustertest.Address(t)}, func(text string) { waits <- text })
+			Address: porttest.Address(t)}, func(text string) { waits <- text })
 	}()
 	for !strings.Contains(<-waits, "to respond at") {
 	}
@@ -47,7 +48,7 @@ func TestMoveOfARemovedMember(t *testing.T) {
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.RemoveMember, ID: moved.id})
 	q := peers.Request{
 		Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{
-			Action: planner.Move, ID: at.ID, Instance: at.Instance, Address: clustertest.Address(t),
+			Action: planner.Move, ID: at.ID, Instance: at.Instance, Address: porttest.Address(t),
 		},
 	}
 	w.until("the leader to answer", func() bool {
@@ -65,7 +66,7 @@ func TestNonVoterMoves(t *testing.T) {
 	moved := w.follower()
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.DemoteMember, ID: moved.id})
 	before, _ := w.leader().members.Member(moved.id)
-	to := clustertest.Address(t)
+	to := porttest.Address(t)
 	w.executeStep(peers.Request{
 		Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{
 			Action: planner.Move, ID: moved.id, Instance: before.Instance, Address: to,
@@ -92,9 +93,7 @@ func TestStepWithUnknownOutcome(t *testing.T) {
 			cancel()
 		}
 	})
-	if !errors.Is(err, lockapi.ErrUnknown) {
-		t.Error(err)
-	}
+	assert.ErrorIs(t, err, lockapi.ErrUnknown)
 }
 
 // A leader that was deposed without knowing it has a stale configuration. It must not report a new
@@ -126,9 +125,7 @@ func TestRemovedWithoutAResponse(t *testing.T) {
 	w.executeStep(q)
 	ctx, cancel := w.context()
 	defer cancel()
-	if err := gone.members.RequestStep(ctx, q, true, func(string) {}); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, gone.members.RequestStep(ctx, q, true, func(string) {}))
 }
 
 // executeStep runs one step of a change on the leader. It may have to wait for the bootstrap node's

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/agent"
@@ -28,9 +29,7 @@ func TestClients(t *testing.T) {
 	}
 	opened := open()
 	delegate, err := agent.New(n, agent.Options{Label: "node"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer delegate.Close(ctx)
 	for _, identity := range []string{"mallory", "alice"} {
 		r, err := delegate.Acquire(ctx, agent.Request{
@@ -45,9 +44,7 @@ func TestClients(t *testing.T) {
 			t.Fatal(r.Status, err)
 		}
 		lease, err := delegate.Keyspace(ctx, identity, &keyspace.Request{Kind: keyspace.Grant, TTL: 60}, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		put := keyspace.Op{Kind: keyspace.Put, Interval: keyspace.Interval{Key: "plain " + identity}}
 		locks := keyspace.Op{
 			Kind: keyspace.Put, Interval: keyspace.Interval{Key: "etcd " + identity + "/1"}, Lease: lease.Leases[0].ID,
@@ -61,9 +58,7 @@ func TestClients(t *testing.T) {
 	find := func(f fsm.ClientFilter) admin.Clients {
 		t.Helper()
 		all, err := n.Clients(ctx, admin.ClientQuery{ClientFilter: f})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return all
 	}
 	for _, f := range []fsm.ClientFilter{{Identity: "mallory"}, {Label: "web-1"}, {Identity: "mallory", Label: "batch"}} {

@@ -8,6 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -79,9 +81,7 @@ func TestDeposedLeaderServesNoStaleRead(t *testing.T) {
 		ctx, cancel := w.context()
 		defer cancel()
 		v, err := old.Inspect(ctx, backend.Query{Name: "n"})
-		if err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, err)
 		views <- v
 	}()
 	w.until("the question to be there", func() bool { return old.stateReads.inFlight() || len(views) > 0 })
@@ -100,9 +100,8 @@ func TestReadWithADeposedLeader(t *testing.T) {
 	old, wake := w.stopWriting()
 	defer wake()
 	follower := w.others(old)[0]
-	if _, err := follower.Inspect(t.Context(), backend.Query{Name: "n", Stale: true}); err != nil {
-		t.Fatal(err)
-	}
+	_, err := follower.Inspect(t.Context(), backend.Query{Name: "n", Stale: true})
+	require.NoError(t, err)
 	w.partition(old, follower)
 	var next *testNode
 	w.until("another leader", func() bool {
@@ -120,9 +119,7 @@ func TestReadWithADeposedLeader(t *testing.T) {
 		ctx, cancel := w.context()
 		defer cancel()
 		v, err := follower.Inspect(ctx, backend.Query{Name: "n"})
-		if err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, err)
 		views <- v
 	}()
 	time.Sleep(follower.cfg.HeartbeatTimeout / 4) // give it time to respond

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -43,9 +44,7 @@ func (w *testCluster) replacedTwice(a, b, c *testNode) (taken string) {
 	w.grants(b)
 	taken = filepath.Join(w.t.TempDir(), c.id)
 	w.kill(c)
-	if err := os.Rename(filepath.Join(w.dir, c.id), taken); err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, os.Rename(filepath.Join(w.dir, c.id), taken))
 	w.restart(c)
 	w.mustChange(w.leader(), replaceByItself(c))
 	w.ready(c)
@@ -66,12 +65,8 @@ func TestRemovedDiskHasNoVote(t *testing.T) {
 	held := w.do(c, p.acquire("x", 0))
 	w.kill(b)
 	w.kill(c)
-	if err := os.RemoveAll(filepath.Join(w.dir, c.id)); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Rename(taken, filepath.Join(w.dir, c.id)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.RemoveAll(filepath.Join(w.dir, c.id)))
+	require.NoError(t, os.Rename(taken, filepath.Join(w.dir, c.id)))
 	w.restart(c)
 	w.restart(a)
 	for asks := a.now(); a.now()-asks < 20*a.cfg.HeartbeatTimeout; time.Sleep(a.cfg.HeartbeatTimeout) {

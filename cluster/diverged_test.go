@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -19,9 +20,7 @@ import (
 func (w *testCluster) alter(c *testNode, change func(*fsm.Entry)) {
 	alter := func(log *raft.Log) {
 		var e fsm.Entry
-		if err := fsm.DecodeEntry(log.Data, &e); err != nil {
-			w.t.Error(err)
-		}
+		assert.NoError(w.t, fsm.DecodeEntry(log.Data, &e))
 		if e.Term != fsm.Term(log.Term) {
 			return
 		}

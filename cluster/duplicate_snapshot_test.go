@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A follower that has installed a snapshot knows that it has its entries, so it does not install a
@@ -20,13 +21,9 @@ func TestHasEntry(t *testing.T) {
 		w.do(leader, p.next(fsm.Command{Op: fsm.OpRelease, Grant: 1 << 40}))
 	}
 	snapshot := leader.raft.Snapshot()
-	if err := snapshot.Error(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, snapshot.Error())
 	meta, content, err := snapshot.Open()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	_ = content.Close()
 	if behind.storage.HasEntry(meta.Index, meta.Term) {
 		t.Error("the follower needs no snapshot")
@@ -36,9 +33,7 @@ func TestHasEntry(t *testing.T) {
 	w.until("the follower has caught up", func() bool {
 		return behind.Err() != nil || behind.machine.AppliedIndex() >= g.Index
 	})
-	if err := behind.Err(); err != nil {
-		t.Fatalf("the follower stopped after it had installed a snapshot: %v", err)
-	}
+	require.NoError(t, behind.Err(), "the follower stopped after it had installed a snapshot")
 	if !behind.storage.HasEntry(meta.Index, meta.Term) ||
 		!behind.storage.HasEntry(uint64(g.Index), leader.raft.CurrentTerm()) {
 		t.Error("the follower does not know what it has")
@@ -58,9 +53,7 @@ func TestEntriesResentAfterASnapshot(t *testing.T) {
 	for range 20 {
 		w.do(leader, p.next(fsm.Command{Op: fsm.OpRelease, Grant: 1 << 40}))
 	}
-	if err := leader.raft.Snapshot().Error(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, leader.raft.Snapshot().Error())
 	installed := uint64(behind.machine.AppliedIndex()) + 10
 	w.partition()
 	w.until("the follower has the snapshot", func() bool { return uint64(behind.machine.AppliedIndex()) > installed })

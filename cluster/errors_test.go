@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -34,9 +35,7 @@ var proposalResults = []struct {
 func TestRaftErrors(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	cancel(errors.New("tired"))
-	if err := forward.OutcomeUnknown(context.Cause(ctx)); !errors.Is(err, lockapi.ErrUnknown) {
-		t.Error(err)
-	}
+	assert.ErrorIs(t, forward.OutcomeUnknown(context.Cause(ctx)), lockapi.ErrUnknown)
 	for _, tt := range proposalResults {
 		if got := isRefused(tt.err); got != tt.refused {
 			t.Errorf("%v: refused %t, want %t", tt.err, got, tt.refused)

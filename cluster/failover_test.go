@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -16,9 +18,7 @@ func (w *testCluster) missAfter(d time.Duration) {
 	for _, c := range w.all() {
 		config := c.raft.ReloadableConfig()
 		config.HeartbeatTimeout, config.ElectionTimeout = d, d
-		if err := c.raft.ReloadConfig(config); err != nil {
-			w.t.Fatal(err)
-		}
+		require.NoError(w.t, c.raft.ReloadConfig(config))
 	}
 }
 
@@ -63,7 +63,5 @@ func TestRefusedByAFirewall(t *testing.T) {
 	if follower.members.ShouldCampaign(t.Context(), follower.leadership.Current()) {
 		t.Error("a follower campaigns although another voter reaches the leader")
 	}
-	if err := errors.Join(l.Err(), follower.Err()); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, errors.Join(l.Err(), follower.Err()))
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -56,9 +58,7 @@ func TestDivergedNodeStops(t *testing.T) {
 	})
 	alter := func(log *raft.Log) { // diverge from the other nodes
 		var e fsm.Entry
-		if err := fsm.DecodeEntry(log.Data, &e); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, fsm.DecodeEntry(log.Data, &e))
 		log.Data = fsm.SealEntry(fsm.AppendEntryHeader(nil), e.Term, e.Now, e.Check, 0)
 	}
 	follower.stateMachine.alter.Store(&alter)
@@ -136,13 +136,9 @@ func TestEmbeddedClientOfAFailedNode(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	node := w.leader()
 	client, err := lockapi.New(node, lockapi.Options{TTL: time.Minute})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	held, err := client.Mutex("held").Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	waits := client.Mutex("held").AcquireAsync(t.Context())
 	alter := func(log *raft.Log) { log.Index = 1 } // which is out of order
 	node.stateMachine.alter.Store(&alter)
@@ -156,7 +152,5 @@ func TestEmbeddedClientOfAFailedNode(t *testing.T) {
 		t.Error(err)
 	}
 	<-held.Context().Done()
-	if err := client.Close(t.Context()); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, client.Close(t.Context()))
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -19,14 +20,10 @@ func TestFollow(t *testing.T) {
 	before := w.do(w.leader(), p.acquire("before", 0))
 	for _, c := range w.all() {
 		changes, err := c.Follow(0)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer changes.Close()
 		view, err := c.Inspect(context.Background(), backend.Query{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		holders := map[string]fsm.Token{}
 		for _, l := range view.Locks {
 			holders[l.Name] = l.Holders[0].Token
@@ -38,9 +35,7 @@ func TestFollow(t *testing.T) {
 			ctx, cancel := w.context()
 			next, err := changes.Next(ctx, make([]fsm.Change, 0, 10))
 			cancel()
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			for _, n := range next {
 				if at = n.Index; at <= view.Index {
 					continue
@@ -75,9 +70,7 @@ func TestWatchReplaysHistory(t *testing.T) {
 	for _, n := range []*testNode{w.leader(), c} {
 		var all []fsm.Change
 		for events, err := range n.Watch(t.Context(), "", first.Index-1) {
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			if all = append(all, events.All...); events.Index >= second.Index {
 				break
 			}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
@@ -36,9 +38,7 @@ func TestFollowerRespondsBeforeLocalApply(t *testing.T) {
 	}
 	// The follower's local apply comes later and is compared. Then nothing is pending.
 	w.until("the own apply", follower.noPending)
-	if err := follower.Err(); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, follower.Err())
 }
 
 // A node installs a snapshot that replaces entries for which its callers are waiting. They get
@@ -52,13 +52,9 @@ func TestInstalledSnapshotCompletesCommands(t *testing.T) {
 	ctx, cancel := w.context()
 	defer cancel()
 	events, err := follower.Attach(ctx, p.attachment(1))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	ends, err := follower.Attach(ctx, gone.attachment(1))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	// The follower is partitioned. Its commands wait, and are executed through another node.
 	w.partition(follower)
@@ -73,9 +69,7 @@ func TestInstalledSnapshotCompletesCommands(t *testing.T) {
 	for range 20 {
 		w.do(leader, p.next(fsm.Command{Op: fsm.OpRelease, Grant: 1 << 40}))
 	}
-	if err := leader.raft.Snapshot().Error(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, leader.raft.Snapshot().Error())
 	w.blockStreams(transport.KindForward, true)
 	w.partition()
 	if a := waiting[0].response(); a.err != nil || a.result != first {
@@ -179,9 +173,7 @@ func TestEntryOfAnOlderTermDoesNotAdvanceTime(t *testing.T) {
 	logged.Secret = sha256.Sum256(c.Secret[:])
 	body := fsm.AppendCommand(fsm.AppendEntryHeader(nil), &logged)
 	entry := fsm.SealEntry(body, term-1, fsm.Instant(3*fsm.Hour), fsm.Check{}, 1)
-	if err := leader.raft.Apply(entry, 0).Error(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, leader.raft.Apply(entry, 0).Error())
 	for _, node := range w.all() {
 		ctx, cancel := w.context()
 		view, err := node.Inspect(ctx, backend.Query{Name: "n"})

@@ -16,6 +16,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -51,26 +53,16 @@ func TestOpenSaysWhatToDo(t *testing.T) {
 		}
 		return err
 	}
-	if err := open("a", dir, "127.0.0.1:0"); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, open("a", dir, "127.0.0.1:0"))
 	before, err := os.ReadFile(filepath.Join(dir, datadir.IdentityFile))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer taken.Close()
 	file := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(file, nil, 0o600))
 	n, err := Open(Config{ID: "b", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1, NoGossip: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer n.Close()
 	for _, c := range []struct{ id, dir, listen, says string }{
 		{"a", dir, taken.Addr().String(), "listen on another port"},
@@ -86,9 +78,7 @@ func TestOpenSaysWhatToDo(t *testing.T) {
 	if err != nil || string(after) != string(before) {
 		t.Errorf("the identity changed from %s to %s", before, after)
 	}
-	if err := open("a", dir, "127.0.0.1:0"); err != nil {
-		t.Errorf("as before: %v", err)
-	}
+	assert.NoError(t, open("a", dir, "127.0.0.1:0"), "as before")
 }
 
 // fillDisk makes further writes to the log of a node in this process fail for lack of space.
@@ -100,16 +90,12 @@ func fillDisk(t *testing.T, dataDir string) {
 	}
 	defer full.Close()
 	open, err := os.ReadDir("/proc/self/fd")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, entry := range open {
 		number, _ := strconv.Atoi(entry.Name())
 		if to, _ := os.Readlink(filepath.Join("/proc/self/fd", entry.Name())); strings.HasPrefix(to,
 			filepath.Join(dataDir, "log")+"/") {
-			if err := unix.Dup3(int(full.Fd()), number, unix.O_CLOEXEC); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, unix.Dup3(int(full.Fd()), number, unix.O_CLOEXEC))
 		}
 	}
 }

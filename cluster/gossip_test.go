@@ -15,6 +15,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/links/hashilog"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 func above(address string) string {
@@ -34,9 +36,7 @@ func openGossiping(t *testing.T, key []byte, id, listen string, expect int, join
 		cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: hashilog.LevelTrace})).With("at", id)
 	}
 	n, err := openNode(cfg, testHooks{writeTimeout: testTimeout})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() {
 		if err := n.Close(); err != nil {
 			t.Errorf("closing %s: %v", id, err)
@@ -55,9 +55,9 @@ var gossipTestKey = []byte("0123456789abcdef")
 func TestLateJoinerFindsTheCluster(t *testing.T) {
 	addresses := make([]string, 6)
 	for i := range addresses {
-		addresses[i] = clustertest.Address(t)
+		addresses[i] = porttest.Address(t)
 	}
-	dead := clustertest.Address(t)
+	dead := porttest.Address(t)
 	a := openGossiping(t, gossipTestKey, "a", addresses[0], 3, addresses[5])
 	b := openGossiping(t, gossipTestKey, "b", addresses[1], 3, above(addresses[0]))
 	c := openGossiping(t, gossipTestKey, "c", addresses[2], 3, addresses[0])
@@ -98,7 +98,7 @@ func TestLateJoinerFindsTheCluster(t *testing.T) {
 
 // Nodes that have only each other's gossip addresses form a cluster.
 func TestGossipPortsForm(t *testing.T) {
-	first, second := clustertest.Address(t), clustertest.Address(t)
+	first, second := porttest.Address(t), porttest.Address(t)
 	a := openGossiping(t, nil, "a", first, 2, above(second))
 	b := openGossiping(t, nil, "b", second, 2, above(first))
 	clustertest.Eventually(t, "a cluster", func() bool { return a.Ready() == nil && b.Ready() == nil })
@@ -109,7 +109,7 @@ func TestGossipPortsForm(t *testing.T) {
 
 // Gossip does not list nodes with another key, nor nodes that have left.
 func TestGossipMembers(t *testing.T) {
-	first, second, third := clustertest.Address(t), clustertest.Address(t), clustertest.Address(t)
+	first, second, third := porttest.Address(t), porttest.Address(t), porttest.Address(t)
 	a := openGossiping(t, gossipTestKey, "a", first, 1)
 	b := openGossiping(t, gossipTestKey, "b", second, 0, first)
 	stranger := openGossiping(t, []byte("another key of theirs"), "s", third, 0, above(first))
@@ -133,7 +133,7 @@ func TestGossipNeedsThePortAbove(t *testing.T) {
 		return err
 	}
 	for _, network := range []string{"tcp", "udp"} {
-		address := clustertest.Address(t)
+		address := porttest.Address(t)
 		var closer interface{ Close() error }
 		var err error
 		if network == "tcp" {
@@ -141,9 +141,7 @@ func TestGossipNeedsThePortAbove(t *testing.T) {
 		} else {
 			closer, err = net.ListenPacket(network, above(address))
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if err := open(address); err == nil || !strings.Contains(err.Error(), "gossip needs the port above") {
 			t.Errorf("with the %s port taken: %v", network, err)
 		}
@@ -153,9 +151,7 @@ func TestGossipNeedsThePortAbove(t *testing.T) {
 		}
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:65535")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	l.Close()
 	if err := open("127.0.0.1:65535"); err == nil || !strings.Contains(err.Error(), "listen on a lower port") {
 		t.Errorf("with the last port: %v", err)
@@ -164,14 +160,12 @@ func TestGossipNeedsThePortAbove(t *testing.T) {
 
 // A node without gossip is given the gossip port of another node instead of its own port.
 func TestJoinByGossipPortWithoutGossip(t *testing.T) {
-	first := clustertest.Address(t)
+	first := porttest.Address(t)
 	a := openGossiping(t, gossipTestKey, "a", first, 1)
 	clustertest.Eventually(t, "a to be ready", isReady(a))
 	b, err := Open(Config{ID: "b", DataDir: t.TempDir(), Listen: "127.0.0.1:0", Join: []string{above(first)},
 		ClusterKey: gossipTestKey, NoGossip: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer b.Close()
 	clustertest.Eventually(t, "b to find the cluster", func() bool {
 		return strings.Contains(b.driver.Status(), "waits to be added to it")
@@ -180,16 +174,12 @@ func TestJoinByGossipPortWithoutGossip(t *testing.T) {
 
 func TestNoGossipOpensNoPort(t *testing.T) {
 	n, err := Open(Config{
-		ID: "a", DataDir: t.TempDir(), Listen: clustertest.Address(t), BootstrapExpect: 1, NoGossip: true,
+		ID: "a", DataDir: t.TempDir(), Listen: porttest.Address(t), BootstrapExpect: 1, NoGossip: true,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer n.Close()
 	l, err := net.Listen("tcp", above(n.address))
-	if err != nil {
-		t.Fatalf("the port above is taken: %v", err)
-	}
+	require.NoError(t, err, "the port above is taken")
 	l.Close()
 	if n.hints() != nil {
 		t.Error("hears something")

@@ -12,6 +12,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -23,15 +25,11 @@ func TestGracePeriodAfterRestart(t *testing.T) {
 	old := newTestCluster(t, 1, nil)
 	old.open(old.leader(), lockapi.DefaultTTL)
 	var file bytes.Buffer
-	if err := old.leader().SaveSnapshot(t.Context(), &file); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, old.leader().SaveSnapshot(t.Context(), &file))
 	w := newTestCluster(t, 1, nil)
 	a := w.leader()
 	done, err := a.RestoreSnapshot(t.Context(), &file, admin.Restore{Epoch: 2})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	start := a.machine.Facts().Now
 	w.kill(a)
 	w.restart(a)
@@ -56,14 +54,10 @@ func TestReadyAfterGracePeriod(t *testing.T) {
 		admin.Restore{Epoch: 2}); err != nil {
 		t.Fatal(err)
 	}
-	if err := a.Ready(); !errors.Is(err, errRecovering) {
-		t.Errorf("after the restore: %v", err)
-	}
+	assert.ErrorIs(t, a.Ready(), errRecovering, "after the restore")
 	ctx, cancel := w.context()
 	defer cancel()
-	if err := a.WaitReady(ctx); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, a.WaitReady(ctx))
 }
 
 // keyspaceRequest sends a request to the keyspace.
@@ -86,15 +80,11 @@ func TestInterruptedRestore(t *testing.T) {
 		}}},
 	})
 	var file bytes.Buffer
-	if err := old.leader().SaveSnapshot(t.Context(), &file); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, old.leader().SaveSnapshot(t.Context(), &file))
 	w := newTestCluster(t, 1, nil)
 	a, o := w.leader(), admin.Restore{Epoch: 2, ClientsStopped: true}
 	origin, state, err := backup.Read(bytes.NewReader(file.Bytes()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	commands, _ := recovery(origin.ClusterID, state, o)
 	if err := a.recoverPart(t.Context(), commands[0]); err != nil || len(commands) != 2 || !a.machine.InGracePeriod() {
 		t.Fatalf("%d parts, quiet %v, %v", len(commands), a.machine.InGracePeriod(), err)
@@ -113,9 +103,7 @@ func TestRestoreWithALongLease(t *testing.T) {
 	p := w.open(w.leader(), lockapi.DefaultTTL)
 	w.keyspaceRequest(p, keyspace.Request{Kind: keyspace.Grant, Lease: 1, TTL: keyspace.TTLMax})
 	var file bytes.Buffer
-	if err := w.leader().SaveSnapshot(t.Context(), &file); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, w.leader().SaveSnapshot(t.Context(), &file))
 	if _, err := w.leader().RestoreSnapshot(t.Context(), &file, admin.Restore{Epoch: 2}); !errors.Is(err,
 		backend.ErrRefused) || !strings.Contains(err.Error(), "lease") || w.leader().machine.InGracePeriod() {
 		t.Error(err)

@@ -22,6 +22,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -187,9 +188,7 @@ func (w *testCluster) elect() {
 			longer.HeartbeatTimeout++
 			longer.ElectionTimeout++
 			// shortening it resets Raft's timer
-			if err := errors.Join(c.raft.ReloadConfig(longer), c.raft.ReloadConfig(config)); err != nil {
-				w.t.Fatal(err)
-			}
+			require.NoError(w.t, errors.Join(c.raft.ReloadConfig(longer), c.raft.ReloadConfig(config)))
 			return true
 		}
 		return false
@@ -268,9 +267,7 @@ func (w *testCluster) start(id string) {
 			c.disk.Unlock()
 		},
 	})
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	w.mu.Lock()
 	c.Node = n
 	w.mu.Unlock()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // One voter is down, and another takes longer than a lease to install a snapshot. The leader must
@@ -18,9 +19,7 @@ func TestLeaderStaysWhileAFollowerInstallsASnapshot(t *testing.T) {
 	for range 20 {
 		w.do(leader, p.next(fsm.Command{Op: fsm.OpRelease, Grant: 1 << 40}))
 	}
-	if err := leader.raft.Snapshot().Error(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, leader.raft.Snapshot().Error())
 	installs, over := make(chan struct{}, 10), make(chan struct{})
 	hold := func() {
 		installs <- struct{}{}

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -31,9 +32,7 @@ func TestWipedNodeHasNoVote(t *testing.T) {
 	held := w.do(a, p.acquire("x", 0))
 	w.kill(b)
 	w.kill(a)
-	if err := os.RemoveAll(filepath.Join(w.dir, b.id)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.RemoveAll(filepath.Join(w.dir, b.id)))
 	w.restart(b)
 	w.restart(late)
 	w.until("it to want to be elected", func() bool { return late.raft.State() == raft.Candidate })

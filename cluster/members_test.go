@@ -16,7 +16,10 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -85,9 +88,7 @@ func TestReplaceAllMembers(t *testing.T) {
 func (w *testCluster) wipe(c *testNode) {
 	w.t.Helper()
 	w.kill(c)
-	if err := os.RemoveAll(filepath.Join(w.dir, c.id)); err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, os.RemoveAll(filepath.Join(w.dir, c.id)))
 }
 
 // replaceByItself returns the change that readmits a wiped node under its old ID.
@@ -166,9 +167,7 @@ func TestLeaderIsNewToANodeThatWasDown(t *testing.T) {
 	w.restart(down)
 	w.ready(down)
 	w.grants(down)
-	if err := wiped.Err(); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, wiped.Err())
 }
 
 // A non-voter serves clients, and can be promoted and demoted.
@@ -289,9 +288,7 @@ func TestBackup(t *testing.T) {
 	p := old.open(old.leader(), lockapi.DefaultTTL)
 	before := old.do(old.leader(), p.acquire("x", 0))
 	var file bytes.Buffer
-	if err := old.leader().SaveSnapshot(t.Context(), &file); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, old.leader().SaveSnapshot(t.Context(), &file))
 	if _, err := old.leader().RestoreSnapshot(t.Context(), bytes.NewReader(file.Bytes()),
 		admin.Restore{Epoch: 2}); !errors.Is(err, backend.ErrRefused) {
 		t.Errorf("into the cluster itself, which is in use: %v", err)
@@ -330,7 +327,7 @@ func TestBackup(t *testing.T) {
 // An operator adds an initial member as a non-voter before the bootstrap node has added it. No
 // client is served while there is only one voter.
 func TestInitialMemberAsNonVoter(t *testing.T) {
-	at := []string{clustertest.Address(t), clustertest.Address(t), clustertest.Address(t)}
+	at := []string{porttest.Address(t), porttest.Address(t), porttest.Address(t)}
 	a := openGossiping(t, gossipTestKey, "a", at[0], 3)
 	if _, taken := a.members.Lock.Acquire(fsm.Nonce{Hi: 1}, "the operator's change", a.now()); !taken {
 		t.Fatal("no turn")
@@ -340,13 +337,9 @@ func TestInitialMemberAsNonVoter(t *testing.T) {
 	clustertest.Eventually(t, "a to wait for the operator", func() bool {
 		return strings.Contains(a.driver.Status(), "the operator's change")
 	})
-	if err := c.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.Close())
 	joining := member.ServerAddress{Ref: b.members.Self(), Address: b.address}
-	if err := a.raft.AddNonvoter(joining.Server(), joining.Raft(), 0, testTimeout).Error(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, a.raft.AddNonvoter(joining.Server(), joining.Raft(), 0, testTimeout).Error())
 	a.members.Lock.Release(false, a.now())
 	clustertest.Eventually(t, "a to have looked at b", func() bool {
 		return a.identity.Record().InitialMembers[1].Added || strings.Contains(a.driver.Status(), "not a voter yet")

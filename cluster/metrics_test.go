@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 func TestHistogram(t *testing.T) {
@@ -81,9 +82,7 @@ func TestMetrics(t *testing.T) {
 		f.Commands[fsm.OpAcquire] < m.Commands[fsm.OpAcquire] || f.Sessions != 2 || f.CommitIndex < f.AppliedIndex {
 		t.Errorf("the follower's: %+v", f)
 	}
-	if err := leader.raft.Snapshot().Error(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, leader.raft.Snapshot().Error())
 	if m := leader.Metrics(); m.SnapshotsTaken != 1 || m.ApplyPauseMax == 0 {
 		t.Errorf("%d snapshots, a pause of %v", m.SnapshotsTaken, m.ApplyPauseMax)
 	}

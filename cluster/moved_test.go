@@ -10,6 +10,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -65,9 +67,7 @@ func TestMemberMoves(t *testing.T) {
 		w.ready(c)
 	}
 	status, err := w.leader().Status(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, n := range status.Nodes {
 		if n.Address != w.nodes[n.ID].address {
 			t.Errorf("status has %s at %s, it is at %s", n.ID, n.Address, w.nodes[n.ID].address)
@@ -167,7 +167,7 @@ func TestCopyOfAClusterOfOne(t *testing.T) {
 	w.grants(a)
 	for _, confirmed := range []bool{false, true} {
 		n, err := openNode(Config{
-			ID: "a", DataDir: w.copyOf(a), Listen: clustertest.Address(t), ClusterKey: w.key, BootstrapExpect: 1, NoGossip: true,
+			ID: "a", DataDir: w.copyOf(a), Listen: porttest.Address(t), ClusterKey: w.key, BootstrapExpect: 1, NoGossip: true,
 			Moved: confirmed,
 		}, testHooks{oldAddressTimeout: testTimeout})
 		if err == nil {

@@ -16,6 +16,9 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -241,9 +244,8 @@ func TestMalformedCommandIsNotSent(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	if _, err := c.Do(ctx, forged); !errors.Is(err, lockapi.ErrInvalid) {
-		t.Error(err)
-	}
+	_, err := c.Do(ctx, forged)
+	assert.ErrorIs(t, err, lockapi.ErrInvalid)
 	cancel()
 	if _, err := c.Do(ctx, *clustertest.Release(1, 1)); !errors.Is(err, lockapi.ErrUnavailable) ||
 		!errors.Is(err, context.Canceled) {
@@ -259,42 +261,27 @@ func TestOpenReportsMistakes(t *testing.T) {
 	if _, err := Open(Config{ID: "a", DataDir: dir, Listen: "192.0.2.1:1", ClusterKey: make([]byte, 16)}); err == nil {
 		t.Error("opened on an address that is not here")
 	}
-	n, err := Open(Config{ID: "a", DataDir: dir, Listen: clustertest.Address(t), BootstrapExpect: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	n, err := Open(Config{ID: "a", DataDir: dir, Listen: porttest.Address(t), BootstrapExpect: 1})
+	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
-	if err := n.WaitReady(ctx); err != nil {
-		t.Error(err)
-	}
-	if _, err := Open(Config{ID: "a", DataDir: dir, Listen: clustertest.Address(t), BootstrapExpect: 1}); err == nil {
+	assert.NoError(t, n.WaitReady(ctx))
+	if _, err := Open(Config{ID: "a", DataDir: dir, Listen: porttest.Address(t), BootstrapExpect: 1}); err == nil {
 		t.Error("two nodes in one directory")
 	}
-	if err := n.Close(); err != nil {
-		t.Error(err)
-	}
-	if err := n.Close(); err != nil {
-		t.Error(err)
-	}
-	if err := n.Err(); err != nil {
-		t.Errorf("closed in order: %v", err)
-	}
-	if err := n.WaitReady(ctx); !errors.Is(err, lockapi.ErrClosed) {
-		t.Error(err)
-	}
-	if _, err := n.Do(ctx, *clustertest.Release(1, 1)); !errors.Is(err, lockapi.ErrClosed) {
-		t.Error(err)
-	}
+	assert.NoError(t, n.Close())
+	assert.NoError(t, n.Close())
+	assert.NoError(t, n.Err(), "closed in order")
+	assert.ErrorIs(t, n.WaitReady(ctx), lockapi.ErrClosed)
+	_, err = n.Do(ctx, *clustertest.Release(1, 1))
+	assert.ErrorIs(t, err, lockapi.ErrClosed)
 }
 
 // If a first start fails because the gossip port is taken, no data directory is created, and
 // another node may use the path.
 func TestFailedStartCreatesNothing(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer taken.Close()
 	beneath, _ := member.PortBelow(taken.Addr().String())
 	dir := filepath.Join(t.TempDir(), "data")
@@ -306,19 +293,15 @@ func TestFailedStartCreatesNothing(t *testing.T) {
 		t.Errorf("left behind: %v, %v", list, err)
 	}
 	n, err := Open(Config{ID: "b", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1, NoGossip: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	n.Close()
 }
 
 // A start that is refused leaves no files open and creates none.
 func TestOpenRefusesPartOfADirectory(t *testing.T) {
 	cfg := testConfig()
-	cfg.DataDir, cfg.Listen = t.TempDir(), clustertest.Address(t)
-	if err := os.WriteFile(filepath.Join(cfg.DataDir, "raft.db"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	cfg.DataDir, cfg.Listen = t.TempDir(), porttest.Address(t)
+	require.NoError(t, os.WriteFile(filepath.Join(cfg.DataDir, "raft.db"), nil, 0o600))
 	for range 2 {
 		_, err := Open(cfg)
 		clustertest.WantError(t, err, "part of it was lost")

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/agent"
 )
@@ -15,9 +16,7 @@ func (w *testCluster) inspect(name string) fsm.LockView {
 	ctx, cancel := w.context()
 	defer cancel()
 	v, err := w.leader().Inspect(ctx, backend.Query{Name: name})
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	return v.Locks[0]
 }
 
@@ -120,9 +119,7 @@ func TestLossIsReportedAfterAttach(t *testing.T) {
 	}
 	w.partition(cutOff)
 	operator, err := agent.New(leader.Node, agent.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer operator.Close(ctx)
 	for name, p := range map[string]*testSession{"a": moves, "b": stays} {
 		if r, err := operator.Force(ctx, name, p.id, 0, 0); err != nil || r.Value != 1 {
@@ -136,9 +133,7 @@ func TestLossIsReportedAfterAttach(t *testing.T) {
 		w.do(leader, next.next(fsm.Command{Op: fsm.OpRelease, Grant: 1 << 40}))
 	}
 	for _, c := range []*testNode{leader, dies} { // one of them is the leader
-		if err := c.raft.Snapshot().Error(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, c.raft.Snapshot().Error())
 	}
 	w.partition()
 	w.until("the snapshot to be installed", func() bool { return cutOff.Metrics().SnapshotsInstalled > 0 })

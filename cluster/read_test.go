@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -23,9 +24,7 @@ func TestReadShowsWhatOthersHaveApplied(t *testing.T) {
 		ctx, cancel := w.context()
 		defer cancel()
 		v, err := leader.Inspect(ctx, backend.Query{Name: "n"})
-		if err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, err)
 		views <- v
 	}()
 	w.until("the read to wait for an entry", func() bool { return leader.logReads.inFlight() || len(views) > 0 })
@@ -88,9 +87,7 @@ func TestStaleReadsAreNotOlderThanReplies(t *testing.T) {
 		views := make(chan backend.View, 1)
 		go func() {
 			v, err := follower.Inspect(t.Context(), q)
-			if err != nil {
-				t.Error(err)
-			}
+			assert.NoError(t, err)
 			views <- v
 		}()
 		time.Sleep(20 * time.Millisecond) // give a wrong response time to arrive

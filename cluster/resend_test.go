@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -39,9 +41,7 @@ func TestInstalledSnapshotCompletesAllCommands(t *testing.T) {
 	defer cancel()
 	go func() {
 		view, err := follower.Inspect(ctx, backend.Query{Name: "held"})
-		if err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, err)
 		read <- view
 	}()
 	var want []fsm.Result
@@ -51,9 +51,7 @@ func TestInstalledSnapshotCompletesAllCommands(t *testing.T) {
 	for range 20 {
 		w.do(leader, holder.next(fsm.Command{Op: fsm.OpRelease, Grant: 1 << 40}))
 	}
-	if err := leader.raft.Snapshot().Error(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, leader.raft.Snapshot().Error())
 	installed := follower.Metrics().SnapshotsInstalled
 	w.partition()
 	for i, a := range waiting {
@@ -181,9 +179,8 @@ func TestResendWhenTheInboxIsFull(t *testing.T) {
 		!strings.Contains(got.err.Error(), "1048576") {
 		t.Errorf("at the leader: %+v", got)
 	}
-	if _, err := leader.Inspect(context.Background(), backend.Query{Name: "n"}); !errors.Is(err, lockapi.ErrOverloaded) {
-		t.Errorf("a read at the leader: %v", err)
-	}
+	_, err := leader.Inspect(context.Background(), backend.Query{Name: "n"})
+	assert.ErrorIs(t, err, lockapi.ErrOverloaded, "a read at the leader")
 	w.until("a refusal to have come", func() bool { return follower.Metrics().ResentRefused > before.ResentRefused })
 	if m := leader.Metrics(); m.InboxRefused < 3 || m.InboxBytes > room || m.InboxBytes < room/2 {
 		t.Errorf("%d refused, %d bytes", m.InboxRefused, m.InboxBytes)

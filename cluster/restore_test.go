@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -28,9 +29,7 @@ func newAwaitingCluster(t *testing.T, n int) *testCluster {
 func (w *testCluster) save(from *testNode) []byte {
 	w.t.Helper()
 	var file bytes.Buffer
-	if err := from.SaveSnapshot(w.t.Context(), &file); err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, from.SaveSnapshot(w.t.Context(), &file))
 	return file.Bytes()
 }
 
@@ -80,17 +79,13 @@ func TestAwaitBackup(t *testing.T) {
 func storeValue(t *testing.T, b backend.Backend, value string) {
 	t.Helper()
 	c, err := lockapi.New(b, lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer c.Close(t.Context())
 	g, err := c.Mutex("job").Acquire(t.Context())
 	if err == nil {
 		err = g.Store(t.Context(), value)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 }
 
 // An operator has no backup, but knows an epoch higher than any used before. Tokens start there,

@@ -10,15 +10,14 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/backup"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // image copies a node's data directory as a power failure would leave it.
 func (w *testCluster) image(c *testNode) string {
 	w.t.Helper()
 	to := filepath.Join(w.t.TempDir(), "image")
-	if err := os.CopyFS(to, os.DirFS(filepath.Join(w.dir, c.id))); err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, os.CopyFS(to, os.DirFS(filepath.Join(w.dir, c.id))))
 	return to
 }
 
@@ -29,15 +28,12 @@ func salvage(t *testing.T, dir string) (state *fsm.State, damage error) {
 	before := filesIn(t, dir)
 	var file bytes.Buffer
 	damage, err := SaveDataDir(dir, &file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if filesIn(t, dir) != before {
 		t.Errorf("%s has changed", dir)
 	}
-	if _, state, err = backup.Read(&file); err != nil {
-		t.Fatal(err)
-	}
+	_, state, err = backup.Read(&file)
+	require.NoError(t, err)
 	return state, damage
 }
 
@@ -54,18 +50,15 @@ func filesIn(t *testing.T, dir string) string {
 		all.Write(data)
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return all.String()
 }
 
 func bytesOf(t *testing.T, state *fsm.View) []byte {
 	t.Helper()
 	var b bytes.Buffer
-	if _, err := state.WriteTo(&b); err != nil {
-		t.Fatal(err)
-	}
+	_, err := state.WriteTo(&b)
+	require.NoError(t, err)
 	return b.Bytes()
 }
 
@@ -78,9 +71,7 @@ func TestSaveDataDir(t *testing.T) {
 	p := w.open(a, 1000*testTimeout)
 	for i, name := range []string{"first", "second", "third"} {
 		if i == 1 {
-			if err := a.raft.Snapshot().Error(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, a.raft.Snapshot().Error())
 		}
 		w.do(a, p.acquire(name+" before", fsm.Forever))
 		a.disk.Lock()
@@ -113,9 +104,7 @@ func TestSaveDamagedDataDir(t *testing.T) {
 	a := w.leader()
 	p := w.open(a, 1000*testTimeout)
 	early := w.do(a, p.acquire("early", fsm.Forever)).Token
-	if err := a.raft.Snapshot().Error(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, a.raft.Snapshot().Error())
 	late := w.do(a, p.acquire("late", fsm.Forever)).Token
 	w.kill(a)
 	for _, c := range []struct {
@@ -136,9 +125,7 @@ func TestSaveDamagedDataDir(t *testing.T) {
 				t.Fatal(files, err)
 			}
 			for _, path := range files {
-				if err := os.Truncate(path, 40); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, os.Truncate(path, 40))
 			}
 		}
 		if c.has == 0 {

@@ -14,6 +14,8 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/membership"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/transport"
@@ -127,9 +129,7 @@ func TestStopCompletesPendingCommands(t *testing.T) {
 	if got := taken.response(); got.err != nil || got.result.Status != fsm.StatusOK {
 		t.Errorf("%+v", got)
 	}
-	if err := <-stopped; err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, <-stopped)
 	if got := len(leader.members.Members()); got != 3 || !leader.isVoter(stops.id) {
 		t.Errorf("%d members", got)
 	}
@@ -149,9 +149,7 @@ func TestStopEndsWithItsContext(t *testing.T) {
 	a := w.submit(stops, p.acquire("n", 0))
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 	defer cancel()
-	if err := stops.Stop(ctx); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, stops.Stop(ctx))
 	if got := a.response().err; ctx.Err() == nil || !errors.Is(got, lockapi.ErrClosed) ||
 		errors.Is(got, lockapi.ErrUnknown) {
 		t.Errorf("%+v", a.responses())
@@ -167,9 +165,7 @@ type servedNode struct {
 
 func (w *testCluster) serve(id string) *servedNode {
 	over, err := service.New(w.nodes[id].Node, service.Options{})
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	s := &servedNode{testNode: w.nodes[id], service: over, rpc: rpc.New(over, rpc.Options{})}
 	go s.rpc.Serve(s.port.Listener(transport.GRPC))
 	return s
@@ -215,13 +211,9 @@ func TestRollingRestart(t *testing.T) {
 	for i := range rounds {
 		near := slices.Concat(endpoints[i%3:], endpoints[:i%3])
 		b, err := remote.Open(near, remote.Options{Spread: i%2 == 0})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		client, err := lockapi.New(b, lockapi.Options{TTL: time.Minute}) // renewals can be slow on a busy host
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		workers.Go(func() {
 			defer b.Close()
 			if err := work(ctx, client, i, &rounds[i]); err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // While c was down, b moved with a valid confirmation. Then a copy of b's data directory is started
@@ -64,9 +65,7 @@ func TestBootstrapNodeKeepsNewAddresses(t *testing.T) {
 	w.waitForAddresses()
 	s := founder.identity.Record()
 	s.InitialMembers = owed
-	if err := founder.identity.Save(s); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, founder.identity.Save(s))
 	for l := w.leader(); l != w.nodes["c"]; l = w.leader() { // the bootstrap node must ask another leader
 		ctx, cancel := w.context()
 		_ = l.Transfer(ctx)

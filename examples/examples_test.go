@@ -18,6 +18,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/local"
 	_ "github.com/lockd-io/lockd/lockapi/remote"
@@ -66,13 +68,9 @@ func start(t *testing.T, name string, args ...string) *process {
 	p := &process{t: t, cmd: exec.Command(filepath.Join(binaries, name), args...)}
 	p.cmd.Stderr = &p.stderr
 	out, err := p.cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	p.lines = bufio.NewScanner(out)
-	if err := p.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, p.cmd.Start())
 	t.Cleanup(func() {
 		p.kill()
 		_ = p.cmd.Wait()
@@ -119,9 +117,7 @@ func (p *process) success() []string {
 
 func (p *process) signal(s syscall.Signal) {
 	p.t.Helper()
-	if err := p.cmd.Process.Signal(s); err != nil {
-		p.t.Fatal(err)
-	}
+	require.NoError(p.t, p.cmd.Process.Signal(s))
 }
 
 // serve starts examples/serve, and returns its process and its URL.
@@ -149,15 +145,11 @@ func everywhere(t *testing.T, test func(t *testing.T, url string)) {
 func open(t *testing.T, url string) *lockapi.Client {
 	t.Helper()
 	client, err := lockapi.Open(t.Context(), url, lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		defer cancel()
-		if err := client.Close(ctx); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, client.Close(ctx))
 	})
 	return client
 }
@@ -166,9 +158,7 @@ func open(t *testing.T, url string) *lockapi.Client {
 func hold(t *testing.T, client *lockapi.Client, name string) *lockapi.Grant {
 	t.Helper()
 	grant, err := client.Mutex(name).TryAcquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return grant
 }
 
@@ -190,9 +180,7 @@ func awaitWaits(t *testing.T, client *lockapi.Client, name string, n uint32) {
 
 func release(t *testing.T, grant *lockapi.Grant) {
 	t.Helper()
-	if err := grant.Release(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, grant.Release(t.Context()))
 }
 
 // wantFile checks the content of a file.
@@ -206,18 +194,14 @@ func wantFile(t *testing.T, path, want string) {
 // README.md lists every example, with a command that also appears in the program's comment.
 func TestReadme(t *testing.T) {
 	readme, err := os.ReadFile("README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	programs, err := filepath.Glob("*/main.go")
 	if err != nil || len(programs) == 0 {
 		t.Fatal(programs, err)
 	}
 	for _, program := range programs {
 		source, err := os.ReadFile(program)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		comment, _, _ := strings.Cut(string(source), "package main")
 		rows := 0
 		for row := range strings.Lines(string(readme)) {

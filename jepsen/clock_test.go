@@ -13,6 +13,9 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 var (
@@ -30,17 +33,11 @@ func TestWallClock(t *testing.T) {
 	}
 	chooseSeed()
 	correct, err := readWallClock()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer func() {
-		if err := correct.set(0); err != nil {
-			t.Errorf("THE HOST'S CLOCK IS NOW WRONG: %v", err)
-		}
+		assert.NoError(t, correct.set(0), "THE HOST'S CLOCK IS NOW WRONG")
 	}()
-	if err := correct.set(0); err != nil {
-		t.Fatalf("cannot set the host's clock: %v", err)
-	}
+	require.NoError(t, correct.set(0), "cannot set the host's clock")
 	ctx, done := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer done()
 	dir := *reportDir
@@ -61,14 +58,10 @@ func TestWallClock(t *testing.T) {
 				if rng.IntN(2) == 0 {
 					by /= 1000 // half of the steps are small
 				}
-				if err := correct.set(by); err != nil {
-					t.Error(err)
-				}
+				assert.NoError(t, correct.set(by))
 				time.Sleep(time.Duration(rng.IntN(1000)) * time.Millisecond)
 			}
-			if err := correct.set(0); err != nil {
-				t.Error(err)
-			}
+			assert.NoError(t, correct.set(0))
 		})
 		t.Logf("%d clock steps so far; %v", made, &all)
 	}

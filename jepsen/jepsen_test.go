@@ -3,8 +3,6 @@ package jepsen_test
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"testing"
@@ -12,6 +10,9 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 	"github.com/lockd-io/lockd/jepsen/workload"
 	"github.com/lockd-io/lockd/lockapi"
@@ -44,9 +45,7 @@ func judge(t *testing.T, l *workload.Load) {
 func judgeOnce(t *testing.T, l *workload.Load, seen map[string]int) {
 	t.Helper()
 	record := history.NewRecorder()
-	if err := l.Run(context.Background(), record); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, l.Run(context.Background(), record))
 	h, answered := record.History(), 0
 	for i := range h {
 		seen[fmt.Sprintf("%s %s", h[i].Kind, h[i].Status)]++
@@ -73,50 +72,17 @@ func judgeOnce(t *testing.T, l *workload.Load, seen map[string]int) {
 func keep(t *testing.T, h history.History, l *verdict.Linear) {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "lockd-history-")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	file, err := os.Create(filepath.Join(dir, "history.jsonl"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer file.Close()
 	picture, err := os.Create(filepath.Join(dir, "history.html"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer picture.Close()
-	if err := history.Save(file, h); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := l.Picture(picture); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, history.Save(file, h))
+	_, err = l.Picture(picture)
+	require.NoError(t, err)
 	t.Logf("kept in %s", dir)
-}
-
-// freeAddresses returns unused loopback addresses below the ephemeral port range. The next port
-// after each is also free, for gossip.
-func freeAddresses(t *testing.T, n int) (all []string) {
-	t.Helper()
-	for port := 21000 + 2*rand.IntN(4000); len(all) < n && port < 32000; port += 2 {
-		address := fmt.Sprintf("127.0.0.1:%d", port)
-		if free(address) && free(fmt.Sprintf("127.0.0.1:%d", port+1)) {
-			all = append(all, address)
-		}
-	}
-	if len(all) < n {
-		t.Fatal("no free ports")
-	}
-	return all
-}
-
-func free(address string) bool {
-	l, err := net.Listen("tcp", address)
-	if err != nil {
-		return false
-	}
-	return l.Close() == nil
 }
 
 func TestMemory(t *testing.T) {
@@ -139,9 +105,8 @@ func TestEngine(t *testing.T) {
 	}
 	var beliefs []history.Belief
 	for err := error(nil); len(beliefs) < 10 && err == nil; e.Time *= 2 { // a busy host gets less done
-		if beliefs, err = e.Run(context.Background()); err != nil {
-			t.Error(err)
-		}
+		beliefs, err = e.Run(context.Background())
+		assert.NoError(t, err)
 	}
 	for _, f := range verdict.MutualExclusion(beliefs) {
 		t.Error(f)
@@ -155,28 +120,22 @@ func TestEngine(t *testing.T) {
 
 // Three nodes run in this process, on loopback.
 func TestCluster(t *testing.T) {
-	addresses := freeAddresses(t, 3)
+	addresses := porttest.Addresses(t, 3)
 	var nodes []backend.Backend
 	for i, address := range addresses {
 		node, err := cluster.Open(cluster.Config{
 			ID: fmt.Sprintf("n%d", i+1), DataDir: t.TempDir(), Listen: address, Join: addresses, BootstrapExpect: 3,
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		t.Cleanup(func() { node.Close() })
 		nodes = append(nodes, node)
 	}
 	client, err := lockapi.New(nodes[0], lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	ctx, done := context.WithTimeout(context.Background(), time.Minute)
 	defer done()
 	grant, err := client.Mutex("formed").Acquire(ctx) // waits for the cluster to form
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	_ = grant.Release(ctx)
 	_ = client.Close(ctx)
 	judge(t, load(nodes...))

@@ -4,7 +4,6 @@ package jepsen_test
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/report"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // Faults of a localTrial.
@@ -132,9 +132,7 @@ func (l *localTrial) fill() {
 		}
 		err = cmp.Or(file.Close(), err)
 	}
-	if !errors.Is(err, syscall.ENOSPC) {
-		l.t.Fatal(err)
-	}
+	require.ErrorIs(l.t, err, syscall.ENOSPC)
 	l.fullUntil = l.now() + l.rng.Int64N(int64(fullMax))
 	l.note(diskFull, 0, from, l.fullUntil)
 }
@@ -148,9 +146,7 @@ func (l *localTrial) endFull(now int64) {
 		return
 	}
 	l.fullUntil = 0
-	if err := os.Remove(l.filling()); err != nil {
-		l.t.Fatal(err)
-	}
+	require.NoError(l.t, os.Remove(l.filling()))
 }
 
 func (l *localTrial) note(name string, process int, from, to int64) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/report"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 )
 
@@ -67,9 +68,7 @@ func (l *localTrial) check() localFigures {
 	figures := l.figures(&got)
 	l.t.Logf("seed %d: %v: %v", *seed, got.Verdict, &figures)
 	if *reportDir != "" {
-		if err := l.writeReport(findings, &got, &figures); err != nil {
-			l.t.Error(err)
-		}
+		assert.NoError(l.t, l.writeReport(findings, &got, &figures))
 	}
 	return figures
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/faults/overlay"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/report"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 )
 
@@ -43,9 +44,7 @@ var smallLogs = []overlay.Change{
 func buildLocalClients(t *testing.T, binary string, fault ...overlay.Edit) {
 	t.Helper()
 	description, err := overlay.Mutant(fault).Write("..", t.TempDir(), smallLogs...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if out, err := exec.Command("go", "build", "-overlay", description, "-o", binary,
 		"./localclients").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -136,16 +135,12 @@ func (l *localTrial) start(place int) {
 	l.started++
 	p := &localProcess{number: l.started}
 	file, err := os.Create(l.historyOf(p))
-	if err != nil {
-		l.t.Fatal(err)
-	}
+	require.NoError(l.t, err)
 	defer file.Close()
 	p.cmd = exec.Command(l.binary, "-dir", l.locks, "-workload", l.workload, "-clients", fmt.Sprint(localClients),
 		"-seed", fmt.Sprint(l.rng.Uint32()))
 	p.cmd.Stdout, p.cmd.Stderr = file, &p.stderr
-	if err := p.cmd.Start(); err != nil {
-		l.t.Fatal(err)
-	}
+	require.NoError(l.t, p.cmd.Start())
 	l.running[place] = p
 }
 

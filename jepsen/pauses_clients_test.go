@@ -18,6 +18,7 @@ import (
 
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/rig"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/workload"
 )
 
@@ -88,9 +89,7 @@ func (p *pausedClients) start(place int) {
 		"--ttl", pausedTTL.String(),
 		"--time", time.Until(p.end).String(), "--seed", fmt.Sprint(*seed), "--out", c.dir, "--json")
 	c.cmd.Stdout, c.cmd.Stderr = &c.stdout, &c.stderr
-	if err := c.cmd.Start(); err != nil {
-		p.t.Fatal(err)
-	}
+	require.NoError(p.t, c.cmd.Start())
 	go func() { c.done <- c.cmd.Wait() }()
 	p.running[place] = c
 	p.all = append(p.all, c)

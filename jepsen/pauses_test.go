@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/rig"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 	"github.com/lockd-io/lockd/jepsen/workload"
 )
@@ -36,25 +38,17 @@ func runPauses(t *testing.T) {
 	if *reportDir != "" {
 		dir = filepath.Join(*reportDir, "pauses")
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.MkdirAll(dir, 0o700))
 	r, err := rig.New(dir, lockdBinary(t), 3)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer func() {
-		if err := r.Close(); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, r.Close())
 	}()
 	faults, _ := possibleFaults(t, r)
 	if *only == "" {
 		faults = slices.DeleteFunc(faults, func(f rig.Fault) bool { return !slices.Contains(faultsBesidePauses, f.Name) })
 	}
-	if err := r.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.Start())
 	awaitReady(t, r)
 
 	resource, l := serveResource(t)
@@ -74,9 +68,7 @@ func runPauses(t *testing.T) {
 		t.Error(finding)
 	}
 	tally, err := resource.Tally()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Logf("seed %d: %v; %d beliefs of %d applications judged; %s; %d cluster faults",
 		*seed, tally, len(beliefs), pool.clients(), pool.summary(), injected)
 	if tally.Lost() > 0 {
@@ -91,16 +83,12 @@ func runPauses(t *testing.T) {
 func serveResource(t *testing.T) (*workload.Resource, net.Listener) {
 	t.Helper()
 	l, err := workload.Listen(filepath.Join(t.TempDir(), "resource"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	resource, served := new(workload.Resource), make(chan error, 1)
 	go func() { served <- resource.Serve(l) }()
 	t.Cleanup(func() {
 		_ = l.Close()
-		if err := <-served; err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, <-served)
 	})
 	return resource, l
 }
@@ -113,8 +101,6 @@ func injectFaults(t *testing.T, r *rig.Rig, faults []rig.Fault) int {
 	n := rig.Nemesis{Rig: r, Faults: faults, Seed: *seed, FaultMax: 3 * time.Second, PauseMax: 12 * time.Second,
 		Log: func(text string) { t.Log(text) }}
 	events, err := n.Run(ctx, some)
-	if err != nil {
-		t.Errorf("the nemesis: %v", err)
-	}
+	assert.NoError(t, err, "the nemesis")
 	return len(events)
 }

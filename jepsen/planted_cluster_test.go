@@ -17,15 +17,15 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/rig"
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // startRig starts a cluster into which faults can be injected.
 func startRig(t *testing.T, dir, binary string) *rig.Rig {
 	t.Helper()
 	r, err := rig.New(dir, binary, 3, "--snapshot-bytes", "50000", "--trailing-logs", "16")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if err := r.Start(); err != nil {
 		t.Fatal(errors.Join(err, r.Close()))
 	}
@@ -52,16 +52,12 @@ type loopbackNodes struct {
 
 func startLoopback(t *testing.T, dir, binary string) *loopbackNodes {
 	t.Helper()
-	l := &loopbackNodes{addresses: freeAddresses(t, 3)}
+	l := &loopbackNodes{addresses: porttest.Addresses(t, 3)}
 	for i, address := range l.addresses {
 		id := fmt.Sprintf("n%d", i+1)
-		if err := os.Mkdir(filepath.Join(dir, id), 0o700); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.Mkdir(filepath.Join(dir, id), 0o700))
 		log, err := os.Create(filepath.Join(dir, id, "log"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		cmd := exec.Command(binary, "serve", "--node-id", id, "--data-dir", filepath.Join(dir, id, "data"),
 			"--journal", filepath.Join(dir, id, "journal"), "--listen", address,
 			"--join", strings.Join(l.addresses, ","), "--bootstrap-expect", "3")

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 	"github.com/lockd-io/lockd/jepsen/workload"
 )
@@ -24,15 +26,11 @@ import (
 func (e *experiment) runPaused(t *testing.T, lasts time.Duration) (finding string) {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "planted") // socket paths must be short
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer os.RemoveAll(dir)
 	address := filepath.Join(dir, "resource")
 	l, err := workload.Listen(address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	resource := new(workload.Resource)
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = resource.Serve(l) }) // it ends with the listener and the processes
@@ -51,9 +49,7 @@ func (e *experiment) runPaused(t *testing.T, lasts time.Duration) (finding strin
 			finding = found
 		}
 	}
-	if err := l.Close(); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, l.Close())
 	serving.Wait()
 	if finding != "" {
 		return finding
@@ -71,14 +67,10 @@ func compareBeliefs(t *testing.T, dir string) string {
 	var all []history.Belief
 	for _, name := range files {
 		file, err := os.Open(name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		beliefs, err := history.LoadBeliefs(file)
 		_ = file.Close()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		all = append(all, beliefs...)
 	}
 	if found := verdict.MutualExclusion(all); len(found) > 0 {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/rig"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 )
 
@@ -78,9 +79,7 @@ func (e *experiment) startClients(t *testing.T, lasts time.Duration, more ...str
 	}
 	c := &clientRun{cmd: e.nodes.Command(context.Background(), args...)}
 	c.cmd.Stdout, c.cmd.Stderr = &c.stdout, &c.stderr
-	if err := c.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.cmd.Start())
 	return c
 }
 
@@ -120,9 +119,8 @@ func (e *experiment) injectFaults(t *testing.T, lasts time.Duration) {
 	n := rig.Nemesis{Rig: r, Faults: faultsMatching(t, e.faults), Seed: uint64(e.seed*100 + e.runs),
 		FaultMax: 2 * time.Second, PauseMax: time.Second,
 		Log: func(text string) { t.Log(text) }}
-	if _, err := n.Run(ctx, lasts); err != nil {
-		t.Fatal(err)
-	}
+	_, err := n.Run(ctx, lasts)
+	require.NoError(t, err)
 }
 
 // findingKinds maps a fragment of a finding to its description in the table.
@@ -186,15 +184,11 @@ func (e *experiment) compareJournals(t *testing.T) verdict.Journals {
 	readers := make(map[string]io.Reader)
 	for _, name := range files {
 		file, err := os.Open(name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer file.Close()
 		readers[name] = file
 	}
 	agreed, err := verdict.CompareJournals(readers)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return agreed
 }

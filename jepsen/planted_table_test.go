@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/faults/overlay"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A plantedFault names a marked fault (see overlay.Fault) and the workload that must detect it.
@@ -48,9 +49,7 @@ func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 		{name: "compaction-drops-tail", workload: "mutex"},
 	}
 	marked, err := overlay.Faults("..")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for i, p := range all {
 		if marked[p.name] == nil {
 			t.Fatalf("fault %s marks no statement", p.name)

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/faults/overlay"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 var (
@@ -92,20 +94,20 @@ func planter(t *testing.T, all []plantedFault) func(t *testing.T, fault int) str
 		mutants[i] = p.mutant
 	}
 	root, err := filepath.Abs("..")
-	must(t, err)
+	require.NoError(t, err)
 	schemata, err := overlay.NewSchemata(root, t.TempDir(), mutants)
-	must(t, err)
+	require.NoError(t, err)
 	combined := filepath.Join(t.TempDir(), "combined")
-	must(t, schemata.Build(t.Context(), "build", "-o", combined, "./cmd/lockd"))
+	require.NoError(t, schemata.Build(t.Context(), "build", "-o", combined, "./cmd/lockd"))
 	return func(t *testing.T, fault int) string {
 		if why := schemata.Invalid[fault]; why != "" {
 			t.Fatalf("the fault does not compile: %s", why)
 		}
 		binary := filepath.Join(t.TempDir(), "lockd")
 		if fault != overlay.None && schemata.Alone(fault) {
-			must(t, schemata.BuildAlone(t.Context(), fault, "build", "-o", binary, "./cmd/lockd"))
+			require.NoError(t, schemata.BuildAlone(t.Context(), fault, "build", "-o", binary, "./cmd/lockd"))
 		} else {
-			must(t, overlay.Select(combined, binary, fault))
+			require.NoError(t, overlay.Select(combined, binary, fault))
 		}
 		return binary
 	}
@@ -115,7 +117,7 @@ func planter(t *testing.T, all []plantedFault) func(t *testing.T, fault int) str
 func selected(t *testing.T, local bool) []plantedFault {
 	t.Helper()
 	pattern, err := regexp.Compile(*plantedPattern)
-	must(t, err)
+	require.NoError(t, err)
 	all, _ := plantedFaults(t)
 	all = slices.DeleteFunc(all, func(p plantedFault) bool { return !pattern.MatchString(p.name) })
 	if len(all) == 0 {
@@ -216,9 +218,7 @@ func (e *experiment) stop(t *testing.T) {
 	if e.nodes == nil {
 		return
 	}
-	if err := e.nodes.Close(); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, e.nodes.Close())
 	e.nodes = nil
 }
 
@@ -240,9 +240,7 @@ func (e *experiment) logs(t *testing.T) (all []string) {
 	}
 	for _, file := range files {
 		log, err := os.ReadFile(file)
-		if err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, err)
 		all = append(all, string(log))
 	}
 	return all
@@ -256,11 +254,4 @@ func (e *experiment) logTails(t *testing.T) (text string) {
 		text += strings.Join(lines[max(0, len(lines)-10):], "\n") + "\n\n"
 	}
 	return text
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

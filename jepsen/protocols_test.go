@@ -10,24 +10,22 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // startProtocolClients is startClients for a protocol workload.
 func (run *trial) startProtocolClients(p *protocol) func(context.Context) clientResult {
 	t := run.t
 	recorded, err := os.Create(filepath.Join(run.dir, "recorded.jsonl"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer recorded.Close()
 	var stderr bytes.Buffer
 	cmd := run.rig.Command(context.Background(), p.command(t, run.rig.Endpoints(), *seed, *lasts)...)
 	cmd.Stdout, cmd.Stderr = recorded, &stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	began := time.Now()
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, cmd.Start())
 	t.Cleanup(func() { // if the test has not waited for it
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/rig"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/workload"
 )
 
@@ -62,9 +64,7 @@ func TestSuite(t *testing.T) {
 				run.withFaults(ctx, &all)
 			})
 			if good && *hours > 0 { // a long run keeps only what failed
-				if err := os.RemoveAll(where); err != nil {
-					t.Error(err)
-				}
+				assert.NoError(t, os.RemoveAll(where))
 			}
 		}
 		t.Logf("%v: %v", time.Since(began).Round(time.Second), &all)
@@ -102,9 +102,7 @@ func lockdBinary(t *testing.T) string {
 func possibleFaults(t *testing.T, r *rig.Rig) (some []rig.Fault, missing []string) {
 	t.Helper()
 	pattern, err := regexp.Compile(*only)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, f := range rig.Faults() {
 		if !pattern.MatchString(f.Name) {
 			continue
@@ -126,7 +124,5 @@ func awaitReady(t *testing.T, r *rig.Rig) {
 	t.Helper()
 	ctx, done := context.WithTimeout(context.Background(), time.Minute)
 	defer done()
-	if err := r.Ready(ctx); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.Ready(ctx))
 }

@@ -17,6 +17,8 @@ import (
 
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/rig"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 )
 
@@ -118,9 +120,7 @@ func (run *trial) startTogether() func(context.Context) clientResult {
 	}
 	if *lockd == "" { // this build might not be able to join a cluster of another build
 		address, key, files, err := run.rig.Embedding("embedded")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		args = append(args, "-embed", address, "-embed-key", key, "-embed-cert", files.Cert, "-embed-cert-key", files.Key)
 	}
 	var stdout, stderr bytes.Buffer
@@ -129,9 +129,7 @@ func (run *trial) startTogether() func(context.Context) clientResult {
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	began := time.Now()
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, cmd.Start())
 	var result clientResult
 	judge := sync.OnceFunc(func() {
 		ended := cmd.Wait()
@@ -171,9 +169,7 @@ func (run *trial) endEmbedded(clients *exec.Cmd) {
 func (run *trial) judgeTogether(story *history.Story, began time.Time) clientResult {
 	t := run.t
 	run.addFaults(story, began)
-	if err := saveStory(filepath.Join(run.dir, "story.json"), story); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, saveStory(filepath.Join(run.dir, "story.json"), story))
 	run.page.Holds, run.page.History = true, holdsOf(story, began)
 	got := clientResult{Verdict: verdict.Pass.String(), Began: began, Operations: len(story.Turns)}
 	for _, found := range verdict.Turns(story, togetherIdleMax) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/rig"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 )
 
@@ -39,16 +40,12 @@ func (run *trial) checkLiveness() verdict.Journals {
 	readers := make(map[string]io.Reader)
 	for _, n := range run.rig.Nodes {
 		file, err := os.Open(n.Journal)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer file.Close()
 		readers[n.ID] = file
 	}
 	agreed, err := verdict.CompareJournals(readers)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if agreed.Verdict != verdict.Pass {
 		t.Errorf("the nodes' journals: %v %v", agreed.Verdict, agreed.Findings)
 	}

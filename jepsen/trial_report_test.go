@@ -11,6 +11,8 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/report"
 	"github.com/lockd-io/lockd/jepsen/rig"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 )
 
@@ -70,15 +72,9 @@ func (run *trial) writeReport() {
 				ID: i, Client: b.Client, Kind: history.Acquire, Call: b.From, Return: b.To, Status: history.OK})
 		}
 	}
-	if err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, err)
 	out, err := os.Create(filepath.Join(run.dir, "report.html"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer out.Close()
-	if err := run.page.Write(out); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, run.page.Write(out))
 }

@@ -17,6 +17,8 @@ import (
 
 	"github.com/lockd-io/lockd/jepsen/report"
 	"github.com/lockd-io/lockd/jepsen/rig"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A trial runs one workload against one cluster under injected faults.
@@ -74,30 +76,21 @@ func (run *trial) with(ctx context.Context, all *figures, disturb func(context.C
 				*seed, run.workload, *lasts)
 		}
 	}()
-	if err := os.MkdirAll(run.dir, 0o700); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.MkdirAll(run.dir, 0o700))
 	var err error
 	flags := []string{"--snapshot-bytes", "50000", "--trailing-logs", "16"}
 	if run.workload == together {
 		flags = nil // some faults need a leader that still has the whole log
 	}
-	if run.rig, err = rig.New(run.dir, run.binary, *nodeCount, flags...); err != nil {
-		t.Fatal(err)
-	}
+	run.rig, err = rig.New(run.dir, run.binary, *nodeCount, flags...)
+	require.NoError(t, err)
 	defer func() {
-		if err := run.rig.Close(); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, run.rig.Close())
 	}()
 	if s := settingOf(run.workload); s != nil {
-		if err := s.prepare(t, run.rig, run.dir); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, s.prepare(t, run.rig, run.dir))
 	}
-	if err := run.rig.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, run.rig.Start())
 	awaitReady(t, run.rig)
 	work := run.startClients()
 	disturb(ctx)
@@ -110,9 +103,7 @@ func (run *trial) with(ctx context.Context, all *figures, disturb func(context.C
 	agreed := run.checkLiveness()
 
 	timeline, err := run.rig.Timeline()
-	if err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, err)
 	sum := figures{
 		operations: got.Operations, searched: got.Searched, shown: got.Shown, witnessed: got.Witnessed, expired: got.Expired,
 		terms: len(timeline.Terms), snapshots: timeline.SnapshotsInstalled, processes: len(timeline.Processes),
@@ -159,9 +150,7 @@ func (run *trial) startClients() func(context.Context) clientResult {
 		"--out", filepath.Join(run.dir, "history"), "--json")
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // forward Ctrl-C only after recovery
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, cmd.Start())
 	t.Cleanup(func() { // if the test has not waited for it
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
@@ -205,13 +194,9 @@ func (run *trial) injectFaults(ctx context.Context, faults []rig.Fault) []rig.Ev
 	}
 	if *only == "" {
 		at := time.Now()
-		if err := run.rig.FailPower(run.rig.Nodes...); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, run.rig.FailPower(run.rig.Nodes...))
 		events = append(events, rig.Event{Fault: powerFailure, Target: "all nodes", Begin: at, End: time.Now()})
 	}
-	if err := run.rig.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, run.rig.Start())
 	return events
 }

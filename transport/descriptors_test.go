@@ -15,6 +15,9 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // limitDescriptors lets this process open only as many further descriptors until the test ends. It
@@ -22,22 +25,16 @@ import (
 func limitDescriptors(t *testing.T, more int) (limit int) {
 	t.Helper()
 	var before unix.Rlimit
-	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &before); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, unix.Getrlimit(unix.RLIMIT_NOFILE, &before))
 	open, known := openDescriptors()
 	if !known {
 		t.Fatal("open descriptors cannot be counted")
 	}
 	low := before
 	low.Cur = uint64(open + more)
-	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &low); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, unix.Setrlimit(unix.RLIMIT_NOFILE, &low))
 	t.Cleanup(func() {
-		if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &before); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, unix.Setrlimit(unix.RLIMIT_NOFILE, &before))
 	})
 	return open + more
 }
@@ -139,9 +136,8 @@ func TestClientsLeaveDescriptors(t *testing.T) {
 		}
 	}
 	_ = dialAndSend(t, p, nodeMagic+"R")
-	if _, err := nodes.Accept(); err != nil {
-		t.Error(err)
-	}
+	_, err := nodes.Accept()
+	assert.NoError(t, err)
 	_ = p.Close()
 }
 
@@ -151,15 +147,11 @@ func TestDescriptorsReservedForFiles(t *testing.T) {
 	p := openPort(t, Options{sniffTimeout: time.Hour})
 	for open := 0; open+DescriptorsForFiles/2 < limit; open, _ = openDescriptors() {
 		file, err := os.Open(os.DevNull)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		t.Cleanup(func() { _ = file.Close() })
 	}
 	nc := dialAndSend(t, p, "")
-	if err := nc.SetDeadline(time.Now().Add(20 * time.Second)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, nc.SetDeadline(time.Now().Add(20*time.Second)))
 	if _, err := io.ReadAll(nc); err != nil {
 		t.Error(err)
 	}

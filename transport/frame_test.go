@@ -7,14 +7,15 @@ import (
 	"io"
 	"testing"
 	"testing/iotest"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 func encodeFrame(t *testing.T, parts ...[]byte) []byte {
 	t.Helper()
 	var out bytes.Buffer
-	if err := NewFrameWriter(&out).Write(7, parts...); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, NewFrameWriter(&out).Write(7, parts...))
 	return out.Bytes()
 }
 
@@ -24,9 +25,7 @@ func TestFrames(t *testing.T) {
 	w := NewFrameWriter(&wire)
 	for i, size := range sizes {
 		payload := bytes.Repeat([]byte{byte(i + 1)}, size)
-		if err := w.Write(FrameType(i), payload[:size/3], payload[size/3:]); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, w.Write(FrameType(i), payload[:size/3], payload[size/3:]))
 	}
 	for name, in := range map[string]io.Reader{
 		"whole": bytes.NewReader(wire.Bytes()),
@@ -52,9 +51,8 @@ func TestFrameTooLarge(t *testing.T) {
 		t.Errorf("%v, %d bytes sent", err, out.Len())
 	}
 	header := binary.LittleEndian.AppendUint32(nil, FrameSizeMax+1)
-	if _, _, err := NewFrameReader(bytes.NewReader(append(header, 1))).Read(); !errors.Is(err, ErrFrame) {
-		t.Error(err)
-	}
+	_, _, err = NewFrameReader(bytes.NewReader(append(header, 1))).Read()
+	assert.ErrorIs(t, err, ErrFrame)
 }
 
 // A peer that announces a large frame and sends nothing costs little memory.
@@ -138,9 +136,7 @@ func FuzzFrameReader(f *testing.F) {
 			if err != nil {
 				break
 			}
-			if err := w.Write(typ, payload); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, w.Write(typ, payload))
 		}
 		if !bytes.HasPrefix(wire, back.Bytes()) {
 			t.Fatalf("%x was read as %x", wire, back.Bytes())

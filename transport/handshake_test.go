@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 var (
@@ -100,15 +102,11 @@ func TestNoDeadlineLeft(t *testing.T) {
 		go func() {
 			nc, _ := nodes.Accept()
 			c, err := Accept(context.Background(), nc, fixedIdentity(nodeB), someKey, nil)
-			if err != nil {
-				t.Error(err)
-			}
+			assert.NoError(t, err)
 			accepted <- c
 		}()
 		node, err := Connect(context.Background(), l.dial(), KindRaft, nodeA, someKey, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		client := l.dial()
 		_, _ = io.WriteString(client, "*")
 		served, _ := resp.Accept()
@@ -141,19 +139,13 @@ func TestDial(t *testing.T) {
 			done := make(chan *Conn)
 			go func() {
 				nc, err := nodes.Accept()
-				if err != nil {
-					t.Error(err)
-				}
+				assert.NoError(t, err)
 				c, err := Accept(context.Background(), nc, fixedIdentity(nodeB), key, nil)
-				if err != nil {
-					t.Error(err)
-				}
+				assert.NoError(t, err)
 				done <- c
 			}()
 			c, err := Dial(context.Background(), p.Addr().String(), kind, nodeA, key, nil, nil)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			accepted := <-done
 			if accepted.Kind != kind || c.Peer != nodeB {
 				t.Errorf("%+v, %+v", accepted, c)
@@ -274,9 +266,8 @@ func TestReflection(t *testing.T) {
 		forged := appendAdmission(nil, &admission{code: admissionGranted, identity: nodeB})
 		_ = writeMessage(y, "", append(forged, proof...))
 	}()
-	if _, err := Connect(context.Background(), x, KindRaft, nodeA, someKey, nil); !errors.Is(err, ErrKey) {
-		t.Error(err)
-	}
+	_, err := Connect(context.Background(), x, KindRaft, nodeA, someKey, nil)
+	assert.ErrorIs(t, err, ErrKey)
 }
 
 // Replaying the messages of an admitted dialer fails, and reveals nothing about the acceptor.
@@ -415,9 +406,8 @@ func TestHandshakeContext(t *testing.T) {
 		_, _ = io.ReadFull(y, make([]byte, 5))
 		cancel(why)
 	}()
-	if _, err := Connect(ctx, x, KindRaft, nodeA, someKey, nil); !errors.Is(err, why) {
-		t.Error(err)
-	}
+	_, err := Connect(ctx, x, KindRaft, nodeA, someKey, nil)
+	assert.ErrorIs(t, err, why)
 	if _, err := x.Write([]byte{1}); !errors.Is(err, io.ErrClosedPipe) {
 		t.Errorf("the connection was left open: %v", err)
 	}
@@ -436,9 +426,7 @@ func TestEvictedDuringHandshake(t *testing.T) {
 		dialed <- err
 	}()
 	nc, err := nodes.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	_, err = Accept(context.Background(), nc, fixedIdentity(nodeB), someKey, func(Kind, Identity) error {
 		p.pending.closeAll()
 		return nil
@@ -482,9 +470,8 @@ func (remoteConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 
 func TestNoKey(t *testing.T) {
 	x, _ := net.Pipe()
 	_, y := net.Pipe()
-	if _, err := Connect(context.Background(), remoteConn{x}, KindRaft, nodeA, Key{}, nil); !errors.Is(err, errNoKey) {
-		t.Error(err)
-	}
+	_, err := Connect(context.Background(), remoteConn{x}, KindRaft, nodeA, Key{}, nil)
+	assert.ErrorIs(t, err, errNoKey)
 	if _, err := Accept(context.Background(), remoteConn{y}, fixedIdentity(nodeB), NewKey(nil), nil); !errors.Is(err,
 		errNoKey) {
 		t.Error(err)
@@ -653,7 +640,6 @@ func TestAdmittedByAnotherCluster(t *testing.T) {
 		_ = writeMessage(y, "",
 			append(admitted, someKey.prove(roleAcceptor, opening, helloBytes, challengeBytes, proof, admitted)...))
 	}()
-	if _, err := Connect(context.Background(), x, KindRaft, nodeA, someKey, nil); !errors.Is(err, ErrCluster) {
-		t.Error(err)
-	}
+	_, err := Connect(context.Background(), x, KindRaft, nodeA, someKey, nil)
+	assert.ErrorIs(t, err, ErrCluster)
 }

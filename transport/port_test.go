@@ -18,6 +18,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/transport/usage"
 )
@@ -25,9 +27,7 @@ import (
 func openPort(t *testing.T, o Options) *Port {
 	t.Helper()
 	p, err := Listen("127.0.0.1:0", o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = p.Close() })
 	return p
 }
@@ -36,9 +36,7 @@ func openPort(t *testing.T, o Options) *Port {
 func dialAndSend(t *testing.T, p *Port, text string) net.Conn {
 	t.Helper()
 	nc, err := net.Dial("tcp", p.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = nc.Close() })
 	if _, err := io.WriteString(nc, text); err != nil {
 		t.Fatal(err)
@@ -70,9 +68,7 @@ func TestRouting(t *testing.T) {
 				t.Fatal(err)
 			}
 			got, err := listeners[c.want.Name].Accept()
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			all := make([]byte, len(c.text))
 			if _, err := io.ReadFull(got, all); err != nil || string(all) != c.text {
 				t.Errorf("%v got %q, %v; want %q", c.want, all, err, c.text)
@@ -114,9 +110,7 @@ func TestRefusals(t *testing.T) {
 
 	t.Run("http", func(t *testing.T) {
 		response, err := http.Get("http://" + p.Addr().String() + "/")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer response.Body.Close()
 		body, err := io.ReadAll(response.Body)
 		if err != nil || response.StatusCode != http.StatusServiceUnavailable || !response.Close ||
@@ -220,9 +214,7 @@ func TestEviction(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := served.Accept()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for i, nc := range silent {
 			if d := timeUntilClosed(nc); (d == 0) != (i < 3 || i == 4) {
 				t.Errorf("silent connection %d lived for %v", i, d)
@@ -249,9 +241,7 @@ func TestPendingNodesAreLimited(t *testing.T) {
 				t.Fatal(err)
 			}
 			nc, err := nodes.Accept()
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			peers, ours = append(peers, peer), append(ours, nc)
 		}
 		if d := timeUntilClosed(peers[0]); d != 0 || p.Stats().Evicted != 1 {
@@ -277,9 +267,7 @@ func TestClientsMax(t *testing.T) {
 			}
 			peers = append(peers, nc)
 			served, err := resp.Accept()
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			return served.(*conn)
 		}
 		first, second := connect(), connect()
@@ -351,12 +339,8 @@ func TestBacklog(t *testing.T) {
 		if s := p.Stats(); s.Clients != ListenerBacklog {
 			t.Errorf("%+v", s)
 		}
-		if err := resp.Close(); err != nil {
-			t.Error(err)
-		}
-		if err := resp.Close(); !errors.Is(err, net.ErrClosed) {
-			t.Error(err)
-		}
+		assert.NoError(t, resp.Close())
+		assert.ErrorIs(t, resp.Close(), net.ErrClosed)
 		for _, nc := range waiting {
 			if d := timeUntilClosed(nc); d != 0 {
 				t.Errorf("closed after %v", d)
@@ -381,22 +365,14 @@ func TestClose(t *testing.T) {
 		_, _ = io.WriteString(served, "*1\r\n")
 		_, _ = io.WriteString(node, "LKD1R")
 		mine, err := resp.Accept()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		unauthenticated, err := nodes.Accept()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		accepting := make(chan error)
 		go func() { _, err := resp.Accept(); accepting <- err }()
 		synctest.Wait()
-		if err := p.Close(); err != nil {
-			t.Error(err)
-		}
-		if err := <-accepting; !errors.Is(err, net.ErrClosed) {
-			t.Error(err)
-		}
+		assert.NoError(t, p.Close())
+		assert.ErrorIs(t, <-accepting, net.ErrClosed)
 		if timeUntilClosed(silent) != 0 || timeUntilClosed(node) != 0 {
 			t.Error("a pending connection was still open after Close")
 		}
@@ -422,9 +398,7 @@ func TestAcceptFailures(t *testing.T) {
 		nc := l.dial()
 		_, _ = io.WriteString(nc, "*1\r\n")
 		got, err := resp.Accept()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		_, _ = nc.Close(), got.Close()
 		l.failures <- errors.New("once more") // Close must not wait for the pause after it
 		synctest.Wait()

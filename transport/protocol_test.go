@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
@@ -77,9 +79,7 @@ func TestCustomProtocol(t *testing.T) {
 	listener := p.Listener(toy)
 	dialAndSend(t, p, "TOY story")
 	nc, err := listener.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer nc.Close()
 	got := make([]byte, 9)
 	if _, err := io.ReadFull(nc, got); err != nil || string(got) != "TOY story" {

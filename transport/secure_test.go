@@ -21,28 +21,23 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
 func newCA(t *testing.T) *certs.CA {
 	t.Helper()
 	a, err := certs.NewCA(certs.Days(9))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return a
 }
 
 // saved writes a certificate to files.
 func saved(t *testing.T, a *certs.CA, pair certs.Pair, err error) certs.Files {
 	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	files, err := pair.Save(filepath.Join(t.TempDir(), "files"), a)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return files
 }
 
@@ -51,9 +46,7 @@ func nodeCredentials(t *testing.T, a *certs.CA, id string) *certs.Credentials {
 	t.Helper()
 	pair, err := a.Node(id, []string{"127.0.0.1"}, certs.Days(1))
 	c, err := certs.OpenNode(nil, saved(t, a, pair, err), id, "127.0.0.1")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	return c
 }
@@ -62,9 +55,7 @@ func nodeCredentials(t *testing.T, a *certs.CA, id string) *certs.Credentials {
 func clientCredentials(t *testing.T, files certs.Files) *certs.Credentials {
 	t.Helper()
 	c, err := certs.OpenClient(nil, files)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	return c
 }
@@ -112,9 +103,7 @@ func TestSecureRouting(t *testing.T) {
 				continue
 			}
 			got, err := listeners[c.want].Accept()
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			text := make([]byte, len(c.text))
 			if _, err := io.ReadFull(got, text); err != nil || string(text) != c.text {
 				t.Errorf("%v: %q, %v", c, text, err)
@@ -153,9 +142,7 @@ func TestPlaintextRefusals(t *testing.T) {
 	const want = "this port needs TLS"
 
 	response, err := http.Get("http://" + p.Addr().String() + "/")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer response.Body.Close()
 	if body, err := io.ReadAll(response.Body); err != nil || response.StatusCode != http.StatusBadRequest ||
 		!strings.Contains(string(body), want) {
@@ -241,9 +228,7 @@ func TestNodeCertificates(t *testing.T) {
 func otherCA(t *testing.T, a *certs.CA) string {
 	t.Helper()
 	files, err := a.Save(filepath.Join(t.TempDir(), "ca"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return files.CA
 }
 
@@ -265,9 +250,7 @@ func TestClientHandshakeLimit(t *testing.T) {
 		done <- err
 	}()
 	nc, err := tls.Dial("tcp", p.Addr().String(), credentials.CallNode())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	_ = nc.Close()
 	select {
 	case err := <-done:
@@ -277,22 +260,15 @@ func TestClientHandshakeLimit(t *testing.T) {
 	for range cap(p.handshakes) {
 		<-p.handshakes
 	}
-	if err := <-done; err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, <-done)
 	for range 2 * cap(p.handshakes) { // more than there are slots
 		silent, err := net.Dial("tcp", p.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer silent.Close()
-		if err := tls.Client(&onlyWrites{Conn: silent}, credentials.Call("127.0.0.1")).Handshake(); !errors.Is(err, io.EOF) {
-			t.Fatal(err)
-		}
+		require.ErrorIs(t, tls.Client(&onlyWrites{Conn: silent}, credentials.Call("127.0.0.1")).Handshake(), io.EOF)
 	}
-	if nc, err = tls.Dial("tcp", p.Addr().String(), credentials.Call("127.0.0.1")); err != nil {
-		t.Fatal(err)
-	}
+	nc, err = tls.Dial("tcp", p.Addr().String(), credentials.Call("127.0.0.1"))
+	require.NoError(t, err)
 	_ = nc.Close()
 }
 

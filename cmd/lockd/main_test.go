@@ -20,6 +20,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	_ "github.com/lockd-io/lockd/lockapi/mem" // for --backend mem://
 )
 
@@ -62,12 +63,8 @@ func lockdTo(t *testing.T, stderr io.Writer, args ...string) (*exec.Cmd, *bufio.
 func program(t *testing.T, cmd *exec.Cmd) (*exec.Cmd, *bufio.Scanner) {
 	t.Helper()
 	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, cmd.Start())
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
@@ -90,9 +87,7 @@ func awaitLine(t *testing.T, lines *bufio.Scanner, prefix string) string {
 // stopProgram stops a program with a signal and checks that it exits with 0.
 func stopProgram(t *testing.T, cmd *exec.Cmd, sig syscall.Signal) {
 	t.Helper()
-	if err := cmd.Process.Signal(sig); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, cmd.Process.Signal(sig))
 	if err := cmd.Wait(); err != nil {
 		t.Errorf("ended by %v: %v", sig, err)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/lockd-io/lockd/cmd/lockd/internal/run"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/redis"
 )
@@ -61,9 +62,7 @@ func TestRedisBackendRejectsNode(t *testing.T) {
 	node, lines := lockd(t, "serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0",
 		"--bootstrap-expect", "1")
 	client, err := lockapi.Open(t.Context(), "redis://"+awaitLine(t, lines, "ready node=a listen="), lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer client.Close(t.Context())
 	_, acquired := client.Mutex("a").Acquire(t.Context())
 	_, inspected := client.Inspect(t.Context(), "a")
@@ -84,9 +83,7 @@ func TestEtcdBackendRejectsNode(t *testing.T) {
 	address := awaitLine(t, lines, "ready node=a listen=")
 	for _, prefix := range []string{"", "?prefix=team/"} {
 		client, err := lockapi.Open(t.Context(), "etcd://"+address+prefix, lockapi.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer client.Close(t.Context())
 		if _, err := client.Mutex("a").Acquire(t.Context()); !errors.Is(err, lockapi.ErrInvalid) ||
 			!strings.Contains(err.Error(), "lockd://") {

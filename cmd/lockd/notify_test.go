@@ -17,6 +17,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/serve"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A node notifies systemd once it is ready, not earlier, and when it stops, over both a path and an
@@ -24,9 +26,7 @@ import (
 func TestNotify(t *testing.T) {
 	for _, name := range []string{filepath.Join(t.TempDir(), "notify"), fmt.Sprintf("@lockd-test-%d", os.Getpid())} {
 		conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: name, Net: "unixgram"})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		t.Setenv("NOTIFY_SOCKET", name)
 		var log bytes.Buffer
 		node, lines := lockdTo(t, &log, "serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0",
@@ -79,9 +79,7 @@ func TestServeRefusesBadAddresses(t *testing.T) {
 // serve accepts the configuration in packaging/, and the systemd unit starts serve with it.
 func TestPackaging(t *testing.T) {
 	command := serve.Command()
-	if err := fromFile(command.Flags(), "../../packaging/lockd.yaml"); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, fromFile(command.Flags(), "../../packaging/lockd.yaml"))
 	set := 0
 	command.Flags().Visit(func(*pflag.Flag) { set++ })
 	if set < 6 {
@@ -89,14 +87,10 @@ func TestPackaging(t *testing.T) {
 	}
 	unit := map[string]string{}
 	file, err := os.Open("../../packaging/lockd.service")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer file.Close()
 	text, err := io.ReadAll(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for line := range strings.Lines(string(text)) {
 		if key, value, ok := strings.Cut(strings.TrimSpace(line), "="); ok && !strings.HasPrefix(key, "#") {
 			unit[key] = value

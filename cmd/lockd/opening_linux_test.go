@@ -12,25 +12,18 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // Another process is paused while it opens the lock directory. run still honors --wait and signals.
 func TestOpenBlockedByPausedProcess(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "locks")
-	if err := os.Mkdir(dir, 0o700); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Mkdir(dir, 0o700))
 	stopped, err := os.Open(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = stopped.Close() })
-	if err := unix.Flock(int(stopped.Fd()), unix.LOCK_EX); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, "control"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, unix.Flock(int(stopped.Fd()), unix.LOCK_EX))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "control"), nil, 0o600))
 	for _, c := range []struct {
 		name, wait string
 		signal     syscall.Signal
@@ -40,9 +33,7 @@ func TestOpenBlockedByPausedProcess(t *testing.T) {
 			run, _ := lockd(t, "run", "--backend", "local://"+dir, "--wait", c.wait, "a", "--", "true")
 			if c.signal != 0 {
 				awaitOpen(t, run, dir)
-				if err := run.Process.Signal(c.signal); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, run.Process.Signal(c.signal))
 			}
 			var end *exec.ExitError
 			if err := run.Wait(); !errors.As(err, &end) {

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A node serves, stops on a signal, and keeps its state across a restart.
@@ -42,9 +43,7 @@ func TestServe(t *testing.T) {
 func TestServeLog(t *testing.T) {
 	t.Parallel()
 	key := filepath.Join(t.TempDir(), "key")
-	if err := os.WriteFile(key, []byte("0123456789abcdef"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(key, []byte("0123456789abcdef"), 0o600))
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGHUP} {
 		var log bytes.Buffer
 		node, lines := lockdTo(t, &log, "serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0",
@@ -52,14 +51,10 @@ func TestServeLog(t *testing.T) {
 		address := awaitLine(t, lines, "ready node=a listen=")
 		for host, want := range map[string]int{"a.example": http.StatusOK, "b.example": http.StatusMisdirectedRequest} {
 			r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+address+"/v1/status", nil)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			r.Host, r.Close = host, true
 			answer, err := http.DefaultClient.Do(r)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			_ = answer.Body.Close()
 			if answer.StatusCode != want {
 				t.Errorf("as %s: %s", host, answer.Status)
@@ -101,9 +96,7 @@ func TestDevRefusesOtherAddresses(t *testing.T) {
 	first, _, _ := strings.Cut(awaitLine(t, lines, "ready endpoints="), ",")
 	stopProgram(t, dev, syscall.SIGINT)
 	taken, err := net.Listen("tcp", first) // forces port 0 to pick another port
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer taken.Close()
 	var told bytes.Buffer
 	again := exec.Command("lockd", args...)
@@ -118,15 +111,11 @@ func TestDevRefusesOtherAddresses(t *testing.T) {
 func TestRedisPassword(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "password")
-	if err := os.WriteFile(file, []byte("tr0ub4dor\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(file, []byte("tr0ub4dor\n"), 0o600))
 	node, lines := lockd(t, "serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0",
 		"--bootstrap-expect", "1", "--redis-password-file", file)
 	client, err := net.Dial("tcp", awaitLine(t, lines, "ready node=a listen="))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer client.Close()
 	answers := bufio.NewReader(client)
 	for _, c := range []struct{ line, want string }{

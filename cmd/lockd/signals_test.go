@@ -6,6 +6,9 @@ import (
 	"os/exec"
 	"syscall"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // Signals that were ignored at the start, as under nohup, do not stop long-running
@@ -34,9 +37,7 @@ func TestIgnoredSignalsStayIgnored(t *testing.T) {
 			hangUp(t, bench)
 			for rows.Scan() {
 			}
-			if err := bench.Wait(); err != nil {
-				t.Errorf("bench, after HUP and INT: %v", err)
-			}
+			assert.NoError(t, bench.Wait(), "bench, after HUP and INT")
 			stopProgram(t, serving, syscall.SIGTERM) // an earlier handled signal would make this one fatal
 		})
 	}
@@ -46,9 +47,7 @@ func TestIgnoredSignalsStayIgnored(t *testing.T) {
 func hangupIgnored(t *testing.T, args ...string) (*exec.Cmd, *bufio.Scanner) {
 	t.Helper()
 	path, err := exec.LookPath("lockd")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	cmd := exec.Command("sh", append([]string{"-c", `trap "" HUP INT; exec "$0" "$@"`, path}, args...)...)
 	cmd.Stderr = os.Stderr
 	return program(t, cmd)
@@ -58,8 +57,6 @@ func hangupIgnored(t *testing.T, args ...string) (*exec.Cmd, *bufio.Scanner) {
 func hangUp(t *testing.T, cmd *exec.Cmd) {
 	t.Helper()
 	for _, sig := range []syscall.Signal{syscall.SIGHUP, syscall.SIGINT} {
-		if err := cmd.Process.Signal(sig); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, cmd.Process.Signal(sig))
 	}
 }

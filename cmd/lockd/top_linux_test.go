@@ -4,6 +4,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/console"
 )
 
@@ -30,9 +31,7 @@ func TestTopOnATerminal(t *testing.T) {
 	c.Type("q")
 	c.Await("\x1b[?1049l") // top consumes any input typed before this
 	c.Code(0)
-	if err := holder.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, holder.Process.Signal(syscall.SIGTERM))
 	_ = holder.Wait()
 	stopProgram(t, dev, syscall.SIGINT)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/transport/access"
@@ -35,12 +36,8 @@ func TestWhichService(t *testing.T) {
 		var f Service
 		command := new(cobra.Command)
 		f.AddFlags(command)
-		if err := command.ParseFlags(strings.Fields(c.args)); err != nil {
-			t.Fatal(err)
-		}
-		if err := SetFromVariables(command.Flags()); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, command.ParseFlags(strings.Fields(c.args)))
+		require.NoError(t, SetFromVariables(command.Flags()))
 		err := f.Check()
 		if (err == nil) != (c.want != "") || err == nil && f.String() != c.want || err != nil && ExitCode(err) != ExitUsage {
 			t.Errorf("%+v: %s, %v", c, &f, err)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 const sample = `package p
@@ -71,19 +73,13 @@ func TestRed(t *testing.T) { Untested("", 0); t.Fail() }
 func sampleRunner(t *testing.T) (*runner, *strings.Builder) {
 	t.Helper()
 	root, out := t.TempDir(), new(strings.Builder)
-	if err := os.Mkdir(filepath.Join(root, "p"), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Mkdir(filepath.Join(root, "p"), 0o700))
 	files := map[string]string{"go.mod": "module m\ngo 1.26\n", "p/p.go": sample, "p/p_test.go": sampleTests}
 	for name, text := range files {
-		if err := os.WriteFile(filepath.Join(root, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(filepath.Join(root, name), []byte(text), 0o600))
 	}
 	r := &runner{out: out, only: *regexp.MustCompile(""), parallel: 1}
-	if err := r.open(root); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.open(root))
 	t.Cleanup(r.close)
 	return r, out
 }
@@ -128,9 +124,7 @@ func TestScore(t *testing.T) {
 		{"type": "ARITHMETIC_BASE", "line": 23, "column": 57},
 		{"type": "ARITHMETIC_BASE", "line": 23, "column": 64}
 	]}]}`), map[string][]byte{"testdata/p/p.go": []byte(sample)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	err = r.score(t.Context(), "./p", mutants, &mutantOptions{
 		run: r.only, skip: *regexp.MustCompile("^$"), slow: time.Minute,
 	})

@@ -16,6 +16,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // ErrNoHistory means that the source tree is not a git repository.
@@ -29,22 +31,16 @@ var building sync.Mutex
 func Build(t testing.TB) (program string) {
 	t.Helper()
 	root, err := moduleRoot(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	text, err := os.ReadFile(filepath.Join(root, ".ci", "frozen"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	words := strings.Fields(string(text))
 	program, err = BuildCommit(t.Context(), words[len(words)-1])
 	if errors.Is(err, ErrNoHistory) {
 		fmt.Fprintf(os.Stderr, "WARNING: %s DID NOT RUN, so upgrades are NOT TESTED: %v\n", t.Name(), err)
 		t.Skip(err)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return program
 }
 
@@ -54,9 +50,7 @@ func BuildNext(t testing.TB) (program string) {
 	t.Helper()
 	program = filepath.Join(t.TempDir(), "lockd")
 	_, err := run(t.Context(), "", "go", "build", "-tags=nextlevel", "-o", program, "github.com/lockd-io/lockd/cmd/lockd")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return program
 }
 

@@ -4,15 +4,15 @@ import (
 	"bytes"
 	"slices"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A belief is rewritten as it grows, and a killed process can leave a partial line.
 func TestBeliefs(t *testing.T) {
 	var file bytes.Buffer
 	for _, b := range []Belief{{1, 1, 10, 10}, {1, 1, 10, 20}, {2, 2, 30, 30}, {1, 1, 10, 15}, {1, 3, 40, 41}} {
-		if err := WriteBelief(&file, b); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, WriteBelief(&file, b))
 	}
 	file.WriteString(`{"client":9,"to`)
 	got, err := LoadBeliefs(&file)

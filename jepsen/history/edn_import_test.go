@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"olympos.io/encoding/edn"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A history can be one map per line, a vector, a list, or records.
@@ -102,13 +104,9 @@ func TestFromEDNRefuses(t *testing.T) {
 // This parser and a third-party one agree on the output of WriteEDN.
 func TestReadersAgree(t *testing.T) {
 	var file bytes.Buffer
-	if err := WriteEDN(&file, all()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, WriteEDN(&file, all()))
 	var want []map[edn.Keyword]any
-	if err := edn.Unmarshal(file.Bytes(), &want); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, edn.Unmarshal(file.Bytes(), &want))
 	got, err := ednMaps(file.Bytes())
 	if err != nil || len(got) != len(want) || len(got) == 0 {
 		t.Fatal(len(got), len(want), err)
@@ -134,11 +132,7 @@ func FuzzFromEDN(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if err := h.Validate(); err != nil {
-			t.Fatal(err)
-		}
-		if err := Save(&bytes.Buffer{}, h); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, h.Validate())
+		require.NoError(t, Save(&bytes.Buffer{}, h))
 	})
 }

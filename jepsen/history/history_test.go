@@ -9,6 +9,9 @@ import (
 	"testing"
 
 	"olympos.io/encoding/edn"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // all returns a history in which every field is used.
@@ -35,13 +38,9 @@ func all() History {
 
 func TestSaveAndLoad(t *testing.T) {
 	var file bytes.Buffer
-	if err := Save(&file, all()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, Save(&file, all()))
 	got, err := Load(strings.NewReader("# a comment\n\n" + file.String()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if !reflect.DeepEqual(got, all()) {
 		t.Fatalf("%+v, want %+v", got, all())
 	}
@@ -51,9 +50,7 @@ func TestSaveAndLoad(t *testing.T) {
 func TestRecordEach(t *testing.T) {
 	var file bytes.Buffer
 	r := RecordEach(func(o Op) {
-		if err := Save(&file, History{o}); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, Save(&file, History{o}))
 	})
 	first, second := r.Call(Op{Client: 1, Kind: Open}), r.Call(Op{Client: 2, Kind: Open})
 	second.Session = 7
@@ -75,9 +72,7 @@ func TestRecordEach(t *testing.T) {
 // The history in README.md can be loaded.
 func TestReadme(t *testing.T) {
 	text, err := os.ReadFile("../README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	lines := ""
 	for line := range strings.Lines(string(text)) {
 		if json, shown := strings.CutPrefix(line, "    {"); shown {
@@ -135,9 +130,7 @@ func TestLoadRefuses(t *testing.T) {
 // A third-party EDN parser accepts the output of WriteEDN.
 func TestEDN(t *testing.T) {
 	var file bytes.Buffer
-	if err := WriteEDN(&file, all()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, WriteEDN(&file, all()))
 	type event struct {
 		Index   int
 		Time    int64
@@ -195,9 +188,7 @@ func TestEDNOfFiles(t *testing.T) {
 	}
 	for _, path := range paths {
 		data, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		h, err := Load(bytes.NewReader(data))
 		if err != nil {
 			t.Fatal(path, err)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 const ms = int64(1e6)
@@ -55,9 +56,7 @@ func sample() Page {
 func written(t *testing.T, p Page) string {
 	t.Helper()
 	var out bytes.Buffer
-	if err := p.Write(&out); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, p.Write(&out))
 	return out.String()
 }
 

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 const (
@@ -37,20 +39,14 @@ func TestTimeline(t *testing.T) {
 	r := new(Rig)
 	for _, n := range []struct{ id, text string }{{"a", logOfA}, {"b", logOfB}} {
 		name := filepath.Join(t.TempDir(), n.id)
-		if err := os.WriteFile(name, []byte(n.text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(name, []byte(n.text), 0o600))
 		log, err := os.Open(name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer log.Close()
 		r.Nodes = append(r.Nodes, &Node{ID: n.id, log: log})
 	}
 	timeline, err := r.Timeline()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	at := func(seconds float64) time.Time {
 		return time.Date(2026, 12, 1, 14, 0, 0, int(seconds*1e9), time.UTC)
 	}

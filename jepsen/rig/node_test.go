@@ -7,15 +7,15 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A node takes a while to reject an unusable disk. Until then it runs without logging.
 func TestAwaitOpened(t *testing.T) {
 	dir := t.TempDir()
 	log, err := os.Create(filepath.Join(dir, "log"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer log.Close()
 	n := &Node{ID: "n1", log: log}
 	defer n.kill()
@@ -28,9 +28,7 @@ func TestAwaitOpened(t *testing.T) {
 	} {
 		n.kill()
 		n.program, n.args = "sh", []string{"-c", process.script}
-		if err := n.start(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, n.start())
 		n.awaitOpened(time.Minute)
 		if n.Running() != process.runs || n.opened() != process.runs {
 			t.Errorf("%s: runs %t, has started %t", process.script, n.Running(), n.opened())
@@ -38,9 +36,7 @@ func TestAwaitOpened(t *testing.T) {
 	}
 	timeline := Timeline{}
 	text, err := os.Open(log.Name())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer text.Close()
 	if err := timeline.read("n1", text); err != nil || len(timeline.Processes) != 2 ||
 		timeline.Processes[0].End.IsZero() || timeline.Processes[1].End.IsZero() {
@@ -51,20 +47,14 @@ func TestAwaitOpened(t *testing.T) {
 // A node's ready line has no timestamp, so the rig adds a mark with one.
 func TestReadyIsMarked(t *testing.T) {
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer log.Close()
 	n := &Node{ID: "n1", log: log, program: "echo", args: []string{"ready node=n1 listen=1"}}
-	if err := n.start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, n.start())
 	<-n.exited
 	timeline := Timeline{}
 	text, err := os.Open(log.Name())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer text.Close()
 	if err := timeline.read("n1", text); err != nil || len(timeline.Processes) != 1 ||
 		timeline.Processes[0].Ready.IsZero() {

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 const module = "github.com/lockd-io/lockd"
@@ -153,8 +155,11 @@ var layers = []layer{
 	{0, "internal/durable", nil},
 
 	// Only for tests.
+	{3, "jepsen/systemtest/assert", nil},
+	{4, "jepsen/systemtest/require", nil},
 	{5, "jepsen/systemtest/logtest", nil},
 	{5, "jepsen/systemtest/testsize", nil},
+	{5, "jepsen/systemtest/porttest", nil},
 	{45, "jepsen/systemtest/sessiontest", nil},
 	{5, "jepsen/systemtest/leaktest", []string{"go.uber.org/goleak"}},
 	{5, "fsm/story", []string{"github.com/cockroachdb/datadriven"}},

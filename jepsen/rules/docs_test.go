@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // eachFile visits the repository's files that have one of the suffixes. It skips .git, which
@@ -25,9 +27,7 @@ func eachFile(t *testing.T, visit func(path string, text []byte), suffixes ...st
 		visit(path, text)
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 }
 
 // Every test name in a document is an existing test, or a prefix of one.
@@ -40,24 +40,18 @@ func TestDocumentsNameTests(t *testing.T) {
 		}
 	}, "_test.go")
 	stories, err := filepath.Glob("fsm/story/*.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	story := make(map[string]bool)
 	for _, path := range stories {
 		story[strings.TrimSuffix(filepath.Base(path), ".txt")] = true
 	}
 	documents, err := filepath.Glob("docs/*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	named := regexp.MustCompile(`\b(Test[A-Z]\w+|Fuzz[A-Z]\w+)\b`)
 	stored := regexp.MustCompile("stor(?:y|ies|ybooks?) ((?:`\\w+`(?:, )?)+)")
 	for _, document := range append(documents, "README.md", "CONTRIBUTING.md", "jepsen/README.md") {
 		text, err := os.ReadFile(document)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for _, name := range named.FindAllString(string(text), -1) {
 			if !slices.ContainsFunc(there, func(test string) bool { return strings.HasPrefix(test, name) }) {
 				t.Errorf("%s: there is no %s", document, name)
@@ -83,9 +77,7 @@ func TestDocumentsNameFiles(t *testing.T) {
 		there = append(there, "/"+path)
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	named := regexp.MustCompile(
 		"`((?:[\\w.-]+/)*[\\w-]+\\.(?:go|proto)|(?:cluster|cmd|fsm|jepsen|lockapi|transport)/[\\w./-]*\\w)/?`")
 	eachFile(t, func(document string, text []byte) {
@@ -134,9 +126,7 @@ func TestLinks(t *testing.T) {
 // Every `make` target and WITH= value in a document or comment exists.
 func TestMakeTargets(t *testing.T) {
 	makefile, err := os.ReadFile("Makefile")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	there := make(map[string]bool)
 	for _, m := range regexp.MustCompile(`(?m)^([a-z/-]+) *[:=].*## `).FindAllSubmatch(makefile, -1) {
 		there[strings.TrimSuffix(string(m[1]), "/all")] = true

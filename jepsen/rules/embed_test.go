@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // embedded lists the third-party modules that a program with an embedded node may link or require.
@@ -58,9 +60,7 @@ func TestReadme(t *testing.T) {
 func TestEmbedding(t *testing.T) {
 	const page = "docs/embedding.md"
 	example, err := os.ReadFile("examples/embed/main.go")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if programs := programsOf(t, page); !slices.Equal(programs, []string{string(example)}) {
 		t.Errorf("%s does not show the program of examples/embed, or shows others", page)
 	}
@@ -69,9 +69,7 @@ func TestEmbedding(t *testing.T) {
 		t.Errorf("the program that embeds a node has %d lines; want at most 41", lines)
 	}
 	text, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if want := "\n    " + strings.Join(embedded, "\n    ") + "\n\n"; !strings.Contains(string(text), want) {
 		t.Errorf("%s does not list what is linked:%s", page, want)
 	}
@@ -96,9 +94,7 @@ func TestEmbedding(t *testing.T) {
 func programsOf(t *testing.T, page string) []string {
 	t.Helper()
 	text, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var programs []string
 	for i, part := range strings.Split(string(text), "```") {
 		if program, isGo := strings.CutPrefix(part, "go\n"); isGo && i%2 == 1 {
@@ -113,13 +109,9 @@ func programsOf(t *testing.T, page string) []string {
 func newModule(t *testing.T, program string) (dir string) {
 	t.Helper()
 	root, err := os.Getwd()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	sums, err := os.ReadFile("go.sum")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	dir = writeFiles(t, map[string]string{
 		"main.go": program,
 		"go.sum":  string(sums),
@@ -137,9 +129,7 @@ func writeFiles(t *testing.T, files map[string]string) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
 	for name, text := range files {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
 	return dir
 }
@@ -148,9 +138,7 @@ func writeFiles(t *testing.T, files map[string]string) (dir string) {
 func required(t *testing.T, dir string) []string {
 	t.Helper()
 	var mod struct{ Require []struct{ Path string } }
-	if err := json.Unmarshal([]byte(run(t, dir, "mod", "edit", "-json")), &mod); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, json.Unmarshal([]byte(run(t, dir, "mod", "edit", "-json")), &mod))
 	var paths []string
 	for _, r := range mod.Require {
 		paths = append(paths, r.Path)

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // impure lists the packages that fsm must not import. Every replica must reach the same state from
@@ -67,9 +69,8 @@ func TestMachineHasNoMapOrder(t *testing.T) {
 	}
 	lookup := func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) }
 	config := types.Config{Importer: importer.ForCompiler(fset, "gc", lookup)}
-	if _, err := config.Check(module+"/fsm", fset, parsed, info); err != nil {
-		t.Fatalf("fsm does not type-check: %v", err)
-	}
+	_, err := config.Check(module+"/fsm", fset, parsed, info)
+	require.NoError(t, err, "fsm does not type-check")
 	needed := map[string]bool{}
 	for _, f := range files {
 		for _, d := range f.ast.Decls {

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 const (
@@ -317,9 +319,7 @@ func leave() { f := 1; f = 2; use(g) }
 `
 	fset := token.NewFileSet()
 	parsed, err := parser.ParseFile(fset, "p.go", text, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var names []string
 	for _, id := range changed(&source{fset: fset, ast: parsed}) {
 		names = append(names, id.Name)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -72,9 +74,7 @@ func (s *scenario) newLockClient(at *node, ttl time.Duration) (*lockapi.Client, 
 	s.t.Helper()
 	w := &faultyBackend{Backend: at.Node}
 	c, err := lockapi.New(w, lockapi.Options{TTL: ttl, Label: "application"})
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, err)
 	return c, w
 }
 
@@ -126,9 +126,7 @@ func (s *scenario) delayedRenewalResponse() bool {
 	defer backend.route(s.nodes[0].Node, nil)
 	defer a.Close(s.ctx)
 	g, err := a.Mutex("x").Acquire(s.ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var mu sync.Mutex
 	var first struct {
 		fsm.Command
@@ -179,9 +177,7 @@ func TestOutageLongerThanLocalLease(t *testing.T) {
 	a, backend := s.newLockClient(s.nodes[0], ttl)
 	b := s.newClient(s.nodes[1], waitTimeout)
 	g, err := a.Mutex("x").Acquire(s.ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	believed := make(chan history.Belief, 1)
 	go func() { believed <- s.observe(1, g, waitTimeout) }() // start now, because stopping the nodes can be slow
 	w := b.wait(s.nodes[2], "x")
@@ -216,8 +212,6 @@ func TestOutageLongerThanLocalLease(t *testing.T) {
 	} else if err := other.Release(s.ctx); err != nil {
 		t.Error(err)
 	}
-	if err := a.Close(s.ctx); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, a.Close(s.ctx))
 	s.judge()
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/workload"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -146,9 +147,7 @@ func (w *queuedAcquire) awaitGrant(at *node) fsm.Result {
 	events, err := at.Attach(ctx, backend.Attachment{
 		Session: w.a.id, Incarnation: 1, Renewal: w.a.renewal, Secret: w.a.secret,
 	})
-	if err != nil {
-		w.a.s.t.Fatal(err)
-	}
+	require.NoError(w.a.s.t, err)
 	for o := range events {
 		if o.Kind == fsm.OutcomeGranted && o.Key.Seq == w.seq {
 			return w.a.granted(w.op, o.Result)
@@ -201,9 +200,7 @@ func (a *client) inspect(at *node, name string) fsm.LockView {
 	a.s.t.Helper()
 	op := a.call(at, history.Op{Kind: history.Inspect, Name: name})
 	v, err := at.Inspect(a.s.ctx, backend.Query{Name: name})
-	if err != nil {
-		a.s.t.Fatal(err)
-	}
+	require.NoError(a.s.t, err)
 	op.Holders = workload.Holders(v.Locks[0].Holders)
 	op.At = &history.Position{Index: uint64(v.Index)}
 	a.s.record.Return(op, history.OK, "")

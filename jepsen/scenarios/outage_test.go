@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // An acquire keeps its queue position, and its session survives, while the session sends more
@@ -80,7 +81,7 @@ func TestLeaderWithoutQuorumCountsNoTime(t *testing.T) {
 				s.close(n)
 			}
 		}
-		s.until("the leader to notice", func() bool { id, _ := leads.Leader(); return id == "" })
+		require.Eventually(s.t, "the leader to notice", func() bool { id, _ := leads.Leader(); return id == "" })
 		time.Sleep(ttl * 6 / 5)
 		for _, n := range s.nodes {
 			if n != leads {

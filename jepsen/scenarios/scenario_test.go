@@ -3,14 +3,14 @@ package scenarios
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"testing"
 	"time"
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 )
 
@@ -38,7 +38,7 @@ func newScenario(t *testing.T, tune ...func(*cluster.Config)) *scenario {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*waitTimeout)
 	s := &scenario{t: t, ctx: ctx, record: history.NewRecorder()}
-	addresses := freeAddresses(t, 3)
+	addresses := porttest.Addresses(t, 3)
 	for i, address := range addresses {
 		s.nodes = append(s.nodes, &node{cfg: cluster.Config{
 			ID: fmt.Sprintf("n%d", i+1), DataDir: t.TempDir(), Listen: address, Join: addresses, BootstrapExpect: 3,
@@ -61,29 +61,11 @@ func newScenario(t *testing.T, tune ...func(*cluster.Config)) *scenario {
 	return s
 }
 
-// freeAddresses returns addresses below the ephemeral port range, so that a node's port is still
-// free when it reopens.
-func freeAddresses(t *testing.T, n int) (all []string) {
-	t.Helper()
-	for port := 14000 + rand.IntN(6000); len(all) < n && port < 21000; port++ {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-		if err == nil {
-			all = append(all, l.Addr().String())
-			_ = l.Close()
-		}
-	}
-	if len(all) < n {
-		t.Fatal("no free ports")
-	}
-	return all
-}
-
 func (s *scenario) open(n *node) {
 	s.t.Helper()
 	var err error
-	if n.Node, err = cluster.Open(n.cfg); err != nil {
-		s.t.Fatal(err)
-	}
+	n.Node, err = cluster.Open(n.cfg)
+	require.NoError(s.t, err)
 }
 
 func (s *scenario) close(n *node) {
@@ -110,19 +92,10 @@ func (s *scenario) ready() {
 	}
 }
 
-func (s *scenario) until(what string, holds func() bool) {
-	s.t.Helper()
-	for deadline := time.Now().Add(waitTimeout); !holds(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			s.t.Fatalf("timed out waiting for %s", what)
-		}
-	}
-}
-
 // leader returns the node that reports itself as the leader.
 func (s *scenario) leader() (leads *node) {
 	s.t.Helper()
-	s.until("a leader", func() bool {
+	require.Eventually(s.t, "a leader", func() bool {
 		for _, n := range s.nodes {
 			if n.Node == nil {
 				continue
@@ -141,7 +114,7 @@ func (s *scenario) leader() (leads *node) {
 func (s *scenario) transferLeadership() {
 	s.t.Helper()
 	old := s.leader()
-	s.until("another leader", func() bool {
+	require.Eventually(s.t, "another leader", func() bool {
 		if id, _ := old.Leader(); id == old.cfg.ID {
 			_ = old.Transfer(s.ctx) // refused during another transfer, or if no node has caught up
 		}

@@ -11,30 +11,20 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"sync"
 	"testing"
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
-
-// A logBuffer collects the logs of all nodes.
-type logBuffer struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (l *logBuffer) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(b)
-}
 
 // A session's secret is enough to release its locks. It must not appear in any response, error or
 // log, and disks must store only its hash.
 func TestSecretsAreNotExposed(t *testing.T) {
-	logs := new(logBuffer)
+	logs := new(logtest.Buffer)
 	s := newScenario(t, func(c *cluster.Config) {
 		c.SnapshotBytes, c.TrailingLogs = 4<<10, 1
 		c.Logger = slog.New(slog.NewTextHandler(logs, &slog.HandlerOptions{Level: slog.LevelDebug}))
@@ -51,12 +41,10 @@ func TestSecretsAreNotExposed(t *testing.T) {
 			return
 		}
 		text, err := json.Marshal(what)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		fmt.Fprintf(shown, "%s %+v\n", text, what)
 	}
-	s.until("snapshots", func() bool {
+	require.Eventually(s.t, "snapshots", func() bool {
 		s.send(s.nodes[0], holder.numbered(fsm.Command{Op: fsm.OpRelease, Grant: 1 << 40}))
 		for _, n := range s.nodes {
 			if n.Metrics().SnapshotsTaken == 0 {
@@ -77,9 +65,7 @@ func TestSecretsAreNotExposed(t *testing.T) {
 	for _, n := range s.nodes {
 		s.close(n)
 	}
-	logs.mu.Lock() // a library may still log
-	defer logs.mu.Unlock()
-	checkAbsent(t, "in a log", logs.text.Bytes(), secrets)
+	checkAbsent(t, "in a log", []byte(logs.String()), secrets)
 	checkAbsent(t, "in a response", shown.Bytes(), secrets)
 	hashed := 0
 	for _, n := range s.nodes {
@@ -94,9 +80,7 @@ func TestSecretsAreNotExposed(t *testing.T) {
 			}
 			return err
 		})
-		if err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, err)
 	}
 	if hashed < 2*len(s.nodes) { // in each log and each snapshot
 		t.Errorf("the hash is in %d files: the search does not find what is there", hashed)

@@ -14,6 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -24,28 +27,22 @@ func TestPolicyChangesUnderClients(t *testing.T) {
 	dir := t.TempDir()
 	token, policy := filepath.Join(dir, "token"), filepath.Join(dir, "policy.yaml")
 	hash, err := lockd(t.Context(), "token", token)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	allow := func(right string) {
 		t.Helper()
 		writeFile(t, policy+".new",
 			fmt.Sprintf("identities:\n  - name: app\n    tokens: [%s]\n    rules: [{prefix: app/, rights: [%s]}]\n",
 				strings.Fields(hash)[1], right))
-		if err := os.Rename(policy+".new", policy); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.Rename(policy+".new", policy))
 	}
 	allow("acquire")
-	port := freePorts(t, 1)[0]
+	port := porttest.Port(t)
 	address := fmt.Sprintf("127.0.0.1:%d", port)
 	awaitReady(t, start(t, exec.Command(binary, "serve", "--node-id", "n1", "--data-dir", filepath.Join(dir, "data"),
 		"--listen", address,
 		"--bootstrap-expect", "1", "--policy", policy)))
 	client, err := lockapi.Open(t.Context(), "lockd://"+address+"?token-file="+token, lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer client.Close(t.Context())
 	redis := connectRedis(t, address)
 	if got := redis("AUTH " + strings.TrimSpace(readFile(t, token))); got != "+OK" {
@@ -53,9 +50,7 @@ func TestPolicyChangesUnderClients(t *testing.T) {
 	}
 
 	held, err := client.Mutex("app/held").Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	try := func() error {
 		grant, err := client.Mutex("app/x").Acquire(t.Context())
 		if err == nil {
@@ -65,7 +60,7 @@ func TestPolicyChangesUnderClients(t *testing.T) {
 	}
 	for round, right := range []string{"acquire", "read", "acquire", "read"} {
 		allow(right)
-		eventually(t, fmt.Sprintf("in round %d the client may %s", round, right), func() bool {
+		require.Eventually(t, fmt.Sprintf("in round %d the client may %s", round, right), func() bool {
 			err := try()
 			if err != nil && !errors.Is(err, lockapi.ErrForbidden) {
 				t.Fatalf("round %d: %v", round, err)
@@ -84,9 +79,7 @@ func TestPolicyChangesUnderClients(t *testing.T) {
 			t.Fatalf("round %d: the lock that was held is lost", round)
 		}
 	}
-	if err := held.Release(t.Context()); err != nil {
-		t.Errorf("release after losing the right to acquire: %v", err)
-	}
+	assert.NoError(t, held.Release(t.Context()), "release after losing the right to acquire")
 }
 
 // connectRedis returns a function that sends a line on one connection and returns the first line of
@@ -94,9 +87,7 @@ func TestPolicyChangesUnderClients(t *testing.T) {
 func connectRedis(t *testing.T, address string) func(line string) string {
 	t.Helper()
 	c, err := net.Dial("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { c.Close() })
 	answers := bufio.NewReader(c)
 	return func(line string) string {
@@ -106,9 +97,7 @@ func connectRedis(t *testing.T, address string) func(line string) string {
 			t.Fatal(err)
 		}
 		answer, err := answers.ReadString('\n')
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return strings.TrimSpace(answer)
 	}
 }

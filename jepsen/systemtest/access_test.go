@@ -12,6 +12,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // TestAccess exercises tokens and a policy with the programs that operators use. Every protocol
@@ -23,25 +26,21 @@ func TestAccess(t *testing.T) {
 	path := func(name string) string { return filepath.Join(dir, name) }
 	write := func(name, text string) {
 		t.Helper()
-		if err := os.WriteFile(path(name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(path(name), []byte(text), 0o600))
 	}
 	hash := func(name string) string {
 		t.Helper()
 		out, err := lockd(t.Context(), "token", path(name))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return strings.Fields(out)[1]
 	}
 	const policy = "identities:\n  - name: app\n    tokens: [%s]\n    rules: [{prefix: app/, rights: [%s]}]\n" +
 		"  - name: ops\n    tokens: [%s]\n    rules: [{prefix: \"\", rights: [release, admin]}]\n"
 	write("policy.yaml", fmt.Sprintf(policy, hash("app"), "acquire", hash("ops")))
-	address := fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1)[0])
+	address := porttest.Address(t)
 	node := start(t, exec.Command(binary, "serve", "--node-id", "n1", "--data-dir", path("data"), "--listen", address,
 		"--bootstrap-expect", "1", "--policy", path("policy.yaml"), "--audit-log", path("audit.log")))
-	eventually(t, "the node is ready", func() bool { return strings.Contains(node.out.String(), "ready ") })
+	require.Eventually(t, "the node is ready", func() bool { return strings.Contains(node.out.String(), "ready ") })
 
 	// token names the token file; "" sends none.
 	run := func(token string, args ...string) (code int, said string) {
@@ -60,9 +59,7 @@ func TestAccess(t *testing.T) {
 		return c.ProcessState.ExitCode(), string(out)
 	}
 	secret, err := os.ReadFile(path("app"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	token := strings.TrimSpace(string(secret))
 	redis := []string{"redis-cli", "--no-auth-warning", "-p", address[len("127.0.0.1:"):]}
 	etcdctl := []string{"etcdctl", "--endpoints", address, "--command-timeout", "20s"}
@@ -100,20 +97,18 @@ func TestAccess(t *testing.T) {
 	}
 
 	write("policy.yaml", fmt.Sprintf(policy, hash("app"), "read", hash("ops")))
-	eventually(t, "the new policy is in force", func() bool {
+	require.Eventually(t, "the new policy is in force", func() bool {
 		code, _ := run("app", binary, "run", "app/x", "--", "true")
 		return code == 77
 	})
 	write("policy.yaml", "identities:\n  - name: ap")
-	eventually(t, "the bad policy is logged", func() bool { return strings.Contains(node.log.String(), "half written") })
+	require.Eventually(t, "the bad policy is logged", func() bool { return strings.Contains(node.log.String(), "half written") })
 	if code, said := run("app", binary, "ls", "app/"); code != 0 {
 		t.Errorf("after a bad policy: %d\n%s", code, said)
 	}
 
 	text, err := os.ReadFile(path("audit.log"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	outcomes := make(map[string]bool)
 	for _, line := range strings.Split(strings.TrimSpace(string(text)), "\n") {
 		var l struct{ Time, Identity, Peer, Protocol, Action, Outcome, Reason string }

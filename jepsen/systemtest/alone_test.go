@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // Three nodes are each configured to bootstrap a single-node cluster and to join the other two, and
@@ -37,7 +39,7 @@ func clustersOfOne(t *testing.T, flag string) {
 		c.nodes[i].boot()
 		time.Sleep(rand.N(50 * time.Millisecond)) // nearly simultaneous, in any order
 	}
-	eventually(t, "each node bootstraps or logs why not", func() bool {
+	require.Eventually(t, "each node bootstraps or logs why not", func() bool {
 		for _, n := range c.nodes {
 			if n.logged("nodes could bootstrap")+n.logged("bootstrapping a cluster")+n.logged("waits to be added") == 0 {
 				return false
@@ -56,7 +58,7 @@ func clustersOfOne(t *testing.T, flag string) {
 		text, _ := os.ReadFile(inside) // the file does not exist before the first holder
 		return strings.Count(string(text), "in\n")
 	}
-	eventually(t, "all have tried", func() bool {
+	require.Eventually(t, "all have tried", func() bool {
 		over := entered()
 		for _, p := range clients {
 			if !p.running() {

@@ -11,7 +11,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/installed"
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/servers"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -28,15 +31,13 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the documentation tables t
 // table in docs/go.md matches each backend's capabilities.
 func TestBackends(t *testing.T) {
 	t.Parallel()
-	ports := servers.FreePorts(t, 2)
+	ports := []int{porttest.Port(t), porttest.Port(t)}
 	redis, etcd := fmt.Sprintf("127.0.0.1:%d", ports[0]), fmt.Sprintf("127.0.0.1:%d", ports[1])
 	servers.Launch(t, "redis-server", "--port", fmt.Sprint(ports[0]), "--save", "", "--dir", t.TempDir()).AwaitText(t,
 		"Ready to accept")
 	peer := fmt.Sprintf("http://127.0.0.1:%d", ports[1]+1)
 	server, err := installed.Cached("etcd", "etcd")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	servers.Launch(t, server, "--data-dir", filepath.Join(t.TempDir(), "etcd"),
 		"--listen-client-urls", "http://"+etcd, "--advertise-client-urls", "http://"+etcd,
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer).AwaitText(t,
@@ -65,13 +66,9 @@ func TestBackends(t *testing.T) {
 			t.Errorf("%s:\n%s", url, out)
 		}
 		backend, err := backend.Open(t.Context(), url)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		table += row(url, backend.Capabilities())
-		if err := backend.Close(); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, backend.Close())
 	}
 	checkTable(t, "../../docs/go.md", "| URL | fair queues |", table)
 }
@@ -90,9 +87,7 @@ func row(url string, c lockapi.Capabilities) string {
 func checkTable(t *testing.T, page, begin, table string) {
 	t.Helper()
 	text, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	before, rest, found := strings.Cut(string(text), begin)
 	old, after, _ := strings.Cut(begin+rest, "\n\n")
 	switch {
@@ -100,9 +95,7 @@ func checkTable(t *testing.T, page, begin, table string) {
 		t.Fatalf("%s has no table that begins with %q", page, begin)
 	case old+"\n" == table:
 	case *rewrite:
-		if err := os.WriteFile(page, []byte(before+table+"\n"+after), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(page, []byte(before+table+"\n"+after), 0o644))
 	default:
 		t.Errorf("the table in %s differs (write it with -args -rewrite):\n%s", page, table)
 	}

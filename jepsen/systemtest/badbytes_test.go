@@ -13,6 +13,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // sendBytes sends bytes to an address and returns how the connection ends.
@@ -34,9 +37,7 @@ func sendBytesAndClose(address string, b []byte) func(*testing.T) (string, strin
 func exchange(t *testing.T, address string, b []byte, closes bool) (string, string) {
 	t.Helper()
 	conn, err := net.Dial("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(waitTimeout))
 	_, _ = conn.Write(b) // the node might have closed the connection
@@ -83,9 +84,7 @@ func badBytes(t *testing.T, c *cluster) []refusal {
 		silent   = "without a response"
 	)
 	host, port, err := net.SplitHostPort(n.listen)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	gossip := net.JoinHostPort(host, fmt.Sprint(number(t, port)+1))
 	return []refusal{
 		{"random bytes", sendBytes(n.listen, noise), "closed", silent},
@@ -130,19 +129,17 @@ func badBytes(t *testing.T, c *cluster) []refusal {
 func (c *cluster) rejectedNode(key string) func(*testing.T) (string, string) {
 	return func(t *testing.T) (string, string) {
 		args := []string{"serve", "--node-id", "rejected", "--data-dir", t.TempDir(), "--log-level", "info",
-			"--listen", fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1)[0]), "--join", c.endpoints()}
+			"--listen", porttest.Address(t), "--join", c.endpoints()}
 		if key != "" {
 			file := filepath.Join(t.TempDir(), "secret")
 			writeFile(t, file, key)
-			if err := os.Chmod(file, 0o600); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.Chmod(file, 0o600))
 			args = append(args, "--gossip-key-file", file)
 		}
 		p := start(t, exec.Command(binary, args...))
 		line := awaitLine(t, p, "not a member yet", "the peer has a different cluster key")
 		var s status
-		eventually(t, "the cluster's status", func() bool { return query(&s, "status", "--endpoints", c.endpoints()) == nil })
+		require.Eventually(t, "the cluster's status", func() bool { return query(&s, "status", "--endpoints", c.endpoints()) == nil })
 		if len(s.Nodes) != 3 {
 			t.Errorf("the cluster has now %+v", s.Nodes)
 		}
@@ -154,7 +151,7 @@ func (c *cluster) rejectedNode(key string) func(*testing.T) (string, string) {
 // awaitLine waits for a log line that contains both strings, and returns it.
 func awaitLine(t *testing.T, p *process, one, two string) (found string) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("the log says %q and %q", one, two), func() bool {
+	require.Eventually(t, fmt.Sprintf("the log says %q and %q", one, two), func() bool {
 		for line := range strings.Lines(p.log.String()) {
 			if strings.Contains(line, one) && strings.Contains(line, two) {
 				found = line

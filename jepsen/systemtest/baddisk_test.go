@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -65,9 +67,7 @@ func fillLog(t *testing.T, p *process, port int, says string) {
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	client, err := lockapi.Open(ctx, fmt.Sprintf("lockd://127.0.0.1:%d", port), lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	// A node with a full disk does not respond.
 	within := func(do func(context.Context)) {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
@@ -87,14 +87,12 @@ func fillLog(t *testing.T, p *process, port int, says string) {
 // badNodes starts nodes with unusable directories, ports and flags. Each must report the cause and
 // the remedy, and change nothing.
 func badNodes(t *testing.T) []refusal {
-	port := freePorts(t, 1)[0]
+	port := porttest.Port(t)
 	damage := func(file string, spoil func(b []byte) []byte) func(*testing.T) (string, string) {
 		return func(t *testing.T) (string, string) {
 			dir := stoppedNode(t, port)
 			path := filepath.Join(dir, file)
-			if err := os.WriteFile(path, spoil([]byte(readFile(t, path))), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.WriteFile(path, spoil([]byte(readFile(t, path))), 0o600))
 			defer checkUnchanged(t, dir)()
 			return command(singleNode(dir, port)...)(t)
 		}
@@ -102,18 +100,14 @@ func badNodes(t *testing.T) []refusal {
 	without := func(file string) func(*testing.T) (string, string) {
 		return func(t *testing.T) (string, string) {
 			dir := stoppedNode(t, port)
-			if err := os.RemoveAll(filepath.Join(dir, file)); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.RemoveAll(filepath.Join(dir, file)))
 			return command(singleNode(dir, port)...)(t)
 		}
 	}
 	occupied := func(port int) func(*testing.T) (string, string) {
 		return func(t *testing.T) (string, string) {
 			l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			defer l.Close()
 			at := port - port%2
 			return command(singleNode(filepath.Join(t.TempDir(), "data"), at)...)(t)
@@ -174,7 +168,7 @@ func badNodes(t *testing.T) []refusal {
 			p := start(t, exec.Command(binary, singleNode(dir, port)...))
 			awaitReady(t, p)
 			defer p.kill()
-			return command(singleNode(dir, freePorts(t, 1)[0])...)(t)
+			return command(singleNode(dir, porttest.Port(t))...)(t)
 		}, "exit 1", "another process"},
 		{"a directory with other files", func(t *testing.T) (string, string) {
 			dir := t.TempDir()

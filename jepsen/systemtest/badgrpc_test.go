@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
@@ -60,9 +61,7 @@ func badGRPC(c *cluster) []refusal {
 func (c *cluster) dial(t *testing.T) *remote.Backend {
 	t.Helper()
 	b, err := remote.Open(strings.Split(c.endpoints(), ","), remote.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = b.Close() })
 	return b
 }
@@ -122,9 +121,7 @@ func (bytesCodec) Name() string                    { return "proto" }
 func (c *cluster) conn(t *testing.T) *grpc.ClientConn {
 	t.Helper()
 	conn, err := grpc.NewClient(c.nodes[1].listen, grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	return conn
 }
@@ -172,17 +169,11 @@ func (c *cluster) reflectionClient(t *testing.T) (string, string) {
 func reflected(t *testing.T, conn *grpc.ClientConn) ([]string, *protoregistry.Files) {
 	t.Helper()
 	stream, err := reflection.NewServerReflectionClient(conn).ServerReflectionInfo(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	asked := func(ask *reflection.ServerReflectionRequest) *reflection.ServerReflectionResponse {
-		if err := stream.Send(ask); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, stream.Send(ask))
 		answer, err := stream.Recv()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return answer
 	}
 	var names []string
@@ -195,14 +186,10 @@ func reflected(t *testing.T, conn *grpc.ClientConn) ([]string, *protoregistry.Fi
 	for _, b := range asked(
 		&reflection.ServerReflectionRequest{MessageRequest: symbol}).GetFileDescriptorResponse().GetFileDescriptorProto() {
 		var file descriptorpb.FileDescriptorProto
-		if err := proto.Unmarshal(b, &file); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, proto.Unmarshal(b, &file))
 		set.File = append(set.File, &file)
 	}
 	files, err := protodesc.NewFiles(&set)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return names, files
 }

@@ -17,6 +17,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -34,9 +35,7 @@ func TestBadInput(t *testing.T) {
 	t.Parallel()
 	key := filepath.Join(t.TempDir(), "secret")
 	writeFile(t, key, "this cluster's, 0123456789")
-	if err := os.Chmod(key, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Chmod(key, 0o600))
 	c := startCluster(t, "--gossip-key-file", key)
 	h := c.holdBefore(t)
 	var table strings.Builder
@@ -97,7 +96,7 @@ func (c *cluster) holdBefore(t *testing.T) *heldBefore {
 		args = append(args, name, "--", "sh", "-c", fmt.Sprintf("while [ ! -e %s ]; do sleep 0.1; done", done))
 		h.holders = append(h.holders, c.run(args...))
 		h.release = append(h.release, func() { writeFile(t, done, "") })
-		eventually(t, name+" is held", func() bool { return len(c.show(name).Holders) == 1 })
+		require.Eventually(t, name+" is held", func() bool { return len(c.show(name).Holders) == 1 })
 		h.before[name] = c.show(name)
 	}
 	return h
@@ -227,9 +226,7 @@ func badGrants(c *cluster) []refusal {
 func (c *cluster) client(t *testing.T) *lockapi.Client {
 	t.Helper()
 	client, err := lockapi.Open(t.Context(), "lockd://"+c.endpoints(), lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = client.Close(context.Background()) })
 	return client
 }
@@ -241,7 +238,7 @@ func (c *cluster) ended(t *testing.T) *lockapi.Grant {
 	t.Helper()
 	m := c.client(t).Mutex("fenced").WithMaxHold(1500 * time.Millisecond)
 	var g *lockapi.Grant
-	eventually(t, "a grant whose response arrives in time", func() (inTime bool) {
+	require.Eventually(t, "a grant whose response arrives in time", func() (inTime bool) {
 		var err error
 		if g, err = m.Acquire(t.Context()); err != nil && !errors.Is(err, lockapi.ErrLost) {
 			t.Fatal(err)
@@ -262,12 +259,8 @@ func (c *cluster) releaseEnded(t *testing.T) (string, string) {
 
 func (c *cluster) releaseTwice(t *testing.T) (string, string) {
 	g, err := c.client(t).Mutex("twice").Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := g.Release(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, g.Release(t.Context()))
 	if err := g.Release(t.Context()); err != nil {
 		return "?", err.Error()
 	}

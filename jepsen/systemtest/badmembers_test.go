@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"path/filepath"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // badMembers returns membership changes that must be rejected. key is the cluster key file.
@@ -14,25 +17,24 @@ func badMembers(t *testing.T, c *cluster, key string) []refusal {
 		return c.unchanged(command(append([]string{"members", "--endpoints", c.endpoints()}, args...)...))
 	}
 	follower := c.followers()[0]
-	others := freePorts(t, 3)
-	address := func(i int) string { return fmt.Sprintf("127.0.0.1:%d", others[i]) }
-	startSingleNode(t, address(0), "--gossip-key-file", key)
-	startSingleNode(t, address(1))
+	others := porttest.Addresses(t, 3)
+	startSingleNode(t, others[0], "--gossip-key-file", key)
+	startSingleNode(t, others[1])
 	return []refusal{
 		{"removing an unknown id", members("remove", "n9"), "exit 1", `no member is named "n9": the members are n1, n2, n3`},
 		{"promoting an unknown id", members("promote", "n9"), "exit 1", `no member is named "n9"`},
-		{"replacing an unknown id", members("replace", "n9", "n4", address(2)), "exit 1", `no member is named "n9"`},
+		{"replacing an unknown id", members("replace", "n9", "n4", others[2]), "exit 1", `no member is named "n9"`},
 		{"transferring leadership to an unknown id", members("transfer", "--to", "n9"), "exit 1", `no member is named "n9"`},
 		{"promoting a voter", members("promote", "n1"), "exit 1", "is already a voter"},
-		{"adding a member", members("add", "n1", address(2)), "exit 1", "is already a member"},
+		{"adding a member", members("add", "n1", others[2]), "exit 1", "is already a member"},
 		{"adding a member's address", members("add", "n4", follower.listen), "exit 1", "cannot share an address"},
 		{"replacing a node by itself while it lives", members("replace", "n1", "n1", c.nodes[0].listen), "exit 1",
 			"is alive: stop it"},
-		{"adding a node of another cluster", members("add", "n1x", address(0)), "exit 1", "belongs to another cluster"},
-		{"adding a node with another key", members("add", "n1x", address(1)), "exit 1", "--gossip-key-file"},
+		{"adding a node of another cluster", members("add", "n1x", others[0]), "exit 1", "belongs to another cluster"},
+		{"adding a node with another key", members("add", "n1x", others[1]), "exit 1", "--gossip-key-file"},
 		{"an address without a port", members("add", "n4", "10.0.0.4"), "exit 64", "not HOST:PORT"},
-		{"an id with a space", members("add", "n 4", address(2)), "exit 64", "are allowed"},
-		{"a node without a leader", withoutLeader(address(2)), "exit 1", "refused: no leader is known"},
+		{"an id with a space", members("add", "n 4", others[2]), "exit 64", "are allowed"},
+		{"a node without a leader", withoutLeader(others[2]), "exit 1", "refused: no leader is known"},
 	}
 }
 
@@ -40,7 +42,7 @@ func badMembers(t *testing.T, c *cluster, key string) []refusal {
 func (c *cluster) unchanged(try func(*testing.T) (string, string)) func(*testing.T) (string, string) {
 	list := func(t *testing.T) string {
 		var s status
-		eventually(t, "the list of members", func() bool {
+		require.Eventually(t, "the list of members", func() bool {
 			return query(&s, "status", "--endpoints", c.endpoints()) == nil && s.Leader != ""
 		})
 		return fmt.Sprintf("%+v", s.Nodes)
@@ -62,7 +64,7 @@ func withoutLeader(address string) func(*testing.T) (string, string) {
 			args: []string{"--node-id", "n1", "--data-dir", filepath.Join(t.TempDir(), "data"),
 				"--listen", address, "--join", "127.0.0.1:1", "--bootstrap-expect", "3"}}
 		n.boot()
-		eventually(t, "it responds", func() bool { return query(new(status), "status", "--endpoints", address) == nil })
+		require.Eventually(t, "it responds", func() bool { return query(new(status), "status", "--endpoints", address) == nil })
 		return command("members", "--endpoints", address, "--timeout", "5s", "remove", "n2")(t)
 	}
 }

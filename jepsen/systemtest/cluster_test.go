@@ -5,16 +5,15 @@ package systemtest
 import (
 	"cmp"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -28,7 +27,7 @@ type node struct {
 	// program is the binary to run; "" for the current build.
 	program string
 	args    []string
-	logs    []*output // of all its processes
+	logs    []*logtest.Buffer // of all its processes
 }
 
 // boot starts the node.
@@ -54,46 +53,11 @@ type cluster struct {
 	nodes []*node
 }
 
-// Tests run in parallel, so ports are never reused.
-var (
-	firstPort  = 20000 + 2*rand.IntN(2000)
-	portsGiven atomic.Int64
-)
-
-// freePorts returns unused ports below the ephemeral range, so that they are still free when a node
-// restarts. The next port after each is also free, for gossip.
-func freePorts(t *testing.T, n int) []int {
-	t.Helper()
-	var ports []int
-	for len(ports) < n {
-		port := firstPort + 2*int(portsGiven.Add(1))
-		if port >= 32000 {
-			t.Fatal("no free ports")
-		}
-		if free(port) && free(port+1) {
-			ports = append(ports, port)
-		}
-	}
-	return ports
-}
-
-func free(port int) bool {
-	l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
-	if err != nil {
-		return false
-	}
-	_ = l.Close()
-	return true
-}
-
 // prepareCluster returns three nodes that are not started.
 func prepareCluster(t *testing.T, flags ...string) *cluster {
 	t.Helper()
 	c := &cluster{t: t}
-	var addresses []string
-	for _, port := range freePorts(t, 3) {
-		addresses = append(addresses, net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
-	}
+	addresses := porttest.Addresses(t, 3)
 	for i, address := range addresses {
 		id := fmt.Sprintf("n%d", i+1)
 		n := &node{t: t, id: id, listen: address, args: append([]string{
@@ -135,7 +99,7 @@ func (c *cluster) endpoints() string {
 func (c *cluster) leader() *node {
 	c.t.Helper()
 	var found *node
-	eventually(c.t, "a leader", func() bool {
+	require.Eventually(c.t, "a leader", func() bool {
 		for _, asked := range c.nodes {
 			if !asked.running() {
 				continue
@@ -171,7 +135,7 @@ func (c *cluster) followers() []*node {
 func (c *cluster) show(name string) lockState {
 	c.t.Helper()
 	var s lockState
-	eventually(c.t, "show "+name, func() bool {
+	require.Eventually(c.t, "show "+name, func() bool {
 		s = lockState{}
 		return query(&s, "show", name, "--endpoints", c.endpoints()) == nil
 	})
@@ -187,7 +151,7 @@ func (c *cluster) run(args ...string) *process {
 // awaitReady waits until a node reports that it is ready.
 func awaitReady(t *testing.T, node *process) {
 	t.Helper()
-	eventually(t, "the node is ready", func() bool { return strings.Contains(node.out.String(), "ready node=") })
+	require.Eventually(t, "the node is ready", func() bool { return strings.Contains(node.out.String(), "ready node=") })
 }
 
 // longNames returns the maximum number of names for an acquire, each of maximum length.

@@ -5,6 +5,8 @@ package systemtest
 import (
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A trial is a cluster, the flags for its clients, and the faults to inject while they run.
@@ -48,7 +50,7 @@ func killLeaders(t *testing.T) trial {
 
 func killLeaderTwice(c *cluster, progress func() int) {
 	for _, at := range []int{turns / 4, turns / 2} {
-		eventually(c.t, "progress", func() bool { return progress() >= at })
+		require.Eventually(c.t, "progress", func() bool { return progress() >= at })
 		leader := c.leader()
 		leader.kill()
 		c.t.Logf("killed the leader %s at %d", leader.id, progress())
@@ -64,10 +66,10 @@ func installedSnapshot(t *testing.T) trial {
 	away := c.followers()[0]
 	away.kill()
 	faults := func(progress func() int) {
-		eventually(t, "progress", func() bool { return progress() >= turns/2 })
+		require.Eventually(t, "progress", func() bool { return progress() >= turns/2 })
 		before := away.logged("snapshot restored")
 		away.boot()
-		eventually(t, away.id+" installs a snapshot", func() bool { return away.logged("snapshot restored") > before })
+		require.Eventually(t, away.id+" installs a snapshot", func() bool { return away.logged("snapshot restored") > before })
 		t.Logf("%s came back through a snapshot at %d", away.id, progress())
 		leader := c.leader()
 		leader.kill()

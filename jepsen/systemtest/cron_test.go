@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // Three hosts start the same job in turn, as if their clocks were skewed. It runs once, and the
@@ -34,9 +36,9 @@ func TestCronOnSeveralHosts(t *testing.T) {
 	}
 	const backup = "backup"
 	dies := c.run("--ttl", "500ms", "--at-least", "1h", backup, "--", "sleep", "600")
-	eventually(t, "it holds "+backup, func() bool { return len(c.show(backup).Holders) == 1 })
+	require.Eventually(t, "it holds "+backup, func() bool { return len(c.show(backup).Holders) == 1 })
 	dies.kill()
-	eventually(t, "its session to end", func() bool {
+	require.Eventually(t, "its session to end", func() bool {
 		h := c.show(backup).Holders
 		return len(h) == 1 && h[0].Session == "0"
 	})

@@ -13,6 +13,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -30,7 +33,7 @@ type crowd struct {
 	t       *testing.T
 	clients []*lockapi.Client
 	locks   [crowdNames]guarded
-	log     output
+	log     logtest.Buffer
 	calls   context.Context // for all calls; canceled only if the test fails
 	stop    context.CancelFunc
 	done    sync.WaitGroup
@@ -65,9 +68,7 @@ func startCrowd(c *cluster) *crowd {
 			url += "?spread=1" // use any node, not only the leader
 		}
 		client, err := lockapi.Open(ctx, url, lockapi.Options{Label: fmt.Sprint("client", i), Logger: log.With("client", i)})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		k.clients = append(k.clients, client)
 	}
 	for i, client := range k.clients {
@@ -163,7 +164,7 @@ func (k *crowd) awaitGrants() {
 	for i := range k.locks {
 		before[i] = k.locks[i].grants.Load()
 	}
-	eventually(k.t, "every name is granted", func() bool {
+	require.Eventually(k.t, "every name is granted", func() bool {
 		for i := range k.locks {
 			if k.locks[i].grants.Load() == before[i] {
 				return false
@@ -181,9 +182,7 @@ func (k *crowd) end() {
 	sessions := map[fsm.SessionID]bool{}
 	for _, client := range k.clients {
 		sessions[fsm.SessionID(client.Session())] = true
-		if err := client.Close(k.calls); err != nil {
-			k.t.Errorf("close: %v", err)
-		}
+		assert.NoError(k.t, client.Close(k.calls), "close")
 	}
 	if len(sessions) != len(k.clients) || sessions[0] {
 		k.t.Errorf("%d clients have %d sessions", len(k.clients), len(sessions))

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // Each of a node's files is corrupted in turn, by a bit flip or truncation, except raft.db, which
@@ -26,12 +28,10 @@ func TestDamagedNode(t *testing.T) {
 		if err == nil {
 			err = grant.Release(ctx)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 	}
 	lock()
-	eventually(t, "the node has two snapshots", func() bool {
+	require.Eventually(t, "the node has two snapshots", func() bool {
 		lock()
 		found, err := filepath.Glob(filepath.Join(bad.dataDir(), "snapshots", "*[0-9]"))
 		return err == nil && len(found) == 2
@@ -76,9 +76,7 @@ func TestDamagedNode(t *testing.T) {
 			sound := map[string][]byte{}
 			for _, path := range found { // all of them: one good snapshot plus the log would suffice
 				sound[path] = []byte(readFile(t, path))
-				if err := os.WriteFile(path, d.spoil(bytes.Clone(sound[path])), 0o600); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, os.WriteFile(path, d.spoil(bytes.Clone(sound[path])), 0o600))
 			}
 			bad.boot()
 			code := bad.wait(t)
@@ -87,9 +85,7 @@ func TestDamagedNode(t *testing.T) {
 			}
 			lock()
 			for path, content := range sound {
-				if err := os.WriteFile(path, content, 0o600); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, os.WriteFile(path, content, 0o600))
 			}
 		})
 	}
@@ -101,9 +97,7 @@ func TestDamagedNode(t *testing.T) {
 		t.Fatalf("exit %d", code)
 	}
 	// Recover the node as the error messages advise.
-	if err := os.RemoveAll(bad.dataDir()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.RemoveAll(bad.dataDir()))
 	bad.boot()
 	c.members("replace", bad.id, bad.id, bad.listen)
 	awaitReady(t, bad.process)

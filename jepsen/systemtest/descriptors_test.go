@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -37,9 +38,7 @@ func TestFewDescriptors(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*waitTimeout)
 	defer cancel()
 	client, err := lockapi.Open(ctx, "lockd://"+c.endpoints(), lockapi.Options{TTL: time.Minute})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer client.Close(ctx)
 	names := longNames("")
 	write := func(what string, met func() bool) {
@@ -127,8 +126,6 @@ func openIdleConnections(t *testing.T, address string) {
 func gossipOf(t *testing.T, listen string) string {
 	t.Helper()
 	at, err := net.ResolveTCPAddr("tcp", listen)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return fmt.Sprintf("%s:%d", at.IP, at.Port+1)
 }

@@ -11,6 +11,8 @@ import (
 	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A nameServer is a DNS server for a settable map of names to IPv4 addresses.
@@ -85,8 +87,6 @@ func (w *network) listenUDP(host int, address string) (conn net.PacketConn) {
 		}
 		opened <- err
 	}()
-	if err := <-opened; err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, <-opened)
 	return conn
 }

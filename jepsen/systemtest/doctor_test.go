@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
@@ -40,7 +41,7 @@ func TestDoctor(t *testing.T) {
 		t.Helper()
 		var now []string
 		defer func() { t.Logf("%s: %q", what, now) }()
-		eventually(t, "the doctor says of "+what+": "+strings.Join(want, ", "), func() bool {
+		require.Eventually(t, "the doctor says of "+what+": "+strings.Join(want, ", "), func() bool {
 			now = says()
 			return slices.Equal(now, want)
 		})

@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 const electionTTL = 10 * time.Second
@@ -29,7 +31,7 @@ func holdLocks(c *cluster, n int) *heldLocks {
 		name := fmt.Sprintf("kept%d", i)
 		holder, _, release := c.holdingRun(name, electionTTL.String())
 		waiter := c.run("--ttl", electionTTL.String(), name, "--", "true")
-		eventually(c.t, "a client waits for "+name, func() bool { return len(c.show(name).Waiters) == 1 })
+		require.Eventually(c.t, "a client waits for "+name, func() bool { return len(c.show(name).Waiters) == 1 })
 		k.names, k.before = append(k.names, name), append(k.before, c.show(name))
 		k.holders, k.waiters, k.release = append(k.holders, holder), append(k.waiters, waiter), append(k.release, release)
 	}
@@ -96,7 +98,7 @@ func TestStoppedLeaderCostsNoSession(t *testing.T) {
 		}
 	}
 	leader.signal(syscall.SIGCONT)
-	eventually(t, leader.id+" follows", func() bool {
+	require.Eventually(t, leader.id+" follows", func() bool {
 		var s status
 		return query(&s, "status", "--endpoints", leader.listen) == nil && s.Leader != "" && s.Leader != leader.id
 	})
@@ -114,11 +116,11 @@ func TestTTLAcrossElection(t *testing.T) {
 		holder, _, _ := c.holdingRun(name, ttl.String())
 		file := filepath.Join(t.TempDir(), "granted")
 		next := c.run(name, "--", "sh", "-c", "date +%s%N > "+file)
-		eventually(t, "the next one waits", func() bool { return len(c.show(name).Waiters) == 1 })
+		require.Eventually(t, "the next one waits", func() bool { return len(c.show(name).Waiters) == 1 })
 		holder.signal(syscall.SIGSTOP)
 		var asked time.Time
 		var left time.Duration
-		eventually(t, "a quarter of the TTL is left", func() bool {
+		require.Eventually(t, "a quarter of the TTL is left", func() bool {
 			asked = time.Now()
 			left = c.expiresIn(name)
 			return left < ttl/4
@@ -137,7 +139,7 @@ func TestTTLAcrossElection(t *testing.T) {
 		}
 		leader.boot()
 		holder.kill()
-		eventually(t, leader.id+" is ready", func() bool { return leader.running() && c.alive() == 3 })
+		require.Eventually(t, leader.id+" is ready", func() bool { return leader.running() && c.alive() == 3 })
 	}
 }
 
@@ -164,7 +166,7 @@ func (c *cluster) expiresIn(name string) time.Duration {
 			ExpiresInMS int64 `json:"expires_in_ms"`
 		} `json:"holders"`
 	}
-	eventually(c.t, "the holder of "+name, func() bool {
+	require.Eventually(c.t, "the holder of "+name, func() bool {
 		return query(&s, "show", name, "--endpoints", c.endpoints()) == nil && len(s.Holders) == 1
 	})
 	return time.Duration(s.Holders[0].ExpiresInMS) * time.Millisecond

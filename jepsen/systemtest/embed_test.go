@@ -8,6 +8,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // Three processes of examples/embed form a cluster, and each increments a counter file 25 times
@@ -19,15 +22,12 @@ func TestEmbeddedNodes(t *testing.T) {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	var addresses []string
-	for _, port := range freePorts(t, 3) {
-		addresses = append(addresses, fmt.Sprintf("127.0.0.1:%d", port))
-	}
+	addresses := porttest.Addresses(t, 3)
 	file := filepath.Join(dir, "counter")
 	writeFile(t, file, "0")
 	for i, listen := range addresses {
 		id := fmt.Sprintf("n%d", i+1)
 		start(t, exec.Command(program, id, filepath.Join(dir, id), listen, strings.Join(addresses, ","), file))
 	}
-	eventually(t, "all have incremented it", func() bool { return strings.TrimSpace(readFile(t, file)) == "75" })
+	require.Eventually(t, "all have incremented it", func() bool { return strings.TrimSpace(readFile(t, file)) == "75" })
 }

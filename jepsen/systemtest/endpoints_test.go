@@ -11,6 +11,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // startSingleNode starts a single-node cluster and waits until it is ready.
@@ -29,10 +32,10 @@ func startSingleNode(t *testing.T, address string, flags ...string) *node {
 func TestEndpointsOfSeveralClusters(t *testing.T) {
 	c := &cluster{t: t}
 	var ids []string
-	for _, port := range freePorts(t, 3) {
-		n := startSingleNode(t, fmt.Sprintf("127.0.0.1:%d", port))
+	for range 3 {
+		n := startSingleNode(t, porttest.Address(t))
 		var s status
-		eventually(t, "its status", func() bool { return query(&s, "status", "--endpoints", n.listen) == nil })
+		require.Eventually(t, "its status", func() bool { return query(&s, "status", "--endpoints", n.listen) == nil })
 		c.nodes, ids = append(c.nodes, n), append(ids, s.ClusterID)
 	}
 	inside := filepath.Join(t.TempDir(), "inside")
@@ -105,7 +108,7 @@ func TestNameWithAnUnresponsiveAddress(t *testing.T) {
 
 // Endpoint lists can contain IPv6 addresses, or a mix of IPv4 and IPv6.
 func TestEndpointsOfIPv6(t *testing.T) {
-	port := freePorts(t, 2)
+	port := []int{porttest.Port(t), porttest.Port(t)}
 	n := startSingleNode(t, fmt.Sprintf("[::1]:%d", port[0]))
 	for _, endpoints := range []string{
 		n.listen, n.listen + "," + fmt.Sprintf("[::1]:%d", port[1]), fmt.Sprintf("127.0.0.1:%d,", port[1]) + n.listen,

@@ -6,7 +6,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,12 +13,15 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // startNode starts a single-node cluster.
 func startNode(t *testing.T, flags ...string) *node {
 	t.Helper()
-	n := &node{t: t, id: "n1", listen: net.JoinHostPort("127.0.0.1", strconv.Itoa(freePorts(t, 1)[0]))}
+	n := &node{t: t, id: "n1", listen: porttest.Address(t)}
 	n.args = append([]string{
 		"--node-id", n.id, "--data-dir", filepath.Join(t.TempDir(), n.id), "--listen", n.listen, "--bootstrap-expect", "1",
 	}, flags...)
@@ -79,7 +81,7 @@ func TestEtcdWaysToLock(t *testing.T) {
 		curl(t, n, "/v3/lease/revoke", fmt.Sprintf(`{"ID":%q}`, lease))
 		holder := start(t, exec.Command(binary, "run", "--endpoints", n.listen, name, "--", "sh", "-c",
 			"echo held; exec sleep 600"))
-		eventually(t, "`lockd run` has the lock", func() bool { return holder.out.String() != "" })
+		require.Eventually(t, "`lockd run` has the lock", func() bool { return holder.out.String() != "" })
 		if made, _ := lock(name); made {
 			t.Errorf("%s: an etcd client got the lock of `lockd run`", c.compare)
 		}
@@ -95,13 +97,9 @@ func twoClients(t *testing.T) (flags []string, alice, bob string) {
 	client := func(name string) (hash, header string) {
 		file := filepath.Join(dir, name)
 		out, err := lockd(t.Context(), "token", file)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		token, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return strings.Fields(out)[1], "Authorization: Bearer " + strings.TrimSpace(string(token))
 	}
 	hashOfAlice, alice := client("alice")
@@ -110,9 +108,7 @@ func twoClients(t *testing.T) (flags []string, alice, bob string) {
 	text := fmt.Sprintf("identities:\n  - {name: alice, tokens: [%s], rules: [{prefix: jobs/, rights: [acquire]}]}\n"+
 		"  - {name: bob, tokens: [%s], rules: [{prefix: jobs/6, rights: [acquire, release]}, {prefix: jobs/7, "+
 		"rights: [acquire]}]}\n", hashOfAlice, hashOfBob)
-	if err := os.WriteFile(policy, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(policy, []byte(text), 0o600))
 	return []string{"--policy", policy}, alice, bob
 }
 
@@ -130,9 +126,7 @@ func TestEtcdRightsOfALock(t *testing.T) {
 	n := startNode(t, flags...)
 	lease := etcdLease(t, n, alice)
 	id, err := strconv.ParseInt(lease, 10, 64)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	place, decimal := fmt.Sprintf("jobs/%x", id), "jobs/"+lease
 	if status, answer := curl(t, n, "/v3/lock/lock", fmt.Sprintf(`{"name":%q,"lease":%q}`, key("jobs"), lease),
 		alice); status != "200" {
@@ -177,7 +171,7 @@ func TestEtcdRightsAtANodeThatIsBehind(t *testing.T) {
 	c := startCluster(t, flags...)
 	first := c.nodes[0]
 	var leader string
-	eventually(t, "a leader", func() bool {
+	require.Eventually(t, "a leader", func() bool {
 		out, err := exec.Command("curl", "-sS", "-H", alice, "http://"+first.listen+"/v1/status").Output()
 		var s status
 		if err == nil && json.Unmarshal(out, &s) == nil {
@@ -201,7 +195,7 @@ func TestEtcdRightsAtANodeThatIsBehind(t *testing.T) {
 	}
 	asked := start(t, exec.Command("curl",
 		append([]string{"-v"}, curlArgs(behind, "/v3/lease/revoke", fmt.Sprintf(`{"ID":%q}`, lease), bob)...)...))
-	eventually(t, "bob's request is sent", func() bool { return strings.Contains(asked.log.String(), "> POST") })
+	require.Eventually(t, "bob's request is sent", func() bool { return strings.Contains(asked.log.String(), "> POST") })
 	behind.signal(syscall.SIGCONT)
 	if asked.wait(t); strings.HasSuffix(asked.out.String(), "#200") {
 		t.Errorf("bob ends the lease of alice: %s", asked.out.String())

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/console"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // roundsEnv names the variable that sets how many times tests try to produce two holders.
@@ -72,13 +73,9 @@ func runRounds(t *testing.T, test func(r *overlapRound)) {
 func sharedDir(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "beside")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	if err := os.Chmod(dir, 0o777); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Chmod(dir, 0o777))
 	return dir
 }
 
@@ -99,7 +96,7 @@ func (r *overlapRound) startNext() *process {
 
 func (r *overlapRound) await(what string, met func() bool) {
 	r.Helper()
-	eventually(r.T, fmt.Sprintf("%s: %s", r.name(), what), met)
+	require.Eventually(r.T, fmt.Sprintf("%s: %s", r.name(), what), met)
 }
 
 // writes reports whether the first holder has written.
@@ -246,16 +243,10 @@ const unprivileged = 65534
 func setUID(t *testing.T, dir string) string {
 	t.Helper()
 	setpriv, err := exec.LookPath("setpriv")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	path := filepath.Join(dir, "like-sudo")
-	if err := os.WriteFile(path, []byte(readFile(t, setpriv)), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Chmod(path, 0o755|os.ModeSetuid); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(path, []byte(readFile(t, setpriv)), 0o755))
+	require.NoError(t, os.Chmod(path, 0o755|os.ModeSetuid))
 	return path
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -14,21 +15,15 @@ import (
 func latency(t *testing.T, n *node, name string) time.Duration {
 	t.Helper()
 	client, err := lockapi.Open(t.Context(), "lockd://"+n.listen+"?spread=1", lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer client.Close(t.Context())
 	var all []time.Duration
 	for range 300 {
 		begun := time.Now()
 		grant, err := client.Mutex(name).Acquire(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		all = append(all, time.Since(begun))
-		if err := grant.Release(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, grant.Release(t.Context()))
 	}
 	slices.Sort(all)
 	return all[len(all)/2]

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A network has a namespace for each host, and one bridge.
@@ -140,7 +142,7 @@ func TestFormationInSplitViews(t *testing.T) {
 		return ids, leaders
 	}
 	var ids, leaders map[string]int
-	eventually(t, "three nodes are members and know one leader", func() bool { // two during an election
+	require.Eventually(t, "three nodes are members and know one leader", func() bool { // two during an election
 		ids, leaders = members()
 		return len(ids) > 0 && largest(ids) >= 3 && (len(leaders) == 1 || len(ids) > 1)
 	})
@@ -168,7 +170,7 @@ func TestBootstrapNodeAloneGrantsNothing(t *testing.T) {
 		n.boot()
 	}
 	founder, others := c.nodes[0], c.nodes[1:]
-	eventually(t, "n1 bootstraps the cluster", func() bool { return founder.logged("bootstrapping a cluster") > 0 })
+	require.Eventually(t, "n1 bootstraps the cluster", func() bool { return founder.logged("bootstrapping a cluster") > 0 })
 	for _, n := range others {
 		n.signal(syscall.SIGKILL)
 	}

@@ -18,6 +18,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -61,13 +63,13 @@ func TestFullDisks(t *testing.T) {
 
 	first := c.leader()
 	makeRoomOnFirst := eatDisk(t, disks[first])
-	eventually(t, "the node with the full disk gives up the leadership", func() bool { return c.leader() != first })
-	eventually(t, "it cannot store more", func() bool { return strings.Contains(says(first), "stores nothing") })
+	require.Eventually(t, "the node with the full disk gives up the leadership", func() bool { return c.leader() != first })
+	require.Eventually(t, "it cannot store more", func() bool { return strings.Contains(says(first), "stores nothing") })
 	w.grants(50)
 
 	second := c.leader()
 	makeRoomOnSecond := eatDisk(t, disks[second])
-	eventually(t, "the second cannot store more", func() bool { return strings.Contains(says(second), "stores nothing") })
+	require.Eventually(t, "the second cannot store more", func() bool { return strings.Contains(says(second), "stores nothing") })
 	before := w.count.Load()
 	time.Sleep(3 * time.Second) // let in-flight requests finish
 	during := w.count.Load()
@@ -88,7 +90,7 @@ func TestFullDisks(t *testing.T) {
 	}
 	release()
 	for _, n := range c.nodes {
-		eventually(t, n.id+" has space, and what the others have", func() bool {
+		require.Eventually(t, n.id+" has space, and what the others have", func() bool {
 			var own, leader status
 			return query(&own, "status", "--endpoints", n.listen) == nil &&
 				query(&leader, "status", "--endpoints", c.leader().listen) == nil &&
@@ -104,9 +106,7 @@ func TestFullDisks(t *testing.T) {
 func eatDisk(t *testing.T, disk string) (giveBack func()) {
 	t.Helper()
 	file, err := os.Create(filepath.Join(disk, "filler"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	stop, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(stopped)
@@ -126,9 +126,7 @@ func eatDisk(t *testing.T, disk string) (giveBack func()) {
 	giveBack = sync.OnceFunc(func() {
 		close(stop)
 		<-stopped
-		if err := errors.Join(file.Close(), os.Remove(file.Name())); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, errors.Join(file.Close(), os.Remove(file.Name())))
 	})
 	t.Cleanup(giveBack)
 	return giveBack
@@ -144,9 +142,7 @@ type longWorkload struct {
 func startLongWorkload(t *testing.T, c *cluster) *longWorkload {
 	w, ctx := &longWorkload{t: t}, context.Background()
 	client, err := lockapi.Open(ctx, "lockd://"+c.endpoints(), lockapi.Options{TTL: 5 * time.Minute})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(ctx)
 	var mu sync.Mutex // guards errs
 	var errs []error
@@ -193,5 +189,5 @@ func startLongWorkload(t *testing.T, c *cluster) *longWorkload {
 func (w *longWorkload) grants(n int64) {
 	w.t.Helper()
 	until := w.count.Load() + n
-	eventually(w.t, fmt.Sprintf("%d further grants", n), func() bool { return w.count.Load() >= until })
+	require.Eventually(w.t, fmt.Sprintf("%d further grants", n), func() bool { return w.count.Load() >= until })
 }

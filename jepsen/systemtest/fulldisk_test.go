@@ -13,6 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -22,15 +24,13 @@ func TestSnapshotOnAFullDisk(t *testing.T) {
 	disk := t.TempDir()
 	must(t, "mount", "-t", "tmpfs", "-o", "size=32m", "tmpfs", disk)
 	t.Cleanup(func() { must(t, "umount", disk) })
-	port, data := freePorts(t, 1)[0], filepath.Join(disk, "data")
+	port, data := porttest.Port(t), filepath.Join(disk, "data")
 	n := start(t, exec.Command(binary, singleNode(data, port, "--snapshot-interval", "200ms", "--log-level", "info")...))
 	awaitReady(t, n)
 	fillDisk(t, disk, 48<<10)
 
 	client, err := lockapi.Open(t.Context(), fmt.Sprintf("lockd://127.0.0.1:%d", port), lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer client.Close(t.Context())
 	for i := range 8 { // 32 KiB of names each, which all go into a snapshot
 		if _, err := client.All(longNames(fmt.Sprint(i, "/"))...).Acquire(t.Context()); err != nil {
@@ -42,21 +42,17 @@ func TestSnapshotOnAFullDisk(t *testing.T) {
 			t.Log(tail(n.log.String(), 30))
 		}
 	})
-	eventually(t, "a snapshot fails", func() bool { return strings.Contains(n.log.String(), "failed to take snapshot") })
+	require.Eventually(t, "a snapshot fails", func() bool { return strings.Contains(n.log.String(), "failed to take snapshot") })
 	snapshots := func(ending string) []string {
 		found, err := filepath.Glob(filepath.Join(data, "snapshots", "*"+ending))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return found
 	}
 	// Each retry briefly creates a file.
-	eventually(t, "nothing is left of it", func() bool { return len(snapshots(".tmp")) == 0 })
+	require.Eventually(t, "nothing is left of it", func() bool { return len(snapshots(".tmp")) == 0 })
 	before := snapshots("[0-9]") // one might predate the full disk
-	if err := os.Remove(filepath.Join(disk, "filler")); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "a snapshot is taken", func() bool {
+	require.NoError(t, os.Remove(filepath.Join(disk, "filler")))
+	require.Eventually(t, "a snapshot is taken", func() bool {
 		return slices.ContainsFunc(snapshots("[0-9]"), func(taken string) bool { return !slices.Contains(before, taken) })
 	})
 	if !n.running() {
@@ -68,15 +64,11 @@ func TestSnapshotOnAFullDisk(t *testing.T) {
 func fillDisk(t *testing.T, disk string, left int64) {
 	t.Helper()
 	file, err := os.Create(filepath.Join(disk, "filler"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer file.Close()
-	eventually(t, "the disk is full", func() bool { // the node can write concurrently
+	require.Eventually(t, "the disk is full", func() bool { // the node can write concurrently
 		var free unix.Statfs_t
-		if err := unix.Statfs(disk, &free); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, unix.Statfs(disk, &free))
 		return unix.Fallocate(int(file.Fd()), 0, 0, int64(free.Bavail)*free.Bsize-left) == nil
 	})
 }

@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A person holds a lock manually, and a process and then a second person wait for it while the
@@ -21,7 +23,7 @@ func TestHoldOutlivesItsLeader(t *testing.T) {
 		t.Fatal(p.log.String())
 	}
 	waiting := func(n int) {
-		eventually(t, "all wait", func() bool { return len(c.show("deploy").Waiters) >= n })
+		require.Eventually(t, "all wait", func() bool { return len(c.show("deploy").Waiters) >= n })
 	}
 	job := c.run("deploy", "--", "echo", "deployed")
 	waiting(1)

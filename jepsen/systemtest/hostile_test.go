@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
@@ -35,9 +36,7 @@ func TestHostileClients(t *testing.T) {
 	policy := "identities:\n"
 	for who, prefix := range map[string]string{"mallory": "m/", "worker": "w/"} {
 		out, err := lockd(t.Context(), "token", filepath.Join(dir, who))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		policy += fmt.Sprintf("  - {name: %s, tokens: [%s], rules: [{prefix: %s, rights: [acquire]}]}\n",
 			who, strings.Fields(out)[1], prefix)
 	}

@@ -8,13 +8,15 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // curl posts JSON and returns the HTTP status and the response. "-X" and a method can follow the
 // headers. It retries a request that a paused node rejected as late.
 func curl(t *testing.T, n *node, path, body string, headers ...string) (status string, answer map[string]any) {
 	t.Helper()
-	eventually(t, path+" is not too late", func() bool {
+	require.Eventually(t, path+" is not too late", func() bool {
 		status, answer = curlOnce(t, n, path, body, headers...)
 		return answer["code"] != "late"
 	})
@@ -49,13 +51,11 @@ func curlArgs(n *node, path, body string, headers ...string) []string {
 // The metrics show one leader, and cross-origin web pages cannot get a lock.
 func TestCurlMetricsAndOrigin(t *testing.T) {
 	c := startCluster(t)
-	eventually(t, "one of three leads, by their own count", func() bool {
+	require.Eventually(t, "one of three leads, by their own count", func() bool {
 		leaders := 0
 		for _, n := range c.nodes {
 			out, err := exec.Command("curl", "-sSf", "http://"+n.listen+"/metrics").Output()
-			if err != nil {
-				t.Fatalf("curl /metrics: %v", err)
-			}
+			require.NoError(t, err, "curl /metrics")
 			text := "\n" + string(out)
 			if strings.Contains(text, "\nlockd_leader 1\n") {
 				leaders++
@@ -109,7 +109,7 @@ func TestCurlSession(t *testing.T) {
 	want("200", c.nodes[1], mine+"release", "{"+named+"}", own)
 	want("200", c.nodes[2], mine+"acquire", fmt.Sprintf(`{"session":%q}`, long["session"]), own)
 	want("200", c.nodes[0], "/v1/sessions/"+long["session"].(string), "", own, "-X", "DELETE")
-	eventually(t, "a session that was ended holds nothing", func() bool { return len(c.show("mine").Holders) == 0 })
+	require.Eventually(t, "a session that was ended holds nothing", func() bool { return len(c.show("mine").Holders) == 0 })
 }
 
 // A lock is acquired, extended and released through all three nodes. A retry with the same key
@@ -126,9 +126,9 @@ func TestCurlLocks(t *testing.T) {
 	}
 	want("409", c.nodes[2], acquire, `{"max_hold_ms":60000}`)
 	waiter := start(t, exec.Command("curl", curlArgs(c.nodes[2], acquire, `{"max_hold_ms":60000,"wait_ms":60000}`)...))
-	eventually(t, "curl waits", func() bool { return len(c.show("by/curl").Waiters) == 1 })
+	require.Eventually(t, "curl waits", func() bool { return len(c.show("by/curl").Waiters) == 1 })
 	waiter.kill()
-	eventually(t, "it has left the queue", func() bool { return len(c.show("by/curl").Waiters) == 0 })
+	require.Eventually(t, "it has left the queue", func() bool { return len(c.show("by/curl").Waiters) == 0 })
 
 	grant := fmt.Sprintf(`{"grant":%q}`, first["grant"])
 	want("200", c.nodes[1], "/v1/locks/by%2Fcurl/extend", fmt.Sprintf(`{"grant":%q,"max_hold_ms":120000}`, first["grant"]))
@@ -139,12 +139,12 @@ func TestCurlLocks(t *testing.T) {
 	leader.boot()
 
 	want("200", other, acquire, `{"max_hold_ms":500}`)
-	eventually(t, "the hold expires", func() bool { return len(c.show("by/curl").Holders) == 0 })
+	require.Eventually(t, "the hold expires", func() bool { return len(c.show("by/curl").Holders) == 0 })
 
 	opened := want("200", other, "/v1/sessions", `{"ttl_ms":10000,"label":"curl"}`)
 	secret := "Lockd-Session-Secret: " + opened["secret"].(string)
 	want("200", other, acquire, fmt.Sprintf(`{"session":%q}`, opened["session"]), secret)
 	want("200", other, "/v1/sessions/"+opened["session"].(string)+"/renew", "{}", secret)
-	eventually(t, "a session that is not renewed has lost it", func() bool { return len(c.show("by/curl").Holders) == 0 })
+	require.Eventually(t, "a session that is not renewed has lost it", func() bool { return len(c.show("by/curl").Holders) == 0 })
 	want("404", other, "/v1/sessions/"+opened["session"].(string)+"/renew", "{}", secret)
 }

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/certs"
 )
@@ -149,9 +150,7 @@ func (i intruder) bootOf(t *testing.T, n *node, as certs.Files, who transport.Id
 	t.Helper()
 	i.files, i.identity, i.address, i.boot = as, who, address, strings.Repeat("1", 32)
 	c, err := i.dial(n.listen, transport.KindControl)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer c.Close()
 	from, why, err := i.ask(c, "identify")
 	if err != nil || why.Reason != "" || from.Boot == "" {

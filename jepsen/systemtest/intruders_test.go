@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/certs"
 )
@@ -110,7 +111,7 @@ func TestIntruders(t *testing.T) {
 	}
 	checkTable(t, matrixPage, matrixHeading, table)
 	var s status
-	eventually(t, "the status", func() bool { return query(&s, "status", "--endpoints", c.endpoints()) == nil })
+	require.Eventually(t, "the status", func() bool { return query(&s, "status", "--endpoints", c.endpoints()) == nil })
 	if len(s.Nodes) != 3 {
 		t.Errorf("the members: %v", s.Nodes)
 	}
@@ -218,14 +219,11 @@ func stolenSession(t *testing.T, c *secureCluster, at string) []string {
 func identityIn(t *testing.T, dir string) (id transport.Identity) {
 	t.Helper()
 	var file struct{ Identity report }
-	if err := json.Unmarshal([]byte(readFile(t, filepath.Join(dir, "identity.json"))), &file); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, json.Unmarshal([]byte(readFile(t, filepath.Join(dir, "identity.json"))), &file))
 	saved := file.Identity
 	id.ID = saved.ID
-	if _, err := fmt.Sscanf(saved.Instance, "%16x%16x", &id.Instance.Hi, &id.Instance.Lo); err != nil {
-		t.Fatal(err)
-	}
+	_, err := fmt.Sscanf(saved.Instance, "%16x%16x", &id.Instance.Hi, &id.Instance.Lo)
+	require.NoError(t, err)
 	var cluster []byte
 	if _, err := fmt.Sscanf(saved.Cluster, "%x", &cluster); err != nil || copy(id.Cluster[:], cluster) != len(id.Cluster) {
 		t.Fatalf("cluster %q: %v", saved.Cluster, err)

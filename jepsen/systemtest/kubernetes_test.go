@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // Pods change addresses: all together, then by swapping them, even while DNS still has the old
@@ -23,7 +25,7 @@ func TestPodsWithOtherAddresses(t *testing.T) {
 	}
 	held := p.client("run", "--ttl", "120s", "held", "--", "sh", "-c", "echo in; while ! test -e "+done+
 		"; do sleep 0.1; done")
-	eventually(t, "the lock is held", func() bool { return strings.Contains(held.out.String(), "in") })
+	require.Eventually(t, "the lock is held", func() bool { return strings.Contains(held.out.String(), "in") })
 	before := p.state()
 	unchanged := func(what string) {
 		t.Helper()
@@ -98,9 +100,7 @@ func TestPodsFromOutside(t *testing.T) {
 	}
 	lost := p.nodes[1]
 	lost.kill()
-	if err := os.RemoveAll(filepath.Join(p.dir, lost.id)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.RemoveAll(filepath.Join(p.dir, lost.id)))
 	p.place(1, 4, 3)
 	lost.boot()
 	p.publish()

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // The programs in examples/http exclude each other and get distinct tokens, even when the leader
@@ -19,7 +21,7 @@ func TestLanguages(t *testing.T) {
 		{"node", "../../examples/http/lock.mjs"}, {"python3", "../../examples/http/lock.py"}} {
 		all = append(all, start(t, exec.Command(command[0], append(command[1:], c.endpoints(), "a/b")...)))
 	}
-	eventually(t, "one has the lock", func() bool {
+	require.Eventually(t, "one has the lock", func() bool {
 		return slices.ContainsFunc(all, func(p *process) bool { return strings.Contains(p.out.String(), "step 0") })
 	})
 	leader := c.leader()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -44,18 +45,16 @@ func installWhileANodeIsDown(t *testing.T) bool {
 	t.Logf("%d MiB of names are held after %v", *largeState, time.Since(start).Round(time.Second))
 	snapshots := func(n *node) int {
 		found, err := filepath.Glob(filepath.Join(n.dataDir(), "snapshots", "*"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return len(found)
 	}
 	var before status
-	eventually(t, "a status", func() bool { return query(&before, "status", "--endpoints", leader.listen) == nil })
+	require.Eventually(t, "a status", func() bool { return query(&before, "status", "--endpoints", leader.listen) == nil })
 
 	installed := snapshots(behind)
 	start = time.Now()
 	behind.boot()
-	eventually(t, "the snapshot arrives", func() bool { return snapshots(behind) > installed })
+	require.Eventually(t, "the snapshot arrives", func() bool { return snapshots(behind) > installed })
 	down.kill()
 	deadline := start.Add(10 * time.Minute) // a large one takes longer than waitTimeout
 	for done := false; !done && time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
@@ -64,11 +63,10 @@ func installWhileANodeIsDown(t *testing.T) bool {
 	took := time.Since(start)
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
-	if _, err := openClient(t, c).Mutex("after").Acquire(ctx); err != nil {
-		t.Fatal(err)
-	}
+	_, err := openClient(t, c).Mutex("after").Acquire(ctx)
+	require.NoError(t, err)
 	var after status
-	eventually(t, "a status", func() bool { return query(&after, "status", "--endpoints", leader.listen) == nil })
+	require.Eventually(t, "a status", func() bool { return query(&after, "status", "--endpoints", leader.listen) == nil })
 	t.Logf("installed %v after the start of the node; most memory: leader %s, installing node %s",
 		took.Round(10*time.Millisecond), peak(t, leader), peak(t, behind))
 	if after.Leader != before.Leader || after.Term != before.Term {
@@ -90,9 +88,7 @@ func holdMany(t *testing.T, c *cluster, bytes int) {
 	defer clients.Wait()
 	for first := 0; first < acquires; first += perSession {
 		client, err := lockapi.Open(t.Context(), "lockd://"+c.endpoints(), lockapi.Options{TTL: time.Hour})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for worker := range 4 {
 			clients.Go(func() {
 				for i := first + worker; i < min(first+perSession, acquires); i += 4 {

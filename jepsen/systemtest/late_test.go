@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
@@ -25,9 +26,7 @@ const redisClientTimeout = 3 * time.Second
 func sends(t *testing.T, address, text string) (answer func() string) {
 	t.Helper()
 	c, err := net.Dial("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { c.Close() })
 	if _, err := fmt.Fprint(c, text); err != nil {
 		t.Fatal(err)
@@ -36,9 +35,7 @@ func sends(t *testing.T, address, text string) (answer func() string) {
 		t.Helper()
 		_ = c.SetDeadline(time.Now().Add(waitTimeout))
 		line, err := bufio.NewReader(c).ReadString('\n')
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return strings.TrimSpace(line)
 	}
 }
@@ -47,9 +44,7 @@ func sends(t *testing.T, address, text string) (answer func() string) {
 func operates(t *testing.T, address, name string) (send func() (answer func() string)) {
 	t.Helper()
 	conn, err := grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { conn.Close() })
 	operator := lockdv1.NewOperatorClient(conn)
 	if _, err := operator.ForceRelease(t.Context(), &lockdv1.ForceReleaseRequest{Name: "unused"}); err != nil {
@@ -123,7 +118,7 @@ func TestStoppedNodeExecutesNothingLate(t *testing.T) {
 			}
 			// The node serves new requests.
 			again := connectRedis(t, slow.listen)
-			eventually(t, "the node executes what comes now", func() bool { return again("set new v nx px 600000") == "+OK" })
+			require.Eventually(t, "the node executes what comes now", func() bool { return again("set new v nx px 600000") == "+OK" })
 		})
 	}
 }

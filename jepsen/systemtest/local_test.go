@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/local"
 )
@@ -43,15 +45,13 @@ func localLocksOnAFullDisk(t *testing.T, disk string) {
 		return start(t, exec.Command(binary, append([]string{"run", "--backend", url}, args...)...))
 	}
 	holder := run("held", "--", "sh", "-c", "echo holds; exec sleep 1000")
-	eventually(t, "it holds", func() bool { return holder.out.String() != "" })
+	require.Eventually(t, "it holds", func() bool { return holder.out.String() != "" })
 	fillDisk(t, disk, 1<<20)
 	if newcomer := run("free", "--", "true"); newcomer.wait(t) != 0 {
 		t.Errorf("a new process on a full disk: %s", newcomer.log.String())
 	}
 	client, err := lockapi.Open(t.Context(), url, lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer client.Close(t.Context())
 	use := func(within time.Duration) error {
 		ctx, cancel := context.WithTimeout(t.Context(), within)
@@ -62,7 +62,7 @@ func localLocksOnAFullDisk(t *testing.T, disk string) {
 		}
 		return err
 	}
-	eventually(t, "the log is full", func() bool {
+	require.Eventually(t, "the log is full", func() bool {
 		for err = nil; err == nil; {
 			err = use(time.Second)
 		}
@@ -75,12 +75,8 @@ func localLocksOnAFullDisk(t *testing.T, disk string) {
 	if !holder.running() {
 		t.Fatalf("the holder has ended: %s", holder.log.String())
 	}
-	if err := os.Remove(filepath.Join(disk, "filler")); err != nil {
-		t.Fatal(err)
-	}
-	if err := use(waitTimeout); err != nil {
-		t.Error(err)
-	}
+	require.NoError(t, os.Remove(filepath.Join(disk, "filler")))
+	assert.NoError(t, use(waitTimeout))
 	if _, err := client.Mutex("held").TryAcquire(t.Context()); !errors.Is(err, lockapi.ErrNotAcquired) {
 		t.Errorf("the lock that was held all the time: %v", err)
 	}
@@ -114,7 +110,7 @@ func TestLocalLocksOfAGroup(t *testing.T) {
 	const group, one, two, stranger = 54000, 54001, 54002, 54003
 	_, run := sharedDirectory(t, "root", "54000", "2770")
 	holder := run(one, group, "x", "--", "sh", "-c", "echo holds; exec sleep 1000")
-	eventually(t, "it holds", func() bool { return holder.out.String() != "" || !holder.running() })
+	require.Eventually(t, "it holds", func() bool { return holder.out.String() != "" || !holder.running() })
 	if p, code := tried(t, func() *process { return run(two, group, "--wait", "0", "x", "--", "true") }); code != 75 {
 		t.Errorf("the other user: %s", p.log.String())
 	}
@@ -135,12 +131,10 @@ func TestLocalLocksOfAUserAndRoot(t *testing.T) {
 	const user = 54001
 	dir, run := sharedDirectory(t, "54001", "54001", "700")
 	client, err := lockapi.Open(t.Context(), "local://"+dir, lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer client.Close(t.Context())
 	holder := run(user, user, "x", "--", "sh", "-c", "echo holds; exec sleep 1000")
-	eventually(t, "it holds", func() bool { return holder.out.String() != "" || !holder.running() })
+	require.Eventually(t, "it holds", func() bool { return holder.out.String() != "" || !holder.running() })
 	for first := ""; ; {
 		logs, err := filepath.Glob(filepath.Join(dir, "log.*"))
 		if err != nil || len(logs) == 0 {
@@ -156,9 +150,7 @@ func TestLocalLocksOfAUserAndRoot(t *testing.T) {
 			if err == nil {
 				err = g.Release(t.Context())
 			}
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 		}
 	}
 	if p, code := tried(t, func() *process { return run(user, user, "--wait", "0", "x", "--", "true") }); code != 75 {

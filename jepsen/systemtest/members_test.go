@@ -10,6 +10,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // membersRoundsDefault is how many times TestMembersChangeUnderLoad runs all changes.
@@ -18,7 +21,7 @@ const membersRoundsDefault = 1
 // prepare returns an unstarted node that will find the cluster and wait to be added.
 func (c *cluster) prepare(id string) *node {
 	c.t.Helper()
-	address := fmt.Sprintf("127.0.0.1:%d", freePorts(c.t, 1)[0])
+	address := porttest.Address(c.t)
 	return &node{t: c.t, id: id, listen: address, args: []string{
 		"--node-id", id, "--data-dir", filepath.Join(c.t.TempDir(), id), "--listen", address, "--join", c.endpoints(),
 	}}
@@ -90,7 +93,7 @@ func (c *cluster) returnWiped(n *node) {
 	c.t.Helper()
 	c.lose(n)
 	command := startIn(c.t, nil, "members", "--endpoints", c.endpoints(), "replace", n.id, n.id, n.listen)
-	eventually(c.t, "the cluster waits for it", func() bool {
+	require.Eventually(c.t, "the cluster waits for it", func() bool {
 		return strings.Contains(command.out.String(), "check that it is running")
 	})
 	n.boot()
@@ -105,9 +108,7 @@ func (c *cluster) returnWiped(n *node) {
 func (c *cluster) lose(n *node) {
 	c.t.Helper()
 	n.kill()
-	if err := os.RemoveAll(n.dataDir()); err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, os.RemoveAll(n.dataDir()))
 	c.drop(n)
 	c.awaitDead(n.id)
 }
@@ -115,7 +116,7 @@ func (c *cluster) lose(n *node) {
 // awaitDead waits until the leader reports a node as down.
 func (c *cluster) awaitDead(id string) {
 	c.t.Helper()
-	eventually(c.t, id+" is reported as down", func() bool {
+	require.Eventually(c.t, id+" is reported as down", func() bool {
 		var s status
 		if query(&s, "status", "--endpoints", c.endpoints()) != nil || s.Leader == "" {
 			return false

@@ -4,7 +4,6 @@ package systemtest
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -18,6 +17,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/redis/mirror/redistest"
 	_ "github.com/lockd-io/lockd/lockapi/remote"
@@ -52,7 +53,7 @@ func (c *counter) increment() error {
 func startGuarded(t *testing.T, server *redistest.Server, flags ...string) *cluster {
 	t.Helper()
 	c := startCluster(t, append(flags, "--mirror", server.URL(), "--guard", "lock:")...)
-	eventually(t, "names are guarded", func() bool { return c.leader().logged("mirroring locks to Redis") > 0 })
+	require.Eventually(t, "names are guarded", func() bool { return c.leader().logged("mirroring locks to Redis") > 0 })
 	return c
 }
 
@@ -89,9 +90,7 @@ func (l *redisLock) unlock(ctx context.Context) {
 func (c *cluster) openClient() *lockapi.Client {
 	c.t.Helper()
 	client, err := lockapi.Open(context.Background(), "lockd://"+c.endpoints(), lockapi.Options{})
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, err)
 	c.t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		defer cancel()
@@ -141,17 +140,13 @@ func TestMigration(t *testing.T) {
 					return
 				}
 				moved.Add(1)
-				if err := grant.Release(ctx); err != nil {
-					t.Error(err)
-				}
+				assert.NoError(t, grant.Release(ctx))
 			}
-			if err := client.Close(ctx); err != nil {
-				t.Error(err)
-			}
+			assert.NoError(t, client.Close(ctx))
 		})
 	}
 	reached := func(share int64) {
-		eventually(t, "progress", func() bool { return number.done.Load() >= total*share/8 || t.Failed() })
+		require.Eventually(t, "progress", func() bool { return number.done.Load() >= total*share/8 || t.Failed() })
 		t.Logf("after %v: %d increments, %d by Redis clients, %d by lockd clients",
 			time.Since(began).Round(time.Millisecond), number.done.Load(), old.Load(), moved.Load())
 	}
@@ -180,9 +175,7 @@ func TestGuardedLockOutlivesItsLeader(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*waitTimeout)
 	defer cancel()
 	grant, err := c.openClient().Mutex("lock:a").Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	key := server.Client.Get(ctx, "lock:a").Val()
 	c.leader().kill()
 	for began := time.Now(); time.Since(began) < 2*hold; time.Sleep(50 * time.Millisecond) {
@@ -194,10 +187,8 @@ func TestGuardedLockOutlivesItsLeader(t *testing.T) {
 			t.Fatalf("after %v: the grant ended because of: %v", time.Since(began), context.Cause(grant.Context()))
 		}
 	}
-	if err := grant.Release(ctx); err != nil {
-		t.Error(err)
-	}
-	eventually(t, "the key is deleted", func() bool { return server.Client.Exists(ctx, "lock:a").Val() == 0 })
+	assert.NoError(t, grant.Release(ctx))
+	require.Eventually(t, "the key is deleted", func() bool { return server.Client.Exists(ctx, "lock:a").Val() == 0 })
 }
 
 // TestRedisForgets measures how long a held lock's key is missing after Redis restarts without
@@ -208,15 +199,13 @@ func TestRedisForgets(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*waitTimeout)
 	defer cancel()
 	grant, err := c.openClient().Mutex("lock:a").Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var missing []time.Duration
 	for range 10 {
 		server.Kill()
 		server.Restart()
 		answers := time.Now()
-		eventually(t, "the key is set again", func() bool { return server.Client.Exists(ctx, "lock:a").Val() == 1 })
+		require.Eventually(t, "the key is set again", func() bool { return server.Client.Exists(ctx, "lock:a").Val() == 1 })
 		missing = append(missing, time.Since(answers))
 	}
 	slices.Sort(missing)
@@ -236,26 +225,19 @@ func TestRedisIsPaused(t *testing.T) {
 	defer cancel()
 	client := c.openClient()
 	guarded, err := client.Mutex("lock:a").Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	server.Pause()
 	defer server.Continue()
 	cycles := 0
 	for guarded.Valid() {
 		grant, err := client.Mutex("other").Acquire(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := grant.Release(ctx); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
+		require.NoError(t, grant.Release(ctx))
 		cycles++
 	}
 	t.Logf("%d locks were acquired and released meanwhile", cycles)
-	if _, err := client.Mutex("lock:b").TryAcquire(ctx); !errors.Is(err, lockapi.ErrUnavailable) {
-		t.Errorf("an attempt to get a guarded lock: %v", err)
-	}
+	_, err = client.Mutex("lock:b").TryAcquire(ctx)
+	assert.ErrorIs(t, err, lockapi.ErrUnavailable, "an attempt to get a guarded lock")
 	for _, wait := range []string{"0", "2s"} {
 		if p := c.run("--wait", wait, "lock:b", "--", "true"); p.wait(t) != 69 {
 			t.Errorf("run --wait %s does not say that the lock service is unavailable:\n%s", wait, p.log.String())
@@ -263,10 +245,6 @@ func TestRedisIsPaused(t *testing.T) {
 	}
 	server.Continue()
 	again, err := client.Mutex("lock:a").Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := again.Release(ctx); err != nil {
-		t.Error(err)
-	}
+	require.NoError(t, err)
+	assert.NoError(t, again.Release(ctx))
 }

@@ -10,6 +10,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // token runs a command under a lock and returns its token.
@@ -44,7 +47,7 @@ func (n *node) moveTo(address, join string) {
 // awaitAddresses waits until every node reports all nodes as alive at their current addresses.
 func (c *cluster) awaitAddresses() {
 	c.t.Helper()
-	eventually(c.t, "all nodes know each other's addresses", func() bool {
+	require.Eventually(c.t, "all nodes know each other's addresses", func() bool {
 		for _, asked := range c.nodes {
 			var s status
 			if query(&s, "status", "--endpoints", asked.listen) != nil || s.Leader == "" || len(s.Nodes) != len(c.nodes) {
@@ -68,7 +71,7 @@ func TestMoved(t *testing.T) {
 	n := c.followers()[0]
 	n.signal(syscall.SIGTERM)
 	n.wait(t)
-	n.moveTo(fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1)[0]), c.endpoints())
+	n.moveTo(porttest.Address(t), c.endpoints())
 	n.args = append(n.args, "--moved")
 	n.boot()
 	c.awaitAddresses()
@@ -116,7 +119,7 @@ func TestUndeclaredMoveIsRefused(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "copy")
 		must(t, "cp", "-a", copied, dir)
 		duplicate := &node{t: t, id: n.id, args: append([]string{}, n.args...)}
-		duplicate.moveTo(fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1)[0]), c.endpoints())
+		duplicate.moveTo(porttest.Address(t), c.endpoints())
 		duplicate.flag("--data-dir", dir)
 		if flag != "" {
 			duplicate.args = append(duplicate.args, flag)
@@ -126,7 +129,7 @@ func TestUndeclaredMoveIsRefused(t *testing.T) {
 			t.Errorf("%q: exits %d, says\n%s", flag, code, duplicate.process.log.String())
 		}
 		if flag == "" {
-			eventually(t, "another node to say why", func() bool {
+			require.Eventually(t, "another node to say why", func() bool {
 				return c.nodes[0].logged("--moved")+c.nodes[1].logged("--moved")+c.nodes[2].logged("--moved") > 0
 			})
 		}
@@ -177,7 +180,7 @@ func TestMovedWithNames(t *testing.T) {
 	done := filepath.Join(dir, "done")
 	held := startIn(t, w.in(6), "run", "--endpoints", all, "--ttl", "60s", "held", "--", "sh", "-c",
 		"echo in; while ! test -e "+done+"; do sleep 0.1; done")
-	eventually(t, "the lock is held", func() bool { return strings.Contains(held.out.String(), "in") })
+	require.Eventually(t, "the lock is held", func() bool { return strings.Contains(held.out.String(), "in") })
 	move(c.nodes[0], 4)
 	c.nodes[0].boot()
 	awaitReady(t, c.nodes[0].process)
@@ -218,9 +221,7 @@ func (w *network) etcFiles(name, text string) {
 	for i := 1; i <= w.hosts; i++ {
 		dir := filepath.Join("/etc/netns", w.host(i)) // bound over /etc by ip netns exec
 		if _, err := os.Stat(dir); err != nil {
-			if err := os.MkdirAll(dir, 0o755); err != nil {
-				w.t.Fatal(err)
-			}
+			require.NoError(w.t, os.MkdirAll(dir, 0o755))
 			w.t.Cleanup(func() { os.RemoveAll(dir) })
 		}
 		writeFile(w.t, filepath.Join(dir, name), text)

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/remote" // lockd://
 )
@@ -28,14 +29,10 @@ func TestHolderProgram(t *testing.T) {
 		return // not running as that program
 	}
 	client, err := lockapi.Open(t.Context(), url, lockapi.Options{TTL: pauseTTL})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer client.Close(context.WithoutCancel(t.Context()))
 	grant, err := client.Mutex("paused").Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	fmt.Printf("token %d\n", grant.Token)
 	for until := grant.ValidUntil(); !until.IsZero(); until = grant.ValidUntil() {
 		fmt.Printf("valid until %d\n", until.UnixNano())
@@ -67,10 +64,10 @@ func TestStoppedProgram(t *testing.T) {
 	cmd := exec.Command(os.Args[0], "-test.run=^TestHolderProgram$", "-test.v")
 	cmd.Env = append(os.Environ(), holderEnv+"=lockd://"+c.endpoints())
 	holder := start(t, cmd)
-	eventually(t, "the program holds", func() bool { return strings.Contains(holder.out.String(), "valid until") })
+	require.Eventually(t, "the program holds", func() bool { return strings.Contains(holder.out.String(), "valid until") })
 	file := filepath.Join(t.TempDir(), "granted")
 	next := c.run("paused", "--", "sh", "-c", "date +%s%N > "+file)
-	eventually(t, "the next one waits", func() bool { return len(c.show("paused").Waiters) == 1 })
+	require.Eventually(t, "the next one waits", func() bool { return len(c.show("paused").Waiters) == 1 })
 	time.Sleep(2 * pauseTTL) // through several renewals
 
 	holder.signal(syscall.SIGSTOP)
@@ -118,10 +115,10 @@ func TestStoppedRun(t *testing.T) {
 	pid, file := filepath.Join(dir, "pid"), filepath.Join(dir, "granted")
 	holder := c.run("--ttl", pauseTTL.String(), "stopped", "--", "sh", "-c",
 		fmt.Sprintf("echo $$ > %s.new; mv %s.new %s; exec sleep 600", pid, pid, pid))
-	eventually(t, "the child runs", func() bool { return fileExists(pid) })
+	require.Eventually(t, "the child runs", func() bool { return fileExists(pid) })
 	child := int(number(t, readFile(t, pid)))
 	next := c.run("stopped", "--", "sh", "-c", "date +%s%N > "+file)
-	eventually(t, "the next one waits", func() bool { return len(c.show("stopped").Waiters) == 1 })
+	require.Eventually(t, "the next one waits", func() bool { return len(c.show("stopped").Waiters) == 1 })
 
 	asked := time.Now()
 	earliest := asked.Add(c.expiresIn("stopped")) // or later, after another renewal
@@ -136,7 +133,7 @@ func TestStoppedRun(t *testing.T) {
 	if code := holder.wait(t); code != 74 {
 		t.Errorf("the stopped run exits %d, not 74:\n%s", code, holder.log.String())
 	}
-	eventually(t, "the child is gone", func() bool { return syscall.Kill(child, 0) != nil })
+	require.Eventually(t, "the child is gone", func() bool { return syscall.Kill(child, 0) != nil })
 }
 
 // A paused leader that resumes never shows a holder from before an acknowledged change.
@@ -157,7 +154,7 @@ func TestStaleLeaderShowsNothingOld(t *testing.T) {
 		}
 		reach := strings.Join(others, ",")
 		release()
-		eventually(t, "the old hold is released", func() bool {
+		require.Eventually(t, "the old hold is released", func() bool {
 			var s lockState
 			return query(&s, "show", name, "--endpoints", reach) == nil && len(s.Holders) == 0
 		})
@@ -171,7 +168,7 @@ func TestStaleLeaderShowsNothingOld(t *testing.T) {
 			t.Errorf("the old leader shows the released hold: %s", asked.out.String())
 		}
 		t.Logf("round %d: %s, awake again, says %s", round, old.id, strings.Join(strings.Fields(asked.out.String()), ""))
-		eventually(t, old.id+" follows", func() bool {
+		require.Eventually(t, old.id+" follows", func() bool {
 			var s status
 			return query(&s, "status", "--endpoints", old.listen) == nil && s.Leader != ""
 		})

@@ -16,6 +16,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
@@ -88,9 +89,7 @@ func (p *pods) add() *node {
 func podArgs(t *testing.T) []string {
 	t.Helper()
 	text, err := os.ReadFile("../../packaging/kubernetes/statefulset.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var set struct {
 		Spec struct {
 			Template struct {
@@ -98,9 +97,7 @@ func podArgs(t *testing.T) []string {
 			}
 		}
 	}
-	if err := yaml.Unmarshal(text, &set); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, yaml.Unmarshal(text, &set))
 	return set.Spec.Template.Spec.Containers[0].Args
 }
 
@@ -163,14 +160,14 @@ func (p *pods) state() string {
 		awaitReady(p.t, n.process)
 	}
 	var s status
-	eventually(p.t, "all members are alive", func() bool {
+	require.Eventually(p.t, "all members are alive", func() bool {
 		s = status{}
 		look := p.client("status", "--json")
 		return look.wait(p.t) == 0 && json.Unmarshal([]byte(look.out.String()), &s) == nil && len(s.Nodes) == len(p.nodes) &&
 			!slices.ContainsFunc(s.Nodes, func(n member) bool { return !n.Alive })
 	})
 	for _, n := range p.nodes {
-		eventually(p.t, "gossip knows all pods", func() bool {
+		require.Eventually(p.t, "gossip knows all pods", func() bool {
 			return strings.Contains(p.curl(n.id+podDomain, "/metrics"), fmt.Sprintf("\nlockd_gossip_members %d\n", len(p.nodes)))
 		})
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/remote"
 )
@@ -83,7 +84,7 @@ func TestPowerFailure(t *testing.T) {
 			}
 		})
 	}
-	eventually(t, "there were 2,000 grants", func() bool { return given.Load() >= 2000 })
+	require.Eventually(t, "there were 2,000 grants", func() bool { return given.Load() >= 2000 })
 	for _, n := range c.nodes {
 		n.signal(syscall.SIGSTOP)
 	}
@@ -107,9 +108,7 @@ func TestPowerFailure(t *testing.T) {
 		ctx, done := context.WithTimeout(context.Background(), time.Minute)
 		grant, err := client.Mutex(fmt.Sprintf("cut%d", i)).Acquire(ctx)
 		done()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if before := last[i].Load(); uint64(grant.Token) <= before {
 			t.Errorf("cut%d: token %d after the cut, a client had %d before", i, grant.Token, before)
 		}
@@ -122,9 +121,7 @@ func openClient(t *testing.T, c *cluster) *lockapi.Client {
 	ctx, done := context.WithTimeout(context.Background(), time.Minute)
 	defer done()
 	client, err := lockapi.Open(ctx, "lockd://"+c.endpoints(), lockapi.Options{TTL: 5 * time.Second})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() {
 		ctx, done := context.WithTimeout(context.Background(), time.Second)
 		defer done()

@@ -13,10 +13,12 @@ import (
 	"os/signal"
 	"path/filepath"
 	"slices"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // binary is the lockd that all tests run, built once.
@@ -55,22 +57,11 @@ func TestMain(m *testing.M) {
 // waitTimeout bounds every wait, far above any expected time.
 const waitTimeout = 120 * time.Second
 
-// eventually waits for a condition.
-func eventually(t *testing.T, what string, met func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(waitTimeout); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
-		if met() {
-			return
-		}
-	}
-	t.Fatalf("not within %v: %s", waitTimeout, what)
-}
-
 // tried runs a non-waiting command to completion, retrying while no node responds within its
 // one-second limit.
 func tried(t *testing.T, run func() *process) (p *process, code int) {
 	t.Helper()
-	eventually(t, "a response", func() bool {
+	require.Eventually(t, "a response", func() bool {
 		p = run()
 		code = p.wait(t)
 		return code != 69
@@ -78,29 +69,11 @@ func tried(t *testing.T, run func() *process) (p *process, code int) {
 	return p, code
 }
 
-// output collects what a process prints. It is safe to read while the process runs.
-type output struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-}
-
-func (o *output) Write(b []byte) (int, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.buf.Write(b)
-}
-
-func (o *output) String() string {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.buf.String()
-}
-
 // A process is a child of the test.
 type process struct {
 	cmd  *exec.Cmd
-	out  output // stdout
-	log  output // stderr
+	out  logtest.Buffer // stdout
+	log  logtest.Buffer // stderr
 	done chan struct{}
 }
 
@@ -127,7 +100,7 @@ func (p *process) signal(s syscall.Signal) { _ = p.cmd.Process.Signal(s) }
 func (p *process) stop(t *testing.T) {
 	t.Helper()
 	p.signal(syscall.SIGSTOP)
-	eventually(t, "the process is stopped", func() bool {
+	require.Eventually(t, "the process is stopped", func() bool {
 		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", p.cmd.Process.Pid))
 		return err == nil && !slices.ContainsFunc(threads, func(path string) bool {
 			stat, _ := os.ReadFile(path)

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A proxy forwards connections to one address and resets them at random: some in the
@@ -27,9 +29,7 @@ type proxy struct {
 func startProxy(t *testing.T, target string, life time.Duration) *proxy {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	p := &proxy{listener: l, target: target, conns: make(map[*net.TCPConn]bool), stop: make(chan struct{})}
 	p.wg.Go(func() {
 		for {

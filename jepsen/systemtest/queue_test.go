@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A queueTest has ten waiters for one lock. It defines what each requests, and the groups in which
@@ -57,7 +59,7 @@ func queueOfTen(t *testing.T, l queueTest) {
 	order := filepath.Join(dir, "order")
 	release := filepath.Join(dir, "release")
 	holder := c.run(append(l.holder, "--", "sh", "-c", fmt.Sprintf("while [ ! -e %s ]; do sleep 0.05; done", release))...)
-	eventually(t, "the holder holds", func() bool { return len(c.show("queue").Holders) == 1 })
+	require.Eventually(t, "the holder holds", func() bool { return len(c.show("queue").Holders) == 1 })
 
 	waiters := make([]*process, 11)
 	var again func() *process // the one that times out
@@ -71,7 +73,7 @@ func queueOfTen(t *testing.T, l queueTest) {
 		if i == timedOut {
 			again = func() *process { return c.run(args...) }
 		}
-		eventually(t, fmt.Sprintf("waiter %d is in the queue", i), func() bool {
+		require.Eventually(t, fmt.Sprintf("waiter %d is in the queue", i), func() bool {
 			// The one that times out might have left by the time the next arrives.
 			s := c.show("queue")
 			return len(s.Waiters) >= i || i >= timedOut && len(s.Waiters) >= i-1
@@ -92,7 +94,7 @@ func queueOfTen(t *testing.T, l queueTest) {
 	leader := c.leader()
 	leader.kill()
 	c.leader()
-	eventually(t, "the interrupted one has left the queue", func() bool { return len(c.show("queue").Waiters) <= 8 })
+	require.Eventually(t, "the interrupted one has left the queue", func() bool { return len(c.show("queue").Waiters) <= 8 })
 
 	if out, err := exec.Command("touch", release).CombinedOutput(); err != nil {
 		t.Fatal(err, string(out))

@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // holdingRun starts a run that writes its token to a file, and holds the lock until
@@ -20,7 +22,7 @@ func (c *cluster) holdingRun(name, ttl string) (p *process, token uint64, releas
 	p = c.run("--ttl", ttl, name, "--", "sh", "-c",
 		fmt.Sprintf(`echo $LOCKD_TOKEN > %s.new; mv %s.new %s; while [ ! -e %s ]; do sleep 0.05; done`,
 			file, file, file, stop))
-	eventually(c.t, "the child runs under "+name, func() bool { return fileExists(file) })
+	require.Eventually(c.t, "the child runs under "+name, func() bool { return fileExists(file) })
 	return p, number(c.t, readFile(c.t, file)), func() { writeFile(c.t, stop, "") }
 }
 
@@ -80,9 +82,9 @@ func TestOutageLongerThanTTL(t *testing.T) {
 	alive, granted := filepath.Join(dir, "alive"), filepath.Join(dir, "granted")
 	holder := c.run("--ttl", ttl.String(), "outage", "--", "sh", "-c",
 		fmt.Sprintf(`while :; do date +%%s%%N > %s.new; mv %s.new %s; sleep 0.02; done`, alive, alive, alive))
-	eventually(t, "the child runs", func() bool { return fileExists(alive) })
+	require.Eventually(t, "the child runs", func() bool { return fileExists(alive) })
 	next := c.run("outage", "--", "sh", "-c", "date +%s%N > "+granted)
-	eventually(t, "the next one waits", func() bool { return len(c.show("outage").Waiters) == 1 })
+	require.Eventually(t, "the next one waits", func() bool { return len(c.show("outage").Waiters) == 1 })
 	c.killAll()
 	time.Sleep(2 * ttl) // the outage itself
 	if code := holder.wait(t); code != 74 {

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A cluster is lost while one client holds a lock and another waits. Both keep running, and new
@@ -19,9 +21,9 @@ func TestRestoreWhileClientsLive(t *testing.T) {
 	dir := t.TempDir()
 	backup, first, second := filepath.Join(dir, "backup"), filepath.Join(dir, "first"), filepath.Join(dir, "second")
 	holder := c.run("x", "--", "sh", "-c", "while :; do date +%s%N >>"+first+"; sleep 0.02; done")
-	eventually(t, "the first client works", func() bool { return fileExists(first) })
+	require.Eventually(t, "the first client works", func() bool { return fileExists(first) })
 	waiter := c.run("x", "--", "sh", "-c", "echo $(date +%s%N) $LOCKD_TOKEN >"+second)
-	eventually(t, "the second one waits", func() bool { return len(c.show("x").Waiters) == 1 })
+	require.Eventually(t, "the second one waits", func() bool { return len(c.show("x").Waiters) == 1 })
 	before := c.show("x").Holders[0].Token
 	if out, err := lockd(t.Context(), "snapshot", "save", backup, "--endpoints", c.endpoints()); err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -29,9 +31,7 @@ func TestRestoreWhileClientsLive(t *testing.T) {
 
 	for _, n := range c.nodes {
 		n.kill()
-		if err := os.RemoveAll(n.args[3]); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.RemoveAll(n.args[3]))
 	}
 	c.awaitBackup()
 	if early := c.run("--wait", "1s", "x", "--", "true"); early.wait(t) != 69 {
@@ -63,7 +63,7 @@ func (c *cluster) awaitBackup() {
 	c.t.Helper()
 	c.nodes[1].args = append(c.nodes[1].args, "--await-backup") // one of them is enough
 	c.bootAll()
-	eventually(c.t, "the new cluster awaits the backup", func() bool {
+	require.Eventually(c.t, "the new cluster awaits the backup", func() bool {
 		out, err := lockd(c.t.Context(), "status", "--endpoints", c.nodes[0].listen)
 		return err == nil && strings.Contains(out, "lockd snapshot restore")
 	})
@@ -78,9 +78,9 @@ func TestLastDisk(t *testing.T) {
 	dir := t.TempDir()
 	backup, got := filepath.Join(dir, "backup"), filepath.Join(dir, "got")
 	holder := c.run("x", "--", "sleep", "600")
-	eventually(t, "the first client holds the lock", func() bool { return len(c.show("x").Holders) == 1 })
+	require.Eventually(t, "the first client holds the lock", func() bool { return len(c.show("x").Holders) == 1 })
 	waiter := c.run("x", "--", "sh", "-c", "echo $LOCKD_TOKEN >"+got)
-	eventually(t, "the second one waits", func() bool { return len(c.show("x").Waiters) == 1 })
+	require.Eventually(t, "the second one waits", func() bool { return len(c.show("x").Waiters) == 1 })
 	before := number(t, c.show("x").Holders[0].Token)
 
 	last := c.nodes[0]
@@ -97,9 +97,7 @@ func TestLastDisk(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	for _, n := range c.nodes {
-		if err := os.RemoveAll(n.dataDir()); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.RemoveAll(n.dataDir()))
 	}
 	c.awaitBackup()
 	if out, err := lockd(t.Context(), "snapshot", "restore", backup, "--epoch", "2", "--endpoints",

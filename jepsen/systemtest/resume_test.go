@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -33,9 +34,7 @@ func TestResumerProgram(t *testing.T) {
 	client, err := lockapi.Open(t.Context(), os.Getenv(resumerURLEnv), lockapi.Options{
 		TTL: 30 * time.Second, SessionFile: os.Getenv(resumerFileEnv), // the next process can be slow to start
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if mode == "begin" {
 		holdUntilKilled(t, client)
 	} else {
@@ -46,17 +45,11 @@ func TestResumerProgram(t *testing.T) {
 // holdUntilKilled holds four names in three kinds of locks, and waits for a fifth.
 func holdUntilKilled(t *testing.T, client *lockapi.Client) {
 	both, err := client.All(lockapi.Exclusive("a"), lockapi.Shared("b")).Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	permits, err := client.Semaphore("rooms", 3).Acquire(t.Context(), 2)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	alone, err := client.Mutex("alone").WithOwner("me").Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	go client.Mutex("queued").Acquire(context.Background())
 	for _, g := range []*lockapi.Grant{both, permits, alone} {
 		fmt.Printf("holds %s %d\n", g.Name, g.Token)
@@ -68,9 +61,7 @@ func holdUntilKilled(t *testing.T, client *lockapi.Client) {
 // resumeSession prints what it resumes, keeps waiting, and reports when it is fenced.
 func resumeSession(t *testing.T, client *lockapi.Client) {
 	resumed, err := client.Resume(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, g := range resumed.Grants {
 		fmt.Printf("holds %s %d\n", g.Name, g.Token)
 	}
@@ -95,7 +86,7 @@ func resumer(t *testing.T, c *cluster, mode, file string) *process {
 	cmd := exec.Command(os.Args[0], "-test.run=^TestResumerProgram$", "-test.v", "-test.timeout=5m")
 	cmd.Env = append(os.Environ(), resumerEnv+"="+mode, resumerFileEnv+"="+file, resumerURLEnv+"=lockd://"+c.endpoints())
 	p := start(t, cmd)
-	eventually(t, mode+": the program has its session", func() bool {
+	require.Eventually(t, mode+": the program has its session", func() bool {
 		if !p.running() {
 			t.Fatalf("%s: the program has ended:\n%s", mode, p.out.String())
 		}
@@ -122,11 +113,11 @@ func TestResume(t *testing.T) {
 	holder, _, release := c.holdingRun("queued", "10s")
 	file := filepath.Join(t.TempDir(), "session")
 	first := resumer(t, c, "begin", file)
-	eventually(t, "it waits", func() bool { return len(c.show("queued").Waiters) == 1 })
+	require.Eventually(t, "it waits", func() bool { return len(c.show("queued").Waiters) == 1 })
 	place := c.show("queued").Waiters[0]
 	behind := filepath.Join(t.TempDir(), "behind")
 	next := c.run("queued", "--", "sh", "-c", "echo $LOCKD_TOKEN > "+behind)
-	eventually(t, "a client waits behind it", func() bool { return len(c.show("queued").Waiters) == 2 })
+	require.Eventually(t, "a client waits behind it", func() bool { return len(c.show("queued").Waiters) == 2 })
 
 	first.kill()
 	second := resumer(t, c, "resume", file)
@@ -143,7 +134,7 @@ func TestResume(t *testing.T) {
 	if code := holder.wait(t); code != 0 {
 		t.Fatalf("the holder exits %d:\n%s", code, holder.log.String())
 	}
-	eventually(t, "it is granted what it waited for", func() bool { return len(linesOf(second, "granted queued")) == 1 })
+	require.Eventually(t, "it is granted what it waited for", func() bool { return len(linesOf(second, "granted queued")) == 1 })
 	if fileExists(behind) || !next.running() {
 		t.Error("the waiter behind it was granted before it")
 	}
@@ -172,16 +163,12 @@ func TestSessionFileSurvivesPowerFailure(t *testing.T) {
 	open := func() *lockapi.Client {
 		client, err := lockapi.Open(t.Context(), "lockd://"+c.endpoints(),
 			lockapi.Options{TTL: time.Minute, SessionFile: filepath.Join(d.dir, "session")})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		t.Cleanup(func() { _ = client.Close(context.Background()) })
 		return client
 	}
 	grant, err := open().Mutex("kept").Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	d.copy()
 	d.restore()
 	found, err := open().Resume(t.Context())

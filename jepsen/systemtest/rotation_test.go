@@ -12,6 +12,9 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
@@ -23,12 +26,10 @@ import (
 // restarted, to force reconnects. No client sees an error.
 func TestTLSRotation(t *testing.T) {
 	c := startSecureCluster(t)
-	clientLog := new(output)
+	clientLog := new(logtest.Buffer)
 	backend, err := remote.Open(strings.Split(c.endpoints(), ","),
 		remote.Options{TLS: c.client, Logger: slog.New(slog.NewTextHandler(clientLog, nil))})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer backend.Close()
 	stop := loadLocks(t, backend)
 
@@ -42,7 +43,7 @@ func TestTLSRotation(t *testing.T) {
 		}
 		clientBefore := strings.Count(clientLog.String(), loaded)
 		change()
-		eventually(t, what+": all have read the new files", func() bool {
+		require.Eventually(t, what+": all have read the new files", func() bool {
 			for i, n := range c.nodes {
 				if n.logged(loaded) == before[i] {
 					return false
@@ -83,9 +84,7 @@ func (c *secureCluster) replace(t *testing.T, by *certs.CA) {
 func moveOver(t *testing.T, from, to certs.Files) {
 	t.Helper()
 	for _, m := range [][2]string{{from.Cert, to.Cert}, {from.Key, to.Key}} {
-		if err := os.Rename(m[0], m[1]); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.Rename(m[0], m[1]))
 	}
 }
 
@@ -98,9 +97,7 @@ func (c *secureCluster) trust(t *testing.T, all ...*certs.CA) {
 	}
 	for _, file := range []string{c.client.CA, c.files["n1"].CA, c.files["n2"].CA, c.files["n3"].CA} {
 		writeFile(t, file+".new", text)
-		if err := os.Rename(file+".new", file); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.Rename(file+".new", file))
 	}
 }
 
@@ -113,9 +110,7 @@ type load struct {
 func loadLocks(t *testing.T, b backend.Backend) *load {
 	t.Helper()
 	client, err := lockapi.New(b, lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	l := new(load)
 	var work sync.WaitGroup
 	done := make(chan struct{})
@@ -146,9 +141,7 @@ func loadLocks(t *testing.T, b backend.Backend) *load {
 		if l.taken.Load() == 0 {
 			t.Error("no lock was taken")
 		}
-		if err := client.Close(context.Background()); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, client.Close(context.Background()))
 	})
 	t.Cleanup(l.end)
 	return l

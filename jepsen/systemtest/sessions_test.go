@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
@@ -24,16 +25,12 @@ func TestManySessionsOfOneProcess(t *testing.T) {
 		addresses = append(addresses, node.listen)
 	}
 	backend, err := remote.Open(addresses, remote.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	begun := time.Now()
 	var all sync.WaitGroup
 	for i := range n {
 		client, err := lockapi.New(backend, lockapi.Options{TTL: 10 * time.Minute})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer client.Close(t.Context())
 		all.Go(func() {
 			if _, err := client.Mutex(fmt.Sprint("many/", i)).Acquire(context.Background()); err != nil {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // elapsed returns a condition that becomes true once span has passed.
@@ -34,7 +36,7 @@ func TestSignalsWhileWaiting(t *testing.T) {
 		cmd := exec.Command(binary, "run", "--endpoints", c.endpoints(), "waited-for", "--", "false")
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 		p := start(t, cmd)
-		eventually(t, "it waits", func() bool { return len(c.show("waited-for").Waiters) == 1 })
+		require.Eventually(t, "it waits", func() bool { return len(c.show("waited-for").Waiters) == 1 })
 		return p
 	}
 	for _, sig := range []syscall.Signal{unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGABRT, unix.SIGTERM, unix.SIGUSR1,
@@ -43,7 +45,7 @@ func TestSignalsWhileWaiting(t *testing.T) {
 			p := waiting()
 			if stopped {
 				p.signal(unix.SIGTSTP)
-				eventually(t, "it is stopped", func() bool {
+				require.Eventually(t, "it is stopped", func() bool {
 					return strings.Contains(readFile(t, fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid)), ") T ")
 				})
 			}

@@ -3,7 +3,6 @@
 package systemtest
 
 import (
-	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +12,9 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A stuckPipe is a pipe that is open but never read.
@@ -28,9 +30,7 @@ func newStuckPipe(t *testing.T) *stuckPipe {
 	if err == nil {
 		p.file, err = os.OpenFile(p.path, os.O_RDWR|unix.O_NONBLOCK, 0)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = p.file.Close() })
 	return p
 }
@@ -42,17 +42,13 @@ func (p *stuckPipe) prefix() []string { return []string{"sh", "-c", `exec "$@" 2
 func (p *stuckPipe) fill(t *testing.T) {
 	t.Helper()
 	raw, err := p.file.SyscallConn()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	_ = raw.Control(func(fd uintptr) {
 		for err == nil {
 			_, err = unix.Write(int(fd), []byte("x"))
 		}
 	})
-	if !errors.Is(err, unix.EAGAIN) {
-		t.Fatal(err)
-	}
+	require.ErrorIs(t, err, unix.EAGAIN)
 }
 
 // A node whose log output is blocked becomes the leader. It serves normally and shuts down on
@@ -66,7 +62,7 @@ func TestLeaderWithAStuckLog(t *testing.T) {
 		awaitReady(t, n.process)
 	}
 	lead := func(n *node) {
-		eventually(t, n.id+" leads", func() bool {
+		require.Eventually(t, n.id+" leads", func() bool {
 			_, _ = lockd(t.Context(), "members", "transfer", "--to", n.id, "--endpoints", c.endpoints())
 			return c.leader() == n
 		})
@@ -93,14 +89,12 @@ func TestRunnerWithAStuckLog(t *testing.T) {
 	args := append(pipe.prefix(), binary, "run", "--endpoints", c.endpoints(), "--ttl", "4s", "x", "--", "sh", "-c",
 		"echo $$ >"+pid+"; exec sleep 1000")
 	runner := start(t, exec.Command(args[0], args[1:]...))
-	eventually(t, "the command runs", func() bool {
+	require.Eventually(t, "the command runs", func() bool {
 		text, _ := os.ReadFile(pid)
 		return strings.HasSuffix(string(text), "\n")
 	})
 	command, err := strconv.Atoi(strings.TrimSpace(readFile(t, pid)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	threads, _ := filepath.Glob("/proc/" + strconv.Itoa(runner.cmd.Process.Pid) + "/task/*/children")
 	for _, thread := range threads {
 		children, _ := os.ReadFile(thread)
@@ -117,7 +111,5 @@ func TestRunnerWithAStuckLog(t *testing.T) {
 	if code := runner.wait(t); code != 74 {
 		t.Errorf("it exits with %d", code)
 	}
-	if err := unix.Kill(command, 0); !errors.Is(err, unix.ESRCH) {
-		t.Errorf("the command still runs: %v", err)
-	}
+	assert.ErrorIs(t, unix.Kill(command, 0), unix.ESRCH, "the command still runs")
 }

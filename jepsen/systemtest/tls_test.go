@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
@@ -54,9 +55,7 @@ func startSecureCluster(t *testing.T) *secureCluster {
 func newCA(t *testing.T) *certs.CA {
 	t.Helper()
 	a, err := certs.NewCA(certs.Days(9))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return a
 }
 
@@ -74,13 +73,9 @@ func (*secureCluster) issueClient(t *testing.T, by *certs.CA, valid certs.Period
 
 func savePair(t *testing.T, by *certs.CA, p certs.Pair, err error) certs.Files {
 	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	f, err := p.Save(filepath.Join(t.TempDir(), "files"), by)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return f
 }
 
@@ -135,9 +130,9 @@ func TestTLSRefusesNodes(t *testing.T) {
 					t.Errorf("exit code %d", code)
 				}
 			}
-			eventually(t, "it says "+row.says, func() bool { return strings.Contains(fourth.log.String(), row.says) })
+			require.Eventually(t, "it says "+row.says, func() bool { return strings.Contains(fourth.log.String(), row.says) })
 			var s status
-			eventually(t, "the status", func() bool { return query(&s, "status", "--endpoints", c.endpoints()) == nil })
+			require.Eventually(t, "the status", func() bool { return query(&s, "status", "--endpoints", c.endpoints()) == nil })
 			if len(s.Nodes) != 3 {
 				t.Error(s.Nodes)
 			}

@@ -8,15 +8,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // clean runs systemd-tmpfiles on a directory as if all of its contents were old.
 func clean(t *testing.T, dir string) {
 	t.Helper()
 	rule := filepath.Join(t.TempDir(), "rule.conf")
-	if err := os.WriteFile(rule, []byte("d "+dir+" - - - 0\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(rule, []byte("d "+dir+" - - - 0\n"), 0o600))
 	must(t, "systemd-tmpfiles", "--clean", rule)
 }
 
@@ -35,7 +35,7 @@ func TestLocalLocksSurviveTmpfiles(t *testing.T) {
 		return start(t, exec.Command(binary, append([]string{"run", "--backend", "local://" + dir}, args...)...))
 	}
 	holder := run("x", "--", "sh", "-c", "echo holds; exec sleep 1000")
-	eventually(t, "it holds", func() bool { return holder.out.String() != "" || !holder.running() })
+	require.Eventually(t, "it holds", func() bool { return holder.out.String() != "" || !holder.running() })
 	clean(t, filepath.Dir(dir))
 	if p, code := tried(t, func() *process {
 		return run("--wait", "0", "x", "--", "true")
@@ -47,9 +47,7 @@ func TestLocalLocksSurviveTmpfiles(t *testing.T) {
 	if err != nil || len(logs) != 1 {
 		t.Fatal(logs, err)
 	}
-	if err := os.Remove(logs[0]); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Remove(logs[0]))
 	if p := run("x", "--", "true"); p.wait(t) != 0 {
 		t.Errorf("without the log: %s", p.log.String())
 	}

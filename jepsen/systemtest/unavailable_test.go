@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -20,14 +22,10 @@ func TestUnavailableIsNotHeld(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := startCluster(t)
 	client, err := lockapi.Open(t.Context(), "lockd://"+c.endpoints(), lockapi.Options{TTL: 4 * time.Second})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer client.Close(context.WithoutCancel(t.Context()))
 	held, err := client.Mutex("held").Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := client.Mutex("job").TryAcquire(ended); !errors.Is(err, context.Canceled) ||
@@ -35,7 +33,7 @@ func TestUnavailableIsNotHeld(t *testing.T) {
 		t.Errorf("a context that had ended: %v", err)
 	}
 	waits := c.run("--wait", "20s", "held", "--", "true")
-	eventually(t, "it is in the queue", func() bool { return len(c.show("held").Waiters) == 1 })
+	require.Eventually(t, "it is in the queue", func() bool { return len(c.show("held").Waiters) == 1 })
 
 	for _, n := range c.nodes {
 		n.signal(syscall.SIGSTOP)
@@ -71,16 +69,11 @@ func TestUnavailableIsNotHeld(t *testing.T) {
 	timed, cancel := context.WithTimeout(t.Context(), waitTimeout) // so that the logs are shown if nodes have exited
 	defer cancel()
 	grant, err := client.Mutex("job").Acquire(timed)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := client.Mutex("job").TryAcquire(t.Context()); !errors.Is(err, lockapi.ErrNotAcquired) {
-		t.Errorf("a lock that is held: %v", err)
-	}
+	require.NoError(t, err)
+	_, err = client.Mutex("job").TryAcquire(t.Context())
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "a lock that is held")
 	if p, code := tried(t, func() *process { return c.run("--wait", "0", "job", "--", "true") }); code != 75 {
 		t.Errorf("a lock that is held: %s", p.log.String())
 	}
-	if err := grant.Release(t.Context()); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, grant.Release(t.Context()))
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/frozen"
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // change restarts a node with another build.
@@ -87,7 +89,7 @@ func TestRollingUpgrade(t *testing.T) {
 		for _, n := range c.nodes {
 			before := turns()
 			n.change(program)
-			eventually(t, fmt.Sprintf("work continues with %s as %s", n.id, program), func() bool { return turns() > before+4 })
+			require.Eventually(t, fmt.Sprintf("work continues with %s as %s", n.id, program), func() bool { return turns() > before+4 })
 		}
 	}
 	if out, err := useNextLevel(); !strings.Contains(fmt.Sprint(err, out), "lockd upgrade finalize") {
@@ -125,7 +127,7 @@ func TestRollingUpgrade(t *testing.T) {
 	last.program = next
 	last.boot()
 	awaitReady(t, last.process)
-	address := fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1)[0])
+	address := porttest.Address(t)
 	empty := start(t, exec.Command(first, "serve", "--node-id", "n4", "--data-dir", filepath.Join(t.TempDir(), "n4"),
 		"--listen", address, "--join", c.endpoints()))
 	if code := empty.wait(t); code != 70 || !strings.Contains(empty.log.String(),
@@ -163,9 +165,7 @@ func TestRestoreBackupOfFrozenBuild(t *testing.T) {
 	for _, n := range c.nodes {
 		n.kill()
 		n.program = binary
-		if err := os.RemoveAll(n.dataDir()); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.RemoveAll(n.dataDir()))
 	}
 	c.awaitBackup()
 	restore := []string{"snapshot", "restore", backup, "--epoch", "2", "--clients-stopped", "--endpoints", c.endpoints()}

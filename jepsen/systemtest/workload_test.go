@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 const (
@@ -100,9 +102,7 @@ func readersAmongWriters(t *testing.T, try trial) {
 	for _, f := range []string{"n", "m"} {
 		writeFile(t, filepath.Join(dir, f), "0\n")
 	}
-	if err := os.Mkdir(filepath.Join(dir, "inside"), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "inside"), 0o700))
 	writes := 0
 	runShells(t, try, dir, func(_, round int) job {
 		if round > 0 && rand.IntN(2) == 0 {
@@ -128,9 +128,7 @@ func readersAmongWriters(t *testing.T, try trial) {
 // The number of concurrent holders reaches three and never exceeds it.
 func semaphoreOfThree(t *testing.T, try trial) {
 	dir := t.TempDir()
-	if err := os.Mkdir(filepath.Join(dir, "inside"), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "inside"), 0o700))
 	runShells(t, try, dir, func(int, int) job {
 		return job{"--permits 1 --limit 3 rooms", meet(3)}
 	})

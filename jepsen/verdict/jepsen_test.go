@@ -13,6 +13,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/testsize"
 )
 
@@ -58,9 +59,7 @@ var rightRegisters = []int{2, 5, 7, 18, 25, 31, 38, 45, 48, 49, 51, 53, 56, 67, 
 // come from the module cache.
 func TestJepsenRegisters(t *testing.T) {
 	dir, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/anishathalye/porcupine").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	logs, err := filepath.Glob(filepath.Join(strings.TrimSpace(string(dir)), "test_data", "jepsen", "*.log"))
 	if err != nil || len(logs) < 102 {
 		t.Fatalf("%d logs in %s: %v", len(logs), dir, err)
@@ -73,9 +72,7 @@ func TestJepsenRegisters(t *testing.T) {
 	for _, path := range logs {
 		name := filepath.Base(path)
 		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		h, asked, err := registerHistory(string(text))
 		if err != nil {
 			t.Fatal(name, err)
@@ -107,9 +104,7 @@ func TestUndecided(t *testing.T) {
 		fmt.Fprintf(&text, "{:process %d :type :ok :f :acquire}\n", i)
 	}
 	h, err := history.FromEDN(strings.NewReader(text.String()), history.Lock{Limit: 39})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	got := Linearizable(h, 100*time.Millisecond)
 	if got.Verdict != Undecided || len(got.Findings) != 1 || !strings.Contains(got.Findings[0].What, "found in 100ms") {
 		t.Fatal(got.Verdict, got.Findings)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 )
 
@@ -42,9 +43,7 @@ func TestCompareJournals(t *testing.T) {
 				readers[replica] = strings.NewReader(text)
 			}
 			got, err := verdict.CompareJournals(readers)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			if got.Verdict != row.want || got.Entries != row.entries {
 				t.Errorf("%v of %d entries, want %v of %d", got.Verdict, got.Entries, row.want, row.entries)
 			}

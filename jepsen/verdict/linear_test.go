@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 func histories(t *testing.T, kind string) map[string]history.History {
@@ -24,15 +25,11 @@ func histories(t *testing.T, kind string) map[string]history.History {
 func historiesOf(t *testing.T, kind string) map[string]history.History {
 	t.Helper()
 	paths, err := filepath.Glob(filepath.Join("testdata", kind, "*.jsonl"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	all := make(map[string]history.History)
 	for _, path := range paths {
 		file, err := os.Open(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		h, err := history.Load(file)
 		file.Close()
 		if err != nil {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A builder builds a history of sessions 1 to 4, each with its own client, on exclusive locks.
@@ -346,9 +347,7 @@ func TestWitnessRules(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var s builder
 			c.tell(&s)
-			if err := s.history().Validate(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, s.history().Validate())
 			got := Witnessed(s.history())
 			switch {
 			case c.want == "" && got.Verdict != Pass:

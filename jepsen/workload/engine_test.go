@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
@@ -37,9 +38,8 @@ func runUntilHeld(e *Engine) (beliefs []history.Belief, err error) {
 // immediately.
 func TestEngineReportsOvertaken(t *testing.T) {
 	r := new(Resource)
-	if _, err := r.Read(ReadRequest{Client: 1, Token: math.MaxUint64}); err != nil {
-		t.Fatal(err)
-	}
+	_, err := r.Read(ReadRequest{Client: 1, Token: math.MaxUint64})
+	require.NoError(t, err)
 	e, reported := engine(t, r)
 	e.Time = time.Second // returns immediately if the test passes
 	beliefs, err := runUntilHeld(e)
@@ -54,9 +54,7 @@ func TestEngineOnBelief(t *testing.T) {
 	e, reported := engine(t, new(Resource))
 	e.Time = 100 * time.Millisecond
 	beliefs, err := runUntilHeld(e)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	last := map[uint64]history.Belief{}
 	for _, b := range *reported {
 		last[b.Token] = b

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/testsize"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 	"github.com/lockd-io/lockd/jepsen/workload"
@@ -105,9 +106,7 @@ func judged(t *testing.T, bug string) (h history.History, found verdict.Linear) 
 		load.Run(t.Context(), record)
 		h = record.History()
 	})
-	if err := h.Validate(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, h.Validate())
 	return h, verdict.Linearizable(h, time.Minute)
 }
 

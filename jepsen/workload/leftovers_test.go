@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
@@ -33,9 +34,7 @@ func TestAwaitNoHolders(t *testing.T) {
 			}
 		}
 		hold(time.Second)
-		if err := load.AwaitNoHolders(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, load.AwaitNoHolders(t.Context()))
 		hold(time.Minute)
 		if err := load.AwaitNoHolders(t.Context()); err == nil || !strings.Contains(err.Error(), `holds "left/b/17"`) {
 			t.Fatal("a lock that is held is not reported:", err)

@@ -9,6 +9,9 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // replay runs a sequence of reads and writes and returns the tally. r1 is a read by application 1
@@ -33,14 +36,10 @@ func replay(t *testing.T, r AnyResource, steps string) Tally {
 		default:
 			t.Fatal(step)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 	}
 	tally, err := r.Tally()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return tally
 }
 
@@ -98,9 +97,7 @@ func TestRemoteResource(t *testing.T) {
 	defer goleak.VerifyNone(t)
 	for _, address := range []string{"127.0.0.1:0", filepath.Join(t.TempDir(), "resource")} {
 		l, err := Listen(address)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		resource, served := new(Resource), make(chan error, 1)
 		go func() { served <- resource.Serve(l) }()
 		one, two := share(t, l), share(t, l)
@@ -111,9 +108,7 @@ func TestRemoteResource(t *testing.T) {
 		if want := (ReadResult{Fenced: 1, Unfenced: 1}); err != nil || seen != want {
 			t.Errorf("%+v, %v", seen, err)
 		}
-		if err := errors.Join(l.Close(), one.Close(), two.Close(), <-served); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, errors.Join(l.Close(), one.Close(), two.Close(), <-served))
 		if _, err := two.Read(ReadRequest{Client: 3, Token: 3}); err == nil {
 			t.Error("read after Close")
 		}
@@ -126,8 +121,6 @@ func TestRemoteResource(t *testing.T) {
 func share(t *testing.T, l net.Listener) *RemoteResource {
 	t.Helper()
 	s, err := DialResource(l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return s
 }

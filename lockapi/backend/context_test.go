@@ -4,6 +4,8 @@ import (
 	"context"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A joined context ends, with an error, when the caller's context or the session does, whether or
@@ -29,9 +31,7 @@ func TestJoinedContext(t *testing.T) {
 					t.Fatal("it has ended")
 				default:
 				}
-				if err := within.Err(); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, within.Err())
 				switch which {
 				case "caller":
 					endCaller()

@@ -7,7 +7,9 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/election"
@@ -21,13 +23,9 @@ func newClient(t *testing.T, machine *mem.Backend) *lockapi.Client {
 	t.Helper()
 	backend := machine.Another()
 	c, err := lockapi.New(backend, lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() {
-		if err := errors.Join(c.Close(context.Background()), backend.Close()); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, errors.Join(c.Close(context.Background()), backend.Close()))
 	})
 	return c
 }
@@ -48,9 +46,7 @@ func waitFor(t *testing.T, machine *mem.Backend, wanted func(fsm.LockView) bool)
 	t.Helper()
 	for {
 		v, err := machine.Inspect(t.Context(), backend.Query{Name: "seat"})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if wanted(v.Locks[0]) {
 			return
 		}
@@ -86,9 +82,7 @@ func TestOneLeads(t *testing.T) {
 		}()
 	}
 	for range candidates {
-		if err := <-done; err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, <-done)
 	}
 }
 
@@ -98,18 +92,14 @@ func TestLoss(t *testing.T) {
 	defer machine.Close()
 	one, two := newClient(t, machine), newClient(t, machine)
 	first, err := election.New(one, "seat", "one").Campaign(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if !first.Valid() || first.Context().Err() != nil {
 		t.Fatal("it does not lead")
 	}
 	next := make(chan *election.Leadership)
 	go func() {
 		l, err := election.New(two, "seat", "two").Campaign(t.Context())
-		if err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, err)
 		next <- l
 	}()
 	waitFor(t, machine, func(l fsm.LockView) bool { return l.Waits == 1 && l.Waiters[0].Owner == "two" })
@@ -118,9 +108,7 @@ func TestLoss(t *testing.T) {
 	if cause := context.Cause(first.Context()); !errors.Is(cause, lockapi.ErrLost) || first.Valid() {
 		t.Errorf("the first leader: %v, valid: %v", cause, first.Valid())
 	}
-	if err := first.Resign(t.Context()); !errors.Is(err, lockapi.ErrLost) {
-		t.Errorf("resign: %v", err)
-	}
+	assert.ErrorIs(t, first.Resign(t.Context()), lockapi.ErrLost, "resign")
 	if second := <-next; second != nil && second.Token <= first.Token {
 		t.Errorf("token %d after %d", second.Token, first.Token)
 	}
@@ -132,18 +120,13 @@ func TestCandidateLeadsOnce(t *testing.T) {
 	defer machine.Close()
 	c := newClient(t, machine)
 	first, err := election.New(c, "seat", "a").Campaign(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := election.New(c, "seat", "a").Campaign(t.Context()); !errors.Is(err, election.ErrLeading) {
-		t.Fatalf("the second campaign: %v", err)
-	}
+	require.NoError(t, err)
+	_, err = election.New(c, "seat", "a").Campaign(t.Context())
+	require.ErrorIs(t, err, election.ErrLeading, "the second campaign")
 	if !first.Valid() {
 		t.Error("the second campaign has ended the leadership")
 	}
-	if err := first.Resign(t.Context()); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, first.Resign(t.Context()))
 	waitFor(t, machine, func(l fsm.LockView) bool { return l.Holds == 0 })
 }
 
@@ -151,9 +134,8 @@ func TestCandidateLeadsOnce(t *testing.T) {
 func TestCampaignEnds(t *testing.T) {
 	machine := mem.New()
 	defer machine.Close()
-	if _, err := election.New(newClient(t, machine), "seat", "a").Campaign(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	_, err := election.New(newClient(t, machine), "seat", "a").Campaign(t.Context())
+	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
 	seat := election.New(newClient(t, machine), "seat", "b")
@@ -163,9 +145,7 @@ func TestCampaignEnds(t *testing.T) {
 	}()
 	waitFor(t, machine, func(l fsm.LockView) bool { return l.Waits == 1 })
 	cancel()
-	if err := <-ended; !errors.Is(err, context.Canceled) {
-		t.Error(err)
-	}
+	assert.ErrorIs(t, <-ended, context.Canceled)
 	waitFor(t, machine, func(l fsm.LockView) bool { return l.Waits == 0 })
 }
 

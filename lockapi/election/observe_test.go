@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/election"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -18,22 +19,16 @@ func TestObserve(t *testing.T) {
 	c := newClient(t, machine)
 	campaign := func(candidate string) *election.Leadership {
 		l, err := election.New(c, "seat", candidate).Campaign(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return l
 	}
 	var now *election.Leadership
 	resign := func() {
-		if err := now.Resign(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, now.Resign(t.Context()))
 		now = nil
 	}
 	store := func(value string) {
-		if err := now.Store(t.Context(), value); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, now.Store(t.Context(), value))
 	}
 	steps := []struct {
 		candidate string // who leads
@@ -58,9 +53,7 @@ func TestObserve(t *testing.T) {
 			}
 			continue
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if (now == nil) != (leader.Token == 0) || now != nil && leader.Token != now.Token ||
 			leader.Candidate != steps[seen].candidate || leader.Value != steps[seen].value || leader.Since.After(time.Now()) {
 			t.Errorf("step %d: %+v", seen, leader)
@@ -114,9 +107,8 @@ func TestReaderIsNoLeader(t *testing.T) {
 	machine := mem.New()
 	defer machine.Close()
 	c := newClient(t, machine)
-	if _, err := c.RWMutex("seat").WithOwner("reader").RAcquire(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.RWMutex("seat").WithOwner("reader").RAcquire(t.Context())
+	require.NoError(t, err)
 	for leader, err := range election.Observe(t.Context(), c, "seat", 0) {
 		if err != nil || leader.Candidate != "" || leader.Token != 0 {
 			t.Errorf("%+v, %v", leader, err)

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/election"
@@ -78,9 +80,7 @@ func TestRunResigns(t *testing.T) {
 		}
 		waitFor(t, machine, func(l fsm.LockView) bool { return l.Holds == 0 })
 	}
-	if err := seat.Run(ctx, nil); !errors.Is(err, context.Canceled) {
-		t.Errorf("with a context that has ended: %v", err)
-	}
+	assert.ErrorIs(t, seat.Run(ctx, nil), context.Canceled, "with a context that has ended")
 }
 
 // A silent backend does not respond to releases.
@@ -100,9 +100,7 @@ func TestRunWithUnconfirmedResign(t *testing.T) {
 	machine := mem.New()
 	defer machine.Close()
 	client, err := lockapi.New(silent{machine}, lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer client.Close(ctx)
 	done := errors.New("done")
@@ -110,7 +108,5 @@ func TestRunWithUnconfirmedResign(t *testing.T) {
 		cancel()
 		return done
 	})
-	if !errors.Is(err, done) {
-		t.Error(err)
-	}
+	assert.ErrorIs(t, err, done)
 }

@@ -23,6 +23,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -32,9 +34,7 @@ func TestRestrictedUser(t *testing.T) {
 	s, ctx := startServers(t, 1), testContext(t)
 	must := func(_ any, err error) {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 	}
 	must(s.client.UserAdd(ctx, "root", "secret"))
 	must(s.client.UserGrantRole(ctx, "root", "root"))
@@ -50,17 +50,13 @@ func TestRestrictedUser(t *testing.T) {
 	u, other := user(t, as("locker:p%40ss%2Fword", "locks/"), lockapi.Options{}),
 		user(t, as("locker:p%40ss%2Fword", "locks/"), lockapi.Options{})
 	g, err := u.All(lockapi.Exclusive("x"), lockapi.Shared("y"), lockapi.Permits("z", 1, 2)).Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	waiting := waits(t, other.Mutex("x"))
 	v, err := list(ctx, other, "")
 	if err != nil || len(v) != 3 || v[0].Name != "x" || len(v[0].Waiters) != 1 {
 		t.Errorf("%+v, %v", v, err)
 	}
-	if err := g.Release(ctx); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, g.Release(ctx))
 	if _, err := waiting.Result(); err != nil {
 		t.Error(err)
 	}
@@ -84,29 +80,21 @@ func TestRestrictedUser(t *testing.T) {
 func certificate(t *testing.T) (cert, key string) {
 	t.Helper()
 	secret, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	template := x509.Certificate{
 		SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
 		IsCA: true, BasicConstraintsValid: true,
 	}
 	signed, err := x509.CreateCertificate(rand.Reader, &template, &template, secret.Public(), secret)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	private, err := x509.MarshalPKCS8PrivateKey(secret)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	dir := t.TempDir()
 	cert, key = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
 	for path, block := range map[string]*pem.Block{
 		cert: {Type: "CERTIFICATE", Bytes: signed}, key: {Type: "PRIVATE KEY", Bytes: private},
 	} {
-		if err := os.WriteFile(path, pem.EncodeToMemory(block), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(path, pem.EncodeToMemory(block), 0o600))
 	}
 	return cert, key
 }
@@ -115,9 +103,7 @@ func certificate(t *testing.T) (cert, key string) {
 func TestTLS(t *testing.T) {
 	cert, key := certificate(t)
 	pair, err := tls.LoadX509KeyPair(cert, key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	trusted := &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true}
 	s := launch(t, 1, "https", clientv3.Config{TLS: trusted}, "--cert-file", cert, "--key-file", key, "--trusted-ca-file",
 		cert, "--client-cert-auth")

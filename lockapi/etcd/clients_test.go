@@ -13,6 +13,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -31,12 +33,8 @@ func (s *servers) etcdctl(name string) *holder {
 	}
 	h.command.Env = append(h.command.Environ(), "ETCDCTL_API=3")
 	out, err := h.command.StdoutPipe()
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	if err := h.command.Start(); err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, err)
+	require.NoError(s.t, h.command.Start())
 	s.t.Cleanup(func() { _ = h.command.Process.Kill() })
 	go func() {
 		line := make([]byte, 1000)
@@ -65,9 +63,7 @@ func (s *servers) queued(name string, n int) {
 	s.t.Helper()
 	for ctx := testContext(s.t); ; {
 		r, err := s.client.Get(ctx, name+"/", clientv3.WithPrefix(), clientv3.WithCountOnly())
-		if err != nil {
-			s.t.Fatal(err)
-		}
+		require.NoError(s.t, err)
 		if r.Count == int64(n) {
 			return
 		}
@@ -80,12 +76,10 @@ func TestEtcdctl(t *testing.T) {
 	u := user(t, s.url(), lockapi.Options{})
 	first := s.etcdctl("x")
 	first.holds(t)
-	if _, err := u.Mutex("x").TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
-		t.Errorf("while etcdctl holds the lock: %v", err)
-	}
-	if _, err := u.All(lockapi.Shared("x")).TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
-		t.Errorf("a reader, while etcdctl holds the lock: %v", err)
-	}
+	_, err := u.Mutex("x").TryAcquire(ctx)
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "while etcdctl holds the lock")
+	_, err = u.All(lockapi.Shared("x")).TryAcquire(ctx)
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "a reader, while etcdctl holds the lock")
 	v, err := u.Inspect(ctx, "x")
 	if err != nil || len(v.Holders) != 1 || v.Holders[0].Token == 0 || v.Holders[0].Expires <= 0 {
 		t.Errorf("shown as %+v, %v", v, err)
@@ -95,32 +89,22 @@ func TestEtcdctl(t *testing.T) {
 	s.queued("x", 3)
 	fourth := waits(t, u.Mutex("x"))
 	meanwhile, err := u.Mutex("other").Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := first.command.Process.Signal(os.Interrupt); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, first.command.Process.Signal(os.Interrupt))
 	g, err := second.Result()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if g.Token <= meanwhile.Token {
 		t.Errorf("token %d after %d", g.Token, meanwhile.Token)
 	}
 	if len(third.key) > 0 || isOver(fourth) {
 		t.Error("two hold the lock")
 	}
-	if err := g.Release(ctx); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, g.Release(ctx))
 	third.holds(t)
 	if isOver(fourth) {
 		t.Error("two hold the lock")
 	}
-	if err := third.command.Process.Signal(os.Interrupt); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, third.command.Process.Signal(os.Interrupt))
 	if last, err := fourth.Result(); err != nil || last.Token <= g.Token {
 		t.Errorf("%+v, %v", last, err)
 	}
@@ -132,15 +116,11 @@ func TestEtcdMutex(t *testing.T) {
 	s, ctx := startServers(t, 1), testContext(t)
 	u := user(t, s.url(), lockapi.Options{})
 	session, err := concurrency.NewSession(s.client)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer session.Close()
 	for _, want := range []lockapi.LockSpec{lockapi.Exclusive("x"), lockapi.Shared("x"), lockapi.Permits("x", 1, 2)} {
 		g, err := u.All(want).Acquire(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		m := concurrency.NewMutex(session, "x")
 		if err := m.TryLock(ctx); !errors.Is(err, concurrency.ErrLocked) {
 			t.Errorf("%+v is held, TryLock: %v", want, err)
@@ -151,18 +131,12 @@ func TestEtcdMutex(t *testing.T) {
 		if _, err := u.All(want).WithOwner("another").TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
 			t.Errorf("%+v passes who waits: %v", want, err)
 		}
-		if err := g.Release(ctx); err != nil {
-			t.Error(err)
-		}
-		if err := <-locked; err != nil {
-			t.Fatal(err)
-		}
+		assert.NoError(t, g.Release(ctx))
+		require.NoError(t, <-locked)
 		if _, err := u.All(want).TryAcquire(ctx); err == nil {
 			t.Errorf("%+v beside a Mutex", want)
 		}
-		if err := m.Unlock(ctx); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, m.Unlock(ctx))
 	}
 }
 
@@ -179,9 +153,7 @@ func TestNestedNames(t *testing.T) {
 		}
 	}
 	b, err := backend.Open(ctx, s.url())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer b.Close()
 	v, err := b.Inspect(ctx, backend.Query{Prefix: "a", Limit: 3})
 	if err != nil || len(v.Locks) != 3 || !v.More || v.Locks[0].Name != "a" || v.Locks[2].Name != "a/b" ||
@@ -195,34 +167,23 @@ func TestLeaseIsRevoked(t *testing.T) {
 	s, ctx := startServers(t, 1), testContext(t)
 	u, other := user(t, s.url(), lockapi.Options{TTL: time.Hour}), user(t, s.url(), lockapi.Options{TTL: time.Hour})
 	theirs, err := other.Mutex("x").Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	held, err := u.Mutex("y").Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	waiting := waits(t, u.Mutex("x"))
 	r, err := s.client.Get(ctx, "y/", clientv3.WithPrefix())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.client.Revoke(ctx, clientv3.LeaseID(r.Kvs[0].Lease)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	_, err = s.client.Revoke(ctx, clientv3.LeaseID(r.Kvs[0].Lease))
+	require.NoError(t, err)
 	select {
 	case <-held.Context().Done():
 	case <-ctx.Done():
 		t.Fatal("the holder does not learn that")
 	}
 	s.queued("x", 2)
-	if err := theirs.Release(ctx); err != nil {
-		t.Error(err)
-	}
-	if _, err := waiting.Result(); err != nil {
-		t.Errorf("the waiter: %v", err)
-	}
-	if _, err := other.Mutex("y").Acquire(ctx); err != nil {
-		t.Errorf("what was lost is not free: %v", err)
-	}
+	assert.NoError(t, theirs.Release(ctx))
+	_, err = waiting.Result()
+	assert.NoError(t, err, "the waiter")
+	_, err = other.Mutex("y").Acquire(ctx)
+	assert.NoError(t, err, "what was lost is not free")
 }

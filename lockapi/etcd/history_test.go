@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 	"github.com/lockd-io/lockd/jepsen/workload"
 )
@@ -46,9 +48,7 @@ func TestHistoryUnderFaults(t *testing.T) {
 		}
 		time.Sleep(time.Duration(rng.Int64N(int64(ttl))))
 	}
-	if err := <-ended; err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, <-ended)
 	h, outcomes := record.History(), make(map[string]int)
 	for i := range h {
 		outcomes[string(h[i].Kind)+" "+string(h[i].Status)+" "+h[i].Code]++
@@ -67,12 +67,8 @@ func TestHistoryUnderFaults(t *testing.T) {
 func saved(t *testing.T, h history.History) (name string) {
 	t.Helper()
 	file, err := os.CreateTemp("", "history-*.jsonl")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer file.Close()
-	if err := history.Save(file, h); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, history.Save(file, h))
 	return file.Name()
 }

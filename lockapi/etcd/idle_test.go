@@ -6,6 +6,8 @@ import (
 	"context"
 	"testing"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -20,10 +22,6 @@ func Idle(b backend.Backend) bool {
 // Opening a URL needs no server, even with a user.
 func TestOpenDoesNotConnect(t *testing.T) {
 	b, err := backend.Open(context.Background(), "etcd://user:password@127.0.0.1:1")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := b.Close(); err != nil {
-		t.Error(err)
-	}
+	require.NoError(t, err)
+	assert.NoError(t, b.Close())
 }

@@ -9,6 +9,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -17,16 +19,12 @@ func TestProcessesTakeTurns(t *testing.T) {
 	s := newStore()
 	first, second := s.client(t), s.client(t)
 	held, err := first.Mutex("x").Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if _, err := second.Mutex("x").TryAcquire(t.Context()); err == nil {
 		t.Error("both have it")
 	}
 	waiting := second.Mutex("x").AcquireAsync(t.Context())
-	if err := held.Release(t.Context()); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, held.Release(t.Context()))
 	next, err := waiting.Result()
 	if err != nil || next.Token <= held.Token {
 		t.Errorf("%+v, %v; want a token greater than %d", next, err, held.Token)
@@ -38,9 +36,8 @@ func TestProcessesTakeTurns(t *testing.T) {
 func TestLateTransaction(t *testing.T) {
 	s := newStore()
 	c := s.client(t)
-	if _, err := c.Mutex("other").Acquire(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.Mutex("other").Acquire(t.Context())
+	require.NoError(t, err)
 	var late *transaction
 	s.mu.Lock()
 	s.lost = func(t *transaction) bool {
@@ -52,12 +49,8 @@ func TestLateTransaction(t *testing.T) {
 	}
 	s.mu.Unlock()
 	g, err := c.Mutex("x").Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := g.Release(t.Context()); err != nil {
-		t.Error(err)
-	}
+	require.NoError(t, err)
+	assert.NoError(t, g.Release(t.Context()))
 	late.ctx = t.Context() // still in flight, although abandoned
 	if r, err := late.Commit(); err != nil || r.Succeeded {
 		t.Errorf("%+v, %v", r, err)
@@ -83,9 +76,7 @@ func TestStaleResponse(t *testing.T) {
 		{9, nil, 1},
 		{11, nil, 0},
 	} {
-		if err := b.compare(&queueAt{name: "x", revision: step.revision, keys: step.places}, 100, true); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, b.compare(&queueAt{name: "x", revision: step.revision, keys: step.places}, 100, true))
 		if others := len(b.nameOf("x").others); others != step.others {
 			t.Errorf("after the answer of revision %d, %d others are in the queue", step.revision, others)
 		}
@@ -133,9 +124,8 @@ func TestCloseAfterAnotherHasResumed(t *testing.T) {
 	own.over = true // disables the record's watch
 	b.mu.Unlock()
 	theirs := record{Process: "another", Secret: own.secret, TTL: 60 * fsm.Second}
-	if _, err := s.Put(t.Context(), b.recordOf(own.id), encodeValue(theirs)); err != nil {
-		t.Fatal(err)
-	}
+	_, err := s.Put(t.Context(), b.recordOf(own.id), encodeValue(theirs))
+	require.NoError(t, err)
 	b.revoke(own)
 	if r, _ := s.Get(t.Context(), b.recordOf(own.id)); r.Count == 0 {
 		t.Error("the session has ended for the other process")
@@ -146,9 +136,8 @@ func TestCloseAfterAnotherHasResumed(t *testing.T) {
 // waiters may have overtaken it.
 func TestWaiterKeyDeleted(t *testing.T) {
 	s := newStore()
-	if _, err := s.client(t).Mutex("x").Acquire(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	_, err := s.client(t).Mutex("x").Acquire(t.Context())
+	require.NoError(t, err)
 	b := s.open(t)
 	own := openSession(t, b)
 	r, err := b.Do(t.Context(), fsm.Command{
@@ -163,9 +152,7 @@ func TestWaiterKeyDeleted(t *testing.T) {
 	s.revision++
 	s.delete(string(queue.Kvs[1].Key))
 	s.mu.Unlock()
-	if err := b.verify(own); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, b.verify(own))
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if !own.over {
@@ -197,9 +184,7 @@ func TestLeaseLivesFromTheRequest(t *testing.T) {
 func TestPauseBeforeResponse(t *testing.T) {
 	b := newStore().open(t)
 	own := openSession(t, b)
-	if err := b.lockFresh(t.Context(), own.id); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, b.lockFresh(t.Context(), own.id))
 	defer b.mu.Unlock()
 	checked := b.machine.Now()
 	time.Sleep(10 * time.Millisecond)

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -34,13 +36,9 @@ func TestLossOfOneKey(t *testing.T) {
 	s := startServers(t, 1)
 	u, ctx := user(t, s.url(), lockapi.Options{TTL: 10 * time.Second}), testContext(t)
 	kept, err := u.Mutex("kept").Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	both, err := u.All(lockapi.Exclusive("a"), lockapi.Exclusive("b")).Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, key := range s.keys() {
 		if key[0] == 'b' {
 			if _, err := s.client.Delete(ctx, key); err != nil {
@@ -49,9 +47,8 @@ func TestLossOfOneKey(t *testing.T) {
 		}
 	}
 	ended(t, both)
-	if _, err := user(t, s.url(), lockapi.Options{}).Mutex("a").Acquire(ctx); err != nil {
-		t.Errorf("its other name is not free: %v", err)
-	}
+	_, err = user(t, s.url(), lockapi.Options{}).Mutex("a").Acquire(ctx)
+	assert.NoError(t, err, "its other name is not free")
 	if !kept.Valid() {
 		t.Error("the other grant is lost, too")
 	}
@@ -63,13 +60,9 @@ func TestLeaseExpiry(t *testing.T) {
 	b, ctx := open(t, s.url()), testContext(t)
 	const ttl = 10 * time.Second
 	c, err := lockapi.New(b, lockapi.Options{TTL: ttl})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	g, err := c.Mutex("x").Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	// The last renewal came after the lease's original expiry, at most 1.25 TTLs plus a second.
 	for later := time.Now().Add(5 * ttl / 2); !g.ValidUntil().After(later); time.Sleep(50 * time.Millisecond) {
 		if len(s.keys()) == 0 && g.Valid() {
@@ -95,9 +88,7 @@ func TestServersPaused(t *testing.T) {
 	s, ctx := startServers(t, 3), testContext(t)
 	u, other := user(t, s.url(), lockapi.Options{TTL: 3 * time.Second}), user(t, s.url(), lockapi.Options{})
 	g, err := u.Mutex("x").Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	waiting := waits(t, other.Mutex("x"))
 	for _, m := range s.members {
 		_ = m.process.Process.Signal(syscall.SIGSTOP)

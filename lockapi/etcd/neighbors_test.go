@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -29,9 +31,7 @@ type neighbors struct {
 func join(t *testing.T, b *Backend, o lockapi.Options) *lockapi.Client {
 	t.Helper()
 	c, err := lockapi.New(b, o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = c.Close(t.Context()) })
 	return c
 }
@@ -41,9 +41,8 @@ func startNeighbors(t *testing.T, s *store) *neighbors {
 	n := &neighbors{Backend: s.open(t), options: lockapi.Options{SessionFile: filepath.Join(t.TempDir(), "session")}}
 	n.first = join(t, n.Backend, n.options)
 	var err error
-	if n.held, err = n.first.Mutex("x").WithOwner("first").Acquire(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	n.held, err = n.first.Mutex("x").WithOwner("first").Acquire(t.Context())
+	require.NoError(t, err)
 	n.mu.Lock()
 	for of := range n.holds {
 		n.session = of.session
@@ -91,9 +90,7 @@ func TestNeighborOfAFencedSession(t *testing.T) {
 	if n.holding() > 0 {
 		t.Error("two hold the lock")
 	}
-	if err := resumed.Grants[0].Release(t.Context()); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, resumed.Grants[0].Release(t.Context()))
 	if next, err := n.waiting.Result(); err != nil || next.Token <= resumed.Grants[0].Token {
 		t.Errorf("%+v, %v; want a token greater than %d", next, err, resumed.Grants[0].Token)
 	}
@@ -105,12 +102,8 @@ func TestNeighborOfAFencedSessionThatEnteredTwice(t *testing.T) {
 	s := newStore()
 	n := startNeighbors(t, s)
 	again, err := n.first.Mutex("x").WithOwner("first").Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := n.held.Release(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, n.held.Release(t.Context()))
 	n.resume(t, s, again)
 	if n.holding() > 0 {
 		t.Error("two hold the lock")
@@ -125,9 +118,7 @@ func TestHolderBesideAFencedSession(t *testing.T) {
 	var held []*lockapi.Grant
 	for _, o := range []lockapi.Options{n.options, {}} {
 		g, err := join(t, n.Backend, o).Semaphore("x", 3).Acquire(t.Context(), 1)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		held = append(held, g)
 	}
 	third := join(t, n.Backend, lockapi.Options{}).Semaphore("x", 3).AcquireAsync(t.Context(), 2)
@@ -138,9 +129,7 @@ func TestHolderBesideAFencedSession(t *testing.T) {
 	if holding := n.holding(); holding != 1 {
 		t.Errorf("%d hold permits here, not 1", holding)
 	}
-	if err := held[1].Release(t.Context()); err != nil {
-		t.Errorf("the second has lost its permit: %v", err)
-	}
+	assert.NoError(t, held[1].Release(t.Context()), "the second has lost its permit")
 }
 
 // The first client releases the lock, and the second gets it before the release reaches etcd. Just
@@ -197,9 +186,7 @@ func TestLeaseOfALostSession(t *testing.T) {
 	own := openSession(t, b)
 	events, err := b.Attach(t.Context(),
 		backend.Attachment{Session: own.id, Incarnation: 1, Renewal: 1, Secret: fsm.Secret{1}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	told := make(chan struct{})
 	s.mu.Lock()
 	s.lost = func(r *transaction) bool {
@@ -240,17 +227,14 @@ func TestReleaseDuringATry(t *testing.T) {
 	var grants [2]*lockapi.Grant
 	for i := range grants {
 		c, err := lockapi.New(b, lockapi.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		t.Cleanup(func() { _ = c.Close(t.Context()) })
 		if _, err := c.Mutex("other " + strconv.Itoa(i)).Acquire(t.Context()); err != nil { // opens a session
 			t.Fatal(err)
 		}
 		if i == 0 {
-			if grants[0], err = c.Mutex("x").Acquire(t.Context()); err != nil {
-				t.Fatal(err)
-			}
+			grants[0], err = c.Mutex("x").Acquire(t.Context())
+			require.NoError(t, err)
 			continue
 		}
 		holds := func() int {
@@ -285,9 +269,7 @@ func TestReleaseDuringATry(t *testing.T) {
 		}
 		s.mu.Unlock()
 		if grants[1], err = c.Mutex("x").TryAcquire(t.Context()); err == nil {
-			if err := <-released; err != nil {
-				t.Error(err)
-			}
+			assert.NoError(t, <-released)
 		}
 	}
 	if grants[1] == nil {

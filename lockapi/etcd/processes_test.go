@@ -4,7 +4,6 @@ package etcd_test
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"sync"
 	"testing"
@@ -13,6 +12,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/etcd"
 )
@@ -21,9 +22,7 @@ import (
 func (s *servers) keys() (all []string) {
 	s.t.Helper()
 	r, err := s.client.Get(testContext(s.t), "", clientv3.WithPrefix(), clientv3.WithKeysOnly())
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, err)
 	for _, kv := range r.Kvs {
 		if strings.Contains(string(kv.Key), "/") {
 			all = append(all, string(kv.Key))
@@ -55,9 +54,7 @@ func TestProcesses(t *testing.T) {
 						t.Errorf("token %d after %d", g.TokenOf("x"), last)
 					}
 					last = fsm.Token(g.TokenOf("x"))
-					if err := g.Release(ctx); err != nil {
-						t.Errorf("release: %v", err)
-					}
+					assert.NoError(t, g.Release(ctx), "release")
 				}
 			})
 		}
@@ -102,36 +99,24 @@ func TestReadersOfProcesses(t *testing.T) {
 		users = append(users, user(t, s.url(), lockapi.Options{}))
 	}
 	one, err := users[0].All(lockapi.Shared("x")).Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	two, err := users[1].All(lockapi.Shared("x")).Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	writer := waits(t, users[2].Mutex("x"))
 	late, later := waits(t, users[3].All(lockapi.Shared("x"))), waits(t, users[0].All(lockapi.Shared("x")))
-	if _, err := users[3].All(lockapi.Shared("x")).TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
-		t.Errorf("a reader passes a writer who waits: %v", err)
-	}
+	_, err = users[3].All(lockapi.Shared("x")).TryAcquire(ctx)
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "a reader passes a writer who waits")
 	for _, g := range []*lockapi.Grant{one, two} {
 		if isOver(writer) || isOver(late) {
 			t.Error("granted beside readers")
 		}
-		if err := g.Release(ctx); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, g.Release(ctx))
 	}
 	g, err := writer.Result()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := users[1].All(lockapi.Shared("x")).TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
-		t.Errorf("a reader beside the writer: %v", err)
-	}
-	if err := g.Release(ctx); err != nil {
-		t.Error(err)
-	}
+	require.NoError(t, err)
+	_, err = users[1].All(lockapi.Shared("x")).TryAcquire(ctx)
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "a reader beside the writer")
+	assert.NoError(t, g.Release(ctx))
 	for _, p := range []*lockapi.Pending{late, later} { // both, at the same time
 		if r, err := p.Result(); err != nil || r.Token <= g.Token {
 			t.Errorf("%+v, %v", r, err)
@@ -149,48 +134,32 @@ func TestPermitsOfProcesses(t *testing.T) {
 	var held []*lockapi.Grant
 	for i := range 3 {
 		g, err := users[i].All(lockapi.Permits("x", 1, 3)).Acquire(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		held = append(held, g)
 	}
-	if _, err := users[0].All(lockapi.Permits("x", 1, 4)).TryAcquire(ctx); !errors.Is(err, lockapi.ErrConflict) {
-		t.Errorf("another limit: %v", err)
-	}
+	_, err := users[0].All(lockapi.Permits("x", 1, 4)).TryAcquire(ctx)
+	assert.ErrorIs(t, err, lockapi.ErrConflict, "another limit")
 	two := waits(t, users[0].All(lockapi.Permits("x", 2, 3)))
 	one := waits(t, users[1].All(lockapi.Permits("x", 1, 3)))
-	if err := held[1].Release(ctx); err != nil {
-		t.Error(err)
-	}
-	if _, err := users[2].All(lockapi.Permits("x", 1, 3)).TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
-		t.Errorf("passes those who wait: %v", err)
-	}
-	if err := held[2].Release(ctx); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, held[1].Release(ctx))
+	_, err = users[2].All(lockapi.Permits("x", 1, 3)).TryAcquire(ctx)
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "passes those who wait")
+	assert.NoError(t, held[2].Release(ctx))
 	g, err := two.Result()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := g.Release(ctx); err != nil {
-		t.Error(err)
-	}
-	if _, err := one.Result(); err != nil {
-		t.Error(err)
-	}
+	require.NoError(t, err)
+	assert.NoError(t, g.Release(ctx))
+	_, err = one.Result()
+	assert.NoError(t, err)
 }
 
 // If another process holds one name, none of the others is set, even briefly after the response.
 func TestAllOrNothing(t *testing.T) {
 	s := startServers(t, 1)
 	u, other, ctx := user(t, s.url(), lockapi.Options{}), user(t, s.url(), lockapi.Options{}), testContext(t)
-	if _, err := other.Mutex("b").Acquire(ctx); err != nil {
-		t.Fatal(err)
-	}
-	_, err := u.All(lockapi.Exclusive("a"), lockapi.Exclusive("b"), lockapi.Exclusive("c")).TryAcquire(ctx)
-	if !errors.Is(err, lockapi.ErrNotAcquired) {
-		t.Errorf("one is held: %v", err)
-	}
+	_, err := other.Mutex("b").Acquire(ctx)
+	require.NoError(t, err)
+	_, err = u.All(lockapi.Exclusive("a"), lockapi.Exclusive("b"), lockapi.Exclusive("c")).TryAcquire(ctx)
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "one is held")
 	if all := s.keys(); len(all) != 1 {
 		t.Errorf("keys %q", all)
 	}
@@ -204,9 +173,7 @@ func TestOwnersOfOneSession(t *testing.T) {
 	u, other := user(t, s.url(), lockapi.Options{}), user(t, s.url(), lockapi.Options{})
 	one, two := u.Mutex("x").WithOwner("one"), u.Mutex("x").WithOwner("two")
 	outer, err := one.Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	next := waits(t, two)
 	inner, err := one.TryAcquire(ctx)
 	if err != nil || inner.Token != outer.Token {
@@ -216,32 +183,23 @@ func TestOwnersOfOneSession(t *testing.T) {
 		if isOver(next) {
 			t.Error("two owners hold the lock")
 		}
-		if err := g.Release(ctx); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, g.Release(ctx))
 	}
 	g, err := next.Result()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := other.Mutex("x").TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
-		t.Errorf("another process beside the second owner: %v", err)
-	}
-	if err := g.Release(ctx); err != nil {
-		t.Error(err)
-	}
-	if _, err := other.Mutex("x").TryAcquire(ctx); err != nil {
-		t.Errorf("after the last release: %v", err)
-	}
+	require.NoError(t, err)
+	_, err = other.Mutex("x").TryAcquire(ctx)
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "another process beside the second owner")
+	assert.NoError(t, g.Release(ctx))
+	_, err = other.Mutex("x").TryAcquire(ctx)
+	assert.NoError(t, err, "after the last release")
 }
 
 // A canceled or timed-out wait leaves no key.
 func TestWaitLeavesNothing(t *testing.T) {
 	s := startServers(t, 1)
 	u, other, ctx := user(t, s.url(), lockapi.Options{}), user(t, s.url(), lockapi.Options{}), testContext(t)
-	if _, err := other.Mutex("x").Acquire(ctx); err != nil {
-		t.Fatal(err)
-	}
+	_, err := other.Mutex("x").Acquire(ctx)
+	require.NoError(t, err)
 	waiting := waits(t, u.Mutex("x"))
 	waiting.Cancel()
 	if _, err := waiting.Result(); err == nil {
@@ -249,9 +207,8 @@ func TestWaitLeavesNothing(t *testing.T) {
 	}
 	short, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
 	defer cancel()
-	if _, err := u.Mutex("x").Acquire(short); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("after its time: %v", err)
-	}
+	_, err = u.Mutex("x").Acquire(short)
+	assert.ErrorIs(t, err, context.DeadlineExceeded, "after its time")
 	for len(s.keys()) > 1 && ctx.Err() == nil { // the withdrawal continues in the background
 	}
 	if all := s.keys(); len(all) != 1 {
@@ -264,39 +221,22 @@ func TestIdleNamesAreForgotten(t *testing.T) {
 	s, ctx := startServers(t, 1), testContext(t)
 	b, other := open(t, s.url()), user(t, s.url(), lockapi.Options{})
 	u, err := lockapi.New(b, lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	theirs, err := other.Mutex("theirs").Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := u.Mutex("theirs").TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
-		t.Errorf("%v", err)
-	}
+	require.NoError(t, err)
+	_, err = u.Mutex("theirs").TryAcquire(ctx)
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired)
 	waiting := waits(t, u.Mutex("theirs"))
 	for _, want := range []lockapi.LockSpec{lockapi.Exclusive("x"), lockapi.Shared("y"), lockapi.Permits("z", 1, 2)} {
 		g, err := u.All(want).Acquire(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := g.Release(ctx); err != nil {
-			t.Error(err)
-		}
+		require.NoError(t, err)
+		assert.NoError(t, g.Release(ctx))
 	}
-	if err := theirs.Release(ctx); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, theirs.Release(ctx))
 	g, err := waiting.Result()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := g.Release(ctx); err != nil {
-		t.Error(err)
-	}
-	if err := u.Close(ctx); err != nil {
-		t.Error(err)
-	}
+	require.NoError(t, err)
+	assert.NoError(t, g.Release(ctx))
+	assert.NoError(t, u.Close(ctx))
 	for !etcd.Idle(b) {
 		if ctx.Err() != nil {
 			t.Fatal("something is kept")

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -23,9 +24,7 @@ type lossy struct {
 func startLossy(t *testing.T, to string) *lossy {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	p := &lossy{Listener: l, to: to}
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -73,9 +72,7 @@ func TestLostResponses(t *testing.T) {
 	s, ctx := startServers(t, 1), testContext(t)
 	p := startLossy(t, s.members[0].address)
 	c, err := lockapi.Open(ctx, "etcd://"+p.Addr().String(), lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	other := user(t, s.url(), lockapi.Options{})
 	for round := range 20 {
 		p.lose.Store(1)
@@ -84,23 +81,17 @@ func TestLostResponses(t *testing.T) {
 			acquire = c.Mutex("x").Acquire
 		}
 		g, err := acquire(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if _, err := other.Mutex("x").TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
 			t.Fatalf("round %d: held by two: %v", round, err)
 		}
 		p.lose.Store(1)
-		if err := g.Release(ctx); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, g.Release(ctx))
 		theirs, err := other.Mutex("x").TryAcquire(ctx)
 		if err != nil {
 			t.Fatalf("round %d: not free after the release: %v", round, err)
 		}
-		if err := theirs.Release(ctx); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, theirs.Release(ctx))
 	}
 	p.lose.Store(0)
 	if err := c.Close(ctx); err != nil { // closes the connections that the proxy waits for
@@ -122,9 +113,7 @@ func TestOneTransaction(t *testing.T) {
 	revision := func() int64 {
 		t.Helper()
 		r, err := s.client.Get(ctx, "x")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return r.Header.Revision
 	}
 	for _, acquire := range []func() (*lockapi.Grant, error){

@@ -3,10 +3,11 @@
 package etcd_test
 
 import (
-	"errors"
 	"path/filepath"
 	"testing"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -16,24 +17,17 @@ func TestResumeInAnotherProcess(t *testing.T) {
 	o := lockapi.Options{SessionFile: filepath.Join(t.TempDir(), "session")}
 	first, blocker := user(t, s.url(), o), user(t, s.url(), lockapi.Options{})
 	theirs, err := blocker.Mutex("wanted").Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := first.All(lockapi.Exclusive("b"), lockapi.Permits("a", 2, 3)).Acquire(ctx); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	_, err = first.All(lockapi.Exclusive("b"), lockapi.Permits("a", 2, 3)).Acquire(ctx)
+	require.NoError(t, err)
 	held, err := first.Mutex("x").WithOwner("o").Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	waits(t, first.Mutex("wanted"))
 	behind := waits(t, blocker.Mutex("x"))
 
 	second := user(t, s.url(), o)
 	r, err := second.Resume(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if len(r.Grants) != 2 || len(r.Waits) != 1 {
 		t.Fatalf("%d grants, %d waits", len(r.Grants), len(r.Waits))
 	}
@@ -49,27 +43,19 @@ func TestResumeInAnotherProcess(t *testing.T) {
 	if err := held.Release(ctx); err == nil {
 		t.Error("the first process has released the lock")
 	}
-	if _, err := first.Mutex("y").Acquire(ctx); !errors.Is(err, lockapi.ErrFenced) {
-		t.Errorf("the first process: %v", err)
-	}
+	_, err = first.Mutex("y").Acquire(ctx)
+	assert.ErrorIs(t, err, lockapi.ErrFenced, "the first process")
 	if isOver(behind) {
 		t.Error("two hold the lock")
 	}
-	if _, err := second.Mutex("x").WithOwner("o").TryAcquire(ctx); err != nil {
-		t.Errorf("the owner does not enter again: %v", err)
-	}
-	if err := theirs.Release(ctx); err != nil {
-		t.Error(err)
-	}
-	if _, err := r.Waits[0].Acquire(ctx); err != nil {
-		t.Errorf("the wait: %v", err)
-	}
-	if err := second.Close(ctx); err != nil {
-		t.Error(err)
-	}
-	if _, err := behind.Result(); err != nil {
-		t.Errorf("after the end of the session: %v", err)
-	}
+	_, err = second.Mutex("x").WithOwner("o").TryAcquire(ctx)
+	assert.NoError(t, err, "the owner does not enter again")
+	assert.NoError(t, theirs.Release(ctx))
+	_, err = r.Waits[0].Acquire(ctx)
+	assert.NoError(t, err, "the wait")
+	assert.NoError(t, second.Close(ctx))
+	_, err = behind.Result()
+	assert.NoError(t, err, "after the end of the session")
 	if _, err := user(t, s.url(), o).Resume(ctx); err == nil {
 		t.Error("a session was resumed that has ended")
 	}

@@ -4,23 +4,21 @@ package etcd_test
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	_ "github.com/lockd-io/lockd/lockapi/etcd"
@@ -51,24 +49,6 @@ type servers struct {
 	client  *clientv3.Client
 }
 
-// freePorts returns unused ports below the ephemeral range, so that they are still free when a
-// server starts or restarts.
-func freePorts(t *testing.T, n int) (ports []string) {
-	t.Helper()
-	for len(ports) < n {
-		port := strconv.Itoa(10000 + rand.IntN(10000))
-		free, err := net.Listen("tcp", "127.0.0.1:"+port)
-		switch {
-		case err == nil:
-			defer free.Close()
-			ports = append(ports, port)
-		case !errors.Is(err, syscall.EADDRINUSE):
-			t.Fatal(err)
-		}
-	}
-	return ports
-}
-
 // startServers starts a cluster, and stops it when the test ends.
 func startServers(t *testing.T, n int) *servers {
 	t.Helper()
@@ -79,12 +59,10 @@ func startServers(t *testing.T, n int) *servers {
 // configuration can connect.
 func launch(t *testing.T, n int, scheme string, c clientv3.Config, arguments ...string) *servers {
 	t.Helper()
-	s, ports := &servers{t: t}, freePorts(t, 2*n)
+	s := &servers{t: t}
 	var peers []string
 	for i := range n {
-		m := &member{
-			name: fmt.Sprintf("m%d", i), address: "127.0.0.1:" + ports[2*i], peers: "http://127.0.0.1:" + ports[2*i+1],
-		}
+		m := &member{name: fmt.Sprintf("m%d", i), address: porttest.Address(t), peers: "http://" + porttest.Address(t)}
 		s.members, peers = append(s.members, m), append(peers, m.name+"="+m.peers)
 	}
 	for _, m := range s.members {
@@ -117,9 +95,7 @@ func (s *servers) connect(c clientv3.Config) *clientv3.Client {
 	}
 	c.Logger = zap.NewNop()
 	client, err := clientv3.New(c)
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, err)
 	s.t.Cleanup(func() { _ = client.Close() })
 	return client
 }
@@ -127,9 +103,7 @@ func (s *servers) connect(c clientv3.Config) *clientv3.Client {
 func (m *member) start(t *testing.T) {
 	t.Helper()
 	log, err := os.CreateTemp(t.TempDir(), "log")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer log.Close()
 	m.process = exec.Command(*binary, m.arguments...)
 	m.process.Stdout, m.process.Stderr = log, log
@@ -138,9 +112,7 @@ func (m *member) start(t *testing.T) {
 			t.Logf("%s:\n%s", m.name, text[max(0, len(text)-2000):])
 		}
 	})
-	if err := m.process.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, m.process.Start())
 }
 
 // kill stops a server with SIGKILL.
@@ -162,13 +134,9 @@ func (s *servers) url() string {
 func open(t *testing.T, url string) backend.Backend {
 	t.Helper()
 	b, err := backend.Open(t.Context(), url)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() {
-		if err := b.Close(); err != nil {
-			t.Errorf("close: %v", err)
-		}
+		assert.NoError(t, b.Close(), "close")
 	})
 	return b
 }
@@ -177,9 +145,7 @@ func open(t *testing.T, url string) backend.Backend {
 func user(t *testing.T, url string, o lockapi.Options) *lockapi.Client {
 	t.Helper()
 	c, err := lockapi.New(open(t, url), o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = c.Close(testContext(t)) })
 	return c
 }

@@ -10,7 +10,9 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/fence"
 )
@@ -89,12 +91,9 @@ func TestFile(t *testing.T) {
 // A read of a missing file records the token too.
 func TestNoFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "report")
-	if _, err := fence.ReadFile(path, 2); !errors.Is(err, fs.ErrNotExist) {
-		t.Error(err)
-	}
-	if err := fence.WriteFile(path, nil, 0o600, 1); !errors.Is(err, fence.ErrStale) {
-		t.Error(err)
-	}
+	_, err := fence.ReadFile(path, 2)
+	assert.ErrorIs(t, err, fs.ErrNotExist)
+	assert.ErrorIs(t, fence.WriteFile(path, nil, 0o600, 1), fence.ErrStale)
 }
 
 func TestFileInvalid(t *testing.T) {
@@ -109,9 +108,7 @@ func TestFileInvalid(t *testing.T) {
 		t.Errorf("%v, %v", files, err)
 	}
 	for _, damaged := range []string{"7", "0000000000000000007x\n", "00000000000000000007\n\n", "99999999999999999999\n"} {
-		if err := os.WriteFile(path+".fence", []byte(damaged), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(path+".fence", []byte(damaged), 0o600))
 		if err := fence.WriteFile(path, nil, 0o600, 8); err == nil || errors.Is(err, fence.ErrStale) {
 			t.Errorf("token file %q: %v", damaged, err)
 		}
@@ -152,9 +149,7 @@ func TestProcesses(t *testing.T) {
 		select {
 		case err := <-ended:
 			running--
-			if err != nil {
-				t.Error(err)
-			}
+			assert.NoError(t, err)
 		default:
 		}
 	}

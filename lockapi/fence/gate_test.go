@@ -1,6 +1,10 @@
 package fence
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+)
 
 // Requests with the tokens 6 and 7 have waited for one with 5, and 7 was faster. Then 6 is late.
 func TestLateRequest(t *testing.T) {
@@ -10,7 +14,5 @@ func TestLateRequest(t *testing.T) {
 	if err := g.enter(6); err == nil {
 		t.Error("a request with token 6 comes after one with 7")
 	}
-	if err := g.enter(7); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, g.enter(7))
 }

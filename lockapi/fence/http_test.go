@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/fence"
 )
@@ -65,9 +66,7 @@ func TestHandlerWaitsForLowerTokens(t *testing.T) {
 	var highest atomic.Uint64
 	h := fence.Handler(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		token, err := fence.TokenOf(r.Header)
-		if err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, err)
 		highest.Store(uint64(token))
 		for range 10 {
 			runtime.Gosched()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -19,9 +20,7 @@ import (
 func mustOpen(t *testing.T, dir string) *Backend {
 	t.Helper()
 	b, err := Open(t.Context(), dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = b.Close() })
 	return b
 }
@@ -29,9 +28,7 @@ func mustOpen(t *testing.T, dir string) *Backend {
 func newSession(t *testing.T, b *Backend, nonce uint64) fsm.SessionID {
 	t.Helper()
 	r, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: nonce}, TTL: fsm.Hour})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return r.Session
 }
 
@@ -48,9 +45,7 @@ func ask(t *testing.T, b *Backend, c fsm.Command) fsm.Result {
 	t.Helper()
 	c.Incarnation, c.Mark = 1, 1
 	r, err := b.Do(t.Context(), c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return r
 }
 
@@ -88,9 +83,7 @@ func TestNextBoot(t *testing.T) {
 	const ahead = 1 << 60 // as if it had been the year 2100
 	b.control.token.Store(ahead)
 	b.control.order.Store(writerOf(7, 7).ticket())
-	if err := b.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, b.Close())
 	next := mustOpen(t, dir)
 	if r := take(t, next, "x", 1); r.Status != fsm.StatusOK || r.Token <= ahead {
 		t.Errorf("%+v", r)
@@ -115,9 +108,7 @@ func TestTokensOfALongBoot(t *testing.T) {
 			last = take(t, b, "y", 2).Token
 		}
 		b.control.boot[0]++
-		if err := b.Close(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, b.Close())
 	}
 }
 
@@ -142,14 +133,10 @@ func TestTokensAfterDeletion(t *testing.T) {
 	b := mustOpen(t, dir)
 	b.control.token.Store(tokenAt(time.Now().Add(-time.Hour))) // it has run for an hour
 	b.control.boot[0]++                                        // and now there is another boot
-	if err := b.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, b.Close())
 	b = mustOpen(t, dir)
 	last := take(t, b, "x", 1).Token
-	if err := errors.Join(b.Close(), os.RemoveAll(dir)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(b.Close(), os.RemoveAll(dir)))
 	if first := take(t, mustOpen(t, dir), "x", 1).Token; first <= last {
 		t.Errorf("token %d after %d", first, last)
 	}

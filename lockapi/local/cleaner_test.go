@@ -13,6 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -30,16 +32,12 @@ func TestCleanersSkipWhatIsUsed(t *testing.T) {
 	dir := t.TempDir()
 	b := mustOpen(t, dir)
 	cleaner, err := os.Open(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer cleaner.Close()
 	if tryFlock(cleaner, unix.LOCK_EX) {
 		t.Error("the directory is not locked while it is used")
 	}
-	if err := b.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, b.Close())
 	if !tryFlock(cleaner, unix.LOCK_EX) {
 		t.Fatal("the directory is locked although it is unused")
 	}
@@ -53,18 +51,14 @@ func TestCleanersSkipWhatIsUsed(t *testing.T) {
 // Other cleanup tools rely on file times.
 func TestUsedFilesAreTouched(t *testing.T) {
 	dir := t.TempDir()
-	if err := mustOpen(t, dir).Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, mustOpen(t, dir).Close())
 	paths, err := filepath.Glob(filepath.Join(dir, "*"))
 	if err != nil || len(paths) != 2 {
 		t.Fatal(paths, err)
 	}
 	month := time.Now().Add(-30 * 24 * time.Hour)
 	for _, path := range paths {
-		if err := os.Chtimes(path, month, month); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.Chtimes(path, month, month))
 	}
 	take(t, mustOpen(t, dir), "x", 1)
 	for _, path := range paths {
@@ -83,9 +77,7 @@ func removePart(t *testing.T, dir, part string) {
 	if err != nil || len(found) != 1 {
 		t.Fatal(found, err)
 	}
-	if err := os.Remove(found[0]); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Remove(found[0]))
 }
 
 // A cleanup tool has removed one of the files while they were unused. The next process starts over,
@@ -95,9 +87,7 @@ func TestPartOfUnusedDirectory(t *testing.T) {
 		dir := t.TempDir()
 		b := mustOpen(t, dir)
 		last := take(t, b, "x", 1).Token
-		if err := b.Close(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, b.Close())
 		removePart(t, dir, part)
 		if r := take(t, mustOpen(t, dir), "x", 1); r.Status != fsm.StatusOK || r.Token <= last {
 			t.Errorf("without %s: %+v after token %d", part, r, last)
@@ -114,20 +104,14 @@ func TestPartOfUsedDirectory(t *testing.T) {
 			dir := t.TempDir()
 			b := mustOpen(t, dir)
 			holder, err := lockapi.New(b, lockapi.Options{})
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			held, err := holder.Mutex("x").Acquire(soon(t))
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			removePart(t, dir, part)
 			opened := make(chan *Backend, 1)
 			go func() {
 				next, err := Open(soon(t), dir)
-				if err != nil {
-					t.Error(err)
-				}
+				assert.NoError(t, err)
 				opened <- next
 			}()
 			select {
@@ -161,12 +145,8 @@ func TestIdleUserOfDeletedFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	next, err := Open(soon(t), dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := next.Close(); err != nil {
-		t.Error(err)
-	}
+	require.NoError(t, err)
+	assert.NoError(t, next.Close())
 }
 
 // Only one of the waiting processes checks for dead processes.
@@ -177,9 +157,7 @@ func TestOneProcessChecksForDeaths(t *testing.T) {
 	waitOften(t, b, newSession(t, b, 2), backend.Exclusive("x"), 1)
 	b.control.lock()
 	defer b.control.unlock()
-	if err := dead.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, dead.Close())
 	for _, c := range []struct {
 		looked fsm.Instant
 		finds  int

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -18,9 +20,7 @@ func TestManyTriesAfterADeath(t *testing.T) {
 	dead, b := mustOpen(t, dir), mustOpen(t, dir)
 	take(t, b, "x", 1)
 	waitOften(t, dead, newSession(t, dead, 2), backend.Exclusive("x"), 300)
-	if err := dead.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, dead.Close())
 	batch := make([]*call, batchMax)
 	for i := range batch {
 		batch[i] = newCall(&fsm.Command{Op: fsm.OpAcquire, Specs: []fsm.LockSpec{backend.Exclusive("x")}})
@@ -41,9 +41,7 @@ func TestInspectAfterADeath(t *testing.T) {
 	dir := t.TempDir()
 	dead, b := mustOpen(t, dir), mustOpen(t, dir)
 	take(t, dead, "x", 1)
-	if err := dead.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, dead.Close())
 	if v, err := b.Inspect(t.Context(), backend.Query{Name: "x"}); err != nil || len(v.Locks[0].Holders) > 0 {
 		t.Errorf("%+v, %v", v.Locks, err)
 	}
@@ -74,9 +72,7 @@ func TestExpensiveCommands(t *testing.T) {
 	for _, c := range releases {
 		go func() {
 			r, err := b.Do(t.Context(), c)
-			if err != nil {
-				t.Error(err)
-			}
+			assert.NoError(t, err)
 			answers <- r
 		}()
 	}

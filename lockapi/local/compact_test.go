@@ -3,13 +3,14 @@
 package local
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A process that still uses a deleted directory does not touch its successor.
@@ -17,9 +18,7 @@ func TestReplacedAfterDeletion(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "locks")
 	old := mustOpen(t, dir)
 	take(t, old, "x", 1)
-	if err := os.RemoveAll(dir); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.RemoveAll(dir))
 	holder := mustOpen(t, dir)
 	take(t, holder, "x", 1)
 	old.control.lock()
@@ -28,9 +27,7 @@ func TestReplacedAfterDeletion(t *testing.T) {
 	err := old.replica.replaceLog()
 	old.mu.Unlock()
 	old.control.unlock()
-	if !errors.Is(err, errDeleted) {
-		t.Errorf("%v", err)
-	}
+	assert.ErrorIs(t, err, errDeleted)
 	if r := take(t, mustOpen(t, dir), "x", 2); r.Status != fsm.StatusBusy {
 		t.Errorf("%+v", r)
 	}
@@ -49,22 +46,15 @@ func TestFullBeforeTheNextLogIsMade(t *testing.T) {
 	b.mu.Lock()
 	slow, err := createLog(path, r.at, r.state.View(), nil)
 	b.mu.Unlock()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer slow.close()
 	do()
 	b.control.lock()
 	b.mu.Lock()
-	if err := r.replaceLog(); err != nil {
-		t.Fatal(err)
-	}
-	if _, _, err := slow.snapshot(); err != nil {
-		t.Errorf("the slow log was overwritten: %v", err)
-	}
-	if err := r.install(slow, path); !errors.Is(err, errOldState) {
-		t.Errorf("the slow log was installed: %v", err)
-	}
+	require.NoError(t, r.replaceLog())
+	_, _, err = slow.snapshot()
+	assert.NoError(t, err, "the slow log was overwritten")
+	assert.ErrorIs(t, r.install(slow, path), errOldState, "the slow log was installed")
 	b.mu.Unlock()
 	b.control.unlock()
 	do()
@@ -84,9 +74,7 @@ func (b *Backend) replace(t *testing.T) {
 	}
 	defer func(background func(func())) { b.replica.background = background }(b.replica.background)
 	b.replica.background = func(f func()) { f() } // so that it removes no later log
-	if err := b.replica.replaceLog(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, b.replica.replaceLog())
 }
 
 // A process is paused while writing the next log, and others replace the log several times. It

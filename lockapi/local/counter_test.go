@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/clock"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -78,9 +79,7 @@ func countOnce(client *lockapi.Client, file *os.File, to uint64) (more bool, err
 func readIncrements(t *testing.T, path string) (all []increment) {
 	t.Helper()
 	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for line := range slices.Chunk(text, incrementSize) {
 		all = append(all, increment{
 			binary.LittleEndian.Uint64(line), binary.LittleEndian.Uint64(line[8:]), binary.LittleEndian.Uint64(line[16:]),
@@ -96,9 +95,7 @@ func TestProcessesExcludeEachOther(t *testing.T) {
 	if *thorough {
 		to = 100_000
 	}
-	if err := os.WriteFile(path, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(path, nil, 0o600))
 	var kills []increment // when, and which process
 	ended := make(chan error)
 	start := func() *exec.Cmd {
@@ -119,9 +116,7 @@ func TestProcessesExcludeEachOther(t *testing.T) {
 			left--
 		case <-time.After(time.Millisecond):
 			info, err := os.Stat(path)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			if int(info.Size()) < next*incrementSize {
 				continue
 			}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/local"
@@ -22,9 +24,7 @@ func logOf(t *testing.T, dir string) (path string, text []byte) {
 		t.Fatalf("%v, %v", logs, err)
 	}
 	text, err = os.ReadFile(logs[0])
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return logs[0], text
 }
 
@@ -43,14 +43,10 @@ func replaceLogs(t *testing.T, b *local.Backend, dir string, nonce uint64) {
 func hold(t *testing.T, b *local.Backend, name string) *lockapi.Grant {
 	t.Helper()
 	client, err := lockapi.New(b, lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = client.Close(t.Context()) })
 	g, err := client.Mutex(name).TryAcquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return g
 }
 
@@ -109,9 +105,7 @@ func TestDamagedLog(t *testing.T) {
 	records, unused := parseLog(whole)
 	first, middle := records[0], records[len(records)/2]
 	file, err := os.OpenFile(path, os.O_RDWR, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer file.Close()
 	refused := func(what string, at int) bool {
 		err := wantHeld(t, dir, "kept")
@@ -134,19 +128,13 @@ func TestDamagedLog(t *testing.T) {
 	}
 	for i, size := range []int{middle, first, 20, 0} {
 		cycle(t, b, 1, 3000+uint64(i)) // an idle process would have to read the log again
-		if err := file.Truncate(int64(size)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, file.Truncate(int64(size)))
 		if !refused("truncated", size) {
 			t.Errorf("a log of %d bytes was read", size)
 		}
 	}
-	if err := kept.Release(t.Context()); err != nil {
-		t.Errorf("the lock was lost: %v", err)
-	}
+	assert.NoError(t, kept.Release(t.Context()), "the lock was lost")
 	hold(t, b, "kept")
 	replaceLogs(t, b, dir, 2000)
-	if err := wantHeld(t, dir, "kept"); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, wantHeld(t, dir, "kept"))
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/local"
@@ -24,9 +25,7 @@ func TestDeletedDirectory(t *testing.T) {
 	holder := hold(t, open(t, dir), "x")
 	waits, idle := open(t, dir), open(t, dir)
 	client, err := lockapi.New(waits, lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer client.Close(t.Context())
 	soon, cancel := context.WithTimeout(t.Context(), 15*time.Second)
 	defer cancel()
@@ -37,14 +36,10 @@ func TestDeletedDirectory(t *testing.T) {
 	}()
 	for waiting := false; !waiting; {
 		v, err := idle.Inspect(t.Context(), backend.Query{Name: "x"})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		waiting = v.Locks[0].Waits == 1
 	}
-	if err := os.RemoveAll(dir); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.RemoveAll(dir))
 	recreated := hold(t, open(t, dir), "x")
 	if recreated.Token <= holder.Token {
 		t.Errorf("token %d after %d", recreated.Token, holder.Token)
@@ -73,25 +68,16 @@ func TestDeletedDirectory(t *testing.T) {
 func TestOtherFormat(t *testing.T) {
 	dir := t.TempDir()
 	b, err := local.Open(t.Context(), dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := b.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, b.Close())
 	path := filepath.Join(dir, "control")
 	file, err := os.OpenFile(path, os.O_RDWR, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer file.Close()
-	if _, err := file.WriteAt([]byte("lockd-l1"), 0); err != nil {
-		t.Fatal(err)
-	}
+	_, err = file.WriteAt([]byte("lockd-l1"), 0)
+	require.NoError(t, err)
 	before, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if _, err := local.Open(t.Context(), dir); !errors.Is(err, lockapi.ErrInvalid) ||
 		!strings.Contains(err.Error(), "delete "+dir+" once no process uses it") {
 		t.Errorf("%v", err)
@@ -107,9 +93,7 @@ func TestFilesAppearWithPermissions(t *testing.T) {
 	top := t.TempDir()
 	for i := range 100 {
 		dir := filepath.Join(top, strconv.Itoa(i))
-		if err := errors.Join(os.Mkdir(dir, 0o700), os.Chmod(dir, 0o770)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, errors.Join(os.Mkdir(dir, 0o700), os.Chmod(dir, 0o770)))
 		opened := make(chan error, 1)
 		go func() {
 			b, err := local.Open(t.Context(), dir)
@@ -124,9 +108,7 @@ func TestFilesAppearWithPermissions(t *testing.T) {
 			found = len(opened) > 0 // then it is there, or never comes
 			info, err = os.Stat(filepath.Join(dir, "control"))
 		}
-		if err := errors.Join(err, <-opened); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, errors.Join(err, <-opened))
 		if info.Mode().Perm() != 0o660 {
 			t.Fatalf("directory %d: the control file appeared with mode %v", i, info.Mode())
 		}

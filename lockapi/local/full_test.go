@@ -5,6 +5,8 @@ package local_test
 import (
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 )
 
 // TestNoRoomForTheNextLog: see fillLog.
@@ -13,7 +15,5 @@ func TestNoRoomForTheNextLog(t *testing.T) {
 	if line, _ := out.ReadString('\n'); !strings.Contains(line, "MiB of free space") {
 		t.Errorf("a full disk: %s", line)
 	}
-	if err := c.Wait(); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, c.Wait())
 }

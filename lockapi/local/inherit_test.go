@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -19,29 +21,19 @@ func TestInheritedFiles(t *testing.T) {
 	dir := t.TempDir()
 	holder, out := startChild(t, "bequeath", dir)
 	line, err := out.ReadString('\n')
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	heir, err := strconv.Atoi(strings.TrimSpace(line))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer func() {
-		if err := syscall.Kill(heir, syscall.SIGKILL); err != nil {
-			t.Errorf("the child did not live: %v", err)
-		}
+		assert.NoError(t, syscall.Kill(heir, syscall.SIGKILL), "the child did not live")
 	}()
 	client, err := lockapi.New(open(t, dir), lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer client.Close(t.Context())
 	if _, err := client.Mutex("x").TryAcquire(t.Context()); !errors.Is(err, lockapi.ErrNotAcquired) {
 		t.Errorf("a copy was closed, and the lock is free: %v", err)
 	}
-	if err := holder.Process.Kill(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, holder.Process.Kill())
 	_ = holder.Wait()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()

@@ -10,7 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/backend/backendtest"
@@ -31,13 +33,9 @@ func TestMain(m *testing.M) {
 func open(t *testing.T, dir string) *local.Backend {
 	t.Helper()
 	b, err := local.Open(t.Context(), dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() {
-		if err := b.Close(); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, b.Close())
 	})
 	return b
 }
@@ -50,13 +48,9 @@ func TestContract(t *testing.T) {
 // A directory that cannot be shared is rejected with the reason, and left unchanged.
 func TestDirectories(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(file, []byte("x"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(file, []byte("x"), 0o600))
 	other := t.TempDir()
-	if err := os.WriteFile(filepath.Join(other, "control"), []byte("something else"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(filepath.Join(other, "control"), []byte("something else"), 0o600))
 	for _, test := range []struct{ url, says string }{
 		{"local://host/locks", "local:///DIRECTORY"},
 		{"local:///locks?ttl=1", "local:///DIRECTORY"},
@@ -75,9 +69,8 @@ func TestDirectories(t *testing.T) {
 			_ = c.Close(t.Context())
 		}
 	}
-	if _, err := local.Open(t.Context(), "locks"); !errors.Is(err, lockapi.ErrInvalid) {
-		t.Errorf("a relative path: %v", err)
-	}
+	_, err := local.Open(t.Context(), "locks")
+	assert.ErrorIs(t, err, lockapi.ErrInvalid, "a relative path")
 	if text, err := os.ReadFile(filepath.Join(other, "control")); err != nil ||
 		!strings.HasPrefix(string(text), "something else") {
 		t.Errorf("the file was changed: %q, %v", text, err)

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/local"
@@ -39,13 +41,10 @@ func TestLogsAreReplaced(t *testing.T) {
 	dir := t.TempDir()
 	one, two := open(t, dir), open(t, dir)
 	held, err := lockapi.New(two, lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer held.Close(t.Context())
-	if _, err := held.Mutex("held").Acquire(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	_, err = held.Mutex("held").Acquire(t.Context())
+	require.NoError(t, err)
 	last := cycle(t, one, 80_000, 1)
 	three := open(t, dir)
 	for _, b := range []*local.Backend{two, three} {
@@ -58,9 +57,7 @@ func TestLogsAreReplaced(t *testing.T) {
 		t.Errorf("token %d after %d", next, last)
 	}
 	for _, b := range []*local.Backend{one, two, three} { // one may still be writing the next log
-		if err := b.Close(); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, b.Close())
 	}
 	if files, err := os.ReadDir(dir); err != nil || len(files) != 2 || files[1].Name() == "log.0" {
 		t.Errorf("%v, %v", files, err)
@@ -69,9 +66,7 @@ func TestLogsAreReplaced(t *testing.T) {
 
 func BenchmarkCycle(b *testing.B) {
 	l, err := local.Open(b.Context(), b.TempDir())
-	if err != nil {
-		b.Fatal(err)
-	}
+	require.NoError(b, err)
 	defer l.Close()
 	b.ResetTimer()
 	cycle(b, l, b.N, 1)
@@ -80,9 +75,7 @@ func BenchmarkCycle(b *testing.B) {
 // BenchmarkClient is the same through a client, as applications do it.
 func BenchmarkClient(b *testing.B) {
 	c, err := lockapi.Open(b.Context(), "local://"+b.TempDir(), lockapi.Options{})
-	if err != nil {
-		b.Fatal(err)
-	}
+	require.NoError(b, err)
 	defer c.Close(context.Background())
 	m, ctx := c.Mutex("cycle"), context.Background()
 	b.ReportAllocs()
@@ -91,8 +84,6 @@ func BenchmarkClient(b *testing.B) {
 		if err == nil {
 			err = g.Release(ctx)
 		}
-		if err != nil {
-			b.Fatal(err)
-		}
+		require.NoError(b, err)
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -28,9 +30,7 @@ func closeSoon(t *testing.T, b *Backend) {
 	go func() { closed <- b.Close() }()
 	select {
 	case err := <-closed:
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 	case <-time.After(10 * time.Second):
 		t.Fatal("Close does not return")
 	}
@@ -59,13 +59,9 @@ func TestStoppedWriter(t *testing.T) {
 		b.queue.mu.Unlock()
 	}
 	closeSoon(t, b)
-	if err := <-left; !errors.Is(err, lockapi.ErrClosed) {
-		t.Errorf("%v", err)
-	}
+	assert.ErrorIs(t, <-left, lockapi.ErrClosed)
 	stopped.control.unlock()
-	if err := stopped.Close(); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, stopped.Close())
 }
 
 // An idle process catches up before it takes the order lock, so that others need not wait.
@@ -101,9 +97,7 @@ func TestCatchesUpBefore(t *testing.T) {
 		}
 	}
 	cancel()
-	if err := <-ended; !errors.Is(err, lockapi.ErrUnavailable) {
-		t.Errorf("%v", err)
-	}
+	assert.ErrorIs(t, <-ended, lockapi.ErrUnavailable)
 }
 
 // A process dies holding the order lock, and the next one gets its slot. It has a different ticket,
@@ -114,9 +108,7 @@ func TestSlotOfADeadOwner(t *testing.T) {
 	dead.control.lock()
 	ticket := dead.control.order.Load()
 	slot := dead.control.slot
-	if err := dead.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, dead.Close())
 	next := mustOpen(t, dir)
 	if next.control.slot != slot || next.control.me.ticket() == ticket&^othersWait {
 		t.Fatalf("slot %d after %d, with ticket %#x after %#x", next.control.slot, slot, next.control.me.ticket(), ticket)

@@ -5,13 +5,14 @@ package local_test
 import (
 	"bufio"
 	"context"
-	"errors"
 	"os"
 	"os/exec"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -23,12 +24,8 @@ func startChild(t *testing.T, role ...string) (*exec.Cmd, *bufio.Reader) {
 	c.Env = append(os.Environ(), roleVar+"="+strings.Join(role, " "))
 	c.Stderr = os.Stderr
 	out, err := c.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, c.Start())
 	t.Cleanup(func() { _ = c.Process.Kill(); _ = c.Wait() })
 	return c, bufio.NewReader(out)
 }
@@ -48,12 +45,9 @@ func TestDeadProcessReleasesItsLocks(t *testing.T) {
 	dir := t.TempDir()
 	holder := startHolder(t, "hold", dir)
 	client, err := lockapi.New(open(t, dir), lockapi.Options{TTL: time.Hour})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := client.Mutex("x").TryAcquire(t.Context()); !errors.Is(err, lockapi.ErrNotAcquired) {
-		t.Fatalf("%v", err)
-	}
+	require.NoError(t, err)
+	_, err = client.Mutex("x").TryAcquire(t.Context())
+	require.ErrorIs(t, err, lockapi.ErrNotAcquired)
 	killed := make(chan struct{})
 	go func() {
 		defer close(killed)
@@ -71,9 +65,7 @@ func TestDeadProcessReleasesItsLocks(t *testing.T) {
 		t.Error(err)
 	}
 	<-killed
-	if err := client.Close(t.Context()); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, client.Close(t.Context()))
 }
 
 // There are no waiters, so the death has not been noticed yet.
@@ -81,13 +73,10 @@ func TestTryAcquireAfterADeath(t *testing.T) {
 	dir := t.TempDir()
 	holder := startHolder(t, "hold", dir)
 	client, err := lockapi.New(open(t, dir), lockapi.Options{TTL: time.Hour})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer client.Close(t.Context())
 	_ = holder.Process.Kill()
 	_ = holder.Wait()
-	if _, err := client.Mutex("x").TryAcquire(t.Context()); err != nil {
-		t.Error(err)
-	}
+	_, err = client.Mutex("x").TryAcquire(t.Context())
+	assert.NoError(t, err)
 }

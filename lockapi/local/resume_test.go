@@ -4,11 +4,12 @@ package local_test
 
 import (
 	"context"
-	"errors"
 	"path/filepath"
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -19,23 +20,18 @@ func TestResumedByAnother(t *testing.T) {
 	var clients [2]*lockapi.Client
 	for i := range clients {
 		var err error
-		if clients[i], err = lockapi.New(open(t, dir), options); err != nil {
-			t.Fatal(err)
-		}
+		clients[i], err = lockapi.New(open(t, dir), options)
+		require.NoError(t, err)
 		defer clients[i].Close(context.Background())
 	}
 	g, err := clients[0].Mutex("x").Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if r, err := clients[1].Resume(t.Context()); err != nil || len(r.Grants) != 1 {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	select {
 	case <-g.Context().Done():
-		if err := context.Cause(g.Context()); !errors.Is(err, lockapi.ErrLost) {
-			t.Errorf("%v", err)
-		}
+		assert.ErrorIs(t, context.Cause(g.Context()), lockapi.ErrLost)
 	case <-time.After(20 * time.Second):
 		t.Error("it still believes that it holds the lock")
 	}

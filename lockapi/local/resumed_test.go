@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -19,9 +20,7 @@ func resumedElsewhere(t *testing.T) (first, second *Backend, resume fsm.Command)
 	r, err := first.Do(t.Context(), fsm.Command{
 		Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Hour,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	resume = fsm.Command{Op: fsm.OpResume, Session: r.Session, Secret: fsm.Secret{1}, Nonce: backend.NewNonce()}
 	if r, err := second.Do(t.Context(), resume); err != nil || r.Incarnation != 2 {
 		t.Fatalf("%+v, %v", r, err)
@@ -38,9 +37,7 @@ func TestResumeThatWasSkipped(t *testing.T) {
 	}
 	unseen := func(context.Context, fsm.Command) (fsm.Result, error) { return fsm.Result{Status: fsm.StatusOK}, nil }
 	events, err := first.readers.Attach(t.Context(), backend.Attachment{Session: resume.Session, Incarnation: 1}, unseen)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	first.mu.Lock()
 	first.deliverMissed()
 	first.mu.Unlock()
@@ -58,15 +55,12 @@ func TestLosersAreWokenFirst(t *testing.T) {
 	if r := take(t, first, "x", 1); r.Status != fsm.StatusOK {
 		t.Fatalf("%+v", r)
 	}
-	if _, err := second.Do(t.Context(), fsm.Command{Op: fsm.OpRead}); err != nil {
-		t.Fatal(err)
-	}
+	_, err := second.Do(t.Context(), fsm.Command{Op: fsm.OpRead})
+	require.NoError(t, err)
 	again, err := second.Do(t.Context(), fsm.Command{
 		Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Hour,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	resume.Session = again.Session // of the second process
 	for _, c := range []struct {
 		by, loser *Backend

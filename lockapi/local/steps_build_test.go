@@ -15,6 +15,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // stepped are the files that write what processes share.
@@ -60,27 +62,19 @@ func buildSteps(t *testing.T) (binary string, steps []string) {
 	t.Helper()
 	dir := t.TempDir()
 	here, err := os.Getwd()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	replace, found := make(map[string]string), 0
 	add := func(name string, text []byte) {
 		replace[filepath.Join(here, name)] = filepath.Join(dir, name)
-		if err := os.WriteFile(filepath.Join(dir, name), text, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), text, 0o600))
 	}
 	add("step.go", []byte(stepCode))
 	for _, name := range stepped {
 		text, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		files := token.NewFileSet()
 		file, err := parser.ParseFile(files, name, text, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		var at []token.Position
 		ast.Inspect(file, func(n ast.Node) bool {
 			var list []ast.Stmt
@@ -123,13 +117,9 @@ func buildSteps(t *testing.T) (binary string, steps []string) {
 		t.Fatalf("%d of %d changes are possible", found, len(smaller))
 	}
 	overlay, err := json.Marshal(map[string]any{"Replace": replace})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	config := filepath.Join(dir, "overlay.json")
-	if err := os.WriteFile(config, overlay, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(config, overlay, 0o600))
 	binary = filepath.Join(dir, "steps.test")
 	if out, err := exec.Command("go", "test", "-c", "-race=false", "-vet=off", "-ldflags=-s -w",
 		"-overlay", config, "-o", binary, ".").CombinedOutput(); err != nil {

@@ -9,6 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -19,13 +21,9 @@ func TestCloseWithCopiedFiles(t *testing.T) {
 	b, other := mustOpen(t, dir), mustOpen(t, dir)
 	take(t, b, "x", 1)
 	copied, err := unix.Dup(int(b.control.file.Fd()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer unix.Close(copied)
-	if err := b.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, b.Close())
 	if r := take(t, other, "x", 2); r.Status != fsm.StatusOK {
 		t.Errorf("the lock of a closed backend: %+v", r)
 	}
@@ -37,32 +35,23 @@ func TestNoFileDescriptors(t *testing.T) {
 	dir := t.TempDir()
 	b, other := mustOpen(t, dir), mustOpen(t, dir)
 	client, err := lockapi.New(b, lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer client.Close(t.Context())
 	held, err := client.Mutex("x").TryAcquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var before unix.Rlimit
-	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &before); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, unix.Getrlimit(unix.RLIMIT_NOFILE, &before))
 	b.mu.Lock()
 	b.replica.closeLog()
 	err = unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 0, Max: before.Max})
 	b.mu.Unlock()
 	_, failed := b.Do(t.Context(), fsm.Command{Op: fsm.OpRead})
-	if err := errors.Join(err, unix.Setrlimit(unix.RLIMIT_NOFILE, &before)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(err, unix.Setrlimit(unix.RLIMIT_NOFILE, &before)))
 	if !errors.Is(failed, lockapi.ErrUnavailable) || !errors.Is(failed, unix.EMFILE) {
 		t.Errorf("without file descriptors: %v", failed)
 	}
-	if _, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpRead}); err != nil {
-		t.Errorf("later: %v", err)
-	}
+	_, err = b.Do(t.Context(), fsm.Command{Op: fsm.OpRead})
+	assert.NoError(t, err, "later")
 	if r := take(t, other, "x", 1); r.Status != fsm.StatusBusy || !held.Valid() {
 		t.Errorf("another process finds the lock %v; its holder has it: %v", r.Status, held.Valid())
 	}

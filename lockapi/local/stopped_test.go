@@ -16,6 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/local"
 )
@@ -24,9 +26,7 @@ import (
 func nextLogs(t *testing.T, dir string) []string {
 	t.Helper()
 	next, err := filepath.Glob(filepath.Join(dir, "next.*"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return next
 }
 
@@ -38,21 +38,15 @@ func stopWhileItCompacts(t *testing.T, c *exec.Cmd, b *local.Backend, dir string
 		if len(nextLogs(t, dir)) == 0 {
 			continue
 		}
-		if err := c.Process.Signal(unix.SIGSTOP); err != nil {
-			t.Fatal(err)
-		}
-		if err := unix.Waitid(unix.P_PID, c.Process.Pid, nil, unix.WSTOPPED, nil); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, c.Process.Signal(unix.SIGSTOP))
+		require.NoError(t, unix.Waitid(unix.P_PID, c.Process.Pid, nil, unix.WSTOPPED, nil))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		_, err := b.Do(ctx, fsm.Command{Op: fsm.OpRead}) // it may have stopped with the order lock
 		cancel()
 		if err == nil && len(nextLogs(t, dir)) == 1 {
 			return
 		}
-		if err := c.Process.Signal(unix.SIGCONT); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, c.Process.Signal(unix.SIGCONT))
 		if _, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpRead}); err != nil { // it resumes and releases that lock
 			t.Fatal(err)
 		}
@@ -65,9 +59,7 @@ func TestStoppedWhileItCompacts(t *testing.T) {
 	dir := t.TempDir()
 	b := open(t, dir)
 	client, err := lockapi.New(b, lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer client.Close(t.Context())
 	for i := range 2000 { // a state that takes some time to write
 		if _, err := client.Mutex(fmt.Sprint(i, strings.Repeat("-", 500))).Acquire(t.Context()); err != nil {
@@ -79,15 +71,11 @@ func TestStoppedWhileItCompacts(t *testing.T) {
 	for i := range 3 {
 		replaceLogs(t, b, dir, uint64(1+i*1_000_000))
 	}
-	if _, err := client.Mutex("x").TryAcquire(t.Context()); !errors.Is(err, lockapi.ErrNotAcquired) {
-		t.Errorf("the lock of the stopped process: %v", err)
-	}
-	if err := errors.Join(c.Process.Signal(unix.SIGCONT), c.Process.Signal(unix.SIGTERM), c.Wait()); err != nil {
-		t.Error(err)
-	}
-	if _, err := client.Mutex("x").TryAcquire(t.Context()); err != nil {
-		t.Error(err)
-	}
+	_, err = client.Mutex("x").TryAcquire(t.Context())
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "the lock of the stopped process")
+	assert.NoError(t, errors.Join(c.Process.Signal(unix.SIGCONT), c.Process.Signal(unix.SIGTERM), c.Wait()))
+	_, err = client.Mutex("x").TryAcquire(t.Context())
+	assert.NoError(t, err)
 	if next := nextLogs(t, dir); len(next) > 0 {
 		t.Errorf("it left %v", next)
 	}

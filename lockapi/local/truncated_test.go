@@ -3,11 +3,12 @@
 package local
 
 import (
-	"errors"
 	"os"
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // Another program truncates the log while it is mapped, or while a process that has read further is
@@ -16,9 +17,7 @@ func TestTruncatedWhileItIsRead(t *testing.T) {
 	b := mustOpen(t, t.TempDir())
 	reader := func() *replica {
 		r := &replica{dir: b.replica.dir, control: b.control, applied: func(writer, []fsm.Outcome) {}, restored: func() {}}
-		if err := r.catchUp(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, r.catchUp())
 		return r
 	}
 	behind := reader()
@@ -30,14 +29,8 @@ func TestTruncatedWhileItIsRead(t *testing.T) {
 	}
 	idle := reader()
 	idle.closeLog()
-	if err := os.Truncate(logPath(behind.dir, behind.log.start), int64(os.Getpagesize())); err != nil {
-		t.Fatal(err)
-	}
-	if err := behind.catchUp(); !errors.Is(err, errDamaged) {
-		t.Errorf("a mapped log: %v", err)
-	}
-	if err := idle.catchUp(); !errors.Is(err, errDamaged) {
-		t.Errorf("an idle process: %v", err)
-	}
+	require.NoError(t, os.Truncate(logPath(behind.dir, behind.log.start), int64(os.Getpagesize())))
+	assert.ErrorIs(t, behind.catchUp(), errDamaged, "a mapped log")
+	assert.ErrorIs(t, idle.catchUp(), errDamaged, "an idle process")
 	idle.closeLog()
 }

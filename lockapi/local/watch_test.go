@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -19,13 +21,9 @@ func TestSleepsWhileOthersWork(t *testing.T) {
 	dir := t.TempDir()
 	idle, working := mustOpen(t, dir), mustOpen(t, dir)
 	client, err := lockapi.New(idle, lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	held, err := client.Mutex("x").Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for began, asleep := time.Now(), false; !asleep; time.Sleep(time.Millisecond) {
 		if time.Since(began) > 20*idleAfter {
 			t.Fatal("it still follows the log")
@@ -37,17 +35,13 @@ func TestSleepsWhileOthersWork(t *testing.T) {
 		asleep = idle.planned == never && idle.replica.log == nil
 		idle.mu.Unlock()
 	}
-	if err := os.RemoveAll(dir); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.RemoveAll(dir))
 	select {
 	case <-held.Context().Done():
 	case <-time.After(20 * time.Second):
 		t.Error("it holds a lock in a directory that was deleted")
 	}
-	if err := client.Close(t.Context()); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, client.Close(t.Context()))
 }
 
 // A process that has skipped records gets all events, however many there are.
@@ -59,9 +53,7 @@ func TestManyMissedEvents(t *testing.T) {
 	waitOften(t, b, waiter, backend.Shared("x"), waits)
 	ask(t, b, fsm.Command{Op: fsm.OpClose, Session: holder, Seq: 2})
 	events, err := b.Attach(t.Context(), backend.Attachment{Session: waiter, Incarnation: 1, Renewal: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	b.mu.Lock()
 	b.deliverMissed()
 	b.mu.Unlock()
@@ -87,9 +79,7 @@ func TestGrantThatWasSkipped(t *testing.T) {
 	waitOften(t, paused, waiter, x, 1)
 	attachment := backend.Attachment{Session: waiter, Incarnation: 1, Renewal: 1}
 	events, err := paused.Attach(t.Context(), attachment)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	other.control.lock()
 	other.mu.Lock()
@@ -105,9 +95,7 @@ func TestGrantThatWasSkipped(t *testing.T) {
 	paused.mu.Unlock()
 	other.mu.Unlock()
 	other.control.unlock()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	ask(t, paused, read)
 	select {

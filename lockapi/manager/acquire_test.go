@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/manager"
@@ -62,20 +64,13 @@ func TestAcquireAll(t *testing.T) {
 func TestTryAcquireAll(t *testing.T) {
 	p := newPair(t)
 	holder, err := p.second.Client.Mutex("b").Acquire(timed(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := p.TryAcquireAll(timed(t), "a", "b"); !errors.Is(err, lockapi.ErrNotAcquired) {
-		t.Errorf("%v", err)
-	}
+	require.NoError(t, err)
+	_, err = p.TryAcquireAll(timed(t), "a", "b")
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired)
 	p.one.wantIdle()
-	if err := holder.Release(timed(t)); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, holder.Release(timed(t)))
 	h, err := p.TryAcquireAll(timed(t), "a", "b")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	release(t, h)
 	p.two.wantIdle()
 }
@@ -86,9 +81,7 @@ func TestGlobalOrder(t *testing.T) {
 	one, two := newMachine(t), newMachine(t)
 	first, second := one.service("1"), two.service("2")
 	holder, err := second.Client.Mutex("b").Acquire(timed(t))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	done := make(chan error, 2)
 	for _, reversed := range []bool{false, true} {
 		m := manager.New()
@@ -112,16 +105,12 @@ func TestGlobalOrder(t *testing.T) {
 			done <- err
 		}()
 	}
-	until(t, "both hold the lock of the first service and wait at the second", func() bool {
+	require.Eventually(t, "both hold the lock of the first service and wait at the second", func() bool {
 		return len(one.show("a").Holders) == 2 && len(two.show("b").Waiters) == 2
 	})
-	if err := holder.Release(timed(t)); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, holder.Release(timed(t)))
 	for range 2 {
-		if err := <-done; err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, <-done)
 	}
 }
 
@@ -149,9 +138,7 @@ func TestSameServiceTwice(t *testing.T) {
 func TestSameServiceIsFoundAfterALoss(t *testing.T) {
 	machine, m := newMachine(t), manager.New()
 	operator, err := agent.New(machine, agent.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer operator.Close(context.Background())
 	var once sync.Once
 	register(t, m, "a", machine.service("1"), lockapi.Exclusive("x"))
@@ -165,9 +152,8 @@ func TestSameServiceIsFoundAfterALoss(t *testing.T) {
 	if h, err := m.AcquireAll(timed(t), "a", "b"); err == nil {
 		_ = h.Release(timed(t)) // the holder did not know yet that it had lost the first
 	}
-	if _, err := m.AcquireAll(timed(t), "a", "b"); !errors.Is(err, manager.ErrSameService) {
-		t.Errorf("two names of one service are acquired separately: %v", err)
-	}
+	_, err = m.AcquireAll(timed(t), "a", "b")
+	assert.ErrorIs(t, err, manager.ErrSameService, "two names of one service are acquired separately")
 }
 
 // A looked is a backend that calls a function before each Inspect.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/manager"
 )
@@ -72,9 +73,8 @@ func TestNamesAreChecked(t *testing.T) {
 	if _, err := m.AcquireAll(t.Context(), "read", "z", "write"); !errors.As(err, new(*manager.NamesError)) {
 		t.Errorf("two names of one lock with another between them: %v", err)
 	}
-	if _, err := m.AcquireAll(t.Context()); !errors.Is(err, lockapi.ErrInvalid) {
-		t.Errorf("without names: %v", err)
-	}
+	_, err = m.AcquireAll(t.Context())
+	assert.ErrorIs(t, err, lockapi.ErrInvalid, "without names")
 	if one.Client.Session() != 0 {
 		t.Error("the client has opened a session")
 	}
@@ -90,9 +90,8 @@ func TestTooManyLocks(t *testing.T) {
 		names = append(names, strings.Repeat("x", i+1))
 		register(t, m, names[i+1], second, lockapi.Exclusive(names[i+1]))
 	}
-	if _, err := m.AcquireAll(t.Context(), names...); !errors.Is(err, lockapi.ErrInvalid) {
-		t.Error(err)
-	}
+	_, err := m.AcquireAll(t.Context(), names...)
+	assert.ErrorIs(t, err, lockapi.ErrInvalid)
 	if first.Client.Session() != 0 {
 		t.Error("the first service was asked")
 	}

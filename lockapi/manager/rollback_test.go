@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/manager"
@@ -36,9 +38,7 @@ func newPair(t *testing.T) *pair {
 func (p *pair) fail(t *testing.T, meanwhile func(cancel func())) *manager.AcquireError {
 	t.Helper()
 	holder, err := p.second.Client.Mutex("b").Acquire(timed(t))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(timed(t))
 	defer cancel()
 	done := make(chan error, 1)
@@ -46,7 +46,7 @@ func (p *pair) fail(t *testing.T, meanwhile func(cancel func())) *manager.Acquir
 		_, err := p.AcquireAll(ctx, "c", "b", "a")
 		done <- err
 	}()
-	until(t, "it waits for b and holds a", func() bool {
+	require.Eventually(t, "it waits for b and holds a", func() bool {
 		return len(p.two.show("b").Waiters) == 1 && len(p.one.show("a").Holders) == 1
 	})
 	meanwhile(cancel)
@@ -54,9 +54,7 @@ func (p *pair) fail(t *testing.T, meanwhile func(cancel func())) *manager.Acquir
 	if err := <-done; !errors.As(err, &failed) {
 		t.Fatal(err)
 	}
-	if err := holder.Release(timed(t)); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, holder.Release(timed(t)))
 	return failed
 }
 
@@ -129,7 +127,7 @@ func TestRollBackIsNotConfirmed(t *testing.T) {
 	}
 	p.two.wantIdle()
 	p.deaf.silent.Store(false)
-	until(t, "the client has released it", func() bool { return len(p.one.show("a").Holders) == 0 })
+	require.Eventually(t, "the client has released it", func() bool { return len(p.one.show("a").Holders) == 0 })
 }
 
 // A slow backend calls a function between an acquire and its response.
@@ -152,7 +150,7 @@ func TestLostBeforeLastResponse(t *testing.T) {
 	first, m := one.service("1"), manager.New()
 	second := two.serviceOver(&slow{two.Backend, func() {
 		one.endSession(first.Client)
-		until(t, "the loss is counted", func() bool { return m.Stats().Total.Lost == 1 })
+		require.Eventually(t, "the loss is counted", func() bool { return m.Stats().Total.Lost == 1 })
 	}}, "2")
 	register(t, m, "a", first, lockapi.Exclusive("a"))
 	register(t, m, "b", second, lockapi.Exclusive("b"))
@@ -174,7 +172,7 @@ func TestLossAtEitherService(t *testing.T) {
 		} else {
 			p.two.endSession(p.second.Client)
 		}
-		until(t, "the hold is not valid", func() bool { return !h.Valid() })
+		require.Eventually(t, "the hold is not valid", func() bool { return !h.Valid() })
 		select {
 		case <-h.Context().Done():
 		case <-timed(t).Done():

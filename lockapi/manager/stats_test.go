@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/manager"
 )
@@ -19,18 +21,15 @@ func TestStats(t *testing.T) {
 	register(t, m, "a", service, lockapi.Exclusive("a"))
 	register(t, m, "b", service, lockapi.Exclusive("b"))
 	first := acquire(t, m, "a", "b")
-	if _, err := m.TryAcquire(timed(t), "a"); !errors.Is(err, lockapi.ErrNotAcquired) {
-		t.Error(err)
-	}
+	_, err := m.TryAcquire(timed(t), "a")
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired)
 	next := make(chan *manager.Hold)
 	go func() {
 		h, err := m.Acquire(timed(t), "a")
-		if err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, err)
 		next <- h
 	}()
-	until(t, "it waits", func() bool { return len(machine.show("a").Waiters) == 1 })
+	require.Eventually(t, "it waits", func() bool { return len(machine.show("a").Waiters) == 1 })
 	if a := m.Stats().Locks["a"]; a.Held != 1 || a.Waiting != 1 || a.Contentions != 1 || a.Timeouts != 1 {
 		t.Errorf("%+v", a)
 	}
@@ -56,7 +55,7 @@ func TestLossIsCounted(t *testing.T) {
 	register(t, m, "a", service, lockapi.Exclusive("a"))
 	h := acquire(t, m, "a")
 	machine.endSession(service.Client)
-	until(t, "the loss is counted", func() bool { return m.Stats().Total.Lost == 1 })
+	require.Eventually(t, "the loss is counted", func() bool { return m.Stats().Total.Lost == 1 })
 	if err := h.Release(timed(t)); !errors.Is(err, lockapi.ErrLost) || !strings.Contains(err.Error(), `"a"`) {
 		t.Error(err)
 	}
@@ -71,14 +70,10 @@ func TestOtherReleasesAreCounted(t *testing.T) {
 	service := newMachine(t).service("")
 	m := manager.New()
 	register(t, m, "a", service, lockapi.Exclusive("a"))
-	if err := acquire(t, m, "a").Grant("a").Release(timed(t)); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, acquire(t, m, "a").Grant("a").Release(timed(t)))
 	acquire(t, m, "a")
-	if err := service.Client.Close(timed(t)); err != nil {
-		t.Error(err)
-	}
-	until(t, "both are counted", func() bool { return m.Stats().Total.Releases == 2 })
+	assert.NoError(t, service.Client.Close(timed(t)))
+	require.Eventually(t, "both are counted", func() bool { return m.Stats().Total.Releases == 2 })
 	if s := m.Stats().Total; s.Held != 0 || s.Lost != 0 {
 		t.Errorf("%+v", s)
 	}
@@ -101,9 +96,7 @@ func TestReleaseAll(t *testing.T) {
 	p.deaf.silent.Store(false)
 	release(t, both) // waits for the same response
 	p.one.wantIdle()
-	if err := p.ReleaseAll(timed(t)); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, p.ReleaseAll(timed(t)))
 	if s := p.Stats().Total; s.Held != 0 || s.Releases != 3 {
 		t.Errorf("%+v", s)
 	}

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/manager"
@@ -39,9 +41,7 @@ func (m machine) service(name string) manager.Service {
 func (m machine) serviceOver(b backend.Backend, name string) manager.Service {
 	m.t.Helper()
 	c, err := lockapi.New(b, lockapi.Options{TTL: time.Minute}) // a busy host must not lose locks
-	if err != nil {
-		m.t.Fatal(err)
-	}
+	require.NoError(m.t, err)
 	m.t.Cleanup(func() { _ = c.Close(context.Background()) })
 	return manager.Service{Name: name, Client: c}
 }
@@ -50,9 +50,7 @@ func (m machine) serviceOver(b backend.Backend, name string) manager.Service {
 func (m machine) show(name string) fsm.LockView {
 	m.t.Helper()
 	v, err := m.Inspect(context.Background(), backend.Query{Name: name})
-	if err != nil {
-		m.t.Fatal(err)
-	}
+	require.NoError(m.t, err)
 	return v.Locks[0]
 }
 
@@ -60,9 +58,7 @@ func (m machine) show(name string) fsm.LockView {
 func (m machine) wantIdle() {
 	m.t.Helper()
 	v, err := m.Inspect(context.Background(), backend.Query{})
-	if err != nil {
-		m.t.Fatal(err)
-	}
+	require.NoError(m.t, err)
 	if len(v.Locks) > 0 {
 		m.t.Errorf("the service is not idle: %+v", v.Locks)
 	}
@@ -79,16 +75,6 @@ func (m machine) endSession(c *lockapi.Client) {
 	}
 }
 
-// until waits for a condition.
-func until(t *testing.T, what string, condition func() bool) {
-	t.Helper()
-	for end := time.Now().Add(waitTimeout); !condition(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("not in %v: %s", waitTimeout, what)
-		}
-	}
-}
-
 // timed is a context that only ends if the test hangs.
 func timed(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
@@ -98,25 +84,19 @@ func timed(t *testing.T) context.Context {
 
 func register(t *testing.T, m *manager.Manager, name string, s manager.Service, wants ...lockapi.LockSpec) {
 	t.Helper()
-	if err := m.Register(name, s, wants...); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, m.Register(name, s, wants...))
 }
 
 func acquire(t *testing.T, m *manager.Manager, names ...string) *manager.Hold {
 	t.Helper()
 	h, err := m.AcquireAll(timed(t), names...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return h
 }
 
 func release(t *testing.T, h *manager.Hold) {
 	t.Helper()
-	if err := h.Release(timed(t)); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, h.Release(timed(t)))
 }
 
 // deaf is a backend that does not respond to releases while it is silent.

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/backend/backendtest"
@@ -21,9 +23,7 @@ func TestContract(t *testing.T) {
 	backendtest.Run(t, func(t *testing.T) backend.Backend {
 		b := mem.New()
 		t.Cleanup(func() {
-			if err := b.Close(); err != nil {
-				t.Error(err)
-			}
+			assert.NoError(t, b.Close())
 		})
 		return b
 	})
@@ -47,13 +47,9 @@ func TestUsersShareAMachine(t *testing.T) {
 			t.Errorf("two machines: sessions %d and %d", id, other)
 		}
 		events, err := two.Attach(t.Context(), backend.Attachment{Session: id, Incarnation: 1, Renewal: 1})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for _, b := range []*mem.Backend{first, one} {
-			if err := b.Close(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, b.Close())
 		}
 		start := time.Now()
 		o, more := <-events // the timer alone ends the session
@@ -63,9 +59,7 @@ func TestUsersShareAMachine(t *testing.T) {
 		if _, more := <-events; more {
 			t.Error("something came after the end")
 		}
-		if err := two.Close(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, two.Close())
 	})
 }
 
@@ -80,9 +74,7 @@ func TestTimerAfterARenewal(t *testing.T) {
 			t.Fatalf("%+v, %v", r, err)
 		}
 		events, err := b.Attach(t.Context(), backend.Attachment{Session: r.Session, Incarnation: 1, Renewal: 1})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		time.Sleep(600 * time.Millisecond)
 		renewed := time.Now()
 		if r, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpRenew, Session: r.Session, Incarnation: 1, Seq: 2}); err !=
@@ -105,25 +97,19 @@ func TestNamedMachinesStay(t *testing.T) {
 	ctx := context.Background()
 	open := func() *lockapi.Client {
 		c, err := lockapi.Open(ctx, "mem://stays", lockapi.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return c
 	}
 	var last fsm.Token
 	for range 3 {
 		c := open()
 		g, err := c.Mutex("x").Acquire(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if fsm.Token(g.Token) <= last {
 			t.Errorf("token %d after %d", g.Token, last)
 		}
 		last = fsm.Token(g.Token)
-		if err := c.Close(ctx); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, c.Close(ctx))
 	}
 }
 
@@ -144,21 +130,15 @@ func TestSlowReader(t *testing.T) {
 		for _, end := range []string{"expires", "context", "close"} {
 			c.Nonce.Lo++
 			r, err := b.Do(t.Context(), c)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			ctx, cancel := context.WithCancel(t.Context())
 			events, err := b.Attach(ctx, backend.Attachment{Session: r.Session, Incarnation: 1, Renewal: 1})
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			_, err = b.Do(t.Context(), fsm.Command{
 				Op: fsm.OpAcquire, Session: r.Session, Incarnation: 1, Seq: 1, Mark: 1, MaxHold: 1,
 				Specs: []fsm.LockSpec{{Name: end, Kind: fsm.KindLock, Mode: fsm.Exclusive}},
 			})
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			time.Sleep(100 * time.Millisecond) // now the loss waits for the reader
 			synctest.Wait()
 			switch end {
@@ -173,9 +153,7 @@ func TestSlowReader(t *testing.T) {
 			case "context":
 				cancel()
 			case "close":
-				if err := b.Close(); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, b.Close())
 			}
 			synctest.Wait()
 			if o, open := <-events; open {

@@ -18,6 +18,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -27,23 +29,17 @@ func TestACLUser(t *testing.T) {
 	s, ctx := startServer(t), testContext(t)
 	err := s.client.Do(ctx, "ACL", "SETUSER", "locker", "on", ">p@ss/word", "~locks:*", "&lockd:released:locks:*",
 		"+@read", "+@write", "+@scripting", "+@pubsub", "+@connection", "+time").Err()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	as := func(user, prefix string) string { return "redis://" + user + "@" + s.address + "?prefix=" + prefix }
 	u, other := user(t, as("locker:p%40ss%2Fword", "locks:"), lockapi.Options{}),
 		user(t, as("locker:p%40ss%2Fword", "locks:"), lockapi.Options{})
 	g, err := u.All(lockapi.Exclusive("x"), lockapi.Shared("y"), lockapi.Permits("z", 1, 2)).Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	waiting := other.Mutex("x").AcquireAsync(ctx)
 	if place, err := waiting.Position(ctx); place != 1 || err != nil {
 		t.Errorf("place %d, %v", place, err)
 	}
-	if err := g.Release(ctx); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, g.Release(ctx))
 	if _, err := waiting.Result(); err != nil {
 		t.Error(err)
 	}
@@ -63,29 +59,21 @@ func TestACLUser(t *testing.T) {
 func certificate(t *testing.T) (cert, key string) {
 	t.Helper()
 	secret, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	template := x509.Certificate{
 		SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
 		IsCA: true, BasicConstraintsValid: true,
 	}
 	signed, err := x509.CreateCertificate(rand.Reader, &template, &template, secret.Public(), secret)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	private, err := x509.MarshalPKCS8PrivateKey(secret)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	dir := t.TempDir()
 	cert, key = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
 	for path, block := range map[string]*pem.Block{
 		cert: {Type: "CERTIFICATE", Bytes: signed}, key: {Type: "PRIVATE KEY", Bytes: private},
 	} {
-		if err := os.WriteFile(path, pem.EncodeToMemory(block), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(path, pem.EncodeToMemory(block), 0o600))
 	}
 	return cert, key
 }
@@ -96,9 +84,8 @@ func TestTLS(t *testing.T) {
 	port, ctx := freePort(t), testContext(t)
 	startServer(t, "--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key, "--tls-ca-cert-file", cert)
 	url := "rediss://127.0.0.1:" + port + "?ca=" + cert
-	if _, err := user(t, url+"&cert="+cert+"&key="+key, lockapi.Options{}).Mutex("x").Acquire(ctx); err != nil {
-		t.Error(err)
-	}
+	_, err := user(t, url+"&cert="+cert+"&key="+key, lockapi.Options{}).Mutex("x").Acquire(ctx)
+	assert.NoError(t, err)
 	for what, bad := range map[string]string{
 		"a client without a certificate": url, "a server with an unknown certificate": "rediss://127.0.0.1:" + port,
 	} {

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -23,19 +25,15 @@ func startCluster(t *testing.T) string {
 	for i := range 3 {
 		bus := freePort(t)
 		s := startServer(t, "--cluster-enabled", "yes", "--cluster-port", bus, "--cluster-node-timeout", "2000")
-		if err := s.client.ClusterAddSlotsRange(ctx, i*16384/3, (i+1)*16384/3-1).Err(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, s.client.ClusterAddSlotsRange(ctx, i*16384/3, (i+1)*16384/3-1).Err())
 		_, port, _ := net.SplitHostPort(s.address)
 		for _, other := range all {
-			if err := other.client.Do(ctx, "CLUSTER", "MEET", "127.0.0.1", port, bus).Err(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, other.client.Do(ctx, "CLUSTER", "MEET", "127.0.0.1", port, bus).Err())
 		}
 		all = append(all, s)
 	}
 	for _, s := range all {
-		eventually(t, "the cluster is complete", func() bool {
+		require.Eventually(t, "the cluster is complete", func() bool {
 			info := s.client.ClusterInfo(ctx).Val()
 			return strings.Contains(info, "cluster_state:ok") && strings.Contains(info, "cluster_known_nodes:3")
 		})
@@ -51,15 +49,11 @@ func TestCluster(t *testing.T) {
 	var held []*lockapi.Grant
 	for i := range 20 {
 		g, err := u.Mutex(fmt.Sprintf("x%d", i)).Acquire(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		held = append(held, g)
 	}
 	both, err := u.All(lockapi.Exclusive("{order-7}/stock"), lockapi.Exclusive("{order-7}/bill")).Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if _, err := u.All(lockapi.Exclusive("a"), lockapi.Exclusive("b")).Acquire(ctx); !errors.Is(err,
 		lockapi.ErrUnsupported) {
 		t.Errorf("names on different servers: %v", err)
@@ -69,9 +63,7 @@ func TestCluster(t *testing.T) {
 	}
 	renewed(t, 10*time.Second, append(held, both)...)
 	waiting := other.Mutex("x0").AcquireAsync(ctx)
-	if err := held[0].Release(ctx); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, held[0].Release(ctx))
 	if g, err := waiting.Result(); err != nil || g.Token <= held[0].Token {
 		t.Errorf("%+v, %v; want a token greater than %d", g, err, held[0].Token)
 	}
@@ -82,25 +74,21 @@ func TestSentinel(t *testing.T) {
 	master, ctx := startServer(t), testContext(t)
 	host, port, _ := net.SplitHostPort(master.address)
 	replica := startServer(t, "--replicaof", host, port)
-	eventually(t, "the replica is connected", func() bool {
+	require.Eventually(t, "the replica is connected", func() bool {
 		return strings.Contains(replica.client.Info(ctx, "replication").Val(), "master_link_status:up")
 	})
 	config := filepath.Join(t.TempDir(), "sentinel.conf")
 	text := fmt.Sprintf("sentinel monitor locks %s %s 1\nsentinel down-after-milliseconds locks 500\nsentinel "+
 		"failover-timeout locks 5000\n", host, port)
-	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(config, []byte(text), 0o600))
 	sentinel := launch(t, []string{config, "--sentinel"})
-	eventually(t, "the sentinel knows the replica", func() bool {
+	require.Eventually(t, "the sentinel knows the replica", func() bool {
 		return strings.Contains(sentinel.client.Info(ctx, "sentinel").Val(), "slaves=1")
 	})
 	u := user(t, "redis://"+sentinel.address+"?mode=sentinel&master_name=locks", lockapi.Options{TTL: 20 * time.Second})
 	kept, err := u.Mutex("kept").Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the replica has the lock", func() bool { return replica.client.Exists(ctx, "kept").Val() == 1 })
+	require.NoError(t, err)
+	require.Eventually(t, "the replica has the lock", func() bool { return replica.client.Exists(ctx, "kept").Val() == 1 })
 	master.stop()
 	next, err := u.Mutex("x").Acquire(ctx)
 	if err != nil || next.Token <= kept.Token || !kept.Valid() {

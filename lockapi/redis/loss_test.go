@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -26,9 +28,7 @@ type lossy struct {
 func startLossy(t *testing.T, to string) *lossy {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	p := &lossy{Listener: l, to: to}
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -84,19 +84,13 @@ func TestLostReplies(t *testing.T) {
 	s := startServer(t)
 	p, ctx := startLossy(t, s.address), testContext(t)
 	c, err := lockapi.Open(ctx, "redis://"+p.Addr().String(), lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer c.Close(ctx) // closes the connections that the proxy waits for
 	for range 10 {
 		g, err := c.Mutex("x").TryAcquire(ctx) // loads the script
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		p.lose.Store(1)
-		if err := g.Release(ctx); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, g.Release(ctx))
 		p.lose.Store(1)
 	}
 	if left := p.lose.Load(); left > 1 {
@@ -123,7 +117,7 @@ func renewed(t *testing.T, ttl time.Duration, grants ...*lockapi.Grant) {
 	t.Helper()
 	later := time.Now().Add(2 * ttl) // within a TTL of such a renewal
 	for _, g := range grants {
-		eventually(t, "the lock is renewed", func() bool { return !g.Valid() || g.ValidUntil().After(later) })
+		require.Eventually(t, "the lock is renewed", func() bool { return !g.Valid() || g.ValidUntil().After(later) })
 		if !g.Valid() {
 			t.Errorf("%s is lost: %v", g.Name, context.Cause(g.Context()))
 		}
@@ -136,9 +130,7 @@ func TestRestart(t *testing.T) {
 	s := startServer(t)
 	u, ctx := user(t, s.url(), lockapi.Options{TTL: 10 * time.Second}), testContext(t)
 	g, err := u.Mutex("x").Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s.stop()
 	s.start()
 	ended(t, g)
@@ -154,13 +146,9 @@ func TestLossOfOneKey(t *testing.T) {
 	s := startServer(t)
 	u, ctx := user(t, s.url(), lockapi.Options{TTL: 10 * time.Second}), testContext(t)
 	kept, err := u.Mutex("kept").Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	both, err := u.All(lockapi.Exclusive("a"), lockapi.Exclusive("b")).Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s.client.Set(ctx, "b", "theirs", 0)
 	ended(t, both)
 	if g, err := u.Mutex("a").Acquire(ctx); err != nil {
@@ -171,9 +159,7 @@ func TestLossOfOneKey(t *testing.T) {
 	if value := s.client.Get(ctx, "b").Val(); value != "theirs" || !kept.Valid() {
 		t.Errorf("the key is %q now, and the other grant is valid: %v", value, kept.Valid())
 	}
-	if err := kept.Release(ctx); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, kept.Release(ctx))
 }
 
 // A lock lasts as long as its client renews it, and expires soon after the renewals stop.
@@ -182,13 +168,9 @@ func TestKeyExpiry(t *testing.T) {
 	b, ctx := open(t, s.url()), testContext(t)
 	const ttl = 10 * time.Second
 	c, err := lockapi.New(b, lockapi.Options{TTL: ttl})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	g, err := c.Mutex("x").Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for later := time.Now().Add(2 * ttl); !g.ValidUntil().After(later); time.Sleep(50 * time.Millisecond) { // see renewed
 		if s.client.Exists(ctx, "x").Val() == 0 && g.Valid() {
 			t.Fatal("the key has ended before the grant")

@@ -10,6 +10,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // Redlock shows a lock as held only if a quorum of the servers has it.
@@ -53,9 +55,7 @@ func TestSessionEndsDuringAcquire(t *testing.T) {
 	defer b.Close()
 	do := func(c fsm.Command) fsm.Result {
 		r, err := b.Do(context.Background(), c)
-		if err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, err)
 		return r
 	}
 	id := do(fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: 1}, Secret: fsm.Secret{1}, TTL: fsm.Hour}).Session
@@ -113,9 +113,7 @@ func TestLateRelease(t *testing.T) {
 	own, err := b.Do(t.Context(), fsm.Command{
 		Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: 1}, Secret: fsm.Secret{1}, TTL: fsm.Hour,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	r, err := b.Do(t.Context(), fsm.Command{
 		Op: fsm.OpAcquire, Session: own.Session, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o",
 		Specs: []fsm.LockSpec{{Name: "x", Kind: fsm.KindLock, Mode: fsm.Exclusive}},

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -18,17 +19,13 @@ func TestMinHoldInRedis(t *testing.T) {
 	s, ctx := startServer(t), testContext(t)
 	other, u := user(t, s.url(), lockapi.Options{}), user(t, s.url(), lockapi.Options{TTL: 5 * time.Second})
 	before, err := other.Mutex("x").TryAcquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if _, err := u.Mutex("again").WithOwner("its").TryAcquire(ctx); err != nil {
 		t.Fatal(err)
 	}
 	handed := u.Mutex("x").WithMinHold(least).AcquireAsync(ctx)
-	eventually(t, "it is in the queue", func() bool { return s.client.HLen(ctx, queueOfX).Val() == 1 })
-	if err := before.Release(ctx); err != nil {
-		t.Fatal(err)
-	}
+	require.Eventually(t, "it is in the queue", func() bool { return s.client.HLen(ctx, queueOfX).Val() == 1 })
+	require.NoError(t, before.Release(ctx))
 	grants := make(map[string]*lockapi.Grant)
 	for key, acquire := range map[string]func() (*lockapi.Grant, error){
 		"x":   handed.Result,

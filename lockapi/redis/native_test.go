@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -22,9 +24,8 @@ func TestNativeClients(t *testing.T) {
 		}
 	}
 	set(true)
-	if _, err := u.Mutex("x").TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
-		t.Errorf("lockd, while SET NX holds: %v", err)
-	}
+	_, err := u.Mutex("x").TryAcquire(ctx)
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "lockd, while SET NX holds")
 	v, err := u.Inspect(ctx, "x")
 	if err != nil || len(v.Holders) != 1 || v.Holders[0].Owner != "theirs" || v.Holders[0].Expires < 50*time.Minute {
 		t.Errorf("shown as %+v, %v", v, err)
@@ -35,13 +36,9 @@ func TestNativeClients(t *testing.T) {
 	}
 	s.client.Del(ctx, "x") // without a message
 	g, err := waiting.Result()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	set(false)
-	if err := g.Release(ctx); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, g.Release(ctx))
 	set(true)
 }
 
@@ -50,9 +47,8 @@ func TestKeysOfOtherTypes(t *testing.T) {
 	s := startServer(t)
 	u, ctx := user(t, s.url(), lockapi.Options{}), testContext(t)
 	s.client.HSet(ctx, "x", "owner", 1)
-	if _, err := u.Mutex("x").TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
-		t.Errorf("the key is a hash: %v", err)
-	}
+	_, err := u.Mutex("x").TryAcquire(ctx)
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "the key is a hash")
 	v, err := u.Inspect(ctx, "x")
 	if err != nil || len(v.Holders) != 1 {
 		t.Errorf("shown as %+v, %v", v, err)
@@ -64,9 +60,7 @@ func TestReleaseOfALostKey(t *testing.T) {
 	s := startServer(t)
 	u, ctx := user(t, s.url(), lockapi.Options{TTL: time.Minute}), testContext(t)
 	g, err := u.Mutex("x").Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s.client.Set(ctx, "x", "theirs", 0)
 	_ = g.Release(ctx)
 	if value := s.client.Get(ctx, "x").Val(); value != "theirs" {
@@ -79,15 +73,11 @@ func TestCloseReleases(t *testing.T) {
 	s, ctx := startServer(t), testContext(t)
 	for range 20 {
 		c, err := lockapi.New(open(t, s.url()), lockapi.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if _, err := c.Mutex("x").Acquire(ctx); err != nil {
 			t.Fatal(err)
 		}
-		if err := c.Close(ctx); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, c.Close(ctx))
 		if n := s.client.Exists(ctx, "x").Val(); n != 0 {
 			t.Fatal("the lock is still held")
 		}
@@ -99,12 +89,9 @@ func TestPrefix(t *testing.T) {
 	s := startServer(t)
 	ctx := testContext(t)
 	c, err := lockapi.Open(ctx, "redis://"+s.address+"/0?prefix=locks:", lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Mutex("x").Acquire(ctx); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	_, err = c.Mutex("x").Acquire(ctx)
+	require.NoError(t, err)
 	keys := s.client.Keys(ctx, "*").Val()
 	for _, key := range keys {
 		if !strings.HasPrefix(key, "locks:") {
@@ -115,9 +102,7 @@ func TestPrefix(t *testing.T) {
 	if err != nil || len(v) != 1 || v[0].Name != "x" || len(keys) != 2 {
 		t.Errorf("%+v, %v; keys %q", v, err, keys)
 	}
-	if err := c.Close(ctx); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, c.Close(ctx))
 }
 
 func TestURL(t *testing.T) {

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/redis"
 )
@@ -25,7 +27,7 @@ func enqueue(t *testing.T, s *server, u *lockapi.Client) (waiting *lockapi.Pendi
 	ctx := testContext(t)
 	before := s.client.HKeys(ctx, queueOfX).Val()
 	waiting = u.Mutex("x").AcquireAsync(ctx)
-	eventually(t, "it is in the queue", func() bool {
+	require.Eventually(t, "it is in the queue", func() bool {
 		for _, id = range s.client.HKeys(ctx, queueOfX).Val() {
 			if !slices.Contains(before, id) {
 				channel := handoffChannel(id)
@@ -41,9 +43,7 @@ func enqueue(t *testing.T, s *server, u *lockapi.Client) (waiting *lockapi.Pendi
 func addPosition(t *testing.T, s *server, id string) {
 	t.Helper()
 	ends := time.Now().Add(time.Hour).UnixMilli()
-	if err := s.client.HSet(testContext(t), queueOfX, id, fmt.Sprintf("1 %d 3600000", ends)).Err(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.client.HSet(testContext(t), queueOfX, id, fmt.Sprintf("1 %d 3600000", ends)).Err())
 }
 
 func processOf(id string) string { return strings.Join(strings.Split(id, ":")[:2], ":") }
@@ -54,9 +54,7 @@ func handoffChannel(id string) string { return "lockd:released:" + processOf(id)
 func TestOrderOfProcesses(t *testing.T) {
 	s, ctx := startServer(t), testContext(t)
 	held, err := user(t, s.url(), lockapi.Options{}).Mutex("x").Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var all []*lockapi.Pending
 	for range 4 {
 		waiting, _ := enqueue(t, s, user(t, s.url(), lockapi.Options{}))
@@ -64,9 +62,7 @@ func TestOrderOfProcesses(t *testing.T) {
 	}
 	newcomer := user(t, s.url(), lockapi.Options{})
 	for i, waiting := range all {
-		if err := held.Release(ctx); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, held.Release(ctx))
 		if _, err := newcomer.Mutex("x").TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
 			t.Errorf("a newcomer, before number %d: %v", i, err)
 		}
@@ -85,27 +81,21 @@ func TestOrderOfProcesses(t *testing.T) {
 func TestDepartedWaiters(t *testing.T) {
 	s, ctx := startServer(t), testContext(t)
 	held, err := user(t, s.url(), lockapi.Options{}).Mutex("x").Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	impatient, cancel := context.WithCancel(ctx)
 	u := user(t, s.url(), lockapi.Options{TTL: time.Minute}) // too long to wait for
 	waiting := u.Mutex("x").AcquireAsync(impatient)
-	eventually(t, "it is in the queue", func() bool { return s.client.HLen(ctx, queueOfX).Val() == 1 })
+	require.Eventually(t, "it is in the queue", func() bool { return s.client.HLen(ctx, queueOfX).Val() == 1 })
 	cancel()
-	if _, err := waiting.Result(); !errors.Is(err, context.Canceled) {
-		t.Errorf("a wait that was given up: %v", err)
-	}
+	_, err = waiting.Result()
+	assert.ErrorIs(t, err, context.Canceled, "a wait that was given up")
 
 	last, id := enqueue(t, s, u)
 	addPosition(t, s, processOf(id)+":999999::") // like a delayed request that the process has forgotten
 	addPosition(t, s, "lockd:DEAD:1::")
-	if err := held.Release(ctx); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := last.Result(); err != nil {
-		t.Errorf("after places of the gone, which would have the lock for an hour: %v", err)
-	}
+	require.NoError(t, held.Release(ctx))
+	_, err = last.Result()
+	assert.NoError(t, err, "after places of the gone, which would have the lock for an hour")
 }
 
 // A waiter that finds the lock free without a handoff leaves the queue. Otherwise, if it lost the
@@ -116,17 +106,12 @@ func TestHolderLeavesQueue(t *testing.T) {
 	s.client.Set(ctx, "x", "theirs", 0)
 	waiting, id := enqueue(t, s, user(t, s.url(), lockapi.Options{}))
 	s.client.Del(ctx, "x") // without a message, as when it expires
-	if _, err := waiting.Result(); err != nil {
-		t.Fatal(err)
-	}
+	_, err := waiting.Result()
+	require.NoError(t, err)
 	s.client.Del(ctx, "x")
 	other, err := user(t, s.url(), lockapi.Options{}).Mutex("x").TryAcquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := other.Release(ctx); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, other.Release(ctx))
 	if value := s.client.Get(ctx, "x").Val(); strings.HasPrefix(value, id) {
 		t.Errorf("the key belongs to the first holder again: %q", value)
 	}
@@ -147,12 +132,11 @@ func TestLostMessage(t *testing.T) {
 // A handoff message is ignored if its key has expired and another client holds the lock.
 func TestLateMessage(t *testing.T) {
 	s, ctx := startServer(t), testContext(t)
-	if _, err := user(t, s.url(), lockapi.Options{}).Mutex("x").Acquire(ctx); err != nil {
-		t.Fatal(err)
-	}
+	_, err := user(t, s.url(), lockapi.Options{}).Mutex("x").Acquire(ctx)
+	require.NoError(t, err)
 	late := s.client.Get(ctx, "lockd:token").Val() // an earlier or the current holder's token
 	waiting, id := enqueue(t, s, user(t, s.url(), lockapi.Options{}))
-	eventually(t, "the message is heard", func() bool {
+	require.Eventually(t, "the message is heard", func() bool {
 		return s.client.Publish(ctx, handoffChannel(id), "x\x00"+id+late).Val() == 1
 	})
 	select {
@@ -181,15 +165,11 @@ func TestSlowMessage(t *testing.T) {
 		sent := time.Now()
 		s.client.Publish(ctx, handoffChannel(id), fmt.Sprint("x\x00", id, token))
 		g, err := waiting.Result()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if left := s.client.PTTL(ctx, "x").Val(); left < ttl-time.Since(sent) {
 			t.Errorf("the key ends in %s, %s after the message", left, time.Since(sent))
 		}
-		if err := g.Release(ctx); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, g.Release(ctx))
 	}
 }
 
@@ -202,9 +182,7 @@ func TestLostRepliesInAQueue(t *testing.T) {
 	var clients []*lockapi.Client
 	for range 4 {
 		c, err := lockapi.Open(ctx, "redis://"+p.Addr().String(), lockapi.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer c.Close(ctx) // closes the connections that the proxy waits for
 		clients = append(clients, c)
 	}
@@ -225,9 +203,7 @@ func TestLostRepliesInAQueue(t *testing.T) {
 				}
 				time.Sleep(time.Millisecond)
 				inside--
-				if err := g.Release(ctx); err != nil {
-					t.Errorf("release: %v", err)
-				}
+				assert.NoError(t, g.Release(ctx), "release")
 			}
 		})
 	}
@@ -250,9 +226,7 @@ func TestOthersInAQueue(t *testing.T) {
 					t.Error(err)
 					return
 				}
-				if err := g.Release(ctx); err != nil {
-					t.Error(err)
-				}
+				assert.NoError(t, g.Release(ctx))
 			}
 		})
 	}
@@ -261,12 +235,8 @@ func TestOthersInAQueue(t *testing.T) {
 		for _, wants := range []*lockapi.All{u.All(lockapi.Shared("x")),
 			u.All(lockapi.Exclusive("x"), lockapi.Exclusive("y"))} {
 			g, err := wants.Acquire(ctx)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if err := g.Release(ctx); err != nil {
-				t.Error(err)
-			}
+			require.NoError(t, err)
+			assert.NoError(t, g.Release(ctx))
 		}
 	}
 	stop()
@@ -279,21 +249,15 @@ func TestWriterBehindReaders(t *testing.T) {
 	var readers []*lockapi.Grant
 	for range 2 {
 		g, err := user(t, s.url(), lockapi.Options{}).RWMutex("x").RAcquire(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		readers = append(readers, g)
 	}
 	waiting, id := enqueue(t, s, user(t, s.url(), lockapi.Options{}))
-	if err := readers[0].Release(ctx); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, readers[0].Release(ctx))
 	if n := s.client.Exists(ctx, "x").Val(); n != 1 || !s.client.HExists(ctx, queueOfX, id).Val() {
 		t.Error("the writer is no longer queued, or the other reader has lost the lock")
 	}
-	if err := readers[1].Release(ctx); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, readers[1].Release(ctx))
 	if value := s.client.Get(ctx, "x").Val(); !strings.HasPrefix(value, id) {
 		t.Errorf("after the last reader, the key is %q", value)
 	}

@@ -3,11 +3,12 @@
 package redis_test
 
 import (
-	"errors"
 	"sync"
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -39,9 +40,7 @@ func excludeEachOther(t *testing.T, url string) {
 						t.Errorf("token %d after %d", g.TokenOf("x"), last)
 					}
 					last = fsm.Token(g.TokenOf("x"))
-					if err := g.Release(ctx); err != nil {
-						t.Errorf("release: %v", err)
-					}
+					assert.NoError(t, g.Release(ctx), "release")
 				}
 			})
 		}
@@ -56,13 +55,10 @@ func excludeEachOther(t *testing.T, url string) {
 func TestAllOrNothing(t *testing.T) {
 	s := startServer(t)
 	u, other, ctx := user(t, s.url(), lockapi.Options{}), user(t, s.url(), lockapi.Options{}), testContext(t)
-	if _, err := other.Mutex("b").Acquire(ctx); err != nil {
-		t.Fatal(err)
-	}
-	_, err := u.All(lockapi.Exclusive("a"), lockapi.Exclusive("b"), lockapi.Exclusive("c")).TryAcquire(ctx)
-	if !errors.Is(err, lockapi.ErrNotAcquired) {
-		t.Errorf("one is held: %v", err)
-	}
+	_, err := other.Mutex("b").Acquire(ctx)
+	require.NoError(t, err)
+	_, err = u.All(lockapi.Exclusive("a"), lockapi.Exclusive("b"), lockapi.Exclusive("c")).TryAcquire(ctx)
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "one is held")
 	if n := s.client.Exists(ctx, "a", "c").Val(); n != 0 {
 		t.Errorf("%d of the free names were set", n)
 	}

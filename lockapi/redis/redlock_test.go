@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -39,23 +41,16 @@ func TestRedlockFailures(t *testing.T) {
 	all := startServers(t, 5)
 	u, ctx := user(t, urlOf(all), lockapi.Options{TTL: 10 * time.Second}), testContext(t)
 	kept, err := u.Mutex("kept").Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	all[0].stop()
 	all[1].signal(syscall.SIGSTOP) // it hangs
 	other := user(t, urlOf(all), lockapi.Options{})
-	if _, err := other.Mutex("kept").TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
-		t.Errorf("another client: %v", err)
-	}
+	_, err = other.Mutex("kept").TryAcquire(ctx)
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "another client")
 	for range 3 {
 		g, err := other.Mutex("x").Acquire(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := g.Release(ctx); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
+		require.NoError(t, g.Release(ctx))
 	}
 	renewed(t, 10*time.Second, kept)
 	all[2].stop()
@@ -65,9 +60,8 @@ func TestRedlockFailures(t *testing.T) {
 	}
 	ended(t, kept) // by the client's clock
 	all[1].signal(syscall.SIGCONT)
-	if _, err := other.Mutex("kept").Acquire(ctx); err != nil {
-		t.Errorf("with a majority again: %v", err)
-	}
+	_, err = other.Mutex("kept").Acquire(ctx)
+	assert.NoError(t, err, "with a majority again")
 }
 
 // The next token is higher, even if the server that chose the last one is down.
@@ -76,12 +70,8 @@ func TestRedlockTokens(t *testing.T) {
 	u, ctx := user(t, urlOf(all), lockapi.Options{}), testContext(t)
 	all[0].client.Set(ctx, "lockd:token", time.Now().Add(time.Hour).UnixMicro(), 0)
 	g, err := u.Mutex("x").Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := g.Release(ctx); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, g.Release(ctx))
 	all[0].stop()
 	if next, err := u.Mutex("x").Acquire(ctx); err != nil || next.Token <= g.Token {
 		t.Errorf("%+v, %v; want a token greater than %d", next, err, g.Token)
@@ -94,13 +84,11 @@ func TestRedlockRestores(t *testing.T) {
 	all := startServers(t, 3)
 	u, ctx := user(t, urlOf(all), lockapi.Options{TTL: 10 * time.Second}), testContext(t)
 	g, err := u.Mutex("x").Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, s := range all {
 		s.stop()
 		s.start()
-		eventually(t, "the lock is back on "+s.address, func() bool { return s.client.Exists(ctx, "x").Val() == 1 })
+		require.Eventually(t, "the lock is back on "+s.address, func() bool { return s.client.Exists(ctx, "x").Val() == 1 })
 	}
 	if !g.Valid() {
 		t.Fatalf("the lock is lost: %v", context.Cause(g.Context()))
@@ -116,7 +104,7 @@ func TestNativeRedlock(t *testing.T) {
 	all := startServers(t, 3)
 	u, ctx := user(t, urlOf(all), lockapi.Options{}), testContext(t)
 	try := 0
-	eventually(t, "what is not enough is given back", func() bool { // except on a server that responds too late
+	require.Eventually(t, "what is not enough is given back", func() bool { // except on a server that responds too late
 		try++
 		name := fmt.Sprint("theirs", try)
 		for _, s := range all[:2] {
@@ -132,9 +120,7 @@ func TestNativeRedlock(t *testing.T) {
 	})
 	all[1].client.SetNX(ctx, "x", "theirs", 0)
 	g, err := u.Mutex("x").Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	v, err := list(ctx, u, "")
 	if err != nil || len(v) != 1 || v[0].Holders[0].Token != g.Token {
 		t.Errorf("shown as %+v, %v", v, err)

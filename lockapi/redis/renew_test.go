@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/internal/machine"
 )
@@ -42,9 +43,7 @@ func TestSlowRenewal(t *testing.T) {
 		s := newSession(1, &fsm.Command{TTL: 4 * fsm.Second})
 		s.add(&hold{want: fsm.LockSpec{Name: "x"}, renewed: -time.Minute})
 		b := newUnconnected(t, slow, s)
-		if err := b.lockFresh(t.Context(), 1); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, b.lockFresh(t.Context(), 1))
 		b.mu.Unlock()
 		if renewals != 2 {
 			t.Errorf("the keys were renewed %d times", renewals)
@@ -69,9 +68,7 @@ func TestKeySetDuringARenewal(t *testing.T) {
 			return []any{}
 		}), s)
 		time.Sleep(time.Minute)
-		if err := b.lockFresh(t.Context(), 1); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, b.lockFresh(t.Context(), 1))
 		b.mu.Unlock()
 		if renewals != 2 {
 			t.Errorf("the keys were renewed %d times", renewals)
@@ -101,12 +98,8 @@ func TestPauseBeforeResponse(t *testing.T) {
 	own, err := b.Do(t.Context(), fsm.Command{
 		Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: 1}, Secret: fsm.Secret{1}, TTL: fsm.Hour,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := b.lockFresh(t.Context(), own.Session); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, b.lockFresh(t.Context(), own.Session))
 	defer b.mu.Unlock()
 	checked := b.machine.Now()
 	time.Sleep(10 * time.Millisecond)
@@ -139,9 +132,7 @@ func TestAllKeysLost(t *testing.T) {
 	own, err := b.Do(t.Context(), fsm.Command{
 		Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: 1}, Secret: fsm.Secret{1}, TTL: fsm.Hour,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for seq := fsm.Seq(1); seq < 3*fsm.SweepMax; seq++ {
 		wants := []fsm.LockSpec{backend.Exclusive(fmt.Sprint(seq))}
 		if r, err := b.Do(t.Context(), fsm.Command{

@@ -4,19 +4,18 @@ package redis_test
 
 import (
 	"context"
-	"errors"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	_ "github.com/lockd-io/lockd/lockapi/redis"
@@ -38,22 +37,7 @@ func testContext(t *testing.T) context.Context {
 	return ctx
 }
 
-// freePort returns an unused port below the ephemeral range, so that it is still free when a server
-// starts or restarts.
-func freePort(t *testing.T) string {
-	t.Helper()
-	for {
-		port := strconv.Itoa(10000 + rand.IntN(10000))
-		free, err := net.Listen("tcp", "127.0.0.1:"+port)
-		if err == nil {
-			_ = free.Close()
-			return port
-		}
-		if !errors.Is(err, syscall.EADDRINUSE) {
-			t.Fatal(err)
-		}
-	}
-}
+func freePort(t *testing.T) string { return strconv.Itoa(porttest.Port(t)) }
 
 // startServer starts redis-server without persistence, and stops it when the test ends.
 func startServer(t *testing.T, arguments ...string) *server {
@@ -98,9 +82,7 @@ func (s *server) stop() {
 
 func (s *server) signal(what os.Signal) {
 	s.t.Helper()
-	if err := s.process.Process.Signal(what); err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, s.process.Process.Signal(what))
 }
 
 func (s *server) url() string { return "redis://" + s.address }
@@ -109,13 +91,9 @@ func (s *server) url() string { return "redis://" + s.address }
 func open(t *testing.T, url string) backend.Backend {
 	t.Helper()
 	b, err := backend.Open(t.Context(), url)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() {
-		if err := b.Close(); err != nil {
-			t.Errorf("close: %v", err)
-		}
+		assert.NoError(t, b.Close(), "close")
 	})
 	return b
 }
@@ -124,23 +102,11 @@ func open(t *testing.T, url string) backend.Backend {
 func user(t *testing.T, url string, o lockapi.Options) *lockapi.Client {
 	t.Helper()
 	c, err := lockapi.New(open(t, url), o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { // runs before the backend's cleanup
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()
 		_ = c.Close(ctx)
 	})
 	return c
-}
-
-// eventually waits for a condition.
-func eventually(t *testing.T, what string, met func() bool) {
-	t.Helper()
-	for ctx := testContext(t); !met(); time.Sleep(20 * time.Millisecond) {
-		if ctx.Err() != nil {
-			t.Fatalf("it never happens that %s", what)
-		}
-	}
 }

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -43,9 +45,7 @@ func TestSharingProcesses(t *testing.T) {
 						return
 					}
 					enter(inside, n, atMost)
-					if err := g.Release(ctx); err != nil {
-						t.Error(err)
-					}
+					assert.NoError(t, g.Release(ctx))
 				}
 			})
 		}
@@ -54,15 +54,11 @@ func TestSharingProcesses(t *testing.T) {
 	var both []*lockapi.Grant // readers do not exclude each other
 	for range 2 {
 		g, err := user(t, s.url(), lockapi.Options{}).RWMutex("rw").RAcquire(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		both = append(both, g)
 	}
 	for _, g := range both {
-		if err := g.Release(ctx); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, g.Release(ctx))
 	}
 	if n := s.client.Exists(ctx, "rw", "pool").Val(); n != 0 {
 		t.Errorf("%d of the keys are left", n)
@@ -75,18 +71,12 @@ func TestDeadSharer(t *testing.T) {
 	wants := []lockapi.LockSpec{lockapi.Shared("rw"), lockapi.Permits("pool", 2, 3)}
 	b := open(t, s.url())
 	dead, err := lockapi.New(b, lockapi.Options{TTL: 10 * time.Second})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	held, err := dead.All(wants...).Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	u, other := user(t, s.url(), lockapi.Options{}), user(t, s.url(), lockapi.Options{})
 	living, err := u.All(lockapi.Shared("rw"), lockapi.Permits("pool", 1, 3)).Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	until := held.ValidUntil()
 	if err := b.Close(); err != nil { // as if the process had died
 		t.Fatal(err)
@@ -99,20 +89,16 @@ func TestDeadSharer(t *testing.T) {
 	if err == nil {
 		_ = early.Release(ctx)
 	}
-	if _, err := other.Semaphore("pool", 3).Acquire(ctx, 2); err != nil {
-		t.Error(err)
-	}
+	_, err = other.Semaphore("pool", 3).Acquire(ctx, 2)
+	assert.NoError(t, err)
 	for _, busy := range []lockapi.LockSpec{lockapi.Exclusive("rw"), lockapi.Permits("pool", 1, 3)} {
 		if _, err := other.All(busy).TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
 			t.Errorf("%+v, while others hold it: %v", busy, err)
 		}
 	}
-	if err := living.Release(ctx); err != nil {
-		t.Error(err)
-	}
-	if _, err := other.RWMutex("rw").TryAcquire(ctx); err != nil {
-		t.Errorf("a writer after the last living reader: %v", err)
-	}
+	assert.NoError(t, living.Release(ctx))
+	_, err = other.RWMutex("rw").TryAcquire(ctx)
+	assert.NoError(t, err, "a writer after the last living reader")
 }
 
 // Another process gets a conflict if it uses a name differently.

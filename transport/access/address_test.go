@@ -3,14 +3,14 @@ package access
 import (
 	"net"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A host gets one quota, whichever of its addresses it uses.
 func TestIdentityOrAddress(t *testing.T) {
 	g, err := Open(Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for from, want := range map[string]string{
 		"10.1.2.3:4711":               "10.1.2.3",
 		"[::ffff:10.1.2.3]:4711":      "10.1.2.3",
@@ -22,9 +22,7 @@ func TestIdentityOrAddress(t *testing.T) {
 		"[fe80::1%lo]:4711":           "fe80::/64",
 	} {
 		host, err := net.ResolveTCPAddr("tcp", from)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if got := g.Caller("test", host, nil).IdentityOrAddress(); got != want {
 			t.Errorf("%s is %q, want %q", from, got, want)
 		}

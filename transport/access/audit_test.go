@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A node can stop even if the audit log's reader is stuck.
@@ -19,9 +20,7 @@ func TestStuckAudit(t *testing.T) {
 		unread, stuck := io.Pipe()
 		defer unread.Close()
 		a, err := OpenAudit("-", stuck, slog.New(slog.DiscardHandler))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		a.queue <- auditLine{Action: "x"}
 		start := time.Now()
 		a.Close()
@@ -36,9 +35,7 @@ func TestAuditRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out logtest.Buffer
 		a, err := OpenAudit("-", &out, slog.New(slog.DiscardHandler))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer a.Close()
 		time.Sleep(time.Second / 2)
 		for range 3*auditLinesMax + 1 {
@@ -61,27 +58,21 @@ func TestAuditOutage(t *testing.T) {
 		dir := t.TempDir()
 		path := filepath.Join(dir, "audit")
 		a, err := OpenAudit(path, nil, slog.New(slog.NewTextHandler(&log, nil)))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		write := func() { a.queue <- auditLine{Action: "x"}; synctest.Wait() }
 		for range 2 {
 			file := a.file
 			if write(); a.file != file {
 				t.Error("the file was reopened although it had not moved")
 			}
-			if err := os.RemoveAll(dir); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.RemoveAll(dir))
 			for _, want := range []int{1, 0} {
 				write()
 				if got := log.Take(); strings.Count(got, "error=\"open ") != want {
 					t.Errorf("logged %q, want %d errors", got, want)
 				}
 			}
-			if err := os.Mkdir(dir, 0o700); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.Mkdir(dir, 0o700))
 			write()
 			text, _ := os.ReadFile(path)
 			if got := auditLines(t, text); len(got) != 2 || got[0].Reason != "2 lines were dropped" {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
@@ -23,14 +24,10 @@ func openGuard(t testing.TB, policy string) *Guard {
 	o := Options{}
 	if policy != "" {
 		o.Policy = filepath.Join(t.TempDir(), "policy.yaml")
-		if err := os.WriteFile(o.Policy, []byte(policy), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(o.Policy, []byte(policy), 0o600))
 	}
 	g, err := Open(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(g.Close)
 	return g
 }
@@ -40,17 +37,13 @@ func TestPolicyChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "policy.yaml")
 		write := func(text string) {
-			if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
 			time.Sleep(5 * time.Second)
 		}
 		write(sample)
 		var log logtest.Buffer
 		g, err := Open(Options{Policy: file, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer g.Close()
 		who := g.Caller("test", nil, nil).With("ops")
 		may := func() bool { return who.Check("acquire", "x") == nil }
@@ -72,9 +65,7 @@ func TestPolicyChanges(t *testing.T) {
 				t.Errorf("policy %q: hash %q, failure %v", bad, g.PolicyHash(), g.Failure())
 			}
 		}
-		if err := os.Remove(file); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.Remove(file))
 		time.Sleep(5 * time.Second)
 		if said := log.Take(); !may() || !strings.Contains(said, "level=ERROR") {
 			t.Errorf("after the file was removed:\n%s", said)
@@ -118,32 +109,22 @@ func TestAudit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "audit")
 		audit, err := OpenAudit(file, nil, slog.New(slog.DiscardHandler))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		policy := filepath.Join(t.TempDir(), "policy")
-		if err := os.WriteFile(policy, []byte(sample), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(policy, []byte(sample), 0o600))
 		g, err := Open(Options{Policy: policy, Audit: audit})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer g.Close()
 		ops := g.Caller("test", nil, nil).With("ops")
 		done, err := ops.Begin("/lockd.v1.Operator/Finalize")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		done("", nil)
 		done("", fmt.Errorf("no leader"))
 		if err := ops.Check("acquire", "x"); err == nil {
 			t.Error("ops may acquire")
 		}
 		synctest.Wait()
-		if err := os.Rename(file, file+".1"); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.Rename(file, file+".1"))
 		_ = g.Caller("test", nil, nil).With("wrong").Check("GET /v1/status")
 		synctest.Wait()
 		first, _ := os.ReadFile(file + ".1")
@@ -191,8 +172,6 @@ func BenchmarkCheckCommand(b *testing.B) {
 	c := fsm.Command{Op: fsm.OpAcquire, Specs: []fsm.LockSpec{{Name: "service-19/x"}}}
 	b.ReportAllocs()
 	for b.Loop() {
-		if err := who.CheckCommand(&c); err != nil {
-			b.Fatal(err)
-		}
+		require.NoError(b, who.CheckCommand(&c))
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the table of rights into docs/rights.md")
@@ -25,9 +26,7 @@ func TestRightsInDocumentation(t *testing.T) {
 		table += fmt.Sprintf("| %s | %s | %s |\n", first.Protocol, strings.Join(actions, ", "), needed(&first))
 	}
 	text, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	before, rest, found := strings.Cut(string(text), begin)
 	old, after, _ := strings.Cut(begin+rest, "\n\n")
 	switch {
@@ -35,9 +34,7 @@ func TestRightsInDocumentation(t *testing.T) {
 		t.Fatalf("%s has no table that begins with %q", page, begin)
 	case old+"\n" == table:
 	case *rewrite:
-		if err := os.WriteFile(page, []byte(before+table+"\n"+after), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(page, []byte(before+table+"\n"+after), 0o644))
 	default:
 		t.Errorf("the table in %s differs (write it with -args -rewrite):\n%s", page, table)
 	}

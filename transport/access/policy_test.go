@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // sample is a policy that uses every feature.
@@ -30,9 +31,7 @@ anyone:
 // covers.
 func TestPolicy(t *testing.T) {
 	p, err := Parse([]byte(sample))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	app, ops := p.certificates["app.example"], p.tokens[sha256.Sum256([]byte("ops"))]
 	for _, c := range []struct {
 		who    *Identity
@@ -223,9 +222,7 @@ identities:
   - {name: only, certificates: [only], rules: [{prefix: "", rights: [no-script]}]}
 anyone: [{prefix: public, rights: [acquire]}]
 `))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for name, want := range map[string]bool{
 		"client": true, "refused": false, "reader": true, "added": true, "only": false,
 	} {

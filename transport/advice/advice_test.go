@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/backend/feed"
 	"github.com/lockd-io/lockd/transport/access"
@@ -135,9 +136,7 @@ func found(a *Advisor, who *access.Caller) (all []string) {
 
 func unrestricted(t *testing.T) *access.Caller {
 	g, err := access.Open(access.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return g.Caller("test", nil, nil)
 }
 

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -44,9 +46,7 @@ func TestAgentActsForOthers(t *testing.T) {
 		short.MaxHold = time.Second
 		w.Gets(a, short, fsm.StatusOK)
 		w.Gets(a, sessiontest.Request(someone, "x", time.Minute), fsm.StatusOK) // after it expires
-		if err := a.Close(w.Ctx); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, a.Close(w.Ctx))
 		if v := w.Show("x"); len(v.Holders) != 1 || v.Holders[0].Session != someone.Session {
 			t.Errorf("the grant went with the agent: %+v", v)
 		}
@@ -215,9 +215,7 @@ func TestAgentOutlivesItsSession(t *testing.T) {
 		}()
 		time.Sleep(2 * ttl)
 		l.Heal()
-		if err := <-released; !errors.Is(err, lockapi.ErrUnknown) {
-			t.Errorf("release: %v", err)
-		}
+		assert.ErrorIs(t, <-released, lockapi.ErrUnknown, "release")
 	})
 }
 
@@ -356,9 +354,7 @@ func TestAgentErrors(t *testing.T) {
 		keyed.Key = fsm.Nonce{Hi: 1}
 		waits := []<-chan sessiontest.Result{w.Asks(w.Ctx, a, sessiontest.Request(sessiontest.NoSession, "x", time.Hour)),
 			w.Asks(w.Ctx, a, keyed)}
-		if err := a.Close(w.Ctx); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, a.Close(w.Ctx))
 		for _, waiting := range waits {
 			if got := <-waiting; !errors.Is(got.Err, lockapi.ErrClosed) || !errors.Is(got.Err, lockapi.ErrUnknown) {
 				t.Errorf("%v", got.Err)
@@ -393,9 +389,7 @@ func TestAgentClosesDuringAnAcquire(t *testing.T) {
 		q.MinHold = time.Minute
 		answered := w.Asks(t.Context(), a, q)
 		<-granted
-		if err := a.Close(t.Context()); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, a.Close(t.Context()))
 		if r := <-answered; r.Err == nil && r.Status == fsm.StatusOK && len(w.Show("x").Holders) == 0 {
 			t.Error("its client has the lock, but the lock is free")
 		}

@@ -1,11 +1,11 @@
 package agent_test
 
 import (
-	"errors"
 	"testing"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/transport/agent"
@@ -42,9 +42,7 @@ func TestAgentWritesAtMostOnce(t *testing.T) {
 				put(b, "two")
 				time.Sleep(2 * ttl)
 				l.Heal()
-				if err := <-done; !errors.Is(err, lockapi.ErrUnknown) {
-					t.Errorf("%v", err)
-				}
+				assert.ErrorIs(t, <-done, lockapi.ErrUnknown)
 				if v := w.Show("x"); len(v.Holders) != 1 || v.Holders[0].Value != "two" {
 					t.Errorf("it was released twice: %+v", v)
 				}

@@ -9,27 +9,22 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 func newCA(t *testing.T) *CA {
 	t.Helper()
 	a, err := NewCA(Days(10))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return a
 }
 
 // saved writes a certificate to files.
 func saved(t *testing.T, a *CA, p Pair, err error) Files {
 	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	f, err := p.Save(t.TempDir(), a)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return f
 }
 
@@ -82,9 +77,7 @@ func TestCA(t *testing.T) {
 	a, other := newCA(t), newCA(t)
 	dir := t.TempDir()
 	files, err := a.Save(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if _, err := other.Save(dir); err == nil || !strings.Contains(err.Error(), "exists") {
 		t.Errorf("saved over another: %v", err)
 	}
@@ -94,21 +87,15 @@ func TestCA(t *testing.T) {
 	if _, err := a.Client("x", Days(11)); err == nil {
 		t.Error("a certificate outlives its authority")
 	}
-	if err := os.WriteFile(files.CA, append(append([]byte{}, other.Cert...), a.Cert...), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(files.CA, append(append([]byte{}, other.Cert...), a.Cert...), 0o600))
 	again, err := OpenCA(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	p, err := again.Node("n1", []string{"localhost"}, Days(1))
 	f := saved(t, again, p, err)
 	if _, err := parseCA(Pair{p.Cert, p.Key}); err == nil {
 		t.Error("a node is an authority")
 	}
-	if err := os.WriteFile(f.CA, a.Cert, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(f.CA, a.Cert, 0o600))
 	if c, err := OpenNode(nil, f, "n1", "localhost"); err != nil {
 		t.Errorf("it has not signed by the key in its directory: %v", err)
 	} else {
@@ -123,9 +110,7 @@ func TestReload(t *testing.T) {
 	f := saved(t, a, p, err)
 	log := new(logtest.Buffer)
 	c, err := OpenNode(slog.New(slog.NewTextHandler(log, nil)), f, "n1", "localhost")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer c.Close()
 	inForce := func() string { return c.Accept(new(tls.ClientHelloInfo)).Certificates[0].Leaf.SerialNumber.String() }
 	first := inForce()
@@ -134,9 +119,7 @@ func TestReload(t *testing.T) {
 		next, err := a.Node(step.id, []string{"localhost"}, Days(1))
 		from := saved(t, a, next, err)
 		for _, move := range [][2]string{{from.Cert, f.Cert}, {from.Key, f.Key}} {
-			if err := os.Rename(move[0], move[1]); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.Rename(move[0], move[1]))
 		}
 		for deadline := time.Now().Add(time.Minute); !strings.Contains(log.String(),
 			step.says); time.Sleep(10 * time.Millisecond) {

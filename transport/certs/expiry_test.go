@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // Warnings escalate 30, 7 and 1 days before expiry, and at expiry. A one-day certificate warns only
@@ -27,22 +29,14 @@ func TestExpiring(t *testing.T) {
 		{day, day / 4, 3, "expires at"},
 	} {
 		authority, err := NewCA(Days(1000))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		now := time.Now()
 		pair, err := authority.Node("n1", []string{"127.0.0.1"}, Period{now.Add(-time.Hour), now.Add(c.life)})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		files, err := pair.Save(t.TempDir()+"/files", authority)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		own, err := OpenNode(slog.New(slog.DiscardHandler), files, "n1", "")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		t.Cleanup(own.Close)
 		text, step := own.Expiring(now.Add(c.life - c.left))
 		if step != c.step || !strings.Contains(text, c.says) || (text == "") != (c.says == "") {

@@ -7,15 +7,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // handshake connects a client to a server and returns each side's error.
 func handshake(t *testing.T, server, client *tls.Config) (resumed bool, wrong string) {
 	t.Helper()
 	l, err := tls.Listen("tcp", "127.0.0.1:0", server)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer l.Close()
 	refused := make(chan error, 1)
 	go func() {
@@ -56,17 +56,13 @@ func TestRoles(t *testing.T) {
 		f := saved(t, by, p, err)
 		f.CA = saved(t, a, p, err).CA // all sides trust a
 		c, err := OpenClient(nil, f)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		t.Cleanup(c.Close)
 		return c
 	}
 	p, err := a.Node("n1", []string{"n1.example"}, Days(1))
 	node, err := OpenNode(nil, saved(t, a, p, err), "n1", "n1.example")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer node.Close()
 	accept := &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config,
 		error) {
@@ -116,21 +112,15 @@ func TestRoles(t *testing.T) {
 func TestNoIntermediateCA(t *testing.T) {
 	a := newCA(t)
 	key, err := newKey()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	valid := Days(1)
 	between, err := sign(&x509.Certificate{
 		Subject: pkix.Name{CommonName: "between"}, NotBefore: valid.From, NotAfter: valid.Until,
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 	}, a.cert, key, a.key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	by, err := parseCA(between)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	p, err := by.Node("n1", nil, Period{valid.From, valid.Until.Add(-time.Hour)})
 	p.Cert = append(p.Cert, between.Cert...)
 	if c, err := OpenNode(nil, saved(t, a, p, err), "n1", ""); err == nil {

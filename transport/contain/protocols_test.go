@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport"
@@ -49,9 +50,7 @@ func TestProtocols(t *testing.T) {
 	port, address := startServer(t)
 	ask := func(request string) string {
 		conn, err := net.Dial("tcp", address)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer conn.Close()
 		_ = conn.SetDeadline(time.Now().Add(time.Minute))
 		if _, err := io.WriteString(conn, request); err != nil {
@@ -65,9 +64,7 @@ func TestProtocols(t *testing.T) {
 	}
 	call := func(f func(context.Context, *grpc.ClientConn) error) string {
 		conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer conn.Close()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
@@ -77,9 +74,7 @@ func TestProtocols(t *testing.T) {
 		return ""
 	}
 	bystander, err := net.Dial("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer bystander.Close()
 	replies := bufio.NewReader(bystander)
 	for _, p := range []struct {
@@ -146,25 +141,17 @@ func TestProtocols(t *testing.T) {
 // startServer serves all client protocols on one port.
 func startServer(t *testing.T) (*transport.Port, string) {
 	port, err := transport.Listen("127.0.0.1:0", transport.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = port.Close() })
 	b := faulty{mem.New()}
 	t.Cleanup(func() { _ = b.Close() })
 	svc, err := service.New(b, service.Options{Panics: port.Panics()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	keys := etcd.New(svc, faultyNode{}, etcd.Options{})
 	gateway, err := etcd.NewGateway(keys)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	pages, err := web.New(svc, web.Options{SubHandler: gateway})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for protocol, server := range map[string]interface {
 		Serve(net.Listener) error
 		Shutdown(context.Context) error

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/access/accesstest"
 )
@@ -109,9 +110,7 @@ func TestOwnOnly(t *testing.T) {
 // an encrypted port, even though the gateway's own connection is plaintext.
 func TestDisconnectedCaller(t *testing.T) {
 	guard, err := access.Open(access.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer guard.Close()
 	callers := &httpCallers{guard: guard}
 	ctx := metadata.NewIncomingContext(t.Context(), metadata.Pairs(callerKey, "7"))

@@ -2,10 +2,12 @@ package etcd
 
 import (
 	"context"
-	"errors"
 	"testing"
 
 	"go.etcd.io/etcd/client/v3/concurrency"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // Observers on other nodes see each leader in turn, with its proclaimed values.
@@ -27,26 +29,16 @@ func TestElection(t *testing.T) {
 		}
 		t.Fatalf("the observer never saw %q", value)
 	}
-	if err := first.Campaign(ctx, "one"); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, first.Campaign(ctx, "one"))
 	expect("one")
 	won := make(chan error, 1)
 	go func() { won <- second.Campaign(ctx, "two") }()
-	if err := first.Proclaim(ctx, "one again"); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, first.Proclaim(ctx, "one again"))
 	expect("one again")
-	if err := first.Resign(ctx); err != nil {
-		t.Fatal(err)
-	}
-	if err := <-won; err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, first.Resign(ctx))
+	require.NoError(t, <-won)
 	expect("two")
-	if err := first.Proclaim(ctx, "late"); !errors.Is(err, concurrency.ErrElectionNotLeader) {
-		t.Errorf("proclaimed after the end: %v", err)
-	}
+	assert.ErrorIs(t, first.Proclaim(ctx, "late"), concurrency.ErrElectionNotLeader, "proclaimed after the end")
 	if r, err := first.Leader(ctx); err != nil || string(r.Kvs[0].Value) != "two" {
 		t.Errorf("%v, %v", r, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -88,9 +89,7 @@ func TestFeedChangeDuringARead(t *testing.T) {
 			return 0
 		}
 		events, err := f.read(w, messageSize)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return len(events)
 	}
 	h.onRead = func() {
@@ -145,10 +144,8 @@ func TestFeedOfAStoppedNode(t *testing.T) {
 	node := startNodes(t, 1)[0]
 	ended := make(chan error, 1)
 	go func() { ended <- node.server.awaitChange(context.Background(), 1<<62, keyspace.Interval{Key: "k"}) }()
-	until(t, "a watch", func() bool { return node.server.Watches() == 1 })
-	if err := node.stop(); err != nil {
-		t.Fatal(err)
-	}
+	require.Eventually(t, "a watch", func() bool { return node.server.Watches() == 1 })
+	require.NoError(t, node.stop())
 	if err, want := <-ended, errorOf(lockapi.ErrClosed); err == nil || err.Error() != want.Error() {
 		t.Errorf("%v, not %v", err, want)
 	}

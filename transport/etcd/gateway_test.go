@@ -18,6 +18,8 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport/web"
 )
 
@@ -32,17 +34,11 @@ func startWeb(t testing.TB) *webNode {
 	t.Helper()
 	s := startNodes(t, 1)[0].server
 	gateway, err := NewGateway(s)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	server, err := web.New(s.service, web.Options{SubHandler: gateway})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(l) }()
 	t.Cleanup(func() {
@@ -50,9 +46,7 @@ func startWeb(t testing.TB) *webNode {
 		s.Close(ctx)
 		gateway.Close()
 		http.DefaultClient.CloseIdleConnections()
-		if err := errors.Join(server.Shutdown(ctx), <-served); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, errors.Join(server.Shutdown(ctx), <-served))
 	})
 	return &webNode{s, gateway, "http://" + l.Addr().String()}
 }
@@ -120,9 +114,7 @@ func TestGateway(t *testing.T) {
 func (n *webNode) send(ctx context.Context, t testing.TB, method, path, body string, headers ...string) (int, string) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(ctx, method, n.url+path, strings.NewReader(body))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, line := range headers {
 		name, value, _ := strings.Cut(line, ": ")
 		if r.Header.Set(name, value); name == "Host" {

@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // TestIdleWatches compares the tree with a list.
@@ -111,9 +112,7 @@ func TestWatchesAreWokenOnce(t *testing.T) {
 		}
 		for w := f.take(r); w != nil; w = f.take(r) {
 			events, err := f.read(w, messageSize)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			read[w] += len(events)
 		}
 	}

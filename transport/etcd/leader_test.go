@@ -4,11 +4,11 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/status"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
@@ -21,31 +21,23 @@ func TestWithoutLeader(t *testing.T) {
 	ctx := contextOf(t)
 	api := pb.NewWatchClient(dial(t, last).ActiveConnection())
 	needs, err := api.Watch(clientv3.WithRequireLeader(ctx))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	stays := stream(t, last)
 	for _, s := range []pb.Watch_WatchClient{needs, stays} {
-		if err := s.Send(create(&pb.WatchCreateRequest{Key: []byte("k")})); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, s.Send(create(&pb.WatchCreateRequest{Key: []byte("k")})))
 		if _, err := s.Recv(); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for _, n := range nodes[:2] {
-		if err := n.stop(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, n.stop())
 	}
 	const noLeader = "etcdserver: no leader"
 	if _, err := needs.Recv(); status.Convert(err).Message() != noLeader {
 		t.Errorf("an open stream: %v", err)
 	}
 	fresh, err := pb.NewLeaseClient(dial(t, last).ActiveConnection()).LeaseKeepAlive(clientv3.WithRequireLeader(ctx))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if _, err := fresh.Recv(); status.Convert(err).Message() != noLeader {
 		t.Errorf("a new stream: %v", err)
 	}
@@ -57,9 +49,7 @@ func TestWithoutLeader(t *testing.T) {
 		&pb.RangeRequest{Key: []byte("k"), Serializable: true}); err != nil {
 		t.Errorf("a read of what this node knows: %v", err)
 	}
-	if err := stays.Send(create(&pb.WatchCreateRequest{Key: []byte("k")})); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, stays.Send(create(&pb.WatchCreateRequest{Key: []byte("k")})))
 	if r, err := stays.Recv(); err != nil || !r.Created {
 		t.Errorf("a stream that needs no leader: %v, %v", r, err)
 	}
@@ -75,11 +65,9 @@ func waitsTogether(t *testing.T, n *testNode) {
 	n.server.startTimeout = time.Hour
 	before := table.Total(usage.Watches)
 	for range many {
-		if err := stream(t, n).Send(create(&pb.WatchCreateRequest{Key: []byte("k")})); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, stream(t, n).Send(create(&pb.WatchCreateRequest{Key: []byte("k")})))
 	}
-	until(t, "watches that begin", func() bool { return table.Total(usage.Watches) == before+many })
+	require.Eventually(t, "watches that begin", func() bool { return table.Total(usage.Watches) == before+many })
 	began := make(chan struct{})
 	go func() {
 		for range 100 { // some might have been about to wait

@@ -1,11 +1,13 @@
 package etcd
 
 import (
-	"errors"
 	"io"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A stream renews many leases with few log entries. Expired leases get a TTL of 0.
@@ -21,30 +23,23 @@ func TestKeepAliveOfManyLeases(t *testing.T) {
 		}
 	}
 	s, err := api.LeaseKeepAlive(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	before := node.Metrics().Entries
 	for id := int64(1); id <= leases; id++ {
-		if err := s.Send(&pb.LeaseKeepAliveRequest{ID: id}); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, s.Send(&pb.LeaseKeepAliveRequest{ID: id}))
 	}
 	if err := s.CloseSend(); err != nil { // all still get a response
 		t.Fatal(err)
 	}
 	for id := int64(1); id <= leases; id++ {
 		r, err := s.Recv()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if r.ID != id || r.TTL != 60*(id%2) {
 			t.Errorf("%v instead of lease %d", r, id)
 		}
 	}
-	if _, err := s.Recv(); !errors.Is(err, io.EOF) {
-		t.Error(err)
-	}
+	_, err = s.Recv()
+	assert.ErrorIs(t, err, io.EOF)
 	if n := node.Metrics().Entries - before; n > leases/10 {
 		t.Errorf("%d entries for %d renewals", n, leases)
 	}
@@ -57,9 +52,8 @@ func TestLeases(t *testing.T) {
 	node := startNodes(t, 1)[0]
 	api := pb.NewLeaseClient(dial(t, node).ActiveConnection())
 	kv := pb.NewKVClient(dial(t, node).ActiveConnection())
-	if _, err := api.LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: 7, TTL: 1000}); err != nil {
-		t.Fatal(err)
-	}
+	_, err := api.LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: 7, TTL: 1000})
+	require.NoError(t, err)
 	for _, key := range []string{"b", "a"} {
 		if _, err := kv.Put(ctx, &pb.PutRequest{Key: []byte(key), Lease: 7}); err != nil {
 			t.Fatal(err)

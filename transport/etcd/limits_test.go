@@ -6,13 +6,14 @@ import (
 	"strings"
 	"testing"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
@@ -99,12 +100,9 @@ func TestWatcherThatDoesNotRead(t *testing.T) {
 	t.Parallel()
 	node := startNodes(t, 1)[0]
 	slow := stream(t, node)
-	if err := slow.Send(create(&pb.WatchCreateRequest{Key: []byte("k")})); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := slow.Recv(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, slow.Send(create(&pb.WatchCreateRequest{Key: []byte("k")})))
+	_, err := slow.Recv()
+	require.NoError(t, err)
 	c := dial(t, node)
 	seen := c.Watch(contextOf(t), "k", clientv3.WithCreatedNotify())
 	<-seen
@@ -116,9 +114,7 @@ func TestWatcherThatDoesNotRead(t *testing.T) {
 	changes(t, seen, writes)
 	for n := 0; n < writes; {
 		r, err := slow.Recv()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		n += len(r.Events)
 	}
 }
@@ -133,23 +129,17 @@ func TestManyWatches(t *testing.T) {
 	ctx, stop := context.WithCancel(contextOf(t))
 	for range streams { // and are left open
 		s, err := pb.NewWatchClient(c.ActiveConnection()).Watch(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := s.Send(create(&pb.WatchCreateRequest{Key: []byte("other")})); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
+		require.NoError(t, s.Send(create(&pb.WatchCreateRequest{Key: []byte("other")})))
 	}
 	s := stream(t, node)
 	for i := range watches {
-		if err := s.Send(create(&pb.WatchCreateRequest{Key: fmt.Append(nil, "k", i)})); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, s.Send(create(&pb.WatchCreateRequest{Key: fmt.Append(nil, "k", i)})))
 		if r, err := s.Recv(); err != nil || r.WatchId != int64(i) {
 			t.Fatalf("%v, %v", r, err)
 		}
 	}
-	until(t, "watches of all streams", func() bool { return node.server.Watches() == streams+watches })
+	require.Eventually(t, "watches of all streams", func() bool { return node.server.Watches() == streams+watches })
 	for _, i := range []int64{0, watches / 2, watches - 1} {
 		put(t, c, fmt.Sprint("k", i), "v")
 		if r, err := s.Recv(); err != nil || r.WatchId != i || len(r.Events) != 1 {
@@ -157,7 +147,7 @@ func TestManyWatches(t *testing.T) {
 		}
 	}
 	stop()
-	until(t, "end of the other watches", func() bool { return node.server.Watches() == watches })
+	require.Eventually(t, "end of the other watches", func() bool { return node.server.Watches() == watches })
 }
 
 // Watches never crowd out renewals.
@@ -166,16 +156,13 @@ func TestStreamsForRenewals(t *testing.T) {
 	node := startNodes(t, 1)[0]
 	c := dial(t, node)
 	lease, err := c.Grant(contextOf(t), 60)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	account := node.server.service.Usage.Of("127.0.0.1")
 	for account.Take(usage.Requests, 1, usage.Ordinary) == nil {
 	}
 	if r, err := stream(t, node).Recv(); status.Code(err) != codes.ResourceExhausted {
 		t.Errorf("%v, %v", r, err)
 	}
-	if _, err := c.KeepAliveOnce(contextOf(t), lease.ID); err != nil {
-		t.Error(err)
-	}
+	_, err = c.KeepAliveOnce(contextOf(t), lease.ID)
+	assert.NoError(t, err)
 }

@@ -2,7 +2,6 @@ package etcd
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -14,6 +13,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/agent"
 )
@@ -21,9 +22,8 @@ import (
 // lease grants a lease with the given ID.
 func (n *webNode) lease(t *testing.T, id int64) {
 	t.Helper()
-	if _, err := n.LeaseGrant(t.Context(), &pb.LeaseGrantRequest{TTL: 600, ID: id}); err != nil {
-		t.Fatal(err)
-	}
+	_, err := n.LeaseGrant(t.Context(), &pb.LeaseGrantRequest{TTL: 600, ID: id})
+	require.NoError(t, err)
 }
 
 // A call is a Lock call running in the background.
@@ -84,9 +84,7 @@ func (n *webNode) queue(t *testing.T, name string) (keys []string) {
 	a, err := n.Range(t.Context(), &pb.RangeRequest{
 		Key: []byte(name + "/"), RangeEnd: []byte(name + "0"), SortTarget: pb.RangeRequest_CREATE,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, kv := range a.Kvs {
 		keys = append(keys, string(kv.Key))
 	}
@@ -104,17 +102,14 @@ func (n *webNode) expect(t *testing.T, key string) {
 func (n *webNode) leases(t *testing.T) int {
 	t.Helper()
 	view, err := n.node.ReadKeyspace(t.Context(), false)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return len(view.Leases())
 }
 
 func (n *webNode) unlock(t *testing.T, key string) {
 	t.Helper()
-	if _, err := n.Unlock(t.Context(), &v3lockpb.UnlockRequest{Key: []byte(key)}); err != nil {
-		t.Fatal(err)
-	}
+	_, err := n.Unlock(t.Context(), &v3lockpb.UnlockRequest{Key: []byte(key)})
+	require.NoError(t, err)
 }
 
 // Lock service callers and native clients share one queue, and their tokens increase.
@@ -129,14 +124,12 @@ func TestLockIsOneQueue(t *testing.T) {
 		r, err := n.service.Agent.Acquire(t.Context(), agent.Request{
 			Specs: []fsm.LockSpec{backend.Exclusive("a")}, Wait: time.Minute, MaxHold: time.Minute,
 		})
-		if err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, err)
 		native <- r
 	}()
-	until(t, "such queue", func() bool { return len(n.queue(t, "a")) == 2 })
+	require.Eventually(t, "such queue", func() bool { return len(n.queue(t, "a")) == 2 })
 	third := n.lock(t, "a", 2)
-	until(t, "such queue", func() bool { return len(n.queue(t, "a")) == 3 })
+	require.Eventually(t, "such queue", func() bool { return len(n.queue(t, "a")) == 3 })
 	n.unlock(t, "a/1")
 	second := <-native
 	select {
@@ -144,9 +137,8 @@ func TestLockIsOneQueue(t *testing.T) {
 		t.Fatal("two have the lock")
 	default:
 	}
-	if _, err := n.service.Agent.Release(t.Context(), agent.Beneficiary{}, "a", second.Grant); err != nil {
-		t.Fatal(err)
-	}
+	_, err := n.service.Agent.Release(t.Context(), agent.Beneficiary{}, "a", second.Grant)
+	require.NoError(t, err)
 	last := third.held()
 	if a, b, c := uint64(first.Header.Revision), uint64(second.Token), uint64(last.Header.Revision); a >= b || b >= c {
 		t.Errorf("tokens %d, %d, %d", a, b, c)
@@ -161,7 +153,7 @@ func TestLockCallerDisconnects(t *testing.T) {
 	n.lease(t, 2)
 	n.lock(t, "a", 1).held()
 	second, third := n.lock(t, "a", 2), n.lock(t, "a", 0)
-	until(t, "such queue", func() bool { return len(n.queue(t, "a")) == 3 })
+	require.Eventually(t, "such queue", func() bool { return len(n.queue(t, "a")) == 3 })
 	second.cancel()
 	third.cancel()
 	for _, c := range []*call{second, third} {
@@ -182,10 +174,9 @@ func TestLockWithoutItsLease(t *testing.T) {
 	n.lease(t, 2)
 	n.lock(t, "a", 1).held()
 	second := n.lock(t, "a", 2)
-	until(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/2"}) })
-	if _, err := n.LeaseRevoke(t.Context(), &pb.LeaseRevokeRequest{ID: 2}); err != nil {
-		t.Fatal(err)
-	}
+	require.Eventually(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/2"}) })
+	_, err := n.LeaseRevoke(t.Context(), &pb.LeaseRevokeRequest{ID: 2})
+	require.NoError(t, err)
 	if err := second.refused(); status.Code(err) != codes.Unknown ||
 		status.Convert(err).Message() != rpctypes.ErrLeaseNotFound.Error() {
 		t.Error(err)
@@ -202,20 +193,14 @@ func TestLockAfterEntryIsLost(t *testing.T) {
 	}
 	n.lock(t, "a", 1).held()
 	lost := &queueEntry{below: queueOf("a"), lease: 2}
-	if err := n.enter(t.Context(), lost, ""); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, n.enter(t.Context(), lost, ""))
 	n.unlock(t, "a/2")
 	between := n.lock(t, "a", 3)
-	until(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/3"}) })
-	if err := n.enter(t.Context(), &queueEntry{below: queueOf("a"), lease: 2}, ""); err != nil {
-		t.Fatal(err)
-	}
+	require.Eventually(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/3"}) })
+	require.NoError(t, n.enter(t.Context(), &queueEntry{below: queueOf("a"), lease: 2}, ""))
 	n.unlock(t, "a/1")
 	between.held()
-	if err := n.awaitTurn(t.Context(), lost); !errors.Is(err, rpctypes.ErrGRPCLeaseNotFound) {
-		t.Errorf("two have the lock: %v", err)
-	}
+	assert.ErrorIs(t, n.awaitTurn(t.Context(), lost), rpctypes.ErrGRPCLeaseNotFound, "two have the lock")
 }
 
 // A caller can retry after a broken connection, or call two nodes concurrently. Its calls share one
@@ -227,9 +212,9 @@ func TestLockDuplicateCalls(t *testing.T) {
 	n.lease(t, 2)
 	n.lock(t, "a", 1).held()
 	broken := n.lock(t, "a", 2)
-	until(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/2"}) })
+	require.Eventually(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/2"}) })
 	again := n.lock(t, "a", 2)
-	until(t, "such queue", func() bool {
+	require.Eventually(t, "such queue", func() bool {
 		a, err := n.Range(t.Context(), &pb.RangeRequest{Key: []byte("a/2")})
 		return err == nil && a.Kvs[0].Version == 2
 	})
@@ -237,7 +222,7 @@ func TestLockDuplicateCalls(t *testing.T) {
 	if err := broken.refused(); status.Code(err) != codes.Canceled {
 		t.Error(err)
 	}
-	until(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/2"}) })
+	require.Eventually(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/2"}) })
 	n.unlock(t, "a/1")
 	again.held()
 
@@ -258,11 +243,9 @@ func TestLockDuplicateCallEndsAtItsTurn(t *testing.T) {
 	n.lease(t, 2)
 	n.lock(t, "a", 1).held()
 	first := n.lock(t, "a", 2)
-	until(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/2"}) })
+	require.Eventually(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/2"}) })
 	second := &queueEntry{below: queueOf("a"), lease: 2}
-	if err := n.enter(t.Context(), second, ""); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, n.enter(t.Context(), second, ""))
 	for second.ahead == nil { // until it knows its predecessor; then its caller disconnects
 		ctx, stop := context.WithTimeout(t.Context(), 10*time.Millisecond)
 		_ = n.awaitTurn(ctx, second)
@@ -282,7 +265,7 @@ func TestLockAtShutdown(t *testing.T) {
 	n.lease(t, 2)
 	n.lock(t, "a", 1).held()
 	second := n.lock(t, "a", 2)
-	until(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/2"}) })
+	require.Eventually(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/2"}) })
 	n.Close(t.Context())
 	if err := second.refused(); status.Code(err) != codes.Unavailable {
 		t.Error(err)

@@ -8,6 +8,8 @@ import (
 
 	"go.etcd.io/etcd/client/v3/concurrency"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -31,9 +33,7 @@ func TestMutexCounter(t *testing.T) {
 					return
 				}
 				counter++
-				if err := m.Unlock(ctx); err != nil {
-					t.Error(err)
-				}
+				assert.NoError(t, m.Unlock(ctx))
 			}
 		})
 		native := native(t, nodes[i%3])
@@ -45,9 +45,7 @@ func TestMutexCounter(t *testing.T) {
 					return
 				}
 				counter++
-				if err := grant.Release(ctx); err != nil {
-					t.Error(err)
-				}
+				assert.NoError(t, grant.Release(ctx))
 			}
 		})
 	}
@@ -60,9 +58,7 @@ func TestMutexCounter(t *testing.T) {
 func native(t testing.TB, n *testNode) *lockapi.Client {
 	t.Helper()
 	c, err := lockapi.New(n.Node, lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = c.Close(context.Background()) })
 	return c
 }
@@ -75,38 +71,25 @@ func TestMutexExcludesOthers(t *testing.T) {
 	c := native(t, node)
 	s := session(t, dial(t, node), 10)
 	m := concurrency.NewMutex(s, "n")
-	if err := m.Lock(ctx); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Mutex("n").TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
-		t.Errorf("acquired what a client of etcd holds: %v", err)
-	}
+	require.NoError(t, m.Lock(ctx))
+	_, err := c.Mutex("n").TryAcquire(ctx)
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "acquired what a client of etcd holds")
 	waiting := make(chan *lockapi.Grant, 1)
 	go func() {
 		g, err := c.Mutex("n").Acquire(ctx)
-		if err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, err)
 		waiting <- g
 	}()
-	if err := m.Unlock(ctx); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, m.Unlock(ctx))
 	grant := <-waiting
 	if grant == nil {
 		t.FailNow()
 	}
-	if err := m.TryLock(ctx); !errors.Is(err, concurrency.ErrLocked) {
-		t.Errorf("locked what a client of lockd holds: %v", err)
-	}
+	assert.ErrorIs(t, m.TryLock(ctx), concurrency.ErrLocked, "locked what a client of lockd holds")
 	locked := make(chan error, 1)
 	go func() { locked <- m.Lock(ctx) }()
-	if err := grant.Release(ctx); err != nil {
-		t.Error(err)
-	}
-	if err := <-locked; err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, grant.Release(ctx))
+	assert.NoError(t, <-locked)
 	if m.Header().Revision <= int64(grant.Token) {
 		t.Errorf("revision %d is not greater than the token %d of the holder before", m.Header().Revision, grant.Token)
 	}
@@ -119,39 +102,29 @@ func TestMutexWaitersLeave(t *testing.T) {
 	ctx := contextOf(t)
 	holder := session(t, dial(t, nodes[0]), 10)
 	m := concurrency.NewMutex(holder, "n")
-	if err := m.Lock(ctx); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, m.Lock(ctx))
 	client := dial(t, nodes[1])
 	impatient := concurrency.NewMutex(session(t, client, 10), "n")
 	given, cancel := context.WithCancel(ctx)
 	gaveUp := make(chan error, 1)
 	go func() { gaveUp <- impatient.Lock(given) }()
 	next := concurrency.NewMutex(session(t, dial(t, nodes[2]), 10), "n")
-	until(t, "a waiter", func() bool { return waiters(t, nodes[0]) == 1 })
+	require.Eventually(t, "a waiter", func() bool { return waiters(t, nodes[0]) == 1 })
 	got := make(chan error, 1)
 	go func() { got <- next.Lock(ctx) }()
-	until(t, "two waiters", func() bool { return waiters(t, nodes[0]) == 2 })
+	require.Eventually(t, "two waiters", func() bool { return waiters(t, nodes[0]) == 2 })
 	cancel()
-	if err := <-gaveUp; !errors.Is(err, context.Canceled) {
-		t.Error(err)
-	}
-	until(t, "one waiter less", func() bool { return waiters(t, nodes[0]) == 1 })
-	if err := holder.Close(); err != nil {
-		t.Error(err)
-	}
-	if err := <-got; err != nil {
-		t.Errorf("after the end of the holder's session: %v", err)
-	}
+	assert.ErrorIs(t, <-gaveUp, context.Canceled)
+	require.Eventually(t, "one waiter less", func() bool { return waiters(t, nodes[0]) == 1 })
+	assert.NoError(t, holder.Close())
+	assert.NoError(t, <-got, "after the end of the holder's session")
 }
 
 // waiters counts the waiters for the lock "n".
 func waiters(t testing.TB, n *testNode) int {
 	t.Helper()
 	v, err := n.Inspect(contextOf(t), backend.Query{Name: "n"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if len(v.Locks) == 0 {
 		return 0
 	}
@@ -164,9 +137,7 @@ func TestMutexThroughFailures(t *testing.T) {
 	nodes := startNodes(t, 3)
 	ctx := contextOf(t)
 	holder := session(t, dial(t, nodes[0]), 15) // long enough for all waiters to watch
-	if err := concurrency.NewMutex(holder, "n").Lock(ctx); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, concurrency.NewMutex(holder, "n").Lock(ctx))
 	locked := make(chan error, len(nodes))
 	for range nodes { // they use the nodes in turn
 		s := session(t, dial(t, nodes...), 60)
@@ -176,20 +147,16 @@ func TestMutexThroughFailures(t *testing.T) {
 			locked <- errors.Join(err, m.Unlock(ctx))
 		}()
 	}
-	until(t, "waiters who watch", func() bool {
+	require.Eventually(t, "waiters who watch", func() bool {
 		watches := 0
 		for _, n := range nodes {
 			watches += n.server.Watches()
 		}
 		return watches == len(nodes)
 	})
-	if err := nodes[2].stop(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, nodes[2].stop())
 	holder.Orphan() // it no longer renews the lease
 	for range nodes {
-		if err := <-locked; err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, <-locked)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // keep moves a leader key to a new lease as Patroni does, creating it unless another server holds
@@ -14,16 +15,12 @@ import (
 func keep(ctx context.Context, t *testing.T, c *clientv3.Client, key, me string) (leads bool) {
 	t.Helper()
 	lease, err := c.Grant(ctx, 60)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	put := clientv3.OpPut(key, me, clientv3.WithLease(lease.ID))
 	r, err := c.Txn(ctx).If(clientv3.Compare(clientv3.Value(key), "=", me)).Then(put).
 		Else(clientv3.OpTxn([]clientv3.Cmp{clientv3.Compare(clientv3.CreateRevision(key), "=", 0)}, []clientv3.Op{put},
 			nil)).Commit()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return r.Succeeded || r.Responses[0].GetResponseTxn().Succeeded
 }
 
@@ -43,9 +40,8 @@ func TestNestedTransaction(t *testing.T) {
 	if _, err := own.Mutex("leader").TryAcquire(ctx); err == nil {
 		t.Error("a client of lockd has the lock at the same time")
 	}
-	if _, err := own.Mutex("other").Acquire(ctx); err != nil {
-		t.Fatal(err)
-	}
+	_, err := own.Mutex("other").Acquire(ctx)
+	require.NoError(t, err)
 	if keep(ctx, t, c, "other", "a") {
 		t.Error("a client of lockd has the lock, for which there is no key, and another one leads")
 	}

@@ -13,7 +13,9 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/rpc"
 	"github.com/lockd-io/lockd/transport/service"
@@ -38,9 +40,7 @@ func startNodes(t testing.TB, n int) []*testNode {
 	ports, join := make([]*transport.Port, n), make([]string, n)
 	for i := range n {
 		port, err := transport.Listen("127.0.0.1:0", transport.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		ports[i], join[i] = port, port.Addr().String()
 	}
 	nodes := make([]*testNode, n)
@@ -49,16 +49,12 @@ func startNodes(t testing.TB, n int) []*testNode {
 			ID: fmt.Sprintf("n%d", i+1), DataDir: t.TempDir(), Join: join, NoGossip: true, BootstrapExpect: n, Port: ports[i],
 		})
 		t.Cleanup(func() {
-			if err := node.stop(); err != nil {
-				t.Error(err)
-			}
+			assert.NoError(t, node.stop())
 		})
 		nodes[i] = node
 	}
 	for _, node := range nodes {
-		if err := node.WaitReady(contextOf(t)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, node.WaitReady(contextOf(t)))
 	}
 	return nodes
 }
@@ -73,13 +69,9 @@ func (noExpiry) Expiry() fsm.Instant { return 0 }
 func startNode(t testing.TB, port *transport.Port, c cluster.Config) *testNode {
 	t.Helper()
 	node, err := cluster.Open(c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	svc, err := service.New(noExpiry{node}, service.Options{Usage: port.Usage()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s := New(svc, node, Options{})
 	grpc := rpc.New(svc, rpc.Options{Register: s.Register})
 	listener := port.Listener(transport.GRPC) // from here on the port serves gRPC
@@ -113,9 +105,7 @@ func dial(t testing.TB, nodes ...*testNode) *clientv3.Client {
 		c.Endpoints = append(c.Endpoints, n.address)
 	}
 	client, err := clientv3.New(c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = client.Close() })
 	return client
 }
@@ -124,19 +114,7 @@ func dial(t testing.TB, nodes ...*testNode) *clientv3.Client {
 func session(t testing.TB, c *clientv3.Client, ttl int) *concurrency.Session {
 	t.Helper()
 	s, err := concurrency.NewSession(c, concurrency.WithTTL(ttl))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = s.Close() })
 	return s
-}
-
-// until polls until a condition holds.
-func until(t testing.TB, what string, holds func() bool) {
-	t.Helper()
-	for end := time.Now().Add(testTimeout); !holds(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("no %s", what)
-		}
-	}
 }

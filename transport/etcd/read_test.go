@@ -2,7 +2,6 @@ package etcd
 
 import (
 	"context"
-	"errors"
 	"testing"
 	"time"
 
@@ -10,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -19,9 +19,8 @@ func TestReadsAreNotInTheLog(t *testing.T) {
 	t.Parallel()
 	nodes, ctx := startNodes(t, 3), contextOf(t)
 	c := dial(t, nodes...)
-	if _, err := c.Put(ctx, "a", "1"); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.Put(ctx, "a", "1")
+	require.NoError(t, err)
 	applied := func() (last fsm.Index) {
 		for _, n := range nodes {
 			last = max(last, appliedBy(t, n.Node))
@@ -52,9 +51,7 @@ func TestReadsAreNotInTheLog(t *testing.T) {
 
 func appliedBy(t testing.TB, n *cluster.Node) fsm.Index {
 	s, err := n.Status(contextOf(t))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return fsm.Index(s.AppliedIndex)
 }
 
@@ -63,21 +60,15 @@ func TestReadsShowOtherHolders(t *testing.T) {
 	t.Parallel()
 	node, ctx := startNodes(t, 1)[0], contextOf(t)
 	client, err := lockapi.New(node.Node, lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer client.Close(ctx)
 	for range 2 { // the queue is hidden again once the lock has been free
 		g, err := client.Mutex("job").Acquire(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if r, err := dial(t, node).Get(ctx, "job/", clientv3.WithPrefix()); err != nil || r.Count != 1 {
 			t.Errorf("%v, %v", r, err)
 		}
-		if err := g.Release(ctx); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, g.Release(ctx))
 	}
 }
 
@@ -85,14 +76,10 @@ func TestReadsShowOtherHolders(t *testing.T) {
 func TestLargeReadsTakeTurns(t *testing.T) {
 	slots := make(largeReads, 1)
 	first, second := largeRead{slots: slots}, largeRead{slots: slots}
-	if err := first.pause(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, first.pause(t.Context()))
 	short, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
-	if err := second.pause(short); !errors.Is(err, context.DeadlineExceeded) {
-		t.Fatalf("a second read runs next to the first: %v", err)
-	}
+	require.ErrorIs(t, second.pause(short), context.DeadlineExceeded, "a second read runs next to the first")
 	waits := make(chan error, 1)
 	go func() {
 		err := second.pause(t.Context())
@@ -108,9 +95,7 @@ func TestLargeReadsTakeTurns(t *testing.T) {
 			}
 			return
 		default:
-			if err := first.pause(t.Context()); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, first.pause(t.Context()))
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -19,28 +20,21 @@ func TestWaitersAfterRestore(t *testing.T) {
 	old := startNodes(t, 1)[0]
 	c, ctx := dial(t, old), contextOf(t)
 	lease, err := c.Grant(ctx, 60)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	keys, from := []string{"x/1", "x/2", "x/3"}, clientv3.OpOption(nil)
 	for _, key := range keys {
 		r, err := c.Put(ctx, key, "", clientv3.WithLease(lease.ID))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		from = clientv3.WithRev(r.Header.Revision + 1)
 	}
 	var file bytes.Buffer
-	if err := old.SaveSnapshot(ctx, &file); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, old.SaveSnapshot(ctx, &file))
 	restored := startNodes(t, 1)[0]
 	c = dial(t, restored)
 	early := c.Watch(ctx, keys[0], from, clientv3.WithCreatedNotify())
 	<-early
-	if _, err := restored.RestoreSnapshot(ctx, &file, admin.Restore{Epoch: 2, ClientsStopped: true}); err != nil {
-		t.Fatal(err)
-	}
+	_, err = restored.RestoreSnapshot(ctx, &file, admin.Restore{Epoch: 2, ClientsStopped: true})
+	require.NoError(t, err)
 	for when, watch := range map[string]clientv3.WatchChan{"before": early, "after": c.Watch(ctx, keys[1], from)} {
 		if r := <-watch; !errors.Is(r.Err(), rpctypes.ErrCompacted) {
 			t.Errorf("who has come %s the restore hears %+v", when, r)

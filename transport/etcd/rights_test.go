@@ -18,6 +18,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/service"
@@ -30,15 +31,11 @@ func guardOf(t *testing.T, rules, anyone string) (guard *access.Guard, change fu
 	change = func(rules, anyone string) {
 		text := "identities:\n  - {name: me, tokens: [" + access.HashToken("me") + "], rules: [" + rules + "]}\nanyone: [" +
 			anyone + "]\n"
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
 	}
 	change(rules, anyone)
 	guard, err := access.Open(access.Options{Policy: file})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(guard.Close)
 	return guard, change
 }
@@ -49,9 +46,7 @@ func TestKeysOfALease(t *testing.T) {
 	n := startNodes(t, 1)[0]
 	guard, _ := guardOf(t, "{prefix: mine, rights: [acquire]}, {prefix: seen, rights: [read]}", "")
 	svc, err := service.New(n.Node, service.Options{Guard: guard})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer svc.Close(context.Background())
 	s, me := New(svc, n.Node, Options{}), guard.Caller("etcd", nil, nil).With("me").Context(t.Context())
 	defer s.Close(context.Background())
@@ -92,9 +87,7 @@ func TestObserveAfterRightsRevoked(t *testing.T) {
 	n := startNodes(t, 1)[0]
 	guard, change := guardOf(t, "{prefix: e, rights: [read]}", "")
 	svc, err := service.New(n.Node, service.Options{Guard: guard})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer svc.Close(context.Background())
 	s, me := New(svc, n.Node, Options{}), guard.Caller("etcd", nil, nil).With("me")
 	defer s.Close(context.Background())
@@ -109,7 +102,7 @@ func TestObserveAfterRightsRevoked(t *testing.T) {
 		&observing{ctx: me.Context(t.Context()), sent: func(r *epb.LeaderResponse) {
 			told++
 			change("", "")
-			until(t, "end of the rights", func() bool { return me.Check(actionObserve, "e") != nil })
+			require.Eventually(t, "end of the rights", func() bool { return me.Check(actionObserve, "e") != nil })
 			proclaim("two")
 		}})
 	if !errors.Is(err, rpctypes.ErrGRPCPermissionDenied) || told != 1 {
@@ -185,9 +178,7 @@ func TestRequestsExpire(t *testing.T) {
 	b := &expiring{Backend: mem.New()}
 	defer b.Close()
 	svc, err := service.New(b, service.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer svc.Close(context.Background())
 	s := New(svc, &history{State: keyspace.New()}, Options{})
 	defer s.Close(context.Background())

@@ -9,6 +9,9 @@ import (
 	"testing"
 
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A lineReader reads a streaming response line by line.
@@ -21,13 +24,9 @@ type lineReader struct {
 func (n *webNode) open(t *testing.T, path, body string) *lineReader {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, n.url+path, strings.NewReader(encode(body)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	a, err := http.DefaultClient.Do(r)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = a.Body.Close() })
 	return &lineReader{t, bufio.NewScanner(a.Body)}
 }
@@ -42,9 +41,8 @@ func (l *lineReader) expect(want string) {
 func (n *webNode) campaign(t *testing.T, lease int64, value string) {
 	t.Helper()
 	r := &v3electionpb.CampaignRequest{Name: []byte("e"), Lease: lease, Value: []byte(value)}
-	if _, err := n.Campaign(t.Context(), r); err != nil {
-		t.Error(err)
-	}
+	_, err := n.Campaign(t.Context(), r)
+	assert.NoError(t, err)
 }
 
 // Each leader and each of its values is reported immediately.
@@ -63,7 +61,7 @@ func TestObserve(t *testing.T) {
 		defer close(done)
 		n.campaign(t, 2, "three")
 	}()
-	until(t, "such queue", func() bool { return len(n.queue(t, "e")) == 2 })
+	require.Eventually(t, "such queue", func() bool { return len(n.queue(t, "e")) == 2 })
 	n.unlock(t, "e/1")
 	<-done
 	l.expect(`{"result":{"header":#5,"kv":{"key":"<e/2>","create_revision":"#3","mod_revision":"#3","version":"1","value":"<three>","lease":"2"}}}`)
@@ -86,8 +84,8 @@ func TestHangingUp(t *testing.T) {
 			t.Errorf("%d %s", status, body)
 		}
 	}()
-	until(t, "such queue", func() bool { return len(n.queue(t, "a")) == 2 })
+	require.Eventually(t, "such queue", func() bool { return len(n.queue(t, "a")) == 2 })
 	cancel()
 	<-done
-	until(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1"}) && n.leases(t) == 1 })
+	require.Eventually(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1"}) && n.leases(t) == 1 })
 }

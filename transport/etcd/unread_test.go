@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
@@ -31,14 +32,12 @@ func TestUnreadReplies(t *testing.T) {
 	ask := &pb.RangeRequest{Key: []byte("k")}
 	greedy, err := grpc.NewClient(node.address, grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithInitialWindowSize(64<<10), grpc.WithInitialConnWindowSize(64<<10))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer greedy.Close()
 	ctx, stop := context.WithCancel(contextOf(t))
 	defer stop()
 	calls := 0
-	until(t, "refusal", func() bool {
+	require.Eventually(t, "refusal", func() bool {
 		for range 100 { // never received
 			stream, err := greedy.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, "/etcdserverpb.KV/Range")
 			if err != nil || stream.SendMsg(ask) != nil || stream.CloseSend() != nil {
@@ -57,7 +56,7 @@ func TestUnreadReplies(t *testing.T) {
 		t.Errorf("another connection, which reads its replies: %v", err)
 	}
 	_ = greedy.Close()
-	until(t, "end of what the connection had", func() bool {
+	require.Eventually(t, "end of what the connection had", func() bool {
 		return node.server.service.Usage.Total(usage.UnreadBytes) == 0
 	})
 }
@@ -81,25 +80,19 @@ func TestLargeUnreadReplies(t *testing.T) {
 	for range 10 {
 		greedy, err := grpc.NewClient(node.address, grpc.WithTransportCredentials(insecure.NewCredentials()),
 			grpc.WithInitialWindowSize(64<<10), grpc.WithInitialConnWindowSize(64<<10))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer greedy.Close()
 		for range 4 {
 			stream, err := greedy.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, "/etcdserverpb.KV/Range")
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			calls = append(calls, stream)
 		}
 	}
-	until(t, "call that has begun", func() bool { return node.server.service.Usage.Total(usage.Requests) >= len(calls) })
+	require.Eventually(t, "call that has begun", func() bool { return node.server.service.Usage.Total(usage.Requests) >= len(calls) })
 	for _, stream := range calls { // never received
-		if err := errors.Join(stream.SendMsg(ask), stream.CloseSend()); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, errors.Join(stream.SendMsg(ask), stream.CloseSend()))
 	}
-	until(t, "end of the calls", func() bool { return node.server.service.Usage.Total(usage.Requests) == 0 })
+	require.Eventually(t, "end of the calls", func() bool { return node.server.service.Usage.Total(usage.Requests) == 0 })
 	if kept := node.server.service.Usage.Total(usage.UnreadBytes); kept < limit/8 || kept > limit/2 {
 		t.Errorf("%d bytes of replies are kept", kept)
 	}
@@ -117,9 +110,7 @@ func TestLargeResponsesTakeTurns(t *testing.T) {
 	}
 	s := node.server
 	gateway, err := NewGateway(s)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer gateway.Close()
 	for _, c := range []struct {
 		end  string

@@ -9,21 +9,19 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // put returns the revision.
 func put(t testing.TB, c *clientv3.Client, key, value string) int64 {
 	t.Helper()
 	r, err := c.Put(contextOf(t), key, value)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return r.Header.Revision
 }
 
@@ -137,9 +135,7 @@ func stream(t testing.TB, n *testNode) pb.Watch_WatchClient {
 	ctx, cancel := context.WithCancel(contextOf(t))
 	t.Cleanup(cancel)
 	s, err := pb.NewWatchClient(dial(t, n).ActiveConnection()).Watch(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return s
 }
 
@@ -154,13 +150,9 @@ func TestWatchStream(t *testing.T) {
 	s := stream(t, node)
 	ask := func(r *pb.WatchRequest) string {
 		t.Helper()
-		if err := s.Send(r); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, s.Send(r))
 		a, err := s.Recv()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if a.Header.Revision == 0 || a.Header.ClusterId == 0 || a.Header.MemberId == 0 || a.Header.RaftTerm == 0 {
 			t.Errorf("header %v", a.Header)
 		}
@@ -218,9 +210,8 @@ func TestWatchAfterCompaction(t *testing.T) {
 	put(t, c, "kept", "1")
 	put(t, c, "gone", "1")
 	first := put(t, c, "changed", "1") + 1
-	if _, err := c.Delete(ctx, "gone"); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.Delete(ctx, "gone")
+	require.NoError(t, err)
 	put(t, c, "changed", "2")
 	value := strings.Repeat("v", keyspace.ValueSizeMax)
 	for range keyspace.EventBytesMax/keyspace.ValueSizeMax/4 + 1 {
@@ -238,9 +229,8 @@ func TestWatchAfterCompaction(t *testing.T) {
 	}
 	kept := c.Watch(ctx, "kept", from, clientv3.WithCreatedNotify())
 	<-kept
-	if _, err := c.Delete(ctx, "kept"); err != nil {
-		t.Fatal(err)
-	}
+	_, err = c.Delete(ctx, "kept")
+	require.NoError(t, err)
 	if got := changes(t, kept, 1); got != "kept" {
 		t.Errorf("%s, not that it was deleted", got)
 	}
@@ -289,9 +279,7 @@ func TestWatchProgress(t *testing.T) {
 		create(&pb.WatchCreateRequest{Key: []byte("k"), StartRevision: first}),
 		{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}},
 	} {
-		if err := s.Send(r); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, s.Send(r))
 	}
 	for _, want := range []struct {
 		events int

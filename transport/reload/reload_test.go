@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A valid new file replaces the value. An invalid or missing one keeps the old value and is logged
@@ -20,9 +21,7 @@ func TestValue(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "f")
 		write := func(text string) {
 			t.Helper()
-			if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
 		}
 		var log logtest.Buffer
 		load := func() (string, error) {
@@ -37,9 +36,7 @@ func TestValue(t *testing.T) {
 		}
 		write("one")
 		v, err := Open(slog.New(slog.NewTextHandler(&log, nil)), load, file)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer v.Close()
 		steps := []struct {
 			change  func()
@@ -85,7 +82,5 @@ func replaceUnnoticed(t *testing.T, file, text string) {
 	if err == nil {
 		err = os.Chtimes(file, before.ModTime(), before.ModTime())
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 }

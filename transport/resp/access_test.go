@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -234,11 +235,10 @@ func TestIdentityOfEarlierCommands(t *testing.T) {
 		"], rules: [{prefix: '', rights: [acquire]}]}]\n"
 	s, address := serveWith(t, b, service.Options{Guard: accesstest.Open(t, text)}, Options{})
 	c := dial(t, address)
-	if _, err := c.Write([]byte("AUTH anna\r\nSET x v NX\r\nMGET x y\r\nRESET\r\n")); err != nil {
-		t.Fatal(err)
-	}
-	waitFor(t, "the command to run", func() bool { return b.reads.Load() > 0 })
-	waitFor(t, "RESET", func() bool { return onlyConn(s).who.Load().Identity() == "" })
+	_, err := c.Write([]byte("AUTH anna\r\nSET x v NX\r\nMGET x y\r\nRESET\r\n"))
+	require.NoError(t, err)
+	require.Eventually(t, "the command to run", func() bool { return b.reads.Load() > 0 })
+	require.Eventually(t, "RESET", func() bool { return onlyConn(s).who.Load().Identity() == "" })
 	close(b.release)
 	for _, want := range []string{"+OK", "+OK", `*["v" null]`, "+RESET"} {
 		if got := c.readReply(); got != want {

@@ -7,13 +7,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
 // awaits waits until the given number of clients are blocked on keys.
 func awaits(t *testing.T, s *Server, clients int) {
 	t.Helper()
-	waitFor(t, "clients to wait", func() bool {
+	require.Eventually(t, "clients to wait", func() bool {
 		s.hub.mu.Lock()
 		defer s.hub.mu.Unlock()
 		all := make(map[*waiter]struct{})
@@ -30,15 +32,12 @@ func TestShutdownWithWaiters(t *testing.T) {
 	t.Cleanup(func() { _ = b.Close() })
 	s, address := serveBackend(t, b, Options{Follow: newFeed().follow})
 	c := dial(t, address)
-	if _, err := c.Write([]byte("BLPOP queue 0\r\n")); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.Write([]byte("BLPOP queue 0\r\n"))
+	require.NoError(t, err)
 	awaits(t, s, 1)
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
-	if err := s.Shutdown(ctx); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, s.Shutdown(ctx))
 	if got := c.readReply(); got != "closed" {
 		t.Errorf("the client got %s", got)
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -33,13 +34,10 @@ func TestConflictingRounds(t *testing.T) {
 	b := mem.New()
 	_, address := serveBackend(t, conflicting{b}, Options{})
 	native, err := lockapi.New(b.Another(), lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer native.Close(context.Background())
-	if _, err := native.Mutex("held").Acquire(context.Background()); err != nil {
-		t.Fatal(err)
-	}
+	_, err = native.Mutex("held").Acquire(context.Background())
+	require.NoError(t, err)
 	const undeclared = `EVAL "return redis.call('incr', 'c')" 1 d`
 	commands := []struct{ line, want string }{
 		{"INCR c", ":"},
@@ -156,9 +154,8 @@ func TestSlowScriptsStepAside(t *testing.T) {
 	address := startServer(t, Options{StartWorker: script.Self}) // in-process workers cannot stop a script
 	slow, other := dial(t, address), dial(t, address)
 	const endless = `EVAL "while true do end" 1 k` + "\r\n"
-	if _, err := slow.Write([]byte(strings.Repeat(endless, queuedMax))); err != nil {
-		t.Fatal(err)
-	}
+	_, err := slow.Write([]byte(strings.Repeat(endless, queuedMax)))
+	require.NoError(t, err)
 	var stopped atomic.Int64 // scripts that ran into the limit
 	go func() {
 		for range queuedMax {

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -104,9 +106,7 @@ func TestBacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &clockBackend{Backend: mem.New(), expiry: 10}
 		svc, err := service.New(b, service.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		c := &conn{ctx: t.Context(), server: &Server{service: svc}}
 		for _, step := range []struct {
 			waited, later time.Duration
@@ -125,9 +125,7 @@ func TestBacklog(t *testing.T) {
 				t.Errorf("%+v: %d", step, got)
 			}
 		}
-		if err := errors.Join(svc.Close(context.Background()), b.Close()); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, errors.Join(svc.Close(context.Background()), b.Close()))
 	})
 }
 
@@ -144,13 +142,9 @@ func TestUnknownOutcome(t *testing.T) {
 	b := newStalling()
 	defer b.Close()
 	svc, err := service.New(b, service.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s := New(svc, Options{})
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(l) }()
@@ -162,9 +156,7 @@ func TestUnknownOutcome(t *testing.T) {
 	now, cancel := context.WithCancel(context.Background())
 	cancel()
 	_, _ = svc.Close(now), s.Shutdown(now)
-	if err := <-served; err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, <-served)
 	if first, then := c.readReply(), c.readReply(); first != "+PONG" || then != "closed" {
 		t.Errorf("%s, %s", first, then)
 	}
@@ -208,7 +200,7 @@ func TestGoneClient(t *testing.T) {
 	for _, line := range []string{"SET a 1 NX", `EVAL "return redis.call('hset', KEYS[1], ARGV[1], 1)" 1 a me`} {
 		t.Run(line, func(t *testing.T) {
 			b, other := goneClient(t, line)
-			waitFor(t, "the lock to be free", func() bool { return other.ask("PTTL a") == ":-2" })
+			require.Eventually(t, "the lock to be free", func() bool { return other.ask("PTTL a") == ":-2" })
 			for range 2 { // clients that found it taken are notified
 				if channel := <-b.said; !strings.HasPrefix(channel, "redisson") {
 					t.Error(channel)
@@ -224,14 +216,11 @@ func TestQuitAndClosedSide(t *testing.T) {
 	t.Cleanup(func() { _ = b.Close() })
 	s, address := serveBackend(t, b, Options{})
 	c := dial(t, address)
-	if _, err := c.Write([]byte("SET a me NX PX 30000\r\nQUIT\r\n")); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Conn.(*net.TCPConn).CloseWrite(); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.Write([]byte("SET a me NX PX 30000\r\nQUIT\r\n"))
+	require.NoError(t, err)
+	require.NoError(t, c.Conn.(*net.TCPConn).CloseWrite())
 	<-b.arrived
-	waitFor(t, "the server to notice", func() bool {
+	require.Eventually(t, "the server to notice", func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		for c := range s.conns {
@@ -264,12 +253,11 @@ func goneClient(t *testing.T, line string) (b *stalling, other *testClient) {
 	t.Cleanup(func() { _ = b.Close() })
 	s, address := serveBackend(t, b, Options{})
 	gone := dial(t, address)
-	if _, err := gone.Write([]byte(line + "\r\n")); err != nil {
-		t.Fatal(err)
-	}
+	_, err := gone.Write([]byte(line + "\r\n"))
+	require.NoError(t, err)
 	<-b.arrived
 	_ = gone.Close()
-	waitFor(t, "the server to notice", func() bool {
+	require.Eventually(t, "the server to notice", func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		for c := range s.conns {
@@ -278,23 +266,12 @@ func goneClient(t *testing.T, line string) (b *stalling, other *testClient) {
 		return false
 	})
 	close(b.release)
-	waitFor(t, "the server to forget it", func() bool {
+	require.Eventually(t, "the server to forget it", func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return len(s.conns) == 0
 	})
 	return b, dial(t, address)
-}
-
-func waitFor(t *testing.T, what string, is func() bool) {
-	t.Helper()
-	for range 3000 {
-		if is() {
-			return
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	t.Fatal("waited too long for", what)
 }
 
 // Redis clients and native sessions exclude each other, and neither can release the other's locks.
@@ -303,15 +280,11 @@ func TestNativeHolder(t *testing.T) {
 	defer b.Close()
 	_, address := serveBackend(t, b, Options{})
 	client, err := lockapi.New(b.Another(), lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer client.Close(context.Background())
 	c, m := dial(t, address), client.Mutex("a")
 	grant, err := m.Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for line, want := range map[string]string{
 		"SET a 1 NX": "null", "SET a 1": "-LOCKD", "DEL a": "-LOCKD", "PEXPIRE a 1": "-LOCKD", "EXISTS a": ":1",
 	} {
@@ -323,7 +296,6 @@ func TestNativeHolder(t *testing.T) {
 		t.Fatal("it was released by another:", err)
 	}
 	c.ask("SET a 1 NX")
-	if _, err := m.TryAcquire(t.Context()); !errors.Is(err, lockapi.ErrNotAcquired) {
-		t.Error(err)
-	}
+	_, err = m.TryAcquire(t.Context())
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired)
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/contain"
@@ -106,11 +107,9 @@ func TestTrackingOwnChanges(t *testing.T) {
 			c.ask(line)
 		}
 		now, err := b.Inspect(t.Context(), backend.Query{Name: "k"}) // one entry after DEL
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		by := onlyConn(s)
-		waitFor(t, "DEL to end, which is after its answer", func() bool {
+		require.Eventually(t, "DEL to end, which is after its answer", func() bool {
 			s.hub.mu.Lock()
 			defer s.hub.mu.Unlock()
 			return s.hub.tracked["k"][by].running == 0
@@ -160,7 +159,7 @@ func TestTrackingEnds(t *testing.T) {
 		"CLIENT TRACKING OFF\r\n")); err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "the tracking to end", func() bool {
+	require.Eventually(t, "the tracking to end", func() bool {
 		s.hub.mu.Lock()
 		defer s.hub.mu.Unlock()
 		return len(b.arrived) > 0 && len(s.hub.trackers) == 0

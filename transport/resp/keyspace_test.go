@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
@@ -103,7 +104,7 @@ func TestKeyspacePatterns(t *testing.T) {
 		}
 	}
 	_ = other.Close()
-	waitFor(t, "the patterns to be forgotten", func() bool {
+	require.Eventually(t, "the patterns to be forgotten", func() bool {
 		s.hub.mu.Lock()
 		defer s.hub.mu.Unlock()
 		return len(s.hub.keyspace.bySuffix) == 4
@@ -143,7 +144,7 @@ func TestPlainPatterns(t *testing.T) {
 		}
 	}
 	_ = c.Close()
-	waitFor(t, "the patterns to be forgotten", func() bool {
+	require.Eventually(t, "the patterns to be forgotten", func() bool {
 		s.hub.mu.Lock()
 		defer s.hub.mu.Unlock()
 		return len(s.hub.patterns.bySuffix)+len(s.hub.patterns.all) == 0

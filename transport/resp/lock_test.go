@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
@@ -39,14 +40,11 @@ func TestHalfClosed(t *testing.T) {
 	defer b.Close()
 	s, address := serveBackend(t, b, Options{})
 	c := dial(t, address)
-	if _, err := c.Write([]byte("SET a 1 NX\r\n")); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.Write([]byte("SET a 1 NX\r\n"))
+	require.NoError(t, err)
 	<-b.arrived
-	if err := c.Conn.(*net.TCPConn).CloseWrite(); err != nil {
-		t.Fatal(err)
-	}
-	waitFor(t, "the server to notice", func() bool {
+	require.NoError(t, c.Conn.(*net.TCPConn).CloseWrite())
+	require.Eventually(t, "the server to notice", func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		for c := range s.conns {
@@ -69,9 +67,7 @@ func TestCounter(t *testing.T) {
 	counter := func(c *testClient) int {
 		t.Helper()
 		n, err := strconv.Atoi(strings.TrimPrefix(c.ask("incr counter"), ":"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return n
 	}
 	one.ask("set a v nx") // and never asks

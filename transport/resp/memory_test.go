@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/service"
@@ -21,9 +23,7 @@ func TestLargeCommands(t *testing.T) {
 		b := mem.New()
 		defer b.Close()
 		svc, err := service.New(b, service.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		s := New(svc, Options{})
 		client, server := net.Pipe()
 		go newConn(s, server, 1).serve()
@@ -47,12 +47,8 @@ func TestLargeCommands(t *testing.T) {
 		}
 		_ = client.Close()
 		synctest.Wait()
-		if err := svc.Close(context.Background()); err != nil {
-			t.Error(err)
-		}
-		if err := s.Shutdown(context.Background()); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, svc.Close(context.Background()))
+		assert.NoError(t, s.Shutdown(context.Background()))
 	})
 }
 

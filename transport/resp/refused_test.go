@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/access"
@@ -19,9 +20,7 @@ func TestTooManyConnections(t *testing.T) {
 	b := mem.New()
 	t.Cleanup(func() { _ = b.Close() })
 	port, err := transport.Listen("127.0.0.1:0", transport.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = port.Close() })
 	port.Usage().WithLimit(usage.Connections, 4) // two of them for the first identity
 	guard := accesstest.Open(t, "identities: [{name: alice, tokens: ["+access.HashToken("alice")+

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/usage"
 )
@@ -41,7 +42,7 @@ func TestRetainedStateIsCharged(t *testing.T) {
 					before := table.Total(usage.UnreadBytes)
 					client.ask(c.after)
 					// Its replies also count until the node has written them.
-					waitFor(t, "fewer bytes to be counted after "+c.after, func() bool {
+					require.Eventually(t, "fewer bytes to be counted after "+c.after, func() bool {
 						return table.Total(usage.UnreadBytes) < before
 					})
 				}

@@ -13,6 +13,8 @@ import (
 	"testing/synctest"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -181,9 +183,7 @@ func TestRoundBehindWaiter(t *testing.T) {
 			t.Fatal(got)
 		}
 		native, err := lockapi.New(b.Backend.(*mem.Backend).Another(), lockapi.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer native.Close(context.Background())
 		granted := make(chan error, 1)
 		go func() {
@@ -207,9 +207,7 @@ func TestRoundBehindWaiter(t *testing.T) {
 				t.Errorf("command %d: %s, not %s", i, got, want)
 			}
 		}
-		if err := <-granted; err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, <-granted)
 	})
 }
 

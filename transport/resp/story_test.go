@@ -14,7 +14,9 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/resp/script/scripttest"
@@ -43,22 +45,16 @@ func serveBackend(t testing.TB, b backend.Backend, o Options) (*Server, string) 
 func serveWith(t testing.TB, b backend.Backend, with service.Options, o Options) (*Server, string) {
 	t.Helper()
 	svc, err := service.New(b, with)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s := New(svc, withWorker(o))
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(l) }()
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
-		if err := errors.Join(svc.Close(ctx), s.Shutdown(ctx), <-served); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, errors.Join(svc.Close(ctx), s.Shutdown(ctx), <-served))
 	})
 	return s, l.Addr().String()
 }
@@ -98,14 +94,10 @@ func inBubbleWith(
 // serveInBubble starts a server inside a synctest bubble.
 func serveInBubble(t *testing.T, b backend.Backend, o Options) (s *Server, connect func() *testClient, stop func()) {
 	svc, err := service.New(b, service.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s = New(svc, withWorker(o))
 	stop = func() {
-		if err := errors.Join(svc.Close(context.Background()), s.Shutdown(context.Background())); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, errors.Join(svc.Close(context.Background()), s.Shutdown(context.Background())))
 	}
 	return s, func() *testClient {
 		client, server := net.Pipe()
@@ -128,9 +120,7 @@ type testClient struct {
 func dial(t testing.TB, address string) *testClient {
 	t.Helper()
 	nc, err := net.Dial("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = nc.Close() })
 	_ = nc.SetDeadline(time.Now().Add(time.Minute))
 	return &testClient{nc, bufio.NewReader(nc)}

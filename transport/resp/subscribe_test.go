@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
@@ -40,10 +41,9 @@ func TestMessageBeforeSubscribed(t *testing.T) {
 	s, address := serveBackend(t, b, Options{Follow: f.follow})
 	c, witness := dial(t, address), dial(t, address)
 	witness.ask("SUBSCRIBE last")
-	if _, err := c.Write([]byte("BLPOP q 0\r\nSUBSCRIBE c\r\n")); err != nil {
-		t.Fatal(err)
-	}
-	waitFor(t, "the subscription", func() bool {
+	_, err := c.Write([]byte("BLPOP q 0\r\nSUBSCRIBE c\r\n"))
+	require.NoError(t, err)
+	require.Eventually(t, "the subscription", func() bool {
 		s.hub.mu.Lock()
 		defer s.hub.mu.Unlock()
 		return s.hub.channels["c"] != nil

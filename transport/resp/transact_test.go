@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -84,17 +85,12 @@ func TestStaleHolder(t *testing.T) {
 	b := &remembering{Backend: machine}
 	defer b.Close()
 	native, err := lockapi.New(machine.Another(), lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer native.Close(context.Background())
 	grant, err := native.Mutex("x").Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if b.old, err = b.Backend.Inspect(t.Context(), backend.Query{Name: "x"}); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	b.old, err = b.Backend.Inspect(t.Context(), backend.Query{Name: "x"})
+	require.NoError(t, err)
 	_, address := serveBackend(t, b, Options{})
 	c := dial(t, address)
 	ask := func() string {
@@ -104,9 +100,7 @@ func TestStaleHolder(t *testing.T) {
 	if got := ask(); got != `"taken"` {
 		t.Error(got)
 	}
-	if err := grant.Release(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, grant.Release(t.Context()))
 	if got := ask(); got != `"free"` {
 		t.Errorf("after it was released: %s", got)
 	}
@@ -119,9 +113,8 @@ func TestWatchedExpiry(t *testing.T) {
 	defer b.Close()
 	remember := func(name string) {
 		var err error
-		if b.old, err = b.Backend.Inspect(t.Context(), backend.Query{Name: name}); err != nil {
-			t.Fatal(err)
-		}
+		b.old, err = b.Backend.Inspect(t.Context(), backend.Query{Name: name})
+		require.NoError(t, err)
 	}
 	remember("another")
 	_, address := serveBackend(t, b, Options{})
@@ -158,9 +151,8 @@ func TestScriptsThatWait(t *testing.T) {
 	t.Cleanup(func() { _ = b.Close() })
 	_, address := serveBackend(t, b, Options{})
 	const get = "EVAL \"return redis.call('get', KEYS[1])\" 1 "
-	if _, err := dial(t, address).Write([]byte(get + "far\r\n")); err != nil {
-		t.Fatal(err)
-	}
+	_, err := dial(t, address).Write([]byte(get + "far\r\n"))
+	require.NoError(t, err)
 	<-b.asked
 	if got := dial(t, address).ask(get + "near"); got != "null" {
 		t.Error(got)
@@ -175,9 +167,7 @@ func TestRepliesAreNotOlderThanEarlierOnes(t *testing.T) {
 	b := &remembering{Backend: machine}
 	defer b.Close()
 	native, err := lockapi.New(machine.Another(), lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer native.Close(context.Background())
 	_, address := serveBackend(t, b, Options{})
 	for _, step := range []struct{ line, want string }{
@@ -189,15 +179,10 @@ func TestRepliesAreNotOlderThanEarlierOnes(t *testing.T) {
 		{"GET x", `"v"`},
 	} {
 		grant, err := native.Mutex("x").Acquire(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		if b.old, err = b.Backend.Inspect(t.Context(), backend.Query{Name: "x"}); err != nil {
-			t.Fatal(err)
-		}
-		if err := grant.Release(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
+		b.old, err = b.Backend.Inspect(t.Context(), backend.Query{Name: "x"})
+		require.NoError(t, err)
+		require.NoError(t, grant.Release(t.Context()))
 		c := dial(t, address)
 		if got := c.ask("SET x v NX PX 60000"); got != "+OK" {
 			t.Fatal(got)

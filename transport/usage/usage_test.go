@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -42,12 +43,9 @@ func TestGreedy(t *testing.T) {
 			t.Errorf("%v", err)
 		}
 	}
-	if err := u.Of("alice").Take(Requests, 1, Ordinary); err != nil {
-		t.Errorf("another identity: %v", err)
-	}
-	if _, err := u.Take("mallory", Requests, 1, Operator); err != nil {
-		t.Errorf("an operator at the same address: %v", err)
-	}
+	assert.NoError(t, u.Of("alice").Take(Requests, 1, Ordinary), "another identity")
+	_, err = u.Take("mallory", Requests, 1, Operator)
+	assert.NoError(t, err, "an operator at the same address")
 }
 
 // Operator requests cannot exhaust the quotas or the reserve, because any client can send some of
@@ -63,9 +61,8 @@ func TestGreedyOperator(t *testing.T) {
 		t.Errorf("after %d requests, another identity: %v", n, err)
 	}
 	takeAll(u.Of("bob"), Requests, Urgent)
-	if _, err := u.Take("bob", Requests, 1, Operator); err != nil {
-		t.Errorf("another operator: %v", err)
-	}
+	_, err := u.Take("bob", Requests, 1, Operator)
+	assert.NoError(t, err, "another operator")
 }
 
 // A limited number of an identity's requests run concurrently, and the rest wait in FIFO order.
@@ -135,9 +132,7 @@ func TestAccountsAreForgotten(t *testing.T) {
 		clients.Go(func() {
 			for i := range 10 * accountsMin {
 				a := u.Of(fmt.Sprint(g, "/", i))
-				if err := a.Take(Requests, 1, Urgent); err != nil {
-					t.Error(err)
-				}
+				assert.NoError(t, a.Take(Requests, 1, Urgent))
 				a.Free(Requests, 1)
 			}
 		})

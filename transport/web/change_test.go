@@ -13,7 +13,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
@@ -32,13 +34,9 @@ func newTestServer(t *testing.T, b *mem.Backend) *testServer {
 	ts := &testServer{t: t}
 	var err error
 	ts.Server, err = newServer(b, Options{Logger: slog.New(slog.NewTextHandler(&ts.log, nil))})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() {
-		if err := closeServer(context.Background(), ts.Server); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, closeServer(context.Background(), ts.Server))
 	})
 	return ts
 }
@@ -107,9 +105,7 @@ func (ts *testServer) holders(name string) int {
 	ts.t.Helper()
 	w := get(ts.Handler(), "/v1/locks/"+name)
 	var l jsondoc.Lock
-	if err := json.Unmarshal(w.Body.Bytes(), &l); err != nil {
-		ts.t.Fatal(err)
-	}
+	require.NoError(ts.t, json.Unmarshal(w.Body.Bytes(), &l))
 	return len(l.Holders)
 }
 
@@ -280,9 +276,7 @@ func TestWaitEndsWithItsClient(t *testing.T) {
 	waiting := func() int {
 		w := get(ts.Handler(), "/v1/locks/x")
 		var l jsondoc.Lock
-		if err := json.Unmarshal(w.Body.Bytes(), &l); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, json.Unmarshal(w.Body.Bytes(), &l))
 		return len(l.Waiters)
 	}
 	for waiting() != 1 {
@@ -512,9 +506,7 @@ func (d *datedNode) Expiry() fsm.Instant { d.now++; return d.now }
 // client may have timed out and sent another.
 func TestRequestsAgeInTheGate(t *testing.T) {
 	s, err := newServer(new(datedNode), Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer closeServer(t.Context(), s)
 	r := httptest.NewRequest(http.MethodPost, "/", nil)
 	r = r.WithContext(s.service.Guard.Caller(protocolName, nil, nil).Context(r.Context()))

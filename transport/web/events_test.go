@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // Events are filtered by prefix and followed by the index to resume from. Discarded history is an
@@ -33,14 +35,10 @@ func TestEvents(t *testing.T) {
 	lines := func(query, header string) []string {
 		t.Helper()
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, h.URL+"/v1/events"+query, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		r.Header.Set("Last-Event-ID", header)
 		answer, err := http.DefaultClient.Do(r)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer answer.Body.Close()
 		var got []string
 		for in := bufio.NewScanner(answer.Body); in.Scan(); {
@@ -70,8 +68,6 @@ func TestEvents(t *testing.T) {
 		get(s.Handler(), "/v1/events")
 	}()
 	time.Sleep(10 * time.Millisecond) // the request ends even if it arrives later
-	if err := closeServer(t.Context(), s); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, closeServer(t.Context(), s))
 	<-ended
 }

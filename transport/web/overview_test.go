@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -75,9 +77,7 @@ func newOperated(t *testing.T) (*operated, *Server) {
 	t.Helper()
 	n := &operated{state: fsm.New()}
 	s, err := newServer(n, n.options())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return n, s
 }
 
@@ -192,9 +192,7 @@ func TestOverviewOnce(t *testing.T) {
 		if s.Handler().ServeHTTP(w, r); w.Code != http.StatusForbidden {
 			t.Errorf("for a foreign page: %d %s", w.Code, w.Body)
 		}
-		if err := closeServer(t.Context(), s); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, closeServer(t.Context(), s))
 	})
 }
 
@@ -242,9 +240,7 @@ func TestOverviewStream(t *testing.T) {
 		if changed := line(); !strings.Contains(changed, `"sessions":1`) {
 			t.Errorf("after a change: %q", changed)
 		}
-		if err := closeServer(t.Context(), s); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, closeServer(t.Context(), s))
 		if end := line(); end != "" {
 			t.Errorf("after the end: %q", end)
 		}
@@ -260,9 +256,7 @@ func TestAdvice(t *testing.T) {
 	o.Advice = advice.New(advice.Node{Follow: n.changes.Follow, Look: o.Overview.Look})
 	defer o.Advice.Close()
 	s, err := newServer(n, o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if w := get(s.Handler(), "/v1/advice"); w.Code != http.StatusOK ||
 		strings.TrimSpace(w.Body.String()) != `{"orders":[],"waits":[],"renewals":[]}` {
 		t.Errorf("%d %s", w.Code, w.Body)

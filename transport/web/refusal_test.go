@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -145,9 +146,7 @@ func TestKeyOfAnotherClient(t *testing.T) {
 		r.Header.Set(headerKey, "k")
 		n, err := idempotencyNonce(r.WithContext(guard.Caller(protocolName, nil, nil).With(token).Context(r.Context())),
 			"acquire", "x")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return n
 	}
 	if first := nonceOf("one"); first != nonceOf("one") || first == nonceOf("two") {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"github.com/lockd-io/lockd/transport/usage"
 	"io"
 	"net"
 	"net/http"
@@ -14,6 +13,10 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/transport/usage"
 )
 
 // A fakeSubHandler serves all paths below /guest/; paths that end in wait can block.
@@ -49,9 +52,7 @@ func talkToCountedGuest(t *testing.T, count *usage.Conn, serve http.HandlerFunc,
 	}
 	talk(client)
 	_ = client.Close()
-	if err := s.Shutdown(context.Background()); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, s.Shutdown(context.Background()))
 	<-served
 }
 
@@ -63,17 +64,13 @@ func TestSubHandlerHasNoDeadline(t *testing.T) {
 			for i := range 3 {
 				time.Sleep(5 * time.Hour)
 				fmt.Fprintf(w, "line %d\n", i)
-				if err := errors.Join(r.Context().Err(), http.NewResponseController(w).Flush()); err != nil {
-					t.Error(err)
-				}
+				assert.NoError(t, errors.Join(r.Context().Err(), http.NewResponseController(w).Flush()))
 			}
 			<-r.Context().Done()
 			ended = true
 		}, func(client net.Conn) {
 			answer, err := http.ReadResponse(bufio.NewReader(client), nil)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			lines := bufio.NewScanner(answer.Body)
 			for i := range 3 {
 				if lines.Scan(); lines.Text() != fmt.Sprintf("line %d", i) {
@@ -95,9 +92,7 @@ func TestSubHandlerRespondsLate(t *testing.T) {
 			time.Sleep(5 * time.Hour)
 		}, func(client net.Conn) {
 			answer, err := http.ReadResponse(bufio.NewReader(client), nil)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			if body, err := io.ReadAll(answer.Body); string(body) != "early" || err != nil {
 				t.Errorf("%q, %v", body, err)
 			}

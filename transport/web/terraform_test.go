@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/access"
@@ -22,9 +23,7 @@ func TestTerraform(t *testing.T) {
 	b := mem.New()
 	defer b.Close()
 	s, err := newServer(b, Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer closeServer(t.Context(), s)
 	keys := []fsm.Write{{Name: "other", Kind: fsm.WritePut, Value: "a key of Redis"},
 		{Name: "json", Kind: fsm.WritePut, Value: "{}"}}
@@ -32,13 +31,10 @@ func TestTerraform(t *testing.T) {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	session, err := lockapi.New(b.Another(), lockapi.Options{Label: "me"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer session.Close(t.Context())
-	if _, err := session.Mutex("own").Acquire(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	_, err = session.Mutex("own").Acquire(t.Context())
+	require.NoError(t, err)
 	one, two := `{"ID":"1","Who":"a@b","Operation":"OperationTypeApply"}`,
 		`{"ID":"2","Who":"c@d","Operation":"OperationTypePlan"}`
 	for _, step := range []struct {
@@ -97,9 +93,7 @@ func TestForceUnlockOfAnOldLock(t *testing.T) {
 	b := &interrupting{Backend: mem.New()}
 	defer b.Close()
 	s, err := newServer(b, Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer closeServer(t.Context(), s)
 	askForState(s, "LOCK", "prod", `{"ID":"1"}`)
 	b.before = func() {
@@ -126,13 +120,9 @@ func TestStateOfAnotherIdentity(t *testing.T) {
 			name, access.HashToken(name), rights)
 	}
 	svc, err := service.New(b, service.Options{Guard: accesstest.Open(t, text)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s, err := New(svc, Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer closeServer(t.Context(), s)
 	for _, step := range []struct {
 		who, method string
@@ -166,13 +156,9 @@ func TestReleaseWithoutTheRight(t *testing.T) {
 				name, access.HashToken(name), prefix)
 		}
 		svc, err := service.New(b.Another(), service.Options{Guard: accesstest.Open(t, text)})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		s, err := New(svc, Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		t.Cleanup(func() { closeServer(t.Context(), s) })
 		return s.Handler()
 	}

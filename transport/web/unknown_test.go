@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -117,9 +119,7 @@ func (s inspectableBackend) Inspect(ctx context.Context, q backend.Query) (backe
 func newTestServerWith(t *testing.T, machine *mem.Backend, b backend.Backend) *testServer {
 	t.Helper()
 	s, err := newServer(inspectableBackend{b, machine}, Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() {
 		at, cancel := context.WithCancel(context.Background())
 		cancel()
@@ -154,9 +154,7 @@ func waitOutlastsDeadlines(t *testing.T) {
 		t.Errorf("the remaining request: %s", got)
 	}
 	_ = ts.http.Close()
-	if err := <-served; err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, <-served)
 }
 
 // pipes is an in-memory listener.
@@ -215,9 +213,7 @@ func (ts *testServer) waitForWaiters(name string, n int) {
 	ts.t.Helper()
 	for begun := time.Now(); ; time.Sleep(time.Millisecond) {
 		var l jsondoc.Lock
-		if err := json.Unmarshal(get(ts.Handler(), "/v1/locks/"+name).Body.Bytes(), &l); err != nil {
-			ts.t.Fatal(err)
-		}
+		require.NoError(ts.t, json.Unmarshal(get(ts.Handler(), "/v1/locks/"+name).Body.Bytes(), &l))
 		if len(l.Waiters) == n {
 			return
 		}
@@ -258,9 +254,7 @@ func TestReserveForOperators(t *testing.T) {
 // docs/http.md lists every error code.
 func TestCodesAreDocumented(t *testing.T) {
 	page, err := os.ReadFile("../../docs/http.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	codes := map[string]int{"secret": 401, codeNoSession: 404, "overloaded": 503}
 	for status := 400; status < 600; status++ {
 		codes[defaultCode(status)] = status

@@ -22,7 +22,9 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/quota"
 	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -74,9 +76,7 @@ func (n *fakeNode) Ready() error                                 { return n.unre
 func serverFor(t *testing.T, n *fakeNode, o Options) *Server {
 	t.Helper()
 	s, err := newServer(n, o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return s
 }
 
@@ -415,9 +415,7 @@ func TestReadLimits(t *testing.T) {
 // The server works on a real transport.Port.
 func TestOverPort(t *testing.T) {
 	p, err := transport.Listen("127.0.0.1:0", transport.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s := serverFor(t, &fakeNode{view: backend.View{Locks: []fsm.LockView{heldLock}}}, Options{})
 	listener := p.Listener(transport.HTTP) // from here on the port serves HTTP
 	served := make(chan error)
@@ -427,9 +425,7 @@ func TestOverPort(t *testing.T) {
 	base := "http://" + p.Addr().String()
 	for _, path := range []string{"/healthz", "/v1/locks/a%2Fb", "/v1/locks"} { // all on one connection
 		response, err := client.Get(base + path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		body, err := io.ReadAll(response.Body)
 		_ = response.Body.Close()
 		if err != nil || response.StatusCode != http.StatusOK || response.ProtoMajor != 1 {
@@ -450,15 +446,9 @@ func TestOverPort(t *testing.T) {
 	_ = response.Body.Close()
 	client.CloseIdleConnections()
 
-	if err := s.Shutdown(context.Background()); err != nil {
-		t.Error(err)
-	}
-	if err := <-served; err != nil {
-		t.Error(err)
-	}
-	if err := p.Close(); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, s.Shutdown(context.Background()))
+	assert.NoError(t, <-served)
+	assert.NoError(t, p.Close())
 }
 
 // An incomplete request ends after headerTimeout.
@@ -479,9 +469,7 @@ func TestSlowLoris(t *testing.T) {
 			t.Errorf("the connection was closed after %v", d)
 		}
 		_ = client.Close()
-		if err := s.Shutdown(context.Background()); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, s.Shutdown(context.Background()))
 		<-served
 	})
 }
@@ -489,29 +477,21 @@ func TestSlowLoris(t *testing.T) {
 // Shutdown closes the connection of an endless request when ctx ends.
 func TestShutdownTimeout(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	began := make(chan struct{}, 1)
 	s := serverFor(t, &fakeNode{block: true, blocked: began}, Options{})
 	served := make(chan error)
 	go func() { served <- s.Serve(l) }()
 	nc, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	_, _ = io.WriteString(nc, "GET /v1/locks HTTP/1.1\r\nHost: localhost\r\n\r\n")
 	<-began
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	if err := s.Shutdown(ctx); !errors.Is(err, context.Canceled) {
-		t.Error(err)
-	}
+	assert.ErrorIs(t, s.Shutdown(ctx), context.Canceled)
 	_, _ = io.Copy(io.Discard, nc)
 	_ = nc.Close()
-	if err := <-served; err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, <-served)
 }
 
 func TestOptions(t *testing.T) {
@@ -520,9 +500,7 @@ func TestOptions(t *testing.T) {
 		t.Error(err)
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	_ = l.Close()
 	if err := serverFor(t, &fakeNode{}, Options{}).Serve(l); err == nil {
 		t.Error("served a closed listener")

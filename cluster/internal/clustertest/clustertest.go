@@ -2,12 +2,8 @@
 package clustertest
 
 import (
-	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -45,34 +41,5 @@ func CopyDir(t testing.TB, from, to string) {
 	t.Helper()
 	if err := os.CopyFS(to, os.DirFS(from)); err != nil {
 		t.Fatal(err)
-	}
-}
-
-// Tests run in parallel, so each call to Address uses a different port, and each process starts at
-// a random one.
-var (
-	firstAddress = rand.IntN(10_000)
-	addresses    atomic.Int64
-)
-
-// Address returns a loopback address whose port, and the port above it, are free. No other call in
-// this process returns the same address. The port is below the ephemeral range, so it is still free
-// when a node restarts.
-func Address(t testing.TB) string {
-	t.Helper()
-	for {
-		port := 10_000 + 2*((firstAddress+int(addresses.Add(1)))%10_000)
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-		if err != nil {
-			continue
-		}
-		above, err := net.ListenPacket("udp", fmt.Sprintf("127.0.0.1:%d", port+1))
-		if err == nil {
-			above.Close()
-		}
-		l.Close()
-		if err == nil {
-			return l.Addr().String()
-		}
 	}
 }

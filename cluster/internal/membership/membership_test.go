@@ -15,6 +15,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/cluster/raftlog"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A member gets the entries in rounds. It is caught up after a short one, or when it lacks nothing.
@@ -137,9 +138,7 @@ func TestUnwrittenChangeStopsTheLeader(t *testing.T) {
 // A refused connection means that the leader's process has exited; an accepted one does not.
 func TestHasExited(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	current := &leader.Leader{ID: "a", Address: l.Addr().String()}
 	if New(t.Context(), Options{HeartbeatTimeout: 20 * time.Millisecond}).hasExited(t.Context(), current) {
 		t.Error("a leader that accepts connections counts as exited")

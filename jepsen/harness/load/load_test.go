@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -27,13 +29,9 @@ func memBackends(t testing.TB) func() (backend.Backend, error) {
 func measure(t *testing.T, p Plan) Result {
 	t.Helper()
 	b, err := Open(t.Context(), p, Backend(memBackends(t)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	m, err := b.Run(t.Context(), time.Now())
-	if err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, err)
 	if m.Errors > 0 || m.Violation != "" {
 		t.Errorf("%d errors (%s), violation %q", m.Errors, m.FirstError, m.Violation)
 	}
@@ -65,9 +63,7 @@ func TestRunCounts(t *testing.T) {
 func TestRunInterrupted(t *testing.T) {
 	dial := memBackends(t)
 	b, err := Open(t.Context(), Plan{Clients: 3, Duration: time.Hour, Prefix: "ended/"}, Backend(dial))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
 		for b.Cycle.Count() == 0 {
@@ -76,9 +72,7 @@ func TestRunInterrupted(t *testing.T) {
 		cancel()
 	}()
 	m, err := b.Run(ctx, time.Now())
-	if err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, err)
 	if r := m.Summary(); r.Cycles == 0 || r.Seconds <= 0 || r.Seconds > 3600 {
 		t.Errorf("%+v", r)
 	}
@@ -95,9 +89,7 @@ func TestCheckerFindsTwoHolders(t *testing.T) {
 	valid := ReleaseFunc(nil)
 	one, two, three := &Grant{1, valid}, &Grant{2, valid}, &Grant{3, valid}
 	var broken grantChecker
-	if err := broken.enter(one); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, broken.enter(one))
 	if err := broken.enter(two); err == nil || !strings.Contains(err.Error(), "held twice") {
 		t.Errorf("two valid grants: %v", err)
 	}
@@ -110,13 +102,9 @@ func TestCheckerFindsTwoHolders(t *testing.T) {
 		t.Errorf("the same token again: %v", err)
 	}
 	var sound grantChecker
-	if err := sound.enter(one); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, sound.enter(one))
 	sound.leave(one) // its release is in flight, so it can still be valid here
-	if err := sound.enter(two); err != nil {
-		t.Errorf("sequential grants: %v", err)
-	}
+	assert.NoError(t, sound.enter(two), "sequential grants")
 	sound.leave(one) // late
 	if err := sound.enter(three); err == nil {
 		t.Error("the release of an earlier grant hides the second holder")
@@ -127,9 +115,7 @@ func TestCheckerFindsTwoHolders(t *testing.T) {
 func TestRunInWorkers(t *testing.T) {
 	dial := memBackends(t)
 	plans, err := (&Plan{Clients: 5, Streams: 2, Duration: 500 * time.Millisecond}).Split(2)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if plans[0].Clients+plans[1].Clients != 5 || plans[1].First != plans[0].Clients || plans[0].Streams != 1 {
 		t.Errorf("%+v", plans)
 	}
@@ -146,13 +132,9 @@ func TestRunInWorkers(t *testing.T) {
 		}()
 	}
 	m, err := RunInWorkers(t.Context(), plans, workers)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for range plans {
-		if err := <-ended; err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, <-ended)
 	}
 	sum := uint64(0)
 	for _, n := range m.Cycles {
@@ -211,13 +193,9 @@ func TestHistogram(t *testing.T) {
 		}
 	}
 	text, err := json.Marshal(&even)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var decoded histogram
-	if err := json.Unmarshal(text, &decoded); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, json.Unmarshal(text, &decoded))
 	odd.Merge(&decoded)
 	for _, h := range []*histogram{&all, &odd} {
 		for p, want := range map[float64]time.Duration{

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // BenchmarkOverhead reports the cost of measuring: the difference between a cycle with the
@@ -12,9 +14,7 @@ import (
 func BenchmarkOverhead(b *testing.B) {
 	const batch = 1000 // cycles
 	g, err := Open(b.Context(), Plan{Clients: 1, Duration: time.Hour, Prefix: "overhead/"}, Backend(memBackends(b)))
-	if err != nil {
-		b.Fatal(err)
-	}
+	require.NoError(b, err)
 	defer g.close(b.Context())
 	g.phase.Store(counting)
 	c := g.clients[0]

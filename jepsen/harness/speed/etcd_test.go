@@ -7,15 +7,14 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/jepsen/harness"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A short run: both clusters start, the clients can lock, and no lock has two holders.
 func TestEtcd(t *testing.T) {
 	var out strings.Builder
 	args := strings.Fields("-lockd ../../../bin/lockd -rounds 1 -time 100ms -items 100")
-	if err := harness.Run(t.Context(), etcd, args, &out); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, harness.Run(t.Context(), etcd, args, &out))
 	for _, row := range []string{"256 clients", "one name", "held key", "idle lease", "lockapi/etcd"} {
 		if !strings.Contains(out.String(), row) {
 			t.Errorf("no row %q", row)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/jepsen/harness"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // replay returns a contender that reports these costs in rotation.
@@ -40,9 +41,7 @@ func TestSlowdown(t *testing.T) {
 
 func TestBaseline(t *testing.T) {
 	text, err := os.ReadFile("../../../.ci/baseline")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if b, err := parseBaseline(string(text)); err != nil || len(b.commit) != 40 {
 		t.Errorf("%+v, %v", b, err)
 	}

@@ -25,6 +25,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // Keys that make the terminal send a signal or EOF.
@@ -65,9 +67,7 @@ func New(t testing.TB, shell string, environment ...string) *Console {
 	c.shell.Stdin, c.shell.Stdout, c.shell.Stderr = tty, tty, tty
 	c.shell.Env = append(os.Environ(), append([]string{"PS1=", "ENV=", "HISTFILE=", "TERM=xterm"}, environment...)...)
 	c.shell.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
-	if err := c.shell.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.shell.Start())
 	read := make(chan struct{})
 	go func() {
 		defer close(read)
@@ -87,20 +87,12 @@ func New(t testing.TB, shell string, environment ...string) *Console {
 func open(t testing.TB) (keys, tty *os.File) {
 	t.Helper()
 	keys, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := unix.IoctlSetPointerInt(int(keys.Fd()), unix.TIOCSPTLCK, 0); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, unix.IoctlSetPointerInt(int(keys.Fd()), unix.TIOCSPTLCK, 0))
 	n, err := unix.IoctlGetInt(int(keys.Fd()), unix.TIOCGPTN)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	tty, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", n), os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return keys, tty
 }
 
@@ -131,9 +123,8 @@ func (c *Console) Write(p []byte) (int, error) {
 // Type types keys.
 func (c *Console) Type(keys string) {
 	c.t.Helper()
-	if _, err := c.keys.WriteString(keys); err != nil {
-		c.t.Fatal(err)
-	}
+	_, err := c.keys.WriteString(keys)
+	require.NoError(c.t, err)
 }
 
 // Await waits for a string to appear after the previously awaited one.

@@ -14,6 +14,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/installed"
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/servers"
 )
 
@@ -22,9 +24,7 @@ import (
 func cached(t *testing.T, path ...string) string {
 	t.Helper()
 	program, err := installed.Cached(path...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return program
 }
 
@@ -33,7 +33,7 @@ func startEtcd(t *testing.T, program string) *servers.Cluster {
 	t.Helper()
 	var nodes []*servers.Node
 	var peers []string
-	ports := servers.FreePorts(t, 3)
+	ports := []int{porttest.Port(t), porttest.Port(t), porttest.Port(t)}
 	for i, port := range ports {
 		nodes = append(nodes, &servers.Node{ID: fmt.Sprintf("m%d", i+1), Address: fmt.Sprintf("127.0.0.1:%d", port)})
 		peers = append(peers, fmt.Sprintf("m%d=http://127.0.0.1:%d", i+1, port+1))
@@ -83,8 +83,6 @@ func ask(t *testing.T, n *servers.Node, question func(context.Context, *clientv3
 func connect(t *testing.T, addresses ...string) *clientv3.Client {
 	t.Helper()
 	client, err := clientv3.New(clientv3.Config{Endpoints: addresses, Logger: zap.NewNop()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return client
 }

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/servers"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 const (
@@ -47,7 +47,7 @@ func testCount(t *testing.T, c client, s target) string {
 	for kill := range kills {
 		_, leader := s.Roles(t)
 		number := 0
-		servers.Eventually(t, "some of it is done", func() bool { number = n.number(); return number >= total*(kill+1)/4 })
+		require.Eventually(t, "some of it is done", func() bool { number = n.number(); return number >= total*(kill+1)/4 })
 		if number == total {
 			t.Error("all was done before the leader was killed")
 		}
@@ -62,7 +62,7 @@ func testCount(t *testing.T, c client, s target) string {
 
 // TestCounter checks that the counter detects concurrent holders, by running without a lock.
 func TestCounter(t *testing.T) {
-	servers.Eventually(t, "processes that do not exclude each other count wrong", func() bool {
+	require.Eventually(t, "processes that do not exclude each other count wrong", func() bool {
 		n := startCounting(t, func(_ int, file string) []string {
 			return []string{"sh", "shell/count.sh", file, strconv.Itoa(increments), "env"}
 		})
@@ -83,9 +83,7 @@ type counter struct {
 func startCounting(t *testing.T, command func(process int, file string) []string) *counter {
 	t.Helper()
 	n := &counter{file: filepath.Join(t.TempDir(), "number")}
-	if err := os.WriteFile(n.file, []byte("0"), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(n.file, []byte("0"), 0o644))
 	t.Cleanup(n.running.Wait)
 	for process := range processes {
 		line := command(process, n.file)

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/servers"
 )
 
@@ -22,7 +24,7 @@ import (
 // over. The two never accept writes at the same time.
 func testPatroni(t *testing.T, s target) {
 	p := unpackPatroni(t)
-	ports := servers.FreePorts(t, 2)
+	ports := []int{porttest.Port(t), porttest.Port(t)}
 	for i, port := range ports {
 		p.start(t, i, port, s.Addresses())
 	}
@@ -76,9 +78,7 @@ type patroniServers struct {
 func unpackPatroni(t *testing.T) *patroniServers {
 	t.Helper()
 	home, err := os.MkdirTemp("", "patroni") // other users cannot access t.TempDir
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(home) })
 	packages, _ := filepath.Glob(cached(t, "patroni", "*.deb"))
 	if len(packages) == 0 {
@@ -91,16 +91,12 @@ func unpackPatroni(t *testing.T) *patroniServers {
 	}
 	p := &patroniServers{home: home, servers: map[int]*postgres{}}
 	data := filepath.Join(home, "data")
-	if err := cmp.Or(os.Chmod(home, 0o755), os.Mkdir(data, 0o700)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, cmp.Or(os.Chmod(home, 0o755), os.Mkdir(data, 0o700)))
 	if os.Getuid() == 0 {
 		const unprivileged = 65534
 		p.user = []string{"setpriv", "--reuid", strconv.Itoa(unprivileged), "--regid", strconv.Itoa(unprivileged),
 			"--clear-groups"}
-		if err := os.Chown(data, unprivileged, unprivileged); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.Chown(data, unprivileged, unprivileged))
 	}
 	return p
 }
@@ -135,9 +131,7 @@ func (p *patroniServers) start(t *testing.T, number, port int, cluster []string)
 	}
 	file := filepath.Join(p.home, fmt.Sprintf("%d.yml", number))
 	text := fmt.Sprintf(configuration, number, port, port+1, strings.Join(cluster, ","), p.home, programs[0])
-	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(file, []byte(text), 0o644))
 	sources := cmp.Or(*patroni, filepath.Join(p.home, "usr/lib/python3/dist-packages"))
 	command := append(p.user[:len(p.user):len(p.user)], "env", "--chdir", filepath.Join(p.home, "data"),
 		"PYTHONPATH="+sources, "/usr/bin/python3", "-B", "-m", "patroni", file)
@@ -191,9 +185,7 @@ func (s *postgres) renew(t *testing.T, with target) {
 	request, _ := http.NewRequest(http.MethodPatch, fmt.Sprintf("http://127.0.0.1:%d/config", s.port+1),
 		strings.NewReader(`{"ttl":25}`))
 	r, err := http.DefaultClient.Do(request)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	_ = r.Body.Close()
 	s.Await(t, "the leader key has the new lease", func() bool { return lease() != old })
 }

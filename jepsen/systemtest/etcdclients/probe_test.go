@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/servers"
 )
 
@@ -50,9 +51,7 @@ func newProbe(t *testing.T, c *servers.Cluster, n *servers.Node, prefix string, 
 	ctx, cancel := context.WithTimeout(t.Context(), probeTimeout)
 	t.Cleanup(cancel)
 	conn, err := grpc.NewClient(n.Address, grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	p := &probe{KVClient: pb.NewKVClient(conn), LeaseClient: pb.NewLeaseClient(conn), WatchClient: pb.NewWatchClient(conn),
 		client: connect(t, append(others, n.Address)...), t: t, ctx: ctx, cluster: c, address: n.Address, prefix: prefix,
 		watches: make(chan struct{}, 10)}
@@ -85,9 +84,7 @@ func (p *probe) end(when phase) {
 // check fails the test on an error that is not part of the trial's result.
 func (p *probe) check(err error) {
 	p.t.Helper()
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	require.NoError(p.t, err)
 }
 
 // say appends to the trial's result. It accepts all of a call's return values.
@@ -221,7 +218,7 @@ func (c *pending) end() {
 // queued waits until the trial has that many keys.
 func (p *probe) queued(n int64) {
 	p.t.Helper()
-	servers.Eventually(p.t, fmt.Sprint(n, " keys"), func() bool {
+	require.Eventually(p.t, fmt.Sprint(n, " keys"), func() bool {
 		r, err := p.Range(p.ctx, &pb.RangeRequest{Key: p.k(""), RangeEnd: p.afterAll(), CountOnly: true})
 		p.check(err)
 		return r.Count == n

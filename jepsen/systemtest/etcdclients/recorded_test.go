@@ -7,6 +7,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // The file has one paragraph per trial: its name, then one line per server. "etcd" stands for both
@@ -131,7 +133,5 @@ func (r *recording) write(t *testing.T) {
 			fmt.Fprintf(&text, "  lockd  %s\n", answer)
 		}
 	}
-	if err := os.WriteFile(answersFile, []byte(text.String()), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(answersFile, []byte(text.String()), 0o644))
 }

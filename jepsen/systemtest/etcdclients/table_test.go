@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 const (
@@ -53,18 +55,14 @@ func record(t *testing.T, r row) {
 	for _, r := range all {
 		text.WriteString(r.String() + "\n")
 	}
-	if err := os.WriteFile(resultsFile, []byte(text.String()), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(resultsFile, []byte(text.String()), 0o644))
 }
 
 // TestTable compares the table in the documentation with the recording. With -update it rewrites
 // it.
 func TestTable(t *testing.T) {
 	text, err := os.ReadFile(manual)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	before, rest, begun := strings.Cut(string(text), tableBegin)
 	_, after, ended := strings.Cut(rest, tableEnd)
 	if !begun || !ended {
@@ -81,8 +79,6 @@ func TestTable(t *testing.T) {
 	case !*update:
 		t.Fatalf("the table in %s does not match the runs: run this test with -update", manual)
 	default:
-		if err := os.WriteFile(manual, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(manual, []byte(want), 0o644))
 	}
 }

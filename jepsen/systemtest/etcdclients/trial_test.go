@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/servers"
 )
 
@@ -75,7 +76,7 @@ func answersOf(t *testing.T, c *servers.Cluster) map[string]string {
 				c.Kill(n)
 			}
 		}
-		servers.Eventually(t, "no leader", func() bool { return c.Leader(follower) == "" })
+		require.Eventually(t, "no leader", func() bool { return c.Leader(follower) == "" })
 		a.run(t, alone, func() *servers.Node { return follower })
 	})
 	return a.found

@@ -7,6 +7,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // testAnswers compares what the client's caller sees against lockd and against redis-server, and
@@ -62,7 +64,5 @@ func record(t *testing.T, c client, change func(*recording)) {
 	r.title = c.title(t)
 	change(&r)
 	text := fmt.Sprintf("# %s\n# %s\n%s\n", r.title, r.kills, strings.Join(r.answers, "\n"))
-	if err := os.WriteFile(recordingOf(c.name), []byte(text), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(recordingOf(c.name), []byte(text), 0o644))
 }

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/servers"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 const (
@@ -32,7 +32,7 @@ func testCount(t *testing.T, c client, s targets) {
 		follower, leader := s.lockd.Roles(t)
 		counting = startCounting(t, c, addressOf(follower.Address), key)
 		number := 0
-		servers.Eventually(t, "a quarter is done", func() bool { number = counting.number(); return number >= total/4 })
+		require.Eventually(t, "a quarter is done", func() bool { number = counting.number(); return number >= total/4 })
 		if number == total {
 			t.Error("all was done before the leader was killed")
 		}
@@ -48,7 +48,7 @@ func testCount(t *testing.T, c client, s targets) {
 // lock.
 func TestCounter(t *testing.T) {
 	server := startRedis(t)
-	servers.Eventually(t, "processes that do not exclude each other count wrong", func() bool {
+	require.Eventually(t, "processes that do not exclude each other count wrong", func() bool {
 		counter := startCounting(t, goClients(t)[0], server, func(process int) string { return fmt.Sprint("own-", process) })
 		counter.running.Wait()
 		return counter.number() != total
@@ -65,9 +65,7 @@ type counter struct {
 func startCounting(t *testing.T, c client, at address, key func(process int) string) *counter {
 	t.Helper()
 	n := &counter{file: filepath.Join(t.TempDir(), "number")}
-	if err := os.WriteFile(n.file, []byte("0"), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(n.file, []byte("0"), 0o644))
 	t.Cleanup(n.running.Wait)
 	for process := range processes {
 		n.running.Go(func() {

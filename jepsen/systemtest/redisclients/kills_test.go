@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/servers"
 )
 
@@ -43,9 +44,7 @@ func (a tally) String() string {
 // reply, leaving it unaware that it holds the lock.
 func testKills(t *testing.T, c client, s targets) {
 	working := filepath.Join(t.TempDir(), "working")
-	if err := os.WriteFile(working, nil, 0o644); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(working, nil, 0o644))
 	var (
 		mu     sync.Mutex // guards all
 		all    tally
@@ -68,7 +67,7 @@ func testKills(t *testing.T, c client, s targets) {
 	for range rounds {
 		_, leader := s.lockd.Roles(t)
 		before := s.lockd.Status(leader).AppliedIndex
-		servers.Eventually(t, "names are locked", func() bool {
+		require.Eventually(t, "names are locked", func() bool {
 			return s.lockd.Status(leader).AppliedIndex >= before+progress
 		})
 		s.lockd.Crash(t, leader)

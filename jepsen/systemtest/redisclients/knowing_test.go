@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/installed"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/servers"
 )
 
@@ -22,9 +23,7 @@ func severalNodes(t *testing.T) []knowing {
 	binary := filepath.Join(t.TempDir(), "failover")
 	servers.Build(t, binary, "go", "./failover")
 	modules, err := installed.Cached("node", "node_modules")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	made := func(name, by, why string, l library, version func(string) (string, error), command ...string) knowing {
 		return knowing{client{name, []library{l}, version, command}, by, why}
 	}

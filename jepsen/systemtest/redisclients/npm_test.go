@@ -6,14 +6,13 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/installed"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // npmClients are the programs in node/. make deps WITH=clients installs their packages.
 func npmClients(t *testing.T) []client {
 	modules, err := installed.Cached("node", "node_modules")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	program := func(name, file, argument string, libraries ...library) client {
 		command := []string{"env", "NODE_PATH=" + modules, "node", "node/" + file}
 		if argument != "" {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // Whether a client resumes after its leader is killed.
@@ -64,9 +66,7 @@ func (o outcome) row(title, by, why string) string {
 // rowOf returns the client's row in the documentation, ignoring its version.
 func rowOf(t *testing.T, c knowing) string {
 	text, err := os.ReadFile(manual)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return regexp.MustCompile(`(?m)^\| ` + c.libraries[0].name + ` [0-9.]+ \| ` + regexp.QuoteMeta(c.by) +
 		` \| .*\n`).FindString(string(text))
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 var update = flag.Bool("update", false,
@@ -46,9 +48,7 @@ func TestTable(t *testing.T) {
 // -update it rewrites it.
 func manualWith(t *testing.T, begin, table string) bool {
 	text, err := os.ReadFile(manual)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	before, rest, found := strings.Cut(string(text), begin)
 	if !found {
 		t.Fatalf("%s has no table that begins with %q", manual, begin)
@@ -61,23 +61,17 @@ func manualWith(t *testing.T, begin, table string) bool {
 	if want == string(text) || !*update {
 		return want == string(text)
 	}
-	if err := os.WriteFile(manual, []byte(want), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(manual, []byte(want), 0o644))
 	return false
 }
 
 func table(t *testing.T) string {
 	files, err := filepath.Glob(recordingOf("*"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var rows []string
 	for _, file := range files {
 		r, err := recorded(strings.TrimSuffix(filepath.Base(file), ".txt"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		figures := regexp.MustCompile(`\d+`).FindAllString(r.kills, -1)
 		rows = append(rows, "| "+strings.Join(slices.Concat([]string{r.title}, cells(r.answers), figures), " | ")+" |\n")
 	}

@@ -3,13 +3,12 @@
 package servers
 
 import (
-	"math/rand/v2"
-	"net"
-	"strconv"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A Node is one server in a cluster, across restarts.
@@ -61,7 +60,7 @@ func (c *Cluster) Leader(n *Node) string { return c.kind.Leader(n) }
 // Roles waits until there is a leader, and returns it and another node.
 func (c *Cluster) Roles(t *testing.T) (follower, leader *Node) {
 	t.Helper()
-	Eventually(t, "a leader", func() bool {
+	require.Eventually(t, "a leader", func() bool {
 		for _, n := range c.Nodes {
 			if !n.Down.Load() && c.kind.Leader(n) == n.ID { // querying a killed node would wait for the timeout
 				leader = n
@@ -110,28 +109,4 @@ func (c *Cluster) Crash(t *testing.T, leader *Node) {
 	c.Restart(t, leader)
 	t.Logf("%s was killed; %s led after %v, and it was back after %v", leader.ID, next.ID, elected.Round(time.Millisecond),
 		time.Since(began).Round(time.Millisecond))
-}
-
-// FreePorts returns unused ports below the ephemeral range, so that they are still free when a
-// server restarts. The next port after each is also free, for peer traffic.
-func FreePorts(t *testing.T, n int) (ports []int) {
-	t.Helper()
-	for port := 20000 + 2*rand.IntN(5000); len(ports) < n; port += 2 {
-		if port >= 32000 {
-			t.Fatal("no free ports")
-		}
-		if free(port) && free(port+1) {
-			ports = append(ports, port)
-		}
-	}
-	return ports
-}
-
-func free(port int) bool {
-	l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
-	if err != nil {
-		return false
-	}
-	_ = l.Close()
-	return true
 }

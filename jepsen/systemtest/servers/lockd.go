@@ -11,6 +11,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
 )
 
 // Lockd is a three-node lockd cluster.
@@ -26,13 +29,10 @@ func StartLockd(t *testing.T) *Lockd {
 	c := &Lockd{Binary: filepath.Join(t.TempDir(), "lockd")}
 	Build(t, c.Binary, ".", "github.com/lockd-io/lockd/cmd/lockd")
 	var nodes []*Node
-	var all []string
-	for i, port := range FreePorts(t, 3) {
-		n := &Node{ID: fmt.Sprintf("n%d", i+1), Address: fmt.Sprintf("127.0.0.1:%d", port)}
+	all := porttest.Addresses(t, 3)
+	for i, address := range all {
+		n := &Node{ID: fmt.Sprintf("n%d", i+1), Address: address}
 		nodes = append(nodes, n)
-		all = append(all, n.Address)
-	}
-	for _, n := range nodes {
 		n.Command = []string{c.Binary, "serve", "--node-id", n.ID, "--data-dir", filepath.Join(t.TempDir(), n.ID),
 			"--listen", n.Address, "--join", strings.Join(all, ","), "--bootstrap-expect", "3"}
 	}
@@ -68,9 +68,7 @@ func (c *Lockd) Held(t *testing.T) (names []string) {
 	t.Helper()
 	_, leader := c.Roles(t)
 	out, err := exec.CommandContext(t.Context(), c.Binary, "ls", "--json", "--endpoints", leader.Address).Output()
-	if err != nil {
-		t.Errorf("lockd ls: %v", err)
-	}
+	assert.NoError(t, err, "lockd ls")
 	for line := range strings.Lines(string(out)) {
 		var lock struct{ Name string }
 		if err := json.Unmarshal([]byte(line), &lock); err != nil {

@@ -5,51 +5,20 @@
 package servers
 
 import (
-	"bytes"
 	"os"
 	"os/exec"
 	"strings"
-	"sync"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
-
-// waitTimeout bounds every wait, far above any expected time.
-const waitTimeout = 60 * time.Second
-
-// Eventually waits for a condition, and fails the test if it is not met within a minute.
-func Eventually(t *testing.T, what string, met func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(waitTimeout); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		if met() {
-			return
-		}
-	}
-	t.Fatalf("not within %v: %s", waitTimeout, what)
-}
-
-// output collects what a process prints. It is safe to read while the process runs.
-type output struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (o *output) Write(b []byte) (int, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.text.Write(b)
-}
-
-func (o *output) String() string {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.text.String()
-}
 
 // A Process is a program that runs until it is killed.
 type Process struct {
 	command *exec.Cmd
-	said    output
+	said    logtest.Buffer
 	ended   chan struct{}
 }
 
@@ -76,7 +45,7 @@ func (p *Process) Output() string { return p.said.String() }
 // Await waits for a condition, and fails the test if the process exits first.
 func (p *Process) Await(t *testing.T, what string, met func() bool) {
 	t.Helper()
-	Eventually(t, what, func() bool {
+	require.Eventually(t, what, func() bool {
 		select {
 		case <-p.ended:
 			t.Fatalf("%v ended:\n%s", p.command.Args, p.Output())

@@ -7,6 +7,8 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A Route is a round-robin load balancer for a cluster: each connection goes to the next node that
@@ -22,9 +24,7 @@ type Route struct {
 func RouteTo(t *testing.T, c *Cluster, turn int) *Route {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = l.Close() })
 	r := &Route{Address: l.Addr().String(), nodes: c.Nodes}
 	r.turn.Store(int64(turn))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/session"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -47,18 +48,12 @@ func InWorld(t *testing.T, f func(t *testing.T, w *World)) {
 			l.Heal()
 		}
 		for _, c := range w.Clients {
-			if err := c.Close(w.Ctx); err != nil {
-				t.Errorf("close: %v", err)
-			}
+			assert.NoError(t, c.Close(w.Ctx), "close")
 		}
 		for _, a := range w.Agents {
-			if err := a.Close(w.Ctx); err != nil {
-				t.Errorf("close: %v", err)
-			}
+			assert.NoError(t, a.Close(w.Ctx), "close")
 		}
-		if err := w.Machine.Close(); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, w.Machine.Close())
 	})
 }
 

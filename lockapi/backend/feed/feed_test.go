@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -29,9 +31,7 @@ func grow(f *Feed, n int) {
 func follow(t *testing.T, f *Feed, after fsm.Index) *Follower {
 	t.Helper()
 	r, err := f.Follow(after)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return r
 }
 
@@ -59,9 +59,8 @@ func TestFollow(t *testing.T) {
 	grow(&f, 4)
 	read(t, r, 5, 6)
 	r.Close()
-	if _, err := r.Next(t.Context(), nil); !errors.Is(err, lockapi.ErrClosed) {
-		t.Errorf("after Close: %v", err)
-	}
+	_, err := r.Next(t.Context(), nil)
+	assert.ErrorIs(t, err, lockapi.ErrClosed, "after Close")
 	read(t, follow(t, &f, 6), 7, 8)
 	read(t, follow(t, &f, 1), 2, 8)
 	if all, err := follow(t, &f, 5).Next(t.Context(), make([]fsm.Change, 0, 5)); err != nil || len(all) != 4 ||
@@ -78,9 +77,7 @@ func TestFollow(t *testing.T) {
 		waits <- err
 	}()
 	f.Close()
-	if err := <-waits; !errors.Is(err, lockapi.ErrClosed) {
-		t.Errorf("after the end: %v", err)
-	}
+	assert.ErrorIs(t, <-waits, lockapi.ErrClosed, "after the end")
 	if _, err := f.Follow(0); !errors.Is(err, lockapi.ErrClosed) {
 		t.Errorf("after the end: %v", err)
 	}
@@ -96,22 +93,18 @@ func TestTooLate(t *testing.T) {
 	grow(&f, Size/2-1)
 	read(t, follow(t, &f, 1), 2, 2) // nothing is lost yet
 	grow(&f, chunkSize/2+1)
-	if _, err := slow.Next(now, nil); !errors.Is(err, lockapi.ErrTooLate) {
-		t.Errorf("%v", err)
-	}
+	_, err := slow.Next(now, nil)
+	assert.ErrorIs(t, err, lockapi.ErrTooLate)
 	const lost = chunkSize / 2
-	if _, err := f.Follow(lost - 1); !errors.Is(err, lockapi.ErrTooLate) {
-		t.Errorf("%v", err)
-	}
+	_, err = f.Follow(lost - 1)
+	assert.ErrorIs(t, err, lockapi.ErrTooLate)
 	read(t, follow(t, &f, lost), lost+1, lost+2)
 	r := follow(t, &f, 0)
 	f.Reset(100_000)
-	if _, err := r.Next(now, nil); !errors.Is(err, lockapi.ErrTooLate) {
-		t.Errorf("after the state was replaced: %v", err)
-	}
-	if _, err := f.Follow(99_999); !errors.Is(err, lockapi.ErrTooLate) {
-		t.Errorf("%v", err)
-	}
+	_, err = r.Next(now, nil)
+	assert.ErrorIs(t, err, lockapi.ErrTooLate, "after the state was replaced")
+	_, err = f.Follow(99_999)
+	assert.ErrorIs(t, err, lockapi.ErrTooLate)
 	r = follow(t, &f, 100_000)
 	grow(&f, 2)
 	read(t, r, 100_001, 100_002)

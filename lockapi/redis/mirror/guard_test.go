@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -29,21 +31,19 @@ func TestExclusion(t *testing.T) {
 		t.Errorf("the key is %q", value)
 	}
 	w.release(grant)
-	eventually(t, "the key is free", func() bool { return w.setNX("lock:a") })
+	require.Eventually(t, "the key is free", func() bool { return w.setNX("lock:a") })
 
 	if _, err := w.client.Mutex("lock:a").TryAcquire(w.ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
 		t.Fatalf("the key is a client's of Redis, and an attempt to acquire the lock gets: %v", err)
 	}
 	pending := w.acquireLater("lock:a")
-	eventually(t, "the name is known to be another's", func() bool {
+	require.Eventually(t, "the name is known to be another's", func() bool {
 		return w.mirror.Metrics().Names == [stateEnd]int{Foreign: 1}
 	})
 	if value := w.value("lock:a"); value != "theirs" {
 		t.Fatalf("the key of the other client is %q now", value)
 	}
-	if err := w.redis.Client.Del(w.ctx, "lock:a").Err(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, w.redis.Client.Del(w.ctx, "lock:a").Err())
 	w.release(pending())
 }
 
@@ -54,16 +54,14 @@ func TestPrefixThatIsGuardedLater(t *testing.T) {
 	m, err := Start(w.node, Options{
 		URL: w.redis.URL(), Guard: []string{"lock:", "late:"}, Follow: func() (Changes, error) { return w.node.Follow(0) },
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer m.Close()
-	eventually(t, "the mirror works", func() bool { return m.guard.Load() != nil })
+	require.Eventually(t, "the mirror works", func() bool { return m.guard.Load() != nil })
 	if got := w.node.Guarded(); !slices.Equal(got, []string{"lock:"}) {
 		t.Errorf("%q are guarded", got)
 	}
 	w.node.busy.Store(false)
-	eventually(t, "all are guarded", func() bool { return len(w.node.Guarded()) == 2 })
+	require.Eventually(t, "all are guarded", func() bool { return len(w.node.Guarded()) == 2 })
 	w.release(w.acquire("late:a"))
 }
 
@@ -100,12 +98,9 @@ func TestHeldForLong(t *testing.T) {
 func TestOtherNames(t *testing.T) {
 	w := newWorld(t)
 	w.release(w.acquire("other"))
-	if err := w.redis.Client.HSet(w.ctx, "lock:h", "a", "b").Err(); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := w.client.Mutex("lock:h").TryAcquire(w.ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
-		t.Errorf("the key is a hash, and an attempt to acquire the lock gets: %v", err)
-	}
+	require.NoError(t, w.redis.Client.HSet(w.ctx, "lock:h", "a", "b").Err())
+	_, err := w.client.Mutex("lock:h").TryAcquire(w.ctx)
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "the key is a hash, and an attempt to acquire the lock gets")
 	if keys, err := w.redis.Client.Keys(w.ctx, "*").Result(); err != nil || len(keys) != 1 || keys[0] != "lock:h" {
 		t.Errorf("keys %q, %v", keys, err)
 	}
@@ -117,16 +112,12 @@ func TestLostKey(t *testing.T) {
 	w := newWorld(t)
 	grant := w.acquire("lock:a")
 	before := w.value("lock:a")
-	if err := w.redis.Client.FlushAll(w.ctx).Err(); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the key is set again", func() bool { return w.value("lock:a") == before })
+	require.NoError(t, w.redis.Client.FlushAll(w.ctx).Err())
+	require.Eventually(t, "the key is set again", func() bool { return w.value("lock:a") == before })
 	if m := w.mirror.Metrics(); m.Lost != 1 || !grant.Valid() {
 		t.Errorf("%d keys lost, the grant is valid: %v", m.Lost, grant.Valid())
 	}
-	if err := w.redis.Client.Set(w.ctx, "lock:a", "theirs", time.Hour).Err(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, w.redis.Client.Set(w.ctx, "lock:a", "theirs", time.Hour).Err())
 	<-grant.Context().Done()
 	if err := context.Cause(grant.Context()); !errors.Is(err, lockapi.ErrLost) {
 		t.Errorf("the grant ended with %v", err)
@@ -139,9 +130,7 @@ func TestLostKey(t *testing.T) {
 // Keyspace notifications and reconnects trigger a check without polling.
 func TestNotifications(t *testing.T) {
 	w := newWorld(t)
-	if err := w.redis.Client.ConfigSet(w.ctx, "notify-keyspace-events", "K$gx").Err(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, w.redis.Client.ConfigSet(w.ctx, "notify-keyspace-events", "K$gx").Err())
 	heard := newWorklist([]string{"lock:"})
 	m := &Mirror{node: w.node, server: w.mirror.server, guarded: heard}
 	ctx, stop := context.WithCancel(w.ctx)
@@ -154,7 +143,7 @@ func TestNotifications(t *testing.T) {
 		_, marked := heard.take(batchMax)[name]
 		return marked
 	}
-	eventually(t, "it is heard that a key is free", func() bool {
+	require.Eventually(t, "it is heard that a key is free", func() bool {
 		w.setNX("lock:a")
 		w.redis.Client.Del(w.ctx, "lock:a")
 		return hears("lock:a")
@@ -162,7 +151,7 @@ func TestNotifications(t *testing.T) {
 	grant := w.acquire("lock:b")
 	w.redis.Kill()
 	w.redis.Restart()
-	eventually(t, "it is heard that Redis has restarted", func() bool { return hears("lock:b") })
+	require.Eventually(t, "it is heard that Redis has restarted", func() bool { return hears("lock:b") })
 	w.release(grant)
 	stop()
 	<-ended
@@ -199,7 +188,7 @@ func TestWaitEnds(t *testing.T) {
 		ctx, stop := context.WithCancel(w.ctx)
 		defer stop()
 		pending := w.client.Mutex("lock:a").AcquireAsync(ctx)
-		eventually(t, until, func() bool {
+		require.Eventually(t, until, func() bool {
 			view, err := w.node.Inspect(w.ctx, backend.Query{Name: "lock:a"})
 			return err == nil && len(view.Locks[0].Waiters) == 1 && met(&view.Locks[0].Waiters[0])
 		})
@@ -211,9 +200,7 @@ func TestWaitEnds(t *testing.T) {
 		t.Fatal("the key is not free")
 	}
 	err := wait("the waiter is notified", func(v *fsm.WaiterView) bool { return v.Denied })
-	if !errors.Is(err, lockapi.ErrNotAcquired) {
-		t.Errorf("a client of Redis has the key: %v", err)
-	}
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "a client of Redis has the key")
 	w.delayWrites()
 	err = wait("it waits", func(*fsm.WaiterView) bool { return true })
 	if !errors.Is(err, lockapi.ErrUnavailable) || errors.Is(err, lockapi.ErrNotAcquired) {
@@ -242,13 +229,11 @@ func (w *world) confirmedLate() (since, unwritten fsm.Instant) {
 	w.delayWrites()
 	pending := w.acquireLater("lock:a")
 	waits := regexp.MustCompile(`flags=b .*cmd=evalsha`)
-	eventually(w.t, "a script waits in Redis", func() bool {
+	require.Eventually(w.t, "a script waits in Redis", func() bool {
 		return waits.MatchString(w.redis.Client.ClientList(w.ctx).Val())
 	})
 	view, err := w.node.Inspect(w.ctx, backend.Query{Name: "lock:a"})
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	w.writeAgain()
 	w.release(pending())
 	w.node.mu.Lock()
@@ -277,16 +262,14 @@ func TestQueueLeavesTheKeyFree(t *testing.T) {
 			}
 		}()
 	}
-	eventually(t, "there is a queue", func() bool {
+	require.Eventually(t, "there is a queue", func() bool {
 		view, err := w.node.Inspect(w.ctx, backend.Query{Name: "lock:a"})
 		return err == nil && len(view.Locks[0].Waiters) == clients-1
 	})
 	for !w.setNX("lock:a") {
 		time.Sleep(20 * time.Millisecond)
 	}
-	if err := w.redis.Client.Del(w.ctx, "lock:a").Err(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, w.redis.Client.Del(w.ctx, "lock:a").Err())
 	stop()
 	for range clients {
 		<-ended
@@ -301,7 +284,7 @@ func TestGuardEnds(t *testing.T) {
 		t.Fatal("the key is not free")
 	}
 	pending := w.acquireLater("lock:b")
-	eventually(t, "a client waits", func() bool { return w.mirror.Metrics().Names[Foreign] == 1 })
+	require.Eventually(t, "a client waits", func() bool { return w.mirror.Metrics().Names[Foreign] == 1 })
 	r, err := w.node.Do(w.ctx, fsm.Command{Op: fsm.OpGuard, Nonce: backend.NewNonce()})
 	if err != nil || r.Status != fsm.StatusOK {
 		t.Fatalf("%v, %v", r.Status, err)

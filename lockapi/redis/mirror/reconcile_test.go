@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -117,9 +118,7 @@ func TestReconcile(t *testing.T) {
 				s.guarded = nil
 			}
 			server, err := newServer("redis://127.0.0.1:1/0")
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			defer server.client.Close()
 			server.client.AddHook(s)
 			g := newGuard(&Mirror{
@@ -129,9 +128,7 @@ func TestReconcile(t *testing.T) {
 			if name == others {
 				g.gaps.passing[c.lock.Name] = time.Now().Add(-time.Hour)
 			}
-			if err := g.reconcile(t.Context(), map[string]mark{"lock:a": {turn: 6, check: true}}); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, g.reconcile(t.Context(), map[string]mark{"lock:a": {turn: 6, check: true}}))
 			slices.SortFunc(s.told, func(a, b told) int { return cmp.Compare(a.turn, b.turn) })
 			if s.asked != c.asked || !slices.Equal(s.told, c.told) {
 				t.Errorf("Redis got %q, and the state machine got %+v", s.asked, s.told)

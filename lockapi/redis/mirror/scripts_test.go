@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/redis/mirror/redistest"
 )
 
@@ -16,9 +17,7 @@ func newTestServer(t *testing.T) (*server, *redistest.Server) {
 	t.Helper()
 	r := redistest.Start(t, false)
 	s, err := newServer(r.URL())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = s.client.Close() })
 	return s, r
 }
@@ -70,12 +69,9 @@ func TestKeptWhileRedisIsFull(t *testing.T) {
 	s, r := newTestServer(t)
 	ctx := context.Background()
 	take := func(life time.Duration) ([]int64, error) { return s.take(ctx, "lockd:c1:", life, []key{{"k", 7}}) }
-	if _, err := take(time.Minute); err != nil {
-		t.Fatal(err)
-	}
-	if err := r.Client.ConfigSet(ctx, "maxmemory", "1").Err(); err != nil {
-		t.Fatal(err)
-	}
+	_, err := take(time.Minute)
+	require.NoError(t, err)
+	require.NoError(t, r.Client.ConfigSet(ctx, "maxmemory", "1").Err())
 	answers, err := take(time.Hour)
 	if life := r.Client.PTTL(ctx, "k").Val(); err != nil || answers[0] != keyKept || life <= time.Minute {
 		t.Errorf("%v, %v, and the key lives for %v", answers, err, life)
@@ -106,12 +102,12 @@ func TestPublished(t *testing.T) {
 	w := newWorld(t)
 	grant := w.acquire("shown/x")
 	read := func() map[string]string { return w.redis.Client.HGetAll(w.ctx, "lockd:held:shown/x").Val() }
-	eventually(t, "it is published", func() bool {
+	require.Eventually(t, "it is published", func() bool {
 		is := read()
 		return is["holders"] == "1" && is["token"] == grant.Token.String() && is["label"] != ""
 	})
 	w.release(grant)
-	eventually(t, "its release is published", func() bool {
+	require.Eventually(t, "its release is published", func() bool {
 		is := read()
 		return is["holders"] == "0" && is["token"] == grant.Token.String() && is["label"] == ""
 	})
@@ -121,9 +117,7 @@ func TestPublished(t *testing.T) {
 // has only been published.
 func TestDocumentedScript(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/redis-mirror.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	script := regexp.MustCompile("(?s)```lua\n(.*?)```").FindSubmatch(page)
 	if script == nil {
 		t.Fatal("there is no script")
@@ -132,9 +126,7 @@ func TestDocumentedScript(t *testing.T) {
 	ctx := context.Background()
 	write := func(token, value string) bool {
 		done, err := r.Client.Eval(ctx, string(script[1]), []string{"data", "lockd:held:x"}, token, value).Int()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return done == 1
 	}
 	if !write("281474976710657", "a") || !write("281474976710657", "b") || !write("281474976710659", "c") ||

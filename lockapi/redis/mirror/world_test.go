@@ -15,7 +15,9 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/redis/mirror/redistest"
 )
@@ -24,16 +26,6 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 
 // waitTimeout bounds every wait, generously.
 const waitTimeout = time.Minute
-
-func eventually(t *testing.T, what string, met func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(waitTimeout); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
-		if met() {
-			return
-		}
-	}
-	t.Fatalf("not within %v: %s", waitTimeout, what)
-}
 
 // A world is a cluster of one node with a mirror, and a Redis server.
 type world struct {
@@ -79,27 +71,19 @@ func newWorldHolding(t *testing.T, hold time.Duration) *world {
 	node, err := cluster.Open(cluster.Config{
 		ID: "n1", DataDir: t.TempDir(), Listen: "127.0.0.1:0", NoGossip: true, BootstrapExpect: 1, Logger: log,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = node.Close() })
 	w.node = &recorder{Node: node}
-	if err := node.WaitReady(ctx); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, node.WaitReady(ctx))
 	w.mirror, err = Start(w.node, Options{
 		URL: w.redis.URL(), Publish: []string{"shown/"}, Guard: []string{"lock:"}, Hold: hold, Logger: log,
 		Follow: func() (Changes, error) { return node.Follow(0) },
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() {
-		if err := w.mirror.Close(); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, w.mirror.Close())
 	})
-	eventually(t, "the mirror works", func() bool { return w.mirror.guard.Load() != nil })
+	require.Eventually(t, "the mirror works", func() bool { return w.mirror.guard.Load() != nil })
 	w.client = w.newClient()
 	return w
 }
@@ -109,9 +93,7 @@ func (w *world) newClient() *lockapi.Client { return w.newClientWith(lockapi.Opt
 func (w *world) newClientWith(o lockapi.Options) *lockapi.Client {
 	w.t.Helper()
 	client, err := lockapi.New(w.node, o)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	w.t.Cleanup(func() { _ = client.Close(context.Background()) })
 	return client
 }
@@ -176,14 +158,10 @@ func (w *world) setNX(key string) bool {
 // delayWrites makes Redis stall writes until writeAgain.
 func (w *world) delayWrites() {
 	w.t.Helper()
-	if err := w.redis.Client.Do(w.ctx, "CLIENT", "PAUSE", (2 * waitTimeout).Milliseconds(), "WRITE").Err(); err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, w.redis.Client.Do(w.ctx, "CLIENT", "PAUSE", (2*waitTimeout).Milliseconds(), "WRITE").Err())
 }
 
 func (w *world) writeAgain() {
 	w.t.Helper()
-	if err := w.redis.Client.Do(w.ctx, "CLIENT", "UNPAUSE").Err(); err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, w.redis.Client.Do(w.ctx, "CLIENT", "UNPAUSE").Err())
 }

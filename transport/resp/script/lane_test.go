@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport/resp/script"
 	"github.com/lockd-io/lockd/transport/resp/script/frame"
 	"github.com/lockd-io/lockd/transport/resp/script/scripttest"
@@ -100,9 +101,7 @@ func TestPanicEndsTurn(t *testing.T) {
 			}()
 			c := newClient(r)
 			s, err := r.Add("", "return")
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			tx := c.keys.Begin()
 			tx.List = func(string) ([]string, error) { panic("a bug") }
 			_, _ = r.Run(ctx, &script.Call{Client: &c.Client, Latest: true, Script: s, Arguments: []string{"once"}}, tx, nil)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // An identity cannot evict other identities' scripts by filling or clearing the library.
@@ -11,9 +13,7 @@ func TestLibraryKeepsScriptsOfOthers(t *testing.T) {
 	var l Library
 	add := func(identity, text string) string {
 		s, err := l.Add(identity, text)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return s.Sum
 	}
 	lock, both := add("anna", "return 1"), add("anna", "return 2")

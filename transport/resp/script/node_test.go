@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport/resp/script"
 )
 
@@ -32,12 +33,8 @@ func TestWorkersEndWithNode(t *testing.T) {
 	node := exec.Command("/proc/self/exe")
 	node.Args = []string{nodeName, "while true do end"}
 	out, err := node.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := node.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, node.Start())
 	if line, err := bufio.NewReader(out).ReadString('\n'); err != nil || line != "ready\n" {
 		t.Fatal(line, err)
 	}
@@ -60,9 +57,7 @@ func TestWorkersEndWithNode(t *testing.T) {
 func childrenOf(t *testing.T, parent int) (workers []string) {
 	t.Helper()
 	all, err := filepath.Glob("/proc/[0-9]*/stat")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, file := range all {
 		text, _ := os.ReadFile(file)
 		_, rest, _ := strings.Cut(string(text), ") ") // its state and parent follow

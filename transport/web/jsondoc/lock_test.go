@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
@@ -50,16 +51,12 @@ func TestLockJSON(t *testing.T) {
 	} {
 		document := jsondoc.NewLock(c.view)
 		text, err := json.Marshal(document)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if diff := cmp.Diff(c.want, string(text)); diff != "" {
 			t.Error(diff)
 		}
 		var back jsondoc.Lock
-		if err := json.Unmarshal(text, &back); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, json.Unmarshal(text, &back))
 		if diff := cmp.Diff(document, back); diff != "" {
 			t.Error(diff)
 		}

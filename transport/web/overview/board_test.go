@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport/access"
@@ -32,18 +33,14 @@ func bubble(t *testing.T, run func(*testing.T, *machine, *Board)) {
 func watch(t *testing.T, b *Board, who *access.Caller, chosen string) *Viewer {
 	t.Helper()
 	v, err := b.Watch(who, chosen)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return v
 }
 
 func next(t *testing.T, v *Viewer) *Page {
 	t.Helper()
 	p, err := v.Next(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return p
 }
 

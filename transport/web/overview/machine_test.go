@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
@@ -173,9 +174,7 @@ func (f *follower) Close() {
 func unrestricted(t testing.TB) *access.Caller {
 	t.Helper()
 	guard, err := access.Open(access.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return guard.Caller("HTTP", nil, nil)
 }
 

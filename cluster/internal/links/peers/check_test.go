@@ -9,6 +9,9 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -17,7 +20,7 @@ func TestCheckMove(t *testing.T) {
 	known := newMemberList()
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
-	old := clustertest.Address(t)
+	old := porttest.Address(t)
 	at := member.ServerAddress{Ref: b.serverAddress().Ref, Move: 4, Address: old}
 	known.set(at)
 	announce := func(s MoveState) Report {
@@ -65,7 +68,7 @@ func TestCheckMove(t *testing.T) {
 	if verdict := a.Check(t.Context(), announce(MoveState{Moved: true})); verdict != (Refusal{}) {
 		t.Fatalf("%+v", verdict)
 	}
-	at = member.ServerAddress{Ref: at.Ref, Move: 6, Address: clustertest.Address(t)}
+	at = member.ServerAddress{Ref: at.Ref, Move: 6, Address: porttest.Address(t)}
 	known.set(at)
 	if got, _ := a.Locate("b"); got != at {
 		t.Errorf("looked for at %+v", got)
@@ -132,9 +135,7 @@ func TestStreamIsToAMember(t *testing.T) {
 	_, err := a.DialAt(t.Context(), transport.KindRaft, member.ServerAddress{Ref: member.Ref{ID: "c"}, Address: b.Address})
 	clustertest.WantError(t, err, "responded at "+b.Address+", where node c/")
 	c, err := a.DialAt(t.Context(), transport.KindRaft, b.serverAddress())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	c.Close()
 }
 
@@ -145,8 +146,8 @@ func TestCopyOfAMovedMember(t *testing.T) {
 	known := newMemberList()
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
-	a.knows(member.ServerAddress{Ref: b.serverAddress().Ref, Address: clustertest.Address(t)})
-	b.knows(member.ServerAddress{Ref: b.serverAddress().Ref, Move: 1, Address: clustertest.Address(t)})
+	a.knows(member.ServerAddress{Ref: b.serverAddress().Ref, Address: porttest.Address(t)})
+	b.knows(member.ServerAddress{Ref: b.serverAddress().Ref, Move: 1, Address: porttest.Address(t)})
 	clustertest.WantError(t, b.open(t, a), "--moved")
 	clustertest.WantError(t, <-b.failed, "permanently refused")
 }
@@ -159,12 +160,10 @@ func TestMoveTakenBack(t *testing.T) {
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
 	known.set(b.serverAddress())
 	a.moves["b"] = move{
-		from: b.Address, to: member.ServerAddress{Ref: b.serverAddress().Ref, Move: 1, Address: clustertest.Address(t)},
+		from: b.Address, to: member.ServerAddress{Ref: b.serverAddress().Ref, Move: 1, Address: porttest.Address(t)},
 	}
 	b.Moved = true
-	if err := b.open(t, a); err != nil {
-		t.Errorf("b, where the membership has it, with confirmation: %v", err)
-	}
+	assert.NoError(t, b.open(t, a), "b, where the membership has it, with confirmation")
 }
 
 // a was the leader, and only its log has "b is at X after its first move". Another leader has
@@ -174,7 +173,7 @@ func TestUncommittedMoveStopsNoNode(t *testing.T) {
 	known := newMemberList()
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
-	a.knows(member.ServerAddress{Ref: b.serverAddress().Ref, Move: 1, Address: clustertest.Address(t)})
+	a.knows(member.ServerAddress{Ref: b.serverAddress().Ref, Move: 1, Address: porttest.Address(t)})
 	b.knows(member.ServerAddress{Ref: b.serverAddress().Ref, Move: 1, Address: b.Address})
 	_ = b.open(t, a)
 	select {

@@ -18,6 +18,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -69,19 +71,13 @@ func (p *testPeer) knows(at member.ServerAddress) {
 func startPeer(t *testing.T, dir, id string, cluster member.ClusterID, known *memberList) *testPeer {
 	t.Helper()
 	me, err := datadir.Open(dir, id)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { me.Close() })
 	next := me.Record()
 	next.Cluster = cluster
-	if err := me.Save(next); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, me.Save(next))
 	port, err := transport.Listen("127.0.0.1:0", transport.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	p := &testPeer{
 		dir: dir, port: port, streams: make(chan *transport.Conn, 9), failed: make(chan error, 9), errs: make(chan error, 9),
 		log: new(bytes.Buffer),
@@ -149,9 +145,7 @@ func TestPeersOfOneCluster(t *testing.T) {
 	for _, p := range []*testPeer{a, b} {
 		known.set(p.serverAddress())
 	}
-	if err := errors.Join(a.open(t, b), b.open(t, a)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(a.open(t, b), b.open(t, a)))
 	if c := <-b.streams; c.Peer.ID != "a" || c.Kind != transport.KindRaft {
 		t.Fatal(c.Peer, c.Kind)
 	} else {
@@ -174,9 +168,7 @@ func TestReplacedPeer(t *testing.T) {
 	other := b.serverAddress()
 	other.Instance.Hi++
 	known.set(other)
-	if err := b.open(t, a); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, b.open(t, a))
 	_, err := a.DialAt(t.Context(), transport.KindRaft, other)
 	clustertest.WantError(t, err, fmt.Sprintf("node %s responded at %s, where node %s was expected",
 		b.serverAddress().Ref, b.Address, other.Ref))
@@ -213,9 +205,7 @@ func TestPeersDialBack(t *testing.T) {
 		t.Fatal("that is not final:", <-b.failed)
 	}
 	b.Address = right
-	if err := b.open(t, a); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, b.open(t, a))
 	// It announces the acceptor's address, or a third node's. That could be a DNS name that is
 	// about to be updated.
 	b.Address = a.Address
@@ -233,14 +223,10 @@ func TestPeersRestart(t *testing.T) {
 	known := newMemberList()
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
-	if err := b.open(t, a); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, b.open(t, a))
 	before := b.Boot
 	b.Boot = member.Instance(backend.NewNonce())
-	if err := b.open(t, a); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, b.open(t, a))
 	// A copy of its directory announces the old boot ID and the same address.
 	dir := filepath.Join(t.TempDir(), "copy")
 	clustertest.CopyDir(t, b.dir, dir)
@@ -255,12 +241,8 @@ func TestPeersWithAnotherKey(t *testing.T) {
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
 	b.key = transport.NewKey([]byte("fedcba9876543210"))
 	for range 3 {
-		if err := b.open(t, a); !errors.Is(err, transport.ErrKey) {
-			t.Fatal(err)
-		}
-		if err := <-a.errs; !errors.Is(err, transport.ErrKey) {
-			t.Fatal(err)
-		}
+		require.ErrorIs(t, b.open(t, a), transport.ErrKey)
+		require.ErrorIs(t, <-a.errs, transport.ErrKey)
 	}
 	if n := strings.Count(a.log.String(), "refused a peer"); n != 1 {
 		t.Fatalf("logged %d times:\n%s", n, a.log)
@@ -272,9 +254,7 @@ func TestPreambles(t *testing.T) {
 	said := Report{
 		Boot: member.Instance{Hi: 3, Lo: 4}, Address: "127.0.0.1:1", Level: 2, MoveState: MoveState{5, true, false, 0},
 	}
-	if err := writePreamble(&buf, said); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, writePreamble(&buf, said))
 	buf.WriteString("what follows")
 	var got Report
 	if err := readPreamble(&buf, &got); err != nil || !reflect.DeepEqual(got, said) {
@@ -283,9 +263,7 @@ func TestPreambles(t *testing.T) {
 	if buf.String() != "what follows" {
 		t.Fatalf("read too far: %q is left", buf.String())
 	}
-	if err := writePreamble(io.Discard, strings.Repeat("x", preambleSizeMax)); !errors.Is(err, errBadMessage) {
-		t.Fatal(err)
-	}
+	require.ErrorIs(t, writePreamble(io.Discard, strings.Repeat("x", preambleSizeMax)), errBadMessage)
 	if err := writePreamble(io.Discard, func() {}); err == nil {
 		t.Fatal("wrote a function")
 	}
@@ -305,9 +283,7 @@ func TestPeersThatDoNotAnnounce(t *testing.T) {
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
 	for _, nonsense := range []string{"", "\x02\x00[]", "\xff\xff"} {
 		c, err := transport.Dial(t.Context(), a.Address, transport.KindForward, b.Identity.Transport(), b.key, nil, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if _, err := io.WriteString(c, nonsense); err != nil {
 			t.Fatal(err)
 		}
@@ -317,9 +293,7 @@ func TestPeersThatDoNotAnnounce(t *testing.T) {
 	}
 	// An acceptor closes the connection instead of responding.
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer l.Close()
 	done := make(chan struct{})
 	go func() {
@@ -353,14 +327,10 @@ func TestAnnouncementIsBoundToHandshake(t *testing.T) {
 		me := b.Identity.Transport()
 		me.Instance = c.instance
 		conn, err := transport.Dial(t.Context(), a.Address, transport.KindRaft, me, a.key, nil, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		said := b.SelfReport()
 		var verdict Refusal
-		if err := errors.Join(writePreamble(conn, said), readPreamble(conn, &verdict)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, errors.Join(writePreamble(conn, said), readPreamble(conn, &verdict)))
 		taken := verdict == (Refusal{})
 		if taken != c.taken {
 			t.Errorf("%s, with the announcement of b: %+v", c.what, verdict)

@@ -12,6 +12,8 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -58,9 +60,7 @@ func TestMemberComesBack(t *testing.T) {
 			synctest.Wait()
 			return len(attempt) > 0
 		}
-		if err := send(entries); !errors.Is(err, gone) {
-			t.Fatalf("the first attempt: %v", err)
-		}
+		require.ErrorIs(t, send(entries), gone, "the first attempt")
 		second := attempt()
 		time.Sleep(time.Hour)
 		synctest.Wait()
@@ -68,15 +68,11 @@ func TestMemberComesBack(t *testing.T) {
 			t.Fatalf("a heartbeat: %v, and %d attempts have failed", err, len(second))
 		}
 		a.layer.Options.Dial = dial
-		if err := send(heartbeatOf("a", 7)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, send(heartbeatOf("a", 7)))
 		if err := <-second; !errors.Is(err, errReconnected) {
 			t.Errorf("after a heartbeat was answered: %v, want a new attempt", err)
 		}
-		if err := send(entries); err != nil {
-			t.Errorf("the new attempt: %v", err)
-		}
+		assert.NoError(t, send(entries), "the new attempt")
 
 		// Attempts do not block for a leadership transfer's target until Raft accepts entries
 		// again.
@@ -90,18 +86,14 @@ func TestMemberComesBack(t *testing.T) {
 		waits := attempt()
 		synctest.Wait()
 		ended := a.Hurry(testAddress("b").Server())
-		if err := <-waits; !errors.Is(err, errReconnected) {
-			t.Fatal(err)
-		}
+		require.ErrorIs(t, <-waits, errReconnected)
 		for _, then := range []func(){func() {}, ended, func() { last.Add(1) }} {
 			if waits = attempt(); !isOver(waits) {
 				t.Fatal("an attempt waits for the successor")
 			}
 			then()
 		}
-		if err := send(entries); !errors.Is(err, gone) {
-			t.Fatal(err)
-		}
+		require.ErrorIs(t, send(entries), gone)
 		if waits = attempt(); isOver(waits) {
 			t.Error("the transfer has ended, and an attempt does not wait")
 		}

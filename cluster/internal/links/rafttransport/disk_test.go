@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A node that is low on disk space does not accept a leadership transfer. A node with a full disk
@@ -35,7 +37,5 @@ func TestNodeWithoutSpaceDoesNotLead(t *testing.T) {
 	go ask()
 	request := <-b.Consumer()
 	request.Respond(&raft.RequestPreVoteResponse{}, nil)
-	if err := <-asked; err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, <-asked)
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -71,9 +73,7 @@ func TestHeartbeatsWhileASnapshotIsInstalled(t *testing.T) {
 	later, other := heartbeat(a, b, heartbeatOf("a", 8)), heartbeat(c, b, heartbeatOf("c", 7))
 	lives() // and the snapshot is restored slowly
 	install.Respond(&raft.InstallSnapshotResponse{Success: true}, nil)
-	if err := <-sent; err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, <-sent)
 	var waited []raft.RPC
 	for range 2 {
 		select {
@@ -142,9 +142,7 @@ func TestSnapshotThatTakesLongerThanTheTimeout(t *testing.T) {
 			<-heartbeat(a, b, heartbeatOf("a", 7))
 		}
 		install.Respond(&raft.InstallSnapshotResponse{Success: true}, nil)
-		if err := <-sent; err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, <-sent)
 	})
 }
 
@@ -156,9 +154,7 @@ func TestRaftStreamWaitsForAnInstall(t *testing.T) {
 	defer there.Close()
 	s := layer.add(&transport.Conn{Conn: here, Peer: transport.Identity{ID: "b"}})
 	late := func() {
-		if err := s.SetDeadline(time.Now()); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, s.SetDeadline(time.Now()))
 	}
 	late()
 	if _, err := s.Read(make([]byte, 1)); err == nil || !os.IsTimeout(err) {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // No kind of leader message is sent if the node was deposed while Raft built it.
@@ -43,9 +45,7 @@ func TestDeposedLeaderSendsNothing(t *testing.T) {
 		}()
 		id, at := testAddress("b").Server(), testAddress("b").Raft()
 		pipeline, err := a.AppendEntriesPipeline(id, at)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer pipeline.Close()
 		a.Hurry(id)
 		entries := func() *raft.AppendEntriesRequest {
@@ -122,9 +122,7 @@ func TestLeaderIsSilentWhileItsDiskStalls(t *testing.T) {
 		}()
 		id, at := testAddress("b").Server(), testAddress("b").Raft()
 		pipeline, err := a.AppendEntriesPipeline(id, at)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer pipeline.Close()
 		entries := heartbeatOf("a", 7)
 		entries.PrevLogEntry, entries.PrevLogTerm, entries.Entries = 4, 1, entriesFrom(5, 5)

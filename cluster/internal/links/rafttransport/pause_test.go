@@ -8,6 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A TimeoutNow request that a node reads after a long pause is stale, and is rejected.
@@ -30,16 +32,12 @@ func TestStaleTakeover(t *testing.T) {
 				&raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3}}, new(raft.TimeoutNowResponse))
 		}
 		time.Sleep(b.pauses.threshold)
-		if err := ask(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, ask())
 		// As after SIGSTOP and SIGCONT: the process last ran long ago.
 		b.pauses.checked.Store(int64(time.Since(b.pauses.start) - 2*b.pauses.threshold))
 		clustertest.WantError(t, ask(), "was paused")
 		time.Sleep(2 * b.pauses.threshold)
-		if err := ask(); err != nil {
-			t.Errorf("later: %v", err)
-		}
+		assert.NoError(t, ask(), "later")
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -106,13 +107,9 @@ func startRafts(t *testing.T, ids ...string) *testRafts {
 		c.LocalID, c.LogOutput, c.MaxAppendEntries = testAddress(n.id).Server(), io.Discard, 16
 		c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = testHeartbeat, testHeartbeat, testHeartbeat
 		stable, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
-		if err := raft.BootstrapCluster(c, n.log, stable, snapshots, n.trans, members); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, raft.BootstrapCluster(c, n.log, stable, snapshots, n.trans, members))
 		r, err := raft.NewRaft(c, noState{}, n.log, stable, snapshots, n.trans)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		n.Raft = r
 		n.started.Store(r)
 		t.Cleanup(func() { r.Shutdown().Error() })
@@ -197,9 +194,7 @@ func TestDeposedLeaderSendsNoEntriesOfTheNext(t *testing.T) {
 		<-old.log.paused
 
 		next := w.leader(others...)
-		if err := next.Apply([]byte("acknowledged"), 0).Error(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, next.Apply([]byte("acknowledged"), 0).Error())
 		w.connect(isolated)
 		for old.termAt(last+2) <= term {
 			time.Sleep(testHeartbeat / 10)
@@ -225,16 +220,12 @@ func TestQuorumNeedsAFollowerThatWasAway(t *testing.T) {
 			for range 1000 {
 				last = leader.Apply(make([]byte, 100), 0)
 			}
-			if err := last.Error(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, last.Error())
 			time.Sleep(time.Second)
 		}
 		w.isolate(other)
 		began := time.Now()
-		if err := leader.Apply(nil, 0).Error(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, leader.Apply(nil, 0).Error())
 		if took := time.Since(began); took > 2*time.Second {
 			t.Errorf("nothing was committed for %v", took)
 		}

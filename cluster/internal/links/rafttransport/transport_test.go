@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -88,9 +89,7 @@ func TestHeartbeatsGoThroughTheMainLoop(t *testing.T) {
 	case <-beside:
 		t.Error("handled on the connection's goroutine")
 	}
-	if err := <-sent; err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, <-sent)
 
 	// raft's own transport shows the fault that this test looks for.
 	b.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
@@ -99,9 +98,7 @@ func TestHeartbeatsGoThroughTheMainLoop(t *testing.T) {
 	})
 	sent = beat()
 	<-beside
-	if err := <-sent; err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, <-sent)
 }
 
 func TestRaftTransportCloses(t *testing.T) {
@@ -111,14 +108,10 @@ func TestRaftTransportCloses(t *testing.T) {
 		t.Fatal(a.LocalAddr())
 	}
 	out, err := a.layer.Dial(b.LocalAddr(), time.Second)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	closed := make(chan error, 1)
 	go func() { _, err := out.Read(make([]byte, 1)); closed <- err }()
-	if err := errors.Join(b.Close(), b.Close()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(b.Close(), b.Close()))
 	if err := <-closed; err == nil {
 		t.Fatal("the peer does not notice")
 	}
@@ -128,9 +121,7 @@ func TestRaftTransportCloses(t *testing.T) {
 	if _, err := b.layer.Dial(a.LocalAddr(), time.Second); err == nil {
 		t.Fatal("dialed after Close")
 	}
-	if err := out.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, out.Close())
 	// Streams that are offered too late, or while too many wait, are closed.
 	one, other := net.Pipe()
 	b.Offer(&transport.Conn{Conn: one})
@@ -169,9 +160,7 @@ func TestAllStreamsOfAMemberClose(t *testing.T) {
 	}
 	a.CloseStreams(moved, fsm.Nonce{Hi: 1})
 	for _, s := range open[moved.Server()] {
-		if err := s.SetDeadline(time.Time{}); err != nil {
-			t.Fatalf("a stream with the process that goes on: %v", err)
-		}
+		require.NoError(t, s.SetDeadline(time.Time{}), "a stream with the process that goes on")
 	}
 	a.CloseStreams(moved, fsm.Nonce{Hi: 2})
 	for peer, streams := range open {
@@ -209,15 +198,10 @@ func TestRaftStreamGivesUp(t *testing.T) {
 	one, other := net.Pipe()
 	defer other.Close()
 	s := layer.add(&transport.Conn{Conn: one})
-	if err := s.SetDeadline(time.Now().Add(time.Hour)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.Write([]byte("a part of a snapshot")); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Fatal(err)
-	}
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.SetDeadline(time.Now().Add(time.Hour)))
+	_, err := s.Write([]byte("a part of a snapshot"))
+	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
+	require.NoError(t, s.Close())
 	if _, err := s.Write(nil); err == nil {
 		t.Fatal("wrote after Close")
 	}

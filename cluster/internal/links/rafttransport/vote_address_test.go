@@ -7,6 +7,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // noState is an empty state machine.
@@ -28,13 +30,9 @@ func TestVoteIsNotForAnAddress(t *testing.T) {
 	conf := raft.DefaultConfig()
 	conf.LocalID, conf.Logger = testAddress("n3").Server(), hclog.NewNullLogger()
 	store, snaps := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
-	if err := raft.BootstrapCluster(conf, store, store, snaps, all[2], raft.Configuration{Servers: servers}); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, raft.BootstrapCluster(conf, store, store, snaps, all[2], raft.Configuration{Servers: servers}))
 	voter, err := raft.NewRaft(conf, noState{}, store, store, snaps, all[2])
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer func() { voter.Shutdown().Error() }()
 	ask := func(from *Transport) bool {
 		t.Helper()
@@ -44,9 +42,7 @@ func TestVoteIsNotForAnAddress(t *testing.T) {
 				ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: from.EncodePeer(id, from.LocalAddr()),
 			}}
 		var answer raft.RequestVoteResponse
-		if err := from.RequestVote(conf.LocalID, all[2].LocalAddr(), q, &answer); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, from.RequestVote(conf.LocalID, all[2].LocalAddr(), q, &answer))
 		return answer.Granted
 	}
 	for range 2 {

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 )
 
 // A candidate whose promotion this node has not seen requests a pre-vote and then a vote. Both
@@ -33,8 +35,6 @@ func TestUnknownCandidateIsPresented(t *testing.T) {
 		default:
 			rpc.Respond(&raft.RequestVoteResponse{}, nil)
 		}
-		if err := <-answered; err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, <-answered)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // Only members that remain voters receive an uncommitted membership change, however Raft sends it.
@@ -62,9 +64,7 @@ func TestLostVoteIsWithheld(t *testing.T) {
 		}
 		single := a.AppendEntries(to, b.LocalAddr(), q, new(raft.AppendEntriesResponse))
 		p, err := a.AppendEntriesPipeline(to, b.LocalAddr())
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		future, piped := p.AppendEntries(q, new(raft.AppendEntriesResponse))
 		if c.sent {
 			if err := errors.Join(single, piped, future.Error()); err != nil {

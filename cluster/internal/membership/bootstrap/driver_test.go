@@ -27,6 +27,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -80,7 +82,7 @@ func testConfigs(t *testing.T, n int) []nodeConfig {
 	for i := range n {
 		id := fmt.Sprintf("n%d", i+1)
 		c := nodeConfig{
-			ID: id, DataDir: filepath.Join(root, id), Listen: clustertest.Address(t), BootstrapExpect: n,
+			ID: id, DataDir: filepath.Join(root, id), Listen: porttest.Address(t), BootstrapExpect: n,
 			ClusterKey: []byte("0123456789abcdef"),
 		}
 		if i > 0 {
@@ -100,9 +102,7 @@ func startNode(t *testing.T, cfg nodeConfig, tweaks nodeTweaks) *testNode {
 	}
 	must := func(err error) {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 	}
 	fail := func(err error) { n.failed <- err }
 	var err error
@@ -398,11 +398,11 @@ func TestDriverLeavesExtraNodesOut(t *testing.T) {
 	}
 	wantFormed(t, nodes...)
 	extra := configs[2]
-	extra.ID, extra.DataDir, extra.Listen = "n0", filepath.Join(t.TempDir(), "n0"), clustertest.Address(t)
+	extra.ID, extra.DataDir, extra.Listen = "n0", filepath.Join(t.TempDir(), "n0"), porttest.Address(t)
 	n := startNode(t, extra, nodeTweaks{})
 	untilStatus(t, n, "waits to be added to it")
 	extra.ID, extra.DataDir, extra.Listen, extra.BootstrapExpect = "n9", filepath.Join(t.TempDir(), "n9"),
-		clustertest.Address(t), 0
+		porttest.Address(t), 0
 	n = startNode(t, extra, nodeTweaks{})
 	untilStatus(t, n, "waits to be added to it")
 	if n.me.Record().InUse() {
@@ -540,9 +540,7 @@ func TestWipedInitialMemberIsNotAdmitted(t *testing.T) {
 	<-crashed
 	bootstrapper.stop()
 	third.stop()
-	if err := os.RemoveAll(configs[2].DataDir); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.RemoveAll(configs[2].DataDir))
 	configs[2].Join = nil // it learns of the cluster only from the bootstrap node
 	bootstrapper, third = startNode(t, configs[0], nodeTweaks{}), startNode(t, configs[2], nodeTweaks{})
 	untilStatus(t, bootstrapper, "does not have the data directory that promised")
@@ -582,9 +580,7 @@ func TestReplacedInitialMemberMustBeVoter(t *testing.T) {
 	disk := member.ServerAddress{
 		Ref: member.Ref{ID: lost.ID, Instance: member.Instance{Hi: 1, Lo: 1}}, Address: lost.Address,
 	}
-	if err := bootstrapper.raft.Load().AddNonvoter(disk.Server(), disk.Raft(), 0, time.Second).Error(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, bootstrapper.raft.Load().AddNonvoter(disk.Server(), disk.Raft(), 0, time.Second).Error())
 	if err := bootstrapper.driver.AddInitialMember(t.Context(), lost); err == nil ||
 		!strings.Contains(err.Error(), "not a voter yet") {
 		t.Error(err)
@@ -640,9 +636,7 @@ func formThree(t *testing.T) ([]nodeConfig, []*testNode) {
 func TestWipedDiskIsRefused(t *testing.T) {
 	configs, nodes := formThree(t)
 	nodes[2].stop()
-	if err := os.RemoveAll(configs[2].DataDir); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.RemoveAll(configs[2].DataDir))
 	n := startNode(t, configs[2], nodeTweaks{})
 	untilStatus(t, n, "with another data directory: if its disk was lost or emptied, this node can replace it: lockd "+
 		"members replace n3 n3 ")
@@ -678,12 +672,12 @@ func TestCopiedDirectoryIsRefused(t *testing.T) {
 
 	t.Run("at another address", func(t *testing.T) {
 		clone := clone
-		clone.Listen = clustertest.Address(t)
+		clone.Listen = porttest.Address(t)
 		wantFailure(t, startNode(t, clone, nodeTweaks{}), "knows the member n3 at "+configs[2].Listen)
 	})
 	t.Run("with its configuration", func(t *testing.T) {
 		clone := clone
-		clone.Listen, clone.Advertise = clustertest.Address(t), configs[2].Listen
+		clone.Listen, clone.Advertise = porttest.Address(t), configs[2].Listen
 		wantFailure(t, startNode(t, clone, nodeTweaks{}), "finds another process at "+configs[2].Listen)
 	})
 	t.Run("the original stays", func(t *testing.T) {
@@ -754,9 +748,7 @@ func TestDriverRefusesStrangers(t *testing.T) {
 	a := startNode(t, configs[0], nodeTweaks{})
 	wantFormed(t, a)
 	stranger, err := datadir.Open(filepath.Join(t.TempDir(), "x"), "x")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer stranger.Close()
 	p := peers.New(peers.Options{
 		Identity: stranger, Address: "127.0.0.1:1", Key: configs[0].ClusterKey,
@@ -792,9 +784,7 @@ func TestDriverRefusesStrangers(t *testing.T) {
 	// A member of the same cluster sends a change without a step.
 	admitted := stranger.Record()
 	admitted.Cluster = a.me.ClusterID()
-	if err := stranger.Save(admitted); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, stranger.Save(admitted))
 	r, err := p.Ask(t.Context(), a.peers.Address, peers.Request{Kind: peers.RequestChange, From: p.SelfReport()})
 	if err != nil || !strings.Contains(r.Refusal.Reason, "without a step") {
 		t.Error(r.Refusal, err)
@@ -852,9 +842,7 @@ func TestDriverRefusesStrangers(t *testing.T) {
 func TestEmptyNodeChangesNoMembers(t *testing.T) {
 	empty := startNode(t, testConfigs(t, 2)[0], nodeTweaks{})
 	stranger, err := datadir.Open(filepath.Join(t.TempDir(), "x"), "x")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer stranger.Close()
 	p := peers.New(peers.Options{
 		Identity: stranger, Address: "127.0.0.1:1", Key: empty.cfg.ClusterKey,
@@ -863,9 +851,7 @@ func TestEmptyNodeChangesNoMembers(t *testing.T) {
 	for _, of := range []member.ClusterID{{}, {1}} {
 		next := stranger.Record()
 		next.Cluster = of
-		if err := stranger.Save(next); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, stranger.Save(next))
 		for _, q := range []peers.Request{
 			{
 				Kind: peers.RequestChange, Step: &planner.Step{

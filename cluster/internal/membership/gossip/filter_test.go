@@ -17,6 +17,8 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 var testKey = []byte("0123456789abcdef")
@@ -77,9 +79,7 @@ func TestGossipFilter(t *testing.T) {
 	} {
 		for _, k := range [][]byte{nil, key} {
 			f, err := newFilter(k)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			body := c.message
 			if k != nil {
 				body = seal(k, body, []byte(gossipLabel))
@@ -135,9 +135,7 @@ func TestGossipFilterOfStreams(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			f, err := newFilter(c.key)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			here, there := net.Pipe()
 			defer here.Close()
 			go func() {
@@ -198,9 +196,7 @@ func TestGossipMembersAreBounded(t *testing.T) {
 	if got := len(d.g.Members()); got != gossipMembersMax {
 		t.Errorf("%d members", got)
 	}
-	if err := d.NotifyAlive(gossipNode("10.0.0.1:1", nodeMeta{"n", "10.0.0.1:1"}.encode())); err != nil {
-		t.Errorf("one that is known: %v", err)
-	}
+	assert.NoError(t, d.NotifyAlive(gossipNode("10.0.0.1:1", nodeMeta{"n", "10.0.0.1:1"}.encode())), "one that is known")
 	for name, meta := range map[string][]byte{
 		"10.0.0.2:1": nodeMeta{"n", "10.0.0.3:1"}.encode(), "10.0.0.2:2": nil,
 		"10.0.0.2:3": nodeMeta{"n!", "10.0.0.2:3"}.encode(),

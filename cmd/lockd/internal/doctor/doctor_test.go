@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport/contain"
@@ -108,9 +109,7 @@ func (w *fakeCluster) diagnose(t *testing.T) *report {
 	r, err := diagnose(t.Context(), c, func(...string) ([]findings.Finding, error) {
 		return monitor.Survey(0, time.Minute).Findings(), nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return r
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/backup"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -19,9 +20,7 @@ func TestShowCountsUnlisted(t *testing.T) {
 		Waiters: []fsm.WaiterView{{Label: "w", Mode: fsm.Counted, Permits: 2, Position: 1}},
 	}
 	var shown, listed bytes.Buffer
-	if err := show(&shown, lock); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, show(&shown, lock))
 	printLock(&listed, lock)
 	for _, want := range []string{" 1 of 3 ", " 2 of 3 ", "held by   1499 more", "wait      2499 more"} {
 		if !strings.Contains(shown.String(), want) {
@@ -35,9 +34,7 @@ func TestShowCountsUnlisted(t *testing.T) {
 	}
 	for mode, want := range map[fsm.Mode]string{fsm.Exclusive: " exclusive ", fsm.Shared: " shared "} {
 		shown.Reset()
-		if err := show(&shown, fsm.LockView{Name: "a", Holds: 1, Holders: []fsm.HolderView{{Mode: mode}}}); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, show(&shown, fsm.LockView{Name: "a", Holds: 1, Holders: []fsm.HolderView{{Mode: mode}}}))
 		if !strings.Contains(shown.String(), want) {
 			t.Errorf("show has no %q:\n%s", want, &shown)
 		}

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
@@ -32,9 +34,8 @@ func TestSessionsBelongToIdentities(t *testing.T) {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	attachment := backend.Attachment{Session: r.Session, Incarnation: 1, Renewal: 1, Secret: secret}
-	if _, err := thief.Attach(t.Context(), attachment); !errors.Is(err, lockapi.ErrDenied) {
-		t.Errorf("attach: %v", err)
-	}
+	_, err = thief.Attach(t.Context(), attachment)
+	assert.ErrorIs(t, err, lockapi.ErrDenied, "attach")
 	resume := fsm.Command{Op: fsm.OpResume, Session: r.Session, Nonce: fsm.Nonce{Hi: 2, Lo: 2}, Secret: secret}
 	if r, err := thief.Do(t.Context(), resume); err != nil || r.Status != fsm.StatusBadSecret {
 		t.Errorf("resume: %+v, %v", r, err)
@@ -43,12 +44,10 @@ func TestSessionsBelongToIdentities(t *testing.T) {
 		lockapi.ErrDenied) {
 		t.Errorf("inspect: %v", err)
 	}
-	if _, err := owner.Inspect(t.Context(), backend.Query{Session: r.Session, Secret: secret}); err != nil {
-		t.Errorf("the owner inspects: %v", err)
-	}
-	if _, err := owner.Attach(t.Context(), attachment); err != nil {
-		t.Errorf("the owner attaches: %v", err)
-	}
+	_, err = owner.Inspect(t.Context(), backend.Query{Session: r.Session, Secret: secret})
+	assert.NoError(t, err, "the owner inspects")
+	_, err = owner.Attach(t.Context(), attachment)
+	assert.NoError(t, err, "the owner attaches")
 
 	opened := s.post(t, "acquire", "/v1/sessions", "", `{"ttl_ms":600000}`, http.StatusOK)
 	number, httpSecret := opened["session"].(string), opened["secret"].(string)
@@ -70,9 +69,7 @@ func TestForbiddenAcquire(t *testing.T) {
 		"acquire": {"others/x": lockapi.ErrForbidden, "mine/x": nil},
 	} {
 		client, err := lockapi.New(s.backend(t, token), lockapi.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for range 2 {
 			for name, want := range names {
 				grant, err := client.Mutex(name).Acquire(t.Context())
@@ -84,9 +81,7 @@ func TestForbiddenAcquire(t *testing.T) {
 				} else {
 					err = nil
 				}
-				if err != nil {
-					t.Error(err)
-				}
+				assert.NoError(t, err)
 			}
 		}
 		if err := client.Close(t.Context()); err != nil {
@@ -99,13 +94,9 @@ func TestForbiddenAcquire(t *testing.T) {
 func (s *guardedServer) backend(t *testing.T, token string) *remote.Backend {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "token")
-	if err := os.WriteFile(file, []byte(token+"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(file, []byte(token+"\n"), 0o600))
 	b, err := remote.Open([]string{s.address()}, remote.Options{TokenFile: file})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = b.Close() })
 	return b
 }
@@ -115,17 +106,13 @@ func (s *guardedServer) backend(t *testing.T, token string) *remote.Backend {
 func (s *guardedServer) post(t *testing.T, token, path, secret, body string, want int) (response map[string]any) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+s.address()+path, strings.NewReader(body))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set("Authorization", "Bearer "+token)
 	r.Header.Set("Lockd-Session-Secret", secret)
 	r.Close = true
 	got, err := http.DefaultClient.Do(r)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer got.Body.Close()
 	text, err := io.ReadAll(got.Body)
 	if err == nil {
@@ -148,23 +135,18 @@ func TestReferencesOfIdentities(t *testing.T) {
 	var clients [2]*lockapi.Client
 	for i := range clients {
 		var err error
-		if clients[i], err = lockapi.New(s.backend(t, "acquire"), lockapi.Options{}); err != nil {
-			t.Fatal(err)
-		}
+		clients[i], err = lockapi.New(s.backend(t, "acquire"), lockapi.Options{})
+		require.NoError(t, err)
 		defer clients[i].Close(t.Context())
 	}
 	grant, err := clients[0].Mutex("mine/x").Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(lockapi.Within(t.Context(), grant.Chain()), 5*time.Second)
 	defer cancel()
 	if _, err := clients[1].Mutex("mine/x").Acquire(ctx); !errors.Is(err, lockapi.ErrDeadlock) {
 		t.Errorf("%v", err)
 	}
-	if err := clients[1].Store(ctx, "mine/x", "v"); err != nil {
-		t.Errorf("store: %v", err)
-	}
+	assert.NoError(t, clients[1].Store(ctx, "mine/x", "v"), "store")
 	if v, err := clients[0].Load(ctx, "mine/x"); err != nil || v.Value != "v" {
 		t.Errorf("%+v, %v", v, err)
 	}

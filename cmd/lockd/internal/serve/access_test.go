@@ -28,6 +28,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/access/accesstest"
@@ -122,23 +123,15 @@ func startGuarded(t *testing.T) *guardedServer {
 func startWithGuard(t *testing.T, guard *access.Guard) *guardedServer {
 	t.Helper()
 	port, err := transport.Listen("127.0.0.1:0", transport.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s, err := startServer(port, cluster.Config{
 		ID: "n1", DataDir: t.TempDir(), BootstrapExpect: 1, NoGossip: true, Logger: slog.New(slog.DiscardHandler),
 	}, guard, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = s.close() })
-	if err := s.node.WaitReady(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.node.WaitReady(t.Context()))
 	conn, err := grpc.NewClient("passthrough:///"+s.address(), grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	return &guardedServer{s, conn}
 }
@@ -158,9 +151,7 @@ func (s *guardedServer) command(t *testing.T, n *access.Need, token, name string
 	ctx, cancel := context.WithCancel(with(t, token))
 	defer cancel()
 	stream, err := lockdv1.NewLockdClient(s.conn).Stream(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	// A node rejects an open without a secret before it checks rights.
 	c := fsm.Command{Secret: fsm.Secret{1}}
 	for c.Op.String() != n.Action {
@@ -171,9 +162,7 @@ func (s *guardedServer) command(t *testing.T, n *access.Need, token, name string
 	}
 	out := wire.NewPacker()
 	out.Command(fsm.AppendCommand(nil, &c))
-	if err := stream.SendMsg(out.Take(nil)[0]); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, stream.SendMsg(out.Take(nil)[0]))
 	for {
 		frame, err := stream.Recv()
 		switch {
@@ -202,9 +191,7 @@ func (s *guardedServer) call(t *testing.T, n *access.Need, token, name string) s
 	}
 	service, short, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/")
 	found, err := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(service))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	m := found.(protoreflect.ServiceDescriptor).Methods().ByName(protoreflect.Name(short))
 	if strings.HasSuffix(method, "/Observe") { // waits for a leader
 		_ = s.call(t, &access.Need{Action: "/v3electionpb.Election/Campaign"}, "all", name)
@@ -230,9 +217,7 @@ func (s *guardedServer) call(t *testing.T, n *access.Need, token, name string) s
 	defer cancel()
 	stream, err := s.conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: m.IsStreamingServer(), ClientStreams: true},
 		method)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if err := stream.SendMsg(request); err != nil && !errors.Is(err, io.EOF) {
 		t.Fatal(err)
 	}
@@ -284,9 +269,7 @@ func (s *guardedServer) lease(t *testing.T, key string) int64 {
 	for again := err == nil; again; again = errors.Is(err, rpctypes.ErrGRPCTimeout) { // too old, after a pause
 		_, err = pb.NewKVClient(s.conn).Put(ctx, &pb.PutRequest{Key: []byte(key), Lease: lease.ID})
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return lease.ID
 }
 
@@ -304,9 +287,7 @@ func (s *guardedServer) watch(t *testing.T, token, name string) string {
 	ctx, cancel := context.WithCancel(with(t, token))
 	defer cancel()
 	stream, err := pb.NewWatchClient(s.conn).Watch(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	create := &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: []byte(name), StartRevision: 1}}
 	if err := stream.Send(&pb.WatchRequest{RequestUnion: create}); err != nil && !errors.Is(err, io.EOF) {
 		t.Fatal(err)
@@ -328,18 +309,14 @@ func (s *guardedServer) request(t *testing.T, n *access.Need, token, name string
 		body = strings.NewReader(`{"ID": "x"}`)
 	}
 	r, err := http.NewRequestWithContext(t.Context(), method, "http://"+s.address()+path, body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	r.Header.Set("Content-Type", "application/json")
 	if token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
 	r.Close = true
 	response, err := http.DefaultClient.Do(r)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusUnauthorized && response.StatusCode != http.StatusForbidden {
 		return ""
@@ -370,9 +347,7 @@ func redisWords() map[string]string {
 // redis sends a Redis command and returns the reason if it is denied.
 func (s *guardedServer) redis(t *testing.T, n *access.Need, token, name string) string {
 	nc, err := net.Dial("tcp", s.address())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer nc.Close()
 	answers := bufio.NewReader(nc)
 	ask := func(words ...string) string {

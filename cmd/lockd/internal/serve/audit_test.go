@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport/access"
 )
 
@@ -26,14 +27,10 @@ func TestAuditLines(t *testing.T) {
 			name, access.HashToken(name), rights)
 	}
 	flags := accessFlags{policy: filepath.Join(t.TempDir(), "policy"), audit: "-"}
-	if err := os.WriteFile(flags.policy, []byte(policy), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(flags.policy, []byte(policy), 0o600))
 	var log strings.Builder
 	guard, closeGuard, err := flags.open(slog.New(slog.DiscardHandler), &log)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	closeGuard = sync.OnceFunc(closeGuard)
 	t.Cleanup(closeGuard)
 	s := startWithGuard(t, guard)
@@ -41,16 +38,13 @@ func TestAuditLines(t *testing.T) {
 	held := s.post(t, "a", "/v1/locks/x/acquire", "", `{"max_hold_ms":600000}`, http.StatusOK)
 	grant := fmt.Sprintf(`{"grant":%q}`, held["grant"])
 	s.post(t, "c", "/v1/locks/x/release", "", grant, http.StatusForbidden)
-	if _, err := s.backend(t, "a").ForceRelease(t.Context(), "x", 0, 5); err != nil {
-		t.Fatal(err)
-	}
+	_, err = s.backend(t, "a").ForceRelease(t.Context(), "x", 0, 5)
+	require.NoError(t, err)
 	s.post(t, "a", "/v1/locks/x/force-release", "", "{}", http.StatusOK)
 	s.post(t, "a", "/v1/identities/unknown/end", "", "{}", http.StatusOK)
 
 	conn, err := net.Dial("tcp", s.address())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer conn.Close()
 	replies := bufio.NewReader(conn)
 	for _, c := range [][2]string{

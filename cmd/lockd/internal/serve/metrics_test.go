@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/redis/mirror"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/findings"
@@ -46,9 +47,7 @@ func exposition(t *testing.T) string {
 // docs/metrics.md lists exactly the metrics that are served, with their types and labels.
 func TestMetricsAreAsDocumented(t *testing.T) {
 	page, err := os.ReadFile("../../../../docs/metrics.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var documented, shown []string
 	for _, row := range regexp.MustCompile(
 		"(?m)^\\| `(lockd_[a-z_]+)` \\| ([a-z]+) \\| (?:`([a-z ]+)`)? ?\\|").FindAllStringSubmatch(string(page), -1) {

@@ -13,6 +13,8 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/agent"
@@ -51,26 +53,18 @@ func (p *toy) Shutdown(context.Context) error { p.conns.Wait(); return nil }
 func TestAnotherProtocol(t *testing.T) {
 	t.Parallel()
 	port, err := transport.Listen("127.0.0.1:0", transport.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s, err := startServer(port, cluster.Config{
 		ID: "n1", DataDir: t.TempDir(), BootstrapExpect: 1, NoGossip: true, Logger: slog.New(slog.DiscardHandler),
 	}, nil, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer func() {
-		if err := s.stop(); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, s.stop())
 	}()
 	s.serve(toyProtocol, &toy{service: s.service}) // that one line
 	for _, want := range []string{"ok", "busy"} {
 		nc, err := net.Dial("tcp", s.address())
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		fmt.Fprint(nc, "TOY x\n")
 		got, err := bufio.NewReader(nc).ReadString('\n')
 		if nc.Close(); got != want+" <nil>\n" {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/nodes"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
@@ -43,9 +44,7 @@ func respondWith(status int, form, body string) http.HandlerFunc {
 
 func open(t *testing.T, endpoints ...string) *stream {
 	web, err := remote.OpenWeb(endpoints, remote.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(web.Close)
 	return &stream{web: web}
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/nodes"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // If the only node has discarded the requested events, watch warns and continues with new ones.
@@ -63,9 +65,7 @@ func TestEvents(t *testing.T) {
 		{ID: "7"},
 		{Data: []byte(`{"index":8,"what":"ended","why":"max_hold","name":"a","session":"0","mode":"exclusive"}`)},
 	} {
-		if err := f.event(&out, e); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, f.event(&out, e))
 	}
 	var got []string
 	for line := range strings.Lines(out.String()) {
@@ -76,9 +76,7 @@ func TestEvents(t *testing.T) {
 	if strings.Join(got, "") != want || f.after != 7 {
 		t.Errorf("%q, then after %d", got, f.after)
 	}
-	if err := f.event(&out, nodes.Event{Data: []byte("<html>")}); !errors.Is(err, nodes.ErrNotLockd) {
-		t.Error(err)
-	}
+	assert.ErrorIs(t, f.event(&out, nodes.Event{Data: []byte("<html>")}), nodes.ErrNotLockd)
 }
 
 // Replayed events show their original time.

@@ -6,9 +6,6 @@ package redistest
 import (
 	"bytes"
 	"context"
-	"errors"
-	"fmt"
-	"math/rand/v2"
 	"net"
 	"os/exec"
 	"syscall"
@@ -17,6 +14,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
 )
 
 // startTimeout bounds the wait for a server to start.
@@ -39,7 +38,7 @@ type Server struct {
 // Start starts a server that stops when the test ends. If persist is set, its keys survive Kill.
 func Start(t *testing.T, persist bool) *Server {
 	t.Helper()
-	s := &Server{Address: freeAddress(t), t: t, dir: t.TempDir(), persist: persist}
+	s := &Server{Address: porttest.Address(t), t: t, dir: t.TempDir(), persist: persist}
 	s.Client = redis.NewClient(&redis.Options{
 		Addr: s.Address, MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 	})
@@ -47,22 +46,6 @@ func Start(t *testing.T, persist bool) *Server {
 	s.Restart()
 	t.Cleanup(s.Kill)
 	return s
-}
-
-// freeAddress returns an unused address. Its port is below the ephemeral range, so that it is still
-// free when the server starts or restarts.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	for {
-		free, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", 10000+rand.IntN(10000)))
-		if err == nil {
-			_ = free.Close()
-			return free.Addr().String()
-		}
-		if !errors.Is(err, syscall.EADDRINUSE) {
-			t.Fatal(err)
-		}
-	}
 }
 
 // URL returns the URL of database 0.

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/transport/resp/data"
 )
 
@@ -111,7 +112,6 @@ func TestLongNameInRequest(t *testing.T) {
 			t.Errorf("List: %v: %v", m.List, err)
 		}
 	}
-	if _, _, err := read(Append(nil, 7, &Request{Name: strings.Repeat("x", NameMax)})); err != nil {
-		t.Error(err)
-	}
+	_, _, err := read(Append(nil, 7, &Request{Name: strings.Repeat("x", NameMax)}))
+	assert.NoError(t, err)
 }

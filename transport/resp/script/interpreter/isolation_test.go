@@ -6,15 +6,15 @@ import (
 	"testing"
 
 	lua "github.com/yuin/gopher-lua"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // No mutable value is reachable from two scripts, so it does not matter what a script can change.
 func TestNothingIsShared(t *testing.T) {
 	i := New()
 	s, err := Compile("local f = 0 for i = '1', 3 do f = f + i end return f", "sum")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	reachable := func() map[any]string {
 		r := i.begin(s, []string{"k"}, []string{"a"}, func([]string) (any, error) { return nil, nil })
 		for name := range i.natives { // as if the script had used them all
@@ -24,9 +24,7 @@ func TestNothingIsShared(t *testing.T) {
 			"cjson.null"} {
 			r.use(name)
 		}
-		if err := r.lua.PCall(0, 1, nil); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, r.lua.PCall(0, 1, nil))
 		found := make(map[any]string)
 		walk(found, reflect.ValueOf(r.lua), "state")
 		walk(found, reflect.ValueOf(r.tables), "tables")

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport/resp/data"
 	"github.com/lockd-io/lockd/transport/resp/data/datatest"
 	"github.com/lockd-io/lockd/transport/resp/script/interpreter"
@@ -59,9 +60,7 @@ func TestUsual(t *testing.T) {
 func BenchmarkRelease(b *testing.B) {
 	s, err := interpreter.Compile("if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', "+
 		"KEYS[1]) else return 0 end", "sum")
-	if err != nil {
-		b.Fatal(err)
-	}
+	require.NoError(b, err)
 	i := interpreter.New()
 	keys, arguments := []string{"k"}, []string{"1234567890"}
 	b.ReportAllocs()

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport/resp/script/frame"
 )
 
@@ -19,18 +20,15 @@ func startWorker(t *testing.T, clock func() time.Duration) (run func(text string
 	t.Cleanup(func() { _ = toWorker.Close() })
 	go serve(in, out, "", clock)
 	from := bufio.NewReader(fromWorker)
-	if _, _, err := frame.Read(from); err != nil {
-		t.Fatal(err)
-	}
+	_, _, err := frame.Read(from)
+	require.NoError(t, err)
 	return func(text string) *frame.Result {
 		t.Helper()
 		if _, err := toWorker.Write(frame.Append(nil, 1, &frame.Script{Sum: text, Text: text})); err != nil {
 			t.Fatal(err)
 		}
 		_, m, err := frame.Read(from)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return m.(*frame.Result)
 	}
 }

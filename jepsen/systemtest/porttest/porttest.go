@@ -1,0 +1,63 @@
+// Package porttest finds free loopback ports for the servers that tests start.
+package porttest
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"sync/atomic"
+	"testing"
+)
+
+// The ports are below the ephemeral range, so they are still free when a server restarts.
+const (
+	lowest = 10_000
+	pairs  = 10_000
+)
+
+// Tests run in parallel, so each call uses a different port, and each process starts at a random
+// one.
+var (
+	first = rand.IntN(pairs)
+	tried atomic.Int64
+)
+
+// Port returns a free port that no other call in this process returns. The port above it is also
+// free, for gossip or other peer traffic.
+func Port(t testing.TB) int {
+	t.Helper()
+	for range pairs {
+		if port := lowest + 2*((first+int(tried.Add(1)))%pairs); free(port) && free(port+1) {
+			return port
+		}
+	}
+	t.Fatal("no free ports")
+	return 0
+}
+
+// Address is like Port, but returns a loopback address.
+func Address(t testing.TB) string {
+	t.Helper()
+	return loopback(Port(t))
+}
+
+// Addresses returns n results of Address.
+func Addresses(t testing.TB, n int) (all []string) {
+	t.Helper()
+	for range n {
+		all = append(all, Address(t))
+	}
+	return all
+}
+
+func loopback(port int) string { return fmt.Sprint("127.0.0.1:", port) }
+
+func free(port int) bool {
+	stream, err := net.Listen("tcp", loopback(port))
+	if err != nil {
+		return false
+	}
+	defer stream.Close()
+	packets, err := net.ListenPacket("udp", loopback(port))
+	return err == nil && packets.Close() == nil
+}
