@@ -34,9 +34,7 @@ func TestWallClock(t *testing.T) {
 	chooseSeed()
 	correct, err := readWallClock()
 	require.NoError(t, err)
-	defer func() {
-		assert.NoError(t, correct.set(0), "THE HOST'S CLOCK IS NOW WRONG")
-	}()
+	defer func() { assert.NoError(t, correct.set(0), "THE HOST'S CLOCK IS NOW WRONG") }()
 	require.NoError(t, correct.set(0), "cannot set the host's clock")
 	ctx, done := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer done()

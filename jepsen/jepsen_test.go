@@ -2,7 +2,9 @@ package jepsen_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"testing"
@@ -73,15 +75,11 @@ func keep(t *testing.T, h history.History, l *verdict.Linear) {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "lockd-history-")
 	require.NoError(t, err)
-	file, err := os.Create(filepath.Join(dir, "history.jsonl"))
-	require.NoError(t, err)
-	defer file.Close()
-	picture, err := os.Create(filepath.Join(dir, "history.html"))
-	require.NoError(t, err)
-	defer picture.Close()
-	require.NoError(t, history.Save(file, h))
-	_, err = l.Picture(picture)
-	require.NoError(t, err)
+	saveFile(t, filepath.Join(dir, "history.jsonl"), func(w io.Writer) error { return history.Save(w, h) })
+	saveFile(t, filepath.Join(dir, "history.html"), func(w io.Writer) error {
+		_, err := l.Picture(w)
+		return err
+	})
 	t.Logf("kept in %s", dir)
 }
 
@@ -139,4 +137,13 @@ func TestCluster(t *testing.T) {
 	_ = grant.Release(ctx)
 	_ = client.Close(ctx)
 	judge(t, load(nodes...))
+}
+
+// saveFile creates a file with the output of write.
+func saveFile(t *testing.T, name string, write func(io.Writer) error) {
+	t.Helper()
+	file, err := os.Create(name)
+	if assert.NoError(t, err) {
+		assert.NoError(t, errors.Join(write(file), file.Close()))
+	}
 }

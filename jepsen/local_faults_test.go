@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"syscall"
 	"testing"
@@ -157,20 +156,14 @@ func (l *localTrial) note(name string, process int, from, to int64) {
 func mountLocks(t *testing.T, ext4 bool) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	mount := [][]string{{"mount", "-t", "tmpfs", "-o", "size=4M,mode=700", "locks", dir}}
 	if ext4 {
 		image := filepath.Join(t.TempDir(), "image")
-		mount = [][]string{{"truncate", "-s", "12M", image}, {"mkfs.ext4", "-q", image}, {"mount", "-o", "loop", image, dir}}
+		require.Command(t, "truncate", "-s", "12M", image)
+		require.Command(t, "mkfs.ext4", "-q", image)
+		require.Command(t, "mount", "-o", "loop", image, dir)
+	} else {
+		require.Command(t, "mount", "-t", "tmpfs", "-o", "size=4M,mode=700", "locks", dir)
 	}
-	for _, args := range mount {
-		if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %v: %s", args, err, out)
-		}
-	}
-	t.Cleanup(func() {
-		if out, err := exec.Command("umount", dir).CombinedOutput(); err != nil {
-			t.Errorf("%v: %s", err, out)
-		}
-	})
+	t.Cleanup(func() { require.Command(t, "umount", dir) })
 	return dir
 }

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -15,7 +16,7 @@ import (
 
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/report"
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 )
 
@@ -68,30 +69,16 @@ func (l *localTrial) check() localFigures {
 	figures := l.figures(&got)
 	l.t.Logf("seed %d: %v: %v", *seed, got.Verdict, &figures)
 	if *reportDir != "" {
-		assert.NoError(l.t, l.writeReport(findings, &got, &figures))
+		l.writeReport(findings, &got, &figures)
 	}
 	return figures
 }
 
 // writeReport writes the history and the HTML report.
-func (l *localTrial) writeReport(findings []string, got *verdict.Linear, figures *localFigures) error {
+func (l *localTrial) writeReport(findings []string, got *verdict.Linear, figures *localFigures) {
 	dir := filepath.Join(*reportDir, "local", l.workload)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	file, err := os.Create(filepath.Join(dir, "history.jsonl"))
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	if err := history.Save(file, l.history); err != nil {
-		return err
-	}
-	out, err := os.Create(filepath.Join(dir, "report.html"))
-	if err != nil {
-		return err
-	}
-	defer out.Close()
+	require.NoError(l.t, os.MkdirAll(dir, 0o700))
+	saveFile(l.t, filepath.Join(dir, "history.jsonl"), func(w io.Writer) error { return history.Save(w, l.history) })
 	page := report.Page{
 		Title: "lockapi/local, " + l.workload, Service: "a directory", Clients: localProcesses * localClients,
 		Verdict: got.Verdict.String(), Findings: findings, Figures: figures.list(), Outcomes: make(report.Outcomes),
@@ -101,5 +88,5 @@ func (l *localTrial) writeReport(findings []string, got *verdict.Linear, figures
 		o := &l.history[i]
 		page.Outcomes[fmt.Sprintf("%s %s", o.Kind, cmp.Or(o.Code, string(o.Status)))]++
 	}
-	return page.Write(out)
+	saveFile(l.t, filepath.Join(dir, "report.html"), page.Write)
 }

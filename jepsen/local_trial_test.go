@@ -45,10 +45,7 @@ func buildLocalClients(t *testing.T, binary string, fault ...overlay.Edit) {
 	t.Helper()
 	description, err := overlay.Mutant(fault).Write("..", t.TempDir(), smallLogs...)
 	require.NoError(t, err)
-	if out, err := exec.Command("go", "build", "-overlay", description, "-o", binary,
-		"./localclients").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	require.Command(t, "go", "build", "-overlay", description, "-o", binary, "./localclients")
 }
 
 // A localTrial runs client processes that share a lock directory, without a server, under injected

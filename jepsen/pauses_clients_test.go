@@ -18,6 +18,7 @@ import (
 
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/rig"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/workload"
 )
@@ -209,19 +210,11 @@ func (p *pausedClients) killAll() {
 func (p *pausedClients) beliefs() (all []history.Belief) {
 	p.t.Helper()
 	for _, c := range p.all {
-		file, err := os.Open(filepath.Join(c.dir, "beliefs.jsonl"))
+		beliefs, err := loadFile(filepath.Join(c.dir, "beliefs.jsonl"), history.LoadBeliefs)
 		if errors.Is(err, os.ErrNotExist) && c.killed {
 			continue // it was killed before it wrote any
 		}
-		if err != nil {
-			p.t.Error(err)
-			continue
-		}
-		beliefs, err := history.LoadBeliefs(file)
-		_ = file.Close()
-		if err != nil {
-			p.t.Errorf("%s: %v", file.Name(), err)
-		}
+		assert.NoError(p.t, err, c.dir)
 		all = append(all, beliefs...)
 	}
 	return all

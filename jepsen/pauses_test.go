@@ -27,9 +27,7 @@ var faultsBesidePauses = []string{"pause the leader", "kill the leader", "client
 // that checks fencing tokens must not lose updates. The unfenced resource must lose some: otherwise
 // no pause hit a critical moment and the run proves nothing.
 func TestPauses(t *testing.T) {
-	if *seed == 0 {
-		*seed = uint64(time.Now().UnixNano()) >> 12
-	}
+	chooseSeed()
 	t.Run("pauses", runPauses)
 }
 
@@ -41,9 +39,7 @@ func runPauses(t *testing.T) {
 	require.NoError(t, os.MkdirAll(dir, 0o700))
 	r, err := rig.New(dir, lockdBinary(t), 3)
 	require.NoError(t, err)
-	defer func() {
-		assert.NoError(t, r.Close())
-	}()
+	defer func() { assert.NoError(t, r.Close()) }()
 	faults, _ := possibleFaults(t, r)
 	if *only == "" {
 		faults = slices.DeleteFunc(faults, func(f rig.Fault) bool { return !slices.Contains(faultsBesidePauses, f.Name) })

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/harness"
 	"github.com/lockd-io/lockd/jepsen/rig"
 	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
@@ -101,16 +101,8 @@ func (l *loopbackNodes) Ready(ctx context.Context) error {
 func isReady(ctx context.Context, address string) bool {
 	ctx, done := context.WithTimeout(ctx, 2*time.Second)
 	defer done()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/readyz", nil)
-	if err != nil {
-		return false
-	}
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return false
-	}
-	response.Body.Close()
-	return response.StatusCode == http.StatusOK
+	_, err := harness.Get(ctx, "http://"+address+"/readyz")
+	return err == nil
 }
 
 func (l *loopbackNodes) Close() error {

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
@@ -66,10 +67,7 @@ func compareBeliefs(t *testing.T, dir string) string {
 	}
 	var all []history.Belief
 	for _, name := range files {
-		file, err := os.Open(name)
-		require.NoError(t, err)
-		beliefs, err := history.LoadBeliefs(file)
-		_ = file.Close()
+		beliefs, err := loadFile(name, history.LoadBeliefs)
 		require.NoError(t, err)
 		all = append(all, beliefs...)
 	}
@@ -95,20 +93,13 @@ func pauseRepeatedly(ctx context.Context, cmd *exec.Cmd, rng *rand.Rand) {
 				stopped, between = sessionTTL+upTo(sessionTTL/2), sessionTTL/4
 			}
 			err := cmd.Process.Signal(syscall.SIGSTOP)
-			sleep(ctx, stopped)
+			wait.For(ctx, nil, stopped)
 			if errors.Join(err, cmd.Process.Signal(syscall.SIGCONT)) != nil {
 				return // it has ended
 			}
-			if sleep(ctx, between); ctx.Err() != nil {
+			if wait.For(ctx, nil, between); ctx.Err() != nil {
 				return
 			}
 		}
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
 	}
 }

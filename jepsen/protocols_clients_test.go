@@ -4,11 +4,11 @@ package jepsen_test
 
 import (
 	"fmt"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A protocol is a workload whose clients talk to the nodes in another service's protocol.
@@ -41,11 +41,7 @@ func protocolOf(workload string) *protocol {
 // command builds the client program, which is a separate module, and returns its command line.
 func (p *protocol) command(t *testing.T, endpoints string, seed uint64, lasts time.Duration) []string {
 	t.Helper()
-	binary := filepath.Join(t.TempDir(), "clients")
-	if out, err := exec.Command("go", "build", "-C", "harness/compare/faults", "-o", binary,
-		".").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	binary := require.Build(t, "./faults", "-C", "harness/compare")
 	return append([]string{binary, "clients", "-addresses", endpoints, "-seed", fmt.Sprint(seed), "-time", lasts.String(),
 		"-clients", fmt.Sprint(protocolClients)}, p.arguments...)
 }

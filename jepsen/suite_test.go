@@ -7,7 +7,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"regexp"
@@ -90,11 +89,7 @@ func lockdBinary(t *testing.T) string {
 	if *lockd != "" {
 		return *lockd
 	}
-	binary := filepath.Join(t.TempDir(), "lockd")
-	if out, err := exec.Command("go", "build", "-o", binary, "../cmd/lockd").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	return binary
+	return require.Build(t, require.Lockd)
 }
 
 // possibleFaults returns the faults that -only selects and this host supports, and a message for

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,7 +18,6 @@ import (
 
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/rig"
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 )
@@ -106,10 +106,7 @@ func prepareTogether(t *testing.T, r *rig.Rig, dir string) error {
 // not recover.
 func (run *trial) startTogether() func(context.Context) clientResult {
 	t := run.t
-	binary := filepath.Join(t.TempDir(), "together")
-	if out, err := exec.Command("go", "build", "-o", binary, "./together").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	binary := require.Build(t, "./together")
 	args := []string{
 		binary, "-endpoints", run.rig.Endpoints(), "-names", strings.Join(togetherNames(), ","), "-lockd", run.binary,
 		"-time", lasts.String(),
@@ -169,7 +166,7 @@ func (run *trial) endEmbedded(clients *exec.Cmd) {
 func (run *trial) judgeTogether(story *history.Story, began time.Time) clientResult {
 	t := run.t
 	run.addFaults(story, began)
-	assert.NoError(t, saveStory(filepath.Join(run.dir, "story.json"), story))
+	saveFile(t, filepath.Join(run.dir, "story.json"), func(w io.Writer) error { return history.SaveStory(w, story) })
 	run.page.Holds, run.page.History = true, holdsOf(story, began)
 	got := clientResult{Verdict: verdict.Pass.String(), Began: began, Operations: len(story.Turns)}
 	for _, found := range verdict.Turns(story, togetherIdleMax) {
@@ -216,15 +213,6 @@ func holdsOf(story *history.Story, began time.Time) (h history.History) {
 		}
 	}
 	return h
-}
-
-func saveStory(name string, story *history.Story) error {
-	file, err := os.Create(name)
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	return history.SaveStory(file, story)
 }
 
 // turnsOf reports how many times each kind of client held a lock.

@@ -12,7 +12,6 @@ import (
 	"github.com/lockd-io/lockd/jepsen/report"
 	"github.com/lockd-io/lockd/jepsen/rig"
 	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 )
 
@@ -73,8 +72,5 @@ func (run *trial) writeReport() {
 		}
 	}
 	assert.NoError(t, err)
-	out, err := os.Create(filepath.Join(run.dir, "report.html"))
-	require.NoError(t, err)
-	defer out.Close()
-	assert.NoError(t, run.page.Write(out))
+	saveFile(t, filepath.Join(run.dir, "report.html"), run.page.Write)
 }

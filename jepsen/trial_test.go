@@ -84,9 +84,7 @@ func (run *trial) with(ctx context.Context, all *figures, disturb func(context.C
 	}
 	run.rig, err = rig.New(run.dir, run.binary, *nodeCount, flags...)
 	require.NoError(t, err)
-	defer func() {
-		assert.NoError(t, run.rig.Close())
-	}()
+	defer func() { assert.NoError(t, run.rig.Close()) }()
 	if s := settingOf(run.workload); s != nil {
 		require.NoError(t, s.prepare(t, run.rig, run.dir))
 	}

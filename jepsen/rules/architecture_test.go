@@ -161,6 +161,7 @@ var layers = []layer{
 	{5, "jepsen/systemtest/testsize", nil},
 	{5, "jepsen/systemtest/porttest", nil},
 	{45, "jepsen/systemtest/sessiontest", nil},
+	{45, "jepsen/systemtest/storetest", nil},
 	{5, "jepsen/systemtest/leaktest", []string{"go.uber.org/goleak"}},
 	{5, "fsm/story", []string{"github.com/cockroachdb/datadriven"}},
 	// For cluster operators.

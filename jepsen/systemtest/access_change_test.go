@@ -8,14 +8,12 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
-	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -26,21 +24,16 @@ import (
 func TestPolicyChangesUnderClients(t *testing.T) {
 	dir := t.TempDir()
 	token, policy := filepath.Join(dir, "token"), filepath.Join(dir, "policy.yaml")
-	hash, err := lockd(t.Context(), "token", token)
-	require.NoError(t, err)
+	hash := newToken(t, token)
 	allow := func(right string) {
 		t.Helper()
 		writeFile(t, policy+".new",
 			fmt.Sprintf("identities:\n  - name: app\n    tokens: [%s]\n    rules: [{prefix: app/, rights: [%s]}]\n",
-				strings.Fields(hash)[1], right))
+				hash, right))
 		require.NoError(t, os.Rename(policy+".new", policy))
 	}
 	allow("acquire")
-	port := porttest.Port(t)
-	address := fmt.Sprintf("127.0.0.1:%d", port)
-	awaitReady(t, start(t, exec.Command(binary, "serve", "--node-id", "n1", "--data-dir", filepath.Join(dir, "data"),
-		"--listen", address,
-		"--bootstrap-expect", "1", "--policy", policy)))
+	address := startNode(t, "--policy", policy).listen
 	client, err := lockapi.Open(t.Context(), "lockd://"+address+"?token-file="+token, lockapi.Options{})
 	require.NoError(t, err)
 	defer client.Close(t.Context())
@@ -51,17 +44,10 @@ func TestPolicyChangesUnderClients(t *testing.T) {
 
 	held, err := client.Mutex("app/held").Acquire(t.Context())
 	require.NoError(t, err)
-	try := func() error {
-		grant, err := client.Mutex("app/x").Acquire(t.Context())
-		if err == nil {
-			err = grant.Release(t.Context())
-		}
-		return err
-	}
 	for round, right := range []string{"acquire", "read", "acquire", "read"} {
 		allow(right)
 		require.Eventually(t, fmt.Sprintf("in round %d the client may %s", round, right), func() bool {
-			err := try()
+			err := cycle(t.Context(), client.Mutex("app/x").Acquire)
 			if err != nil && !errors.Is(err, lockapi.ErrForbidden) {
 				t.Fatalf("round %d: %v", round, err)
 			}

@@ -13,7 +13,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
@@ -24,23 +23,12 @@ func TestAccess(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	path := func(name string) string { return filepath.Join(dir, name) }
-	write := func(name, text string) {
-		t.Helper()
-		require.NoError(t, os.WriteFile(path(name), []byte(text), 0o600))
-	}
-	hash := func(name string) string {
-		t.Helper()
-		out, err := lockd(t.Context(), "token", path(name))
-		require.NoError(t, err)
-		return strings.Fields(out)[1]
-	}
+	hash := func(name string) string { return newToken(t, path(name)) }
 	const policy = "identities:\n  - name: app\n    tokens: [%s]\n    rules: [{prefix: app/, rights: [%s]}]\n" +
 		"  - name: ops\n    tokens: [%s]\n    rules: [{prefix: \"\", rights: [release, admin]}]\n"
-	write("policy.yaml", fmt.Sprintf(policy, hash("app"), "acquire", hash("ops")))
-	address := porttest.Address(t)
-	node := start(t, exec.Command(binary, "serve", "--node-id", "n1", "--data-dir", path("data"), "--listen", address,
-		"--bootstrap-expect", "1", "--policy", path("policy.yaml"), "--audit-log", path("audit.log")))
-	require.Eventually(t, "the node is ready", func() bool { return strings.Contains(node.out.String(), "ready ") })
+	writeFile(t, path("policy.yaml"), fmt.Sprintf(policy, hash("app"), "acquire", hash("ops")))
+	node := startNode(t, "--policy", path("policy.yaml"), "--audit-log", path("audit.log"))
+	address := node.listen
 
 	// token names the token file; "" sends none.
 	run := func(token string, args ...string) (code int, said string) {
@@ -58,9 +46,7 @@ func TestAccess(t *testing.T) {
 		}
 		return c.ProcessState.ExitCode(), string(out)
 	}
-	secret, err := os.ReadFile(path("app"))
-	require.NoError(t, err)
-	token := strings.TrimSpace(string(secret))
+	token := strings.TrimSpace(readFile(t, path("app")))
 	redis := []string{"redis-cli", "--no-auth-warning", "-p", address[len("127.0.0.1:"):]}
 	etcdctl := []string{"etcdctl", "--endpoints", address, "--command-timeout", "20s"}
 	keys := []string{"curl", "-s", "http://" + address + "/v3/kv/range", "-d", `{"key":"YXBwL3g="}`} // app/x
@@ -96,13 +82,13 @@ func TestAccess(t *testing.T) {
 		}
 	}
 
-	write("policy.yaml", fmt.Sprintf(policy, hash("app"), "read", hash("ops")))
+	writeFile(t, path("policy.yaml"), fmt.Sprintf(policy, hash("app"), "read", hash("ops")))
 	require.Eventually(t, "the new policy is in force", func() bool {
 		code, _ := run("app", binary, "run", "app/x", "--", "true")
 		return code == 77
 	})
-	write("policy.yaml", "identities:\n  - name: ap")
-	require.Eventually(t, "the bad policy is logged", func() bool { return strings.Contains(node.log.String(), "half written") })
+	writeFile(t, path("policy.yaml"), "identities:\n  - name: ap")
+	node.awaitLog(t, "half written")
 	if code, said := run("app", binary, "ls", "app/"); code != 0 {
 		t.Errorf("after a bad policy: %d\n%s", code, said)
 	}

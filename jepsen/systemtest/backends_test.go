@@ -42,11 +42,7 @@ func TestBackends(t *testing.T) {
 		"--listen-client-urls", "http://"+etcd, "--advertise-client-urls", "http://"+etcd,
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer).AwaitText(t,
 		"serving client traffic")
-	program := filepath.Join(t.TempDir(), "tour")
-	if out, err := exec.Command("go", "build", "-o", program,
-		"github.com/lockd-io/lockd/examples/tour").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	program := require.Build(t, "github.com/lockd-io/lockd/examples/tour")
 	var first string
 	table := "| URL | fair queues | fencing tokens | readers | semaphores | several at once | locks survive |\n" +
 		"|---|---|---|---|---|---|---|\n"

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -133,13 +132,11 @@ func (c *cluster) rejectedNode(key string) func(*testing.T) (string, string) {
 		if key != "" {
 			file := filepath.Join(t.TempDir(), "secret")
 			writeFile(t, file, key)
-			require.NoError(t, os.Chmod(file, 0o600))
 			args = append(args, "--gossip-key-file", file)
 		}
 		p := start(t, exec.Command(binary, args...))
 		line := awaitLine(t, p, "not a member yet", "the peer has a different cluster key")
-		var s status
-		require.Eventually(t, "the cluster's status", func() bool { return query(&s, "status", "--endpoints", c.endpoints()) == nil })
+		s := statusOf(t, c.endpoints())
 		if len(s.Nodes) != 3 {
 			t.Errorf("the cluster has now %+v", s.Nodes)
 		}

@@ -33,11 +33,9 @@ func stoppedNode(t *testing.T, port int) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "data")
 	p := start(t, exec.Command(binary, singleNode(dir, port)...))
-	awaitReady(t, p)
+	p.awaitReady(t)
 	p.signal(syscall.SIGTERM)
-	if code := p.wait(t); code != 0 {
-		t.Fatalf("exit %d:\n%s", code, p.log.String())
-	}
+	p.requireExit(t, 0)
 	return dir
 }
 
@@ -139,24 +137,19 @@ func badNodes(t *testing.T) []refusal {
 		}, "exit 1", `start it as "a"`},
 		{"a directory that is read-only", func(t *testing.T) (string, string) {
 			dir := stoppedNode(t, port)
-			must(t, "mount", "--bind", dir, dir)
-			defer must(t, "umount", dir)
-			must(t, "mount", "-o", "remount,ro,bind", dir)
+			require.Command(t, "mount", "--bind", dir, dir)
+			defer require.Command(t, "umount", dir)
+			require.Command(t, "mount", "-o", "remount,ro,bind", dir)
 			return command(singleNode(dir, port)...)(t)
 		}, "exit 1", "read-only"},
 		{"a disk that is full", func(t *testing.T) (string, string) {
-			dir := t.TempDir()
-			must(t, "mount", "-t", "tmpfs", "-o", "size=16k", "tmpfs", dir)
-			defer must(t, "umount", dir)
+			dir := mountTmpfs(t, "16k")
 			return command(singleNode(filepath.Join(dir, "data"), port)...)(t)
 		}, "exit 1", "free some space"},
 		{"a disk that becomes full", func(t *testing.T) (string, string) {
-			dir := t.TempDir()
-			// Room for one log segment, but not two.
-			must(t, "mount", "-t", "tmpfs", "-o", "size=20m", "tmpfs", dir)
-			defer must(t, "umount", dir)
+			dir := mountTmpfs(t, "20m") // room for one log segment, but not two
 			p := start(t, exec.Command(binary, singleNode(filepath.Join(dir, "data"), port, "--log-level", "warn")...))
-			awaitReady(t, p)
+			p.awaitReady(t)
 			fillLog(t, p, port, "until space is freed")
 			defer p.kill()
 			return fmt.Sprintf("running: %v", p.running()), p.log.String()
@@ -166,13 +159,13 @@ func badNodes(t *testing.T) []refusal {
 		{"a directory in use", func(t *testing.T) (string, string) {
 			dir := filepath.Join(t.TempDir(), "data")
 			p := start(t, exec.Command(binary, singleNode(dir, port)...))
-			awaitReady(t, p)
+			p.awaitReady(t)
 			defer p.kill()
 			return command(singleNode(dir, porttest.Port(t))...)(t)
 		}, "exit 1", "another process"},
 		{"a directory with other files", func(t *testing.T) (string, string) {
 			dir := t.TempDir()
-			must(t, "touch", filepath.Join(dir, "notes"))
+			require.Command(t, "touch", filepath.Join(dir, "notes"))
 			return command(singleNode(dir, port)...)(t)
 		}, "exit 1", `it contains "notes"`},
 		{"an unknown key", command("serve", "--config", config), "exit 64", `unknown key "listen-on"`},

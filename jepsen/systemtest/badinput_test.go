@@ -3,7 +3,6 @@
 package systemtest
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -35,7 +34,6 @@ func TestBadInput(t *testing.T) {
 	t.Parallel()
 	key := filepath.Join(t.TempDir(), "secret")
 	writeFile(t, key, "this cluster's, 0123456789")
-	require.NoError(t, os.Chmod(key, 0o600))
 	c := startCluster(t, "--gossip-key-file", key)
 	h := c.holdBefore(t)
 	var table strings.Builder
@@ -96,7 +94,7 @@ func (c *cluster) holdBefore(t *testing.T) *heldBefore {
 		args = append(args, name, "--", "sh", "-c", fmt.Sprintf("while [ ! -e %s ]; do sleep 0.1; done", done))
 		h.holders = append(h.holders, c.run(args...))
 		h.release = append(h.release, func() { writeFile(t, done, "") })
-		require.Eventually(t, name+" is held", func() bool { return len(c.show(name).Holders) == 1 })
+		c.awaitHolders(name, 1)
 		h.before[name] = c.show(name)
 	}
 	return h
@@ -114,10 +112,8 @@ func (h *heldBefore) check(t *testing.T) string {
 		probes = append(probes,
 			start(t, exec.Command(binary, "run", "--wait", "30s", "--endpoints", n.listen, "probe/"+n.id, "--", "true")))
 	}
-	for i, p := range probes {
-		if code := p.wait(t); code != 0 {
-			t.Errorf("%s grants no lock: exit %d: %s", h.c.nodes[i].id, code, p.log.String())
-		}
+	for _, p := range probes {
+		p.assertExit(t, 0)
 	}
 	var tokens []string
 	for _, name := range slices.Sorted(maps.Keys(h.before)) {
@@ -135,9 +131,7 @@ func (h *heldBefore) end(t *testing.T) {
 	t.Helper()
 	for i, p := range h.holders {
 		h.release[i]()
-		if code := p.wait(t); code != 0 {
-			t.Errorf("a holder exits %d:\n%s", code, p.log.String())
-		}
+		p.assertExit(t, 0)
 	}
 }
 
@@ -222,21 +216,12 @@ func badGrants(c *cluster) []refusal {
 	}
 }
 
-// client returns a client that is closed when the test ends.
-func (c *cluster) client(t *testing.T) *lockapi.Client {
-	t.Helper()
-	client, err := lockapi.Open(t.Context(), "lockd://"+c.endpoints(), lockapi.Options{})
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = client.Close(context.Background()) })
-	return client
-}
-
 // ended returns a grant whose MaxHold has passed. Its local lease lasts only half a second. If the
 // response takes longer, as on a busy host or during an election, the grant is lost immediately and
 // ended tries again.
 func (c *cluster) ended(t *testing.T) *lockapi.Grant {
 	t.Helper()
-	m := c.client(t).Mutex("fenced").WithMaxHold(1500 * time.Millisecond)
+	m := c.client(t, lockapi.Options{}).Mutex("fenced").WithMaxHold(1500 * time.Millisecond)
 	var g *lockapi.Grant
 	require.Eventually(t, "a grant whose response arrives in time", func() (inTime bool) {
 		var err error
@@ -258,7 +243,7 @@ func (c *cluster) releaseEnded(t *testing.T) (string, string) {
 }
 
 func (c *cluster) releaseTwice(t *testing.T) (string, string) {
-	g, err := c.client(t).Mutex("twice").Acquire(t.Context())
+	g, err := c.client(t, lockapi.Options{}).Mutex("twice").Acquire(t.Context())
 	require.NoError(t, err)
 	require.NoError(t, g.Release(t.Context()))
 	if err := g.Release(t.Context()); err != nil {
@@ -279,9 +264,7 @@ func (c *cluster) staleToken(t *testing.T) (string, string) {
 	early := c.ended(t)
 	successor := exec.Command(binary, "run", "--endpoints", c.endpoints(), "fenced", "--", "sh", "-c", resource)
 	successor.Env = append(os.Environ(), "SEEN="+seen)
-	if code := start(t, successor).wait(t); code != 0 {
-		t.Fatalf("the successor cannot write: exit %d", code)
-	}
+	start(t, successor).requireExit(t, 0)
 	written := readFile(t, seen)
 	late := exec.Command("sh", "-c", resource)
 	late.Env = append(os.Environ(), "SEEN="+seen, "LOCKD_TOKEN="+early.Token.String())

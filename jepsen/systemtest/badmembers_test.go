@@ -4,7 +4,6 @@ package systemtest
 
 import (
 	"fmt"
-	"path/filepath"
 	"testing"
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
@@ -60,11 +59,8 @@ func (c *cluster) unchanged(try func(*testing.T) (string, string)) func(*testing
 // withoutLeader sends a change to a node that is still waiting for its peers.
 func withoutLeader(address string) func(*testing.T) (string, string) {
 	return func(t *testing.T) (string, string) {
-		n := &node{t: t, id: "n1", listen: address,
-			args: []string{"--node-id", "n1", "--data-dir", filepath.Join(t.TempDir(), "data"),
-				"--listen", address, "--join", "127.0.0.1:1", "--bootstrap-expect", "3"}}
-		n.boot()
-		require.Eventually(t, "it responds", func() bool { return query(new(status), "status", "--endpoints", address) == nil })
+		newNode(t, "n1", address, "--join", "127.0.0.1:1", "--bootstrap-expect", "3").boot()
+		statusOf(t, address)
 		return command("members", "--endpoints", address, "--timeout", "5s", "remove", "n2")(t)
 	}
 }

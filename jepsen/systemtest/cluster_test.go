@@ -4,11 +4,15 @@ package systemtest
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
@@ -30,12 +34,32 @@ type node struct {
 	logs    []*logtest.Buffer // of all its processes
 }
 
+// newNode returns a node that is not started, with an empty data directory.
+func newNode(t *testing.T, id, listen string, flags ...string) *node {
+	args := []string{"--node-id", id, "--data-dir", filepath.Join(t.TempDir(), id), "--listen", listen}
+	return &node{t: t, id: id, listen: listen, args: append(args, flags...)}
+}
+
 // boot starts the node.
 func (n *node) boot() {
 	n.t.Helper()
 	args := append(append(append([]string{}, n.prefix...), cmp.Or(n.program, binary), "serve"), n.args...)
 	n.process = start(n.t, exec.Command(args[0], args[1:]...))
 	n.logs = append(n.logs, &n.process.log)
+}
+
+// start starts the node and waits until it is ready.
+func (n *node) start() {
+	n.t.Helper()
+	n.boot()
+	n.awaitReady(n.t)
+}
+
+// terminate stops the node gracefully.
+func (n *node) terminate() {
+	n.t.Helper()
+	n.signal(syscall.SIGTERM)
+	n.requireExit(n.t, 0)
 }
 
 // logged counts the occurrences of text in the logs of all its processes.
@@ -59,11 +83,8 @@ func prepareCluster(t *testing.T, flags ...string) *cluster {
 	c := &cluster{t: t}
 	addresses := porttest.Addresses(t, 3)
 	for i, address := range addresses {
-		id := fmt.Sprintf("n%d", i+1)
-		n := &node{t: t, id: id, listen: address, args: append([]string{
-			"--node-id", id, "--data-dir", filepath.Join(t.TempDir(), id), "--listen", address,
-			"--join", strings.Join(addresses, ","), "--bootstrap-expect", "3",
-		}, flags...)}
+		n := newNode(t, fmt.Sprint("n", i+1), address, "--join", strings.Join(addresses, ","), "--bootstrap-expect", "3")
+		n.args = append(n.args, flags...)
 		c.nodes = append(c.nodes, n)
 	}
 	return c
@@ -73,18 +94,43 @@ func prepareCluster(t *testing.T, flags ...string) *cluster {
 func startCluster(t *testing.T, flags ...string) *cluster {
 	t.Helper()
 	c := prepareCluster(t, flags...)
-	c.bootAll()
+	c.start()
+	return c
+}
+
+func (c *cluster) bootAll() {
 	for _, n := range c.nodes {
-		awaitReady(t, n.process)
+		n.boot()
 	}
-	t.Cleanup(func() {
-		if t.Failed() {
+}
+
+// start starts all nodes and waits until they are ready. If the test fails, it shows their logs.
+func (c *cluster) start() {
+	c.t.Helper()
+	c.bootAll()
+	c.t.Cleanup(func() {
+		if c.t.Failed() {
 			for _, n := range c.nodes {
-				t.Logf("%s said at the end:\n%s", n.id, tail(n.log.String(), 30))
+				c.t.Logf("%s said at the end:\n%s", n.id, tail(n.log.String(), 30))
 			}
 		}
 	})
-	return c
+	for _, n := range c.nodes {
+		n.awaitReady(c.t)
+	}
+}
+
+func (c *cluster) signalAll(s syscall.Signal) {
+	for _, n := range c.nodes {
+		n.signal(s)
+	}
+}
+
+func (c *cluster) killAll() {
+	c.signalAll(syscall.SIGKILL)
+	for _, n := range c.nodes {
+		n.kill()
+	}
 }
 
 func (c *cluster) endpoints() string {
@@ -121,15 +167,18 @@ func (c *cluster) leader() *node {
 }
 
 // followers returns the nodes that do not lead.
-func (c *cluster) followers() []*node {
-	leader := c.leader()
-	var all []*node
-	for _, n := range c.nodes {
-		if n != leader {
-			all = append(all, n)
-		}
-	}
-	return all
+func (c *cluster) followers() []*node { return c.without(c.leader()).nodes }
+
+// without returns a view of the cluster that omits a node.
+func (c *cluster) without(n *node) *cluster {
+	return &cluster{t: c.t, nodes: slices.DeleteFunc(slices.Clone(c.nodes), func(o *node) bool { return o == n })}
+}
+
+// statusOf waits until one of the endpoints responds, and returns its status.
+func statusOf(t *testing.T, endpoints string) (s status) {
+	t.Helper()
+	require.Eventually(t, "a status", func() bool { return query(&s, "status", "--endpoints", endpoints) == nil })
+	return s
 }
 
 func (c *cluster) show(name string) lockState {
@@ -142,16 +191,42 @@ func (c *cluster) show(name string) lockState {
 	return s
 }
 
+func (c *cluster) awaitHolders(name string, n int) {
+	c.t.Helper()
+	require.Eventually(c.t, fmt.Sprint(n, " holders of ", name), func() bool { return len(c.show(name).Holders) == n })
+}
+
+func (c *cluster) awaitWaiters(name string, n int) {
+	c.t.Helper()
+	require.Eventually(c.t, fmt.Sprint(n, " waiters for ", name), func() bool { return len(c.show(name).Waiters) == n })
+}
+
+// client returns a client of the cluster, which is closed when the test ends.
+func (c *cluster) client(t *testing.T, o lockapi.Options) *lockapi.Client {
+	t.Helper()
+	client, err := lockapi.Open(t.Context(), "lockd://"+c.endpoints(), o)
+	require.NoError(t, err)
+	t.Cleanup(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second) // the nodes might be down
+		defer cancel()
+		_ = client.Close(ctx)
+	})
+	return client
+}
+
+// cycle acquires and releases a lock.
+func cycle(ctx context.Context, acquire func(context.Context) (*lockapi.Grant, error)) error {
+	grant, err := acquire(ctx)
+	if err != nil {
+		return err
+	}
+	return grant.Release(ctx)
+}
+
 // run starts `lockd run` with these flags, name and command.
 func (c *cluster) run(args ...string) *process {
 	c.t.Helper()
 	return start(c.t, exec.Command(binary, append([]string{"run", "--endpoints", c.endpoints()}, args...)...))
-}
-
-// awaitReady waits until a node reports that it is ready.
-func awaitReady(t *testing.T, node *process) {
-	t.Helper()
-	require.Eventually(t, "the node is ready", func() bool { return strings.Contains(node.out.String(), "ready node=") })
 }
 
 // longNames returns the maximum number of names for an acquire, each of maximum length.

@@ -3,6 +3,7 @@
 package systemtest
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -84,22 +85,16 @@ func installedSnapshot(t *testing.T) trial {
 func resets(t *testing.T) trial {
 	c := startCluster(t)
 	through := ""
-	var proxies []*proxy
+	var count atomic.Int64
 	for _, n := range c.nodes {
-		p := startProxy(t, n.listen, 300*time.Millisecond)
-		proxies = append(proxies, p)
-		through += "," + p.address()
+		through += "," + startProxy(t, n.listen, 300*time.Millisecond, &count)
 	}
 	return trial{
 		c: c, clientFlags: []string{"--backend", "lockd://" + through[1:] + "?spread=1"},
 		faults: func(progress func() int) { killLeaderTwice(c, progress) },
 		after: func() {
-			count := 0
-			for _, p := range proxies {
-				count += p.resetCount()
-			}
-			t.Logf("%d connections were reset", count)
-			if count == 0 {
+			t.Logf("%d connections were reset", count.Load())
+			if count.Load() == 0 {
 				t.Error("no connection was reset: the test tested nothing")
 			}
 		},

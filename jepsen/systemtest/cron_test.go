@@ -36,7 +36,7 @@ func TestCronOnSeveralHosts(t *testing.T) {
 	}
 	const backup = "backup"
 	dies := c.run("--ttl", "500ms", "--at-least", "1h", backup, "--", "sleep", "600")
-	require.Eventually(t, "it holds "+backup, func() bool { return len(c.show(backup).Holders) == 1 })
+	c.awaitHolders(backup, 1)
 	dies.kill()
 	require.Eventually(t, "its session to end", func() bool {
 		h := c.show(backup).Holders

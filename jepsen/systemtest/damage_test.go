@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
@@ -24,11 +23,7 @@ func TestDamagedNode(t *testing.T) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 		defer cancel()
-		grant, err := client.Mutex("n").Acquire(ctx)
-		if err == nil {
-			err = grant.Release(ctx)
-		}
-		require.NoError(t, err)
+		require.NoError(t, cycle(ctx, client.Mutex("n").Acquire))
 	}
 	lock()
 	require.Eventually(t, "the node has two snapshots", func() bool {
@@ -36,10 +31,7 @@ func TestDamagedNode(t *testing.T) {
 		found, err := filepath.Glob(filepath.Join(bad.dataDir(), "snapshots", "*[0-9]"))
 		return err == nil && len(found) == 2
 	})
-	bad.signal(syscall.SIGTERM)
-	if code := bad.wait(t); code != 0 {
-		t.Fatalf("exit %d", code)
-	}
+	bad.terminate()
 	flip := func(at int) func([]byte) []byte {
 		return func(b []byte) []byte { b[at] ^= 4; return b }
 	}
@@ -90,16 +82,13 @@ func TestDamagedNode(t *testing.T) {
 		})
 	}
 	bad.boot() // everything is as it was
-	awaitReady(t, bad.process)
+	bad.awaitReady(t)
 	lock()
-	bad.signal(syscall.SIGTERM)
-	if code := bad.wait(t); code != 0 {
-		t.Fatalf("exit %d", code)
-	}
+	bad.terminate()
 	// Recover the node as the error messages advise.
 	require.NoError(t, os.RemoveAll(bad.dataDir()))
 	bad.boot()
 	c.members("replace", bad.id, bad.id, bad.listen)
-	awaitReady(t, bad.process)
+	bad.awaitReady(t)
 	lock()
 }

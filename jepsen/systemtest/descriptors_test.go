@@ -9,7 +9,6 @@ import (
 	"net"
 	"path/filepath"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -28,7 +27,7 @@ func TestFewDescriptors(t *testing.T) {
 	}
 	c.bootAll()
 	for _, n := range c.nodes {
-		awaitReady(t, n.process)
+		n.awaitReady(t)
 		if n.logged("the open file limit restricts") != 1 {
 			t.Errorf("%s did not log its low open file limit", n.id)
 		}
@@ -37,18 +36,12 @@ func TestFewDescriptors(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 3*waitTimeout)
 	defer cancel()
-	client, err := lockapi.Open(ctx, "lockd://"+c.endpoints(), lockapi.Options{TTL: time.Minute})
-	require.NoError(t, err)
-	defer client.Close(ctx)
+	client := c.client(t, lockapi.Options{TTL: time.Minute})
 	names := longNames("")
 	write := func(what string, met func() bool) {
 		t.Helper()
 		for !met() {
-			g, err := client.All(names...).Acquire(ctx)
-			if err == nil {
-				err = g.Release(ctx)
-			}
-			if err != nil {
+			if err := cycle(ctx, client.All(names...).Acquire); err != nil {
 				t.Fatalf("before %s: %v", what, err)
 			}
 			for _, n := range c.nodes {
@@ -72,12 +65,8 @@ func TestFewDescriptors(t *testing.T) {
 	}
 	write("the third segment", segment(3))
 	again := c.nodes[2]
-	again.signal(syscall.SIGTERM)
-	if code := again.wait(t); code != 0 {
-		t.Fatalf("exit %d:\n%s", code, tail(again.log.String(), 5))
-	}
-	again.boot()
-	awaitReady(t, again.process)
+	again.terminate()
+	again.start()
 	write("the fifth segment", segment(5))
 	if out, err := lockd(ctx, "run", "--endpoints", c.endpoints(), "x", "--", "echo", "in"); err != nil || out != "in\n" {
 		t.Errorf("a new client: %q, %v", out, err)

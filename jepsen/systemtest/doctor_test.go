@@ -49,8 +49,7 @@ func TestDoctor(t *testing.T) {
 	again := func(n *node) {
 		n.signal(syscall.SIGTERM)
 		n.wait(t)
-		n.boot()
-		awaitReady(t, n.process)
+		n.start()
 	}
 	for _, n := range c.nodes { // the test's own limit might be lower
 		n.prefix = []string{"sh", "-c", `ulimit -n 20000 && exec "$0" "$@"`}
@@ -78,10 +77,9 @@ func TestDoctor(t *testing.T) {
 	three.signal(syscall.SIGTERM)
 	three.wait(t)
 	await("a node that is down", "certificate n1", "down", "policy", "open-files n2")
-	must(t, "cp", "-a", three.dataDir(), disk.dir)
+	require.Command(t, "cp", "-a", three.dataDir(), disk.dir)
 	three.flag("--data-dir", filepath.Join(disk.dir, filepath.Base(three.dataDir())))
-	three.boot()
-	awaitReady(t, three.process)
+	three.start()
 	giveBack := eatDisk(t, disk.dir)
 	await("a full disk", "disk n3", "certificate n1", "policy", "open-files n2")
 	giveBack()

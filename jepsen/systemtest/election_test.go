@@ -31,7 +31,7 @@ func holdLocks(c *cluster, n int) *heldLocks {
 		name := fmt.Sprintf("kept%d", i)
 		holder, _, release := c.holdingRun(name, electionTTL.String())
 		waiter := c.run("--ttl", electionTTL.String(), name, "--", "true")
-		require.Eventually(c.t, "a client waits for "+name, func() bool { return len(c.show(name).Waiters) == 1 })
+		c.awaitWaiters(name, 1)
 		k.names, k.before = append(k.names, name), append(k.before, c.show(name))
 		k.holders, k.waiters, k.release = append(k.holders, holder), append(k.waiters, waiter), append(k.release, release)
 	}
@@ -52,9 +52,7 @@ func (k *heldLocks) check() {
 	}
 	for i := range k.names {
 		for _, p := range []*process{k.holders[i], k.waiters[i]} {
-			if code := p.wait(t); code != 0 {
-				t.Errorf("%v exits %d:\n%s", p.cmd.Args, code, p.log.String())
-			}
+			p.assertExit(t, 0)
 		}
 	}
 }
@@ -83,19 +81,12 @@ func TestStoppedLeaderCostsNoSession(t *testing.T) {
 	c := startCluster(t)
 	k := holdLocks(c, 6)
 	leader := c.leader()
-	var others []string
-	for _, n := range c.nodes {
-		if n != leader {
-			others = append(others, n.listen)
-		}
-	}
+	others := c.without(leader).nodes
 	leader.signal(syscall.SIGSTOP)
 	stopped := time.Now()
 	worked := 0
 	for ; time.Since(stopped) < electionTTL*3/2; worked++ {
-		if code := c.run("--endpoints", others[worked%2], "work", "--", "true").wait(t); code != 0 {
-			t.Errorf("a run while the leader is stopped exits %d", code)
-		}
+		c.run("--endpoints", others[worked%2].listen, "work", "--", "true").assertExit(t, 0)
 	}
 	leader.signal(syscall.SIGCONT)
 	require.Eventually(t, leader.id+" follows", func() bool {
@@ -116,7 +107,7 @@ func TestTTLAcrossElection(t *testing.T) {
 		holder, _, _ := c.holdingRun(name, ttl.String())
 		file := filepath.Join(t.TempDir(), "granted")
 		next := c.run(name, "--", "sh", "-c", "date +%s%N > "+file)
-		require.Eventually(t, "the next one waits", func() bool { return len(c.show(name).Waiters) == 1 })
+		c.awaitWaiters(name, 1)
 		holder.signal(syscall.SIGSTOP)
 		var asked time.Time
 		var left time.Duration

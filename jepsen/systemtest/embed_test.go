@@ -17,11 +17,7 @@ import (
 // under a lock.
 func TestEmbeddedNodes(t *testing.T) {
 	dir := t.TempDir()
-	program := filepath.Join(dir, "embed")
-	build := exec.Command("go", "build", "-o", program, "github.com/lockd-io/lockd/examples/embed")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	program := require.Build(t, "github.com/lockd-io/lockd/examples/embed")
 	addresses := porttest.Addresses(t, 3)
 	file := filepath.Join(dir, "counter")
 	writeFile(t, file, "0")

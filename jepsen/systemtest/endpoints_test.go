@@ -13,17 +13,13 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // startSingleNode starts a single-node cluster and waits until it is ready.
 func startSingleNode(t *testing.T, address string, flags ...string) *node {
 	t.Helper()
-	n := &node{t: t, id: "n1", listen: address,
-		args: append([]string{"--node-id", "n1", "--data-dir", filepath.Join(t.TempDir(), "data"),
-			"--listen", address, "--bootstrap-expect", "1", "--heartbeat-timeout", "200ms"}, flags...)}
-	n.boot()
-	awaitReady(t, n.process)
+	n := newNode(t, "n1", address, append(flags, "--bootstrap-expect", "1", "--heartbeat-timeout", "200ms")...)
+	n.start()
 	return n
 }
 
@@ -34,8 +30,7 @@ func TestEndpointsOfSeveralClusters(t *testing.T) {
 	var ids []string
 	for range 3 {
 		n := startSingleNode(t, porttest.Address(t))
-		var s status
-		require.Eventually(t, "its status", func() bool { return query(&s, "status", "--endpoints", n.listen) == nil })
+		s := statusOf(t, n.listen)
 		c.nodes, ids = append(c.nodes, n), append(ids, s.ClusterID)
 	}
 	inside := filepath.Join(t.TempDir(), "inside")
@@ -46,9 +41,7 @@ func TestEndpointsOfSeveralClusters(t *testing.T) {
 			clients = append(clients, c.run("x", "--", "sh", "-c", "echo in >> "+inside+"; sleep 1"))
 		}
 		for _, p := range clients {
-			if code := p.wait(t); code != 64 {
-				t.Errorf("exits %d: %s", code, p.log.String())
-			}
+			p.assertExit(t, 64)
 			for _, id := range ids {
 				if !strings.Contains(p.log.String(), id) {
 					t.Errorf("does not name cluster %s: %s", id, p.log.String())
@@ -71,9 +64,6 @@ func TestEndpointsOfSeveralClusters(t *testing.T) {
 // nodes fall back to another.
 func TestNameWithAnUnresponsiveAddress(t *testing.T) {
 	w := newNetwork(t, 5)
-	dir := t.TempDir()
-	key := filepath.Join(dir, "key")
-	writeFile(t, key, "0123456789abcdef0123456789abcdef\n")
 	// Hosts 1 to 3 are the cluster, 4 drops all packets, and 5 has the clients.
 	several := "127.0.0.1 localhost\n"
 	for _, i := range []int{4, 1, 2, 3} {
@@ -83,23 +73,14 @@ func TestNameWithAnUnresponsiveAddress(t *testing.T) {
 	w.rules(4, "table inet silent {\n chain in { type filter hook input priority 0; policy drop;\n }\n}\n")
 	c := &cluster{t: t}
 	for i := 1; i <= 3; i++ {
-		id := fmt.Sprintf("n%d", i)
-		c.nodes = append(c.nodes, &node{t: t, id: id, prefix: w.in(i), listen: w.address(i) + ":7600", args: []string{
-			"--node-id", id, "--data-dir", filepath.Join(dir, id), "--listen", w.address(i) + ":7600", "--insecure",
-			"--gossip-key-file", key, "--join", "several.lk:7600", "--bootstrap-expect", "3",
-		}})
+		c.nodes = append(c.nodes, w.node(i, "--join", "several.lk:7600"))
 	}
-	c.bootAll()
-	for _, n := range c.nodes {
-		awaitReady(t, n.process)
-	}
+	c.start()
 	first := token(t, "several.lk:7600", w.in(5)...)
 	c.nodes[0].signal(syscall.SIGSTOP) // the second address, and perhaps the leader
 	second := token(t, "several.lk:7600", w.in(5)...)
 	p := startIn(t, w.in(5), "status", "--endpoints", "several.lk:7600")
-	if code := p.wait(t); code != 0 {
-		t.Errorf("status exits %d: %s", code, p.log.String())
-	}
+	p.assertExit(t, 0)
 	if first >= second {
 		t.Errorf("tokens %d and %d", first, second)
 	}
@@ -115,14 +96,10 @@ func TestEndpointsOfIPv6(t *testing.T) {
 	} {
 		token(t, endpoints)
 		p := startIn(t, nil, "run", "--backend", "lockd://"+endpoints, "y", "--", "true")
-		if code := p.wait(t); code != 0 {
-			t.Errorf("--backend lockd://%s: exits %d: %s", endpoints, code, p.log.String())
-		}
+		p.assertExit(t, 0)
 		look := exec.Command(binary, "ls")
 		look.Env = append(os.Environ(), "LOCKD_ENDPOINTS="+endpoints)
 		p = start(t, look)
-		if code := p.wait(t); code != 0 {
-			t.Errorf("LOCKD_ENDPOINTS=%s: exits %d: %s", endpoints, code, p.log.String())
-		}
+		p.assertExit(t, 0)
 	}
 }

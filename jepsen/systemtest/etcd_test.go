@@ -21,12 +21,8 @@ import (
 // startNode starts a single-node cluster.
 func startNode(t *testing.T, flags ...string) *node {
 	t.Helper()
-	n := &node{t: t, id: "n1", listen: porttest.Address(t)}
-	n.args = append([]string{
-		"--node-id", n.id, "--data-dir", filepath.Join(t.TempDir(), n.id), "--listen", n.listen, "--bootstrap-expect", "1",
-	}, flags...)
-	n.boot()
-	awaitReady(t, n.process)
+	n := newNode(t, "n1", porttest.Address(t), append(flags, "--bootstrap-expect", "1")...)
+	n.start()
 	return n
 }
 
@@ -96,11 +92,8 @@ func twoClients(t *testing.T) (flags []string, alice, bob string) {
 	dir := t.TempDir()
 	client := func(name string) (hash, header string) {
 		file := filepath.Join(dir, name)
-		out, err := lockd(t.Context(), "token", file)
-		require.NoError(t, err)
-		token, err := os.ReadFile(file)
-		require.NoError(t, err)
-		return strings.Fields(out)[1], "Authorization: Bearer " + strings.TrimSpace(string(token))
+		hash = newToken(t, file)
+		return hash, "Authorization: Bearer " + strings.TrimSpace(readFile(t, file))
 	}
 	hashOfAlice, alice := client("alice")
 	hashOfBob, bob := client("bob")
@@ -195,7 +188,7 @@ func TestEtcdRightsAtANodeThatIsBehind(t *testing.T) {
 	}
 	asked := start(t, exec.Command("curl",
 		append([]string{"-v"}, curlArgs(behind, "/v3/lease/revoke", fmt.Sprintf(`{"ID":%q}`, lease), bob)...)...))
-	require.Eventually(t, "bob's request is sent", func() bool { return strings.Contains(asked.log.String(), "> POST") })
+	asked.awaitLog(t, "> POST")
 	behind.signal(syscall.SIGCONT)
 	if asked.wait(t); strings.HasSuffix(asked.out.String(), "#200") {
 		t.Errorf("bob ends the lease of alice: %s", asked.out.String())

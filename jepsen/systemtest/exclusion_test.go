@@ -150,9 +150,7 @@ func TestTerminalExclusion(t *testing.T) {
 		next := r.startNext()
 		c.Type(console.CtrlZ)
 		c.Await("Stopped")
-		if code := next.wait(r.T); code != 0 {
-			r.Errorf("the next one exits %d", code)
-		}
+		next.assertExit(r.T, 0)
 		c.Type("fg\n")
 		r.await("the lock is free", func() bool { return len(r.c.show(r.name()).Holders) == 0 })
 	})
@@ -175,9 +173,7 @@ func (r *overlapRound) pager(c *console.Console, runner string) {
 	}
 	c.Type("q")
 	c.Type(console.CtrlC)
-	if code := next.wait(r.T); code != 0 {
-		r.Errorf("the next one exits %d", code)
-	}
+	next.assertExit(r.T, 0)
 }
 
 // A signal ends a command whose children ignore it. The lock is released only after all of them
@@ -199,9 +195,7 @@ func TestSignalExclusion(t *testing.T) {
 		r.await("the next one waits", func() bool { return len(r.c.show(r.name()).Waiters) == 1 })
 		holder.signal(sig)
 		holder.signal(unix.SIGCONT) // in case the command is stopped
-		if code := next.wait(r.T); code != 0 {
-			r.Errorf("the next one exits %d", code)
-		}
+		next.assertExit(r.T, 0)
 		if code := holder.wait(r.T); code != 128+int(sig) && code != 0 {
 			r.Errorf("%v: the holder exits %d:\n%s", sig, code, holder.log.String())
 		}
@@ -224,14 +218,10 @@ func TestRunnerExclusion(t *testing.T) {
 		} else {
 			holder.signal(unix.SIGKILL)
 		}
-		if code := next.wait(r.T); code != 0 {
-			r.Errorf("the next one exits %d", code)
-		}
+		next.assertExit(r.T, 0)
 		if stopped {
 			holder.signal(unix.SIGCONT)
-			if code := holder.wait(r.T); code != 74 {
-				r.Errorf("the holder exits %d:\n%s", code, holder.log.String())
-			}
+			holder.assertExit(r.T, 74)
 		}
 	})
 }
@@ -274,9 +264,7 @@ func TestSetUIDExclusion(t *testing.T) {
 			command := r.command()
 			next := r.startNext()
 			holder.signal(unix.SIGKILL)
-			if code := next.wait(r.T); code != 0 {
-				r.Errorf("the next one exits %d", code)
-			}
+			next.assertExit(r.T, 0)
 			r.await("the command is gone", func() bool { return unix.Kill(command, 0) != nil }) // reaping can lag
 			return
 		}
@@ -293,12 +281,8 @@ func TestSetUIDExclusion(t *testing.T) {
 			r.Errorf("the command runs, %+v", s)
 		}
 		_ = unix.Kill(-command, unix.SIGKILL) // as root
-		if code := next.wait(r.T); code != 0 {
-			r.Errorf("the next one exits %d", code)
-		}
-		if code := holder.wait(r.T); code != 128+int(unix.SIGKILL) {
-			r.Errorf("the holder exits %d", code)
-		}
+		next.assertExit(r.T, 0)
+		holder.assertExit(r.T, 128+int(unix.SIGKILL))
 		if text := holder.log.String(); !strings.Contains(text, "warning: ") || !strings.Contains(text, "is set-uid") {
 			r.Errorf("it was not warned:\n%s", text)
 		}

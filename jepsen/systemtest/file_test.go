@@ -3,7 +3,6 @@
 package systemtest
 
 import (
-	"encoding/json"
 	"os"
 	"strconv"
 	"strings"
@@ -21,8 +20,6 @@ func writeFile(t *testing.T, path, text string) {
 	t.Helper()
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 }
-
-func decode(text []byte, into any) error { return json.Unmarshal(text, into) }
 
 func tail(text string, lines int) string {
 	all := strings.Split(text, "\n")

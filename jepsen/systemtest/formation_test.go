@@ -3,6 +3,7 @@
 package systemtest
 
 import (
+	"encoding/json"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -21,31 +22,24 @@ type network struct {
 	hosts  int
 }
 
-func must(t *testing.T, args ...string) {
-	t.Helper()
-	if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v\n%s", strings.Join(args, " "), err, out)
-	}
-}
-
 func newNetwork(t *testing.T, hosts int) *network {
 	t.Helper()
 	w := &network{t: t, prefix: fmt.Sprintf("lk%d", time.Now().UnixNano()%100000), hosts: hosts}
 	bridge := w.prefix + "b"
 	// The bridge has its own namespace, so the host's network is untouched.
-	must(t, "ip", "netns", "add", bridge)
-	t.Cleanup(func() { must(t, "ip", "netns", "del", bridge) })
-	must(t, "ip", "-n", bridge, "link", "add", "br0", "type", "bridge")
-	must(t, "ip", "-n", bridge, "link", "set", "br0", "up")
+	require.Command(t, "ip", "netns", "add", bridge)
+	t.Cleanup(func() { require.Command(t, "ip", "netns", "del", bridge) })
+	require.Command(t, "ip", "-n", bridge, "link", "add", "br0", "type", "bridge")
+	require.Command(t, "ip", "-n", bridge, "link", "set", "br0", "up")
 	for i := 1; i <= hosts; i++ {
 		ns, outer := w.host(i), fmt.Sprintf("p%d", i)
-		must(t, "ip", "netns", "add", ns)
-		t.Cleanup(func() { must(t, "ip", "netns", "del", ns) })
-		must(t, "ip", "-n", ns, "link", "add", "eth0", "type", "veth", "peer", "name", outer, "netns", bridge)
-		must(t, "ip", "-n", bridge, "link", "set", outer, "master", "br0", "up")
-		must(t, "ip", "-n", ns, "addr", "add", w.address(i)+"/24", "dev", "eth0")
-		must(t, "ip", "-n", ns, "link", "set", "eth0", "up")
-		must(t, "ip", "-n", ns, "link", "set", "lo", "up")
+		require.Command(t, "ip", "netns", "add", ns)
+		t.Cleanup(func() { require.Command(t, "ip", "netns", "del", ns) })
+		require.Command(t, "ip", "-n", ns, "link", "add", "eth0", "type", "veth", "peer", "name", outer, "netns", bridge)
+		require.Command(t, "ip", "-n", bridge, "link", "set", outer, "master", "br0", "up")
+		require.Command(t, "ip", "-n", ns, "addr", "add", w.address(i)+"/24", "dev", "eth0")
+		require.Command(t, "ip", "-n", ns, "link", "set", "eth0", "up")
+		require.Command(t, "ip", "-n", ns, "link", "set", "lo", "up")
 	}
 	return w
 }
@@ -96,9 +90,6 @@ func (w *network) rules(i int, text string) {
 func TestFormationInSplitViews(t *testing.T) {
 	t.Parallel()
 	w := newNetwork(t, 4)
-	dir := t.TempDir()
-	key := filepath.Join(dir, "key")
-	writeFile(t, key, "0123456789abcdef0123456789abcdef\n")
 	at := func(i int) string { return w.address(i) + ":7600" }
 	views := map[int][]int{1: {1, 2, 3}, 2: {1, 2, 3}, 3: {2, 3, 4}, 4: {2, 3, 4}}
 	w.partition([]int{1, 2}, []int{3, 4})
@@ -108,11 +99,7 @@ func TestFormationInSplitViews(t *testing.T) {
 		for _, k := range views[i] {
 			joins = append(joins, at(k))
 		}
-		id := fmt.Sprintf("n%d", i)
-		n := &node{t: t, id: id, listen: at(i), prefix: w.in(i), args: []string{
-			"--node-id", id, "--data-dir", filepath.Join(dir, id), "--listen", at(i), "--insecure",
-			"--gossip-key-file", key, "--join", strings.Join(joins, ","), "--bootstrap-expect", "3",
-		}}
+		n := w.node(i, "--join", strings.Join(joins, ","))
 		nodes = append(nodes, n)
 		n.boot()
 	}
@@ -120,7 +107,7 @@ func TestFormationInSplitViews(t *testing.T) {
 		args := append(w.in(i), binary, "status", "--json", "--endpoints", at(i))
 		out, err := exec.Command("timeout", append([]string{"2"}, args...)...).Output()
 		if err == nil {
-			err = decode(out, &s)
+			err = json.Unmarshal(out, &s)
 		}
 		return s, err
 	}
@@ -166,9 +153,7 @@ func largest(counts map[string]int) (largest int) {
 // entry.
 func TestBootstrapNodeAloneGrantsNothing(t *testing.T) {
 	c := prepareCluster(t)
-	for _, n := range c.nodes {
-		n.boot()
-	}
+	c.bootAll()
 	founder, others := c.nodes[0], c.nodes[1:]
 	require.Eventually(t, "n1 bootstraps the cluster", func() bool { return founder.logged("bootstrapping a cluster") > 0 })
 	for _, n := range others {
@@ -183,7 +168,15 @@ func TestBootstrapNodeAloneGrantsNothing(t *testing.T) {
 	for _, n := range others {
 		n.boot()
 	}
-	if code := c.run("early", "--", "true").wait(t); code != 0 {
-		t.Errorf("a run exits %d with all nodes back", code)
-	}
+	c.run("early", "--", "true").assertExit(t, 0)
+}
+
+// node returns a node on a host that is not started. It expects a cluster of three.
+func (w *network) node(host int, flags ...string) *node {
+	key := filepath.Join(w.t.TempDir(), "key")
+	writeFile(w.t, key, clusterKey+"\n")
+	flags = append(flags, "--insecure", "--gossip-key-file", key, "--bootstrap-expect", "3")
+	n := newNode(w.t, fmt.Sprint("n", host), w.address(host)+":7600", flags...)
+	n.prefix = w.in(host)
+	return n
 }

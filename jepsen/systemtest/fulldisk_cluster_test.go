@@ -35,17 +35,7 @@ func TestFullDisks(t *testing.T) {
 		disks[n] = d.dir
 		n.flag("--data-dir", filepath.Join(d.dir, "data"))
 	}
-	c.bootAll()
-	for _, n := range c.nodes {
-		awaitReady(t, n.process)
-	}
-	t.Cleanup(func() {
-		if t.Failed() {
-			for _, n := range c.nodes {
-				t.Logf("%s said at the end:\n%s", n.id, tail(n.log.String(), 30))
-			}
-		}
-	})
+	c.start()
 	_, held, release := c.holdingRun("held", "10m")
 	w := startLongWorkload(t, c)
 	says := func(n *node) string {

@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -21,12 +20,10 @@ import (
 // A disk has no room for a snapshot. The node keeps running, the failed snapshot leaves nothing
 // behind, and the next one succeeds once there is room.
 func TestSnapshotOnAFullDisk(t *testing.T) {
-	disk := t.TempDir()
-	must(t, "mount", "-t", "tmpfs", "-o", "size=32m", "tmpfs", disk)
-	t.Cleanup(func() { must(t, "umount", disk) })
+	disk := mountTmpfs(t, "32m")
 	port, data := porttest.Port(t), filepath.Join(disk, "data")
 	n := start(t, exec.Command(binary, singleNode(data, port, "--snapshot-interval", "200ms", "--log-level", "info")...))
-	awaitReady(t, n)
+	n.awaitReady(t)
 	fillDisk(t, disk, 48<<10)
 
 	client, err := lockapi.Open(t.Context(), fmt.Sprintf("lockd://127.0.0.1:%d", port), lockapi.Options{})
@@ -42,7 +39,7 @@ func TestSnapshotOnAFullDisk(t *testing.T) {
 			t.Log(tail(n.log.String(), 30))
 		}
 	})
-	require.Eventually(t, "a snapshot fails", func() bool { return strings.Contains(n.log.String(), "failed to take snapshot") })
+	n.awaitLog(t, "failed to take snapshot")
 	snapshots := func(ending string) []string {
 		found, err := filepath.Glob(filepath.Join(data, "snapshots", "*"+ending))
 		require.NoError(t, err)

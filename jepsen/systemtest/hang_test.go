@@ -4,12 +4,9 @@ package systemtest
 
 import (
 	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A waiter's node hangs with its connections open, and the next renewal is minutes away. The waiter
@@ -19,19 +16,15 @@ func TestWaiterBehindANodeThatHangs(t *testing.T) {
 	c := startCluster(t)
 	done := filepath.Join(t.TempDir(), "done")
 	holder := c.run("--ttl", "30m", "x", "--", "sh", "-c", "echo in; until test -e "+done+"; do sleep 0.1; done")
-	require.Eventually(t, "the lock is held", func() bool { return strings.Contains(holder.out.String(), "in") })
+	holder.awaitOutput(t, "in")
 	waiter := c.run("--ttl", "30m", "x", "--", "echo", "granted")
-	require.Eventually(t, "a client waits", func() bool { return len(c.show("x").Waiters) == 1 })
+	c.awaitWaiters("x", 1)
 	leader := c.leader() // both clients are attached to it
 	leader.signal(syscall.SIGSTOP)
 	defer leader.signal(syscall.SIGCONT)
 	writeFile(t, done, "")
 	begun := time.Now()
-	require.Eventually(t, "the waiter is granted the lock", func() bool {
-		return strings.Contains(waiter.out.String(), "granted")
-	})
+	waiter.awaitOutput(t, "granted")
 	t.Logf("granted %v after the holder was told to end", time.Since(begun).Round(time.Millisecond))
-	if code := holder.wait(t); code != 0 {
-		t.Errorf("the holder exits %d: %s", code, holder.log.String())
-	}
+	holder.assertExit(t, 0)
 }

@@ -19,9 +19,7 @@ func TestHoldOutlivesItsLeader(t *testing.T) {
 		return start(t, exec.Command(binary, append([]string{"hold", "deploy", "--as", who, "--endpoints", c.endpoints()},
 			more...)...))
 	}
-	if p := hold("anna", "--why", "freeze"); p.wait(t) != 0 {
-		t.Fatal(p.log.String())
-	}
+	hold("anna", "--why", "freeze").requireExit(t, 0)
 	waiting := func(n int) {
 		require.Eventually(t, "all wait", func() bool { return len(c.show("deploy").Waiters) >= n })
 	}
@@ -38,9 +36,7 @@ func TestHoldOutlivesItsLeader(t *testing.T) {
 	if job.out.String() != "" || !ben.running() {
 		t.Errorf("before the lock is free: %q, %s", job.out.String(), ben.log.String())
 	}
-	if out, err := lockd(t.Context(), "free", "deploy", "--as", "anna", "--endpoints", c.endpoints()); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	mustLockd(t, "free", "deploy", "--as", "anna", "--endpoints", c.endpoints())
 	if code := job.wait(t); code != 0 || job.out.String() != "deployed\n" {
 		t.Errorf("exit code %d: %s", code, job.log.String())
 	}

@@ -29,16 +29,11 @@ var hostileFor = flag.Duration("lasts", 20*time.Second, "how long TestHostileCli
 func TestHostileClients(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	generator := filepath.Join(dir, "hostile")
-	if out, err := exec.Command("go", "build", "-o", generator, "./hostile").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	generator := require.Build(t, "./hostile")
 	policy := "identities:\n"
 	for who, prefix := range map[string]string{"mallory": "m/", "worker": "w/"} {
-		out, err := lockd(t.Context(), "token", filepath.Join(dir, who))
-		require.NoError(t, err)
 		policy += fmt.Sprintf("  - {name: %s, tokens: [%s], rules: [{prefix: %s, rights: [acquire]}]}\n",
-			who, strings.Fields(out)[1], prefix)
+			who, newToken(t, filepath.Join(dir, who)), prefix)
 	}
 	writeFile(t, filepath.Join(dir, "policy.yaml"), policy)
 	c := startCluster(t, "--policy", filepath.Join(dir, "policy.yaml"), "--audit-log", os.DevNull)

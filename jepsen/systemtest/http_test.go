@@ -109,7 +109,7 @@ func TestCurlSession(t *testing.T) {
 	want("200", c.nodes[1], mine+"release", "{"+named+"}", own)
 	want("200", c.nodes[2], mine+"acquire", fmt.Sprintf(`{"session":%q}`, long["session"]), own)
 	want("200", c.nodes[0], "/v1/sessions/"+long["session"].(string), "", own, "-X", "DELETE")
-	require.Eventually(t, "a session that was ended holds nothing", func() bool { return len(c.show("mine").Holders) == 0 })
+	c.awaitHolders("mine", 0)
 }
 
 // A lock is acquired, extended and released through all three nodes. A retry with the same key
@@ -126,9 +126,9 @@ func TestCurlLocks(t *testing.T) {
 	}
 	want("409", c.nodes[2], acquire, `{"max_hold_ms":60000}`)
 	waiter := start(t, exec.Command("curl", curlArgs(c.nodes[2], acquire, `{"max_hold_ms":60000,"wait_ms":60000}`)...))
-	require.Eventually(t, "curl waits", func() bool { return len(c.show("by/curl").Waiters) == 1 })
+	c.awaitWaiters("by/curl", 1)
 	waiter.kill()
-	require.Eventually(t, "it has left the queue", func() bool { return len(c.show("by/curl").Waiters) == 0 })
+	c.awaitWaiters("by/curl", 0)
 
 	grant := fmt.Sprintf(`{"grant":%q}`, first["grant"])
 	want("200", c.nodes[1], "/v1/locks/by%2Fcurl/extend", fmt.Sprintf(`{"grant":%q,"max_hold_ms":120000}`, first["grant"]))
@@ -139,12 +139,12 @@ func TestCurlLocks(t *testing.T) {
 	leader.boot()
 
 	want("200", other, acquire, `{"max_hold_ms":500}`)
-	require.Eventually(t, "the hold expires", func() bool { return len(c.show("by/curl").Holders) == 0 })
+	c.awaitHolders("by/curl", 0)
 
 	opened := want("200", other, "/v1/sessions", `{"ttl_ms":10000,"label":"curl"}`)
 	secret := "Lockd-Session-Secret: " + opened["secret"].(string)
 	want("200", other, acquire, fmt.Sprintf(`{"session":%q}`, opened["session"]), secret)
 	want("200", other, "/v1/sessions/"+opened["session"].(string)+"/renew", "{}", secret)
-	require.Eventually(t, "a session that is not renewed has lost it", func() bool { return len(c.show("by/curl").Holders) == 0 })
+	c.awaitHolders("by/curl", 0)
 	want("404", other, "/v1/sessions/"+opened["session"].(string)+"/renew", "{}", secret)
 }

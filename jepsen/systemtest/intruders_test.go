@@ -110,8 +110,7 @@ func TestIntruders(t *testing.T) {
 		table += "| " + who + " | " + strings.Join(row, " | ") + " |\n"
 	}
 	checkTable(t, matrixPage, matrixHeading, table)
-	var s status
-	require.Eventually(t, "the status", func() bool { return query(&s, "status", "--endpoints", c.endpoints()) == nil })
+	s := statusOf(t, c.endpoints())
 	if len(s.Nodes) != 3 {
 		t.Errorf("the members: %v", s.Nodes)
 	}

@@ -25,7 +25,7 @@ func TestPodsWithOtherAddresses(t *testing.T) {
 	}
 	held := p.client("run", "--ttl", "120s", "held", "--", "sh", "-c", "echo in; while ! test -e "+done+
 		"; do sleep 0.1; done")
-	require.Eventually(t, "the lock is held", func() bool { return strings.Contains(held.out.String(), "in") })
+	held.awaitOutput(t, "in")
 	before := p.state()
 	unchanged := func(what string) {
 		t.Helper()
@@ -43,9 +43,7 @@ func TestPodsWithOtherAddresses(t *testing.T) {
 		{"each at the address of another, known after 5s", []int{6, 4, 5}, 5 * time.Second},
 		{"all at new addresses, known after 5s", []int{1, 2, 3}, 5 * time.Second},
 	} {
-		for _, n := range p.nodes {
-			n.signal(syscall.SIGTERM)
-		}
+		p.signalAll(syscall.SIGTERM)
 		for _, n := range p.nodes {
 			n.wait(t)
 		}
@@ -70,9 +68,7 @@ func TestPodsWithOtherAddresses(t *testing.T) {
 		unchanged(what)
 	}
 	writeFile(t, done, "")
-	if code := held.wait(t); code != 0 {
-		t.Errorf("the holder exits %d: %s", code, held.log.String())
-	}
+	held.assertExit(t, 0)
 }
 
 // A client outside the cluster cannot resolve the pod names to which nodes redirect it. It still
@@ -94,9 +90,7 @@ func TestPodsFromOutside(t *testing.T) {
 	change := func(args ...string) {
 		t.Helper()
 		c := startIn(t, outside(p.hosts[0]), append([]string{"members"}, append(args, "--endpoints", "127.0.0.1:7600")...)...)
-		if code := c.wait(t); code != 0 {
-			t.Fatalf("members %v exits %d: %s", args, code, c.log.String())
-		}
+		c.requireExit(t, 0)
 	}
 	lost := p.nodes[1]
 	lost.kill()

@@ -29,9 +29,7 @@ func TestLanguages(t *testing.T) {
 	leader.wait(t)
 	tokens := make(map[string]bool)
 	for _, p := range all {
-		if code := p.wait(t); code != 0 {
-			t.Errorf("it exits %d:\n%s", code, p.log.String())
-		}
+		p.assertExit(t, 0)
 		steps := strings.Fields(p.out.String())
 		if len(steps) != 3*5 || steps[1] != "0" || steps[4] != steps[14] {
 			t.Errorf("its steps are\n%s", p.out.String())

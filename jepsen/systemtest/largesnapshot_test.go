@@ -48,8 +48,7 @@ func installWhileANodeIsDown(t *testing.T) bool {
 		require.NoError(t, err)
 		return len(found)
 	}
-	var before status
-	require.Eventually(t, "a status", func() bool { return query(&before, "status", "--endpoints", leader.listen) == nil })
+	before := statusOf(t, leader.listen)
 
 	installed := snapshots(behind)
 	start = time.Now()
@@ -65,8 +64,7 @@ func installWhileANodeIsDown(t *testing.T) bool {
 	defer cancel()
 	_, err := openClient(t, c).Mutex("after").Acquire(ctx)
 	require.NoError(t, err)
-	var after status
-	require.Eventually(t, "a status", func() bool { return query(&after, "status", "--endpoints", leader.listen) == nil })
+	after := statusOf(t, leader.listen)
 	t.Logf("installed %v after the start of the node; most memory: leader %s, installing node %s",
 		took.Round(10*time.Millisecond), peak(t, leader), peak(t, behind))
 	if after.Leader != before.Leader || after.Term != before.Term {

@@ -72,12 +72,7 @@ func TestStoppedNodeExecutesNothingLate(t *testing.T) {
 			t.Parallel()
 			c := startCluster(t)
 			slow := choose(c)
-			var other *node
-			for _, n := range c.nodes {
-				if n != slow {
-					other = n
-				}
-			}
+			other := c.without(slow).nodes[0]
 			const lock = "set k program nx px 600000"
 			const script = "if redis.call('get',KEYS[1]) == ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end"
 			const unlock = `eval "` + script + `" 1 k program`

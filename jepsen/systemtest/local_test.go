@@ -22,21 +22,8 @@ import (
 // Processes share locks on a disk that fills up. They continue until their log is full. Then calls
 // fail with the reason, but no process dies. Everything recovers once there is room.
 func TestLocalLocksOnAFullDisk(t *testing.T) {
-	for _, kind := range []string{"tmpfs", "ext4"} {
-		t.Run(kind, func(t *testing.T) {
-			disk := t.TempDir()
-			if kind == "tmpfs" {
-				must(t, "mount", "-t", "tmpfs", "-o", "size=32m", "tmpfs", disk)
-			} else {
-				image := filepath.Join(t.TempDir(), "image")
-				must(t, "truncate", "-s", "64M", image)
-				must(t, "mkfs.ext4", "-q", "-m", "0", image)
-				must(t, "mount", "-o", "loop", image, disk)
-			}
-			t.Cleanup(func() { must(t, "umount", disk) })
-			localLocksOnAFullDisk(t, disk)
-		})
-	}
+	t.Run("tmpfs", func(t *testing.T) { localLocksOnAFullDisk(t, mountTmpfs(t, "32m")) })
+	t.Run("ext4", func(t *testing.T) { localLocksOnAFullDisk(t, mountExt4(t, "loop")) })
 }
 
 func localLocksOnAFullDisk(t *testing.T, disk string) {
@@ -47,20 +34,14 @@ func localLocksOnAFullDisk(t *testing.T, disk string) {
 	holder := run("held", "--", "sh", "-c", "echo holds; exec sleep 1000")
 	require.Eventually(t, "it holds", func() bool { return holder.out.String() != "" })
 	fillDisk(t, disk, 1<<20)
-	if newcomer := run("free", "--", "true"); newcomer.wait(t) != 0 {
-		t.Errorf("a new process on a full disk: %s", newcomer.log.String())
-	}
+	run("free", "--", "true").assertExit(t, 0)
 	client, err := lockapi.Open(t.Context(), url, lockapi.Options{})
 	require.NoError(t, err)
 	defer client.Close(t.Context())
 	use := func(within time.Duration) error {
 		ctx, cancel := context.WithTimeout(t.Context(), within)
 		defer cancel()
-		g, err := client.Mutex("x").Acquire(ctx)
-		if err == nil {
-			err = g.Release(ctx)
-		}
-		return err
+		return cycle(ctx, client.Mutex("x").Acquire)
 	}
 	require.Eventually(t, "the log is full", func() bool {
 		for err = nil; err == nil; {
@@ -69,9 +50,7 @@ func localLocksOnAFullDisk(t *testing.T, disk string) {
 		return errors.Is(err, lockapi.ErrUnavailable) && strings.Contains(err.Error(), "free space")
 	})
 	late := run("--wait", "1s", "free", "--", "true")
-	if code := late.wait(t); code != 69 {
-		t.Errorf("code %d: %s", code, late.log.String())
-	}
+	late.assertExit(t, 69)
 	if !holder.running() {
 		t.Fatalf("the holder has ended: %s", holder.log.String())
 	}
@@ -94,9 +73,9 @@ func sharedDirectory(
 	t.Helper()
 	top := t.TempDir()
 	dir, program := filepath.Join(top, "locks"), filepath.Join(top, "lockd")
-	must(t, "cp", binary, program)
-	must(t, "chmod", "755", filepath.Dir(top), top, program)
-	must(t, "install", "-d", "-m", mode, "-o", owner, "-g", group, dir)
+	require.Command(t, "cp", binary, program)
+	require.Command(t, "chmod", "755", filepath.Dir(top), top, program)
+	require.Command(t, "install", "-d", "-m", mode, "-o", owner, "-g", group, dir)
 	return dir, func(user, group uint32, args ...string) *process {
 		cmd := exec.Command(program, append([]string{"run", "--backend", "local://" + dir}, args...)...)
 		cmd.Dir = top
@@ -116,9 +95,7 @@ func TestLocalLocksOfAGroup(t *testing.T) {
 	}
 	next := run(two, group, "x", "--", "true")
 	holder.kill()
-	if code := next.wait(t); code != 0 {
-		t.Errorf("after the holder's death: code %d: %s", code, next.log.String())
-	}
+	next.assertExit(t, 0)
 	if p := run(stranger, stranger, "x", "--", "true"); p.wait(t) == 0 ||
 		!strings.Contains(p.log.String(), "with a shared group") {
 		t.Errorf("a stranger: %s", p.log.String())
@@ -146,11 +123,7 @@ func TestLocalLocksOfAUserAndRoot(t *testing.T) {
 			break
 		}
 		for range 1000 {
-			g, err := client.Mutex("y").Acquire(t.Context())
-			if err == nil {
-				err = g.Release(t.Context())
-			}
-			require.NoError(t, err)
+			require.NoError(t, cycle(t.Context(), client.Mutex("y").Acquire))
 		}
 	}
 	if p, code := tried(t, func() *process { return run(user, user, "--wait", "0", "x", "--", "true") }); code != 75 {

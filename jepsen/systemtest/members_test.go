@@ -5,7 +5,6 @@ package systemtest
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -21,10 +20,7 @@ const membersRoundsDefault = 1
 // prepare returns an unstarted node that will find the cluster and wait to be added.
 func (c *cluster) prepare(id string) *node {
 	c.t.Helper()
-	address := porttest.Address(c.t)
-	return &node{t: c.t, id: id, listen: address, args: []string{
-		"--node-id", id, "--data-dir", filepath.Join(c.t.TempDir(), id), "--listen", address, "--join", c.endpoints(),
-	}}
+	return newNode(c.t, id, porttest.Address(c.t), "--join", c.endpoints())
 }
 
 // members runs lockd members against all nodes and checks that it succeeds.
@@ -37,9 +33,7 @@ func (c *cluster) members(args ...string) {
 			c.t.Logf("members %v took %v: %s", args, took, p.out.String())
 		}
 	}()
-	if code := p.wait(c.t); code != 0 {
-		c.t.Fatalf("members %v exits %d: %s\n%s", args, code, p.log.String(), p.out.String())
-	}
+	p.requireExit(c.t, 0)
 }
 
 // add starts a node and adds it.
@@ -49,7 +43,7 @@ func (c *cluster) add(id string) {
 	n.boot()
 	c.members("add", id, n.listen)
 	c.nodes = append(c.nodes, n)
-	awaitReady(c.t, n.process)
+	n.awaitReady(c.t)
 }
 
 // forget checks that a removed node exits on its own and logs why.
@@ -73,7 +67,7 @@ func (c *cluster) replace(old *node, id string) {
 	c.members("replace", old.id, id, n.listen)
 	c.nodes = append(c.nodes, n)
 	c.forget(old)
-	awaitReady(c.t, n.process)
+	n.awaitReady(c.t)
 }
 
 // replaceDead kills a node, wipes its disk, and replaces it with a new one.
@@ -84,7 +78,7 @@ func (c *cluster) replaceDead(old *node, id string) {
 	n.boot()
 	c.members("replace", old.id, id, n.listen)
 	c.nodes = append(c.nodes, n)
-	awaitReady(c.t, n.process)
+	n.awaitReady(c.t)
 }
 
 // returnWiped kills a node, wipes its disk, and restarts it under the same ID while the replace
@@ -93,15 +87,11 @@ func (c *cluster) returnWiped(n *node) {
 	c.t.Helper()
 	c.lose(n)
 	command := startIn(c.t, nil, "members", "--endpoints", c.endpoints(), "replace", n.id, n.id, n.listen)
-	require.Eventually(c.t, "the cluster waits for it", func() bool {
-		return strings.Contains(command.out.String(), "check that it is running")
-	})
+	command.awaitOutput(c.t, "check that it is running")
 	n.boot()
-	if code := command.wait(c.t); code != 0 {
-		c.t.Fatalf("members replace exits %d: %s\n%s", code, command.log.String(), command.out.String())
-	}
+	command.requireExit(c.t, 0)
 	c.nodes = append(c.nodes, n)
-	awaitReady(c.t, n.process)
+	n.awaitReady(c.t)
 }
 
 // lose kills a node, wipes its disk, and waits until the leader reports it as down.

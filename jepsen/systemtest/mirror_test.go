@@ -86,19 +86,6 @@ func (l *redisLock) unlock(ctx context.Context) {
 	}
 }
 
-// openClient returns a client of the cluster.
-func (c *cluster) openClient() *lockapi.Client {
-	c.t.Helper()
-	client, err := lockapi.Open(context.Background(), "lockd://"+c.endpoints(), lockapi.Options{})
-	require.NoError(c.t, err)
-	c.t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
-		defer cancel()
-		_ = client.Close(ctx)
-	})
-	return client
-}
-
 // Eight programs still lock in Redis and eight already lock in lockd. They increment one counter
 // while Redis restarts and leaders are killed. No increment is lost.
 func TestMigration(t *testing.T) {
@@ -126,7 +113,7 @@ func TestMigration(t *testing.T) {
 				l.unlock(ctx)
 			}
 		})
-		client := c.openClient()
+		client := c.client(t, lockapi.Options{})
 		all.Go(func() {
 			lock := client.Mutex("lock:n")
 			for range each {
@@ -174,7 +161,7 @@ func TestGuardedLockOutlivesItsLeader(t *testing.T) {
 	c := startGuarded(t, server, "--guard-hold", hold.String())
 	ctx, cancel := context.WithTimeout(context.Background(), 2*waitTimeout)
 	defer cancel()
-	grant, err := c.openClient().Mutex("lock:a").Acquire(ctx)
+	grant, err := c.client(t, lockapi.Options{}).Mutex("lock:a").Acquire(ctx)
 	require.NoError(t, err)
 	key := server.Client.Get(ctx, "lock:a").Val()
 	c.leader().kill()
@@ -198,7 +185,7 @@ func TestRedisForgets(t *testing.T) {
 	c := startGuarded(t, server)
 	ctx, cancel := context.WithTimeout(context.Background(), 2*waitTimeout)
 	defer cancel()
-	grant, err := c.openClient().Mutex("lock:a").Acquire(ctx)
+	grant, err := c.client(t, lockapi.Options{}).Mutex("lock:a").Acquire(ctx)
 	require.NoError(t, err)
 	var missing []time.Duration
 	for range 10 {
@@ -223,7 +210,7 @@ func TestRedisIsPaused(t *testing.T) {
 	c := startGuarded(t, server, "--guard-hold", "5s")
 	ctx, cancel := context.WithTimeout(context.Background(), 2*waitTimeout)
 	defer cancel()
-	client := c.openClient()
+	client := c.client(t, lockapi.Options{})
 	guarded, err := client.Mutex("lock:a").Acquire(ctx)
 	require.NoError(t, err)
 	server.Pause()
@@ -239,9 +226,7 @@ func TestRedisIsPaused(t *testing.T) {
 	_, err = client.Mutex("lock:b").TryAcquire(ctx)
 	assert.ErrorIs(t, err, lockapi.ErrUnavailable, "an attempt to get a guarded lock")
 	for _, wait := range []string{"0", "2s"} {
-		if p := c.run("--wait", wait, "lock:b", "--", "true"); p.wait(t) != 69 {
-			t.Errorf("run --wait %s does not say that the lock service is unavailable:\n%s", wait, p.log.String())
-		}
+		c.run("--wait", wait, "lock:b", "--", "true").assertExit(t, 69)
 	}
 	server.Continue()
 	again, err := client.Mutex("lock:a").Acquire(ctx)

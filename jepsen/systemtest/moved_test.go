@@ -20,9 +20,7 @@ func token(t *testing.T, endpoints string, prefix ...string) uint64 {
 	t.Helper()
 	p := startIn(t, prefix, "run", "--endpoints", endpoints, "--wait", "60s", "moved", "--", "sh", "-c",
 		"echo $LOCKD_TOKEN")
-	if code := p.wait(t); code != 0 {
-		t.Fatalf("run exits %d: %s", code, p.log.String())
-	}
+	p.requireExit(t, 0)
 	return number(t, p.out.String())
 }
 
@@ -77,10 +75,7 @@ func TestMoved(t *testing.T) {
 	c.awaitAddresses()
 	second := token(t, n.listen)
 
-	for _, n := range c.nodes {
-		n.signal(syscall.SIGKILL)
-		n.kill()
-	}
+	c.killAll()
 	join, before := c.endpoints(), []string{}
 	for _, n := range c.nodes {
 		before = append(before, n.listen)
@@ -112,12 +107,12 @@ func TestUndeclaredMoveIsRefused(t *testing.T) {
 	n.signal(syscall.SIGTERM)
 	n.wait(t)
 	copied := filepath.Join(t.TempDir(), "copy")
-	must(t, "cp", "-a", n.dataDir(), copied)
+	require.Command(t, "cp", "-a", n.dataDir(), copied)
 	n.boot()
 	c.awaitAddresses()
 	for flag, says := range map[string]string{"": "--moved", "--moved": "Stop one of them"} {
 		dir := filepath.Join(t.TempDir(), "copy")
-		must(t, "cp", "-a", copied, dir)
+		require.Command(t, "cp", "-a", copied, dir)
 		duplicate := &node{t: t, id: n.id, args: append([]string{}, n.args...)}
 		duplicate.moveTo(porttest.Address(t), c.endpoints())
 		duplicate.flag("--data-dir", dir)
@@ -152,19 +147,14 @@ func TestMovedWithNames(t *testing.T) {
 	t.Parallel()
 	w := newNetwork(t, 6)
 	dir := t.TempDir()
-	key := filepath.Join(dir, "key")
-	writeFile(t, key, "0123456789abcdef0123456789abcdef\n")
+	const all = "n1.lk:7600,n2.lk:7600,n3.lk:7600"
 	at := map[string]int{"n1": 1, "n2": 2, "n3": 3}
 	w.names(at)
 	c := &cluster{t: t}
 	for i, id := range []string{"n1", "n2", "n3"} {
-		c.nodes = append(c.nodes, &node{t: t, id: id, prefix: w.in(i + 1), args: []string{
-			"--node-id", id, "--data-dir", filepath.Join(dir, id), "--listen", w.address(i+1) + ":7600", "--advertise",
-			id + ".lk:7600",
-			"--insecure", "--gossip-key-file", key, "--join", "n1.lk:7600,n2.lk:7600,n3.lk:7600", "--bootstrap-expect", "3",
-		}})
+		c.nodes = append(c.nodes, w.node(i+1, "--advertise", id+".lk:7600", "--join", all))
 	}
-	c.bootAll()
+	c.start()
 	move := func(n *node, host int) {
 		n.kill()
 		at[n.id] = host
@@ -172,34 +162,24 @@ func TestMovedWithNames(t *testing.T) {
 		n.prefix = w.in(host)
 		n.flag("--listen", w.address(host)+":7600")
 	}
-	for _, n := range c.nodes {
-		awaitReady(t, n.process)
-	}
-	const all = "n1.lk:7600,n2.lk:7600,n3.lk:7600"
 	first := token(t, all, w.in(6)...)
 	done := filepath.Join(dir, "done")
 	held := startIn(t, w.in(6), "run", "--endpoints", all, "--ttl", "60s", "held", "--", "sh", "-c",
 		"echo in; while ! test -e "+done+"; do sleep 0.1; done")
-	require.Eventually(t, "the lock is held", func() bool { return strings.Contains(held.out.String(), "in") })
+	held.awaitOutput(t, "in")
 	move(c.nodes[0], 4)
-	c.nodes[0].boot()
-	awaitReady(t, c.nodes[0].process)
+	c.nodes[0].start()
 	second := token(t, all, w.in(6)...)
 	for i, host := range []int{5, 1, 2} {
 		move(c.nodes[i], host)
 	}
-	c.bootAll()
-	for _, n := range c.nodes {
-		awaitReady(t, n.process)
-	}
+	c.start()
 	third := token(t, all, w.in(6)...)
 	if first >= second || second >= third {
 		t.Errorf("tokens %d, %d, %d", first, second, third)
 	}
 	writeFile(t, done, "")
-	if code := held.wait(t); code != 0 {
-		t.Errorf("the holder exits %d: %s", code, held.log.String())
-	}
+	held.assertExit(t, 0)
 }
 
 // names sets the addresses to which all hosts resolve ID.lk.

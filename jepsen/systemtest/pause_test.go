@@ -50,9 +50,7 @@ const (
 // grantedAfter waits for the next holder, and returns when it was granted the lock.
 func grantedAfter(t *testing.T, next *process, file string) time.Time {
 	t.Helper()
-	if code := next.wait(t); code != 0 {
-		t.Fatalf("the next in line exits %d:\n%s", code, next.log.String())
-	}
+	next.requireExit(t, 0)
 	return time.Unix(0, int64(number(t, readFile(t, file))))
 }
 
@@ -64,10 +62,10 @@ func TestStoppedProgram(t *testing.T) {
 	cmd := exec.Command(os.Args[0], "-test.run=^TestHolderProgram$", "-test.v")
 	cmd.Env = append(os.Environ(), holderEnv+"=lockd://"+c.endpoints())
 	holder := start(t, cmd)
-	require.Eventually(t, "the program holds", func() bool { return strings.Contains(holder.out.String(), "valid until") })
+	holder.awaitOutput(t, "valid until")
 	file := filepath.Join(t.TempDir(), "granted")
 	next := c.run("paused", "--", "sh", "-c", "date +%s%N > "+file)
-	require.Eventually(t, "the next one waits", func() bool { return len(c.show("paused").Waiters) == 1 })
+	c.awaitWaiters("paused", 1)
 	time.Sleep(2 * pauseTTL) // through several renewals
 
 	holder.signal(syscall.SIGSTOP)
@@ -118,7 +116,7 @@ func TestStoppedRun(t *testing.T) {
 	require.Eventually(t, "the child runs", func() bool { return fileExists(pid) })
 	child := int(number(t, readFile(t, pid)))
 	next := c.run("stopped", "--", "sh", "-c", "date +%s%N > "+file)
-	require.Eventually(t, "the next one waits", func() bool { return len(c.show("stopped").Waiters) == 1 })
+	c.awaitWaiters("stopped", 1)
 
 	asked := time.Now()
 	earliest := asked.Add(c.expiresIn("stopped")) // or later, after another renewal
@@ -130,9 +128,7 @@ func TestStoppedRun(t *testing.T) {
 	}
 	t.Logf("stopped; the next was granted %v later", granted.Sub(stopped))
 	holder.signal(syscall.SIGCONT)
-	if code := holder.wait(t); code != 74 {
-		t.Errorf("the stopped run exits %d, not 74:\n%s", code, holder.log.String())
-	}
+	holder.assertExit(t, 74)
 	require.Eventually(t, "the child is gone", func() bool { return syscall.Kill(child, 0) != nil })
 }
 
@@ -146,13 +142,7 @@ func TestStaleLeaderShowsNothingOld(t *testing.T) {
 		old := c.leader()
 		oldSession := c.show(name).Holders[0].Session
 		old.signal(syscall.SIGSTOP)
-		var others []string
-		for _, n := range c.nodes {
-			if n != old {
-				others = append(others, n.listen)
-			}
-		}
-		reach := strings.Join(others, ",")
+		reach := c.without(old).endpoints()
 		release()
 		require.Eventually(t, "the old hold is released", func() bool {
 			var s lockState

@@ -47,7 +47,7 @@ func startPods(t *testing.T) *pods {
 	t.Helper()
 	p := &pods{cluster: &cluster{t: t}, w: newNetwork(t, clientHost), authority: newCA(t), dir: t.TempDir()}
 	p.dns = p.w.serveNames(dnsHost, "lockd.svc.cluster.local svc.cluster.local cluster.local")
-	must(t, "mkdir", filepath.Join(p.dir, "secret"))
+	require.Command(t, "mkdir", filepath.Join(p.dir, "secret"))
 	writeFile(t, filepath.Join(p.dir, "secret/key"), clusterKey)
 	pair, err := p.authority.Client("client", certs.Days(1))
 	client := savePair(t, p.authority, pair, err)
@@ -73,7 +73,7 @@ func (p *pods) add() *node {
 		certs.Days(1))
 	f := savePair(p.t, p.authority, pair, err)
 	for from, to := range map[string]string{f.CA: "ca.pem", f.Cert: name + ".pem", f.Key: name + "-key.pem"} {
-		must(p.t, "cp", from, filepath.Join(p.dir, "secret", to))
+		require.Command(p.t, "cp", from, filepath.Join(p.dir, "secret", to))
 	}
 	values := strings.NewReplacer("$(POD_NAME)", name, "$(POD_NAMESPACE)", "lockd", "=/secret/", "="+p.dir+"/secret/",
 		"=/data/", "="+p.dir+"/"+name+"/")
@@ -157,7 +157,7 @@ func (p *pods) granted(what string, since time.Time) {
 func (p *pods) state() string {
 	p.t.Helper()
 	for _, n := range p.nodes {
-		awaitReady(p.t, n.process)
+		n.awaitReady(p.t)
 	}
 	var s status
 	require.Eventually(p.t, "all members are alive", func() bool {

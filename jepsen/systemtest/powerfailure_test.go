@@ -28,25 +28,25 @@ func newDisk(t *testing.T) *disk {
 	t.Helper()
 	at := t.TempDir()
 	d := &disk{t, filepath.Join(at, "image"), filepath.Join(at, "after"), t.TempDir()}
-	must(t, "truncate", "-s", "200M", d.image)
-	must(t, "mkfs.ext4", "-q", d.image)
+	require.Command(t, "truncate", "-s", "200M", d.image)
+	require.Command(t, "mkfs.ext4", "-q", d.image)
 	d.mount(d.image)
 	return d
 }
 
 func (d *disk) mount(image string) {
 	d.t.Helper()
-	must(d.t, "mount", "-o", "loop,commit=600", image, d.dir)
-	d.t.Cleanup(func() { must(d.t, "umount", d.dir) })
+	require.Command(d.t, "mount", "-o", "loop,commit=600", image, d.dir)
+	d.t.Cleanup(func() { require.Command(d.t, "umount", d.dir) })
 }
 
 // copy saves the disk's current contents, without unsynced writes.
-func (d *disk) copy() { must(d.t, "cp", "--sparse=always", d.image, d.after) }
+func (d *disk) copy() { require.Command(d.t, "cp", "--sparse=always", d.image, d.after) }
 
 // restore reverts the disk to the copy.
 func (d *disk) restore() {
-	must(d.t, "umount", d.dir)
-	must(d.t, "mount", "-o", "loop,commit=600", d.after, d.dir)
+	require.Command(d.t, "umount", d.dir)
+	require.Command(d.t, "mount", "-o", "loop,commit=600", d.after, d.dir)
 }
 
 // Power fails on all three hosts simultaneously while clients lock and unlock. Afterwards, no token
@@ -85,9 +85,7 @@ func TestPowerFailure(t *testing.T) {
 		})
 	}
 	require.Eventually(t, "there were 2,000 grants", func() bool { return given.Load() >= 2000 })
-	for _, n := range c.nodes {
-		n.signal(syscall.SIGSTOP)
-	}
+	c.signalAll(syscall.SIGSTOP)
 	for _, d := range disks {
 		d.copy()
 	}
@@ -116,16 +114,30 @@ func TestPowerFailure(t *testing.T) {
 	t.Logf("power was cut after %d grants", given.Load())
 }
 
+// openClient returns a client whose locks expire soon after an outage.
 func openClient(t *testing.T, c *cluster) *lockapi.Client {
+	return c.client(t, lockapi.Options{TTL: 5 * time.Second})
+}
+
+// mountTmpfs mounts a tmpfs for the duration of the test.
+func mountTmpfs(t *testing.T, size string) (dir string) {
 	t.Helper()
-	ctx, done := context.WithTimeout(context.Background(), time.Minute)
-	defer done()
-	client, err := lockapi.Open(ctx, "lockd://"+c.endpoints(), lockapi.Options{TTL: 5 * time.Second})
-	require.NoError(t, err)
-	t.Cleanup(func() {
-		ctx, done := context.WithTimeout(context.Background(), time.Second)
-		defer done()
-		_ = client.Close(ctx)
-	})
-	return client
+	return mount(t, "-t", "tmpfs", "-o", "size="+size, "tmpfs")
+}
+
+// mountExt4 mounts a small ext4 image without reserved blocks for the duration of the test.
+func mountExt4(t *testing.T, options string) (dir string) {
+	t.Helper()
+	image := filepath.Join(t.TempDir(), "image")
+	require.Command(t, "truncate", "-s", "64M", image)
+	require.Command(t, "mkfs.ext4", "-q", "-m", "0", image)
+	return mount(t, "-o", options, image)
+}
+
+func mount(t *testing.T, args ...string) (dir string) {
+	t.Helper()
+	dir = t.TempDir()
+	require.Command(t, append(append([]string{"mount"}, args...), dir)...)
+	t.Cleanup(func() { require.Command(t, "umount", dir) })
+	return dir
 }

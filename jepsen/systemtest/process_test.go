@@ -13,6 +13,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -54,8 +55,7 @@ func TestMain(m *testing.M) {
 	}())
 }
 
-// waitTimeout bounds every wait, far above any expected time.
-const waitTimeout = 120 * time.Second
+const waitTimeout = require.Timeout
 
 // tried runs a non-waiting command to completion, retrying while no node responds within its
 // one-second limit.
@@ -130,6 +130,37 @@ func (p *process) wait(t *testing.T) int {
 	return status.ExitStatus()
 }
 
+// assertExit waits for the process, and fails the test unless it exits with the given code.
+func (p *process) assertExit(t *testing.T, want int) bool {
+	t.Helper()
+	code := p.wait(t)
+	if code != want {
+		t.Errorf("%q exits with %d, want %d:\n%s%s", p.cmd.Args[1:], code, want, tail(p.out.String(), 30),
+			tail(p.log.String(), 30))
+	}
+	return code == want
+}
+
+// requireExit is like assertExit, but stops the test.
+func (p *process) requireExit(t *testing.T, want int) {
+	t.Helper()
+	if !p.assertExit(t, want) {
+		t.FailNow()
+	}
+}
+
+// awaitOutput waits until the process has written text to its standard output.
+func (p *process) awaitOutput(t *testing.T, text string) {
+	t.Helper()
+	require.Eventually(t, "the output has "+text, func() bool { return strings.Contains(p.out.String(), text) })
+}
+
+// awaitLog is like awaitOutput, for standard error.
+func (p *process) awaitLog(t *testing.T, text string) {
+	t.Helper()
+	require.Eventually(t, "the log has "+text, func() bool { return strings.Contains(p.log.String(), text) })
+}
+
 func (p *process) running() bool {
 	select {
 	case <-p.done:
@@ -191,4 +222,24 @@ type lockState struct {
 		Session  string `json:"session"`
 		Position int    `json:"position"`
 	} `json:"waiters"`
+}
+
+// awaitReady waits until a node reports that it is ready.
+func (p *process) awaitReady(t *testing.T) {
+	t.Helper()
+	p.awaitOutput(t, "ready node=")
+}
+
+// mustLockd is like lockd, but stops the test if the command fails.
+func mustLockd(t *testing.T, args ...string) string {
+	t.Helper()
+	out, err := lockd(t.Context(), args...)
+	require.NoError(t, err, strings.Join(args, " "), out)
+	return out
+}
+
+// newToken writes a token to a file, unless the file exists, and returns its hash.
+func newToken(t *testing.T, file string) (hash string) {
+	t.Helper()
+	return strings.Fields(mustLockd(t, "token", file))[1]
 }

@@ -4,7 +4,6 @@ package systemtest
 
 import (
 	"fmt"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -59,7 +58,7 @@ func queueOfTen(t *testing.T, l queueTest) {
 	order := filepath.Join(dir, "order")
 	release := filepath.Join(dir, "release")
 	holder := c.run(append(l.holder, "--", "sh", "-c", fmt.Sprintf("while [ ! -e %s ]; do sleep 0.05; done", release))...)
-	require.Eventually(t, "the holder holds", func() bool { return len(c.show("queue").Holders) == 1 })
+	c.awaitHolders("queue", 1)
 
 	waiters := make([]*process, 11)
 	var again func() *process // the one that times out
@@ -87,26 +86,18 @@ func queueOfTen(t *testing.T, l queueTest) {
 		t.Errorf("the one that times out exits %d, not 75:\n%s", code, waiters[timedOut].log.String())
 	}
 	waiters[interrupted].signal(syscall.SIGINT)
-	if code := waiters[interrupted].wait(t); code != 128+int(syscall.SIGINT) {
-		t.Errorf("the interrupted one exits %d, not 130", code)
-	}
+	waiters[interrupted].assertExit(t, 128+int(syscall.SIGINT))
 	waiters[killed].kill()
 	leader := c.leader()
 	leader.kill()
 	c.leader()
 	require.Eventually(t, "the interrupted one has left the queue", func() bool { return len(c.show("queue").Waiters) <= 8 })
 
-	if out, err := exec.Command("touch", release).CombinedOutput(); err != nil {
-		t.Fatal(err, string(out))
-	}
+	writeFile(t, release, "")
 	released := time.Now()
-	if code := holder.wait(t); code != 0 {
-		t.Errorf("the holder exits %d:\n%s", code, holder.log.String())
-	}
+	holder.assertExit(t, 0)
 	for _, i := range []int{1, 2, 4, 6, 8, 9, 10} {
-		if code := waiters[i].wait(t); code != 0 {
-			t.Errorf("waiter %d exits %d:\n%s", i, code, waiters[i].log.String())
-		}
+		waiters[i].assertExit(t, 0)
 	}
 	granted(t, order, released, l.granted)
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -24,21 +23,6 @@ func (c *cluster) holdingRun(name, ttl string) (p *process, token uint64, releas
 			file, file, file, stop))
 	require.Eventually(c.t, "the child runs under "+name, func() bool { return fileExists(file) })
 	return p, number(c.t, readFile(c.t, file)), func() { writeFile(c.t, stop, "") }
-}
-
-func (c *cluster) killAll() {
-	for _, n := range c.nodes {
-		n.signal(syscall.SIGKILL)
-	}
-	for _, n := range c.nodes {
-		n.kill()
-	}
-}
-
-func (c *cluster) bootAll() {
-	for _, n := range c.nodes {
-		n.boot()
-	}
 }
 
 // All nodes are killed while a lock is held. Afterwards the hold has the same token, and the next
@@ -59,13 +43,9 @@ func TestHoldSurvivesRestartOfAllNodes(t *testing.T) {
 		t.Errorf("the child has token %d, the cluster says %d", token, got)
 	}
 	release()
-	if code := holder.wait(t); code != 0 {
-		t.Fatalf("the holder exits %d:\n%s", code, holder.log.String())
-	}
+	holder.requireExit(t, 0)
 	out := filepath.Join(t.TempDir(), "next")
-	if code := c.run("kept", "--", "sh", "-c", "echo $LOCKD_TOKEN > "+out).wait(t); code != 0 {
-		t.Fatalf("the next run exits %d", code)
-	}
+	c.run("kept", "--", "sh", "-c", "echo $LOCKD_TOKEN > "+out).requireExit(t, 0)
 	if next := number(t, readFile(t, out)); next <= token {
 		t.Errorf("the next token %d is not higher than %d", next, token)
 	} else {
@@ -84,16 +64,12 @@ func TestOutageLongerThanTTL(t *testing.T) {
 		fmt.Sprintf(`while :; do date +%%s%%N > %s.new; mv %s.new %s; sleep 0.02; done`, alive, alive, alive))
 	require.Eventually(t, "the child runs", func() bool { return fileExists(alive) })
 	next := c.run("outage", "--", "sh", "-c", "date +%s%N > "+granted)
-	require.Eventually(t, "the next one waits", func() bool { return len(c.show("outage").Waiters) == 1 })
+	c.awaitWaiters("outage", 1)
 	c.killAll()
 	time.Sleep(2 * ttl) // the outage itself
-	if code := holder.wait(t); code != 74 {
-		t.Errorf("the holder exits %d, not 74:\n%s", code, holder.log.String())
-	}
+	holder.assertExit(t, 74)
 	c.bootAll()
-	if code := next.wait(t); code != 0 {
-		t.Fatalf("the next one exits %d:\n%s", code, next.log.String())
-	}
+	next.requireExit(t, 0)
 	lastAlive, firstGranted := number(t, readFile(t, alive)), number(t, readFile(t, granted))
 	if lastAlive >= firstGranted {
 		t.Errorf("the old holder's child lived until %d, the next was granted at %d", lastAlive, firstGranted)

@@ -23,31 +23,20 @@ func TestRestoreWhileClientsLive(t *testing.T) {
 	holder := c.run("x", "--", "sh", "-c", "while :; do date +%s%N >>"+first+"; sleep 0.02; done")
 	require.Eventually(t, "the first client works", func() bool { return fileExists(first) })
 	waiter := c.run("x", "--", "sh", "-c", "echo $(date +%s%N) $LOCKD_TOKEN >"+second)
-	require.Eventually(t, "the second one waits", func() bool { return len(c.show("x").Waiters) == 1 })
+	c.awaitWaiters("x", 1)
 	before := c.show("x").Holders[0].Token
-	if out, err := lockd(t.Context(), "snapshot", "save", backup, "--endpoints", c.endpoints()); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	mustLockd(t, "snapshot", "save", backup, "--endpoints", c.endpoints())
 
 	for _, n := range c.nodes {
 		n.kill()
 		require.NoError(t, os.RemoveAll(n.args[3]))
 	}
 	c.awaitBackup()
-	if early := c.run("--wait", "1s", "x", "--", "true"); early.wait(t) != 69 {
-		t.Errorf("before the backup was restored: %s", early.log.String())
-	}
-	if out, err := lockd(t.Context(), "snapshot", "restore", backup, "--epoch", "2", "--endpoints",
-		c.endpoints()); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	c.run("--wait", "1s", "x", "--", "true").assertExit(t, 69)
+	mustLockd(t, "snapshot", "restore", backup, "--epoch", "2", "--endpoints", c.endpoints())
 
-	if code := waiter.wait(t); code != 0 {
-		t.Fatalf("the waiter exits with %d: %s", code, waiter.log.String())
-	}
-	if code := holder.wait(t); code != 74 {
-		t.Errorf("the holder exits with %d: %s", code, holder.log.String())
-	}
+	waiter.requireExit(t, 0)
+	holder.assertExit(t, 74)
 	worked := strings.Fields(readFile(t, first))
 	got := strings.Fields(readFile(t, second))
 	if number(t, got[0]) <= number(t, worked[len(worked)-1]) {
@@ -78,9 +67,9 @@ func TestLastDisk(t *testing.T) {
 	dir := t.TempDir()
 	backup, got := filepath.Join(dir, "backup"), filepath.Join(dir, "got")
 	holder := c.run("x", "--", "sleep", "600")
-	require.Eventually(t, "the first client holds the lock", func() bool { return len(c.show("x").Holders) == 1 })
+	c.awaitHolders("x", 1)
 	waiter := c.run("x", "--", "sh", "-c", "echo $LOCKD_TOKEN >"+got)
-	require.Eventually(t, "the second one waits", func() bool { return len(c.show("x").Waiters) == 1 })
+	c.awaitWaiters("x", 1)
 	before := number(t, c.show("x").Holders[0].Token)
 
 	last := c.nodes[0]
@@ -100,17 +89,10 @@ func TestLastDisk(t *testing.T) {
 		require.NoError(t, os.RemoveAll(n.dataDir()))
 	}
 	c.awaitBackup()
-	if out, err := lockd(t.Context(), "snapshot", "restore", backup, "--epoch", "2", "--endpoints",
-		c.endpoints()); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	mustLockd(t, "snapshot", "restore", backup, "--epoch", "2", "--endpoints", c.endpoints())
 
-	if code := holder.wait(t); code != 74 {
-		t.Errorf("the holder exits with %d: %s", code, holder.log.String())
-	}
-	if code := waiter.wait(t); code != 0 {
-		t.Fatalf("the waiter exits with %d: %s", code, waiter.log.String())
-	}
+	holder.assertExit(t, 74)
+	waiter.requireExit(t, 0)
 	if token := number(t, strings.TrimSpace(readFile(t, got))); token <= before {
 		t.Errorf("token %d after %d", token, before)
 	}

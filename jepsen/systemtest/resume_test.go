@@ -113,11 +113,11 @@ func TestResume(t *testing.T) {
 	holder, _, release := c.holdingRun("queued", "10s")
 	file := filepath.Join(t.TempDir(), "session")
 	first := resumer(t, c, "begin", file)
-	require.Eventually(t, "it waits", func() bool { return len(c.show("queued").Waiters) == 1 })
+	c.awaitWaiters("queued", 1)
 	place := c.show("queued").Waiters[0]
 	behind := filepath.Join(t.TempDir(), "behind")
 	next := c.run("queued", "--", "sh", "-c", "echo $LOCKD_TOKEN > "+behind)
-	require.Eventually(t, "a client waits behind it", func() bool { return len(c.show("queued").Waiters) == 2 })
+	c.awaitWaiters("queued", 2)
 
 	first.kill()
 	second := resumer(t, c, "resume", file)
@@ -131,9 +131,7 @@ func TestResume(t *testing.T) {
 		t.Errorf("it waited at %+v, and the queue is %+v", place, waiters)
 	}
 	release()
-	if code := holder.wait(t); code != 0 {
-		t.Fatalf("the holder exits %d:\n%s", code, holder.log.String())
-	}
+	holder.requireExit(t, 0)
 	require.Eventually(t, "it is granted what it waited for", func() bool { return len(linesOf(second, "granted queued")) == 1 })
 	if fileExists(behind) || !next.running() {
 		t.Error("the waiter behind it was granted before it")
@@ -161,11 +159,7 @@ func TestSessionFileSurvivesPowerFailure(t *testing.T) {
 	c := startCluster(t)
 	d := newDisk(t)
 	open := func() *lockapi.Client {
-		client, err := lockapi.Open(t.Context(), "lockd://"+c.endpoints(),
-			lockapi.Options{TTL: time.Minute, SessionFile: filepath.Join(d.dir, "session")})
-		require.NoError(t, err)
-		t.Cleanup(func() { _ = client.Close(context.Background()) })
-		return client
+		return c.client(t, lockapi.Options{TTL: time.Minute, SessionFile: filepath.Join(d.dir, "session")})
 	}
 	grant, err := open().Mutex("kept").Acquire(t.Context())
 	require.NoError(t, err)

@@ -53,8 +53,7 @@ func TestTLSRotation(t *testing.T) {
 		})
 		restarted := c.nodes[steps%len(c.nodes)]
 		restarted.kill()
-		restarted.boot()
-		awaitReady(t, restarted.process)
+		restarted.start()
 		steps++
 		t.Logf("%s: %d locks so far", what, stop.taken.Load())
 	}
@@ -123,11 +122,7 @@ func loadLocks(t *testing.T, b backend.Backend) *load {
 					return
 				default:
 				}
-				grant, err := client.Mutex(name).Acquire(context.Background())
-				if err == nil {
-					err = grant.Release(context.Background())
-				}
-				if err != nil {
+				if err := cycle(context.Background(), client.Mutex(name).Acquire); err != nil {
 					t.Errorf("%s: %v", name, err)
 					return
 				}

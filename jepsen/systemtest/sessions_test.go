@@ -5,6 +5,7 @@ package systemtest
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -20,11 +21,7 @@ func TestManySessionsOfOneProcess(t *testing.T) {
 	t.Parallel()
 	const n = 34_000
 	c := startCluster(t)
-	var addresses []string
-	for _, node := range c.nodes {
-		addresses = append(addresses, node.listen)
-	}
-	backend, err := remote.Open(addresses, remote.Options{})
+	backend, err := remote.Open(strings.Split(c.endpoints(), ","), remote.Options{})
 	require.NoError(t, err)
 	begun := time.Now()
 	var all sync.WaitGroup

@@ -36,7 +36,7 @@ func TestSignalsWhileWaiting(t *testing.T) {
 		cmd := exec.Command(binary, "run", "--endpoints", c.endpoints(), "waited-for", "--", "false")
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 		p := start(t, cmd)
-		require.Eventually(t, "it waits", func() bool { return len(c.show("waited-for").Waiters) == 1 })
+		c.awaitWaiters("waited-for", 1)
 		return p
 	}
 	for _, sig := range []syscall.Signal{unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGABRT, unix.SIGTERM, unix.SIGUSR1,
@@ -68,9 +68,7 @@ func TestSignalsWhileWaiting(t *testing.T) {
 	p.signal(unix.SIGWINCH)
 	p.signal(unix.SIGCONT)
 	release()
-	if code := p.wait(t); code != 1 {
-		t.Errorf("after SIGWINCH and SIGCONT: exit %d, not the command's", code)
-	}
+	p.assertExit(t, 1)
 	holder.wait(t)
 }
 
@@ -82,13 +80,9 @@ func TestSetUIDLoss(t *testing.T) {
 		holder := r.runAs(unprivileged, shortTTL)
 		command := r.command()
 		defer unix.Kill(-command, unix.SIGKILL)
-		for _, n := range r.c.nodes {
-			n.signal(unix.SIGSTOP)
-		}
+		r.c.signalAll(unix.SIGSTOP)
 		code := holder.wait(r.T)
-		for _, n := range r.c.nodes {
-			n.signal(unix.SIGCONT)
-		}
+		r.c.signalAll(unix.SIGCONT)
 		if text := holder.log.String(); code != 74 || !strings.Contains(text, "MAY STILL RUN") {
 			r.Errorf("exit %d:\n%s", code, text)
 		}
@@ -96,8 +90,6 @@ func TestSetUIDLoss(t *testing.T) {
 			r.Errorf("the command is no longer running: %v", err)
 		}
 		_ = unix.Kill(-command, unix.SIGKILL) // as root
-		if code := r.startNext().wait(r.T); code != 0 {
-			r.Errorf("the next one exits %d", code)
-		}
+		r.startNext().assertExit(r.T, 0)
 	})
 }

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // All nodes share one disk, which stalls for a few seconds, as during a hypervisor snapshot.
@@ -16,15 +18,12 @@ func TestSharedDiskStalls(t *testing.T) {
 	for _, n := range c.nodes {
 		n.flag("--data-dir", filepath.Join(d.dir, n.id))
 	}
-	c.bootAll()
-	for _, n := range c.nodes {
-		awaitReady(t, n.process)
-	}
+	c.start()
 	w := startLongWorkload(t, c)
 	w.grants(50)
-	must(t, "fsfreeze", "--freeze", d.dir)
+	require.Command(t, "fsfreeze", "--freeze", d.dir)
 	time.Sleep(4 * time.Second) // a leader steps down after half of this
-	must(t, "fsfreeze", "--unfreeze", d.dir)
+	require.Command(t, "fsfreeze", "--unfreeze", d.dir)
 	w.grants(50)
 	running := 0
 	for _, n := range c.nodes {

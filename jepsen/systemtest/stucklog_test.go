@@ -57,10 +57,7 @@ func TestLeaderWithAStuckLog(t *testing.T) {
 	c := prepareCluster(t)
 	stuck, pipe := c.nodes[0], newStuckPipe(t)
 	stuck.prefix = pipe.prefix()
-	c.bootAll()
-	for _, n := range c.nodes {
-		awaitReady(t, n.process)
-	}
+	c.start()
 	lead := func(n *node) {
 		require.Eventually(t, n.id+" leads", func() bool {
 			_, _ = lockd(t.Context(), "members", "transfer", "--to", n.id, "--endpoints", c.endpoints())
@@ -70,13 +67,9 @@ func TestLeaderWithAStuckLog(t *testing.T) {
 	lead(c.nodes[1])
 	pipe.fill(t)
 	lead(stuck)
-	if p := c.run("--wait", "20s", "x", "--", "true"); p.wait(t) != 0 {
-		t.Errorf("it grants nothing: %s", p.log.String())
-	}
+	c.run("--wait", "20s", "x", "--", "true").assertExit(t, 0)
 	stuck.signal(syscall.SIGTERM)
-	if code := stuck.wait(t); code != 0 {
-		t.Errorf("it exits with %d", code)
-	}
+	stuck.assertExit(t, 0)
 }
 
 // A runner's standard error is blocked when it has to report that its guard was killed. It still
@@ -108,8 +101,6 @@ func TestRunnerWithAStuckLog(t *testing.T) {
 		n.signal(syscall.SIGSTOP)
 		defer n.signal(syscall.SIGCONT)
 	}
-	if code := runner.wait(t); code != 74 {
-		t.Errorf("it exits with %d", code)
-	}
+	runner.assertExit(t, 74)
 	assert.ErrorIs(t, unix.Kill(command, 0), unix.ESRCH, "the command still runs")
 }

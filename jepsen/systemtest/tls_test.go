@@ -45,10 +45,7 @@ func startSecureCluster(t *testing.T) *secureCluster {
 	t.Setenv("LOCKD_CA", c.client.CA)
 	t.Setenv("LOCKD_CERT", c.client.Cert)
 	t.Setenv("LOCKD_KEY", c.client.Key)
-	c.bootAll()
-	for _, n := range c.nodes {
-		awaitReady(t, n.process)
-	}
+	c.start()
 	return c
 }
 
@@ -126,13 +123,10 @@ func TestTLSRefusesNodes(t *testing.T) {
 		t.Run(row.what, func(t *testing.T) {
 			fourth := all[i]
 			if !row.starts {
-				if code := fourth.wait(t); code != 64 {
-					t.Errorf("exit code %d", code)
-				}
+				fourth.assertExit(t, 64)
 			}
 			require.Eventually(t, "it says "+row.says, func() bool { return strings.Contains(fourth.log.String(), row.says) })
-			var s status
-			require.Eventually(t, "the status", func() bool { return query(&s, "status", "--endpoints", c.endpoints()) == nil })
+			s := statusOf(t, c.endpoints())
 			if len(s.Nodes) != 3 {
 				t.Error(s.Nodes)
 			}

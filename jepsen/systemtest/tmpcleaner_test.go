@@ -17,19 +17,14 @@ func clean(t *testing.T, dir string) {
 	t.Helper()
 	rule := filepath.Join(t.TempDir(), "rule.conf")
 	require.NoError(t, os.WriteFile(rule, []byte("d "+dir+" - - - 0\n"), 0o600))
-	must(t, "systemd-tmpfiles", "--clean", rule)
+	require.Command(t, "systemd-tmpfiles", "--clean", rule)
 }
 
 // systemd-tmpfiles cleans the lock directory's parent. It removes nothing that a holder uses, and
 // everything that is unused. On a noatime mount it might remove only the log, in which case the
 // next process starts over.
 func TestLocalLocksSurviveTmpfiles(t *testing.T) {
-	disk := t.TempDir()
-	image := filepath.Join(t.TempDir(), "image")
-	must(t, "truncate", "-s", "64M", image)
-	must(t, "mkfs.ext4", "-q", image)
-	must(t, "mount", "-o", "loop,noatime", image, disk)
-	t.Cleanup(func() { must(t, "umount", disk) })
+	disk := mountExt4(t, "loop,noatime")
 	dir := filepath.Join(disk, "tmp", "locks")
 	run := func(args ...string) *process {
 		return start(t, exec.Command(binary, append([]string{"run", "--backend", "local://" + dir}, args...)...))
@@ -48,9 +43,7 @@ func TestLocalLocksSurviveTmpfiles(t *testing.T) {
 		t.Fatal(logs, err)
 	}
 	require.NoError(t, os.Remove(logs[0]))
-	if p := run("x", "--", "true"); p.wait(t) != 0 {
-		t.Errorf("without the log: %s", p.log.String())
-	}
+	run("x", "--", "true").assertExit(t, 0)
 	clean(t, filepath.Dir(dir))
 	if _, err := os.Stat(dir); !os.IsNotExist(err) {
 		t.Errorf("the unused directory still exists: %v", err)
@@ -61,13 +54,11 @@ func TestLocalLocksSurviveTmpfiles(t *testing.T) {
 func TestLocalLocksInAPrivateTmp(t *testing.T) {
 	top := t.TempDir()
 	own, tmp := filepath.Join(top, "systemd-private-1-a.service-2", "tmp"), filepath.Join(top, "tmp")
-	must(t, "mkdir", "-p", own, tmp)
+	require.Command(t, "mkdir", "-p", own, tmp)
 	run := func(before ...string) string {
 		args := append(before, binary, "run", "--backend", "local://"+tmp+"/locks", "x", "--", "true")
 		p := start(t, exec.Command(args[0], args[1:]...))
-		if code := p.wait(t); code != 0 {
-			t.Errorf("code %d", code)
-		}
+		p.assertExit(t, 0)
 		return p.log.String()
 	}
 	if log := run("unshare", "-m", "sh", "-c", `mount --bind "$0" "$1"; shift; exec "$@"`, own,

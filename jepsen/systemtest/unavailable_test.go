@@ -21,9 +21,7 @@ import (
 func TestUnavailableIsNotHeld(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := startCluster(t)
-	client, err := lockapi.Open(t.Context(), "lockd://"+c.endpoints(), lockapi.Options{TTL: 4 * time.Second})
-	require.NoError(t, err)
-	defer client.Close(context.WithoutCancel(t.Context()))
+	client := c.client(t, lockapi.Options{TTL: 4 * time.Second})
 	held, err := client.Mutex("held").Acquire(t.Context())
 	require.NoError(t, err)
 	ended, cancel := context.WithCancel(t.Context())
@@ -33,11 +31,9 @@ func TestUnavailableIsNotHeld(t *testing.T) {
 		t.Errorf("a context that had ended: %v", err)
 	}
 	waits := c.run("--wait", "20s", "held", "--", "true")
-	require.Eventually(t, "it is in the queue", func() bool { return len(c.show("held").Waiters) == 1 })
+	c.awaitWaiters("held", 1)
 
-	for _, n := range c.nodes {
-		n.signal(syscall.SIGSTOP)
-	}
+	c.signalAll(syscall.SIGSTOP)
 	<-held.Context().Done()
 	for _, name := range []string{"job", "held"} {
 		for call, acquire := range map[string]func(context.Context) (*lockapi.Grant, error){
@@ -63,9 +59,7 @@ func TestUnavailableIsNotHeld(t *testing.T) {
 		t.Errorf("over HTTP: %s %v", status, answer)
 	}
 
-	for _, n := range c.nodes {
-		n.signal(syscall.SIGCONT)
-	}
+	c.signalAll(syscall.SIGCONT)
 	timed, cancel := context.WithTimeout(t.Context(), waitTimeout) // so that the logs are shown if nodes have exited
 	defer cancel()
 	grant, err := client.Mutex("job").Acquire(timed)

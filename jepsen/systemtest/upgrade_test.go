@@ -20,13 +20,9 @@ import (
 // change restarts a node with another build.
 func (n *node) change(program string) {
 	n.t.Helper()
-	n.signal(syscall.SIGTERM)
-	if code := n.wait(n.t); code != 0 {
-		n.t.Fatalf("%s exits %d:\n%s", n.id, code, tail(n.log.String(), 30))
-	}
+	n.terminate()
 	n.program = program
-	n.boot()
-	awaitReady(n.t, n.process)
+	n.start()
 }
 
 // workers take turns under one lock until stop is called, half of them using another build. Each
@@ -48,10 +44,8 @@ func (c *cluster) workers(programs ...string) (turns func() int, stop func()) {
 	return func() int { return len(tokens()) }, func() {
 		t.Helper()
 		writeFile(t, filepath.Join(dir, "stop"), "")
-		for i, p := range all {
-			if code := p.wait(t); code != 0 {
-				t.Errorf("client %d (%s) failed with %d:\n%s", i, programs[i%len(programs)], code, p.log.String())
-			}
+		for _, p := range all {
+			p.assertExit(t, 0)
 		}
 		last := uint64(0)
 		for _, token := range tokens() {
@@ -76,10 +70,7 @@ func TestRollingUpgrade(t *testing.T) {
 	for _, n := range c.nodes {
 		n.program = first
 	}
-	c.bootAll()
-	for _, n := range c.nodes {
-		awaitReady(t, n.process)
-	}
+	c.start()
 	holder, token, release := c.holdingRun("kept", "30s")
 	useNextLevel := func() (string, error) {
 		return lockd(t.Context(), "run", "--endpoints", c.endpoints(), fsm.NextLevelName, "--", "true")
@@ -125,8 +116,7 @@ func TestRollingUpgrade(t *testing.T) {
 		t.Errorf("an older node keeps running:\n%s", tail(last.log.String(), 30))
 	}
 	last.program = next
-	last.boot()
-	awaitReady(t, last.process)
+	last.start()
 	address := porttest.Address(t)
 	empty := start(t, exec.Command(first, "serve", "--node-id", "n4", "--data-dir", filepath.Join(t.TempDir(), "n4"),
 		"--listen", address, "--join", c.endpoints()))
@@ -139,9 +129,7 @@ func TestRollingUpgrade(t *testing.T) {
 		t.Errorf("the lock with token %d: %+v", token, held)
 	}
 	release()
-	if code := holder.wait(t); code != 0 {
-		t.Errorf("the holder exits %d:\n%s", code, holder.log.String())
-	}
+	holder.assertExit(t, 0)
 }
 
 // A cluster of this build restores a backup that the frozen build saved from its own cluster.
@@ -151,16 +139,10 @@ func TestRestoreBackupOfFrozenBuild(t *testing.T) {
 	for _, n := range c.nodes {
 		n.program = first
 	}
-	c.bootAll()
-	for _, n := range c.nodes {
-		awaitReady(t, n.process)
-	}
+	c.start()
 	holder, before, _ := c.holdingRun("x", "30s")
 	backup := filepath.Join(t.TempDir(), "backup")
-	if out, err := exec.Command(first, "snapshot", "save", backup, "--endpoints",
-		c.endpoints()).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	require.Command(t, first, "snapshot", "save", backup, "--endpoints", c.endpoints())
 	holder.kill()
 	for _, n := range c.nodes {
 		n.kill()
@@ -169,9 +151,7 @@ func TestRestoreBackupOfFrozenBuild(t *testing.T) {
 	}
 	c.awaitBackup()
 	restore := []string{"snapshot", "restore", backup, "--epoch", "2", "--clients-stopped", "--endpoints", c.endpoints()}
-	if out, err := lockd(t.Context(), restore...); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	mustLockd(t, restore...)
 	if _, token, _ := c.holdingRun("x", "30s"); token <= before {
 		t.Errorf("token %d after %d", token, before)
 	}

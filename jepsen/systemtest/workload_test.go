@@ -54,10 +54,8 @@ func runShells(t *testing.T, try trial, dir string, jobs func(shell, round int) 
 		all = append(all, start(t, cmd))
 	}
 	try.faults(func() int { return strings.Count(readFile(t, filepath.Join(dir, "turns")), "\n") })
-	for s, p := range all {
-		if code := p.wait(t); code != 0 {
-			t.Errorf("shell %d: a run failed with %d:\n%s", s, code, p.log.String())
-		}
+	for _, p := range all {
+		p.assertExit(t, 0)
 	}
 	if n := strings.Count(readFile(t, filepath.Join(dir, "turns")), "\n"); n != turns {
 		t.Errorf("%d turns, not %d", n, turns)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/jepsen/systemtest/storetest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -53,7 +54,7 @@ func (h *holder) holds(t *testing.T) {
 		if !strings.Contains(key, "/") {
 			t.Fatalf("etcdctl lock: %q", key)
 		}
-	case <-testContext(t).Done():
+	case <-storetest.Context(t).Done():
 		t.Fatal("etcdctl does not get the lock")
 	}
 }
@@ -61,7 +62,7 @@ func (h *holder) holds(t *testing.T) {
 // queued waits until n keys are in the queue of a name.
 func (s *servers) queued(name string, n int) {
 	s.t.Helper()
-	for ctx := testContext(s.t); ; {
+	for ctx := storetest.Context(s.t); ; {
 		r, err := s.client.Get(ctx, name+"/", clientv3.WithPrefix(), clientv3.WithCountOnly())
 		require.NoError(s.t, err)
 		if r.Count == int64(n) {
@@ -72,8 +73,8 @@ func (s *servers) queued(name string, n int) {
 
 // etcdctl lock and lockd exclude each other, and wait in one queue.
 func TestEtcdctl(t *testing.T) {
-	s, ctx := startServers(t, 3), testContext(t)
-	u := user(t, s.url(), lockapi.Options{})
+	s, ctx := startServers(t, 3), storetest.Context(t)
+	u := storetest.User(t, s.url(), lockapi.Options{})
 	first := s.etcdctl("x")
 	first.holds(t)
 	_, err := u.Mutex("x").TryAcquire(ctx)
@@ -84,10 +85,10 @@ func TestEtcdctl(t *testing.T) {
 	if err != nil || len(v.Holders) != 1 || v.Holders[0].Token == 0 || v.Holders[0].Expires <= 0 {
 		t.Errorf("shown as %+v, %v", v, err)
 	}
-	second := waits(t, u.Mutex("x"))
+	second := storetest.Queue(t, u.Mutex("x"))
 	third := s.etcdctl("x")
 	s.queued("x", 3)
-	fourth := waits(t, u.Mutex("x"))
+	fourth := storetest.Queue(t, u.Mutex("x"))
 	meanwhile, err := u.Mutex("other").Acquire(ctx)
 	require.NoError(t, err)
 	require.NoError(t, first.command.Process.Signal(os.Interrupt))
@@ -113,8 +114,8 @@ func TestEtcdctl(t *testing.T) {
 // lockd and the Mutex of etcd's Go client exclude each other. On a semaphore, the Mutex takes all
 // permits.
 func TestEtcdMutex(t *testing.T) {
-	s, ctx := startServers(t, 1), testContext(t)
-	u := user(t, s.url(), lockapi.Options{})
+	s, ctx := startServers(t, 1), storetest.Context(t)
+	u := storetest.User(t, s.url(), lockapi.Options{})
 	session, err := concurrency.NewSession(s.client)
 	require.NoError(t, err)
 	defer session.Close()
@@ -142,8 +143,8 @@ func TestEtcdMutex(t *testing.T) {
 
 // The lock a and the locks whose names begin with a/ are independent for lockd.
 func TestNestedNames(t *testing.T) {
-	s, ctx := startServers(t, 1), testContext(t)
-	u, other := user(t, s.url(), lockapi.Options{}), user(t, s.url(), lockapi.Options{})
+	s, ctx := startServers(t, 1), storetest.Context(t)
+	u, other := storetest.User(t, s.url(), lockapi.Options{}), storetest.User(t, s.url(), lockapi.Options{})
 	for _, name := range []string{"a/b", "a", "a/b/c", "a/"} {
 		if _, err := u.Mutex(name).TryAcquire(ctx); err != nil {
 			t.Errorf("%s: %v", name, err)
@@ -164,13 +165,13 @@ func TestNestedNames(t *testing.T) {
 
 // A holder learns immediately that its lease was revoked. So does a waiter, which queues again.
 func TestLeaseIsRevoked(t *testing.T) {
-	s, ctx := startServers(t, 1), testContext(t)
-	u, other := user(t, s.url(), lockapi.Options{TTL: time.Hour}), user(t, s.url(), lockapi.Options{TTL: time.Hour})
+	s, ctx := startServers(t, 1), storetest.Context(t)
+	u, other := storetest.User(t, s.url(), lockapi.Options{TTL: time.Hour}), storetest.User(t, s.url(), lockapi.Options{TTL: time.Hour})
 	theirs, err := other.Mutex("x").Acquire(ctx)
 	require.NoError(t, err)
 	held, err := u.Mutex("y").Acquire(ctx)
 	require.NoError(t, err)
-	waiting := waits(t, u.Mutex("x"))
+	waiting := storetest.Queue(t, u.Mutex("x"))
 	r, err := s.client.Get(ctx, "y/", clientv3.WithPrefix())
 	require.NoError(t, err)
 	_, err = s.client.Revoke(ctx, clientv3.LeaseID(r.Kvs[0].Lease))

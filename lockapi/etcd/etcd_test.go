@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/storetest"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/backend/backendtest"
 )
@@ -14,5 +15,5 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 
 func TestContract(t *testing.T) {
 	url := startServers(t, 3).url()
-	backendtest.Run(t, func(t *testing.T) backend.Backend { return open(t, url) })
+	backendtest.Run(t, func(t *testing.T) backend.Backend { return storetest.Open(t, url) })
 }

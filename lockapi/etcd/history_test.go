@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/jepsen/systemtest/storetest"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 	"github.com/lockd-io/lockd/jepsen/workload"
 )
@@ -30,7 +31,7 @@ func TestHistoryUnderFaults(t *testing.T) {
 		load.Names[i].Together = nil // the checker expects tokens to increase across names, not per name
 	}
 	for range load.Clients {
-		load.Backends = append(load.Backends, open(t, s.url()))
+		load.Backends = append(load.Backends, storetest.Open(t, s.url()))
 	}
 	faults, rng := 0, rand.New(rand.NewPCG(seed, 1))
 	ended := make(chan error, 1)

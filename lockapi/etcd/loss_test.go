@@ -14,27 +14,15 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/jepsen/systemtest/storetest"
 	"github.com/lockd-io/lockd/lockapi"
 )
-
-// ended waits until a client knows that a grant is lost.
-func ended(t *testing.T, g *lockapi.Grant) {
-	t.Helper()
-	select {
-	case <-g.Context().Done():
-	case <-testContext(t).Done():
-		t.Fatal("the grant is still valid")
-	}
-	if cause := context.Cause(g.Context()); !errors.Is(cause, lockapi.ErrLost) {
-		t.Errorf("the grant ended because of %v", cause)
-	}
-}
 
 // If one key is deleted, the client is notified that the dependent grant is lost. Its other grants
 // remain.
 func TestLossOfOneKey(t *testing.T) {
 	s := startServers(t, 1)
-	u, ctx := user(t, s.url(), lockapi.Options{TTL: 10 * time.Second}), testContext(t)
+	u, ctx := storetest.User(t, s.url(), lockapi.Options{TTL: 10 * time.Second}), storetest.Context(t)
 	kept, err := u.Mutex("kept").Acquire(ctx)
 	require.NoError(t, err)
 	both, err := u.All(lockapi.Exclusive("a"), lockapi.Exclusive("b")).Acquire(ctx)
@@ -46,54 +34,31 @@ func TestLossOfOneKey(t *testing.T) {
 			}
 		}
 	}
-	ended(t, both)
-	_, err = user(t, s.url(), lockapi.Options{}).Mutex("a").Acquire(ctx)
+	storetest.AwaitLost(t, both)
+	_, err = storetest.User(t, s.url(), lockapi.Options{}).Mutex("a").Acquire(ctx)
 	assert.NoError(t, err, "its other name is not free")
 	if !kept.Valid() {
 		t.Error("the other grant is lost, too")
 	}
 }
 
-// A lock lasts as long as its client renews it, and expires soon after the renewals stop.
 func TestLeaseExpiry(t *testing.T) {
 	s := startServers(t, 1)
-	b, ctx := open(t, s.url()), testContext(t)
-	const ttl = 10 * time.Second
-	c, err := lockapi.New(b, lockapi.Options{TTL: ttl})
-	require.NoError(t, err)
-	g, err := c.Mutex("x").Acquire(ctx)
-	require.NoError(t, err)
-	// The last renewal came after the lease's original expiry, at most 1.25 TTLs plus a second.
-	for later := time.Now().Add(5 * ttl / 2); !g.ValidUntil().After(later); time.Sleep(50 * time.Millisecond) {
-		if len(s.keys()) == 0 && g.Valid() {
-			t.Fatal("the key has ended before the grant")
-		}
-		if !g.Valid() {
-			t.Fatal("the grant has ended although its client renews it")
-		}
-	}
-	waiting := waits(t, user(t, s.url(), lockapi.Options{}).Mutex("x"))
-	if err := b.Close(); err != nil { // as if the process had died
-		t.Fatal(err)
-	}
-	if next, err := waiting.Result(); err != nil || next.Token <= g.Token {
-		t.Errorf("%+v, %v; want a token greater than %d", next, err, g.Token)
-	}
-	_ = c.Close(ctx)
+	storetest.Expiry(t, s.url(), func() bool { return len(s.keys()) > 0 })
 }
 
 // When the servers are paused, the holder's local lease expires before they can expire the etcd
 // lease.
 func TestServersPaused(t *testing.T) {
-	s, ctx := startServers(t, 3), testContext(t)
-	u, other := user(t, s.url(), lockapi.Options{TTL: 3 * time.Second}), user(t, s.url(), lockapi.Options{})
+	s, ctx := startServers(t, 3), storetest.Context(t)
+	u, other := storetest.User(t, s.url(), lockapi.Options{TTL: 3 * time.Second}), storetest.User(t, s.url(), lockapi.Options{})
 	g, err := u.Mutex("x").Acquire(ctx)
 	require.NoError(t, err)
-	waiting := waits(t, other.Mutex("x"))
+	waiting := storetest.Queue(t, other.Mutex("x"))
 	for _, m := range s.members {
 		_ = m.process.Process.Signal(syscall.SIGSTOP)
 	}
-	ended(t, g)
+	storetest.AwaitLost(t, g)
 	if isOver(waiting) {
 		t.Error("two hold the lock")
 	}
@@ -129,7 +94,7 @@ func TestLeadersAreKilled(t *testing.T) {
 	stop := make(chan struct{})
 	var all sync.WaitGroup
 	for range 4 {
-		u := user(t, s.url(), lockapi.Options{})
+		u := storetest.User(t, s.url(), lockapi.Options{})
 		all.Go(func() {
 			for {
 				select {

@@ -5,15 +5,14 @@ package etcd_test
 import (
 	"context"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/jepsen/systemtest/storetest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/etcd"
 )
@@ -21,7 +20,7 @@ import (
 // keys lists all queue keys.
 func (s *servers) keys() (all []string) {
 	s.t.Helper()
-	r, err := s.client.Get(testContext(s.t), "", clientv3.WithPrefix(), clientv3.WithKeysOnly())
+	r, err := s.client.Get(storetest.Context(s.t), "", clientv3.WithPrefix(), clientv3.WithKeysOnly())
 	require.NoError(s.t, err)
 	for _, kv := range r.Kvs {
 		if strings.Contains(string(kv.Key), "/") {
@@ -31,55 +30,13 @@ func (s *servers) keys() (all []string) {
 	return all
 }
 
-// Processes exclude each other, get increasing tokens, and do not deadlock if they request the same
-// names in different orders. No keys remain in etcd.
+// After processes have contended for locks, no keys remain in etcd.
 func TestProcesses(t *testing.T) {
 	s := startServers(t, 3)
-	x, y := lockapi.Exclusive("x"), lockapi.Exclusive("y")
-	orders := [][]lockapi.LockSpec{{x, y}, {y, x}, {x}}
-	count, last, ctx := 0, fsm.Token(0), testContext(t)
-	var all sync.WaitGroup
-	for i := range 3 {
-		u := user(t, s.url(), lockapi.Options{})
-		for k := range 2 {
-			all.Go(func() {
-				for round := range 30 {
-					g, err := u.All(orders[(i+k+round)%len(orders)]...).Acquire(ctx)
-					if err != nil {
-						t.Errorf("acquire: %v", err)
-						return
-					}
-					count++
-					if fsm.Token(g.TokenOf("x")) <= last {
-						t.Errorf("token %d after %d", g.TokenOf("x"), last)
-					}
-					last = fsm.Token(g.TokenOf("x"))
-					assert.NoError(t, g.Release(ctx), "release")
-				}
-			})
-		}
-	}
-	all.Wait()
-	if count != 3*2*30 {
-		t.Errorf("counted %d", count)
-	}
+	storetest.Contend(t, s.url())
 	if left := s.keys(); len(left) > 0 {
 		t.Errorf("left: %q", left)
 	}
-}
-
-type waiter interface {
-	AcquireAsync(ctx context.Context) *lockapi.Pending
-}
-
-// waits starts an acquire that must wait.
-func waits(t *testing.T, l waiter) *lockapi.Pending {
-	t.Helper()
-	p := l.AcquireAsync(testContext(t))
-	if place, err := p.Position(testContext(t)); place == 0 || err != nil {
-		t.Fatalf("place %d, %v", place, err)
-	}
-	return p
 }
 
 func isOver(p *lockapi.Pending) bool {
@@ -93,17 +50,17 @@ func isOver(p *lockapi.Pending) bool {
 
 // Readers in several processes share a lock, and a waiting writer blocks later readers.
 func TestReadersOfProcesses(t *testing.T) {
-	s, ctx := startServers(t, 3), testContext(t)
+	s, ctx := startServers(t, 3), storetest.Context(t)
 	var users []*lockapi.Client
 	for range 4 {
-		users = append(users, user(t, s.url(), lockapi.Options{}))
+		users = append(users, storetest.User(t, s.url(), lockapi.Options{}))
 	}
 	one, err := users[0].All(lockapi.Shared("x")).Acquire(ctx)
 	require.NoError(t, err)
 	two, err := users[1].All(lockapi.Shared("x")).Acquire(ctx)
 	require.NoError(t, err)
-	writer := waits(t, users[2].Mutex("x"))
-	late, later := waits(t, users[3].All(lockapi.Shared("x"))), waits(t, users[0].All(lockapi.Shared("x")))
+	writer := storetest.Queue(t, users[2].Mutex("x"))
+	late, later := storetest.Queue(t, users[3].All(lockapi.Shared("x"))), storetest.Queue(t, users[0].All(lockapi.Shared("x")))
 	_, err = users[3].All(lockapi.Shared("x")).TryAcquire(ctx)
 	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "a reader passes a writer who waits")
 	for _, g := range []*lockapi.Grant{one, two} {
@@ -126,10 +83,10 @@ func TestReadersOfProcesses(t *testing.T) {
 
 // Processes share permits, and small requests do not overtake a large one.
 func TestPermitsOfProcesses(t *testing.T) {
-	s, ctx := startServers(t, 3), testContext(t)
+	s, ctx := startServers(t, 3), storetest.Context(t)
 	var users []*lockapi.Client
 	for range 3 {
-		users = append(users, user(t, s.url(), lockapi.Options{}))
+		users = append(users, storetest.User(t, s.url(), lockapi.Options{}))
 	}
 	var held []*lockapi.Grant
 	for i := range 3 {
@@ -139,8 +96,8 @@ func TestPermitsOfProcesses(t *testing.T) {
 	}
 	_, err := users[0].All(lockapi.Permits("x", 1, 4)).TryAcquire(ctx)
 	assert.ErrorIs(t, err, lockapi.ErrConflict, "another limit")
-	two := waits(t, users[0].All(lockapi.Permits("x", 2, 3)))
-	one := waits(t, users[1].All(lockapi.Permits("x", 1, 3)))
+	two := storetest.Queue(t, users[0].All(lockapi.Permits("x", 2, 3)))
+	one := storetest.Queue(t, users[1].All(lockapi.Permits("x", 1, 3)))
 	assert.NoError(t, held[1].Release(ctx))
 	_, err = users[2].All(lockapi.Permits("x", 1, 3)).TryAcquire(ctx)
 	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "passes those who wait")
@@ -155,7 +112,7 @@ func TestPermitsOfProcesses(t *testing.T) {
 // If another process holds one name, none of the others is set, even briefly after the response.
 func TestAllOrNothing(t *testing.T) {
 	s := startServers(t, 1)
-	u, other, ctx := user(t, s.url(), lockapi.Options{}), user(t, s.url(), lockapi.Options{}), testContext(t)
+	u, other, ctx := storetest.User(t, s.url(), lockapi.Options{}), storetest.User(t, s.url(), lockapi.Options{}), storetest.Context(t)
 	_, err := other.Mutex("b").Acquire(ctx)
 	require.NoError(t, err)
 	_, err = u.All(lockapi.Exclusive("a"), lockapi.Exclusive("b"), lockapi.Exclusive("c")).TryAcquire(ctx)
@@ -163,18 +120,18 @@ func TestAllOrNothing(t *testing.T) {
 	if all := s.keys(); len(all) != 1 {
 		t.Errorf("keys %q", all)
 	}
-	waits(t, u.All(lockapi.Exclusive("a"), lockapi.Exclusive("b"), lockapi.Exclusive("c")))
+	storetest.Queue(t, u.All(lockapi.Exclusive("a"), lockapi.Exclusive("b"), lockapi.Exclusive("c")))
 }
 
 // Two owners in one session exclude each other, as seen by other processes too, and each can
 // reenter its own lock.
 func TestOwnersOfOneSession(t *testing.T) {
-	s, ctx := startServers(t, 1), testContext(t)
-	u, other := user(t, s.url(), lockapi.Options{}), user(t, s.url(), lockapi.Options{})
+	s, ctx := startServers(t, 1), storetest.Context(t)
+	u, other := storetest.User(t, s.url(), lockapi.Options{}), storetest.User(t, s.url(), lockapi.Options{})
 	one, two := u.Mutex("x").WithOwner("one"), u.Mutex("x").WithOwner("two")
 	outer, err := one.Acquire(ctx)
 	require.NoError(t, err)
-	next := waits(t, two)
+	next := storetest.Queue(t, two)
 	inner, err := one.TryAcquire(ctx)
 	if err != nil || inner.Token != outer.Token {
 		t.Fatalf("the owner does not enter again: %+v, %v", inner, err)
@@ -197,10 +154,10 @@ func TestOwnersOfOneSession(t *testing.T) {
 // A canceled or timed-out wait leaves no key.
 func TestWaitLeavesNothing(t *testing.T) {
 	s := startServers(t, 1)
-	u, other, ctx := user(t, s.url(), lockapi.Options{}), user(t, s.url(), lockapi.Options{}), testContext(t)
+	u, other, ctx := storetest.User(t, s.url(), lockapi.Options{}), storetest.User(t, s.url(), lockapi.Options{}), storetest.Context(t)
 	_, err := other.Mutex("x").Acquire(ctx)
 	require.NoError(t, err)
-	waiting := waits(t, u.Mutex("x"))
+	waiting := storetest.Queue(t, u.Mutex("x"))
 	waiting.Cancel()
 	if _, err := waiting.Result(); err == nil {
 		t.Error("acquired")
@@ -218,15 +175,15 @@ func TestWaitLeavesNothing(t *testing.T) {
 
 // A release leaves no state in the process either.
 func TestIdleNamesAreForgotten(t *testing.T) {
-	s, ctx := startServers(t, 1), testContext(t)
-	b, other := open(t, s.url()), user(t, s.url(), lockapi.Options{})
+	s, ctx := startServers(t, 1), storetest.Context(t)
+	b, other := storetest.Open(t, s.url()), storetest.User(t, s.url(), lockapi.Options{})
 	u, err := lockapi.New(b, lockapi.Options{})
 	require.NoError(t, err)
 	theirs, err := other.Mutex("theirs").Acquire(ctx)
 	require.NoError(t, err)
 	_, err = u.Mutex("theirs").TryAcquire(ctx)
 	assert.ErrorIs(t, err, lockapi.ErrNotAcquired)
-	waiting := waits(t, u.Mutex("theirs"))
+	waiting := storetest.Queue(t, u.Mutex("theirs"))
 	for _, want := range []lockapi.LockSpec{lockapi.Exclusive("x"), lockapi.Shared("y"), lockapi.Permits("z", 1, 2)} {
 		g, err := u.All(want).Acquire(ctx)
 		require.NoError(t, err)

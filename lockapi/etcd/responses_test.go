@@ -6,45 +6,28 @@ import (
 	"errors"
 	"io"
 	"net"
-	"sync"
 	"sync/atomic"
 	"testing"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/jepsen/systemtest/storetest"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
 // A lossy proxy can drop the connection instead of forwarding a response.
 type lossy struct {
-	net.Listener
-	to   string
-	lose atomic.Int32 // number of responses to drop
+	address, to string
+	lose        atomic.Int32 // number of responses to drop
 }
 
 func startLossy(t *testing.T, to string) *lossy {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	p := &lossy{Listener: l, to: to}
-	var running sync.WaitGroup
-	running.Go(func() {
-		for {
-			client, err := l.Accept()
-			if err != nil {
-				return
-			}
-			running.Go(func() { p.pass(client) })
-		}
-	})
-	t.Cleanup(func() {
-		_ = l.Close()
-		running.Wait()
-	})
+	p := &lossy{to: to}
+	p.address = porttest.Serve(t, p.pass)
 	return p
 }
 
 func (p *lossy) pass(client net.Conn) {
-	defer client.Close()
 	server, err := net.Dial("tcp", p.to)
 	if err != nil {
 		return
@@ -69,11 +52,11 @@ func (p *lossy) pass(client net.Conn) {
 // If a response is lost, the acquire finds its existing key, and a release takes effect once. No
 // keys remain.
 func TestLostResponses(t *testing.T) {
-	s, ctx := startServers(t, 1), testContext(t)
+	s, ctx := startServers(t, 1), storetest.Context(t)
 	p := startLossy(t, s.members[0].address)
-	c, err := lockapi.Open(ctx, "etcd://"+p.Addr().String(), lockapi.Options{})
+	c, err := lockapi.Open(ctx, "etcd://"+p.address, lockapi.Options{})
 	require.NoError(t, err)
-	other := user(t, s.url(), lockapi.Options{})
+	other := storetest.User(t, s.url(), lockapi.Options{})
 	for round := range 20 {
 		p.lose.Store(1)
 		acquire := c.Mutex("x").TryAcquire
@@ -105,8 +88,8 @@ func TestLostResponses(t *testing.T) {
 // An acquire of a free lock is one transaction, and so is its release. A token is the revision of
 // the acquire.
 func TestOneTransaction(t *testing.T) {
-	s, ctx := startServers(t, 1), testContext(t)
-	u := user(t, s.url(), lockapi.Options{})
+	s, ctx := startServers(t, 1), storetest.Context(t)
+	u := storetest.User(t, s.url(), lockapi.Options{})
 	if _, err := u.Mutex("other").Acquire(ctx); err != nil { // opens the session
 		t.Fatal(err)
 	}

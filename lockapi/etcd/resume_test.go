@@ -8,24 +8,25 @@ import (
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/jepsen/systemtest/storetest"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
 // A process with another's session file takes over its holds and waits, and fences it.
 func TestResumeInAnotherProcess(t *testing.T) {
-	s, ctx := startServers(t, 3), testContext(t)
+	s, ctx := startServers(t, 3), storetest.Context(t)
 	o := lockapi.Options{SessionFile: filepath.Join(t.TempDir(), "session")}
-	first, blocker := user(t, s.url(), o), user(t, s.url(), lockapi.Options{})
+	first, blocker := storetest.User(t, s.url(), o), storetest.User(t, s.url(), lockapi.Options{})
 	theirs, err := blocker.Mutex("wanted").Acquire(ctx)
 	require.NoError(t, err)
 	_, err = first.All(lockapi.Exclusive("b"), lockapi.Permits("a", 2, 3)).Acquire(ctx)
 	require.NoError(t, err)
 	held, err := first.Mutex("x").WithOwner("o").Acquire(ctx)
 	require.NoError(t, err)
-	waits(t, first.Mutex("wanted"))
-	behind := waits(t, blocker.Mutex("x"))
+	storetest.Queue(t, first.Mutex("wanted"))
+	behind := storetest.Queue(t, blocker.Mutex("x"))
 
-	second := user(t, s.url(), o)
+	second := storetest.User(t, s.url(), o)
 	r, err := second.Resume(ctx)
 	require.NoError(t, err)
 	if len(r.Grants) != 2 || len(r.Waits) != 1 {
@@ -56,7 +57,7 @@ func TestResumeInAnotherProcess(t *testing.T) {
 	assert.NoError(t, second.Close(ctx))
 	_, err = behind.Result()
 	assert.NoError(t, err, "after the end of the session")
-	if _, err := user(t, s.url(), o).Resume(ctx); err == nil {
+	if _, err := storetest.User(t, s.url(), o).Resume(ctx); err == nil {
 		t.Error("a session was resumed that has ended")
 	}
 }

@@ -3,7 +3,6 @@
 package etcd_test
 
 import (
-	"context"
 	"flag"
 	"fmt"
 	"os"
@@ -11,27 +10,17 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/jepsen/systemtest/storetest"
 	_ "github.com/lockd-io/lockd/lockapi/etcd"
 )
 
 var binary = flag.String("etcd", "etcd", "the etcd server that the tests run")
-
-// testContext returns a context that expires only if the test hangs.
-func testContext(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	t.Cleanup(cancel)
-	return ctx
-}
 
 // A member is a test's etcd server, with its own directory.
 type member struct {
@@ -78,7 +67,7 @@ func launch(t *testing.T, n int, scheme string, c clientv3.Config, arguments ...
 		t.Cleanup(m.kill)
 	}
 	s.client = s.connect(c)
-	for ctx := testContext(t); ; {
+	for ctx := storetest.Context(t); ; {
 		if _, err := s.client.Get(ctx, "x"); err == nil {
 			return s
 		} else if ctx.Err() != nil {
@@ -128,24 +117,4 @@ func (s *servers) url() string {
 		addresses = append(addresses, m.address)
 	}
 	return "etcd://" + strings.Join(addresses, ",")
-}
-
-// open opens a backend, as a process of its own would.
-func open(t *testing.T, url string) backend.Backend {
-	t.Helper()
-	b, err := backend.Open(t.Context(), url)
-	require.NoError(t, err)
-	t.Cleanup(func() {
-		assert.NoError(t, b.Close(), "close")
-	})
-	return b
-}
-
-// user opens a client with a backend of its own.
-func user(t *testing.T, url string, o lockapi.Options) *lockapi.Client {
-	t.Helper()
-	c, err := lockapi.New(open(t, url), o)
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = c.Close(testContext(t)) })
-	return c
 }

@@ -14,13 +14,14 @@ import (
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/jepsen/systemtest/storetest"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
 // startCluster starts a Redis Cluster of three masters, and returns its URL.
 func startCluster(t *testing.T) string {
 	t.Helper()
-	ctx := testContext(t)
+	ctx := storetest.Context(t)
 	var all []*server
 	for i := range 3 {
 		bus := freePort(t)
@@ -44,8 +45,8 @@ func startCluster(t *testing.T) string {
 // In a cluster, names are on different servers. Only those with the same tag can be acquired
 // together.
 func TestCluster(t *testing.T) {
-	url, ctx := startCluster(t), testContext(t)
-	u, other := user(t, url, lockapi.Options{TTL: 10 * time.Second}), user(t, url, lockapi.Options{})
+	url, ctx := startCluster(t), storetest.Context(t)
+	u, other := storetest.User(t, url, lockapi.Options{TTL: 10 * time.Second}), storetest.User(t, url, lockapi.Options{})
 	var held []*lockapi.Grant
 	for i := range 20 {
 		g, err := u.Mutex(fmt.Sprintf("x%d", i)).Acquire(ctx)
@@ -58,7 +59,7 @@ func TestCluster(t *testing.T) {
 		lockapi.ErrUnsupported) {
 		t.Errorf("names on different servers: %v", err)
 	}
-	if v, err := list(ctx, other, "x"); err != nil || len(v) != len(held) {
+	if v, err := storetest.List(ctx, other, "x"); err != nil || len(v) != len(held) {
 		t.Errorf("%d locks are listed, %v", len(v), err)
 	}
 	renewed(t, 10*time.Second, append(held, both)...)
@@ -71,7 +72,7 @@ func TestCluster(t *testing.T) {
 
 // If the master dies, locking continues on the replica that the sentinels promote.
 func TestSentinel(t *testing.T) {
-	master, ctx := startServer(t), testContext(t)
+	master, ctx := startServer(t), storetest.Context(t)
 	host, port, _ := net.SplitHostPort(master.address)
 	replica := startServer(t, "--replicaof", host, port)
 	require.Eventually(t, "the replica is connected", func() bool {
@@ -85,7 +86,7 @@ func TestSentinel(t *testing.T) {
 	require.Eventually(t, "the sentinel knows the replica", func() bool {
 		return strings.Contains(sentinel.client.Info(ctx, "sentinel").Val(), "slaves=1")
 	})
-	u := user(t, "redis://"+sentinel.address+"?mode=sentinel&master_name=locks", lockapi.Options{TTL: 20 * time.Second})
+	u := storetest.User(t, "redis://"+sentinel.address+"?mode=sentinel&master_name=locks", lockapi.Options{TTL: 20 * time.Second})
 	kept, err := u.Mutex("kept").Acquire(ctx)
 	require.NoError(t, err)
 	require.Eventually(t, "the replica has the lock", func() bool { return replica.client.Exists(ctx, "kept").Val() == 1 })

@@ -3,31 +3,19 @@
 package redis_test
 
 import (
-	"bytes"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/jepsen/systemtest/storetest"
 )
 
 // lockd run holds its locks in Redis if --backend selects it.
 func TestCommand(t *testing.T) {
-	program := filepath.Join(t.TempDir(), "lockd")
-	if out, err := exec.Command("go", "build", "-o", program,
-		"github.com/lockd-io/lockd/cmd/lockd").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	s, ctx := startServer(t), testContext(t)
+	program := require.Build(t, require.Lockd)
+	s, ctx := startServer(t), storetest.Context(t)
 	s.client.Set(ctx, "theirs", "native", 0)
-	run := func(arguments ...string) (code int, out, log string) {
-		t.Helper()
-		c := exec.CommandContext(ctx, program, append([]string{"run"}, arguments...)...)
-		c.Env = append(c.Environ(), "LOCKD_BACKEND="+s.url())
-		var stdout, stderr bytes.Buffer
-		c.Stdout, c.Stderr = &stdout, &stderr
-		_ = c.Run() // the exit code is checked instead
-		return c.ProcessState.ExitCode(), stdout.String(), stderr.String()
-	}
+	run := storetest.Runner(t, program, s.url())
 	if code, out, log := run("x", "--", "redis-cli", "-u", s.url(), "GET", "x"); code != 0 ||
 		!strings.HasPrefix(out, "lockd:") {
 		t.Errorf("code %d, the key is %q: %s", code, out, log)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/jepsen/systemtest/storetest"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -16,8 +17,8 @@ import (
 // and renewals do not shorten it.
 func TestMinHoldInRedis(t *testing.T) {
 	const least = time.Hour
-	s, ctx := startServer(t), testContext(t)
-	other, u := user(t, s.url(), lockapi.Options{}), user(t, s.url(), lockapi.Options{TTL: 5 * time.Second})
+	s, ctx := startServer(t), storetest.Context(t)
+	other, u := storetest.User(t, s.url(), lockapi.Options{}), storetest.User(t, s.url(), lockapi.Options{TTL: 5 * time.Second})
 	before, err := other.Mutex("x").TryAcquire(ctx)
 	require.NoError(t, err)
 	if _, err := u.Mutex("again").WithOwner("its").TryAcquire(ctx); err != nil {

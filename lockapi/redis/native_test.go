@@ -10,13 +10,14 @@ import (
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/jepsen/systemtest/storetest"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
 // lockd and a client that locks with SET NX exclude each other.
 func TestNativeClients(t *testing.T) {
 	s := startServer(t)
-	u, ctx := user(t, s.url(), lockapi.Options{}), testContext(t)
+	u, ctx := storetest.User(t, s.url(), lockapi.Options{}), storetest.Context(t)
 	set := func(want bool) {
 		t.Helper()
 		if got, err := s.client.SetNX(ctx, "x", "theirs", time.Hour).Result(); got != want || err != nil {
@@ -45,7 +46,7 @@ func TestNativeClients(t *testing.T) {
 // A key of another type counts as another library's lock.
 func TestKeysOfOtherTypes(t *testing.T) {
 	s := startServer(t)
-	u, ctx := user(t, s.url(), lockapi.Options{}), testContext(t)
+	u, ctx := storetest.User(t, s.url(), lockapi.Options{}), storetest.Context(t)
 	s.client.HSet(ctx, "x", "owner", 1)
 	_, err := u.Mutex("x").TryAcquire(ctx)
 	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "the key is a hash")
@@ -58,7 +59,7 @@ func TestKeysOfOtherTypes(t *testing.T) {
 // A release does not touch a key that now belongs to another client.
 func TestReleaseOfALostKey(t *testing.T) {
 	s := startServer(t)
-	u, ctx := user(t, s.url(), lockapi.Options{TTL: time.Minute}), testContext(t)
+	u, ctx := storetest.User(t, s.url(), lockapi.Options{TTL: time.Minute}), storetest.Context(t)
 	g, err := u.Mutex("x").Acquire(ctx)
 	require.NoError(t, err)
 	s.client.Set(ctx, "x", "theirs", 0)
@@ -70,9 +71,9 @@ func TestReleaseOfALostKey(t *testing.T) {
 
 // When a client is closed, its locks are free.
 func TestCloseReleases(t *testing.T) {
-	s, ctx := startServer(t), testContext(t)
+	s, ctx := startServer(t), storetest.Context(t)
 	for range 20 {
-		c, err := lockapi.New(open(t, s.url()), lockapi.Options{})
+		c, err := lockapi.New(storetest.Open(t, s.url()), lockapi.Options{})
 		require.NoError(t, err)
 		if _, err := c.Mutex("x").Acquire(ctx); err != nil {
 			t.Fatal(err)
@@ -87,7 +88,7 @@ func TestCloseReleases(t *testing.T) {
 // The URL's prefix applies to all keys.
 func TestPrefix(t *testing.T) {
 	s := startServer(t)
-	ctx := testContext(t)
+	ctx := storetest.Context(t)
 	c, err := lockapi.Open(ctx, "redis://"+s.address+"/0?prefix=locks:", lockapi.Options{})
 	require.NoError(t, err)
 	_, err = c.Mutex("x").Acquire(ctx)
@@ -98,7 +99,7 @@ func TestPrefix(t *testing.T) {
 			t.Errorf("the key %q has no prefix", key)
 		}
 	}
-	v, err := list(ctx, c, "")
+	v, err := storetest.List(ctx, c, "")
 	if err != nil || len(v) != 1 || v[0].Name != "x" || len(keys) != 2 {
 		t.Errorf("%+v, %v; keys %q", v, err, keys)
 	}

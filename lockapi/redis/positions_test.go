@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/jepsen/systemtest/storetest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/redis"
 )
@@ -24,7 +25,7 @@ const queueOfX = "lockd:queue:x"
 // enqueue makes a client wait for x, and returns the id of its position.
 func enqueue(t *testing.T, s *server, u *lockapi.Client) (waiting *lockapi.Pending, id string) {
 	t.Helper()
-	ctx := testContext(t)
+	ctx := storetest.Context(t)
 	before := s.client.HKeys(ctx, queueOfX).Val()
 	waiting = u.Mutex("x").AcquireAsync(ctx)
 	require.Eventually(t, "it is in the queue", func() bool {
@@ -43,7 +44,7 @@ func enqueue(t *testing.T, s *server, u *lockapi.Client) (waiting *lockapi.Pendi
 func addPosition(t *testing.T, s *server, id string) {
 	t.Helper()
 	ends := time.Now().Add(time.Hour).UnixMilli()
-	require.NoError(t, s.client.HSet(testContext(t), queueOfX, id, fmt.Sprintf("1 %d 3600000", ends)).Err())
+	require.NoError(t, s.client.HSet(storetest.Context(t), queueOfX, id, fmt.Sprintf("1 %d 3600000", ends)).Err())
 }
 
 func processOf(id string) string { return strings.Join(strings.Split(id, ":")[:2], ":") }
@@ -52,15 +53,15 @@ func handoffChannel(id string) string { return "lockd:released:" + processOf(id)
 
 // Processes get a lock in request order. The key is never free in between.
 func TestOrderOfProcesses(t *testing.T) {
-	s, ctx := startServer(t), testContext(t)
-	held, err := user(t, s.url(), lockapi.Options{}).Mutex("x").Acquire(ctx)
+	s, ctx := startServer(t), storetest.Context(t)
+	held, err := storetest.User(t, s.url(), lockapi.Options{}).Mutex("x").Acquire(ctx)
 	require.NoError(t, err)
 	var all []*lockapi.Pending
 	for range 4 {
-		waiting, _ := enqueue(t, s, user(t, s.url(), lockapi.Options{}))
+		waiting, _ := enqueue(t, s, storetest.User(t, s.url(), lockapi.Options{}))
 		all = append(all, waiting)
 	}
-	newcomer := user(t, s.url(), lockapi.Options{})
+	newcomer := storetest.User(t, s.url(), lockapi.Options{})
 	for i, waiting := range all {
 		require.NoError(t, held.Release(ctx))
 		if _, err := newcomer.Mutex("x").TryAcquire(ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
@@ -79,11 +80,11 @@ func TestOrderOfProcesses(t *testing.T) {
 
 // A waiter that has given up or died does not block the others.
 func TestDepartedWaiters(t *testing.T) {
-	s, ctx := startServer(t), testContext(t)
-	held, err := user(t, s.url(), lockapi.Options{}).Mutex("x").Acquire(ctx)
+	s, ctx := startServer(t), storetest.Context(t)
+	held, err := storetest.User(t, s.url(), lockapi.Options{}).Mutex("x").Acquire(ctx)
 	require.NoError(t, err)
 	impatient, cancel := context.WithCancel(ctx)
-	u := user(t, s.url(), lockapi.Options{TTL: time.Minute}) // too long to wait for
+	u := storetest.User(t, s.url(), lockapi.Options{TTL: time.Minute}) // too long to wait for
 	waiting := u.Mutex("x").AcquireAsync(impatient)
 	require.Eventually(t, "it is in the queue", func() bool { return s.client.HLen(ctx, queueOfX).Val() == 1 })
 	cancel()
@@ -102,14 +103,14 @@ func TestDepartedWaiters(t *testing.T) {
 // lock, it could be handed the lock again after another holder, and would renew it without noticing
 // the gap.
 func TestHolderLeavesQueue(t *testing.T) {
-	s, ctx := startServer(t), testContext(t)
+	s, ctx := startServer(t), storetest.Context(t)
 	s.client.Set(ctx, "x", "theirs", 0)
-	waiting, id := enqueue(t, s, user(t, s.url(), lockapi.Options{}))
+	waiting, id := enqueue(t, s, storetest.User(t, s.url(), lockapi.Options{}))
 	s.client.Del(ctx, "x") // without a message, as when it expires
 	_, err := waiting.Result()
 	require.NoError(t, err)
 	s.client.Del(ctx, "x")
-	other, err := user(t, s.url(), lockapi.Options{}).Mutex("x").TryAcquire(ctx)
+	other, err := storetest.User(t, s.url(), lockapi.Options{}).Mutex("x").TryAcquire(ctx)
 	require.NoError(t, err)
 	require.NoError(t, other.Release(ctx))
 	if value := s.client.Get(ctx, "x").Val(); strings.HasPrefix(value, id) {
@@ -119,9 +120,9 @@ func TestHolderLeavesQueue(t *testing.T) {
 
 // If the handoff message is lost, the next poll finds the lock.
 func TestLostMessage(t *testing.T) {
-	s, ctx := startServer(t), testContext(t)
+	s, ctx := startServer(t), storetest.Context(t)
 	s.client.Set(ctx, "x", "theirs", 0)
-	waiting, id := enqueue(t, s, user(t, s.url(), lockapi.Options{}))
+	waiting, id := enqueue(t, s, storetest.User(t, s.url(), lockapi.Options{}))
 	s.client.HDel(ctx, queueOfX, id)
 	s.client.Set(ctx, "x", id+"77", time.Minute)
 	if g, err := waiting.Result(); err != nil || g.Token != 77 {
@@ -131,11 +132,11 @@ func TestLostMessage(t *testing.T) {
 
 // A handoff message is ignored if its key has expired and another client holds the lock.
 func TestLateMessage(t *testing.T) {
-	s, ctx := startServer(t), testContext(t)
-	_, err := user(t, s.url(), lockapi.Options{}).Mutex("x").Acquire(ctx)
+	s, ctx := startServer(t), storetest.Context(t)
+	_, err := storetest.User(t, s.url(), lockapi.Options{}).Mutex("x").Acquire(ctx)
 	require.NoError(t, err)
 	late := s.client.Get(ctx, "lockd:token").Val() // an earlier or the current holder's token
-	waiting, id := enqueue(t, s, user(t, s.url(), lockapi.Options{}))
+	waiting, id := enqueue(t, s, storetest.User(t, s.url(), lockapi.Options{}))
 	require.Eventually(t, "the message is heard", func() bool {
 		return s.client.Publish(ctx, handoffChannel(id), "x\x00"+id+late).Val() == 1
 	})
@@ -149,14 +150,14 @@ func TestLateMessage(t *testing.T) {
 
 // However slow a message is, the key outlives the client's local lease: one TTL from the response.
 func TestSlowMessage(t *testing.T) {
-	s, ctx := startServer(t), testContext(t)
+	s, ctx := startServer(t), storetest.Context(t)
 	const ttl = 3 * time.Second
 	usual := *redis.PollAfter
 	*redis.PollAfter = time.Minute // a poll would set the key again
 	defer func() { *redis.PollAfter = usual }()
 	for range 3 {
 		s.client.Set(ctx, "x", "theirs", 0)
-		u := user(t, s.url(), lockapi.Options{TTL: ttl})
+		u := storetest.User(t, s.url(), lockapi.Options{TTL: ttl})
 		waiting, id := enqueue(t, s, u)
 		token := time.Now().Add(time.Hour).UnixMicro()
 		s.client.HDel(ctx, queueOfX, id)
@@ -175,13 +176,13 @@ func TestSlowMessage(t *testing.T) {
 
 // Lost replies and retried scripts never grant a lock twice, even with handoffs.
 func TestLostRepliesInAQueue(t *testing.T) {
-	s, ctx := startServer(t), testContext(t)
+	s, ctx := startServer(t), storetest.Context(t)
 	p := startLossy(t, s.address)
 	inside, last := 0, uint64(0)
 	var all sync.WaitGroup
 	var clients []*lockapi.Client
 	for range 4 {
-		c, err := lockapi.Open(ctx, "redis://"+p.Addr().String(), lockapi.Options{})
+		c, err := lockapi.Open(ctx, "redis://"+p.address, lockapi.Options{})
 		require.NoError(t, err)
 		defer c.Close(ctx) // closes the connections that the proxy waits for
 		clients = append(clients, c)
@@ -214,11 +215,11 @@ func TestLostRepliesInAQueue(t *testing.T) {
 // Waiters that cannot receive a handoff (readers and multi-name acquires) are not starved by the
 // queue.
 func TestOthersInAQueue(t *testing.T) {
-	s, ctx := startServer(t), testContext(t)
+	s, ctx := startServer(t), storetest.Context(t)
 	busy, stop := context.WithCancel(ctx)
 	var all sync.WaitGroup
 	for range 3 {
-		u := user(t, s.url(), lockapi.Options{})
+		u := storetest.User(t, s.url(), lockapi.Options{})
 		all.Go(func() {
 			for busy.Err() == nil {
 				g, err := u.Mutex("x").Acquire(ctx)
@@ -230,7 +231,7 @@ func TestOthersInAQueue(t *testing.T) {
 			}
 		})
 	}
-	u := user(t, s.url(), lockapi.Options{})
+	u := storetest.User(t, s.url(), lockapi.Options{})
 	for range 5 {
 		for _, wants := range []*lockapi.All{u.All(lockapi.Shared("x")),
 			u.All(lockapi.Exclusive("x"), lockapi.Exclusive("y"))} {
@@ -245,14 +246,14 @@ func TestOthersInAQueue(t *testing.T) {
 
 // A queued writer gets the lock when the last reader leaves, not the first.
 func TestWriterBehindReaders(t *testing.T) {
-	s, ctx := startServer(t), testContext(t)
+	s, ctx := startServer(t), storetest.Context(t)
 	var readers []*lockapi.Grant
 	for range 2 {
-		g, err := user(t, s.url(), lockapi.Options{}).RWMutex("x").RAcquire(ctx)
+		g, err := storetest.User(t, s.url(), lockapi.Options{}).RWMutex("x").RAcquire(ctx)
 		require.NoError(t, err)
 		readers = append(readers, g)
 	}
-	waiting, id := enqueue(t, s, user(t, s.url(), lockapi.Options{}))
+	waiting, id := enqueue(t, s, storetest.User(t, s.url(), lockapi.Options{}))
 	require.NoError(t, readers[0].Release(ctx))
 	if n := s.client.Exists(ctx, "x").Val(); n != 1 || !s.client.HExists(ctx, queueOfX, id).Val() {
 		t.Error("the writer is no longer queued, or the other reader has lost the lock")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/storetest"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/backend/backendtest"
 	"github.com/lockd-io/lockd/lockapi/redis"
@@ -24,7 +25,7 @@ func TestContract(t *testing.T) {
 		"server": startServer(t).url(), "redlock": urlOf(startServers(t, 3)), "cluster": startCluster(t),
 	} {
 		t.Run(name, func(t *testing.T) {
-			backendtest.Run(t, func(t *testing.T) backend.Backend { return open(t, url) })
+			backendtest.Run(t, func(t *testing.T) backend.Backend { return storetest.Open(t, url) })
 		})
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/jepsen/systemtest/storetest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -39,12 +40,12 @@ func urlOf(all []*server) string {
 // the error lists the missing servers.
 func TestRedlockFailures(t *testing.T) {
 	all := startServers(t, 5)
-	u, ctx := user(t, urlOf(all), lockapi.Options{TTL: 10 * time.Second}), testContext(t)
+	u, ctx := storetest.User(t, urlOf(all), lockapi.Options{TTL: 10 * time.Second}), storetest.Context(t)
 	kept, err := u.Mutex("kept").Acquire(ctx)
 	require.NoError(t, err)
 	all[0].stop()
 	all[1].signal(syscall.SIGSTOP) // it hangs
-	other := user(t, urlOf(all), lockapi.Options{})
+	other := storetest.User(t, urlOf(all), lockapi.Options{})
 	_, err = other.Mutex("kept").TryAcquire(ctx)
 	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "another client")
 	for range 3 {
@@ -54,11 +55,11 @@ func TestRedlockFailures(t *testing.T) {
 	}
 	renewed(t, 10*time.Second, kept)
 	all[2].stop()
-	if _, err := open(t, urlOf(all)).Inspect(ctx, backend.Query{Name: "kept"}); !errors.Is(err, lockapi.ErrUnavailable) ||
+	if _, err := storetest.Open(t, urlOf(all)).Inspect(ctx, backend.Query{Name: "kept"}); !errors.Is(err, lockapi.ErrUnavailable) ||
 		!strings.Contains(err.Error(), all[0].address) || strings.Contains(err.Error(), all[4].address) {
 		t.Errorf("without a majority: %v", err)
 	}
-	ended(t, kept) // by the client's clock
+	storetest.AwaitLost(t, kept) // by the client's clock
 	all[1].signal(syscall.SIGCONT)
 	_, err = other.Mutex("kept").Acquire(ctx)
 	assert.NoError(t, err, "with a majority again")
@@ -67,7 +68,7 @@ func TestRedlockFailures(t *testing.T) {
 // The next token is higher, even if the server that chose the last one is down.
 func TestRedlockTokens(t *testing.T) {
 	all := startServers(t, 3)
-	u, ctx := user(t, urlOf(all), lockapi.Options{}), testContext(t)
+	u, ctx := storetest.User(t, urlOf(all), lockapi.Options{}), storetest.Context(t)
 	all[0].client.Set(ctx, "lockd:token", time.Now().Add(time.Hour).UnixMicro(), 0)
 	g, err := u.Mutex("x").Acquire(ctx)
 	require.NoError(t, err)
@@ -82,7 +83,7 @@ func TestRedlockTokens(t *testing.T) {
 // grant is lost even if the lock is free, because another client may have held it in between.
 func TestRedlockRestores(t *testing.T) {
 	all := startServers(t, 3)
-	u, ctx := user(t, urlOf(all), lockapi.Options{TTL: 10 * time.Second}), testContext(t)
+	u, ctx := storetest.User(t, urlOf(all), lockapi.Options{TTL: 10 * time.Second}), storetest.Context(t)
 	g, err := u.Mutex("x").Acquire(ctx)
 	require.NoError(t, err)
 	for _, s := range all {
@@ -96,13 +97,13 @@ func TestRedlockRestores(t *testing.T) {
 	for _, s := range all[1:] {
 		s.client.FlushAll(ctx)
 	}
-	ended(t, g)
+	storetest.AwaitLost(t, g)
 }
 
 // Clients of other libraries hold a lock if they have its key on a majority.
 func TestNativeRedlock(t *testing.T) {
 	all := startServers(t, 3)
-	u, ctx := user(t, urlOf(all), lockapi.Options{}), testContext(t)
+	u, ctx := storetest.User(t, urlOf(all), lockapi.Options{}), storetest.Context(t)
 	try := 0
 	require.Eventually(t, "what is not enough is given back", func() bool { // except on a server that responds too late
 		try++
@@ -121,7 +122,7 @@ func TestNativeRedlock(t *testing.T) {
 	all[1].client.SetNX(ctx, "x", "theirs", 0)
 	g, err := u.Mutex("x").Acquire(ctx)
 	require.NoError(t, err)
-	v, err := list(ctx, u, "")
+	v, err := storetest.List(ctx, u, "")
 	if err != nil || len(v) != 1 || v[0].Holders[0].Token != g.Token {
 		t.Errorf("shown as %+v, %v", v, err)
 	}

@@ -13,11 +13,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backend"
 	_ "github.com/lockd-io/lockd/lockapi/redis"
 )
 
@@ -28,13 +25,6 @@ type server struct {
 	arguments []string
 	process   *exec.Cmd
 	client    *redis.Client
-}
-
-// testContext returns a context that expires only if the test hangs.
-func testContext(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	t.Cleanup(cancel)
-	return ctx
 }
 
 func freePort(t *testing.T) string { return strconv.Itoa(porttest.Port(t)) }
@@ -86,27 +76,3 @@ func (s *server) signal(what os.Signal) {
 }
 
 func (s *server) url() string { return "redis://" + s.address }
-
-// open returns a backend that acts as a separate process.
-func open(t *testing.T, url string) backend.Backend {
-	t.Helper()
-	b, err := backend.Open(t.Context(), url)
-	require.NoError(t, err)
-	t.Cleanup(func() {
-		assert.NoError(t, b.Close(), "close")
-	})
-	return b
-}
-
-// user returns a client with its own backend.
-func user(t *testing.T, url string, o lockapi.Options) *lockapi.Client {
-	t.Helper()
-	c, err := lockapi.New(open(t, url), o)
-	require.NoError(t, err)
-	t.Cleanup(func() { // runs before the backend's cleanup
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-		defer cancel()
-		_ = c.Close(ctx)
-	})
-	return c
-}

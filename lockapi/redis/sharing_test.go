@@ -11,12 +11,13 @@ import (
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/jepsen/systemtest/storetest"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
 // Shared locks and semaphores work across processes.
 func TestSharingProcesses(t *testing.T) {
-	s, ctx := startServer(t), testContext(t)
+	s, ctx := startServer(t), storetest.Context(t)
 	const limit = 3
 	var readers, writers, permits atomic.Int32
 	enter := func(inside *atomic.Int32, n, atMost int32) {
@@ -28,7 +29,7 @@ func TestSharingProcesses(t *testing.T) {
 	}
 	var all sync.WaitGroup
 	for range 3 {
-		u := user(t, s.url(), lockapi.Options{})
+		u := storetest.User(t, s.url(), lockapi.Options{})
 		for i := range 5 {
 			all.Go(func() {
 				for range 15 {
@@ -53,7 +54,7 @@ func TestSharingProcesses(t *testing.T) {
 	all.Wait()
 	var both []*lockapi.Grant // readers do not exclude each other
 	for range 2 {
-		g, err := user(t, s.url(), lockapi.Options{}).RWMutex("rw").RAcquire(ctx)
+		g, err := storetest.User(t, s.url(), lockapi.Options{}).RWMutex("rw").RAcquire(ctx)
 		require.NoError(t, err)
 		both = append(both, g)
 	}
@@ -67,14 +68,14 @@ func TestSharingProcesses(t *testing.T) {
 
 // If a process dies, its shared holds expire by the server's clock. Live processes keep theirs.
 func TestDeadSharer(t *testing.T) {
-	s, ctx := startServer(t), testContext(t)
+	s, ctx := startServer(t), storetest.Context(t)
 	wants := []lockapi.LockSpec{lockapi.Shared("rw"), lockapi.Permits("pool", 2, 3)}
-	b := open(t, s.url())
+	b := storetest.Open(t, s.url())
 	dead, err := lockapi.New(b, lockapi.Options{TTL: 10 * time.Second})
 	require.NoError(t, err)
 	held, err := dead.All(wants...).Acquire(ctx)
 	require.NoError(t, err)
-	u, other := user(t, s.url(), lockapi.Options{}), user(t, s.url(), lockapi.Options{})
+	u, other := storetest.User(t, s.url(), lockapi.Options{}), storetest.User(t, s.url(), lockapi.Options{})
 	living, err := u.All(lockapi.Shared("rw"), lockapi.Permits("pool", 1, 3)).Acquire(ctx)
 	require.NoError(t, err)
 	until := held.ValidUntil()
@@ -103,8 +104,8 @@ func TestDeadSharer(t *testing.T) {
 
 // Another process gets a conflict if it uses a name differently.
 func TestConflictsOfProcesses(t *testing.T) {
-	s, ctx := startServer(t), testContext(t)
-	u, other := user(t, s.url(), lockapi.Options{Label: "a:b"}), user(t, s.url(), lockapi.Options{})
+	s, ctx := startServer(t), storetest.Context(t)
+	u, other := storetest.User(t, s.url(), lockapi.Options{Label: "a:b"}), storetest.User(t, s.url(), lockapi.Options{})
 	if _, err := u.All(lockapi.Exclusive("lock"), lockapi.Shared("rw"),
 		lockapi.Permits("pool", 1, 3)).Acquire(ctx); err != nil {
 		t.Fatal(err)
@@ -117,7 +118,7 @@ func TestConflictsOfProcesses(t *testing.T) {
 			t.Errorf("%+v: %v", w, err)
 		}
 	}
-	v, err := list(ctx, other, "")
+	v, err := storetest.List(ctx, other, "")
 	if err != nil || len(v) != 3 || v[1].Holders[0].Mode != lockapi.ModePermits || v[1].Limit != 3 ||
 		v[2].Holders[0].Mode != lockapi.ModeShared {
 		t.Errorf("%+v, %v", v, err)

@@ -5,8 +5,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // The ports are below the ephemeral range, so they are still free when a server restarts.
@@ -60,4 +63,30 @@ func free(port int) bool {
 	defer stream.Close()
 	packets, err := net.ListenPacket("udp", loopback(port))
 	return err == nil && packets.Close() == nil
+}
+
+// Serve calls handle in a new goroutine for each connection to the returned address, and closes the
+// connection afterwards. When the test ends, Serve waits for those calls to return.
+func Serve(t testing.TB, handle func(net.Conn)) (address string) {
+	t.Helper()
+	l, err := net.Listen("tcp", loopback(0))
+	require.NoError(t, err)
+	var running sync.WaitGroup
+	running.Go(func() {
+		for {
+			conn, err := l.Accept()
+			if err != nil {
+				return
+			}
+			running.Go(func() {
+				defer conn.Close()
+				handle(conn)
+			})
+		}
+	})
+	t.Cleanup(func() {
+		_ = l.Close()
+		running.Wait()
+	})
+	return l.Addr().String()
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // Lockd is a three-node lockd cluster.
@@ -26,8 +27,7 @@ type Lockd struct {
 // ready.
 func StartLockd(t *testing.T) *Lockd {
 	t.Helper()
-	c := &Lockd{Binary: filepath.Join(t.TempDir(), "lockd")}
-	Build(t, c.Binary, ".", "github.com/lockd-io/lockd/cmd/lockd")
+	c := &Lockd{Binary: require.Build(t, require.Lockd)}
 	var nodes []*Node
 	all := porttest.Addresses(t, 3)
 	for i, address := range all {

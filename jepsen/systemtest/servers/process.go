@@ -76,9 +76,5 @@ func (p *Process) Interrupt() {
 // Build compiles a Go program from the module in a directory.
 func Build(t *testing.T, binary, dir, path string) {
 	t.Helper()
-	compile := exec.Command("go", "build", "-o", binary, path)
-	compile.Dir = dir
-	if out, err := compile.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %v\n%s", compile.Args, err, out)
-	}
+	require.Command(t, "go", "build", "-C", dir, "-o", binary, path)
 }

@@ -1,0 +1,28 @@
+package require
+
+import (
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// Command runs a program, and stops the test with its output if it fails.
+func Command(t testing.TB, args ...string) {
+	t.Helper()
+	if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", strings.Join(args, " "), err, out)
+	}
+}
+
+// Lockd is the package of the lockd program.
+const Lockd = "github.com/lockd-io/lockd/cmd/lockd"
+
+// Build compiles a main package with the given flags of go build, and returns the program's path.
+func Build(t testing.TB, pkg string, flags ...string) (program string) {
+	t.Helper()
+	program = filepath.Join(t.TempDir(), filepath.Base(pkg))
+	Command(t, slices.Concat([]string{"go", "build"}, flags, []string{"-o", program, pkg})...)
+	return program
+}
