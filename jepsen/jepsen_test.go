@@ -101,19 +101,19 @@ func TestEngine(t *testing.T) {
 		Seed: 1, Clients: 6, Time: 3 * time.Second, TTL: 600 * time.Millisecond, Name: "resource",
 		Open: func(int) (backend.Backend, error) { return machine.Another(), nil },
 	}
-	var beliefs []history.Belief
-	for err := error(nil); len(beliefs) < 10 && err == nil; e.Time *= 2 { // a busy host gets less done
-		beliefs, err = e.Run(context.Background())
+	var leases []history.LocalLease
+	for err := error(nil); len(leases) < 10 && err == nil; e.Time *= 2 { // a busy host gets less done
+		leases, err = e.Run(context.Background())
 		assert.NoError(t, err)
 	}
-	for _, f := range verdict.MutualExclusion(beliefs) {
+	for _, f := range verdict.MutualExclusion(leases) {
 		t.Error(f)
 	}
 	tally, err := resource.Tally()
-	if err != nil || tally.Taken < len(beliefs) || tally.Lost() > 0 {
-		t.Errorf("%d beliefs; %v, %v", len(beliefs), tally, err)
+	if err != nil || tally.Taken < len(leases) || tally.Lost() > 0 {
+		t.Errorf("%d leases; %v, %v", len(leases), tally, err)
 	}
-	t.Logf("%d beliefs; %v", len(beliefs), tally)
+	t.Logf("%d leases; %v", len(leases), tally)
 }
 
 // Three nodes run in this process, on loopback.

@@ -206,16 +206,16 @@ func (p *pausedClients) killAll() {
 	}
 }
 
-// beliefs returns the beliefs of all processes, including the killed ones.
-func (p *pausedClients) beliefs() (all []history.Belief) {
+// leases returns the leases of all processes, including the killed ones.
+func (p *pausedClients) leases() (all []history.LocalLease) {
 	p.t.Helper()
 	for _, c := range p.all {
-		beliefs, err := loadFile(filepath.Join(c.dir, "beliefs.jsonl"), history.LoadBeliefs)
+		leases, err := loadFile(filepath.Join(c.dir, "leases.jsonl"), history.LoadLeases)
 		if errors.Is(err, os.ErrNotExist) && c.killed {
 			continue // it was killed before it wrote any
 		}
 		assert.NoError(p.t, err, c.dir)
-		all = append(all, beliefs...)
+		all = append(all, leases...)
 	}
 	return all
 }

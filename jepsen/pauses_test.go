@@ -59,14 +59,14 @@ func runPauses(t *testing.T) {
 	awaitReady(t, r)
 	pool.wait()
 
-	beliefs := pool.beliefs()
-	for _, finding := range verdict.MutualExclusion(beliefs) {
+	leases := pool.leases()
+	for _, finding := range verdict.MutualExclusion(leases) {
 		t.Error(finding)
 	}
 	tally, err := resource.Tally()
 	require.NoError(t, err)
-	t.Logf("seed %d: %v; %d beliefs of %d applications judged; %s; %d cluster faults",
-		*seed, tally, len(beliefs), pool.clients(), pool.summary(), injected)
+	t.Logf("seed %d: %v; %d leases of %d applications judged; %s; %d cluster faults",
+		*seed, tally, len(leases), pool.clients(), pool.summary(), injected)
 	if tally.Lost() > 0 {
 		t.Errorf("the fenced resource lost %d of %d updates", tally.Lost(), tally.Taken)
 	}

@@ -38,7 +38,7 @@ func (e *experiment) runPaused(t *testing.T, lasts time.Duration) (finding strin
 	var all [2]*clientRun
 	for i := range all {
 		// The paused process has most of the clients, so that it usually holds the lock.
-		all[i] = e.startClients(t, lasts, "--resource", address, "--prefix", "turns/", "--first-client", fmt.Sprint(1+100*i),
+		all[i] = e.startClients(t, lasts, "--resource", address, "--prefix", "pauses/", "--first-client", fmt.Sprint(1+100*i),
 			"--clients", fmt.Sprint(6-4*i),
 			"--out", filepath.Join(dir, fmt.Sprint(i)))
 	}
@@ -55,21 +55,21 @@ func (e *experiment) runPaused(t *testing.T, lasts time.Duration) (finding strin
 	if finding != "" {
 		return finding
 	}
-	return compareBeliefs(t, dir)
+	return compareLeases(t, dir)
 }
 
-// compareBeliefs cross-checks the beliefs of the two processes; each has checked only its own.
-func compareBeliefs(t *testing.T, dir string) string {
+// compareLeases cross-checks the leases of the two processes; each has checked only its own.
+func compareLeases(t *testing.T, dir string) string {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(dir, "*", "beliefs.jsonl"))
+	files, err := filepath.Glob(filepath.Join(dir, "*", "leases.jsonl"))
 	if err != nil || len(files) != 2 {
-		t.Fatalf("files with beliefs: %v %v", files, err)
+		t.Fatalf("files with leases: %v %v", files, err)
 	}
-	var all []history.Belief
+	var all []history.LocalLease
 	for _, name := range files {
-		beliefs, err := loadFile(name, history.LoadBeliefs)
+		leases, err := loadFile(name, history.LoadLeases)
 		require.NoError(t, err)
-		all = append(all, beliefs...)
+		all = append(all, leases...)
 	}
 	if found := verdict.MutualExclusion(all); len(found) > 0 {
 		return found[0].String()

@@ -130,12 +130,12 @@ func (run *trial) startTogether() func(context.Context) clientResult {
 	var result clientResult
 	judge := sync.OnceFunc(func() {
 		ended := cmd.Wait()
-		story, err := history.LoadStory(&stdout)
+		trace, err := history.LoadTrace(&stdout)
 		if ended != nil || err != nil {
 			t.Errorf("the clients: %v, %v\n%s", ended, err, stderr.String())
 			return
 		}
-		result = run.judgeTogether(&story, began)
+		result = run.judgeTogether(&trace, began)
 	})
 	interrupt := func() { _ = cmd.Process.Signal(os.Interrupt) }
 	t.Cleanup(func() {
@@ -162,50 +162,50 @@ func (run *trial) endEmbedded(clients *exec.Cmd) {
 	}
 }
 
-// judgeTogether checks and saves the clients' story.
-func (run *trial) judgeTogether(story *history.Story, began time.Time) clientResult {
+// judgeTogether checks and saves the clients' trace.
+func (run *trial) judgeTogether(trace *history.Trace, began time.Time) clientResult {
 	t := run.t
-	run.addFaults(story, began)
-	saveFile(t, filepath.Join(run.dir, "story.json"), func(w io.Writer) error { return history.SaveStory(w, story) })
-	run.page.Holds, run.page.History = true, holdsOf(story, began)
-	got := clientResult{Verdict: verdict.Pass.String(), Began: began, Operations: len(story.Turns)}
-	for _, found := range verdict.Turns(story, togetherIdleMax) {
+	run.addFaults(trace, began)
+	saveFile(t, filepath.Join(run.dir, "trace.json"), func(w io.Writer) error { return history.SaveTrace(w, trace) })
+	run.page.Holds, run.page.History = true, holdsOf(trace, began)
+	got := clientResult{Verdict: verdict.Pass.String(), Began: began, Operations: len(trace.Attempts)}
+	for _, found := range verdict.CrossProtocol(trace, togetherIdleMax) {
 		got.Verdict = verdict.Violated.String()
 		got.Findings = append(got.Findings, found.String())
 		t.Error(found)
 	}
-	t.Log(turnsOf(story))
+	t.Log(holdsByClient(trace))
 	return got
 }
 
-// addFaults adds the faults to a story, along with the calm periods between them.
-func (run *trial) addFaults(story *history.Story, began time.Time) {
+// addFaults adds the faults to a trace, along with the healthy periods between them.
+func (run *trial) addFaults(trace *history.Trace, began time.Time) {
 	now, clock := time.Now(), history.HostClock()
 	at := func(t time.Time) int64 { return clock - int64(now.Sub(t)) }
-	calm := history.Act{What: "the cluster works", Kind: history.Calm, From: at(began)}
+	healthy := history.Event{What: "the cluster works", Kind: history.Healthy, From: at(began)}
 	for _, e := range run.events {
-		a, end := history.Act{What: e.Fault + ": " + strings.TrimSpace(e.Target), From: at(e.Begin), To: at(e.End)}, e.End
+		a, end := history.Event{What: e.Fault + ": " + strings.TrimSpace(e.Target), From: at(e.Begin), To: at(e.End)}, e.End
 		if !e.Serves.IsZero() {
 			end = e.Serves
 		}
 		if e.Fault == rig.LostAndRestored {
 			a.Kind, a.To = history.Restored, at(end)
 		}
-		story.Acts = append(story.Acts, a)
-		if calm.To = a.From; calm.From < calm.To {
-			story.Acts = append(story.Acts, calm)
+		trace.Events = append(trace.Events, a)
+		if healthy.To = a.From; healthy.From < healthy.To {
+			trace.Events = append(trace.Events, healthy)
 		}
-		calm.From = max(calm.From, at(end))
+		healthy.From = max(healthy.From, at(end))
 	}
-	if calm.To = min(clock, at(began.Add(*lasts))); !run.broken && calm.From < calm.To {
-		story.Acts = append(story.Acts, calm)
+	if healthy.To = min(clock, at(began.Add(*lasts))); !run.broken && healthy.From < healthy.To {
+		trace.Events = append(trace.Events, healthy)
 	}
 }
 
 // holdsOf returns the clients' hold intervals, for the report.
-func holdsOf(story *history.Story, began time.Time) (h history.History) {
+func holdsOf(trace *history.Trace, began time.Time) (h history.History) {
 	start := history.HostClock() - int64(time.Since(began))
-	for i, t := range story.Turns {
+	for i, t := range trace.Attempts {
 		if t.From > 0 {
 			h = append(h, history.Op{
 				ID: i, Client: t.Client, Kind: history.Acquire, Call: t.From - start, Return: t.To - start, Status: history.OK,
@@ -215,10 +215,10 @@ func holdsOf(story *history.Story, began time.Time) (h history.History) {
 	return h
 }
 
-// turnsOf reports how many times each kind of client held a lock.
-func turnsOf(story *history.Story) string {
+// holdsByClient reports how many times each kind of client held a lock.
+func holdsByClient(trace *history.Trace) string {
 	had, kinds := make(map[string]int), []string(nil)
-	for _, t := range story.Turns {
+	for _, t := range trace.Attempts {
 		if _, known := had[t.By]; !known {
 			kinds = append(kinds, t.By)
 		}
@@ -226,7 +226,7 @@ func turnsOf(story *history.Story) string {
 			had[t.By]++
 		}
 	}
-	text := fmt.Sprintf("%d turns; successful turns by client:", len(story.Turns))
+	text := fmt.Sprintf("%d attempts; successful attempts by client:", len(trace.Attempts))
 	for _, by := range kinds {
 		text += fmt.Sprintf(" %s %d;", by, had[by])
 	}

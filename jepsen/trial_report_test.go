@@ -55,7 +55,7 @@ func findingsOf(agreed verdict.Journals) (all []string) {
 	return all
 }
 
-// writeReport writes the report, with the history of operations or of beliefs.
+// writeReport writes the report, with the history of operations or of leases.
 func (run *trial) writeReport() {
 	t := run.t
 	var err error
@@ -64,9 +64,9 @@ func (run *trial) writeReport() {
 	} else if run.page.History,
 		err = loadFile(filepath.Join(run.dir, "history", "history.jsonl"), history.Load); errors.Is(err, os.ErrNotExist) {
 		run.page.Holds = true
-		var beliefs []history.Belief
-		beliefs, err = loadFile(filepath.Join(run.dir, "history", "beliefs.jsonl"), history.LoadBeliefs)
-		for i, b := range beliefs {
+		var leases []history.LocalLease
+		leases, err = loadFile(filepath.Join(run.dir, "history", "leases.jsonl"), history.LoadLeases)
+		for i, b := range leases {
 			run.page.History = append(run.page.History, history.Op{
 				ID: i, Client: b.Client, Kind: history.Acquire, Call: b.From, Return: b.To, Status: history.OK})
 		}

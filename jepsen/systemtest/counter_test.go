@@ -50,7 +50,7 @@ func killLeaders(t *testing.T) trial {
 }
 
 func killLeaderTwice(c *cluster, progress func() int) {
-	for _, at := range []int{turns / 4, turns / 2} {
+	for _, at := range []int{runs / 4, runs / 2} {
 		require.Eventually(c.t, "progress", func() bool { return progress() >= at })
 		leader := c.leader()
 		leader.kill()
@@ -67,7 +67,7 @@ func installedSnapshot(t *testing.T) trial {
 	away := c.followers()[0]
 	away.kill()
 	faults := func(progress func() int) {
-		require.Eventually(t, "progress", func() bool { return progress() >= turns/2 })
+		require.Eventually(t, "progress", func() bool { return progress() >= runs/2 })
 		before := away.logged("snapshot restored")
 		away.boot()
 		require.Eventually(t, away.id+" installs a snapshot", func() bool { return away.logged("snapshot restored") > before })

@@ -74,7 +74,7 @@ func startCrowd(c *cluster) *crowd {
 	for i, client := range k.clients {
 		k.done.Go(func() {
 			for n := i; ctx.Err() == nil; n++ {
-				k.turn(client, n%crowdNames)
+				k.cycle(client, n%crowdNames)
 			}
 		})
 	}
@@ -88,8 +88,8 @@ func startCrowd(c *cluster) *crowd {
 	return k
 }
 
-// turn acquires, works and releases. It has no timeout: the library must see it through.
-func (k *crowd) turn(client *lockapi.Client, name int) {
+// cycle acquires, works and releases. It has no timeout: the library must see it through.
+func (k *crowd) cycle(client *lockapi.Client, name int) {
 	session := client.Session()
 	grant, err := client.Mutex(fmt.Sprint("crowd", name)).Acquire(k.calls)
 	if err != nil {

@@ -71,9 +71,9 @@ func TestStoppedProgram(t *testing.T) {
 	holder.signal(syscall.SIGSTOP)
 	stopped := time.Now()
 	granted := grantedAfter(t, next, file)
-	believed := lastLeaseEnd(t, holder) // all of its output has arrived by now
+	leaseEnd := lastLeaseEnd(t, holder) // all of its output has arrived by now
 	// The local lease ends one margin short of a TTL after the renewal was first sent.
-	earliest := believed.Add(pauseMargin)
+	earliest := leaseEnd.Add(pauseMargin)
 	if granted.Before(earliest) {
 		t.Errorf("granted %v before the holder's TTL had expired", earliest.Sub(granted))
 	}
@@ -86,8 +86,8 @@ func TestStoppedProgram(t *testing.T) {
 		t.Errorf("the program did not find its grant lost:\n%s", tail(out, 5))
 	}
 	// recomputed for each line, from two clocks
-	if belief := lastLeaseEnd(t, holder); belief.After(believed.Add(pauseMargin)) {
-		t.Errorf("after the pause the program believed until %v again", belief)
+	if end := lastLeaseEnd(t, holder); end.After(leaseEnd.Add(pauseMargin)) {
+		t.Errorf("after the pause the local lease was valid again, until %v", end)
 	}
 }
 
@@ -100,7 +100,7 @@ func lastLeaseEnd(t *testing.T, p *process) (last time.Time) {
 		}
 	}
 	if last.IsZero() {
-		t.Fatal("the program never believed")
+		t.Fatal("the program never had a valid lease")
 	}
 	return last
 }

@@ -25,10 +25,10 @@ func (n *node) change(program string) {
 	n.start()
 }
 
-// workers take turns under one lock until stop is called, half of them using another build. Each
-// turn writes its token and increments a counter. stop fails the test if a client failed, a turn is
+// workers contend for one lock until stop is called, half of them using another build. Each
+// run writes its token and increments a counter. stop fails the test if a client failed, a run is
 // missing, or the tokens do not increase.
-func (c *cluster) workers(programs ...string) (turns func() int, stop func()) {
+func (c *cluster) workers(programs ...string) (runs func() int, stop func()) {
 	t, dir := c.t, c.t.TempDir()
 	writeFile(t, filepath.Join(dir, "n"), "0\n")
 	writeFile(t, filepath.Join(dir, "tokens"), "")
@@ -56,7 +56,7 @@ func (c *cluster) workers(programs ...string) (turns func() int, stop func()) {
 			}
 		}
 		wantNumber(t, filepath.Join(dir, "n"), len(tokens()))
-		t.Logf("%d turns", len(tokens()))
+		t.Logf("%d runs", len(tokens()))
 	}
 }
 
@@ -75,12 +75,12 @@ func TestRollingUpgrade(t *testing.T) {
 	useNextLevel := func() (string, error) {
 		return lockd(t.Context(), "run", "--endpoints", c.endpoints(), fsm.NextLevelName, "--", "true")
 	}
-	turns, stop := c.workers(next, first)
+	runs, stop := c.workers(next, first)
 	for _, program := range []string{binary, first, next} {
 		for _, n := range c.nodes {
-			before := turns()
+			before := runs()
 			n.change(program)
-			require.Eventually(t, fmt.Sprintf("work continues with %s as %s", n.id, program), func() bool { return turns() > before+4 })
+			require.Eventually(t, fmt.Sprintf("work continues with %s as %s", n.id, program), func() bool { return runs() > before+4 })
 		}
 	}
 	if out, err := useNextLevel(); !strings.Contains(fmt.Sprint(err, out), "lockd upgrade finalize") {

@@ -18,7 +18,7 @@ import (
 const (
 	shells = 8
 	rounds = 15
-	turns  = shells * rounds
+	runs   = shells * rounds
 )
 
 // workloads run shells that use `lockd run`, and check what they leave behind.
@@ -32,35 +32,35 @@ var workloads = []struct {
 	{"several names", severalNames},
 }
 
-// A job is one turn of a shell: the flags and names for `lockd run`, and its command. The shared
+// A job is one run of a shell: the flags and names for `lockd run`, and its command. The shared
 // directory is in $D.
 type job struct{ locks, command string }
 
-// runShells runs every shell's jobs under injected faults. Each turn appends a line to $D/turns, to
-// show progress. No turn may fail.
+// runShells runs every shell's jobs under injected faults. Each run appends a line to $D/runs, to
+// show progress. No run may fail.
 func runShells(t *testing.T, try trial, dir string, jobs func(shell, round int) job) {
 	t.Helper()
-	writeFile(t, filepath.Join(dir, "turns"), "")
+	writeFile(t, filepath.Join(dir, "runs"), "")
 	started := time.Now()
 	var all []*process
 	for s := range shells {
 		var script strings.Builder
 		for r := range rounds {
 			j := jobs(s, r)
-			fmt.Fprintf(&script, "\"$0\" run $REACH %s -- sh -c '%s; echo %d >> $D/turns' || exit 1\n", j.locks, j.command, s)
+			fmt.Fprintf(&script, "\"$0\" run $REACH %s -- sh -c '%s; echo %d >> $D/runs' || exit 1\n", j.locks, j.command, s)
 		}
 		cmd := exec.Command("sh", "-c", script.String(), binary)
 		cmd.Env = append(os.Environ(), "D="+dir, "REACH="+strings.Join(try.clientFlags, " "))
 		all = append(all, start(t, cmd))
 	}
-	try.faults(func() int { return strings.Count(readFile(t, filepath.Join(dir, "turns")), "\n") })
+	try.faults(func() int { return strings.Count(readFile(t, filepath.Join(dir, "runs")), "\n") })
 	for _, p := range all {
 		p.assertExit(t, 0)
 	}
-	if n := strings.Count(readFile(t, filepath.Join(dir, "turns")), "\n"); n != turns {
-		t.Errorf("%d turns, not %d", n, turns)
+	if n := strings.Count(readFile(t, filepath.Join(dir, "runs")), "\n"); n != runs {
+		t.Errorf("%d runs, not %d", n, runs)
 	}
-	t.Logf("%d turns in %v", turns, time.Since(started).Round(time.Millisecond))
+	t.Logf("%d runs in %v", runs, time.Since(started).Round(time.Millisecond))
 }
 
 // increment returns a command that increments the number in each of the files.
@@ -88,10 +88,10 @@ func exclusive(t *testing.T, try trial) {
 	file := filepath.Join(dir, "n")
 	writeFile(t, file, "0\n")
 	runShells(t, try, dir, func(int, int) job { return job{"counter", increment("n")} })
-	wantNumber(t, file, turns)
+	wantNumber(t, file, runs)
 }
 
-// About half of the turns increment two counters in sequence, and the rest compare them under a
+// About half of the runs increment two counters in sequence, and the rest compare them under a
 // shared lock. The counters are always equal, no increment is lost, and readers overlap. Each shell
 // starts with a read, because the first reader waits for a second one and no writer must queue
 // between them.
@@ -117,7 +117,7 @@ func readersAmongWriters(t *testing.T, try trial) {
 			most, often = max(most, n), often+1
 		}
 	}
-	t.Logf("readers met other readers %d times of %d, at most %d together", often, turns-writes, most)
+	t.Logf("readers met other readers %d times of %d, at most %d together", often, runs-writes, most)
 	if often == 0 {
 		t.Error("no reader ever met another: the lock was not shared")
 	}

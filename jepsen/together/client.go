@@ -53,9 +53,9 @@ type hold struct {
 	// renew, if not nil, is called periodically and can extend until.
 	renew func(ctx context.Context)
 	// release retries until it gets a response or times out. Its ctx outlives the run.
-	release func(ctx context.Context)
-	blunt   bool // release ends the lock regardless of its holder
-	// from and to, if not 0, bound a belief that has already ended.
+	release       func(ctx context.Context)
+	unconditional bool // release ends the lock regardless of its holder
+	// from and to, if not 0, bound a local lease that has already ended.
 	from, to int64
 }
 
@@ -92,21 +92,21 @@ func (c *client) run(ctx context.Context) {
 		if !c.resent {
 			c.name = names[c.rng.IntN(len(names))]
 		}
-		if c.turn(ctx) && !c.resent && c.rng.IntN(3) > 0 {
+		if c.attempt(ctx) && !c.resent && c.rng.IntN(3) > 0 {
 			rest = ttl / 2
 		}
 		sleep(ctx, time.Duration(c.rng.Int64N(int64(rest))))
 	}
 }
 
-// turn makes one attempt, through to the release, and reports whether the client held the lock.
-func (c *client) turn(ctx context.Context) bool {
-	t := history.Turn{Client: c.number, By: c.way.name, Name: c.name, Asked: history.HostClock()}
+// attempt makes one acquire, through to the release, and reports whether the client held the lock.
+func (c *client) attempt(ctx context.Context) bool {
+	t := history.Attempt{Client: c.number, By: c.way.name, Name: c.name, Requested: history.HostClock()}
 	defer func() {
 		t.Left = history.HostClock()
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.story.Turns = append(c.story.Turns, t)
+		c.trace.Attempts = append(c.trace.Attempts, t)
 	}()
 	h, err := c.way.lock(ctx, c, c.name)
 	if err != nil {
@@ -115,7 +115,7 @@ func (c *client) turn(ctx context.Context) bool {
 	if h.name != "" {
 		t.Name = h.name
 	}
-	t.Token, t.Endless, t.Blunt = h.token, h.until == never && h.valid == nil, h.blunt
+	t.Token, t.NoExpiry, t.Unconditional = h.token, h.until == never && h.valid == nil, h.unconditional
 	if h.to > 0 {
 		t.From, t.To = h.from, h.to
 		return true
@@ -136,9 +136,9 @@ func (c *client) workTime(lasts time.Duration) time.Duration {
 	return lasts/2 + time.Duration(c.rng.Int64N(int64(max(lasts/2, 30*time.Millisecond))))
 }
 
-// work holds the lock and records the client's belief. It reads the clock before each check, so the
-// recorded belief never exceeds the real one.
-func (c *client) work(ctx context.Context, h *hold, t *history.Turn) {
+// work holds the lock and records its local lease. It reads the clock before each check, so the
+// recorded lease never exceeds the real one.
+func (c *client) work(ctx context.Context, h *hold, t *history.Attempt) {
 	now := history.HostClock()
 	end, renewed := now+int64(c.workTime(h.lasts)), now
 	for ; ctx.Err() == nil; now = history.HostClock() {

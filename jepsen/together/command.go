@@ -44,11 +44,11 @@ func runner(blocked bool) func(ctx context.Context, c *client, name string) (*ho
 			cmd.Stderr = full
 		}
 		ended := cmd.Run()
-		beliefs, err := history.LoadBeliefs(&said)
-		if err != nil || len(beliefs) == 0 {
+		leases, err := history.LoadLeases(&said)
+		if err != nil || len(leases) == 0 {
 			return nil, errors.Join(ended, err, errTaken)
 		}
-		b := beliefs[0]
+		b := leases[0]
 		return &hold{token: b.Token, from: b.From, to: b.To}, nil
 	}
 }
@@ -62,10 +62,10 @@ func holdAsCommand(args []string) error {
 	if err != nil {
 		return err
 	}
-	b := history.Belief{Token: token, From: history.HostClock()}
+	b := history.LocalLease{Token: token, From: history.HostClock()}
 	for {
 		b.To = history.HostClock()
-		if err := history.WriteBelief(os.Stdout, b); err != nil || b.To > b.From+int64(*lasts) {
+		if err := history.WriteLease(os.Stdout, b); err != nil || b.To > b.From+int64(*lasts) {
 			return err
 		}
 		time.Sleep(5 * time.Millisecond)

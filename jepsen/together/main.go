@@ -4,9 +4,9 @@
 // operator force-releases locks, another grants and revokes a guest's right, and an intruder tries
 // to end other clients' locks.
 //
-// Each client knows only what its protocol reports. It believes that it holds a lock from the
+// Each client knows only what its protocol reports. It considers a lock held from the
 // response until it sends the release, its lease expires, or it is notified of the loss. The
-// command writes a history.Story to standard output, for verdict.Turns to check.
+// command writes a history.Trace to standard output, for verdict.CrossProtocol to check.
 package main
 
 import (
@@ -53,18 +53,18 @@ func main() {
 // of anything that clients leave behind.
 const idleMax = 4 * ttl
 
-// judge checks a saved story.
+// judge checks a saved trace.
 func judge(name string) error {
 	file, err := os.Open(name)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	story, err := history.LoadStory(file)
+	trace, err := history.LoadTrace(file)
 	if err != nil {
 		return err
 	}
-	for _, found := range verdict.Turns(&story, idleMax) {
+	for _, found := range verdict.CrossProtocol(&trace, idleMax) {
 		err = errors.Join(err, errors.New(found.String()))
 	}
 	return err
@@ -84,7 +84,7 @@ type world struct {
 	match           *regexp.Regexp // selects clients, "operator" and "intruder PATH"
 
 	mu    sync.Mutex // guards the fields below
-	story history.Story
+	trace history.Trace
 	seen  map[string]seen // identifiers of each lock's last holder, for the intruder
 }
 
@@ -154,7 +154,7 @@ func run() error {
 	working.Wait()
 	w.mu.Lock() // late responses can still arrive
 	defer w.mu.Unlock()
-	return errors.Join(append(failed, history.SaveStory(os.Stdout, &w.story))...)
+	return errors.Join(append(failed, history.SaveTrace(os.Stdout, &w.trace))...)
 }
 
 // tokenIn reads a token file. It returns "" if path is empty.

@@ -151,7 +151,7 @@ func resend[T any](
 			sent := history.HostClock()
 			answer, err := call(life, address)
 			if err == nil && over.Load() {
-				c.act(history.Act{
+				c.record(history.Event{
 					What: fmt.Sprintf("client %d gets a late response to a request that it no longer needs", c.number), Name: name,
 					From: sent, To: history.HostClock(),
 				})

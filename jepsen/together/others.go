@@ -27,19 +27,19 @@ func (c *client) show(name string, what seen) {
 	c.seen[name] = what
 }
 
-func (w *world) act(a history.Act) {
+func (w *world) record(a history.Event) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.story.Acts = append(w.story.Acts, a)
+	w.trace.Events = append(w.trace.Events, a)
 }
 
-// operate acts as an operator who occasionally force-releases a lock.
+// operate plays an operator who occasionally force-releases a lock.
 func (w *world) operate(ctx context.Context, rng *rand.Rand) {
 	if !w.match.MatchString("operator") {
 		return
 	}
 	for sleep(ctx, 4*time.Second); ctx.Err() == nil; sleep(ctx, time.Duration(rng.Int64N(int64(10*time.Second)))) {
-		a := history.Act{
+		a := history.Event{
 			What: "an operator force-releases it", Name: w.names[rng.IntN(len(w.names))], Kind: history.Forced,
 			From: history.HostClock(),
 		}
@@ -47,7 +47,7 @@ func (w *world) operate(ctx context.Context, rng *rand.Rand) {
 			strings.Join(w.nodes.addresses, ","))
 		_ = command.Run() // fails if the lock is free
 		a.To = history.HostClock()
-		w.act(a)
+		w.record(a)
 	}
 }
 
@@ -62,7 +62,7 @@ func (w *world) observe(ctx context.Context) {
 			}
 			now := history.HostClock()
 			if (err == nil || ctx.Err() != nil) && said[name] != "" && now-since[name] > int64(2*ttl) {
-				w.act(history.Act{What: "the cluster reports the same " + said[name], Name: name, From: since[name], To: now})
+				w.record(history.Event{What: "the cluster reports the same " + said[name], Name: name, From: since[name], To: now})
 			}
 			if err == nil {
 				said[name], since[name] = got, now
@@ -124,7 +124,7 @@ func attempts(name string, s seen) (all []attempt) {
 	return all
 }
 
-// intrude acts as a client that has no rights on the locks, but knows their holders' IDs and keys.
+// intrude plays a client that has no rights on the locks, but knows their holders' IDs and keys.
 func (w *world) intrude(ctx context.Context, token string, rng *rand.Rand) {
 	for ; ctx.Err() == nil; sleep(ctx, time.Duration(rng.IntN(60))*time.Millisecond) {
 		name := w.names[rng.IntN(len(w.names))]
@@ -141,7 +141,7 @@ func (w *world) intrude(ctx context.Context, token string, rng *rand.Rand) {
 
 // try sends an attempt and waits up to lateFor for the response.
 func (w *world) try(ctx context.Context, token, address, name string, what attempt) {
-	a := history.Act{What: "an intruder is allowed " + what.path, Name: name, From: history.HostClock()}
+	a := history.Event{What: "an intruder is allowed " + what.path, Name: name, From: history.HostClock()}
 	ctx, done := context.WithTimeout(ctx, lateFor)
 	defer done()
 	if _, err := w.nodes.request(ctx, what.method, address, what.path, what.body, "Authorization",
@@ -151,5 +151,5 @@ func (w *world) try(ctx context.Context, token, address, name string, what attem
 	if a.To = history.HostClock(); !what.harmless {
 		a.Kind = history.Forbidden
 	}
-	w.act(a)
+	w.record(a)
 }

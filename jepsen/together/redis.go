@@ -88,7 +88,7 @@ func deleting(ctx context.Context, c *client, name string) (*hold, error) {
 		return nil, errTaken
 	}
 	until := sent + int64(life)
-	return &hold{until: until, blunt: true, release: func(ctx context.Context) {
+	return &hold{until: until, unconditional: true, release: func(ctx context.Context) {
 		if history.HostClock()+int64(resendAfter) < until {
 			_, _ = c.nodes.redis(ctx, c.anyNode(), "DEL", name)
 		}

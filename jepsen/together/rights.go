@@ -83,7 +83,7 @@ func asGuest(ctx context.Context, c *client, name string) (*hold, error) {
 		fields{"max_hold_ms": ttl.Milliseconds(), "wait_ms": webWait.Milliseconds()}, header...)
 	never := since > 0 && since == c.guest.revokedAt() // the right was not restored while the request waited
 	if passed := time.Duration(sent - since); err == nil && never && passed > lateFor {
-		c.act(history.Act{
+		c.record(history.Event{
 			What: fmt.Sprintf("a guest got the lock %v after its right was revoked", passed.Round(time.Second)), Name: name,
 			Kind: history.Forbidden, From: sent, To: history.HostClock(),
 		})

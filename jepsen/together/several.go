@@ -10,18 +10,18 @@ import (
 
 // The ways in this file hold additional locks, or a different lock than the requested one.
 
-// An aside is an additional lock that a client holds during its turn.
+// An aside is an additional lock that a client holds during an attempt.
 type aside struct {
 	grant       *lockapi.Grant
 	asked, from int64
 	shared      bool
 }
 
-// recordAside records the client's belief in an aside, which extends to now if valid is set.
+// recordAside records the local lease of an aside, which extends to now if valid is set.
 func (c *client) recordAside(a *aside, valid bool) {
 	now := history.HostClock()
-	t := history.Turn{
-		Client: c.number, By: c.way.name, Name: a.grant.Name, Token: uint64(a.grant.Token), Asked: a.asked, From: a.from,
+	t := history.Attempt{
+		Client: c.number, By: c.way.name, Name: a.grant.Name, Token: uint64(a.grant.Token), Requested: a.asked, From: a.from,
 		To: a.from, Left: now, Shared: a.shared,
 	}
 	if valid {
@@ -29,7 +29,7 @@ func (c *client) recordAside(a *aside, valid bool) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.story.Turns = append(c.story.Turns, t)
+	c.trace.Attempts = append(c.trace.Attempts, t)
 }
 
 // releaseAside records and releases an aside.

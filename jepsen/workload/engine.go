@@ -15,7 +15,7 @@ import (
 
 // An Engine runs applications, each with its own lockapi.Client. It tests the client library,
 // especially when its local lease expires. All applications contend for one lock, and write to one
-// resource while they believe that they hold it.
+// resource while their local lease is valid.
 type Engine struct {
 	Seed        uint64
 	Clients     int
@@ -25,7 +25,7 @@ type Engine struct {
 	Name        string
 	// Resource is the resource that they write to. Other processes can share it.
 	Resource AnyResource
-	// Clock timestamps the beliefs. All contenders must use the same clock.
+	// Clock timestamps the leases. All contenders must use the same clock.
 	Clock func() int64
 	// Work is the time between reading and writing the resource. An application checks the lock
 	// continuously during the first half, and then relies on it. The client must detect a pause in
@@ -33,13 +33,13 @@ type Engine struct {
 	Work time.Duration
 	// Open connects a client to the service.
 	Open func(client int) (backend.Backend, error)
-	// OnBelief, if not nil, is called whenever a belief grows. It is for processes that might be
+	// OnLease, if not nil, is called whenever a lease grows. It is for processes that might be
 	// killed before Run returns.
-	OnBelief func(history.Belief) error
+	OnLease func(history.LocalLease) error
 
-	mu      sync.Mutex // guards the fields below
-	beliefs []history.Belief
-	errs    []error
+	mu     sync.Mutex // guards the fields below
+	leases []history.LocalLease
+	errs   []error
 }
 
 // One in longHoldOneIn holds can outlast the TTL, to test renewals. The rest are short, so that
@@ -58,9 +58,9 @@ var (
 	_ AnyResource = (*RemoteResource)(nil)
 )
 
-// Run runs the applications until Time has elapsed or ctx ends. It returns their beliefs, and an
+// Run runs the applications until Time has elapsed or ctx ends. It returns their leases, and an
 // error if the resource contradicts any.
-func (e *Engine) Run(ctx context.Context) ([]history.Belief, error) {
+func (e *Engine) Run(ctx context.Context) ([]history.LocalLease, error) {
 	ctx, cancel := context.WithTimeout(ctx, e.Time)
 	defer cancel()
 	var running sync.WaitGroup
@@ -72,7 +72,7 @@ func (e *Engine) Run(ctx context.Context) ([]history.Belief, error) {
 		})
 	}
 	running.Wait()
-	return e.beliefs, errors.Join(e.errs...)
+	return e.leases, errors.Join(e.errs...)
 }
 
 func (e *Engine) fail(err error) {
@@ -134,43 +134,43 @@ func (e *Engine) acquire(
 }
 
 // hold keeps a grant for about d, writing to the resource while the grant is valid. It returns an
-// error if the resource fails or contradicts the client's belief.
+// error if the resource fails or contradicts the local lease.
 func (e *Engine) hold(ctx context.Context, number int, grant *lockapi.Grant, d time.Duration) error {
-	belief := history.Belief{Client: number, Token: uint64(grant.Token), From: e.Clock()}
+	lease := history.LocalLease{Client: number, Token: uint64(grant.Token), From: e.Clock()}
 	defer func() {
-		if belief.To == 0 {
+		if lease.To == 0 {
 			return // lost before the first check
 		}
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		e.beliefs = append(e.beliefs, belief)
+		e.leases = append(e.leases, lease)
 	}()
 	for {
-		seen, err := e.Resource.Read(ReadRequest{Client: number, Token: belief.Token})
+		seen, err := e.Resource.Read(ReadRequest{Client: number, Token: lease.Token})
 		if err != nil {
 			return fmt.Errorf("the resource: %w", err)
 		}
-		sure := e.watch(grant, &belief)
-		if belief.To > 0 && e.OnBelief != nil {
-			if err := e.OnBelief(belief); err != nil {
+		sure := e.watch(grant, &lease)
+		if lease.To > 0 && e.OnLease != nil {
+			if err := e.OnLease(lease); err != nil {
 				return err
 			}
 		}
 		if sure && seen.Overtaken {
 			return fmt.Errorf("client %d is sure of the lock with token %d, but the resource has seen a higher one",
-				number, belief.Token)
+				number, lease.Token)
 		}
 		if !sure {
 			return nil
 		}
 		time.Sleep(e.Work / 2)
 		err = e.Resource.Write(WriteRequest{
-			Client: number, Token: belief.Token, Fenced: seen.Fenced + 1, Unfenced: seen.Unfenced + 1,
+			Client: number, Token: lease.Token, Fenced: seen.Fenced + 1, Unfenced: seen.Unfenced + 1,
 		})
 		if err != nil {
 			return fmt.Errorf("the resource: %w", err)
 		}
-		if belief.To >= belief.From+int64(d) || ctx.Err() != nil {
+		if lease.To >= lease.From+int64(d) || ctx.Err() != nil {
 			return nil
 		}
 		time.Sleep(time.Millisecond)
@@ -179,13 +179,13 @@ func (e *Engine) hold(ctx context.Context, number int, grant *lockapi.Grant, d t
 
 // watch polls the grant and reports whether it is still valid. It does not sleep, so that after a
 // process pause the next check runs before any response is read.
-func (e *Engine) watch(grant *lockapi.Grant, belief *history.Belief) (sure bool) {
+func (e *Engine) watch(grant *lockapi.Grant, lease *history.LocalLease) (sure bool) {
 	for began := e.Clock(); ; {
 		now := e.Clock() // read the clock first: a valid grant was then valid at now
 		if !grant.Valid() {
 			return false
 		}
-		belief.To = now
+		lease.To = now
 		if now >= began+int64(e.Work/2) {
 			return true
 		}

@@ -13,25 +13,25 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
-// engine returns an Engine with one application, and the beliefs that it passed to OnBelief.
-func engine(t *testing.T, r AnyResource) (e *Engine, reported *[]history.Belief) {
+// engine returns an Engine with one application, and the leases that it passed to OnLease.
+func engine(t *testing.T, r AnyResource) (e *Engine, reported *[]history.LocalLease) {
 	machine := mem.New()
 	t.Cleanup(func() { machine.Close() })
-	reported = new([]history.Belief)
+	reported = new([]history.LocalLease)
 	return &Engine{
 		Seed: 1, Clients: 1, FirstClient: 7, Time: time.Minute, TTL: time.Minute, Name: "resource", Resource: r,
-		Clock:    history.HostClock,
-		Open:     func(int) (backend.Backend, error) { return machine.Another(), nil },
-		OnBelief: func(b history.Belief) error { *reported = append(*reported, b); return nil },
+		Clock:   history.HostClock,
+		Open:    func(int) (backend.Backend, error) { return machine.Another(), nil },
+		OnLease: func(b history.LocalLease) error { *reported = append(*reported, b); return nil },
 	}, reported
 }
 
 // runUntilHeld runs the application until it has held the lock, which can be slow on a busy host.
-func runUntilHeld(e *Engine) (beliefs []history.Belief, err error) {
-	for ; len(beliefs) == 0 && err == nil; e.Time *= 2 {
-		beliefs, err = e.Run(context.Background())
+func runUntilHeld(e *Engine) (leases []history.LocalLease, err error) {
+	for ; len(leases) == 0 && err == nil; e.Time *= 2 {
+		leases, err = e.Run(context.Background())
 	}
-	return beliefs, err
+	return leases, err
 }
 
 // An application that trusts its lease although the resource has seen a higher token is reported
@@ -42,29 +42,29 @@ func TestEngineReportsOvertaken(t *testing.T) {
 	require.NoError(t, err)
 	e, reported := engine(t, r)
 	e.Time = time.Second // returns immediately if the test passes
-	beliefs, err := runUntilHeld(e)
-	if err == nil || !strings.Contains(err.Error(), "client 7 is sure of the lock") || len(beliefs) != 1 ||
+	leases, err := runUntilHeld(e)
+	if err == nil || !strings.Contains(err.Error(), "client 7 is sure of the lock") || len(leases) != 1 ||
 		len(*reported) != 1 {
-		t.Fatalf("%d beliefs, reported %d times, %v", len(beliefs), len(*reported), err)
+		t.Fatalf("%d leases, reported %d times, %v", len(leases), len(*reported), err)
 	}
 }
 
-// The last OnBelief call for each belief matches what Run returns.
-func TestEngineOnBelief(t *testing.T) {
+// The last OnLease call for each lease matches what Run returns.
+func TestEngineOnLease(t *testing.T) {
 	e, reported := engine(t, new(Resource))
 	e.Time = 100 * time.Millisecond
-	beliefs, err := runUntilHeld(e)
+	leases, err := runUntilHeld(e)
 	require.NoError(t, err)
-	last := map[uint64]history.Belief{}
+	last := map[uint64]history.LocalLease{}
 	for _, b := range *reported {
 		last[b.Token] = b
 	}
-	for _, b := range beliefs {
+	for _, b := range leases {
 		if last[b.Token] != b || b.From == 0 || b.To < b.From || b.Client != 7 {
 			t.Errorf("%v was reported as %v", b, last[b.Token])
 		}
 	}
-	if len(last) != len(beliefs) {
-		t.Errorf("%d beliefs, %d were reported", len(beliefs), len(last))
+	if len(last) != len(leases) {
+		t.Errorf("%d leases, %d were reported", len(leases), len(last))
 	}
 }

@@ -83,11 +83,11 @@ func TestOvertaken(t *testing.T) {
 func TestAtWork(t *testing.T) {
 	r := new(Resource)
 	for _, s := range []struct {
-		story string
-		who   int
+		script string
+		who    int
 	}{{"", 0}, {"r1", 1}, {"r1 w1", 0}, {"r1 r2", 2}, {"r3 r4 w3", 4}, {"r4 w4", 0}} {
-		if got := replay(t, r, s.story); got.AtWork != s.who {
-			t.Errorf("%q leaves %d at work", s.story, got.AtWork)
+		if got := replay(t, r, s.script); got.AtWork != s.who {
+			t.Errorf("%q leaves %d at work", s.script, got.AtWork)
 		}
 	}
 }

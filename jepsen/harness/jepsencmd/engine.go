@@ -41,43 +41,43 @@ func (f *jepsenFlags) engine(ctx context.Context, stderr io.Writer) (_ jepsenRes
 		e.Resource, e.Clock, e.Work = shared, history.HostClock, workload.RemoteWork
 	}
 	if f.out != "" {
-		file, err := f.create("beliefs.jsonl")
+		file, err := f.create("leases.jsonl")
 		if err != nil {
 			return jepsenResult{}, fmt.Errorf("--out: %w", err)
 		}
 		defer func() { err = errors.Join(err, file.Close()) }()
 		var mu sync.Mutex // one line at a time
-		e.OnBelief = func(b history.Belief) error {
+		e.OnLease = func(b history.LocalLease) error {
 			mu.Lock()
 			defer mu.Unlock()
-			return history.WriteBelief(file, b)
+			return history.WriteLease(file, b)
 		}
 	}
 	stop := f.progress(record, stderr)
-	beliefs, runErr := e.Run(ctx)
+	leases, runErr := e.Run(ctx)
 	stop()
 	tally, err := e.Resource.Tally()
 	if err != nil {
 		return jepsenResult{}, fmt.Errorf("the resource: %w", err)
 	}
-	r := f.engineResult(beliefs, tally, runErr)
+	r := f.engineResult(leases, tally, runErr)
 	r.Began = record.Began()
-	if len(beliefs) > 0 {
-		last := slices.MaxFunc(beliefs, func(a, b history.Belief) int { return cmp.Compare(a.To, b.To) })
+	if len(leases) > 0 {
+		last := slices.MaxFunc(leases, func(a, b history.LocalLease) int { return cmp.Compare(a.To, b.To) })
 		r.Idle = time.Duration(e.Clock() - last.To).Seconds()
 	}
 	return r, nil
 }
 
-func (f *jepsenFlags) engineResult(beliefs []history.Belief, tally workload.Tally, runErr error) jepsenResult {
+func (f *jepsenFlags) engineResult(leases []history.LocalLease, tally workload.Tally, runErr error) jepsenResult {
 	r := jepsenResult{
-		Verdict: verdict.Pass.String(), Seed: f.load.Seed, Operations: len(beliefs), Groups: 1, Findings: []string{},
+		Verdict: verdict.Pass.String(), Seed: f.load.Seed, Operations: len(leases), Groups: 1, Findings: []string{},
 		Outcomes: map[string]int{
-			"held": len(beliefs), "write ok": tally.Taken, "write overtaken": tally.Refused,
+			"held": len(leases), "write ok": tally.Taken, "write overtaken": tally.Refused,
 			"writes of the twin lost": tally.TwinLost(),
 		},
 	}
-	for _, finding := range verdict.MutualExclusion(beliefs) {
+	for _, finding := range verdict.MutualExclusion(leases) {
 		r.Findings = append(r.Findings, finding.String())
 	}
 	if lost := tally.Lost(); lost > 0 {
@@ -89,7 +89,7 @@ func (f *jepsenFlags) engineResult(beliefs []history.Belief, tally workload.Tall
 	switch {
 	case len(r.Findings) > 0:
 		r.Verdict = verdict.Violated.String()
-	case len(beliefs) == 0:
+	case len(leases) == 0:
 		r.Verdict, r.Findings = verdict.Undecided.String(), []string{"no client ever held the lock"}
 	}
 	return r

@@ -32,10 +32,10 @@ type target struct {
 }
 
 // addresses returns the client's endpoints: all nodes, or a load balancer in front of them.
-func (s target) addresses(t *testing.T, c client, turn int) string {
+func (s target) addresses(t *testing.T, c client, first int) string {
 	t.Helper()
 	if c.one {
-		return servers.RouteTo(t, s.Cluster, turn).Address
+		return servers.RouteTo(t, s.Cluster, first).Address
 	}
 	return strings.Join(s.Addresses(), ",")
 }

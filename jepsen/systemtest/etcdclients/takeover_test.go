@@ -18,8 +18,8 @@ const deathTTL = 5
 // testDeath kills a holder with SIGKILL and returns how long the next client took to get the lock.
 func testDeath(t *testing.T, c client, s target) string {
 	name := "death-" + c.id()
-	hold := func(turn int) *servers.Process {
-		return servers.Launch(t, c.command(s.addresses(t, c, turn), "hold", name, strconv.Itoa(deathTTL))...)
+	hold := func(first int) *servers.Process {
+		return servers.Launch(t, c.command(s.addresses(t, c, first), "hold", name, strconv.Itoa(deathTTL))...)
 	}
 	first := hold(0)
 	first.AwaitText(t, name)

@@ -16,18 +16,18 @@ import (
 type Route struct {
 	Address string // HOST:PORT
 	nodes   []*Node
-	turn    atomic.Int64
+	next    atomic.Int64
 	Cut     atomic.Int64 // connections that ended because their node was killed
 }
 
-// RouteTo starts a Route for the duration of the test, beginning with the node at index turn.
-func RouteTo(t *testing.T, c *Cluster, turn int) *Route {
+// RouteTo starts a Route for the duration of the test, beginning with the node at index first.
+func RouteTo(t *testing.T, c *Cluster, first int) *Route {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = l.Close() })
 	r := &Route{Address: l.Addr().String(), nodes: c.Nodes}
-	r.turn.Store(int64(turn))
+	r.next.Store(int64(first))
 	go func() {
 		for {
 			client, err := l.Accept()
@@ -43,7 +43,7 @@ func RouteTo(t *testing.T, c *Cluster, turn int) *Route {
 func (r *Route) carry(client net.Conn) {
 	defer client.Close()
 	for range r.nodes {
-		n := r.nodes[int(r.turn.Add(1)-1)%len(r.nodes)]
+		n := r.nodes[int(r.next.Add(1)-1)%len(r.nodes)]
 		server, err := net.Dial("tcp", n.Address)
 		if err != nil {
 			continue

@@ -70,8 +70,8 @@ func (j *journal) isBroken() bool {
 	return len(j.lost) > 0
 }
 
-// story returns the shortest history of a lost update, one line per event, or nil if none was lost.
-func (j *journal) story() (shortest []string) {
+// example returns the shortest history of a lost update, one line per event, or nil if none was lost.
+func (j *journal) example() (shortest []string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	took := time.Duration(0)

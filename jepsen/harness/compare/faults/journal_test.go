@@ -31,12 +31,12 @@ func TestJournalWithoutLoss(t *testing.T) {
 	for i := range 10 {
 		update(t, j, 1+i%3)()
 	}
-	if tally, _ := j.Tally(); tally.TwinLost() != 0 || j.story() != nil {
-		t.Errorf("%v: %q", tally, j.story())
+	if tally, _ := j.Tally(); tally.TwinLost() != 0 || j.example() != nil {
+		t.Errorf("%v: %q", tally, j.example())
 	}
 }
 
-// With two losses, the story is the shorter one and includes the fault.
+// With two losses, the example is the shorter one and includes the fault.
 func TestJournalWithLoss(t *testing.T) {
 	j := &journal{began: time.Now()}
 	slow := update(t, j, 1)
@@ -50,16 +50,16 @@ func TestJournalWithLoss(t *testing.T) {
 	second := update(t, j, 4)
 	first()
 	second()
-	var story []string
-	for _, line := range j.story() {
+	var example []string
+	for _, line := range j.example() {
 		_, what, _ := strings.Cut(line, "ms  ")
-		story = append(story, what)
+		example = append(example, what)
 	}
 	want := []string{
 		"client 3 acquires the lock and reads 1", "the server is killed", "client 4 acquires the lock and reads 1",
 		"client 3 writes 2", "client 4 writes 2, overwriting client 3's update",
 	}
-	if tally, _ := j.Tally(); !slices.Equal(story, want) || tally.TwinLost() != 4 {
-		t.Errorf("%v: %s", tally, strings.Join(story, "\n"))
+	if tally, _ := j.Tally(); !slices.Equal(example, want) || tally.TwinLost() != 4 {
+		t.Errorf("%v: %s", tally, strings.Join(example, "\n"))
 	}
 }

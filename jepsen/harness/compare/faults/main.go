@@ -58,7 +58,7 @@ func compare(ctx context.Context, e *harness.Env) error {
 				return fmt.Errorf("%s, %s: %w", s.name, f.name, err)
 			}
 			key := p.add(t, f)
-			fmt.Fprintf(os.Stderr, "%s / %s: %s\n%s", s.name, f.name, p.cells[key], p.stories[key])
+			fmt.Fprintf(os.Stderr, "%s / %s: %s\n%s", s.name, f.name, p.cells[key], p.examples[key])
 		}
 	}
 	text, err := p.text()

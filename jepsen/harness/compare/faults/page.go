@@ -21,11 +21,11 @@ var pageTemplate string
 
 // A page is the results of all trials, as Markdown.
 type page struct {
-	root    string // directory of lockd's source
-	lasts   time.Duration
-	seed    uint64
-	cells   map[cellKey]string
-	stories map[cellKey]string // the shortest histories
+	root     string // directory of lockd's source
+	lasts    time.Duration
+	seed     uint64
+	cells    map[cellKey]string
+	examples map[cellKey]string // the shortest histories
 }
 
 // A cellKey identifies a table cell.
@@ -39,7 +39,7 @@ type cellKey struct {
 const fencedRow = "with fencing"
 
 func newPage() *page {
-	return &page{root: "../../../..", cells: make(map[cellKey]string), stories: make(map[cellKey]string)}
+	return &page{root: "../../../..", cells: make(map[cellKey]string), examples: make(map[cellKey]string)}
 }
 
 func (p *page) text() (string, error) {
@@ -52,11 +52,11 @@ func (p *page) text() (string, error) {
 		return string(regexp.MustCompile(pattern).Find(out))
 	}
 	module := func(dir, path string) string { return version(dir, `v\d+\.\S+`, "go", "list", "-m", path) }
-	stories := ""
+	examples := ""
 	for _, f := range faults {
 		for _, s := range stores("", "") {
-			if story, broke := p.stories[cellKey{store: s.name, fault: f.name}]; broke {
-				stories += fmt.Sprintf("\n**%s; %s:**\n\n%s", s.name, f.name, story)
+			if example, broke := p.examples[cellKey{store: s.name, fault: f.name}]; broke {
+				examples += fmt.Sprintf("\n**%s; %s:**\n\n%s", s.name, f.name, example)
 			}
 		}
 	}
@@ -64,7 +64,7 @@ func (p *page) text() (string, error) {
 	err := template.Must(template.New("page").Parse(pageTemplate)).Execute(&b, map[string]any{
 		"Clients": clientCount, "TTL": ttl.Seconds(), "EtcdTTL": etcdTTL.Seconds(), "ClockStep": clockStep.Seconds(),
 		"Lasts": p.lasts.Seconds(), "Extended": extension * p.lasts.Seconds(), "Seed": p.seed,
-		"Table": p.table(), "Stories": stories,
+		"Table": p.table(), "Examples": examples,
 		"Redis":   version(".", `\d+\.[\d.]+`, "redis-server", "--version"),
 		"Redsync": module("jepsen/harness/compare", "github.com/go-redsync/redsync/v4"),
 		"Etcd":    module(etcdModule, "go.etcd.io/etcd/server/v3"),
@@ -104,14 +104,14 @@ func (p *page) add(t *trial, f fault) cellKey {
 	key := cellKey{store: t.name, fault: f.name}
 	p.cells[key] = cell(tally.TwinLost(), tally.Written, t.faults)
 	p.cells[cellKey{t.name, true, f.name}] = cell(tally.Lost(), tally.Taken, t.faults)
-	delete(p.stories, key)
-	if story := t.journal.story(); story != nil {
-		p.stories[key] = "    " + strings.Join(story, "\n    ") + "\n"
+	delete(p.examples, key)
+	if example := t.journal.example(); example != nil {
+		p.examples[key] = "    " + strings.Join(example, "\n    ") + "\n"
 	}
 	return key
 }
 
-var storyPattern = regexp.MustCompile(`(?m)^\*\*(.+); (.+):\*\*\n\n((?:    .+\n)+)`)
+var examplePattern = regexp.MustCompile(`(?m)^\*\*(.+); (.+):\*\*\n\n((?:    .+\n)+)`)
 
 // read loads the results from a page that this program wrote.
 func (p *page) read(text string) {
@@ -133,8 +133,8 @@ func (p *page) read(text string) {
 			p.cells[cellKey{store, name == fencedRow, strings.TrimSpace(faults[i])}] = strings.TrimSpace(result)
 		}
 	}
-	for _, found := range storyPattern.FindAllStringSubmatch(text, -1) {
-		p.stories[cellKey{store: found[1], fault: found[2]}] = found[3]
+	for _, found := range examplePattern.FindAllStringSubmatch(text, -1) {
+		p.examples[cellKey{store: found[1], fault: found[2]}] = found[3]
 	}
 }
 

@@ -14,8 +14,8 @@ func TestPageRoundTrip(t *testing.T) {
 	}
 	first := newPage()
 	first.read(string(written))
-	if len(first.cells) == 0 || len(first.stories) == 0 {
-		t.Fatalf("read %d cells and %d histories", len(first.cells), len(first.stories))
+	if len(first.cells) == 0 || len(first.examples) == 0 {
+		t.Fatalf("read %d cells and %d histories", len(first.cells), len(first.examples))
 	}
 	text, err := first.text()
 	if err != nil {
@@ -29,9 +29,9 @@ func TestPageRoundTrip(t *testing.T) {
 	if again, err := second.text(); err != nil || again != text {
 		t.Errorf("another page (%v):\n%s\n%s", err, text, again)
 	}
-	for at, story := range first.stories {
-		if second.stories[at] != story {
-			t.Errorf("%v: %q, and then %q", at, story, second.stories[at])
+	for at, example := range first.examples {
+		if second.examples[at] != example {
+			t.Errorf("%v: %q, and then %q", at, example, second.examples[at])
 		}
 	}
 }

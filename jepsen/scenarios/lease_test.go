@@ -79,8 +79,8 @@ func (s *scenario) newLockClient(at *node, ttl time.Duration) (*lockapi.Client, 
 }
 
 // observe polls a grant until it is no longer valid, or for at most long.
-func (s *scenario) observe(client int, g *lockapi.Grant, long time.Duration) history.Belief {
-	b := history.Belief{Client: client, Token: uint64(g.Token), From: s.record.Now()}
+func (s *scenario) observe(client int, g *lockapi.Grant, long time.Duration) history.LocalLease {
+	b := history.LocalLease{Client: client, Token: uint64(g.Token), From: s.record.Now()}
 	for {
 		now := s.record.Now() // read the clock first: a valid grant was then valid at now
 		if !g.Valid() || now > b.From+int64(long) {
@@ -91,13 +91,13 @@ func (s *scenario) observe(client int, g *lockapi.Grant, long time.Duration) his
 	}
 }
 
-// checkExclusion reports beliefs that contradict each other.
-func (s *scenario) checkExclusion(beliefs ...history.Belief) {
+// checkExclusion reports leases that contradict each other.
+func (s *scenario) checkExclusion(leases ...history.LocalLease) {
 	s.t.Helper()
-	for _, f := range verdict.MutualExclusion(beliefs) {
+	for _, f := range verdict.MutualExclusion(leases) {
 		s.t.Error(f)
 	}
-	for _, b := range beliefs {
+	for _, b := range leases {
 		if b.To <= b.From {
 			s.t.Errorf("client %d never had a valid lease", b.Client)
 		}
@@ -147,12 +147,12 @@ func (s *scenario) delayedRenewalResponse() bool {
 		}
 		return fsm.Result{}, errNoResponse, true
 	})
-	theirs := make(chan history.Belief, 1)
+	theirs := make(chan history.LocalLease, 1)
 	go func() {
 		g, err := b.Mutex("x").Acquire(s.ctx)
 		if err != nil {
 			t.Error(err)
-			theirs <- history.Belief{Client: 2}
+			theirs <- history.LocalLease{Client: 2}
 			return
 		}
 		theirs <- s.observe(2, g, ttl/10)
@@ -178,14 +178,14 @@ func TestOutageLongerThanLocalLease(t *testing.T) {
 	b := s.newClient(s.nodes[1], waitTimeout)
 	g, err := a.Mutex("x").Acquire(s.ctx)
 	require.NoError(t, err)
-	believed := make(chan history.Belief, 1)
-	go func() { believed <- s.observe(1, g, waitTimeout) }() // start now, because stopping the nodes can be slow
+	observed := make(chan history.LocalLease, 1)
+	go func() { observed <- s.observe(1, g, waitTimeout) }() // start now, because stopping the nodes can be slow
 	w := b.wait(s.nodes[2], "x")
 	backend.route(nil, func(fsm.Command) (fsm.Result, error, bool) { return fsm.Result{}, errNoResponse, true })
 	for _, n := range s.nodes {
 		s.close(n)
 	}
-	mine := <-believed
+	mine := <-observed
 	if g.Context().Err() == nil {
 		t.Error("the context is not canceled")
 	}
@@ -204,7 +204,7 @@ func TestOutageLongerThanLocalLease(t *testing.T) {
 	if g.Valid() {
 		t.Error("the grant came back")
 	}
-	s.checkExclusion(mine, history.Belief{Client: 2, Token: uint64(granted.Token), From: at, To: s.record.Now()})
+	s.checkExclusion(mine, history.LocalLease{Client: 2, Token: uint64(granted.Token), From: at, To: s.record.Now()})
 	if other, err := a.Mutex("y").Acquire(s.ctx); err != nil {
 		t.Error(err)
 	} else if a.Session() != session {

@@ -10,9 +10,9 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// Turns checks clients of any protocol that have only the lock names in common:
+// CrossProtocol checks clients of any protocol that have only the lock names in common:
 //
-//   - No two believe that they hold a lock at the same time, unless both hold it shared or it was
+//   - No two consider a lock held at the same time, unless both hold it shared or it was
 //     force-released.
 //   - A lock's tokens increase.
 //   - Unauthorized requests are rejected.
@@ -20,22 +20,22 @@ import (
 //     passed over for longer than that.
 //
 // It returns one finding per pair of protocols, along with the surrounding events.
-func Turns(s *history.Story, timeout time.Duration) (found []Finding) {
-	s = &history.Story{Turns: s.Turns, Acts: slices.Concat(s.Acts, staleReleases(s))}
-	names := make(map[string][]history.Turn)
-	for _, t := range s.Turns {
+func CrossProtocol(s *history.Trace, timeout time.Duration) (found []Finding) {
+	s = &history.Trace{Attempts: s.Attempts, Events: slices.Concat(s.Events, staleReleases(s))}
+	names := make(map[string][]history.Attempt)
+	for _, t := range s.Attempts {
 		names[t.Name] = append(names[t.Name], t)
 	}
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		j := turnJudge{story: s, name: name, turns: names[name], timeout: int64(timeout), seen: make(map[string]bool)}
-		slices.SortFunc(j.turns, func(a, b history.Turn) int { return cmp.Compare(a.From, b.From) })
+		j := lockChecker{trace: s, name: name, attempts: names[name], timeout: int64(timeout), seen: make(map[string]bool)}
+		slices.SortFunc(j.attempts, func(a, b history.Attempt) int { return cmp.Compare(a.From, b.From) })
 		j.idle()
 		j.passedOver()
 		j.exclusion()
 		found = append(found, j.found...)
 	}
 	known := make(map[string]bool)
-	for _, a := range s.Acts {
+	for _, a := range s.Events {
 		if a.Kind == history.Forbidden && !known[a.What] {
 			known[a.What] = true
 			found = append(found,
@@ -47,12 +47,12 @@ func Turns(s *history.Story, timeout time.Duration) (found []Finding) {
 
 // staleReleases returns the unconditional releases of clients whose locks had been force-released.
 // Such a client unknowingly force-releases the next holder's lock.
-func staleReleases(s *history.Story) (all []history.Act) {
-	blunt := slices.DeleteFunc(slices.Clone(s.Turns), func(t history.Turn) bool { return !t.Blunt || t.From == 0 })
-	slices.SortFunc(blunt, func(a, b history.Turn) int { return cmp.Compare(a.To, b.To) })
-	for _, t := range blunt {
-		if excused(&history.Story{Acts: slices.Concat(s.Acts, all)}, t) != t {
-			all = append(all, history.Act{
+func staleReleases(s *history.Trace) (all []history.Event) {
+	unconditional := slices.DeleteFunc(slices.Clone(s.Attempts), func(t history.Attempt) bool { return !t.Unconditional || t.From == 0 })
+	slices.SortFunc(unconditional, func(a, b history.Attempt) int { return cmp.Compare(a.To, b.To) })
+	for _, t := range unconditional {
+		if excused(&history.Trace{Events: slices.Concat(s.Events, all)}, t) != t {
+			all = append(all, history.Event{
 				What: fmt.Sprintf("client %d releases a lock that it has lost", t.Client), Name: t.Name, From: t.To, To: t.Left,
 				Kind: history.Forced,
 			})
@@ -61,16 +61,16 @@ func staleReleases(s *history.Story) (all []history.Act) {
 	return all
 }
 
-// excused truncates a belief where neither the client nor the service is at fault, because the
+// excused truncates a hold where neither the client nor the service is at fault, because the
 // client could not yet know that an operator had taken the lock.
-func excused(s *history.Story, t history.Turn) history.Turn {
-	for _, a := range s.Acts {
+func excused(s *history.Trace, t history.Attempt) history.Attempt {
+	for _, a := range s.Events {
 		if a.Name != "" && a.Name != t.Name {
 			continue
 		}
-		taken := a.Kind == history.Forced && t.Asked < a.To
+		taken := a.Kind == history.Forced && t.Requested < a.To
 		// A restored cluster cannot know of a non-expiring lock granted after the backup.
-		unknown := a.Kind == history.Restored && t.Endless && t.From > a.From && t.Asked < a.To
+		unknown := a.Kind == history.Restored && t.NoExpiry && t.From > a.From && t.Requested < a.To
 		if taken || unknown {
 			t.To = min(t.To, a.From)
 		}
@@ -81,28 +81,28 @@ func excused(s *history.Story, t history.Turn) history.Turn {
 	return t
 }
 
-// A turnJudge checks one lock.
-type turnJudge struct {
-	story   *history.Story
-	name    string
-	turns   []history.Turn // sorted by From, so failed attempts come first
-	timeout int64
-	seen    map[string]bool
-	found   []Finding
+// A lockChecker checks one lock.
+type lockChecker struct {
+	trace    *history.Trace
+	name     string
+	attempts []history.Attempt // sorted by From, so failed attempts come first
+	timeout  int64
+	seen     map[string]bool
+	found    []Finding
 }
 
-func (j *turnJudge) holders() []history.Turn {
-	first := slices.IndexFunc(j.turns, func(t history.Turn) bool { return t.From > 0 })
+func (j *lockChecker) holders() []history.Attempt {
+	first := slices.IndexFunc(j.attempts, func(t history.Attempt) bool { return t.From > 0 })
 	if first < 0 {
 		return nil
 	}
-	return j.turns[first:]
+	return j.attempts[first:]
 }
 
-func (j *turnJudge) exclusion() {
-	var all []history.Turn
+func (j *lockChecker) exclusion() {
+	var all []history.Attempt
 	for _, t := range j.holders() {
-		if t = excused(j.story, t); t.From > 0 {
+		if t = excused(j.trace, t); t.From > 0 {
 			all = append(all, t)
 		}
 	}
@@ -123,20 +123,20 @@ func (j *turnJudge) exclusion() {
 }
 
 // idle finds periods in which a requested lock stays free although the cluster is healthy.
-func (j *turnJudge) idle() {
-	for _, calm := range j.story.Acts {
-		if calm.Kind != history.Calm {
+func (j *lockChecker) idle() {
+	for _, healthy := range j.trace.Events {
+		if healthy.Kind != history.Healthy {
 			continue
 		}
-		free := calm.From
+		free := healthy.From
 		check := func(until int64) {
 			if until-free <= j.timeout || j.seen["idle"] {
 				return
 			}
 			// There must be demand at both the start and the end.
 			wanted := func(from, to int64) bool {
-				return slices.ContainsFunc(j.turns, func(t history.Turn) bool {
-					return t.Asked < to && t.Left > from && (t.From == 0 || t.From >= until)
+				return slices.ContainsFunc(j.attempts, func(t history.Attempt) bool {
+					return t.Requested < to && t.Left > from && (t.From == 0 || t.From >= until)
 				})
 			}
 			if wanted(free, free+j.timeout/2) && wanted(until-j.timeout/2, until) {
@@ -148,29 +148,29 @@ func (j *turnJudge) idle() {
 			}
 		}
 		for _, t := range j.holders() {
-			if t.To < calm.From || t.From > calm.To {
+			if t.To < healthy.From || t.From > healthy.To {
 				continue
 			}
 			check(t.From)
 			free = max(free, t.To)
 		}
-		check(calm.To)
+		check(healthy.To)
 	}
 }
 
 // passedOver finds clients that keep waiting while much later arrivals get the lock.
-func (j *turnJudge) passedOver() {
-	for _, calm := range j.story.Acts {
-		if calm.Kind != history.Calm {
+func (j *lockChecker) passedOver() {
+	for _, healthy := range j.trace.Events {
+		if healthy.Kind != history.Healthy {
 			continue
 		}
-		for i := range j.turns {
-			waits := &j.turns[i]
-			since := max(waits.Asked, calm.From) + j.timeout
+		for i := range j.attempts {
+			waits := &j.attempts[i]
+			since := max(waits.Requested, healthy.From) + j.timeout
 			for _, t := range j.holders() {
-				if t.Asked > since && t.From < min(waits.Left, calm.To) && (waits.From == 0 || waits.From > t.From) {
+				if t.Requested > since && t.From < min(waits.Left, healthy.To) && (waits.From == 0 || waits.From > t.From) {
 					j.add(waits, &t, fmt.Sprintf("%q goes to a client that came %.3f s after one that is still waiting",
-						j.name, seconds(t.Asked-waits.Asked)))
+						j.name, seconds(t.Requested-waits.Requested)))
 					break
 				}
 			}
@@ -178,43 +178,43 @@ func (j *turnJudge) passedOver() {
 	}
 }
 
-// add adds a finding about two turns, unless there is already one of this kind for the same
+// add adds a finding about two attempts, unless there is already one of this kind for the same
 // protocols.
-func (j *turnJudge) add(a, b *history.Turn, what string) {
+func (j *lockChecker) add(a, b *history.Attempt, what string) {
 	kind := fmt.Sprintf("%.3s %s %s", what, a.By, b.By)
 	if j.seen[kind] || len(j.found) >= findingsMax {
 		return
 	}
 	j.seen[kind] = true
-	j.found = append(j.found, Finding{What: what + j.timeline(min(a.Asked, b.Asked), max(a.From, b.From), a, b)})
+	j.found = append(j.found, Finding{What: what + j.timeline(min(a.Requested, b.Requested), max(a.From, b.From), a, b)})
 }
 
 // contextMax limits how far back the context of a finding reaches.
 const contextMax = int64(15 * time.Second)
 
-// timeline returns a timeline of the two turns and of the acts on the cluster and the lock between
+// timeline returns a timeline of the two attempts and of the events on the cluster and the lock between
 // from and to.
-func (j *turnJudge) timeline(from, to int64, a, b *history.Turn) (text string) {
+func (j *lockChecker) timeline(from, to int64, a, b *history.Attempt) (text string) {
 	type line struct {
 		at   int64
 		text string
 	}
 	var lines []line
-	for _, t := range []*history.Turn{a, b} {
+	for _, t := range []*history.Attempt{a, b} {
 		if t == nil {
 			continue
 		}
 		who := fmt.Sprintf("client %d (%s)", t.Client, t.By)
-		lines = append(lines, line{t.Asked, who + " requests it"})
+		lines = append(lines, line{t.Requested, who + " requests it"})
 		if t.From > 0 {
 			lines = append(lines, line{t.From, fmt.Sprintf("%s holds it, token %d", who, t.Token)},
 				line{t.To, who + " stops relying on it"})
 		}
 	}
-	for _, act := range j.story.Acts {
-		if act.Kind != history.Calm && (act.Name == "" || act.Name == j.name) && act.To > max(from, to-contextMax) &&
-			act.From <= to {
-			lines = append(lines, line{act.From, fmt.Sprintf("%s, until %.3f s", act.What, seconds(act.To))})
+	for _, event := range j.trace.Events {
+		if event.Kind != history.Healthy && (event.Name == "" || event.Name == j.name) && event.To > max(from, to-contextMax) &&
+			event.From <= to {
+			lines = append(lines, line{event.From, fmt.Sprintf("%s, until %.3f s", event.What, seconds(event.To))})
 		}
 	}
 	slices.SortStableFunc(lines, func(a, b line) int { return cmp.Compare(a.at, b.at) })

@@ -8,13 +8,13 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// MutualExclusion finds overlapping beliefs and tokens that do not increase. The next holder must
-// have a higher token. The same client may repeat its token, because several beliefs can belong to
+// MutualExclusion finds overlapping leases and tokens that do not increase. The next holder must
+// have a higher token. The same client may repeat its token, because several leases can belong to
 // one hold.
-func MutualExclusion(beliefs []history.Belief) (found []Finding) {
-	sorted := slices.Clone(beliefs)
-	slices.SortFunc(sorted, func(a, b history.Belief) int { return cmp.Compare(a.From, b.From) })
-	var longest history.Belief
+func MutualExclusion(leases []history.LocalLease) (found []Finding) {
+	sorted := slices.Clone(leases)
+	slices.SortFunc(sorted, func(a, b history.LocalLease) int { return cmp.Compare(a.From, b.From) })
+	var longest history.LocalLease
 	if len(sorted) > 0 {
 		longest = sorted[0]
 	}
@@ -30,7 +30,7 @@ func MutualExclusion(beliefs []history.Belief) (found []Finding) {
 				"client %d held the lock with token %d, and client %d later, with token %d",
 				before.Client, before.Token, after.Client, after.Token)})
 		}
-		// Compare against the belief that ends last so far. Beliefs are sorted by From, and a long
+		// Compare against the lease that ends last so far. Leases are sorted by From, and a long
 		// one can outlast shorter ones that began later.
 		if after.To > longest.To {
 			longest = after

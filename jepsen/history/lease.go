@@ -7,17 +7,17 @@ import (
 	"io"
 )
 
-// A Belief is an interval during which a client considered its lease on an exclusive lock valid:
+// A LocalLease is an interval during which a client considered its lease on an exclusive lock valid:
 // from its first to its last successful check of the grant, on the history's clock.
-type Belief struct {
+type LocalLease struct {
 	Client int    `json:"client"`
 	Token  uint64 `json:"token"`
 	From   int64  `json:"from"`
 	To     int64  `json:"to"`
 }
 
-// WriteBelief writes b as one line. The same belief can be written again as it grows.
-func WriteBelief(w io.Writer, b Belief) error {
+// WriteLease writes b as one line. The same lease can be written again as it grows.
+func WriteLease(w io.Writer, b LocalLease) error {
 	line, err := json.Marshal(b)
 	if err != nil {
 		return err
@@ -26,14 +26,14 @@ func WriteBelief(w io.Writer, b Belief) error {
 	return err
 }
 
-// LoadBeliefs reads the output of WriteBelief and merges the lines of each belief. It ignores an
+// LoadLeases reads the output of WriteLease and merges the lines of each lease. It ignores an
 // unterminated last line, which a killed process can leave behind.
-func LoadBeliefs(r io.Reader) ([]Belief, error) {
+func LoadLeases(r io.Reader) ([]LocalLease, error) {
 	type hold struct {
 		client int
 		token  uint64
 	}
-	var all []Belief
+	var all []LocalLease
 	known := make(map[hold]int)
 	in := bufio.NewReader(r)
 	for n := 1; ; n++ {
@@ -44,7 +44,7 @@ func LoadBeliefs(r io.Reader) ([]Belief, error) {
 		if err != nil {
 			return nil, err
 		}
-		var b Belief
+		var b LocalLease
 		if err := decodeLine(line, &b); err != nil {
 			return nil, fmt.Errorf("line %d: %w", n, err)
 		}
