@@ -49,8 +49,7 @@ func (w *testCluster) closed(events <-chan fsm.Outcome) {
 // A released lock is granted to a session that waits at another node.
 func TestGrantReachesItsNode(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
-	ctx, cancel := w.context()
-	defer cancel()
+	ctx := w.ctx()
 	holder, waiter := w.open(w.leader(), time.Minute), w.open(w.follower(), time.Minute)
 	events := waiter.attach(w.follower(), ctx, 1)
 	held := w.do(w.leader(), holder.acquire("n", 0))
@@ -68,8 +67,7 @@ func TestGrantReachesItsNode(t *testing.T) {
 // The event returned by the leader suffices: the waiter's node applies nothing in this test.
 func TestGrantComesFromTheLeader(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat) // a new leader would not know the waiter's node
-	ctx, cancel := w.context()
-	defer cancel()
+	ctx := w.ctx()
 	leader, follower := w.leaderAndFollower()
 	holder, waiter := w.open(leader, time.Minute), w.open(leader, time.Minute)
 	events := waiter.attach(follower, ctx, 1)
@@ -92,12 +90,9 @@ func TestAttachRedeliversMissedEvents(t *testing.T) {
 	p := w.open(at, time.Minute)
 	c := p.acquire("n", 0)
 	c.MaxHold = fsm.Millisecond
-	if r := w.do(at, c); r.Status != fsm.StatusOK {
-		t.Fatalf("%+v", r)
-	}
+	w.want(at, c, fsm.StatusOK)
 	w.until("the loss", func() bool {
-		ctx, cancel := w.context()
-		defer cancel()
+		ctx := w.ctx()
 		v, err := at.Inspect(ctx, backend.Query{Name: "n"})
 		return err == nil && len(v.Locks[0].Holders) == 0
 	})
@@ -115,9 +110,7 @@ func TestAttachRedeliversMissedEvents(t *testing.T) {
 	a.Seen = 1
 	third, err := at.Attach(ctx, a)
 	require.NoError(t, err)
-	if r := w.do(at, p.next(fsm.Command{Op: fsm.OpClose, Seen: 1})); r.Status != fsm.StatusOK {
-		t.Fatalf("%+v", r)
-	}
+	w.want(at, p.next(fsm.Command{Op: fsm.OpClose, Seen: 1}), fsm.StatusOK)
 	if o := w.next(third); o.Kind != fsm.OutcomeEnded {
 		t.Errorf("%+v", o)
 	}
@@ -129,8 +122,7 @@ func TestAttachRedeliversMissedEvents(t *testing.T) {
 // An attach without the secret gets no events and does not affect other listeners.
 func TestAttachNeedsTheSecret(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
-	ctx, cancel := w.context()
-	defer cancel()
+	ctx := w.ctx()
 	at := w.leader()
 	p := w.open(at, time.Minute)
 	events := p.attach(at, ctx, 1)
@@ -163,8 +155,7 @@ func TestAttachEndsWithItsContext(t *testing.T) {
 // subscription ends, so that it reattaches and learns that it has been replaced.
 func TestAttachEndsTheEarlierProcess(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
-	ctx, cancel := w.context()
-	defer cancel()
+	ctx := w.ctx()
 	p := w.open(w.leader(), time.Minute)
 	earlier := p.attach(w.leader(), ctx, 1)
 	resumed := w.do(w.leader(), fsm.Command{Op: fsm.OpResume, Session: p.id, Secret: p.secret, Nonce: backend.NewNonce()})

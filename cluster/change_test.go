@@ -123,9 +123,7 @@ func TestRemovedWithoutAResponse(t *testing.T) {
 		Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Remove, ID: gone.id},
 	}
 	w.executeStep(q)
-	ctx, cancel := w.context()
-	defer cancel()
-	assert.NoError(t, gone.members.RequestStep(ctx, q, true, func(string) {}))
+	assert.NoError(t, gone.members.RequestStep(w.ctx(), q, true, func(string) {}))
 }
 
 // executeStep runs one step of a change on the leader. It may have to wait for the bootstrap node's
@@ -166,9 +164,7 @@ func TestHalfDoneChangeWaits(t *testing.T) {
 		t.Errorf("the first step: %v", err)
 	}
 	done, waits := make(chan error, 1), make(chan string, 99)
-	ctx, cancel := w.context()
-	defer cancel()
-	go func() { done <- leader.members.RequestStep(ctx, q, false, func(text string) { waits <- text }) }()
+	go func() { done <- leader.members.RequestStep(w.ctx(), q, false, func(text string) { waits <- text }) }()
 	for !strings.Contains(<-waits, "not a quorum") { // there may be an election first
 	}
 	w.restart(c)

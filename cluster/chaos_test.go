@@ -195,9 +195,7 @@ func (w *testCluster) injectFault(random *rand.Rand) {
 			c.gate.breakAll()
 		}
 	default:
-		ctx, cancel := w.context()
-		_ = victim.Transfer(ctx) // a failure has no effect
-		cancel()
+		_ = victim.Transfer(w.ctx()) // a failure has no effect
 	}
 	for _, c := range w.all() {
 		w.ready(c)

@@ -19,8 +19,7 @@ import (
 func TestClients(t *testing.T) {
 	w := newTestCluster(t, 1, longHeartbeat)
 	n := w.leader()
-	ctx, cancel := w.context()
-	defer cancel()
+	ctx := w.ctx()
 	open := func() fsm.SessionID {
 		return w.do(n, fsm.Command{
 			Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Hour, Label: "batch on web-1",

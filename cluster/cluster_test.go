@@ -17,20 +17,14 @@ func TestThreeNodes(t *testing.T) {
 	if got.Status != fsm.StatusOK || got.Token == 0 {
 		t.Fatalf("acquire: %+v", got)
 	}
-	if r := w.do(follower, p.acquire("n", 0)); r.Status != fsm.StatusBusy {
-		t.Fatalf("second acquire: %+v", r)
-	}
+	w.want(follower, p.acquire("n", 0), fsm.StatusBusy)
 	w.kill(leader)
-	if r := w.do(follower, p.release(got.Grant)); r.Status != fsm.StatusOK {
-		t.Fatalf("release: %+v", r)
-	}
+	w.want(follower, p.release(got.Grant), fsm.StatusOK)
 	again := w.do(follower, p.acquire("n", 0))
 	if again.Status != fsm.StatusOK || again.Token <= got.Token {
 		t.Fatalf("acquire after the leader died: %+v", again)
 	}
 	w.restart(leader)
 	w.ready(leader)
-	if r := w.do(leader, p.release(again.Grant)); r.Status != fsm.StatusOK {
-		t.Fatalf("release at the node that came back: %+v", r)
-	}
+	w.want(leader, p.release(again.Grant), fsm.StatusOK)
 }

@@ -59,15 +59,7 @@ func TestDeposedLeaderServesNoStaleRead(t *testing.T) {
 	old, wake := w.stopWriting()
 	defer wake()
 	w.partition(old)
-	var next *testNode
-	w.until("another leader", func() bool {
-		for _, c := range w.all() {
-			if c != old && c.leadership.Current().Proposer != nil {
-				next = c
-			}
-		}
-		return next != nil
-	})
+	next := w.successorOf(old)
 	w.do(next, p.release(before.Grant))
 	now := w.do(next, wait)
 	if now.Status != fsm.StatusOK || now.Token <= before.Token {
@@ -78,9 +70,7 @@ func TestDeposedLeaderServesNoStaleRead(t *testing.T) {
 	}
 	views := make(chan backend.View, 1)
 	go func() {
-		ctx, cancel := w.context()
-		defer cancel()
-		v, err := old.Inspect(ctx, backend.Query{Name: "n"})
+		v, err := old.Inspect(w.ctx(), backend.Query{Name: "n"})
 		assert.NoError(t, err)
 		views <- v
 	}()
@@ -103,22 +93,12 @@ func TestReadWithADeposedLeader(t *testing.T) {
 	_, err := follower.Inspect(t.Context(), backend.Query{Name: "n", Stale: true})
 	require.NoError(t, err)
 	w.partition(old, follower)
-	var next *testNode
-	w.until("another leader", func() bool {
-		for _, c := range w.all() {
-			if c != old && c.leadership.Current().Proposer != nil {
-				next = c
-			}
-		}
-		return next != nil
-	})
+	next := w.successorOf(old)
 	p := w.open(next, time.Minute)
 	grant := w.do(next, p.acquire("n", 0))
 	views := make(chan backend.View, 1)
 	go func() {
-		ctx, cancel := w.context()
-		defer cancel()
-		v, err := follower.Inspect(ctx, backend.Query{Name: "n"})
+		v, err := follower.Inspect(w.ctx(), backend.Query{Name: "n"})
 		assert.NoError(t, err)
 		views <- v
 	}()

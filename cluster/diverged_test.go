@@ -65,28 +65,20 @@ func TestDivergedLeaderStops(t *testing.T) {
 	p, q := w.open(others[0], time.Minute), w.open(others[1], time.Minute)
 	held := w.do(others[0], p.acquire("n", 0))
 	wait := q.acquire("n", fsm.Forever)
-	if r := w.do(others[1], wait); r.Status != fsm.StatusQueued {
-		t.Fatalf("%+v", r)
-	}
+	w.want(others[1], wait, fsm.StatusQueued)
 	w.diverge(wrong)
 	w.do(others[0], p.acquire("m", 0))
 	w.do(others[0], p.acquire("o", 0))
 	w.wantStopped(wrong, failure.ErrDiverged)
-	if r := w.do(others[1], q.acquire("m", 0)); r.Status != fsm.StatusBusy {
-		t.Errorf("a lock that is held: %+v", r)
-	}
-	if r := w.do(others[0], p.release(held.Grant)); r.Status != fsm.StatusOK {
-		t.Errorf("release: %+v", r)
-	}
+	w.want(others[1], q.acquire("m", 0), fsm.StatusBusy)
+	w.want(others[0], p.release(held.Grant), fsm.StatusOK)
 	if r := w.do(others[1], wait); r.Status != fsm.StatusOK || r.Token <= held.Token {
 		t.Errorf("handed over: %+v", r)
 	}
 	w.kill(wrong)
 	w.restart(wrong)
 	w.ready(wrong)
-	if r := w.do(wrong, q.acquire("m", 0)); r.Status != fsm.StatusBusy {
-		t.Errorf("the one that was wrong: %+v", r)
-	}
+	w.want(wrong, q.acquire("m", 0), fsm.StatusBusy)
 	for _, c := range w.all() {
 		if err := c.Err(); err != nil {
 			t.Errorf("%s: %v", c.id, err)
@@ -191,9 +183,7 @@ func TestAllNodesReplayDifferently(t *testing.T) {
 	for _, c := range all {
 		w.ready(c)
 	}
-	if r := w.do(all[0], p.acquire("n", 0)); r.Status != fsm.StatusBusy {
-		t.Errorf("the lock that was held: %+v", r)
-	}
+	w.want(all[0], p.acquire("n", 0), fsm.StatusBusy)
 }
 
 // A node has a different label for a session. No outcome reveals that, but the state digest does.
@@ -210,8 +200,7 @@ func TestSilentDifference(t *testing.T) {
 	})
 	p := w.open(right, time.Minute)
 	w.until("it to stop", func() bool {
-		ctx, cancel := w.context()
-		defer cancel()
+		ctx := w.ctx()
 		// an entry that advances time
 		if _, err := right.Do(ctx, fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()}); err != nil {
 			t.Error(err)
@@ -219,7 +208,5 @@ func TestSilentDifference(t *testing.T) {
 		return wrong.Err() != nil
 	})
 	w.wantStopped(wrong, failure.ErrDiverged)
-	if r := w.do(right, p.acquire("n", 0)); r.Status != fsm.StatusOK {
-		t.Errorf("the others: %+v", r)
-	}
+	w.want(right, p.acquire("n", 0), fsm.StatusOK)
 }

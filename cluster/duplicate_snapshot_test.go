@@ -2,24 +2,16 @@ package cluster
 
 import (
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A follower that has installed a snapshot knows that it has its entries, so it does not install a
 // delayed duplicate. Before the install, it knows that it needs the snapshot.
 func TestHasEntry(t *testing.T) {
-	w := newTestCluster(t, 3, func(c *Config) { longHeartbeat(c); c.TrailingLogs = 1 })
-	leader, behind := w.leaderAndFollower()
-	p := w.open(leader, time.Minute)
-	w.partition(behind)
-	for range 20 {
-		w.do(leader, p.next(fsm.Command{Op: fsm.OpRelease, Grant: 1 << 40}))
-	}
+	w, leader, behind, p := newLaggingCluster(t)
 	snapshot := leader.raft.Snapshot()
 	require.NoError(t, snapshot.Error())
 	meta, content, err := snapshot.Open()
@@ -46,13 +38,7 @@ func TestHasEntry(t *testing.T) {
 // A follower has installed a snapshot and stored entries after it, but its response was lost. The
 // leader resends the entries, and the follower still recognizes that they follow its log.
 func TestEntriesResentAfterASnapshot(t *testing.T) {
-	w := newTestCluster(t, 3, func(c *Config) { longHeartbeat(c); c.TrailingLogs = 1 })
-	leader, behind := w.leaderAndFollower()
-	p := w.open(leader, time.Minute)
-	w.partition(behind)
-	for range 20 {
-		w.do(leader, p.next(fsm.Command{Op: fsm.OpRelease, Grant: 1 << 40}))
-	}
+	w, leader, behind, p := newLaggingCluster(t)
 	require.NoError(t, leader.raft.Snapshot().Error())
 	installed := uint64(behind.machine.AppliedIndex()) + 10
 	w.partition()

@@ -14,13 +14,7 @@ import (
 func TestDuplicatesThroughSeveralNodes(t *testing.T) {
 	w := newTestCluster(t, 5, nil)
 	leader := w.leader()
-	var others []*testNode
-	for _, c := range w.all() {
-		if c != leader {
-			w.ready(c)
-			others = append(others, c)
-		}
-	}
+	others := w.others(leader)
 	holder := w.open(others[0], time.Minute)
 	w.do(others[0], holder.acquire("x", 0))
 	p := w.open(others[0], time.Minute)

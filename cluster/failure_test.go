@@ -67,9 +67,7 @@ func TestDivergedNodeStops(t *testing.T) {
 		w.do(w.leader(), p.acquire(name, 0))
 	}
 	w.wantStopped(follower, failure.ErrDiverged)
-	if r := w.do(w.leader(), p.acquire("m", 0)); r.Status != fsm.StatusOK {
-		t.Errorf("the others: %+v", r)
-	}
+	w.want(w.leader(), p.acquire("m", 0), fsm.StatusOK)
 }
 
 // An undecodable entry stops every node that learns that it is committed, because no node may apply

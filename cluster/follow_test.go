@@ -32,9 +32,7 @@ func TestFollow(t *testing.T) {
 		second := w.do(c, p.acquire("second", 0))
 		last := w.do(c, p.release(first.Grant))
 		for at := fsm.Index(0); at < last.Index; {
-			ctx, cancel := w.context()
-			next, err := changes.Next(ctx, make([]fsm.Change, 0, 10))
-			cancel()
+			next, err := changes.Next(w.ctx(), make([]fsm.Change, 0, 10))
 			require.NoError(t, err)
 			for _, n := range next {
 				if at = n.Index; at <= view.Index {

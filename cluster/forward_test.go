@@ -49,8 +49,7 @@ func TestInstalledSnapshotCompletesCommands(t *testing.T) {
 	leader, follower := w.leaderAndFollower()
 	holder, p, gone := w.open(leader, time.Minute), w.open(leader, time.Minute), w.open(leader, time.Minute)
 	held := w.do(leader, holder.acquire("held", 0))
-	ctx, cancel := w.context()
-	defer cancel()
+	ctx := w.ctx()
 	events, err := follower.Attach(ctx, p.attachment(1))
 	require.NoError(t, err)
 	ends, err := follower.Attach(ctx, gone.attachment(1))
@@ -117,9 +116,7 @@ func TestLostFrameIsResent(t *testing.T) {
 	follower := w.follower()
 	p := w.open(follower, time.Minute)
 	w.loseNext(follower)
-	if r := w.do(follower, p.acquire("n", 0)); r.Status != fsm.StatusOK {
-		t.Errorf("%+v", r)
-	}
+	w.want(follower, p.acquire("n", 0), fsm.StatusOK)
 }
 
 // A partitioned leader cannot acknowledge anything, although it still receives commands.
@@ -129,15 +126,7 @@ func TestDeposedLeaderAcknowledgesNothing(t *testing.T) {
 	p, q := w.open(old, time.Minute), w.open(old, time.Minute)
 	w.partition(old)
 	lost := w.submit(old, p.acquire("n", 0))
-	var next *testNode
-	w.until("another leader", func() bool {
-		for _, c := range w.all() {
-			if c != old && c.leadership.Current().Proposer != nil {
-				next = c
-			}
-		}
-		return next != nil
-	})
+	next := w.successorOf(old)
 	won := w.do(next, q.acquire("n", 0))
 	if won.Status != fsm.StatusOK {
 		t.Fatalf("at the new leader: %+v", won)
@@ -175,16 +164,12 @@ func TestEntryOfAnOlderTermDoesNotAdvanceTime(t *testing.T) {
 	entry := fsm.SealEntry(body, term-1, fsm.Instant(3*fsm.Hour), fsm.Check{}, 1)
 	require.NoError(t, leader.raft.Apply(entry, 0).Error())
 	for _, node := range w.all() {
-		ctx, cancel := w.context()
-		view, err := node.Inspect(ctx, backend.Query{Name: "n"})
-		cancel()
+		view, err := node.Inspect(w.ctx(), backend.Query{Name: "n"})
 		if err != nil || view.At >= fsm.Instant(fsm.Hour) {
 			t.Errorf("%s: at %v, %v", node.id, time.Duration(view.At), err)
 		}
 	}
-	if r := w.do(leader, p.acquire("n", 0)); r.Status != fsm.StatusOK {
-		t.Errorf("the session did not live: %+v", r)
-	}
+	w.want(leader, p.acquire("n", 0), fsm.StatusOK)
 	if r := w.do(leader, c); r.Status != fsm.StatusOK || r.Session != p.id+1 {
 		t.Errorf("its command did not run: %+v", r)
 	}

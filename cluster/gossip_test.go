@@ -53,10 +53,7 @@ var gossipTestKey = []byte("0123456789abcdef")
 // none if a member has the new node's address. It becomes a member when it is added, never by
 // gossip alone.
 func TestLateJoinerFindsTheCluster(t *testing.T) {
-	addresses := make([]string, 6)
-	for i := range addresses {
-		addresses[i] = porttest.Address(t)
-	}
+	addresses := porttest.Addresses(t, 6)
 	dead := porttest.Address(t)
 	a := openGossiping(t, gossipTestKey, "a", addresses[0], 3, addresses[5])
 	b := openGossiping(t, gossipTestKey, "b", addresses[1], 3, above(addresses[0]))

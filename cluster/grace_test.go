@@ -55,9 +55,7 @@ func TestReadyAfterGracePeriod(t *testing.T) {
 		t.Fatal(err)
 	}
 	assert.ErrorIs(t, a.Ready(), errRecovering, "after the restore")
-	ctx, cancel := w.context()
-	defer cancel()
-	assert.NoError(t, a.WaitReady(ctx))
+	assert.NoError(t, a.WaitReady(w.ctx()))
 }
 
 // keyspaceRequest sends a request to the keyspace.
@@ -115,12 +113,8 @@ func TestBootstrapWithGuardedNames(t *testing.T) {
 	w := newTestCluster(t, 1, func(c *Config) { c.Guard = []string{"g/"} })
 	a := w.leader()
 	p := w.open(a, lockapi.DefaultTTL)
-	if r := w.do(a, p.acquire("g/x", fsm.Forever)); r.Status != fsm.StatusQueued {
-		t.Errorf("the guarded name is %v", r.Status)
-	}
-	if r := w.do(a, p.acquire("x", 0)); r.Status != fsm.StatusOK {
-		t.Errorf("another one is %v", r.Status)
-	}
+	w.want(a, p.acquire("g/x", fsm.Forever), fsm.StatusQueued)
+	w.want(a, p.acquire("x", 0), fsm.StatusOK)
 	// An initial member is still missing when this node restarts with different flags from the
 	// leader's.
 	a.cfg.Guard = []string{"before/"}

@@ -329,11 +329,16 @@ func (w *testCluster) context() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), testTimeout)
 }
 
+// ctx returns a context that ends after testTimeout, or with the test.
+func (w *testCluster) ctx() context.Context {
+	ctx, cancel := w.context()
+	w.t.Cleanup(cancel)
+	return ctx
+}
+
 func (w *testCluster) ready(c *testNode) {
 	w.t.Helper()
-	ctx, cancel := w.context()
-	defer cancel()
-	if err := c.WaitReady(ctx); err != nil {
+	if err := c.WaitReady(w.ctx()); err != nil {
 		w.t.Fatalf("node %s: %v", c.id, err)
 	}
 }
@@ -353,6 +358,20 @@ func (w *testCluster) leader() *testNode {
 	return found
 }
 
+// successorOf waits until a node other than old is the leader.
+func (w *testCluster) successorOf(old *testNode) (next *testNode) {
+	w.t.Helper()
+	w.until("another leader", func() bool {
+		for _, c := range w.all() {
+			if c != old && c.leadership.Current().Proposer != nil {
+				next = c
+			}
+		}
+		return next != nil
+	})
+	return next
+}
+
 // follower returns a node that is not the leader now.
 func (w *testCluster) follower() *testNode {
 	w.t.Helper()
@@ -365,14 +384,9 @@ func (w *testCluster) follower() *testNode {
 func (w *testCluster) leaderAndFollower() (leader, follower *testNode) {
 	w.t.Helper()
 	leader = w.leader()
-	for _, c := range w.all() {
-		if c != leader {
-			w.ready(c)
-			return leader, c
-		}
-	}
-	w.t.Fatal("no follower")
-	return nil, nil
+	follower = slices.DeleteFunc(w.all(), func(c *testNode) bool { return c == leader })[0]
+	w.ready(follower)
+	return leader, follower
 }
 
 func (w *testCluster) until(what string, holds func() bool) {
@@ -412,6 +426,14 @@ func (w *testCluster) do(at *testNode, c fsm.Command) fsm.Result {
 		w.t.Fatalf("at %s: %v", at.id, err)
 	}
 	return r
+}
+
+// want is like do, but stops the test unless the response has the given status.
+func (w *testCluster) want(at *testNode, c fsm.Command, status fsm.Status) {
+	w.t.Helper()
+	if r := w.do(at, c); r.Status != status {
+		w.t.Fatalf("%v at %s: %+v, want %v", c.Op, at.id, r, status)
+	}
 }
 
 // A response is the result of a Submit.

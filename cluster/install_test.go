@@ -12,13 +12,7 @@ import (
 // One voter is down, and another takes longer than a lease to install a snapshot. The leader must
 // stay the leader.
 func TestLeaderStaysWhileAFollowerInstallsASnapshot(t *testing.T) {
-	w := newTestCluster(t, 3, func(c *Config) { longHeartbeat(c); c.TrailingLogs = 1 })
-	leader, behind := w.leaderAndFollower()
-	p := w.open(leader, time.Minute)
-	w.partition(behind)
-	for range 20 {
-		w.do(leader, p.next(fsm.Command{Op: fsm.OpRelease, Grant: 1 << 40}))
-	}
+	w, leader, behind, p := newLaggingCluster(t)
 	require.NoError(t, leader.raft.Snapshot().Error())
 	installs, over := make(chan struct{}, 10), make(chan struct{})
 	hold := func() {
@@ -50,4 +44,17 @@ func TestLeaderStaysWhileAFollowerInstallsASnapshot(t *testing.T) {
 	if len(installs) != 1 {
 		t.Errorf("sent %d times", len(installs))
 	}
+}
+
+// newLaggingCluster returns a cluster with a partitioned follower, which is so far behind that it
+// needs the leader's next snapshot, and a session.
+func newLaggingCluster(t *testing.T) (w *testCluster, leader, behind *testNode, p *testSession) {
+	w = newTestCluster(t, 3, func(c *Config) { longHeartbeat(c); c.TrailingLogs = 1 })
+	leader, behind = w.leaderAndFollower()
+	p = w.open(leader, time.Minute)
+	w.partition(behind)
+	for range 20 {
+		w.do(leader, p.next(fsm.Command{Op: fsm.OpRelease, Grant: 1 << 40}))
+	}
+	return w, leader, behind, p
 }

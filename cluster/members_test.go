@@ -46,9 +46,7 @@ func (c *testNode) isVoter(id string) bool {
 // change requests a membership change from a node and returns its output.
 func (w *testCluster) change(at *testNode, c admin.MemberChange) (said []string, err error) {
 	w.t.Helper()
-	ctx, cancel := w.context()
-	defer cancel()
-	err = at.ChangeMembers(ctx, c, func(text string) { said = append(said, text) })
+	err = at.ChangeMembers(w.ctx(), c, func(text string) { said = append(said, text) })
 	return said, err
 }
 
@@ -117,8 +115,7 @@ func TestReplaceWipedMember(t *testing.T) {
 		}
 		var said logtest.Buffer
 		at, done := w.leader(), make(chan error, 1)
-		ctx, cancel := w.context()
-		defer cancel()
+		ctx := w.ctx()
 		go func() {
 			err := backend.ErrRefused
 			for errors.Is(err, backend.ErrRefused) && ctx.Err() == nil { // as in mustChange

@@ -26,8 +26,7 @@ import (
 // A read at any node shows everything that was acknowledged before the read began.
 func TestInspectIsLinearizable(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
-	ctx, cancel := w.context()
-	defer cancel()
+	ctx := w.ctx()
 	p := w.open(w.leader(), time.Minute)
 	for i := range 5 {
 		name := fmt.Sprintf("n/%d", i)
@@ -136,8 +135,7 @@ func TestTransferMovesTheLeadership(t *testing.T) {
 		id, _ := old.Leader()
 		return id == old.id // so only changes after its election count
 	})
-	ctx, cancel := w.context()
-	defer cancel()
+	ctx := w.ctx()
 	w.until("the old leader to know the new", func() bool {
 		if err := old.Transfer(ctx); err != nil { // it may also be elected again
 			return false
@@ -146,9 +144,7 @@ func TestTransferMovesTheLeadership(t *testing.T) {
 		return id != "" && address != "" && id != old.id
 	})
 	<-changes
-	if r := w.do(old, p.acquire("n", 0)); r.Status != fsm.StatusOK {
-		t.Errorf("%+v", r)
-	}
+	w.want(old, p.acquire("n", 0), fsm.StatusOK)
 	// it may have been elected again
 	w.until("a transfer from who does not lead", func() bool { return old.Transfer(ctx) == nil })
 }
@@ -212,9 +208,7 @@ func TestRestartFromSnapshot(t *testing.T) {
 	w.kill(c)
 	w.restart(c)
 	w.ready(c)
-	ctx, cancel := w.context()
-	defer cancel()
-	v, err := c.Inspect(ctx, backend.Query{Prefix: "n/", Limit: 1000})
+	v, err := c.Inspect(w.ctx(), backend.Query{Prefix: "n/", Limit: 1000})
 	if err != nil || len(v.Locks) != min(held, 1000) {
 		t.Errorf("%d locks, %v; want %d", len(v.Locks), err, held)
 	}

@@ -13,9 +13,7 @@ import (
 // inspect returns the result of a linearizable read of a name.
 func (w *testCluster) inspect(name string) fsm.LockView {
 	w.t.Helper()
-	ctx, cancel := w.context()
-	defer cancel()
-	v, err := w.leader().Inspect(ctx, backend.Query{Name: name})
+	v, err := w.leader().Inspect(w.ctx(), backend.Query{Name: name})
 	require.NoError(w.t, err)
 	return v.Locks[0]
 }
@@ -53,12 +51,8 @@ func TestDelayedCommandsOfAPartitionedNode(t *testing.T) {
 	for _, c := range []fsm.Command{withdrawn, refused, opening, ended, fenced} {
 		late = append(late, w.submit(cutOff, c))
 	}
-	if r := w.do(leader, p.next(fsm.Command{Op: fsm.OpAbandon, Target: withdrawn.Seq})); r.Status != fsm.StatusOK {
-		t.Errorf("withdrawing: %+v", r)
-	}
-	if r := w.do(leader, refused); r.Status != fsm.StatusBusy {
-		t.Errorf("a try: %+v", r)
-	}
+	w.want(leader, p.next(fsm.Command{Op: fsm.OpAbandon, Target: withdrawn.Seq}), fsm.StatusOK)
+	w.want(leader, refused, fsm.StatusBusy)
 	w.do(leader, q.release(held.Grant))
 	resume := fsm.Command{Op: fsm.OpResume, Session: taken.id, Secret: taken.secret, Nonce: backend.NewNonce()}
 	resumed := w.do(leader, resume)
@@ -105,17 +99,14 @@ func TestLossIsReportedAfterAttach(t *testing.T) {
 			dies = c
 		}
 	}
-	ctx, cancel := w.context()
-	defer cancel()
+	ctx := w.ctx()
 	moves, stays, next := w.open(leader, time.Minute), w.open(leader, time.Minute), w.open(leader, time.Minute)
 	moves.attach(dies, ctx, 1)
 	heard := stays.attach(cutOff, ctx, 1)
 	first, second := w.do(leader, moves.acquire("a", 0)), w.do(leader, stays.acquire("b", 0))
 	waits := []fsm.Command{next.acquire("a", fsm.Forever), next.acquire("b", fsm.Forever)}
 	for _, c := range waits {
-		if r := w.do(leader, c); r.Status != fsm.StatusQueued {
-			t.Fatalf("%+v", r)
-		}
+		w.want(leader, c, fsm.StatusQueued)
 	}
 	w.partition(cutOff)
 	operator, err := agent.New(leader.Node, agent.Options{})
@@ -145,9 +136,7 @@ func TestLossIsReportedAfterAttach(t *testing.T) {
 		t.Errorf("elsewhere: %+v", o)
 	}
 	for i, p := range []*testSession{moves, stays} {
-		if r := w.do(leader, p.release([]fsm.Result{first, second}[i].Grant)); r.Status != fsm.StatusNotHeld {
-			t.Errorf("released what was lost: %+v", r)
-		}
+		w.want(leader, p.release([]fsm.Result{first, second}[i].Grant), fsm.StatusNotHeld)
 	}
 	for i, lost := range []fsm.Result{first, second} {
 		v := w.inspect([]string{"a", "b"}[i])

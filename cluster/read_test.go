@@ -21,9 +21,7 @@ func TestReadShowsWhatOthersHaveApplied(t *testing.T) {
 
 	views := make(chan backend.View, 1)
 	go func() {
-		ctx, cancel := w.context()
-		defer cancel()
-		v, err := leader.Inspect(ctx, backend.Query{Name: "n"})
+		v, err := leader.Inspect(w.ctx(), backend.Query{Name: "n"})
 		assert.NoError(t, err)
 		views <- v
 	}()

@@ -37,8 +37,7 @@ func TestInstalledSnapshotCompletesAllCommands(t *testing.T) {
 		waiting = append(waiting, w.submit(follower, c))
 	}
 	read := make(chan backend.View, 1)
-	ctx, cancel := w.context()
-	defer cancel()
+	ctx := w.ctx()
 	go func() {
 		view, err := follower.Inspect(ctx, backend.Query{Name: "held"})
 		assert.NoError(t, err)

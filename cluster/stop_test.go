@@ -48,8 +48,7 @@ func TestTransferSkipsDeadVoters(t *testing.T) {
 	w.until("its silence to be noticed", func() bool {
 		return len(leader.members.Successors()) == 1 || leader.raft.State() != raft.Leader
 	})
-	ctx, cancel := w.context()
-	defer cancel()
+	ctx := w.ctx()
 	w.until("another leader", func() bool {
 		// On a busy host, the successor might not be elected within Raft's timeout, or this node
 		// might be reelected.
@@ -75,9 +74,7 @@ func (w *testCluster) withStuckDisk() (leader, slow *testNode) {
 func TestTransferToANodeThatLags(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, slow := w.withStuckDisk()
-	ctx, cancel := w.context()
-	defer cancel()
-	if err := leader.members.Transfer(ctx, slow.id); !errors.Is(err, membership.ErrNoSuccessor) &&
+	if err := leader.members.Transfer(w.ctx(), slow.id); !errors.Is(err, membership.ErrNoSuccessor) &&
 		leader.raft.State() == raft.Leader {
 		t.Error(err)
 	}
@@ -109,8 +106,7 @@ func TestStopCompletesPendingCommands(t *testing.T) {
 	}
 	taken := w.submit(stops, p.acquire("n", 0))
 	w.until("the command to wait", func() bool { return stops.Metrics().Pending > 0 })
-	ctx, cancel := w.context()
-	defer cancel()
+	ctx := w.ctx()
 	stopped := make(chan error, 1)
 	go func() { stopped <- stops.Stop(ctx) }()
 	w.until("it to say that it stops", func() bool { return errors.Is(stops.Ready(), lockapi.ErrClosed) })
@@ -173,8 +169,7 @@ func (w *testCluster) serve(id string) *servedNode {
 
 // stop shuts the node down as lockd serve does.
 func (s *servedNode) stop(w *testCluster) {
-	ctx, cancel := w.context()
-	defer cancel()
+	ctx := w.ctx()
 	w.until("a transfer", func() bool { return s.Transfer(ctx) == nil }) // may need several attempts on a busy host
 	if err := s.rpc.Shutdown(ctx); err != nil {
 		w.t.Errorf("%s: %v", s.id, err)

@@ -67,9 +67,7 @@ func TestBootstrapNodeKeepsNewAddresses(t *testing.T) {
 	s.InitialMembers = owed
 	require.NoError(t, founder.identity.Save(s))
 	for l := w.leader(); l != w.nodes["c"]; l = w.leader() { // the bootstrap node must ask another leader
-		ctx, cancel := w.context()
-		_ = l.Transfer(ctx)
-		cancel()
+		_ = l.Transfer(w.ctx())
 	}
 	w.kill(founder)
 	w.restart(founder)

@@ -32,12 +32,8 @@ func TestStuckLog(t *testing.T) {
 	old := w.leader()
 	log.stuck.Store(true)
 	p := w.open(old, time.Minute)
-	ctx, cancel := w.context()
-	defer cancel()
-	w.until("a transfer", func() bool { return old.Transfer(ctx) == nil && old.leadership.Current().Proposer == nil })
-	if r := w.do(w.leader(), p.acquire("x", 0)); r.Status != fsm.StatusOK {
-		t.Errorf("%+v", r)
-	}
+	w.until("a transfer", func() bool { return old.Transfer(w.ctx()) == nil && old.leadership.Current().Proposer == nil })
+	w.want(w.leader(), p.acquire("x", 0), fsm.StatusOK)
 	w.until("a full log", func() bool {
 		old.cfg.Logger.Info("x")
 		return old.Metrics().LogDropped > 0

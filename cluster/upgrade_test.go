@@ -43,9 +43,7 @@ func (w *testCluster) upgradeNodes(all ...*testNode) {
 func (w *testCluster) finalize(at *testNode, dryRun bool) (u admin.Upgrade, err error) {
 	w.t.Helper()
 	w.until("all that run to answer", func() bool {
-		ctx, cancel := w.context()
-		defer cancel()
-		u, err = at.Finalize(ctx, dryRun)
+		u, err = at.Finalize(w.ctx(), dryRun)
 		return !slices.ContainsFunc(u.Nodes, func(n admin.NodeLevel) bool {
 			return n.Latest == 0 && w.nodes[n.ID].Node != nil
 		})
@@ -57,9 +55,7 @@ func (w *testCluster) finalize(at *testNode, dryRun bool) (u admin.Upgrade, err 
 func TestNewClusterHasLatestLevel(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	a := w.leader()
-	if r := w.do(a, w.open(a, time.Minute).acquireAtLatest()); r.Status != fsm.StatusOK {
-		t.Errorf("%+v", r)
-	}
+	w.want(a, w.open(a, time.Minute).acquireAtLatest(), fsm.StatusOK)
 	if u, err := w.finalize(a, false); err != nil || u.Level != fsm.LevelLatest {
 		t.Errorf("%+v, %v", u, err)
 	}
@@ -97,9 +93,7 @@ func TestFinalize(t *testing.T) {
 		t.Fatalf("%+v, %v", u, err)
 	}
 	for _, at := range w.all() {
-		if r := w.do(at, w.open(at, time.Minute).acquireAtLatest()); r.Status != fsm.StatusOK {
-			t.Errorf("at %s: %+v", at.id, r)
-		}
+		w.want(at, w.open(at, time.Minute).acquireAtLatest(), fsm.StatusOK)
 	}
 	w.kill(c)
 	w.knows = fsm.LevelFirst

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -102,10 +103,7 @@ func openIdleConnections(t *testing.T, address string) {
 					stop()
 					_ = nc.Close()
 				}
-				select {
-				case <-time.After(time.Second):
-				case <-ctx.Done():
-				}
+				wait.For(ctx, nil, time.Second)
 			}
 		})
 	}

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -32,8 +33,7 @@ func TestLoginNeedsAToken(t *testing.T) {
 
 // WATCH, LOCKD.FENCE and KEYS reveal nothing about an unreadable key.
 func TestHiddenKeys(t *testing.T) {
-	b := mem.New()
-	t.Cleanup(func() { _ = b.Close() })
+	b := newBackend(t)
 	all, own := "{prefix: '', rights: [acquire, release]}", "{prefix: mine, rights: [acquire]}"
 	guard := accesstest.Open(t, "identities: [{name: all, tokens: ["+access.HashToken("all")+"], rules: ["+all+
 		"]}, {name: me, tokens: ["+access.HashToken("me")+"], rules: ["+own+"]}]\n")
@@ -59,17 +59,21 @@ func TestHiddenKeys(t *testing.T) {
 	}
 }
 
+// annaBenAndRoot returns a policy in which all three may acquire any name, and root may release it.
+func annaBenAndRoot(t *testing.T) *access.Guard {
+	identity := func(name, rights string) string {
+		return fmt.Sprintf("- {name: %s, tokens: [%s], rules: [{prefix: '', rights: [%s]}]}\n",
+			name, access.HashToken(name), rights)
+	}
+	return accesstest.Open(t,
+		"identities:\n"+identity("anna", "acquire")+identity("ben", "acquire")+identity("root", "acquire, release"))
+}
+
 // Any reader knows the value of a manually held lock, so the value is no proof of ownership, even
 // for a program with the holder's identity.
 func TestLockByHand(t *testing.T) {
-	b := mem.New()
-	t.Cleanup(func() { _ = b.Close() })
-	identity := func(name, rights string) string {
-		return "{name: " + name + ", tokens: [" + access.HashToken(name) + "], rules: [{prefix: '', rights: [" +
-			rights + "]}]}"
-	}
-	guard := accesstest.Open(t, "identities: ["+identity("anna", "acquire")+", "+identity("ben", "acquire")+", "+
-		identity("root", "acquire, release")+"]\n")
+	b := newBackend(t)
+	guard := annaBenAndRoot(t)
 	s, address := serveWith(t, b, service.Options{Guard: guard}, Options{})
 	anna := guard.Caller("gRPC", nil, nil).With("anna")
 	if held, _, err := s.service.Hold(t.Context(), anna, admin.Hold{Name: "x"}); err != nil || !held {
@@ -88,14 +92,8 @@ func TestLockByHand(t *testing.T) {
 // Every client that may lock a key can read its value, so the value does not allow releasing,
 // extending or replacing another identity's lock.
 func TestLockOfAnotherIdentity(t *testing.T) {
-	b := mem.New()
-	t.Cleanup(func() { _ = b.Close() })
-	identity := func(name, rights string) string {
-		return "{name: " + name + ", tokens: [" + access.HashToken(name) + "], rules: [{prefix: '', rights: [" +
-			rights + "]}]}"
-	}
-	guard := accesstest.Open(t, "identities: ["+identity("anna", "acquire")+", "+identity("ben", "acquire")+", "+
-		identity("root", "acquire, release")+"]\n")
+	b := newBackend(t)
+	guard := annaBenAndRoot(t)
 	_, address := serveWith(t, b, service.Options{Guard: guard}, Options{})
 	as := func(name, line string) string {
 		c := dial(t, address)
@@ -123,8 +121,7 @@ func TestLockOfAnotherIdentity(t *testing.T) {
 // A hash with one field is a Redisson lock with one holder. A hash with more can belong to several
 // clients, such as readers.
 func TestHashOfAnotherIdentity(t *testing.T) {
-	b := mem.New()
-	t.Cleanup(func() { _ = b.Close() })
+	b := newBackend(t)
 	ask := askAs(t, b, "")
 	for _, step := range []struct{ who, line, want string }{
 		{"anna", "HSET x anna:1 1", ":1"},
@@ -166,8 +163,7 @@ func TestHashOfAnotherIdentity(t *testing.T) {
 // A client that has lost its right to a name can still release its lock. The test uses two nodes,
 // only one of which has the new policy.
 func TestReleaseWithoutTheRight(t *testing.T) {
-	b := mem.New()
-	t.Cleanup(func() { _ = b.Close() })
+	b := newBackend(t)
 	before, after := askAs(t, b, "x"), askAs(t, b.Another(), "other")
 	const free = `EVAL "if redis.call('get', 'x') == ARGV[1] then return redis.call('del', 'x') end return 0" 0 v`
 	for _, step := range []struct {
@@ -190,8 +186,7 @@ func TestReleaseWithoutTheRight(t *testing.T) {
 // Releasing by script needs only the script right, as docs/rights.md says. The read right is not
 // enough.
 func TestReleaseByScriptAlone(t *testing.T) {
-	b := mem.New()
-	t.Cleanup(func() { _ = b.Close() })
+	b := newBackend(t)
 	for _, c := range []struct{ rights, want string }{{"acquire", "+OK"}, {"read", "-NOPERM"}, {"script", ":1"}} {
 		guard := accesstest.Open(t, "identities: [{name: anna, tokens: ["+access.HashToken("anna")+
 			"], rules: [{prefix: '', rights: ["+c.rights+"]}]}]\n")
@@ -235,14 +230,9 @@ func TestIdentityOfEarlierCommands(t *testing.T) {
 		"], rules: [{prefix: '', rights: [acquire]}]}]\n"
 	s, address := serveWith(t, b, service.Options{Guard: accesstest.Open(t, text)}, Options{})
 	c := dial(t, address)
-	_, err := c.Write([]byte("AUTH anna\r\nSET x v NX\r\nMGET x y\r\nRESET\r\n"))
-	require.NoError(t, err)
+	c.send("AUTH anna\r\nSET x v NX\r\nMGET x y\r\nRESET\r\n")
 	require.Eventually(t, "the command to run", func() bool { return b.reads.Load() > 0 })
 	require.Eventually(t, "RESET", func() bool { return onlyConn(s).who.Load().Identity() == "" })
 	close(b.release)
-	for _, want := range []string{"+OK", "+OK", `*["v" null]`, "+RESET"} {
-		if got := c.readReply(); got != want {
-			t.Errorf("%s, not %s", got, want)
-		}
-	}
+	c.wantReplies("+OK", "+OK", `*["v" null]`, "+RESET")
 }

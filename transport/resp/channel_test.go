@@ -39,7 +39,5 @@ func TestNodeChannels(t *testing.T) {
 	for _, channel := range append(channels, "last") {
 		f.send(fsm.Change{Kind: fsm.ChangeMessage, Name: channel, Owner: "text"})
 	}
-	if got, want := c.readReply(), `*["pmessage" "*" "last" "text"]`; got != want {
-		t.Errorf("%s, not %s", got, want)
-	}
+	c.wantReplies(`*["pmessage" "*" "last" "text"]`)
 }

@@ -97,8 +97,7 @@ func TestConflictingRounds(t *testing.T) {
 // Commands with undeclared keys keep entering and leaving several key queues. Each takes effect
 // exactly once, whichever round it is in.
 func TestConflictingMultiKeyRounds(t *testing.T) {
-	b := mem.New()
-	t.Cleanup(func() { _ = b.Close() })
+	b := newBackend(t)
 	_, address := serveBackend(t, conflicting{b}, Options{})
 	const keys, clients, batches, batch = 5, 8, 25, 6
 	var (
@@ -154,8 +153,7 @@ func TestSlowScriptsStepAside(t *testing.T) {
 	address := startServer(t, Options{StartWorker: script.Self}) // in-process workers cannot stop a script
 	slow, other := dial(t, address), dial(t, address)
 	const endless = `EVAL "while true do end" 1 k` + "\r\n"
-	_, err := slow.Write([]byte(strings.Repeat(endless, queuedMax)))
-	require.NoError(t, err)
+	slow.send(strings.Repeat(endless, queuedMax))
 	var stopped atomic.Int64 // scripts that ran into the limit
 	go func() {
 		for range queuedMax {

@@ -59,21 +59,14 @@ func TestPipeline(t *testing.T) {
 	inBubbleOver(t, func() backend.Backend { b = newStalling(); return b }, Options{},
 		func(t *testing.T, connect func() *testClient) {
 			c := connect()
-			if _, err := c.Write([]byte("SET a 1 NX\r\nSET b 1 NX\r\nPING\r\nSET a 2 NX\r\nGET b\r\nSET c 1 NX\r\n")); err !=
-				nil {
-				t.Fatal(err)
-			}
+			c.send("SET a 1 NX\r\nSET b 1 NX\r\nPING\r\nSET a 2 NX\r\nGET b\r\nSET c 1 NX\r\n")
 			synctest.Wait()
 			begun := []string{<-b.arrived, <-b.arrived, <-b.arrived}
 			if slices.Sort(begun); !slices.Equal(begun, []string{"a", "b", "c"}) || len(b.arrived) > 0 {
 				t.Fatalf("%q have begun, and %d more", begun, len(b.arrived))
 			}
 			close(b.release)
-			for _, want := range []string{"+OK", "+OK", "+PONG", "null", `"1"`, "+OK"} {
-				if got := c.readReply(); got != want {
-					t.Errorf("%s, not %s", got, want)
-				}
-			}
+			c.wantReplies("+OK", "+OK", "+PONG", "null", `"1"`, "+OK")
 		})
 }
 
@@ -83,9 +76,7 @@ func TestPipelineThatWaits(t *testing.T) {
 	inBubbleOver(t, func() backend.Backend { b = newStalling(); return b }, Options{},
 		func(t *testing.T, connect func() *testClient) {
 			c, began := connect(), time.Now()
-			if _, err := c.Write([]byte(strings.Repeat("APPEND a 1\r\n", 2*queuedMax))); err != nil {
-				t.Fatal(err)
-			}
+			c.send(strings.Repeat("APPEND a 1\r\n", 2*queuedMax))
 			time.Sleep(commandMax * 4 / 5)
 			b.release <- struct{}{}
 			answers := 0
@@ -149,9 +140,7 @@ func TestUnknownOutcome(t *testing.T) {
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(l) }()
 	c := dial(t, l.Addr().String())
-	if _, err := c.Write([]byte("PING\r\nSET a 1 NX\r\nPING\r\n")); err != nil {
-		t.Fatal(err)
-	}
+	c.send("PING\r\nSET a 1 NX\r\nPING\r\n")
 	<-b.arrived
 	now, cancel := context.WithCancel(context.Background())
 	cancel()
@@ -171,7 +160,7 @@ func TestSlowReader(t *testing.T) {
 	quick.ask("SUBSCRIBE redisson_lock__channel:{last}")
 	name := "jobs:" + strings.Repeat("x", 500)
 	for range 200 {
-		feed.send(slicesOf(fsm.Change{Kind: fsm.ChangeEnded, Name: name}, 256)...)
+		feed.send(slices.Repeat([]fsm.Change{{Kind: fsm.ChangeEnded, Name: name}}, 256)...)
 	}
 	feed.send(fsm.Change{Kind: fsm.ChangeEnded, Name: "last"})
 	if got := quick.readReply(); !strings.Contains(got, "last") {
@@ -185,13 +174,6 @@ func TestSlowReader(t *testing.T) {
 	if messages == 0 || messages >= 200*256 {
 		t.Errorf("it got %d messages", messages)
 	}
-}
-
-func slicesOf(c fsm.Change, n int) (all []fsm.Change) {
-	for range n {
-		all = append(all, c)
-	}
-	return all
 }
 
 // A lock granted to a disconnected client is released. Otherwise the client's retry would wait on
@@ -216,8 +198,7 @@ func TestQuitAndClosedSide(t *testing.T) {
 	t.Cleanup(func() { _ = b.Close() })
 	s, address := serveBackend(t, b, Options{})
 	c := dial(t, address)
-	_, err := c.Write([]byte("SET a me NX PX 30000\r\nQUIT\r\n"))
-	require.NoError(t, err)
+	c.send("SET a me NX PX 30000\r\nQUIT\r\n")
 	require.NoError(t, c.Conn.(*net.TCPConn).CloseWrite())
 	<-b.arrived
 	require.Eventually(t, "the server to notice", func() bool {
@@ -234,17 +215,13 @@ func TestQuitAndClosedSide(t *testing.T) {
 	if set, quit, end := c.readReply(), c.readReply(), c.readReply(); set != "+OK" || quit != "+OK" || end != "closed" {
 		t.Errorf("%s, %s, %s", set, quit, end)
 	}
-	if got := dial(t, address).ask("EXISTS a"); got != ":1" {
-		t.Errorf("the lock is held: %s", got)
-	}
+	dial(t, address).want("EXISTS a", ":1")
 }
 
 // An item pushed to a list stays there. Otherwise a released permit would be lost forever.
 func TestGoneClientReleases(t *testing.T) {
 	_, other := goneClient(t, "RPUSH a permit")
-	if got := other.ask("LPOP a"); got != `"permit"` {
-		t.Error(got)
-	}
+	other.want("LPOP a", `"permit"`)
 }
 
 // goneClient makes a client send a line and disconnect before it executes.
@@ -253,17 +230,12 @@ func goneClient(t *testing.T, line string) (b *stalling, other *testClient) {
 	t.Cleanup(func() { _ = b.Close() })
 	s, address := serveBackend(t, b, Options{})
 	gone := dial(t, address)
-	_, err := gone.Write([]byte(line + "\r\n"))
-	require.NoError(t, err)
+	gone.send(line + "\r\n")
 	<-b.arrived
 	_ = gone.Close()
 	require.Eventually(t, "the server to notice", func() bool {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		for c := range s.conns {
-			return c.isBroken()
-		}
-		return false
+		c := onlyConn(s)
+		return c != nil && c.isBroken()
 	})
 	close(b.release)
 	require.Eventually(t, "the server to forget it", func() bool {

@@ -75,21 +75,15 @@ func TestReaderDelaysNoWriter(t *testing.T) {
 			if got := reader.ask("MGET k own"); got != "*[null null]" || b.writes.Load() > 0 {
 				t.Errorf("MGET: %s, after %d commands of the state machine", got, b.writes.Load())
 			}
-			if _, err := reader.Write([]byte(line + "\r\n")); err != nil {
-				t.Fatal(err)
-			}
+			reader.send(line + "\r\n")
 			<-b.arrived
 			_ = writer.SetReadDeadline(time.Now().Add(10 * time.Second)) // only if the test fails
-			if got := writer.ask("SET k v NX"); got != "+OK" {
-				t.Errorf("the writer waits for a client that may only read: %s", got)
-			}
+			writer.want("SET k v NX", "+OK")
 			if b.reserved.Load() > 0 {
 				t.Error("the key is reserved for the node of a client that may only read it")
 			}
 			close(b.release)
-			if got := reader.readReply(); got != "+OK" {
-				t.Errorf("the reader: %s", got)
-			}
+			reader.wantReplies("+OK")
 		})
 	}
 }

@@ -75,9 +75,7 @@ func TestGoneClientHoldsLockAgain(t *testing.T) {
 					defer stop()
 					gone := connect()
 					b.write.Store(true)
-					if _, err := gone.Write([]byte(c.first + "\r\n")); err != nil {
-						t.Fatal(err)
-					}
+					gone.send(c.first + "\r\n")
 					synctest.Wait()
 					_ = gone.Close()
 					time.Sleep(time.Millisecond)
@@ -110,9 +108,7 @@ func TestGoneClientTakesNoItem(t *testing.T) {
 						b.read.Store(withheld == "read")
 						b.write.Store(withheld == "write")
 						gone := connect()
-						if _, err := gone.Write([]byte(command + "\r\n")); err != nil {
-							t.Fatal(err)
-						}
+						gone.send(command + "\r\n")
 						synctest.Wait()
 						_ = gone.Close()
 						synctest.Wait()
@@ -138,13 +134,9 @@ func TestDroppedReplyTakesNothing(t *testing.T) {
 					gone, other := connect(), connect()
 					other.ask("RPUSH list job")
 					b.write.Store(true)
-					if _, err := gone.Write([]byte("SET a me NX\r\n")); err != nil {
-						t.Fatal(err)
-					}
+					gone.send("SET a me NX\r\n")
 					synctest.Wait()
-					if _, err := gone.Write([]byte(second + "\r\nGET c\r\n")); err != nil {
-						t.Fatal(err)
-					}
+					gone.send(second + "\r\nGET c\r\n")
 					synctest.Wait()
 					_ = gone.Close()
 					synctest.Wait()
@@ -174,9 +166,7 @@ func TestNoRoomForTheReplyToALock(t *testing.T) {
 			if got := c.ask(`EVAL "redis.call('set', KEYS[1], 'me', 'nx') return string.rep('x', 100000)" 1 a`); !strings.HasPrefix(got, "-TRYAGAIN") {
 				t.Errorf("%.100s", got)
 			}
-			if got := other.ask("EXISTS a"); got != ":0" {
-				t.Errorf("the lock is held by no client: %s", got)
-			}
+			other.want("EXISTS a", ":0")
 		})
 }
 
@@ -188,9 +178,7 @@ func TestDroppedReplyIsNotSent(t *testing.T) {
 			c := connect()
 			b.read.Store(true)
 			for _, line := range []string{"GET a", "SET b me NX", "*no number"} { // the last one closes the connection
-				if _, err := c.Write([]byte(line + "\r\n")); err != nil {
-					t.Fatal(err)
-				}
+				c.send(line + "\r\n")
 				synctest.Wait()
 			}
 			close(b.gate)
@@ -198,8 +186,6 @@ func TestDroppedReplyIsNotSent(t *testing.T) {
 				t.Errorf("%s, %s", first, then)
 			}
 			synctest.Wait()
-			if got := connect().ask("EXISTS b"); got != ":0" {
-				t.Errorf("the lock is held by no client: %s", got)
-			}
+			connect().want("EXISTS b", ":0")
 		})
 }

@@ -18,9 +18,7 @@ func TestNoWorker(t *testing.T) {
 			t.Errorf("%s: %s", line, got)
 		}
 	}
-	if got := c.ask("SET k v NX"); got != "+OK" {
-		t.Error(got)
-	}
+	c.want("SET k v NX", "+OK")
 }
 
 // Within a transaction, scripts and commands see each other's changes.

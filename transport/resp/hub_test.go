@@ -57,9 +57,7 @@ func TestReleaseChannels(t *testing.T) {
 		`*["message" "jobs-release" "jobs:1"]`,
 		`*["message" "` + mutexReleases + `" "{\"key\":\"@simple-redis-mutex:lock-x\",\"value\":\"me\"}"]`,
 	} {
-		if got := c.readReply(); got != want {
-			t.Errorf("%s, not %s", got, want)
-		}
+		c.wantReplies(want)
 	}
 }
 
@@ -75,16 +73,10 @@ func TestTracking(t *testing.T) {
 	f.send(fsm.Change{Kind: fsm.ChangeGranted, Name: "a", Index: 1})
 	f.send(fsm.Change{Kind: fsm.ChangeEnded, Name: "b", Index: 100},
 		fsm.Change{Kind: fsm.ChangeEnded, Name: "b", Index: 101})
-	if got := c.readReply(); got != `>["invalidate" *["b"]]` {
-		t.Error(got)
-	}
+	c.wantReplies(`>["invalidate" *["b"]]`)
 	f.send()
-	if got := c.readReply(); got != `>["invalidate" *["a"]]` {
-		t.Error(got)
-	}
-	if got := c.ask("PING"); got != "+PONG" {
-		t.Error(got)
-	}
+	c.wantReplies(`>["invalidate" *["a"]]`)
+	c.want("PING", "+PONG")
 }
 
 func onlyConn(s *Server) *conn {
@@ -155,10 +147,8 @@ func TestTrackingEnds(t *testing.T) {
 	s, address := serveBackend(t, b, Options{Follow: newFeed().follow})
 	c := dial(t, address)
 	c.ask("HELLO 3")
-	if _, err := c.Write([]byte("CLIENT TRACKING ON\r\nSET a 1\r\nSET a 2\r\nCLIENT TRACKING ON NOLOOP\r\n" +
-		"CLIENT TRACKING OFF\r\n")); err != nil {
-		t.Fatal(err)
-	}
+	c.send("CLIENT TRACKING ON\r\nSET a 1\r\nSET a 2\r\nCLIENT TRACKING ON NOLOOP\r\n" +
+		"CLIENT TRACKING OFF\r\n")
 	require.Eventually(t, "the tracking to end", func() bool {
 		s.hub.mu.Lock()
 		defer s.hub.mu.Unlock()

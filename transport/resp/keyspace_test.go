@@ -15,9 +15,7 @@ func TestKeyspaceEvents(t *testing.T) {
 	f := newFeed()
 	address := startServer(t, Options{Follow: f.follow})
 	byKey, byEvent, byPattern := dial(t, address), dial(t, address), dial(t, address)
-	if got := byKey.ask("CONFIG SET notify-keyspace-events KEA"); got != "+OK" {
-		t.Error(got)
-	}
+	byKey.want("CONFIG SET notify-keyspace-events KEA", "+OK")
 	byKey.ask("SUBSCRIBE __keyspace@0__:k")
 	byEvent.ask("SUBSCRIBE __keyevent@0__:expired")
 	byPattern.ask("PSUBSCRIBE __keyspace*:k")
@@ -61,9 +59,7 @@ func TestKeyspaceEvents(t *testing.T) {
 			if want != "expired" {
 				continue
 			}
-			if got := byEvent.readReply(); got != `*["message" "__keyevent@0__:expired" "k"]` {
-				t.Errorf("%s: %s", step.what, got)
-			}
+			byEvent.wantReplies(`*["message" "__keyevent@0__:expired" "k"]`)
 		}
 	}
 }

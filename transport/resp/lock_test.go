@@ -23,9 +23,7 @@ func TestVeryLongTimes(t *testing.T) {
 			if got := c.ask(line); got != "+OK" && got != ":1" {
 				t.Errorf("%s: %s", line, got)
 			}
-			if got := c.ask("ttl k"); got != ":-1" {
-				t.Errorf("after %s it is held for %s seconds", line, got)
-			}
+			c.want("ttl k", ":-1")
 		}
 		if got := c.ask("expire k 99999999") + c.ask("ttl k"); got != ":1:99999999" {
 			t.Error(got)
@@ -40,17 +38,12 @@ func TestHalfClosed(t *testing.T) {
 	defer b.Close()
 	s, address := serveBackend(t, b, Options{})
 	c := dial(t, address)
-	_, err := c.Write([]byte("SET a 1 NX\r\n"))
-	require.NoError(t, err)
+	c.send("SET a 1 NX\r\n")
 	<-b.arrived
 	require.NoError(t, c.Conn.(*net.TCPConn).CloseWrite())
 	require.Eventually(t, "the server to notice", func() bool {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		for c := range s.conns {
-			return c.isBroken()
-		}
-		return false
+		c := onlyConn(s)
+		return c != nil && c.isBroken()
 	})
 	close(b.release)
 	told, held := c.readReply(), dial(t, address).ask("EXISTS a")
@@ -87,8 +80,7 @@ func (lateBackend) Expiry() fsm.Instant { return 1 }
 
 // An expired command does not execute, and the client gets an error.
 func TestLateCommand(t *testing.T) {
-	b := mem.New()
-	t.Cleanup(func() { _ = b.Close() })
+	b := newBackend(t)
 	_, now := serveBackend(t, b, Options{})
 	_, late := serveBackend(t, lateBackend{b}, Options{})
 	in, out := dial(t, now), dial(t, late)

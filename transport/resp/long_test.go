@@ -54,13 +54,9 @@ func TestLongScriptsLeaveQueues(t *testing.T) {
 		for range 20 {
 			c := connect()
 			go func() { _, _ = io.Copy(io.Discard, c.from) }()
-			if _, err := c.Write([]byte(strings.Repeat(longScript, queuedMax))); err != nil {
-				t.Fatal(err)
-			}
+			c.send(strings.Repeat(longScript, queuedMax))
 		}
-		if got := connect().ask("SET k v NX"); got != "+OK" {
-			t.Error(got)
-		}
+		connect().want("SET k v NX", "+OK")
 		if n := run.Load(); n > 60 {
 			t.Errorf("a client has waited for %d scripts of another one", n)
 		}
@@ -100,13 +96,9 @@ func TestLongTransactionsLeaveQueues(t *testing.T) {
 		for range 20 {
 			c := connect()
 			go func() { _, _ = io.Copy(io.Discard, c.from) }()
-			if _, err := c.Write([]byte(strings.Repeat("MULTI\r\n"+strings.Repeat(longScript, 200)+"EXEC\r\n", 5))); err != nil {
-				t.Fatal(err)
-			}
+			c.send(strings.Repeat("MULTI\r\n"+strings.Repeat(longScript, 200)+"EXEC\r\n", 5))
 		}
-		if got := connect().ask("SET k v NX"); got != "+OK" {
-			t.Error(got)
-		}
+		connect().want("SET k v NX", "+OK")
 	})
 }
 
@@ -119,13 +111,9 @@ func TestKeylessScriptsCostNoQueueBudget(t *testing.T) {
 		for range 100 {
 			monitor.ask(`EVAL "return nil" 0`)
 		}
-		if _, err := c.Write([]byte(strings.Repeat(longScript, 5))); err != nil {
-			t.Fatal(err)
-		}
-		for i := range 5 {
-			if got := c.readReply(); got != "null" {
-				t.Errorf("script %d: %s", i, got)
-			}
+		c.send(strings.Repeat(longScript, 5))
+		for range 5 {
+			c.wantReplies("null")
 		}
 	})
 }

@@ -137,7 +137,5 @@ func TestSwitchMaster(t *testing.T) {
 	c := dial(t, address)
 	c.ask("subscribe " + switchMaster)
 	b.set("a", "b")
-	if got, want := c.readReply(), `*["message" "+switch-master" "mymaster 10.0.0.1 7600 10.0.0.2 7601"]`; got != want {
-		t.Errorf("%s, not %s", got, want)
-	}
+	c.wantReplies(`*["message" "+switch-master" "mymaster 10.0.0.1 7600 10.0.0.2 7601"]`)
 }

@@ -58,9 +58,7 @@ func TestLargeCommandsThatAreDone(t *testing.T) {
 		func(t *testing.T, connect func() *testClient) {
 			c := connect()
 			send := func(words ...string) {
-				if _, err := c.Write([]byte(encode(words))); err != nil {
-					t.Fatal(err)
-				}
+				c.send(encode(words))
 			}
 			send("SET", "stalls", "x")
 			used := func() int64 {

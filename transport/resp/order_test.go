@@ -76,9 +76,7 @@ func TestBehindSlowCommand(t *testing.T) {
 					other.ask("SET extended me PX 9000")
 					other.ask("SET released me")
 					b.write.Store(true)
-					if _, err := c.Write([]byte("PUBLISH slow x\r\nPEXPIRE extended 60000\r\nDEL released\r\n")); err != nil {
-						t.Fatal(err)
-					}
+					c.send("PUBLISH slow x\r\nPEXPIRE extended 60000\r\nDEL released\r\n")
 					if synctest.Wait(); gone {
 						_ = c.Close()
 					}
@@ -90,11 +88,7 @@ func TestBehindSlowCommand(t *testing.T) {
 						}
 						return
 					}
-					for _, want := range []string{":0", ":1", ":1"} {
-						if got := c.readReply(); got != want {
-							t.Errorf("%s, not %s", got, want)
-						}
-					}
+					c.wantReplies(":0", ":1", ":1")
 				})
 		})
 	}
@@ -123,9 +117,7 @@ func TestBehindSlowCommandAfterPause(t *testing.T) {
 		other.ask("SET lock me") // again, after the client has given up on the release
 		b.stopped.Store(true)
 		b.read.Store(true)
-		if _, err := c.Write([]byte("GET lock\r\nDELIFEQ lock me\r\n")); err != nil {
-			t.Fatal(err)
-		}
+		c.send("GET lock\r\nDELIFEQ lock me\r\n")
 		time.Sleep(2 * time.Second)
 		b.stopped.Store(false)
 		close(b.gate)
@@ -133,9 +125,7 @@ func TestBehindSlowCommandAfterPause(t *testing.T) {
 		if got := c.readReply(); !strings.HasPrefix(got, "-TRYAGAIN") {
 			t.Errorf("the release: %s", got)
 		}
-		if got := other.ask("EXISTS lock"); got != ":1" {
-			t.Errorf("a late copy has released the lock: %s", got)
-		}
+		other.want("EXISTS lock", ":1")
 	})
 }
 
@@ -158,18 +148,14 @@ func TestTooLongBehindSlowCommand(t *testing.T) {
 		c := connect()
 		c.ask("SET lock me")
 		b.write.Store(true)
-		if _, err := c.Write([]byte("PUBLISH slow x\r\nDEL lock\r\n")); err != nil {
-			t.Fatal(err)
-		}
+		c.send("PUBLISH slow x\r\nDEL lock\r\n")
 		time.Sleep(commandMax + time.Second)
 		close(b.gate)
 		c.readReply()
 		if got := c.readReply(); !strings.HasPrefix(got, "-TRYAGAIN") {
 			t.Errorf("the release: %s", got)
 		}
-		if got := c.ask("EXISTS lock"); got != ":1" {
-			t.Errorf("the next command: %s", got)
-		}
+		c.want("EXISTS lock", ":1")
 	})
 }
 
@@ -183,9 +169,7 @@ func TestBehindWait(t *testing.T) {
 				const script = `EVAL "return redis.call('get', KEYS[1])" 1 item`
 				lines := []string{"BLPOP a 0", "BLPOP b 0", "SET lock me NX", "GET item", "PUBLISH c x", "GET item", script,
 					"WATCH item"}
-				if _, err := c.Write([]byte(strings.Join(lines, "\r\n") + "\r\n")); err != nil {
-					t.Fatal(err)
-				}
+				c.send(strings.Join(lines, "\r\n") + "\r\n")
 				other.ask("RPUSH b job")
 				other.ask("SET item x")
 				if time.Sleep(time.Hour); gone {
@@ -218,17 +202,13 @@ func TestQuitWhileWaiting(t *testing.T) {
 	inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{},
 		func(t *testing.T, s *Server, connect func() *testClient) {
 			c, other := connect(), connect()
-			if _, err := c.Write([]byte("BLPOP queue 0\r\nQUIT\r\n")); err != nil {
-				t.Fatal(err)
-			}
+			c.send("BLPOP queue 0\r\nQUIT\r\n")
 			synctest.Wait()
 			_ = c.Close()
 			synctest.Wait()
 			other.ask("RPUSH queue job")
 			time.Sleep(time.Second)
-			if got := other.ask("LLEN queue"); got != ":1" {
-				t.Errorf("the item is lost: %s", got)
-			}
+			other.want("LLEN queue", ":1")
 		})
 }
 

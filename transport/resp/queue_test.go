@@ -148,9 +148,7 @@ func TestLongCommandsLeaveQueues(t *testing.T) {
 					c.dispatch([]string{"exec"})
 				}
 			}
-			if got := connect().ask("SET k v NX"); got != "+OK" {
-				t.Error(got)
-			}
+			connect().want("SET k v NX", "+OK")
 			if n := run.Load(); n > 1000 { // 10 s
 				t.Errorf("a client has waited for %d long commands of another one", n)
 			}

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
-	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/access/accesstest"
@@ -17,8 +16,7 @@ import (
 // A connection beyond its address's quota gets an error that names the quota. It can still log in
 // as an identity with its own quota.
 func TestTooManyConnections(t *testing.T) {
-	b := mem.New()
-	t.Cleanup(func() { _ = b.Close() })
+	b := newBackend(t)
 	port, err := transport.Listen("127.0.0.1:0", transport.Options{})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = port.Close() })

@@ -54,9 +54,7 @@ func crowdOver(t *testing.T, b backend.Backend, at *gated, lines ...string) (rep
 		for _, line := range lines {
 			c := connect()
 			talkers = append(talkers, c)
-			if _, err := c.Write([]byte(line + "\r\n")); err != nil {
-				t.Fatal(err)
-			}
+			c.send(line + "\r\n")
 			synctest.Wait()
 		}
 		close(at.gate)
@@ -154,9 +152,7 @@ func TestRoundWithTime(t *testing.T) {
 		for _, line := range lines {
 			c := connect()
 			talkers = append(talkers, c)
-			if _, err := c.Write([]byte(line + "\r\n")); err != nil {
-				t.Fatal(err)
-			}
+			c.send(line + "\r\n")
 			synctest.Wait()
 		}
 		close(b.gate)
@@ -196,9 +192,7 @@ func TestRoundBehindWaiter(t *testing.T) {
 		for _, line := range []string{"SET k b", "SET k c", "DEL k", "SET k d NX", "SET k e NX"} {
 			c := connect()
 			talkers = append(talkers, c)
-			if _, err := c.Write([]byte(line + "\r\n")); err != nil {
-				t.Fatal(err)
-			}
+			c.send(line + "\r\n")
 			synctest.Wait()
 		}
 		close(b.gate)
@@ -265,9 +259,7 @@ func TestPipelineForOneKey(t *testing.T) {
 		return b
 	}, Options{}, func(t *testing.T, connect func() *testClient) {
 		c := connect()
-		if _, err := c.Write([]byte(strings.Repeat("INCR k\r\nGET k\r\n", 15))); err != nil {
-			t.Fatal(err)
-		}
+		c.send(strings.Repeat("INCR k\r\nGET k\r\n", 15))
 		synctest.Wait()
 		close(b.gate)
 		for i := range 15 {
@@ -286,18 +278,10 @@ func TestPipelineForOneKey(t *testing.T) {
 func TestPipelineBehindWaiter(t *testing.T) {
 	inBubble(t, Options{}, func(t *testing.T, connect func() *testClient) {
 		c := connect()
-		if _, err := c.Write([]byte("BLPOP q 0\r\nRPUSH q mine\r\nLPOP q\r\n")); err != nil {
-			t.Fatal(err)
-		}
+		c.send("BLPOP q 0\r\nRPUSH q mine\r\nLPOP q\r\n")
 		synctest.Wait()
-		if got := connect().ask("RPUSH q another"); got != ":1" {
-			t.Error(got)
-		}
-		for _, want := range []string{`*["q" "another"]`, ":1", `"mine"`} {
-			if got := c.readReply(); got != want {
-				t.Errorf("%s, not %s", got, want)
-			}
-		}
+		connect().want("RPUSH q another", ":1")
+		c.wantReplies(`*["q" "another"]`, ":1", `"mine"`)
 	})
 }
 

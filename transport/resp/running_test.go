@@ -51,9 +51,7 @@ func TestPipelinesTakeTurns(t *testing.T) {
 		}
 		login := connect()
 		_ = login.SetDeadline(time.Now().Add(time.Minute))
-		if got := login.ask("AUTH default x"); got != "+OK" {
-			t.Errorf("a login at the same time: %s", got)
-		}
+		login.want("AUTH default x", "+OK")
 		close(b.release)
 		synctest.Wait()
 	})

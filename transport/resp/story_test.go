@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"strconv"
 	"strings"
@@ -31,8 +32,7 @@ func TestMain(m *testing.M) {
 
 // startServer returns the address of a server with its own state machine.
 func startServer(t testing.TB, o Options) string {
-	b := mem.New()
-	t.Cleanup(func() { _ = b.Close() })
+	b := newBackend(t)
 	_, address := serveBackend(t, b, o)
 	return address
 }
@@ -107,7 +107,7 @@ func serveInBubble(t *testing.T, b backend.Backend, o Options) (s *Server, conne
 		s.conns[c] = struct{}{}
 		s.mu.Unlock()
 		s.serving.Go(c.serve) // as Serve does: Shutdown waits for it
-		return &testClient{client, bufio.NewReader(client)}
+		return &testClient{client, bufio.NewReader(client), t}
 	}, stop
 }
 
@@ -115,6 +115,14 @@ func serveInBubble(t *testing.T, b backend.Backend, o Options) (s *Server, conne
 type testClient struct {
 	net.Conn
 	from *bufio.Reader
+	t    testing.TB
+}
+
+// newBackend returns a backend in memory that is closed when the test ends.
+func newBackend(t testing.TB) *mem.Backend {
+	b := mem.New()
+	t.Cleanup(func() { _ = b.Close() })
+	return b
 }
 
 func dial(t testing.TB, address string) *testClient {
@@ -123,7 +131,7 @@ func dial(t testing.TB, address string) *testClient {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = nc.Close() })
 	_ = nc.SetDeadline(time.Now().Add(time.Minute))
-	return &testClient{nc, bufio.NewReader(nc)}
+	return &testClient{nc, bufio.NewReader(nc), t}
 }
 
 // ask sends a line and returns the reply on one line.
@@ -132,6 +140,31 @@ func (c *testClient) ask(line string) string {
 		return "closed"
 	}
 	return c.readReply()
+}
+
+// send writes text without waiting for a reply.
+func (c *testClient) send(text string) {
+	c.t.Helper()
+	_, err := io.WriteString(c, text)
+	require.NoError(c.t, err)
+}
+
+// want sends a line and checks the reply.
+func (c *testClient) want(line, reply string) {
+	c.t.Helper()
+	if got := c.ask(line); got != reply {
+		c.t.Errorf("%s: got %s, want %s", line, got, reply)
+	}
+}
+
+// wantReplies checks the next replies.
+func (c *testClient) wantReplies(replies ...string) {
+	c.t.Helper()
+	for _, want := range replies {
+		if got := c.readReply(); got != want {
+			c.t.Errorf("got %s, want %s", got, want)
+		}
+	}
 }
 
 func (c *testClient) readReply() string {

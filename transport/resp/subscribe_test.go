@@ -6,7 +6,6 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
-	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
 // A pattern subscriber's messages include the channel.
@@ -24,9 +23,7 @@ func TestPatterns(t *testing.T) {
 		}
 	}
 	f.send(fsm.Change{Kind: fsm.ChangeEnded, Name: "a"})
-	if got, want := c.readReply(), `*["pmessage" "redisson_lock__*" "redisson_lock__channel:{a}" "0"]`; got != want {
-		t.Errorf("%s, not %s", got, want)
-	}
+	c.wantReplies(`*["pmessage" "redisson_lock__*" "redisson_lock__channel:{a}" "0"]`)
 	if got, want := c.ask("PUNSUBSCRIBE"), `*["punsubscribe" "redisson_lock__*" :0]`; got != want {
 		t.Errorf("%s, not %s", got, want)
 	}
@@ -35,14 +32,12 @@ func TestPatterns(t *testing.T) {
 // A client gets no message before the reply to its SUBSCRIBE, even if that waits for an earlier
 // command.
 func TestMessageBeforeSubscribed(t *testing.T) {
-	b := mem.New()
-	t.Cleanup(func() { _ = b.Close() })
+	b := newBackend(t)
 	f := newFeed()
 	s, address := serveBackend(t, b, Options{Follow: f.follow})
 	c, witness := dial(t, address), dial(t, address)
 	witness.ask("SUBSCRIBE last")
-	_, err := c.Write([]byte("BLPOP q 0\r\nSUBSCRIBE c\r\n"))
-	require.NoError(t, err)
+	c.send("BLPOP q 0\r\nSUBSCRIBE c\r\n")
 	require.Eventually(t, "the subscription", func() bool {
 		s.hub.mu.Lock()
 		defer s.hub.mu.Unlock()
@@ -53,11 +48,7 @@ func TestMessageBeforeSubscribed(t *testing.T) {
 	witness.readReply()
 	dial(t, address).ask("RPUSH q job")
 	f.send(fsm.Change{Kind: fsm.ChangeGranted, Name: "q"})
-	for _, want := range []string{`*["q" "job"]`, `*["subscribe" "c" :1]`, `*["message" "c" "early"]`} {
-		if got := c.readReply(); got != want {
-			t.Errorf("%s, not %s", got, want)
-		}
-	}
+	c.wantReplies(`*["q" "job"]`, `*["subscribe" "c" :1]`, `*["message" "c" "early"]`)
 }
 
 func TestMatches(t *testing.T) {

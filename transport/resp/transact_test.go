@@ -51,9 +51,7 @@ func TestTooManyKeys(t *testing.T) {
 		"-LOCKD one command can use at most 1024 keys") {
 		t.Error(got)
 	}
-	if got := c.ask("EVAL \"for i = 1, 1000 do redis.call('exists', i) end return 1\" 0"); got != ":1" {
-		t.Error(got)
-	}
+	c.want("EVAL \"for i = 1, 1000 do redis.call('exists', i) end return 1\" 0", ":1")
 	if got := c.ask("EVAL \"for i = 1, 17 do redis.call('keys', '*') end return 1\" 0"); !strings.HasPrefix(got,
 		"-LOCKD one command can call KEYS at most 16 times") {
 		t.Error(got)
@@ -125,9 +123,7 @@ func TestWatchedExpiry(t *testing.T) {
 	holder.ask("PEXPIRE x 60000")
 	other.ask("MULTI")
 	other.ask("SET y taken")
-	if got := other.ask("EXEC"); got != "null" {
-		t.Error(got)
-	}
+	other.want("EXEC", "null")
 }
 
 // A distant node blocks linearizable reads of one lock.
@@ -154,9 +150,7 @@ func TestScriptsThatWait(t *testing.T) {
 	_, err := dial(t, address).Write([]byte(get + "far\r\n"))
 	require.NoError(t, err)
 	<-b.asked
-	if got := dial(t, address).ask(get + "near"); got != "null" {
-		t.Error(got)
-	}
+	dial(t, address).want(get+"near", "null")
 }
 
 // A lagging node still sees a native hold that was released, but has since granted the lock to a

@@ -66,9 +66,7 @@ func TestUnreadReplies(t *testing.T) {
 					if replies == 0 || size > c.most {
 						t.Errorf("%d connections that read nothing need %d bytes, not at most %d", c.conns, size, c.most)
 					}
-					if got := connect().ask("EXISTS k1"); got != ":1" {
-						t.Errorf("another connection: %s", got)
-					}
+					connect().want("EXISTS k1", ":1")
 				})
 		})
 	}
@@ -89,9 +87,7 @@ func TestReplyTooLarge(t *testing.T) {
 	if got := c.ask("EXEC"); !strings.HasPrefix(got, "-LOCKD the reply would exceed") {
 		t.Errorf("%.100s", got)
 	}
-	if got := c.ask("EXISTS changed"); got != ":0" {
-		t.Error(fmt.Sprint("the transaction was committed: ", got))
-	}
+	c.want("EXISTS changed", ":0")
 }
 
 // Items that BLPOP takes count like any other reply.
@@ -109,9 +105,7 @@ func TestItemsTooLarge(t *testing.T) {
 		if got := c.ask("EXEC"); !strings.HasPrefix(got, "-LOCKD the reply would exceed") {
 			t.Errorf("a reply of %d bytes: %.50s", len(got), got)
 		}
-		if got := c.ask("LLEN l0"); got != ":1" {
-			t.Errorf("the transaction was committed: %s", got)
-		}
+		c.want("LLEN l0", ":1")
 	})
 }
 
@@ -166,9 +160,7 @@ func TestRepliesAreChargedImmediately(t *testing.T) {
 				} else if !strings.HasPrefix(got, "-TRYAGAIN") || !strings.Contains(got, "read the replies") {
 					t.Errorf("reply %d: %.100s", i, got)
 				}
-				if got := connect().ask(fmt.Sprint("EXISTS k", i)); got != want {
-					t.Errorf("k%d: %s, not %s", i, got, want)
-				}
+				connect().want(fmt.Sprint("EXISTS k", i), want)
 			}
 			if replies == 0 || replies*size > quota+2*size {
 				t.Errorf("%d replies of %d bytes were kept for a client that read nothing", replies, size)

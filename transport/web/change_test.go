@@ -101,13 +101,13 @@ func (ts *testServer) expect(status int, code, method, target, body string, head
 	return answer
 }
 
-func (ts *testServer) holders(name string) int {
+func (ts *testServer) show(name string) (l jsondoc.Lock) {
 	ts.t.Helper()
-	w := get(ts.Handler(), "/v1/locks/"+name)
-	var l jsondoc.Lock
-	require.NoError(ts.t, json.Unmarshal(w.Body.Bytes(), &l))
-	return len(l.Holders)
+	require.NoError(ts.t, json.Unmarshal(get(ts.Handler(), "/v1/locks/"+name).Body.Bytes(), &l))
+	return l
 }
+
+func (ts *testServer) holders(name string) int { return len(ts.show(name).Holders) }
 
 func TestLockWithoutASession(t *testing.T) {
 	b := newBackend(t)
@@ -273,24 +273,14 @@ func TestWaitEndsWithItsClient(t *testing.T) {
 		defer close(ended)
 		ts.Handler().ServeHTTP(httptest.NewRecorder(), r)
 	}()
-	waiting := func() int {
-		w := get(ts.Handler(), "/v1/locks/x")
-		var l jsondoc.Lock
-		require.NoError(t, json.Unmarshal(w.Body.Bytes(), &l))
-		return len(l.Waiters)
-	}
-	for waiting() != 1 {
-		time.Sleep(time.Millisecond)
-	}
+	ts.waitForWaiters("x", 1)
 	disconnect()
 	select {
 	case <-ended:
 	case <-time.After(30 * time.Second): // much shorter than the wait, which would also end
 		t.Fatal("the wait did not end")
 	}
-	for waiting() != 0 {
-		time.Sleep(time.Millisecond)
-	}
+	ts.waitForWaiters("x", 0)
 }
 
 // Invalid requests are rejected before they reach the state machine.

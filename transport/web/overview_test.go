@@ -200,7 +200,7 @@ func TestOverviewOnce(t *testing.T) {
 func TestOverviewStream(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, s := newOperated(t)
-		l := &memoryListener{conns: make(chan net.Conn, 1), closed: make(chan struct{})}
+		l := &pipes{conns: make(chan net.Conn, 1), closed: make(chan struct{})}
 		client, server := net.Pipe()
 		l.conns <- server
 		served := make(chan error)

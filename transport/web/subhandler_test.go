@@ -40,7 +40,7 @@ type countedConn struct {
 func (c countedConn) Usage() *usage.Conn { return c.usage }
 
 func talkToCountedGuest(t *testing.T, count *usage.Conn, serve http.HandlerFunc, talk func(net.Conn)) {
-	l := &memoryListener{conns: make(chan net.Conn, 1), closed: make(chan struct{})}
+	l := &pipes{conns: make(chan net.Conn, 1), closed: make(chan struct{})}
 	client, server := net.Pipe()
 	l.conns <- countedConn{server, count}
 	s := serverFor(t, &fakeNode{}, Options{SubHandler: fakeSubHandler{serve}})
@@ -156,8 +156,7 @@ func TestUnreadResponsesDoNotBlock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := serverFor(t, &fakeNode{},
 			Options{SubHandler: fakeSubHandler{func(w http.ResponseWriter, _ *http.Request) {
-				_,
-					_ = io.WriteString(w, "a page")
+				_, _ = io.WriteString(w, "a page")
 			}}})
 		ask := func(w http.ResponseWriter) {
 			r := httptest.NewRequest("POST", "/guest/x", strings.NewReader("{}"))

@@ -20,8 +20,7 @@ import (
 
 // The requests that two Terraform runs send for one state.
 func TestTerraform(t *testing.T) {
-	b := mem.New()
-	defer b.Close()
+	b := newBackend(t)
 	s, err := newServer(b, Options{})
 	require.NoError(t, err)
 	defer closeServer(t.Context(), s)
@@ -112,8 +111,7 @@ func TestForceUnlockOfAnOldLock(t *testing.T) {
 // Every rejected client learns the lock's ID. Under a policy, the ID does not let another identity
 // share or release the lock.
 func TestStateOfAnotherIdentity(t *testing.T) {
-	b := mem.New()
-	defer b.Close()
+	b := newBackend(t)
 	text := "identities:\n"
 	for name, rights := range map[string]string{"anna": "acquire", "ben": "acquire", "root": "acquire, release"} {
 		text += fmt.Sprintf("- {name: %s, tokens: [%s], rules: [{prefix: \"\", rights: [%s]}]}\n",
@@ -147,8 +145,7 @@ func TestStateOfAnotherIdentity(t *testing.T) {
 // A client that has lost its right to a name can still release its locks there, but do nothing else
 // with them. Only one of the two nodes has the new policy.
 func TestReleaseWithoutTheRight(t *testing.T) {
-	b := mem.New()
-	defer b.Close()
+	b := newBackend(t)
 	node := func(prefix string) http.Handler {
 		text := "identities:\n"
 		for _, name := range []string{"anna", "ben"} {

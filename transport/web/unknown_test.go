@@ -2,7 +2,6 @@ package web
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net"
 	"net/http"
@@ -21,7 +20,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/usage"
-	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
 // A lossyBackend executes commands with the given op but loses the response.
@@ -211,16 +209,7 @@ func postAcquire(ctx context.Context, to *pipes) <-chan string {
 // waitForWaiters returns when the queue of a lock has n waiters.
 func (ts *testServer) waitForWaiters(name string, n int) {
 	ts.t.Helper()
-	for begun := time.Now(); ; time.Sleep(time.Millisecond) {
-		var l jsondoc.Lock
-		require.NoError(ts.t, json.Unmarshal(get(ts.Handler(), "/v1/locks/"+name).Body.Bytes(), &l))
-		if len(l.Waiters) == n {
-			return
-		}
-		if time.Since(begun) > 30*time.Second {
-			ts.t.Fatalf("%d waiters, want %d", len(l.Waiters), n)
-		}
-	}
+	require.Eventually(ts.t, fmt.Sprint(n, " waiters"), func() bool { return len(ts.show(name).Waiters) == n })
 }
 
 // Waiting requests cannot use the whole quota of a client: the release for which they wait is still

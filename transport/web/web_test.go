@@ -22,6 +22,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/quota"
 	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
@@ -55,10 +56,7 @@ func (*fakeNode) Capabilities() lockapi.Capabilities { return lockapi.Capabiliti
 
 func (n *fakeNode) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if n.block {
-		select {
-		case n.blocked <- struct{}{}:
-		default:
-		}
+		wait.Wake(n.blocked)
 		<-ctx.Done()
 		return backend.View{}, ctx.Err()
 	}
@@ -454,7 +452,7 @@ func TestOverPort(t *testing.T) {
 // An incomplete request ends after headerTimeout.
 func TestSlowLoris(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &memoryListener{conns: make(chan net.Conn, 1), closed: make(chan struct{})}
+		l := &pipes{conns: make(chan net.Conn, 1), closed: make(chan struct{})}
 		client, server := net.Pipe()
 		l.conns <- server
 		s := serverFor(t, &fakeNode{}, Options{})
@@ -506,22 +504,5 @@ func TestOptions(t *testing.T) {
 		t.Error("served a closed listener")
 	}
 }
-
-// memoryListener is a net.Listener in memory.
-type memoryListener struct {
-	conns  chan net.Conn
-	closed chan struct{}
-}
-
-func (l *memoryListener) Accept() (net.Conn, error) {
-	select {
-	case nc := <-l.conns:
-		return nc, nil
-	case <-l.closed:
-		return nil, net.ErrClosed
-	}
-}
-func (l *memoryListener) Close() error   { close(l.closed); return nil }
-func (l *memoryListener) Addr() net.Addr { return &net.UnixAddr{Name: "one", Net: "one"} }
 
 func logTo(w io.Writer) *slog.Logger { return slog.New(slog.NewTextHandler(w, nil)) }
