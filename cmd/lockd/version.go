@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"runtime"
 	"runtime/debug"
@@ -20,9 +19,7 @@ func newVersion() *cobra.Command {
   lockd version --json | jq -r .version`,
 		RunE: func(command *cobra.Command, _ []string) error {
 			if asJSON {
-				e := json.NewEncoder(command.OutOrStdout())
-				e.SetIndent("", "  ")
-				return cli.WithExitCode(e.Encode(thisBuild()))
+				return cli.WithExitCode(cli.PrintJSON(command.OutOrStdout(), thisBuild()))
 			}
 			// as --version does
 			_, err := fmt.Fprintf(command.OutOrStdout(), "%s version %s\n", command.Root().Name(), thisBuild())

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
 	"io"
 	"os"
 	"strings"
@@ -26,6 +27,13 @@ func printable(s, also string) string {
 		}
 		return unicode.ReplacementChar
 	}, s)
+}
+
+// PrintJSON prints an indented JSON document.
+func PrintJSON(w io.Writer, document any) error {
+	e := json.NewEncoder(w)
+	e.SetIndent("", "  ")
+	return e.Encode(document)
 }
 
 // IsTerminal reports whether w writes to a terminal.

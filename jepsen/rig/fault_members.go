@@ -13,6 +13,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 const (
@@ -58,7 +60,7 @@ func changeMembers(name string, changes ...func(*churn, context.Context)) Fault 
 			defer close(ended)
 			for ctx.Err() == nil {
 				changes[c.rng.IntN(len(changes))](&c, ctx)
-				sleep(ctx, changePause)
+				wait.For(ctx, nil, changePause)
 			}
 		}()
 		return func() error {

@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"syscall"
 	"time"
+
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // returnOldDisk replaces a node with an empty copy of itself and later puts its old disk back. By
@@ -36,7 +38,7 @@ func returnOldDisk(ctx context.Context, r *Rig, rng *rand.Rand) (undo func() err
 	if err != nil {
 		return nil, "", err
 	}
-	sleep(ctx, lateFor)
+	wait.For(ctx, nil, lateFor)
 	after, err := r.stopAndCopy(replaced)
 	if err != nil {
 		return nil, "", errors.Join(err, reconnect())

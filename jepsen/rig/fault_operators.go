@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // LostAndRestored names the fault that ends all sessions and resets the nodes' journals.
@@ -127,9 +129,9 @@ func loseAndRestore(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, 
 	}
 	if rng.IntN(2) == 0 { // a human operator instead of a script
 		for r.Leader(ctx) == nil && ctx.Err() == nil {
-			sleep(ctx, changePause)
+			wait.For(ctx, nil, changePause)
 		}
-		sleep(ctx, time.Duration(rng.Int64N(int64(operatorPause))))
+		wait.For(ctx, nil, time.Duration(rng.Int64N(int64(operatorPause))))
 	}
 	said, err := r.restoreBackup(ctx, backup)
 	for _, n := range r.Nodes {
@@ -167,7 +169,7 @@ func (r *Rig) restoreBackup(ctx context.Context, backup string) (said string, er
 		case err == nil:
 			r.epoch++
 			if said == "" {
-				sleep(ctx, restoredAfter)
+				wait.For(ctx, nil, restoredAfter)
 			}
 			return said, nil
 		case said == "" && strings.Contains(text, "--clients-stopped"):
@@ -175,13 +177,13 @@ func (r *Rig) restoreBackup(ctx context.Context, backup string) (said string, er
 			// which time all other leases have expired too.
 			said = ", after waiting for locks without an expiry"
 			args = append(args, "--clients-stopped")
-			sleep(ctx, endlessMax)
+			wait.For(ctx, nil, endlessMax)
 		case strings.Contains(text, "refused: "):
 			r.epoch = 1
 			return ", failed: " + text, nil // clients got there first; their history shows any damage
 		case ctx.Err() != nil:
 			return "", fmt.Errorf("snapshot restore: %w: %s", err, text)
 		}
-		sleep(ctx, changePause/4) // there is no leader yet
+		wait.For(ctx, nil, changePause/4) // there is no leader yet
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // A slow disk lies between a healthy disk and a hung one. A timeout that covers one fsync might not
@@ -70,9 +72,9 @@ func (d *volume) slow(pause func(since time.Duration) time.Duration) (end func()
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for began := time.Now(); ctx.Err() == nil; sleep(ctx, thawedFor) {
+		for began := time.Now(); ctx.Err() == nil; wait.For(ctx, nil, thawedFor) {
 			if thaw, err := d.freeze(); err == nil {
-				sleep(ctx, pause(time.Since(began)))
+				wait.For(ctx, nil, pause(time.Since(began)))
 				_ = thaw()
 			}
 		}

@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"syscall"
 	"time"
+
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // BootstrapWith bootstraps the cluster with an older build of lockd. Nodes can then switch between
@@ -49,7 +51,7 @@ func changeVersions(who selector) func(context.Context, *Rig, *rand.Rand) (func(
 			for i := 0; ctx.Err() == nil && err == nil; i++ {
 				signal := []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL}[own.IntN(2)]
 				err = r.changeVersion(ctx, nodes[i%len(nodes)], signal)
-				sleep(ctx, time.Duration(own.Int64N(int64(changePause))))
+				wait.For(ctx, nil, time.Duration(own.Int64N(int64(changePause))))
 			}
 			ended <- err
 		}()

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // An Event is an injected fault.
@@ -44,7 +46,7 @@ func (n *Nemesis) Run(ctx context.Context, lasts time.Duration) ([]Event, error)
 	n.queue = n.shuffled()
 	n.queue = append(n.queue[n.Skip%len(n.queue):], n.queue[:n.Skip%len(n.queue)]...)
 	for {
-		sleep(ctx, n.PauseMax/2+time.Duration(n.rng.Int64N(int64(n.PauseMax/2)+1)))
+		wait.For(ctx, nil, n.PauseMax/2+time.Duration(n.rng.Int64N(int64(n.PauseMax/2)+1)))
 		if ctx.Err() != nil {
 			return n.events, nil
 		}
@@ -106,7 +108,7 @@ func (n *Nemesis) inject(ctx context.Context, faults []Fault) (err error) {
 	}()
 	for i, f := range faults {
 		if i > 0 { // stagger them
-			sleep(ctx, time.Duration(n.rng.Int64N(int64(n.FaultMax/4)+1)))
+			wait.For(ctx, nil, time.Duration(n.rng.Int64N(int64(n.FaultMax/4)+1)))
 		}
 		e := Event{Fault: f.Name, Begin: time.Now()}
 		u, hit, err := f.begin(context.WithoutCancel(ctx), n.Rig, n.rng)
@@ -125,13 +127,6 @@ func (n *Nemesis) inject(ctx context.Context, faults []Fault) (err error) {
 	if len(faults) == 1 && faults[0].serves {
 		lasts = servesFor
 	}
-	sleep(ctx, lasts)
+	wait.For(ctx, nil, lasts)
 	return nil
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }

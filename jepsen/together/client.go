@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
@@ -86,7 +87,7 @@ func (c *client) run(ctx context.Context) {
 	for names := c.namesFor(c.way); ctx.Err() == nil; {
 		rest := 100 * time.Millisecond
 		if c.way.begin != nil && c.way.begin(ctx, c) != nil {
-			sleep(ctx, rest)
+			wait.For(ctx, nil, rest)
 			continue
 		}
 		if !c.resent {
@@ -95,7 +96,7 @@ func (c *client) run(ctx context.Context) {
 		if c.attempt(ctx) && !c.resent && c.rng.IntN(3) > 0 {
 			rest = ttl / 2
 		}
-		sleep(ctx, time.Duration(c.rng.Int64N(int64(rest))))
+		wait.For(ctx, nil, time.Duration(c.rng.Int64N(int64(rest))))
 	}
 }
 
@@ -156,12 +157,5 @@ func (c *client) work(ctx context.Context, h *hold, t *history.Attempt) {
 			renewed = now
 		}
 		time.Sleep(time.Millisecond)
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
 	}
 }

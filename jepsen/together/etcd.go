@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
@@ -67,7 +68,7 @@ func etcdLeaseAgain(ctx context.Context, c *client, name string) (*hold, error) 
 			return nil, err
 		}
 		c.session = lease
-		sleep(ctx, ttl/6)
+		wait.For(ctx, nil, ttl/6)
 	}
 	h, err := c.lockWith(waiting, name, lease, until)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
@@ -12,7 +13,7 @@ import (
 // program that is unaware of lockd.
 func directInRedis(ctx context.Context, c *client, name string) (*hold, error) {
 	value := fmt.Sprintf("client %d/%d", c.number, c.rng.Uint64())
-	for ; ctx.Err() == nil; sleep(ctx, time.Duration(c.rng.Int64N(int64(50*time.Millisecond)))) {
+	for ; ctx.Err() == nil; wait.For(ctx, nil, time.Duration(c.rng.Int64N(int64(50*time.Millisecond)))) {
 		sent := history.HostClock()
 		trying, done := context.WithTimeout(ctx, resendAfter)
 		said, err := c.nodes.redis(trying, c.server, "SET", name, value, "NX", "PX", fmt.Sprint(ttl.Milliseconds()))

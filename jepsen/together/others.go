@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
@@ -38,7 +39,7 @@ func (w *world) operate(ctx context.Context, rng *rand.Rand) {
 	if !w.match.MatchString("operator") {
 		return
 	}
-	for sleep(ctx, 4*time.Second); ctx.Err() == nil; sleep(ctx, time.Duration(rng.Int64N(int64(10*time.Second)))) {
+	for wait.For(ctx, nil, 4*time.Second); ctx.Err() == nil; wait.For(ctx, nil, time.Duration(rng.Int64N(int64(10*time.Second)))) {
 		a := history.Event{
 			What: "an operator force-releases it", Name: w.names[rng.IntN(len(w.names))], Kind: history.Forced,
 			From: history.HostClock(),
@@ -71,7 +72,7 @@ func (w *world) observe(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		sleep(ctx, ttl/6)
+		wait.For(ctx, nil, ttl/6)
 	}
 }
 
@@ -126,7 +127,7 @@ func attempts(name string, s seen) (all []attempt) {
 
 // intrude plays a client that has no rights on the locks, but knows their holders' IDs and keys.
 func (w *world) intrude(ctx context.Context, token string, rng *rand.Rand) {
-	for ; ctx.Err() == nil; sleep(ctx, time.Duration(rng.IntN(60))*time.Millisecond) {
+	for ; ctx.Err() == nil; wait.For(ctx, nil, time.Duration(rng.IntN(60))*time.Millisecond) {
 		name := w.names[rng.IntN(len(w.names))]
 		w.mu.Lock()
 		all := attempts(name, w.seen[name])

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
@@ -66,7 +67,7 @@ func (w *world) changeRights(ctx context.Context) error {
 		if !may { // outlast any request that a node read earlier
 			lasts += lateFor
 		}
-		sleep(ctx, lasts)
+		wait.For(ctx, nil, lasts)
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -40,7 +41,7 @@ func (c *client) releaseAside(ctx context.Context, a *aside) {
 
 // moment simulates a brief read before or after a write.
 func (c *client) moment(ctx context.Context) {
-	sleep(ctx, time.Duration(c.rng.Int64N(int64(20*time.Millisecond))))
+	wait.For(ctx, nil, time.Duration(c.rng.Int64N(int64(20*time.Millisecond))))
 }
 
 // upgraded reads and then writes, with no other writer in between. If two readers try to upgrade,

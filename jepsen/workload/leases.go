@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -72,7 +73,7 @@ func (l *Leases) Run(ctx context.Context, record *history.Recorder) {
 				}
 				// Back off. Otherwise an outage produces so many unknown outcomes that the search
 				// times out.
-				sleep(ctx, l.TTL/4)
+				wait.For(ctx, nil, l.TTL/4)
 			}
 		})
 	}
@@ -161,7 +162,7 @@ func (c *leaseClient) tryOnce(ctx context.Context) (alive bool) {
 	case !known:
 		return false
 	case err != nil:
-		sleep(ctx, time.Duration(c.rng.IntN(20))*time.Millisecond)
+		wait.For(ctx, nil, time.Duration(c.rng.IntN(20))*time.Millisecond)
 		return true
 	default:
 		return c.hold(ctx, session, lease)
@@ -171,21 +172,21 @@ func (c *leaseClient) tryOnce(ctx context.Context) (alive bool) {
 // hold uses an acquired lock and releases it.
 func (c *leaseClient) hold(ctx context.Context, session uint64, lease Lease) (alive bool) {
 	if c.rng.IntN(2) == 0 {
-		sleep(ctx, time.Duration(c.rng.IntN(10))*time.Millisecond)
+		wait.For(ctx, nil, time.Duration(c.rng.IntN(10))*time.Millisecond)
 	}
 	switch n := c.rng.IntN(100); {
 	case n < 2: // a crash
 		return false
 	case n < 8 && lease.Renew != nil:
-		sleep(ctx, c.TTL*time.Duration(c.rng.IntN(120))/100)
+		wait.For(ctx, nil, c.TTL*time.Duration(c.rng.IntN(120))/100)
 		renew := history.Op{Kind: history.Renew, Session: session}
 		if _, known := c.call(ctx, renew, history.NoSession,
 			func(ctx context.Context, _ *history.Op) error { return lease.Renew(ctx) }); !known {
 			return false
 		}
-		sleep(ctx, c.TTL*time.Duration(c.rng.IntN(120))/100)
+		wait.For(ctx, nil, c.TTL*time.Duration(c.rng.IntN(120))/100)
 	case n < 12: // a late release
-		sleep(ctx, c.TTL*time.Duration(50+c.rng.IntN(150))/100)
+		wait.For(ctx, nil, c.TTL*time.Duration(50+c.rng.IntN(150))/100)
 	}
 	lost := history.NoSession // it expired
 	for range 1 + c.rng.IntN(10)/9 {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/agent"
@@ -31,7 +32,7 @@ func (s *session) run(ctx context.Context) {
 		case n < 93:
 			alive = s.renew(ctx)
 		case n < 95: // a late renewal
-			sleep(ctx, time.Duration(s.ttl)*time.Duration(c.rng.IntN(150))/100)
+			wait.For(ctx, nil, time.Duration(s.ttl)*time.Duration(c.rng.IntN(150))/100)
 		case n < 97: // a crash
 			return
 		case n < 98:
@@ -40,26 +41,19 @@ func (s *session) run(ctx context.Context) {
 		case n < 99:
 			alive = s.releaseForeign(ctx)
 		default:
-			sleep(ctx, time.Duration(c.rng.IntN(20))*time.Millisecond)
+			wait.For(ctx, nil, time.Duration(c.rng.IntN(20))*time.Millisecond)
 		}
 		if !alive {
 			return
 		}
 		if rest := c.load.Rest; rest > 0 && c.rng.IntN(burst) == 0 {
-			sleep(ctx, time.Duration(c.rng.Int64N(int64(2*burst*rest))))
+			wait.For(ctx, nil, time.Duration(c.rng.Int64N(int64(2*burst*rest))))
 		}
 	}
 }
 
 // burst is the average number of operations between rests.
 const burst = 16
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-}
 
 // randomWants picks one or two names to acquire.
 func (s *session) randomWants() (wants []fsm.LockSpec) {

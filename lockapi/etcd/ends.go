@@ -73,9 +73,7 @@ func (b *Backend) forget(places []*queueKey) {
 
 // delete deletes queue keys of a session.
 func (b *Backend) delete(s *session, places []*queueKey) {
-	for len(places) > 0 {
-		some := places[:min(len(places), opsMax)]
-		places = places[len(some):]
+	for some := range slices.Chunk(places, opsMax) {
 		var c change
 		for _, p := range some {
 			c.do = append(c.do, clientv3.OpDelete(p.key))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/fsm"
@@ -117,12 +118,7 @@ func (b *Backend) readQueues(ctx context.Context, names []string) (all []queueAt
 func (b *Backend) othersIn(q *queueAt) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, kv := range q.keys {
-		if !b.isOurs(kv) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(q.keys, func(kv *mvccpb.KeyValue) bool { return !b.isOurs(kv) })
 }
 
 // merge describes a queue that includes other processes. A scratch state machine determines the

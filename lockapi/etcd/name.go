@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -59,12 +60,7 @@ func (b *Backend) tidy(names ...string) {
 }
 
 // wake wakes watch.
-func (n *name) wake() {
-	select {
-	case n.wakeup <- struct{}{}:
-	default:
-	}
-}
+func (n *name) wake() { wait.Wake(n.wakeup) }
 
 // A queueAt is a name's queue in etcd at a revision.
 type queueAt struct {

@@ -7,6 +7,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // queue adds a to a name's waiters. b.mu is held.
@@ -94,10 +95,7 @@ func (b *Backend) awaitDeletion(waiters []remoteWaiter, changed <-chan struct{})
 					break
 				}
 			}
-			select {
-			case gone <- struct{}{}:
-			default:
-			}
+			wait.Wake(gone)
 		})
 	}
 	select {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -48,10 +49,9 @@ func (b *Backend) write(s *session, c change) (*clientv3.TxnResponse, error) {
 		}
 		key := b.recordOf(s.id)
 		ctx, cancel := context.WithTimeout(b.ctx, tryTimeout)
-		t := b.client.Txn(ctx).If(append(c.conditions[:len(c.conditions):len(c.conditions)],
+		t := b.client.Txn(ctx).If(append(slices.Clip(c.conditions),
 			clientv3.Compare(clientv3.ModRevision(key), "=", seen))...)
-		r, err := t.Then(c.do...).Else(append(c.otherwise[:len(c.otherwise):len(c.otherwise)],
-			clientv3.OpGet(key))...).Commit()
+		r, err := t.Then(c.do...).Else(append(slices.Clip(c.otherwise), clientv3.OpGet(key))...).Commit()
 		cancel()
 		if err == nil {
 			b.lastErr.Store(nil)

@@ -6,6 +6,8 @@ import (
 	"sync"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // A subscription receives one server's release messages for the keys that this process waits for.
@@ -37,10 +39,7 @@ func (n *subscription) follow(name string, readers int) {
 		n.changed = append(n.changed, name)
 	}
 	n.mu.Unlock()
-	select {
-	case n.more <- struct{}{}:
-	default:
-	}
+	wait.Wake(n.more)
 }
 
 // subscribe keeps the subscribed channels up to date until ctx is done. An unresponsive Redis

@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // retryAfter is the delay between attempts to reach an unresponsive server.
@@ -112,9 +114,4 @@ func (b *Backend) wake(name string) {
 	}
 }
 
-func (a *acquire) wakeUp() {
-	select {
-	case a.wake <- struct{}{}:
-	default:
-	}
-}
+func (a *acquire) wakeUp() { wait.Wake(a.wake) }

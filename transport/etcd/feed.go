@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/transport/contain"
 )
 
@@ -195,12 +196,7 @@ func (w *watch) enqueue() {
 	w.reader.signal()
 }
 
-func (r *reader) signal() {
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
-}
+func (r *reader) signal() { wait.Wake(r.wake) }
 
 // take returns a watch that might have something to read, or nil.
 func (f *feed) take(r *reader) *watch {

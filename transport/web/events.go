@@ -2,7 +2,6 @@ package web
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -56,11 +55,7 @@ func (s *Server) followEvents(w http.ResponseWriter, r *http.Request) error {
 // from.
 func describe(events *backend.Events) (messages []byte) {
 	for i := range events.All {
-		text, err := json.Marshal(jsondoc.NewEvent(&events.All[i]))
-		if err != nil {
-			panic("web: " + err.Error()) // cannot fail: only strings and numbers
-		}
-		messages = fmt.Appendf(messages, "data: %s\n\n", text)
+		messages = fmt.Appendf(messages, "data: %s\n\n", encode(jsondoc.NewEvent(&events.All[i])))
 	}
 	return fmt.Appendf(messages, "id: %d\n\n", events.Index)
 }

@@ -2,7 +2,6 @@ package web
 
 import (
 	"bufio"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -68,11 +67,7 @@ func writePage(out *bufio.Writer, view *backend.View) {
 		if i > 0 {
 			_ = out.WriteByte(',')
 		}
-		lock, err := json.Marshal(jsondoc.NewLock(view.Locks[i]))
-		if err != nil {
-			panic("web: " + err.Error()) // cannot fail: only strings and numbers
-		}
-		if _, err := out.Write(lock); err != nil {
+		if _, err := out.Write(encode(jsondoc.NewLock(view.Locks[i]))); err != nil {
 			return
 		}
 	}

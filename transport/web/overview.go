@@ -115,10 +115,11 @@ func (s *Server) streamOverview(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-func encode(page *overview.Page) []byte {
-	text, err := json.Marshal(page)
+// encode marshals a document that has only strings and numbers, which cannot fail.
+func encode(document any) []byte {
+	text, err := json.Marshal(document)
 	if err != nil {
-		panic("web: " + err.Error()) // cannot fail: only strings and numbers
+		panic("web: " + err.Error())
 	}
 	return text
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 	"time"
+
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // A greedy client keeps greedyConnections connections open and sends greedyCommands commands on
@@ -41,6 +43,6 @@ func greedy(ctx context.Context, c *client) error {
 			c.sent.Add(greedyCommands)
 		}
 	}
-	sleep(ctx, 5*time.Second)
+	wait.For(ctx, nil, 5*time.Second)
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 	"time"
+
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // A manner is a connection's behavior, independent of its payload.
@@ -66,7 +68,7 @@ func (c *client) stream(ctx context.Context, login []byte, request func() []byte
 				break
 			}
 		}
-		sleep(ctx, how.pause)
+		wait.For(ctx, nil, how.pause)
 	}
 	if c.IntN(2) == 0 {
 		_ = conn.(*net.TCPConn).SetLinger(0) // a reset

@@ -24,6 +24,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // A protocol sends requests until its context ends or the connection closes.
@@ -103,7 +105,7 @@ func run(endpoints, file, prefix string, lasts time.Duration, each int, only str
 			work.Go(func() {
 				for ctx.Err() == nil {
 					if err := p.run(ctx, c); err != nil {
-						sleep(ctx, 100*time.Millisecond) // refused, or the node is restarting
+						wait.For(ctx, nil, 100*time.Millisecond) // refused, or the node is restarting
 					}
 				}
 			})
@@ -115,11 +117,4 @@ func run(endpoints, file, prefix string, lasts time.Duration, each int, only str
 		report[name] = map[string]int64{"requests": count[0].Load(), "bytes_received": count[1].Load()}
 	}
 	return json.NewEncoder(os.Stdout).Encode(report)
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -128,10 +129,7 @@ func (t *Table) Deliver(o *fsm.Outcome) {
 		if o.Kind == fsm.OutcomeEnded || len(r.events) < eventsKept {
 			r.events = append(r.events, *o)
 		}
-		select {
-		case r.more <- struct{}{}:
-		default:
-		}
+		wait.Wake(r.more)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // A mark is what is known about a name that needs reconciling.
@@ -48,12 +49,7 @@ func (w *worklist) add(name string, m mark) {
 	w.signal()
 }
 
-func (w *worklist) signal() {
-	select {
-	case w.wake <- struct{}{}:
-	default:
-	}
-}
+func (w *worklist) signal() { wait.Wake(w.wake) }
 
 // addLater marks a name after a delay.
 func (w *worklist) addLater(name string, m mark, after time.Duration) {

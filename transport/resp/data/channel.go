@@ -2,6 +2,7 @@ package data
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -17,12 +18,7 @@ var nodeChannels = []string{
 
 // IsNodeChannel reports whether only nodes publish on a channel.
 func IsNodeChannel(channel string) bool {
-	for _, prefix := range nodeChannels {
-		if strings.HasPrefix(channel, prefix) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(nodeChannels, func(prefix string) bool { return strings.HasPrefix(channel, prefix) })
 }
 
 func publish(tx *Tx, a []string) any {

@@ -2,6 +2,7 @@ package overview
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -177,11 +178,7 @@ func (b *Board) needsRead() bool {
 func (b *Board) watching() []*Viewer {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	all := make([]*Viewer, 0, len(b.viewers))
-	for v := range b.viewers {
-		all = append(all, v)
-	}
-	return all
+	return slices.Collect(maps.Keys(b.viewers))
 }
 
 // chosenBy returns the locks that viewers have chosen and are allowed to read.

@@ -57,11 +57,7 @@ func (f *formation) observe(now time.Duration, r peers.Report) {
 		f.seen[key] = observation{Report: r, at: now}
 	}
 	f.addHints(now, r.KnownPeers)
-	for key, s := range f.seen {
-		if now-s.at > stuckAfter {
-			delete(f.seen, key)
-		}
-	}
+	maps.DeleteFunc(f.seen, func(_ observationKey, s observation) bool { return now-s.at > stuckAfter })
 }
 
 // recordIDConflict records whether a node reports this node's ID as in use. That holds until
@@ -77,11 +73,7 @@ func (f *formation) recordIDConflict(from peers.Report, taken bool) {
 
 // addHints records addresses reported by other nodes, and forgets those not reported recently.
 func (f *formation) addHints(now time.Duration, addresses []string) {
-	for address, at := range f.hints {
-		if now-at > stuckAfter {
-			delete(f.hints, address)
-		}
-	}
+	maps.DeleteFunc(f.hints, func(_ string, at time.Duration) bool { return now-at > stuckAfter })
 	for _, address := range addresses {
 		if _, ok := f.hints[address]; ok || len(f.hints) < hintsMax {
 			f.hints[address] = now

@@ -41,7 +41,7 @@ The exit code is 0 with or without advice, and 69 if no node responds.`,
 				if err != nil {
 					return cli.WithExitCode(err)
 				}
-				return printJSON(command.OutOrStdout(), evidence)
+				return cli.PrintJSON(command.OutOrStdout(), evidence)
 			}
 			all, err := fetchFrom(command.Context(), web)()
 			if err != nil {

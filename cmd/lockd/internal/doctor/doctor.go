@@ -4,7 +4,6 @@ package doctor
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
@@ -97,7 +96,7 @@ func filter(all []findings.Finding, advice bool) []findings.Finding {
 
 func (r *report) print(out io.Writer, asJSON bool) (err error) {
 	if asJSON {
-		err = printJSON(out, r)
+		err = cli.PrintJSON(out, r)
 	} else {
 		err = printList(out, r.Findings, fmt.Sprintf("All is well. Nodes: %d. Leader: %s.", r.Nodes, r.leader))
 	}
@@ -117,10 +116,4 @@ func printList(out io.Writer, all []findings.Finding, ifEmpty string) error {
 	}
 	_, err := io.WriteString(out, text.String())
 	return err
-}
-
-func printJSON(out io.Writer, v any) error {
-	e := json.NewEncoder(out)
-	e.SetIndent("", "  ")
-	return e.Encode(v)
 }

@@ -129,7 +129,7 @@ it joins the queue instead.` + asHelp,
 					}
 					return notMine(&lock, hint)
 				case f.asJSON:
-					return printJSON(command.OutOrStdout(), jsondoc.NewLock(lock))
+					return cli.PrintJSON(command.OutOrStdout(), jsondoc.NewLock(lock))
 				}
 				return printHeld(command.OutOrStdout(), &lock)
 			})
@@ -193,7 +193,7 @@ In both cases nothing changes.` + asHelp,
 				case !freed:
 					return notMine(&lock, instead(&lock))
 				case f.asJSON:
-					return printJSON(command.OutOrStdout(), jsondoc.NewLock(lock))
+					return cli.PrintJSON(command.OutOrStdout(), jsondoc.NewLock(lock))
 				}
 				_, err = fmt.Fprintf(command.OutOrStdout(), "freed %s, which was held by %s\n",
 					cli.Printable(lock.Name), cli.Holding(&lock.Holders[0], time.Now()))

@@ -114,7 +114,7 @@ A free lock is not an error: the exit code is 0, and its JSON kind is "".` + rea
 					lock = view.Locks[0]
 				}
 				if l.asJSON {
-					return printJSON(command.OutOrStdout(), jsondoc.NewLock(lock))
+					return cli.PrintJSON(command.OutOrStdout(), jsondoc.NewLock(lock))
 				}
 				if why {
 					return showWhy(command.OutOrStdout(), &lock)

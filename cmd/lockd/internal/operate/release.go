@@ -49,7 +49,7 @@ Exits with 1 if the lock is not held. The release is recorded in the audit log.`
 			return f.operate(command.Context(), func(ctx context.Context, cluster admin.Operator) error {
 				ended, err := cluster.ForceRelease(ctx, name, fsm.SessionID(session), fsm.Token(token))
 				if err == nil && asJSON {
-					err = printJSON(command.OutOrStdout(), ended)
+					err = cli.PrintJSON(command.OutOrStdout(), ended)
 				}
 				switch {
 				case err != nil:

@@ -73,7 +73,7 @@ count against their identity too. Those clients wait in their node's session
 					return cli.WithExitCode(err)
 				}
 				if f.asJSON {
-					return printJSON(command.OutOrStdout(), all)
+					return cli.PrintJSON(command.OutOrStdout(), all)
 				}
 				return printSessions(command.OutOrStdout(), all)
 			})
@@ -166,7 +166,7 @@ func (f *sessionFlags) preview(out io.Writer, all web.Clients) error {
 	found := len(all.Sessions)+len(all.HoldNames)+len(all.Identities) > 0
 	var err error
 	if f.asJSON {
-		err = printJSON(out, all)
+		err = cli.PrintJSON(out, all)
 	} else if found {
 		err = printSessions(out, all)
 	}
@@ -179,7 +179,7 @@ func (f *sessionFlags) preview(out io.Writer, all web.Clients) error {
 // report prints how many things were ended, and returns an error if none were.
 func (f *sessionFlags) report(out io.Writer, ended int) (err error) {
 	if f.asJSON {
-		err = printJSON(out, web.Ended{Ended: ended})
+		err = cli.PrintJSON(out, web.Ended{Ended: ended})
 	} else if ended > 0 {
 		fmt.Fprintf(out, "ended %d: sessions, and sessionless locks, keys and leases\n", ended)
 	}

@@ -191,7 +191,7 @@ names grouped by their first path segment. This needs no cluster.`,
 			}
 			c := contentsOf(origin, state)
 			if asJSON {
-				return printJSON(command.OutOrStdout(), c)
+				return cli.PrintJSON(command.OutOrStdout(), c)
 			}
 			return c.print(command.OutOrStdout())
 		},

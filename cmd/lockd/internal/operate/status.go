@@ -23,7 +23,7 @@ responding endpoint sees it.` + readHelp,
 		RunE: func(command *cobra.Command, _ []string) error {
 			return l.status(command.Context(), func(s admin.Status) error {
 				if l.asJSON {
-					return printJSON(command.OutOrStdout(), s)
+					return cli.PrintJSON(command.OutOrStdout(), s)
 				}
 				return printStatus(command.OutOrStdout(), s)
 			})

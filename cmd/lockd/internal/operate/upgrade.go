@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockd-io/lockd/internal/cli"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -51,7 +52,7 @@ func upgradeCommand(command *cobra.Command, readOnly bool) *cobra.Command {
 				return err
 			}
 			if asJSON {
-				return printJSON(command.OutOrStdout(), u)
+				return cli.PrintJSON(command.OutOrStdout(), u)
 			}
 			return printUpgrade(command.OutOrStdout(), u)
 		})

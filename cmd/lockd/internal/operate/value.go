@@ -100,7 +100,7 @@ func printValue(ctx context.Context, client *lockapi.Client, name string, asJSON
 	case err != nil:
 		return err
 	case asJSON:
-		return printJSON(out,
+		return cli.PrintJSON(out,
 			jsondoc.NewStored(fsm.Stored{Value: v.Value, Token: fsm.Token(v.Token), Age: fsm.Duration(v.Age)}))
 	case cli.IsTerminal(out) && v.Value != "":
 		_, err = fmt.Fprintln(out, cli.PrintableLines(v.Value))
