@@ -7,8 +7,8 @@ import (
 	"io"
 )
 
-// A LocalLease is an interval during which a client considered its lease on an exclusive lock valid:
-// from its first to its last successful check of the grant, on the history's clock.
+// A LocalLease is an interval during which a client considered its lease on an exclusive lock
+// valid: from its first to its last successful check of the grant, on the history's clock.
 type LocalLease struct {
 	Client int    `json:"client"`
 	Token  uint64 `json:"token"`

@@ -70,7 +70,9 @@ func installedSnapshot(t *testing.T) trial {
 		require.Eventually(t, "progress", func() bool { return progress() >= runs/2 })
 		before := away.logged("snapshot restored")
 		away.boot()
-		require.Eventually(t, away.id+" installs a snapshot", func() bool { return away.logged("snapshot restored") > before })
+		require.Eventually(t, away.id+" installs a snapshot", func() bool {
+			return away.logged("snapshot restored") > before
+		})
 		t.Logf("%s came back through a snapshot at %d", away.id, progress())
 		leader := c.leader()
 		leader.kill()

@@ -155,7 +155,9 @@ func TestBootstrapNodeAloneGrantsNothing(t *testing.T) {
 	c := prepareCluster(t)
 	c.bootAll()
 	founder, others := c.nodes[0], c.nodes[1:]
-	require.Eventually(t, "n1 bootstraps the cluster", func() bool { return founder.logged("bootstrapping a cluster") > 0 })
+	require.Eventually(t, "n1 bootstraps the cluster", func() bool {
+		return founder.logged("bootstrapping a cluster") > 0
+	})
 	for _, n := range others {
 		n.signal(syscall.SIGKILL)
 	}

@@ -53,13 +53,16 @@ func TestFullDisks(t *testing.T) {
 
 	first := c.leader()
 	makeRoomOnFirst := eatDisk(t, disks[first])
-	require.Eventually(t, "the node with the full disk gives up the leadership", func() bool { return c.leader() != first })
+	require.Eventually(t, "the node with the full disk gives up the leadership",
+		func() bool { return c.leader() != first })
 	require.Eventually(t, "it cannot store more", func() bool { return strings.Contains(says(first), "stores nothing") })
 	w.grants(50)
 
 	second := c.leader()
 	makeRoomOnSecond := eatDisk(t, disks[second])
-	require.Eventually(t, "the second cannot store more", func() bool { return strings.Contains(says(second), "stores nothing") })
+	require.Eventually(t, "the second cannot store more", func() bool {
+		return strings.Contains(says(second), "stores nothing")
+	})
 	before := w.count.Load()
 	time.Sleep(3 * time.Second) // let in-flight requests finish
 	during := w.count.Load()

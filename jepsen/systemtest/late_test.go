@@ -113,7 +113,9 @@ func TestStoppedNodeExecutesNothingLate(t *testing.T) {
 			}
 			// The node serves new requests.
 			again := connectRedis(t, slow.listen)
-			require.Eventually(t, "the node executes what comes now", func() bool { return again("set new v nx px 600000") == "+OK" })
+			require.Eventually(t, "the node executes what comes now", func() bool {
+				return again("set new v nx px 600000") == "+OK"
+			})
 		})
 	}
 }

@@ -91,7 +91,8 @@ func queueOfTen(t *testing.T, l queueTest) {
 	leader := c.leader()
 	leader.kill()
 	c.leader()
-	require.Eventually(t, "the interrupted one has left the queue", func() bool { return len(c.show("queue").Waiters) <= 8 })
+	require.Eventually(t, "the interrupted one has left the queue",
+		func() bool { return len(c.show("queue").Waiters) <= 8 })
 
 	writeFile(t, release, "")
 	released := time.Now()

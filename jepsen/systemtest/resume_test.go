@@ -132,7 +132,9 @@ func TestResume(t *testing.T) {
 	}
 	release()
 	holder.requireExit(t, 0)
-	require.Eventually(t, "it is granted what it waited for", func() bool { return len(linesOf(second, "granted queued")) == 1 })
+	require.Eventually(t, "it is granted what it waited for", func() bool {
+		return len(linesOf(second, "granted queued")) == 1
+	})
 	if fileExists(behind) || !next.running() {
 		t.Error("the waiter behind it was granted before it")
 	}

@@ -80,7 +80,8 @@ func TestRollingUpgrade(t *testing.T) {
 		for _, n := range c.nodes {
 			before := runs()
 			n.change(program)
-			require.Eventually(t, fmt.Sprintf("work continues with %s as %s", n.id, program), func() bool { return runs() > before+4 })
+			require.Eventually(t, fmt.Sprintf("work continues with %s as %s", n.id, program),
+				func() bool { return runs() > before+4 })
 		}
 	}
 	if out, err := useNextLevel(); !strings.Contains(fmt.Sprint(err, out), "lockd upgrade finalize") {

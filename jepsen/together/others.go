@@ -39,7 +39,7 @@ func (w *world) operate(ctx context.Context, rng *rand.Rand) {
 	if !w.match.MatchString("operator") {
 		return
 	}
-	for wait.For(ctx, nil, 4*time.Second); ctx.Err() == nil; wait.For(ctx, nil, time.Duration(rng.Int64N(int64(10*time.Second)))) {
+	for pause := 4 * time.Second; wait.For(ctx, nil, pause); pause = time.Duration(rng.Int64N(int64(10 * time.Second))) {
 		a := history.Event{
 			What: "an operator force-releases it", Name: w.names[rng.IntN(len(w.names))], Kind: history.Forced,
 			From: history.HostClock(),

@@ -48,7 +48,9 @@ func CrossProtocol(s *history.Trace, timeout time.Duration) (found []Finding) {
 // staleReleases returns the unconditional releases of clients whose locks had been force-released.
 // Such a client unknowingly force-releases the next holder's lock.
 func staleReleases(s *history.Trace) (all []history.Event) {
-	unconditional := slices.DeleteFunc(slices.Clone(s.Attempts), func(t history.Attempt) bool { return !t.Unconditional || t.From == 0 })
+	unconditional := slices.DeleteFunc(slices.Clone(s.Attempts), func(t history.Attempt) bool {
+		return !t.Unconditional || t.From == 0
+	})
 	slices.SortFunc(unconditional, func(a, b history.Attempt) int { return cmp.Compare(a.To, b.To) })
 	for _, t := range unconditional {
 		if excused(&history.Trace{Events: slices.Concat(s.Events, all)}, t) != t {
@@ -192,8 +194,8 @@ func (j *lockChecker) add(a, b *history.Attempt, what string) {
 // contextMax limits how far back the context of a finding reaches.
 const contextMax = int64(15 * time.Second)
 
-// timeline returns a timeline of the two attempts and of the events on the cluster and the lock between
-// from and to.
+// timeline returns a timeline of the two attempts and of the events on the cluster and the lock
+// between from and to.
 func (j *lockChecker) timeline(from, to int64, a, b *history.Attempt) (text string) {
 	type line struct {
 		at   int64
@@ -212,7 +214,8 @@ func (j *lockChecker) timeline(from, to int64, a, b *history.Attempt) (text stri
 		}
 	}
 	for _, event := range j.trace.Events {
-		if event.Kind != history.Healthy && (event.Name == "" || event.Name == j.name) && event.To > max(from, to-contextMax) &&
+		if event.Kind != history.Healthy && (event.Name == "" || event.Name == j.name) &&
+			event.To > max(from, to-contextMax) &&
 			event.From <= to {
 			lines = append(lines, line{event.From, fmt.Sprintf("%s, until %.3f s", event.What, seconds(event.To))})
 		}

@@ -166,7 +166,8 @@ func TestNestedNames(t *testing.T) {
 // A holder learns immediately that its lease was revoked. So does a waiter, which queues again.
 func TestLeaseIsRevoked(t *testing.T) {
 	s, ctx := startServers(t, 1), storetest.Context(t)
-	u, other := storetest.User(t, s.url(), lockapi.Options{TTL: time.Hour}), storetest.User(t, s.url(), lockapi.Options{TTL: time.Hour})
+	u, other := storetest.User(t, s.url(), lockapi.Options{TTL: time.Hour}),
+		storetest.User(t, s.url(), lockapi.Options{TTL: time.Hour})
 	theirs, err := other.Mutex("x").Acquire(ctx)
 	require.NoError(t, err)
 	held, err := u.Mutex("y").Acquire(ctx)

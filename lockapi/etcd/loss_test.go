@@ -51,7 +51,8 @@ func TestLeaseExpiry(t *testing.T) {
 // lease.
 func TestServersPaused(t *testing.T) {
 	s, ctx := startServers(t, 3), storetest.Context(t)
-	u, other := storetest.User(t, s.url(), lockapi.Options{TTL: 3 * time.Second}), storetest.User(t, s.url(), lockapi.Options{})
+	u, other := storetest.User(t, s.url(), lockapi.Options{TTL: 3 * time.Second}),
+		storetest.User(t, s.url(), lockapi.Options{})
 	g, err := u.Mutex("x").Acquire(ctx)
 	require.NoError(t, err)
 	waiting := storetest.Queue(t, other.Mutex("x"))

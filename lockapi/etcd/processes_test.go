@@ -60,7 +60,8 @@ func TestReadersOfProcesses(t *testing.T) {
 	two, err := users[1].All(lockapi.Shared("x")).Acquire(ctx)
 	require.NoError(t, err)
 	writer := storetest.Queue(t, users[2].Mutex("x"))
-	late, later := storetest.Queue(t, users[3].All(lockapi.Shared("x"))), storetest.Queue(t, users[0].All(lockapi.Shared("x")))
+	late, later := storetest.Queue(t, users[3].All(lockapi.Shared("x"))),
+		storetest.Queue(t, users[0].All(lockapi.Shared("x")))
 	_, err = users[3].All(lockapi.Shared("x")).TryAcquire(ctx)
 	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "a reader passes a writer who waits")
 	for _, g := range []*lockapi.Grant{one, two} {
@@ -112,7 +113,8 @@ func TestPermitsOfProcesses(t *testing.T) {
 // If another process holds one name, none of the others is set, even briefly after the response.
 func TestAllOrNothing(t *testing.T) {
 	s := startServers(t, 1)
-	u, other, ctx := storetest.User(t, s.url(), lockapi.Options{}), storetest.User(t, s.url(), lockapi.Options{}), storetest.Context(t)
+	u, other := storetest.User(t, s.url(), lockapi.Options{}), storetest.User(t, s.url(), lockapi.Options{})
+	ctx := storetest.Context(t)
 	_, err := other.Mutex("b").Acquire(ctx)
 	require.NoError(t, err)
 	_, err = u.All(lockapi.Exclusive("a"), lockapi.Exclusive("b"), lockapi.Exclusive("c")).TryAcquire(ctx)
@@ -154,7 +156,8 @@ func TestOwnersOfOneSession(t *testing.T) {
 // A canceled or timed-out wait leaves no key.
 func TestWaitLeavesNothing(t *testing.T) {
 	s := startServers(t, 1)
-	u, other, ctx := storetest.User(t, s.url(), lockapi.Options{}), storetest.User(t, s.url(), lockapi.Options{}), storetest.Context(t)
+	u, other := storetest.User(t, s.url(), lockapi.Options{}), storetest.User(t, s.url(), lockapi.Options{})
+	ctx := storetest.Context(t)
 	_, err := other.Mutex("x").Acquire(ctx)
 	require.NoError(t, err)
 	waiting := storetest.Queue(t, u.Mutex("x"))

@@ -39,7 +39,8 @@ func TestACLUser(t *testing.T) {
 	for what, url := range map[string]string{
 		"another prefix": as("locker:p%40ss%2Fword", ""), "a wrong password": as("locker:wrong", "locks:"),
 	} {
-		if _, err := storetest.User(t, url, lockapi.Options{}).Inspect(ctx, "x"); err == nil || errors.Is(err, lockapi.ErrUnavailable) {
+		if _, err := storetest.User(t, url, lockapi.Options{}).Inspect(ctx, "x"); err == nil ||
+			errors.Is(err, lockapi.ErrUnavailable) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}

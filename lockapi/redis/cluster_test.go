@@ -86,7 +86,8 @@ func TestSentinel(t *testing.T) {
 	require.Eventually(t, "the sentinel knows the replica", func() bool {
 		return strings.Contains(sentinel.client.Info(ctx, "sentinel").Val(), "slaves=1")
 	})
-	u := storetest.User(t, "redis://"+sentinel.address+"?mode=sentinel&master_name=locks", lockapi.Options{TTL: 20 * time.Second})
+	u := storetest.User(t, "redis://"+sentinel.address+"?mode=sentinel&master_name=locks",
+		lockapi.Options{TTL: 20 * time.Second})
 	kept, err := u.Mutex("kept").Acquire(ctx)
 	require.NoError(t, err)
 	require.Eventually(t, "the replica has the lock", func() bool { return replica.client.Exists(ctx, "kept").Val() == 1 })

@@ -18,7 +18,8 @@ import (
 func TestMinHoldInRedis(t *testing.T) {
 	const least = time.Hour
 	s, ctx := startServer(t), storetest.Context(t)
-	other, u := storetest.User(t, s.url(), lockapi.Options{}), storetest.User(t, s.url(), lockapi.Options{TTL: 5 * time.Second})
+	other, u := storetest.User(t, s.url(), lockapi.Options{}),
+		storetest.User(t, s.url(), lockapi.Options{TTL: 5 * time.Second})
 	before, err := other.Mutex("x").TryAcquire(ctx)
 	require.NoError(t, err)
 	if _, err := u.Mutex("again").WithOwner("its").TryAcquire(ctx); err != nil {

@@ -20,7 +20,8 @@ func TestProcesses(t *testing.T) {
 // If another process holds one name, none of the others is set, even briefly after the response.
 func TestAllOrNothing(t *testing.T) {
 	s := startServer(t)
-	u, other, ctx := storetest.User(t, s.url(), lockapi.Options{}), storetest.User(t, s.url(), lockapi.Options{}), storetest.Context(t)
+	u, other := storetest.User(t, s.url(), lockapi.Options{}), storetest.User(t, s.url(), lockapi.Options{})
+	ctx := storetest.Context(t)
 	_, err := other.Mutex("b").Acquire(ctx)
 	require.NoError(t, err)
 	_, err = u.All(lockapi.Exclusive("a"), lockapi.Exclusive("b"), lockapi.Exclusive("c")).TryAcquire(ctx)

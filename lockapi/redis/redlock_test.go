@@ -55,7 +55,8 @@ func TestRedlockFailures(t *testing.T) {
 	}
 	renewed(t, 10*time.Second, kept)
 	all[2].stop()
-	if _, err := storetest.Open(t, urlOf(all)).Inspect(ctx, backend.Query{Name: "kept"}); !errors.Is(err, lockapi.ErrUnavailable) ||
+	if _, err := storetest.Open(t, urlOf(all)).Inspect(ctx, backend.Query{Name: "kept"}); !errors.Is(err,
+		lockapi.ErrUnavailable) ||
 		!strings.Contains(err.Error(), all[0].address) || strings.Contains(err.Error(), all[4].address) {
 		t.Errorf("without a majority: %v", err)
 	}

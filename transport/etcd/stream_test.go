@@ -61,7 +61,7 @@ func TestObserve(t *testing.T) {
 		defer close(done)
 		n.campaign(t, 2, "three")
 	}()
-	require.Eventually(t, "such queue", func() bool { return len(n.queue(t, "e")) == 2 })
+	require.Eventually(t, "one key and one lease remain", func() bool { return len(n.queue(t, "e")) == 2 })
 	n.unlock(t, "e/1")
 	<-done
 	l.expect(`{"result":{"header":#5,"kv":{"key":"<e/2>","create_revision":"#3","mod_revision":"#3","version":"1","value":"<three>","lease":"2"}}}`)
@@ -87,5 +87,7 @@ func TestHangingUp(t *testing.T) {
 	require.Eventually(t, "such queue", func() bool { return len(n.queue(t, "a")) == 2 })
 	cancel()
 	<-done
-	require.Eventually(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1"}) && n.leases(t) == 1 })
+	require.Eventually(t, "such queue", func() bool {
+		return slices.Equal(n.queue(t, "a"), []string{"a/1"}) && n.leases(t) == 1
+	})
 }

@@ -88,7 +88,9 @@ func TestLargeUnreadReplies(t *testing.T) {
 			calls = append(calls, stream)
 		}
 	}
-	require.Eventually(t, "call that has begun", func() bool { return node.server.service.Usage.Total(usage.Requests) >= len(calls) })
+	require.Eventually(t, "all calls have begun", func() bool {
+		return node.server.service.Usage.Total(usage.Requests) >= len(calls)
+	})
 	for _, stream := range calls { // never received
 		require.NoError(t, errors.Join(stream.SendMsg(ask), stream.CloseSend()))
 	}

@@ -70,7 +70,8 @@ func (j *journal) isBroken() bool {
 	return len(j.lost) > 0
 }
 
-// example returns the shortest history of a lost update, one line per event, or nil if none was lost.
+// example returns the shortest history of a lost update, one line per event, or nil if none was
+// lost.
 func (j *journal) example() (shortest []string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
