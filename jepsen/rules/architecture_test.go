@@ -13,8 +13,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 const module = "github.com/lockd-io/lockd"

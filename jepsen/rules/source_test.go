@@ -25,12 +25,12 @@ var longFunctions = map[string]string{}
 
 // mutableVariables lists the package variables that are allowed to change.
 var mutableVariables = map[string]string{
-	"clustertest.addresses": "ports that tests of one process have used",
-	"clustertest.parallel":  "tests that run in parallel, which package testing does not report",
-	"backend.schemes":       "the scheme table of Open, as in database/sql",
-	"frozen.building":       "serializes builds among the tests of one process",
-	"story.books":           "files that go:embed includes",
-	"ui.files":              "files that go:embed includes",
+	"porttest.tried":       "ports that tests of one process have used",
+	"clustertest.parallel": "tests that run in parallel, which package testing does not report",
+	"backend.schemes":      "the scheme table of Open, as in database/sql",
+	"frozen.building":      "serializes builds among the tests of one process",
+	"story.books":          "files that go:embed includes",
+	"ui.files":             "files that go:embed includes",
 }
 
 // TestSize keeps a file to one idea and a function to one screen.
