@@ -129,7 +129,7 @@ func TestNodeAtStaleLevelDoesNotReject(t *testing.T) {
 	if err != nil || level != fsm.LevelFirst {
 		t.Fatalf("%v; the follower is at level %d", err, level)
 	}
-	if got := submitted.respond(); got.err != nil || got.result.Status != fsm.StatusOK {
+	if got := submitted.response(); got.err != nil || got.result.Status != fsm.StatusOK {
 		t.Errorf("Submit: %+v", got)
 	}
 	if r := <-done; r.Status != fsm.StatusOK {
