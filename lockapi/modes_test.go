@@ -264,6 +264,7 @@ func TestBadRequests(t *testing.T) {
 			"the name is empty":                       c.Mutex("").Acquire,
 			"the name has 513 bytes":                  c.RWMutex(strings.Repeat("n", 513)).RAcquire,
 			`the name "a\xff" is not UTF-8`:           c.Mutex("a\xff").TryAcquire,
+			`nn\x00" has a NUL byte`:                  c.Mutex(strings.Repeat("n", 511) + "\x00").Acquire,
 			`the name "a\x00" has a NUL byte`:         c.Mutex("a\x00").Acquire,
 			"0 permits: must be at least 1":           sessiontest.PermitsOf(c.Semaphore("s", 3), 0),
 			"-1 permits: must be at least 1":          sessiontest.PermitsOf(c.Semaphore("s", 3), -1),

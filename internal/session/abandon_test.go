@@ -192,31 +192,28 @@ func TestGrantThatCrossesItsAbandon(t *testing.T) {
 	})
 }
 
-// The response to an acquire with a MinHold is lost, and then so is its session. A retry would wait
-// for the min hold that the first attempt left behind.
+// An acquire with a MinHold finds its session gone. If that took a TTL, an earlier attempt might
+// have been granted, and a retry would wait for its min hold. Otherwise the client retries
+// immediately, because the session was not new.
 func TestMinHoldOfALostSession(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		c, l := w.Client(lockapi.Options{TTL: 10 * time.Second})
-		w.Release(w.Acquire(c.Mutex("warm")))
-		l.Behave(func(_ context.Context, cmd fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-			if cmd.Op == fsm.OpAcquire {
-				_, _ = pass()
+	for after, want := range map[time.Duration]error{ttl - 1: nil, ttl: lockapi.ErrUnknown} {
+		inWorld(t, func(t *testing.T, w *world) {
+			c, l := w.Client(lockapi.Options{})
+			w.Release(w.Acquire(c.Mutex("warm")))
+			time.Sleep(time.Second)
+			l.Behave(func(_ context.Context, cmd fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+				if cmd.Op == fsm.OpAcquire && cmd.Session == 1 {
+					time.Sleep(after)
+					return fsm.Result{Status: fsm.StatusSessionGone}, nil
+				}
+				return pass()
+			}, nil)
+			_, err := c.Mutex("x").WithMinHold(time.Hour).Acquire(w.Ctx)
+			if !errors.Is(err, want) || errors.Is(err, lockapi.ErrNotAcquired) || w.Now() != time.Second+after {
+				t.Errorf("gone after %v: %v at %v", after, err, w.Now())
 			}
-			return fsm.Result{}, sessiontest.ErrLine
-		}, func(fsm.Outcome) bool { return false })
-		failed := make(chan error)
-		go func() {
-			_, err := c.Mutex("x").WithMinHold(time.Hour).Acquire(t.Context())
-			failed <- err
-		}()
-		synctest.Wait()
-		l.Cut()
-		time.Sleep(time.Minute)
-		l.Heal()
-		if err := <-failed; !errors.Is(err, lockapi.ErrUnknown) || errors.Is(err, lockapi.ErrNotAcquired) {
-			t.Errorf("error %v", err)
-		}
-	})
+		})
+	}
 }
 
 // A client closes while a grant is in flight. The application never held the lock, so no MinHold
@@ -246,7 +243,7 @@ func TestMinHoldOfAnUnansweredAcquire(t *testing.T) {
 			t.Errorf("error %v", err)
 		}
 		next, _ := w.Client(lockapi.Options{})
-		w.Release(w.Acquire(next.Mutex("x")))
+		w.Release(w.Take(next.Mutex("x").TryAcquire))
 	})
 }
 

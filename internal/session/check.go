@@ -45,6 +45,7 @@ func (c *Client) checkMinHold(q *Request) error {
 		return nil
 	}
 	switch {
+	//mutant:equivalent <= MinHold is not 0 here
 	case q.MinHold < 0 || fsm.Duration(q.MinHold) > fsm.MaxHoldMax || q.MaxHold != 0 && q.MinHold > q.MaxHold:
 		return fmt.Errorf("%w (%s)", backend.ErrInvalid, fsm.LimitMinHold)
 	case !c.capabilities.MinHold:

@@ -49,7 +49,7 @@ func (o *Config) Validate() error {
 		all = append(all, fmt.Errorf("%w (%s): TTL is %v", backend.ErrInvalid, fsm.LimitTTL, o.TTL))
 	}
 	ttl := cmp.Or(o.TTL, backend.DefaultTTL)
-	if most := warnBeforeMax(ttl); o.WarnBefore < 0 || o.WarnBefore > 0 && o.WarnBefore > most {
+	if most := warnBeforeMax(ttl); o.WarnBefore < 0 || o.WarnBefore > max(most, 0) {
 		all = append(all, fmt.Errorf("%w: WarnBefore is %v; with a TTL of %v it must be 0 to %v",
 			backend.ErrInvalid, o.WarnBefore, ttl, most))
 	}

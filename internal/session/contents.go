@@ -24,7 +24,7 @@ func (s *Session) readContents(left *fsm.SessionView) error {
 			if page == nil {
 				return fmt.Errorf("%w: the backend cannot list what a session holds", backend.ErrUnsupported)
 			}
-			if v.More && len(page.Grants)+len(page.Waits) == 0 {
+			if v.More && len(page.Grants) == 0 && len(page.Waits) == 0 {
 				return fmt.Errorf("%w: the backend returned an empty page", backend.ErrUnsupported)
 			}
 			grants, waits := append(left.Grants, page.Grants...), append(left.Waits, page.Waits...)

@@ -13,7 +13,7 @@ import (
 // nothing else would. An expired grant never becomes valid again. mu must be held.
 func (s *Session) expire(now time.Duration) {
 	//fault:local-lease-never-expires false
-	if s.held > 0 && now >= s.lease.sessionUntil() {
+	if s.held > 0 && now >= s.lease.sessionUntil() { //mutant:equivalent >= no grant is confirmed if none is held
 		cause := fmt.Errorf("%w: the session was not renewed in time", backend.ErrLost)
 		s.warnLost(cause)
 		for _, g := range s.grants {
@@ -54,7 +54,9 @@ func (s *Session) nextExpiry() (at time.Duration, ok bool) {
 // grantHeap orders grants by the end of their MaxHold.
 type grantHeap []*Grant
 
-func (h grantHeap) Len() int           { return len(h) }
+func (h grantHeap) Len() int { return len(h) }
+
+//mutant:equivalent <= equal deadlines expire together
 func (h grantHeap) Less(i, k int) bool { return h[i].until < h[k].until }
 func (h grantHeap) Swap(i, k int) {
 	h[i], h[k] = h[k], h[i]

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -218,6 +219,12 @@ func TestForbiddenResume(t *testing.T) {
 		forbid(l)
 		if _, err := c.Resume(w.Ctx); !errors.Is(err, lockapi.ErrForbidden) {
 			t.Errorf("%v", err)
+		}
+		l.Behave(func(context.Context, fsm.Command, sessiontest.Pass) (fsm.Result, error) {
+			return fsm.Result{Status: fsm.StatusBadSecret}, nil
+		}, nil)
+		if _, err := c.Resume(w.Timeout(time.Second)); !strings.Contains(fmt.Sprint(err), "belongs to another cluster") {
+			t.Errorf("with the wrong secret: %v", err)
 		}
 		l.Heal()
 		if found := w.resume(c); len(found.Grants) != 1 {

@@ -49,7 +49,7 @@ func newGrant(s *Session, c *fsm.Command, r fsm.Result) *Grant {
 	}
 	g := s.allocGrant(r.Grant, specs[0], r.Token, r.Since, r.Until)
 	g.owner, g.count = c.Owner, r.Count
-	if len(specs) > 1 {
+	if len(specs) > 1 { //mutant:equivalent >= rest would be empty instead of nil
 		tokens := r.Rest.All()
 		g.rest = make([]fsm.HeldView, len(specs)-1)
 		for i := range g.rest {

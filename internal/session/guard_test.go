@@ -186,7 +186,7 @@ func TestTryGuarded(t *testing.T) {
 		w.Release(w.Take(c.Mutex("x").TryAcquire))
 		m.off.Store(true)
 		if _, err := c.Mutex("x").TryAcquire(w.Ctx); !errors.Is(err, lockapi.ErrUnavailable) ||
-			errors.Is(err, lockapi.ErrNotAcquired) {
+			errors.Is(err, lockapi.ErrNotAcquired) || errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("no mirror: %v", err)
 		}
 		_, err := c.Mutex("x").Acquire(w.Timeout(10 * time.Second))

@@ -58,6 +58,7 @@ func discount(i fsm.Instant) time.Duration { return time.Duration(i - i/driftSha
 
 // credit records an acknowledged command that was first sent at sent and applied at at.
 func (b *localLease) credit(sent time.Duration, at fsm.Instant) {
+	//mutant:equivalent >= it would store the same offset
 	if offset := sent - discount(at); !b.known || offset > b.offset {
 		b.known, b.offset = true, offset
 	}
@@ -78,6 +79,7 @@ func (b *localLease) credit(sent time.Duration, at fsm.Instant) {
 func (b *localLease) guardedUntil(since, until fsm.Instant) (local time.Duration, known bool) {
 	margin := marginOf(time.Duration(until - since))
 	for _, p := range b.past {
+		//mutant:equivalent >= it would store the same end
 		if end := p.offset + discount(until) - margin; p.at < since && (!known || end > local) {
 			local, known = end, true
 		}

@@ -2,6 +2,8 @@ package session
 
 import (
 	"maps"
+	"os"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -230,7 +232,8 @@ func TestLabelIsTruncated(t *testing.T) {
 	if got := LabelFor(string(long)); !fsm.ValidText(got, fsm.LabelSizeMax) || len(got) < fsm.LabelSizeMax-1 {
 		t.Errorf("%d bytes: %q", len(got), got)
 	}
-	if got := (Config{}).withDefaults().Label; got == "" || !fsm.ValidText(got, fsm.LabelSizeMax) {
+	host, _ := os.Hostname()
+	if got := (Config{}).withDefaults().Label; !strings.HasPrefix(got, host) || !fsm.ValidText(got, fsm.LabelSizeMax) {
 		t.Errorf("default label %q", got)
 	}
 }

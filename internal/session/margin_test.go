@@ -1,8 +1,10 @@
 package session_test
 
 import (
+	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
@@ -77,6 +79,39 @@ func TestContextOfShortMaxHold(t *testing.T) {
 		w.Acquire(other.Mutex("x"))
 		if held.Err() == nil {
 			t.Error("two clients believe that they hold the lock")
+		}
+	})
+}
+
+// Machine time stopped during a wait, so the grant's max hold seems to have expired when it
+// arrives. The client renews immediately to find out, and keeps the grant.
+func TestMaxHoldAfterAStall(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		other, _ := w.Client(lockapi.Options{TTL: long})
+		c, _ := w.Client(lockapi.Options{TTL: long})
+		time.Sleep(time.Second)
+		held := w.Acquire(other.Mutex("x"))
+		taken := w.Taking(c.Mutex("x").WithMaxHold(3 * time.Minute).Acquire)
+		w.Stall(2 * time.Minute)
+		w.Release(held)
+		if synctest.Wait(); len(taken) == 0 {
+			t.Error("not granted yet")
+		}
+		w.Release(<-taken)
+	})
+}
+
+// An extension waits for the release of another, expired grant, and is never sent. It must not
+// report success.
+func TestExtendThatIsNeverSent(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, l := w.Client(lockapi.Options{})
+		g := w.Acquire(c.Mutex("x").WithMaxHold(time.Minute))
+		short := w.Acquire(c.Mutex("y").WithMaxHold(2 * time.Second))
+		l.Cut()
+		<-short.Context().Done()
+		if err := g.Extend(w.Timeout(time.Second), time.Hour); !errors.Is(err, context.DeadlineExceeded) || !g.Valid() {
+			t.Errorf("%v, valid: %t", err, g.Valid())
 		}
 	})
 }

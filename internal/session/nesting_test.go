@@ -3,9 +3,11 @@ package session_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -37,4 +39,26 @@ func TestDeadlockThroughAnotherService(t *testing.T) {
 	if _, err := here.Mutex("a").Acquire(ctx); !errors.Is(err, lockapi.ErrDeadlock) {
 		t.Errorf("got %v, want ErrDeadlock", err)
 	}
+}
+
+// Only an acquire that waits, and whose owner might hold other locks, pays for deadlock detection.
+func TestDeadlockDetectionIsRequested(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, l := w.Client(lockapi.Options{})
+		waits, other := w.Client(lockapi.Options{WaitInDeadlocks: true})
+		g := w.Acquire(c.Mutex("plain"))
+		w.Acquire(c.Mutex("owner").WithOwner("me"))
+		w.Take(c.Mutex("try").WithOwner("me").TryAcquire)
+		_, _ = c.Mutex("nested").Acquire(g.Context())
+		w.Acquire(waits.Mutex("disabled").WithOwner("me"))
+		var got []string
+		for _, s := range append(l.Sent(fsm.OpAcquire), other.Sent(fsm.OpAcquire)...) {
+			if s.Detect {
+				got = append(got, s.Specs[0].Name)
+			}
+		}
+		if !slices.Equal(got, []string{"owner", "nested"}) {
+			t.Errorf("requested for %q", got)
+		}
+	})
 }

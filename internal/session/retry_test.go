@@ -183,5 +183,6 @@ func TestManyGrantsExpire(t *testing.T) {
 				t.Errorf("round %d: %d releases in session %d", round, n, c.Session())
 			}
 		}
+		w.WantSettled(c, l)
 	})
 }

@@ -3,6 +3,8 @@ package session_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -163,6 +165,9 @@ func TestExpiredGrantIsReleasedFirstAndNeverRevived(t *testing.T) {
 		}
 		if err := g.Extend(t.Context(), time.Hour); !errors.Is(err, lockapi.ErrLost) {
 			t.Errorf("extend of a lapsed grant: %v", err)
+		}
+		if _, err := g.Upgrade(t.Context()); !errors.Is(err, lockapi.ErrLost) || len(l.Sent(fsm.OpAcquire)) != 1 {
+			t.Errorf("upgrade of a lapsed grant: %v", err)
 		}
 		w.WantIdle("x")
 	})
@@ -353,6 +358,9 @@ func TestExtend(t *testing.T) {
 		}
 		if err := g.Extend(t.Context(), sessiontest.MarginOf(ttl)); !errors.Is(err, lockapi.ErrInvalid) {
 			t.Errorf("extend by the margin: %v", err)
+		}
+		if err := g.Extend(t.Context(), 0); !strings.Contains(fmt.Sprint(err), "must be longer than 1s") {
+			t.Errorf("extend by 0: %v", err)
 		}
 		<-g.Context().Done()
 		if err := g.Extend(t.Context(), time.Minute); !errors.Is(err, lockapi.ErrLost) {

@@ -2,12 +2,14 @@ package session_test
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -119,4 +121,25 @@ func TestSessionFileOfAnotherProcess(t *testing.T) {
 			w.wantFile(path, true)
 		})
 	}
+}
+
+// A process that does not know yet that it was fenced closes its client. The file now belongs to
+// the process that has resumed the session.
+func TestFencedClientKeepsTheFile(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		path := sessionFile(t)
+		old, l := w.Client(filed(path))
+		w.Acquire(old.Mutex("x"))
+		data, _ := os.ReadFile(path)
+		if err := os.WriteFile(path, fmt.Appendf(nil, "%-4096s", data), 0o600); err != nil { // the maximum size
+			t.Fatal(err)
+		}
+		l.Behave(nil, func(fsm.Outcome) bool { return false })
+		c, _ := w.Client(filed(path))
+		w.resume(c)
+		if err := old.Close(w.Ctx); err != nil {
+			t.Error(err)
+		}
+		w.wantFile(path, true)
+	})
 }

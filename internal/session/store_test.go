@@ -3,6 +3,8 @@ package session_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -116,6 +118,53 @@ func TestAgentStoresAtMostOnce(t *testing.T) {
 		}
 		if r, err := b.Store(w.Ctx, noSession, "x", grant, "late", 1); err != nil || r.Status != fsm.StatusLate {
 			t.Errorf("%+v, %v", r, err)
+		}
+	})
+}
+
+// Store reports why it stored nothing, through a grant or through a context nested in it.
+func TestStoreErrors(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, _ := w.Client(lockapi.Options{})
+		g, reader := w.Acquire(c.Mutex("x")), w.Take(c.RWMutex("r").RAcquire)
+		permit := w.Take(c.All(lockapi.Permits("s", 1, 1)).Acquire)
+		most := strings.Repeat("v", fsm.StoredSizeMax)
+		for i, test := range []struct{ got, want error }{
+			{c.Store(g.Context(), "x", most), nil},
+			{g.Store(w.Ctx, most+"v"), lockapi.ErrInvalid},
+			{reader.Store(w.Ctx, "v"), lockapi.ErrConflict},
+			{c.Store(reader.Context(), "r", "v"), lockapi.ErrConflict},
+			{c.Store(permit.Context(), "s", "v"), lockapi.ErrConflict},
+			{c.Store(reader.Context(), "x", "v"), lockapi.ErrNotHeld},
+			{c.Store(g.Context(), "", "v"), lockapi.ErrInvalid},
+		} {
+			if !errors.Is(test.got, test.want) || test.want == lockapi.ErrConflict &&
+				!strings.Contains(test.got.Error(), "only the exclusive holder") {
+				t.Errorf("%d: %v, want %v", i, test.got, test.want)
+			}
+		}
+		if v, err := c.Load(w.Ctx, "x"); v.Value != most || v.Token != g.Token || err != nil {
+			t.Errorf("%d bytes with token %d, %v", len(v.Value), v.Token, err)
+		}
+		if _, err := c.Load(w.Ctx, ""); !strings.Contains(fmt.Sprint(err), "load the value of: invalid") {
+			t.Error(err)
+		}
+	})
+}
+
+// A value that was stored counts, even if the grant is released before the response arrives.
+func TestStoreRacesWithRelease(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, l := w.Client(lockapi.Options{})
+		g := w.Acquire(c.Mutex("x"))
+		l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+			if c.Op == fsm.OpStore {
+				defer w.Release(g)
+			}
+			return pass()
+		}, nil)
+		if err := g.Store(w.Ctx, "v"); err != nil {
+			t.Error(err)
 		}
 	})
 }

@@ -1,11 +1,14 @@
 package session
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A node serves all Redis, etcd and HTTP clients through one session, which allocates sequence
@@ -35,6 +38,55 @@ func TestIdentitiesTakeTurns(t *testing.T) {
 			if served := slices.IndexFunc(greedy, func(t *wait.Turn[seqWaiter]) bool { return t.Value.seq == 0 }); served < 8 {
 				t.Errorf("flood %d, rank %d: %d of the first identity's", flood, modest, served)
 			}
+		}
+	}
+}
+
+// Urgent commands may use the reserved slots, even while the session closes. Once they have
+// overtaken enough waiting commands, the two kinds alternate.
+func TestUrgentCommandsGoFirst(t *testing.T) {
+	s := testSession(t, silent{})
+	for s.canIssue(Ordinary) {
+		s.take(Ordinary, "")
+	}
+	var ordinary []*wait.Turn[seqWaiter]
+	for range 4 {
+		ordinary = append(ordinary, s.ordinary.Add("", seqWaiter{ready: make(chan struct{})}))
+	}
+	s.closing = true
+	ended, cancel := context.WithCancel(t.Context())
+	cancel() // so that issue does not wait
+	if _, err := s.issue(ended, new(fsm.Command), nil, Ordinary); !errors.Is(err, backend.ErrClosed) {
+		t.Errorf("an ordinary command while closing: %v", err)
+	}
+	urgent := func() (n int) {
+		for c := new(fsm.Command); ; n++ {
+			if _, err := s.issue(ended, c, nil, Urgent); err != nil || n > fsm.WindowSize {
+				return n
+			}
+			s.settleSeq(c.Seq)
+		}
+	}
+	if n := urgent(); n != reservedNumbers {
+		t.Errorf("%d urgent commands went first", n)
+	}
+	for i := range 3 {
+		s.settleSeq(fsm.Seq(i + 1))
+		if n := urgent(); n != 1 || ordinary[i].Value.seq == 0 || ordinary[i+1].Value.seq != 0 {
+			t.Errorf("%d urgent commands after ordinary command %d", n, i)
+		}
+	}
+}
+
+// An identity may use reserved slots only for urgent commands, and they count toward its share.
+func TestShareOfAnIdentity(t *testing.T) {
+	for p, slots := range map[Priority]int{Ordinary: fsm.WindowSize - reservedNumbers, Urgent: fsm.WindowSize} {
+		s := &Session{window: newWindow(1)}
+		for s.canIssueTo("a", p) {
+			s.take(p, "a")
+		}
+		if s.window.inUse != slots*3/4 || !s.canIssueTo("b", p) {
+			t.Errorf("priority %d: %d of %d slots", p, s.window.inUse, slots)
 		}
 	}
 }

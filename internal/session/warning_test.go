@@ -193,8 +193,12 @@ func TestWarningOptions(t *testing.T) {
 			t.Errorf("%v does not say: %s", err, c.want)
 		}
 	}
-	if _, err := lockapi.New(&sessiontest.Limited{},
-		lockapi.Options{OnWarning: none, WarnBefore: 4 * time.Second}); err != nil {
-		t.Error(err)
+	for _, o := range []lockapi.Options{ // the limits are inclusive
+		{OnWarning: none, TTL: 12 * time.Second, WarnBefore: 5400 * time.Millisecond},
+		{TTL: time.Duration(fsm.TTLMin)}, {TTL: time.Duration(fsm.TTLMax)},
+	} {
+		if _, err := lockapi.New(&sessiontest.Limited{}, o); err != nil {
+			t.Error(err)
+		}
 	}
 }

@@ -1,0 +1,68 @@
+package session
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// Events are acknowledged up to the first gap, and duplicates are recognized on both sides of it.
+func TestEventsOutOfOrder(t *testing.T) {
+	s := testSession(t, silent{})
+	for i, step := range []struct {
+		event, seen fsm.EventID
+		fresh, gap  bool
+	}{
+		{1, 1, true, false}, {3, 1, true, true}, {4, 1, true, true}, {3, 1, false, false}, {6, 1, true, true},
+		{2, 4, true, true}, {4, 4, false, false}, {5, 6, true, false},
+	} {
+		if fresh, gap := s.recordEvent(step.event); fresh != step.fresh || gap != step.gap || s.seen != step.seen {
+			t.Errorf("step %d: fresh %t, gap %t, seen %d", i, fresh, gap, s.seen)
+		}
+	}
+}
+
+// A channel that was full, apart from the slot for the session's end, might have dropped events.
+func TestFullEventChannelRequestsARenewal(t *testing.T) {
+	for _, test := range []struct {
+		events, capacity int
+		want             bool
+	}{{1, 1, false}, {6, 8, false}, {7, 8, true}} {
+		s, events := testSession(t, silent{}), make(chan fsm.Outcome, test.capacity)
+		for range test.events {
+			events <- fsm.Outcome{}
+		}
+		close(events)
+		s.cancel(nil)
+		if s.listen(events); s.renewals.wanted != test.want {
+			t.Errorf("%+v", test)
+		}
+	}
+}
+
+// An unknown grant is released, unless the session already had it when it was resumed.
+func TestGrantBeforeResume(t *testing.T) {
+	s := &Session{foundAt: 7, releasers: backgroundReleasesMax}
+	for index, want := range map[fsm.Index]int{7: 0, 8: 1} {
+		s.releases = nil
+		if s.handleGranted(&fsm.Outcome{Result: fsm.Result{Status: fsm.StatusOK, Index: index}}); len(s.releases) != want {
+			t.Errorf("index %d: %d releases", index, len(s.releases))
+		}
+	}
+}
+
+// The cause of a loss says what happened. The grant lacks a token, as from a faulty backend.
+func TestCauseOfALoss(t *testing.T) {
+	s := testSession(t, silent{})
+	for status, want := range map[fsm.Status]string{fsm.StatusMaxHold: "max hold", fsm.StatusForced: "operator"} {
+		c := fsm.Command{Specs: []fsm.LockSpec{backend.Exclusive("a"), backend.Exclusive("b")}}
+		g := newGrant(s, &c, fsm.Result{Grant: 1})
+		s.grants[1] = g
+		s.handleLoss(&fsm.Outcome{Result: fsm.Result{Status: status, Grant: 1}})
+		if !strings.Contains(g.cause.Error(), want) || g.TokenOf("b") != 0 {
+			t.Errorf("%v: %v, token %d", status, g.cause, g.TokenOf("b"))
+		}
+	}
+}

@@ -1,0 +1,143 @@
+package session
+
+import (
+	"container/heap"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// testSession returns a session that is not running, with the default TTL. Its clock starts at one
+// hour.
+func testSession(t *testing.T, b backend.Backend) *Session {
+	t.Helper()
+	start := time.Now().Add(-time.Hour)
+	c, err := NewClient(Clocked{b, func() time.Duration { return time.Since(start) }}, Config{
+		NewGrant: func(string, fsm.Token) *Grant { return new(Grant) },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := newSession(c)
+	t.Cleanup(func() { s.end(backend.ErrClosed); s.tasks.Wait() })
+	return s
+}
+
+// renewing responds to renewals after a delay, and records when each was first sent.
+type renewing struct {
+	silent
+	delay     time.Duration
+	status    fsm.Status
+	lastEvent uint64
+	start     time.Time
+	mu        sync.Mutex // guards sent
+	sent      []time.Duration
+}
+
+func (b *renewing) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+	b.mu.Lock()
+	if int(c.Seq) > len(b.sent) {
+		b.sent = append(b.sent, time.Since(b.start))
+	}
+	b.mu.Unlock()
+	select {
+	case <-time.After(b.delay):
+		return fsm.Result{Status: b.status, Value: b.lastEvent}, nil
+	case <-ctx.Done():
+		return fsm.Result{}, backend.ErrUnknown
+	}
+}
+
+// A requested renewal waits for the one in flight, but not for long. A session that has missed
+// events keeps renewing, at a limited rate.
+func TestRequestedRenewals(t *testing.T) {
+	const ms, hedge = time.Millisecond, backend.DefaultTTL / hedgeShare
+	for _, test := range []struct {
+		delay           time.Duration
+		lastEvent       uint64
+		requested, sent []time.Duration
+	}{
+		{10 * ms, 0, []time.Duration{0, 20 * ms}, []time.Duration{0, 20 * ms}},
+		{50 * ms, 0, []time.Duration{0, 10 * ms, 20 * ms}, []time.Duration{0, 50 * ms}},
+		{time.Hour, 0, []time.Duration{0, hedge - 1, hedge}, []time.Duration{0, hedge}},
+		{10 * ms, 1, []time.Duration{0}, []time.Duration{0, 100 * ms, 200 * ms}},
+		{200 * ms, 1, []time.Duration{0}, []time.Duration{0, 200 * ms}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := &renewing{delay: test.delay, status: fsm.StatusOK, lastEvent: test.lastEvent, start: time.Now()}
+			s := testSession(t, b)
+			s.tasks.Go(s.renewUntilEnd)
+			for _, at := range test.requested {
+				time.Sleep(at - time.Since(b.start))
+				s.wantRenewal()
+				synctest.Wait()
+			}
+			time.Sleep(250 * ms)
+			b.mu.Lock()
+			defer b.mu.Unlock()
+			if !slices.Equal(b.sent, test.sent) {
+				t.Errorf("%+v: sent at %v", test, b.sent)
+			}
+		})
+	}
+}
+
+// A session that never expires checks the clock often only while a grant has a deadline.
+func TestClockChecksWithoutExpiry(t *testing.T) {
+	for _, grants := range [][2]int{{0, 0}, {1, 0}, {0, 1}, {1, 1}} {
+		synctest.Test(t, func(t *testing.T) {
+			s := testSession(t, silent{})
+			s.life = time.Duration(fsm.TTLMax)
+			for i, h := range []heap.Interface{&s.maxHolds, &s.guards} {
+				for range grants[i] {
+					heap.Push(h, &Grant{until: fsm.Instant(9 * fsm.Hour), ends: 9 * time.Hour})
+				}
+			}
+			s.tasks.Go(s.renewUntilEnd)
+			synctest.Wait()
+			if d := s.renewals.nextCheck - s.now(); (d <= s.ttl/hedgeShare) != (grants != [2]int{}) {
+				t.Errorf("%v grants: the next check is in %v", grants, d)
+			}
+		})
+	}
+}
+
+// Renewals are spread around a third of the TTL, on a grid that a process's sessions share.
+func TestRenewAt(t *testing.T) {
+	const ttl = 120 * time.Second
+	var all []time.Duration
+	for range 1000 {
+		all = append(all, renewAt(time.Hour, ttl)-time.Hour)
+	}
+	slices.Sort(all)
+	if all = slices.Compact(all); !slices.Equal(all, []time.Duration{36 * time.Second, 39 * time.Second, 42 * time.Second}) {
+		t.Errorf("renewals after %v", all)
+	}
+}
+
+// An overloaded node can delay any command, but not a renewal for long.
+func TestRetryDelay(t *testing.T) {
+	s, full := testSession(t, silent{}), &backend.OverloadError{RetryAfter: 5 * time.Second}
+	if d := s.retryDelay(&fsm.Command{Op: fsm.OpRenew}, full, 0); d != s.ttl/hedgeShare {
+		t.Errorf("a renewal waits for %v", d)
+	}
+}
+
+// Resume renews a lease that has just ended, and stops if the session is gone.
+func TestRefresh(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &renewing{status: fsm.StatusSessionGone}
+		s := testSession(t, b)
+		s.lease = localLease{offset: s.now()}
+		if err := s.refresh(); !errors.Is(err, backend.ErrSessionGone) || len(b.sent) != 1 || s.renewals.last != 1 {
+			t.Errorf("%v after %d renewals", err, s.renewals.last)
+		}
+	})
+}
