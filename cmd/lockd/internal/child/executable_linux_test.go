@@ -67,15 +67,17 @@ func TestPrivileged(t *testing.T) {
 	if err := errors.Join(os.WriteFile(path, nil, 0o700), unix.Statfs(path, &fs)); err != nil {
 		t.Fatal(err)
 	}
-	if fs.Flags&unix.ST_NOSUID != 0 || strings.Contains(contents(t, "/proc/thread-self/status"), "NoNewPrivs:\t1") {
-		t.Skip("the kernel ignores privileges here")
-	}
+	status := contents(t, "/proc/thread-self/status")
+	honored := fs.Flags&unix.ST_NOSUID == 0 && !strings.Contains(status, "NoNewPrivs:\t1")
 	owner, group, other := cmp.Or(os.Geteuid(), 1000), os.Getegid(), -2 // root gets no warning
 	if err := os.Chown(path, owner, group); err != nil {
-		t.Skip(err) // a user namespace might have no other user
+		t.Fatal(err)
 	}
 	want := func(mode uint32, uid, gid int, how string) {
 		t.Helper()
+		if !honored {
+			how = ""
+		}
 		if err := unix.Chmod(path, mode); err != nil || privileged(path, uid, gid) != how {
 			t.Errorf("mode %o for %d:%d: %q, want %q (%v)", mode, uid, gid, privileged(path, uid, gid), how, err)
 		}

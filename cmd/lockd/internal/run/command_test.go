@@ -128,7 +128,7 @@ func TestCommandsSent(t *testing.T) {
 	}
 }
 
-// A nested run asks the service to detect deadlocks, unless it is told to wait in them.
+// A nested run asks the service to detect deadlocks, except with --on-deadlock wait.
 func TestOnDeadlock(t *testing.T) {
 	for choice, detect := range map[string]bool{"refuse": true, "wait": false} {
 		b := newFakeService(t, fault{})
