@@ -26,7 +26,7 @@ func (s *State) Apply(at Index, term Term, e *Entry) []Outcome {
 	clear(s.searched.by)
 	clear(s.seqIndexes)
 	//fault:time-goes-back true
-	if e.Term == term && e.Now > s.now {
+	if e.Term == term && e.Now > s.now { //mutant:equivalent >= it assigns the same time
 		s.now = e.Now
 	}
 	s.endGracePeriod()
@@ -34,7 +34,6 @@ func (s *State) Apply(at Index, term Term, e *Entry) []Outcome {
 		s.renewSender(&e.Commands[i])
 		s.renewLeases(&e.Commands[i])
 	}
-	s.pos = -1
 	s.sweep()
 	s.continueBacklog()
 	s.runAll(e.Commands)
@@ -56,11 +55,10 @@ func (s *State) runAll(all []Command) {
 		if s.recovery.graceEnd > s.now && !all[i].Op.AllowedInGracePeriod() {
 			continue
 		}
-		s.pos = i
 		s.allow(s.consequences())
 		s.allowSearch(&all[i])
 		before, steps := len(s.out), s.steps
-		s.run(&all[i])
+		s.run(&all[i], i)
 		s.countSearch()
 		s.handOver()
 		s.steps += s.space.Steps()
@@ -77,10 +75,10 @@ func (s *State) Ran() int { return len(s.costs) }
 // Apply.
 func (s *State) Costs() []int { return s.costs }
 
-// run executes one command. Its response precedes its consequences (handoffs, losses).
-func (s *State) run(c *Command) {
+// run executes the command at pos. Its response precedes its consequences (handoffs, losses).
+func (s *State) run(c *Command, pos int) {
 	slot, key := len(s.out), c.Key()
-	s.out = append(s.out, Outcome{Kind: OutcomeResponse, Key: key, Pos: s.pos})
+	s.out = append(s.out, Outcome{Kind: OutcomeResponse, Key: key, Pos: pos})
 	refusal := c.Validate(s.level)
 	switch {
 	case key.Class == ClassSeq && c.Seq.isValid():

@@ -250,6 +250,9 @@ func TestOutcomeHasOneForm(t *testing.T) {
 		"over 64 bits": func(b []byte) []byte {
 			return append(b[:len(b)-1], 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 2)
 		},
+		"a session over 64 bits": func(b []byte) []byte {
+			return slices.Concat(b[:3], bytes.Repeat([]byte{0xff}, 9), []byte{3}, b[4:])
+		},
 		"an order over 32 bits": func(b []byte) []byte { return append(b[:len(b)-1], 0xff, 0xff, 0xff, 0xff, 0x7f) },
 	} {
 		if _, err := DecodeOutcome(change(slices.Clone(good)), &decoded); !errors.Is(err, ErrCorrupt) {
@@ -306,6 +309,7 @@ func TestEntryIsStrict(t *testing.T) {
 		"too many":           build(nil, CommandsMax+1, 9),
 		"negative time":      build(nil, 0, -1),
 		"another magic":      fixChecksum(append([]byte{0}, build(nil, 0, 9)[1:]...)),
+		"half a header":      fixChecksum(build(nil, 0, 9)[:entryHeaderSize]),
 		"an unknown op":      fixChecksum(append(build([]Command{}, 1, 9)[:entryHeaderSize], byte(opEnd), 0, 0, 0, 0)),
 	} {
 		if err := DecodeEntry(b, &e); !errors.Is(err, ErrCorrupt) {

@@ -60,9 +60,9 @@ type nestedWait struct {
 func nestedLess(a, b nestedWait) bool {
 	switch {
 	case a.Session != b.Session:
-		return a.Session < b.Session
+		return a.Session < b.Session //mutant:equivalent <= they differ
 	case a.Grant != b.Grant:
-		return a.Grant < b.Grant
+		return a.Grant < b.Grant //mutant:equivalent <= they differ
 	default:
 		return a.waiter.turn < b.waiter.turn
 	}
@@ -140,7 +140,7 @@ func (s *State) allowSearch(c *Command) {
 
 // countSearch charges the command for its visits.
 func (s *State) countSearch() {
-	if visited := s.searched.limit - s.visitsLeft; visited > 0 {
+	if visited := s.searched.limit - s.visitsLeft; visited > 0 { //mutant:equivalent >= only a shortcut
 		s.searched.all += visited
 		s.searched.by[s.searched.of] += visited
 		s.steps += visited
@@ -200,7 +200,7 @@ func (s *State) nest(w *waiter) {
 
 // waitsWithin visits the waits nested in a grant, until visit returns false.
 func (s *State) waitsWithin(ref GrantRef, visit func(*waiter) bool) {
-	if s.nested.Len() > 0 {
+	if s.nested.Len() > 0 { //mutant:equivalent >= only a shortcut
 		s.nested.AscendGreaterOrEqual(nestedWait{ref, &waiter{}}, func(n nestedWait) bool {
 			return n.GrantRef == ref && visit(n.waiter)
 		})

@@ -109,3 +109,19 @@ func TestNestedWaitsHaveALimit(t *testing.T) {
 	}
 	restored(t, p.s)
 }
+
+// An identity that exhausts an entry's search budget does not use up another identity's share.
+func TestSearchBudgetIsShared(t *testing.T) {
+	s := New()
+	play(t, s, "open a identity=greedy", "open b identity=modest", "s1#1 acquire a owner=a", "s1#2 acquire b owner=b",
+		"s1#3 acquire b owner=a wait=forever", "s2#1 acquire c owner=c", "s2#2 acquire d owner=d",
+		"s2#3 acquire d owner=c wait=forever")
+	var lines []string
+	for i := range 200 {
+		play(t, s, fmt.Sprintf("s1#%d acquire a owner=%[1]d wait=forever", 10+i))
+		lines = append(lines, fmt.Sprintf("s1#%d acquire a owner=b wait=forever detect", 300+i))
+	}
+	r := play(t, s, append(lines[:50], "s2#4 acquire c owner=d wait=forever detect")...)
+	wantPrinted(t, "deadlock true", r.Status, s.Unchecked() > 0)
+	wantPrinted(t, "deadlock", play(t, s, lines[50]).Status) // the next entry has a new budget
+}

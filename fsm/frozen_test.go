@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -38,10 +39,11 @@ func TestStoriesAreFrozen(t *testing.T) {
 }
 
 // digest applies a storybook's entries, and returns their steps and a checksum of all bytes that
-// nodes exchange.
+// nodes exchange. It also checks that an entry changes no earlier View.
 func digest(t *testing.T, book string, budget stepLimits) string {
 	s, term, steps, sum := NewAt(LevelFirst), Term(1), 0, crc32.NewIEEE()
 	s.budget = budget
+	view, viewed := s.View(), snapshot(t, s)
 	datadriven.RunTest(t, book, func(t *testing.T, d *datadriven.TestData) string {
 		if d.Cmd != "entry" {
 			return d.Expected
@@ -49,13 +51,19 @@ func digest(t *testing.T, book string, budget stepLimits) string {
 		var e Entry
 		e, term, _ = parseEntry(t, d, s.Now(), term)
 		sum.Write(encodeEntry(&e))
+		raw := reencode(t, &e)
 		for more := true; more; more = len(e.Commands) > 0 {
 			for _, o := range s.Apply(s.Applied()+1, term, &e) {
 				sum.Write(AppendOutcome(nil, &o))
 			}
 			e.Commands, steps = e.Commands[s.Ran():], steps+s.Steps()
 		}
-		sum.Write(snapshot(t, s)) // includes the hash chain
+		if clear(raw); !bytes.Equal(viewBytes(t, view), viewed) {
+			t.Errorf("%s: an earlier View has changed", d.Pos)
+		}
+		view = s.View()
+		viewed = viewBytes(t, view)
+		sum.Write(viewed) // includes the hash chain
 		return d.Expected
 	})
 	return fmt.Sprintf("%5d steps, %08x", steps, sum.Sum32())

@@ -59,10 +59,10 @@ func (t terms) keep() *terms {
 // grantLess orders by session, ID and name.
 func grantLess(a, b *grant) bool {
 	if a.session != b.session {
-		return a.session < b.session
+		return a.session < b.session //mutant:equivalent <= they differ
 	}
 	if a.id != b.id {
-		return a.id < b.id
+		return a.id < b.id //mutant:equivalent <= they differ
 	}
 	return a.name < b.name
 }
@@ -216,7 +216,7 @@ func (s *State) endGrant(g *grant, why Status) (left uint32) {
 	rows := s.namesOf(g.session, g.id)
 	s.timers.remove(g.timer)
 	s.endKey(g)
-	if s.nested.Len() > 0 {
+	if s.nested.Len() > 0 { //mutant:equivalent >= only a shortcut
 		defer s.endConversions(g.name, g.ref(), Nonce{}) // g might be reused by then
 	}
 	if ss := s.session(g.session); ss != nil {

@@ -59,7 +59,7 @@ func (s *State) grantReentries(m wakeup) {
 // guard of a guarded name, or nil if w re-enters it.
 func (s *State) grantWaiter(w *waiter, checked string, key *guard) {
 	specs, which := s.choose(&w.request, w.specs)
-	if s.placeholders.Len() > 0 {
+	if s.placeholders.Len() > 0 { //mutant:equivalent >= only a shortcut
 		s.keepPlaceholders(w, specs)
 	}
 	s.withdraw(w, StatusOK)
@@ -115,7 +115,7 @@ func ownerQueueLess(a, b *queueEntry) bool {
 	case v.holder != w.holder:
 		return v.holder.less(&w.holder)
 	case a.spec.Name != b.spec.Name:
-		return a.spec.Name < b.spec.Name
+		return a.spec.Name < b.spec.Name //mutant:equivalent <= they differ
 	default:
 		return v.turn < w.turn
 	}

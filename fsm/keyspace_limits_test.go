@@ -164,3 +164,12 @@ func TestLongQueuesHideNoOtherKeys(t *testing.T) {
 		t.Errorf("a client can wait for the lock, and does not see who is ahead of it: code %d", got)
 	}
 }
+
+// Holders and waiters together count against the placeholders that a transaction may create.
+func TestShowQueueLimit(t *testing.T) {
+	s := New()
+	play(t, s, "open a", "s1#1 acquire x", "s1#2 acquire x owner=o wait=forever")
+	for most, want := range []string{"2 0", "2 0", "2 2"} {
+		wantPrinted(t, want, (*etcdLocks)(s).ShowQueue("x", most), s.placeholders.Len())
+	}
+}

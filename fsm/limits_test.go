@@ -50,6 +50,7 @@ func TestQueueLeavesRoomForOthers(t *testing.T) {
 func TestResponseQuotaFences(t *testing.T) {
 	s := New()
 	play(t, s, "open a identity=i", "open b identity=i", "s1#1 release g1", "s1#17 release g1")
+	s.own(s.session(1)).resumes = []Nonce{{Lo: 1}} // the client still needs a new session
 	s.own(s.session(2)).incarnation = IncarnationMax
 	s.quotas.Add(nil, quota.Responses, quota.ResponsesMax)
 	wantPrinted(t, "not_held", play(t, s, "s1#2 release g1", "s1#3 release g1").Status)
@@ -70,7 +71,7 @@ func TestRenewalShrinksWindow(t *testing.T) {
 	}
 }
 
-// A holder at its quota can still replace its own value with one that fits into the freed room.
+// At the limit, a value can still be replaced with one that fits into the freed room.
 func TestStoredValueCountsOnce(t *testing.T) {
 	s := New()
 	store := func(seq int, value string) Status {
@@ -80,6 +81,13 @@ func TestStoredValueCountsOnce(t *testing.T) {
 	store(2, "a")
 	s.quotas.Add(nil, quota.StoredBytes, quota.StoredBytesMax-s.quotas.Total(quota.StoredBytes)-1)
 	wantPrinted(t, "ok limit", store(3, "ab"), store(4, "abc"))
+	play(t, s, "s1#5 release g1", "open b identity=b", "s2#1 acquire x") // b has no room, but needs none
+	wantPrinted(t, "ok", play(t, s, "s2#2 store x within=s2/g2/b value=cd").Status)
+	charged := func() int { return s.quotas.Used(s.quotas.Identify("b"), quota.StoredBytes) }
+	wantPrinted(t, "0", charged())
+	s.quotas.Add(nil, quota.StoredBytes, -quota.StoredBytesMax/2)
+	play(t, s, "s2#3 store x within=s2/g2/b value=ef")
+	wantPrinted(t, "103", charged())
 }
 
 // A semaphore's clients must agree on its limit at LevelBasic.
@@ -104,6 +112,16 @@ func TestRestoreAtLimits(t *testing.T) {
 		},
 		"token of a value": func(s *State, beyond uint8) {
 			s.putStored(&stored{name: "x", value: "v", token: Token(1 - beyond)})
+		},
+		"limit of a semaphore": func(s *State, beyond uint8) {
+			s.useLock(&LockSpec{Name: "x", Kind: KindSemaphore, Limit: Permits(1 - beyond)})
+			s.postpone([]wakeup{{name: "x"}})
+		},
+		"kind of event": func(s *State, beyond uint8) {
+			s.addEvent(s.session(1), OutcomeLoss+OutcomeKind(beyond), 0, Result{Status: StatusOK})
+		},
+		"time of a value": func(s *State, beyond uint8) {
+			s.putStored(&stored{name: "x", value: "v", token: 1, at: Instant(beyond)})
 		},
 		"kind of holder": func(s *State, beyond uint8) {
 			s.postpone([]wakeup{{name: "x", holder: holder{kind: holderEnd - 1 + holderKind(beyond)}}})
@@ -170,4 +188,6 @@ func TestKeyValuesAtQuota(t *testing.T) {
 	wantPrinted(t, "ok 0 9", write(5, "b", "x token=t1 put=bbb y token=t2 put=bbb z token=t3 put=aaa"))
 	wantPrinted(t, "ok 0 9", write(6, "", "own token=t4 put=aaaa"))
 	wantPrinted(t, "ok 0 9", write(7, "", "own token=t7 delete other put=aaaa"))
+	s.quotas.Add(nil, quota.Grants, quota.GrantsMax)
+	wantPrinted(t, "limit 1 9", write(8, "b", `empty put=""`))
 }

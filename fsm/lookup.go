@@ -111,7 +111,7 @@ func (s *State) MaxHoldEnds(id SessionID) (first Instant, any bool) {
 		if g.session != id {
 			break
 		}
-		if g.until != 0 && (!any || g.until < first) {
+		if g.until != 0 && (!any || g.until < first) { //mutant:equivalent <= it assigns the same time
 			first, any = g.until, true
 		}
 	}

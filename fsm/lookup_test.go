@@ -32,8 +32,8 @@ func wantPrinted(t *testing.T, want string, values ...any) {
 func TestSessionLookups(t *testing.T) {
 	s := New()
 	play(t, s, "open a", "open b", "open c", "s1#1 acquire x max=7ns", "s1#2 acquire y max=5ns", "s1#3 acquire z",
-		"s1#4 acquire w max=6ns", "s2#1 acquire x wait=forever", "s3#1 acquire y wait=forever", "s3#2 acquire v max=1ns",
-		"s1 resume r secret=a")
+		"s1#4 acquire w max=6ns", "s2#1 acquire x wait=forever", "s3#1 acquire y wait=forever",
+		"s3#2 acquire v max=1ns", "s1 resume r secret=a")
 	for id, want := range map[SessionID]string{
 		1: "2 true false 5 true", 2: "1 false true 0 false", 3: "1 true true 1 true", 4: "0 false false 0 false",
 	} {
@@ -103,6 +103,8 @@ func TestViewFlags(t *testing.T) {
 	play(t, s, "recover r epoch=3")
 	wantPrinted(t, "true true 0", s.View().Keyspace().Recovering, s.View().Unrestored(), s.LongestLease())
 	play(t, s, "recover r part=1 epoch=3 max=9ns")
+	next, _ := s.NextDeadline()
+	wantPrinted(t, "9 5", next, s.ViewAt(5).Now())
 	wantPrinted(t, "true false 9", s.View().Keyspace().Recovering, s.View().Unrestored(), s.LongestLease())
 	wantPrinted(t, "true message", s.Past(4).Session == idGap, ChangeMessage.String()+(ChangeMessage+1).String())
 }
@@ -111,9 +113,9 @@ func TestViewFlags(t *testing.T) {
 // holds its lock forever only if it has lost its lease.
 func TestPastWaitsAndEtcdKeys(t *testing.T) {
 	s := New()
-	play(t, s, "open a", "s1#1 acquire x", "s1#2 acquire x for=none max=1m wait=1s", "s1#3 acquire x owner=o max=1h wait=1s",
-		"s1#4 keyspace grant 1", "s1#5 keyspace lock a/1", "s1#6 keyspace lock b/1", "s1#7 keyspace then put:b/1",
-		"s1#8 keyspace single c 0")
+	play(t, s, "open a", "s1#1 acquire x", "s1#2 acquire x for=none max=1m wait=1s",
+		"s1#3 acquire x owner=o max=1h wait=1s", "s1#4 keyspace grant 1", "s1#5 keyspace lock a/1",
+		"s1#6 keyspace lock b/1", "s1#7 keyspace then put:b/1", "s1#8 keyspace single c 0")
 	list, _ := s.Lasting(Hour, 9)
 	wantPrinted(t, "1m0s [{b b/1}]", instant(Instant(s.LongestLease())), list)
 }
@@ -128,7 +130,9 @@ func TestWaitChainFindsWaitingHolder(t *testing.T) {
 		}
 		play(t, s, "s2#1 acquire first", "s2#2 acquire book wait=forever", "s2#3 acquire last owner=o",
 			fmt.Sprintf("s2#4 acquire last owner=p wait=forever within=s1/g%d/a", readers))
-		wantPrinted(t, want, len(s.View().WaitChain("book")), len(s.View().WaitChain("first")))
+		v := s.View()
+		play(t, s, "s2#5 close")
+		wantPrinted(t, want, len(v.WaitChain("book")), len(v.WaitChain("first")))
 	}
 }
 

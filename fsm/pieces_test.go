@@ -188,3 +188,18 @@ func TestIdleSemaphoreIsFree(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// Without any budget, an entry still runs its first command and is due again for deferred work. A
+// name that only awaits its deletion is free.
+func TestEntryWithoutBudget(t *testing.T) {
+	s := New()
+	play(t, s, "open a", "open b", "s1#1 acquire x", "s1#2 acquire y")
+	s.budget = stepLimits{}
+	play(t, s, "s1#3 close", "s2#1 acquire z")
+	at, due := s.NextDeadline()
+	wantPrinted(t, "1 1 1 0 true", s.Ran(), s.ended.Len(), s.backlog.Len(), at, due)
+	wantPrinted(t, "ok", play(t, s, "s2#1 write x put=v").Status)
+	if cost := s.Costs()[0]; cost < changeSteps || cost > s.Steps() {
+		t.Errorf("the write costs %d of the entry's %d steps", cost, s.Steps())
+	}
+}

@@ -18,7 +18,7 @@ type placeholder struct {
 func placeholderLess(a, b *placeholder) bool {
 	switch {
 	case a.name != b.name:
-		return a.name < b.name
+		return a.name < b.name //mutant:equivalent <= they differ
 	case a.holder != b.holder:
 		return a.holder.less(&b.holder)
 	default:

@@ -61,7 +61,7 @@ func (s *State) reserve(session SessionID, name string) {
 
 // endReservations removes the reservations that a command has used.
 func (s *State) endReservations(c *Command) {
-	if len(s.reservations) > 0 {
+	if len(s.reservations) > 0 { //mutant:equivalent >= only a shortcut
 		s.reservations = slices.DeleteFunc(slices.Clone(s.reservations), func(r reservation) bool {
 			return r.until <= s.now || r.session == c.Session && c.writesName(r.name)
 		})

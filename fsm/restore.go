@@ -137,7 +137,7 @@ func (s *State) load(kind byte, x *coder[[]byte]) bool {
 	case recordEnded:
 		e := read(x, codeEnded)
 		_, twice := s.ended.ReplaceOrInsert(e)
-		return !twice && e.id > 0 && e.id <= s.lastSession && s.session(e.id) == nil
+		return !twice && e.id <= s.lastSession && s.session(e.id) == nil
 	case recordPostponed:
 		p := read(x, codePostponed)
 		return !s.addPostponed(p)

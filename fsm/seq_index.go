@@ -19,7 +19,7 @@ func (s *State) seqIndexOf(ss *session) *seqIndex {
 	if size > standardSteps.scan { // charge the same under a test's limits
 		s.steps += size
 	}
-	if size <= s.budget.scan {
+	if size <= s.budget.scan { //mutant:equivalent < an index finds the same
 		return nil
 	}
 	n = &seqIndex{grants: make(map[Seq]GrantID, ss.grants), events: make(map[Seq]EventID, len(ss.events))}

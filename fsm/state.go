@@ -40,9 +40,8 @@ type State struct {
 	// Scratch space for one Apply.
 	out     []Outcome
 	changes []Change
-	watched bool // see Watch
-	awaited bool // see Awaited
-	pos     int
+	watched bool       // see Watch
+	awaited bool       // see Awaited
 	costs   []int      // see Costs
 	budget  stepLimits // never modified
 	steps   int        // of this entry

@@ -22,12 +22,12 @@ type timer struct {
 
 func (t *timer) before(u *timer) bool {
 	if t.at != u.at {
-		return t.at < u.at
+		return t.at < u.at //mutant:equivalent <= they differ
 	}
 	if t.kind != u.kind {
-		return t.kind < u.kind
+		return t.kind < u.kind //mutant:equivalent <= they differ
 	}
-	return t.number < u.number
+	return t.number < u.number //mutant:equivalent <= no two timers are equal
 }
 
 // A timerHeap is a heap whose elements know their index, so that they can be removed.

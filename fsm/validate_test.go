@@ -78,20 +78,27 @@ func TestDecodeClientCommand(t *testing.T) {
 	for src, want := range map[string]error{
 		release: nil, release + "\x00": ErrLevel, encoded("s1#2 force x"): ErrLevel, "\x7f" + release[1:]: ErrLevel,
 		release[:len(release)-1]: ErrCorrupt, "\x7f": ErrCorrupt,
+		release[:len(release)-3] + "\x02\x00\x00": ErrCorrupt, // a flag is 0 or 1
 	} {
 		var c Command
 		if err := DecodeClientCommand(src, &c); !errors.Is(err, want) || want != ErrCorrupt && c.Key().Seq != 2 {
 			t.Errorf("%x: %v with the key %+v, want %v", src, err, c.Key(), want)
 		}
 	}
+	reused := Command{Owner: "previous"}
+	if err := DecodeClientCommand(release, &reused); err != nil || reused.Owner != "" {
+		t.Errorf("%+v, %v", reused, err)
+	}
 	for level, want := range map[Level]error{LevelLatest: nil, LevelLatest + 1: ErrLevel} {
-		if _, _, err := DecodeCommands(AppendCommand(nil, &Command{Op: OpLevel, Level: level}), nil, nil); !errors.Is(
-			err, want) {
+		b := AppendCommand(nil, &Command{Op: OpLevel, Level: level})
+		if _, _, err := DecodeCommands(b, nil, nil); !errors.Is(err, want) {
 			t.Errorf("level %d: %v", level, err)
 		}
 	}
-	if _, _, err := DecodeCommands(AppendCommand(nil, &Command{}), nil, nil); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("op 0: %v", err)
+	for _, c := range []Command{{}, {Op: OpWrite, Writes: []Write{{Kind: writeEnd}}}} {
+		if _, _, err := DecodeCommands(AppendCommand(nil, &c), nil, nil); !errors.Is(err, ErrCorrupt) {
+			t.Errorf("%+v: %v", c, err)
+		}
 	}
 }
 

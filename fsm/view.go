@@ -118,7 +118,7 @@ func (v *View) showLock(l *lock, listed, counted int) LockView {
 	shown := LockView{
 		Name: l.name, Kind: l.kind, Limit: l.limit, Holds: l.holds, Waits: l.waiting, Holders: v.holders(l, listed, counted),
 	}
-	if l.waiting > 0 {
+	if l.waiting > 0 { //mutant:equivalent >= only a shortcut
 		shown.Waiters = v.waiters(l, listed)
 	}
 	return shown

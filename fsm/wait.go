@@ -28,14 +28,14 @@ type queueEntry struct {
 
 func parkedLess(a, b *waiter) bool {
 	if a.sender != b.sender {
-		return a.sender < b.sender
+		return a.sender < b.sender //mutant:equivalent <= they differ
 	}
 	return a.seq < b.seq
 }
 
 func queueLess(a, b *queueEntry) bool {
 	if a.spec.Name != b.spec.Name {
-		return a.spec.Name < b.spec.Name
+		return a.spec.Name < b.spec.Name //mutant:equivalent <= they differ
 	}
 	return a.waiter.before(&b.waiter.request)
 }
@@ -123,7 +123,7 @@ func (s *State) enqueue(w *waiter) (position uint32) {
 // withdraw removes a waiter from its queues.
 func (s *State) withdraw(w *waiter, why Status) {
 	s.noteWait(ChangeLeft, w, why)
-	if s.placeholders.Len() > 0 {
+	if s.placeholders.Len() > 0 { //mutant:equivalent >= only a shortcut
 		for i := range w.specs {
 			s.removePlaceholder(w.specs[i].Name, w.holder, w.turn)
 		}

@@ -91,7 +91,7 @@ func (c *Command) validateWrites() Result {
 		return invalid(LimitKeyspace)
 	}
 	names := map[string]WriteKind(nil) // the last Write to each name
-	if len(c.Writes) > 1 {
+	if len(c.Writes) > 1 {             //mutant:equivalent >= only a shortcut
 		names = make(map[string]WriteKind, len(c.Writes))
 	}
 	for i := range c.Writes {
