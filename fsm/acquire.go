@@ -106,7 +106,7 @@ func (s *State) acquire(ss *session, c *Command, hash uint64) Result {
 	return s.park(r, c.Specs, c.Wait, hash)
 }
 
-// checkWait returns a nonzero refusal if a request may not wait: it exceeds a limit, the queue is
+// checkWait returns a nonzero refusal if a request must not wait: it exceeds a limit, the queue is
 // longer than it accepts, or it would deadlock. blocked is the 1-based position of the first
 // unavailable name, or 0.
 func (s *State) checkWait(ss *session, r *request, c *Command, blocked int) Result {

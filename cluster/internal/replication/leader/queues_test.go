@@ -94,6 +94,9 @@ func TestHighLoadIsWrittenOnce(t *testing.T) {
 				Op: fsm.OpAcquire, Session: fsm.SessionID(i%sessions + 1), Incarnation: 1, Seq: fsm.Seq(i/sessions + 1), Mark: 1,
 				Specs: []fsm.LockSpec{{Name: strconv.Itoa(i), Kind: fsm.KindLock, Mode: fsm.Exclusive}},
 			})
+			if i < sessions {
+				synctest.Wait() // fills the pipeline, so that no entry's size depends on scheduling
+			}
 		}
 		close(blocked)
 		synctest.Wait()
