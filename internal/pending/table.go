@@ -105,7 +105,7 @@ func (t *Table[S]) Add(k fsm.Key, op fsm.Op, raw []byte, respond Func) (*Command
 	} else if fsm.Sum(c.Raw) != fsm.Sum(raw) {
 		return nil, Ticket{}, ErrKeyReused
 	}
-	t.lastID++
+	t.lastID++ //mutant:equivalent -- IDs only need to be unique
 	c.callers = append(c.callers, caller{t.lastID, respond})
 	return c, Ticket{k, t.lastID}, nil
 }

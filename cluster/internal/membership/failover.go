@@ -105,10 +105,10 @@ func (m *Manager) ShouldCampaign(ctx context.Context, gone *leader.Leader) bool 
 			mu.Lock()
 			defer mu.Unlock()
 			agree++
-			if node.ID < m.ID {
+			if node.ID < m.ID { //mutant:equivalent <= IDs are unique
 				position++
 			}
-			if r.Check.Index > own || r.Check.Index == own && node.ID < m.ID {
+			if r.Check.Index > own || r.Check.Index == own && node.ID < m.ID { //mutant:equivalent <= IDs are unique
 				before++
 			}
 			if 2*agree > len(voters) {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -30,6 +31,7 @@ type testManager struct {
 	*Manager
 	clock    func() time.Duration
 	leaderID string
+	network  *raft.InmemTransport
 	respond  atomic.Pointer[func(id string, q peers.Request) peers.Reply]
 }
 
@@ -53,7 +55,8 @@ func newTestManager(t *testing.T, members string) *testManager {
 			own = p
 		}
 	}
-	r := idleRaft(t, own.Identity.Record().Server(), configuration)
+	_, m.network = raft.NewInmemTransportWithTimeout("c", heartbeat)
+	r := m.idleRaft(t, own.Identity.Record().Server(), configuration)
 	now := func() time.Duration { return m.clock() }
 	m.Manager = New(t.Context(), Options{
 		ID: "c", Address: own.Address, HeartbeatTimeout: heartbeat, Identity: own.Identity, Peers: own, Now: now,
@@ -73,15 +76,15 @@ func newTestManager(t *testing.T, members string) *testManager {
 	return m
 }
 
-func idleRaft(t *testing.T, id raft.ServerID, members raft.Configuration) *raft.Raft {
+func (m *testManager) idleRaft(t *testing.T, id raft.ServerID, members raft.Configuration) *raft.Raft {
 	t.Helper()
 	config, store, snapshots := raft.DefaultConfig(), raft.NewInmemStore(), raft.NewDiscardSnapshotStore()
-	config.LocalID, config.LogOutput, config.HeartbeatTimeout, config.ElectionTimeout = id, io.Discard, heartbeat, heartbeat
-	_, network := raft.NewInmemTransport("")
-	if err := raft.BootstrapCluster(config, store, store, snapshots, network, members); err != nil {
+	config.LocalID, config.LogOutput = id, io.Discard
+	config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = heartbeat, heartbeat, heartbeat
+	if err := raft.BootstrapCluster(config, store, store, snapshots, m.network, members); err != nil {
 		t.Fatal(err)
 	}
-	r, err := raft.NewRaft(config, &raft.MockFSM{}, store, store, snapshots, network)
+	r, err := raft.NewRaft(config, &raft.MockFSM{}, store, store, snapshots, m.network)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -142,6 +145,30 @@ func (m *testManager) lead() {
 	gains := make(chan bool, 1)
 	gains <- true
 	m.Leadership.Watch(gains, nil, m.Leadership.Current().Changed)
+}
+
+// elect is lead for the only voter, whose Raft then leads too.
+func (m *testManager) elect(t *testing.T) {
+	t.Helper()
+	m.network.Connect("c", m.network)
+	campaign := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+	if err := m.network.TimeoutNow("", "c", campaign, &raft.TimeoutNowResponse{}); err != nil {
+		t.Fatal(err)
+	}
+	<-m.Raft().LeaderCh()
+	m.lead()
+}
+
+// inBubble runs f in virtual time, with a manager whose node stops after d. f must not use sockets.
+func (m *testManager) inBubble(t *testing.T, d time.Duration, f func(ctx context.Context, m *Manager)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), d-1)
+		defer cancel()
+		start, o := time.Now().Add(-time.Hour), m.Options
+		o.Now = func() time.Duration { return time.Since(start) }
+		f(ctx, New(ctx, o))
+	})
 }
 
 // elapse makes the clock read an hour the next time, and d more from then on. It calls then at

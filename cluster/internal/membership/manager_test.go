@@ -164,6 +164,7 @@ func TestRequestStep(t *testing.T) {
 		want           error
 	}{
 		{peers.Refusal{Code: peers.RefusedInvalidStep}, false, false, 0, backend.ErrRefused},
+		{peers.Refusal{Code: peers.RefusedUnreachable}, true, true, heartbeat, backend.ErrRefused},
 		{peers.Refusal{Code: peers.RefusedUnreachable}, true, true, limit, backend.ErrRefused},
 		{peers.Refusal{Code: peers.RefusedUnreachable}, true, false, limit + 1, backend.ErrRefused},
 		{peers.Refusal{Code: peers.RefusedUnreachable}, false, true, limit + 1, backend.ErrUnknown},
@@ -186,6 +187,14 @@ func TestRequestStep(t *testing.T) {
 			cancel()
 		}
 	}
+	m.script(func(string, peers.Request) peers.Reply {
+		return peers.Reply{Refusal: peers.Refusal{Code: peers.RefusedUnreachable, Reason: "no contact yet"}}
+	})
+	ctx, cancel := context.WithCancel(t.Context())
+	m.elapse(heartbeat-1, cancel)
+	_ = m.RequestStep(ctx, peers.Request{Step: new(planner.Step)}, false, func(text string) {
+		t.Errorf("reported before the leader can know:%s", text)
+	})
 }
 
 // A replacement that has started to remove the old voter keeps the leader's lock, and finishes even

@@ -34,6 +34,8 @@ func TestCaughtUp(t *testing.T) {
 		{7000, 7200, 6*time.Second + 1, false}, // that round was too long
 		{7200, 7300, 6*time.Second + short, true},
 		{7300, 7300, time.Hour, true},
+		{7300, 7400, time.Hour, false},
+		{7400, 7500, time.Hour + short, true},
 	} {
 		if got := r.caughtUp("a", look.applied, look.last, look.at, short); got != look.want {
 			t.Errorf("look %d: %t", i, got)
@@ -93,6 +95,7 @@ func TestFailureDetector(t *testing.T) {
 		{40 * time.Second, "A -B C s", ""},
 		{42500 * time.Millisecond, "A -B C s", ""}, // not a pause yet
 		{45 * time.Second, "A -B C s", "promote s"},
+		{48 * time.Second, "A -B C s", ""}, // a short pause
 	} {
 		got := ""
 		if dead, change := w.next(nodes(c.now), c.at, 5*time.Second); dead != "" {
