@@ -86,6 +86,7 @@ func TestSearchBudgetCountsEnclosingNames(t *testing.T) {
 // A wait can have many enclosing grants. Those references must not take more memory than queue
 // entries can.
 func TestNestedWaitsHaveALimit(t *testing.T) {
+	t.Parallel()
 	p := newLockers(t, 0)
 	owners := 0
 	acquire := func(id SessionID, within []GrantRef) {

@@ -185,6 +185,7 @@ func keeps(s *State, g *grant, c Command, free bool) (kept bool) {
 // In random programs, exactly those requests are rejected that would wait forever because of what
 // their own owner holds.
 func TestDeadlocksAreFound(t *testing.T) {
+	t.Parallel()
 	programs := *programsOfLocks
 	found, waited := 0, 0
 	for seed := range uint64(programs) {
@@ -231,6 +232,7 @@ func TestDeadlocksAreFound(t *testing.T) {
 // A request that needs only some of its names can get different ones than the search assumed. A
 // deadlock can then be missed, but a false one is never reported.
 func TestNoFalseDeadlocksWithNeed(t *testing.T) {
+	t.Parallel()
 	found := 0
 	programs := testsize.Pick(*programsOfLocks, *programsOfLocks/4)
 	for seed := range uint64(programs) {

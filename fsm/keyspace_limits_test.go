@@ -48,6 +48,7 @@ func TestManyDeletesRestore(t *testing.T) {
 
 // TestLargeResponsesRestore fills the window of a session with the largest responses.
 func TestLargeResponsesRestore(t *testing.T) {
+	t.Parallel()
 	s := keyspaceState(t)
 	ops := []keyspace.Op{}
 	for i := range 3 {

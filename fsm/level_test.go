@@ -104,6 +104,7 @@ func TestLaterLevel(t *testing.T) {
 // TestRaiseInUse raises the level of a state that already has locks, semaphores and waits. Both it
 // and a restored copy continue as the model predicts.
 func TestRaiseInUse(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		h := newHarnessAt(t, LevelBasic)
 		for range 1 + pick(t, "entries before", 30) {

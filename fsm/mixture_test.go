@@ -17,6 +17,7 @@ import (
 // the next; and a replica, which is sometimes restored, must be equal. At the end all other clients
 // leave, and every waiting etcd client must get its lock.
 func TestMixture(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m := newMixture(t)
 		for range 1 + pick(t, "entries", 150) {

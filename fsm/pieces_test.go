@@ -15,6 +15,7 @@ import (
 // next entries. The invariants hold all the time, a replica that is sometimes restored stays equal,
 // no token repeats, a session that has ended gets nothing, and in the end nothing is left.
 func TestPieces(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		h := newHarness(t)
 		p := &pieces{t: t, s: New(), replica: New(), ended: map[SessionID]bool{}, tokens: map[Token]string{}}

@@ -27,6 +27,7 @@ import (
 // have wrong marks, incarnations and secrets, use a number twice, or are beyond the window.
 // Timestamps also go back, and come from wrong terms.
 func TestProperties(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		h := newHarness(t)
 		for range 1 + pick(t, "entries", 60) {

@@ -96,6 +96,7 @@ func TestKeptDeadlocksAreSmall(t *testing.T) {
 // the quota is fenced, but keeps its locks until its TTL expires, since its client still relies on
 // them.
 func TestKeptResponsesCount(t *testing.T) {
+	t.Parallel()
 	s := New()
 	apply := func(c Command) Status {
 		out := s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Now: s.now.Add(Millisecond), Commands: []Command{c}})

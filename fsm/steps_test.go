@@ -344,6 +344,7 @@ func (c *costs) large(n int) {
 // the end, everything expires immediately. No entry may cost much more than StepsMax: what its last
 // command does itself comes on top.
 func TestEntriesAreBounded(t *testing.T) {
+	t.Parallel()
 	var tested [opEnd]bool
 	for _, row := range costly {
 		tested[row.op] = true
@@ -455,6 +456,7 @@ func TestReadsDoNotCount(t *testing.T) {
 // TestOldAcquiresCount: three sessions each retry an acquire whose response is gone, which scans
 // all their grants and events.
 func TestOldAcquiresCount(t *testing.T) {
+	t.Parallel()
 	c := newCosts()
 	var all []Command
 	for id := SessionID(1); id <= 3; id++ {
@@ -472,6 +474,7 @@ func TestOldAcquiresCount(t *testing.T) {
 // TestLeasesExpireInPieces: a client has left many leases with as many keys as possible, which are
 // all due at the same time.
 func TestLeasesExpireInPieces(t *testing.T) {
+	t.Parallel()
 	c := newCosts()
 	const leases = 12
 	for i := range leases {

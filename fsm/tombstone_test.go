@@ -5,6 +5,7 @@ import "testing"
 // A busy client uses a thousand idempotency keys per second. Each is remembered for the full TTL,
 // and they are removed incrementally, so that no command waits for the cleanup.
 func TestManyTombstones(t *testing.T) {
+	t.Parallel()
 	s := New()
 	of := func(i uint64) idempotencyKey { return idempotencyKey{ReservedSession, Nonce{Lo: i}.Remembered()} }
 	const requests = 299_000

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/testsize"
 )
 
 // A writtenLog holds a log's files, and the entries acknowledged before and after its last write.
@@ -169,7 +171,7 @@ func TestDamageIsAnError(t *testing.T) {
 	for name, content := range w.files {
 		end := usedSize(content)
 		for at := range end {
-			if at%3 != 0 && (name != w.tail || at < w.from) {
+			if at%testsize.Pick[int64](3, 11) != 0 && (name != w.tail || at < w.from) {
 				continue
 			}
 			data := bytes.Clone(content)

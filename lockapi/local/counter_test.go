@@ -21,6 +21,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/clock"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/jepsen/systemtest/testsize"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -91,7 +92,7 @@ func readIncrements(t *testing.T, path string) (all []increment) {
 // Processes increment a counter file under one lock and are killed at random. No number is missing
 // or duplicated. The test logs how long each kill delayed the others.
 func TestProcessesExcludeEachOther(t *testing.T) {
-	dir, path, to := t.TempDir(), filepath.Join(t.TempDir(), "numbers"), 1500
+	dir, path, to := t.TempDir(), filepath.Join(t.TempDir(), "numbers"), testsize.Pick(1500, 600)
 	if *thorough {
 		to = 100_000
 	}

@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/testsize"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -69,10 +70,10 @@ const cldStopped = 5
 
 // A process may die or be paused between any two statements. After its death its locks are free,
 // other locks are not, and tokens keep increasing. While it is paused, other processes' calls still
-// return. Without -thorough, the test tries one step in 32.
+// return. Without -thorough, the test tries one step in 32, or in 64 with -short.
 func TestKilledAtEachStep(t *testing.T) {
 	binary, steps := buildSteps(t)
-	stride := 32
+	stride := testsize.Pick(32, 64)
 	if *thorough {
 		stride = 1
 	}

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/testsize"
 )
 
 // compileC builds a C program, because Go cannot exit its main thread or fork every half
@@ -86,7 +88,7 @@ int main(int n, char **v) {
 		usleep(500);
 	}
 }`)
-	for range 10 {
+	for range testsize.Pick(10, 4) {
 		wantNoWritesAfterLoss(t, program)
 	}
 }

@@ -52,7 +52,7 @@ func TestGuardLearnsOfRenewalInTime(t *testing.T) {
 func untilSeen(t *testing.T) (c Command, seen func()) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "seen")
-	return shell("until [ -e " + file + " ]; do sleep 0.01; done"), func() { _ = os.WriteFile(file, nil, 0o600) }
+	return shell("until [ -e " + file + " ]; do sleep 0.1; done"), func() { _ = os.WriteFile(file, nil, 0o600) }
 }
 
 // A guard that resumes first reads the updates that arrived while it was stopped.

@@ -54,11 +54,15 @@ var commandShapes = []struct{ name, script string }{
 }
 
 // Every terminating signal reaches the command, and all of the command's processes are dead when
-// the runner exits.
+// the runner exits. Under -short, only the first five signals meet every shape, and the rest one.
 func TestSignalsEndAllProcesses(t *testing.T) {
-	for _, shape := range commandShapes {
+	for s, shape := range commandShapes {
 		t.Run(shape.name, func(t *testing.T) {
-			for _, sig := range endingSignals {
+			t.Parallel() // each runner is a separate process
+			for i, sig := range endingSignals {
+				if testing.Short() && i >= 5 && i%len(commandShapes) != s {
+					continue
+				}
 				runner, out := startRunner(t, shape.script)
 				pids := strings.Fields(readLine(t, out))
 				switch shape.name {
