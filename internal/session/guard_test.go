@@ -194,7 +194,8 @@ func TestTryGuarded(t *testing.T) {
 			!errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("no mirror, and a wait with a limit: %v", err)
 		}
-		if _, err := c.RWMutex("x").RAcquire(w.Ctx); !errors.Is(err, lockapi.ErrUnsupported) {
+		if _, err := c.RWMutex("x").RAcquire(w.Ctx); !errors.Is(err, lockapi.ErrUnsupported) ||
+			errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("shared: %v", err)
 		}
 	})
