@@ -184,7 +184,7 @@ func TestKeyValuesAtQuota(t *testing.T) {
 	write(2, "", "own put=aaa")
 	s.quotas.Add(nil, quota.KeyBytes, quota.KeyBytesMax-s.quotas.Total(quota.KeyBytes)-1)
 	wantPrinted(t, "limit 2 9", write(3, "b", "x token=t1 put=bbb y token=t2 put=bbbb"))
-	wantPrinted(t, "limit 1 9", write(4, "b", "new put=b"))
+	wantPrinted(t, "limit 2 9", write(4, "b", "channel say=b new put=b"))
 	wantPrinted(t, "ok 0 9", write(5, "b", "x token=t1 put=bbb y token=t2 put=bbb z token=t3 put=aaa"))
 	wantPrinted(t, "ok 0 9", write(6, "", "own token=t4 put=aaaa"))
 	wantPrinted(t, "ok 0 9", write(7, "", "own token=t7 delete other put=aaaa"))

@@ -160,3 +160,17 @@ func TestOverdueHoldInASnapshot(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A backup is not restored into a cluster that has any lock, value, etcd key or lease.
+func TestRecoveryNeedsUnusedState(t *testing.T) {
+	for _, use := range [][]string{
+		{"s1#1 acquire x"}, {"s1#1 keyspace grant 1"}, {"s1#1 keyspace then put:k=v"},
+		{"s1#1 acquire x", "s1#2 store x within=s1/g1/a value=v", "s1#3 release g1"},
+	} {
+		s := New()
+		play(t, s, append([]string{"open a"}, use...)...)
+		if got := play(t, s, "recover r epoch=2").Status; got != StatusBusy {
+			t.Errorf("after %q: %v", use, got)
+		}
+	}
+}
