@@ -117,7 +117,8 @@ func TestRenewAt(t *testing.T) {
 		all = append(all, renewAt(time.Hour, ttl)-time.Hour)
 	}
 	slices.Sort(all)
-	if all = slices.Compact(all); !slices.Equal(all, []time.Duration{36 * time.Second, 39 * time.Second, 42 * time.Second}) {
+	all = slices.Compact(all)
+	if !slices.Equal(all, []time.Duration{36 * time.Second, 39 * time.Second, 42 * time.Second}) {
 		t.Errorf("renewals after %v", all)
 	}
 }

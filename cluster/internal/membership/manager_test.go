@@ -92,7 +92,8 @@ func TestQuorumLoss(t *testing.T) {
 			t.Errorf("%s, before a poll: %s", members, why)
 		}
 		m.CheckRemoved(t.Context())
-		if why := m.NoLeaderReason(); (why == "") != (missing == "") || why != "" && !strings.Contains(why, " "+missing+". ") {
+		why := m.NoLeaderReason()
+		if (why == "") != (missing == "") || why != "" && !strings.Contains(why, " "+missing+". ") {
 			t.Errorf("%s: %q", members, why)
 		}
 		if missing != "" {
