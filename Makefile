@@ -7,8 +7,12 @@ MODULE      := github.com/lockd-io/lockd
 COVERED     := fsm lockapi internal/session cluster
 COVER_MIN   := 85
 CONCURRENT  := ./cluster/... ./internal/... ./lockapi/... ./transport/... ./cmd/... ./jepsen/scenarios ./jepsen/workload
+UNIT         = $(GO) test -vet=off -parallel 8 -json -v=false
+# The longest packages, ordered so that those that mostly sleep run next to those that compute.
+LONGEST     := fsm cmd/lockd/internal/child jepsen/scenarios cluster cmd/lockd/internal/serve examples jepsen lockapi/remote lockapi/local \
+               transport/resp/script cmd/lockd jepsen/rules transport/etcd transport/resp internal/session fsm/keyspace cluster/...
 # Finalizing an upgrade needs a second feature level, which this build tag simulates.
-NEXTLEVEL    = $(GO) test -vet=off -tags nextlevel -run 'Level|Finalize|Raise' -json -v=false ./fsm ./cluster ./cluster/internal/membership/bootstrap ./cluster/internal/disk/datadir | .ci/tested
+NEXTLEVEL   := -tags nextlevel -run 'Level|Finalize|Raise' ./fsm ./cluster ./cluster/internal/membership/bootstrap ./cluster/internal/disk/datadir
 FUZZTIME    ?= 1m
 GOLANGCI    ?= $(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.12.2
 TOOL        := $(GO) tool -modfile=.ci/tools/go.mod
@@ -30,22 +34,25 @@ run: bin/lockd ## run a three-node cluster in this terminal until Ctrl-C
 bin/lockd:
 	@GO="$(GO)" .ci/built $@ ./cmd/lockd
 
-# Most tests wait, so more run in parallel than there are CPUs. Packages that build quickly come
-# first, for early feedback, then the slow ones. The last ones build binaries from the warm cache.
-# go vet is part of `make lint`.
-test: ## unit and in-process tests; needs no root or other servers
+# With a warm cache, a third of the time goes to linking. -trimpath lets all clones share that
+# cache, and the go commands that tests run inherit it. Most tests wait, so more run in parallel
+# than there are CPUs. Building cluster beforehand keeps the two runs from compiling the same
+# dependencies. go vet is part of `make lint`.
+test: export GOFLAGS = $(shell $(GO) env GOFLAGS) -trimpath -gcflags=all=-dwarf=false
+test: export GOGC ?= 400
+test: ## unit and in-process tests, the randomized ones with fewer inputs; needs no root or other servers
 	@echo "Running the unit and in-process tests. The first run also downloads modules and compiles everything."
 	@echo "Each package is reported as it finishes."
 	@$(GO) mod download
-	@$(GO) test -vet=off -p 4 -parallel 8 -json -v=false ./fsm/... ./cmd/... ./cluster/... ./lockapi/... ./transport/... ./jepsen/... ./... | .ci/tested
-	@$(NEXTLEVEL)
+	@$(GO) build ./cluster
+	@{ $(UNIT) -short -p 1 $(NEXTLEVEL) & $(UNIT) -short -p 6 $(addprefix ./,$(LONGEST)) ./...; wait $$!; } | .ci/tested
 
 # One storage test cannot run under the race detector.
-test-rest: ## the tests that test-race omits; together they run each test once
+test-rest: ## the tests that test-race omits; together they run each test once, at full size
 	@packages=$$($(GO) list ./... | grep -vxF "$$($(GO) list ./fsm $(CONCURRENT))"); \
 	  $(GO) list -test -deps -export -f '{{if 0}}{{end}}' $$packages; \
-	  $(GO) test -vet=off -p 4 -parallel 8 -json -v=false $$packages ./cluster/internal/disk/storage | .ci/tested
-	@$(NEXTLEVEL)
+	  $(UNIT) -p 4 $$packages ./cluster/internal/disk/storage | .ci/tested
+	@$(UNIT) $(NEXTLEVEL) | .ci/tested
 
 # In fsm only the views are used concurrently; the rest would take three minutes under the race
 # detector.
