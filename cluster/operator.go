@@ -108,7 +108,11 @@ func (n *Node) RestoreSnapshot(ctx context.Context, from io.Reader, o admin.Rest
 	// A restore implies a lost cluster whose clients may still be running, so a new cluster stops
 	// granting now, even if this restore is then rejected. A cluster that has granted locks must
 	// not: it might be an idle production cluster that was named by mistake.
-	if n.machine.View().LastToken() == fsm.New().LastToken() {
+	current, err := n.readThroughLog(ctx) // this node's own state might be stale
+	if err != nil {
+		return admin.Restored{}, err
+	}
+	if current.LastToken() == fsm.New().LastToken() {
 		if err := n.awaitBackup(ctx); err != nil && !errors.Is(err, backend.ErrRefused) {
 			return admin.Restored{}, err
 		}

@@ -117,9 +117,11 @@ func (m *Manager) RequestStep(ctx context.Context, q peers.Request, first bool, 
 		case ctx.Err() != nil:
 		case refusal.Code == peers.RefusedUnreachable && m.Now()-start < m.HeartbeatTimeout:
 			reason = refusal.Reason // not reported: the first check only starts a catch-up round
-		case refusal.Reason != reported:
-			reason, reported = refusal.Reason, refusal.Reason
-			progress("  " + reported)
+		default:
+			if reason = refusal.Reason; reason != reported {
+				reported = reason
+				progress("  " + reason)
+			}
 		}
 		wait.For(ctx, m.ctx.Done(), stepInterval)
 		if ctx.Err() != nil {

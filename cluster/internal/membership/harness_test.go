@@ -101,7 +101,7 @@ func (m *testManager) startPeer(t *testing.T, id string, alive bool) *peers.Peer
 	t.Cleanup(func() { identity.Close() })
 	p := peers.New(peers.Options{
 		Identity: identity, Address: "127.0.0.1:1", Key: []byte("0123456789abcdef"),
-		Member: func(string) (_ member.ServerAddress, known bool) { return },
+		Member: func(string) (_ member.ServerAddress, known bool) { return }, OldAddressTimeout: heartbeat,
 	})
 	if !alive {
 		return p
