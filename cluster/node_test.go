@@ -20,6 +20,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -147,6 +148,16 @@ func TestTransferMovesTheLeadership(t *testing.T) {
 	w.want(old, p.acquire("n", 0), fsm.StatusOK)
 	// it may have been elected again
 	w.until("a transfer from who does not lead", func() bool { return old.Transfer(ctx) == nil })
+}
+
+func TestTransferToANamedNode(t *testing.T) {
+	w := newTestCluster(t, 3, nil)
+	for _, to := range w.all() {
+		w.until("node "+to.id+" to lead", func() bool { // on a busy host, another node can win
+			_, _ = w.change(to, admin.MemberChange{Action: admin.TransferLeadership, ID: to.id})
+			return w.leader() == to
+		})
+	}
 }
 
 func TestReadyNeedsALeader(t *testing.T) {

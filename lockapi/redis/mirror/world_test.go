@@ -25,7 +25,7 @@ import (
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
 // waitTimeout bounds every wait, generously.
-const waitTimeout = time.Minute
+const waitTimeout = require.Timeout
 
 // A world is a cluster of one node with a mirror, and a Redis server.
 type world struct {
