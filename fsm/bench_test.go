@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A workload has a state machine with many sessions, which hold many names, and the next entry.
@@ -177,9 +179,7 @@ func BenchmarkView(b *testing.B) {
 			v := w.s.View()
 			for range b.N {
 				n, err := v.WriteTo(io.Discard)
-				if err != nil {
-					b.Fatal(err)
-				}
+				require.NoError(b, err)
 				b.SetBytes(n)
 			}
 		})
@@ -228,9 +228,7 @@ func BenchmarkEntry(b *testing.B) {
 		b.SetBytes(int64(len(encoded)))
 		var e Entry
 		for range b.N {
-			if err := DecodeEntry(encoded, &e); err != nil {
-				b.Fatal(err)
-			}
+			require.NoError(b, DecodeEntry(encoded, &e))
 		}
 	})
 	b.Run("outcomes", func(b *testing.B) {
@@ -246,9 +244,7 @@ func BenchmarkEntry(b *testing.B) {
 			}
 			for rest := frame; len(rest) > 0; {
 				n, err := DecodeOutcome(rest, &o)
-				if err != nil {
-					b.Fatal(err)
-				}
+				require.NoError(b, err)
 				rest = rest[n:]
 			}
 		}

@@ -14,6 +14,8 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/testsize"
 )
 
@@ -121,17 +123,14 @@ func TestCommandsRoundTrip(t *testing.T) {
 	// DecodeCommands reuses the slice, and must overwrite every field.
 	slices.Reverse(all)
 	decoded, _, err = DecodeCommands(bytes.Join(all, nil), decoded[:0], nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for i := range decoded {
 		if again := AppendCommand(nil, &decoded[i]); !bytes.Equal(again, all[i]) {
 			t.Fatalf("%+v\nis %x, was %x", decoded[i], again, all[i])
 		}
 	}
-	if _, _, err := DecodeCommands(append(frame, 0), nil, nil); !errors.Is(err, ErrCorrupt) {
-		t.Fatalf("a frame with a trailing byte: %v", err)
-	}
+	_, _, err = DecodeCommands(append(frame, 0), nil, nil)
+	require.ErrorIs(t, err, ErrCorrupt, "a frame with a trailing byte")
 }
 
 // TestSum: two commands have the same sum if they only differ in what they acknowledge and from
@@ -175,13 +174,11 @@ func TestCommandIsStrict(t *testing.T) {
 		t.Fatalf("%+v: %d of %d bytes, %v", c, n, len(b), err)
 	}
 	b[len(b)-1] = byte(behalfEnd)
-	if _, err := decodeCommand(append(b, make([]byte, 100)...), &c); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("an unknown behalf: %v", err)
-	}
+	_, err := decodeCommand(append(b, make([]byte, 100)...), &c)
+	assert.ErrorIs(t, err, ErrCorrupt, "an unknown behalf")
 	b[0] = byte(opEnd)
-	if _, err := decodeCommand(b, &c); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("an unknown op: %v", err)
-	}
+	_, err = decodeCommand(b, &c)
+	assert.ErrorIs(t, err, ErrCorrupt, "an unknown op")
 	for op := OpOpen; op < opEnd; op++ {
 		proves := op == OpOpen || op == OpAttach || op == OpResume
 		if c := (Command{Op: op}); c.HasSecret() != proves {
@@ -199,9 +196,8 @@ func TestCommandsDecodeBounded(t *testing.T) {
 	if all, _, err := DecodeCommands(bytes.Repeat(one, CommandsMax), nil, nil); err != nil || len(all) != CommandsMax {
 		t.Fatalf("%d commands, %v", len(all), err)
 	}
-	if _, _, err := DecodeCommands(bytes.Repeat(one, CommandsMax+1), nil, nil); !errors.Is(err, ErrCorrupt) {
-		t.Fatalf("one more: %v", err)
-	}
+	_, _, err := DecodeCommands(bytes.Repeat(one, CommandsMax+1), nil, nil)
+	require.ErrorIs(t, err, ErrCorrupt, "one more")
 }
 
 // TestOutcomesRoundTrip: a decoded outcome encodes to the same bytes, and a truncated one is
@@ -266,9 +262,7 @@ func TestOutcomeHasOneForm(t *testing.T) {
 func TestEntriesRoundTrip(t *testing.T) {
 	var e Entry
 	for _, b := range collect(t).entries {
-		if err := DecodeEntry(b, &e); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, DecodeEntry(b, &e))
 		if again := encodeEntry(&e); !bytes.Equal(again, b) {
 			t.Fatalf("%+v\nis %x, was %x", e, again, b)
 		}
@@ -296,9 +290,7 @@ func TestEntryIsStrict(t *testing.T) {
 		return SealEntry(b, 3, now, Check{4, 5}, count)
 	}
 	var e Entry
-	if err := DecodeEntry(build([]Command{read, read}, 2, 9), &e); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, DecodeEntry(build([]Command{read, read}, 2, 9), &e))
 	dropEmptySpecs(&e)
 	if want := (Entry{Term: 3, Now: 9, Check: Check{4, 5}, Commands: []Command{read, read}}); !reflect.DeepEqual(e, want) {
 		t.Fatalf("%+v", e)
@@ -332,9 +324,7 @@ func fixChecksum(b []byte) []byte {
 func TestSnapshotsRoundTrip(t *testing.T) {
 	for n, b := range collect(t).snapshots {
 		s, err := Restore(bytes.NewReader(b))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if !bytes.Equal(snapshot(t, s), b) {
 			t.Fatal("a restored state writes another snapshot")
 		}
@@ -424,9 +414,8 @@ func TestSnapshotIsStrict(t *testing.T) {
 func TestRestoreNeedsAMark(t *testing.T) {
 	s := exampleState(t)
 	s.session(1).mark = 0
-	if _, err := Restore(bytes.NewReader(snapshot(t, s))); !errors.Is(err, ErrCorrupt) {
-		t.Fatalf("%v", err)
-	}
+	_, err := Restore(bytes.NewReader(snapshot(t, s)))
+	require.ErrorIs(t, err, ErrCorrupt)
 }
 
 // TestRestoreReportsTheReader: Restore returns the error of its reader.

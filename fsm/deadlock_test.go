@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/testsize"
 )
 
@@ -219,9 +220,7 @@ func TestDeadlocksAreFound(t *testing.T) {
 			case StatusQueued:
 				waited++
 			}
-			if err := p.s.Check(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, p.s.Check())
 		}
 	}
 	if found < programs/10 || waited < programs {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 )
 
 // TestOtherFormats: another build's entry or snapshot is rejected by its version, whatever follows,
@@ -24,7 +26,5 @@ func TestOtherFormats(t *testing.T) {
 		_, err := Restore(bytes.NewReader(append([]byte(snapshotMagic), version)))
 		check("snapshot", err)
 	}
-	if err := CheckFormat(FormatVersion); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, CheckFormat(FormatVersion))
 }

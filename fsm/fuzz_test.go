@@ -5,6 +5,8 @@ import (
 	"math"
 	"runtime"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // The decoders read bytes from networks and disks. For any input they must not panic, and
@@ -149,7 +151,5 @@ func exercise(t *testing.T, s *State) {
 		}
 		s.Apply(s.applied+1, 9, &Entry{Term: 9, Now: math.MaxInt64})
 	}
-	if err := s.Check(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.Check())
 }

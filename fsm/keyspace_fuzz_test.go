@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // keyspaceState is the example state with keys and leases, some of them in the queues of locks.
@@ -19,9 +20,7 @@ func keyspaceState(t testing.TB) *State {
 		e.Commands = append(e.Commands, parseCommand(t, line))
 	}
 	s.Apply(s.Applied()+1, 1, &e)
-	if err := s.Check(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.Check())
 	return s
 }
 
@@ -50,9 +49,7 @@ func FuzzKeyspaceRequest(f *testing.F) {
 		if _, err := DecodeKeyspaceResponse(out[0].Result.Body); out[0].Result.Status == StatusOK && err != nil {
 			t.Fatalf("the answer to %+v: %v", r, err)
 		}
-		if err := s.Check(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, s.Check())
 		restored(t, s)
 		exercise(t, s)
 	})

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // keyspaceCommand is a request of session 4 of the example state.
@@ -78,9 +79,7 @@ func TestLeaseIDIsNotALockName(t *testing.T) {
 		Term: 1, Commands: []Command{keyspaceCommand(20, &keyspace.Request{Kind: keyspace.Grant, TTL: 60})},
 	})
 	a, err := DecodeKeyspaceResponse(out[0].Result.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	lock := thenRequest(put(name, "", a.Leases[0].ID))
 	lock.Txn.If = []keyspace.Compare{{Interval: keyspace.Interval{Key: name}, Field: keyspace.FieldCreated}}
 	out = s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []Command{
@@ -141,9 +140,7 @@ func TestLongQueuesHideNoOtherKeys(t *testing.T) {
 	code := func(r *keyspace.Request) keyspace.Code {
 		t.Helper()
 		a, err := DecodeKeyspaceResponse(c.do(c.keyspace(r)).Body)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return a.Code
 	}
 	db := keyspace.Interval{Key: "config/db"}

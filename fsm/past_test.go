@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // The grace period after a lost cluster lasts as long as the longest lease, not the last one, and
@@ -153,9 +155,8 @@ func TestOverdueHoldInASnapshot(t *testing.T) {
 		t.Fatalf("it was not extended: %+v", s.out)
 	}
 	var file bytes.Buffer
-	if _, err := s.View().WriteTo(&file); err != nil {
-		t.Fatal(err)
-	}
+	_, err := s.View().WriteTo(&file)
+	require.NoError(t, err)
 	if _, err := Restore(&file); err != nil {
 		t.Error(err)
 	}

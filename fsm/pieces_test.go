@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 )
 
 // TestPieces applies random entries to a state that leaves nearly everything that can wait to the
@@ -185,9 +186,7 @@ func TestIdleSemaphoreIsFree(t *testing.T) {
 	if l := c.s.lock("a"); l == nil || l.kind != KindLock || l.holds != 1 {
 		t.Errorf("the etcd client does not hold the lock: %+v", l)
 	}
-	if err := c.s.Check(); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, c.s.Check())
 }
 
 // Without any budget, an entry still runs its first command and is due again for deferred work. A

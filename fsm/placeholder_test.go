@@ -5,6 +5,7 @@ import (
 	"unsafe"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // TestPlaceholderKeepsNoEntry: a decoded entry's strings alias one buffer of up to EntrySizeMax,
@@ -14,9 +15,7 @@ func TestPlaceholderKeepsNoEntry(t *testing.T) {
 	var decoded Entry
 	apply := func(c Command) {
 		t.Helper()
-		if err := DecodeEntry(encodeEntry(&Entry{Term: 1, Commands: []Command{c}}), &decoded); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, DecodeEntry(encodeEntry(&Entry{Term: 1, Commands: []Command{c}}), &decoded))
 		if out := s.Apply(s.Applied()+1, 1, &decoded); out[0].Result.Status != StatusOK {
 			t.Fatalf("%+v: %+v", c, out)
 		}

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/quota"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // TestKeptEventsCount: a client lets waits time out, and acknowledges none of these events. They
@@ -56,9 +58,7 @@ func TestKeptEventsCount(t *testing.T) {
 		t.Errorf("after the events were acknowledged: %v", got)
 	}
 	s.quotas.Add(nil, quota.Grants, -others)
-	if err := s.Check(); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, s.Check())
 	wait(1, 0)
 	apply(Command{Op: OpClose, Session: 1})
 	if used := s.quotas.Used(s.quotas.Identify("a"), quota.Grants); used != 0 || s.Check() != nil {
@@ -140,9 +140,7 @@ func TestKeptResponsesCount(t *testing.T) {
 
 	// A node that restores the snapshot decides the same.
 	s, err := Restore(bytes.NewReader(snapshot(t, s)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	places := func() int { return s.quotas.Used(s.quotas.Identify("a"), quota.Responses) }
 	before := places()
 	send(greedy-1, Command{Op: OpRenew, Seq: 1, Mark: 2 + WindowSize/2})
@@ -160,7 +158,5 @@ func TestKeptResponsesCount(t *testing.T) {
 	if got := acquire(1, 5, greedy); got != StatusOK {
 		t.Errorf("that lock after its TTL: %v", got)
 	}
-	if err := s.Check(); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, s.Check())
 }

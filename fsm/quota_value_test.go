@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/fsm/quota"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 )
 
 // A valueDriver sends the commands of several identities, and checks after each that an identity
@@ -166,9 +167,7 @@ func TestReplacedValuesNeedRoom(t *testing.T) {
 				ofA = append(ofA, keys("a")...)
 			}
 			d.s.quotas.Add(nil, c.resource, -others)
-			if err := d.s.Check(); err != nil {
-				t.Error(err)
-			}
+			assert.NoError(t, d.s.Check())
 		})
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 )
 
 // nodeSteps are the limits of nodes: TestMain sets others for most tests.
@@ -391,9 +392,7 @@ func TestEntriesAreBounded(t *testing.T) {
 				return entries
 			}
 			later := expire()
-			if err := c.s.Check(); err != nil {
-				t.Error(err)
-			}
+			assert.NoError(t, c.s.Check())
 			c.s.now += Instant(2 * Hour)
 			expired := expire()
 			t.Logf("%6d steps, %5.1f ms, %4.0f ns a step; %d commands in the first entry, %d entries later, %d "+

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/quota"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 )
 
 // storedIn returns a state in which each of n locks has a value, and is held.
@@ -60,9 +61,7 @@ func TestValuesAreRecovered(t *testing.T) {
 				name, was.Value, was.Token, was.Age, is.Value, is.Token, is.Age)
 		}
 	}
-	if err := s.Check(); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, s.Check())
 	half := Command{Op: OpRecover, Nonce: Nonce{Hi: 1}, Past: &past, Body: bodies[0][:50], MaxHold: Forever}
 	if r := half.Validate(LevelLatest); r != invalid(LimitKeyspace) {
 		t.Errorf("half of a value: %+v", r)

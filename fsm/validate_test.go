@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 )
 
 // A command exactly at a limit is valid and can be read from the log. One beyond it is rejected.
@@ -111,9 +113,7 @@ func TestDecodeClientCommand(t *testing.T) {
 // The largest entry and the largest outcome can be decoded.
 func TestDecodeAtLimits(t *testing.T) {
 	full := Entry{Commands: slices.Repeat([]Command{{Op: OpRead}}, CommandsMax)}
-	if err := DecodeEntry(encodeEntry(&full), &full); err != nil {
-		t.Errorf("a full entry: %v", err)
-	}
+	assert.NoError(t, DecodeEntry(encodeEntry(&full), &full), "a full entry")
 	for _, row := range []struct {
 		tokens int
 		each   Token

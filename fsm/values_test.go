@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/quota"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // TestValuesSize: all keys together have a limit, also after a restart, and room again when keys
@@ -32,9 +33,8 @@ func TestValuesSize(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	var snapshot bytes.Buffer
-	if _, err := s.View().WriteTo(&snapshot); err != nil {
-		t.Fatal(err)
-	}
+	_, err := s.View().WriteTo(&snapshot)
+	require.NoError(t, err)
 	restored, err := Restore(&snapshot)
 	if err != nil || restored.quotas.Total(quota.KeyBytes) != 6 {
 		t.Errorf("%v: %d bytes of values", err, restored.quotas.Total(quota.KeyBytes))

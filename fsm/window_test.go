@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/quota"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 )
 
 // TestSlotsAreReused: a session's command 1 stays outstanding for a long time, and later ones do
@@ -45,9 +46,7 @@ func TestSlotsAreReused(t *testing.T) {
 	if r := c.apply(first); r.Status != StatusOK {
 		t.Errorf("the first command: %+v", r)
 	}
-	if err := c.s.Check(); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, c.s.Check())
 	restored(t, c.s)
 }
 

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
@@ -17,9 +18,7 @@ func BenchmarkCycle(b *testing.B) {
 			backend := mem.New()
 			defer backend.Close()
 			c, err := lockapi.New(backend, lockapi.Options{})
-			if err != nil {
-				b.Fatal(err)
-			}
+			require.NoError(b, err)
 			defer c.Close(context.Background())
 			ctx, cancel := context.Background(), func() {}
 			if kind == "cancellable" {
@@ -30,12 +29,8 @@ func BenchmarkCycle(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				g, err := m.Acquire(ctx)
-				if err != nil {
-					b.Fatal(err)
-				}
-				if err := g.Release(ctx); err != nil {
-					b.Fatal(err)
-				}
+				require.NoError(b, err)
+				require.NoError(b, g.Release(ctx))
 			}
 		})
 	}
@@ -46,9 +41,7 @@ func BenchmarkHeld(b *testing.B) {
 	backend := mem.New()
 	defer backend.Close()
 	c, err := lockapi.New(backend, lockapi.Options{})
-	if err != nil {
-		b.Fatal(err)
-	}
+	require.NoError(b, err)
 	ctx := context.Background()
 	defer c.Close(ctx)
 	for i := range 10_000 {
@@ -60,11 +53,7 @@ func BenchmarkHeld(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		g, err := m.Acquire(ctx)
-		if err != nil {
-			b.Fatal(err)
-		}
-		if err := g.Release(ctx); err != nil {
-			b.Fatal(err)
-		}
+		require.NoError(b, err)
+		require.NoError(b, g.Release(ctx))
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -17,9 +18,7 @@ func TestDryRun(t *testing.T) {
 		dry := func(a *lockapi.All) lockapi.DryRunResult {
 			t.Helper()
 			p, err := a.DryRun(w.Ctx)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			g, err := a.TryAcquire(w.Ctx)
 			if p.Free != (err == nil) || (p.Position > 0) == p.Free {
 				t.Errorf("%+v, then %v", p, err)
@@ -52,9 +51,7 @@ func TestDryRun(t *testing.T) {
 			t.Error(err)
 		}
 		fixed, err := lockapi.New(&sessiontest.Limited{Backend: w.Machine}, lockapi.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for limit, want := range map[int]error{3: nil, 4: lockapi.ErrConflict} {
 			if _, err := fixed.All(lockapi.Permits("s", 1, limit)).DryRun(w.Ctx); !errors.Is(err, want) {
 				t.Errorf("a limit of %d without resizing: %v", limit, err)

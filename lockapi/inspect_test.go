@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -91,9 +92,7 @@ func TestList(t *testing.T) {
 func TestEvents(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, err := lockapi.New(w.Clocked(w.Machine), lockapi.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		other, _ := w.Client(lockapi.Options{Label: "other"})
 		var got []string
 		var g *lockapi.Grant

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -122,9 +123,7 @@ func TestLockerReportsLossImmediately(t *testing.T) {
 		l.Cut()
 		select {
 		case err := <-told:
-			if !errors.Is(err, lockapi.ErrLost) {
-				t.Error(err)
-			}
+			assert.ErrorIs(t, err, lockapi.ErrLost)
 		case <-time.After(ttl):
 			t.Error("others can get the lock, and the loss was not reported")
 		}
@@ -155,18 +154,10 @@ func TestLockerPanics(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.Client(lockapi.Options{})
 		m := c.Mutex("x").Locker(w.neverLost)
-		if err := recovered(m.Unlock); !errors.Is(err, lockapi.ErrNotHeld) {
-			t.Errorf("unlock: %v", err)
-		}
-		if err := recovered(c.Mutex("").Locker(w.neverLost).Lock); !errors.Is(err, lockapi.ErrInvalid) {
-			t.Errorf("no name: %v", err)
-		}
-		if err := c.Close(w.Ctx); err != nil {
-			t.Error(err)
-		}
-		if err := recovered(m.Lock); !errors.Is(err, lockapi.ErrClosed) {
-			t.Errorf("a closed client: %v", err)
-		}
+		assert.ErrorIs(t, recovered(m.Unlock), lockapi.ErrNotHeld, "unlock")
+		assert.ErrorIs(t, recovered(c.Mutex("").Locker(w.neverLost).Lock), lockapi.ErrInvalid, "no name")
+		assert.NoError(t, c.Close(w.Ctx))
+		assert.ErrorIs(t, recovered(m.Lock), lockapi.ErrClosed, "a closed client")
 		defer func() {
 			if recover() == nil {
 				t.Error("a Locker without a callback")

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -326,13 +328,9 @@ func TestCloseEndsEveryMode(t *testing.T) {
 			}()
 		}
 		synctest.Wait()
-		if err := c.Close(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, c.Close(t.Context()))
 		for range waits {
-			if err := <-failed; !errors.Is(err, lockapi.ErrClosed) {
-				t.Errorf("a wait: %v", err)
-			}
+			assert.ErrorIs(t, <-failed, lockapi.ErrClosed, "a wait")
 		}
 		for _, g := range grants {
 			if cause := context.Cause(g.Context()); g.Valid() || !errors.Is(cause, lockapi.ErrClosed) {
@@ -369,7 +367,5 @@ func TestRefusalKinds(t *testing.T) {
 			t.Errorf("%+v: %v", c.r, err)
 		}
 	}
-	if err := backend.Refusal(wants, fsm.Result{Status: fsm.StatusQueued, Position: 2}); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, backend.Refusal(wants, fsm.Result{Status: fsm.StatusQueued, Position: 2}))
 }

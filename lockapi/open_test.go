@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -42,22 +44,16 @@ func TestOpenRefusals(t *testing.T) {
 	}
 	before := closes.Load()
 	c, err := lockapi.Open(t.Context(), "counting://x", lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if err := c.Close(t.Context()); err != nil || closes.Load() != before+1 {
 		t.Errorf("close: %v, the backend was closed %d times", err, closes.Load()-before)
 	}
 	b, err := backend.Open(t.Context(), "counting://x")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if c, err = lockapi.New(b, lockapi.Options{}); err != nil || c.Close(t.Context()) != nil || closes.Load() != before+1 {
 		t.Errorf("a client has closed the backend of its caller (%v)", err)
 	}
-	if err := b.Close(); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, b.Close())
 	defer func() {
 		if recover() == nil {
 			t.Error("a scheme was registered twice")
@@ -69,22 +65,15 @@ func TestOpenRefusals(t *testing.T) {
 func TestDefaults(t *testing.T) {
 	b := mem.New()
 	defer b.Close()
-	if _, err := lockapi.New(b, lockapi.Options{TTL: -1}); !errors.Is(err, lockapi.ErrInvalid) {
-		t.Errorf("negative TTL: %v", err)
-	}
+	_, err := lockapi.New(b, lockapi.Options{TTL: -1})
+	assert.ErrorIs(t, err, lockapi.ErrInvalid, "negative TTL")
 	c, err := lockapi.New(b, lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer c.Close(context.Background())
 	g, err := c.Mutex("x").Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	v, err := c.Inspect(t.Context(), "x")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	h := v.Holders[0]
 	if parts := strings.Split(h.Label, "/"); len(parts) != 3 || parts[2] != filepath.Base(os.Args[0]) {
 		t.Errorf("label %q", h.Label)
@@ -138,13 +127,10 @@ func TestEndEventBeforeCloseResponse(t *testing.T) {
 			}
 			return r, err
 		}, nil)
-		if err := c.Close(t.Context()); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, c.Close(t.Context()))
 	})
-	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("the session's file is still there: %v", err)
-	}
+	_, err := os.Stat(path)
+	assert.ErrorIs(t, err, fs.ErrNotExist, "the session's file is still there")
 	if strings.Contains(log.String(), "WARN") {
 		t.Errorf("warned of:\n%s", log.String())
 	}
@@ -155,9 +141,7 @@ func TestInspectRetries(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		failing := &blind{Backend: w.Machine.Another(), fails: 3}
 		c, err := lockapi.New(failing, lockapi.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		w.Clients = append(w.Clients, c)
 		if _, err := c.Inspect(t.Context(), "x"); err != nil || failing.fails != 0 {
 			t.Errorf("%v with %d failures left", err, failing.fails)
@@ -203,7 +187,5 @@ func TestErrorOf(t *testing.T) {
 		!strings.Contains(err.Error(), "1025") {
 		t.Errorf("limit: %v", err)
 	}
-	if err := backend.ErrorOf(fsm.Result{Status: 200}); !errors.Is(err, lockapi.ErrUnsupported) {
-		t.Errorf("a status from the future: %v", err)
-	}
+	assert.ErrorIs(t, backend.ErrorOf(fsm.Result{Status: 200}), lockapi.ErrUnsupported, "a status from the future")
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -279,9 +280,7 @@ func TestPendingWhileClosing(t *testing.T) {
 		waits, free := c.Mutex("x").AcquireAsync(w.Ctx), c.Mutex("y").AcquireAsync(w.Ctx)
 		w.WantPosition(waits, 1)
 		<-free.Done()
-		if err := c.Close(w.Ctx); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, c.Close(w.Ctx))
 		for _, p := range []*lockapi.Pending{waits, c.Mutex("x").AcquireAsync(w.Ctx)} {
 			if _, err := p.Result(); !errors.Is(err, lockapi.ErrClosed) {
 				t.Error(err)

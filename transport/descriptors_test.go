@@ -152,9 +152,8 @@ func TestDescriptorsReservedForFiles(t *testing.T) {
 	}
 	nc := dialAndSend(t, p, "")
 	require.NoError(t, nc.SetDeadline(time.Now().Add(20*time.Second)))
-	if _, err := io.ReadAll(nc); err != nil {
-		t.Error(err)
-	}
+	_, err := io.ReadAll(nc)
+	assert.NoError(t, err)
 	if s := p.Stats(); s.Refused != 1 {
 		t.Errorf("%+v", s)
 	}

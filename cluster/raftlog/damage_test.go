@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/testsize"
 )
 
@@ -34,9 +35,7 @@ func writeLog(t testing.TB) writtenLog {
 	for i := uint64(1); i <= 60; i += 2 {
 		mustStore(t, l, testEntries(i, i+1, 1)...)
 	}
-	if err := l.DeleteRange(58, 60); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, l.DeleteRange(58, 60))
 	mustStore(t, l, testEntries(58, 58, 2)...)
 	w := writtenLog{files: map[string][]byte{}}
 	w.before = append(testEntries(1, 57, 1), testEntries(58, 58, 2)...)
@@ -52,9 +51,7 @@ func writeLog(t testing.TB) writtenLog {
 	l.Close()
 	for _, path := range segmentFiles(t, dir) {
 		data, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		w.files[filepath.Base(path)] = data
 	}
 	return w
@@ -64,12 +61,8 @@ func writeLog(t testing.TB) writtenLog {
 // nil.
 func (w writtenLog) put(t testing.TB, dir, name string, data []byte) {
 	t.Helper()
-	if err := os.RemoveAll(dir); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Mkdir(dir, 0o700); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.RemoveAll(dir))
+	require.NoError(t, os.Mkdir(dir, 0o700))
 	for file, content := range w.files {
 		if file == name {
 			content = data
@@ -77,9 +70,7 @@ func (w writtenLog) put(t testing.TB, dir, name string, data []byte) {
 		if content == nil {
 			continue
 		}
-		if err := os.WriteFile(filepath.Join(dir, file), content, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(filepath.Join(dir, file), content, 0o600))
 	}
 }
 
@@ -231,9 +222,8 @@ func TestDamageOfFiles(t *testing.T) {
 	for _, path := range segmentFiles(t, dir) {
 		os.Remove(path)
 	}
-	if _, err := open(dir, testMark, testSize, nil); !errors.Is(err, ErrDamaged) {
-		t.Fatal(err)
-	}
+	_, err := open(dir, testMark, testSize, nil)
+	require.ErrorIs(t, err, ErrDamaged)
 }
 
 func readAll(t testing.TB, dir string) map[string][]byte {
@@ -241,9 +231,7 @@ func readAll(t testing.TB, dir string) map[string][]byte {
 	files := map[string][]byte{}
 	for _, path := range segmentFiles(t, dir) {
 		data, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		files[path] = data
 	}
 	return files
@@ -259,23 +247,15 @@ func TestRemovedSegmentsThatReappear(t *testing.T) {
 	}
 	first := segmentFiles(t, dir)[0]
 	data, err := os.ReadFile(first)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := l.DeleteRange(1, 150); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, l.DeleteRange(1, 150))
 	l.Close()
-	if err := os.WriteFile(first, data, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(first, data, 0o600))
 	l = mustOpen(t, dir)
 	if begin, _ := l.FirstIndex(); begin < 50 {
 		t.Fatal("begins with", begin)
 	}
-	if err := l.DeleteRange(0, 190); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, l.DeleteRange(0, 190))
 	wantContent(t, l, testEntries(191, 200, 1))
 	if _, err := os.Lstat(first); !errors.Is(err, fs.ErrNotExist) {
 		t.Fatal("it is there still:", err)
@@ -288,15 +268,10 @@ func TestReadDetectsDamage(t *testing.T) {
 	l := mustOpen(t, dir)
 	mustStore(t, l, testEntries(1, 3, 1)...)
 	p := l.locations[1]
-	if _, err := p.segment.file.WriteAt([]byte{0xff}, int64(p.offset)+recordHeader+2); err != nil {
-		t.Fatal(err)
-	}
-	if err := l.GetLog(2, new(raft.Log)); !errors.Is(err, ErrDamaged) {
-		t.Fatal(err)
-	}
-	if err := l.GetLog(3, new(raft.Log)); err != nil {
-		t.Fatal(err)
-	}
+	_, err := p.segment.file.WriteAt([]byte{0xff}, int64(p.offset)+recordHeader+2)
+	require.NoError(t, err)
+	require.ErrorIs(t, l.GetLog(2, new(raft.Log)), ErrDamaged)
+	require.NoError(t, l.GetLog(3, new(raft.Log)))
 }
 
 var errCrash = errors.New("crash")
@@ -356,18 +331,12 @@ func TestSealIsDurable(t *testing.T) {
 	mustStore(t, l, testEntries(1, 3, 1)...)
 	path := filepath.Join(dir, segmentName(1))
 	disk, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	spare, err := createFile(filepath.Join(dir, spareName), testSize, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	next, err := publishSegment(spare, l.directory, segment{number: 2, firstWrite: l.lastWrite + 2, size: testSize},
 		testMark, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	next.file.Close()
 	seal := appendRecord(nil, l.tail.seed, l.offset, recordHead{write: l.lastWrite + 1, kind: kindSeal, flags: flagLast})
 	if _, err := l.tail.file.WriteAt(seal, l.offset); err != nil {
@@ -381,14 +350,10 @@ func TestSealIsDurable(t *testing.T) {
 		}
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	mustStore(t, l, testEntries(4, 5, 1)...)
 	l.Close()
-	if err := os.WriteFile(path, disk, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(path, disk, 0o600))
 	wantContent(t, mustOpen(t, dir), testEntries(1, 5, 1))
 }
 
@@ -410,9 +375,7 @@ func TestCrashAtEveryStepOfCreation(t *testing.T) {
 		if _, err := os.Lstat(dir); err == nil {
 			t.Fatal("published a part")
 		}
-		if err := create(dir, testMark, testSize, nil); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, create(dir, testMark, testSize, nil))
 		mustOpen(t, dir)
 	}
 }
@@ -429,9 +392,7 @@ func TestTwoAppendersAreRefused(t *testing.T) {
 		t.Fatal("two appended at once")
 	}
 	close(leave)
-	if err := <-done; err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, <-done)
 	wantContent(t, l, testEntries(1, 1, 1))
 }
 
@@ -445,9 +406,7 @@ func FuzzReplay(f *testing.F) {
 			copy(data, encodeHeader(testMark, 1, 1, int64(len(data))))
 		}
 		dir := t.TempDir()
-		if err := os.WriteFile(filepath.Join(dir, segmentName(1)), data, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(filepath.Join(dir, segmentName(1)), data, 0o600))
 		s, err := readSegment(dir, testMark, 1)
 		if err != nil {
 			return

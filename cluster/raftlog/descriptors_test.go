@@ -8,39 +8,34 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // useAllDescriptors opens files until the process runs out of descriptors. release closes them.
 func useAllDescriptors(t *testing.T) (release func()) {
 	t.Helper()
 	var before unix.Rlimit
-	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &before); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, unix.Getrlimit(unix.RLIMIT_NOFILE, &before))
 	var held []*os.File
 	release = func() {
 		for _, file := range held {
 			file.Close()
 		}
 		held = nil
-		if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &before); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, unix.Setrlimit(unix.RLIMIT_NOFILE, &before))
 	}
 	t.Cleanup(release)
 	few := before
 	few.Cur = 64
-	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &few); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, unix.Setrlimit(unix.RLIMIT_NOFILE, &few))
 	for {
 		file, err := os.Open(os.DevNull)
 		if OutOfDescriptors(err) {
 			return release
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		held = append(held, file)
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"syscall"
 	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // An append that finds the disk full changes nothing, and succeeds once there is space.
@@ -15,9 +17,7 @@ func TestFullDiskChangesNothing(t *testing.T) {
 		}
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	full = true
 	next := uint64(1)
 	for ; err == nil; next++ {
@@ -30,19 +30,13 @@ func TestFullDiskChangesNothing(t *testing.T) {
 	if last, err := l.LastIndex(); err != nil || last != next-1 {
 		t.Fatalf("the last entry is %d (%v), want %d", last, err, next-1)
 	}
-	if err := l.MakeRoom(); !errors.Is(err, ErrFull) {
-		t.Fatal(err)
-	}
+	require.ErrorIs(t, l.MakeRoom(), ErrFull)
 	full = false
 	for range 3 {
-		if err := l.StoreLogs(testEntries(next, next, 1)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, l.StoreLogs(testEntries(next, next, 1)))
 		next++
 	}
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, l.Close())
 	l = mustOpen(t, dir)
 	if last, err := l.LastIndex(); err != nil || last != next-1 {
 		t.Fatalf("the last entry is %d (%v), want %d", last, err, next-1)
@@ -59,9 +53,7 @@ func TestWriteWithoutSpaceIsFinal(t *testing.T) {
 		}
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer l.Close()
 	full = true
 	if err := l.StoreLogs(testEntries(1, 1, 1)); !errors.Is(err, syscall.ENOSPC) || errors.Is(err, ErrFull) {

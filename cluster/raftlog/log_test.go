@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -25,18 +26,14 @@ var testMark = Owner{1, 2, 3}
 func testDir(t testing.TB) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "log")
-	if err := create(dir, testMark, testSize, nil); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, create(dir, testMark, testSize, nil))
 	return dir
 }
 
 func mustOpen(t testing.TB, dir string) *Log {
 	t.Helper()
 	l, err := open(dir, testMark, testSize, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { l.Close() })
 	return l
 }
@@ -52,9 +49,7 @@ func testEntries(first, last, term uint64) (entries []*raft.Log) {
 
 func mustStore(t testing.TB, l *Log, entries ...*raft.Log) {
 	t.Helper()
-	if err := l.StoreLogs(entries); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, l.StoreLogs(entries))
 }
 
 // content returns all entries of the log.
@@ -97,9 +92,7 @@ func sameEntry(a, b *raft.Log) bool {
 func wantContent(t testing.TB, l *Log, want []*raft.Log) {
 	t.Helper()
 	got, err := content(l)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if !same(got, want) {
 		t.Fatalf("the log has %d entries (%v), want %d", len(got), got, len(want))
 	}
@@ -154,15 +147,9 @@ func TestLogRefuses(t *testing.T) {
 	wantContent(t, l, testEntries(5, 7, 1))
 	mustStore(t, l, testEntries(8, 8, 1)...)
 	l.Close()
-	if err := l.StoreLogs(testEntries(9, 9, 1)); !errors.Is(err, errClosed) {
-		t.Fatal(err)
-	}
-	if err := l.GetLog(8, new(raft.Log)); !errors.Is(err, errClosed) {
-		t.Fatal(err)
-	}
-	if err := l.DeleteRange(5, 8); !errors.Is(err, errClosed) {
-		t.Fatal(err)
-	}
+	require.ErrorIs(t, l.StoreLogs(testEntries(9, 9, 1)), errClosed)
+	require.ErrorIs(t, l.GetLog(8, new(raft.Log)), errClosed)
+	require.ErrorIs(t, l.DeleteRange(5, 8), errClosed)
 }
 
 func hugeEntries(first uint64) (entries []*raft.Log) {
@@ -178,9 +165,8 @@ func TestLogRefusesAnotherOwner(t *testing.T) {
 	if _, err := open(dir, Owner{9}, testSize, nil); err == nil || errors.Is(err, ErrDamaged) {
 		t.Fatal(err)
 	}
-	if _, err := Open(filepath.Join(dir, "nothing"), testMark); !errors.Is(err, fs.ErrNotExist) {
-		t.Fatal(err)
-	}
+	_, err := Open(filepath.Join(dir, "nothing"), testMark)
+	require.ErrorIs(t, err, fs.ErrNotExist)
 	if err := Create(dir, testMark); err == nil {
 		t.Fatal("created over another")
 	}
@@ -195,9 +181,7 @@ func TestLogFreesSpace(t *testing.T) {
 		mustStore(t, l, testEntries(i, i, 1)...)
 	}
 	before := len(segmentFiles(t, dir))
-	if err := l.DeleteRange(1, 490); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, l.DeleteRange(1, 490))
 	after := len(segmentFiles(t, dir))
 	if before < 5 || after > 2 {
 		t.Fatal(before, after)
@@ -208,9 +192,7 @@ func TestLogFreesSpace(t *testing.T) {
 	if first, _ := l.FirstIndex(); first > 491 {
 		t.Fatal(first)
 	}
-	if err := l.DeleteRange(0, 500); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, l.DeleteRange(0, 500))
 	wantContent(t, l, nil)
 	mustStore(t, l, testEntries(900, 901, 2)...)
 	l.Close()
@@ -220,9 +202,7 @@ func TestLogFreesSpace(t *testing.T) {
 func segmentFiles(t testing.TB, dir string) []string {
 	t.Helper()
 	names, err := filepath.Glob(filepath.Join(dir, "*"+segmentSuffix))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return names
 }
 

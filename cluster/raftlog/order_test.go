@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // Records that are intact and at the right offset, but out of sequence, are also corruption. A
@@ -23,9 +25,7 @@ func TestWritesAreNumbered(t *testing.T) {
 		seed := checksumSeed(data[:segmentHeader])
 		for at := w.from; at < w.to; {
 			h, payload, err := readRecord(data[at:], seed, at)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			change(&h)
 			at += int64(copy(data[at:], appendRecord(nil, seed, at, h, bytes.Clone(payload))))
 		}
@@ -67,12 +67,8 @@ func TestReadDetectsTheWrongEntry(t *testing.T) {
 	mustStore(t, l, testEntries(1, 7, 1)...)
 	mustStore(t, l, testEntries(8, 8, 1)...)
 	l.locations[0], l.locations[7] = l.locations[7], l.locations[0] // entries of the same size
-	if err := l.GetLog(1, new(raft.Log)); !errors.Is(err, ErrDamaged) {
-		t.Fatal(err)
-	}
-	if err := l.GetLog(2, new(raft.Log)); err != nil {
-		t.Fatal(err)
-	}
+	require.ErrorIs(t, l.GetLog(1, new(raft.Log)), ErrDamaged)
+	require.NoError(t, l.GetLog(2, new(raft.Log)))
 }
 
 // A record whose extensions are longer than its payload is invalid.

@@ -11,15 +11,16 @@ import (
 
 	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // unsyncable returns a file with the given name that accepts writes, but fails to fsync.
 func unsyncable(t *testing.T, name string) *os.File {
 	t.Helper()
 	fd, err := unix.Open(os.DevNull, unix.O_RDWR|unix.O_CLOEXEC, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return os.NewFile(uintptr(fd), name)
 }
 
@@ -49,21 +50,15 @@ func TestDeferredSync(t *testing.T) {
 		"the next write": func(l *Log) error { return l.Append(testEntries(2, 2, 1)) },
 	} {
 		l := mustOpen(t, testDir(t))
-		if err := errors.Join(l.Append(testEntries(1, 1, 1)), l.Sync(), l.Sync()); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, errors.Join(l.Append(testEntries(1, 1, 1)), l.Sync(), l.Sync()))
 		sound := l.tail.file
 		l.tail.file = unsyncable(t, sound.Name())
 		sound.Close()
-		if err := l.Append(testEntries(2, 2, 1)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, l.Append(testEntries(2, 2, 1)))
 		if err := next(l); !errors.Is(err, syscall.EINVAL) {
 			t.Errorf("%s: %v", what, err)
 		}
-		if err := l.StoreLogs(testEntries(3, 3, 1)); !errors.Is(err, syscall.EINVAL) {
-			t.Errorf("after a flush that failed: %v", err)
-		}
+		assert.ErrorIs(t, l.StoreLogs(testEntries(3, 3, 1)), syscall.EINVAL, "after a flush that failed")
 	}
 }
 
@@ -73,9 +68,7 @@ func TestSegmentIsSynced(t *testing.T) {
 	for what, spoil := range map[string]func(l *Log){
 		content: func(l *Log) {
 			l.spare = unsyncable(t, filepath.Join(l.dir, spareName))
-			if err := os.WriteFile(l.spare.Name(), nil, 0o600); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.WriteFile(l.spare.Name(), nil, 0o600))
 		},
 		"its name": func(l *Log) {
 			l.directory.Close()

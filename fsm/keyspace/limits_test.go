@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/quota"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 func put(key, value string, lease LeaseID) Op {
@@ -25,9 +26,7 @@ func want(t *testing.T, s *State, c *counter, r *Request, code Code, name string
 	if a.Code != code || a.Name != name || code != OK && (*c != before || s.pairs.Len() != pairs) {
 		t.Fatalf("code %d %q; %d keys were %d", a.Code, a.Name, s.pairs.Len(), pairs)
 	}
-	if err := s.Check(c.Latest()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.Check(c.Latest()))
 	return a
 }
 

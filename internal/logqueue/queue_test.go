@@ -13,7 +13,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -96,16 +98,12 @@ func TestHandler(t *testing.T) {
 		var all []map[string]any
 		for d := json.NewDecoder(&out); d.More(); {
 			m := map[string]any{}
-			if err := d.Decode(&m); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, d.Decode(&m))
 			all = append(all, m)
 		}
 		return all
 	})
-	if err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, err)
 }
 
 type counter struct{ n int }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -236,9 +237,7 @@ func TestMinHoldOfAnUnansweredAcquire(t *testing.T) {
 			failed <- err
 		}()
 		synctest.Wait()
-		if err := c.Close(t.Context()); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, c.Close(t.Context()))
 		if err := <-failed; !errors.Is(err, lockapi.ErrClosed) {
 			t.Errorf("error %v", err)
 		}
@@ -292,9 +291,7 @@ func TestEndedContext(t *testing.T) {
 		}
 		// But Release releases.
 		g := w.Acquire(c.Mutex("x"))
-		if err := g.Release(ctx); err != nil {
-			t.Errorf("release with a context that has ended: %v", err)
-		}
+		assert.NoError(t, g.Release(ctx), "release with a context that has ended")
 		w.WantIdle("x")
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/jepsen/systemtest/testsize"
 	"github.com/lockd-io/lockd/lockapi"
@@ -97,9 +98,7 @@ func (c *chaos) client() *lockapi.Client {
 		now := w.Now()
 		return now + now/1_000_000*drift
 	})
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, err)
 	w.Clients, w.Lines = append(w.Clients, client), append(w.Lines, l)
 	var mu sync.Mutex
 	var bad int // how many messages in ten are affected

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -56,16 +58,12 @@ func TestUpgradeInDoubt(t *testing.T) {
 		"released in the background": func(t *testing.T, w *world, g *lockapi.Grant, arrives func()) {
 			ctx, cancel := context.WithCancel(w.Ctx)
 			cancel()
-			if err := g.Release(ctx); !errors.Is(err, lockapi.ErrUnknown) {
-				t.Error(err)
-			}
+			assert.ErrorIs(t, g.Release(ctx), lockapi.ErrUnknown)
 			arrives()
 		},
 		"extended": func(t *testing.T, w *world, g *lockapi.Grant, arrives func()) {
 			time.AfterFunc(time.Second, arrives)
-			if err := g.Extend(w.Ctx, time.Minute); err != nil {
-				t.Error(err)
-			}
+			assert.NoError(t, g.Extend(w.Ctx, time.Minute))
 			w.Release(g)
 		},
 		"downgraded in vain": func(t *testing.T, w *world, g *lockapi.Grant, arrives func()) {
@@ -102,9 +100,7 @@ func TestUpgradeInDoubt(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				c, l := w.Client(lockapi.Options{})
 				g, err := c.RWMutex("x").RAcquire(w.Ctx)
-				if err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, err)
 				arrives := lateWithdrawal(l)
 				ctx, cancel := context.WithTimeout(w.Ctx, time.Second)
 				defer cancel()
@@ -126,9 +122,7 @@ func TestUpgradeForcedBeforeResponse(t *testing.T) {
 		c, l := w.Client(lockapi.Options{})
 		a, _ := w.Agent()
 		g, err := c.RWMutex("x").RAcquire(w.Ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			r, err := pass()
 			if c.Converts != 0 {
@@ -151,15 +145,11 @@ func TestExtendDuringUpgrade(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
 		g, err := c.RWMutex("x").WithMaxHold(time.Minute).RAcquire(w.Ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
 			r, err := pass()
 			if c.Converts != 0 {
-				if err := g.Extend(w.Ctx, time.Hour); !errors.Is(err, lockapi.ErrNotHeld) {
-					t.Error(err)
-				}
+				assert.ErrorIs(t, g.Extend(w.Ctx, time.Hour), lockapi.ErrNotHeld)
 			}
 			return r, err
 		}, nil)
@@ -178,13 +168,9 @@ func TestResumeDuringUpgrade(t *testing.T) {
 		c, l := w.Client(saved)
 		other, _ := w.Client(lockapi.Options{})
 		g, err := c.RWMutex("x").RAcquire(w.Ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		reads, err := other.RWMutex("x").RAcquire(w.Ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		ctx, cancel := context.WithCancel(w.Ctx)
 		defer cancel()
 		go func() { _, _ = g.Upgrade(ctx) }()

@@ -2,10 +2,10 @@ package session
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"testing"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -18,9 +18,7 @@ func (silent) Capabilities() backend.Capabilities { return backend.Capabilities{
 func TestFencedClientOpensNoSession(t *testing.T) {
 	for range 5000 {
 		c, err := NewClient(silent{}, Config{Logger: slog.New(slog.DiscardHandler)})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		s := newSession(c)
 		c.current = s
 		fenced := make(chan struct{})
@@ -36,8 +34,6 @@ func TestFencedClientOpensNoSession(t *testing.T) {
 			}
 		}
 		<-fenced
-		if !errors.Is(err, backend.ErrFenced) {
-			t.Fatal(err)
-		}
+		require.ErrorIs(t, err, backend.ErrFenced)
 	}
 }

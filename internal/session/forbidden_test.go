@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -41,9 +42,7 @@ func TestForbiddenForLong(t *testing.T) {
 		}()
 		synctest.Wait()
 		forbid(l)
-		if err := <-failed; !errors.Is(err, lockapi.ErrForbidden) {
-			t.Errorf("the acquire that waits: %v", err)
-		}
+		assert.ErrorIs(t, <-failed, lockapi.ErrForbidden, "the acquire that waits")
 		if cause := context.Cause(held.Context()); !errors.Is(cause, lockapi.ErrLost) {
 			t.Errorf("cause %v", cause)
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -102,9 +103,7 @@ func TestGuardedGrantIsKept(t *testing.T) {
 		if held := time.Since(stopped); held >= keyTTL || !errors.Is(context.Cause(g.Context()), lockapi.ErrLost) {
 			t.Errorf("ended after %v: %v", held, context.Cause(g.Context()))
 		}
-		if err := g.Release(w.Ctx); !errors.Is(err, lockapi.ErrLost) {
-			t.Error(err)
-		}
+		assert.ErrorIs(t, g.Release(w.Ctx), lockapi.ErrLost)
 		w.WantIdle("x")
 	})
 }
@@ -143,9 +142,7 @@ func TestClockStopsBeforeGrantArrives(t *testing.T) {
 		w.Release(w.Acquire(c.Mutex("other")))
 		l.Heal()
 		l.Inject(<-news)
-		if err := <-got; !errors.Is(err, lockapi.ErrLost) {
-			t.Errorf("acquire: %v", err)
-		}
+		assert.ErrorIs(t, <-got, lockapi.ErrLost, "acquire")
 		w.WantIdle("x")
 	})
 }

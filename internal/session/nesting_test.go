@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -19,21 +20,15 @@ func TestDeadlockThroughAnotherService(t *testing.T) {
 		b := mem.New()
 		t.Cleanup(func() { _ = b.Close() })
 		c, err := lockapi.New(&sessiontest.Limited{Backend: b, Has: has}, lockapi.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		t.Cleanup(func() { _ = c.Close(t.Context()) })
 		return c
 	}
 	here, there := client(lockapi.Capabilities{Deadlocks: true}), client(lockapi.Capabilities{})
 	outer, err := here.Mutex("a").Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	between, err := there.Mutex("b").Acquire(outer.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(between.Context(), time.Second)
 	defer cancel()
 	if _, err := here.Mutex("a").Acquire(ctx); !errors.Is(err, lockapi.ErrDeadlock) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -22,9 +23,7 @@ func testSession(t *testing.T, b backend.Backend) *Session {
 	c, err := NewClient(Clocked{b, func() time.Duration { return time.Since(start) }}, Config{
 		NewGrant: func(string, fsm.Token) *Grant { return new(Grant) },
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s := newSession(c)
 	t.Cleanup(func() { s.end(backend.ErrClosed); s.tasks.Wait() })
 	return s

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -110,9 +112,7 @@ func TestResume(t *testing.T) {
 		}
 		w.Release(held)
 		w.Release(<-taken)
-		if err := found.Waits[0].Abandon(w.Ctx); !errors.Is(err, lockapi.ErrInvalid) {
-			t.Errorf("the wait is over: %v", err)
-		}
+		assert.ErrorIs(t, found.Waits[0].Abandon(w.Ctx), lockapi.ErrInvalid, "the wait is over")
 		for range 3 * fsm.WindowSize { // sequence numbers continue where they left off
 			w.Release(w.Take(c.Mutex("y").Acquire))
 		}
@@ -122,9 +122,7 @@ func TestResume(t *testing.T) {
 				t.Errorf("%q is lost", g.Name)
 			}
 		}
-		if err := c.Close(w.Ctx); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, c.Close(w.Ctx))
 		w.wantFile(path, false)
 		for _, name := range []string{"kept", "a", "b", "soon", "unheard", "wanted"} {
 			w.WantIdle(name)
@@ -175,9 +173,7 @@ func TestCloneIsFenced(t *testing.T) {
 		}
 		go acquire("more")
 		for range 2 {
-			if err := <-failed; !errors.Is(err, lockapi.ErrFenced) {
-				t.Errorf("acquire: %v", err)
-			}
+			assert.ErrorIs(t, <-failed, lockapi.ErrFenced, "acquire")
 		}
 		l.Forget()
 		time.Sleep(3 * ttl)
@@ -187,9 +183,7 @@ func TestCloneIsFenced(t *testing.T) {
 		if err := kept.Release(w.Ctx); !errors.Is(err, lockapi.ErrFenced) || !errors.Is(err, lockapi.ErrLost) {
 			t.Errorf("release: %v", err)
 		}
-		if err := old.Close(w.Ctx); err != nil {
-			t.Errorf("close: %v", err)
-		}
+		assert.NoError(t, old.Close(w.Ctx), "close")
 		if _, err := old.Resume(w.Ctx); !errors.Is(err, lockapi.ErrClosed) {
 			t.Errorf("resume: %v", err)
 		}
@@ -449,9 +443,7 @@ func TestResumeErrors(t *testing.T) {
 		w.wantFile(path, false)
 		w.Release(w.Take(third.Mutex("x").Acquire))
 		w.wantFile(path, true)
-		if err := third.Close(w.Ctx); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, third.Close(w.Ctx))
 		w.wantFile(path, false)
 	})
 }
@@ -470,13 +462,9 @@ func TestCloseWhileResuming(t *testing.T) {
 		synctest.Wait()
 		go func() { _, err := c.Mutex("y").Acquire(w.Ctx); failed <- err }()
 		synctest.Wait()
-		if err := c.Close(w.Ctx); err != nil {
-			t.Errorf("close: %v", err)
-		}
+		assert.NoError(t, c.Close(w.Ctx), "close")
 		for range 2 {
-			if err := <-failed; !errors.Is(err, lockapi.ErrClosed) {
-				t.Errorf("%v", err)
-			}
+			assert.ErrorIs(t, <-failed, lockapi.ErrClosed)
 		}
 		next, _ := w.Client(filed(path))
 		if found := w.resume(next); len(found.Grants) != 1 {
@@ -506,9 +494,7 @@ func TestResumedWaits(t *testing.T) {
 		if len(found.Waits) != 5 {
 			t.Fatalf("%+v", found)
 		}
-		if err := found.Waits[0].Abandon(w.Ctx); err != nil {
-			t.Errorf("abandon: %v", err)
-		}
+		assert.NoError(t, found.Waits[0].Abandon(w.Ctx), "abandon")
 		ctx, stop := context.WithTimeout(w.Ctx, time.Second)
 		defer stop()
 		if _, err := found.Waits[1].Acquire(ctx); !errors.Is(err, context.DeadlineExceeded) ||

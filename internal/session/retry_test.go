@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -140,9 +141,7 @@ func TestWatchResumes(t *testing.T) {
 		var got, want []string
 		for batch, err := range c.Watch(w.Timeout(time.Second), "x/", 0) {
 			if err != nil {
-				if !errors.Is(err, context.DeadlineExceeded) {
-					t.Error(err)
-				}
+				assert.ErrorIs(t, err, context.DeadlineExceeded)
 				break
 			}
 			for _, e := range batch.All {

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -160,12 +162,8 @@ func TestExpiredGrantIsReleasedFirstAndNeverRevived(t *testing.T) {
 		if g.Valid() {
 			t.Error("the grant came back")
 		}
-		if err := g.Release(t.Context()); !errors.Is(err, lockapi.ErrLost) {
-			t.Errorf("release of a lapsed grant: %v", err)
-		}
-		if err := g.Extend(t.Context(), time.Hour); !errors.Is(err, lockapi.ErrLost) {
-			t.Errorf("extend of a lapsed grant: %v", err)
-		}
+		assert.ErrorIs(t, g.Release(t.Context()), lockapi.ErrLost, "release of a lapsed grant")
+		assert.ErrorIs(t, g.Extend(t.Context(), time.Hour), lockapi.ErrLost, "extend of a lapsed grant")
 		if _, err := g.Upgrade(t.Context()); !errors.Is(err, lockapi.ErrLost) || len(l.Sent(fsm.OpAcquire)) != 1 {
 			t.Errorf("upgrade of a lapsed grant: %v", err)
 		}
@@ -183,9 +181,7 @@ func TestValidChecksTheClock(t *testing.T) {
 		c, err := sessiontest.NewClient(lockapi.Options{TTL: ttl, Label: "t"}, w.Machine.Another(), func() time.Duration {
 			return w.Now() + time.Duration(ahead.Load())
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		w.Clients = append(w.Clients, c)
 		g := w.Acquire(c.Mutex("x"))
 		if !g.Valid() {
@@ -210,9 +206,7 @@ func TestLateResponseDoesNotReviveGrant(t *testing.T) {
 		c, err := sessiontest.NewClient(lockapi.Options{TTL: ttl, Label: "t"}, l, func() time.Duration {
 			return w.Now() + time.Duration(slept.Load())
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		w.Clients, w.Lines = append(w.Clients, c), append(w.Lines, l)
 		g := w.Acquire(c.Mutex("x"))
 		l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
@@ -329,9 +323,7 @@ func TestExtend(t *testing.T) {
 		c, l := w.Client(lockapi.Options{})
 		g := w.Acquire(c.Mutex("x").WithMaxHold(3 * time.Second))
 		time.Sleep(time.Second)
-		if err := g.Extend(t.Context(), time.Minute); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, g.Extend(t.Context(), time.Minute))
 		if err := g.Extend(t.Context(), 2*time.Second); err != nil { // never earlier
 			t.Fatal(err)
 		}
@@ -356,28 +348,20 @@ func TestExtend(t *testing.T) {
 		if !g.Valid() {
 			t.Error("the second extension did not count")
 		}
-		if err := g.Extend(t.Context(), sessiontest.MarginOf(ttl)); !errors.Is(err, lockapi.ErrInvalid) {
-			t.Errorf("extend by the margin: %v", err)
-		}
+		assert.ErrorIs(t, g.Extend(t.Context(), sessiontest.MarginOf(ttl)), lockapi.ErrInvalid, "extend by the margin")
 		if err := g.Extend(t.Context(), 0); !strings.Contains(fmt.Sprint(err), "must be longer than 1s") {
 			t.Errorf("extend by 0: %v", err)
 		}
 		<-g.Context().Done()
-		if err := g.Extend(t.Context(), time.Minute); !errors.Is(err, lockapi.ErrLost) {
-			t.Errorf("extend after the end: %v", err)
-		}
+		assert.ErrorIs(t, g.Extend(t.Context(), time.Minute), lockapi.ErrLost, "extend after the end")
 		forever := w.Acquire(c.Mutex("x"))
-		if err := forever.Extend(t.Context(), 2*time.Second); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, forever.Extend(t.Context(), 2*time.Second))
 		time.Sleep(time.Minute)
 		if !forever.Valid() {
 			t.Error("an extension gave a deadline to a grant that had none")
 		}
 		w.Release(forever)
-		if err := forever.Extend(t.Context(), time.Minute); !errors.Is(err, lockapi.ErrNotHeld) {
-			t.Errorf("extend after release: %v", err)
-		}
+		assert.ErrorIs(t, forever.Extend(t.Context(), time.Minute), lockapi.ErrNotHeld, "extend after release")
 	})
 }
 
@@ -398,13 +382,9 @@ func TestExtensionsOutOfOrder(t *testing.T) {
 		first := make(chan error)
 		go func() { first <- g.Extend(w.Ctx, 5*time.Second) }()
 		synctest.Wait()
-		if err := g.Extend(w.Ctx, time.Hour); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, g.Extend(w.Ctx, time.Hour))
 		close(open)
-		if err := <-first; err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, <-first)
 		time.Sleep(time.Minute)
 		if !g.Valid() {
 			t.Error("the earlier end was believed")
@@ -422,9 +402,7 @@ func TestRenewalLoopChecksTheClock(t *testing.T) {
 		c, err := sessiontest.NewClient(lockapi.Options{TTL: ttl, Label: "t"}, l, func() time.Duration {
 			return w.Now() + time.Duration(slept.Load())
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		w.Clients, w.Lines = append(w.Clients, c), append(w.Lines, l)
 		ended := w.Acquire(c.Mutex("x")).Context()
 		for n := len(l.Executed(fsm.OpRenew)); len(l.Executed(fsm.OpRenew)) == n; { // so that the next renewal is far off

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // Several processes start concurrently with the same file: one gets it, and the rest fail. None
@@ -26,9 +27,7 @@ func TestConcurrentSessionFileWriters(t *testing.T) {
 		close(begin)
 		all.Wait()
 		there, err := readRecord(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for i, err := range written {
 			if mine := there.session == fsm.SessionID(i+1); mine != (err == nil) {
 				t.Errorf("process %d wrote with %v; the file is of %d", i+1, err, there.session)

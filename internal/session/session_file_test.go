@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -40,9 +42,7 @@ func TestUnrecognizedSessionFiles(t *testing.T) {
 	} {
 		inWorld(t, func(t *testing.T, w *world) {
 			path := sessionFile(t)
-			if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
 			c, l := w.Client(filed(path))
 			_, resume := c.Resume(w.Ctx)
 			_, acquire := c.Mutex("x").TryAcquire(w.Ctx)
@@ -76,17 +76,11 @@ func TestSessionFileCannotBeWritten(t *testing.T) {
 				t.Errorf("%v was sent", s.Op)
 			}
 		}
-		if err := os.Mkdir(filepath.Dir(path), 0o700); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.Mkdir(filepath.Dir(path), 0o700))
 		w.Release(w.Take(c.Mutex("x").Acquire))
 		w.wantFile(path, true)
-		if err := os.WriteFile(path, []byte("mine now"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if err := c.Close(w.Ctx); err != nil {
-			t.Errorf("close: %v", err)
-		}
+		require.NoError(t, os.WriteFile(path, []byte("mine now"), 0o600))
+		assert.NoError(t, c.Close(w.Ctx), "close")
 		if now, err := os.ReadFile(path); err != nil || string(now) != "mine now" {
 			t.Errorf("%q, %v", now, err)
 		}
@@ -101,9 +95,7 @@ func TestSessionFileOfAnotherProcess(t *testing.T) {
 			path := sessionFile(t)
 			c, l := w.Client(filed(path))
 			w.Acquire(c.Mutex("x"))
-			if err := os.Remove(path); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.Remove(path))
 			other, _ := w.Client(filed(path))
 			w.Acquire(other.Mutex("y"))
 			if expired {
@@ -115,9 +107,7 @@ func TestSessionFileOfAnotherProcess(t *testing.T) {
 					t.Error(err)
 				}
 			}
-			if err := c.Close(w.Ctx); err != nil {
-				t.Error(err)
-			}
+			assert.NoError(t, c.Close(w.Ctx))
 			w.wantFile(path, true)
 		})
 	}
@@ -137,9 +127,7 @@ func TestFencedClientKeepsTheFile(t *testing.T) {
 		l.Behave(nil, func(fsm.Outcome) bool { return false })
 		c, _ := w.Client(filed(path))
 		w.resume(c)
-		if err := old.Close(w.Ctx); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, old.Close(w.Ctx))
 		w.wantFile(path, true)
 	})
 }

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/jepsen/systemtest/testsize"
 	"github.com/lockd-io/lockd/lockapi"
@@ -106,9 +108,7 @@ func TestSessionEnds(t *testing.T) {
 		if cause := context.Cause(g.Context()); !errors.Is(cause, lockapi.ErrLost) {
 			t.Errorf("cause %v", cause)
 		}
-		if err := g.Release(t.Context()); !errors.Is(err, lockapi.ErrLost) {
-			t.Errorf("release: %v", err)
-		}
+		assert.ErrorIs(t, g.Release(t.Context()), lockapi.ErrLost, "release")
 		w.Release(held)
 		w.Release(<-granted)
 	})
@@ -255,9 +255,7 @@ func TestEventOverflow(t *testing.T) {
 		}
 		synctest.Wait()
 		start := time.Now()
-		if err := other.Close(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, other.Close(t.Context()))
 		for _, granted := range waits {
 			w.Release(<-granted)
 		}
@@ -365,26 +363,18 @@ func TestCloseEndsEverything(t *testing.T) {
 			}
 			return pass()
 		}, nil)
-		if err := c.Close(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		if err := <-failed; !errors.Is(err, lockapi.ErrClosed) {
-			t.Errorf("waiting acquire: %v", err)
-		}
+		require.NoError(t, c.Close(t.Context()))
+		assert.ErrorIs(t, <-failed, lockapi.ErrClosed, "waiting acquire")
 		if cause := context.Cause(g.Context()); !errors.Is(cause, lockapi.ErrClosed) {
 			t.Errorf("cause %v", cause)
 		}
-		if err := g.Release(t.Context()); !errors.Is(err, lockapi.ErrClosed) {
-			t.Errorf("release after close: %v", err)
-		}
+		assert.ErrorIs(t, g.Release(t.Context()), lockapi.ErrClosed, "release after close")
 		w.WantIdle("x")
 		w.WantNoWaiters("wanted")
 		if _, err := c.Mutex("x").Acquire(t.Context()); !errors.Is(err, lockapi.ErrClosed) {
 			t.Errorf("acquire after close: %v", err)
 		}
-		if err := c.Close(t.Context()); err != nil {
-			t.Errorf("second close: %v", err)
-		}
+		assert.NoError(t, c.Close(t.Context()), "second close")
 	})
 }
 
@@ -396,9 +386,7 @@ func TestCloseWithEndedContext(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		for range 10 { // the later ones return the same
-			if err := c.Close(ctx); err != nil {
-				t.Errorf("close: %v", err)
-			}
+			assert.NoError(t, c.Close(ctx), "close")
 		}
 		w.WantIdle("x")
 	})
@@ -434,9 +422,7 @@ func TestCloseWithoutDeadline(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel() // makes a Close that hangs fail here
 		closing := w.Now()
-		if err := c.Close(ctx); !errors.Is(err, lockapi.ErrUnknown) {
-			t.Errorf("%v", err)
-		}
+		assert.ErrorIs(t, c.Close(ctx), lockapi.ErrUnknown)
 		if took := w.Now() - closing; took > 10*time.Second {
 			t.Errorf("it took %v", took)
 		}
@@ -459,12 +445,8 @@ func TestCloseBeforeAnything(t *testing.T) {
 			failed <- err
 		}()
 		synctest.Wait()
-		if err := c.Close(t.Context()); err != nil {
-			t.Errorf("close while opening: %v", err)
-		}
-		if err := <-failed; !errors.Is(err, lockapi.ErrClosed) {
-			t.Errorf("acquire: %v", err)
-		}
+		assert.NoError(t, c.Close(t.Context()), "close while opening")
+		assert.ErrorIs(t, <-failed, lockapi.ErrClosed, "acquire")
 	})
 }
 
@@ -473,9 +455,7 @@ func TestBackendCloses(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
 		g := w.Acquire(c.Mutex("x"))
-		if err := l.Backend.Close(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, l.Backend.Close())
 		if _, err := c.Mutex("y").Acquire(t.Context()); !errors.Is(err, lockapi.ErrClosed) {
 			t.Errorf("acquire: %v", err)
 		}

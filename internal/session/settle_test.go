@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -194,13 +195,9 @@ func TestGrantWhileClosing(t *testing.T) {
 		other, _ := w.Client(lockapi.Options{})
 		next := w.Acquire(other.Mutex("x"))
 		close(granted)
-		if err := <-got; !errors.Is(err, lockapi.ErrClosed) {
-			t.Errorf("acquire: %v", err)
-		}
+		assert.ErrorIs(t, <-got, lockapi.ErrClosed, "acquire")
 		close(closed)
-		if err := <-closing; err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, <-closing)
 		w.Release(next)
 	})
 }

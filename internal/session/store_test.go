@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/transport/agent"
@@ -48,9 +49,7 @@ func TestStaleStoreCannotOverwrite(t *testing.T) {
 			t.Error(err)
 		}
 		time.AfterFunc(time.Second, func() { close(arrives) })
-		if err := g.Store(w.Ctx, "second"); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, g.Store(w.Ctx, "second"))
 		time.Sleep(time.Minute)
 		if v := w.Show("x").Stored; v.Value != "second" {
 			t.Errorf("%+v", v)
@@ -110,9 +109,7 @@ func TestAgentStoresAtMostOnce(t *testing.T) {
 		}
 		time.Sleep(2 * ttl)
 		l.Heal()
-		if err := <-done; !errors.Is(err, lockapi.ErrUnknown) {
-			t.Errorf("%v", err)
-		}
+		assert.ErrorIs(t, <-done, lockapi.ErrUnknown)
 		if v := w.Show("x").Stored; v.Value != "two" {
 			t.Errorf("%+v", v)
 		}
@@ -163,8 +160,6 @@ func TestStoreRacesWithRelease(t *testing.T) {
 			}
 			return pass()
 		}, nil)
-		if err := g.Store(w.Ctx, "v"); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, g.Store(w.Ctx, "v"))
 	})
 }

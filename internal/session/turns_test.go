@@ -2,12 +2,12 @@ package session
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -56,9 +56,8 @@ func TestUrgentCommandsGoFirst(t *testing.T) {
 	s.closing = true
 	ended, cancel := context.WithCancel(t.Context())
 	cancel() // so that issue does not wait
-	if _, err := s.issue(ended, new(fsm.Command), nil, Ordinary); !errors.Is(err, backend.ErrClosed) {
-		t.Errorf("an ordinary command while closing: %v", err)
-	}
+	_, err := s.issue(ended, new(fsm.Command), nil, Ordinary)
+	assert.ErrorIs(t, err, backend.ErrClosed, "an ordinary command while closing")
 	urgent := func() (n int) {
 		for c := new(fsm.Command); ; n++ {
 			if _, err := s.issue(ended, c, nil, Urgent); err != nil || n > fsm.WindowSize {

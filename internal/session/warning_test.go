@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -133,9 +135,7 @@ func TestWarningEnds(t *testing.T) {
 		l.Cut()
 		w.awaitWarning(heard, lockapi.WarnEndangered, 1, 1)
 		l.Heal()
-		if err := c.Close(w.Ctx); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, c.Close(w.Ctx))
 		synctest.Wait()
 		select {
 		case said := <-heard: // a response during or before Close can avert the warning
@@ -166,9 +166,7 @@ func TestWarningCallback(t *testing.T) {
 		}})
 		g := w.Take(c.Mutex("x").Acquire)
 		l.Cut()
-		if err := <-done; !errors.Is(err, lockapi.ErrUnknown) {
-			t.Errorf("close: %v", err)
-		}
+		assert.ErrorIs(t, <-done, lockapi.ErrUnknown, "close")
 		if g.Valid() {
 			t.Error("valid after close")
 		}

@@ -3,16 +3,16 @@ package remote
 import (
 	"context"
 	"fmt"
+	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/rpc"
 	"github.com/lockd-io/lockd/transport/service"
-
-	"net"
 )
 
 // BenchmarkCycle acquires and releases uncontended locks over one link to a backend that responds
@@ -23,21 +23,15 @@ func BenchmarkCycle(b *testing.B) {
 			machine := mem.New()
 			defer machine.Close()
 			l, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				b.Fatal(err)
-			}
+			require.NoError(b, err)
 			over, err := service.New(machine, service.Options{})
-			if err != nil {
-				b.Fatal(err)
-			}
+			require.NoError(b, err)
 			defer over.Close(context.Background())
 			server := rpc.New(over, rpc.Options{})
 			defer server.Close()
 			go func() { _ = server.Serve(l) }()
 			backend, err := Open([]string{l.Addr().String()}, Options{})
-			if err != nil {
-				b.Fatal(err)
-			}
+			require.NoError(b, err)
 			defer backend.Close()
 			ctx := context.Background()
 			var next atomic.Int64

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/transport/wire"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
@@ -99,9 +100,7 @@ func TestEarlyRetryIsUrgent(t *testing.T) {
 		l.progress.checkScheduled = true
 		c := openCommand(1)
 		a, err := b.start(&c)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if !soon {
 			a.State.started -= urgentWithin
 		}
@@ -134,9 +133,8 @@ func TestUnknownSessionIsRemoved(t *testing.T) {
 	var callers [2]*probe
 	for i := range callers {
 		var err error
-		if callers[i], err = b.start(&c); err != nil {
-			t.Fatal(err)
-		}
+		callers[i], err = b.start(&c)
+		require.NoError(t, err)
 	}
 	for left := 1; left >= 0; left-- {
 		if b.withdraw(callers[left].ticket, context.Canceled) == nil || len(b.sessions) != left {

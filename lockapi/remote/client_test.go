@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/backend/backendtest"
@@ -25,9 +27,7 @@ func TestClientsUnderFaults(t *testing.T) {
 	var wg sync.WaitGroup
 	for range clients {
 		c, err := lockapi.New(w.open(Options{}, 0, 1, 2), lockapi.Options{TTL: time.Minute})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		t.Cleanup(func() { c.Close(context.Background()) })
 		for range workers {
 			wg.Go(func() {
@@ -49,9 +49,7 @@ func TestClientsUnderFaults(t *testing.T) {
 					holders[i]--
 					done++
 					mu.Unlock()
-					if err := g.Release(context.Background()); err != nil {
-						t.Error(err)
-					}
+					assert.NoError(t, g.Release(context.Background()))
 				}
 			})
 		}
@@ -104,20 +102,12 @@ func TestOpenByURL(t *testing.T) {
 	ctx := context.Background()
 	c, err := lockapi.Open(ctx, "lockd://"+w.nodes[0].proxy.address()+","+w.nodes[1].proxy.address()+"?spread=1",
 		lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	g, err := c.Mutex("x").Acquire(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if !g.Valid() || g.Token == 0 {
 		t.Errorf("%+v", g)
 	}
-	if err := g.Release(ctx); err != nil {
-		t.Error(err)
-	}
-	if err := c.Close(ctx); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, g.Release(ctx))
+	assert.NoError(t, c.Close(ctx))
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
@@ -42,9 +44,7 @@ func TestEndpointsOfTwoClusters(t *testing.T) {
 		w := newWorld(t, 1)
 		other := w.otherCluster(t)
 		b, err := Open([]string{w.nodes[0].proxy.address(), other.nodes[0].proxy.address()}, patient)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		ctx := context.Background()
 		_, opens := b.Do(ctx, openCommand(1))
 		_, reads := b.Inspect(ctx, backend.Query{Name: "x"})
@@ -85,9 +85,7 @@ func TestLateEndpointOfAnotherCluster(t *testing.T) {
 	other := w.otherCluster(t)
 	other.nodes[0].proxy.down(true)
 	b, err := Open([]string{w.nodes[0].proxy.address(), other.nodes[0].proxy.address()}, Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer b.Close()
 	u := w.user(b, 1)
 	other.nodes[0].proxy.down(false)
@@ -125,9 +123,7 @@ func TestEndpointLeavesItsCluster(t *testing.T) {
 	for _, endpoint := range []string{"a", "b"} {
 		b.learnCluster(endpoint, endpoint, &lockdv1.Hello{Node: endpoint, ClusterId: "c1"})
 	}
-	if err := b.clustersError(); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, b.clustersError())
 	b.learnCluster("a", "a", &lockdv1.Hello{Node: "a", ClusterId: "c2"})
 	if err := b.clustersError(); !errors.Is(err, lockapi.ErrInvalid) ||
 		!strings.Contains(err.Error(), "a to c2, this client to c1") {
@@ -153,9 +149,7 @@ func TestNodeThatFormsAnotherCluster(t *testing.T) {
 	}
 	become("")
 	b, err := Open([]string{w.nodes[0].proxy.address(), other.nodes[0].proxy.address()}, Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer b.Close()
 	w.user(b, 1)
 	w.nodes[0].proxy.down(true)
@@ -178,9 +172,7 @@ func TestNameWithASilentAddress(t *testing.T) {
 	w := newWorld(t, 1)
 	_, port, _ := net.SplitHostPort(w.nodes[0].proxy.address())
 	silent, err := net.Listen("tcp", net.JoinHostPort("127.0.0.2", port)) // accepts connections, and sends nothing
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer silent.Close()
 	lookups := make(chan string, 99)
 	b, err := Open([]string{"several.example:" + port},
@@ -188,9 +180,7 @@ func TestNameWithASilentAddress(t *testing.T) {
 			lookups <- host
 			return []string{"127.0.0.2", "127.0.0.1"}, nil
 		}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer b.Close()
 	u := w.user(b, 1)
 	before := len(lookups)
@@ -214,9 +204,7 @@ func TestNameOfTwoClusters(t *testing.T) {
 	o := patient
 	o.lookup = func(context.Context, string) ([]string, error) { return []string{"127.0.0.1", "127.0.0.2"}, nil }
 	b, err := Open([]string{"several.example:" + port}, o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer b.Close()
 	if _, err := b.Do(context.Background(), openCommand(1)); !is(err, lockapi.ErrInvalid) {
 		t.Error(err)

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -36,17 +37,13 @@ func TestUnreached(t *testing.T) {
 				}
 				return nil, tc.second
 			}})
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			defer b.Close()
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			defer cancel()
 			_, inspected := b.Inspect(ctx, backend.Query{Name: "x"})
 			client, err := lockapi.New(b, lockapi.Options{})
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			defer client.Close(ctx)
 			again, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			defer cancel()

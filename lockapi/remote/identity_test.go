@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
@@ -33,9 +34,8 @@ func (w *world) setPolicy(tokens ...string) *policyFile {
 	p := &policyFile{t: w.t, path: filepath.Join(w.t.TempDir(), "policy.yaml")}
 	p.write(tokens)
 	var err error
-	if p.guard, err = access.Open(access.Options{Policy: p.path}); err != nil {
-		w.t.Fatal(err)
-	}
+	p.guard, err = access.Open(access.Options{Policy: p.path})
+	require.NoError(w.t, err)
 	w.t.Cleanup(p.guard.Close)
 	for _, n := range w.nodes {
 		n.stop()
@@ -68,12 +68,8 @@ func (p *policyFile) knows(token string) bool { return p.guard.Anonymous("test")
 
 func replaceFile(t *testing.T, path, text string) {
 	t.Helper()
-	if err := os.WriteFile(path+".new", []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Rename(path+".new", path); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(path+".new", []byte(text), 0o600))
+	require.NoError(t, os.Rename(path+".new", path))
 }
 
 // An operator rotates a connected client's token in the documented order. The client sees no
@@ -226,26 +222,18 @@ func TestForbiddenAfterItWasSent(t *testing.T) {
 func TestCertificateIsReplaced(t *testing.T) {
 	t.Parallel()
 	authority, err := certs.NewCA(certs.Days(2))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	issue := func(name string) certs.Files {
 		t.Helper()
 		pair, err := authority.Client(name, certs.Days(1))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		files, err := pair.Save(t.TempDir(), authority)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return files
 	}
 	files, next := issue("old"), issue("new")
 	b, err := Open([]string{"127.0.0.1:1"}, Options{TLS: files})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer b.Close()
 	shown, err := b.options.identity()
 	if err != nil || shown.certificate == nil {
@@ -255,9 +243,7 @@ func TestCertificateIsReplaced(t *testing.T) {
 		t.Error("replaced by the same certificate")
 	}
 	for from, to := range map[string]string{next.Cert: files.Cert, next.Key: files.Key} {
-		if err := os.Rename(from, to); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.Rename(from, to))
 	}
 	until(t, "the certificate is replaced", func() bool { return b.isReplaced(shown) })
 }
@@ -269,18 +255,13 @@ func TestFirstPolicyForbidsAClient(t *testing.T) {
 	holder := w.user(w.machine, 1)
 	holder.do(holder.acquire("wanted"))
 	client, err := lockapi.New(w.open(Options{}, 0, 1), lockapi.Options{TTL: time.Second})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer client.Close(t.Context())
 	held, err := client.Mutex("x").Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	waits := client.Mutex("wanted").AcquireAsync(t.Context())
-	if _, err := waits.Position(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	_, err = waits.Position(t.Context())
+	require.NoError(t, err)
 	w.setPolicy("another")
 	if _, err := waits.Result(); !is(err, lockapi.ErrForbidden) {
 		t.Errorf("the acquire that waits: %v", err)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/transport/wire"
 )
@@ -72,8 +73,6 @@ func TestOpensWaitForOverdueCommands(t *testing.T) {
 	}
 	b.deliver(l, wire.Outcome{Outcome: answer})
 	done, err := b.waitToOpen(t.Context())
-	if err != nil {
-		t.Fatalf("open after it is answered: %v", err)
-	}
+	require.NoError(t, err, "open after it is answered")
 	done()
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -27,15 +28,11 @@ func TestOperatorWithoutAFreeConnection(t *testing.T) {
 	machine := mem.New()
 	t.Cleanup(func() { _ = machine.Close() })
 	port, err := transport.Listen("127.0.0.1:0", transport.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = port.Close() })
 	port.Usage().WithLimit(usage.Connections, 4) // two of them for the first identity
 	s, err := service.New(withStatus{machine}, service.Options{Usage: port.Usage()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	server := rpc.New(s, rpc.Options{})
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(port.Listener(transport.GRPC)) }()
@@ -46,25 +43,19 @@ func TestOperatorWithoutAFreeConnection(t *testing.T) {
 	})
 	open := func() *Backend {
 		b, err := Open([]string{port.Addr().String()}, Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		t.Cleanup(func() { _ = b.Close() })
 		return b
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	for range 2 {
-		if err := open().Reach(ctx); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, open().Reach(ctx))
 	}
 	operator := open()
 	short, end := context.WithTimeout(ctx, 100*time.Millisecond)
 	defer end()
-	if err := operator.Reach(short); !errors.Is(err, lockapi.ErrUnavailable) {
-		t.Fatalf("a third client: %v", err)
-	}
+	require.ErrorIs(t, operator.Reach(short), lockapi.ErrUnavailable, "a third client")
 	if s, err := operator.Status(ctx); err != nil || s.Node != "n1" {
 		t.Errorf("status: %+v, %v", s, err)
 	}

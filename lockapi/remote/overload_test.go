@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -52,13 +54,10 @@ func TestOverloadIsReported(t *testing.T) {
 func TestClientRetriesAfterOverload(t *testing.T) {
 	w := newWorld(t, 1)
 	client, err := lockapi.New(w.open(Options{}, 0), lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer client.Close(t.Context())
-	if _, err := client.Mutex("first").Acquire(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	_, err = client.Mutex("first").Acquire(t.Context())
+	require.NoError(t, err)
 	w.nodes[0].setFault(refusingAcquires, &backend.OverloadError{What: "a queue: 1", RetryAfter: time.Minute})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
@@ -74,9 +73,7 @@ func TestClientRetriesAfterOverload(t *testing.T) {
 	}()
 	until(t, "the acquire is retried", func() bool { return w.nodes[0].commands() > before+1 })
 	w.nodes[0].setFault(healthy, nil)
-	if err := <-acquired; err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, <-acquired)
 }
 
 // A client can neither act on behalf of others nor send node-only commands.
@@ -86,9 +83,8 @@ func TestNoBehalf(t *testing.T) {
 	u := w.user(b, 1)
 	c := u.acquire("x")
 	c.Behalf, c.MaxHold = fsm.BehalfNobody, fsm.Hour
-	if _, err := b.Do(context.Background(), c); !errors.Is(err, lockapi.ErrUnsupported) {
-		t.Errorf("%v", err)
-	}
+	_, err := b.Do(context.Background(), c)
+	assert.ErrorIs(t, err, lockapi.ErrUnsupported)
 	for _, op := range []fsm.Op{fsm.OpRead, fsm.OpTakeover, fsm.OpLevel, fsm.OpResume + 1} {
 		if _, err := b.Do(context.Background(), fsm.Command{Op: op}); !errors.Is(err, lockapi.ErrUnsupported) {
 			t.Errorf("op %d: %v", op, err)

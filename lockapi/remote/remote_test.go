@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -190,9 +192,7 @@ func TestSilentServers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)
 	b, err := Open([]string{blackHole(t), blackHole(t), w.nodes[0].proxy.address()}, Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { b.Close() })
 	u := w.user(b, 1)
 	u.attach()
@@ -303,15 +303,11 @@ func TestContextEnds(t *testing.T) {
 // TestNeverSent: if no node can be reached, the error is ErrUnavailable.
 func TestNeverSent(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	address := l.Addr().String()
 	l.Close()
 	b, err := Open([]string{address}, Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer b.Close()
 	ctx, cancel := context.WithCancel(context.Background())
 	failed := make(chan error)
@@ -351,16 +347,12 @@ func TestDraining(t *testing.T) {
 	u := w.user(b, 1)
 	u.attach()
 	until(t, "connected to the leader", func() bool { return b.connectedTo() == "n0" })
-	if err := w.nodes[0].server.Shutdown(context.Background()); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, w.nodes[0].server.Shutdown(context.Background()))
 	if r := u.do(u.acquire("x")); r.Status != fsm.StatusOK || b.connectedTo() != "n1" {
 		t.Errorf("%+v, connected to %s", r, b.connectedTo())
 	}
 	// The last node stops, too, though its clients find no other.
-	if err := w.nodes[1].server.Shutdown(context.Background()); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, w.nodes[1].server.Shutdown(context.Background()))
 	w.nodes[0].start()
 	if r := u.do(u.acquire("y")); r.Status != fsm.StatusOK || b.connectedTo() != "n0" {
 		t.Errorf("%+v, connected to %s", r, b.connectedTo())
@@ -387,9 +379,7 @@ func TestSessionOfAnotherClient(t *testing.T) {
 	}
 	for secret, kind := range map[fsm.Secret]error{{1}: lockapi.ErrDenied, u.secret: nil} {
 		_, err := others.Attach(context.Background(), backend.Attachment{Session: u.id, Incarnation: 1, Secret: secret})
-		if !errors.Is(err, kind) {
-			t.Errorf("attach: %v", err)
-		}
+		assert.ErrorIs(t, err, kind, "attach")
 	}
 	if r := u.do(u.release(held.Grant)); r.Status != fsm.StatusOK {
 		t.Errorf("%+v", r)
@@ -480,9 +470,7 @@ func TestClose(t *testing.T) {
 		failed <- err
 	}()
 	until(t, "the command is sent", func() bool { return w.nodes[0].commands() > before })
-	if err := b.Close(); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, b.Close())
 	if err := <-failed; !is(err, lockapi.ErrClosed, lockapi.ErrUnknown) {
 		t.Error(err)
 	}
@@ -498,9 +486,7 @@ func TestClose(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if err := b.Close(); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, b.Close())
 }
 
 // TestOtherCluster: a node of another cluster is never used.
@@ -508,9 +494,7 @@ func TestOtherCluster(t *testing.T) {
 	w := newWorld(t, 1)
 	other := w.otherCluster(t)
 	b, err := Open([]string{w.nodes[0].proxy.address()}, Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { b.Close() })
 	u := w.user(b, 1)
 	b.book.mu.Lock()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/wire"
@@ -91,9 +92,7 @@ func TestSecondAttach(t *testing.T) {
 	first := u.attach()
 	ctx, cancel := context.WithCancel(context.Background())
 	second, err := b.Attach(ctx, backend.Attachment{Session: u.id, Incarnation: 1, Renewal: 2, Secret: u.secret})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	cancel()
 	for range second {
 	}
@@ -277,9 +276,7 @@ func TestEndpoints(t *testing.T) {
 		"lockd://user@127.0.0.1:1": false, "lockd://127.0.0.1:1/path": false, "lockd://": false,
 	} {
 		u, err := url.Parse(raw)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		b, err := openURL(context.Background(), u)
 		if (err == nil) != good || err != nil && !is(err, lockapi.ErrInvalid) {
 			t.Errorf("%s: %v", raw, err)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // The disk of the only node stalls. The client looks for a better node, and keeps its link: a new
@@ -17,9 +18,7 @@ func TestLinkIsKeptDuringAStall(t *testing.T) {
 	u := w.user(b, 1)
 	u.attach()
 	before, err := b.currentLink(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	w.nodes[0].stall(true)
 	w.nodes[0].proxy.awaitDials(4)
 	if now, err := b.currentLink(t.Context()); now != before {
@@ -43,9 +42,7 @@ func TestStalledLeaderIsAvoided(t *testing.T) {
 	w.nodes[0].stall(true)
 	until(t, "connected to the other node", func() bool { return b.connectedTo() == "n1" })
 	before, err := b.currentLink(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	w.nodes[0].proxy.awaitDials(2)
 	if now, err := b.currentLink(t.Context()); now != before {
 		t.Error("the client has another link", err)
@@ -61,9 +58,7 @@ func TestStalledNodeDecidesNoRace(t *testing.T) {
 	leader, other := w.nodes[0].proxy.address(), w.nodes[1].proxy.address()
 	w.nodes[1].stall(true)
 	b, err := Open([]string{blackHole(t)}, patient)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer b.Close()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -73,9 +68,8 @@ func TestStalledNodeDecidesNoRace(t *testing.T) {
 			if l != nil {
 				l.close()
 			}
-			if l, err = b.dial(ctx, other, other); err != nil {
-				t.Fatal(err)
-			}
+			l, err = b.dial(ctx, other, other)
+			require.NoError(t, err)
 			return l.hello.Load().GetDraining()
 		})
 		for range 5 { // it is avoided for longer each time

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A node responds slowly but in order, and callers retry commands that are in its queue. The client
@@ -18,9 +19,7 @@ func TestQueuedIsNotStuck(t *testing.T) {
 	until(t, "connected to the leader", func() bool { return b.connectedTo() == "n0" })
 	u := w.user(b, 1)
 	l, err := b.currentLink(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	w.nodes[0].setFault(slow, nil)
 	var answered sync.WaitGroup
 	var all []fsm.Command

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // become changes the cluster that the only node reports.
@@ -27,9 +28,7 @@ func TestSuccessor(t *testing.T) {
 	next.become("c2", true)
 	next.nodes[0].proxy.down(true)
 	b, err := Open([]string{w.nodes[0].proxy.address(), next.nodes[0].proxy.address()}, Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer b.Close()
 	u := w.user(b, 1)
 	events := u.attach()
@@ -74,9 +73,7 @@ func TestSuccessorAlongsideLostCluster(t *testing.T) {
 	next.become("c2", false, "c1")
 	for n := range uint64(10) {
 		b, err := Open([]string{w.nodes[0].proxy.address(), next.nodes[0].proxy.address()}, patient)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if r, err := b.Do(t.Context(), openCommand(n)); err != nil || r.Status != fsm.StatusOK {
 			t.Errorf("%+v, %v", r, err)
 		}
@@ -104,17 +101,13 @@ func TestClusterBeforeOneThatAwaits(t *testing.T) {
 	next := w.otherCluster(t)
 	next.become("c2", true)
 	b, err := Open([]string{blackHole(t)}, patient)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer b.Close()
 	r := b.race()
 	r.ctx, r.deadline = t.Context(), time.NewTimer(time.Hour)
 	for _, n := range []*node{next.nodes[0], w.nodes[0]} {
 		l, err := b.dial(t.Context(), n.proxy.address(), n.proxy.address())
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		r.compare(l.endpoint, l)
 	}
 	if got := r.best.hello.Load().GetClusterId(); got != "c1" {
@@ -132,9 +125,7 @@ func TestLeavesClusterThatAwaits(t *testing.T) {
 	next.become("c2", true)
 	w.nodes[0].proxy.down(true)
 	b, err := Open([]string{w.nodes[0].proxy.address(), next.nodes[0].proxy.address()}, Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer b.Close()
 	until(t, "the client uses the node that answers", func() bool { return b.cluster() == "c2" })
 	events := w.user(b, 1).attach()

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -19,9 +21,7 @@ func TestPlaintextTokenStaysLocal(t *testing.T) {
 		{"", "127.0.0.1:1", "contains no token"}, {"two words", "127.0.0.1:1", "contains no token"},
 		{"line\r\nbreak", "127.0.0.1:1", "contains no token"},
 	} {
-		if err := os.WriteFile(file, []byte(c.token+"\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(file, []byte(c.token+"\n"), 0o600))
 		b, err := Open([]string{c.endpoint}, Options{TokenFile: file})
 		if err == nil {
 			_ = b.Close()
@@ -31,7 +31,6 @@ func TestPlaintextTokenStaysLocal(t *testing.T) {
 			t.Errorf("%q to %s: %v", c.token, c.endpoint, err)
 		}
 	}
-	if _, err := Open([]string{"127.0.0.1:1"}, Options{TokenFile: file + "x"}); !errors.Is(err, lockapi.ErrInvalid) {
-		t.Errorf("a missing file: %v", err)
-	}
+	_, err := Open([]string{"127.0.0.1:1"}, Options{TokenFile: file + "x"})
+	assert.ErrorIs(t, err, lockapi.ErrInvalid, "a missing file")
 }

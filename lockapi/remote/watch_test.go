@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/backend/feed"
@@ -18,14 +20,10 @@ import (
 func TestWatchSurvivesNodes(t *testing.T) {
 	w := newWorld(t, 3)
 	watches, err := lockapi.New(w.open(Options{}, 0, 1, 2), lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer watches.Close(t.Context())
 	worker, err := lockapi.New(w.machine, lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer worker.Close(t.Context())
 	const rounds, each = 6, 50
 	work := func(round int) {
@@ -35,17 +33,13 @@ func TestWatchSurvivesNodes(t *testing.T) {
 				t.Error(err)
 				return
 			}
-			if err := g.Release(t.Context()); err != nil {
-				t.Error(err)
-			}
+			assert.NoError(t, g.Release(t.Context()))
 		}
 	}
 	var got []string
 	last, round := fsm.Index(0), 0
 	for events, err := range watches.Watch(t.Context(), "w/", 0) {
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if fsm.Index(events.Index) < last {
 			t.Errorf("index %d after %d", events.Index, last)
 		}
@@ -89,9 +83,7 @@ func TestWatchIsRefused(t *testing.T) {
 		}
 		return nil
 	}
-	if err := first("mine/", 0); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, first("mine/", 0))
 	for _, prefix := range []string{"", "min", "yours/"} {
 		if err := first(prefix, 0); !errors.Is(err, lockapi.ErrForbidden) {
 			t.Errorf("%q: %v", prefix, err)
@@ -109,7 +101,5 @@ func TestWatchIsRefused(t *testing.T) {
 			t.Fatalf("%+v", r)
 		}
 	}
-	if err := first("mine/", 1); !errors.Is(err, lockapi.ErrTooLate) {
-		t.Errorf("too late: %v", err)
-	}
+	assert.ErrorIs(t, first("mine/", 1), lockapi.ErrTooLate, "too late")
 }

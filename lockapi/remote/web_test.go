@@ -10,32 +10,25 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
 // HTTP requests carry the client's certificate and token, and never follow a redirect elsewhere.
 func TestWebUsesClientCredentials(t *testing.T) {
 	authority, err := certs.NewCA(certs.Days(2))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	save := func(p certs.Pair, err error) certs.Files {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		files, err := p.Save(t.TempDir(), authority)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return files
 	}
 	node, client := save(authority.Node("n1", []string{"127.0.0.1"}, certs.Days(1))),
 		save(authority.Client("ops", certs.Days(1)))
 	credentials, err := certs.OpenNode(nil, node, "n1", "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer credentials.Close()
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Location", "/elsewhere")
@@ -50,19 +43,13 @@ func TestWebUsesClientCredentials(t *testing.T) {
 	server.StartTLS()
 	defer server.Close()
 	token := filepath.Join(t.TempDir(), "token")
-	if err := os.WriteFile(token, []byte("secret\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(token, []byte("secret\n"), 0o600))
 	endpoint := server.Listener.Addr().String()
 	web, err := OpenWeb([]string{endpoint}, Options{TLS: client, TokenFile: token})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer web.Close()
 	answer, err := web.Get(t.Context(), endpoint, "/v1/x?a=b", http.Header{"Accept": {"text/plain"}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer answer.Body.Close()
 	if got, err := io.ReadAll(answer.Body); err != nil || string(got) != "/v1/x?a=b ops Bearer secret text/plain" {
 		t.Errorf("%q, %v", got, err)

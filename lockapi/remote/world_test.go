@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -70,9 +72,7 @@ func (w *world) open(o Options, nodes ...int) *Backend {
 		endpoints = append(endpoints, w.nodes[i].proxy.address())
 	}
 	b, err := Open(endpoints, o)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	w.t.Cleanup(func() { b.Close() })
 	return b
 }
@@ -220,18 +220,13 @@ func (n *node) Status(context.Context) (admin.Status, error) {
 
 func (n *node) start() {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		n.w.t.Fatal(err)
-	}
-	if n.service, err = service.New(n, service.Options{Guard: n.guard}); err != nil {
-		n.w.t.Fatal(err)
-	}
+	require.NoError(n.w.t, err)
+	n.service, err = service.New(n, service.Options{Guard: n.guard})
+	require.NoError(n.w.t, err)
 	n.server = rpc.New(n.service, rpc.Options{})
 	server := n.server
 	go func() {
-		if err := server.Serve(l); err != nil {
-			n.w.t.Error(err)
-		}
+		assert.NoError(n.w.t, server.Serve(l))
 	}()
 	n.proxy.setTarget(l.Addr().String())
 }
@@ -260,9 +255,7 @@ func newProxy(t *testing.T) *proxy { return newProxyAt(t, "127.0.0.1:0") }
 
 func newProxyAt(t *testing.T, address string) *proxy {
 	l, err := net.Listen("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	p := &proxy{t: t, l: l, conns: make(map[net.Conn]struct{})}
 	p.work.Go(p.accept)
 	return p
@@ -407,9 +400,7 @@ func (p *proxy) close() {
 // blackHole returns the address of a server that accepts connections and never sends anything.
 func blackHole(t *testing.T) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var work sync.WaitGroup
 	work.Go(func() {
 		for {
@@ -503,9 +494,7 @@ func (u *user) release(g fsm.GrantID) fsm.Command {
 func (u *user) attach() <-chan fsm.Outcome {
 	u.t.Helper()
 	events, err := u.b.Attach(context.Background(), backend.Attachment{Session: u.id, Incarnation: 1, Secret: u.secret})
-	if err != nil {
-		u.t.Fatal(err)
-	}
+	require.NoError(u.t, err)
 	return events
 }
 

@@ -10,6 +10,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/transport/service"
 	"github.com/lockd-io/lockd/transport/wire"
@@ -44,23 +46,17 @@ func TestCertificates(t *testing.T) {
 	}{{nil, lockapi.ErrForbidden}, {&x509.Certificate{Subject: pkix.Name{CommonName: "app"}}, nil}} {
 		s := newServer(t, newMachine(), service.Options{})
 		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		served := make(chan error, 1)
 		go func() { served <- s.Serve(securedListener{l, c.certificate}) }()
 		conn, err := grpc.NewClient(l.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		_, err = lockdv1.NewLockdClient(conn).Inspect(t.Context(), &lockdv1.InspectRequest{Name: "x"})
 		if err = wire.ErrorOf(err); c.want == nil && err != nil || !errors.Is(err, c.want) {
 			t.Errorf("with certificate %v: %v", c.certificate != nil, err)
 		}
 		_ = conn.Close()
 		s.Close()
-		if err := <-served; err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, <-served)
 	}
 }

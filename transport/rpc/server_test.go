@@ -24,6 +24,8 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -36,9 +38,7 @@ import (
 func newServer(t *testing.T, b backend.Backend, o service.Options) *Server {
 	t.Helper()
 	svc, err := service.New(b, o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = svc.Close(context.Background()) })
 	return New(svc, Options{Logger: o.Logger})
 }
@@ -60,15 +60,11 @@ func serveOn(
 	go func() { served <- s.Serve(listener(l)) }()
 	conn, err := grpc.NewClient("passthrough:///node", grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return l.DialContext(ctx) }))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() {
 		conn.Close()
 		s.Close()
-		if err := <-served; err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, <-served)
 	})
 	return s, conn
 }
@@ -87,9 +83,7 @@ func dial(t *testing.T, conn *grpc.ClientConn) *client {
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
 	stream, err := lockdv1.NewLockdClient(conn).Stream(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	c := &client{t: t, stream: stream, cancel: cancel}
 	c.receive()
 	if c.hello == nil {
@@ -106,9 +100,7 @@ func (c *client) send(commands ...fsm.Command) {
 	}
 	frames := p.Take(nil)
 	for i := range frames {
-		if err := c.stream.SendMsg(frames[i]); err != nil {
-			c.t.Fatal(err)
-		}
+		require.NoError(c.t, c.stream.SendMsg(frames[i]))
 	}
 }
 
@@ -118,9 +110,7 @@ func (c *client) receive() {
 	if err == nil {
 		c.queue, err = wire.AppendOutcomes(c.queue, f)
 	}
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, err)
 	if f.GetHello() != nil {
 		c.hello = f.GetHello()
 	}
@@ -417,9 +407,7 @@ func TestBackpressure(t *testing.T) {
 			}
 			frames := p.Take(nil)
 			for i := range frames {
-				if err := c.stream.SendMsg(frames[i]); err != nil {
-					t.Error(err)
-				}
+				assert.NoError(t, c.stream.SendMsg(frames[i]))
 			}
 		}()
 		for m.reached(fsm.OpRenew) < InFlightMax {
@@ -476,9 +464,7 @@ func TestBacklogIsBounded(t *testing.T) {
 	st.out.Take(nil) // as if they were sent
 	st.signalCapacity()
 	st.mu.Unlock()
-	if err := <-admitted; err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, <-admitted)
 }
 
 // rawCodec sends bytes without encoding them.
@@ -495,12 +481,8 @@ func TestMalformedStreams(t *testing.T) {
 	good := dial(t, conn)
 	for _, data := range [][]byte{{0xff}, {1<<3 | 2, 2, 1, byte(fsm.OpClose)}, make([]byte, wire.FrameSizeMax+1)} {
 		bad, err := lockdv1.NewLockdClient(conn).Stream(t.Context(), grpc.ForceCodecV2(rawCodec{wire.Codec()}))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := bad.SendMsg(data); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
+		require.NoError(t, bad.SendMsg(data))
 		var f lockdv1.ServerFrame
 		for err == nil { // the first frame is a hello
 			err = bad.RecvMsg(&f)
@@ -535,9 +517,7 @@ func TestInspectAndStatus(t *testing.T) {
 		{Prefix: "a/", After: "a/1", Limit: 5, Stale: true}, {Name: "idle"}} {
 		want, _ := m.Inspect(ctx, q)
 		reply, err := api.Inspect(ctx, wire.QueryRequest(q))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		got := wire.ViewOf(reply)
 		got.At, want.At = 0, 0
 		if fmt.Sprint(got) != fmt.Sprint(want) {
@@ -600,9 +580,7 @@ func TestLeaderInHelloAndHealth(t *testing.T) {
 	healthy := grpc_health_v1.NewHealthClient(conn)
 	serving := func() bool {
 		r, err := healthy.Check(context.Background(), &grpc_health_v1.HealthCheckRequest{Service: "lockd.v1.Lockd"})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return r.GetStatus() == grpc_health_v1.HealthCheckResponse_SERVING
 	}
 	if c.hello.GetLeader() != "" || serving() {
@@ -625,12 +603,8 @@ func TestLeaderInHelloAndHealth(t *testing.T) {
 	for !c.hello.GetDraining() {
 		c.receive()
 	}
-	if err := c.stream.CloseSend(); err != nil {
-		t.Error(err)
-	}
-	if err := <-stopped; err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, c.stream.CloseSend())
+	assert.NoError(t, <-stopped)
 }
 
 // watchedMachine is a backend that reports changes of the leader.
@@ -683,9 +657,7 @@ func TestShutdownTimeout(t *testing.T) {
 		t.Errorf("new stream during shutdown: %v", err)
 	}
 	cancel()
-	if err := <-stopped; !errors.Is(err, context.Canceled) {
-		t.Error(err)
-	}
+	assert.ErrorIs(t, <-stopped, context.Canceled)
 	if err := c.stream.RecvMsg(&lockdv1.ServerFrame{}); err == nil {
 		t.Error("the stream is still open")
 	}
@@ -697,18 +669,14 @@ func TestReflection(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	r, err := grpc_reflection_v1.NewServerReflectionClient(conn).ServerReflectionInfo(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if err := r.Send(&grpc_reflection_v1.ServerReflectionRequest{
 		MessageRequest: &grpc_reflection_v1.ServerReflectionRequest_ListServices{},
 	}); err != nil {
 		t.Fatal(err)
 	}
 	reply, err := r.Recv()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var names []string
 	for _, s := range reply.GetListServicesResponse().GetService() {
 		names = append(names, s.GetName())

@@ -14,6 +14,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/service"
 	"github.com/lockd-io/lockd/transport/usage"
@@ -30,9 +32,8 @@ func TestCallsWithoutBody(t *testing.T) {
 	var last grpc.ClientStream
 	for range incomplete {
 		var err error
-		if last, err = conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true}, "/lockd.v1.Lockd/Inspect"); err != nil {
-			t.Fatal(err)
-		}
+		last, err = conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true}, "/lockd.v1.Lockd/Inspect")
+		require.NoError(t, err)
 	}
 	for s.service.Usage.Total(usage.Requests) < incomplete {
 		if time.Sleep(time.Millisecond); ctx.Err() != nil {
@@ -42,12 +43,8 @@ func TestCallsWithoutBody(t *testing.T) {
 	if _, err := lockdv1.NewLockdClient(conn).Inspect(ctx, &lockdv1.InspectRequest{}); err != nil {
 		t.Errorf("a complete call: %v", err)
 	}
-	if err := errors.Join(last.SendMsg(&lockdv1.InspectRequest{}), last.CloseSend()); err != nil {
-		t.Fatal(err)
-	}
-	if err := last.RecvMsg(new(lockdv1.InspectResponse)); err != nil {
-		t.Errorf("a call that was completed late: %v", err)
-	}
+	require.NoError(t, errors.Join(last.SendMsg(&lockdv1.InspectRequest{}), last.CloseSend()))
+	assert.NoError(t, last.RecvMsg(new(lockdv1.InspectResponse)), "a call that was completed late")
 }
 
 // Only a few of an identity's streams start at a time. Streams that are waiting for their clients
@@ -59,9 +56,7 @@ func TestStreamsBeginInTurn(t *testing.T) {
 	open := func() grpc.BidiStreamingClient[lockdv1.ClientFrame, lockdv1.ServerFrame] {
 		t.Helper()
 		stream, err := lockdv1.NewLockdClient(conn).Stream(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return stream
 	}
 	for range 200 {
@@ -94,9 +89,7 @@ func TestStreamsBeginInTurn(t *testing.T) {
 	for range inside + 1 {
 		gate.Leave()
 	}
-	if err := <-began; err != nil {
-		t.Errorf("the stream, when the others had begun: %v", err)
-	}
+	assert.NoError(t, <-began, "the stream, when the others had begun")
 }
 
 // A countedListener tracks its connections' usage like a port's listener. Writes to them block
@@ -153,12 +146,8 @@ func TestSimultaneousReplies(t *testing.T) {
 		func(l net.Listener) net.Listener { return countedListener{l, table, &unread} })
 	for range n {
 		call, err := conn.NewStream(t.Context(), &grpc.StreamDesc{}, "/lockd.v1.Lockd/Inspect")
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := errors.Join(call.SendMsg(&lockdv1.InspectRequest{}), call.CloseSend()); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
+		require.NoError(t, errors.Join(call.SendMsg(&lockdv1.InspectRequest{}), call.CloseSend()))
 	}
 	wait := func(what string, holds func() bool) {
 		t.Helper()
@@ -191,9 +180,7 @@ func (d *dated) Expiry() fsm.Instant { d.now++; return d.now }
 func TestCallsAgeInTheGate(t *testing.T) {
 	s, _ := serve(t, &dated{machine: newMachine()}, service.Options{})
 	call, err := s.begin(t.Context(), "/etcdserverpb.KV/Put", false)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer call.End()
 	if first, later := s.service.Expiry(call.Context()), s.service.Expiry(call.Context()); first != later {
 		t.Errorf("the call expires at %d, and then at %d", first, later)

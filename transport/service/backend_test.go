@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -32,13 +34,9 @@ func (nodeBackend) Expiry() fsm.Instant            { return 7 }
 func serve(t *testing.T, b backend.Backend, o Options) *Service {
 	t.Helper()
 	s, err := New(b, o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() {
-		if err := errors.Join(s.Close(context.Background()), b.Close()); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, errors.Join(s.Close(context.Background()), b.Close()))
 	})
 	return s
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -62,9 +64,7 @@ func newPeople(t *testing.T, guard *access.Guard) *people {
 	b := &interrupting{Backend: mem.New()}
 	t.Cleanup(func() { _ = b.Close() })
 	s, err := New(b, Options{Guard: guard})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = s.Close(context.Background()) })
 	return &people{t, s, b, s.Guard}
 }
@@ -142,34 +142,24 @@ func TestHoldWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPeople(t, nil)
 		client, err := lockapi.New(p.backend.Another(), lockapi.Options{Label: "job", TTL: time.Hour})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer client.Close(t.Context())
 		job, err := client.Mutex("x").Acquire(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		p.want(p.hold("anna", "", 0, time.Second), "job")
 		got := make(chan string)
 		go func() { got <- p.hold("anna", "", 0, time.Hour) }()
 		synctest.Wait()
 		next := client.Mutex("x").AcquireAsync(t.Context())
 		synctest.Wait()
-		if err := job.Release(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, job.Release(t.Context()))
 		p.want(<-got, "anna: ")
 		p.want(p.free("anna", false), "true anna")
 		<-next.Done()
 		later, err := next.Result()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		p.want(p.free("anna", true), "false job") // not a manual hold
-		if err := later.Release(t.Context()); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, later.Release(t.Context()))
 	})
 }
 
@@ -258,13 +248,10 @@ func TestRightsToHold(t *testing.T) {
 func TestHoldIsRefused(t *testing.T) {
 	p := newPeople(t, nil)
 	client, err := lockapi.New(p.backend.Another(), lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer client.Close(t.Context())
-	if _, err := client.Semaphore("x", 3).Acquire(t.Context(), 1); err != nil {
-		t.Fatal(err)
-	}
+	_, err = client.Semaphore("x", 3).Acquire(t.Context(), 1)
+	require.NoError(t, err)
 	if _, _, err := p.Hold(t.Context(), p.as(""), admin.Hold{Name: "x", By: admin.Person{User: "anna"}}); !errors.Is(err,
 		lockapi.ErrConflict) {
 		t.Error(err)
@@ -290,9 +277,7 @@ func TestHoldShowsNoOtherNames(t *testing.T) {
 		p := newPeople(t, guard)
 		job := func() *lockapi.Client {
 			c, err := lockapi.New(p.backend.Another(), lockapi.Options{TTL: time.Hour})
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			return c
 		}
 		first, second := job(), job()
@@ -302,9 +287,7 @@ func TestHoldShowsNoOtherNames(t *testing.T) {
 		if err == nil {
 			_, err = second.Mutex("secret").Acquire(t.Context())
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		first.Mutex("secret").AcquireAsync(has.Context())
 		synctest.Wait()
 		_, lock, err := p.Hold(t.Context(), p.as("ben"),

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -26,9 +27,7 @@ func TestSessionBelongsToAnIdentity(t *testing.T) {
 	b := &delayingBackend{Backend: mem.New()}
 	defer b.Close()
 	s, err := New(b, Options{Guard: guard})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer s.Close(context.Background())
 	// send sends a command over a new connection.
 	send := func(token string, c *fsm.Command) (fsm.Result, error) {
@@ -41,9 +40,7 @@ func TestSessionBelongsToAnIdentity(t *testing.T) {
 	open := openCommand(1)
 	open.Identity = "thief" // the client cannot choose this
 	opened, err := send("owner", open)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if _, err := b.Do(t.Context(), fsm.Command{
 		Op: fsm.OpAcquire, Session: opened.Session, Incarnation: 1, Seq: 1, Specs: []fsm.LockSpec{backend.Exclusive("x")},
 	}); err != nil {

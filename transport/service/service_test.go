@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -165,9 +166,7 @@ func TestOverload(t *testing.T) {
 	if len(b.delayed) != 4 || len(one.errs) != 3 {
 		t.Errorf("%d in flight, refused %v", len(b.delayed), one.errs)
 	}
-	if err := s.Usage.Of("another").Take(usage.Commands, 1, usage.Ordinary); err != nil {
-		t.Errorf("another client is refused: %v", err)
-	}
+	assert.NoError(t, s.Usage.Of("another").Take(usage.Commands, 1, usage.Ordinary), "another client is refused")
 	b.release()
 	if a.Submit(acquireCommand(id, 3)); one.lastResult.Status != fsm.StatusOK || s.Usage.Total(usage.Commands) != 1 {
 		t.Errorf("after the overload: %+v, %d in flight", one.lastResult, s.Usage.Total(usage.Commands))

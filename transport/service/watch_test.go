@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/quota"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/access"
@@ -27,9 +29,7 @@ func TestWatchesAreLimited(t *testing.T) {
 		b := mem.New()
 		defer b.Close()
 		s, err := New(b, Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		most := quota.Share(0, usage.FollowersMax) // of one client
 		ended := make(chan error, most)
 		for range most {
@@ -50,13 +50,9 @@ func TestWatchesAreLimited(t *testing.T) {
 		if !errors.Is(refused, lockapi.ErrOverloaded) {
 			t.Errorf("one more: %v", refused)
 		}
-		if err := s.Close(t.Context()); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, s.Close(t.Context()))
 		for range most {
-			if err := <-ended; !errors.Is(err, lockapi.ErrUnavailable) {
-				t.Error(err)
-			}
+			assert.ErrorIs(t, <-ended, lockapi.ErrUnavailable)
 		}
 		if n := s.Usage.Total(usage.Followers); n != 0 {
 			t.Errorf("%d places are still taken", n)
@@ -74,25 +70,17 @@ func TestWatchEndsWithTheRight(t *testing.T) {
 	}
 	policy := filepath.Join(t.TempDir(), "policy.yaml")
 	write := func(prefix string) {
-		if err := os.WriteFile(policy, []byte(may(prefix)), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(policy, []byte(may(prefix)), 0o600))
 	}
 	write("mine/")
 	guard, err := access.Open(access.Options{Policy: policy})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer guard.Close()
 	s, err := New(b, Options{Guard: guard})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer s.Close(context.Background())
 	client, err := lockapi.New(b, lockapi.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer client.Close(t.Context())
 	before, told := guard.PolicyHash(), 0
 	var last error

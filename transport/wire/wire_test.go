@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
@@ -67,9 +68,7 @@ func TestCommandsRoundTrip(t *testing.T) {
 		}
 		for r.Reset(frame.(*lockdv1.ClientFrame)); r.More(); {
 			c, err := r.Next()
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			got = append(got, *c)
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // heartbeat is so long that no timeout that derives from it expires in a test.
@@ -81,13 +82,9 @@ func (m *testManager) idleRaft(t *testing.T, id raft.ServerID, members raft.Conf
 	config, store, snapshots := raft.DefaultConfig(), raft.NewInmemStore(), raft.NewDiscardSnapshotStore()
 	config.LocalID, config.LogOutput = id, io.Discard
 	config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = heartbeat, heartbeat, heartbeat
-	if err := raft.BootstrapCluster(config, store, store, snapshots, m.network, members); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, raft.BootstrapCluster(config, store, store, snapshots, m.network, members))
 	r, err := raft.NewRaft(config, &raft.MockFSM{}, store, store, snapshots, m.network)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = r.Shutdown().Error() })
 	return r
 }
@@ -95,9 +92,7 @@ func (m *testManager) idleRaft(t *testing.T, id raft.ServerID, members raft.Conf
 func (m *testManager) startPeer(t *testing.T, id string, alive bool) *peers.Peers {
 	t.Helper()
 	identity, err := datadir.Open(t.TempDir(), id)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { identity.Close() })
 	p := peers.New(peers.Options{
 		Identity: identity, Address: "127.0.0.1:1", Key: []byte("0123456789abcdef"),
@@ -107,9 +102,7 @@ func (m *testManager) startPeer(t *testing.T, id string, alive bool) *peers.Peer
 		return p
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	p.Address = l.Addr().String()
 	var serving sync.WaitGroup
 	t.Cleanup(func() { l.Close(); serving.Wait() })
@@ -152,9 +145,7 @@ func (m *testManager) elect(t *testing.T) {
 	t.Helper()
 	m.network.Connect("c", m.network)
 	campaign := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
-	if err := m.network.TimeoutNow("", "c", campaign, &raft.TimeoutNowResponse{}); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, m.network.TimeoutNow("", "c", campaign, &raft.TimeoutNowResponse{}))
 	<-m.Raft().LeaderCh()
 	m.lead()
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -54,9 +55,7 @@ func TestJoinAndMove(t *testing.T) {
 func TestTransferTimesOut(t *testing.T) {
 	m := newTestManager(t, "C -d")
 	m.elect(t)
-	if err := m.Transfer(t.Context(), ""); err != nil {
-		t.Errorf("the only voter: %v", err)
-	}
+	assert.NoError(t, m.Transfer(t.Context(), ""), "the only voter")
 	d, _ := m.Member("d")
 	m.Raft().AddVoter(d.Server(), d.Raft(), 0, 0) // in effect, but never committed
 	clustertest.Eventually(t, "a second voter", func() bool { return !m.OnlyVoter() })

@@ -12,14 +12,13 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 func mustIdentity(t *testing.T, dir, id string) *Identity {
 	t.Helper()
 	me, err := Open(dir, id)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { me.Close() })
 	return me
 }
@@ -36,18 +35,14 @@ func TestIdentitySurvivesARestart(t *testing.T) {
 	next.Cluster = member.ClusterID{15: 7}
 	next.InitialMembers = []InitialMember{{first.Ref, "10.0.0.1:1", 2, true},
 		{member.Ref{ID: "n2", Instance: member.Instance{Hi: 3, Lo: 4}}, "10.0.0.2:1", 0, false}}
-	if err := me.Save(next); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, me.Save(next))
 	if id := me.Transport(); id.ID != "n1" || id.Cluster != [16]byte(next.Cluster) ||
 		id.Instance != fsm.Nonce(first.Instance) {
 		t.Fatalf("%+v", id)
 	}
 	_, err := Open(dir, "n1")
 	clustertest.WantError(t, err, "another process")
-	if err := me.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, me.Close())
 	_, err = Open(dir, "n2")
 	clustertest.WantError(t, err, `belongs to node "n1", not "n2"`)
 	if got := mustIdentity(t, dir, "n1").Record(); !got.Equal(next) {
@@ -62,14 +57,10 @@ func TestDirectoryWithOtherFilesIsRefused(t *testing.T) {
 	others, mounted := at("others"), at("mounted")
 	for _, path := range []string{others, at("mounted", "lost+found"), at("foreign"), at("locked", "lock"),
 		at("lost", "log")} {
-		if err := os.MkdirAll(path, 0o755); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.MkdirAll(path, 0o755))
 	}
 	for _, path := range []string{at("file"), at("others", "notes"), at("foreign", IdentityFile)} {
-		if err := os.WriteFile(path, nil, 0o644); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(path, nil, 0o644))
 	}
 	for path, text := range map[string]string{
 		at("file"): "is not a directory", at("file", "below"): "not a directory", others: `it contains "notes"`,
@@ -86,17 +77,13 @@ func TestDirectoryWithOtherFilesIsRefused(t *testing.T) {
 		t.Error(list, err)
 	}
 	mustIdentity(t, mounted, "n1").Close()
-	if err := os.WriteFile(at("mounted", "notes"), nil, 0o644); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(at("mounted", "notes"), nil, 0o644))
 	mustIdentity(t, mounted, "n1") // now it belongs to a node, and other files do not matter
 }
 
 func TestIdentityIsPrivate(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.Chmod(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Chmod(dir, 0o755))
 	mustIdentity(t, dir, "n1")
 	clustertest.WantModes(t, dir)
 }
@@ -131,14 +118,10 @@ func TestIdentityCrashes(t *testing.T) {
 			if err := me.Save(after); !errors.Is(err, crash) {
 				t.Fatal("went on after a write that failed:", err)
 			}
-			if err := me.Close(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, me.Close())
 			// Unsynced data might be missing or garbage.
 			if step == "write" || step == "sync" {
-				if err := os.WriteFile(filepath.Join(dir, IdentityFile+TemporarySuffix), []byte("rubb"), 0o600); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, os.WriteFile(filepath.Join(dir, IdentityFile+TemporarySuffix), []byte("rubb"), 0o600))
 			}
 			got := mustIdentity(t, dir, "n1").Record()
 			if step == "sync directory" {
@@ -155,9 +138,7 @@ func TestIdentityCrashes(t *testing.T) {
 // is used.
 func TestIdentityIsDurableWhenRead(t *testing.T) {
 	dir, crash := t.TempDir(), errors.New("crash")
-	if err := mustIdentity(t, dir, "n1").Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, mustIdentity(t, dir, "n1").Close())
 	_, err := openIdentityAt(dir, "n1", func(name string) error {
 		if name != "persist" {
 			t.Error("a step of a write:", name)
@@ -194,20 +175,14 @@ func TestIdentityRefusesDamage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			path := filepath.Join(dir, IdentityFile)
-			if err := mustIdentity(t, dir, "n1").Close(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, mustIdentity(t, dir, "n1").Close())
 			data, err := os.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			changed := damage.change(string(data))
 			if changed == string(data) {
 				t.Fatal("nothing was damaged")
 			}
-			if err := os.WriteFile(path, []byte(changed), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.WriteFile(path, []byte(changed), 0o600))
 			_, err = Open(dir, "n1")
 			clustertest.WantError(t, err, damage.want)
 		})
@@ -219,18 +194,14 @@ func TestIdentityRefusesDirectories(t *testing.T) {
 	clustertest.WantError(t, err, "node id")
 
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, StoreFile), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(filepath.Join(dir, StoreFile), nil, 0o600))
 	for range 2 { // the refusal creates no identity
 		_, err = Open(dir, "n1")
 		clustertest.WantError(t, err, "part of it was lost")
 	}
 
 	file := filepath.Join(dir, "file")
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(file, nil, 0o600))
 	_, err = Open(filepath.Join(file, "below"), "n1")
 	clustertest.WantError(t, err, "data directory")
 }

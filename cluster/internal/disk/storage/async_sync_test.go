@@ -10,6 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A lazyStore completes an fsync when the test says so, with the result that the test chooses.
@@ -88,15 +90,11 @@ func TestSyncHangs(t *testing.T) {
 		store := &lazyStore{fakeStore: newFakeStore(), flushes: make(chan error)}
 		logs, failures := newFailStop(store, time.Second)
 		logs.role = leading
-		if err := logs.StoreLogs(testLogs(1, 1)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, logs.StoreLogs(testLogs(1, 1)))
 		if err := (storedFSM{new(countingFSM), &logs.unsynced}).Apply(&raft.Log{Index: 1}); err == nil || len(failures) != 1 {
 			t.Error(err, len(failures))
 		}
-		if err := logs.StoreLogs(testLogs(2, 2)); !errors.Is(err, failure.ErrStorage) {
-			t.Error(err)
-		}
+		assert.ErrorIs(t, logs.StoreLogs(testLogs(2, 2)), failure.ErrStorage)
 		store.flushes <- nil
 		synctest.Wait()
 		if at := logs.unsynced.bound(1); at != 0 {
@@ -117,9 +115,7 @@ func TestLeaderNeedNotStore(t *testing.T) {
 		for _, e := range entries {
 			e.Term = 2
 		}
-		if err := logs.StoreLogs(entries); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, logs.StoreLogs(entries))
 		applied, voted := make(chan any, 3), make(chan error, 1)
 		go func() {
 			for _, e := range entries {
@@ -139,9 +135,7 @@ func TestLeaderNeedNotStore(t *testing.T) {
 			}
 		}
 		store.flushes <- nil
-		if err := <-voted; err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, <-voted)
 		synctest.Wait()
 		if at := f.bound(3); len(applied) != 3 || at != 3 {
 			t.Errorf("after the flush, %d are applied, %d committed", len(applied), at)

@@ -7,15 +7,16 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 func TestRaftConfig(t *testing.T) {
 	o := testRaft()
 	o.Notify = make(chan bool)
 	c := o.config()
-	if err := raft.ValidateConfig(c); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, raft.ValidateConfig(c))
 	if c.HeartbeatTimeout != o.HeartbeatTimeout || c.ElectionTimeout != o.HeartbeatTimeout ||
 		c.LeaderLeaseTimeout != o.HeartbeatTimeout {
 		t.Error("three timeouts are to be one:", c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout)
@@ -30,9 +31,7 @@ func TestRaftConfig(t *testing.T) {
 
 	o.SnapshotInterval, o.HeartbeatTimeout = time.Minute, 20*time.Millisecond
 	c = o.config()
-	if err := raft.ValidateConfig(c); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, raft.ValidateConfig(c))
 	if c.SnapshotThreshold != 1 || c.SnapshotInterval != 30*time.Second {
 		t.Error(c.SnapshotThreshold, c.SnapshotInterval)
 	}
@@ -44,9 +43,7 @@ func TestSettingsAreChangedOneAtATime(t *testing.T) {
 	s := mustStorage(t, t.TempDir())
 	_, own := raft.NewInmemTransport("n1")
 	r, err := s.StartRaft(testRaft(), noopFSM{}, testTransport{own})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer func() { _ = r.Shutdown().Error() }()
 	const changes = 20_000
 	var both sync.WaitGroup
@@ -85,14 +82,10 @@ func TestTimeouts(t *testing.T) {
 // Reloading works at the shortest election timeout, although it briefly changes both timeouts.
 func TestElectionTimeoutHasAFloor(t *testing.T) {
 	s, o := mustStorage(t, t.TempDir()), testRaft()
-	if err := s.SetElectionTimeout(time.Hour); err != nil {
-		t.Errorf("before Raft has started: %v", err)
-	}
+	assert.NoError(t, s.SetElectionTimeout(time.Hour), "before Raft has started")
 	_, own := raft.NewInmemTransport("n1")
 	r, err := s.StartRaft(o, noopFSM{}, testTransport{own})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer func() { _ = r.Shutdown().Error() }()
 	for _, d := range []time.Duration{time.Hour, 0} {
 		err := s.SetElectionTimeout(d)

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // For each of a node's files, the disk fails one write and then recovers. The failed write is never
@@ -42,9 +43,7 @@ func TestFailedWriteOfEachFile(t *testing.T) {
 		t.Run(c.file, func(t *testing.T) {
 			dir, _, last := votedDir(t)
 			s := mustStorage(t, dir)
-			if err := s.failStop.StoreLogs(testLogs(1, 3)); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, s.failStop.StoreLogs(testLogs(1, 3)))
 			repair := c.fail(s)
 			err := c.write(s)
 			repair()

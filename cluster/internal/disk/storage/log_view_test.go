@@ -11,6 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/cluster/raftlog"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A node has entries 4 to 6 of term 1, which were never committed. The leader of term 2 sends it a
@@ -19,31 +21,21 @@ func TestSnapshotReplacesALongerLog(t *testing.T) {
 	leader := writtenStorage(t, t.TempDir())
 	takeSnapshotOf(t, leader, 3, 2)
 	list, err := leader.snaps.List()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	meta, content, err := leader.snaps.Open(list[0].ID)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer content.Close()
 	state, err := io.ReadAll(content)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	s := mustStorage(t, t.TempDir())
 	_, own := raft.NewInmemTransport("n1")
 	address, from := raft.NewInmemTransport("n2")
 	from.Connect("n1", own)
 	r, err := s.StartRaft(testRaft(), noopFSM{}, testTransport{own})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer func() {
-		if err := r.Shutdown().Error(); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, r.Shutdown().Error())
 	}()
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("n2"), Addr: []byte(address)}
 	store := func(term uint64, entries []*raft.Log) {
@@ -86,9 +78,7 @@ func TestContradictedEntriesStayOnAFullDisk(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			store := newFakeStore()
 			logs, failures := newFailStop(store, time.Hour)
-			if err := logs.StoreLogs(testLogs(1, 5)); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, logs.StoreLogs(testLogs(1, 5)))
 			view := logView{logs, func() error { return raftlog.ErrFull }, func() uint64 { return c.snapshot }}
 			if err := view.DeleteRange(c.first, 5); !errors.Is(err, c.want) || len(failures) > 0 {
 				t.Fatal(err, len(failures))
@@ -107,16 +97,12 @@ func TestPlaceholderEntries(t *testing.T) {
 		want        error
 	}{{0, 3, raft.ErrLogNotFound}, {0, 4, nil}, {4, 5, raft.ErrLogNotFound}} {
 		logs, _ := newFailStop(newFakeStore(), time.Hour)
-		if err := logs.StoreLogs(testLogs(4, c.last)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, logs.StoreLogs(testLogs(4, c.last)))
 		view := logView{logs, func() error { return raftlog.ErrFull }, func() uint64 { return 3 }}
 		if err := view.GetLog(c.index, new(raft.Log)); !errors.Is(err, c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}
-		if err := view.DeleteRange(3, 3); err != nil {
-			t.Errorf("the snapshot's last entry is not deleted on a full disk: %v", err)
-		}
+		assert.NoError(t, view.DeleteRange(3, 3), "the snapshot's last entry is not deleted on a full disk")
 	}
 }
 
@@ -142,9 +128,7 @@ func TestWritesAreReported(t *testing.T) {
 		WriteTimeout: time.Hour, Logger: slog.New(slog.DiscardHandler),
 		OnWrite: func(time.Duration) { written++ }, OnStored: func() { stored++ },
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer s.Close()
 	if err := s.failStop.StoreLogs(testLogs(1, 2)); err != nil || written != 1 || stored != 1 {
 		t.Errorf("%d writes and %d appends reported, %v", written, stored, err)

@@ -18,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/cluster/raftlog"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A write that fails for lack of file descriptors is retried, and the storage does not fail. If
@@ -50,16 +51,12 @@ func TestWritesWaitForDescriptors(t *testing.T) {
 func TestFilesWaitForDescriptors(t *testing.T) {
 	dir := t.TempDir()
 	me, err := datadir.Open(dir, "n1")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer me.Close()
 	g := &failStop{role: following}
 	snaps, err := openSnapshots(dir, datadir.Record{}, slog.New(slog.DiscardHandler), g, &space{dir: dir},
 		new(atomic.Uint64))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	_, trans := raft.NewInmemTransport("")
 	id := ""
 	for _, c := range []struct {
@@ -109,9 +106,7 @@ func useAllDescriptors(t *testing.T) (release func()) {
 		if raftlog.OutOfDescriptors(err) {
 			return release
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		held = append(held, file)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // Salvage returns the longest prefix of the history that the snapshots and the log provide.
@@ -43,9 +44,7 @@ func TestSalvage(t *testing.T) {
 					e.Data = e.Data[:1]
 				}
 			}
-			if err := s.failStop.StoreLogs(entries); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, s.failStop.StoreLogs(entries))
 			for _, snap := range c.snapshots {
 				state := fsm.New()
 				state.Apply(fsm.Index(snap.index), fsm.Term(snap.term), &fsm.Entry{})

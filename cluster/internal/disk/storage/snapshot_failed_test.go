@@ -15,24 +15,20 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // setLimit sets a resource limit of this process until lift is called or the test ends.
 func setLimit(t *testing.T, which int, to uint64) (lift func()) {
 	t.Helper()
 	var before unix.Rlimit
-	if err := unix.Getrlimit(which, &before); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, unix.Getrlimit(which, &before))
 	low := before
 	low.Cur = to
-	if err := unix.Setrlimit(which, &low); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, unix.Setrlimit(which, &low))
 	lift = func() {
-		if err := unix.Setrlimit(which, &before); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, unix.Setrlimit(which, &before))
 	}
 	t.Cleanup(lift)
 	return lift
@@ -64,18 +60,14 @@ func TestFailedSnapshotLeavesNothing(t *testing.T) {
 	dir := t.TempDir()
 	snaps, err := openSnapshots(dir, datadir.Record{}, slog.New(slog.DiscardHandler), &failStop{role: idle},
 		&space{dir: dir}, new(atomic.Uint64))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	_, trans := raft.NewInmemTransport("")
 	for name, fail := range map[string]func(raft.SnapshotSink) error{
 		"a write":      func(s raft.SnapshotSink) error { _, err := s.Write(make([]byte, 1<<20)); return err },
 		"the last one": func(s raft.SnapshotSink) error { _, _ = s.Write(make([]byte, 3000)); return s.Close() },
 	} {
 		sink, err := snaps.Create(1, 5, 1, raft.Configuration{}, 1, trans)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		lift := setLimit(t, unix.RLIMIT_FSIZE, 2000)
 		failed := fail(sink)
 		lift()
@@ -97,9 +89,7 @@ func TestFailedSnapshotLeavesNothing(t *testing.T) {
 func wantNoSnapshots(t *testing.T, dir, after string) {
 	t.Helper()
 	left, err := os.ReadDir(filepath.Join(dir, datadir.SnapshotDir))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, entry := range left {
 		t.Errorf("after %s that failed, %s is left", after, entry.Name())
 	}
@@ -123,15 +113,11 @@ func TestSnapshotAfterANewerOneFails(t *testing.T) {
 	_, trans := raft.NewInmemTransport("")
 	create := func(index uint64) raft.SnapshotSink {
 		sink, err := s.snaps.Create(1, index, 1, raft.Configuration{}, 1, trans)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return sink
 	}
 	taken, installed := create(5), create(9)
-	if err := installed.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, installed.Close())
 	if err := taken.Close(); err == nil || s.SnapshotIndex() != 9 {
 		t.Errorf("%v; the latest snapshot is at index %d", err, s.SnapshotIndex())
 	}

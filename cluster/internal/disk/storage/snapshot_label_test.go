@@ -19,6 +19,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A flipped bit in a snapshot's metadata is either harmless or gets the snapshot rejected. It never
@@ -27,22 +28,14 @@ func TestDamagedMetaIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	logger := slog.New(slog.DiscardHandler)
 	snaps, err := openSnapshots(dir, datadir.Record{}, logger, &failStop{role: idle}, &space{dir: dir}, new(atomic.Uint64))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	members := raft.Configuration{Servers: []raft.Server{{ID: "n1", Address: "10.0.0.1:7600"},
 		{ID: "n2", Address: "10.0.0.2:7600"}}}
 	_, trans := raft.NewInmemTransport("")
 	sink, err := snaps.Create(1, 90, 7, members, 4, trans)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := sink.(privateSink).writeLabel(); err != nil {
-		t.Fatal(err)
-	}
-	if err := sink.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, sink.(privateSink).writeLabel())
+	require.NoError(t, sink.Close())
 	list, err := snaps.List()
 	if err != nil || len(list) != 1 {
 		t.Fatal(list, err)
@@ -50,16 +43,12 @@ func TestDamagedMetaIsRefused(t *testing.T) {
 	want := list[0]
 	path := filepath.Join(dir, datadir.SnapshotDir, want.ID, "meta.json")
 	good, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	refused := 0
 	for bit := range len(good) * 8 {
 		bad := append([]byte(nil), good...)
 		bad[bit/8] ^= 1 << (bit % 8)
-		if err := os.WriteFile(path, bad, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(path, bad, 0o600))
 		list, err := snaps.List()
 		if err != nil || len(list) == 0 {
 			refused++
@@ -88,9 +77,7 @@ func TestRemovedSnapshotIsNotCorruption(t *testing.T) {
 	s := mustStorage(t, t.TempDir())
 	takeSnapshotOf(t, s, 5, 1)
 	list, err := s.snaps.List()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	takeSnapshotOf(t, s, 6, 1)
 	takeSnapshotOf(t, s, 7, 1)
 	s.started.Store(new(raft.Raft))
@@ -105,13 +92,9 @@ func TestDamagedSnapshotStopsTheNode(t *testing.T) {
 	s := mustStorage(t, t.TempDir())
 	takeSnapshotOf(t, s, 5, 1)
 	list, err := s.snaps.List()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	_, content, err := s.snaps.Open(list[0].ID)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	whole, err := io.ReadAll(content)
 	if err != nil || len(whole) != int(list[0].Size) {
 		t.Fatalf("%d bytes, want %d: %v", len(whole), list[0].Size, err)

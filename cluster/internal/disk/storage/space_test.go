@@ -13,6 +13,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/cluster/raftlog"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // Having no space for the next segment does not stop the storage, since nothing was written. The
@@ -70,16 +72,12 @@ func TestLogKeepsErrors(t *testing.T) {
 	logs, _ := newFailStop(store, time.Hour)
 	logs.onStored = room.stored
 	store.err = errors.Join(raftlog.ErrFull, syscall.ENOSPC)
-	if err := logs.StoreLogs(testLogs(1, 1)); !errors.Is(err, raftlog.ErrFull) {
-		t.Error(err)
-	}
+	assert.ErrorIs(t, logs.StoreLogs(testLogs(1, 1)), raftlog.ErrFull)
 	store.err = nil
 	if logs.latest.get(1, new(raft.Log)) {
 		t.Error("it is in memory")
 	}
-	if err := logs.StoreLog(testLogs(1, 1)[0]); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, logs.StoreLog(testLogs(1, 1)[0]))
 }
 
 // A badSector is a log with one entry that cannot be read while Raft runs.
@@ -114,18 +112,10 @@ func TestUnreadableEntryEndsRaftsLoop(t *testing.T) {
 		s.failStop.latest.clear()
 		s.failStop.log = badSector{s.log, s.role, why}
 		r, err := s.StartRaft(o, noopFSM{}, trans)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := <-s.failed; !errors.Is(err, failure.ErrStorage) {
-			t.Error(err)
-		}
-		if err := s.failStop.GetLog(2, new(raft.Log)); !errors.Is(err, failure.ErrStorage) {
-			t.Error(err)
-		}
-		if err := r.Shutdown().Error(); err != nil {
-			t.Error(err)
-		}
+		require.NoError(t, err)
+		assert.ErrorIs(t, <-s.failed, failure.ErrStorage)
+		assert.ErrorIs(t, s.failStop.GetLog(2, new(raft.Log)), failure.ErrStorage)
+		assert.NoError(t, r.Shutdown().Error())
 	}
 }
 
@@ -155,16 +145,13 @@ func TestReserveGrowsWithSnapshots(t *testing.T) {
 	s := writtenStorage(t, t.TempDir())
 	takeSnapshot(t, s, 5)
 	list, _ := s.snaps.List()
-	if _, err := s.CheckSpace(); err != nil {
-		t.Fatal(err)
-	}
+	_, err := s.CheckSpace()
+	require.NoError(t, err)
 	if info, err := os.Stat(s.space.reserve()); err != nil || info.Size() != raftlog.SegmentSize+list[0].Size {
 		t.Errorf("%+v, %v", info, err)
 	}
 	s.space.now.Low = true
-	if err := errors.Join(s.space.release(), s.space.release()); err != nil {
-		t.Errorf("releasing the reserve twice: %v", err)
-	}
+	assert.NoError(t, errors.Join(s.space.release(), s.space.release()), "releasing the reserve twice")
 	if err := os.MkdirAll(filepath.Join(s.space.reserve(), "x"), 0o700); err != nil || s.space.release() == nil {
 		t.Errorf("a reserve that cannot be removed counts as released: %v", err)
 	}
@@ -178,14 +165,10 @@ func TestEntriesAreAppliedFromDisk(t *testing.T) {
 	_, own := raft.NewInmemTransport("n1")
 	members := raft.Configuration{Servers: []raft.Server{{ID: "n1", Address: "n1"}}}
 	err := raft.BootstrapCluster(o.config(), s.failStop, s.failStop, s.snaps, own, members)
-	if err := errors.Join(err, s.failStop.StoreLogs(testLogs(2, 2))); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(err, s.failStop.StoreLogs(testLogs(2, 2))))
 	s.failStop.latest.clear()
 	r, err := s.StartRaft(o, machine, testTransport{own})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer func() { _ = r.Shutdown().Error() }()
 	select {
 	case <-machine.applied:

@@ -18,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // openedStorage is a storage with its identity, both closed at the test's end.
@@ -29,17 +30,13 @@ type openedStorage struct {
 
 func (s *openedStorage) close(t *testing.T) {
 	t.Helper()
-	if err := errors.Join(s.Close(), s.me.Close()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(s.Close(), s.me.Close()))
 }
 
 func tryStorage(t *testing.T, dir string) (*openedStorage, error) {
 	t.Helper()
 	me, err := datadir.Open(dir, "n1")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	failed := make(chan error, 1)
 	s, err := Open(dir, Options{
 		WriteTimeout: clustertest.Timeout, Fail: func(err error) { failed <- err }, Logger: slog.New(slog.DiscardHandler),
@@ -55,9 +52,7 @@ func tryStorage(t *testing.T, dir string) (*openedStorage, error) {
 func mustStorage(t *testing.T, dir string) *openedStorage {
 	t.Helper()
 	s, err := tryStorage(t, dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return s
 }
 
@@ -73,9 +68,7 @@ func writtenStorage(t *testing.T, dir string) *openedStorage {
 // raiseTerm raises Raft's term and persists it, as storing an entry of that term would.
 func (s *openedStorage) raiseTerm(t *testing.T, term uint64) {
 	t.Helper()
-	if err := errors.Join(s.failStop.SetUint64([]byte(keyTerm), term), s.failStop.saveTerm(term)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(s.failStop.SetUint64([]byte(keyTerm), term), s.failStop.saveTerm(term)))
 }
 
 // testRaft returns the raft options of a node n1.
@@ -89,9 +82,7 @@ func promiseSomebody(t *testing.T, me *datadir.Identity) {
 	t.Helper()
 	next := me.Record()
 	next.Promised = member.Ref{ID: "n0", Instance: member.Instance{Hi: 1, Lo: 2}}
-	if err := me.Save(next); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, me.Save(next))
 }
 
 func testLogs(first, last uint64) (logs []*raft.Log) {
@@ -104,13 +95,9 @@ func testLogs(first, last uint64) (logs []*raft.Log) {
 func wantLogs(t *testing.T, logs raft.LogStore, first, last uint64) {
 	t.Helper()
 	gotFirst, err := logs.FirstIndex()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	gotLast, err := logs.LastIndex()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if gotFirst != first || gotLast != last {
 		t.Fatalf("log is %d..%d, want %d..%d", gotFirst, gotLast, first, last)
 	}
@@ -120,18 +107,10 @@ func TestStorageKeeps(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	s := mustStorage(t, dir)
 	promiseSomebody(t, s.me)
-	if err := s.failStop.StoreLogs(testLogs(1, 3)); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.failStop.StoreLog(testLogs(4, 4)[0]); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.failStop.SetUint64([]byte(keyTerm), 7); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.failStop.Set([]byte("LastVoteCand"), []byte("n0")); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.failStop.StoreLogs(testLogs(1, 3)))
+	require.NoError(t, s.failStop.StoreLog(testLogs(4, 4)[0]))
+	require.NoError(t, s.failStop.SetUint64([]byte(keyTerm), 7))
+	require.NoError(t, s.failStop.Set([]byte("LastVoteCand"), []byte("n0")))
 	s.close(t)
 	s = mustStorage(t, dir)
 	wantLogs(t, s.failStop, 1, 4)
@@ -139,9 +118,7 @@ func TestStorageKeeps(t *testing.T) {
 	if err := s.failStop.GetLog(3, &entry); err != nil || entry.Data[0] != 3 {
 		t.Fatal(err, entry)
 	}
-	if err := s.failStop.GetLog(5, &entry); !errors.Is(err, raft.ErrLogNotFound) {
-		t.Fatal(err)
-	}
+	require.ErrorIs(t, s.failStop.GetLog(5, &entry), raft.ErrLogNotFound)
 	if term, err := s.failStop.GetUint64([]byte(keyTerm)); err != nil || term != 7 {
 		t.Fatal(term, err)
 	}
@@ -166,16 +143,12 @@ func saveSnapshot(t *testing.T, s *openedStorage, index, term uint64, state io.W
 	t.Helper()
 	_, trans := raft.NewInmemTransport("")
 	sink, err := s.snaps.Create(1, index, term, raft.Configuration{}, 1, trans)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	snapshot, err := storedFSM{FSM: &memoryFSM{state: state}}.Snapshot()
 	if err == nil {
 		err = snapshot.Persist(sink)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return sink.ID()
 }
 
@@ -204,9 +177,7 @@ func (m *memoryFSM) Restore(content io.ReadCloser) error {
 func TestStorageHasEntry(t *testing.T) {
 	s := mustStorage(t, t.TempDir())
 	s.snapshotted.Store(2)
-	if err := s.failStop.StoreLogs(testLogs(3, 5)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.failStop.StoreLogs(testLogs(3, 5)))
 	for _, c := range []struct {
 		index, term uint64
 		want        bool
@@ -228,12 +199,8 @@ func TestStorageSnapshots(t *testing.T) {
 		t.Fatal(list, err)
 	}
 	_, content, err := s.snaps.Open(list[0].ID)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := skipLabel(content); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, skipLabel(content))
 	if state, err := io.ReadAll(content); err != nil || string(state) != "state" {
 		t.Fatal(state, err)
 	}
@@ -241,9 +208,8 @@ func TestStorageSnapshots(t *testing.T) {
 
 	// A crash during a snapshot leaves a partial one.
 	_, trans := raft.NewInmemTransport("")
-	if _, err := s.snaps.Create(1, 14, 1, raft.Configuration{}, 1, trans); err != nil {
-		t.Fatal(err)
-	}
+	_, err = s.snaps.Create(1, 14, 1, raft.Configuration{}, 1, trans)
+	require.NoError(t, err)
 	clustertest.WantModes(t, dir)
 	s.close(t)
 	mustStorage(t, dir)
@@ -256,9 +222,7 @@ func TestStorageSnapshots(t *testing.T) {
 func TestStorageOfAnInterruptedCreation(t *testing.T) {
 	dir := t.TempDir()
 	me, err := datadir.Open(dir, "n1") // the identity must exist first
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	me.Close()
 	if err := os.WriteFile(filepath.Join(dir, datadir.StoreFile+datadir.TemporarySuffix), []byte("rubbish"),
 		0o600); err != nil {
@@ -278,9 +242,7 @@ func TestStorageRefusesPartOfADirectory(t *testing.T) {
 	t.Run("unbound without store", func(t *testing.T) {
 		dir := t.TempDir()
 		mustStorage(t, dir).close(t)
-		if err := os.Remove(filepath.Join(dir, datadir.StoreFile)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.Remove(filepath.Join(dir, datadir.StoreFile)))
 		mustStorage(t, dir) // not in use by other nodes
 	})
 	for part, want := range map[string]string{
@@ -292,9 +254,7 @@ func TestStorageRefusesPartOfADirectory(t *testing.T) {
 			s := mustStorage(t, dir)
 			promiseSomebody(t, s.me)
 			s.close(t)
-			if err := os.RemoveAll(filepath.Join(dir, part)); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.RemoveAll(filepath.Join(dir, part)))
 			_, err := tryStorage(t, dir)
 			clustertest.WantError(t, err, want)
 		})
@@ -303,21 +263,15 @@ func TestStorageRefusesPartOfADirectory(t *testing.T) {
 		dir, other := t.TempDir(), t.TempDir()
 		mustStorage(t, dir).close(t)
 		mustStorage(t, other).close(t)
-		if err := os.RemoveAll(filepath.Join(dir, datadir.LogDir)); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.Rename(filepath.Join(other, datadir.LogDir), filepath.Join(dir, datadir.LogDir)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.RemoveAll(filepath.Join(dir, datadir.LogDir)))
+		require.NoError(t, os.Rename(filepath.Join(other, datadir.LogDir), filepath.Join(dir, datadir.LogDir)))
 		_, err := tryStorage(t, dir)
 		clustertest.WantError(t, err, "another data directory")
 	})
 	t.Run("damaged log", func(t *testing.T) {
 		dir := t.TempDir()
 		s := mustStorage(t, dir)
-		if err := s.failStop.StoreLogs(testLogs(1, 3)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, s.failStop.StoreLogs(testLogs(1, 3)))
 		s.close(t)
 		segments, err := filepath.Glob(filepath.Join(dir, datadir.LogDir, "*"))
 		if err != nil || len(segments) != 1 {
@@ -333,15 +287,11 @@ func TestStorageRefusesPartOfADirectory(t *testing.T) {
 func damageFile(t *testing.T, path string, from int) {
 	t.Helper()
 	data, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for i := from; i < len(data); i++ {
 		data[i] = 0xff
 	}
-	if err := os.WriteFile(path, data, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(path, data, 0o600))
 }
 
 // The log continues the newest snapshot, whatever a crash has left.
@@ -367,9 +317,7 @@ func TestStorageReconcilesLogAndSnapshot(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			s := writtenStorage(t, dir)
-			if err := s.failStop.StoreLogs(testLogs(tc.first, tc.last)); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, s.failStop.StoreLogs(testLogs(tc.first, tc.last)))
 			if tc.index > 0 {
 				takeSnapshotOf(t, s, tc.index, tc.term)
 			}
@@ -379,9 +327,7 @@ func TestStorageReconcilesLogAndSnapshot(t *testing.T) {
 				clustertest.WantError(t, err, tc.refused)
 				return
 			}
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			wantLogs(t, s.failStop, tc.want[0], tc.want[1])
 			if err := s.failStop.StoreLogs(testLogs(max(tc.want[1], tc.index)+1, max(tc.want[1], tc.index)+2)); err != nil {
 				t.Fatal("cannot go on:", err)
@@ -399,9 +345,7 @@ func TestStorageRefusesADamagedSnapshot(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			s := writtenStorage(t, dir)
-			if err := s.failStop.StoreLogs(logs); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, s.failStop.StoreLogs(logs))
 			takeSnapshotOf(t, s, 2, 1)
 			takeSnapshotOf(t, s, 5, 7)
 			list, err := s.snaps.List()
@@ -421,15 +365,11 @@ func TestStorageRefusesADamagedSnapshotBeforeAGap(t *testing.T) {
 	for first, refused := range map[uint64]bool{3: false, 4: true} {
 		dir := t.TempDir()
 		s := writtenStorage(t, dir)
-		if err := s.failStop.StoreLogs(testLogs(first, 9)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, s.failStop.StoreLogs(testLogs(first, 9)))
 		takeSnapshotOf(t, s, 2, 1)
 		takeSnapshotOf(t, s, 5, 1)
 		list, err := s.snaps.List()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		s.close(t)
 		damageFile(t, filepath.Join(dir, datadir.SnapshotDir, list[0].ID, contentFile), 0)
 		if _, err = tryStorage(t, dir); (err != nil) != refused {
@@ -457,16 +397,12 @@ func TestStorageRefusesASnapshotThatIsNotListed(t *testing.T) {
 			s.close(t)
 			path := filepath.Join(dir, datadir.SnapshotDir, list[0].ID, "meta.json")
 			data, err := os.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			changed := damage(data)
 			if bytes.Equal(changed, data) {
 				t.Fatalf("nothing to damage in %s", data)
 			}
-			if err := os.WriteFile(path, changed, 0o600); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.WriteFile(path, changed, 0o600))
 			_, err = tryStorage(t, dir)
 			clustertest.WantError(t, err, "snapshot "+list[0].ID)
 		})
@@ -480,9 +416,7 @@ func TestStorageUndoesAPartialBootstrap(t *testing.T) {
 	next := s.me.Record()
 	next.Cluster, next.Promised, next.InitialMembers = member.ClusterID{1}, next.Ref,
 		[]datadir.InitialMember{{Ref: next.Ref, Address: "127.0.0.1:1"}}
-	if err := s.me.Save(next); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.me.Save(next))
 	s.raiseTerm(t, 1)
 	s.close(t)
 
@@ -493,12 +427,8 @@ func TestStorageUndoesAPartialBootstrap(t *testing.T) {
 	bootstrap := func() error {
 		return raft.BootstrapCluster(o.config(), s.failStop, s.failStop, s.snaps, trans, configuration)
 	}
-	if err := bootstrap(); err != nil {
-		t.Fatal(err)
-	}
-	if err := bootstrap(); !errors.Is(err, raft.ErrCantBootstrap) {
-		t.Fatal(err)
-	}
+	require.NoError(t, bootstrap())
+	require.ErrorIs(t, bootstrap(), raft.ErrCantBootstrap)
 	s.close(t)
 	s = mustStorage(t, dir)
 	wantLogs(t, s.failStop, 1, 1)
@@ -580,9 +510,7 @@ func TestStorageStopsAtTheFirstFailure(t *testing.T) {
 			t.Run(name+" of "+what, func(t *testing.T) {
 				store := newFakeStore()
 				logs, failures := newFailStop(store, time.Hour)
-				if err := logs.StoreLogs(testLogs(1, 9)); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, logs.StoreLogs(testLogs(1, 9)))
 				logs.latest.clear()
 				fail(store)
 				var err error
@@ -715,9 +643,7 @@ func TestCompactionDuringASlowWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := newFakeStore()
 		logs, failures := newFailStop(store, 3*time.Second)
-		if err := logs.StoreLogs(testLogs(1, 9)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, logs.StoreLogs(testLogs(1, 9)))
 		logs.role = leading
 		slowly := func() {
 			for range 5 {
@@ -750,14 +676,10 @@ func TestStorageClosesWhileAWriteHangs(t *testing.T) {
 	}()
 	<-entered
 	s.failStop.fail(errors.New("hangs"))
-	if err := s.Close(); !errors.Is(err, failure.ErrStorage) {
-		t.Fatal(err)
-	}
+	require.ErrorIs(t, s.Close(), failure.ErrStorage)
 	close(leave)
 	<-done
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.Close())
 }
 
 type noopFSM struct{}
@@ -795,15 +717,11 @@ func TestRaftSurvivesAFailingStore(t *testing.T) {
 
 	s.failStop.votes = failingStable{store, s.role}
 	r, err := s.StartRaft(o, noopFSM{}, trans)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if err := <-s.failed; !errors.Is(err, failure.ErrStorage) { // when the first election has written its term
 		t.Fatal(err)
 	}
-	if err := r.Shutdown().Error(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.Shutdown().Error())
 }
 
 // failingStable fails at the first term that raft writes while it runs.

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A single flipped bit never makes a node forget its last vote, wherever it is.
@@ -23,18 +24,14 @@ func TestFlippedBitLosesNoVote(t *testing.T) {
 	for _, name := range []string{datadir.StoreFile, datadir.VoteFile} {
 		path, refused, kept := filepath.Join(dir, name), 0, 0
 		sound, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for at, b := range sound {
 			if b == 0 && at%64 != 0 { // most of the file is zeros
 				continue
 			}
 			damaged := append([]byte(nil), sound...)
 			damaged[at] ^= 1 << (at % 8)
-			if err := os.WriteFile(path, damaged, 0o600); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.WriteFile(path, damaged, 0o600))
 			switch got, err := tryVotes(dir, identity); {
 			case err != nil:
 				refused++
@@ -47,8 +44,6 @@ func TestFlippedBitLosesNoVote(t *testing.T) {
 		if kept == 0 || refused > 0 {
 			t.Errorf("%s: refused %d, kept %d", name, refused, kept)
 		}
-		if err := os.WriteFile(path, sound, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(path, sound, 0o600))
 	}
 }

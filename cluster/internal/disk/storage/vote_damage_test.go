@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // votedDir is the closed directory of a node that has voted for n2 in term 6 and for n3 in term 7.
@@ -51,9 +52,7 @@ func TestLostWriteIsRestored(t *testing.T) {
 	dir, identity, last := votedDir(t)
 	path := filepath.Join(dir, datadir.StoreFile)
 	data, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	page, txid := len(data), uint64(0)
 	for _, at := range []int{0, os.Getpagesize()} { // the transaction ID is at 48, after a 16-byte page header
 		if id := binary.NativeEndian.Uint64(data[at+16+48:]); id > txid {
@@ -61,9 +60,7 @@ func TestLostWriteIsRestored(t *testing.T) {
 		}
 	}
 	data[page+16+24]++
-	if err := os.WriteFile(path, data, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(path, data, 0o600))
 	if got, sound, _ := readBolt(path, logOwner(identity.Instance)); !sound || got.hardState == last {
 		t.Fatalf("bbolt has %+v still (%v): this test damages nothing", got, sound)
 	}
@@ -86,9 +83,7 @@ func TestRaftDBIsRepaired(t *testing.T) {
 		"it was cut": func(t *testing.T, path string) { writeAll(t, path, make([]byte, 100)) },
 		"another node's": func(t *testing.T, path string) {
 			other, _, _ := votedDir(t)
-			if err := os.Rename(filepath.Join(other, datadir.StoreFile), path); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.Rename(filepath.Join(other, datadir.StoreFile), path))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -109,9 +104,7 @@ func TestRaftDBIsRepaired(t *testing.T) {
 
 func writeAll(t *testing.T, path string, data []byte) {
 	t.Helper()
-	if err := os.WriteFile(path, data, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(path, data, 0o600))
 }
 
 // If the last vote might have been lost, the files are rejected and left unchanged.
@@ -122,9 +115,7 @@ func TestDamagedVoteIsRefused(t *testing.T) {
 			damageFile(t, filepath.Join(dir, datadir.VoteFile), pairSize)
 		},
 		"a short vote file": func(t *testing.T, dir string) {
-			if err := os.Truncate(filepath.Join(dir, datadir.VoteFile), slotSize); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.Truncate(filepath.Join(dir, datadir.VoteFile), slotSize))
 		},
 		"no slot": func(t *testing.T, dir string) { damageFile(t, filepath.Join(dir, datadir.VoteFile), 0) },
 	} {
@@ -147,9 +138,7 @@ func readVoteFiles(t *testing.T, dir string) string {
 	all := ""
 	for _, name := range []string{datadir.StoreFile, datadir.VoteFile} {
 		data, err := os.ReadFile(filepath.Join(dir, name))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		all += string(data)
 	}
 	return all
@@ -159,9 +148,7 @@ func readVoteFiles(t *testing.T, dir string) string {
 func TestTermBelowTheLogIsRefused(t *testing.T) {
 	for name, write := range map[string]func(*openedStorage){
 		"an entry": func(s *openedStorage) {
-			if err := s.failStop.StoreLogs(testLogs(1, 3)); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, s.failStop.StoreLogs(testLogs(1, 3)))
 		},
 		"a snapshot": func(s *openedStorage) { takeSnapshotOf(t, s, 3, 1) },
 	} {
@@ -206,15 +193,11 @@ func TestRaftDBInUse(t *testing.T) {
 	dir, identity, last := votedDir(t)
 	path := filepath.Join(dir, datadir.StoreFile)
 	other, err := openBolt(path, false)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if b, err := tryVotes(dir, identity); err == nil || errors.Is(err, errDamagedVote) {
 		t.Errorf("%+v, %v", b, err)
 	}
-	if err := other.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, other.Close())
 	if got, err := tryVotes(dir, identity); err != nil || got != last {
 		t.Errorf("%+v, %v; want %+v", got, err, last)
 	}

@@ -14,6 +14,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/raftlog"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A vote is made durable in one write before the response, even if the power fails before raft.db
@@ -37,9 +39,7 @@ func TestVoteIsWrittenOnce(t *testing.T) {
 		t.Errorf("%d writes", s.votes.last.number-before)
 	}
 	failed := t.TempDir() // the disk's state when the response is sent
-	if err := os.CopyFS(failed, os.DirFS(dir)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.CopyFS(failed, os.DirFS(dir)))
 	if got, err := tryVotes(failed, s.me.Record()); err != nil || got != want {
 		t.Errorf("%+v, %v", got, err)
 	}
@@ -68,34 +68,24 @@ func TestVoteOfAnEarlierTermIsErased(t *testing.T) {
 	configuration := raft.Configuration{Servers: []raft.Server{
 		{ID: "n1", Address: "n1"}, {ID: "n2", Address: "n2"}, {ID: "n3", Address: "n3"},
 	}}
-	if err := raft.BootstrapCluster(conf, s.failStop, s.failStop, s.snaps, own, configuration); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, raft.BootstrapCluster(conf, s.failStop, s.failStop, s.snaps, own, configuration))
 	entries := testLogs(2, 5)
-	if err := s.failStop.StoreLogs(entries); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.failStop.StoreLogs(entries))
 	for _, write := range []func() error{
 		func() error { return s.failStop.SetUint64([]byte(keyVoteTerm), 1) },
 		func() error { return s.failStop.Set([]byte(keyVoteFor), []byte(candidate)) },
 		func() error { return s.failStop.SetUint64([]byte(keyTerm), 2) },
 		func() error { return s.failStop.SetUint64([]byte(keyVoteTerm), 2) },
 	} {
-		if err := write(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, write())
 	}
 	s.close(t)
 
 	s = mustStorage(t, dir)
 	r, err := raft.NewRaft(conf, noopFSM{}, s.failStop, s.failStop, s.snaps, own)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer func() {
-		if err := r.Shutdown().Error(); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, r.Shutdown().Error())
 	}()
 	of2.Connect("n1", own)
 	ask := func(lastIndex uint64) bool {
@@ -105,9 +95,7 @@ func TestVoteOfAnEarlierTermIsErased(t *testing.T) {
 			Term:      2, LastLogIndex: lastIndex, LastLogTerm: 1,
 		}
 		var response raft.RequestVoteResponse
-		if err := of2.RequestVote("n1", "n1", &request, &response); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, of2.RequestVote("n1", "n1", &request, &response))
 		if response.Term != 2 {
 			t.Fatal("the node is in term", response.Term)
 		}
@@ -151,9 +139,7 @@ func TestVotePairsAlternate(t *testing.T) {
 		}
 		b := numberedHardState{number: number}
 		record, _ := encodeHardState(b, f.owner)
-		if err := errors.Join(f.write(b, record), f.handle.Close()); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, errors.Join(f.write(b, record), f.handle.Close()))
 		if f.last != b || f.pair != int(number%pairs) {
 			t.Errorf("after write %d, the next one would replace the wrong pair: %+v", number, f)
 		}

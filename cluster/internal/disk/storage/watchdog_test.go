@@ -10,6 +10,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // writesPaused is set in the process that TestPausedProcessIsNotAHungDisk stops.
@@ -31,16 +34,10 @@ func TestPausedProcessIsNotAHungDisk(t *testing.T) {
 	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^TestPausedProcessIsNotAHungDisk$")
 	child.Env = append(os.Environ(), writesPaused+"=1")
 	in, err := child.StdinPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	out, err := child.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := child.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, child.Start())
 	defer func() { _ = child.Wait() }()
 	lines := bufio.NewScanner(out)
 	says := func(want string) {
@@ -51,9 +48,7 @@ func TestPausedProcessIsNotAHungDisk(t *testing.T) {
 	}
 	signal := func(s syscall.Signal) {
 		t.Helper()
-		if err := child.Process.Signal(s); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, child.Process.Signal(s))
 	}
 	says("writing")
 	signal(syscall.SIGSTOP)

@@ -8,6 +8,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/pending"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -61,9 +63,7 @@ func (b *testPending) ask(c *fsm.Command) (*listener, pending.Ticket) {
 	b.t.Helper()
 	l := &listener{}
 	at, err := b.Submit(c, nil, l.respond)
-	if err != nil {
-		b.t.Fatal(err)
-	}
+	require.NoError(b.t, err)
 	return l, at
 }
 
@@ -114,9 +114,7 @@ func TestLeaderRespondsFirst(t *testing.T) {
 	b.leader(c, ok)
 	b.want(l, ok)
 	b.leader(c, ok) // a second time
-	if err := b.apply(c, ok); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, b.apply(c, ok))
 	b.want(l, ok)
 	if b.size() != 0 {
 		t.Error("the pending is kept after both agreed")
@@ -150,13 +148,9 @@ func TestRetryIgnoresEarlierAttempt(t *testing.T) {
 			again, _ := b.ask(&test.c)
 			b.leaderAt(7, 1, &test.c, test.first) // the first had been sent twice
 			b.want(again)
-			if err := b.apply(&test.c, test.first); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, b.apply(&test.c, test.first))
 			b.want(again)
-			if err := b.apply(&test.c, test.then); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, b.apply(&test.c, test.then))
 			b.want(again, test.then)
 		})
 	}
@@ -166,9 +160,7 @@ func TestLocalApplyRespondsFirst(t *testing.T) {
 	b, c := newTestPending(t), clustertest.Release(1, 1)
 	ok := fsm.Result{Status: fsm.StatusOK, Index: 7, Order: 1}
 	l, _ := b.ask(c)
-	if err := b.apply(c, ok); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, b.apply(c, ok))
 	b.leader(c, ok)
 	b.want(l, ok)
 }
@@ -190,9 +182,7 @@ func TestResultsOfDifferentEntriesAreNotCompared(t *testing.T) {
 	l, _ := b.ask(c)
 	second := fsm.Result{Status: fsm.StatusOK, Index: 9, At: 90, Order: 1}
 	b.leader(c, second)
-	if err := b.apply(c, fsm.Result{Status: fsm.StatusOK, Index: 8, At: 80, Order: 1}); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, b.apply(c, fsm.Result{Status: fsm.StatusOK, Index: 8, At: 80, Order: 1}))
 	b.want(l, second)
 	if b.size() != 1 {
 		t.Fatal("forgotten before the entry that the leader spoke of was applied")
@@ -233,9 +223,7 @@ func TestLeaderResponseAfterLocalApply(t *testing.T) {
 	first, then := fsm.Result{Status: fsm.StatusQueued, Index: 7, Order: 1, Position: 2},
 		fsm.Result{Status: fsm.StatusQueued, Index: 9, Order: 1, Position: 1}
 	l, _ := b.ask(c)
-	if err := b.apply(c, first); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, b.apply(c, first))
 	b.want(l, first)
 	again, _ := b.ask(c)
 	b.leader(c, first)
@@ -408,9 +396,8 @@ func TestReadWaitsForLocalApply(t *testing.T) {
 	c := &fsm.Command{Op: fsm.OpRead, Nonce: fsm.Nonce{Hi: 1, Lo: 2}}
 	var view *fsm.View
 	l := &listener{}
-	if _, err := b.Submit(c, &view, l.respond); err != nil {
-		t.Fatal(err)
-	}
+	_, err := b.Submit(c, &view, l.respond)
+	require.NoError(t, err)
 	ok := fsm.Result{Status: fsm.StatusOK, Index: 3}
 	b.leader(c, ok)
 	b.want(l)
@@ -418,9 +405,7 @@ func TestReadWaitsForLocalApply(t *testing.T) {
 	if n := b.resend(responseOverdue); n != 0 {
 		t.Error("sent again though it is in the log")
 	}
-	if err := b.apply(c, ok); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, b.apply(c, ok))
 	b.want(l, ok)
 	if view == nil {
 		t.Error("no view")
@@ -438,9 +423,8 @@ func TestResponsesFromSnapshot(t *testing.T) {
 	read := &fsm.Command{Op: fsm.OpRead, Nonce: fsm.Nonce{Hi: 1, Lo: 2}}
 	var view *fsm.View
 	lr := &listener{}
-	if _, err := b.Submit(read, &view, lr.respond); err != nil {
-		t.Fatal(err)
-	}
+	_, err := b.Submit(read, &view, lr.respond)
+	require.NoError(t, err)
 	b.leader(read, fsm.Result{Status: fsm.StatusOK, Index: 6})
 	ok := fsm.Result{Status: fsm.StatusOK, Index: 4}
 	b.Restored(9, func(k fsm.Key) (fsm.Outcome, fsm.Found) {
@@ -478,9 +462,8 @@ func TestCloseFailsPendingCommands(t *testing.T) {
 	if len(late.all) != 1 || errors.Is(late.all[0].err, lockapi.ErrUnknown) || !errors.Is(late.all[0].err, why) {
 		t.Errorf("never sent: %+v, want why", late.all)
 	}
-	if _, err := b.Submit(clustertest.Release(1, 3), nil, late.respond); !errors.Is(err, why) {
-		t.Errorf("after the close: %v", err)
-	}
+	_, err := b.Submit(clustertest.Release(1, 3), nil, late.respond)
+	assert.ErrorIs(t, err, why, "after the close")
 }
 
 func TestTooManyPendingCommands(t *testing.T) {

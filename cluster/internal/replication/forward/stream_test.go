@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -40,9 +41,7 @@ func TestFramesRespectTheirLimits(t *testing.T) {
 				t.Fatalf("kind %d, %v", kind, err)
 			}
 			commands, _, err := fsm.DecodeCommands(body, nil, nil)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			for i := range commands {
 				if commands[i].Seq != next {
 					t.Fatalf("seq %d, want %d", commands[i].Seq, next)

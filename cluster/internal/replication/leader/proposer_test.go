@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 )
 
 // A testProposer is a Proposer with a real Machine and a fake Raft, which commits every entry
@@ -153,9 +154,7 @@ func TestTakeoverComesBeforeStamps(t *testing.T) {
 		r.Inbox.putCommand(clustertest.Release(1, 1))
 		r.start()
 		synctest.Wait()
-		if err := r.end(); !errors.Is(err, errDeposed) {
-			t.Error(err)
-		}
+		assert.ErrorIs(t, r.end(), errDeposed)
 		got := r.committed()
 		if len(got) != 2 || got[0].Commands[0].Op != fsm.OpTakeover || got[0].Term != 0 || got[0].Now != 0 {
 			t.Fatalf("entries %+v; want a takeover without a stamp first", got)
@@ -391,9 +390,7 @@ func TestProposerFailsIfRefusedForever(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
 		r.setGate(func() error { return ErrRefused })
 		r.start()
-		if err := <-r.over; !errors.Is(err, ErrRefused) {
-			t.Error(err)
-		}
+		assert.ErrorIs(t, <-r.over, ErrRefused)
 		if !errors.Is(r.failure, failure.ErrStuck) {
 			t.Errorf("failed with %v", r.failure)
 		}
@@ -432,9 +429,7 @@ func TestProposerStopsWhileRefused(t *testing.T) {
 		r.setGate(func() error { return ErrRefused })
 		r.start()
 		time.Sleep(100 * time.Millisecond)
-		if err := r.end(); !errors.Is(err, errDeposed) {
-			t.Error(err)
-		}
+		assert.ErrorIs(t, r.end(), errDeposed)
 		again := newTestProposer(t, clustertest.Clock())
 		again.stop()
 		if err := again.run(); !errors.Is(err, errDeposed) || len(again.committed()) != 0 {

@@ -2,11 +2,12 @@ package machine
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -29,30 +30,22 @@ func TestChangesOfAnInstalledState(t *testing.T) {
 	m.run(fsm.Check{}, openCommand(1))
 	m.acquireAndRelease(3)
 	early, err := m.Changes.Follow(1)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if all, err := early.Next(t.Context(), make([]fsm.Change, 0, 10)); err != nil || len(all) != 6 ||
 		all[0].Name != "n2" || all[5].Index != 4 {
 		t.Errorf("%+v, %v", all, err)
 	}
 	late, err := other.Changes.Follow(0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	other.installSnapshotOf(m)
 	now, cancel := context.WithCancel(t.Context())
 	cancel() // so that it does not block
-	if _, err := late.Next(now, nil); !errors.Is(err, lockapi.ErrTooLate) {
-		t.Errorf("%v", err)
-	}
-	if _, err := other.Changes.Follow(3); !errors.Is(err, lockapi.ErrTooLate) {
-		t.Errorf("%v", err)
-	}
+	_, err = late.Next(now, nil)
+	assert.ErrorIs(t, err, lockapi.ErrTooLate)
+	_, err = other.Changes.Follow(3)
+	assert.ErrorIs(t, err, lockapi.ErrTooLate)
 	next, err := other.Changes.Follow(4)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	other.acquireAndRelease(2)
 	if all, err := next.Next(t.Context(), nil); err != nil || len(all) != 2 || all[0].Index != 5 {
 		t.Errorf("%+v, %v", all, err)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A testMachine is a Machine that stops after a failure like a node, together with its Callers.
@@ -133,20 +134,14 @@ func TestMachineSnapshots(t *testing.T) {
 		t.Error("no snapshot asked for")
 	}
 	frozen, err := m.Snapshot()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	want := m.Facts()
 	m.run(fsm.Check{}, openCommand(99)) // after the state was frozen
 	var sink discard
-	if err := frozen.Persist(&sink); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, frozen.Persist(&sink))
 	frozen.Release()
 	other := newTestMachine(t)
-	if err := other.Restore(io.NopCloser(&sink.Buffer)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, other.Restore(io.NopCloser(&sink.Buffer)))
 	if got := other.Facts(); got != want {
 		t.Errorf("restored %+v, want %+v", got, want)
 	}
@@ -185,9 +180,7 @@ func TestMachineRefusesADamagedSnapshot(t *testing.T) {
 // raft#697: a follower keeps installing snapshots and never gets an entry.
 func TestMachineNoticesEndlessInstalls(t *testing.T) {
 	var b discard
-	if err := (fsmSnapshot{fsm.New().View(), new(Machine)}).Persist(&b); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, (fsmSnapshot{fsm.New().View(), new(Machine)}).Persist(&b))
 	m := newTestMachine(t)
 	for i := range installsMax {
 		if err := m.Restore(io.NopCloser(bytes.NewReader(b.Bytes()))); err != nil {
@@ -196,9 +189,7 @@ func TestMachineNoticesEndlessInstalls(t *testing.T) {
 	}
 	m.run(fsm.Check{}, openCommand(1))
 	for range installsMax {
-		if err := m.Restore(io.NopCloser(bytes.NewReader(b.Bytes()))); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, m.Restore(io.NopCloser(bytes.NewReader(b.Bytes()))))
 	}
 	if err := m.Restore(io.NopCloser(bytes.NewReader(b.Bytes()))); !errors.Is(err, failure.ErrStuck) ||
 		!errors.Is(m.failure, failure.ErrStuck) {
@@ -338,8 +329,6 @@ func (m *testMachine) installSnapshotOf(leader *testMachine) {
 	if err == nil {
 		err = errors.Join(frozen.Persist(&sink), m.Restore(io.NopCloser(&sink.Buffer)))
 	}
-	if err != nil {
-		m.t.Fatal(err)
-	}
+	require.NoError(m.t, err)
 	m.index = leader.index
 }

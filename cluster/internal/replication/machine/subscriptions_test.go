@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -175,9 +176,7 @@ func addListener(t *testing.T, s *Subscriptions, id fsm.SessionID, n fsm.Incarna
 	t.Helper()
 	key := fsm.Key{Class: fsm.ClassNonce, Seq: 1}
 	sub, err := s.Add(&backend.Attachment{Session: id, Incarnation: n}, key, l)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s.deliver([]fsm.Outcome{{Kind: fsm.OutcomeResponse, Key: key, Result: fsm.Result{Status: fsm.StatusOK}}}, fromApply)
 	return sub
 }

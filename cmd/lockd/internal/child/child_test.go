@@ -16,7 +16,9 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // runnerVar holds a shell script that the test binary runs under a grant, so that tests can kill a
@@ -112,9 +114,7 @@ func shell(script string) Command {
 func outputOf(t *testing.T, c *Command) *bufio.Scanner {
 	t.Helper()
 	r, w, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { r.Close(); w.Close() })
 	c.Files[1] = w
 	return bufio.NewScanner(r)
@@ -151,9 +151,7 @@ func startRun(t *testing.T, g Grant, c Command) <-chan Result {
 	done := make(chan Result, 1)
 	go func() {
 		result, err := Run(g, c)
-		if err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, err)
 		done <- result
 	}()
 	return done
@@ -259,9 +257,7 @@ func TestBackgroundProcessSurvivesExit(t *testing.T) {
 		t.Fatalf("%+v, %v", result, err)
 	}
 	pid, _ := strconv.Atoi(readLine(t, out))
-	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
-		t.Errorf("the background process: %v", err)
-	}
+	assert.NoError(t, syscall.Kill(pid, syscall.SIGKILL), "the background process")
 }
 
 // Signals reach the whole group.

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/testsize"
 )
 
@@ -19,9 +20,7 @@ import (
 func compileC(t *testing.T, source string) (program string) {
 	t.Helper()
 	program = filepath.Join(t.TempDir(), "program")
-	if err := os.WriteFile(program+".c", []byte(source), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(program+".c", []byte(source), 0o600))
 	if out, err := exec.Command("cc", "-pthread", "-o", program, program+".c").CombinedOutput(); err != nil {
 		t.Fatalf("no C compiler? %v\n%s", err, out)
 	}
@@ -104,9 +103,7 @@ func TestZombieLeadsToItsGroup(t *testing.T) {
 	}
 	ended := exec.Command("true")
 	ended.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := ended.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, ended.Start())
 	defer func() { _ = ended.Wait() }()
 	pid := ended.Process.Pid
 	eventually(t, "it has ended", func() bool { return processesAndZombies()[pid].zombie })
@@ -148,9 +145,7 @@ func TestLostGrantStartsNothing(t *testing.T) {
 // belong to the command.
 func TestEarlierChildrenSurvive(t *testing.T) {
 	job := exec.Command("sleep", "60")
-	if err := job.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, job.Start())
 	defer func() { _ = job.Process.Kill(); _ = job.Wait() }()
 	c := shell("sleep 60")
 	c.Grace = 10 * time.Millisecond

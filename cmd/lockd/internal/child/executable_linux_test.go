@@ -12,14 +12,14 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // Check enforces approximately the system's limits.
 func TestCheck(t *testing.T) {
 	path, err := exec.LookPath("true")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	started := func(args []string) error {
 		c := exec.Command(path)
 		c.Args, c.Env = args, []string{"A=b"}
@@ -64,15 +64,11 @@ func TestCheck(t *testing.T) {
 func TestPrivileged(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "program")
 	var fs unix.Statfs_t
-	if err := errors.Join(os.WriteFile(path, nil, 0o700), unix.Statfs(path, &fs)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(os.WriteFile(path, nil, 0o700), unix.Statfs(path, &fs)))
 	status := contents(t, "/proc/thread-self/status")
 	honored := fs.Flags&unix.ST_NOSUID == 0 && !strings.Contains(status, "NoNewPrivs:\t1")
 	owner, group, other := cmp.Or(os.Geteuid(), 1000), os.Getegid(), -2 // root gets no warning
-	if err := os.Chown(path, owner, group); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Chown(path, owner, group))
 	want := func(mode uint32, uid, gid int, how string) {
 		t.Helper()
 		if !honored {
@@ -98,8 +94,6 @@ func TestPrivileged(t *testing.T) {
 		t.Error("a nosuid mount is not recognized")
 	}
 	runtime.LockOSThread() // never unlocked, so that no_new_privs ends with this test's thread
-	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0))
 	want(0o4755, other, other, "")
 }

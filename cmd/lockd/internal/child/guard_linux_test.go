@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // guardOf returns a runner's guard. This process also adopts the guards of killed runners until
@@ -92,17 +94,13 @@ func TestRunnerKilledWithItsGuard(t *testing.T) {
 func TestGuardKillsOnlyTheCommand(t *testing.T) {
 	beside := exec.Command("sleep", "60")
 	beside.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := beside.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, beside.Start())
 	defer func() { _ = beside.Process.Kill(); _ = beside.Wait() }()
 	seen := filepath.Join(t.TempDir(), "seen")
 	runner, out := startRunner(t, "sleep 60 >&- 2>&- & echo $!; until [ -e "+seen+" ]; do sleep .01; done")
 	left := readLine(t, out)
 	guard := guardOf(t, runner) // exits with the command
-	if err := os.WriteFile(seen, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(seen, nil, 0o600))
 	awaitRunner(t, runner)
 	eventually(t, "the guard has ended", func() bool { _, there := processTable()[guard]; return !there })
 	time.Sleep(20 * time.Millisecond)

@@ -1,7 +1,6 @@
 package child
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 )
 
 // runGuarded runs a command in this process, keeps renewing its grant by valid, and
@@ -109,9 +110,7 @@ func TestGuardDoesNotOutliveRun(t *testing.T) {
 	guard, done := runGuarded(t, time.Hour, c)
 	seen()
 	awaitEnd(t, done)
-	if err := unix.Kill(guard, 0); !errors.Is(err, unix.ESRCH) {
-		t.Errorf("the guard is there: %v", err)
-	}
+	assert.ErrorIs(t, unix.Kill(guard, 0), unix.ESRCH, "the guard is there")
 }
 
 // TestGuardKilled: the user is warned.

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // startInGroup starts a program in the given process group, or in a new one if group is 0.
@@ -19,9 +21,7 @@ func startInGroup(t *testing.T, group int, env []string, args ...string) (pid in
 	t.Helper()
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env, cmd.SysProcAttr = env, &syscall.SysProcAttr{Setpgid: true, Pgid: group}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, cmd.Start())
 	t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
 	return cmd.Process.Pid
 }
@@ -93,7 +93,6 @@ func TestIgnoredSignalsStayIgnored(t *testing.T) {
 func TestNoWarningsByDefault(t *testing.T) {
 	c := shell("true")
 	c.Warn = func(text string) { t.Error(text) }
-	if _, err := Run(newGrant(time.Hour), c); err != nil {
-		t.Fatal(err)
-	}
+	_, err := Run(newGrant(time.Hour), c)
+	require.NoError(t, err)
 }

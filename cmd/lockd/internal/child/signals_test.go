@@ -15,6 +15,9 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // startRunner starts a runner in a process of its own, without a terminal, and reads the
@@ -26,12 +29,8 @@ func startRunner(t *testing.T, script string) (*exec.Cmd, *bufio.Scanner) {
 	runner.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	runner.Stderr = os.Stderr
 	pipe, err := runner.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := runner.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, runner.Start())
 	t.Cleanup(func() { _ = runner.Process.Kill(); _ = runner.Wait() })
 	return runner, bufio.NewScanner(pipe)
 }
@@ -150,9 +149,7 @@ func TestStopSignals(t *testing.T) {
 func pidOf(t *testing.T, text string) int {
 	t.Helper()
 	pid, err := strconv.Atoi(text)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return pid
 }
 
@@ -225,9 +222,7 @@ func TestOtherSessionSurvives(t *testing.T) {
 	daemon := readLine(t, out)
 	for { // setsid might have forked, or not have run yet
 		of, err := unix.Getsid(pidOf(t, daemon))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if of == pidOf(t, daemon) {
 			break
 		}
@@ -235,7 +230,5 @@ func TestOtherSessionSurvives(t *testing.T) {
 	}
 	_ = runner.Process.Signal(unix.SIGTERM)
 	awaitRunner(t, runner)
-	if err := unix.Kill(pidOf(t, daemon), unix.SIGKILL); err != nil {
-		t.Errorf("the daemon: %v", err)
-	}
+	assert.NoError(t, unix.Kill(pidOf(t, daemon), unix.SIGKILL), "the daemon")
 }

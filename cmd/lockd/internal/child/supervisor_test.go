@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // newTestSupervisor starts a command for a supervisor that the test drives. The command's
@@ -15,17 +17,13 @@ import (
 func newTestSupervisor(t *testing.T, g *grant, script string) (*supervisor, *bufio.Scanner, *os.File) {
 	t.Helper()
 	input, end, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	c := shell(script)
 	c.Files[0] = input
 	out := outputOf(t, &c)
 	none := &terminal{fd: -1}
 	p, err := start(c, none)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() {
 		_ = unix.Kill(-p.pid, unix.SIGKILL)
 		<-p.ended

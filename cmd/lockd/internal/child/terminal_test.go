@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/console"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // eachShell runs a test in each shell that has job control. In that shell, $RUNNER runs the script
@@ -77,9 +78,7 @@ func TestBackground(t *testing.T) {
 func scriptOf(t *testing.T, shell string, lines ...string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "script")
-	if err := os.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o600))
 	return shell + " " + file
 }
 

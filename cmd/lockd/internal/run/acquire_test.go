@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -43,9 +44,8 @@ func newFakeService(t *testing.T, f fault) *fakeService {
 	another := b.Another()
 	t.Cleanup(func() { _, _ = b.Close(), another.Close() })
 	holder, waiter := newClient(t, b), newClient(t, b)
-	if _, err := holder.Mutex("held").Acquire(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	_, err := holder.Mutex("held").Acquire(t.Context())
+	require.NoError(t, err)
 	go func() { _, _ = waiter.All(lockapi.Exclusive("held"), lockapi.Exclusive("queued")).Acquire(t.Context()) }()
 	for lock := (lockapi.LockInfo{}); lock.WaiterCount == 0; time.Sleep(time.Millisecond) {
 		lock, _ = holder.Inspect(t.Context(), "queued")
@@ -56,9 +56,7 @@ func newFakeService(t *testing.T, f fault) *fakeService {
 func newClient(t *testing.T, b backend.Backend) *lockapi.Client {
 	t.Helper()
 	client, err := lockapi.New(b, lockapi.Options{Label: "other", TTL: time.Hour})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = closeClient(client, closeTimeoutLost, nil) })
 	return client
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/cli"
 	"github.com/lockd-io/lockd/internal/session"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -40,9 +41,7 @@ func TestMain(m *testing.M) {
 func execute(t *testing.T, b backend.Backend, line, script string) (output string, err error) {
 	t.Helper()
 	out, err := os.OpenFile(filepath.Join(t.TempDir(), "out"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer out.Close()
 	args := strings.Fields("--backend fake:// " + line)
 	if script != "" {
@@ -133,9 +132,7 @@ func TestOnDeadlock(t *testing.T) {
 	for choice, detect := range map[string]bool{"refuse": true, "wait": false} {
 		b := newFakeService(t, fault{})
 		outer, err := newClient(t, b.Backend).Mutex("outer").Acquire(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		t.Setenv(cli.WithinVariable, outer.Chain())
 		b.before = func(c fsm.Command) error {
 			if c.Op == fsm.OpAcquire && c.Detect != detect {
@@ -156,9 +153,7 @@ func TestCompletion(t *testing.T) {
 			os.Args = strings.Fields(line)
 			command := Command()
 			command.SetContext(context.WithValue(t.Context(), serviceKey{}, newFakeService(t, fault{})))
-			if err := command.ParseFlags([]string{"--backend", "fake://"}); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, command.ParseFlags([]string{"--backend", "fake://"}))
 			if got, _ := command.ValidArgsFunction(command, os.Args[:len(os.Args)-1], "h"); strings.Join(got, " ") != want {
 				t.Errorf("%s: %q, want %q", line, got, want)
 			}

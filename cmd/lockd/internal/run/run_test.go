@@ -12,6 +12,8 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // Contradictory flags are errors: --permits and --limit always mean a semaphore.
@@ -41,17 +43,13 @@ func TestLockRequestCheck(t *testing.T) {
 		}
 	}
 	atLimits := lockRequest{names: many[1:], need: fsm.SpecsMax, permits: 2, limit: 2}
-	if err := atLimits.check(true, true); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, atLimits.check(true, true))
 }
 
 // Some supervisors start programs with an empty environment.
 func TestCommandWithoutPATH(t *testing.T) {
 	t.Setenv("PATH", "") // restores PATH after the test
-	if err := os.Unsetenv("PATH"); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Unsetenv("PATH"))
 	if path, err := lookPath("sleep"); err != nil || !filepath.IsAbs(path) {
 		t.Error(path, err)
 	}
@@ -63,9 +61,7 @@ func TestCommandWithoutPATH(t *testing.T) {
 // If the system cannot execute a command that a shell could, the error says what to do.
 func TestExecErrorHints(t *testing.T) {
 	there := filepath.Join(t.TempDir(), "script")
-	if err := os.WriteFile(there, nil, 0o700); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(there, nil, 0o700))
 	for _, c := range []struct {
 		word, path string
 		err        error
