@@ -12,7 +12,6 @@ import (
 
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
-	"github.com/lockd-io/lockd/jepsen/systemtest/testsize"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 	"github.com/lockd-io/lockd/jepsen/workload"
 	"github.com/lockd-io/lockd/lockapi"
@@ -86,7 +85,7 @@ func (s *service) Lock(_ context.Context, name string, ttl time.Duration) (workl
 	}, answered
 }
 
-// judged runs against the service for some virtual seconds and returns the history and verdict.
+// judged runs against the service for twenty virtual seconds and returns the history and verdict.
 func judged(t *testing.T, bug string) (h history.History, found verdict.Linear) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &service{bug: bug, locks: make(map[string]lock)}
@@ -101,8 +100,7 @@ func judged(t *testing.T, bug string) (h history.History, found verdict.Linear) 
 		}
 		record := history.NewRecorder()
 		time.Sleep(time.Millisecond) // a Return of 0 means no response
-		lasts := testsize.Pick(20*time.Second, 5*time.Second)
-		load := workload.Leases{Lock: slow, Seed: 1, Time: lasts, TTL: 200 * time.Millisecond}
+		load := workload.Leases{Lock: slow, Seed: 1, Time: 20 * time.Second, TTL: 200 * time.Millisecond}
 		load.Run(t.Context(), record)
 		h = record.History()
 	})
