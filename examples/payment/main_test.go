@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/fence"
 )
 
@@ -86,7 +85,7 @@ func (c *clerk) pause(t *testing.T, locks *lockapi.Client) {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		_, err := locks.Inspect(ctx, backend.Query{Name: "payment/7"})
+		_, err := locks.Inspect(ctx, "payment/7")
 		cancel()
 		if err == nil {
 			return
