@@ -68,7 +68,8 @@ func TestSettingsAreChangedOneAtATime(t *testing.T) {
 }
 
 func TestTimeouts(t *testing.T) {
-	for heartbeat, want := range map[time.Duration]time.Duration{time.Millisecond: time.Second, time.Second: 3 * time.Second} {
+	timeouts := map[time.Duration]time.Duration{time.Millisecond: time.Second, time.Second: 3 * time.Second}
+	for heartbeat, want := range timeouts {
 		if got := WriteTimeout(heartbeat); got != want || HangTimeout(got) != 3*want {
 			t.Errorf("heartbeat %v: write timeout %v, hang timeout %v", heartbeat, got, HangTimeout(got))
 		}

@@ -129,7 +129,7 @@ func TestRecordSize(t *testing.T) {
 	}
 }
 
-// Writes alternate between the pairs, even across restarts, so a torn write leaves the previous one.
+// Writes alternate between the pairs, even across restarts, so a torn write leaves the last vote.
 func TestVotePairsAlternate(t *testing.T) {
 	dir := t.TempDir()
 	for number := uint64(1); number <= 4; number++ {
@@ -171,7 +171,8 @@ func TestVoteFileIsRepaired(t *testing.T) {
 	}
 	vote(t, s, 8, "n2")
 	s.close(t)
-	for name, content := range map[string][]byte{"old": old, "corrupt": slices.Concat(old[:pairSize], make([]byte, pairSize))} {
+	corrupt := slices.Concat(old[:pairSize], make([]byte, pairSize))
+	for name, content := range map[string][]byte{"old": old, "corrupt": corrupt} {
 		writeAll(t, path, content)
 		s := mustStorage(t, dir)
 		if s.close(t); s.votes.db == nil {

@@ -30,7 +30,7 @@ func TestLogger(t *testing.T) {
 			return a
 		},
 	}))
-	var l hclog.Logger = New(to)
+	l := New(to)
 	want := func(line string) {
 		t.Helper()
 		if got := strings.TrimSuffix(out.String(), "\n"); got != line {

@@ -62,7 +62,7 @@ func TestReadingAndStall(t *testing.T) {
 		r.putReleases(1, 1)
 		time.Sleep(r.HeartbeatTimeout)
 		early := r.Stalled()
-		if time.Sleep(1); early || !r.Stalled() {
+		if time.Sleep(time.Nanosecond); early || !r.Stalled() {
 			t.Errorf("stalled at the timeout: %t, after it: %t", early, r.Stalled())
 		}
 		close(hold)

@@ -303,7 +303,9 @@ func TestIdleQueues(t *testing.T) {
 // A command is dropped only if all queues exceed the limit, and its own exceeds an equal share.
 func TestQueueLimit(t *testing.T) {
 	const limit = waitingBytesMax
-	for _, c := range []struct{ all, own, want int }{{limit, limit, 1}, {limit + 1, limit / 2, 1}, {limit + 1, limit/2 + 1, 0}} {
+	for _, c := range []struct{ all, own, want int }{
+		{limit, limit, 1}, {limit + 1, limit / 2, 1}, {limit + 1, limit/2 + 1, 0},
+	} {
 		l := testQueues()
 		var b batch
 		b.addRaw(write("a", 1, 0))
@@ -311,7 +313,8 @@ func TestQueueLimit(t *testing.T) {
 		q := l.of(b.raw)
 		l.bytes, q.bytes = c.all, c.own
 		l.add(&b)
-		if size := c.want * (commandBytes + len(b.raw)); l.waiting != c.want || l.bytes != c.all+size || q.bytes != c.own+size {
+		size := c.want * (commandBytes + len(b.raw))
+		if l.waiting != c.want || l.bytes != c.all+size || q.bytes != c.own+size {
 			t.Errorf("%+v: %d commands, %d bytes in all, %d in its queue", c, l.waiting, l.bytes, q.bytes)
 		}
 	}
