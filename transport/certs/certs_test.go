@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -133,5 +134,14 @@ func TestReload(t *testing.T) {
 		if kept := inForce() == first; kept != (step.id == "n2") {
 			t.Errorf("after a certificate for %s, the old one is in force: %v", step.id, kept)
 		}
+	}
+}
+
+// Other commands take the CA's certificate with --ca, so that is a likely mistake.
+func TestOpenCAOfAFile(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "ca.pem")
+	require.NoError(t, os.WriteFile(file, nil, 0o600))
+	if _, err := OpenCA(file); err == nil || !strings.Contains(err.Error(), "specify the directory") {
+		t.Error(err)
 	}
 }
