@@ -280,6 +280,7 @@ func (all Nodes) unknown(id string) error {
 	for _, n := range all {
 		ids = append(ids, n.ID)
 	}
+	slices.Sort(ids) // Raft lists them in the order in which they joined
 	return refuse("no member is named %q: the members are %s", id, strings.Join(ids, ", "))
 }
 
