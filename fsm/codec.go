@@ -55,7 +55,7 @@ func DecodeCommands(src []byte, dst []Command, ends []int) ([]Command, []int, er
 func DecodeClientCommand(src string, c *Command) error {
 	*c = Command{Specs: c.Specs[:0]}
 	x := coder[string]{in: src, reads: true}
-	if number(&x, &c.Op); c.Op.ClientMaySend() {
+	if c.codeOp(&x); c.Op.ClientMaySend() {
 		x.in = src
 		c.code(&x)
 	} else if c.codeSender(&x); !x.bad {
@@ -85,9 +85,16 @@ func (c *Command) codeSender(x *coder[string]) {
 }
 
 func (c *Command) code(x *coder[string]) {
-	number(x, &c.Op)
+	extended := c.codeOp(x)
 	x.check(c.Op > 0 && c.Op < opEnd)
 	c.codeSender(x)
+	c.codeOperands(x)
+	if extended {
+		c.codeExtension(x)
+	}
+}
+
+func (c *Command) codeOperands(x *coder[string]) {
 	switch c.Op {
 	case OpOpen:
 		x.secret(&c.Secret)
@@ -209,7 +216,7 @@ func codeSpec[T string | []byte](x *coder[T], w *LockSpec) {
 }
 
 // Sum returns the checksum of an encoded command, for detecting a sender that reuses a seq for a
-// different command. It excludes Mark, Seen and Identity, which can change between retries.
+// different command. It excludes Mark, Seen, Identity and Clock, which can change between retries.
 func Sum(raw []byte) uint32 {
 	if len(raw) == 0 {
 		return 0
@@ -220,7 +227,10 @@ func Sum(raw []byte) uint32 {
 		return sum // it cannot be decoded either
 	}
 	rest := raw[1+n+int(size):]
-	if !Op(raw[0]).is(bySession) {
+	if Op(raw[0])&opExtended != 0 {
+		rest = rest[:max(len(rest)-clockSize, 0)]
+	}
+	if !(Op(raw[0]) &^ opExtended).is(bySession) {
 		return crc32.Update(sum, castagnoli, rest)
 	}
 	at := 0

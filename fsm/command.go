@@ -144,6 +144,13 @@ type Command struct {
 
 	Turn  WaiterID // OpConfirm: the waiter, or the hold's former waiter
 	Since Instant  // OpConfirm
+
+	// The remaining fields need LevelSecond: see extension.go.
+
+	Job *JobReport // OpAcquire starts a run, and OpRelease ends it
+	// Clock is the wall-clock time at which a backend received a command with a Job. The backend
+	// sets it, and never trusts the client's value. It never decides who holds a lock.
+	Clock WallTime
 }
 
 // A Class is one of the three ways to identify a command.

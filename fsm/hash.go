@@ -85,6 +85,9 @@ func (c *Command) hash() uint64 {
 	if c.Own {
 		h = mix(h, 2)
 	}
+	if c.Job != nil {
+		h = c.Job.hash(h)
+	}
 	if h == hashAbandoned {
 		return hashAbandoned + 1
 	}

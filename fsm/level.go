@@ -17,8 +17,10 @@ const (
 	LevelBasic Level = 0
 	// LevelFirst is the level of the first release, and of a cluster before its first OpLevel.
 	LevelFirst Level = 1
+	// LevelSecond adds jobs.
+	LevelSecond Level = 2
 	// LevelLatest is the highest level that this build supports.
-	LevelLatest Level = 1 + simulatedLevels
+	LevelLatest Level = LevelSecond + simulatedLevels
 )
 
 // NextLevelName is a lock that requires LevelLatest in a build with the tag nextlevel. Upgrade
@@ -48,6 +50,8 @@ func (c *Command) Needs() Level {
 	switch {
 	case simulatedLevels > 0 && c.Op == OpAcquire && len(c.Specs) > 0 && c.Specs[0].Name == NextLevelName:
 		return LevelLatest
+	case c.extensions() != 0:
+		return LevelSecond
 	case c.MinHold != 0,
 		c.Op == OpAcquire && (c.Detect || len(c.Within) > 0 || c.MaxWaiters > 0 || c.Need > 0 || c.Converts > 0):
 		return LevelFirst

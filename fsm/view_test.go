@@ -203,14 +203,14 @@ func TestHashCoversOutcome(t *testing.T) {
 func TestCommandHashCoversContent(t *testing.T) {
 	c := Command{
 		Behalf: BehalfAnother, Specs: []LockSpec{{}}, Writes: []Write{{}}, Within: []GrantRef{{}},
-		Past: &Past{Clusters: []string{""}},
+		Past: &Past{Clusters: []string{""}}, Job: &JobReport{},
 	}
 	covered, before := 0, c.hash()
 	changeEachField("", reflect.ValueOf(&c).Elem(), func(field string) {
 		now := c.hash()
 		switch field, _, _ := strings.Cut(field[1:], "."); field {
 		case "Session", "Incarnation", "Seq", "Mark", "Seen", "Secret", "TTL", "Label", "Identity", "Turn", "Since",
-			"Past", "Level",
+			"Past", "Level", "Clock",
 			"Detect", "Within": // they only affect deadlock detection
 			if now != before {
 				t.Errorf("%s is in the hash", field)

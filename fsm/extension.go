@@ -1,0 +1,53 @@
+package fsm
+
+// The encoding of LevelFirst is frozen, and has no room for more fields. A command that uses later
+// fields therefore has opExtended set in its op byte, and an extension after its operands:
+//
+//	extensions uvarint | the fields that they name, lowest bit first | clock i64
+//
+// Other commands keep their bytes. To an earlier build, an extended command is an unknown op, which
+// it rejects with StatusLevel.
+const (
+	opExtended Op = 0x40
+	clockSize     = 8
+)
+
+// extensions has a bit for each later field that a command uses. To add a field, add a bit here,
+// and a case to Command.extensions and to Command.codeExtension.
+type extensions uint32
+
+const (
+	extendedByJob extensions = 1 << iota
+)
+
+func (c *Command) extensions() (has extensions) {
+	if c.Job != nil {
+		has |= extendedByJob
+	}
+	return has
+}
+
+// codeOp codes the op byte, and reports whether the command has an extension.
+func (c *Command) codeOp(x *coder[string]) (extended bool) {
+	op := c.Op
+	if c.extensions() != 0 {
+		op |= opExtended
+	}
+	if number(x, &op); x.reads {
+		c.Op = op &^ opExtended
+	}
+	return op&opExtended != 0
+}
+
+func (c *Command) codeExtension(x *coder[string]) {
+	has := c.extensions()
+	number(x, &has)
+	if has&extendedByJob != 0 {
+		if x.reads {
+			c.Job = new(JobReport)
+		}
+		c.Job.code(x)
+	}
+	fixed(x, &c.Clock)
+	x.check(has != 0 && has == c.extensions()) // every command has only one encoding
+}
