@@ -15,6 +15,7 @@ type request struct {
 	within   []GrantRef // enclosing grants, held until the acquire ends
 	// converts is the grant that this request replaces, and the first of within. 0 means none.
 	converts GrantID
+	keyHash  string // of Command.HoldKey
 }
 
 const turnLast = WaiterID(1<<64 - 1)
@@ -65,7 +66,7 @@ func (s *State) acquire(ss *session, c *Command, hash uint64) Result {
 	r := request{
 		holder: holder{session: to.id, owner: c.Owner}, identity: by, turn: turnLast,
 		sender: ss.id, seq: c.Seq, key: c.Nonce, maxHold: c.MaxHold, minHold: c.MinHold, proof: c.Proof, need: c.Need,
-		within: s.proven(c.Within),
+		within: s.proven(c.Within), keyHash: HashHoldKey(c.HoldKey),
 	}
 	if c.Converts != 0 {
 		if refusal := s.convertible(&r, c); refusal.Status != 0 {
@@ -97,8 +98,9 @@ func (s *State) acquire(ss *session, c *Command, hash uint64) Result {
 		s.completeDuplicates(to, c.Nonce)
 		return given
 	case blocked > 0 && c.Wait == 0:
-		s.refuseKey(idempotencyKey{to.id, c.Nonce}, StatusBusy)
-		return Result{Status: StatusBusy, Position: uint32(blocked)}
+		refusal := s.refuseTry(&r, c, blocked)
+		s.refuseKey(idempotencyKey{to.id, c.Nonce}, refusal.Status)
+		return refusal
 	}
 	if refusal := s.checkWait(ss, &r, c, blocked); refusal.Status != 0 {
 		return refusal
@@ -146,6 +148,9 @@ func (s *State) checkSpec(r *request, w *LockSpec) (admitted bool, refusal Resul
 			return false, Result{Status: StatusLimit, Limit: LimitReentry, Value: uint64(n + 1)}
 		}
 		return true, Result{}
+	}
+	if r.keyHash != "" && r.presents(l.value()) {
+		return s.admitsGuest(l, r), Result{}
 	}
 	return l.fits(w.Mode, w.Permits, w.Limit) && !s.overtakes(l, r), Result{}
 }
@@ -212,6 +217,11 @@ func (s *State) overtakes(l *lock, r *request) bool {
 // next returns the waiter that can be granted without overtaking another, or nil. Waiters that
 // re-enter the lock are found by updateReentries instead.
 func (s *State) next(l *lock) *waiter {
+	if s.guests.Len() > 0 { //mutant:equivalent >= only a shortcut
+		if guest := s.firstGuest(l); guest != nil && s.grantable(guest) {
+			return guest
+		}
+	}
 	if first := s.firstInLine(l); first != nil && s.grantable(first) {
 		return first
 	}

@@ -57,7 +57,8 @@ type Command struct {
 
 	Behalf Behalf // OpAcquire, OpRelease, OpExtend
 	// Detect makes an OpAcquire fail with StatusDeadlock if it would wait forever because others
-	// wait for what its owner holds. See deadlock.go.
+	// wait for what its owner holds. See deadlock.go. From LevelSecond, it also applies to an
+	// acquire that does not wait, if a grant in Within holds one of its names.
 	Detect bool
 	// Void marks an OpRelease of a grant that the client never received, so that MinHold does not
 	// apply.
@@ -151,6 +152,8 @@ type Command struct {
 	// Clock is the wall-clock time at which a backend received a command with a Job. The backend
 	// sets it, and never trusts the client's value. It never decides who holds a lock.
 	Clock WallTime
+	// HoldKey lets an exclusive OpAcquire through the manual holds with this key. See guest.go.
+	HoldKey string
 }
 
 // A Class is one of the three ways to identify a command.

@@ -42,6 +42,8 @@ func (s *State) convertible(r *request, c *Command) Result {
 			return Result{Status: StatusKindConflict, Position: uint32(i + 1)}
 		case rows[at].mode != w.Mode && rows[at].depth() > 1: // the hold's other grants would change mode too
 			return Result{Status: StatusModeConflict, Position: uint32(i + 1)}
+		case rows[at].mode != w.Mode && s.hasGuest(w.Name): // a guest is exclusive, like its host
+			return Result{Status: StatusModeConflict, Position: uint32(i + 1)}
 		}
 	}
 	r.owner, r.converts = rows[0].owner, c.Converts

@@ -82,6 +82,35 @@ func (s *State) deadlock(r *request, c *Command, blocked bool) (cycle []Link, cl
 	return nil, false
 }
 
+// refuseTry returns the result of a blocked request that does not wait. StatusBusy tells a client
+// that another holder is doing the work, which is wrong if the request is nested in a hold of the
+// same name: a job would be skipped because its own wrapper has the lock. Such a request gets the
+// same result as if it waited. Other cycles do not count, since trying is the way to avoid them.
+func (s *State) refuseTry(r *request, c *Command, blocked int) Result {
+	if c.Detect && s.level >= LevelSecond && s.encloses(r.within, c.Specs) {
+		if cycle, closes := s.closesCycle(*r, c.Specs); closes {
+			return Result{Status: StatusDeadlock, Position: uint32(blocked), Body: EncodeLinks(cycle)}
+		}
+	}
+	return Result{Status: StatusBusy, Position: uint32(blocked)}
+}
+
+// encloses reports whether one of the grants holds one of the names. It reports false if it
+// exceeds the search budget.
+func (s *State) encloses(within []GrantRef, specs []LockSpec) bool {
+	for _, ref := range within {
+		if s.visitsLeft <= 0 {
+			break
+		}
+		for _, g := range s.namesOf(ref.Session, ref.Grant) {
+			if s.visitsLeft--; slices.ContainsFunc(specs, func(w LockSpec) bool { return w.Name == g.name }) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // closesCycle reports whether queuing a request would close a cycle, and returns the cycle. It
 // reports false if the search exceeds its budget.
 func (s *State) closesCycle(r request, specs []LockSpec) (cycle []Link, closes bool) {

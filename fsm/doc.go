@@ -45,6 +45,18 @@
 // A release names a grant by its ID, which is never reused. A delayed release therefore cannot free
 // a newer hold.
 //
+// # Who the holder is
+//
+// A request belongs to a holder only if it presents that holder's credential. A label, an identity
+// or a name in a note describes a holder, and never identifies one.
+//
+//	credential          the request may
+//	session and owner   re-enter the hold, and change or release its grants (State.ownHold)
+//	the session secret  continue the session in a new process (State.resume)
+//	Command.Proof       change or release a sessionless grant (State.entitled)
+//	Command.Within      store a value, and learn that it is blocked by its own hold (State.proven)
+//	Command.HoldKey     acquire a name that is held manually (request.presents)
+//
 // # Exactly-once execution
 //
 // A session's command is identified by (session, incarnation, seq). A retry gets the first
@@ -69,6 +81,7 @@
 //	expire.go    expire sessions, grants and waits
 //	convert.go   upgrade and downgrade
 //	deadlock.go  deadlock detection
+//	guest.go     acquire under one's own manual hold
 //	store.go     values stored with a lock
 //	write.go     Redis clients' keys
 //	etcd.go      etcd clients' keys, with package keyspace
@@ -80,7 +93,8 @@
 // [State.Check] tests them. Code, tests and docs/testing.md cite them.
 //
 //	I1  A lock has one exclusive hold or any number of shared holds, never both. A
-//	    semaphore's held permits never exceed the lowest limit among its holds.
+//	    semaphore's held permits never exceed the lowest limit among its holds. A
+//	    manual hold can have one exclusive guest alongside it.
 //	I2  No waiter is grantable: each needs a name that is held in a conflicting mode, that
 //	    an earlier waiter needs, or that is guarded.
 //	I3  Tokens never repeat and always increase, across all names.

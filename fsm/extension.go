@@ -18,11 +18,15 @@ type extensions uint32
 
 const (
 	extendedByJob extensions = 1 << iota
+	extendedByHoldKey
 )
 
 func (c *Command) extensions() (has extensions) {
 	if c.Job != nil {
 		has |= extendedByJob
+	}
+	if c.HoldKey != "" {
+		has |= extendedByHoldKey
 	}
 	return has
 }
@@ -47,6 +51,9 @@ func (c *Command) codeExtension(x *coder[string]) {
 			c.Job = new(JobReport)
 		}
 		c.Job.code(x)
+	}
+	if has&extendedByHoldKey != 0 {
+		x.text(&c.HoldKey, HoldKeySizeMax)
 	}
 	fixed(x, &c.Clock)
 	x.check(has != 0 && has == c.extensions()) // every command has only one encoding

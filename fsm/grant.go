@@ -243,7 +243,7 @@ func (s *State) endGrant(g *grant, why Status) (left uint32) {
 			//fault:lost-wakeup skip
 			s.wakeQueue(l.name)
 			if l.shown {
-				s.removePlaceholder(row.name, row.holder(), 0)
+				s.leavePlaceholder(l, row)
 			}
 		default:
 			other = s.leaveMinHold(other, until)

@@ -88,6 +88,9 @@ func (c *Command) hash() uint64 {
 	if c.Job != nil {
 		h = c.Job.hash(h)
 	}
+	if c.HoldKey != "" {
+		h = mixString(h, c.HoldKey)
+	}
 	if h == hashAbandoned {
 		return hashAbandoned + 1
 	}

@@ -29,6 +29,7 @@ func (s *State) Check() (err error) {
 		broken("I5: parked acquires have %d queue entries, locks count %d, queues have %d; %d of %d on behalf of others",
 			c.entries, c.waiting, s.queues.Len(), s.onBehalf.Len(), c.onBehalf)
 	}
+	c.guests()
 	c.etcdKeys()
 	c.timers()
 	if len(s.opens) != s.sessions.Len()-1 {
@@ -110,6 +111,7 @@ func (c *checker) depth(g *grant, counted uint32) bool {
 func (c *checker) held(counted *lock, g, last *grant) bool {
 	l := counted
 	again := last != nil && l.kind == KindLock && sameHold(last, g)
+	guest := last.keyHash() != "" && g.kind != holderValue && g.mode == Exclusive && c.s.level >= LevelSecond
 	spec := LockSpec{Name: g.name, Kind: l.kind, Mode: g.mode, Permits: g.permits, Limit: g.limit}
 	switch {
 	case spec.validate().Status != 0 || g.name != l.name:
@@ -120,7 +122,7 @@ func (c *checker) held(counted *lock, g, last *grant) bool {
 		return c.broken("I3: token %d of %q", g.token, l.name)
 	case !g.guardIsValid(c.s) || again && !sameKey(last, g):
 		return c.broken("I10: grant %d of %q ends at %d, and has the key %+v", g.id, l.name, g.until, g.guard)
-	case !again && !l.fits(g.mode, g.permits, g.limit):
+	case !again && !guest && !l.fits(g.mode, g.permits, g.limit):
 		return c.broken("I1: %q is held by more than it admits", l.name)
 	}
 	if row, found := c.s.grants.Get(g); !found || row != g || !c.s.isKnown(g.session) || g.id > c.s.lastGrant ||

@@ -58,8 +58,8 @@ func (c *checker) shownQueue(l *lock, placeholders *int) bool {
 	}
 	var before *grant
 	l.holders.each(nil, func(g *grant) bool {
-		if before == nil || !sameHold(before, g) {
-			at := created(g.holder(), 0)
+		if h := g.holder(); (before == nil || !sameHold(before, g)) && !l.isGuest(&h) {
+			at := created(h, 0)
 			held = max(held, at)
 			ok = ok && at > 0
 		}

@@ -17,7 +17,7 @@ const (
 	LevelBasic Level = 0
 	// LevelFirst is the level of the first release, and of a cluster before its first OpLevel.
 	LevelFirst Level = 1
-	// LevelSecond adds jobs.
+	// LevelSecond adds hold keys, StatusDeadlock for a nested try, and jobs.
 	LevelSecond Level = 2
 	// LevelLatest is the highest level that this build supports.
 	LevelLatest Level = LevelSecond + simulatedLevels

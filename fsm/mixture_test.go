@@ -143,7 +143,11 @@ func (m *mixture) step() {
 
 func (m *mixture) nativeCommand(n *native) Command {
 	t := m.t
-	switch pick(t, "op", 15) {
+	switch pick(t, "op", 20) {
+	case 15, 16:
+		return m.freeze(n)
+	case 17, 18, 19:
+		return m.guest(n)
 	case 12, 13, 14:
 		return m.conversion(n)
 	case 0, 1, 2:

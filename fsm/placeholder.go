@@ -69,7 +69,7 @@ func (l *lock) needsPlaceholder(h *holder) bool {
 // has none left from its wait.
 func (s *State) addPlaceholder(l *lock, h holder, turn WaiterID, id GrantID) {
 	t := placeholder{name: l.name, holder: h, turn: turn}
-	if !l.needsPlaceholder(&h) || s.placeholders.Has(&t) {
+	if !l.needsPlaceholder(&h) || turn == 0 && l.isGuest(&h) || s.placeholders.Has(&t) {
 		return
 	}
 	if t.key = keyspace.PlaceholderKey(l.name, 'w', uint64(turn)); turn == 0 {
@@ -95,7 +95,8 @@ func (s *State) movePlaceholder(name string, of holder, turn WaiterID, to holder
 // names that it re-enters or does not get are deleted with the wait.
 func (s *State) keepPlaceholders(w *waiter, granted []LockSpec) {
 	for i := range granted {
-		if name := granted[i].Name; !s.placeholders.Has(&placeholder{name: name, holder: w.holder}) {
+		name := granted[i].Name
+		if !s.lock(name).isGuest(&w.holder) && !s.placeholders.Has(&placeholder{name: name, holder: w.holder}) {
 			s.movePlaceholder(name, w.holder, w.turn, w.holder)
 		}
 	}

@@ -132,6 +132,8 @@ func (s *State) load(kind byte, x *coder[[]byte]) bool {
 		return s.loadGrant(g)
 	case recordWaiter:
 		return s.loadWaiter(read(x, codeWaiter))
+	case recordGuest:
+		return s.loadGuest(read(x, codeGuest))
 	case recordTombstone:
 		return s.loadTombstone(read(x, codeTombstone))
 	case recordEnded:

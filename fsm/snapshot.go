@@ -41,6 +41,7 @@ const (
 	recordAccount
 	recordEnded
 	recordPostponed
+	recordGuest
 )
 
 // A snapshotWriter buffers records for large writes.
@@ -70,6 +71,7 @@ func (v *View) WriteTo(w io.Writer) (int64, error) {
 	writeAll(sw, recordGrant, v.grants.Ascend, codeGrant)
 	//fault:snapshot-drops-waiters skip
 	writeAll(sw, recordWaiter, v.parked.Ascend, codeWaiter)
+	writeAll(sw, recordGuest, v.waitingGuests, codeGuest)
 	writeAll(sw, recordPostponed, v.backlog.Ascend, codePostponed)
 	writeAll(sw, recordTombstone, v.tombstonesByEnd.Ascend, codeTombstone)
 	writeAll(sw, recordStored, v.stored.Ascend, codeStoredOf)

@@ -28,6 +28,7 @@ type State struct {
 	tombstones  map[idempotencyKey]*tombstone // index of tombstonesByEnd
 	onBehalf    *btree.BTreeG[*waiter]        // waiters on behalf of others, by session, key, turn
 	lines       *btree.BTreeG[*queueEntry]    // queues without the waiters that re-enter the name
+	guests      *btree.BTreeG[*queueEntry]    // waiters with a hold key, by name, key, turn
 	spareLocks  spares[lock]
 	spareGrants spares[grant]
 	spareEvents spares[event]
@@ -162,6 +163,7 @@ func NewAt(level Level) *State {
 		keys:       make(map[idempotencyKey]GrantID),
 		onBehalf:   btree.NewG(treeDegree, onBehalfLess),
 		lines:      btree.NewG(treeDegree, queueLess),
+		guests:     btree.NewG(treeDegree, guestLess),
 	}
 	s.space = keyspace.NewWith(s.quotas)
 	s.searched.by = make(map[*identity]int)

@@ -48,6 +48,9 @@ func (c *Command) Validate(level Level) Result {
 	if r := c.validateBehalf(); r.Status != 0 {
 		return r
 	}
+	if r := c.validateHoldKey(); r.Status != 0 {
+		return r
+	}
 	switch c.Op {
 	case OpOpen:
 		return c.validateOpen()

@@ -114,6 +114,7 @@ func (s *State) enqueue(w *waiter) (position uint32) {
 		l.waiting++
 		position = max(position, l.waiting)
 	}
+	s.indexGuest(w)
 	if w.converts != 0 {
 		return s.positionOf(w)
 	}
@@ -140,6 +141,7 @@ func (s *State) dequeue(w *waiter) {
 	for _, ref := range w.within {
 		s.nested.Delete(nestedWait{ref, w})
 	}
+	s.unindexGuest(w)
 	s.timers.remove(w.timer)
 	s.quotas.Add(w.identity, quota.Waiters, -len(w.specs))
 	if ss := s.session(w.sender); ss != nil {

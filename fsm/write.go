@@ -192,8 +192,8 @@ func (g *grant) valueSize() int {
 
 // keyHold returns a Redis key's hold, or nil.
 func (s *State) keyHold(name string) *grant {
-	if l := s.lock(name); l != nil && l.holders.one != nil && l.holders.one.kind == holderValue {
-		return l.holders.one
+	if l := s.lock(name); l != nil {
+		return l.value()
 	}
 	return nil
 }
@@ -243,6 +243,9 @@ func (s *State) checkWrite(w *Write) Result {
 		if g == nil || g.token != w.Token || w.Timed && g.until != w.Until {
 			return Result{Status: StatusBusy}
 		}
+		if w.Kind == WritePut && s.hasGuest(w.Name) && keyHashOf(w.Value) != g.keyHash() {
+			return Result{Status: StatusBusy} // another holder would share the lock with the guest
+		}
 		return Result{}
 	}
 	switch l := s.lock(w.Name); {
@@ -259,12 +262,12 @@ func (s *State) checkWrite(w *Write) Result {
 
 // checkChained checks a Write to a key that the command has already changed. If that change deleted
 // the key, the next waiter is due to get the lock after the command, so the key can be set again
-// only if there are no waiters.
+// only if there are no waiters, and no guest that would still hold the lock.
 func (s *State) checkChained(w *Write) Result {
 	if w.Kind != WritePut {
 		return Result{}
 	}
-	if l := s.lock(w.Name); l != nil && l.waiting > 0 {
+	if l := s.lock(w.Name); l != nil && (l.waiting > 0 || s.hasGuest(w.Name)) {
 		return Result{Status: StatusBusy}
 	}
 	if s.guards(w.Name) {

@@ -110,6 +110,9 @@ func parseWrites(t testing.TB, c *fsm.Command, words []string) {
 			w.Timed, w.Until = true, fsm.Instant(parseDuration(t, value))
 		case "put":
 			w.Kind, w.Value = fsm.WritePut, parseText(t, value)
+		case "freeze": // a manual hold with this hold key, and optionally a reason after a colon
+			holdKey, why, _ := strings.Cut(value, ":")
+			w.Kind, w.Value = fsm.WritePut, `{"KeyHash":"`+fsm.HashHoldKey(holdKey)+why
 		case "say":
 			w.Kind, w.Value = fsm.WriteMessage, parseText(t, value)
 		case "delete":
@@ -269,6 +272,8 @@ func parseRareOption(t testing.TB, c *fsm.Command, key, value string) {
 		c.Converts = fsm.GrantID(Number(t, value, "g"))
 	case "need":
 		c.Need = uint32(Number(t, value, ""))
+	case "holdkey":
+		c.HoldKey = parseText(t, value)
 	case "detect":
 		c.Detect = true
 	case "within":

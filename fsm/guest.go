@@ -1,0 +1,184 @@
+package fsm
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+	"strings"
+)
+
+// A manual hold has no session, so its credential is a hold key: a string that its holder chose.
+// The hold is a value (see write.go) that begins with the hash of that key. It keeps everyone out
+// without using the resource itself, so its holder can work under it: an exclusive acquire that
+// presents the key is a guest of the hold, which is its host.
+//
+// A guest is an ordinary hold alongside its host, with its own session and token. Guests exclude
+// each other, and are served in arrival order. They overtake the other waiters, which are waiting
+// for the host anyway.
+//
+// The two end independently. Suppose anna freezes "deploy" for an hour, starts a deployment after
+// 59 minutes, and ben is waiting. When the freeze expires, her deployment still holds the lock, so
+// ben keeps waiting. Guests that are still in the queue then become ordinary waiters. Deadlock
+// detection treats them as such from the start, since the host can end at any time.
+
+const (
+	// HoldKeySizeMax bounds a hold key, which is only an ID.
+	HoldKeySizeMax = 128
+
+	// keyHashMark precedes the hash in a host's value, which is a JSON object: see admin.Note.
+	keyHashMark = `{"KeyHash":"`
+	keyHashSize = 32
+)
+
+// HashHoldKey returns the public form of a hold key, or "" if there is no key.
+func HashHoldKey(key string) string {
+	if key == "" {
+		return ""
+	}
+	sum := sha256.Sum256([]byte(key))
+	return hex.EncodeToString(sum[:keyHashSize/2])
+}
+
+// keyHashOf returns the hash of the hold key that a value begins with, or "".
+func keyHashOf(value string) string {
+	if rest, ok := strings.CutPrefix(value, keyHashMark); ok && len(rest) >= keyHashSize {
+		return rest[:keyHashSize]
+	}
+	return ""
+}
+
+// keyHash returns the hash of a host's hold key, or "" for any other grant, and for nil.
+func (g *grant) keyHash() string {
+	if g == nil || g.kind != holderValue {
+		return ""
+	}
+	return keyHashOf(g.owner)
+}
+
+// presents reports whether the request carries the hold key of g, which can be nil.
+func (r *request) presents(g *grant) bool { return r.keyHash != "" && r.keyHash == g.keyHash() }
+
+// validateHoldKey admits a hold key only in a session's own new request for exclusive locks. A
+// shared guest would turn the host's lock into a shared one.
+func (c *Command) validateHoldKey() Result {
+	shares := func(w LockSpec) bool { return w.Mode != Exclusive }
+	if c.HoldKey != "" && (c.Op != OpAcquire || len(c.HoldKey) > HoldKeySizeMax || c.Behalf != BehalfSelf ||
+		c.Converts != 0 || slices.ContainsFunc(c.Specs, shares)) {
+		return Result{Status: StatusInvalid}
+	}
+	return Result{}
+}
+
+// value returns the lock's hold by value, or nil. It sorts before its guest.
+func (l *lock) value() *grant {
+	g := l.holders.one
+	if l.holders.many != nil {
+		g, _ = l.holders.many.Min()
+	}
+	if g == nil || g.kind != holderValue {
+		return nil
+	}
+	return g
+}
+
+// isGuest reports whether a hold by h would be alongside a host. Etcd clients see only the host's
+// placeholder then: a later one would sort behind the waiters that the guest has overtaken (I11).
+func (l *lock) isGuest(h *holder) bool { return h.kind != holderValue && l.value() != nil }
+
+// hasGuest reports whether a name has both a host and a guest.
+func (s *State) hasGuest(name string) bool {
+	l := s.lock(name)
+	return l != nil && l.holds > 1 && l.value() != nil
+}
+
+// admitsGuest reports whether a request that presents the key of l's host can be granted now.
+func (s *State) admitsGuest(l *lock, r *request) bool {
+	first := s.firstGuest(l)
+	return l.holds == 1 && (first == nil || !first.before(r))
+}
+
+// firstGuest returns the first waiter that presents the key of l's host, or nil.
+func (s *State) firstGuest(l *lock) *waiter {
+	hash := l.value().keyHash()
+	if hash == "" {
+		return nil
+	}
+	first := &queueEntry{waiter: &waiter{request: request{keyHash: hash}}, spec: &LockSpec{Name: l.name}}
+	for e := range from(s.guests, first) {
+		if e.spec.Name == l.name && e.waiter.keyHash == hash {
+			return e.waiter
+		}
+		break
+	}
+	return nil
+}
+
+// guestLess orders by name, key and turn.
+func guestLess(a, b *queueEntry) bool {
+	return cmp.Or(cmp.Compare(a.spec.Name, b.spec.Name), cmp.Compare(a.waiter.keyHash, b.waiter.keyHash),
+		cmp.Compare(a.waiter.turn, b.waiter.turn)) < 0
+}
+
+// indexGuest adds a waiter to State.guests if it has a hold key.
+func (s *State) indexGuest(w *waiter) {
+	for i := 0; w.keyHash != "" && i < len(w.entries); i++ {
+		s.guests.ReplaceOrInsert(&w.entries[i])
+	}
+}
+
+// unindexGuest undoes indexGuest.
+func (s *State) unindexGuest(w *waiter) {
+	for i := 0; w.keyHash != "" && i < len(w.entries); i++ {
+		s.guests.Delete(&w.entries[i])
+	}
+}
+
+// leavePlaceholder disposes of an ended hold's placeholder. A host leaves it to its guest, or the
+// first etcd client in the queue would consider itself the holder.
+func (s *State) leavePlaceholder(l *lock, ended *grant) {
+	if ended.kind == holderValue && l.holds > 0 {
+		s.movePlaceholder(l.name, ended.holder(), 0, s.firstHold(l.name).holder())
+	} else {
+		s.removePlaceholder(ended.name, ended.holder(), 0)
+	}
+}
+
+// waitingGuests visits the waiters that have a hold key.
+func (v *View) waitingGuests(visit func(*waiter) bool) {
+	v.parked.Ascend(func(w *waiter) bool { return w.keyHash == "" || visit(w) })
+}
+
+// codeGuest codes what a waiter's record, whose format is frozen, has no room for.
+func codeGuest(x *coder[[]byte], w *waiter) {
+	number(x, &w.sender)
+	number(x, &w.seq)
+	x.text(&w.keyHash, keyHashSize)
+	x.check(len(w.keyHash) == keyHashSize)
+}
+
+func (s *State) loadGuest(record *waiter) bool {
+	w := s.waiter(record.sender, record.seq)
+	if w == nil || w.keyHash != "" || s.level < LevelSecond {
+		return false
+	}
+	w.keyHash = record.keyHash
+	s.indexGuest(w)
+	return true
+}
+
+// guests checks that State.guests has exactly the queue entries of waiters with a hold key (I5).
+func (c *checker) guests() {
+	entries := 0
+	for e := range c.s.queues.Ascend {
+		if e.waiter.keyHash == "" {
+			continue
+		}
+		if entries++; !c.s.guests.Has(e) || e.spec.Mode != Exclusive || !e.waiter.ofSession() {
+			c.broken("I5: waiter %d has a hold key, and cannot be a guest of %q", e.waiter.turn, e.spec.Name)
+		}
+	}
+	if entries != c.s.guests.Len() {
+		c.broken("I5: %d queue entries have a hold key, and %d are indexed", entries, c.s.guests.Len())
+	}
+}

@@ -1,0 +1,45 @@
+package fsm
+
+import "testing"
+
+// freeze starts, changes or ends a manual hold.
+func (m *mixture) freeze(n *native) Command {
+	w := Write{Name: choose(m.t, "name", "a", "a", "b"), Kind: WritePut, TTL: choose(m.t, "life", 0, 3*Second)}
+	w.Value = keyHashMark + HashHoldKey(choose(m.t, "hold key", "k", "k", "l")) + choose(m.t, "why", "", "reason")
+	if g := m.s.keyHold(w.Name); g != nil {
+		if w.Token = g.token; rare(m.t, "free", 2) {
+			w = Write{Name: w.Name, Token: g.token, Kind: WriteDelete}
+		}
+	}
+	c := n.command(OpWrite)
+	c.Writes = []Write{w}
+	return c
+}
+
+// guest acquires names with a hold key.
+func (m *mixture) guest(n *native) Command {
+	c := n.command(OpAcquire)
+	c.HoldKey, c.Owner = choose(m.t, "hold key", "k", "k", "l"), choose(m.t, "owner", "", "o", "p")
+	c.Wait, c.MaxHold = choose(m.t, "wait", Forever, 4*Second, 0), choose(m.t, "max", 0, Second)
+	c.MinHold = choose(m.t, "min", 0, 0, Second)
+	for _, name := range choose(m.t, "names", []string{"a"}, []string{"a"}, []string{"b"}, []string{"a", "b"}) {
+		c.Specs = append(c.Specs, LockSpec{Name: name, Kind: KindLock, Mode: Exclusive})
+	}
+	return c
+}
+
+// Nodes of the first release must agree with this build until the upgrade is finalized.
+func TestHolderRuleNeedsLevelSecond(t *testing.T) {
+	s, x := NewAt(LevelFirst), []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}}
+	apply(s, Command{Op: OpOpen, Nonce: Nonce{Lo: 1}, TTL: Hour})
+	c := Command{Op: OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Specs: x}
+	held := apply(s, c)
+	c.Seq, c.Owner, c.Detect, c.Within = 2, "nested", true, []GrantRef{{Session: 1, Grant: held.Grant}}
+	if r := apply(s, c); r.Status != StatusBusy {
+		t.Errorf("a nested try: %v", r.Status)
+	}
+	c.Seq, c.HoldKey = 3, "k"
+	if r := apply(s, c); r.Status != StatusLevel {
+		t.Errorf("a hold key: %v", r.Status)
+	}
+}
