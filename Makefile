@@ -11,8 +11,6 @@ UNIT         = $(GO) test -vet=off -parallel 8 -json -v=false
 # The longest packages, ordered so that those that mostly sleep run next to those that compute.
 LONGEST     := fsm cmd/lockd/internal/child jepsen/scenarios cluster cmd/lockd/internal/serve examples jepsen lockapi/remote lockapi/local \
                transport/resp/script cmd/lockd jepsen/rules transport/etcd transport/resp internal/session fsm/keyspace cluster/...
-# Finalizing an upgrade needs a second feature level, which this build tag simulates.
-NEXTLEVEL   := -tags nextlevel -run 'Level|Finalize|Raise' ./fsm ./cluster ./cluster/internal/membership/bootstrap ./cluster/internal/disk/datadir
 FUZZTIME    ?= 1m
 GOLANGCI    ?= $(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.12.2
 TOOL        := $(GO) tool -modfile=.ci/tools/go.mod
@@ -36,23 +34,20 @@ bin/lockd:
 
 # With a warm cache, a third of the time goes to linking. -trimpath lets all clones share that
 # cache, and the go commands that tests run inherit it. Most tests wait, so more run in parallel
-# than there are CPUs. Building cluster beforehand keeps the two runs from compiling the same
-# dependencies. go vet is part of `make lint`.
+# than there are CPUs. go vet is part of `make lint`.
 test: export GOFLAGS = $(shell $(GO) env GOFLAGS) -trimpath -gcflags=all=-dwarf=false
 test: export GOGC ?= 400
 test: ## unit and in-process tests, the randomized ones with fewer inputs; needs no root or other servers
 	@echo "Running the unit and in-process tests. The first run also downloads modules and compiles everything."
 	@echo "Each package is reported as it finishes."
 	@$(GO) mod download
-	@$(GO) build ./cluster
-	@{ $(UNIT) -short -p 1 $(NEXTLEVEL) & $(UNIT) -short -p 6 $(addprefix ./,$(LONGEST)) ./...; wait $$!; } | .ci/tested
+	@$(UNIT) -short -p 6 $(addprefix ./,$(LONGEST)) ./... | .ci/tested
 
 # One storage test cannot run under the race detector.
 test-rest: ## the tests that test-race omits; together they run each test once, at full size
 	@packages=$$($(GO) list ./... | grep -vxF "$$($(GO) list ./fsm $(CONCURRENT))"); \
 	  $(GO) list -test -deps -export -f '{{if 0}}{{end}}' $$packages; \
 	  $(UNIT) -p 4 $$packages ./cluster/internal/disk/storage | .ci/tested
-	@$(UNIT) $(NEXTLEVEL) | .ci/tested
 
 # In fsm only the views are used concurrently; the rest would take three minutes under the race
 # detector.

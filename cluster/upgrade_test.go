@@ -1,5 +1,3 @@
-//go:build nextlevel
-
 package cluster
 
 import (
@@ -17,8 +15,8 @@ import (
 
 // acquireAtLatest returns a command that requires LevelLatest.
 func (p *testSession) acquireAtLatest() fsm.Command {
-	c := p.acquire(fsm.NextLevelName, 0)
-	c.Specs[0].Mode = fsm.Shared
+	c := p.acquire("nightly", 0)
+	c.Specs[0].Mode, c.Job = fsm.Shared, &fsm.JobReport{Name: "nightly"}
 	return c
 }
 

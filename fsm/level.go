@@ -20,12 +20,8 @@ const (
 	// LevelSecond adds hold keys, StatusDeadlock for a nested try, and jobs.
 	LevelSecond Level = 2
 	// LevelLatest is the highest level that this build supports.
-	LevelLatest Level = LevelSecond + simulatedLevels
+	LevelLatest Level = LevelSecond
 )
-
-// NextLevelName is a lock that requires LevelLatest in a build with the tag nextlevel. Upgrade
-// tests use it instead of a feature of the next release. In other builds it is an ordinary name.
-const NextLevelName = "next-level"
 
 // ErrLevel is wrapped by the errors of decoders and Restore if the data was written at a feature
 // level that this build does not support. The data is not corrupt: a newer build can read it.
@@ -48,8 +44,6 @@ func (o Op) Level() Level {
 // Needs returns the lowest feature level that supports the command.
 func (c *Command) Needs() Level {
 	switch {
-	case simulatedLevels > 0 && c.Op == OpAcquire && len(c.Specs) > 0 && c.Specs[0].Name == NextLevelName:
-		return LevelLatest
 	case c.extensions() != 0:
 		return LevelSecond
 	case c.MinHold != 0,

@@ -44,16 +44,6 @@ func Build(t testing.TB) (program string) {
 	return program
 }
 
-// BuildNext returns the path of lockd as built from this source with one more feature level. It
-// stands in for the next release, so that there is an upgrade to finalize.
-func BuildNext(t testing.TB) (program string) {
-	t.Helper()
-	program = filepath.Join(t.TempDir(), "lockd")
-	_, err := run(t.Context(), "", "go", "build", "-tags=nextlevel", "-o", program, "github.com/lockd-io/lockd/cmd/lockd")
-	require.NoError(t, err)
-	return program
-}
-
 // BuildCommit returns the path of lockd as built from a commit, which a shallow clone fetches
 // first. The program is cached in bin. The error wraps ErrNoHistory outside a git repository.
 func BuildCommit(ctx context.Context, commit string) (program string, err error) {

@@ -33,7 +33,8 @@ const (
 	locksFile   = "testdata/locks.txt"      // the resulting state
 )
 
-// A node starts on the frozen build's data directory and continues where that build stopped.
+// A node starts on the frozen build's data directory and continues where that build stopped, at its
+// feature level. Finalizing the upgrade changes no lock.
 func TestDataDirectory(t *testing.T) {
 	dir := t.TempDir()
 	archive := must(zip.OpenReader(dataDirFile))
@@ -61,6 +62,15 @@ func TestDataDirectory(t *testing.T) {
 			t.Errorf("%s: holders %+v after token %d", name, next, before.LastToken())
 		}
 	}
+
+	if level := stateOf(t, n).Level(); level != fsm.LevelFirst {
+		t.Errorf("feature level %d before the upgrade is finalized", level)
+	}
+	held := describe(stateOf(t, n))
+	must(n.Finalize(t.Context(), false))
+	if after := stateOf(t, n); after.Level() != fsm.LevelLatest || describe(after) != held {
+		t.Errorf("finalized at level %d, with:\n%s\ninstead of:\n%s", after.Level(), describe(after), held)
+	}
 }
 
 // A new cluster restores the frozen build's backup, and issues only higher tokens.
@@ -79,6 +89,9 @@ func TestBackup(t *testing.T) {
 	}
 	if value := stateOf(t, n).Lock("log/mutex").Stored.Value; value != "checkpoint" {
 		t.Errorf("stored value %q", value)
+	}
+	if level := stateOf(t, n).Level(); level != fsm.LevelLatest {
+		t.Errorf("the new cluster is at feature level %d", level)
 	}
 }
 

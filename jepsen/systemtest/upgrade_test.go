@@ -3,6 +3,7 @@
 package systemtest
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -15,6 +16,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/frozen"
 	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // change restarts a node with another build.
@@ -25,16 +27,16 @@ func (n *node) change(program string) {
 	n.start()
 }
 
-// workers contend for one lock until stop is called, half of them using another build. Each
-// run writes its token and increments a counter. stop fails the test if a client failed, a run is
-// missing, or the tokens do not increase.
-func (c *cluster) workers(programs ...string) (runs func() int, stop func()) {
-	t, dir := c.t, c.t.TempDir()
+// workers contend for one lock at a backend URL until stop is called, half of them using another
+// build. Each run writes its token and increments a counter. stop fails the test if a client
+// failed, a run is missing, or the tokens do not increase.
+func workers(t *testing.T, url string, programs ...string) (runs func() int, stop func()) {
+	dir := t.TempDir()
 	writeFile(t, filepath.Join(dir, "n"), "0\n")
 	writeFile(t, filepath.Join(dir, "tokens"), "")
 	var all []*process
 	for i := range 4 {
-		script := `while [ ! -e $D/stop ]; do "$0" run --endpoints ` + c.endpoints() +
+		script := `while [ ! -e $D/stop ]; do "$0" run --backend ` + url +
 			` counter -- sh -c 'echo $LOCKD_TOKEN >> $D/tokens; ` + increment("n") + `' || exit 1; done`
 		cmd := exec.Command("sh", "-c", script, programs[i%len(programs)])
 		cmd.Env = append(os.Environ(), "D="+dir)
@@ -60,23 +62,38 @@ func (c *cluster) workers(programs ...string) (runs func() int, stop func()) {
 	}
 }
 
-// A cluster of the frozen build is upgraded to this one node by node, rolled back, upgraded to a
-// build with one more feature level, and finalized, while old and new clients work. No client
-// fails, and one lock stays held throughout. Afterwards the frozen build is rejected, and says why.
+// useSecondLevel runs a command that needs fsm.LevelSecond, and returns the rejection or nil.
+func useSecondLevel(t *testing.T, url string) error {
+	b, err := backend.Open(t.Context(), url)
+	require.NoError(t, err)
+	defer b.Close()
+	opened, err := b.Do(t.Context(), fsm.Command{
+		Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Hour,
+	})
+	require.NoError(t, err)
+	r, err := b.Do(t.Context(), fsm.Command{
+		Op: fsm.OpAcquire, Session: opened.Session, Incarnation: 1, Seq: 1,
+		Specs: []fsm.LockSpec{backend.Exclusive("nightly")}, Job: &fsm.JobReport{Name: "nightly"},
+	})
+	require.NoError(t, err)
+	return backend.ErrorOf(r)
+}
+
+// A cluster of the frozen build is upgraded to this one node by node, rolled back, upgraded again,
+// and finalized, while old and new clients work. No client fails, and one lock stays held
+// throughout. Afterwards the frozen build is rejected, and says why.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	first, next := frozen.Build(t), frozen.BuildNext(t)
+	first, next := frozen.Build(t), binary
 	c := prepareCluster(t, "--snapshot-interval", "1s", "--trailing-logs", "16")
 	for _, n := range c.nodes {
 		n.program = first
 	}
 	c.start()
 	holder, token, release := c.holdingRun("kept", "30s")
-	useNextLevel := func() (string, error) {
-		return lockd(t.Context(), "run", "--endpoints", c.endpoints(), fsm.NextLevelName, "--", "true")
-	}
-	runs, stop := c.workers(next, first)
-	for _, program := range []string{binary, first, next} {
+	url := "lockd://" + c.endpoints()
+	runs, stop := workers(t, url, next, first)
+	for _, program := range []string{next, first, next} {
 		for _, n := range c.nodes {
 			before := runs()
 			n.change(program)
@@ -84,8 +101,8 @@ func TestRollingUpgrade(t *testing.T) {
 				func() bool { return runs() > before+4 })
 		}
 	}
-	if out, err := useNextLevel(); !strings.Contains(fmt.Sprint(err, out), "lockd upgrade finalize") {
-		t.Errorf("a feature of the new level, before finalize: %v %s", err, out)
+	if err := useSecondLevel(t, url); !strings.Contains(fmt.Sprint(err), "lockd upgrade finalize") {
+		t.Errorf("a feature of the new level, before finalize: %v", err)
 	}
 	last := c.nodes[2]
 	last.change(first)
@@ -103,11 +120,11 @@ func TestRollingUpgrade(t *testing.T) {
 		t.Errorf("the doctor does not say that the upgrade is not finished:\n%s", out)
 	}
 	out, err := lockd(t.Context(), "upgrade", "finalize", "--endpoints", c.endpoints())
-	if err != nil || !strings.Contains(out, fmt.Sprintf("at feature level %d", fsm.LevelLatest+1)) {
+	if err != nil || !strings.Contains(out, fmt.Sprintf("at feature level %d", fsm.LevelLatest)) {
 		t.Fatalf("finalize: %v\n%s", err, out)
 	}
-	if out, err := useNextLevel(); err != nil {
-		t.Errorf("a feature of the new level, after finalize: %v %s", err, out)
+	if err := useSecondLevel(t, url); err != nil {
+		t.Errorf("a feature of the new level, after finalize: %v", err)
 	}
 	last.signal(syscall.SIGTERM)
 	last.wait(t)
@@ -156,4 +173,27 @@ func TestRestoreBackupOfFrozenBuild(t *testing.T) {
 	if _, token, _ := c.holdingRun("x", "30s"); token <= before {
 		t.Errorf("token %d after %d", token, before)
 	}
+	require.NoError(t, useSecondLevel(t, "lockd://"+c.endpoints()))
+}
+
+// Both builds share a local:// directory that the frozen build has started. The frozen build stays
+// out of one that this build has started, and does not damage it.
+func TestLocalDirectoryOfTwoBuilds(t *testing.T) {
+	t.Parallel()
+	first, url := frozen.Build(t), "local://"+t.TempDir()
+	require.Command(t, first, "run", "--backend", url, "x", "--", "true")
+	runs, stop := workers(t, url, binary, first)
+	require.Eventually(t, "both builds to work", func() bool { return runs() > 20 })
+	if err := useSecondLevel(t, url); !errors.Is(err, backend.ErrUnsupported) {
+		t.Errorf("a feature of the new level: %v", err)
+	}
+	stop()
+
+	url = "local://" + t.TempDir()
+	mustLockd(t, "run", "--backend", url, "x", "--", "true")
+	out, err := exec.Command(first, "run", "--backend", url, "x", "--", "true").CombinedOutput()
+	if err == nil || !strings.Contains(string(out), fsm.ErrLevel.Error()) {
+		t.Errorf("the frozen build: %v\n%s", err, out)
+	}
+	require.NoError(t, useSecondLevel(t, url))
 }

@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -139,8 +140,8 @@ func ErrorOf(r fsm.Result) error {
 		return lateError{}
 	case fsm.StatusLevel:
 		if r.Value > 0 {
-			return fmt.Errorf("%w: this needs feature level %d of the cluster: run `lockd upgrade finalize` once all "+
-				"nodes run this version", ErrUnsupported, r.Value)
+			return fmt.Errorf("%w: this needs feature level %d: %s", ErrUnsupported, r.Value,
+				cmp.Or(r.Body, "run `lockd upgrade finalize` once all nodes run this version"))
 		}
 		return ErrUnsupported
 	case fsm.StatusAbandoned, fsm.StatusOldSeq:

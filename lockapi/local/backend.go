@@ -78,6 +78,9 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	}
 	defer b.queue.leave()
 	if refusal := c.Validate(b.level); refusal.Status != 0 {
+		if refusal.Status == fsm.StatusLevel && refusal.Value > 0 {
+			refusal.Body = "upgrade all programs that use " + b.replica.dir + ", and delete it once none is running"
+		}
 		return refusal, nil // it could not be decoded from the log
 	}
 	if c.Op.Level() > fsm.LevelBasic && !c.Op.ClientMaySend() { // only nodes may send it

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A log file starts with a snapshot of the state before its first record. It is preallocated, so
@@ -158,6 +159,10 @@ func (l *logFile) ownerCount() uint64 { return l.long(24) & math.MaxUint32 }
 func (l *logFile) snapshot() (*fsm.State, sessionOwners, error) {
 	at := logHeader + l.long(16)
 	state, err := fsm.Restore(bytes.NewReader(l.data[logHeader:at]))
+	if errors.Is(err, fsm.ErrLevel) {
+		return nil, nil, fmt.Errorf("%w: a newer program has started %s: upgrade this one: %w",
+			backend.ErrInvalid, filepath.Dir(l.file.Name()), fsm.ErrLevel)
+	}
 	if err != nil || crc32.Checksum(l.data[at:at+ownerSize*l.ownerCount()], castagnoli) != uint32(l.long(24)>>32) {
 		return nil, nil, errors.Join(fmt.Errorf("%w (%s)", errDamaged, l.file.Name()), err)
 	}

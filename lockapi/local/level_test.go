@@ -1,0 +1,53 @@
+//go:build linux || darwin
+
+package local
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// startedAt returns a directory as a build of another feature level leaves it.
+func startedAt(t *testing.T, level fsm.Level) (dir string) {
+	dir = t.TempDir()
+	b := mustOpen(t, dir)
+	start := b.control.current.Load()
+	require.NoError(t, b.Close())
+	log, err := createLog(logPath(dir, start), start, fsm.NewAt(level).View(), nil)
+	require.NoError(t, err)
+	log.close()
+	return dir
+}
+
+// Older programs might still use the directory, so only a reboot raises its level.
+func TestDirectoryKeepsItsLevel(t *testing.T) {
+	dir := startedAt(t, fsm.LevelFirst)
+	startJob := func(b *Backend) error {
+		return backend.ErrorOf(ask(t, b, fsm.Command{
+			Op: fsm.OpAcquire, Session: newSession(t, b, 2), Seq: 1, Specs: []fsm.LockSpec{backend.Exclusive("job")},
+			Job: &fsm.JobReport{Name: "job"},
+		}))
+	}
+	b := mustOpen(t, dir)
+	require.NoError(t, backend.ErrorOf(take(t, b, "x", 1)))
+	err := startJob(b)
+	if !errors.Is(err, backend.ErrUnsupported) || !strings.Contains(err.Error(), dir+", and delete it") {
+		t.Errorf("a feature of the next level: %v", err)
+	}
+	b.control.boot[0]++
+	require.NoError(t, b.Close())
+	require.NoError(t, startJob(mustOpen(t, dir)))
+}
+
+// Reporting such a directory as damaged would invite deleting it while its locks are held.
+func TestDirectoryOfNewerBuild(t *testing.T) {
+	_, err := Open(t.Context(), startedAt(t, fsm.LevelLatest+1))
+	if !errors.Is(err, fsm.ErrLevel) || !errors.Is(err, backend.ErrInvalid) || errors.Is(err, errDamaged) {
+		t.Errorf("%v", err)
+	}
+}
