@@ -200,7 +200,7 @@ func recovery(cluster string, old *fsm.State, o admin.Restore) (commands []fsm.C
 		// Sessions may have been opened since the backup, usually with the default TTL.
 		done.Quiet = max(time.Duration(old.LongestLease()), backend.DefaultTTL, o.LongestTTL)
 	}
-	requests = append(requests, old.StoredValues()...)
+	requests = append(requests, old.Inheritance()...)
 	content := sha256.New()
 	fmt.Fprintln(content, past, done.Quiet)
 	for _, body := range append(requests, "") {

@@ -10,9 +10,10 @@ type request struct {
 	key      Nonce     // idempotency key of an acquire on behalf of another
 	maxHold  Duration
 	minHold  Duration
-	proof    uint64     // Command.Proof
-	need     uint32     // number of names required; 0 means all
-	within   []GrantRef // enclosing grants, held until the acquire ends
+	proof    uint64      // Command.Proof
+	need     uint32      // number of names required; 0 means all
+	within   []GrantRef  // enclosing grants, held until the acquire ends
+	run      *runRequest // nil unless it is for a job
 	// converts is the grant that this request replaces, and the first of within. 0 means none.
 	converts GrantID
 	keyHash  string // of Command.HoldKey
@@ -60,7 +61,8 @@ func (s *State) acquire(ss *session, c *Command, hash uint64) Result {
 	if refusal := s.checkAcquireLimits(to, by, c); refusal.Status != 0 {
 		return refusal
 	}
-	if position := s.guardConflict(c.Specs, c.Behalf == BehalfSelf && c.MinHold == 0 && c.Converts == 0); position > 0 {
+	plain := c.Behalf == BehalfSelf && c.MinHold == 0 && c.Converts == 0 && (c.Job == nil || c.Job.Every == 0)
+	if position := s.guardConflict(c.Specs, plain); position > 0 {
 		return Result{Status: StatusGuarded, Position: position}
 	}
 	r := request{
@@ -73,10 +75,18 @@ func (s *State) acquire(ss *session, c *Command, hash uint64) Result {
 			return refusal
 		}
 	}
+	if c.Job != nil {
+		return s.acquireForJob(ss, &r, c, hash)
+	}
+	return s.admit(ss, to, &r, c, hash)
+}
+
+// admit grants a valid request, queues it, or finds it busy.
+func (s *State) admit(ss, to *session, r *request, c *Command, hash uint64) Result {
 	s.steps += 2*len(c.Specs) + len(c.Within)
 	blocked, free := 0, uint32(0)
 	for i := range c.Specs {
-		admitted, refusal := s.checkSpec(&r, &c.Specs[i])
+		admitted, refusal := s.checkSpec(r, &c.Specs[i])
 		switch {
 		case refusal.Status != 0:
 			refusal.Position = uint32(i + 1)
@@ -91,21 +101,24 @@ func (s *State) acquire(ss *session, c *Command, hash uint64) Result {
 		blocked = 0
 	}
 	switch {
-	case blocked == 0 && !s.needsKey(&r, &c.Specs[0]):
-		specs, which := s.choose(&r, c.Specs)
-		given := s.grantAll(specs, &r, nil, 0)
+	case blocked == 0 && !s.needsKey(r, &c.Specs[0]):
+		if why := s.mayRun(r.run); why != 0 {
+			return Result{Status: why}
+		}
+		specs, which := s.choose(r, c.Specs)
+		given := s.grantAll(specs, r, nil, 0)
 		given.Value = which
 		s.completeDuplicates(to, c.Nonce)
 		return given
 	case blocked > 0 && c.Wait == 0:
-		refusal := s.refuseTry(&r, c, blocked)
+		refusal := s.refuseTry(r, c, blocked)
 		s.refuseKey(idempotencyKey{to.id, c.Nonce}, refusal.Status)
 		return refusal
 	}
-	if refusal := s.checkWait(ss, &r, c, blocked); refusal.Status != 0 {
+	if refusal := s.checkWait(ss, r, c, blocked); refusal.Status != 0 {
 		return refusal
 	}
-	return s.park(r, c.Specs, c.Wait, hash)
+	return s.park(*r, c.Specs, c.Wait, hash)
 }
 
 // checkWait returns a nonzero refusal if a request must not wait: it exceeds a limit, the queue is

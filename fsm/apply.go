@@ -174,6 +174,8 @@ func (s *State) execute(ss *session, c *Command, hash uint64) Result {
 		return s.write(c)
 	case OpStore:
 		return s.store(c)
+	case OpJob:
+		return s.changeJob(c)
 	case OpGuard:
 		return s.setGuarded(c)
 	case OpConfirm:

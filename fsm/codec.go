@@ -146,6 +146,8 @@ func (c *Command) codeOperands(x *coder[string]) {
 		c.codeWrites(x)
 	case OpStore:
 		c.codeStore(x)
+	case OpJob:
+		number(x, &c.MinHold)
 	}
 }
 

@@ -140,7 +140,7 @@ type Command struct {
 	Expires Instant
 
 	Writes []Write // OpWrite
-	Body   string  // OpKeyspace; OpStore; OpRecover: a keyspace request, State.StoredValues, or ""
+	Body   string  // OpKeyspace; OpStore; OpRecover: a keyspace request, State.Inheritance, or ""
 	Past   *Past   // OpRecover; nil means the zero value
 
 	Turn  WaiterID // OpConfirm: the waiter, or the hold's former waiter
@@ -148,7 +148,7 @@ type Command struct {
 
 	// The remaining fields need LevelSecond: see extension.go.
 
-	Job *JobReport // OpAcquire starts a run, and OpRelease ends it
+	Job *JobReport // OpJob; with OpAcquire it starts a run, and with OpRelease it ends one
 	// Clock is the wall-clock time at which a backend received a command with a Job. The backend
 	// sets it, and never trusts the client's value. It never decides who holds a lock.
 	Clock WallTime

@@ -29,7 +29,7 @@ func (s *State) convertible(r *request, c *Command) Result {
 	if len(rows) == 0 || rows[0].kind != holderClient {
 		return Result{Status: StatusNotHeld}
 	}
-	if len(rows) != len(c.Specs) {
+	if _, runs := s.running[c.Converts]; runs || len(rows) != len(c.Specs) { // a run keeps its grant
 		return Result{Status: StatusInvalid}
 	}
 	for i := range c.Specs {

@@ -83,6 +83,7 @@
 //	deadlock.go  deadlock detection
 //	guest.go     acquire under one's own manual hold
 //	store.go     values stored with a lock
+//	job.go       the history of scheduled jobs
 //	write.go     Redis clients' keys
 //	etcd.go      etcd clients' keys, with package keyspace
 //	guard.go     names that are also locked in a Redis server
@@ -110,4 +111,6 @@
 //	I12 A stored value was written by a then-current exclusive hold, no older than the hold
 //	    that wrote the previous value.
 //	I13 Everything that an identity owns is counted in its account, and no account is empty.
+//	I14 A run is running only while its grant lasts. A job has one scheduled run at a time, and
+//	    none starts too soon after a successful one.
 package fsm

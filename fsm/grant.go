@@ -144,6 +144,9 @@ func (s *State) grantAll(specs []LockSpec, r *request, key *guard, token Token) 
 	}
 	result.Rest = Tokens(rest)
 	to.grants += uint32(len(specs))
+	if r.run != nil {
+		s.startRun(r, specs[0].Name, &result)
+	}
 	return result
 }
 
@@ -194,6 +197,9 @@ func (s *State) release(ss *session, c *Command) Result {
 		return refusal
 	}
 	result := Result{Status: StatusOK, Grant: g.id, Token: g.token}
+	if c.Job != nil {
+		s.reportRun(g.id, c)
+	}
 	if c.Void {
 		result.Count = s.undo(g)
 	} else {
@@ -216,6 +222,9 @@ func (s *State) endGrant(g *grant, why Status) (left uint32) {
 	rows := s.namesOf(g.session, g.id)
 	s.timers.remove(g.timer)
 	s.endKey(g)
+	if len(s.running) > 0 { //mutant:equivalent >= only a shortcut
+		s.loseRun(g.id, why)
+	}
 	if s.nested.Len() > 0 { //mutant:equivalent >= only a shortcut
 		defer s.endConversions(g.name, g.ref(), Nonce{}) // g might be reused by then
 	}

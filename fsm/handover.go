@@ -58,6 +58,10 @@ func (s *State) grantReentries(m wakeup) {
 // grantWaiter grants w, and wakes its queues except checked, which the caller handles. key is the
 // guard of a guarded name, or nil if w re-enters it.
 func (s *State) grantWaiter(w *waiter, checked string, key *guard) {
+	if why := s.mayRun(w.run); why != 0 {
+		s.refuseWaiter(w, why)
+		return
+	}
 	specs, which := s.choose(&w.request, w.specs)
 	if s.placeholders.Len() > 0 { //mutant:equivalent >= only a shortcut
 		s.keepPlaceholders(w, specs)

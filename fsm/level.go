@@ -3,6 +3,7 @@ package fsm
 import (
 	"errors"
 	"fmt"
+	"strings"
 )
 
 // Feature levels. During a rolling upgrade, two builds apply the same log and must produce the same
@@ -38,13 +39,16 @@ func (o Op) Level() Level {
 	if o <= OpResume || o == OpLevel {
 		return LevelBasic
 	}
+	if o > OpStore {
+		return LevelSecond
+	}
 	return LevelFirst
 }
 
 // Needs returns the lowest feature level that supports the command.
 func (c *Command) Needs() Level {
 	switch {
-	case c.extensions() != 0:
+	case c.extensions() != 0, c.Op == OpRecover && strings.HasPrefix(c.Body, jobsMark):
 		return LevelSecond
 	case c.MinHold != 0,
 		c.Op == OpAcquire && (c.Detect || len(c.Within) > 0 || c.MaxWaiters > 0 || c.Need > 0 || c.Converts > 0):

@@ -102,6 +102,19 @@ const (
 	// TombstonesMax bounds the remembered keys, of about 150 bytes each. Above 3,400 keys per
 	// second, the oldest are forgotten early.
 	TombstonesMax = 1 << 20
+	// JobBytesMax bounds the history of all jobs, which every node keeps in memory and in snapshots.
+	JobBytesMax = 32 << 20
+	// JobRunsKept is how many of a job's latest runs are kept, and how many of its latest failures.
+	JobRunsKept = 20
+	// JobOutputsKept is how many of a job's latest failures keep their output.
+	JobOutputsKept = 3
+	// JobRunningMax bounds the recorded runs of one job at a time, since every change copies their
+	// list. More can run, but only a scheduled one is recorded.
+	JobRunningMax = 64
+	// RunOutputSizeMax bounds a run's output: enough for an error and a short stack trace.
+	RunOutputSizeMax = 4 << 10
+	// RunWhySizeMax bounds the reason for a run: a sentence, or the URL of a pipeline.
+	RunWhySizeMax = 256
 	// CommandsMax bounds the commands in one entry and, with EntrySizeMax, what a decoder
 	// allocates.
 	CommandsMax = 1 << 14
@@ -125,6 +138,8 @@ const (
 	// WaitMax and MaxHoldMax prevent an Instant from overflowing.
 	WaitMax    = 365 * 24 * Hour
 	MaxHoldMax = 365 * 24 * Hour
+	// JobIntervalMax allows for a yearly job.
+	JobIntervalMax = 400 * 24 * Hour
 )
 
 // IDs of limits and malformed fields. Their values are part of the wire format.
@@ -154,6 +169,9 @@ const (
 	LimitWithin
 	LimitStored
 	LimitStoredAll
+	LimitJobs
+	LimitJobInterval
+	LimitRun
 	limitEnd
 )
 
@@ -182,6 +200,9 @@ var limitNames = [limitEnd]string{
 	LimitSecret:         "secret: 32 random bytes, not all zero",
 	LimitStored:         "value of a lock: at most 4096 bytes",
 	LimitStoredAll:      "values of all locks, with their names: 64 MiB",
+	LimitJobs:           "jobs with an interval or an expectation: 2048",
+	LimitJobInterval:    "interval, expectation and time limit of a job: 0..400d",
+	LimitRun:            "host and user of a run: 128 bytes of UTF-8; its reason: 256; its output: 4096 bytes",
 }
 
 // String returns the limit's name and bounds.

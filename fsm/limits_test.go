@@ -151,7 +151,7 @@ func TestBatchSizes(t *testing.T) {
 	if _, err := s.View().WriteTo(w); err != nil || w.writes > 4 || w.largest > 80<<10 {
 		t.Errorf("%+v, %v", w, err)
 	}
-	wantPrinted(t, "3 0", len(s.StoredValues()), len(New().StoredValues()))
+	wantPrinted(t, "5 0", len(s.Inheritance()), len(New().Inheritance()))
 }
 
 // A lock cycle reuses its objects, and only copies the name.

@@ -63,6 +63,9 @@ const (
 	// grant in Command.Within must hold the lock exclusively, or the status is StatusNotHeld,
 	// StatusModeConflict or StatusKindConflict.
 	OpStore
+	// OpJob changes a job other than by acquiring or releasing its lock: see JobAction. It uses Job
+	// and, like an acquire, MinHold.
+	OpJob
 
 	opEnd // one past the last op that this build knows
 )
@@ -107,6 +110,7 @@ var ops = [opEnd]opInfo{
 	OpLevel:    {"raise", ClassNonce, inGracePeriod},
 	OpWrite:    {"write", ClassSeq, bySession},
 	OpStore:    {"store", ClassSeq, fromClients | bySession},
+	OpJob:      {"job", ClassSeq, fromClients | bySession},
 }
 
 func (o Op) info() opInfo {

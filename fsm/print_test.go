@@ -44,6 +44,9 @@ func printState(b *strings.Builder, s *State) {
 	for v := range s.stored.Ascend {
 		fmt.Fprintf(b, "%s has %s\n", v.name, s.View().storedOf(v.name).print())
 	}
+	for j := range s.jobs.Ascend {
+		printJob(b, j)
+	}
 	if !s.space.Unused() {
 		printKeyspace(b, s)
 	}

@@ -13,6 +13,7 @@ var limitOf = [...]LimitID{
 	quota.Waiters:     LimitWaiters,
 	quota.KeyBytes:    LimitKeyBytes,
 	quota.StoredBytes: LimitStoredAll,
+	quota.Jobs:        LimitJobs,
 }
 
 // checkQuota returns a rejection if n more of a resource would exceed an identity's quota.

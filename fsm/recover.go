@@ -4,8 +4,8 @@ import "strings"
 
 // A new cluster can replace a lost one, from a backup of its state. No hold survives, and what
 // happened after the backup is unknown. The new cluster inherits only the ID counters, so that no
-// ID repeats; etcd keys without a lease; stored values; and the IDs of earlier clusters, so that
-// their clients accept it. It grants nothing during a grace period, since the lost cluster's
+// ID repeats; etcd keys without a lease; stored values; jobs; and the IDs of earlier clusters, so
+// that their clients accept it. It grants nothing during a grace period, since the lost cluster's
 // clients might still consider their leases valid.
 //
 // A recovery is a sequence of OpRecover commands, numbered from 0 by Nonce.Lo, that each carry some
@@ -123,8 +123,10 @@ func (s *State) recover(c *Command) Result {
 	if c.MaxHold != Forever {
 		r.graceEnd = s.now.Add(c.MaxHold)
 	}
-	if values, ok := decodeStored(c.Body); ok {
-		s.inherit(values)
+	if values, ok := decodeInherited(c.Body, storedMark, codeStored); ok {
+		s.inheritValues(values)
+	} else if jobs, ok := decodeInherited(c.Body, jobsMark, codeJob); ok {
+		s.inheritJobs(jobs)
 	} else if c.Body != "" {
 		s.runKeyspace(c)
 	}

@@ -145,6 +145,10 @@ func (s *State) load(kind byte, x *coder[[]byte]) bool {
 		return !s.addPostponed(p)
 	case recordStored:
 		return !s.putStored(read(x, codeStoredOf))
+	case recordJob:
+		return s.loadJob(read(x, codeJob))
+	case recordWaitingRun:
+		return s.loadWaitingRun(read(x, codeWaitingRun))
 	case recordKeyspace:
 		return s.space.Load(*read(x, codeHeader))
 	case recordPair:

@@ -61,6 +61,8 @@ const (
 	// StatusDeadlock: the acquire would wait forever. Result.Body holds the cycle (see
 	// DecodeLinks), except in the response to a retry.
 	StatusDeadlock
+	// StatusNotDue: the acquire was for a scheduled run of a job that has succeeded recently.
+	StatusNotDue
 	statusEnd
 )
 
@@ -98,6 +100,7 @@ var statusNames = [statusEnd]string{
 	StatusUnconfirmed:    "unconfirmed",
 	StatusLate:           "late",
 	StatusDeadlock:       "deadlock",
+	StatusNotDue:         "not_due",
 }
 
 // A Result is the response to one command. Results are comparable with ==.

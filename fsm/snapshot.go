@@ -41,6 +41,9 @@ const (
 	recordAccount
 	recordEnded
 	recordPostponed
+	// LevelSecond.
+	recordJob
+	recordWaitingRun
 	recordGuest
 )
 
@@ -75,6 +78,8 @@ func (v *View) WriteTo(w io.Writer) (int64, error) {
 	writeAll(sw, recordPostponed, v.backlog.Ascend, codePostponed)
 	writeAll(sw, recordTombstone, v.tombstonesByEnd.Ascend, codeTombstone)
 	writeAll(sw, recordStored, v.stored.Ascend, codeStoredOf)
+	writeAll(sw, recordJob, v.jobs.Ascend, codeJob)
+	writeAll(sw, recordWaitingRun, v.waitingRuns, codeWaitingRun)
 	if v.space != nil {
 		write(sw, recordKeyspace, &v.space.Header, codeHeader)
 		writeAll(sw, recordPair, v.space.Pairs, codePairOf)

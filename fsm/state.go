@@ -18,6 +18,7 @@ import (
 type State struct {
 	content
 	space *keyspace.State
+	jobIndex
 
 	// Derived: not in snapshots, rebuilt by Restore. Maps are never iterated.
 	era         uint64
@@ -92,6 +93,7 @@ type content struct {
 	placeholders    *btree.BTreeG[*placeholder] // by name, owner, turn
 	tombstonesByEnd *btree.BTreeG[*tombstone]   // by expiry
 	stored          *btree.BTreeG[*stored]      // stored values, by name
+	jobs            *btree.BTreeG[*Job]         // by name
 	ended           *btree.BTreeG[*endedSession]
 	backlog         *btree.BTreeG[*postponed]
 }
@@ -152,9 +154,11 @@ func NewAt(level Level) *State {
 			placeholders:    btree.NewG(treeDegree, placeholderLess),
 			tombstonesByEnd: btree.NewG(treeDegree, tombstoneLess),
 			stored:          btree.NewG(treeDegree, storedLess),
+			jobs:            btree.NewG(treeDegree, jobLess),
 			ended:           btree.NewG(treeDegree, endedLess),
 			backlog:         btree.NewG(treeDegree, postponedLess),
 		},
+		jobIndex:   newJobIndex(),
 		budget:     standardSteps,
 		quotas:     newQuotas(),
 		tombstones: make(map[idempotencyKey]*tombstone),

@@ -239,6 +239,18 @@ var costly = []struct {
 		}
 		return store
 	}},
+	{OpJob, "failure of a job with a full history, which evicts others", func(c *costs) Command {
+		failure := func(name string, output int) Command {
+			end := RunEnd{Result: RunNotStarted, Output: string(make([]byte, output))}
+			return Command{Op: OpJob, Session: 1, Job: &JobReport{Name: name, Action: JobNotStarted, End: end}}
+		}
+		for i := range 2000 {
+			c.do(failure(fmt.Sprint(i), 0))
+		}
+		c.s.jobBytesMax = c.s.jobBytes
+		c.vary = func(n int, next *Command) { next.Job = failure(fmt.Sprint("x", n/JobRunsKept), RunOutputSizeMax).Job }
+		return failure("x", RunOutputSizeMax)
+	}},
 	{OpRead, "read", func(*costs) Command { return Command{Op: OpRead, Nonce: Nonce{Lo: 1}} }},
 	{OpLevel, "level", func(*costs) Command { return Command{Op: OpLevel, Nonce: Nonce{Lo: 1}, Level: LevelLatest} }},
 	{OpTakeover, "takeover with 60,000 leases that end at the same time", func(c *costs) Command {

@@ -39,7 +39,7 @@ func storedIn(n int, value string) *State {
 func TestValuesAreRecovered(t *testing.T) {
 	const locks = 100 // with more than one command can have
 	old, s := storedIn(locks, strings.Repeat("v", StoredSizeMax)), New()
-	bodies, past := old.StoredValues(), old.Past(2)
+	bodies, past := old.Inheritance(), old.Past(2)
 	if len(bodies) < 2 {
 		t.Fatalf("%d commands", len(bodies))
 	}

@@ -23,7 +23,7 @@ func TestValidCommandsCanBeRead(t *testing.T) {
 		})
 	}
 	bodies := []string{"", "x", string(AppendKeyspaceRequest(nil, &keyspace.Request{Kind: keyspace.TimeToLive, Lease: 1})),
-		string(AppendKeyspaceRequest(nil, &large)), storedIn(1, "v").StoredValues()[0]}
+		string(AppendKeyspaceRequest(nil, &large)), storedIn(1, "v").Inheritance()[0]}
 	var accepted [opEnd]int
 	for range 300_000 {
 		span := func() Duration {
@@ -57,6 +57,12 @@ func TestValidCommandsCanBeRead(t *testing.T) {
 				Timed: r.IntN(2) == 0, Kind: WriteKind(r.IntN(int(writeEnd) + 1)),
 				Value: texts[r.IntN(len(texts))], TTL: span(), Chained: r.IntN(4) == 0,
 			})
+		}
+		if c.Op == OpJob || r.IntN(8) == 0 {
+			c.Job = &JobReport{
+				Name: texts[r.IntN(len(texts))], Action: JobAction(r.IntN(3)), Origin: Origin{Host: texts[r.IntN(4)]},
+				Every: span(), End: RunEnd{Result: RunResult(r.IntN(2)), Took: span(), Output: texts[r.IntN(len(texts))]},
+			}
 		}
 		if c.Validate(LevelLatest).Status != 0 {
 			continue

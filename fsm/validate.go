@@ -51,6 +51,15 @@ func (c *Command) Validate(level Level) Result {
 	if r := c.validateHoldKey(); r.Status != 0 {
 		return r
 	}
+	if c.Job != nil || c.Op == OpJob {
+		if r := c.validateJob(); r.Status != 0 {
+			return r
+		}
+	}
+	return c.validateOperands()
+}
+
+func (c *Command) validateOperands() Result {
 	switch c.Op {
 	case OpOpen:
 		return c.validateOpen()
@@ -214,7 +223,9 @@ func (c *Command) validateRecover() Result {
 		return invalid(LimitMaxHold)
 	}
 	_, keys := DecodeKeyspaceRequest(c.Body)
-	if _, values := decodeStored(c.Body); len(c.Body) > KeyspaceSizeMax || c.Body != "" && !keys && !values {
+	_, values := decodeInherited(c.Body, storedMark, codeStored)
+	_, jobs := decodeInherited(c.Body, jobsMark, codeJob)
+	if len(c.Body) > KeyspaceSizeMax || c.Body != "" && !keys && !values && !jobs {
 		return invalid(LimitKeyspace)
 	}
 	return Result{}

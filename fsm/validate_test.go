@@ -36,7 +36,10 @@ func TestValidateAtLimits(t *testing.T) {
 				c.For, c.MaxHold = 0, Hour
 			}
 		}},
-		{"s1#1 store x", int(opEnd) - 1, func(c *Command, n int) { c.Op = Op(n) }},
+		{"s1#1 store x", 0, func(c *Command, n int) { c.Op += Op(n) * (opEnd - c.Op) }},
+		{acquire + " job=x", 0, func(c *Command, n int) { c.Job.Every = JobIntervalMax + Duration(n) }},
+		{acquire + " job=x", RunWhySizeMax, func(c *Command, n int) { c.Job.Why = text(n) }},
+		{"s1#1 release g1 result=failed", RunOutputSizeMax, func(c *Command, n int) { c.Job.End.Output = text(n) }},
 		{"s1#1 store x", WithinMax, func(c *Command, n int) { c.Within = make([]GrantRef, n) }},
 		{"s1#1 extend g1", 0, func(c *Command, n int) { c.MaxHold = MaxHoldMax + Duration(n) }},
 		{"s1#1 keyspace look 1", KeyspaceSizeMax, func(c *Command, n int) { c.Body = text(n) }},

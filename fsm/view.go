@@ -31,7 +31,7 @@ func (s *State) ViewAt(now Instant) *View {
 	v.parked, v.queues = s.parked.Clone(), s.queues.Clone()
 	v.ownerQueues, v.nested = s.ownerQueues.Clone(), s.nested.Clone()
 	v.placeholders, v.tombstonesByEnd, v.stored = s.placeholders.Clone(), s.tombstonesByEnd.Clone(), s.stored.Clone()
-	v.ended, v.backlog = s.ended.Clone(), s.backlog.Clone()
+	v.ended, v.backlog, v.jobs = s.ended.Clone(), s.backlog.Clone(), s.jobs.Clone()
 	v.accounts, v.total = s.quotas.Accounts(), s.quotas.Totals()
 	s.addSpace(v)
 	return v

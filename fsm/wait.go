@@ -56,7 +56,9 @@ func (w *waiter) isEtcdKey() bool { return w.kind == holderKey }
 func (w *waiter) ofSession() bool { return !w.onBehalf() && !w.isEtcdKey() }
 
 // mayHaveKey reports whether w may wait for a guarded name.
-func (w *waiter) mayHaveKey() bool { return w.ofSession() && w.minHold == 0 && w.converts == 0 }
+func (w *waiter) mayHaveKey() bool {
+	return w.ofSession() && w.minHold == 0 && w.converts == 0 && !w.run.isScheduled()
+}
 
 // park appends an acquire to the queues of its names. A non-blocking acquire is parked only to wait
 // for a guarded name's key.

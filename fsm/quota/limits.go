@@ -25,6 +25,9 @@ const (
 	// ResponsesMax bounds window slots beyond each session's free ones. Each takes at least 160
 	// bytes.
 	ResponsesMax = 1 << 22
+	// JobsMax bounds the jobs that can be late. They are never evicted, take up to 5 KiB each
+	// without their history, and have their own metrics.
+	JobsMax = 1 << 11
 
 	// 1/reservePart of each resource is reserved for nodes and operators. Each node needs a
 	// session, and so does an operator who evicts a client that has exhausted them.
@@ -44,6 +47,7 @@ var limits = [resources]struct {
 	PairBytes:   {"bytes of etcd clients' keys and values", PairBytesMax},
 	Leases:      {"etcd clients' leases", LeasesMax},
 	Responses:   {"responses kept for clients", ResponsesMax},
+	Jobs:        {"jobs with an interval or an expectation", JobsMax},
 }
 
 // Name returns the resource's human-readable name.

@@ -36,6 +36,7 @@ const (
 	PairBytes
 	Leases
 	Responses
+	Jobs
 	resources
 )
 

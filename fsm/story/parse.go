@@ -166,6 +166,8 @@ func parseSubject(t testing.TB, c *fsm.Command, subject string) {
 		c.Grant = fsm.GrantID(Number(t, subject, "g"))
 	case fsm.OpAbandon:
 		c.Target = fsm.Seq(Number(t, subject, "#"))
+	case fsm.OpJob:
+		c.Job = &fsm.JobReport{Name: parseText(t, subject)}
 	case fsm.OpClose:
 	default:
 		t.Fatalf("no command %v %q", c.Op, subject)
@@ -289,7 +291,7 @@ func parseRareOption(t testing.TB, c *fsm.Command, key, value string) {
 	case "value":
 		c.Body = parseText(t, value)
 	default:
-		t.Fatalf("no option %q", key)
+		parseJobOption(t, c, key, value)
 	}
 }
 

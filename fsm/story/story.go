@@ -44,6 +44,7 @@
 //	s1#10 force NAME [of=s2] [token=TOKEN] [last=TOKEN]
 //	s1#10 force and=nothing of=s2 [target=#SEQ]
 //	s1#11 store NAME within=s1/g1/SECRET,... [value=TEXT] [expires=INSTANT]
+//	s1#12 job NAME expect=D | forget | run=TOKEN END | START result=not_started
 //	s1 renew NUMBER
 //	s1 attach NONCE [secret=TEXT]
 //	s1 resume NONCE [secret=TEXT]
@@ -54,6 +55,9 @@
 //	recover NONCE[/CLUSTER,...] [part=N] [epoch=N] [sessions=N] [put=KEY[=VALUE]] [max=D]
 //
 // An acquire on behalf of another also takes expires=INSTANT and kept=NONCE.
+//
+// An acquire starts a run with START: job=NAME [every=D] [host=TEXT] [manual]. A release ends it
+// with END: result=ok|failed|... [code=N] [took=D] [output=TEXT]. clock=D is the wall-clock time.
 //
 // Leases are hexadecimal. A transaction compares version, created, modified, value or lease, using
 // =, >, < or ! (not equal). Its operations are put:KEY[=VALUE][@LEASE], delete:KEY[..END],

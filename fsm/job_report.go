@@ -1,0 +1,91 @@
+package fsm
+
+// A JobReport is what a command says about a job.
+type JobReport struct {
+	Name   string    // except in OpRelease, whose grant identifies the run
+	Action JobAction // OpJob
+
+	// For OpAcquire and JobNotStarted.
+	Origin
+	// Every, if not 0, makes this a scheduled run, which starts only if the job is due.
+	Every  Duration
+	MaxRun Duration // see Run.MaxRun
+
+	End    RunEnd   // OpRelease, JobEnded and JobNotStarted
+	Run    Token    // JobEnded
+	Expect Duration // JobExpect
+}
+
+// A JobAction says what an OpJob does. Its values are part of the wire and log formats.
+type JobAction uint8
+
+const (
+	_ JobAction = iota
+	// JobExpect sets Job.Expect, and creates the job if necessary. 0 also clears Job.Every, so that
+	// the job is never late.
+	JobExpect
+	// JobForget deletes a job. The status is StatusNotHeld if there is none.
+	JobForget
+	// JobEnded reports the end of a run whose grant was lost. The status is StatusNotHeld if the
+	// run is unknown, or has been reported before.
+	JobEnded
+	// JobNotStarted records a run that failed before it requested its lock, unless another host has
+	// taken care of this tick.
+	JobNotStarted
+	jobActionEnd
+)
+
+// validateJob checks the fields that concern a job.
+func (c *Command) validateJob() Result {
+	j := c.Job
+	if j == nil {
+		return Result{Status: StatusInvalid}
+	}
+	ends := c.Op == OpRelease || j.Action == JobEnded || j.Action == JobNotStarted
+	switch {
+	case c.Op != OpAcquire && c.Op != OpRelease && c.Op != OpJob, c.Behalf != BehalfSelf, c.Converts != 0, c.MinHold < 0,
+		(c.Op == OpJob) != (j.Action != 0), j.Action >= jobActionEnd,
+		ends != (j.End.Result != 0), j.End.Result > RunInterrupted, j.End.Took < 0,
+		j.Action == JobNotStarted && j.End.Result != RunNotStarted:
+		return Result{Status: StatusInvalid}
+	case !ValidText(j.Name, NameSizeMax), j.Name == "" && c.Op != OpRelease:
+		return invalid(LimitName)
+	case min(j.Every, j.MaxRun, j.Expect) < 0, max(j.Every, j.MaxRun, j.Expect) > JobIntervalMax:
+		return invalid(LimitJobInterval)
+	case !ValidText(j.Host, LabelSizeMax), !ValidText(j.User, LabelSizeMax), !ValidText(j.Why, RunWhySizeMax),
+		len(j.End.Output) > RunOutputSizeMax:
+		return invalid(LimitRun)
+	}
+	return Result{}
+}
+
+func (j *JobReport) code(x *coder[string]) {
+	x.text(&j.Name, NameSizeMax)
+	number(x, &j.Action)
+	codeOrigin(x, &j.Origin)
+	number(x, &j.Every)
+	number(x, &j.MaxRun)
+	codeRunEnd(x, &j.End)
+	number(x, &j.Run)
+	number(x, &j.Expect)
+}
+
+func codeOrigin[T string | []byte](x *coder[T], o *Origin) {
+	x.text(&o.Host, LabelSizeMax)
+	x.text(&o.User, LabelSizeMax)
+	x.text(&o.Why, RunWhySizeMax)
+	x.flag(&o.Manual)
+}
+
+func codeRunEnd[T string | []byte](x *coder[T], e *RunEnd) {
+	number(x, &e.Result)
+	number(x, &e.Code)
+	number(x, &e.Took)
+	x.text(&e.Output, RunOutputSizeMax)
+}
+
+func (j *JobReport) hash(h uint64) uint64 {
+	var x coder[string]
+	j.code(&x)
+	return mixString(h, string(x.out))
+}

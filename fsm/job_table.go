@@ -1,0 +1,184 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/google/btree"
+
+	"github.com/lockd-io/lockd/fsm/quota"
+)
+
+// A run is never rejected for lack of space. Instead, history beyond JobBytesMax is evicted from
+// the identity that has the most, so that a client that invents names loses only its own. Its jobs
+// that are not monitored go first, least recently used first. Then its monitored jobs are cut down
+// to their essential runs, which always fit: see quota.JobsMax.
+
+// jobOverhead and runOverhead are the memory use of a job and a run, apart from their strings.
+const jobOverhead, runOverhead = 300, 200
+
+// jobIndex is derived from the table of jobs.
+type jobIndex struct {
+	jobBytes    int
+	jobBytesMax int                 // JobBytesMax, except in tests
+	running     map[GrantID]string  // the job of each running run
+	evictable   *btree.BTreeG[*Job] // in the order of eviction, for each owner
+	spareOf     map[string]int      // evictable bytes by owner
+	bySpare     *btree.BTreeG[ownerSpare]
+}
+
+type ownerSpare struct {
+	bytes int
+	owner string
+}
+
+func jobLess(a, b *Job) bool { return a.Name < b.Name }
+
+func newJobIndex() jobIndex {
+	return jobIndex{
+		jobBytesMax: JobBytesMax, running: make(map[GrantID]string), spareOf: make(map[string]int),
+		evictable: btree.NewG(treeDegree, func(a, b *Job) bool {
+			if a.owner == b.owner && a.isMonitored() != b.isMonitored() {
+				return b.isMonitored()
+			}
+			return cmp.Or(cmp.Compare(a.owner, b.owner), cmp.Compare(a.used, b.used), cmp.Compare(a.Name, b.Name)) < 0
+		}),
+		bySpare: btree.NewG(treeDegree, func(a, b ownerSpare) bool {
+			return cmp.Or(cmp.Compare(a.bytes, b.bytes), cmp.Compare(a.owner, b.owner)) < 0
+		}),
+	}
+}
+
+func sizeOfRuns(runs []*Run) (size int) {
+	for _, r := range runs {
+		size += runOverhead + len(r.Host) + len(r.User) + len(r.Why) + len(r.Output)
+	}
+	return size
+}
+
+func (j *Job) size() int {
+	return jobOverhead + len(j.Name) + len(j.Lock) + len(j.owner) + sizeOfRuns(j.Runs)
+}
+
+// spare returns how many bytes evicting the job would free.
+func (j *Job) spare() int {
+	if j.isMonitored() {
+		return sizeOfRuns(j.Runs) - sizeOfRuns(j.essential())
+	}
+	return j.size()
+}
+
+// job returns a job, or nil.
+func (c *content) job(name string) *Job {
+	j, _ := c.jobs.Get(&Job{Name: name})
+	return j
+}
+
+// editJob returns a new job, or a copy to modify and pass to putJob. The job keeps both strings.
+func (s *State) editJob(name, owner string) *Job {
+	j := Job{Name: name}
+	if old := s.job(name); old != nil {
+		j = *old
+	}
+	j.owner, j.Runs = owner, slices.Clone(j.Runs)
+	return &j
+}
+
+// putJob stores a job, or deletes it if nothing is left of it, and then makes room.
+func (s *State) putJob(j *Job) {
+	if old := s.job(j.Name); old != nil {
+		s.deleteJob(old)
+	}
+	if !j.isMonitored() && len(j.Runs) == 0 {
+		return
+	}
+	j.used = s.applied
+	s.insertJob(j)
+	for s.jobBytes > s.jobBytesMax && s.bySpare.Len() > 0 {
+		most, _ := s.bySpare.Max()
+		s.evict(most.owner)
+	}
+}
+
+func (s *State) evict(owner string) {
+	var first Job
+	for j := range from(s.evictable, &Job{owner: owner}) {
+		first = *j
+		break
+	}
+	s.deleteJob(&first)
+	if first.isMonitored() {
+		first.Runs = first.essential()
+		s.insertJob(&first)
+	}
+}
+
+func (s *State) insertJob(j *Job) {
+	s.jobs.ReplaceOrInsert(j)
+	if s.countJob(j, 1) > 0 {
+		s.evictable.ReplaceOrInsert(j)
+	}
+	for _, r := range j.Runs {
+		if r.Running() {
+			s.running[r.grant.Grant] = j.Name
+		}
+	}
+}
+
+func (s *State) deleteJob(j *Job) {
+	s.jobs.Delete(j)
+	s.evictable.Delete(j)
+	s.countJob(j, -1)
+	for _, r := range j.Runs {
+		delete(s.running, r.grant.Grant)
+	}
+}
+
+// countJob charges (1) or refunds (-1) a job, and returns its spare bytes.
+func (s *State) countJob(j *Job, sign int) (spare int) {
+	s.steps += changeSteps + len(j.Runs)
+	s.jobBytes += sign * j.size()
+	if j.isMonitored() {
+		s.quotas.Add(s.quotas.Identify(j.owner), quota.Jobs, sign)
+	}
+	spare = j.spare()
+	all := ownerSpare{s.spareOf[j.owner], j.owner}
+	s.bySpare.Delete(all)
+	delete(s.spareOf, j.owner)
+	if all.bytes += sign * spare; all.bytes > 0 {
+		s.spareOf[j.owner] = all.bytes
+		s.bySpare.ReplaceOrInsert(all)
+	}
+	return spare
+}
+
+// jobs checks I14, and the index.
+func (c *checker) jobs() {
+	bytes, spare, running := 0, 0, 0
+	for j := range c.s.jobs.Ascend {
+		bytes, spare = bytes+j.size(), spare+j.spare()
+		scheduled := 0
+		for _, r := range j.Runs {
+			if r.runsOnSchedule() {
+				scheduled++
+			}
+			if !r.Running() {
+				continue
+			}
+			if running++; c.s.grant(r.grant.Session, r.grant.Grant) == nil || c.s.running[r.grant.Grant] != j.Name {
+				c.broken("I14: run %d of %q is running without a grant", r.Token, j.Name)
+			}
+		}
+		if scheduled > 1 {
+			c.broken("I14: %q has %d scheduled runs at a time", j.Name, scheduled)
+		}
+	}
+	for o := range c.s.bySpare.Ascend {
+		spare -= o.bytes
+	}
+	if bytes != c.s.jobBytes || spare != 0 || running != len(c.s.running) ||
+		bytes > c.s.jobBytesMax && c.s.bySpare.Len() > 0 {
+		c.broken("I14: jobs take %d bytes, counted as %d; %d of %d runs are indexed", bytes, c.s.jobBytes,
+			len(c.s.running), running)
+	}
+}
