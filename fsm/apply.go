@@ -146,7 +146,7 @@ func (s *State) execute(ss *session, c *Command, hash uint64) Result {
 	}
 	switch c.Op {
 	case OpAcquire:
-		return s.acquire(ss, c, hash)
+		return s.noteAcquire(ss, c, hash)
 	case OpRelease:
 		return s.release(ss, c)
 	case OpExtend:

@@ -46,6 +46,9 @@ type Change struct {
 	ByValue bool      // the name is a Redis client's key
 	Mode    Mode
 	Permits Permits
+	// Optional marks a new grant or wait whose request could do without this name: it does not
+	// wait, or needs only some of its names. Remote clients do not receive this field.
+	Optional bool
 
 	Grant GrantID // of a grant
 	Token Token
@@ -88,6 +91,19 @@ func (s *State) noteNew(g *grant, r *request) {
 	if s.noteGrant(ChangeGranted, g, StatusOK); s.watched {
 		s.changes[len(s.changes)-1].Within = innermost(r.within)
 	}
+}
+
+// noteAcquire runs an acquire, and sets Optional in the changes that it records.
+func (s *State) noteAcquire(ss *session, c *Command, hash uint64) Result {
+	from := len(s.changes)
+	result := s.acquire(ss, c, hash)
+	// A conversion can also grant the lock to other requests.
+	if optional := c.Wait == 0 || c.Need > 0 && int(c.Need) < len(c.Specs); optional && c.Converts == 0 {
+		for i := from; i < len(s.changes); i++ {
+			s.changes[i].Optional = true
+		}
+	}
+	return result
 }
 
 func innermost(within []GrantRef) GrantRef {

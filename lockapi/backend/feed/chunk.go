@@ -12,18 +12,19 @@ type chunk struct {
 
 // A record is the part of an fsm.Change that nearly every change uses.
 type record struct {
-	index   fsm.Index
-	at      fsm.Instant
-	name    string
-	owner   string
-	grant   fsm.GrantID
-	token   fsm.Token
-	until   fsm.Instant
-	permits fsm.Permits
-	kind    fsm.ChangeKind
-	why     fsm.Status
-	mode    fsm.Mode
-	byValue bool
+	index    fsm.Index
+	at       fsm.Instant
+	name     string
+	owner    string
+	grant    fsm.GrantID
+	token    fsm.Token
+	until    fsm.Instant
+	permits  fsm.Permits
+	kind     fsm.ChangeKind
+	why      fsm.Status
+	mode     fsm.Mode
+	byValue  bool
+	optional bool
 }
 
 // A detail is the rest of an fsm.Change. It is zero unless a session or a wait is involved.
@@ -40,7 +41,7 @@ func (c *chunk) add(x *fsm.Change) {
 	r := &c.records[c.size]
 	r.index, r.at, r.name, r.owner = x.Index, x.At, x.Name, x.Owner
 	r.grant, r.token, r.until, r.permits = x.Grant, x.Token, x.Until, x.Permits
-	r.kind, r.why, r.mode, r.byValue = x.Kind, x.Reason, x.Mode, x.ByValue
+	r.kind, r.why, r.mode, r.byValue, r.optional = x.Kind, x.Reason, x.Mode, x.ByValue, x.Optional
 	if x.Session != 0 || x.Label != "" || x.Turn != 0 || x.Within != (fsm.GrantRef{}) {
 		if c.details == nil {
 			c.details = new([chunkSize]detail)
@@ -57,7 +58,7 @@ func (c *chunk) change(i uint64) fsm.Change {
 	x := fsm.Change{
 		Index: r.index, At: r.at, Name: r.name, Owner: r.owner, Grant: r.grant, Token: r.token,
 		Until: r.until, Permits: r.permits, Kind: r.kind, Reason: r.why, Mode: r.mode,
-		ByValue: r.byValue,
+		ByValue: r.byValue, Optional: r.optional,
 	}
 	if c.details != nil {
 		d := &c.details[i]
