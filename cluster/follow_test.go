@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"testing"
@@ -80,4 +81,36 @@ func TestWatchReplaysHistory(t *testing.T) {
 			t.Errorf("node %s: %+v, not %+v", n.id, all, want)
 		}
 	}
+}
+
+// A watch does not wait for an index from a longer log. A node that cannot reach the leader does not
+// mistake a recent index for one.
+func TestWatchOfAnotherLog(t *testing.T) {
+	w := newTestCluster(t, 3, nil)
+	first := func(n *testNode, after fsm.Index) (backend.Events, error) {
+		for events, err := range n.Watch(w.ctx(), "", after) {
+			return events, err
+		}
+		panic("no batch")
+	}
+	for _, n := range w.all() {
+		var err error
+		w.until("a definite response", func() bool {
+			_, err = first(n, 1<<40)
+			return !errors.Is(err, backend.ErrUnavailable)
+		})
+		late, is := errors.AsType[*backend.TooLateError](err)
+		if !is {
+			t.Fatalf("%s: %v", n.id, err)
+		}
+		status, _ := n.Status(w.ctx())
+		if events, err := first(n, late.Oldest); err != nil || events.Index != 1 || events.Cluster != status.ClusterID {
+			t.Errorf("%s: %+v, %v", n.id, events, err)
+		}
+	}
+	leader, behind := w.leaderAndFollower()
+	w.partition(behind)
+	recent := w.do(leader, w.open(leader, time.Minute).acquire("x", 0)).Index
+	_, err := first(behind, recent)
+	require.ErrorIs(t, err, backend.ErrUnavailable)
 }

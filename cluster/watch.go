@@ -10,6 +10,10 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend/feed"
 )
 
+// watchStartHeartbeats is how many heartbeat timeouts a watch waits for its node to catch up, which
+// is enough for an election. After that the client is better off with another node.
+const watchStartHeartbeats = 4
+
 var _ backend.Watcher = (*Node)(nil)
 
 // Follow returns a reader of changes: grants, releases and queued acquires. It starts after the
@@ -23,12 +27,40 @@ func (n *Node) Follow(after fsm.Index) (*feed.Follower, error) {
 	return n.machine.Changes.Follow(after)
 }
 
-// Watch implements backend.Watcher. Like Follow, it reports local changes.
+// Watch implements backend.Watcher. Like Follow, it reports local changes. An index beyond the end
+// of the cluster's log, such as one from before a restore, is a backend.TooLateError.
 func (n *Node) Watch(ctx context.Context, prefix string, after fsm.Index) iter.Seq2[backend.Events, error] {
-	if after == 0 && n.caughtUp.Load() == nil { // still replaying old entries
-		return func(yield func(backend.Events, error) bool) {
-			yield(backend.Events{}, fmt.Errorf("%w: %w", backend.ErrUnavailable, n.Ready()))
+	return func(yield func(backend.Events, error) bool) {
+		if err := n.checkWatchStart(ctx, after); err != nil {
+			yield(backend.Events{}, err)
+			return
+		}
+		cluster := n.identity.ClusterID().String()
+		for events, err := range n.machine.Changes.Watch(ctx, prefix, after) {
+			if events.Cluster = cluster; !yield(events, err) {
+				return
+			}
 		}
 	}
-	return n.machine.Changes.Watch(ctx, prefix, after)
+}
+
+// checkWatchStart returns an error unless this node has reached the entry after which a watch
+// starts. A linearizable read distinguishes a node that lags from an index of another log.
+func (n *Node) checkWatchStart(ctx context.Context, after fsm.Index) error {
+	if after == 0 && n.caughtUp.Load() == nil { // still replaying old entries
+		return fmt.Errorf("%w: %w", backend.ErrUnavailable, n.Ready())
+	}
+	if after <= n.machine.AppliedIndex() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, watchStartHeartbeats*n.cfg.HeartbeatTimeout)
+	defer cancel()
+	view, err := n.readState(ctx, false)
+	switch {
+	case err != nil:
+		return fmt.Errorf("%w: this node has not reached entry %d: %w", backend.ErrUnavailable, after, err)
+	case after > view.Applied():
+		return &backend.TooLateError{Oldest: n.machine.Changes.Oldest()}
+	}
+	return nil
 }

@@ -57,9 +57,9 @@ type Events struct {
 // misses nothing. If a node fails, the watch continues on another without gaps or duplicates.
 //
 // The last pair carries the error that ended the watch. ErrTooLate means that the service has
-// discarded the next events: read the locks again and watch from now on. ErrUnsupported means that
-// the backend lacks Capabilities.Events, and ErrForbidden that the client has no right to read the
-// whole prefix. Other errors are ErrClosed, ErrInvalid and ctx's.
+// discarded the next events, or was restored from a backup: read the locks again and watch from now
+// on. ErrUnsupported means that the backend lacks Capabilities.Events, and ErrForbidden that the
+// client has no right to read the whole prefix. Other errors are ErrClosed, ErrInvalid and ctx's.
 func (c *Client) Watch(ctx context.Context, prefix string, after uint64) iter.Seq2[Events, error] {
 	return func(yield func(Events, error) bool) {
 		err := c.engine.Watch(ctx, prefix, fsm.Index(after), func(batch backend.Events) bool {

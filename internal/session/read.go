@@ -39,13 +39,17 @@ func (c *Client) Watch(ctx context.Context, prefix string, after fsm.Index, yiel
 	case !fsm.ValidText(prefix, fsm.NameSizeMax):
 		return fmt.Errorf("%w (%s)", backend.ErrInvalid, fsm.LimitName)
 	}
+	cluster := ""
 	for n := 0; ; n++ {
 		var failed error
 		for events, err := range b.Watch(ctx, prefix, after) {
 			if failed = err; err != nil {
 				break
 			}
-			n, after = 0, events.Index
+			if cluster != "" && events.Cluster != cluster { // after is an index of the lost cluster's log
+				return backend.ErrTooLate
+			}
+			n, after, cluster = 0, events.Index, events.Cluster
 			if !yield(events) {
 				return nil
 			}

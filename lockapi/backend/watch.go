@@ -13,7 +13,22 @@ type Events struct {
 	Index fsm.Index
 	// All is in order. It is empty if nothing has happened to the watched names for a while.
 	All []fsm.Change
+	// Cluster identifies the log that Index refers to, or is empty if the backend has only one. A
+	// cluster that is restored from a backup has a new log.
+	Cluster string
 }
+
+// A TooLateError is ErrTooLate from a node that says which events it does have.
+type TooLateError struct {
+	// Oldest is the lowest index after which a watch can start on that node, or 0 if unknown.
+	Oldest fsm.Index
+}
+
+// Error implements error.
+func (*TooLateError) Error() string { return ErrTooLate.Error() }
+
+// Unwrap returns ErrTooLate.
+func (*TooLateError) Unwrap() error { return ErrTooLate }
 
 // A Watcher is a Backend with Capabilities.Events.
 type Watcher interface {

@@ -47,7 +47,7 @@ func (b *Backend) watch(
 	defer silence.Stop()
 	messages, err := l.node.Watch(within, &lockdv1.WatchRequest{Prefix: prefix, After: uint64(after)},
 		grpc.MaxCallRecvMsgSize(wire.WatchSizeMax))
-	var events backend.Events
+	events := backend.Events{Cluster: l.hello.Load().GetClusterId()}
 	for err == nil {
 		var m *lockdv1.Events
 		if m, err = messages.Recv(); err != nil {

@@ -103,3 +103,22 @@ func TestWatchIsRefused(t *testing.T) {
 	}
 	assert.ErrorIs(t, first("mine/", 1), lockapi.ErrTooLate, "too late")
 }
+
+// A watch ends when a restored cluster replaces its own, even if the new log is long enough to
+// continue at the same index.
+func TestWatchEndsWithItsCluster(t *testing.T) {
+	w := newWorld(t, 1)
+	client, err := lockapi.New(w.open(Options{}, 0), lockapi.Options{})
+	require.NoError(t, err)
+	defer client.Close(t.Context())
+	replaced := false
+	for _, err := range client.Watch(t.Context(), "", 0) {
+		if replaced {
+			require.ErrorIs(t, err, lockapi.ErrTooLate)
+			return
+		}
+		require.NoError(t, err)
+		w.become("c2", false, "c1")
+		replaced = true
+	}
+}

@@ -2,6 +2,7 @@ package web
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -34,11 +35,15 @@ func (s *Server) followEvents(w http.ResponseWriter, r *http.Request) error {
 		message := []byte(": still here\n\n")
 		switch {
 		case err != nil && !began:
+			if late, is := errors.AsType[*backend.TooLateError](err); is {
+				w.Header().Set("Lockd-Oldest-Index", strconv.FormatUint(uint64(late.Oldest), 10))
+			}
 			return err
 		case err != nil:
 			return nil // disconnect, slow client or shutdown: the client can resume
 		case !began:
 			w.Header().Set("Content-Type", typeEvents)
+			w.Header().Set("Lockd-Cluster-Id", events.Cluster)
 			message = fmt.Appendf(nil, ": events\nid: %d\n\n", events.Index)
 		case events.Index > last:
 			message = describe(&events)

@@ -71,3 +71,13 @@ func TestEvents(t *testing.T) {
 	assert.NoError(t, closeServer(t.Context(), s))
 	<-ended
 }
+
+// A client that is too late learns where it can resume.
+func TestOldestEvent(t *testing.T) {
+	n := &fakeNode{}
+	n.changes.Reset(20)
+	w := get(serverFor(t, n, Options{}).Handler(), "/v1/events?after=19")
+	if oldest := w.Header().Get("Lockd-Oldest-Index"); w.Code != http.StatusGone || oldest != "20" {
+		t.Errorf("%d, oldest %q", w.Code, oldest)
+	}
+}

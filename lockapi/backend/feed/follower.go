@@ -25,9 +25,16 @@ func (f *Feed) Follow(after fsm.Index) (*Follower, error) {
 	case after == 0:
 		after = f.applied
 	case after < f.after:
-		return nil, backend.ErrTooLate
+		return nil, &backend.TooLateError{Oldest: f.after}
 	}
 	return &Follower{feed: f, at: f.since(after), after: after}, nil
+}
+
+// Oldest returns the lowest entry after which Follow can start. A log's first entry has no changes.
+func (f *Feed) Oldest() fsm.Index {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return max(f.after, 1)
 }
 
 // Next waits for changes and appends them to dst. It appends only whole entries, so that a reader

@@ -12,17 +12,21 @@ import (
 	"mime"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
 const (
 	typeEvents = "text/event-stream"
+	typeJSON   = "application/json"
 
 	// silenceMax is the read timeout of a stream. A node sends a heartbeat every 10 s.
 	silenceMax = 15 * time.Second
@@ -38,9 +42,6 @@ var (
 	errEnded  = errors.New("the node closed the connection")
 	// ErrNotLockd means that the response did not come from a compatible node.
 	ErrNotLockd = errors.New("not a lockd node, or an incompatible version")
-	// ErrTooLate means that the node has discarded the requested events. Another node may still
-	// have them.
-	ErrTooLate = errors.New("too late")
 )
 
 // An Event is a server-sent event. ID is the position to resume from, and is set only at the end of
@@ -48,16 +49,22 @@ var (
 type Event struct {
 	ID   string
 	Data []byte // valid until the next event
+	// Cluster identifies the log that ID refers to. It is empty if the node does not say.
+	Cluster string
 }
 
 // Read streams events from one node to handle, until ctx ends, the stream ends or handle fails. It
-// always returns an error.
+// always returns an error, which is a *backend.TooLateError if the node lacks the requested events.
 func Read(ctx context.Context, web *remote.Web, endpoint, path string, handle func(Event) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	silence := time.AfterFunc(silenceMax, func() { cancel(errSilent) })
 	defer silence.Stop()
-	body, err := get(ctx, web, endpoint, path, typeEvents)
+	response, err := web.Get(ctx, endpoint, path, http.Header{"Accept": {typeEvents}})
+	if err != nil {
+		return err
+	}
+	body, err := document(response, typeEvents)
 	if err != nil {
 		return err
 	}
@@ -72,6 +79,7 @@ func Read(ctx context.Context, web *remote.Web, endpoint, path string, handle fu
 		case key == "data":
 			e.Data = []byte(value)
 		case lines.Text() == "" && (e.ID != "" || e.Data != nil):
+			e.Cluster = response.Header.Get("Lockd-Cluster-Id")
 			if err := handle(e); err != nil {
 				return err
 			}
@@ -91,7 +99,7 @@ func Fetch[T any](ctx context.Context, web *remote.Web, path, field string, pref
 	var decoded T
 	for _, endpoint := range slices.Concat(preferred, web.Endpoints()) {
 		var raw []byte
-		body, err := get(ctx, web, endpoint, path, "application/json")
+		body, err := get(ctx, web, endpoint, path)
 		if err == nil {
 			raw, err = io.ReadAll(io.LimitReader(body, SizeMax))
 			_ = body.Close()
@@ -116,12 +124,12 @@ func Decode[T any](raw []byte, field string) (decoded T, err error) {
 	return decoded, err
 }
 
-func get(ctx context.Context, web *remote.Web, endpoint, path, mediaType string) (io.ReadCloser, error) {
-	response, err := web.Get(ctx, endpoint, path, http.Header{"Accept": {mediaType}})
+func get(ctx context.Context, web *remote.Web, endpoint, path string) (io.ReadCloser, error) {
+	response, err := web.Get(ctx, endpoint, path, http.Header{"Accept": {typeJSON}})
 	if err != nil {
 		return nil, err
 	}
-	return document(response, mediaType)
+	return document(response, typeJSON)
 }
 
 // Post sends a POST request to one node.
@@ -130,7 +138,7 @@ func Post(ctx context.Context, web *remote.Web, endpoint, path string) (io.ReadC
 	if err != nil {
 		return nil, err
 	}
-	return document(response, "application/json")
+	return document(response, typeJSON)
 }
 
 func document(response *http.Response, mediaType string) (io.ReadCloser, error) {
@@ -152,7 +160,8 @@ func responseError(response *http.Response) error {
 	case body.Code == "no_session":
 		return lockapi.ErrSessionGone
 	case response.StatusCode == http.StatusGone:
-		return fmt.Errorf("%w: %s", ErrTooLate, body.Error)
+		oldest, _ := strconv.ParseUint(response.Header.Get("Lockd-Oldest-Index"), 10, 64) // 0 if absent
+		return &backend.TooLateError{Oldest: fsm.Index(oldest)}
 	case response.StatusCode == http.StatusUnauthorized, response.StatusCode == http.StatusForbidden:
 		return fmt.Errorf("%w: %s", lockapi.ErrForbidden, body.Error)
 	case response.StatusCode == http.StatusBadRequest: // the request is valid, so the node must require TLS

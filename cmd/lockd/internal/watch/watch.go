@@ -25,7 +25,7 @@ import (
 
 type flags struct {
 	cli.Service
-	after  uint64
+	position
 	asJSON bool
 	prefix string
 	clock  clock
@@ -88,7 +88,8 @@ released, or a wait for it begins or ends. Press Ctrl-C to stop.
 If the node fails, watch resumes at the next one. --after INDEX replays earlier
 events; --json shows each event's index, which is the same on all nodes. A node
 keeps its last 65,536 events, or after a restart those since its last snapshot.
-watch warns if events are missing. --after 1 starts with the oldest event.`,
+If no node has the next events, for example after a restore, watch warns and
+continues with the oldest event that any node has. So does --after 1.`,
 		Example: `  lockd watch deploy
   lockd watch --json jobs/ | jq -r 'select(.what == "ended" and .why) | .name + ": " + .why'`,
 		RunE: func(command *cobra.Command, args []string) error {
@@ -118,22 +119,24 @@ func (f *flags) watch(ctx context.Context, out, stderr io.Writer) error {
 		if f.after > 0 && !f.asJSON {
 			f.setClock(ctx, web, endpoint)
 		}
-		read := func() error {
-			path := fmt.Sprintf("/v1/events?prefix=%s&after=%d", url.QueryEscape(f.prefix), f.after)
-			return nodes.Read(ctx, web, endpoint, path, func(e nodes.Event) error {
-				heard, responded = true, true
-				broken = f.event(out, e)
-				return broken
-			})
-		}
-		if err = read(); errors.Is(err, nodes.ErrTooLate) {
-			fmt.Fprintf(stderr, "lockd: %s no longer has the events after %d: some may be missing\n", endpoint, f.after)
-			f.after = 0
-			err = read()
-		}
+		path := fmt.Sprintf("/v1/events?prefix=%s&after=%d", url.QueryEscape(f.prefix), f.after)
+		err = nodes.Read(ctx, web, endpoint, path, func(e nodes.Event) error {
+			heard, responded = true, true
+			if err := f.enter(e.Cluster, stderr); err != nil {
+				return err
+			}
+			broken = f.event(out, e)
+			return broken
+		})
+		f.record(heard, err)
 		return heard, err
 	}, func(err error) error {
-		if broken != nil || !responded || errors.Is(err, lockapi.ErrForbidden) {
+		switch {
+		case broken != nil, errors.Is(err, lockapi.ErrForbidden):
+			return err
+		case f.skipGap(len(web.Endpoints()), stderr), errors.Is(f.last, errOtherCluster):
+			return nil
+		case !responded:
 			return err
 		}
 		fmt.Fprintln(stderr, "lockd: no node responds, retrying:", err)

@@ -5,7 +5,10 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,41 +17,101 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
-// If the only node has discarded the requested events, watch warns and continues with new ones.
-func TestTooLate(t *testing.T) {
-	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.FormValue("after") != "0" {
-			w.WriteHeader(http.StatusGone)
-			fmt.Fprint(w, `{"error":"not kept","code":"too_late"}`)
-			return
+// A fakeNode has one event, named after its index, for each index above oldest up to last.
+type fakeNode struct {
+	cluster      string
+	oldest, last uint64
+	unspecific   bool // omits the oldest index, as earlier builds do
+	busy         bool // discards events faster than a client can request them
+}
+
+func (n fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	after, _ := strconv.ParseUint(r.FormValue("after"), 10, 64)
+	if after == 0 {
+		after = n.last - 1
+	} else if after < n.oldest || after > n.last || n.busy {
+		if !n.unspecific {
+			w.Header().Set("Lockd-Oldest-Index", fmt.Sprint(n.oldest))
 		}
-		w.Header().Set("Content-Type", "text/event-stream")
-		fmt.Fprint(w, ": events\nid: 9\n\ndata: {\"what\":\"ended\",\"name\":\"a\"}\n\n")
-	}))
-	defer node.Close()
-	var said strings.Builder
-	seen := &until{text: "released"}
-	command := Command()
-	command.SetArgs([]string{"--after", "5", "--endpoints", node.Listener.Addr().String()})
-	command.SetOut(seen)
-	command.SetErr(&said)
-	command.SilenceErrors, command.SilenceUsage = true, true
-	if err := command.ExecuteContext(t.Context()); !errors.Is(err, errSeen) {
-		t.Errorf("%v, after %q", err, said.String())
+		w.WriteHeader(http.StatusGone)
+		fmt.Fprint(w, `{"error":"not kept","code":"too_late"}`)
+		return
 	}
-	if got := said.String(); !strings.Contains(got, "no longer has the events after 5") ||
-		strings.Contains(got, "no node responds") {
-		t.Errorf("%q", got)
+	w.Header().Set("Content-Type", "text/event-stream")
+	w.Header().Set("Lockd-Cluster-Id", n.cluster)
+	fmt.Fprintf(w, ": events\nid: %d\n\n", after)
+	for i := after + 1; i <= n.last; i++ {
+		fmt.Fprintf(w, "data: %s%d\n\nid: %d\n\n", n.cluster, i, i)
+	}
+}
+
+// watch prints every event that any node has, once, and warns only about real gaps. Each endpoint
+// serves its streams as the listed nodes in turn, and then remains the last one.
+func TestResume(t *testing.T) {
+	type endpoint = []fakeNode
+	for name, c := range map[string]struct {
+		after     string
+		endpoints []endpoint
+		want      string
+		warning   string
+	}{
+		"another node has the events": {"1", []endpoint{{{cluster: "a", oldest: 3, last: 4}},
+			{{cluster: "a", oldest: 1, last: 4}}}, "a2 a3 a4", ""},
+		"no node has all events": {"1", []endpoint{{{cluster: "a", oldest: 4, last: 5}},
+			{{cluster: "a", oldest: 3, last: 5}}, {{cluster: "a", oldest: 4, last: 5, unspecific: true}}},
+			"a4 a5", "no node has the events after 1"},
+		"only the interrupted node has them": {"1", []endpoint{
+			{{cluster: "a", oldest: 1, last: 2}, {cluster: "a", oldest: 1, last: 4}}, {{cluster: "a", oldest: 3, last: 4}}},
+			"a2 a3 a4", ""},
+		"the node does not say what it has": {"1", []endpoint{{{cluster: "a", oldest: 3, last: 9, unspecific: true}}},
+			"a9", "continuing with new events"},
+		"the oldest event is discarded, too": {"1", []endpoint{{{cluster: "a", oldest: 3, last: 9, busy: true}}},
+			"a9", "continuing with new events"},
+		"a new, shorter log": {"0", []endpoint{{{cluster: "a", oldest: 1, last: 9}, {cluster: "b", oldest: 1, last: 3}}},
+			"a9 b2 b3", "no node has the events after 9"},
+		"a new, longer log": {"0", []endpoint{{{cluster: "a", oldest: 1, last: 3}, {cluster: "b", oldest: 1, last: 4}}},
+			"a3 b2 b3 b4", "the cluster was replaced"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var addresses []string
+			for _, e := range c.endpoints {
+				var streams atomic.Int32
+				mux := http.NewServeMux()
+				mux.HandleFunc("/v1/events", func(w http.ResponseWriter, r *http.Request) {
+					e[min(int(streams.Add(1)), len(e))-1].ServeHTTP(w, r)
+				})
+				server := httptest.NewServer(mux)
+				defer server.Close()
+				addresses = append(addresses, server.Listener.Addr().String())
+			}
+			var said strings.Builder
+			want := strings.Fields(c.want)
+			seen := &until{lines: len(want)}
+			command := Command()
+			command.SetArgs([]string{"--json", "--after", c.after, "--endpoints", strings.Join(addresses, ",")})
+			command.SetOut(seen)
+			command.SetErr(&said)
+			command.SilenceErrors, command.SilenceUsage = true, true
+			assert.ErrorIs(t, command.ExecuteContext(t.Context()), errSeen)
+			if got := strings.Fields(seen.text); !slices.Equal(got, want) || !strings.Contains(said.String(), c.warning) ||
+				c.warning == "" && said.Len() > 0 {
+				t.Errorf("%q, want %q; warnings: %q", got, want, said.String())
+			}
+		})
 	}
 }
 
 var errSeen = errors.New("seen")
 
-// until is a writer that fails once it has received a string.
-type until struct{ text string }
+// until is a writer that fails once it has received a number of lines.
+type until struct {
+	lines int
+	text  string
+}
 
 func (u *until) Write(b []byte) (int, error) {
-	if strings.Contains(string(b), u.text) {
+	if u.text += string(b); strings.Count(u.text, "\n") >= u.lines {
 		return 0, errSeen
 	}
 	return len(b), nil
