@@ -39,20 +39,24 @@ func TestServe(t *testing.T) {
 }
 
 // A healthy node logs no warnings between startup and shutdown by either signal. Every line names
-// the node, and the node accepts HTTP requests for its advertised host name.
+// the node, and browsers can use its advertised host name and its external URL.
 func TestServeLog(t *testing.T) {
 	t.Parallel()
 	key := filepath.Join(t.TempDir(), "key")
 	require.NoError(t, os.WriteFile(key, []byte("0123456789abcdef"), 0o600))
-	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGHUP} {
+	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		var log bytes.Buffer
 		node, lines := lockdTo(t, &log, "serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0",
-			"--advertise", "a.example:7600", "--bootstrap-expect", "1", "--gossip-key-file", key, "--insecure")
+			"--advertise", "a.example:7600", "--bootstrap-expect", "1", "--gossip-key-file", key, "--insecure",
+			"--external-url", "https://proxy.example")
 		address := awaitLine(t, lines, "ready node=a listen=")
-		for host, want := range map[string]int{"a.example": http.StatusOK, "b.example": http.StatusMisdirectedRequest} {
+		for host, want := range map[string]int{
+			"a.example": http.StatusOK, "proxy.example": http.StatusOK, "b.example": http.StatusMisdirectedRequest,
+		} {
 			r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+address+"/v1/status", nil)
 			require.NoError(t, err)
 			r.Host, r.Close = host, true
+			r.Header.Set("User-Agent", "Mozilla/5.0")
 			answer, err := http.DefaultClient.Do(r)
 			require.NoError(t, err)
 			_ = answer.Body.Close()

@@ -307,7 +307,7 @@ func TestInvalidChanges(t *testing.T) {
 		{"a page of localhost for an address", 403, "foreign_origin", "POST", acquire, ok, "Origin: http://localhost:7600"},
 		{"a page at another port", 403, "foreign_origin", "POST", acquire, ok, "Origin: http://127.0.0.1:3000"},
 		{"a page that ends a session", 403, "foreign_origin", "DELETE", "/v1/sessions/1", "", "Origin: http://203.0.113.5"},
-		{"another host", 421, "foreign_host", "POST", acquire, ok, "Host: evil.example"},
+		{"another host", 421, "foreign_host", "POST", acquire, ok, "Host: evil.example\nOrigin: http://evil.example"},
 		{"no JSON", 400, "invalid", "POST", acquire, "max_hold_ms=1", ""},
 		{"a list", 400, "invalid", "POST", acquire, "[]", ""},
 		{"two objects", 400, "invalid", "POST", acquire, ok + "{}", ""},

@@ -13,9 +13,9 @@
 // ends when the connection closes.
 //
 // Third-party web pages cannot use this API through a visitor's browser. To prevent DNS rebinding,
-// every path except the probes rejects unrecognized host names. No response is readable
-// cross-origin. Mutating requests must be JSON, which browsers preflight, and must not be
-// cross-origin. The paths of a SubHandler, such as the etcd API (docs/etcd.md), accept any
-// Content-Type, because their clients send none. They rely on the Origin and Sec-Fetch-Site headers
-// instead.
+// every path except the probes rejects unrecognized host names if the client might be a browser. No
+// response is readable cross-origin. Mutating requests must be JSON, which browsers preflight, and
+// must not be cross-origin. The paths of a SubHandler, such as the etcd API (docs/etcd.md), accept
+// any Content-Type, because their clients send none. They rely on the Origin and Sec-Fetch-Site
+// headers instead.
 package web

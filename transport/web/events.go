@@ -16,7 +16,7 @@ import (
 // followEvents streams the events of the locks under a prefix, in log order, until the client
 // disconnects or loses its rights.
 func (s *Server) followEvents(w http.ResponseWriter, r *http.Request) error {
-	if !sameOrigin(r) || !sameSite(r) {
+	if !s.sameOrigin(r) || !sameSite(r) {
 		return errOrigin
 	}
 	p, err := parse(r, "prefix", "after")
@@ -27,7 +27,7 @@ func (s *Server) followEvents(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return invalid("after must be the index of an event")
 	}
-	to := &deadlineWriter{ResponseWriter: w, conn: http.NewResponseController(w), usage: access.From(r.Context()).Usage()}
+	to := newStream(w, access.From(r.Context()).Usage())
 	defer to.extend()
 	began, last := false, fsm.Index(0)
 	for events, err := range s.service.Watch(r.Context(), access.From(r.Context()), followEvents, p.prefix,

@@ -15,7 +15,7 @@ import (
 // Any web page can make a browser POST to any address, but for JSON the browser sends a preflight
 // request and adds the page's origin. A DELETE without a body needs no content type, because it is
 // always preflighted.
-func check(w http.ResponseWriter, r *http.Request, method string) error {
+func (s *Server) check(w http.ResponseWriter, r *http.Request, method string) error {
 	kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	read := method == http.MethodGet
 	switch {
@@ -29,7 +29,7 @@ func check(w http.ResponseWriter, r *http.Request, method string) error {
 		return newHTTPError(http.StatusRequestEntityTooLarge, "this path does not accept a body")
 	case read:
 		return nil
-	case !sameOrigin(r):
+	case !s.sameOrigin(r):
 		return errOrigin
 	case (method == http.MethodPost || r.ContentLength != 0) && kind != typeJSON:
 		return newHTTPError(http.StatusUnsupportedMediaType, "the body must be JSON, with Content-Type: "+typeJSON)
@@ -39,18 +39,36 @@ func check(w http.ResponseWriter, r *http.Request, method string) error {
 	return nil
 }
 
-var errOrigin = newHTTPError(http.StatusForbidden, "cross-origin requests are not allowed")
+var (
+	errOrigin = newHTTPError(http.StatusForbidden,
+		"cross-origin requests are not allowed; behind a proxy, add the page's URL to the node's --external-url")
+	errHost = newHTTPError(http.StatusMisdirectedRequest,
+		"unrecognized host name: use the node's IP address, or add this URL to the node's --external-url")
+)
 
-// sameOrigin reports whether the request's Origin header matches its host and port, or is absent
+// sameOrigin reports whether a request comes from this server's own page, or has no Origin header
 // (only browsers send it). isOwnHost has already checked the host, but its rules are too lax for an
 // origin: an attacker's page could be at http://203.0.113.5, or on another port of this machine.
-func sameOrigin(r *http.Request) bool {
+//
+// A proxy usually changes the Host header, so that it no longer matches the origin. The browser's
+// own comparison in Sec-Fetch-Site is then used, or Options.ExternalURLs where it sends none.
+func (s *Server) sameOrigin(r *http.Request) bool {
 	origins := r.Header.Values("Origin")
-	if len(origins) == 0 {
-		return true
+	if len(origins) != 1 {
+		return len(origins) == 0
 	}
 	u, err := url.Parse(origins[0])
-	return err == nil && len(origins) == 1 && u.Host != "" && strings.EqualFold(u.Host, r.Host)
+	return err == nil && u.Host != "" &&
+		(strings.EqualFold(u.Host, r.Host) || s.origins[originOf(u)] || r.Header.Get("Sec-Fetch-Site") == "same-origin")
+}
+
+// originOf returns a URL's origin as a browser writes it: in lowercase, without the default port.
+func originOf(u *url.URL) string {
+	defaultPort := ":80"
+	if u.Scheme == "https" {
+		defaultPort = ":443"
+	}
+	return u.Scheme + "://" + strings.ToLower(strings.TrimSuffix(u.Host, defaultPort))
 }
 
 // sameSite returns false if a browser reports that another site's page caused the request. Browsers
@@ -64,10 +82,26 @@ func sameSite(r *http.Request) bool {
 	}
 }
 
+// mightBeBrowser returns false only if a web page cannot have caused the request. DNS rebinding
+// needs a browser, so other clients can use any host name.
+//
+// It relies on headers that the Fetch standard does not let a page change or remove. A browser adds
+// Origin to every request except GET and HEAD. It lists deflate in Accept-Encoding, unless the
+// request has a Range. Firefox lets a page replace User-Agent, so that header proves nothing, but it
+// and Accept-Language still give most browsers away if a proxy has rewritten Accept-Encoding.
+func mightBeBrowser(r *http.Request) bool {
+	has := func(name string) bool { return len(r.Header[name]) > 0 }
+	if has("Origin") || has("Sec-Fetch-Site") || strings.HasPrefix(r.UserAgent(), "Mozilla/") {
+		return true
+	}
+	read := r.Method == http.MethodGet || r.Method == http.MethodHead
+	return read && (strings.Contains(r.Header.Get("Accept-Encoding"), "deflate") || has("Range") || has("Accept-Language"))
+}
+
 // isOwnHost reports whether a request was sent to a host name that an attacker cannot own: an IP
-// address, localhost, a name without a dot, or one of Options.Hosts. This prevents DNS rebinding:
-// the owner of evil.example can point that name at this node, so that a browser treats the
-// attacker's page and this server as one origin, but the Host header still says evil.example.
+// address, localhost, a name without a dot, or one from Options. This prevents DNS rebinding: the
+// owner of evil.example can point that name at this node, so that a browser treats the attacker's
+// page and this server as one origin, but the Host header still says evil.example.
 func (s *Server) isOwnHost(hostport string) bool {
 	host, _, err := net.SplitHostPort(hostport)
 	if err != nil {

@@ -24,7 +24,7 @@ func (s *Server) watch(r *http.Request) (viewer *overview.Viewer, end func(), er
 	if s.board == nil {
 		return nil, nil, noRoute(r.Method, r.URL.Path)
 	}
-	if !sameOrigin(r) || !sameSite(r) { // a cross-origin page could use up the viewer quota
+	if !s.sameOrigin(r) || !sameSite(r) { // a cross-origin page could use up the viewer quota
 		return nil, nil, errOrigin
 	}
 	p, err := parse(r, "lock")
@@ -86,7 +86,7 @@ func (s *Server) streamOverview(w http.ResponseWriter, r *http.Request) error {
 	}
 	defer end()
 	w.Header().Set("Content-Type", typeEvents)
-	to := &deadlineWriter{ResponseWriter: w, conn: http.NewResponseController(w)}
+	to := newStream(w, nil)
 	defer to.extend()
 	var last []byte
 	for heard := time.Now(); access.From(r.Context()).Known(); {

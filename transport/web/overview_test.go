@@ -108,6 +108,11 @@ func TestPageHeaders(t *testing.T) {
 		if s.Handler().ServeHTTP(w, r); w.Code != http.StatusForbidden {
 			t.Errorf("%s from another machine, without TLS: %d", path, w.Code)
 		}
+		r.Header.Set("X-Forwarded-Proto", "https")
+		w = httptest.NewRecorder()
+		if s.Handler().ServeHTTP(w, r); w.Code != http.StatusOK {
+			t.Errorf("%s through a proxy with TLS: %d", path, w.Code)
+		}
 	}
 	for path, code := range map[string]int{
 		"/ui/": 308, "/ui/none.js": 404, "/ui/ui.go": 404, "/ui/..%2Fserver.go": 404, "/ui/uitest": 404,

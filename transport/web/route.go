@@ -129,10 +129,9 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) (failure error
 		}
 	}
 	switch {
-	case (at < 0 || s.routes[at].limit > 0) && !s.isOwnHost(r.Host):
+	case (at < 0 || s.routes[at].limit > 0) && !s.isOwnHost(r.Host) && mightBeBrowser(r):
 		w.Header().Set("Connection", "close")
-		return newHTTPError(http.StatusMisdirectedRequest,
-			"unrecognized host name: use the node's IP address, or add the name to --advertise or to its certificate")
+		return errHost
 	case s.sub != nil && s.sub.Has(r.URL.Path):
 		return s.serveSubHandler(w, r)
 	case at < 0:
@@ -140,7 +139,7 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) (failure error
 	}
 	to := &s.routes[at]
 	method, _, _ := strings.Cut(to.action, " ")
-	if err := check(w, r, method); err != nil {
+	if err := s.check(w, r, method); err != nil {
 		w.Header().Set("Connection", "close") // the body is not read
 		return err
 	}

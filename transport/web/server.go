@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -19,10 +20,14 @@ import (
 
 // Options configures a Server. The zero value is valid.
 type Options struct {
-	// Hosts lists the host names, without ports, that clients can use in addition to IP addresses,
+	// Hosts lists the host names, without ports, that browsers can use in addition to IP addresses,
 	// localhost and names without a dot. "*" allows every name, which lets any web page read this
 	// node through the browser of a visitor who can reach it.
 	Hosts []string
+	// ExternalURLs lists the URLs at which browsers reach this node through a proxy or load
+	// balancer, such as https://locks.example.com. Their host names are added to Hosts, and pages
+	// from their origins can make changes.
+	ExternalURLs []string
 	// Metrics serves GET /metrics. If it is nil, the path does not exist.
 	Metrics http.Handler
 	// Overview backs GET /v1/overview, GET /v1/findings and the dashboard. If it is zero, those
@@ -44,7 +49,22 @@ func (o *Options) validate() error {
 			wrong = append(wrong, fmt.Errorf("option Hosts: %q is not a host name without a port", host))
 		}
 	}
+	for _, text := range o.ExternalURLs {
+		if _, err := ParseExternalURL(text); err != nil {
+			wrong = append(wrong, fmt.Errorf("option ExternalURLs: %w", err))
+		}
+	}
 	return errors.Join(wrong...)
+}
+
+// ParseExternalURL parses an element of Options.ExternalURLs, and returns an error unless it is an
+// HTTP or HTTPS URL with one specific host.
+func ParseExternalURL(text string) (*url.URL, error) {
+	u, err := url.Parse(text)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || strings.Contains(u.Host, "*") {
+		return nil, fmt.Errorf("%q is not a URL such as https://locks.example.com", text)
+	}
+	return u, nil
 }
 
 // A Server serves HTTP requests with a service.Service.
@@ -53,6 +73,7 @@ type Server struct {
 	logger  *slog.Logger
 	routes  []route
 	hosts   map[string]bool // lowercase; immutable after New
+	origins map[string]bool // of Options.ExternalURLs; immutable after New
 
 	metrics http.Handler
 	board   *overview.Board                                      // nil without an overview
@@ -69,13 +90,17 @@ func New(svc *service.Service, o Options) (*Server, error) {
 	}
 	s := &Server{
 		service: svc, logger: logqueue.New(o.Logger), routes: routes(), hosts: map[string]bool{}, metrics: o.Metrics,
-		sub: o.SubHandler, advisor: o.Advice,
+		sub: o.SubHandler, advisor: o.Advice, origins: map[string]bool{},
 	}
 	if o.Overview.Look != nil {
 		s.board, s.survey = overview.New(o.Overview, svc.Panics), o.Overview.Survey
 	}
 	for _, host := range o.Hosts {
 		s.hosts[strings.ToLower(host)] = true
+	}
+	for _, text := range o.ExternalURLs {
+		u, _ := ParseExternalURL(text) // validated above
+		s.hosts[strings.ToLower(u.Hostname())], s.origins[originOf(u)] = true, true
 	}
 	s.http = http.Server{
 		Handler:           http.HandlerFunc(s.handle),

@@ -24,7 +24,7 @@ type SubHandler interface {
 
 // serveSubHandler checks a request, buffers its body, and passes it to the SubHandler.
 func (s *Server) serveSubHandler(w http.ResponseWriter, r *http.Request) error {
-	if !sameOrigin(r) || !sameSite(r) {
+	if !s.sameOrigin(r) || !sameSite(r) {
 		w.Header().Set("Connection", "close")
 		return errOrigin
 	}
@@ -47,7 +47,7 @@ func (s *Server) serveSubHandler(w http.ResponseWriter, r *http.Request) error {
 		leave := s.run(&w, &r)
 		defer leave()
 	}
-	writer := &deadlineWriter{ResponseWriter: w, conn: http.NewResponseController(w), usage: who.Usage()}
+	writer := newStream(w, who.Usage())
 	defer func() {
 		if !writer.ended {
 			writer.extend() // for the buffered remainder
@@ -63,6 +63,13 @@ type deadlineWriter struct {
 	conn  *http.ResponseController
 	usage *usage.Conn // if nil, writes do not count against a quota
 	ended bool        // the client has exceeded its quota of unread bytes
+}
+
+// newStream returns the writer for a response that can last indefinitely. It asks proxies to pass
+// on each write immediately: nginx would otherwise wait for 4 KB.
+func newStream(w http.ResponseWriter, unread *usage.Conn) *deadlineWriter {
+	w.Header().Set("X-Accel-Buffering", "no")
+	return &deadlineWriter{ResponseWriter: w, conn: http.NewResponseController(w), usage: unread}
 }
 
 func (w *deadlineWriter) extend() { _ = w.conn.SetWriteDeadline(time.Now().Add(writeTimeout)) }

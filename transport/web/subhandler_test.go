@@ -128,7 +128,7 @@ func TestSubHandlerIsProtected(t *testing.T) {
 	ts.expect(200, "", "POST", "/guest/x", "{}", "Content-Type: text/plain")
 	ts.expect(200, "", "POST", "/guest/x", strings.Repeat(" ", subHandlerBodySizeMax))
 	ts.expect(413, "too_large", "POST", "/guest/x", strings.Repeat(" ", subHandlerBodySizeMax+1))
-	ts.expect(421, "foreign_host", "POST", "/guest/x", "{}", "Host: evil.example")
+	ts.expect(421, "foreign_host", "POST", "/guest/x", "{}", "Host: evil.example", "Origin: http://evil.example")
 	ts.expect(403, "foreign_origin", "POST", "/guest/x", "{}", "Origin: http://evil.example")
 	ts.expect(403, "foreign_origin", "POST", "/guest/x", "{}", "Sec-Fetch-Site: cross-site")
 	ts.expect(403, "foreign_origin", "GET", "/guest/x", "", "Sec-Fetch-Site: same-site")

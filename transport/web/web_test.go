@@ -368,6 +368,7 @@ func TestHost(t *testing.T) {
 			w := httptest.NewRecorder()
 			r := httptest.NewRequest(http.MethodGet, path, nil)
 			r.Host = c.host
+			r.Header.Set("Accept-Encoding", "gzip, deflate") // as a browser does
 			h.ServeHTTP(w, r)
 			want := http.StatusOK
 			if !c.ours {

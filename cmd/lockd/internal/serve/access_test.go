@@ -126,7 +126,7 @@ func startWithGuard(t *testing.T, guard *access.Guard) *guardedServer {
 	require.NoError(t, err)
 	s, err := startServer(port, cluster.Config{
 		ID: "n1", DataDir: t.TempDir(), BootstrapExpect: 1, NoGossip: true, Logger: slog.New(slog.DiscardHandler),
-	}, guard, nil)
+	}, clientOptions{guard: guard})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = s.close() })
 	require.NoError(t, s.node.WaitReady(t.Context()))

@@ -103,7 +103,7 @@ func dev(ctx context.Context, f *devFlags, stdout, stderr io.Writer) (err error)
 		s, err := startServer(port, cluster.Config{
 			ID: id, DataDir: filepath.Join(dir, id), Join: addresses, BootstrapExpect: devNodes, ClusterKey: key,
 			Logger: logger.With("node", id),
-		}, nil, nil)
+		}, clientOptions{})
 		if err != nil {
 			return err
 		}

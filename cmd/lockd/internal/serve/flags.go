@@ -12,6 +12,7 @@ import (
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/internal/cli"
 	"github.com/lockd-io/lockd/transport/certs"
+	"github.com/lockd-io/lockd/transport/web"
 )
 
 type serveFlags struct {
@@ -24,6 +25,7 @@ type serveFlags struct {
 	log          logFlags
 	mirror       mirrorFlags
 	passwordFile string // for Redis clients; "" requires none
+	externalURLs []string
 	access       accessFlags
 	probeOnly    bool // check a running node's readiness instead of starting one
 }
@@ -104,6 +106,8 @@ func (f *serveFlags) add(command *cobra.Command) {
 		"append a hash of each state to this `FILE`, outside --data-dir, to compare nodes")
 	flags.StringVar(&f.passwordFile, "redis-password-file", "",
 		"require the password in `FILE` from Redis clients (and no other protocol)")
+	flags.StringSliceVar(&f.externalURLs, "external-url", nil,
+		"`URL,...` at which browsers reach this node through a proxy or a DNS name")
 	f.access.add(flags)
 	f.mirror.add(flags)
 	f.log.add(command, "info")
@@ -132,6 +136,11 @@ func (f *serveFlags) check() error {
 	if f.access.policy != "" && f.passwordFile != "" {
 		return cli.Usagef("--redis-password-file cannot be used with --policy; add the password to the policy as a token: "+
 			"lockd token %s prints its hash", f.passwordFile)
+	}
+	for _, text := range f.externalURLs {
+		if _, err := web.ParseExternalURL(text); err != nil {
+			return cli.Usagef("--external-url: %w", err)
+		}
 	}
 	if insideDir(f.journal, f.config.DataDir) {
 		return cli.Usagef("--journal %s: must be outside --data-dir", f.journal)

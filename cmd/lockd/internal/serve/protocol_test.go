@@ -56,7 +56,7 @@ func TestAnotherProtocol(t *testing.T) {
 	require.NoError(t, err)
 	s, err := startServer(port, cluster.Config{
 		ID: "n1", DataDir: t.TempDir(), BootstrapExpect: 1, NoGossip: true, Logger: slog.New(slog.DiscardHandler),
-	}, nil, nil)
+	}, clientOptions{})
 	require.NoError(t, err)
 	defer func() {
 		assert.NoError(t, s.stop())

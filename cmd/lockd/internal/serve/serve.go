@@ -74,7 +74,7 @@ func serve(command *cobra.Command, f *serveFlags) error {
 	if err != nil {
 		return err
 	}
-	s, err := startServer(port, f.config, guard, password)
+	s, err := startServer(port, f.config, clientOptions{guard, password, f.externalURLs})
 	if err != nil {
 		return inFlags(err)
 	}

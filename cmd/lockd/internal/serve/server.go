@@ -52,23 +52,27 @@ type server struct {
 	log       *slog.Logger
 }
 
+// clientOptions say which clients a server admits.
+type clientOptions struct {
+	guard        *access.Guard                    // nil allows everything
+	password     func(user, password string) bool // nil lets Redis clients in without one
+	externalURLs []string                         // see web.Options
+}
+
 // startServer starts a node and serves it on port, which it then owns. On error, nothing is left
-// running. c.Logger must already name the node. A nil guard allows everything, and a nil password
-// lets Redis clients in without one.
-func startServer(
-	port *transport.Port, c cluster.Config, guard *access.Guard, password func(user, password string) bool,
-) (*server, error) {
+// running. c.Logger must already name the node.
+func startServer(port *transport.Port, c cluster.Config, o clientOptions) (*server, error) {
 	s := &server{port: port, log: c.Logger}
 	c.Port = port
-	if guard != nil {
-		c.Policy = func() (string, error) { return guard.PolicyHash(), guard.Failure() }
+	if o.guard != nil {
+		c.Policy = func() (string, error) { return o.guard.PolicyHash(), o.guard.Failure() }
 	}
 	var err error
 	if s.node, err = cluster.Open(c); err != nil {
 		return nil, errors.Join(err, port.Close())
 	}
 	if s.service, err = service.New(s.node, service.Options{
-		Logger: s.log, Guard: guard, Panics: port.Panics(), Usage: port.Usage(),
+		Logger: s.log, Guard: o.guard, Panics: port.Panics(), Usage: port.Usage(),
 	}); err != nil {
 		return nil, errors.Join(err, s.close())
 	}
@@ -79,7 +83,8 @@ func startServer(
 	s.advisor = advice.New(advice.Node{Follow: s.node.Follow, Look: s.node.Look})
 	s.monitor = findings.NewMonitor(findings.Node{Status: s.node.Status, Health: s.node.Health}, s.advisor, port.Panics())
 	http, err := web.New(s.service, web.Options{
-		Logger: s.log, Metrics: metricsHandler(s.counts), Hosts: hosts(c), SubHandler: s.gateway, Advice: s.advisor,
+		Logger: s.log, Metrics: metricsHandler(s.counts), SubHandler: s.gateway, Advice: s.advisor,
+		Hosts: hosts(c), ExternalURLs: o.externalURLs,
 		Overview: overview.Node{
 			Follow: func(after fsm.Index) (overview.Changes, error) { return s.node.Follow(after) }, Look: s.node.Look,
 			Status: s.node.Status, Survey: s.monitor.Survey,
@@ -91,7 +96,7 @@ func startServer(
 	s.serve(transport.GRPC, rpc.New(s.service, rpc.Options{Logger: s.log, Register: s.etcd.Register}))
 	s.serve(transport.HTTP, http)
 	s.redis = resp.New(s.service, resp.Options{
-		Logger: s.log, Authenticate: password, StartWorker: script.Self,
+		Logger: s.log, Authenticate: o.password, StartWorker: script.Self,
 		Follow: func() (resp.Changes, error) { return s.node.Follow(0) },
 	})
 	s.serve(transport.RESP, s.redis)
@@ -111,7 +116,7 @@ func (s *server) counts() counts {
 	return c
 }
 
-// hosts returns the Host headers that HTTP clients may use: the names in the node's addresses and
+// hosts returns the Host headers that browsers may use: the names in the node's addresses and
 // in its certificate, such as a load balancer's. DNS rebinding cannot produce these.
 func hosts(c cluster.Config) []string {
 	var names []string
