@@ -27,3 +27,7 @@ tls-key: /etc/lockd/key.pem
 # The access policy, identical on all nodes. Without one, any client with a certificate has full
 # access.
 # policy: /etc/lockd/policy.yaml
+
+# Where denied requests and operator actions are recorded, instead of in the node's log. The unit
+# creates /var/log/lockd; any other directory needs ReadWritePaths=.
+# audit-log: /var/log/lockd/audit.log

@@ -5,10 +5,11 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -21,16 +22,18 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
-// A node notifies systemd once it is ready, not earlier, and when it stops, over both a path and an
-// abstract socket. The test also covers --pprof.
+// A node notifies systemd when it has started, even without its peers, when it has joined them, and
+// when it stops, over both a path and an abstract socket. The test also covers --pprof.
 func TestNotify(t *testing.T) {
-	for _, name := range []string{filepath.Join(t.TempDir(), "notify"), fmt.Sprintf("@lockd-test-%d", os.Getpid())} {
+	for name, nodes := range map[string]string{
+		filepath.Join(t.TempDir(), "notify"): "1", fmt.Sprintf("@lockd-test-%d", os.Getpid()): "3",
+	} {
 		conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: name, Net: "unixgram"})
 		require.NoError(t, err)
 		t.Setenv("NOTIFY_SOCKET", name)
 		var log bytes.Buffer
 		node, lines := lockdTo(t, &log, "serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0",
-			"--bootstrap-expect", "1", "--pprof", "127.0.0.1:0")
+			"--bootstrap-expect", nodes, "--pprof", "127.0.0.1:0")
 		heard := func() string {
 			b := make([]byte, 100)
 			_ = conn.SetReadDeadline(time.Now().Add(30 * time.Second))
@@ -40,15 +43,17 @@ func TestNotify(t *testing.T) {
 			}
 			return string(b[:n])
 		}
-		if state := heard(); state != "READY=1" {
+		if state := heard(); !strings.HasPrefix(state, "READY=1\nSTATUS=waiting") {
 			t.Errorf("%s hears %q", name, state)
 		}
-		address := awaitLine(t, lines, "ready node=a listen=")
-		answer, err := http.Get("http://" + address + "/readyz")
-		if err != nil || answer.StatusCode != http.StatusOK {
-			t.Errorf("not ready after READY=1: %v, %v", answer, err)
-		} else {
-			_ = answer.Body.Close()
+		if nodes == "1" {
+			if state := heard(); state != "STATUS=joined the cluster" {
+				t.Errorf("%s hears %q", name, state)
+			}
+			if code, said := probe([]string{"serve", "--probe", "--listen",
+				awaitLine(t, lines, "ready node=a listen=")}); code != 0 {
+				t.Errorf("not ready after joining: %s", said)
+			}
 		}
 		stopProgram(t, node, syscall.SIGTERM)
 		if state := heard(); state != "STOPPING=1" {
@@ -97,7 +102,7 @@ func TestPackaging(t *testing.T) {
 		}
 	}
 	for key, want := range map[string]string{
-		"Type": "notify", "ExecStart": "/usr/bin/lockd serve --config /etc/lockd/lockd.yaml", "Restart": "on-failure",
+		"Type": "notify", "ExecStart": "/usr/bin/lockd serve --config /etc/lockd/lockd.yaml", "Restart": "always",
 		"StateDirectory": "lockd", "ProtectSystem": "strict", "NoNewPrivileges": "yes", "WantedBy": "multi-user.target",
 	} {
 		if unit[key] != want {
@@ -106,5 +111,23 @@ func TestPackaging(t *testing.T) {
 	}
 	if dir := command.Flags().Lookup("data-dir").Value.String(); dir != "/var/lib/"+unit["StateDirectory"] {
 		t.Errorf("the data is in %s, which the unit does not make", dir)
+	}
+	config, err := os.ReadFile("../../packaging/lockd.yaml")
+	require.NoError(t, err)
+	if logs := unit["LogsDirectory"]; logs == "" || !bytes.Contains(config, []byte("audit-log: /var/log/"+logs+"/")) {
+		t.Errorf("the sample audit log is not in the unit's LogsDirectory, %q", logs)
+	}
+}
+
+// A node exits with 0 when its host shuts down, so no container may restart only after a failure.
+func TestContainersRestartAfterReboot(t *testing.T) {
+	policy := regexp.MustCompile(`(?m)(?:docker run .*--restart|^ *restart:) (\S+)`)
+	for _, path := range []string{"../../docs/install.md", "../../tools/image/compose.yaml"} {
+		text, err := os.ReadFile(path)
+		require.NoError(t, err)
+		all := policy.FindAllSubmatch(text, -1)
+		if len(all) == 0 || slices.ContainsFunc(all, func(m [][]byte) bool { return string(m[1]) != "unless-stopped" }) {
+			t.Errorf("%s: %q", path, all)
+		}
 	}
 }

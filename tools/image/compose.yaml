@@ -13,7 +13,7 @@ x-node: &node
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  restart: on-failure
+  restart: unless-stopped # not on-failure: a node exits with 0 when its host reboots
   depends_on: {key: {condition: service_completed_successfully}}
   healthcheck: {test: [CMD, lockd, serve, --probe], interval: 5s, timeout: 6s, retries: 6}
 

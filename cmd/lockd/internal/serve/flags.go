@@ -39,8 +39,10 @@ func Command() *cobra.Command {
 All protocols share one port. --join takes that port, and may include this node.
 
 The node prints "ready node=ID listen=HOST:PORT" once it has caught up with the
-leader. On SIGTERM, SIGINT or SIGHUP it transfers leadership, drains its clients
-and exits, but remains a member. If it fails, it logs why and exits with 70.
+leader. On SIGTERM or SIGINT it transfers leadership, drains its clients and
+exits with 0, but remains a member. SIGHUP does the same if the node was started
+from a terminal, and is otherwise ignored. If the node fails, it logs why and
+exits with 70.
 
 Off loopback, a node needs two things:
   - --gossip-key-file, with a key that all nodes share (at least 16 random

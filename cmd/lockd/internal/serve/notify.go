@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// A notifier reports readiness and shutdown to systemd through NOTIFY_SOCKET; see sd_notify(3). A
+// A notifier reports startup and shutdown to systemd through NOTIFY_SOCKET; see sd_notify(3). A
 // nil notifier does nothing.
 //
 // It does not support the watchdog. A node exits by itself if its disk hangs or its state is

@@ -23,6 +23,7 @@ func serve(command *cobra.Command, f *serveFlags) error {
 	if f.probeOnly {
 		return f.probe(command.Context(), command.OutOrStdout())
 	}
+	ignoreHangupWithoutTerminal()
 	logger, _, err := f.log.logger(command.ErrOrStderr())
 	if err != nil {
 		return err
@@ -82,9 +83,11 @@ func serve(command *cobra.Command, f *serveFlags) error {
 		return errors.Join(err, s.close())
 	}
 	s.log.Info("started", "version", command.Root().Version, "listen", s.address(), "data_dir", f.config.DataDir)
+	// systemd delays the boot until READY=1, so that must not depend on other hosts.
+	manager.notify("READY=1\nSTATUS=waiting for the cluster; lockd status says why")
 	if err := s.node.WaitReady(ctx); err == nil {
 		fmt.Fprintf(out, "ready node=%s listen=%s\n", f.config.ID, s.address())
-		manager.notify("READY=1")
+		manager.notify("STATUS=joined the cluster")
 	}
 	return s.wait(ctx, manager)
 }

@@ -1,0 +1,39 @@
+package main
+
+import (
+	"io"
+	"os/exec"
+	"syscall"
+	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/console"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+)
+
+// Without a terminal, SIGHUP comes from logrotate or a reload, and does not stop a node.
+func TestHangupWithoutTerminal(t *testing.T) {
+	t.Parallel()
+	for began, args := range map[string][]string{
+		"ready node=a listen=": {"serve", "--node-id", "a", "--data-dir", t.TempDir(), "--bootstrap-expect", "1"},
+		"ready endpoints=":     {"dev"},
+	} {
+		cmd := exec.Command("lockd", append(args, "--listen", "127.0.0.1:0")...)
+		cmd.Stderr, cmd.SysProcAttr = io.Discard, &syscall.SysProcAttr{Setsid: true}
+		node, lines := program(t, cmd)
+		address := awaitLine(t, lines, began)
+		require.NoError(t, node.Process.Signal(syscall.SIGHUP))
+		require.Command(t, "lockd", "run", "--wait", "1m", "--endpoints", address, "x", "--", "true")
+		stopProgram(t, node, syscall.SIGTERM)
+	}
+}
+
+// A node that was started from a terminal stops gracefully when that terminal hangs up.
+func TestHangupOfTerminal(t *testing.T) {
+	t.Parallel()
+	c := console.New(t, "dash")
+	c.Type("lockd serve --node-id a --data-dir " + t.TempDir() + " --listen 127.0.0.1:0 --bootstrap-expect 1 &\n")
+	c.Await("ready node=a")
+	c.Type("kill -HUP $!; wait $!\n")
+	c.Await("msg=stopped")
+	c.Code(0)
+}

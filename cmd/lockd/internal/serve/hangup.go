@@ -1,0 +1,20 @@
+package serve
+
+import (
+	"os"
+	"os/signal"
+	"syscall"
+)
+
+// ignoreHangupWithoutTerminal makes this process and its children ignore SIGHUP, unless it has a
+// controlling terminal that could hang up. To a daemon, SIGHUP means "reload" or "reopen your logs",
+// and logrotate sends it in the same minute on every host. A node does both without being asked.
+func ignoreHangupWithoutTerminal() {
+	// O_NONBLOCK, because opening a serial line can wait for its carrier.
+	terminal, err := os.OpenFile("/dev/tty", os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		signal.Ignore(syscall.SIGHUP)
+		return
+	}
+	_ = terminal.Close()
+}
