@@ -1,0 +1,47 @@
+package gossip
+
+import (
+	"log/slog"
+	"net"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+)
+
+// gossipAs starts a node that advertises a DNS name, on a new loopback port. It detects failures
+// quickly, and never forgets a dead node.
+func gossipAs(t *testing.T, name string) (_ *Gossip, _ *memberlist.Memberlist, address string) {
+	t.Helper()
+	bound, err := net.ResolveTCPAddr("tcp", porttest.Address(t))
+	require.NoError(t, err)
+	g, err := New(bound, Options{ID: "n", Address: name, ClusterKey: testKey, Logger: slog.New(slog.DiscardHandler)})
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = g.Close() })
+	g.transport.start(bound.IP, bound.Port+1)
+	c := g.config(bound.Port + 1)
+	c.ProbeInterval, c.ProbeTimeout, c.GossipToTheDeadTime = 50*time.Millisecond, 20*time.Millisecond, time.Hour
+	list, err := memberlist.Create(c)
+	require.NoError(t, err)
+	g.list.Store(list)
+	return g, list, g.transport.tcp.Addr().String()
+}
+
+// A node crashes, and its name then leads to another address, as a pod's does.
+func TestNodeReturnsAtNewAddress(t *testing.T) {
+	const moving = "b.example:7600"
+	a, _, first := gossipAs(t, "a.example:7600")
+	for _, life := range []string{"first", "second"} {
+		b, list, _ := gossipAs(t, moving)
+		require.Eventually(t, "the node to be listed at its "+life+" address", func() bool {
+			_, _ = list.Join([]string{first})
+			return slices.Contains(a.Addresses(), moving)
+		})
+		require.NoError(t, b.Close())
+		require.Eventually(t, "the node to be declared dead", func() bool { return len(a.Addresses()) == 0 })
+	}
+}
