@@ -93,6 +93,7 @@ test-with/sql                = $(call modules,lockapi/fence/sqlitetest examples/
 test-with/monitoring         = $(call modules,packaging/monitoring,) ## check that Prometheus parses the alerts and the dashboard, and that nodes export their metrics
 test-with/kubernetes         = $(call modules,packaging/kubernetes,) ## check the manifests against Kubernetes' types, and their arguments against a node
 test-with/image              = $(call modules,tools/image,-v) ## build the container image and run it with crun, read-only and with little memory (root; make deps WITH=image)
+test-with/upstream           = $(call tests,system,./jepsen/rules -run=TestUpstream) ## check with the module proxy that embedding programs still need the replace directive in docs/embedding.md
 test-with/local              = $(call tests,,./lockapi/local -run=Each -thorough) ## host-local locks: processes count to 100,000 and die at every step of every command (two minutes)
 test-with/snapshot           = $(call tests,system,./jepsen/systemtest -run=TestSnapshotWhileANodeIsDown -state=200) ## install a 200 MB snapshot while a node is down (root; about a minute)
 test-with/hostile            = $(call tests,system,./jepsen/systemtest -run=TestHostileClients) ## 16 clients lock and count while another sends each protocol's most expensive requests (root): LASTS (20s)

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -88,6 +89,34 @@ func TestEmbedding(t *testing.T) {
 			t.Errorf("the go.mod of a program that embeds a node requires %s", m)
 		}
 	}
+}
+
+// droppedPackage is missing from go-metrics 0.7.0.
+const droppedPackage = "github.com/hashicorp/go-metrics/compat"
+
+// docs/embedding.md pins go-metrics to the version that lockd is tested with, and only as long as a
+// dependency imports the package that later versions lack.
+func TestReplaceIsNeeded(t *testing.T) {
+	want := run(t, ".", "list", "-deps", `-f={{if eq .ImportPath "`+droppedPackage+
+		`"}}{{.Module.Path}}={{.Module.Path}}@{{.Module.Version}}{{end}}`, "./cluster")
+	if want = strings.TrimSpace(want); want == "" {
+		t.Fatalf("nothing imports %s: remove the replace directive from docs/embedding.md, and this test", droppedPackage)
+	}
+	if documented := documentedReplace(t); documented != want {
+		t.Errorf("docs/embedding.md replaces %s, want %s", documented, want)
+	}
+}
+
+// documentedReplace returns the replace directive in docs/embedding.md, as go mod edit takes it.
+func documentedReplace(t *testing.T) string {
+	t.Helper()
+	text, err := os.ReadFile("docs/embedding.md")
+	require.NoError(t, err)
+	m := regexp.MustCompile(`(?m)^    replace (\S+) => (\S+) (\S+)$`).FindStringSubmatch(string(text))
+	if m == nil {
+		t.Fatal("docs/embedding.md has no replace directive")
+	}
+	return m[1] + "=" + m[2] + "@" + m[3]
 }
 
 // programsOf lists the Go programs that a page shows.

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"math"
+	"reflect"
 	"sync"
 	"testing"
 	"time"
@@ -34,6 +35,15 @@ func TestRaftConfig(t *testing.T) {
 	require.NoError(t, raft.ValidateConfig(c))
 	if c.SnapshotThreshold != 1 || c.SnapshotInterval != 30*time.Second {
 		t.Error(c.SnapshotThreshold, c.SnapshotInterval)
+	}
+}
+
+// With raft 1.8.0's RestoreCommittedLogs, a restarted node forgets the members that were added since
+// its last snapshot. The field is found by name, so that this test guards any upgrade.
+func TestCommittedLogsAreNotRestored(t *testing.T) {
+	o := testRaft()
+	if field := reflect.ValueOf(*o.config()).FieldByName("RestoreCommittedLogs"); field.IsValid() && !field.IsZero() {
+		t.Error("RestoreCommittedLogs must stay off")
 	}
 }
 
