@@ -20,7 +20,7 @@ export PATH := $(PATH):$(CACHE)/etcd
 # processes.
 GORACE      = atexit_sleep_ms=10 suppressions=$(CURDIR)/.ci/races
 
-.PHONY: help run test test-rest test-race test-system test-with jepsen faults mutants fuzz bench lint proto deps release bin/lockd
+.PHONY: help run test test-rest test-race test-system test-with jepsen faults mutants fuzz bench lint proto deps package release bin/lockd
 help:
 	@awk -F ' *[:=].*## ' '/^[a-z/-]+ *[:=].*## / { \
 	  sub("/all$$", "", $$1); sub("/", " WITH=", $$1); printf "make %-37s %s\n", $$1, $$2 }' Makefile
@@ -76,7 +76,10 @@ lint: ## golangci-lint (vet, staticcheck, line lengths, spelling) and the phrase
 proto: ## generate transport/wire/lockdv1 from its .proto
 	cd transport/wire && $(GO) generate ./...
 
-release: ## build archives and packages in bin/release, for this commit's tag or as a snapshot; TWICE=1 checks reproducibility
+package: ## package the existing bin/lockd for this host in bin/package: an archive, and a .deb or .rpm (seconds)
+	@packaging/package bin/lockd bin/package
+
+release: ## build all platforms' archives and packages in bin/release (many minutes), for this commit's tag or as a snapshot; TWICE=1 checks reproducibility
 	packaging/release $(TWICE)
 
 # Variables from the command line become flags of the tests or the program.
