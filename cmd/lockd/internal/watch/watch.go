@@ -113,6 +113,8 @@ func (f *flags) watch(ctx context.Context, out, stderr io.Writer) error {
 		return err
 	}
 	ctx, came := cli.Interruptible(ctx)
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
 	responded := false // whether any node has responded
 	var broken error
 	err = nodes.Each(ctx, web, 0, func(_ int, endpoint string) (heard bool, err error) {
@@ -125,14 +127,16 @@ func (f *flags) watch(ctx context.Context, out, stderr io.Writer) error {
 			if err := f.enter(e.Cluster, stderr); err != nil {
 				return err
 			}
-			broken = f.event(out, e)
+			if broken = f.event(out, e); broken != nil {
+				stop() // another node would not help
+			}
 			return broken
 		})
 		f.record(heard, err)
 		return heard, err
 	}, func(err error) error {
 		switch {
-		case broken != nil, errors.Is(err, lockapi.ErrForbidden):
+		case errors.Is(err, lockapi.ErrForbidden):
 			return err
 		case f.skipGap(len(web.Endpoints()), stderr), errors.Is(f.last, errOtherCluster):
 			return nil
