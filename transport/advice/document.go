@@ -120,7 +120,8 @@ func cycleDocument(cycle []*order, now fsm.Instant) Cycle {
 		says = append(says, fmt.Sprintf("%s held %q when it requested %q",
 			fsm.Party{Session: o.Session, Label: o.Label, Owner: o.Owner}, o.First, o.Second))
 	}
-	d.Explanation = explain(strings.Join(says, "; ")+". If that happens concurrently, it is a deadlock",
+	d.Explanation = explain(
+		strings.Join(says, "; ")+". If that happens concurrently, it is a deadlock on "+strings.Join(d.Locks, ", "),
 		"acquire these locks in the same order everywhere, or in one request")
 	return d
 }
