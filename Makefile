@@ -77,6 +77,7 @@ proto: ## generate transport/wire/lockdv1 from its .proto
 	cd transport/wire && $(GO) generate ./...
 
 package: ## package the existing bin/lockd for this host in bin/package: an archive, and a .deb or .rpm (seconds)
+	@[[ -x bin/lockd ]] || GO="$(GO)" .ci/built bin/lockd ./cmd/lockd
 	@packaging/package bin/lockd bin/package
 
 release: ## build all platforms' archives and packages in bin/release (many minutes), for this commit's tag or as a snapshot; TWICE=1 checks reproducibility

@@ -83,8 +83,8 @@ func TestWatchReplaysHistory(t *testing.T) {
 	}
 }
 
-// A watch does not wait for an index from a longer log. A node that cannot reach the leader does not
-// mistake a recent index for one.
+// A watch does not wait for an index from a longer log. A node that cannot reach the leader does
+// not mistake a recent index for one.
 func TestWatchOfAnotherLog(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	first := func(n *testNode, after fsm.Index) (backend.Events, error) {

@@ -126,7 +126,8 @@ func TestContainersRestartAfterReboot(t *testing.T) {
 		text, err := os.ReadFile(path)
 		require.NoError(t, err)
 		all := policy.FindAllSubmatch(text, -1)
-		if len(all) == 0 || slices.ContainsFunc(all, func(m [][]byte) bool { return string(m[1]) != "unless-stopped" }) {
+		wrong := func(m [][]byte) bool { return string(m[1]) != "unless-stopped" }
+		if len(all) == 0 || slices.ContainsFunc(all, wrong) {
 			t.Errorf("%s: %q", path, all)
 		}
 	}

@@ -100,7 +100,8 @@ func TestReplaceIsNeeded(t *testing.T) {
 	want := run(t, ".", "list", "-deps", `-f={{if eq .ImportPath "`+droppedPackage+
 		`"}}{{.Module.Path}}={{.Module.Path}}@{{.Module.Version}}{{end}}`, "./cluster")
 	if want = strings.TrimSpace(want); want == "" {
-		t.Fatalf("nothing imports %s: remove the replace directive from docs/embedding.md, and this test", droppedPackage)
+		t.Fatalf("nothing imports %s: remove the replace directive from docs/embedding.md, and this test",
+			droppedPackage)
 	}
 	if documented := documentedReplace(t); documented != want {
 		t.Errorf("docs/embedding.md replaces %s, want %s", documented, want)

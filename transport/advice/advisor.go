@@ -110,7 +110,7 @@ func (a *Advisor) add(all []fsm.Change, limit int) (work int) {
 			continue
 		}
 		if !c.ByValue { // Redis keys have no owner: many clients can write the same value
-			// A request that can do without the lock is never stuck on it, so it completes no cycle.
+			// A request that can do without the lock never completes a cycle.
 			if before := a.holds.add(c); len(before) > 0 && !c.Optional {
 				a.orders.add(c, before)
 			}

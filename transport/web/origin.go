@@ -87,15 +87,16 @@ func sameSite(r *http.Request) bool {
 //
 // It relies on headers that the Fetch standard does not let a page change or remove. A browser adds
 // Origin to every request except GET and HEAD. It lists deflate in Accept-Encoding, unless the
-// request has a Range. Firefox lets a page replace User-Agent, so that header proves nothing, but it
-// and Accept-Language still give most browsers away if a proxy has rewritten Accept-Encoding.
+// request has a Range. Firefox lets a page replace User-Agent, so that header proves nothing, but
+// it and Accept-Language still give most browsers away if a proxy has rewritten Accept-Encoding.
 func mightBeBrowser(r *http.Request) bool {
 	has := func(name string) bool { return len(r.Header[name]) > 0 }
 	if has("Origin") || has("Sec-Fetch-Site") || strings.HasPrefix(r.UserAgent(), "Mozilla/") {
 		return true
 	}
 	read := r.Method == http.MethodGet || r.Method == http.MethodHead
-	return read && (strings.Contains(r.Header.Get("Accept-Encoding"), "deflate") || has("Range") || has("Accept-Language"))
+	return read &&
+		(strings.Contains(r.Header.Get("Accept-Encoding"), "deflate") || has("Range") || has("Accept-Language"))
 }
 
 // isOwnHost reports whether a request was sent to a host name that an attacker cannot own: an IP

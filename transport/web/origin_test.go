@@ -80,7 +80,7 @@ func TestOriginsBehindProxy(t *testing.T) {
 			t.Errorf("%+v: %d", c, w.Code)
 		}
 	}
-	for _, text := range []string{"", "locks.example", "locks.example:80", "ftp://locks.example", "http://", "http://*"} {
+	for _, text := range []string{"", "a.example", "a.example:80", "ftp://a.example", "http://", "http://*"} {
 		if _, err := newServer(&fakeNode{}, Options{ExternalURLs: []string{text}}); err == nil {
 			t.Errorf("%q is accepted as a URL", text)
 		}

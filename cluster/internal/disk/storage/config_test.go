@@ -38,8 +38,8 @@ func TestRaftConfig(t *testing.T) {
 	}
 }
 
-// With raft 1.8.0's RestoreCommittedLogs, a restarted node forgets the members that were added since
-// its last snapshot. The field is found by name, so that this test guards any upgrade.
+// With raft 1.8.0's RestoreCommittedLogs, a restarted node forgets the members that were added
+// since its last snapshot. The field is found by name, so that this test guards any upgrade.
 func TestCommittedLogsAreNotRestored(t *testing.T) {
 	o := testRaft()
 	if field := reflect.ValueOf(*o.config()).FieldByName("RestoreCommittedLogs"); field.IsValid() && !field.IsZero() {

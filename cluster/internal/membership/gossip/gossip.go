@@ -138,8 +138,8 @@ func (g *Gossip) config(port int) *memberlist.Config {
 	c.BindPort, c.AdvertisePort = port, port
 	c.TCPTimeout, c.ProbeInterval, c.ProbeTimeout = gossipTimeout, gossipProbeInterval, gossipProbeTimeout
 	c.AwarenessMaxMultiplier = 1
-	// A node's name here is its advertised address, which can be a DNS name. Accept a new IP address
-	// for it as soon as the old one is dead; by default memberlist must first forget the node.
+	// A node's name here is its advertised address, which can be a DNS name. Accept a new IP
+	// address for it once the old one is dead; by default memberlist must first forget the node.
 	c.DeadNodeReclaimTime = time.Nanosecond
 	c.EnableCompression = false // see filter.go
 	c.MsgpackUseNewTimeFormat = true

@@ -7,8 +7,8 @@ import (
 )
 
 // ignoreHangupWithoutTerminal makes this process and its children ignore SIGHUP, unless it has a
-// controlling terminal that could hang up. To a daemon, SIGHUP means "reload" or "reopen your logs",
-// and logrotate sends it in the same minute on every host. A node does both without being asked.
+// controlling terminal that could hang up. To a daemon, SIGHUP means "reload" or "reopen your
+// logs", and logrotate sends it in the same minute on every host. A node does both by itself.
 func ignoreHangupWithoutTerminal() {
 	// O_NONBLOCK, because opening a serial line can wait for its carrier.
 	terminal, err := os.OpenFile("/dev/tty", os.O_RDONLY|syscall.O_NONBLOCK, 0)

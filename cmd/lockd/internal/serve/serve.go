@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -83,13 +84,18 @@ func serve(command *cobra.Command, f *serveFlags) error {
 		return errors.Join(err, s.close())
 	}
 	s.log.Info("started", "version", command.Root().Version, "listen", s.address(), "data_dir", f.config.DataDir)
+	s.announce(ctx, f.config.ID, out, manager)
+	return s.wait(ctx, manager)
+}
+
+// announce reports that the node has started, and then that it is ready, unless it stops first.
+func (s *server) announce(ctx context.Context, id string, out io.Writer, manager *notifier) {
 	// systemd delays the boot until READY=1, so that must not depend on other hosts.
 	manager.notify("READY=1\nSTATUS=waiting for the cluster; lockd status says why")
 	if err := s.node.WaitReady(ctx); err == nil {
-		fmt.Fprintf(out, "ready node=%s listen=%s\n", f.config.ID, s.address())
+		fmt.Fprintf(out, "ready node=%s listen=%s\n", id, s.address())
 		manager.notify("STATUS=joined the cluster")
 	}
-	return s.wait(ctx, manager)
 }
 
 // wait stops the server when ctx ends, or returns the error if the node fails first.

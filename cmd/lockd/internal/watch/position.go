@@ -30,7 +30,8 @@ func (p *position) enter(cluster string, stderr io.Writer) error {
 		p.cluster = cluster
 		return nil
 	}
-	fmt.Fprintln(stderr, "lockd: the cluster was replaced, so events might be missing: continuing with its oldest event")
+	fmt.Fprintln(stderr,
+		"lockd: the cluster was replaced, so events might be missing: continuing with its oldest event")
 	p.after, p.cluster = 1, cluster
 	return errOtherCluster
 }
@@ -58,7 +59,8 @@ func (p *position) skipGap(nodes int, stderr io.Writer) (gap bool) {
 	if known := slices.DeleteFunc(p.offers, func(o uint64) bool { return o == 0 }); len(known) > 0 && !p.skipped {
 		next, with = slices.Min(known), "the oldest event"
 	}
-	fmt.Fprintf(stderr, "lockd: no node has the events after %d, so some are missing: continuing with %s\n", p.after, with)
+	fmt.Fprintf(stderr, "lockd: no node has the events after %d, so some are missing: continuing with %s\n",
+		p.after, with)
 	*p = position{after: next, skipped: true}
 	return true
 }

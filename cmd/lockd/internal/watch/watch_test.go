@@ -61,15 +61,18 @@ func TestResume(t *testing.T) {
 			{{cluster: "a", oldest: 3, last: 5}}, {{cluster: "a", oldest: 4, last: 5, unspecific: true}}},
 			"a4 a5", "no node has the events after 1"},
 		"only the interrupted node has them": {"1", []endpoint{
-			{{cluster: "a", oldest: 1, last: 2}, {cluster: "a", oldest: 1, last: 4}}, {{cluster: "a", oldest: 3, last: 4}}},
+			{{cluster: "a", oldest: 1, last: 2}, {cluster: "a", oldest: 1, last: 4}},
+			{{cluster: "a", oldest: 3, last: 4}}},
 			"a2 a3 a4", ""},
 		"the node does not say what it has": {"1", []endpoint{{{cluster: "a", oldest: 3, last: 9, unspecific: true}}},
 			"a9", "continuing with new events"},
 		"the oldest event is discarded, too": {"1", []endpoint{{{cluster: "a", oldest: 3, last: 9, busy: true}}},
 			"a9", "continuing with new events"},
-		"a new, shorter log": {"0", []endpoint{{{cluster: "a", oldest: 1, last: 9}, {cluster: "b", oldest: 1, last: 3}}},
+		"a new, shorter log": {"0",
+			[]endpoint{{{cluster: "a", oldest: 1, last: 9}, {cluster: "b", oldest: 1, last: 3}}},
 			"a9 b2 b3", "no node has the events after 9"},
-		"a new, longer log": {"0", []endpoint{{{cluster: "a", oldest: 1, last: 3}, {cluster: "b", oldest: 1, last: 4}}},
+		"a new, longer log": {"0",
+			[]endpoint{{{cluster: "a", oldest: 1, last: 3}, {cluster: "b", oldest: 1, last: 4}}},
 			"a3 b2 b3 b4", "the cluster was replaced"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -94,7 +97,8 @@ func TestResume(t *testing.T) {
 			command.SetErr(&said)
 			command.SilenceErrors, command.SilenceUsage = true, true
 			assert.ErrorIs(t, command.ExecuteContext(t.Context()), errSeen)
-			if got := strings.Fields(seen.text); !slices.Equal(got, want) || !strings.Contains(said.String(), c.warning) ||
+			got := strings.Fields(seen.text)
+			if !slices.Equal(got, want) || !strings.Contains(said.String(), c.warning) ||
 				c.warning == "" && said.Len() > 0 {
 				t.Errorf("%q, want %q; warnings: %q", got, want, said.String())
 			}
