@@ -145,7 +145,7 @@ func (s *State) checkWait(ss *session, r *request, c *Command, blocked int) Resu
 func (s *State) checkSpec(r *request, w *LockSpec) (admitted bool, refusal Result) {
 	l := s.lock(w.Name)
 	if l == nil {
-		return true, Result{}
+		return s.clearsPrefixes(r, w), Result{}
 	}
 	if refusal := l.conflict(w, s.level); refusal.Status != 0 {
 		return false, refusal
@@ -162,10 +162,10 @@ func (s *State) checkSpec(r *request, w *LockSpec) (admitted bool, refusal Resul
 		}
 		return true, Result{}
 	}
-	if r.keyHash != "" && r.presents(l.value()) {
+	if r.mayBeGuest(w) && r.presents(l.value()) {
 		return s.admitsGuest(l, r), Result{}
 	}
-	return l.fits(w.Mode, w.Permits, w.Limit) && !s.overtakes(l, r), Result{}
+	return l.fits(w.Mode, w.Permits, w.Limit) && !s.overtakes(l, r) && s.clearsPrefixes(r, w), Result{}
 }
 
 // grantable reports whether a waiter can be granted now. A guarded name is granted only by
@@ -241,7 +241,8 @@ func (s *State) next(l *lock) *waiter {
 	return nil
 }
 
-// firstInLine returns the first waiter in the lock's queue that does not re-enter it, or nil.
+// firstInLine returns the first waiter in the lock's queue that neither re-enters it nor is stopped
+// at a gate, or nil.
 func (s *State) firstInLine(l *lock) (first *waiter) {
 	if l.waiting == 0 {
 		return nil
@@ -268,7 +269,7 @@ func (s *State) updateReentries(l *lock, h holder) (any bool) {
 		if s.steps++; s.reenters(l, &h, e.spec.Mode) {
 			any = true
 			s.lines.Delete(e)
-		} else {
+		} else if s.gateOf(&e.waiter.request, l.name) == "" {
 			s.lines.ReplaceOrInsert(e)
 		}
 		return true

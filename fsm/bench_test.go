@@ -32,8 +32,8 @@ func newWorkload(b testing.TB, sessions, names int) *workload {
 	for i := range 1024 {
 		w.wants = append(w.wants, []LockSpec{{Name: fmt.Sprintf("idle/%d", i), Kind: KindLock, Mode: Exclusive}})
 	}
-	if w.s.locks.Len() != names {
-		b.Fatalf("%d names, not %d", w.s.locks.Len(), names)
+	if w.s.locks.len() != names {
+		b.Fatalf("%d names, not %d", w.s.locks.len(), names)
 	}
 	return w
 }

@@ -27,9 +27,11 @@ const (
 
 // Summary is like View.Lock, but omits WaitChain and Stored, and lists at most listed holders and
 // as many waiters. Holds and Waits are still totals. A holder's Count and Expires reflect only its
-// first grants.
+// first grants, and Overlaps only the prefixes above.
 func (b BriefView) Summary(name string, listed int) LockView {
-	return b.of.show(name, listed, briefGrants)
+	l := b.of.show(name, listed, briefGrants)
+	l.Overlaps = b.of.prefixesAbove(name)
+	return l
 }
 
 // Session returns up to limit of a session's grants and up to limit of its waits, or none if there
@@ -44,7 +46,7 @@ func (b BriefView) Session(id SessionID, limit int) SessionView {
 // Names calls visit for up to limit names in use that sort above after. It returns the last one, or
 // "" if there are no more.
 func (b BriefView) Names(after string, limit int, visit func(name string, grants, waits uint32)) (last string) {
-	for l := range from(b.of.locks, &lock{name: after}) {
+	for l := range b.of.locks.from(after) {
 		if l.name == after {
 			continue
 		}

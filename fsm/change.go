@@ -15,7 +15,8 @@ const (
 	ChangeExtended
 	// ChangeQueued: a waiter has joined the queue.
 	ChangeQueued
-	// ChangeLeft: a waiter has left the queue; Reason is StatusOK if it was granted.
+	// ChangeLeft: a waiter has left the queue; Reason is StatusOK if it was granted, and
+	// StatusQueued if it rejoins with a new turn (see State.renumber).
 	ChangeLeft
 	// ChangeMessage: a Redis client has published Owner on the channel Name. No lock has changed.
 	ChangeMessage

@@ -7,6 +7,7 @@ const (
 	_ Kind = iota
 	KindLock
 	KindSemaphore
+	KindPrefix // an exclusive lock on a name and all names below it: see prefix.go
 )
 
 // Mode is how a name is held.
@@ -152,7 +153,7 @@ type Command struct {
 	// Clock is the wall-clock time at which a backend received a command with a Job. The backend
 	// sets it, and never trusts the client's value. It never decides who holds a lock.
 	Clock WallTime
-	// HoldKey lets an exclusive OpAcquire through the manual holds with this key. See guest.go.
+	// HoldKey lets an OpAcquire through the manual holds with this key: see guest.go and gate.go.
 	HoldKey string
 }
 

@@ -38,7 +38,7 @@ func (s *State) convertible(r *request, c *Command) Result {
 		switch {
 		case at < 0:
 			return Result{Status: StatusInvalid, Position: uint32(i + 1)}
-		case rows[at].mode == Counted:
+		case s.lock(w.Name).kind != KindLock:
 			return Result{Status: StatusKindConflict, Position: uint32(i + 1)}
 		case rows[at].mode != w.Mode && rows[at].depth() > 1: // the hold's other grants would change mode too
 			return Result{Status: StatusModeConflict, Position: uint32(i + 1)}

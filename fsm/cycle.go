@@ -96,51 +96,61 @@ func (f *deadlockSearch) blockerOf(w *waiter, free *deadlockSearch) (link Link, 
 	p := f.state(w)
 	for i := range w.specs {
 		spec := &w.specs[i]
-		l := f.s.lock(spec.Name)
-		if p.admitted&(1<<i) != 0 || l == nil {
+		if p.admitted&(1<<i) != 0 {
 			continue
 		}
-		consider := func(by *waiter, h holder, has Mode, waits bool, since Instant) {
+		consider := func(by *waiter, o obstacle) {
 			if by != nil && rank(by) < best {
-				best, next = rank(by), by
-				link = Link{
-					Name: spec.Name, Mode: spec.Mode, Waiter: f.s.party(w.holder), Blocker: f.s.party(h), Has: has, Waits: waits,
-					Since: since,
-				}
+				best, next, link = rank(by), by, o.link(&f.s.content, w, spec.Mode)
 			}
 		}
-		blocks := func(mode Mode) bool { return spec.Mode != Shared || mode != Shared }
-		l.holders.each(nil, func(g *grant) bool {
-			f.s.visitsLeft--
-			if h := g.holder(); blocks(g.mode) && g.id != w.converts {
-				consider(f.waitsFor(&h, spec.Name), h, g.mode, false, g.since)
-				consider(f.waitsForNested(g.ref(), spec.Name), h, g.mode, false, g.since)
-			}
-			return f.s.visitsLeft > 0
-		})
-		if w != f.asked && f.asked.converts != 0 &&
-			slices.ContainsFunc(f.asked.specs, func(o LockSpec) bool { return o.Name == spec.Name }) {
-			consider(f.asked, f.asked.holder, Exclusive, true, f.asked.since) // an upgrade would go to the head of the queue
+		considerKeeper := func(o obstacle) bool { consider(f.keeper(o, spec.Name), o); return true }
+		f.obstaclesAbove(w, spec.Name, considerKeeper)
+		f.obstaclesBelow(w, spec, considerKeeper)
+		if l := f.s.lock(spec.Name); l != nil {
+			f.blockersIn(l, w, spec, consider)
 		}
-		f.s.walkQueue(&f.s.probe.ahead, spec.Name, func(e *queueEntry) bool {
-			f.s.visitsLeft--
-			ahead := f.waiters[e.waiter]
-			if !e.waiter.before(&w.request) || ahead == nil || f.s.visitsLeft <= 0 {
-				return false // the search stopped at an earlier waiter
-			}
-			switch {
-			case ahead.granted == 0:
-				consider(e.waiter, e.waiter.holder, e.spec.Mode, true, e.waiter.since)
-			case blocks(e.spec.Mode):
-				consider(f.waitsFor(&e.waiter.holder, spec.Name), e.waiter.holder, e.spec.Mode, true, e.waiter.since)
-				if e.waiter.converts != 0 {
-					consider(f.waitsForNested(e.waiter.within[0], spec.Name), e.waiter.holder, e.spec.Mode, true, e.waiter.since)
-				}
-			}
-			return true
-		})
 	}
 	return link, next
+}
+
+// blockersIn calls consider for each hold and waiter of a lock that might block w, with a waiter
+// that keeps it in place, or nil.
+func (f *deadlockSearch) blockersIn(l *lock, w *waiter, spec *LockSpec, consider func(*waiter, obstacle)) {
+	blocks := func(mode Mode) bool { return spec.Mode != Shared || mode != Shared }
+	l.holders.each(nil, func(g *grant) bool {
+		f.s.visitsLeft--
+		if h := g.holder(); blocks(g.mode) && g.id != w.converts {
+			consider(f.waitsFor(&h, spec.Name), obstacle{hold: g})
+			consider(f.waitsForNested(g.ref(), spec.Name), obstacle{hold: g})
+		}
+		return f.s.visitsLeft > 0
+	})
+	if w != f.asked && f.asked.converts != 0 &&
+		slices.ContainsFunc(f.asked.specs, func(o LockSpec) bool { return o.Name == spec.Name }) {
+		upgrade := &queueEntry{waiter: f.asked, spec: &LockSpec{Name: spec.Name, Mode: Exclusive}}
+		consider(f.asked, obstacle{entry: upgrade}) // it would go to the head of the queue
+	}
+	stopped := f.gateOf(w, spec.Name) != ""
+	f.s.walkQueue(&f.s.probe.ahead, spec.Name, func(e *queueEntry) bool {
+		f.s.visitsLeft--
+		ahead, o := f.waiters[e.waiter], obstacle{entry: e}
+		switch {
+		case !e.waiter.before(&w.request) || f.s.visitsLeft <= 0:
+			return false
+		case f.gateOf(e.waiter, spec.Name) != "" && (!stopped || ahead == nil):
+		case ahead == nil:
+			return false // the search stopped at an earlier waiter
+		case ahead.granted == 0:
+			consider(e.waiter, o)
+		case blocks(e.spec.Mode):
+			consider(f.waitsFor(&e.waiter.holder, spec.Name), o)
+			if e.waiter.converts != 0 {
+				consider(f.waitsForNested(e.waiter.within[0], spec.Name), o)
+			}
+		}
+		return true
+	})
 }
 
 // EncodeLinks returns the Result.Body of a StatusDeadlock.

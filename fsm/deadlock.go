@@ -23,6 +23,8 @@ import (
 // assumes that it keeps none: it can miss such a deadlock, but never reports a false one. A timeout
 // does not count as a way out, since a request that gives up has failed.
 //
+// For prefix locks, see deadlock_prefix.go.
+//
 // A holder is an owner in a session. A client can also acquire as another owner or in another
 // session while it works under a grant. Command.Within lists such enclosing grants, which count as
 // waiting until the acquire ends.
@@ -95,15 +97,16 @@ func (s *State) refuseTry(r *request, c *Command, blocked int) Result {
 	return Result{Status: StatusBusy, Position: uint32(blocked)}
 }
 
-// encloses reports whether one of the grants holds one of the names. It reports false if it
-// exceeds the search budget.
+// encloses reports whether one of the grants holds one of the names, or a name below one of the
+// prefixes. It reports false if it exceeds the search budget.
 func (s *State) encloses(within []GrantRef, specs []LockSpec) bool {
 	for _, ref := range within {
 		if s.visitsLeft <= 0 {
 			break
 		}
 		for _, g := range s.namesOf(ref.Session, ref.Grant) {
-			if s.visitsLeft--; slices.ContainsFunc(specs, func(w LockSpec) bool { return w.Name == g.name }) {
+			s.visitsLeft--
+			if slices.ContainsFunc(specs, func(w LockSpec) bool { return w.Name == g.name || w.covers(g.name) }) {
 				return true
 			}
 		}
@@ -188,7 +191,7 @@ func (s *State) mayCloseCycle(r *request, specs []LockSpec) bool {
 	check := func(g *grant) {
 		s.visitsLeft--
 		may = may || s.lock(g.name).waiting > 0 ||
-			slices.ContainsFunc(specs, func(w LockSpec) bool { return w.Name == g.name })
+			slices.ContainsFunc(specs, func(w LockSpec) bool { return w.Name == g.name }) || s.mayObstruct(g.name, specs)
 	}
 	for g := range from(s.grants, &grant{session: r.session}) {
 		if seen++; may || g.session != r.session || seen > ownGrantsMax {

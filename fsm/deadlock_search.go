@@ -19,6 +19,8 @@ type deadlockSearch struct {
 	due     map[string]bool    // todo as a set
 	order   int
 	known   bool // run has completed: unvisited waiters block nothing relevant
+
+	second, skipped bool // of scanQueue: this is its second walk; a stopped waiter was skipped
 }
 
 // A waiterState is what the search knows about a waiter.
@@ -127,9 +129,18 @@ func (k *kept) admits(w *LockSpec) bool {
 	return !k.exclusive && (!k.shared || w.Mode == Shared)
 }
 
-// scanQueue walks a name's queue from its head to the first blocked waiter, which cannot be
-// overtaken.
+// scanQueue simulates a name's queue. Waiters that are stopped at a gate block no others, so they
+// join only in a second walk.
 func (f *deadlockSearch) scanQueue(name string) {
+	f.second, f.skipped = false, false
+	if f.walk(name); f.skipped {
+		f.second = true
+		f.walk(name)
+	}
+}
+
+// walk walks a name's queue from its head to the first blocked waiter, which cannot be overtaken.
+func (f *deadlockSearch) walk(name string) {
 	l, k, open := f.s.lock(name), kept{}, true
 	if l != nil {
 		converted, to := f.converted(name)
@@ -178,12 +189,16 @@ func (f *deadlockSearch) pass(w *waiter, spec *LockSpec, k *kept) bool {
 	if f.s.isEnding(w) {
 		return true
 	}
+	if f.gateOf(w, spec.Name) != "" && (!f.second || !f.obstaclesAbove(w, spec.Name, f.endsFor(spec.Name))) {
+		f.skipped = true
+		return true
+	}
 	p := f.state(w)
 	i := slices.IndexFunc(w.specs, func(o LockSpec) bool { return o.Name == spec.Name })
 	if p.enters&(1<<i) != 0 {
 		return true // the existing hold determines whether others are blocked
 	}
-	admitted := k.admits(spec)
+	admitted := f.second && p.admitted&(1<<i) != 0 || k.admits(spec) && f.obstaclesBelow(w, spec, f.endsFor(spec.Name))
 	if admitted {
 		f.admit(w, p, i)
 	}
@@ -228,7 +243,7 @@ func (f *deadlockSearch) reenter(w *waiter, has *LockSpec) {
 			}
 		}
 	}
-	if has.Kind != KindLock {
+	if has.Kind == KindSemaphore {
 		return
 	}
 	f.s.waitsOf(&w.holder, func(other *waiter) bool {

@@ -23,6 +23,8 @@ type lockers struct {
 	log []string
 	// choosy: requests need only some of their names.
 	choosy bool
+	// nesting: some names are prefix locks, and others are below them.
+	nesting bool
 }
 
 const lockerSessions = 4
@@ -59,10 +61,17 @@ func (p *lockers) acquire() Command {
 			w.Kind, w.Mode, w.Limit = KindSemaphore, Counted, Permits(n-p.r.IntN(2))
 			w.Permits = 1 + Permits(p.r.IntN(int(w.Limit)))
 		}
-		c.Specs = append(c.Specs, w)
+		if p.nesting {
+			if w.Name = []string{"a/", "a/x", "b", "a/p", "a/b/", "a/b/p"}[n]; ValidPrefix(w.Name) {
+				w.Kind, w.Mode = KindPrefix, Exclusive
+			}
+		}
+		if !slices.ContainsFunc(c.Specs, func(o LockSpec) bool { return o.covers(w.Name) || w.covers(o.Name) }) {
+			c.Specs = append(c.Specs, w)
+		}
 	}
 	if p.choosy {
-		c.Need = uint32(p.r.IntN(len(names) + 1))
+		c.Need = uint32(p.r.IntN(len(c.Specs) + 1))
 	}
 	for all := p.grants(); len(all) > 0 && p.r.IntN(4) == 0; {
 		g := all[p.r.IntN(len(all))]
@@ -100,7 +109,7 @@ func (p *lockers) convert(c *Command, g *grant) bool {
 	by := g.holder()
 	p.s.waitsOf(&by, func(*waiter) bool { c.Converts = 0; return false })
 	for _, row := range p.s.namesOf(g.session, g.id) {
-		if row.mode == Counted {
+		if p.s.lock(row.name).kind != KindLock {
 			c.Converts = 0
 		}
 		c.Specs = append(c.Specs, LockSpec{Name: row.name, Kind: KindLock, Mode: mode})

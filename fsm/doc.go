@@ -54,8 +54,9 @@
 //	session and owner   re-enter the hold, and change or release its grants (State.ownHold)
 //	the session secret  continue the session in a new process (State.resume)
 //	Command.Proof       change or release a sessionless grant (State.entitled)
-//	Command.Within      store a value, and learn that it is blocked by its own hold (State.proven)
-//	Command.HoldKey     acquire a name that is held manually (request.presents)
+//	Command.Within      store a value, pass a prefix's gate, and learn that it is blocked by
+//	                    its own hold (State.proven)
+//	Command.HoldKey     acquire a name that is held manually, or below one (request.presents)
 //
 // # Exactly-once execution
 //
@@ -80,6 +81,7 @@
 //	abandon.go   withdraw an acquire
 //	expire.go    expire sessions, grants and waits
 //	convert.go   upgrade and downgrade
+//	prefix.go    prefix locks, and the gates (gate.go) at which requests below them wait
 //	deadlock.go  deadlock detection
 //	guest.go     acquire under one's own manual hold
 //	store.go     values stored with a lock
@@ -97,11 +99,12 @@
 //	    semaphore's held permits never exceed the lowest limit among its holds. A
 //	    manual hold can have one exclusive guest alongside it.
 //	I2  No waiter is grantable: each needs a name that is held in a conflicting mode, that
-//	    an earlier waiter needs, or that is guarded.
+//	    an earlier waiter needs, that a prefix lock excludes, or that is guarded.
 //	I3  Tokens never repeat and always increase, across all names.
 //	I4  Every grant belongs to one hold of an open session, and every hold has a grant.
 //	I5  Every waiter belongs to open sessions, and is in the queue of each of its names.
-//	I6  Queues are ordered and served by arrival, except that conversions come first.
+//	I6  Queues are ordered and served by arrival, except that conversions come first, and that
+//	    a waiter that is stopped at a gate is overtaken by requests that may pass it.
 //	I7  Every deadline has a timer that is not late, and nothing else has a timer.
 //	I8  A session's responses are within its window, and only waiters have StatusQueued.
 //	I9  A session's unacknowledged events have no gaps.
@@ -113,4 +116,6 @@
 //	I13 Everything that an identity owns is counted in its account, and no account is empty.
 //	I14 A run is running only while its grant lasts. A job has one scheduled run at a time, and
 //	    none starts too soon after a successful one.
+//	I15 A prefix is granted only while no name below it is held. While it is held, names below it
+//	    are granted only to requests that may pass its gate.
 package fsm

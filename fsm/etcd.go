@@ -59,13 +59,17 @@ func (p *etcdLocks) Check(name string) (lockable bool, refusal keyspace.Code) {
 	}
 	l := s.lock(name)
 	switch {
-	case l != nil && !l.isIdle() && l.kind != KindLock:
+	case l != nil && !l.isIdle() && l.kind == KindSemaphore:
 		return false, keyspace.Semaphore
+	case l != nil && !l.isIdle() && l.kind == KindPrefix:
+		return false, keyspace.Prefix
 	case s.guards(name):
 		return false, keyspace.Guarded
 	case l != nil && !s.mayQueue(l, s.chargedTo), s.checkQuota(s.chargedTo, quota.Waiters, 1).Status != 0,
 		s.checkQuota(s.chargedTo, quota.Grants, 1).Status != 0:
 		return false, keyspace.Full
+	case s.isGated(name):
+		return true, keyspace.BelowPrefix
 	default:
 		return true, keyspace.OK
 	}
@@ -78,6 +82,7 @@ func (p *etcdLocks) Enter(name, key string, created keyspace.Revision, another b
 	if free, _ := s.checkSpec(&r, &s.etcdSpec[0]); !free {
 		r.seq = Seq(s.lastWaiter + 1)
 		s.park(r, s.etcdSpec[:], Forever, 0)
+		s.numberPlaceholder(name, r.holder, s.lastWaiter)
 	} else if another {
 		s.grantAll(s.etcdSpec[:], &r, nil, 0)
 	} else {

@@ -87,7 +87,7 @@ func (h *harness) randomMirror(e *Entry) {
 	}
 	for range pick(t, "confirmations", 4) {
 		c := Command{Op: OpConfirm, Nonce: Nonce{Hi: 11}, Turn: 1 + WaiterID(pick(t, "turn", int(h.model.lastWaiter)+2))}
-		c.Specs = []LockSpec{{Name: choose(t, "name", "a", "b", "ab")}}
+		c.Specs = []LockSpec{{Name: h.nest(choose(t, "name", "a", "b", "ab"))}}
 		if queue := h.model.queue(c.Specs[0].Name); len(queue) > 0 && !rare(t, "other turn", 4) {
 			c.Turn = queue[pick(t, "place", min(2, len(queue)))].turn
 		} else if held := h.model.holders(c.Specs[0].Name); len(held) > 0 && !rare(t, "other turn", 4) {
@@ -260,6 +260,9 @@ func (h *harness) randomAcquire(c *Command) {
 	if n := len(h.model.grants); n > 0 && h.s.Level() > LevelBasic && rare(t, "convert", 4) {
 		h.randomConversion(c)
 	}
+	if h.nesting {
+		h.randomWithin(c)
+	}
 	if h.randomBehalf(c) {
 		c.Nonce = choose(t, "key", Nonce{}, Nonce{Lo: 1}, Nonce{Lo: 1}, Nonce{Lo: 2})
 		h.randomExpiry(c)
@@ -296,7 +299,7 @@ func (h *harness) randomForeign(c *Command) {
 	t := h.t
 	h.randomExpiry(c)
 	if rare(t, "force", 8) {
-		c.Op, c.Specs = OpForce, []LockSpec{{Name: choose(t, "name", "a", "b", "ab", "p")}}
+		c.Op, c.Specs = OpForce, []LockSpec{{Name: h.nest(choose(t, "name", "a", "b", "ab", "p"))}}
 		if rare(t, "one session", 3) {
 			c.For = SessionID(pick(t, "whose", int(h.s.lastSession)+2))
 		}
@@ -309,7 +312,7 @@ func (h *harness) randomForeign(c *Command) {
 	names := []string{"a", "b", "ab", "p"}
 	for range choose(t, "keys", 1, 1, 1, 2, 3) {
 		i := pick(t, "key", len(names))
-		c.Writes = append(c.Writes, h.randomWrite(names[i]))
+		c.Writes = append(c.Writes, h.randomWrite(h.nest(names[i])))
 		for kind := c.Writes[len(c.Writes)-1].Kind; kind != WriteNothing && kind != WriteMessage && rare(t, "chained", 2); {
 			c.Writes = append(c.Writes, h.chainedWrite(&c.Writes[len(c.Writes)-1]))
 		}
@@ -387,7 +390,12 @@ func (h *harness) randomSpecs() (all []LockSpec) {
 		if rare(t, "conflict", 30) {
 			want = LockSpec{want.Name, KindSemaphore, Counted, 2, choose[Permits](t, "declared", 2, 3, 1)}
 		}
-		twice := slices.ContainsFunc(all, func(other LockSpec) bool { return other.Name == want.Name })
+		if want.Name = h.nest(want.Name); ValidPrefix(want.Name) && !rare(t, "other kind", 20) {
+			want = LockSpec{Name: want.Name, Kind: KindPrefix, Mode: Exclusive}
+		}
+		twice := slices.ContainsFunc(all, func(o LockSpec) bool {
+			return o.Name == want.Name || o.covers(want.Name) || want.covers(o.Name)
+		})
 		if !twice || rare(t, "twice", 30) {
 			all = append(all, want)
 		}

@@ -71,9 +71,12 @@ func sameKey(a, b *grant) bool {
 }
 
 // guards reports whether a name is guarded.
-func (s *State) guards(name string) bool {
-	return slices.ContainsFunc(s.guarded, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+func (c *content) guards(name string) bool {
+	return slices.ContainsFunc(c.guarded, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
+
+// guardsSpec reports whether a spec is for a guarded name. A prefix lock has no key.
+func (c *content) guardsSpec(w *LockSpec) bool { return c.guards(w.Name) && w.Kind != KindPrefix }
 
 // guardConflict returns the 1-based index of the first guarded name in a request that must not
 // include one, or 0. Each name has one key, and each key serves one request.
@@ -82,13 +85,13 @@ func (s *State) guardConflict(specs []LockSpec, self bool) uint32 {
 		return 0
 	}
 	plain := self && len(specs) == 1 && specs[0].Mode == Exclusive
-	return uint32(slices.IndexFunc(specs, func(w LockSpec) bool { return !plain && s.guards(w.Name) }) + 1)
+	return uint32(slices.IndexFunc(specs, func(w LockSpec) bool { return !plain && s.guardsSpec(&w) }) + 1)
 }
 
 // needsKey reports whether only OpConfirm can grant a request. The owner of a guarded name can
 // re-enter it immediately.
 func (s *State) needsKey(r *request, w *LockSpec) bool {
-	if !s.guards(w.Name) {
+	if !s.guards(w.Name) || w.Kind == KindPrefix {
 		return false
 	}
 	l := s.lock(w.Name)
@@ -170,20 +173,31 @@ func (s *State) denyTurn(holds []*grant, w *waiter) Result {
 // isNext reports whether a waiter for a guarded name lacks only its key.
 func (s *State) isNext(w *waiter) bool {
 	l := s.lock(w.specs[0].Name)
-	return l.fits(Exclusive, 0, 0) && !s.overtakes(l, &w.request)
+	return l.fits(Exclusive, 0, 0) && !s.overtakes(l, &w.request) && s.gateOf(&w.request, l.name) == ""
+}
+
+// renumber gives a new turn to a waiter for a guarded name that has passed its gates. Later turns
+// might have held the name meanwhile, and a mirror replaces and deletes keys on the premise that
+// they are granted in order.
+func (s *State) renumber(w *waiter) {
+	s.withdraw(w, StatusQueued)
+	s.lastWaiter++
+	again := *w // w might be in a View
+	again.turn, again.since = s.lastWaiter, s.now
+	s.joinQueues(&again)
 }
 
 // isUnconfirmed reports whether the name that w waits for might be free: it is free here, and the
 // mirror never reported another client's key. The client must then not get "busy", since it might
 // leave its work to a holder that does not exist.
 func (s *State) isUnconfirmed(w *waiter) bool {
-	return !w.denied && s.guards(w.specs[0].Name) && s.isNext(w)
+	return !w.denied && s.guardsSpec(&w.specs[0]) && s.isNext(w)
 }
 
 // turnOf returns the grants of the hold with this turn, or its waiter.
 func (s *State) turnOf(name string, turn WaiterID) (holds []*grant, w *waiter) {
 	l := s.lock(name)
-	if l == nil || !s.guards(name) {
+	if l == nil || l.kind == KindPrefix || !s.guards(name) {
 		return nil, nil
 	}
 	l.holders.each(nil, func(g *grant) bool {
@@ -192,9 +206,7 @@ func (s *State) turnOf(name string, turn WaiterID) (holds []*grant, w *waiter) {
 		}
 		return true
 	})
-	if e, found := s.queues.Get(&queueEntry{
-		waiter: &waiter{request: request{turn: turn}}, spec: &LockSpec{Name: name},
-	}); found {
+	if e := s.entryOf(name, turn); e != nil {
 		w = e.waiter
 	}
 	return holds, w

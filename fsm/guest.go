@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
-	"slices"
 	"strings"
 )
 
@@ -59,12 +58,16 @@ func (g *grant) keyHash() string {
 // presents reports whether the request carries the hold key of g, which can be nil.
 func (r *request) presents(g *grant) bool { return r.keyHash != "" && r.keyHash == g.keyHash() }
 
-// validateHoldKey admits a hold key only in a session's own new request for exclusive locks. A
-// shared guest would turn the host's lock into a shared one.
+// mayBeGuest reports whether a request has a hold key, and is a session's own for an exclusive
+// lock. A shared guest would turn the host's lock into a shared one, and the guest of a prefix
+// would close its gate to the key. For other requests, a key only opens gates.
+func (r *request) mayBeGuest(w *LockSpec) bool {
+	return r.keyHash != "" && w.Kind == KindLock && w.Mode == Exclusive && r.sender == r.session
+}
+
+// validateHoldKey admits a hold key only in an acquire that is not a conversion.
 func (c *Command) validateHoldKey() Result {
-	shares := func(w LockSpec) bool { return w.Mode != Exclusive }
-	if c.HoldKey != "" && (c.Op != OpAcquire || len(c.HoldKey) > HoldKeySizeMax || c.Behalf != BehalfSelf ||
-		c.Converts != 0 || slices.ContainsFunc(c.Specs, shares)) {
+	if c.HoldKey != "" && (c.Op != OpAcquire || len(c.HoldKey) > HoldKeySizeMax || c.Converts != 0) {
 		return Result{Status: StatusInvalid}
 	}
 	return Result{}
@@ -120,10 +123,12 @@ func guestLess(a, b *queueEntry) bool {
 		cmp.Compare(a.waiter.turn, b.waiter.turn)) < 0
 }
 
-// indexGuest adds a waiter to State.guests if it has a hold key.
+// indexGuest adds a waiter to State.guests, for each name of which it may be a guest.
 func (s *State) indexGuest(w *waiter) {
 	for i := 0; w.keyHash != "" && i < len(w.entries); i++ {
-		s.guests.ReplaceOrInsert(&w.entries[i])
+		if w.mayBeGuest(&w.specs[i]) {
+			s.guests.ReplaceOrInsert(&w.entries[i])
+		}
 	}
 }
 
@@ -167,15 +172,15 @@ func (s *State) loadGuest(record *waiter) bool {
 	return true
 }
 
-// guests checks that State.guests has exactly the queue entries of waiters with a hold key (I5).
+// guests checks that State.guests has exactly the queue entries of possible guests (I5).
 func (c *checker) guests() {
 	entries := 0
 	for e := range c.s.queues.Ascend {
-		if e.waiter.keyHash == "" {
+		if !e.waiter.mayBeGuest(e.spec) {
 			continue
 		}
-		if entries++; !c.s.guests.Has(e) || e.spec.Mode != Exclusive || !e.waiter.ofSession() {
-			c.broken("I5: waiter %d has a hold key, and cannot be a guest of %q", e.waiter.turn, e.spec.Name)
+		if entries++; !c.s.guests.Has(e) {
+			c.broken("I5: waiter %d has a hold key, and is not indexed for %q", e.waiter.turn, e.spec.Name)
 		}
 	}
 	if entries != c.s.guests.Len() {

@@ -4,12 +4,21 @@ import "testing"
 
 // freeze starts, changes or ends a manual hold.
 func (m *mixture) freeze(n *native) Command {
-	w := Write{Name: choose(m.t, "name", "a", "a", "b"), Kind: WritePut, TTL: choose(m.t, "life", 0, 3*Second)}
+	w := Write{Name: m.h.nest(choose(m.t, "name", "a", "a", "b")), Kind: WritePut, TTL: choose(m.t, "life", 0, 3*Second)}
 	w.Value = keyHashMark + HashHoldKey(choose(m.t, "hold key", "k", "k", "l")) + choose(m.t, "why", "", "reason")
 	if g := m.s.keyHold(w.Name); g != nil {
 		if w.Token = g.token; rare(m.t, "free", 2) {
 			w = Write{Name: w.Name, Token: g.token, Kind: WriteDelete}
 		}
+	} else if ValidPrefix(w.Name) { // the key replaces a sessionless prefix lock
+		g := m.s.firstHold(w.Name)
+		if g == nil {
+			c := n.command(OpAcquire)
+			c.Specs = []LockSpec{{Name: w.Name, Kind: KindPrefix, Mode: Exclusive}}
+			c.Behalf, c.Wait, c.MaxHold = BehalfNobody, 4*Second, 4*Second
+			return c
+		}
+		w.Token = g.token
 	}
 	c := n.command(OpWrite)
 	c.Writes = []Write{w}
@@ -23,7 +32,7 @@ func (m *mixture) guest(n *native) Command {
 	c.Wait, c.MaxHold = choose(m.t, "wait", Forever, 4*Second, 0), choose(m.t, "max", 0, Second)
 	c.MinHold = choose(m.t, "min", 0, 0, Second)
 	for _, name := range choose(m.t, "names", []string{"a"}, []string{"a"}, []string{"b"}, []string{"a", "b"}) {
-		c.Specs = append(c.Specs, LockSpec{Name: name, Kind: KindLock, Mode: Exclusive})
+		c.Specs = append(c.Specs, LockSpec{Name: m.name(name), Kind: KindLock, Mode: Exclusive})
 	}
 	return c
 }

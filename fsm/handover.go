@@ -37,12 +37,15 @@ func (s *State) grantQueue(name string) {
 			if l.isIdle() {
 				s.deleteLock(l)
 			}
-			return
+			break
 		}
 		if s.grantWaiter(w, name, nil); s.isSpent() {
 			s.wakeQueue(name)
 			return
 		}
+	}
+	if s.prefixes > 0 {
+		s.reviewPrefixes(name)
 	}
 }
 

@@ -14,8 +14,8 @@ func (s *State) Check() (err error) {
 		}
 		return false
 	}
-	c := &checker{s: s, broken: broken, tokens: make(map[Token]bool, s.locks.Len())}
-	s.locks.Ascend(c.lock)
+	c := &checker{s: s, broken: broken, tokens: make(map[Token]bool, s.locks.len())}
+	s.locks.from("")(c.lock)
 	s.grants.Ascend(c.grant)
 	s.queues.Ascend(c.entry)
 	c.endQueue()
@@ -30,6 +30,7 @@ func (s *State) Check() (err error) {
 			c.entries, c.waiting, s.queues.Len(), s.onBehalf.Len(), c.onBehalf)
 	}
 	c.guests()
+	c.prefixLocks()
 	c.etcdKeys()
 	c.timers()
 	if len(s.opens) != s.sessions.Len()-1 {
@@ -74,7 +75,7 @@ type checker struct {
 
 // lock counts the holds of a name, and compares the result with its fields.
 func (c *checker) lock(l *lock) bool {
-	if !ValidName(l.name) || l.kind != KindLock && l.kind != KindSemaphore {
+	if !ValidName(l.name) || l.kind < KindLock || l.kind > KindPrefix {
 		return c.broken("I1: lock %q of kind %d", l.name, l.kind)
 	}
 	if l.isIdle() && !c.s.postponed[wakeup{name: l.name}] {
@@ -111,11 +112,11 @@ func (c *checker) depth(g *grant, counted uint32) bool {
 // held adds a grant to its lock's counts. last is the previous grant.
 func (c *checker) held(counted *lock, g, last *grant) bool {
 	l := counted
-	again := last != nil && l.kind == KindLock && sameHold(last, g)
+	again := last != nil && l.kind != KindSemaphore && sameHold(last, g)
 	guest := last.keyHash() != "" && g.kind != holderValue && g.mode == Exclusive && c.s.level >= LevelSecond
 	spec := LockSpec{Name: g.name, Kind: l.kind, Mode: g.mode, Permits: g.permits, Limit: g.limit}
 	switch {
-	case spec.validate().Status != 0 || g.name != l.name:
+	case spec.validate(nil).Status != 0 || g.name != l.name:
 		return c.broken("I1: grant %d of %q in mode %d", g.id, l.name, g.mode)
 	case again && (last.token != g.token || last.mode != g.mode):
 		return c.broken("I3: a hold of %q has tokens %d and %d", l.name, last.token, g.token)
@@ -156,8 +157,8 @@ func (c *checker) entry(e *queueEntry) bool {
 		return c.broken("I5: waiter %d is not in its session's waits", w.turn)
 	case c.s.lock(name) == nil:
 		return c.broken("I5: waiter %d waits for the idle name %q", w.turn, name)
-	case c.s.lines.Has(e) == c.s.reenters(c.s.lock(name), &w.holder, e.spec.Mode):
-		return c.broken("I6: waiter %d re-enters %q and keeps its place there, or the reverse", w.turn, name)
+	case c.s.lines.Has(e) == (c.s.reenters(c.s.lock(name), &w.holder, e.spec.Mode) || c.s.gateOf(&w.request, name) != ""):
+		return c.broken("I6: waiter %d is in line for %q although it re-enters or is stopped, or the reverse", w.turn, name)
 	case w.turn > c.s.lastWaiter:
 		return c.broken("I6: waiter %d was never numbered", w.turn)
 	case w.converts == 0 && w.since < c.since:

@@ -3,6 +3,7 @@ package fsm
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -18,7 +19,7 @@ const (
 	LevelBasic Level = 0
 	// LevelFirst is the level of the first release, and of a cluster before its first OpLevel.
 	LevelFirst Level = 1
-	// LevelSecond adds hold keys, StatusDeadlock for a nested try, and jobs.
+	// LevelSecond adds prefix locks, hold keys, StatusDeadlock for a nested try, and jobs.
 	LevelSecond Level = 2
 	// LevelLatest is the highest level that this build supports.
 	LevelLatest Level = LevelSecond
@@ -48,7 +49,8 @@ func (o Op) Level() Level {
 // Needs returns the lowest feature level that supports the command.
 func (c *Command) Needs() Level {
 	switch {
-	case c.extensions() != 0, c.Op == OpRecover && strings.HasPrefix(c.Body, jobsMark):
+	case c.extensions() != 0, c.Op == OpRecover && strings.HasPrefix(c.Body, jobsMark),
+		c.Op == OpAcquire && slices.ContainsFunc(c.Specs, isPrefix):
 		return LevelSecond
 	case c.MinHold != 0,
 		c.Op == OpAcquire && (c.Detect || len(c.Within) > 0 || c.MaxWaiters > 0 || c.Need > 0 || c.Converts > 0):

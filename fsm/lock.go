@@ -15,6 +15,8 @@ type lock struct {
 	kind  Kind
 	shown bool // its holders and waiters have etcd keys under NAME/: see placeholder
 	named bool // its name exists as an etcd key, created by ShowHeld
+	// dormant says in which tree of the lockTable it is.
+	dormant bool
 
 	// Derived.
 	tally
@@ -76,7 +78,7 @@ func (l *lock) fits(mode Mode, permits, limit Permits) bool {
 
 // take counts a new hold, and leave an ended one.
 func (l *lock) take(mode Mode, permits, limit Permits) {
-	if l.kind == KindLock {
+	if l.kind != KindSemaphore {
 		l.mode = mode
 	} else if l.holds == 0 {
 		l.limit = limit
@@ -135,17 +137,23 @@ func (l *lock) conflict(w *LockSpec, level Level) Result {
 // command, or by a later entry if the budget is spent.
 func (l *lock) isIdle() bool { return l.holds == 0 && l.waiting == 0 }
 
-// useLock returns a name's lock for modification, creating it if the name is idle.
+// useLock returns a name's active lock for modification, creating it if the name is idle.
 func (s *State) useLock(w *LockSpec) *lock {
 	if l := s.lock(w.Name); l != nil {
 		if l = s.ownLock(l); l.isIdle() && l.kind != w.Kind {
+			s.countPrefix(l, -1)
 			l.kind, l.limit, l.shown = w.Kind, w.Limit, false
+			s.countPrefix(l, 1)
+		}
+		if l.dormant {
+			s.setDormant(l, false)
 		}
 		return l
 	}
 	l := s.spareLocks.take()
 	*l = lock{era: s.era, name: strings.Clone(w.Name), kind: w.Kind, limit: w.Limit}
 	s.putLock(l)
+	s.countPrefix(l, 1)
 	return l
 }
 
@@ -154,7 +162,8 @@ func (s *State) deleteLock(l *lock) {
 	if l.named {
 		s.space.Remove(l.name, (*etcdLocks)(s).Next())
 	}
-	s.locks.Delete(l)
+	s.locks.treeOf(l).Delete(l)
+	s.countPrefix(l, -1)
 	s.found = found{name: l.name}
 	if l.era == s.era {
 		s.spareLocks.put(l)

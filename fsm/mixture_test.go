@@ -63,7 +63,7 @@ func newMixture(t *rapid.T) *mixture {
 		t: t, s: New(), replica: New(), term: 1, answers: map[int]func(*keyspace.Response){},
 		keys: map[string]*keyspace.Pair{}, tokens: map[string]Token{}, seen: map[string]keyspace.Revision{},
 	}
-	m.h = &harness{t: t, s: m.s}
+	m.h = &harness{t: t, s: m.s, nesting: rare(t, "nesting", 2)}
 	if rare(t, "postponed", 2) { // most of what commands cause is left to later entries
 		m.s.budget = stepLimits{
 			commands: StepsMax, expiry: 20 + pick(t, "expiry", 80), backlog: 1 + pick(t, "backlog", 60),
@@ -77,11 +77,19 @@ func newMixture(t *rapid.T) *mixture {
 	m.open(m.natives[0], TTLMax)
 	m.apply()
 	for i := range 2 + pick(t, "clients", 5) {
-		c := &etcdClient{m: m, name: choose(t, "lock", "a", "a", "b"), kind: etcdKind(i) % etcdKinds}
+		c := &etcdClient{m: m, name: m.name(choose(t, "lock", "a", "a", "b")), kind: etcdKind(i) % etcdKinds}
 		c.restart()
 		m.clients = append(m.clients, c)
 	}
 	return m
+}
+
+// name moves the lock "a" below two prefixes, if there are to be prefix locks.
+func (m *mixture) name(name string) string {
+	if m.h.nesting && name == "a" {
+		return "a/b/x"
+	}
+	return name
 }
 
 func (m *mixture) open(n *native, ttl Duration) {
@@ -229,11 +237,14 @@ func (m *mixture) mirror() {
 		return
 	}
 	var first *waiter
-	m.s.walkQueue(new(queueProbe), "a", func(e *queueEntry) bool { first = e.waiter; return false })
+	m.s.walkQueue(new(queueProbe), m.name("a"), func(e *queueEntry) bool {
+		first = e.waiter
+		return !m.s.lines.Has(e)
+	})
 	if first != nil && m.s.Now() > 0 {
 		m.e.Commands = append(m.e.Commands, Command{
-			Op: OpConfirm, Nonce: Nonce{Lo: m.nonces}, Specs: []LockSpec{{Name: "a"}}, Turn: first.turn, Since: m.s.Now(),
-			MaxHold: 4 * Second,
+			Op: OpConfirm, Nonce: Nonce{Lo: m.nonces}, Specs: []LockSpec{{Name: m.name("a")}}, Turn: first.turn,
+			Since: m.s.Now(), MaxHold: 4 * Second,
 		})
 	}
 }
@@ -248,7 +259,7 @@ func (m *mixture) intrude() {
 		}, func(*keyspace.Response) {})
 		return
 	}
-	name := choose(t, "name", "a", "b")
+	name := m.name(choose(t, "name", "a", "b"))
 	mine := keyspace.Interval{Key: name + "/" + strconv.Itoa(int(lease))}
 	r := &keyspace.Request{Kind: keyspace.Transact}
 	if rare(t, "wants the name", 2) {
@@ -380,7 +391,11 @@ func (m *mixture) checkHolders() {
 		holder[c.name] = c
 	}
 	m.s.grants.Ascend(func(g *grant) bool {
-		if c := holder[g.name]; c != nil && g.owner != c.key {
+		c := holder[g.name]
+		if m.s.lock(g.name).kind == KindPrefix {
+			c = holder[m.name("a")]
+		}
+		if c != nil && g.owner != c.key {
 			m.t.Fatalf("both %q and session %d, owner %q, hold %q\n%s", c.key, g.session, g.owner, g.name, m.text())
 		}
 		return true
@@ -405,10 +420,10 @@ func (m *mixture) finish() {
 			m.e.Commands = append(m.e.Commands, n.command(OpClose))
 		}
 	}
-	for _, name := range []string{"a", "b", "ab", "p", "q"} {
-		if g := m.s.keyHold(name); g != nil {
+	for g := range m.s.grants.Ascend {
+		if g.kind == holderValue {
 			c := m.natives[0].command(OpWrite)
-			c.Writes = []Write{{Name: name, Token: g.token, Kind: WriteDelete}}
+			c.Writes = []Write{{Name: g.name, Token: g.token, Kind: WriteDelete}}
 			m.e.Commands = append(m.e.Commands, c)
 		}
 	}

@@ -20,7 +20,7 @@ func (m *model) convertible(w *modelWaiter) Result {
 		switch n := g.named(want.Name); {
 		case n == nil:
 			return Result{Status: StatusInvalid, Position: uint32(i + 1)}
-		case n.Kind == KindSemaphore:
+		case n.Kind != KindLock:
 			return Result{Status: StatusKindConflict, Position: uint32(i + 1)}
 		case n.Mode != want.Mode && len(m.hold(want.Name, g.session, g.owner)) > 1:
 			return Result{Status: StatusModeConflict, Position: uint32(i + 1)}

@@ -77,7 +77,7 @@ func compatibleWith(w *LockSpec, holders []*modelGrant) bool {
 	taken, limit, limits := w.Permits, w.Limit, map[Permits]bool{w.Limit: true}
 	for _, g := range holders {
 		n := g.named(w.Name)
-		if w.Kind == KindLock && (w.Mode == Exclusive || n.Mode == Exclusive) {
+		if w.Kind != KindSemaphore && (w.Mode == Exclusive || n.Mode == Exclusive) {
 			return false
 		}
 		taken, limit, limits[n.Limit] = taken+n.Permits, min(limit, n.Limit), true
@@ -99,7 +99,7 @@ func (m *model) canGrant(id SessionID, owner string, w *LockSpec, turn WaiterID)
 		return m.canReenter(id, owner, w)
 	}
 	for _, ahead := range m.queue(w.Name) {
-		if (ahead.turn < turn || ahead.converts != 0) && !m.canReenter(ahead.session, ahead.owner, ahead.want(w.Name)) {
+		if (ahead.turn < turn || ahead.converts != 0) && m.isInLine(ahead, w.Name) {
 			return false
 		}
 	}
@@ -115,7 +115,7 @@ func (m *model) canGrantEnough(w *modelWaiter) bool {
 func (m *model) available(w *modelWaiter) (places []int) {
 	for i := range w.wants {
 		if w.converts != 0 && m.canConvert(w, &w.wants[i]) ||
-			w.converts == 0 && m.canGrant(w.session, w.owner, &w.wants[i], w.turn) {
+			w.converts == 0 && m.canGrant(w.session, w.owner, &w.wants[i], w.turn) && m.clearsPrefixes(w, &w.wants[i]) {
 			places = append(places, i)
 		}
 	}
@@ -142,7 +142,10 @@ func (m *model) acquire(ss *modelSession, to SessionID, c *Command, content stri
 		sender: ss.id, seq: c.Seq, content: content, session: to, owner: c.Owner, key: c.Nonce, proof: c.Proof,
 		turn:  m.lastWaiter + 1,
 		wants: slices.Clone(c.Specs), need: c.Need, converts: c.Converts, maxHold: c.MaxHold, minHold: c.MinHold,
-		since: m.now,
+		since: m.now, within: m.proven(c.Within), gates: map[string]string{},
+	}
+	for _, want := range w.wants {
+		w.gates[want.Name] = m.nextGate(w, want.Name, "")
 	}
 	if r := m.never(w); r.Status != 0 {
 		return r
@@ -171,6 +174,9 @@ func (m *model) acquire(ss *modelSession, to SessionID, c *Command, content stri
 		w.deadline, w.try = m.now+Instant(GuardWait), true
 	}
 	m.waiters = append(m.waiters, w)
+	for _, want := range w.wants {
+		m.settle(want.Name)
+	}
 	return Result{Status: StatusQueued, Position: m.place(w)}
 }
 
@@ -249,7 +255,10 @@ func (m *model) grantAll(w *modelWaiter) Result {
 	if w.maxHold > 0 {
 		g.own = m.now + Instant(w.maxHold)
 	}
-	places := m.available(w)[:w.needs()]
+	places := []int{0} // of a key, which write has checked
+	if !g.byValue() {
+		places = m.available(w)[:w.needs()]
+	}
 	for _, i := range places {
 		if w.need > 0 {
 			r.Value |= 1 << i
@@ -259,7 +268,7 @@ func (m *model) grantAll(w *modelWaiter) Result {
 		want := w.wants[i]
 		n := grantedName{LockSpec: want, least: m.now + Instant(w.minHold)}
 		own := m.hold(want.Name, w.session, w.owner)
-		if len(own) > 0 {
+		if m.inUse[want.Name] = true; len(own) > 0 {
 			n.token = own[0].named(want.Name).token
 			if own[0].guard.turn != 0 {
 				g.guard = own[0].guard
@@ -394,6 +403,9 @@ func (m *model) handOver() {
 			m.endWait(w, m.grantAll(w))
 			m.completeDuplicates(w)
 		}
+		if !wakeup.entered {
+			m.reviewPrefixes(wakeup.name)
+		}
 	}
 }
 
@@ -412,7 +424,7 @@ func (m *model) next(wakeup modelWakeup, after WaiterID) *modelWaiter {
 	}
 	for _, w := range m.queue(wakeup.name) {
 		switch {
-		case m.canReenter(w.session, w.owner, w.want(wakeup.name)):
+		case !m.isInLine(w, wakeup.name):
 		case m.canGrantEnough(w):
 			return w
 		default:

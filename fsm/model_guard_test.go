@@ -22,11 +22,13 @@ func (m *model) guards(name string) bool {
 	return false
 }
 
+func (m *model) guardsWant(w *LockSpec) bool { return m.guards(w.Name) && w.Kind != KindPrefix }
+
 // refusedPlace is the number of the first guarded name that is not asked for in the only way that a
 // guarded name can be; 0 if there is none.
 func (m *model) refusedPlace(wants []LockSpec, self bool) uint32 {
 	for i, w := range wants {
-		if m.guards(w.Name) && (!self || len(wants) > 1 || w.Kind != KindLock || w.Mode != Exclusive) {
+		if m.guardsWant(&w) && (!self || len(wants) > 1 || w.Kind != KindLock || w.Mode != Exclusive) {
 			return uint32(i + 1)
 		}
 	}
@@ -36,7 +38,7 @@ func (m *model) refusedPlace(wants []LockSpec, self bool) uint32 {
 // awaitsKey reports whether one of the names is guarded, and not held by the owner already.
 func (m *model) awaitsKey(w *modelWaiter) bool {
 	return slices.ContainsFunc(w.wants, func(want LockSpec) bool {
-		return m.guards(want.Name) && len(m.hold(want.Name, w.session, w.owner)) == 0
+		return m.guardsWant(&want) && len(m.hold(want.Name, w.session, w.owner)) == 0
 	})
 }
 
@@ -89,7 +91,7 @@ func (m *model) confirm(c *Command) Status {
 	if c.Since > m.now {
 		return StatusInvalid
 	}
-	if !m.guards(name) {
+	if is := m.declaration(name); is == nil || !m.guardsWant(is) {
 		return StatusNotHeld
 	}
 	for _, w := range m.queue(name) {
@@ -120,7 +122,7 @@ func (m *model) confirm(c *Command) Status {
 // anything.
 func (m *model) mightBeFree(w *modelWaiter) bool {
 	name := w.wants[0].Name
-	return m.guards(name) && !w.denied && len(m.holders(name)) == 0 && m.queue(name)[0] == w
+	return m.guardsWant(&w.wants[0]) && !w.denied && len(m.holders(name)) == 0 && m.firstInLine(name) == w
 }
 
 func (m *model) confirmWaiter(w *modelWaiter, c *Command, until Instant) Status {
@@ -134,7 +136,7 @@ func (m *model) confirmWaiter(w *modelWaiter, c *Command, until Instant) Status 
 		}
 		w.denied = true
 		return StatusOK
-	case len(m.holders(name)) > 0 || m.queue(name)[0] != w:
+	case len(m.holders(name)) > 0 || m.firstInLine(name) != w:
 		return StatusBusy
 	}
 	m.withdraw(w)

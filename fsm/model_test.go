@@ -24,6 +24,7 @@ type model struct {
 	outcomes    []Outcome
 	guarded     []string // prefixes
 	values      map[string]modelValue
+	inUse       map[string]bool // names that block the prefixes above them: see settle
 }
 
 type modelSession struct {
@@ -93,11 +94,14 @@ type modelWaiter struct {
 	try      bool     // it only waits for the key of a guarded name
 	denied   bool     // another client had the key
 	guard    modelKey // that was written for it
+	within   []GrantID
+	gates    map[string]string // by name: the prefix at which it is stopped
 }
 
 func newModel(level Level) *model {
 	return &model{
 		level: level, sessions: map[SessionID]*modelSession{}, values: map[string]modelValue{}, lastToken: makeToken(1, 0),
+		inUse: map[string]bool{},
 	}
 }
 
@@ -318,6 +322,9 @@ func malformed(c *Command) Result {
 	for i, w := range c.Specs {
 		if w.Permits > w.Limit {
 			return Result{Status: StatusInvalid, Limit: LimitPermits, Position: uint32(i + 1)}
+		}
+		if slices.ContainsFunc(c.Specs, func(other LockSpec) bool { return w.Kind == KindPrefix && below(other.Name, w.Name) }) {
+			return Result{Status: StatusInvalid, Limit: LimitPrefix, Position: uint32(i + 1)}
 		}
 		if slices.ContainsFunc(c.Specs[:i], func(other LockSpec) bool { return other.Name == w.Name }) {
 			return Result{Status: StatusInvalid, Limit: LimitSpecs, Position: uint32(i + 1)}

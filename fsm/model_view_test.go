@@ -38,7 +38,7 @@ func (m *model) printName(b *strings.Builder, name string) {
 	})
 	for i := 0; i < len(grants); {
 		g, count := grants[i], 1
-		if declared.Kind == KindLock {
+		if declared.Kind != KindSemaphore {
 			count = len(m.hold(name, g.session, g.owner))
 		}
 		n := g.named(name)

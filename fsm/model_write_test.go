@@ -42,7 +42,7 @@ func (m *model) before(w *Write) *modelGrant {
 		return nil
 	}
 	g := all[0]
-	if g.session != 0 || g.kept || m.guards(w.Name) || len(g.names) != 1 || g.names[0].Mode != Exclusive ||
+	if g.session != 0 || g.kept || m.guardsWant(&g.names[0].LockSpec) || len(g.names) != 1 || g.names[0].Mode != Exclusive ||
 		max(g.names[0].least, g.names[0].left) > m.now {
 		return nil
 	}
@@ -67,7 +67,7 @@ func (m *model) write(c *Command) Result {
 		want := LockSpec{Name: w.Name, Kind: KindLock, Mode: Exclusive}
 		switch key := m.before(&w); {
 		case w.Kind == WriteMessage, w.Chained && w.Kind != WritePut:
-		case w.Chained && len(m.queue(w.Name)) > 0: // they come first if the key was deleted meanwhile
+		case w.Chained && (len(m.queue(w.Name)) > 0 || m.isGated(w.Name)): // they come first if the key was deleted meanwhile
 			return Result{Status: StatusBusy, Position: uint32(i + 1)}
 		case w.Chained && m.guards(w.Name):
 			return Result{Status: StatusGuarded, Position: uint32(i + 1)}
@@ -81,7 +81,8 @@ func (m *model) write(c *Command) Result {
 			if key == nil || key.names[0].token != w.Token || w.Timed && key.until != w.Until {
 				return Result{Status: StatusBusy, Position: uint32(i + 1)}
 			}
-		case !m.canGrant(0, ofValue(""), &want, m.lastWaiter+1), len(m.holders(w.Name)) > 0:
+		case !m.canGrant(0, ofValue(""), &want, m.lastWaiter+1), len(m.holders(w.Name)) > 0,
+			w.Kind == WritePut && m.isGated(w.Name):
 			return Result{Status: StatusBusy, Position: uint32(i + 1)}
 		case w.Kind == WritePut && m.refusedPlace([]LockSpec{want}, false) > 0:
 			return Result{Status: StatusGuarded, Position: uint32(i + 1)}
@@ -106,10 +107,11 @@ func (m *model) write(c *Command) Result {
 		case w.Kind == WriteEnd, w.Kind == WritePut && key != nil && key.owner == ofValue(w.Value):
 			key.until, key.own = end, end
 		case w.Kind == WritePut:
+			want := []LockSpec{{Name: w.Name, Kind: KindLock, Mode: Exclusive}}
 			if key != nil {
+				want[0].Kind = key.names[0].Kind
 				m.endGrant(key)
 			}
-			want := []LockSpec{{Name: w.Name, Kind: KindLock, Mode: Exclusive}}
 			r := m.grantAll(&modelWaiter{sender: c.Session, owner: ofValue(w.Value), wants: want, maxHold: life})
 			put = append(put, grantedName{LockSpec: want[0], token: r.Token})
 		}

@@ -58,6 +58,31 @@ func (p *etcdLocks) ShowHeld(name string) {
 	}
 }
 
+// HoldBack precedes Enter for a key that will stop at a gate. Its client considers itself the
+// holder once no earlier key exists, and the prefix's holder can overtake it with a later key. So
+// the waiter gets a placeholder ahead of its own key, which lasts as long as the wait.
+func (p *etcdLocks) HoldBack(name, key string) {
+	s, at := (*State)(p), p.Next()
+	t := &placeholder{name: name, holder: holder{ReservedSession, holderKey, key}, turn: turnLast}
+	t.key = keyspace.PlaceholderKey(name, 'p', uint64(at))
+	s.placeholders.ReplaceOrInsert(t)
+	s.space.AddPlaceholder(t.key, "a prefix lock", at)
+}
+
+// numberPlaceholder gives the placeholder from HoldBack, if there is one, its waiter's turn.
+func (s *State) numberPlaceholder(name string, h holder, turn WaiterID) {
+	if t, had := s.placeholders.Delete(&placeholder{name: name, holder: h, turn: turnLast}); had {
+		t.name, t.owner, t.turn = s.lock(name).name, h.owner, turn // the old strings alias the entry
+		s.placeholders.ReplaceOrInsert(t)
+	}
+}
+
+// isHeldBack reports whether a waiter has a placeholder from HoldBack.
+func (s *State) isHeldBack(w *waiter) bool {
+	name := w.specs[0].Name
+	return w.isEtcdKey() && w.owner != name && s.placeholders.Has(&placeholder{name: name, holder: w.holder, turn: w.turn})
+}
+
 // needsPlaceholder reports whether the lock's queue is shown to etcd clients and h has no key of
 // its own in it.
 func (l *lock) needsPlaceholder(h *holder) bool {
@@ -94,6 +119,9 @@ func (s *State) movePlaceholder(name string, of holder, turn WaiterID, to holder
 // keepPlaceholders reassigns w's placeholders to its holds, just before w is granted. Those for
 // names that it re-enters or does not get are deleted with the wait.
 func (s *State) keepPlaceholders(w *waiter, granted []LockSpec) {
+	if s.isHeldBack(w) {
+		return
+	}
 	for i := range granted {
 		name := granted[i].Name
 		if !s.lock(name).isGuest(&w.holder) && !s.placeholders.Has(&placeholder{name: name, holder: w.holder}) {

@@ -37,7 +37,7 @@ func printState(b *strings.Builder, s *State) {
 		}
 		return true
 	})
-	s.locks.Ascend(func(l *lock) bool {
+	s.locks.from("")(func(l *lock) bool {
 		printHolders(b, s, l)
 		return true
 	})
@@ -105,6 +105,9 @@ func printHolders(b *strings.Builder, s *State, l *lock) {
 	if l.kind == KindSemaphore {
 		fmt.Fprintf(b, " %d of %d", l.taken, l.limit)
 	}
+	if l.kind == KindPrefix {
+		b.WriteString(" prefix")
+	}
 	var last *grant
 	var grants, waiters []string
 	l.holders.each(nil, func(g *grant) bool {
@@ -126,8 +129,11 @@ func printHolders(b *strings.Builder, s *State, l *lock) {
 	printList(b, " by ", ", ", grants)
 	s.walkQueue(new(queueProbe), l.name, func(e *queueEntry) bool {
 		w, turn := e.waiter, ""
-		if s.guards(l.name) {
+		if s.guardsSpec(e.spec) {
 			turn = fmt.Sprintf(" turn %d", w.turn)
+		}
+		if gate, _ := s.stoppedAt(l.name, w.turn); gate != "" {
+			turn += " stopped at " + gate
 		}
 		waiters = append(waiters, fmt.Sprintf("s%d%s%s#%d%s%s%s", w.sender, w.holder.print(),
 			mode(e.spec.Mode, e.spec.Permits), w.seq, behalf(w.session, w.sender), turn, until(w.deadline)))
@@ -265,6 +271,10 @@ func printLock(b *strings.Builder, l LockView) {
 	}
 	for _, link := range l.WaitChain {
 		fmt.Fprintf(b, "  %v\n", link)
+	}
+	for _, o := range l.Overlaps {
+		b.WriteString("overlaps ")
+		printLock(b, o)
 	}
 	if l.Stored != (Stored{}) {
 		fmt.Fprintf(b, "  has %s\n", l.Stored.print())

@@ -53,6 +53,7 @@ type harness struct {
 	savedViews []savedView
 	follower   *follower
 	guarding   bool // there are guarded names
+	nesting    bool // there are prefix locks, and names below them
 }
 
 // A savedView is a View with what it showed when it was made.
@@ -71,6 +72,7 @@ func newHarnessAt(t *rapid.T, level Level) *harness {
 		follower: newFollower(),
 	}
 	h.guarding = level > LevelBasic && rare(t, "guarding", 2)
+	h.nesting = level >= LevelSecond && rare(t, "nesting", 2)
 	h.s.Watch(true) // but not the replica: watching must not change the state
 	for i := range 1 + pick(t, "senders", 5) {
 		h.senders = append(h.senders, &sender{nonce: Nonce{Lo: uint64(i + 1)}, incarnation: 1, next: 1, mark: 1})

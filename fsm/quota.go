@@ -64,7 +64,7 @@ func (s *State) checkWaitLimits(ss *session, r *request, c *Command) Result {
 		if !s.mayQueue(l, r.identity) {
 			return Result{Status: StatusLimit, Limit: LimitNameWaiters, Value: uint64(l.waiting + 1), Position: uint32(i + 1)}
 		}
-		if l.kind != KindLock {
+		if l.kind == KindSemaphore {
 			continue
 		}
 		own := 0

@@ -89,7 +89,7 @@ func (s *State) Predecessors() []string { return s.recovery.clusters }
 // isUnused reports whether nothing is held, awaited or stored.
 func (s *State) isUnused() bool {
 	pairs, leases := s.space.Sizes()
-	return s.locks.Len() == 0 && s.stored.Len() == 0 && pairs == 0 && leases == 0
+	return s.locks.len() == 0 && s.stored.Len() == 0 && pairs == 0 && leases == 0
 }
 
 // recover runs one step of a recovery. It changes nothing and returns StatusBusy if the state is in

@@ -123,9 +123,10 @@ func (s *State) load(kind byte, x *coder[[]byte]) bool {
 	case recordAccount:
 		x.identities = append(x.identities, s.quotas.Identify(read(x, codeAccount).Identity.Title()))
 		return true
-	case recordLock:
-		l := read(x, codeLock)
-		return !s.putLock(l) && (l.kind == KindLock && l.limit == 0 || l.kind == KindSemaphore && l.limit > 0)
+	case recordLock, recordDormantLock:
+		return s.loadLock(read(x, codeLock), kind == recordDormantLock)
+	case recordStop:
+		return !s.addStop(*read(x, codeStop))
 	case recordGrant:
 		g := &grant{terms: noTerms}
 		codeGrant(x, g)
@@ -187,6 +188,16 @@ func (s *State) loadSession(ss *session) bool {
 	return true
 }
 
+func (s *State) loadLock(l *lock, dormant bool) bool {
+	if s.lock(l.name) != nil || (l.kind == KindSemaphore) != (l.limit > 0) {
+		return false
+	}
+	l.dormant = dormant
+	s.putLock(l)
+	s.countPrefix(l, 1)
+	return true
+}
+
 func (s *State) loadGrant(g *grant) bool {
 	ss, l := s.session(g.session), s.lock(g.name)
 	if ss == nil && !s.hasEnded(g.session) || l == nil {
@@ -221,7 +232,7 @@ func (s *State) loadGrant(g *grant) bool {
 func (s *State) loadWaiter(w *waiter) bool {
 	for i := range w.specs {
 		spec := &w.specs[i]
-		if l := s.lock(spec.Name); l == nil || l.conflict(spec, s.level).Status != 0 || spec.validate().Status != 0 {
+		if l := s.lock(spec.Name); l == nil || l.conflict(spec, s.level).Status != 0 || spec.validate(w.specs).Status != 0 {
 			return false
 		}
 	}

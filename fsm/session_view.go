@@ -121,7 +121,7 @@ func (v *View) Proves(id SessionID, secret Secret) bool {
 }
 
 func (v *View) heldView(g *grant) HeldView {
-	l, _ := v.locks.Get(&lock{name: g.name})
+	l := v.locks.get(g.name)
 	return HeldView{
 		LockSpec: LockSpec{Name: g.name, Kind: l.kind, Mode: g.mode, Permits: g.permits, Limit: g.limit},
 		Token:    g.token,

@@ -44,6 +44,8 @@ const (
 	// LevelSecond.
 	recordJob
 	recordWaitingRun
+	recordDormantLock
+	recordStop
 	recordGuest
 )
 
@@ -69,7 +71,9 @@ func (v *View) WriteTo(w io.Writer) (int64, error) {
 	writeAll(sw, recordAccount, v.accounts.Ascend, codeAccount)
 	writeAll(sw, recordSession, from(v.sessions, &session{id: ReservedSession + 1}), codeSession)
 	writeAll(sw, recordEnded, v.ended.Ascend, codeEnded)
-	writeAll(sw, recordLock, v.locks.Ascend, codeLock)
+	writeAll(sw, recordLock, v.locks.active.Ascend, codeLock)
+	writeAll(sw, recordDormantLock, v.locks.dormant.Ascend, codeLock)
+	writeAll(sw, recordStop, v.allStops, codeStop)
 	//fault:snapshot-drops-grants skip
 	writeAll(sw, recordGrant, v.grants.Ascend, codeGrant)
 	//fault:snapshot-drops-waiters skip

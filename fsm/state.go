@@ -28,7 +28,6 @@ type State struct {
 	keys        map[idempotencyKey]GrantID    // idempotency keys of grants
 	tombstones  map[idempotencyKey]*tombstone // index of tombstonesByEnd
 	onBehalf    *btree.BTreeG[*waiter]        // waiters on behalf of others, by session, key, turn
-	lines       *btree.BTreeG[*queueEntry]    // queues without the waiters that re-enter the name
 	guests      *btree.BTreeG[*queueEntry]    // waiters with a hold key, by name, key, turn
 	spareLocks  spares[lock]
 	spareGrants spares[grant]
@@ -79,16 +78,19 @@ type content struct {
 	lastToken   uint64 // counter part of the last token
 
 	guarded  []string // prefixes of guarded names; replaced, never modified
+	prefixes int      // derived: prefix locks plus stops
 	recovery recovery
 	// reservations of contended keys, earliest first; replaced, never modified
 	reservations []reservation
 
 	sessions        *btree.BTreeG[*session]     // by id
-	locks           *btree.BTreeG[*lock]        // by name
+	locks           lockTable                   // by name
 	grants          *btree.BTreeG[*grant]       // by session, id, name
 	parked          *btree.BTreeG[*waiter]      // by sender (the session that sent the acquire), seq
 	queues          *btree.BTreeG[*queueEntry]  // by name, turn
 	ownerQueues     *btree.BTreeG[*queueEntry]  // derived: queues by owner, name, turn
+	lines           *btree.BTreeG[*queueEntry]  // derived: queues without the waiters that re-enter or are stopped
+	stops           *btree.BTreeG[stop]         // by prefix, turn, name
 	nested          *btree.BTreeG[nestedWait]   // derived: nested waits by grant, turn
 	placeholders    *btree.BTreeG[*placeholder] // by name, owner, turn
 	tombstonesByEnd *btree.BTreeG[*tombstone]   // by expiry
@@ -145,11 +147,13 @@ func NewAt(level Level) *State {
 			level:           level,
 			epoch:           1,
 			sessions:        btree.NewG(treeDegree, func(a, b *session) bool { return a.id < b.id }),
-			locks:           btree.NewG(treeDegree, func(a, b *lock) bool { return a.name < b.name }),
+			locks:           newLockTable(),
 			grants:          btree.NewG(treeDegree, grantLess),
 			parked:          btree.NewG(treeDegree, parkedLess),
 			queues:          btree.NewG(treeDegree, queueLess),
 			ownerQueues:     btree.NewG(treeDegree, ownerQueueLess),
+			lines:           btree.NewG(treeDegree, queueLess),
+			stops:           btree.NewG(treeDegree, stopLess),
 			nested:          btree.NewG(treeDegree, nestedLess),
 			placeholders:    btree.NewG(treeDegree, placeholderLess),
 			tombstonesByEnd: btree.NewG(treeDegree, tombstoneLess),
@@ -166,7 +170,6 @@ func NewAt(level Level) *State {
 		opens:      make(map[Nonce]SessionID),
 		keys:       make(map[idempotencyKey]GrantID),
 		onBehalf:   btree.NewG(treeDegree, onBehalfLess),
-		lines:      btree.NewG(treeDegree, queueLess),
 		guests:     btree.NewG(treeDegree, guestLess),
 	}
 	s.space = keyspace.NewWith(s.quotas)
@@ -233,7 +236,10 @@ type found struct {
 func (s *State) lock(name string) *lock {
 	if s.found.name != name {
 		s.probe.lock.name = name
-		l, _ := s.locks.Get(&s.probe.lock)
+		l, active := s.locks.active.Get(&s.probe.lock)
+		if !active && s.locks.dormant.Len() > 0 { //mutant:equivalent >= only a shortcut
+			l, _ = s.locks.dormant.Get(&s.probe.lock)
+		}
 		s.found = found{name, l}
 	}
 	return s.found.lock
@@ -242,7 +248,7 @@ func (s *State) lock(name string) *lock {
 // putLock adds a lock to the tree, or replaces an older copy of it.
 func (s *State) putLock(l *lock) (replaced bool) {
 	s.found = found{l.name, l}
-	_, replaced = s.locks.ReplaceOrInsert(l)
+	_, replaced = s.locks.treeOf(l).ReplaceOrInsert(l)
 	return replaced
 }
 

@@ -334,6 +334,28 @@ var costly = []struct {
 		c.s.Apply(c.s.Applied()+1, 1, &Entry{Term: 1, Now: Instant(Second)})
 		return c.keyspace(r)
 	}},
+	{OpRelease, "release of a prefix behind which 30,000 names wait", func(c *costs) Command {
+		g := c.do(Command{Op: OpAcquire, Session: 1, Specs: prefixSpec("p/")}).Grant
+		for i := range 30_000 {
+			c.do(Command{Op: OpAcquire, Session: 2, Specs: nameBelow(i), Wait: Forever})
+		}
+		return Command{Op: OpRelease, Session: 1, Grant: g}
+	}},
+	{OpAcquire, "acquire of 64 names, each below 8 held prefixes, within 64 grants", func(c *costs) Command {
+		next := Command{Op: OpAcquire, Session: 2, Specs: names(SpecsMax, Shared), Wait: Forever, Detect: true}
+		for i := range WithinMax {
+			g := c.do(Command{Op: OpAcquire, Session: 3, Specs: nameBelow(i)}).Grant
+			next.Within = append(next.Within, GrantRef{Session: 3, Grant: g, Proof: Secret{1}.Proof()})
+		}
+		for i := range next.Specs {
+			for range PrefixDepthMax {
+				next.Specs[i].Name += "/"
+				c.do(Command{Op: OpAcquire, Session: 1, Specs: prefixSpec(next.Specs[i].Name)})
+			}
+			next.Specs[i].Name += "x"
+		}
+		return next
+	}},
 }
 
 // events has session 1 get events that it does not acknowledge.

@@ -45,6 +45,7 @@ func ParseWith(
 //fault:old-incarnation-accepted
 //fault:any-value-releases
 //fault:set-nx-steals
+//fault:gate-ignores-holder
 func TestStories(t *testing.T) { runStories(t, false) }
 
 // TestStoriesAcrossRestore runs each storybook again. It encodes and decodes every entry, and

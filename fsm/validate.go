@@ -30,11 +30,11 @@ func (c *Command) Validate(level Level) Result {
 	if c.Op == 0 || c.Op >= opEnd {
 		return Result{Status: StatusLevel}
 	}
-	if needed := c.Needs(); needed > level {
+	if level < LevelLatest && c.Needs() > level {
 		if level == LevelBasic {
 			return Result{Status: StatusLevel} // no upgrade would help
 		}
-		return Result{Status: StatusLevel, Value: uint64(needed)}
+		return Result{Status: StatusLevel, Value: uint64(c.Needs())}
 	}
 	if c.Op.is(bySession) && (c.Session == 0 || c.Incarnation == 0) {
 		return Result{Status: StatusInvalid}
@@ -140,7 +140,7 @@ func (c *Command) validateAcquire() Result {
 
 func (c *Command) validateSpecs() Result {
 	for i := range c.Specs {
-		if r := c.Specs[i].validate(); r.Status != 0 {
+		if r := c.Specs[i].validate(c.Specs); r.Status != 0 {
 			r.Position = uint32(i + 1)
 			return r
 		}
@@ -153,13 +153,17 @@ func (c *Command) validateSpecs() Result {
 	return Result{}
 }
 
-func (w *LockSpec) validate() Result {
+// validate checks one of all the specs of an acquire.
+func (w *LockSpec) validate(all []LockSpec) Result {
 	lock := w.Kind == KindLock && (w.Mode == Exclusive || w.Mode == Shared)
 	semaphore := w.Kind == KindSemaphore && w.Mode == Counted
 	switch {
 	case !ValidName(w.Name):
 		return invalid(LimitName)
 	case !lock && !semaphore:
+		if w.Kind == KindPrefix {
+			return w.validatePrefix(all)
+		}
 		return Result{Status: StatusInvalid}
 	case lock && (w.Permits != 0 || w.Limit != 0), semaphore && (w.Permits < 1 || w.Permits > w.Limit):
 		return invalid(LimitPermits)

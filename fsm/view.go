@@ -27,10 +27,11 @@ func (s *State) ViewAt(now Instant) *View {
 	s.era++ // from now on, any existing object might be in a View
 	v := &View{content: s.content}
 	v.now = max(now, s.now)
-	v.sessions, v.locks, v.grants = s.sessions.Clone(), s.locks.Clone(), s.grants.Clone()
+	v.sessions, v.locks, v.grants = s.sessions.Clone(), s.locks.clone(), s.grants.Clone()
 	v.parked, v.queues = s.parked.Clone(), s.queues.Clone()
 	v.ownerQueues, v.nested = s.ownerQueues.Clone(), s.nested.Clone()
 	v.placeholders, v.tombstonesByEnd, v.stored = s.placeholders.Clone(), s.tombstonesByEnd.Clone(), s.stored.Clone()
+	v.lines, v.stops = s.lines.Clone(), s.stops.Clone()
 	v.ended, v.backlog, v.jobs = s.ended.Clone(), s.backlog.Clone(), s.jobs.Clone()
 	v.accounts, v.total = s.quotas.Accounts(), s.quotas.Totals()
 	s.addSpace(v)
@@ -68,8 +69,8 @@ func (v *View) Keyspace() *keyspace.View {
 	}
 	keys.Recovering = v.recovery.graceEnd > v.now
 	keys.Hides = func(name string) bool {
-		l, used := v.locks.Get(&lock{name: name})
-		return used && l.kind == KindLock && !l.shown
+		l := v.locks.get(name)
+		return l != nil && l.kind == KindLock && !l.shown
 	}
 	return &keys
 }
@@ -82,6 +83,10 @@ func (v *View) Guarded() []string { return v.guarded }
 func (v *View) Lock(name string) LockView {
 	l := v.show(name, ListedMax, math.MaxInt)
 	l.WaitChain, l.Stored = v.WaitChain(name), v.storedOf(name)
+	l.Overlaps = v.overlaps(name, l.Kind)
+	if first := v.headOfLine(name); first != nil && v.guardsSpec(first.spec) {
+		l.NextTurn = first.waiter.turn
+	}
 	return l
 }
 
@@ -89,7 +94,7 @@ func (v *View) Lock(name string) LockView {
 // more reports whether others follow. A page ends early at PageHoldsMax holders and waiters.
 func (v *View) Locks(prefix, after string, limit int) (page []LockView, more bool) {
 	listed := 0
-	for l := range from(v.locks, &lock{name: max(prefix, after)}) {
+	for l := range v.locks.from(max(prefix, after)) {
 		switch {
 		case l.name <= after && after != "":
 			continue
@@ -108,7 +113,7 @@ func (v *View) Locks(prefix, after string, limit int) (page []LockView, more boo
 // show returns a name with at most listed holders and as many waiters. It counts at most counted
 // grants per hold.
 func (v *View) show(name string, listed, counted int) LockView {
-	if l, ok := v.locks.Get(&lock{name: name}); ok {
+	if l := v.locks.get(name); l != nil {
 		return v.showLock(l, listed, counted)
 	}
 	return LockView{Name: name}
@@ -132,7 +137,7 @@ func (v *View) holders(l *lock, listed, counted int) []HolderView {
 	var label string
 	var clientEnds Instant
 	visit := func(g *grant) bool {
-		again := last != nil && l.kind == KindLock && sameHold(last, g) // another grant of the same hold
+		again := last != nil && l.kind != KindSemaphore && sameHold(last, g) // another grant of the same hold
 		if !again && len(all) == listed {
 			return false
 		}
@@ -229,6 +234,13 @@ type LockView struct {
 	// Set only when a single name is requested.
 	WaitChain []Link // what keeps it held, if a holder is waiting for another lock
 	Stored    Stored // its stored value, even while it is free
+	// Overlaps lists the other names in use that a prefix lock ties to this one, each with its
+	// first holder and waiter: the prefix locks above it, outermost first, and then, unless the name
+	// is in use as another kind than a prefix, one name below it. See Obstacle.
+	Overlaps []LockView
+	// NextTurn is the turn of a guarded name's first waiter that is not stopped at a gate, or 0. It
+	// is only in a node's own view.
+	NextTurn WaiterID
 }
 
 // HolderView is one hold of a name. Session is 0 if it belongs to no session.

@@ -71,6 +71,9 @@ func (s *State) park(r request, specs []LockSpec, wait Duration, hash uint64) Re
 	w := &waiter{request: r, hash: hash, specs: slices.Clone(specs), since: s.now}
 	for i := range w.specs {
 		w.specs[i].Name = s.useLock(&w.specs[i]).name
+		if s.prefixes > 0 {
+			s.stopAtGate(w, w.specs[i].Name, "")
+		}
 	}
 	switch {
 	case wait > 0:
@@ -78,14 +81,23 @@ func (s *State) park(r request, specs []LockSpec, wait Duration, hash uint64) Re
 	case wait == 0:
 		w.deadline, w.try = s.now.Add(GuardWait), true
 	}
+	return Result{Status: StatusQueued, Position: s.joinQueues(w)}
+}
+
+// joinQueues announces a new waiter and enqueues it. It returns its position in the longest queue.
+func (s *State) joinQueues(w *waiter) (position uint32) {
 	s.noteWait(ChangeQueued, w, StatusOK)
-	position := s.enqueue(w)
+	position = s.enqueue(w)
 	for i := range w.specs {
-		if l := s.lock(w.specs[i].Name); l.shown && w.converts == 0 { // a conversion's hold already has a key
+		l := s.lock(w.specs[i].Name)
+		if l.shown && w.converts == 0 { // a conversion's hold already has a key
 			s.addPlaceholder(l, w.holder, w.turn, 0)
 		}
+		if s.prefixes > 0 {
+			s.settle(l)
+		}
 	}
-	return Result{Status: StatusQueued, Position: position}
+	return position
 }
 
 // enqueue adds w to its tables and returns its position in the longest queue.
@@ -110,7 +122,7 @@ func (s *State) enqueue(w *waiter) (position uint32) {
 		s.queues.ReplaceOrInsert(&w.entries[i])
 		s.ownerQueues.ReplaceOrInsert(&w.entries[i])
 		l := s.ownLock(s.lock(w.specs[i].Name))
-		if !s.reenters(l, &w.holder, w.specs[i].Mode) {
+		if !s.reenters(l, &w.holder, w.specs[i].Mode) && s.gateOf(&w.request, l.name) == "" {
 			s.lines.ReplaceOrInsert(&w.entries[i])
 		}
 		l.waiting++
@@ -130,6 +142,9 @@ func (s *State) withdraw(w *waiter, why Status) {
 		for i := range w.specs {
 			s.removePlaceholder(w.specs[i].Name, w.holder, w.turn)
 		}
+	}
+	if s.prefixes > 0 { //mutant:equivalent >= only a shortcut
+		s.leaveGates(w)
 	}
 	s.dequeue(w)
 }

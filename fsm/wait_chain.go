@@ -5,8 +5,8 @@ import "slices"
 // WaitChain explains what keeps a lock held: what one of its holders waits for, who holds that, and
 // so on, up to a holder that is not waiting. It is empty if no holder is waiting.
 func (v *View) WaitChain(name string) (links []Link) {
-	l, ok := v.locks.Get(&lock{name: name})
-	if !ok {
+	l := v.locks.get(name)
+	if l == nil {
 		return nil
 	}
 	var at *waiter
@@ -48,13 +48,19 @@ func (c *content) waitOf(g *grant) (blocked *waiter) {
 	return blocked
 }
 
-// reason returns why a waiter is not granted: a holder of one of its names or, failing that, a
-// waiter ahead of it. next is that party's own wait, or nil.
+// reason returns why a waiter is not granted: an obstacle or a holder of one of its names or,
+// failing that, a waiter ahead of it. next is that party's own wait, or nil.
 func (v *View) reason(w *waiter) (link Link, next *waiter) {
 	for i := range w.specs {
 		spec := &w.specs[i]
-		l, ok := v.locks.Get(&lock{name: spec.Name})
-		if !ok || l.fits(spec.Mode, spec.Permits, spec.Limit) {
+		if o, found := v.firstObstacle(w, spec); found {
+			if o.hold != nil {
+				return o.link(&v.content, w, spec.Mode), v.waitOf(o.hold)
+			}
+			return o.link(&v.content, w, spec.Mode), o.entry.waiter
+		}
+		l := v.locks.get(spec.Name)
+		if l == nil || l.fits(spec.Mode, spec.Permits, spec.Limit) {
 			continue
 		}
 		seen := 0
@@ -62,7 +68,7 @@ func (v *View) reason(w *waiter) (link Link, next *waiter) {
 			if seen++; seen > waitChainHoldersMax {
 				return false
 			}
-			if g.holder() == w.holder && l.kind == KindLock {
+			if g.holder() == w.holder && l.kind != KindSemaphore {
 				return true
 			}
 			link = Link{

@@ -212,7 +212,7 @@ func (s *State) holdBefore(w *Write) *grant {
 	}
 	g = l.holders.one
 	plain := g.kind == holderClient && g.session == ReservedSession && g.mode == Exclusive &&
-		g.keptUntil(StatusOK) <= s.now && !s.guards(w.Name)
+		g.keptUntil(StatusOK) <= s.now && (l.kind == KindPrefix || !s.guards(w.Name))
 	if !plain || len(s.namesOf(g.session, g.id)) > 1 {
 		return nil
 	}
@@ -254,6 +254,8 @@ func (s *State) checkWrite(w *Write) Result {
 		return Result{Status: StatusBusy}
 	case w.Kind == WriteNothing:
 		return Result{}
+	case s.isGated(w.Name):
+		return Result{Status: StatusBusy}
 	case s.guards(w.Name):
 		return Result{Status: StatusGuarded}
 	}
@@ -262,12 +264,12 @@ func (s *State) checkWrite(w *Write) Result {
 
 // checkChained checks a Write to a key that the command has already changed. If that change deleted
 // the key, the next waiter is due to get the lock after the command, so the key can be set again
-// only if there are no waiters, and no guest that would still hold the lock.
+// only if there are no waiters, no guest that would still hold the lock, and no closed gate.
 func (s *State) checkChained(w *Write) Result {
 	if w.Kind != WritePut {
 		return Result{}
 	}
-	if l := s.lock(w.Name); l != nil && (l.waiting > 0 || s.hasGuest(w.Name)) {
+	if l := s.lock(w.Name); l != nil && (l.waiting > 0 || s.hasGuest(w.Name)) || s.isGated(w.Name) {
 		return Result{Status: StatusBusy}
 	}
 	if s.guards(w.Name) {
@@ -295,11 +297,12 @@ func (s *State) writeKey(w *Write) Token {
 	case w.Kind == WriteEnd, w.Kind == WritePut && g != nil && g.kind == holderValue && g.owner == w.Value:
 		s.moveEnd(g, s.endAfter(ttl), nil)
 	case w.Kind == WritePut:
-		next := holder{ReservedSession, holderValue, w.Value}
+		next, kind := holder{ReservedSession, holderValue, w.Value}, KindLock
 		if g != nil {
+			kind = s.lock(w.Name).kind // a key that replaces a prefix lock is one too
 			s.endValue(g, next)
 		}
-		return s.grantAll([]LockSpec{{Name: w.Name, Kind: KindLock, Mode: Exclusive}},
+		return s.grantAll([]LockSpec{{Name: w.Name, Kind: kind, Mode: Exclusive}},
 			&request{holder: next, identity: s.chargedTo, maxHold: ttl}, nil, 0).Token
 	}
 	return 0

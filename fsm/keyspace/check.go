@@ -169,7 +169,10 @@ func (x *execution) checkPut(o *Op) (Code, string) {
 	case o.bars(name):
 		return Barred, name
 	}
-	switch lockable, refusal := x.locks.Check(name); {
+	lockable, refusal := x.locks.Check(name)
+	heldBack := refusal == BelowPrefix && use == Queued
+	switch {
+	case heldBack:
 	case refusal == Full:
 		return Full, "holders and waiters of " + strconv.Quote(name)
 	case refusal != OK:
@@ -181,7 +184,7 @@ func (x *execution) checkPut(o *Op) (Code, string) {
 	if slices.ContainsFunc(x.enters, func(e entry) bool { return e.name == name }) {
 		return Duplicate, name
 	}
-	x.enters = append(x.enters, entry{name: name, key: o.Key, use: use})
+	x.enters = append(x.enters, entry{name: name, key: o.Key, use: use, heldBack: heldBack})
 	return OK, ""
 }
 

@@ -9,6 +9,7 @@ import (
 type entry struct {
 	name, key string
 	use       Use
+	heldBack  bool // see Locks.HoldBack
 }
 
 // show creates the placeholders that the transaction might read, or that its new keys will wait

@@ -17,6 +17,7 @@ func (c *counter) Next() Revision                       { *c++; return Revision(
 func (c *counter) Latest() Revision                     { return Revision(*c) }
 func (c *counter) Check(string) (bool, Code)            { return false, OK }
 func (c *counter) Enter(string, string, Revision, bool) {}
+func (c *counter) HoldBack(string, string)              {}
 func (c *counter) Leave(string, string)                 {}
 func (c *counter) ShowQueue(string, int) int            { return 0 }
 func (c *counter) ShowHeld(string)                      {}

@@ -272,6 +272,12 @@ func parseRareOption(t testing.TB, c *fsm.Command, key, value string) {
 		c.MaxWaiters = uint32(Number(t, value, ""))
 	case "converts":
 		c.Converts = fsm.GrantID(Number(t, value, "g"))
+	case "prefix":
+		for i := range c.Specs {
+			if strings.HasSuffix(c.Specs[i].Name, "/") || len(c.Specs) == 1 {
+				c.Specs[i].Kind = fsm.KindPrefix
+			}
+		}
 	case "need":
 		c.Need = uint32(Number(t, value, ""))
 	case "holdkey":

@@ -32,7 +32,7 @@
 //	open NONCE [ttl=10s] [secret=NONCE] [label=TEXT]
 //	s1#2 acquire NAME[,NAME...] [wait=0|D|forever] [owner=TEXT] [max=D]
 //	    [min=D] [waiters=N] [detect] [within=s1/g1/SECRET,...] [mode=shared,...]
-//	    [permits=N,... limit=N,...] [for=s2|none key=NONCE secret=TEXT] [holdkey=TEXT]
+//	    [permits=N,... limit=N,...] [prefix] [for=s2|none key=NONCE secret=TEXT] [holdkey=TEXT]
 //	s1#3 release g1 [void] [own] [for=s2|none name=NAME secret=TEXT]
 //	s1#4 extend g1 max=D
 //	s1#5 abandon #2
@@ -53,6 +53,8 @@
 //	guard nothing|PREFIX[,PREFIX...]
 //	confirm NAME turn=N since=INSTANT [max=D]
 //	recover NONCE[/CLUSTER,...] [part=N] [epoch=N] [sessions=N] [put=KEY[=VALUE]] [max=D]
+//
+// With "prefix", an acquire's only name, or each that ends with a slash, is a prefix lock.
 //
 // An acquire on behalf of another also takes expires=INSTANT and kept=NONCE.
 //

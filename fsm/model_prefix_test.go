@@ -1,0 +1,170 @@
+package fsm
+
+import (
+	"slices"
+	"strings"
+)
+
+// modelPrefixes are the prefixes that the tests lock, outermost first.
+var modelPrefixes = []string{"a/", "a/b/"}
+
+// nest maps the names that the tests use to those of a small tree, if there are to be prefix locks.
+// "b" stays outside it.
+func (h *harness) nest(name string) string {
+	if !h.nesting || name == "b" {
+		return name
+	}
+	return map[string][]string{
+		"a": {"a/x", "a/"}, "ab": {"a/b/x", "a/b/"}, "p": {"a/p", "a/b/p"}, "q": {"a/", "a/"},
+	}[name][pick(h.t, "nested name", 2)]
+}
+
+// randomWithin sometimes nests an acquire in a grant of any session.
+func (h *harness) randomWithin(c *Command) {
+	if n := len(h.model.grants); n > 0 && rare(h.t, "nested", 3) {
+		g := h.model.grants[pick(h.t, "which", n)]
+		ref := GrantRef{Session: g.session, Grant: g.id, Proof: g.proof}
+		if ss := h.model.sessions[g.session]; ss != nil {
+			ref.Proof = ss.secret.Proof()
+		}
+		if rare(h.t, "wrong proof", 8) {
+			ref.Proof++
+		}
+		c.Within = []GrantRef{ref}
+	}
+}
+
+// proven returns the enclosing grants whose proofs are right.
+func (m *model) proven(refs []GrantRef) (all []GrantID) {
+	for _, ref := range refs {
+		if ss := m.sessions[ref.Session]; ss != nil && ss.secret.Proof() == ref.Proof {
+			all = append(all, ref.Grant)
+		}
+	}
+	return all
+}
+
+func below(name, prefix string) bool { return name != prefix && strings.HasPrefix(name, prefix) }
+
+// isInLine reports whether a waiter blocks later requests for a name.
+func (m *model) isInLine(w *modelWaiter, name string) bool {
+	return w.gates[name] == "" && !m.canReenter(w.session, w.owner, w.want(name))
+}
+
+func (m *model) firstInLine(name string) *modelWaiter {
+	for _, w := range m.queue(name) {
+		if m.isInLine(w, name) {
+			return w
+		}
+	}
+	return nil
+}
+
+func (m *model) isPrefix(name string) bool {
+	is := m.declaration(name)
+	return is != nil && is.Kind == KindPrefix
+}
+
+// isClosed reports whether a prefix is held, or an earlier waiter wants it or is at its gate.
+func (m *model) isClosed(prefix string, turn WaiterID) bool {
+	return m.isPrefix(prefix) && len(m.holders(prefix)) > 0 || slices.ContainsFunc(m.waiters, func(o *modelWaiter) bool {
+		return o.turn < turn && slices.ContainsFunc(o.wants, func(want LockSpec) bool {
+			return o.gates[want.Name] == prefix || want.Name == prefix && want.Kind == KindPrefix && m.isInLine(o, prefix)
+		})
+	})
+}
+
+// mayPass reports whether a request for a name passes a closed gate: its owner holds that prefix or
+// one between it and the name, or it converts or is nested in a grant of anything there.
+func (m *model) mayPass(w *modelWaiter, name, prefix string) bool {
+	return slices.ContainsFunc(m.grants, func(g *modelGrant) bool {
+		return slices.ContainsFunc(g.names, func(n grantedName) bool {
+			own := g.session == w.session && g.owner == w.owner && n.Kind == KindPrefix && below(name, n.Name)
+			return strings.HasPrefix(n.Name, prefix) && (own || g.id == w.converts || slices.Contains(w.within, g.id))
+		})
+	})
+}
+
+func (m *model) nextGate(w *modelWaiter, name, passed string) string {
+	for _, prefix := range modelPrefixes {
+		if below(name, prefix) && below(prefix, passed) && m.isClosed(prefix, w.turn) && !m.mayPass(w, name, prefix) {
+			return prefix
+		}
+	}
+	return ""
+}
+
+// isGated reports whether a prefix lock keeps a key from being created.
+func (m *model) isGated(name string) bool {
+	return m.nextGate(&modelWaiter{owner: "no owner has this name", turn: turnLast}, name, "") != ""
+}
+
+// clearsPrefixes reports whether prefix locks let a waiter have one of its names.
+func (m *model) clearsPrefixes(w *modelWaiter, want *LockSpec) bool {
+	switch {
+	case m.canReenter(w.session, w.owner, want):
+		return true
+	case w.gates[want.Name] != "":
+		return false
+	case want.Kind != KindPrefix:
+		return true
+	}
+	for name := range m.inUse {
+		if below(name, want.Name) {
+			return false
+		}
+	}
+	for _, o := range m.waiters {
+		for _, gate := range o.gates {
+			if below(gate, want.Name) || gate == want.Name && o.turn < w.turn {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// settle records whether a name is in use. A name that was released counts until its wakeup, which
+// determines the order of tokens.
+func (m *model) settle(name string) {
+	if m.inUse[name] = true; len(m.holders(name)) == 0 && m.firstInLine(name) == nil {
+		delete(m.inUse, name)
+	}
+}
+
+// reviewPrefixes opens a name's gate, and wakes the innermost awaited prefix above it.
+func (m *model) reviewPrefixes(name string) {
+	for _, w := range slices.Clone(m.waiters) {
+		for _, want := range slices.SortedFunc(slices.Values(w.wants), func(a, b LockSpec) int {
+			return strings.Compare(a.Name, b.Name)
+		}) {
+			if w.gates[want.Name] == name && !m.isClosed(name, w.turn) {
+				m.pass(w, &want)
+			}
+		}
+	}
+	if m.settle(name); m.inUse[name] {
+		return
+	}
+	for _, prefix := range slices.Backward(modelPrefixes) {
+		if below(name, prefix) && m.isPrefix(prefix) && m.firstInLine(prefix) != nil {
+			m.wakeups = append(m.wakeups, modelWakeup{name: prefix})
+			return
+		}
+	}
+}
+
+// pass moves a waiter to its next gate, or to its name.
+func (m *model) pass(w *modelWaiter, want *LockSpec) {
+	if w.gates[want.Name] = m.nextGate(w, want.Name, w.gates[want.Name]); w.gates[want.Name] != "" {
+		return
+	}
+	if m.guardsWant(want) {
+		m.withdraw(w)
+		m.lastWaiter++
+		w.turn, w.since = m.lastWaiter, m.now
+		m.waiters = append(m.waiters, w)
+	}
+	m.inUse[want.Name] = true
+	m.wakeups = append(m.wakeups, modelWakeup{name: want.Name})
+}

@@ -1,0 +1,72 @@
+package fsm
+
+// overlapsListed is how many holders and waiters LockView.Overlaps lists for each lock.
+const overlapsListed = 1
+
+// prefixesAbove returns the prefix locks that a name is below, outermost first.
+func (v *View) prefixesAbove(name string) (all []LockView) {
+	if v.prefixes == 0 {
+		return nil
+	}
+	for prefix := range prefixesOf(name) {
+		if l := v.locks.get(prefix); l != nil && l.kind == KindPrefix && !l.isIdle() {
+			all = append(all, v.showLock(l, overlapsListed, briefGrants))
+		}
+	}
+	return all
+}
+
+// overlaps returns LockView.Overlaps for a name of this kind.
+func (v *View) overlaps(name string, kind Kind) []LockView {
+	all := v.prefixesAbove(name)
+	if kind == KindPrefix || kind == 0 && v.level >= LevelSecond && ValidPrefix(name) {
+		if l := v.locks.firstActiveBelow(name); l != nil && !l.isIdle() {
+			all = append(all, v.showLock(l, overlapsListed, briefGrants))
+		}
+	}
+	return all
+}
+
+// Obstacle returns the lock among l.Overlaps that best explains why a new request for l's name, as
+// this kind, would wait: the first that is held, or else the first. It returns nil if none does.
+func (l *LockView) Obstacle(kind Kind) (first *LockView) {
+	for i := range l.Overlaps {
+		switch o := &l.Overlaps[i]; {
+		case kind != KindPrefix && IsBelow(o.Name, l.Name):
+		case len(o.Holders) > 0:
+			return o
+		case first == nil:
+			first = o
+		}
+	}
+	return first
+}
+
+// firstObstacle returns a hold or a waiter of another name that blocks a waiter's name.
+func (v *View) firstObstacle(w *waiter, spec *LockSpec) (o obstacle, found bool) {
+	var l *lock
+	if gate, _ := v.stoppedAt(spec.Name, w.turn); gate != "" {
+		l = v.locks.get(gate)
+	} else if spec.Kind == KindPrefix {
+		l = v.locks.firstActiveBelow(spec.Name)
+	}
+	if l == nil {
+		return o, false
+	}
+	l.holders.each(nil, func(g *grant) bool { o.hold = g; return false })
+	if o.hold == nil {
+		o.entry = v.headOfLine(l.name)
+	}
+	return o, o != obstacle{}
+}
+
+// headOfLine is State.firstInLine for a View.
+func (v *View) headOfLine(name string) *queueEntry {
+	for e := range from(v.lines, firstOf(name)) {
+		if e.spec.Name == name {
+			return e
+		}
+		break
+	}
+	return nil
+}
