@@ -145,19 +145,20 @@ func (s *State) leaveGates(w *waiter) {
 	}
 }
 
-// openGate lets waiters pass a prefix's gate for as long as it is open to them.
+// openGate lets waiters pass a prefix's gate for as long as it is open to them: at least one, and
+// then until the budget is spent.
 func (s *State) openGate(prefix string) {
 	for t, found := s.firstStop(prefix); found; t, found = s.firstStop(prefix) {
-		switch {
-		case s.isClosed(prefix, s.prefixLock(prefix), t.turn):
-			return
-		case s.isSpent():
-			s.wakeQueue(t.prefix)
+		if s.isClosed(prefix, s.prefixLock(prefix), t.turn) {
 			return
 		}
 		s.removeStop(t)
 		if e := s.entryOf(t.name, t.turn); !s.stopAtGate(e.waiter, t.name, t.prefix) {
 			s.arrive(e)
+		}
+		if s.isSpent() {
+			s.wakeQueue(t.prefix)
+			return
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 // LockInfo is a snapshot of a lock.
 type LockInfo struct {
 	Name        string
+	IsPrefix    bool     // it is in use as a prefix lock: see Client.Prefix
 	Limit       int      // a semaphore's effective limit; otherwise 0
 	Holders     []Holder // the first 1,000
 	Waiters     []Waiter // the first 1,000, in queue order
@@ -22,6 +23,10 @@ type LockInfo struct {
 	// Client.List omits these fields.
 	Blocked []Dependency // what the holders are waiting for, if anything
 	Stored  Stored       // the lock's value, even while the lock is free
+	// Overlaps lists the prefix locks that the name is below, outermost first. For a name that can
+	// be a prefix, one lock below it follows, if any is in use. Each lists only its first holder and
+	// its first waiter.
+	Overlaps []LockInfo
 }
 
 // A Party is a client that holds a lock or waits for one.

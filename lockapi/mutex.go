@@ -17,6 +17,17 @@ type Mutex struct{ q request }
 // contacted, only when the lock is used.
 func (c *Client) Mutex(name string) *Mutex { return &Mutex{c.request(Exclusive(name))} }
 
+// Prefix returns the lock on all names that begin with prefix, such as "deploy/". The prefix must
+// end with a slash or a colon, and contain at most eight of them. Without Capabilities.Prefixes,
+// acquires return ErrUnsupported. With an access policy, they need the right to acquire all those
+// names.
+//
+// The lock is granted once no name below the prefix is held, in any mode and through any protocol.
+// Requests for those names that arrive later wait behind it, and while it is held. Two kinds do
+// not: its own owner's, and those that are nested (see Within) in its grant or in a grant below
+// it. They exclude each other as usual. Acquiring a prefix above a lock that one holds deadlocks.
+func (c *Client) Prefix(prefix string) *Mutex { return &Mutex{c.request(Prefix(prefix))} }
+
 // Acquire waits in the lock's FIFO queue until the lock is granted or ctx ends. On success the
 // grant is valid. If the session ends while Acquire waits, it queues again in the next session.
 //

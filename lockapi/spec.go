@@ -13,6 +13,7 @@ const (
 	ModeExclusive Mode = "exclusive"
 	ModeShared    Mode = "shared"
 	ModePermits   Mode = "permits" // of a semaphore
+	ModePrefix    Mode = "prefix"  // only in a LockSpec: the holder of a prefix has ModeExclusive
 )
 
 // A LockSpec names a lock and the mode in which to acquire it, for Client.All and Client.Some.
@@ -32,12 +33,17 @@ func Shared(name string) LockSpec { return LockSpec{Name: name, Mode: ModeShared
 // Permits specifies n permits of a semaphore with the given limit.
 func Permits(name string, n, limit int) LockSpec { return LockSpec{name, ModePermits, n, limit} }
 
+// Prefix specifies a prefix lock as Client.Prefix describes it.
+func Prefix(prefix string) LockSpec { return LockSpec{Name: prefix, Mode: ModePrefix} }
+
 func (s LockSpec) internal() fsm.LockSpec {
 	switch s.Mode {
 	case ModeExclusive:
 		return backend.Exclusive(s.Name)
 	case ModeShared:
 		return backend.Shared(s.Name)
+	case ModePrefix:
+		return backend.Prefix(s.Name)
 	case ModePermits:
 		return backend.Permits(s.Name, s.Permits, s.Limit)
 	}

@@ -3,6 +3,7 @@ package session
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -34,11 +35,16 @@ func (c *Client) Validate(q *Request) error {
 			return err
 		}
 	}
+	if !c.capabilities.Prefixes && (isPrefix(q.Spec) || slices.ContainsFunc(q.Specs, isPrefix)) {
+		return c.unsupported("a prefix lock")
+	}
 	if q.Need != 0 && !c.capabilities.Choice {
 		return c.unsupported("acquiring only some of several locks")
 	}
 	return c.checkMinHold(q)
 }
+
+func isPrefix(w fsm.LockSpec) bool { return w.Kind == fsm.KindPrefix }
 
 func (c *Client) checkMinHold(q *Request) error {
 	if q.MinHold == 0 {
@@ -81,6 +87,9 @@ func checkSpec(w fsm.LockSpec) error {
 	}
 	if w.Kind == fsm.KindSemaphore {
 		return CheckPermits(int64(w.Permits), int64(w.Limit))
+	}
+	if w.Kind == fsm.KindPrefix {
+		return backend.CheckPrefix(w.Name)
 	}
 	if w.Mode == 0 {
 		return fmt.Errorf("%w: lock %q has no valid mode", backend.ErrInvalid, w.Name)

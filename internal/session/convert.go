@@ -16,6 +16,9 @@ func (g *Grant) conversion(to fsm.Mode) (*pendingAcquire, error) {
 	}
 	a := &pendingAcquire{cmd: fsm.Command{Op: fsm.OpAcquire, Owner: g.owner, Converts: g.id}, within: g.within}
 	for _, held := range g.Held() {
+		if isPrefix(held.LockSpec) {
+			return nil, fmt.Errorf("%w: %q is a prefix lock, which is always exclusive", backend.ErrInvalid, held.Name)
+		}
 		if held.Kind != fsm.KindLock {
 			return nil, fmt.Errorf("%w: %q has permits, which are neither shared nor exclusive", backend.ErrInvalid, held.Name)
 		}

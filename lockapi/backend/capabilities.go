@@ -27,6 +27,8 @@ type Capabilities struct {
 	Choice bool
 	// Resizing: a semaphore's users can state different limits at the same time.
 	Resizing bool
+	// Prefixes: Client.Prefix is supported.
+	Prefixes bool
 	// Values: Grant.Store and Client.Load are supported.
 	Values bool
 	// Events: Client.Watch is supported.
@@ -84,6 +86,7 @@ func (c Capabilities) Check(required Capabilities) error {
 		{"upgrades and downgrades", required.Conversions, c.Conversions},
 		{"acquires of only some of several locks", required.Choice, c.Choice},
 		{"resizable semaphores", required.Resizing, c.Resizing},
+		{"prefix locks", required.Prefixes, c.Prefixes},
 		{"lock values", required.Values, c.Values},
 		{"watches", required.Events, c.Events},
 		{"grants that survive " + required.Survives.String(), required.Survives > c.Survives, false},

@@ -10,7 +10,7 @@ import (
 // ErrConflict.
 type ConflictError struct {
 	Spec  fsm.LockSpec // what was requested; zero if unknown
-	Kind  fsm.Kind     // the name's current kind
+	Kind  fsm.Kind     // the name's current kind; 0 if unknown
 	Mode  fsm.Mode     // how the owner holds it, if that is the conflict
 	Limit fsm.Permits  // the semaphore's limit, if that is the conflict
 }
@@ -30,6 +30,9 @@ func (e *ConflictError) Error() string {
 		return fmt.Sprintf("conflict: the owner holds %s in %s mode, and requested it in %s mode: use Grant.Upgrade or "+
 			"Downgrade, which require a single grant, or use another owner",
 			name, ModeName(e.Mode), ModeName(e.Spec.Mode))
+	case e.Kind == 0 && e.Spec.Kind != 0:
+		return fmt.Sprintf("conflict: %s was requested as a %s, and is currently in use as another kind of lock: "+
+			"use another name, or wait until it is idle", name, KindName(e.Spec.Kind))
 	case e.Kind != 0:
 		return fmt.Sprintf("conflict: %s is currently a %s, and was requested as a %s: use another name, or "+
 			"wait until it is idle",
@@ -53,7 +56,10 @@ func Refusal(specs []fsm.LockSpec, r fsm.Result) error {
 	switch r.Status {
 	case fsm.StatusKindConflict:
 		other := fsm.KindLock
-		if w.Kind == fsm.KindLock {
+		switch {
+		case fsm.ValidPrefix(w.Name):
+			other = 0 // either of the other two
+		case w.Kind == fsm.KindLock:
 			other = fsm.KindSemaphore
 		}
 		return &ConflictError{Spec: w, Kind: other}

@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"fmt"
 	"math"
 	"strings"
 
@@ -18,6 +19,22 @@ func Exclusive(name string) fsm.LockSpec {
 // Shared returns the specification of a read lock.
 func Shared(name string) fsm.LockSpec {
 	return fsm.LockSpec{Name: name, Kind: fsm.KindLock, Mode: fsm.Shared}
+}
+
+// Prefix returns the specification of a prefix lock.
+func Prefix(prefix string) fsm.LockSpec {
+	return fsm.LockSpec{Name: prefix, Kind: fsm.KindPrefix, Mode: fsm.Exclusive}
+}
+
+// CheckPrefix returns an ErrInvalid that says why a name is not a valid prefix, or nil.
+func CheckPrefix(name string) error {
+	switch {
+	case fsm.ValidPrefix(name):
+		return nil
+	case fsm.ValidPrefix(name + "/"):
+		return fmt.Errorf("%w: a prefix must end with / or :, as in %q", ErrInvalid, name+"/")
+	}
+	return fmt.Errorf("%w: %q (%s)", ErrInvalid, name, fsm.LimitPrefix)
 }
 
 // Permits returns the specification of n permits of a semaphore with the given limit.
@@ -46,6 +63,8 @@ func KindName(k fsm.Kind) string {
 		return "lock"
 	case fsm.KindSemaphore:
 		return "semaphore"
+	case fsm.KindPrefix:
+		return "prefix"
 	}
 	return ""
 }

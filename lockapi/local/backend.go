@@ -208,7 +208,7 @@ func (b *Backend) Capabilities() backend.Capabilities {
 	return backend.Capabilities{
 		Backend: "local", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, MinHold: true,
 		Survives:  backend.SurvivesProcess,
-		Deadlocks: true, Conversions: true, Choice: true, Resizing: true, Values: true,
+		Deadlocks: true, Conversions: true, Choice: true, Resizing: true, Prefixes: true, Values: true,
 		Caveat: b.caveat,
 	}
 }

@@ -88,7 +88,7 @@ func (b *Backend) Capabilities() backend.Capabilities {
 	return backend.Capabilities{
 		Backend: Scheme, Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true, MinHold: true,
 		Deadlocks:   true,
-		Conversions: true, Choice: true, Resizing: true, Values: true, Events: true,
+		Conversions: true, Choice: true, Resizing: true, Prefixes: true, Values: true, Events: true,
 		Survives: backend.SurvivesMinority,
 	}
 }

@@ -202,10 +202,26 @@ func (c *Caller) CheckRange(action, from, to string) error {
 	return c.deny(d, need, names, []string{names})
 }
 
+// CheckPrefixes is CheckPrefix for each prefix lock among specs.
+func (c *Caller) CheckPrefixes(action string, specs []fsm.LockSpec) error {
+	for i := range specs {
+		if specs[i].Kind != fsm.KindPrefix {
+			continue
+		}
+		if err := c.CheckPrefix(action, specs[i].Name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // CheckCommand is like Check for a session command.
 func (c *Caller) CheckCommand(command *fsm.Command) error {
 	action := command.Op.String()
 	need, identity := c.guard.needs[action], c.decide().identity
+	if err := c.CheckPrefixes(action, command.Specs); err != nil {
+		return err
+	}
 	may := need != nil && need.Scope == Named && len(command.Specs) > 0
 	for i := 0; may && i < len(command.Specs); i++ {
 		may = identity.May(need.Rights, command.Specs[i].Name)

@@ -1,6 +1,10 @@
 package access
 
-import "github.com/lockd-io/lockd/fsm"
+import (
+	"slices"
+
+	"github.com/lockd-io/lockd/fsm"
+)
 
 // Redact returns r without the names that the client cannot read, or their holders. A deadlock
 // cycle can include other clients' locks.
@@ -13,10 +17,15 @@ func (c *Caller) Redact(r fsm.Result) fsm.Result {
 	return r
 }
 
-// RedactLocks redacts the wait chains of locks whose own names the client may read.
+// RedactLocks redacts the wait chains of locks whose own names the client may read. The prefix
+// locks above them remain: a client that is locked out needs to know who to ask.
 func (c *Caller) RedactLocks(all []fsm.LockView) {
 	for i := range all {
-		c.hide(all[i].WaitChain)
+		l := &all[i]
+		c.hide(l.WaitChain)
+		l.Overlaps = slices.DeleteFunc(l.Overlaps, func(o fsm.LockView) bool {
+			return fsm.IsBelow(o.Name, l.Name) && !c.May(Read, o.Name)
+		})
 	}
 }
 

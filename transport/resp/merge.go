@@ -41,7 +41,7 @@ func (r *round) add(m *entry) {
 		c, k := &a.changes[i], r.find(a.changes[i].Name)
 		if k.Foreign && k.token == 0 {
 			r.needsLatest = true
-			continue // the lock has waiters but no holder, which is transient
+			continue // the lock has no holder, and is awaited or below a prefix lock
 		}
 		timed := (c.Timed || a.keys[i].watched) && k.Held && !k.Foreign && !k.ends
 		r.needsLatest = r.needsLatest || c.Timed && !k.ends

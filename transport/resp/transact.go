@@ -129,7 +129,7 @@ func (a *attempt) find(name string) (*seenKey, error) {
 		if k = &a.round.firstKey; len(a.round.keys) > 0 {
 			k = new(roundKey)
 		}
-		k.seenKey, k.awaited = keyIn(&v), v.Locks[0].Waits > 0
+		k.seenKey, k.awaited = keyIn(&v), v.Locks[0].Waits > 0 || len(v.Locks[0].Overlaps) > 0
 		if k.until != 0 && v.At < a.round.now {
 			k.Left = time.Duration(max(k.until.Sub(a.round.now), 1))
 		}
@@ -174,13 +174,19 @@ func (a *attempt) seen(name string) *seenKey {
 	return &a.keys[slices.IndexFunc(a.keys, func(k seenKey) bool { return k.name == name })]
 }
 
+// prefixRetry is the TTL of a key that a prefix lock excludes. No message announces the end of that
+// lock to the key's subscribers, and clients retry when the TTL has passed.
+const prefixRetry = time.Second
+
 // keyIn returns a lock as a Redis client sees it. A lock held through another protocol appears as a
 // read-only key.
 func keyIn(v *backend.View) (k seenKey) {
 	l := &v.Locks[0]
 	k.name = l.Name
 	if len(l.Holders) == 0 {
-		if l.Waits > 0 {
+		if above := l.Obstacle(fsm.KindLock); above != nil {
+			k.Key = data.Key{Held: true, Foreign: true, Value: "lockd prefix=" + above.Name, Left: prefixRetry}
+		} else if l.Waits > 0 {
 			k.Key = data.Key{Held: true, Foreign: true, Value: "lockd waits"}
 		}
 		return k

@@ -135,13 +135,15 @@ func (q *acquireRequest) lockSpec(name string) (fsm.LockSpec, error) {
 		return backend.Exclusive(name), nil
 	case "shared":
 		return backend.Shared(name), nil
+	case "prefix":
+		return backend.Prefix(name), backend.CheckPrefix(name)
 	case "permits":
 		if q.Permits < 1 || q.Permits > q.Limit {
 			return fsm.LockSpec{}, invalid(fsm.LimitPermits.String())
 		}
 		return backend.Permits(name, int(q.Permits), int(q.Limit)), nil
 	}
-	return fsm.LockSpec{}, invalid("mode must be exclusive, shared or permits")
+	return fsm.LockSpec{}, invalid("mode must be exclusive, shared, permits or prefix")
 }
 
 // agentRequest converts the request for the agent, or returns a human-readable error.
@@ -198,6 +200,9 @@ func (s *Server) acquire(w http.ResponseWriter, r *http.Request, name string) er
 	request.Key, request.Expires = key, expires
 	wait := request.Wait
 	who := access.From(r.Context())
+	if err := who.CheckPrefixes(acquireLock, request.Specs); err != nil {
+		return err
+	}
 	if wait > 0 {
 		// dispatch admitted the request as a short one.
 		if err := s.service.Usage.Of(who.IdentityOrAddress()).Check(usage.Requests, usage.Ordinary); err != nil {

@@ -66,8 +66,11 @@ func storyClauses() []clause {
 		if slices.Contains(advancedBooks, name) {
 			needs |= detects | converts | chooses
 		}
-		if name == "store" {
+		switch name {
+		case "store":
 			needs |= stores
+		case "prefix":
+			needs |= prefixes | converts | chooses
 		}
 		all = append(all, clause{name, needs, replayBook(books[name])})
 	}

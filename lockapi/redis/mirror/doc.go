@@ -35,6 +35,7 @@
 //     whatever happens to the cluster.
 //   - Turns are never reused, and a queue is served in turn order. If turn 7 is first in the queue
 //     or holds the name, all lower turns of that name have ended. Only their keys may be replaced.
+//     A waiter that a prefix lock has held back is never granted with its old turn.
 //   - A key is deleted only for a turn that has ended, by compare-and-delete.
 //
 // The same holds for a deposed leader's mirror with stale state, because a turn that has ended

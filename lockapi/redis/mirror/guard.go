@@ -71,7 +71,8 @@ func (g *guard) reconcile(ctx context.Context, names map[string]mark) error {
 // be deleted.
 func (g *guard) next(name string, m mark, v *backend.View) (set *task, ended fsm.WaiterID) {
 	l := &v.Locks[0]
-	if len(l.Holders)+len(l.Waiters) == 0 {
+	// A waiter behind a prefix lock needs no key yet. It rejoins the queue with a new turn.
+	if len(l.Holders) == 0 && l.NextTurn == 0 || l.Kind == fsm.KindPrefix {
 		g.set(name, Free)
 		g.gaps.forget(name)
 		return nil, m.turn
@@ -102,7 +103,7 @@ func taskOf(l *fsm.LockView) task {
 	if len(l.Holders) > 0 {
 		return task{key: key{l.Name, l.Holders[0].Turn}, held: true}
 	}
-	t := task{key: key{l.Name, l.Waiters[0].Turn}, confirm: true}
+	t := task{key: key{l.Name, l.NextTurn}, confirm: true}
 	for i := range l.Waiters {
 		if !l.Waiters[i].Denied {
 			t.unnotified = append(t.unnotified, l.Waiters[i].Turn)

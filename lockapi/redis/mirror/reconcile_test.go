@@ -90,7 +90,8 @@ func TestReconcile(t *testing.T) {
 			Waiters: []fsm.WaiterView{{Turn: turn + 1}},
 		}
 	}
-	waiting := fsm.LockView{Waiters: []fsm.WaiterView{{Turn: 7}, {Turn: 8, Denied: true}, {Turn: 9}}}
+	waiting := fsm.LockView{Waiters: []fsm.WaiterView{{Turn: 7}, {Turn: 8, Denied: true}, {Turn: 9}}, NextTurn: 7}
+	stopped := []fsm.WaiterView{{Turn: 6}, {Turn: 7}}
 	const others, later = "the cluster has had the key for long, and its clients wait", "its prefix is not guarded yet"
 	for name, c := range map[string]struct {
 		lock   fsm.LockView
@@ -105,6 +106,9 @@ func TestReconcile(t *testing.T) {
 		"a client of Redis has the key of a lock that is held": {held(7, 0), keyInUse, "set 7", []told{{7, now, 0}}},
 		"the key of a holder is there":                         {held(7, hold/3-1), keyKept, "set 7", nil},
 		"the holder has to know that it still is": {held(7, hold/3), keyKept, "set 7",
+			[]told{{7, now, fsm.Duration(hold)}}},
+		"all waiters are behind a prefix lock": {fsm.LockView{Waiters: stopped[:1]}, 0, "delete 6", nil},
+		"the prefix's holder overtakes them": {fsm.LockView{Waiters: stopped, NextTurn: 7}, keyTaken, "set 7",
 			[]told{{7, now, fsm.Duration(hold)}}},
 		"a holder from before the name was guarded": {held(0, 0), keyTaken, "", nil},
 		others:                         {waiting, keyTaken, "delete 6", nil},

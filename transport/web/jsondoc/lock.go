@@ -13,7 +13,7 @@ import (
 // Numbers that may exceed 2^53 are decimal strings. The lists are never null.
 type Lock struct {
 	Name  string      `json:"name"`
-	Kind  string      `json:"kind"`  // lock, semaphore; empty if it is free
+	Kind  string      `json:"kind"`  // lock, semaphore, prefix; empty if it is free
 	Limit fsm.Permits `json:"limit"` // 0 unless a semaphore
 	// HolderCount and WaiterCount are totals. Each list has at most 1,000 entries.
 	HolderCount uint32   `json:"holder_count"`
@@ -22,6 +22,8 @@ type Lock struct {
 	Waiters     []Waiter `json:"waiters"`
 	// Blocked has one sentence for each holder that is itself waiting for another lock.
 	Blocked []string `json:"blocked,omitempty"`
+	// Overlaps has the prefix locks above the name and, for a prefix, one lock below it.
+	Overlaps []Lock `json:"overlaps,omitempty"`
 	// Stored is the lock's value, if any, even while the lock is free.
 	Stored *Stored `json:"stored,omitempty"`
 }
@@ -98,6 +100,9 @@ func NewLock(v fsm.LockView) Lock {
 	}
 	for _, link := range backend.GivenOwners(v.WaitChain) {
 		d.Blocked = append(d.Blocked, link.String())
+	}
+	for _, o := range v.Overlaps {
+		d.Overlaps = append(d.Overlaps, NewLock(o))
 	}
 	if v.Stored.Value != "" {
 		stored := NewStored(v.Stored)

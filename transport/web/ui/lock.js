@@ -81,7 +81,7 @@ export class LockView {
 }
 
 function facts(lock) {
-  const kind = lock.kind === 'semaphore' ? `Semaphore of ${plural(lock.limit, 'permit')}` : { lock: 'Lock', '': 'Free' }[lock.kind];
+  const kind = lock.kind === 'semaphore' ? `Semaphore of ${plural(lock.limit, 'permit')}` : { lock: 'Lock', prefix: 'Prefix lock', '': 'Free' }[lock.kind];
   const shown = lock.waiters.length < lock.waiter_count ? ` (first ${number(lock.waiters.length)} shown)` : '';
   return `${kind}, ${plural(lock.holder_count, 'holder')}, ${number(lock.waiter_count)} waiting${shown}, ${rate(lock.grants_per_s)} grants/s`;
 }

@@ -27,7 +27,9 @@ func (m *model) drawLock(at time.Time, limit int) []line {
 	case l == nil:
 		return append(lines, wrap(span{"You are not allowed to read this lock.", bad}, m.width, 2)...)
 	}
-	kind := map[string]string{"lock": "lock", "semaphore": "semaphore of " + plural(l.Limit, "permit")}[l.Kind]
+	kind := map[string]string{
+		"lock": "lock", "prefix": "prefix lock", "semaphore": "semaphore of " + plural(l.Limit, "permit"),
+	}[l.Kind]
 	if l.Kind == "" {
 		kind = "free"
 	}

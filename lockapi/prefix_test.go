@@ -1,0 +1,71 @@
+package lockapi_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
+	"github.com/lockd-io/lockd/lockapi"
+)
+
+// A freeze waits for the running deployment, keeps later ones out, and lets its own work through.
+func TestPrefix(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		release, _ := w.Client(lockapi.Options{Label: "release"})
+		ci, _ := w.Client(lockapi.Options{})
+		running := w.Acquire(ci.Mutex("deploy/web"))
+		pending := w.Begin(release.Prefix("deploy/"))
+		synctest.Wait()
+		later := w.Begin(ci.Mutex("deploy/api"))
+		synctest.Wait()
+		step, err := ci.Mutex("deploy/db").TryAcquire(running.Context())
+		require.NoError(t, err)
+		w.Release(step)
+		w.Release(running)
+
+		freeze := <-pending
+		if held := freeze.Held(); held[0].LockSpec != lockapi.Prefix("deploy/") {
+			t.Errorf("%+v", held)
+		}
+		l, err := ci.Inspect(w.Ctx, "deploy/api")
+		if err != nil || len(l.Overlaps) != 1 || !l.Overlaps[0].IsPrefix || l.Overlaps[0].Holders[0].Label != "release" {
+			t.Errorf("%+v, %v", l, err)
+		}
+		if _, err := release.Mutex("deploy/api").TryAcquire(w.Ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
+			t.Errorf("another owner in the same session: %v", err)
+		}
+		hotfix, err := release.Mutex("deploy/api").TryAcquire(freeze.Context())
+		require.NoError(t, err)
+		w.Release(hotfix)
+		if _, err := freeze.Downgrade(w.Ctx); !errors.Is(err, lockapi.ErrInvalid) {
+			t.Errorf("a downgrade: %v", err)
+		}
+		if _, err := ci.Mutex("deploy/").TryAcquire(w.Ctx); !errors.Is(err, lockapi.ErrConflict) {
+			t.Errorf("the prefix as a plain lock: %v", err)
+		}
+		w.Release(freeze)
+		w.Release(<-later)
+	})
+}
+
+func TestPrefixIsRejected(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, _ := w.Client(lockapi.Options{})
+		_, err := c.Prefix("deploy").TryAcquire(w.Ctx)
+		if !errors.Is(err, lockapi.ErrInvalid) || !strings.Contains(err.Error(), `as in "deploy/"`) {
+			t.Errorf("without a separator: %v", err)
+		}
+		_, err = c.All(lockapi.Prefix("a/"), lockapi.Shared("a/b")).TryAcquire(w.Ctx)
+		if !errors.Is(err, lockapi.ErrInvalid) {
+			t.Errorf("with a name below it: %v", err)
+		}
+		limited, err := lockapi.New(&sessiontest.Limited{Backend: w.Machine}, lockapi.Options{})
+		require.NoError(t, err)
+		if _, err := limited.Prefix("a/").TryAcquire(w.Ctx); !errors.Is(err, lockapi.ErrUnsupported) {
+			t.Errorf("without the capability: %v", err)
+		}
+	})
+}
