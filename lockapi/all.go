@@ -69,3 +69,7 @@ func (a *All) WithMinHold(d time.Duration) *All { return &All{a.q.withMinHold(d)
 
 // WithMaxWaiters returns a copy of a that limits the queue to n: see Mutex.WithMaxWaiters.
 func (a *All) WithMaxWaiters(n int) *All { return &All{a.q.withMaxWaiters(n)} }
+
+// WithHoldKey returns a copy of a that acquires under manual holds: see Mutex.WithHoldKey. Only
+// an exclusive lock gets past a hold of the same name.
+func (a *All) WithHoldKey(key string) *All { return &All{a.q.withHoldKey(key)} }

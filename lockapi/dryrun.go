@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -36,7 +37,7 @@ func (a *All) DryRun(ctx context.Context) (DryRunResult, error) {
 			return DryRunResult{}, q.wrapError(&backend.ConflictError{Spec: s, Kind: v.Kind, Limit: v.Limit})
 		}
 		l, spec := publicLock(v), publicSpec(s)
-		if l.WaiterCount == 0 && l.admits(spec) || q.reenters(&l, spec) {
+		if l.WaiterCount == 0 && l.admits(spec) || q.reenters(&l, spec) || q.isOnlyGuest(&v) && s.Mode == fsm.Exclusive {
 			free++
 			continue
 		}
@@ -56,6 +57,15 @@ func (q *request) reenters(l *LockInfo, s LockSpec) bool {
 	return q.Owner != "" && s.Mode != ModePermits && slices.ContainsFunc(l.Holders, func(h Holder) bool {
 		return h.Owner == q.Owner && h.Session == uint64(q.engine.SessionID()) && h.Mode == s.Mode
 	})
+}
+
+// isOnlyGuest reports whether the lock's only holder is a manual hold with the request's key.
+func (q *request) isOnlyGuest(l *fsm.LockView) bool {
+	if q.HoldKey == "" || len(l.Holders) != 1 {
+		return false
+	}
+	n, _ := admin.NoteOf(&l.Holders[0])
+	return n.KeyHash == fsm.HashHoldKey(q.HoldKey)
 }
 
 // admits reports whether l's holders leave room for s.

@@ -51,6 +51,9 @@ func (m *Mutex) Acquire(ctx context.Context) (*Grant, error) { return m.q.acquir
 // TryAcquire is like Acquire but does not queue: if another owner holds the lock or waits for it,
 // the error is ErrNotAcquired. It still waits for the service's response until ctx ends. Without a
 // response the error is never ErrNotAcquired, because the lock might be free.
+//
+// If ctx is nested in a grant of the same lock (see Within), the holder is not another client, and
+// the error is ErrDeadlock, as for Acquire.
 func (m *Mutex) TryAcquire(ctx context.Context) (*Grant, error) { return m.q.acquire(ctx, false) }
 
 // AcquireAsync runs Acquire in the background and returns immediately. Pending.Result reports the
@@ -80,6 +83,14 @@ func (m *Mutex) WithMinHold(d time.Duration) *Mutex { return &Mutex{m.q.withMinH
 // would make the queue longer than n. This keeps callers from piling up behind a slow holder. 0
 // means no limit. With redis:// and etcd://, acquires return ErrUnsupported.
 func (m *Mutex) WithMaxWaiters(n int) *Mutex { return &Mutex{m.q.withMaxWaiters(n)} }
+
+// WithHoldKey returns a copy of m that is not blocked by a manual hold ("lockd hold") with this
+// key, or by the clients that wait for that hold. Its grants are ordinary ones: they exclude each
+// other, and keep the lock if the manual hold ends first. They cannot be downgraded while it lasts.
+// Without such a hold, the key has no effect. The empty string restores the default.
+//
+// Acquires return ErrUnsupported with redis://, etcd://, and a cluster below feature level 2.
+func (m *Mutex) WithHoldKey(key string) *Mutex { return &Mutex{m.q.withHoldKey(key)} }
 
 // Holders lists the lock's holders. The result can be stale by the time it arrives: never use it to
 // decide whether to work without the lock. The errors are those of Client.Inspect.

@@ -21,6 +21,7 @@ func (q request) withOwner(owner string) request      { q.Owner = owner; return 
 func (q request) withMaxHold(d time.Duration) request { q.MaxHold = d; return q }
 func (q request) withMinHold(d time.Duration) request { q.MinHold = d; return q }
 func (q request) withMaxWaiters(n int) request        { q.MaxWaiters = n; return q }
+func (q request) withHoldKey(key string) request      { q.HoldKey = key; return q }
 
 func (q *request) acquire(ctx context.Context, wait bool) (*Grant, error) {
 	g, err := q.engine.Acquire(ctx, &q.Request, wait)

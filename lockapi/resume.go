@@ -20,6 +20,10 @@ type Resumed struct {
 // that restarts within the TTL thus keeps its locks, their owners, and its queue positions. Call
 // Resume before the first acquire.
 //
+// What the earlier process acquired through a Locker, package election or package manager needs no
+// handling: repeat the call, and it returns the resumed grant or continues the resumed wait. Do not
+// also use those grants directly; release those that the program will not ask for again.
+//
 // The earlier process must be dead. Otherwise, or if two processes resume the same file, the last
 // one gets the session and the others are fenced: their grants are lost with ErrFenced, and they
 // cannot acquire. They find out from their next response (after about TTL/3 if they are idle), or

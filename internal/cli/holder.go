@@ -1,21 +1,25 @@
 package cli
 
 import (
+	"fmt"
 	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // whyInListMax is the maximum length of a reason in a list, in characters.
 const whyInListMax = 60
 
-// Holder names a lock's holder: the person or Terraform run in its note, or else the session's
-// label. A lock acquired by a Redis command or a single HTTP request has neither, so the client's
+// Holder names a lock's holder: the session's label, the person or Terraform run in its note, or
+// both. A lock acquired by a Redis command or a single HTTP request has neither, so the client's
 // identity is used.
 func Holder(h *fsm.HolderView) string {
-	if n, ok := admin.NoteOf(h); ok {
+	if n, ok := admin.NoteOf(h); n.Operation == admin.NoteRun {
+		return Printable(h.Label + " for " + n.Who)
+	} else if ok {
 		return Printable(n.Holder())
 	}
 	if h.Label == "" {
@@ -36,18 +40,56 @@ func Holding(h *fsm.HolderView, now time.Time) string {
 	return Holder(h) + " since " + clock(now.Add(-time.Duration(HeldFor(h))), now) + untilAndWhy(h, now, -1)
 }
 
+// Blocker says why a request cannot have a lock now, as in "held by anna since 14:02". A holder
+// that would admit the request is not the reason: a reader is blocked by a waiting writer, and not
+// by the other readers. key is the request's hold key, if any. The result is "" if nothing blocks
+// the request.
+func Blocker(lock *fsm.LockView, want fsm.LockSpec, key string, now time.Time) string {
+	holders, waiters := lock.Holders, lock.Waiters
+	if len(holders) > 0 && key != "" && want.Mode == fsm.Exclusive {
+		if n, _ := admin.NoteOf(&holders[0]); n.KeyHash == fsm.HashHoldKey(key) {
+			holders, waiters = holders[1:], nil // its own hold, for which the others wait
+		}
+	}
+	if len(holders) > 0 && !admits(lock, want) {
+		return "held by " + Holding(&holders[0], now)
+	}
+	if len(waiters) == 0 {
+		return ""
+	}
+	w, what := &waiters[0], "another client"
+	if want.Mode == fsm.Shared && w.Mode == fsm.Exclusive {
+		what = "a writer"
+	}
+	who := fsm.Party{Session: w.Session, Label: w.Label, Owner: backend.GivenOwner(w.Owner)}
+	return fmt.Sprintf("%s is ahead in the queue: %s, waiting since %s",
+		what, Printable(who.String()), clock(now.Add(-time.Duration(w.Waiting)), now))
+}
+
+// admits reports whether a lock's holders leave room for a request.
+func admits(lock *fsm.LockView, want fsm.LockSpec) bool {
+	if want.Mode != fsm.Counted {
+		return want.Mode == fsm.Shared && lock.Holders[0].Mode == fsm.Shared
+	}
+	permits := uint64(want.Permits)
+	for i := range lock.Holders {
+		permits += uint64(lock.Holders[i].Permits)
+	}
+	return permits <= uint64(min(want.Limit, lock.Limit))
+}
+
 // HolderInList is like Holding, for a list that shows the duration in its own column.
 func HolderInList(h *fsm.HolderView, now time.Time) string {
 	return Holder(h) + untilAndWhy(h, now, whyInListMax)
 }
 
-// untilAndWhy returns "" for a session's hold, which has no fixed end.
+// untilAndWhy omits the end of a session's hold, which moves with every renewal.
 func untilAndWhy(h *fsm.HolderView, now time.Time, whyMax int) (text string) {
 	n, ok := admin.NoteOf(h)
 	if !ok && !h.IsMinHold() {
 		return ""
 	}
-	if h.Ends() {
+	if h.Ends() && n.Operation != admin.NoteRun {
 		text = " until " + clock(now.Add(time.Duration(h.Expires)), now)
 	}
 	why := []rune(Printable(n.Why()))

@@ -51,7 +51,7 @@ func newPendingAcquire(ctx context.Context, c *Client, q *Request, wait bool) *p
 	}
 	a.cmd.Op, a.cmd.Specs, a.cmd.Owner, a.cmd.Wait = fsm.OpAcquire, q.Specs, q.Owner, waitLimit(ctx, wait)
 	a.cmd.MaxHold, a.cmd.MinHold = fsm.Duration(q.MaxHold), fsm.Duration(q.MinHold)
-	a.observer = q.Observer
+	a.observer, a.cmd.HoldKey = q.Observer, q.HoldKey
 	a.nest(ctx, c, q.Owner != "")
 	a.cmd.MaxWaiters, a.cmd.Need = uint32(q.MaxWaiters), uint32(q.Need)
 	if q.Specs == nil {
@@ -82,7 +82,16 @@ func (s *Session) acquire(ctx context.Context, q *Request, wait bool) (*Grant, e
 			return nil, err
 		}
 	}
+	reclaims := reclaimOf(ctx, q)
+	if reclaims != nil {
+		if g, err := s.reclaim(ctx, reclaims, wait); g != nil || err != nil {
+			return g, err
+		}
+	}
 	a := newPendingAcquire(ctx, s.client, q, wait)
+	if reclaims != nil && q.Owner == "" {
+		a.cmd.Owner = reclaimableOwner()
+	}
 	g, err := s.send(ctx, a)
 	if err == nil && a.observer == nil {
 		// a has left s.acquires, and only a withdrawal or an observer could still refer to it.

@@ -26,6 +26,8 @@ func (c *Client) Validate(q *Request) error {
 		return fmt.Errorf("%w (%s)", backend.ErrInvalid, fsm.LimitOwner)
 	case strings.HasPrefix(q.Owner, backend.OwnerPrefix):
 		return fmt.Errorf("%w: an owner must not begin with %q", backend.ErrInvalid, backend.OwnerPrefix)
+	case len(q.HoldKey) > fsm.HoldKeySizeMax:
+		return fmt.Errorf("%w: a hold key has at most %d bytes", backend.ErrInvalid, fsm.HoldKeySizeMax)
 	case q.Need < 0 || q.Need > len(q.Specs):
 		return fmt.Errorf("%w: %d of %d names", backend.ErrInvalid, q.Need, len(q.Specs))
 	case q.MaxWaiters < 0 || int64(q.MaxWaiters) > math.MaxUint32:

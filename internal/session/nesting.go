@@ -37,5 +37,5 @@ func (a *pendingAcquire) nest(ctx context.Context, in *Client, holds bool) {
 	}
 	c := &a.cmd
 	c.Within = a.within
-	c.Detect = c.Wait != 0 && !in.config.WaitInDeadlocks && (holds || len(c.Within) > 0)
+	c.Detect = !in.config.WaitInDeadlocks && (holds && c.Wait != 0 || len(c.Within) > 0)
 }

@@ -21,6 +21,7 @@ type Request struct {
 	MaxHold    time.Duration
 	MinHold    time.Duration
 	MaxWaiters int // 0 means no limit
+	HoldKey    string
 	// Observer is set for an acquire that runs in the background. When such an acquire is canceled,
 	// it waits until the withdrawal is confirmed, however long that takes.
 	Observer Observer

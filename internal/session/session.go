@@ -54,6 +54,7 @@ type Session struct {
 
 	acquires map[fsm.Seq]*pendingAcquire // in flight, queued, or being withdrawn
 	grants   map[fsm.GrantID]*Grant      // those that have not ended
+	resumed  Resumed                     // what Resume found, and no acquire has reclaimed
 	storing  map[string]chan struct{}    // names with a Store in flight; closed when it finishes
 	held     int                         // number of grants that the application holds
 	warned   bool                        // OnWarning was called with WarnEndangered

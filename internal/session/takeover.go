@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
@@ -161,5 +162,6 @@ func (s *Session) confirmGrants(grants []*Grant, waits []*Waiting) *Resumed {
 			s.releaseLater(backgroundRelease{grant: g.id, used: true})
 		}
 	}
+	s.resumed = Resumed{slices.Clone(found.Grants), slices.Clone(found.Waits)}
 	return found
 }

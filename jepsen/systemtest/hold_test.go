@@ -16,8 +16,9 @@ func TestHoldOutlivesItsLeader(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	hold := func(who string, more ...string) *process {
-		return start(t, exec.Command(binary, append([]string{"hold", "deploy", "--as", who, "--endpoints", c.endpoints()},
-			more...)...))
+		return start(t, exec.Command(binary, append([]string{
+			"hold", "deploy", "--as", who, "--hold-key", who + "'s key", "--endpoints", c.endpoints(),
+		}, more...)...))
 	}
 	hold("anna", "--why", "freeze").requireExit(t, 0)
 	waiting := func(n int) {
@@ -29,14 +30,14 @@ func TestHoldOutlivesItsLeader(t *testing.T) {
 	waiting(2)
 	leader := c.leader()
 	leader.kill()
-	if out, err := lockd(t.Context(), "hold", "deploy", "--as", "anna", "--for", "1h", "--endpoints",
+	if out, err := lockd(t.Context(), "hold", "deploy", "--hold-key", "anna's key", "--for", "1h", "--endpoints",
 		c.endpoints()); err != nil || !strings.Contains(out, ": freeze") {
 		t.Errorf("%v: %s", err, out)
 	}
 	if job.out.String() != "" || !ben.running() {
 		t.Errorf("before the lock is free: %q, %s", job.out.String(), ben.log.String())
 	}
-	mustLockd(t, "free", "deploy", "--as", "anna", "--endpoints", c.endpoints())
+	mustLockd(t, "free", "deploy", "--hold-key", "anna's key", "--endpoints", c.endpoints())
 	if code := job.wait(t); code != 0 || job.out.String() != "deployed\n" {
 		t.Errorf("exit code %d: %s", code, job.log.String())
 	}

@@ -12,6 +12,9 @@ type Person struct {
 	// without one, to User.
 	As   string
 	User string // USER@HOST
+	// Key is the hold's credential: a unique string, such as rand.Text(). Changing or freeing the
+	// hold, and acquiring under it, need the same key. As and User only describe the holder.
+	Key string
 }
 
 // A Hold is a request to take or update a manual lock.
@@ -29,5 +32,5 @@ type Hold struct {
 type Free struct {
 	Name  string
 	By    Person
-	Force bool // even if another person holds it; requires the release right
+	Force bool // even without the key; another identity's hold requires the release right
 }

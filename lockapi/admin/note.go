@@ -9,15 +9,20 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// NoteByHand is the Operation of a lock that a person holds manually: see [Note].
-const NoteByHand = "hold"
+// The Operations of a [Note], apart from Terraform's.
+const (
+	NoteByHand = "hold" // a person holds the lock manually
+	NoteRun    = "run"  // a process holds the lock for a person or a pipeline: see RunOwner
+)
 
-// A Note says who holds a lock that has no session, and why. Such a lock is a key whose value is a
-// Note in JSON. Terraform describes its state locks in the same format, and shows the holder's note
-// to a user who is locked out.
+// A Note says who holds a lock, and why. A lock without a session is a key whose value is a Note in
+// JSON. Terraform describes its state locks in the same format, and shows the holder's note to a
+// user who is locked out. A session's note is its owner: see RunOwner.
 type Note struct {
+	// KeyHash is fsm.HashHoldKey of a manual hold's key. The state machine expects it first.
+	KeyHash   string `json:",omitempty"`
 	ID        string // the Terraform run; empty for a manual hold
-	Operation string // NoteByHand, or the Terraform operation
+	Operation string // NoteByHand, NoteRun, or the Terraform operation
 	Info      string // the reason
 	Who       string
 	Identity  string        `json:",omitempty"` // as authenticated by the access policy
@@ -25,8 +30,38 @@ type Note struct {
 	Before    time.Duration `json:",omitempty"` // how long Who held the lock under earlier notes
 }
 
+const (
+	runMark, runSeparator = "for ", ": "
+	// runWhoMax leaves most of an owner for the reason, which is often a URL.
+	runWhoMax = 48
+)
+
+// RunOwner returns the owner that describes a process's hold, as in "for anna: release 4.2". Every
+// backend and every listing supports an owner. It is truncated to fsm.OwnerSizeMax bytes.
+func RunOwner(who, why string) string {
+	owner := runMark + truncate(strings.ReplaceAll(who, runSeparator, " "), runWhoMax)
+	if why != "" {
+		owner += runSeparator + why
+	}
+	return truncate(owner, fsm.OwnerSizeMax)
+}
+
+// truncate returns at most size bytes of valid UTF-8.
+func truncate(text string, size int) string {
+	const mark = "…"
+	if len(text) > size {
+		text = text[:size-len(mark)] + mark
+	}
+	return strings.ToValidUTF8(text, "")
+}
+
 // NoteOf returns the note of a hold, if it has one.
 func NoteOf(h *fsm.HolderView) (n Note, ok bool) {
+	if text, isRun := strings.CutPrefix(h.Owner, runMark); isRun && h.Label != "" {
+		n.Operation = NoteRun
+		n.Who, n.Info, _ = strings.Cut(text, runSeparator)
+		return n, true
+	}
 	if h.Session != 0 || h.Label != "" || !strings.HasPrefix(h.Owner, "{") {
 		return n, false
 	}
@@ -36,11 +71,13 @@ func NoteOf(h *fsm.HolderView) (n Note, ok bool) {
 
 // String encodes the note as a key's value.
 func (n *Note) String() string {
-	text, err := json.Marshal(n)
-	if err != nil {
+	var text strings.Builder
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false) // a note that exceeds fsm.ShownSizeMax cannot be decoded from a listing
+	if err := encoder.Encode(n); err != nil {
 		panic("lockapi: " + err.Error()) // Created comes from a node's clock, so it is in range
 	}
-	return string(text)
+	return strings.TrimSuffix(text.String(), "\n")
 }
 
 // Holder returns the holder's name for display, with its identity if that differs.
@@ -53,12 +90,14 @@ func (n *Note) Holder() string {
 
 // Why returns the reason for the hold, if known.
 func (n *Note) Why() string {
-	if n.Operation == NoteByHand {
+	if n.Operation == NoteByHand || n.Operation == NoteRun {
 		return n.Info
 	}
 	return cmp.Or(n.Info, strings.Replace(n.Operation, "OperationType", "terraform ", 1))
 }
 
-// SamePerson reports whether two notes belong to the same person, who can change and release both
-// locks.
-func (n *Note) SamePerson(as *Note) bool { return n.Who == as.Who && n.Identity == as.Identity }
+// SameHolder reports whether two notes have the same hold key and identity. Clients of the first
+// release send no key, so only their holds are told apart by name.
+func (n *Note) SameHolder(as *Note) bool {
+	return n.KeyHash == as.KeyHash && n.Identity == as.Identity && (n.KeyHash != "" || n.Who == as.Who)
+}

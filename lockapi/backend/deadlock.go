@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // A DeadlockError is the ErrDeadlock of an acquire that would have completed a cycle of waits.
@@ -23,13 +24,24 @@ func (e *DeadlockError) Error() string {
 	return text
 }
 
-// GivenOwners returns a copy of links without generated owners.
+// GivenOwners returns a copy of links with each party as ShownParty returns it.
 func GivenOwners(links []fsm.Link) []fsm.Link {
 	all := slices.Clone(links)
 	for i := range all {
-		all[i].Waiter.Owner, all[i].Blocker.Owner = GivenOwner(all[i].Waiter.Owner), GivenOwner(all[i].Blocker.Owner)
+		all[i].Waiter, all[i].Blocker = ShownParty(all[i].Waiter), ShownParty(all[i].Blocker)
 	}
 	return all
+}
+
+// ShownParty returns a party for use in a sentence: without a generated owner, and with the name
+// and the reason instead of a note in JSON.
+func ShownParty(p fsm.Party) fsm.Party {
+	if n, ok := admin.NoteOf(&fsm.HolderView{Session: p.Session, Owner: p.Owner}); ok {
+		p.Label, p.Owner = n.Holder(), n.Why()
+	} else {
+		p.Owner = GivenOwner(p.Owner)
+	}
+	return p
 }
 
 // Is matches ErrDeadlock.

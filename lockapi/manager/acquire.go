@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -46,6 +47,10 @@ func (m *Manager) TryAcquireAll(ctx context.Context, names ...string) (*Hold, er
 	return m.acquire(ctx, names, false)
 }
 
+// ownerPrefix begins the owner of an acquire from several services, so that a manager recognizes
+// its grants in a resumed session.
+const ownerPrefix = "manager-"
+
 // A step is the part of an acquire that goes to one service.
 type step struct {
 	service *service
@@ -68,7 +73,7 @@ func (m *Manager) acquire(ctx context.Context, names []string, wait bool) (*Hold
 	}
 	h := &Hold{}
 	if len(steps) > 1 {
-		h.owner = rand.Text()
+		h.owner = ownerPrefix + rand.Text()
 	}
 	within, giveUp := context.WithCancel(ctx)
 	defer giveUp()
@@ -177,6 +182,7 @@ func (m *Manager) take(ctx context.Context, h *Hold, s *step, wait bool) error {
 // does not overtake waiters.
 func (m *Manager) request(ctx context.Context, h *Hold, s *step, wait bool) (*lockapi.Grant, error) {
 	all := s.service.Client.All(s.wants...).WithOwner(h.owner)
+	ctx = session.Reclaiming(ctx, ownerPrefix)
 	g, err := all.TryAcquire(ctx)
 	if !wait || !errors.Is(err, lockapi.ErrNotAcquired) {
 		return g, err
@@ -188,7 +194,8 @@ func (m *Manager) request(ctx context.Context, h *Hold, s *step, wait bool) (*lo
 // checkOthers inspects, on the next service, the locks that h holds on other services. If it shows
 // a hold by h's owner, the services are the same, and h could deadlock. A pair is checked until it
 // is proven distinct. The proof requires that the hold's own service still shows it afterwards;
-// otherwise it may have been lost without its client knowing yet.
+// otherwise it may have been lost without its client knowing yet. A resumed grant has an earlier
+// owner, and proves nothing.
 func (m *Manager) checkOthers(ctx context.Context, h *Hold, next *service) error {
 	for _, g := range h.grants {
 		held := g.locks[0]

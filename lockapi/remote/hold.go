@@ -47,5 +47,5 @@ func (b *Backend) Free(ctx context.Context, f admin.Free) (freed bool, lock fsm.
 }
 
 func personMessage(p admin.Person) *lockdv1.Person {
-	return &lockdv1.Person{As: p.As, User: p.User}
+	return &lockdv1.Person{As: p.As, User: p.User, Key: p.Key}
 }

@@ -36,7 +36,7 @@ func (i *unpacked) testAlone(t *testing.T) {
 			t.Errorf("token %d after %d", token, last)
 		}
 		last = token
-		c.must(t, "lockd", "free", "demo")
+		c.must(t, "lockd", "free", "demo", "--force") // the container has nowhere to save the key
 		if processes := command(t, "pgrep", "--ns", c.pid(t), "--nslist", "pid", "."); strings.Count(processes, "\n") != 1 {
 			t.Errorf("processes are left:\n%s", processes)
 		}

@@ -1,14 +1,12 @@
 package advice
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
 )
@@ -132,10 +130,9 @@ func (w *longWait) document() Wait {
 		Session: w.waiter.Session, Label: w.waiter.Label, Owner: backend.GivenOwner(w.waiter.Owner),
 	}.String()
 	if w.holder != nil {
-		by, _ := admin.NoteOf(w.holder)
-		d.Holder = cmp.Or(by.Holder(), fsm.Party{
-			Session: w.holder.Session, Label: w.holder.Label, Owner: backend.GivenOwner(w.holder.Owner),
-		}.String())
+		d.Holder = backend.ShownParty(fsm.Party{
+			Session: w.holder.Session, Label: w.holder.Label, Owner: w.holder.Owner,
+		}).String()
 		d.HeldMS = millis(w.holder.Held)
 	}
 	waited := fmt.Sprintf("%s has waited for %q for %s", d.Waiter, w.name, duration(w.waits))

@@ -165,7 +165,7 @@ func (q *Request) command(wait fsm.Duration) fsm.Command {
 	c := fsm.Command{
 		Op: fsm.OpAcquire, Specs: q.Specs, Owner: q.Owner, Wait: wait, MaxHold: fsm.Duration(q.MaxHold),
 		MinHold: fsm.Duration(q.MinHold), Nonce: q.Key, Expires: q.Expires,
-		Within: q.Within, Detect: (q.Within != nil || q.Converts != 0) && wait != 0, MaxWaiters: q.MaxWaiters,
+		Within: q.Within, Detect: q.Within != nil || q.Converts != 0 && wait != 0, MaxWaiters: q.MaxWaiters,
 		Converts: q.Converts,
 	}
 	q.For.apply(&c)

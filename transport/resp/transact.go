@@ -196,7 +196,7 @@ func keyIn(v *backend.View) (k seenKey) {
 		k.Left, k.until = time.Duration(max(h.Expires, 1)), v.At.Add(h.Expires)
 	}
 	k.Value, k.token, k.identity = h.Value, h.Token, h.Identity
-	if k.Foreign = !h.ByValue; k.Foreign {
+	if k.Foreign = !h.ByValue || l.Holds > 1; k.Foreign { // a process runs under a manual hold
 		k.Value = fmt.Sprintf("lockd session=%d token=%d", h.Session, h.Token)
 	}
 	return k

@@ -36,4 +36,6 @@ func (s *operatorServer) Free(ctx context.Context, r *lockdv1.FreeRequest) (*loc
 	return &lockdv1.FreeResponse{Freed: freed, Lock: wire.LockMessage(&lock)}, nil
 }
 
-func personOf(m *lockdv1.Person) admin.Person { return admin.Person{As: m.GetAs(), User: m.GetUser()} }
+func personOf(m *lockdv1.Person) admin.Person {
+	return admin.Person{As: m.GetAs(), User: m.GetUser(), Key: m.GetKey()}
+}

@@ -31,8 +31,8 @@ const (
 
 // Hold acquires a lock manually, without a session. The lock is a key with a note, like a Terraform
 // lock. held is false if another client holds the lock or is waiting for it. lock is its state
-// afterwards. Hold is safe to retry: for the current holder it only updates the note and the
-// expiry.
+// afterwards. Hold is safe to retry: with the key of the current hold, it only updates the note
+// and the expiry.
 func (s *Service) Hold(
 	ctx context.Context, who *access.Caller, h admin.Hold,
 ) (held bool, lock fsm.LockView, err error) {
@@ -48,7 +48,7 @@ func (s *Service) Hold(
 			break
 		}
 		next, write, claimed := by, fsm.Write{Name: h.Name, Kind: fsm.WritePut, TTL: h.Life}, fsm.Result{}
-		if has, token := byHand(&lock); token != 0 && has.SamePerson(&by) && who.Owns(lock.Holders[0].Identity) {
+		if has, token := byHand(&lock); token != 0 && has.SameHolder(&by) && who.Owns(lock.Holders[0].Identity) {
 			if write.Token, next = token, has; h.Why != "" && h.Why != has.Info {
 				next.Info, next.Before = h.Why, has.Before+time.Duration(lock.Holders[0].Held)
 			}
@@ -118,11 +118,11 @@ func (s *Service) Free(
 				return false, fsm.LockView{Name: f.Name}, err
 			}
 		}
-		switch meant := has.SamePerson(&by) && (own || forced); {
+		switch meant := has.SameHolder(&by) && (own || forced); {
 		case token == 0, !meant && !f.Force:
 			return false, lock, nil
 		case !meant:
-			if !own { // otherwise it is the same identity under another name
+			if !own { // otherwise it is the same identity without the key
 				if err := who.Check(freeAnother, f.Name); err != nil {
 					return false, lock, err
 				}
@@ -145,7 +145,12 @@ func (s *Service) Free(
 
 // noteOf returns the note for a person's hold.
 func noteOf(who *access.Caller, p admin.Person) (admin.Note, error) {
-	n := admin.Note{Operation: admin.NoteByHand, Created: time.Now().UTC().Truncate(time.Second)}
+	n := admin.Note{
+		KeyHash: fsm.HashHoldKey(p.Key), Operation: admin.NoteByHand, Created: time.Now().UTC().Truncate(time.Second),
+	}
+	if len(p.Key) > fsm.HoldKeySizeMax {
+		return n, fmt.Errorf("%w: a hold key has at most %d bytes", backend.ErrInvalid, fsm.HoldKeySizeMax)
+	}
 	if who.HasPolicy() {
 		n.Identity = who.Identity()
 	}
@@ -157,7 +162,7 @@ func noteOf(who *access.Caller, p admin.Person) (admin.Note, error) {
 
 // byHand returns the note and token of a manually held lock. The token is 0 for any other lock.
 func byHand(lock *fsm.LockView) (admin.Note, fsm.Token) {
-	if len(lock.Holders) != 1 || !lock.Holders[0].ByValue {
+	if len(lock.Holders) == 0 || !lock.Holders[0].ByValue { // its guest, if any, comes second
 		return admin.Note{}, 0
 	}
 	h := &lock.Holders[0]

@@ -131,10 +131,42 @@ func TestHold(t *testing.T) {
 		p.want(p.free("anna", true), "false no holder")
 		p.want(p.hold("", "", 0, 0), "needs a name")
 		p.want(p.hold("anna", strings.Repeat("x", noteTextMax+1), 0, 0), "at most 1024")
-		p.hold("anna", strings.Repeat("<", noteTextMax), 0, 0) // six times as long in JSON: lists show a part
+		p.hold("anna", strings.Repeat("\x01", noteTextMax), 0, 0) // six times as long in JSON: lists show a part
 		p.want(p.free("ben", false), "false")
 		p.want(p.free("anna", false), "true")
 	})
+}
+
+// Only the key identifies a hold: not the same name, and not the hash that listings show.
+func TestHoldKey(t *testing.T) {
+	p := newPeople(t, nil)
+	holds := func(user, key string) bool {
+		held, _, err := p.Hold(t.Context(), p.as(""), admin.Hold{Name: "x", By: admin.Person{User: user, Key: key}})
+		require.NoError(t, err)
+		return held
+	}
+	frees := func(user, key string) bool {
+		freed, _, err := p.Free(t.Context(), p.as(""), admin.Free{Name: "x", By: admin.Person{User: user, Key: key}})
+		require.NoError(t, err)
+		return freed
+	}
+	if !holds("ci", "one") || !holds("anna", "one") {
+		t.Fatal("the key does not identify its hold")
+	}
+	for _, key := range []string{"two", "", fsm.HashHoldKey("one")} {
+		if holds("ci", key) || frees("ci", key) {
+			t.Errorf("the key %q is accepted", key)
+		}
+	}
+	client, err := lockapi.New(p.backend.Another(), lockapi.Options{TTL: time.Hour})
+	require.NoError(t, err)
+	defer client.Close(t.Context())
+	guest, err := client.Mutex("x").WithHoldKey("one").TryAcquire(t.Context())
+	require.NoError(t, err)
+	if !frees("ben", "one") || holds("ci", "one") {
+		t.Error("the hold is not freed, or its guest is overtaken")
+	}
+	require.NoError(t, guest.Release(t.Context()))
 }
 
 // A waiter keeps its queue position ahead of later arrivals, and leaves the queue when it gives up.

@@ -44,17 +44,27 @@ func InWorld(t *testing.T, f func(t *testing.T, w *World)) {
 		w.Ctx, cancel = context.WithTimeout(t.Context(), 6*time.Hour)
 		defer cancel()
 		f(t, w)
-		for _, l := range w.Lines {
-			l.Heal()
-		}
-		for _, c := range w.Clients {
-			assert.NoError(t, c.Close(w.Ctx), "close")
-		}
-		for _, a := range w.Agents {
-			assert.NoError(t, a.Close(w.Ctx), "close")
-		}
-		assert.NoError(t, w.Machine.Close())
+		w.Close()
 	})
+}
+
+// Another returns a second, unrelated service in the same bubble. The caller must close it.
+func (w *World) Another() *World {
+	return &World{T: w.T, Machine: mem.New(), start: w.start, Ctx: w.Ctx}
+}
+
+// Close closes the clients and the state machine.
+func (w *World) Close() {
+	for _, l := range w.Lines {
+		l.Heal()
+	}
+	for _, c := range w.Clients {
+		assert.NoError(w.T, c.Close(w.Ctx), "close")
+	}
+	for _, a := range w.Agents {
+		assert.NoError(w.T, a.Close(w.Ctx), "close")
+	}
+	assert.NoError(w.T, w.Machine.Close())
 }
 
 // Now returns the virtual time since the world began, on the clients' clocks.

@@ -41,8 +41,8 @@ const (
 	recentMax = 8
 	// recentChosenMax is how many are kept for a chosen lock.
 	recentChosenMax = 40
-	// ownerShownMax truncates owners to fit on one line of the dashboard.
-	ownerShownMax = 64
+	// ownerShownMax truncates long values and reasons. An owner, which can end in a URL, fits.
+	ownerShownMax = fsm.OwnerSizeMax
 	// readBatchSize is how many locks or sessions are read while blocking the state machine, for
 	// about 20 µs.
 	readBatchSize = 8

@@ -133,7 +133,7 @@ func (row *lockRow) document(listed int) Lock {
 	}
 	for i, h := range d.Holders {
 		held, label, owner := row.Holders[i].Held, h.Label, h.Owner
-		if n, ok := admin.NoteOf(&row.Holders[i]); ok {
+		if n, ok := admin.NoteOf(&row.Holders[i]); ok && n.Operation != admin.NoteRun {
 			held, label, owner = held+fsm.Duration(n.Before), n.Holder(), n.Why()
 		}
 		if row.Holders[i].IsMinHold() {

@@ -2823,6 +2823,7 @@ type Person struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	As            string                 `protobuf:"bytes,1,opt,name=as,proto3" json:"as,omitempty"`     // a self-declared name; defaults to the policy identity, or to user
 	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"` // USER@HOST
+	Key           string                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`   // the credential: a unique string, the same in each request for the hold
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2867,6 +2868,13 @@ func (x *Person) GetAs() string {
 func (x *Person) GetUser() string {
 	if x != nil {
 		return x.User
+	}
+	return ""
+}
+
+func (x *Person) GetKey() string {
+	if x != nil {
+		return x.Key
 	}
 	return ""
 }
@@ -3716,10 +3724,11 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x05token\x18\x03 \x01(\x04R\x05token\"D\n" +
 	"\x14ForceReleaseResponse\x12\x16\n" +
 	"\x06grants\x18\x01 \x01(\rR\x06grants\x12\x14\n" +
-	"\x05token\x18\x02 \x01(\x04R\x05token\",\n" +
+	"\x05token\x18\x02 \x01(\x04R\x05token\"C\n" +
 	"\x06Person\x12\x0e\n" +
 	"\x02as\x18\x01 \x01(\tR\x02as\x12\x12\n" +
-	"\x04user\x18\x02 \x01(\tR\x04user\"\x93\x01\n" +
+	"\x04user\x18\x02 \x01(\tR\x04user\x12\x15\n" +
+	"\x03key\x18\x03 \x01(\tB\x03\x80\x01\x01R\x03key\"\x93\x01\n" +
 	"\vHoldRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\x02by\x18\x02 \x01(\v2\x10.lockd.v1.PersonR\x02by\x12\x10\n" +

@@ -3,50 +3,48 @@ package operate
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"os/user"
 	"time"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
-const asHelp = `
-
-You are identified by your name in the cluster's policy, or by USER@HOST if
-there is none. Scripts can set a name with --as or LOCKD_AS.`
-
 // holdFlags are the flags of hold and free.
 type holdFlags struct {
 	cli.Service
-	as     string
+	by     cli.Requester
 	asJSON bool
 }
 
 func (f *holdFlags) add(command *cobra.Command) {
 	f.AddFlags(command)
-	command.Flags().StringVar(&f.as, "as", "", "the holder's `name` (default: see above)")
+	f.by.AddFlags(command)
 	command.Flags().BoolVar(&f.asJSON, "json", false, "print one JSON object, as from lockd show")
 }
 
 // manualHolder is a backend that supports manual holds. Only a cluster does.
 type manualHolder interface {
+	backend.Backend
 	Hold(context.Context, admin.Hold) (held bool, lock fsm.LockView, err error)
 	Free(context.Context, admin.Free) (freed bool, lock fsm.LockView, err error)
 }
 
 // use calls do with a backend that supports manual holds, and a timeout that outlasts an election.
 func (f *holdFlags) use(ctx context.Context, wait time.Duration, do func(context.Context, manualHolder) error) error {
+	if err := f.by.Check(); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeoutCause(ctx, wait+releaseTimeout, errors.New("the cluster did not respond in time"))
 	defer cancel()
 	return f.Use(ctx, func(ctx context.Context, b backend.Backend) error {
@@ -63,92 +61,160 @@ func (f *holdFlags) use(ctx context.Context, wait time.Duration, do func(context
 	})
 }
 
-func (f *holdFlags) person() admin.Person {
-	name := os.Getenv("SUDO_USER")
-	if own, err := user.Current(); name == "" && err == nil {
-		name = own.Username
-	}
-	host, err := os.Hostname()
-	if err != nil {
-		host = "unknown"
-	}
-	return admin.Person{As: f.as, User: cmp.Or(name, "unknown") + "@" + host}
-}
-
 // holdMin is the shortest manual hold. A shorter one would expire before the command could report
 // it.
 const holdMin = time.Second
 
+const holdHelp = `Hold the lock NAME until you run "lockd free NAME", or until the time that --for
+or --until sets. No process needs to keep running. Clients that want the lock
+wait, and see who holds it, until when, and why.
+
+If the lock is held, even by the same user, hold names the holder and exits with
+75. With --wait, it joins the queue instead.
+
+A hold belongs to whoever has its key. hold generates the key and saves it for
+your account, separately for each CI pipeline and each --as. "lockd free" uses
+the saved key. So do "lockd hold --mine", which changes the reason or the expiry,
+and "lockd run --mine", which runs a command under the hold.
+
+To use a hold from several hosts, choose its key: set LOCKD_HOLD_KEY to the same
+unique value on each. All three commands then treat the hold as yours.`
+
+// A holdCommand is an invocation of hold.
+type holdCommand struct {
+	holdFlags
+	admin.Hold
+	life  time.Duration
+	until string
+	end   time.Time // of --until
+}
+
 func newHold() *cobra.Command {
-	var f holdFlags
-	var h admin.Hold
-	var life time.Duration
+	var h holdCommand
 	command := &cobra.Command{
 		Use:   "hold NAME",
 		Short: "Hold a lock manually, without a process",
-		Long: `Hold the lock NAME until you run "lockd free NAME" or --for elapses. No process
-needs to keep running. Clients that want the lock wait, and see who holds it,
-until when, and why.
-
-If you already hold the lock, this updates the reason or the expiry. --for 0
-removes the expiry.
-
-If another client holds the lock, hold names it and exits with 75. With --wait,
-it joins the queue instead.` + asHelp,
-		Example: `  lockd hold deploy --for 2h --why "release freeze"
-  lockd hold deploy --for 4h             # extend it
-  lockd hold deploy --wait 30m           # after the running deployment
+		Long:  holdHelp,
+		Example: `  lockd hold deploy --until 16:00 --why "release freeze"
+  lockd hold deploy --mine --for 2d         # extend it
+  lockd run --mine deploy -- ./hotfix.sh    # everyone else stays out
   lockd free deploy
-  lockd hold db/main --as "night shift"  # a colleague can free it with that --as`,
-		ValidArgsFunction: f.CompleteNames,
+  lockd hold deploy --wait 30m              # after the running deployment`,
+		ValidArgsFunction: h.CompleteNames,
 		RunE: func(command *cobra.Command, args []string) error {
-			if life < 0 || h.Wait < 0 {
-				return cli.Usagef("--for and --wait must not be negative")
+			h.Name = args[0]
+			if err := h.setExpiry(command.Flags().Changed("for")); err != nil {
+				return err
 			}
-			if life > 0 && life < holdMin {
-				return cli.Usagef("--for %v: must be at least %v, or 0 to hold the lock until you free it", life, holdMin)
-			}
-			if !utf8.ValidString(h.Why + f.as) {
-				return cli.Usagef("--why and --as must be UTF-8")
-			}
-			if h.Life = fsm.KeepTTL; command.Flags().Changed("for") {
-				h.Life = fsm.Duration(life)
-			}
-			h.Name, h.By = args[0], f.person()
-			return f.use(command.Context(), h.Wait, func(ctx context.Context, cluster manualHolder) error {
-				held, lock, err := cluster.Hold(ctx, h)
-				switch {
-				case errors.Is(err, lockapi.ErrUnknown):
-					return fmt.Errorf("%w. You might hold the lock: check with lockd show %s, or retry this command", err, h.Name)
-				case err != nil:
-					return err
-				case !held:
-					hint := "; to wait for it, use --wait 30m"
-					if h.Wait > 0 {
-						hint = fmt.Sprintf(" (--wait %v)", h.Wait)
-					}
-					return notMine(&lock, hint)
-				case f.asJSON:
-					return cli.PrintJSON(command.OutOrStdout(), jsondoc.NewLock(lock))
-				}
-				return printHeld(command.OutOrStdout(), &lock)
+			return h.use(command.Context(), h.Wait, func(ctx context.Context, cluster manualHolder) error {
+				return h.hold(ctx, cluster, command.OutOrStdout(), command.ErrOrStderr())
 			})
 		},
 	}
-	f.add(command)
+	h.add(command)
+	h.by.AddAcquireFlags(command, "change the hold that you took earlier, with its saved key")
 	flags := command.Flags()
-	flags.DurationVar(&life, "for", 0, "free the lock after this time, such as 90m (default: until you free it)")
-	flags.StringVar(&h.Why, "why", "", "the `reason`, shown to clients that want the lock")
-	flags.DurationVar(&h.Wait, "wait", 0, "how long to wait if another client holds the lock")
+	flags.Var((*cli.Duration)(&h.life), "for", "free the lock after this time, such as 90m or 2d; 0 removes the expiry")
+	flags.StringVar(&h.until, "until", "", `free the lock at this local `+"`time`"+`, such as 16:00 or "2031-12-24 16:00"`)
+	flags.Var((*cli.Duration)(&h.Wait), "wait", "how long to wait if another client holds the lock")
 	return command
+}
+
+// setExpiry validates --for, --until and --wait.
+func (h *holdCommand) setExpiry(hasLife bool) (err error) {
+	switch {
+	case h.life < 0 || h.Wait < 0:
+		return cli.Usagef("--for and --wait must not be negative")
+	case h.life > 0 && h.life < holdMin:
+		return cli.Usagef("--for %v: must be at least %v, or 0 to hold the lock until you free it", h.life, holdMin)
+	case hasLife && h.until != "":
+		return cli.Usagef("--for and --until both set the expiry: use one or the other")
+	case hasLife:
+		h.Life = fsm.Duration(h.life)
+	case h.until == "":
+		h.Life = fsm.KeepTTL
+	default:
+		if h.end, err = cli.ParseUntil(h.until, time.Now()); err != nil {
+			return cli.Usagef("--until %s: %w", h.until, err)
+		}
+		h.Life, h.Wait = h.lifeLeft(), min(h.Wait, time.Until(h.end))
+	}
+	return nil
+}
+
+func (h *holdCommand) lifeLeft() fsm.Duration { return fsm.Duration(max(time.Until(h.end), holdMin)) }
+
+func (h *holdCommand) hold(ctx context.Context, cluster manualHolder, out, stderr io.Writer) error {
+	generated, err := h.chooseKey(ctx, cluster)
+	if err != nil {
+		return err
+	}
+	var unsaved error
+	if generated { // before the request, whose outcome can be unknown
+		unsaved = h.by.SaveKey(h.By.Key)
+	}
+	held, lock, err := cluster.Hold(ctx, h.Hold)
+	if held && err == nil && !h.end.IsZero() && h.Life-h.lifeLeft() > fsm.Duration(holdMin) {
+		h.Life, h.Wait = h.lifeLeft(), 0 // the life counts from the grant, so the wait has moved the expiry
+		held, lock, err = cluster.Hold(ctx, h.Hold)
+	}
+	switch {
+	case errors.Is(err, lockapi.ErrUnknown):
+		return fmt.Errorf("%w. You might hold the lock: check with lockd show %s, and end it with lockd free", err, h.Name)
+	case err != nil:
+		return err
+	case !held:
+		if generated {
+			h.by.RemoveKey(h.By.Key)
+		}
+		return notMine(&lock, h.hint(&lock))
+	case unsaved != nil:
+		fmt.Fprintf(stderr, "lockd: warning: cannot save the hold's key (%v): pass --hold-key %s to hold, run and free\n",
+			unsaved, h.By.Key)
+	}
+	if h.asJSON {
+		return cli.PrintJSON(out, jsondoc.NewLock(lock))
+	}
+	return printHeld(out, &lock)
+}
+
+// chooseKey sets the request's holder and reason, and reports whether its key is a new one.
+func (h *holdCommand) chooseKey(ctx context.Context, cluster manualHolder) (generated bool, err error) {
+	if !h.by.Mine && h.by.Key == "" {
+		h.By, h.Why = h.by.Person(rand.Text()), h.by.Why()
+		return true, nil
+	}
+	view, err := session.Inspect(ctx, cluster, backend.Query{Name: h.Name})
+	if err != nil {
+		return false, err
+	}
+	switch lock := &view.Locks[0]; {
+	case h.by.KeyOf(lock) != "":
+		h.By, h.Why = h.by.Person(h.by.KeyOf(lock)), h.by.GivenWhy() // a default would replace the reason
+	case !h.by.Mine:
+		h.By, h.Why = h.by.Person(h.by.Key), h.by.Why()
+	case len(lock.Holders) == 0: // holding it again would hide that others could get in
+		return false, notHeld(h.Name)
+	default:
+		return false, notMine(lock, "; you do not have its key")
+	}
+	return false, nil
+}
+
+// hint says what to do about a lock that is held by another holder.
+func (h *holdCommand) hint(lock *fsm.LockView) string {
+	switch {
+	case h.by.Key == "" && h.by.KeyOf(lock) != "":
+		return "; if that is your hold, use --mine to change it"
+	case h.Wait > 0:
+		return fmt.Sprintf(" (--wait %v)", h.Wait)
+	}
+	return "; to wait for it, use --wait 30m"
 }
 
 // notMine returns the error for a lock that is not the caller's manual hold.
 func notMine(lock *fsm.LockView, hint string) error {
-	who := "other clients are waiting for it"
-	if len(lock.Holders) > 0 {
-		who = "held by " + cli.Holding(&lock.Holders[0], time.Now())
-	}
+	who := cmp.Or(cli.Blocker(lock, backend.Exclusive(lock.Name), "", time.Now()), "other clients are waiting for it")
 	return cli.Error(cli.ExitNotAcquired, fmt.Errorf("%s: %s%s", cli.Printable(lock.Name), who, hint))
 }
 
@@ -163,53 +229,4 @@ func printHeld(out io.Writer, lock *fsm.LockView) error {
 	}
 	_, err := fmt.Fprintf(out, "%s is held by %s\n%s", cli.Printable(lock.Name), cli.Holding(h, time.Now()), more)
 	return err
-}
-
-func newFree() *cobra.Command {
-	var f holdFlags
-	var force bool
-	command := &cobra.Command{
-		Use:   "free NAME",
-		Short: "Free a manually held lock",
-		Long: `Free the lock NAME that you took with "lockd hold". The next waiter gets it
-immediately. Freeing another user's lock needs --force and, with a policy, the
-right "release". To take a lock from a process, use "lockd release".
-
-Exits with 66 if the lock is not held, and with 75 if another client holds it.
-In both cases nothing changes.` + asHelp,
-		Example: `  lockd free deploy
-  lockd free deploy --force                 # another user's manual hold`,
-		ValidArgsFunction: f.CompleteNames,
-		RunE: func(command *cobra.Command, args []string) error {
-			return f.use(command.Context(), 0, func(ctx context.Context, cluster manualHolder) error {
-				freed, lock, err := cluster.Free(ctx, admin.Free{Name: args[0], By: f.person(), Force: force})
-				switch {
-				case errors.Is(err, lockapi.ErrUnknown):
-					return fmt.Errorf("%w. The lock might be free: check with lockd show %s", err, args[0])
-				case err != nil:
-					return err
-				case !freed && len(lock.Holders) == 0:
-					return cli.Error(cli.ExitNotHeld, fmt.Errorf("%q is not held, so nothing was changed", args[0]))
-				case !freed:
-					return notMine(&lock, instead(&lock))
-				case f.asJSON:
-					return cli.PrintJSON(command.OutOrStdout(), jsondoc.NewLock(lock))
-				}
-				_, err = fmt.Fprintf(command.OutOrStdout(), "freed %s, which was held by %s\n",
-					cli.Printable(lock.Name), cli.Holding(&lock.Holders[0], time.Now()))
-				return err
-			})
-		},
-	}
-	f.add(command)
-	command.Flags().BoolVar(&force, "force", false, "free it even if another user holds it")
-	return command
-}
-
-// instead suggests how to free another holder's lock.
-func instead(lock *fsm.LockView) string {
-	if n, ok := admin.NoteOf(&lock.Holders[0]); ok && n.Operation == admin.NoteByHand {
-		return "; use --force to free it anyway"
-	}
-	return "; to revoke it, use lockd release --force"
 }

@@ -125,6 +125,7 @@ A free lock is not an error: the exit code is 0, and its JSON kind is "".` + rea
 	}
 	l.add(command, "print one JSON object")
 	command.Flags().BoolVar(&why, "why", false, "only show what the holder is waiting for")
+	command.Flags().Lookup("why").Annotations = map[string][]string{cli.TypedOnly: {}} // LOCKD_WHY is a reason
 	return command
 }
 
@@ -160,11 +161,13 @@ func show(out io.Writer, lock fsm.LockView) error {
 	fmt.Fprintln(w, "\tLABEL\tOWNER\tSESSION\tMODE\tTOKEN\tFOR\tEXPIRES IN")
 	note := ""
 	for _, h := range lock.Holders {
-		owner := backend.GivenOwner(h.Owner)
-		if _, ok := admin.NoteOf(&h); ok {
+		label, owner := cli.Holder(&h), backend.GivenOwner(h.Owner)
+		if n, ok := admin.NoteOf(&h); n.Operation == admin.NoteRun {
+			label = cli.Printable(h.Label) // the owner has the rest
+		} else if ok {
 			owner, note = "", fmt.Sprintf("%s is held by %s\n", cli.Printable(lock.Name), cli.Holding(&h, time.Now()))
 		}
-		fmt.Fprintf(w, "held by\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", cli.Holder(&h), cli.Printable(owner), h.Session,
+		fmt.Fprintf(w, "held by\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", label, cli.Printable(owner), h.Session,
 			mode(h.Mode, h.Permits, lock.Limit), h.Token, formatDuration(cli.HeldFor(&h)), expiry(&h))
 	}
 	unlisted(w, "held by", lock.Holds, len(lock.Holders))

@@ -2,6 +2,7 @@ package operate
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -9,11 +10,16 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // releaseTimeout is longer than an election.
 const releaseTimeout = 10 * time.Second
+
+func ownHoldHint(name string) string {
+	return "To end your own manual hold, use lockd free " + cli.Printable(name)
+}
 
 func newRelease() *cobra.Command {
 	var f operatorFlags
@@ -27,7 +33,7 @@ func newRelease() *cobra.Command {
 The holder is notified: its grant's context is canceled, and "lockd run" kills
 its command. It can still write until the notification arrives, so this is safe
 only if the resource checks fencing tokens. A holder that acquired several names
-in one request loses all of them.
+in one request loses all of them. To end your own manual hold, use "lockd free".
 
 Exits with 1 if the lock is not held. The release is recorded in the audit log.`,
 		Example: `  lockd show backup                     # who holds it, and since when
@@ -39,7 +45,7 @@ Exits with 1 if the lock is not held. The release is recorded in the audit log.`
 			name := args[0]
 			switch {
 			case !force:
-				return cli.Usagef("only the holder can release a lock. To revoke it, use --force")
+				return cli.Usagef("only the holder can release a lock. To revoke it, use --force. %s", ownHoldHint(name))
 			case session == 0 && command.Flags().Changed("session"):
 				return cli.Usagef("--session 0: not a session ID; omit --session to release %q regardless of its holder", name)
 			}
@@ -52,6 +58,8 @@ Exits with 1 if the lock is not held. The release is recorded in the audit log.`
 					err = cli.PrintJSON(command.OutOrStdout(), ended)
 				}
 				switch {
+				case errors.Is(err, lockapi.ErrForbidden):
+					return fmt.Errorf("%w. %s", err, ownHoldHint(name))
 				case err != nil:
 					return err
 				case ended.Grants == 0 && token != 0:

@@ -50,9 +50,13 @@ func (f *runFlags) acquire(
 ) (*lockapi.Grant, error) {
 	start := time.Now()
 	ctx, done := cancelOnSignal(ctx, signals)
-	stop := cli.ShowProgress(ctx, stderr, func(ctx context.Context) { f.reportWait(ctx, b, stderr) })
-	grant, err := f.acquireUntil(ctx, b, client, start)
-	stop()
+	var grant *lockapi.Grant
+	err := f.findHoldKey(ctx, b)
+	if err == nil {
+		stop := cli.ShowProgress(ctx, stderr, func(ctx context.Context) { f.reportWait(ctx, b, stderr) })
+		grant, err = f.acquireUntil(ctx, b, client, start)
+		stop()
+	}
 	if sig := done(); sig != nil {
 		return nil, cli.SignalError(sig, false)
 	}
@@ -78,17 +82,17 @@ func (f *runFlags) waitReason(ctx context.Context, b backend.Backend) string {
 	case err != nil:
 		return fmt.Sprintf("no response yet from %s: %v", f, err)
 	case by != "" && len(f.request.names) == 1:
-		return "held by " + by
+		return by
 	case by != "":
-		return fmt.Sprintf("%q is held by %s", name, by)
+		return fmt.Sprintf("%q: %s", name, by)
 	case queued:
 		return "other clients are ahead in the queue"
 	}
 	return "the service is not granting locks yet" + f.statusHint() // as in a cluster that awaits its backup
 }
 
-// heldBy returns the first requested lock that is held and its holder, formatted by cli.Holding. If
-// none is held, by is "" and queued reports whether any has waiters.
+// heldBy returns the first requested lock that is held and what blocks the request there, formatted
+// by cli.Blocker. If there is none, by is "" and queued reports whether any has waiters.
 func (f *runFlags) heldBy(ctx context.Context, b backend.Backend) (name, by string, queued bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, tryTimeout)
 	defer cancel()
@@ -98,8 +102,8 @@ func (f *runFlags) heldBy(ctx context.Context, b backend.Backend) (name, by stri
 			return "", "", false, err
 		}
 		for _, lock := range view.Locks {
-			if len(lock.Holders) > 0 {
-				return name, cli.Holding(&lock.Holders[0], time.Now()), queued, nil
+			if by := f.request.blocker(&lock); by != "" && len(lock.Holders) > 0 {
+				return name, by, queued, nil
 			}
 			queued = queued || len(lock.Waiters) > 0
 		}
@@ -129,7 +133,7 @@ func (f *runFlags) acquireUntil(
 	if errors.Is(err, lockapi.ErrNotAcquired) && !f.quiet {
 		if name, by, _, _ := f.heldBy(context.WithoutCancel(ctx), b); by != "" { // it may be free by now
 			return nil, cli.Error(cli.ExitNotAcquired, fmt.Errorf("%q: not acquired: held by another client (--wait %v): %s",
-				name, f.wait.value, by))
+				name, f.wait.value, strings.TrimPrefix(by, "held by ")))
 		}
 	}
 	return grant, f.acquireError(err, within)

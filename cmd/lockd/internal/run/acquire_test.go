@@ -165,7 +165,7 @@ func TestReportWait(t *testing.T) {
 		says  string
 	}{
 		{"held", fault{}, time.Minute, `^lockd: waiting for "held": held by other since .*\n$`},
-		{"queued held", fault{}, time.Minute, `: "held" is held by other since `},
+		{"queued held", fault{}, time.Minute, `: "held": held by other since `},
 		{"queued a", fault{}, time.Minute, `: other clients are ahead`},
 		{"a", fault{}, time.Minute, `: the service is not granting locks yet; run lockd status\n$`},
 		{"held", fault{downFor: time.Hour}, time.Minute, `: no response yet from `},

@@ -81,7 +81,7 @@ func TestCommandLines(t *testing.T) {
 		{"--dry-run --need 4 a b c d", "", 0, `^"a", "b", "c", and 1 more: free\n$`},
 		{"--dry-run --need 1 held a", "", 0, `enough of them are free \(--need 1\)\n$`},
 		{"--dry-run a held", "", held, `^"held": held by other since .*\nposition in the queue: 2\n`},
-		{"--dry-run queued", "", held, `^"queued": other clients are ahead in the queue\n`},
+		{"--dry-run queued", "", held, `^"queued": another client is ahead in the queue: other, waiting since .*\n`},
 		{"--dry-run --permits 1 --limit 2 held", "", usage, `"held" is currently a lock`},
 
 		{"a true", "", usage, `^put -- before`},

@@ -1,10 +1,10 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/lockd-io/lockd/internal/cli"
 	"github.com/lockd-io/lockd/internal/session"
@@ -26,6 +26,9 @@ func (f *runFlags) dryRun(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return cli.Usagef("%w", err)
 	}
+	if err := f.findHoldKey(ctx, b); err != nil {
+		return err
+	}
 	p, err := f.request.lock(client).DryRun(ctx)
 	switch {
 	case err != nil:
@@ -42,10 +45,8 @@ func (f *runFlags) dryRun(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return f.acquireError(err, f.contactLimit())
 	}
-	lock, by := view.Locks[0], "other clients are ahead in the queue"
-	if len(lock.Holders) > 0 {
-		by = "held by " + cli.Holding(&lock.Holders[0], time.Now())
-	}
+	lock := view.Locks[0]
+	by := cmp.Or(f.request.blocker(&lock), "other clients are ahead in the queue")
 	fmt.Fprintf(out, "%q: %s\nposition in the queue: %d\n", p.Lock.Name, by, p.Position)
 	for _, sentence := range jsondoc.NewLock(lock).Blocked {
 		fmt.Fprintln(out, cli.Printable(sentence))

@@ -22,6 +22,7 @@ const graceParts, gracePartsDefault = 4, 10
 
 type runFlags struct {
 	cli.Service
+	by cli.Requester
 
 	wait       optionalDuration
 	minHold    time.Duration
@@ -54,7 +55,7 @@ Exit codes: COMMAND's own, 128+n if signal n killed it, or
   69   the service is unavailable, so the holder is unknown
   74   the lock was lost before COMMAND exited
   75   another client holds the lock
-  76   waiting would deadlock with an enclosing lockd run
+  76   an enclosing lockd run holds the lock, or waiting would deadlock
   77   the cluster's policy denies the request
   126  COMMAND cannot be executed
   127  COMMAND was not found`
@@ -97,6 +98,8 @@ func Command() *cobra.Command {
 		"24h; below 4s, an election can cost the lock (ignored by local://)")
 	flags.Var(&f.grace, "grace",
 		"time between SIGTERM and SIGKILL when the lock is lost, at most a quarter of --ttl (default: a tenth)")
+	f.by.AddFlags(command)
+	f.by.AddAcquireFlags(command, "run under your own lockd hold, with its saved key")
 	f.AddFlags(command)
 	return command
 }
@@ -137,6 +140,9 @@ func (f *runFlags) validate(given func(flag string) bool) error {
 		return cli.Usagef("--grace %v: must be at most a quarter of --ttl, which is %v", f.grace.value, longest)
 	}
 	if err := f.Check(); err != nil {
+		return err
+	}
+	if err := f.describeHolder(); err != nil {
 		return err
 	}
 	if len(f.args) == 0 { // a dry run

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/cli"
@@ -19,6 +20,7 @@ type lockRequest struct {
 	need           uint32 // how many of the names to acquire; 0 means all
 	shared         bool
 	permits, limit uint32
+	owner, holdKey string
 }
 
 // check rejects contradictory flags. permits and limit report which of the two were set: --permits
@@ -69,10 +71,23 @@ func (r *lockRequest) specs() []lockapi.LockSpec {
 
 // lock returns the handle that acquires the request.
 func (r *lockRequest) lock(client *lockapi.Client) *lockapi.All {
+	all := client.All(r.specs()...)
 	if r.need > 0 {
-		return client.Some(int(r.need), r.specs()...)
+		all = client.Some(int(r.need), r.specs()...)
 	}
-	return client.All(r.specs()...)
+	return all.WithOwner(r.owner).WithHoldKey(r.holdKey)
+}
+
+// blocker says what keeps the request from one of its locks, or returns "".
+func (r *lockRequest) blocker(lock *fsm.LockView) string {
+	want := fsm.LockSpec{Mode: fsm.Exclusive}
+	switch {
+	case r.permits > 0:
+		want = fsm.LockSpec{Mode: fsm.Counted, Permits: fsm.Permits(r.permits), Limit: fsm.Permits(r.limit)}
+	case r.shared:
+		want.Mode = fsm.Shared
+	}
+	return cli.Blocker(lock, want, r.holdKey, time.Now())
 }
 
 // String formats the names for messages.

@@ -1,0 +1,88 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/transport/web/jsondoc"
+)
+
+func newFree() *cobra.Command {
+	var f holdFlags
+	var force bool
+	command := &cobra.Command{
+		Use:   "free NAME",
+		Short: "Free a manually held lock",
+		Long: `Free the lock NAME that you took with "lockd hold". The next waiter gets it
+immediately, or when a command that runs under the hold has exited.
+
+free presents the key that hold saved, or --hold-key. Without the key it needs
+--force and, if a policy says that the hold is another identity's, the right
+"release". To take a lock from a process, use "lockd release".
+
+Exits with 66 if the lock is not held, and with 75 if another client holds it.
+In both cases nothing changes.`,
+		Example: `  lockd free deploy
+  lockd free deploy --force   # another user's hold, or yours from another host`,
+		ValidArgsFunction: f.CompleteNames,
+		RunE: func(command *cobra.Command, args []string) error {
+			return f.use(command.Context(), 0, func(ctx context.Context, cluster manualHolder) error {
+				return f.free(ctx, cluster, admin.Free{Name: args[0], Force: force}, command.OutOrStdout())
+			})
+		},
+	}
+	f.add(command)
+	command.Flags().BoolVar(&force, "force", false, "free it without its key")
+	return command
+}
+
+func (f *holdFlags) free(ctx context.Context, cluster manualHolder, q admin.Free, out io.Writer) error {
+	key, err := f.by.FindKey(ctx, cluster, q.Name)
+	if err != nil && !errors.Is(err, lockapi.ErrForbidden) { // freeing one's own hold needs no right
+		return err
+	}
+	q.By = f.by.Person(cmp.Or(key, f.by.Key))
+	freed, lock, err := cluster.Free(ctx, q)
+	switch {
+	case errors.Is(err, lockapi.ErrUnknown):
+		return fmt.Errorf("%w. The lock might be free: check with lockd show %s", err, q.Name)
+	case err != nil:
+		return err
+	case !freed && len(lock.Holders) == 0:
+		return notHeld(q.Name)
+	case !freed:
+		return notMine(&lock, instead(&lock))
+	}
+	if f.by.RemoveKey(key); f.asJSON {
+		return cli.PrintJSON(out, jsondoc.NewLock(lock))
+	}
+	text := fmt.Sprintf("freed %s, which was held by %s\n",
+		cli.Printable(lock.Name), cli.Holding(&lock.Holders[0], time.Now()))
+	if len(lock.Holders) > 1 {
+		text += fmt.Sprintf("It is still held by %s\n", cli.Holding(&lock.Holders[1], time.Now()))
+	}
+	_, err = io.WriteString(out, text)
+	return err
+}
+
+func notHeld(name string) error {
+	return cli.Error(cli.ExitNotHeld, fmt.Errorf("%q is not held, so nothing was changed", name))
+}
+
+// instead suggests how to free another holder's lock.
+func instead(lock *fsm.LockView) string {
+	if n, ok := admin.NoteOf(&lock.Holders[0]); ok && n.Operation == admin.NoteByHand {
+		return "; you do not have its key: use --force to free it anyway"
+	}
+	return "; to revoke it, use lockd release --force"
+}

@@ -1,0 +1,37 @@
+package run
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// describeHolder puts --as, --why and --hold-key into the request.
+func (f *runFlags) describeHolder() error {
+	if f.by.Mine && (f.request.shared || f.request.permits > 0) {
+		return cli.Usagef("--mine runs one command at a time under your hold: omit --shared and --permits")
+	}
+	f.request.owner = admin.RunOwner(f.by.Who(), f.by.Why())
+	// LOCKD_HOLD_KEY reaches all of a pipeline's runs, even on backends without manual holds.
+	if f.Endpoints() != nil {
+		f.request.holdKey = f.by.Key
+	}
+	return f.by.Check()
+}
+
+// findHoldKey puts the saved key into the request, if --mine asks for it. Without a hold of its
+// own, run acquires the locks like any other client.
+func (f *runFlags) findHoldKey(ctx context.Context, b backend.Backend) (err error) {
+	if !f.by.Mine || f.by.Key != "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
+	defer cancel()
+	if f.request.holdKey, err = f.by.FindKey(ctx, b, f.request.names...); err != nil && ctx.Err() != nil {
+		return cli.Error(cli.ExitUnavailable, fmt.Errorf("%s: cannot find your hold: %w%s", f.request, err, f.statusHint()))
+	}
+	return err
+}

@@ -1,0 +1,83 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/lockd-io/lockd/fsm"
+)
+
+// savedKeysMax bounds the saved hold keys, since a hold that expires leaves its key behind.
+const savedKeysMax = 1000
+
+// A keyring saves hold keys between commands, in one file each. A key is found by its hash, which
+// the hold shows, so a saved key never applies to another hold or another cluster.
+type keyring struct {
+	// scope separates those that share an account, such as two pipelines on one CI host.
+	scope string
+}
+
+func keyringDir() (string, error) {
+	if state := os.Getenv("XDG_STATE_HOME"); state != "" {
+		return filepath.Join(state, "lockd", "holds"), nil
+	}
+	home, err := os.UserHomeDir()
+	return filepath.Join(home, ".local", "state", "lockd", "holds"), err
+}
+
+// path returns the file for the key with this hash. The hash comes from the network, so it is not
+// used as a file name directly.
+func (k keyring) path(hash string) (string, error) {
+	dir, err := keyringDir()
+	return filepath.Join(dir, fsm.HashHoldKey(k.scope+"\x00"+hash)), err
+}
+
+func (k keyring) save(key string) error {
+	path, err := k.path(fsm.HashHoldKey(key))
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	removeOldest(filepath.Dir(path), savedKeysMax-1)
+	return os.WriteFile(path, []byte(key), 0o600)
+}
+
+// find returns the saved key with this hash, or "".
+func (k keyring) find(hash string) string {
+	path, err := k.path(hash)
+	if err != nil {
+		return ""
+	}
+	key, err := os.ReadFile(path)
+	if err != nil || fsm.HashHoldKey(string(key)) != hash {
+		return ""
+	}
+	return string(key)
+}
+
+func (k keyring) remove(key string) {
+	if path, err := k.path(fsm.HashHoldKey(key)); err == nil {
+		_ = os.Remove(path) // a key without its hold is harmless
+	}
+}
+
+// removeOldest removes all but the newest files of a directory, as far as it can.
+func removeOldest(dir string, keep int) {
+	entries, _ := os.ReadDir(dir)
+	if len(entries) <= keep {
+		return
+	}
+	var files []os.FileInfo
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil {
+			files = append(files, info)
+		}
+	}
+	slices.SortFunc(files, func(a, b os.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
+	for _, old := range files[min(keep, len(files)):] {
+		_ = os.Remove(filepath.Join(dir, old.Name()))
+	}
+}

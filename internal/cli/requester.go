@@ -1,0 +1,121 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"os/user"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/session"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// A Requester has the flags that say who runs a command. The name and the reason only describe the
+// holder. The hold key is a credential: see docs/holders.md.
+type Requester struct {
+	as, why string
+	// Key is the value of --hold-key.
+	Key string
+	// Mine is the value of --mine, which selects the key that "lockd hold" has saved. Saved keys
+	// are never used to acquire without it, or everything that runs under one account would be
+	// one holder.
+	Mine bool
+}
+
+// AddFlags adds --as and --hold-key.
+func (r *Requester) AddFlags(command *cobra.Command) {
+	flags := command.Flags()
+	flags.StringVar(&r.as, "as", "", "the holder's `name`, shown to other clients (default: the CI system's user, or you)")
+	flags.StringVar(&r.Key, "hold-key", "", "the `key` that proves a manual hold to be yours, instead of a saved one")
+}
+
+// AddAcquireFlags adds --why and --mine, with the given help.
+func (r *Requester) AddAcquireFlags(command *cobra.Command, mine string) {
+	flags := command.Flags()
+	flags.StringVar(&r.why, "why", "", "the `reason`, shown to other clients (default: the CI pipeline's URL)")
+	flags.BoolVar(&r.Mine, "mine", false, mine)
+	flags.Lookup("mine").Annotations = map[string][]string{TypedOnly: {}}
+}
+
+// Check validates the flags.
+func (r *Requester) Check() error {
+	switch {
+	case !utf8.ValidString(r.why + r.as):
+		return Usagef("--why and --as must be UTF-8")
+	case !fsm.ValidText(r.Key, fsm.HoldKeySizeMax):
+		return Usagef("--hold-key must be at most %d bytes of UTF-8", fsm.HoldKeySizeMax)
+	}
+	return nil
+}
+
+// Who returns the name from --as, the CI system or the operating system.
+func (r *Requester) Who() string { return cmp.Or(r.as, currentPipeline(os.Getenv).actor, userName()) }
+
+// Why returns the reason from --why or the CI system, or "".
+func (r *Requester) Why() string { return cmp.Or(r.why, currentPipeline(os.Getenv).url) }
+
+// GivenWhy returns the reason from --why, or "".
+func (r *Requester) GivenWhy() string { return r.why }
+
+// Person returns the holder of a manual hold with this key.
+func (r *Requester) Person(key string) admin.Person {
+	host, err := os.Hostname()
+	if err != nil {
+		host = "unknown"
+	}
+	return admin.Person{As: cmp.Or(r.as, currentPipeline(os.Getenv).actor), User: userName() + "@" + host, Key: key}
+}
+
+func userName() string {
+	name := os.Getenv("SUDO_USER")
+	if own, err := user.Current(); name == "" && err == nil {
+		name = own.Username
+	}
+	return cmp.Or(name, "unknown")
+}
+
+func (r *Requester) keyring() keyring {
+	return keyring{scope: currentPipeline(os.Getenv).url + "\x00" + r.as}
+}
+
+// SaveKey saves a hold key for later commands with the same account, pipeline and --as.
+func (r *Requester) SaveKey(key string) error { return r.keyring().save(key) }
+
+// RemoveKey removes a saved key, if there is one.
+func (r *Requester) RemoveKey(key string) { r.keyring().remove(key) }
+
+// KeyOf returns the key of a lock's manual hold if the requester has it, and otherwise "". With
+// --hold-key, saved keys do not count.
+func (r *Requester) KeyOf(lock *fsm.LockView) string {
+	for i := range lock.Holders {
+		n, _ := admin.NoteOf(&lock.Holders[i])
+		if n.KeyHash == "" {
+			continue
+		}
+		if key := cmp.Or(r.Key, r.keyring().find(n.KeyHash)); fsm.HashHoldKey(key) == n.KeyHash {
+			return key
+		}
+	}
+	return ""
+}
+
+// FindKey returns the key of the first name that the requester holds manually, or "".
+func (r *Requester) FindKey(ctx context.Context, b backend.Backend, names ...string) (string, error) {
+	for _, name := range names {
+		view, err := session.Inspect(ctx, b, backend.Query{Name: name})
+		if err != nil {
+			return "", err
+		}
+		for i := range view.Locks {
+			if key := r.KeyOf(&view.Locks[i]); key != "" {
+				return key, nil
+			}
+		}
+	}
+	return "", nil
+}

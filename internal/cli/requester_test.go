@@ -1,0 +1,117 @@
+package cli
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/lockapi/admin"
+)
+
+func TestCurrentPipeline(t *testing.T) {
+	for variables, want := range map[string]pipeline{
+		"CI=true": {},
+		"GITHUB_RUN_ID=7 GITHUB_SERVER_URL=https://g GITHUB_REPOSITORY=o/r GITHUB_ACTOR=anna": {
+			"anna", "https://g/o/r/actions/runs/7",
+		},
+		"GITLAB_CI=true GITLAB_USER_LOGIN=anna CI_PIPELINE_URL=u":           {"anna", "u"},
+		"BUILDKITE=true BUILDKITE_BUILD_CREATOR=anna BUILDKITE_BUILD_URL=u": {"anna", "u"},
+		"CIRCLECI=true CIRCLE_USERNAME=anna CIRCLE_BUILD_URL=u":             {"anna", "u"},
+		"BUILD_TAG=jenkins-a-7 BUILD_URL=u BUILD_USER_ID=anna":              {"anna", "u"},
+		"BUILD_TAG=jenkins-a-7": {"", "jenkins-a-7"},
+	} {
+		env := map[string]string{}
+		for variable := range strings.FieldsSeq(variables) {
+			name, value, _ := strings.Cut(variable, "=")
+			env[name] = value
+		}
+		if got := currentPipeline(func(name string) string { return env[name] }); got != want {
+			t.Errorf("%s: got %+v, want %+v", variables, got, want)
+		}
+	}
+}
+
+// A saved key is found only in its own scope, and old ones do not pile up.
+func TestKeyring(t *testing.T) {
+	t.Setenv("XDG_STATE_HOME", t.TempDir())
+	mine, hash := keyring{"pipeline 1"}, fsm.HashHoldKey("k")
+	require.NoError(t, mine.save("k"))
+	if mine.find(hash) != "k" || (keyring{"pipeline 2"}).find(hash) != "" || mine.find("../x") != "" {
+		t.Error("the key is not found, or is found by another pipeline or hash")
+	}
+	path, err := mine.path(hash)
+	require.NoError(t, err)
+	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("%v, %v", info, err)
+	}
+	require.NoError(t, os.Chtimes(path, time.Time{}, time.Unix(1, 0)))
+	require.NoError(t, mine.save("newer"))
+	dir, err := keyringDir()
+	require.NoError(t, err)
+	if removeOldest(dir, 1); mine.find(hash) != "" || mine.find(fsm.HashHoldKey("newer")) == "" {
+		t.Error("the wrong key was removed")
+	}
+}
+
+func TestParseUntil(t *testing.T) {
+	zone := time.FixedZone("", 3600)
+	now := time.Date(2026, 12, 31, 14, 2, 30, 0, zone)
+	for text, want := range map[string]string{
+		"16:00": "2026-12-31 16:00", "14:02": "2027-01-01 14:02", "9:00": "2027-01-01 09:00",
+		"2027-01-04 08:00": "2027-01-04 08:00", "2027-01-04T08:00:00Z": "2027-01-04 09:00",
+		"2026-12-31 14:00": "must be in the future", "25:00": "must be a time", "2h": "must be a time",
+	} {
+		at, err := ParseUntil(text, now)
+		got := at.In(zone).Format(time.DateTime)
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.HasPrefix(got, want) {
+			t.Errorf("%s: got %s, want %s", text, got, want)
+		}
+	}
+}
+
+// A request hears about the client that is in its way, and not about one that would admit it.
+func TestBlocker(t *testing.T) {
+	now := time.Date(2026, 12, 31, 14, 2, 0, 0, time.UTC)
+	note := admin.Note{KeyHash: fsm.HashHoldKey("k"), Operation: admin.NoteByHand, Who: "anna"}
+	freeze := fsm.HolderView{Owner: note.String(), Mode: fsm.Exclusive, Expires: fsm.KeyTTLMax}
+	guest := fsm.HolderView{Session: 1, Label: "h/1/deploy", Owner: admin.RunOwner("anna", "fix"), Mode: fsm.Exclusive}
+	reader := fsm.HolderView{Session: 1, Label: "reader", Mode: fsm.Shared}
+	permit := fsm.HolderView{Session: 1, Label: "worker", Mode: fsm.Counted, Permits: 1}
+	waiters := []fsm.WaiterView{{Session: 2, Label: "next", Owner: "~1.1", Mode: fsm.Exclusive}}
+	exclusive, shared := fsm.LockSpec{Mode: fsm.Exclusive}, fsm.LockSpec{Mode: fsm.Shared}
+	permits := func(n fsm.Permits) fsm.LockSpec { return fsm.LockSpec{Mode: fsm.Counted, Permits: n, Limit: 2} }
+	for _, c := range []struct {
+		holders   []fsm.HolderView
+		spec      fsm.LockSpec
+		key, want string
+	}{
+		{[]fsm.HolderView{reader}, shared, "", "a writer is ahead in the queue: next, waiting since 14:02"},
+		{[]fsm.HolderView{reader}, exclusive, "", "held by reader since 14:02"},
+		{[]fsm.HolderView{permit}, permits(1), "", "another client is ahead in the queue: next, waiting since 14:02"},
+		{[]fsm.HolderView{permit}, permits(2), "", "held by worker since 14:02"},
+		{[]fsm.HolderView{freeze, guest}, exclusive, "other", "held by anna since 14:02"},
+		{[]fsm.HolderView{freeze, guest}, exclusive, "k", "held by h/1/deploy for anna since 14:02: fix"},
+		{[]fsm.HolderView{freeze}, exclusive, "k", ""},
+	} {
+		if got := Blocker(&fsm.LockView{Limit: 2, Holders: c.holders, Waiters: waiters}, c.spec, c.key, now); got != c.want {
+			t.Errorf("got %q, want %q", got, c.want)
+		}
+	}
+}
+
+// A run's name and reason survive in a valid owner, however long they are.
+func TestRunOwner(t *testing.T) {
+	for _, who := range []string{"anna", "a: b", strings.Repeat("é", 100)} {
+		owner := admin.RunOwner(who, "https://ci/7: "+strings.Repeat("é", 100))
+		n, _ := admin.NoteOf(&fsm.HolderView{Label: "h/1/x", Owner: owner})
+		if !fsm.ValidText(owner, fsm.OwnerSizeMax) || !strings.HasPrefix(n.Why(), "https://ci/7: é") {
+			t.Errorf("%q: %+v", owner, n)
+		}
+	}
+}
