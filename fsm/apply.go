@@ -101,14 +101,8 @@ func (s *State) sequenced(c *Command, slot int, malformed Result) {
 	ss = s.own(ss)
 	s.acknowledge(ss, c)
 	hash := c.hash()
-	if repeat, found := s.earlierResponse(ss, c, hash); found {
-		switch repeat.Status {
-		case StatusSeqReused:
-			s.fill(slot, repeat)
-			s.endSession(ss, repeat.Status)
-		default:
-			s.out[slot].Result = repeat // keeps its original time and log position
-		}
+	// Nearly every command is new, and passing a Result around to learn that is expensive.
+	if mayRepeat := c.Seq <= ss.lastSeq || ss.isSettled(c.Seq); mayRepeat && s.repeat(ss, c, slot, hash) {
 		return
 	}
 	ss.lastSeq = max(ss.lastSeq, c.Seq)
@@ -136,6 +130,21 @@ func (s *State) sequenced(c *Command, slot int, malformed Result) {
 			s.fence(ss)
 		}
 	}
+}
+
+// repeat responds to a command that must not execute, because its seq was used before. It reports
+// whether it did.
+func (s *State) repeat(ss *session, c *Command, slot int, hash uint64) bool {
+	earlier, found := s.earlierResponse(ss, c, hash)
+	switch {
+	case !found:
+	case earlier.Status == StatusSeqReused:
+		s.fill(slot, earlier)
+		s.endSession(ss, earlier.Status)
+	default:
+		s.out[slot].Result = earlier // keeps its original time and log position
+	}
+	return found
 }
 
 // execute runs a command. ss is the sender for ClassSeq commands, and nil otherwise.

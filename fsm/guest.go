@@ -65,12 +65,10 @@ func (r *request) mayBeGuest(w *LockSpec) bool {
 	return r.keyHash != "" && w.Kind == KindLock && w.Mode == Exclusive && r.sender == r.session
 }
 
-// validateHoldKey admits a hold key only in an acquire that is not a conversion.
-func (c *Command) validateHoldKey() Result {
-	if c.HoldKey != "" && (c.Op != OpAcquire || len(c.HoldKey) > HoldKeySizeMax || c.Converts != 0) {
-		return Result{Status: StatusInvalid}
-	}
-	return Result{}
+// mayHaveHoldKey reports whether c's hold key is valid: only an acquire that is not a conversion
+// can have one.
+func (c *Command) mayHaveHoldKey() bool {
+	return c.Op == OpAcquire && len(c.HoldKey) <= HoldKeySizeMax && c.Converts == 0
 }
 
 // value returns the lock's hold by value, or nil. It sorts before its guest.

@@ -48,8 +48,8 @@ func (c *Command) Validate(level Level) Result {
 	if r := c.validateBehalf(); r.Status != 0 {
 		return r
 	}
-	if r := c.validateHoldKey(); r.Status != 0 {
-		return r
+	if c.HoldKey != "" && !c.mayHaveHoldKey() {
+		return Result{Status: StatusInvalid}
 	}
 	if c.Job != nil || c.Op == OpJob {
 		if r := c.validateJob(); r.Status != 0 {
