@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
 )
@@ -54,6 +55,8 @@ func (s *Server) lockState(w http.ResponseWriter, r *http.Request, name string) 
 			return nil
 		case k.held:
 			return respondLocked(w, k.info)
+		case k.above != nil:
+			return respondLocked(w, prefixInfo(k.above))
 		case !wait.For(r.Context(), nil, lockRetryDelay): // just released, or reserved for earlier waiters
 			return r.Context().Err()
 		}
@@ -112,6 +115,7 @@ type stateKey struct {
 	by    stateLock
 	// identity is the holder's identity, or "" if it is unknown.
 	identity string
+	above    *fsm.LockView // a prefix lock that excludes the state, if it is not held
 }
 
 // isOwn reports whether the lock can belong to this client and ID. The ID alone proves nothing,
@@ -122,8 +126,11 @@ func (k *stateKey) isOwn(r *http.Request, id string) bool {
 
 func (s *Server) stateKey(r *http.Request, name string) (k stateKey, err error) {
 	view, err := s.service.Inspect(r.Context(), backend.Query{Name: name})
-	if err != nil || len(view.Locks) == 0 || len(view.Locks[0].Holders) == 0 {
+	if err != nil || len(view.Locks) == 0 {
 		return k, err
+	}
+	if len(view.Locks[0].Holders) == 0 {
+		return stateKey{above: view.Locks[0].Obstacle(fsm.KindLock)}, nil
 	}
 	h := &view.Locks[0].Holders[0]
 	k.held, k.identity = true, h.Identity
@@ -137,6 +144,19 @@ func (s *Server) stateKey(r *http.Request, name string) (k stateKey, err error) 
 	})
 	k.info = string(said)
 	return k, err
+}
+
+// prefixInfo describes a prefix lock as the lock info of a state below it.
+func prefixInfo(l *fsm.LockView) string {
+	n := admin.Note{Who: "a client that waits for it"}
+	if len(l.Holders) > 0 {
+		h, hasNote := &l.Holders[0], false
+		if n, hasNote = admin.NoteOf(h); !hasNote {
+			n.Who = h.Label
+		}
+	}
+	n.ID, n.Operation = "lockd-prefix", "a lock on all of "+l.Name
+	return n.String()
 }
 
 func respondLocked(w http.ResponseWriter, said string) error {
