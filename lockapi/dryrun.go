@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -37,7 +38,9 @@ func (a *All) DryRun(ctx context.Context) (DryRunResult, error) {
 			return DryRunResult{}, q.wrapError(&backend.ConflictError{Spec: s, Kind: v.Kind, Limit: v.Limit})
 		}
 		l, spec := publicLock(v), publicSpec(s)
-		if l.WaiterCount == 0 && l.admits(spec) || q.reenters(&l, spec) || q.isOnlyGuest(&v) && s.Mode == fsm.Exclusive {
+		passes := q.passOwnPrefixes(ctx, &v) // the waiters are then stopped by that prefix
+		if (l.WaiterCount == 0 || passes) && l.admits(spec) && v.Obstacle(s.Kind) == nil || q.reenters(&l, spec) ||
+			spec.Mode == ModeExclusive && q.isOnlyGuest(&v) && s.Mode == fsm.Exclusive {
 			free++
 			continue
 		}
@@ -55,7 +58,7 @@ func (a *All) DryRun(ctx context.Context) (DryRunResult, error) {
 // reenters reports whether the request's owner already holds l in the requested mode.
 func (q *request) reenters(l *LockInfo, s LockSpec) bool {
 	return q.Owner != "" && s.Mode != ModePermits && slices.ContainsFunc(l.Holders, func(h Holder) bool {
-		return h.Owner == q.Owner && h.Session == uint64(q.engine.SessionID()) && h.Mode == s.Mode
+		return h.Owner == q.Owner && h.Session == uint64(q.engine.SessionID()) && h.Mode == publicMode(s.internal().Mode)
 	})
 }
 
@@ -68,6 +71,25 @@ func (q *request) isOnlyGuest(l *fsm.LockView) bool {
 	return n.KeyHash == fsm.HashHoldKey(q.HoldKey)
 }
 
+// passOwnPrefixes removes from l.Overlaps the innermost prefix above it that the request's holder
+// holds, and the outer ones. It reports whether there was one. A listing shows no grants, so a
+// request counts as nested in a hold if it is nested in any grant of that session.
+func (q *request) passOwnPrefixes(ctx context.Context, l *fsm.LockView) bool {
+	for i, other := range slices.Backward(l.Overlaps) {
+		if !fsm.IsBelow(l.Name, other.Name) || len(other.Holders) == 0 {
+			continue
+		}
+		prefix := publicLock(other)
+		encloses := func(ref fsm.GrantRef) bool { return ref.Session == other.Holders[0].Session }
+		if q.reenters(&prefix, Prefix(other.Name)) || q.isOnlyGuest(&other) ||
+			slices.ContainsFunc(session.ChainOf(ctx), encloses) {
+			l.Overlaps = l.Overlaps[i+1:]
+			return true
+		}
+	}
+	return false
+}
+
 // admits reports whether l's holders leave room for s.
 func (l *LockInfo) admits(s LockSpec) bool {
 	if s.Mode == ModePermits {
@@ -75,6 +97,6 @@ func (l *LockInfo) admits(s LockSpec) bool {
 		return held == 0 || held+int64(s.Permits) <= int64(min(s.Limit, l.Limit))
 	}
 	return !slices.ContainsFunc(l.Holders, func(h Holder) bool {
-		return s.Mode == ModeExclusive || h.Mode == ModeExclusive
+		return s.Mode != ModeShared || h.Mode == ModeExclusive
 	})
 }

@@ -87,7 +87,8 @@ func (m *Mutex) WithMaxWaiters(n int) *Mutex { return &Mutex{m.q.withMaxWaiters(
 // WithHoldKey returns a copy of m that is not blocked by a manual hold ("lockd hold") with this
 // key, or by the clients that wait for that hold. Its grants are ordinary ones: they exclude each
 // other, and keep the lock if the manual hold ends first. They cannot be downgraded while it lasts.
-// Without such a hold, the key has no effect. The empty string restores the default.
+// If the hold is a prefix lock, the key opens the names below it, in any mode. Without such a hold,
+// the key has no effect. The empty string restores the default.
 //
 // Acquires return ErrUnsupported with redis://, etcd://, and a cluster below feature level 2.
 func (m *Mutex) WithHoldKey(key string) *Mutex { return &Mutex{m.q.withHoldKey(key)} }

@@ -1,6 +1,7 @@
 package lockapi_test
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -17,6 +18,9 @@ func TestPrefix(t *testing.T) {
 		release, _ := w.Client(lockapi.Options{Label: "release"})
 		ci, _ := w.Client(lockapi.Options{})
 		running := w.Acquire(ci.Mutex("deploy/web"))
+		if p, err := release.All(lockapi.Prefix("deploy/")).DryRun(w.Ctx); err != nil || p.Free {
+			t.Errorf("a dry run above a held name: %+v, %v", p, err)
+		}
 		pending := w.Begin(release.Prefix("deploy/"))
 		synctest.Wait()
 		later := w.Begin(ci.Mutex("deploy/api"))
@@ -36,6 +40,12 @@ func TestPrefix(t *testing.T) {
 		}
 		if _, err := release.Mutex("deploy/api").TryAcquire(w.Ctx); !errors.Is(err, lockapi.ErrNotAcquired) {
 			t.Errorf("another owner in the same session: %v", err)
+		}
+		api := release.All(lockapi.Exclusive("deploy/api"))
+		for ctx, free := range map[context.Context]bool{w.Ctx: false, freeze.Context(): true} {
+			if p, err := api.DryRun(ctx); err != nil || p.Free != free {
+				t.Errorf("a dry run: %+v, %v, want free: %v", p, err, free)
+			}
 		}
 		hotfix, err := release.Mutex("deploy/api").TryAcquire(freeze.Context())
 		require.NoError(t, err)

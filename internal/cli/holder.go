@@ -45,8 +45,20 @@ func Holding(h *fsm.HolderView, now time.Time) string {
 // by the other readers. key is the request's hold key, if any. The result is "" if nothing blocks
 // the request.
 func Blocker(lock *fsm.LockView, want fsm.LockSpec, key string, now time.Time) string {
+	own, other := ownBlocker(lock, want, key, now), prefixBlocker(*lock, want.Kind, key, now)
+	switch {
+	case other == "":
+		return own
+	case own == "" || len(lock.Holders) == 0: // its waiters are blocked for the same reason
+		return other
+	}
+	return own + "; also " + other
+}
+
+// ownBlocker is Blocker for the lock's own holders and waiters.
+func ownBlocker(lock *fsm.LockView, want fsm.LockSpec, key string, now time.Time) string {
 	holders, waiters := lock.Holders, lock.Waiters
-	if len(holders) > 0 && key != "" && want.Mode == fsm.Exclusive {
+	if len(holders) > 0 && key != "" && want.Kind == fsm.KindLock && want.Mode == fsm.Exclusive {
 		if n, _ := admin.NoteOf(&holders[0]); n.KeyHash == fsm.HashHoldKey(key) {
 			holders, waiters = holders[1:], nil // its own hold, for which the others wait
 		}

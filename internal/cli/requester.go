@@ -5,6 +5,7 @@ import (
 	"context"
 	"os"
 	"os/user"
+	"slices"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
@@ -89,8 +90,8 @@ func (r *Requester) SaveKey(key string) error { return r.keyring().save(key) }
 // RemoveKey removes a saved key, if there is one.
 func (r *Requester) RemoveKey(key string) { r.keyring().remove(key) }
 
-// KeyOf returns the key of a lock's manual hold if the requester has it, and otherwise "". With
-// --hold-key, saved keys do not count.
+// KeyOf returns the key of a lock's manual hold, or else of the innermost prefix above it, if the
+// requester has it, and otherwise "". With --hold-key, saved keys do not count.
 func (r *Requester) KeyOf(lock *fsm.LockView) string {
 	for i := range lock.Holders {
 		n, _ := admin.NoteOf(&lock.Holders[i])
@@ -98,6 +99,11 @@ func (r *Requester) KeyOf(lock *fsm.LockView) string {
 			continue
 		}
 		if key := cmp.Or(r.Key, r.keyring().find(n.KeyHash)); fsm.HashHoldKey(key) == n.KeyHash {
+			return key
+		}
+	}
+	for _, other := range slices.Backward(lock.Overlaps) {
+		if key := r.KeyOf(&other); key != "" && fsm.IsBelow(lock.Name, other.Name) {
 			return key
 		}
 	}

@@ -22,6 +22,12 @@ func Within(ctx context.Context, chain []fsm.GrantRef) context.Context {
 	return context.WithValue(ctx, withinKey{}, backend.TrimChain(chain))
 }
 
+// ChainOf returns the grants in which a context's acquires are nested.
+func ChainOf(ctx context.Context) []fsm.GrantRef {
+	chain, _ := ctx.Value(withinKey{}).([]fsm.GrantRef)
+	return chain
+}
+
 // Chain returns references to the grants in which g is nested, followed by one to g.
 func (g *Grant) Chain() []fsm.GrantRef {
 	return append(g.within[:len(g.within):len(g.within)], backend.Ref(g.session.id, g.session.secret, g.id))
@@ -31,7 +37,7 @@ func (g *Grant) Chain() []fsm.GrantRef {
 // might hold other locks. A backend without deadlock detection is not told, but the chain is kept,
 // because locks from another backend can be nested further in.
 func (a *pendingAcquire) nest(ctx context.Context, in *Client, holds bool) {
-	a.within, _ = ctx.Value(withinKey{}).([]fsm.GrantRef)
+	a.within = ChainOf(ctx)
 	if !in.capabilities.Deadlocks {
 		return
 	}

@@ -26,6 +26,9 @@ type Hold struct {
 	// the person already holds the lock, and otherwise means 0.
 	Life fsm.Duration
 	Wait time.Duration // how long to wait for holders and earlier waiters; 0 does not wait
+	// Recursive makes the hold a prefix lock, which excludes all names that begin with Name. An
+	// existing hold stays what it is.
+	Recursive bool
 }
 
 // A Free is a request to release a manual lock.

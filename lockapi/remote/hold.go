@@ -3,6 +3,7 @@ package remote
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
@@ -12,6 +13,8 @@ import (
 	"github.com/lockd-io/lockd/transport/wire"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
+
+var errNoPrefixes = fmt.Errorf("%w: this node's version has no prefix locks: upgrade the cluster", backend.ErrUnsupported)
 
 // Hold acquires a lock manually, without a session. held is false if another client holds the lock
 // or is waiting for it. lock is its state afterwards.
@@ -23,11 +26,15 @@ func (b *Backend) Hold(ctx context.Context, h admin.Hold) (held bool, lock fsm.L
 		err = b.operate(ctx, "hold "+h.Name, func(node lockdv1.OperatorClient) error {
 			r, err := node.Hold(ctx, &lockdv1.HoldRequest{
 				Name: h.Name, By: personMessage(h.By), Why: h.Why, LifeNanos: int64(h.Life),
-				WaitNanos: int64(max(0, time.Until(end))),
+				WaitNanos: int64(max(0, time.Until(end))), Recursive: h.Recursive,
 			})
 			held, lock = r.GetHeld(), wire.LockOf(r.GetLock())
 			return err
 		})
+		if held && h.Recursive && lock.Kind == fsm.KindLock { // an earlier version ignores the field
+			_, _, err = b.Free(ctx, admin.Free{Name: h.Name, By: h.By})
+			return false, fsm.LockView{}, errors.Join(errNoPrefixes, err)
+		}
 		if !errors.Is(err, backend.ErrUnknown) || !wait.For(ctx, nil, backend.PauseAfter(err, n)) {
 			return held, lock, err
 		}

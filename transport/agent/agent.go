@@ -68,6 +68,8 @@ type Request struct {
 	// Within are grants that stay held until this request ends. If it would wait forever because of
 	// them, the status is StatusDeadlock.
 	Within []fsm.GrantRef
+	// HoldKey lets the request through a prefix that is held manually with this key.
+	HoldKey string
 	// Key, if set, is the beneficiary's idempotency key. A request with the same key, even through
 	// another agent, gets the first request's grant while that is held. A keyed request therefore
 	// continues after its ctx has ended, and its Wait must be finite: retry it to get the result.
@@ -166,7 +168,7 @@ func (q *Request) command(wait fsm.Duration) fsm.Command {
 		Op: fsm.OpAcquire, Specs: q.Specs, Owner: q.Owner, Wait: wait, MaxHold: fsm.Duration(q.MaxHold),
 		MinHold: fsm.Duration(q.MinHold), Nonce: q.Key, Expires: q.Expires,
 		Within: q.Within, Detect: q.Within != nil || q.Converts != 0 && wait != 0, MaxWaiters: q.MaxWaiters,
-		Converts: q.Converts,
+		Converts: q.Converts, HoldKey: q.HoldKey,
 	}
 	q.For.apply(&c)
 	return c

@@ -37,9 +37,8 @@ func (s *Service) Hold(
 	ctx context.Context, who *access.Caller, h admin.Hold,
 ) (held bool, lock fsm.LockView, err error) {
 	by, err := noteOf(who, h.By)
-	if err == nil && (!fsm.ValidText(h.Why, noteTextMax) || !fsm.ValidName(h.Name)) {
-		err = fmt.Errorf("%w: a name has 1 to %d bytes, and a reason at most %d",
-			backend.ErrInvalid, fsm.NameSizeMax, noteTextMax)
+	if err == nil {
+		err = checkHold(who, &h)
 	}
 	sessionless := agent.Beneficiary{Identity: who.IdentityOrAddress(), Proof: backend.NewNonce().Lo}
 	for end := time.Now().Add(h.Wait); err == nil; {
@@ -49,11 +48,14 @@ func (s *Service) Hold(
 		}
 		next, write, claimed := by, fsm.Write{Name: h.Name, Kind: fsm.WritePut, TTL: h.Life}, fsm.Result{}
 		if has, token := byHand(&lock); token != 0 && has.SameHolder(&by) && who.Owns(lock.Holders[0].Identity) {
+			if h.Recursive && lock.Kind != fsm.KindPrefix {
+				return false, lock, &backend.ConflictError{Spec: backend.Prefix(h.Name), Kind: lock.Kind}
+			}
 			if write.Token, next = token, has; h.Why != "" && h.Why != has.Info {
 				next.Info, next.Before = h.Why, has.Before+time.Duration(lock.Holders[0].Held)
 			}
 		} else {
-			if claimed, err = s.claim(ctx, sessionless, h.Name, by.Who, max(0, time.Until(end))); err != nil {
+			if claimed, err = s.claim(ctx, sessionless, claimOf(&h, &lock, by.Who, end)); err != nil {
 				break
 			}
 			expires = 0 // the claim expires soon enough
@@ -79,22 +81,47 @@ func (s *Service) Hold(
 	return false, lock, err
 }
 
+// checkHold validates a request, and checks the rights to the names below a prefix.
+func checkHold(who *access.Caller, h *admin.Hold) error {
+	if !fsm.ValidText(h.Why, noteTextMax) || !fsm.ValidName(h.Name) {
+		return fmt.Errorf("%w: a name has 1 to %d bytes, and a reason at most %d",
+			backend.ErrInvalid, fsm.NameSizeMax, noteTextMax)
+	}
+	if !h.Recursive {
+		return nil
+	}
+	if err := backend.CheckPrefix(h.Name); err != nil {
+		return err
+	}
+	return who.CheckPrefix(holdByHand, h.Name)
+}
+
+// claimOf returns the request that claims a lock for a hold, waiting until end.
+func claimOf(h *admin.Hold, lock *fsm.LockView, who string, end time.Time) agent.Request {
+	q := agent.Request{
+		Specs: []fsm.LockSpec{backend.Exclusive(h.Name)}, Wait: max(0, time.Until(end)), MaxHold: claimTime,
+		Owner: fmt.Sprintf("%s, by hand ~%x", who, uint32(backend.NewNonce().Lo)), // unique, or it would re-enter
+	}
+	if h.Recursive {
+		q.Specs[0] = backend.Prefix(h.Name)
+	}
+	if len(lock.Overlaps) > 0 { // otherwise the key is useless, and feature level 1 would reject it
+		q.HoldKey = h.By.Key
+	}
+	return q
+}
+
 // claim acquires a lock briefly, waiting in the queue where others can see it. The token is 0 if
 // another client holds the lock.
-func (s *Service) claim(
-	ctx context.Context, to agent.Beneficiary, name, who string, wait time.Duration,
-) (fsm.Result, error) {
-	wants := []fsm.LockSpec{backend.Exclusive(name)}
-	owner := fmt.Sprintf("%s, by hand ~%x", who, uint32(backend.NewNonce().Lo)) // unique, or it would re-enter
-	r, err := s.Agent.Acquire(ctx, agent.Request{
-		For: to, Specs: wants, Owner: owner, Wait: wait, MaxHold: claimTime, Expires: s.Expiry(ctx),
-	})
+func (s *Service) claim(ctx context.Context, to agent.Beneficiary, q agent.Request) (fsm.Result, error) {
+	q.For, q.Expires = to, s.Expiry(ctx)
+	r, err := s.Agent.Acquire(ctx, q)
 	switch {
 	case errors.Is(err, backend.ErrNotAcquired), err == nil &&
 		(r.Status == fsm.StatusBusy || r.Status == fsm.StatusTimeout):
 		return fsm.Result{}, nil
 	case err == nil:
-		err = backend.Refusal(wants, r)
+		err = backend.Refusal(q.Specs, r)
 	}
 	return r, err
 }

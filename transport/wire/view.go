@@ -77,6 +77,9 @@ func LockMessage(l *fsm.LockView) *lockdv1.Lock {
 	for _, link := range l.WaitChain {
 		m.Why = append(m.Why, linkMessage(link))
 	}
+	for i := range l.Overlaps {
+		m.Overlaps = append(m.Overlaps, LockMessage(&l.Overlaps[i]))
+	}
 	if v := &l.Stored; v.Value != "" {
 		m.Stored = &lockdv1.Stored{Value: []byte(v.Value), Token: uint64(v.Token), AgeNanos: int64(v.Age)}
 	}
@@ -116,6 +119,9 @@ func LockOf(m *lockdv1.Lock) fsm.LockView {
 	}
 	for _, link := range m.GetWhy() {
 		l.WaitChain = append(l.WaitChain, linkOf(link))
+	}
+	for _, o := range m.GetOverlaps() {
+		l.Overlaps = append(l.Overlaps, LockOf(o))
 	}
 	if v := m.GetStored(); v != nil {
 		l.Stored = fsm.Stored{Value: string(v.GetValue()), Token: fsm.Token(v.GetToken()), Age: fsm.Duration(v.GetAgeNanos())}

@@ -38,6 +38,7 @@ const (
 	Kind_KIND_UNSPECIFIED Kind = 0
 	Kind_KIND_LOCK        Kind = 1
 	Kind_KIND_SEMAPHORE   Kind = 2
+	Kind_KIND_PREFIX      Kind = 3 // an exclusive lock on all names that begin with this one
 )
 
 // Enum value maps for Kind.
@@ -46,11 +47,13 @@ var (
 		0: "KIND_UNSPECIFIED",
 		1: "KIND_LOCK",
 		2: "KIND_SEMAPHORE",
+		3: "KIND_PREFIX",
 	}
 	Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
 		"KIND_LOCK":        1,
 		"KIND_SEMAPHORE":   2,
+		"KIND_PREFIX":      3,
 	}
 )
 
@@ -1848,8 +1851,11 @@ type Lock struct {
 	Waits   uint32                 `protobuf:"varint,7,opt,name=waits,proto3" json:"waits,omitempty"`                  // total
 	// The chain of waits that keeps the lock from being released, if a holder is waiting for
 	// something else. Only set for a query by name.
-	Why           []*Link `protobuf:"bytes,8,rep,name=why,proto3" json:"why,omitempty"`
-	Stored        *Stored `protobuf:"bytes,9,opt,name=stored,proto3" json:"stored,omitempty"` // the lock's value, even while it is free; only set for a query by name
+	Why    []*Link `protobuf:"bytes,8,rep,name=why,proto3" json:"why,omitempty"`
+	Stored *Stored `protobuf:"bytes,9,opt,name=stored,proto3" json:"stored,omitempty"` // the lock's value, even while it is free; only set for a query by name
+	// The prefix locks above this name, outermost first, and, if it can be a prefix, one lock below
+	// it. Each has only its first holder and waiter. Only set for a query by name.
+	Overlaps      []*Lock `protobuf:"bytes,10,rep,name=overlaps,proto3" json:"overlaps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1943,6 +1949,13 @@ func (x *Lock) GetWhy() []*Link {
 func (x *Lock) GetStored() *Stored {
 	if x != nil {
 		return x.Stored
+	}
+	return nil
+}
+
+func (x *Lock) GetOverlaps() []*Lock {
+	if x != nil {
+		return x.Overlaps
 	}
 	return nil
 }
@@ -2887,6 +2900,7 @@ type HoldRequest struct {
 	Why           string                 `protobuf:"bytes,3,opt,name=why,proto3" json:"why,omitempty"`                               // the reason; empty keeps the previous one
 	LifeNanos     int64                  `protobuf:"varint,4,opt,name=life_nanos,json=lifeNanos,proto3" json:"life_nanos,omitempty"` // from now; 0 means until freed; -1 keeps the expiry of an existing hold
 	WaitNanos     int64                  `protobuf:"varint,5,opt,name=wait_nanos,json=waitNanos,proto3" json:"wait_nanos,omitempty"` // how long to wait for the lock; 0 does not wait
+	Recursive     bool                   `protobuf:"varint,6,opt,name=recursive,proto3" json:"recursive,omitempty"`                  // hold the name as a prefix lock
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2954,6 +2968,13 @@ func (x *HoldRequest) GetWaitNanos() int64 {
 		return x.WaitNanos
 	}
 	return 0
+}
+
+func (x *HoldRequest) GetRecursive() bool {
+	if x != nil {
+		return x.Recursive
+	}
+	return false
 }
 
 // HoldResponse reports who holds the lock.
@@ -3638,7 +3659,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x0edeadline_nanos\x18\x06 \x01(\x03R\rdeadlineNanos\x12$\n" +
 	"\x0emin_hold_nanos\x18\a \x01(\x03R\fminHoldNanos\x12\x12\n" +
 	"\x04need\x18\b \x01(\rR\x04need\x12\x1a\n" +
-	"\bconverts\x18\t \x01(\x04R\bconverts\"\xa4\x02\n" +
+	"\bconverts\x18\t \x01(\x04R\bconverts\"\xd0\x02\n" +
 	"\x04Lock\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\"\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x0e.lockd.v1.KindR\x04kind\x12\x14\n" +
@@ -3648,7 +3669,9 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x05holds\x18\x06 \x01(\rR\x05holds\x12\x14\n" +
 	"\x05waits\x18\a \x01(\rR\x05waits\x12 \n" +
 	"\x03why\x18\b \x03(\v2\x0e.lockd.v1.LinkR\x03why\x12(\n" +
-	"\x06stored\x18\t \x01(\v2\x10.lockd.v1.StoredR\x06stored\"V\n" +
+	"\x06stored\x18\t \x01(\v2\x10.lockd.v1.StoredR\x06stored\x12*\n" +
+	"\boverlaps\x18\n" +
+	" \x03(\v2\x0e.lockd.v1.LockR\boverlaps\"V\n" +
 	"\x06Stored\x12\x19\n" +
 	"\x05value\x18\x01 \x01(\fB\x03\x80\x01\x01R\x05value\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x04R\x05token\x12\x1b\n" +
@@ -3728,7 +3751,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x06Person\x12\x0e\n" +
 	"\x02as\x18\x01 \x01(\tR\x02as\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x15\n" +
-	"\x03key\x18\x03 \x01(\tB\x03\x80\x01\x01R\x03key\"\x93\x01\n" +
+	"\x03key\x18\x03 \x01(\tB\x03\x80\x01\x01R\x03key\"\xb1\x01\n" +
 	"\vHoldRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\x02by\x18\x02 \x01(\v2\x10.lockd.v1.PersonR\x02by\x12\x10\n" +
@@ -3736,7 +3759,8 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\n" +
 	"life_nanos\x18\x04 \x01(\x03R\tlifeNanos\x12\x1d\n" +
 	"\n" +
-	"wait_nanos\x18\x05 \x01(\x03R\twaitNanos\"F\n" +
+	"wait_nanos\x18\x05 \x01(\x03R\twaitNanos\x12\x1c\n" +
+	"\trecursive\x18\x06 \x01(\bR\trecursive\"F\n" +
 	"\fHoldResponse\x12\x12\n" +
 	"\x04held\x18\x01 \x01(\bR\x04held\x12\"\n" +
 	"\x04lock\x18\x02 \x01(\v2\x0e.lockd.v1.LockR\x04lock\"Y\n" +
@@ -3771,11 +3795,12 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x05epoch\x18\x01 \x01(\rR\x05epoch\x12\x1f\n" +
 	"\vquiet_nanos\x18\x02 \x01(\x03R\n" +
 	"quietNanos\x12\x12\n" +
-	"\x04keys\x18\x03 \x01(\rR\x04keys*?\n" +
+	"\x04keys\x18\x03 \x01(\rR\x04keys*P\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tKIND_LOCK\x10\x01\x12\x12\n" +
-	"\x0eKIND_SEMAPHORE\x10\x02*S\n" +
+	"\x0eKIND_SEMAPHORE\x10\x02\x12\x0f\n" +
+	"\vKIND_PREFIX\x10\x03*S\n" +
 	"\x04Mode\x12\x14\n" +
 	"\x10MODE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eMODE_EXCLUSIVE\x10\x01\x12\x0f\n" +
@@ -3926,42 +3951,43 @@ var file_lockd_v1_lockd_proto_depIdxs = []int32{
 	26, // 24: lockd.v1.Lock.waiters:type_name -> lockd.v1.Waiter
 	12, // 25: lockd.v1.Lock.why:type_name -> lockd.v1.Link
 	24, // 26: lockd.v1.Lock.stored:type_name -> lockd.v1.Stored
-	1,  // 27: lockd.v1.Holder.mode:type_name -> lockd.v1.Mode
-	1,  // 28: lockd.v1.Waiter.mode:type_name -> lockd.v1.Mode
-	30, // 29: lockd.v1.StatusResponse.members:type_name -> lockd.v1.Member
-	29, // 30: lockd.v1.StatusResponse.condition:type_name -> lockd.v1.Condition
-	35, // 31: lockd.v1.HoldRequest.by:type_name -> lockd.v1.Person
-	23, // 32: lockd.v1.HoldResponse.lock:type_name -> lockd.v1.Lock
-	35, // 33: lockd.v1.FreeRequest.by:type_name -> lockd.v1.Person
-	23, // 34: lockd.v1.FreeResponse.lock:type_name -> lockd.v1.Lock
-	42, // 35: lockd.v1.FinalizeResponse.nodes:type_name -> lockd.v1.NodeLevel
-	5,  // 36: lockd.v1.Lockd.Stream:input_type -> lockd.v1.ClientFrame
-	17, // 37: lockd.v1.Lockd.Inspect:input_type -> lockd.v1.InspectRequest
-	14, // 38: lockd.v1.Lockd.Watch:input_type -> lockd.v1.WatchRequest
-	27, // 39: lockd.v1.Lockd.Status:input_type -> lockd.v1.StatusRequest
-	31, // 40: lockd.v1.Operator.ChangeMembers:input_type -> lockd.v1.ChangeMembersRequest
-	33, // 41: lockd.v1.Operator.ForceRelease:input_type -> lockd.v1.ForceReleaseRequest
-	36, // 42: lockd.v1.Operator.Hold:input_type -> lockd.v1.HoldRequest
-	38, // 43: lockd.v1.Operator.Free:input_type -> lockd.v1.FreeRequest
-	40, // 44: lockd.v1.Operator.Finalize:input_type -> lockd.v1.FinalizeRequest
-	43, // 45: lockd.v1.Operator.SaveSnapshot:input_type -> lockd.v1.SaveSnapshotRequest
-	45, // 46: lockd.v1.Operator.RestoreSnapshot:input_type -> lockd.v1.RestoreSnapshotRequest
-	6,  // 47: lockd.v1.Lockd.Stream:output_type -> lockd.v1.ServerFrame
-	18, // 48: lockd.v1.Lockd.Inspect:output_type -> lockd.v1.InspectResponse
-	15, // 49: lockd.v1.Lockd.Watch:output_type -> lockd.v1.Events
-	28, // 50: lockd.v1.Lockd.Status:output_type -> lockd.v1.StatusResponse
-	32, // 51: lockd.v1.Operator.ChangeMembers:output_type -> lockd.v1.Progress
-	34, // 52: lockd.v1.Operator.ForceRelease:output_type -> lockd.v1.ForceReleaseResponse
-	37, // 53: lockd.v1.Operator.Hold:output_type -> lockd.v1.HoldResponse
-	39, // 54: lockd.v1.Operator.Free:output_type -> lockd.v1.FreeResponse
-	41, // 55: lockd.v1.Operator.Finalize:output_type -> lockd.v1.FinalizeResponse
-	44, // 56: lockd.v1.Operator.SaveSnapshot:output_type -> lockd.v1.SnapshotPart
-	46, // 57: lockd.v1.Operator.RestoreSnapshot:output_type -> lockd.v1.RestoreSnapshotResponse
-	47, // [47:58] is the sub-list for method output_type
-	36, // [36:47] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	23, // 27: lockd.v1.Lock.overlaps:type_name -> lockd.v1.Lock
+	1,  // 28: lockd.v1.Holder.mode:type_name -> lockd.v1.Mode
+	1,  // 29: lockd.v1.Waiter.mode:type_name -> lockd.v1.Mode
+	30, // 30: lockd.v1.StatusResponse.members:type_name -> lockd.v1.Member
+	29, // 31: lockd.v1.StatusResponse.condition:type_name -> lockd.v1.Condition
+	35, // 32: lockd.v1.HoldRequest.by:type_name -> lockd.v1.Person
+	23, // 33: lockd.v1.HoldResponse.lock:type_name -> lockd.v1.Lock
+	35, // 34: lockd.v1.FreeRequest.by:type_name -> lockd.v1.Person
+	23, // 35: lockd.v1.FreeResponse.lock:type_name -> lockd.v1.Lock
+	42, // 36: lockd.v1.FinalizeResponse.nodes:type_name -> lockd.v1.NodeLevel
+	5,  // 37: lockd.v1.Lockd.Stream:input_type -> lockd.v1.ClientFrame
+	17, // 38: lockd.v1.Lockd.Inspect:input_type -> lockd.v1.InspectRequest
+	14, // 39: lockd.v1.Lockd.Watch:input_type -> lockd.v1.WatchRequest
+	27, // 40: lockd.v1.Lockd.Status:input_type -> lockd.v1.StatusRequest
+	31, // 41: lockd.v1.Operator.ChangeMembers:input_type -> lockd.v1.ChangeMembersRequest
+	33, // 42: lockd.v1.Operator.ForceRelease:input_type -> lockd.v1.ForceReleaseRequest
+	36, // 43: lockd.v1.Operator.Hold:input_type -> lockd.v1.HoldRequest
+	38, // 44: lockd.v1.Operator.Free:input_type -> lockd.v1.FreeRequest
+	40, // 45: lockd.v1.Operator.Finalize:input_type -> lockd.v1.FinalizeRequest
+	43, // 46: lockd.v1.Operator.SaveSnapshot:input_type -> lockd.v1.SaveSnapshotRequest
+	45, // 47: lockd.v1.Operator.RestoreSnapshot:input_type -> lockd.v1.RestoreSnapshotRequest
+	6,  // 48: lockd.v1.Lockd.Stream:output_type -> lockd.v1.ServerFrame
+	18, // 49: lockd.v1.Lockd.Inspect:output_type -> lockd.v1.InspectResponse
+	15, // 50: lockd.v1.Lockd.Watch:output_type -> lockd.v1.Events
+	28, // 51: lockd.v1.Lockd.Status:output_type -> lockd.v1.StatusResponse
+	32, // 52: lockd.v1.Operator.ChangeMembers:output_type -> lockd.v1.Progress
+	34, // 53: lockd.v1.Operator.ForceRelease:output_type -> lockd.v1.ForceReleaseResponse
+	37, // 54: lockd.v1.Operator.Hold:output_type -> lockd.v1.HoldResponse
+	39, // 55: lockd.v1.Operator.Free:output_type -> lockd.v1.FreeResponse
+	41, // 56: lockd.v1.Operator.Finalize:output_type -> lockd.v1.FinalizeResponse
+	44, // 57: lockd.v1.Operator.SaveSnapshot:output_type -> lockd.v1.SnapshotPart
+	46, // 58: lockd.v1.Operator.RestoreSnapshot:output_type -> lockd.v1.RestoreSnapshotResponse
+	48, // [48:59] is the sub-list for method output_type
+	37, // [37:48] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_lockd_v1_lockd_proto_init() }

@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/internal/cli"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
@@ -43,6 +44,7 @@ In both cases nothing changes.`,
 	}
 	f.add(command)
 	command.Flags().BoolVar(&force, "force", false, "free it without its key")
+	command.Flags().Bool("recursive", false, "has no effect: the name identifies a recursive hold too")
 	return command
 }
 
@@ -59,11 +61,14 @@ func (f *holdFlags) free(ctx context.Context, cluster manualHolder, q admin.Free
 	case err != nil:
 		return err
 	case !freed && len(lock.Holders) == 0:
-		return notHeld(q.Name)
+		return notHeld(&lock)
 	case !freed:
-		return notMine(&lock, instead(&lock))
+		return notMine(&lock, backend.Exclusive(lock.Name), instead(&lock))
 	}
-	if f.by.RemoveKey(key); f.asJSON {
+	if len(lock.Overlaps) == 0 { // a hold above or below it might have the same key
+		f.by.RemoveKey(key)
+	}
+	if f.asJSON {
 		return cli.PrintJSON(out, jsondoc.NewLock(lock))
 	}
 	text := fmt.Sprintf("freed %s, which was held by %s\n",
@@ -75,8 +80,12 @@ func (f *holdFlags) free(ctx context.Context, cluster manualHolder, q admin.Free
 	return err
 }
 
-func notHeld(name string) error {
-	return cli.Error(cli.ExitNotHeld, fmt.Errorf("%q is not held, so nothing was changed", name))
+func notHeld(lock *fsm.LockView) error {
+	but := ""
+	if above := lock.Obstacle(fsm.KindLock); above != nil {
+		but = ". It is " + cli.Overlap(lock.Name, above, time.Now())
+	}
+	return cli.Error(cli.ExitNotHeld, fmt.Errorf("%q is not held, so nothing was changed%s", lock.Name, but))
 }
 
 // instead suggests how to free another holder's lock.

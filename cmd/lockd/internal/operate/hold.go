@@ -72,6 +72,10 @@ wait, and see who holds it, until when, and why.
 If the lock is held, even by the same user, hold names the holder and exits with
 75. With --wait, it joins the queue instead.
 
+With --recursive, NAME is a prefix that ends with / or :, and the hold excludes
+every lock that begins with it. With --wait, their current holders finish, and
+no new ones start. See docs/prefixes.md.
+
 A hold belongs to whoever has its key. hold generates the key and saves it for
 your account, separately for each CI pipeline and each --as. "lockd free" uses
 the saved key. So do "lockd hold --mine", which changes the reason or the expiry,
@@ -99,10 +103,15 @@ func newHold() *cobra.Command {
   lockd hold deploy --mine --for 2d         # extend it
   lockd run --mine deploy -- ./hotfix.sh    # everyone else stays out
   lockd free deploy
-  lockd hold deploy --wait 30m              # after the running deployment`,
+  lockd hold deploy --wait 30m              # after the running deployment
+  lockd hold deploy/ --recursive --wait 1h  # deploy/web, deploy/api, ...`,
 		ValidArgsFunction: h.CompleteNames,
 		RunE: func(command *cobra.Command, args []string) error {
-			h.Name = args[0]
+			if h.Name = args[0]; h.Recursive {
+				if err := cli.CheckPrefix(h.Name); err != nil {
+					return err
+				}
+			}
 			if err := h.setExpiry(command.Flags().Changed("for")); err != nil {
 				return err
 			}
@@ -116,6 +125,7 @@ func newHold() *cobra.Command {
 	flags := command.Flags()
 	flags.Var((*cli.Duration)(&h.life), "for", "free the lock after this time, such as 90m or 2d; 0 removes the expiry")
 	flags.StringVar(&h.until, "until", "", `free the lock at this local `+"`time`"+`, such as 16:00 or "2031-12-24 16:00"`)
+	flags.BoolVar(&h.Recursive, "recursive", false, "hold every lock whose name begins with NAME")
 	flags.Var((*cli.Duration)(&h.Wait), "wait", "how long to wait if another client holds the lock")
 	return command
 }
@@ -167,10 +177,14 @@ func (h *holdCommand) hold(ctx context.Context, cluster manualHolder, out, stder
 		if generated {
 			h.by.RemoveKey(h.By.Key)
 		}
-		return notMine(&lock, h.hint(&lock))
+		return notMine(&lock, h.spec(), h.hint(&lock))
 	case unsaved != nil:
 		fmt.Fprintf(stderr, "lockd: warning: cannot save the hold's key (%v): pass --hold-key %s to hold, run and free\n",
 			unsaved, h.By.Key)
+	}
+	if lock.Kind == fsm.KindLock && fsm.ValidPrefix(h.Name) {
+		fmt.Fprintf(stderr, "lockd: warning: this holds only %q itself: for the names below it, free it and use --recursive\n",
+			h.Name)
 	}
 	if h.asJSON {
 		return cli.PrintJSON(out, jsondoc.NewLock(lock))
@@ -194,18 +208,27 @@ func (h *holdCommand) chooseKey(ctx context.Context, cluster manualHolder) (gene
 	case !h.by.Mine:
 		h.By, h.Why = h.by.Person(h.by.Key), h.by.Why()
 	case len(lock.Holders) == 0: // holding it again would hide that others could get in
-		return false, notHeld(h.Name)
+		return false, notHeld(lock)
 	default:
-		return false, notMine(lock, "; you do not have its key")
+		return false, notMine(lock, h.spec(), "; you do not have its key")
 	}
 	return false, nil
+}
+
+func (h *holdCommand) spec() fsm.LockSpec {
+	if h.Recursive {
+		return backend.Prefix(h.Name)
+	}
+	return backend.Exclusive(h.Name)
 }
 
 // hint says what to do about a lock that is held by another holder.
 func (h *holdCommand) hint(lock *fsm.LockView) string {
 	switch {
-	case h.by.Key == "" && h.by.KeyOf(lock) != "":
+	case h.by.Key == "" && h.by.KeyOf(lock) != "" && len(lock.Holders) > 0:
 		return "; if that is your hold, use --mine to change it"
+	case h.by.Key == "" && h.by.KeyOf(lock) != "" && !h.by.Mine:
+		return "; if that is your hold, use --mine"
 	case h.Wait > 0:
 		return fmt.Sprintf(" (--wait %v)", h.Wait)
 	}
@@ -213,8 +236,8 @@ func (h *holdCommand) hint(lock *fsm.LockView) string {
 }
 
 // notMine returns the error for a lock that is not the caller's manual hold.
-func notMine(lock *fsm.LockView, hint string) error {
-	who := cmp.Or(cli.Blocker(lock, backend.Exclusive(lock.Name), "", time.Now()), "other clients are waiting for it")
+func notMine(lock *fsm.LockView, want fsm.LockSpec, hint string) error {
+	who := cmp.Or(cli.Blocker(lock, want, "", time.Now()), "other clients are waiting for it")
 	return cli.Error(cli.ExitNotAcquired, fmt.Errorf("%s: %s%s", cli.Printable(lock.Name), who, hint))
 }
 

@@ -49,6 +49,7 @@ func list(ctx context.Context, b backend.Backend, q backend.Query, asJSON bool, 
 	w := table(out)
 	if !asJSON {
 		fmt.Fprintln(w, "NAME\tHOLDER\tTOKEN\tHELD\tWAITING")
+		listAbove(ctx, b, q.Prefix, w)
 	}
 	for {
 		view, err := b.Inspect(ctx, q)
@@ -71,6 +72,22 @@ func list(ctx context.Context, b backend.Backend, q backend.Query, asJSON bool, 
 	}
 }
 
+// listAbove prints the prefix locks that cover all names with a prefix. It prints nothing after an
+// error, which the listing itself reports.
+func listAbove(ctx context.Context, b backend.Backend, prefix string, w io.Writer) {
+	if prefix == "" || !b.Capabilities().Prefixes {
+		return
+	}
+	view, _ := b.Inspect(ctx, backend.Query{Name: prefix})
+	for _, lock := range view.Locks {
+		for _, other := range lock.Overlaps {
+			if fsm.IsBelow(prefix, other.Name) {
+				printLock(w, other)
+			}
+		}
+	}
+}
+
 // printLock prints a lock's first holder and the number of other holders. Holds and Waits are
 // totals; the lists are capped at fsm.ListedMax.
 func printLock(w io.Writer, lock fsm.LockView) {
@@ -78,6 +95,9 @@ func printLock(w io.Writer, lock fsm.LockView) {
 	if len(lock.Holders) > 0 {
 		h := lock.Holders[0]
 		holder, token, held = cli.HolderInList(&h, time.Now()), h.Token.String(), formatDuration(cli.HeldFor(&h))
+	}
+	if lock.Kind == fsm.KindPrefix {
+		holder = "(recursive) " + holder
 	}
 	if lock.Holds > 1 {
 		holder += fmt.Sprintf(" and %d more", lock.Holds-1)
@@ -131,6 +151,9 @@ A free lock is not an error: the exit code is 0, and its JSON kind is "".` + rea
 
 // showWhy prints the holder and what it is waiting for.
 func showWhy(out io.Writer, lock *fsm.LockView) error {
+	if len(lock.Holders) == 0 && lock.Obstacle(lock.Kind) != nil {
+		return printOverlaps(out, lock)
+	}
 	if len(lock.Holders) == 0 {
 		_, err := fmt.Fprintf(out, "%s is free\n", cli.Printable(lock.Name))
 		return err
@@ -139,7 +162,20 @@ func showWhy(out io.Writer, lock *fsm.LockView) error {
 		cli.Printable(lock.Name), cli.Holding(&lock.Holders[0], time.Now())); err != nil {
 		return err
 	}
-	return printBlocked(out, lock)
+	return errors.Join(printOverlaps(out, lock), printBlocked(out, lock))
+}
+
+// printOverlaps prints how prefix locks tie a lock to other names.
+func printOverlaps(out io.Writer, lock *fsm.LockView) error {
+	name, text := cli.Printable(lock.Name), ""
+	if lock.Kind == fsm.KindPrefix {
+		text = name + " is a prefix lock: it excludes every name that begins with it\n"
+	}
+	for i := range lock.Overlaps {
+		text += name + " is " + cli.Overlap(lock.Name, &lock.Overlaps[i], time.Now()) + "\n"
+	}
+	_, err := io.WriteString(out, text)
+	return err
 }
 
 // printBlocked prints what a lock's holders are waiting for.
@@ -155,8 +191,10 @@ func printBlocked(out io.Writer, lock *fsm.LockView) error {
 func show(out io.Writer, lock fsm.LockView) error {
 	w := table(out)
 	if len(lock.Holders)+len(lock.Waiters) == 0 {
-		fmt.Fprintf(w, "%q is free\n", lock.Name)
-		return errors.Join(w.Flush(), printStored(out, &lock))
+		if lock.Obstacle(fsm.KindLock) == nil {
+			fmt.Fprintf(w, "%q is free\n", lock.Name)
+		}
+		return errors.Join(w.Flush(), printOverlaps(out, &lock), printStored(out, &lock))
 	}
 	fmt.Fprintln(w, "\tLABEL\tOWNER\tSESSION\tMODE\tTOKEN\tFOR\tEXPIRES IN")
 	note := ""
@@ -183,7 +221,7 @@ func show(out io.Writer, lock fsm.LockView) error {
 	if _, err := io.WriteString(out, note); err != nil {
 		return err
 	}
-	if err := printStored(out, &lock); err != nil {
+	if err := errors.Join(printOverlaps(out, &lock), printStored(out, &lock)); err != nil {
 		return err
 	}
 	return printBlocked(out, &lock)

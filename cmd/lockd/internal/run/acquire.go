@@ -102,7 +102,7 @@ func (f *runFlags) heldBy(ctx context.Context, b backend.Backend) (name, by stri
 			return "", "", false, err
 		}
 		for _, lock := range view.Locks {
-			if by := f.request.blocker(&lock); by != "" && len(lock.Holders) > 0 {
+			if by := f.request.blocker(&lock); by != "" && len(lock.Holders)+len(lock.Overlaps) > 0 {
 				return name, by, queued, nil
 			}
 			queued = queued || len(lock.Waiters) > 0

@@ -11,9 +11,6 @@ import (
 
 // describeHolder puts --as, --why and --hold-key into the request.
 func (f *runFlags) describeHolder() error {
-	if f.by.Mine && (f.request.shared || f.request.permits > 0) {
-		return cli.Usagef("--mine runs one command at a time under your hold: omit --shared and --permits")
-	}
 	f.request.owner = admin.RunOwner(f.by.Who(), f.by.Why())
 	// LOCKD_HOLD_KEY reaches all of a pipeline's runs, even on backends without manual holds.
 	if f.Endpoints() != nil {

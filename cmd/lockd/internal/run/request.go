@@ -16,11 +16,11 @@ import (
 
 // A lockRequest is what run acquires: all names in the same mode.
 type lockRequest struct {
-	names          []string
-	need           uint32 // how many of the names to acquire; 0 means all
-	shared         bool
-	permits, limit uint32
-	owner, holdKey string
+	names             []string
+	need              uint32 // how many of the names to acquire; 0 means all
+	shared, recursive bool
+	permits, limit    uint32
+	owner, holdKey    string
 }
 
 // check rejects contradictory flags. permits and limit report which of the two were set: --permits
@@ -29,6 +29,8 @@ func (r *lockRequest) check(permits, limit bool) error {
 	switch {
 	case r.shared && (permits || limit):
 		return cli.Usagef("--shared is for locks, --permits and --limit are for semaphores: use one or the other")
+	case r.recursive && (r.shared || permits || limit):
+		return cli.Usagef("--recursive is always exclusive: omit --shared, --permits and --limit")
 	case permits && !limit:
 		return cli.Usagef("--permits %d needs --limit, the semaphore's total number of permits", r.permits)
 	case limit && !permits:
@@ -48,6 +50,8 @@ func (r *lockRequest) check(permits, limit bool) error {
 			return cli.Usagef("%q is not a valid name (%s)", name, fsm.LimitName)
 		case slices.Contains(r.names[:i], name):
 			return cli.Usagef("%q is given twice", name)
+		case r.recursive && !fsm.ValidPrefix(name):
+			return cli.CheckPrefix(name)
 		}
 	}
 	return nil
@@ -60,6 +64,8 @@ func (r *lockRequest) specs() []lockapi.LockSpec {
 		switch {
 		case r.permits > 0:
 			specs = append(specs, lockapi.Permits(name, int(r.permits), int(r.limit)))
+		case r.recursive:
+			specs = append(specs, lockapi.Prefix(name))
 		case r.shared:
 			specs = append(specs, lockapi.Shared(name))
 		default:
@@ -80,12 +86,14 @@ func (r *lockRequest) lock(client *lockapi.Client) *lockapi.All {
 
 // blocker says what keeps the request from one of its locks, or returns "".
 func (r *lockRequest) blocker(lock *fsm.LockView) string {
-	want := fsm.LockSpec{Mode: fsm.Exclusive}
+	want := fsm.LockSpec{Kind: fsm.KindLock, Mode: fsm.Exclusive}
 	switch {
 	case r.permits > 0:
 		want = fsm.LockSpec{Mode: fsm.Counted, Permits: fsm.Permits(r.permits), Limit: fsm.Permits(r.limit)}
 	case r.shared:
 		want.Mode = fsm.Shared
+	case r.recursive:
+		want.Kind = fsm.KindPrefix
 	}
 	return cli.Blocker(lock, want, r.holdKey, time.Now())
 }
