@@ -38,6 +38,7 @@ func TestHostNamesOfPrograms(t *testing.T) {
 		"a page":                 {"GET", []string{disguised, "Accept-Encoding: gzip, deflate"}, false},
 		"a page's HEAD":          {"HEAD", []string{disguised, "Accept-Encoding: gzip, deflate"}, false},
 		"a page's range":         {"GET", []string{disguised, "Accept-Encoding: identity", "Range: bytes=0-"}, false},
+		"a page's empty range":   {"GET", []string{disguised, "Accept-Encoding: identity", "Range: "}, false},
 		"a page's POST":          {"POST", []string{disguised, "Origin: http://locks.example"}, false},
 		"a hidden origin":        {"POST", []string{disguised, "Origin: null"}, false},
 		"a page with TLS":        {"GET", []string{disguised, "Sec-Fetch-Site: same-origin"}, false},
