@@ -85,7 +85,7 @@ func (f *deadlockSearch) obstaclesBelow(w *waiter, spec *LockSpec, visit func(ob
 	return true
 }
 
-// obstaclesOf visits a lock's holds, and those of its waiters for which precedes is true.
+// obstaclesOf visits a lock's holds, and its waiters for which precedes is true.
 func (f *deadlockSearch) obstaclesOf(l *lock, precedes func(*waiter) bool, visit func(obstacle) bool) (all bool) {
 	all = true
 	l.holders.each(nil, func(g *grant) bool {

@@ -12,9 +12,9 @@ import (
 // Two kinds of request pass a closed gate, for the reason that re-entry bypasses a queue: they
 // would wait for their own holder.
 //
-//   - Those of the prefix's holder: with its session and owner, nested in its grant, or with the
+//   - Requests by the prefix's holder: with its session and owner, nested in its grant, or with the
 //     key of its manual hold. They exclude each other as usual.
-//   - Those nested in a grant below the prefix. A deployment that is running when a freeze is
+//   - Requests nested in a grant below the prefix. A deployment that is running when a freeze is
 //     requested can then take its remaining locks, and finish.
 //
 // This is decided when the request reaches the gate. A request that has passed stays ahead of the

@@ -8,7 +8,7 @@ import (
 // modelPrefixes are the prefixes that the tests lock, outermost first.
 var modelPrefixes = []string{"a/", "a/b/"}
 
-// nest maps the names that the tests use to those of a small tree, if there are to be prefix locks.
+// nest maps the names that the tests use into a small tree, if there are to be prefix locks.
 // "b" stays outside it.
 func (h *harness) nest(name string) string {
 	if !h.nesting || name == "b" {

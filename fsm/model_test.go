@@ -323,7 +323,7 @@ func malformed(c *Command) Result {
 		if w.Permits > w.Limit {
 			return Result{Status: StatusInvalid, Limit: LimitPermits, Position: uint32(i + 1)}
 		}
-		if slices.ContainsFunc(c.Specs, func(other LockSpec) bool { return w.Kind == KindPrefix && below(other.Name, w.Name) }) {
+		if slices.ContainsFunc(c.Specs, func(o LockSpec) bool { return w.covers(o.Name) }) {
 			return Result{Status: StatusInvalid, Limit: LimitPrefix, Position: uint32(i + 1)}
 		}
 		if slices.ContainsFunc(c.Specs[:i], func(other LockSpec) bool { return other.Name == w.Name }) {

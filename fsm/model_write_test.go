@@ -42,8 +42,8 @@ func (m *model) before(w *Write) *modelGrant {
 		return nil
 	}
 	g := all[0]
-	if g.session != 0 || g.kept || m.guardsWant(&g.names[0].LockSpec) || len(g.names) != 1 || g.names[0].Mode != Exclusive ||
-		max(g.names[0].least, g.names[0].left) > m.now {
+	if g.session != 0 || g.kept || m.guardsWant(&g.names[0].LockSpec) || len(g.names) != 1 ||
+		g.names[0].Mode != Exclusive || max(g.names[0].least, g.names[0].left) > m.now {
 		return nil
 	}
 	return g
@@ -67,7 +67,7 @@ func (m *model) write(c *Command) Result {
 		want := LockSpec{Name: w.Name, Kind: KindLock, Mode: Exclusive}
 		switch key := m.before(&w); {
 		case w.Kind == WriteMessage, w.Chained && w.Kind != WritePut:
-		case w.Chained && (len(m.queue(w.Name)) > 0 || m.isGated(w.Name)): // they come first if the key was deleted meanwhile
+		case w.Chained && (len(m.queue(w.Name)) > 0 || m.isGated(w.Name)): // they precede a deleted key
 			return Result{Status: StatusBusy, Position: uint32(i + 1)}
 		case w.Chained && m.guards(w.Name):
 			return Result{Status: StatusGuarded, Position: uint32(i + 1)}

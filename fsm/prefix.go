@@ -7,8 +7,8 @@ import (
 )
 
 // A prefix lock (KindPrefix) is an exclusive lock on a name such as "deploy/" that also excludes
-// every longer name that begins with it: the names below it. Holds, queues and deadlines are those
-// of any lock. Two more rules keep it apart from the names below (I15):
+// every longer name that begins with it: the names below it. Holds, queues and deadlines work as
+// for any lock. Two more rules keep it apart from the names below (I15):
 //
 //   - A request for a name below a prefix stops at the prefix's gate while the prefix is held, or
 //     an earlier request waits for it: see gate.go.

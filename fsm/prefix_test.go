@@ -149,7 +149,7 @@ func TestDeadlocksThroughPrefixes(t *testing.T) {
 }
 
 // BenchmarkPrefix releases 100,000 names below an awaited prefix, each in an entry of its own. It
-// reports the time per release, and that of the last entry, which also grants the prefix.
+// reports the time per release, and for the last entry, which also grants the prefix.
 func BenchmarkPrefix(b *testing.B) {
 	const held = 100_000
 	var all, last float64

@@ -235,8 +235,8 @@ type LockView struct {
 	WaitChain []Link // what keeps it held, if a holder is waiting for another lock
 	Stored    Stored // its stored value, even while it is free
 	// Overlaps lists the other names in use that a prefix lock ties to this one, each with its
-	// first holder and waiter: the prefix locks above it, outermost first, and then, unless the name
-	// is in use as another kind than a prefix, one name below it. See Obstacle.
+	// first holder and waiter: the prefix locks above it, outermost first, and then, if the name
+	// is or could be a prefix lock, one name below it. See Obstacle.
 	Overlaps []LockView
 	// NextTurn is the turn of a guarded name's first waiter that is not stopped at a gate, or 0. It
 	// is only in a node's own view.

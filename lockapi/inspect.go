@@ -24,8 +24,8 @@ type LockInfo struct {
 	Blocked []Dependency // what the holders are waiting for, if anything
 	Stored  Stored       // the lock's value, even while the lock is free
 	// Overlaps lists the prefix locks that the name is below, outermost first. For a name that can
-	// be a prefix, one lock below it follows, if any is in use. Each lists only its first holder and
-	// its first waiter.
+	// be a prefix, one lock below it follows, if any is in use. Each lists only its first holder
+	// and its first waiter.
 	Overlaps []LockInfo
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
-var errNoPrefixes = fmt.Errorf("%w: this node's version has no prefix locks: upgrade the cluster", backend.ErrUnsupported)
+var errNoPrefixes = fmt.Errorf("%w: the node has no prefix locks: upgrade the cluster", backend.ErrUnsupported)
 
 // Hold acquires a lock manually, without a session. held is false if another client holds the lock
 // or is waiting for it. lock is its state afterwards.

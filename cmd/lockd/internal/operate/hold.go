@@ -183,8 +183,8 @@ func (h *holdCommand) hold(ctx context.Context, cluster manualHolder, out, stder
 			unsaved, h.By.Key)
 	}
 	if lock.Kind == fsm.KindLock && fsm.ValidPrefix(h.Name) {
-		fmt.Fprintf(stderr, "lockd: warning: this holds only %q itself: for the names below it, free it and use --recursive\n",
-			h.Name)
+		fmt.Fprintf(stderr,
+			"lockd: warning: this holds only %q itself: for the names below it, free it and use --recursive\n", h.Name)
 	}
 	if h.asJSON {
 		return cli.PrintJSON(out, jsondoc.NewLock(lock))

@@ -92,7 +92,7 @@ func Command() *cobra.Command {
 	flags.BoolVar(&f.quiet, "quiet", false, "print nothing if another client holds the lock")
 	flags.Var(&f.onDeadlock, "on-deadlock", "what to do if waiting would deadlock: refuse or wait")
 	flags.BoolVar(&f.request.shared, "shared", false, "acquire in shared mode, as a reader")
-	flags.BoolVar(&f.request.recursive, "recursive", false, "acquire every lock whose name begins with NAME, as in deploy/")
+	flags.BoolVar(&f.request.recursive, "recursive", false, "acquire every lock whose name begins with NAME")
 	flags.Uint32Var(&f.request.permits, "permits", 0, "number of semaphore permits to acquire; needs --limit")
 	flags.Uint32Var(&f.request.limit, "limit", 0, "total number of permits of the semaphore")
 	flags.DurationVar(&f.ttl, "ttl", lockapi.DefaultTTL, "how long the lock outlives a crash of this host, 500ms to "+
