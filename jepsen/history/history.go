@@ -130,6 +130,9 @@ type Op struct {
 	// the service does not report positions.
 	Queued *Position `json:"queued,omitempty"`
 	At     *Position `json:"at,omitempty"`
+	// Disconnected is set if the service reports that the client's connection ended during the
+	// wait. The service need not have granted a free lock to it, or have served it in order.
+	Disconnected bool `json:"disconnected,omitempty"`
 }
 
 // End returns the time by which the operation has taken effect, or MaxInt64 if it is

@@ -35,7 +35,7 @@ func (w *witness) checkRealTime(ops []*history.Op) {
 
 // checkFairness finds waiters that were overtaken. Of two acquires of a lock, the one queued first
 // must be granted first. A try is queued and granted at the same position. A reentrant acquire may
-// skip the queue.
+// skip the queue. A waiter that was disconnected may be overtaken, but must not overtake.
 func (w *witness) checkFairness(ops []*history.Op) {
 	waits := make(map[string][]*history.Op) // granted acquires, by name
 	for _, o := range ops {
@@ -57,7 +57,7 @@ func (w *witness) checkFairness(ops []*history.Op) {
 				w.report(fmt.Sprintf("%s, granted at %v, was overtaken by %s, which came later and was granted at %v",
 					last, last.At, o, o.At), last, o)
 			}
-			if last == nil || position(o).Compare(position(last)) > 0 {
+			if !o.Disconnected && (last == nil || position(o).Compare(position(last)) > 0) {
 				last = o
 			}
 		}

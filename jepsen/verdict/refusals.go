@@ -39,7 +39,8 @@ func (w *witness) checkRefusal(o *history.Op) {
 	}
 }
 
-// An uncertainty is an interval in which an acquire with an unknown outcome might have held a lock.
+// An uncertainty is an interval in which an acquire with an unknown outcome might have held a lock,
+// or a disconnected waiter might have blocked it.
 type uncertainty struct{ from, to int64 }
 
 // noteUncertain records an acquire with an unknown outcome. Other operations have no names here, so
@@ -49,6 +50,11 @@ func (w *witness) noteUncertain(o *history.Op) {
 	if o.Status == history.OK {
 		to = math.MaxInt64 // granted at an unknown position
 	}
+	w.noteBlocking(o, to)
+}
+
+// noteBlocking records that an acquire might explain refusals from its call until a time.
+func (w *witness) noteBlocking(o *history.Op, to int64) {
 	for _, name := range o.Names() {
 		w.uncertain[name] = append(w.uncertain[name], uncertainty{o.Call, to})
 	}

@@ -30,6 +30,8 @@ const findingsMax = 20
 //   - A lock's value is the last one stored.
 //   - A try fails, or a wait times out, only if the lock is held.
 //
+// A disconnected waiter is an exception to the order, and can keep a free lock from being granted.
+//
 // Unlike Linearizable, it handles histories of any length and detects when only some of a session's
 // locks outlive it. A service that reports false positions can deceive it, but cannot deceive
 // Linearizable.
@@ -66,6 +68,9 @@ func witnessOf(h history.History) (w *witness, positions int) {
 			}
 		case o.At != nil:
 			ops = append(ops, o)
+			if o.Disconnected {
+				w.noteBlocking(o, o.Return)
+			}
 		}
 	}
 	slices.SortStableFunc(ops, func(a, b *history.Op) int { return position(a).Compare(position(b)) })

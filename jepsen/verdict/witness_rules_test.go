@@ -146,6 +146,31 @@ func TestWitnessRules(t *testing.T) {
 			s.release(2, 2, 40).Client = 12
 			s.release(3, 3, 50)
 		}, "was overtaken"},
+		"a disconnected waiter is overtaken": {func(s *builder) {
+			s.try(1, 1, "x", 10)
+			s.wait(2, 3, "x", 20, 41).Disconnected = true
+			s.wait(3, 2, "x", 25, 31)
+			s.release(1, 1, 30)
+			s.release(3, 2, 40)
+		}, ""},
+		"a disconnected waiter overtakes": {func(s *builder) {
+			s.try(1, 1, "x", 10)
+			s.wait(2, 3, "x", 20, 41)
+			s.wait(3, 2, "x", 25, 31).Disconnected = true
+			s.release(1, 1, 30)
+			s.release(3, 2, 40)
+		}, "was overtaken"},
+		"refused while a disconnected waiter is first": {func(s *builder) {
+			s.try(1, 1, "x", 10)
+			s.wait(2, 2, "x", 20, 50).Disconnected = true
+			s.release(1, 1, 30)
+			s.refused(3, "x", history.Busy, 40)
+		}, ""},
+		"refused after a disconnected waiter has left": {func(s *builder) {
+			s.wait(2, 1, "x", 10, 20).Disconnected = true
+			s.release(2, 1, 30)
+			s.refused(3, "x", history.Busy, 40)
+		}, "the lock was free"},
 		"two who were let in at one place": {func(s *builder) {
 			s.try(1, 1, "x", 10)
 			one, two := s.wait(2, 2, "x", 20, 31), s.wait(3, 3, "x", 25, 31)

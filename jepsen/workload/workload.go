@@ -149,7 +149,7 @@ func (c *client) record(o *history.Op, r fsm.Result, err error) (known bool) {
 	case err != nil:
 		c.load.record.Return(o, history.Fail, history.Unavailable)
 	default:
-		o.At = Position(r)
+		o.At, o.Disconnected = Position(r), o.Kind == history.Acquire && r.Incarnation != 0
 		status, code := Outcome(r.Status)
 		c.load.record.Return(o, status, code)
 	}
