@@ -43,6 +43,9 @@ func (n *Node) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Out
 // it), until cancel is called, the session ends or the node stops. It must not block or call the
 // node. It returns false if it has no room for the event, which is then redelivered with the next
 // renewal. It must accept the event that ends the session.
+//
+// cancel means that the client's connection has ended. Unless the session has been attached again,
+// its waiters are then not granted until its next command.
 func (n *Node) Subscribe(a backend.Attachment, onEvent func(*fsm.Outcome) bool, respond func(error)) (cancel func()) {
 	c := attachCommand(&a)
 	sub, err := n.subs.Add(&a, c.Key(), machine.Listener{OnEvent: onEvent})
@@ -51,7 +54,20 @@ func (n *Node) Subscribe(a backend.Attachment, onEvent func(*fsm.Outcome) bool, 
 		return func() {}
 	}
 	n.Submit(c, func(_ fsm.Key, r fsm.Result, err error) { respond(n.attached(sub, r, err)) })
-	return func() { n.subs.Remove(sub) }
+	session, attach, identity := a.Session, c.Nonce, a.Identity
+	return func() {
+		if n.subs.Remove(sub) {
+			go n.reportDisconnect(session, attach, identity) // cancel can run in a response's callback
+		}
+	}
+}
+
+// reportDisconnect sends an OpDisconnect, at the expense of the client's identity. There is at most
+// one per successful attach. It is sent even if the session has no waits here, since this node
+// might lag. If it is lost, or rejected here because of the feature level, the session just expires.
+func (n *Node) reportDisconnect(id fsm.SessionID, attach fsm.Nonce, identity string) {
+	c := fsm.Command{Op: fsm.OpDisconnect, Nonce: backend.NewNonce(), For: id, Proof: attach.Lo, Identity: identity}
+	n.submitOrFail(&c, func(fsm.Key, fsm.Result, error) {})
 }
 
 // attached removes sub if its attach command failed.

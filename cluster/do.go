@@ -15,7 +15,7 @@ var errInternalCommand = fmt.Errorf("cluster: %w: command is internal to the clu
 
 // isInternal reports whether only nodes may submit o.
 func isInternal(o fsm.Op) bool {
-	return o == fsm.OpTakeover || o == fsm.OpRecover || o == fsm.OpLevel
+	return o == fsm.OpTakeover || o == fsm.OpRecover || o == fsm.OpLevel || o == fsm.OpDisconnect
 }
 
 // Do implements backend.Backend. It resends c to each new leader until there is a response. If ctx

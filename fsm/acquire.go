@@ -171,7 +171,7 @@ func (s *State) checkSpec(r *request, w *LockSpec) (admitted bool, refusal Resul
 // grantable reports whether a waiter can be granted now. A guarded name is granted only by
 // OpConfirm, unless its owner re-enters it.
 func (s *State) grantable(w *waiter) bool {
-	if s.steps += len(w.specs); s.isEnding(w) {
+	if s.steps += len(w.specs); s.isEnding(w) || s.disconnectionOf(w.sender) != nil {
 		return false
 	}
 	mayLack := len(w.specs) - w.needed(len(w.specs))
@@ -241,19 +241,24 @@ func (s *State) next(l *lock) *waiter {
 	return nil
 }
 
-// firstInLine returns the first waiter in the lock's queue that neither re-enters it nor is stopped
-// at a gate, or nil.
+// firstInLine returns the first waiter that blocks later requests for the lock, or nil: the first
+// in State.lines that does not yield.
 func (s *State) firstInLine(l *lock) (first *waiter) {
 	if l.waiting == 0 {
 		return nil
 	}
-	p := &s.probe.inner
+	p, yielding := &s.probe.inner, 0
 	p.spec.Name, p.waiter.turn, p.waiter.converts = l.name, 0, 1
 	p.entry = queueEntry{waiter: &p.waiter, spec: &p.spec}
 	s.lines.AscendGreaterOrEqual(&p.entry, func(e *queueEntry) bool {
-		if e.spec.Name == l.name {
-			first = e.waiter
+		if e.spec.Name != l.name {
+			return false
 		}
+		if yielding < yieldingMax && s.yields(l, e) {
+			yielding, s.steps = yielding+1, s.steps+1
+			return true
+		}
+		first = e.waiter
 		return false
 	})
 	return first
@@ -269,7 +274,7 @@ func (s *State) updateReentries(l *lock, h holder) (any bool) {
 		if s.steps++; s.reenters(l, &h, e.spec.Mode) {
 			any = true
 			s.lines.Delete(e)
-		} else if s.gateOf(&e.waiter.request, l.name) == "" {
+		} else if s.gateOf(&e.waiter.request, l.name) == "" && !s.isSkipped(l, e.waiter) {
 			s.lines.ReplaceOrInsert(e)
 		}
 		return true

@@ -98,6 +98,7 @@ func (s *State) sequenced(c *Command, slot int, malformed Result) {
 		s.fill(slot, refusal)
 		return
 	}
+	s.reconnect(ss.id)
 	ss = s.own(ss)
 	s.acknowledge(ss, c)
 	hash := c.hash()
@@ -171,6 +172,8 @@ func (s *State) execute(ss *session, c *Command, hash uint64) Result {
 	case OpClose:
 		s.endSession(ss, StatusOK)
 		return Result{Status: StatusOK}
+	case OpDisconnect:
+		return s.disconnect(c)
 	case OpRead:
 		return Result{Status: StatusOK}
 	case OpTakeover:

@@ -140,6 +140,9 @@ func (c *Command) codeOperands(x *coder[string]) {
 		c.codePast(x)
 		signed(x, &c.MaxHold)
 		x.text(&c.Body, KeyspaceSizeMax)
+	case OpDisconnect:
+		number(x, &c.For)
+		fixed(x, &c.Proof)
 	case OpLevel:
 		number(x, &c.Level)
 	case OpWrite:

@@ -122,7 +122,7 @@ type Command struct {
 	// grant that holds the lock.
 	Within []GrantRef
 
-	For SessionID // BehalfAnother; OpForce
+	For SessionID // BehalfAnother; OpForce; OpDisconnect
 
 	Grant GrantID // OpRelease, OpExtend
 	Token Token   // OpForce: end only the hold with this token; 0 means any
@@ -131,7 +131,8 @@ type Command struct {
 	LastToken Token
 	// Proof is the credential for a BehalfNobody grant, whose ID is public. The OpAcquire sets it
 	// to a random number that no view reveals. An OpRelease, OpExtend or conversion must present
-	// the same one, or gets StatusNotHeld. See State.entitled.
+	// the same one, or gets StatusNotHeld. See State.entitled. For OpDisconnect, it identifies an
+	// attach.
 	Proof  uint64
 	Target Seq // OpAbandon: the acquire to withdraw; OpForce: the waiting acquire of session For
 

@@ -76,10 +76,12 @@
 // (window.go), and executes it:
 //
 //	session.go   open, attach, renew, resume, close
+//	absence.go   waiters whose connection has ended
 //	acquire.go   acquire: granted (grant.go), or queued (wait.go) until handover.go grants it
 //	grant.go     release, extend
 //	abandon.go   withdraw an acquire
 //	expire.go    expire sessions, grants and waits
+//	yield.go     semaphore waiters with a lower limit
 //	convert.go   upgrade and downgrade
 //	prefix.go    prefix locks, and the gates (gate.go) at which requests below them wait
 //	deadlock.go  deadlock detection
@@ -98,13 +100,15 @@
 //	I1  A lock has one exclusive hold or any number of shared holds, never both. A
 //	    semaphore's held permits never exceed the lowest limit among its holds. A
 //	    manual hold can have one exclusive guest alongside it.
-//	I2  No waiter is grantable: each needs a name that is held in a conflicting mode, that
-//	    an earlier waiter needs, that a prefix lock excludes, or that is guarded.
+//	I2  No waiter is grantable: each is disconnected, or needs a name that is held in a
+//	    conflicting mode, that an earlier waiter needs, that a prefix lock excludes, or that
+//	    is guarded.
 //	I3  Tokens never repeat and always increase, across all names.
 //	I4  Every grant belongs to one hold of an open session, and every hold has a grant.
 //	I5  Every waiter belongs to open sessions, and is in the queue of each of its names.
 //	I6  Queues are ordered and served by arrival, except that conversions come first, and that
-//	    a waiter that is stopped at a gate is overtaken by requests that may pass it.
+//	    a waiter that is stopped at a gate is overtaken by requests that may pass it. An
+//	    absent or yielding waiter keeps its position, but blocks no other.
 //	I7  Every deadline has a timer that is not late, and nothing else has a timer.
 //	I8  A session's responses are within its window, and only waiters have StatusQueued.
 //	I9  A session's unacknowledged events have no gaps.

@@ -74,6 +74,8 @@ func (s *State) expire(t *timer) {
 		s.refuseKey(idempotencyKey{w.session, w.key}, why)
 	case timerGrant:
 		s.loseGrant(s.grant(t.session, GrantID(t.number)), StatusMaxHold)
+	case timerAbsence:
+		s.becomeAbsent(t.session)
 	case timerSession:
 		s.endSession(s.session(t.session), StatusSessionGone)
 	}

@@ -169,7 +169,7 @@ func (s *State) arrive(e *queueEntry) {
 	switch {
 	case s.guardsSpec(e.spec):
 		s.renumber(e.waiter)
-	case !s.reenters(l, &e.waiter.holder, e.spec.Mode):
+	case !s.reenters(l, &e.waiter.holder, e.spec.Mode) && !s.isSkipped(l, e.waiter):
 		s.lines.ReplaceOrInsert(e)
 	}
 	s.wakeQueue(l.name)

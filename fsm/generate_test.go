@@ -67,9 +67,13 @@ func (h *harness) randomEntry() *Entry {
 	if h.guarding {
 		h.randomMirror(e)
 	}
+	if h.disconnecting {
+		h.randomConnections(e)
+	}
 	for range pick(t, "commands", 7) {
-		s := h.senders[pick(t, "sender", len(h.senders))]
-		e.Commands = append(e.Commands, h.randomCommand(s))
+		if s := h.senders[pick(t, "sender", len(h.senders))]; !h.isSilent(s) {
+			e.Commands = append(e.Commands, h.randomCommand(s))
+		}
 	}
 	return e
 }
@@ -387,6 +391,9 @@ func (h *harness) randomSpecs() (all []LockSpec) {
 			LockSpec{"p", KindSemaphore, Counted, 1, 3}, LockSpec{"p", KindSemaphore, Counted, 2, 3},
 			LockSpec{"b", KindLock, Exclusive, 0, 0}, LockSpec{"q", KindSemaphore, Counted, 1, 1},
 			LockSpec{"p", KindSemaphore, Counted, 3, 3}, LockSpec{"ab", KindLock, Shared, 0, 0})
+		if want.Limit == 3 && rare(t, "lower limit", 4) {
+			want.Permits, want.Limit = 1, 1
+		}
 		if rare(t, "conflict", 30) {
 			want = LockSpec{want.Name, KindSemaphore, Counted, 2, choose[Permits](t, "declared", 2, 3, 1)}
 		}

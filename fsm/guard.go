@@ -246,6 +246,9 @@ func (s *State) setGuarded(c *Command) Result {
 	}
 	var refused []*waiter
 	for w := range s.parked.Ascend {
+		for i := 0; s.isAbsent(w) && i < len(w.entries); i++ {
+			s.updateLine(&w.entries[i])
+		}
 		if s.guardConflict(w.specs, w.mayHaveKey()) > 0 {
 			refused = append(refused, w)
 		} else {

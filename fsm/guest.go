@@ -124,7 +124,7 @@ func guestLess(a, b *queueEntry) bool {
 // indexGuest adds a waiter to State.guests, for each name of which it may be a guest.
 func (s *State) indexGuest(w *waiter) {
 	for i := 0; w.keyHash != "" && i < len(w.entries); i++ {
-		if w.mayBeGuest(&w.specs[i]) {
+		if w.mayBeGuest(&w.specs[i]) && !s.isAbsent(w) {
 			s.guests.ReplaceOrInsert(&w.entries[i])
 		}
 	}
@@ -174,7 +174,7 @@ func (s *State) loadGuest(record *waiter) bool {
 func (c *checker) guests() {
 	entries := 0
 	for e := range c.s.queues.Ascend {
-		if !e.waiter.mayBeGuest(e.spec) {
+		if !e.waiter.mayBeGuest(e.spec) || c.s.isAbsent(e.waiter) {
 			continue
 		}
 		if entries++; !c.s.guests.Has(e) {

@@ -44,7 +44,7 @@ func (s *State) grantQueue(name string) {
 			return
 		}
 	}
-	if s.prefixes > 0 {
+	if s.prefixes > 0 || s.disconnections.Len() > 0 { // either can leave a lock dormant
 		s.reviewPrefixes(name)
 	}
 }

@@ -21,6 +21,7 @@ func (s *State) Check() (err error) {
 	c.endQueue()
 	s.parked.Ascend(c.parked)
 	s.sessions.Ascend(c.session)
+	s.disconnections.Ascend(c.disconnection)
 	if c.grants != s.grants.Len() || c.keys != len(s.keys) {
 		broken("I4: %d grants, of which names know %d; %d keys of %d", s.grants.Len(), c.grants, len(s.keys), c.keys)
 	}
@@ -157,8 +158,9 @@ func (c *checker) entry(e *queueEntry) bool {
 		return c.broken("I5: waiter %d is not in its session's waits", w.turn)
 	case c.s.lock(name) == nil:
 		return c.broken("I5: waiter %d waits for the idle name %q", w.turn, name)
-	case c.s.lines.Has(e) == (c.s.reenters(c.s.lock(name), &w.holder, e.spec.Mode) || c.s.gateOf(&w.request, name) != ""):
-		return c.broken("I6: waiter %d is in line for %q although it re-enters or is stopped, or the reverse", w.turn, name)
+	case c.s.lines.Has(e) == (c.s.reenters(c.s.lock(name), &w.holder, e.spec.Mode) || c.s.gateOf(&w.request, name) != "" ||
+		c.s.isSkipped(c.s.lock(name), w)):
+		return c.broken("I6: waiter %d is in line for %q but must not be, or the reverse", w.turn, name)
 	case w.turn > c.s.lastWaiter:
 		return c.broken("I6: waiter %d was never numbered", w.turn)
 	case w.converts == 0 && w.since < c.since:

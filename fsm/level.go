@@ -61,6 +61,9 @@ func (c *Command) Needs() Level {
 
 // raise executes OpLevel. It never lowers the level, so a delayed duplicate is harmless.
 func (s *State) raise(c *Command) Result {
-	s.level = max(s.level, c.Level)
+	before := s.level
+	if s.level = max(before, c.Level); before < LevelSecond && s.level >= LevelSecond {
+		s.startYielding()
+	}
 	return Result{Status: StatusOK, Value: uint64(s.level)}
 }

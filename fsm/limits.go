@@ -128,6 +128,19 @@ const (
 	// an entry.
 	KeyspaceSizeMax = EntrySizeMax / 2
 
+	// DisconnectGrace is how long a disconnected waiter still blocks later requests. A live client
+	// reconnects within milliseconds.
+	DisconnectGrace = Second
+	// disconnectedWaitsMax bounds the queue entries of a session that is marked as disconnected,
+	// since one command changes them all. A session with more is treated as connected.
+	disconnectedWaitsMax = 1024
+	// YieldMax bounds how long a semaphore's waiter with a much lower limit lets others go first. A
+	// rollout usually takes less.
+	YieldMax = 600 * Second
+	// yieldingMax bounds the yielding waiters that a request passes. With more, a drain is
+	// worthwhile.
+	yieldingMax = 32
+
 	// GuardWait is how long a non-blocking acquire waits for a guarded name's key. It covers an
 	// election and a round trip.
 	GuardWait = 5 * Second

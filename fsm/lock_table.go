@@ -7,8 +7,8 @@ import (
 )
 
 // A lockTable holds the locks, by name. A lock is dormant if it has no holders and all its waiters
-// are stopped at gates. Dormant locks have a tree of their own, so that one lookup shows whether
-// any name below a prefix is still in use, however many requests wait behind that prefix.
+// are skipped or stopped at gates. Dormant locks have a tree of their own, so that one lookup shows
+// whether any name below a prefix is still in use, however many requests wait behind that prefix.
 //
 // A lock becomes active immediately. It becomes dormant, as an idle one is deleted, by a wakeup.
 type lockTable struct {

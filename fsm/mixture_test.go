@@ -133,6 +133,8 @@ func (m *mixture) step() {
 			m.clients[pick(t, "client", len(m.clients))].act()
 		case m.s.session(n.id) == nil:
 			m.open(n, choose(t, "ttl", 20*Second, 3*Second))
+		case m.s.session(n.id).waiting > 0 && !rare(t, "stays connected", 3):
+			m.disconnect(n)
 		default:
 			m.e.Commands = append(m.e.Commands, m.nativeCommand(n))
 		}
@@ -146,6 +148,16 @@ func (m *mixture) step() {
 		m.late = m.late[1:]
 		deliver()
 		m.checkHolders()
+	}
+}
+
+// disconnect ends a session's connection, unless it has none.
+func (m *mixture) disconnect(n *native) {
+	if m.s.disconnectionOf(n.id) == nil {
+		m.nonces += 2
+		m.e.Commands = append(m.e.Commands,
+			Command{Op: OpAttach, Session: n.id, Incarnation: 1, Secret: Secret{1}, Nonce: Nonce{Lo: m.nonces - 1}},
+			Command{Op: OpDisconnect, Nonce: Nonce{Lo: m.nonces}, For: n.id, Proof: m.nonces - 1})
 	}
 }
 

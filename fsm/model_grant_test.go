@@ -108,7 +108,7 @@ func (m *model) canGrant(id SessionID, owner string, w *LockSpec, turn WaiterID)
 
 // canGrantEnough reports whether as many names of a waiter can be granted as it needs.
 func (m *model) canGrantEnough(w *modelWaiter) bool {
-	return !m.awaitsKey(w) && len(m.available(w)) >= w.needs()
+	return !m.sessions[w.sender].disconnected && !m.awaitsKey(w) && len(m.available(w)) >= w.needs()
 }
 
 // available returns the indexes of a waiter's names that can be granted.

@@ -51,6 +51,7 @@ func (g *modelGrant) setEnd() {
 
 // setGuarded replaces the prefixes of guarded names.
 func (m *model) setGuarded(c *Command) {
+	skipped := m.skippedWants()
 	m.guarded = nil
 	for _, w := range c.Specs {
 		m.guarded = append(m.guarded, w.Name)
@@ -64,6 +65,7 @@ func (m *model) setGuarded(c *Command) {
 	all := slices.SortedFunc(slices.Values(m.waiters), func(a, b *modelWaiter) int {
 		return cmp.Or(cmp.Compare(a.sender, b.sender), cmp.Compare(a.seq, b.seq))
 	})
+	m.rejoin(all, skipped)
 	refused := func(w *modelWaiter) bool {
 		return m.refusedPlace(w.wants, w.session == w.sender && w.minHold == 0 && w.converts == 0) > 0
 	}

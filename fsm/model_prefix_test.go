@@ -48,7 +48,8 @@ func below(name, prefix string) bool { return name != prefix && strings.HasPrefi
 
 // isInLine reports whether a waiter blocks later requests for a name.
 func (m *model) isInLine(w *modelWaiter, name string) bool {
-	return w.gates[name] == "" && !m.canReenter(w.session, w.owner, w.want(name))
+	return w.gates[name] == "" && !m.canReenter(w.session, w.owner, w.want(name)) &&
+		!m.isSkipped(w, w.want(name))
 }
 
 func (m *model) firstInLine(name string) *modelWaiter {

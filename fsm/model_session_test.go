@@ -88,6 +88,9 @@ func (ss *modelSession) answer(seq Seq) (a modelResponse, answered bool) {
 // endWait adds the event for the end of a wait. It also answers later copies of the acquire.
 func (m *model) endWait(w *modelWaiter, r Result) {
 	ss := m.sessions[w.sender]
+	if w.interrupted {
+		r.Incarnation = ss.incarnation
+	}
 	m.addEvent(ss, OutcomeGranted, w.seq, r)
 	ss.answers[w.seq] = modelResponse{w.content, r}
 }

@@ -22,7 +22,8 @@ type model struct {
 	waiters     []*modelWaiter // in the order of arrival
 	wakeups     []modelWakeup
 	outcomes    []Outcome
-	guarded     []string // prefixes
+	rejoining   map[*LockSpec]bool // still skipped while a session returns
+	guarded     []string           // prefixes
 	values      map[string]modelValue
 	inUse       map[string]bool // names that block the prefixes above them: see settle
 }
@@ -43,6 +44,10 @@ type modelSession struct {
 	lastEvent   EventID
 	repeated    bool // in this entry
 	seen        EventID
+
+	attachment   uint64
+	disconnected bool
+	graceEnd     Instant // 0 once it has passed
 }
 
 // A modelResponse is the response to a numbered command that was executed or abandoned.
@@ -76,26 +81,27 @@ type grantedName struct {
 
 // A modelWaiter is an acquire that waits.
 type modelWaiter struct {
-	turn     WaiterID
-	sender   SessionID
-	seq      Seq
-	content  string
-	session  SessionID // that the grant will belong to
-	owner    string
-	key      Nonce
-	proof    uint64
-	wants    []LockSpec
-	need     uint32
-	converts GrantID
-	maxHold  Duration
-	minHold  Duration
-	deadline Instant
-	since    Instant
-	try      bool     // it only waits for the key of a guarded name
-	denied   bool     // another client had the key
-	guard    modelKey // that was written for it
-	within   []GrantID
-	gates    map[string]string // by name: the prefix at which it is stopped
+	turn        WaiterID
+	sender      SessionID
+	seq         Seq
+	content     string
+	session     SessionID // that the grant will belong to
+	owner       string
+	key         Nonce
+	proof       uint64
+	wants       []LockSpec
+	need        uint32
+	converts    GrantID
+	maxHold     Duration
+	minHold     Duration
+	deadline    Instant
+	since       Instant
+	try         bool     // it only waits for the key of a guarded name
+	interrupted bool     // its session was disconnected meanwhile
+	denied      bool     // another client had the key
+	guard       modelKey // that was written for it
+	within      []GrantID
+	gates       map[string]string // by name: the prefix at which it is stopped
 }
 
 func newModel(level Level) *model {
@@ -192,6 +198,7 @@ func (m *model) expireOne() bool {
 	}
 	for _, ss := range m.sessions {
 		offer(due{ss.deadline, 3, uint64(ss.id)}, func() { m.endSession(ss, StatusSessionGone) })
+		offer(due{ss.graceEnd, 4, uint64(ss.id)}, func() { m.setPresence(ss, true) })
 	}
 	end()
 	m.handOver()
@@ -219,6 +226,9 @@ func (m *model) applyCommand(c *Command, pos int) {
 		answer(Result{Status: StatusOK})
 		m.setGuarded(c)
 		return
+	case OpDisconnect:
+		answer(m.disconnect(c))
+		return
 	case OpConfirm:
 		slot := len(m.outcomes)
 		answer(Result{})
@@ -234,6 +244,12 @@ func (m *model) applyCommand(c *Command, pos int) {
 		return
 	}
 	ss := m.sessions[c.Session]
+	if ss.disconnected && c.Op != OpResume {
+		m.setPresence(ss, false)
+	}
+	if c.Op == OpAttach && m.level >= LevelSecond {
+		ss.attachment = c.Nonce.Lo
+	}
 	switch c.Op {
 	case OpResume:
 		answer(m.resume(ss, c))

@@ -82,7 +82,7 @@ func (m *model) write(c *Command) Result {
 				return Result{Status: StatusBusy, Position: uint32(i + 1)}
 			}
 		case !m.canGrant(0, ofValue(""), &want, m.lastWaiter+1), len(m.holders(w.Name)) > 0,
-			w.Kind == WritePut && m.isGated(w.Name):
+			w.Kind == WritePut && (m.isGated(w.Name) || m.conflict(0, ofValue(""), &want).Status != 0):
 			return Result{Status: StatusBusy, Position: uint32(i + 1)}
 		case w.Kind == WritePut && m.refusedPlace([]LockSpec{want}, false) > 0:
 			return Result{Status: StatusGuarded, Position: uint32(i + 1)}

@@ -66,6 +66,9 @@ const (
 	// OpJob changes a job other than by acquiring or releasing its lock: see JobAction. It uses Job
 	// and, like an acquire, MinHold.
 	OpJob
+	// OpDisconnect reports the end of the connection on which session Command.For was attached,
+	// with the OpAttach whose Nonce.Lo is Command.Proof. See absence.go.
+	OpDisconnect
 
 	opEnd // one past the last op that this build knows
 )
@@ -90,27 +93,28 @@ const (
 // authenticated. With a guessable number, it could receive the response to the session's own
 // renewal, and vice versa.
 var ops = [opEnd]opInfo{
-	0:          {"", ClassSeq, bySession}, // also for unknown ops
-	OpOpen:     {"open", ClassNonce, fromClients | withSecret},
-	OpAttach:   {"attach", ClassNonce, fromClients | bySession | withSecret},
-	OpRenew:    {"renew", ClassRenewal, fromClients | bySession},
-	OpClose:    {"close", ClassSeq, fromClients | bySession},
-	OpAcquire:  {"acquire", ClassSeq, fromClients | bySession},
-	OpRelease:  {"release", ClassSeq, fromClients | bySession},
-	OpExtend:   {"extend", ClassSeq, fromClients | bySession},
-	OpAbandon:  {"abandon", ClassSeq, fromClients | bySession},
-	OpRead:     {"read", ClassNonce, inGracePeriod},
-	OpTakeover: {"takeover", ClassNonce, inGracePeriod},
-	OpResume:   {"resume", ClassNonce, fromClients | withSecret},
-	OpGuard:    {"guard", ClassNonce, inGracePeriod},
-	OpConfirm:  {"confirm", ClassNonce, 0},
-	OpKeyspace: {"keyspace", ClassSeq, bySession},
-	OpForce:    {"force", ClassSeq, bySession},
-	OpRecover:  {"recover", ClassNonce, inGracePeriod},
-	OpLevel:    {"raise", ClassNonce, inGracePeriod},
-	OpWrite:    {"write", ClassSeq, bySession},
-	OpStore:    {"store", ClassSeq, fromClients | bySession},
-	OpJob:      {"job", ClassSeq, fromClients | bySession},
+	0:            {"", ClassSeq, bySession}, // also for unknown ops
+	OpOpen:       {"open", ClassNonce, fromClients | withSecret},
+	OpAttach:     {"attach", ClassNonce, fromClients | bySession | withSecret},
+	OpRenew:      {"renew", ClassRenewal, fromClients | bySession},
+	OpClose:      {"close", ClassSeq, fromClients | bySession},
+	OpAcquire:    {"acquire", ClassSeq, fromClients | bySession},
+	OpRelease:    {"release", ClassSeq, fromClients | bySession},
+	OpExtend:     {"extend", ClassSeq, fromClients | bySession},
+	OpAbandon:    {"abandon", ClassSeq, fromClients | bySession},
+	OpRead:       {"read", ClassNonce, inGracePeriod},
+	OpTakeover:   {"takeover", ClassNonce, inGracePeriod},
+	OpResume:     {"resume", ClassNonce, fromClients | withSecret},
+	OpGuard:      {"guard", ClassNonce, inGracePeriod},
+	OpConfirm:    {"confirm", ClassNonce, 0},
+	OpKeyspace:   {"keyspace", ClassSeq, bySession},
+	OpForce:      {"force", ClassSeq, bySession},
+	OpRecover:    {"recover", ClassNonce, inGracePeriod},
+	OpLevel:      {"raise", ClassNonce, inGracePeriod},
+	OpWrite:      {"write", ClassSeq, bySession},
+	OpStore:      {"store", ClassSeq, fromClients | bySession},
+	OpJob:        {"job", ClassSeq, fromClients | bySession},
+	OpDisconnect: {"disconnect", ClassNonce, 0},
 }
 
 func (o Op) info() opInfo {

@@ -42,6 +42,9 @@ func (p *etcdLocks) ShowQueue(name string, most int) (shown int) {
 		return true
 	})
 	s.walkQueue(&s.probe.outer, name, func(e *queueEntry) bool {
+		if s.isAbsent(e.waiter) {
+			s.updateLine(e)
+		}
 		if e.waiter.converts == 0 {
 			s.addPlaceholder(l, e.waiter.holder, e.waiter.turn, 0)
 		}

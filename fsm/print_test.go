@@ -57,6 +57,12 @@ func printSession(b *strings.Builder, s *State, ss *session) {
 	if ss.label != "" {
 		fmt.Fprintf(b, ", label %s", ss.label)
 	}
+	if d := s.disconnectionOf(ss.id); d != nil {
+		b.WriteString(", disconnected")
+		if d.absentAt > 0 {
+			fmt.Fprintf(b, ", skipped from %s", instant(d.absentAt))
+		}
+	}
 	var answered, waits, unacknowledged []string
 	for _, a := range ss.window.kept(ss.mark) {
 		if a.result.Status != StatusQueued { // see waits
@@ -266,8 +272,9 @@ func printLock(b *strings.Builder, l LockView) {
 			time.Duration(h.Held), time.Duration(h.Expires))
 	}
 	for _, w := range l.Waiters {
-		fmt.Fprintf(b, "  %d. s%d %q%s%s mode %d waiting %s\n",
-			w.Position, w.Session, w.Label, owner(w.Owner), permits(w.Permits), w.Mode, time.Duration(w.Waiting))
+		fmt.Fprintf(b, "  %d. s%d %q%s%s mode %d waiting %s%s%s\n",
+			w.Position, w.Session, w.Label, owner(w.Owner), permits(w.Permits), w.Mode, time.Duration(w.Waiting),
+			map[bool]string{true: ", disconnected"}[w.Disconnected], map[bool]string{true: ", skipped"}[w.Skipped])
 	}
 	for _, link := range l.WaitChain {
 		fmt.Fprintf(b, "  %v\n", link)

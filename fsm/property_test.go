@@ -39,21 +39,22 @@ func TestProperties(t *testing.T) {
 
 // A harness has the state machine, a replica, the reference model and the senders of commands.
 type harness struct {
-	t          *rapid.T
-	s          *State
-	replica    *State
-	model      *model
-	scratch    Entry // reused by the replica's decoder
-	index      Index
-	term       Term
-	clock      Instant
-	holds      map[Token]string // by token: name, session and owner
-	lastToken  Token
-	senders    []*sender
-	savedViews []savedView
-	follower   *follower
-	guarding   bool // there are guarded names
-	nesting    bool // there are prefix locks, and names below them
+	t             *rapid.T
+	s             *State
+	replica       *State
+	model         *model
+	scratch       Entry // reused by the replica's decoder
+	index         Index
+	term          Term
+	clock         Instant
+	holds         map[Token]string // by token: name, session and owner
+	lastToken     Token
+	senders       []*sender
+	savedViews    []savedView
+	follower      *follower
+	disconnecting bool // nodes report disconnects
+	guarding      bool // there are guarded names
+	nesting       bool // there are prefix locks, and names below them
 }
 
 // A savedView is a View with what it showed when it was made.
@@ -73,6 +74,7 @@ func newHarnessAt(t *rapid.T, level Level) *harness {
 	}
 	h.guarding = level > LevelBasic && rare(t, "guarding", 2)
 	h.nesting = level >= LevelSecond && rare(t, "nesting", 2)
+	h.disconnecting = level >= LevelSecond && rare(t, "disconnecting", 2)
 	h.s.Watch(true) // but not the replica: watching must not change the state
 	for i := range 1 + pick(t, "senders", 5) {
 		h.senders = append(h.senders, &sender{nonce: Nonce{Lo: uint64(i + 1)}, incarnation: 1, next: 1, mark: 1})

@@ -141,6 +141,10 @@ func (s *State) load(kind byte, x *coder[[]byte]) bool {
 		e := read(x, codeEnded)
 		_, twice := s.ended.ReplaceOrInsert(e)
 		return !twice && e.id <= s.lastSession && s.session(e.id) == nil
+	case recordAttachment:
+		return s.loadAttachment(read(x, codeAttachment))
+	case recordDisconnection:
+		return s.level >= LevelSecond && !s.addDisconnection(read(x, codeDisconnection))
 	case recordPostponed:
 		p := read(x, codePostponed)
 		return !s.addPostponed(p)

@@ -106,7 +106,8 @@ var statusNames = [statusEnd]string{
 // A Result is the response to one command. Results are comparable with ==.
 type Result struct {
 	Status Status
-	// Incarnation is set by OpResume.
+	// Incarnation is set by OpResume, and at the end of a wait during which the session was
+	// disconnected. Such a wait might have been overtaken, or have timed out on a free lock.
 	Incarnation Incarnation
 	At          Instant // machine time at which the command was applied
 	Index       Index   // the entry that produced the result

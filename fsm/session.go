@@ -24,6 +24,9 @@ type session struct {
 	timerAt     Instant // when its timer fires, which can be before the deadline
 	timer       *timer  // derived
 
+	attachment      uint64   // Nonce.Lo of the last attach, until its connection ends; see absence.go
+	lastInterrupted WaiterID // its waits up to this turn were in progress when a connection ended
+
 	mark    Seq // every command below it has completed or is waiting
 	lastSeq Seq // the highest that was executed or abandoned
 	window  window
@@ -152,7 +155,10 @@ func (s *State) renew(c *Command) Result {
 	if refusal.Status != 0 {
 		return refusal
 	}
-	ss = s.own(ss)
+	s.reconnect(ss.id)
+	if ss = s.own(ss); c.Op == OpAttach && s.level >= LevelSecond {
+		ss.attachment = c.Nonce.Lo
+	}
 	ss.mark = max(ss.mark, min(c.Mark, ss.lastSeq+1))
 	s.acknowledgeEvents(ss, c.Seen)
 	if c.Op == OpRenew && ss.resentIn == s.applied { // an attach always resends: its listener missed earlier outcomes

@@ -67,6 +67,7 @@ func (s *State) endPiece(e *endedSession) (done bool) {
 	}
 	if done {
 		s.ended.Delete(e)
+		s.removeDisconnection(e.id)
 	}
 	return done
 }

@@ -47,6 +47,8 @@ const (
 	recordDormantLock
 	recordStop
 	recordGuest
+	recordAttachment
+	recordDisconnection
 )
 
 // A snapshotWriter buffers records for large writes.
@@ -71,6 +73,8 @@ func (v *View) WriteTo(w io.Writer) (int64, error) {
 	writeAll(sw, recordAccount, v.accounts.Ascend, codeAccount)
 	writeAll(sw, recordSession, from(v.sessions, &session{id: ReservedSession + 1}), codeSession)
 	writeAll(sw, recordEnded, v.ended.Ascend, codeEnded)
+	writeAll(sw, recordAttachment, v.attachedSessions, codeAttachment)
+	writeAll(sw, recordDisconnection, v.disconnections.Ascend, codeDisconnection)
 	writeAll(sw, recordLock, v.locks.active.Ascend, codeLock)
 	writeAll(sw, recordDormantLock, v.locks.dormant.Ascend, codeLock)
 	writeAll(sw, recordStop, v.allStops, codeStop)

@@ -89,7 +89,7 @@ type content struct {
 	parked          *btree.BTreeG[*waiter]      // by sender (the session that sent the acquire), seq
 	queues          *btree.BTreeG[*queueEntry]  // by name, turn
 	ownerQueues     *btree.BTreeG[*queueEntry]  // derived: queues by owner, name, turn
-	lines           *btree.BTreeG[*queueEntry]  // derived: queues without the waiters that re-enter or are stopped
+	lines           *btree.BTreeG[*queueEntry]  // derived: queues without re-entering, stopped and skipped waiters
 	stops           *btree.BTreeG[stop]         // by prefix, turn, name
 	nested          *btree.BTreeG[nestedWait]   // derived: nested waits by grant, turn
 	placeholders    *btree.BTreeG[*placeholder] // by name, owner, turn
@@ -97,6 +97,7 @@ type content struct {
 	stored          *btree.BTreeG[*stored]      // stored values, by name
 	jobs            *btree.BTreeG[*Job]         // by name
 	ended           *btree.BTreeG[*endedSession]
+	disconnections  *btree.BTreeG[*disconnection] // by session
 	backlog         *btree.BTreeG[*postponed]
 }
 
@@ -160,6 +161,7 @@ func NewAt(level Level) *State {
 			stored:          btree.NewG(treeDegree, storedLess),
 			jobs:            btree.NewG(treeDegree, jobLess),
 			ended:           btree.NewG(treeDegree, endedLess),
+			disconnections:  btree.NewG(treeDegree, disconnectionLess),
 			backlog:         btree.NewG(treeDegree, postponedLess),
 		},
 		jobIndex:   newJobIndex(),

@@ -251,6 +251,12 @@ var costly = []struct {
 		c.vary = func(n int, next *Command) { next.Job = failure(fmt.Sprint("x", n/JobRunsKept), RunOutputSizeMax).Job }
 		return failure("x", RunOutputSizeMax)
 	}},
+	{OpDisconnect, "disconnect", func(c *costs) Command { return c.attachWithWaits() }},
+	{OpRenew, "return of a session with as many skipped waits as possible", func(c *costs) Command {
+		c.do(c.attachWithWaits())
+		c.s.Apply(c.s.Applied()+1, 1, &Entry{Term: 1, Now: Instant(DisconnectGrace)})
+		return Command{Op: OpRenew, Session: 1, Incarnation: 1, Seq: 1}
+	}},
 	{OpRead, "read", func(*costs) Command { return Command{Op: OpRead, Nonce: Nonce{Lo: 1}} }},
 	{OpLevel, "level", func(*costs) Command { return Command{Op: OpLevel, Nonce: Nonce{Lo: 1}, Level: LevelLatest} }},
 	{OpTakeover, "takeover with 60,000 leases that end at the same time", func(c *costs) Command {
@@ -356,6 +362,16 @@ var costly = []struct {
 		}
 		return next
 	}},
+}
+
+// attachWithWaits gives session 1 as many waits as can be skipped, and returns its disconnect.
+func (c *costs) attachWithWaits() Command {
+	c.do(Command{Op: OpAttach, Session: 1, Incarnation: 1, Seq: 1, Secret: Secret{1}, Nonce: Nonce{Lo: 1}})
+	for _, name := range names(disconnectedWaitsMax, Exclusive) {
+		one := []LockSpec{name}
+		c.do(Command{Op: OpAcquire, Session: 2, Specs: one}, Command{Op: OpAcquire, Session: 1, Specs: one, Wait: Forever})
+	}
+	return Command{Op: OpDisconnect, Nonce: Nonce{Lo: 2}, For: 1, Proof: 1}
 }
 
 // events has session 1 get events that it does not acknowledge.

@@ -45,6 +45,8 @@ func ParseWith(
 //fault:old-incarnation-accepted
 //fault:any-value-releases
 //fault:set-nx-steals
+//fault:etcd-queue-skips-waiter
+//fault:returning-waiter-ignores-gates
 //fault:gate-ignores-holder
 func TestStories(t *testing.T) { runStories(t, false) }
 

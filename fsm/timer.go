@@ -8,6 +8,7 @@ const (
 	timerWait uint8 = iota + 1
 	timerGrant
 	timerSession
+	timerAbsence // of a disconnected session
 )
 
 // A timer is a deadline in the heap. It is derived state, and not in snapshots.

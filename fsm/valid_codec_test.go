@@ -40,7 +40,7 @@ func TestValidCommandsCanBeRead(t *testing.T) {
 			Behalf: Behalf(r.IntN(int(behalfEnd) + 1)),
 			For:    SessionID(pick(0, 0, 1, 3, -1)), Grant: GrantID(pick(0, 1, -1)), Target: Seq(pick(0, 1, 4)),
 			Expires: Instant(pick(0, 1, math.MaxInt64)), Reserve: r.IntN(2) == 0, Body: bodies[r.IntN(len(bodies))],
-			Level: Level(r.IntN(4)), Turn: WaiterID(pick(0, 1, -1)),
+			Level: Level(r.IntN(4)), Proof: uint64(pick(0, 0, -1)), Turn: WaiterID(pick(0, 1, -1)),
 			Since: Instant(pick(0, 1, -1)), Past: &Past{
 				Epoch: Epoch(pick(0, 1, int64(epochMax), int64(epochMax)+1)), Clusters: texts[:r.IntN(3)],
 			},

@@ -97,6 +97,10 @@ func (c *Command) validateOperands() Result {
 		if c.Level < LevelFirst || c.Level > LevelLatest {
 			return Result{Status: StatusLevel}
 		}
+	case OpDisconnect:
+		if c.For == ReservedSession || c.Proof == 0 {
+			return Result{Status: StatusInvalid}
+		}
 	case OpAbandon:
 		if c.Target == 0 || c.Target >= c.Seq {
 			return Result{Status: StatusInvalid}
@@ -175,8 +179,8 @@ func (w *LockSpec) validate(all []LockSpec) Result {
 func (c *Command) validateBehalf() Result {
 	acquire, named := c.Op == OpAcquire, c.Op == OpRelease || c.Op == OpExtend
 	switch {
-	case c.Op == OpForce && c.Behalf == BehalfSelf:
-		return Result{} // For names the session whose hold ends
+	case (c.Op == OpForce || c.Op == OpDisconnect) && c.Behalf == BehalfSelf:
+		return Result{} // For names the affected session
 	case c.Behalf == BehalfSelf:
 		if c.For != 0 || acquire && c.Nonce != (Nonce{}) {
 			return Result{Status: StatusInvalid}

@@ -33,6 +33,7 @@ func (s *State) ViewAt(now Instant) *View {
 	v.placeholders, v.tombstonesByEnd, v.stored = s.placeholders.Clone(), s.tombstonesByEnd.Clone(), s.stored.Clone()
 	v.lines, v.stops = s.lines.Clone(), s.stops.Clone()
 	v.ended, v.backlog, v.jobs = s.ended.Clone(), s.backlog.Clone(), s.jobs.Clone()
+	v.disconnections = s.disconnections.Clone()
 	v.accounts, v.total = s.quotas.Accounts(), s.quotas.Totals()
 	s.addSpace(v)
 	return v
@@ -189,7 +190,9 @@ func (v *View) waiters(l *lock, listed int) []WaiterView {
 		all = append(all, WaiterView{
 			Session: w.session, Label: label, Owner: w.shown(), Mode: e.spec.Mode, Permits: e.spec.Permits,
 			Position: uint32(len(all)) + 1, Waiting: v.now.Sub(w.since), Turn: w.turn, Denied: w.denied,
-			Within: sessionsOf(w.within),
+			Disconnected: v.disconnectionOf(w.sender) != nil,
+			Skipped:      v.isSkipped(l, w) || len(all) < yieldingMax && v.yields(l, e),
+			Within:       sessionsOf(w.within),
 		})
 	}
 	return all
@@ -283,6 +286,12 @@ type WaiterView struct {
 	Permits  Permits
 	Position uint32 // from 1
 	Waiting  Duration
+	// Disconnected means that its client's connection has ended. It is not granted until the client
+	// returns.
+	Disconnected bool
+	// Skipped means that later requests go first: it has been disconnected for DisconnectGrace, or
+	// has recently asked for a semaphore with at most half of the holders' limit.
+	Skipped bool
 
 	// Only in a node's own view.
 	Within []SessionID // sessions of the enclosing grants: see Command.Within

@@ -122,7 +122,7 @@ func (s *State) enqueue(w *waiter) (position uint32) {
 		s.queues.ReplaceOrInsert(&w.entries[i])
 		s.ownerQueues.ReplaceOrInsert(&w.entries[i])
 		l := s.ownLock(s.lock(w.specs[i].Name))
-		if !s.reenters(l, &w.holder, w.specs[i].Mode) && s.gateOf(&w.request, l.name) == "" {
+		if !s.reenters(l, &w.holder, w.specs[i].Mode) && s.gateOf(&w.request, l.name) == "" && !s.isSkipped(l, w) {
 			s.lines.ReplaceOrInsert(&w.entries[i])
 		}
 		l.waiting++
@@ -186,7 +186,9 @@ func (s *State) endWait(w *waiter, r Result) {
 	if ss == nil {
 		return
 	}
-	ss = s.own(ss)
+	if ss = s.own(ss); w.turn <= ss.lastInterrupted {
+		r.Incarnation = ss.incarnation
+	}
 	r = s.addEvent(ss, OutcomeGranted, w.seq, r)
 	if !ss.isSettled(w.seq) {
 		s.keep(ss, storedResponse{seq: w.seq, hash: w.hash, result: r})

@@ -254,6 +254,8 @@ func (s *State) checkWrite(w *Write) Result {
 		return Result{Status: StatusBusy}
 	case w.Kind == WriteNothing:
 		return Result{}
+	case l != nil && l.waiting > 0 && l.kind != KindLock: // skipped waiters still determine the kind
+		return Result{Status: StatusBusy}
 	case s.isGated(w.Name):
 		return Result{Status: StatusBusy}
 	case s.guards(w.Name):

@@ -135,6 +135,8 @@ func parseSubject(t testing.TB, c *fsm.Command, subject string) {
 		c.Nonce, c.Secret, c.TTL = nonce(subject), secret(subject), 10*fsm.Second
 	case fsm.OpAttach:
 		c.Nonce = nonce(subject)
+	case fsm.OpDisconnect:
+		c.For, c.Proof, c.Session, c.Incarnation = c.Session, nonce(subject).Lo, 0, 0
 	case fsm.OpResume:
 		c.Nonce, c.Incarnation = nonce(subject), 0
 	case fsm.OpRead, fsm.OpTakeover:

@@ -47,6 +47,7 @@
 //	s1#12 job NAME expect=D | forget | run=TOKEN END | START result=not_started
 //	s1 renew NUMBER
 //	s1 attach NONCE [secret=TEXT]
+//	s1 disconnect NONCE (of an attach)
 //	s1 resume NONCE [secret=TEXT]
 //	read NONCE
 //	takeover NONCE

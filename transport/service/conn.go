@@ -74,7 +74,7 @@ func (s *Service) NewConn(who *access.Caller, r Receiver, sessionsMax int) *Conn
 }
 
 // Close ends the connection; its receiver is no longer called. Commands in flight continue, and
-// sessions live until they expire.
+// sessions live until they expire. A cluster skips their waiters until they are attached again.
 func (conn *Conn) Close() {
 	conn.mu.Lock()
 	var cancels []func()

@@ -112,10 +112,15 @@ func (s *Subscriptions) beginLocked(sub *Subscription) {
 	all.subs[sub] = struct{}{}
 }
 
-func (s *Subscriptions) Remove(sub *Subscription) {
+// Remove ends a subscription, and reports whether it had started and not yet ended.
+func (s *Subscriptions) Remove(sub *Subscription) (active bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if all := s.bySession[sub.session]; all != nil {
+		_, active = all.subs[sub]
+	}
 	s.removeLocked(sub)
+	return active
 }
 
 func (s *Subscriptions) removeLocked(sub *Subscription) {

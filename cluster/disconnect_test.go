@@ -1,0 +1,47 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+)
+
+// connect attaches the session as a client's connection does, and returns what ends it.
+func (p *testSession) connect(at *testNode) (disconnect func()) {
+	attached := make(chan error, 1)
+	disconnect = at.Subscribe(p.attachment(1), func(*fsm.Outcome) bool { return true }, func(err error) { attached <- err })
+	require.NoError(p.w.t, <-attached)
+	return disconnect
+}
+
+// One waiter's connection ends, and another has moved to a second node before its first connection
+// ends. Across a leader change, the lock goes to the one that moved, and then to the one that
+// returned, ahead of a later one.
+func TestDisconnectedWaiterIsSkipped(t *testing.T) {
+	w := newTestCluster(t, 3, nil)
+	leader, follower := w.leaderAndFollower()
+	open := func() *testSession { return w.open(leader, time.Hour) }
+	holder, killed, moved, last := open(), open(), open(), open()
+	kill, leave := killed.connect(follower), moved.connect(follower)
+	held := w.do(leader, holder.acquire("n", 0))
+	for _, p := range []*testSession{killed, moved, last} {
+		w.want(leader, p.acquire("n", fsm.Forever), fsm.StatusQueued)
+	}
+	moved.connect(leader)
+	leave()
+	kill()
+	lock := func() fsm.LockView { return follower.machine.View().Lock("n") }
+	w.until("the waiter to be disconnected", func() bool { return len(lock().Waiters) == 3 && lock().Waiters[0].Disconnected })
+	w.kill(leader) // which reports nothing about its own clients
+
+	w.want(follower, holder.release(held.Grant), fsm.StatusOK)
+	holds := func(p *testSession) func() bool {
+		return func() bool { return len(lock().Holders) == 1 && lock().Holders[0].Session == p.id }
+	}
+	w.until("the waiter that moved to get the lock", holds(moved))
+	killed.connect(follower)
+	w.want(follower, moved.next(fsm.Command{Op: fsm.OpClose}), fsm.StatusOK)
+	w.until("the waiter that returned to get the lock", holds(killed))
+}

@@ -1,0 +1,164 @@
+package fsm
+
+// A killed client's session lasts until its TTL expires. If its waiter were granted the lock in the
+// meantime, the lock would be idle for the rest of that time. So a node reports the end of a
+// client's connection (OpDisconnect), and until the session's next command:
+//
+//   - Its waiters are not granted, but keep their positions and deadlines.
+//   - After DisconnectGrace, they are skipped: they block no other request. A client that only
+//     moves to another node is back sooner, and is never overtaken.
+//
+// A report names the attach that the connection served, and counts only for the session's last one,
+// and only once. A lost report costs the idle time. A wrong one lasts until the next renewal.
+//
+// Two kinds of queue are also ordered outside the state machine, so their waiters are never
+// skipped: those that etcd clients see (I11), and those of guarded names.
+//
+// Deadlock detection assumes that a disconnected waiter returns.
+
+// A disconnection belongs to a session that was waiting when its connection ended. It outlasts an
+// ended session until that has no waits. It is immutable.
+type disconnection struct {
+	session  SessionID
+	absentAt Instant // when DisconnectGrace ends; 0 once it has
+	timer    *timer  // derived
+}
+
+func disconnectionLess(a, b *disconnection) bool { return a.session < b.session }
+
+// disconnectionOf returns a session's disconnection, or nil.
+func (c *content) disconnectionOf(id SessionID) *disconnection {
+	if c.disconnections.Len() == 0 {
+		return nil
+	}
+	d, _ := c.disconnections.Get(&disconnection{session: id})
+	return d
+}
+
+// isAbsent reports whether a waiter has been disconnected for DisconnectGrace.
+func (c *content) isAbsent(w *waiter) bool {
+	d := c.disconnectionOf(w.sender)
+	return d != nil && d.absentAt == 0
+}
+
+// isSkipped reports whether a waiter is out of line for a lock because it is absent.
+func (c *content) isSkipped(l *lock, w *waiter) bool {
+	//fault:etcd-queue-skips-waiter false
+	if l.shown {
+		return false
+	}
+	return c.isAbsent(w) && (l.kind == KindPrefix || !c.guards(l.name))
+}
+
+// disconnect executes OpDisconnect. The status is StatusOK even if the report has no effect.
+func (s *State) disconnect(c *Command) Result {
+	if ss := s.session(c.For); ss != nil && ss.attachment == c.Proof {
+		ss = s.own(ss)
+		if ss.attachment = 0; ss.waiting > 0 && ss.waiting <= disconnectedWaitsMax {
+			ss.lastInterrupted = s.lastWaiter
+			s.addDisconnection(&disconnection{session: ss.id, absentAt: s.now.Add(DisconnectGrace)})
+		}
+	}
+	return Result{Status: StatusOK}
+}
+
+func (s *State) addDisconnection(d *disconnection) (twice bool) {
+	if d.absentAt > 0 {
+		d.timer = s.timers.add(d.absentAt, timerAbsence, uint64(d.session), d.session)
+	}
+	s.steps += changeSteps
+	_, twice = s.disconnections.ReplaceOrInsert(d)
+	return twice
+}
+
+// removeDisconnection reports whether the session had one.
+func (s *State) removeDisconnection(id SessionID) bool {
+	d := s.disconnectionOf(id)
+	if d != nil {
+		s.steps += changeSteps
+		s.timers.remove(d.timer)
+		s.disconnections.Delete(d)
+	}
+	return d != nil
+}
+
+// becomeAbsent starts skipping a disconnected session's waiters.
+func (s *State) becomeAbsent(id SessionID) {
+	s.removeDisconnection(id)
+	s.addDisconnection(&disconnection{session: id})
+	s.updatePresence(id)
+}
+
+// reconnect precedes each of a session's commands.
+func (s *State) reconnect(id SessionID) {
+	if s.removeDisconnection(id) {
+		s.updatePresence(id)
+	}
+}
+
+// updatePresence updates the queues of a session's waiters, which have become absent or returned.
+func (s *State) updatePresence(id SessionID) {
+	for _, w := range s.waitersOf(id) {
+		s.unindexGuest(w)
+		s.indexGuest(w)
+		for i := range w.entries {
+			s.updateLine(&w.entries[i])
+			s.wakeQueue(w.specs[i].Name)
+			if s.reenters(s.lock(w.specs[i].Name), &w.holder, w.specs[i].Mode) {
+				s.wakeups = append(s.wakeups, wakeup{name: w.specs[i].Name, entered: true, holder: w.holder})
+			}
+		}
+	}
+}
+
+// updateLine takes a queue entry out of line or puts it back, after isSkipped might have changed.
+// A prefix above the name can have been granted meanwhile, so the entry passes its gates again.
+func (s *State) updateLine(e *queueEntry) {
+	l, w := s.lock(e.spec.Name), e.waiter
+	s.steps += changeSteps
+	switch {
+	case s.isSkipped(l, w):
+		s.lines.Delete(e)
+	case s.lines.Has(e), s.reenters(l, &w.holder, e.spec.Mode), s.gateOf(&w.request, l.name) != "":
+	//fault:returning-waiter-ignores-gates true
+	case s.prefixes == 0 || !s.stopAtGate(w, l.name, ""):
+		s.useLock(e.spec)
+		s.lines.ReplaceOrInsert(e)
+	}
+}
+
+// attachedSessions visits the sessions that have a codeAttachment record.
+func (v *View) attachedSessions(visit func(*session) bool) {
+	v.sessions.Ascend(func(ss *session) bool { return ss.attachment == 0 && ss.lastInterrupted == 0 || visit(ss) })
+}
+
+// codeAttachment codes what a session's record, whose format is frozen, has no room for.
+func codeAttachment(x *coder[[]byte], ss *session) {
+	number(x, &ss.id)
+	fixed(x, &ss.attachment)
+	number(x, &ss.lastInterrupted)
+}
+
+func (s *State) loadAttachment(record *session) bool {
+	ss := s.session(record.id)
+	if ss == nil || ss.id == ReservedSession || s.level < LevelSecond {
+		return false
+	}
+	ss.attachment, ss.lastInterrupted = record.attachment, record.lastInterrupted
+	return true
+}
+
+func codeDisconnection(x *coder[[]byte], d *disconnection) {
+	number(x, &d.session)
+	number(x, &d.absentAt)
+}
+
+// disconnection checks that a disconnection has a session that cannot be reported again, and its
+// timer.
+func (c *checker) disconnection(d *disconnection) bool {
+	ss := c.s.session(d.session)
+	if d.session == ReservedSession || !c.s.isKnown(d.session) || ss != nil && ss.attachment != 0 {
+		return c.broken("I5: session %d is disconnected, but is attached or does not exist", d.session)
+	}
+	return c.timer(d.timer, d.absentAt, timerAbsence, uint64(d.session))
+}

@@ -1,0 +1,117 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+)
+
+// randomConnections adds attaches and disconnects: mostly of a waiting session's last attach, and
+// sometimes of an earlier one.
+func (h *harness) randomConnections(e *Entry) {
+	for _, s := range h.senders {
+		ss := h.model.sessions[s.session]
+		waits := slices.ContainsFunc(h.model.waiters, func(w *modelWaiter) bool { return w.sender == s.session })
+		switch {
+		case ss == nil:
+		case ss.attachment == 0 && !ss.disconnected, rare(h.t, "moves", 10):
+			e.Commands = append(e.Commands, Command{
+				Op: OpAttach, Session: ss.id, Incarnation: s.incarnation, Secret: s.secret(),
+				Nonce: Nonce{Hi: 9, Lo: 1 + uint64(pick(h.t, "connection", 3))},
+			})
+		case waits && rare(h.t, "disconnects", 2), rare(h.t, "disconnects without waits", 10):
+			c := Command{Op: OpDisconnect, Nonce: Nonce{Hi: 12}, For: ss.id, Proof: ss.attachment}
+			if c.Proof == 0 || rare(h.t, "other connection", 5) {
+				c.Proof = 1 + uint64(pick(h.t, "connection", 3))
+			}
+			e.Commands = append(e.Commands, c)
+		}
+	}
+}
+
+// isSilent keeps a disconnected sender quiet most of the time, since any command reconnects it.
+func (h *harness) isSilent(s *sender) bool {
+	ss := h.model.sessions[s.session]
+	return ss != nil && ss.disconnected && !rare(h.t, "returns", 6)
+}
+
+func (m *model) disconnect(c *Command) Result {
+	if ss := m.sessions[c.For]; ss != nil && ss.attachment == c.Proof {
+		ss.attachment = 0
+		for _, w := range m.waitsOf(ss) {
+			w.interrupted, ss.disconnected, ss.graceEnd = true, true, m.now+Instant(DisconnectGrace)
+		}
+	}
+	return Result{Status: StatusOK}
+}
+
+func (m *model) waitsOf(ss *modelSession) []*modelWaiter {
+	own := slices.DeleteFunc(slices.Clone(m.waiters), func(w *modelWaiter) bool { return w.sender != ss.id })
+	slices.SortFunc(own, func(a, b *modelWaiter) int { return cmp.Compare(a.seq, b.seq) })
+	return own
+}
+
+// setPresence ends a disconnected session's grace period, because it is absent or has returned.
+func (m *model) setPresence(ss *modelSession, absent bool) {
+	skipped := m.skippedWants()
+	ss.disconnected, ss.graceEnd = absent, 0
+	m.rejoin(m.waitsOf(ss), skipped)
+	for _, w := range m.waitsOf(ss) {
+		for _, want := range w.wants {
+			m.wakeups = append(m.wakeups, modelWakeup{name: want.Name})
+			if m.canReenter(w.session, w.owner, &want) {
+				m.wakeups = append(m.wakeups, modelWakeup{name: want.Name, entered: true, session: w.session, owner: w.owner})
+			}
+		}
+	}
+}
+
+func (m *model) skippedWants() map[*LockSpec]bool {
+	all := make(map[*LockSpec]bool)
+	for _, w := range m.waiters {
+		for i := range w.wants {
+			all[&w.wants[i]] = m.isAbsent(w) && !m.guardsWant(&w.wants[i])
+		}
+	}
+	return all
+}
+
+// rejoin sends the wants that are no longer skipped through their gates, one at a time.
+func (m *model) rejoin(all []*modelWaiter, before map[*LockSpec]bool) {
+	now := m.skippedWants()
+	m.rejoining = before
+	for _, w := range all {
+		for i := range w.wants {
+			want := &w.wants[i]
+			if before[want] && !now[want] && w.gates[want.Name] == "" && !m.canReenter(w.session, w.owner, want) {
+				if w.gates[want.Name] = m.nextGate(w, want.Name, ""); w.gates[want.Name] == "" {
+					m.inUse[want.Name] = true
+				}
+			}
+			delete(m.rejoining, want)
+		}
+	}
+	m.rejoining = nil
+}
+
+func (m *model) isAbsent(w *modelWaiter) bool {
+	ss := m.sessions[w.sender]
+	return ss != nil && ss.disconnected && ss.graceEnd == 0
+}
+
+// isSkipped reports whether later requests for a name overtake a waiter.
+func (m *model) isSkipped(w *modelWaiter, want *LockSpec) bool {
+	return m.isAbsent(w) && !m.guardsWant(want) || m.rejoining[want] || m.yields(w, want)
+}
+
+// yields reports whether a waiter's limit is at most half of every holder's and is in its way,
+// during the first half of its wait.
+func (m *model) yields(w *modelWaiter, want *LockSpec) bool {
+	for _, g := range m.holders(want.Name) {
+		if 2*want.Limit > g.named(want.Name).Limit {
+			return false
+		}
+	}
+	waited := m.now - w.since
+	return m.level >= LevelSecond && want.Kind == KindSemaphore && len(w.wants) == 1 && !m.compatible(want) &&
+		waited < Instant(YieldMax) && (w.deadline == 0 || waited < (w.deadline-w.since)/2)
+}
