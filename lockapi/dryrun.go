@@ -39,8 +39,8 @@ func (a *All) DryRun(ctx context.Context) (DryRunResult, error) {
 		}
 		l, spec := publicLock(v), publicSpec(s)
 		passes := q.passOwnPrefixes(ctx, &v) // the waiters are then stopped by that prefix
-		if (l.WaiterCount == 0 || passes) && l.admits(spec) && v.Obstacle(s.Kind) == nil || q.reenters(&l, spec) ||
-			spec.Mode == ModeExclusive && q.isOnlyGuest(&v) && s.Mode == fsm.Exclusive {
+		if (!l.hasQueue() || passes) && l.admits(spec) && v.Obstacle(s.Kind) == nil || q.reenters(&l, spec) ||
+			spec.Mode == ModeExclusive && q.isOnlyGuest(&v) {
 			free++
 			continue
 		}
@@ -88,6 +88,11 @@ func (q *request) passOwnPrefixes(ctx context.Context, l *fsm.LockView) bool {
 		}
 	}
 	return false
+}
+
+// hasQueue reports whether l has a waiter that a new request could not pass.
+func (l *LockInfo) hasQueue() bool {
+	return l.WaiterCount > len(l.Waiters) || slices.ContainsFunc(l.Waiters, func(w Waiter) bool { return !w.Skipped })
 }
 
 // admits reports whether l's holders leave room for s.

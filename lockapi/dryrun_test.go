@@ -73,3 +73,17 @@ func TestDryRun(t *testing.T) {
 		w.Release(s)
 	})
 }
+
+func TestDryRunPassesSkippedWaiter(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, _ := w.Client(lockapi.Options{})
+		held := w.Take(c.All(lockapi.Permits("s", 3, 6)).Acquire)
+		old := w.Taking(c.All(lockapi.Permits("s", 1, 2)).Acquire)
+		synctest.Wait()
+		if p, err := c.All(lockapi.Permits("s", 1, 6)).DryRun(w.Ctx); err != nil || !p.Free {
+			t.Errorf("%+v, %v", p, err)
+		}
+		w.Release(held)
+		w.Release(<-old)
+	})
+}

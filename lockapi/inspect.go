@@ -53,6 +53,12 @@ type Waiter struct {
 	Party
 	Permits int
 	Waiting time.Duration // time spent in the queue
+	// Disconnected means that its client's connection has ended. It is not granted until the client
+	// returns.
+	Disconnected bool
+	// Skipped means that later requests go first: it has been disconnected for a second, or it waits
+	// for a Semaphore with a much lower limit than the holders'.
+	Skipped bool
 }
 
 // Inspect returns the state of a lock, which reflects every change acknowledged before the call.

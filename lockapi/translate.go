@@ -65,7 +65,7 @@ func publicHolder(v fsm.HolderView) Holder {
 
 func publicWaiter(v fsm.WaiterView) Waiter {
 	party := publicParty(v.Session, v.Label, v.Owner, v.Mode)
-	return Waiter{party, int(v.Permits), time.Duration(v.Waiting)}
+	return Waiter{party, int(v.Permits), time.Duration(v.Waiting), v.Disconnected, v.Skipped}
 }
 
 func publicEvent(c fsm.Change) Event {

@@ -72,6 +72,7 @@ func LockMessage(l *fsm.LockView) *lockdv1.Lock {
 		m.Waiters = append(m.Waiters, &lockdv1.Waiter{
 			Session: uint64(w.Session), Label: w.Label, Owner: w.Owner, Mode: lockdv1.Mode(w.Mode),
 			Permits: uint32(w.Permits), Position: w.Position, WaitingNanos: int64(w.Waiting),
+			Disconnected: w.Disconnected, Skipped: w.Skipped,
 		})
 	}
 	for _, link := range l.WaitChain {
@@ -115,6 +116,7 @@ func LockOf(m *lockdv1.Lock) fsm.LockView {
 		l.Waiters = append(l.Waiters, fsm.WaiterView{
 			Session: fsm.SessionID(w.GetSession()), Label: w.GetLabel(), Owner: w.GetOwner(), Mode: fsm.Mode(w.GetMode()),
 			Permits: fsm.Permits(w.GetPermits()), Position: w.GetPosition(), Waiting: fsm.Duration(w.GetWaitingNanos()),
+			Disconnected: w.GetDisconnected(), Skipped: w.GetSkipped(),
 		})
 	}
 	for _, link := range m.GetWhy() {

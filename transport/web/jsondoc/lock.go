@@ -70,6 +70,9 @@ type Waiter struct {
 	Permits   fsm.Permits   `json:"permits"`
 	Position  uint32        `json:"position"` // from 1
 	WaitingMS int64         `json:"waiting_ms"`
+
+	Disconnected bool `json:"disconnected,omitempty"` // it is not granted until its client returns
+	Skipped      bool `json:"skipped,omitempty"`      // later requests go first
 }
 
 // NewLock converts a lock to its JSON form.
@@ -95,7 +98,7 @@ func NewLock(v fsm.LockView) Lock {
 		d.Waiters = append(d.Waiters, Waiter{
 			Session: w.Session, Label: w.Label, Owner: backend.GivenOwner(w.Owner), Mode: backend.ModeName(w.Mode),
 			Permits:  w.Permits,
-			Position: w.Position, WaitingMS: millis(w.Waiting),
+			Position: w.Position, WaitingMS: millis(w.Waiting), Disconnected: w.Disconnected, Skipped: w.Skipped,
 		})
 	}
 	for _, link := range backend.GivenOwners(v.WaitChain) {

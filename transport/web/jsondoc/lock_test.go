@@ -42,11 +42,12 @@ func TestLockJSON(t *testing.T) {
 				Holders: []fsm.HolderView{{
 					Session: 1, Mode: fsm.Counted, Permits: 3, Count: 1, Token: 4, Expires: 2 * fsm.MaxHoldMax,
 				}},
-				Waiters: []fsm.WaiterView{{Session: 2, Mode: 77, Position: 1}},
+				Waiters: []fsm.WaiterView{{Session: 2, Mode: 77, Position: 1, Disconnected: true, Skipped: true}},
 			},
 			`{"name":"s","kind":"semaphore","limit":5,"holder_count":70000,"waiter_count":2,"holders":[{"session":"1","label":"","owner":"","mode":"permits","permits":3,` +
 				`"count":1,"token":"4","held_ms":0,"expires_in_ms":63072000000}],` +
-				`"waiters":[{"session":"2","label":"","owner":"","mode":"","permits":0,"position":1,"waiting_ms":0}]}`,
+				`"waiters":[{"session":"2","label":"","owner":"","mode":"","permits":0,"position":1,"waiting_ms":0,` +
+				`"disconnected":true,"skipped":true}]}`,
 		},
 	} {
 		document := jsondoc.NewLock(c.view)

@@ -2148,6 +2148,8 @@ type Waiter struct {
 	Permits       uint32                 `protobuf:"varint,5,opt,name=permits,proto3" json:"permits,omitempty"`
 	Position      uint32                 `protobuf:"varint,6,opt,name=position,proto3" json:"position,omitempty"` // from 1
 	WaitingNanos  int64                  `protobuf:"varint,7,opt,name=waiting_nanos,json=waitingNanos,proto3" json:"waiting_nanos,omitempty"`
+	Disconnected  bool                   `protobuf:"varint,8,opt,name=disconnected,proto3" json:"disconnected,omitempty"` // it is not granted until its client returns
+	Skipped       bool                   `protobuf:"varint,9,opt,name=skipped,proto3" json:"skipped,omitempty"`           // later requests go first
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2229,6 +2231,20 @@ func (x *Waiter) GetWaitingNanos() int64 {
 		return x.WaitingNanos
 	}
 	return 0
+}
+
+func (x *Waiter) GetDisconnected() bool {
+	if x != nil {
+		return x.Disconnected
+	}
+	return false
+}
+
+func (x *Waiter) GetSkipped() bool {
+	if x != nil {
+		return x.Skipped
+	}
+	return false
 }
 
 // StatusRequest is empty.
@@ -3688,7 +3704,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"held_nanos\x18\b \x01(\x03R\theldNanos\x12#\n" +
 	"\rexpires_nanos\x18\t \x01(\x03R\fexpiresNanos\x12\x1a\n" +
 	"\bidentity\x18\n" +
-	" \x01(\tR\bidentity\"\xcd\x01\n" +
+	" \x01(\tR\bidentity\"\x8b\x02\n" +
 	"\x06Waiter\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12\x14\n" +
@@ -3696,7 +3712,9 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x04mode\x18\x04 \x01(\x0e2\x0e.lockd.v1.ModeR\x04mode\x12\x18\n" +
 	"\apermits\x18\x05 \x01(\rR\apermits\x12\x1a\n" +
 	"\bposition\x18\x06 \x01(\rR\bposition\x12#\n" +
-	"\rwaiting_nanos\x18\a \x01(\x03R\fwaitingNanos\"\x0f\n" +
+	"\rwaiting_nanos\x18\a \x01(\x03R\fwaitingNanos\x12\"\n" +
+	"\fdisconnected\x18\b \x01(\bR\fdisconnected\x12\x18\n" +
+	"\askipped\x18\t \x01(\bR\askipped\"\x0f\n" +
 	"\rStatusRequest\"\xec\x02\n" +
 	"\x0eStatusResponse\x12\x1d\n" +
 	"\n" +

@@ -210,8 +210,8 @@ func show(out io.Writer, lock fsm.LockView) error {
 	}
 	unlisted(w, "held by", lock.Holds, len(lock.Holders))
 	for _, p := range lock.Waiters {
-		fmt.Fprintf(w, "%d. waits\t%s\t%s\t%s\t%s\t\t%s\t\n",
-			p.Position, cli.Printable(p.Label), cli.Printable(backend.GivenOwner(p.Owner)), p.Session,
+		fmt.Fprintf(w, "%d. %s\t%s\t%s\t%s\t%s\t\t%s\t\n",
+			p.Position, waitState(&p), cli.Printable(p.Label), cli.Printable(backend.GivenOwner(p.Owner)), p.Session,
 			mode(p.Mode, p.Permits, lock.Limit), formatDuration(p.Waiting))
 	}
 	unlisted(w, "wait", lock.Waits, len(lock.Waiters))
@@ -225,6 +225,17 @@ func show(out io.Writer, lock fsm.LockView) error {
 		return err
 	}
 	return printBlocked(out, &lock)
+}
+
+// waitState says whether a waiter takes its turn, or why not.
+func waitState(w *fsm.WaiterView) string {
+	switch {
+	case w.Disconnected:
+		return "disconnected"
+	case w.Skipped:
+		return "yields (lower limit)"
+	}
+	return "waits"
 }
 
 // printStored mentions a lock's value without printing it, since it can span many lines.
