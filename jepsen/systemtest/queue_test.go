@@ -35,7 +35,7 @@ func queueTests() []queueTest {
 				return []string{"queue"}
 			}
 			return []string{"--shared", "queue"}
-		}, [][]string{{"1"}, {"2", "4"}, {"6"}, {"8"}, {"9", "10"}}},
+		}, [][]string{{"1"}, {"2", "4", "6"}, {"8"}, {"9", "10"}}}, // the killed writer is skipped
 	}
 }
 
@@ -101,6 +101,23 @@ func queueOfTen(t *testing.T, l queueTest) {
 		waiters[i].assertExit(t, 0)
 	}
 	granted(t, order, released, l.granted)
+}
+
+// The lock does not go to a killed waiter, whose session would keep it for an hour.
+func TestKilledWaiterIsSkipped(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	_, _, release := c.holdingRun("x", "1m")
+	dead := c.run("--ttl", "1h", "x", "--", "true")
+	c.awaitWaiters("x", 1)
+	next := c.run("x", "--", "true")
+	c.awaitWaiters("x", 2)
+	dead.kill()
+	require.Eventually(t, "show to report the waiter", func() bool {
+		return strings.Contains(mustLockd(t, "show", "x", "--endpoints", c.endpoints()), "1. disconnected")
+	})
+	release()
+	next.assertExit(t, 0)
 }
 
 // granted checks that the file lists the groups in order.
