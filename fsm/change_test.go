@@ -20,7 +20,7 @@ func newFollower() *follower {
 // apply applies changes. It fails if one contradicts those before.
 func (f *follower) apply(changes []Change) error {
 	for _, c := range changes {
-		c.Label, c.Within = "", GrantRef{} // covered by other tests
+		c.Label, c.Within, c.Optional = "", GrantRef{}, false // covered by other tests
 		grant, wait := fmt.Sprintf("%d %q", c.Grant, c.Name), fmt.Sprintf("%d %q", c.Turn, c.Name)
 		_, held := f.held[grant]
 		_, waits := f.waiting[wait]
