@@ -64,7 +64,7 @@ func (n *Node) Subscribe(a backend.Attachment, onEvent func(*fsm.Outcome) bool, 
 
 // reportDisconnect sends an OpDisconnect, at the expense of the client's identity. There is at most
 // one per successful attach. It is sent even if the session has no waits here, since this node
-// might lag. If it is lost, or rejected here because of the feature level, the session just expires.
+// might lag. If it is lost, or the feature level is too low, the session just expires.
 func (n *Node) reportDisconnect(id fsm.SessionID, attach fsm.Nonce, identity string) {
 	c := fsm.Command{Op: fsm.OpDisconnect, Nonce: backend.NewNonce(), For: id, Proof: attach.Lo, Identity: identity}
 	n.submitOrFail(&c, func(fsm.Key, fsm.Result, error) {})

@@ -11,7 +11,8 @@ import (
 // connect attaches the session as a client's connection does, and returns what ends it.
 func (p *testSession) connect(at *testNode) (disconnect func()) {
 	attached := make(chan error, 1)
-	disconnect = at.Subscribe(p.attachment(1), func(*fsm.Outcome) bool { return true }, func(err error) { attached <- err })
+	ignore := func(*fsm.Outcome) bool { return true }
+	disconnect = at.Subscribe(p.attachment(1), ignore, func(err error) { attached <- err })
 	require.NoError(p.w.t, <-attached)
 	return disconnect
 }
@@ -33,7 +34,9 @@ func TestDisconnectedWaiterIsSkipped(t *testing.T) {
 	leave()
 	kill()
 	lock := func() fsm.LockView { return follower.machine.View().Lock("n") }
-	w.until("the waiter to be disconnected", func() bool { return len(lock().Waiters) == 3 && lock().Waiters[0].Disconnected })
+	w.until("the waiter to be disconnected", func() bool {
+		return len(lock().Waiters) == 3 && lock().Waiters[0].Disconnected
+	})
 	w.kill(leader) // which reports nothing about its own clients
 
 	w.want(follower, holder.release(held.Grant), fsm.StatusOK)

@@ -91,7 +91,7 @@ func (s *State) becomeAbsent(id SessionID) {
 
 // reconnect precedes each of a session's commands.
 func (s *State) reconnect(id SessionID) {
-	if s.removeDisconnection(id) {
+	if s.disconnections.Len() > 0 && s.removeDisconnection(id) { //mutant:equivalent >= only a shortcut
 		s.updatePresence(id)
 	}
 }

@@ -59,7 +59,8 @@ func (m *model) setPresence(ss *modelSession, absent bool) {
 		for _, want := range w.wants {
 			m.wakeups = append(m.wakeups, modelWakeup{name: want.Name})
 			if m.canReenter(w.session, w.owner, &want) {
-				m.wakeups = append(m.wakeups, modelWakeup{name: want.Name, entered: true, session: w.session, owner: w.owner})
+				own := modelWakeup{name: want.Name, entered: true, session: w.session, owner: w.owner}
+				m.wakeups = append(m.wakeups, own)
 			}
 		}
 	}

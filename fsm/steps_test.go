@@ -369,7 +369,8 @@ func (c *costs) attachWithWaits() Command {
 	c.do(Command{Op: OpAttach, Session: 1, Incarnation: 1, Seq: 1, Secret: Secret{1}, Nonce: Nonce{Lo: 1}})
 	for _, name := range names(disconnectedWaitsMax, Exclusive) {
 		one := []LockSpec{name}
-		c.do(Command{Op: OpAcquire, Session: 2, Specs: one}, Command{Op: OpAcquire, Session: 1, Specs: one, Wait: Forever})
+		c.do(Command{Op: OpAcquire, Session: 2, Specs: one},
+			Command{Op: OpAcquire, Session: 1, Specs: one, Wait: Forever})
 	}
 	return Command{Op: OpDisconnect, Nonce: Nonce{Lo: 2}, For: 1, Proof: 1}
 }

@@ -6,8 +6,8 @@ package fsm
 //
 // Suppose a rollout raises the limit from 2 to 6, six permits are held, and one old client waits.
 // If it blocked the queue immediately, five holders would leave and none would be replaced. So it
-// yields for a while: later requests go first. It might find a lull, or be ended by the rollout, and
-// other old clients join it and share one drain. Then it blocks the queue, so it cannot starve.
+// yields for a while: later requests go first. It might find a lull, or be ended by the rollout,
+// and other old clients join it and share one drain. Then it blocks the queue, so it cannot starve.
 //
 // A waiter yields only if draining would idle more than half of the permits, and only if it wants
 // no other name, which it would block for longer. The end of yielding makes nothing grantable, so

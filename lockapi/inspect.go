@@ -56,8 +56,8 @@ type Waiter struct {
 	// Disconnected means that its client's connection has ended. It is not granted until the client
 	// returns.
 	Disconnected bool
-	// Skipped means that later requests go first: it has been disconnected for a second, or it waits
-	// for a Semaphore with a much lower limit than the holders'.
+	// Skipped means that later requests go first: it has been disconnected for a second, or it
+	// waits for a Semaphore with a much lower limit than the holders'.
 	Skipped bool
 }
 

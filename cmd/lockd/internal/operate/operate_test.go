@@ -96,7 +96,7 @@ func TestHoldNeedsUTF8(t *testing.T) {
 
 func TestShowMarksSkippedWaiters(t *testing.T) {
 	var shown bytes.Buffer
-	require.NoError(t, show(&shown, fsm.LockView{Name: "a", Kind: fsm.KindSemaphore, Waits: 3, Waiters: []fsm.WaiterView{
+	require.NoError(t, show(&shown, fsm.LockView{Name: "a", Waits: 3, Waiters: []fsm.WaiterView{
 		{Position: 1, Disconnected: true, Skipped: true}, {Position: 2, Skipped: true}, {Position: 3},
 	}}))
 	for _, want := range []string{"1. disconnected", "2. yields (lower limit)", "3. waits"} {
