@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -86,6 +88,26 @@ func TestLockByHand(t *testing.T) {
 		if got := c.ask(free + c.ask("GET x")); !strings.HasPrefix(got, try[1]) {
 			t.Errorf("%s frees the lock of anna: %s", try[0], got)
 		}
+	}
+}
+
+// While a process runs under a manual hold, a Redis client can neither replace the hold nor take
+// the name for its own key.
+func TestLockByHandWithGuest(t *testing.T) {
+	b := newBackend(t)
+	s, address := serveWith(t, b, service.Options{}, Options{})
+	anna, hold := s.service.Guard.Caller("gRPC", nil, nil), admin.Hold{Name: "x", By: admin.Person{As: "anna", Key: "k"}}
+	if held, _, err := s.service.Hold(t.Context(), anna, hold); err != nil || !held {
+		t.Fatal(held, err)
+	}
+	client, err := lockapi.New(b.Another(), lockapi.Options{TTL: time.Hour})
+	require.NoError(t, err)
+	defer client.Close(t.Context())
+	guest, err := client.Mutex("x").WithHoldKey("k").TryAcquire(t.Context())
+	require.NoError(t, err)
+	c := dial(t, address)
+	if got := c.ask("SET x mine"); !strings.HasPrefix(got, "-") || !guest.Valid() {
+		t.Errorf("SET: %s", got)
 	}
 }
 

@@ -240,6 +240,8 @@ func TestDeadlock(t *testing.T) {
 	y := acquire(200, "", "y", x)
 	acquire(409, "deadlock", "x", x)
 	acquire(409, "deadlock", "x", y)
+	try := fmt.Sprintf(`{"session":%q,"wait_ms":0,"within":%q}`, opened["session"], x)
+	ts.expect(409, "deadlock", "POST", "/v1/locks/x/acquire", try, secret)
 	acquire(409, "timeout", "x", "")
 	acquire(409, "timeout", "x", "1:2:3 nonsense")
 	acquire(400, "invalid", "x", "null")

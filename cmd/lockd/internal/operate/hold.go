@@ -76,7 +76,7 @@ With --recursive, NAME is a prefix that ends with / or :, and the hold excludes
 every lock that begins with it. With --wait, their current holders finish, and
 no new ones start. See docs/prefixes.md.
 
-A hold belongs to whoever has its key. hold generates the key and saves it for
+A hold is identified by its key. hold generates the key and saves it for
 your account, separately for each CI pipeline and each --as. "lockd free" uses
 the saved key. So do "lockd hold --mine", which changes the reason or the expiry,
 and "lockd run --mine", which runs a command under the hold.
