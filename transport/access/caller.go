@@ -318,7 +318,7 @@ func (d *Denied) Error() string {
 		what = strings.TrimSpace(fmt.Sprintf("needs the right to %s %s", d.Need.Rights, d.Names))
 	}
 	if d.Need.Rights == Script {
-		what = `needs the right "script" to run scripts ("no-script" in the policy removes it)`
+		what = `needs the right "script" to run scripts ("acquire" includes it, unless the policy says "no-script")`
 	}
 	if d.Identity == "" {
 		return "this " + what + ", and the node does not know this client: " + WhoAreYou

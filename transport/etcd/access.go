@@ -71,23 +71,34 @@ func check(who *access.Caller, method string, request any) error {
 	}
 }
 
-// checkTxn checks everything that a transaction might read or write, in both branches.
+// checkTxn checks everything that a transaction might read or write, in both branches. Writes come
+// first, because their rights include reading: the error then names a right that suffices.
 func checkTxn(who *access.Caller, method string, r *pb.TxnRequest) error {
-	err := who.Check(method)
-	for i := 0; err == nil && i < len(r.Compare); i++ {
+	if err := who.Check(method); err != nil {
+		return err
+	}
+	if err := checkOps(who, r, true); err != nil {
+		return err
+	}
+	return checkOps(who, r, false)
+}
+
+// checkOps checks either the writes or the reads of a transaction and of those nested in it.
+func checkOps(who *access.Caller, r *pb.TxnRequest, writes bool) (err error) {
+	for i := 0; err == nil && !writes && i < len(r.Compare); i++ {
 		err = checkRange(who, actionRange, r.Compare[i].Key, r.Compare[i].RangeEnd)
 	}
 	for _, ops := range [][]*pb.RequestOp{r.Success, r.Failure} {
 		for i := 0; err == nil && i < len(ops); i++ {
-			switch op := ops[i].Request.(type) {
-			case *pb.RequestOp_RequestRange:
-				err = check(who, actionRange, op.RequestRange)
-			case *pb.RequestOp_RequestPut:
-				err = check(who, actionPut, op.RequestPut)
-			case *pb.RequestOp_RequestDeleteRange:
-				err = check(who, actionDelete, op.RequestDeleteRange)
-			case *pb.RequestOp_RequestTxn:
-				err = checkTxn(who, method, op.RequestTxn)
+			switch op := ops[i]; {
+			case op.GetRequestTxn() != nil:
+				err = checkOps(who, op.GetRequestTxn(), writes)
+			case !writes && op.GetRequestRange() != nil:
+				err = check(who, actionRange, op.GetRequestRange())
+			case writes && op.GetRequestPut() != nil:
+				err = check(who, actionPut, op.GetRequestPut())
+			case writes && op.GetRequestDeleteRange() != nil:
+				err = check(who, actionDelete, op.GetRequestDeleteRange())
 			}
 		}
 	}
@@ -102,6 +113,10 @@ func checkRange(who *access.Caller, action string, key, end []byte) error {
 }
 
 // denied converts a denial to etcd's errors, on which etcd clients log in again if they can.
+//
+// etcd's clients recognize an error by its whole message. A denied read keeps that message, because
+// health checks such as etcdctl's count it as a success, and the missing right is evident. Any
+// other denial also names the right.
 func denied(err error) error {
 	d, is := errors.AsType[*access.Denied](err)
 	switch {
@@ -111,8 +126,10 @@ func denied(err error) error {
 		return rpctypes.ErrGRPCInvalidAuthToken
 	case d.Identity == "":
 		return rpctypes.ErrGRPCUserEmpty
-	default:
+	case d.Need.Rights == access.Read:
 		return rpctypes.ErrGRPCPermissionDenied
+	default:
+		return status.Error(codes.PermissionDenied, rpctypes.ErrPermissionDenied.Error()+": "+d.Error())
 	}
 }
 

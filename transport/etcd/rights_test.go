@@ -15,6 +15,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	epb "go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/keyspace"
@@ -38,6 +40,33 @@ func guardOf(t *testing.T, rules, anyone string) (guard *access.Guard, change fu
 	require.NoError(t, err)
 	t.Cleanup(guard.Close)
 	return guard, change
+}
+
+// A denied lock transaction names the right to write, although it compares and reads first. A
+// denied read keeps etcd's exact error, which health checks expect.
+func TestDenialNamesSufficientRight(t *testing.T) {
+	guard, _ := guardOf(t, "{prefix: mine, rights: [acquire]}", "")
+	me, key := guard.Caller("etcd", nil, nil).With("me"), []byte("other")
+	get := &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: key}}}
+	put := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: key}}}
+	nested := func(op *pb.RequestOp) []*pb.RequestOp {
+		return []*pb.RequestOp{{Request: &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{Success: []*pb.RequestOp{op}}}}}
+	}
+	const needsAcquire = `etcdserver: permission denied: me needs the right to acquire "other"`
+	for _, c := range []struct {
+		txn  *pb.TxnRequest
+		want string
+	}{
+		{&pb.TxnRequest{Compare: []*pb.Compare{{Key: key}}, Success: []*pb.RequestOp{get, put}}, needsAcquire},
+		{&pb.TxnRequest{Success: nested(get), Failure: nested(put)}, needsAcquire},
+		{&pb.TxnRequest{Compare: []*pb.Compare{{Key: key}}}, rpctypes.ErrPermissionDenied.Error()},
+		{&pb.TxnRequest{Failure: nested(get)}, rpctypes.ErrPermissionDenied.Error()},
+	} {
+		got := status.Convert(denied(check(me, "/etcdserverpb.KV/Txn", c.txn)))
+		if got.Code() != codes.PermissionDenied || got.Message() != c.want {
+			t.Errorf("%v: %v", c.txn, got)
+		}
+	}
 }
 
 // A lease's keys are visible only to clients that may read all of them.
@@ -126,7 +155,7 @@ func TestRenewalAfterRightsRevoked(t *testing.T) {
 			}
 		}}
 		to := make(chan *part, 3)
-		if err := s.receiveRenewals(r, to); !errors.Is(err, rpctypes.ErrGRPCPermissionDenied) || r.received != 2 {
+		if err := s.receiveRenewals(r, to); status.Code(err) != codes.PermissionDenied || r.received != 2 {
 			t.Errorf("%d renewals: %v", r.received, err)
 		}
 		time.Sleep(time.Minute) // until the previous renewal is sent

@@ -101,10 +101,32 @@ func (x *call) mayRead(k *seenKey) error {
 	if k.identity != "" && x.who.Owns(k.identity) {
 		return nil
 	}
-	if err := x.checkKey(actionRead, k.name); err != nil {
-		return data.Error("NOPERM " + err.Error())
+	if x.who.MayDo(actionRead, k.name) {
+		return nil
 	}
-	return nil
+	action, hint := x.intent()
+	if err := x.checkKey(action, k.name); err != nil {
+		return data.Error("NOPERM " + err.Error() + hint)
+	}
+	return nil // the policy has just changed; every action's rights include reading
+}
+
+// intent returns the action whose rights suffice for the call. Every command first reads its keys,
+// but a client that was denied SET NX must not be sent to ask for the right to read. The result
+// does not depend on the keys, about which the client must learn nothing.
+func (x *call) intent() (action, hint string) {
+	if x.readOnly {
+		return actionRead, ""
+	}
+	switch strings.ToLower(x.args[0]) {
+	case "watch", "lockd.fence":
+		return actionRead, ""
+	case "del", "unlink", "getdel", "expire", "pexpire", "expireat", "pexpireat", "persist":
+		return actionRemove, ""
+	case "eval", "evalsha", "exec":
+		return actionLock, ` ("read" suffices if it only reads the key)`
+	}
+	return actionLock, ""
 }
 
 // sentAny reports whether the client sent any of the names in a key's value as an argument or, if

@@ -61,6 +61,20 @@ func TestHiddenKeys(t *testing.T) {
 	}
 }
 
+// Every command first reads its keys, but a denial names the right that suffices for all of it.
+func TestDenialNamesSufficientRight(t *testing.T) {
+	ask := askAs(t, newBackend(t), "mine/")
+	for line, right := range map[string]string{
+		"SET x v NX PX 1000": "acquire", "SETNX x v": "acquire", "HSET x f 1": "acquire", "DELIFEQ x v": "acquire",
+		`EVAL "if redis.call('exists', 'x') == 0 then return redis.call('set', 'x', 'v') end" 0`: "acquire",
+		"DEL x": "release", "PEXPIRE x 1": "release", "GET x": "read", "LOCKD.FENCE x v": "read",
+	} {
+		if got := ask("anna", line); !strings.HasPrefix(got, "-NOPERM anna needs the right to "+right+` "x"`) {
+			t.Errorf("%s: %s", line, got)
+		}
+	}
+}
+
 // annaBenAndRoot returns a policy in which all three may acquire any name, and root may release it.
 func annaBenAndRoot(t *testing.T) *access.Guard {
 	identity := func(name, rights string) string {

@@ -141,7 +141,11 @@ func (s *Service) Free(
 		has, token := byHand(&lock)
 		own := token != 0 && who.Owns(lock.Holders[0].Identity)
 		if !own {
-			if err := who.Check(holdByHand, f.Name); err != nil { // needed to see the lock's details
+			action := holdByHand // needed to see the lock's details
+			if f.Force && !who.MayDo(action, f.Name) {
+				action = freeAnother // so that the error names all the rights that are missing
+			}
+			if err := who.Check(action, f.Name); err != nil {
 				return false, fsm.LockView{Name: f.Name}, err
 			}
 		}
