@@ -106,14 +106,20 @@ type Config struct {
 	// it in Close. Otherwise the caller owns the port and must keep it open while the node runs.
 	Port *transport.Port
 
-	// Logger receives state changes, not routine activity; nil disables logging. Its handler is
-	// called in order on a separate goroutine. If it blocks, lines are dropped and counted
-	// (Metrics.LogDropped). Close waits up to a second for the last lines.
+	// Logger receives state changes, not routine activity. If it is nil, only WaitReady and the
+	// node's clients log, and only why they have to wait. Its handler is called in order on a
+	// separate goroutine. If it blocks, lines are dropped and counted (Metrics.LogDropped). Close
+	// waits up to a second for the last lines.
 	Logger *slog.Logger
 
 	// Policy, if not nil, returns the hash of the active access policy and the error of its last
 	// reload. The node only reports them, in Status and Health.
 	Policy func() (hash string, reloadErr error)
+
+	// NextStart, if not nil, returns what would go wrong if the program were restarted now, such as
+	// an invalid configuration file, or nil. It must not block. The node only reports the error, in
+	// Status and Health.
+	NextStart func() error
 
 	// HeartbeatTimeout is how long a follower waits for the leader before starting an election, how
 	// long an election may take, and how long a leader continues without contact with a quorum. The
@@ -136,6 +142,8 @@ type Config struct {
 	// restarts unless they have diverged. Journal delays the next entry, so it must not call the
 	// node or block: a blocked leader would keep its leadership but serve no requests.
 	Journal func(fsm.Check)
+
+	withoutLogger bool // Logger was nil before withDefaults
 }
 
 // Defaults and bounds of Config.
@@ -185,8 +193,8 @@ func (e *ConfigError) Error() string {
 	return "cluster: bad configuration: " + strings.Join(wrong, "\n")
 }
 
-// validate returns a *ConfigError that lists all invalid fields, or nil.
-func (c *Config) validate() error {
+// Validate returns a *ConfigError that lists all invalid fields, or nil. Open calls it too.
+func (c *Config) Validate() error {
 	var wrong []FieldError
 	refuse := func(bad bool, field, value, format string, args ...any) {
 		if bad {
@@ -236,7 +244,7 @@ func (c *Config) validate() error {
 }
 
 func (c Config) withDefaults() Config {
-	c.Logger = logqueue.New(c.Logger)
+	c.Logger, c.withoutLogger = logqueue.New(c.Logger), c.Logger == nil
 	c.HeartbeatTimeout = cmp.Or(c.HeartbeatTimeout, heartbeatTimeoutDefault)
 	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, snapshotBytesDefault)
 	c.TrailingLogs = cmp.Or(c.TrailingLogs, trailingLogsDefault)

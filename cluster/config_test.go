@@ -19,7 +19,7 @@ func TestConfigReportsAllMistakes(t *testing.T) {
 		BootstrapExpect: 10, ClusterKey: []byte("short"), HeartbeatTimeout: time.Hour, SnapshotBytes: -1,
 		SnapshotInterval: time.Millisecond, TrailingLogs: 1 << 20,
 	}
-	err := c.validate()
+	err := c.Validate()
 	if err == nil {
 		t.Fatal("accepted")
 	}
@@ -69,7 +69,7 @@ func TestConfigFields(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			c := testConfig()
 			tc.change(&c)
-			err := c.validate()
+			err := c.Validate()
 			if tc.want == "" && err != nil {
 				t.Fatal(err)
 			}

@@ -22,6 +22,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/outage"
 	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
@@ -64,6 +65,7 @@ type Node struct {
 	writes               writeTimes  // see avoidSlowLeader
 	formed               atomic.Bool // see forming
 	waiters              pending.Waiters
+	outages              outage.Reporter
 
 	ctx         context.Context // ends with Close, or when the node fails
 	cancel      context.CancelFunc
@@ -109,7 +111,7 @@ type testHooks struct {
 }
 
 func openNode(cfg Config, hooks testHooks) (*Node, error) {
-	if err := cfg.validate(); err != nil {
+	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
 	cfg = cfg.withDefaults()

@@ -248,6 +248,7 @@ func (n *Node) start() {
 	n.background.Go(func() { n.watchDisk(n.ctx) })
 	n.background.Go(func() { n.avoidSlowLeader(n.ctx) })
 	n.background.Go(func() { n.watchCertificate(n.ctx) })
+	n.background.Go(func() { n.outages.Run(n.ctx, n.Diagnose) })
 	n.background.Go(func() { n.members.CampaignOnLeaderExit(n.ctx) })
 	if n.cfg.AutoFinalize {
 		n.background.Go(func() { n.autoFinalize(n.ctx) })

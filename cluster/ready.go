@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -120,8 +121,12 @@ func (n *Node) waitReason() string {
 }
 
 // WaitReady blocks until Ready returns nil. If the node stops first, it returns Err or
-// backend.ErrClosed. If ctx ends first, the error says what is missing.
+// backend.ErrClosed. If ctx ends first, the error says what is missing. Without a
+// Config.Logger, a long wait is explained to slog.Default.
 func (n *Node) WaitReady(ctx context.Context) error {
+	if n.cfg.withoutLogger {
+		defer n.ReportOutages(slog.Default())()
+	}
 	for pause := readyMin; ; pause = min(2*pause, readyMax) {
 		err := n.Ready()
 		if err == nil {

@@ -20,8 +20,14 @@ type Client struct{ engine *session.Client }
 // package must be imported and documents the rest of the URL. Close also closes the backend. ctx
 // applies only to this call.
 //
-// Open does not check that the service is reachable: later calls wait for it. The error is
-// ErrInvalid for a malformed URL or invalid options, and ErrUnsupported for an unknown scheme or a
+// The empty URL selects the service that the lockd command would use, and needs package
+// lockapi/remote. The settings come from LOCKD_* variables such as LOCKD_ENDPOINTS, and otherwise
+// from the file in LOCKD_CONFIG, ~/.config/lockd/client.yaml or /etc/lockd/client.yaml. Without
+// any, the endpoint is 127.0.0.1:7600. Any other URL ignores these settings.
+//
+// Open does not check that the service is reachable: later calls wait for it. If a cluster does not
+// respond, Options.Logger and the errors of those calls say why. The error is ErrInvalid for a
+// malformed URL, configuration file or options, and ErrUnsupported for an unknown scheme or a
 // backend that does not meet Options.Require.
 func Open(ctx context.Context, rawURL string, o Options) (*Client, error) {
 	config := o.config()

@@ -141,6 +141,17 @@ func wrapError(op, name string, err error) error {
 	return opError{op, err}
 }
 
+// wrapError is the function wrapError for a call that waits for the service. If the call's context
+// has ended, it adds why the service does not respond.
+func (c *Client) wrapError(op, name string, err error) error {
+	return wrapError(op, name, c.engine.Explain(err))
+}
+
+// wrapError is Client.wrapError for a call on the grant.
+func (g *Grant) wrapError(op string, err error) error {
+	return wrapError(op, g.Name, g.state.Explain(err))
+}
+
 func (e opError) Error() string { return "lockapi: " + e.op + ": " + e.err.Error() }
 func (e opError) Unwrap() error { return e.err }
 

@@ -64,7 +64,7 @@ func publicGrants(all []*session.Grant) []*Grant { return convertAll(all, public
 // within 100 ms after ctx ends, the error matches ErrUnknown and ctx's error; another call waits
 // for the same response.
 func (g *Grant) Release(ctx context.Context) error {
-	return wrapError("release", g.Name, g.state.Release(ctx))
+	return g.wrapError("release", g.state.Release(ctx))
 }
 
 // Context returns a context that is canceled when the grant ends. Do the protected work under it.
@@ -88,7 +88,7 @@ func (g *Grant) ValidUntil() time.Time { return g.state.ValidUntil() }
 // was released. If ctx ends first, the error matches ErrUnknown and ctx's error: the grant might or
 // might not have been extended.
 func (g *Grant) Extend(ctx context.Context, d time.Duration) error {
-	return wrapError("extend", g.Name, g.state.Extend(ctx, d))
+	return g.wrapError("extend", g.state.Extend(ctx, d))
 }
 
 // Held lists the grant's locks with their tokens: in the order of the acquire, or sorted by name if
@@ -113,7 +113,7 @@ func (g *Grant) Count() int { return g.state.Count() }
 // ended, and ErrConflict if the owner holds one of the locks more than once.
 func (g *Grant) Downgrade(ctx context.Context) (*Grant, error) {
 	next, err := g.state.Downgrade(ctx)
-	return publicGrant(next), wrapError("downgrade", g.Name, err)
+	return publicGrant(next), g.wrapError("downgrade", err)
 }
 
 // Upgrade turns a read lock into a write lock once the other readers have released. It waits at the
@@ -125,14 +125,14 @@ func (g *Grant) Downgrade(ctx context.Context) (*Grant, error) {
 // those of Downgrade.
 func (g *Grant) Upgrade(ctx context.Context) (*Grant, error) {
 	next, err := g.state.Upgrade(ctx, true)
-	return publicGrant(next), wrapError("upgrade", g.Name, err)
+	return publicGrant(next), g.wrapError("upgrade", err)
 }
 
 // TryUpgrade is like Upgrade but does not wait: if there are other readers, the error is
 // ErrNotAcquired.
 func (g *Grant) TryUpgrade(ctx context.Context) (*Grant, error) {
 	next, err := g.state.Upgrade(ctx, false)
-	return publicGrant(next), wrapError("upgrade", g.Name, err)
+	return publicGrant(next), g.wrapError("upgrade", err)
 }
 
 // Chain returns a string that identifies the grant, preceded by the grants in which it is nested,

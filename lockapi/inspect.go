@@ -77,7 +77,7 @@ func (c *Client) List(ctx context.Context, prefix string) iter.Seq2[LockInfo, er
 		for q, more := (backend.Query{Prefix: prefix, Limit: backend.PageMax}), true; more; {
 			page, err := c.engine.Inspect(ctx, q)
 			if err != nil {
-				yield(LockInfo{}, wrapError("list", prefix, err))
+				yield(LockInfo{}, c.wrapError("list", prefix, err))
 				return
 			}
 			for _, v := range page.Locks {
@@ -97,7 +97,7 @@ func inspect(ctx context.Context, engine *session.Client, name string) (fsm.Lock
 	}
 	v, err := engine.Inspect(ctx, backend.Query{Name: name})
 	if err != nil || len(v.Locks) == 0 {
-		return fsm.LockView{}, wrapError("inspect", name, err)
+		return fsm.LockView{}, wrapError("inspect", name, engine.Explain(err))
 	}
 	return v.Locks[0], nil
 }

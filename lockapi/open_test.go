@@ -31,6 +31,11 @@ func TestOpenRefusals(t *testing.T) {
 	}{
 		{url: "nowhere://x", want: lockapi.ErrUnsupported, says: "mem"},
 		{url: "local:///x", want: lockapi.ErrUnsupported, says: "lockapi/local"},
+		{url: "", want: lockapi.ErrInvalid, says: "lockapi/remote"},
+		{url: "n1:7600", want: lockapi.ErrInvalid, says: "lockd://n1:7600"},
+		{url: "10.0.0.1:7600,10.0.0.2:7600", want: lockapi.ErrInvalid, says: "lockd://10.0.0.1:7600,10.0.0.2:7600"},
+		{url: "[::1]:7600", want: lockapi.ErrInvalid, says: "needs a scheme"},
+		{url: "https://n1:7600", want: lockapi.ErrUnsupported, says: "lockd://HOST:PORT, with ?ca=FILE"},
 		{url: "/x", want: lockapi.ErrInvalid, says: "mem://"},
 		{url: "mem://secret:pass word@x\x7f", want: lockapi.ErrInvalid},
 		{url: "refusing://u:secret@x", want: lockapi.ErrUnavailable, says: "refusing://u:xxxxx@x"},

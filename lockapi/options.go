@@ -1,6 +1,7 @@
 package lockapi
 
 import (
+	"cmp"
 	"log/slog"
 	"time"
 
@@ -56,9 +57,14 @@ type Options struct {
 	// the TTL less the safety margin: 3 s for a TTL of 10 s.
 	WarnBefore time.Duration
 
-	// Logger, if set, receives the start and end of sessions, and lost grants. Except for Enabled,
-	// its handler is called on another goroutine and may block: up to 1,024 records wait for it,
-	// and further ones are dropped and counted. Close waits at most a second for the last records.
+	// Logger receives the start and end of sessions, lost grants, and a cluster's outages: within
+	// two seconds, a warning says that no node responds, at which address, and the likely cause. If
+	// Logger is nil, only outages are logged, to slog.Default. To log nothing, use
+	// slog.New(slog.DiscardHandler).
+	//
+	// Except for Enabled, its handler is called on another goroutine and may block: up to 1,024
+	// records wait for it, and further ones are dropped and counted. Close waits at most a second
+	// for the last records.
 	Logger *slog.Logger
 }
 
@@ -66,7 +72,7 @@ func (o *Options) config() session.Config {
 	c := session.Config{
 		TTL: o.TTL, Label: o.Label, Require: o.Require, SessionFile: o.SessionFile,
 		WaitInDeadlocks: o.WaitInDeadlocks, WarnBefore: o.WarnBefore, Logger: o.Logger,
-		NewGrant: newGrant,
+		OutageLogger: cmp.Or(o.Logger, slog.Default()), NewGrant: newGrant,
 	}
 	if notify := o.OnWarning; notify != nil {
 		c.OnWarning = func(w session.Warning) {

@@ -32,6 +32,7 @@ func (q *request) acquire(ctx context.Context, wait bool) (*Grant, error) {
 }
 
 func (q *request) wrapError(err error) error {
+	err = q.engine.Explain(err)
 	if q.Specs == nil {
 		return wrapError("acquire", q.Spec.Name, err)
 	}

@@ -39,7 +39,7 @@ type Resumed struct {
 func (c *Client) Resume(ctx context.Context) (*Resumed, error) {
 	found, err := c.engine.Resume(ctx)
 	if err != nil {
-		return nil, wrapError("resume", "", err)
+		return nil, c.wrapError("resume", "", err)
 	}
 	resumed := &Resumed{Grants: publicGrants(found.Grants)}
 	for _, w := range found.Waits {

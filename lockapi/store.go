@@ -24,20 +24,20 @@ type Stored struct {
 // it also matches ErrUnknown, the lock has either the old value or the new one. Values take effect
 // in the order of the calls even then.
 func (g *Grant) Store(ctx context.Context, value string) error {
-	return wrapError("store the value of", g.Name, g.state.Store(ctx, value))
+	return g.wrapError("store the value of", g.state.Store(ctx, value))
 }
 
 // Store is like Grant.Store for a lock that is held by a grant in which ctx is nested (see
 // Grant.Context and Within). The error is ErrNotHeld if there is no such grant, or it has ended.
 func (c *Client) Store(ctx context.Context, name, value string) error {
-	return wrapError("store the value of", name, c.engine.Store(ctx, name, value))
+	return c.wrapError("store the value of", name, c.engine.Store(ctx, name, value))
 }
 
 // Load returns a lock's value, regardless of who holds the lock. It reflects every Store that
 // returned before the call. The errors are ErrUnsupported and those of Inspect.
 func (c *Client) Load(ctx context.Context, name string) (Stored, error) {
 	if err := c.engine.CheckValue(name, ""); err != nil {
-		return Stored{}, wrapError("load the value of", name, err)
+		return Stored{}, c.wrapError("load the value of", name, err)
 	}
 	l, err := c.Inspect(ctx, name)
 	return l.Stored, err

@@ -66,7 +66,7 @@ func (c *Client) Watch(ctx context.Context, prefix string, after uint64) iter.Se
 			return yield(Events{uint64(batch.Index), convertAll(batch.All, publicEvent)}, nil)
 		})
 		if err != nil {
-			yield(Events{}, wrapError("watch", prefix, err))
+			yield(Events{}, c.wrapError("watch", prefix, err))
 		}
 	}
 }

@@ -22,10 +22,10 @@ func fromEnvironment(command *cobra.Command, _ []string) error {
 	for _, name := range unknownVariables(command.Root(), os.Environ()) {
 		fmt.Fprintf(command.ErrOrStderr(), "lockd: warning: %s is set, but no command has a flag of that name\n", name)
 	}
-	if err := cli.SetFromVariables(command.Flags()); err != nil {
+	if err := cli.Configure(command.Flags()); err != nil {
 		return err
 	}
-	if f := command.Flags().Lookup("config"); f != nil && f.Value.String() != "" {
+	if f := command.Flags().Lookup("config"); command.Name() == "serve" && f.Value.String() != "" {
 		return fromFile(command.Flags(), f.Value.String())
 	}
 	return nil

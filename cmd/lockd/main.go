@@ -58,7 +58,7 @@ func execute(args []string, stdout, stderr io.Writer) int {
 	root.SetOut(stdout)
 	root.SetErr(queued)
 	command, err := root.ExecuteContextC(context.Background())
-	return cli.End(command.CommandPath(), err, queued, child.ExitBySignal)
+	return cli.End(command.CommandPath(), cli.WithSource(command.Flags(), err), queued, child.ExitBySignal)
 }
 
 func newRoot() *cobra.Command {
@@ -68,7 +68,12 @@ func newRoot() *cobra.Command {
 		Long: `lockd is a distributed lock service and its command-line client.
 
 Every flag can also be set in the environment: --node-id is LOCKD_NODE_ID.
-A flag on the command line takes precedence.`,
+A flag on the command line takes precedence.
+
+Client commands read their endpoints and credentials from the first that exists
+of --config, LOCKD_CONFIG, ~/.config/lockd/client.yaml and
+/etc/lockd/client.yaml, unless flags or variables override them.
+"lockd cert client --endpoints" writes such a file.`,
 		Example: `  lockd dev                        # a cluster in this terminal
   lockd run demo -- sleep 10       # in another: hold "demo" for ten seconds
   lockd ls                         # who holds what

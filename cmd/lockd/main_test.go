@@ -37,6 +37,7 @@ func TestMain(m *testing.M) {
 type foregroundTests struct{ *testing.M }
 
 func (a foregroundTests) Run() int {
+	_ = os.Setenv("LOCKD_CONFIG", os.DevNull) // ignore this host's client configuration
 	for _, s := range []os.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT} {
 		if signal.Ignored(s) {
 			signal.Notify(make(chan os.Signal, 1), s)
@@ -103,6 +104,7 @@ func TestScripts(t *testing.T) {
 		Setup: func(e *testscript.Env) error {
 			e.Setenv("LOCKD_ENDPOINTS", endpoints)
 			e.Setenv("XDG_STATE_HOME", filepath.Join(e.WorkDir, "state"))
+			e.Setenv("LOCKD_CONFIG", os.DevNull)
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){"code": code, "await": await, "shows": shows},

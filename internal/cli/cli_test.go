@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
@@ -30,15 +32,17 @@ func TestWhichService(t *testing.T) {
 		{args: "--backend=local:///b", endpoints: "a:1", backend: "local:///a", want: "local:///b"},
 		{args: "--backend=local:///b --endpoints=b:1"},
 		{args: "--endpoints=b"},
+		{args: "--backend="},
+		{args: "--endpoints="},
 	} {
+		t.Setenv("LOCKD_CONFIG", os.DevNull)
 		t.Setenv("LOCKD_ENDPOINTS", c.endpoints)
 		t.Setenv("LOCKD_BACKEND", c.backend)
 		var f Service
 		command := new(cobra.Command)
 		f.AddFlags(command)
 		require.NoError(t, command.ParseFlags(strings.Fields(c.args)))
-		require.NoError(t, SetFromVariables(command.Flags()))
-		err := f.Check()
+		err := cmp.Or(Configure(command.Flags()), f.Check())
 		if (err == nil) != (c.want != "") || err == nil && f.String() != c.want || err != nil && ExitCode(err) != ExitUsage {
 			t.Errorf("%+v: %s, %v", c, &f, err)
 		}
@@ -54,6 +58,20 @@ func TestServiceWithoutPassword(t *testing.T) {
 	} {
 		if got := (&Service{backend: url}).String(); got != want {
 			t.Errorf("%s: %s", url, got)
+		}
+	}
+}
+
+// The user is not shown the packages and contexts through which an error has passed.
+func TestPlainErrors(t *testing.T) {
+	for chain, want := range map[string]string{
+		`lockapi: inspect "x": inspect: app needs the right`:        `inspect "x": app needs the right`,
+		"members add: cluster: refused: context deadline exceeded":  "members add: refused: timed out",
+		`--backend: lockapi: open: invalid request: it needs a URL`: "--backend: invalid request: it needs a URL",
+		"no such command: open":                                     "no such command: open",
+	} {
+		if got := plain(chain); got != want {
+			t.Errorf("%q, not %q", got, want)
 		}
 	}
 }

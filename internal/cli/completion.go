@@ -31,7 +31,7 @@ func (s *Service) CompleteNames(
 		return nil, directive
 	}
 	// The command does not run, so the environment has not been read yet.
-	if SetFromVariables(command.Flags()) != nil || s.checkExists() != nil {
+	if Configure(command.Flags()) != nil || s.checkExists() != nil {
 		return nil, directive
 	}
 	ctx, cancel := context.WithTimeout(command.Context(), completionTimeout)

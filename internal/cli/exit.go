@@ -12,7 +12,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/transport/access"
-	"github.com/lockd-io/lockd/transport/certs"
 )
 
 // Exit codes, after BSD's sysexits. Scripts rely on them.
@@ -89,39 +88,39 @@ func WithExitCode(err error) error {
 	return Error(ExitFailure, err)
 }
 
+// A userError is an error with a message for the user instead of its own.
+type userError struct {
+	text string
+	error
+}
+
+func (e userError) Error() string { return e.text }
+func (e userError) Unwrap() error { return e.error }
+
 // unreachedError reports which endpoints did not respond, and what to do about it.
 func unreachedError(e *remote.UnreachedError) error {
-	endpoints := make([]string, len(e.Endpoints))
-	for i, p := range e.Endpoints {
-		if endpoints[i] = p.Endpoint; p.Err != nil {
-			endpoints[i] += " (" + p.Err.Error() + ")"
+	return Error(ExitUnavailable, userError{e.Diagnosis(), e})
+}
+
+// plain removes the links of an error chain that only a Go programmer needs. It works on the
+// message, because part of the chain can come from a node.
+func plain(message string) string {
+	var kept []string
+	links := strings.Split(message, ": ")
+	for i, link := range links {
+		switch link {
+		case "lockapi", "cluster", "transport", "remote", "open", "inspect": // packages, and calls without a subject
+			if i < len(links)-1 {
+				continue
+			}
+		case context.DeadlineExceeded.Error():
+			link = "timed out"
+		case context.Canceled.Error():
+			link = "interrupted"
 		}
+		kept = append(kept, link)
 	}
-	other := slices.IndexFunc(e.Endpoints, func(p remote.EndpointError) bool {
-		return p.Err != nil && strings.Contains(p.Err.Error(), "unknown service")
-	})
-	up := max(0, slices.IndexFunc(e.Endpoints, func(p remote.EndpointError) bool { return p.Err == nil }))
-	what, hint := "no node with a leader was found", "run lockd status --endpoints "+e.Endpoints[up].Endpoint
-	if e.Failed() {
-		what, hint = "no node was found", "is it running? Set its address with --endpoints or LOCKD_ENDPOINTS"
-	}
-	if slices.ContainsFunc(e.Endpoints, func(p remote.EndpointError) bool {
-		return errors.Is(p.Err, lockapi.ErrOverloaded)
-	}) {
-		return Error(ExitUnavailable, fmt.Errorf("no node accepts this client: %s", strings.Join(endpoints, ", ")))
-	}
-	if slices.ContainsFunc(e.Endpoints, func(p remote.EndpointError) bool {
-		return errors.As(p.Err, new(*certs.Problem))
-	}) {
-		hint = "check --ca, --cert and --key"
-		if e.Failed() {
-			what = "cannot connect securely to a node"
-		}
-	}
-	if e.Failed() && other >= 0 {
-		hint = "that is not a lockd node; for an etcd server, use --backend etcd://" + e.Endpoints[other].Endpoint
-	}
-	return Error(ExitUnavailable, fmt.Errorf("%s at %s: %s", what, strings.Join(endpoints, ", "), hint))
+	return strings.Join(slices.Compact(kept), ": ")
 }
 
 // End prints the final error of the named command and returns the exit code. For a SignalError it
@@ -137,7 +136,7 @@ func End(command string, err error, stderr *logqueue.Writer, raise func(sig sysc
 		}
 		return exit.code
 	}
-	fmt.Fprintln(stderr, "lockd:", PrintableLines(err.Error()))
+	fmt.Fprintln(stderr, "lockd:", PrintableLines(plain(err.Error())))
 	if ExitCode(err) == ExitUsage {
 		fmt.Fprintf(stderr, "See '%s --help'.\n", command)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/clientconfig"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	_ "github.com/lockd-io/lockd/lockapi/etcd" // for --backend etcd://
@@ -30,7 +31,7 @@ import (
 
 const (
 	// EndpointDefault is the default of --endpoints, and the first node of lockd dev.
-	EndpointDefault = "127.0.0.1:7600"
+	EndpointDefault = clientconfig.EndpointDefault
 	// localScheme is the URL scheme for host-local locks.
 	localScheme = "local"
 	// readTimeout bounds read-only commands. It is longer than an election.
@@ -46,9 +47,10 @@ var urlUserinfo = regexp.MustCompile("^([^/?#]*//)[^/?#]*@")
 // A Service is the lock service that a command's flags select.
 type Service struct {
 	endpoints []string
-	tls       certs.Files    // for the endpoints
-	backend   string         // a URL; "" means the cluster at the endpoints
-	tokenFile string         // for a cluster
+	tls       certs.Files // for the endpoints
+	backend   string      // a URL; "" means the cluster at the endpoints
+	tokenFile string      // for a cluster
+	file      configFile
 	flags     *pflag.FlagSet // the command's
 }
 
@@ -63,13 +65,17 @@ func (s *Service) AddFlags(command *cobra.Command) {
 	s.flags.StringVar(&s.tls.Cert, "cert", "", "use TLS, with the client certificate in `FILE`")
 	s.flags.StringVar(&s.tls.Key, "key", "", "read the private key for --cert from `FILE`")
 	s.flags.StringVar(&s.tokenFile, "token-file", "", "authenticate with the token in `FILE` (see lockd token)")
+	s.flags.Var(&s.file, configFlag, "read these settings from `FILE` "+
+		"(default: ~/.config/lockd/client.yaml, then /etc/lockd/client.yaml)")
+	s.flags.Lookup(configFlag).Annotations = map[string][]string{TypedOnly: {}} // clientconfig reads the variable
+	s.file.service = s
 	_ = command.RegisterFlagCompletionFunc("backend", completeBackend) // the flag exists
 }
 
 // Check returns an error if the flags conflict or an endpoint is invalid. It does not connect.
 func (s *Service) Check() error {
 	if s.flags.Changed("endpoints") && s.flags.Changed("backend") {
-		return Usagef("use either --endpoints or --backend, not both (also check LOCKD_ENDPOINTS and LOCKD_BACKEND)")
+		return Usagef("%w", clientconfig.ErrTwoServices)
 	}
 	if s.backend != "" {
 		if slices.ContainsFunc(tlsFlags, s.flags.Changed) {
@@ -120,22 +126,14 @@ func (s *Service) Open(ctx context.Context, at ...string) (backend.Backend, erro
 
 // url returns --backend, with the token file added for a cluster.
 func (s *Service) url() string {
-	if s.tokenFile == "" || !strings.HasPrefix(s.backend, remote.Scheme+"://") ||
-		strings.Contains(s.backend, "token-file=") {
-		return s.backend
-	}
-	separator := "?"
-	if strings.Contains(s.backend, "?") {
-		separator = "&"
-	}
-	return s.backend + separator + "token-file=" + url.QueryEscape(s.tokenFile)
+	return (&clientconfig.Settings{Backend: s.backend, TokenFile: s.tokenFile}).URL()
 }
 
 // dial opens a cluster. It does not connect yet.
 func (s *Service) dial(endpoints []string) (backend.Backend, error) {
 	b, err := remote.Open(endpoints, remote.Options{TLS: s.tls, TokenFile: s.tokenFile})
 	if err != nil {
-		return nil, Usagef("%w", err) // a nil interface, not a nil *remote.Backend
+		return nil, Usagef("%w", s.file.resolved.Blame(err)) // a nil interface, not a nil *remote.Backend
 	}
 	return b, nil
 }
@@ -207,7 +205,11 @@ func (s *Service) Use(ctx context.Context, f func(context.Context, backend.Backe
 	if err := reach(ctx, b); err != nil {
 		return err
 	}
-	return WithExitCode(f(ctx, b))
+	err = f(ctx, b)
+	if d, ok := b.(backend.Diagnoser); ok && !errors.As(err, new(*exitError)) {
+		err = backend.Explain(d, err)
+	}
+	return WithExitCode(err)
 }
 
 // reach returns an error if all endpoints refuse connections for refusedTimeout. Only a cluster

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -35,10 +36,10 @@ func Variable(flag string) string {
 	return "LOCKD_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-// SetFromVariables sets the flags that are not on the command line from LOCKD_*. Either of the
+// setFromVariables sets the flags that are not on the command line from LOCKD_*. Either of the
 // serviceFlags on the command line overrides the variables of both. The variables of the tlsFlags
 // are ignored with --backend.
-func SetFromVariables(flags *pflag.FlagSet) error {
+func setFromVariables(flags *pflag.FlagSet) error {
 	var wrong []error
 	typed := slices.ContainsFunc(serviceFlags, flags.Changed)
 	flags.VisitAll(func(f *pflag.Flag) {
@@ -53,16 +54,47 @@ func SetFromVariables(flags *pflag.FlagSet) error {
 	return errors.Join(wrong...)
 }
 
-// Variables returns the environment variables that select this service for another lockd process.
-// Unlike a command line, the environment hides a password in a URL from other users.
-func (s *Service) Variables() []string {
-	token := Variable("token-file") + "=" + s.tokenFile
-	if s.backend != "" {
-		return []string{Variable("backend") + "=" + s.backend, token}
+// Inherit returns an environment in which another lockd process, or lockapi.Open(""), uses this
+// service: environment with the variables for the connection flags that were given. File names
+// become absolute, because that process might run in another directory.
+//
+// Settings from the default configuration file are not passed on. As variables, they would take
+// precedence over a file that the other process names with --config.
+func (s *Service) Inherit(environment []string) []string {
+	without := func(flag string) {
+		environment = slices.DeleteFunc(environment, func(v string) bool { return strings.HasPrefix(v, Variable(flag)+"=") })
 	}
-	all := []string{Variable("endpoints") + "=" + strings.Join(s.endpoints, ","), token}
-	for _, name := range tlsFlags {
-		all = append(all, Variable(name)+"="+s.flags.Lookup(name).Value.String())
+	set := func(flag, value string) {
+		without(flag)
+		environment = append(environment, Variable(flag)+"="+value)
 	}
-	return all
+	environment = slices.Clone(environment)
+	switch {
+	case s.flags.Changed("backend"):
+		without("endpoints")
+		set("backend", s.backend)
+	case s.flags.Changed("endpoints"):
+		without("backend")
+		set("endpoints", strings.Join(s.endpoints, ","))
+	}
+	for _, flag := range slices.Concat(tlsFlags, []string{"token-file", configFlag}) {
+		f := s.flags.Lookup(flag)
+		if file := f.Value.String(); f.Changed && file != "" {
+			set(flag, absolute(file))
+		} else if f.Changed {
+			without(flag)
+		}
+	}
+	if file := os.Getenv(Variable(configFlag)); file != "" && !s.flags.Changed(configFlag) {
+		set(configFlag, absolute(file))
+	}
+	return environment
+}
+
+// absolute returns a file's absolute name, or the given one if the working directory is unknown.
+func absolute(file string) string {
+	if name, err := filepath.Abs(file); err == nil {
+		return name
+	}
+	return file
 }

@@ -21,6 +21,8 @@ type Client struct {
 	now          func() time.Duration // monotonic; should keep running while the host sleeps
 	capabilities backend.Capabilities // read once
 	warnings     warningQueue
+	diagnoser    backend.Diagnoser // nil if the backend is none, or without Config.OutageLogger
+	stopReports  func()            // ends the logging of outages
 
 	// spareAcquires holds zeroed *pendingAcquire values, the largest allocation of a lock cycle.
 	spareAcquires sync.Pool
@@ -41,7 +43,7 @@ func NewClient(b backend.Backend, o Config) (*Client, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	c := &Client{backend: b, capabilities: b.Capabilities(), closed: make(chan struct{})}
+	c := &Client{backend: b, capabilities: b.Capabilities(), closed: make(chan struct{}), stopReports: func() {}}
 	if err := c.capabilities.Check(o.Require); err != nil {
 		return nil, err
 	}
@@ -51,6 +53,9 @@ func NewClient(b backend.Backend, o Config) (*Client, error) {
 		c.now = clock.System()
 	}
 	c.config, c.warnings.call = o.withDefaults(), o.OnWarning
+	if d, ok := c.backend.(backend.Diagnoser); ok && o.OutageLogger != nil {
+		c.diagnoser, c.stopReports = d, d.ReportOutages(o.OutageLogger)
+	}
 	if caveat := c.capabilities.Caveat; caveat != "" {
 		c.config.Logger.Warn("mutual exclusion might be weaker than expected", "cause", caveat)
 	}
@@ -97,14 +102,17 @@ func (c *Client) Close(ctx context.Context) error {
 	}
 	var err error
 	if s != nil {
-		err = s.close(ctx)
+		err = c.Explain(s.close(ctx))
 	}
 	c.tasks.Wait() // they all end with the session's context
 	if c.config.CloseBackend {
 		err = errors.Join(err, c.backend.Close())
 	}
 	c.err = err
+	var flushes sync.WaitGroup // each can wait a second for the same blocked logger
+	flushes.Go(c.stopReports)
 	logqueue.Flush(c.config.Logger)
+	flushes.Wait()
 	close(c.closed)
 	return c.err
 }
@@ -138,19 +146,8 @@ func (c *Client) Session(ctx context.Context) (*Session, error) {
 	case <-s.ctx.Done():
 		return s, s.cause()
 	case <-ctx.Done():
-		return nil, c.unreached(ctx)
+		return nil, fmt.Errorf("%w: %w", backend.ErrUnavailable, ctx.Err())
 	}
-}
-
-// unreached returns the error for a ctx that ended before a session was open. Some backends can
-// tell why.
-func (c *Client) unreached(ctx context.Context) error {
-	if b, ok := c.backend.(interface{ Reach(context.Context) error }); ok {
-		if err := b.Reach(ctx); errors.Is(err, backend.ErrUnavailable) {
-			return err
-		}
-	}
-	return fmt.Errorf("%w: %w", backend.ErrUnavailable, ctx.Err())
 }
 
 // currentSession returns the current session, which might not be open yet, or starts a new one.

@@ -27,6 +27,8 @@ type Config struct {
 	WarnBefore      time.Duration
 	Logger          *slog.Logger
 
+	// OutageLogger, if set, gets the diagnoses of a backend.Diagnoser, and enables Client.Explain.
+	OutageLogger *slog.Logger
 	// CloseBackend makes Client.Close close the backend.
 	CloseBackend bool
 	// NewGrant allocates a zero Grant, apart from its Public field. It lets lockapi embed the Grant

@@ -41,15 +41,15 @@ var layers = []layer{
 	{60, "tools", nil},
 
 	// The program, its mutually independent commands, and their shared code.
-	{50, "cmd/lockd", []string{"github.com/redis/go-redis/v9/logging", "github.com/spf13/cobra", "github.com/spf13/pflag",
-		"go.yaml.in/yaml/v3"}},
+	{50, "cmd/lockd", []string{"github.com/redis/go-redis/v9/logging", "github.com/spf13/cobra",
+		"github.com/spf13/pflag"}},
 	{45, "jepsen/harness/benchcmd", []string{"github.com/spf13/cobra"}},
 	{45, "cmd/lockd/internal/doctor", []string{"github.com/spf13/cobra"}},
 	{45, "jepsen/harness/jepsencmd", []string{"github.com/spf13/cobra", "github.com/spf13/pflag"}},
 	{45, "cmd/lockd/internal/operate", []string{"github.com/spf13/cobra"}},
 	{45, "cmd/lockd/internal/run", []string{"github.com/spf13/cobra", "golang.org/x/sys/unix"}},
 	{45, "cmd/lockd/internal/serve", []string{"github.com/prometheus/client_golang", "github.com/spf13/cobra",
-		"github.com/spf13/pflag"}},
+		"github.com/spf13/pflag", "go.yaml.in/yaml/v3"}},
 	{45, "cmd/lockd/internal/top",
 		[]string{"github.com/gdamore/tcell/v2", "github.com/rivo/uniseg", "github.com/spf13/cobra"}},
 	{45, "cmd/lockd/internal/watch", []string{"github.com/spf13/cobra"}},
@@ -167,6 +167,9 @@ var layers = []layer{
 	// For any package that takes a logger.
 	{2, "internal/logqueue", nil},
 	{9, "internal/pending", nil},
+	{3, "internal/outage", nil},
+	// Above lockapi, whose users must not link a YAML parser.
+	{39, "internal/clientconfig", []string{"go.yaml.in/yaml/v3"}},
 	{0, "internal/wait", nil},
 	{2, "fsm", []string{"github.com/google/btree"}},
 	{1, "fsm/keyspace", []string{"github.com/google/btree"}},

@@ -26,6 +26,7 @@ import (
 var binary string
 
 func TestMain(m *testing.M) {
+	_ = os.Setenv("LOCKD_CONFIG", os.DevNull) // ignore this host's client configuration
 	for _, sig := range []os.Signal{syscall.SIGHUP, syscall.SIGINT} {
 		if signal.Ignored(sig) { // under nohup or in a background job; lockd would inherit that
 			signal.Notify(make(chan os.Signal, 1), sig)

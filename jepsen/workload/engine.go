@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -91,7 +92,7 @@ func (e *Engine) runClient(ctx context.Context, number int) error {
 	rng := rand.New(rand.NewPCG(e.Seed, uint64(number)))
 	var failure error
 	for ctx.Err() == nil && failure == nil {
-		client, err := lockapi.New(b, lockapi.Options{TTL: e.TTL})
+		client, err := lockapi.New(b, lockapi.Options{TTL: e.TTL, Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			return err
 		}

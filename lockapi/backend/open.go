@@ -37,6 +37,9 @@ func Register(scheme string, open Opener) {
 // Open returns the backend that rawURL names, for tools that need more than a lockapi.Client
 // offers. Its errors are those of lockapi.Open. Close the backend after the clients that use it.
 func Open(ctx context.Context, rawURL string) (Backend, error) {
+	if rawURL == "" {
+		return openConfigured(ctx)
+	}
 	u, err := parseURL(rawURL)
 	if err != nil {
 		if detail := new(url.Error); errors.As(err, &detail) {
@@ -51,6 +54,21 @@ func Open(ctx context.Context, rawURL string) (Backend, error) {
 	b, err := open(ctx, u)
 	if err != nil {
 		return nil, fmt.Errorf("lockapi: open %q: %w", u.Redacted(), err)
+	}
+	return b, nil
+}
+
+// openConfigured opens the service that the client configuration selects. Package remote reads that
+// when its Opener gets an empty URL, so that programs without it do not link a YAML parser.
+func openConfigured(ctx context.Context) (Backend, error) {
+	open, err := opener("lockd")
+	if err != nil {
+		return nil, fmt.Errorf("lockapi: open: %w: the URL is empty; to use the client configuration, import _ %q",
+			ErrInvalid, packageRoot+packages["lockd"])
+	}
+	b, err := open(ctx, new(url.URL))
+	if err != nil {
+		return nil, fmt.Errorf("lockapi: open: %w", err)
 	}
 	return b, nil
 }
@@ -70,7 +88,9 @@ func opener(scheme string) (Opener, error) {
 	}
 	hint := ""
 	if name := packages[scheme]; name != "" {
-		hint = fmt.Sprintf("; import _ %q", "github.com/lockd-io/lockd/lockapi/"+name)
+		hint = fmt.Sprintf("; import _ %q", packageRoot+name)
+	} else if scheme == "http" || scheme == "https" || scheme == "grpc" {
+		hint = "; a node's URL is lockd://HOST:PORT, with ?ca=FILE for TLS"
 	}
 	if len(known) == 0 {
 		known = []string{"none"}
@@ -78,6 +98,9 @@ func opener(scheme string) (Opener, error) {
 	return nil, fmt.Errorf("lockapi: open: %w: no backend for %s://, only for: %s%s",
 		ErrUnsupported, scheme, strings.Join(known, ", "), hint)
 }
+
+// packageRoot is the import path below which the backends are.
+const packageRoot = "github.com/lockd-io/lockd/lockapi/"
 
 // packages maps this module's schemes to the packages that register them.
 var packages = map[string]string{

@@ -3,8 +3,12 @@ package backend
 import (
 	"errors"
 	"net/url"
+	"regexp"
 	"strings"
 )
+
+// endpointList matches HOST:PORT,HOST:PORT.
+var endpointList = regexp.MustCompile(`^([\w.-]+:\d{1,5},?)+$`)
 
 // parseURL is url.Parse for URLs with several hosts: HOST:PORT,HOST:PORT. It parses each host
 // separately, because url.Parse accepts IPv6 brackets only around a single host. The result's Host
@@ -12,8 +16,11 @@ import (
 func parseURL(raw string) (*url.URL, error) {
 	scheme, rest, found := strings.Cut(raw, "://")
 	if !found {
+		if endpointList.MatchString(raw) { // url.Parse would take the host of n1:7600 for a scheme
+			return nil, errors.New("it needs a scheme, as in lockd://" + raw)
+		}
 		u, err := url.Parse(raw)
-		if err != nil { // such as 127.0.0.1:7600
+		if err != nil { // such as [::1]:7600
 			err = errors.New("it needs a scheme, as in lockd://127.0.0.1:7600")
 		}
 		return u, err

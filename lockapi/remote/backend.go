@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/internal/outage"
 	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -30,6 +31,7 @@ type Backend struct {
 	cancel  context.CancelFunc
 	work    sync.WaitGroup // all goroutines
 	waiters pending.Waiters
+	outages outage.Reporter
 
 	openSlots chan struct{} // limits concurrent opens
 
@@ -56,10 +58,18 @@ var _ backend.Backend = (*Backend)(nil)
 // endpoints turn out to belong to different clusters, reads and calls that open or resume a session
 // fail with a *ClustersError.
 func Open(endpoints []string, o Options) (*Backend, error) {
+	logger := o.Logger // before prepare wraps it: a client might subscribe the same one
 	if err := o.prepare(endpoints); err != nil {
 		return nil, err
 	}
 	b := newBackend(newAddressBook(endpoints), o)
+	if logger != nil {
+		b.work.Go(func() {
+			defer b.ReportOutages(logger)()
+			<-b.ctx.Done()
+		})
+	}
+	b.work.Go(func() { b.outages.Run(b.ctx, b.Diagnose) })
 	b.work.Go(b.pollEndpoints)
 	return b, nil
 }
@@ -173,7 +183,7 @@ func (b *Backend) callNode(
 			l.markSuspect()
 		}
 		if !wait.For(ctx, nil, max(wait.Backoff(n, backoffMin, backoffMax), backend.PauseAfter(definite, n))) {
-			return fmt.Errorf("%s: %w", what, b.unreachedError(ctx))
+			return fmt.Errorf("%s: %w", what, b.unreachedError(ctx.Err()))
 		}
 	}
 }
@@ -197,7 +207,7 @@ func (b *Backend) currentLink(ctx context.Context) (*link, error) {
 		case <-changed:
 		case <-b.ctx.Done():
 		case <-ctx.Done():
-			return nil, b.unreachedError(ctx)
+			return nil, b.unreachedError(ctx.Err())
 		}
 	}
 }

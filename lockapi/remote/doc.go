@@ -10,6 +10,9 @@
 // node rather than the leader. ?ca=FILE enables TLS, and &cert=FILE&key=FILE adds a client
 // certificate. The files are reloaded when they change.
 //
+// With this package imported, the empty URL selects the cluster that the lockd command would use:
+// see lockapi.Open.
+//
 // # One stream
 //
 // A Backend has one gRPC stream to one node, shared by all its goroutines and sessions. Do encodes

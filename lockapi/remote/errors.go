@@ -1,30 +1,33 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"strings"
 	"syscall"
 
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/certs"
 )
 
-// An UnreachedError reports that no node responded before the context ended. It matches
-// ErrUnavailable and the context's error.
+// An UnreachedError reports that no node with a leader responds, and the most likely cause. It
+// matches ErrUnavailable and, if the caller's context has ended, the context's error.
 type UnreachedError struct {
 	// Endpoints lists the endpoints passed to Open, in order, with the result of the last
 	// connection attempt.
 	Endpoints []EndpointError
-	cause     error
+	connected string // the address of a node that responds, which need not be an endpoint; or ""
+	source    string // see Options.source
+	cause     error  // the context's error, or nil
 }
 
 // An EndpointError is the result of the last connection attempt to an endpoint. Err is nil if the
-// attempt succeeded or there has been none.
+// attempt succeeded, or was unnecessary because another node responds.
 type EndpointError struct {
 	Endpoint string // HOST:PORT
 	Err      error
@@ -32,26 +35,21 @@ type EndpointError struct {
 
 // Error implements error.
 func (e *UnreachedError) Error() string {
-	var failed []string
-	for _, p := range e.Endpoints {
-		if p.Err != nil {
-			failed = append(failed, p.Endpoint+": "+p.Err.Error())
-		}
+	if e.cause == nil {
+		return e.Diagnosis()
 	}
-	text := backend.ErrUnavailable.Error()
-	if len(failed) > 0 {
-		text += " (" + strings.Join(failed, "; ") + ")"
-	}
-	if e.cause != nil { // nil if the context has not ended
-		text += ": " + e.cause.Error()
-	}
-	return text
+	return e.cause.Error() + ": " + e.Diagnosis()
 }
 
-// Unwrap returns ErrUnavailable and the context's error.
-func (e *UnreachedError) Unwrap() []error { return []error{backend.ErrUnavailable, e.cause} }
+// Unwrap returns ErrUnavailable and the context's error, if any.
+func (e *UnreachedError) Unwrap() []error {
+	if e.cause == nil {
+		return []error{backend.ErrUnavailable}
+	}
+	return []error{backend.ErrUnavailable, e.cause}
+}
 
-// Failed reports whether the last connection attempt to every endpoint failed.
+// Failed reports whether no node responds at all, not even one without a leader.
 func (e *UnreachedError) Failed() bool {
 	return e.all(func(err error) bool { return err != nil })
 }
@@ -70,25 +68,27 @@ func (e *UnreachedError) all(is func(error) bool) bool {
 			return false
 		}
 	}
-	return true
+	return e.connected == ""
 }
 
 // Reach waits until the backend is connected to a node, even one without a leader. The error is an
-// *UnreachedError if ctx ends first, a *ClustersError, or ErrClosed. It is ErrUnavailable if ctx
-// has ended and the cluster is waiting for a backup to be restored.
+// *UnreachedError if ctx ends first, a *ClustersError, or ErrClosed.
 func (b *Backend) Reach(ctx context.Context) error {
-	l, err := b.currentLink(ctx)
-	if err == nil && l.hello.Load().GetAwaitsBackup() && ctx.Err() != nil {
-		return fmt.Errorf("%w: the cluster replaces a lost one and grants nothing until its backup is restored (lockd "+
-			"snapshot restore): %w",
-			backend.ErrUnavailable, ctx.Err())
-	}
+	_, err := b.currentLink(ctx)
 	return err
 }
 
-// unreachedError returns the error for a caller whose context has ended.
-func (b *Backend) unreachedError(ctx context.Context) error {
-	return &UnreachedError{Endpoints: b.book.failures(), cause: ctx.Err()}
+// unreachedError describes the endpoints. cause is the error of the caller's context, or nil.
+func (b *Backend) unreachedError(cause error) error {
+	e := &UnreachedError{Endpoints: b.book.failures(), source: b.options.source, cause: cause}
+	if l := b.responsiveLink(); l != nil {
+		e.connected = l.address
+		return e
+	}
+	for i := range e.Endpoints {
+		e.Endpoints[i].Err = cmp.Or(e.Endpoints[i].Err, errSilent) // a dial or a request is still pending
+	}
+	return e
 }
 
 // reason returns the useful part of a connection error, without the address and operation.
@@ -109,10 +109,19 @@ func reason(err error) error {
 	case errors.Is(err, context.DeadlineExceeded):
 		return errSilent
 	}
-	if s, ok := status.FromError(err); ok {
-		return errors.New(s.Message())
+	s, ok := status.FromError(err)
+	switch {
+	case !ok:
+		return err
+	case s.Code() == codes.Canceled: // by the timeout of the dial
+		return errSilent
+	case strings.Contains(s.Message(), "server preface"):
+		return errOtherProtocol
 	}
-	return err
+	return errors.New(s.Message())
 }
 
-var errSilent = errors.New("no response")
+var (
+	errSilent        = errors.New("no response")
+	errOtherProtocol = errors.New("the server closed the connection, or uses another protocol")
+)

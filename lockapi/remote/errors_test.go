@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"strings"
 	"syscall"
@@ -25,10 +26,10 @@ func TestUnreached(t *testing.T) {
 		text            string
 		failed, refused bool
 	}{
-		{refused, "b:1: connection refused", true, true},
-		{&net.OpError{Op: "dial", Err: errors.New("no route")}, "b:1: no route", true, false},
-		{io.ErrUnexpectedEOF, "b:1: unexpected EOF", true, false},
-		{context.DeadlineExceeded, "b:1: no response", true, false},
+		{refused, "b:1 (connection refused)", true, true},
+		{&net.OpError{Op: "dial", Err: errors.New("no route")}, "b:1 (no route)", true, false},
+		{io.ErrUnexpectedEOF, "b:1 (unexpected EOF)", true, false},
+		{context.DeadlineExceeded, "b:1 (no response)", true, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b, err := Open([]string{"a:1", "b:1"}, Options{Dial: func(_ context.Context, address string) (net.Conn, error) {
@@ -42,7 +43,7 @@ func TestUnreached(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			defer cancel()
 			_, inspected := b.Inspect(ctx, backend.Query{Name: "x"})
-			client, err := lockapi.New(b, lockapi.Options{})
+			client, err := lockapi.New(b, lockapi.Options{Logger: slog.New(slog.DiscardHandler)})
 			require.NoError(t, err)
 			defer client.Close(ctx)
 			again, cancel := context.WithTimeout(t.Context(), 5*time.Second)
@@ -56,7 +57,7 @@ func TestUnreached(t *testing.T) {
 				if u.Failed() != tc.failed || u.Refused() != tc.refused || len(u.Endpoints) != 2 {
 					t.Errorf("%+v", u)
 				}
-				if s := err.Error(); !strings.Contains(s, "(a:1: connection refused; "+tc.text+")") {
+				if s := err.Error(); strings.Count(s, "a:1 (connection refused), "+tc.text) != 1 {
 					t.Error(s)
 				}
 			}
@@ -70,7 +71,7 @@ func TestUnreachedBeforeDial(t *testing.T) {
 	b.noteDial("a:1", io.EOF)
 	b.noteDial("c:1", io.EOF) // learned, not given
 	u := &UnreachedError{Endpoints: b.failures(), cause: context.Canceled}
-	if s := u.Error(); u.Failed() || u.Refused() || !strings.Contains(s, "(a:1: EOF)") || len(b.failed) != 1 {
+	if s := u.Error(); u.Failed() || u.Refused() || !strings.Contains(s, "a:1 (EOF), b:1:") || len(b.failed) != 1 {
 		t.Error(s, b.failed)
 	}
 	b.noteDial("a:1", nil)

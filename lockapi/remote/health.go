@@ -50,6 +50,7 @@ func (b *Backend) check(l *link, h *linkHealth) (sessions int) {
 	default:
 		h.silent, h.idle = 0, 0
 	}
+	l.silent.Store(h.silent >= silentChecks/2)
 	hello := l.hello.Load()
 	if h.leaderless++; hello.GetNode() == "" || hello.GetLeader() != "" || sessions == 0 {
 		h.leaderless = 0

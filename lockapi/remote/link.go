@@ -39,6 +39,7 @@ type link struct {
 	suspect     atomic.Bool                   // see markSuspect
 	outdated    atomic.Bool                   // see isOutdated
 	kept        atomic.Bool                   // see keep
+	silent      atomic.Bool                   // a response is overdue; see check
 	pinging     atomic.Bool                   // a health check is in flight
 	pongs       atomic.Uint64                 // responses to health checks
 	broken      chan struct{}                 // closed when the stream has ended

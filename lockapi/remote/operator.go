@@ -64,6 +64,9 @@ func (b *Backend) operate(ctx context.Context, what string, call func(lockdv1.Op
 	switch {
 	case err == nil:
 		return nil
+	case status.Code(err) == codes.DeadlineExceeded && strings.Contains(err.Error(), "RST_STREAM"):
+		// The node's copy of the deadline expired first, and it sent no response.
+		return fmt.Errorf("%s: %w: %w", what, backend.ErrUnknown, context.DeadlineExceeded)
 	case ctx.Err() != nil, status.Code(err) == codes.Unavailable:
 		// The connection may have broken, or the node may have lost its leader, mid-call.
 		return fmt.Errorf("%s: %w: %s", what, backend.ErrUnknown, status.Convert(err).Message())

@@ -27,8 +27,8 @@ type Options struct {
 	// reread for each new connection and after a refusal, so that a rotated token is picked up. The
 	// token is never sent unencrypted to another host.
 	TokenFile string
-	// Logger logs connections being established and lost. If nil, nothing is logged. It may block;
-	// see lockapi.Options.
+	// Logger logs connections being established and lost, and why no node responds. If it is nil,
+	// only the backend's clients log that. It may block; see lockapi.Options.
 	Logger *slog.Logger
 	// TLS names the files with the CA that signed the nodes' certificates and, optionally, the
 	// client's certificate and key. They are reloaded when they change. Without any, connections
@@ -38,6 +38,8 @@ type Options struct {
 	// addresses are tried.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 
+	// source is a sentence for errors that says where the settings came from, or "".
+	source string
 	// lookup resolves a host name. If nil, Dial resolves it.
 	lookup func(ctx context.Context, host string) ([]string, error)
 	// raceWait overrides the constant of the same name, unless it is 0.
@@ -48,7 +50,10 @@ type Options struct {
 	credentials *certs.Credentials
 }
 
-func openURL(_ context.Context, u *url.URL) (backend.Backend, error) {
+func openURL(ctx context.Context, u *url.URL) (backend.Backend, error) {
+	if u.Scheme == "" {
+		return openConfigured(ctx)
+	}
 	endpoints, o, err := ParseURL(u)
 	if err != nil {
 		return nil, err

@@ -46,7 +46,7 @@ func (f *benchFlags) start(stderr io.Writer) (load.Worker, *exec.Cmd, error) {
 	c.Args[0] = os.Args[0]
 	c.Stderr = cli.Direct(stderr)
 	c.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "LOCKD_") })
-	c.Env = append(c.Env, f.Variables()...)
+	c.Env = f.Inherit(c.Env) // unlike a command line, this hides a password in a URL from other users
 	in, err := c.StdinPipe()
 	if err != nil {
 		return load.Worker{}, nil, err

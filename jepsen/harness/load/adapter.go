@@ -3,6 +3,7 @@ package load
 import (
 	"context"
 	"errors"
+	"log/slog"
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -41,7 +42,7 @@ func (f ReleaseFunc) Release(ctx context.Context) error { return f(ctx) }
 // URL is the adapter for lockapi with the backend at url. The caller must import that backend.
 func URL(url string) Dial {
 	return func(ctx context.Context) (Conn, error) {
-		client, err := lockapi.Open(ctx, url, lockapi.Options{})
+		client, err := lockapi.Open(ctx, url, lockapi.Options{Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			return Conn{}, err
 		}
@@ -56,7 +57,7 @@ func Backend(open func() (backend.Backend, error)) Dial {
 		if err != nil {
 			return Conn{}, err
 		}
-		client, err := lockapi.New(b, lockapi.Options{})
+		client, err := lockapi.New(b, lockapi.Options{Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			return Conn{}, errors.Join(err, b.Close())
 		}

@@ -2,6 +2,7 @@ package operate
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -26,9 +27,10 @@ docs/access.md.
      lockd cert node --ca ca --id n1 --host 10.0.0.1,n1.example --out n1
      lockd serve --node-id n1 --tls-ca n1/ca.pem --tls-cert n1/cert.pem \
        --tls-key n1/key.pem ...
-3. Give each client ca.pem and a certificate (or, with a policy, a token):
-     lockd cert client --ca ca --name deploy --out deploy
-     lockd run --ca deploy/ca.pem --cert deploy/cert.pem --key deploy/key.pem ...
+3. Issue a certificate for each client, and copy the directory to
+   ~/.config/lockd on its host. Commands there then need no connection flags:
+     lockd cert client --ca ca --name deploy --out deploy \
+       --endpoints 10.0.0.1:7600,10.0.0.2:7600,10.0.0.3:7600
 
 No file is ever overwritten. To renew a certificate, issue it into a new
 directory and move cert.pem and key.pem over the old ones. Nodes and clients
@@ -55,7 +57,7 @@ func newCertAuthority() *cobra.Command {
 		Example: "  lockd cert ca --out ca",
 	}, caDays, func(valid certs.Period) (saver, error) {
 		a, err := certs.NewCA(valid)
-		return a.Save, cli.WithExitCode(err)
+		return func(dir string) ([]string, error) { return listFiles(a.Save(dir)) }, cli.WithExitCode(err)
 	})
 }
 
@@ -71,28 +73,51 @@ IP addresses at which clients reach it, and must include the --advertise host.`,
 	}
 	command.Flags().StringVar(&id, "id", "", "`ID` of the node: its --node-id")
 	command.Flags().StringSliceVar(&hosts, "host", nil, "names and IP addresses of the node: `HOST,...`")
-	return signing(command, func(a *certs.CA, valid certs.Period) (certs.Pair, error) {
-		return a.Node(id, hosts, valid)
+	return signing(command, func(a *certs.CA, valid certs.Period) (saver, error) {
+		pair, err := a.Node(id, hosts, valid)
+		return savePair(pair, a), err
 	}, "id", "host")
 }
 
 func newCertClient() *cobra.Command {
 	var name string
+	var config clientFile
 	command := &cobra.Command{
-		Use:     "client --ca DIR --name NAME --out DIR",
-		Short:   "Issue a client certificate",
-		Long:    "Issue a certificate that identifies a client as NAME.",
-		Example: "  lockd cert client --ca ca --name deploy --out deploy",
+		Use:   "client --ca DIR --name NAME --out DIR",
+		Short: "Issue a client certificate, and write a client configuration",
+		Long: `Issue a certificate that identifies a client as NAME.
+
+With --endpoints, also write DIR/client.yaml, which lists the nodes and these
+files. lockd and lockapi.Open("") find it once DIR is ~/.config/lockd. For all
+users of a host, use --config to write it to /etc/lockd/client.yaml.`,
+		Example: `  lockd cert client --ca ca --name deploy --out deploy
+  lockd cert client --ca ca --name anna --out ~/.config/lockd \
+    --endpoints 10.0.0.1:7600,10.0.0.2:7600,10.0.0.3:7600`,
 	}
 	command.Flags().StringVar(&name, "name", "", "`NAME` of the client")
-	return signing(command, func(a *certs.CA, valid certs.Period) (certs.Pair, error) {
-		return a.Client(name, valid)
+	config.add(command)
+	return signing(command, func(a *certs.CA, valid certs.Period) (saver, error) {
+		pair, err := a.Client(name, valid)
+		return config.around(savePair(pair, a)), err
 	}, "name")
+}
+
+// savePair returns the saver of a certificate that a has issued.
+func savePair(pair certs.Pair, a *certs.CA) saver {
+	return func(dir string) ([]string, error) { return listFiles(pair.Save(dir, a)) }
+}
+
+// listFiles returns the files that are set, in the order CA, certificate, key.
+func listFiles(f certs.Files, err error) ([]string, error) {
+	if err != nil {
+		return nil, cli.Usagef("--out: %w", err)
+	}
+	return slices.DeleteFunc([]string{f.CA, f.Cert, f.Key}, func(name string) bool { return name == "" }), nil
 }
 
 // signing makes command issue a certificate signed by the CA in --ca.
 func signing(
-	command *cobra.Command, issue func(*certs.CA, certs.Period) (certs.Pair, error), required ...string,
+	command *cobra.Command, issue func(*certs.CA, certs.Period) (saver, error), required ...string,
 ) *cobra.Command {
 	caDir := command.Flags().String("ca", "", "`DIR` of the CA, from lockd cert ca")
 	return issuing(command, certDays, func(valid certs.Period) (saver, error) {
@@ -100,16 +125,16 @@ func signing(
 		if err != nil {
 			return nil, cli.Usagef("--ca: %w", err)
 		}
-		pair, err := issue(a, valid)
+		save, err := issue(a, valid)
 		if err != nil {
 			return nil, cli.Usagef("%w", err)
 		}
-		return func(dir string) (certs.Files, error) { return pair.Save(dir, a) }, nil
+		return save, nil
 	}, append(required, "ca")...)
 }
 
-// A saver writes a certificate and its related files to a directory.
-type saver func(dir string) (certs.Files, error)
+// A saver writes a certificate and its related files to a directory, and returns their names.
+type saver func(dir string) ([]string, error)
 
 // issuing makes command issue a certificate that is valid for --days, and save it in --out.
 func issuing(
@@ -133,12 +158,10 @@ func issuing(
 		}
 		files, err := save(*out)
 		if err != nil {
-			return cli.Usagef("--out: %w", err)
+			return err
 		}
-		for _, file := range []string{files.CA, files.Cert, files.Key} {
-			if file != "" {
-				fmt.Fprintln(command.OutOrStdout(), file)
-			}
+		for _, file := range files {
+			fmt.Fprintln(command.OutOrStdout(), file)
 		}
 		fmt.Fprintf(command.OutOrStdout(), "valid until %s\n", valid.Until.UTC().Format(time.DateOnly))
 		return nil

@@ -58,7 +58,7 @@ Exits with 66, changing nothing, if no enclosing lockd run holds the lock.` + re
 				}
 			}
 			return l.Read(command.Context(), func(ctx context.Context, b backend.Backend) error {
-				client, err := lockapi.New(b, lockapi.Options{Label: session.LabelFor("lockd value")})
+				client, err := lockapi.New(b, lockapi.Options{Label: session.LabelFor("lockd value"), Logger: cli.NoLog()})
 				if err != nil {
 					return err
 				}

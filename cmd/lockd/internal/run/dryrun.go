@@ -22,7 +22,7 @@ func (f *runFlags) dryRun(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	defer b.Close()
-	client, err := lockapi.New(b, lockapi.Options{TTL: f.ttl})
+	client, err := lockapi.New(b, lockapi.Options{TTL: f.ttl, Logger: cli.NoLog()})
 	if err != nil {
 		return cli.Usagef("%w", err)
 	}

@@ -156,7 +156,7 @@ func (f *runFlags) validate(given func(flag string) bool) error {
 	f.path = path
 	longest := func(string) lockapi.Token { return math.MaxUint64 }
 	if err := child.Check(path, f.args,
-		environment(f.request.held(longest), strings.Repeat("x", chainSizeMax))); err != nil {
+		f.Inherit(environment(f.request.held(longest), strings.Repeat("x", chainSizeMax)))); err != nil {
 		return f.notExecuted(err)
 	}
 	return nil

@@ -47,7 +47,7 @@ func run(ctx context.Context, f *runFlags, stderr io.Writer) error {
 	}
 	// Label the session with the command's name, which says more in listings than "lockd".
 	client, err := lockapi.New(b, lockapi.Options{
-		TTL: f.ttl, Label: session.LabelFor(f.args[0]), WaitInDeadlocks: f.onDeadlock.waits,
+		TTL: f.ttl, Label: session.LabelFor(f.args[0]), WaitInDeadlocks: f.onDeadlock.waits, Logger: cli.NoLog(),
 	})
 	if err != nil {
 		return cli.Usagef("%w", err)
@@ -59,7 +59,7 @@ func run(ctx context.Context, f *runFlags, stderr io.Writer) error {
 	}
 	chain := grant.Chain()
 	result, err := child.Run(grant, child.Command{
-		Path: f.path, Args: f.args, Env: environment(f.request.held(grant.TokenOf), chain),
+		Path: f.path, Args: f.args, Env: f.Inherit(environment(f.request.held(grant.TokenOf), chain)),
 		Mark:  chain[strings.LastIndexByte(chain, ' ')+1:],
 		Files: [3]*os.File{os.Stdin, os.Stdout, os.Stderr}, Grace: f.grace.value, Signals: signals,
 		Warn: func(text string) { fmt.Fprintf(stderr, "lockd: %s: %s\n", f.request, text) },

@@ -1,0 +1,77 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"github.com/spf13/pflag"
+
+	"github.com/lockd-io/lockd/internal/clientconfig"
+	"github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/transport/certs"
+)
+
+// configFlag names the client configuration file.
+const configFlag = "config"
+
+// A configFile is the value of a client command's --config. It also leads from a command's flags to
+// its Service.
+type configFile struct {
+	path     string
+	service  *Service
+	resolved clientconfig.Config
+}
+
+func (f *configFile) Set(path string) error { f.path = path; return nil }
+func (f *configFile) String() string        { return f.path }
+func (f *configFile) Type() string          { return "string" }
+
+// configFileOf returns the value of --config, or nil if the command is not a client.
+func configFileOf(flags *pflag.FlagSet) *configFile {
+	if f := flags.Lookup(configFlag); f != nil {
+		file, _ := f.Value.(*configFile)
+		return file
+	}
+	return nil
+}
+
+// Configure fills in the flags that are not on the command line from LOCKD_* variables. For a
+// client command, it then takes the missing connection settings from the client configuration file.
+// These do not count as changed flags.
+func Configure(flags *pflag.FlagSet) (err error) {
+	file := configFileOf(flags)
+	if err := setFromVariables(flags); err != nil || file == nil {
+		return err
+	}
+	s := file.service
+	given := clientconfig.Settings{
+		Backend: s.backend, CA: s.tls.CA, Cert: s.tls.Cert, Key: s.tls.Key, TokenFile: s.tokenFile,
+	}
+	if flags.Changed("endpoints") {
+		given.Endpoints = s.endpoints
+	}
+	if flags.Changed("backend") && s.backend == "" || flags.Changed("endpoints") && len(s.endpoints) == 0 {
+		return nil // Check rejects it; an unset shell variable must not select the file's service
+	}
+	if file.resolved, err = clientconfig.Resolve(given, file.path); err != nil {
+		return Usagef("%w", err)
+	}
+	c := &file.resolved
+	s.endpoints, s.backend, s.tokenFile = c.Endpoints, c.Backend, c.TokenFile
+	s.tls = certs.Files{CA: c.CA, Cert: c.Cert, Key: c.Key}
+	return nil
+}
+
+// WithSource adds where the connection settings came from, if err says that no node was reachable.
+func WithSource(flags *pflag.FlagSet, err error) error {
+	unreached, is := errors.AsType[*remote.UnreachedError](err)
+	if file := configFileOf(flags); is && unreached.Failed() && file != nil && file.resolved.Source() != "" {
+		return fmt.Errorf("%w. %s", err, file.resolved.Source())
+	}
+	return err
+}
+
+// NoLog returns the logger for a command's lockapi.Client. Commands report outages in their own
+// words, and not through slog.Default.
+func NoLog() *slog.Logger { return slog.New(slog.DiscardHandler) }

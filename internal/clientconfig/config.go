@@ -1,0 +1,121 @@
+// Package clientconfig decides which lock service a client uses, and with which credentials. The
+// lockd command and lockapi.Open("") share it, so that they always agree.
+//
+// Flags take precedence over LOCKD_* variables, and those over the client configuration file. This
+// package parses YAML, so lockapi and cluster must not import it: see docs/embedding.md.
+package clientconfig
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"strings"
+)
+
+// EndpointDefault is the endpoint if none is configured: the first node of lockd dev.
+const EndpointDefault = "127.0.0.1:7600"
+
+// ErrTwoServices means that both endpoints and a backend are given. Choosing one could give a lock
+// to two holders.
+var ErrTwoServices = errors.New(
+	"use either --endpoints or --backend, not both (also check LOCKD_ENDPOINTS and LOCKD_BACKEND)")
+
+// Settings select a lock service. An empty field is not set.
+type Settings struct {
+	Endpoints []string // a cluster's nodes, as HOST:PORT
+	Backend   string   // a URL, instead of Endpoints
+
+	// File names:
+	CA, Cert, Key string
+	TokenFile     string
+}
+
+// FromEnvironment returns the settings in the LOCKD_* variables.
+func FromEnvironment() Settings {
+	s := Settings{
+		Backend: os.Getenv("LOCKD_BACKEND"), CA: os.Getenv("LOCKD_CA"), Cert: os.Getenv("LOCKD_CERT"),
+		Key: os.Getenv("LOCKD_KEY"), TokenFile: os.Getenv("LOCKD_TOKEN_FILE"),
+	}
+	if list := os.Getenv("LOCKD_ENDPOINTS"); list != "" {
+		s.Endpoints = strings.Split(list, ",")
+	}
+	return s
+}
+
+// hasIdentity reports whether the settings say who the client is.
+func (s *Settings) hasIdentity() bool { return s.Cert != "" || s.Key != "" || s.TokenFile != "" }
+
+// URL returns Backend. If that is a cluster without a token, it adds TokenFile.
+func (s *Settings) URL() string {
+	if s.TokenFile == "" || !strings.HasPrefix(s.Backend, "lockd://") || strings.Contains(s.Backend, "token-file=") {
+		return s.Backend
+	}
+	separator := "?"
+	if strings.Contains(s.Backend, "?") {
+		separator = "&"
+	}
+	return s.Backend + separator + "token-file=" + url.QueryEscape(s.TokenFile)
+}
+
+// A Config holds the settings in effect. Exactly one of Endpoints and Backend is set.
+type Config struct {
+	Settings
+	File string // the file that was read, or ""
+
+	isDefault bool // nothing selects a service
+}
+
+// Resolve completes the settings from flags and variables with those in a file: the one at path or,
+// if path is "", the first that exists of LOCKD_CONFIG, ~/.config/lockd/client.yaml and
+// /etc/lockd/client.yaml. The error names the file and the line, but never quotes a value.
+//
+// The file is not read if it could add nothing, so it may be private to another user. That includes
+// any given Backend, whose URL contains its own credentials.
+func Resolve(given Settings, path string) (Config, error) {
+	c := Config{Settings: given}
+	switch {
+	case c.Backend != "" && c.Endpoints != nil:
+		return c, ErrTwoServices
+	case c.Backend != "", c.Endpoints != nil && c.CA != "" && c.hasIdentity():
+		return c, nil
+	}
+	file, name, err := find(path)
+	if err != nil {
+		return c, err
+	}
+	c.File, c.CA = name, cmp.Or(c.CA, file.CA)
+	if c.Endpoints == nil {
+		c.Endpoints, c.Backend = file.Endpoints, file.Backend
+	}
+	// An identity is replaced as a whole. Otherwise the file's token would override a given
+	// certificate, and the client would act under another name.
+	if !c.hasIdentity() {
+		c.Cert, c.Key, c.TokenFile = file.Cert, file.Key, file.TokenFile
+	}
+	if c.isDefault = c.Endpoints == nil && c.Backend == ""; c.isDefault {
+		c.Endpoints = []string{EndpointDefault}
+	}
+	return c, nil
+}
+
+// Source returns a sentence about where the settings came from, for an error that they might have
+// caused. It returns "" if the user gave all of them directly.
+func (c *Config) Source() string {
+	switch {
+	case c.isDefault:
+		return "No address is configured: set --endpoints or LOCKD_ENDPOINTS, or install a client.yaml (docs/install.md)"
+	case c.File != "":
+		return "The client configuration is " + c.File
+	}
+	return ""
+}
+
+// Blame adds the file's name to an error about the settings, unless err is nil or no file was read.
+func (c *Config) Blame(err error) error {
+	if err == nil || c.File == "" {
+		return err
+	}
+	return fmt.Errorf("%w (the client configuration is %s)", err, c.File)
+}

@@ -1,0 +1,129 @@
+package clientconfig
+
+import (
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+)
+
+// write creates a file and its directory, and returns its name.
+func write(t *testing.T, dir, name, text string) string {
+	t.Helper()
+	path := filepath.Join(dir, name)
+	require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
+	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+	return path
+}
+
+func TestPrecedence(t *testing.T) {
+	dir := t.TempDir()
+	in := func(name string) string { return filepath.Join(dir, name) }
+	cluster := "endpoints: [a:1, b:1]\nca: ca.pem\ncert: my/cert.pem\nkey: " + in("key.pem") + "\ntoken-file: token\n"
+	file, given := []string{"a:1", "b:1"}, []string{"c:1"}
+	for _, c := range []struct {
+		what, text  string
+		given, want Settings
+	}{
+		{"an empty file", "# nothing\n", Settings{}, Settings{Endpoints: []string{EndpointDefault}}},
+		{"a list as in the flag", "endpoints: a:1, b:1", Settings{}, Settings{Endpoints: file}},
+		{"only the file", cluster, Settings{},
+			Settings{file, "", in("ca.pem"), in("my/cert.pem"), in("key.pem"), in("token")}},
+		{"one node, with the file's credentials", cluster, Settings{Endpoints: given},
+			Settings{given, "", in("ca.pem"), in("my/cert.pem"), in("key.pem"), in("token")}},
+		{"another certificate, without the file's token", cluster, Settings{Cert: "c", Key: "k"},
+			Settings{Endpoints: file, CA: in("ca.pem"), Cert: "c", Key: "k"}},
+		{"another token, without the file's certificate", cluster, Settings{TokenFile: "t", CA: "ca"},
+			Settings{Endpoints: file, CA: "ca", TokenFile: "t"}},
+		{"another backend gets no credentials", cluster, Settings{Backend: "lockd://c:1"}, Settings{Backend: "lockd://c:1"}},
+		{"the file's backend", "backend: local:///a", Settings{}, Settings{Backend: "local:///a"}},
+		{"endpoints replace it", "backend: local:///a", Settings{Endpoints: given}, Settings{Endpoints: given}},
+		{"the file is not needed", "invalid", Settings{Endpoints: given, CA: "ca", TokenFile: "t"},
+			Settings{Endpoints: given, CA: "ca", TokenFile: "t"}},
+	} {
+		got, err := Resolve(c.given, write(t, dir, FileName, c.text))
+		if err != nil || !reflect.DeepEqual(got.Settings, c.want) {
+			t.Errorf("%s: %+v, %v; want %+v", c.what, got.Settings, err, c.want)
+		}
+	}
+	if _, err := Resolve(Settings{Endpoints: given, Backend: "local:///a"}, ""); err == nil {
+		t.Error("two services were accepted")
+	}
+}
+
+func TestLocations(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("HOME", dir)
+	t.Setenv("XDG_CONFIG_HOME", "")
+	t.Setenv("LOCKD_CONFIG", "")
+	want := func(path, endpoint string) {
+		t.Helper()
+		if c, err := Resolve(Settings{}, path); err != nil || c.Endpoints[0] != endpoint {
+			t.Errorf("%+v, %v; want %s", c, err, endpoint)
+		}
+	}
+	write(t, dir, ".config/lockd/client.yaml", "endpoints: home:1")
+	want("", "home:1")
+	write(t, dir, "xdg/lockd/client.yaml", "endpoints: xdg:1")
+	t.Setenv("XDG_CONFIG_HOME", filepath.Join(dir, "xdg"))
+	want("", "xdg:1")
+	t.Setenv("LOCKD_CONFIG", write(t, dir, "variable.yaml", "endpoints: variable:1"))
+	want("", "variable:1")
+	want(filepath.Dir(write(t, dir, "flag/client.yaml", "endpoints: flag:1")), "flag:1")
+
+	node := write(t, dir, "lockd.yaml", "data-dir: /data/node\nlisten: 0.0.0.0:7600\n")
+	t.Setenv("LOCKD_CONFIG", node) // as in the container image
+	want("", "xdg:1")
+	_, err := Resolve(Settings{}, node)
+	require.ErrorIs(t, err, errNodeFile)
+
+	t.Setenv("LOCKD_CONFIG", filepath.Join(dir, "missing.yaml")) // must not select another cluster
+	_, err = Resolve(Settings{}, "")
+	require.ErrorIs(t, err, os.ErrNotExist)
+}
+
+// An error names the file and the line, and never a secret.
+func TestInvalidFiles(t *testing.T) {
+	const secret = "lockd_SECRETSECRETSECRETSECRET22"
+	for text, want := range map[string]string{
+		"ca: a\nendpoint: a:1":                 `:2: unknown key "endpoint"`,
+		"token: " + secret:                     `:1: unknown key "token"`,
+		secret + ": a":                         ":1: unknown key",
+		"token-file: " + secret:                ":1: token-file must be the name of a file",
+		"key: |\n  -----BEGIN\n  " + secret:    ":1: key must be the name of a file",
+		"ca:":                                  ":1: ca must be the name of a file",
+		"ca: [a]":                              ":1: ca must be the name of a file",
+		"ca: a\nca: b":                         ":2: ca is set twice",
+		"endpoints: []":                        ":1: endpoints must be",
+		"endpoints: {a: b}":                    ":1: endpoints must be",
+		"endpoints: [a:1, b]":                  ":1: endpoints must be",
+		"endpoints: me:" + secret + "@a":       ":1: endpoints must be",
+		"backend: " + secret:                   ":1: backend must be a URL",
+		"backend: local:///a\nendpoints: a:1":  ": backend cannot be used with endpoints",
+		"endpoints: a:1\nlisten: a:1":          `:2: unknown key "listen"`,
+		secret:                                 ": must be one YAML document",
+		"endpoints: a:1\n---\nendpoints: b:1 ": ": must be one YAML document",
+		"ca: a\n\tkey: " + secret:              ": yaml: line 2",
+	} {
+		path := write(t, t.TempDir(), FileName, text)
+		if _, err := Resolve(Settings{}, path); err == nil || !strings.Contains(err.Error(), path+want) ||
+			strings.Contains(err.Error(), "SECRET") {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
+func TestFormat(t *testing.T) {
+	want := Settings{Endpoints: []string{"[::1]:7600", "a:1"}, CA: "a: b", Cert: "#c", Key: "null"}
+	text, err := want.Format()
+	require.NoError(t, err)
+	if got, err := parse(FileName, text); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("%+v, %v:\n%s", got, err, text)
+	}
+	if _, err := (&Settings{Endpoints: []string{"a"}}).Format(); err == nil {
+		t.Error("an endpoint without a port was accepted")
+	}
+}

@@ -1,0 +1,109 @@
+// Package outage logs why a lock service does not respond, so that a program that waits for it does
+// not hang without a word.
+package outage
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/internal/wait"
+)
+
+const (
+	// pollInterval is how often a Reporter asks for a diagnosis.
+	pollInterval = 500 * time.Millisecond
+	// reportAfter is how long an outage must last to be logged. It hides reconnects and most
+	// elections, and with pollInterval adds up to two seconds.
+	reportAfter = 1500 * time.Millisecond
+	// repeatAfter is how often a lasting outage is logged again.
+	repeatAfter = time.Minute
+)
+
+// A Reporter logs one backend's outages. The zero value is ready to use, and it is safe for
+// concurrent use.
+type Reporter struct {
+	mu   sync.Mutex // guards logs and their fields
+	logs map[*slog.Logger]*subscription
+}
+
+// A subscription is one logger. Thousands of clients can share a backend and a logger, which must
+// still get each line only once.
+type subscription struct {
+	queued   *slog.Logger
+	users    int
+	reported time.Time // when the current outage was last logged; zero if it has not been
+}
+
+// Subscribe logs outages to l, which may block, until stop is called. stop must be called once, and
+// waits at most a second for the last line.
+func (r *Reporter) Subscribe(l *slog.Logger) (stop func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.logs == nil {
+		r.logs = make(map[*slog.Logger]*subscription)
+	}
+	s := r.logs[l]
+	if s == nil {
+		s = &subscription{queued: logqueue.New(l)}
+		r.logs[l] = s
+	}
+	s.users++
+	return func() {
+		r.mu.Lock()
+		s.users--
+		last := s.users == 0
+		if last {
+			delete(r.logs, l)
+		}
+		r.mu.Unlock()
+		if last {
+			logqueue.Flush(s.queued)
+		}
+	}
+}
+
+// Run polls diagnose, which returns nil while the service is available, until ctx ends.
+func (r *Reporter) Run(ctx context.Context, diagnose func() error) {
+	var since time.Time // when the current outage was first observed
+	for {
+		why, now := diagnose(), time.Now()
+		switch {
+		case ctx.Err() != nil: // a closing backend has not recovered
+			return
+		case why == nil && !since.IsZero():
+			r.reportEnd(now.Sub(since))
+			since = time.Time{}
+		case why == nil:
+		case since.IsZero():
+			since = now
+		case now.Sub(since) >= reportAfter:
+			r.report(why, now)
+		}
+		wait.For(ctx, nil, pollInterval)
+	}
+}
+
+func (r *Reporter) report(why error, now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, s := range r.logs {
+		if s.reported.IsZero() || now.Sub(s.reported) >= repeatAfter {
+			s.reported = now
+			s.queued.Warn("lockd is unavailable; retrying", "cause", why.Error())
+		}
+	}
+}
+
+func (r *Reporter) reportEnd(lasted time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, s := range r.logs {
+		if !s.reported.IsZero() {
+			s.reported = time.Time{}
+			s.queued.Info("lockd is available", "outage", lasted.Round(pollInterval))
+		}
+	}
+}

@@ -1,0 +1,29 @@
+package remote
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/lockd-io/lockd/internal/clientconfig"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/certs"
+)
+
+// openConfigured opens the service that the lockd command would use without flags. That can be
+// another backend: if the two resolved the configuration differently, both could hold one lock.
+func openConfigured(ctx context.Context) (backend.Backend, error) {
+	c, err := clientconfig.Resolve(clientconfig.FromEnvironment(), "")
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", backend.ErrInvalid, err)
+	}
+	if c.Backend != "" {
+		return backend.Open(ctx, c.URL())
+	}
+	b, err := Open(c.Endpoints, Options{
+		TLS: certs.Files{CA: c.CA, Cert: c.Cert, Key: c.Key}, TokenFile: c.TokenFile, source: c.Source(),
+	})
+	if err != nil {
+		return nil, c.Blame(err)
+	}
+	return b, nil
+}

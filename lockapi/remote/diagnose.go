@@ -1,0 +1,121 @@
+package remote
+
+import (
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/certs"
+)
+
+var (
+	_ backend.Diagnoser = (*Backend)(nil)
+	_ backend.Diagnosed = (*UnreachedError)(nil)
+)
+
+var errAwaitsBackup = errors.New("the cluster replaces a lost one and grants nothing until its backup is " +
+	"restored (lockd snapshot restore)")
+
+// Diagnose implements backend.Diagnoser. The error is an *UnreachedError if no node with a leader
+// responds.
+func (b *Backend) Diagnose() error {
+	l := b.responsiveLink()
+	switch {
+	case b.ctx.Err() != nil, b.book.clusterConflict() != nil: // calls fail immediately, and say why
+		return nil
+	case l == nil:
+		return b.unreachedError(nil)
+	}
+	switch h := l.hello.Load(); {
+	case h.GetAwaitsBackup():
+		return errAwaitsBackup
+	case h.GetNode() != "" && h.GetLeader() == "":
+		return b.unreachedError(nil)
+	}
+	return nil
+}
+
+// ReportOutages implements backend.Diagnoser.
+func (b *Backend) ReportOutages(l *slog.Logger) (stop func()) { return b.outages.Subscribe(l) }
+
+// responsiveLink returns the current link, or nil if there is none or its node has gone silent.
+func (b *Backend) responsiveLink() *link {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.link == nil || b.link.silent.Load() {
+		return nil
+	}
+	return b.link
+}
+
+// Diagnosis says what failed at which endpoint, and names the most likely cause.
+func (e *UnreachedError) Diagnosis() string {
+	var at []string
+	for _, p := range e.Endpoints {
+		switch {
+		case p.Err == nil:
+			at = append(at, p.Endpoint)
+		case needsTLS(p.Err): // without the node's advice, which is for other clients
+			at = append(at, p.Endpoint+" (this port needs TLS)")
+		default:
+			at = append(at, p.Endpoint+" ("+p.Err.Error()+")")
+		}
+	}
+	problem, remedy := e.likelyCause()
+	text := problem + " at " + strings.Join(at, ", ") + ": " + remedy
+	if e.source != "" {
+		text += ". " + e.source
+	}
+	return text
+}
+
+// likelyCause returns the first cause that explains an endpoint's error. The most specific causes
+// come first: if one node is down and another rejects the client's certificate, the certificate is
+// the problem.
+func (e *UnreachedError) likelyCause() (problem, remedy string) {
+	const notFound, insecure = "no node was found", "cannot connect securely to a node"
+	first := func(matches func(error) bool) int {
+		return slices.IndexFunc(e.Endpoints, func(p EndpointError) bool { return p.Err != nil && matches(p.Err) })
+	}
+	some := func(matches func(error) bool) bool { return first(matches) >= 0 }
+	is := func(target error) func(error) bool { return func(err error) bool { return errors.Is(err, target) } }
+	otherService := first(func(err error) bool { return strings.Contains(err.Error(), "unknown service") })
+	switch {
+	case some(is(backend.ErrOverloaded)):
+		return "no node accepts this client", "retry later"
+	case !e.Failed():
+		return "no node with a leader was found", "run lockd status --endpoints " + e.responder()
+	case some(needsTLS), some(is(errClear)):
+		return insecure, "specify the cluster's CA: --ca FILE, ?ca=FILE in a URL, or ca in client.yaml"
+	case some(func(err error) bool { return errors.As(err, new(*certs.Problem)) }):
+		return insecure, "check --ca, --cert and --key, or ca, cert and key in the URL or in client.yaml"
+	case otherService >= 0:
+		return notFound, "that is not a lockd node; for an etcd server, use the backend etcd://" +
+			e.Endpoints[otherService].Endpoint
+	case some(is(errOtherProtocol)), some(is(syscall.ECONNRESET)), some(is(io.EOF)):
+		return notFound, "is that the right port? Clients use a node's --listen port, not the gossip port above it"
+	case some(is(syscall.ECONNREFUSED)):
+		return notFound, "is it running? Check the port too, which is usually 7600"
+	case some(func(err error) bool { return errors.As(err, new(*net.DNSError)) }):
+		return notFound, "check the host name"
+	}
+	return notFound, "check the address and the port, and that no firewall blocks them"
+}
+
+// responder returns the address of a node that has responded. e.Failed must be false.
+func (e *UnreachedError) responder() string {
+	for _, p := range e.Endpoints {
+		if p.Err == nil {
+			return p.Endpoint
+		}
+	}
+	return e.connected
+}
+
+// needsTLS reports whether err is a node's response to a plaintext request, over gRPC or HTTP.
+func needsTLS(err error) bool { return strings.Contains(err.Error(), "this port needs TLS") }

@@ -1,0 +1,137 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/transport"
+	"github.com/lockd-io/lockd/transport/certs"
+)
+
+// The most specific cause wins, even if another node is merely down.
+func TestLikelyCause(t *testing.T) {
+	for _, c := range []struct {
+		err  error
+		want string
+	}{
+		{syscall.ECONNREFUSED, "is it running?"},
+		{refusalOf(status.Error(codes.FailedPrecondition, transport.GRPC.PlaintextRefusal)), "?ca=FILE in a URL"},
+		{errClear, "?ca=FILE in a URL"},
+		{certs.Explain(errors.New("remote error: tls: expired certificate")), "check --ca, --cert and --key"},
+		{status.Error(codes.Unimplemented, "unknown service lockd.v1.Lockd"), "etcd://b:1"},
+		{status.Error(codes.Unavailable, "error reading server preface: EOF"), "not the gossip port"},
+		{syscall.ECONNRESET, "not the gossip port"},
+		{&net.OpError{Err: &net.DNSError{Err: "no such host"}}, "check the host name"},
+		{context.DeadlineExceeded, "firewall"},
+	} {
+		e := &UnreachedError{Endpoints: []EndpointError{{"a:1", errSilent}, {"b:1", reason(c.err)}}}
+		if text := e.Error(); !strings.Contains(text, c.want) || !strings.Contains(text, "a:1 (no response), b:1 (") {
+			t.Errorf("%v: %s", c.err, text)
+		}
+	}
+}
+
+// Within two seconds, a client says why it hangs, even without a logger and if dials never return.
+func TestOutageIsLogged(t *testing.T) {
+	for _, given := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			log := new(logtest.Buffer)
+			o := lockapi.Options{Logger: slog.New(slog.NewTextHandler(log, nil))}
+			if !given {
+				defer slog.SetDefault(slog.Default())
+				slog.SetDefault(o.Logger)
+				o.Logger = nil
+			}
+			b, err := Open([]string{"a:1"}, Options{Dial: func(ctx context.Context, _ string) (net.Conn, error) {
+				<-ctx.Done()
+				return nil, io.ErrClosedPipe
+			}})
+			require.NoError(t, err)
+			defer b.Close()
+			client, err := lockapi.New(b, o)
+			require.NoError(t, err)
+			defer client.Close(t.Context())
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+			defer cancel()
+			_, err = client.Mutex("x").Acquire(ctx)
+			const want = "no node was found at a:1 ("
+			if !errors.Is(err, lockapi.ErrUnavailable) || !strings.Contains(err.Error(), want) ||
+				!strings.Contains(log.String(), want) {
+				t.Errorf("%v\n%s", err, log)
+			}
+		})
+	}
+}
+
+// When the nodes fail during a session, errors get the diagnosis, but an unknown outcome must not
+// turn into "had no effect".
+func TestOutageDuringSession(t *testing.T) {
+	w := newWorld(t, 1)
+	b := w.open(Options{}, 0)
+	client, err := lockapi.New(b, lockapi.Options{TTL: time.Hour, Logger: slog.New(slog.DiscardHandler)})
+	require.NoError(t, err)
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	defer client.Close(ended)
+	grant, err := client.Mutex("x").Acquire(t.Context())
+	require.NoError(t, err)
+	w.nodes[0].proxy.close()
+	require.Eventually(t, "a diagnosis", func() bool { return b.Diagnose() != nil })
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+	if err := grant.Release(ctx); !errors.Is(err, lockapi.ErrUnknown) || errors.Is(err, lockapi.ErrUnavailable) ||
+		!strings.Contains(err.Error(), "no node was found at "+w.nodes[0].proxy.address()) {
+		t.Error(err)
+	}
+}
+
+// The empty URL selects what the client configuration says, which can be another backend.
+func TestOpenConfigured(t *testing.T) {
+	w := newWorld(t, 1)
+	file := filepath.Join(t.TempDir(), "client.yaml")
+	for _, name := range []string{"ENDPOINTS", "BACKEND", "CA", "CERT", "KEY", "TOKEN_FILE"} {
+		t.Setenv("LOCKD_"+name, "")
+	}
+	t.Setenv("LOCKD_CONFIG", file)
+	try := func(text string, timeout time.Duration) string {
+		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
+		defer cancel()
+		client, err := lockapi.Open(ctx, "", lockapi.Options{})
+		if err == nil {
+			defer client.Close(ctx)
+			_, err = client.Inspect(ctx, "x")
+		}
+		return fmt.Sprint(err)
+	}
+	want := func(got, text string) {
+		t.Helper()
+		if !strings.Contains(got, text) {
+			t.Errorf("%s; want %s", got, text)
+		}
+	}
+	want(try("endpoints: "+w.nodes[0].proxy.address(), time.Minute), "<nil>")
+	want(try("backend: mem://configured", time.Minute), "<nil>")
+	want(try("endpoint: a:1", time.Minute), file+`:1: unknown key "endpoint"`)
+	want(try("ca: missing.pem", time.Minute), filepath.Join(filepath.Dir(file), "missing.pem"))
+	want(try("endpoints: 127.0.0.1:1", time.Millisecond), "The client configuration is "+file)
+	t.Setenv("LOCKD_ENDPOINTS", w.nodes[0].proxy.address())
+	want(try("endpoints: 127.0.0.1:1", time.Minute), "<nil>")
+}
