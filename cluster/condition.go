@@ -2,12 +2,17 @@ package cluster
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"runtime/debug"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
@@ -26,14 +31,42 @@ func (n *Node) condition() admin.Condition {
 		hash, err := n.cfg.Policy()
 		c.Policy, c.Files = hash, cmp.Or(fileProblem("policy", err), c.Files)
 	}
+	if n.cfg.NextStart != nil && c.Files == "" {
+		c.Files = oneLine(n.cfg.NextStart())
+	}
 	return c
+}
+
+// CheckDataDir returns an error if the data directory has been emptied or removed. The node keeps
+// working with its open files, but would restart without its state.
+func (n *Node) CheckDataDir() error {
+	if _, err := os.Stat(filepath.Join(n.cfg.DataDir, datadir.IdentityFile)); errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("the data directory %s was emptied while the node was running, so it will need "+
+			"lockd members replace %s %s %s after its next start", n.cfg.DataDir, n.cfg.ID, n.cfg.ID, n.address)
+	}
+	return nil
+}
+
+// problemSizeMax keeps the errors of a large file from overflowing a health report.
+const problemSizeMax = 1000
+
+// oneLine formats an error, which can quote a file, for a Condition. It returns "" for nil.
+func oneLine(err error) string {
+	if err == nil {
+		return ""
+	}
+	text := strings.ReplaceAll(err.Error(), "\n", "; ")
+	if len(text) > problemSizeMax {
+		text = text[:problemSizeMax] + "..."
+	}
+	return strings.ToValidUTF8(text, "?")
 }
 
 func fileProblem(kind string, err error) string {
 	if err == nil {
 		return ""
 	}
-	return fmt.Sprintf("invalid %s file; the previous version remains in use: %v", kind, err)
+	return fmt.Sprintf("invalid %s file; the previous version remains in use: %s", kind, oneLine(err))
 }
 
 func sizeProblem(percent int, limit string) string {

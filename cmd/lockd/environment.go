@@ -1,34 +1,24 @@
 package main
 
 import (
-	"errors"
 	"fmt"
-	"maps"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"go.yaml.in/yaml/v3"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/run"
 	"github.com/lockd-io/lockd/internal/cli"
 )
 
 // fromEnvironment fills in the flags that the command line does not set: first from LOCKD_*
-// variables, then from the --config file.
+// variables, then, for a client, from its configuration file.
 func fromEnvironment(command *cobra.Command, _ []string) error {
 	for _, name := range unknownVariables(command.Root(), os.Environ()) {
 		fmt.Fprintf(command.ErrOrStderr(), "lockd: warning: %s is set, but no command has a flag of that name\n", name)
 	}
-	if err := cli.Configure(command.Flags()); err != nil {
-		return err
-	}
-	if f := command.Flags().Lookup("config"); command.Name() == "serve" && f.Value.String() != "" {
-		return fromFile(command.Flags(), f.Value.String())
-	}
-	return nil
+	return cli.Configure(command.Flags())
 }
 
 // unknownVariables returns the LOCKD_* variables that match no flag, which are probably typos. It
@@ -50,48 +40,4 @@ func unknownVariables(root *cobra.Command, environment []string) []string {
 		}
 	}
 	return unknown
-}
-
-// fromFile fills in unset flags from a YAML file whose keys are flag names.
-func fromFile(flags *pflag.FlagSet, path string) error {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return fmt.Errorf("--config: %w", err)
-	}
-	var keys map[string]yaml.Node
-	if err := yaml.Unmarshal(text, &keys); err != nil {
-		return fmt.Errorf("--config %s: %w", path, err)
-	}
-	var wrong []error
-	for _, key := range slices.Sorted(maps.Keys(keys)) {
-		f, value := flags.Lookup(key), keys[key]
-		if f == nil || key == "config" || key == "help" {
-			wrong = append(wrong, fmt.Errorf("--config %s:%d: unknown key %q", path, value.Line, key))
-			continue
-		}
-		text, err := flagText(&value)
-		source := fmt.Sprintf("--config %s:%d", path, value.Line)
-		if err != nil {
-			wrong = append(wrong, fmt.Errorf("%s: %w", source, err))
-		} else if !f.Changed {
-			wrong = append(wrong, cli.ValueError(source+": "+key, flags.Set(key, text)))
-		}
-	}
-	return errors.Join(wrong...)
-}
-
-// flagText converts a YAML value to its command-line form.
-func flagText(n *yaml.Node) (string, error) {
-	switch n.Kind {
-	case yaml.ScalarNode:
-		return n.Value, nil
-	case yaml.SequenceNode:
-		var items []string
-		if err := n.Decode(&items); err != nil {
-			return "", err
-		}
-		return strings.Join(items, ","), nil
-	default:
-		return "", errors.New("must be a value or a list of values")
-	}
 }

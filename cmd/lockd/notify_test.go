@@ -18,7 +18,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/serve"
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
@@ -84,10 +83,14 @@ func TestServeRefusesBadAddresses(t *testing.T) {
 // serve accepts the configuration in packaging/, and the systemd unit starts serve with it.
 func TestPackaging(t *testing.T) {
 	command := serve.Command()
-	assert.NoError(t, fromFile(command.Flags(), "../../packaging/lockd.yaml"))
+	command.SetArgs([]string{"--config", "../../packaging/lockd.yaml", "--check", "--gossip-key-file", "missing"})
+	command.SilenceErrors, command.SilenceUsage = true, true
+	if err := command.Execute(); err == nil || !strings.HasPrefix(err.Error(), "--gossip-key-file: open missing") {
+		t.Errorf("only the key should be missing: %v", err)
+	}
 	set := 0
 	command.Flags().Visit(func(*pflag.Flag) { set++ })
-	if set < 6 {
+	if set -= 2; set < 6 { // without --config and --check
 		t.Errorf("packaging/lockd.yaml sets only %d flags", set)
 	}
 	unit := map[string]string{}

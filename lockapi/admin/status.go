@@ -48,7 +48,7 @@ type Condition struct {
 	Disk        string `json:"disk,omitempty"`        // the data disk is full or nearly full
 	Certificate string `json:"certificate,omitempty"` // the certificate expires soon, or has expired
 	Size        string `json:"size,omitempty"`        // the state is near one of its limits
-	Files       string `json:"files,omitempty"`       // a policy or certificate file could not be reloaded
+	Files       string `json:"files,omitempty"`       // a file is invalid, or would break the next start
 }
 
 // NodeStatus is one member of the cluster.

@@ -29,7 +29,8 @@ func Checks() []Check {
 		{"disk", Critical, "a disk is full or nearly full", ofNodes(diskFull), nil},
 		{"slow-disk", Warning, "a disk is much slower than the other nodes' disks", ofNodes(slowDisk), nil},
 		{"certificate", Warning, "a certificate expires soon, or has expired", ofNodes(expiringCertificate), nil},
-		{"invalid-file", Warning, "a policy or certificate file is invalid", ofNodes(invalidFile), nil},
+		{"invalid-file", Warning, "a file that a node reads at its next start is invalid", ofNodes(invalidFile), nil},
+		{"data-dir", Warning, "a member has restarted with an empty data directory", nil, emptied},
 		{"down", Warning, "a node is down", ofCluster(nodesDown), nil},
 		{"redundancy", Warning, "the cluster cannot tolerate any node failure", ofCluster(twoVoters), nil},
 		{"address", Warning, "a running node is unreachable from this machine", nil, unreachable},
@@ -113,7 +114,7 @@ func expiringCertificate(_ *Survey, m *Member) (problem, remedy string) {
 }
 
 func invalidFile(_ *Survey, m *Member) (problem, remedy string) {
-	return m.Health.Condition.Files, "fix the file before the node restarts, or it will fail to start"
+	return m.Health.Condition.Files, "fix this before the node restarts"
 }
 
 func nodesDown(s *Survey) (problem, remedy string) {

@@ -61,6 +61,17 @@ func unreachable(p *Probe) (problem, remedy string) {
 	return problem, "make the address reachable for clients, or advertise another one (lockd serve --advertise)"
 }
 
+// emptied finds a member that has lost its data. Other nodes only see that it is down, because they
+// do not accept the new process under the old ID.
+func emptied(p *Probe) (problem, remedy string) {
+	if p.Err != nil || p.Alive || p.Second.Node != p.ID || p.Second.ClusterID != "" {
+		return "", ""
+	}
+	return "running with an empty data directory, so it is not part of the cluster",
+		fmt.Sprintf("if --data-dir is wrong or its disk is not mounted, fix that and restart the node; if the data is "+
+			"lost, run lockd members replace %s %s %s", p.ID, p.ID, p.Address)
+}
+
 func accessDenied(p *Probe) (problem, remedy string) {
 	if !errors.Is(p.Err, lockapi.ErrForbidden) {
 		return "", ""

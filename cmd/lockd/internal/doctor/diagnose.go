@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport/findings"
@@ -58,8 +59,11 @@ func diagnose(ctx context.Context, c cluster, fetch fetcher) (*report, error) {
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	var reachable []string
+	var reachable, unchecked []string
 	for _, p := range probes {
+		if p.Err == nil && p.Second.Condition.Latest < fsm.LevelSecond {
+			unchecked = append(unchecked, p.ID)
+		}
 		switch {
 		case p.Err != nil:
 		case p.ID == status.Node:
@@ -73,7 +77,9 @@ func diagnose(ctx context.Context, c cluster, fetch fetcher) (*report, error) {
 		return nil, err
 	}
 	all := filter(findings.AddProbes(fromNode, probes), false)
-	return &report{Healthy: len(all) == 0, Nodes: max(1, len(reachable)), Findings: all, leader: status.Leader}, nil
+	return &report{
+		Healthy: len(all) == 0, Nodes: max(1, len(reachable)), Findings: all, Unchecked: unchecked, leader: status.Leader,
+	}, nil
 }
 
 func sample(ctx context.Context, c cluster, address string) (s findings.Sample, err error) {

@@ -22,7 +22,9 @@ type report struct {
 	Healthy  bool               `json:"healthy"`
 	Nodes    int                `json:"nodes"`    // how many responded
 	Findings []findings.Finding `json:"findings"` // most severe first; never null
-	leader   string
+	// Unchecked lists the nodes whose version does not validate its configuration file.
+	Unchecked []string `json:"unchecked,omitempty"`
+	leader    string
 }
 
 // Command returns lockd doctor.
@@ -36,7 +38,9 @@ func Command() *cobra.Command {
 first. It takes a few seconds and changes nothing. The checks are:
 
 ` + checksHelp(false) + `
-Run it where your clients run: it also tests that every node is reachable.
+Run it where your clients run: it also tests that every node is reachable. Run it
+before you restart a node: each node validates the configuration file, policy,
+certificates and keys that it would read then.
 
 The exit code is 0 if the cluster is healthy, 65 if there are problems, and 69
 if no node responds.`,
@@ -99,6 +103,10 @@ func (r *report) print(out io.Writer, asJSON bool) (err error) {
 		err = cli.PrintJSON(out, r)
 	} else {
 		err = printList(out, r.Findings, fmt.Sprintf("All is well. Nodes: %d. Leader: %s.", r.Nodes, r.leader))
+		if err == nil && r.Unchecked != nil {
+			_, err = fmt.Fprintf(out, "Not checked: the configuration of %s (older version). Run lockd serve --check there.\n",
+				cli.Printable(strings.Join(r.Unchecked, ", ")))
+		}
 	}
 	if err == nil && !r.Healthy {
 		return cli.Error(cli.ExitProblemsFound, nil)

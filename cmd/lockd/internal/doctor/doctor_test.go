@@ -50,6 +50,12 @@ func (w *fakeCluster) die(id string) {
 	w.Nodes[slices.IndexFunc(w.Nodes, func(n admin.NodeStatus) bool { return n.ID == id })].Alive = false
 }
 
+// empty restarts a node with an empty data directory.
+func (w *fakeCluster) empty(id string) {
+	w.die(id)
+	w.silent[id], w.says[id] = false, func(s *admin.Status) { s.ClusterID, s.Leader, s.Nodes = "", "", nil }
+}
+
 func (w *fakeCluster) statusOf(id string) admin.Status {
 	s, lived, rate, applied := w.Status, time.Since(w.began), w.rate[id], w.applied[id]
 	if rate == 0 {
@@ -156,6 +162,7 @@ func TestChecks(t *testing.T) {
 				s.Waiting = s.Condition.Files
 			}
 		}, "invalid-file n2: invalid policy file: p.yaml: line 3: unknown key"},
+		{"an emptied data directory", func(w *fakeCluster) { w.empty("n3") }, "data-dir n3: empty data directory"},
 		{"one node is down", func(w *fakeCluster) { w.die("n3") }, "down : no response from n3; if one more"},
 		{"a spare is down", func(w *fakeCluster) {
 			w.Nodes[2].Voter = false
@@ -203,15 +210,18 @@ func TestChecks(t *testing.T) {
 				err != nil && cli.ExitCode(err) != cli.ExitProblemsFound {
 				t.Errorf("%s: %v\n%s", c.what, err, &out)
 			}
-			findings := r.Findings
+			got := r.Findings
+			if strings.HasPrefix(c.findings, "data-dir") { // the cluster also lacks that member
+				got = slices.DeleteFunc(got, func(f findings.Finding) bool { return f.Check == "down" })
+			}
 			if c.findings == "" {
 				return
 			}
 			check, rest, _ := strings.Cut(c.findings, " ")
 			node, problem, _ := strings.Cut(rest, ": ")
-			if found[check] = true; len(findings) != 1 || findings[0].Check != check || findings[0].Node != node ||
-				!strings.Contains(findings[0].Problem, problem) || findings[0].Remedy == "" {
-				t.Errorf("%s: %+v, not %s", c.what, findings, c.findings)
+			if found[check] = true; len(got) != 1 || got[0].Check != check || got[0].Node != node ||
+				!strings.Contains(got[0].Problem, problem) || got[0].Remedy == "" {
+				t.Errorf("%s: %+v, not %s", c.what, got, c.findings)
 			}
 		})
 	}
@@ -220,6 +230,29 @@ func TestChecks(t *testing.T) {
 			t.Errorf("no test produces what the check %q finds", row.Name)
 		}
 	}
+}
+
+// A member that restarts with an empty data directory is running, so "restart it" would not help.
+func TestEmptiedNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newFakeCluster()
+		w.empty("n3")
+		if f := w.diagnose(t).Findings[0]; !strings.HasSuffix(f.Remedy, "lockd members replace n3 n3 n3:7600") {
+			t.Errorf("%+v", f)
+		}
+	})
+}
+
+// The doctor does not vouch for files that a node's version does not validate.
+func TestOlderNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newFakeCluster()
+		w.says["n2"] = func(s *admin.Status) { s.Condition.Latest = 1 }
+		var out strings.Builder
+		if _ = w.diagnose(t).print(&out, false); !strings.Contains(out.String(), "Not checked: the configuration of n2 (") {
+			t.Error(&out)
+		}
+	})
 }
 
 // Findings are sorted by severity.

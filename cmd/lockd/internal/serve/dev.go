@@ -57,7 +57,8 @@ When a leader is elected, it prints "ready endpoints=...". Ctrl-C stops it.`,
 	flags.StringVar(&f.dir, "dir", "", "data directory to keep on exit (default: a temporary one)")
 	flags.StringVar(&f.listen, "listen", cli.EndpointDefault,
 		"listen on `HOST:PORT`; the other nodes use PORT+10 and PORT+20")
-	f.log.add(command, "error")
+	f.log.add(command.Flags(), "error")
+	completeLogFlags(command)
 	return command
 }
 

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"errors"
 	"net"
 	"strconv"
@@ -8,6 +9,7 @@ import (
 	"unicode"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/internal/cli"
@@ -27,7 +29,9 @@ type serveFlags struct {
 	passwordFile string // for Redis clients; "" requires none
 	externalURLs []string
 	access       accessFlags
-	probeOnly    bool // check a running node's readiness instead of starting one
+	probeOnly    bool              // check a running node's readiness instead of starting one
+	checkOnly    bool              // validate the settings instead of starting a node
+	given        map[string]string // see readConfig
 }
 
 func Command() *cobra.Command {
@@ -61,18 +65,28 @@ Every flag can also be set as a LOCKD_* variable or as a key in the YAML file.`,
     --gossip-key-file /etc/lockd/key --tls-ca /etc/lockd/ca.pem \
     --tls-cert /etc/lockd/cert.pem --tls-key /etc/lockd/key.pem
 
-  lockd serve --config /etc/lockd/lockd.yaml`,
+  lockd serve --config /etc/lockd/lockd.yaml
+  lockd serve --config /etc/lockd/lockd.yaml --check  # before a restart`,
 		RunE: func(command *cobra.Command, _ []string) error {
+			if err := f.readConfig(command.Flags()); err != nil {
+				return cli.Usagef("%w", err)
+			}
+			switch {
+			case f.probeOnly:
+				return cli.WithExitCode(f.probe(command.Context(), command.OutOrStdout()))
+			case f.checkOnly:
+				return cli.WithExitCode(f.printCheck(command.OutOrStdout()))
+			}
 			return cli.WithExitCode(serve(command, &f))
 		},
 	}
-	f.add(command)
+	f.add(command.Flags())
+	completeLogFlags(command)
 	return command
 }
 
 // add defines the flags, in the order in which --help lists them.
-func (f *serveFlags) add(command *cobra.Command) {
-	flags := command.Flags()
+func (f *serveFlags) add(flags *pflag.FlagSet) {
 	flags.SortFlags = false
 	flags.StringVar(&f.config.ID, "node-id", "", "permanent name of this node, unique in its cluster")
 	flags.StringVar(&f.config.DataDir, "data-dir", "", "this node's own data directory; initially empty or missing")
@@ -98,6 +112,9 @@ func (f *serveFlags) add(command *cobra.Command) {
 	flags.String("config", "", "read flags from a YAML `FILE`")
 	flags.BoolVar(&f.probeOnly, "probe", false,
 		"only check whether the node with these settings is ready; exit with 69 if not")
+	flags.BoolVar(&f.checkOnly, "check", false,
+		"only validate these settings and the files that they name; exit with 64 if invalid")
+	flags.Lookup("check").Annotations = map[string][]string{cli.TypedOnly: {}}
 	flags.DurationVar(&f.config.HeartbeatTimeout, "heartbeat-timeout", 0,
 		"start an election after this long without a heartbeat; must match on all nodes (default 700ms)")
 	flags.Int64Var(&f.config.SnapshotBytes, "snapshot-bytes", 0, "bytes of log between snapshots (default 64 MiB)")
@@ -112,7 +129,7 @@ func (f *serveFlags) add(command *cobra.Command) {
 		"`URL,...` at which browsers reach this node through a proxy or a DNS name")
 	f.access.add(flags)
 	f.mirror.add(flags)
-	f.log.add(command, "info")
+	f.log.add(flags, "info")
 }
 
 // check validates the flags that cluster.Open does not.
@@ -131,7 +148,7 @@ func (f *serveFlags) check() error {
 	if _, _, err := splitListen(f.config.Listen); err != nil {
 		return err
 	}
-	if err := f.mirror.check(); err != nil {
+	if err := cmp.Or(f.mirror.check(), checkProfileAddress(f.pprof)); err != nil {
 		return err
 	}
 	f.config.Guard = f.mirror.options.Guard

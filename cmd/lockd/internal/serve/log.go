@@ -5,6 +5,7 @@ import (
 	"log/slog"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/lockd-io/lockd/internal/cli"
 	"github.com/lockd-io/lockd/internal/logqueue"
@@ -12,10 +13,12 @@ import (
 
 type logFlags struct{ level, format string }
 
-func (l *logFlags) add(command *cobra.Command, level string) {
-	flags := command.Flags()
+func (l *logFlags) add(flags *pflag.FlagSet, level string) {
 	flags.StringVar(&l.level, "log-level", level, "lowest level to log: debug, info, warn or error")
 	flags.StringVar(&l.format, "log-format", "text", "log format: text or json")
+}
+
+func completeLogFlags(command *cobra.Command) {
 	for flag, values := range map[string][]string{
 		"log-level": {"debug", "info", "warn", "error"}, "log-format": {"text", "json"},
 	} {

@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,7 +30,7 @@ func (f *serveFlags) probe(ctx context.Context, out io.Writer) error {
 	}
 	// Verify the advertised name, but dial the listen address. The node can be ready even if it is
 	// unreachable from outside.
-	node := cmp.Or(f.config.Advertise, f.config.Listen)
+	node := f.advertised()
 	transport := &http.Transport{DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, network, f.config.Listen)
 	}}

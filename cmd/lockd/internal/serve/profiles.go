@@ -13,14 +13,18 @@ import (
 // profileHeaderTimeout can be short, because clients are on this host.
 const profileHeaderTimeout = 5 * time.Second
 
-// serveProfiles serves /debug/pprof/ on its own address, unless that is "". The address must be
-// loopback, because profiles reveal names and slow the process down.
+// checkProfileAddress requires loopback, because profiles reveal names and slow the process down.
+func checkProfileAddress(address string) error {
+	if _, _, err := net.SplitHostPort(address); address != "" && (err != nil || !onLoopback(address)) {
+		return cli.Usagef("--pprof %s: must be HOST:PORT on loopback", address)
+	}
+	return nil
+}
+
+// serveProfiles serves /debug/pprof/ on its own address, unless that is "".
 func serveProfiles(address string, logger *slog.Logger) (stop func(), err error) {
 	if address == "" {
 		return func() {}, nil
-	}
-	if _, _, err := net.SplitHostPort(address); err != nil || !onLoopback(address) {
-		return nil, cli.Usagef("--pprof %s: must be HOST:PORT on loopback", address)
 	}
 	l, err := net.Listen("tcp", address)
 	if err != nil {

@@ -18,12 +18,8 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// serve runs a node until a signal arrives or the node fails. With --probe, it only checks
-// readiness.
+// serve runs a node until a signal arrives or the node fails.
 func serve(command *cobra.Command, f *serveFlags) error {
-	if f.probeOnly {
-		return f.probe(command.Context(), command.OutOrStdout())
-	}
 	ignoreHangupWithoutTerminal()
 	logger, _, err := f.log.logger(command.ErrOrStderr())
 	if err != nil {
@@ -76,6 +72,8 @@ func serve(command *cobra.Command, f *serveFlags) error {
 	if err != nil {
 		return err
 	}
+	next := &nextStart{running: f}
+	f.config.NextStart = next.problem
 	s, err := startServer(port, f.config, clientOptions{guard, password, f.externalURLs})
 	if err != nil {
 		return inFlags(err)
@@ -83,6 +81,7 @@ func serve(command *cobra.Command, f *serveFlags) error {
 	if err := s.startMirror(f.mirror.options); err != nil {
 		return errors.Join(err, s.close())
 	}
+	go next.watch(ctx, s.node)
 	s.log.Info("started", "version", command.Root().Version, "listen", s.address(), "data_dir", f.config.DataDir)
 	s.announce(ctx, f.config.ID, out, manager)
 	return s.wait(ctx, manager)

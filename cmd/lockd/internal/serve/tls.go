@@ -2,7 +2,6 @@ package serve
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"log/slog"
 	"net"
@@ -27,7 +26,7 @@ func (f *serveFlags) openCredentials() error {
 	if !f.tls.Given() {
 		return nil
 	}
-	address := cmp.Or(f.config.Advertise, f.config.Listen)
+	address := f.advertised()
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
 		return cli.Usagef("%s: not HOST:PORT", address)

@@ -1,0 +1,59 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/lockapi"
+)
+
+// A client of an embedded node that cannot find its peers logs why it waits, and its errors say so.
+func TestEmbeddedClientExplainsWait(t *testing.T) {
+	t.Parallel()
+	n, err := Open(Config{
+		ID: "a", DataDir: t.TempDir(), Listen: "127.0.0.1:0", Join: []string{"127.0.0.1:2"}, BootstrapExpect: 3,
+		NoGossip: true,
+	})
+	require.NoError(t, err)
+	defer n.Close()
+	log := new(logtest.Buffer)
+	client, err := lockapi.New(n, lockapi.Options{Logger: slog.New(slog.NewTextHandler(log, nil))})
+	require.NoError(t, err)
+	defer client.Close(t.Context())
+	const want = "found 1 of 3 empty nodes to form a cluster (no response from 127.0.0.1:2"
+	require.Eventually(t, "a diagnosis", func() bool { return strings.Contains(n.Diagnose().Error(), want) })
+	require.Eventually(t, "a warning", func() bool { return strings.Contains(log.String(), "found 1 of 3") })
+	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+	defer cancel()
+	_, err = client.Inspect(ctx, "x")
+	if !errors.Is(err, lockapi.ErrUnavailable) || !strings.Contains(err.Error(), want) {
+		t.Error(err)
+	}
+}
+
+// A node reports what would break its next start, on one line and within the size of a report.
+func TestNextStartIsReported(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	n, err := Open(Config{
+		ID: "a", DataDir: dir, Listen: "127.0.0.1:0", NoGossip: true,
+		NextStart: func() error { return errors.New(strings.Repeat("line\n", problemSizeMax)) },
+	})
+	require.NoError(t, err)
+	defer n.Close()
+	if text := n.condition().Files; !strings.HasPrefix(text, "line; line") || len(text) > problemSizeMax+len("...") {
+		t.Error(text)
+	}
+	require.NoError(t, n.CheckDataDir())
+	require.NoError(t, os.RemoveAll(dir))
+	if err := n.CheckDataDir(); err == nil || !strings.Contains(err.Error(), "lockd members replace a a ") {
+		t.Error(err)
+	}
+}

@@ -1,0 +1,87 @@
+package serve
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/lockd-io/lockd/internal/cli"
+)
+
+// readConfig records the flags from the command line and the environment, which reread needs, and
+// completes them from the configuration file.
+func (f *serveFlags) readConfig(flags *pflag.FlagSet) error {
+	f.given = make(map[string]string)
+	flags.Visit(func(flag *pflag.Flag) {
+		text := flag.Value.String()
+		if _, isList := flag.Value.(pflag.SliceValue); isList {
+			text = text[1 : len(text)-1] // without the brackets
+		}
+		f.given[flag.Name] = text
+	})
+	return fromFile(flags)
+}
+
+// reread returns the flags that the same command line and environment would yield now.
+func (f *serveFlags) reread() (*serveFlags, error) {
+	next, flags := new(serveFlags), pflag.NewFlagSet("serve", pflag.ContinueOnError)
+	next.add(flags)
+	for name, text := range f.given {
+		_ = flags.Set(name, text) // it was accepted before, and cobra's own flags do not matter
+	}
+	return next, fromFile(flags)
+}
+
+// fromFile fills in unset flags from the YAML file in --config, if any, whose keys are flag names.
+func fromFile(flags *pflag.FlagSet) error {
+	path := flags.Lookup("config").Value.String()
+	if path == "" {
+		return nil
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return fmt.Errorf("--config: %w", err)
+	}
+	var keys map[string]yaml.Node
+	if err := yaml.Unmarshal(text, &keys); err != nil {
+		return fmt.Errorf("--config %s: %w", path, err)
+	}
+	var wrong []error
+	for _, key := range slices.Sorted(maps.Keys(keys)) {
+		f, value := flags.Lookup(key), keys[key]
+		if f == nil || key == "config" || key == "check" || key == "help" {
+			wrong = append(wrong, fmt.Errorf("--config %s:%d: unknown key %q", path, value.Line, key))
+			continue
+		}
+		text, err := flagText(&value)
+		source := fmt.Sprintf("--config %s:%d", path, value.Line)
+		if err != nil {
+			wrong = append(wrong, fmt.Errorf("%s: %w", source, err))
+		} else if !f.Changed {
+			wrong = append(wrong, cli.ValueError(source+": "+key, flags.Set(key, text)))
+		}
+	}
+	return errors.Join(wrong...)
+}
+
+// flagText converts a YAML value to its command-line form.
+func flagText(n *yaml.Node) (string, error) {
+	switch n.Kind {
+	case yaml.ScalarNode:
+		return n.Value, nil
+	case yaml.SequenceNode:
+		var items []string
+		if err := n.Decode(&items); err != nil {
+			return "", err
+		}
+		return strings.Join(items, ","), nil
+	default:
+		return "", errors.New("must be a value or a list of values")
+	}
+}
