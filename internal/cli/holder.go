@@ -58,7 +58,7 @@ func Blocker(lock *fsm.LockView, want fsm.LockSpec, key string, now time.Time) s
 // ownBlocker is Blocker for the lock's own holders and waiters.
 func ownBlocker(lock *fsm.LockView, want fsm.LockSpec, key string, now time.Time) string {
 	holders, waiters := lock.Holders, lock.Waiters
-	if len(holders) > 0 && key != "" && want.Kind == fsm.KindLock && want.Mode == fsm.Exclusive {
+	if len(holders) > 0 && key != "" && want.Kind != fsm.KindPrefix && want.Mode == fsm.Exclusive {
 		if n, _ := admin.NoteOf(&holders[0]); n.KeyHash == fsm.HashHoldKey(key) {
 			holders, waiters = holders[1:], nil // its own hold, for which the others wait
 		}
