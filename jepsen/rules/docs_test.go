@@ -41,8 +41,10 @@ func TestDocumentsNameTests(t *testing.T) {
 	}, "_test.go")
 	stories, err := filepath.Glob("fsm/story/*.txt")
 	require.NoError(t, err)
+	edges, err := filepath.Glob("fsm/testdata/edges/*.txt")
+	require.NoError(t, err)
 	story := make(map[string]bool)
-	for _, path := range stories {
+	for _, path := range append(stories, edges...) {
 		story[strings.TrimSuffix(filepath.Base(path), ".txt")] = true
 	}
 	documents, err := filepath.Glob("docs/*.md")
