@@ -26,7 +26,8 @@ func frontEnds() map[string]frontEnd {
 		},
 		"manager": func(ctx context.Context, c *lockapi.Client) (func() error, error) {
 			m := manager.New()
-			if err := m.Register("both", manager.Service{Client: c}, lockapi.Exclusive("y"), lockapi.Exclusive("x")); err != nil {
+			err := m.Register("both", manager.Service{Client: c}, lockapi.Exclusive("y"), lockapi.Exclusive("x"))
+			if err != nil {
 				return nil, err
 			}
 			h, err := m.Acquire(ctx, "both")
