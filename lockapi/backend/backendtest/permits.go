@@ -114,8 +114,13 @@ func limitsDisagree(t *testing.T, b backend.Backend) {
 	n := name("limits")
 	held := u.take(some{1, u.Semaphore(n, 3)})
 	if b.Capabilities().Resizing {
-		small := other.queue(some{1, other.Semaphore(n, 1)}, 1) // while another permit is held
-		u.busy(some{1, u.Semaphore(n, 3)})                      // which is not overtaken
+		similar := other.queue(some{2, other.Semaphore(n, 2)}, 1) // while another permit is held
+		u.busy(some{1, u.Semaphore(n, 3)})                        // which is not overtaken
+		u.release(held)
+		other.release(other.granted(similar))
+		held = u.take(some{1, u.Semaphore(n, 3)})
+		small := other.queue(some{1, other.Semaphore(n, 1)}, 1)
+		u.release(u.take(some{1, u.Semaphore(n, 3)})) // a limit of at most half lets others go first
 		u.release(held)
 		one := other.granted(small)
 		u.busy(some{1, u.Semaphore(n, 3)})
