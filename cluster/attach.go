@@ -44,11 +44,14 @@ func (n *Node) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Out
 // node. It returns false if it has no room for the event, which is then redelivered with the next
 // renewal. It must accept the event that ends the session.
 //
-// cancel means that the client's connection has ended. Unless the session has been attached again,
-// its waiters are then not granted until its next command.
+// cancel means that the client's connection has ended. Unless the session has another one, its
+// waiters are then not granted until its next command.
 func (n *Node) Subscribe(a backend.Attachment, onEvent func(*fsm.Outcome) bool, respond func(error)) (cancel func()) {
 	c := attachCommand(&a)
-	sub, err := n.subs.Add(&a, c.Key(), machine.Listener{OnEvent: onEvent})
+	// A client attaches at node A, gives up during an election, and attaches at B. If A's attach is
+	// applied last, A's report counts although the client is connected. So B attaches again.
+	again := func() { go n.Submit(c, func(fsm.Key, fsm.Result, error) {}) }
+	sub, err := n.subs.Add(&a, c.Key(), machine.Listener{OnEvent: onEvent, OnReport: again})
 	if err != nil {
 		respond(err)
 		return func() {}

@@ -48,3 +48,20 @@ func TestDisconnectedWaiterIsSkipped(t *testing.T) {
 	w.want(follower, moved.next(fsm.Command{Op: fsm.OpClose}), fsm.StatusOK)
 	w.until("the waiter that returned to get the lock", holds(killed))
 }
+
+// During an election, a client's attach at the node that it leaves can be applied after its attach
+// at the next one. The report about the old connection then counts, and must be undone.
+func TestDelayedAttachDoesNotDisconnect(t *testing.T) {
+	w := newTestCluster(t, 3, nil)
+	leader, follower := w.leaderAndFollower()
+	holder, waiter := w.open(leader, time.Hour), w.open(leader, time.Hour)
+	held := w.do(leader, holder.acquire("n", 0))
+	w.want(leader, waiter.acquire("n", fsm.Forever), fsm.StatusQueued)
+	waiter.connect(leader)
+	leave := waiter.connect(follower)
+	before := w.do(leader, fsm.Command{Op: fsm.OpRead, Nonce: fsm.Nonce{Lo: 1}}).Index
+	leave()
+	w.until("the report", func() bool { return leader.machine.AppliedIndex() > before })
+	w.want(leader, holder.release(held.Grant), fsm.StatusOK)
+	w.until("the waiter to get the lock", func() bool { return leader.machine.View().Lock("n").Holds == 1 })
+}

@@ -9,7 +9,8 @@ package fsm
 //     moves to another node is back sooner, and is never overtaken.
 //
 // A report names the attach that the connection served, and counts only for the session's last one,
-// and only once. A lost report costs the idle time. A wrong one lasts until the next renewal.
+// and only once. A lost report costs the idle time. A node that still serves the session undoes a
+// wrong one by attaching it again.
 //
 // Two kinds of queue are also ordered outside the state machine, so their waiters are never
 // skipped: those that etcd clients see (I11), and those of guarded names.

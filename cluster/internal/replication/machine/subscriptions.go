@@ -19,6 +19,8 @@ type Listener struct {
 	OnEvent func(*fsm.Outcome) bool
 	// OnEnd, if not nil, is called after the last event.
 	OnEnd func()
+	// OnReport, if not nil, is called when a connection of the session was reported as ended.
+	OnReport func()
 }
 
 // A Subscription delivers the events of one incarnation of a session to a Listener.
@@ -184,6 +186,28 @@ func (s *Subscriptions) deliverLocked(o *fsm.Outcome, from source) {
 	}
 	if o.Kind == fsm.OutcomeEnded {
 		s.removeAllLocked(o.Key.Session)
+	}
+}
+
+// reported notifies one listener of each session that an OpDisconnect among the commands names.
+func (s *Subscriptions) reported(commands []fsm.Command) {
+	for i := range commands {
+		if commands[i].Op == fsm.OpDisconnect {
+			s.notifyOne(commands[i].For)
+		}
+	}
+}
+
+func (s *Subscriptions) notifyOne(id fsm.SessionID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if all := s.bySession[id]; all != nil {
+		for sub := range all.subs {
+			if sub.OnReport != nil {
+				sub.OnReport()
+				return
+			}
+		}
 	}
 }
 
