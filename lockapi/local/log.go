@@ -159,7 +159,7 @@ func (l *logFile) ownerCount() uint64 { return l.long(24) & math.MaxUint32 }
 func (l *logFile) snapshot() (*fsm.State, sessionOwners, error) {
 	at := logHeader + l.long(16)
 	state, err := fsm.Restore(bytes.NewReader(l.data[logHeader:at]))
-	if errors.Is(err, fsm.ErrLevel) {
+	if errors.Is(err, fsm.ErrLevel) && isIntact(l.data[logHeader:at]) {
 		return nil, nil, fmt.Errorf("%w: a newer program has started %s: upgrade this one: %w",
 			backend.ErrInvalid, filepath.Dir(l.file.Name()), fsm.ErrLevel)
 	}
@@ -172,6 +172,13 @@ func (l *logFile) snapshot() (*fsm.State, sessionOwners, error) {
 		at += ownerSize
 	}
 	return state, h, nil
+}
+
+// isIntact reports whether a snapshot ends with its checksum. fsm.Restore rejects a higher feature
+// level before it gets there, so a flipped bit could pass for a newer build.
+func isIntact(snapshot []byte) bool {
+	end := len(snapshot) - crc32.Size
+	return crc32.Checksum(snapshot[:end], castagnoli) == binary.LittleEndian.Uint32(snapshot[end:])
 }
 
 // from returns the bytes starting at a position.
