@@ -170,6 +170,9 @@ func (s *State) execute(ss *session, c *Command, hash uint64) Result {
 	case OpResume:
 		return s.resume(c)
 	case OpClose:
+		if c.Job != nil {
+			s.reportOwnRun(ss, c)
+		}
 		s.endSession(ss, StatusOK)
 		return Result{Status: StatusOK}
 	case OpDisconnect:

@@ -150,7 +150,7 @@ type Command struct {
 
 	// The remaining fields need LevelSecond: see extension.go.
 
-	Job *JobReport // OpJob; with OpAcquire it starts a run, and with OpRelease it ends one
+	Job *JobReport // OpJob; with OpAcquire it starts a run, and with OpRelease or OpClose it ends one
 	// Clock is the wall-clock time at which a backend received a command with a Job. The backend
 	// sets it, and never trusts the client's value. It never decides who holds a lock.
 	Clock WallTime

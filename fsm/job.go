@@ -6,8 +6,8 @@ import (
 )
 
 // A job is the history of a recurring task, such as a cron job. A run is one execution of it under
-// one grant. Its start travels in the acquire and its end in the release, so the history costs no
-// log entries. If the grant ends in any other way, so does the run, in the same entry.
+// one grant. Its start travels in the acquire and its end in the release or close, so the history
+// costs no log entries. If the grant ends in any other way, so does the run, in the same entry.
 //
 // A job with an interval is not due while its last scheduled run succeeded recently. An acquire for
 // it then gets StatusNotDue, before it can take the lock or leave a MinHold behind. So cron can tick

@@ -11,8 +11,8 @@ type JobReport struct {
 	Every  Duration
 	MaxRun Duration // see Run.MaxRun
 
-	End    RunEnd   // OpRelease, JobEnded and JobNotStarted
-	Run    Token    // JobEnded
+	End    RunEnd   // OpRelease, OpClose, JobEnded and JobNotStarted
+	Run    Token    // OpClose and JobEnded
 	Expect Duration // JobExpect
 }
 
@@ -41,9 +41,10 @@ func (c *Command) validateJob() Result {
 	if j == nil {
 		return Result{Status: StatusInvalid}
 	}
-	ends := c.Op == OpRelease || j.Action == JobEnded || j.Action == JobNotStarted
+	ends := c.Op == OpRelease || c.Op == OpClose || j.Action == JobEnded || j.Action == JobNotStarted
 	switch {
-	case c.Op != OpAcquire && c.Op != OpRelease && c.Op != OpJob, c.Behalf != BehalfSelf, c.Converts != 0, c.MinHold < 0,
+	case c.Op != OpAcquire && c.Op != OpRelease && c.Op != OpClose && c.Op != OpJob,
+		c.Behalf != BehalfSelf, c.Converts != 0, c.MinHold < 0,
 		(c.Op == OpJob) != (j.Action != 0), j.Action >= jobActionEnd,
 		ends != (j.End.Result != 0), j.End.Result > RunInterrupted, j.End.Took < 0,
 		j.Action == JobNotStarted && j.End.Result != RunNotStarted:

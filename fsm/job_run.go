@@ -159,6 +159,15 @@ func (s *State) reportRun(id GrantID, c *Command) {
 	}
 }
 
+// reportOwnRun ends a run of a session that its client closes, so that a client that runs one job
+// needs no release.
+func (s *State) reportOwnRun(ss *session, c *Command) {
+	own := func(r *Run) bool { return r.Token == c.Job.Run && r.grant.Session == ss.id }
+	if r := s.job(c.Job.Name).Last(own); r != nil {
+		s.reportRun(r.grant.Grant, c)
+	}
+}
+
 // loseRun ends the run, if any, of a grant that ends without a report.
 func (s *State) loseRun(id GrantID, why Status) {
 	j, at := s.runOf(id)

@@ -191,7 +191,7 @@ func TestJobReportValidation(t *testing.T) {
 		"end":               func(_ *Command, j *JobReport) { j.End.Result = RunOK },
 		"conversion":        func(c *Command, _ *JobReport) { c.Converts = 1 },
 		"for another":       func(c *Command, _ *JobReport) { c.Behalf, c.MaxHold = BehalfNobody, Hour },
-		"other op":          func(c *Command, _ *JobReport) { c.Op = OpClose },
+		"other op":          func(c *Command, _ *JobReport) { c.Op = OpRenew },
 		"no end":            func(c *Command, _ *JobReport) { c.Op = OpRelease },
 		"still running":     func(c *Command, j *JobReport) { c.Op, j.End.Result = OpRelease, RunRunning },
 		"negative duration": func(c *Command, j *JobReport) { c.Op, j.End = OpRelease, RunEnd{Result: RunOK, Took: -1} },

@@ -8,14 +8,25 @@ import (
 // A JobView is a job, and the current state of its lock.
 type JobView struct {
 	*Job // must not be modified
-	// LockNow lists at most one holder and one waiter.
+	// LockNow lists at most one holder and one waiter. If the lock has no holder, it is the outermost
+	// prefix lock above it that has one, if any.
 	LockNow LockView
+}
+
+func (v *View) showJob(j *Job) JobView {
+	l := v.show(j.Lock, 1, 1)
+	for _, above := range v.prefixesAbove(j.Lock) {
+		if l.Holds == 0 && above.Holds > 0 {
+			l = above
+		}
+	}
+	return JobView{j, l}
 }
 
 // Job returns one job, or false if there is none.
 func (v *View) Job(name string) (JobView, bool) {
 	if j := v.job(name); j != nil {
-		return JobView{j, v.show(j.Lock, 1, 1)}, true
+		return v.showJob(j), true
 	}
 	return JobView{}, false
 }
@@ -32,7 +43,7 @@ func (v *View) Jobs(prefix, after string, limit int) (page []JobView, more bool)
 		case len(page) >= limit:
 			return page, true
 		}
-		page = append(page, JobView{j, v.show(j.Lock, 1, 1)})
+		page = append(page, v.showJob(j))
 	}
 	return page, false
 }

@@ -38,7 +38,10 @@ func parseJobOption(t testing.TB, c *fsm.Command, key, value string) {
 	case "output":
 		j.End.Output = parseText(t, value)
 	case "run":
-		j.Action, j.Run = fsm.JobEnded, fsm.Token(1<<48+Number(t, value, "t")) // of the first epoch
+		j.Run = fsm.Token(1<<48 + Number(t, value, "t")) // of the first epoch
+		if c.Op == fsm.OpJob {
+			j.Action = fsm.JobEnded
+		}
 	case "expect":
 		j.Action, j.Expect = fsm.JobExpect, parseDuration(t, value)
 	case "forget":
