@@ -87,9 +87,7 @@ func (n *Node) submit(c *fsm.Command, view **fsm.View, respond pending.Func) (pe
 		respond(c.Key(), refusal, nil)
 		return pending.Ticket{}, nil
 	}
-	if c.HasSecret() {
-		c.Secret = backend.HashSecret(c.Secret)
-	}
+	backend.Admit(c)
 	return n.pending.Submit(c, view, respond)
 }
 

@@ -159,7 +159,7 @@ func (n *Node) Capabilities() backend.Capabilities {
 	return backend.Capabilities{
 		Backend: "cluster", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true,
 		MinHold: true, Deadlocks: true,
-		Conversions: true, Choice: true, Resizing: true, Prefixes: true, Values: true, Events: true,
+		Conversions: true, Choice: true, Resizing: true, Prefixes: true, Values: true, Jobs: true, Events: true,
 		Survives: backend.SurvivesMinority,
 	}
 }

@@ -51,7 +51,7 @@ func newPendingAcquire(ctx context.Context, c *Client, q *Request, wait bool) *p
 	}
 	a.cmd.Op, a.cmd.Specs, a.cmd.Owner, a.cmd.Wait = fsm.OpAcquire, q.Specs, q.Owner, waitLimit(ctx, wait)
 	a.cmd.MaxHold, a.cmd.MinHold = fsm.Duration(q.MaxHold), fsm.Duration(q.MinHold)
-	a.observer, a.cmd.HoldKey = q.Observer, q.HoldKey
+	a.observer, a.cmd.HoldKey, a.cmd.Job = q.Observer, q.HoldKey, q.Job
 	a.nest(ctx, c, q.Owner != "")
 	a.cmd.MaxWaiters, a.cmd.Need = uint32(q.MaxWaiters), uint32(q.Need)
 	if q.Specs == nil {
@@ -211,6 +211,9 @@ func (s *Session) granted(a *pendingAcquire, r fsm.Result) {
 	}
 	g := newGrant(s, &a.cmd, r)
 	g.within = a.within
+	if a.cmd.Job != nil {
+		g.run = &jobRun{name: a.cmd.Job.Name, began: s.now()}
+	}
 	a.grant = g
 	s.grants[g.id] = g
 	switch early, lost := s.lostEarly[g.id]; {
@@ -281,6 +284,9 @@ func (s *Session) awaitGrant(ctx context.Context, a *pendingAcquire) (*Grant, er
 
 // rejection returns the error of an acquire that ended without a grant.
 func rejection(a *pendingAcquire) error {
+	if r := a.result; a.cmd.Job != nil && r.Status == fsm.StatusBusy && r.Count > 0 {
+		return &backend.OverlapError{Token: uint64(r.Token), Running: time.Duration(r.At.Sub(r.Since)), Skipped: int(r.Count)}
+	}
 	err := backend.Refusal(a.cmd.Specs, *a.result)
 	if a.result.Status == fsm.StatusTimeout || a.result.Status == fsm.StatusUnconfirmed && a.cmd.Wait != 0 {
 		return fmt.Errorf("%w: %w", err, context.DeadlineExceeded)

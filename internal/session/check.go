@@ -40,6 +40,11 @@ func (c *Client) Validate(q *Request) error {
 	if !c.capabilities.Prefixes && (isPrefix(q.Spec) || slices.ContainsFunc(q.Specs, isPrefix)) {
 		return c.unsupported("a prefix lock")
 	}
+	if q.Job != nil {
+		if err := c.checkJob(q.Job); err != nil {
+			return err
+		}
+	}
 	if q.Need != 0 && !c.capabilities.Choice {
 		return c.unsupported("acquiring only some of several locks")
 	}

@@ -102,7 +102,7 @@ func (c *Client) Close(ctx context.Context) error {
 	}
 	var err error
 	if s != nil {
-		err = c.Explain(s.close(ctx))
+		_, err = c.Explain(s.close(ctx, nil))
 	}
 	c.tasks.Wait() // they all end with the session's context
 	if c.config.CloseBackend {

@@ -23,6 +23,7 @@ type Grant struct {
 	owner   string
 	within  []fsm.GrantRef // the grants in which it is nested
 	count   uint32
+	run     *jobRun // nil unless it is for a job
 
 	// Guarded by Session.mu.
 	confirmed bool          // handed to the application

@@ -27,6 +27,9 @@ func (g *Grant) Release(ctx context.Context) error {
 	s.expire(now)
 	first, cause := g.cause == nil, g.cause
 	c := fsm.Command{Op: fsm.OpRelease, Grant: g.id, Void: g.unused}
+	if g.run != nil {
+		c.Job = g.run.end
+	}
 	if first {
 		g.release.begun, g.release.waits = true, g.upgrades.undecided != nil
 		s.finish(g, context.Canceled)

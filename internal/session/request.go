@@ -22,6 +22,8 @@ type Request struct {
 	MinHold    time.Duration
 	MaxWaiters int // 0 means no limit
 	HoldKey    string
+	// Job, if not nil, makes each grant a run.
+	Job *fsm.JobReport
 	// Observer is set for an acquire that runs in the background. When such an acquire is canceled,
 	// it waits until the withdrawal is confirmed, however long that takes.
 	Observer Observer

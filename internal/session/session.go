@@ -254,8 +254,8 @@ func (s *Session) end(cause error) {
 
 // close closes the session. Its grants end first, because other clients can get the locks as soon
 // as the command is sent. It waits for the response for at most a TTL, after which the session
-// expires anyway.
-func (s *Session) close(ctx context.Context) error {
+// expires anyway. report, if not nil, ends a run; reported says whether that certainly took effect.
+func (s *Session) close(ctx context.Context, report *fsm.JobReport) (reported bool, err error) {
 	defer s.end(backend.ErrClosed)
 	ctx, cancel := context.WithTimeout(ctx, s.ttl)
 	defer cancel()
@@ -269,25 +269,26 @@ func (s *Session) close(ctx context.Context) error {
 	select {
 	case <-s.opened:
 	default:
-		return nil // never used; it will expire
+		return false, nil // never used; it will expire
 	}
 	s.withdrawUnanswered(ctx)
-	c := fsm.Command{Op: fsm.OpClose}
+	c := fsm.Command{Op: fsm.OpClose, Job: report}
 	sent, err := s.issue(ctx, &c, nil, Urgent)
 	if err == nil {
 		within, done := backend.Join(ctx, s.ctx)
 		var r fsm.Result
 		if r, err = s.do(within, &c, retryAlways); err == nil {
 			s.finishCommand(&c, sent, r)
+			reported = r.Status == fsm.StatusOK
 		}
 		done()
 	}
 	switch over := s.cause(); {
 	case over == nil && err != nil:
-		return fmt.Errorf("%w: %w", backend.ErrUnknown, context.Cause(ctx))
+		return false, fmt.Errorf("%w: %w", backend.ErrUnknown, context.Cause(ctx))
 	case over == nil, errors.Is(over, backend.ErrSessionGone): // from the response or an earlier event
-		return s.client.removeSessionFile(s)
+		return reported, s.client.removeSessionFile(s)
 	default:
-		return nil
+		return reported, nil
 	}
 }

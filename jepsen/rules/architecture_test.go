@@ -146,6 +146,7 @@ var layers = []layer{
 	{10, "transport/web/jsondoc", nil},
 	{10, "lockapi", nil},
 
+	{9, "lockapi/job", nil},
 	{9, "internal/session", nil},
 	{10, "transport/agent", nil},
 	{8, "lockapi/backend", nil},

@@ -4,7 +4,7 @@
 // A Backend puts the commands of package fsm in order and returns their results. To add one,
 // implement the interface, call Register from an init function, and run backendtest.Run against it.
 // The package also has what implementations share: errors and their mapping from statuses
-// (ErrorOf), queries (Query.Of), secrets (HashSecret) and backoff (PauseAfter).
+// (ErrorOf), queries (Query.Of), secrets (Admit) and backoff (PauseAfter).
 //
 // The client never calls a Backend while it holds a mutex, retries each command until there is a
 // response, and never has more commands in flight than fsm.WindowSize.
@@ -29,8 +29,8 @@ type Backend interface {
 	// other error means that c was not sent or was rejected, and has no effect. An *OverloadError
 	// says when to retry.
 	//
-	// The backend hashes c.Secret (Command.HasSecret) before it writes c to a log or sends it to
-	// another node. Waiting on Ends(ctx) is cheaper than on ctx.Done().
+	// The backend calls Admit before it writes c to a log or sends it to another node. Waiting on
+	// Ends(ctx) is cheaper than on ctx.Done().
 	Do(ctx context.Context, c fsm.Command) (fsm.Result, error)
 
 	// Attach authenticates the caller with the session's secret and delivers the session's events:
@@ -77,6 +77,8 @@ type Query struct {
 	Prefix string
 	After  string // only names that sort after this one
 	Limit  int    // 0 means 100; at most PageMax
+	// Jobs selects jobs instead of locks. Without Capabilities.Jobs, the error is ErrUnsupported.
+	Jobs bool
 	// Session, if nonzero, selects that session's contents: its grants after AfterGrant, sorted by
 	// ID, then its waits after AfterWait, up to Limit in total. Secret must be the session's, or
 	// the error is ErrDenied: holders are public, but grant IDs are not. The error is
@@ -104,6 +106,9 @@ type View struct {
 	More  bool // another page follows
 	// Session is set only for a query by session.
 	Session *fsm.SessionView
+	// Jobs and Clock, the responding node's wall-clock time, are set only for a query for jobs.
+	Jobs  []fsm.JobView
+	Clock fsm.WallTime
 }
 
 // DefaultTTL outlasts a leader election. A client renews after a third of it, so it survives two

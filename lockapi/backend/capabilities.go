@@ -31,6 +31,8 @@ type Capabilities struct {
 	Prefixes bool
 	// Values: Grant.Store and Client.Load are supported.
 	Values bool
+	// Jobs: Mutex.WithJob and Client.Jobs are supported.
+	Jobs bool
 	// Events: Client.Watch is supported.
 	Events bool
 	// Survives is the worst failure that grants survive.
@@ -88,6 +90,7 @@ func (c Capabilities) Check(required Capabilities) error {
 		{"resizable semaphores", required.Resizing, c.Resizing},
 		{"prefix locks", required.Prefixes, c.Prefixes},
 		{"lock values", required.Values, c.Values},
+		{"jobs", required.Jobs, c.Jobs},
 		{"watches", required.Events, c.Events},
 		{"grants that survive " + required.Survives.String(), required.Survives > c.Survives, false},
 	} {

@@ -20,6 +20,8 @@ var (
 	ErrNotAcquired = errors.New("not acquired: held by another client")
 	// ErrDeadlock: the acquire would complete a cycle of waits. See DeadlockError.
 	ErrDeadlock = errors.New("deadlock: this acquire would wait forever; release your locks and start over")
+	// ErrNotDue: the acquire was for a scheduled job that has succeeded recently.
+	ErrNotDue = errors.New("not due: the job has succeeded recently")
 	// ErrNotHeld: there is no such grant.
 	ErrNotHeld = errors.New("not held: no such grant; nothing was changed")
 	// ErrSessionGone: the session has ended, and its grants with it.
@@ -110,6 +112,8 @@ func ErrorOf(r fsm.Result) error {
 	case fsm.StatusDeadlock:
 		links, _ := fsm.DecodeLinks(r.Body)
 		return &DeadlockError{Cycle: GivenOwners(links)}
+	case fsm.StatusNotDue:
+		return ErrNotDue
 	case fsm.StatusNotHeld:
 		return ErrNotHeld
 	case fsm.StatusMaxHold, fsm.StatusForced:

@@ -26,6 +26,8 @@ func (q Query) Validate() error {
 		return fmt.Errorf("%w (%s)", ErrInvalid, fsm.LimitName)
 	case q.Session != 0 && (q.Name != "" || q.Prefix != "" || q.After != ""):
 		return fmt.Errorf("%w: query either names or a session, not both", ErrInvalid)
+	case q.Jobs && (q.Session != 0 || q.Brief):
+		return fmt.Errorf("%w: a query for jobs has no session, and is not brief", ErrInvalid)
 	}
 	return nil
 }
@@ -36,6 +38,10 @@ func (q Query) Of(v *fsm.View) (View, error) {
 	if err := q.Validate(); err != nil {
 		return View{}, err
 	}
+	limit := cmp.Or(q.Limit, pageDefault)
+	if q.Jobs {
+		return q.jobsOf(v, limit)
+	}
 	found := View{Index: v.Applied(), At: v.Now()}
 	if q.Name != "" && q.Brief {
 		return q.OfBrief(v.Brief()), nil
@@ -44,7 +50,6 @@ func (q Query) Of(v *fsm.View) (View, error) {
 		found.Locks = []fsm.LockView{v.Lock(q.Name)}
 		return found, nil
 	}
-	limit := cmp.Or(q.Limit, pageDefault)
 	if q.Session != 0 {
 		page, more, exists := v.Session(q.Session, q.AfterGrant, q.AfterWait, limit)
 		switch {

@@ -118,7 +118,7 @@ func TestCommand(t *testing.T) {
 		t.Errorf("another client's lock: code %d: %s", code, log)
 	}
 	s.members[0].kill()
-	if code, _, log := run("--wait", "1s", "x", "--", "true"); code != 69 ||
+	if code, _, log := run("--connect-timeout", "1s", "x", "--", "true"); code != 69 ||
 		!strings.Contains(log, "connection refused") && !strings.Contains(log, "unavailable") {
 		t.Errorf("without a server: code %d: %s", code, log)
 	}

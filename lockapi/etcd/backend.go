@@ -83,9 +83,7 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if err := ctx.Err(); err != nil {
 		return fsm.Result{}, fmt.Errorf("etcd: %w: %w", backend.ErrUnavailable, err)
 	}
-	if c.HasSecret() {
-		c.Secret = backend.HashSecret(c.Secret)
-	}
+	backend.Admit(&c)
 	if c.Session == b.machine.Own() {
 		return fsm.Result{Status: fsm.StatusSessionGone}, nil
 	}

@@ -86,9 +86,7 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if c.Op.Level() > fsm.LevelBasic && !c.Op.ClientMaySend() { // only nodes may send it
 		return fsm.Result{Status: fsm.StatusLevel}, nil
 	}
-	if c.HasSecret() {
-		c.Secret = backend.HashSecret(c.Secret)
-	}
+	backend.Admit(&c)
 	if c.Op == fsm.OpOpen {
 		c.TTL = fsm.TTLMax // the session ends with this process
 	}
@@ -208,7 +206,7 @@ func (b *Backend) Capabilities() backend.Capabilities {
 	return backend.Capabilities{
 		Backend: "local", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, MinHold: true,
 		Survives:  backend.SurvivesProcess,
-		Deadlocks: true, Conversions: true, Choice: true, Resizing: true, Prefixes: true, Values: true,
+		Deadlocks: true, Conversions: true, Choice: true, Resizing: true, Prefixes: true, Values: true, Jobs: true,
 		Caveat: b.caveat,
 	}
 }

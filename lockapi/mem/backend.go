@@ -83,9 +83,7 @@ func (b *Backend) Submit(c fsm.Command, respond func(fsm.Key, fsm.Result, error)
 }
 
 func (b *Backend) do(c fsm.Command) (fsm.Result, error) {
-	if c.HasSecret() {
-		c.Secret = backend.HashSecret(c.Secret)
-	}
+	backend.Admit(&c)
 	m := b.machine
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -121,7 +119,7 @@ func (b *Backend) Capabilities() backend.Capabilities {
 	return backend.Capabilities{
 		Backend: "mem", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true, MinHold: true,
 		Deadlocks:   true,
-		Conversions: true, Choice: true, Resizing: true, Prefixes: true, Values: true, Events: true,
+		Conversions: true, Choice: true, Resizing: true, Prefixes: true, Values: true, Jobs: true, Events: true,
 		Survives: backend.SurvivesClient,
 	}
 }

@@ -77,9 +77,7 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if err := ctx.Err(); err != nil {
 		return fsm.Result{}, fmt.Errorf("redis: %w: %w", backend.ErrUnavailable, err)
 	}
-	if c.HasSecret() {
-		c.Secret = backend.HashSecret(c.Secret)
-	}
+	backend.Admit(&c)
 	minHold := time.Duration(c.MinHold)
 	if minHold != 0 { // enforced by Redis, not by the state machine
 		if refusal := c.Validate(fsm.LevelLatest); refusal.Status != 0 {

@@ -30,7 +30,8 @@ func TestCommand(t *testing.T) {
 		t.Errorf("a run within a run, which Redis does not know: code %d: %s", code, log)
 	}
 	s.stop()
-	if code, _, log := run("--wait", "1s", "x", "--", "true"); code != 69 || !strings.Contains(log, "connection refused") {
+	if code, _, log := run("--connect-timeout", "1s", "x", "--", "true"); code != 69 ||
+		!strings.Contains(log, "connection refused") {
 		t.Errorf("without a server: code %d: %s", code, log)
 	}
 }

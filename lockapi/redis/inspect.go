@@ -21,6 +21,9 @@ func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 	if err := q.Validate(); err != nil {
 		return backend.View{}, err
 	}
+	if q.Jobs {
+		return backend.View{}, fmt.Errorf("redis: %w: jobs need a lockd cluster, or local://", backend.ErrUnsupported)
+	}
 	if q.Session != 0 {
 		return b.inspectSession(ctx, q)
 	}

@@ -98,7 +98,7 @@ func (b *Backend) Capabilities() backend.Capabilities {
 	return backend.Capabilities{
 		Backend: Scheme, Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true, MinHold: true,
 		Deadlocks:   true,
-		Conversions: true, Choice: true, Resizing: true, Prefixes: true, Values: true, Events: true,
+		Conversions: true, Choice: true, Resizing: true, Prefixes: true, Values: true, Jobs: true, Events: true,
 		Survives: backend.SurvivesMinority,
 	}
 }
@@ -140,6 +140,9 @@ func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 		v = wire.ViewOf(reply)
 		return err
 	})
+	if err == nil && q.Jobs && v.Clock == 0 { // it has responded with locks
+		return backend.View{}, backend.ErrorOf(fsm.Result{Status: fsm.StatusLevel, Value: uint64(fsm.LevelSecond)})
+	}
 	return v, err
 }
 

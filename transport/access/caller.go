@@ -218,6 +218,11 @@ func (c *Caller) CheckPrefixes(action string, specs []fsm.LockSpec) error {
 // CheckCommand is like Check for a session command.
 func (c *Caller) CheckCommand(command *fsm.Command) error {
 	action := command.Op.String()
+	if j := command.Job; j != nil && (command.Op == fsm.OpAcquire || command.Op == fsm.OpJob) { // others end their own run
+		if err := c.Check(action, j.Name); err != nil || command.Op == fsm.OpJob {
+			return err
+		}
+	}
 	need, identity := c.guard.needs[action], c.decide().identity
 	if err := c.CheckPrefixes(action, command.Specs); err != nil {
 		return err

@@ -18,6 +18,20 @@ func sampleCallers(t *testing.T) (app, ops, anyone, stranger *Caller) {
 	return anyone.With("new"), anyone.With("ops"), anyone, anyone.With("wrong")
 }
 
+func forJob(op fsm.Op, job, lock string) *fsm.Command {
+	return &fsm.Command{Op: op, Job: &fsm.JobReport{Name: job}, Specs: []fsm.LockSpec{{Name: lock}}}
+}
+
+// The right to read a job reveals nothing about a lock of another name.
+func TestRedactJobs(t *testing.T) {
+	app, _, _, _ := sampleCallers(t)
+	shared := &fsm.Job{Name: "app/job", Lock: "secret"}
+	all := []fsm.JobView{{Job: shared, LockNow: fsm.LockView{Holds: 1}}, {Job: &fsm.Job{Name: "app/b", Lock: "app/b"}}}
+	if app.RedactJobs(all); all[0].Lock != "" || all[0].LockNow.Holds != 0 || all[1].Lock == "" || shared.Lock == "" {
+		t.Errorf("%+v", all)
+	}
+}
+
 func TestChecks(t *testing.T) {
 	app, ops, anyone, stranger := sampleCallers(t)
 	const leases, get = "/etcdserverpb.Lease/LeaseLeases", "/etcdserverpb.KV/Range"
@@ -35,6 +49,11 @@ func TestChecks(t *testing.T) {
 		{app.CheckCommand(&fsm.Command{Op: fsm.OpAcquire, Specs: []fsm.LockSpec{backend.Prefix("app/")}}), ""},
 		{app.CheckCommand(&fsm.Command{Op: fsm.OpAcquire, Specs: []fsm.LockSpec{backend.Prefix("other/")}}),
 			`app needs the right to acquire all names that begin with "other/"`},
+		{app.CheckCommand(forJob(fsm.OpAcquire, "app/job", "app/lock")), ""},
+		{app.CheckCommand(forJob(fsm.OpAcquire, "job", "app/lock")), `app needs the right to acquire "job"`},
+		{app.CheckCommand(forJob(fsm.OpAcquire, "app/job", "lock")), `app needs the right to acquire "lock"`},
+		{app.CheckCommand(forJob(fsm.OpJob, "app/job", "")), ""},
+		{app.CheckCommand(forJob(fsm.OpJob, "job", "app/lock")), `app needs the right to acquire "job"`},
 		{ops.Check(leases), ""},
 		{app.Check(leases), "app needs the right to read all names"},
 		{ops.Check("POST /v1/leader"), ""},

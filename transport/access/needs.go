@@ -94,7 +94,7 @@ func table() []row {
 		// release.
 		{"lockd", Acquire, Somewhere, []string{"open"}},
 		{"lockd", 0, Known, []string{"resume", "attach", "renew", "extend"}},
-		{"lockd", Acquire, Named, []string{"acquire", "store"}},
+		{"lockd", Acquire, Named, []string{"acquire", "store", "job"}},
 		{"lockd", 0, Public, []string{"release", "abandon", "close"}},
 
 		{"gRPC", 0, Public, []string{"/lockd.v1.Lockd/Stream"}},

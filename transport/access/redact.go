@@ -29,6 +29,16 @@ func (c *Caller) RedactLocks(all []fsm.LockView) {
 	}
 }
 
+// RedactJobs removes the locks that the client cannot read from jobs that it can.
+func (c *Caller) RedactJobs(all []fsm.JobView) {
+	for i := range all {
+		if j := *all[i].Job; j.Lock != "" && !c.May(Read, j.Lock) {
+			j.Lock = ""
+			all[i] = fsm.JobView{Job: &j}
+		}
+	}
+}
+
 func (c *Caller) hide(links []fsm.Link) {
 	for i := range links {
 		if l := &links[i]; !c.May(Read, l.Name) {

@@ -149,6 +149,10 @@ func (s *Server) Inspect(ctx context.Context, r *lockdv1.InspectRequest) (*lockd
 	if err != nil {
 		return nil, wire.StatusError(err)
 	}
+	if q.Jobs {
+		s.service.Guard.CallerOf(ctx).RedactJobs(v.Jobs)
+		return wire.JobsResponse(q, v), nil
+	}
 	s.service.Guard.CallerOf(ctx).RedactLocks(v.Locks)
 	return wire.ViewResponse(v), nil
 }

@@ -12,7 +12,7 @@ import (
 func QueryRequest(q backend.Query) *lockdv1.InspectRequest {
 	r := &lockdv1.InspectRequest{
 		Name: q.Name, Prefix: q.Prefix, After: q.After,
-		PageSize: uint32(max(0, min(q.Limit, 1<<31-1))), Stale: q.Stale,
+		PageSize: uint32(max(0, min(q.Limit, 1<<31-1))), Stale: q.Stale, Jobs: q.Jobs,
 	}
 	if q.Session != 0 {
 		r.Session, r.Secret = uint64(q.Session), q.Secret[:]
@@ -25,7 +25,7 @@ func QueryRequest(q backend.Query) *lockdv1.InspectRequest {
 func QueryOf(r *lockdv1.InspectRequest) backend.Query {
 	q := backend.Query{
 		Name: r.GetName(), Prefix: r.GetPrefix(), After: r.GetAfter(),
-		Limit: int(min(r.GetPageSize(), 1<<31-1)), Stale: r.GetStale(),
+		Limit: int(min(r.GetPageSize(), 1<<31-1)), Stale: r.GetStale(), Jobs: r.GetJobs(),
 		Session: fsm.SessionID(r.GetSession()), AfterGrant: fsm.GrantID(r.GetAfterGrant()),
 		AfterWait: fsm.Seq(r.GetAfterWait()),
 	}
@@ -92,6 +92,10 @@ func ViewOf(m *lockdv1.InspectResponse) backend.View {
 	v := backend.View{Index: fsm.Index(m.GetIndex()), At: fsm.Instant(m.GetAtNanos()), More: m.GetMore()}
 	for _, l := range m.GetLocks() {
 		v.Locks = append(v.Locks, LockOf(l))
+	}
+	v.Clock = fsm.WallTime(m.GetJobs().GetClockUnixNanos())
+	for _, j := range m.GetJobs().GetJobs() {
+		v.Jobs = append(v.Jobs, jobOf(j))
 	}
 	if s := m.GetSession(); s != nil {
 		v.Session = sessionOf(s)

@@ -377,6 +377,77 @@ func (EventKind) EnumDescriptor() ([]byte, []int) {
 	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{4}
 }
 
+// RunResult is the state of a run.
+type RunResult int32
+
+const (
+	RunResult_RUN_RESULT_UNSPECIFIED RunResult = 0
+	RunResult_RUN_RESULT_OK          RunResult = 1
+	RunResult_RUN_RESULT_FAILED      RunResult = 2
+	RunResult_RUN_RESULT_SIGNALED    RunResult = 3
+	RunResult_RUN_RESULT_TIMED_OUT   RunResult = 4
+	RunResult_RUN_RESULT_NOT_STARTED RunResult = 5 // its command could not be executed
+	RunResult_RUN_RESULT_INTERRUPTED RunResult = 6 // its client ended it because the lock was lost
+	RunResult_RUN_RESULT_FORCED      RunResult = 7 // an operator released its lock
+	RunResult_RUN_RESULT_LOST        RunResult = 8 // its grant ended without a report
+	RunResult_RUN_RESULT_RUNNING     RunResult = 9
+)
+
+// Enum value maps for RunResult.
+var (
+	RunResult_name = map[int32]string{
+		0: "RUN_RESULT_UNSPECIFIED",
+		1: "RUN_RESULT_OK",
+		2: "RUN_RESULT_FAILED",
+		3: "RUN_RESULT_SIGNALED",
+		4: "RUN_RESULT_TIMED_OUT",
+		5: "RUN_RESULT_NOT_STARTED",
+		6: "RUN_RESULT_INTERRUPTED",
+		7: "RUN_RESULT_FORCED",
+		8: "RUN_RESULT_LOST",
+		9: "RUN_RESULT_RUNNING",
+	}
+	RunResult_value = map[string]int32{
+		"RUN_RESULT_UNSPECIFIED": 0,
+		"RUN_RESULT_OK":          1,
+		"RUN_RESULT_FAILED":      2,
+		"RUN_RESULT_SIGNALED":    3,
+		"RUN_RESULT_TIMED_OUT":   4,
+		"RUN_RESULT_NOT_STARTED": 5,
+		"RUN_RESULT_INTERRUPTED": 6,
+		"RUN_RESULT_FORCED":      7,
+		"RUN_RESULT_LOST":        8,
+		"RUN_RESULT_RUNNING":     9,
+	}
+)
+
+func (x RunResult) Enum() *RunResult {
+	p := new(RunResult)
+	*p = x
+	return p
+}
+
+func (x RunResult) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (RunResult) Descriptor() protoreflect.EnumDescriptor {
+	return file_lockd_v1_lockd_proto_enumTypes[5].Descriptor()
+}
+
+func (RunResult) Type() protoreflect.EnumType {
+	return &file_lockd_v1_lockd_proto_enumTypes[5]
+}
+
+func (x RunResult) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use RunResult.Descriptor instead.
+func (RunResult) EnumDescriptor() ([]byte, []int) {
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{5}
+}
+
 // ClientFrame is a batch of commands, at most 1 MiB.
 type ClientFrame struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1316,6 +1387,7 @@ type InspectRequest struct {
 	Secret        []byte                 `protobuf:"bytes,7,opt,name=secret,proto3" json:"secret,omitempty"`                            // the secret of the session, which is required
 	AfterGrant    uint64                 `protobuf:"varint,8,opt,name=after_grant,json=afterGrant,proto3" json:"after_grant,omitempty"` // only grants with higher IDs
 	AfterWait     uint64                 `protobuf:"varint,9,opt,name=after_wait,json=afterWait,proto3" json:"after_wait,omitempty"`    // only waits with higher sequence numbers
+	Jobs          bool                   `protobuf:"varint,10,opt,name=jobs,proto3" json:"jobs,omitempty"`                              // select jobs instead of locks
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1413,6 +1485,13 @@ func (x *InspectRequest) GetAfterWait() uint64 {
 	return 0
 }
 
+func (x *InspectRequest) GetJobs() bool {
+	if x != nil {
+		return x.Jobs
+	}
+	return false
+}
+
 // InspectResponse is the state at one log index. Unless stale was set, it contains every change
 // that was acknowledged before the call.
 type InspectResponse struct {
@@ -1422,6 +1501,7 @@ type InspectResponse struct {
 	Locks         []*Lock                `protobuf:"bytes,3,rep,name=locks,proto3" json:"locks,omitempty"`
 	More          bool                   `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"`      // there are more; call again with after set to the last one
 	Session       *Session               `protobuf:"bytes,5,opt,name=session,proto3" json:"session,omitempty"` // if the request has a session
+	Jobs          *JobPage               `protobuf:"bytes,6,opt,name=jobs,proto3" json:"jobs,omitempty"`       // if the request is for jobs, unless the node is too old to know them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1491,6 +1571,370 @@ func (x *InspectResponse) GetSession() *Session {
 	return nil
 }
 
+func (x *InspectResponse) GetJobs() *JobPage {
+	if x != nil {
+		return x.Jobs
+	}
+	return nil
+}
+
+// JobPage is one job, or a page of jobs in the order of names.
+type JobPage struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Jobs           []*Job                 `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`
+	ClockUnixNanos int64                  `protobuf:"varint,2,opt,name=clock_unix_nanos,json=clockUnixNanos,proto3" json:"clock_unix_nanos,omitempty"` // the node's wall-clock time
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *JobPage) Reset() {
+	*x = JobPage{}
+	mi := &file_lockd_v1_lockd_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobPage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobPage) ProtoMessage() {}
+
+func (x *JobPage) ProtoReflect() protoreflect.Message {
+	mi := &file_lockd_v1_lockd_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobPage.ProtoReflect.Descriptor instead.
+func (*JobPage) Descriptor() ([]byte, []int) {
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *JobPage) GetJobs() []*Job {
+	if x != nil {
+		return x.Jobs
+	}
+	return nil
+}
+
+func (x *JobPage) GetClockUnixNanos() int64 {
+	if x != nil {
+		return x.ClockUnixNanos
+	}
+	return 0
+}
+
+// Job is the history of a recurring task. Package lockapi/job works out its state.
+type Job struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Lock          string                 `protobuf:"bytes,2,opt,name=lock,proto3" json:"lock,omitempty"`                                   // the first name of its latest acquire
+	EveryNanos    int64                  `protobuf:"varint,3,opt,name=every_nanos,json=everyNanos,proto3" json:"every_nanos,omitempty"`    // the interval that its latest scheduled acquire stated, or 0
+	ExpectNanos   int64                  `protobuf:"varint,4,opt,name=expect_nanos,json=expectNanos,proto3" json:"expect_nanos,omitempty"` // how old its last success can be before it is late, or 0
+	Since         *Stamp                 `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`                                 // when it first had an interval or an expectation
+	Failures      uint32                 `protobuf:"varint,6,opt,name=failures,proto3" json:"failures,omitempty"`                          // runs that have ended without success since the last success
+	Runs          []*Run                 `protobuf:"bytes,7,rep,name=runs,proto3" json:"runs,omitempty"`                                   // in the order of their start
+	LockNow       *Lock                  `protobuf:"bytes,8,opt,name=lock_now,json=lockNow,proto3" json:"lock_now,omitempty"`              // with at most one holder and one waiter
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Job) Reset() {
+	*x = Job{}
+	mi := &file_lockd_v1_lockd_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Job) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Job) ProtoMessage() {}
+
+func (x *Job) ProtoReflect() protoreflect.Message {
+	mi := &file_lockd_v1_lockd_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Job.ProtoReflect.Descriptor instead.
+func (*Job) Descriptor() ([]byte, []int) {
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *Job) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Job) GetLock() string {
+	if x != nil {
+		return x.Lock
+	}
+	return ""
+}
+
+func (x *Job) GetEveryNanos() int64 {
+	if x != nil {
+		return x.EveryNanos
+	}
+	return 0
+}
+
+func (x *Job) GetExpectNanos() int64 {
+	if x != nil {
+		return x.ExpectNanos
+	}
+	return 0
+}
+
+func (x *Job) GetSince() *Stamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *Job) GetFailures() uint32 {
+	if x != nil {
+		return x.Failures
+	}
+	return 0
+}
+
+func (x *Job) GetRuns() []*Run {
+	if x != nil {
+		return x.Runs
+	}
+	return nil
+}
+
+func (x *Job) GetLockNow() *Lock {
+	if x != nil {
+		return x.LockNow
+	}
+	return nil
+}
+
+// Run is one execution of a job.
+type Run struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Token         uint64                 `protobuf:"varint,1,opt,name=token,proto3" json:"token,omitempty"` // of its first lock; 0 if it never had one
+	Host          string                 `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
+	User          string                 `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`
+	Why           string                 `protobuf:"bytes,4,opt,name=why,proto3" json:"why,omitempty"`
+	Manual        bool                   `protobuf:"varint,5,opt,name=manual,proto3" json:"manual,omitempty"` // a person started it
+	Result        RunResult              `protobuf:"varint,6,opt,name=result,proto3,enum=lockd.v1.RunResult" json:"result,omitempty"`
+	Code          uint32                 `protobuf:"varint,7,opt,name=code,proto3" json:"code,omitempty"` // the exit code or the signal
+	TookNanos     int64                  `protobuf:"varint,8,opt,name=took_nanos,json=tookNanos,proto3" json:"took_nanos,omitempty"`
+	Output        []byte                 `protobuf:"bytes,9,opt,name=output,proto3" json:"output,omitempty"`                                  // the end of a failure's output; only if the request names the job
+	Scheduled     bool                   `protobuf:"varint,10,opt,name=scheduled,proto3" json:"scheduled,omitempty"`                          // its acquire stated an interval
+	MaxRunNanos   int64                  `protobuf:"varint,11,opt,name=max_run_nanos,json=maxRunNanos,proto3" json:"max_run_nanos,omitempty"` // the time limit that its client enforces, or 0
+	Started       *Stamp                 `protobuf:"bytes,12,opt,name=started,proto3" json:"started,omitempty"`
+	Ended         *Stamp                 `protobuf:"bytes,13,opt,name=ended,proto3" json:"ended,omitempty"`
+	Overlaps      uint32                 `protobuf:"varint,14,opt,name=overlaps,proto3" json:"overlaps,omitempty"` // later ticks that were skipped because of it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Run) Reset() {
+	*x = Run{}
+	mi := &file_lockd_v1_lockd_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Run) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Run) ProtoMessage() {}
+
+func (x *Run) ProtoReflect() protoreflect.Message {
+	mi := &file_lockd_v1_lockd_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Run.ProtoReflect.Descriptor instead.
+func (*Run) Descriptor() ([]byte, []int) {
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *Run) GetToken() uint64 {
+	if x != nil {
+		return x.Token
+	}
+	return 0
+}
+
+func (x *Run) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *Run) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *Run) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+func (x *Run) GetManual() bool {
+	if x != nil {
+		return x.Manual
+	}
+	return false
+}
+
+func (x *Run) GetResult() RunResult {
+	if x != nil {
+		return x.Result
+	}
+	return RunResult_RUN_RESULT_UNSPECIFIED
+}
+
+func (x *Run) GetCode() uint32 {
+	if x != nil {
+		return x.Code
+	}
+	return 0
+}
+
+func (x *Run) GetTookNanos() int64 {
+	if x != nil {
+		return x.TookNanos
+	}
+	return 0
+}
+
+func (x *Run) GetOutput() []byte {
+	if x != nil {
+		return x.Output
+	}
+	return nil
+}
+
+func (x *Run) GetScheduled() bool {
+	if x != nil {
+		return x.Scheduled
+	}
+	return false
+}
+
+func (x *Run) GetMaxRunNanos() int64 {
+	if x != nil {
+		return x.MaxRunNanos
+	}
+	return 0
+}
+
+func (x *Run) GetStarted() *Stamp {
+	if x != nil {
+		return x.Started
+	}
+	return nil
+}
+
+func (x *Run) GetEnded() *Stamp {
+	if x != nil {
+		return x.Ended
+	}
+	return nil
+}
+
+func (x *Run) GetOverlaps() uint32 {
+	if x != nil {
+		return x.Overlaps
+	}
+	return 0
+}
+
+// Stamp is a moment in wall-clock time and in machine time. Between two stamps, the longer of the
+// two differences counts.
+type Stamp struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	UnixNanos     int64                  `protobuf:"varint,1,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"`
+	AtNanos       int64                  `protobuf:"varint,2,opt,name=at_nanos,json=atNanos,proto3" json:"at_nanos,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Stamp) Reset() {
+	*x = Stamp{}
+	mi := &file_lockd_v1_lockd_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Stamp) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Stamp) ProtoMessage() {}
+
+func (x *Stamp) ProtoReflect() protoreflect.Message {
+	mi := &file_lockd_v1_lockd_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Stamp.ProtoReflect.Descriptor instead.
+func (*Stamp) Descriptor() ([]byte, []int) {
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *Stamp) GetUnixNanos() int64 {
+	if x != nil {
+		return x.UnixNanos
+	}
+	return 0
+}
+
+func (x *Stamp) GetAtNanos() int64 {
+	if x != nil {
+		return x.AtNanos
+	}
+	return 0
+}
+
 // Session describes a session, with what it holds and waits for.
 type Session struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1508,7 +1952,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[14]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1520,7 +1964,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[14]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1533,7 +1977,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{14}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Session) GetSession() uint64 {
@@ -1607,7 +2051,7 @@ type SessionGrant struct {
 
 func (x *SessionGrant) Reset() {
 	*x = SessionGrant{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[15]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1619,7 +2063,7 @@ func (x *SessionGrant) String() string {
 func (*SessionGrant) ProtoMessage() {}
 
 func (x *SessionGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[15]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1632,7 +2076,7 @@ func (x *SessionGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionGrant.ProtoReflect.Descriptor instead.
 func (*SessionGrant) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{15}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SessionGrant) GetGrant() uint64 {
@@ -1688,7 +2132,7 @@ type Held struct {
 
 func (x *Held) Reset() {
 	*x = Held{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[16]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1700,7 +2144,7 @@ func (x *Held) String() string {
 func (*Held) ProtoMessage() {}
 
 func (x *Held) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[16]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1713,7 +2157,7 @@ func (x *Held) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Held.ProtoReflect.Descriptor instead.
 func (*Held) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{16}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Held) GetWant() *Want {
@@ -1748,7 +2192,7 @@ type SessionWait struct {
 
 func (x *SessionWait) Reset() {
 	*x = SessionWait{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[17]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1760,7 +2204,7 @@ func (x *SessionWait) String() string {
 func (*SessionWait) ProtoMessage() {}
 
 func (x *SessionWait) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[17]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1773,7 +2217,7 @@ func (x *SessionWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionWait.ProtoReflect.Descriptor instead.
 func (*SessionWait) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{17}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SessionWait) GetSeq() uint64 {
@@ -1862,7 +2306,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[18]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1874,7 +2318,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[18]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1887,7 +2331,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{18}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Lock) GetName() string {
@@ -1972,7 +2416,7 @@ type Stored struct {
 
 func (x *Stored) Reset() {
 	*x = Stored{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[19]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1984,7 +2428,7 @@ func (x *Stored) String() string {
 func (*Stored) ProtoMessage() {}
 
 func (x *Stored) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[19]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1997,7 +2441,7 @@ func (x *Stored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stored.ProtoReflect.Descriptor instead.
 func (*Stored) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{19}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Stored) GetValue() []byte {
@@ -2040,7 +2484,7 @@ type Holder struct {
 
 func (x *Holder) Reset() {
 	*x = Holder{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[20]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2052,7 +2496,7 @@ func (x *Holder) String() string {
 func (*Holder) ProtoMessage() {}
 
 func (x *Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[20]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2065,7 +2509,7 @@ func (x *Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holder.ProtoReflect.Descriptor instead.
 func (*Holder) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{20}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Holder) GetSession() uint64 {
@@ -2156,7 +2600,7 @@ type Waiter struct {
 
 func (x *Waiter) Reset() {
 	*x = Waiter{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[21]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2168,7 +2612,7 @@ func (x *Waiter) String() string {
 func (*Waiter) ProtoMessage() {}
 
 func (x *Waiter) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[21]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2181,7 +2625,7 @@ func (x *Waiter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Waiter.ProtoReflect.Descriptor instead.
 func (*Waiter) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{21}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Waiter) GetSession() uint64 {
@@ -2256,7 +2700,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[22]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2268,7 +2712,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[22]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2281,7 +2725,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{22}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{26}
 }
 
 // StatusResponse is the state of the cluster as one node sees it.
@@ -2304,7 +2748,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[23]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2316,7 +2760,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[23]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2329,7 +2773,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{23}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *StatusResponse) GetClusterId() string {
@@ -2429,7 +2873,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[24]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2441,7 +2885,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[24]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2454,7 +2898,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{24}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Condition) GetBuild() string {
@@ -2547,7 +2991,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[25]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2559,7 +3003,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[25]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2572,7 +3016,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{25}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Member) GetId() string {
@@ -2618,7 +3062,7 @@ type ChangeMembersRequest struct {
 
 func (x *ChangeMembersRequest) Reset() {
 	*x = ChangeMembersRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[26]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2630,7 +3074,7 @@ func (x *ChangeMembersRequest) String() string {
 func (*ChangeMembersRequest) ProtoMessage() {}
 
 func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[26]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2643,7 +3087,7 @@ func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMembersRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{26}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ChangeMembersRequest) GetAction() string {
@@ -2698,7 +3142,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[27]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2710,7 +3154,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[27]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2723,7 +3167,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{27}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Progress) GetText() string {
@@ -2745,7 +3189,7 @@ type ForceReleaseRequest struct {
 
 func (x *ForceReleaseRequest) Reset() {
 	*x = ForceReleaseRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[28]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2757,7 +3201,7 @@ func (x *ForceReleaseRequest) String() string {
 func (*ForceReleaseRequest) ProtoMessage() {}
 
 func (x *ForceReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[28]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2770,7 +3214,7 @@ func (x *ForceReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForceReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ForceReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{28}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ForceReleaseRequest) GetName() string {
@@ -2805,7 +3249,7 @@ type ForceReleaseResponse struct {
 
 func (x *ForceReleaseResponse) Reset() {
 	*x = ForceReleaseResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[29]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2817,7 +3261,7 @@ func (x *ForceReleaseResponse) String() string {
 func (*ForceReleaseResponse) ProtoMessage() {}
 
 func (x *ForceReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[29]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2830,7 +3274,7 @@ func (x *ForceReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForceReleaseResponse.ProtoReflect.Descriptor instead.
 func (*ForceReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{29}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ForceReleaseResponse) GetGrants() uint32 {
@@ -2859,7 +3303,7 @@ type Person struct {
 
 func (x *Person) Reset() {
 	*x = Person{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[30]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2871,7 +3315,7 @@ func (x *Person) String() string {
 func (*Person) ProtoMessage() {}
 
 func (x *Person) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[30]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2884,7 +3328,7 @@ func (x *Person) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Person.ProtoReflect.Descriptor instead.
 func (*Person) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{30}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Person) GetAs() string {
@@ -2923,7 +3367,7 @@ type HoldRequest struct {
 
 func (x *HoldRequest) Reset() {
 	*x = HoldRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[31]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2935,7 +3379,7 @@ func (x *HoldRequest) String() string {
 func (*HoldRequest) ProtoMessage() {}
 
 func (x *HoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[31]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2948,7 +3392,7 @@ func (x *HoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldRequest.ProtoReflect.Descriptor instead.
 func (*HoldRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{31}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *HoldRequest) GetName() string {
@@ -3004,7 +3448,7 @@ type HoldResponse struct {
 
 func (x *HoldResponse) Reset() {
 	*x = HoldResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[32]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3016,7 +3460,7 @@ func (x *HoldResponse) String() string {
 func (*HoldResponse) ProtoMessage() {}
 
 func (x *HoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[32]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3029,7 +3473,7 @@ func (x *HoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldResponse.ProtoReflect.Descriptor instead.
 func (*HoldResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{32}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *HoldResponse) GetHeld() bool {
@@ -3058,7 +3502,7 @@ type FreeRequest struct {
 
 func (x *FreeRequest) Reset() {
 	*x = FreeRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[33]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3070,7 +3514,7 @@ func (x *FreeRequest) String() string {
 func (*FreeRequest) ProtoMessage() {}
 
 func (x *FreeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[33]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3083,7 +3527,7 @@ func (x *FreeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreeRequest.ProtoReflect.Descriptor instead.
 func (*FreeRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{33}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *FreeRequest) GetName() string {
@@ -3118,7 +3562,7 @@ type FreeResponse struct {
 
 func (x *FreeResponse) Reset() {
 	*x = FreeResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[34]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3130,7 +3574,7 @@ func (x *FreeResponse) String() string {
 func (*FreeResponse) ProtoMessage() {}
 
 func (x *FreeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[34]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3143,7 +3587,7 @@ func (x *FreeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreeResponse.ProtoReflect.Descriptor instead.
 func (*FreeResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{34}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *FreeResponse) GetFreed() bool {
@@ -3170,7 +3614,7 @@ type FinalizeRequest struct {
 
 func (x *FinalizeRequest) Reset() {
 	*x = FinalizeRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[35]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3182,7 +3626,7 @@ func (x *FinalizeRequest) String() string {
 func (*FinalizeRequest) ProtoMessage() {}
 
 func (x *FinalizeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[35]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3195,7 +3639,7 @@ func (x *FinalizeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinalizeRequest.ProtoReflect.Descriptor instead.
 func (*FinalizeRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{35}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *FinalizeRequest) GetDryRun() bool {
@@ -3217,7 +3661,7 @@ type FinalizeResponse struct {
 
 func (x *FinalizeResponse) Reset() {
 	*x = FinalizeResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[36]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3229,7 +3673,7 @@ func (x *FinalizeResponse) String() string {
 func (*FinalizeResponse) ProtoMessage() {}
 
 func (x *FinalizeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[36]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3242,7 +3686,7 @@ func (x *FinalizeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinalizeResponse.ProtoReflect.Descriptor instead.
 func (*FinalizeResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{36}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *FinalizeResponse) GetLevel() uint32 {
@@ -3277,7 +3721,7 @@ type NodeLevel struct {
 
 func (x *NodeLevel) Reset() {
 	*x = NodeLevel{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[37]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3289,7 +3733,7 @@ func (x *NodeLevel) String() string {
 func (*NodeLevel) ProtoMessage() {}
 
 func (x *NodeLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[37]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3302,7 +3746,7 @@ func (x *NodeLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLevel.ProtoReflect.Descriptor instead.
 func (*NodeLevel) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{37}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *NodeLevel) GetId() string {
@@ -3328,7 +3772,7 @@ type SaveSnapshotRequest struct {
 
 func (x *SaveSnapshotRequest) Reset() {
 	*x = SaveSnapshotRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[38]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3340,7 +3784,7 @@ func (x *SaveSnapshotRequest) String() string {
 func (*SaveSnapshotRequest) ProtoMessage() {}
 
 func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[38]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3353,7 +3797,7 @@ func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{38}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{42}
 }
 
 // SnapshotPart is the next part of a backup.
@@ -3366,7 +3810,7 @@ type SnapshotPart struct {
 
 func (x *SnapshotPart) Reset() {
 	*x = SnapshotPart{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[39]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3378,7 +3822,7 @@ func (x *SnapshotPart) String() string {
 func (*SnapshotPart) ProtoMessage() {}
 
 func (x *SnapshotPart) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[39]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3391,7 +3835,7 @@ func (x *SnapshotPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotPart.ProtoReflect.Descriptor instead.
 func (*SnapshotPart) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{39}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SnapshotPart) GetData() []byte {
@@ -3416,7 +3860,7 @@ type RestoreSnapshotRequest struct {
 
 func (x *RestoreSnapshotRequest) Reset() {
 	*x = RestoreSnapshotRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[40]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3428,7 +3872,7 @@ func (x *RestoreSnapshotRequest) String() string {
 func (*RestoreSnapshotRequest) ProtoMessage() {}
 
 func (x *RestoreSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[40]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3441,7 +3885,7 @@ func (x *RestoreSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*RestoreSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{40}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *RestoreSnapshotRequest) GetEpoch() uint32 {
@@ -3498,7 +3942,7 @@ type RestoreSnapshotResponse struct {
 
 func (x *RestoreSnapshotResponse) Reset() {
 	*x = RestoreSnapshotResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[41]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3510,7 +3954,7 @@ func (x *RestoreSnapshotResponse) String() string {
 func (*RestoreSnapshotResponse) ProtoMessage() {}
 
 func (x *RestoreSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[41]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3523,7 +3967,7 @@ func (x *RestoreSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*RestoreSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{41}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *RestoreSnapshotResponse) GetEpoch() uint32 {
@@ -3626,7 +4070,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"untilNanos\x12\x12\n" +
 	"\x04turn\x18\x0e \x01(\x04R\x04turn\x12\x19\n" +
 	"\bby_value\x18\x0f \x01(\bR\abyValue\x12*\n" +
-	"\x06within\x18\x10 \x01(\v2\x12.lockd.v1.GrantRefR\x06within\"\xfc\x01\n" +
+	"\x06within\x18\x10 \x01(\v2\x12.lockd.v1.GrantRefR\x06within\"\x90\x02\n" +
 	"\x0eInspectRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x14\n" +
@@ -3638,13 +4082,50 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\vafter_grant\x18\b \x01(\x04R\n" +
 	"afterGrant\x12\x1d\n" +
 	"\n" +
-	"after_wait\x18\t \x01(\x04R\tafterWait\"\xa9\x01\n" +
+	"after_wait\x18\t \x01(\x04R\tafterWait\x12\x12\n" +
+	"\x04jobs\x18\n" +
+	" \x01(\bR\x04jobs\"\xd0\x01\n" +
 	"\x0fInspectResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x19\n" +
 	"\bat_nanos\x18\x02 \x01(\x03R\aatNanos\x12$\n" +
 	"\x05locks\x18\x03 \x03(\v2\x0e.lockd.v1.LockR\x05locks\x12\x12\n" +
 	"\x04more\x18\x04 \x01(\bR\x04more\x12+\n" +
-	"\asession\x18\x05 \x01(\v2\x11.lockd.v1.SessionR\asession\"\x8e\x02\n" +
+	"\asession\x18\x05 \x01(\v2\x11.lockd.v1.SessionR\asession\x12%\n" +
+	"\x04jobs\x18\x06 \x01(\v2\x11.lockd.v1.JobPageR\x04jobs\"V\n" +
+	"\aJobPage\x12!\n" +
+	"\x04jobs\x18\x01 \x03(\v2\r.lockd.v1.JobR\x04jobs\x12(\n" +
+	"\x10clock_unix_nanos\x18\x02 \x01(\x03R\x0eclockUnixNanos\"\x82\x02\n" +
+	"\x03Job\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04lock\x18\x02 \x01(\tR\x04lock\x12\x1f\n" +
+	"\vevery_nanos\x18\x03 \x01(\x03R\n" +
+	"everyNanos\x12!\n" +
+	"\fexpect_nanos\x18\x04 \x01(\x03R\vexpectNanos\x12%\n" +
+	"\x05since\x18\x05 \x01(\v2\x0f.lockd.v1.StampR\x05since\x12\x1a\n" +
+	"\bfailures\x18\x06 \x01(\rR\bfailures\x12!\n" +
+	"\x04runs\x18\a \x03(\v2\r.lockd.v1.RunR\x04runs\x12)\n" +
+	"\block_now\x18\b \x01(\v2\x0e.lockd.v1.LockR\alockNow\"\x95\x03\n" +
+	"\x03Run\x12\x14\n" +
+	"\x05token\x18\x01 \x01(\x04R\x05token\x12\x12\n" +
+	"\x04host\x18\x02 \x01(\tR\x04host\x12\x12\n" +
+	"\x04user\x18\x03 \x01(\tR\x04user\x12\x10\n" +
+	"\x03why\x18\x04 \x01(\tR\x03why\x12\x16\n" +
+	"\x06manual\x18\x05 \x01(\bR\x06manual\x12+\n" +
+	"\x06result\x18\x06 \x01(\x0e2\x13.lockd.v1.RunResultR\x06result\x12\x12\n" +
+	"\x04code\x18\a \x01(\rR\x04code\x12\x1d\n" +
+	"\n" +
+	"took_nanos\x18\b \x01(\x03R\ttookNanos\x12\x16\n" +
+	"\x06output\x18\t \x01(\fR\x06output\x12\x1c\n" +
+	"\tscheduled\x18\n" +
+	" \x01(\bR\tscheduled\x12\"\n" +
+	"\rmax_run_nanos\x18\v \x01(\x03R\vmaxRunNanos\x12)\n" +
+	"\astarted\x18\f \x01(\v2\x0f.lockd.v1.StampR\astarted\x12%\n" +
+	"\x05ended\x18\r \x01(\v2\x0f.lockd.v1.StampR\x05ended\x12\x1a\n" +
+	"\boverlaps\x18\x0e \x01(\rR\boverlaps\"A\n" +
+	"\x05Stamp\x12\x1d\n" +
+	"\n" +
+	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x12\x19\n" +
+	"\bat_nanos\x18\x02 \x01(\x03R\aatNanos\"\x8e\x02\n" +
 	"\aSession\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\rR\vincarnation\x12\x12\n" +
@@ -3863,7 +4344,18 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x10EVENT_KIND_ENDED\x10\x02\x12\x17\n" +
 	"\x13EVENT_KIND_EXTENDED\x10\x03\x12\x15\n" +
 	"\x11EVENT_KIND_QUEUED\x10\x04\x12\x13\n" +
-	"\x0fEVENT_KIND_LEFT\x10\x052\xf5\x01\n" +
+	"\x0fEVENT_KIND_LEFT\x10\x05*\x80\x02\n" +
+	"\tRunResult\x12\x1a\n" +
+	"\x16RUN_RESULT_UNSPECIFIED\x10\x00\x12\x11\n" +
+	"\rRUN_RESULT_OK\x10\x01\x12\x15\n" +
+	"\x11RUN_RESULT_FAILED\x10\x02\x12\x17\n" +
+	"\x13RUN_RESULT_SIGNALED\x10\x03\x12\x18\n" +
+	"\x14RUN_RESULT_TIMED_OUT\x10\x04\x12\x1a\n" +
+	"\x16RUN_RESULT_NOT_STARTED\x10\x05\x12\x1a\n" +
+	"\x16RUN_RESULT_INTERRUPTED\x10\x06\x12\x15\n" +
+	"\x11RUN_RESULT_FORCED\x10\a\x12\x13\n" +
+	"\x0fRUN_RESULT_LOST\x10\b\x12\x16\n" +
+	"\x12RUN_RESULT_RUNNING\x10\t2\xf5\x01\n" +
 	"\x05Lockd\x12:\n" +
 	"\x06Stream\x12\x15.lockd.v1.ClientFrame\x1a\x15.lockd.v1.ServerFrame(\x010\x01\x12>\n" +
 	"\aInspect\x12\x18.lockd.v1.InspectRequest\x1a\x19.lockd.v1.InspectResponse\x123\n" +
@@ -3890,122 +4382,135 @@ func file_lockd_v1_lockd_proto_rawDescGZIP() []byte {
 	return file_lockd_v1_lockd_proto_rawDescData
 }
 
-var file_lockd_v1_lockd_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_lockd_v1_lockd_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_lockd_v1_lockd_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
+var file_lockd_v1_lockd_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
 var file_lockd_v1_lockd_proto_goTypes = []any{
 	(Kind)(0),                       // 0: lockd.v1.Kind
 	(Mode)(0),                       // 1: lockd.v1.Mode
 	(Status)(0),                     // 2: lockd.v1.Status
 	(Refusal)(0),                    // 3: lockd.v1.Refusal
 	(EventKind)(0),                  // 4: lockd.v1.EventKind
-	(*ClientFrame)(nil),             // 5: lockd.v1.ClientFrame
-	(*ServerFrame)(nil),             // 6: lockd.v1.ServerFrame
-	(*Hello)(nil),                   // 7: lockd.v1.Hello
-	(*Want)(nil),                    // 8: lockd.v1.Want
-	(*GrantRef)(nil),                // 9: lockd.v1.GrantRef
-	(*Overload)(nil),                // 10: lockd.v1.Overload
-	(*Refused)(nil),                 // 11: lockd.v1.Refused
-	(*Link)(nil),                    // 12: lockd.v1.Link
-	(*Party)(nil),                   // 13: lockd.v1.Party
-	(*WatchRequest)(nil),            // 14: lockd.v1.WatchRequest
-	(*Events)(nil),                  // 15: lockd.v1.Events
-	(*Event)(nil),                   // 16: lockd.v1.Event
-	(*InspectRequest)(nil),          // 17: lockd.v1.InspectRequest
-	(*InspectResponse)(nil),         // 18: lockd.v1.InspectResponse
-	(*Session)(nil),                 // 19: lockd.v1.Session
-	(*SessionGrant)(nil),            // 20: lockd.v1.SessionGrant
-	(*Held)(nil),                    // 21: lockd.v1.Held
-	(*SessionWait)(nil),             // 22: lockd.v1.SessionWait
-	(*Lock)(nil),                    // 23: lockd.v1.Lock
-	(*Stored)(nil),                  // 24: lockd.v1.Stored
-	(*Holder)(nil),                  // 25: lockd.v1.Holder
-	(*Waiter)(nil),                  // 26: lockd.v1.Waiter
-	(*StatusRequest)(nil),           // 27: lockd.v1.StatusRequest
-	(*StatusResponse)(nil),          // 28: lockd.v1.StatusResponse
-	(*Condition)(nil),               // 29: lockd.v1.Condition
-	(*Member)(nil),                  // 30: lockd.v1.Member
-	(*ChangeMembersRequest)(nil),    // 31: lockd.v1.ChangeMembersRequest
-	(*Progress)(nil),                // 32: lockd.v1.Progress
-	(*ForceReleaseRequest)(nil),     // 33: lockd.v1.ForceReleaseRequest
-	(*ForceReleaseResponse)(nil),    // 34: lockd.v1.ForceReleaseResponse
-	(*Person)(nil),                  // 35: lockd.v1.Person
-	(*HoldRequest)(nil),             // 36: lockd.v1.HoldRequest
-	(*HoldResponse)(nil),            // 37: lockd.v1.HoldResponse
-	(*FreeRequest)(nil),             // 38: lockd.v1.FreeRequest
-	(*FreeResponse)(nil),            // 39: lockd.v1.FreeResponse
-	(*FinalizeRequest)(nil),         // 40: lockd.v1.FinalizeRequest
-	(*FinalizeResponse)(nil),        // 41: lockd.v1.FinalizeResponse
-	(*NodeLevel)(nil),               // 42: lockd.v1.NodeLevel
-	(*SaveSnapshotRequest)(nil),     // 43: lockd.v1.SaveSnapshotRequest
-	(*SnapshotPart)(nil),            // 44: lockd.v1.SnapshotPart
-	(*RestoreSnapshotRequest)(nil),  // 45: lockd.v1.RestoreSnapshotRequest
-	(*RestoreSnapshotResponse)(nil), // 46: lockd.v1.RestoreSnapshotResponse
+	(RunResult)(0),                  // 5: lockd.v1.RunResult
+	(*ClientFrame)(nil),             // 6: lockd.v1.ClientFrame
+	(*ServerFrame)(nil),             // 7: lockd.v1.ServerFrame
+	(*Hello)(nil),                   // 8: lockd.v1.Hello
+	(*Want)(nil),                    // 9: lockd.v1.Want
+	(*GrantRef)(nil),                // 10: lockd.v1.GrantRef
+	(*Overload)(nil),                // 11: lockd.v1.Overload
+	(*Refused)(nil),                 // 12: lockd.v1.Refused
+	(*Link)(nil),                    // 13: lockd.v1.Link
+	(*Party)(nil),                   // 14: lockd.v1.Party
+	(*WatchRequest)(nil),            // 15: lockd.v1.WatchRequest
+	(*Events)(nil),                  // 16: lockd.v1.Events
+	(*Event)(nil),                   // 17: lockd.v1.Event
+	(*InspectRequest)(nil),          // 18: lockd.v1.InspectRequest
+	(*InspectResponse)(nil),         // 19: lockd.v1.InspectResponse
+	(*JobPage)(nil),                 // 20: lockd.v1.JobPage
+	(*Job)(nil),                     // 21: lockd.v1.Job
+	(*Run)(nil),                     // 22: lockd.v1.Run
+	(*Stamp)(nil),                   // 23: lockd.v1.Stamp
+	(*Session)(nil),                 // 24: lockd.v1.Session
+	(*SessionGrant)(nil),            // 25: lockd.v1.SessionGrant
+	(*Held)(nil),                    // 26: lockd.v1.Held
+	(*SessionWait)(nil),             // 27: lockd.v1.SessionWait
+	(*Lock)(nil),                    // 28: lockd.v1.Lock
+	(*Stored)(nil),                  // 29: lockd.v1.Stored
+	(*Holder)(nil),                  // 30: lockd.v1.Holder
+	(*Waiter)(nil),                  // 31: lockd.v1.Waiter
+	(*StatusRequest)(nil),           // 32: lockd.v1.StatusRequest
+	(*StatusResponse)(nil),          // 33: lockd.v1.StatusResponse
+	(*Condition)(nil),               // 34: lockd.v1.Condition
+	(*Member)(nil),                  // 35: lockd.v1.Member
+	(*ChangeMembersRequest)(nil),    // 36: lockd.v1.ChangeMembersRequest
+	(*Progress)(nil),                // 37: lockd.v1.Progress
+	(*ForceReleaseRequest)(nil),     // 38: lockd.v1.ForceReleaseRequest
+	(*ForceReleaseResponse)(nil),    // 39: lockd.v1.ForceReleaseResponse
+	(*Person)(nil),                  // 40: lockd.v1.Person
+	(*HoldRequest)(nil),             // 41: lockd.v1.HoldRequest
+	(*HoldResponse)(nil),            // 42: lockd.v1.HoldResponse
+	(*FreeRequest)(nil),             // 43: lockd.v1.FreeRequest
+	(*FreeResponse)(nil),            // 44: lockd.v1.FreeResponse
+	(*FinalizeRequest)(nil),         // 45: lockd.v1.FinalizeRequest
+	(*FinalizeResponse)(nil),        // 46: lockd.v1.FinalizeResponse
+	(*NodeLevel)(nil),               // 47: lockd.v1.NodeLevel
+	(*SaveSnapshotRequest)(nil),     // 48: lockd.v1.SaveSnapshotRequest
+	(*SnapshotPart)(nil),            // 49: lockd.v1.SnapshotPart
+	(*RestoreSnapshotRequest)(nil),  // 50: lockd.v1.RestoreSnapshotRequest
+	(*RestoreSnapshotResponse)(nil), // 51: lockd.v1.RestoreSnapshotResponse
 }
 var file_lockd_v1_lockd_proto_depIdxs = []int32{
-	7,  // 0: lockd.v1.ServerFrame.hello:type_name -> lockd.v1.Hello
-	11, // 1: lockd.v1.ServerFrame.refused:type_name -> lockd.v1.Refused
+	8,  // 0: lockd.v1.ServerFrame.hello:type_name -> lockd.v1.Hello
+	12, // 1: lockd.v1.ServerFrame.refused:type_name -> lockd.v1.Refused
 	0,  // 2: lockd.v1.Want.kind:type_name -> lockd.v1.Kind
 	1,  // 3: lockd.v1.Want.mode:type_name -> lockd.v1.Mode
 	3,  // 4: lockd.v1.Refused.refusal:type_name -> lockd.v1.Refusal
-	10, // 5: lockd.v1.Refused.overload:type_name -> lockd.v1.Overload
+	11, // 5: lockd.v1.Refused.overload:type_name -> lockd.v1.Overload
 	1,  // 6: lockd.v1.Link.mode:type_name -> lockd.v1.Mode
-	13, // 7: lockd.v1.Link.waiter:type_name -> lockd.v1.Party
-	13, // 8: lockd.v1.Link.blocker:type_name -> lockd.v1.Party
+	14, // 7: lockd.v1.Link.waiter:type_name -> lockd.v1.Party
+	14, // 8: lockd.v1.Link.blocker:type_name -> lockd.v1.Party
 	1,  // 9: lockd.v1.Link.has:type_name -> lockd.v1.Mode
-	16, // 10: lockd.v1.Events.events:type_name -> lockd.v1.Event
+	17, // 10: lockd.v1.Events.events:type_name -> lockd.v1.Event
 	4,  // 11: lockd.v1.Event.kind:type_name -> lockd.v1.EventKind
 	2,  // 12: lockd.v1.Event.why:type_name -> lockd.v1.Status
 	1,  // 13: lockd.v1.Event.mode:type_name -> lockd.v1.Mode
-	9,  // 14: lockd.v1.Event.within:type_name -> lockd.v1.GrantRef
-	23, // 15: lockd.v1.InspectResponse.locks:type_name -> lockd.v1.Lock
-	19, // 16: lockd.v1.InspectResponse.session:type_name -> lockd.v1.Session
-	20, // 17: lockd.v1.Session.grants:type_name -> lockd.v1.SessionGrant
-	22, // 18: lockd.v1.Session.waits:type_name -> lockd.v1.SessionWait
-	21, // 19: lockd.v1.SessionGrant.names:type_name -> lockd.v1.Held
-	8,  // 20: lockd.v1.Held.want:type_name -> lockd.v1.Want
-	8,  // 21: lockd.v1.SessionWait.wants:type_name -> lockd.v1.Want
-	0,  // 22: lockd.v1.Lock.kind:type_name -> lockd.v1.Kind
-	25, // 23: lockd.v1.Lock.holders:type_name -> lockd.v1.Holder
-	26, // 24: lockd.v1.Lock.waiters:type_name -> lockd.v1.Waiter
-	12, // 25: lockd.v1.Lock.why:type_name -> lockd.v1.Link
-	24, // 26: lockd.v1.Lock.stored:type_name -> lockd.v1.Stored
-	23, // 27: lockd.v1.Lock.overlaps:type_name -> lockd.v1.Lock
-	1,  // 28: lockd.v1.Holder.mode:type_name -> lockd.v1.Mode
-	1,  // 29: lockd.v1.Waiter.mode:type_name -> lockd.v1.Mode
-	30, // 30: lockd.v1.StatusResponse.members:type_name -> lockd.v1.Member
-	29, // 31: lockd.v1.StatusResponse.condition:type_name -> lockd.v1.Condition
-	35, // 32: lockd.v1.HoldRequest.by:type_name -> lockd.v1.Person
-	23, // 33: lockd.v1.HoldResponse.lock:type_name -> lockd.v1.Lock
-	35, // 34: lockd.v1.FreeRequest.by:type_name -> lockd.v1.Person
-	23, // 35: lockd.v1.FreeResponse.lock:type_name -> lockd.v1.Lock
-	42, // 36: lockd.v1.FinalizeResponse.nodes:type_name -> lockd.v1.NodeLevel
-	5,  // 37: lockd.v1.Lockd.Stream:input_type -> lockd.v1.ClientFrame
-	17, // 38: lockd.v1.Lockd.Inspect:input_type -> lockd.v1.InspectRequest
-	14, // 39: lockd.v1.Lockd.Watch:input_type -> lockd.v1.WatchRequest
-	27, // 40: lockd.v1.Lockd.Status:input_type -> lockd.v1.StatusRequest
-	31, // 41: lockd.v1.Operator.ChangeMembers:input_type -> lockd.v1.ChangeMembersRequest
-	33, // 42: lockd.v1.Operator.ForceRelease:input_type -> lockd.v1.ForceReleaseRequest
-	36, // 43: lockd.v1.Operator.Hold:input_type -> lockd.v1.HoldRequest
-	38, // 44: lockd.v1.Operator.Free:input_type -> lockd.v1.FreeRequest
-	40, // 45: lockd.v1.Operator.Finalize:input_type -> lockd.v1.FinalizeRequest
-	43, // 46: lockd.v1.Operator.SaveSnapshot:input_type -> lockd.v1.SaveSnapshotRequest
-	45, // 47: lockd.v1.Operator.RestoreSnapshot:input_type -> lockd.v1.RestoreSnapshotRequest
-	6,  // 48: lockd.v1.Lockd.Stream:output_type -> lockd.v1.ServerFrame
-	18, // 49: lockd.v1.Lockd.Inspect:output_type -> lockd.v1.InspectResponse
-	15, // 50: lockd.v1.Lockd.Watch:output_type -> lockd.v1.Events
-	28, // 51: lockd.v1.Lockd.Status:output_type -> lockd.v1.StatusResponse
-	32, // 52: lockd.v1.Operator.ChangeMembers:output_type -> lockd.v1.Progress
-	34, // 53: lockd.v1.Operator.ForceRelease:output_type -> lockd.v1.ForceReleaseResponse
-	37, // 54: lockd.v1.Operator.Hold:output_type -> lockd.v1.HoldResponse
-	39, // 55: lockd.v1.Operator.Free:output_type -> lockd.v1.FreeResponse
-	41, // 56: lockd.v1.Operator.Finalize:output_type -> lockd.v1.FinalizeResponse
-	44, // 57: lockd.v1.Operator.SaveSnapshot:output_type -> lockd.v1.SnapshotPart
-	46, // 58: lockd.v1.Operator.RestoreSnapshot:output_type -> lockd.v1.RestoreSnapshotResponse
-	48, // [48:59] is the sub-list for method output_type
-	37, // [37:48] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	10, // 14: lockd.v1.Event.within:type_name -> lockd.v1.GrantRef
+	28, // 15: lockd.v1.InspectResponse.locks:type_name -> lockd.v1.Lock
+	24, // 16: lockd.v1.InspectResponse.session:type_name -> lockd.v1.Session
+	20, // 17: lockd.v1.InspectResponse.jobs:type_name -> lockd.v1.JobPage
+	21, // 18: lockd.v1.JobPage.jobs:type_name -> lockd.v1.Job
+	23, // 19: lockd.v1.Job.since:type_name -> lockd.v1.Stamp
+	22, // 20: lockd.v1.Job.runs:type_name -> lockd.v1.Run
+	28, // 21: lockd.v1.Job.lock_now:type_name -> lockd.v1.Lock
+	5,  // 22: lockd.v1.Run.result:type_name -> lockd.v1.RunResult
+	23, // 23: lockd.v1.Run.started:type_name -> lockd.v1.Stamp
+	23, // 24: lockd.v1.Run.ended:type_name -> lockd.v1.Stamp
+	25, // 25: lockd.v1.Session.grants:type_name -> lockd.v1.SessionGrant
+	27, // 26: lockd.v1.Session.waits:type_name -> lockd.v1.SessionWait
+	26, // 27: lockd.v1.SessionGrant.names:type_name -> lockd.v1.Held
+	9,  // 28: lockd.v1.Held.want:type_name -> lockd.v1.Want
+	9,  // 29: lockd.v1.SessionWait.wants:type_name -> lockd.v1.Want
+	0,  // 30: lockd.v1.Lock.kind:type_name -> lockd.v1.Kind
+	30, // 31: lockd.v1.Lock.holders:type_name -> lockd.v1.Holder
+	31, // 32: lockd.v1.Lock.waiters:type_name -> lockd.v1.Waiter
+	13, // 33: lockd.v1.Lock.why:type_name -> lockd.v1.Link
+	29, // 34: lockd.v1.Lock.stored:type_name -> lockd.v1.Stored
+	28, // 35: lockd.v1.Lock.overlaps:type_name -> lockd.v1.Lock
+	1,  // 36: lockd.v1.Holder.mode:type_name -> lockd.v1.Mode
+	1,  // 37: lockd.v1.Waiter.mode:type_name -> lockd.v1.Mode
+	35, // 38: lockd.v1.StatusResponse.members:type_name -> lockd.v1.Member
+	34, // 39: lockd.v1.StatusResponse.condition:type_name -> lockd.v1.Condition
+	40, // 40: lockd.v1.HoldRequest.by:type_name -> lockd.v1.Person
+	28, // 41: lockd.v1.HoldResponse.lock:type_name -> lockd.v1.Lock
+	40, // 42: lockd.v1.FreeRequest.by:type_name -> lockd.v1.Person
+	28, // 43: lockd.v1.FreeResponse.lock:type_name -> lockd.v1.Lock
+	47, // 44: lockd.v1.FinalizeResponse.nodes:type_name -> lockd.v1.NodeLevel
+	6,  // 45: lockd.v1.Lockd.Stream:input_type -> lockd.v1.ClientFrame
+	18, // 46: lockd.v1.Lockd.Inspect:input_type -> lockd.v1.InspectRequest
+	15, // 47: lockd.v1.Lockd.Watch:input_type -> lockd.v1.WatchRequest
+	32, // 48: lockd.v1.Lockd.Status:input_type -> lockd.v1.StatusRequest
+	36, // 49: lockd.v1.Operator.ChangeMembers:input_type -> lockd.v1.ChangeMembersRequest
+	38, // 50: lockd.v1.Operator.ForceRelease:input_type -> lockd.v1.ForceReleaseRequest
+	41, // 51: lockd.v1.Operator.Hold:input_type -> lockd.v1.HoldRequest
+	43, // 52: lockd.v1.Operator.Free:input_type -> lockd.v1.FreeRequest
+	45, // 53: lockd.v1.Operator.Finalize:input_type -> lockd.v1.FinalizeRequest
+	48, // 54: lockd.v1.Operator.SaveSnapshot:input_type -> lockd.v1.SaveSnapshotRequest
+	50, // 55: lockd.v1.Operator.RestoreSnapshot:input_type -> lockd.v1.RestoreSnapshotRequest
+	7,  // 56: lockd.v1.Lockd.Stream:output_type -> lockd.v1.ServerFrame
+	19, // 57: lockd.v1.Lockd.Inspect:output_type -> lockd.v1.InspectResponse
+	16, // 58: lockd.v1.Lockd.Watch:output_type -> lockd.v1.Events
+	33, // 59: lockd.v1.Lockd.Status:output_type -> lockd.v1.StatusResponse
+	37, // 60: lockd.v1.Operator.ChangeMembers:output_type -> lockd.v1.Progress
+	39, // 61: lockd.v1.Operator.ForceRelease:output_type -> lockd.v1.ForceReleaseResponse
+	42, // 62: lockd.v1.Operator.Hold:output_type -> lockd.v1.HoldResponse
+	44, // 63: lockd.v1.Operator.Free:output_type -> lockd.v1.FreeResponse
+	46, // 64: lockd.v1.Operator.Finalize:output_type -> lockd.v1.FinalizeResponse
+	49, // 65: lockd.v1.Operator.SaveSnapshot:output_type -> lockd.v1.SnapshotPart
+	51, // 66: lockd.v1.Operator.RestoreSnapshot:output_type -> lockd.v1.RestoreSnapshotResponse
+	56, // [56:67] is the sub-list for method output_type
+	45, // [45:56] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_lockd_v1_lockd_proto_init() }
@@ -4018,8 +4523,8 @@ func file_lockd_v1_lockd_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_lockd_v1_lockd_proto_rawDesc), len(file_lockd_v1_lockd_proto_rawDesc)),
-			NumEnums:      5,
-			NumMessages:   42,
+			NumEnums:      6,
+			NumMessages:   46,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

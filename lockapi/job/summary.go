@@ -1,0 +1,147 @@
+package job
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// A success is unusually short if it took less than a quarter of the usual time, as when a backup
+// found nothing to copy. Among very short runs, that is only noise.
+const shortParts, usuallyMin = 4, 4 * time.Second
+
+// Summary describes the job's state in one line, such as "failed 3 times in a row, last with exit 1
+// on web2". Times are in the given zone. It contains texts from other clients, which can have
+// control characters.
+func (j *Job) Summary(zone *time.Location) string {
+	var parts []string
+	running := cmp.Or(j.hung(), j.Running())
+	if j.State == StateHung {
+		parts = append(parts, "hung: "+running.progress())
+	}
+	if last := j.LastFailure(); j.Failures > 0 && last != nil && j.State != StateRunning {
+		parts = append(parts, last.failure(j.Failures))
+	}
+	if j.Late() || len(j.Runs) == 0 {
+		parts = append(parts, j.lateness())
+	}
+	if j.Pause != nil {
+		parts = append(parts, j.Pause.describe(j.Now.In(zone)))
+	}
+	if running != nil && j.State != StateHung {
+		parts = append(parts, running.progress())
+	}
+	switch {
+	case len(parts) > 0:
+		return strings.Join(parts, "; ")
+	case j.LastSuccess != nil && j.Usually >= usuallyMin && j.LastSuccess.Took < j.Usually/shortParts:
+		return "ok, but unusually short"
+	}
+	return "ok"
+}
+
+func (r *Run) progress() string {
+	text := fmt.Sprintf("running for %s on %s", FormatDuration(r.Took), r.Host)
+	switch {
+	case r.Overlaps == 1:
+		text += ", 1 tick skipped"
+	case r.Overlaps > 1:
+		text += fmt.Sprintf(", %d ticks skipped", r.Overlaps)
+	}
+	return text
+}
+
+func (r *Run) failure(inARow int) string {
+	if inARow > 1 {
+		return fmt.Sprintf("failed %d times in a row, last on %s: %s", inARow, r.Host, r.Outcome())
+	}
+	return fmt.Sprintf("failed on %s: %s", r.Host, r.Outcome())
+}
+
+// Outcome describes the run's result in a few words, such as "exit 1".
+func (r *Run) Outcome() string {
+	switch r.Result {
+	case Failed:
+		return fmt.Sprintf("exit %d", r.Code)
+	case Signaled:
+		return fmt.Sprintf("killed by signal %d", r.Code)
+	case TimedOut:
+		return "time limit of " + FormatDuration(r.MaxRun)
+	case NotStarted:
+		return "cannot be executed"
+	case Interrupted:
+		return "interrupted, lock lost"
+	case Forced:
+		return "released by an operator"
+	case Lost:
+		return "lost, result unknown"
+	default:
+		return r.Result.String()
+	}
+}
+
+func (j *Job) lateness() string {
+	expected := "expected every " + FormatDuration(j.Every)
+	if j.Expect > 0 {
+		expected = "expected within " + FormatDuration(j.Expect)
+	}
+	switch {
+	case len(j.Runs) == 0 && j.Late():
+		return "late: never ran, " + expected
+	case len(j.Runs) == 0:
+		return "never ran, " + expected
+	case j.LastSuccess == nil:
+		return "late: no success yet, " + expected
+	}
+	return fmt.Sprintf("late: no success for %s, %s", FormatDuration(j.Now.Sub(j.LastSuccess.Ended)), expected)
+}
+
+func (p *Pause) describe(now time.Time) string {
+	text := "paused by " + p.By
+	if !p.Until.IsZero() {
+		text += " until " + strings.TrimPrefix(FormatTime(p.Until, now), "today ")
+	}
+	if p.Why != "" {
+		text += ": " + p.Why
+	}
+	return text
+}
+
+// FormatDuration rounds a duration down to one unit, or two if the first is small: 12s, 1m30s, 41m,
+// 29h, 3d.
+func FormatDuration(d time.Duration) string {
+	const day = 24 * time.Hour
+	in := func(large, small time.Duration, units string, twoBelow time.Duration) string {
+		if rest := d % large / small; d < twoBelow && rest > 0 {
+			return fmt.Sprintf("%d%c%d%c", d/large, units[0], rest, units[1])
+		}
+		return fmt.Sprintf("%d%c", d/large, units[0])
+	}
+	switch {
+	case d < time.Second:
+		return max(d, 0).Truncate(time.Millisecond).String()
+	case d < time.Minute:
+		return d.Truncate(time.Second).String()
+	case d < time.Hour:
+		return in(time.Minute, time.Second, "ms", 3*time.Minute)
+	case d < 2*day:
+		return in(time.Hour, time.Minute, "hm", 10*time.Hour)
+	}
+	return in(day, time.Hour, "dh", 10*day)
+}
+
+// FormatTime formats t in the zone of now, as briefly as is unambiguous: today 04:00, Sat 03:00, 2
+// Jan 03:00.
+func FormatTime(t, now time.Time) string {
+	t = t.In(now.Location())
+	switch {
+	case t.Year() == now.Year() && t.YearDay() == now.YearDay():
+		return t.Format("today 15:04")
+	case now.Sub(t).Abs() < 6*24*time.Hour:
+		return t.Format("Mon 15:04")
+	case t.Year() == now.Year():
+		return t.Format("2 Jan 15:04")
+	}
+	return t.Format("2 Jan 2006 15:04")
+}
