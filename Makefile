@@ -101,6 +101,7 @@ test-with/upstream           = $(call tests,system,./jepsen/rules -run=TestUpstr
 test-with/local              = $(call tests,,./lockapi/local -run=Each -thorough) ## host-local locks: processes count to 100,000 and die at every step of every command (two minutes)
 test-with/snapshot           = $(call tests,system,./jepsen/systemtest -run=TestSnapshotWhileANodeIsDown -state=200) ## install a 200 MB snapshot while a node is down (root; about a minute)
 test-with/hostile            = $(call tests,system,./jepsen/systemtest -run=TestHostileClients) ## 16 clients lock and count while another sends each protocol's most expensive requests (root): LASTS (20s)
+test-with/week               = $(GO) test -tags=system,week -count=1 -timeout=0 -v ./jepsen/systemtest -run=TestWeek $(flags) ## ten cron jobs on three hosts, with failures, an upgrade and a freeze (root): WEEK (1h)
 test-with/sim                = $(call tests,,./fsm/sim -run=^TestSimulation$$ -seeds=10000) ## simulate the replicated state machine under faults: SEEDS (10000) histories, starting at seed FIRST (1)
 test-with/clients            = $(call tests,clients,./jepsen/systemtest/redisclients -run=TestClients) ## third-party Redis lock clients against lockd and redis-server: RUN=TestClients/NAME, REDIS_ONLY=1
 test-with/clients-quick      = $(call tests,clients,./jepsen/systemtest/redisclients -short -run='TestClients/^(redsync-goredis|redis-py|symfony-phpredis|redlock-5)$$') ## the same with one client per language and fewer faults (one to two minutes)

@@ -5,6 +5,7 @@
 //	lockd run NAME -- COMMAND [ARG...]     run COMMAND while holding the lock NAME
 //	lockd hold NAME, free NAME             hold a lock manually, without a process
 //	lockd value NAME                       read or store a lock's value
+//	lockd jobs [NAME]                      show whether scheduled jobs have run
 //	lockd ls, show, status, members        show locks and nodes
 //	lockd top                              show them live in a terminal
 //	lockd watch [PREFIX]                   stream lock events
@@ -77,6 +78,7 @@ of --config, LOCKD_CONFIG, ~/.config/lockd/client.yaml and
 		Example: `  lockd dev                        # a cluster in this terminal
   lockd run demo -- sleep 10       # in another: hold "demo" for ten seconds
   lockd ls                         # who holds what
+  lockd jobs                       # what ran, and how it ended
   lockd hold demo --for 2h         # manually, without a process; lockd free demo
   lockd doctor                     # diagnose the cluster
   source <(lockd completion bash)  # or zsh, fish, powershell: see its --help`,

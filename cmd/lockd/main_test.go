@@ -118,8 +118,8 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// code N COMMAND...: asserts that the command exits with N. On a busy host, --wait 0 might get no
-// response within its one second; code then retries.
+// code N COMMAND...: asserts that the command exits with N. On a busy host, a run might get no
+// response within a short --wait; code then retries.
 func code(ts *testscript.TestScript, _ bool, args []string) {
 	want, err := strconv.Atoi(args[0])
 	ts.Check(err)

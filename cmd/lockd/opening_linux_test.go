@@ -15,7 +15,8 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
-// Another process is paused while it opens the lock directory. run still honors --wait and signals.
+// Another process is paused while it opens the lock directory. run still honors its timeout and
+// signals.
 func TestOpenBlockedByPausedProcess(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "locks")
 	require.NoError(t, os.Mkdir(dir, 0o700))
@@ -27,10 +28,10 @@ func TestOpenBlockedByPausedProcess(t *testing.T) {
 	for _, c := range []struct {
 		name, wait string
 		signal     syscall.Signal
-	}{{"wait", "0", 0}, {"signal", "1h", syscall.SIGTERM}} {
+	}{{"timeout", "1s", 0}, {"signal", "1h", syscall.SIGTERM}} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			run, _ := lockd(t, "run", "--backend", "local://"+dir, "--wait", c.wait, "a", "--", "true")
+			run, _ := lockd(t, "run", "--backend", "local://"+dir, "--connect-timeout", c.wait, "a", "--", "true")
 			if c.signal != 0 {
 				awaitOpen(t, run, dir)
 				require.NoError(t, run.Process.Signal(c.signal))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,6 +26,19 @@ const (
 // garble the line being typed.
 func (s *Service) CompleteNames(
 	command *cobra.Command, args []string, prefix string,
+) ([]string, cobra.ShellCompDirective) {
+	return s.complete(command, args, backend.Query{Prefix: prefix})
+}
+
+// CompleteJobs is like CompleteNames, for the name of a job.
+func (s *Service) CompleteJobs(
+	command *cobra.Command, args []string, prefix string,
+) ([]string, cobra.ShellCompDirective) {
+	return s.complete(command, args, backend.Query{Prefix: prefix, Jobs: true})
+}
+
+func (s *Service) complete(
+	command *cobra.Command, args []string, q backend.Query,
 ) (names []string, _ cobra.ShellCompDirective) {
 	const directive = cobra.ShellCompDirectiveNoFileComp
 	if len(args) > 0 {
@@ -41,16 +55,19 @@ func (s *Service) CompleteNames(
 		return nil, directive
 	}
 	defer b.Close()
-	view, err := b.Inspect(ctx, backend.Query{Prefix: prefix, Limit: completionsMax, Stale: true})
+	q.Limit, q.Stale = completionsMax, true
+	view, err := b.Inspect(ctx, q)
 	if err != nil {
 		return nil, directive
 	}
 	for _, lock := range view.Locks {
-		if Printable(lock.Name) == lock.Name { // control characters could break the line
-			names = append(names, lock.Name)
-		}
+		names = append(names, lock.Name)
 	}
-	return names, directive
+	for _, j := range view.Jobs {
+		names = append(names, j.Name)
+	}
+	// Control characters could break the line.
+	return slices.DeleteFunc(names, func(name string) bool { return Printable(name) != name }), directive
 }
 
 // completeBackend completes the URL of a lock service: the schemes, and directories.

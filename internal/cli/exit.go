@@ -18,14 +18,15 @@ import (
 const (
 	ExitFailure       = 1
 	ExitUsage         = 64
-	ExitProblemsFound = 65 // doctor found a problem
-	ExitNotHeld       = 66 // there was nothing to release
-	ExitUnavailable   = 69 // no node with a leader was found
-	ExitSoftware      = 70 // a node stopped because of an error
-	ExitLost          = 74 // the lock was lost before the command ended
-	ExitNotAcquired   = 75 // another client held the lock until the timeout
-	ExitDeadlock      = 76 // waiting would have deadlocked
-	exitForbidden     = 77 // denied by the policy
+	ExitProblemsFound = 65  // doctor or jobs --check found a problem
+	ExitNotHeld       = 66  // there was nothing to release
+	ExitUnavailable   = 69  // no node with a leader was found
+	ExitSoftware      = 70  // a node stopped because of an error
+	ExitLost          = 74  // the lock was lost before the command ended
+	ExitNotAcquired   = 75  // another client held the lock until the timeout
+	ExitDeadlock      = 76  // waiting would have deadlocked
+	exitForbidden     = 77  // denied by the policy
+	ExitTimedOut      = 124 // the command reached its time limit, as with timeout(1)
 	ExitNoExecute     = 126
 	ExitNoCommand     = 127
 	exitSignal        = 128 // plus the signal number

@@ -51,7 +51,8 @@ func clustersOfOne(t *testing.T, flag string) {
 	inside, tried := filepath.Join(t.TempDir(), "inside"), filepath.Join(t.TempDir(), "tried")
 	var clients []*process
 	for _, n := range c.nodes {
-		clients = append(clients, startIn(t, nil, "run", "--endpoints", n.listen, "--wait", "1s", "x", "--",
+		clients = append(clients, startIn(t, nil, "run", "--endpoints", n.listen, "--connect-timeout", "1s",
+			"--wait", "1s", "x", "--",
 			"sh", "-c", "echo in >> "+inside+"; until [ -e "+tried+" ]; do sleep 0.1; done"))
 	}
 	entered := func() int {

@@ -173,8 +173,8 @@ func badCommands(c *cluster) []refusal {
 		{"no permits", run("--permits", "0", "--limit", "3", "rooms"), "exit 64", "at least 1"},
 		{"more permits than there are", run("--permits", "4", "--limit", "3", "rooms"), "exit 64", "could never be held"},
 		{"an unknown flag", run("--exclusive", "a"), "exit 64", "unknown flag: --exclusive"},
-		{"no node is listening", command("run", "--wait", "0", "--endpoints", "127.0.0.1:1", "a", "--", "true"), "exit 69",
-			"is it running?"},
+		{"no node is listening", command("run", "--connect-timeout", "1s", "--endpoints", "127.0.0.1:1", "a", "--", "true"),
+			"exit 69", "is it running?"},
 	}
 }
 

@@ -164,7 +164,8 @@ func TestBootstrapNodeAloneGrantsNothing(t *testing.T) {
 	for _, n := range others {
 		n.kill()
 	}
-	if code := c.run("--wait", "3s", "early", "--", "true").wait(t); code != 69 && code != 75 {
+	early := c.run("--connect-timeout", "3s", "--wait", "3s", "early", "--", "true")
+	if code := early.wait(t); code != 69 && code != 75 {
 		t.Errorf("a run exits %d without a quorum", code)
 	}
 	for _, n := range others {

@@ -49,7 +49,7 @@ func localLocksOnAFullDisk(t *testing.T, disk string) {
 		}
 		return errors.Is(err, lockapi.ErrUnavailable) && strings.Contains(err.Error(), "free space")
 	})
-	late := run("--wait", "1s", "free", "--", "true")
+	late := run("--connect-timeout", "1s", "--wait", "1s", "free", "--", "true")
 	late.assertExit(t, 69)
 	if !holder.running() {
 		t.Fatalf("the holder has ended: %s", holder.log.String())

@@ -58,8 +58,7 @@ func TestMain(m *testing.M) {
 
 const waitTimeout = require.Timeout
 
-// tried runs a non-waiting command to completion, retrying while no node responds within its
-// one-second limit.
+// tried runs a non-waiting command to completion, retrying while no node responds in time.
 func tried(t *testing.T, run func() *process) (p *process, code int) {
 	t.Helper()
 	require.Eventually(t, "a response", func() bool {

@@ -32,7 +32,7 @@ func TestRestoreWhileClientsLive(t *testing.T) {
 		require.NoError(t, os.RemoveAll(n.args[3]))
 	}
 	c.awaitBackup()
-	c.run("--wait", "1s", "x", "--", "true").assertExit(t, 69)
+	c.run("--connect-timeout", "1s", "--wait", "1s", "x", "--", "true").assertExit(t, 69)
 	mustLockd(t, "snapshot", "restore", backup, "--epoch", "2", "--endpoints", c.endpoints())
 
 	waiter.requireExit(t, 0)

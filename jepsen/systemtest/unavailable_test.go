@@ -48,7 +48,7 @@ func TestUnavailableIsNotHeld(t *testing.T) {
 			}
 		}
 	}
-	for _, p := range []*process{c.run("--wait", "0", "job", "--", "true"), waits} {
+	for _, p := range []*process{c.run("--connect-timeout", "1s", "--wait", "0", "job", "--", "true"), waits} {
 		if code := p.wait(t); code != 69 || strings.Contains(p.log.String(), "held by another") {
 			t.Errorf("%v exits with %d: %s", p.cmd.Args[3:], code, p.log.String())
 		}

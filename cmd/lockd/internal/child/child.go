@@ -29,6 +29,9 @@ type Command struct {
 	// Grace is the time between SIGTERM and SIGKILL, when the lease expires or when a signal kills
 	// the command and leaves descendants behind.
 	Grace time.Duration
+	// Limit, if not 0, is how long the command may run. Its processes then get SIGTERM, and SIGKILL
+	// after Grace.
+	Limit time.Duration
 	// Signals are forwarded to the command's group. See Notify.
 	Signals <-chan os.Signal
 	// Warn, unless nil, receives warnings for the user. It must not block, because the same
@@ -40,6 +43,10 @@ type Command struct {
 type Result struct {
 	// Code is the command's exit code, or 128+n if signal n killed it.
 	Code int
+	// Signaled reports that a signal killed it.
+	Signaled bool
+	// TimedOut reports that it was terminated because of Command.Limit.
+	TimedOut bool
 	// Lost reports that the lease expired, or was about to, before the command ended.
 	Lost bool
 	// NotStarted reports that the grant was lost before the command could start.

@@ -128,10 +128,28 @@ func readLine(t *testing.T, s *bufio.Scanner) string {
 	return s.Text()
 }
 
+// At its time limit, the command and its descendants get SIGTERM, and then SIGKILL.
+func TestLimit(t *testing.T) {
+	for script, want := range map[string]Result{
+		"sleep 600":                            {Code: 143, Signaled: true, TimedOut: true},
+		"trap '' TERM; sleep 600":              {Code: 137, Signaled: true, TimedOut: true},
+		"trap 'exit 0' TERM; sleep 600 & wait": {TimedOut: true},
+	} {
+		c := shell(script)
+		if c.Limit, c.Grace = 300*time.Millisecond, time.Minute; want.Code == 137 {
+			c.Grace = time.Millisecond
+		}
+		// On a busy host, the limit can come before the trap.
+		if result, err := Run(newGrant(time.Hour), c); err != nil || result != want && (result.Code != 143 || !result.TimedOut) {
+			t.Errorf("%s: %+v, %v", script, result, err)
+		}
+	}
+}
+
 func TestCodes(t *testing.T) {
 	for script, want := range map[string]int{"exit 0": 0, "exit 3": 3, "kill -KILL $$": 137, "kill -TERM $$": 143} {
 		result, err := Run(newGrant(time.Hour), shell(script))
-		if err != nil || result != (Result{Code: want}) {
+		if err != nil || result != (Result{Code: want, Signaled: want > 128}) {
 			t.Errorf("%s: %+v, %v", script, result, err)
 		}
 	}
@@ -196,7 +214,7 @@ func TestSIGKILLAtEndOfValidity(t *testing.T) {
 	done := startRun(t, g, c)
 	grandchild := readLine(t, out)
 	g.renew(100 * time.Millisecond)
-	if result := awaitEnd(t, done); result != (Result{Code: 137, Lost: true}) {
+	if result := awaitEnd(t, done); result != (Result{Code: 137, Signaled: true, Lost: true}) {
 		t.Errorf("%+v", result)
 	}
 	awaitDeath(t, grandchild)
@@ -211,7 +229,7 @@ func TestImmediateSIGKILLAfterExpiry(t *testing.T) {
 	done := startRun(t, g, c)
 	readLine(t, out)
 	g.renew(-time.Millisecond)
-	if result := awaitEnd(t, done); result != (Result{Code: 137, Lost: true}) {
+	if result := awaitEnd(t, done); result != (Result{Code: 137, Signaled: true, Lost: true}) {
 		t.Errorf("%+v", result)
 	}
 	c.Files[1].Close()
@@ -228,7 +246,7 @@ func TestSIGKILLWhenGrantIsLost(t *testing.T) {
 	done := startRun(t, g, c)
 	readLine(t, out)
 	g.cancel()
-	if result := awaitEnd(t, done); result != (Result{Code: 137, Lost: true}) {
+	if result := awaitEnd(t, done); result != (Result{Code: 137, Signaled: true, Lost: true}) {
 		t.Errorf("%+v", result)
 	}
 }

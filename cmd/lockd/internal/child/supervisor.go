@@ -45,7 +45,7 @@ func Run(grant Grant, c Command) (Result, error) {
 	}
 	s := &supervisor{
 		grant: grant, grace: c.Grace, warn: c.Warn, process: p, terminal: t, runnerGroup: own, jobSignals: job,
-		signals: c.Signals, guard: g,
+		signals: c.Signals, guard: g, limit: c.Limit,
 	}
 	defer s.restoreTerminal()
 	return s.supervise(), nil
@@ -55,6 +55,7 @@ func Run(grant Grant, c Command) (Result, error) {
 type supervisor struct {
 	grant       Grant
 	grace       time.Duration
+	limit       time.Duration
 	warn        func(text string)
 	process     *process
 	terminal    *terminal
@@ -65,6 +66,7 @@ type supervisor struct {
 
 	terminating bool                 // SIGTERM was sent because the lease is expiring
 	killAt      time.Time            // once terminating
+	timedOut    bool                 // SIGTERM was sent because of the limit
 	refused     bool                 // this user cannot kill one of the command's processes
 	forwarded   map[unix.Signal]bool // the terminating signals that were received
 	warned      bool                 // see warnOnce
@@ -75,8 +77,14 @@ func (s *supervisor) supervise() Result {
 	lost := s.grant.Context().Done()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	var limit <-chan time.Time
+	if s.limit > 0 {
+		limit = time.After(s.limit)
+	}
 	for !s.refused {
 		select {
+		case <-limit:
+			limit = time.After(s.enforceLimit())
 		case <-s.process.ended:
 			return s.result()
 		case sig := <-s.signals:
@@ -95,6 +103,23 @@ func (s *supervisor) supervise() Result {
 	}
 	s.killAll()
 	return Result{Lost: true, StillRunning: true}
+}
+
+// enforceLimit terminates a command that has run for too long, and returns when to try harder. The
+// lock stays held until the command has ended.
+func (s *supervisor) enforceLimit() time.Duration {
+	switch {
+	case s.process.hasEnded(), s.lost(): // a command whose lock is lost must not get SIGCONT
+	case !s.timedOut:
+		s.timedOut = true
+		s.process.terminateAll()
+		return s.grace
+	default:
+		if _, refused := s.process.killAll(); refused > 0 {
+			s.warnOnce("the command has reached its time limit, and this user is not allowed to kill it")
+		}
+	}
+	return checkIntervalMax
 }
 
 // forward sends a received signal to the command's group.
@@ -185,10 +210,10 @@ func (s *supervisor) result() Result {
 	status := s.process.status
 	had := s.terminal.foreground() == s.process.pid
 	byUser := len(s.forwarded) > 0 || status.Signaled() || had && status != 0
-	if !s.lost() && byUser {
+	if !s.lost() && (byUser || s.timedOut) {
 		s.terminateRemaining()
 	}
-	result := Result{Code: exitCode(status), Lost: s.lost()}
+	result := Result{Code: exitCode(status), Signaled: status.Signaled(), TimedOut: s.timedOut, Lost: s.lost()}
 	if result.Lost {
 		s.killAll()
 		result.StillRunning = s.refused

@@ -97,7 +97,7 @@ func TestLossKillsImmediately(t *testing.T) {
 		g.cancel()
 		done := make(chan Result, 1)
 		go func() { done <- s.supervise() }()
-		if result := awaitEnd(t, done); result != (Result{Code: 137, Lost: true}) {
+		if result := awaitEnd(t, done); result != (Result{Code: 137, Signaled: true, Lost: true}) {
 			t.Errorf("told %v: %+v", told, result)
 		}
 	}

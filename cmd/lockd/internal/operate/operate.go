@@ -31,7 +31,7 @@ directory has never been used for locks; this command does not create it.`
 func Commands() []*cobra.Command {
 	return []*cobra.Command{
 		newList(), newShow(), newStatus(), newMembers(), // read-only
-		newValue(),
+		newValue(), newJobs(),
 		newHold(), newFree(), newRelease(), newSessions(), newSnapshot(), newUpgrade(),
 		newCert(), newToken(),
 	}

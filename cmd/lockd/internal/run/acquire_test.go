@@ -117,14 +117,14 @@ func TestAcquireGivesUp(t *testing.T) {
 	}{
 		{"no leader", "a", fault{downFor: down}, unset, 30 * s, unavailable, `within 30s at .*; run lockd status$`},
 		{"no leader, long wait", "a", fault{downFor: down}, 60 * s, 30 * s, unavailable, `within 30s`},
-		{"no leader, short wait", "a", fault{downFor: down}, 5 * s, 5 * s, unavailable, `within 5s`},
-		{"no leader, try", "a", fault{downFor: down}, 0, s, unavailable, `within 1s`},
+		{"no leader, try", "a", fault{downFor: down}, 0, 30 * s, unavailable, `within 30s`},
+		{"a tick during an election", "a", fault{downFor: 29 * s}, 0, 29 * s, 0, `^$`},
 		{"no session", "a", fault{silentFrom: fsm.OpOpen}, 60 * s, 60 * s, unavailable, `^"a": `},
-		{"no session, try", "a", fault{silentFrom: fsm.OpOpen}, 0, s, unavailable, `^"a": `},
+		{"no session, try", "a", fault{silentFrom: fsm.OpOpen}, 0, 30 * s, unavailable, `^"a": `},
 		{"no response", "a", fault{silentFrom: fsm.OpAcquire}, 60 * s, 60 * s, unavailable, `1m0s, so the holder is unknown`},
-		{"no response, try", "a", fault{silentFrom: fsm.OpAcquire}, 0, s, unavailable, `1s, so the holder is unknown`},
+		{"no response, try", "a", fault{silentFrom: fsm.OpAcquire}, 0, 30 * s, unavailable, `30s, so the holder is unknown`},
 		{"held, try", "held", fault{}, 0, 0, held, `\(--wait 0s\): other since `},
-		{"the election counts as waiting", "held", fault{downFor: 7 * s}, 10 * s, 10 * s, held, `10s\): other since `},
+		{"an election is not waiting", "held", fault{downFor: 7 * s}, 10 * s, 17 * s, held, `10s\): other since `},
 		{"only a queue", "queued", fault{}, 10 * s, 10 * s, held, `^"queued": not acquired: .* 10s\)$`},
 		{"no right to read", "a", fault{readErr: lockapi.ErrForbidden}, 0, 0, 0, `^$`},
 	} {
@@ -132,7 +132,7 @@ func TestAcquireGivesUp(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newFakeService(t, c.fault)
 				f := runFlags{wait: optionalDuration{c.wait, c.wait != unset}, request: lockRequest{names: []string{c.lock}}}
-				f.AddFlags(&cobra.Command{})
+				f.addFlags(&cobra.Command{})
 				start := time.Now()
 				_, err := f.acquire(t.Context(), b, newClient(t, b), nil, io.Discard)
 				wantExit(t, cli.WithExitCode(err), "", c.code, c.says)
@@ -156,7 +156,7 @@ func TestSignalWhileWaiting(t *testing.T) {
 	})
 }
 
-// After two seconds, run prints why it is waiting.
+// After five seconds, and then once a minute, run logs why it is waiting.
 func TestReportWait(t *testing.T) {
 	for _, c := range []struct {
 		names string
@@ -169,8 +169,9 @@ func TestReportWait(t *testing.T) {
 		{"queued a", fault{}, time.Minute, `: other clients are ahead`},
 		{"a", fault{}, time.Minute, `: the service is not granting locks yet; run lockd status\n$`},
 		{"held", fault{downFor: time.Hour}, time.Minute, `: no response yet from `},
-		{"held", fault{}, 1900 * time.Millisecond, `^$`},
-		{"held", fault{downFor: time.Hour}, 2500 * time.Millisecond, `^$`}, // ends during the read
+		{"held", fault{}, 4900 * time.Millisecond, `^$`},
+		{"held", fault{}, 3 * time.Minute, `^(lockd: waiting for .*\n){3}$`},
+		{"held", fault{downFor: time.Hour}, 5500 * time.Millisecond, `^$`}, // ends during the read
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), c.wait)

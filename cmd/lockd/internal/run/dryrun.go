@@ -51,5 +51,5 @@ func (f *runFlags) dryRun(ctx context.Context, out io.Writer) error {
 	for _, sentence := range jsondoc.NewLock(lock).Blocked {
 		fmt.Fprintln(out, cli.Printable(sentence))
 	}
-	return cli.Error(cli.ExitNotAcquired, nil)
+	return cli.Error(int(f.busyExit), nil)
 }

@@ -22,13 +22,16 @@ const graceParts, gracePartsDefault = 4, 10
 
 type runFlags struct {
 	cli.Service
-	by cli.Requester
+	by  cli.Requester
+	job jobFlags
 
-	wait       optionalDuration
-	minHold    time.Duration
-	quiet      bool
-	maxWaiters uint32
-	dry        bool
+	wait           optionalDuration
+	minHold        time.Duration
+	quiet          bool
+	maxWaiters     uint32
+	dry            bool
+	busyExit       uint8
+	connectTimeout time.Duration
 
 	onDeadlock deadlockChoice
 	ttl        time.Duration
@@ -43,20 +46,23 @@ const runHelp = `Acquire the named locks, run COMMAND, and release them when it 
 
 Examples:
   lockd run deploy -- ./deploy.sh
-  lockd run --wait 0 --at-least 5m --quiet nightly -- ./report.sh  # for cron
+  lockd run --wait 0 --every 24h --quiet nightly -- ./report.sh    # for cron
   lockd run --permits 1 --limit 3 downloads -- ./fetch.sh          # 3 at a time
 
 COMMAND gets the lock's name in LOCKD_NAME and its fencing token in LOCKD_TOKEN.
 If the lock is lost, COMMAND is terminated before another client can acquire it.
-For signals, job control and setuid programs, see docs/run.md.
+The run is recorded for lockd jobs. For crontab lines, see docs/cron.md; for
+signals, job control and setuid programs, docs/run.md.
 
 Exit codes: COMMAND's own, 128+n if signal n killed it, or
+  0    the job is not due (--every)
   64   invalid command line, or NAME is in use as another kind of lock
   69   the service is unavailable, so the holder is unknown
   74   the lock was lost before COMMAND exited
-  75   another client holds the lock
+  75   another client holds the lock (or --busy-exit)
   76   an enclosing lockd run holds the lock, or waiting would deadlock
   77   the cluster's policy denies the request
+  124  COMMAND was terminated after --max-run
   126  COMMAND cannot be executed
   127  COMMAND was not found`
 
@@ -72,7 +78,9 @@ func Command() *cobra.Command {
 		},
 		ValidArgsFunction: f.completeNames,
 		RunE: func(command *cobra.Command, _ []string) error {
+			f.job.manual = cli.IsTerminal(os.Stdin) || cli.IsTerminal(command.ErrOrStderr())
 			if err := f.validate(command.Flags().Changed); err != nil {
+				f.reportNotStarted(command.Context(), err)
 				return err
 			}
 			if f.dry {
@@ -81,6 +89,11 @@ func Command() *cobra.Command {
 			return cli.WithExitCode(run(command.Context(), &f, command.ErrOrStderr()))
 		},
 	}
+	f.addFlags(command)
+	return command
+}
+
+func (f *runFlags) addFlags(command *cobra.Command) {
 	flags := command.Flags()
 	flags.Var(&f.wait, "wait", "how long to wait for the lock; 0 does not wait (default: no limit)")
 	flags.DurationVar(&f.minHold, "at-least", 0,
@@ -89,7 +102,10 @@ func Command() *cobra.Command {
 	flags.Uint32Var(&f.request.need, "need", 0,
 		"acquire only this many of the names, whichever are free first (default: all)")
 	flags.BoolVar(&f.dry, "dry-run", false, "only report whether the lock is free, and exit with 0 or 75")
-	flags.BoolVar(&f.quiet, "quiet", false, "print nothing if another client holds the lock")
+	flags.BoolVar(&f.quiet, "quiet", false, "print nothing if another client holds the lock, unless it is an earlier tick")
+	flags.Uint8Var(&f.busyExit, "busy-exit", cli.ExitNotAcquired, "the exit `code` if another client holds the lock")
+	flags.DurationVar(&f.connectTimeout, "connect-timeout", contactTimeout,
+		"how long to look for a node with a leader, in addition to --wait")
 	flags.Var(&f.onDeadlock, "on-deadlock", "what to do if waiting would deadlock: refuse or wait")
 	flags.BoolVar(&f.request.shared, "shared", false, "acquire in shared mode, as a reader")
 	flags.BoolVar(&f.request.recursive, "recursive", false, "acquire every lock whose name begins with NAME")
@@ -98,11 +114,11 @@ func Command() *cobra.Command {
 	flags.DurationVar(&f.ttl, "ttl", lockapi.DefaultTTL, "how long the lock outlives a crash of this host, 500ms to "+
 		"24h; below 4s, an election can cost the lock (ignored by local://)")
 	flags.Var(&f.grace, "grace",
-		"time between SIGTERM and SIGKILL when the lock is lost, at most a quarter of --ttl (default: a tenth)")
+		"time between SIGTERM and SIGKILL when COMMAND is terminated, at most a quarter of --ttl (default: a tenth)")
 	f.by.AddFlags(command)
 	f.by.AddAcquireFlags(command, "run under your own lockd hold, with its saved key")
+	f.job.add(command)
 	f.AddFlags(command)
-	return command
 }
 
 // parse splits NAME [NAME...] -- COMMAND [ARG...]. dash is the number of words before --.
@@ -133,6 +149,12 @@ func (f *runFlags) validate(given func(flag string) bool) error {
 	}
 	if f.minHold < 0 || fsm.Duration(f.minHold) > fsm.MaxHoldMax {
 		return cli.Usagef("--at-least %v: must be 0 to %v", f.minHold, time.Duration(fsm.MaxHoldMax))
+	}
+	if err := f.job.check(f.minHold); err != nil {
+		return err
+	}
+	if f.connectTimeout <= 0 {
+		return cli.Usagef("--connect-timeout %v: must be positive", f.connectTimeout)
 	}
 	if !f.grace.set {
 		f.grace.value = f.ttl / gracePartsDefault

@@ -25,7 +25,7 @@ func (f *runFlags) findHoldKey(ctx context.Context, b backend.Backend) (err erro
 	if !f.by.Mine || f.by.Key != "" {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
+	ctx, cancel := context.WithTimeout(ctx, f.contactLimit())
 	defer cancel()
 	if f.request.holdKey, err = f.by.FindKey(ctx, b, f.request.names...); err != nil && ctx.Err() != nil {
 		return cli.Error(cli.ExitUnavailable, fmt.Errorf("%s: cannot find your hold: %w%s", f.request, err, f.statusHint()))

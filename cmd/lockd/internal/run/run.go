@@ -1,7 +1,8 @@
 // Package run implements "lockd run", which runs a command while holding locks.
 //
 // It acquires the locks (acquire.go), describes them in the command's environment (request.go), and
-// releases them afterwards. Package child supervises the command.
+// releases them afterwards, with the result for the job's history (job.go). Package child
+// supervises the command.
 package run
 
 import (
@@ -22,6 +23,8 @@ import (
 	"github.com/lockd-io/lockd/internal/cli"
 	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/job"
 )
 
 // closeTimeoutLost bounds closing the client after the lock was lost, when there is probably
@@ -45,10 +48,7 @@ func run(ctx context.Context, f *runFlags, stderr io.Writer) error {
 	if caveat := b.Capabilities().Caveat; caveat != "" {
 		fmt.Fprintf(stderr, "lockd: warning: %s\n", caveat)
 	}
-	// Label the session with the command's name, which says more in listings than "lockd".
-	client, err := lockapi.New(b, lockapi.Options{
-		TTL: f.ttl, Label: session.LabelFor(f.args[0]), WaitInDeadlocks: f.onDeadlock.waits, Logger: cli.NoLog(),
-	})
+	client, err := f.newClient(b)
 	if err != nil {
 		return cli.Usagef("%w", err)
 	}
@@ -57,36 +57,67 @@ func run(ctx context.Context, f *runFlags, stderr io.Writer) error {
 		closeClient(client, closeTimeoutLost, signals)
 		return err
 	}
+	return f.execute(client, grant, signals, stderr)
+}
+
+// newClient labels the session with the command's name, which says more in listings than "lockd".
+func (f *runFlags) newClient(b backend.Backend) (*lockapi.Client, error) {
+	return lockapi.New(b, lockapi.Options{
+		TTL: f.ttl, Label: session.LabelFor(f.args[0]), WaitInDeadlocks: f.onDeadlock.waits, Logger: cli.NoLog(),
+	})
+}
+
+// execute runs the command under the grant, and then closes the client.
+func (f *runFlags) execute(client *lockapi.Client, grant *lockapi.Grant, signals chan os.Signal, stderr io.Writer) error {
+	result, output, err := f.supervise(grant, signals, stderr)
+	for len(signals) > 0 {
+		<-signals // meant for the command; they must not interrupt the release
+	}
+	end := endOf(result, output.end())
+	defer output.flush(signals)
+	switch {
+	case err != nil:
+		err = f.notExecuted(err)
+		end = job.End{Result: job.NotStarted, Output: err.Error()}
+	case result.Lost:
+		err = cli.Error(cli.ExitLost, fmt.Errorf("%s: lock lost (%s); %s %s",
+			f.request, lossReason(grant), f.args[0], commandOutcome(result)))
+	case result.TimedOut:
+		err = cli.Error(cli.ExitTimedOut, fmt.Errorf("%s: %s was terminated after --max-run %v",
+			f.request, f.args[0], f.job.maxRun))
+	case result.Signal != 0:
+		err = cli.SignalError(result.Signal, result.FromTerminal)
+	case result.Code != 0:
+		err = cli.Error(result.Code, nil)
+	}
+	if failed := f.finish(client, grant, end, signals); failed != nil && !result.Lost {
+		fmt.Fprintf(stderr, "lockd: %s: cannot release: the lock will expire after its TTL: %v\n", f.request, failed)
+		if f.job.every > 0 && end.Result == job.OK {
+			fmt.Fprintf(stderr, "lockd: %s: the success might not be recorded, so the job might run again\n", f.request)
+		}
+	}
+	return err
+}
+
+// supervise runs the command until it has ended. An error means that it was not started.
+func (f *runFlags) supervise(
+	grant *lockapi.Grant, signals <-chan os.Signal, stderr io.Writer,
+) (_ child.Result, output *tee, err error) {
+	files := [3]*os.File{os.Stdin, os.Stdout, os.Stderr}
+	if f.job.keepOutput {
+		if output, err = newTee(os.Stdout, os.Stderr); err != nil {
+			return child.Result{}, nil, err
+		}
+		copy(files[1:], output.files[:])
+	}
 	chain := grant.Chain()
 	result, err := child.Run(grant, child.Command{
 		Path: f.path, Args: f.args, Env: f.Inherit(environment(f.request.held(grant.TokenOf), chain)),
 		Mark:  chain[strings.LastIndexByte(chain, ' ')+1:],
-		Files: [3]*os.File{os.Stdin, os.Stdout, os.Stderr}, Grace: f.grace.value, Signals: signals,
+		Files: files, Grace: f.grace.value, Limit: f.job.maxRun, Signals: signals,
 		Warn: func(text string) { fmt.Fprintf(stderr, "lockd: %s: %s\n", f.request, text) },
 	})
-	for len(signals) > 0 {
-		<-signals // meant for the command; they must not interrupt the release
-	}
-	switch {
-	case err != nil:
-		closeClient(client, f.ttl, signals)
-		return f.notExecuted(err)
-	case result.Lost:
-		lost := cli.Error(cli.ExitLost, fmt.Errorf("%s: lock lost (%s); %s %s",
-			f.request, lossReason(grant), f.args[0], commandOutcome(result)))
-		closeClient(client, closeTimeoutLost, signals)
-		return lost
-	}
-	if err := closeClient(client, f.ttl, signals); err != nil {
-		fmt.Fprintf(stderr, "lockd: %s: cannot release: the lock will expire after its TTL: %v\n", f.request, err)
-	}
-	if result.Signal != 0 {
-		return cli.SignalError(result.Signal, result.FromTerminal)
-	}
-	if result.Code != 0 {
-		return cli.Error(result.Code, nil)
-	}
-	return nil
+	return result, output, err
 }
 
 // commandOutcome describes what happened to a command after its lock was lost.
@@ -111,11 +142,16 @@ func lossReason(grant *lockapi.Grant) string {
 // closeClient closes the client, which releases the lock. It gives up on a timeout or a signal, and
 // the lock then expires after its TTL.
 func closeClient(client *lockapi.Client, timeout time.Duration, signals <-chan os.Signal) error {
+	return withTimeout(timeout, signals, client.Close)
+}
+
+// withTimeout calls do with a context that ends on a timeout or a signal.
+func withTimeout(timeout time.Duration, signals <-chan os.Signal, do func(context.Context) error) error {
 	ctx, stop := context.WithTimeout(context.Background(), timeout)
 	defer stop()
 	ctx, done := cancelOnSignal(ctx, signals)
 	defer done()
-	return client.Close(ctx)
+	return do(ctx)
 }
 
 // lookPath finds a command. Like execvp, it falls back to default directories if PATH is unset.

@@ -5,6 +5,7 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
+	"html/template"
 	"os/exec"
 	"path/filepath"
 	"regexp"

@@ -1,0 +1,190 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/internal/session"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/job"
+)
+
+const jobsHelp = `List the jobs, those that need attention first: failed, hung, late or never run.
+With NAME, show that job's runs, and the output of its last failures.
+
+Every lockd run is recorded as a run of a job, named by --job or by its first
+lock. A job can be late only if it has an interval (lockd run --every) or an
+expectation (lockd jobs expect). To pause one, use lockd hold. For a job that is
+named like a subcommand, write lockd jobs -- NAME. See docs/cron.md.
+
+Exits with 65 if --check is set and a job needs attention, and with 66 if there
+is no job NAME.`
+
+type jobsFlags struct {
+	readFlags
+	check  bool
+	prefix string
+}
+
+func newJobs() *cobra.Command {
+	var f jobsFlags
+	command := &cobra.Command{
+		Use:   "jobs [NAME]",
+		Short: "Show whether scheduled jobs have run, and how they ended",
+		Long:  jobsHelp + readHelp + readLocalHelp,
+		Example: `  lockd jobs
+  lockd jobs nightly                  # its runs, and why they failed
+  lockd jobs --check --prefix billing/
+  lockd jobs --json | jq -r 'select(.needs_attention) | .name'`,
+		ValidArgsFunction: f.CompleteJobs,
+		RunE: func(command *cobra.Command, args []string) error {
+			if len(args) > 0 && f.prefix != "" {
+				return cli.Usagef("use either NAME or --prefix, not both")
+			}
+			return f.withClient(command.Context(), f.Read, func(ctx context.Context, client *lockapi.Client) error {
+				if len(args) > 0 {
+					return f.show(ctx, client, args[0], command.OutOrStdout())
+				}
+				return f.list(ctx, client, command.OutOrStdout())
+			})
+		},
+	}
+	f.add(command, "print one JSON object per job")
+	command.Flags().BoolVar(&f.check, "check", false, "exit with 65 if a job needs attention")
+	command.Flags().StringVar(&f.prefix, "prefix", "", "only the jobs whose names begin with `PREFIX`")
+	command.AddCommand(newExpect(), newForget())
+	return command
+}
+
+func newExpect() *cobra.Command {
+	var f jobsFlags
+	command := &cobra.Command{
+		Use:   "expect NAME DURATION",
+		Short: "Raise the alarm if a job has not succeeded for some time",
+		Long: `Make the job NAME late whenever its last success is older than DURATION. This
+works even for a job that has never run, so put it into the script that installs
+the crontab. It overrides the deadline that follows from lockd run --every.
+
+Allow for the job's duration and for daylight saving time: use 26h for a nightly
+job. With 0, the job is never late, until it runs with --every again.`,
+		Example: `  lockd jobs expect nightly 26h
+  lockd jobs expect weekdays 75h      # it skips weekends`,
+		ValidArgsFunction: f.CompleteJobs,
+		RunE: func(command *cobra.Command, args []string) error {
+			d, err := cli.ParseDuration(args[1])
+			if err != nil || d < 0 || fsm.Duration(d) > fsm.JobIntervalMax {
+				return cli.Usagef("DURATION %s: must be 0 to 400d, such as 26h or 8d", args[1])
+			}
+			done := "is late after " + job.FormatDuration(d) + " without a success"
+			if d == 0 {
+				done = "has no deadline"
+			}
+			return f.change(command, args[0], done, func(ctx context.Context, client *lockapi.Client) error {
+				return client.ExpectJob(ctx, args[0], d)
+			})
+		},
+	}
+	f.AddFlags(command)
+	return command
+}
+
+func newForget() *cobra.Command {
+	var f jobsFlags
+	command := &cobra.Command{
+		Use:   "forget NAME",
+		Short: "Delete a retired job's history and alarm",
+		Long: `Delete the job NAME with its history and its deadline. No lock is released.
+
+Remove the job from every crontab first. Its next tick would create it again, and
+run it even if it has just succeeded. Exits with 66 if there is no such job.`,
+		Example:           "  lockd jobs forget old-report",
+		ValidArgsFunction: f.CompleteJobs,
+		RunE: func(command *cobra.Command, args []string) error {
+			return f.change(command, args[0], "is forgotten", func(ctx context.Context, client *lockapi.Client) error {
+				return client.ForgetJob(ctx, args[0])
+			})
+		},
+	}
+	f.AddFlags(command)
+	return command
+}
+
+type backendFunc = func(context.Context, backend.Backend) error
+
+// withClient calls do with a client of the backend that open provides.
+func (f *jobsFlags) withClient(
+	ctx context.Context, open func(context.Context, backendFunc) error, do func(context.Context, *lockapi.Client) error,
+) error {
+	return open(ctx, func(ctx context.Context, b backend.Backend) error {
+		client, err := lockapi.New(b, lockapi.Options{Label: session.LabelFor("lockd jobs"), Logger: cli.NoLog()})
+		if err != nil {
+			return err
+		}
+		defer client.Close(ctx)
+		return do(ctx, client)
+	})
+}
+
+// jobChangeTimeout outlasts an election.
+const jobChangeTimeout = 30 * time.Second
+
+func (f *jobsFlags) change(
+	command *cobra.Command, name, done string, do func(context.Context, *lockapi.Client) error,
+) error {
+	ctx, cancel := context.WithTimeout(command.Context(), jobChangeTimeout)
+	defer cancel()
+	return f.withClient(ctx, f.Use, func(ctx context.Context, client *lockapi.Client) error {
+		err := do(ctx, client)
+		if errors.Is(err, lockapi.ErrNotHeld) {
+			return noSuchJob(name)
+		}
+		if err == nil {
+			_, err = fmt.Fprintf(command.OutOrStdout(), "%q %s\n", name, done)
+		}
+		return err
+	})
+}
+
+func noSuchJob(name string) error {
+	return cli.Error(cli.ExitNotHeld, fmt.Errorf("there is no job %q: lockd jobs lists them", name))
+}
+
+func (f *jobsFlags) list(ctx context.Context, client *lockapi.Client, out io.Writer) error {
+	all, err := client.Jobs(ctx, f.prefix)
+	if err == nil {
+		err = printJobs(out, all, f.asJSON, time.Local)
+	}
+	if err == nil && len(all) > 0 {
+		return f.verdict(&all[0])
+	}
+	return err
+}
+
+func (f *jobsFlags) show(ctx context.Context, client *lockapi.Client, name string, out io.Writer) error {
+	j, err := client.Job(ctx, name)
+	switch {
+	case err != nil:
+		return err
+	case j == nil:
+		return noSuchJob(name)
+	}
+	if err := printJob(out, j, f.asJSON, time.Local); err != nil {
+		return err
+	}
+	return f.verdict(j)
+}
+
+func (f *jobsFlags) verdict(worst *job.Job) error {
+	if f.check && worst.NeedsAttention {
+		return cli.Error(cli.ExitProblemsFound, nil)
+	}
+	return nil
+}

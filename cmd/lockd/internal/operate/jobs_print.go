@@ -1,0 +1,140 @@
+package operate
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/transport/web/jsondoc"
+)
+
+const noJobs = "No jobs yet. Every lockd run is recorded here: see lockd jobs --help."
+
+// printJobs prints a list in which the jobs that need attention come first.
+func printJobs(out io.Writer, all []job.Job, asJSON bool, zone *time.Location) error {
+	if asJSON {
+		for i := range all {
+			if err := json.NewEncoder(out).Encode(jsondoc.NewJob(&all[i])); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	if len(all) == 0 {
+		_, err := fmt.Fprintln(out, noJobs)
+		return err
+	}
+	now := all[0].Now.In(zone)
+	fmt.Fprintf(out, "%s (%s)\n", headline(all), now.Format("Mon 2 Jan 15:04 MST"))
+	w := table(out)
+	fmt.Fprintln(w, "  JOB\tSTATE\tLAST SUCCESS\tTOOK\tUSUALLY\tHOST")
+	for i := range all {
+		j, mark, success := &all[i], " ", "-\t-\t-\t-"
+		if j.NeedsAttention {
+			mark = "!"
+		}
+		if r := j.LastSuccess; r != nil {
+			success = fmt.Sprintf("%s\t%s\t%s\t%s", job.FormatTime(r.Started, now), job.FormatDuration(r.Took),
+				job.FormatDuration(j.Usually), cli.Printable(r.Host))
+		}
+		fmt.Fprintf(w, "%s %s\t%s\t%s\n", mark, cli.Printable(j.Name), cli.Printable(j.Summary(zone)), success)
+	}
+	if all[0].NeedsAttention {
+		fmt.Fprintf(w, "See the runs and their output: lockd jobs %s\n", shellWord(all[0].Name))
+	}
+	if at := slices.IndexFunc(all, func(j job.Job) bool { return j.State == job.StateHung }); at >= 0 {
+		fmt.Fprint(w, hungHint(&all[at]))
+	}
+	return w.Flush()
+}
+
+func headline(all []job.Job) string {
+	switch bad := slices.IndexFunc(all, func(j job.Job) bool { return !j.NeedsAttention }); {
+	case bad == 0:
+		return "No job needs attention"
+	case len(all) == 1:
+		return "1 job needs attention"
+	case bad == 1:
+		return fmt.Sprintf("1 of %d jobs needs attention", len(all))
+	case bad < 0:
+		return fmt.Sprintf("All %d jobs need attention", len(all))
+	default:
+		return fmt.Sprintf("%d of %d jobs need attention", bad, len(all))
+	}
+}
+
+func hungHint(j *job.Job) string {
+	return fmt.Sprintf("End a hung run: lockd release --force %s\n", shellWord(cmp.Or(j.Lock, j.Name)))
+}
+
+// shellWord quotes another client's name for a command that the user might paste.
+func shellWord(name string) string {
+	word := cli.Printable(name)
+	if !regexp.MustCompile(`^[\w./:@+-]+$`).MatchString(word) {
+		word = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	}
+	if strings.HasPrefix(name, "-") || name == "expect" || name == "forget" {
+		return "-- " + word
+	}
+	return word
+}
+
+// printJob prints a job's runs, and then the output of its failures.
+func printJob(out io.Writer, j *job.Job, asJSON bool, zone *time.Location) error {
+	if asJSON {
+		return cli.PrintJSON(out, jsondoc.NewJobWithRuns(j))
+	}
+	now, w := j.Now.In(zone), table(out)
+	fmt.Fprintf(w, "%s: %s\n", cli.Printable(j.Name), cli.Printable(j.Summary(zone)))
+	if !j.Deadline.IsZero() && !j.Late() {
+		fmt.Fprintf(w, "Late without a success by %s %s.\n", job.FormatTime(j.Deadline, now), now.Format("MST"))
+	}
+	if j.State == job.StateHung {
+		fmt.Fprint(w, hungHint(j))
+	}
+	if len(j.Runs) > 0 {
+		fmt.Fprintf(w, "\nSTARTED (%s)\tRESULT\tTOOK\tHOST\tTOKEN\tBY\n", now.Format("MST"))
+	}
+	for i := range j.Runs {
+		printRun(w, &j.Runs[i], zone)
+	}
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	for _, r := range j.Runs {
+		if r.Output != "" {
+			lines := cli.PrintableLines(strings.TrimRight(strings.ReplaceAll(r.Output, "\r\n", "\n"), "\n"))
+			fmt.Fprintf(out, "\nEnd of the output of %s on %s (%s):\n  %s\n", r.Started.In(zone).Format(time.DateTime),
+				cli.Printable(r.Host), r.Outcome(), strings.ReplaceAll(lines, "\n", "\n  "))
+		}
+	}
+	if last := j.LastFailure(); j.State == job.StateFailed && last != nil && last.Result == job.Failed && last.Output == "" {
+		fmt.Fprintln(out, "\nNo output was kept. To keep it, use lockd run --keep-output.")
+	}
+	return nil
+}
+
+func printRun(w io.Writer, r *job.Run, zone *time.Location) {
+	result, token, by := r.Outcome(), "-", r.User
+	if r.Overlaps > 0 {
+		result += fmt.Sprintf(" (ticks skipped: %d)", r.Overlaps)
+	}
+	if r.Token != 0 {
+		token = fmt.Sprint(r.Token)
+	}
+	if r.Manual {
+		by += " (by hand)"
+	}
+	if r.Why != "" {
+		by += ": " + r.Why
+	}
+	fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", r.Started.In(zone).Format(time.DateTime), result,
+		job.FormatDuration(r.Took), cli.Printable(r.Host), token, cli.Printable(cmp.Or(by, "-")))
+}

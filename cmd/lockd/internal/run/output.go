@@ -1,0 +1,127 @@
+package run
+
+import (
+	"errors"
+	"io"
+	"os"
+	"os/signal"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+)
+
+const (
+	// pipeSizeMax is the most that a pipe holds. Anything beyond it was written after the command
+	// ended, by a process that it left behind.
+	pipeSizeMax = 1 << 20
+	// drainPause is how long a pipe that such a process keeps open must be empty to count as drained.
+	drainPause = 50 * time.Millisecond
+	// drainTimeout is how long a slow reader of the output can delay the release.
+	drainTimeout = time.Second
+)
+
+// A tee passes a command's output on, and keeps its end. A nil tee keeps nothing.
+type tee struct {
+	files   [2]*os.File // for the command: its standard output and error
+	readers []*os.File
+	ended   atomic.Bool   // the command has ended
+	drained chan struct{} // closed when everything has been passed on
+
+	mu   sync.Mutex
+	tail []byte
+}
+
+// newTee starts copying. If stdout and stderr are the same file, as under cron, they share a pipe,
+// which keeps their order.
+func newTee(stdout, stderr *os.File) (*tee, error) {
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // it would otherwise kill this process
+	t := &tee{drained: make(chan struct{})}
+	var copies sync.WaitGroup
+	for i, to := range []*os.File{stdout, stderr} {
+		if i == 1 && sameFile(stdout, stderr) {
+			t.files[1] = t.files[0]
+			break
+		}
+		r, w, err := os.Pipe()
+		if err != nil {
+			return nil, err
+		}
+		t.files[i], t.readers = w, append(t.readers, r)
+		copies.Go(func() { t.copy(to, r) })
+	}
+	go func() {
+		copies.Wait()
+		close(t.drained)
+	}()
+	return t, nil
+}
+
+func sameFile(a, b *os.File) bool {
+	first, err := a.Stat()
+	second, other := b.Stat()
+	return err == nil && other == nil && os.SameFile(first, second)
+}
+
+func (t *tee) copy(to io.Writer, from *os.File) {
+	defer from.Close()
+	buffer := make([]byte, 32<<10)
+	for left := pipeSizeMax; left > 0; {
+		ended := t.ended.Load()
+		if ended {
+			_ = from.SetReadDeadline(time.Now().Add(drainPause))
+		}
+		n, err := from.Read(buffer)
+		t.keep(buffer[:n])
+		if _, failed := to.Write(buffer[:n]); errors.Is(failed, syscall.EPIPE) {
+			return // the command gets SIGPIPE, as it would without the tee
+		}
+		if ended {
+			left -= max(n, pipeSizeMax/128) // a process that trickles must not keep this going
+		}
+		// A read that began before the command ended is woken up, and might have missed something.
+		if err != nil && (ended || !errors.Is(err, os.ErrDeadlineExceeded)) {
+			return
+		}
+	}
+}
+
+func (t *tee) keep(more []byte) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.tail = append(t.tail, more...)
+	t.tail = t.tail[:copy(t.tail, t.tail[max(0, len(t.tail)-fsm.RunOutputSizeMax):])]
+}
+
+// end returns the end of the output of a command that has ended.
+func (t *tee) end() string {
+	if t == nil {
+		return ""
+	}
+	t.ended.Store(true)
+	for _, w := range t.files {
+		_ = w.Close()
+	}
+	for _, r := range t.readers {
+		_ = r.SetReadDeadline(time.Now().Add(drainPause))
+	}
+	select {
+	case <-t.drained:
+	case <-time.After(drainTimeout):
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return string(t.tail)
+}
+
+// flush waits, after end, until all output has been passed on or a signal arrives.
+func (t *tee) flush(signals <-chan os.Signal) {
+	if t != nil {
+		select {
+		case <-t.drained:
+		case <-signals:
+		}
+	}
+}
