@@ -102,7 +102,8 @@ func (c *Client) Close(ctx context.Context) error {
 	}
 	var err error
 	if s != nil {
-		_, err = c.Explain(s.close(ctx, nil))
+		_, err = s.close(ctx, nil)
+		err = c.Explain(err)
 	}
 	c.tasks.Wait() // they all end with the session's context
 	if c.config.CloseBackend {
