@@ -160,6 +160,9 @@ func (s *guardedServer) command(t *testing.T, n *access.Need, token, name string
 	if n.Scope == access.Named {
 		c.Specs = []fsm.LockSpec{{Name: "mine/other"}, {Name: name}}
 	}
+	if c.Op == fsm.OpJob {
+		c.Specs, c.Job = nil, &fsm.JobReport{Name: name, Action: fsm.JobForget}
+	}
 	out := wire.NewPacker()
 	out.Command(fsm.AppendCommand(nil, &c))
 	require.NoError(t, stream.SendMsg(out.Take(nil)[0]))
