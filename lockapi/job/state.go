@@ -27,7 +27,7 @@ func List(
 			return nil, err
 		}
 		for _, v := range page.Jobs {
-			all, q.After = append(all, fromView(v, fsm.Stamp{Wall: page.Clock, At: page.At}, q.Name != "")), v.Name
+			all, q.After = append(all, FromView(v, fsm.Stamp{Wall: page.Clock, At: page.At}, q.Name != "")), v.Name
 		}
 		more = page.More && len(page.Jobs) > 0
 	}
@@ -38,7 +38,8 @@ func List(
 
 func wallTime(t fsm.Stamp) time.Time { return time.Unix(0, int64(t.Wall)).UTC() }
 
-func fromView(v fsm.JobView, now fsm.Stamp, withOutput bool) Job {
+// FromView returns a job's state at the moment when it was read. Like List, it is for servers.
+func FromView(v fsm.JobView, now fsm.Stamp, withOutput bool) Job {
 	j := Job{
 		Name: v.Name, Lock: v.Lock, Now: wallTime(now), Every: time.Duration(v.Every), Expect: time.Duration(v.Expect),
 		Failures: int(v.Failures), Runs: make([]Run, len(v.Runs)),

@@ -1,4 +1,4 @@
-# Prometheus alerts for a job named lockd. See docs/metrics.md for the metrics and docs/operating.md
+# Prometheus alerts for a scrape job named lockd. See docs/metrics.md for the metrics and docs/operating.md
 # for what to do.
 groups:
   - name: lockd
@@ -57,3 +57,28 @@ groups:
         annotations:
           summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: Peers will then reject the node. Issue a new certificate with `lockd cert node`; it is reloaded without a restart.
+  # Every node exports all jobs from its own state, which is old if the node is partitioned.
+  - name: lockd-jobs
+    rules:
+      - alert: LockdJobLate
+        # The highest deadline is from a node that has seen the latest success.
+        expr: time() - max by (name) (lockd_job_deadline_timestamp_seconds) > 0
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The job {{ $labels.name }} is {{ $value | humanizeDuration }} late"
+          description: "No run has succeeded in time. `lockd jobs NAME` shows the runs and their output. If the job is retired, run `lockd jobs forget NAME`."
+      - alert: LockdJobHung
+        expr: max by (name) (lockd_job_hung and on (instance) lockd_ready == 1) == 1
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The job {{ $labels.name }} is hung"
+          description: "A run is blocking later ones, or has outlasted its time limit. `lockd jobs NAME` shows its host, and how to end it."
+      - alert: LockdJobsHidden
+        expr: max(lockd_jobs_hidden) > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Jobs that cannot raise alerts: {{ $value }}"
+          description: In the nodes' policy, give Prometheus the right to read the names of these jobs.

@@ -114,10 +114,11 @@ func table() []row {
 		{"HTTP", 0, Public, []string{"GET /healthz", "GET /readyz", "GET /health", "GET /version"}},
 		// static files only; the data comes from other paths
 		{"HTTP", 0, Public, []string{"GET /ui", "GET /ui/{file}"}},
-		// the last three omit names that the client cannot read
+		// all but the status omit names that the client cannot read
 		{"HTTP", 0, Known, []string{"GET /metrics", "GET /v1/status", "GET /v1/overview", "GET /v1/advice",
 			"GET /v1/findings"}},
-		{"HTTP", Read, Named, []string{"GET /v1/locks", "GET /v1/locks/{name}", "GET /v1/events"}},
+		{"HTTP", Read, Named, []string{"GET /v1/locks", "GET /v1/locks/{name}", "GET /v1/events", "GET /v1/jobs/{name}"}},
+		{"HTTP", Read, Somewhere, []string{"GET /v1/jobs"}}, // omits names that the client cannot read
 		{"HTTP", Acquire, Named, []string{"POST /v1/locks/{name}/acquire", "POST /v1/locks/{name}/extend",
 			"POST /v1/locks/{name}/store"}},
 		{"HTTP", Acquire, Named, []string{"LOCK /v1/terraform/{name}"}},

@@ -52,8 +52,8 @@ type Options struct {
 type Service struct {
 	// Agent acquires locks for clients that have no session.
 	Agent *agent.Agent
-	// Guard authorizes clients. Protocols must consult it before calling the other methods, which
-	// do not. A Conn consults it for each command.
+	// Guard authorizes clients. Protocols must consult it before calling the methods that take no
+	// Caller. A Conn consults it for each command.
 	Guard *access.Guard
 	// Panics protects every goroutine that a protocol starts for a connection.
 	Panics *contain.Panics
@@ -67,6 +67,7 @@ type Service struct {
 	leaderChanges func() <-chan struct{}
 	ready         func() error
 	expiry        func() fsm.Instant
+	jobs          jobScanner
 
 	ctx    context.Context
 	cancel context.CancelFunc

@@ -85,7 +85,7 @@ func setAsOfHeaders(w http.ResponseWriter, view *backend.View) {
 type parameters struct {
 	prefix, after string
 	lock          string // "", or a valid name
-	limit         int
+	limit, offset int
 	// For listing sessions.
 	identity, client, afterIdentity string
 	stale                           bool
@@ -113,6 +113,12 @@ func parse(r *http.Request, known ...string) (p parameters, err error) {
 		"limit": func(v string) (err error) {
 			if p.limit, err = strconv.Atoi(v); err != nil || p.limit < 1 || p.limit > pageMax {
 				return fmt.Errorf("a number from 1 to %d", pageMax)
+			}
+			return nil
+		},
+		"offset": func(v string) (err error) {
+			if p.offset, err = strconv.Atoi(v); err != nil || p.offset < 0 {
+				return errors.New("a number, at least 0")
 			}
 			return nil
 		},

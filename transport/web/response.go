@@ -23,6 +23,7 @@ const (
 const (
 	codeOverloaded = "overloaded"
 	codeNoSession  = "no_session"
+	codeNoJob      = "no_job"
 )
 
 // A httpError is an error response. Every error under /v1 has a human-readable message and a

@@ -59,6 +59,9 @@ func routes() []route {
 		{"GET /v1/advice", "the evidence for findings about lock usage", readTimeout, (*Server).showAdvice},
 		{followEvents, "what happens to locks, as text/event-stream: ?prefix= &after=", readTimeout, nil},
 		{"GET /v1/locks/{name}", "one lock; write / in a name as %2F", readTimeout, (*Server).lock},
+		{"GET /v1/jobs", "scheduled jobs, those that need attention first: ?prefix= &offset= &limit= &stale=", readTimeout,
+			(*Server).jobs},
+		{"GET /v1/jobs/{name}", "one job, with its runs and their output", readTimeout, (*Server).job},
 		{acquireLock, `{"mode","permits","limit","wait_ms","max_hold_ms","min_hold_ms","max_waiters","converts","session","within"}`, waitMax + changeTimeout, (*Server).acquire},
 		{releaseLock, `{"grant","session"}`, changeTimeout, (*Server).release},
 		{"POST /v1/locks/{name}/extend", `{"grant","max_hold_ms","session"}`, changeTimeout, (*Server).extend},
@@ -243,9 +246,13 @@ func (w *yieldingWriter) Write(b []byte) (int, error) {
 // Unwrap is for http.ResponseController.
 func (w *yieldingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// noRoute returns the error for an unknown path. If a lock name contains an unescaped /, the error
-// shows the correct path.
+// noRoute returns the error for an unknown path. If a name contains an unescaped /, the error shows
+// the correct path.
 func noRoute(method, path string) error {
+	if name, isJob := strings.CutPrefix(path, "/v1/jobs/"); isJob && method == http.MethodGet {
+		return newHTTPError(http.StatusNotFound,
+			"a / in a job name must be written as %2F: /v1/jobs/"+strings.ReplaceAll(name, "/", "%2F"))
+	}
 	name, isLock := strings.CutPrefix(path, "/v1/locks/")
 	verb := ""
 	if method == http.MethodPost { // otherwise a mistyped action would be taken for part of the name

@@ -4,6 +4,7 @@ import { attribute, el, find, text } from './dom.js';
 import { FindingList } from './findings.js';
 import { number, rate } from './format.js';
 import { token } from './api.js';
+import { JobsPage } from './jobs.js';
 import { LockView } from './lock.js';
 import { askToken } from './login.js';
 import { LockList } from './locks.js';
@@ -13,6 +14,7 @@ import { Stream } from './stream.js';
 import { Waits } from './waits.js';
 
 const sections = [totals(), new NodeList(), new LockList(), new LockView(), new Waits(), new FindingList(), new SessionList()];
+const jobs = new JobsPage();
 
 const stream = new Stream({
   page(page) {
@@ -22,27 +24,44 @@ const stream = new Stream({
     text(find('#problem'), problem);
     find('#problem').hidden = problem === '';
     find('#logout').hidden = !token.given();
-    for (const section of sections) section.show({ ...page, wanted: chosen() });
+    for (const section of sections) section.show({ ...page, wanted: chosen('lock') });
   },
   state(name, reason = '') {
     const words = { live: 'Live', lost: 'No connection: retrying', paused: 'Paused', refused: 'Not logged in' };
     text(find('#connection'), words[name]);
     attribute(document.body, 'data-state', name);
+    jobs.setLive(name === 'live');
     if (name === 'refused') askToken(reason, connect);
   },
 });
 
+/** navigate shows the page that the URL names. */
+function navigate() {
+  const onJobs = location.hash.startsWith('#job');
+  const subject = chosen('lock') || chosen('job') || (onJobs ? 'Jobs' : '');
+  document.title = subject ? `${subject} – lockd` : 'lockd';
+  find('#overview').hidden = onJobs;
+  find('#jobs-page').hidden = !onJobs;
+  attribute(find('#to-overview'), 'aria-current', onJobs ? null : 'page');
+  attribute(find('#to-jobs'), 'aria-current', onJobs ? 'page' : null);
+  const list = onJobs ? 'jobs' : 'locks';
+  attribute(find('.skip'), 'href', `#${list}-title`);
+  text(find('.skip'), `Skip to the ${list}`);
+  jobs.open(onJobs, chosen('job'));
+  connect();
+}
+
 /** connect opens the stream, with details of the lock that the URL names. */
 function connect() {
-  const name = chosen();
-  document.title = name ? `${name} – lockd` : 'lockd';
+  const name = chosen('lock');
   stream.open(name ? `v1/overview?lock=${encodeURIComponent(name)}` : 'v1/overview');
 }
 
-/** chosen returns the lock name in the URL's fragment. */
-function chosen() {
+/** chosen returns the name of the lock or job in the URL's fragment, or ''. */
+function chosen(kind) {
+  const lead = `#${kind}=`;
   try {
-    return decodeURIComponent(location.hash.replace(/^#lock=/, '').replace(/^#.*/, ''));
+    return location.hash.startsWith(lead) ? decodeURIComponent(location.hash.slice(lead.length)) : '';
   } catch {
     return '';
   }
@@ -68,7 +87,7 @@ function totals() {
   };
 }
 
-addEventListener('hashchange', connect);
+addEventListener('hashchange', navigate);
 find('#find').addEventListener('submit', (event) => {
   event.preventDefault();
   location.hash = `lock=${encodeURIComponent(find('#name').value)}`;
@@ -77,4 +96,4 @@ find('#logout').addEventListener('click', () => {
   token.forget();
   location.reload();
 });
-connect();
+navigate();

@@ -16,6 +16,22 @@ export function duration(ms) {
   return `${number(Math.floor(s / 86400))} d`;
 }
 
+/** took is like duration, but distinguishes the short runs of jobs: 40 ms, 90 s, 100 min. */
+export function took(ms) {
+  if (ms < 1000) return `${ms} ms`;
+  if (ms < 180e3) return `${Math.floor(ms / 1000)} s`;
+  return ms < 3 * 3600e3 ? `${Math.floor(ms / 60e3)} min` : duration(ms);
+}
+
+/** moment formats an RFC 3339 time in the reader's zone: today 04:00, Sat 19 Dec 03:00. */
+export function moment(time) {
+  const [then, now] = [new Date(time), new Date()];
+  const clock = then.toLocaleTimeString('en-GB', { hour: '2-digit', minute: '2-digit' });
+  if (then.toDateString() === now.toDateString()) return `today ${clock}`;
+  const year = then.getFullYear() === now.getFullYear() ? undefined : 'numeric';
+  return `${then.toLocaleDateString('en-GB', { weekday: 'short', day: 'numeric', month: 'short', year })} ${clock}`;
+}
+
 /** size formats a byte count with two or three digits. */
 export function size(bytes) {
   const units = ['B', 'kB', 'MB', 'GB', 'TB', 'PB'];

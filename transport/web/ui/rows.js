@@ -11,7 +11,7 @@
 //   class    number (right-aligned), wide (hidden on phones), or word (never wrapped)
 //   header   whether the cell is the row's header
 //   tooltip  explains the heading
-// The items come from the page that overview/document.go defines.
+// The items come from the page that overview/document.go defines, or from jsondoc/job.go.
 import { since } from './clock.js';
 import { attribute, el, text } from './dom.js';
 

@@ -2,6 +2,7 @@ package serve
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"reflect"
 	"slices"
@@ -18,6 +19,7 @@ import (
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/findings"
 	"github.com/lockd-io/lockd/transport/resp/script"
+	"github.com/lockd-io/lockd/transport/service"
 )
 
 // counts holds the counters of a node and its port. Struct tags name each field's metric, so that
@@ -32,21 +34,30 @@ type counts struct {
 	Until time.Time `gauge:"lockd_certificate_expiry_timestamp_seconds" help:"Earliest expiry in this node's certificate chain."`
 
 	Findings []findings.Count `gauge:"lockd_findings,check severity" help:"Current findings of each check, as this node sees the cluster."`
+
+	Jobs service.JobMetrics
 }
 
 // metricsHandler serves GET /metrics: the server's counters, plus the Go runtime's and the
-// process's. It calls read once per request.
-func metricsHandler(read func() counts) http.Handler {
-	registry := prometheus.NewRegistry()
-	registry.MustRegister(nodeCollector{read, seriesOf(reflect.TypeFor[counts](), nil, make(map[string]*prometheus.Desc))},
-		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
+// process's. It calls read once per request, with the request's context, because the jobs that it
+// returns depend on the client's rights.
+func metricsHandler(read func(context.Context) counts) http.Handler {
+	process := prometheus.NewRegistry()
+	process.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	all := seriesOf(reflect.TypeFor[counts](), nil, make(map[string]*prometheus.Desc))
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		node := prometheus.NewRegistry()
+		node.MustRegister(nodeCollector{read(r.Context()), all})
+		promhttp.HandlerFor(prometheus.Gatherers{node, process}, promhttp.HandlerOpts{}).ServeHTTP(w, r)
+	})
 }
 
 // A series is the time series of one field of counts. Fields of the same metric differ in their
-// label value. An array has one series per nonzero element.
+// label value. An array has one series per nonzero element. A map of structs has one for each
+// key and field, with the key as the label value.
 type series struct {
 	field []int // index, for FieldByIndex
+	inner []int // for a map, the index within its elements
 	desc  *prometheus.Desc
 	kind  prometheus.ValueType // unless it is a histogram
 	label string               // of the metric; "" if it has none
@@ -69,6 +80,13 @@ func seriesOf(t reflect.Type, at []int, descs map[string]*prometheus.Desc) (all 
 			s.kind = prometheus.CounterValue
 		}
 		tag := cmp.Or(f.Tag.Get("gauge"), f.Tag.Get("counter"), f.Tag.Get("histogram"))
+		if f.Type.Kind() == reflect.Map {
+			for _, each := range seriesOf(f.Type.Elem(), nil, descs) {
+				each.field, each.inner = s.field, each.field
+				all = append(all, each)
+			}
+			continue
+		}
 		if tag == "" {
 			all = append(all, seriesOf(f.Type, s.field, descs)...)
 			continue
@@ -89,8 +107,8 @@ func seriesOf(t reflect.Type, at []int, descs map[string]*prometheus.Desc) (all 
 }
 
 type nodeCollector struct {
-	read func() counts
-	all  []series
+	now counts
+	all []series
 }
 
 func (c nodeCollector) Describe(to chan<- *prometheus.Desc) {
@@ -100,7 +118,7 @@ func (c nodeCollector) Describe(to chan<- *prometheus.Desc) {
 }
 
 func (c nodeCollector) Collect(to chan<- prometheus.Metric) {
-	now := reflect.ValueOf(c.read())
+	now := reflect.ValueOf(c.now)
 	for _, s := range c.all {
 		switch v := now.FieldByIndex(s.field); v.Kind() {
 		case reflect.Array:
@@ -108,6 +126,10 @@ func (c nodeCollector) Collect(to chan<- prometheus.Metric) {
 				if n := number(v.Index(i)); n > 0 {
 					to <- prometheus.MustNewConstMetric(s.desc, s.kind, n, elements[s.label](i))
 				}
+			}
+		case reflect.Map:
+			for key, element := range v.Seq2() {
+				to <- prometheus.MustNewConstMetric(s.desc, s.kind, number(element.FieldByIndex(s.inner)), key.String())
 			}
 		case reflect.Slice:
 			for _, n := range v.Interface().([]findings.Count) {

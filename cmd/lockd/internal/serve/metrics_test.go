@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"context"
 	"net/http/httptest"
 	"os"
 	"reflect"
@@ -19,10 +20,11 @@ import (
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/findings"
 	"github.com/lockd-io/lockd/transport/resp/script"
+	"github.com/lockd-io/lockd/transport/service"
 )
 
 // fullCounts has a value for each kind of metric.
-func fullCounts() counts {
+func fullCounts(context.Context) counts {
 	m := cluster.Metrics{Leader: true, Term: 3, MachineTime: 1500 * time.Millisecond}
 	m.Commands[fsm.OpAcquire], m.Responses[fsm.StatusOK] = 7, 5
 	m.Proposals.Buckets[0], m.Proposals.Buckets[2], m.Proposals.Sum = 2, 1, 3*time.Millisecond
@@ -31,7 +33,11 @@ func fullCounts() counts {
 	mirrored.Names[mirror.Held] = 8
 	return counts{m, transport.Stats{Accepted: 9, Evicted: 1, Unknown: 2, Refused: 3, Clients: 4}, mirrored,
 		script.Counts{TooLong: 3}, 1, time.Unix(1800000000, 0),
-		findings.Counts([]findings.Finding{{Check: "disk"}, {Check: "disk"}})}
+		findings.Counts([]findings.Finding{{Check: "disk"}, {Check: "disk"}}),
+		service.JobMetrics{Total: 5, NeedAttention: 2, Hidden: 1, ByName: map[string]service.JobGauges{
+			"new":    {Deadline: time.Unix(1700000000, 0)},
+			"a\"\nb": {LastSuccess: time.Unix(1600000000, 0), Failures: 3, Running: true, Hung: true},
+		}}}
 }
 
 func exposition(t *testing.T) string {
@@ -89,6 +95,10 @@ func TestMetricsAreAsCounted(t *testing.T) {
 		`lockd_script_workers_ended_total{reason="time"} 3`, "lockd_certificate_expiry_timestamp_seconds 1.8e+09",
 		"lockd_mirror_redis_up 1", `lockd_mirror_names{state="held"} 8`, `lockd_mirror_keys_total{what="lost"} 6`,
 		`lockd_log_write_seconds_bucket{le="4.096"} 0`, `lockd_log_write_seconds_bucket{le="+Inf"} 1`,
+		"lockd_jobs 5", "lockd_jobs_needing_attention 2", "lockd_jobs_hidden 1",
+		`lockd_job_last_success_timestamp_seconds{name="new"} 0`, `lockd_job_deadline_timestamp_seconds{name="new"} 1.7e+09`,
+		`lockd_job_last_success_timestamp_seconds{name="a\"\nb"} 1.6e+09`, `lockd_job_consecutive_failures{name="a\"\nb"} 3`,
+		`lockd_job_running{name="a\"\nb"} 1`, `lockd_job_hung{name="a\"\nb"} 1`, `lockd_job_hung{name="new"} 0`,
 	} {
 		if !strings.Contains(text, "\n"+line+"\n") {
 			t.Errorf("not shown: %s", line)

@@ -103,10 +103,11 @@ func startServer(port *transport.Port, c cluster.Config, o clientOptions) (*serv
 	return s, nil
 }
 
-func (s *server) counts() counts {
+func (s *server) counts(ctx context.Context) counts {
 	c := counts{Metrics: s.node.Metrics(), Port: s.port.Stats(), Watches: s.etcd.Watches(), Scripts: s.redis.Scripts()}
 	// An unresponsive member must not delay a scrape, which then gets the previous poll.
 	c.Findings = findings.Counts(s.monitor.Survey(5*time.Second, 250*time.Millisecond).Findings())
+	c.Jobs = s.service.JobMetrics(ctx, access.From(ctx))
 	if m := s.mirror.Load(); m != nil {
 		c.Mirror = m.Metrics()
 	}

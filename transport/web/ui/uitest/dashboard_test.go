@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -173,7 +174,11 @@ func TestDashboard(t *testing.T) {
 		quiet(t)
 	})
 
-	t.Run("accessible", func(t *testing.T) { checkAccessible(t, b) })
+	t.Run("accessible", func(t *testing.T) {
+		checkAccessible(t, b,
+			`document.querySelectorAll('#locks tbody tr').length > 0 && !document.querySelector('#lock').hidden`,
+			`#lock tr:not(.gone) .danger`)
+	})
 	t.Run("a foreign page", func(t *testing.T) { checkForeignPage(t, b, c) })
 }
 
@@ -188,9 +193,9 @@ func elements(b *browser) int64 {
 	return counters.Nodes
 }
 
-// checkAccessible runs axe-core with the lock details and a dialog open, in both color schemes and
-// at phone width.
-func checkAccessible(t *testing.T, b *browser) {
+// checkAccessible reloads the page, waits for the expression loaded, and runs axe-core in both color
+// schemes and at phone width. If dialog is not "", it also runs it after a click on that selector.
+func checkAccessible(t *testing.T, b *browser, loaded, dialog string) {
 	path, err := installed.Cached("browser", "node_modules", "axe-core", "axe.min.js")
 	if err != nil {
 		t.Fatal(err)
@@ -203,16 +208,15 @@ func checkAccessible(t *testing.T, b *browser) {
 	if _, err := chromedp.Call(b.ctx, page.SetBypassCSP, page.SetBypassCSPParams{Enabled: true}); err != nil {
 		t.Fatal(err)
 	}
-	b.do(chromedp.Evaluate[chromedp.Void](`location.reload()`))
-	b.until("the page",
-		`document.querySelectorAll('#locks tbody tr').length > 0 && !document.querySelector('#lock').hidden`)
+	b.do(chromedp.Evaluate[chromedp.Void](`window.old = true; location.reload()`))
+	b.until("the page", `!window.old && `+loaded)
 	b.do(chromedp.Evaluate[chromedp.Void](string(axe) + "; undefined"))
 	for _, scheme := range []string{"light", "dark"} {
 		for _, width := range []int64{400, 1300} {
 			b.look(width, scheme)
-			for _, question := range []bool{false, true} {
+			for _, question := range slices.Compact([]bool{false, dialog != ""}) {
 				if question {
-					b.click(`#lock tr:not(.gone) .danger`)
+					b.click(dialog)
 				}
 				for _, violation := range ask[[]string](b, `axe.run().then((found) => found.violations.map((v) =>
 					v.id + ': ' + v.help + ' ' + v.nodes.map((n) => n.html + ' ' + n.failureSummary).join('; ')))`) {

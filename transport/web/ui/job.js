@@ -1,0 +1,98 @@
+// One job in detail: its runs, and the output of its failures.
+import { el, find, text } from './dom.js';
+import { moment, plural, took } from './format.js';
+import { lockLinks } from './locks.js';
+import { Rows } from './rows.js';
+
+const columns = [
+  { title: 'Started', header: true, class: 'word', value: (r) => moment(r.started) },
+  {
+    title: 'Result',
+    value: (r) => r.outcome,
+    note: (r) => (r.overlaps > 0 ? `${plural(r.overlaps, 'tick')} skipped` : ''),
+    bad: (r) => r.result !== 'ok' && r.result !== 'running',
+  },
+  { title: 'Took', class: 'number', value: (r) => took(r.took_ms) },
+  { title: 'Host', value: (r) => r.host },
+  { title: 'By', class: 'wide', value: (r) => (r.user || '–') + (r.manual ? ' (by hand)' : ''), note: (r) => r.why ?? '' },
+  { title: 'Token', class: 'wide', value: (r) => (r.token === '0' ? '–' : r.token), tooltip: 'LOCKD_TOKEN in the run' },
+];
+
+export class JobView {
+  #section = find('#job');
+  #details = find('.details', this.#section);
+  #runs = new Rows(find('table', this.#section), columns, 'No runs.');
+  #name = '';
+
+  constructor() {
+    find('.close', this.#section).addEventListener('click', () => {
+      location.hash = 'jobs';
+      find('#jobs-title').focus({ preventScroll: true });
+    });
+  }
+
+  /** choose opens the view for a job whose data follows, or closes it if name is ''. */
+  choose(name) {
+    if (name === this.#name) return;
+    this.#name = name;
+    this.#section.hidden = name === '';
+    this.fail('');
+    this.#runs.reorder();
+    text(find('h2', this.#section), name);
+    find('h2', this.#section).focus(); // also scrolls it into view
+  }
+
+  /** fail shows a reason instead of the job. */
+  fail(reason) {
+    text(find('.error', this.#section), reason);
+    this.#details.hidden = true;
+  }
+
+  show(job) {
+    const runs = job.runs ?? [];
+    text(find('.error', this.#section), '');
+    this.#details.hidden = false;
+    const state = find('.state', this.#section);
+    text(state, summary(job));
+    state.classList.toggle('bad', job.needs_attention);
+    update(find('.facts', this.#section), facts(job));
+    this.#runs.show(runs.map((r) => ({ key: `${r.started} ${r.token}`, ...r })));
+    update(find('.outputs', this.#section), outputs(job, runs));
+  }
+}
+
+/** update replaces a node's children only if they differ, which preserves the selection. */
+function update(node, children) {
+  const next = node.cloneNode();
+  next.append(...children);
+  if (!next.isEqualNode(node)) node.replaceChildren(...next.childNodes);
+}
+
+/** summary returns the node's summary of a job, with the end of its pause in the reader's zone. */
+export function summary({ summary: line, pause }) {
+  const lead = `paused by ${pause?.by} until `;
+  const at = pause?.until ? line.indexOf(lead) : -1;
+  if (at < 0) return line;
+  return line.slice(0, at) + lead + line.slice(at + lead.length).replace(/^.*?\d\d:\d\d/, moment(pause.until));
+}
+
+function facts(job) {
+  const deadline = job.deadline ? [`${job.late ? 'Late since' : 'Late without a success by'} ${moment(job.deadline)}. `] : [];
+  return job.lock ? [...deadline, 'Lock: ', ...lockLinks([job.lock])] : deadline;
+}
+
+function outputs(job, runs) {
+  const kept = runs.filter((r) => r.output).flatMap((r) => [
+    el('h3', {}, `End of the output of ${moment(r.started)} on ${r.host} (${r.outcome})`),
+    el('pre', {}, printable(r.output)),
+  ]);
+  if (job.state === 'failed' && job.last_failure?.result === 'failed' && !job.last_failure.output) {
+    kept.unshift(el('p', { class: 'hint' }, 'No output was kept of the last failure. To keep it, use lockd run --keep-output.'));
+  }
+  return kept;
+}
+
+/** printable drops a terminal's colors, and marks the controls that could hide or reorder text. */
+function printable(output) {
+  return output.replace(/\x1b\[[\d;?]*[A-Za-z]/g, '').replace(/\r\n?/g, '\n').replace(/(?![\n\t])[\p{Cc}\p{Bidi_Control}]/gu, '\uFFFD');
+}
