@@ -16,7 +16,9 @@ func (s *State) Inheritance() (bodies []string) {
 
 // encodeInherited starts a new body once one is a quarter full, which leaves room for the largest
 // element.
-func encodeInherited[E any, V ~func(*E) bool](all func(V), mark string, code func(*coder[string], *E)) (bodies []string) {
+func encodeInherited[E any, V ~func(*E) bool](
+	all func(V), mark string, code func(*coder[string], *E),
+) (bodies []string) {
 	x := coder[string]{}
 	flush := func() {
 		if len(x.out) > 0 {

@@ -10,8 +10,8 @@ import (
 // costs no log entries. If the grant ends in any other way, so does the run, in the same entry.
 //
 // A job with an interval is not due while its last scheduled run succeeded recently. An acquire for
-// it then gets StatusNotDue, before it can take the lock or leave a MinHold behind. So cron can tick
-// many times, on every host, and the job runs until it has succeeded once (I14).
+// it then gets StatusNotDue, before it can take the lock or leave a MinHold behind. So cron can
+// tick many times, on every host, and the job runs until it has succeeded once (I14).
 //
 // A job needs no timer: readers work out whether it is late.
 //

@@ -79,7 +79,7 @@ func (s *State) mayRun(q *runRequest) Status {
 }
 
 // skipTick returns the response to an acquire that finds its lock busy. If it has lost to a run of
-// an earlier tick, that is an overlap. Only the first host of each tick is told, so that one
+// an earlier tick, that is an overlap. Only the first host of each tick learns of it, so that one
 // reports it: Token and Since are then the run's token and start, and Count is its overlaps.
 func (s *State) skipTick(q *runRequest, c *Command, busy Result) Result {
 	j := s.job(q.Name)
@@ -94,8 +94,8 @@ func (s *State) skipTick(q *runRequest, c *Command, busy Result) Result {
 	if s.now.Sub(max(r.Started.At, r.overlapAt)) < tickWidth(c.MinHold) {
 		return busy
 	}
-	// With an interval, extra ticks are only there for retries. They lose nothing to a run that takes
-	// as long as usual.
+	// With an interval, extra ticks are only there for retries. They lose nothing to a run that
+	// takes as long as usual.
 	if last := j.Last((*Run).Succeeded); q.isScheduled() && last != nil &&
 		s.now.Sub(r.Started.At)/2 < min(last.Took, q.Every/2) {
 		return busy
@@ -187,7 +187,7 @@ func (s *State) loseRun(id GrantID, why Status) {
 	s.endRun(j, at, end, started.until(s.now))
 }
 
-// endRun sets the result of a run, or replaces that of a lost one.
+// endRun sets the result of a run, or replaces a lost one's.
 func (s *State) endRun(j *Job, at int, end RunEnd, now Stamp) {
 	r := *j.Runs[at]
 	wasRunning := r.Running()

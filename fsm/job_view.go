@@ -8,8 +8,8 @@ import (
 // A JobView is a job, and the current state of its lock.
 type JobView struct {
 	*Job // must not be modified
-	// LockNow lists at most one holder and one waiter. If the lock has no holder, it is the outermost
-	// prefix lock above it that has one, if any.
+	// LockNow lists at most one holder and one waiter. If the lock has no holder, it is the
+	// outermost prefix lock above it that has one, if any.
 	LockNow LockView
 }
 

@@ -17,14 +17,14 @@ import (
 // acquired, and there is nothing to do.
 var ErrNotDue = backend.ErrNotDue
 
-// An OverlapError is the ErrNotAcquired of a job's TryAcquire that finds an earlier tick's run still
-// running: one that started longer ago than the min hold or, without one, a minute. Only one client
-// gets it for each tick. Report it, because the run might be hung.
+// An OverlapError is the ErrNotAcquired of a job's TryAcquire that finds an earlier tick's run
+// still running: one that started longer ago than the min hold or, without one, a minute. Only one
+// client gets it for each tick. Report it, because the run might be hung.
 type OverlapError = backend.OverlapError
 
 // WithJob returns a copy of m whose grants are recorded as runs of a job: see package job. End them
-// with Grant.Finish; they cannot be upgraded or downgraded. Without Capabilities.Jobs, or before the
-// cluster's upgrade to feature level 2 is finalized, acquires return ErrUnsupported.
+// with Grant.Finish; they cannot be upgraded or downgraded. Without Capabilities.Jobs, or before
+// the cluster's upgrade to feature level 2 is finalized, acquires return ErrUnsupported.
 func (m *Mutex) WithJob(s job.Spec) *Mutex { return &Mutex{m.q.withJob(s)} }
 
 // WithJob returns a copy of a whose grants are runs of a job: see Mutex.WithJob.
@@ -125,10 +125,10 @@ func (c *Client) ForgetJob(ctx context.Context, name string) error {
 	return wrapError("forget job", name, c.engine.ChangeJob(ctx, &fsm.JobReport{Name: name, Action: fsm.JobForget}, 0))
 }
 
-// ReportNotStarted records a run of the job s.Name that failed before it requested its lock, such as
-// a command that does not exist on this host. Nothing is recorded if the job is not due, or if
-// another run has started within minHold (0 means a minute) and has not failed. The errors are those
-// of ExpectJob.
+// ReportNotStarted records a run of the job s.Name that failed before it requested its lock, such
+// as a command that does not exist on this host. Nothing is recorded if the job is not due, or if
+// another run has started within minHold (0 means a minute) and has not failed. The errors are
+// those of ExpectJob.
 func (c *Client) ReportNotStarted(ctx context.Context, s job.Spec, minHold time.Duration, cause error) error {
 	report := startOf(s, "")
 	report.Action, report.End = fsm.JobNotStarted, endOf(job.End{Result: job.NotStarted, Output: cause.Error()})

@@ -73,8 +73,8 @@ func (c *Client) FinishAndClose(ctx context.Context, g *Grant, end fsm.RunEnd) e
 	return cmp.Or(err, c.Close(ctx))
 }
 
-// reportLate reports a run whose grant was lost. It might have succeeded all the same, and must then
-// not be repeated.
+// reportLate reports a run whose grant was lost. It might have succeeded all the same, and must
+// then not be repeated.
 func (c *Client) reportLate(ctx context.Context, report fsm.JobReport) error {
 	report.Action = fsm.JobEnded
 	if err := c.ChangeJob(ctx, &report, 0); err != nil && !errors.Is(err, backend.ErrNotHeld) {

@@ -26,9 +26,9 @@ type Spec struct {
 	// Name is the job's name. The default is the first lock's.
 	Name string
 	// Every, if not 0, makes the run a scheduled one. It is not due, and the acquire returns
-	// ErrNotDue, while a scheduled run that succeeded started less than Every ago, less an eighth of
-	// it or three hours, whichever is shorter. Without a success for as much longer than Every, the
-	// job is late. At most 400 days.
+	// ErrNotDue, while a scheduled run that succeeded started less than Every ago, less an eighth
+	// of it or three hours, whichever is shorter. Without a success for as much longer than Every,
+	// the job is late. At most 400 days.
 	Every time.Duration
 	// MaxRun is the time limit that the caller enforces, if any. It is only recorded: a run that
 	// outlasts it is shown as hung.

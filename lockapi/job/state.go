@@ -15,8 +15,8 @@ import (
 const overrunMax = time.Minute
 
 // List returns the jobs that a query selects, those that need attention first, and otherwise sorted
-// by name. It calls inspect for each page, and returns its first error. It is for servers and tools:
-// applications use Client.Jobs.
+// by name. It calls inspect for each page, and returns its first error. It is for servers and
+// tools: applications use Client.Jobs.
 func List(
 	ctx context.Context, inspect func(context.Context, backend.Query) (backend.View, error), q backend.Query,
 ) (all []Job, err error) {

@@ -13,10 +13,10 @@ import (
 	"github.com/lockd-io/lockd/transport/access"
 )
 
-// A job becomes late without a log entry, so no index has the jobs that need attention: finding them
-// takes a scan of all jobs, of which there can be tens of thousands. All readers therefore share
-// one scan, which is reused for longer the more it cost. That keeps scans to a few percent of a CPU,
-// however often clients ask.
+// A job becomes late without a log entry, so no index has the jobs that need attention: finding
+// them takes a scan of all jobs, of which there can be tens of thousands. All readers therefore
+// share one scan, which is reused for longer the more it cost. That keeps scans to a few percent of
+// a CPU, however often clients ask.
 const (
 	// scanReusePerItem is how long a scan is reused for each job and run in it. fsm.JobBytesMax
 	// makes that at most about eight seconds.

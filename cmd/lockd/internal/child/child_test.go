@@ -140,7 +140,8 @@ func TestLimit(t *testing.T) {
 			c.Grace = time.Millisecond
 		}
 		// On a busy host, the limit can come before the trap.
-		if result, err := Run(newGrant(time.Hour), c); err != nil || result != want && (result.Code != 143 || !result.TimedOut) {
+		result, err := Run(newGrant(time.Hour), c)
+		if err != nil || result != want && (result.Code != 143 || !result.TimedOut) {
 			t.Errorf("%s: %+v, %v", script, result, err)
 		}
 	}

@@ -115,7 +115,8 @@ func printJob(out io.Writer, j *job.Job, asJSON bool, zone *time.Location) error
 				cli.Printable(r.Host), r.Outcome(), strings.ReplaceAll(lines, "\n", "\n  "))
 		}
 	}
-	if last := j.LastFailure(); j.State == job.StateFailed && last != nil && last.Result == job.Failed && last.Output == "" {
+	if last := j.LastFailure(); j.State == job.StateFailed && last != nil &&
+		last.Result == job.Failed && last.Output == "" {
 		fmt.Fprintln(out, "\nNo output was kept. To keep it, use lockd run --keep-output.")
 	}
 	return nil

@@ -45,7 +45,8 @@ func (j *jobFlags) check(minHold time.Duration) error {
 	case j.maxRun < 0 || fsm.Duration(j.maxRun) > fsm.JobIntervalMax:
 		return cli.Usagef("--max-run %v: must be 0 to 400d", j.maxRun)
 	case j.every > 0 && minHold > j.every:
-		return cli.Usagef("--at-least %v would block the next run of --every %v: make it shorter than a tick", minHold, j.every)
+		return cli.Usagef("--at-least %v would block the next run of --every %v: make it shorter than a tick",
+			minHold, j.every)
 	}
 	return nil
 }

@@ -17,7 +17,8 @@ const (
 	// pipeSizeMax is the most that a pipe holds. Anything beyond it was written after the command
 	// ended, by a process that it left behind.
 	pipeSizeMax = 1 << 20
-	// drainPause is how long a pipe that such a process keeps open must be empty to count as drained.
+	// drainPause is how long a pipe that such a process keeps open must be empty to count as
+	// drained.
 	drainPause = 50 * time.Millisecond
 	// drainTimeout is how long a slow reader of the output can delay the release.
 	drainTimeout = time.Second

@@ -68,7 +68,9 @@ func (f *runFlags) newClient(b backend.Backend) (*lockapi.Client, error) {
 }
 
 // execute runs the command under the grant, and then closes the client.
-func (f *runFlags) execute(client *lockapi.Client, grant *lockapi.Grant, signals chan os.Signal, stderr io.Writer) error {
+func (f *runFlags) execute(
+	client *lockapi.Client, grant *lockapi.Grant, signals chan os.Signal, stderr io.Writer,
+) error {
 	result, output, err := f.supervise(grant, signals, stderr)
 	for len(signals) > 0 {
 		<-signals // meant for the command; they must not interrupt the release
