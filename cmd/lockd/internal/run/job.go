@@ -58,10 +58,16 @@ func (f *runFlags) jobSpec() job.Spec {
 	}
 }
 
+// isScheduled reports whether the flags mark an unattended run as a scheduler's tick. Other runs,
+// such as deployments, are expected to find each other running.
+func (f *runFlags) isScheduled() bool {
+	return !f.job.manual && (f.job.every > 0 || f.job.name != "" || f.minHold > 0)
+}
+
 // acquireAsJob acquires the locks for a run. A service that has no jobs still provides the locks,
 // unless the job depends on its history.
 func (f *runFlags) acquireAsJob(ctx context.Context, locks *lockapi.All, stderr io.Writer) (*lockapi.Grant, error) {
-	grant, err := f.acquireInTime(ctx, locks.WithJob(f.jobSpec()), !f.job.manual)
+	grant, err := f.acquireInTime(ctx, locks.WithJob(f.jobSpec()), f.isScheduled())
 	switch {
 	case !errors.Is(err, lockapi.ErrUnsupported):
 		return grant, err
@@ -102,8 +108,7 @@ func (f *runFlags) overlapError(ctx context.Context, client *lockapi.Client, ove
 // PATH. The lock is left to the hosts that can. Other commands are probably just mistyped.
 func (f *runFlags) reportNotStarted(ctx context.Context, cause error) {
 	code := cli.ExitCode(cause)
-	if code != cli.ExitNoCommand && code != cli.ExitNoExecute || f.dry || f.job.manual ||
-		f.job.every == 0 && f.job.name == "" && f.minHold == 0 {
+	if code != cli.ExitNoCommand && code != cli.ExitNoExecute || f.dry || !f.isScheduled() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.contactLimit())
