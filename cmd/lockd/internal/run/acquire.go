@@ -149,9 +149,12 @@ func (f *runFlags) acquireError(err error, within time.Duration) error {
 	return err
 }
 
+// usesCluster reports whether the service is a cluster, through --endpoints or --backend.
+func (f *runFlags) usesCluster() bool { return strings.HasPrefix(f.String(), remote.Scheme+":") }
+
 // statusHint suggests how to diagnose an unresponsive service, or returns "".
 func (f *runFlags) statusHint() string {
-	if strings.HasPrefix(f.String(), remote.Scheme+":") {
+	if f.usesCluster() {
 		return "; run lockd status"
 	}
 	return ""

@@ -13,7 +13,7 @@ import (
 func (f *runFlags) describeHolder() error {
 	f.request.owner = admin.RunOwner(f.by.Who(), f.by.Why())
 	// LOCKD_HOLD_KEY reaches all of a pipeline's runs, even on backends without manual holds.
-	if f.Endpoints() != nil {
+	if f.usesCluster() {
 		f.request.holdKey = f.by.Key
 	}
 	return f.by.Check()
