@@ -166,7 +166,11 @@ func (h *holdCommand) hold(ctx context.Context, cluster manualHolder, out, stder
 	held, lock, err := cluster.Hold(ctx, h.Hold)
 	if held && err == nil && !h.end.IsZero() && h.Life-h.lifeLeft() > fsm.Duration(holdMin) {
 		h.Life, h.Wait = h.lifeLeft(), 0 // the life counts from the grant, so the wait has moved the expiry
-		held, lock, err = cluster.Hold(ctx, h.Hold)
+		if still, updated, failed := cluster.Hold(ctx, h.Hold); failed == nil {
+			held, lock = still, updated
+		} else { // the lock is held all the same
+			fmt.Fprintf(stderr, "lockd: warning: the hold might outlast --until %s: %v\n", h.until, failed)
+		}
 	}
 	switch {
 	case errors.Is(err, lockapi.ErrUnknown):
