@@ -100,7 +100,7 @@ func checkNodes(t *testing.T, secrets string) {
 func checkJob(t *testing.T, secrets string) {
 	pod := decode(t, file(t, "job.yaml")).(*batchv1.Job).Spec.Template.Spec
 	args := pod.Containers[0].Args
-	job := exec.Command("lockd", append([]string{args[0], "--wait=0"}, args[1:]...)...)
+	job := exec.Command("lockd", append([]string{args[0], "--connect-timeout=1s"}, args[1:]...)...)
 	job.Env = []string{"PATH=" + os.Getenv("PATH")}
 	for _, v := range pod.Containers[0].Env {
 		value := strings.Replace(v.Value, "/secret", filepath.Join(secrets, pod.Volumes[0].Secret.SecretName), 1)
