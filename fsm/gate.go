@@ -18,7 +18,7 @@ import (
 //     requested can then take its remaining locks, and finish.
 //
 // This is decided when the request reaches the gate. A request that has passed stays ahead of the
-// prefix's waiters even if its enclosing grant ends.
+// prefix's waiters even if its enclosing grant ends, with one exception: see State.sendBack.
 
 // A stop records that the waiter with this turn is stopped at a prefix's gate on its way to a name.
 type stop struct {
@@ -160,6 +160,32 @@ func (s *State) openGate(prefix string) {
 			s.wakeQueue(t.prefix)
 			return
 		}
+	}
+}
+
+// sendBack returns a waiter to the gate if it blocks an earlier request for a free prefix, has no
+// right to pass now, and waits for something other than its free name. Otherwise the two could wait
+// for each other forever. Suppose s1 waits for deploy/ and db, and s2 passes the gate on its way to
+// deploy/web and db: each is then ahead of the other in one queue.
+//
+// Each wakeup sends back one waiter, whose name then wakes the prefix again. A queue that etcd
+// clients see keeps its order (I11).
+func (s *State) sendBack(prefix *lock) {
+	if prefix.kind != KindPrefix {
+		return
+	}
+	s.steps += 3
+	l := s.locks.firstActiveBelow(prefix.name)
+	if l == nil || l.holds > 0 || l.shown {
+		return
+	}
+	w := s.firstInLine(l)
+	if w == nil || len(w.specs) == 1 && l.kind != KindPrefix || !s.overtakes(prefix, &w.request) || s.grantable(w) {
+		return
+	}
+	if s.stopAtGate(w, l.name, "") {
+		s.lines.Delete(s.entryOf(l.name, w.turn))
+		s.wakeQueue(l.name)
 	}
 }
 

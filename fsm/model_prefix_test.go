@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"maps"
 	"slices"
 	"strings"
 )
@@ -144,14 +145,35 @@ func (m *model) reviewPrefixes(name string) {
 			}
 		}
 	}
-	if m.settle(name); m.inUse[name] {
+	if m.settle(name); len(m.holders(name)) > 0 {
 		return
+	}
+	if first := m.firstInLine(name); first != nil && m.isPrefix(name) {
+		m.sendBack(name, first)
 	}
 	for _, prefix := range slices.Backward(modelPrefixes) {
 		if below(name, prefix) && m.isPrefix(prefix) && m.firstInLine(prefix) != nil {
 			m.wakeups = append(m.wakeups, modelWakeup{name: prefix})
 			return
 		}
+	}
+}
+
+// sendBack returns the first waiter for the first name in use below a prefix to its gates, if that
+// name is free and the waiter is later than the prefix's and blocked elsewhere.
+func (m *model) sendBack(prefix string, first *modelWaiter) {
+	for _, name := range slices.Sorted(maps.Keys(m.inUse)) {
+		if !below(name, prefix) {
+			continue
+		}
+		w := m.firstInLine(name)
+		if w != nil && len(m.holders(name)) == 0 && w.turn > first.turn && (len(w.wants) > 1 || m.isPrefix(name)) &&
+			!m.canGrantEnough(w) {
+			if w.gates[name] = m.nextGate(w, name, ""); w.gates[name] != "" {
+				m.wakeups = append(m.wakeups, modelWakeup{name: name})
+			}
+		}
+		return
 	}
 }
 

@@ -115,10 +115,13 @@ func (s *State) isClearBelow(prefix string, turn WaiterID) bool {
 func (s *State) reviewPrefixes(name string) {
 	s.openGate(name)
 	if l := s.lock(name); l != nil && !s.settle(l) {
-		return
+		if l.holds > 0 {
+			return
+		}
+		s.sendBack(l)
 	}
-	// The name no longer blocks the prefixes above it. Only the innermost one with a waiter in line
-	// can be granted, since that waiter blocks the others.
+	// The name blocks the prefixes above it at most by a waiter, which they might send back. Only
+	// the innermost one with a waiter in line can be granted, since that waiter blocks the others.
 	innermost := ""
 	for prefix := range prefixesOf(name) {
 		if l := s.prefixLock(prefix); l != nil && s.firstInLine(l) != nil {
