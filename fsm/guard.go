@@ -182,6 +182,9 @@ func (s *State) isNext(w *waiter) bool {
 func (s *State) renumber(w *waiter) {
 	s.withdraw(w, StatusQueued)
 	s.lastWaiter++
+	if ss := s.session(w.sender); ss != nil && w.turn <= ss.lastInterrupted {
+		s.own(ss).lastInterrupted = s.lastWaiter // this also marks its later waits, which is harmless
+	}
 	again := *w // w might be in a View
 	again.turn, again.since = s.lastWaiter, s.now
 	s.joinQueues(&again)

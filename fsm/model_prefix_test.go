@@ -187,6 +187,9 @@ func (m *model) pass(w *modelWaiter, want *LockSpec) {
 		m.lastWaiter++
 		w.turn, w.since = m.lastWaiter, m.now
 		m.waiters = append(m.waiters, w)
+		for _, o := range m.waiters {
+			o.interrupted = o.interrupted || w.interrupted && o.sender == w.sender
+		}
 	}
 	m.inUse[want.Name] = true
 	m.wakeups = append(m.wakeups, modelWakeup{name: want.Name})
