@@ -117,7 +117,7 @@ func printJob(out io.Writer, j *job.Job, asJSON bool, zone *time.Location) error
 	}
 	if last := j.LastFailure(); j.State == job.StateFailed && last != nil &&
 		last.Result == job.Failed && last.Output == "" {
-		fmt.Fprintln(out, "\nNo output was kept. To keep it, use lockd run --keep-output.")
+		fmt.Fprintln(out, "\nThe last failure has no output. To keep it, use lockd run --keep-output.")
 	}
 	return nil
 }
