@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -83,16 +84,18 @@ func TestQueueIsFair(t *testing.T) {
 		first, _ := w.Client(lockapi.Options{})
 		held := w.Acquire(first.Mutex("queue"))
 		order := make(chan int, n)
+		var waiters sync.WaitGroup
 		for i := range n {
 			c, _ := w.Client(lockapi.Options{})
-			go func() {
+			waiters.Go(func() {
 				g := w.Acquire(c.Mutex("queue"))
 				order <- i
 				w.Release(g)
-			}()
+			})
 			time.Sleep(time.Millisecond) // virtual: the goroutine is parked by then
 		}
 		w.Release(held)
+		waiters.Wait()
 		for want := range n {
 			if got := <-order; got != want {
 				t.Fatalf("waiter %d was granted in place %d", got, want)
