@@ -19,7 +19,7 @@ const (
 	LevelBasic Level = 0
 	// LevelFirst is the level of the first release, and of a cluster before its first OpLevel.
 	LevelFirst Level = 1
-	// LevelSecond adds prefix locks, hold keys, StatusDeadlock for a nested try, and jobs.
+	// LevelSecond adds jobs, prefix locks, hold keys, skipped waiters, and deadlocks of tries.
 	LevelSecond Level = 2
 	// LevelLatest is the highest level that this build supports.
 	LevelLatest Level = LevelSecond
