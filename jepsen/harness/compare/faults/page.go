@@ -5,7 +5,6 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
-	"html/template"
 	"os/exec"
 	"path/filepath"
 	"regexp"
