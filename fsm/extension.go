@@ -8,8 +8,8 @@ package fsm
 // Other commands keep their bytes. To an earlier build, an extended command is an unknown op, which
 // it rejects with StatusLevel.
 const (
-	opExtended Op = 0x40
-	clockSize     = 8
+	opExtended Op  = 0x40
+	clockSize  int = 8
 )
 
 // extensions has a bit for each later field that a command uses. To add a field, add a bit here,
