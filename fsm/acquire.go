@@ -12,11 +12,15 @@ type request struct {
 	minHold  Duration
 	proof    uint64      // Command.Proof
 	need     uint32      // number of names required; 0 means all
+	cache    uint32      // Command.Cache
 	within   []GrantRef  // enclosing grants, held until the acquire ends
 	run      *runRequest // nil unless it is for a job
 	// converts is the grant that this request replaces, and the first of within. 0 means none.
 	converts GrantID
 	keyHash  string // of Command.HoldKey
+	notify   bool   // Command.Notify
+	// awaitsRecall marks an acquire that waits only for the responses to recalls: see try.go.
+	awaitsRecall bool
 }
 
 const turnLast = WaiterID(1<<64 - 1)
@@ -68,7 +72,7 @@ func (s *State) acquire(ss *session, c *Command, hash uint64) Result {
 	r := request{
 		holder: holder{session: to.id, owner: c.Owner}, identity: by, turn: turnLast,
 		sender: ss.id, seq: c.Seq, key: c.Nonce, maxHold: c.MaxHold, minHold: c.MinHold, proof: c.Proof, need: c.Need,
-		within: s.proven(c.Within), keyHash: HashHoldKey(c.HoldKey),
+		within: s.proven(c.Within), keyHash: HashHoldKey(c.HoldKey), notify: c.Notify, cache: c.Cache,
 	}
 	if c.Converts != 0 {
 		if refusal := s.convertible(&r, c); refusal.Status != 0 {
@@ -107,13 +111,11 @@ func (s *State) admit(ss, to *session, r *request, c *Command, hash uint64) Resu
 		}
 		specs, which := s.choose(r, c.Specs)
 		given := s.grantAll(specs, r, nil, 0)
-		given.Value = which
+		given.Value |= which
 		s.completeDuplicates(to, c.Nonce)
 		return given
 	case blocked > 0 && c.Wait == 0:
-		refusal := s.refuseTry(r, c, blocked)
-		s.refuseKey(idempotencyKey{to.id, c.Nonce}, refusal.Status)
-		return refusal
+		return s.tryBlocked(ss, r, c, hash, blocked)
 	}
 	if refusal := s.checkWait(ss, r, c, blocked); refusal.Status != 0 {
 		return refusal

@@ -191,6 +191,10 @@ func (s *State) execute(ss *session, c *Command, hash uint64) Result {
 		return s.store(c)
 	case OpJob:
 		return s.changeJob(c)
+	case OpKeep:
+		return s.keepGrant(ss, c)
+	case OpRecall:
+		return s.ask(c)
 	case OpGuard:
 		return s.setGuarded(c)
 	case OpConfirm:

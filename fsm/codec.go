@@ -119,8 +119,11 @@ func (c *Command) codeOperands(x *coder[string]) {
 		c.codeBehalf(x)
 	case OpAbandon:
 		number(x, &c.Target)
-	case OpGuard:
+	case OpGuard, OpRecall:
 		c.codeNames(x)
+	case OpKeep:
+		number(x, &c.Grant)
+		number(x, &c.Token)
 	case OpConfirm:
 		c.codeNames(x)
 		number(x, &c.Turn)

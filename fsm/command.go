@@ -70,12 +70,18 @@ type Command struct {
 	// Reserve is for OpWrite: if a key is not as expected (StatusBusy), the sender's next write to
 	// it has priority over other sessions for ReservationTime.
 	Reserve bool
-	Level   Level // OpLevel
+	// Notify makes an OpAcquire's grant, which must belong to a session, accept recalls: see
+	// recall.go. For OpRecall, it includes such grants. It needs LevelSecond.
+	Notify bool
+	Level  Level // OpLevel
 	// Need is how many of an OpAcquire's Specs suffice, in order of preference. 0 means all.
 	Need uint32
 	// MaxWaiters makes an OpAcquire fail instead of wait if one of its queues would become longer
 	// than this. 0 means no limit.
 	MaxWaiters uint32
+	// Cache asks for an OpAcquire's grant to be cached, with a block of this many tokens: BlockMin
+	// to BlockMax, or 0 for an ordinary grant. See cache.go. It needs LevelSecond.
+	Cache uint32
 
 	Session     SessionID
 	Incarnation Incarnation
@@ -124,8 +130,10 @@ type Command struct {
 
 	For SessionID // BehalfAnother; OpForce; OpDisconnect
 
-	Grant GrantID // OpRelease, OpExtend
-	Token Token   // OpForce: end only the hold with this token; 0 means any
+	Grant GrantID // OpRelease, OpExtend, OpKeep
+	// Token is a cached grant's current token for OpKeep. It limits an OpForce to the hold with
+	// this token, unless it is 0.
+	Token Token
 	// LastToken limits an OpForce to holds with a token up to this one, so that a retry spares
 	// later holders. 0 means any.
 	LastToken Token

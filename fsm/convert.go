@@ -29,7 +29,8 @@ func (s *State) convertible(r *request, c *Command) Result {
 	if len(rows) == 0 || rows[0].kind != holderClient {
 		return Result{Status: StatusNotHeld}
 	}
-	if _, runs := s.running[c.Converts]; runs || len(rows) != len(c.Specs) { // a run keeps its grant
+	// A run keeps its grant, and a cached grant needs an OpKeep first.
+	if _, runs := s.running[c.Converts]; runs || s.listenerOf(rows[0]).isCached() || len(rows) != len(c.Specs) {
 		return Result{Status: StatusInvalid}
 	}
 	for i := range c.Specs {
@@ -162,6 +163,7 @@ func (s *State) exchange(id SessionID, old GrantID, becomes func(*grant) former,
 	first, next := rows[0], GrantRef{Session: id}
 	s.timers.remove(first.timer)
 	s.endKey(first)
+	listens := s.removeListener(rows)
 	var timer *timer
 	for _, g := range rows {
 		f := becomes(g)
@@ -193,6 +195,9 @@ func (s *State) exchange(id SessionID, old GrantID, becomes func(*grant) former,
 		s.updateReentries(l, later.holder())
 		s.wakeQueue(g.name)
 		s.wakeOwner(&later) // it might be waiting for the name in the new mode
+	}
+	if listens != nil {
+		s.addListener(&listener{GrantRef: next, recalled: listens.recalled}, rows)
 	}
 	s.endConversions(first.name, first.ref(), key)
 	s.moveNested(first.ref(), next)

@@ -95,7 +95,7 @@ func (f *deadlockSearch) obstaclesOf(l *lock, precedes func(*waiter) bool, visit
 	})
 	f.s.walkQueue(new(queueProbe), l.name, func(e *queueEntry) bool {
 		f.s.visitsLeft--
-		all = all && f.s.visitsLeft > 0 && (f.s.isEnding(e.waiter) || !precedes(e.waiter) || visit(obstacle{entry: e}))
+		all = all && f.s.visitsLeft > 0 && (f.s.isTransient(e.waiter) || !precedes(e.waiter) || visit(obstacle{entry: e}))
 		return all
 	})
 	return all

@@ -67,7 +67,7 @@ func (f *deadlockSearch) state(w *waiter) *waiterState {
 	}
 	p = new(waiterState)
 	f.waiters[w] = p
-	if f.s.isEnding(w) { // it blocks no other waiter
+	if f.s.isTransient(w) { // it blocks no other waiter
 		f.order++
 		p.granted = f.order
 		return p
@@ -186,7 +186,7 @@ func (f *deadlockSearch) converted(name string) (id GrantID, to Mode) {
 
 // pass simulates one waiter, and reports whether the waiters behind it get their turn.
 func (f *deadlockSearch) pass(w *waiter, spec *LockSpec, k *kept) bool {
-	if f.s.isEnding(w) {
+	if f.s.isTransient(w) {
 		return true
 	}
 	if f.gateOf(w, spec.Name) != "" && (!f.second || !f.obstaclesAbove(w, spec.Name, f.endsFor(spec.Name))) {

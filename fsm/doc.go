@@ -40,6 +40,7 @@
 //	token        a hold's fencing token, higher than every earlier one
 //	waiter       a parked acquire, in the queue of each of its names
 //	turn         a waiter's arrival number, which orders it in every queue
+//	recall       an event that tells a holder that its lock is wanted
 //	event        an outcome that is resent until the session acknowledges it
 //
 // A release names a grant by its ID, which is never reused. A delayed release therefore cannot free
@@ -84,6 +85,8 @@
 //	yield.go     semaphore waiters with a lower limit
 //	convert.go   upgrade and downgrade
 //	prefix.go    prefix locks, and the gates (gate.go) at which requests below them wait
+//	recall.go    notify holders that a request waits; listener.go has their table
+//	cache.go     grants that a client reuses; try.go: non-blocking acquires that meet them
 //	deadlock.go  deadlock detection
 //	guest.go     acquire under one's own manual hold
 //	store.go     values stored with a lock
@@ -103,7 +106,8 @@
 //	I2  No waiter is grantable: each is disconnected, or needs a name that is held in a
 //	    conflicting mode, that an earlier waiter needs, that a prefix lock excludes, or that
 //	    is guarded.
-//	I3  Tokens never repeat and always increase, across all names.
+//	I3  Tokens never repeat and always increase, across all names. A cached grant's block counts
+//	    as issued with the grant.
 //	I4  Every grant belongs to one hold of an open session, and every hold has a grant.
 //	I5  Every waiter belongs to open sessions, and is in the queue of each of its names.
 //	I6  Queues are ordered and served by arrival, except that conversions come first, and that
@@ -122,4 +126,7 @@
 //	    none starts too soon after a successful one.
 //	I15 A prefix is granted only while no name below it is held. While it is held, names below it
 //	    are granted only to requests that may pass its gate.
+//	I16 A grant that accepts recalls belongs to a session, and has been recalled, once, if a request
+//	    waits for it.
+//	I17 A cached grant holds one lock, and has a deadline if and only if it has been recalled.
 package fsm

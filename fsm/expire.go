@@ -69,11 +69,15 @@ func (s *State) expire(t *timer) {
 		why := StatusTimeout
 		if s.isUnconfirmed(w) {
 			why = StatusUnconfirmed
+		} else if w.awaitsRecall {
+			why = StatusBusy
 		}
 		s.refuseWaiter(w, why)
 		s.refuseKey(idempotencyKey{w.session, w.key}, why)
 	case timerGrant:
 		s.loseGrant(s.grant(t.session, GrantID(t.number)), StatusMaxHold)
+	case timerRecall:
+		s.loseGrant(s.grant(t.session, GrantID(t.number)), StatusRecallTimeout)
 	case timerAbsence:
 		s.becomeAbsent(t.session)
 	case timerSession:

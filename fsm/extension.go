@@ -19,6 +19,8 @@ type extensions uint32
 const (
 	extendedByJob extensions = 1 << iota
 	extendedByHoldKey
+	extendedByNotify
+	extendedByCache
 )
 
 func (c *Command) extensions() (has extensions) {
@@ -27,6 +29,12 @@ func (c *Command) extensions() (has extensions) {
 	}
 	if c.HoldKey != "" {
 		has |= extendedByHoldKey
+	}
+	if c.Notify {
+		has |= extendedByNotify
+	}
+	if c.Cache != 0 {
+		has |= extendedByCache
 	}
 	return has
 }
@@ -54,6 +62,12 @@ func (c *Command) codeExtension(x *coder[string]) {
 	}
 	if has&extendedByHoldKey != 0 {
 		x.text(&c.HoldKey, HoldKeySizeMax)
+	}
+	if x.reads {
+		c.Notify = has&extendedByNotify != 0
+	}
+	if has&extendedByCache != 0 {
+		number(x, &c.Cache)
 	}
 	fixed(x, &c.Clock)
 	x.check(has != 0 && has == c.extensions()) // every command has only one encoding

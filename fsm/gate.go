@@ -127,6 +127,7 @@ func (s *State) addStop(t stop) (twice bool) {
 	s.steps += changeSteps
 	s.prefixes++
 	_, twice = s.stops.ReplaceOrInsert(t)
+	s.wakeListeners(t.prefix)
 	return twice
 }
 

@@ -147,6 +147,9 @@ func (s *State) grantAll(specs []LockSpec, r *request, key *guard, token Token) 
 	if r.run != nil {
 		s.startRun(r, specs[0].Name, &result)
 	}
+	if r.notify || r.cache > 0 {
+		s.acceptRecalls(r, &result)
+	}
 	return result
 }
 
@@ -224,6 +227,9 @@ func (s *State) endGrant(g *grant, why Status) (left uint32) {
 	s.endKey(g)
 	if len(s.running) > 0 { //mutant:equivalent >= only a shortcut
 		s.loseRun(g.id, why)
+	}
+	if s.listeners.Len() > 0 { //mutant:equivalent >= only a shortcut
+		s.endListener(rows)
 	}
 	if s.nested.Len() > 0 { //mutant:equivalent >= only a shortcut
 		defer s.endConversions(g.name, g.ref(), Nonce{}) // g might be reused by then

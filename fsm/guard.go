@@ -247,6 +247,7 @@ func (s *State) setGuarded(c *Command) Result {
 	for _, g := range free {
 		s.moveEnd(g, g.guard.own, nil)
 	}
+	s.wakeWatched()
 	var refused []*waiter
 	for w := range s.parked.Ascend {
 		for i := 0; s.isAbsent(w) && i < len(w.entries); i++ {

@@ -47,6 +47,9 @@ func (s *State) grantQueue(name string) {
 	if s.prefixes > 0 || s.disconnections.Len() > 0 { // either can leave a lock dormant
 		s.reviewPrefixes(name)
 	}
+	if s.unrecalled.Len()+s.tries.Len() > 0 {
+		s.reviewRecalls(name)
+	}
 }
 
 // grantReentries grants waiters whose owner now holds the name, wherever they are in the queue.
@@ -76,7 +79,7 @@ func (s *State) grantWaiter(w *waiter, checked string, key *guard) {
 		}
 	}
 	given := s.grantAll(specs, &w.request, key, 0)
-	given.Value = which
+	given.Value |= which
 	s.endWait(w, given)
 	s.completeDuplicates(s.session(w.session), w.key)
 }

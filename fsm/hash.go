@@ -91,6 +91,12 @@ func (c *Command) hash() uint64 {
 	if c.HoldKey != "" {
 		h = mixString(h, c.HoldKey)
 	}
+	if c.Notify {
+		h = mix(h, 4)
+	}
+	if c.Cache != 0 {
+		h = mix(h, uint64(c.Cache)<<32)
+	}
 	if h == hashAbandoned {
 		return hashAbandoned + 1
 	}

@@ -31,6 +31,7 @@ func (s *State) Check() (err error) {
 			c.entries, c.waiting, s.queues.Len(), s.onBehalf.Len(), c.onBehalf)
 	}
 	c.guests()
+	c.listeners()
 	c.prefixLocks()
 	c.etcdKeys()
 	c.timers()
@@ -135,6 +136,9 @@ func (c *checker) held(counted *lock, g, last *grant) bool {
 	if !again {
 		l.take(g.mode, g.permits, g.limit)
 		c.tokens[g.token] = true
+	}
+	if c.s.listenerOf(g).isCached() {
+		l.cached++
 	}
 	l.grants++
 	c.grants++

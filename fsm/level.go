@@ -19,7 +19,8 @@ const (
 	LevelBasic Level = 0
 	// LevelFirst is the level of the first release, and of a cluster before its first OpLevel.
 	LevelFirst Level = 1
-	// LevelSecond adds jobs, prefix locks, hold keys, skipped waiters, and deadlocks of tries.
+	// LevelSecond adds jobs, prefix locks, hold keys, skipped waiters, deadlocks of tries, recalls
+	// and cached grants.
 	LevelSecond Level = 2
 	// LevelLatest is the highest level that this build supports.
 	LevelLatest Level = LevelSecond

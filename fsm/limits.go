@@ -67,7 +67,7 @@ const (
 	// message.
 	PageHoldsMax = 4096
 	// EventsMax bounds one session's unacknowledged events. A grant causes at most one, and a wait
-	// two (granted, then lost).
+	// two (granted, then lost). Recalls add at most one for each.
 	EventsMax = SessionHoldsMax + 2*SessionWaitersMax
 	// EventsResentMax bounds the events that one renewal resends, which must fit in a message.
 	EventsResentMax = 256
@@ -141,6 +141,22 @@ const (
 	// yieldingMax bounds the yielding waiters that a request passes. With more, a drain is
 	// worthwhile.
 	yieldingMax = 32
+
+	// RecallTimeout is how long a session has to respond to the recall of a cached grant. It bounds
+	// what a dead client's unused locks cost others, and must outlast an election plus a third of
+	// itself, the interval between renewals.
+	RecallTimeout = 5 * Second
+	// tryWait bounds how long a try waits for recalls, which later entries might have to send.
+	tryWait = RecallTimeout + Second
+	// BlockMin and BlockMax bound the tokens that a cached grant reserves. A block of BlockMax lasts
+	// for a tenth of a second of constant use, so the round trips for the next one cost little.
+	BlockMin, BlockMax = 16, 1 << 20
+	// tokenInterval limits the tokens that all blocks reserve to one per interval. Otherwise one
+	// client could use up an epoch within an hour.
+	tokenInterval Duration = 16
+	// blockTokensMax is the counter value above which no block is reserved. The rest of the epoch
+	// lasts for a decade of ordinary grants.
+	blockTokensMax = 7 << (tokenCounterBits - 3)
 
 	// GuardWait is how long a non-blocking acquire waits for a guarded name's key. It covers an
 	// election and a round trip.

@@ -69,6 +69,14 @@ const (
 	// OpDisconnect reports the end of the connection on which session Command.For was attached,
 	// with the OpAttach whose Nonce.Lo is Command.Proof. See absence.go.
 	OpDisconnect
+	// OpKeep declares that the sender is using Command.Grant, and accepts recalls for it. A cached
+	// grant becomes an ordinary one, with Command.Token, which must be in its block. Result.Value
+	// is 1 if the grant was already recalled.
+	OpKeep
+	// OpRecall recalls the cached grants of Specs[0].Name without joining its queue and, with
+	// Command.Notify, all that accept recalls. The status is StatusNotHeld if it has no holders. If
+	// Result.Position is 1, some remain, and the sender must send another.
+	OpRecall
 
 	opEnd // one past the last op that this build knows
 )
@@ -115,6 +123,8 @@ var ops = [opEnd]opInfo{
 	OpStore:      {"store", ClassSeq, fromClients | bySession},
 	OpJob:        {"job", ClassSeq, fromClients | bySession},
 	OpDisconnect: {"disconnect", ClassNonce, 0},
+	OpKeep:       {"keep", ClassSeq, fromClients | bySession},
+	OpRecall:     {"recall", ClassSeq, bySession},
 }
 
 func (o Op) info() opInfo {

@@ -26,7 +26,7 @@ func DecodeOutcome(src []byte, o *Outcome) (n int, err error) {
 func (o *Outcome) code(x *coder[[]byte]) {
 	number(x, &o.Kind)
 	number(x, &o.Key.Class)
-	x.check(o.Kind > 0 && o.Kind <= OutcomeEnded && o.Key.Class > 0 && o.Key.Class <= ClassNonce)
+	x.check(o.Kind > 0 && o.Kind <= OutcomeRecall && o.Key.Class > 0 && o.Key.Class <= ClassNonce)
 	number(x, &o.Key.Incarnation)
 	number(x, &o.Key.Session)
 	number(x, &o.Key.Seq)

@@ -80,6 +80,8 @@ func printSession(b *strings.Builder, s *State, ss *session) {
 		acquire := ""
 		if e.kind == OutcomeGranted {
 			acquire = fmt.Sprintf("#%d ", e.seq)
+		} else if e.kind == OutcomeRecall {
+			acquire = "recall "
 		}
 		unacknowledged = append(unacknowledged, fmt.Sprintf("%d=%s%s", e.id, acquire, brief(&e.result)))
 	}
@@ -128,7 +130,7 @@ func printHolders(b *strings.Builder, s *State, l *lock) {
 				fmt.Fprintf(b, " turn %d", g.turn())
 			}
 		}
-		grants = append(grants, "g"+g.id.String()+until(g.until)+since(g.basis()))
+		grants = append(grants, "g"+g.id.String()+until(g.until)+since(g.basis())+s.listenerOf(g).print())
 		last = g
 		return true
 	})
@@ -147,6 +149,20 @@ func printHolders(b *strings.Builder, s *State, l *lock) {
 	})
 	printList(b, " < ", " < ", waiters)
 	b.WriteByte('\n')
+}
+
+func (n *listener) print() string {
+	switch {
+	case n == nil:
+		return ""
+	case n.isCached() && n.recalled:
+		return fmt.Sprintf(" (cached, %d tokens, recalled%s)", n.tokens, until(n.deadline))
+	case n.isCached():
+		return fmt.Sprintf(" (cached, %d tokens)", n.tokens)
+	case n.recalled:
+		return " (recalled)"
+	}
+	return " (listens)"
 }
 
 // mode is empty for exclusive, the most frequent one.
@@ -178,6 +194,8 @@ func printOutcome(b *strings.Builder, s *State, commands []Command, o *Outcome) 
 		fmt.Fprintf(b, "=> s%d event %d: #%d ", o.Key.Session, o.Event, o.Key.Seq)
 	case OutcomeLoss:
 		fmt.Fprintf(b, "=> s%d event %d: lost, ", o.Key.Session, o.Event)
+	case OutcomeRecall:
+		fmt.Fprintf(b, "=> s%d event %d: recall of #%d, ", o.Key.Session, o.Event, o.Key.Seq)
 	case OutcomeEnded:
 		fmt.Fprintf(b, "=> s%d ended: ", o.Key.Session)
 	}
@@ -241,8 +259,8 @@ func printResult(b *strings.Builder, r *Result, applied Index) {
 
 // printCounts prints how many outcomes of each kind have each status.
 func printCounts(b *strings.Builder, out []Outcome) {
-	names := [...]string{"none", "answers", "events", "losses", "ends"}
-	for kind := OutcomeResponse; kind <= OutcomeEnded; kind++ {
+	names := [...]string{"none", "answers", "events", "losses", "ends", "recalls"}
+	for kind := OutcomeResponse; kind <= OutcomeRecall; kind++ {
 		var counts [statusEnd]int
 		for i := range out {
 			if out[i].Kind == kind {
@@ -267,9 +285,10 @@ func printLock(b *strings.Builder, l LockView) {
 	}
 	b.WriteByte('\n')
 	for _, h := range l.Holders {
-		fmt.Fprintf(b, "  s%d %q%s%s mode %d count %d token %s held %s expires in %s\n",
+		fmt.Fprintf(b, "  s%d %q%s%s mode %d count %d token %s held %s expires in %s%s%s\n",
 			h.Session, h.Label, owner(h.Owner), permits(h.Permits), h.Mode, h.Count, token(h.Token),
-			time.Duration(h.Held), time.Duration(h.Expires))
+			time.Duration(h.Held), time.Duration(h.Expires),
+			map[bool]string{true: ", cached"}[h.Cached], map[bool]string{true: ", recalled"}[h.Recalled])
 	}
 	for _, w := range l.Waiters {
 		fmt.Fprintf(b, "  %d. s%d %q%s%s mode %d waiting %s%s%s\n",

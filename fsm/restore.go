@@ -135,6 +135,13 @@ func (s *State) load(kind byte, x *coder[[]byte]) bool {
 		return s.loadWaiter(read(x, codeWaiter))
 	case recordGuest:
 		return s.loadGuest(read(x, codeGuest))
+	case recordListeningWaiter:
+		return s.loadListeningWaiter(read(x, codeListeningWaiter))
+	case recordListener:
+		return s.loadListener(read(x, codeListener))
+	case recordReserved:
+		number(x, &s.reservedUntil)
+		return s.level >= LevelSecond
 	case recordTombstone:
 		return s.loadTombstone(read(x, codeTombstone))
 	case recordEnded:

@@ -63,6 +63,9 @@ const (
 	StatusDeadlock
 	// StatusNotDue: the acquire was for a scheduled run of a job that has succeeded recently.
 	StatusNotDue
+	// StatusRecallTimeout: the cached grant was lost because its session did not respond to its
+	// recall in time.
+	StatusRecallTimeout
 	statusEnd
 )
 
@@ -101,6 +104,7 @@ var statusNames = [statusEnd]string{
 	StatusLate:           "late",
 	StatusDeadlock:       "deadlock",
 	StatusNotDue:         "not_due",
+	StatusRecallTimeout:  "recall_timeout",
 }
 
 // A Result is the response to one command. Results are comparable with ==.
@@ -120,7 +124,7 @@ type Result struct {
 	// name order for OpExtend, OpRelease and a loss.
 	Token Token
 	Rest  Tokens  // OpAcquire: the remaining names' tokens, in order; OpForce: see State.force
-	Until Instant // when MaxHold ends the grant; 0 means never
+	Until Instant // when MaxHold, or a cached grant's recall, ends the grant; 0 means never
 	// Since is 0 unless the name is guarded. The grant is then valid for Until-Since of real time
 	// after machine time Since: it expires even while machine time is stopped.
 	Since Instant
@@ -132,6 +136,8 @@ type Result struct {
 	Limit LimitID // StatusLimit, StatusInvalid
 	// Value depends on the op and the status:
 	//   - OpAcquire with Need: a bit for each granted name in Command.Specs, lowest bit first
+	//   - OpAcquire with Cache: the size of the block that begins with Token, or 0 if not cached
+	//   - OpKeep: 1 if the grant was already recalled
 	//   - OpRenew, OpAttach: the session's last event
 	//   - OpResume: the next unused seq
 	//   - StatusLimit: the requested value
@@ -150,13 +156,14 @@ const (
 	OutcomeGranted              // a wait has ended, with any Status
 	OutcomeLoss                 // a grant was lost
 	OutcomeEnded                // the session has ended
+	OutcomeRecall               // a request waits for a grant that accepts recalls
 )
 
 // An Outcome is the response to a command, or a notification for a session.
 type Outcome struct {
 	Kind OutcomeKind
-	// Key identifies the command or, for OutcomeGranted, the acquire. OutcomeLoss and OutcomeEnded
-	// set only the session and incarnation.
+	// Key identifies the command or, for OutcomeGranted and OutcomeRecall, the acquire. OutcomeLoss
+	// and OutcomeEnded set only the session and incarnation.
 	Key Key
 	// Pos is the command's index in its entry, or -1 unless Kind is OutcomeResponse.
 	Pos int

@@ -46,7 +46,7 @@ type event struct {
 	era    uint64
 	id     EventID
 	kind   OutcomeKind
-	seq    Seq // of the acquire, for OutcomeGranted
+	seq    Seq // of the acquire, for OutcomeGranted and OutcomeRecall
 	result Result
 }
 

@@ -16,7 +16,8 @@ const (
 	snapshotMagic = "lockdsnp" // FormatVersion follows
 	// recordSizeMax fits the largest record: a session with a full window of keyspace responses,
 	// each encoded in less than twice ResponseSizeMax. Its events take less than 64 MiB, even if
-	// all WaitersMax waits were on its behalf and all were granted and lost.
+	// all WaitersMax waits were on its behalf and all were granted and lost. Such a
+	// session has no keyspace responses, which leaves room for its recalls.
 	recordSizeMax = WindowSize*2*keyspace.ResponseSizeMax + 64<<20
 	// recordPart is how far a reader allocates ahead of the data it has read.
 	recordPart = 1 << 20
@@ -49,6 +50,9 @@ const (
 	recordGuest
 	recordAttachment
 	recordDisconnection
+	recordListener
+	recordListeningWaiter
+	recordReserved
 )
 
 // A snapshotWriter buffers records for large writes.
@@ -83,6 +87,11 @@ func (v *View) WriteTo(w io.Writer) (int64, error) {
 	//fault:snapshot-drops-waiters skip
 	writeAll(sw, recordWaiter, v.parked.Ascend, codeWaiter)
 	writeAll(sw, recordGuest, v.waitingGuests, codeGuest)
+	writeAll(sw, recordListeningWaiter, v.listeningWaiters, codeListeningWaiter)
+	writeAll(sw, recordListener, v.listeners.Ascend, codeListener)
+	if v.reservedUntil > 0 {
+		write(sw, recordReserved, &v.reservedUntil, number)
+	}
 	writeAll(sw, recordPostponed, v.backlog.Ascend, codePostponed)
 	writeAll(sw, recordTombstone, v.tombstonesByEnd.Ascend, codeTombstone)
 	writeAll(sw, recordStored, v.stored.Ascend, codeStoredOf)
@@ -183,7 +192,7 @@ func codeSession(x *coder[[]byte], ss *session) {
 		number(x, &e.kind)
 		number(x, &e.seq)
 		e.result.code(x)
-		x.check(e.kind == OutcomeGranted || e.kind == OutcomeLoss)
+		x.check(e.kind == OutcomeGranted || e.kind == OutcomeLoss || e.kind == OutcomeRecall)
 	}
 }
 

@@ -19,6 +19,7 @@ type State struct {
 	content
 	space *keyspace.State
 	jobIndex
+	recallIndex
 
 	// Derived: not in snapshots, rebuilt by Restore. Maps are never iterated.
 	era         uint64
@@ -76,6 +77,8 @@ type content struct {
 	lastGrant   GrantID
 	lastWaiter  WaiterID
 	lastToken   uint64 // counter part of the last token
+	// reservedUntil is the time up to which blocks have used the rate of tokens: see reserveTokens.
+	reservedUntil Instant
 
 	guarded  []string // prefixes of guarded names; replaced, never modified
 	prefixes int      // derived: prefix locks plus stops
@@ -98,6 +101,7 @@ type content struct {
 	jobs            *btree.BTreeG[*Job]         // by name
 	ended           *btree.BTreeG[*endedSession]
 	disconnections  *btree.BTreeG[*disconnection] // by session
+	listeners       *btree.BTreeG[*listener]      // by session, grant
 	backlog         *btree.BTreeG[*postponed]
 }
 
@@ -162,17 +166,19 @@ func NewAt(level Level) *State {
 			jobs:            btree.NewG(treeDegree, jobLess),
 			ended:           btree.NewG(treeDegree, endedLess),
 			disconnections:  btree.NewG(treeDegree, disconnectionLess),
+			listeners:       btree.NewG(treeDegree, listenerLess),
 			backlog:         btree.NewG(treeDegree, postponedLess),
 		},
-		jobIndex:   newJobIndex(),
-		budget:     standardSteps,
-		quotas:     newQuotas(),
-		tombstones: make(map[idempotencyKey]*tombstone),
-		postponed:  make(map[wakeup]bool),
-		opens:      make(map[Nonce]SessionID),
-		keys:       make(map[idempotencyKey]GrantID),
-		onBehalf:   btree.NewG(treeDegree, onBehalfLess),
-		guests:     btree.NewG(treeDegree, guestLess),
+		jobIndex:    newJobIndex(),
+		recallIndex: newRecallIndex(),
+		budget:      standardSteps,
+		quotas:      newQuotas(),
+		tombstones:  make(map[idempotencyKey]*tombstone),
+		postponed:   make(map[wakeup]bool),
+		opens:       make(map[Nonce]SessionID),
+		keys:        make(map[idempotencyKey]GrantID),
+		onBehalf:    btree.NewG(treeDegree, onBehalfLess),
+		guests:      btree.NewG(treeDegree, guestLess),
 	}
 	s.space = keyspace.NewWith(s.quotas)
 	s.searched.by = make(map[*identity]int)

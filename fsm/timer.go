@@ -9,6 +9,7 @@ const (
 	timerGrant
 	timerSession
 	timerAbsence // of a disconnected session
+	timerRecall  // of a cached grant
 )
 
 // A timer is a deadline in the heap. It is derived state, and not in snapshots.

@@ -56,6 +56,11 @@ func (c *Command) Validate(level Level) Result {
 			return r
 		}
 	}
+	if c.Notify || c.Cache != 0 || c.Op == OpRecall {
+		if r := c.validateRecalls(); r.Status != 0 {
+			return r
+		}
+	}
 	return c.validateOperands()
 }
 

@@ -33,7 +33,7 @@ func (s *State) ViewAt(now Instant) *View {
 	v.placeholders, v.tombstonesByEnd, v.stored = s.placeholders.Clone(), s.tombstonesByEnd.Clone(), s.stored.Clone()
 	v.lines, v.stops = s.lines.Clone(), s.stops.Clone()
 	v.ended, v.backlog, v.jobs = s.ended.Clone(), s.backlog.Clone(), s.jobs.Clone()
-	v.disconnections = s.disconnections.Clone()
+	v.disconnections, v.listeners = s.disconnections.Clone(), s.listeners.Clone()
 	v.accounts, v.total = s.quotas.Accounts(), s.quotas.Totals()
 	s.addSpace(v)
 	return v
@@ -122,7 +122,8 @@ func (v *View) show(name string, listed, counted int) LockView {
 
 func (v *View) showLock(l *lock, listed, counted int) LockView {
 	shown := LockView{
-		Name: l.name, Kind: l.kind, Limit: l.limit, Holds: l.holds, Waits: l.waiting, Holders: v.holders(l, listed, counted),
+		Name: l.name, Kind: l.kind, Limit: l.limit, Holds: l.holds, Cached: l.cached, Waits: l.waiting,
+		Holders: v.holders(l, listed, counted),
 	}
 	if l.waiting > 0 { //mutant:equivalent >= only a shortcut
 		shown.Waiters = v.waiters(l, listed)
@@ -153,6 +154,7 @@ func (v *View) holders(l *lock, listed, counted int) []HolderView {
 		if again {
 			h := &all[len(all)-1]
 			h.Count++
+			h.showListener(v.listenerOf(g))
 			h.Expires = max(h.Expires, ends.Sub(v.now))
 			if int(h.Count) < counted {
 				return true
@@ -168,6 +170,7 @@ func (v *View) holders(l *lock, listed, counted int) []HolderView {
 		if shown.ByValue = g.kind == holderValue; shown.ByValue {
 			shown.Value = g.owner
 		}
+		shown.showListener(v.listenerOf(g))
 		all, last = append(all, shown), g
 		return true
 	}
@@ -230,6 +233,7 @@ type LockView struct {
 	Kind    Kind    // 0 if the name is idle
 	Limit   Permits // of a semaphore: the lowest that its holders stated; otherwise 0
 	Holds   uint32  // total; Holders lists the first ListedMax
+	Cached  uint32  // how many of Holds are cached
 	Waits   uint32  // total; Waiters lists the first ListedMax
 	Holders []HolderView
 	Waiters []WaiterView
@@ -261,10 +265,22 @@ type HolderView struct {
 	Token    Token
 	Held     Duration // since the hold's first grant
 	Expires  Duration // until the session, lease or MaxHold ends, whichever is first
+	// Cached means that its client reuses it without telling the service, and might not be using it.
+	// Token is then the first of its block.
+	Cached   bool
+	Listens  bool // it accepts recalls
+	Recalled bool // it has been recalled
 
 	// For a guarded name; only in a node's own view.
 	Turn  WaiterID // for which the key was written
 	Since Instant  // from the last OpConfirm
+}
+
+// showListener adds the listener, which can be nil, of one of the hold's grants.
+func (h *HolderView) showListener(n *listener) {
+	if n != nil {
+		h.Cached, h.Listens, h.Recalled = h.Cached || n.isCached(), true, h.Recalled || n.recalled
+	}
 }
 
 // Ends reports whether the hold expires unless it is renewed.

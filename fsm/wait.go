@@ -96,6 +96,7 @@ func (s *State) joinQueues(w *waiter) (position uint32) {
 		if s.prefixes > 0 {
 			s.settle(l)
 		}
+		s.wakeListeners(l.name)
 	}
 	return position
 }
@@ -129,6 +130,9 @@ func (s *State) enqueue(w *waiter) (position uint32) {
 		position = max(position, l.waiting)
 	}
 	s.indexGuest(w)
+	if w.awaitsRecall {
+		s.indexTry(w)
+	}
 	if w.converts != 0 {
 		return s.positionOf(w)
 	}
@@ -169,6 +173,9 @@ func (s *State) dequeue(w *waiter) {
 		s.queues.Delete(&w.entries[i])
 		s.ownerQueues.Delete(&w.entries[i])
 		s.lines.Delete(&w.entries[i])
+		if w.awaitsRecall {
+			s.tries.Delete(&w.entries[i])
+		}
 		l := s.ownLock(s.lock(w.specs[i].Name))
 		l.waiting--
 	}

@@ -28,6 +28,9 @@ const (
 	// JobsMax bounds the jobs that can be late. They are never evicted, take up to 5 KiB each
 	// without their history, and have their own metrics.
 	JobsMax = 1 << 11
+	// CachedMax bounds cached grants. They also count as grants, and unused ones must leave room for
+	// those in use.
+	CachedMax = GrantsMax / 4
 
 	// 1/reservePart of each resource is reserved for nodes and operators. Each node needs a
 	// session, and so does an operator who evicts a client that has exhausted them.
@@ -48,6 +51,7 @@ var limits = [resources]struct {
 	Leases:      {"etcd clients' leases", LeasesMax},
 	Responses:   {"responses kept for clients", ResponsesMax},
 	Jobs:        {"jobs with an interval or an expectation", JobsMax},
+	Cached:      {"cached grants", CachedMax},
 }
 
 // Name returns the resource's human-readable name.

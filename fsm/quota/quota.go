@@ -37,6 +37,7 @@ const (
 	Leases
 	Responses
 	Jobs
+	Cached
 	resources
 )
 
@@ -214,10 +215,11 @@ func (a *Account) Quotas(total *Use) (all []Quota) {
 // Total returns the usage of one resource by all identities, including the reserved one.
 func (t *Table) Total(r Resource) int { return t.total[r] }
 
-// Fullest returns the limit that is closest to exhaustion, and its usage in percent.
+// Fullest returns the limit that is closest to exhaustion, and its usage in percent. It omits
+// Cached, whose exhaustion rejects nothing.
 func (t *Table) Fullest() (percent int, limit string) {
 	for r, used := range t.total {
-		if p := used * 100 / limits[r].max; p > percent {
+		if p := used * 100 / limits[r].max; p > percent && Resource(r) != Cached {
 			percent, limit = p, fmt.Sprintf("%s: %d", limits[r].name, limits[r].max)
 		}
 	}

@@ -147,7 +147,7 @@ func parseSubject(t testing.TB, c *fsm.Command, subject string) {
 		if lost != "" {
 			c.Past.Clusters = strings.Split(lost, ",")
 		}
-	case fsm.OpForce, fsm.OpStore:
+	case fsm.OpForce, fsm.OpStore, fsm.OpRecall:
 		c.Specs = []fsm.LockSpec{{Name: parseText(t, subject)}}
 	case fsm.OpGuard:
 		if subject == "nothing" {
@@ -164,7 +164,7 @@ func parseSubject(t testing.TB, c *fsm.Command, subject string) {
 		for name := range strings.SplitSeq(subject, ",") {
 			c.Specs = append(c.Specs, fsm.LockSpec{Name: parseText(t, name), Kind: fsm.KindLock, Mode: fsm.Exclusive})
 		}
-	case fsm.OpRelease, fsm.OpExtend:
+	case fsm.OpRelease, fsm.OpExtend, fsm.OpKeep:
 		c.Grant = fsm.GrantID(Number(t, subject, "g"))
 	case fsm.OpAbandon:
 		c.Target = fsm.Seq(Number(t, subject, "#"))
@@ -284,6 +284,10 @@ func parseRareOption(t testing.TB, c *fsm.Command, key, value string) {
 		c.Need = uint32(Number(t, value, ""))
 	case "holdkey":
 		c.HoldKey = parseText(t, value)
+	case "notify":
+		c.Notify = true
+	case "cache":
+		c.Cache = uint32(Number(t, value, ""))
 	case "detect":
 		c.Detect = true
 	case "within":

@@ -1,0 +1,90 @@
+package fsm
+
+import "github.com/lockd-io/lockd/fsm/quota"
+
+// A client can keep a grant after its application has released the lock, and start further holds on
+// it without a command. The state sees one cached grant, and cannot tell whether it is in use. It is
+// a listener (recall.go) that must respond to its recall:
+//
+//	cached     a request waits      recalled, with a deadline
+//	recalled   OpRelease            ended: it was unused, or its hold has ended
+//	either     OpKeep               an ordinary grant: it is in use
+//	recalled   the deadline passes  ended with a loss event; the session continues
+//
+// The deadline is safe because the client uses a cached grant only for RecallTimeout after the last
+// machine time up to which it has received every event.
+//
+// Each local hold needs a token, so a cached grant reserves a block of them, beginning with its own.
+// Every later grant of the name gets a higher one than the whole block (I3).
+//
+// Cluster file systems cache locks in the same way: see the glocks of GFS2, and the delegations of
+// NFSv4 (RFC 8881, section 10.4).
+
+// mayCache reports whether an acquire can be cached: it is for one lock, and nothing about its
+// holds depends on the state machine.
+func (c *Command) mayCache() bool {
+	return c.Cache >= BlockMin && c.Cache <= BlockMax && len(c.Specs) == 1 && c.Specs[0].Kind == KindLock &&
+		c.Behalf == BehalfSelf && c.MaxHold == 0 && c.MinHold == 0 && c.Need == 0 && c.Job == nil && c.HoldKey == ""
+}
+
+// reserveTokens reserves a block of at most asked tokens for the grant that was just created, and
+// returns its size. It returns 0 if the grant is not to be cached.
+//
+// A lock that others already want would be recalled immediately. And a request that has passed a
+// closed gate had a right to, which the client's next hold might lack.
+func (s *State) reserveTokens(ref GrantRef, asked uint32) uint32 {
+	if asked == 0 || s.lastToken > blockTokensMax {
+		return 0
+	}
+	g := s.grant(ref.Session, ref.Grant)
+	l := s.lock(g.name)
+	if wanted, _ := s.isWanted(l); wanted || l.shown || s.isWatched(l) || g.depth() > 1 {
+		return 0
+	}
+	//fault:cached-below-held-prefix false
+	if s.isGated(l.name) {
+		return 0
+	}
+	if _, ok := s.quotas.Check(g.identity, quota.Cached, 1); !ok {
+		return 0
+	}
+	// A token bucket that holds one second's worth. One block takes at most half of what is left.
+	from := max(s.reservedUntil, s.now.Add(-Second))
+	tokens := uint32(min(Duration(asked), max(s.now.Sub(from)/tokenInterval/2, BlockMin)))
+	s.reservedUntil = min(s.now, from.Add(Duration(tokens)*tokenInterval))
+	//fault:block-not-reserved skip
+	s.lastToken += uint64(tokens - 1)
+	return tokens
+}
+
+// isWatched reports whether clients outside the lock's queue might be waiting for it: etcd clients
+// that have found its key, or the clients of the service that guards it.
+func (s *State) isWatched(l *lock) bool { return l.named || s.guards(l.name) }
+
+// uncache makes a cached grant an ordinary one, with the token of its current hold, and returns
+// that token. It returns 0, and changes nothing, if the token is not in its block.
+func (s *State) uncache(g *grant, old *listener, token Token) Token {
+	if token < g.token || token-g.token >= Token(old.tokens) {
+		return 0
+	}
+	s.removeListener([]*grant{g})
+	s.addListener(&listener{GrantRef: old.GrantRef, recalled: old.recalled}, []*grant{g})
+	s.wakeTries(g.name)
+	if g.depth() > 1 { // its owner has re-entered with the first token
+		return g.token
+	}
+	later := *g // g might be in a View
+	later.era, later.token = s.era, token
+	s.replaceGrant(&later)
+	return token
+}
+
+// wakeWatched makes handOver recall the cached grants of names that have become guarded.
+func (s *State) wakeWatched() {
+	s.steps += s.cached.Len()
+	for h := range s.cached.Ascend {
+		if s.guards(h.name) {
+			s.wakeQueue(h.name)
+		}
+	}
+}

@@ -1,0 +1,165 @@
+package fsm
+
+import "strings"
+
+// A session's grant can accept recalls: it is then a listener. As soon as a request waits for one
+// of its names, the session gets one event (OutcomeRecall). An ordinary holder may ignore that. The
+// holder of a cached grant must respond: see cache.go.
+//
+// Being wanted is a property of the state, which every wakeup checks, and not a signal that a new
+// waiter sends. Suppose s1 and s2 wait, and s1 is granted: no request arrives afterwards, but s1
+// must be recalled all the same. A recall is never withdrawn, even if the waiter gives up.
+
+// listen makes a grant accept recalls. tokens is the size of its block if it is cached, or 0.
+func (s *State) listen(ref GrantRef, tokens uint32) {
+	rows := s.namesOf(ref.Session, ref.Grant)
+	s.addListener(&listener{GrantRef: ref, tokens: tokens}, rows)
+	for _, g := range rows {
+		s.wakeQueue(g.name)
+	}
+}
+
+// acceptRecalls applies an acquire's Notify and Cache to its new grant.
+func (s *State) acceptRecalls(r *request, given *Result) {
+	ref := GrantRef{Session: r.session, Grant: given.Grant}
+	tokens := s.reserveTokens(ref, r.cache)
+	if tokens > 0 || r.notify {
+		s.listen(ref, tokens)
+	}
+	given.Value = uint64(tokens)
+}
+
+// keepGrant executes OpKeep.
+func (s *State) keepGrant(ss *session, c *Command) Result {
+	g := s.grant(ss.id, c.Grant)
+	if g == nil {
+		return Result{Status: StatusNotHeld}
+	}
+	result := Result{Status: StatusOK, Grant: g.id, Token: g.token}
+	switch old := s.listenerOf(g); {
+	case old == nil:
+		s.listen(g.ref(), 0)
+	case old.tokens > 0:
+		if result.Token = s.uncache(g, old, c.Token); result.Token == 0 {
+			return Result{Status: StatusInvalid}
+		}
+		fallthrough
+	default:
+		if old.recalled {
+			result.Value = 1
+		}
+	}
+	return result
+}
+
+// ask executes OpRecall.
+func (s *State) ask(c *Command) Result {
+	name := c.Specs[0].Name
+	if l := s.lock(name); l == nil || l.holds == 0 {
+		return Result{Status: StatusNotHeld}
+	}
+	result := Result{Status: StatusOK}
+	asked := func(h heldName) bool { return h.name == name && (h.cached || c.Notify) }
+	if !s.recallWhile(name, asked, 0) {
+		result.Position = 1
+	}
+	return result
+}
+
+// reviewRecalls follows a wakeup that has granted all it can in a name's queue. It recalls the
+// listeners that the remaining waiters wait for, and then decides a try (try.go).
+func (s *State) reviewRecalls(name string) {
+	l := s.lock(name)
+	if l == nil {
+		return
+	}
+	done := true
+	if first, found := firstFrom(s.unrecalled, heldName{name: name, cached: true}); found && first.name == name {
+		wanted, converts := s.isWanted(l)
+		done = s.recallWhile(name, func(h heldName) bool {
+			return h.name == name && (wanted || h.cached && s.isWatched(l))
+		}, converts)
+	}
+	if done && l.kind == KindPrefix && l.waiting > 0 {
+		done = s.recallWhile(name+"\x00", func(h heldName) bool { return strings.HasPrefix(h.name, name) }, 0)
+	}
+	if !done {
+		s.wakeQueue(name)
+		return
+	}
+	s.reviewTry(name)
+}
+
+// isWanted reports whether a request waits for a lock, for a prefix above it or, if it is a prefix
+// lock, for a name below it. If the only one is a conversion, converts is its grant, which it does
+// not wait for.
+func (s *State) isWanted(l *lock) (wanted bool, converts GrantID) {
+	if s.prefixes > 0 {
+		if _, stopped := s.firstStop(l.name); stopped && l.kind == KindPrefix {
+			return true, 0
+		}
+		for prefix := range prefixesOf(l.name) {
+			if above := s.prefixLock(prefix); above != nil && above.waiting > 0 {
+				return true, 0
+			}
+		}
+	}
+	if l.waiting == 1 {
+		s.walkQueue(&s.probe.outer, l.name, func(e *queueEntry) bool {
+			converts = e.waiter.converts
+			return false
+		})
+	}
+	return l.waiting > 0, converts
+}
+
+// recallWhile recalls consecutive wanted listeners, starting at the name first, except for the
+// grant spared. It recalls at least one, and reports false if the budget was spent before the last.
+func (s *State) recallWhile(first string, wanted func(heldName) bool, spared GrantID) (done bool) {
+	for at, any := (heldName{name: first, cached: true}), false; ; at.Grant++ {
+		var found bool
+		switch at, found = firstFrom(s.unrecalled, at); {
+		case !found || !wanted(at):
+			return true
+		case at.Grant == spared:
+		case any && s.isSpent():
+			return false
+		default:
+			s.recall(at.GrantRef)
+			any = true
+		}
+	}
+}
+
+// recall notifies a listener's session, and starts the deadline of a cached grant.
+func (s *State) recall(ref GrantRef) {
+	rows := s.namesOf(ref.Session, ref.Grant)
+	g, next := rows[0], *s.removeListener(rows)
+	if next.recalled = true; next.tokens > 0 {
+		next.deadline = s.now.Add(RecallTimeout)
+	}
+	s.addListener(&next, rows)
+	if ss := s.session(g.session); ss != nil {
+		//fault:recall-not-sent skip
+		s.addEvent(ss, OutcomeRecall, g.seq, Result{Status: StatusOK, Grant: g.id, Token: g.token, Until: next.deadline})
+	}
+}
+
+// wakeListeners makes handOver check whether a name's holders are wanted now.
+func (s *State) wakeListeners(name string) {
+	if s.unrecalled.Len() > 0 {
+		s.wakeQueue(name)
+	}
+}
+
+// validateRecalls checks the fields that concern recalls.
+func (c *Command) validateRecalls() Result {
+	switch {
+	case c.Op == OpRecall && (len(c.Specs) != 1 || !ValidName(c.Specs[0].Name)):
+		return invalid(LimitName)
+	case c.Op == OpRecall && c.Cache == 0:
+	case c.Op != OpAcquire, c.Behalf == BehalfNobody, c.Converts != 0, c.Cache > 0 && !c.mayCache():
+		return Result{Status: StatusInvalid}
+	}
+	return Result{}
+}
