@@ -4,6 +4,7 @@ import (
 	"context"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -55,5 +56,27 @@ func BenchmarkHeld(b *testing.B) {
 		g, err := m.Acquire(ctx)
 		require.NoError(b, err)
 		require.NoError(b, g.Release(ctx))
+	}
+}
+
+// BenchmarkCachedCycle reacquires and releases a cached lock. It avoids package require, whose
+// calls would take a good part of the time.
+func BenchmarkCachedCycle(b *testing.B) {
+	backend := mem.New()
+	defer backend.Close()
+	c, err := lockapi.New(backend, lockapi.Options{})
+	require.NoError(b, err)
+	ctx := context.Background()
+	defer c.Close(ctx)
+	m := c.Mutex("name of one's own").WithCache(time.Minute)
+	b.ReportAllocs()
+	for b.Loop() {
+		g, err := m.Acquire(ctx)
+		if err == nil {
+			err = g.Release(ctx)
+		}
+		if err != nil {
+			b.Fatal(err)
+		}
 	}
 }

@@ -10,8 +10,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A Token is a fencing token: a number that increases with every new hold of any lock. It fits in
-// a signed 64-bit integer. It can exceed 2^53, so pass it to JavaScript as a string.
+// A Token is a fencing token: a number that increases with every new hold of any lock, except that
+// it does so only per name for Mutex.WithCache. It fits in a signed 64-bit integer. It can exceed
+// 2^53, so pass it to JavaScript as a string.
 type Token uint64
 
 // String returns the token in decimal.
@@ -30,7 +31,7 @@ type Grant struct {
 	// which must reject tokens lower than the highest that it has seen.
 	Token Token
 
-	state session.Grant
+	state session.Hold
 }
 
 // A HeldLock is one lock of a grant.
@@ -41,10 +42,17 @@ type HeldLock struct {
 
 // newGrant allocates a grant and the engine's state for it in one piece.
 func newGrant(name string, token fsm.Token) *session.Grant {
-	g := &Grant{Name: name, Token: Token(token)}
-	g.state.Public = g
-	return &g.state
+	both := new(struct {
+		public Grant
+		engine session.Grant
+	})
+	both.public = Grant{name, Token(token), session.FirstHold(&both.engine, token)}
+	both.engine.Public = &both.public
+	return &both.engine
 }
+
+// newHold returns the grant for a cached lock's next hold.
+func newHold(name string, h session.Hold) any { return &Grant{name, Token(h.Token()), h} }
 
 func publicGrant(g *session.Grant) *Grant {
 	if g == nil {
@@ -55,9 +63,10 @@ func publicGrant(g *session.Grant) *Grant {
 
 func publicGrants(all []*session.Grant) []*Grant { return convertAll(all, publicGrant) }
 
-// Release ends the grant. The lock is free once every grant of the hold has ended. Whatever Release
-// returns, the grant is no longer valid, and the client retries in the background until the service
-// responds or the session ends. It is safe to call Release late, twice, or with an ended context.
+// Release ends the grant. The lock is free once every grant of the hold has ended, or stays in the
+// client's cache (see Mutex.WithCache). Whatever Release returns, the grant is no longer valid, and
+// the client retries in the background until the service responds or the session ends. It is safe
+// to call Release late, twice, or with an ended context.
 //
 // The error is nil if this call or an earlier one released the grant. ErrLost means that the grant
 // had already ended, so the next holder might have worked concurrently. If there is no response
@@ -80,6 +89,16 @@ func (g *Grant) Valid() bool { return g.state.Valid() }
 // ValidUntil returns when the grant ends without a further renewal, or when its max hold expires,
 // whichever is earlier. It returns the zero time once the grant has ended.
 func (g *Grant) ValidUntil() time.Time { return g.state.ValidUntil() }
+
+// Wanted returns a channel that is closed once another request waits for one of the grant's locks,
+// or an operator asks for it ("lockd ask"). A holder can then release at a convenient point, but
+// need not. A failed TryAcquire does not count, unless the lock is cached. The channel is not closed
+// when the grant ends: select on Context too.
+//
+// The first call subscribes in the background, and also reports a request that is already waiting.
+// Without Capabilities.Recalls, the channel is never closed. Neither is it on a cluster below
+// feature level 2, which the client logs.
+func (g *Grant) Wanted() <-chan struct{} { return g.state.Wanted() }
 
 // Extend moves the end of the grant's max hold to d from now, but never earlier. It does nothing if
 // the grant has no max hold. d has the same limits as for Mutex.WithMaxHold.

@@ -82,7 +82,7 @@ func (g *Grant) Finish(ctx context.Context, end job.End) error {
 // g must be one of the client's grants. The errors are those of Close; ErrUnknown also means that
 // the result might not have been reported.
 func (c *Client) FinishAndClose(ctx context.Context, g *Grant, end job.End) error {
-	return wrapError("close", "", c.engine.FinishAndClose(ctx, &g.state, endOf(end)))
+	return wrapError("close", "", c.engine.FinishAndClose(ctx, g.state, endOf(end)))
 }
 
 // Jobs returns the jobs whose names start with prefix: those that need attention first, and

@@ -72,7 +72,7 @@ func (o *Options) config() session.Config {
 	c := session.Config{
 		TTL: o.TTL, Label: o.Label, Require: o.Require, SessionFile: o.SessionFile,
 		WaitInDeadlocks: o.WaitInDeadlocks, WarnBefore: o.WarnBefore, Logger: o.Logger,
-		OutageLogger: cmp.Or(o.Logger, slog.Default()), NewGrant: newGrant,
+		OutageLogger: cmp.Or(o.Logger, slog.Default()), NewGrant: newGrant, NewHold: newHold,
 	}
 	if notify := o.OnWarning; notify != nil {
 		c.OnWarning = func(w session.Warning) {

@@ -55,7 +55,7 @@ func publicHolder(v fsm.HolderView) Holder {
 	h := Holder{
 		Party: publicParty(v.Session, v.Label, v.Owner, v.Mode), Identity: v.Identity,
 		Permits: int(v.Permits), Count: int(v.Count), Token: Token(v.Token),
-		Held: time.Duration(v.Held), Expires: math.MaxInt64,
+		Held: time.Duration(v.Held), Expires: math.MaxInt64, Cached: v.Cached, Wanted: v.Recalled,
 	}
 	if v.Ends() {
 		h.Expires = time.Duration(v.Expires)

@@ -17,15 +17,18 @@ type pendingAcquire struct {
 	cmd  fsm.Command
 	sent time.Duration
 	// within are the grants in which the acquire is nested.
-	within []fsm.GrantRef
+	within chain
 	// observer is Request.Observer.
 	observer Observer
+	// keepFor is Request.Cache.
+	keepFor time.Duration
 
 	keyed   bool // carries its client's idempotency key: see AcquireFor
 	resumed bool // sent by an earlier process
 	queued  bool // has joined the queue
 	settled bool // has its final result
 
+	recalled  bool // a recall has overtaken its grant
 	abandoned bool
 	uncertain bool // withdrawn while the lock possibly had no holder
 
@@ -75,7 +78,8 @@ func waitLimit(ctx context.Context, wait bool) fsm.Duration {
 	return fsm.Forever
 }
 
-// acquire runs one attempt in this session. After ErrSessionGone, retry in the next.
+// acquire runs one attempt in this session. After ErrSessionGone, retry in the next. It returns
+// neither a grant nor an error if a cached grant was recalled and ended before it arrived.
 func (s *Session) acquire(ctx context.Context, q *Request, wait bool) (*Grant, error) {
 	if q.MaxHold != 0 {
 		if err := checkMaxHold(q.MaxHold, s.ttl); err != nil {
@@ -92,7 +96,15 @@ func (s *Session) acquire(ctx context.Context, q *Request, wait bool) (*Grant, e
 	if reclaims != nil && q.Owner == "" {
 		a.cmd.Owner = reclaimableOwner()
 	}
+	if q.Cache > 0 {
+		a.cmd.Cache, a.keepFor = s.blockFor(q.Spec.Name), q.Cache
+	}
 	g, err := s.send(ctx, a)
+	if err == nil && g.cached != nil {
+		g, err = s.secure(ctx, g)
+	} else if err != nil && a.cmd.Cache > 0 && errors.Is(err, backend.ErrLost) {
+		return nil, nil
+	}
 	if err == nil && a.observer == nil {
 		// a has left s.acquires, and only a withdrawal or an observer could still refer to it.
 		*a = pendingAcquire{}
@@ -214,8 +226,14 @@ func (s *Session) granted(a *pendingAcquire, r fsm.Result) {
 	if a.cmd.Job != nil {
 		g.run = &jobRun{name: a.cmd.Job.Name, began: s.now()}
 	}
+	if a.cmd.Cache > 0 && r.Value > 0 {
+		g.cached = s.newCachedGrant(a, &r)
+	}
 	a.grant = g
 	s.grants[g.id] = g
+	if a.recalled {
+		s.recalled(g, r.At)
+	}
 	switch early, lost := s.lostEarly[g.id]; {
 	case lost:
 		s.finish(g, early.cause)

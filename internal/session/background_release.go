@@ -2,13 +2,19 @@ package session
 
 import "github.com/lockd-io/lockd/fsm"
 
-// backgroundReleasesMax limits how many background releases a session has in flight.
-const backgroundReleasesMax = 32
+const (
+	// backgroundReleasesMax limits how many background releases a session has in flight.
+	backgroundReleasesMax = 32
+	// awaitedReleasesMax is the limit if another client waits for them, as a writer does for a
+	// thousand cached readers.
+	awaitedReleasesMax = fsm.WindowSize / 2
+)
 
 // A backgroundRelease is a grant that the session holds but the application does not.
 type backgroundRelease struct {
 	grant     fsm.GrantID
 	expired   bool
+	awaited   bool            // it was recalled
 	used      bool            // the application held it, so its MinHold applies
 	withdraws *pendingAcquire // the acquire that it withdraws, if any
 }
@@ -56,7 +62,7 @@ func (s *Session) releaseLater(d backgroundRelease) {
 		s.expired++
 	}
 	s.releases = append(s.releases, d)
-	if s.releasers < backgroundReleasesMax {
+	if s.releasers < backgroundReleasesMax || d.awaited && s.releasers < awaitedReleasesMax {
 		s.releasers++
 		s.spawn(s.runBackgroundReleases)
 	}

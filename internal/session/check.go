@@ -48,7 +48,32 @@ func (c *Client) Validate(q *Request) error {
 	if q.Need != 0 && !c.capabilities.Choice {
 		return c.unsupported("acquiring only some of several locks")
 	}
+	if q.Cache != 0 {
+		return c.checkCache(q)
+	}
 	return c.checkMinHold(q)
+}
+
+// mayCache reports whether a request's holds can begin and end without the service.
+func (q *Request) mayCache() bool {
+	return q.Cache >= cacheTimeMin && q.Specs == nil && q.Spec.Kind == fsm.KindLock && q.MaxWaiters >= 0 &&
+		q.Owner == "" && q.HoldKey == "" && q.MaxHold == 0 && q.MinHold == 0 && q.Job == nil
+}
+
+func (c *Client) checkCache(q *Request) error {
+	switch {
+	case q.Cache < cacheTimeMin || fsm.Duration(q.Cache) > fsm.MaxHoldMax:
+		return fmt.Errorf("%w: a cache time must be 0, or %v to a year; it is %v", backend.ErrInvalid, cacheTimeMin, q.Cache)
+	case !q.mayCache():
+		return fmt.Errorf("%w: a cached lock cannot be a prefix lock, or have an owner, a hold key, a min hold, "+
+			"a max hold or a job: the service does not see each hold", backend.ErrInvalid)
+	case c.config.SessionFile != "":
+		return fmt.Errorf("%w: a client with a session file cannot cache locks: "+
+			"the next process could not know which tokens were used", backend.ErrInvalid)
+	case !c.capabilities.Caching:
+		return c.unsupported("cached locks")
+	}
+	return nil
 }
 
 func isPrefix(w fsm.LockSpec) bool { return w.Kind == fsm.KindPrefix }

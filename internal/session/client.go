@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
@@ -26,6 +27,11 @@ type Client struct {
 
 	// spareAcquires holds zeroed *pendingAcquire values, the largest allocation of a lock cycle.
 	spareAcquires sync.Pool
+
+	caching       atomic.Pointer[Session] // the latest session that has cached a grant
+	localAcquires atomic.Uint64           // of the grants that have left the cache
+	recalls       atomic.Uint64
+	noRecalls     sync.Once // logs that the service does not support recalls
 
 	mu          sync.Mutex // guards the fields below; never held across a backend call
 	current     *Session   // nil before the first acquire

@@ -15,7 +15,7 @@ func (g *Grant) conversion(to fsm.Mode) (*pendingAcquire, error) {
 		return nil, c.unsupported("upgrades and downgrades")
 	}
 	a := &pendingAcquire{cmd: fsm.Command{Op: fsm.OpAcquire, Owner: g.owner, Converts: g.id}, within: g.within}
-	for _, held := range g.Held() {
+	for _, held := range g.Hold().Held() {
 		if isPrefix(held.LockSpec) {
 			return nil, fmt.Errorf("%w: %q is a prefix lock, which is always exclusive", backend.ErrInvalid, held.Name)
 		}

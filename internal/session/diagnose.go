@@ -11,4 +11,4 @@ func (c *Client) Explain(err error) error {
 }
 
 // Explain is Client.Explain for the grant's client.
-func (g *Grant) Explain(err error) error { return g.session.client.Explain(err) }
+func (h Hold) Explain(err error) error { return h.grant.session.client.Explain(err) }

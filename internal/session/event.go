@@ -111,7 +111,10 @@ func (s *Session) handleEvent(o *fsm.Outcome) {
 			s.handleGranted(o)
 		case fsm.OutcomeLoss:
 			s.handleLoss(o)
+		case fsm.OutcomeRecall:
+			s.handleRecall(o)
 		}
+		s.handledEvents()
 	}
 	s.unlock()
 	if gap {
@@ -160,8 +163,11 @@ func (s *Session) handleGranted(o *fsm.Outcome) {
 
 func (s *Session) handleLoss(o *fsm.Outcome) {
 	why := "an operator released it, or the service has lost it"
-	if o.Result.Status == fsm.StatusMaxHold {
+	switch o.Result.Status {
+	case fsm.StatusMaxHold:
 		why = "its max hold expired"
+	case fsm.StatusRecallTimeout:
+		why = "it was cached, and this client did not respond to its recall in time"
 	}
 	cause := fmt.Errorf("%w: %s", backend.ErrLost, why)
 	if g := s.grants[o.Result.Grant]; g != nil {

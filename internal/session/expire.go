@@ -22,6 +22,7 @@ func (s *Session) expire(now time.Duration) {
 			}
 		}
 	}
+	s.expireCache(now)
 	for len(s.maxHolds) > 0 && now >= s.lease.until(s.maxHolds[0].until) {
 		s.expireGrant(s.maxHolds[0], fmt.Errorf("%w: its max hold expired", backend.ErrLost))
 	}
@@ -42,6 +43,9 @@ func (s *Session) nextExpiry() (at time.Duration, ok bool) {
 		return 0, false
 	}
 	at = s.lease.sessionUntil()
+	if len(s.cache.grants) > 0 {
+		at = min(at, s.cache.ends())
+	}
 	if len(s.maxHolds) > 0 {
 		at = min(at, s.lease.until(s.maxHolds[0].until))
 	}

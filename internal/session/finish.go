@@ -2,6 +2,7 @@ package session
 
 import (
 	"container/heap"
+	"context"
 	"errors"
 	"time"
 
@@ -12,6 +13,9 @@ import (
 func (s *Session) finish(g *Grant, cause error) {
 	if g.cause != nil {
 		return
+	}
+	if g.cached != nil && s.endCached(g) {
+		cause = context.Canceled // the application has lost nothing
 	}
 	g.cause = cause
 	delete(s.grants, g.id)
@@ -38,6 +42,9 @@ func (s *Session) hold(g *Grant, now time.Duration) bool {
 	}
 	g.confirmed = true
 	s.held++
+	if g.cached != nil {
+		s.admit(g, now)
+	}
 	if g.since != 0 {
 		g.over = make(chan struct{})
 		s.spawn(g.pollDeadline)
@@ -55,6 +62,9 @@ func (s *Session) validUntil(g *Grant) time.Duration {
 	until := s.lease.sessionUntil()
 	if own, ok := s.ownDeadline(g); ok {
 		until = min(until, own)
+	}
+	if s.isCached(g) {
+		until = min(until, s.cache.ends())
 	}
 	return until
 }

@@ -12,7 +12,7 @@ import (
 
 // A Grant is the state of one successful acquire. See lockapi.Grant.
 type Grant struct {
-	// Public is the value that embeds this one: see Config.NewGrant.
+	// Public is the application's value for the current hold: see Config.NewGrant.
 	Public any
 
 	token   fsm.Token // of the first lock
@@ -21,13 +21,16 @@ type Grant struct {
 	spec    fsm.LockSpec   // the first lock
 	rest    []fsm.HeldView // the other locks
 	owner   string
-	within  []fsm.GrantRef // the grants in which it is nested
+	within  chain // the grants in which it is nested
 	count   uint32
-	run     *jobRun // nil unless it is for a job
+	run     *jobRun      // nil unless it is for a job
+	cached  *cachedGrant // nil unless it was granted as cached
 
 	// Guarded by Session.mu.
 	confirmed bool          // handed to the application
 	unused    bool          // discarded before the application saw it
+	wanted    bool          // it has been recalled
+	recall    *recallState  // nil until it is needed
 	until     fsm.Instant   // end of its MaxHold, or 0
 	since     fsm.Instant   // guarded names only: see fsm.Result
 	ends      time.Duration // guarded names only: its end on the local clock
@@ -71,41 +74,8 @@ func (s *Session) allocGrant(id fsm.GrantID, first fsm.LockSpec, token fsm.Token
 	return g
 }
 
-// Held returns the grant's locks with their tokens.
-func (g *Grant) Held() []fsm.HeldView {
-	return append([]fsm.HeldView{{LockSpec: g.spec, Token: g.token}}, g.rest...)
-}
-
-// TokenOf returns the token for one of the grant's locks, or 0 for any other name.
-func (g *Grant) TokenOf(name string) fsm.Token {
-	if name == g.spec.Name {
-		return g.token
-	}
-	for i := range g.rest {
-		if g.rest[i].Name == name {
-			return g.rest[i].Token
-		}
-	}
-	return 0
-}
-
-// Owner returns the explicit owner, if any.
-func (g *Grant) Owner() string { return backend.GivenOwner(g.owner) }
-
-// Context returns a context that is nested in the grant and is canceled when the grant ends.
-func (g *Grant) Context() context.Context {
-	s := g.session
-	s.mu.Lock()
-	defer s.unlock()
-	if g.ctx == nil {
-		ctx, cancel := context.WithCancelCause(Within(context.Background(), g.Chain()))
-		if g.cause != nil {
-			cancel(g.cause)
-		}
-		g.ctx, g.cancel = ctx, cancel
-	}
-	return g.ctx
-}
+// Hold returns the grant's current hold. Only that hold's owner may call it.
+func (g *Grant) Hold() Hold { return Hold{g, g.token} }
 
 // Valid checks the clock and reports whether the lock is certainly still held.
 func (g *Grant) Valid() bool {
@@ -135,9 +105,6 @@ func (s *Session) wallTime(at time.Duration) time.Time {
 	wall := time.Now()
 	return wall.Add(at - s.now())
 }
-
-// Count returns how many grants the first lock's hold had when this one was acquired.
-func (g *Grant) Count() int { return int(g.count) }
 
 // endedError returns the error for using a grant that has ended, or nil if it is valid.
 func (g *Grant) endedError() error {

@@ -58,7 +58,8 @@ func (g *Grant) Finish(ctx context.Context, end fsm.RunEnd) error {
 }
 
 // FinishAndClose is Close with the result of a grant's run. See lockapi.Client.FinishAndClose.
-func (c *Client) FinishAndClose(ctx context.Context, g *Grant, end fsm.RunEnd) error {
+func (c *Client) FinishAndClose(ctx context.Context, h Hold, end fsm.RunEnd) error {
+	g := h.grant
 	if g.run == nil {
 		return c.Close(ctx)
 	}

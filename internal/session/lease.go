@@ -92,10 +92,11 @@ func (b *localLease) renewed(at fsm.Instant, ttl time.Duration) {
 	b.ends = max(b.ends, at.Add(fsm.Duration(ttl)))
 }
 
-// until returns the earliest local time at which machine time can reach u, less the margin.
-func (b *localLease) until(u fsm.Instant) time.Duration {
-	return b.offset + discount(u) - b.margin
-}
+// earliest returns the earliest local time at which machine time can reach u.
+func (b *localLease) earliest(u fsm.Instant) time.Duration { return b.offset + discount(u) }
+
+// until is earliest, less the margin.
+func (b *localLease) until(u fsm.Instant) time.Duration { return b.earliest(u) - b.margin }
 
 // sessionUntil returns the local time at which the lease on the session ends.
 func (b *localLease) sessionUntil() time.Duration { return b.until(b.ends) }

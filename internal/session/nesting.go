@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"slices"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -14,34 +15,75 @@ import (
 
 type withinKey struct{}
 
-// Within returns a context whose acquires are nested in the grants of chain.
-func Within(ctx context.Context, chain []fsm.GrantRef) context.Context {
-	if len(chain) == 0 {
+// A chain lists the grants in which work is nested, outermost first. It is immutable.
+type chain []link
+
+// A link is one grant of a chain. hold is set only if that is a cached grant of this process.
+type link struct {
+	ref  fsm.GrantRef
+	hold Hold
+}
+
+// Within returns a context whose acquires are nested in these grants.
+func Within(ctx context.Context, refs []fsm.GrantRef) context.Context {
+	all := make(chain, len(refs))
+	for i, ref := range refs {
+		all[i].ref = ref
+	}
+	return all.in(ctx)
+}
+
+// in returns a context whose acquires are nested in the chain.
+func (c chain) in(ctx context.Context) context.Context {
+	if len(c) == 0 {
 		return ctx
 	}
-	return context.WithValue(ctx, withinKey{}, backend.TrimChain(chain))
+	return context.WithValue(ctx, withinKey{}, c[max(0, len(c)-fsm.WithinMax):])
+}
+
+// and returns the chain followed by a hold.
+func (c chain) and(h Hold) chain {
+	last := link{ref: h.grant.ref()}
+	if h.grant.cached != nil {
+		last.hold = h
+	}
+	return append(slices.Clip(c), last)
+}
+
+// refs returns the chain for the service or another process. To them, a cached grant's next hold
+// would look like the one in the chain. So refs omits holds that have ended, and pins the others.
+func (c chain) refs() (all []fsm.GrantRef) {
+	for _, l := range c {
+		//fault:ended-hold-encloses true
+		if l.hold.grant == nil || l.hold.pin() {
+			all = append(all, l.ref)
+		}
+	}
+	return all
+}
+
+func chainOf(ctx context.Context) chain {
+	c, _ := ctx.Value(withinKey{}).(chain)
+	return c
 }
 
 // ChainOf returns the grants in which a context's acquires are nested.
-func ChainOf(ctx context.Context) []fsm.GrantRef {
-	chain, _ := ctx.Value(withinKey{}).([]fsm.GrantRef)
-	return chain
-}
+func ChainOf(ctx context.Context) []fsm.GrantRef { return chainOf(ctx).refs() }
 
 // Chain returns references to the grants in which g is nested, followed by one to g.
-func (g *Grant) Chain() []fsm.GrantRef {
-	return append(g.within[:len(g.within):len(g.within)], backend.Ref(g.session.id, g.session.secret, g.id))
-}
+func (g *Grant) Chain() []fsm.GrantRef { return append(g.within.refs(), g.ref()) }
+
+func (g *Grant) ref() fsm.GrantRef { return backend.Ref(g.session.id, g.session.secret, g.id) }
 
 // nest records in which grants the acquire is nested, and enables deadlock detection if its owner
 // might hold other locks. A backend without deadlock detection is not told, but the chain is kept,
 // because locks from another backend can be nested further in.
 func (a *pendingAcquire) nest(ctx context.Context, in *Client, holds bool) {
-	a.within = ChainOf(ctx)
+	a.within = chainOf(ctx)
 	if !in.capabilities.Deadlocks {
 		return
 	}
 	c := &a.cmd
-	c.Within = a.within
+	c.Within = a.within.refs()
 	c.Detect = !in.config.WaitInDeadlocks && (holds && c.Wait != 0 || len(c.Within) > 0)
 }

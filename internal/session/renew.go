@@ -71,6 +71,9 @@ func (s *Session) renewUntilEnd() {
 		now := s.now()
 		s.expire(now)
 		s.warnIfDue(now)
+		if s.sweepCache(now); len(s.cache.grants) > 0 {
+			next = min(next, s.renewCacheAt())
+		}
 		if s.renewals.lastEvent > s.seen && s.renewals.inFlight == 0 {
 			next = min(next, s.renewals.sent+missedAfter)
 		}
@@ -90,6 +93,12 @@ func (s *Session) renewUntilEnd() {
 		}
 		if until, ok := s.nextExpiry(); ok {
 			sleep = min(sleep, until-now)
+		}
+		if s.cache.names > 0 {
+			sleep = min(sleep, s.cache.nextSweep-now)
+		}
+		if len(s.cache.grants) > 0 && s.expired == 0 {
+			sleep = min(sleep, s.renewCacheAt()-now)
 		}
 		if at, ok := s.warnAt(); ok {
 			sleep = min(sleep, at-now)
@@ -133,6 +142,9 @@ func (s *Session) renew(ctx context.Context, c *fsm.Command, sent time.Duration)
 	if err == nil {
 		s.credit(sent, s.now(), r)
 		s.renewals.lastEvent = max(s.renewals.lastEvent, fsm.EventID(r.Value))
+		if r.Status == fsm.StatusOK {
+			s.renewedCache(&r)
+		}
 	}
 	again := s.renewals.wanted || s.renewals.lastEvent > s.seen
 	s.unlock()

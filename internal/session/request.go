@@ -22,6 +22,7 @@ type Request struct {
 	MinHold    time.Duration
 	MaxWaiters int // 0 means no limit
 	HoldKey    string
+	Cache      time.Duration // how long the lock is kept after its release; 0 means not at all
 	// Job, if not nil, makes each grant a run.
 	Job *fsm.JobReport
 	// Observer is set for an acquire that runs in the background. When such an acquire is canceled,
@@ -34,6 +35,11 @@ type Observer interface{ Queued(*Waiting) }
 
 // Acquire acquires what q asks for, opening sessions as needed.
 func (c *Client) Acquire(ctx context.Context, q *Request, wait bool) (*Grant, error) {
+	if q.Cache > 0 {
+		if g := c.acquireLocally(ctx, q); g != nil {
+			return g, nil
+		}
+	}
 	if err := c.Validate(q); err != nil {
 		return nil, err
 	}
@@ -44,12 +50,12 @@ func (c *Client) Acquire(ctx context.Context, q *Request, wait bool) (*Grant, er
 		s, err := c.Session(ctx)
 		if err == nil {
 			var g *Grant
-			if g, err = s.acquire(ctx, q, wait); err == nil {
+			if g, err = s.acquire(ctx, q, wait); g != nil {
 				return g, nil
 			}
 		}
 		// If the session has ended, the caller has lost only its position in the queue: retry.
-		if !errors.Is(err, backend.ErrSessionGone) {
+		if err != nil && !errors.Is(err, backend.ErrSessionGone) {
 			return nil, err
 		}
 	}

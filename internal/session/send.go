@@ -178,6 +178,9 @@ func (s *Session) credit(sent, now time.Duration, r fsm.Result) {
 	s.expire(now)
 	s.lease.credit(sent, r.At)
 	s.lease.renewed(r.At, s.life)
+	if len(s.cache.grants) > 0 {
+		s.publishCacheLease()
+	}
 	s.creditedSent = max(s.creditedSent, sent)
 	s.deniedSince = 0
 	s.checkAverted(now)

@@ -56,10 +56,11 @@ type Session struct {
 	grants   map[fsm.GrantID]*Grant      // those that have not ended
 	resumed  Resumed                     // what Resume found, and no acquire has reclaimed
 	storing  map[string]chan struct{}    // names with a Store in flight; closed when it finishes
-	held     int                         // number of grants that the application holds
+	held     int                         // grants that the application holds, or has left in the cache
 	warned   bool                        // OnWarning was called with WarnEndangered
 	maxHolds grantHeap                   // held grants with a MaxHold
 	guards   guardHeap                   // held grants of guarded names
+	cache    cache
 
 	releases  []backgroundRelease // grants to release in the background
 	releasers int                 // goroutines that release them

@@ -18,7 +18,7 @@ func (g *Grant) Store(ctx context.Context, value string) error {
 	if g.spec.Mode != fsm.Exclusive {
 		return errNotExclusive
 	}
-	r, sent, err := s.store(ctx, g.spec.Name, value, g.Chain()[len(g.within):])
+	r, sent, err := s.store(ctx, g.spec.Name, value, []fsm.GrantRef{g.ref()})
 	if err == nil && r.Status == fsm.StatusOK {
 		return nil
 	}
@@ -37,7 +37,7 @@ func (g *Grant) Store(ctx context.Context, value string) error {
 
 // Store stores the value of a lock that is held by a grant in which ctx is nested.
 func (c *Client) Store(ctx context.Context, name, value string) error {
-	within, _ := ctx.Value(withinKey{}).([]fsm.GrantRef)
+	within := ChainOf(ctx)
 	s, err := c.Session(ctx)
 	var r fsm.Result
 	var sent bool

@@ -54,10 +54,10 @@ func (s *Session) warnAt() (at time.Duration, ok bool) {
 // warnIfDue sends WarnEndangered if it is due. mu must be held.
 func (s *Session) warnIfDue(now time.Duration) {
 	if at, ok := s.warnAt(); ok && now >= at && now < s.lease.sessionUntil() {
-		s.warned = true
-		s.client.warnings.add(Warning{
-			Kind: WarnEndangered, Grants: s.heldGrants(), Until: s.wallTime(s.lease.sessionUntil()),
-		})
+		held := s.heldGrants()
+		if s.warned = len(held) > 0; s.warned {
+			s.client.warnings.add(Warning{Kind: WarnEndangered, Grants: held, Until: s.wallTime(s.lease.sessionUntil())})
+		}
 	}
 }
 
@@ -88,11 +88,12 @@ func (s *Session) warnLost(cause error) {
 	}
 }
 
-// heldGrants returns the grants that the application holds.
+// heldGrants returns the grants that the application holds. It retires the cached ones, so that
+// none changes hands before the callback sees it.
 func (s *Session) heldGrants() []*Grant {
 	all := make([]*Grant, 0, s.held)
 	for _, g := range s.grants {
-		if g.confirmed {
+		if g.confirmed && (g.cached == nil || !s.retire(g)) {
 			all = append(all, g)
 		}
 	}

@@ -33,6 +33,10 @@ type Capabilities struct {
 	Values bool
 	// Jobs: Mutex.WithJob and Client.Jobs are supported.
 	Jobs bool
+	// Recalls: Grant.Wanted is supported.
+	Recalls bool
+	// Caching: Mutex.WithCache is supported.
+	Caching bool
 	// Events: Client.Watch is supported.
 	Events bool
 	// Survives is the worst failure that grants survive.
@@ -91,6 +95,8 @@ func (c Capabilities) Check(required Capabilities) error {
 		{"prefix locks", required.Prefixes, c.Prefixes},
 		{"lock values", required.Values, c.Values},
 		{"jobs", required.Jobs, c.Jobs},
+		{"recalls", required.Recalls, c.Recalls},
+		{"cached locks", required.Caching, c.Caching},
 		{"watches", required.Events, c.Events},
 		{"grants that survive " + required.Survives.String(), required.Survives > c.Survives, false},
 	} {

@@ -116,7 +116,7 @@ func ErrorOf(r fsm.Result) error {
 		return ErrNotDue
 	case fsm.StatusNotHeld:
 		return ErrNotHeld
-	case fsm.StatusMaxHold, fsm.StatusForced:
+	case fsm.StatusMaxHold, fsm.StatusForced, fsm.StatusRecallTimeout:
 		return ErrLost
 	case fsm.StatusSessionGone, fsm.StatusSeqReused:
 		return ErrSessionGone

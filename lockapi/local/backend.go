@@ -207,6 +207,7 @@ func (b *Backend) Capabilities() backend.Capabilities {
 		Backend: "local", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, MinHold: true,
 		Survives:  backend.SurvivesProcess,
 		Deadlocks: true, Conversions: true, Choice: true, Resizing: true, Prefixes: true, Values: true, Jobs: true,
+		Recalls: true, Caching: true,
 		Caveat: b.caveat,
 	}
 }

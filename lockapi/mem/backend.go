@@ -120,6 +120,7 @@ func (b *Backend) Capabilities() backend.Capabilities {
 		Backend: "mem", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true, MinHold: true,
 		Deadlocks:   true,
 		Conversions: true, Choice: true, Resizing: true, Prefixes: true, Values: true, Jobs: true, Events: true,
+		Recalls: true, Caching: true,
 		Survives: backend.SurvivesClient,
 	}
 }

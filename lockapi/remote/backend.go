@@ -99,6 +99,7 @@ func (b *Backend) Capabilities() backend.Capabilities {
 		Backend: Scheme, Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true, MinHold: true,
 		Deadlocks:   true,
 		Conversions: true, Choice: true, Resizing: true, Prefixes: true, Values: true, Jobs: true, Events: true,
+		Recalls: true, Caching: true,
 		Survives: backend.SurvivesMinority,
 	}
 }

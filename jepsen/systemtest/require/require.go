@@ -30,6 +30,14 @@ func ErrorIs(t testing.TB, err, target error, what ...string) {
 // Timeout limits Eventually. It is far above any expected time, even on an overloaded host.
 const Timeout = 2 * time.Minute
 
+// True stops the test with the message otherwise, unless ok.
+func True(t testing.TB, ok bool, otherwise string) {
+	t.Helper()
+	if !ok {
+		t.Fatal(otherwise)
+	}
+}
+
 // Eventually polls until a condition is met, and stops the test after Timeout. The polls slow down
 // as the wait grows, because some conditions start a process.
 func Eventually(t testing.TB, what string, met func() bool) {

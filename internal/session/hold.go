@@ -1,0 +1,179 @@
+package session
+
+import (
+	"context"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// A Hold is what the application got from one acquire. For an ordinary grant, its methods are the
+// grant's. A cached grant has one hold after another, which their tokens tell apart: an earlier one
+// behaves like a released grant, and cannot affect the current one.
+type Hold struct {
+	grant *Grant
+	token fsm.Token
+}
+
+// FirstHold returns the hold of a new grant with this token.
+func FirstHold(g *Grant, token fsm.Token) Hold { return Hold{g, token} }
+
+// Token returns the token of the hold's first lock.
+func (h Hold) Token() fsm.Token { return h.token }
+
+// isCurrentLocked reports whether a cached grant's hold has not been released locally. The slot's
+// mutex must be held.
+func (h Hold) isCurrentLocked() bool { return h.token == h.grant.token && !h.grant.cached.released }
+
+// ifCurrent reports whether the hold has not been released locally. If so and its grant is cached,
+// it also calls f, which can be nil, atomically.
+func (h Hold) ifCurrent(f func(*cachedGrant)) bool {
+	c := h.grant.cached
+	if c == nil {
+		return true
+	}
+	c.slot.mu.Lock()
+	defer c.slot.mu.Unlock()
+	current := h.isCurrentLocked()
+	if current && f != nil {
+		f(c)
+	}
+	return current
+}
+
+// pin makes the hold its grant's last, and reports whether it is current.
+func (h Hold) pin() bool { return h.ifCurrent((*cachedGrant).pin) }
+
+// reveal is pin, and also waits until the service knows the hold's token or ctx has ended.
+func (h Hold) reveal(ctx context.Context) bool {
+	current := h.pin()
+	if current && h.grant.cached != nil {
+		_ = h.grant.awaitKept(ctx) // the caller's command then fails with ctx's error
+	}
+	return current
+}
+
+// Release is Grant.Release, but leaves a cached grant idle if it can.
+func (h Hold) Release(ctx context.Context) error {
+	if h.grant.cached != nil && h.releaseLocally() {
+		return nil
+	}
+	return h.grant.Release(ctx)
+}
+
+// Discard is Grant.Discard.
+func (h Hold) Discard() {
+	if h.grant.cached == nil || !h.releaseLocally() {
+		h.grant.Discard()
+	}
+}
+
+// Finish is Grant.Finish.
+func (h Hold) Finish(ctx context.Context, end fsm.RunEnd) error {
+	if h.grant.run == nil {
+		return h.Release(ctx)
+	}
+	return h.grant.Finish(ctx, end)
+}
+
+// Context returns a context that is nested in the hold and is canceled when it ends.
+func (h Hold) Context() context.Context {
+	g := h.grant
+	g.session.mu.Lock()
+	defer g.session.unlock()
+	var within chain
+	if !h.ifCurrent(func(c *cachedGrant) { c.observed, within = true, g.within }) {
+		ctx, cancel := context.WithCancel(context.Background())
+		cancel()
+		return ctx
+	}
+	if g.cached == nil {
+		within = g.within
+	}
+	if g.ctx == nil {
+		g.ctx, g.cancel = context.WithCancelCause(within.and(h).in(context.Background()))
+		if g.cause != nil {
+			g.cancel(g.cause)
+		}
+	}
+	return g.ctx
+}
+
+// Valid is Grant.Valid.
+func (h Hold) Valid() bool { return h.grant.Valid() && h.ifCurrent(nil) }
+
+// ValidUntil is Grant.ValidUntil.
+func (h Hold) ValidUntil() time.Time {
+	if until := h.grant.ValidUntil(); h.ifCurrent(nil) {
+		return until
+	}
+	return time.Time{}
+}
+
+// Wanted is Grant.Wanted.
+func (h Hold) Wanted() <-chan struct{} { return h.grant.Wanted() }
+
+// Extend is Grant.Extend.
+func (h Hold) Extend(ctx context.Context, d time.Duration) error {
+	if !h.pin() {
+		return backend.ErrNotHeld
+	}
+	return h.grant.Extend(ctx, d)
+}
+
+// Store is Grant.Store.
+func (h Hold) Store(ctx context.Context, value string) error {
+	if !h.reveal(ctx) {
+		return backend.ErrNotHeld
+	}
+	return h.grant.Store(ctx, value)
+}
+
+// Upgrade is Grant.Upgrade.
+func (h Hold) Upgrade(ctx context.Context, wait bool) (*Grant, error) {
+	if !h.reveal(ctx) {
+		return nil, backend.ErrNotHeld
+	}
+	return h.grant.Upgrade(ctx, wait)
+}
+
+// Downgrade is Grant.Downgrade.
+func (h Hold) Downgrade(ctx context.Context) (*Grant, error) {
+	if !h.reveal(ctx) {
+		return nil, backend.ErrNotHeld
+	}
+	return h.grant.Downgrade(ctx)
+}
+
+// Chain is Grant.Chain. It is empty for a hold that was released locally.
+func (h Hold) Chain() []fsm.GrantRef {
+	if !h.pin() {
+		return nil
+	}
+	return h.grant.Chain()
+}
+
+// Held returns the hold's locks with their tokens.
+func (h Hold) Held() []fsm.HeldView {
+	return append([]fsm.HeldView{{LockSpec: h.grant.spec, Token: h.token}}, h.grant.rest...)
+}
+
+// TokenOf returns the token for one of the hold's locks, or 0 for any other name.
+func (h Hold) TokenOf(name string) fsm.Token {
+	if name == h.grant.spec.Name {
+		return h.token
+	}
+	for _, other := range h.grant.rest {
+		if other.Name == name {
+			return other.Token
+		}
+	}
+	return 0
+}
+
+// Owner returns the explicit owner, if any.
+func (h Hold) Owner() string { return backend.GivenOwner(h.grant.owner) }
+
+// Count returns how many grants the owner had for the first lock when this one was acquired.
+func (h Hold) Count() int { return int(h.grant.count) }

@@ -1,0 +1,132 @@
+package session
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// A recallState holds the channels of a grant that accepts recalls. Session.mu guards it.
+type recallState struct {
+	wanted chan struct{} // closed when the grant is recalled; nil until Wanted is called
+	kept   chan struct{} // closed when its OpKeep has a response; nil until that is sent
+}
+
+func (g *Grant) recalls() *recallState {
+	if g.recall == nil {
+		g.recall = new(recallState)
+	}
+	return g.recall
+}
+
+// Wanted returns a channel that is closed when the grant is recalled. Ordinary grants accept recalls
+// only from the first call on, so that the others cost no event.
+func (g *Grant) Wanted() <-chan struct{} {
+	s := g.session
+	s.mu.Lock()
+	defer s.unlock()
+	r := g.recalls()
+	if r.wanted != nil {
+		return r.wanted
+	}
+	switch r.wanted = make(chan struct{}); {
+	case g.wanted:
+		close(r.wanted)
+	case g.cached == nil && g.cause == nil && s.client.capabilities.Recalls:
+		s.keep(g)
+	}
+	return r.wanted
+}
+
+// handleRecall handles a recall, which can overtake its grant. One for a grant that has ended has
+// crossed the release.
+func (s *Session) handleRecall(o *fsm.Outcome) {
+	//fault:recall-ignored false
+	if g := s.grants[o.Result.Grant]; g != nil {
+		s.recalled(g, o.Result.At)
+	} else if a := s.acquires[o.Key.Seq]; a != nil {
+		//fault:early-recall-forgotten skip
+		a.recalled = true
+	}
+}
+
+// recalled notifies a grant's holder of a recall at this machine time, and responds for a cached
+// one. mu must be held.
+func (s *Session) recalled(g *Grant, at fsm.Instant) {
+	if !g.wanted {
+		s.client.recalls.Add(1)
+		if g.wanted = true; g.recall != nil && g.recall.wanted != nil {
+			close(g.recall.wanted)
+		}
+		if g.cached != nil {
+			g.cached.slot.recalled(s.now())
+		}
+	}
+	if s.isCached(g) && !s.retire(g) {
+		s.cache.unanswered[g] = at
+		s.keep(g)
+	}
+}
+
+// keep tells the service, once, that a grant is in use and accepts recalls. A cached grant is an
+// ordinary one as soon as the response arrives. mu must be held.
+func (s *Session) keep(g *Grant) <-chan struct{} {
+	r := g.recalls()
+	if r.kept != nil {
+		return r.kept
+	}
+	if r.kept = make(chan struct{}); g.cached != nil {
+		g.pin()
+	}
+	c, done := fsm.Command{Op: fsm.OpKeep, Grant: g.id, Token: g.token}, r.kept
+	s.spawn(func() {
+		_ = g.awaitDecided(s.ctx)
+		if result, err := s.complete(&c, 0); err == nil {
+			g.kept(&result)
+			close(done)
+		}
+	})
+	return r.kept
+}
+
+// kept handles the response to an OpKeep.
+func (g *Grant) kept(r *fsm.Result) {
+	s := g.session
+	s.mu.Lock()
+	switch {
+	case r.Status == fsm.StatusOK:
+		if s.leaveCache(g); r.Value != 0 {
+			s.recalled(g, r.At)
+		}
+	case g.cached != nil && g.cause == nil:
+		s.expireGrant(g, fmt.Errorf("%w: the service no longer has the grant", backend.ErrLost))
+	}
+	s.unlock()
+	if r.Status == fsm.StatusLevel {
+		s.client.noRecalls.Do(func() {
+			s.client.config.Logger.Warn("holders are not notified when their locks are wanted", "cause", backend.ErrorOf(*r))
+		})
+	}
+}
+
+// awaitKept makes a cached grant an ordinary one. It returns nil once that is so or the grant has
+// ended, and otherwise ctx's error.
+func (g *Grant) awaitKept(ctx context.Context) error {
+	s := g.session
+	s.mu.Lock()
+	if g.cause != nil {
+		s.unlock()
+		return nil
+	}
+	done := s.keep(g)
+	s.unlock()
+	select {
+	case <-done:
+	case <-s.ctx.Done():
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	return nil
+}

@@ -1,0 +1,49 @@
+package session_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/lockapi"
+)
+
+func TestOrdinaryHolderLearnsThatItIsWanted(t *testing.T) {
+	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
+		g := w.Acquire(w.client.Mutex("x"))
+		wanted := g.Wanted()
+		_, err := w.plain.TryAcquire(w.Ctx)
+		require.ErrorIs(t, err, lockapi.ErrNotAcquired)
+		require.True(t, !isClosed(wanted), "a try counts as waiting")
+		next := w.Taking(w.plain.Acquire)
+		require.True(t, isClosed(wanted) && g.Wanted() == wanted, "not wanted")
+		w.wantSent(fsm.OpKeep, 1)
+		time.Sleep(10 * recallTimeout)
+		require.True(t, g.Valid(), "an ordinary holder had to respond")
+		w.Release(g)
+		w.Release(<-next)
+	})
+}
+
+func TestWantedReportsAnEarlierWaiter(t *testing.T) {
+	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
+		g := w.Take(w.client.All(lockapi.Exclusive("y"), lockapi.Shared("x")).Acquire)
+		next := w.Taking(w.plain.Acquire)
+		require.True(t, isClosed(g.Wanted()), "not wanted")
+		w.Release(g)
+		w.Release(<-next)
+	})
+}
+
+func TestConvertedGrantIsStillWanted(t *testing.T) {
+	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
+		g := w.Acquire(w.client.Mutex("x"))
+		next := w.Taking(w.plain.Acquire)
+		require.True(t, isClosed(g.Wanted()), "not wanted")
+		reader := w.Take(g.Downgrade)
+		require.True(t, isClosed(reader.Wanted()), "no longer wanted")
+		w.Release(reader)
+		w.Release(<-next)
+	})
+}
