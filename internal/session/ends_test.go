@@ -164,7 +164,7 @@ func TestWarningIsDue(t *testing.T) {
 		s.client.config.WarnBefore, s.client.config.OnWarning = before, func(Warning) {}
 		s.client.warnings.running = true // nothing is delivered
 		s.held, s.lease = 1, localLease{offset: end}
-		s.grants = map[fsm.GrantID]*Grant{1: {confirmed: true}}
+		s.grants = map[fsm.GrantID]*Grant{0: {confirmed: true, heapIndex: -1}}
 		if s.warnIfDue(now); s.warned != due {
 			t.Errorf("warned at %v: %t", now, s.warned)
 		}
