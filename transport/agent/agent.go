@@ -70,6 +70,9 @@ type Request struct {
 	Within []fsm.GrantRef
 	// HoldKey lets the request through a prefix that is held manually with this key.
 	HoldKey string
+	// Notify makes the grant accept recalls, which go to the beneficiary's session. It requires one,
+	// and fsm.LevelSecond. Converts must be 0.
+	Notify bool
 	// Key, if set, is the beneficiary's idempotency key. A request with the same key, even through
 	// another agent, gets the first request's grant while that is held. A keyed request therefore
 	// continues after its ctx has ended, and its Wait must be finite: retry it to get the result.
@@ -168,7 +171,7 @@ func (q *Request) command(wait fsm.Duration) fsm.Command {
 		Op: fsm.OpAcquire, Specs: q.Specs, Owner: q.Owner, Wait: wait, MaxHold: fsm.Duration(q.MaxHold),
 		MinHold: fsm.Duration(q.MinHold), Nonce: q.Key, Expires: q.Expires,
 		Within: q.Within, Detect: q.Within != nil || q.Converts != 0 && wait != 0, MaxWaiters: q.MaxWaiters,
-		Converts: q.Converts, HoldKey: q.HoldKey,
+		Converts: q.Converts, HoldKey: q.HoldKey, Notify: q.Notify,
 	}
 	q.For.apply(&c)
 	return c
@@ -227,6 +230,8 @@ func (a *Agent) do(ctx context.Context, c fsm.Command, priority session.Priority
 		switch {
 		case gone && uncertain && !isRepeatable(&c):
 			return r, fmt.Errorf("%w: the node's own session ended", backend.ErrUnknown)
+		case err == nil && c.Op == fsm.OpRecall && !gone: // an earlier attempt has ended no grant
+			return r, nil
 		case err == nil && uncertain && (r.Status == fsm.StatusNotHeld || r.Status == fsm.StatusBusy):
 			// The same command might have released the grant, or written the key, in an earlier
 			// session.

@@ -103,5 +103,5 @@ func (a *Agent) startKeyed(r Request) (*keyedRequest, error) {
 func (q *Request) same(r *Request) bool {
 	return q.For.Session == r.For.Session && q.For.Secret == r.For.Secret && q.For.Proof == r.For.Proof &&
 		q.Owner == r.Owner && q.MaxHold == r.MaxHold && q.MinHold == r.MinHold && q.Converts == r.Converts &&
-		slices.Equal(q.Specs, r.Specs)
+		q.Notify == r.Notify && slices.Equal(q.Specs, r.Specs)
 }

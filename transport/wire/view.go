@@ -58,6 +58,7 @@ func ViewResponse(v backend.View) *lockdv1.InspectResponse {
 func LockMessage(l *fsm.LockView) *lockdv1.Lock {
 	m := &lockdv1.Lock{
 		Name: l.Name, Kind: lockdv1.Kind(l.Kind), Limit: uint32(l.Limit), Holds: l.Holds, Waits: l.Waits,
+		Cached: l.Cached,
 	}
 	for i := range l.Holders {
 		h := &l.Holders[i]
@@ -65,6 +66,7 @@ func LockMessage(l *fsm.LockView) *lockdv1.Lock {
 			Session: uint64(h.Session), Label: h.Label, Identity: h.Identity, Owner: h.Owner, Mode: lockdv1.Mode(h.Mode),
 			Permits: uint32(h.Permits), Count: h.Count, Token: uint64(h.Token),
 			HeldNanos: int64(h.Held), ExpiresNanos: int64(h.Expires),
+			Cached: h.Cached, Listens: h.Listens, Recalled: h.Recalled,
 		})
 	}
 	for i := range l.Waiters {
@@ -107,13 +109,14 @@ func ViewOf(m *lockdv1.InspectResponse) backend.View {
 func LockOf(m *lockdv1.Lock) fsm.LockView {
 	l := fsm.LockView{
 		Name: m.GetName(), Kind: fsm.Kind(m.GetKind()), Limit: fsm.Permits(m.GetLimit()),
-		Holds: m.GetHolds(), Waits: m.GetWaits(),
+		Holds: m.GetHolds(), Waits: m.GetWaits(), Cached: m.GetCached(),
 	}
 	for _, h := range m.GetHolders() {
 		l.Holders = append(l.Holders, fsm.HolderView{
 			Session: fsm.SessionID(h.GetSession()), Label: h.GetLabel(), Owner: h.GetOwner(), Mode: fsm.Mode(h.GetMode()),
 			Permits: fsm.Permits(h.GetPermits()), Count: h.GetCount(), Token: fsm.Token(h.GetToken()),
 			Held: fsm.Duration(h.GetHeldNanos()), Expires: fsm.Duration(h.GetExpiresNanos()), Identity: h.GetIdentity(),
+			Cached: h.GetCached(), Listens: h.GetListens(), Recalled: h.GetRecalled(),
 		})
 	}
 	for _, w := range m.GetWaiters() {

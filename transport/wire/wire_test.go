@@ -177,6 +177,7 @@ func TestEnumerationsAgree(t *testing.T) {
 	statuses := map[lockdv1.Status]fsm.Status{
 		lockdv1.Status_STATUS_GUARDED:        fsm.StatusGuarded,
 		lockdv1.Status_STATUS_DEADLOCK:       fsm.StatusDeadlock,
+		lockdv1.Status_STATUS_RECALL_TIMEOUT: fsm.StatusRecallTimeout,
 		lockdv1.Status_STATUS_UNCONFIRMED:    fsm.StatusUnconfirmed,
 		lockdv1.Status_STATUS_LIMIT_CONFLICT: fsm.StatusLimitConflict, lockdv1.Status_STATUS_NOBODY: fsm.StatusBadBeneficiary,
 		lockdv1.Status_STATUS_OK: fsm.StatusOK, lockdv1.Status_STATUS_QUEUED: fsm.StatusQueued,

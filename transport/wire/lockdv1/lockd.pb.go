@@ -165,6 +165,7 @@ const (
 	Status_STATUS_GUARDED        Status = 21 // a guarded name can only be acquired alone, exclusively, by a session for itself
 	Status_STATUS_UNCONFIRMED    Status = 22 // the wait for a guarded name ended without confirmation from the mirror
 	Status_STATUS_DEADLOCK       Status = 24 // the acquire would wait forever
+	Status_STATUS_RECALL_TIMEOUT Status = 26 // a loss: the holder of a cached grant did not respond to its recall
 )
 
 // Enum value maps for Status.
@@ -194,6 +195,7 @@ var (
 		21: "STATUS_GUARDED",
 		22: "STATUS_UNCONFIRMED",
 		24: "STATUS_DEADLOCK",
+		26: "STATUS_RECALL_TIMEOUT",
 	}
 	Status_value = map[string]int32{
 		"STATUS_UNSPECIFIED":    0,
@@ -220,6 +222,7 @@ var (
 		"STATUS_GUARDED":        21,
 		"STATUS_UNCONFIRMED":    22,
 		"STATUS_DEADLOCK":       24,
+		"STATUS_RECALL_TIMEOUT": 26,
 	}
 )
 
@@ -2300,6 +2303,7 @@ type Lock struct {
 	// The prefix locks above this name, outermost first, and, if it can be a prefix, one lock below
 	// it. Each has only its first holder and waiter. Only set for a query by name.
 	Overlaps      []*Lock `protobuf:"bytes,10,rep,name=overlaps,proto3" json:"overlaps,omitempty"`
+	Cached        uint32  `protobuf:"varint,11,opt,name=cached,proto3" json:"cached,omitempty"` // how many of holds are cached
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2404,6 +2408,13 @@ func (x *Lock) GetOverlaps() []*Lock {
 	return nil
 }
 
+func (x *Lock) GetCached() uint32 {
+	if x != nil {
+		return x.Cached
+	}
+	return 0
+}
+
 // Stored is the value that a holder has stored with a lock.
 type Stored struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2467,17 +2478,22 @@ func (x *Stored) GetAgeNanos() int64 {
 
 // Holder is one hold of a name.
 type Holder struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Session       uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
-	Label         string                 `protobuf:"bytes,2,opt,name=label,proto3" json:"label,omitempty"`
-	Owner         string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
-	Mode          Mode                   `protobuf:"varint,4,opt,name=mode,proto3,enum=lockd.v1.Mode" json:"mode,omitempty"`
-	Permits       uint32                 `protobuf:"varint,5,opt,name=permits,proto3" json:"permits,omitempty"`
-	Count         uint32                 `protobuf:"varint,6,opt,name=count,proto3" json:"count,omitempty"` // number of grants
-	Token         uint64                 `protobuf:"varint,7,opt,name=token,proto3" json:"token,omitempty"`
-	HeldNanos     int64                  `protobuf:"varint,8,opt,name=held_nanos,json=heldNanos,proto3" json:"held_nanos,omitempty"`          // time since the first grant
-	ExpiresNanos  int64                  `protobuf:"varint,9,opt,name=expires_nanos,json=expiresNanos,proto3" json:"expires_nanos,omitempty"` // remaining time until the session or max_hold ends it
-	Identity      string                 `protobuf:"bytes,10,opt,name=identity,proto3" json:"identity,omitempty"`                             // whose quotas it counts against: a name in the policy, or a client address
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Session      uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
+	Label        string                 `protobuf:"bytes,2,opt,name=label,proto3" json:"label,omitempty"`
+	Owner        string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
+	Mode         Mode                   `protobuf:"varint,4,opt,name=mode,proto3,enum=lockd.v1.Mode" json:"mode,omitempty"`
+	Permits      uint32                 `protobuf:"varint,5,opt,name=permits,proto3" json:"permits,omitempty"`
+	Count        uint32                 `protobuf:"varint,6,opt,name=count,proto3" json:"count,omitempty"` // number of grants
+	Token        uint64                 `protobuf:"varint,7,opt,name=token,proto3" json:"token,omitempty"`
+	HeldNanos    int64                  `protobuf:"varint,8,opt,name=held_nanos,json=heldNanos,proto3" json:"held_nanos,omitempty"`          // time since the first grant
+	ExpiresNanos int64                  `protobuf:"varint,9,opt,name=expires_nanos,json=expiresNanos,proto3" json:"expires_nanos,omitempty"` // remaining time until the session or max_hold ends it
+	Identity     string                 `protobuf:"bytes,10,opt,name=identity,proto3" json:"identity,omitempty"`                             // whose quotas it counts against: a name in the policy, or a client address
+	// Its client reuses it without telling the service, and might not be using it. The token is then
+	// the first of its block.
+	Cached        bool `protobuf:"varint,11,opt,name=cached,proto3" json:"cached,omitempty"`
+	Listens       bool `protobuf:"varint,12,opt,name=listens,proto3" json:"listens,omitempty"`   // it accepts recalls
+	Recalled      bool `protobuf:"varint,13,opt,name=recalled,proto3" json:"recalled,omitempty"` // it has been notified that the lock is wanted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2580,6 +2596,27 @@ func (x *Holder) GetIdentity() string {
 		return x.Identity
 	}
 	return ""
+}
+
+func (x *Holder) GetCached() bool {
+	if x != nil {
+		return x.Cached
+	}
+	return false
+}
+
+func (x *Holder) GetListens() bool {
+	if x != nil {
+		return x.Listens
+	}
+	return false
+}
+
+func (x *Holder) GetRecalled() bool {
+	if x != nil {
+		return x.Recalled
+	}
+	return false
 }
 
 // Waiter is one waiting acquire in a name's queue.
@@ -3291,6 +3328,96 @@ func (x *ForceReleaseResponse) GetToken() uint64 {
 	return 0
 }
 
+// AskRequest names the lock whose holders are asked to release it.
+type AskRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AskRequest) Reset() {
+	*x = AskRequest{}
+	mi := &file_lockd_v1_lockd_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AskRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AskRequest) ProtoMessage() {}
+
+func (x *AskRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_lockd_v1_lockd_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AskRequest.ProtoReflect.Descriptor instead.
+func (*AskRequest) Descriptor() ([]byte, []int) {
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *AskRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+// AskResponse reports who was asked.
+type AskResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Lock          *Lock                  `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"` // as it was just before; the holders that listen were asked
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AskResponse) Reset() {
+	*x = AskResponse{}
+	mi := &file_lockd_v1_lockd_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AskResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AskResponse) ProtoMessage() {}
+
+func (x *AskResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_lockd_v1_lockd_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AskResponse.ProtoReflect.Descriptor instead.
+func (*AskResponse) Descriptor() ([]byte, []int) {
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *AskResponse) GetLock() *Lock {
+	if x != nil {
+		return x.Lock
+	}
+	return nil
+}
+
 // Person identifies the holder of a manual lock.
 type Person struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3303,7 +3430,7 @@ type Person struct {
 
 func (x *Person) Reset() {
 	*x = Person{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[34]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3315,7 +3442,7 @@ func (x *Person) String() string {
 func (*Person) ProtoMessage() {}
 
 func (x *Person) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[34]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3328,7 +3455,7 @@ func (x *Person) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Person.ProtoReflect.Descriptor instead.
 func (*Person) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{34}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Person) GetAs() string {
@@ -3367,7 +3494,7 @@ type HoldRequest struct {
 
 func (x *HoldRequest) Reset() {
 	*x = HoldRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[35]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3379,7 +3506,7 @@ func (x *HoldRequest) String() string {
 func (*HoldRequest) ProtoMessage() {}
 
 func (x *HoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[35]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3392,7 +3519,7 @@ func (x *HoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldRequest.ProtoReflect.Descriptor instead.
 func (*HoldRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{35}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *HoldRequest) GetName() string {
@@ -3448,7 +3575,7 @@ type HoldResponse struct {
 
 func (x *HoldResponse) Reset() {
 	*x = HoldResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[36]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3460,7 +3587,7 @@ func (x *HoldResponse) String() string {
 func (*HoldResponse) ProtoMessage() {}
 
 func (x *HoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[36]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3473,7 +3600,7 @@ func (x *HoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldResponse.ProtoReflect.Descriptor instead.
 func (*HoldResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{36}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *HoldResponse) GetHeld() bool {
@@ -3502,7 +3629,7 @@ type FreeRequest struct {
 
 func (x *FreeRequest) Reset() {
 	*x = FreeRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[37]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3514,7 +3641,7 @@ func (x *FreeRequest) String() string {
 func (*FreeRequest) ProtoMessage() {}
 
 func (x *FreeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[37]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3527,7 +3654,7 @@ func (x *FreeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreeRequest.ProtoReflect.Descriptor instead.
 func (*FreeRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{37}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *FreeRequest) GetName() string {
@@ -3562,7 +3689,7 @@ type FreeResponse struct {
 
 func (x *FreeResponse) Reset() {
 	*x = FreeResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[38]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3574,7 +3701,7 @@ func (x *FreeResponse) String() string {
 func (*FreeResponse) ProtoMessage() {}
 
 func (x *FreeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[38]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3587,7 +3714,7 @@ func (x *FreeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreeResponse.ProtoReflect.Descriptor instead.
 func (*FreeResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{38}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *FreeResponse) GetFreed() bool {
@@ -3614,7 +3741,7 @@ type FinalizeRequest struct {
 
 func (x *FinalizeRequest) Reset() {
 	*x = FinalizeRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[39]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3626,7 +3753,7 @@ func (x *FinalizeRequest) String() string {
 func (*FinalizeRequest) ProtoMessage() {}
 
 func (x *FinalizeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[39]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3639,7 +3766,7 @@ func (x *FinalizeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinalizeRequest.ProtoReflect.Descriptor instead.
 func (*FinalizeRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{39}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *FinalizeRequest) GetDryRun() bool {
@@ -3661,7 +3788,7 @@ type FinalizeResponse struct {
 
 func (x *FinalizeResponse) Reset() {
 	*x = FinalizeResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[40]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3673,7 +3800,7 @@ func (x *FinalizeResponse) String() string {
 func (*FinalizeResponse) ProtoMessage() {}
 
 func (x *FinalizeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[40]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3686,7 +3813,7 @@ func (x *FinalizeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinalizeResponse.ProtoReflect.Descriptor instead.
 func (*FinalizeResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{40}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *FinalizeResponse) GetLevel() uint32 {
@@ -3721,7 +3848,7 @@ type NodeLevel struct {
 
 func (x *NodeLevel) Reset() {
 	*x = NodeLevel{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[41]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3733,7 +3860,7 @@ func (x *NodeLevel) String() string {
 func (*NodeLevel) ProtoMessage() {}
 
 func (x *NodeLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[41]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3746,7 +3873,7 @@ func (x *NodeLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLevel.ProtoReflect.Descriptor instead.
 func (*NodeLevel) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{41}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *NodeLevel) GetId() string {
@@ -3772,7 +3899,7 @@ type SaveSnapshotRequest struct {
 
 func (x *SaveSnapshotRequest) Reset() {
 	*x = SaveSnapshotRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[42]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3784,7 +3911,7 @@ func (x *SaveSnapshotRequest) String() string {
 func (*SaveSnapshotRequest) ProtoMessage() {}
 
 func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[42]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3797,7 +3924,7 @@ func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{42}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{44}
 }
 
 // SnapshotPart is the next part of a backup.
@@ -3810,7 +3937,7 @@ type SnapshotPart struct {
 
 func (x *SnapshotPart) Reset() {
 	*x = SnapshotPart{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[43]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3822,7 +3949,7 @@ func (x *SnapshotPart) String() string {
 func (*SnapshotPart) ProtoMessage() {}
 
 func (x *SnapshotPart) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[43]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3835,7 +3962,7 @@ func (x *SnapshotPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotPart.ProtoReflect.Descriptor instead.
 func (*SnapshotPart) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{43}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SnapshotPart) GetData() []byte {
@@ -3860,7 +3987,7 @@ type RestoreSnapshotRequest struct {
 
 func (x *RestoreSnapshotRequest) Reset() {
 	*x = RestoreSnapshotRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[44]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3872,7 +3999,7 @@ func (x *RestoreSnapshotRequest) String() string {
 func (*RestoreSnapshotRequest) ProtoMessage() {}
 
 func (x *RestoreSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[44]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3885,7 +4012,7 @@ func (x *RestoreSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*RestoreSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{44}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RestoreSnapshotRequest) GetEpoch() uint32 {
@@ -3942,7 +4069,7 @@ type RestoreSnapshotResponse struct {
 
 func (x *RestoreSnapshotResponse) Reset() {
 	*x = RestoreSnapshotResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[45]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3954,7 +4081,7 @@ func (x *RestoreSnapshotResponse) String() string {
 func (*RestoreSnapshotResponse) ProtoMessage() {}
 
 func (x *RestoreSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[45]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3967,7 +4094,7 @@ func (x *RestoreSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*RestoreSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{45}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RestoreSnapshotResponse) GetEpoch() uint32 {
@@ -4156,7 +4283,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x0edeadline_nanos\x18\x06 \x01(\x03R\rdeadlineNanos\x12$\n" +
 	"\x0emin_hold_nanos\x18\a \x01(\x03R\fminHoldNanos\x12\x12\n" +
 	"\x04need\x18\b \x01(\rR\x04need\x12\x1a\n" +
-	"\bconverts\x18\t \x01(\x04R\bconverts\"\xd0\x02\n" +
+	"\bconverts\x18\t \x01(\x04R\bconverts\"\xe8\x02\n" +
 	"\x04Lock\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\"\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x0e.lockd.v1.KindR\x04kind\x12\x14\n" +
@@ -4168,11 +4295,12 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x03why\x18\b \x03(\v2\x0e.lockd.v1.LinkR\x03why\x12(\n" +
 	"\x06stored\x18\t \x01(\v2\x10.lockd.v1.StoredR\x06stored\x12*\n" +
 	"\boverlaps\x18\n" +
-	" \x03(\v2\x0e.lockd.v1.LockR\boverlaps\"V\n" +
+	" \x03(\v2\x0e.lockd.v1.LockR\boverlaps\x12\x16\n" +
+	"\x06cached\x18\v \x01(\rR\x06cached\"V\n" +
 	"\x06Stored\x12\x19\n" +
 	"\x05value\x18\x01 \x01(\fB\x03\x80\x01\x01R\x05value\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x04R\x05token\x12\x1b\n" +
-	"\tage_nanos\x18\x03 \x01(\x03R\bageNanos\"\x98\x02\n" +
+	"\tage_nanos\x18\x03 \x01(\x03R\bageNanos\"\xe6\x02\n" +
 	"\x06Holder\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12\x14\n" +
@@ -4185,7 +4313,10 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"held_nanos\x18\b \x01(\x03R\theldNanos\x12#\n" +
 	"\rexpires_nanos\x18\t \x01(\x03R\fexpiresNanos\x12\x1a\n" +
 	"\bidentity\x18\n" +
-	" \x01(\tR\bidentity\"\x8b\x02\n" +
+	" \x01(\tR\bidentity\x12\x16\n" +
+	"\x06cached\x18\v \x01(\bR\x06cached\x12\x18\n" +
+	"\alistens\x18\f \x01(\bR\alistens\x12\x1a\n" +
+	"\brecalled\x18\r \x01(\bR\brecalled\"\x8b\x02\n" +
 	"\x06Waiter\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12\x14\n" +
@@ -4246,7 +4377,12 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x05token\x18\x03 \x01(\x04R\x05token\"D\n" +
 	"\x14ForceReleaseResponse\x12\x16\n" +
 	"\x06grants\x18\x01 \x01(\rR\x06grants\x12\x14\n" +
-	"\x05token\x18\x02 \x01(\x04R\x05token\"C\n" +
+	"\x05token\x18\x02 \x01(\x04R\x05token\" \n" +
+	"\n" +
+	"AskRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"1\n" +
+	"\vAskResponse\x12\"\n" +
+	"\x04lock\x18\x01 \x01(\v2\x0e.lockd.v1.LockR\x04lock\"C\n" +
 	"\x06Person\x12\x0e\n" +
 	"\x02as\x18\x01 \x01(\tR\x02as\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x15\n" +
@@ -4304,7 +4440,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x10MODE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eMODE_EXCLUSIVE\x10\x01\x12\x0f\n" +
 	"\vMODE_SHARED\x10\x02\x12\x10\n" +
-	"\fMODE_COUNTED\x10\x03*\x83\x04\n" +
+	"\fMODE_COUNTED\x10\x03*\x9e\x04\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tSTATUS_OK\x10\x01\x12\x11\n" +
@@ -4330,7 +4466,8 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\rSTATUS_NOBODY\x10\x14\x12\x12\n" +
 	"\x0eSTATUS_GUARDED\x10\x15\x12\x16\n" +
 	"\x12STATUS_UNCONFIRMED\x10\x16\x12\x13\n" +
-	"\x0fSTATUS_DEADLOCK\x10\x18*\x99\x01\n" +
+	"\x0fSTATUS_DEADLOCK\x10\x18\x12\x19\n" +
+	"\x15STATUS_RECALL_TIMEOUT\x10\x1a*\x99\x01\n" +
 	"\aRefusal\x12\x17\n" +
 	"\x13REFUSAL_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14REFUSAL_NOT_ATTACHED\x10\x01\x12\x17\n" +
@@ -4360,10 +4497,11 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x06Stream\x12\x15.lockd.v1.ClientFrame\x1a\x15.lockd.v1.ServerFrame(\x010\x01\x12>\n" +
 	"\aInspect\x12\x18.lockd.v1.InspectRequest\x1a\x19.lockd.v1.InspectResponse\x123\n" +
 	"\x05Watch\x12\x16.lockd.v1.WatchRequest\x1a\x10.lockd.v1.Events0\x01\x12;\n" +
-	"\x06Status\x12\x17.lockd.v1.StatusRequest\x1a\x18.lockd.v1.StatusResponse2\xf4\x03\n" +
+	"\x06Status\x12\x17.lockd.v1.StatusRequest\x1a\x18.lockd.v1.StatusResponse2\xa8\x04\n" +
 	"\bOperator\x12E\n" +
 	"\rChangeMembers\x12\x1e.lockd.v1.ChangeMembersRequest\x1a\x12.lockd.v1.Progress0\x01\x12M\n" +
-	"\fForceRelease\x12\x1d.lockd.v1.ForceReleaseRequest\x1a\x1e.lockd.v1.ForceReleaseResponse\x125\n" +
+	"\fForceRelease\x12\x1d.lockd.v1.ForceReleaseRequest\x1a\x1e.lockd.v1.ForceReleaseResponse\x122\n" +
+	"\x03Ask\x12\x14.lockd.v1.AskRequest\x1a\x15.lockd.v1.AskResponse\x125\n" +
 	"\x04Hold\x12\x15.lockd.v1.HoldRequest\x1a\x16.lockd.v1.HoldResponse\x125\n" +
 	"\x04Free\x12\x15.lockd.v1.FreeRequest\x1a\x16.lockd.v1.FreeResponse\x12A\n" +
 	"\bFinalize\x12\x19.lockd.v1.FinalizeRequest\x1a\x1a.lockd.v1.FinalizeResponse\x12G\n" +
@@ -4383,7 +4521,7 @@ func file_lockd_v1_lockd_proto_rawDescGZIP() []byte {
 }
 
 var file_lockd_v1_lockd_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_lockd_v1_lockd_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
+var file_lockd_v1_lockd_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
 var file_lockd_v1_lockd_proto_goTypes = []any{
 	(Kind)(0),                       // 0: lockd.v1.Kind
 	(Mode)(0),                       // 1: lockd.v1.Mode
@@ -4425,18 +4563,20 @@ var file_lockd_v1_lockd_proto_goTypes = []any{
 	(*Progress)(nil),                // 37: lockd.v1.Progress
 	(*ForceReleaseRequest)(nil),     // 38: lockd.v1.ForceReleaseRequest
 	(*ForceReleaseResponse)(nil),    // 39: lockd.v1.ForceReleaseResponse
-	(*Person)(nil),                  // 40: lockd.v1.Person
-	(*HoldRequest)(nil),             // 41: lockd.v1.HoldRequest
-	(*HoldResponse)(nil),            // 42: lockd.v1.HoldResponse
-	(*FreeRequest)(nil),             // 43: lockd.v1.FreeRequest
-	(*FreeResponse)(nil),            // 44: lockd.v1.FreeResponse
-	(*FinalizeRequest)(nil),         // 45: lockd.v1.FinalizeRequest
-	(*FinalizeResponse)(nil),        // 46: lockd.v1.FinalizeResponse
-	(*NodeLevel)(nil),               // 47: lockd.v1.NodeLevel
-	(*SaveSnapshotRequest)(nil),     // 48: lockd.v1.SaveSnapshotRequest
-	(*SnapshotPart)(nil),            // 49: lockd.v1.SnapshotPart
-	(*RestoreSnapshotRequest)(nil),  // 50: lockd.v1.RestoreSnapshotRequest
-	(*RestoreSnapshotResponse)(nil), // 51: lockd.v1.RestoreSnapshotResponse
+	(*AskRequest)(nil),              // 40: lockd.v1.AskRequest
+	(*AskResponse)(nil),             // 41: lockd.v1.AskResponse
+	(*Person)(nil),                  // 42: lockd.v1.Person
+	(*HoldRequest)(nil),             // 43: lockd.v1.HoldRequest
+	(*HoldResponse)(nil),            // 44: lockd.v1.HoldResponse
+	(*FreeRequest)(nil),             // 45: lockd.v1.FreeRequest
+	(*FreeResponse)(nil),            // 46: lockd.v1.FreeResponse
+	(*FinalizeRequest)(nil),         // 47: lockd.v1.FinalizeRequest
+	(*FinalizeResponse)(nil),        // 48: lockd.v1.FinalizeResponse
+	(*NodeLevel)(nil),               // 49: lockd.v1.NodeLevel
+	(*SaveSnapshotRequest)(nil),     // 50: lockd.v1.SaveSnapshotRequest
+	(*SnapshotPart)(nil),            // 51: lockd.v1.SnapshotPart
+	(*RestoreSnapshotRequest)(nil),  // 52: lockd.v1.RestoreSnapshotRequest
+	(*RestoreSnapshotResponse)(nil), // 53: lockd.v1.RestoreSnapshotResponse
 }
 var file_lockd_v1_lockd_proto_depIdxs = []int32{
 	8,  // 0: lockd.v1.ServerFrame.hello:type_name -> lockd.v1.Hello
@@ -4479,38 +4619,41 @@ var file_lockd_v1_lockd_proto_depIdxs = []int32{
 	1,  // 37: lockd.v1.Waiter.mode:type_name -> lockd.v1.Mode
 	35, // 38: lockd.v1.StatusResponse.members:type_name -> lockd.v1.Member
 	34, // 39: lockd.v1.StatusResponse.condition:type_name -> lockd.v1.Condition
-	40, // 40: lockd.v1.HoldRequest.by:type_name -> lockd.v1.Person
-	28, // 41: lockd.v1.HoldResponse.lock:type_name -> lockd.v1.Lock
-	40, // 42: lockd.v1.FreeRequest.by:type_name -> lockd.v1.Person
-	28, // 43: lockd.v1.FreeResponse.lock:type_name -> lockd.v1.Lock
-	47, // 44: lockd.v1.FinalizeResponse.nodes:type_name -> lockd.v1.NodeLevel
-	6,  // 45: lockd.v1.Lockd.Stream:input_type -> lockd.v1.ClientFrame
-	18, // 46: lockd.v1.Lockd.Inspect:input_type -> lockd.v1.InspectRequest
-	15, // 47: lockd.v1.Lockd.Watch:input_type -> lockd.v1.WatchRequest
-	32, // 48: lockd.v1.Lockd.Status:input_type -> lockd.v1.StatusRequest
-	36, // 49: lockd.v1.Operator.ChangeMembers:input_type -> lockd.v1.ChangeMembersRequest
-	38, // 50: lockd.v1.Operator.ForceRelease:input_type -> lockd.v1.ForceReleaseRequest
-	41, // 51: lockd.v1.Operator.Hold:input_type -> lockd.v1.HoldRequest
-	43, // 52: lockd.v1.Operator.Free:input_type -> lockd.v1.FreeRequest
-	45, // 53: lockd.v1.Operator.Finalize:input_type -> lockd.v1.FinalizeRequest
-	48, // 54: lockd.v1.Operator.SaveSnapshot:input_type -> lockd.v1.SaveSnapshotRequest
-	50, // 55: lockd.v1.Operator.RestoreSnapshot:input_type -> lockd.v1.RestoreSnapshotRequest
-	7,  // 56: lockd.v1.Lockd.Stream:output_type -> lockd.v1.ServerFrame
-	19, // 57: lockd.v1.Lockd.Inspect:output_type -> lockd.v1.InspectResponse
-	16, // 58: lockd.v1.Lockd.Watch:output_type -> lockd.v1.Events
-	33, // 59: lockd.v1.Lockd.Status:output_type -> lockd.v1.StatusResponse
-	37, // 60: lockd.v1.Operator.ChangeMembers:output_type -> lockd.v1.Progress
-	39, // 61: lockd.v1.Operator.ForceRelease:output_type -> lockd.v1.ForceReleaseResponse
-	42, // 62: lockd.v1.Operator.Hold:output_type -> lockd.v1.HoldResponse
-	44, // 63: lockd.v1.Operator.Free:output_type -> lockd.v1.FreeResponse
-	46, // 64: lockd.v1.Operator.Finalize:output_type -> lockd.v1.FinalizeResponse
-	49, // 65: lockd.v1.Operator.SaveSnapshot:output_type -> lockd.v1.SnapshotPart
-	51, // 66: lockd.v1.Operator.RestoreSnapshot:output_type -> lockd.v1.RestoreSnapshotResponse
-	56, // [56:67] is the sub-list for method output_type
-	45, // [45:56] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	28, // 40: lockd.v1.AskResponse.lock:type_name -> lockd.v1.Lock
+	42, // 41: lockd.v1.HoldRequest.by:type_name -> lockd.v1.Person
+	28, // 42: lockd.v1.HoldResponse.lock:type_name -> lockd.v1.Lock
+	42, // 43: lockd.v1.FreeRequest.by:type_name -> lockd.v1.Person
+	28, // 44: lockd.v1.FreeResponse.lock:type_name -> lockd.v1.Lock
+	49, // 45: lockd.v1.FinalizeResponse.nodes:type_name -> lockd.v1.NodeLevel
+	6,  // 46: lockd.v1.Lockd.Stream:input_type -> lockd.v1.ClientFrame
+	18, // 47: lockd.v1.Lockd.Inspect:input_type -> lockd.v1.InspectRequest
+	15, // 48: lockd.v1.Lockd.Watch:input_type -> lockd.v1.WatchRequest
+	32, // 49: lockd.v1.Lockd.Status:input_type -> lockd.v1.StatusRequest
+	36, // 50: lockd.v1.Operator.ChangeMembers:input_type -> lockd.v1.ChangeMembersRequest
+	38, // 51: lockd.v1.Operator.ForceRelease:input_type -> lockd.v1.ForceReleaseRequest
+	40, // 52: lockd.v1.Operator.Ask:input_type -> lockd.v1.AskRequest
+	43, // 53: lockd.v1.Operator.Hold:input_type -> lockd.v1.HoldRequest
+	45, // 54: lockd.v1.Operator.Free:input_type -> lockd.v1.FreeRequest
+	47, // 55: lockd.v1.Operator.Finalize:input_type -> lockd.v1.FinalizeRequest
+	50, // 56: lockd.v1.Operator.SaveSnapshot:input_type -> lockd.v1.SaveSnapshotRequest
+	52, // 57: lockd.v1.Operator.RestoreSnapshot:input_type -> lockd.v1.RestoreSnapshotRequest
+	7,  // 58: lockd.v1.Lockd.Stream:output_type -> lockd.v1.ServerFrame
+	19, // 59: lockd.v1.Lockd.Inspect:output_type -> lockd.v1.InspectResponse
+	16, // 60: lockd.v1.Lockd.Watch:output_type -> lockd.v1.Events
+	33, // 61: lockd.v1.Lockd.Status:output_type -> lockd.v1.StatusResponse
+	37, // 62: lockd.v1.Operator.ChangeMembers:output_type -> lockd.v1.Progress
+	39, // 63: lockd.v1.Operator.ForceRelease:output_type -> lockd.v1.ForceReleaseResponse
+	41, // 64: lockd.v1.Operator.Ask:output_type -> lockd.v1.AskResponse
+	44, // 65: lockd.v1.Operator.Hold:output_type -> lockd.v1.HoldResponse
+	46, // 66: lockd.v1.Operator.Free:output_type -> lockd.v1.FreeResponse
+	48, // 67: lockd.v1.Operator.Finalize:output_type -> lockd.v1.FinalizeResponse
+	51, // 68: lockd.v1.Operator.SaveSnapshot:output_type -> lockd.v1.SnapshotPart
+	53, // 69: lockd.v1.Operator.RestoreSnapshot:output_type -> lockd.v1.RestoreSnapshotResponse
+	58, // [58:70] is the sub-list for method output_type
+	46, // [46:58] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_lockd_v1_lockd_proto_init() }
@@ -4524,7 +4667,7 @@ func file_lockd_v1_lockd_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_lockd_v1_lockd_proto_rawDesc), len(file_lockd_v1_lockd_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   46,
+			NumMessages:   48,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

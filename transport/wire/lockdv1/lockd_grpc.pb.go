@@ -47,6 +47,12 @@ type LockdClient interface {
 	//
 	// If a stream breaks, open another to any node, attach the sessions, and resend every pending
 	// command unchanged. No command is executed twice.
+	//
+	// To learn that a lock is wanted, set the notify extension of its acquire, or send keep for its
+	// grant. Once another request waits for the lock, the session gets one event of the kind recall,
+	// with the grant's ID. Like a loss, it is redelivered until a renewal acknowledges it. The holder
+	// can ignore it, unless the grant is cached: then it must send release or keep within 5 seconds.
+	// Recalls need feature level 2.
 	Stream(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ClientFrame, ServerFrame], error)
 	// Inspect reads one lock, a page of locks, or a session.
 	Inspect(ctx context.Context, in *InspectRequest, opts ...grpc.CallOption) (*InspectResponse, error)
@@ -132,6 +138,12 @@ type LockdServer interface {
 	//
 	// If a stream breaks, open another to any node, attach the sessions, and resend every pending
 	// command unchanged. No command is executed twice.
+	//
+	// To learn that a lock is wanted, set the notify extension of its acquire, or send keep for its
+	// grant. Once another request waits for the lock, the session gets one event of the kind recall,
+	// with the grant's ID. Like a loss, it is redelivered until a renewal acknowledges it. The holder
+	// can ignore it, unless the grant is cached: then it must send release or keep within 5 seconds.
+	// Recalls need feature level 2.
 	Stream(grpc.BidiStreamingServer[ClientFrame, ServerFrame]) error
 	// Inspect reads one lock, a page of locks, or a session.
 	Inspect(context.Context, *InspectRequest) (*InspectResponse, error)
@@ -275,6 +287,7 @@ var Lockd_ServiceDesc = grpc.ServiceDesc{
 const (
 	Operator_ChangeMembers_FullMethodName   = "/lockd.v1.Operator/ChangeMembers"
 	Operator_ForceRelease_FullMethodName    = "/lockd.v1.Operator/ForceRelease"
+	Operator_Ask_FullMethodName             = "/lockd.v1.Operator/Ask"
 	Operator_Hold_FullMethodName            = "/lockd.v1.Operator/Hold"
 	Operator_Free_FullMethodName            = "/lockd.v1.Operator/Free"
 	Operator_Finalize_FullMethodName        = "/lockd.v1.Operator/Finalize"
@@ -288,7 +301,7 @@ const (
 //
 // Operator changes the cluster itself, or manages locks manually. Any node serves it. Each method
 // requires the admin right, except that ForceRelease requires the right to release the name, and
-// Hold and Free the right to acquire it.
+// Ask, Hold and Free the right to acquire it.
 type OperatorClient interface {
 	// ChangeMembers changes the membership. The stream reports each step and ends when the change is
 	// complete. An interrupted change can be retried.
@@ -296,6 +309,9 @@ type OperatorClient interface {
 	// ForceRelease ends the holds on a name. The holders are notified of the loss, and the next
 	// waiter gets the lock.
 	ForceRelease(ctx context.Context, in *ForceReleaseRequest, opts ...grpc.CallOption) (*ForceReleaseResponse, error)
+	// Ask notifies a name's holders that it is wanted, without joining its queue. It reaches only
+	// those that accept recalls, once per grant. It is safe to retry.
+	Ask(ctx context.Context, in *AskRequest, opts ...grpc.CallOption) (*AskResponse, error)
 	// Hold acquires a lock manually, without a session, until it is freed or expires. For the current
 	// holder it updates the reason or the expiry. It is safe to retry.
 	Hold(ctx context.Context, in *HoldRequest, opts ...grpc.CallOption) (*HoldResponse, error)
@@ -342,6 +358,16 @@ func (c *operatorClient) ForceRelease(ctx context.Context, in *ForceReleaseReque
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ForceReleaseResponse)
 	err := c.cc.Invoke(ctx, Operator_ForceRelease_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorClient) Ask(ctx context.Context, in *AskRequest, opts ...grpc.CallOption) (*AskResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AskResponse)
+	err := c.cc.Invoke(ctx, Operator_Ask_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -416,7 +442,7 @@ type Operator_RestoreSnapshotClient = grpc.ClientStreamingClient[RestoreSnapshot
 //
 // Operator changes the cluster itself, or manages locks manually. Any node serves it. Each method
 // requires the admin right, except that ForceRelease requires the right to release the name, and
-// Hold and Free the right to acquire it.
+// Ask, Hold and Free the right to acquire it.
 type OperatorServer interface {
 	// ChangeMembers changes the membership. The stream reports each step and ends when the change is
 	// complete. An interrupted change can be retried.
@@ -424,6 +450,9 @@ type OperatorServer interface {
 	// ForceRelease ends the holds on a name. The holders are notified of the loss, and the next
 	// waiter gets the lock.
 	ForceRelease(context.Context, *ForceReleaseRequest) (*ForceReleaseResponse, error)
+	// Ask notifies a name's holders that it is wanted, without joining its queue. It reaches only
+	// those that accept recalls, once per grant. It is safe to retry.
+	Ask(context.Context, *AskRequest) (*AskResponse, error)
 	// Hold acquires a lock manually, without a session, until it is freed or expires. For the current
 	// holder it updates the reason or the expiry. It is safe to retry.
 	Hold(context.Context, *HoldRequest) (*HoldResponse, error)
@@ -452,6 +481,9 @@ func (UnimplementedOperatorServer) ChangeMembers(*ChangeMembersRequest, grpc.Ser
 }
 func (UnimplementedOperatorServer) ForceRelease(context.Context, *ForceReleaseRequest) (*ForceReleaseResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ForceRelease not implemented")
+}
+func (UnimplementedOperatorServer) Ask(context.Context, *AskRequest) (*AskResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Ask not implemented")
 }
 func (UnimplementedOperatorServer) Hold(context.Context, *HoldRequest) (*HoldResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Hold not implemented")
@@ -514,6 +546,24 @@ func _Operator_ForceRelease_Handler(srv interface{}, ctx context.Context, dec fu
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(OperatorServer).ForceRelease(ctx, req.(*ForceReleaseRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operator_Ask_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AskRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).Ask(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_Ask_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).Ask(ctx, req.(*AskRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -600,6 +650,10 @@ var Operator_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ForceRelease",
 			Handler:    _Operator_ForceRelease_Handler,
+		},
+		{
+			MethodName: "Ask",
+			Handler:    _Operator_Ask_Handler,
 		},
 		{
 			MethodName: "Hold",
