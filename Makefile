@@ -121,6 +121,7 @@ faults/jepsen = $(call tests,planted,./jepsen -run='TestPlanted(Local)?$$') ## m
 
 bench/all    = $(GO) test -run='^$$' -bench=. -benchmem ./... $(flags) ## every Go benchmark once, with allocations
 bench/before = $(GO) run ./jepsen/harness/speed before $(flags) ## this tree against an earlier commit (BEFORE, or .ci/baseline); fails if a ratio is below 0.7: ROUNDS, TIME, ONLY, JSON=1, HELP=1
+bench/cached = $(GO) run ./jepsen/harness/speed cached $(flags) ## cached locks against ordinary ones, on a cluster (3 minutes): HELP=1
 bench/local  = $(call program,jepsen/harness/compare/local) ## local:// against flock, a robust mutex and SQLite (5 minutes): HELP=1
 bench/redis  = $(call program,jepsen/harness/compare/redis,-lockd=$(CURDIR)/bin/lockd) ## the Redis port against redis-server, and lockapi/redis against other libraries: HELP=1
 bench/etcd   = $(GO) run ./jepsen/harness/speed etcd $(flags) ## lockd against etcd, using etcd's own client (5 minutes): HELP=1
@@ -138,6 +139,6 @@ $(jobs):
 	$($@)
 test-with jepsen faults bench deps: %: %/$(or $(WITH),all)
 test-with/etcd test-with/bench bench/etcd deps/clients: deps/etcd
-test-with/bench bench/before bench/redis bench/etcd bench/secure: bin/lockd
+test-with/bench bench/before bench/cached bench/redis bench/etcd bench/secure: bin/lockd
 .DEFAULT:
 	$(error $(if $(filter $(@D)/%,$(jobs)),make $(@D): WITH is one of $(patsubst $(@D)/%,%,$(sort $(filter $(@D)/%,$(jobs)))),There is no target $@: make lists them))

@@ -41,7 +41,7 @@ func buildAndRun(m *testing.M) int {
 	}
 	defer os.RemoveAll(dir)
 	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", dir, // links faster without symbols
-		"./backup", "./nightly", "./printer", "./scheduler", "./serve")
+		"./backup", "./nightly", "./partitions", "./printer", "./scheduler", "./serve")
 	if out, err := build.CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "%v\n%s", err, out)
 		return 1
@@ -237,6 +237,22 @@ func TestNightly(t *testing.T) {
 			t.Errorf("%q", lines)
 		}
 		wantFile(t, file, "42 orders\n")
+	})
+}
+
+// Another client can lock a worker's cached customers, and a second worker takes over its partition.
+func TestPartitions(t *testing.T) {
+	everywhere(t, func(t *testing.T, url string) {
+		first := start(t, "partitions", url, "3")
+		for strings.Contains(first.await("events: "), "locally: 0,") {
+		}
+		freeze, err := open(t, url).Prefix("customers/3/").Acquire(t.Context())
+		require.NoError(t, err)
+		release(t, freeze)
+		second := start(t, "partitions", url, "3")
+		first.await("handing over partition 3")
+		first.success()
+		second.await("consuming partition 3")
 	})
 }
 

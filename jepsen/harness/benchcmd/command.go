@@ -20,14 +20,19 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// openTimeout bounds the search for a node that has a leader.
-const openTimeout = 30 * time.Second
+const (
+	// openTimeout bounds the search for a node that has a leader.
+	openTimeout = 30 * time.Second
+	// cacheTime is longer than any pause between two cycles.
+	cacheTime = time.Minute
+)
 
 type benchFlags struct {
 	cli.Service
 	clients   []int
 	processes int
 	plan      load.Plan
+	cached    bool
 	asJSON    bool
 	profile   string
 	worker    bool // this process is a worker of another lockd bench
@@ -43,7 +48,8 @@ func Command() *cobra.Command {
 acquire and its release) per second and their latencies. A client is a
 goroutine that runs cycles back to back; the clients of a stream share a session
 and a connection. Each client has its own lock. With --contended they all share
-one, so cycles per second are handoffs per second.
+one, so cycles per second are handoffs per second. With --cached, a client
+reacquires its lock locally for as long as no other wants it.
 
 A cycle counts if its acquire and release both complete within --duration. P50
 and P99 are accurate to 1%; measuring adds about 0.15 microseconds per cycle.
@@ -57,6 +63,7 @@ On a violation it exits with 1. Ctrl-C prints the results so far and exits with
 		Example: `  lockd bench
   lockd bench --clients 1,16,64,256,1024 --duration 5s --json
   lockd bench --contended --clients 16
+  lockd bench --cached --clients 1,64
   lockd bench --clients 1024 --processes 2     # when one process is too slow
   lockd bench --backend local:///run/locks --clients 1  # host-local locks`,
 		RunE: func(command *cobra.Command, _ []string) error {
@@ -73,6 +80,7 @@ On a violation it exits with 1. Ctrl-C prints the results so far and exits with
 		"sessions that the clients share, each with a connection (default: one per 512 clients)")
 	flags.IntVar(&f.processes, "processes", 1, "number of processes to spread clients and streams over")
 	flags.BoolVar(&f.plan.Contended, "contended", false, "all clients use the same lock")
+	flags.BoolVar(&f.cached, "cached", false, "keep each lock in the client between cycles, until it is wanted")
 	flags.DurationVar(&f.plan.Duration, "duration", 10*time.Second, "how long to measure")
 	flags.DurationVar(&f.plan.Warmup, "warmup", time.Second, "how long to run before measuring")
 	flags.StringVar(&f.plan.Prefix, "prefix", "", "prefix of the lock names (default: bench/ and a random string)")
@@ -87,6 +95,9 @@ On a violation it exits with 1. Ctrl-C prints the results so far and exits with
 func (f *benchFlags) check() error {
 	if f.plan.Prefix == "" {
 		f.plan.Prefix = "bench/" + strings.ToLower(rand.Text()[:8]) + "/"
+	}
+	if f.cached {
+		f.plan.Cache = cacheTime
 	}
 	if len(f.clients) == 0 {
 		return cli.Usagef("--clients: must have at least one number")

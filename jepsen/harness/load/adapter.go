@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -16,6 +17,17 @@ type Dial func(ctx context.Context) (Conn, error)
 type Conn struct {
 	Mutex func(name string) Mutex // returns one client's handle on a lock
 	Close func(ctx context.Context) error
+	// CachedMutex is Mutex for a lock that the client keeps for d after each release. It is nil if
+	// the library cannot do that.
+	CachedMutex func(name string, d time.Duration) Mutex
+}
+
+// mutex returns one client's handle on a lock, for a plan.
+func (c *Conn) mutex(p *Plan, name string) Mutex {
+	if p.Cache > 0 {
+		return c.CachedMutex(name, p.Cache)
+	}
+	return c.Mutex(name)
 }
 
 // A Mutex acquires one lock. Only one goroutine uses it, and only for one grant at a time.
@@ -46,7 +58,7 @@ func URL(url string) Dial {
 		if err != nil {
 			return Conn{}, err
 		}
-		return Conn{Mutex: mutexes(client), Close: client.Close}, nil
+		return connOf(client, client.Close), nil
 	}
 }
 
@@ -62,15 +74,16 @@ func Backend(open func() (backend.Backend, error)) Dial {
 			return Conn{}, errors.Join(err, b.Close())
 		}
 		closeBoth := func(ctx context.Context) error { return errors.Join(client.Close(ctx), b.Close()) }
-		return Conn{Mutex: mutexes(client), Close: closeBoth}, nil
+		return connOf(client, closeBoth), nil
 	}
 }
 
-func mutexes(client *lockapi.Client) func(name string) Mutex {
-	return func(name string) Mutex {
-		mutex := client.Mutex(name)
+func connOf(client *lockapi.Client, close func(context.Context) error) Conn {
+	cached := func(name string, d time.Duration) Mutex {
+		mutex := client.Mutex(name).WithCache(d)
 		return func(ctx context.Context) (Grant, error) { return FromLockapi(mutex.Acquire(ctx)) }
 	}
+	return Conn{Mutex: func(name string) Mutex { return cached(name, 0) }, CachedMutex: cached, Close: close}
 }
 
 // FromLockapi converts the result of a lockapi acquire.

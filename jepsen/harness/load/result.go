@@ -11,6 +11,7 @@ type Result struct {
 	Streams   int
 	Processes int
 	Contended bool
+	Cached    bool
 	Elapsed   time.Duration // of the counting phase; shorter than planned if interrupted
 	Acquire   *histogram
 	Cycle     *histogram
@@ -43,6 +44,7 @@ type Summary struct {
 	Streams         int         `json:"streams"`
 	Processes       int         `json:"processes"`
 	Contended       bool        `json:"contended"`
+	Cached          bool        `json:"cached"`
 	Seconds         float64     `json:"seconds"`
 	Cycles          uint64      `json:"cycles"`
 	CyclesPerSecond float64     `json:"cycles_per_second"`
@@ -72,7 +74,7 @@ type Fairness struct {
 // Summary computes the rates and percentiles.
 func (r *Result) Summary() Summary {
 	s := Summary{
-		Clients: len(r.Cycles), Streams: r.Streams, Processes: r.Processes, Contended: r.Contended,
+		Clients: len(r.Cycles), Streams: r.Streams, Processes: r.Processes, Contended: r.Contended, Cached: r.Cached,
 		Seconds: r.Elapsed.Seconds(), Cycles: r.Cycle.Count(),
 		Acquire: r.Acquire.percentiles(), Cycle: r.Cycle.percentiles(),
 		LongestGap: r.Ends.longestGap(r.Elapsed).Milliseconds(),

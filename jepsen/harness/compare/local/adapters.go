@@ -16,6 +16,7 @@ import (
 // adapters are the locks that are used from Go. Each keeps its state in a directory.
 var adapters = map[string]func(dir string) load.Dial{
 	"lockd":      lockapiMutex,
+	"cached":     cachedMutex,
 	"backend":    bareCommands,
 	"gofrs":      gofrsFlock,
 	"sqlite":     func(dir string) load.Dial { return sqliteRow(dir, "") },

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"path/filepath"
+	"time"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/harness/load"
@@ -14,6 +15,15 @@ func lockDir(dir string) string { return filepath.Join(dir, "locks") }
 
 // lockapiMutex uses lockd as applications do.
 func lockapiMutex(dir string) load.Dial { return load.URL("local://" + lockDir(dir)) }
+
+// cachedMutex keeps the lock in the client between cycles.
+func cachedMutex(dir string) load.Dial {
+	return func(ctx context.Context) (load.Conn, error) {
+		conn, err := lockapiMutex(dir)(ctx)
+		conn.Mutex = func(name string) load.Mutex { return conn.CachedMutex(name, time.Minute) }
+		return conn, err
+	}
+}
 
 // bareCommands sends the same commands without a client. It cannot wait for a held lock.
 func bareCommands(dir string) load.Dial {

@@ -1,0 +1,62 @@
+package lockapi_test
+
+import (
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/job"
+)
+
+// The rejected combinations are rejected even while the lock is in the cache.
+func TestCacheCombinations(t *testing.T) {
+	sessiontest.InWorld(t, func(t *testing.T, w *sessiontest.World) {
+		client, _ := w.Client(lockapi.Options{})
+		resumable, _ := w.Client(lockapi.Options{SessionFile: filepath.Join(t.TempDir(), "session")})
+		m := client.Mutex("x").WithCache(time.Hour)
+		w.Release(w.Acquire(m))
+		for what, invalid := range map[string]*lockapi.Mutex{
+			"owner": m.WithOwner("o"), "hold key": m.WithHoldKey("k"), "job": m.WithJob(job.Spec{}),
+			"min hold": m.WithMinHold(time.Second), "max hold": m.WithMaxHold(time.Hour),
+			"negative time": m.WithCache(-1), "short time": m.WithCache(time.Millisecond),
+			"prefix": client.Prefix("x/").WithCache(time.Hour), "session file": resumable.Mutex("x").WithCache(time.Hour),
+		} {
+			_, err := invalid.Acquire(w.Ctx)
+			assert.ErrorIs(t, err, lockapi.ErrInvalid, what)
+		}
+
+		w.Release(w.Take(m.WithMaxWaiters(1).TryAcquire))
+		w.Release(w.Granted(m.AcquireAsync(w.Ctx)))
+		canceled := m.AcquireAsync(w.Ctx)
+		<-canceled.Done()
+		canceled.Cancel()
+		time.Sleep(time.Second)
+		locker := m.Locker(func(err error) { t.Error(err) })
+		locker.Lock()
+		locker.Unlock()
+		require.True(t, client.CacheStats() == lockapi.CacheStats{Cached: 1, LocalAcquires: 4}, "an acquire was not local")
+		holders, err := m.Holders(w.Ctx)
+		require.NoError(t, err)
+		require.True(t, len(holders) == 1 && holders[0].Cached && !holders[0].Wanted, "it is not listed as cached")
+	})
+}
+
+func TestBackendWithoutCaching(t *testing.T) {
+	sessiontest.InWorld(t, func(t *testing.T, w *sessiontest.World) {
+		line := &sessiontest.Line{Backend: w.Machine.Another()}
+		client, err := sessiontest.NewClient(lockapi.Options{}, &sessiontest.Limited{Backend: line}, w.Now)
+		require.NoError(t, err)
+		defer client.Close(w.Ctx)
+		_, err = client.RWMutex("x").WithCache(time.Hour).RAcquire(w.Ctx)
+		require.ErrorIs(t, err, lockapi.ErrUnsupported)
+		g := w.Acquire(client.Mutex("x"))
+		line.Forget()
+		g.Wanted()
+		time.Sleep(time.Second)
+		require.True(t, len(line.Sent()) == 0, "Wanted has sent a command")
+	})
+}
