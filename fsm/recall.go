@@ -60,7 +60,7 @@ func (s *State) ask(c *Command) Result {
 	}
 	result := Result{Status: StatusOK}
 	asked := func(h heldName) bool { return h.name == name && (h.cached || c.Notify) }
-	if !s.recallWhile(name, asked, 0) {
+	if !s.recallWhile(name, asked, 0, true) {
 		result.Position = 1
 	}
 	return result
@@ -73,15 +73,16 @@ func (s *State) reviewRecalls(name string) {
 	if l == nil {
 		return
 	}
-	done := true
+	done, urgent := true, s.firstTry(name) != nil
 	if first, found := firstFrom(s.unrecalled, heldName{name: name, cached: true}); found && first.name == name {
 		wanted, converts := s.isWanted(l)
 		done = s.recallWhile(name, func(h heldName) bool {
 			return h.name == name && (wanted || h.cached && s.isWatched(l))
-		}, converts)
+		}, converts, urgent)
 	}
 	if done && l.kind == KindPrefix && l.waiting > 0 {
-		done = s.recallWhile(name+"\x00", func(h heldName) bool { return strings.HasPrefix(h.name, name) }, 0)
+		below := func(h heldName) bool { return strings.HasPrefix(h.name, name) }
+		done = s.recallWhile(name+"\x00", below, 0, urgent)
 	}
 	if !done {
 		s.wakeQueue(name)
@@ -115,7 +116,7 @@ func (s *State) isWanted(l *lock) (wanted bool, converts GrantID) {
 
 // recallWhile recalls consecutive wanted listeners, starting at the name first, except for the
 // grant spared. It recalls at least one, and reports false if the budget was spent before the last.
-func (s *State) recallWhile(first string, wanted func(heldName) bool, spared GrantID) (done bool) {
+func (s *State) recallWhile(first string, wanted func(heldName) bool, spared GrantID, urgent bool) (done bool) {
 	for at, any := (heldName{name: first, cached: true}), false; ; at.Grant++ {
 		var found bool
 		switch at, found = firstFrom(s.unrecalled, at); {
@@ -125,23 +126,29 @@ func (s *State) recallWhile(first string, wanted func(heldName) bool, spared Gra
 		case any && s.isSpent():
 			return false
 		default:
-			s.recall(at.GrantRef)
+			s.recall(at.GrantRef, urgent)
 			any = true
 		}
 	}
 }
 
-// recall notifies a listener's session, and starts the deadline of a cached grant.
-func (s *State) recall(ref GrantRef) {
+// recall notifies a listener's session, and starts the deadline of a cached grant. urgent
+// means that a request needs to know whether that grant is in use. Otherwise its client can put off
+// an OpKeep, which a thousand readers with short holds then need not send.
+func (s *State) recall(ref GrantRef, urgent bool) {
 	rows := s.namesOf(ref.Session, ref.Grant)
 	g, next := rows[0], *s.removeListener(rows)
+	event := Result{Status: StatusOK, Grant: g.id, Token: g.token}
 	if next.recalled = true; next.tokens > 0 {
 		next.deadline = s.now.Add(RecallTimeout)
+		if event.Until = next.deadline; urgent {
+			event.Value = 1
+		}
 	}
 	s.addListener(&next, rows)
 	if ss := s.session(g.session); ss != nil {
 		//fault:recall-not-sent skip
-		s.addEvent(ss, OutcomeRecall, g.seq, Result{Status: StatusOK, Grant: g.id, Token: g.token, Until: next.deadline})
+		s.addEvent(ss, OutcomeRecall, g.seq, event)
 	}
 }
 

@@ -138,6 +138,7 @@ type Result struct {
 	//   - OpAcquire with Need: a bit for each granted name in Command.Specs, lowest bit first
 	//   - OpAcquire with Cache: the size of the block that begins with Token, or 0 if not cached
 	//   - OpKeep: 1 if the grant was already recalled
+	//   - OutcomeRecall of a cached grant: 1 if a request needs to know now whether it is in use
 	//   - OpRenew, OpAttach: the session's last event
 	//   - OpResume: the next unused seq
 	//   - StatusLimit: the requested value

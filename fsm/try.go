@@ -78,15 +78,21 @@ func (s *State) isCachedBelow(prefix string) bool {
 // reviewTry fails the first try in a name's queue if it is decided. That wakes the queue again, for
 // the next one.
 func (s *State) reviewTry(name string) {
+	if w := s.firstTry(name); w != nil && !s.isEnding(w) && !s.mayYetBeGranted(&w.request, w.specs) {
+		s.refuseWaiter(w, StatusBusy)
+		s.refuseKey(idempotencyKey{w.session, w.key}, StatusBusy)
+	}
+}
+
+// firstTry returns the first try in a name's queue, or nil.
+func (s *State) firstTry(name string) *waiter {
 	if s.tries.Len() == 0 {
-		return
+		return nil
 	}
-	e, found := firstFrom(s.tries, firstOf(name))
-	if !found || e.spec.Name != name || s.isEnding(e.waiter) || s.mayYetBeGranted(&e.waiter.request, e.waiter.specs) {
-		return
+	if e, found := firstFrom(s.tries, firstOf(name)); found && e.spec.Name == name {
+		return e.waiter
 	}
-	s.refuseWaiter(e.waiter, StatusBusy)
-	s.refuseKey(idempotencyKey{e.waiter.session, e.waiter.key}, StatusBusy)
+	return nil
 }
 
 // wakeTries makes handOver review the tries that might have depended on a cached grant of a name.

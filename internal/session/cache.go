@@ -138,7 +138,7 @@ func (s *Session) admit(g *Grant, now time.Duration) {
 	}
 	c.grants[g], g.cached.since = struct{}{}, now
 	c.nextSweep = min(c.nextSweep, now+min(g.cached.keepFor, longHoldMax))
-	if min(c.nextSweep, s.renewCacheAt()) < s.renewals.nextCheck {
+	if at, _ := s.cacheDueAt(); at < s.renewals.nextCheck {
 		s.wakeRenewals()
 	}
 }
@@ -205,6 +205,18 @@ func (s *Session) discard(g *Grant) {
 		s.finish(g, context.Canceled)
 		s.releaseLater(backgroundRelease{grant: g.id, used: true, awaited: g.wanted})
 	}
+}
+
+// cacheDueAt returns when the cache next needs a sweep, a renewal or an OpKeep. mu must be held.
+func (s *Session) cacheDueAt() (at time.Duration, ok bool) {
+	c := &s.cache
+	if at = c.nextSweep; c.keepAt != 0 {
+		at = min(at, c.keepAt)
+	}
+	if len(c.grants) > 0 && s.expired == 0 { // see renewUntilEnd
+		at = min(at, s.renewCacheAt())
+	}
+	return at, c.names > 0
 }
 
 // sweepCache returns the grants that have been idle for their cache time, keeps long holds, and

@@ -28,6 +28,7 @@ type cacheLease struct {
 	awaited   fsm.EventID
 	// unanswered has the time of each recall whose OpKeep has no response yet.
 	unanswered map[*Grant]fsm.Instant
+	keepAt     time.Duration // when the OpKeeps that were put off are sent; 0 if there are none
 }
 
 // ends returns the local time at which the lease on all cached grants ends. It needs no mutex.

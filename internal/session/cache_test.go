@@ -108,8 +108,10 @@ func TestLockInUseIsReturnedAtItsRelease(t *testing.T) {
 		w.cycle(w.cached, 3)
 		g := w.Acquire(w.cached)
 		require.True(t, !isClosed(g.Wanted()), "wanted without a waiter")
+		began := time.Now()
 		_, err := w.plain.TryAcquire(w.Ctx)
 		require.ErrorIs(t, err, lockapi.ErrNotAcquired)
+		require.True(t, time.Since(began) == 0, "the response was put off")
 		require.True(t, isClosed(g.Wanted()), "not wanted after a try")
 		if h := w.Show("x").Holders[0]; h.Cached || h.Token != fsm.Token(g.Token) {
 			t.Errorf("the service shows %+v for token %d", h, g.Token)
@@ -121,6 +123,21 @@ func TestLockInUseIsReturnedAtItsRelease(t *testing.T) {
 		again := w.Taking(w.cached.Acquire) // behind the waiter
 		w.Release(<-next)
 		w.Release(<-again)
+	})
+}
+
+func TestOnlyALongerHoldRespondsToAWaiterWithAKeep(t *testing.T) {
+	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
+		for keeps, held := range []time.Duration{99 * time.Millisecond, 2 * recallTimeout} {
+			w.cycle(w.cached, 3)
+			g := w.Acquire(w.cached)
+			next := w.Taking(w.plain.Acquire)
+			time.Sleep(min(held, 101*time.Millisecond))
+			w.wantSent(fsm.OpKeep, keeps)
+			time.Sleep(held - min(held, 101*time.Millisecond))
+			w.Release(g)
+			w.Release(<-next)
+		}
 	})
 }
 

@@ -3,10 +3,15 @@ package session
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
+
+// keepDelay is how long the response to a recall waits for the hold to end, unless the recall is
+// urgent. Most holds are shorter, and their release is the response.
+const keepDelay = 100 * time.Millisecond
 
 // A recallState holds the channels of a grant that accepts recalls. Session.mu guards it.
 type recallState struct {
@@ -45,15 +50,17 @@ func (g *Grant) Wanted() <-chan struct{} {
 func (s *Session) handleRecall(o *fsm.Outcome) {
 	//fault:recall-ignored false
 	if g := s.grants[o.Result.Grant]; g != nil {
-		s.recalled(g, o.Result.At)
+		if s.recalled(g, o.Result.At); o.Result.Value != 0 && s.isCached(g) {
+			s.keep(g)
+		}
 	} else if a := s.acquires[o.Key.Seq]; a != nil {
 		//fault:early-recall-forgotten skip
 		a.recalled = true
 	}
 }
 
-// recalled notifies a grant's holder of a recall at this machine time, and responds for a cached
-// one. mu must be held.
+// recalled notifies a grant's holder of a recall at this machine time. It returns a cached grant
+// that is idle, and schedules the response for one in use. mu must be held.
 func (s *Session) recalled(g *Grant, at fsm.Instant) {
 	if !g.wanted {
 		s.client.recalls.Add(1)
@@ -65,8 +72,21 @@ func (s *Session) recalled(g *Grant, at fsm.Instant) {
 		}
 	}
 	if s.isCached(g) && !s.retire(g) {
-		s.cache.unanswered[g] = at
-		s.keep(g)
+		if s.cache.unanswered[g] = at; s.cache.keepAt == 0 {
+			s.cache.keepAt = s.now() + keepDelay
+			s.wakeRenewals()
+		}
+	}
+}
+
+// keepRecalled responds to the recalls of the cached grants that are still in use, if that is due.
+// mu must be held.
+func (s *Session) keepRecalled(now time.Duration) {
+	if c := &s.cache; c.keepAt != 0 && now >= c.keepAt {
+		c.keepAt = 0
+		for g := range c.unanswered {
+			s.keep(g)
+		}
 	}
 }
 

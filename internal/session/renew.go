@@ -71,6 +71,7 @@ func (s *Session) renewUntilEnd() {
 		now := s.now()
 		s.expire(now)
 		s.warnIfDue(now)
+		s.keepRecalled(now)
 		if s.sweepCache(now); len(s.cache.grants) > 0 {
 			next = min(next, s.renewCacheAt())
 		}
@@ -94,11 +95,8 @@ func (s *Session) renewUntilEnd() {
 		if until, ok := s.nextExpiry(); ok {
 			sleep = min(sleep, until-now)
 		}
-		if s.cache.names > 0 {
-			sleep = min(sleep, s.cache.nextSweep-now)
-		}
-		if len(s.cache.grants) > 0 && s.expired == 0 {
-			sleep = min(sleep, s.renewCacheAt()-now)
+		if at, ok := s.cacheDueAt(); ok {
+			sleep = min(sleep, at-now)
 		}
 		if at, ok := s.warnAt(); ok {
 			sleep = min(sleep, at-now)
