@@ -23,6 +23,7 @@
 //	round.go     runs it in a batch with its successors and commits the writes
 //	merge.go     merges the batch's writes into one command
 //	transact.go  reads the keys
+//	cached.go    recalls the locks among them that native clients have cached
 //	access.go    checks what the client may read and write
 //	slot.go      sends the reply, in command order
 //	taken.go     undoes acquisitions whose reply cannot be delivered

@@ -1,6 +1,8 @@
 package resp
 
 import (
+	"cmp"
+
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/transport/resp/data"
 )
@@ -62,7 +64,7 @@ func (r *round) add(m *entry) {
 
 // write appends a key's change to the writes. The first write to each key carries its precondition.
 func (r *round) write(m *entry, k *roundKey, c *data.Change) {
-	w := fsm.Write{Name: k.name, Token: k.token}
+	w := fsm.Write{Name: k.name, Token: cmp.Or(k.token, k.claim)}
 	from := origin{entry: m, created: !k.Held}
 	switch c.Effect {
 	case data.Puts:

@@ -56,8 +56,9 @@ type turn struct {
 type outcome struct {
 	result any
 	ok     bool
-	again  bool    // it must reenter the queues and rerun
-	taken  []taken // locks that it acquired
+	again  bool        // it must reenter the queues and rerun
+	taken  []taken     // locks that it acquired
+	cached *cachedKeys // locks that it must recall before it reruns, or nil
 }
 
 // queueNames returns the keys that the call queues for.

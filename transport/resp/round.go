@@ -51,6 +51,7 @@ type roundKey struct {
 	// awaited is set if native lockd clients wait for the lock. Deleting the key grants it to them,
 	// so its state after a change is unknown.
 	awaited bool
+	claim   fsm.Token // of the hold that keeps the key free for the round's only member, or 0
 }
 
 // An origin records where a write came from.
@@ -156,6 +157,9 @@ func (r *round) conclude(m *entry, a *attempt, reply any, err error) bool {
 	if errors.Is(err, errUnsettled) || errors.Is(err, script.ErrQueued) || a.queued && errors.Is(err, data.ErrCostly) {
 		return false
 	}
+	if m.cached = a.cachedKeys(); m.cached != nil {
+		return false
+	}
 	m.attempt, m.didRead, a.changes = a, a.tx.DidRead, a.tx.Changes()
 	switch {
 	case err != nil:
@@ -172,8 +176,8 @@ func (r *round) conclude(m *entry, a *attempt, reply any, err error) bool {
 	return true
 }
 
-// stepAside reruns a slow script outside its key queues. Later commands of its connection reenter
-// the queues after it.
+// stepAside reruns a slow script, or a command that needs a recall, outside its key queues. Later
+// commands of its connection reenter the queues after it.
 func (e *entry) stepAside() {
 	e.finished, e.again = true, true
 	e.apart = e.conn.stepAside(e.call)

@@ -8,6 +8,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/resp/data"
+	"github.com/lockd-io/lockd/transport/service"
 )
 
 // A node runs a command or script on its local, possibly stale, copy of the keys. The changes
@@ -23,6 +24,7 @@ type seenKey struct {
 	until    fsm.Instant // 0 if it never expires
 	watched  bool        // its expiry must also be unchanged
 	identity string      // the writer, or "" if unknown
+	cached   bool        // its holders have cached it, and might not be using it
 }
 
 // unsettled stands in for the token and expiry of a key that an earlier command in the round has
@@ -60,6 +62,7 @@ func (x *call) transact(latest bool, f step) (reply any, ok bool) {
 			q.add(e, x.queueNames())
 		}
 	}
+	defer x.endRecalls()
 	for {
 		if members := e.await(); members != nil {
 			x.conn.server.lead(members)
@@ -69,6 +72,11 @@ func (x *call) transact(latest bool, f step) (reply any, ok bool) {
 		}
 		if e.finished = false; e.apart {
 			e.keys = nil
+		}
+		if cached := e.cached; cached != nil && e.apart {
+			if e.cached, e.latest = nil, true; !x.recall(cached) {
+				return nil, false
+			}
 		}
 		for earlier := x.conn.behind(x); earlier != nil; earlier = x.conn.behind(x) {
 			x.leave()
@@ -134,6 +142,7 @@ func (a *attempt) find(name string) (*seenKey, error) {
 			k.Left = time.Duration(max(k.until.Sub(a.round.now), 1))
 		}
 		k.name = name
+		a.applyClaim(k)
 		a.round.keep(k)
 	}
 	if err := a.mayRead(&k.seenKey); err != nil {
@@ -141,6 +150,9 @@ func (a *attempt) find(name string) (*seenKey, error) {
 	}
 	if k.awaited && k.changed != nil {
 		return nil, errUnsettled
+	}
+	if a.mustRecall(&k.seenKey) {
+		return &seenKey{name: name, cached: true}, nil
 	}
 	return &k.seenKey, nil
 }
@@ -195,7 +207,7 @@ func keyIn(v *backend.View) (k seenKey) {
 	if k.Held = true; h.Ends() {
 		k.Left, k.until = time.Duration(max(h.Expires, 1)), v.At.Add(h.Expires)
 	}
-	k.Value, k.token, k.identity = h.Value, h.Token, h.Identity
+	k.Value, k.token, k.identity, k.cached = h.Value, h.Token, h.Identity, service.OnlyCached(l)
 	if k.Foreign = !h.ByValue || l.Holds > 1; k.Foreign { // a process runs under a manual hold
 		k.Value = fmt.Sprintf("lockd session=%d token=%d", h.Session, h.Token)
 	}

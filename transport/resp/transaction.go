@@ -117,7 +117,9 @@ func watch(x *call) ([]string, step) {
 			if err != nil {
 				return nil, err
 			}
-			*k = keyIn(&v)
+			if *k = keyIn(&v); a.mustRecall(k) { // EXEC recalls it, and finds it changed if it is in use
+				*k = seenKey{name: k.name}
+			}
 			k.Value = ""
 		}
 		return data.Status("OK"), nil

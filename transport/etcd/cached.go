@@ -1,0 +1,30 @@
+package etcd
+
+import (
+	"context"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/keyspace"
+)
+
+// recallFor recalls the cached locks that a transaction tries to acquire, and waits for their
+// holders' responses. The transaction would recall them too, but it returns immediately, and a
+// client that only tries would give up because of the holder's placeholder.
+func (s *Server) recallFor(ctx context.Context, t *keyspace.Txn) error {
+	var room [1]string
+	names, who := room[:0], s.caller(ctx)
+	for name := range t.Locks {
+		if fsm.ValidName(name) && (who == nil || who.MayDo(actionPut, name)) {
+			names = append(names, name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	limited, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if err := s.service.Recall(limited, names...); err != nil {
+		return timeoutError(ctx, err)
+	}
+	return nil
+}
