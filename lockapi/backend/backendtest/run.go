@@ -28,6 +28,7 @@ func Run(t *testing.T, open func(t *testing.T) backend.Backend) {
 		{"conversions", conversionClauses()},
 		{"some of several names", choiceClauses()},
 		{"values", valueClauses()},
+		{"recalls", recallClauses()},
 		{"what happens", watchClauses()},
 		{"waiting in the background", pendingClauses()},
 		{"limits", limitClauses()},
