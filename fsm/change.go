@@ -51,8 +51,8 @@ type Change struct {
 	// wait, or needs only some of its names. Remote clients do not receive this field.
 	Optional bool
 
-	Grant GrantID // of a grant
-	Token Token
+	Grant GrantID  // of a grant
+	Token Token    // of a cached grant: the first of its block, until OpKeep replaces it
 	Until Instant  // when MaxHold ends it; 0 means never
 	Turn  WaiterID // of a wait: its arrival order; of a guarded grant: its former wait's
 	// Within is the innermost enclosing grant of a new grant or wait, or zero if the client named
@@ -90,7 +90,8 @@ func (s *State) noteGrant(kind ChangeKind, g *grant, why Status) {
 // noteNew records one name of a request's new grant.
 func (s *State) noteNew(g *grant, r *request) {
 	if s.noteGrant(ChangeGranted, g, StatusOK); s.watched {
-		s.changes[len(s.changes)-1].Within = innermost(r.within)
+		last := &s.changes[len(s.changes)-1]
+		last.Within, last.Optional = innermost(r.within), r.awaitsRecall
 	}
 }
 

@@ -234,7 +234,7 @@ func TestOutcomeHasOneForm(t *testing.T) {
 	status := len(good) - 5 // then has, at, index, order
 	for name, change := range map[string]func([]byte) []byte{
 		"no kind":              func(b []byte) []byte { b[0] = 0; return b },
-		"an unknown kind":      func(b []byte) []byte { b[0] = byte(OutcomeEnded) + 1; return b },
+		"an unknown kind":      func(b []byte) []byte { b[0] = byte(OutcomeRecall) + 1; return b },
 		"no class":             func(b []byte) []byte { b[1] = 0; return b },
 		"an unknown class":     func(b []byte) []byte { b[1] = byte(ClassNonce) + 1; return b },
 		"no status":            func(b []byte) []byte { b[status] = 0; return b },

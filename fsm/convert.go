@@ -62,6 +62,9 @@ func (s *State) upgradeCycle(r *request, specs []LockSpec) (links []Link) {
 	for i := range specs {
 		w := &specs[i]
 		s.walkQueue(&s.probe.outer, w.Name, func(e *queueEntry) bool {
+			if e.waiter.isTryingConversion() {
+				return true
+			}
 			if o := e.waiter; o.converts != 0 && o.converts != r.converts {
 				me, other := s.party(r.holder), s.party(o.holder)
 				links = []Link{

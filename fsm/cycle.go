@@ -120,8 +120,8 @@ func (f *deadlockSearch) blockersIn(l *lock, w *waiter, spec *LockSpec, consider
 	blocks := func(mode Mode) bool { return spec.Mode != Shared || mode != Shared }
 	l.holders.each(nil, func(g *grant) bool {
 		f.s.visitsLeft--
-		if h := g.holder(); blocks(g.mode) && g.id != w.converts {
-			consider(f.waitsFor(&h, spec.Name), obstacle{hold: g})
+		if blocks(g.mode) && g.id != w.converts {
+			consider(f.waitsForHolder(g, spec.Name), obstacle{hold: g})
 			consider(f.waitsForNested(g.ref(), spec.Name), obstacle{hold: g})
 		}
 		return f.s.visitsLeft > 0
@@ -138,6 +138,7 @@ func (f *deadlockSearch) blockersIn(l *lock, w *waiter, spec *LockSpec, consider
 		switch {
 		case !e.waiter.before(&w.request) || f.s.visitsLeft <= 0:
 			return false
+		case e.waiter.awaitsRecall: // the search has passed it
 		case f.gateOf(e.waiter, spec.Name) != "" && (!stopped || ahead == nil):
 		case ahead == nil:
 			return false // the search stopped at an earlier waiter

@@ -105,8 +105,7 @@ func (f *deadlockSearch) obstaclesOf(l *lock, precedes func(*waiter) bool, visit
 // that waiter is granted.
 func (f *deadlockSearch) keeper(o obstacle, name string) *waiter {
 	if g := o.hold; g != nil {
-		h := g.holder()
-		if w := f.waitsFor(&h, name); w != nil {
+		if w := f.waitsForHolder(g, name); w != nil {
 			return w
 		}
 		return f.waitsForNested(g.ref(), name)

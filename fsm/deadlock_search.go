@@ -178,6 +178,9 @@ func (f *deadlockSearch) converted(name string) (id GrantID, to Mode) {
 		return f.asked.converts, f.asked.specs[i].Mode
 	}
 	f.s.walkQueue(&f.s.probe.ahead, name, func(e *queueEntry) bool {
+		if e.waiter.isTryingConversion() {
+			return true
+		}
 		id, to = e.waiter.converts, e.spec.Mode
 		return false
 	})
@@ -259,8 +262,17 @@ func (f *deadlockSearch) reenter(w *waiter, has *LockSpec) {
 // ends reports whether a grant will be released. If not, its name is rescanned when the wait that
 // keeps it held is granted.
 func (f *deadlockSearch) ends(g *grant, name string) bool {
+	return f.waitsForHolder(g, name) == nil && f.waitsForNested(g.ref(), name) == nil
+}
+
+// waitsForHolder returns a waiter that blocks a grant's holder, or nil. A client returns an unused
+// cached grant whatever its owner waits for.
+func (f *deadlockSearch) waitsForHolder(g *grant, name string) *waiter {
+	if f.s.listenerOf(g).isCached() {
+		return nil
+	}
 	h := g.holder()
-	return f.waitsFor(&h, name) == nil && f.waitsForNested(g.ref(), name) == nil
+	return f.waitsFor(&h, name)
 }
 
 // waitsFor returns a waiter that blocks a holder, or nil.

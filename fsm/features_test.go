@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -12,17 +13,16 @@ import (
 )
 
 // TestFeaturesTogether mixes jobs, prefix locks, guests, disconnects and yielding with any-of,
-// re-entry, conversions, guarded names and etcd keys. After each entry the invariants must hold,
-// and a replica that was restored just before it must agree, even on the steps. At the end all
-// holds end, and every waiter must be served.
+// re-entry, conversions, guarded names and etcd keys and, for half of the seeds, with recalls and
+// cached grants. After each entry the invariants must hold, a recallChecker must accept the
+// outcomes, and a replica that was restored just before it must agree, even on the steps. At the
+// end all holds end, and every waiter must be served.
 func TestFeaturesTogether(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(24) {
+	for seed := range uint64(*blendSeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			b := &blend{t: t, Rand: rand.New(rand.NewPCG(seed, 0)), s: New()}
-			if b.oneIn(3) {
-				b.s.budget.entry, b.s.budget.backlog, b.s.budget.command = 0, 1+b.IntN(60), b.IntN(60)
-			}
+			b := newBlend(t, seed)
+			b.caching = seed%2 == 1
 			b.s.jobBytesMax, b.guarding, b.etcd = anyOf(b, 2500, JobBytesMax), b.oneIn(4), b.oneIn(3)
 			for range 120 {
 				b.apply(anyOf(b, 0, 0, 0, 300*Millisecond, Second, 3*Second), b.commands()...)
@@ -32,6 +32,8 @@ func TestFeaturesTogether(t *testing.T) {
 	}
 }
 
+var blendSeeds = flag.Int("blends", 48, "the number of seeds for TestFeaturesTogether")
+
 // A blend generates commands from a seed.
 type blend struct {
 	*rand.Rand
@@ -40,6 +42,16 @@ type blend struct {
 	natives        [6]native
 	nonces         uint64
 	guarding, etcd bool
+	caching        bool
+	recalls        *recallChecker
+}
+
+func newBlend(t *testing.T, seed uint64) *blend {
+	b := &blend{t: t, Rand: rand.New(rand.NewPCG(seed, 0)), s: New(), recalls: newRecallChecker()}
+	if b.s.Watch(true); b.oneIn(3) {
+		b.s.budget.entry, b.s.budget.backlog, b.s.budget.command = 0, 1+b.IntN(60), b.IntN(60)
+	}
+	return b
 }
 
 func anyOf[T any](b *blend, all ...T) T { return all[b.IntN(len(all))] }
@@ -56,6 +68,11 @@ func (b *blend) name() string {
 }
 
 func (b *blend) apply(passed Duration, all ...Command) {
+	for i := range all {
+		if ss := b.s.session(all[i].Session); ss != nil && all[i].Op != OpResume {
+			all[i].Incarnation = ss.incarnation
+		}
+	}
 	s, replica := b.s, restored(b.t, b.s)
 	replica.budget, replica.jobBytesMax = s.budget, s.jobBytesMax
 	e, decoded := &Entry{Now: s.now.Add(passed), Commands: all}, new(Entry)
@@ -67,6 +84,9 @@ func (b *blend) apply(passed Duration, all ...Command) {
 		b.fail("the replica differs after %+v", all)
 	}
 	if err := s.Check(); err != nil {
+		b.fail("%v after %+v", err, all)
+	}
+	if err := b.recalls.check(s, all, out); err != nil {
 		b.fail("%v after %+v", err, all)
 	}
 }
@@ -93,6 +113,11 @@ func (b *blend) commands() (all []Command) {
 			all = append(all, attach, Command{Op: OpDisconnect, Nonce: b.nonce(), For: n.id, Proof: attach.Nonce.Lo})
 		case b.guarding && b.oneIn(6):
 			all = append(all, b.mirror())
+		case b.caching && b.oneIn(100):
+			all = append(all, Command{Op: OpResume, Session: n.id, Secret: Secret{1}, Nonce: b.nonce()})
+			return all
+		case b.caching && !b.oneIn(3):
+			all = append(all, b.cachingCommand(n))
 		default:
 			all = append(all, b.command(n))
 		}

@@ -159,7 +159,7 @@ func (s *State) denyTurn(holds []*grant, w *waiter) Result {
 		for _, g := range holds {
 			s.loseGrant(g, StatusForced)
 		}
-	case w.try:
+	case w.try || w.awaitsRecall:
 		s.refuseWaiter(w, StatusBusy)
 	case !w.denied:
 		s.dequeue(w)

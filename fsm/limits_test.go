@@ -118,8 +118,9 @@ func TestRestoreAtLimits(t *testing.T) {
 			s.postpone([]wakeup{{name: "x"}})
 		},
 		"kind of event": func(s *State, beyond uint8) {
-			s.addEvent(s.session(1), OutcomeLoss+OutcomeKind(beyond), 0, Result{Status: StatusOK})
+			s.addEvent(s.session(1), OutcomeRecall+OutcomeKind(beyond), 0, Result{Status: StatusOK})
 		},
+		"time of a block": func(s *State, beyond uint8) { s.reservedUntil = s.now + Instant(beyond) },
 		"time of a value": func(s *State, beyond uint8) {
 			s.putStored(&stored{name: "x", value: "v", token: 1, at: Instant(beyond)})
 		},

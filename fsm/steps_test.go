@@ -362,6 +362,20 @@ var costly = []struct {
 		}
 		return next
 	}},
+	{OpKeep, "keep of 64 names that are wanted", func(c *costs) Command {
+		var grants []GrantID
+		for i := range 100 {
+			r := c.do(Command{Op: OpAcquire, Session: 1, Owner: fmt.Sprint(i), Specs: names(64, Shared)})
+			grants = append(grants, r.Grant)
+		}
+		c.do(Command{Op: OpAcquire, Session: 2, Specs: names(64, Exclusive), Wait: Forever})
+		c.vary = func(n int, next *Command) { next.Grant = grants[n%len(grants)] }
+		return Command{Op: OpKeep, Session: 1}
+	}},
+	{OpRecall, "recall of 10,000 cached readers", func(c *costs) Command {
+		c.cache(10_000, func(int) []LockSpec { return names(1, Shared) })
+		return Command{Op: OpRecall, Session: 3, Specs: names(1, Exclusive)}
+	}},
 }
 
 // attachWithWaits gives session 1 as many waits as can be skipped, and returns its disconnect.

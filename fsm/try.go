@@ -12,7 +12,7 @@ package fsm
 func (s *State) tryBlocked(ss *session, r *request, c *Command, hash uint64, blocked int) Result {
 	refusal := s.refuseTry(r, c, blocked)
 	//fault:try-ignores-cache false
-	if s.cached.Len() > 0 && refusal.Status == StatusBusy && s.mayYetBeGranted(r, c.Specs) {
+	if s.cached.Len()+s.tries.Len() > 0 && refusal.Status == StatusBusy && s.mayYetBeGranted(r, c.Specs) {
 		if refusal = s.checkWaitLimits(ss, r, c); refusal.Status == 0 {
 			r.awaitsRecall = true
 			return s.park(*r, c.Specs, tryWait, hash)
@@ -45,9 +45,14 @@ func (s *State) dependsOnRecall(r *request, w *LockSpec) bool {
 	if l == nil {
 		return w.Kind == KindPrefix && s.isCachedBelow(w.Name)
 	}
-	// Only a reader can share the lock with an ordinary waiter, and only if that waits for a writer.
-	if first := s.firstInLine(l); first != nil && first.before(r) && !first.awaitsRecall &&
-		(w.Mode != Shared || l.mode != Exclusive) {
+	switch first := s.firstInLine(l); {
+	case first == nil || !first.before(r):
+	case first.awaitsRecall:
+		if l.fits(w.Mode, w.Permits, w.Limit) { // that try might fail, or share the lock
+			return true
+		}
+	case w.Mode != Shared || l.mode != Exclusive:
+		// Only a reader can share the lock with an ordinary waiter, and only if that waits for a writer.
 		return false
 	}
 	ordinary := l.holds - l.cached
@@ -62,13 +67,14 @@ func (s *State) dependsOnRecall(r *request, w *LockSpec) bool {
 }
 
 // isCachedBelow reports whether a name below a prefix is cached, or has just been returned and is
-// about to be deleted. It reports false if the first name below is held as an ordinary lock.
+// about to be deleted or to become dormant. It reports false if the first name below is held as an
+// ordinary lock.
 func (s *State) isCachedBelow(prefix string) bool {
 	s.steps += 3
 	switch l := s.locks.firstActiveBelow(prefix); {
 	case l == nil || l.holds > l.cached:
 		return false
-	case l.isIdle():
+	case l.holds == 0 && s.firstInLine(l) == nil:
 		return true
 	}
 	first, found := firstFrom(s.cached, heldName{name: prefix + "\x00", cached: true})
@@ -118,3 +124,6 @@ func (s *State) indexTry(w *waiter) {
 // isTransient reports whether deadlock detection ignores a waiter, because it leaves soon whatever
 // the others do.
 func (s *State) isTransient(w *waiter) bool { return w.awaitsRecall || s.isEnding(w) }
+
+// isTryingConversion reports whether a waiter is a try at the head of its queues.
+func (w *waiter) isTryingConversion() bool { return w.awaitsRecall && w.converts != 0 }

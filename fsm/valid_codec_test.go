@@ -64,6 +64,10 @@ func TestValidCommandsCanBeRead(t *testing.T) {
 				Every: span(), End: RunEnd{Result: RunResult(r.IntN(2)), Took: span(), Output: texts[r.IntN(len(texts))]},
 			}
 		}
+		if r.IntN(4) == 0 {
+			c.Notify, c.Cache = r.IntN(2) == 0, uint32(pick(0, 1, BlockMin, BlockMax, BlockMax+1))
+			c.Token = Token(pick(0, 1, -1))
+		}
 		if c.Validate(LevelLatest).Status != 0 {
 			continue
 		}

@@ -1,0 +1,125 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+)
+
+// TestTriesSeeThroughCaches sends tries to a state with cached grants, whose holders then respond in
+// any order. Without any time passing, each try must get the result that it gets in a second state,
+// in which the holders responded first. Waiters that arrive after the tries must change nothing.
+func TestTriesSeeThroughCaches(t *testing.T) {
+	t.Parallel()
+	parked := 0
+	for seed := range uint64(*blendSeeds * 10) {
+		b := newBlend(t, seed)
+		responses := b.holdCached()
+		tries := b.tries()
+
+		twin := newBlend(t, seed)
+		twin.holdCached()
+		twin.s.budget = standardSteps
+		twin.apply(0, responses...)
+		twin.apply(0, tries...)
+
+		b.apply(0, tries...)
+		parked += b.s.tries.Len()
+		b.apply(0, b.lateWaiters()...)
+		for left := responses; len(left) > 0; {
+			n := 1 + b.IntN(len(left))
+			b.apply(0, left[:n]...)
+			left = left[n:]
+		}
+		b.finishBacklog()
+		for _, c := range tries {
+			id := commandID{c.Session, c.Seq}
+			if got, want := b.recalls.results[id].Status, twin.recalls.results[id].Status; got != want {
+				b.fail("seed %d: %v gets %v, want %v\ntries: %+v\nresponses: %+v", seed, id, got, want, tries, responses)
+			}
+		}
+	}
+	if parked < *blendSeeds {
+		t.Errorf("only %d tries have waited", parked)
+	}
+}
+
+// holdCached makes three sessions hold locks, mostly cached. It returns their responses to recalls.
+func (b *blend) holdCached() (responses []Command) {
+	for i := range b.natives {
+		b.natives[i].id = SessionID(i + 1)
+		responses = append(responses, Command{Op: OpOpen, Nonce: b.nonce(), Secret: Secret{1}, TTL: Hour})
+	}
+	budget := b.s.budget
+	b.s.budget = standardSteps
+	b.apply(0, responses...)
+	var acquires []Command
+	for i := range 1 + b.IntN(6) {
+		c := b.natives[b.IntN(3)].command(OpAcquire)
+		c.Specs, c.Owner, c.Cache = []LockSpec{b.cacheableLock()}, fmt.Sprint(i), anyOf[uint32](b, 0, 16, 16, 16, 16)
+		acquires = append(acquires, c)
+	}
+	for _, c := range acquires {
+		if b.s.Admits(&c) {
+			b.apply(0, c)
+		}
+	}
+	b.s.budget, responses = budget, nil
+	for i := range b.natives[:3] {
+		n := &b.natives[i]
+		isOrdinary := func(g *grant) bool { return !b.s.listenerOf(g).isCached() }
+		if !slices.ContainsFunc(b.s.grantsOf(n.id), isOrdinary) && b.oneIn(2) {
+			responses = append(responses, n.command(OpClose))
+			continue
+		}
+		for _, g := range b.s.grantsOf(n.id) {
+			if c := n.command(anyOf(b, OpRelease, OpRelease, OpKeep)); !isOrdinary(g) {
+				if c.Grant, c.Mark = g.id, 1; c.Op == OpKeep {
+					c.Token = g.token
+				}
+				responses = append(responses, c)
+			}
+		}
+	}
+	b.Shuffle(len(responses), func(i, k int) { responses[i], responses[k] = responses[k], responses[i] })
+	return responses
+}
+
+// tries returns up to three tries. One for a prefix, or for any of its names, comes alone: it
+// blocks names that it might not get, like any waiter.
+func (b *blend) tries() (all []Command) {
+	count := anyOf(b, 1, 1, 2, 3)
+	for i := range count {
+		c := b.natives[3].command(OpAcquire)
+		for range anyOf(b, 1, 2, 3) {
+			w := b.cacheableLock()
+			if count == 1 && b.oneIn(2) {
+				w = prefixSpec(anyOf(b, "a/", "a/", "a/b/", "y/"))[0]
+			}
+			clashes := func(o LockSpec) bool { return o.Name == w.Name || o.covers(w.Name) || w.covers(o.Name) }
+			if !slices.ContainsFunc(c.Specs, clashes) {
+				c.Specs = append(c.Specs, w)
+			}
+		}
+		if c.Owner = fmt.Sprint(i); count == 1 && b.oneIn(4) {
+			c.Need = 1
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+func (b *blend) lateWaiters() (all []Command) {
+	for i := range b.IntN(4) {
+		c := b.natives[4].command(OpAcquire)
+		c.Specs, c.Owner, c.Wait = []LockSpec{b.cacheableLock()}, fmt.Sprint(i), Forever
+		all = append(all, c)
+	}
+	return all
+}
+
+func (b *blend) finishBacklog() {
+	for b.s.backlog.Len()+b.s.ended.Len() > 0 {
+		b.apply(0)
+	}
+}
