@@ -1,6 +1,7 @@
 package lockapi
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -10,23 +11,30 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
+// dryRunPageSize is how many locks below a prefix a dry run reads at a time: the most that nodes send.
+const dryRunPageSize = 1000
+
 // A DryRunResult describes what an acquire would have encountered.
 type DryRunResult struct {
 	Free     bool     // the acquire would have been granted immediately
 	Position int      // otherwise, its position in the longest queue, from 1
 	Lock     LockInfo // and the first lock that it would have waited for
+	// Cached means that it is free only if cached locks are returned, which are possibly in use. The
+	// acquire would have waited for their recall: see Mutex.WithCache.
+	Cached bool
 }
 
 // DryRun reports whether Acquire would wait, and for what, without acquiring anything. The result
 // can be stale by the time it arrives: to take the locks if they are free, use TryAcquire. A
-// guarded name counts as free if no lockd client holds it. The errors are ErrConflict and those of
-// Client.Inspect.
+// guarded name counts as free if no lockd client holds it, and so does a cached lock. The errors
+// are ErrConflict and those of Client.Inspect.
 func (a *All) DryRun(ctx context.Context) (DryRunResult, error) {
 	q := &a.q
 	if err := a.Validate(); err != nil {
 		return DryRunResult{}, err
 	}
 	result, free := DryRunResult{Free: true}, 0
+	cached := 0 // the names that are free once cached locks are returned
 	for _, s := range q.Specs {
 		v, err := inspect(ctx, q.engine, s.Name)
 		switch {
@@ -44,15 +52,49 @@ func (a *All) DryRun(ctx context.Context) (DryRunResult, error) {
 			free++
 			continue
 		}
+		if only, err := q.isOnlyCached(ctx, s, &v); err != nil {
+			return DryRunResult{}, err
+		} else if only && (!l.hasQueue() || passes) {
+			cached++
+			continue
+		}
 		if result.Free {
 			result.Free, result.Lock = false, l
 		}
 		result.Position = max(result.Position, l.WaiterCount+1)
 	}
-	if q.Need > 0 && free >= q.Need {
-		return DryRunResult{Free: true}, nil
+	if need := cmp.Or(q.Need, len(q.Specs)); free+cached >= need {
+		return DryRunResult{Free: true, Cached: free < need}, nil
 	}
 	return result, nil
+}
+
+// isOnlyCached reports whether nothing but cached grants holds l or, for a prefix lock, the names
+// below it, and no prefix lock above it is in the way.
+func (q *request) isOnlyCached(ctx context.Context, s fsm.LockSpec, l *fsm.LockView) (bool, error) {
+	isAbove := func(other fsm.LockView) bool { return fsm.IsBelow(l.Name, other.Name) }
+	if l.Holds > l.Cached || slices.ContainsFunc(l.Overlaps, isAbove) {
+		return false, nil
+	}
+	if s.Kind != fsm.KindPrefix {
+		return l.Cached > 0, nil
+	}
+	inUse := func(below fsm.LockView) bool { return below.Holds > below.Cached || below.Waits > 0 }
+	if len(l.Overlaps) == 0 || inUse(l.Overlaps[0]) {
+		return false, nil
+	}
+	for page := (backend.Query{Prefix: s.Name, Limit: dryRunPageSize}); ; { // Overlaps has only the first
+		v, err := q.engine.Inspect(ctx, page)
+		switch {
+		case err != nil:
+			return false, wrapError("inspect", s.Name, q.engine.Explain(err))
+		case slices.ContainsFunc(v.Locks, inUse):
+			return false, nil
+		case !v.More || len(v.Locks) == 0:
+			return true, nil
+		}
+		page.After = v.Locks[len(v.Locks)-1].Name
+	}
 }
 
 // reenters reports whether the request's owner already holds l in the requested mode.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
@@ -85,5 +86,41 @@ func TestDryRunPassesSkippedWaiter(t *testing.T) {
 		}
 		w.Release(held)
 		w.Release(<-old)
+	})
+}
+
+// A cached lock counts as free, but not together with an ordinary one.
+func TestDryRunCountsCachedLocksAsFree(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, _ := w.Client(lockapi.Options{})
+		other, _ := w.Client(lockapi.Options{})
+		for _, name := range []string{"idle/a", "idle/b", "busy/a"} {
+			w.Release(w.Acquire(other.Mutex(name).WithCache(time.Hour)))
+		}
+		for _, name := range []string{"read", "mixed"} {
+			w.Release(w.Take(other.RWMutex(name).WithCache(time.Hour).RAcquire))
+		}
+		defer w.Release(w.Acquire(other.Mutex("busy/b")))
+		defer w.Release(w.Take(other.RWMutex("mixed").RAcquire))
+		x := lockapi.Exclusive
+		for i, test := range []struct {
+			locks        *lockapi.All
+			free, cached bool
+		}{
+			{c.All(x("idle/a")), true, true},
+			{c.All(x("idle/a"), x("unused")), true, true},
+			{c.All(x("idle/a"), x("busy/b")), false, false},
+			{c.Some(1, x("idle/a"), x("unused")), true, false},
+			{c.Some(1, x("idle/a"), x("busy/b")), true, true},
+			{c.All(lockapi.Shared("read")), true, false},
+			{c.All(x("read")), true, true},
+			{c.All(x("mixed")), false, false},
+			{c.All(lockapi.Prefix("idle/")), true, true},
+			{c.All(lockapi.Prefix("busy/")), false, false},
+		} {
+			if p, err := test.locks.DryRun(w.Ctx); err != nil || p.Free != test.free || p.Cached != test.cached {
+				t.Errorf("%d: %+v, %v", i, p, err)
+			}
+		}
 	})
 }
