@@ -45,6 +45,11 @@ type Metrics struct {
 	Keys     int `gauge:"lockd_etcd_keys" help:"Keys in the etcd keyspace, including placeholders."`
 	Leases   int `gauge:"lockd_etcd_leases" help:"Leases in the etcd keyspace."`
 
+	Cached         int     `gauge:"lockd_cached_grants" help:"Grants that clients have cached, in use or not."`
+	Recalls        uint64  `counter:"lockd_recalls_total" help:"Grants whose holders were notified that they are wanted."`
+	RecallTimeouts uint64  `counter:"lockd_recall_timeouts_total" help:"Cached grants that ended because their client did not respond to a recall."`
+	EpochUsed      float64 `gauge:"lockd_epoch_tokens_used_ratio" help:"Share of the epoch's fencing tokens that is used or reserved."`
+
 	Proposals Histogram     `histogram:"lockd_proposal_seconds" help:"Latency from proposing an entry to applying it, on the leader."`
 	LogWrites Histogram     `histogram:"lockd_log_write_seconds" help:"Log write latency, including fsync."`
 	WriteTime time.Duration `gauge:"lockd_log_write_median_seconds" help:"Median latency of recent log writes, including fsync; 0 if there were too few."`
@@ -113,6 +118,8 @@ func (n *Node) Metrics() Metrics {
 		machine.ApplyPauseMax
 	m.Sessions, m.Grants, m.Waiters = machine.Sessions, machine.Grants, machine.Waiters
 	m.Keys, m.Leases = machine.Keys, machine.Leases
+	m.Cached, m.Recalls, m.RecallTimeouts = machine.Cached, machine.Recalls, machine.RecallTimeouts
+	m.EpochUsed = machine.LastToken.EpochUsed()
 	space := n.storage.Space()
 	m.DiskFree, m.DiskLow = space.Free, space.Low
 	waiting := n.pending.Counts()

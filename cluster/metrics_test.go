@@ -87,3 +87,21 @@ func TestMetrics(t *testing.T) {
 		t.Errorf("%d snapshots, a pause of %v", m.SnapshotsTaken, m.ApplyPauseMax)
 	}
 }
+
+// A recall counts once, however often a renewal resends it.
+func TestRecallMetrics(t *testing.T) {
+	w := newTestCluster(t, 1, longHeartbeat)
+	n := w.leader()
+	holder, waiter := w.open(n, time.Minute), w.open(n, time.Minute)
+	for name, cache := range map[string]uint32{"cached": fsm.BlockMin, "wanted": 0} {
+		c := holder.acquire(name, 0)
+		c.Notify, c.Cache = true, cache
+		w.do(n, c)
+	}
+	w.do(n, waiter.acquire("wanted", fsm.Forever))
+	w.do(n, fsm.Command{Op: fsm.OpRenew, Session: holder.id, Incarnation: 1, Seq: 1})
+	m := n.Metrics()
+	if m.Cached != 1 || m.Recalls != 1 || m.RecallTimeouts != 0 || m.EpochUsed <= 0 || m.EpochUsed > 1e-9 {
+		t.Errorf("%d cached, %d recalls, %d timeouts, %v of the epoch", m.Cached, m.Recalls, m.RecallTimeouts, m.EpochUsed)
+	}
+}

@@ -72,6 +72,9 @@ func (c *content) listenerOf(g *grant) *listener {
 	return n
 }
 
+// Cached returns the number of cached grants.
+func (s *State) Cached() int { return s.cached.Len() }
+
 // isCached reports whether a listener, which can be nil, is a cached grant's.
 func (n *listener) isCached() bool { return n != nil && n.tokens > 0 }
 

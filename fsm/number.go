@@ -100,6 +100,12 @@ func makeToken(e Epoch, counter uint64) Token {
 // Epoch returns the token's epoch.
 func (t Token) Epoch() Epoch { return Epoch(t >> tokenCounterBits) }
 
+// EpochUsed returns the share of its epoch's tokens that are not higher than t, from 0 to 1.
+func (t Token) EpochUsed() float64 {
+	const tokens = 1 << tokenCounterBits
+	return float64(t%tokens) / tokens
+}
+
 // String returns the decimal form. JSON uses it too, since tokens exceed 2^53 from epoch 32 on.
 func (t Token) String() string { return strconv.FormatUint(uint64(t), 10) }
 

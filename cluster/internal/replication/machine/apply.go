@@ -107,7 +107,7 @@ func (m *Machine) applyEntry(log *raft.Log) (_ []fsm.Outcome, _ Facts, err error
 	}
 	m.freezeLocked(m.facts.Now)
 	m.publishLocked()
-	m.counts.count(len(log.Data), m.entry.Commands, outcomes)
+	m.counts.count(fsm.Index(log.Index), len(log.Data), m.entry.Commands, outcomes)
 	m.counts.Unchecked += m.state.Unchecked()
 	m.counts.StepsMax = max(m.counts.StepsMax, m.state.Steps())
 	m.installs = 0

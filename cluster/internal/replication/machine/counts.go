@@ -19,6 +19,7 @@ type Counts struct {
 	Commands                                     [OpsCounted]uint64      // by op
 	Responses                                    [StatusesCounted]uint64 // by status
 	ExpiredSessions, ExpiredGrants, ExpiredWaits uint64
+	Recalls, RecallTimeouts                      uint64
 	Unchecked                                    uint64 // see fsm.State.Unchecked
 	StepsMax                                     int    // of the most expensive entry; see fsm.State.Steps
 
@@ -26,10 +27,12 @@ type Counts struct {
 	ApplyPauseMax                      time.Duration // longest delay that a snapshot caused for the next entry
 
 	Sessions, Grants, Waiters int
+	Cached                    int // grants
+	LastToken                 fsm.Token
 	Keys, Leases              int // in the etcd keyspace
 }
 
-func (t *Counts) count(bytes int, commands []fsm.Command, outcomes []fsm.Outcome) {
+func (t *Counts) count(index fsm.Index, bytes int, commands []fsm.Command, outcomes []fsm.Outcome) {
 	t.Entries++
 	t.EntryBytes += uint64(bytes)
 	for i := range commands {
@@ -37,6 +40,9 @@ func (t *Counts) count(bytes int, commands []fsm.Command, outcomes []fsm.Outcome
 	}
 	for i := range outcomes {
 		o := &outcomes[i]
+		if o.Event != 0 && (o.Result.Index != index || int(o.Result.Order) != i+1) {
+			continue // a renewal has resent it
+		}
 		switch o.Kind {
 		case fsm.OutcomeResponse:
 			t.Responses[min(int(o.Result.Status), StatusesCounted-1)]++
@@ -45,9 +51,14 @@ func (t *Counts) count(bytes int, commands []fsm.Command, outcomes []fsm.Outcome
 				t.ExpiredWaits++
 			}
 		case fsm.OutcomeLoss:
-			if o.Result.Status == fsm.StatusMaxHold {
+			switch o.Result.Status {
+			case fsm.StatusMaxHold:
 				t.ExpiredGrants++
+			case fsm.StatusRecallTimeout:
+				t.RecallTimeouts++
 			}
+		case fsm.OutcomeRecall:
+			t.Recalls++
 		case fsm.OutcomeEnded:
 			if o.Result.Status == fsm.StatusSessionGone {
 				t.ExpiredSessions++

@@ -246,6 +246,7 @@ func (m *Machine) Counts() Counts {
 	defer m.mu.Unlock()
 	c := m.counts
 	c.Sessions, c.Grants, c.Waiters = m.state.Sizes()
+	c.Cached, c.LastToken = m.state.Cached(), m.state.LastToken()
 	c.Keys, c.Leases = m.state.Keyspace().Sizes()
 	return c
 }

@@ -312,9 +312,13 @@ func TestCounts(t *testing.T) {
 		fsm.OutcomeEnded: fsm.StatusSessionGone, fsm.OutcomeResponse: 255,
 	} {
 		ok := fsm.Outcome{Kind: kind, Result: fsm.Result{Status: fsm.StatusOK}}
-		got.count(10, []fsm.Command{{Op: 255}}, []fsm.Outcome{ok, ok, {Kind: kind, Result: fsm.Result{Status: expired}}})
+		got.count(1, 10, []fsm.Command{{Op: 255}}, []fsm.Outcome{ok, ok, {Kind: kind, Result: fsm.Result{Status: expired}}})
 	}
-	want := Counts{Entries: 4, EntryBytes: 40, ExpiredSessions: 1, ExpiredGrants: 1, ExpiredWaits: 1}
+	timeout := fsm.Result{Status: fsm.StatusRecallTimeout, Index: 2, Order: 1}
+	loss := fsm.Outcome{Kind: fsm.OutcomeLoss, Event: 1, Result: timeout}
+	got.count(2, 0, nil, []fsm.Outcome{loss, loss}) // resent in the same entry
+	got.count(3, 0, nil, []fsm.Outcome{loss})
+	want := Counts{Entries: 6, EntryBytes: 40, ExpiredSessions: 1, ExpiredGrants: 1, ExpiredWaits: 1, RecallTimeouts: 1}
 	want.Commands[OpsCounted-1], want.Responses[fsm.StatusOK], want.Responses[StatusesCounted-1] = 4, 2, 1
 	if got != want {
 		t.Errorf("got %+v\nwant %+v", got, want)

@@ -148,6 +148,8 @@ func (c nodeCollector) Collect(to chan<- prometheus.Metric) {
 // number converts a field to a sample: times to seconds, and true to 1.
 func number(v reflect.Value) float64 {
 	switch x := v.Interface().(type) {
+	case float64:
+		return x
 	case time.Duration:
 		return x.Seconds()
 	case time.Time:
