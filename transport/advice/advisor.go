@@ -29,6 +29,7 @@ type Advisor struct {
 	orders   orders
 	queues   queues
 	renewals renewals
+	recalls  recalls
 }
 
 // New starts an advisor, which must be closed. It sees changes from now on or, if the node has just
@@ -37,7 +38,7 @@ func New(n Node) *Advisor {
 	ctx, stop := context.WithCancel(context.Background())
 	a := &Advisor{
 		node: n, stop: stop, holds: newHolds(), orders: newOrders(), queues: newQueues(),
-		renewals: renewals{late: make(map[fsm.SessionID]*lateness)},
+		renewals: renewals{late: make(map[fsm.SessionID]*lateness)}, recalls: make(recalls),
 	}
 	a.done.Go(func() { a.run(ctx) })
 	return a
@@ -116,6 +117,7 @@ func (a *Advisor) add(all []fsm.Change, limit int) (work int) {
 			}
 		}
 		a.queues.add(c)
+		a.recalls.add(c)
 	}
 	return len(all)*changeWork + a.orders.work - before
 }
@@ -124,7 +126,7 @@ func (a *Advisor) add(all []fsm.Change, limit int) (work int) {
 func (a *Advisor) scan() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.queues.scan(&a.node) == nil {
-		_ = a.renewals.scan(&a.node)
+	if a.queues.scan(&a.node) == nil && a.renewals.scan(&a.node) == nil {
+		_ = a.recalls.scan(&a.node)
 	}
 }

@@ -1,5 +1,6 @@
 // Package advice watches a node for risky lock usage: conflicting lock orders, which are potential
-// deadlocks; long waits; and sessions that are renewed late. Package findings presents the results.
+// deadlocks; long waits; and sessions that are renewed late, or let recalls time out. Package
+// findings presents the results.
 //
 //	advisor := advice.New(advice.Node{Follow: node.Follow, Look: node.Look})
 //	defer advisor.Close()

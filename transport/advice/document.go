@@ -2,6 +2,7 @@ package advice
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +18,7 @@ type Advice struct {
 	Orders   []Cycle   `json:"orders"`
 	Waits    []Wait    `json:"waits"`    // longest first
 	Renewals []Renewal `json:"renewals"` // empty unless the caller can read all locks
+	Recalls  []Recall  `json:"recalls"`  // likewise
 }
 
 // An Explanation describes an item of advice in words.
@@ -70,6 +72,15 @@ type Renewal struct {
 	Explanation
 }
 
+// A Recall is a session that has let recalls of its cached locks time out within the last hour,
+// although its client is alive.
+type Recall struct {
+	Session  fsm.SessionID `json:"session,string"`
+	Label    string        `json:"label"`
+	Timeouts int           `json:"timeouts"`
+	Explanation
+}
+
 // All returns all current advice, regardless of access rights.
 func (a *Advisor) All() Advice { return a.advice(func(string) bool { return true }, true) }
 
@@ -83,7 +94,7 @@ func (a *Advisor) advice(may func(name string) bool, everything bool) Advice {
 	_ = a.node.Look(func(v fsm.BriefView) { now = v.Now() }) // on failure, every order counts as recent
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	all := Advice{Orders: []Cycle{}, Waits: []Wait{}, Renewals: []Renewal{}}
+	all := Advice{Orders: []Cycle{}, Waits: []Wait{}, Renewals: []Renewal{}, Recalls: []Recall{}}
 	for _, table := range []map[string][]*order{a.orders.cycles.young, a.orders.cycles.old} {
 		for _, cycle := range table {
 			if isCurrent(cycle, now) && !slices.ContainsFunc(cycle, func(one *order) bool { return !may(one.first.name) }) {
@@ -100,6 +111,11 @@ func (a *Advisor) advice(may func(name string) bool, everything bool) Advice {
 	for _, id := range a.renewals.repeated() {
 		if everything {
 			all.Renewals = append(all.Renewals, a.renewals.late[id].document(id))
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(a.recalls)) {
+		if t := a.recalls[id]; everything && t.renewed {
+			all.Recalls = append(all.Recalls, t.document(id))
 		}
 	}
 	return all
@@ -156,6 +172,15 @@ func (l *lateness) document(id fsm.SessionID) Renewal {
 		fmt.Sprintf("%s was renewed late %d times, once with only %s of %s left, and risks losing its locks",
 			fsm.Party{Session: id, Label: l.label}, l.times, duration(l.least), duration(l.ttl)),
 		"look for process or network pauses, or use a longer TTL")
+	return d
+}
+
+func (t *timeouts) document(id fsm.SessionID) Recall {
+	d := Recall{Session: id, Label: t.label, Timeouts: t.times}
+	d.Explanation = explain(
+		fmt.Sprintf("%s did not respond to the recall of a cached lock, which delayed another client for %s (%d so far)",
+			fsm.Party{Session: id, Label: t.label}, duration(fsm.RecallTimeout), t.times),
+		"look for process or network pauses, or do not cache locks in that client")
 	return d
 }
 

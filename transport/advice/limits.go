@@ -47,6 +47,8 @@ const (
 
 	// waitMin is the shortest wait that is reported.
 	waitMin = 60 * fsm.Second
+	// timeoutAge is how long a session is reported after its last recall timeout.
+	timeoutAge = fsm.Hour
 	// listMax limits the length of each list.
 	listMax = 100
 )

@@ -43,6 +43,7 @@ func Checks() []Check {
 		{"order", Advice, "locks are acquired in conflicting orders", lockOrders, nil},
 		{"wait", Advice, "a client has waited for a lock for over a minute", longWaits, nil},
 		{"renewal", Advice, "a session is repeatedly renewed late", lateRenewals, nil},
+		{"recall", Advice, "a client has not returned a cached lock in time", recallTimeouts, nil},
 	}
 }
 
@@ -204,6 +205,13 @@ func longWaits(s *Survey) (all []Finding) {
 
 func lateRenewals(s *Survey) (all []Finding) {
 	for _, r := range s.advice.Renewals {
+		all = append(all, explained(r.Explanation))
+	}
+	return all
+}
+
+func recallTimeouts(s *Survey) (all []Finding) {
+	for _, r := range s.advice.Recalls {
 		all = append(all, explained(r.Explanation))
 	}
 	return all

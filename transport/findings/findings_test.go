@@ -23,10 +23,11 @@ func TestVisible(t *testing.T) {
 			Orders:   []advice.Cycle{{Locks: []string{"a1", "a2"}}, {Locks: []string{"a1", "b"}}},
 			Waits:    []advice.Wait{{Name: "a1"}, {Name: "b"}},
 			Renewals: []advice.Renewal{{}},
+			Recalls:  []advice.Recall{{}},
 		},
 	}
 	for prefix, want := range map[string][]string{
-		"":  {"disk[]", "order[a1 a2]", "order[a1 b]", "wait[a1]", "wait[b]", "renewal[]"},
+		"":  {"disk[]", "order[a1 a2]", "order[a1 b]", "wait[a1]", "wait[b]", "renewal[]", "recall[]"},
 		"a": {"disk[]", "order[a1 a2]", "wait[a1]"},
 	} {
 		const policy = "identities: [{name: me, tokens: [%s], rules: [{prefix: %q, rights: [read]}]}]\n"

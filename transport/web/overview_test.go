@@ -263,7 +263,7 @@ func TestAdvice(t *testing.T) {
 	s, err := newServer(n, o)
 	require.NoError(t, err)
 	if w := get(s.Handler(), "/v1/advice"); w.Code != http.StatusOK ||
-		strings.TrimSpace(w.Body.String()) != `{"orders":[],"waits":[],"renewals":[]}` {
+		strings.TrimSpace(w.Body.String()) != `{"orders":[],"waits":[],"renewals":[],"recalls":[]}` {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
 	if w := get(s.Handler(), "/v1/findings"); w.Code != http.StatusOK ||

@@ -48,7 +48,7 @@ The exit code is 0 with or without advice, and 69 if no node responds.`,
 				return cli.WithExitCode(err)
 			}
 			return printList(command.OutOrStdout(), filter(all, true),
-				"No advice: no conflicting lock orders, long waits or late renewals.")
+				"No advice: no conflicting lock orders, long waits, late renewals or recall timeouts.")
 		},
 	}
 	service.AddFlags(command)

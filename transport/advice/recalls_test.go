@@ -1,0 +1,47 @@
+package advice
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// A session that lets a recall time out is reported for an hour, unless its client is dead. A lock
+// that stays cached causes no advice.
+func TestRecallTimeouts(t *testing.T) {
+	inBubble(t, func(m *machine, a *Advisor) {
+		m.apply(fsm.Command{Op: fsm.OpLevel, Nonce: backend.NewNonce(), Level: fsm.LevelSecond})
+		cache := func(name string) fsm.SessionID {
+			id := m.open(name, 24*fsm.Hour)
+			m.apply(fsm.Command{
+				Op: fsm.OpAcquire, Session: id, Specs: []fsm.LockSpec{backend.Exclusive(name)}, Cache: fsm.BlockMin,
+			})
+			return id
+		}
+		paused, waiter := cache("paused"), m.open("waiter", 24*fsm.Hour)
+		cache("dead")
+		cache("idle")
+		m.acquire(waiter, "", "paused", "dead")
+		for _, renewed := range []fsm.SessionID{waiter, paused} { // the first renewal applies the timeouts
+			time.Sleep(time.Minute)
+			m.apply(fsm.Command{Op: fsm.OpRenew, Session: renewed, Seq: 1})
+		}
+		time.Sleep(2 * scanInterval)
+		synctest.Wait()
+		all := a.All()
+		if r := all.Recalls; len(r) != 1 || r[0].Label != "paused" || r[0].Timeouts != 1 || len(all.Waits) != 0 {
+			t.Errorf("%+v", all)
+		}
+		if r := a.advice(func(string) bool { return true }, false).Recalls; len(r) != 0 {
+			t.Errorf("a client that cannot read all locks sees %+v", r)
+		}
+		time.Sleep(time.Hour)
+		synctest.Wait()
+		if r := a.All().Recalls; len(r) != 0 {
+			t.Errorf("an hour later: %+v", r)
+		}
+	})
+}
