@@ -4,6 +4,7 @@
 //	lockd serve --node-id n1 ...           run one node of a real cluster
 //	lockd run NAME -- COMMAND [ARG...]     run COMMAND while holding the lock NAME
 //	lockd hold NAME, free NAME             hold a lock manually, without a process
+//	lockd ask NAME                         ask a lock's holders to release it
 //	lockd value NAME                       read or store a lock's value
 //	lockd jobs [NAME]                      show whether scheduled jobs have run
 //	lockd ls, show, status, members        show locks and nodes

@@ -37,7 +37,21 @@ func HeldFor(h *fsm.HolderView) fsm.Duration {
 // Holding describes who holds a lock, since when, until when (if known) and why: "anna since 14:02
 // until 16:02: release freeze". Times are computed from now.
 func Holding(h *fsm.HolderView, now time.Time) string {
-	return Holder(h) + " since " + clock(now.Add(-time.Duration(HeldFor(h))), now) + untilAndWhy(h, now, -1)
+	since := clock(now.Add(-time.Duration(HeldFor(h))), now)
+	return Holder(h) + RecallMark(h.Cached, false) + " since " + since + untilAndWhy(h, now, -1)
+}
+
+// RecallMark returns what follows the name of a holder that is cached, or has been recalled.
+func RecallMark(cached, wanted bool) string {
+	switch {
+	case cached && wanted:
+		return " (cached, wanted)"
+	case cached:
+		return " (cached)"
+	case wanted:
+		return " (wanted)"
+	}
+	return ""
 }
 
 // Blocker says why a request cannot have a lock now, as in "held by anna since 14:02". A holder
@@ -92,7 +106,7 @@ func admits(lock *fsm.LockView, want fsm.LockSpec) bool {
 
 // HolderInList is like Holding, for a list that shows the duration in its own column.
 func HolderInList(h *fsm.HolderView, now time.Time) string {
-	return Holder(h) + untilAndWhy(h, now, whyInListMax)
+	return Holder(h) + RecallMark(h.Cached, h.Recalled) + untilAndWhy(h, now, whyInListMax)
 }
 
 // untilAndWhy omits the end of a session's hold, which moves with every renewal.

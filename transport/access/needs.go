@@ -60,7 +60,7 @@ func Needs() []Need {
 // httpActs returns the HTTP operator actions.
 func httpActs() []string {
 	return []string{"POST /v1/locks/{name}/force-release", "POST /v1/leader", "POST /v1/sessions/{id}/end",
-		"POST /v1/identities/{identity}/end"}
+		"POST /v1/identities/{identity}/end", "POST /v1/locks/{name}/ask"}
 }
 
 // forOperators returns further actions that operators need when clients have exhausted their
@@ -101,7 +101,8 @@ func table() []row {
 		{"gRPC", Read, Named, []string{"/lockd.v1.Lockd/Inspect", "/lockd.v1.Lockd/Watch"}},
 		{"gRPC", 0, Known, []string{"/lockd.v1.Lockd/Status"}},
 		{"gRPC", Release, Named, []string{"/lockd.v1.Operator/ForceRelease"}},
-		{"gRPC", Acquire, Named, []string{"/lockd.v1.Operator/Hold"}},
+		// Asking does to a holder what waiting for its lock does.
+		{"gRPC", Acquire, Named, []string{"/lockd.v1.Operator/Hold", "/lockd.v1.Operator/Ask"}},
 		{"gRPC", 0, Known, []string{"/lockd.v1.Operator/Free"}}, // one's own lock, like HTTP's release
 		{"gRPC", Acquire | Release, Named, []string{"/lockd.v1.Operator/Free (other holder)"}},
 		{"gRPC", Admin, Everywhere, []string{
@@ -120,7 +121,7 @@ func table() []row {
 		{"HTTP", Read, Named, []string{"GET /v1/locks", "GET /v1/locks/{name}", "GET /v1/events", "GET /v1/jobs/{name}"}},
 		{"HTTP", Read, Somewhere, []string{"GET /v1/jobs"}}, // omits names that the client cannot read
 		{"HTTP", Acquire, Named, []string{"POST /v1/locks/{name}/acquire", "POST /v1/locks/{name}/extend",
-			"POST /v1/locks/{name}/store"}},
+			"POST /v1/locks/{name}/store", "POST /v1/locks/{name}/ask"}},
 		{"HTTP", Acquire, Named, []string{"LOCK /v1/terraform/{name}"}},
 		// a client that lost its right to a name can still release
 		{"HTTP", 0, Known, []string{"POST /v1/locks/{name}/release", "UNLOCK /v1/terraform/{name}"}},

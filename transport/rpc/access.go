@@ -30,6 +30,8 @@ func subjects(request any) []string {
 		return []string{r.GetName()}
 	case *lockdv1.ForceReleaseRequest:
 		return []string{r.GetName()}
+	case *lockdv1.AskRequest:
+		return []string{r.GetName()}
 	case *lockdv1.HoldRequest:
 		return []string{r.GetName()}
 	case *lockdv1.FreeRequest:

@@ -28,6 +28,12 @@
 //	7#3 Release grant=31, seen=1
 //	                                     Response 7#3 OK
 //
+// # Recalls
+//
+// An Acquire with Notify, or a later Keep, makes a grant accept recalls. Once another request waits
+// for its lock, the session gets one Recall event, and acknowledges it with seen like any other. The
+// holder of a cached grant must also respond, with a Release or a Keep, within fsm.RecallTimeout.
+//
 // # Session access
 //
 // A stream can use a session once an Open, Attach or Resume for it has succeeded on that stream.

@@ -36,6 +36,17 @@ func (s *operatorServer) Free(ctx context.Context, r *lockdv1.FreeRequest) (*loc
 	return &lockdv1.FreeResponse{Freed: freed, Lock: wire.LockMessage(&lock)}, nil
 }
 
+// Ask implements lockdv1.OperatorServer.
+func (s *operatorServer) Ask(ctx context.Context, r *lockdv1.AskRequest) (*lockdv1.AskResponse, error) {
+	ctx, cancel := withMargin(ctx)
+	defer cancel()
+	lock, err := s.service.Ask(ctx, s.service.Guard.CallerOf(ctx), r.GetName())
+	if err != nil {
+		return nil, operatorError(err)
+	}
+	return &lockdv1.AskResponse{Lock: wire.LockMessage(&lock)}, nil
+}
+
 func personOf(m *lockdv1.Person) admin.Person {
 	return admin.Person{As: m.GetAs(), User: m.GetUser(), Key: m.GetKey()}
 }

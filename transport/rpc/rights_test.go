@@ -37,6 +37,8 @@ func TestCallRights(t *testing.T) {
 		{force, &lockdv1.ForceReleaseRequest{Name: "other"}, false},
 		{hold, &lockdv1.HoldRequest{Name: "mine/x"}, false}, // it acquires
 		{hold, &lockdv1.HoldRequest{Name: "ours/x"}, true},
+		{"/lockd.v1.Operator/Ask", &lockdv1.AskRequest{Name: "ours/x"}, true},
+		{"/lockd.v1.Operator/Ask", &lockdv1.AskRequest{Name: "other"}, false},
 		{free, &lockdv1.FreeRequest{Name: "ours/x"}, true},
 		{free, &lockdv1.FreeRequest{Name: "other"}, true}, // if the caller holds it
 		{inspect, &lockdv1.InspectRequest{Name: "mine/x"}, true},

@@ -414,7 +414,8 @@ func TestLossesInOrder(t *testing.T) {
 			events <- loss(n)
 		}
 		close(events)
-		a := collectLosses(7, events, 0, 3)
+		var a renewResponse
+		a.collect(events, 3)
 		var reported []fsm.GrantID
 		for _, l := range a.Lost {
 			reported = append(reported, l.Grant)

@@ -116,6 +116,7 @@ type acquireRequest struct {
 	MaxWaiters    uint32  `json:"max_waiters"`
 	Within        string  `json:"within"`
 	Converts      string  `json:"converts"`
+	Notify        bool    `json:"notify"`
 }
 
 // lockSpec returns the lock that the request asks for, or a human-readable error.
@@ -149,8 +150,7 @@ func (q *acquireRequest) lockSpec(name string) (fsm.LockSpec, error) {
 // agentRequest converts the request for the agent, or returns a human-readable error.
 func (q *acquireRequest) agentRequest(to agent.Beneficiary, name string) (agent.Request, error) {
 	want, err := q.lockSpec(name)
-	wait, waitErr := milliseconds(q.WaitMillis, waitMax,
-		"wait_ms must be 0 to "+strconv.FormatInt(waitMax.Milliseconds(), 10))
+	wait, waitErr := parseWait(q.WaitMillis)
 	hold, holdErr := milliseconds(q.MaxHoldMillis, time.Duration(fsm.MaxHoldMax), fsm.LimitMaxHold.String())
 	least, leastErr := milliseconds(q.MinHoldMillis, time.Duration(fsm.MaxHoldMax), fsm.LimitMinHold.String())
 	converts, valid, convertsErr := fsm.GrantID(0), q.Converts != "", error(nil)
@@ -160,7 +160,7 @@ func (q *acquireRequest) agentRequest(to agent.Beneficiary, name string) (agent.
 	ask := agent.Request{
 		For: to, Specs: []fsm.LockSpec{want}, Wait: wait, MaxHold: hold, MinHold: least, Within: backend.ParseChain(q.Within),
 		MaxWaiters: q.MaxWaiters,
-		Converts:   converts,
+		Converts:   converts, Notify: q.Notify,
 	}
 	switch err := cmp.Or(err, waitErr, holdErr, leastErr, convertsErr); {
 	case err != nil:
@@ -170,6 +170,10 @@ func (q *acquireRequest) agentRequest(to agent.Beneficiary, name string) (agent.
 	case valid && (hold > 0 || least > 0 || want.Kind != fsm.KindLock):
 		return ask, invalid("converts only changes the mode to exclusive or shared: omit max_hold_ms, " +
 			"min_hold_ms and permits")
+	case q.Notify && to.Session == fsm.ReservedSession:
+		return ask, invalid("notify needs a session, whose renewals report that the lock is wanted")
+	case q.Notify && valid:
+		return ask, invalid("a converted grant keeps the notify of the original: omit it")
 	case !valid && hold == 0 && to.Session == fsm.ReservedSession:
 		return ask, invalid("max_hold_ms is required without a session, because nothing else would release the lock")
 	case hold > 0 && least > hold:
@@ -212,10 +216,7 @@ func (s *Server) acquire(w http.ResponseWriter, r *http.Request, name string) er
 		leave := s.run(&w, &r)
 		defer leave()
 	}
-	// Clear the read deadline, so that the server notices a disconnect at any point in the wait.
-	c := http.NewResponseController(w)
-	_ = c.SetReadDeadline(time.Time{}) // test recorders do not support deadlines
-	_ = c.SetWriteDeadline(time.Now().Add(wait + changeTimeout + writeTimeout))
+	allowWait(w, wait)
 	ctx, cancel := context.WithTimeout(r.Context(), wait+changeTimeout)
 	defer cancel()
 	result, err := s.service.Agent.Acquire(ctx, request)
@@ -223,7 +224,7 @@ func (s *Server) acquire(w http.ResponseWriter, r *http.Request, name string) er
 	switch {
 	case key != fsm.Nonce{} && err == nil && result.Status == fsm.StatusInvalid && result.Limit == 0:
 		return invalid("the " + headerKey +
-			" was used for a request with another mode, permits, max_hold_ms or min_hold_ms: " +
+			" was used for a request with another mode, permits, max_hold_ms, min_hold_ms or notify: " +
 			"retry that request unchanged, or use another key")
 	case err == nil && result.Status == fsm.StatusForced:
 		return &httpError{http.StatusConflict, result.Status.String(), "an operator has ended this wait (lockd sessions end)"}
@@ -241,6 +242,19 @@ func (s *Server) acquire(w http.ResponseWriter, r *http.Request, name string) er
 		a.Within = backend.FormatChain(append(request.Within, to.Ref(result.Grant)))
 	}
 	return respond(w, a)
+}
+
+// parseWait converts the field wait_ms.
+func parseWait(millis int64) (time.Duration, error) {
+	return milliseconds(millis, waitMax, "wait_ms must be 0 to "+strconv.FormatInt(waitMax.Milliseconds(), 10))
+}
+
+// allowWait sets the connection's deadlines for a change that can wait. It clears the read deadline,
+// so that the server notices a disconnect at any point in the wait.
+func allowWait(w http.ResponseWriter, wait time.Duration) {
+	c := http.NewResponseController(w)
+	_ = c.SetReadDeadline(time.Time{}) // test recorders do not support deadlines
+	_ = c.SetWriteDeadline(time.Now().Add(wait + changeTimeout + writeTimeout))
 }
 
 // beneficiary returns the party that the request acts for, with or without a session. A secret

@@ -27,8 +27,8 @@ const (
 	// subHandlerBodySizeMax is the limit for a SubHandler. It fits 128 KiB of keys and values in
 	// base64.
 	subHandlerBodySizeMax = 256 << 10
-	// waitMax is how long one request can wait for a lock. Most proxies time out sooner. To wait
-	// longer, a client retries the request.
+	// waitMax is how long one request can wait for a lock or an event. Most proxies time out sooner.
+	// To wait longer, a client retries the request.
 	waitMax = 10 * time.Minute
 	// changeTimeout limits how long the node takes for a mutation, not counting the wait for a
 	// lock. After it, the outcome is unknown.
@@ -43,11 +43,11 @@ const (
 	heartbeatInterval = 10 * time.Second
 	// keySizeMax is the maximum size of an Idempotency-Key. A UUID has 36 bytes.
 	keySizeMax = 255
-	// lossesMax is the most losses that one renewal reports, and the most that the state machine
-	// resends at a time.
-	lossesMax = fsm.EventsResentMax
-	// lossTimeout is how long a renewal waits for loss events that the state machine has announced.
-	lossTimeout = time.Second
+	// eventsMax is the most losses and recalls that one renewal reports, and the most that the state
+	// machine resends at a time.
+	eventsMax = fsm.EventsResentMax
+	// eventTimeout is how long a renewal waits for events that the state machine has announced.
+	eventTimeout = time.Second
 	// pageDefault and pageMax are the default and the maximum of backend.Query.Limit.
 	pageDefault = 100
 	pageMax     = 1000

@@ -9,6 +9,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
+	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
 // forceRelease is the equivalent of lockd release --force. Given a token, it ends only that hold,
@@ -43,6 +44,18 @@ func (s *Server) forceRelease(w http.ResponseWriter, r *http.Request, name strin
 	effect := access.ForcedEffect(fsm.SessionID(session), fsm.Token(token), ended.Grants)
 	access.SetEffect(r.Context(), effect)
 	return respond(w, ended)
+}
+
+// ask is the equivalent of lockd ask.
+func (s *Server) ask(w http.ResponseWriter, r *http.Request, name string) error {
+	if err := decode(r, new(struct{})); err != nil {
+		return err
+	}
+	lock, err := s.service.Ask(r.Context(), access.From(r.Context()), name)
+	if err != nil {
+		return operatorError(err)
+	}
+	return respond(w, jsondoc.NewAsked(lock))
 }
 
 // transfer transfers leadership to another node.

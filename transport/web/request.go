@@ -50,8 +50,11 @@ func decode(r *http.Request, to any) error {
 	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		kind := "a whole number"
-		if wrong.Type.Kind() == reflect.String {
+		switch wrong.Type.Kind() {
+		case reflect.String:
 			kind = "a string"
+		case reflect.Bool:
+			kind = "true or false"
 		}
 		err = fmt.Errorf("field %s must be %s, not a %s", wrong.Field, kind, wrong.Value)
 	}

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -62,7 +63,7 @@ func routes() []route {
 		{"GET /v1/jobs", "scheduled jobs, those that need attention first: ?prefix= &offset= &limit= &stale=", readTimeout,
 			(*Server).jobs},
 		{"GET /v1/jobs/{name}", "one job, with its runs and their output", readTimeout, (*Server).job},
-		{acquireLock, `{"mode","permits","limit","wait_ms","max_hold_ms","min_hold_ms","max_waiters","converts","session","within"}`, waitMax + changeTimeout, (*Server).acquire},
+		{acquireLock, `{"mode","permits","limit","wait_ms","max_hold_ms","min_hold_ms","max_waiters","converts","session","within","notify"}`, waitMax + changeTimeout, (*Server).acquire},
 		{releaseLock, `{"grant","session"}`, changeTimeout, (*Server).release},
 		{"POST /v1/locks/{name}/extend", `{"grant","max_hold_ms","session"}`, changeTimeout, (*Server).extend},
 		{"POST /v1/locks/{name}/store", `{"grant","value","session"}`, changeTimeout, (*Server).store},
@@ -72,9 +73,10 @@ func routes() []route {
 		{"POST /v1/identities/{identity}/end", "for operators: ends its sessions, locks and keys", endTimeout,
 			(*Server).endIdentity},
 		{"POST /v1/sessions", `{"ttl_ms","label"}`, changeTimeout, (*Server).openSession},
-		{"POST /v1/sessions/{id}/renew", `{"seen"}`, changeTimeout, (*Server).renewSession},
+		{"POST /v1/sessions/{id}/renew", `{"seen","wait_ms"}`, waitMax + changeTimeout, (*Server).renewSession},
 		{"DELETE /v1/sessions/{id}", "", changeTimeout, (*Server).closeSession},
 		{overview.ForceRelease, `for operators: {"session","token"}`, changeTimeout, (*Server).forceRelease},
+		{"POST /v1/locks/{name}/ask", "asks the holders to release the lock", changeTimeout, (*Server).ask},
 		{overview.Transfer, `for operators: {"node"}`, transferTimeout, (*Server).transfer},
 		{"LOCK /v1/terraform/{name}", "state locking for the http backend of Terraform and OpenTofu", changeTimeout,
 			(*Server).lockState},
@@ -258,7 +260,7 @@ func noRoute(method, path string) error {
 	if method == http.MethodPost { // otherwise a mistyped action would be taken for part of the name
 		end := max(strings.LastIndexByte(name, '/'), 0)
 		name, verb = name[:end], name[end:]
-		isLock = isLock && name != "" && (verb == "/acquire" || verb == "/release" || verb == "/extend" || verb == "/store")
+		isLock = isLock && name != "" && slices.Contains([]string{"/acquire", "/release", "/extend", "/store", "/ask"}, verb)
 	}
 	if !isLock {
 		return newHTTPError(http.StatusNotFound, "unknown path; GET / lists all paths")

@@ -81,6 +81,9 @@ type Server struct {
 	advisor *advice.Advisor                                      // nil without advice
 	sub     SubHandler
 	http    http.Server
+
+	stopping context.Context // ends when Shutdown is called
+	stop     context.CancelFunc
 }
 
 // New returns a server. It starts no goroutines, and the caller retains ownership of svc.
@@ -92,6 +95,7 @@ func New(svc *service.Service, o Options) (*Server, error) {
 		service: svc, logger: logqueue.New(o.Logger), routes: routes(), hosts: map[string]bool{}, metrics: o.Metrics,
 		sub: o.SubHandler, advisor: o.Advice, origins: map[string]bool{},
 	}
+	s.stopping, s.stop = context.WithCancel(context.Background())
 	if o.Overview.Look != nil {
 		s.board, s.survey = overview.New(o.Overview, svc.Panics), o.Overview.Survey
 	}
@@ -128,6 +132,7 @@ func (s *Server) Serve(l net.Listener) error {
 // ones when ctx ends. Close the service first: that ends requests that wait for a lock. The server
 // cannot be used again.
 func (s *Server) Shutdown(ctx context.Context) error {
+	s.stop() // ends the renewals that wait
 	if s.board != nil {
 		s.board.Close() // ends the streams
 	}

@@ -59,6 +59,32 @@ type Holder struct {
 	ExpiresInMS *int64        `json:"expires_in_ms"` // unless renewed; 0 if overdue, null if never
 	Who         string        `json:"who,omitempty"` // the person or Terraform run; see Note
 	Why         string        `json:"why,omitempty"`
+
+	Cached  bool `json:"cached,omitempty"`  // its client keeps it for reuse, and might not be using it
+	Listens bool `json:"listens,omitempty"` // it accepts recalls
+	Wanted  bool `json:"wanted,omitempty"`  // it has been recalled
+}
+
+// Asked is the JSON of `lockd ask --json` and POST /v1/locks/{name}/ask. It describes the holders as
+// they were just before. The lists are never null, and have at most 1,000 entries together.
+type Asked struct {
+	Name         string   `json:"name"`
+	HolderCount  uint32   `json:"holder_count"`
+	Asked        []Holder `json:"asked"`
+	NotListening []Holder `json:"not_listening"`
+}
+
+// NewAsked converts a lock whose holders were asked to release it.
+func NewAsked(v fsm.LockView) Asked {
+	d := Asked{Name: v.Name, HolderCount: v.Holds, Asked: []Holder{}, NotListening: []Holder{}}
+	for _, h := range NewLock(v).Holders {
+		if h.Listens {
+			d.Asked = append(d.Asked, h)
+		} else {
+			d.NotListening = append(d.NotListening, h)
+		}
+	}
+	return d
 }
 
 // Waiter is one entry in a lock's queue.
@@ -90,7 +116,7 @@ func NewLock(v fsm.LockView) Lock {
 			Mode:    backend.ModeName(h.Mode),
 			Permits: h.Permits,
 			Count:   h.Count, Token: h.Token, HeldMS: millis(h.Held + fsm.Duration(n.Before)), ExpiresInMS: expiry(h),
-			Who: n.Holder(), Why: n.Why(),
+			Who: n.Holder(), Why: n.Why(), Cached: h.Cached, Listens: h.Listens, Wanted: h.Recalled,
 		})
 	}
 	for i := range v.Waiters {

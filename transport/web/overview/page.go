@@ -141,7 +141,7 @@ func (row *lockRow) document(listed int) Lock {
 		}
 		l.Holders[i] = Holder{
 			Who:   Who{h.Session, label, truncateOwner(owner), h.Mode, h.Permits, millis(row.at - fsm.Instant(held)), nil},
-			Token: h.Token,
+			Token: h.Token, Cached: h.Cached, Wanted: h.Wanted,
 		}
 	}
 	for i, w := range d.Waiters {

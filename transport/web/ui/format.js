@@ -46,6 +46,12 @@ export function who(w) {
   return w.label || w.owner || (w.session === '0' ? 'a client without a session' : `session ${w.session}`);
 }
 
+/** holder is like who, and adds whether the hold is cached or has been recalled. */
+export function holder(h) {
+  const marks = ['cached', 'wanted'].filter((mark) => h[mark]);
+  return who(h) + (marks.length ? ` (${marks.join(', ')})` : '');
+}
+
 /** firstOf returns the first of count names, and says how many more there are. */
 export function firstOf(names, count = names.length) {
   return (names[0] ?? '–') + (count > 1 ? ` and ${number(count - 1)} more` : '');

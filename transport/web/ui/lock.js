@@ -3,11 +3,11 @@ import { change } from './api.js';
 import { ask } from './ask.js';
 import { until } from './clock.js';
 import { find, text } from './dom.js';
-import { number, plural, rate, who } from './format.js';
+import { holder, number, plural, rate, who } from './format.js';
 import { REORDER_DELAY, Rows } from './rows.js';
 
 const holderColumns = [
-  { title: 'Client', header: true, value: who, note: describeHold },
+  { title: 'Client', header: true, value: holder, note: describeHold },
   { title: 'For', class: 'number', since: (h) => h.since_ms },
   {
     title: 'Actions',
@@ -96,9 +96,9 @@ function describeHold(h) {
   return [ends, mode(h), `token ${h.token}`].filter(Boolean).join(', ');
 }
 
-function askToRelease({ lock, session, token, ...holder }) {
+function askToRelease({ lock, session, token, ...hold }) {
   const all = session === '0' && lock.holder_count > 1;
-  const whose = all ? `all ${number(lock.holder_count)} holds` : `the hold of ${who({ session, ...holder })}`;
+  const whose = all ? `all ${number(lock.holder_count)} holds` : `the hold of ${who({ session, ...hold })}`;
   ask({
     title: `Release ${lock.name} by force?`,
     explanation: `This ends ${whose}, and the next waiter gets the lock. The holder is notified, but may still be writing: `
@@ -114,7 +114,7 @@ function askToRelease({ lock, session, token, ...holder }) {
 
 const reasons = {
   ok: 'released', max_hold: 'expired', forced: 'released by force', session_gone: 'session ended', timeout: 'timed out',
-  abandoned: 'canceled', fenced: 'taken over by another process',
+  abandoned: 'canceled', fenced: 'taken over by another process', recall_timeout: 'recall timed out',
 };
 
 function describeEvent(e) {

@@ -1,13 +1,13 @@
 // The locks with the most traffic, or with the longest queues.
 import { el, find } from './dom.js';
-import { firstOf, number, rate, who } from './format.js';
+import { firstOf, holder, number, rate } from './format.js';
 import { REORDER_DELAY, Rows } from './rows.js';
 
 const ROWS = 50;
 
 const columns = [
   { title: 'Lock', header: true, value: (l) => lockLinks([l.name]) },
-  { title: 'Held by', class: 'wide', value: (l) => firstOf(l.holders.map(who), l.holder_count) },
+  { title: 'Held by', class: 'wide', value: (l) => firstOf(l.holders.map(holder), l.holder_count) },
   { title: 'For', class: 'number', since: (l) => l.holders[0]?.since_ms ?? null },
   { title: 'Queue', class: 'number', value: (l) => number(l.waiter_count) },
   { title: 'Grants/s', class: 'number', value: (l) => rate(l.grants_per_s) },

@@ -3,9 +3,12 @@
 package child
 
 import (
+	"errors"
 	"os"
 	"os/signal"
 	"slices"
+	"strconv"
+	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -43,6 +46,21 @@ func isForwarded(sig syscall.Signal) bool {
 		return false
 	}
 	return !slices.Contains(stopSignals[:], sig)
+}
+
+// ParseSignal parses a signal for Command.OnWanted: TERM, SIGTERM, term or 15.
+func ParseSignal(text string) (syscall.Signal, error) {
+	sig := unix.SignalNum("SIG" + strings.TrimPrefix(strings.ToUpper(text), "SIG"))
+	if n, err := strconv.Atoi(text); err == nil && n > 0 && n <= signalMax {
+		sig = syscall.Signal(n)
+	}
+	switch {
+	case sig == 0:
+		return 0, errors.New("not a signal: use a name such as TERM or USR1 (see kill -l)")
+	case sig == unix.SIGSTOP || slices.Contains(stopSignals[:], sig):
+		return 0, errors.New("a stopped command would keep its lock: use a signal such as TERM or USR1")
+	}
+	return sig, nil
 }
 
 // needsContinue reports whether a stopped command must be resumed to handle sig.

@@ -19,6 +19,10 @@ const checkIntervalMax = 250 * time.Millisecond
 // that the guard learns of renewals in time.
 const checkIntervalMin = 10 * time.Millisecond
 
+// startupTime is how long a command has to install its handler for Command.OnWanted. A lock with a
+// queue is wanted from the start, and the signal would kill the command before it had done anything.
+const startupTime = time.Second
+
 // Run starts the command, and returns once it and the processes that must not outlive it have
 // ended. An error means that it was not started.
 //
@@ -45,7 +49,7 @@ func Run(grant Grant, c Command) (Result, error) {
 	}
 	s := &supervisor{
 		grant: grant, grace: c.Grace, warn: c.Warn, process: p, terminal: t, runnerGroup: own, jobSignals: job,
-		signals: c.Signals, guard: g, limit: c.Limit,
+		signals: c.Signals, guard: g, limit: c.Limit, wanted: c.Wanted, onWanted: c.OnWanted,
 	}
 	defer s.restoreTerminal()
 	return s.supervise(), nil
@@ -63,10 +67,13 @@ type supervisor struct {
 	signals     <-chan os.Signal
 	jobSignals  <-chan os.Signal
 	guard       *guard
+	wanted      <-chan struct{}
+	onWanted    unix.Signal
 
 	terminating bool                 // SIGTERM was sent because the lease is expiring
 	killAt      time.Time            // once terminating
 	timedOut    bool                 // SIGTERM was sent because of the limit
+	asked       bool                 // onWanted was sent
 	refused     bool                 // this user cannot kill one of the command's processes
 	forwarded   map[unix.Signal]bool // the terminating signals that were received
 	warned      bool                 // see warnOnce
@@ -81,8 +88,18 @@ func (s *supervisor) supervise() Result {
 	if s.limit > 0 {
 		limit = time.After(s.limit)
 	}
+	var started <-chan time.Time
+	var wanted <-chan struct{}
+	if s.wanted != nil {
+		started = time.After(startupTime)
+	}
 	for !s.refused {
 		select {
+		case <-started:
+			wanted = s.wanted
+		case <-wanted:
+			wanted = nil
+			s.ask()
 		case <-limit:
 			limit = time.After(s.enforceLimit())
 		case <-s.process.ended:
@@ -125,6 +142,19 @@ func (s *supervisor) enforceLimit() time.Duration {
 // forward sends a received signal to the command's group.
 func (s *supervisor) forward(sig unix.Signal) {
 	s.forwarded[sig] = true
+	s.deliver(sig)
+}
+
+// ask tells the command that its lock is wanted.
+func (s *supervisor) ask() {
+	if !s.process.hasEnded() && !s.lost() { // a command whose lock is lost must not get SIGCONT
+		s.asked = true
+		s.deliver(s.onWanted)
+	}
+}
+
+// deliver sends a signal to the command's group, and resumes the group if the signal needs that.
+func (s *supervisor) deliver(sig unix.Signal) {
 	s.signal(sig)
 	if needsContinue(sig) {
 		s.signal(unix.SIGCONT)
@@ -210,7 +240,7 @@ func (s *supervisor) result() Result {
 	status := s.process.status
 	had := s.terminal.foreground() == s.process.pid
 	byUser := len(s.forwarded) > 0 || status.Signaled() || had && status != 0
-	if !s.lost() && (byUser || s.timedOut) {
+	if !s.lost() && (byUser || s.timedOut || s.asked) {
 		s.terminateRemaining()
 	}
 	result := Result{Code: exitCode(status), Signaled: status.Signaled(), TimedOut: s.timedOut, Lost: s.lost()}

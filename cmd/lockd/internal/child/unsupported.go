@@ -18,6 +18,9 @@ func Check(string, []string, []string) error {
 		"use Linux or WSL, or lock from within the program, with the Go client or HTTP", runtime.GOOS)
 }
 
+// ParseSignal rejects every signal.
+func ParseSignal(string) (syscall.Signal, error) { return 0, errors.ErrUnsupported }
+
 // Check rejects every command, so these are never reached.
 
 func Run(Grant, Command) (Result, error) { return Result{}, errors.ErrUnsupported }

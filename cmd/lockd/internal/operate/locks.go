@@ -118,6 +118,9 @@ time left unless the session or etcd lease is renewed; - means never. Further
 lines describe a manual hold, a stored value, and the chain of locks that the
 holder is itself waiting for. --why prints only that chain.
 
+"(cached)" marks a lock that its client keeps for reuse, and returns on demand
+if it is unused. "(wanted)" marks a holder that has been asked to release it.
+
 A free lock is not an error: the exit code is 0, and its JSON kind is "".` + readHelp + readLocalHelp,
 		Example: `  lockd show deploy
   lockd show deploy --backend local:///run/locks   # a host-local lock
@@ -205,6 +208,7 @@ func show(out io.Writer, lock fsm.LockView) error {
 		} else if ok {
 			owner, note = "", fmt.Sprintf("%s is held by %s\n", cli.Printable(lock.Name), cli.Holding(&h, time.Now()))
 		}
+		label += cli.RecallMark(h.Cached, h.Recalled)
 		fmt.Fprintf(w, "held by\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", label, cli.Printable(owner), h.Session,
 			mode(h.Mode, h.Permits, lock.Limit), h.Token, formatDuration(cli.HeldFor(&h)), expiry(&h))
 	}

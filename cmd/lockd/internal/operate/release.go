@@ -34,6 +34,7 @@ The holder is notified: its grant's context is canceled, and "lockd run" kills
 its command. It can still write until the notification arrives, so this is safe
 only if the resource checks fencing tokens. A holder that acquired several names
 in one request loses all of them. To end your own manual hold, use "lockd free".
+To let the holder finish its current step, try "lockd ask" first.
 
 Exits with 1 if the lock is not held. The release is recorded in the audit log.`,
 		Example: `  lockd show backup                     # who holds it, and since when

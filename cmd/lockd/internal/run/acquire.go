@@ -61,6 +61,9 @@ func (f *runFlags) acquireLocks(
 	if err := f.contact(ctx, client); err != nil {
 		return nil, err
 	}
+	if err := f.checkRecalls(ctx, b); err != nil {
+		return nil, err
+	}
 	if err := f.findHoldKey(ctx, b); err != nil {
 		return nil, err
 	}

@@ -34,6 +34,7 @@ type runFlags struct {
 	connectTimeout time.Duration
 
 	onDeadlock deadlockChoice
+	onWanted   signalFlag
 	ttl        time.Duration
 	grace      optionalDuration
 
@@ -107,6 +108,10 @@ func (f *runFlags) addFlags(command *cobra.Command) {
 	flags.DurationVar(&f.connectTimeout, "connect-timeout", contactTimeout,
 		"how long to look for a node with a leader, in addition to --wait")
 	flags.Var(&f.onDeadlock, "on-deadlock", "what to do if waiting would deadlock: refuse or wait")
+	flags.Var(&f.onWanted, "on-wanted",
+		"send this signal, such as TERM or USR1, to COMMAND when another client waits for the lock, or on lockd ask")
+	_ = command.RegisterFlagCompletionFunc("on-wanted", // fails only for an unknown flag
+		cobra.FixedCompletions([]string{"HUP", "INT", "TERM", "USR1", "USR2"}, cobra.ShellCompDirectiveNoFileComp))
 	flags.BoolVar(&f.request.shared, "shared", false, "acquire in shared mode, as a reader")
 	flags.BoolVar(&f.request.recursive, "recursive", false, "acquire every lock whose name begins with NAME")
 	flags.Uint32Var(&f.request.permits, "permits", 0, "number of semaphore permits to acquire; needs --limit")

@@ -117,6 +117,7 @@ func (f *runFlags) supervise(
 		Path: f.path, Args: f.args, Env: f.Inherit(environment(f.request.held(grant.TokenOf), chain)),
 		Mark:  chain[strings.LastIndexByte(chain, ' ')+1:],
 		Files: files, Grace: f.grace.value, Limit: f.job.maxRun, Signals: signals,
+		Wanted: f.wanted(grant), OnWanted: f.onWanted.signal,
 		Warn: func(text string) { fmt.Fprintf(stderr, "lockd: %s: %s\n", f.request, text) },
 	})
 	return result, output, err

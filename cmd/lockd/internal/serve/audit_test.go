@@ -38,6 +38,7 @@ func TestAuditLines(t *testing.T) {
 	held := s.post(t, "a", "/v1/locks/x/acquire", "", `{"max_hold_ms":600000}`, http.StatusOK)
 	grant := fmt.Sprintf(`{"grant":%q}`, held["grant"])
 	s.post(t, "c", "/v1/locks/x/release", "", grant, http.StatusForbidden)
+	s.post(t, "a", "/v1/locks/x/ask", "", "{}", http.StatusOK)
 	_, err = s.backend(t, "a").ForceRelease(t.Context(), "x", 0, 5)
 	require.NoError(t, err)
 	s.post(t, "a", "/v1/locks/x/force-release", "", "{}", http.StatusOK)
@@ -67,6 +68,7 @@ func TestAuditLines(t *testing.T) {
 		`"POST /v1/locks/{name}/release","names":["x"],"outcome":"denied"`,
 		`"done","reason":"holds ended: 0, only with token 5"`,
 		`"done","reason":"holds ended: 1"`,
+		`"done","reason":"holders asked: 0 of 1"`,
 		`"done","reason":"sessions, locks, keys and leases ended: 0"`,
 		`"delete or expire another client's key"`,
 	} {

@@ -140,7 +140,7 @@ func (m *model) drawList(at time.Time, limit int) []line {
 	for _, l := range rows {
 		r := row{cells: []string{cli.Printable(l.Name), "-", "-", number(l.WaiterCount), rate(l.Grants)}}
 		if len(l.Holders) > 0 {
-			r.cells[1], r.cells[2] = who(l.Holders[0].Who), duration(m.now(at)-l.Holders[0].Since)
+			r.cells[1], r.cells[2] = holder(l.Holders[0]), duration(m.now(at)-l.Holders[0].Since)
 		}
 		if l.HolderCount > 1 {
 			r.cells[1] += fmt.Sprintf(" and %s more", number(l.HolderCount-1))

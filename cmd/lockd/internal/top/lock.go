@@ -66,7 +66,7 @@ func (m *model) holders(l *overview.Detail, now int64) *table {
 			ends = duration(*h.Ends - now)
 		}
 		t.rows = append(t.rows,
-			row{cells: []string{who(h.Who), mode(h.Who), h.Token.String(), duration(now - h.Since), ends}})
+			row{cells: []string{holder(h), mode(h.Who), h.Token.String(), duration(now - h.Since), ends}})
 	}
 	if l.HolderCount == 0 { // a placeholder row keeps the layout stable
 		t.rows = []row{{cells: []string{"none", "-", "-", "-", "-"}}}
@@ -97,6 +97,8 @@ func (m *model) recent(l *overview.Detail, now int64) *table {
 	return t
 }
 
+func holder(h overview.Holder) string { return who(h.Who) + cli.RecallMark(h.Cached, h.Wanted) }
+
 func mode(w overview.Who) string {
 	if w.Mode == "permits" {
 		return plural(w.Permits, "permit")
@@ -124,6 +126,8 @@ func reason(why string) string {
 		return "expired"
 	case fsm.StatusForced.String():
 		return "released by force"
+	case fsm.StatusRecallTimeout.String():
+		return "recall timed out"
 	case fsm.StatusSessionGone.String():
 		return "session ended"
 	case fsm.StatusTimeout.String():

@@ -1,0 +1,100 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/transport/web/jsondoc"
+)
+
+// An asker is a cluster that can ask a lock's holders to release it.
+type asker interface {
+	Ask(ctx context.Context, name string) (fsm.LockView, error)
+}
+
+func newAsk() *cobra.Command {
+	var f operatorFlags
+	var asJSON bool
+	command := &cobra.Command{
+		Use:   "ask NAME",
+		Short: "Ask a lock's holders to release it",
+		Long: `Ask the holders of NAME to release it when convenient. Unlike a waiter, ask does
+not join the queue, and unlike "lockd release --force", it revokes nothing that
+is in use. It does not wait for the release.
+
+Only a holder that listens can be asked: "lockd run --on-wanted SIGNAL", a Go
+program that calls Grant.Wanted, or an HTTP acquire with "notify". It is
+notified once per hold, and can ignore that. A cached lock is returned as soon
+as it is unused.
+
+Exits with 0 if every holder has been asked, with 1 if one does not listen, and
+with 66 if the lock is not held. With a policy, ask needs the right to acquire
+NAME. It is recorded in the audit log.`,
+		Example: `  lockd run --on-wanted TERM reindex -- ./reindex   # a holder that listens
+  lockd ask reindex                                 # in another terminal
+  lockd ask reindex --json | jq -r '.not_listening[].label'`,
+		ValidArgsFunction: f.CompleteNames,
+		RunE: func(command *cobra.Command, args []string) error {
+			return f.operate(command.Context(), func(ctx context.Context, o admin.Operator) error {
+				cluster, ok := o.(asker)
+				if !ok {
+					return cli.Usagef("%s: this command needs a cluster (lockd://HOST:PORT,...)", &f)
+				}
+				lock, err := cluster.Ask(ctx, args[0])
+				if err != nil {
+					return err
+				}
+				return reportAsked(command.OutOrStdout(), &lock, asJSON)
+			})
+		},
+	}
+	f.add(command, releaseTimeout)
+	command.Flags().BoolVar(&asJSON, "json", false, "print one JSON object")
+	return command
+}
+
+// reportAsked prints who was asked. It returns an error unless that is every holder.
+func reportAsked(out io.Writer, lock *fsm.LockView, asJSON bool) (err error) {
+	d := jsondoc.NewAsked(*lock)
+	if asJSON {
+		err = cli.PrintJSON(out, d)
+	} else {
+		_, err = io.WriteString(out, describeAsked(lock, time.Now()))
+	}
+	switch {
+	case err != nil:
+		return err
+	case lock.Holds == 0:
+		return notHeld(lock)
+	case len(d.NotListening) > 0:
+		return cli.Error(cli.ExitFailure, fmt.Errorf(
+			"%q has a holder that does not listen: wait for it, or revoke the lock with lockd release --force", lock.Name))
+	}
+	return nil
+}
+
+// describeAsked returns one line per holder.
+func describeAsked(lock *fsm.LockView, now time.Time) string {
+	var text strings.Builder
+	for i := range lock.Holders {
+		h, what := &lock.Holders[i], "asked"
+		if h.Recalled {
+			what = "already asked"
+		} else if !h.Listens {
+			what = "does not listen"
+		}
+		fmt.Fprintf(&text, "%s: %s\n", what, cli.Holding(h, now))
+	}
+	if more := int(lock.Holds) - len(lock.Holders); more > 0 {
+		fmt.Fprintf(&text, "and %d more, which were asked if they listen\n", more)
+	}
+	return text.String()
+}
