@@ -30,6 +30,10 @@ func (p *process) scheduleAction() {
 // randomAction acquires, releases or extends, and sometimes crashes or pauses.
 func (p *process) randomAction() {
 	sim := p.sim
+	if p.caches && !sim.chance(3) {
+		p.cachingAction()
+		return
+	}
 	switch sim.rng.IntN(30) {
 	case 0: // it crashes, and another process replaces it
 		p.alive = false
@@ -37,14 +41,14 @@ func (p *process) randomAction() {
 		sim.after(sim.between(time.Millisecond, 1500*time.Millisecond), func() {
 			switch {
 			case sim.quiescing:
-			case p.replaced || sim.chance(3):
+			case p.replaced || p.caches || sim.chance(3):
 				sim.startProcess(nil)
 			default:
 				sim.startProcess(p)
 			}
 		})
 	case 1:
-		if !p.replaced && sim.chance(2) { // another process resumes its session while it is alive
+		if !p.replaced && !p.caches && sim.chance(2) { // another process resumes its session while it is alive
 			sim.logf("p%d of s%d.%d is replaced while it is alive", p.id, p.session, p.incarnation)
 			sim.startProcess(p)
 		}

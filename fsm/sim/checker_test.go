@@ -78,7 +78,7 @@ func (h *historyChecker) checkEntry(s *fsm.State, r *logEntry, e *fsm.Entry, out
 				h.checkWaitEnd(commandID{o.Key.Session, o.Key.Seq}, &o.Result)
 			}
 			h.lastEvent[o.Key.Session] = max(h.lastEvent[o.Key.Session], o.Event)
-		case fsm.OutcomeLoss:
+		case fsm.OutcomeLoss, fsm.OutcomeRecall:
 			h.lastEvent[o.Key.Session] = max(h.lastEvent[o.Key.Session], o.Event)
 		case fsm.OutcomeEnded:
 			h.checkSessionEnd(s, o)
@@ -208,7 +208,7 @@ func (h *historyChecker) checkWaitEnd(n commandID, r *fsm.Result) {
 	switch r.Status {
 	case fsm.StatusOK:
 		h.checkGrant(n, &c, r)
-	case fsm.StatusTimeout, fsm.StatusDeadlock:
+	case fsm.StatusTimeout, fsm.StatusDeadlock, fsm.StatusBusy:
 		h.refuse(&c)
 	}
 }
@@ -261,6 +261,9 @@ func (h *historyChecker) checkGrant(n commandID, c *fsm.Command, r *fsm.Result) 
 		case known != hold || c.Specs[i].Kind == fsm.KindSemaphore:
 			h.sim.fail("token %d belongs to %s and %q; the last token was %d", t, hold, known, h.lastToken)
 		}
+	}
+	if c.Cache > 0 && r.Value > 0 {
+		h.lastToken += fsm.Token(r.Value - 1)
 	}
 }
 

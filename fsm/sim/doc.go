@@ -1,7 +1,7 @@
 // Package sim simulates a cluster of state machines on one goroutine, in simulated time. Replicas
 // lag, restart and install each other's snapshots; leaders change; and clients follow the client
-// protocol over a network that delays, duplicates and loses messages. Everything follows from a
-// seed.
+// protocol over a network that delays, duplicates and loses messages. Some cache their
+// grants, and miss recalls. Everything follows from a seed.
 //
 //	make test-with WITH=sim
 //	go test ./fsm/sim -run TestSimulation -seed 4711

@@ -38,7 +38,8 @@ func (b *localLease) until(u fsm.Instant) time.Duration { return b.offset + slow
 func (p *process) believes(a *acquire) bool {
 	now := p.localTime()
 	return a.grant != 0 && !a.done && !a.abandoned && a.httpClient == nil && a.forProcess == nil && p.known &&
-		now < p.until(p.ends) && (a.until == 0 || now < p.until(a.until))
+		now < p.until(p.ends) && (a.until == 0 || now < p.until(a.until)) &&
+		(a.block == nil || now < p.until(p.cacheEnds(a)))
 }
 
 // releaseExpired releases the grants whose local lease has expired. It runs before the process does

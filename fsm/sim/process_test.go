@@ -35,6 +35,7 @@ type process struct {
 	renewalSent map[fsm.Seq]time.Duration // local time of the first sending
 
 	localLease
+	cache
 }
 
 // An outgoing command is resent until it gets a response.
@@ -53,6 +54,7 @@ type acquire struct {
 	done       bool        // not held, or its local lease has expired
 	released   fsm.GrantID // released after the abandon
 	httpClient *httpClient // that the acquire is for, if any
+	block      *block      // while the grant is cached
 	forProcess *process    // that the acquire is for, if for another
 }
 
@@ -65,6 +67,9 @@ func (sim *simulation) startProcess(before *process) *process {
 		eventsAhead: map[fsm.EventID]bool{}, lost: map[fsm.GrantID]bool{}, knownGrants: map[fsm.GrantID]bool{},
 		renewalSent: map[fsm.Seq]time.Duration{},
 	}
+	if before == nil && sim.caching && !sim.chance(3) { // its session must outlast a recall
+		p.caches, p.recalls, p.ttl = true, map[fsm.GrantID]fsm.Instant{}, 2*fsm.RecallTimeout
+	}
 	sim.processes = append(sim.processes, p)
 	first := fsm.Command{Op: fsm.OpOpen, Nonce: p.nonce, TTL: p.ttl, Label: "p"}
 	if before != nil {
@@ -76,7 +81,7 @@ func (sim *simulation) startProcess(before *process) *process {
 		p.secret[1] = 1
 	}
 	first.Secret = p.secret
-	p.margin = max(time.Duration(p.ttl)/marginShare, marginMin)
+	p.margin = max(time.Duration(min(p.ttl, fsm.RecallTimeout))/marginShare, marginMin)
 	p.outstanding = append(p.outstanding, &outgoing{command: first, firstSent: p.localTime()})
 	p.transmit(p.outstanding[0])
 	p.scheduleAction()
@@ -152,7 +157,7 @@ func (p *process) scheduleRenewal() {
 		}
 		p.sim.send(func() { n.submit(c, p) })
 	}
-	third := time.Duration(p.ttl) / 3
+	third := time.Duration(min(p.ttl, fsm.RecallTimeout)) / 3
 	p.sim.after(p.sim.between(third*9/10, third*11/10), p.scheduleRenewal)
 }
 
@@ -172,13 +177,15 @@ func (p *process) receive(o fsm.Outcome) {
 			p.stop(o.Result.Status)
 		}
 	case o.Event != 0:
-		p.receiveEvent(&o)
+		if p.deafUntil <= p.sim.now {
+			p.receiveEvent(&o)
+		}
 	case o.Key.Class == fsm.ClassNonce:
 		p.receiveSession(&o)
 	case o.Key.Incarnation != p.incarnation: // for the process before
 	case o.Key.Class == fsm.ClassRenewal:
 		if sent, asked := p.renewalSent[o.Key.Seq]; asked && p.accepted(&o.Result) {
-			p.credit(sent, o.Result.At, p.ttl)
+			p.renewed(sent, &o.Result)
 		}
 	default:
 		p.receiveResponse(&o)
@@ -196,12 +203,15 @@ func (p *process) receiveEvent(o *fsm.Outcome) {
 		p.seen++
 		delete(p.eventsAhead, p.seen)
 	}
-	if o.Kind == fsm.OutcomeLoss {
+	switch o.Kind {
+	case fsm.OutcomeLoss:
 		p.loseGrant(o.Result.Grant)
-		return
+	case fsm.OutcomeRecall:
+		p.receiveRecall(&o.Result)
+	default:
+		p.takeOutstanding(o.Key.Seq)
+		p.acquireEnded(o.Key.Seq, &o.Result)
 	}
-	p.takeOutstanding(o.Key.Seq)
-	p.acquireEnded(o.Key.Seq, &o.Result)
 }
 
 func (p *process) loseGrant(g fsm.GrantID) {

@@ -7,7 +7,7 @@ func (p *process) receiveSession(o *fsm.Outcome) {
 	r := &o.Result
 	if uint64(o.Key.Session) != p.nonce.Hi { // an attach; its nonce has the number of the renewal
 		if sent, asked := p.renewalSent[o.Key.Seq]; asked && p.active() && p.accepted(r) {
-			p.credit(sent, r.At, p.ttl)
+			p.renewed(sent, r)
 		}
 		return
 	}
@@ -97,6 +97,12 @@ func (p *process) receiveResponse(o *fsm.Outcome) {
 				a.until = max(a.until, r.Until)
 			}
 		}
+	case fsm.OpKeep:
+		for _, a := range p.acquires {
+			if a.grant == c.Grant && r.Status == fsm.StatusOK {
+				a.block = nil
+			}
+		}
 	case fsm.OpAbandon:
 		for _, a := range p.acquires {
 			if a.command.Seq == c.Target {
@@ -128,6 +134,7 @@ func (p *process) acquireEnded(seq fsm.Seq, r *fsm.Result) {
 	case fsm.StatusOK:
 		a.grant, a.until, a.done = r.Grant, r.Until, p.lost[r.Grant]
 		p.knownGrants[r.Grant] = true
+		p.beginHold(a, r)
 		p.deliverGrant(a, r)
 	case fsm.StatusBusy, fsm.StatusTimeout, fsm.StatusDeadlock, fsm.StatusModeConflict, fsm.StatusBadBeneficiary:
 		a.done = true

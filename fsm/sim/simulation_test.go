@@ -24,6 +24,8 @@ type simulation struct {
 	httpClients []*httpClient
 	programs    []*program
 	checker     *historyChecker
+	fences      map[string]fence
+	caching     bool     // most processes cache their grants
 	quiescing   bool     // there are no more faults, and processes only release
 	trace       []string // what happened, if tracing is on
 	tracing     bool
