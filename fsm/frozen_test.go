@@ -26,13 +26,18 @@ func frozen(t *testing.T, name string, print func(w io.Writer)) {
 }
 
 // Each storybook also runs with budgets so small that most work is deferred.
-func TestStoriesAreFrozen(t *testing.T) {
+func TestStoriesAreFrozen(t *testing.T) { freezeStories(t, "stories", LevelFirst) }
+
+func TestStoriesAreFrozenAtSecondLevel(t *testing.T) { freezeStories(t, "stories_2", LevelSecond) }
+
+func freezeStories(t *testing.T, file string, level Level) {
 	small := stepLimits{entry: 60, commands: 15, expiry: 23, backlog: 22, command: 11, waits: 1}
-	frozen(t, "stories", func(w io.Writer) {
+	frozen(t, file, func(w io.Writer) {
 		for _, book := range storybooks(t) {
 			name := strings.TrimSuffix(filepath.Base(book), ".txt")
 			if name != "limits_of_sessions" && name != "pages" && name != "sweep_limit" { // too large
-				fmt.Fprintf(w, "%-16s %s; deferred: %s\n", name, digest(t, book, nodeSteps), digest(t, book, small))
+				fmt.Fprintf(w, "%-16s %s; deferred: %s\n", name, digest(t, book, level, nodeSteps),
+					digest(t, book, level, small))
 			}
 		}
 	})
@@ -40,8 +45,8 @@ func TestStoriesAreFrozen(t *testing.T) {
 
 // digest applies a storybook's entries, and returns their steps and a checksum of all bytes that
 // nodes exchange. It also checks that an entry changes no earlier View.
-func digest(t *testing.T, book string, budget stepLimits) string {
-	s, term, steps, sum := NewAt(LevelFirst), Term(1), 0, crc32.NewIEEE()
+func digest(t *testing.T, book string, level Level, budget stepLimits) string {
+	s, term, steps, sum := NewAt(level), Term(1), 0, crc32.NewIEEE()
 	s.budget = budget
 	view, viewed := s.View(), snapshot(t, s)
 	datadriven.RunTest(t, book, func(t *testing.T, d *datadriven.TestData) string {

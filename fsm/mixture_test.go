@@ -49,6 +49,7 @@ type mixture struct {
 	seen    map[string]keyspace.Revision     // by name: the highest revision that a client has seen as its holder
 	nonces  uint64
 	guarded bool
+	recalls *recallChecker
 }
 
 // A native is a session that numbers its commands correctly.
@@ -63,6 +64,8 @@ func newMixture(t *rapid.T) *mixture {
 		t: t, s: New(), replica: New(), term: 1, answers: map[int]func(*keyspace.Response){},
 		keys: map[string]*keyspace.Pair{}, tokens: map[string]Token{}, seen: map[string]keyspace.Revision{},
 	}
+	m.recalls = newRecallChecker()
+	m.s.Watch(true)
 	m.h = &harness{t: t, s: m.s, nesting: rare(t, "nesting", 2)}
 	if rare(t, "postponed", 2) { // most of what commands cause is left to later entries
 		m.s.budget = stepLimits{
@@ -180,7 +183,12 @@ func (m *mixture) nativeCommand(n *native) Command {
 			}
 			c.Within = c.Within[:min(len(c.Within), WithinMax)]
 		}
-		if rare(t, "for none", 5) {
+		if c.Notify = rare(t, "notify", 4); c.Notify {
+			return c
+		}
+		if rare(t, "cache", 3) {
+			c.Specs, c.MaxHold, c.Cache = c.Specs[:1], 0, BlockMin
+		} else if rare(t, "for none", 4) {
 			c.Behalf, c.MaxHold = BehalfNobody, 4*Second
 			c.Nonce = choose(t, "key", Nonce{}, Nonce{Lo: 1}, Nonce{Lo: 2}.Remembered(), Nonce{Lo: 3}.Remembered())
 		}
@@ -308,6 +316,9 @@ func (m *mixture) apply() {
 		t.Fatalf("the replica differs after %+v", m.e)
 	}
 	if err := m.s.Check(); err != nil {
+		t.Fatalf("%v\n%s", err, m.text())
+	}
+	if err := m.recalls.check(m.s, m.e.Commands, out); err != nil {
 		t.Fatalf("%v\n%s", err, m.text())
 	}
 	m.follow()
