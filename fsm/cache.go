@@ -3,7 +3,7 @@ package fsm
 import "github.com/lockd-io/lockd/fsm/quota"
 
 // A client can keep a grant after its application has released the lock, and start further holds on
-// it without a command. The state sees one cached grant, and cannot tell whether it is in use. It is
+// it without a command. The state sees one cached grant, which might or might not be in use. It is
 // a listener (recall.go) that must respond to its recall:
 //
 //	cached     a request waits      recalled, with a deadline

@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// cachingCommand returns a command that creates, meets or responds for a grant that accepts recalls.
+// cachingCommand returns a command that concerns grants that accept recalls, or meets them.
 func (b *blend) cachingCommand(n *native) Command {
 	c, own := n.command(OpAcquire), b.s.grantsOf(n.id)
 	switch op := b.IntN(20); {

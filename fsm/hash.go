@@ -85,6 +85,16 @@ func (c *Command) hash() uint64 {
 	if c.Own {
 		h = mix(h, 2)
 	}
+	if c.extensions() != 0 {
+		h = c.hashExtensions(h)
+	}
+	if h == hashAbandoned {
+		return hashAbandoned + 1
+	}
+	return h
+}
+
+func (c *Command) hashExtensions(h uint64) uint64 {
 	if c.Job != nil {
 		h = c.Job.hash(h)
 	}
@@ -96,9 +106,6 @@ func (c *Command) hash() uint64 {
 	}
 	if c.Cache != 0 {
 		h = mix(h, uint64(c.Cache)<<32)
-	}
-	if h == hashAbandoned {
-		return hashAbandoned + 1
 	}
 	return h
 }

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestTriesSeeThroughCaches sends tries to a state with cached grants, whose holders then respond in
-// any order. Without any time passing, each try must get the result that it gets in a second state,
+// TestTriesSeeThroughCaches sends tries to a state with cached grants, whose holders then respond
+// in any order. Without any time passing, each try must get the same result as in a second state,
 // in which the holders responded first. Waiters that arrive after the tries must change nothing.
 func TestTriesSeeThroughCaches(t *testing.T) {
 	t.Parallel()
@@ -122,4 +122,14 @@ func (b *blend) finishBacklog() {
 	for b.s.backlog.Len()+b.s.ended.Len() > 0 {
 		b.apply(0)
 	}
+}
+
+// A try that cannot join the queue must not report that the lock is in use.
+func TestTryAtWaitLimit(t *testing.T) {
+	s := New()
+	play(t, s, "open a", "open b", "s1#1 acquire x cache=16")
+	for i := range OwnerWaitersMax {
+		wantPrinted(t, "queued", play(t, s, fmt.Sprintf("s2#%d acquire x", i+1)).Status)
+	}
+	wantPrinted(t, "limit", play(t, s, fmt.Sprintf("s2#%d acquire x", OwnerWaitersMax+1)).Status)
 }
