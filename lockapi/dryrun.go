@@ -11,7 +11,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// dryRunPageSize is how many locks below a prefix a dry run reads at a time: the most that nodes send.
+// dryRunPageSize is how many locks below a prefix a dry run reads at a time: the most that nodes
+// send.
 const dryRunPageSize = 1000
 
 // A DryRunResult describes what an acquire would have encountered.
@@ -19,8 +20,8 @@ type DryRunResult struct {
 	Free     bool     // the acquire would have been granted immediately
 	Position int      // otherwise, its position in the longest queue, from 1
 	Lock     LockInfo // and the first lock that it would have waited for
-	// Cached means that it is free only if cached locks are returned, which are possibly in use. The
-	// acquire would have waited for their recall: see Mutex.WithCache.
+	// Cached means that it is free only if cached locks are returned, which are possibly in use.
+	// The acquire would have waited for their recall: see Mutex.WithCache.
 	Cached bool
 }
 

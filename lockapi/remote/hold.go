@@ -53,9 +53,10 @@ func (b *Backend) Free(ctx context.Context, f admin.Free) (freed bool, lock fsm.
 	return freed, lock, err
 }
 
-// Ask notifies a lock's holders that it is wanted, without joining its queue. It returns the lock as
-// it was just before: the holders with Listens were asked, and the others cannot be. The error is
-// ErrUnsupported below feature level 2. Ask is safe to retry, because no grant is notified twice.
+// Ask notifies a lock's holders that it is wanted, without joining its queue. It returns the lock
+// as it was just before: the holders with Listens were asked, and the others cannot be. The error
+// is ErrUnsupported below feature level 2. Ask is safe to retry, because no grant is notified
+// twice.
 func (b *Backend) Ask(ctx context.Context, name string) (lock fsm.LockView, err error) {
 	err = b.operate(ctx, "ask "+name, func(node lockdv1.OperatorClient) error {
 		r, err := node.Ask(ctx, &lockdv1.AskRequest{Name: name})

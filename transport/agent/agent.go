@@ -70,8 +70,8 @@ type Request struct {
 	Within []fsm.GrantRef
 	// HoldKey lets the request through a prefix that is held manually with this key.
 	HoldKey string
-	// Notify makes the grant accept recalls, which go to the beneficiary's session. It requires one,
-	// and fsm.LevelSecond. Converts must be 0.
+	// Notify makes the grant accept recalls, which go to the beneficiary's session. It requires
+	// one, and fsm.LevelSecond. Converts must be 0.
 	Notify bool
 	// Key, if set, is the beneficiary's idempotency key. A request with the same key, even through
 	// another agent, gets the first request's grant while that is held. A keyed request therefore

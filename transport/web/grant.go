@@ -249,8 +249,8 @@ func parseWait(millis int64) (time.Duration, error) {
 	return milliseconds(millis, waitMax, "wait_ms must be 0 to "+strconv.FormatInt(waitMax.Milliseconds(), 10))
 }
 
-// allowWait sets the connection's deadlines for a change that can wait. It clears the read deadline,
-// so that the server notices a disconnect at any point in the wait.
+// allowWait sets the connection's deadlines for a change that can wait. It clears the read
+// deadline, so that the server notices a disconnect at any point in the wait.
 func allowWait(w http.ResponseWriter, wait time.Duration) {
 	c := http.NewResponseController(w)
 	_ = c.SetReadDeadline(time.Time{}) // test recorders do not support deadlines

@@ -27,8 +27,8 @@ const (
 	// subHandlerBodySizeMax is the limit for a SubHandler. It fits 128 KiB of keys and values in
 	// base64.
 	subHandlerBodySizeMax = 256 << 10
-	// waitMax is how long one request can wait for a lock or an event. Most proxies time out sooner.
-	// To wait longer, a client retries the request.
+	// waitMax is how long one request can wait for a lock or an event. Most proxies time out
+	// sooner. To wait longer, a client retries the request.
 	waitMax = 10 * time.Minute
 	// changeTimeout limits how long the node takes for a mutation, not counting the wait for a
 	// lock. After it, the outcome is unknown.
@@ -43,8 +43,8 @@ const (
 	heartbeatInterval = 10 * time.Second
 	// keySizeMax is the maximum size of an Idempotency-Key. A UUID has 36 bytes.
 	keySizeMax = 255
-	// eventsMax is the most losses and recalls that one renewal reports, and the most that the state
-	// machine resends at a time.
+	// eventsMax is the most losses and recalls that one renewal reports, and the most that the
+	// state machine resends at a time.
 	eventsMax = fsm.EventsResentMax
 	// eventTimeout is how long a renewal waits for events that the state machine has announced.
 	eventTimeout = time.Second

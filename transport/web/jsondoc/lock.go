@@ -65,8 +65,8 @@ type Holder struct {
 	Wanted  bool `json:"wanted,omitempty"`  // it has been recalled
 }
 
-// Asked is the JSON of `lockd ask --json` and POST /v1/locks/{name}/ask. It describes the holders as
-// they were just before. The lists are never null, and have at most 1,000 entries together.
+// Asked is the JSON of `lockd ask --json` and POST /v1/locks/{name}/ask. It describes the holders
+// as they were just before. The lists are never null, and have at most 1,000 entries together.
 type Asked struct {
 	Name         string   `json:"name"`
 	HolderCount  uint32   `json:"holder_count"`

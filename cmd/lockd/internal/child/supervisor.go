@@ -20,7 +20,8 @@ const checkIntervalMax = 250 * time.Millisecond
 const checkIntervalMin = 10 * time.Millisecond
 
 // startupTime is how long a command has to install its handler for Command.OnWanted. A lock with a
-// queue is wanted from the start, and the signal would kill the command before it had done anything.
+// queue is wanted from the start, and the signal would kill the command before it had done
+// anything.
 const startupTime = time.Second
 
 // Run starts the command, and returns once it and the processes that must not outlive it have
