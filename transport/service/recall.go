@@ -11,8 +11,8 @@ import (
 	"github.com/lockd-io/lockd/transport/agent"
 )
 
-// A Redis or etcd client decides from what it reads whether a lock is free, without joining the
-// queue. Nothing would recall a cached lock that no process uses, so the node does that first.
+// A Redis, etcd or Terraform client learns whether a lock is free without joining the queue.
+// Nothing would recall a cached lock that no process uses, so the node does that first.
 //
 // One recall per request is enough. Every grant has a first use, so a lock that is cached again by
 // then was really held during the request.
@@ -29,8 +29,8 @@ const (
 // in use.
 func OnlyCached(l *fsm.LockView) bool { return l.Cached > 0 && l.Cached == l.Holds }
 
-// Recall recalls those of the locks that are OnlyCached in this node's state, and waits until each
-// has been returned, has turned out to be in use, or has timed out. That takes a round trip to the
+// Recall recalls each named lock that is OnlyCached in this node's state, and waits until it has
+// been returned, has turned out to be in use, or has timed out. That takes a round trip to the
 // holders, or fsm.RecallTimeout if one does not respond. If none is cached, Recall sends nothing.
 //
 // The wait does not count toward the expiry of ctx's request, whose client is still waiting.

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
+	"github.com/lockd-io/lockd/transport/service"
 )
 
 // The http backend of Terraform and OpenTofu locks a state by sending LOCK and UNLOCK to
@@ -41,13 +43,21 @@ func (s *Server) lockState(w http.ResponseWriter, r *http.Request, name string) 
 		return invalid("the body must be a JSON object with the ID of the lock, as Terraform sends it")
 	}
 	write := fsm.Write{Name: name, Kind: fsm.WritePut, Value: string(body)}
+	identity, recalled := access.From(r.Context()).IdentityOrAddress(), false
 	for expires := s.service.Expiry(r.Context()); ; {
-		result, err := s.service.Agent.Write(r.Context(), access.From(r.Context()).IdentityOrAddress(),
-			[]fsm.Write{write}, expires)
+		result, err := s.service.Agent.Write(r.Context(), identity, []fsm.Write{write}, expires)
 		if err != nil || result.Status != fsm.StatusBusy {
 			return outcome([]fsm.LockSpec{backend.Exclusive(write.Name)}, result, err)
 		}
 		k, err := s.stateKey(r, write.Name)
+		if err == nil && k.cached && !recalled {
+			var locked bool
+			if locked, err = s.replaceCached(r.Context(), identity, write, expires); locked || err != nil {
+				return err
+			}
+			recalled = true
+			k, err = s.stateKey(r, write.Name)
+		}
 		switch {
 		case err != nil:
 			return err
@@ -61,6 +71,22 @@ func (s *Server) lockState(w http.ResponseWriter, r *http.Request, name string) 
 			return r.Context().Err()
 		}
 	}
+}
+
+// replaceCached recalls a lock that a native client has cached, and writes the key if the lock was
+// not in use.
+func (s *Server) replaceCached(
+	ctx context.Context, identity string, write fsm.Write, expires fsm.Instant,
+) (locked bool, err error) {
+	claim, err := s.service.ClaimCached(ctx, identity, write.Name, expires)
+	if write.Token = claim.Token; write.Token == 0 {
+		return false, err
+	}
+	result, err := s.service.Agent.Write(ctx, identity, []fsm.Write{write}, 0) // the claim expires soon enough
+	if locked = err == nil && result.Status == fsm.StatusOK; !locked {
+		s.service.Unclaim(ctx, claim)
+	}
+	return locked, err
 }
 
 // unlockState responds with 200 once the lock is free, or with 423 and another holder's lock info.
@@ -109,10 +135,11 @@ func (s *Server) unlockState(w http.ResponseWriter, r *http.Request, name string
 
 // A stateKey is the current status of a state's lock.
 type stateKey struct {
-	held  bool
-	token fsm.Token // 0 if the holder uses another protocol
-	info  string    // the holder's lock info, as JSON
-	by    stateLock
+	held   bool
+	cached bool      // its holders might not be using it
+	token  fsm.Token // 0 if the holder uses another protocol
+	info   string    // the holder's lock info, as JSON
+	by     stateLock
 	// identity is the holder's identity, or "" if it is unknown.
 	identity string
 	above    *fsm.LockView // a prefix lock that excludes the state, if it is not held
@@ -133,7 +160,7 @@ func (s *Server) stateKey(r *http.Request, name string) (k stateKey, err error) 
 		return stateKey{above: view.Locks[0].Obstacle(fsm.KindLock)}, nil
 	}
 	h := &view.Locks[0].Holders[0]
-	k.held, k.identity = true, h.Identity
+	k.held, k.cached, k.identity = true, service.OnlyCached(&view.Locks[0]), h.Identity
 	if h.ByValue && json.Unmarshal([]byte(h.Value), &k.by) == nil {
 		k.info, k.token = h.Value, h.Token
 		return k, nil
