@@ -53,6 +53,8 @@ func (b *Backend) handleEvent(o *fsm.Outcome) {
 // handleResponse handles the state machine's response to a command.
 func (b *Backend) handleResponse(l *link, a *call, r *fsm.Result, out *pending.Responses) {
 	switch {
+	case r.Status == fsm.StatusLevel && r.Value == 0 && a.Op == fsm.OpAcquire: // an older node cannot decode it
+		r.Value, r.Body = uint64(fsm.LevelLatest), "upgrade the nodes, and run `lockd upgrade finalize`"
 	case r.Status != fsm.StatusOK:
 	case a.Op == fsm.OpClose:
 		a.State.session.ended = true // the readers also get an event
