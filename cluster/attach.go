@@ -2,38 +2,42 @@ package cluster
 
 import (
 	"context"
+	"sync"
 
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/mailbox"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// eventsBuffered is how many events an Attach channel buffers for a slow reader.
-const eventsBuffered = 64
-
 // Attach implements backend.Backend.
 func (n *Node) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
-	events := make(chan fsm.Outcome, eventsBuffered+1) // one slot is reserved for the session's end
+	events, ended := mailbox.New(new(sync.WaitGroup)), false // its goroutine ends with ctx at the latest
 	c := attachCommand(&a)
 	sub, err := n.subs.Add(&a, c.Key(), machine.Listener{
 		OnEvent: func(o *fsm.Outcome) bool {
-			if len(events) >= eventsBuffered && o.Kind != fsm.OutcomeEnded {
-				return false
-			}
-			events <- *o
-			return true
+			ended = o.Kind == fsm.OutcomeEnded
+			return events.Add(o)
 		},
-		OnEnd: func() { close(events) },
+		OnEnd: func() {
+			if !ended { // otherwise the reader must still get that event
+				events.Close()
+			}
+		},
 	})
 	if err != nil {
 		return nil, err
 	}
 	r, err := n.Do(ctx, c)
 	if err := n.attached(sub, r, err); err != nil {
+		events.Close()
 		return nil, err
 	}
-	context.AfterFunc(ctx, func() { n.subs.Remove(sub) })
-	return events, nil
+	context.AfterFunc(ctx, func() {
+		n.subs.Remove(sub)
+		events.Close()
+	})
+	return events.Events(), nil
 }
 
 // Subscribe is like Attach, but needs no goroutine or channel, for callers that serve many

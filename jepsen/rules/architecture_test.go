@@ -167,6 +167,7 @@ var layers = []layer{
 	{5, "lockapi/admin", nil},
 	// For any package that takes a logger.
 	{2, "internal/logqueue", nil},
+	{9, "internal/mailbox", nil},
 	{9, "internal/pending", nil},
 	{3, "internal/outage", nil},
 	// Above lockapi, whose users must not link a YAML parser.

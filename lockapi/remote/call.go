@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/mailbox"
 	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -15,9 +16,9 @@ import (
 type call = pending.Command[callState]
 
 type callState struct {
-	session    *session // nil for an open, resume or attach
-	prev, next *call    // in the session's list
-	reader     *reader  // receives the session's events if the command is an attach
+	session    *session         // nil for an open, resume or attach
+	prev, next *call            // in the session's list
+	reader     *mailbox.Mailbox // receives the session's events if the command is an attach
 
 	started time.Duration // when the first caller submitted the command, by clock
 	sentOn  *link         // where the response is expected; nil if the command must be sent or resent
@@ -54,7 +55,7 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 }
 
 // do sends c and waits for the response. r is the reader for an attach, or nil.
-func (b *Backend) do(ctx context.Context, c *fsm.Command, r *reader) (fsm.Result, error) {
+func (b *Backend) do(ctx context.Context, c *fsm.Command, r *mailbox.Mailbox) (fsm.Result, error) {
 	if err := ctx.Err(); err != nil {
 		return fsm.Result{}, fmt.Errorf("%w: %w", backend.ErrUnavailable, err)
 	}
@@ -64,7 +65,7 @@ func (b *Backend) do(ctx context.Context, c *fsm.Command, r *reader) (fsm.Result
 }
 
 // submit registers a caller for c and sends c, unless it is already pending for another caller.
-func (b *Backend) submit(c *fsm.Command, r *reader, respond pending.Func) (pending.Ticket, error) {
+func (b *Backend) submit(c *fsm.Command, r *mailbox.Mailbox, respond pending.Func) (pending.Ticket, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.closed {

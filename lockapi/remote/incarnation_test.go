@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/mailbox"
 	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/transport/wire"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
@@ -46,17 +47,17 @@ func (b *Backend) deliver(l *link, outcomes ...wire.Outcome) {
 // OutcomeEnded only means that it was fenced.
 func TestEventsOfAnotherIncarnation(t *testing.T) {
 	b, l := idleBackend()
-	f := newReader(&b.work)
+	f := mailbox.New(&b.work)
 	b.confirmSession(l, 7, 2, &fsm.Command{Op: fsm.OpResume, Session: 7, Secret: fsm.Secret{1}}, f)
 	ended := func(i fsm.Incarnation) *fsm.Outcome {
 		return &fsm.Outcome{Kind: fsm.OutcomeEnded, Key: fsm.Key{Session: 7, Incarnation: i}}
 	}
 	b.handleEvent(ended(1))
-	if len(f.events) > 0 || b.sessions[7] == nil || b.sessions[7].ended {
+	if len(f.Events()) > 0 || b.sessions[7] == nil || b.sessions[7].ended {
 		t.Error("the end of the earlier incarnation ended this one")
 	}
 	b.handleEvent(ended(2))
-	if o, open := <-f.events; !open || o.Key.Incarnation != 2 {
+	if o, open := <-f.Events(); !open || o.Key.Incarnation != 2 {
 		t.Errorf("the end of this incarnation: %+v", o)
 	}
 }
@@ -70,10 +71,10 @@ func TestLateResponseKeepsIncarnation(t *testing.T) {
 	b.confirmSession(l, 7, 2, &resume, nil)
 	b.confirmSession(l, 7, 2, &attach, nil)
 	b.confirmSession(l, 7, 1, &resume, nil)
-	earlier, r := attach, newReader(&b.work)
+	earlier, r := attach, mailbox.New(&b.work)
 	earlier.Incarnation, earlier.Seq = 1, 9
 	b.confirmSession(l, 7, 1, &earlier, r)
-	if !r.stopped {
+	if !isClosed(r) {
 		t.Error("who attached before the resume gets events")
 	}
 	s := b.sessions[7]
@@ -108,7 +109,7 @@ func TestAttachIsFencedByTheResume(t *testing.T) {
 			b, old := idleBackend()
 			secret := fsm.Secret{1}
 			b.confirmSession(old, 7, 1, &fsm.Command{Op: fsm.OpAttach, Session: 7, Incarnation: 1, Secret: secret},
-				newReader(&b.work))
+				mailbox.New(&b.work))
 			_, l := idleBackend()
 			b.link = l
 			b.reattach(b.sessions[7], l)
@@ -116,7 +117,7 @@ func TestAttachIsFencedByTheResume(t *testing.T) {
 			if before {
 				at = l
 			}
-			r := newReader(&b.work)
+			r := mailbox.New(&b.work)
 			b.confirmSession(at, 7, 2, &fsm.Command{Op: fsm.OpAttach, Session: 7, Incarnation: 2, Secret: secret}, r)
 			for key := range l.attaches {
 				b.deliver(l, wire.Outcome{Outcome: fsm.Outcome{
@@ -124,12 +125,21 @@ func TestAttachIsFencedByTheResume(t *testing.T) {
 				}})
 				break
 			}
-			if s := b.sessions[7]; s == nil || s.ended || r.stopped || len(s.readers) != 1 {
+			if s := b.sessions[7]; s == nil || s.ended || isClosed(r) || len(s.readers) != 1 {
 				t.Fatalf("the session has ended: %+v", s)
 			}
 			if again := len(l.attaches) == 1; again == before {
 				t.Errorf("attached again: %v", again)
 			}
 		})
+	}
+}
+
+func isClosed(m *mailbox.Mailbox) bool {
+	select {
+	case _, open := <-m.Events():
+		return !open
+	default:
+		return false
 	}
 }

@@ -14,11 +14,6 @@ const (
 	sessionsKept = 1 << 14
 	// opensMax limits concurrent opens; see waitToOpen.
 	opensMax = 256
-	// readerBuffer is the capacity of the channel that Attach returns, and readerQueueMax is how
-	// many more events are queued behind it. Further events are dropped and redelivered with the
-	// next renewal. One log entry can grant hundreds of a session's acquires.
-	readerBuffer   = 32
-	readerQueueMax = 4096
 
 	// helloTimeout limits the time from dialing a node to its first frame, which nodes send
 	// immediately.

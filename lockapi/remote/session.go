@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/mailbox"
 	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -17,11 +18,11 @@ type session struct {
 	renewal     fsm.Seq    // used by the last attach
 	secret      fsm.Secret // zero if unknown
 
-	attachedOn  *link     // commands may be sent on this link
-	attachingOn *link     // an attach is in flight on this link
-	calls       *call     // its pending commands
-	readers     []*reader // each receives all events
-	ended       bool      // remove it once no command is pending
+	attachedOn  *link              // commands may be sent on this link
+	attachingOn *link              // an attach is in flight on this link
+	calls       *call              // its pending commands
+	readers     []*mailbox.Mailbox // each receives all events
+	ended       bool               // remove it once no command is pending
 }
 
 // inUse reports whether the session has readers or pending commands.
@@ -119,34 +120,34 @@ func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.
 	b.mu.Lock()
 	c := b.attachCommand(a)
 	b.mu.Unlock()
-	r := newReader(&b.work)
+	r := mailbox.New(&b.work)
 	result, err := b.do(ctx, &c, r)
 	if err == nil {
 		err = backend.ErrorOf(result)
 	}
 	if err != nil {
-		r.close()
+		r.Close()
 		return nil, err
 	}
 	context.AfterFunc(ctx, func() { b.unsubscribe(a.Session, r) })
-	return r.events, nil
+	return r.Events(), nil
 }
 
 // unsubscribe closes a reader and removes it from its session.
-func (b *Backend) unsubscribe(id fsm.SessionID, r *reader) {
+func (b *Backend) unsubscribe(id fsm.SessionID, r *mailbox.Mailbox) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	r.close()
+	r.Close()
 	s := b.sessions[id]
 	if s != nil {
-		s.readers = slices.DeleteFunc(s.readers, func(other *reader) bool { return other == r })
+		s.readers = slices.DeleteFunc(s.readers, func(other *mailbox.Mailbox) bool { return other == r })
 		b.removeIfDone(s)
 	}
 }
 
 // confirmSession records that c, which carries the session's secret, succeeded on l for incarnation
 // i. r is the reader for an attach, or nil.
-func (b *Backend) confirmSession(l *link, id fsm.SessionID, i fsm.Incarnation, c *fsm.Command, r *reader) {
+func (b *Backend) confirmSession(l *link, id fsm.SessionID, i fsm.Incarnation, c *fsm.Command, r *mailbox.Mailbox) {
 	s := b.sessions[id]
 	if s == nil {
 		s = b.addSession(id, 0)
@@ -154,7 +155,7 @@ func (b *Backend) confirmSession(l *link, id fsm.SessionID, i fsm.Incarnation, c
 	switch {
 	case i < s.incarnation: // the session has been resumed since
 		if r != nil {
-			r.close()
+			r.Close()
 		}
 		return
 	case i > s.incarnation, s.secret == fsm.Secret{}:
@@ -186,7 +187,7 @@ func (b *Backend) markAttached(s *session, l *link) {
 // closed. Readers find out which when they reattach.
 func (s *session) closeReaders() {
 	for _, r := range s.readers {
-		r.close()
+		r.Close()
 	}
 	s.readers = nil
 }
@@ -194,7 +195,7 @@ func (s *session) closeReaders() {
 // deliver passes an event to all readers. OutcomeEnded is the last.
 func (s *session) deliver(o *fsm.Outcome) {
 	for _, r := range s.readers {
-		r.add(o)
+		r.Add(o)
 	}
 	if o.Kind == fsm.OutcomeEnded {
 		s.ended, s.readers = true, nil

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
-	"sync"
 	"testing"
 	"time"
 
@@ -160,64 +159,6 @@ func TestUnusedSessionsAreRemoved(t *testing.T) {
 	}
 	if r := u.do(u.acquire("x")); r.Status != fsm.StatusOK {
 		t.Errorf("%+v", r)
-	}
-}
-
-func TestReader(t *testing.T) {
-	var work sync.WaitGroup
-	defer work.Wait()
-	event := func(i int) *fsm.Outcome { return &fsm.Outcome{Kind: fsm.OutcomeGranted, Event: fsm.EventID(i)} }
-
-	f := newReader(&work)
-	const n = readerBuffer + 1000
-	for i := range n {
-		f.add(event(i + 1))
-	}
-	f.add(&fsm.Outcome{Kind: fsm.OutcomeEnded})
-	f.add(event(1)) // dropped: nothing follows the end
-	next := fsm.EventID(1)
-	for o := range f.events {
-		if o.Kind == fsm.OutcomeEnded {
-			break
-		}
-		if o.Event != next {
-			t.Fatalf("event %d in place of %d", o.Event, next)
-		}
-		next++
-	}
-	if _, open := <-f.events; open || next != n+1 {
-		t.Errorf("%d events, open: %v", next-1, open)
-	}
-	f.close()
-
-	// The queue of a reader that does not read is limited, and close ends it.
-	f = newReader(&work)
-	for i := range 2 * readerQueueMax {
-		f.add(event(i + 1))
-	}
-	f.mu.Lock()
-	queued := len(f.queue)
-	f.mu.Unlock()
-	if queued > readerQueueMax {
-		t.Errorf("%d queued", queued)
-	}
-	f.close()
-	f.close()
-	for range f.events {
-	}
-
-	f = newReader(&work)
-	f.add(&fsm.Outcome{Kind: fsm.OutcomeEnded})
-	if o := <-f.events; o.Kind != fsm.OutcomeEnded {
-		t.Error(o)
-	}
-	if _, open := <-f.events; open {
-		t.Error("open after the end")
-	}
-	f = newReader(&work)
-	f.close()
-	if _, open := <-f.events; open {
-		t.Error("open after close")
 	}
 }
 
