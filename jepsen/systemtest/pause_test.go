@@ -19,7 +19,7 @@ import (
 	_ "github.com/lockd-io/lockd/lockapi/remote" // lockd://
 )
 
-// holderEnv turns the test binary into an application that holds a lock and checks its grant.
+// holderEnv turns the test binary into an application that holds or caches locks.
 const holderEnv = "LOCKD_SYSTEMTEST_HOLDER"
 
 // TestHolderProgram is that program. Other tests run it.
