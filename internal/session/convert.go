@@ -110,6 +110,10 @@ func (g *Grant) upgradeAbandoned(upgrade *pendingAcquire) {
 		if ended && !g.release.waits {
 			s.releaseLater(backgroundRelease{grant: g.id, used: true})
 		}
+		if r := g.recall; !ended && !g.wanted && r != nil && r.kept != nil { // a recall might have named the upgrade
+			r.kept = nil
+			s.keep(g)
+		}
 		s.unlock()
 		if !ended {
 			c := fsm.Command{Op: fsm.OpExtend, Grant: g.id, MaxHold: 1} // only probes whether the grant exists

@@ -120,7 +120,7 @@ func (g *Grant) kept(r *fsm.Result) {
 		if s.leaveCache(g); r.Value != 0 {
 			s.recalled(g, r.At)
 		}
-	case g.cached != nil && g.cause == nil:
+	case g.cached != nil && g.cause == nil && g.upgrades.running == 0:
 		s.expireGrant(g, fmt.Errorf("%w: the service no longer has the grant", backend.ErrLost))
 	}
 	s.unlock()

@@ -1,11 +1,13 @@
 package session_test
 
 import (
+	"context"
 	"testing"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -44,6 +46,30 @@ func TestConvertedGrantIsStillWanted(t *testing.T) {
 		reader := w.Take(g.Downgrade)
 		require.True(t, isClosed(reader.Wanted()), "no longer wanted")
 		w.Release(reader)
+		w.Release(<-next)
+	})
+}
+
+// The recall names the upgrade, which the client never sees.
+func TestGrantIsWantedAfterAnAbandonedUpgrade(t *testing.T) {
+	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
+		g := w.Take(w.client.RWMutex("x").RAcquire)
+		require.True(t, !isClosed(g.Wanted()), "wanted without a waiter")
+		var next <-chan *lockapi.Grant
+		upgrading, giveUp := context.WithCancel(w.Ctx)
+		w.line.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+			r, err := pass()
+			if c.Op != fsm.OpAcquire {
+				return r, err
+			}
+			next = w.Taking(w.plain.Acquire)
+			giveUp()
+			return sessiontest.Hang(ctx)
+		}, nil)
+		_, err := g.Upgrade(upgrading)
+		require.ErrorIs(t, err, context.Canceled)
+		require.True(t, isClosed(g.Wanted()) && g.Valid(), "not wanted")
+		w.Release(g)
 		w.Release(<-next)
 	})
 }

@@ -17,7 +17,7 @@
 // requires one for reads.
 //
 // If you use Mutex.WithCache, keep one fence for each lock name: a cached lock's tokens increase
-// only relative to those of the same name.
+// only within its name.
 //
 // Use this package only with exclusive locks. Concurrent holders of a shared lock or a semaphore
 // have different tokens and would fence each other.
