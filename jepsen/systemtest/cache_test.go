@@ -224,8 +224,10 @@ func triesOf(t *testing.T, n *node, tokenFile, token string) map[string]func(nam
 		"hold": func(name string) bool {
 			return strings.HasSuffix(output(binary, "hold", name, "--hold-key", "key"), "#exit 0")
 		},
-		"http":      func(name string) bool { return http("/v1/locks/"+name+"/acquire", hold) },
-		"keyed":     func(name string) bool { return http("/v1/locks/"+name+"/acquire", hold, "Idempotency-Key: "+name) },
+		"http": func(name string) bool { return http("/v1/locks/"+name+"/acquire", hold) },
+		"keyed": func(name string) bool {
+			return http("/v1/locks/"+name+"/acquire", hold, "Idempotency-Key: "+name)
+		},
 		"terraform": func(name string) bool { return http("/v1/terraform/"+name, `{"ID":"1"}`, "-X", "LOCK") },
 		"redis": func(name string) bool {
 			return strings.HasPrefix(output("redis-cli", "--no-auth-warning", "-u", "redis://app:"+token+"@"+n.listen,
