@@ -34,7 +34,7 @@ type Command struct {
 	Limit time.Duration
 	// Signals are forwarded to the command's group. See Notify.
 	Signals <-chan os.Signal
-	// OnWanted is sent to the command's group once Wanted, which can be nil, is closed.
+	// OnWanted is sent to the command, but not its group, once Wanted, which can be nil, is closed.
 	OnWanted syscall.Signal
 	Wanted   <-chan struct{}
 	// Warn, unless nil, receives warnings for the user. It must not block, because the same

@@ -143,22 +143,18 @@ func (s *supervisor) enforceLimit() time.Duration {
 // forward sends a received signal to the command's group.
 func (s *supervisor) forward(sig unix.Signal) {
 	s.forwarded[sig] = true
-	s.deliver(sig)
-}
-
-// ask tells the command that its lock is wanted.
-func (s *supervisor) ask() {
-	if !s.process.hasEnded() && !s.lost() { // a command whose lock is lost must not get SIGCONT
-		s.asked = true
-		s.deliver(s.onWanted)
-	}
-}
-
-// deliver sends a signal to the command's group, and resumes the group if the signal needs that.
-func (s *supervisor) deliver(sig unix.Signal) {
 	s.signal(sig)
 	if needsContinue(sig) {
 		s.signal(unix.SIGCONT)
+	}
+}
+
+// ask tells the command that its lock is wanted. The rest of its group is not signaled, so that the
+// step that it has started can finish.
+func (s *supervisor) ask() {
+	if !s.process.hasEnded() {
+		s.asked = true
+		s.warnIfDenied(s.onWanted, s.process.send(s.process.pid, s.onWanted))
 	}
 }
 
@@ -176,8 +172,10 @@ func (s *supervisor) forwardRest() {
 }
 
 // signal sends a signal to the command's group, and warns if that is not allowed.
-func (s *supervisor) signal(sig unix.Signal) {
-	if err := s.process.signalGroup(sig); errors.Is(err, unix.EPERM) {
+func (s *supervisor) signal(sig unix.Signal) { s.warnIfDenied(sig, s.process.signalGroup(sig)) }
+
+func (s *supervisor) warnIfDenied(sig unix.Signal, err error) {
+	if errors.Is(err, unix.EPERM) {
 		s.warnOnce(fmt.Sprintf("%s cannot be delivered to the command: %v (it runs as another user)",
 			unix.SignalName(sig), err))
 	}
