@@ -17,6 +17,8 @@ const (
 	creditMax = 16
 	// pauseMin and pauseMax bound how long a name is not cached after recalls that were not worth it.
 	pauseMin, pauseMax = time.Second, time.Minute
+	// urgentPause is the pause after a try's recall: enough for an etcd or Redis client's request.
+	urgentPause = 100 * time.Millisecond
 	// blockGrowth is how much larger a block is than the previous one, if that ran out.
 	blockGrowth = 4
 )

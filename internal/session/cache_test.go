@@ -279,6 +279,19 @@ func TestContendedNameIsNotCached(t *testing.T) {
 	})
 }
 
+// An etcd client's try is a recall followed by a transaction, which must not meet a new cached grant.
+func TestNameIsNotCachedRightAfterATry(t *testing.T) {
+	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
+		w.cycle(w.cached, 10)
+		w.Release(w.Take(w.plain.TryAcquire))
+		w.cycle(w.cached, 1)
+		w.WantIdle("x")
+		time.Sleep(100 * time.Millisecond)
+		w.cycle(w.cached, 1)
+		require.True(t, w.Show("x").Cached == 1, "it is still not cached")
+	})
+}
+
 func TestCacheIsBounded(t *testing.T) {
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
 		const most = 16384

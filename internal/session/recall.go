@@ -50,8 +50,8 @@ func (g *Grant) Wanted() <-chan struct{} {
 func (s *Session) handleRecall(o *fsm.Outcome) {
 	//fault:recall-ignored false
 	if g := s.grants[o.Result.Grant]; g != nil {
-		if s.recalled(g, o.Result.At); o.Result.Value != 0 && s.isCached(g) {
-			s.keep(g)
+		if s.recalled(g, o.Result.At); o.Result.Value != 0 && g.cached != nil {
+			s.recalledUrgently(g)
 		}
 	} else if a := s.acquires[o.Key.Seq]; a != nil {
 		//fault:early-recall-forgotten skip
@@ -76,6 +76,16 @@ func (s *Session) recalled(g *Grant, at fsm.Instant) {
 			s.cache.keepAt = s.now() + keepDelay
 			s.wakeRenewals()
 		}
+	}
+}
+
+// recalledUrgently follows recalled if a request needs to know now whether a cached grant is in
+// use. That request might not be in the queue, so the name is not cached again before it has had its
+// turn. mu must be held.
+func (s *Session) recalledUrgently(g *Grant) {
+	slot := g.cached.slot
+	if slot.pausedUntil = max(slot.pausedUntil, s.now()+urgentPause); s.isCached(g) {
+		s.keep(g)
 	}
 }
 
