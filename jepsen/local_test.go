@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"syscall"
@@ -46,11 +47,35 @@ func TestLocal(t *testing.T) {
 				all.add(&figures)
 			})
 		}
+		t.Run("cached", func(t *testing.T) { checkLocalCaching(ctx, t, max(*lasts/5, localCachingMin)) })
 		t.Logf("seed %d: %v", *seed, &all)
 		if *enough && ctx.Err() == nil {
 			all.checkEnough(t)
 		}
 	})
+}
+
+// localCachingMin is long enough for most runs to pause a process until it loses a cached lock.
+const localCachingMin = 12 * time.Second
+
+// checkLocalCaching runs the caching clients of the workload "together" on a lock directory.
+func checkLocalCaching(ctx context.Context, t *testing.T, lasts time.Duration) {
+	cmd := exec.CommandContext(ctx, require.Build(t, "./together"), "-dir", filepath.Join(t.TempDir(), "locks"),
+		"-quiet", quietNames, "-time", lasts.String(), "-seed", fmt.Sprint(*seed))
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	trace := runWithoutFaults(t, cmd)
+	if *reportDir != "" {
+		dir := filepath.Join(*reportDir, "local", "cached")
+		require.NoError(t, os.MkdirAll(dir, 0o700))
+		saveFile(t, filepath.Join(dir, "trace.json"), func(w io.Writer) error { return history.SaveTrace(w, trace) })
+	}
+	for _, found := range verdict.CrossProtocol(trace, togetherIdleMax) {
+		t.Error(found)
+	}
+	caching := cachingOf(trace)
+	if t.Logf("seed %d: %v", *seed, caching); ctx.Err() == nil {
+		caching.checkEnough(t, lasts)
+	}
 }
 
 // check fails the test on any violation and returns the trial's figures.

@@ -35,9 +35,12 @@ func (e *experiment) run(t *testing.T, lasts time.Duration) (shows string) {
 	t.Helper()
 	e.runs++
 	finding := ""
-	if e.paused {
+	switch {
+	case e.paused:
 		finding = e.runPaused(t, lasts)
-	} else {
+	case e.workload == together:
+		finding = e.runCaching(t, lasts)
+	default:
 		c := e.startClients(t, lasts)
 		e.injectFaults(t, lasts-settleTime)
 		finding = c.firstFinding(t)
@@ -53,6 +56,19 @@ func (e *experiment) run(t *testing.T, lasts time.Duration) (shows string) {
 	if agreed := e.compareJournals(t); agreed.Verdict == verdict.Violated {
 		t.Logf("%v: %v", lasts, agreed.Findings[0])
 		return "the nodes' journals differ"
+	}
+	return ""
+}
+
+// runCaching runs the caching clients of the workload "together", and returns the first violation.
+func (e *experiment) runCaching(t *testing.T, lasts time.Duration) (finding string) {
+	t.Helper()
+	trace := runWithoutFaults(t, e.nodes.Command(context.Background(), e.clients, "-endpoints", e.nodes.Endpoints(),
+		"-lockd", e.lockd, "-only", "cached", "-quiet", quietNames, "-time", lasts.String(),
+		"-seed", fmt.Sprint(e.seed*100+e.runs)))
+	t.Log(cachingOf(trace))
+	if found := verdict.CrossProtocol(trace, togetherIdleMax); len(found) > 0 {
+		return found[0].String()
 	}
 	return ""
 }
@@ -136,6 +152,13 @@ func findingKinds() map[string]string {
 		"is sure of the lock":      "a local lease outlasted its lock",
 		"held the lock with token": "a later holder had a lower token",
 		"the fenced resource lost": "a write was lost",
+		"two clients hold":         "two holds overlapped",
+		"does not increase":        "a token did not increase",
+		"is used twice":            "a token was used twice",
+		"is not above an earlier":  "a later holder had a lower token",
+		"a local acquire of":       "a lost lock was acquired locally",
+		"a recall of":              "a recall got no response",
+		"is only cached":           "an unused cached lock failed a try",
 		"never given":              "a session released a grant that it never held",
 		"the lock was free":        "a free lock was refused",
 		"after all clients exited": "locks outlived their sessions",

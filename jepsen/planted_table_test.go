@@ -9,6 +9,10 @@ import (
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
+// together is the workload in which clients of all protocols contend for the same locks, alongside
+// operators and intruders.
+const together = "together"
+
 // A plantedFault names a marked fault (see overlay.Fault) and the workload that must detect it.
 type plantedFault struct {
 	name     string
@@ -45,6 +49,13 @@ func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 		{name: "stale-read", workload: "mutex", faults: "cut .* off"},
 		{name: "unknown-reported-as-failure", workload: "mutex", clients: true, timeout: 5 * time.Millisecond},
 		{name: "local-lease-never-expires", workload: "engine", clients: true, paused: true},
+		{name: "recall-ignored", workload: together, clients: true},
+		{name: "local-acquire-ignores-lease", workload: together, clients: true},
+		{name: "cache-lease-never-expires", workload: together, clients: true},
+		{name: "local-token-repeated", workload: together, clients: true},
+		{name: "recall-not-sent", workload: together},
+		{name: "block-not-reserved", workload: together},
+		{name: "try-ignores-cache", workload: together},
 		{name: "order-lock-stolen", workload: "mutex"},
 		{name: "compaction-drops-tail", workload: "mutex"},
 	}

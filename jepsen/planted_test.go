@@ -34,6 +34,9 @@ func (p *plantedFault) command() string {
 	if protocolOf(p.workload) != nil {
 		text = "make jepsen WORKLOAD=" + p.workload
 	}
+	if p.workload == together {
+		text = "make jepsen WORKLOAD=together CLIENTS=cached"
+	}
 	if p.faults != "" {
 		// A Markdown table needs bars escaped, even in code spans.
 		text = fmt.Sprintf("make jepsen WORKLOAD=%s ONLY=\"%s\"", p.workload, strings.ReplaceAll(p.faults, "|", `\|`))
@@ -55,6 +58,8 @@ func (p *plantedFault) durations() []time.Duration {
 	switch {
 	case p.isLocal():
 		return []time.Duration{5 * time.Second, 10 * time.Second, 20 * time.Second, 40 * time.Second, time.Minute}
+	case p.workload == together: // a pause takes seconds, and about one a minute shows an expired lease
+		return append([]time.Duration{15 * time.Second, 15 * time.Second}, slices.Repeat(all[4:], 8)...)
 	case p.faults != "":
 		return all[2:]
 	case p.paused: // pauses rarely hit a critical moment
@@ -70,24 +75,41 @@ func TestPlanted(t *testing.T) {
 	if len(all) == 0 {
 		return
 	}
-	build := planter(t, all)
+	build := planter(t, all, "./cmd/lockd")
 	unchanged := build(t, overlay.None)
+	buildTogether := build
+	if slices.ContainsFunc(all, func(p plantedFault) bool { return p.workload == together }) {
+		buildTogether = planter(t, all, "./jepsen/together")
+	}
+	// clients returns the program that runs p's workload, with a fault or none.
+	clients := func(t *testing.T, p plantedFault, fault int) string {
+		if p.workload == together {
+			return buildTogether(t, fault)
+		}
+		return build(t, fault)
+	}
 	checked := make(map[string]bool)
 	for _, p := range all {
 		if what := p.command(); !checked[what] {
 			checked[what] = true
-			t.Run("nothing/"+what, func(t *testing.T) { checkBaseline(t, p, unchanged) })
+			t.Run("nothing/"+what, func(t *testing.T) { checkBaseline(t, p, unchanged, clients(t, p, overlay.None)) })
 		}
 	}
 	fmt.Println("| broken | in | command | caught after | how it shows |\n|---|---|---|---|---|")
 	for i, p := range all {
-		t.Run(p.name, func(t *testing.T) { checkCaught(t, p, unchanged, build(t, i)) })
+		t.Run(p.name, func(t *testing.T) {
+			if p.clients {
+				checkCaught(t, p, unchanged, clients(t, p, i))
+			} else {
+				checkCaught(t, p, build(t, i), clients(t, p, overlay.None))
+			}
+		})
 	}
 }
 
-// planter builds lockd once with all these faults. It returns a function that writes a copy with
-// one of them active, or none, and returns its path.
-func planter(t *testing.T, all []plantedFault) func(t *testing.T, fault int) string {
+// planter builds a program once with all these faults. It returns a function that writes a copy
+// with one of them active, or none, and returns its path.
+func planter(t *testing.T, all []plantedFault, program string) func(t *testing.T, fault int) string {
 	t.Helper()
 	mutants := make([]overlay.Mutant, len(all))
 	for i, p := range all {
@@ -98,14 +120,14 @@ func planter(t *testing.T, all []plantedFault) func(t *testing.T, fault int) str
 	schemata, err := overlay.NewSchemata(root, t.TempDir(), mutants)
 	require.NoError(t, err)
 	combined := filepath.Join(t.TempDir(), "combined")
-	require.NoError(t, schemata.Build(t.Context(), "build", "-o", combined, "./cmd/lockd"))
+	require.NoError(t, schemata.Build(t.Context(), "build", "-o", combined, program))
 	return func(t *testing.T, fault int) string {
 		if why := schemata.Invalid[fault]; why != "" {
 			t.Fatalf("the fault does not compile: %s", why)
 		}
-		binary := filepath.Join(t.TempDir(), "lockd")
+		binary := filepath.Join(t.TempDir(), filepath.Base(program))
 		if fault != overlay.None && schemata.Alone(fault) {
-			require.NoError(t, schemata.BuildAlone(t.Context(), fault, "build", "-o", binary, "./cmd/lockd"))
+			require.NoError(t, schemata.BuildAlone(t.Context(), fault, "build", "-o", binary, program))
 		} else {
 			require.NoError(t, overlay.Select(combined, binary, fault))
 		}
@@ -127,8 +149,8 @@ func selected(t *testing.T, local bool) []plantedFault {
 }
 
 // checkBaseline checks that the clients find nothing without a fault.
-func checkBaseline(t *testing.T, p plantedFault, unchanged string) {
-	e := startExperiment(t, p, unchanged, unchanged, 1)
+func checkBaseline(t *testing.T, p plantedFault, nodes, clients string) {
+	e := startExperiment(t, p, nodes, clients, 1)
 	for _, round := range p.durations()[:2] {
 		if shows := e.run(t, round); shows != "" {
 			t.Fatalf("without any fault: %s\n%s", shows, e.logTails(t))
@@ -136,12 +158,8 @@ func checkBaseline(t *testing.T, p plantedFault, unchanged string) {
 	}
 }
 
-// checkCaught runs clients until they detect the fault that is in binary, several times.
-func checkCaught(t *testing.T, p plantedFault, unchanged, binary string) {
-	nodes, clients := binary, unchanged
-	if p.clients {
-		nodes, clients = unchanged, binary
-	}
+// checkCaught runs clients until they detect the fault in one of the programs, several times.
+func checkCaught(t *testing.T, p plantedFault, nodes, clients string) {
 	p.catch(t, func(seed int) (func(time.Duration) string, func()) {
 		e := startExperiment(t, p, nodes, clients, seed)
 		return func(round time.Duration) string { return e.run(t, round) }, func() { e.stop(t) }
@@ -182,7 +200,8 @@ type experiment struct {
 	plantedFault
 	nodes   nodes  // nil once it is stopped
 	dir     string // each node's log is NODE/log
-	clients string // the binary
+	lockd   string // the nodes' binary
+	clients string // the clients' binary
 	seed    int
 	runs    int
 }
@@ -199,7 +218,7 @@ type nodes interface {
 
 func startExperiment(t *testing.T, p plantedFault, binary, clients string, seed int) *experiment {
 	t.Helper()
-	e := &experiment{plantedFault: p, clients: clients, seed: seed, dir: t.TempDir()}
+	e := &experiment{plantedFault: p, lockd: binary, clients: clients, seed: seed, dir: t.TempDir()}
 	if p.faults != "" {
 		e.nodes = startRig(t, e.dir, binary)
 	} else {

@@ -22,14 +22,6 @@ import (
 	"github.com/lockd-io/lockd/jepsen/verdict"
 )
 
-// together is the workload in which clients of all protocols contend for the same locks, alongside
-// operators and intruders.
-const together = "together"
-
-// togetherIdleMax is how long a requested lock may stay free in a healthy cluster. It exceeds both
-// an election and the lifetime of anything that clients leave behind when they give up.
-const togetherIdleMax = 12 * time.Second
-
 // faultsOfTogether returns this workload's default faults. ONLY can select any fault.
 func faultsOfTogether() []string {
 	return []string{
@@ -109,7 +101,7 @@ func (run *trial) startTogether() func(context.Context) clientResult {
 	binary := require.Build(t, "./together")
 	args := []string{
 		binary, "-endpoints", run.rig.Endpoints(), "-names", strings.Join(togetherNames(), ","), "-lockd", run.binary,
-		"-time", lasts.String(),
+		"-quiet", quietNames, "-time", lasts.String(),
 		"-seed", fmt.Sprint(*seed), "-only", *clients, "-intruder", filepath.Join(run.dir, intruderToken), "-guest",
 		filepath.Join(run.dir, guestToken),
 		"-policy", filepath.Join(run.dir, policyFile), "-guarded", guardedName, "-redis",
@@ -175,6 +167,12 @@ func (run *trial) judgeTogether(trace *history.Trace, began time.Time) clientRes
 		t.Error(found)
 	}
 	t.Log(holdsByClient(trace))
+	caching := cachingOf(trace)
+	t.Log(caching)
+	run.page.Facts = append(run.page.Facts, caching.String())
+	if *clients == "" && *lockd == "" && !run.broken { // another build might not cache
+		caching.checkEnough(t, time.Since(began))
+	}
 	return got
 }
 

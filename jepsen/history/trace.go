@@ -26,12 +26,31 @@ type Attempt struct {
 	Unconditional bool `json:"blunt,omitempty"`
 	// Shared means that other shared holders can overlap with this one.
 	Shared bool `json:"shared,omitempty"`
+	// Revision means that Token is an etcd revision, which is not unique across names.
+	Revision bool `json:"revision,omitempty"`
+	// Refused means that it was a TryAcquire, which the service rejected because the lock was busy.
+	Refused bool `json:"refused,omitempty"`
+	// Local means that the client reused a cached grant, without the service. Fetched is then when
+	// it requested that grant, or 0 if it does not know.
+	Local   bool  `json:"local,omitempty"`
+	Fetched int64 `json:"fetched,omitempty"`
+	// Recalls is how many of the client's grants were recalled since its previous attempt.
+	Recalls int `json:"recalls,omitempty"`
+}
+
+// GrantRequested returns the earliest time at which the service can have made the attempt's grant.
+func (t *Attempt) GrantRequested() int64 {
+	if t.Local {
+		return t.Fetched
+	}
+	return t.Requested
 }
 
 // An Event is a concurrent action by an operator or an intruder, or a fault.
 type Event struct {
 	What string    `json:"what"`
 	Name string    `json:"name,omitempty"` // the affected lock; "" for all
+	By   string    `json:"by,omitempty"`   // the affected clients, if it is Paused or Killed
 	From int64     `json:"from"`
 	To   int64     `json:"to"`
 	Kind EventKind `json:"kind,omitempty"`
@@ -46,12 +65,19 @@ const (
 	Forbidden EventKind = "forbidden" // an unauthorized request succeeded
 	Healthy   EventKind = "calm"      // a quorum is up and reachable by the clients
 	Restored  EventKind = "restored"  // later grants are missing from the restored backup
+	Paused    EventKind = "paused"    // a client process is stopped
+	Killed    EventKind = "killed"    // a client process is dead, but its sessions might not have expired
+	// Unanswered means that a client kept a cached grant that was wanted, although it was running
+	// and the service executed its commands promptly.
+	Unanswered EventKind = "unanswered"
 )
 
 // A Trace combines the records of all clients that contend for the same locks.
 type Trace struct {
 	Attempts []Attempt `json:"turns"`
 	Events   []Event   `json:"acts"`
+	// Quiet lists the locks that are requested only now and then, so that they can be cached.
+	Quiet []string `json:"quiet,omitempty"`
 }
 
 // SaveTrace writes a trace as JSON.

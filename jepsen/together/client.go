@@ -43,6 +43,8 @@ const (
 type hold struct {
 	name  string // "" for the requested lock
 	token uint64
+	// revision means that token is an etcd revision.
+	revision bool
 	// until is when the local lease expires, or never if the lock has no expiry.
 	until int64
 	// valid, if not nil, replaces until and reports whether the local lease is still valid.
@@ -79,6 +81,23 @@ type client struct {
 	// resent means that a delayed duplicate might still arrive. The client then stays on the same
 	// lock.
 	resent bool
+	// nextVisit is when it next requests a quiet lock.
+	nextVisit int64
+}
+
+// visitEvery is the mean interval at which a client requests a quiet lock, unless it is waiting
+// for a busy one. That leaves caching clients time for their bursts.
+const visitEvery = 4 * time.Second
+
+// nextName returns the lock to request next: one of names, or now and then a quiet one.
+func (c *client) nextName(names []string) string {
+	if now := history.HostClock(); now > c.nextVisit && len(c.quiet) > 0 && c.way.on != guardedOnly {
+		due := c.nextVisit > 0
+		if c.nextVisit = now + c.rng.Int64N(2*int64(visitEvery)); due {
+			names = c.quiet
+		}
+	}
+	return names[c.rng.IntN(len(names))]
 }
 
 // run repeatedly takes locks. It rests after holding one, because some clients only try and never
@@ -91,7 +110,7 @@ func (c *client) run(ctx context.Context) {
 			continue
 		}
 		if !c.resent {
-			c.name = names[c.rng.IntN(len(names))]
+			c.name = c.nextName(names)
 		}
 		if c.attempt(ctx) && !c.resent && c.rng.IntN(3) > 0 {
 			rest = ttl / 2
@@ -105,9 +124,7 @@ func (c *client) attempt(ctx context.Context) bool {
 	t := history.Attempt{Client: c.number, By: c.way.name, Name: c.name, Requested: history.HostClock()}
 	defer func() {
 		t.Left = history.HostClock()
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.trace.Attempts = append(c.trace.Attempts, t)
+		c.recordAttempt(t)
 	}()
 	h, err := c.way.lock(ctx, c, c.name)
 	if err != nil {
@@ -117,7 +134,7 @@ func (c *client) attempt(ctx context.Context) bool {
 		t.Name = h.name
 	}
 	t.Token, t.NoExpiry, t.Unconditional = h.token, h.until == never && h.valid == nil, h.unconditional
-	if h.to > 0 {
+	if t.Revision = h.revision; h.to > 0 {
 		t.From, t.To = h.from, h.to
 		return true
 	}

@@ -86,7 +86,7 @@ func (c *client) lockWith(ctx context.Context, name, lease string, until int64) 
 		return nil, err
 	}
 	c.show(name, seen{key: got.text("key"), lease: lease, revision: revisionOf(got)})
-	h := &hold{token: revisionOf(got), until: until, release: func(ctx context.Context) {
+	h := &hold{token: revisionOf(got), revision: true, until: until, release: func(ctx context.Context) {
 		_, _ = resend(ctx, c, func(ctx context.Context, address string) (fields, error) {
 			return c.nodes.etcd(ctx, address, "lock/unlock", fields{"key": got.text("key")})
 		})
@@ -127,7 +127,7 @@ func absent(target, result, value string, when bool) func(ctx context.Context, c
 			branch:    []fields{{"requestPut": fields{"key": b64(name), "value": b64(fmt.Sprint(c.number)), "lease": lease}}},
 		})
 		if succeeded, _ := got["succeeded"].(bool); err == nil && succeeded == when {
-			return &hold{token: revisionOf(got), until: until, release: c.revoke(lease)}, nil
+			return &hold{token: revisionOf(got), revision: true, until: until, release: c.revoke(lease)}, nil
 		}
 		over, done := context.WithTimeout(context.WithoutCancel(ctx), lateFor)
 		defer done()

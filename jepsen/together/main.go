@@ -4,6 +4,10 @@
 // operator force-releases locks, another grants and revokes a guest's right, and an intruder tries
 // to end other clients' locks.
 //
+// A lock that is always awaited is never cached, so there are also quiet locks. Caching clients
+// take them in bursts, and every other client requests one now and then. With -dir, only the
+// caching clients run, on a lock directory.
+//
 // Each client knows only what its protocol reports. It considers a lock held from the
 // response until it sends the release, its lease expires, or it is notified of the loss. The
 // command writes a history.Trace to standard output, for verdict.CrossProtocol to check.
@@ -38,6 +42,8 @@ func main() {
 	switch {
 	case len(os.Args) > 1 && os.Args[1] == "hold":
 		err = holdAsCommand(os.Args[2:])
+	case len(os.Args) > 1 && os.Args[1] == "cache":
+		err = cacheAsChild(os.Args[2:])
 	case len(os.Args) == 3 && os.Args[1] == "judge":
 		err = judge(os.Args[2])
 	default:
@@ -75,6 +81,8 @@ type world struct {
 	nodes *nodes
 	lockd string // the binary, for `lockd run` and operators
 	names []string
+	quiet []string // locks that are mostly used by caching clients
+	dir   string   // a lock directory to use instead of the nodes
 	// guarded is a lock that also excludes clients of the Redis server at server; "" if there is
 	// none.
 	guarded, server string
@@ -109,6 +117,13 @@ func run() error {
 	if w.match, err = regexp.Compile(*only); err != nil {
 		return err
 	}
+	ctx, done := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer done()
+	ctx, cancel := context.WithTimeout(ctx, *lasts)
+	defer cancel()
+	if w.dir != "" {
+		return w.save(w.runCachers(ctx, target{dir: w.dir}, *seed))
+	}
 	if w.nodes, err = reach(strings.Split(*endpoints, ","), files); err != nil {
 		return err
 	}
@@ -123,26 +138,27 @@ func run() error {
 	if w.guest.token, err = tokenIn(*guestToken); err != nil {
 		return err
 	}
-	ctx, done := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer done()
-	ctx, cancel := context.WithTimeout(ctx, *lasts)
-	defer cancel()
+	return w.save(w.runAll(ctx, *token, *seed))
+}
+
+// runAll runs the clients, the operators and, given its token file, the intruder until ctx ends.
+func (w *world) runAll(ctx context.Context, intruder string, seed uint64) error {
 	var working sync.WaitGroup
 	var failed []error
 	for i, way := range w.ways() {
 		if !w.match.MatchString(way.name) || len(w.namesFor(way)) == 0 {
 			continue
 		}
-		c := &client{world: w, number: i + 1, way: way, rng: rand.New(rand.NewPCG(*seed, uint64(i)))}
+		c := &client{world: w, number: i + 1, way: way, rng: rand.New(rand.NewPCG(seed, uint64(i)))}
 		working.Go(func() { c.run(ctx) })
 	}
 	working.Go(func() { w.observe(ctx) })
 	working.Go(func() { w.endNode(ctx) })
-	working.Go(func() { w.operate(ctx, rand.New(rand.NewPCG(*seed, 1000))) })
-	if *token != "" {
-		text, err := os.ReadFile(*token)
+	working.Go(func() { w.operate(ctx, rand.New(rand.NewPCG(seed, 1000))) })
+	if intruder != "" {
+		text, err := os.ReadFile(intruder)
 		failed = append(failed, err)
-		working.Go(func() { w.intrude(ctx, strings.TrimSpace(string(text)), rand.New(rand.NewPCG(*seed, 1001))) })
+		working.Go(func() { w.intrude(ctx, strings.TrimSpace(string(text)), rand.New(rand.NewPCG(seed, 1001))) })
 	}
 	if w.guest.token != "" {
 		working.Go(func() {
@@ -151,10 +167,17 @@ func run() error {
 			}
 		})
 	}
+	failed = append(failed, w.runCachers(ctx, target{endpoints: w.nodes.addresses, files: w.nodes.files}, seed))
 	working.Wait()
+	return errors.Join(failed...)
+}
+
+// save writes the trace to standard output, even if the clients have failed.
+func (w *world) save(failed error) error {
 	w.mu.Lock() // late responses can still arrive
 	defer w.mu.Unlock()
-	return errors.Join(append(failed, history.SaveTrace(os.Stdout, &w.trace))...)
+	w.trace.Quiet = w.quiet
+	return errors.Join(failed, history.SaveTrace(os.Stdout, &w.trace))
 }
 
 // tokenIn reads a token file. It returns "" if path is empty.
@@ -168,6 +191,11 @@ func tokenIn(path string) (string, error) {
 
 // addFlags registers the flags for w's fields.
 func (w *world) addFlags() {
+	flag.Func("quiet", "comma-separated `names` of the locks that caching clients use", func(names string) error {
+		w.quiet = strings.Split(names, ",")
+		return nil
+	})
+	flag.StringVar(&w.dir, "dir", "", "run only the caching clients, on this lock `directory`")
 	flag.StringVar(&w.guest.policy, "policy", "",
 		"the policy of the nodes, to be replaced by `FILE`.with and FILE.without")
 	flag.StringVar(&w.guarded, "guarded", "", "a name that lockd guards in the server of -redis")

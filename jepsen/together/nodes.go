@@ -23,7 +23,6 @@ import (
 type nodes struct {
 	addresses []string
 	files     certs.Files
-	tls       *tls.Config // nil without TLS
 	web       http.Client
 	idle      map[string]chan net.Conn // idle Redis connections, by address
 	plain     string                   // the address of a server without TLS
@@ -34,29 +33,36 @@ func reach(addresses []string, files certs.Files) (*nodes, error) {
 	for _, a := range addresses {
 		n.idle[a] = make(chan net.Conn, 32)
 	}
-	if files.CA != "" {
-		ca, err := os.ReadFile(files.CA)
-		if err != nil {
-			return nil, err
-		}
-		own, err := tls.LoadX509KeyPair(files.Cert, files.Key)
-		if err != nil {
-			return nil, err
-		}
-		n.tls = &tls.Config{RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{own}}
-		n.tls.RootCAs.AppendCertsFromPEM(ca)
+	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return n.dial(ctx, address) }
+	n.web.Transport = &http.Transport{MaxIdleConnsPerHost: 32, DialContext: dial, DialTLSContext: dial}
+	_, err := n.tlsConfig()
+	return n, err
+}
+
+// tlsConfig returns nil without TLS. It reads the files every time, because faults replace them.
+func (n *nodes) tlsConfig() (*tls.Config, error) {
+	if n.files.CA == "" {
+		return nil, nil
 	}
-	n.web.Transport = &http.Transport{
-		TLSClientConfig: n.tls, MaxIdleConnsPerHost: 32, DialContext: (&net.Dialer{Timeout: time.Second}).DialContext,
+	ca, err := os.ReadFile(n.files.CA)
+	if err != nil {
+		return nil, err
 	}
-	return n, nil
+	own, err := tls.LoadX509KeyPair(n.files.Cert, n.files.Key)
+	config := &tls.Config{RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{own}}
+	config.RootCAs.AppendCertsFromPEM(ca)
+	return config, err
 }
 
 // dial connects to a node, with TLS if the cluster uses it.
 func (n *nodes) dial(ctx context.Context, address string) (net.Conn, error) {
 	d := net.Dialer{Timeout: time.Second}
-	if n.tls != nil && address != n.plain {
-		return (&tls.Dialer{NetDialer: &d, Config: n.tls}).DialContext(ctx, "tcp", address)
+	config, err := n.tlsConfig()
+	if err != nil {
+		return nil, err
+	}
+	if config != nil && address != n.plain {
+		return (&tls.Dialer{NetDialer: &d, Config: config}).DialContext(ctx, "tcp", address)
 	}
 	return d.DialContext(ctx, "tcp", address)
 }
@@ -96,7 +102,7 @@ func (n *nodes) request(
 		}
 	}
 	scheme := "http://"
-	if n.tls != nil {
+	if n.files.CA != "" {
 		scheme = "https://"
 	}
 	r, err := http.NewRequestWithContext(ctx, method, scheme+address+path, bytes.NewReader(text))

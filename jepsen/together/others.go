@@ -34,14 +34,24 @@ func (w *world) record(a history.Event) {
 	w.trace.Events = append(w.trace.Events, a)
 }
 
+func (w *world) recordAttempt(t history.Attempt) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.trace.Attempts = append(w.trace.Attempts, t)
+}
+
 // operate plays an operator who occasionally force-releases a lock.
 func (w *world) operate(ctx context.Context, rng *rand.Rand) {
 	if !w.match.MatchString("operator") {
 		return
 	}
 	for pause := 4 * time.Second; wait.For(ctx, nil, pause); pause = time.Duration(rng.Int64N(int64(10 * time.Second))) {
+		names := w.names
+		if len(w.quiet) > 0 && rng.IntN(3) == 0 {
+			names = w.quiet
+		}
 		a := history.Event{
-			What: "an operator force-releases it", Name: w.names[rng.IntN(len(w.names))], Kind: history.Forced,
+			What: "an operator force-releases it", Name: names[rng.IntN(len(names))], Kind: history.Forced,
 			From: history.HostClock(),
 		}
 		command := exec.CommandContext(ctx, w.lockd, "release", "--force", a.Name, "--endpoints",

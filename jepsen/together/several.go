@@ -28,9 +28,7 @@ func (c *client) recordAside(a *aside, valid bool) {
 	if valid {
 		t.To = now
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.trace.Attempts = append(c.trace.Attempts, t)
+	c.recordAttempt(t)
 }
 
 // releaseAside records and releases an aside.

@@ -14,14 +14,17 @@ import (
 //
 //   - No two consider a lock held at the same time, unless both hold it shared or it was
 //     force-released.
-//   - A lock's tokens increase.
+//   - No token is used twice, and each exceeds the tokens of earlier conflicting holds. Unless a
+//     hold is local, its token also exceeds the earlier tokens of other names and other readers.
 //   - Unauthorized requests are rejected.
 //   - While the cluster is healthy, a requested lock is granted within timeout, and no waiter is
 //     passed over for longer than that.
+//   - While it is healthy, a responsive client responds to a recall, and an unused cached lock
+//     fails no try.
 //
 // It returns one finding per pair of protocols, along with the surrounding events.
 func CrossProtocol(s *history.Trace, timeout time.Duration) (found []Finding) {
-	s = &history.Trace{Attempts: s.Attempts, Events: slices.Concat(s.Events, staleReleases(s))}
+	s = &history.Trace{Attempts: s.Attempts, Events: slices.Concat(s.Events, staleReleases(s)), Quiet: s.Quiet}
 	names := make(map[string][]history.Attempt)
 	for _, t := range s.Attempts {
 		names[t.Name] = append(names[t.Name], t)
@@ -29,11 +32,16 @@ func CrossProtocol(s *history.Trace, timeout time.Duration) (found []Finding) {
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		j := lockChecker{trace: s, name: name, attempts: names[name], timeout: int64(timeout), seen: make(map[string]bool)}
 		slices.SortFunc(j.attempts, func(a, b history.Attempt) int { return cmp.Compare(a.From, b.From) })
-		j.idle()
+		if !slices.Contains(s.Quiet, name) { // otherwise, two failed attempts do not show constant demand
+			j.idle()
+		}
 		j.passedOver()
 		j.exclusion()
+		j.unansweredRecalls()
+		j.refusedTries()
 		found = append(found, j.found...)
 	}
+	found = append(found, tokenFindings(s)...)
 	known := make(map[string]bool)
 	for _, a := range s.Events {
 		if a.Kind == history.Forbidden && !known[a.What] {
@@ -66,11 +74,12 @@ func staleReleases(s *history.Trace) (all []history.Event) {
 // excused truncates a hold where neither the client nor the service is at fault, because the
 // client could not yet know that an operator had taken the lock.
 func excused(s *history.Trace, t history.Attempt) history.Attempt {
-	for _, a := range s.Events {
-		if a.Name != "" && a.Name != t.Name {
+	for i := range s.Events {
+		a := &s.Events[i]
+		if a.Kind != history.Forced && a.Kind != history.Restored || a.Name != "" && a.Name != t.Name {
 			continue
 		}
-		taken := a.Kind == history.Forced && t.Requested < a.To
+		taken := a.Kind == history.Forced && t.GrantRequested() < a.To
 		// A restored cluster cannot know of a non-expiring lock granted after the backup.
 		unknown := a.Kind == history.Restored && t.NoExpiry && t.From > a.From && t.Requested < a.To
 		if taken || unknown {
@@ -108,15 +117,17 @@ func (j *lockChecker) exclusion() {
 			all = append(all, t)
 		}
 	}
-	for i, last, token := 0, 0, -1; i < len(all); i++ {
+	var tokens highest
+	for i, last := 0, 0; i < len(all); i++ {
 		t := &all[i]
 		if i > 0 && all[last].To > t.From && !(all[last].Shared && t.Shared) {
 			j.add(&all[last], t, fmt.Sprintf("two clients hold %q for %.3f s", j.name, seconds(min(all[last].To, t.To)-t.From)))
-		} else if token >= 0 && !t.Shared && t.Token != 0 && t.Token <= all[token].Token {
-			j.add(&all[token], t, fmt.Sprintf("the token of %q does not increase", j.name))
+		} else if earlier := tokens.conflicting(t); earlier != nil && t.Token != 0 && t.Token <= earlier.Token &&
+			(t.Token < earlier.Token || !isDowngrade(earlier, t)) {
+			j.add(earlier, t, fmt.Sprintf("the token of %q does not increase", j.name))
 		}
-		if t.Token != 0 && !t.Shared {
-			token = i
+		if t.Token != 0 {
+			tokens.add(t)
 		}
 		if t.To > all[last].To {
 			last = i
@@ -169,6 +180,9 @@ func (j *lockChecker) passedOver() {
 		for i := range j.attempts {
 			waits := &j.attempts[i]
 			since := max(waits.Requested, healthy.From) + j.timeout
+			if since >= min(waits.Left, healthy.To) || j.wasPaused(waits) { // a pause can cost it its position
+				continue
+			}
 			for _, t := range j.holders() {
 				if t.Requested > since && t.From < min(waits.Left, healthy.To) && (waits.From == 0 || waits.From > t.From) {
 					j.add(waits, &t, fmt.Sprintf("%q goes to a client that came %.3f s after one that is still waiting",
@@ -208,9 +222,14 @@ func (j *lockChecker) timeline(from, to int64, a, b *history.Attempt) (text stri
 		}
 		who := fmt.Sprintf("client %d (%s)", t.Client, t.By)
 		lines = append(lines, line{t.Requested, who + " requests it"})
+		token := fmt.Sprintf("token %d", t.Token)
+		if t.Local {
+			token += ", from its cache"
+		}
 		if t.From > 0 {
-			lines = append(lines, line{t.From, fmt.Sprintf("%s holds it, token %d", who, t.Token)},
-				line{t.To, who + " stops relying on it"})
+			lines = append(lines, line{t.From, who + " holds it, " + token}, line{t.To, who + " stops relying on it"})
+		} else if t.Token != 0 {
+			lines = append(lines, line{t.Left, who + " got it, but could not rely on it, " + token})
 		}
 	}
 	for _, event := range j.trace.Events {
