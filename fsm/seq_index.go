@@ -6,6 +6,8 @@ package fsm
 
 // A seqIndex maps an acquire's seq to its grant and event, for one session.
 type seqIndex struct {
+	// grants is nil until it is needed. Every command that another has overtaken needs only events,
+	// and a session that returns a large cache sends thousands of those.
 	grants map[Seq]GrantID
 	events map[Seq]EventID
 }
@@ -22,10 +24,7 @@ func (s *State) seqIndexOf(ss *session) *seqIndex {
 	if size <= s.budget.scan { //mutant:equivalent < an index finds the same
 		return nil
 	}
-	n = &seqIndex{grants: make(map[Seq]GrantID, ss.grants), events: make(map[Seq]EventID, len(ss.events))}
-	for _, g := range s.grantsOf(ss.id) {
-		n.grants[g.seq] = g.id
-	}
+	n = &seqIndex{events: make(map[Seq]EventID)}
 	for _, e := range ss.events {
 		if e.kind == OutcomeGranted {
 			n.events[e.seq] = e.id
@@ -37,7 +36,7 @@ func (s *State) seqIndexOf(ss *session) *seqIndex {
 
 // indexGrant adds a new grant to its session's index, if there is one.
 func (s *State) indexGrant(g *grant) {
-	if len(s.seqIndexes) > 0 && s.seqIndexes[g.session] != nil {
+	if len(s.seqIndexes) > 0 && s.seqIndexes[g.session] != nil && s.seqIndexes[g.session].grants != nil {
 		s.seqIndexes[g.session].grants[g.seq] = g.id
 	}
 }
@@ -62,6 +61,12 @@ func (s *State) endOfWait(ss *session, seq Seq) *event {
 // grantOfSeq returns the grant of the session's acquire with this seq, or nil.
 func (s *State) grantOfSeq(ss *session, seq Seq) *grant {
 	if n := s.seqIndexOf(ss); n != nil {
+		if n.grants == nil {
+			n.grants = make(map[Seq]GrantID, ss.grants)
+			for _, g := range s.grantsOf(ss.id) {
+				n.grants[g.seq] = g.id
+			}
+		}
 		if g := s.grant(ss.id, n.grants[seq]); g != nil && g.seq == seq {
 			return g
 		}
