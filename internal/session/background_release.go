@@ -5,8 +5,8 @@ import "github.com/lockd-io/lockd/fsm"
 const (
 	// backgroundReleasesMax limits how many background releases a session has in flight.
 	backgroundReleasesMax = 32
-	// awaitedReleasesMax is the limit if another client waits for them, as a writer does for a
-	// thousand cached readers.
+	// awaitedReleasesMax is the limit if an acquire waits for them: a writer for a thousand cached
+	// readers, or any of the session's own after its whole cache has expired.
 	awaitedReleasesMax = fsm.WindowSize / 2
 )
 
@@ -14,7 +14,7 @@ const (
 type backgroundRelease struct {
 	grant     fsm.GrantID
 	expired   bool
-	awaited   bool            // it was recalled
+	awaited   bool            // it was recalled, or has expired in the cache
 	used      bool            // the application held it, so its MinHold applies
 	withdraws *pendingAcquire // the acquire that it withdraws, if any
 }
@@ -63,6 +63,14 @@ func (s *Session) releaseLater(d backgroundRelease) {
 	}
 	s.releases = append(s.releases, d)
 	if s.releasers < backgroundReleasesMax || d.awaited && s.releasers < awaitedReleasesMax {
+		s.releasers++
+		s.spawn(s.runBackgroundReleases)
+	}
+}
+
+// hurryReleases treats all queued background releases as awaited. mu must be held.
+func (s *Session) hurryReleases() {
+	for range min(len(s.releases), awaitedReleasesMax-s.releasers) {
 		s.releasers++
 		s.spawn(s.runBackgroundReleases)
 	}

@@ -46,7 +46,7 @@ func (g *Grant) Wanted() <-chan struct{} {
 }
 
 // handleRecall handles a recall, which can overtake its grant. One for a grant that has ended has
-// crossed the release.
+// crossed the release, or the release is still queued behind others of the same sweep.
 func (s *Session) handleRecall(o *fsm.Outcome) {
 	//fault:recall-ignored false
 	if g := s.grants[o.Result.Grant]; g != nil {
@@ -56,6 +56,8 @@ func (s *Session) handleRecall(o *fsm.Outcome) {
 	} else if a := s.acquires[o.Key.Seq]; a != nil {
 		//fault:early-recall-forgotten skip
 		a.recalled = true
+	} else {
+		s.hurryReleases()
 	}
 }
 
