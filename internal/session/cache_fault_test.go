@@ -61,6 +61,51 @@ func TestLostKeepEndsTheHoldBeforeItsDeadline(t *testing.T) {
 	})
 }
 
+// The TTL is a minute, so a hedge that depended on it alone would come after the recall's deadline.
+func TestStuckKeepIsHedgedBeforeItsDeadline(t *testing.T) {
+	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
+		var stuck atomic.Bool
+		w.line.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+			if c.Op == fsm.OpKeep && !stuck.Swap(true) {
+				return sessiontest.Hang(ctx)
+			}
+			return pass()
+		}, nil)
+		g, next := w.Acquire(w.cached), w.Taking(w.plain.Acquire)
+		time.Sleep(2 * recallTimeout)
+		w.Release(g)
+		w.Release(<-next)
+	})
+}
+
+// The service rejects the conversion of a grant that is still cached, and would store a value with
+// the wrong token. A backend need not check the context before it sends.
+func TestNothingIsSentBeforeTheKeep(t *testing.T) {
+	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
+		w.cycle(w.cached, 3)
+		g := w.Acquire(w.cached)
+		w.line.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+			if c.Op == fsm.OpKeep {
+				time.Sleep(500 * time.Millisecond)
+			}
+			return pass()
+		}, nil)
+		ctx, cancel := context.WithTimeout(w.Ctx, time.Millisecond)
+		defer cancel()
+		require.ErrorIs(t, g.Store(ctx, "value"), context.DeadlineExceeded)
+		_, err := g.Upgrade(ctx)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.True(t, g.Valid(), "the failed upgrade ended the hold")
+		_, err = g.Downgrade(ctx)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.True(t, !g.Valid(), "the failed downgrade did not end the hold")
+		w.wantSent(fsm.OpStore, 0)
+		w.wantSent(fsm.OpAcquire, 1)
+		w.WantIdle("x")
+		time.Sleep(time.Second)
+	})
+}
+
 func TestDelayedAndDuplicatedRecall(t *testing.T) {
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
 		w.cycle(w.cached, 10)

@@ -45,13 +45,16 @@ func (h Hold) ifCurrent(f func(*cachedGrant)) bool {
 // pin makes the hold its grant's last, and reports whether it is current.
 func (h Hold) pin() bool { return h.ifCurrent((*cachedGrant).pin) }
 
-// reveal is pin, and also waits until the service knows the hold's token or ctx has ended.
-func (h Hold) reveal(ctx context.Context) bool {
-	current := h.pin()
-	if current && h.grant.cached != nil {
-		_ = h.grant.awaitKept(ctx) // the caller's command then fails with ctx's error
+// reveal is pin, and also waits until the service knows the hold's token. If it fails, the caller
+// must not send its command: the service would apply it to a cached grant.
+func (h Hold) reveal(ctx context.Context) error {
+	switch {
+	case !h.pin():
+		return backend.ErrNotHeld
+	case h.grant.cached != nil && h.grant.awaitKept(ctx) != nil:
+		return unsentError(ctx, ctx.Err())
 	}
-	return current
+	return nil
 }
 
 // Release is Grant.Release, but leaves a cached grant idle if it can.
@@ -124,26 +127,35 @@ func (h Hold) Extend(ctx context.Context, d time.Duration) error {
 
 // Store is Grant.Store.
 func (h Hold) Store(ctx context.Context, value string) error {
-	if !h.reveal(ctx) {
-		return backend.ErrNotHeld
+	if err := h.reveal(ctx); err != nil {
+		return err
 	}
 	return h.grant.Store(ctx, value)
 }
 
 // Upgrade is Grant.Upgrade.
 func (h Hold) Upgrade(ctx context.Context, wait bool) (*Grant, error) {
-	if !h.reveal(ctx) {
-		return nil, backend.ErrNotHeld
+	if err := h.reveal(ctx); err != nil {
+		return nil, err
 	}
 	return h.grant.Upgrade(ctx, wait)
 }
 
 // Downgrade is Grant.Downgrade.
 func (h Hold) Downgrade(ctx context.Context) (*Grant, error) {
-	if !h.reveal(ctx) {
-		return nil, backend.ErrNotHeld
+	err := h.reveal(ctx)
+	if err == nil {
+		return h.grant.Downgrade(ctx)
 	}
-	return h.grant.Downgrade(ctx)
+	if g := h.grant; h.pin() { // the hold ends even on error
+		g.session.mu.Lock()
+		if g.cause == nil {
+			g.superseded()
+			g.session.releaseLater(backgroundRelease{grant: g.id, used: true})
+		}
+		g.session.unlock()
+	}
+	return nil, err
 }
 
 // Chain is Grant.Chain. It is empty for a hold that was released locally.

@@ -105,7 +105,7 @@ func (s *Session) doHedged(ctx context.Context, c *fsm.Command) (fsm.Result, err
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	hedged := make(chan response, 1)
-	hedge := time.AfterFunc(s.ttl/hedgeShare, func() {
+	hedge := time.AfterFunc(s.hedgeDelay(c), func() {
 		r, err := s.do(ctx, c, retryAlways)
 		if err == nil {
 			cancel() // do not wait for the first attempt
@@ -121,6 +121,15 @@ func (s *Session) doHedged(ctx context.Context, c *fsm.Command) (fsm.Result, err
 		return second.r, second.err
 	}
 	return r, err
+}
+
+// hedgeDelay returns when to send c a second time. An OpKeep must beat the deadline of a recall,
+// however long the TTL is.
+func (s *Session) hedgeDelay(c *fsm.Command) time.Duration {
+	if c.Op == fsm.OpKeep {
+		return min(s.ttl, time.Duration(fsm.RecallTimeout)) / hedgeShare
+	}
+	return s.ttl / hedgeShare
 }
 
 // complete numbers an urgent command if necessary, and sends it until there is a response. The
