@@ -64,7 +64,7 @@ func (c *chaos) run(d time.Duration) {
 	defer cancel()
 	var wg sync.WaitGroup
 	for range 4 {
-		client := c.client()
+		client := c.client(lockapi.Options{TTL: ttl, Label: "chaos"})
 		for range 3 {
 			wg.Go(func() {
 				for ctx.Err() == nil {
@@ -90,11 +90,11 @@ func (c *chaos) run(d time.Duration) {
 }
 
 // client has a faulty line, and a clock that drifts by up to 500 ppm.
-func (c *chaos) client() *lockapi.Client {
+func (c *chaos) client(o lockapi.Options) *lockapi.Client {
 	w := c.w
 	l := &sessiontest.Line{Backend: w.Machine.Another()}
 	drift := time.Duration(c.n(1001) - 500)
-	client, err := sessiontest.NewClient(lockapi.Options{TTL: ttl, Label: "chaos"}, l, func() time.Duration {
+	client, err := sessiontest.NewClient(o, l, func() time.Duration {
 		now := w.Now()
 		return now + now/1_000_000*drift
 	})
