@@ -45,6 +45,7 @@ type call struct {
 	firstSource [1]string       // backing array for the first script
 	names       []string        // lock names: the keys with their database prefix
 	expires     fsm.Instant     // the command has no effect after this machine time
+	postponed   fsm.Duration    // how far resume has moved expires
 	ctx         context.Context // bounds the wait for a leader
 	reply
 	at               fsm.Index // the log entry that the reply reflects

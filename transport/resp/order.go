@@ -58,8 +58,8 @@ func (c *conn) begin(x *call) {
 // tooLate is the expiry of a command that must not write. No machine time precedes it.
 const tooLate = fsm.Instant(1)
 
-// resume is called after a command has waited for earlier commands of its connection. It reports
-// whether the command can run.
+// resume is called after a command has waited for earlier commands of its connection, or for a
+// recall. It reports whether the command can run.
 //
 // If the client is still connected, the command counts as newly arrived, so a renewal behind a slow
 // script still takes effect. The node would know of a disconnect, because it reads EOF as promptly
@@ -79,7 +79,8 @@ func (x *call) resume() bool {
 	case x.expires != 0 && !c.isBroken() && !c.finished && !c.isFull() && c.readWindow.has(time.Now()):
 		renewed := c.server.service.Expiry(c.ctx)
 		if !x.waits {
-			renewed = min(renewed, x.expires.Add(postponeMax))
+			renewed = min(renewed, x.expires.Add(postponeMax-x.postponed))
+			x.postponed += max(renewed.Sub(x.expires), 0)
 		}
 		x.expires = max(x.expires, renewed)
 	}

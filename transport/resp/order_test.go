@@ -227,7 +227,7 @@ func TestReadWindow(t *testing.T) {
 	}
 }
 
-// A command that has waited for an earlier one expires at most 10 s after its arrival (S28).
+// A command expires at most 10 s after its arrival, however often it has waited (S28).
 func TestResumedCommandExpires(t *testing.T) {
 	at := func(ms fsm.Duration) fsm.Instant { return fsm.Instant(1).Add(ms * fsm.Millisecond) }
 	for resumed, want := range map[fsm.Duration]fsm.Duration{5000: 7500, 9900: 10000} {
@@ -236,8 +236,10 @@ func TestResumedCommandExpires(t *testing.T) {
 		c := newConn(s, here, 1)
 		c.readWindow.until.Store(math.MaxInt64)
 		x := &call{conn: c, ctx: t.Context(), expires: at(2500)}
-		if x.resume(); x.expires != at(want) {
-			t.Errorf("resumed after %d ms: expires at %d, not %d", resumed, x.expires, at(want))
+		for range 2 { // for an earlier command, and then for a recall
+			if x.resume(); x.expires != at(want) {
+				t.Errorf("resumed after %d ms: expires at %d, not %d", resumed, x.expires, at(want))
+			}
 		}
 	}
 }
