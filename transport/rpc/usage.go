@@ -41,8 +41,8 @@ func (s *Server) begin(ctx context.Context, method string, streams bool) (calls.
 		var replied func()
 		c.ctx, replied = s.service.Arrived(c.ctx)
 		c.run = func() func() {
-			leave := s.service.Run(who)
-			return func() { replied(); leave() }
+			s.service.Run(c.ctx, who)
+			return func() { replied(); service.Yield(c.ctx) }
 		}
 	}
 	return c, nil

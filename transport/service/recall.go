@@ -20,7 +20,7 @@ import (
 const (
 	// recallPollMin and recallPollMax bound the pause between local reads of a recalled lock.
 	recallPollMin, recallPollMax = time.Millisecond, 20 * time.Millisecond
-	// recallPostponeMax limits how far a recall postpones a request's expiry. The total stays below
+	// recallPostponeMax limits how far recalls postpone a request's expiry. The total stays below
 	// the 10 s that clients must allow for an election (S28).
 	recallPostponeMax = fsm.RecallTimeout + 2*fsm.Second
 )
@@ -33,7 +33,7 @@ func OnlyCached(l *fsm.LockView) bool { return l.Cached > 0 && l.Cached == l.Hol
 // been returned, has turned out to be in use, or has timed out. That takes a round trip to the
 // holders, or fsm.RecallTimeout if one does not respond. If none is cached, Recall sends nothing.
 //
-// The wait does not count toward the expiry of ctx's request, whose client is still waiting.
+// ctx's request yields before it waits, and its expiry is postponed, since its client still waits.
 func (s *Service) Recall(ctx context.Context, names ...string) error {
 	var recalls map[string]fsm.Result
 	for _, name := range names { // all deadlines run concurrently
@@ -45,6 +45,7 @@ func (s *Service) Recall(ctx context.Context, names ...string) error {
 			continue
 		}
 		if recalls == nil {
+			Yield(ctx)
 			recalls = make(map[string]fsm.Result)
 		}
 		if recalls[name], err = s.Agent.Recall(ctx, name, false); err != nil {
@@ -55,11 +56,25 @@ func (s *Service) Recall(ctx context.Context, names ...string) error {
 		if err := s.awaitReturn(ctx, name, &recall); err != nil {
 			return err
 		}
-	}
-	if r, _ := ctx.Value(requestKey{}).(*request); r != nil && len(recalls) > 0 && r.expires != 0 {
-		r.expires = max(r.expires, min(s.expiry(), r.expires.Add(recallPostponeMax)))
+		s.postpone(ctx)
 	}
 	return nil
+}
+
+// postpone moves the expiry of ctx's request, if any, after it has waited for a recall.
+func (s *Service) postpone(ctx context.Context) {
+	if r := requestOf(ctx); r != nil && r.expires != 0 {
+		by := max(min(s.expiry().Sub(r.expires), recallPostponeMax-r.postponed), 0)
+		r.expires, r.postponed = r.expires.Add(by), r.postponed+by
+	}
+}
+
+// YieldIfCached calls Yield if a try for a lock would have to wait for a recall. Otherwise tries
+// for a dead client's locks could hold up their identity's renewals.
+func (s *Service) YieldIfCached(ctx context.Context, name string) {
+	if v, err := s.localLock(ctx, name); err == nil && len(v.Locks) > 0 && v.Locks[0].Cached > 0 {
+		Yield(ctx)
+	}
 }
 
 // awaitReturn waits until this node's state shows the outcome of a recall.
@@ -97,6 +112,8 @@ type Claim struct {
 // claim if the lock is in use or goes to an earlier waiter. The caller must replace the claim, or
 // call Unclaim.
 func (s *Service) ClaimCached(ctx context.Context, identity, name string, expires fsm.Instant) (Claim, error) {
+	Yield(ctx)
+	defer s.postpone(ctx)
 	owner := agent.Beneficiary{Identity: identity, Proof: backend.NewNonce().Lo}
 	r, err := s.Agent.Acquire(ctx, agent.Request{
 		For: owner, Specs: []fsm.LockSpec{backend.Exclusive(name)}, MaxHold: claimTime, Expires: expires,

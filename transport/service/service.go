@@ -207,14 +207,22 @@ func (s *Service) Ready() error {
 
 // A request is the state stored in a short request's context.
 type request struct {
-	expires fsm.Instant
+	expires   fsm.Instant
+	postponed fsm.Duration // how far recalls have moved expires
 
-	mu      sync.Mutex // guards the fields below; behind a gateway, a request can outlive its client
-	free    func()     // see UntilReplied
+	mu      sync.Mutex  // guards the fields below; a gateway's request can outlive its client
+	gate    *usage.Gate // that Run has entered; nil after Yield
+	free    func()      // see UntilReplied
 	replied bool
 }
 
 type requestKey struct{}
+
+// requestOf returns ctx's request, or nil.
+func requestOf(ctx context.Context) *request {
+	r, _ := ctx.Value(requestKey{}).(*request)
+	return r
+}
 
 // Arrived returns a context for a request that has just been read and may have to wait before it
 // runs. Call replied once the reply is encoded.
@@ -240,7 +248,7 @@ func Forward(ctx, from context.Context) context.Context {
 // calls the function passed previously. If ctx has no request, or the client is no longer waiting,
 // free is called immediately. free must be idempotent.
 func UntilReplied(ctx context.Context, free func()) {
-	r, _ := ctx.Value(requestKey{}).(*request)
+	r := requestOf(ctx)
 	if r == nil {
 		free()
 		return
@@ -257,7 +265,7 @@ func UntilReplied(ctx context.Context, free func()) {
 // recorded in ctx, or just now. A duplicate that is delayed because this node was paused or
 // partitioned then has no effect. The result is 0 (never) if the backend is not a cluster.
 func (s *Service) Expiry(ctx context.Context) fsm.Instant {
-	if r, _ := ctx.Value(requestKey{}).(*request); r != nil {
+	if r := requestOf(ctx); r != nil {
 		return r.expires
 	}
 	if s.expiry == nil {

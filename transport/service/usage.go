@@ -1,6 +1,7 @@
 package service
 
 import (
+	"context"
 	"sync"
 
 	"github.com/lockd-io/lockd/transport/access"
@@ -21,13 +22,30 @@ func (s *Service) Begin(who *access.Caller, by usage.Rank) (end func(), err erro
 	return s.Take(who, usage.Requests, 1, by)
 }
 
-// Run admits a short request that has been read completely. It may block until the identity's
-// earlier requests finish. Call leave before the request blocks on other clients or its own, and
-// when it ends.
-func (s *Service) Run(who *access.Caller) (leave func()) {
+// Run admits a short request that has been read completely; ctx must come from Arrived. It may
+// block until the identity's earlier requests finish. Call Yield before the request blocks on other
+// clients or its own, and when it ends.
+func (s *Service) Run(ctx context.Context, who *access.Caller) {
 	g := &s.Usage.Of(who.IdentityOrAddress()).Running
 	g.Enter()
-	return g.Leave
+	r := requestOf(ctx)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.gate = g
+}
+
+// Yield lets the identity's next request run. It does nothing if ctx has no running request.
+func Yield(ctx context.Context) {
+	r := requestOf(ctx)
+	if r == nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.gate != nil {
+		r.gate.Leave()
+		r.gate = nil
+	}
 }
 
 // Open admits a new stream. It may block until the identity's earlier streams have opened. Call

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/transport/service"
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
@@ -71,9 +72,7 @@ func (s *Server) renewSession(w http.ResponseWriter, r *http.Request, id string)
 	a.collect(events, fsm.EventID(result.Value))
 	// A client that has too many requests waiting still gets its renewal, but immediately.
 	if wait > 0 && a.Seen == result.Value && s.service.Usage.Of(b.Identity).Check(usage.Requests, usage.Ordinary) == nil {
-		if short, ok := w.(*yieldingWriter); ok {
-			short.leave()
-		}
+		service.Yield(ctx)
 		if open := a.await(events, waited.C, s.stopping.Done()); !open {
 			return errNoSession
 		}

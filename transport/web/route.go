@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/transport/access"
+	"github.com/lockd-io/lockd/transport/service"
 	"github.com/lockd-io/lockd/transport/usage"
 	"github.com/lockd-io/lockd/transport/web/overview"
 )
@@ -228,8 +229,8 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, to *route, subjec
 func (s *Server) run(w *http.ResponseWriter, r **http.Request) (leave func()) {
 	ctx, replied := s.service.Arrived((*r).Context())
 	*r = (*r).WithContext(ctx)
-	next := s.service.Run(access.From(ctx))
-	leave = sync.OnceFunc(func() { replied(); next() })
+	s.service.Run(ctx, access.From(ctx))
+	leave = sync.OnceFunc(func() { replied(); service.Yield(ctx) })
 	*w = &yieldingWriter{*w, leave}
 	return leave
 }

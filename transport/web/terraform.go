@@ -55,7 +55,7 @@ func (s *Server) lockState(w http.ResponseWriter, r *http.Request, name string) 
 			if locked, err = s.replaceCached(r.Context(), identity, write, expires); locked || err != nil {
 				return err
 			}
-			recalled = true
+			recalled, expires = true, s.service.Expiry(r.Context())
 			k, err = s.stateKey(r, write.Name)
 		}
 		switch {
@@ -82,7 +82,7 @@ func (s *Server) replaceCached(
 	if write.Token = claim.Token; write.Token == 0 {
 		return false, err
 	}
-	result, err := s.service.Agent.Write(ctx, identity, []fsm.Write{write}, 0) // the claim expires soon enough
+	result, err := s.service.Agent.Write(ctx, identity, []fsm.Write{write}, s.service.Expiry(ctx))
 	if locked = err == nil && result.Status == fsm.StatusOK; !locked {
 		s.service.Unclaim(ctx, claim)
 	}

@@ -1,0 +1,74 @@
+package service
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/mem"
+)
+
+// cacheAndDie leaves these locks cached by a session that never responds.
+func cacheAndDie(t *testing.T, b backend.Backend, names ...string) {
+	t.Helper()
+	opened, err := b.Do(t.Context(), fsm.Command{
+		Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Hour,
+	})
+	require.NoError(t, err)
+	for i, name := range names {
+		r, err := b.Do(t.Context(), fsm.Command{
+			Op: fsm.OpAcquire, Session: opened.Session, Incarnation: 1, Seq: fsm.Seq(i + 1), Owner: "dead",
+			Specs: []fsm.LockSpec{backend.Exclusive(name)}, Cache: fsm.BlockMin,
+		})
+		require.True(t, err == nil && r.Value > 0, fmt.Sprint(r, err))
+	}
+}
+
+// Requests that wait for a dead holder do not hold up their identity's other requests.
+func TestRecallYields(t *testing.T) {
+	for name, recall := range map[string]func(*Service, context.Context){
+		"Recall":        func(s *Service, ctx context.Context) { _ = s.Recall(ctx, "x") },
+		"ClaimCached":   func(s *Service, ctx context.Context) { _, _ = s.ClaimCached(ctx, "i", "x", 0) },
+		"YieldIfCached": func(s *Service, ctx context.Context) { s.YieldIfCached(ctx, "x") },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := mem.New()
+			s := serve(t, b, Options{})
+			cacheAndDie(t, b, "x")
+			who := s.Guard.CallerOf(t.Context())
+			waiting, cancel := context.WithCancel(t.Context())
+			ctx, _ := s.Arrived(waiting)
+			s.Run(ctx, who)
+			var done sync.WaitGroup
+			done.Go(func() { recall(s, ctx) })
+			synctest.Wait()
+			if requestOf(ctx).gate != nil {
+				t.Errorf("%s keeps its turn", name)
+			}
+			cancel()
+			done.Wait()
+		})
+	}
+}
+
+// A request expires within 10 s of its arrival, however many recalls it has waited for (S28).
+func TestRecallsPostponeExpiry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, began := mem.New(), time.Now()
+		s := serve(t, b, Options{})
+		s.expiry = func() fsm.Instant { return fsm.Instant(1).Add(fsm.Duration(time.Since(began))) }
+		cacheAndDie(t, b, "x", "y")
+		ctx, _ := s.Arrived(t.Context())
+		first := s.Expiry(ctx)
+		require.NoError(t, s.Recall(ctx, "x"))
+		require.True(t, s.Expiry(ctx).Sub(first) >= fsm.RecallTimeout, "the first wait counts")
+		require.NoError(t, s.Recall(ctx, "y"))
+		require.True(t, s.Expiry(ctx).Sub(first) == recallPostponeMax, "the waits exceed the limit")
+	})
+}
