@@ -4,9 +4,9 @@
 //	go run ./examples/partitions local:///run/locks 3        # this host (Linux)
 //	go run ./examples/partitions lockd://127.0.0.1:7600 3    # all clients of a cluster
 //
-// Other programs can still lock a customer at any time, and the worker waits for them:
+// Other programs can still lock a customer at the same URL, and the worker waits for them:
 //
-//	lockd run customers/3/7 -- ./refund.sh
+//	lockd run --backend local:///run/locks customers/3/7 -- ./refund.sh
 //
 // Start a second worker for the same partition, as a deployment would. The first one finishes its
 // event and hands the partition over.

@@ -40,7 +40,7 @@ type cacheSlot struct {
 // acquireLocally starts a hold on an idle cached grant, or returns nil.
 func (c *Client) acquireLocally(ctx context.Context, q *Request) *Grant {
 	s := c.caching.Load()
-	if s == nil || !q.mayCache() || ctx.Err() != nil {
+	if s == nil || q.Cache < cacheTimeMin || q.MaxWaiters < 0 || q.cacheConflict() != "" || ctx.Err() != nil {
 		return nil
 	}
 	slot := s.cache.slot(q.Spec.Name)

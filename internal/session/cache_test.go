@@ -166,7 +166,10 @@ func TestReadersEachCacheAGrant(t *testing.T) {
 		writer := w.Take(rw.TryAcquire) // recalls its own client's readers
 		require.True(t, w.Show("x").Holds == 1, "a writer next to readers")
 		w.Release(writer)
-		w.Release(w.Take(rw.RAcquire))
+		time.Sleep(time.Second) // the pause after a try
+		w.Release(w.Take(rw.Acquire))
+		require.True(t, w.Show("x").Cached == 1, "the writer's grant is not cached")
+		w.Take(rw.RAcquire)
 		require.True(t, w.Show("x").Holders[0].Mode == fsm.Shared, "a reader reused the writer's grant")
 	})
 }

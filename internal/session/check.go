@@ -54,19 +54,33 @@ func (c *Client) Validate(q *Request) error {
 	return c.checkMinHold(q)
 }
 
-// mayCache reports whether a request's holds can begin and end without the service.
-func (q *Request) mayCache() bool {
-	return q.Cache >= cacheTimeMin && q.Specs == nil && q.Spec.Kind == fsm.KindLock && q.MaxWaiters >= 0 &&
-		q.Owner == "" && q.HoldKey == "" && q.MaxHold == 0 && q.MinHold == 0 && q.Job == nil
+// cacheConflict names what keeps a request's holds from beginning and ending without the service, or
+// returns "".
+func (q *Request) cacheConflict() string {
+	switch {
+	case q.Spec.Kind != fsm.KindLock:
+		return "names below it"
+	case q.Owner != "":
+		return "an owner"
+	case q.HoldKey != "":
+		return "a hold key"
+	case q.MaxHold != 0:
+		return "a max hold"
+	case q.MinHold != 0:
+		return "a min hold"
+	case q.Job != nil:
+		return "a job"
+	}
+	return ""
 }
 
 func (c *Client) checkCache(q *Request) error {
 	switch {
 	case q.Cache < cacheTimeMin || fsm.Duration(q.Cache) > fsm.MaxHoldMax:
 		return fmt.Errorf("%w: a cache time must be 0, or %v to a year; it is %v", backend.ErrInvalid, cacheTimeMin, q.Cache)
-	case !q.mayCache():
-		return fmt.Errorf("%w: a cached lock cannot be a prefix lock, or have an owner, a hold key, a min hold, "+
-			"a max hold or a job: the service does not see each hold", backend.ErrInvalid)
+	case q.cacheConflict() != "":
+		return fmt.Errorf("%w: a lock with %s cannot be cached, because the service must see each of its holds",
+			backend.ErrInvalid, q.cacheConflict())
 	case c.config.SessionFile != "":
 		return fmt.Errorf("%w: a client with a session file cannot cache locks: "+
 			"the next process could not know which tokens were used", backend.ErrInvalid)

@@ -96,10 +96,22 @@ func deleting(ctx context.Context, c *client, name string) (*hold, error) {
 	}}, nil
 }
 
-// SHA-1 digests of Redisson's lock and unlock scripts.
+// Scripts that follow Redisson's protocol: a hash counts the owner's acquires, and a release leaves
+// a latch so that its retry has no effect.
 const (
-	redissonLock   = "149c5a8bf18676fd99e9e6e24923bd64d9b62f94"
-	redissonUnlock = "6866459238a13a701d42f4971f12d9f3a50e2442"
+	redissonLock = `local name, ttl, owner = KEYS[1], ARGV[1], ARGV[2]
+if redis.call("exists", name) == 1 and redis.call("hexists", name, owner) == 0 then
+  return redis.call("pttl", name)
+end
+redis.call("hincrby", name, owner, 1)
+redis.call("pexpire", name, ttl)`
+	redissonUnlock = `local name, channel, latch, owner = KEYS[1], KEYS[2], KEYS[3], ARGV[1]
+if redis.call("exists", latch) == 1 or redis.call("hexists", name, owner) == 0 then return end
+if redis.call("hincrby", name, owner, -1) == 0 then
+  redis.call("del", name)
+  redis.call("publish", channel, 0)
+end
+redis.call("set", latch, 1, "px", 15000)`
 )
 
 // redisson locks as Redisson does. The owner is the process and thread, which is the same for all
@@ -109,13 +121,12 @@ func redisson(ctx context.Context, c *client, name string) (*hold, error) {
 	sent := history.HostClock()
 	trying, done := context.WithTimeout(ctx, resendAfter)
 	defer done()
-	said, err := c.nodes.redis(trying, c.anyNode(), "EVALSHA", redissonLock, "1", name, millis, owner)
+	said, err := c.nodes.redis(trying, c.anyNode(), "EVAL", redissonLock, "1", name, millis, owner)
 	release := func(ctx context.Context) {
 		request := fmt.Sprint(c.rng.Uint64())
 		_, _ = resend(ctx, c, func(ctx context.Context, address string) (string, error) {
-			return c.nodes.redis(ctx, address, "EVALSHA", redissonUnlock, "3", name, "redisson_lock__channel:{"+name+"}",
-				"redisson_unlock_latch:{"+name+"}:"+request,
-				"0", millis, owner, "publish", "5000")
+			return c.nodes.redis(ctx, address, "EVAL", redissonUnlock, "3", name, "redisson_lock__channel:{"+name+"}",
+				"redisson_unlock_latch:{"+name+"}:"+request, owner)
 		})
 	}
 	switch {

@@ -58,6 +58,9 @@ func decode(r *http.Request, to any) error {
 		}
 		err = fmt.Errorf("field %s must be %s, not a %s", wrong.Field, kind, wrong.Value)
 	}
+	if err != nil && strings.Contains(err.Error(), ",string struct tag") { // this error has no type
+		err = errors.New(`IDs, tokens and "seen" must be decimal strings, such as "7"`)
+	}
 	if err != nil {
 		return invalid("invalid body: " + err.Error())
 	}
