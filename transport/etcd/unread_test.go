@@ -29,7 +29,11 @@ func TestUnreadReplies(t *testing.T) {
 	node.server.service.Usage.WithLimit(usage.UnreadBytes, 4<<20)
 	good := dial(t, node)
 	put(t, good, "k", string(make([]byte, keyspace.ValueSizeMax-1)))
-	ask := &pb.RangeRequest{Key: []byte("k")}
+	// A reply that fits the stream's window would move to the client's buffers, read or not.
+	for i := range 64<<10/keyspace.ValueSizeMax + 1 {
+		put(t, good, fmt.Sprint("k", i), string(make([]byte, keyspace.ValueSizeMax-1)))
+	}
+	ask := &pb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("l")}
 	greedy, err := grpc.NewClient(node.address, grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithInitialWindowSize(64<<10), grpc.WithInitialConnWindowSize(64<<10))
 	require.NoError(t, err)
