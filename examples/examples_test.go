@@ -240,7 +240,8 @@ func TestNightly(t *testing.T) {
 	})
 }
 
-// Another client can lock a worker's cached customers, and a second worker takes over its partition.
+// Another client can lock a worker's cached customers, and a second worker takes over its
+// partition.
 func TestPartitions(t *testing.T) {
 	everywhere(t, func(t *testing.T, url string) {
 		first := start(t, "partitions", url, "3")

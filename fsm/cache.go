@@ -14,8 +14,8 @@ import "github.com/lockd-io/lockd/fsm/quota"
 // The deadline is safe because the client uses a cached grant only for RecallTimeout after the last
 // machine time up to which it has received every event.
 //
-// Each local hold needs a token, so a cached grant reserves a block of them, beginning with its own.
-// Every later grant of the name gets a higher one than the whole block (I3).
+// Each local hold needs a token, so a cached grant reserves a block of them, beginning with its
+// own. Every later grant of the name gets a higher one than the whole block (I3).
 //
 // Cluster file systems cache locks in the same way: see the glocks of GFS2, and the delegations of
 // NFSv4 (RFC 8881, section 10.4).

@@ -148,8 +148,9 @@ const (
 	RecallTimeout = 5 * Second
 	// tryWait bounds how long a try waits for recalls, which later entries might have to send.
 	tryWait = RecallTimeout + Second
-	// BlockMin and BlockMax bound the tokens that a cached grant reserves. A block of BlockMax lasts
-	// for a tenth of a second of constant use, so the round trips for the next one cost little.
+	// BlockMin and BlockMax bound the tokens that a cached grant reserves. A block of BlockMax
+	// lasts for a tenth of a second of constant use, so the round trips for the next one cost
+	// little.
 	BlockMin, BlockMax = 16, 1 << 20
 	// tokenInterval limits the tokens that all blocks reserve to one per interval. Otherwise one
 	// client could use up an epoch within an hour.

@@ -52,7 +52,8 @@ func (s *State) dependsOnRecall(r *request, w *LockSpec) bool {
 			return true
 		}
 	case w.Mode != Shared || l.mode != Exclusive:
-		// Only a reader can share the lock with an ordinary waiter, and only if that waits for a writer.
+		// Only a reader can share the lock with an ordinary waiter, and only if that waits for a
+		// writer.
 		return false
 	}
 	ordinary := l.holds - l.cached

@@ -265,8 +265,8 @@ type HolderView struct {
 	Token    Token
 	Held     Duration // since the hold's first grant
 	Expires  Duration // until the session, lease or MaxHold ends, whichever is first
-	// Cached means that its client reuses it without telling the service, and might not be using it.
-	// Token is then the first of its block.
+	// Cached means that its client reuses it without telling the service, and might not be using
+	// it. Token is then the first of its block.
 	Cached   bool
 	Listens  bool // it accepts recalls
 	Recalled bool // it has been recalled

@@ -2,19 +2,19 @@ package lockapi
 
 import "time"
 
-// WithCache returns a copy of m whose lock the client keeps for up to d after Release. Until another
-// request wants the lock, the next acquire through this client with WithCache succeeds locally,
-// without a message. The client returns an unused lock as soon as it is wanted, and one in use at
-// its Release. d is at least 10 ms, or 0 for no caching. If handles of one name disagree, the d of
-// the acquire that went to the service applies.
+// WithCache returns a copy of m whose lock the client keeps for up to d after Release. Until
+// another request wants the lock, the next acquire through this client with WithCache succeeds
+// locally, without a message. The client returns an unused lock as soon as it is wanted, and one in
+// use at its Release. d is at least 10 ms, or 0 for no caching. If handles of one name disagree,
+// the d of the acquire that went to the service applies.
 //
 // Each hold still has its own Grant and token, and a local acquire checks the lease like
 // Grant.Valid. Two things change:
 //
 //   - Tokens increase per name, not across names, and not from one reader to the next. A resource
 //     that one name protects can check them as before.
-//   - If this process dies or is paused, its unused locks delay others for up to 5 s. A hold that is
-//     less than three seconds old is lost after 4.5 s without a response, whatever the TTL.
+//   - If this process dies or is paused, its unused locks delay others for up to 5 s. A hold that
+//     is less than three seconds old is lost after 4.5 s without a response, whatever the TTL.
 //
 // Caching is an optimization that the client skips for names that others often want. Acquires
 // return ErrInvalid for a prefix lock, with Options.SessionFile, and together with WithOwner,

@@ -37,6 +37,7 @@ func TestCacheCombinations(t *testing.T) {
 		time.Sleep(time.Second)
 		locker := m.Locker(func(err error) { t.Error(err) })
 		locker.Lock()
+		time.Sleep(time.Second)
 		locker.Unlock()
 		require.True(t, client.CacheStats() == lockapi.CacheStats{Cached: 1, LocalAcquires: 4}, "an acquire was not local")
 		holders, err := m.Holders(w.Ctx)

@@ -52,8 +52,8 @@ func (m *Mutex) Acquire(ctx context.Context) (*Grant, error) { return m.q.acquir
 // the error is ErrNotAcquired. It still waits for the service's response until ctx ends. Without a
 // response the error is never ErrNotAcquired, because the lock might be free.
 //
-// If another client has cached the lock, TryAcquire recalls it, and fails only if it is in use. That
-// takes a round trip to the client, or 5 s if it does not respond.
+// If another client has cached the lock, TryAcquire recalls it, and fails only if it is in use.
+// That takes a round trip to the client, or 5 s if it does not respond.
 //
 // If ctx is nested in a grant of the same lock (see Within), the holder is not another client, and
 // the error is ErrDeadlock, as for Acquire.

@@ -45,8 +45,8 @@ type Options struct {
 
 	// OnWarning, if set, is called when the client will lose all its grants within WarnBefore
 	// unless the service responds, and again when the service has responded or the grants are lost.
-	// The end of a max hold causes no warning (see Grant.ValidUntil), and neither does Close, or the
-	// end of a cached lock's shorter lease (see Mutex.WithCache).
+	// The end of a max hold causes no warning (see Grant.ValidUntil), and neither does Close, or
+	// the end of a cached lock's shorter lease (see Mutex.WithCache).
 	//
 	// Calls are made in order, one at a time, on another goroutine. The function may use this
 	// package and may block, which delays only later warnings. A call might still be running when

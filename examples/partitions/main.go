@@ -1,5 +1,6 @@
-// Command partitions is a worker that owns one partition of an event stream, and locks each customer
-// while it applies that customer's event. The customer locks are cached, so they cost no round trip.
+// Command partitions is a worker that owns one partition of an event stream, and locks each
+// customer while it applies that customer's event. The customer locks are cached, so they cost no
+// round trip.
 //
 //	go run ./examples/partitions local:///run/locks 3        # this host (Linux)
 //	go run ./examples/partitions lockd://127.0.0.1:7600 3    # all clients of a cluster

@@ -28,8 +28,8 @@ const (
 	// JobsMax bounds the jobs that can be late. They are never evicted, take up to 5 KiB each
 	// without their history, and have their own metrics.
 	JobsMax = 1 << 11
-	// CachedMax bounds cached grants. They also count as grants, and unused ones must leave room for
-	// those in use.
+	// CachedMax bounds cached grants. They also count as grants, and unused ones must leave room
+	// for those in use.
 	CachedMax = GrantsMax / 4
 
 	// 1/reservePart of each resource is reserved for nodes and operators. Each node needs a

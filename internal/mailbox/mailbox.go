@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// buffered is the capacity of the channel, and queueMax is how many more events are queued behind
-	// it. Further events are dropped and redelivered with the next renewal. One log entry can grant
-	// hundreds of a session's acquires, or recall as many of its grants.
+	// buffered is the capacity of the channel, and queueMax is how many more events are queued
+	// behind it. Further events are dropped and redelivered with the next renewal. One log entry
+	// can grant hundreds of a session's acquires, or recall as many of its grants.
 	buffered = 32
 	queueMax = 4096
 )

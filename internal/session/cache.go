@@ -10,7 +10,8 @@ import (
 )
 
 // A cached grant serves one local hold after another, each with the next token of its block. To the
-// service it is one grant (see fsm/cache.go), and to the application each Hold is a grant of its own.
+// service it is one grant (see fsm/cache.go), and to the application each Hold is a grant of its
+// own.
 //
 //	in use   Release            idle, in its slot's list
 //	idle     an acquire         in use, with the next token
@@ -110,7 +111,8 @@ func (c *cache) slot(name string) *cacheSlot {
 	return slot
 }
 
-// newCachedGrant returns the extra state of a grant whose acquire got the result r. mu must be held.
+// newCachedGrant returns the extra state of a grant whose acquire got the result r. mu must be
+// held.
 func (s *Session) newCachedGrant(a *pendingAcquire, r *fsm.Result) *cachedGrant {
 	name := a.cmd.Specs[0].Name
 	slot := s.cache.slot(name)
@@ -173,8 +175,8 @@ func (s *Session) secure(ctx context.Context, g *Grant) (*Grant, error) {
 	return g, nil
 }
 
-// leaveCache removes a grant from the cache, because it has ended or is an ordinary one now. It must
-// be pinned. mu must be held.
+// leaveCache removes a grant from the cache, because it has ended or is an ordinary one now. It
+// must be pinned. mu must be held.
 func (s *Session) leaveCache(g *Grant) {
 	if s.isCached(g) {
 		delete(s.cache.grants, g)

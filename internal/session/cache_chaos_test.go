@@ -15,8 +15,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// TestCacheChaos is TestChaos with three caching clients and an ordinary one. Their TTLs are shorter
-// or much longer than the recall timeout, so that either lease can be the one that ends a hold.
+// TestCacheChaos is TestChaos with three caching clients and an ordinary one. Their TTLs are
+// shorter or much longer than the recall timeout, so that either lease can be the one that ends a
+// hold.
 func TestCacheChaos(t *testing.T) {
 	for seed := range testsize.Pick[uint64](16, 4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -217,8 +217,8 @@ func TestUnusedLocksCauseNoWarning(t *testing.T) {
 	})
 }
 
-// Goroutines of three clients read and write, on real threads. The race detector and a counter check
-// that they exclude each other.
+// Goroutines of three clients read and write, on real threads. The race detector and a counter
+// check that they exclude each other.
 func TestCachingClientsExcludeEachOther(t *testing.T) {
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
 		var readers atomic.Int32

@@ -15,7 +15,8 @@ const (
 	// creditMax bounds what earlier local acquires count for, beyond one recall of each grant. A
 	// name that becomes contended is then paused after a few recalls.
 	creditMax = 16
-	// pauseMin and pauseMax bound how long a name is not cached after recalls that were not worth it.
+	// pauseMin and pauseMax bound how long a name is not cached after recalls that were not worth
+	// it.
 	pauseMin, pauseMax = time.Second, time.Minute
 	// urgentPause is the pause after a try's recall: enough for an etcd or Redis client's request.
 	urgentPause = 100 * time.Millisecond

@@ -282,7 +282,8 @@ func TestContendedNameIsNotCached(t *testing.T) {
 	})
 }
 
-// An etcd client's try is a recall followed by a transaction, which must not meet a new cached grant.
+// An etcd client's try is a recall followed by a transaction, which must not meet a new cached
+// grant.
 func TestNameIsNotCachedRightAfterATry(t *testing.T) {
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
 		w.cycle(w.cached, 10)

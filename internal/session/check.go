@@ -54,8 +54,8 @@ func (c *Client) Validate(q *Request) error {
 	return c.checkMinHold(q)
 }
 
-// cacheConflict names what keeps a request's holds from beginning and ending without the service, or
-// returns "".
+// cacheConflict names what keeps a request's holds from beginning and ending without the service,
+// or returns "".
 func (q *Request) cacheConflict() string {
 	switch {
 	case q.Spec.Kind != fsm.KindLock:

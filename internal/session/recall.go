@@ -26,8 +26,8 @@ func (g *Grant) recalls() *recallState {
 	return g.recall
 }
 
-// Wanted returns a channel that is closed when the grant is recalled. Ordinary grants accept recalls
-// only from the first call on, so that the others cost no event.
+// Wanted returns a channel that is closed when the grant is recalled. Ordinary grants accept
+// recalls only from the first call on, so that the others cost no event.
 func (g *Grant) Wanted() <-chan struct{} {
 	s := g.session
 	s.mu.Lock()
@@ -82,8 +82,8 @@ func (s *Session) recalled(g *Grant, at fsm.Instant) {
 }
 
 // recalledUrgently follows recalled if a request needs to know now whether a cached grant is in
-// use. That request might not be in the queue, so the name is not cached again before it has had its
-// turn. mu must be held.
+// use. That request might not be in the queue, so the name is not cached again before it has had
+// its turn. mu must be held.
 func (s *Session) recalledUrgently(g *Grant) {
 	slot := g.cached.slot
 	if slot.pausedUntil = max(slot.pausedUntil, s.now()+urgentPause); s.isCached(g) {

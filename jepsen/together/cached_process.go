@@ -28,7 +28,8 @@ const (
 	firstCacher = 100
 	// cachersEach is the number of caching clients of each kind, and so of each paused process.
 	cachersEach = 2
-	// A long pause outlasts a recall that arrives in its first second, but not a session with longTTL.
+	// A long pause outlasts a recall that arrives in its first second, but not a session with
+	// longTTL.
 	longPauseMin, longPauseMax = 6 * time.Second, 7 * time.Second
 	// runMin: a process runs for up to three times this long between two pauses.
 	runMin = 2 * time.Second
