@@ -2,11 +2,13 @@ package session
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A cached grant serves one local hold after another, each with the next token of its block. To the
@@ -167,7 +169,7 @@ func (s *Session) secure(ctx context.Context, g *Grant) (*Grant, error) {
 		s.mu.Lock()
 		s.discard(g)
 		s.unlock()
-		return nil, err
+		return nil, fmt.Errorf("%w: %w", backend.ErrUnknown, err) // the lock is held until that release
 	}
 	if !g.Valid() {
 		return nil, nil

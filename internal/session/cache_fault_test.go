@@ -169,6 +169,29 @@ func TestRecallThatOvertakesItsGrant(t *testing.T) {
 	}
 }
 
+// The grant is not secure before its keep has a response, and stays held until it is released.
+func TestAcquireIsCanceledWhileItsGrantIsKept(t *testing.T) {
+	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
+		w.line.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+			if c.Op == fsm.OpKeep || c.Op == fsm.OpRelease {
+				return fsm.Result{}, sessiontest.ErrLine
+			}
+			r, err := pass()
+			if c.Op == fsm.OpAcquire {
+				time.Sleep(recallTimeout) // too late for the cache's lease
+			}
+			return r, err
+		}, nil)
+		_, err := w.cached.Acquire(w.Timeout(recallTimeout + time.Second))
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.ErrorIs(t, err, lockapi.ErrUnknown)
+		require.True(t, w.Show("x").Holds == 1, "the lock was released already")
+		w.line.Heal()
+		time.Sleep(recallTimeout)
+		w.WantIdle("x")
+	})
+}
+
 // The application must not see an error for a grant that it never had.
 func TestLossThatOvertakesItsCachedGrant(t *testing.T) {
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
