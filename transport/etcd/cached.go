@@ -14,11 +14,11 @@ func (s *Server) recallFor(ctx context.Context, t *keyspace.Txn) error {
 	var room [1]string
 	names, who := room[:0], s.caller(ctx)
 	for name := range t.Locks {
-		if fsm.ValidName(name) && (who == nil || who.MayDo(actionPut, name)) {
+		if fsm.ValidName(name) && (who == nil || who.MayDo(actionPut, name)) && s.service.IsCached(ctx, name) {
 			names = append(names, name)
 		}
 	}
-	if len(names) == 0 {
+	if len(names) == 0 { // nearly always, and then without a timer
 		return nil
 	}
 	limited, cancel := context.WithTimeout(ctx, requestTimeout)

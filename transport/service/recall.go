@@ -69,10 +69,16 @@ func (s *Service) postpone(ctx context.Context) {
 	}
 }
 
+// IsCached reports whether a lock has a cached holder in this node's state.
+func (s *Service) IsCached(ctx context.Context, name string) bool {
+	v, err := s.localLock(ctx, name)
+	return err == nil && len(v.Locks) > 0 && v.Locks[0].Cached > 0
+}
+
 // YieldIfCached calls Yield if a try for a lock would have to wait for a recall. Otherwise tries
 // for a dead client's locks could hold up their identity's renewals.
 func (s *Service) YieldIfCached(ctx context.Context, name string) {
-	if v, err := s.localLock(ctx, name); err == nil && len(v.Locks) > 0 && v.Locks[0].Cached > 0 {
+	if s.IsCached(ctx, name) {
 		Yield(ctx)
 	}
 }
