@@ -46,9 +46,9 @@ type Metrics struct {
 	Leases   int `gauge:"lockd_etcd_leases" help:"Leases in the etcd keyspace."`
 
 	Cached         int     `gauge:"lockd_cached_grants" help:"Grants that clients have cached, in use or not."`
-	Recalls        uint64  `counter:"lockd_recalls_total" help:"Grants whose holders were notified that they are wanted."`
-	RecallTimeouts uint64  `counter:"lockd_recall_timeouts_total" help:"Cached grants that ended because their client did not respond to a recall."`
-	EpochUsed      float64 `gauge:"lockd_epoch_tokens_used_ratio" help:"Share of the epoch's fencing tokens that is used or reserved."`
+	Recalls        uint64  `counter:"lockd_recalls_total" help:"Grants that were recalled."`
+	RecallTimeouts uint64  `counter:"lockd_recall_timeouts_total" help:"Cached grants lost to a recall timeout."`
+	EpochUsed      float64 `gauge:"lockd_epoch_tokens_used_ratio" help:"Share of the epoch's tokens that is used."`
 
 	Proposals Histogram     `histogram:"lockd_proposal_seconds" help:"Latency from proposing an entry to applying it, on the leader."`
 	LogWrites Histogram     `histogram:"lockd_log_write_seconds" help:"Log write latency, including fsync."`

@@ -11,10 +11,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// dryRunPageSize is how many locks below a prefix a dry run reads at a time: the most that nodes
-// send.
-const dryRunPageSize = 1000
-
 // A DryRunResult describes what an acquire would have encountered.
 type DryRunResult struct {
 	Free     bool     // the acquire would have been granted immediately
@@ -84,7 +80,7 @@ func (q *request) isOnlyCached(ctx context.Context, s fsm.LockSpec, l *fsm.LockV
 	if len(l.Overlaps) == 0 || inUse(l.Overlaps[0]) {
 		return false, nil
 	}
-	for page := (backend.Query{Prefix: s.Name, Limit: dryRunPageSize}); ; { // Overlaps has only the first
+	for page := (backend.Query{Prefix: s.Name, Limit: backend.PageMax}); ; { // Overlaps has only the first
 		v, err := q.engine.Inspect(ctx, page)
 		switch {
 		case err != nil:

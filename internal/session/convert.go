@@ -15,15 +15,15 @@ func (g *Grant) conversion(to fsm.Mode) (*pendingAcquire, error) {
 		return nil, c.unsupported("upgrades and downgrades")
 	}
 	a := &pendingAcquire{cmd: fsm.Command{Op: fsm.OpAcquire, Owner: g.owner, Converts: g.id}, within: g.within}
-	for _, held := range g.Hold().Held() {
-		if isPrefix(held.LockSpec) {
+	for _, held := range g.specs() {
+		if isPrefix(held) {
 			return nil, fmt.Errorf("%w: %q is a prefix lock, which is always exclusive", backend.ErrInvalid, held.Name)
 		}
 		if held.Kind != fsm.KindLock {
 			return nil, fmt.Errorf("%w: %q has permits, which are neither shared nor exclusive", backend.ErrInvalid, held.Name)
 		}
 		held.Mode = to
-		a.cmd.Specs = append(a.cmd.Specs, held.LockSpec)
+		a.cmd.Specs = append(a.cmd.Specs, held)
 	}
 	return a, nil
 }

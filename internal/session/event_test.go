@@ -61,8 +61,8 @@ func TestCauseOfALoss(t *testing.T) {
 		g := newGrant(s, &c, fsm.Result{Grant: 1})
 		s.grants[1] = g
 		s.handleLoss(&fsm.Outcome{Result: fsm.Result{Status: status, Grant: 1}})
-		if !strings.Contains(g.cause.Error(), want) || g.Hold().TokenOf("b") != 0 {
-			t.Errorf("%v: %v, token %d", status, g.cause, g.Hold().TokenOf("b"))
+		if !strings.Contains(g.cause.Error(), want) || FirstHold(g, g.token).TokenOf("b") != 0 {
+			t.Errorf("%v: %v, token %d", status, g.cause, FirstHold(g, g.token).TokenOf("b"))
 		}
 	}
 }

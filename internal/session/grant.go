@@ -74,9 +74,6 @@ func (s *Session) allocGrant(id fsm.GrantID, first fsm.LockSpec, token fsm.Token
 	return g
 }
 
-// Hold returns the grant's current hold. Only that hold's owner may call it.
-func (g *Grant) Hold() Hold { return Hold{g, g.token} }
-
 // Valid checks the clock and reports whether the lock is certainly still held.
 func (g *Grant) Valid() bool {
 	s := g.session

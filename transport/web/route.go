@@ -64,7 +64,8 @@ func routes() []route {
 		{"GET /v1/jobs", "scheduled jobs, those that need attention first: ?prefix= &offset= &limit= &stale=", readTimeout,
 			(*Server).jobs},
 		{"GET /v1/jobs/{name}", "one job, with its runs and their output", readTimeout, (*Server).job},
-		{acquireLock, `{"mode","permits","limit","wait_ms","max_hold_ms","min_hold_ms","max_waiters","converts","session","within","notify"}`, waitMax + changeTimeout, (*Server).acquire},
+		{acquireLock, `{"mode","permits","limit","wait_ms","max_hold_ms","min_hold_ms","max_waiters",` +
+			`"converts","session","within","notify"}`, waitMax + changeTimeout, (*Server).acquire},
 		{releaseLock, `{"grant","session"}`, changeTimeout, (*Server).release},
 		{"POST /v1/locks/{name}/extend", `{"grant","max_hold_ms","session"}`, changeTimeout, (*Server).extend},
 		{"POST /v1/locks/{name}/store", `{"grant","value","session"}`, changeTimeout, (*Server).store},
