@@ -68,6 +68,7 @@ var layers = []layer{
 	{20, "jepsen/report", nil},
 	{20, "jepsen/workload", nil},
 	{10, "jepsen/history", []string{"golang.org/x/sys/unix"}},
+	{10, "jepsen/driver", nil},
 
 	// A node and its parts. Parts at the same level do not import each other: the node connects
 	// them.

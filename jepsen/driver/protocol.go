@@ -1,0 +1,91 @@
+// Package driver controls a lock client that runs in another process, in any language. That program
+// reads requests from stdin and writes responses to stdout, one JSON object per line.
+// docs/conformance.md specifies them.
+//
+//	p, err := driver.Start(driver.Options{Command: []string{"node", "driver.js"}})
+//	defer p.Kill()
+//	features, err := p.Connect(ctx, []string{"127.0.0.1:7600"}, 2*time.Second)
+//	grant, err := p.Acquire(ctx, driver.Request{Locks: []driver.Lock{{Name: "a"}}, WaitMillis: 500})
+//	valid, err := grant.Check(ctx)
+//
+// The package knows nothing about lockd, so the program can be a client of any lock service.
+package driver
+
+import (
+	"errors"
+	"strconv"
+)
+
+// An ID identifies a request to one program, and the grant that an acquire returns.
+type ID int64
+
+// Forever is the WaitMillis of an acquire that waits indefinitely.
+const Forever = -1
+
+// A Request is one line of the program's stdin. Fields that are zero are left out.
+type Request struct {
+	ID            ID       `json:"id"` // set by Send
+	Op            string   `json:"op"`
+	Endpoints     []string `json:"endpoints,omitempty"`
+	TTLMillis     int64    `json:"ttl_ms,omitempty"`
+	Locks         []Lock   `json:"locks,omitempty"`
+	WaitMillis    int64    `json:"wait_ms,omitempty"` // 0 tries
+	MaxHoldMillis int64    `json:"max_hold_ms,omitempty"`
+	Within        []ID     `json:"within,omitempty"`
+	Candidate     string   `json:"candidate,omitempty"` // makes an acquire a campaign
+	Grant         ID       `json:"grant,omitempty"`
+	Name          string   `json:"name,omitempty"`
+}
+
+// A Lock is one of the locks of an acquire.
+type Lock struct {
+	Name    string `json:"name"`
+	Mode    string `json:"mode,omitempty"` // "shared" or "permits"; empty means "exclusive"
+	Permits int    `json:"permits,omitempty"`
+	Limit   int    `json:"limit,omitempty"`
+}
+
+// A Response is one line of the program's stdout.
+type Response struct {
+	ID        ID       `json:"id,omitempty"`
+	OK        bool     `json:"ok"`
+	Features  []string `json:"features,omitempty"`
+	Tokens    []Token  `json:"tokens,omitempty"`
+	Candidate string   `json:"candidate,omitempty"`
+	Error     string   `json:"error,omitempty"`
+	Message   string   `json:"message,omitempty"`
+	Lost      ID       `json:"lost,omitempty"` // a loss notification, which has no other field
+}
+
+// A Token is a fencing token. In JSON it is a decimal string, because it can exceed 2^53.
+type Token uint64
+
+// MarshalText implements encoding.TextMarshaler.
+func (t Token) MarshalText() ([]byte, error) { return strconv.AppendUint(nil, uint64(t), 10), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (t *Token) UnmarshalText(text []byte) error {
+	n, err := strconv.ParseUint(string(text), 10, 64)
+	*t = Token(n)
+	return err
+}
+
+// An Error is a failure that the client reported.
+type Error struct {
+	Code    string // such as "deadlock", "unavailable" or "lost"
+	Message string
+}
+
+func (e *Error) Error() string { return e.Code + ": " + e.Message }
+
+// Code returns the code of the Error in err, or "" if the client did not report err.
+func Code(err error) string {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e.Code
+	}
+	return ""
+}
+
+// ErrEnded means that the program has exited, or was killed for violating the protocol. The outcome
+// of its unfinished requests is unknown.
+var ErrEnded = errors.New("the client program has ended")
