@@ -131,6 +131,7 @@ func table() []row {
 			"POST /v1/identities/{identity}/end"}},
 		{"HTTP", Acquire, Somewhere, []string{"POST /v1/sessions"}},
 		{"HTTP", 0, Known, []string{"POST /v1/sessions/{id}/renew"}},
+		{"HTTP", 0, Known, []string{"GET /v1/stream"}}, // plus what its session commands need
 		{"HTTP", 0, Public, []string{"DELETE /v1/sessions/{id}"}},
 
 		// For etcd, the names are keys, and the locks whose queues contain them.

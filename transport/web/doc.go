@@ -8,9 +8,12 @@
 //	...
 //	server.Shutdown(ctx)
 //
-// HTTP clients do not assign sequence numbers. The service's Agent does, in a session that belongs
-// to this node, on behalf of the client's session if it has one. A wait is tied to its request, and
-// ends when the connection closes.
+// Plain HTTP clients do not assign sequence numbers. The service's Agent does, in a session that
+// belongs to this node, on behalf of the client's session if it has one. A wait is tied to its
+// request, and ends when the connection closes.
+//
+// Client libraries use a session stream instead (stream.go, docs/protocol.md): they upgrade one
+// connection to JSON lines, and number their own commands, like the Go client.
 //
 // Third-party web pages cannot use this API through a visitor's browser. To prevent DNS rebinding,
 // every path except the probes rejects unrecognized host names if the client might be a browser. No

@@ -106,10 +106,8 @@ func (s *Server) extend(w http.ResponseWriter, r *http.Request, name string) err
 }
 
 type acquireRequest struct {
+	modeRequest
 	Session       *string `json:"session"`
-	Mode          string  `json:"mode"`
-	Permits       uint32  `json:"permits"`
-	Limit         uint32  `json:"limit"`
 	WaitMillis    int64   `json:"wait_ms"`
 	MaxHoldMillis int64   `json:"max_hold_ms"`
 	MinHoldMillis int64   `json:"min_hold_ms"`
@@ -119,8 +117,15 @@ type acquireRequest struct {
 	Notify        bool    `json:"notify"`
 }
 
+// A modeRequest says how to hold a name.
+type modeRequest struct {
+	Mode    string `json:"mode"`
+	Permits uint32 `json:"permits"`
+	Limit   uint32 `json:"limit"`
+}
+
 // lockSpec returns the lock that the request asks for, or a human-readable error.
-func (q *acquireRequest) lockSpec(name string) (fsm.LockSpec, error) {
+func (q *modeRequest) lockSpec(name string) (fsm.LockSpec, error) {
 	if q.Mode == "" && q.Permits > 0 {
 		q.Mode = "permits"
 	}

@@ -48,6 +48,22 @@ const (
 	eventsMax = fsm.EventsResentMax
 	// eventTimeout is how long a renewal waits for events that the state machine has announced.
 	eventTimeout = time.Second
+	// streamLineSizeMax fits an acquire of 64 names in which every byte is escaped.
+	streamLineSizeMax = 256 << 10
+	// streamInFlightMax exceeds a session's window, so that renewals and retries still fit.
+	streamInFlightMax = 2 * fsm.WindowSize
+	// streamEventsMax is how many events can wait for a stream's writer. Renewals resend the rest.
+	streamEventsMax = 4096
+	// streamReadsMax is how many locks a stream reads at a time. Each is charged pageMemory.
+	streamReadsMax = 4
+	// streamLinger is how long a stream discards input after its last message, up to streamDrainMax
+	// bytes. Closing a socket with unread input resets it, and the client might lose that message.
+	streamLinger   = time.Second
+	streamDrainMax = 1 << 20
+	// streamBackoff selects a delay of about 0.1 s before a retry, and streamRetryMax caps the
+	// longer one of an overloaded node, since the request might be a renewal.
+	streamBackoff  = 4
+	streamRetryMax = 500 * time.Millisecond
 	// pageDefault and pageMax are the default and the maximum of backend.Query.Limit.
 	pageDefault = 100
 	pageMax     = 1000

@@ -2,6 +2,7 @@ package web
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -25,19 +26,25 @@ func (s *Server) lock(w http.ResponseWriter, r *http.Request, name string) error
 	case !fsm.ValidName(name):
 		return invalid(fsm.LimitName.String())
 	}
-	view, err := s.service.Inspect(r.Context(), backend.Query{Name: name, Stale: parameters.stale})
+	found, view, err := s.findLock(r.Context(), backend.Query{Name: name, Stale: parameters.stale})
 	if err != nil {
 		return err
 	}
-	access.From(r.Context()).RedactLocks(view.Locks)
-	found := fsm.LockView{Name: name} // a lock that the view omits is unused
+	setAsOfHeaders(w, &view)
+	return respond(w, jsondoc.NewLock(found))
+}
+
+// findLock reads the lock q.Name, as ctx's caller may see it.
+func (s *Server) findLock(ctx context.Context, q backend.Query) (fsm.LockView, backend.View, error) {
+	view, err := s.service.Inspect(ctx, q)
+	access.From(ctx).RedactLocks(view.Locks)
+	found := fsm.LockView{Name: q.Name} // a lock that the view omits is unused
 	for _, l := range view.Locks {
-		if l.Name == name {
+		if l.Name == q.Name {
 			found = l
 		}
 	}
-	setAsOfHeaders(w, &view)
-	return respond(w, jsondoc.NewLock(found))
+	return found, view, err
 }
 
 func (s *Server) locks(w http.ResponseWriter, r *http.Request, _ string) error {

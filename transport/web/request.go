@@ -48,6 +48,14 @@ func decode(r *http.Request, to any) error {
 		d.DisallowUnknownFields()
 		err = d.Decode(to)
 	}
+	if err != nil {
+		return invalidJSON("body", err)
+	}
+	return nil
+}
+
+// invalidJSON explains why a body or a line could not be decoded.
+func invalidJSON(what string, err error) error {
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		kind := "a whole number"
 		switch wrong.Type.Kind() {
@@ -55,16 +63,20 @@ func decode(r *http.Request, to any) error {
 			kind = "a string"
 		case reflect.Bool:
 			kind = "true or false"
+		case reflect.Slice:
+			if kind = "a list"; wrong.Type.Elem().Kind() == reflect.Uint8 {
+				kind = "a string in base64"
+			}
+		case reflect.Struct:
+			kind = "an object"
 		}
-		err = fmt.Errorf("field %s must be %s, not a %s", wrong.Field, kind, wrong.Value)
+		field := wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:] // without embedded types
+		err = fmt.Errorf("field %s must be %s, not a %s", field, kind, wrong.Value)
 	}
-	if err != nil && strings.Contains(err.Error(), ",string struct tag") { // this error has no type
+	if strings.Contains(err.Error(), ",string struct tag") { // this error has no type
 		err = errors.New(`IDs, tokens and "seen" must be decimal strings, such as "7"`)
 	}
-	if err != nil {
-		return invalid("invalid body: " + err.Error())
-	}
-	return nil
+	return invalid("invalid " + what + ": " + err.Error())
 }
 
 // checkFields requires a single JSON object in which each field occurs once, is lowercase, and has
@@ -145,10 +157,15 @@ func idempotencyNonce(r *http.Request, use ...string) (fsm.Nonce, error) {
 	if who := access.From(r.Context()).Identity(); who != "" {
 		use = append(use, who)
 	}
+	return hashNonce(append(use, key)...).Remembered(), nil
+}
+
+// hashNonce derives a nonce from a list of strings.
+func hashNonce(parts ...string) fsm.Nonce {
 	h := sha256.New()
-	for _, part := range append(use, key) {
+	for _, part := range parts {
 		fmt.Fprintf(h, "%d:%s", len(part), part)
 	}
 	sum := h.Sum(nil)
-	return fsm.Nonce{Hi: binary.LittleEndian.Uint64(sum), Lo: binary.LittleEndian.Uint64(sum[8:])}.Remembered(), nil
+	return fsm.Nonce{Hi: binary.LittleEndian.Uint64(sum), Lo: binary.LittleEndian.Uint64(sum[8:])}
 }

@@ -80,7 +80,7 @@ type errorBody struct {
 
 // fail writes an error response.
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
-	a := s.toHTTPError(w.Header(), r, err)
+	a := s.toHTTPError(w.Header(), r.URL.Path, err)
 	if a.status == http.StatusServiceUnavailable && w.Header().Get("Retry-After") == "" {
 		w.Header().Set("Retry-After", "1")
 	}
@@ -89,7 +89,7 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 
 // toHTTPError maps an error to its response and sets the headers. Internal errors are logged, and
 // hidden from the client.
-func (s *Server) toHTTPError(h http.Header, r *http.Request, err error) *httpError {
+func (s *Server) toHTTPError(h http.Header, path string, err error) *httpError {
 	if is, ok := errors.AsType[*httpError](err); ok {
 		return is
 	}
@@ -121,7 +121,7 @@ func (s *Server) toHTTPError(h http.Header, r *http.Request, err error) *httpErr
 		errors.Is(err, context.Canceled):
 		status = http.StatusServiceUnavailable
 	default:
-		s.logger.Error("request failed", "path", r.URL.Path, "error", err)
+		s.logger.Error("request failed", "path", path, "error", err)
 		err = errors.New("internal error: see the node's log")
 	}
 	return &httpError{status, defaultCode(status), err.Error()}

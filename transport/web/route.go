@@ -37,11 +37,15 @@ const (
 	// acquireLock can block until another request releases the lock.
 	acquireLock = "POST /v1/locks/{name}/acquire"
 	releaseLock = "POST /v1/locks/{name}/release"
+	showLock    = "GET /v1/locks/{name}"
 	// listLocks checks its own rights, because the names are in the query.
 	listLocks = "GET /v1/locks"
 	// showOverview and followEvents can stream indefinitely.
 	showOverview = "GET /v1/overview"
 	followEvents = "GET /v1/events"
+	// openStream takes over the connection.
+	openStream        = "GET " + sessionStreamPath
+	sessionStreamPath = "/v1/stream"
 )
 
 // routes returns all routes, in the order in which GET / lists them.
@@ -60,7 +64,7 @@ func routes() []route {
 		{"GET /v1/findings", "problems and their remedies, most severe first", readTimeout, (*Server).showFindings},
 		{"GET /v1/advice", "the evidence for findings about lock usage", readTimeout, (*Server).showAdvice},
 		{followEvents, "what happens to locks, as text/event-stream: ?prefix= &after=", readTimeout, nil},
-		{"GET /v1/locks/{name}", "one lock; write / in a name as %2F", readTimeout, (*Server).lock},
+		{showLock, "one lock; write / in a name as %2F", readTimeout, (*Server).lock},
 		{"GET /v1/jobs", "scheduled jobs, those that need attention first: ?prefix= &offset= &limit= &stale=", readTimeout,
 			(*Server).jobs},
 		{"GET /v1/jobs/{name}", "one job, with its runs and their output", readTimeout, (*Server).job},
@@ -77,6 +81,7 @@ func routes() []route {
 		{"POST /v1/sessions", `{"ttl_ms","label"}`, changeTimeout, (*Server).openSession},
 		{"POST /v1/sessions/{id}/renew", `{"seen","wait_ms"}`, waitMax + changeTimeout, (*Server).renewSession},
 		{"DELETE /v1/sessions/{id}", "", changeTimeout, (*Server).closeSession},
+		{openStream, "a session's requests and events, for client libraries: Upgrade: lockd", readTimeout, nil},
 		{overview.ForceRelease, `for operators: {"session","token"}`, changeTimeout, (*Server).forceRelease},
 		{"POST /v1/locks/{name}/ask", "asks the holders to release the lock", changeTimeout, (*Server).ask},
 		{overview.Transfer, `for operators: {"node"}`, transferTimeout, (*Server).transfer},
@@ -181,6 +186,8 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) (failure error
 		return s.streamOverview(w, r)
 	case to.action == followEvents:
 		return s.followEvents(w, r)
+	case to.action == openStream:
+		return s.openStream(w, r)
 	default:
 		return s.serve(w, r, to, subject)
 	}

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/lockd-io/lockd/internal/logqueue"
@@ -84,6 +85,7 @@ type Server struct {
 
 	stopping context.Context // ends when Shutdown is called
 	stop     context.CancelFunc
+	streams  sync.WaitGroup // session streams, which the HTTP server does not track
 }
 
 // New returns a server. It starts no goroutines, and the caller retains ownership of svc.
@@ -132,12 +134,13 @@ func (s *Server) Serve(l net.Listener) error {
 // ones when ctx ends. Close the service first: that ends requests that wait for a lock. The server
 // cannot be used again.
 func (s *Server) Shutdown(ctx context.Context) error {
-	s.stop() // ends the renewals that wait
+	s.stop() // ends session streams, and the renewals that wait
 	if s.board != nil {
 		s.board.Close() // ends the streams
 	}
 	if err := s.http.Shutdown(ctx); err != nil {
 		return errors.Join(err, s.http.Close())
 	}
+	s.streams.Wait()
 	return nil
 }

@@ -24,6 +24,18 @@ type sessionRequest struct {
 	Label     string `json:"label"`
 }
 
+// validate returns the TTL, or a human-readable error.
+func (q *sessionRequest) validate() (time.Duration, error) {
+	ttl, err := milliseconds(q.TTLMillis, time.Duration(fsm.TTLMax), fsm.LimitTTL.String())
+	switch {
+	case err != nil || ttl < time.Duration(fsm.TTLMin):
+		return 0, invalid(fsm.LimitTTL.String())
+	case !fsm.ValidText(q.Label, fsm.LabelSizeMax):
+		return 0, invalid(fsm.LimitLabel.String())
+	}
+	return ttl, nil
+}
+
 type sessionResponse struct {
 	Session   fsm.SessionID `json:"session,string"`
 	Secret    string        `json:"secret,omitempty"`
@@ -37,16 +49,12 @@ func (s *Server) openSession(w http.ResponseWriter, r *http.Request, _ string) e
 	if err := decode(r, &q); err != nil {
 		return err
 	}
-	ttl, err := milliseconds(q.TTLMillis, time.Duration(fsm.TTLMax), fsm.LimitTTL.String())
+	ttl, err := q.validate()
 	secret, given, secretErr := readSecret(r)
 	key, keyErr := idempotencyNonce(r, "session", hex.EncodeToString(secret[:]))
 	switch err := cmp.Or(err, secretErr, keyErr); {
 	case err != nil:
 		return err
-	case ttl < time.Duration(fsm.TTLMin):
-		return invalid(fsm.LimitTTL.String())
-	case !fsm.ValidText(q.Label, fsm.LabelSizeMax):
-		return invalid(fsm.LimitLabel.String())
 	case key != fsm.Nonce{} && !given:
 		return invalid("with " + headerKey + ", choose the secret yourself and send it in " + headerSecret)
 	}

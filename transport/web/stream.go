@@ -1,0 +1,245 @@
+package web
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/access"
+	"github.com/lockd-io/lockd/transport/service"
+	"github.com/lockd-io/lockd/transport/usage"
+	"github.com/lockd-io/lockd/transport/web/jsondoc"
+)
+
+// streamProtocol is the value of the Upgrade header.
+const streamProtocol = "lockd"
+
+// A sessionStream serves one session over an upgraded connection, as docs/protocol.md describes.
+// It translates JSON lines to the commands that a Go client would send, so the client has the same
+// guarantees. The handler's goroutine reads, and a second one writes.
+type sessionStream struct {
+	server *Server
+	who    *access.Caller
+	socket net.Conn
+	conn   *service.Conn
+	ctx    context.Context // ends with the stream
+	end    context.CancelFunc
+	work   sync.WaitGroup
+
+	session fsm.SessionID // set before the first request
+	proof   uint64        // of the session's grants
+
+	opening  chan fsm.Result // the response to the open or the attach
+	inFlight chan struct{}   // a slot for each request whose response the writer has not taken yet
+	reads    chan struct{}   // a slot for each read of a lock in progress
+	wake     chan struct{}   // for the writer
+	written  chan struct{}   // closed when the writer has written its last message, or failed
+
+	mu     sync.Mutex // guards the fields below; never held during I/O or calls to the service
+	out    []streamMessage
+	events int         // in out
+	seen   fsm.EventID // the last event that was queued for the client
+	latest fsm.EventID // the last event that is known to exist
+	closed bool        // the last message is queued
+}
+
+// openStream upgrades the connection, and serves it until it ends.
+func (s *Server) openStream(w http.ResponseWriter, r *http.Request) error {
+	if r.Method != http.MethodGet || !strings.EqualFold(r.Header.Get("Upgrade"), streamProtocol) {
+		w.Header().Set("Upgrade", streamProtocol)
+		return &httpError{http.StatusUpgradeRequired, "upgrade", "this path needs the headers Connection: Upgrade and " +
+			"Upgrade: " + streamProtocol + "; a proxy must forward them (docs/protocol.md)"}
+	}
+	s.streams.Add(1) // while the HTTP server still waits for this request
+	defer s.streams.Done()
+	socket, buffered, err := http.NewResponseController(w).Hijack()
+	if err != nil {
+		return err
+	}
+	defer socket.Close()
+	_ = socket.SetDeadline(time.Now().Add(headerTimeout))
+	if _, err := fmt.Fprintf(socket, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n",
+		streamProtocol); err != nil {
+		return nil // the client has disconnected
+	}
+	st := &sessionStream{
+		server: s, who: access.From(r.Context()), socket: socket, opening: make(chan fsm.Result, 1),
+		inFlight: make(chan struct{}, streamInFlightMax), reads: make(chan struct{}, streamReadsMax),
+		wake: make(chan struct{}, 1), written: make(chan struct{}),
+	}
+	st.ctx, st.end = context.WithCancel(s.stopping)
+	st.conn = s.service.NewConn(st.who, st, 1)
+	st.run(buffered.Reader)
+	return nil
+}
+
+func (st *sessionStream) run(in *bufio.Reader) {
+	defer st.work.Wait()
+	defer st.end()
+	defer st.conn.Close()
+	context.AfterFunc(st.ctx, func() { _ = st.socket.Close() })
+	st.work.Go(func() {
+		defer st.server.service.Panics.Contain(protocolName, st.End)
+		defer st.end()
+		if st.write() {
+			wait.For(st.ctx, nil, streamLinger)
+		}
+	})
+	for serve := st.open; ; serve = st.submit {
+		line, err := st.readLine(in)
+		if _, refused := errors.AsType[*httpError](err); err != nil && !refused {
+			return // the connection has ended
+		}
+		if err == nil {
+			err = serve(line)
+		}
+		if err != nil {
+			st.fail(err)
+			<-st.written
+			_, _ = io.CopyN(io.Discard, in, streamDrainMax) // see streamLinger
+			return
+		}
+		if in.Buffered() == 0 {
+			_ = st.socket.SetReadDeadline(time.Now().Add(idleTimeout))
+		}
+	}
+}
+
+// readLine returns the next line, which is valid until the next read. A line that exceeds the
+// buffer counts against the client's quota while it arrives.
+func (st *sessionStream) readLine(in *bufio.Reader) ([]byte, error) {
+	line, err := in.ReadSlice('\n')
+	if !errors.Is(err, bufio.ErrBufferFull) {
+		return line, err
+	}
+	if err := st.charge(streamLineSizeMax); err != nil {
+		return nil, &httpError{http.StatusTooManyRequests, statusRetry, err.Error()}
+	}
+	defer st.refund(streamLineSizeMax)
+	_ = st.socket.SetReadDeadline(time.Now().Add(writeTimeout))
+	long := append([]byte(nil), line...)
+	for errors.Is(err, bufio.ErrBufferFull) {
+		line, err = in.ReadSlice('\n')
+		if long = append(long, line...); len(long) > streamLineSizeMax {
+			return nil, invalid(fmt.Sprintf("a line exceeds %d bytes", streamLineSizeMax))
+		}
+	}
+	return long, err
+}
+
+// open handles the first line. It opens a session unless the line names one, and attaches to it.
+func (st *sessionStream) open(line []byte) error {
+	c, err := parseOpen(line)
+	if err != nil {
+		return err
+	}
+	st.mu.Lock()
+	st.seen = c.Seen
+	st.mu.Unlock()
+	st.session, st.proof = c.Session, backend.Ref(0, c.Secret, 0).Proof
+	if st.session == 0 {
+		c.Nonce = hashNonce("stream", string(c.Secret[:]), st.who.Identity())
+		if st.session, err = st.call(&c); err != nil {
+			return err
+		}
+	}
+	_, err = st.call(&fsm.Command{
+		Op: fsm.OpAttach, Nonce: backend.NewNonce(), Session: st.session, Incarnation: firstIncarnation, Seq: randomSeq(),
+		Seen: c.Seen, Secret: c.Secret,
+	})
+	return err
+}
+
+// call submits an open or an attach, and waits for its success. Respond reports a failure.
+func (st *sessionStream) call(c *fsm.Command) (fsm.SessionID, error) {
+	st.conn.Submit(c)
+	timeout := time.NewTimer(changeTimeout)
+	defer timeout.Stop()
+	select {
+	case r := <-st.opening:
+		return r.Session, nil
+	case <-timeout.C:
+		return 0, fmt.Errorf("%w: this node has no leader", backend.ErrUnavailable)
+	case <-st.written:
+		return 0, backend.ErrClosed
+	}
+}
+
+// submit handles a request. At the limit of requests in flight, the stream is no longer read, and
+// flow control slows the client down. An error ends the stream.
+func (st *sessionStream) submit(line []byte) error {
+	var q streamRequest
+	err := decodeLine(line, &q)
+	if q.ID == 0 {
+		return cmp.Or(err, invalid("every request needs an id above 0"))
+	}
+	select {
+	case st.inFlight <- struct{}{}:
+	case <-st.written:
+		return backend.ErrClosed
+	}
+	var c fsm.Command
+	switch {
+	case err != nil:
+	case q.Op == "inspect":
+		err = st.inspect(&q)
+	default:
+		if c, err = q.command(st.session, st.proof); err == nil {
+			st.conn.Submit(&c)
+		}
+	}
+	if err != nil {
+		st.send(st.rejection(q.ID, err))
+	}
+	return nil
+}
+
+// inspect starts to read a lock. Reads must not delay the renewals behind them.
+func (st *sessionStream) inspect(q *streamRequest) error {
+	if !fsm.ValidName(q.Name) {
+		return invalid(fsm.LimitName.String())
+	}
+	if err := st.who.Check(showLock, q.Name); err != nil {
+		return err
+	}
+	end, err := st.server.service.Begin(st.who, usage.Ordinary)
+	if err != nil {
+		return err
+	}
+	st.work.Go(func() {
+		defer st.server.service.Panics.Contain(protocolName, st.End)
+		defer end()
+		st.reads <- struct{}{}
+		defer func() { <-st.reads }()
+		lock, err := st.readLock(q.Name)
+		if err != nil {
+			st.send(st.rejection(q.ID, err))
+			return
+		}
+		st.send(streamMessage{ID: q.ID, Status: fsm.StatusOK.String(), Lock: lock})
+	})
+	return nil
+}
+
+func (st *sessionStream) readLock(name string) ([]byte, error) {
+	free, err := st.server.service.Take(st.who, usage.UnreadBytes, pageMemory, usage.Urgent)
+	if err != nil {
+		return nil, err
+	}
+	defer free()
+	ctx, cancel := context.WithTimeout(st.who.Context(st.ctx), readTimeout)
+	defer cancel()
+	found, _, err := st.server.findLock(ctx, backend.Query{Name: name})
+	return encode(jsondoc.NewLock(found)), err
+}

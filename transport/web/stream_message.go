@@ -1,0 +1,237 @@
+package web
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/service"
+	"github.com/lockd-io/lockd/transport/usage"
+)
+
+// statusRetry stands for every error after which the client sends the same line again.
+const statusRetry = "retry"
+
+// A streamMessage is a line for the client: a response, or an event.
+type streamMessage struct {
+	Event   string          `json:"event,omitempty"`
+	Seen    fsm.EventID     `json:"seen,omitempty"`
+	ID      fsm.Seq         `json:"id,omitempty"`
+	Status  string          `json:"status,omitempty"`
+	Error   string          `json:"error,omitempty"`
+	Retry   int64           `json:"retry_ms,omitempty"`
+	Session fsm.SessionID   `json:"session,omitempty,string"`
+	At      int64           `json:"at_ms,omitempty"`
+	Until   int64           `json:"until_ms,omitempty"`
+	Grant   fsm.GrantID     `json:"grant,omitempty,string"`
+	Tokens  []string        `json:"tokens,omitempty"`
+	Count   uint32          `json:"count,omitempty"`
+	Lock    json.RawMessage `json:"lock,omitempty"`
+}
+
+// size estimates the memory that a message takes until the client has read it.
+func (m *streamMessage) size() int { return 256 + len(m.Error) + len(m.Lock) + 32*len(m.Tokens) }
+
+// newResultMessage describes the result of request id.
+func newResultMessage(id fsm.Seq, r *fsm.Result) streamMessage {
+	status := r.Status
+	if status == fsm.StatusOK && r.Since != 0 {
+		// Such a grant expires unless its client polls for confirmations. The client abandons it.
+		status = fsm.StatusGuarded
+	}
+	m := streamMessage{ID: id, Status: status.String()}
+	switch status {
+	case fsm.StatusQueued:
+	case fsm.StatusOK:
+		m.Until = int64(r.Until) / int64(fsm.Millisecond)
+		if r.Count > 0 { // an acquire
+			m.Grant, m.Count = r.Grant, r.Count
+			for _, token := range append([]fsm.Token{r.Token}, r.Rest.All()...) {
+				m.Tokens = append(m.Tokens, strconv.FormatUint(uint64(token), 10))
+			}
+		}
+	case fsm.StatusGuarded:
+		m.Error = backend.ErrorOf(fsm.Result{Status: status}).Error()
+	default:
+		m.Error = backend.ErrorOf(*r).Error()
+	}
+	return m
+}
+
+// rejection describes an error of the node, as opposed to a result of the state machine.
+func (st *sessionStream) rejection(id fsm.Seq, err error) streamMessage {
+	e := st.server.toHTTPError(http.Header{}, sessionStreamPath, err)
+	m := streamMessage{ID: id, Status: e.code, Error: e.text}
+	if e.status == http.StatusTooManyRequests || e.status == http.StatusServiceUnavailable ||
+		e.status == http.StatusInternalServerError {
+		m.Status, m.Retry = statusRetry, min(backend.PauseAfter(err, streamBackoff), streamRetryMax).Milliseconds()
+	}
+	return m
+}
+
+// Respond implements service.Receiver.
+func (st *sessionStream) Respond(k fsm.Key, r fsm.Result, err error) {
+	opening, why := k.Class == fsm.ClassNonce, err
+	if why == nil {
+		why = backend.ErrorOf(r)
+	}
+	switch {
+	case errors.Is(why, backend.ErrSessionGone), errors.Is(why, backend.ErrFenced), errors.Is(why, backend.ErrDenied):
+		// The response does not reveal whether the session exists.
+		st.send(streamMessage{Event: "ended", Status: codeNoSession, Error: backend.ErrSessionGone.Error()})
+	case opening && err != nil:
+		st.fail(err)
+	case opening && why != nil:
+		st.send(streamMessage{Event: "error", Status: r.Status.String(), Error: why.Error()})
+	case opening:
+		if r.Session == 0 { // the attach; its events follow
+			st.send(streamMessage{Event: "opened", Session: st.session})
+		}
+		st.opening <- r
+	case k.Class == fsm.ClassRenewal && errors.Is(err, backend.ErrForbidden):
+		st.fail(err) // on a new connection, the client presents its current token
+	case err != nil:
+		st.send(st.rejection(k.Seq, err))
+	default:
+		st.respond(k, &r)
+	}
+}
+
+func (st *sessionStream) respond(k fsm.Key, r *fsm.Result) {
+	m := newResultMessage(k.Seq, r)
+	switch r.Status {
+	case fsm.StatusOK, fsm.StatusQueued, fsm.StatusBusy, fsm.StatusNotHeld: // others might come from the node
+		// Rounded up, so that the client underestimates the time until a max hold ends.
+		m.At = int64(r.At)/int64(fsm.Millisecond) + 1
+	}
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	st.queue(m)
+	if k.Class == fsm.ClassRenewal {
+		if st.latest = max(st.latest, fsm.EventID(r.Value)); st.latest > st.seen {
+			st.queue(streamMessage{Event: "behind"})
+		}
+	}
+}
+
+// Event implements service.Receiver. The state machine's events can be duplicated, reordered or
+// dropped, and the client gets them in order: after a gap, its next renewal resends them.
+func (st *sessionStream) Event(o *fsm.Outcome) bool {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	switch {
+	case o.Kind == fsm.OutcomeEnded && o.Result.Status == fsm.StatusOK:
+		st.queue(streamMessage{Event: "ended", Status: "closed", Error: "the session was closed"})
+	case o.Kind == fsm.OutcomeEnded:
+		st.queue(streamMessage{Event: "ended", Status: codeNoSession, Error: backend.ErrSessionGone.Error()})
+	case o.Event == st.seen+1 && st.events < streamEventsMax:
+		st.seen++
+		st.events++
+		st.queue(newEventMessage(o))
+	case o.Event > st.seen:
+		if st.latest <= st.seen {
+			st.queue(streamMessage{Event: "behind"})
+		}
+		st.latest = max(st.latest, o.Event)
+	}
+	return true
+}
+
+func newEventMessage(o *fsm.Outcome) streamMessage {
+	m := streamMessage{Event: "other"}
+	switch o.Kind {
+	case fsm.OutcomeGranted:
+		m = newResultMessage(o.Key.Seq, &o.Result)
+		m.Event = "done"
+	case fsm.OutcomeLoss:
+		m = streamMessage{Event: "lost", Grant: o.Result.Grant, Status: o.Result.Status.String(),
+			Error: "an operator released it"}
+		if o.Result.Status == fsm.StatusMaxHold {
+			m.Error = "its max hold expired"
+		}
+	}
+	m.Seen = o.Event
+	return m
+}
+
+// End implements service.Receiver.
+func (st *sessionStream) End() { st.end() }
+
+// fail ends the stream with an error event.
+func (st *sessionStream) fail(err error) {
+	m := st.rejection(0, err)
+	m.Event, m.Retry = "error", 0
+	st.send(m)
+}
+
+func (st *sessionStream) send(m streamMessage) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	st.queue(m)
+}
+
+// queue passes a message to the writer. A client that leaves more unread than its quota allows is
+// disconnected. mu must be held.
+func (st *sessionStream) queue(m streamMessage) {
+	if st.closed {
+		return
+	}
+	if st.charge(m.size()) != nil {
+		st.closed = true
+		st.end()
+		return
+	}
+	st.out, st.closed = append(st.out, m), m.Event == "ended" || m.Event == "error"
+	wait.Wake(st.wake)
+}
+
+// write sends all queued messages in one write, until the stream ends. It reports whether it has
+// written the last message.
+func (st *sessionStream) write() (closed bool) {
+	defer close(st.written)
+	for !closed {
+		select {
+		case <-st.wake:
+		case <-st.ctx.Done():
+			return false
+		}
+		st.mu.Lock()
+		batch := st.out
+		st.out, st.events, closed = nil, 0, st.closed
+		st.mu.Unlock()
+		var lines bytes.Buffer
+		encoder, size := json.NewEncoder(&lines), 0
+		for i := range batch {
+			_ = encoder.Encode(&batch[i]) // its types cannot fail
+			if size += batch[i].size(); batch[i].Event == "" {
+				<-st.inFlight
+			}
+		}
+		_ = st.socket.SetWriteDeadline(time.Now().Add(writeTimeout))
+		if _, err := st.socket.Write(lines.Bytes()); err != nil {
+			return false
+		}
+		st.refund(size)
+	}
+	return true
+}
+
+// charge counts memory against the client's quota, until refund or the end of the connection.
+func (st *sessionStream) charge(bytes int) error {
+	if conn := st.who.Usage(); conn != nil {
+		return service.TakeUnread(conn, bytes)
+	}
+	return nil
+}
+
+func (st *sessionStream) refund(bytes int) {
+	if conn := st.who.Usage(); conn != nil {
+		conn.Add(usage.UnreadBytes, -bytes)
+	}
+}

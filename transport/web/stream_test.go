@@ -1,0 +1,296 @@
+package web
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/usage"
+)
+
+// serveStreams serves b on a loopback port until the test ends.
+func serveStreams(t *testing.T, b backend.Backend) (s *Server, address string) {
+	t.Helper()
+	s, err := newServer(b, Options{})
+	require.NoError(t, err)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	served := make(chan error)
+	go func() { served <- s.Serve(l) }()
+	t.Cleanup(func() {
+		require.NoError(t, closeServer(context.Background(), s))
+		require.NoError(t, <-served)
+	})
+	return s, l.Addr().String()
+}
+
+// A streamClient sends raw lines.
+type streamClient struct {
+	t      *testing.T
+	socket net.Conn
+	in     *bufio.Reader
+	early  []document // read, but not yet expected
+}
+
+func dialStream(t *testing.T, address string) *streamClient {
+	t.Helper()
+	socket, err := net.Dial("tcp", address)
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = socket.Close() })
+	require.NoError(t, socket.SetDeadline(time.Now().Add(time.Minute)))
+	c := &streamClient{t: t, socket: socket, in: bufio.NewReader(socket)}
+	c.send("GET /v1/stream HTTP/1.1\r\nHost: node\r\nConnection: Upgrade\r\nUpgrade: lockd\r\n\r")
+	r, err := http.ReadResponse(c.in, nil)
+	require.NoError(t, err)
+	require.NoError(t, r.Body.Close())
+	c.check(r.StatusCode == http.StatusSwitchingProtocols, "the status is %s", r.Status)
+	return c
+}
+
+// openLine opens a session whose secret repeats a digit.
+func openLine(digit int, more string) string {
+	return fmt.Sprintf(`{"op":"open","secret":%q,"ttl_ms":600000%s}`, strings.Repeat(fmt.Sprint(digit), 64), more)
+}
+
+func openStreamAs(t *testing.T, address string, digit int, more string) (c *streamClient, session string) {
+	t.Helper()
+	c = dialStream(t, address)
+	c.send(openLine(digit, more))
+	return c, c.expect(`{"event":"opened"}`)["session"].(string)
+}
+
+func (c *streamClient) send(line string) {
+	c.t.Helper()
+	_, err := io.WriteString(c.socket, line+"\n")
+	require.NoError(c.t, err)
+}
+
+func (c *streamClient) check(ok bool, format string, args ...any) {
+	c.t.Helper()
+	if !ok {
+		c.t.Fatalf(format, args...)
+	}
+}
+
+// expect returns the first message that has the fields of want. It keeps the others.
+func (c *streamClient) expect(want string) document {
+	c.t.Helper()
+	var fields document
+	require.NoError(c.t, json.Unmarshal([]byte(want), &fields))
+	for i := 0; ; i++ {
+		if i == len(c.early) {
+			line, err := c.in.ReadBytes('\n')
+			if err != nil {
+				c.t.Fatalf("%v while waiting for %s, after %v", err, want, c.early)
+			}
+			c.early = append(c.early, nil)
+			require.NoError(c.t, json.Unmarshal(line, &c.early[i]))
+		}
+		m, matches := c.early[i], true
+		for name, value := range fields {
+			matches = matches && fmt.Sprint(m[name]) == fmt.Sprint(value)
+		}
+		if matches {
+			c.early = append(c.early[:i], c.early[i+1:]...)
+			return m
+		}
+	}
+}
+
+// call sends request id with the given fields, and returns its response, which must have status.
+func (c *streamClient) call(id int, fields, status string) document {
+	c.t.Helper()
+	c.send(fmt.Sprintf(`{"id":%d,"mark":1,%s}`, id, fields))
+	m := c.expect(fmt.Sprintf(`{"id":%d,"event":null}`, id))
+	c.check(m["status"] == status, "%.200s: got %v, want %s", fields, m, status)
+	return m
+}
+
+const waitForA = `"op":"acquire","locks":[{"name":"a"}],"wait_ms":-1`
+
+func releaseOf(grant document) string {
+	return fmt.Sprintf(`"op":"release","grant":%q`, grant["grant"])
+}
+
+func TestStreamHandsOver(t *testing.T) {
+	_, address := serveStreams(t, newBackend(t))
+	c, _ := openStreamAs(t, address, 1, `,"label":"worker"`)
+	first := c.call(1, `"op":"acquire","locks":[{"name":"a"},{"name":"b/% ","permits":1,"limit":2}],"max_hold_ms":60000`, "ok")
+	left := first["until_ms"].(float64) - first["at_ms"].(float64)
+	c.check(len(first["tokens"].([]any)) == 2 && left == 59999, "the grant is %v", first)
+	c.call(2, `"op":"acquire","locks":[{"name":"a"}]`, "busy") // the session's acquires do not re-enter
+	c.call(3, waitForA, "queued")
+	lock := fmt.Sprint(c.call(4, `"op":"inspect","name":"a"`, "ok")["lock"])
+	c.check(strings.Contains(lock, "label:worker") && strings.Contains(lock, "waiter_count:1"), "%s", lock)
+	longer := c.call(5, fmt.Sprintf(`"op":"extend","grant":%q,"max_hold_ms":90000`, first["grant"]), "ok")
+	c.check(longer["until_ms"].(float64) > first["until_ms"].(float64) && longer["tokens"] == nil, "%v", longer)
+	c.call(6, releaseOf(first), "ok")
+	second := c.expect(`{"event":"done","seen":1,"id":3,"status":"ok","at_ms":null}`)
+	c.call(7, releaseOf(first), "not_held")
+	c.call(8, fmt.Sprintf(`%s,"within":[%q]`, waitForA, second["grant"]), "deadlock")
+	c.call(9, `"op":"abandon","target":3`, "ok")
+	c.call(10, `"op":"acquire","locks":[{"name":"a"}],"owner":"me"`, "ok")
+	again := c.call(11, `"op":"acquire","locks":[{"name":"a"}],"owner":"me"`, "ok")
+	c.check(again["count"] == 2.0, "the second grant of an owner is %v", again)
+	c.send(`{"op":"close","id":12}`)
+	c.expect(`{"event":"ended"}`)
+}
+
+func TestStreamRetriesOnAnotherConnection(t *testing.T) {
+	_, address := serveStreams(t, newBackend(t))
+	c, session := openStreamAs(t, address, 1, "")
+	first := c.call(1, waitForA, "ok")
+	c.call(2, waitForA, "queued")
+	c.call(3, releaseOf(first), "ok")
+	require.NoError(t, c.socket.Close())
+
+	c, same := openStreamAs(t, address, 1, "") // as if opened had been lost
+	c.check(same == session, "a retry opened session %s next to %s", same, session)
+	again := c.call(1, waitForA, "ok")
+	c.check(fmt.Sprint(again) == fmt.Sprint(first), "a retry got %v after %v", again, first)
+	c.expect(`{"event":"done","seen":1,"id":2,"status":"ok"}`)
+
+	c, _ = openStreamAs(t, address, 1, fmt.Sprintf(`,"session":%q,"seen":1`, session))
+	c.call(4, `"op":"renew"`, "ok")
+	c.check(len(c.early) == 0, "acknowledged events were sent again: %v", c.early)
+
+	for _, id := range []string{session, "99"} { // a wrong secret looks like an unknown session
+		c = dialStream(t, address)
+		c.send(openLine(2, fmt.Sprintf(`,"session":%q`, id)) + "\n" + `{"op":"close","id":5}`)
+		c.expect(`{"event":"ended","status":"no_session"}`)
+	}
+	c, _ = openStreamAs(t, address, 1, fmt.Sprintf(`,"session":%q`, session))
+	c.call(6, `"op":"acquire","locks":[{"name":"a"}]`, "busy")
+}
+
+// One renewal resends only some events. The client must get all of them, in order.
+func TestStreamCatchesUp(t *testing.T) {
+	_, address := serveStreams(t, newBackend(t))
+	writer, _ := openStreamAs(t, address, 1, "")
+	held := writer.call(1, waitForA, "ok")
+	c, session := openStreamAs(t, address, 2, "")
+	const waits = 2*fsm.EventsResentMax + 10
+	for id := 1; id <= waits; id++ {
+		c.call(id, `"op":"acquire","locks":[{"name":"a","mode":"shared"}],"wait_ms":-1`, "queued")
+	}
+	writer.call(2, releaseOf(held), "ok")
+	c, _ = openStreamAs(t, address, 2, fmt.Sprintf(`,"session":%q`, session))
+	id := waits + 1
+	c.send(fmt.Sprintf(`{"op":"renew","id":%d}`, id))
+	for seen := 0; seen < waits; {
+		switch m := c.expect(`{}`); m["event"] {
+		case "done":
+			seen++
+			c.check(m["seen"] == float64(seen), "event %v came in place %d", m["seen"], seen)
+		case "behind":
+			id++
+			c.send(fmt.Sprintf(`{"op":"renew","id":%d,"seen":%d}`, id, seen))
+		}
+	}
+}
+
+func TestStreamReportsLoss(t *testing.T) {
+	_, address := serveStreams(t, newBackend(t))
+	c, _ := openStreamAs(t, address, 1, "")
+	grant := c.call(1, `"op":"acquire","locks":[{"name":"a"}],"max_hold_ms":1`, "ok")
+	c.expect(fmt.Sprintf(`{"event":"lost","seen":1,"status":"max_hold","grant":%q}`, grant["grant"]))
+}
+
+func TestStreamRejectsRequests(t *testing.T) {
+	_, address := serveStreams(t, newBackend(t))
+	c, _ := openStreamAs(t, address, 1, "")
+	const acquire = `"op":"acquire","locks":[{"name":"a"}],`
+	for i, bad := range []struct{ fields, says string }{
+		{`"op":"lock"`, "op must be"},
+		{`"op":"acquire"`, "64"},
+		{`"op":"acquire","locks":"a"`, "locks must be a list"},
+		{`"op":"acquire","locks":[{"name":""}]`, "512"},
+		{`"op":"acquire","locks":[{"name":"a","permits":"1"}]`, "field permits must be a whole number"},
+		{`"op":"acquire","locks":[{"name":"a"},{"name":"a"}]`, "64"},
+		{"\"op\":\"acquire\",\"locks\":[{\"name\":\"\xff\"}]", "UTF-8"},
+		{acquire + `"wait_ms":-2`, "wait_ms"},
+		{acquire + `"max_hold_ms":-1`, "max hold"},
+		{acquire + `"owner":"~1.1"`, "must not begin"},
+		{acquire + `"within":["x"]`, "within"},
+		{acquire + `"notify":true`, "unknown field"},
+		{`"op":"inspect"`, "512"},
+		{`"op":"inspect","name":"` + strings.Repeat("a", 100_000) + `"`, "512"},
+	} {
+		text := c.call(i+1, bad.fields, "invalid")["error"].(string)
+		c.check(strings.Contains(text, bad.says), "%.100s: the error is %q", bad.fields, text)
+	}
+	c.call(100, waitForA, "ok")
+}
+
+func TestStreamEndsOnBadLines(t *testing.T) {
+	s, address := serveStreams(t, newBackend(t))
+	for _, lines := range []string{
+		`{"op":"renew","id":1}`, `{"op":"open","secret":"12"}`, openLine(0, ""), openLine(1, `,"seen":1`),
+		openLine(1, `,"ttl_ms":1`), openLine(1, "") + "\n{}", openLine(1, "") + "\nhello",
+		openLine(1, "") + "\n" + strings.Repeat(" ", streamLineSizeMax),
+	} {
+		c := dialStream(t, address)
+		c.send(lines)
+		c.expect(`{"event":"error","status":"invalid"}`)
+		require.NoError(t, c.socket.Close())
+	}
+	require.Eventually(t, "all streams have ended", func() bool { return s.service.Usage.Total(usage.Requests) == 0 })
+	require.True(t, get(s.Handler(), "/v1/stream").Code == http.StatusUpgradeRequired, "no Upgrade header is needed")
+}
+
+// An alteredBackend lets a test replace results.
+type alteredBackend struct {
+	backend.Backend
+	alter atomic.Pointer[func(*fsm.Result) error]
+}
+
+func (b *alteredBackend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+	r, err := b.Backend.Do(ctx, c)
+	if alter := b.alter.Swap(nil); alter != nil {
+		err = (*alter)(&r)
+	}
+	return r, err
+}
+
+func TestStreamTranslatesFailures(t *testing.T) {
+	b := &alteredBackend{Backend: newBackend(t)}
+	_, address := serveStreams(t, b)
+	c, _ := openStreamAs(t, address, 1, "")
+	next := func(alter func(*fsm.Result) error) { b.alter.Store(&alter) }
+	for _, err := range []error{backend.ErrUnknown, backend.ErrUnavailable, backend.Overloaded("commands", 1)} {
+		next(func(*fsm.Result) error { return err })
+		m := c.call(1, waitForA, "retry")
+		c.check(m["retry_ms"] != nil && m["at_ms"] == nil, "after %v: %v", err, m)
+	}
+	// The client would hold a guarded lock without knowing when its key expires.
+	next(func(r *fsm.Result) error { r.Since = 1; return nil })
+	c.check(c.call(1, waitForA, "guarded")["grant"] == nil, "a guarded grant was delivered")
+	next(func(r *fsm.Result) error { r.Status = fsm.StatusLimit; return nil })
+	c.check(c.call(2, `"op":"renew"`, "limit")["at_ms"] == nil, "a rejection extends the lease")
+}
+
+func FuzzStreamRequest(f *testing.F) {
+	f.Add([]byte(`{"id":1,` + waitForA + `,"within":["1"]}`))
+	f.Add([]byte(openLine(1, `,"session":"4","seen":2`)))
+	f.Fuzz(func(t *testing.T, line []byte) {
+		_, _ = parseOpen(line)
+		var q streamRequest
+		if decodeLine(line, &q) != nil {
+			return
+		}
+		if c, err := q.command(7, 1); err == nil && (!c.Op.ClientMaySend() || c.Session != 7 || len(c.Specs) > fsm.SpecsMax) {
+			t.Errorf("%q became %+v", line, c)
+		}
+	})
+}
