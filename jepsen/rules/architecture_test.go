@@ -63,6 +63,7 @@ var layers = []layer{
 	// Shared by the mutation tests and the jepsen suite.
 	{55, "jepsen/frozen", nil},
 	{50, "jepsen/faults/overlay", nil},
+	{35, "jepsen/conformance", nil},
 	{30, "jepsen/verdict", []string{"github.com/anishathalye/porcupine"}},
 	{20, "jepsen/model", nil},
 	{20, "jepsen/report", nil},

@@ -2,6 +2,7 @@
 // guarantees.
 //
 // Its flags select a load from package workload, and package verdict checks the resulting history.
+// With --client, it runs package conformance instead.
 package jepsencmd
 
 import (
@@ -38,15 +39,11 @@ type jepsenFlags struct {
 	asJSON     bool
 	resource   string // address of the engine workload's resource; "" means in process
 	first      int
+	client     string // the command line of a client's driver
+	only       string
 }
 
-// Command returns the jepsen subcommand.
-func Command() *cobra.Command {
-	var f jepsenFlags
-	command := &cobra.Command{
-		Use:   "jepsen",
-		Short: "Test whether a running cluster keeps its guarantees",
-		Long: `jepsen tests a running cluster. Its clients contend for a few names, abandon
+const jepsenHelp = `jepsen tests a running cluster. Its clients contend for a few names, abandon
 locks, disappear, send duplicate commands through two nodes, and let their
 sessions expire. It records every call and response, and checks that the history
 is linearizable: that some order of the calls yields these responses under
@@ -65,12 +62,40 @@ leaves behind expire with their sessions, within twice --ttl.
 It exits with 0 if the history is linearizable, and with 1 if it is not or the
 search timed out. --out saves the history, as JSON lines and as EDN for Jepsen's
 own checkers, and a visualization of any part that is not linearizable. Ctrl-C
-ends the test early and checks the history so far.`,
+ends the test early and checks the history so far.
+
+--client tests a client library instead, in any language, against
+docs/protocol.md. PROGRAM is a shell command that wraps the library: it reads
+requests from stdin and writes responses to stdout, one JSON object per line.
+
+  > {"id":2,"op":"acquire","locks":[{"name":"a"}],"wait_ms":500}
+  < {"id":2,"ok":true,"tokens":["281474976710668"]}
+
+Each case starts PROGRAM behind proxies that delay responses, break connections
+and partition it, while a rival competes for its locks. A failure names the rule
+and shows the exchange, and the exit code is 1. Unless --endpoints is given, the
+suite starts a private cluster. docs/conformance.md lists requests and cases.`
+
+// Command returns the jepsen subcommand.
+func Command() *cobra.Command {
+	var f jepsenFlags
+	command := &cobra.Command{
+		Use:   "jepsen",
+		Short: "Test whether a running cluster keeps its guarantees",
+		Long:  jepsenHelp,
 		Example: `  lockd jepsen
   lockd jepsen --endpoints 10.0.0.1:7600,10.0.0.2:7600 --workload rwlock --time 5m --out /tmp/history
-  lockd jepsen --json | jq .verdict`,
+  lockd jepsen --json | jq .verdict
+  lockd jepsen --client 'ruby driver.rb' --only 'partition|pause'`,
 		RunE: func(command *cobra.Command, _ []string) error {
-			return cli.WithExitCode(f.run(command.Context(), command.OutOrStdout(), command.ErrOrStderr()))
+			ctx, stdout, stderr := command.Context(), command.OutOrStdout(), command.ErrOrStderr()
+			if command.Flags().Changed("client") {
+				return cli.WithExitCode(f.runClient(ctx, command.Flags(), stdout, stderr))
+			}
+			if f.only != "" {
+				return cli.Usagef("--only needs --client")
+			}
+			return cli.WithExitCode(f.run(ctx, stdout, stderr))
 		},
 	}
 	flags := command.Flags()
@@ -89,6 +114,11 @@ ends the test early and checks the history so far.`,
 		"processes can share (see lockd jepsen resource)")
 	flags.IntVar(&f.first, "first-client", 1,
 		"number of the first client; processes that share a resource need different numbers")
+	flags.StringVar(&f.client, "client", "", "run the conformance suite against the client that `PROGRAM` drives")
+	flags.StringVar(&f.only, "only", "", "with --client, run only the cases whose names match `REGEX`")
+	for _, name := range []string{"client", "only"} {
+		flags.Lookup(name).Annotations = map[string][]string{cli.TypedOnly: {}}
+	}
 	f.AddFlags(command)
 	command.AddCommand(newJudge(), newJepsenResource())
 	return command

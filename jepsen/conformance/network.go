@@ -1,0 +1,157 @@
+package conformance
+
+import (
+	"fmt"
+	"net"
+	"sync"
+)
+
+// endpointCount is the number of endpoints that a client gets, however many nodes there are.
+const endpointCount = 3
+
+// A state is how an endpoint treats connections.
+type state string
+
+const (
+	up   state = "up"
+	dead state = "dead" // closes every connection
+	hung state = "hung" // accepts connections, and never forwards or sends anything
+	old  state = "old"  // responds with 404
+)
+
+// A filter reports whether to forward a message. It can also change it, delay it by blocking, or
+// act on its connection. Calls are concurrent.
+type filter func(*message) bool
+
+// A network is the proxies of one client, one for each endpoint.
+type network struct {
+	t         *trial
+	name      string
+	addresses []string
+	listeners []net.Listener
+	running   sync.WaitGroup
+
+	mu       sync.Mutex // guards the fields below; never held across a filter or a write
+	states   [endpointCount]state
+	upcoming []state // for the endpoints that have no state yet, in the order of first contact
+	filter   filter
+	conns    []*conn
+	current  *conn // the last one that was opened
+	opened   []byte
+	requests map[requestKey]string
+	closed   bool
+}
+
+func newNetwork(t *trial, number int) *network {
+	return &network{t: t, name: fmt.Sprint("wire ", number), requests: map[requestKey]string{}}
+}
+
+func (n *network) listen() error {
+	for i := range endpointCount {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			return err
+		}
+		n.listeners, n.addresses = append(n.listeners, l), append(n.addresses, l.Addr().String())
+		n.running.Go(func() {
+			for {
+				socket, err := l.Accept()
+				if err != nil {
+					return
+				}
+				n.accept(socket, i)
+			}
+		})
+	}
+	return nil
+}
+
+func (n *network) accept(socket net.Conn, endpoint int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.states[endpoint] == "" {
+		n.states[endpoint] = up
+		if len(n.upcoming) > 0 {
+			n.states[endpoint], n.upcoming = n.upcoming[0], n.upcoming[1:]
+		}
+	}
+	s := n.states[endpoint]
+	n.t.note(n.name, "connects to endpoint %d, which is %s", endpoint+1, s)
+	if s == dead || n.closed {
+		socket.Close()
+		return
+	}
+	c := newConn(n, socket, endpoint)
+	c.silent.Store(s == hung)
+	n.conns = append(n.conns, c)
+	n.running.Go(func() { c.serve(s) })
+}
+
+// meet gives the first endpoints that the client contacts these states. Clients may shuffle them.
+func meet(states ...state) func(*network) {
+	return func(n *network) {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.upcoming = states
+	}
+}
+
+// intercept replaces the filter. nil forwards everything.
+func (n *network) intercept(f filter) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.filter = f
+}
+
+// set changes an endpoint's state. Connections that were hung break when it recovers.
+func (n *network) set(endpoint int, s state) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.t.note(n.name, "endpoint %d is now %s", endpoint+1, s)
+	n.states[endpoint] = s
+	for _, c := range n.conns {
+		switch {
+		case c.endpoint != endpoint:
+		case s == hung:
+			c.silent.Store(true)
+		case s != up || c.silent.Load():
+			c.cut()
+		}
+	}
+}
+
+func (n *network) setAll(s state) {
+	for i := range endpointCount {
+		n.set(i, s)
+	}
+}
+
+// heal ends all faults.
+func (n *network) heal() {
+	n.intercept(nil)
+	n.setAll(up)
+}
+
+func (n *network) isPartitioned() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.states == [endpointCount]state{hung, hung, hung}
+}
+
+// connection returns the connection that last opened the session, or nil.
+func (n *network) connection() *conn {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.current
+}
+
+func (n *network) close() {
+	n.mu.Lock()
+	n.closed = true
+	n.mu.Unlock()
+	for _, l := range n.listeners {
+		l.Close()
+	}
+	n.setAll(dead)
+	n.running.Wait()
+}

@@ -1,0 +1,170 @@
+package conformance
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/lockd-io/lockd/lockapi"
+)
+
+const (
+	exchangeLinesMax = 50
+	exchangeWidthMax = 200
+	pollInterval     = 20 * time.Millisecond
+	cleanupTimeout   = 2 * time.Second // whatever remains then expires with its session
+)
+
+// A trial is one attempt at a case. Like testing.T's Fatal, its methods end the calling goroutine
+// when the attempt has failed, so a case is a plain list of steps.
+type trial struct {
+	suite    *Suite
+	features []string
+	prefix   string
+	ttl      time.Duration
+
+	ctx    context.Context // its cause is the first ending
+	cancel context.CancelCauseFunc
+	began  time.Time
+	rival  *lockapi.Client
+
+	mu       sync.Mutex // guards the fields below
+	exchange []string
+	clients  []*client
+}
+
+// An ending is the result of a trial.
+type ending struct {
+	outcome  Outcome
+	detail   string
+	rule     string // if it is not the case's own
+	retry    bool   // a slow machine can explain it
+	exchange []string
+}
+
+func (e *ending) Error() string { return e.detail }
+
+// run returns an *ending, or ctx's cause.
+func (t *trial) run(ctx context.Context, steps func(*trial)) error {
+	t.ctx, t.cancel = context.WithCancelCause(ctx)
+	t.began = time.Now()
+	var running sync.WaitGroup
+	running.Go(func() {
+		var err error
+		t.rival, err = lockapi.New(t.suite.Cluster,
+			lockapi.Options{TTL: longTTL, Label: "conformance rival", Logger: slog.New(slog.DiscardHandler)})
+		t.must(err)
+		steps(t)
+	})
+	running.Wait()
+	t.end(ending{outcome: Pass})
+
+	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+	defer cancel()
+	if t.rival != nil {
+		_ = t.rival.Close(cleanup)
+	}
+	for _, c := range t.clients {
+		c.stop(cleanup)
+	}
+	return context.Cause(t.ctx)
+}
+
+// end records how the trial ended, unless it already has.
+func (t *trial) end(e ending) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e.exchange = slices.Clone(t.exchange)
+	t.cancel(&e)
+}
+
+func (t *trial) exit(e ending) {
+	t.end(e)
+	runtime.Goexit()
+}
+
+// require fails the case unless ok. No delay may be able to make ok false for a correct client.
+func (t *trial) require(ok bool, format string, args ...any) {
+	if !ok {
+		t.exit(ending{outcome: Violated, detail: fmt.Sprintf(format, args...)})
+	}
+}
+
+// expect is require for a condition that a slow machine can make false.
+func (t *trial) expect(ok bool, format string, args ...any) {
+	if !ok {
+		t.exit(ending{outcome: Violated, detail: fmt.Sprintf(format, args...), retry: true})
+	}
+}
+
+// assume repeats the case unless a precondition holds that is not the client's responsibility.
+func (t *trial) assume(ok bool, format string, args ...any) {
+	if !ok {
+		t.exit(ending{outcome: Undecided, detail: fmt.Sprintf(format, args...), retry: true})
+	}
+}
+
+// must handles an error of the suite's own.
+func (t *trial) must(err error) { t.assume(err == nil, "the suite failed: %v", err) }
+
+// step returns the context for one step.
+func (t *trial) step() (context.Context, context.CancelFunc) {
+	limit := patience
+	if t.ttl < longTTL {
+		limit += 2 * t.ttl
+	}
+	return context.WithTimeoutCause(t.ctx, limit, fmt.Errorf("timed out after %v", limit))
+}
+
+// await waits until done is closed. what completes "waiting for".
+func (t *trial) await(done <-chan struct{}, what string) {
+	ctx, cancel := t.step()
+	defer cancel()
+	select {
+	case <-done:
+	case <-ctx.Done():
+		t.require(false, "%v waiting for %s", context.Cause(ctx), what)
+	}
+}
+
+// poll waits until a condition holds. what completes "waiting for".
+func (t *trial) poll(what string, holds func() bool) {
+	ctx, cancel := t.step()
+	defer cancel()
+	for !holds() {
+		t.require(ctx.Err() == nil, "%v waiting for %s", context.Cause(ctx), what)
+		t.sleep(pollInterval)
+	}
+}
+
+// sleep lets a lease, or part of one, pass.
+func (t *trial) sleep(d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-t.ctx.Done():
+		runtime.Goexit()
+	}
+}
+
+// note adds a line to the exchange that a failure shows.
+func (t *trial) note(who, format string, args ...any) {
+	text := strings.ReplaceAll(fmt.Sprintf(format, args...), t.prefix, "")
+	line := fmt.Sprintf("%7.3f %-9s %.*s", time.Since(t.began).Seconds(), who, exchangeWidthMax, text)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.exchange = append(t.exchange[max(0, len(t.exchange)+1-exchangeLinesMax):], line)
+}
+
+func closed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}

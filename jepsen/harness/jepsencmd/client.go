@@ -1,0 +1,203 @@
+package jepsencmd
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/jepsen/conformance"
+	"github.com/lockd-io/lockd/jepsen/driver"
+	"github.com/lockd-io/lockd/lockapi/remote"
+)
+
+// stopTimeout is how long the private cluster may take to stop before it is killed.
+const stopTimeout = 10 * time.Second
+
+// A clientResult is the output of lockd jepsen --client --json.
+type clientResult struct {
+	Verdict conformance.Outcome  `json:"verdict"`
+	Seed    uint64               `json:"seed"`
+	Cases   []conformance.Result `json:"cases"`
+}
+
+// runClient runs the conformance suite.
+func (f *jepsenFlags) runClient(ctx context.Context, flags *pflag.FlagSet, stdout, stderr io.Writer) error {
+	suite, err := f.suite(flags)
+	if err != nil {
+		return err
+	}
+	ctx, received := cli.Interruptible(ctx)
+	var stop func()
+	if flags.Changed("endpoints") {
+		stop, err = f.openGiven(ctx, suite, flags)
+	} else {
+		stop, err = openPrivate(ctx, suite, stderr)
+	}
+	var results []conformance.Result
+	if err == nil {
+		defer stop()
+		if !f.asJSON {
+			suite.Progress = func(r conformance.Result) { printCase(stdout, r) }
+		}
+		if results, err = suite.Run(ctx); err != nil {
+			err = cli.Error(cli.ExitFailure, fmt.Errorf("--client: %w", err))
+		}
+	}
+	if sig := received(); sig != nil {
+		return cli.SignalError(sig, false)
+	}
+	if err != nil {
+		return err
+	}
+	return f.report(stdout, results)
+}
+
+// suite checks the flags, and returns the suite without its cluster.
+func (f *jepsenFlags) suite(flags *pflag.FlagSet) (*conformance.Suite, error) {
+	for _, name := range []string{
+		"workload", "clients", "ttl", "wait", "timeout", "out", "search-time", "resource", "first-client", "backend",
+	} {
+		if flags.Changed(name) && os.Getenv(cli.Variable(name)) == "" { // a variable is meant for other commands too
+			return nil, cli.Usagef("--%s does not apply to --client", name)
+		}
+	}
+	if strings.TrimSpace(f.client) == "" {
+		return nil, cli.Usagef("--client is empty: give the command line of the client's driver")
+	}
+	if err := f.check(); err != nil {
+		return nil, err
+	}
+	only, err := regexp.Compile(f.only)
+	if err != nil {
+		return nil, cli.Usagef("--only: %w", err)
+	}
+	if conformance.Cases(only) == nil {
+		return nil, cli.Usagef("--only %s: matches none of %s", f.only, strings.Join(conformance.Cases(nil), ", "))
+	}
+	command := []string{"sh", "-c", f.client}
+	if runtime.GOOS == "windows" {
+		command = strings.Fields(f.client)
+	}
+	s := &conformance.Suite{Program: driver.Options{Command: command}, Prefix: f.prefix, Only: only, Seed: f.load.Seed}
+	if flags.Changed("time") {
+		s.Time = f.load.Time
+	}
+	return s, nil
+}
+
+// openGiven connects the suite to the cluster at --endpoints.
+func (f *jepsenFlags) openGiven(ctx context.Context, s *conformance.Suite, flags *pflag.FlagSet) (func(), error) {
+	if flags.Lookup("ca").Value.String() != "" || flags.Lookup("cert").Value.String() != "" {
+		return nil, cli.Usagef("--client cannot inject faults into TLS connections: omit --endpoints to use a " +
+			"private cluster")
+	}
+	if err := f.CheckReachable(ctx); err != nil {
+		return nil, err
+	}
+	b, err := f.Open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	cluster, ok := b.(conformance.Cluster)
+	if !ok || f.Endpoints() == nil {
+		b.Close()
+		return nil, cli.Usagef("--client needs a cluster, and %s is not one", &f.Service)
+	}
+	s.Cluster, s.Endpoints, s.Program.Env = cluster, f.Endpoints(), f.Inherit(nil)
+	return func() { b.Close() }, nil
+}
+
+// openPrivate runs lockd dev for the suite. This host's settings are for another cluster, so
+// neither the nodes nor the client get them.
+func openPrivate(ctx context.Context, s *conformance.Suite, stderr io.Writer) (stop func(), err error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	dev := exec.CommandContext(ctx, self, "dev", "--listen", "127.0.0.1:0")
+	dev.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "LOCKD_") })
+	dev.Stderr, dev.WaitDelay = stderr, stopTimeout
+	if runtime.GOOS != "windows" {
+		dev.Cancel = func() error { return dev.Process.Signal(syscall.SIGTERM) } // so that it removes its data
+	}
+	out, err := dev.StdoutPipe()
+	if err == nil {
+		err = dev.Start()
+	}
+	if err != nil {
+		cancel()
+		return nil, fmt.Errorf("start a private cluster: %w", err)
+	}
+	stopNodes := func() {
+		cancel()
+		_ = dev.Wait() // it reports its own errors
+	}
+	for lines := bufio.NewScanner(out); s.Endpoints == nil && lines.Scan(); {
+		if list, ready := strings.CutPrefix(lines.Text(), "ready endpoints="); ready {
+			s.Endpoints = strings.Split(list, ",")
+		}
+	}
+	b, err := remote.Open(s.Endpoints, remote.Options{})
+	if err != nil {
+		stopNodes()
+		return nil, cli.Error(cli.ExitUnavailable, errors.New("the private cluster did not start"))
+	}
+	s.Cluster = b
+	s.Program.Env = []string{"LOCKD_CONFIG=" + os.DevNull, "LOCKD_CA=", "LOCKD_CERT=", "LOCKD_KEY=", "LOCKD_TOKEN_FILE="}
+	return func() { b.Close(); stopNodes() }, nil
+}
+
+func printCase(w io.Writer, r conformance.Result) {
+	line := fmt.Sprintf("%-13s  %-19s %5.1f s", r.Outcome, r.Case, r.Seconds)
+	if r.Attempts > 1 {
+		line += fmt.Sprintf("  attempt %d", r.Attempts)
+	}
+	summary, _, _ := strings.Cut(r.Detail, "\n")
+	fmt.Fprintln(w, strings.TrimSpace(line+"  "+cli.Printable(summary)))
+}
+
+// report prints the failures and the verdict, and returns an error unless the client passed.
+func (f *jepsenFlags) report(w io.Writer, results []conformance.Result) error {
+	counts := map[conformance.Outcome]int{}
+	for _, r := range results {
+		counts[r.Outcome]++
+		if !f.asJSON && (r.Outcome == conformance.Violated || r.Outcome == conformance.Undecided) {
+			fmt.Fprint(w, cli.PrintableLines(fmt.Sprintf("\n%s: %s\n  docs/protocol.md, %s\n  %s\n",
+				r.Case, r.Detail, r.Rule, strings.Join(r.Exchange, "\n  "))))
+		}
+	}
+	result := clientResult{Verdict: conformance.Pass, Seed: f.load.Seed, Cases: results}
+	switch {
+	case counts[conformance.Violated] > 0:
+		result.Verdict = conformance.Violated
+	case counts[conformance.Undecided] > 0 || counts[conformance.Pass] == 0:
+		result.Verdict = conformance.Undecided
+	}
+	var err error
+	if f.asJSON {
+		err = json.NewEncoder(w).Encode(result)
+	} else {
+		_, err = fmt.Fprintf(w, "\n%s: %d passed, %d violated, %d undecided, %d not supported\n", result.Verdict,
+			counts[conformance.Pass], counts[conformance.Violated], counts[conformance.Undecided],
+			counts[conformance.Unsupported])
+	}
+	if err == nil && result.Verdict != conformance.Pass {
+		return cli.Error(cli.ExitFailure, fmt.Errorf("the client did not pass: %s", result.Verdict))
+	}
+	return err
+}
