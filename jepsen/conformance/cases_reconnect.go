@@ -89,7 +89,7 @@ func lostResponse(t *trial) {
 	cut := c.net.cutAt((*message).isGrant)
 	g := c.outcome(c.try("a"))
 	t.await(cut.sprung, "the response to the acquire")
-	t.require(g != nil, "the retry found the lock held, by the client's own first attempt")
+	t.require(g != nil, "the retry found the lock held, by its own first attempt")
 	info := t.inspect("a")
 	t.require(info.HolderCount == 1 && info.Holders[0].Count == 1 && info.WaiterCount == 0,
 		"the acquire did not execute exactly once: %+v", info)

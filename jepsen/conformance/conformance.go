@@ -38,7 +38,7 @@ const (
 // A Cluster is the suite's own connection to the cluster.
 type Cluster interface {
 	backend.Backend
-	ForceRelease(ctx context.Context, name string, session fsm.SessionID, token fsm.Token) ([]admin.Forced, error)
+	ForceRelease(ctx context.Context, name string, session fsm.SessionID, token fsm.Token) (admin.Forced, error)
 }
 
 // A Suite tests one client program against one cluster.
