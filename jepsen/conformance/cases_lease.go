@@ -40,7 +40,8 @@ func delayedResponse(t *trial) {
 	g := c.acquire("a")
 	rival := t.rivalWaits("a")
 	s := c.net.stall("renew")
-	t.await(s.captured, "a renewal")
+	t.poll("a renewal", func() bool { return closed(s.captured) || closed(rival.Done()) })
+	t.expect(closed(s.captured), "the session expired without any fault")
 	t.sleep(time.Until(s.at.Add(t.ttl * 4 / 10)))
 	s.deliver()
 	t.sleep(time.Until(s.at.Add(t.ttl * 7 / 10)))
@@ -49,7 +50,7 @@ func delayedResponse(t *trial) {
 	// The rival's grant can be slow to arrive, but the cluster is free to issue it from now on.
 	t.sleep(time.Until(s.at.Add(t.ttl)))
 	t.require(!c.valid(g), "grant %d passed a check a full TTL after its last renewal", g.ID)
-	t.assume(time.Since(s.at) < t.ttl*12/10, "the check was too slow to tell")
+	t.assume(time.Since(s.at) < t.ttl*115/100, "the check was too slow to tell")
 	t.expect(inTime, "the client did not renew its lease with a response that took 0.4 TTLs")
 	t.rivalGets(rival)
 	c.requireLost(g)

@@ -34,6 +34,13 @@ func loadCases() []testCase {
 
 func manyLocks(t *trial) {
 	c := t.client()
+	var fill sync.Once // delays the first response, so that the window fills
+	c.net.intercept(func(m *message) bool {
+		if m.isResponse() {
+			fill.Do(func() { time.Sleep(500 * time.Millisecond) })
+		}
+		return true
+	})
 	names := make([]string, cmp.Or(t.suite.Locks, 10_000))
 	for i := range names {
 		names[i] = fmt.Sprint(i)

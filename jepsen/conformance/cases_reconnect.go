@@ -48,12 +48,17 @@ func waitSurvives(t *trial, fault state) {
 	t.awaitLock("a", 1, 1)
 	behind := t.rivalWaits("a")
 	t.awaitLock("a", 1, 2)
-	failed := c.net.connection().endpoint
-	c.net.set(failed, fault)
+	t.poll("the client to be connected", func() bool {
+		endpoint, ok := c.net.inUse()
+		if ok {
+			c.net.set(endpoint, fault)
+		}
+		return ok
+	})
 	t.poll("the client to wait through another node", func() bool {
+		_, connected := c.net.inUse()
 		waiters := t.inspect("a").Waiters
-		return c.net.connection().endpoint != failed && len(waiters) == 2 &&
-			!waiters[0].Disconnected && !waiters[1].Disconnected
+		return connected && len(waiters) == 2 && !waiters[0].Disconnected && !waiters[1].Disconnected
 	})
 	t.rivalReleases(blocker)
 	t.poll("a waiter to get the lock", func() bool { return closed(call.Done()) || closed(behind.Done()) })

@@ -54,6 +54,9 @@ func (c *client) result(call *driver.Call, allowed ...string) (r driver.Response
 	defer cancel()
 	r, err := call.Wait(ctx)
 	code = driver.Code(err)
+	if err != nil && ctx.Err() != nil {
+		c.t.timedOut(ctx, fmt.Sprint("the response to request ", call.ID))
+	}
 	if err != nil && !slices.Contains(allowed, code) {
 		c.t.expect(code != "unavailable" && code != "lost", "request %d: %v", call.ID, err)
 		c.t.require(false, "request %d: %v", call.ID, err)

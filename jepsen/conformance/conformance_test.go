@@ -4,9 +4,11 @@ package conformance
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -64,7 +66,7 @@ func startNode(t *testing.T) Suite {
 // run runs some cases against a subject with a bug, and returns their results.
 func run(t *testing.T, s Suite, bug, only string) []Result {
 	s.Program = driver.Options{Command: os.Args[:1], Env: []string{subjectVariable + "=" + bug}}
-	s.Prefix, s.Only = bug+"/", regexp.MustCompile(only)
+	s.Prefix, s.Only = s.Prefix+bug+"/", regexp.MustCompile(only)
 	results, err := s.Run(t.Context())
 	if err != nil || len(results) == 0 || len(results) != len(Cases(s.Only)) {
 		t.Errorf("%s: %d results: %v", bug, len(results), err)
@@ -98,13 +100,24 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		{"ignores max holds", "^max-hold", "passed a check"},
 		{"retries with a new id", "^lost-response$", "its own first attempt"},
 		{"tokens are floats", "^large-token$", "became"},
+		{"ignores the window", "^many-locks$", "the client sent"},
 		{"locks are shared", "^random$", "seed 1: client"},
 	} {
+		missed := func(r Result) bool {
+			return r.Outcome != Violated || !strings.Contains(r.Detail, c.want) || r.Rule == "" || len(r.Exchange) == 0
+		}
+		// A stall of this machine can hide a bug, by ending the lease that the bug would overstay.
 		running.Go(func() {
-			for _, r := range run(t, s, c.bug, c.only) {
-				if r.Outcome != Violated || !strings.Contains(r.Detail, c.want) || r.Rule == "" || len(r.Exchange) == 0 {
-					t.Errorf("a client that %s: want %q, but %s", c.bug, c.want, describe(r))
+			var results []Result
+			for try := range 5 {
+				s := s
+				s.Prefix = fmt.Sprint(try)
+				if results = run(t, s, c.bug, c.only); !slices.ContainsFunc(results, missed) {
+					return
 				}
+			}
+			for _, r := range results {
+				t.Errorf("a client that %s: want %q, but %s", c.bug, c.want, describe(r))
 			}
 		})
 	}

@@ -26,7 +26,10 @@ type conn struct {
 
 	silent  atomic.Bool // nothing is forwarded, not even a close
 	lingers atomic.Bool // the node's side outlives the client's
-	secret  string      // from its open; only for the goroutine that reads requests
+
+	// Guarded by net.mu.
+	secret string // from its open
+	opened bool
 }
 
 func newConn(n *network, client net.Conn, endpoint int) *conn {

@@ -75,7 +75,7 @@ func (n *network) observe(m *message) filter {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if m.Event == "opened" {
-		n.current, n.opened = m.conn, m.line
+		m.conn.opened, n.opened = true, m.line
 	}
 	if m.isRequest {
 		if rule := n.brokenRule(m, err); rule != "" {

@@ -3,6 +3,7 @@ package conformance
 import (
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 )
 
@@ -36,8 +37,7 @@ type network struct {
 	upcoming []state // for the endpoints that have no state yet, in the order of first contact
 	filter   filter
 	conns    []*conn
-	current  *conn // the last one that was opened
-	opened   []byte
+	opened   []byte // the last such event
 	requests map[requestKey]string
 	closed   bool
 }
@@ -138,11 +138,16 @@ func (n *network) isPartitioned() bool {
 	return n.states == [endpointCount]state{hung, hung, hung}
 }
 
-// connection returns the connection that last opened the session, or nil.
-func (n *network) connection() *conn {
+// inUse returns the endpoint of the newest working connection that serves the session, if any.
+func (n *network) inUse() (endpoint int, ok bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.current
+	for _, c := range slices.Backward(n.conns) {
+		if c.opened && c.ctx.Err() == nil && !c.silent.Load() {
+			return c.endpoint, true
+		}
+	}
+	return 0, false
 }
 
 func (n *network) close() {

@@ -45,6 +45,9 @@ func (s *stall) filter(m *message) bool {
 		s.response, s.at = m.line, time.Now()
 		close(s.captured)
 		return false
+	case m.Event == "ended": // on a slow machine; the next session has its own ids
+		s.id, s.carriers = 0, nil
+		return true
 	default:
 		return true
 	}

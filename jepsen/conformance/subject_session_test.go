@@ -71,7 +71,8 @@ func (s *subject) send(request fields, then func(line)) int64 {
 
 func (s *subject) transmit(id int64) {
 	p := s.pending[id]
-	if s.conn == nil || !p.last.IsZero() || id >= s.mark+window && p.request["op"] != "renew" {
+	heldBack := id >= s.mark+window && p.request["op"] != "renew" && s.bug != "ignores the window"
+	if s.conn == nil || !p.last.IsZero() || heldBack {
 		return
 	}
 	if p.last = time.Now(); p.first.IsZero() || s.bug == "counts from the retry" {

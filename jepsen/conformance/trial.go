@@ -128,7 +128,7 @@ func (t *trial) await(done <-chan struct{}, what string) {
 	select {
 	case <-done:
 	case <-ctx.Done():
-		t.require(false, "%v waiting for %s", context.Cause(ctx), what)
+		t.timedOut(ctx, what)
 	}
 }
 
@@ -137,9 +137,17 @@ func (t *trial) poll(what string, holds func() bool) {
 	ctx, cancel := t.step()
 	defer cancel()
 	for !holds() {
-		t.require(ctx.Err() == nil, "%v waiting for %s", context.Cause(ctx), what)
+		if ctx.Err() != nil {
+			t.timedOut(ctx, what)
+		}
 		t.sleep(pollInterval)
 	}
+}
+
+// timedOut fails the case. With a short TTL, an early expiry might have derailed it instead.
+func (t *trial) timedOut(step context.Context, what string) {
+	detail := fmt.Sprintf("%v waiting for %s", context.Cause(step), what)
+	t.exit(ending{outcome: Violated, detail: detail, retry: t.ttl < longTTL})
 }
 
 // sleep lets a lease, or part of one, pass.

@@ -19,7 +19,7 @@ const (
 	lineSizeMax    = 1 << 20 // far above any response, but bounds a program that never ends a line
 	stderrTailSize = 4 << 10 // enough for a stack trace
 
-	// pipeTimeout bounds the wait for the pipes after an exit, because a child may have inherited them.
+	// pipeTimeout bounds the wait for the pipes after an exit: a child may have inherited them.
 	pipeTimeout = 2 * time.Second
 )
 
@@ -199,7 +199,7 @@ func (p *Process) Pid() int { return p.cmd.Process.Pid }
 // Done is closed once the program has ended and its last response has been delivered.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
-// Err returns nil while the program runs, and then an ErrEnded with the cause and the end of stderr.
+// Err returns nil while the program runs, and then an ErrEnded with the cause and stderr's tail.
 func (p *Process) Err() error {
 	select {
 	case <-p.done:

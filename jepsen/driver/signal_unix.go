@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// isolate gives the program a process group, so that signals reach a client behind a wrapper script.
+// isolate gives the program a process group, so that signals reach a client behind a script.
 func isolate(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }
 
 func kill(p *os.Process) { _ = syscall.Kill(-p.Pid, syscall.SIGKILL) } // fails only if it has exited
