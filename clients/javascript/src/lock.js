@@ -1,0 +1,37 @@
+import { acquire } from './acquire.js';
+import { errorOf, invalid } from './check.js';
+import { NotAcquiredError } from './errors.js';
+
+/** A Lock describes what to acquire, also for a semaphore or an election. It has no state. */
+export class Lock {
+  #core; #fields;
+  constructor(core, fields) { [this.#core, this.#fields] = [core, fields]; }
+
+  /** Returns a Lock for all the locks together, with their shortest max hold. */
+  static all(locks) {
+    const isMixed = locks.some(lock => lock.#core !== locks[0].#core || lock.#fields.owner);
+    if (isMixed || !locks.length || locks.length > 64) invalid('give 1 to 64 locks of one client, and no election');
+    const [max_hold_ms] = locks.flatMap(lock => lock.#fields.max_hold_ms ?? []).sort((a, b) => a - b);
+    return new Lock(locks[0].#core, { locks: locks.flatMap(lock => lock.#fields.locks), max_hold_ms });
+  }
+
+  acquire(options) { return acquire(this.#core, this.#fields, options); }
+  campaign(options) { return this.acquire(options); }
+  tryAcquire({ timeout = 0, ...options } = {}) {
+    return this.acquire({ ...options, timeout }).catch(e => (e instanceof NotAcquiredError ? null : Promise.reject(e)));
+  }
+
+  async run(work, options) {
+    const grant = await this.acquire(options);
+    try { return await work(grant); } finally { await grant.release(); }
+  }
+
+  async isLocked() { return (await this.#holders()).length > 0; }
+  async leader() { return (await this.#holders()).find(holder => holder.mode === 'exclusive')?.owner || null; }
+  async #holders() {
+    const result = await this.#core.currentSession().call({ op: 'inspect', name: this.#fields.locks[0].name });
+    if (result.status === 'ok') return result.lock.holders;
+    if (result.status === 'lost') return this.#holders(); // in a new session
+    throw errorOf(result);
+  }
+}

@@ -1,0 +1,84 @@
+import assert from 'node:assert/strict';
+import test from 'node:test';
+import { UnavailableError, UnsupportedError } from '../src/index.js';
+import { clientFor, freeAddress, post, show, startNodes, startProxy, until, untilWaiters } from './world.js';
+
+const nodes = await startNodes([freeAddress(), freeAddress(), freeAddress()]);
+const endpoints = nodes.map(node => node.address), { address } = nodes[2];
+
+test('a waiter continues in a new session when its own ends', async t => {
+  const holder = await clientFor(t, address).lock('expiry').acquire();
+  const waiting = clientFor(t, address).lock('expiry').acquire({ timeout: 600_000 });
+  const session = async () => (await show(address, 'expiry')).waiters?.[0]?.session;
+  let first;
+  await until(async () => (first = await session()));
+  await post(address, `sessions/${first}/end`);
+  await until(async () => (await session() ?? first) !== first);
+  await holder.release();
+  await waiting;
+});
+
+test('a request whose response is lost executes once', async t => {
+  const proxy = await startProxy(address), semaphore = clientFor(t, proxy.address).semaphore('once', 5);
+  await semaphore.isLocked();
+  proxy.muted = true;
+  const acquire = semaphore.acquire();
+  await until(async () => (await show(address, 'once')).holders?.length);
+  proxy.muted = false;
+  proxy.cut();
+  await (await acquire).release();
+  assert.equal(await semaphore.isLocked(), false);
+});
+
+test('a timeout without a response is not NotAcquired, and the acquire is abandoned', async t => {
+  const proxy = await startProxy(address), lock = clientFor(t, proxy.address).lock('unknown');
+  await lock.isLocked();
+  proxy.muted = true;
+  await assert.rejects(lock.tryAcquire({ timeout: 1 }), UnavailableError);
+  proxy.muted = false;
+  proxy.cut();
+  await clientFor(t, address).lock('unknown').acquire();
+});
+
+test('after the timeout, a release continues in the background and an acquire keeps waiting', async t => {
+  let down = false;
+  const proxy = await startProxy(address, text => (down ? '' : text));
+  const client = clientFor(t, proxy.address, { timeout: 300 }), lock = client.lock('background');
+  let grant;
+  await until(async () => (grant = await lock.acquire().catch(() => null))); // connecting can take longer
+  down = true;
+  const waiting = lock.acquire();
+  assert.equal(await grant.release(), false);
+  await assert.rejects(lock.isLocked(), UnavailableError);
+  down = false;
+  proxy.cut();
+  await waiting;
+});
+
+test('if no node was ever reachable, the error names each', async t => {
+  const dead = [freeAddress(), freeAddress()], lock = clientFor(t, dead, { timeout: 500 }).lock('x');
+  await assert.rejects(lock.acquire(), error =>
+    error instanceof UnavailableError && dead.every(node => error.message.includes(`${node}: connect ECONNREFUSED`)));
+});
+
+test('a node without the protocol is skipped', async t => {
+  const old = await startProxy(address, text => text.replace('/v1/stream', '/v1/absent'));
+  await assert.rejects(clientFor(t, [old.address, old.address]).lock('old').acquire(), UnsupportedError);
+  await clientFor(t, [old.address, address]).lock('old').acquire();
+});
+
+for (const signal of ['SIGSTOP', 'SIGKILL']) {
+  test(`a waiter keeps its position when its node gets ${signal}`, async t => {
+    const holder = await clientFor(t, endpoints).lock(signal).acquire(), order = [];
+    const lock = clientFor(t, endpoints).lock(signal), first = lock.run(() => order.push('first'));
+    await untilWaiters(address, signal, 1);
+    const second = clientFor(t, address).lock(signal).run(() => order.push('second'));
+    await untilWaiters(address, signal, 2);
+    nodes[0].kill(signal);
+    await Promise.all([holder.release(), lock.isLocked()]); // otherwise the next renewal detects the failure
+    await first;
+    await second;
+    nodes[0].kill('SIGCONT');
+    assert.deepEqual(order, ['first', 'second']);
+  });
+}

@@ -1,0 +1,105 @@
+import assert from 'node:assert/strict';
+import os from 'node:os';
+import test from 'node:test';
+import { LockLostError } from '../src/index.js';
+import { Lease, now } from '../src/lease.js';
+import { blockEventLoop, clientFor, freeAddress, runProgram, show, startNodes, startProxy, until } from './world.js';
+
+const [{ address }] = await startNodes([freeAddress()]);
+
+test('a lease counts from when the request was sent, less the margin', () => {
+  const hour = 3_600_000, lease = new Lease(hour);
+  assert.equal(lease.covers(), false);
+  lease.credit(now() - 0.9 * hour, 5000);
+  assert.equal(lease.covers(), false);
+  lease.credit(now() - 0.5 * hour, 5000);
+  assert.equal(lease.covers(), true);
+  assert.equal(lease.covers(5000 + 0.6 * hour), false);
+});
+
+test('after a blocked event loop, check and signal report the loss before any timer runs', async t => {
+  const client = clientFor(t, address, { ttl: 1000 });
+  const [a, b, c] = await Promise.all(['a', 'b', 'c'].map(name => client.lock(`blocked/${name}`).acquire()));
+  blockEventLoop(1000);
+  assert.throws(() => a.check(), LockLostError);
+  assert.equal(b.signal.aborted, true);
+  await client.lock('blocked/c').acquire(); // the lease is valid again
+  assert.throws(() => c.check(), LockLostError);
+});
+
+test('a holder without responses stops before another client gets the lock', async t => {
+  const proxy = await startProxy(address), lock = clientFor(t, proxy.address, { ttl: 1000 }).lock('muted');
+  const grant = await lock.acquire(), { signal } = grant;
+  proxy.muted = true;
+  const next = await clientFor(t, address).lock('muted').acquire();
+  assert.throws(() => grant.check(), LockLostError);
+  assert.ok(signal.aborted);
+  proxy.muted = false;
+  await next.release();
+  assert.ok((await lock.acquire()).token > next.token); // in a new session
+});
+
+test('the signal aborts without a check and without a node', async t => {
+  const proxy = await startProxy(address);
+  const { signal } = await clientFor(t, proxy.address, { ttl: 1000 }).lock('silent').acquire();
+  proxy.muted = true;
+  await until(() => signal.aborted);
+  proxy.muted = false;
+});
+
+test('a blocked event loop causes no reconnect', async t => {
+  const proxy = await startProxy(address), lock = clientFor(t, proxy.address).lock('late');
+  await until(async () => { // a stall of the host can cause one, but not every time
+    await lock.isLocked();
+    const before = proxy.connections, response = lock.isLocked();
+    await new Promise(resolve => setImmediate(resolve));
+    blockEventLoop(2100);
+    await response;
+    return proxy.connections === before;
+  });
+});
+
+test('extend moves the end of a max hold', async t => {
+  const client = clientFor(t, address, { ttl: 2000 });
+  await until(async () => { // a stall of the host can end either grant early
+    try {
+      const long = await client.lock(`long/${now()}`, { maxHold: 700 }).acquire();
+      await long.extend(600_000);
+      const { signal } = await client.lock('short', { maxHold: 700 }).acquire();
+      await until(() => signal.aborted);
+      return !long.signal.aborted && /max hold/.test(signal.reason.message);
+    } catch (error) {
+      assert.ok(error instanceof LockLostError);
+    }
+  });
+});
+
+test('a program that never closes its client waits for its request, then exits and releases', async () => {
+  const { stdout } = await runProgram(`
+    import { Client } from 'lockd';
+    const lock = new Client(undefined, { ttl: 600_000, timeout: 600_000 }).lock('forgotten');
+    const first = await lock.acquire();
+    setTimeout(() => first.release(), 100).unref();
+    (await lock.acquire()).signal.onabort = event => console.log(event.target.reason.name);`, address);
+  assert.equal(stdout, 'ClosedError\n');
+  await until(async () => (await show(address, 'forgotten')).holders?.length === 0);
+});
+
+// A test cannot suspend its host, so these two replace the system's clocks.
+
+test('a step of the wall clock does not move the clock', t => {
+  const wall = Date.now;
+  for (const step of [-1e9, 1e9]) {
+    const before = now(), mock = t.mock.method(Date, 'now', () => wall() + step), after = now();
+    mock.mock.restore();
+    assert.ok(after >= before && after < before + 1e8);
+  }
+});
+
+test('system sleep ends a lease', async t => {
+  const grant = await clientFor(t, address).lock('sleep').acquire(), [wall, uptime] = [Date.now, os.uptime];
+  t.mock.method(Date, 'now', () => wall() + 3_600_000);
+  t.mock.method(os, 'uptime', () => uptime() + 3600);
+  assert.throws(() => grant.check(), LockLostError);
+  await clientFor(t, address).lock('sleep').acquire();
+});

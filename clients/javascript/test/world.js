@@ -1,0 +1,102 @@
+// Real nodes from the binary in $LOCKD, and a proxy that breaks connections to them.
+import assert from 'node:assert/strict';
+import { execFile, spawn } from 'node:child_process';
+import { randomInt } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import net from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { Client } from '../src/index.js';
+
+const binary = process.env.LOCKD;
+assert.ok(binary, 'set LOCKD to the path of the lockd binary');
+
+export const root = fileURLToPath(new URL('..', import.meta.url));
+const scratch = mkdtempSync(join(tmpdir(), 'lockd-js-'));
+export const directory = () => mkdtempSync(join(scratch, 'd'));
+
+// The user's own configuration must not reach the tests.
+for (const name of Object.keys(process.env)) if (name.startsWith('LOCKD_')) delete process.env[name];
+process.env.LOCKD_CONFIG = '/dev/null';
+
+const children = new Set();
+process.on('exit', () => {
+  children.forEach(child => child.kill('SIGKILL'));
+  rmSync(scratch, { recursive: true, force: true, maxRetries: 5 });
+});
+
+process.on('SIGTERM', () => process.exit(1));
+
+export const lockd = async (...args) => (await promisify(execFile)(binary, args)).stdout;
+
+/** Returns an address that no other test uses: all of 127/8 is loopback on Linux. */
+export const freeAddress = () => `127.${randomInt(1, 255)}.${randomInt(256)}.${randomInt(1, 255)}:17600`;
+
+/** Starts a cluster. It runs until the test process exits. */
+export function startNodes(addresses, ...flags) {
+  return Promise.all(addresses.map(async (address, i) => {
+    const child = spawn(binary, ['serve', '--node-id', `n${i}`, '--data-dir', directory(), '--listen', address,
+      '--join', addresses.join(), '--bootstrap-expect', addresses.length, '--no-gossip', ...flags]);
+    children.add(child);
+    let log = '';
+    child.stderr.on('data', text => { log += text; });
+    for await (const line of createInterface({ input: child.stdout })) {
+      if (!line.startsWith('ready ')) continue;
+      [child, child.stdout, child.stderr].forEach(handle => handle.unref());
+      return { address, kill: signal => child.kill(signal) };
+    }
+    assert.fail(`the node exited:\n${log}`);
+  }));
+}
+
+/** Returns a client for one test. Its defaults outlast a stall of the host. */
+export function clientFor(t, endpoints, options) {
+  const client = new Client(endpoints, { ttl: 120_000, timeout: 120_000, ...options });
+  t.after(() => client.close());
+  return client;
+}
+
+export async function until(condition) {
+  while (!await condition()) await sleep(10);
+}
+
+/** Resolves to a lock's holders and waiters, or to an error's body. */
+export const show = (address, name) =>
+  fetch(`http://${address}/v1/locks/${encodeURIComponent(name)}`).then(response => response.json());
+
+export const untilWaiters = (address, name, n) => until(async () => (await show(address, name)).waiters?.length === n);
+
+export function post(address, path) {
+  const request = { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: '{}' };
+  return until(async () => (await fetch(`http://${address}/v1/${path}`, request)).status < 500);
+}
+
+export const blockEventLoop = ms => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+
+/** Runs a module that can import 'lockd', and resolves to its output once it has exited by itself. */
+export async function runProgram(source, address) {
+  const options = { cwd: root, env: { ...process.env, LOCKD_ENDPOINTS: address } };
+  return promisify(execFile)(process.execPath, ['--input-type=module', '-e', source], options);
+}
+
+/** Forwards to a node. While muted, it drops what the node sends. rewrite edits the requests. */
+export async function startProxy(target, rewrite = text => text) {
+  const [host, port] = target.split(':'), sockets = new Set();
+  const proxy = { connections: 0, muted: false, cut: () => sockets.forEach(socket => socket.destroy()) };
+  const server = net.createServer({ noDelay: true }, client => {
+    const node = net.connect({ host, port, noDelay: true });
+    proxy.connections++;
+    for (const [socket, other] of [[client, node], [node, client]]) {
+      sockets.add(socket.unref().on('error', () => {}).on('close', () => other.end()));
+    }
+    client.setEncoding('utf8').on('data', text => node.write(rewrite(text)));
+    node.on('data', data => (proxy.muted ? node.removeAllListeners('data') : client.write(data)));
+  });
+  await once(server.listen(0, '127.0.0.1').unref(), 'listening');
+  return Object.assign(proxy, { address: `127.0.0.1:${server.address().port}` });
+}
