@@ -43,7 +43,7 @@ export class Session {
     this.#end();
   }
 
-  /** Handles a rejection by every node, which an operator might correct before the lease expires. */
+  /** Handles a rejection by every node, which might be corrected before the lease expires. */
   rejected(result) { if (!this.holds.lease.covers()) this.#end(result); }
 
   openLine() {

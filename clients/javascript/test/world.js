@@ -78,7 +78,7 @@ export function post(address, path) {
 
 export const blockEventLoop = ms => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 
-/** Runs a module that can import 'lockd', and resolves to its output once it has exited by itself. */
+/** Runs a module that can import 'lockd', and resolves to its output once it has exited. */
 export async function runProgram(source, address) {
   const options = { cwd: root, env: { ...process.env, LOCKD_ENDPOINTS: address } };
   return promisify(execFile)(process.execPath, ['--input-type=module', '-e', source], options);
