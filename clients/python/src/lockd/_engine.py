@@ -1,0 +1,188 @@
+"""The thread that owns a client's session and connection. Other threads only append to its inbox.
+
+There is no mutex, so a signal handler, KeyboardInterrupt or fork cannot leave one held.
+"""
+from __future__ import annotations
+
+import atexit
+import json
+import logging
+import os
+import selectors
+import socket
+import ssl
+import threading
+import weakref
+from collections import deque
+from contextlib import suppress
+from math import inf
+from typing import Any, Callable
+
+from ._connect import dial
+from ._session import Promise, Request, Session, now
+from .errors import Error, LockLost, Unavailable, error_for
+
+_engines: weakref.WeakSet[Engine] = weakref.WeakSet()
+_Selector = getattr(selectors, "PollSelector", selectors.SelectSelector)  # a child would share an epoll
+_would_block = suppress(BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
+
+
+class Engine:
+    def __init__(self, settings: dict[str, Any], timeout: float, new_session: Callable[[], Session]) -> None:
+        self.settings, self.timeout, self.new_session = settings, timeout, new_session
+        self.nodes: deque[str] = deque(settings["endpoints"])  # the current one first
+        self.closed = self.unreferenced = self.reached = False
+        self.reset()
+        _engines.add(self)
+
+    def reset(self) -> None:
+        self.inbox: deque[Callable[[Session], object]] = deque()
+        self.thread = threading.Thread(target=self.run, name="lockd", daemon=True)
+        self.wakeup: tuple[socket.socket, ...] = ()
+        self.sock: Any = None  # a socket, while connected
+        self.errors: dict[str, Error] = {}  # by node, since the last response
+        self.session, self.started, self.stopped, self.idle = self.new_session(), threading.Lock(), Promise(), False
+        self.partial, self.failures, self.timeouts = b"", 0, 0
+        self.dial_at, self.connected_at, self.failing_since, self.stop_at = 0.0, 0.0, inf, inf
+
+    def post(self, action: Callable[[Session], object]) -> None:
+        self.inbox.append(action)
+        if self.started.acquire(blocking=False):
+            self.thread.start()
+        elif self.idle:
+            with suppress(OSError):  # a full buffer wakes the thread too
+                self.wakeup[1].send(b"!")
+
+    def close(self, timeout: float) -> Promise:
+        self.closed = True
+        self.post(lambda session: self.shut_down(session, timeout))
+        return self.stopped
+
+    def trouble(self) -> str:
+        return "; ".join(f"{node}: {why}" for node, why in self.errors.copy().items()) or "no node responded in time"
+
+    def run(self) -> None:
+        self.wakeup = socket.socketpair()
+        self.wakeup[1].setblocking(False)
+        while now() < self.stop_at:
+            while self.inbox:
+                self.inbox.popleft()(self.session)
+            if self.unreferenced and not (self.session.holds or self.closed):
+                self.close(self.timeout)
+            try:
+                self.exchange(min(self.session.advance(), self.maintain(), self.stop_at))
+            except (OSError, ValueError, LookupError, RuntimeError) as error:  # the last if no thread can start
+                self.disconnect(Unavailable(str(error)))
+        self.close_sockets()
+        self.stopped.set(True)
+
+    def close_sockets(self) -> None:
+        for sock in filter(None, (self.sock, *self.wakeup)):
+            sock.close()  # without a shutdown, which would affect a parent process
+
+    def exchange(self, deadline: float) -> None:
+        """Writes, waits and reads. It waits for a second at most, because timers stop while the system sleeps."""
+        sock, out, selector, wait = self.sock, self.session.out, _Selector(), min(deadline - now(), 1)
+        selector.register(self.wakeup[0], selectors.EVENT_READ)
+        if sock:
+            with _would_block:
+                del out[:sock.send(out) if out else 0]
+            selector.register(sock, selectors.EVENT_READ | (selectors.EVENT_WRITE if out else 0))
+        self.idle = True
+        ready, self.idle = [key.fileobj for key, _ in selector.select(0 if self.inbox else wait)], False
+        if self.wakeup[0] in ready:
+            self.wakeup[0].recv(4096)
+        if sock and sock in ready:
+            with _would_block:
+                self.receive(sock.recv(1 << 16))  # more than a TLS record, so none stays half read
+
+    def receive(self, data: bytes) -> None:
+        if not data:
+            raise ConnectionError("the node closed the connection")
+        *lines, self.partial = (self.partial + data).split(b"\n")
+        for message in map(json.loads, lines):
+            if message.get("event") == "error":
+                return self.disconnect(error_for(message["status"], message["error"]))
+            if message.get("event") == "ended":
+                return self.restart(LockLost("its session expired, or an operator ended it"))
+            if (request := self.session.unanswered.get(message.get("id"))) and message["status"] != "retry":
+                self.reached, self.errors, self.failures, self.failing_since = True, {}, 0, inf
+                self.timeouts = self.timeouts if now() - request.sent > self.patience(0) else 0
+            self.session.receive(message)
+
+    def patience(self, timeouts: int) -> float:
+        """Returns how long a node has to respond. If all time out, the cluster might just be slow."""
+        return min(max(self.session.ttl_ms / 6000, 0.25), 2) * 2.0 ** min(timeouts // len(self.nodes), 5)
+
+    def maintain(self) -> float:
+        """Replaces a missing or silent connection, and returns when to call it again."""
+        session, patience = self.session, self.patience(self.timeouts)
+        if self.sock and session.unanswered:
+            if (deadline := max(session.unanswered[session.mark()].sent, self.connected_at) + patience) > now():
+                return deadline
+            self.disconnect(Unavailable("timed out"))
+        if self.sock or not (self.session.id or self.session.unanswered):
+            return inf
+        if now() >= self.dial_at:  # on another thread, so that grants expire on time meanwhile
+            self.dial_at, self.failing_since = inf, min(self.failing_since, now())
+            threading.Thread(target=self.dial, args=(patience,), name="lockd", daemon=True).start()
+        return self.dial_at
+
+    def dial(self, timeout: float) -> None:
+        result, rounds = dial(self.nodes[0], self.settings, timeout), self.failures / len(self.nodes)
+        self.post(lambda _: self.disconnect(result) if isinstance(result, Error) else self.connect(result))
+        if rounds == 10:  # here, because a logger can block
+            logging.getLogger("lockd").warning("lockd is unavailable; retrying: %s", self.trouble())
+
+    def connect(self, sock: socket.socket) -> None:
+        self.sock, self.partial, self.connected_at = sock, b"", now()
+        self.session.connected()
+
+    def disconnect(self, why: Error) -> None:
+        self.errors[self.nodes[0]], self.failures = why, self.failures + 1
+        self.sock, self.timeouts = self.sock and self.sock.close(), self.timeouts + ("timed out" in str(why))
+        self.nodes.rotate(-1)
+        rounds, rest = divmod(self.failures, len(self.nodes))
+        self.dial_at = 0 if rest else now() + min(0.02 * rounds, 0.4) * (1 + os.urandom(1)[0] / 512)
+        permanent = not any(isinstance(error, Unavailable) for error in self.errors.values())
+        if not rest and permanent and now() >= self.session.deadline():
+            self.restart(type(why)(self.trouble()), give_up=True)
+        elif not rest and not self.reached and now() - self.failing_since >= self.timeout:
+            self.restart(Unavailable(self.trouble()), give_up=True)
+
+    def restart(self, why: Error, give_up: bool = False) -> None:
+        """Replaces the session. Unless give_up is set, acquires and reads continue in the next."""
+        unfinished, self.session = self.session.end(LockLost(why)), self.new_session()
+        self.sock, self.dial_at, self.failing_since = self.sock and self.sock.close(), 0, inf
+        for request in unfinished:
+            if request.op in ("acquire", "inspect") and not give_up:
+                request.fields.pop("within", None)  # those grants have ended
+                self.session.backlog.append(request)
+            else:
+                request.set({} if request.op == "release" else why)
+
+    def shut_down(self, session: Session, timeout: float) -> None:
+        if self.stop_at == inf:
+            for request in session.end(LockLost("the client was closed")):
+                request.set({} if request.op == "release" else Unavailable("the client was closed"))
+            session.send(request := Request("close"))
+            request.callbacks.append(lambda _: setattr(self, "stop_at", 0))
+        self.stop_at = min(self.stop_at, now() + (timeout if session.id or self.sock else 0))
+
+
+@atexit.register
+def _close_all() -> None:
+    for engine in [engine for engine in list(_engines) if engine.thread.is_alive() and engine.close(1)]:
+        engine.thread.join(2)
+
+
+def _after_fork() -> None:
+    for engine in [engine for engine in _engines if not engine.stopped.value]:
+        for hold in engine.session.holds.values():
+            hold.value = LockLost("it belongs to the parent process")
+        engine.close_sockets()
+        engine.reset()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_after_fork)
