@@ -169,7 +169,8 @@ func (s *Suite) runCase(ctx context.Context, c testCase, features []string) Resu
 	began := time.Now()
 	for ttl := cmp.Or(c.ttl, longTTL); ctx.Err() == nil; ttl = min(2*ttl, longTTL) {
 		r.Attempts++
-		t := &trial{suite: s, features: features, ttl: ttl, prefix: fmt.Sprintf("%s%s/%d/", s.Prefix, c.name, r.Attempts)}
+		t := &trial{suite: s, features: features, ttl: ttl, attempt: r.Attempts}
+		t.prefix = fmt.Sprintf("%s%s/%d/", s.Prefix, c.name, r.Attempts)
 		end, _ := errors.AsType[*ending](t.run(ctx, c.run))
 		if end == nil { // ctx has ended
 			break

@@ -51,8 +51,8 @@ type pending struct {
 type link struct {
 	conn     net.Conn
 	dials    int
-	failures int // since the last response
-	notFound int // consecutive 404s
+	failures int      // since the last response
+	notFound []string // the endpoints that have responded with 404
 }
 
 func discount(d time.Duration) time.Duration { return d - d/1024 }
@@ -139,7 +139,7 @@ func (s *subject) read(conn net.Conn) {
 		return
 	}
 	if response.StatusCode == http.StatusNotFound {
-		ifCurrent(func() { s.notFound++ })
+		ifCurrent(func() { s.notFound = append(s.notFound, conn.RemoteAddr().String()) })
 		return
 	}
 	for lines := json.NewDecoder(in); ; {
@@ -165,16 +165,16 @@ func (s *subject) disconnect() {
 	}
 	for _, h := range s.holds {
 		switch {
-		case s.notFound >= len(s.endpoints):
+		case len(slices.Compact(slices.Sorted(slices.Values(s.notFound)))) == len(s.endpoints):
 			s.fail(h, "unsupported")
-		case s.failures > 10*len(s.endpoints) && h.WaitMillis != driver.Forever:
+		case s.failures > 3*len(s.endpoints) && h.WaitMillis != driver.Forever:
 			s.fail(h, "unavailable")
 		}
 	}
 }
 
 func (s *subject) receive(l line) {
-	s.seen, s.notFound = max(s.seen, l.Seen), 0
+	s.seen = max(s.seen, l.Seen)
 	switch l.Event {
 	case "":
 		s.receiveResponse(l)

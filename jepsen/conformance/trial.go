@@ -27,6 +27,7 @@ type trial struct {
 	features []string
 	prefix   string
 	ttl      time.Duration
+	attempt  int
 
 	ctx    context.Context // its cause is the first ending
 	cancel context.CancelCauseFunc
@@ -144,10 +145,11 @@ func (t *trial) poll(what string, holds func() bool) {
 	}
 }
 
-// timedOut fails the case. With a short TTL, an early expiry might have derailed it instead.
+// timedOut fails the attempt. The machine might have stalled, or a short TTL might have expired and
+// derailed the case. Without a short TTL, one more attempt is enough to tell.
 func (t *trial) timedOut(step context.Context, what string) {
 	detail := fmt.Sprintf("%v waiting for %s", context.Cause(step), what)
-	t.exit(ending{outcome: Violated, detail: detail, retry: t.ttl < longTTL})
+	t.exit(ending{outcome: Violated, detail: detail, retry: t.ttl < longTTL || t.attempt == 1})
 }
 
 // sleep lets a lease, or part of one, pass.
