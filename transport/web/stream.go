@@ -213,7 +213,7 @@ func (st *sessionStream) inspect(q *streamRequest) error {
 	if err := st.who.Check(showLock, q.Name); err != nil {
 		return err
 	}
-	end, err := st.server.service.Begin(st.who, usage.Ordinary)
+	end, err := st.server.service.Begin(st.who, usage.Urgent)
 	if err != nil {
 		return err
 	}

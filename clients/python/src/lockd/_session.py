@@ -9,7 +9,7 @@ from collections import OrderedDict, deque
 from math import ceil, inf
 from typing import Any, Callable
 
-from .errors import Error, LockLost, error_for
+from .errors import Error, Invalid, LockLost, error_for
 
 _WINDOW = 1024
 _SECONDS_PER_MS = (1 - 1 / 1024) / 1000  # of machine time, discounted for drift
@@ -20,7 +20,6 @@ now: Callable[[], float] = time.monotonic if _CLOCK is None else lambda: time.cl
 
 class Promise:
     """A value that one thread sets and others await. A callback returns False if nobody is left to take it."""
-
     def __init__(self) -> None:
         self.value: Any = None
         self.callbacks: list[Callable[[Any], object]] = []
@@ -32,7 +31,6 @@ class Promise:
 
 class Request(Promise):
     """Its value becomes a Hold, a response or an Error. An acquire waits until its deadline; 0 is a try."""
-
     def __init__(self, op: str, deadline: float = inf, **fields: Any) -> None:
         super().__init__()
         self.op, self.deadline, self.fields = op, deadline, fields
@@ -41,10 +39,9 @@ class Request(Promise):
 
 class Hold(Promise):
     """A grant. Its value becomes the reason why it was lost, and is never reset."""
-
     def __init__(self, session: Session, result: dict[str, Any]) -> None:
         super().__init__()
-        self.session, self.id, self.tokens, self.count = session, result["grant"], result["tokens"], result["count"]
+        self.session, self.id, self.tokens = session, result["grant"], result["tokens"]
         self.until_ms, self.released = result.get("until_ms", inf), False
 
     def remaining(self) -> float:
@@ -133,10 +130,11 @@ class Session:
             request.value = Error("canceled")  # if it is in the backlog, it is never sent
 
     def finish(self, request: Request, value: object) -> None:
-        self.acquires.pop(request.id), self.unanswered.pop(request.id, None), self.unconfirmed.pop(request.id, None)
-        if isinstance(value, Error):  # an earlier attempt might have been granted
-            self.backlog.append(Request("abandon", target=request.id))
-        if not request.set(value):
+        """Ends an acquire. Without a value, it starts over as a new request."""
+        self.acquires.pop(request.id), self.unanswered.pop(request.id, 0), self.unconfirmed.pop(request.id, 0)
+        if value is None or isinstance(value, Error):  # an earlier attempt might have been granted
+            self.backlog += [Request("abandon", target=request.id), request]  # skipped once it has a value
+        if value is not None and not request.set(value):
             self.cancel(request)
 
     def receive(self, message: dict[str, Any]) -> None:
@@ -176,6 +174,9 @@ class Session:
     def settle(self, request: Request, result: dict[str, Any]) -> None:
         if (status := result["status"]) == "queued":
             request.queued = True
+        elif status == "ok" and result["count"] > 1:  # a candidate leads, or has overtaken its own resignation
+            leads = any(hold.tokens == result["tokens"] and hold.remaining() for hold in self.holds.values())
+            self.finish(request, Invalid("this candidate already leads: resign first") if leads else None)
         elif status == "ok":
             self.deliver(request, Hold(self, result), self.next_id)
         else:

@@ -31,7 +31,6 @@ _nested: ContextVar[tuple[Grant, ...]] = ContextVar("lockd", default=())  # the 
 
 class Lost:
     """An event that is set once a grant is lost. It is also true from then on."""
-
     def __init__(self, client: _Client[Any, Any], hold: Hold) -> None:
         self._client, self._hold = client, hold
 
@@ -47,7 +46,6 @@ class Lost:
 
 class Grant:
     """A successful acquire. Send its fencing `token` with each write; `tokens` has one for each name."""
-
     def __init__(self, lock: Lock, hold: Hold, lost: Lost) -> None:
         self._lock, self._hold, self._client, self._exited = lock, hold, lock._client, False
         self.tokens: dict[str, int] = {spec["name"]: int(token) for spec, token in zip(lock._specs, hold.tokens)}
@@ -83,7 +81,6 @@ class Grant:
 
 class Lock:
     """A handle on a lock. Threads and tasks can share it: each acquire is a separate holder."""
-
     def __init__(self, client: _Client[Any, Any], specs: list[Any], max_hold: float | None, owner: str = "") -> None:
         if not 0 < len(specs) <= 64 or not all(0 < len(str.encode(spec["name"])) <= 512 for spec in specs):
             raise Invalid("an acquire takes 1 to 64 names, of 1 to 512 bytes each")
@@ -154,8 +151,6 @@ class Lock:
                           owner=self._owner, within=within[-64:])
         try:  # the cluster ends the wait; the local timeout is for when it cannot
             if isinstance(hold := await client._call(request, wait and wait + 1), Hold):
-                if hold.count > 1:
-                    raise Invalid(f"{self._owner!r} already leads {self.name!r}: resign first, or use another name")
                 self._grants[grant := client._Grant(self, hold, client._Lost(client, hold))] = None
             return grant
         finally:  # also after KeyboardInterrupt, or a task's cancellation
@@ -165,16 +160,12 @@ class Lock:
 
 class Election(Lock):
     """A candidate's handle on an election. The leader holds the lock of the same name."""
-
     campaign, resign, is_leader = Lock.acquire, Lock.release, Lock.owned
 
     async def leader(self) -> str | None:
         """Asks the cluster which candidate leads, if any."""
         lock = (await self._client._call(Request("inspect", name=self.name)))["lock"]
         return next((holder["owner"] for holder in lock["holders"]), None)
-
-
-Semaphore = Lock
 
 
 @dataclass(frozen=True)
@@ -188,8 +179,9 @@ class _Client(Generic[_L, _E]):
     _Election: type[_E]
     _Grant, _Lost, _caller = Grant, Lost, staticmethod(asyncio.current_task)
 
-    def __init__(self, endpoints: Sequence[str] | None = None, *, ttl: float = 10, timeout: float = 10, ca: _File = None,
-                 cert: _File = None, key: _File = None, token_file: _File = None, config: _File = None, label: str = ""):
+    def __init__(self, endpoints: Sequence[str] | None = None, *, ttl: float = 10, timeout: float = 10,
+                 label: str = "", ca: _File = None, cert: _File = None, key: _File = None, token_file: _File = None,
+                 config: _File = None) -> None:
         """Connects on first use. Locks expire `ttl` seconds after a crash. Calls wait `timeout` for a node."""
         if not 0.5 <= ttl <= 86400 or not 0 < timeout <= _YEAR or endpoints is not None and not endpoints:
             raise Invalid("ttl must be 0.5 seconds to a day, timeout must be positive, and endpoints not empty")
@@ -225,7 +217,7 @@ class _Client(Generic[_L, _E]):
             raise Invalid("a candidate's name must have 1 to 128 bytes")
         return self._Election(self, [{"name": name}], None, candidate)
 
-    async def close(self, *_: object) -> None:
+    async def close(self) -> None:
         """Releases all locks and fails all waits. If no node responds, the locks expire after the TTL."""
         await self._wait(self._engine.close(self._engine.timeout), self._engine.timeout + 1)
 
@@ -263,16 +255,13 @@ class _Client(Generic[_L, _E]):
 
 class Client(_Client[Lock, Election]):
     """A session with a cluster. Its own thread renews it, so a blocked event loop loses no lock."""
-
-    _Lock, _Election, __aexit__ = Lock, Election, _Client.close
-
-    async def __aenter__(self) -> Client:
-        return self
+    _Lock, _Election = Lock, Election
+    async def __aenter__(self) -> Client: return self
+    async def __aexit__(self, *exception: object) -> None: await self.close()
 
 
 class LockManager:
     """Acquires sets of locks, remembers their `grants`, and counts the outcomes."""
-
     def __init__(self, client: _Client[Any, Any]) -> None:
         self.grants: list[Grant] = []
         self._client, self._mutex = client, RLock()
@@ -306,3 +295,6 @@ class LockManager:
         with self._mutex:
             states = Counter("lost" if g.lost else "releases" if g._hold.released else "held" for g in self.grants)
             return {key: count + states[key] for key, count in self._counts.items()}
+
+
+Semaphore = Lock
