@@ -67,6 +67,9 @@ func cachingOf(trace *history.Trace) cachingFigures {
 		last[t.Name] = t
 	}
 	for _, e := range trace.Events {
+		if !strings.Contains(e.By, "cached") {
+			continue
+		}
 		if e.Kind == history.Paused {
 			f.pauses++
 		} else if e.Kind == history.Killed {

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/rig"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/verdict"
@@ -38,6 +39,8 @@ func (e *experiment) run(t *testing.T, lasts time.Duration) (shows string) {
 	switch {
 	case e.paused:
 		finding = e.runPaused(t, lasts)
+	case e.language != "":
+		finding = e.runLanguage(t, lasts)
 	case e.workload == together:
 		finding = e.runCaching(t, lasts)
 	default:
@@ -63,14 +66,33 @@ func (e *experiment) run(t *testing.T, lasts time.Duration) (shows string) {
 // runCaching runs the caching clients of the workload "together", and returns the first violation.
 func (e *experiment) runCaching(t *testing.T, lasts time.Duration) (finding string) {
 	t.Helper()
-	trace := runWithoutFaults(t, e.nodes.Command(context.Background(), e.clients, "-endpoints", e.nodes.Endpoints(),
-		"-lockd", e.lockd, "-only", "cached", "-quiet", quietNames, "-time", lasts.String(),
-		"-seed", fmt.Sprint(e.seed*100+e.runs)))
+	trace, finding := e.runTogether(t, lasts, "-only", "cached", "-quiet", quietNames)
 	t.Log(cachingOf(trace))
+	return finding
+}
+
+// runLanguage runs a mutated copy of one language's package, and returns the first violation. Its
+// processes contend with Go clients for one lock, so that a waiter usually gets it when it expires.
+func (e *experiment) runLanguage(t *testing.T, lasts time.Duration) (finding string) {
+	t.Helper()
+	dir := t.TempDir()
+	require.NoError(t, e.mutant.CopyScripts("..", "clients", dir))
+	trace, finding := e.runTogether(t, lasts, "-only", e.language+"|^lockapi(, nested.*)?$", "-names", "a",
+		"-clients", filepath.Join(dir, "clients"), "-calm", "1s")
+	t.Log(languagesOf(trace, e.language))
+	return finding
+}
+
+func (e *experiment) runTogether(t *testing.T, lasts time.Duration, flags ...string) (_ *history.Trace, finding string) {
+	t.Helper()
+	trace := runWithoutFaults(t, e.nodes.Command(context.Background(), append([]string{
+		e.clients, "-endpoints", e.nodes.Endpoints(), "-lockd", e.lockd, "-time", lasts.String(),
+		"-seed", fmt.Sprint(e.seed*100 + e.runs),
+	}, flags...)...))
 	if found := verdict.CrossProtocol(trace, togetherIdleMax); len(found) > 0 {
-		return found[0].String()
+		return trace, found[0].String()
 	}
-	return ""
+	return trace, ""
 }
 
 // A clientRun is a running `lockd jepsen`.

@@ -20,6 +20,7 @@ type plantedFault struct {
 	faults   string        // regexp of rig faults; "" uses a fault-free cluster on loopback
 	clients  bool          // plant it in the clients, not in the nodes
 	timeout  time.Duration // the clients' --timeout; 0: the default of the test
+	language string        // plant it in this language's package, which then contends with Go clients
 	paused   bool          // run two client processes and occasionally pause one
 
 	mutant overlay.Mutant
@@ -56,6 +57,8 @@ func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 		{name: "recall-not-sent", workload: together},
 		{name: "block-not-reserved", workload: together},
 		{name: "try-ignores-cache", workload: together},
+		{name: "python-lease-from-response", workload: together, language: "Python"},
+		{name: "javascript-lease-from-response", workload: together, language: "JavaScript"},
 		{name: "order-lock-stolen", workload: "mutex"},
 		{name: "compaction-drops-tail", workload: "mutex"},
 	}

@@ -3,6 +3,7 @@
 package jepsen_test
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -35,7 +36,7 @@ func (p *plantedFault) command() string {
 		text = "make jepsen WORKLOAD=" + p.workload
 	}
 	if p.workload == together {
-		text = "make jepsen WORKLOAD=together CLIENTS=cached"
+		text = "make jepsen WORKLOAD=together CLIENTS=" + cmp.Or(p.language, "cached")
 	}
 	if p.faults != "" {
 		// A Markdown table needs bars escaped, even in code spans.
@@ -98,9 +99,12 @@ func TestPlanted(t *testing.T) {
 	fmt.Println("| broken | in | command | caught after | how it shows |\n|---|---|---|---|---|")
 	for i, p := range all {
 		t.Run(p.name, func(t *testing.T) {
-			if p.clients {
+			switch {
+			case p.language != "":
+				checkCaught(t, p, unchanged, clients(t, p, overlay.None))
+			case p.clients:
 				checkCaught(t, p, unchanged, clients(t, p, i))
-			} else {
+			default:
 				checkCaught(t, p, build(t, i), clients(t, p, overlay.None))
 			}
 		})
@@ -113,7 +117,9 @@ func planter(t *testing.T, all []plantedFault, program string) func(t *testing.T
 	t.Helper()
 	mutants := make([]overlay.Mutant, len(all))
 	for i, p := range all {
-		mutants[i] = p.mutant
+		if !p.mutant.InScript() {
+			mutants[i] = p.mutant
+		}
 	}
 	root, err := filepath.Abs("..")
 	require.NoError(t, err)
@@ -151,6 +157,7 @@ func selected(t *testing.T, local bool) []plantedFault {
 // checkBaseline checks that the clients find nothing without a fault.
 func checkBaseline(t *testing.T, p plantedFault, nodes, clients string) {
 	e := startExperiment(t, p, nodes, clients, 1)
+	e.mutant = nil // or runLanguage would apply it
 	for _, round := range p.durations()[:2] {
 		if shows := e.run(t, round); shows != "" {
 			t.Fatalf("without any fault: %s\n%s", shows, e.logTails(t))

@@ -50,6 +50,11 @@ const (
 // names. The intruder's prefixes match lease IDs, which start with 6 or 7, to check that the key
 // NAME/LEASE is authorized as the lock NAME. One lock is guarded in a Redis server.
 func prepareTogether(t *testing.T, r *rig.Rig, dir string) error {
+	for _, interpreter := range []string{"python3", "node"} {
+		if _, err := exec.LookPath(interpreter); err != nil {
+			return fmt.Errorf("%w: make deps installs it", err)
+		}
+	}
 	r.AllowRestore()
 	if err := r.Encrypt(); err != nil {
 		return err
@@ -107,10 +112,11 @@ func (run *trial) startTogether() func(context.Context) clientResult {
 		"-policy", filepath.Join(run.dir, policyFile), "-guarded", guardedName, "-redis",
 		run.rig.ClientsHost() + ":" + redisPort,
 	}
-	if *lockd == "" { // this build might not be able to join a cluster of another build
+	if *lockd == "" { // another build might accept neither this build's node nor its clients
 		address, key, files, err := run.rig.Embedding("embedded")
 		require.NoError(t, err)
-		args = append(args, "-embed", address, "-embed-key", key, "-embed-cert", files.Cert, "-embed-cert-key", files.Key)
+		args = append(args, "-embed", address, "-embed-key", key, "-embed-cert", files.Cert, "-embed-cert-key", files.Key,
+			"-clients", "../clients")
 	}
 	var stdout, stderr bytes.Buffer
 	cmd := run.rig.Command(context.Background(), args...)
@@ -172,6 +178,15 @@ func (run *trial) judgeTogether(trace *history.Trace, began time.Time) clientRes
 	run.page.Facts = append(run.page.Facts, caching.String())
 	if *clients == "" && *lockd == "" && !run.broken { // another build might not cache
 		caching.checkEnough(t, time.Since(began))
+	}
+	if *lockd == "" {
+		for _, language := range languagesOf(trace, *clients) {
+			t.Log(language)
+			run.page.Facts = append(run.page.Facts, language.String())
+			if !run.broken {
+				language.checkEnough(t, time.Since(began))
+			}
+		}
 	}
 	return got
 }

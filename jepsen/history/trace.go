@@ -26,6 +26,10 @@ type Attempt struct {
 	Unconditional bool `json:"blunt,omitempty"`
 	// Shared means that other shared holders can overlap with this one.
 	Shared bool `json:"shared,omitempty"`
+	// With is the other lock of an atomic acquire of two. A forced release of either ends both.
+	With string `json:"with,omitempty"`
+	// Lost means that a check reported the loss of the lock. Not all clients record it.
+	Lost bool `json:"lost,omitempty"`
 	// Revision means that Token is an etcd revision, which is not unique across names.
 	Revision bool `json:"revision,omitempty"`
 	// Refused means that it was a TryAcquire, which the service rejected because the lock was busy.
@@ -46,11 +50,15 @@ func (t *Attempt) GrantRequested() int64 {
 	return t.Requested
 }
 
+// Covers reports whether an event on the lock name, or on all locks if that is "", affects the
+// attempt's grant.
+func (t *Attempt) Covers(name string) bool { return name == "" || name == t.Name || name == t.With }
+
 // An Event is a concurrent action by an operator or an intruder, or a fault.
 type Event struct {
 	What string    `json:"what"`
 	Name string    `json:"name,omitempty"` // the affected lock; "" for all
-	By   string    `json:"by,omitempty"`   // the affected clients, if it is Paused or Killed
+	By   string    `json:"by,omitempty"`   // the affected clients, if it is a fault of theirs
 	From int64     `json:"from"`
 	To   int64     `json:"to"`
 	Kind EventKind `json:"kind,omitempty"`
@@ -67,6 +75,8 @@ const (
 	Restored  EventKind = "restored"  // later grants are missing from the restored backup
 	Paused    EventKind = "paused"    // a client process is stopped
 	Killed    EventKind = "killed"    // a client process is dead, but its sessions might not have expired
+	// Partitioned means that a client process reaches no node. Its requests can arrive later.
+	Partitioned EventKind = "partitioned"
 	// Unanswered means that a client kept a cached grant that was wanted, although it was running
 	// and the service executed its commands promptly.
 	Unanswered EventKind = "unanswered"

@@ -55,7 +55,8 @@ func (t *trust) issue(by *certs.CA, n *Node) (certs.Files, error) {
 		p, err = by.Client("clients", certs.Days(1))
 	} else {
 		host, _, _ := strings.Cut(n.Address, ":")
-		p, err = by.Node(n.ID, []string{host}, certs.Days(1))
+		// Some clients connect through a relay on loopback.
+		p, err = by.Node(n.ID, []string{host, "127.0.0.1"}, certs.Days(1))
 	}
 	if err != nil {
 		return certs.Files{}, err

@@ -8,6 +8,9 @@
 // take them in bursts, and every other client requests one now and then. With -dir, only the
 // caching clients run, on a lock directory.
 //
+// With -clients, the Python and JavaScript packages take part too, in processes that are paused,
+// partitioned and killed.
+//
 // Each client knows only what its protocol reports. It considers a lock held from the
 // response until it sends the release, its lease expires, or it is notified of the loss. The
 // command writes a history.Trace to standard output, for verdict.CrossProtocol to check.
@@ -83,6 +86,10 @@ type world struct {
 	names []string
 	quiet []string // locks that are mostly used by caching clients
 	dir   string   // a lock directory to use instead of the nodes
+	// sources is the directory of the packages in other languages, or "". calm is the mean time
+	// between two faults of one of their processes.
+	sources string
+	calm    time.Duration
 	// guarded is a lock that also excludes clients of the Redis server at server; "" if there is
 	// none.
 	guarded, server string
@@ -143,8 +150,13 @@ func run() error {
 
 // runAll runs the clients, the operators and, given its token file, the intruder until ctx ends.
 func (w *world) runAll(ctx context.Context, intruder string, seed uint64) error {
+	languages, err := w.languages()
+	if err != nil {
+		return err
+	}
 	var working sync.WaitGroup
 	var failed []error
+	working.Go(func() { err = w.runLanguages(ctx, languages, seed) })
 	for i, way := range w.ways() {
 		if !w.match.MatchString(way.name) || len(w.namesFor(way)) == 0 {
 			continue
@@ -169,7 +181,7 @@ func (w *world) runAll(ctx context.Context, intruder string, seed uint64) error 
 	}
 	failed = append(failed, w.runCachers(ctx, target{endpoints: w.nodes.addresses, files: w.nodes.files}, seed))
 	working.Wait()
-	return errors.Join(failed...)
+	return errors.Join(append(failed, err)...)
 }
 
 // save writes the trace to standard output, even if the clients have failed.
@@ -196,6 +208,8 @@ func (w *world) addFlags() {
 		return nil
 	})
 	flag.StringVar(&w.dir, "dir", "", "run only the caching clients, on this lock `directory`")
+	flag.StringVar(&w.sources, "clients", "", "`directory` of the Python and JavaScript packages")
+	flag.DurationVar(&w.calm, "calm", 8*time.Second, "mean time between two faults of a Python or JavaScript process")
 	flag.StringVar(&w.guest.policy, "policy", "",
 		"the policy of the nodes, to be replaced by `FILE`.with and FILE.without")
 	flag.StringVar(&w.guarded, "guarded", "", "a name that lockd guards in the server of -redis")

@@ -76,7 +76,7 @@ func staleReleases(s *history.Trace) (all []history.Event) {
 func excused(s *history.Trace, t history.Attempt) history.Attempt {
 	for i := range s.Events {
 		a := &s.Events[i]
-		if a.Kind != history.Forced && a.Kind != history.Restored || a.Name != "" && a.Name != t.Name {
+		if a.Kind != history.Forced && a.Kind != history.Restored || !t.Covers(a.Name) {
 			continue
 		}
 		taken := a.Kind == history.Forced && t.GrantRequested() < a.To
@@ -180,7 +180,7 @@ func (j *lockChecker) passedOver() {
 		for i := range j.attempts {
 			waits := &j.attempts[i]
 			since := max(waits.Requested, healthy.From) + j.timeout
-			if since >= min(waits.Left, healthy.To) || j.wasPaused(waits) { // a pause can cost it its position
+			if since >= min(waits.Left, healthy.To) || j.wasAbsent(waits) { // that can cost it its position
 				continue
 			}
 			for _, t := range j.holders() {

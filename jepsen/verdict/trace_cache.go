@@ -59,7 +59,8 @@ func (j *lockChecker) mayHaveWaiter(before, after *history.Attempt) bool {
 	from, to, healthy := before.Requested, after.From, false
 	for _, e := range j.trace.Events {
 		healthy = healthy || e.Kind == history.Healthy && e.From < from && to < e.To
-		if (e.Kind == history.Killed || e.Kind == history.Paused && e.By == after.By) && e.From < to && from < e.To {
+		outlives := e.Kind == history.Killed || e.Kind == history.Partitioned
+		if (outlives || e.Kind == history.Paused && e.By == after.By) && e.From < to && from < e.To {
 			return true
 		}
 	}
@@ -68,9 +69,10 @@ func (j *lockChecker) mayHaveWaiter(before, after *history.Attempt) bool {
 	})
 }
 
-// wasPaused reports whether an attempt's process was paused during it.
-func (j *lockChecker) wasPaused(t *history.Attempt) bool {
+// wasAbsent reports whether an attempt's process was paused or partitioned during it.
+func (j *lockChecker) wasAbsent(t *history.Attempt) bool {
 	return slices.ContainsFunc(j.trace.Events, func(e history.Event) bool {
-		return e.Kind == history.Paused && e.By == t.By && e.From < t.Left && t.Requested < e.To
+		absent := e.Kind == history.Paused || e.Kind == history.Partitioned
+		return absent && e.By == t.By && e.From < t.Left && t.Requested < e.To
 	})
 }

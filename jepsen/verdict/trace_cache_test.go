@@ -147,7 +147,10 @@ func TestRefusedTries(t *testing.T) {
 func TestWaitersOfQuietLocks(t *testing.T) {
 	passedOver := func(c *cacheCase) { c.event(history.Healthy, 1, 300); c.failed(1, 10, 200); c.hold(2, 26, 150, 151) }
 	cacheCases{
-		"passed over":              {passedOver, "still waiting"},
+		"passed over": {passedOver, "still waiting"},
+		"passed over while partitioned": {
+			func(c *cacheCase) { passedOver(c); c.event(history.Partitioned, 100, 170) }, "",
+		},
 		"passed over while paused": {func(c *cacheCase) { passedOver(c); c.event(history.Paused, 100, 170) }, ""},
 		"rarely requested": {func(c *cacheCase) {
 			c.event(history.Healthy, 1, 300)

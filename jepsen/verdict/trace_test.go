@@ -22,6 +22,7 @@ func TestCrossProtocol(t *testing.T) {
 	unconditional := func(attempt history.Attempt) history.Attempt { attempt.Unconditional = true; return attempt }
 	shared := func(attempt history.Attempt) history.Attempt { attempt.Shared = true; return attempt }
 	on := func(name string, attempt history.Attempt) history.Attempt { attempt.Name = name; return attempt }
+	with := func(name string, attempt history.Attempt) history.Attempt { attempt.With = name; return attempt }
 	event := func(kind history.EventKind, from, to int64) history.Event {
 		return history.Event{What: "something happens", Kind: kind, Name: "x", From: from, To: to}
 	}
@@ -65,6 +66,8 @@ func TestCrossProtocol(t *testing.T) {
 			"two clients hold"},
 		"the name of another is taken": {attempts{had(1, 1, 2, 20), had(2, 2, 9, 30)},
 			events{{Name: "y", Kind: history.Forced, From: 7, To: 8}}, "two clients hold"},
+		"the other name of its grant is taken": {attempts{with("y", had(1, 1, 2, 20)), had(2, 2, 9, 30)},
+			events{{Name: "y", Kind: history.Forced, From: 7, To: 8}}, ""},
 		"a fault takes nothing": {attempts{had(1, 1, 2, 20), had(2, 2, 9, 30)}, events{event("", 7, 8)},
 			"two clients hold"},
 		"an intruder": {attempts{had(1, 1, 2, 20)}, events{event(history.Forbidden, 7, 8)},

@@ -23,6 +23,7 @@ export class Lease {
 
   /** Records that a request first sent at local time sent was applied at machine time at. */
   credit(sent, at) {
+    // fault:javascript-lease-from-response sent -> now()
     this.#offset = Math.max(this.#offset, sent - discount(at));
     this.#ends = Math.max(this.#ends, at + this.#ttl);
   }

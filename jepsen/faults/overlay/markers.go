@@ -21,6 +21,7 @@ import (
 //
 // All markers with the same name are applied together. A line "//fault:NAME" above a test says that
 // the test must fail with the fault. Markers quote no code, so renames and moves do not break them.
+// Python and JavaScript have a simpler form: see scriptMarker.
 type Fault struct {
 	Mutant Mutant
 	Tests  []Test
@@ -37,7 +38,12 @@ func Faults(root string) (map[string]*Fault, error) {
 	faults := map[string]*Fault{}
 	tree := os.DirFS(root)
 	var errs []error
-	err := fs.WalkDir(tree, ".", func(name string, _ fs.DirEntry, err error) error {
+	err := fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && isScript(name) && entry.Type().IsRegular() {
+			text, err := fs.ReadFile(tree, name)
+			errs = append(errs, addScriptMarkers(faults, name, string(text)))
+			return err
+		}
 		if err != nil || !strings.HasSuffix(name, ".go") {
 			return err
 		}

@@ -159,6 +159,7 @@ class Session:
         del self.unanswered[request.id]
         if "at_ms" in message:
             self.expire()  # first, so that an expired grant never becomes valid again
+            # fault:python-lease-from-response request.sent -> now()
             self.offset = max(self.offset, request.sent - message["at_ms"] * _SECONDS_PER_MS)
             self.ends_ms = max(self.ends_ms, message["at_ms"] + self.ttl_ms)
         if request.op == "acquire":

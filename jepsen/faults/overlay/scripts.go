@@ -1,0 +1,56 @@
+package overlay
+
+import (
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// In Python and JavaScript, a comment line "fault:NAME OLD -> NEW" replaces the text OLD, which must
+// occur once in the line below it.
+const scriptMarker = `(?m)^[ \t]*(?:#|//) ?fault:(\S+) ?(.*)\n(.*)`
+
+func isScript(file string) bool { return path.Ext(file) == ".py" || path.Ext(file) == ".js" }
+
+// InScript reports whether the mutant edits Python or JavaScript instead of Go.
+func (m Mutant) InScript() bool { return len(m) > 0 && isScript(m[0].File) }
+
+// addScriptMarkers adds the faults that are marked in a script's text.
+func addScriptMarkers(faults map[string]*Fault, file, text string) error {
+	for _, at := range regexp.MustCompile(scriptMarker).FindAllStringSubmatchIndex(text, -1) {
+		name, action, line := text[at[2]:at[3]], text[at[4]:at[5]], text[at[6]:at[7]]
+		old, replacement, ok := strings.Cut(action, " -> ")
+		if !ok || strings.Count(line, old) != 1 {
+			return fmt.Errorf("%s: fault %s: want OLD -> NEW, with OLD once in the next line", file, name)
+		}
+		if faults[name] == nil {
+			faults[name] = new(Fault)
+		}
+		start := at[6] + strings.Index(line, old)
+		faults[name].Mutant = append(faults[name].Mutant, Edit{file, start, start + len(old), replacement})
+	}
+	return nil
+}
+
+// CopyScripts copies the directory dir of the module at root to the same path under to, and applies
+// the mutant there. The mutant must come from Faults, and edit only files in dir.
+func (m Mutant) CopyScripts(root, dir, to string) error {
+	if err := os.CopyFS(filepath.Join(to, dir), os.DirFS(filepath.Join(root, dir))); err != nil {
+		return err
+	}
+	for _, e := range slices.Backward(m) { // so that earlier offsets stay valid
+		name := filepath.Join(to, e.File)
+		text, err := os.ReadFile(name)
+		if err != nil {
+			return err
+		}
+		if err := os.WriteFile(name, slices.Replace(text, e.Start, e.End, []byte(e.New)...), 0o600); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,130 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/jepsen/driver"
+	"github.com/lockd-io/lockd/jepsen/history"
+)
+
+// checkEvery is the interval between a holder's checks. Each costs a round trip to its process.
+const checkEvery = 20 * time.Millisecond
+
+// A worker is one thread or task of a process. It records only what that process claims: a hold
+// lasts from the acquire's response until the last check that the client confirmed was sent.
+type worker struct {
+	client
+	process *process
+}
+
+func (c *worker) run(ctx context.Context) {
+	for ctx.Err() == nil {
+		c.attempt(ctx)
+		wait.For(ctx, nil, c.upTo(ttl/3))
+	}
+}
+
+func (c *worker) upTo(d time.Duration) time.Duration { return time.Duration(c.rng.Int64N(int64(d))) }
+
+// request returns a random acquire, and after how long to cancel it, or 0.
+func (c *worker) request() (q driver.Request, cancelAfter time.Duration) {
+	q = driver.Request{Op: "acquire", Locks: []driver.Lock{{Name: c.nextName(c.names)}}, WaitMillis: driver.Forever}
+	switch n := c.rng.IntN(8); {
+	case n < 2:
+		q.WaitMillis = 0
+	case n < 3:
+		q.WaitMillis = c.upTo(ttl).Milliseconds()
+	case n < 4 && slices.Contains(c.process.features, "cancel"):
+		cancelAfter = 1 + c.upTo(ttl)>>c.rng.IntN(12) // often so soon that it races with the grant
+	case n < 5:
+		// A longer wait for one lock would keep the other one idle.
+		q.WaitMillis = c.upTo(ttl).Milliseconds()
+		if other := c.names[c.rng.IntN(len(c.names))]; other != q.Locks[0].Name {
+			q.Locks = append(q.Locks, driver.Lock{Name: other})
+		}
+	}
+	for i := range q.Locks {
+		if c.rng.IntN(4) == 0 {
+			q.Locks[i].Mode = "shared"
+		}
+	}
+	if len(q.Locks) == 1 && q.Locks[0].Mode == "" && c.rng.IntN(4) == 0 {
+		q.MaxHoldMillis = (ttl/6 + c.upTo(ttl)).Milliseconds()
+	}
+	return q, cancelAfter
+}
+
+// offer reports whether a fault was waiting for this moment.
+func offer(moment chan<- struct{}) bool {
+	select {
+	case moment <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+// attempt makes one acquire, through to the release, and records it for each of its locks.
+func (c *worker) attempt(ctx context.Context) {
+	p := c.process
+	q, cancelAfter := c.request()
+	disturbed := offer(p.acquires)
+	t := history.Attempt{Client: c.number, By: p.by, Requested: history.HostClock()}
+	call := p.program.Send(q)
+	if cancelAfter > 0 && wait.For(ctx, call.Done(), cancelAfter) {
+		p.expect(call.Cancel(ctx))
+	}
+	grant, err := call.Grant(ctx)
+	p.expect(err)
+	if grant != nil && len(grant.Tokens) != len(q.Locks) {
+		p.end(fmt.Errorf("%d tokens for %d locks", len(grant.Tokens), len(q.Locks)))
+		return
+	}
+	if grant != nil {
+		lasts := c.workTime(0)
+		if disturbed || offer(p.holds) {
+			lasts = 2 * ttl
+		}
+		c.work(ctx, grant, lasts, q.MaxHoldMillis > 0, &t)
+		_, err = grant.Release(ctx)
+		p.expect(err)
+	}
+	t.Left = history.HostClock()
+	for i, lock := range q.Locks {
+		t.Name, t.Shared = lock.Name, lock.Mode == "shared"
+		if len(q.Locks) == 2 {
+			t.With = q.Locks[1-i].Name
+		}
+		if grant != nil {
+			t.Token = uint64(grant.Tokens[i])
+		}
+		c.recordAttempt(t)
+	}
+}
+
+// work checks a grant until lasts has passed or the client reports its loss. If it has a max hold,
+// work sometimes extends that.
+func (c *worker) work(ctx context.Context, grant *driver.Grant, lasts time.Duration, maxHold bool, t *history.Attempt) {
+	p := c.process
+	for from := history.HostClock(); ; wait.For(ctx, nil, checkEvery) {
+		p.checks.RLock()
+		now := history.HostClock() // before the check, so that the recorded lease never exceeds the real one
+		valid, err := grant.Check(ctx)
+		p.checks.RUnlock()
+		if p.expect(err); !valid {
+			t.Lost = err == nil
+			return
+		}
+		if t.From, t.To = from, now; now >= from+int64(lasts) {
+			return
+		}
+		if maxHold && c.rng.IntN(50) == 0 {
+			_, err := grant.Extend(ctx, ttl/6+c.upTo(ttl))
+			p.expect(err)
+		}
+	}
+}
