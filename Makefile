@@ -76,10 +76,6 @@ lint: ## golangci-lint (vet, staticcheck, line lengths, spelling) and the phrase
 proto: ## generate transport/wire/lockdv1 from its .proto
 	cd transport/wire && $(GO) generate ./...
 
-package: ## package the existing bin/lockd for this host in bin/package: an archive, and a .deb or .rpm (seconds)
-	@[[ -x bin/lockd ]] || GO="$(GO)" .ci/built bin/lockd ./cmd/lockd
-	@packaging/package bin/lockd bin/package
-
 release: ## build all platforms' archives and packages in bin/release (many minutes), for this commit's tag or as a snapshot; TWICE=1 checks reproducibility
 	packaging/release $(TWICE)
 
@@ -122,23 +118,27 @@ faults/jepsen = $(call tests,planted,./jepsen -run='TestPlanted(Local)?$$') ## m
 bench/all    = $(GO) test -run='^$$' -bench=. -benchmem ./... $(flags) ## every Go benchmark once, with allocations
 bench/before = $(GO) run ./jepsen/harness/speed before $(flags) ## this tree against an earlier commit (BEFORE, or .ci/baseline); fails if a ratio is below 0.7: ROUNDS, TIME, ONLY, JSON=1, HELP=1
 bench/cached = $(GO) run ./jepsen/harness/speed cached $(flags) ## cached locks against ordinary ones, on a cluster (3 minutes): HELP=1
+bench/python = $(GO) run ./jepsen/harness/speed python $(flags) ## the Python client against redis-py's Lock (4 minutes; make deps WITH=clients): HELP=1
 bench/local  = $(call program,jepsen/harness/compare/local) ## local:// against flock, a robust mutex and SQLite (5 minutes): HELP=1
 bench/redis  = $(call program,jepsen/harness/compare/redis,-lockd=$(CURDIR)/bin/lockd) ## the Redis port against redis-server, and lockapi/redis against other libraries: HELP=1
 bench/etcd   = $(GO) run ./jepsen/harness/speed etcd $(flags) ## lockd against etcd, using etcd's own client (5 minutes): HELP=1
 bench/secure = $(GO) run ./jepsen/harness/speed secure $(flags) ## the cost of TLS and of a policy, compared with plaintext: HELP=1
 
-deps/all     = .ci/deps system ## Go modules, and the apt packages for test-system and test-with WITH=redis
+package/all     = @[[ -x bin/lockd ]] || GO="$(GO)" .ci/built bin/lockd ./cmd/lockd; packaging/package bin/lockd bin/package ## package the existing bin/lockd for this host in bin/package: an archive, and a .deb or .rpm (seconds)
+package/clients = @packaging/clients bin/package ## package the Python and JavaScript clients in bin/package: a wheel, an sdist, a .deb and an npm tarball (seconds)
+
+deps/all     = .ci/deps system ## Go modules, and the apt packages for test-system, release, package WITH=clients and test-with WITH=redis
 deps/etcd    = mkdir -p $(CACHE)/etcd && $(GO) build -C jepsen/systemtest/etcdclients/etcd -o $(CACHE)/etcd ./etcd ./etcdctl ## build etcd and etcdctl 3.7.1 in a cache directory
 deps/browser = .ci/deps browser $(CACHE) ## Chromium (apt) and an npm package (cached), for test-with WITH=browser
 deps/image   = .ci/deps image ## crun and skopeo (apt), for test-with WITH=image
 deps/clients = .ci/deps clients $(CACHE) ## apt packages, Go modules and npm packages (cached), for test-with WITH=clients and etcd-clients
 
-jobs := $(filter test-with/% jepsen/% faults/% bench/% deps/%,$(.VARIABLES))
+jobs := $(filter test-with/% jepsen/% faults/% bench/% package/% deps/%,$(.VARIABLES))
 .PHONY: $(jobs)
 $(jobs):
 	$($@)
-test-with jepsen faults bench deps: %: %/$(or $(WITH),all)
+test-with jepsen faults bench package deps: %: %/$(or $(WITH),all)
 test-with/etcd test-with/bench bench/etcd deps/clients: deps/etcd
-test-with/bench bench/before bench/cached bench/redis bench/etcd bench/secure: bin/lockd
+test-with/bench bench/before bench/cached bench/python bench/redis bench/etcd bench/secure: bin/lockd
 .DEFAULT:
 	$(error $(if $(filter $(@D)/%,$(jobs)),make $(@D): WITH is one of $(patsubst $(@D)/%,%,$(sort $(filter $(@D)/%,$(jobs)))),There is no target $@: make lists them))
