@@ -6,7 +6,7 @@
 //	(here)     servers, rounds and tables; adapters for the Redis and etcd protocols
 //	benchcmd   lockd bench
 //	jepsencmd  lockd jepsen
-//	speed      make bench WITH=before, etcd or secure
+//	speed      make bench WITH=before, cached, etcd, python or secure
 //	compare    a separate module for everything that needs third-party lock libraries
 package harness
 

@@ -1,8 +1,9 @@
-// Command speed runs the benchmarks that need no third-party lock library:
+// Command speed runs the benchmarks that need no third-party Go lock library:
 //
 //	speed before  this tree against an earlier commit; fails on a regression
 //	speed cached  cached locks against ordinary ones
 //	speed etcd    lockd against etcd, and lockapi/etcd against etcd's own client
+//	speed python  the Python client against redis-py's Lock
 //	speed secure  the cost of TLS and of a policy
 //
 // Run it with make bench WITH=before, and so on.
@@ -22,9 +23,11 @@ import (
 )
 
 func main() {
-	programs := map[string]harness.Program{"before": before, "cached": cached, "etcd": etcd, "secure": secure}
+	programs := map[string]harness.Program{
+		"before": before, "cached": cached, "etcd": etcd, "python": python, "secure": secure,
+	}
 	if len(os.Args) < 2 || programs[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: speed before|cached|etcd|secure [FLAG...]")
+		fmt.Fprintln(os.Stderr, "usage: speed before|cached|etcd|python|secure [FLAG...]")
 		os.Exit(2)
 	}
 	harness.Main(programs[os.Args[1]], os.Args[2:])
