@@ -156,6 +156,6 @@ func TestSamples(t *testing.T) {
 		t.Errorf("the fenced resource accepted %d writes, want one for each language", n)
 	}
 	runScripts("README.md", "fencing token", codeBlocks(readFile(t, "../../README.md")))
-	run("clients/python/README.md", "fencing token",
-		"python3", "-B", "-c", codeBlocks(readFile(t, "../../clients/python/README.md"))["python"])
+	runScripts("the packages' READMEs", "token",
+		codeBlocks(readFile(t, "../../clients/python/README.md")+readFile(t, "../../clients/javascript/README.md")))
 }
