@@ -29,6 +29,7 @@ var mutableVariables = map[string]string{
 	"clustertest.parallel": "tests that run in parallel, which package testing does not report",
 	"backend.schemes":      "the scheme table of Open, as in database/sql",
 	"frozen.building":      "serializes builds among the tests of one process",
+	"speed.pythonWorkload": "a file that go:embed includes",
 	"story.books":          "files that go:embed includes",
 	"ui.files":             "files that go:embed includes",
 }
