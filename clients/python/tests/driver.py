@@ -1,12 +1,13 @@
 """Lets `lockd jepsen --client` drive this package through JSON lines: see docs/conformance.md.
 
-With --asyncio, each request is a task. Otherwise it is a thread, which runs the same coroutine
+With --asyncio, each request is a task. Otherwise it gets a thread, which runs the same coroutine
 without ever suspending it.
 """
 import asyncio
 import inspect
 import json
 import os
+import queue
 import sys
 import threading
 
@@ -18,6 +19,7 @@ FEATURES = ["shared", "permits", "all", "max_hold", "lost", "inspect", "election
 ERRORS = {lockd.Deadlock: "deadlock", lockd.Invalid: "invalid", lockd.Forbidden: "forbidden", lockd.LockLost: "lost",
           lockd.Unavailable: "unavailable", lockd.Unsupported: "unsupported"}
 grants, tasks, printing = {}, {}, threading.Lock()
+requests, idle = queue.SimpleQueue(), threading.Semaphore(0)
 client = None
 
 
@@ -145,6 +147,13 @@ def run(coroutine):
     next(coroutine.__await__(), None)
 
 
+def work():
+    """Serves one request after another, because starting a thread for each is slow."""
+    while True:
+        run(serve(requests.get()))
+        idle.release()
+
+
 def start(request):
     tasks[request["id"]] = asyncio.ensure_future(serve(request))
 
@@ -166,4 +175,9 @@ if ASYNC:
 else:
     threading.stack_size(512 << 10)
     for request in map(json.loads, sys.stdin.buffer):
-        threading.Thread(target=run, args=(serve(request),), daemon=True).start()
+        if request["op"] == "check":  # never blocks
+            run(serve(request))
+            continue
+        if not idle.acquire(blocking=False):
+            threading.Thread(target=work, daemon=True).start()
+        requests.put(request)
