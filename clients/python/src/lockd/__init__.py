@@ -71,5 +71,4 @@ class Client(_async._Client[Lock, Election]):
             woken.get(promise.value is None, None if timeout == float("inf") else max(timeout, 0))
         promise.callbacks.remove(woken.put)
 
-
 Semaphore = Lock

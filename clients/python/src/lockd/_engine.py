@@ -1,7 +1,5 @@
-"""The thread that owns a client's session and connection. Other threads only append to its inbox.
-
-There is no mutex, so a signal handler, KeyboardInterrupt or fork cannot leave one held.
-"""
+"""The thread that owns a client's session and connection. Other threads only append to its inbox, so
+there is no mutex that a signal handler, KeyboardInterrupt or fork could leave held."""
 from __future__ import annotations
 
 import atexit
@@ -121,7 +119,7 @@ class Engine:
             if (deadline := max(session.unanswered[session.mark()].sent, self.connected_at) + patience) > now():
                 return deadline
             self.disconnect(Unavailable("timed out"))
-        if self.sock or not (self.session.id or self.session.unanswered):
+        if self.sock or not (self.session.id or self.session.unanswered and not self.closed):
             return inf
         if now() >= self.dial_at:  # on another thread, so that grants expire on time meanwhile
             self.dial_at, self.failing_since = inf, min(self.failing_since, now())

@@ -19,7 +19,7 @@ now: Callable[[], float] = time.monotonic if _CLOCK is None else lambda: time.cl
 
 
 class Promise:
-    """A value that one thread sets and others await. A callback returns False if nobody is left to take it."""
+    """A value that one thread sets and others await. A callback returns False if its event loop is closed."""
     def __init__(self) -> None:
         self.value: Any = None
         self.callbacks: list[Callable[[Any], object]] = []
@@ -113,7 +113,7 @@ class Session:
             self.first_until_ms = min((hold.until_ms for hold in self.holds.values()), default=inf)
 
     def release(self, hold: Hold, request: Request) -> None:
-        if hold.session is self and self.holds.pop(hold.id, None):
+        if self.holds.get(hold.id) is hold and self.holds.pop(hold.id):
             self.backlog.append(request)
         else:
             request.set({})

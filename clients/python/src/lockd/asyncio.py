@@ -29,6 +29,12 @@ _YEAR = 365 * 86400
 _nested: ContextVar[tuple[Grant, ...]] = ContextVar("lockd", default=())  # the grants of `with` blocks
 
 
+def _milliseconds(hold: float, margin: float = 0) -> int:
+    if not margin < hold <= _YEAR:
+        raise Invalid(f"a hold must last more than {margin} s, and at most a year")
+    return ceil(hold * 1000)
+
+
 class Lost:
     """An event that is set once a grant is lost. It is also true from then on."""
     def __init__(self, client: _Client[Any, Any], hold: Hold) -> None:
@@ -36,7 +42,6 @@ class Lost:
 
     def is_set(self) -> bool:
         return not self._hold.remaining() and self._hold.value is not None
-
     __bool__ = is_set
 
     async def wait(self, timeout: float | None = None) -> bool:
@@ -61,7 +66,7 @@ class Grant:
     async def extend(self, ttl: float) -> float:
         """Moves the end of `max_hold` to `ttl` seconds from now, but never earlier. Returns `check()`."""
         self.check()
-        await self._client._call(Request("extend", grant=self._hold.id, max_hold_ms=self._client._milliseconds(ttl)))
+        await self._client._call(Request("extend", grant=self._hold.id, max_hold_ms=_milliseconds(ttl)))
         return self.check()
 
     async def release(self) -> bool:
@@ -86,14 +91,12 @@ class Lock:
             raise Invalid("an acquire takes 1 to 64 names, of 1 to 512 bytes each")
         self.name: str = ", ".join(spec["name"] for spec in specs)
         self._client, self._specs, self._owner, self._timeout = client, specs, owner, inf
-        self._max_hold_ms = 0 if max_hold is None else client._milliseconds(max_hold)
+        self._max_hold_ms = 0 if max_hold is None else _milliseconds(max_hold, client._engine.session.margin)
         self._grants: dict[Grant, None] = {}  # not yet released, in order
 
     async def acquire(self, timeout: float | None = None) -> bool:
         """Waits in the queue for `timeout` seconds (0 tries, None waits), and returns whether the lock is held.
-
-        False means that another holder has it. After that or an exception, no hold or queue position remains.
-        """
+        False means that another holder has it. After that or an exception, no hold or queue position remains."""
         return await self._take(timeout) is not None
 
     async def release(self) -> bool:
@@ -221,11 +224,6 @@ class _Client(Generic[_L, _E]):
         """Releases all locks and fails all waits. If no node responds, the locks expire after the TTL."""
         await self._wait(self._engine.close(self._engine.timeout), self._engine.timeout + 1)
 
-    def _milliseconds(self, hold: float) -> int:
-        if not (margin := self._engine.session.margin) < hold <= _YEAR:
-            raise Invalid(f"a hold must last at most a year, and more than the safety margin of {margin} s")
-        return ceil(hold * 1000)
-
     async def _call(self, request: Request, timeout: float = 0) -> Any:
         """Returns the request's value, or None if an acquire is still queued after the timeout."""
         self._engine.post(lambda session: session.backlog.append(request))
@@ -237,13 +235,11 @@ class _Client(Generic[_L, _E]):
         return value
 
     async def _wait(self, promise: Promise, timeout: float) -> None:
-        loop, done = asyncio.get_running_loop(), asyncio.Event()
-
         def wake(_: object) -> object:
             with suppress(RuntimeError):  # the loop is closed
                 return loop.call_soon_threadsafe(done.set)
             return False
-
+        loop, done = asyncio.get_running_loop(), asyncio.Event()
         promise.callbacks.append(wake)
         timer = loop.call_later(0 if promise.value is not None else timeout, done.set)
         try:
@@ -295,6 +291,5 @@ class LockManager:
         with self._mutex:
             states = Counter("lost" if g.lost else "releases" if g._hold.released else "held" for g in self.grants)
             return {key: count + states[key] for key, count in self._counts.items()}
-
 
 Semaphore = Lock

@@ -1,0 +1,121 @@
+"""What a Python process can do to its client: fork, exit, signals, the GIL and sleep."""
+import gc
+import signal
+import time
+from unittest import mock
+
+from world import PATIENCE, Case, free_address, in_thread, lockd, start_nodes, until
+
+
+class ProcessTest(Case):
+    def test_child_has_its_own_session(self):
+        self.finish(self.program("""
+            with client.lock(name) as grant:
+                session = client._engine.session.id
+                if os.fork() == 0:
+                    print(bool(grant.lost), client.lock(name).acquire(timeout=0), client.lock(name + "2").acquire())
+                    sys.exit()  # leaves the block, and runs the exit handlers
+                os.wait()
+                print(client.lock(name).is_locked(), client.lock(name + "2").is_locked(), bool(grant.lost))
+                print(client._engine.session.id == session)
+        """), "True False True\nTrue False False\nTrue\n")
+
+    def test_fork_while_threads_lock(self):
+        self.finish(self.program("""
+            import multiprocessing, threading
+
+            def cycle(times):
+                for _ in range(times):
+                    with client.lock(name):
+                        pass
+
+            threads = [threading.Thread(target=cycle, args=(100,)) for _ in range(4)]
+            children = [multiprocessing.get_context("fork").Process(target=cycle, args=(5,)) for _ in range(6)]
+            for worker in threads + children:
+                worker.start()
+            for worker in threads + children:
+                worker.join()
+            print({child.exitcode for child in children})
+        """), "{0}\n")
+
+    def test_exit_releases(self):
+        self.finish(self.program("client.lock(name).acquire()"), "")
+        self.until_lock_has(holders=0, waiters=0)  # the TTL is too long to explain that
+
+    def test_interrupt_leaves_the_queue(self):
+        with self.client().lock(self.name):
+            waiter = self.program("""
+                import signal
+                signal.signal(signal.SIGINT, signal.default_int_handler)
+                try:
+                    client.lock(name).acquire()
+                except KeyboardInterrupt:
+                    sys.stdin.read()
+            """)
+            self.until_lock_has(holders=1, waiters=1)
+            waiter.send_signal(signal.SIGINT)
+            self.until_lock_has(holders=1, waiters=0)
+        self.finish(waiter, "")
+
+    def test_signal_handler_can_lock(self):
+        self.finish(self.program("""
+            import signal
+            handled = []
+
+            def handle(*_):
+                with client.lock(name + "2"):
+                    handled.append(True)
+                signal.setitimer(signal.ITIMER_REAL, 0.001 if len(handled) < 50 else 0)
+
+            signal.signal(signal.SIGALRM, handle)
+            signal.setitimer(signal.ITIMER_REAL, 0.001)
+            while len(handled) < 50:
+                with client.lock(name):
+                    pass
+        """), "")
+
+    def test_unreferenced_client_closes_unless_it_holds_a_lock(self):
+        idle, holding = (lockd.Client([self.address], ttl=PATIENCE, timeout=PATIENCE) for _ in range(2))
+        idle.lock(self.name).is_locked()
+        holding.lock(self.name).acquire()
+        idle, holding = idle._engine, holding._engine
+        gc.collect()
+        until(lambda: not idle.thread.is_alive())
+        holding.post(lambda session: None)
+        self.assertTrue(self.client().lock(self.name).is_locked())
+        self.assertFalse(holding.closed)
+        holding.close(1)
+
+    def test_check_fails_after_the_gil_was_held(self):
+        holder = self.program("""
+            import ctypes
+            lock = client.lock(name)
+            lock.acquire()
+            print("held")
+            ctypes.PyDLL(None).getchar()  # C code that keeps the GIL
+            print(lock.owned(), bool(lock.grant.lost))
+        """, prelude="client = lockd.Client(ttl=1, timeout=120)\n")
+        self.assertEqual(holder.stdout.readline(), "held\n")
+        with self.client().lock(self.name):
+            self.finish(holder, "False True\n")
+
+    def test_clock_counts_system_sleep(self):
+        lock, real = self.client().lock(self.name), time.clock_gettime
+        lock.acquire()
+        with mock.patch("time.clock_gettime", lambda clock: real(clock) + PATIENCE * (clock == time.CLOCK_BOOTTIME)):
+            self.assertRaises(lockd.LockLost, lock.grant.check)
+        self.assertRaises(lockd.LockLost, lock.grant.check)  # it is never revived
+        self.until_lock_has(holders=0, waiters=0)
+
+    def test_wait_outlives_its_node(self):
+        addresses = [free_address() for _ in range(3)]
+        nodes = start_nodes(addresses)
+        self.address, lock = addresses[2], self.client(addresses[1:]).lock(self.name)
+        with lock as grant:
+            first = in_thread(self.client(addresses).lock(self.name).acquire)
+            self.until_lock_has(holders=1, waiters=1)
+            in_thread(lock.acquire)
+            self.until_lock_has(holders=1, waiters=2)
+            nodes[0].kill()
+            self.assertTrue(lock.is_locked() and grant.check())
+        self.assertTrue(first())

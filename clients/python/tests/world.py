@@ -1,0 +1,121 @@
+"""Real nodes from the binary in $LOCKD, and the helpers that all tests share."""
+import atexit
+import json
+import os
+import random
+import shutil
+import subprocess
+import sys
+import tempfile
+import textwrap
+import threading
+import time
+import unittest
+import urllib.parse
+import urllib.request
+from concurrent.futures import Future
+
+ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+sys.path.insert(0, os.path.join(ROOT, "src"))
+import lockd  # noqa: E402
+
+BINARY = os.environ.get("LOCKD") or sys.exit("set LOCKD to the path of the lockd binary")
+PATIENCE = 120  # seconds; it outlasts any stall of the host
+
+# The user's own configuration must not reach the tests.
+for variable in [name for name in os.environ if name.startswith("LOCKD_")]:
+    del os.environ[variable]
+os.environ["LOCKD_CONFIG"] = os.devnull
+
+_scratch = tempfile.mkdtemp(prefix="lockd-python-")
+atexit.register(shutil.rmtree, _scratch, ignore_errors=True)
+_shared = []
+
+
+def directory():
+    return tempfile.mkdtemp(dir=_scratch)
+
+
+def command(*args):
+    return subprocess.run([BINARY, *args], check=True, capture_output=True, text=True).stdout
+
+
+def free_address():
+    """All of 127/8 is loopback on Linux."""
+    return f"127.{random.randrange(1, 255)}.{random.randrange(256)}.{random.randrange(1, 255)}:17610"
+
+
+def start_nodes(addresses, *flags):
+    """Starts a cluster, which runs until the tests end."""
+    nodes = [subprocess.Popen([BINARY, "serve", "--node-id", f"n{i}", "--data-dir", directory(), "--listen", address,
+                               "--join", ",".join(addresses), "--bootstrap-expect", str(len(addresses)),
+                               "--no-gossip", "--log-level", "error", "--audit-log", os.devnull, *flags], stdout=subprocess.PIPE)
+             for i, address in enumerate(addresses)]
+    for node in nodes:
+        atexit.register(lambda node=node: (node.kill(), node.communicate()))
+    for node in nodes:
+        assert node.stdout.readline().startswith(b"ready "), "a node has exited"
+    return nodes
+
+
+def until(condition):
+    deadline = time.monotonic() + PATIENCE
+    while not condition():
+        assert time.monotonic() < deadline, "the condition was never met"
+        time.sleep(0.01)
+
+
+def in_thread(function, *args):
+    """Calls function on a new thread, and returns a function that waits for its result."""
+    future = Future()
+
+    def run():
+        try:
+            future.set_result(function(*args))
+        except BaseException as error:
+            future.set_exception(error)
+
+    threading.Thread(target=run, daemon=True).start()
+    return lambda: future.result(PATIENCE)
+
+
+class Case(unittest.TestCase):
+    """A test with a lock name of its own, on a node that all such tests share."""
+
+    def setUp(self):
+        if not _shared:
+            _shared.append(free_address())
+            start_nodes(_shared)
+        self.address, self.name = _shared[0], self.id()
+
+    def client(self, endpoints=None, kind=lockd.Client, **options):
+        client = kind(endpoints or [self.address], **{"ttl": PATIENCE, "timeout": PATIENCE, **options})
+        self.addCleanup(client._engine.close, 1)
+        return client
+
+    def http(self, name, action="", address=None):
+        url = f"http://{address or self.address}/v1/locks/{urllib.parse.quote(name, safe='')}{action}"
+        request = urllib.request.Request(url, b"{}" if action else None, {"Content-Type": "application/json"})
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request) as response:
+            return json.load(response)
+
+    def until_lock_has(self, holders, waiters, name=None):
+        def matches():
+            lock = self.http(name or self.name)
+            return (lock["holder_count"], lock["waiter_count"]) == (holders, waiters)
+        until(matches)
+
+    def program(self, source, prelude="client = lockd.Client(ttl=120, timeout=120)\n"):
+        """Starts a program. It has a `client`, and this test's `name`."""
+        env = {**os.environ, "LOCKD_ENDPOINTS": self.address, "PYTHONPATH": os.path.join(ROOT, "src")}
+        source = f"import os, sys, lockd\nname = {self.name!r}\n{prelude}{textwrap.dedent(source)}"
+        process = subprocess.Popen([sys.executable, "-u", "-W", "ignore::DeprecationWarning", "-c", source], env=env,
+                                   text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        self.addCleanup(lambda: (process.kill(), process.wait()))
+        return process
+
+    def finish(self, process, output=None):
+        """Waits until a program has succeeded, and returns the rest of its output."""
+        rest = process.communicate(timeout=PATIENCE)[0]
+        self.assertEqual((process.returncode, rest), (0, rest if output is None else output))
+        return rest
