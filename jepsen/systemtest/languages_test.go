@@ -3,41 +3,35 @@
 package systemtest
 
 import (
+	"os"
 	"os/exec"
-	"slices"
 	"strings"
 	"testing"
-
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
-// The programs in examples/http exclude each other and get distinct tokens, even when the leader
-// dies.
+// debianPython is not whichever python3 comes first in PATH.
+const debianPython = "/usr/bin/python3 -B "
+
+// The packages in clients pass their own tests, and the conformance suite. These start many
+// processes, so they run one at a time, and not next to the tests that need the CPU for elections.
 func TestLanguages(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t)
-	var all []*process
-	for _, command := range [][]string{{"python3", "../../examples/http/lock.py"},
-		{"node", "../../examples/http/lock.mjs"}, {"python3", "../../examples/http/lock.py"}} {
-		all = append(all, start(t, exec.Command(command[0], append(command[1:], c.endpoints(), "a/b")...)))
-	}
-	require.Eventually(t, "one has the lock", func() bool {
-		return slices.ContainsFunc(all, func(p *process) bool { return strings.Contains(p.out.String(), "step 0") })
-	})
-	leader := c.leader()
-	leader.kill()
-	leader.wait(t)
-	tokens := make(map[string]bool)
-	for _, p := range all {
-		p.assertExit(t, 0)
-		steps := strings.Fields(p.out.String())
-		if len(steps) != 3*5 || steps[1] != "0" || steps[4] != steps[14] {
-			t.Errorf("its steps are\n%s", p.out.String())
-			continue
-		}
-		tokens[steps[4]] = true
-	}
-	if len(tokens) != len(all) {
-		t.Errorf("%d programs had the tokens %v", len(all), tokens)
+	const conformance = `"$LOCKD" jepsen --client `
+	for _, run := range []struct{ name, dir, command string }{
+		{"Python", "python/tests", debianPython + "-m unittest"},
+		{"Python conforms", "python/tests", conformance + "'" + debianPython + "driver.py'"},
+		{"asyncio conforms", "python/tests", conformance + "'" + debianPython + "driver.py --asyncio'"},
+		{"JavaScript", "javascript", "node --test test/*.test.js"},
+		{"JavaScript conforms", "javascript", conformance + "'node test/driver.js'"},
+	} {
+		t.Run(run.name, func(t *testing.T) {
+			cmd := exec.CommandContext(t.Context(), "sh", "-c", run.command)
+			cmd.Dir, cmd.Env = "../../clients/"+run.dir, append(os.Environ(), "LOCKD="+binary)
+			out, err := cmd.CombinedOutput()
+			if err != nil {
+				t.Fatalf("%s: %v\n%s", run.command, err, out)
+			}
+			lines := strings.Split(strings.TrimSpace(string(out)), "\n")
+			t.Log(lines[len(lines)-1])
+		})
 	}
 }
