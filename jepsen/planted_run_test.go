@@ -72,12 +72,12 @@ func (e *experiment) runCaching(t *testing.T, lasts time.Duration) (finding stri
 }
 
 // runLanguage runs a mutated copy of one language's package, and returns the first violation. Its
-// processes contend with Go clients for one lock, so that a waiter usually gets it when it expires.
+// processes contend with Go clients for two locks, so that an expired one usually has a waiter.
 func (e *experiment) runLanguage(t *testing.T, lasts time.Duration) (finding string) {
 	t.Helper()
 	dir := t.TempDir()
 	require.NoError(t, e.mutant.CopyScripts("..", "clients", dir))
-	trace, finding := e.runTogether(t, lasts, "-only", e.language+"|^lockapi(, nested.*)?$", "-names", "a",
+	trace, finding := e.runTogether(t, lasts, "-only", e.language+"|^lockapi(, next to.*)?$", "-names", "a",
 		"-clients", filepath.Join(dir, "clients"), "-calm", "1s")
 	t.Log(languagesOf(trace, e.language))
 	return finding

@@ -37,6 +37,7 @@ const (
 	ordinary scope = iota // names that are not guarded
 	everything
 	guardedOnly
+	languagesOnly // only languagesLock
 )
 
 // A hold is a client's view of a lock that it was granted.

@@ -19,7 +19,10 @@ const (
 	// firstWorker is the number of the first client in another language.
 	firstWorker = 200
 	// workersEach is how many threads or tasks share the session of one process.
-	workersEach = 2
+	workersEach = 3
+	// languagesLock is the lock of each process's first worker, and of one Go client. The queues of
+	// the other locks are so long that a process gets only a few of them per minute.
+	languagesLock = "languages"
 	// resendMin is how long these clients wait for a response before they try another node.
 	resendMin = ttl / 6
 )
@@ -109,7 +112,11 @@ func (p *process) run(ctx context.Context, number int) (err error) {
 	var working sync.WaitGroup
 	for i := range workersEach {
 		c := client{world: p.world, number: number + i, rng: rand.New(rand.NewPCG(p.rng.Uint64(), 0))}
-		working.Go(func() { (&worker{client: c, process: p}).run(life) })
+		names := p.names
+		if i == 0 {
+			names = []string{languagesLock}
+		}
+		working.Go(func() { (&worker{client: c, process: p, names: names}).run(life) })
 	}
 	for wait.For(life, nil, p.between(p.calm/2, 3*p.calm/2)) {
 		p.disturb(life)

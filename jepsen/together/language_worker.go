@@ -19,12 +19,13 @@ const checkEvery = 20 * time.Millisecond
 type worker struct {
 	client
 	process *process
+	names   []string // the locks that it usually takes
 }
 
 func (c *worker) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		c.attempt(ctx)
-		wait.For(ctx, nil, c.upTo(ttl/3))
+		wait.For(ctx, nil, c.upTo(ttl/10))
 	}
 }
 

@@ -227,6 +227,10 @@ func (w *world) namesFor(of way) (all []string) {
 		w.guest.token == ""; {
 	case missing:
 		return nil
+	case of.on == languagesOnly && w.sources == "":
+		return nil
+	case of.on == languagesOnly:
+		return []string{languagesLock}
 	case of.on != guardedOnly:
 		all = w.names
 	}
@@ -267,5 +271,6 @@ func (w *world) ways() []way {
 		{name: "etcd mod_revision == 0", lock: absent("MOD", "EQUAL", "0", true)},
 		{name: "etcd version < 1", lock: absent("VERSION", "LESS", "1", true)},
 		{name: "etcd unless version > 0", lock: absent("VERSION", "GREATER", "0", false)},
+		{name: "lockapi, next to other languages", lock: native, on: languagesOnly},
 	}
 }
