@@ -83,7 +83,7 @@ func (e *experiment) runLanguage(t *testing.T, lasts time.Duration) (finding str
 	return finding
 }
 
-func (e *experiment) runTogether(t *testing.T, lasts time.Duration, flags ...string) (_ *history.Trace, finding string) {
+func (e *experiment) runTogether(t *testing.T, lasts time.Duration, flags ...string) (*history.Trace, string) {
 	t.Helper()
 	trace := runWithoutFaults(t, e.nodes.Command(context.Background(), append([]string{
 		e.clients, "-endpoints", e.nodes.Endpoints(), "-lockd", e.lockd, "-time", lasts.String(),
