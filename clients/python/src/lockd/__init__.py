@@ -1,5 +1,5 @@
 """Distributed locks with fencing tokens. `lockd.asyncio` has the same classes, for asyncio, and their docstrings."""
-# mypy: disable-error-code="assignment, no-any-return, override"
+# mypy: disable-error-code="assignment, no-any-return, override, var-annotated"
 from __future__ import annotations
 
 import queue
@@ -66,7 +66,7 @@ class Client(_async._Client[Lock, Election]):
     def __exit__(self, *exception: object) -> None: self.close()
 
     async def _wait(self, promise: Any, timeout: float) -> None:
-        promise.callbacks.append((woken := queue.SimpleQueue[object]()).put)
+        promise.callbacks.append((woken := queue.SimpleQueue()).put)
         with suppress(queue.Empty):
             woken.get(promise.value is None, None if timeout == float("inf") else max(timeout, 0))
         promise.callbacks.remove(woken.put)

@@ -110,7 +110,7 @@ class Engine:
 
     def patience(self, timeouts: int) -> float:
         """Returns how long a node has to respond. If all time out, the cluster might just be slow."""
-        return min(max(self.session.ttl_ms / 6000, 0.25), 2) * 2.0 ** min(timeouts // len(self.nodes), 5)
+        return min(min(max(self.session.ttl_ms / 6000, 0.25), 2) * 2.0 ** min(timeouts // len(self.nodes), 5), 8)
 
     def maintain(self) -> float:
         """Replaces a missing or silent connection, and returns when to call it again."""

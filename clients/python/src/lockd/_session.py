@@ -65,9 +65,8 @@ class Session:
         self.acquires: dict[int, Request] = {}  # sent, and not yet finished
         self.retries: list[Request] = []
         self.holds: dict[str, Hold] = {}
-        # Each of these entries has the next_id at its arrival.
-        self.unconfirmed: dict[int, tuple[Hold, int]] = {}  # grants that were not valid, by acquire
-        self.lost_early: dict[str, tuple[Error, int]] = {}  # losses that overtook their grants
+        self.unconfirmed: dict[int, tuple[Hold, int]] = {}  # grants that were not valid, and next_id at the time
+        self.lost_early: dict[str, tuple[Error, int]] = {}  # losses that overtook their grants, likewise
 
     def deadline(self, until_ms: float = inf) -> float:
         """Returns when the local lease ends, for a grant that ends at a machine time."""
