@@ -28,7 +28,7 @@ def configure(given: dict[str, Any], path: object) -> dict[str, Any]:
             raise Unsupported("a backend URL is configured, but this client needs a cluster: give it endpoints")
         settings = {**found, **settings}
     nodes = settings.get("endpoints", "127.0.0.1:7600")
-    nodes = settings["endpoints"] = [node.strip() for node in (nodes.split(",") if isinstance(nodes, str) else nodes)]
+    nodes = settings["endpoints"] = [str(node).strip() for node in (nodes.split(",") if isinstance(nodes, str) else nodes)]
     if not all(re.fullmatch(r"(\[[\w:.%]+\]|[\w.-]+):\d{1,5}", node, re.ASCII) for node in nodes):
         raise Invalid("endpoints must be a list of HOST:PORT, such as 10.0.0.1:7600")
     for key in settings.keys() & ("ca", *_IDENTITY):
@@ -106,4 +106,4 @@ def dial(endpoint: str, settings: dict[str, Any], timeout: float) -> socket.sock
     except ssl.SSLCertVerificationError as error:
         return Forbidden(f"its certificate is not trusted: {error.verify_message}")
     except Exception as error:  # whatever the peer is, the engine must hear of it
-        return Unavailable(str(error))
+        return Unavailable(f"{error}: is lockd running there?")

@@ -138,6 +138,7 @@ class Session:
 
     def receive(self, message: dict[str, Any]) -> None:
         event, self.seen = message.get("event"), message.get("seen", self.seen)
+        self.id = message["session"] if event == "opened" else self.id
         if event is None and message["id"] in self.unanswered:
             self.respond(self.unanswered[message["id"]], message)
         elif event == "done" and message["id"] in self.acquires:
@@ -148,8 +149,6 @@ class Session:
             self.lost_early[message["grant"]] = LockLost(message["error"]), self.next_id
         elif event == "behind":
             self.renew_at = 0
-        elif event == "opened":
-            self.id = message["session"]
 
     def respond(self, request: Request, message: dict[str, Any]) -> None:
         if message["status"] == "retry":

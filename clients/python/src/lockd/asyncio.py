@@ -3,7 +3,6 @@ from __future__ import annotations
 
 import asyncio
 import copy
-import operator
 import os
 import socket
 import sys
@@ -14,6 +13,7 @@ from contextlib import suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
 from math import ceil, inf
+from operator import index
 from threading import RLock
 from typing import Any, Generic, TypeVar, Union
 
@@ -55,6 +55,8 @@ class Grant:
         self._lock, self._hold, self._client, self._exited = lock, hold, lock._client, False
         self.tokens: dict[str, int] = {spec["name"]: int(token) for spec, token in zip(lock._specs, hold.tokens)}
         self.token, self.lost, self._caller = int(hold.tokens[0]), lost, lock._client._caller()
+
+    def __repr__(self) -> str: return f"<Grant {self.tokens}, {self._hold.remaining():.1f} s left>"
 
     def check(self) -> float:
         """Reads the clock, and returns the seconds for which the lock is certainly held, or raises LockLost."""
@@ -154,7 +156,7 @@ class Lock:
                           owner=self._owner, within=within[-64:])
         try:  # the cluster ends the wait; the local timeout is for when it cannot
             if isinstance(hold := await client._call(request, wait and wait + 1), Hold):
-                self._grants[grant := client._Grant(self, hold, client._Lost(client, hold))] = None
+                self._grants.setdefault(grant := client._Grant(self, hold, client._Lost(client, hold)))
             return grant
         finally:  # also after KeyboardInterrupt, or a task's cancellation
             if grant is None:
@@ -204,8 +206,7 @@ class _Client(Generic[_L, _E]):
 
     def semaphore(self, name: str, limit: int, permits: int = 1, *, max_hold: float | None = None) -> _L:
         """Returns a handle that acquires `permits` of the `limit` permits of a semaphore."""
-        spec = {"name": name, "mode": "permits", "permits": operator.index(permits), "limit": operator.index(limit)}
-        return self._Lock(self, [spec], max_hold)
+        return self._Lock(self, [dict(name=name, mode="permits", permits=index(permits), limit=index(limit))], max_hold)
 
     def all(self, locks: Sequence[str | _L], *, max_hold: float | None = None) -> _L:
         """Returns a handle that acquires up to 64 names, locks and semaphores together, or none of them."""
