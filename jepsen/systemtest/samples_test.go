@@ -81,7 +81,7 @@ func buildGoSamples(t *testing.T, tasks []task) (program string) {
 	return require.Build(t, source)
 }
 
-// sampleDirectory returns a directory with the script ./work, in which both clients can be imported.
+// sampleDirectory returns a directory that has the script ./work, and both clients for import.
 func sampleDirectory(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()

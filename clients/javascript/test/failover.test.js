@@ -9,9 +9,8 @@ const endpoints = nodes.map(node => node.address), { address } = nodes[2];
 test('a waiter continues in a new session when its own ends', async t => {
   const holder = await clientFor(t, address).lock('expiry').acquire();
   const waiting = clientFor(t, address).lock('expiry').acquire({ timeout: 600_000 });
-  const session = async () => (await show(address, 'expiry')).waiters?.[0]?.session;
-  let first;
-  await until(async () => (first = await session()));
+  const session = async () => (await show(address, 'expiry')).waiters[0]?.session;
+  const first = await until(session);
   await post(address, `sessions/${first}/end`);
   await until(async () => (await session() ?? first) !== first);
   await holder.release();
@@ -23,7 +22,7 @@ test('a request whose response is lost executes once', async t => {
   await semaphore.isLocked();
   proxy.muted = true;
   const acquire = semaphore.acquire();
-  await until(async () => (await show(address, 'once')).holders?.length);
+  await until(async () => (await show(address, 'once')).holders.length);
   proxy.muted = false;
   proxy.cut();
   await (await acquire).release();
@@ -44,8 +43,7 @@ test('after the timeout, a release continues in the background and an acquire ke
   let down = false;
   const proxy = await startProxy(address, text => (down ? '' : text));
   const client = clientFor(t, proxy.address, { timeout: 300 }), lock = client.lock('background');
-  let grant;
-  await until(async () => (grant = await lock.acquire().catch(() => null))); // connecting can take longer
+  const grant = await until(() => lock.acquire().catch(() => null)); // connecting can take longer
   down = true;
   const waiting = lock.acquire();
   assert.equal(await grant.release(), false);
@@ -69,13 +67,16 @@ test('a node without the protocol is skipped', async t => {
 
 for (const signal of ['SIGSTOP', 'SIGKILL']) {
   test(`a waiter keeps its position when its node gets ${signal}`, async t => {
-    const holder = await clientFor(t, endpoints).lock(signal).acquire(), order = [];
+    const holding = clientFor(t, endpoints).lock(signal), holder = await holding.acquire(), order = [];
     const lock = clientFor(t, endpoints).lock(signal), first = lock.run(() => order.push('first'));
     await untilWaiters(address, signal, 1);
     const second = clientFor(t, address).lock(signal).run(() => order.push('second'));
     await untilWaiters(address, signal, 2);
     nodes[0].kill(signal);
-    await Promise.all([holder.release(), lock.isLocked()]); // otherwise the next renewal detects the failure
+    // The waiter reconnects first, because one that is still away could be skipped. Without these
+    // requests, the clients would detect a paused node only at their next renewal.
+    await Promise.all([lock.isLocked(), holding.isLocked()]);
+    await holder.release();
     await first;
     await second;
     nodes[0].kill('SIGCONT');

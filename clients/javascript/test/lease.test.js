@@ -82,7 +82,7 @@ test('a program that never closes its client waits for its request, then exits a
     setTimeout(() => first.release(), 100).unref();
     (await lock.acquire()).signal.onabort = event => console.log(event.target.reason.name);`, address);
   assert.equal(stdout, 'ClosedError\n');
-  await until(async () => (await show(address, 'forgotten')).holders?.length === 0);
+  await until(async () => (await show(address, 'forgotten')).holders.length === 0);
 });
 
 // A test cannot suspend its host, so these two replace the system's clocks.

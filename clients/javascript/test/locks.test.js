@@ -73,7 +73,7 @@ test('names are sent unchanged, and invalid arguments are rejected', async t => 
   for (const name of ['a/b', '100% a%2Fb', ' "x"\n', '..', 'ü😀\u2028', '__proto__', 'x'.repeat(512)]) {
     const grant = await client.lock(name).acquire();
     assert.deepEqual(Object.entries(grant.tokens), [[name, grant.token]]);
-    if (name !== '..') assert.equal((await show(address, name)).holders.length, 1); // fetch would resolve it
+    if (name !== '..') assert.equal((await show(address, name)).holders.length, 1); // not a valid path
   }
   for (const name of ['', 'a\0', 'a\ud800', 'ü'.repeat(257), 7, undefined]) {
     assert.throws(() => client.lock(name), InvalidError);

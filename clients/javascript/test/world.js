@@ -4,15 +4,18 @@ import { execFile, spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
+import http from 'node:http';
 import net from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Client } from '../src/index.js';
 
+const PATIENCE = 120_000; // it outlasts a stall of the host
 const binary = process.env.LOCKD;
 assert.ok(binary, 'set LOCKD to the path of the lockd binary');
 
@@ -54,27 +57,33 @@ export function startNodes(addresses, ...flags) {
   }));
 }
 
-/** Returns a client for one test. Its defaults outlast a stall of the host. */
+/** Returns a client for one test. */
 export function clientFor(t, endpoints, options) {
-  const client = new Client(endpoints, { ttl: 120_000, timeout: 120_000, ...options });
+  const client = new Client(endpoints, { ttl: PATIENCE, timeout: PATIENCE, ...options });
   t.after(() => client.close());
   return client;
 }
 
+/** Resolves to the condition's first truthy value. */
 export async function until(condition) {
-  while (!await condition()) await sleep(10);
+  for (const deadline = performance.now() + PATIENCE; performance.now() < deadline; await sleep(10)) {
+    const value = await condition();
+    if (value) return value;
+  }
+  assert.fail(`never true: ${condition}`);
 }
 
-/** Resolves to a lock's holders and waiters, or to an error's body. */
-export const show = (address, name) =>
-  fetch(`http://${address}/v1/locks/${encodeURIComponent(name)}`).then(response => response.json());
+/** Calls the HTTP API, and retries while there is no leader. It avoids fetch, which can hang in Node 20. */
+const call = (address, path, method, body) => until(async () => {
+  const [host, port] = address.split(':'), headers = { 'Content-Type': 'application/json' };
+  const request = http.request({ host, port, path: `/v1/${path}`, method, headers, agent: false });
+  const [response] = await once(request.end(body), 'response'), result = await json(response);
+  return response.statusCode !== 503 && result;
+});
 
-export const untilWaiters = (address, name, n) => until(async () => (await show(address, name)).waiters?.length === n);
-
-export function post(address, path) {
-  const request = { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: '{}' };
-  return until(async () => (await fetch(`http://${address}/v1/${path}`, request)).status < 500);
-}
+export const show = (address, name) => call(address, `locks/${encodeURIComponent(name)}`, 'GET');
+export const post = (address, path) => call(address, path, 'POST', '{}');
+export const untilWaiters = (address, name, n) => until(async () => (await show(address, name)).waiters.length === n);
 
 export const blockEventLoop = ms => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 

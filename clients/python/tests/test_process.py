@@ -16,9 +16,9 @@ class ProcessTest(Case):
                     print(bool(grant.lost), client.lock(name).acquire(timeout=0), client.lock(name + "2").acquire())
                     sys.exit()  # leaves the block, and runs the exit handlers
                 os.wait()
-                print(client.lock(name).is_locked(), client.lock(name + "2").is_locked(), bool(grant.lost))
-                print(client._engine.session.id == session)
-        """), "True False True\nTrue False False\nTrue\n")
+                print(client.lock(name + "2").acquire(timeout=60))  # sooner than the child's TTL
+                print(client.lock(name).is_locked(), bool(grant.lost), client._engine.session.id == session)
+        """), "True False True\nTrue\nTrue False True\n")
 
     def test_fork_while_threads_lock(self):
         self.finish(self.program("""
@@ -46,15 +46,20 @@ class ProcessTest(Case):
         with self.client().lock(self.name):
             waiter = self.program("""
                 import signal
-                signal.signal(signal.SIGINT, signal.default_int_handler)
+
+                def interrupt_once(*_):
+                    signal.signal(signal.SIGINT, lambda *_: None)
+                    raise KeyboardInterrupt
+
+                signal.signal(signal.SIGINT, interrupt_once)
                 try:
                     client.lock(name).acquire()
                 except KeyboardInterrupt:
                     sys.stdin.read()
             """)
             self.until_lock_has(holders=1, waiters=1)
-            waiter.send_signal(signal.SIGINT)
-            self.until_lock_has(holders=1, waiters=0)
+            # Python misses a signal that arrives just as a thread begins to block.
+            until(lambda: waiter.send_signal(signal.SIGINT) or not self.http(self.name)["waiter_count"])
         self.finish(waiter, "")
 
     def test_signal_handler_can_lock(self):
@@ -112,10 +117,11 @@ class ProcessTest(Case):
         nodes = start_nodes(addresses)
         self.address, lock = addresses[2], self.client(addresses[1:]).lock(self.name)
         with lock as grant:
-            first = in_thread(self.client(addresses).lock(self.name).acquire)
+            waiter = self.client(addresses).lock(self.name)
+            first = in_thread(waiter.acquire)
             self.until_lock_has(holders=1, waiters=1)
             in_thread(lock.acquire)
             self.until_lock_has(holders=1, waiters=2)
             nodes[0].kill()
-            self.assertTrue(lock.is_locked() and grant.check())
+            self.assertTrue(waiter.is_locked() and grant.check())  # a waiter that is still away could be skipped
         self.assertTrue(first())

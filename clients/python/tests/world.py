@@ -11,6 +11,7 @@ import textwrap
 import threading
 import time
 import unittest
+import urllib.error
 import urllib.parse
 import urllib.request
 from concurrent.futures import Future
@@ -49,7 +50,8 @@ def start_nodes(addresses, *flags):
     """Starts a cluster, which runs until the tests end."""
     nodes = [subprocess.Popen([BINARY, "serve", "--node-id", f"n{i}", "--data-dir", directory(), "--listen", address,
                                "--join", ",".join(addresses), "--bootstrap-expect", str(len(addresses)),
-                               "--no-gossip", "--log-level", "error", "--audit-log", os.devnull, *flags], stdout=subprocess.PIPE)
+                               "--no-gossip", "--log-level", "error", "--audit-log", os.devnull, *flags],
+                              stdout=subprocess.PIPE)
              for i, address in enumerate(addresses)]
     for node in nodes:
         atexit.register(lambda node=node: (node.kill(), node.communicate()))
@@ -60,9 +62,10 @@ def start_nodes(addresses, *flags):
 
 def until(condition):
     deadline = time.monotonic() + PATIENCE
-    while not condition():
+    while not (value := condition()):
         assert time.monotonic() < deadline, "the condition was never met"
         time.sleep(0.01)
+    return value
 
 
 def in_thread(function, *args):
@@ -93,15 +96,23 @@ class Case(unittest.TestCase):
         self.addCleanup(client._engine.close, 1)
         return client
 
-    def http(self, name, action="", address=None):
-        url = f"http://{address or self.address}/v1/locks/{urllib.parse.quote(name, safe='')}{action}"
+    def http(self, name, action=""):
+        url = f"http://{self.address}/v1/locks/{urllib.parse.quote(name, safe='')}{action}"
         request = urllib.request.Request(url, b"{}" if action else None, {"Content-Type": "application/json"})
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request) as response:
-            return json.load(response)
 
-    def until_lock_has(self, holders, waiters, name=None):
+        def attempt():
+            try:
+                with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request) as response:
+                    return response.read()
+            except urllib.error.HTTPError as error:
+                if error.code != 503:  # a stall of the host can cause an election
+                    raise
+
+        return json.loads(until(attempt))
+
+    def until_lock_has(self, holders, waiters):
         def matches():
-            lock = self.http(name or self.name)
+            lock = self.http(self.name)
             return (lock["holder_count"], lock["waiter_count"]) == (holders, waiters)
         until(matches)
 
@@ -109,7 +120,7 @@ class Case(unittest.TestCase):
         """Starts a program. It has a `client`, and this test's `name`."""
         env = {**os.environ, "LOCKD_ENDPOINTS": self.address, "PYTHONPATH": os.path.join(ROOT, "src")}
         source = f"import os, sys, lockd\nname = {self.name!r}\n{prelude}{textwrap.dedent(source)}"
-        process = subprocess.Popen([sys.executable, "-u", "-W", "ignore::DeprecationWarning", "-c", source], env=env,
+        process = subprocess.Popen([sys.executable, "-Bu", "-W", "ignore::DeprecationWarning", "-c", source], env=env,
                                    text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         self.addCleanup(lambda: (process.kill(), process.wait()))
         return process

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// In Python and JavaScript, a comment line "fault:NAME OLD -> NEW" replaces the text OLD, which must
-// occur once in the line below it.
+// In Python and JavaScript, a comment line "fault:NAME OLD -> NEW" replaces the text OLD, which
+// must occur once in the line below it.
 const scriptMarker = `(?m)^[ \t]*(?:#|//) ?fault:(\S+) ?(.*)\n(.*)`
 
 func isScript(file string) bool { return path.Ext(file) == ".py" || path.Ext(file) == ".js" }
