@@ -2,6 +2,7 @@ package web
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -110,7 +111,7 @@ func (st *sessionStream) run(in *bufio.Reader) {
 			_, _ = io.CopyN(io.Discard, in, streamDrainMax) // see streamLinger
 			return
 		}
-		if in.Buffered() == 0 {
+		if rest, _ := in.Peek(in.Buffered()); bytes.IndexByte(rest, '\n') < 0 { // the next line needs a read
 			_ = st.socket.SetReadDeadline(time.Now().Add(idleTimeout))
 		}
 	}
@@ -200,7 +201,7 @@ func (st *sessionStream) submit(line []byte) error {
 		}
 	}
 	if err != nil {
-		st.send(st.rejection(q.ID, err))
+		st.reject(q.ID, err)
 	}
 	return nil
 }
@@ -224,7 +225,7 @@ func (st *sessionStream) inspect(q *streamRequest) error {
 		defer func() { <-st.reads }()
 		lock, err := st.readLock(q.Name)
 		if err != nil {
-			st.send(st.rejection(q.ID, err))
+			st.reject(q.ID, err)
 			return
 		}
 		st.send(streamMessage{ID: q.ID, Status: fsm.StatusOK.String(), Lock: lock})

@@ -11,6 +11,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/service"
 	"github.com/lockd-io/lockd/transport/usage"
 )
@@ -75,6 +76,16 @@ func (st *sessionStream) rejection(id fsm.Seq, err error) streamMessage {
 	return m
 }
 
+// reject responds to a request with an error of the node. If the stream's token has been revoked,
+// the stream ends instead, and the client retries the request with its current token.
+func (st *sessionStream) reject(id fsm.Seq, err error) {
+	if denied, ok := errors.AsType[*access.Denied](err); ok && denied.BadToken {
+		st.fail(err)
+		return
+	}
+	st.send(st.rejection(id, err))
+}
+
 // Respond implements service.Receiver.
 func (st *sessionStream) Respond(k fsm.Key, r fsm.Result, err error) {
 	opening, why := k.Class == fsm.ClassNonce, err
@@ -95,9 +106,9 @@ func (st *sessionStream) Respond(k fsm.Key, r fsm.Result, err error) {
 		}
 		st.opening <- r
 	case k.Class == fsm.ClassRenewal && errors.Is(err, backend.ErrForbidden):
-		st.fail(err) // on a new connection, the client presents its current token
+		st.fail(err) // on a new connection, the client presents its current credentials
 	case err != nil:
-		st.send(st.rejection(k.Seq, err))
+		st.reject(k.Seq, err)
 	default:
 		st.respond(k, &r)
 	}

@@ -16,14 +16,18 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
 // serveStreams serves b on a loopback port until the test ends.
-func serveStreams(t *testing.T, b backend.Backend) (s *Server, address string) {
+func serveStreams(t *testing.T, b backend.Backend, prepare ...func(*Server)) (s *Server, address string) {
 	t.Helper()
 	s, err := newServer(b, Options{})
 	require.NoError(t, err)
+	for _, f := range prepare {
+		f(s)
+	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	served := make(chan error)
@@ -278,6 +282,45 @@ func TestStreamTranslatesFailures(t *testing.T) {
 	c.check(c.call(1, waitForA, "guarded")["grant"] == nil, "a guarded grant was delivered")
 	next(func(r *fsm.Result) error { r.Status = fsm.StatusLimit; return nil })
 	c.check(c.call(2, `"op":"renew"`, "limit")["at_ms"] == nil, "a rejection extends the lease")
+}
+
+// After a rotation, the client's next connection presents the new token, so the request must not
+// fail. A missing right is final.
+func TestStreamEndsWhenItsTokenIsRevoked(t *testing.T) {
+	b := &alteredBackend{Backend: newBackend(t)}
+	_, address := serveStreams(t, b)
+	c, _ := openStreamAs(t, address, 1, "")
+	deny := func(d access.Denied) {
+		alter := func(*fsm.Result) error { return &d }
+		b.alter.Store(&alter)
+	}
+	deny(access.Denied{Identity: "app"})
+	c.call(1, waitForA, "forbidden")
+	deny(access.Denied{BadToken: true})
+	c.send(`{"id":2,` + waitForA + `}`)
+	m := c.expect(`{"status":"unauthenticated"}`)
+	c.check(m["event"] == "error", "the request failed, and the stream continues: %v", m)
+}
+
+// An open can outlast the deadline for reading it, for example during an election. The requests
+// behind it must still be read.
+func TestStreamReadsOnAfterSlowOpen(t *testing.T) {
+	b, sockets := &alteredBackend{Backend: newBackend(t)}, make(chan net.Conn, 1)
+	_, address := serveStreams(t, b, func(s *Server) {
+		s.http.ConnState = func(socket net.Conn, state http.ConnState) {
+			if state == http.StateHijacked {
+				sockets <- socket
+			}
+		}
+	})
+	c := dialStream(t, address)
+	expire := func(*fsm.Result) error { return (<-sockets).SetReadDeadline(time.Unix(1, 0)) }
+	b.alter.Store(&expire)
+	_, err := io.WriteString(c.socket, openLine(1, "")+"\n"+`{"id":1,`)
+	require.NoError(t, err)
+	c.expect(`{"event":"opened"}`)
+	c.send(waitForA + "}")
+	c.expect(`{"id":1,"status":"ok"}`)
 }
 
 func FuzzStreamRequest(f *testing.F) {
