@@ -1,7 +1,8 @@
 import { connect } from './connection.js';
 
 const PAUSE = 100; // after every node has failed
-const PATIENCE_MAX = 4000; // a node that hangs must not delay recovery for longer
+// Opening takes two commits, which slow disks stretch. A node that hangs delays recovery this long.
+const patienceMax = ttl => Math.min(Math.max(ttl / 3, 4000), 16_000);
 
 /** A Link keeps a session connected, to each node in turn. It uses the session's awake clock. */
 export class Link {
@@ -32,12 +33,12 @@ export class Link {
 
   /** Connects to the next node. A round of only permanent failures is reported to the session. */
   fail(result) {
-    const { nodes } = this.#config, { address } = nodes[this.#turn++ % nodes.length];
+    const { nodes, ttl } = this.#config, { address } = nodes[this.#turn++ % nodes.length];
     const round = this.#round.push(result) === nodes.length ? this.#round.splice(0) : null;
     this.#errors.set(address, `${address}: ${result.error.trim()}`);
     this.close();
     this.#timer = setTimeout(() => this.#dial(), round ? PAUSE * (0.5 + Math.random()) : 0).unref();
-    if (round?.some(failure => failure.slow)) this.#patience = Math.min(2 * this.#patience, PATIENCE_MAX);
+    if (round?.some(failure => failure.slow)) this.#patience = Math.min(2 * this.#patience, patienceMax(ttl));
     if (!round || round.some(failure => failure.status === 'retry')) return;
     const { status } = round.find(failure => failure.status !== 'unsupported') ?? result;
     this.#session.rejected({ status, error: this.problems });

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { UnavailableError, UnsupportedError } from '../src/index.js';
+import { configure } from '../src/config.js';
+import { Link } from '../src/link.js';
 import { clientFor, freeAddress, post, show, startNodes, startProxy, until, untilWaiters } from './world.js';
 
 const nodes = await startNodes([freeAddress(), freeAddress(), freeAddress()]);
@@ -63,6 +65,18 @@ test('a node without the protocol is skipped', async t => {
   const old = await startProxy(address, text => text.replace('/v1/stream', '/v1/absent'));
   await assert.rejects(clientFor(t, [old.address, old.address]).lock('old').acquire(), UnsupportedError);
   await clientFor(t, [old.address, address]).lock('old').acquire();
+});
+
+test('with a long TTL, the timeout grows until a cluster with slow disks can open a session', async t => {
+  const proxy = await startProxy(address, () => ''), session = { awake: 0, openLine: () => '', receive() {} };
+  const link = new Link(configure(proxy.address, { ttl: 60_000 }), session), fail = t.mock.method(link, 'fail');
+  t.after(() => link.close());
+  for (let attempt = 1; attempt <= 4; attempt++) { // they are allowed 2, 4, 8 and 16 s
+    await until(() => proxy.connections === attempt);
+    session.awake += 12_000;
+    link.watch();
+    assert.equal(fail.mock.callCount(), Math.min(attempt, 3));
+  }
 });
 
 for (const signal of ['SIGSTOP', 'SIGKILL']) {
