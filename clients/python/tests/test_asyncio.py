@@ -45,6 +45,20 @@ class AsyncioTest(Case):
 
         asyncio.run(main())
 
+    def test_release_spares_another_tasks_block(self):
+        async def borrow(slots):
+            await asyncio.ensure_future(slots.acquire())  # as wait_for does before Python 3.12
+            self.assertTrue(await asyncio.to_thread(slots.owned))
+            await slots.release()
+
+        async def main():
+            async with (slots := self.async_client.semaphore(self.name, 2)) as grant:
+                await asyncio.ensure_future(borrow(slots))
+                grant.check()
+
+        asyncio.run(main())
+        self.assertEqual(self.http(self.name)["holders"], [])
+
     def test_loss_wakes_a_task(self):
         async def main():
             async with self.lock as grant:

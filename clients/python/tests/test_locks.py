@@ -37,6 +37,12 @@ class LockTest(Case):
         self.assertTrue(lock.is_locked())
         lock.release()  # on another thread than the acquire
 
+    def test_block_can_end_on_another_thread(self):
+        lock = self.client().lock(self.name)
+        in_thread(lock.__enter__)()  # as a web framework runs a dependency
+        lock.__exit__(None, None, None)
+        self.assertFalse(lock.is_locked())
+
     def test_threads_share_a_handle(self):
         lock, tokens, inside = self.client().lock(self.name), [], threading.Lock()
 

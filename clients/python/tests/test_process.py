@@ -91,6 +91,12 @@ class ProcessTest(Case):
         self.assertFalse(holding.closed)
         holding.close(1)
 
+    def test_client_survives_a_lack_of_descriptors(self):
+        lock = self.client().lock(self.name)
+        with mock.patch("socket.socketpair", side_effect=OSError("too many open files")):
+            self.assertRaises(OSError, lock.acquire)
+        self.assertTrue(lock.acquire(timeout=PATIENCE))
+
     def test_check_fails_after_the_gil_was_held(self):
         holder = self.program("""
             import ctypes

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import queue
 import threading
-from collections.abc import Coroutine, Sequence
 from contextlib import suppress
-from typing import Any
+from typing import Any, Coroutine, Sequence
 
 from . import asyncio as _async
 from .asyncio import RWLock

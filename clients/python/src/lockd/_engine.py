@@ -1,5 +1,4 @@
-"""The thread that owns a client's session and connection. Other threads only append to its inbox, so
-there is no mutex that a signal handler, KeyboardInterrupt or fork could leave held."""
+"""The thread that owns a client's session and connection. Others append to its inbox, which needs no mutex."""
 from __future__ import annotations
 
 import atexit
@@ -45,7 +44,8 @@ class Engine:
 
     def post(self, action: Callable[[Session], object]) -> None:
         self.inbox.append(action)
-        if self.started.acquire(blocking=False):
+        if not self.wakeup and (pair := socket.socketpair()) and self.started.acquire(blocking=False):
+            self.wakeup = pair  # created here, so that the caller gets the error if there are no descriptors
             self.thread.start()
         elif self.idle:
             with suppress(OSError):  # a full buffer wakes the thread too
@@ -60,7 +60,6 @@ class Engine:
         return "; ".join(f"{node}: {why}" for node, why in self.errors.copy().items()) or "no node responded in time"
 
     def run(self) -> None:
-        self.wakeup = socket.socketpair()
         self.wakeup[1].setblocking(False)
         while now() < self.stop_at:
             while self.inbox:
@@ -103,8 +102,10 @@ class Engine:
                 return self.disconnect(error_for(message["status"], message["error"]))
             if message.get("event") == "ended":
                 return self.restart(LockLost("its session expired, or an operator ended it"))
+            if message.get("event") == "opened":  # that took a commit, and the requests need another
+                self.reached, self.connected_at = True, now()
             if (request := self.session.unanswered.get(message.get("id"))) and message["status"] != "retry":
-                self.reached, self.errors, self.failures, self.failing_since = True, {}, 0, inf
+                self.errors, self.failures = {}, 0
                 self.timeouts = self.timeouts if now() - request.sent > self.patience(0) else 0
             self.session.receive(message)
 
@@ -154,7 +155,7 @@ class Engine:
         self.sock, self.dial_at, self.failing_since = self.sock and self.sock.close(), 0, inf
         for request in unfinished:
             if request.op in ("acquire", "inspect") and not give_up:
-                request.fields.pop("within", None)  # those grants have ended
+                request.queued, request.fields["within"] = False, []  # those grants have ended
                 self.session.backlog.append(request)
             else:
                 request.set({} if request.op == "release" else why)
@@ -182,5 +183,4 @@ def _after_fork() -> None:
         engine.reset()
 
 
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_after_fork)
+getattr(os, "register_at_fork", lambda **_: None)(after_in_child=_after_fork)  # Windows cannot fork

@@ -191,7 +191,7 @@ class Session:
         elif renewal >= arrived and now() < self.deadline():
             self.finish(request, LockLost("its max hold expired before the grant arrived"))
         else:
-            self.unconfirmed[request.id], self.renew_at = (hold, arrived), 0
+            self.unconfirmed[request.id], request.queued, self.renew_at = (hold, arrived), False, 0
 
     def end(self, why: Error) -> list[Request]:
         """Ends all grants, and returns the unfinished requests in order."""

@@ -8,14 +8,13 @@ import socket
 import sys
 import weakref
 from collections import Counter
-from collections.abc import Sequence
 from contextlib import suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
 from math import ceil, inf
 from operator import index
 from threading import RLock
-from typing import Any, Generic, TypeVar, Union
+from typing import Any, Generic, Sequence, TypeVar, Union
 
 from ._connect import configure
 from ._engine import Engine
@@ -52,7 +51,7 @@ class Lost:
 class Grant:
     """A successful acquire. Send its fencing `token` with each write; `tokens` has one for each name."""
     def __init__(self, lock: Lock, hold: Hold, lost: Lost) -> None:
-        self._lock, self._hold, self._client, self._exited = lock, hold, lock._client, False
+        self._lock, self._hold, self._client, self._in_block = lock, hold, lock._client, False
         self.tokens: dict[str, int] = {spec["name"]: int(token) for spec, token in zip(lock._specs, hold.tokens)}
         self.token, self.lost, self._caller = int(hold.tokens[0]), lost, lock._client._caller()
 
@@ -74,10 +73,11 @@ class Grant:
     async def release(self) -> bool:
         """Releases the lock, or raises LockLost. False means that no node responded: it continues in the background."""
         hold, engine, request = self._hold, self._client._engine, Request("release", grant=self._hold.id)
-        if self._lock._grants.pop(self, True):
+        if self not in self._lock._grants:
             return True
-        hold.released = hold.remaining() > 0
+        hold.released = hold.released or hold.remaining() > 0
         engine.post(lambda session: session.release(hold, request))
+        self._lock._grants.pop(self, None)  # last, so that a release can be repeated after KeyboardInterrupt
         if hold.released and not engine.closed:
             await self._client._wait(request, engine.timeout)
         if isinstance(request.value, Error) or not hold.released:
@@ -122,10 +122,11 @@ class Lock:
 
     @property
     def grant(self) -> Grant:
-        """This thread's or task's latest grant, or otherwise the oldest. Raises NotHeld if there is none."""
+        """This thread's or task's latest grant, or else the oldest, preferably of no `with` block. Raises NotHeld."""
         if not (grants := list(self._grants.copy())):
             raise NotHeld(f"{self.name!r} is not acquired")
-        return next((grant for grant in reversed(grants) if grant._caller == self._client._caller()), grants[0])
+        own = [grant for grant in grants if grant._caller == self._client._caller()]
+        return own[-1] if own else min(grants, key=lambda grant: grant._in_block)
 
     def __call__(self: _L, timeout: float | None) -> _L:
         """`with lock(timeout=5):` raises NotAcquired instead of waiting longer."""
@@ -136,15 +137,15 @@ class Lock:
     async def __aenter__(self) -> Grant:
         if (grant := await self._take(self._timeout)) is None:
             raise NotAcquired(f"{self.name!r} was still held after {self._timeout} s")
-        _nested.set((*(outer for outer in _nested.get() if not outer._exited), grant))
+        grant._in_block, _ = True, _nested.set((*(outer for outer in _nested.get() if outer._in_block), grant))
         return grant
 
     async def __aexit__(self, kind: object, error: object, traceback: object) -> None:
-        own = [grant for grant in _nested.get() if grant._lock._grants is self._grants and not grant._exited]
-        with suppress(*[Error] if kind else []):  # do not hide the block's own exception
-            grant = own[-1] if own else self.grant
-            grant._exited = True
-            await Grant.release(grant)
+        own = [grant for grant in _nested.get() if grant._lock._grants is self._grants and grant._in_block]
+        for grant in own[-1:] or [grant for grant in self._grants.copy() if grant._in_block][:1]:  # entered elsewhere
+            grant._in_block = False
+            with suppress(*[Error] if kind else []):  # do not hide the block's own exception
+                await Grant.release(grant)
 
     async def _take(self, timeout: float | None) -> Grant | None:
         client, grant, wait = self._client, None, inf if timeout is None or timeout >= _YEAR else timeout
@@ -182,7 +183,7 @@ class RWLock(Generic[_L]):
 class _Client(Generic[_L, _E]):
     _Lock: type[_L]
     _Election: type[_E]
-    _Grant, _Lost, _caller = Grant, Lost, staticmethod(asyncio.current_task)
+    _Grant, _Lost, _caller = Grant, Lost, staticmethod(lambda: asyncio._get_running_loop() and asyncio.current_task())
 
     def __init__(self, endpoints: Sequence[str] | None = None, *, ttl: float = 10, timeout: float = 10,
                  label: str = "", ca: _File = None, cert: _File = None, key: _File = None, token_file: _File = None,
