@@ -1,4 +1,4 @@
-import { checkNumber, errorOf, lost } from './check.js';
+import { checkNumber, checkOptions, errorOf, lost } from './check.js';
 import { Grant, RELEASED } from './grant.js';
 import { now } from './lease.js';
 
@@ -7,7 +7,8 @@ const WAIT_MAX = 86_400_000; // longer waits rely on the backstop alone
 const LEADING = { status: 'leading', error: 'this candidate already leads through this client' };
 
 /** Resolves to a valid grant, or rejects and leaves neither a hold nor a queue position. */
-export async function acquire({ config, currentSession }, fields, { timeout = Infinity, signal, within = [] } = {}) {
+export async function acquire({ config, currentSession }, fields, options) {
+  const { timeout = Infinity, signal, within = [] } = checkOptions(options, 'timeout', 'signal', 'within');
   const due = now() + checkNumber('timeout', timeout, 0);
   const limits = timeout ? { signal, due, limit: BACKSTOP } : { signal };
   const candidacy = fields.owner && `${fields.owner}\0${fields.locks[0].name}`;

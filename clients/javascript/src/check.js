@@ -10,3 +10,5 @@ export const checkNumber = (what, n, min, max = Infinity) => (typeof n === 'numb
   ? Math.ceil(n) : invalid(`${what} must be a number from ${min} to ${max}`));
 export const checkText = (what, s, max) => (s?.isWellFormed?.() && /^[^\0]+$/.test(s) && Buffer.byteLength(s) <= max
   ? s : invalid(`${what} must be a string of 1 to ${max} bytes of valid Unicode, without NUL`));
+export const checkOptions = (given = {}, ...known) => (given === Object(given)
+  && Object.keys(given).every(key => known.includes(key)) ? given : invalid(`the options are { ${known.join(', ')} }`));

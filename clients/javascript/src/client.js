@@ -1,4 +1,4 @@
-import { checkNumber, checkText, errorOf } from './check.js';
+import { checkNumber, checkOptions, checkText, errorOf } from './check.js';
 import { configure } from './config.js';
 import { checkMaxHold } from './grant.js';
 import { Lock } from './lock.js';
@@ -27,7 +27,8 @@ export class Client {
 
   [Symbol.asyncDispose]() { return this.close(); }
 
-  #lock(name, spec, { maxHold } = {}, owner) {
+  #lock(name, spec, options, owner) {
+    const { maxHold } = checkOptions(options, 'maxHold');
     const max_hold_ms = maxHold === undefined ? undefined : checkMaxHold(maxHold, this.#core.config.ttl);
     return new Lock(this.#core, { locks: [{ name: checkText('a name', name, 512), ...spec }], max_hold_ms, owner });
   }

@@ -17,8 +17,9 @@ export class Lock {
 
   acquire(options) { return acquire(this.#core, this.#fields, options); }
   campaign(options) { return this.acquire(options); }
-  tryAcquire({ timeout = 0, ...options } = {}) {
-    return this.acquire({ ...options, timeout }).catch(e => (e instanceof NotAcquiredError ? null : Promise.reject(e)));
+  tryAcquire(options = {}) {
+    return this.acquire(options === Object(options) ? { ...options, timeout: options.timeout ?? 0 } : options)
+      .catch(error => (error instanceof NotAcquiredError ? null : Promise.reject(error)));
   }
 
   async run(work, options) {
@@ -26,12 +27,12 @@ export class Lock {
     try { return await work(grant); } finally { await grant.release(); }
   }
 
-  async isLocked() { return (await this.#holders()).length > 0; }
-  async leader() { return (await this.#holders()).find(holder => holder.mode === 'exclusive')?.owner || null; }
-  async #holders() {
+  isLocked() { return this.#read().then(l => l.holders.reduce((n, h) => n + (h.permits || 1), 0) >= (l.limit || 1)); }
+  async leader() { return (await this.#read()).holders.find(holder => holder.mode === 'exclusive')?.owner || null; }
+  async #read() {
     const result = await this.#core.currentSession().call({ op: 'inspect', name: this.#fields.locks[0].name });
-    if (result.status === 'ok') return result.lock.holders;
-    if (result.status === 'lost') return this.#holders(); // in a new session
+    if (result.status === 'ok') return result.lock;
+    if (result.status === 'lost') return this.#read(); // in a new session
     throw errorOf(result);
   }
 }

@@ -40,7 +40,9 @@ test('readers share, and a semaphore counts permits', async t => {
   assert.equal(await write.tryAcquire(), null);
   await client.semaphore('pool', 3, { permits: 2 }).acquire();
   assert.equal(await client.semaphore('pool', 3, { permits: 2 }).tryAcquire(), null);
+  assert.equal(await client.semaphore('pool', 3).isLocked(), false);
   assert.ok(await client.semaphore('pool', 3).tryAcquire());
+  assert.equal(await client.semaphore('pool', 3).isLocked(), true);
 });
 
 test('a timeout or an abort leaves the queue', async t => {
@@ -80,7 +82,11 @@ test('names are sent unchanged, and invalid arguments are rejected', async t => 
   }
   assert.throws(() => client.semaphore('s', 2, { permits: 3 }), InvalidError);
   assert.throws(() => client.lock('s', { maxHold: 100 }), InvalidError);
-  await assert.rejects(client.lock('s').acquire({ timeout: NaN }), InvalidError);
+  assert.throws(() => client.lock('s', { ttl: 5 }), /maxHold/);
+  for (const options of [{ timeout: NaN }, 500, { wait: 500 }]) {
+    await assert.rejects(client.lock('s').acquire(options), InvalidError);
+    await assert.rejects(client.lock('s').tryAcquire(options), InvalidError);
+  }
   await assert.rejects(client.election('s', '~reserved').campaign(), InvalidError);
 });
 
