@@ -24,7 +24,8 @@ class ConfigTest(unittest.TestCase):
 
     def test_lists(self):
         for text in ("endpoints: [a:1, '[::1]:2'] # two", "---\nendpoints:\n  - a:1\n\n  # two\n  - \"[::1]:2\"\n",
-                     "endpoints:\n- a:1\n- '[::1]:2'", "endpoints: a:1,[::1]:2", "endpoints: [\n  a:1,\n  '[::1]:2'\n]"):
+                     "endpoints:\n- a:1\n- '[::1]:2'", "endpoints: a:1,[::1]:2",
+                     "endpoints: [\n  a:1,\n  '[::1]:2'\n]"):
             self.assertEqual(self.configure(text), {"endpoints": ["a:1", "[::1]:2"]}, text)
 
     def test_precedence(self):

@@ -28,7 +28,7 @@ def configure(given: dict[str, Any], path: object) -> dict[str, Any]:
             raise Unsupported("a backend URL is configured, but this client needs a cluster: give it endpoints")
         settings = {**found, **settings}
     nodes = settings.get("endpoints", "127.0.0.1:7600")
-    nodes = settings["endpoints"] = [str(node).strip() for node in (nodes.split(",") if isinstance(nodes, str) else nodes)]
+    nodes = settings["endpoints"] = [str(n).strip() for n in (nodes.split(",") if isinstance(nodes, str) else nodes)]
     if not all(re.fullmatch(r"(\[[\w:.%]+\]|[\w.-]+):\d{1,5}", node, re.ASCII) for node in nodes):
         raise Invalid("endpoints must be a list of HOST:PORT, such as 10.0.0.1:7600")
     for key in settings.keys() & ("ca", *_IDENTITY):
