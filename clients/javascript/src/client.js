@@ -9,6 +9,7 @@ const CLOSED = { status: 'closed', error: 'the client was closed' };
 export class Client {
   #core; #session; #closed = false; #closing;
   constructor(endpoints, options) {
+    checkOptions(options, 'ttl', 'timeout', 'label', 'ca', 'cert', 'key', 'tokenFile', 'config');
     this.#core = { config: configure(endpoints, options), currentSession: () => this.#currentSession() };
   }
 

@@ -38,6 +38,20 @@ class ProcessTest(Case):
             print({child.exitcode for child in children})
         """), "{0}\n")
 
+    def test_connecting_imports_nothing(self):
+        """A fork during an import leaves that module locked in the child."""
+        self.finish(self.program("""
+            before = set(sys.modules)
+            client.lock(name).is_locked()
+            print(set(sys.modules) - before)
+        """), "set()\n")
+
+    def test_interrupted_start(self):
+        lock = self.client().lock(self.name)
+        with mock.patch("threading.Thread.start", side_effect=KeyboardInterrupt):
+            self.assertRaises(KeyboardInterrupt, lock.is_locked)
+        self.assertFalse(lock.is_locked())
+
     def test_exit_releases(self):
         self.finish(self.program("client.lock(name).acquire()"), "")
         self.until_lock_has(holders=0, waiters=0)  # the TTL is too long to explain that

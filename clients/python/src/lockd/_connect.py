@@ -2,12 +2,14 @@
 from __future__ import annotations
 
 import contextlib
+import encodings.idna  # noqa: F401 (getaddrinfo imports it on first use, and a fork during that would hang the child)
 import http.client
 import json
 import os
 import re
 import socket
 import ssl
+from pathlib import Path
 from typing import Any
 
 from .errors import Error, Forbidden, Invalid, Unavailable, Unsupported, error_for
@@ -42,10 +44,9 @@ def _read(path: object) -> dict[str, str]:
     home = os.getenv("XDG_CONFIG_HOME") or os.path.expanduser("~/.config")
     usual = filter(os.path.exists, [f"{home}/lockd/client.yaml", "/etc/lockd/client.yaml"])
     for name in filter(None, [str(path or ""), os.getenv("LOCKD_CONFIG", ""), *usual]):
-        with open(os.path.join(name, "client.yaml") if os.path.isdir(name) else name, encoding="utf-8") as file:
-            text = file.read()
+        text = (file := Path(name, "client.yaml" if os.path.isdir(name) else "")).read_text("utf-8-sig")
         if path or not re.search(r"(?m)^(node-id|data-dir|listen):", text):  # `lockd serve` reads LOCKD_CONFIG too
-            return _parse(file.name, text)
+            return _parse(str(file), text)
     return {}
 
 
@@ -76,8 +77,7 @@ def dial(endpoint: str, settings: dict[str, Any], timeout: float) -> socket.sock
             if "cert" in settings:
                 tls.load_cert_chain(settings["cert"], settings.get("key"), password="")  # never prompt
         if "token-file" in settings:
-            with open(settings["token-file"], encoding="ascii") as file:
-                [token] = file.read().split()
+            [token] = Path(settings["token-file"]).read_text("ascii").split()
             authorization = f"Authorization: Bearer {token}\r\n"
     except (OSError, ValueError) as error:
         return Invalid(f"cannot load the certificates, or a file with one token: {error}")

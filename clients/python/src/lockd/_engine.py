@@ -34,19 +34,17 @@ class Engine:
 
     def reset(self) -> None:
         self.inbox: deque[Callable[[Session], object]] = deque()
-        self.thread = threading.Thread(target=self.run, name="lockd", daemon=True)
         self.wakeup: tuple[socket.socket, ...] = ()
         self.sock: Any = None  # a socket, while connected
         self.errors: dict[str, Error] = {}  # by node, since the last response
         self.session, self.started, self.stopped, self.idle = self.new_session(), threading.Lock(), Promise(), False
-        self.partial, self.failures, self.timeouts = b"", 0, 0
+        self.partial, self.failures, self.timeouts, self.thread = b"", 0, 0, threading.Thread()  # run sets thread
         self.dial_at, self.connected_at, self.failing_since, self.stop_at = 0.0, 0.0, inf, inf
 
     def post(self, action: Callable[[Session], object]) -> None:
         self.inbox.append(action)
-        if not self.wakeup and (pair := socket.socketpair()) and self.started.acquire(blocking=False):
-            self.wakeup = pair  # created here, so that the caller gets the error if there are no descriptors
-            self.thread.start()
+        if not self.started.locked():  # run locks it, because a signal can interrupt this caller
+            threading.Thread(target=self.run, args=socket.socketpair(), name="lockd", daemon=True).start()
         elif self.idle:
             with suppress(OSError):  # a full buffer wakes the thread too
                 self.wakeup[1].send(b"!")
@@ -59,7 +57,10 @@ class Engine:
     def trouble(self) -> str:
         return "; ".join(f"{node}: {why}" for node, why in self.errors.copy().items()) or "no node responded in time"
 
-    def run(self) -> None:
+    def run(self, *wakeup: Any) -> Any:
+        if not self.started.acquire(blocking=False):
+            return [sock.close() for sock in wakeup]  # another caller was first
+        self.thread, self.wakeup = threading.current_thread(), wakeup
         self.wakeup[1].setblocking(False)
         while now() < self.stop_at:
             while self.inbox:

@@ -130,8 +130,7 @@ class Lock:
 
     def __call__(self: _L, timeout: float | None) -> _L:
         """`with lock(timeout=5):` raises NotAcquired instead of waiting longer."""
-        lock = copy.copy(self)
-        lock._timeout = inf if timeout is None else timeout
+        (lock := copy.copy(self))._timeout = inf if timeout is None else timeout
         return lock
 
     async def __aenter__(self) -> Grant:

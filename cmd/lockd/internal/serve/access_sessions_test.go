@@ -58,6 +58,29 @@ func TestSessionsBelongToIdentities(t *testing.T) {
 		s.post(t, "all", c.path, httpSecret, c.body, http.StatusNotFound)
 		s.post(t, "acquire", c.path, httpSecret, c.body, http.StatusOK)
 	}
+	for token, want := range map[string]string{"all": "ended", "acquire": "opened"} {
+		if got := s.openStream(t, token, number, httpSecret); got != want {
+			t.Errorf("the stream of %s is %s, want %s", token, got, want)
+		}
+	}
+}
+
+// openStream attaches a stream to a session, and returns the first event.
+func (s *guardedServer) openStream(t *testing.T, token, session, secret string) string {
+	t.Helper()
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+s.address()+"/v1/stream", nil)
+	require.NoError(t, err)
+	request.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {"lockd"}, "Authorization": {"Bearer " + token}}
+	response, err := http.DefaultClient.Do(request)
+	require.NoError(t, err)
+	defer response.Body.Close()
+	stream, upgraded := response.Body.(io.ReadWriter)
+	require.True(t, upgraded, response.Status)
+	open := map[string]string{"op": "open", "session": session, "secret": secret}
+	require.NoError(t, json.NewEncoder(stream).Encode(open))
+	var first struct{ Event string }
+	require.NoError(t, json.NewDecoder(stream).Decode(&first))
+	return first.Event
 }
 
 // An acquire that the policy denies fails immediately, and the client remains usable.
