@@ -49,13 +49,14 @@ func decode(r *http.Request, to any) error {
 		err = d.Decode(to)
 	}
 	if err != nil {
-		return invalidJSON("body", err)
+		return invalidJSON("body", `IDs, tokens and "seen"`, err)
 	}
 	return nil
 }
 
-// invalidJSON explains why a body or a line could not be decoded.
-func invalidJSON(what string, err error) error {
+// invalidJSON explains why a body or a line could not be decoded. quoted names its numbers that
+// are written as strings.
+func invalidJSON(what, quoted string, err error) error {
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		kind := "a whole number"
 		switch wrong.Type.Kind() {
@@ -74,7 +75,7 @@ func invalidJSON(what string, err error) error {
 		err = fmt.Errorf("field %s must be %s, not a %s", field, kind, wrong.Value)
 	}
 	if strings.Contains(err.Error(), ",string struct tag") { // this error has no type
-		err = errors.New(`IDs, tokens and "seen" must be decimal strings, such as "7"`)
+		err = errors.New(quoted + ` must be decimal strings, such as "7"`)
 	}
 	return invalid("invalid " + what + ": " + err.Error())
 }

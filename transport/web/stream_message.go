@@ -16,7 +16,7 @@ import (
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
-// statusRetry stands for every error after which the client sends the same line again.
+// statusRetry is the status of all errors after which the client sends the same line again.
 const statusRetry = "retry"
 
 // A streamMessage is a line for the client: a response, or an event.

@@ -228,6 +228,7 @@ func TestStreamRejectsRequests(t *testing.T) {
 		{acquire + `"owner":"~1.1"`, "must not begin"},
 		{acquire + `"within":["x"]`, "within"},
 		{acquire + `"notify":true`, "unknown field"},
+		{`"op":"release","grant":7`, "session and grant must be decimal strings"},
 		{`"op":"inspect"`, "512"},
 		{`"op":"inspect","name":"` + strings.Repeat("a", 100_000) + `"`, "512"},
 	} {
