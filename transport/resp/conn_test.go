@@ -159,6 +159,11 @@ func TestSlowReader(t *testing.T) {
 	slow.ask("SUBSCRIBE jobs-release")
 	quick.ask("SUBSCRIBE redisson_lock__channel:{last}")
 	name := "jobs:" + strings.Repeat("x", 500)
+	// It reads one message now, because the flood can end the connection before its first write.
+	feed.send(fsm.Change{Kind: fsm.ChangeEnded, Name: name})
+	if got := slow.readReply(); !strings.Contains(got, "jobs-release") {
+		t.Fatalf("its first message is %.100s", got)
+	}
 	for range 200 {
 		feed.send(slices.Repeat([]fsm.Change{{Kind: fsm.ChangeEnded, Name: name}}, 256)...)
 	}
@@ -171,7 +176,7 @@ func TestSlowReader(t *testing.T) {
 	for slow.readReply() != "closed" {
 		messages++
 	}
-	if messages == 0 || messages >= 200*256 {
+	if messages >= 200*256 {
 		t.Errorf("it got %d messages", messages)
 	}
 }
