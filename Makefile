@@ -106,11 +106,12 @@ test-with/etcd-clients       = $(call tests,clients,./jepsen/systemtest/etcdclie
 test-with/etcd-clients-quick = $(call tests,clients,./jepsen/systemtest/etcdclients -short -run='TestClients/lockd/^(etcdctl 3.4|Go concurrency|etcd3gw)') ## three of those clients against lockd only, with one leader kill (at most 90 s)
 test-with/browser            = $(call modules,transport/web/ui/uitest,-tags=browser -v) ## the dashboard in Chromium (make deps WITH=browser): clicks, updates, accessibility, cross-origin attacks
 test-with/pictures           = $(call modules,transport/web/ui/uitest,-tags=pictures -v) ## take dashboard screenshots, light and dark, desktop and phone: PICTURES (absolute directory; default bin)
+test-with/adapters           = $(GO) test -C jepsen/adapters -mod=mod -vet=all -count=1 -parallel=6 -timeout=30m -v ./... $(flags) ## each adapter of docs/comparison.md for a few seconds, and the page against its results (root; make deps WITH=others)
 test-with/bench              = $(call modules,jepsen/harness/compare,./...); $(call tests,system,./jepsen/harness/speed) ## smoke test of the benchmark harness; measures nothing
 
 jepsen/all    = $(call tests,jepsen,./jepsen -run='Test(Suite|Pauses|Local)/$(WORKLOAD)' $(if $(WORKLOAD)$(ONLY)$(LASTS),,-enough)) ## clients and faults on real processes (root): WORKLOAD, LASTS (2m30s each), SEED, ONLY, REPORT, LOCKD (absolute path of another build), HOURS (successive seeds)
 jepsen/clock  = $(call tests,jepsen,./jepsen -run=TestWallClock -clock) ## clients while the host's clock jumps forward and back (root); restores the clock afterwards
-jepsen/others = $(call program,jepsen/harness/compare/faults,-out=$(CURDIR)/docs/comparison.md) ## show which faults break Redis, Redlock, etcd and lockd; writes docs/comparison.md (20 minutes)
+jepsen/others = $(GO) run -C jepsen/adapters -mod=mod ./compare -bin=$(CACHE)/adapters $(flags) ## many lock services under the same faults (root; an hour; make deps WITH=others); updates docs/comparison.md: ONLY, SEED, RESUME=1
 
 faults/all    = $(GO) run ./jepsen/faults planted $(flags) ## each fault that is marked in the source must make its tests fail: ONLY, PARALLEL
 faults/jepsen = $(call tests,planted,./jepsen -run='TestPlanted(Local)?$$') ## mutation tests of the suite in jepsen: PLANTED (all) faults in lockd, each to be detected TRIES (3) times (root)
@@ -131,6 +132,7 @@ deps/all     = .ci/deps system ## Go modules, and the apt packages for test-syst
 deps/etcd    = mkdir -p $(CACHE)/etcd && $(GO) build -C jepsen/systemtest/etcdclients/etcd -o $(CACHE)/etcd ./etcd ./etcdctl ## build etcd and etcdctl 3.7.1 in a cache directory
 deps/browser = .ci/deps browser $(CACHE) ## Chromium (apt) and an npm package (cached), for test-with WITH=browser
 deps/image   = .ci/deps image ## crun and skopeo (apt), for test-with WITH=image
+deps/others  = .ci/deps others $(CACHE) ## other lock services (apt, and kube-apiserver from conda-forge), for jepsen WITH=others and test-with WITH=adapters
 deps/clients = .ci/deps clients $(CACHE) ## apt packages, Go modules and npm packages (cached), for test-with WITH=clients and etcd-clients
 
 jobs := $(filter test-with/% jepsen/% faults/% bench/% package/% deps/%,$(.VARIABLES))

@@ -6,6 +6,9 @@
 // The tests in this package run against real lockd processes, either with injected faults (build
 // tag jepsen, package rig) or with a bug planted in the code (build tag planted).
 //
+// Package trial tests any lock service under faults instead, through an adapter in any language
+// (driver, hosts). The module adapters uses it to compare services.
+//
 // This tree also holds the other checks of the whole project: systemtest, the architecture rules
 // (rules), mutation tests (faults), the frozen formats (frozen), and the benchmarks (harness),
 // which includes the subcommands "lockd bench" and "lockd jepsen".

@@ -20,10 +20,10 @@ type protocol struct {
 var protocols = []protocol{
 	// Redis clients use SET NX PX, compare-value scripts and LOCKD.FENCE, and send each command to
 	// a random node. They poll instead of queueing.
-	{"resp", []string{"-store", "lockd", "-ttl", "1s"}},
+	{"resp", []string{"-ttl", "1s"}},
 	// etcd clients use etcd's Go library, with keep-alives and queues. An equal number of native
 	// clients contend for the same names. 2s is etcd's minimum TTL.
-	{"etcd", []string{"-store", "etcd", "-native", "-ttl", "2s"}},
+	{"etcd", []string{"-native", "-ttl", "2s"}},
 }
 
 // protocolClients is the number of clients in a protocol workload.
@@ -41,7 +41,7 @@ func protocolOf(workload string) *protocol {
 // command builds the client program, which is a separate module, and returns its command line.
 func (p *protocol) command(t *testing.T, endpoints string, seed uint64, lasts time.Duration) []string {
 	t.Helper()
-	binary := require.Build(t, "./faults", "-C", "harness/compare")
-	return append([]string{binary, "clients", "-addresses", endpoints, "-seed", fmt.Sprint(seed), "-time", lasts.String(),
+	binary := require.Build(t, "./clients", "-C", "harness/compare")
+	return append([]string{binary, "-protocol", p.workload, "-addresses", endpoints, "-seed", fmt.Sprint(seed), "-time", lasts.String(),
 		"-clients", fmt.Sprint(protocolClients)}, p.arguments...)
 }

@@ -54,6 +54,9 @@ func TestSuite(t *testing.T) {
 	began := time.Now()
 	for round := 0; ctx.Err() == nil; round++ {
 		for i, name := range workloads {
+			if ctx.Err() != nil {
+				break
+			}
 			where := filepath.Join(dir, name)
 			if *hours > 0 {
 				where = filepath.Join(dir, fmt.Sprint(*seed), name)

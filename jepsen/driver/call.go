@@ -85,8 +85,17 @@ func (p *Process) ask(ctx context.Context, r Request) (bool, error) {
 	return response.OK, err
 }
 
+// Describe returns the service of an adapter, or nil if the program is only a client's driver.
+func (p *Process) Describe(ctx context.Context) (*Service, error) {
+	r, err := p.Send(Request{Op: "describe"}).Wait(ctx)
+	if Code(err) != "" {
+		return nil, nil
+	}
+	return r.Service, err
+}
+
 // Connect creates the client, and returns the optional features that the program declares. It must
-// be the first request. The client might not contact an endpoint until the next one.
+// precede all locking. The client might not contact an endpoint until the next one.
 func (p *Process) Connect(ctx context.Context, endpoints []string, ttl time.Duration) ([]string, error) {
 	r, err := p.Send(Request{Op: "connect", Endpoints: endpoints, TTLMillis: ttl.Milliseconds()}).Wait(ctx)
 	return r.Features, err

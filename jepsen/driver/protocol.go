@@ -1,6 +1,6 @@
 // Package driver controls a lock client that runs in another process, in any language. That program
 // reads requests from stdin and writes responses to stdout, one JSON object per line.
-// docs/conformance.md specifies them.
+// docs/conformance.md and docs/adapters.md specify them.
 //
 //	p, err := driver.Start(driver.Options{Command: []string{"node", "driver.js"}})
 //	defer p.Kill()
@@ -52,9 +52,26 @@ type Response struct {
 	Features  []string `json:"features,omitempty"`
 	Tokens    []Token  `json:"tokens,omitempty"`
 	Candidate string   `json:"candidate,omitempty"`
+	Service   *Service `json:"service,omitempty"`
 	Error     string   `json:"error,omitempty"`
 	Message   string   `json:"message,omitempty"`
 	Lost      ID       `json:"lost,omitempty"` // a loss notification, which has no other field
+}
+
+// A Service is an adapter's description of its lock service. docs/adapters.md specifies the shell
+// commands and their environment. Only Name is required.
+type Service struct {
+	Name     string `json:"name"`
+	Version  string `json:"version,omitempty"`
+	Settings string `json:"settings,omitempty"` // how the lock is used and configured, in Markdown
+	Advice   string `json:"advice,omitempty"`   // the URL of the vendor's own advice
+
+	Servers int    `json:"servers,omitempty"` // 0 if the clients share a directory instead
+	Start   string `json:"start,omitempty"`   // runs one server in the foreground
+	Ready   string `json:"ready,omitempty"`   // succeeds if this server serves clients
+	Leader  string `json:"leader,omitempty"`  // succeeds if this server is the leader
+	Backup  string `json:"backup,omitempty"`  // saves a backup of the running service
+	Restore string `json:"restore,omitempty"` // prepares a stopped, empty server to start from it
 }
 
 // A Token is a fencing token. In JSON it is a decimal string, because it can exceed 2^53.

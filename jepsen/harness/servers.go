@@ -17,18 +17,18 @@ import (
 // A Service describes how to run the servers of a lock service.
 type Service struct {
 	Servers   int
-	Configure func(s *Server, all Cluster) error // sets s.Command and, optionally, s.Env
+	Configure func(s *Server, all Cluster) error // sets s.Command
 	Ready     func(ctx context.Context, address string) error
 }
 
 // A Server is a process on loopback that can be killed and restarted.
 type Server struct {
-	ID           string
-	Address      string // for clients
-	Spare        string // a second free address
-	Dir          string
-	Command, Env []string
-	*exec.Cmd    // the latest process
+	ID        string
+	Address   string // for clients
+	Spare     string // a second free address
+	Dir       string
+	Command   []string
+	*exec.Cmd // the latest process
 }
 
 // A Cluster is the servers of one service.
@@ -138,7 +138,7 @@ func (s *Server) Start() error {
 	}
 	defer log.Close()
 	s.Cmd = exec.Command(s.Command[0], s.Command[1:]...)
-	s.Cmd.Env, s.Stdout, s.Stderr = append(os.Environ(), s.Env...), log, log
+	s.Stdout, s.Stderr = log, log
 	return s.Cmd.Start()
 }
 

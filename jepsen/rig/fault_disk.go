@@ -53,7 +53,7 @@ func (r *Rig) FailPower(nodes ...*Node) error {
 	copies := make([]string, len(nodes))
 	var err error
 	for i, n := range nodes {
-		if copies[i], err = n.disk.snapshot(); err != nil {
+		if copies[i], err = n.disk.Snapshot(); err != nil {
 			return err
 		}
 	}
@@ -61,7 +61,7 @@ func (r *Rig) FailPower(nodes ...*Node) error {
 		n.kill()
 	}
 	for i, n := range nodes {
-		if err := n.disk.restore(copies[i]); err != nil {
+		if err := n.disk.Restore(copies[i]); err != nil {
 			return err
 		}
 	}
@@ -72,7 +72,7 @@ func (r *Rig) FailPower(nodes ...*Node) error {
 // long exits.
 func freezeDisk(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 	n := r.anyNode(rng)
-	thaw, err := n.disk.freeze()
+	thaw, err := n.disk.Freeze()
 	return func() error {
 		if err := thaw(); err != nil {
 			return err
@@ -84,16 +84,16 @@ func freezeDisk(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string
 // stopAndCopy stops a node, syncs its disk and copies it.
 func (r *Rig) stopAndCopy(n *Node) (before string, err error) {
 	n.stop(syscall.SIGTERM, stopTimeout)
-	if err := command("sync", "-f", n.disk.dir); err != nil {
+	if err := n.disk.Sync(); err != nil {
 		return "", err
 	}
-	return n.disk.snapshot()
+	return n.disk.Snapshot()
 }
 
 // restoreDisk reverts a node's disk to a copy.
 func (r *Rig) restoreDisk(n *Node, before string) error {
 	n.kill()
-	if err := n.disk.restore(before); err != nil {
+	if err := n.disk.Restore(before); err != nil {
 		return err
 	}
 	return r.Start()
@@ -107,7 +107,7 @@ func wipeDisk(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, 
 	if err != nil {
 		return nil, n.ID, err
 	}
-	if err := os.RemoveAll(n.disk.data()); err != nil {
+	if err := os.RemoveAll(n.dataDir()); err != nil {
 		return nil, n.ID, err
 	}
 	return func() error { return r.restoreDisk(n, before) }, n.ID, n.start()
@@ -125,7 +125,7 @@ func damageFile(name string, damage func(path string, rng *rand.Rand) error) Fau
 				return nil, n.ID, err
 			}
 			var files []string
-			err = filepath.WalkDir(n.disk.data(), func(path string, entry os.DirEntry, err error) error {
+			err = filepath.WalkDir(n.dataDir(), func(path string, entry os.DirEntry, err error) error {
 				if err == nil && entry.Type().IsRegular() && entry.Name() != "lock" {
 					files = append(files, path)
 				}
@@ -141,7 +141,7 @@ func damageFile(name string, damage func(path string, rng *rand.Rand) error) Fau
 			return func() error {
 				n.awaitOpened(stopTimeout)
 				if n.Running() {
-					return n.disk.discard(before)
+					return os.Remove(before)
 				}
 				return r.restoreDisk(n, before)
 			}, n.ID + " " + filepath.Base(file), n.start()

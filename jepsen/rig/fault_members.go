@@ -224,7 +224,7 @@ func (n *Node) wipe() error {
 		if !n.runningLocked() { // another fault might have restarted it
 			defer n.mu.Unlock()
 			n.joins = true
-			return os.RemoveAll(n.disk.data())
+			return os.RemoveAll(n.dataDir())
 		}
 		n.mu.Unlock()
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"os"
 	"syscall"
 	"time"
 
@@ -31,7 +32,7 @@ func returnOldDisk(ctx context.Context, r *Rig, rng *rand.Rand) (undo func() err
 	}
 	if err := r.replace(ctx, replaced); err != nil {
 		return func() error {
-			return errors.Join(r.restoreMembers(), replaced.disk.discard(before))
+			return errors.Join(r.restoreMembers(), os.Remove(before))
 		}, replaced.ID + " (failed)", nil
 	}
 	reconnect, err := r.net.addRules(rules{drops: r.dropsAt(r.hostOf(late), true, true, drop{percent: 100})})
@@ -47,7 +48,7 @@ func returnOldDisk(ctx context.Context, r *Rig, rng *rand.Rand) (undo func() err
 	for _, i := range others {
 		r.Nodes[i].stop(syscall.SIGKILL, 0)
 	}
-	err = errors.Join(replaced.disk.restore(before), reconnect(), late.start(), replaced.start())
+	err = errors.Join(replaced.disk.Restore(before), reconnect(), late.start(), replaced.start())
 	return func() error {
 		return errors.Join(r.restoreDisk(replaced, after), r.restoreMembers())
 	}, replaced.ID + ", late " + late.ID, err

@@ -7,10 +7,13 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/hosts"
 )
 
 // A Node is one cluster member, across restarts.
@@ -19,7 +22,7 @@ type Node struct {
 	Address string   // where clients and nodes reach it
 	host    []string // command prefix for running on its host
 	args    []string
-	disk    *volume
+	disk    *hosts.Volume
 	log     *os.File
 	reader  logReader // copies standard error to log
 	Journal string    // file with its state hash at each index
@@ -32,6 +35,8 @@ type Node struct {
 	stopped    bool          // SIGSTOP
 	joins      bool          // its disk was wiped, so it joins the existing cluster
 }
+
+func (n *Node) dataDir() string { return filepath.Join(n.disk.Dir, "data") }
 
 // setExtraFlags sets additional flags, which apply from the node's next start.
 func (n *Node) setExtraFlags(flags ...string) {

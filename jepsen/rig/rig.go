@@ -12,11 +12,14 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/hosts"
 )
 
 const (
 	port       = "7600"
 	gossipPort = "7601"
+	volumeSize = 160 << 20 // a few log segments, plus snapshots
 )
 
 // A Rig is a cluster of nodes, numbered from 1, and a host for clients.
@@ -56,14 +59,14 @@ func New(dir, binary string, nodes int, flags ...string) (_ *Rig, err error) {
 	for i, address := range addresses {
 		n := &Node{ID: fmt.Sprintf("n%d", i+1), Address: address, host: r.net.command(i + 1), program: binary}
 		at := filepath.Join(dir, n.ID)
-		if n.disk, err = newVolume(at); err != nil {
+		if n.disk, err = hosts.NewVolume(at, volumeSize); err != nil {
 			return nil, err
 		}
 		if n.log, err = os.Create(filepath.Join(at, "log")); err != nil {
 			return nil, err
 		}
 		n.Journal = filepath.Join(at, "journal")
-		n.args = append([]string{"serve", "--node-id", n.ID, "--data-dir", n.disk.data(), "--journal", n.Journal,
+		n.args = append([]string{"serve", "--node-id", n.ID, "--data-dir", n.dataDir(), "--journal", n.Journal,
 			"--listen", address, "--join", strings.Join(addresses, ","), "--bootstrap-expect", fmt.Sprint(nodes),
 			"--gossip-key-file", key, "--insecure"}, flags...)
 		r.Nodes = append(r.Nodes, n)
@@ -83,11 +86,11 @@ func (r *Rig) Close() error {
 	var failed []error
 	for _, n := range r.Nodes {
 		if n.disk != nil {
-			_ = command("fsfreeze", "--unfreeze", n.disk.dir) // a fault might still be active
+			_ = command("fsfreeze", "--unfreeze", n.disk.Dir) // a fault might still be active
 		}
 		n.kill()
 		if n.disk != nil {
-			failed = append(failed, n.disk.unmount())
+			failed = append(failed, n.disk.Unmount())
 		}
 		if n.log != nil {
 			failed = append(failed, n.log.Close())

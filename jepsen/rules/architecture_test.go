@@ -57,19 +57,21 @@ var layers = []layer{
 	{43, "internal/cli", []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/term"}},
 	{42, "cmd/lockd/internal/child", []string{"golang.org/x/sys/unix"}},
 
-	// The checkers are part of lockd jepsen. Fault injection is above it.
+	// The checkers are part of lockd jepsen. The rig for lockd's own clusters is above it.
 	{50, "jepsen/rig", []string{"golang.org/x/sys/unix"}},
 	{50, "jepsen/systemtest/console", []string{"golang.org/x/sys/unix"}},
 	// Shared by the mutation tests and the jepsen suite.
 	{55, "jepsen/frozen", nil},
 	{50, "jepsen/faults/overlay", nil},
 	{35, "jepsen/conformance", nil},
+	{35, "jepsen/trial", nil},
 	{30, "jepsen/verdict", []string{"github.com/anishathalye/porcupine"}},
 	{20, "jepsen/model", nil},
 	{20, "jepsen/report", nil},
 	{20, "jepsen/workload", nil},
 	{10, "jepsen/history", []string{"golang.org/x/sys/unix"}},
 	{10, "jepsen/driver", nil},
+	{10, "jepsen/hosts", []string{"golang.org/x/sys/unix"}},
 
 	// A node and its parts. Parts at the same level do not import each other: the node connects
 	// them.

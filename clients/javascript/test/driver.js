@@ -73,6 +73,7 @@ const operations = {
 
 createInterface({ input: process.stdin }).on('line', async line => {
   const request = JSON.parse(line);
+  if (!operations[request.op]) return print({ id: request.id, error: 'unsupported' });
   try {
     print({ id: request.id, ...await operations[request.op](request) });
   } catch (error) {

@@ -129,6 +129,8 @@ OPERATIONS = {"connect": connect, "acquire": acquire, "check": check, "extend": 
 async def serve(request):
     id = request["id"]
     try:
+        if request["op"] not in OPERATIONS:
+            return emit(id=id, error="unsupported")
         response = await OPERATIONS[request["op"]](**request)
         grant = grants.get(id)
         emit(id=id, **response)

@@ -2,6 +2,7 @@ package jepsencmd
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,6 +22,7 @@ import (
 	"github.com/lockd-io/lockd/internal/cli"
 	"github.com/lockd-io/lockd/jepsen/conformance"
 	"github.com/lockd-io/lockd/jepsen/driver"
+	"github.com/lockd-io/lockd/jepsen/trial"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
@@ -34,69 +36,83 @@ type clientResult struct {
 	Cases   []conformance.Result `json:"cases"`
 }
 
-// runClient runs the conformance suite.
+// runClient runs the suite that fits the program: trials for an adapter, and otherwise the
+// conformance suite.
 func (f *jepsenFlags) runClient(ctx context.Context, flags *pflag.FlagSet, stdout, stderr io.Writer) error {
-	suite, err := f.suite(flags)
+	err := rejectFlags(flags, "--client",
+		"workload", "clients", "wait", "timeout", "search-time", "resource", "first-client", "backend")
 	if err != nil {
 		return err
 	}
+	if strings.TrimSpace(f.client) == "" {
+		return cli.Usagef("--client is empty: give the command line of an adapter or of a client's driver")
+	}
+	if err := f.check(); err != nil {
+		return err
+	}
+	only, err := regexp.Compile(f.only)
+	if err != nil {
+		return cli.Usagef("--only: %w", err)
+	}
+	program := driver.Options{Command: []string{"sh", "-c", f.client}}
+	if runtime.GOOS == "windows" {
+		program.Command = strings.Fields(f.client)
+	}
 	ctx, received := cli.Interruptible(ctx)
+	switch service, failed := trial.Describe(ctx, program); {
+	case failed != nil:
+		err = cli.Error(cli.ExitFailure, fmt.Errorf("--client: %w", failed))
+	case service != nil:
+		err = f.runAdapter(ctx, flags, trial.Trial{Program: program, Service: *service}, stdout)
+	default:
+		suite := &conformance.Suite{Program: program, Prefix: f.prefix, Only: only, Seed: f.load.Seed}
+		err = f.runConformance(ctx, flags, suite, stdout, stderr)
+	}
+	if sig := received(); sig != nil {
+		return cli.SignalError(sig, false)
+	}
+	return err
+}
+
+// rejectFlags returns a usage error if one of the flags was given.
+func rejectFlags(flags *pflag.FlagSet, subject string, names ...string) error {
+	for _, name := range names {
+		if flags.Changed(name) && os.Getenv(cli.Variable(name)) == "" { // a variable is meant for other commands too
+			return cli.Usagef("--%s does not apply to %s", name, subject)
+		}
+	}
+	return nil
+}
+
+func (f *jepsenFlags) runConformance(ctx context.Context, flags *pflag.FlagSet, suite *conformance.Suite,
+	stdout, stderr io.Writer) (err error) {
+	if err := rejectFlags(flags, `a program that describes no "service"`, "ttl", "out"); err != nil {
+		return err
+	}
+	if conformance.Cases(suite.Only) == nil {
+		return cli.Usagef("--only %s: matches none of %s", f.only, strings.Join(conformance.Cases(nil), ", "))
+	}
+	if flags.Changed("time") {
+		suite.Time = f.load.Time
+	}
 	var stop func()
 	if flags.Changed("endpoints") {
 		stop, err = f.openGiven(ctx, suite, flags)
 	} else {
 		stop, err = openPrivate(ctx, suite, stderr)
 	}
-	var results []conformance.Result
-	if err == nil {
-		defer stop()
-		if !f.asJSON {
-			suite.Progress = func(r conformance.Result) { printCase(stdout, r) }
-		}
-		if results, err = suite.Run(ctx); err != nil {
-			err = cli.Error(cli.ExitFailure, fmt.Errorf("--client: %w", err))
-		}
-	}
-	if sig := received(); sig != nil {
-		return cli.SignalError(sig, false)
-	}
 	if err != nil {
 		return err
 	}
+	defer stop()
+	if !f.asJSON {
+		suite.Progress = func(r conformance.Result) { printCase(stdout, r) }
+	}
+	results, err := suite.Run(ctx)
+	if err = cmp.Or(err, ctx.Err()); err != nil {
+		return cli.Error(cli.ExitFailure, fmt.Errorf("--client: %w", err))
+	}
 	return f.report(stdout, results)
-}
-
-// suite checks the flags, and returns the suite without its cluster.
-func (f *jepsenFlags) suite(flags *pflag.FlagSet) (*conformance.Suite, error) {
-	for _, name := range []string{
-		"workload", "clients", "ttl", "wait", "timeout", "out", "search-time", "resource", "first-client", "backend",
-	} {
-		if flags.Changed(name) && os.Getenv(cli.Variable(name)) == "" { // a variable is meant for other commands too
-			return nil, cli.Usagef("--%s does not apply to --client", name)
-		}
-	}
-	if strings.TrimSpace(f.client) == "" {
-		return nil, cli.Usagef("--client is empty: give the command line of the client's driver")
-	}
-	if err := f.check(); err != nil {
-		return nil, err
-	}
-	only, err := regexp.Compile(f.only)
-	if err != nil {
-		return nil, cli.Usagef("--only: %w", err)
-	}
-	if conformance.Cases(only) == nil {
-		return nil, cli.Usagef("--only %s: matches none of %s", f.only, strings.Join(conformance.Cases(nil), ", "))
-	}
-	command := []string{"sh", "-c", f.client}
-	if runtime.GOOS == "windows" {
-		command = strings.Fields(f.client)
-	}
-	s := &conformance.Suite{Program: driver.Options{Command: command}, Prefix: f.prefix, Only: only, Seed: f.load.Seed}
-	if flags.Changed("time") {
-		s.Time = f.load.Time
-	}
-	return s, nil
 }
 
 // openGiven connects the suite to the cluster at --endpoints.

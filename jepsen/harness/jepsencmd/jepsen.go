@@ -2,7 +2,7 @@
 // guarantees.
 //
 // Its flags select a load from package workload, and package verdict checks the resulting history.
-// With --client, it runs package conformance instead.
+// With --client, it runs package trial or package conformance instead.
 package jepsencmd
 
 import (
@@ -64,17 +64,24 @@ search timed out. --out saves the history, as JSON lines and as EDN for Jepsen's
 own checkers, and a visualization of any part that is not linearizable. Ctrl-C
 ends the test early and checks the history so far.
 
---client tests a client library instead, in any language, against
-docs/protocol.md. PROGRAM is a shell command that wraps the library: it reads
-requests from stdin and writes responses to stdout, one JSON object per line.
+--client tests a program instead, in any language. PROGRAM is a shell command
+that wraps a lock client: it reads requests from stdin and writes responses to
+stdout, one JSON object per line.
 
   > {"id":2,"op":"acquire","locks":[{"name":"a"}],"wait_ms":500}
   < {"id":2,"ok":true,"tokens":["281474976710668"]}
 
-Each case starts PROGRAM behind proxies that delay responses, break connections
-and partition it, while a rival competes for its locks. A failure names the rule
-and shows the exchange, and the exit code is 1. Unless --endpoints is given, the
-suite starts a private cluster. docs/conformance.md lists requests and cases.`
+If PROGRAM describes a service, it is an adapter, and jepsen tests that lock
+service. It starts the servers, and injects pauses, crashes, packet loss, clock
+jumps and disk faults, most of which need root. The exit code is 1 if a fault
+breaks or stalls the lock. --ttl (here 2s) sets the pace, and --out keeps the
+logs. docs/adapters.md shows how to write an adapter in one page.
+
+Otherwise PROGRAM drives a lockd client, which jepsen tests against
+docs/protocol.md. Each case starts it behind proxies that delay responses, break
+connections and partition it, while a rival competes for its locks. A failure
+names the rule and shows the exchange, and the exit code is 1. Unless --endpoints
+is given, the suite starts a private cluster. docs/conformance.md lists the cases.`
 
 // Command returns the jepsen subcommand.
 func Command() *cobra.Command {
@@ -86,6 +93,7 @@ func Command() *cobra.Command {
 		Example: `  lockd jepsen
   lockd jepsen --endpoints 10.0.0.1:7600,10.0.0.2:7600 --workload rwlock --time 5m --out /tmp/history
   lockd jepsen --json | jq .verdict
+  sudo lockd jepsen --client 'python3 adapter.py'
   lockd jepsen --client 'ruby driver.rb' --only 'partition|pause'`,
 		RunE: func(command *cobra.Command, _ []string) error {
 			ctx, stdout, stderr := command.Context(), command.OutOrStdout(), command.ErrOrStderr()
@@ -114,8 +122,8 @@ func Command() *cobra.Command {
 		"processes can share (see lockd jepsen resource)")
 	flags.IntVar(&f.first, "first-client", 1,
 		"number of the first client; processes that share a resource need different numbers")
-	flags.StringVar(&f.client, "client", "", "run the conformance suite against the client that `PROGRAM` drives")
-	flags.StringVar(&f.only, "only", "", "with --client, run only the cases whose names match `REGEX`")
+	flags.StringVar(&f.client, "client", "", "test the lock service or the lockd client that `PROGRAM` wraps")
+	flags.StringVar(&f.only, "only", "", "with --client, run only the faults or cases whose names match `REGEX`")
 	for _, name := range []string{"client", "only"} {
 		flags.Lookup(name).Annotations = map[string][]string{cli.TypedOnly: {}}
 	}

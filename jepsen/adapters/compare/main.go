@@ -1,0 +1,119 @@
+// Command compare runs every adapter under every fault, and writes docs/comparison.md:
+//
+//	make deps WITH=others
+//	make jepsen WITH=others ONLY=nats
+//
+// It runs in jepsen/adapters, and needs root.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/signal"
+	"regexp"
+	"syscall"
+	"time"
+
+	"github.com/lockd-io/lockd/jepsen/hosts"
+	"github.com/lockd-io/lockd/jepsen/trial"
+)
+
+const (
+	resultsFile = "compare/results.jsonl"
+	pageFile    = rootModule + "/docs/comparison.md"
+)
+
+// A comparison is one execution of this program.
+type comparison struct {
+	bin      string
+	only     *regexp.Regexp
+	seed     uint64
+	resume   bool
+	parallel int
+	results  results
+}
+
+func main() {
+	c := comparison{only: regexp.MustCompile("")}
+	flag.StringVar(&c.bin, "bin", "", "absolute path of the `directory` for builds")
+	flag.TextVar(c.only, "only", c.only, "`regexp` of the cells to run, named ID/FAULT; the page keeps the others")
+	flag.Uint64Var(&c.seed, "seed", 1+rand.Uint64N(1e6), "seed of each cell's first run")
+	flag.BoolVar(&c.resume, "resume", false, "keep all results, and run only what is missing")
+	flag.IntVar(&c.parallel, "parallel", 24, "most trials at a time; fewer start while the CPUs are busy")
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := c.run(ctx)
+	stop()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "compare:", err)
+		os.Exit(1)
+	}
+}
+
+func (c *comparison) run(ctx context.Context) (err error) {
+	if c.results, err = load(resultsFile); err != nil {
+		return fmt.Errorf("%s: %w", resultsFile, err)
+	}
+	if err := hosts.Supported(); err != nil {
+		return err
+	}
+	if err := build(ctx, c.bin, true); err != nil {
+		return err
+	}
+	cells, err := c.plan(ctx)
+	if err != nil {
+		return err
+	}
+	if len(cells) > 0 {
+		c.results.put(record{Versions: serverVersions(ctx, c.bin)})
+	}
+	err = c.runCells(ctx, cells)
+	page, failed := render(c.results)
+	if failed == nil {
+		failed = os.WriteFile(pageFile, page, 0o644)
+	}
+	return errors.Join(err, failed)
+}
+
+// A cell is a trial to repeat, with its runs so far.
+type cell struct {
+	record
+	trial trial.Trial
+}
+
+// plan returns the cells to run, shuffled so that the expensive services do not all start together.
+func (c *comparison) plan(ctx context.Context) (cells []cell, err error) {
+	matched := false
+	for _, a := range adapters(c.bin) {
+		t := trial.Trial{Program: a.program(c.bin), TTL: ttl, Seed: c.seed}
+		for _, t.Fault = range trial.Faults() {
+			if !c.only.MatchString(a.id + "/" + t.Fault.Name) {
+				continue
+			}
+			if matched = true; t.Service.Name == "" {
+				service, err := trial.Describe(ctx, t.Program)
+				if err != nil {
+					return nil, fmt.Errorf("%s (make deps WITH=others installs what it needs): %w", a.id, err)
+				}
+				t.Service = *service
+			}
+			next := cell{record{ID: a.id, Fault: t.Fault.Name}, t}
+			if c.resume {
+				next.record = c.results.get(a.id, t.Fault.Name)
+			}
+			if t.Fault.Inapplicable(t.Service) == "" && !next.isSettled() {
+				cells = append(cells, next)
+				c.results.put(record{ID: a.id, Service: &t.Service, Date: time.Now().Format(time.DateOnly)})
+			}
+		}
+	}
+	if !matched {
+		return nil, fmt.Errorf("-only %s matches no ID/FAULT; %s lists them", c.only, "docs/comparison.md")
+	}
+	rand.Shuffle(len(cells), func(i, j int) { cells[i], cells[j] = cells[j], cells[i] })
+	return cells, nil
+}

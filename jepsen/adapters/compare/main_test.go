@@ -1,0 +1,112 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/jepsen/trial"
+)
+
+func TestMain(m *testing.M) {
+	if err := os.Chdir(".."); err != nil {
+		panic(err)
+	}
+	m.Run()
+}
+
+// The page is what the results produce, and every cell has had enough runs.
+func TestPage(t *testing.T) {
+	all, err := load(resultsFile)
+	require.NoError(t, err)
+	want, err := render(all)
+	require.NoError(t, err)
+	got, err := os.ReadFile(pageFile)
+	require.NoError(t, err)
+	require.True(t, bytes.Equal(got, want), "the page is out of date: make jepsen WITH=others RESUME=1")
+	for _, a := range adapters("") {
+		service := all.get(a.id, "").Service
+		require.True(t, service != nil, a.id+" has no results")
+		for _, f := range trial.Faults() {
+			if f.Inapplicable(*service) == "" && !all.get(a.id, f.Name).isSettled() {
+				t.Errorf("%s/%s needs more runs", a.id, f.Name)
+			}
+		}
+	}
+}
+
+func TestSettled(t *testing.T) {
+	verdicts := map[rune]trial.Verdict{'h': trial.Held, 'l': trial.LateWrite, 's': trial.Stalled, 'b': trial.Broken}
+	for runs, want := range map[string]bool{
+		"": false, "hh": false, "hhh": true, "b": false, "bb": true, "hhb": false, "hbhhb": true, "ll": false, "lhl": true,
+		"lhh": false, "ss": true, "ssb": false, "b" + strings.Repeat("h", runsMax-1): true,
+	} {
+		var r record
+		for _, letter := range runs {
+			r.Runs = append(r.Runs, trial.Result{Verdict: verdicts[letter]})
+		}
+		if r.isSettled() != want {
+			t.Errorf("%q: settled is %v", runs, !want)
+		}
+	}
+}
+
+func TestExamplesFitOnAPage(t *testing.T) {
+	for _, file := range []string{"sqlite.py", "flock.sh", "redis/main.go"} {
+		text, err := os.ReadFile(filepath.Join("examples", file))
+		require.NoError(t, err)
+		require.True(t, bytes.Count(text, []byte("\n")) < 60, file+" has 60 lines or more")
+	}
+}
+
+// Every adapter starts its servers and passes its lock around.
+func TestAdapters(t *testing.T) {
+	cache, err := os.UserCacheDir()
+	require.NoError(t, err)
+	bin := filepath.Join(cache, "lockd-clients", "adapters-unpatched")
+	require.NoError(t, build(t.Context(), bin, false))
+	for _, a := range adapters(bin) {
+		t.Run(a.id, func(t *testing.T) {
+			t.Parallel()
+			installed := exec.Command("env", path(bin), "kube-apiserver", "--version")
+			if strings.HasPrefix(a.id, "kubernetes") && installed.Run() != nil {
+				t.Log("NOT TRIED: kube-apiserver is not installed; see make deps WITH=others")
+				return
+			}
+			r := runBriefly(t, trial.Trial{Program: a.program(bin)}, "none")
+			if r.Updates == 0 || r.Reason == trial.TwoHolders && a.id != "mariadb-galera" && a.id != "postgresql-pgbouncer" {
+				t.Errorf("%+v", r)
+			}
+		})
+	}
+	// Each of these makes Redis forget the lock, which shows that the fault has an effect.
+	for _, fault := range []string{"all-kill", "power-failure", "all-clocks", "restore"} {
+		t.Run("example under "+fault, func(t *testing.T) {
+			t.Parallel()
+			example := adapter{command: "'" + filepath.Join(bin, "examples", "redis") + "'"}
+			for seed := range uint64(10) { // the example does not renew, so its lock might have expired anyway
+				if runBriefly(t, trial.Trial{Program: example.program(bin), Seed: seed}, fault).Reason == trial.TwoHolders {
+					return
+				}
+			}
+			t.Error("never two holders")
+		})
+	}
+}
+
+func runBriefly(t *testing.T, run trial.Trial, fault string) trial.Result {
+	t.Helper()
+	service, err := trial.Describe(t.Context(), run.Program)
+	require.NoError(t, err)
+	faults := trial.Faults()
+	run.Fault = faults[slices.IndexFunc(faults, func(f trial.Fault) bool { return f.Name == fault })]
+	run.Service, run.TTL, run.Brief = *service, ttl, true
+	result, err := run.Run(t.Context())
+	require.NoError(t, err)
+	return result
+}

@@ -1,0 +1,121 @@
+package main
+
+import (
+	"bytes"
+	_ "embed"
+	"fmt"
+	"strings"
+	"text/template"
+
+	"github.com/lockd-io/lockd/jepsen/driver"
+	"github.com/lockd-io/lockd/jepsen/trial"
+)
+
+//go:embed page.tmpl
+var pageTemplate string
+
+// A row is a service, as the template sees it.
+type row struct {
+	driver.Service
+	ID, Date string
+	Cells    []summary // of the faults that apply
+}
+
+// A summary is a cell. Its verdict and timeline are the worst run's, and its figures all runs'.
+type summary struct {
+	trial.Result
+	Anchor     string // of the timeline; empty if there is none
+	Runs, Seen int    // Seen runs had the verdict
+}
+
+func render(all results) ([]byte, error) {
+	page := struct {
+		Rows                      []row
+		Faults                    []trial.Fault
+		Versions                  []string
+		TTL, Stall                float64
+		Clients, RunsMax, AllRuns int
+	}{Faults: trial.Faults(), Versions: all.get("", "").Versions, TTL: ttl.Seconds(),
+		Stall: trial.StallTimeout.Seconds(), Clients: trial.Clients, RunsMax: runsMax}
+	for _, a := range adapters("") {
+		known := all.get(a.id, "")
+		if known.Service == nil {
+			continue
+		}
+		r := row{Service: *known.Service, ID: a.id, Date: known.Date}
+		for _, f := range page.Faults {
+			if f.Inapplicable(r.Service) == "" {
+				r.Cells = append(r.Cells, summarize(all.get(a.id, f.Name)))
+				page.AllRuns += r.Cells[len(r.Cells)-1].Runs
+			}
+		}
+		page.Rows = append(page.Rows, r)
+	}
+	t, err := template.New("page").Funcs(template.FuncMap{
+		"join":    strings.Join,
+		"seconds": func(millis int64) string { return fmt.Sprintf("%.1f s", float64(millis)/1000) },
+	}).Parse(pageTemplate)
+	if err != nil {
+		return nil, err
+	}
+	var text bytes.Buffer
+	err = t.Execute(&text, page)
+	return text.Bytes(), err
+}
+
+func summarize(c record) summary {
+	worst, seen := c.worst()
+	s := summary{Runs: len(c.Runs), Seen: seen, Result: trial.Result{
+		Fault: c.Fault, Seed: worst.Seed, Verdict: worst.Verdict, Reason: worst.Reason, Timeline: worst.Timeline, Fenced: true,
+	}}
+	if !c.isSettled() {
+		s.Verdict, s.Reason, s.Timeline = trial.NotRun, "needs more runs", nil
+	}
+	if s.Timeline != nil {
+		s.Anchor = c.ID + "-" + c.Fault
+	}
+	for _, run := range c.Runs {
+		s.Updates += run.Updates
+		s.Lost += run.Lost
+		s.Losses += run.Losses
+		s.Notified += run.Notified
+		s.Fenced = s.Fenced && run.Fenced
+		s.GapMillis, s.LateMillis = max(s.GapMillis, run.GapMillis), max(s.LateMillis, run.LateMillis)
+	}
+	return s
+}
+
+// With lists the faults that had a verdict, for the first table.
+func (r row) With(verdict trial.Verdict) string {
+	var faults []string
+	for _, c := range r.Cells {
+		if c.Verdict != verdict {
+			continue
+		}
+		text := c.Fault
+		if c.Anchor != "" {
+			text = fmt.Sprintf("[%s](#%s)", text, c.Anchor)
+			if c.Fenced {
+				text += "†"
+			}
+		}
+		if verdict == trial.Broken && c.Reason != trial.TwoHolders {
+			text += " (" + c.Reason + ")"
+		}
+		if c.Seen < sightings {
+			text += " (once)"
+		}
+		faults = append(faults, text)
+	}
+	return strings.Join(faults, ", ")
+}
+
+// Count returns the number of faults that had a verdict.
+func (r row) Count(verdict trial.Verdict) (count int) {
+	for _, c := range r.Cells {
+		if c.Verdict == verdict {
+			count++
+		}
+	}
+	return count
+}

@@ -1,0 +1,66 @@
+// Command etcd is the adapter for etcd's concurrency.Mutex, on etcd and on lockd.
+package main
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+
+	"github.com/lockd-io/lockd/jepsen/adapters"
+	"github.com/lockd-io/lockd/jepsen/driver"
+	"github.com/lockd-io/lockd/jepsen/harness"
+)
+
+func main() {
+	variant := func(name, advice, port string, ask bool, settings string) adapters.Variant {
+		return adapters.Variant{Connect: connect(port, ask), Service: driver.Service{
+			Name: name, Advice: advice, Version: adapters.Library("go.etcd.io/etcd/client/v3"), Settings: settings,
+		}}
+	}
+	const advice = "https://etcd.io/docs/v3.6/learning/why/#notes-on-the-usage-of-lock-and-lease"
+	adapters.Serve(map[string]adapters.Variant{
+		"default": variant("etcd", advice, ":2379", false, "Three members. `concurrency.Mutex`, used until the "+
+			"session is done. The token is the revision.").WithScript(3, "etcd/server.sh", "leader"),
+		"recommended": variant("etcd, recommended", advice, ":2379", true, "The holder also tests `IsOwner` in a "+
+			"transaction before each update. Backups are restored with `etcdutl snapshot restore --bump-revision "+
+			"--mark-compacted`.").WithScript(3, "etcd/server.sh", "leader", "backup", "restore"),
+		"lockd": variant("lockd, etcd protocol", "etcd.md", ":7600", false, "`concurrency.Mutex`, used until the "+
+			"session is done.").WithScript(3, "lockd/server.sh", "leader"),
+	})
+}
+
+// connect returns a client that, if ask is set, asks the cluster whether it still holds the lock.
+func connect(port string, ask bool) adapters.Connect {
+	return func(_ context.Context, c adapters.Config) (adapters.Acquire, error) {
+		client, err := clientv3.New(harness.EtcdConfig(c.Addresses("", port)))
+		var session *concurrency.Session
+		return func(ctx context.Context, name string, wait time.Duration) (_ *adapters.Grant, err error) {
+			if session == nil || session.Ctx().Err() != nil {
+				if session, err = harness.EtcdSession(ctx, context.Background(), client, c.TTL); err != nil {
+					return nil, err
+				}
+			}
+			mutex := concurrency.NewMutex(session, name)
+			waiting, done := context.WithTimeout(ctx, wait)
+			defer done()
+			if err := mutex.Lock(waiting); errors.Is(err, context.DeadlineExceeded) {
+				return nil, nil
+			} else if err != nil {
+				return nil, err
+			}
+			check := func(ctx context.Context) (bool, error) {
+				if alive := session.Ctx().Err() == nil; !alive || !ask {
+					return alive, nil
+				}
+				ctx, done := context.WithTimeout(ctx, c.TTL/2)
+				defer done()
+				response, err := client.Txn(ctx).If(mutex.IsOwner()).Commit()
+				return err == nil && response.Succeeded, err
+			}
+			return &adapters.Grant{Token: uint64(mutex.Header().Revision), Check: check, Release: mutex.Unlock}, nil
+		}, err
+	}
+}

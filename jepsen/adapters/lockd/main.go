@@ -1,0 +1,62 @@
+// Command lockd is the adapter for lockd's Go client on each of its backends, and for the HTTP API.
+package main
+
+import (
+	"context"
+	"errors"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/lockd-io/lockd/jepsen/adapters"
+	"github.com/lockd-io/lockd/jepsen/driver"
+	"github.com/lockd-io/lockd/lockapi"
+	_ "github.com/lockd-io/lockd/lockapi/etcd"   // etcd://
+	_ "github.com/lockd-io/lockd/lockapi/local"  // local://
+	_ "github.com/lockd-io/lockd/lockapi/redis"  // redis://
+	_ "github.com/lockd-io/lockd/lockapi/remote" // lockd://
+)
+
+func main() {
+	variant := func(name, advice string, connect adapters.Connect, settings string) adapters.Variant {
+		return adapters.Variant{Connect: connect, Service: driver.Service{Name: name, Advice: advice, Settings: settings}}
+	}
+	const script = "lockd/server.sh"
+	cluster := open("lockd://", ":7600", "")
+	adapters.Serve(map[string]adapters.Variant{
+		"default": variant("lockd", "guarantees.md", cluster, "Three nodes. The Go client, which tests `Grant.Valid` "+
+			"before each update.").WithScript(3, script, "leader"),
+		"recommended": variant("lockd, recommended", "operating.md#recover-from-quorum-loss", cluster, "The same, but "+
+			"backups are restored with `lockd snapshot restore`.").WithScript(3, script, "leader", "backup", "restore"),
+		"http": variant("lockd, HTTP", "http.md", connectHTTP, "A lock with `max_hold_ms` and an idempotency key, "+
+			"renewed with `extend`.").WithScript(3, script, "leader"),
+		"local": variant("lockd, host-local", "backends.md", open("local://"+os.Getenv("DATA"), "", ""),
+			"The Go client on a shared directory, without a server or a TTL."),
+		"redis": variant("lockapi on Redis", "backends.md", open("redis://", ":6379", ""),
+			"lockd's Go client, with its locks in one Redis server that saves snapshots only.").
+			WithScript(1, "redis/server.sh"),
+		"redlock": variant("lockapi on Redlock", "backends.md", open("redis://", ":6379", "?mode=redlock"),
+			"The same on five such servers.").WithScript(5, "redis/server.sh"),
+		"etcd": variant("lockapi on etcd", "backends.md", open("etcd://", ":2379", ""),
+			"The same on three etcd members.").WithScript(3, "etcd/server.sh", "leader"),
+	})
+}
+
+func open(scheme, port, query string) adapters.Connect {
+	return func(ctx context.Context, c adapters.Config) (adapters.Acquire, error) {
+		url := scheme + strings.Join(c.Addresses("", port), ",") + query
+		client, err := lockapi.Open(ctx, url, lockapi.Options{TTL: c.TTL})
+		return func(ctx context.Context, name string, wait time.Duration) (*adapters.Grant, error) {
+			ctx, done := context.WithTimeout(ctx, wait)
+			defer done()
+			grant, err := client.Mutex(name).Acquire(ctx)
+			if errors.Is(err, lockapi.ErrNotAcquired) {
+				return nil, nil
+			} else if err != nil {
+				return nil, err
+			}
+			check := func(context.Context) (bool, error) { return grant.Valid(), nil }
+			return &adapters.Grant{Token: uint64(grant.Token), Check: check, Release: grant.Release}, nil
+		}, err
+	}
+}

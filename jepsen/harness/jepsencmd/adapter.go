@@ -1,0 +1,163 @@
+package jepsencmd
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/jepsen/driver"
+	"github.com/lockd-io/lockd/jepsen/hosts"
+	"github.com/lockd-io/lockd/jepsen/trial"
+)
+
+const (
+	adapterTTL     = 2 * time.Second // the shortest that etcd grants
+	parallelTrials = 4               // they mostly wait
+)
+
+// An adapterResult is the output of lockd jepsen --client --json for an adapter.
+type adapterResult struct {
+	Verdict trial.Verdict  `json:"verdict"`
+	Service string         `json:"service"`
+	Seed    uint64         `json:"seed"`
+	Trials  []trial.Result `json:"trials"`
+}
+
+// runAdapter tests an adapter's service under each selected fault.
+func (f *jepsenFlags) runAdapter(ctx context.Context, flags *pflag.FlagSet, t trial.Trial, stdout io.Writer) error {
+	faults, err := f.selectFaults(flags, t.Service)
+	if err != nil {
+		return err
+	}
+	if t.TTL, t.Seed = adapterTTL, f.load.Seed; flags.Changed("ttl") {
+		t.TTL = f.load.TTL
+	}
+	if !f.asJSON {
+		fmt.Fprintf(stdout, "%s, TTL %v, seed %d. Each fault takes about %v.\n\n"+rowFormat, cli.Printable(t.Service.Name),
+			t.TTL, t.Seed, 8*t.TTL, "FAULT", "VERDICT", "UPDATES", "LOST", "GAP", "OLD HOLDER NOTIFIED")
+	}
+	result := adapterResult{Service: t.Service.Name, Seed: t.Seed}
+	err = f.runTrials(ctx, t, faults, func(r trial.Result) {
+		if result.Trials = append(result.Trials, r); !f.asJSON {
+			printTrial(stdout, r)
+		}
+	})
+	if err != nil {
+		return cli.Error(cli.ExitFailure, fmt.Errorf("--client: %w", err))
+	}
+	return f.reportTrials(stdout, result)
+}
+
+func (f *jepsenFlags) selectFaults(flags *pflag.FlagSet, s driver.Service) ([]trial.Fault, error) {
+	if err := rejectFlags(flags, "an adapter", "time", "prefix", "endpoints"); err != nil {
+		return nil, err
+	}
+	if err := hosts.Supported(); err != nil && s.Servers > 0 {
+		return nil, cli.Error(cli.ExitFailure, fmt.Errorf("start the servers of %s: %w", cli.Printable(s.Name), err))
+	}
+	if entries, _ := os.ReadDir(f.out); len(entries) > 0 {
+		return nil, cli.Usagef("--out %s: the directory is not empty", f.out)
+	}
+	only := regexp.MustCompile(f.only) // runClient has checked it
+	var names []string
+	faults := slices.DeleteFunc(trial.Faults(), func(fault trial.Fault) bool {
+		names = append(names, fault.Name)
+		return !only.MatchString(fault.Name)
+	})
+	if len(faults) == 0 {
+		return nil, cli.Usagef("--only %s: matches none of %s", f.only, strings.Join(names, ", "))
+	}
+	return faults, nil
+}
+
+// runTrials runs a few trials at a time, and reports their results in the order of the faults. The
+// first error stops all of them.
+func (f *jepsenFlags) runTrials(ctx context.Context, t trial.Trial, faults []trial.Fault,
+	report func(trial.Result)) error {
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	results := make(chan chan trial.Result, len(faults))
+	go func() {
+		defer close(results)
+		slots := make(chan struct{}, parallelTrials)
+		for _, t.Fault = range faults {
+			if slots <- struct{}{}; ctx.Err() != nil {
+				return
+			}
+			if f.out != "" {
+				t.Dir = filepath.Join(f.out, t.Fault.Name)
+			}
+			result := make(chan trial.Result, 1)
+			results <- result
+			go func(t trial.Trial) {
+				r, err := t.Run(ctx)
+				if err != nil {
+					abort(fmt.Errorf("%s: %w", t.Fault.Name, err))
+				}
+				<-slots
+				result <- r
+			}(t)
+		}
+	}()
+	for result := range results {
+		if r := <-result; ctx.Err() == nil {
+			report(r)
+		}
+	}
+	return context.Cause(ctx)
+}
+
+const rowFormat = "%-17s  %-18s  %7s  %5s  %6s  %s\n"
+
+func printTrial(w io.Writer, r trial.Result) {
+	if r.Verdict == trial.NotRun {
+		fmt.Fprintf(w, "%-17s  %s: %s\n", r.Fault, r.Verdict, r.Reason)
+		return
+	}
+	verdict := string(r.Verdict)
+	if r.Fenced && (r.Verdict == trial.Broken || r.Verdict == trial.LateWrite) {
+		verdict += ", fenced"
+	}
+	fmt.Fprintf(w, rowFormat, r.Fault, verdict, fmt.Sprint(r.Updates), fmt.Sprint(r.Lost),
+		fmt.Sprintf("%.1f s", float64(r.GapMillis)/1000), r.Notice())
+}
+
+// reportTrials prints the timelines and the worst verdict. It returns an error if the service is
+// broken or stalled, or if nothing was tested.
+func (f *jepsenFlags) reportTrials(w io.Writer, result adapterResult) (err error) {
+	counts := map[trial.Verdict]int{}
+	for _, r := range result.Trials {
+		counts[r.Verdict]++
+		if !f.asJSON && r.Reason != "" && r.Verdict != trial.NotRun {
+			fmt.Fprintf(w, "\n%s\n", strings.Join(append([]string{r.Fault + ": " + r.Reason}, r.Timeline...), "\n  "))
+		}
+	}
+	var summary []string
+	for _, v := range trial.Verdicts() {
+		if counts[v] > 0 {
+			result.Verdict = cmp.Or(result.Verdict, v)
+			summary = append(summary, fmt.Sprint(counts[v], " ", v))
+		}
+	}
+	if f.asJSON {
+		err = json.NewEncoder(w).Encode(result)
+	} else {
+		_, err = fmt.Fprintf(w, "\n%s: %s\n", result.Verdict, strings.Join(summary, ", "))
+	}
+	if err == nil && result.Verdict != trial.Held && result.Verdict != trial.LateWrite {
+		return cli.Error(cli.ExitFailure, errors.New("the service did not pass: "+string(result.Verdict)))
+	}
+	return err
+}

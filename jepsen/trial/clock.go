@@ -1,0 +1,73 @@
+package trial
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/lockd-io/lockd/jepsen/hosts"
+)
+
+// clockJump exceeds any TTL that is practical for a trial.
+const clockJump = time.Minute
+
+// errClockIgnored means that a clock jump had no effect, so the trial proves nothing.
+var errClockIgnored = errors.New("no process read the faked clock (libfaketime has no effect on Go programs)")
+
+// A clock is the wall clock of one server's processes. It is a file with an offset in seconds,
+// which libfaketime reads whenever a process asks for the time. Monotonic clocks stay correct.
+type clock struct {
+	file    string
+	preload string
+}
+
+// newClock creates a clock in dir, which must be on a file system that records access times.
+func newClock(dir string) (*clock, error) {
+	c := &clock{file: filepath.Join(dir, "clock"), preload: library("faketime/libfaketime.so.1")}
+	if c.preload == "" {
+		return nil, errors.New("libfaketime not found: apt-get install faketime")
+	}
+	// libfaketime allocates before Redis has initialized jemalloc. This library provides glibc's
+	// malloc instead.
+	c.preload += " " + library("libc_malloc_debug.so.0")
+	return c, errors.Join(c.set(0), os.WriteFile(filepath.Join(dir, "sitecustomize.py"), []byte(pythonSleep), 0o644))
+}
+
+// pythonSleep runs when Python starts. From 3.11 on, time.sleep waits for a deadline on the
+// monotonic clock, which libfaketime 0.9.10 turns into a negative time, so every call fails.
+const pythonSleep = "import select, time\ntime.sleep = lambda seconds: select.select([], [], [], seconds) and None\n"
+
+func library(name string) string {
+	for _, pattern := range []string{"/usr/lib/*/", "/lib/*/", "/usr/lib/", "/usr/lib64/"} {
+		if found, _ := filepath.Glob(pattern + name); len(found) > 0 {
+			return found[0]
+		}
+	}
+	return ""
+}
+
+// environment returns the variables that make a process follow the clock, if there is one.
+func (c *clock) environment() []string {
+	if c == nil {
+		return nil
+	}
+	return []string{"LD_PRELOAD=" + c.preload, "FAKETIME_TIMESTAMP_FILE=" + c.file, "FAKETIME_NO_CACHE=1",
+		"FAKETIME_DONT_FAKE_MONOTONIC=1", "FAKETIME_FORCE_MONOTONIC_FIX=0", "NO_FAKE_STAT=1",
+		"PYTHONPATH=" + strings.TrimSuffix(filepath.Dir(c.file)+":"+os.Getenv("PYTHONPATH"), ":")}
+}
+
+// set puts the clock ahead of real time.
+func (c *clock) set(ahead time.Duration) error {
+	next := c.file + ".next"
+	return errors.Join(
+		os.WriteFile(next, fmt.Appendf(nil, "+%d\n", int(ahead.Seconds())), 0o644),
+		os.Chtimes(next, time.Unix(1, 0), time.Time{}), // for wasRead
+		os.Rename(next, c.file),
+	)
+}
+
+// wasRead reports whether any process has read the clock since it was set.
+func (c *clock) wasRead() bool { return hosts.AccessTime(c.file).After(time.Unix(1, 0)) }
