@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"os"
 	"strconv"
+	"sync"
 	"time"
 )
 
@@ -14,6 +15,10 @@ type Host struct {
 
 	namespace *os.File
 	device    *os.File // the TUN device
+
+	// entering is held during Enter. A child that is stopped between fork and exec would block the
+	// thread that starts it.
+	entering sync.Mutex
 }
 
 // Pause stops the host's processes with SIGSTOP. Its kernel still acknowledges packets.
@@ -35,6 +40,8 @@ func (h *Host) Kill() {
 
 // signal sends a signal to the host's processes, and returns their number.
 func (h *Host) signal(s os.Signal) (count int) {
+	h.entering.Lock()
+	defer h.entering.Unlock()
 	own, err := h.namespace.Stat()
 	if err != nil {
 		return 0 // the network is closed
@@ -42,7 +49,7 @@ func (h *Host) signal(s os.Signal) (count int) {
 	entries, _ := os.ReadDir("/proc")
 	for _, e := range entries {
 		pid, err := strconv.Atoi(e.Name())
-		if err != nil || pid == os.Getpid() { // this process's main thread might be in Enter
+		if err != nil || pid == os.Getpid() {
 			continue
 		}
 		if namespace, err := os.Stat("/proc/" + e.Name() + "/ns/net"); err != nil || !os.SameFile(own, namespace) {

@@ -37,6 +37,8 @@ func newHost(address netip.Addr) (*Host, error) {
 // Enter calls do on the host. The processes that do starts and the sockets that it opens, without
 // another goroutine, belong to the host.
 func (h *Host) Enter(do func() error) error {
+	h.entering.Lock()
+	defer h.entering.Unlock()
 	return onThread(func() error { return unix.Setns(int(h.namespace.Fd()), unix.CLONE_NEWNET) }, do)
 }
 

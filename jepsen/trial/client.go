@@ -74,21 +74,15 @@ func (c *client) contend(ctx context.Context) error {
 	h := &hold{client: c.number, called: r.now()}
 	request := driver.Request{Locks: []driver.Lock{{Name: "counter"}}, WaitMillis: r.TTL.Milliseconds() / 4}
 	grant, err := c.process.Acquire(ctx, request)
-	if err != nil {
+	if grant == nil {
 		return err
 	}
 	r.update(func() {
-		if r.answered = max(r.answered, h.called); grant == nil {
-			return
-		}
 		if h.acquired = r.now(); len(grant.Tokens) > 0 {
 			h.token, h.hasToken = uint64(grant.Tokens[0]), true
 		}
 		r.history.holds = append(r.history.holds, h)
 	})
-	if grant == nil {
-		return nil
-	}
 	failed := c.work(ctx, grant, h)
 	// Like a finally block, this also releases a lock that was lost.
 	_, err = grant.Release(ctx)

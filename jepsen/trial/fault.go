@@ -40,7 +40,7 @@ const (
 func Faults() []Fault {
 	return []Fault{
 		{Name: "none", layer: onClients, inject: (*run).idle,
-			Description: "no fault; some holds last for three TTLs"},
+			Description: "no fault; some holds last for several TTLs"},
 		{Name: "client-pause", layer: onClients, inject: (*run).pauseClient,
 			Description: "the holder is paused during an update, until another client has the lock or for three TTLs"},
 		{Name: "client-partition", layer: onServers, inject: (*run).partitionClient,

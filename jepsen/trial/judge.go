@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/workload"
@@ -48,19 +49,24 @@ type Result struct {
 
 	Losses   int `json:"losses,omitempty"`   // holds that ended against their client's will
 	Notified int `json:"notified,omitempty"` // those whose client knew before its successor started
-	// LateMillis is the longest time for which a client was unaware that it had a successor.
+	Unaware  int `json:"unaware,omitempty"`  // those whose client finished its job without knowing
+	// LateMillis is the longest time from a successor's start until its predecessor was notified.
 	LateMillis int64 `json:"late_ms,omitempty"`
 }
 
 // Notice says whether old holders were notified before their successors started.
 func (r Result) Notice() string {
-	switch {
-	case r.Losses == 0:
-		return "no loss"
-	case r.Notified == r.Losses:
-		return fmt.Sprintf("%d of %d in time", r.Notified, r.Losses)
+	var parts []string
+	if r.Notified > 0 {
+		parts = append(parts, fmt.Sprint(r.Notified, " in time"))
 	}
-	return fmt.Sprintf("%d of %d in time, up to %.1f s late", r.Notified, r.Losses, float64(r.LateMillis)/1000)
+	if late := r.Losses - r.Notified - r.Unaware; late > 0 {
+		parts = append(parts, fmt.Sprintf("%d late (by up to %.2f s)", late, float64(r.LateMillis)/1000))
+	}
+	if r.Unaware > 0 {
+		parts = append(parts, fmt.Sprint(r.Unaware, " never"))
+	}
+	return cmp.Or(strings.Join(parts, ", "), "no loss")
 }
 
 // A violation is a way in which a hold can conflict with a later one.
@@ -99,7 +105,7 @@ func (h *history) judge(r *Result, tally workload.Tally, ttl time.Duration, undi
 	disordered, _ := closestPair(holds, tokenFalls)
 	r.Fenced = tally.Lost() == 0 && disordered == nil &&
 		!slices.ContainsFunc(holds, func(held *hold) bool { return !held.hasToken })
-	h.countLosses(r, holds)
+	r.countLosses(holds)
 
 	r.Verdict = Held
 	if h.unready > 0 {
@@ -128,15 +134,19 @@ func closestPair(holds []*hold, match func(old, next *hold) bool) (old, next *ho
 	return old, next
 }
 
-func (h *history) countLosses(r *Result, holds []*hold) {
+func (r *Result) countLosses(holds []*hold) {
 	for i, old := range holds {
+		displaced := i+1 < len(holds) && old.activeAt(holds[i+1].acquired)
 		switch {
-		case i+1 < len(holds) && old.activeAt(holds[i+1].acquired):
-			r.Losses++
-			r.LateMillis = max(r.LateMillis, (cmp.Or(old.ended, h.ended) - holds[i+1].acquired).Milliseconds())
+		case displaced && old.lost:
+			r.LateMillis = max(r.LateMillis, (old.ended - holds[i+1].acquired).Milliseconds())
+		case displaced:
+			r.Unaware++
 		case old.lost:
-			r.Losses++
 			r.Notified++
+		default:
+			continue
 		}
+		r.Losses++
 	}
 }

@@ -87,12 +87,11 @@ type run struct {
 
 	mu        sync.Mutex // guards the fields below, and the holds in the history
 	history   history
-	pinned    bool          // holders keep the lock until they lose it
-	answered  time.Duration // when the latest acquire was sent that did not fail
-	lastError error         // the latest error that a client reported
+	pinned    bool  // holders keep the lock until they lose it
+	lastError error // the latest error that a client reported
 }
 
-// Run runs the trial, which takes about eight TTLs. If the fault does not apply to the service, the
+// Run runs the trial, which takes about ten TTLs. If the fault does not apply to the service, the
 // verdict is NotRun. An error means that there is no verdict: the service did not start, the
 // adapter exited, the fault could not be injected, or ctx ended. No process or mount remains.
 func (t Trial) Run(ctx context.Context) (result Result, err error) {
@@ -186,7 +185,7 @@ type round struct {
 
 // rounds returns a fault that a lease survives, one that it does not, and one in between.
 func (r *run) rounds() []round {
-	return []round{{r.ttls(0.05, 0.2), true}, {r.ttls(2, 2.25), true}, {r.ttls(0.5, 1.25), false}}
+	return []round{{r.ttls(0.05, 0.2), true}, {r.ttls(3, 3.25), true}, {r.ttls(0.5, 1.25), false}}
 }
 
 // inject runs one round, and waits until the service has recovered or stalled.
@@ -199,17 +198,20 @@ func (r *run) inject(ctx context.Context, round round) error {
 	r.update(func() { r.pinned = round.pinned })
 	r.holder(ctx)
 	wait.For(ctx, nil, r.ttls(0, 0.3)) // any point between two renewals
+	began := r.now()
 	if err := r.Fault.inject(r, ctx, round); err != nil {
 		return err
 	}
-	healed := r.now()
 	if s := r.awaitReady(ctx, StallTimeout); s != nil {
 		r.update(func() { r.history.unready = s.number })
 	}
-	// A holder that has missed its loss is exposed only when its rivals reach the service again.
-	r.await(ctx, 3*r.TTL, func() bool { return r.answered > healed })
 	if round.pinned {
-		wait.For(ctx, nil, r.TTL/2)
+		// A holder that has missed its loss is exposed only by a successor, which might first have to
+		// reconnect. Its backoff grows with the length of the outage.
+		succeeded := func() bool { return r.history.workedSince(began) > 0 }
+		if r.await(ctx, min(r.TTL+2*round.lasts, 5*r.TTL/2), succeeded) {
+			wait.For(ctx, nil, r.TTL/2)
+		}
 	}
 	r.update(func() { r.pinned = false })
 	stalled := !r.awaitHolds(ctx, 2)

@@ -43,9 +43,9 @@ func main() {
 	flag.TextVar(c.only, "only", c.only, "`regexp` of the cells to run, named ID/FAULT; the page keeps the others")
 	flag.Uint64Var(&c.seed, "seed", 1+rand.Uint64N(1e6), "seed of each cell's first run")
 	flag.BoolVar(&c.resume, "resume", false, "keep all results, and run only what is missing")
-	flag.IntVar(&c.parallel, "parallel", 24, "most trials at a time; fewer start while the CPUs are busy")
+	flag.IntVar(&c.parallel, "parallel", 32, "most trials at a time; fewer start while the CPUs are busy")
 	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	err := c.run(ctx)
 	stop()
 	if err != nil {

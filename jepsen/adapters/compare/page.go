@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	_ "embed"
 	"fmt"
 	"strings"
@@ -79,6 +80,8 @@ func summarize(c record) summary {
 		s.Lost += run.Lost
 		s.Losses += run.Losses
 		s.Notified += run.Notified
+		s.Unaware += run.Unaware
+		s.Reason = cmp.Or(s.Reason, run.Reason)
 		s.Fenced = s.Fenced && run.Fenced
 		s.GapMillis, s.LateMillis = max(s.GapMillis, run.GapMillis), max(s.LateMillis, run.LateMillis)
 	}

@@ -60,7 +60,14 @@ func connect(port string, ask bool) adapters.Connect {
 				response, err := client.Txn(ctx).If(mutex.IsOwner()).Commit()
 				return err == nil && response.Succeeded, err
 			}
-			return &adapters.Grant{Token: uint64(mutex.Header().Revision), Check: check, Release: mutex.Unlock}, nil
+			release := func(ctx context.Context) error {
+				err := mutex.Unlock(ctx)
+				if err != nil { // or the next Lock could find the same key, and return the same revision
+					session.Orphan()
+				}
+				return err
+			}
+			return &adapters.Grant{Token: uint64(mutex.Header().Revision), Check: check, Release: release}, nil
 		}, err
 	}
 }

@@ -66,7 +66,7 @@ func connect(ctx context.Context, c adapters.Config) (adapters.Acquire, error) {
 
 // unlessConflict returns nil if the key has another revision than the request expected.
 func unlessConflict(err error) error {
-	if errors.Is(err, jetstream.ErrKeyExists) {
+	if errors.Is(err, jetstream.ErrKeyExists) || errors.Is(err, jetstream.ErrKeyRevisionMismatch) {
 		return nil
 	}
 	return err

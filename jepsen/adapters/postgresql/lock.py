@@ -69,5 +69,6 @@ adapter.serve({
                                      "lock and `idle_in_transaction_session_timeout`.",
                                      port=6432, careful=True, transaction=True),
     "patroni": variant("Patroni on lockd", *FAILOVER, "The recommended client, on a primary with one standby. Patroni "
-                       "has `ttl: 5` and no watchdog, and keeps its leader key in three lockd nodes.", careful=True),
+                       "keeps its leader key in three lockd nodes. It has no watchdog, and `ttl: 5` so that it fails over "
+                       "during a fault; its default is 30.", careful=True),
 }, psycopg2.Error)

@@ -24,7 +24,7 @@ postgresql:
   parameters: {unix_socket_directories: "$DATA", dynamic_shared_memory_type: mmap}
   basebackup: {checkpoint: fast}
 END
-    chown nobody "$DATA"
+    chown postgres "$DATA"
     lockd/server.sh start &
     until lockd/server.sh ready; do # otherwise Patroni waits for 5 s
       kill -0 $!

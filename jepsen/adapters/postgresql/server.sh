@@ -2,10 +2,10 @@
 # One PostgreSQL server with default settings. It refuses to run as root.
 set -eu
 bin=$(echo /usr/lib/postgresql/*/bin)
-user=(setpriv --reuid nobody --regid nogroup --clear-groups env -C "$DATA" "PATH=${bin##* }:$PATH")
+user=(setpriv --reuid postgres --regid postgres --clear-groups env -C "$DATA" "PATH=${bin##* }:$PATH")
 case $1 in
   start)
-    chown nobody "$DATA"
+    chown postgres "$DATA"
     if [[ ! -e $DATA/postgres ]]; then
       "${user[@]}" initdb --no-sync --auth trust --username postgres postgres
       echo 'host all all samenet trust' >>"$DATA/postgres/pg_hba.conf"

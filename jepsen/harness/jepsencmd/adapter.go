@@ -46,7 +46,7 @@ func (f *jepsenFlags) runAdapter(ctx context.Context, flags *pflag.FlagSet, t tr
 	}
 	if !f.asJSON {
 		fmt.Fprintf(stdout, "%s, TTL %v, seed %d. Each fault takes about %v.\n\n"+rowFormat, cli.Printable(t.Service.Name),
-			t.TTL, t.Seed, 8*t.TTL, "FAULT", "VERDICT", "UPDATES", "LOST", "GAP", "OLD HOLDER NOTIFIED")
+			t.TTL, t.Seed, 10*t.TTL, "FAULT", "VERDICT", "UPDATES", "LOST", "GAP", "OLD HOLDER NOTIFIED")
 	}
 	result := adapterResult{Service: t.Service.Name, Seed: t.Seed}
 	err = f.runTrials(ctx, t, faults, func(r trial.Result) {

@@ -1,6 +1,6 @@
 //go:build system
 
-package systemtest
+package trial_test
 
 import (
 	"context"
@@ -64,7 +64,7 @@ func TestPlantedAdapterBugs(t *testing.T) {
 
 func runTrial(t *testing.T, adapter, fault string, seed uint64) trial.Result {
 	t.Helper()
-	run := trial.Trial{Program: driver.Options{Command: strings.Fields(debianPython + adapter)}, TTL: 2 * time.Second, Seed: seed}
+	run := trial.Trial{Program: driver.Options{Command: []string{"python3", adapter}}, TTL: 2 * time.Second, Seed: seed}
 	for _, f := range trial.Faults() {
 		if f.Name == fault {
 			run.Fault = f
