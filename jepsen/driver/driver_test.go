@@ -49,7 +49,8 @@ func TestBrokenPrograms(t *testing.T) {
 		`read a; echo no module >&2; exit 3`:                "exit status 3; its stderr ends with:\nno module",
 		`read a; echo hello; read b`:                        `"hello", which is not a response`,
 		`read a; echo '{"id":7}'; read b`:                   "no request with that id",
-		`read a; echo '{"id":1,"tokens":[12]}'; read b`:     "not a response",
+		`read a; echo '{"id":1,"tokens":[12]}'; read b`:     "tokens must be strings",
+		`read a; echo '{"ok":true}'; read b`:                `does not repeat the request's "id"`,
 		`read a; while :; do printf %010000d 0; done; true`: "a line of more than",
 	} {
 		_, err := shell(t, script).Connect(t.Context(), nil, time.Second)

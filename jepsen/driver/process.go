@@ -106,8 +106,15 @@ func (p *Process) read(stdout io.Reader) error {
 	for lines.Scan() {
 		p.trace("<", lines.Bytes())
 		var r Response
-		if err := json.Unmarshal(lines.Bytes(), &r); err != nil {
+		err := json.Unmarshal(lines.Bytes(), &r)
+		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field == "tokens" {
+			return fmt.Errorf(`it wrote %.200q, but tokens must be strings in a list, such as ["7"]`, lines.Bytes())
+		}
+		if err != nil {
 			return fmt.Errorf("it wrote %.200q, which is not a response (log to stderr): %w", lines.Bytes(), err)
+		}
+		if r.ID == 0 && r.Lost == 0 {
+			return fmt.Errorf(`it wrote %.200q, which does not repeat the request's "id"`, lines.Bytes())
 		}
 		if !p.deliver(r) {
 			return fmt.Errorf("it wrote %.200q, but no request with that id awaits a response", lines.Bytes())

@@ -105,4 +105,4 @@ func Code(err error) string {
 
 // ErrEnded means that the program has exited, or was killed for violating the protocol. The outcome
 // of its unfinished requests is unknown.
-var ErrEnded = errors.New("the client program has ended")
+var ErrEnded = errors.New("the client program has ended or was stopped")

@@ -149,7 +149,7 @@ func (r *run) execute(ctx context.Context) (err error) {
 		working.Go(func() { abort(c.run(ctx)) })
 	}
 	if !r.awaitHolds(ctx, Clients) {
-		return r.explain(ctx, "the clients did not get the lock, even without a fault", r.servers...)
+		return r.explain(ctx, "the clients could not acquire and check the lock, even without a fault", r.servers...)
 	}
 	for _, round := range r.rounds() {
 		if err := r.inject(ctx, round); err != nil || ctx.Err() != nil {

@@ -99,6 +99,14 @@ func TestAdapters(t *testing.T) {
 	}
 }
 
+// Python 3.11's time.sleep fails under libfaketime 0.9.10, unless the trial replaces it.
+func TestPythonFollowsTheClock(t *testing.T) {
+	sqlite := adapter{command: "/usr/bin/python3 -B examples/sqlite.py"}
+	if r := runBriefly(t, trial.Trial{Program: sqlite.program("")}, "all-clocks"); r.Verdict == trial.NotRun {
+		t.Error(r.Reason)
+	}
+}
+
 func runBriefly(t *testing.T, run trial.Trial, fault string) trial.Result {
 	t.Helper()
 	service, err := trial.Describe(t.Context(), run.Program)

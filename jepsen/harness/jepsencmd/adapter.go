@@ -134,6 +134,11 @@ func printTrial(w io.Writer, r trial.Result) {
 		fmt.Sprintf("%.1f s", float64(r.GapMillis)/1000), r.Notice())
 }
 
+const lateWriteNote = `
+A late write is not a bug in the lock: no lock with a TTL can stop an update that
+has started. To prevent it, make the resource check fencing tokens.
+`
+
 // reportTrials prints the timelines and the worst verdict. It returns an error if the service is
 // broken or stalled, or if nothing was tested.
 func (f *jepsenFlags) reportTrials(w io.Writer, result adapterResult) (err error) {
@@ -143,6 +148,9 @@ func (f *jepsenFlags) reportTrials(w io.Writer, result adapterResult) (err error
 		if !f.asJSON && r.Reason != "" && r.Verdict != trial.NotRun {
 			fmt.Fprintf(w, "\n%s\n", strings.Join(append([]string{r.Fault + ": " + r.Reason}, r.Timeline...), "\n  "))
 		}
+	}
+	if !f.asJSON && counts[trial.LateWrite] > 0 {
+		fmt.Fprint(w, lateWriteNote)
 	}
 	var summary []string
 	for _, v := range trial.Verdicts() {

@@ -43,18 +43,20 @@ type jepsenFlags struct {
 	only       string
 }
 
-const jepsenHelp = `jepsen tests a running cluster. Its clients contend for a few names, abandon
-locks, disappear, send duplicate commands through two nodes, and let their
-sessions expire. It records every call and response, and checks that the history
-is linearizable: that some order of the calls yields these responses under
-docs/guarantees.md. It also checks each response against the log position that
-the service reports for it.
+const jepsenHelp = `jepsen tests a running cluster or, with --client, a client library or your own
+lock service.
+
+By default, its clients contend for a few names, abandon locks, disappear, send
+duplicate commands through two nodes, and let their sessions expire. It records
+every call and response, and checks that the history is linearizable: that some
+order of the calls yields these responses under docs/guarantees.md. It also
+checks each response against the log position that the service reports for it.
 
 --workload engine is different: applications using the Go client take turns at a
 resource. No two may consider their leases valid at the same time, and no write
 may be lost.
 
-jepsen injects no faults itself: kill or partition nodes while it runs. With
+These workloads inject no faults: kill or partition nodes while they run. With
 --endpoints, some clients are pinned to one node; with --backend, it also tests
 services without nodes. Its lock names start with --prefix. Any locks that it
 leaves behind expire with their sessions, within twice --ttl.
@@ -88,7 +90,7 @@ func Command() *cobra.Command {
 	var f jepsenFlags
 	command := &cobra.Command{
 		Use:   "jepsen",
-		Short: "Test whether a running cluster keeps its guarantees",
+		Short: "Test a running cluster, a client library or any other lock service",
 		Long:  jepsenHelp,
 		Example: `  lockd jepsen
   lockd jepsen --endpoints 10.0.0.1:7600,10.0.0.2:7600 --workload rwlock --time 5m --out /tmp/history
@@ -112,7 +114,7 @@ func Command() *cobra.Command {
 	flags.DurationVar(&f.load.Time, "time", 30*time.Second, "how long the clients run")
 	flags.IntVar(&f.load.Clients, "clients", 8, "number of concurrent clients")
 	flags.DurationVar(&f.load.TTL, "ttl", time.Second,
-		"base session TTL; each session uses half to twice this, so keep it short")
+		"base session TTL; each session uses half to twice this, so keep it short; 2s for an adapter")
 	flags.DurationVar(&f.load.Wait, "wait", 200*time.Millisecond, "how long acquires wait")
 	flags.DurationVar(&f.load.Timeout, "timeout", 3*time.Second, "how long clients wait for a response")
 	flags.Uint64Var(&f.load.Seed, "seed", 0, "random seed for the clients (default: random)")
