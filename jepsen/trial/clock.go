@@ -1,6 +1,8 @@
 package trial
 
 import (
+	"crypto/rand"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -22,9 +24,11 @@ var errClockIgnored = errors.New("no process read the faked clock (libfaketime h
 type clock struct {
 	file    string
 	preload string
+	shared  string // the name of libfaketime's semaphore and shared memory
 }
 
-// newClock creates a clock in dir, which must be on a file system that records access times.
+// newClock creates a clock in dir, which must be on a file system that records access times. Unless
+// the clock is nil, the caller must call remove, even after an error.
 func newClock(dir string) (*clock, error) {
 	c := &clock{file: filepath.Join(dir, "clock"), preload: library("faketime/libfaketime.so.1")}
 	if c.preload == "" {
@@ -33,7 +37,29 @@ func newClock(dir string) (*clock, error) {
 	// libfaketime allocates before Redis has initialized jemalloc. This library provides glibc's
 	// malloc instead.
 	c.preload += " " + library("libc_malloc_debug.so.0")
-	return c, errors.Join(c.set(0), os.WriteFile(filepath.Join(dir, "sitecustomize.py"), []byte(pythonSleep), 0o644))
+	c.shared = "lockd-clock-" + rand.Text()
+	return c, errors.Join(c.set(0), c.share(),
+		os.WriteFile(filepath.Join(dir, "sitecustomize.py"), []byte(pythonSleep), 0o644))
+}
+
+// share creates libfaketime's semaphore and shared memory, which a fixed offset does not use. Left
+// to itself, it creates them for one user only, so a server that drops root exits. It also leaks them.
+func (c *clock) share() (err error) {
+	// glibc's sem_t starts with its value. It is high so that no process ever waits.
+	semaphore := append(binary.NativeEndian.AppendUint32(nil, 1<<20), make([]byte, 28)...)
+	for i, content := range [][]byte{semaphore, make([]byte, os.Getpagesize())} {
+		path := c.sharedFiles()[i]
+		err = errors.Join(err, os.WriteFile(path, content, 0o600), os.Chmod(path, 0o666))
+	}
+	return err
+}
+
+func (c *clock) sharedFiles() [2]string {
+	return [2]string{"/dev/shm/sem." + c.shared, "/dev/shm/" + c.shared}
+}
+
+func (c *clock) remove() error {
+	return errors.Join(os.RemoveAll(c.sharedFiles()[0]), os.RemoveAll(c.sharedFiles()[1]))
 }
 
 // pythonSleep runs when Python starts. From 3.11 on, time.sleep waits for a deadline on the
@@ -56,6 +82,7 @@ func (c *clock) environment() []string {
 	}
 	return []string{"LD_PRELOAD=" + c.preload, "FAKETIME_TIMESTAMP_FILE=" + c.file, "FAKETIME_NO_CACHE=1",
 		"FAKETIME_DONT_FAKE_MONOTONIC=1", "FAKETIME_FORCE_MONOTONIC_FIX=0", "NO_FAKE_STAT=1",
+		"FAKETIME_SHARED=/" + c.shared + " /" + c.shared,
 		"PYTHONPATH=" + strings.TrimSuffix(filepath.Dir(c.file)+":"+os.Getenv("PYTHONPATH"), ":")}
 }
 

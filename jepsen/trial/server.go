@@ -105,6 +105,9 @@ func (r *run) removeHosts() (err error) {
 		if s.log != nil {
 			s.log.Close()
 		}
+		if s.clock != nil {
+			err = errors.Join(err, s.clock.remove())
+		}
 		if s.disk == nil {
 			continue
 		}

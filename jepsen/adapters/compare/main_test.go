@@ -99,11 +99,16 @@ func TestAdapters(t *testing.T) {
 	}
 }
 
-// Python 3.11's time.sleep fails under libfaketime 0.9.10, unless the trial replaces it.
-func TestPythonFollowsTheClock(t *testing.T) {
-	sqlite := adapter{command: "/usr/bin/python3 -B examples/sqlite.py"}
-	if r := runBriefly(t, trial.Trial{Program: sqlite.program("")}, "all-clocks"); r.Verdict == trial.NotRun {
-		t.Error(r.Reason)
+// Without the trial's help, libfaketime 0.9.10 makes Python 3.11's time.sleep fail, and makes a
+// server exit when it drops root.
+func TestClockFaultsWork(t *testing.T) {
+	for _, a := range adapters("/unused") {
+		if a.id != "sqlite" && a.id != "postgresql" {
+			continue
+		}
+		if r := runBriefly(t, trial.Trial{Program: a.program("/unused")}, "all-clocks"); r.Verdict == trial.NotRun {
+			t.Errorf("%s: %s", a.id, r.Reason)
+		}
 	}
 }
 
