@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
 // Feature levels. During a rolling upgrade, two builds apply the same log and must produce the same
@@ -20,7 +22,7 @@ const (
 	// LevelFirst is the level of the first release, and of a cluster before its first OpLevel.
 	LevelFirst Level = 1
 	// LevelSecond adds jobs, prefix locks, hold keys, skipped waiters, deadlocks of tries, recalls
-	// and cached grants.
+	// and cached grants, and lengthens the grace of etcd leases.
 	LevelSecond Level = 2
 	// LevelLatest is the highest level that this build supports.
 	LevelLatest Level = LevelSecond
@@ -60,11 +62,21 @@ func (c *Command) Needs() Level {
 	return c.Op.Level()
 }
 
+// leaseGrace returns how long an etcd lease outlives its TTL, in nanoseconds.
+func (l Level) leaseGrace() int64 {
+	//fault:etcd-lease-grace-too-short true
+	if l < LevelSecond {
+		return int64(Second / 2)
+	}
+	return keyspace.LeaseGrace
+}
+
 // raise executes OpLevel. It never lowers the level, so a delayed duplicate is harmless.
 func (s *State) raise(c *Command) Result {
 	before := s.level
 	if s.level = max(before, c.Level); before < LevelSecond && s.level >= LevelSecond {
 		s.startYielding()
 	}
+	s.space.Grace = s.level.leaseGrace()
 	return Result{Status: StatusOK, Value: uint64(s.level)}
 }

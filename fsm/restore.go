@@ -117,6 +117,7 @@ func (s *State) load(kind byte, x *coder[[]byte]) bool {
 	switch kind {
 	case recordHeader:
 		codeContent(x, &s.content)
+		s.space.Grace = s.level.leaseGrace()
 		return s.epoch <= epochMax && s.lastToken < 1<<tokenCounterBits
 	case recordSession:
 		return s.loadSession(read(x, codeSession))

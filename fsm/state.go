@@ -181,6 +181,7 @@ func NewAt(level Level) *State {
 		guests:      btree.NewG(treeDegree, guestLess),
 	}
 	s.space = keyspace.NewWith(s.quotas)
+	s.space.Grace = level.leaseGrace()
 	s.searched.by = make(map[*identity]int)
 	s.seqIndexes = make(map[SessionID]*seqIndex)
 	s.putSession(&session{id: ReservedSession, incarnation: 1, mark: 1, deadline: instantMax})

@@ -26,7 +26,6 @@
 //
 // # Time
 //
-// A lease expires LeaseGrace after its TTL, because clients count from when a response arrives. An
-// election restores every lease's full TTL, since clients could not renew while there was no
-// leader.
+// A lease expires LeaseGrace after its TTL, because clients notice its expiry late. An election
+// restores every lease's full TTL, since clients could not renew while there was no leader.
 package keyspace

@@ -31,20 +31,20 @@ type deadline struct {
 func (d deadline) before(e deadline) bool { return d.at < e.at || d.at == e.at && d.id < e.id }
 
 // after returns the expiry of a lease that is renewed now.
-func after(now, ttl int64) int64 {
-	if span := ttl*1e9 + LeaseGrace; span < math.MaxInt64-now {
+func (d *data) after(now, ttl int64) int64 {
+	if span := ttl*1e9 + d.Grace; span < math.MaxInt64-now {
 		return now + span
 	}
 	return math.MaxInt64
 }
 
 // ends returns a lease's expiry, which is at least its full TTL after the last election.
-func (d *data) ends(l *Lease) int64 { return max(l.End, after(d.Resumed, l.TTL)) }
+func (d *data) ends(l *Lease) int64 { return max(l.End, d.after(d.Resumed, l.TTL)) }
 
 // LongestLease returns the longest lease TTL, including the grace, in nanoseconds.
 func (s *State) LongestLease() (longest int64) {
 	for l := range s.leases.Ascend {
-		longest = max(longest, l.TTL*1e9+LeaseGrace)
+		longest = max(longest, l.TTL*1e9+s.Grace)
 	}
 	return longest
 }
@@ -87,7 +87,7 @@ func (s *State) grant(r *Request, now int64, locks Locks) Response {
 			l.ID = id
 		}
 	}
-	l.End = after(now, l.TTL)
+	l.End = s.after(now, l.TTL)
 	l.Noted = l.End
 	s.probes.steps += changeSteps
 	s.addLease(l)
@@ -106,7 +106,7 @@ func (s *State) renew(all []Renewal, now int64) Response {
 	for i, one := range all {
 		r.Leases[i].ID = one.Lease
 		if l := s.leaseOf(one.By, one.Lease); l != nil {
-			if end := after(now, l.TTL); end != l.End { // it might already be renewed: see fsm.State.renewLeases
+			if end := s.after(now, l.TTL); end != l.End { // it might already be renewed: see fsm.State.renewLeases
 				later := *l
 				//fault:keepalive-ignored skip
 				later.End = end
@@ -124,7 +124,7 @@ func (d *data) timeToLive(id LeaseID, now int64) LeaseView {
 	if l == nil {
 		return LeaseView{ID: id}
 	}
-	return LeaseView{ID: id, TTL: l.TTL, Left: max(0, d.ends(l)-LeaseGrace-now) / 1e9}
+	return LeaseView{ID: id, TTL: l.TTL, Left: max(0, d.ends(l)-d.Grace-now) / 1e9}
 }
 
 func (s *State) revoke(by Identity, id LeaseID, locks Locks) Response {

@@ -44,10 +44,10 @@ func (n *naive) in(i Interval, at Revision) (all []Pair) {
 	return all
 }
 
-// ends is when a lease ends: half a second after its TTL, counted from its renewal or the last
+// ends is when a lease ends: 1.5 s after its TTL, counted from its renewal or the last
 // election.
 func (n *naive) ends(l naiveLease) int64 {
-	return max(l.renewed, n.resumed) + l.ttl*1_000_000_000 + 500_000_000
+	return max(l.renewed, n.resumed) + l.ttl*1_000_000_000 + 1_500_000_000
 }
 
 // expire deletes the keys of all leases that have ended, in the order of their ends.
@@ -119,7 +119,7 @@ func (n *naive) do(r *Request) Response {
 		l, known := n.leases[r.Lease]
 		answer.Leases = []LeaseView{{ID: r.Lease}}
 		if known {
-			answer.Leases[0] = LeaseView{r.Lease, l.ttl, max(0, n.ends(l)-500_000_000-n.now) / 1_000_000_000}
+			answer.Leases[0] = LeaseView{r.Lease, l.ttl, max(0, n.ends(l)-1_500_000_000-n.now) / 1_000_000_000}
 		}
 	}
 	return answer

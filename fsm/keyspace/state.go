@@ -51,6 +51,9 @@ type data struct {
 
 	Header
 	eventBytes int
+	// Grace is LeaseGrace, or less at an older feature level. It must not decrease while there are
+	// leases, and applies to each from its next renewal.
+	Grace int64
 
 	probes *probes // nil in a View, which has concurrent readers
 }
@@ -91,6 +94,7 @@ func NewWith(quotas *quota.Table) *State {
 				return a.Revision < b.Revision || a.Revision == b.Revision && a.Order < b.Order
 			}),
 			created: btree.NewG(treeDegree, creation.before),
+			Grace:   LeaseGrace,
 			probes:  new(probes),
 		},
 		due: btree.NewG(treeDegree, deadline.before), large: make(map[LeaseID]int),
