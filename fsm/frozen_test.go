@@ -35,6 +35,10 @@ func freezeStories(t *testing.T, file string, level Level) {
 	frozen(t, file, func(w io.Writer) {
 		for _, book := range storybooks(t) {
 			name := strings.TrimSuffix(filepath.Base(book), ".txt")
+			// If a storybook's input had to change for a later level, the first level keeps the old one.
+			if old, _ := filepath.Glob("testdata/frozen/first/" + name + ".txt"); level == LevelFirst && old != nil {
+				book = old[0]
+			}
 			if name != "limits_of_sessions" && name != "pages" && name != "sweep_limit" { // too large
 				fmt.Fprintf(w, "%-16s %s; deferred: %s\n", name, digest(t, book, level, nodeSteps),
 					digest(t, book, level, small))

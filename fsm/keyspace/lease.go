@@ -44,7 +44,7 @@ func (d *data) ends(l *Lease) int64 { return max(l.End, d.after(d.Resumed, l.TTL
 // LongestLease returns the longest lease TTL, including the grace, in nanoseconds.
 func (s *State) LongestLease() (longest int64) {
 	for l := range s.leases.Ascend {
-		longest = max(longest, l.TTL*1e9+s.Grace)
+		longest = max(longest, l.TTL*1e9+LeaseGrace) // clients are as late at any level
 	}
 	return longest
 }

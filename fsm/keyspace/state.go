@@ -52,7 +52,7 @@ type data struct {
 	Header
 	eventBytes int
 	// Grace is LeaseGrace, or less at an older feature level. It must not decrease while there are
-	// leases, and applies to each from its next renewal.
+	// leases. After an increase, a lease is sure to have all of it only once it is renewed.
 	Grace int64
 
 	probes *probes // nil in a View, which has concurrent readers

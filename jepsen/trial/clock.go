@@ -16,8 +16,8 @@ import (
 // clockJump exceeds any TTL that is practical for a trial.
 const clockJump = time.Minute
 
-// errClockIgnored means that a clock jump had no effect, so the trial proves nothing.
-var errClockIgnored = errors.New("no process read the faked clock (libfaketime has no effect on Go programs)")
+// errClock means that a clock jump is impossible or had no effect, so the trial proves nothing.
+var errClock = errors.New("cannot fake the clock")
 
 // A clock is the wall clock of one server's processes. It is a file with an offset in seconds,
 // which libfaketime reads whenever a process asks for the time. Monotonic clocks stay correct.
@@ -32,7 +32,7 @@ type clock struct {
 func newClock(dir string) (*clock, error) {
 	c := &clock{file: filepath.Join(dir, "clock"), preload: library("faketime/libfaketime.so.1")}
 	if c.preload == "" {
-		return nil, errors.New("libfaketime not found: apt-get install faketime")
+		return nil, fmt.Errorf("%w: libfaketime is missing (apt-get install faketime)", errClock)
 	}
 	// libfaketime allocates before Redis has initialized jemalloc. This library provides glibc's
 	// malloc instead.

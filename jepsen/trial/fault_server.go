@@ -107,7 +107,7 @@ func (r *run) stepClocks(ctx context.Context, servers []*server, name string, la
 	wait.For(ctx, nil, lasts)
 	unread := func(s *server) bool { return !s.clock.wasRead() }
 	if !r.await(ctx, 3*r.TTL, func() bool { return !slices.ContainsFunc(servers, unread) }) && ctx.Err() == nil {
-		return errClockIgnored
+		return fmt.Errorf("%w: no process read it (libfaketime has no effect on Go programs)", errClock)
 	}
 	r.note("the clock jumps back")
 	return each(servers, func(s *server) error { return s.clock.set(0) })

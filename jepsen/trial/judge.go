@@ -17,7 +17,7 @@ type Verdict string
 const (
 	// Broken means two holders, a token that did not increase, or a lock lost without a cause.
 	Broken Verdict = "broken"
-	// Stalled means that the lock was not granted again within StallTimeout after the fault.
+	// Stalled means that the lock did not change hands twice within StallTimeout after the fault.
 	Stalled Verdict = "stalled"
 	// LateWrite means that an update was lost although no two clients claimed the lock: the old
 	// holder had started it after a successful check. Only fencing can rule that out.

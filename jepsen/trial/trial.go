@@ -29,7 +29,7 @@ const (
 	// Clients is the number of client processes: a holder, its successor, and a third that gets the
 	// lock if the first one damages the second one's hold.
 	Clients = 3
-	// StallTimeout is how long the lock may stay unused after a fault has ended.
+	// StallTimeout is how long the lock may take to change hands twice after a fault has ended.
 	StallTimeout = 45 * time.Second
 
 	startTimeout = 3 * time.Minute // for a JVM or a database's first start on a busy machine
@@ -115,8 +115,8 @@ func (t Trial) Run(ctx context.Context) (result Result, err error) {
 	}
 	r := &run{Trial: t, rng: rand.New(rand.NewPCG(t.Seed, 0)), pauses: make(chan chan<- error), began: time.Now()}
 	err = r.execute(ctx)
-	if errors.Is(err, errClockIgnored) {
-		result.Reason = errClockIgnored.Error()
+	if errors.Is(err, errClock) {
+		result.Reason = err.Error()
 		return result, nil
 	}
 	if err != nil {

@@ -31,13 +31,13 @@ type summary struct {
 
 func render(all results) ([]byte, error) {
 	page := struct {
-		Rows                      []row
-		Faults                    []trial.Fault
-		Versions                  []string
-		TTL, Stall                float64
-		Clients, RunsMax, AllRuns int
+		Rows             []row
+		Faults           []trial.Fault
+		Versions         []string
+		TTL, Stall       float64
+		Clients, AllRuns int
 	}{Faults: trial.Faults(), Versions: all.get("", "").Versions, TTL: ttl.Seconds(),
-		Stall: trial.StallTimeout.Seconds(), Clients: trial.Clients, RunsMax: runsMax}
+		Stall: trial.StallTimeout.Seconds(), Clients: trial.Clients}
 	for _, a := range adapters("") {
 		known := all.get(a.id, "")
 		if known.Service == nil {
@@ -94,6 +94,9 @@ func (r row) With(verdict trial.Verdict) string {
 	for _, c := range r.Cells {
 		if c.Verdict != verdict {
 			continue
+		}
+		if c.Fault == trial.Faults()[0].Name && c.Anchor != "" {
+			return fmt.Sprintf("[no fault at all](#%s), and %d of the faults", c.Anchor, r.Count(verdict)-1)
 		}
 		text := c.Fault
 		if c.Anchor != "" {

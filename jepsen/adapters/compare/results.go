@@ -19,7 +19,7 @@ const (
 
 	runsToPass = 3  // runs, for a cell that is neither broken nor stalled
 	sightings  = 2  // runs that must show any verdict other than held
-	runsMax    = 12 // after which a verdict is reported as seen only once
+	runsMax    = 30 // after which a verdict is reported as seen only once
 )
 
 // A record is one line of the results file. It is either a row or a cell.
