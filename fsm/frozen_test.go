@@ -35,7 +35,7 @@ func freezeStories(t *testing.T, file string, level Level) {
 	frozen(t, file, func(w io.Writer) {
 		for _, book := range storybooks(t) {
 			name := strings.TrimSuffix(filepath.Base(book), ".txt")
-			// If a storybook's input had to change for a later level, the first level keeps the old one.
+			// The first level keeps the old input of storybooks that changed for a later one.
 			if old, _ := filepath.Glob("testdata/frozen/first/" + name + ".txt"); level == LevelFirst && old != nil {
 				book = old[0]
 			}

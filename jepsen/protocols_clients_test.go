@@ -42,6 +42,6 @@ func protocolOf(workload string) *protocol {
 func (p *protocol) command(t *testing.T, endpoints string, seed uint64, lasts time.Duration) []string {
 	t.Helper()
 	binary := require.Build(t, "./clients", "-C", "harness/compare")
-	return append([]string{binary, "-protocol", p.workload, "-addresses", endpoints, "-seed", fmt.Sprint(seed), "-time", lasts.String(),
-		"-clients", fmt.Sprint(protocolClients)}, p.arguments...)
+	return append([]string{binary, "-protocol", p.workload, "-addresses", endpoints, "-seed", fmt.Sprint(seed),
+		"-time", lasts.String(), "-clients", fmt.Sprint(protocolClients)}, p.arguments...)
 }

@@ -41,8 +41,8 @@ const (
 	// TTLMax is etcd's maximum, in seconds.
 	TTLMax = 9_000_000_000
 	// LeaseGrace is how long a lease outlives its TTL, in nanoseconds. etcd's Go client (3.7.1)
-	// counts the TTL from a keep-alive's response, and checks it only once a second. That leaves half
-	// a second for the response to arrive.
+	// counts the TTL from a keep-alive's response, and checks it only once a second. That leaves
+	// half a second for the response to arrive.
 	LeaseGrace = 1_500_000_000
 )
 

@@ -25,7 +25,7 @@ func TestRenewed(t *testing.T) {
 			}
 			return false, down
 		}, ttl/3 + ttl*9/10},
-		{"is not revived by a late response", func(int) (bool, error) { time.Sleep(ttl / 2); return true, nil }, ttl * 9 / 10},
+		{"late response", func(int) (bool, error) { time.Sleep(ttl / 2); return true, nil }, ttl * 9 / 10},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, sent, attempts := t.Context(), time.Now(), 0

@@ -206,8 +206,8 @@ func (r *run) inject(ctx context.Context, round round) error {
 		r.update(func() { r.history.unready = s.number })
 	}
 	if round.pinned {
-		// A holder that has missed its loss is exposed only by a successor, which might first have to
-		// reconnect. Its backoff grows with the length of the outage.
+		// A holder that has missed its loss is exposed only by a successor, which might first
+		// have to reconnect. Its backoff grows with the length of the outage.
 		succeeded := func() bool { return r.history.workedSince(began) > 0 }
 		if r.await(ctx, min(r.TTL+2*round.lasts, 5*r.TTL/2), succeeded) {
 			wait.For(ctx, nil, r.TTL/2)

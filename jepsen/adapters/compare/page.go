@@ -67,7 +67,8 @@ func render(all results) ([]byte, error) {
 func summarize(c record) summary {
 	worst, seen := c.worst()
 	s := summary{Runs: len(c.Runs), Seen: seen, Result: trial.Result{
-		Fault: c.Fault, Seed: worst.Seed, Verdict: worst.Verdict, Reason: worst.Reason, Timeline: worst.Timeline, Fenced: true,
+		Fault: c.Fault, Seed: worst.Seed, Verdict: worst.Verdict, Reason: worst.Reason, Timeline: worst.Timeline,
+		Fenced: true,
 	}}
 	if !c.isSettled() {
 		s.Verdict, s.Reason, s.Timeline = trial.NotRun, "needs more runs", nil

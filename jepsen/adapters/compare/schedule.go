@@ -12,7 +12,7 @@ import (
 
 const (
 	// A trial mostly waits, so many can share a few CPUs. But a service that lacks CPU time suffers
-	// a fault of its own, so another trial starts only if they were idle for this share of the time.
+	// a fault of its own, so another trial starts only if this share of the time was idle.
 	idleMin      = 0.2
 	idleInterval = 400 * time.Millisecond
 )

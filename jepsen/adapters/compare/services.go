@@ -52,7 +52,7 @@ func (a adapter) program(bin string) driver.Options {
 
 // path puts the patched builds first. `make deps WITH=others` installs kube-apiserver next to bin.
 func path(bin string) string {
-	return "PATH=" + strings.Join([]string{bin, os.Getenv("PATH"), "/usr/sbin", filepath.Join(bin, "../kubernetes/bin")}, ":")
+	return "PATH=" + bin + ":" + os.Getenv("PATH") + ":/usr/sbin:" + filepath.Join(bin, "../kubernetes/bin")
 }
 
 // serverVersions returns the versions of the installed servers.

@@ -29,12 +29,13 @@ func connectHTTP(_ context.Context, c adapters.Config) (adapters.Acquire, error)
 
 func (c *httpClient) acquire(ctx context.Context, name string, wait time.Duration) (*adapters.Grant, error) {
 	sent, key, maxHold := time.Now(), rand.Text(), c.ttl.Milliseconds()
+	request := map[string]any{"max_hold_ms": maxHold, "wait_ms": wait.Milliseconds()}
 	var got httpResponse
 	var ok bool
 	var err error
 	for range c.nodes { // the key makes a retry safe
 		attempt, done := context.WithTimeout(ctx, 2*wait)
-		ok, err = c.post(attempt, name+"/acquire", key, map[string]any{"max_hold_ms": maxHold, "wait_ms": wait.Milliseconds()}, &got)
+		ok, err = c.post(attempt, name+"/acquire", key, request, &got)
 		if done(); err == nil {
 			break
 		}

@@ -40,7 +40,8 @@ func main() {
 func connect(_ context.Context, c adapters.Config) (adapters.Acquire, error) {
 	var servers []pools.Pool
 	for _, address := range c.Addresses("", ":6379") {
-		servers = append(servers, goredis.NewPool(redis.NewClient(&redis.Options{Addr: address, ContextTimeoutEnabled: true})))
+		client := redis.NewClient(&redis.Options{Addr: address, ContextTimeoutEnabled: true})
+		servers = append(servers, goredis.NewPool(client))
 	}
 	return acquire(redsync.New(servers...), c.TTL, nil), nil
 }
