@@ -44,7 +44,7 @@ func newClock(dir string) (*clock, error) {
 
 // share creates libfaketime's semaphore and shared memory, which a fixed offset does not use. Left
 // to itself, it creates them for one user only, so a server that drops root exits. It also never
-// removes those of a killed process.
+// removes a killed process's files.
 func (c *clock) share() (err error) {
 	// glibc's sem_t starts with its value. It is high so that no process ever waits.
 	semaphore := append(binary.NativeEndian.AppendUint32(nil, 1<<20), make([]byte, 28)...)
