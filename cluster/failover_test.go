@@ -28,7 +28,7 @@ func TestDeadLeaderIsReplacedImmediately(t *testing.T) {
 	for range 2 {
 		w.missAfter(time.Hour)
 		dead := w.leader()
-		// Only a node that knows the leader confirms its exit, and the second round needs all three.
+		// Only a node that knows the leader confirms its exit. The second round needs all three.
 		w.until("all nodes to know the leader", func() bool {
 			id := dead.leadership.Current().ID
 			return !slices.ContainsFunc(w.all(), func(c *testNode) bool { return c.leadership.Current().ID != id })
