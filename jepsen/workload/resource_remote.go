@@ -27,9 +27,6 @@ func network(address string) string {
 	return "tcp"
 }
 
-// Serve is ServeResource.
-func (r *Resource) Serve(l net.Listener) error { return ServeResource(l, r) }
-
 // A request is a request to a remote resource. If both fields are nil, it asks for the tally.
 // net/rpc is avoided because it looks methods up by name, which stops the linker from removing
 // unused ones.
@@ -44,9 +41,9 @@ type reply struct {
 	Error string
 }
 
-// ServeResource serves a resource to other processes until l is closed, and returns when
-// all of them have disconnected.
-func ServeResource(l net.Listener, r AnyResource) error {
+// Serve serves the resource to other processes until l is closed, and returns when all of them have
+// disconnected.
+func (r *Resource) Serve(l net.Listener) error {
 	var connected sync.WaitGroup
 	defer connected.Wait()
 	for {
@@ -70,7 +67,7 @@ func ServeResource(l net.Listener, r AnyResource) error {
 	}
 }
 
-func respond(r AnyResource, q request) (a reply) {
+func respond(r *Resource, q request) (a reply) {
 	var err error
 	switch {
 	case q.Read != nil:

@@ -112,6 +112,15 @@ func TestClockFaultsWork(t *testing.T) {
 	}
 }
 
+// A clock jump that no process notices proves nothing, so it must not count as held.
+func TestIgnoredClockIsNotRun(t *testing.T) {
+	const idle = `jq --unbuffered -c '{id, ok: true, service: {name: "idle", servers: 1, start: "exec sleep 3600"}}'`
+	r := runBriefly(t, trial.Trial{Program: adapter{command: idle}.program("/unused")}, "all-clocks")
+	if r.Verdict != trial.NotRun || !strings.Contains(r.Reason, "no process read it") {
+		t.Errorf("got %s: %s", r.Verdict, r.Reason)
+	}
+}
+
 func runBriefly(t *testing.T, run trial.Trial, fault string) trial.Result {
 	t.Helper()
 	service, err := trial.Describe(t.Context(), run.Program)
