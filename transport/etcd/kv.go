@@ -38,11 +38,16 @@ func (s *Server) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRespon
 }
 
 // first is the fast path for a waiter that checks for keys ahead of its own. If there are none, the
-// node can tell from its local state, which saves one commit per lock handoff. Only the count might
-// be stale. first returns nil if a linearizable read is needed.
+// node can tell from its local state, which saves one commit per lock handoff. The count might be
+// stale, so only the request of etcd's concurrency package qualifies, which ignores the count.
+// first returns nil if a linearizable read is needed.
 func (s *Server) first(op *keyspace.Op) *pb.RangeResponse {
 	r := &op.Range
-	if r.CreatedMax <= 0 || r.Limit != 1 || r.Revision > 0 || r.ModifiedMin != 0 || r.ModifiedMax != 0 {
+	waiter := keyspace.Range{
+		CreatedMax: r.CreatedMax, Limit: 1, Sort: keyspace.FieldCreated, Order: keyspace.Descending,
+		KeysOnly: r.KeysOnly,
+	}
+	if r.CreatedMax <= 0 || *r != waiter {
 		return nil
 	}
 	now, count, none := s.node.NoneCreatedUntil(r.CreatedMax, op.Interval)
