@@ -17,7 +17,7 @@ type request struct {
 	run      *runRequest // nil unless it is for a job
 	// converts is the grant that this request replaces, and the first of within. 0 means none.
 	converts GrantID
-	keyHash  string // of Command.HoldKey
+	keyHash  string // see Command.HoldKey
 	notify   bool   // Command.Notify
 	// awaitsRecall marks an acquire that waits only for the responses to recalls: see try.go.
 	awaitsRecall bool
@@ -72,7 +72,7 @@ func (s *State) acquire(ss *session, c *Command, hash uint64) Result {
 	r := request{
 		holder: holder{session: to.id, owner: c.Owner}, identity: by, turn: turnLast,
 		sender: ss.id, seq: c.Seq, key: c.Nonce, maxHold: c.MaxHold, minHold: c.MinHold, proof: c.Proof, need: c.Need,
-		within: s.proven(c.Within), keyHash: HashHoldKey(c.HoldKey), notify: c.Notify, cache: c.Cache,
+		within: s.proven(c.Within), keyHash: c.keyHash(), notify: c.Notify, cache: c.Cache,
 	}
 	if c.Converts != 0 {
 		if refusal := s.convertible(&r, c); refusal.Status != 0 {

@@ -163,6 +163,7 @@ type Command struct {
 	// sets it, and never trusts the client's value. It never decides who holds a lock.
 	Clock WallTime
 	// HoldKey lets an OpAcquire through the manual holds with this key: see guest.go and gate.go.
+	// The hash is public, so a backend must replace what the client sent with its HashHoldKey.
 	HoldKey string
 }
 

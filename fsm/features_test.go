@@ -222,7 +222,7 @@ func (b *blend) acquire(c *Command) {
 			c.Specs = append(c.Specs, w)
 		}
 	}
-	c.Owner, c.HoldKey, c.Detect = anyOf(b, "", "o"), anyOf(b, "", "", "k", "k", "l"), b.oneIn(2)
+	c.Owner, c.HoldKey, c.Detect = anyOf(b, "", "o"), HashHoldKey(anyOf(b, "", "", "k", "k", "l")), b.oneIn(2)
 	c.Wait, c.Need = anyOf(b, Forever, 10*Second, 4*Second, 0), anyOf[uint32](b, 0, 0, 0, 1)
 	c.MaxHold, c.MinHold = anyOf(b, 0, 4*Second), anyOf(b, 0, 0, 0, 2*Second)
 	other := b.natives[b.IntN(len(b.natives))].id

@@ -57,6 +57,9 @@ func digest(t *testing.T, book string, level Level, budget stepLimits) string {
 		if d.Cmd != "entry" {
 			return d.Expected
 		}
+		if level == LevelFirst { // its checksums were recorded before hold keys were hashed
+			d.Input = strings.ReplaceAll(d.Input, "holdkey=", "rawkey=")
+		}
 		var e Entry
 		e, term, _ = parseEntry(t, d, s.Now(), term)
 		sum.Write(encodeEntry(&e))

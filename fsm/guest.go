@@ -55,6 +55,15 @@ func (g *grant) keyHash() string {
 	return keyHashOf(g.owner)
 }
 
+// keyHash returns a copy of the hash that a backend put in place of c's hold key, or "". Text of
+// any other size matches no hold, and would make a waiter's snapshot record invalid.
+func (c *Command) keyHash() string {
+	if len(c.HoldKey) != keyHashSize {
+		return ""
+	}
+	return strings.Clone(c.HoldKey)
+}
+
 // presents reports whether the request carries the hold key of g, which can be nil.
 func (r *request) presents(g *grant) bool { return r.keyHash != "" && r.keyHash == g.keyHash() }
 

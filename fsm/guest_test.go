@@ -28,7 +28,7 @@ func (m *mixture) freeze(n *native) Command {
 // guest acquires names with a hold key.
 func (m *mixture) guest(n *native) Command {
 	c := n.command(OpAcquire)
-	c.HoldKey, c.Owner = choose(m.t, "hold key", "k", "k", "l"), choose(m.t, "owner", "", "o", "p")
+	c.HoldKey, c.Owner = HashHoldKey(choose(m.t, "hold key", "k", "k", "l")), choose(m.t, "owner", "", "o", "p")
 	c.Wait, c.MaxHold = choose(m.t, "wait", Forever, 4*Second, 0), choose(m.t, "max", 0, Second)
 	c.MinHold = choose(m.t, "min", 0, 0, Second)
 	for _, name := range choose(m.t, "names", []string{"a"}, []string{"a"}, []string{"b"}, []string{"a", "b"}) {
@@ -47,7 +47,7 @@ func TestHolderRuleNeedsLevelSecond(t *testing.T) {
 	if r := apply(s, c); r.Status != StatusBusy {
 		t.Errorf("a nested try: %v", r.Status)
 	}
-	c.Seq, c.HoldKey = 3, "k"
+	c.Seq, c.HoldKey = 3, HashHoldKey("k")
 	if r := apply(s, c); r.Status != StatusLevel {
 		t.Errorf("a hold key: %v", r.Status)
 	}

@@ -283,6 +283,8 @@ func parseRareOption(t testing.TB, c *fsm.Command, key, value string) {
 	case "need":
 		c.Need = uint32(Number(t, value, ""))
 	case "holdkey":
+		c.HoldKey = fsm.HashHoldKey(parseText(t, value))
+	case "rawkey": // a hold key that no backend has hashed
 		c.HoldKey = parseText(t, value)
 	case "notify":
 		c.Notify = true

@@ -32,8 +32,8 @@
 //	open NONCE [ttl=10s] [secret=NONCE] [label=TEXT]
 //	s1#2 acquire NAME[,NAME...] [wait=0|D|forever] [owner=TEXT] [max=D]
 //	    [min=D] [waiters=N] [detect] [within=s1/g1/SECRET,...] [mode=shared,...]
-//	    [permits=N,... limit=N,...] [prefix] [for=s2|none key=NONCE secret=TEXT] [holdkey=TEXT]
-//	    [notify] [cache=TOKENS]
+//	    [permits=N,... limit=N,...] [prefix] [for=s2|none key=NONCE secret=TEXT]
+//	    [holdkey=TEXT|rawkey=TEXT] [notify] [cache=TOKENS]
 //	s1#3 release g1 [void] [own] [for=s2|none name=NAME secret=TEXT]
 //	s1#4 extend g1 max=D
 //	s1#5 abandon #2

@@ -24,12 +24,14 @@ func (e *OverlapError) Is(target error) bool { return target == ErrNotAcquired }
 
 func wallClock() fsm.WallTime { return fsm.WallTime(time.Now().UnixNano()) }
 
-// Admit prepares a valid command for the log. It hashes the secret, and stamps a command about a
-// job with this host's wall-clock time. A backend calls it once, before it orders or forwards c.
+// Admit prepares a valid command for the log. It hashes the secret and the hold key, and stamps a
+// command about a job with this host's wall-clock time. A backend calls it once, before it orders
+// or forwards c.
 func Admit(c *fsm.Command) {
 	if c.HasSecret() {
 		c.Secret = HashSecret(c.Secret)
 	}
+	c.HoldKey = fsm.HashHoldKey(c.HoldKey)
 	if c.Job != nil {
 		c.Clock = wallClock()
 	}
