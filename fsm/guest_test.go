@@ -1,6 +1,9 @@
 package fsm
 
-import "testing"
+import (
+	"bytes"
+	"testing"
+)
 
 // freeze starts, changes or ends a manual hold.
 func (m *mixture) freeze(n *native) Command {
@@ -50,5 +53,20 @@ func TestHolderRuleNeedsLevelSecond(t *testing.T) {
 	c.Seq, c.HoldKey = 3, HashHoldKey("k")
 	if r := apply(s, c); r.Status != StatusLevel {
 		t.Errorf("a hold key: %v", r.Status)
+	}
+}
+
+// A backend that failed to hash a hold key must not make the state's snapshots unreadable.
+func TestWaiterWithUnhashedKeyRestores(t *testing.T) {
+	s, x := NewAt(LevelSecond), []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}}
+	apply(s, Command{Op: OpOpen, Nonce: Nonce{Lo: 1}, TTL: Hour})
+	c := Command{Op: OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Specs: x}
+	apply(s, c)
+	c.Seq, c.Owner, c.Wait, c.HoldKey = 2, "another", Forever, "k"
+	if r := apply(s, c); r.Status != StatusQueued {
+		t.Fatal(r.Status)
+	}
+	if _, err := Restore(bytes.NewReader(snapshot(t, s))); err != nil {
+		t.Error(err)
 	}
 }
