@@ -82,6 +82,9 @@ type client struct {
 	// resent means that a delayed duplicate might still arrive. The client then stays on the same
 	// lock.
 	resent bool
+	// backOff is how long to wait after the current attempt. A way must not wait by itself once it
+	// has given up, because the checker would take it for a waiter that is passed over.
+	backOff time.Duration
 	// nextVisit is when it next requests a quiet lock.
 	nextVisit int64
 }
@@ -116,7 +119,8 @@ func (c *client) run(ctx context.Context) {
 		if c.attempt(ctx) && !c.resent && c.rng.IntN(3) > 0 {
 			rest = ttl / 2
 		}
-		wait.For(ctx, nil, time.Duration(c.rng.Int64N(int64(rest))))
+		wait.For(ctx, nil, c.backOff+time.Duration(c.rng.Int64N(int64(rest))))
+		c.backOff = 0
 	}
 }
 

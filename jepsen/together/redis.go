@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
@@ -81,7 +80,7 @@ func deleting(ctx context.Context, c *client, name string) (*hold, error) {
 	said, err := c.nodes.redis(trying, c.anyNode(), "SET", name, "held", "NX", "PX", fmt.Sprint(life.Milliseconds()))
 	switch {
 	case err != nil && !isRefused(err):
-		wait.For(ctx, nil, life)
+		c.backOff = life
 		return nil, err
 	case err != nil:
 		return nil, err
@@ -131,7 +130,7 @@ func redisson(ctx context.Context, c *client, name string) (*hold, error) {
 	}
 	switch {
 	case err != nil && !isRefused(err):
-		wait.For(ctx, nil, ttl) // it might have been granted: wait for it to expire
+		c.backOff = ttl // it might have been granted: wait for it to expire
 		return nil, err
 	case err != nil:
 		return nil, err
