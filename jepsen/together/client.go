@@ -82,8 +82,11 @@ type client struct {
 	// resent means that a delayed duplicate might still arrive. The client then stays on the same
 	// lock.
 	resent bool
-	// backOff is how long to wait after the current attempt. A way must not wait by itself once it
-	// has given up, because the checker would take it for a waiter that is passed over.
+	// current is the attempt in progress. The checker assumes that the client waits for that lock
+	// throughout, and reports it if later arrivals overtake it. A way that waits for anything else
+	// first must therefore call request afterwards. One that has given up must return, and can
+	// set backOff to delay the next attempt.
+	current history.Attempt
 	backOff time.Duration
 	// nextVisit is when it next requests a quiet lock.
 	nextVisit int64
@@ -124,12 +127,19 @@ func (c *client) run(ctx context.Context) {
 	}
 }
 
+// request starts the current attempt over, as a request for name. It returns the time.
+func (c *client) request(name string) int64 {
+	c.current = history.Attempt{Client: c.number, By: c.way.name, Name: name, Requested: history.HostClock()}
+	return c.current.Requested
+}
+
 // attempt makes one acquire, through to the release, and reports whether the client held the lock.
 func (c *client) attempt(ctx context.Context) bool {
-	t := history.Attempt{Client: c.number, By: c.way.name, Name: c.name, Requested: history.HostClock()}
+	c.request(c.name)
+	t := &c.current
 	defer func() {
 		t.Left = history.HostClock()
-		c.recordAttempt(t)
+		c.recordAttempt(*t)
 	}()
 	h, err := c.way.lock(ctx, c, c.name)
 	if err != nil {
@@ -143,7 +153,7 @@ func (c *client) attempt(ctx context.Context) bool {
 		t.From, t.To = h.from, h.to
 		return true
 	}
-	c.work(ctx, h, &t)
+	c.work(ctx, h, t)
 	over, done := context.WithTimeout(context.WithoutCancel(ctx), lateFor)
 	defer done()
 	h.release(over)

@@ -57,6 +57,7 @@ func upgraded(ctx context.Context, c *client, name string) (*hold, error) {
 	c.moment(ctx)
 	waiting, done := context.WithTimeout(ctx, time.Duration(c.rng.Int64N(int64(ttl))))
 	defer done()
+	asked := c.request(name)
 	writes, err := reads.grant.Upgrade(waiting)
 	if err != nil {
 		c.releaseAside(ctx, reads)
@@ -68,7 +69,7 @@ func upgraded(ctx context.Context, c *client, name string) (*hold, error) {
 		if err != nil {
 			return
 		}
-		after := &aside{grant: again, asked: reads.asked, from: history.HostClock(), shared: true}
+		after := &aside{grant: again, asked: asked, from: history.HostClock(), shared: true}
 		c.moment(ctx)
 		c.releaseAside(ctx, after)
 	}}, nil
@@ -105,7 +106,7 @@ func nested(ctx context.Context, c *client, name string) (*hold, error) {
 	if first == name {
 		return c.acquire(ctx, client, name)
 	}
-	outer := &aside{asked: history.HostClock()}
+	outer := &aside{asked: c.request(first)}
 	if outer.grant, err = client.Mutex(first).Acquire(ctx); err != nil {
 		return nil, err
 	}
@@ -113,6 +114,7 @@ func nested(ctx context.Context, c *client, name string) (*hold, error) {
 	waiting, done := context.WithCancel(outer.grant.Context())
 	defer done()
 	defer context.AfterFunc(ctx, done)()
+	c.request(name)
 	inner, err := client.Mutex(name).Acquire(waiting)
 	if err != nil {
 		c.releaseAside(ctx, outer)
