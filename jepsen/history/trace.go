@@ -26,6 +26,8 @@ type Attempt struct {
 	Unconditional bool `json:"blunt,omitempty"`
 	// Shared means that other shared holders can overlap with this one.
 	Shared bool `json:"shared,omitempty"`
+	// Converted means that the client upgraded or downgraded a hold, which bypasses the queue.
+	Converted bool `json:"converted,omitempty"`
 	// With is the other lock of an atomic acquire of two. A forced release of either ends both.
 	With string `json:"with,omitempty"`
 	// Lost means that a check reported the loss of the lock. Not all clients record it.

@@ -54,6 +54,9 @@ func TestSecondGrantIsRequestedAfterFirst(t *testing.T) {
 				if later != first && (later.Requested < first.From || later.Name != "inner") {
 					t.Errorf("%s: %+v is requested before %+v is granted", w.name, later, first)
 				}
+				if later.Converted != (later != first && later.Name == first.Name) {
+					t.Errorf("%s: %+v after %+v: wrong Converted", w.name, later, first)
+				}
 			}
 		})
 	}

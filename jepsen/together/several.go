@@ -16,6 +16,7 @@ type aside struct {
 	grant       *lockapi.Grant
 	asked, from int64
 	shared      bool
+	converted   bool
 }
 
 // recordAside records the local lease of an aside, which extends to now if valid is set.
@@ -23,7 +24,7 @@ func (c *client) recordAside(a *aside, valid bool) {
 	now := history.HostClock()
 	t := history.Attempt{
 		Client: c.number, By: c.way.name, Name: a.grant.Name, Token: uint64(a.grant.Token), Requested: a.asked, From: a.from,
-		To: a.from, Left: now, Shared: a.shared,
+		To: a.from, Left: now, Shared: a.shared, Converted: a.converted,
 	}
 	if valid {
 		t.To = now
@@ -58,6 +59,7 @@ func upgraded(ctx context.Context, c *client, name string) (*hold, error) {
 	waiting, done := context.WithTimeout(ctx, time.Duration(c.rng.Int64N(int64(ttl))))
 	defer done()
 	asked := c.request(name)
+	c.current.Converted = true
 	writes, err := reads.grant.Upgrade(waiting)
 	if err != nil {
 		c.releaseAside(ctx, reads)
@@ -69,7 +71,7 @@ func upgraded(ctx context.Context, c *client, name string) (*hold, error) {
 		if err != nil {
 			return
 		}
-		after := &aside{grant: again, asked: asked, from: history.HostClock(), shared: true}
+		after := &aside{grant: again, asked: asked, from: history.HostClock(), shared: true, converted: true}
 		c.moment(ctx)
 		c.releaseAside(ctx, after)
 	}}, nil

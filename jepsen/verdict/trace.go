@@ -184,7 +184,8 @@ func (j *lockChecker) passedOver() {
 				continue
 			}
 			for _, t := range j.holders() {
-				if t.Requested > since && t.From < min(waits.Left, healthy.To) && (waits.From == 0 || waits.From > t.From) {
+				later := t.Requested > since && !t.Converted // a conversion arrived with the hold that it converts
+				if later && t.From < min(waits.Left, healthy.To) && (waits.From == 0 || waits.From > t.From) {
 					j.add(waits, &t, fmt.Sprintf("%q goes to a client that came %.3f s after one that is still waiting",
 						j.name, seconds(t.Requested-waits.Requested)))
 					break

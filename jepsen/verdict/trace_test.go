@@ -91,6 +91,9 @@ func TestCrossProtocol(t *testing.T) {
 		"held throughout": {attempts{had(1, 1, 2, 295), asked(2, 6, 299)}, events{event(history.Healthy, 1, 300)}, ""},
 		"a waiter is passed over": {attempts{asked(1, 6, 299), had(2, 1, 20, 90), had(3, 2, 120, 190), had(2, 3, 200, 290)},
 			events{event(history.Healthy, 1, 300)}, "came"},
+		"an upgrade goes ahead of a waiter": {attempts{asked(1, 6, 299), had(2, 1, 20, 190),
+			{Client: 2, By: "p", Name: "x", Token: 2, Requested: 190, From: 191, To: 290, Left: 290, Converted: true}},
+			events{event(history.Healthy, 1, 300)}, ""},
 		"earlier waiters go first": {attempts{asked(1, 60, 299), had(2, 1, 20, 90), had(3, 2, 100, 290)},
 			events{event(history.Healthy, 1, 300)}, ""},
 		"a waiter gets it eventually": {attempts{
