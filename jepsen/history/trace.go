@@ -79,6 +79,9 @@ const (
 	Killed    EventKind = "killed"    // a client process is dead, but its sessions might not have expired
 	// Partitioned means that a client process reaches no node. Its requests can arrive later.
 	Partitioned EventKind = "partitioned"
+	// Duplicate means that a request got its response after the client had retried it and moved on,
+	// and that the client's next holds have the same owner. If it was a release, it can end them.
+	Duplicate EventKind = "duplicate"
 	// Unanswered means that a client kept a cached grant that was wanted, although it was running
 	// and the service executed its commands promptly.
 	Unanswered EventKind = "unanswered"

@@ -157,10 +157,7 @@ func resend[T any](
 			sent := history.HostClock()
 			answer, err := call(life, address)
 			if err == nil && over.Load() {
-				c.record(history.Event{
-					What: fmt.Sprintf("client %d gets a late response to a request that it no longer needs", c.number), Name: name,
-					From: sent, To: history.HostClock(),
-				})
+				c.recordDuplicate(name, sent)
 			}
 			if err != nil && !isRefused(err) {
 				time.Sleep(resendAfter / 12) // the node is down
@@ -182,4 +179,16 @@ func resend[T any](
 			}
 		}
 	}
+}
+
+// recordDuplicate records a response to an attempt that resend had given up on.
+func (c *client) recordDuplicate(name string, sent int64) {
+	e := history.Event{
+		What: fmt.Sprintf("client %d gets a late response to a request that it no longer needs", c.number), Name: name,
+		From: sent, To: history.HostClock(),
+	}
+	if c.way.sameOwner {
+		e.Kind, e.By = history.Duplicate, c.way.name
+	}
+	c.record(e)
 }
