@@ -52,9 +52,10 @@ func (t *Attempt) GrantRequested() int64 {
 	return t.Requested
 }
 
-// Covers reports whether an event on the lock name, or on all locks if that is "", affects the
-// attempt's grant.
-func (t *Attempt) Covers(name string) bool { return name == "" || name == t.Name || name == t.With }
+// AffectedBy reports whether an event concerns both the attempt's lock and its client.
+func (t *Attempt) AffectedBy(e *Event) bool {
+	return (e.Name == "" || e.Name == t.Name || e.Name == t.With) && (e.By == "" || e.By == t.By)
+}
 
 // An Event is a concurrent action by an operator or an intruder, or a fault.
 type Event struct {

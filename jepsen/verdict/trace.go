@@ -77,7 +77,7 @@ func staleReleases(s *history.Trace) (all []history.Event) {
 func excused(s *history.Trace, t history.Attempt) history.Attempt {
 	for i := range s.Events {
 		a := &s.Events[i]
-		if a.Kind != history.Forced && a.Kind != history.Restored || !t.Covers(a.Name) || a.By != "" && a.By != t.By {
+		if a.Kind != history.Forced && a.Kind != history.Restored || !t.AffectedBy(a) {
 			continue
 		}
 		taken := a.Kind == history.Forced && t.GrantRequested() < a.To

@@ -16,8 +16,8 @@ const (
 
 // outageDuplicates returns the delayed duplicates that lockd was allowed to execute, as forced
 // releases of their clients' holds. Clients cannot see whether there is a leader, so an outage is
-// taken to be a period of delayMax without any grant. A duplicate that only waited in a paused node
-// excuses nothing.
+// taken to be a period of delayMax in which the service granted no lock with a token. Unless all
+// locks are busy for that long, a duplicate that only waited in a paused node excuses nothing.
 func outageDuplicates(s *history.Trace) (all []history.Event) {
 	var grants []int64
 	for _, t := range s.Attempts {
