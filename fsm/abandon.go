@@ -14,7 +14,7 @@ func (s *State) abandon(ss *session, target Seq) Result {
 		//fault:abandoned-waiter-stays skip
 		s.withdraw(w, StatusAbandoned)
 		s.wakeQueues(w)
-	} else if g := s.acquired(ss, target); g != nil {
+	} else if g := s.acquired(ss, target); g != nil && g.kind != holderValue { // see manual.go
 		s.undo(g)
 	}
 	if e := s.endOfWait(ss, target); e != nil {

@@ -15,6 +15,7 @@ type request struct {
 	cache    uint32      // Command.Cache
 	within   []GrantRef  // enclosing grants, held until the acquire ends
 	run      *runRequest // nil unless it is for a job
+	manual   *ManualHold // nil unless its holder is a holderPending
 	// converts is the grant that this request replaces, and the first of within. 0 means none.
 	converts GrantID
 	keyHash  string // see Command.HoldKey
@@ -54,6 +55,9 @@ func (s *State) acquire(ss *session, c *Command, hash uint64) Result {
 		return refusal
 	}
 	if c.Behalf != BehalfSelf {
+		if c.Manual != nil {
+			return s.holdManually(ss, c, hash)
+		}
 		if again, found := s.grantedBefore(to, c.Nonce, c.Proof, c.Specs, c.Need); found {
 			return again
 		}

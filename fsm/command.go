@@ -165,6 +165,8 @@ type Command struct {
 	// HoldKey lets an OpAcquire through the manual holds with this key: see guest.go and gate.go.
 	// The hash is public, so a backend must replace what the client sent with its HashHoldKey.
 	HoldKey string
+	// Manual makes an OpAcquire take or change a manual hold: see manual.go.
+	Manual *ManualHold
 }
 
 // A Class is one of the three ways to identify a command.

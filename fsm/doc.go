@@ -88,6 +88,7 @@
 //	recall.go    notify holders that a request waits; listener.go has their table
 //	cache.go     grants that a client reuses; try.go: non-blocking acquires that meet them
 //	deadlock.go  deadlock detection
+//	manual.go    take or change a manual hold
 //	guest.go     acquire under one's own manual hold
 //	store.go     values stored with a lock
 //	job.go       the history of scheduled jobs

@@ -21,6 +21,7 @@ const (
 	extendedByHoldKey
 	extendedByNotify
 	extendedByCache
+	extendedByManual
 )
 
 func (c *Command) extensions() (has extensions) {
@@ -35,6 +36,9 @@ func (c *Command) extensions() (has extensions) {
 	}
 	if c.Cache != 0 {
 		has |= extendedByCache
+	}
+	if c.Manual != nil {
+		has |= extendedByManual
 	}
 	return has
 }
@@ -68,6 +72,12 @@ func (c *Command) codeExtension(x *coder[string]) {
 	}
 	if has&extendedByCache != 0 {
 		number(x, &c.Cache)
+	}
+	if has&extendedByManual != 0 {
+		if x.reads {
+			c.Manual = new(ManualHold)
+		}
+		codeManualHold(x, c.Manual)
 	}
 	fixed(x, &c.Clock)
 	x.check(has != 0 && has == c.extensions()) // every command has only one encoding

@@ -108,6 +108,9 @@ func (s *State) grantAll(specs []LockSpec, r *request, key *guard, token Token) 
 	if r.converts != 0 {
 		return s.convert(r, specs)
 	}
+	if r.manual != nil {
+		r = s.asKey(r, specs[0].Name)
+	}
 	to := s.own(s.session(r.session))
 	s.steps += changeSteps * len(specs)
 	s.lastGrant++
@@ -149,6 +152,9 @@ func (s *State) grantAll(specs []LockSpec, r *request, key *guard, token Token) 
 	}
 	if r.notify || r.cache > 0 {
 		s.acceptRecalls(r, &result)
+	}
+	if r.manual != nil {
+		s.completeManualWaits(specs[0].Name, r.key)
 	}
 	return result
 }

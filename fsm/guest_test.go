@@ -9,6 +9,9 @@ import (
 func (m *mixture) freeze(n *native) Command {
 	w := Write{Name: m.h.nest(choose(m.t, "name", "a", "a", "b")), Kind: WritePut, TTL: choose(m.t, "life", 0, 3*Second)}
 	w.Value = keyHashMark + HashHoldKey(choose(m.t, "hold key", "k", "k", "l")) + choose(m.t, "why", "", "reason")
+	if rare(m.t, "one command", 2) {
+		return m.holdManually(n, &w)
+	}
 	if g := m.s.keyHold(w.Name); g != nil {
 		if w.Token = g.token; rare(m.t, "free", 2) {
 			w = Write{Name: w.Name, Token: g.token, Kind: WriteDelete}
@@ -25,6 +28,22 @@ func (m *mixture) freeze(n *native) Command {
 	}
 	c := n.command(OpWrite)
 	c.Writes = []Write{w}
+	return c
+}
+
+// holdManually requests what w writes, as one of a few requests of its holder.
+func (m *mixture) holdManually(n *native, w *Write) Command {
+	c := n.command(OpAcquire)
+	c.Specs = []LockSpec{{Name: w.Name, Kind: KindLock, Mode: Exclusive}}
+	if ValidPrefix(w.Name) {
+		c.Specs[0].Kind = KindPrefix
+	}
+	c.Behalf, c.Wait, c.HoldKey = BehalfNobody, choose(m.t, "wait", 4*Second, 0), keyHashOf(w.Value)
+	c.Nonce = Nonce{Hi: mixString(1, w.Name+c.HoldKey), Lo: choose[uint64](m.t, "request", 1, 2, 3, 4)}.Remembered()
+	c.Manual = &ManualHold{Value: w.Value, TTL: w.TTL}
+	if g := m.s.keyHold(w.Name); g != nil && rare(m.t, "change", 2) {
+		c.Manual.Replaces = g.token
+	}
 	return c
 }
 

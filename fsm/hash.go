@@ -107,6 +107,9 @@ func (c *Command) hashExtensions(h uint64) uint64 {
 	if c.Cache != 0 {
 		h = mix(h, uint64(c.Cache)<<32)
 	}
+	if m := c.Manual; m != nil {
+		h = mix(mix(mixString(h, m.Value), uint64(m.TTL)), uint64(m.Replaces))
+	}
 	return h
 }
 

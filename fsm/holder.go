@@ -20,6 +20,8 @@ const (
 	// holderNobody: the remainder of a MinHold. No client relies on it, and only its deadline or an
 	// operator ends it. See minhold.go.
 	holderNobody
+	// holderPending: a request for a manual hold, which is granted as a holderValue. See manual.go.
+	holderPending
 	holderEnd
 )
 

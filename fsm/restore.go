@@ -136,6 +136,8 @@ func (s *State) load(kind byte, x *coder[[]byte]) bool {
 		return s.loadWaiter(read(x, codeWaiter))
 	case recordGuest:
 		return s.loadGuest(read(x, codeGuest))
+	case recordManualWaiter:
+		return s.loadManualWaiter(read(x, codeManualWaiter))
 	case recordListeningWaiter:
 		return s.loadListeningWaiter(read(x, codeListeningWaiter))
 	case recordListener:

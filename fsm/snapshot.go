@@ -53,6 +53,7 @@ const (
 	recordListener
 	recordListeningWaiter
 	recordReserved
+	recordManualWaiter
 )
 
 // A snapshotWriter buffers records for large writes.
@@ -87,6 +88,7 @@ func (v *View) WriteTo(w io.Writer) (int64, error) {
 	//fault:snapshot-drops-waiters skip
 	writeAll(sw, recordWaiter, v.parked.Ascend, codeWaiter)
 	writeAll(sw, recordGuest, v.waitingGuests, codeGuest)
+	writeAll(sw, recordManualWaiter, v.manualWaiters, codeManualWaiter)
 	writeAll(sw, recordListeningWaiter, v.listeningWaiters, codeListeningWaiter)
 	writeAll(sw, recordListener, v.listeners.Ascend, codeListener)
 	if v.reservedUntil > 0 {

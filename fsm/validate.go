@@ -61,6 +61,11 @@ func (c *Command) Validate(level Level) Result {
 			return r
 		}
 	}
+	if c.Manual != nil {
+		if r := c.validateManualHold(); r.Status != 0 {
+			return r
+		}
+	}
 	return c.validateOperands()
 }
 
@@ -196,7 +201,7 @@ func (c *Command) validateBehalf() Result {
 		return Result{Status: StatusInvalid}
 	case named && (len(c.Specs) != 1 || !ValidName(c.Specs[0].Name)):
 		return invalid(LimitName)
-	case acquire && c.Behalf == BehalfNobody && c.MaxHold == 0 && c.Converts == 0:
+	case acquire && c.Behalf == BehalfNobody && c.MaxHold == 0 && c.Converts == 0 && c.Manual == nil:
 		return invalid(LimitMaxHold)
 	}
 	return Result{}

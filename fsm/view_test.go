@@ -203,7 +203,7 @@ func TestHashCoversOutcome(t *testing.T) {
 func TestCommandHashCoversContent(t *testing.T) {
 	c := Command{
 		Behalf: BehalfAnother, Specs: []LockSpec{{}}, Writes: []Write{{}}, Within: []GrantRef{{}},
-		Past: &Past{Clusters: []string{""}}, Job: &JobReport{},
+		Past: &Past{Clusters: []string{""}}, Job: &JobReport{}, Manual: &ManualHold{},
 	}
 	covered, before := 0, c.hash()
 	changeEachField("", reflect.ValueOf(&c).Elem(), func(field string) {

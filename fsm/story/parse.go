@@ -305,7 +305,7 @@ func parseRareOption(t testing.TB, c *fsm.Command, key, value string) {
 	case "value":
 		c.Body = parseText(t, value)
 	default:
-		parseJobOption(t, c, key, value)
+		parseManualOption(t, c, key, value)
 	}
 }
 

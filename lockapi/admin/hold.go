@@ -29,6 +29,9 @@ type Hold struct {
 	// Recursive makes the hold a prefix lock, which excludes all names that begin with Name. An
 	// existing hold stays what it is.
 	Recursive bool
+	// Request is a random number that all attempts of one request share, so that they have one
+	// outcome. With 0, each call is a new request.
+	Request uint64
 }
 
 // A Free is a request to release a manual lock.

@@ -19,14 +19,18 @@ var errNoPrefixes = fmt.Errorf("%w: the node has no prefix locks: upgrade the cl
 // Hold acquires a lock manually, without a session. held is false if another client holds the lock
 // or is waiting for it. lock is its state afterwards.
 //
-// If the node stops, Hold retries on another node, at the back of the queue. After ErrUnknown the
-// caller may hold the lock: call Hold again, or Free.
+// If the connection breaks, Hold retries, possibly at the back of the queue. After ErrUnknown the
+// caller might hold the lock, or get it later: call Hold again with the same key. After any other
+// failure, no attempt will get it.
 func (b *Backend) Hold(ctx context.Context, h admin.Hold) (held bool, lock fsm.LockView, err error) {
+	if h.Request == 0 {
+		h.Request = backend.NewNonce().Lo
+	}
 	for end, n := time.Now().Add(h.Wait), 0; ; n++ {
 		err = b.operate(ctx, "hold "+h.Name, func(node lockdv1.OperatorClient) error {
 			r, err := node.Hold(ctx, &lockdv1.HoldRequest{
 				Name: h.Name, By: personMessage(h.By), Why: h.Why, LifeNanos: int64(h.Life),
-				WaitNanos: int64(max(0, time.Until(end))), Recursive: h.Recursive,
+				WaitNanos: int64(max(0, time.Until(end))), Recursive: h.Recursive, Request: h.Request,
 			})
 			held, lock = r.GetHeld(), wire.LockOf(r.GetLock())
 			return err
@@ -35,10 +39,25 @@ func (b *Backend) Hold(ctx context.Context, h admin.Hold) (held bool, lock fsm.L
 			_, _, err = b.Free(ctx, admin.Free{Name: h.Name, By: h.By})
 			return false, fsm.LockView{}, errors.Join(errNoPrefixes, err)
 		}
+		if n > 0 && !held && !errors.Is(err, backend.ErrUnknown) {
+			return false, lock, b.failedRetry(ctx, h.Name, err)
+		}
 		if !errors.Is(err, backend.ErrUnknown) || !wait.For(ctx, nil, backend.PauseAfter(err, n)) {
 			return held, lock, err
 		}
 	}
+}
+
+// failedRetry returns the error of a Hold whose retry has failed with err, or was refused the lock
+// if that is nil. Only a refusal ends the earlier attempts, and only from feature level 2.
+func (b *Backend) failedRetry(ctx context.Context, name string, err error) error {
+	if err != nil {
+		return fmt.Errorf("%w: the retry failed: %w", backend.ErrUnknown, err)
+	}
+	if s, err := b.Status(ctx); err == nil && s.Level >= fsm.LevelSecond {
+		return nil
+	}
+	return fmt.Errorf("hold %s: %w: an earlier attempt might still be waiting", name, backend.ErrUnknown)
 }
 
 // Free releases a lock acquired with Hold. If freed is false, nothing changed: the lock is not held

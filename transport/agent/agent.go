@@ -70,6 +70,9 @@ type Request struct {
 	Within []fsm.GrantRef
 	// HoldKey lets the request through a prefix that is held manually with this key.
 	HoldKey string
+	// Manual makes the grant a key, and requires a ManualKey. Unlike other keyed requests, it leaves
+	// the queue when ctx ends. The error is then ErrUnknown.
+	Manual *fsm.ManualHold
 	// Notify makes the grant accept recalls, which go to the beneficiary's session. It requires
 	// one, and fsm.LevelSecond. Converts must be 0.
 	Notify bool
@@ -116,6 +119,9 @@ func New(b backend.Backend, o Options) (*Agent, error) {
 // An acquire without a Key whose ctx has ended is withdrawn in the background, for as long as the
 // agent's session is open.
 func (a *Agent) Acquire(ctx context.Context, r Request) (fsm.Result, error) {
+	if r.Manual != nil {
+		return a.holdManually(ctx, r)
+	}
 	if r.Key != (fsm.Nonce{}) {
 		return a.join(ctx, r)
 	}
@@ -171,7 +177,7 @@ func (q *Request) command(wait fsm.Duration) fsm.Command {
 		Op: fsm.OpAcquire, Specs: q.Specs, Owner: q.Owner, Wait: wait, MaxHold: fsm.Duration(q.MaxHold),
 		MinHold: fsm.Duration(q.MinHold), Nonce: q.Key, Expires: q.Expires,
 		Within: q.Within, Detect: q.Within != nil || q.Converts != 0 && wait != 0, MaxWaiters: q.MaxWaiters,
-		Converts: q.Converts, HoldKey: q.HoldKey, Notify: q.Notify,
+		Converts: q.Converts, HoldKey: q.HoldKey, Notify: q.Notify, Manual: q.Manual,
 	}
 	q.For.apply(&c)
 	return c

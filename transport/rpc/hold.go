@@ -16,7 +16,7 @@ func (s *operatorServer) Hold(ctx context.Context, r *lockdv1.HoldRequest) (*loc
 	defer cancel()
 	held, lock, err := s.service.Hold(ctx, s.service.Guard.CallerOf(ctx), admin.Hold{
 		Name: r.GetName(), By: personOf(r.GetBy()), Why: r.GetWhy(), Life: fsm.Duration(r.GetLifeNanos()),
-		Wait: time.Duration(r.GetWaitNanos()), Recursive: r.GetRecursive(),
+		Wait: time.Duration(r.GetWaitNanos()), Recursive: r.GetRecursive(), Request: r.GetRequest(),
 	})
 	if err != nil {
 		return nil, operatorError(err)

@@ -3,7 +3,6 @@ package service
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -19,10 +18,6 @@ const (
 	holdByHand  = "/lockd.v1.Operator/Hold"
 	freeAnother = "/lockd.v1.Operator/Free (other holder)"
 
-	// claimTime is how long a node may take between acquiring a lock for a person and writing the
-	// note, which are two log entries. If the node fails while waiting, it may still acquire the
-	// lock, which then stays unavailable for this long.
-	claimTime = 5 * time.Second
 	// noteTextMax keeps a note short enough for a listing.
 	noteTextMax = 1024
 	// personSizeMax limits a person's name, which is part of the owner while the request waits.
@@ -31,8 +26,8 @@ const (
 
 // Hold acquires a lock manually, without a session. The lock is a key with a note, like a Terraform
 // lock. held is false if another client holds the lock or is waiting for it. lock is its state
-// afterwards. Hold is safe to retry: with the key of the current hold, it only updates the note
-// and the expiry.
+// afterwards. With the key of the current hold, it only updates the note and the expiry. All calls
+// with one h.Request have one outcome: see fsm.ManualHold.
 func (s *Service) Hold(
 	ctx context.Context, who *access.Caller, h admin.Hold,
 ) (held bool, lock fsm.LockView, err error) {
@@ -40,45 +35,68 @@ func (s *Service) Hold(
 	if err == nil {
 		err = checkHold(who, &h)
 	}
-	sessionless := agent.Beneficiary{Identity: who.IdentityOrAddress(), Proof: backend.NewNonce().Lo}
-	for end := time.Now().Add(h.Wait); err == nil; {
-		expires := s.Expiry(ctx) // the sender may have given up on an update and sent another
+	if err != nil {
+		return false, lock, err
+	}
+	end := time.Now().Add(h.Wait)
+	expires := s.Expiry(ctx)
+	if lock, err = s.lock(ctx, who, h.Name); err != nil {
+		return false, lock, err
+	}
+	for ; ; expires = s.Expiry(ctx) {
+		q := holdRequest(who, &h, by, &lock)
+		if q.Manual.Replaces == 0 {
+			q.Wait = max(0, time.Until(end))
+		} else if err := checkScope(&h, &lock); err != nil {
+			return false, lock, err
+		}
+		q.Expires = expires
+		status, err := s.sendHold(ctx, q)
+		if err != nil {
+			return false, lock, err
+		}
 		if lock, err = s.lock(ctx, who, h.Name); err != nil {
-			break
+			return false, lock, fmt.Errorf("%w: %s", backend.ErrUnknown, err.Error()) // it might be held
 		}
-		next, write, claimed := by, fsm.Write{Name: h.Name, Kind: fsm.WritePut, TTL: h.Life}, fsm.Result{}
-		if has, token := byHand(&lock); token != 0 && has.SameHolder(&by) && who.Owns(lock.Holders[0].Identity) {
-			if h.Recursive && lock.Kind != fsm.KindPrefix {
-				return false, lock, &backend.ConflictError{Spec: backend.Prefix(h.Name), Kind: lock.Kind}
-			}
-			if write.Token, next = token, has; h.Why != "" && h.Why != has.Info {
-				next.Info, next.Before = h.Why, has.Before+time.Duration(lock.Holders[0].Held)
-			}
-		} else {
-			if claimed, err = s.claim(ctx, sessionless, claimOf(&h, &lock, by.Who, end)); err != nil {
-				break
-			}
-			expires = 0 // the claim expires soon enough
-			if write.Token, next.Info, write.TTL = claimed.Token, h.Why, max(0, h.Life); write.Token == 0 {
-				lock, err = s.lock(ctx, who, h.Name)
-				return false, lock, err
-			}
-		}
-		write.Value = next.String()
-		var r fsm.Result
-		if r, err = s.Agent.Write(ctx, who.IdentityOrAddress(), []fsm.Write{write}, expires); err == nil &&
-			r.Status == fsm.StatusOK {
-			lock, err = s.lock(ctx, who, h.Name)
-			return true, lock, err
-		}
-		if err == nil && r.Status != fsm.StatusBusy { // busy: the lock was released or changed in the meantime
-			err = backend.ErrorOf(r)
-		}
-		if err != nil && claimed.Grant != 0 && !errors.Is(err, backend.ErrUnknown) {
-			_, _ = s.Agent.Release(ctx, sessionless, h.Name, claimed.Grant) // if this fails, the claim expires
+		_, token := ownHold(who, &by, &lock)
+		switch {
+		case status == fsm.StatusOK && token != 0:
+			err = checkScope(&h, &lock) // another request with this key might have taken it
+			return err == nil, lock, err
+		case status == fsm.StatusBusy && (q.Manual.Replaces != 0 || time.Now().Before(end)):
+			// the key or the claim has changed in the meantime
+		case status == fsm.StatusNotHeld, token == 0:
+			return status == fsm.StatusOK, lock, nil
 		}
 	}
-	return false, lock, err
+}
+
+// sendHold returns StatusOK, a status that means that the lock was not acquired, or an error.
+func (s *Service) sendHold(ctx context.Context, q agent.Request) (fsm.Status, error) {
+	r, err := s.Agent.Acquire(ctx, q)
+	if err == nil && r.Status == fsm.StatusLevel {
+		r, err = s.holdAtFirstLevel(ctx, q)
+	}
+	if err != nil || r.Status == fsm.StatusBusy || r.Status == fsm.StatusTimeout || r.Status == fsm.StatusNotHeld {
+		return r.Status, err
+	}
+	return r.Status, backend.Refusal(q.Specs, r)
+}
+
+// checkScope rejects a recursive request for the caller's hold of only the name itself.
+func checkScope(h *admin.Hold, held *fsm.LockView) error {
+	if h.Recursive && held.Kind != fsm.KindPrefix {
+		return &backend.ConflictError{Spec: backend.Prefix(h.Name), Kind: held.Kind}
+	}
+	return nil
+}
+
+// ownHold is byHand for a hold that is the caller's.
+func ownHold(who *access.Caller, by *admin.Note, lock *fsm.LockView) (admin.Note, fsm.Token) {
+	if has, token := byHand(lock); token != 0 && has.SameHolder(by) && who.Owns(lock.Holders[0].Identity) {
+		return has, token
+	}
+	return admin.Note{}, 0
 }
 
 // checkHold validates a request, and checks the rights to the names below a prefix.
@@ -96,34 +114,36 @@ func checkHold(who *access.Caller, h *admin.Hold) error {
 	return who.CheckPrefix(holdByHand, h.Name)
 }
 
-// claimOf returns the request that claims a lock for a hold, waiting until end.
-func claimOf(h *admin.Hold, lock *fsm.LockView, who string, end time.Time) agent.Request {
+// holdRequest returns the request that takes a lock, or changes the caller's hold of it.
+func holdRequest(who *access.Caller, h *admin.Hold, by admin.Note, lock *fsm.LockView) agent.Request {
+	note, token := ownHold(who, &by, lock)
+	switch {
+	case token == 0:
+		note = by
+		note.Info = h.Why
+	case h.Why != "" && h.Why != note.Info:
+		note.Info = h.Why
+		note.Before += time.Duration(lock.Holders[0].Held)
+	}
+	holder := []string{"key", h.By.Key}
+	if h.By.Key == "" { // see Note.SameHolder
+		holder = []string{"name", by.Who}
+	}
+	if who.HasPolicy() {
+		holder = append(holder, who.IdentityOrAddress())
+	}
 	q := agent.Request{
-		Specs: []fsm.LockSpec{backend.Exclusive(h.Name)}, Wait: max(0, time.Until(end)), MaxHold: claimTime,
-		Owner: fmt.Sprintf("%s, by hand ~%x", who, uint32(backend.NewNonce().Lo)), // unique, or it would re-enter
+		For:     agent.Beneficiary{Identity: who.IdentityOrAddress()},
+		Specs:   []fsm.LockSpec{backend.Exclusive(h.Name)},
+		Owner:   fmt.Sprintf("%s, by hand ~%x", by.Who, uint32(backend.NewNonce().Lo)), // unique, or a claim would re-enter
+		Key:     agent.ManualKey(h.Name, h.Request, holder...),
+		HoldKey: h.By.Key,
+		Manual:  &fsm.ManualHold{Value: note.String(), TTL: h.Life, Replaces: token},
 	}
 	if h.Recursive {
 		q.Specs[0] = backend.Prefix(h.Name)
 	}
-	if len(lock.Overlaps) > 0 { // otherwise the key is useless, and feature level 1 would reject it
-		q.HoldKey = h.By.Key
-	}
 	return q
-}
-
-// claim acquires a lock briefly, waiting in the queue where others can see it. The token is 0 if
-// another client holds the lock.
-func (s *Service) claim(ctx context.Context, to agent.Beneficiary, q agent.Request) (fsm.Result, error) {
-	q.For, q.Expires = to, s.Expiry(ctx)
-	r, err := s.Agent.Acquire(ctx, q)
-	switch {
-	case errors.Is(err, backend.ErrNotAcquired), err == nil &&
-		(r.Status == fsm.StatusBusy || r.Status == fsm.StatusTimeout):
-		return fsm.Result{}, nil
-	case err == nil:
-		err = backend.Refusal(q.Specs, r)
-	}
-	return r, err
 }
 
 // Free releases a lock acquired with Hold. lock is its state beforehand. If freed is false, nothing

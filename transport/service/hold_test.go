@@ -27,6 +27,7 @@ type interrupting struct {
 	before  atomic.Pointer[func()]
 	timeout fsm.Duration // request timeout; 0 means none
 	reject  fsm.Status   // if not 0, the status of every write
+	first   bool         // it has no fsm.ManualHold, like a cluster at the first feature level
 }
 
 // Expiry behaves like a node's.
@@ -41,7 +42,10 @@ func (b *interrupting) Expiry() fsm.Instant {
 func (b *interrupting) interrupt(f func()) { b.before.Store(&f) }
 
 func (b *interrupting) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	if c.Op == fsm.OpWrite {
+	if c.Manual != nil && b.first {
+		return fsm.Result{Status: fsm.StatusLevel}, nil
+	}
+	if c.Op == fsm.OpWrite || c.Manual != nil {
 		if before := b.before.Swap(nil); before != nil {
 			(*before)()
 		}
@@ -334,6 +338,7 @@ func TestHoldShowsNoOtherNames(t *testing.T) {
 func TestRejectedWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPeople(t, nil)
+		p.backend.first = true
 		p.backend.reject = fsm.StatusInvalid
 		p.want(p.hold("anna", "", 0, 0), "invalid")
 		p.backend.reject = 0
@@ -349,6 +354,7 @@ func TestRejectedWrite(t *testing.T) {
 func TestClaimExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPeople(t, nil)
+		p.backend.first = true
 		longest := strings.Repeat("a", personSizeMax)
 		p.want(p.hold(longest+"a", "", 0, 0), "needs a name")
 		p.backend.interrupt(func() {

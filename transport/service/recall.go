@@ -20,6 +20,9 @@ import (
 const (
 	// recallPollMin and recallPollMax bound the pause between local reads of a recalled lock.
 	recallPollMin, recallPollMax = time.Millisecond, 20 * time.Millisecond
+	// claimTime is how long a node may take to replace a Claim. If the node fails in between, the
+	// lock is unavailable for this long.
+	claimTime = 5 * time.Second
 	// recallPostponeMax limits how far recalls postpone a request's expiry. The total stays below
 	// the 10 s that clients must allow for an election (S28).
 	recallPostponeMax = fsm.RecallTimeout + 2*fsm.Second
@@ -103,6 +106,19 @@ func (s *Service) awaitReturn(ctx context.Context, name string, recall *fsm.Resu
 
 func (s *Service) localLock(ctx context.Context, name string) (backend.View, error) {
 	return s.Inspect(ctx, backend.Query{Name: name, Stale: true, Optimistic: true, Brief: true})
+}
+
+// ReplaceCached recalls a cached lock and, in the same command, makes it a key without an expiry.
+// The status is StatusBusy if the lock is in use or goes to an earlier waiter.
+func (s *Service) ReplaceCached(
+	ctx context.Context, identity, name, value string, expires fsm.Instant,
+) (fsm.Result, error) {
+	Yield(ctx)
+	defer s.postpone(ctx)
+	return s.Agent.Acquire(ctx, agent.Request{
+		For: agent.Beneficiary{Identity: identity}, Specs: []fsm.LockSpec{backend.Exclusive(name)}, Expires: expires,
+		Key: agent.ManualKey(name, 0, "value", value, identity), Manual: &fsm.ManualHold{Value: value},
+	})
 }
 
 // A Claim is a brief hold without a session, which an fsm.WritePut with its Token replaces.

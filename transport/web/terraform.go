@@ -1,7 +1,6 @@
 package web
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -51,9 +50,9 @@ func (s *Server) lockState(w http.ResponseWriter, r *http.Request, name string) 
 		}
 		k, err := s.stateKey(r, write.Name)
 		if err == nil && k.cached && !recalled {
-			var locked bool
-			if locked, err = s.replaceCached(r.Context(), identity, write, expires); locked || err != nil {
-				return err
+			result, err = s.service.ReplaceCached(r.Context(), identity, name, write.Value, expires)
+			if err != nil || result.Status != fsm.StatusBusy {
+				return outcome([]fsm.LockSpec{backend.Exclusive(name)}, result, err)
 			}
 			recalled, expires = true, s.service.Expiry(r.Context())
 			k, err = s.stateKey(r, write.Name)
@@ -71,22 +70,6 @@ func (s *Server) lockState(w http.ResponseWriter, r *http.Request, name string) 
 			return r.Context().Err()
 		}
 	}
-}
-
-// replaceCached recalls a lock that a native client has cached, and writes the key if the lock was
-// not in use.
-func (s *Server) replaceCached(
-	ctx context.Context, identity string, write fsm.Write, expires fsm.Instant,
-) (locked bool, err error) {
-	claim, err := s.service.ClaimCached(ctx, identity, write.Name, expires)
-	if write.Token = claim.Token; write.Token == 0 {
-		return false, err
-	}
-	result, err := s.service.Agent.Write(ctx, identity, []fsm.Write{write}, s.service.Expiry(ctx))
-	if locked = err == nil && result.Status == fsm.StatusOK; !locked {
-		s.service.Unclaim(ctx, claim)
-	}
-	return locked, err
 }
 
 // unlockState responds with 200 once the lock is free, or with 423 and another holder's lock info.

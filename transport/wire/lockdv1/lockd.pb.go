@@ -3488,6 +3488,7 @@ type HoldRequest struct {
 	LifeNanos     int64                  `protobuf:"varint,4,opt,name=life_nanos,json=lifeNanos,proto3" json:"life_nanos,omitempty"` // from now; 0 means until freed; -1 keeps the expiry of an existing hold
 	WaitNanos     int64                  `protobuf:"varint,5,opt,name=wait_nanos,json=waitNanos,proto3" json:"wait_nanos,omitempty"` // how long to wait for the lock; 0 does not wait
 	Recursive     bool                   `protobuf:"varint,6,opt,name=recursive,proto3" json:"recursive,omitempty"`                  // hold the name as a prefix lock
+	Request       uint64                 `protobuf:"fixed64,7,opt,name=request,proto3" json:"request,omitempty"`                     // random, and the same in each retry; 0 means a new request
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3562,6 +3563,13 @@ func (x *HoldRequest) GetRecursive() bool {
 		return x.Recursive
 	}
 	return false
+}
+
+func (x *HoldRequest) GetRequest() uint64 {
+	if x != nil {
+		return x.Request
+	}
+	return 0
 }
 
 // HoldResponse reports who holds the lock.
@@ -4386,7 +4394,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x06Person\x12\x0e\n" +
 	"\x02as\x18\x01 \x01(\tR\x02as\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x15\n" +
-	"\x03key\x18\x03 \x01(\tB\x03\x80\x01\x01R\x03key\"\xb1\x01\n" +
+	"\x03key\x18\x03 \x01(\tB\x03\x80\x01\x01R\x03key\"\xcb\x01\n" +
 	"\vHoldRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\x02by\x18\x02 \x01(\v2\x10.lockd.v1.PersonR\x02by\x12\x10\n" +
@@ -4395,7 +4403,8 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"life_nanos\x18\x04 \x01(\x03R\tlifeNanos\x12\x1d\n" +
 	"\n" +
 	"wait_nanos\x18\x05 \x01(\x03R\twaitNanos\x12\x1c\n" +
-	"\trecursive\x18\x06 \x01(\bR\trecursive\"F\n" +
+	"\trecursive\x18\x06 \x01(\bR\trecursive\x12\x18\n" +
+	"\arequest\x18\a \x01(\x06R\arequest\"F\n" +
 	"\fHoldResponse\x12\x12\n" +
 	"\x04held\x18\x01 \x01(\bR\x04held\x12\"\n" +
 	"\x04lock\x18\x02 \x01(\v2\x0e.lockd.v1.LockR\x04lock\"Y\n" +
