@@ -2,11 +2,13 @@ package cluster
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
@@ -21,11 +23,16 @@ import (
 // enough after a pause: a former leader may have missed an election, which machine time does not
 // count, and a newly started node might not know the time. So a node treats the first requests that
 // it reads after a pause as expired.
+//
+// Machine time stops during an outage, so a request can wait for a leader for longer than its
+// client does. Package caller and LastTokenAt cover that.
 
 const (
 	// requestTTL is the longest time from a request's arrival to its execution, excluding
-	// elections. Clients wait at least 3 s for a response before they retry.
-	requestTTL = 2500 * fsm.Millisecond
+	// elections.
+	requestTTL = fsm.Duration(caller.RetryAfter)
+	// tokenSamplesMax samples cover more than the 10 s for which a request can wait.
+	tokenSamplesMax = 64
 	// settleTime is the longest a running node takes to read what has arrived.
 	settleTime = 200 * time.Millisecond
 	// backlogTime is the longest it takes to read the backlog after a pause.
@@ -43,7 +50,38 @@ type arrivals struct {
 	known   fsm.Instant   // the leader's machine time at that sample; 0 if unknown
 	settled fsm.Instant   // known, as of the previous sample
 	paused  time.Duration // until then, requests may have arrived before a pause
+	tokens  []tokenSample // oldest first
 }
+
+// A tokenSample says that a token had been issued by a certain time.
+type tokenSample struct {
+	token fsm.Token
+	at    time.Duration
+}
+
+func (a *arrivals) sampleToken(token fsm.Token, now time.Duration) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(a.tokens) == tokenSamplesMax {
+		a.tokens = slices.Delete(a.tokens, 0, 1)
+	}
+	a.tokens = append(a.tokens, tokenSample{token, now})
+}
+
+func (a *arrivals) lastTokenAt(at time.Duration) fsm.Token {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, s := range slices.Backward(a.tokens) {
+		if s.at <= at {
+			return s.token
+		}
+	}
+	return 0
+}
+
+// LastTokenAt returns the highest token or etcd revision that this node knows to have been issued
+// by t, or 0. t must be within the last 10 s.
+func (n *Node) LastTokenAt(t time.Time) fsm.Token { return n.arrivals.lastTokenAt(t.Sub(n.startedAt)) }
 
 // sample records the latest machine time reported by the leader. A single goroutine calls it,
 // sleeping for settleTime between calls.
@@ -85,6 +123,16 @@ func (n *Node) watchArrivals(ctx context.Context) {
 		}
 		n.arrivals.sample(n.now(), n.lastLeaderTime().Time)
 		wait.For(ctx, nil, settleTime) // a ticker would shorten the interval after a pause
+	}
+}
+
+// watchTokens samples the last token until ctx ends. It can block behind a long entry, which
+// watchArrivals would take for a pause.
+func (n *Node) watchTokens(ctx context.Context) {
+	for ctx.Err() == nil {
+		token := fsm.Token(n.machine.KeyspaceRevision()) // before the clock is read
+		n.arrivals.sampleToken(token, n.now())
+		wait.For(ctx, nil, settleTime)
 	}
 }
 

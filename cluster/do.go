@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -38,7 +39,11 @@ func (n *Node) do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 			return fsm.Result{}, err
 		}
 	}
-	submit := func(respond pending.Func) (pending.Ticket, error) { return n.submit(&c, nil, respond) }
+	var client caller.Caller
+	if isSessionless(&c) {
+		client = caller.Of(ctx)
+	}
+	submit := func(respond pending.Func) (pending.Ticket, error) { return n.submit(client, &c, nil, respond) }
 	return n.waiters.Do(ctx, submit, func(ticket pending.Ticket) error {
 		switch sent, withdrawn := n.pending.Withdraw(ticket); {
 		case !withdrawn:
@@ -48,6 +53,12 @@ func (n *Node) do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 		}
 		return forward.NeverSent(context.Cause(ctx))
 	})
+}
+
+// isSessionless reports whether c is for a client that does not number its requests. A node that
+// has not learned the machine time yet sets no Expires.
+func isSessionless(c *fsm.Command) bool {
+	return c.Expires != 0 || c.Behalf != fsm.BehalfSelf || c.Op == fsm.OpWrite || c.Op == fsm.OpKeyspace
 }
 
 // Submit is Do without a blocked goroutine. It calls respond exactly once, possibly before it
@@ -74,7 +85,7 @@ func (n *Node) Submit(c fsm.Command, respond func(fsm.Key, fsm.Result, error)) {
 }
 
 func (n *Node) submitOrFail(c *fsm.Command, respond pending.Func) {
-	if _, err := n.submit(c, nil, respond); err != nil {
+	if _, err := n.submit(nil, c, nil, respond); err != nil {
 		respond(c.Key(), fsm.Result{}, err)
 	}
 }
@@ -82,13 +93,15 @@ func (n *Node) submitOrFail(c *fsm.Command, respond pending.Func) {
 // submit validates c, hashes its secret and sends it. If c is malformed, respond is called
 // immediately and the ticket is zero. If view is not nil, the response waits until this node has
 // applied c, and *view is set to the resulting state.
-func (n *Node) submit(c *fsm.Command, view **fsm.View, respond pending.Func) (pending.Ticket, error) {
+func (n *Node) submit(
+	client caller.Caller, c *fsm.Command, view **fsm.View, respond pending.Func,
+) (pending.Ticket, error) {
 	if refusal := c.Validate(n.machine.Level()); refusal.Status != 0 {
 		respond(c.Key(), refusal, nil)
 		return pending.Ticket{}, nil
 	}
 	backend.Admit(c)
-	return n.pending.Submit(c, view, respond)
+	return n.pending.SubmitFor(client, c, view, respond)
 }
 
 var _ backend.Backend = (*Node)(nil)

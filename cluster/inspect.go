@@ -252,7 +252,8 @@ func (r *reads) join(read func() (*fsm.View, error)) *round {
 func (n *Node) sendRead() (view *fsm.View, err error) {
 	c := fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()}
 	responded := make(chan error, 1)
-	if _, err := n.submit(&c, &view, func(_ fsm.Key, _ fsm.Result, err error) { responded <- err }); err != nil {
+	respond := func(_ fsm.Key, _ fsm.Result, err error) { responded <- err }
+	if _, err := n.submit(nil, &c, &view, respond); err != nil {
 		return nil, err
 	}
 	err = <-responded

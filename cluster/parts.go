@@ -242,6 +242,7 @@ func (n *Node) start() {
 	})
 	n.background.Go(func() { n.link.Maintain(n.ctx) })
 	n.background.Go(func() { n.watchArrivals(n.ctx) })
+	n.background.Go(func() { n.watchTokens(n.ctx) })
 	n.background.Go(func() { n.takeSnapshots(n.ctx) })
 	n.background.Go(func() { n.machine.ResolveMismatches(n.ctx, n.otherVoters()) })
 	n.background.Go(func() { n.machine.Audit(n.ctx, n.otherVoters()) })

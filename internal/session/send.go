@@ -1,12 +1,14 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -52,6 +54,7 @@ func (s *Session) do(ctx context.Context, c *fsm.Command, retry retryPolicy) (fs
 		case c.Op == fsm.OpAcquire && errors.Is(err, backend.ErrForbidden) && !errors.Is(err, backend.ErrUnknown):
 			// An earlier attempt might have taken effect before the policy changed: the caller
 			// withdraws it.
+		case errors.Is(err, caller.ErrGone):
 		case retry == failFast && !sent && errors.Is(err, backend.ErrOverloaded):
 			// The command's own client decides whether to retry.
 		case ctx.Err() == nil && (retry == retryAlways || unavailable || sent):
@@ -243,9 +246,9 @@ func (s *Session) command(
 	}
 	// The client has given up and might have retried. No duplicate takes effect after Expires, or
 	// once the session's mark has passed it.
-	if c.Expires != 0 {
+	if c.Expires != 0 || errors.Is(err, caller.ErrGone) {
 		s.settleCommand(c)
-		return r, true, fmt.Errorf("%w: %w", backend.ErrUnknown, ctx.Err())
+		return r, true, fmt.Errorf("%w: %w", backend.ErrUnknown, cmp.Or(ctx.Err(), caller.ErrGone))
 	}
 	s.mu.Lock()
 	later := *c

@@ -52,10 +52,9 @@ func (t *Attempt) GrantRequested() int64 {
 	return t.Requested
 }
 
-// AffectedBy reports whether an event concerns both the attempt's lock and its client.
-func (t *Attempt) AffectedBy(e *Event) bool {
-	return (e.Name == "" || e.Name == t.Name || e.Name == t.With) && (e.By == "" || e.By == t.By)
-}
+// Covers reports whether an event on the lock name, or on all locks if that is "", affects the
+// attempt's grant.
+func (t *Attempt) Covers(name string) bool { return name == "" || name == t.Name || name == t.With }
 
 // An Event is a concurrent action by an operator or an intruder, or a fault.
 type Event struct {
@@ -80,9 +79,6 @@ const (
 	Killed    EventKind = "killed"    // a client process is dead, but its sessions might not have expired
 	// Partitioned means that a client process reaches no node. Its requests can arrive later.
 	Partitioned EventKind = "partitioned"
-	// Duplicate means that a request got its response after the client had retried it and moved on,
-	// and that the client's next holds have the same owner. If it was a release, it can end them.
-	Duplicate EventKind = "duplicate"
 	// Unanswered means that a client kept a cached grant that was wanted, although it was running
 	// and the service executed its commands promptly.
 	Unanswered EventKind = "unanswered"

@@ -173,6 +173,7 @@ var layers = []layer{
 	{2, "internal/logqueue", nil},
 	{9, "internal/mailbox", nil},
 	{9, "internal/pending", nil},
+	{8, "internal/caller", nil},
 	{3, "internal/outage", nil},
 	// Above lockapi, whose users must not link a YAML parser.
 	{39, "internal/clientconfig", []string{"go.yaml.in/yaml/v3"}},

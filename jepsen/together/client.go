@@ -13,8 +13,7 @@ import (
 const (
 	ttl = 3 * time.Second // of locks and sessions that have one
 	// resendAfter is how long a client waits for a response before it retries on another node.
-	// While there is a leader, lockd guarantees that the first attempt has no effect after that
-	// (S28).
+	// lockd guarantees that the first attempt has no effect after that (S28).
 	resendAfter = 3 * time.Second
 	// lateFor is how long the first attempt of a request might still get a response.
 	lateFor = 20 * time.Second
@@ -27,8 +26,6 @@ type way struct {
 	name string
 	lock func(ctx context.Context, c *client, name string) (*hold, error)
 	on   scope
-	// sameOwner means that a release does not say which of the client's holds it is for.
-	sameOwner bool
 	// begin, if not nil, prepares the client to request a lock.
 	begin func(ctx context.Context, c *client) error
 }

@@ -157,7 +157,10 @@ func resend[T any](
 			sent := history.HostClock()
 			answer, err := call(life, address)
 			if err == nil && over.Load() {
-				c.recordDuplicate(name, sent)
+				c.record(history.Event{
+					What: fmt.Sprintf("client %d gets a late response to a request that it no longer needs", c.number), Name: name,
+					From: sent, To: history.HostClock(),
+				})
 			}
 			if err != nil && !isRefused(err) {
 				time.Sleep(resendAfter / 12) // the node is down
@@ -179,16 +182,4 @@ func resend[T any](
 			}
 		}
 	}
-}
-
-// recordDuplicate records a response to an attempt that resend had given up on.
-func (c *client) recordDuplicate(name string, sent int64) {
-	e := history.Event{
-		What: fmt.Sprintf("client %d gets a late response to a request that it no longer needs", c.number), Name: name,
-		From: sent, To: history.HostClock(),
-	}
-	if c.way.sameOwner {
-		e.Kind, e.By = history.Duplicate, c.way.name
-	}
-	c.record(e)
 }

@@ -13,7 +13,7 @@ import (
 // CrossProtocol checks clients of any protocol that have only the lock names in common:
 //
 //   - No two consider a lock held at the same time, unless both hold it shared or it was
-//     force-released, by an operator or by its holder's delayed duplicate after an outage.
+//     force-released.
 //   - No token is used twice, and each exceeds the tokens of earlier conflicting holds. Unless a
 //     hold is local, its token also exceeds the earlier tokens of other names and other readers.
 //   - Unauthorized requests are rejected.
@@ -24,8 +24,7 @@ import (
 //
 // It returns one finding per pair of protocols, along with the surrounding events.
 func CrossProtocol(s *history.Trace, timeout time.Duration) (found []Finding) {
-	s = &history.Trace{Attempts: s.Attempts, Events: slices.Concat(s.Events, outageDuplicates(s)), Quiet: s.Quiet}
-	s.Events = append(s.Events, staleReleases(s)...)
+	s = &history.Trace{Attempts: s.Attempts, Events: slices.Concat(s.Events, staleReleases(s)), Quiet: s.Quiet}
 	names := make(map[string][]history.Attempt)
 	for _, t := range s.Attempts {
 		names[t.Name] = append(names[t.Name], t)
@@ -77,7 +76,7 @@ func staleReleases(s *history.Trace) (all []history.Event) {
 func excused(s *history.Trace, t history.Attempt) history.Attempt {
 	for i := range s.Events {
 		a := &s.Events[i]
-		if a.Kind != history.Forced && a.Kind != history.Restored || !t.AffectedBy(a) {
+		if a.Kind != history.Forced && a.Kind != history.Restored || !t.Covers(a.Name) {
 			continue
 		}
 		taken := a.Kind == history.Forced && t.GrantRequested() < a.To

@@ -83,6 +83,6 @@ func tokenFindings(s *history.Trace) []Finding {
 // wasForced reports whether an operator might have released an attempt's grant before it ended.
 func wasForced(s *history.Trace, t *history.Attempt) bool {
 	return slices.ContainsFunc(s.Events, func(e history.Event) bool {
-		return e.Kind == history.Forced && t.AffectedBy(&e) && t.GrantRequested() < e.To && e.From < t.Left
+		return e.Kind == history.Forced && t.Covers(e.Name) && t.GrantRequested() < e.To && e.From < t.Left
 	})
 }

@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/quota"
+	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -26,15 +28,30 @@ type requestKey struct {
 	key     fsm.Nonce
 }
 
-// A keyedRequest is an acquire with an idempotency key. It continues when its callers give up: a
-// client that got no response retries, and finds either the request here or its grant in the state
-// machine. Withdrawing it when the first connection closes could release a grant that a second
-// connection has already received.
+// A keyedRequest is an acquire with an idempotency key. Once it is sent, it continues when its
+// callers give up: a client that got no response retries, and finds either the request here or its
+// grant in the state machine. Withdrawing it when the first connection closes could release a grant
+// that a second connection has already received.
 type keyedRequest struct {
-	request Request
-	done    chan struct{} // closed when result and err are set
-	result  fsm.Result
-	err     error
+	context.Context // never ends
+	callers         atomic.Int64
+	request         Request
+	done            chan struct{} // closed when result and err are set
+	result          fsm.Result
+	err             error
+}
+
+// Value makes the request the caller.Caller of its commands.
+func (f *keyedRequest) Value(key any) any {
+	if _, is := key.(caller.Key); is {
+		return f
+	}
+	return nil
+}
+
+// Wants implements caller.Caller.
+func (f *keyedRequest) Wants(_ fsm.Op, stage caller.Stage) bool {
+	return stage == caller.Sent || f.callers.Load() > 0
 }
 
 // join waits for the acquire with r's key, starting it if necessary.
@@ -49,6 +66,7 @@ func (a *Agent) join(ctx context.Context, r Request) (fsm.Result, error) {
 	if err != nil {
 		return fsm.Result{}, wrapAcquireError(r.Specs, err)
 	}
+	defer f.callers.Add(-1)
 	if !f.request.same(&r) {
 		// another request has this key; the state machine would say the same
 		return fsm.Result{Status: fsm.StatusInvalid}, nil
@@ -70,6 +88,7 @@ func (a *Agent) startKeyed(r Request) (*keyedRequest, error) {
 	own := a.perIdentity[by]
 	switch {
 	case f != nil:
+		f.callers.Add(1)
 		return f, nil
 	case a.closing:
 		return nil, backend.ErrClosed
@@ -80,11 +99,12 @@ func (a *Agent) startKeyed(r Request) (*keyedRequest, error) {
 		}
 	}
 	r.Specs = slices.Clone(r.Specs)
-	f = &keyedRequest{request: r, done: make(chan struct{})}
+	f = &keyedRequest{Context: context.Background(), request: r, done: make(chan struct{})}
+	f.callers.Add(1)
 	a.keyed[at] = f
 	a.perIdentity[by]++
 	a.running.Go(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), r.Wait+keyedRequestTimeout)
+		ctx, cancel := context.WithTimeout(f, r.Wait+keyedRequestTimeout)
 		defer cancel()
 		f.result, f.err = a.acquire(ctx, &f.request, true)
 		a.mu.Lock()

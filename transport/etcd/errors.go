@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -77,7 +78,7 @@ func errorOf(err error) error {
 	switch {
 	case errors.Is(err, context.Canceled):
 		return status.FromContextError(context.Canceled).Err()
-	case errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, caller.ErrGone):
 		return status.FromContextError(context.DeadlineExceeded).Err()
 	case errors.Is(err, backend.ErrOverloaded):
 		return rpctypes.ErrGRPCRequestTooManyRequests

@@ -154,7 +154,7 @@ func (s *Server) propose(
 ) (*keyspace.Response, error) {
 	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	a, err := s.service.Agent.Keyspace(limited, identity, r, expires)
+	a, err := s.send(limited, identity, r, expires)
 	if err != nil && ctx.Err() == nil && (r.Kind == keyspace.Grant || !r.Idempotent()) {
 		return nil, errorOf(err) // not Unavailable, as in etcd: some clients would retry
 	}

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -60,10 +61,11 @@ func (s *Server) enqueue(ctx context.Context, name, value string, lease int64) (
 	return p, nil
 }
 
-// enter puts the key. It ignores cancellation, which would leave it unknown whether the key exists.
-// If the cluster does not respond, the key might remain until its lease expires.
+// enter puts the key. Once that is sent, it ignores cancellation, which would leave it unknown
+// whether the key exists. If the cluster does not respond, the key might remain until its lease
+// expires.
 func (s *Server) enter(ctx context.Context, p *queueEntry, value string) error {
-	ctx = context.WithoutCancel(ctx)
+	ctx = caller.Detach(ctx)
 	if p.lease == 0 {
 		a, err := s.do(ctx, &keyspace.Request{Kind: keyspace.Grant, TTL: leaseTTL})
 		if err != nil {

@@ -82,7 +82,7 @@ func (x *call) recall(keys *cachedKeys) bool {
 // endRecalls releases the call's claim, unless its key has replaced it.
 func (x *call) endRecalls() {
 	r := x.recalled
-	if r != nil && !slices.ContainsFunc(x.acquired, func(t taken) bool { return t.name == r.claim.Name }) {
+	if r != nil && !slices.Contains(x.acquired, r.claim.Name) {
 		x.conn.server.service.Unclaim(x.ctx, r.claim)
 	}
 	x.recalled = nil

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/transport/access"
@@ -40,10 +41,11 @@ type call struct {
 	who         *access.Caller // the client at arrival; a later command can change conn.who
 	slot        *replySlot     // separate, since it outlives the call until earlier replies are sent
 	database    int
-	args        []string        // the command name and its arguments
-	sources     []string        // the source of its scripts
-	firstSource [1]string       // backing array for the first script
-	names       []string        // lock names: the keys with their database prefix
+	args        []string  // the command name and its arguments
+	sources     []string  // the source of its scripts
+	firstSource [1]string // backing array for the first script
+	names       []string  // lock names: the keys with their database prefix
+	arrived     time.Time
 	expires     fsm.Instant     // the command has no effect after this machine time
 	postponed   fsm.Duration    // how far resume has moved expires
 	ctx         context.Context // bounds the wait for a leader
@@ -53,11 +55,14 @@ type call struct {
 	quiet            bool      // the outcome is unknown: close the connection without a reply
 
 	// For commands with keys:
-	do      step
-	waits   bool // see command
-	ordered bool // runs after all earlier and before all later commands; see stage
-	stage   *stage
-	undo    func(reply any) step // pushes a popped item back; nil if the command pops nothing
+	do       step
+	waits    bool // see command
+	ordered  bool // runs after all earlier and before all later commands; see stage
+	stage    *stage
+	undo     func(reply any) step // pushes a popped item back; nil if the command pops nothing
+	undoes   bool                 // the node runs it to push an item back
+	acquired []string             // the locks that it created
+	lock     [1]string            // backing array for the first lock
 	taker
 	readOnly, tracks bool            // the command only reads; the connection tracks keys
 	runs             *usage.Gate     // the gate it has entered; nil after leaving
@@ -107,11 +112,11 @@ func servedCommands() map[string]command {
 func (x *call) runAlone(a *attempt) (any, error) { return a.run(x.args...) }
 
 // dispatch replies to a command or starts it. It runs on the reader goroutine.
-func (c *conn) dispatch(args []string) {
-	expires := c.expiry()
+func (c *conn) dispatch(args []string, now time.Time) {
+	arrived, expires := c.arrival(now)
 	x := &call{
 		conn: c, who: c.who.Load(), database: c.database, args: args, reply: reply{version: c.version}, expires: expires,
-		slot: &replySlot{size: sizeOf(args)},
+		arrived: arrived, slot: &replySlot{size: sizeOf(args)},
 	}
 	c.expect(x.slot)
 	name := strings.ToLower(args[0])
@@ -120,14 +125,14 @@ func (c *conn) dispatch(args []string) {
 		x.runs = &c.account.Running
 		c.unread.waited += x.runs.Enter()
 	}
-	c.unread.add(expires)
+	c.unread.add(arrived, expires)
 	started := false
 	defer func() {
 		if !started {
 			x.leave()
 		}
 	}()
-	x.ctx = c.server.commandContext()
+	x.ctx = c.server.commandContext(now)
 	switch {
 	case c.refused != nil && !(known && k.beforeAuth): // it can still log in as an identity with its own quota
 		c.quit = true
@@ -236,7 +241,8 @@ func (x *call) run() {
 
 // renew resets the call's expiry and deadline as if it had just arrived.
 func (x *call) renew() {
-	x.expires, x.ctx = x.conn.server.service.Expiry(x.conn.ctx), x.conn.server.commandContext()
+	x.arrived = time.Now()
+	x.expires, x.ctx = x.conn.server.service.Expiry(x.conn.ctx), x.conn.server.commandContext(x.arrived)
 }
 
 func (x *call) prefix() string { return data.PrefixOf(x.database) }

@@ -46,6 +46,7 @@ type conn struct {
 	transaction transaction
 	unread      backlog
 
+	withdrawn  atomic.Bool // see isWithdrawn
 	readWindow readWindow
 	running    sync.WaitGroup // commands running in their own goroutines
 
@@ -138,12 +139,13 @@ func (c *conn) serve() {
 func (c *conn) drain() {
 	defer c.server.service.Panics.Contain(protocolName, c.abort)
 	_, err := io.Copy(io.Discard, c.reader.from)
+	ready := c.server.service.Ready() == nil
 	c.mu.Lock()
-	c.finished = err == nil && c.waiting == 0
+	c.finished = err == nil && c.waiting == 0 && ready
 	finished := c.finished
 	c.mu.Unlock()
 	if !finished && !errors.Is(err, os.ErrDeadlineExceeded) { // see read
-		c.cancel()
+		c.disconnected()
 	}
 }
 
@@ -161,12 +163,13 @@ func (c *conn) read() {
 				c.send(slot, r.bytes)
 			}
 			if !errors.Is(err, os.ErrDeadlineExceeded) { // a deadline means Shutdown, which lets running commands reply
-				c.cancel()
+				c.disconnected()
 			}
 			break
 		}
-		c.readWindow.until.Store(time.Now().Add(backlogMin).UnixMilli())
-		c.dispatch(args)
+		now := time.Now()
+		c.readWindow.until.Store(now.Add(backlogMin).UnixMilli())
+		c.dispatch(args, now)
 		c.readWindow.from.Store(c.unread.until.UnixMilli())
 		c.readWindow.until.Store(math.MaxInt64)
 	}
@@ -186,6 +189,7 @@ func (a *readWindow) has(now time.Time) bool {
 type backlog struct {
 	waited  time.Duration // how long the current command waited for room
 	expires fsm.Instant   // expiry of the command at which reading stopped
+	arrived time.Time     // its arrival
 	until   time.Time     // when the whole backlog will have been read
 }
 
@@ -196,20 +200,21 @@ const (
 	backlogTime = time.Second
 )
 
-// expiry returns the machine time after which a command that was just read must not execute.
-func (c *conn) expiry() fsm.Instant {
+// arrival returns when a command that was read at now has arrived, and the machine time after which
+// it must not execute.
+func (c *conn) arrival(now time.Time) (time.Time, fsm.Instant) {
 	expires := c.server.service.Expiry(c.ctx)
-	if !c.unread.until.IsZero() && time.Now().Before(c.unread.until) {
-		return min(expires, c.unread.expires)
+	if now.Before(c.unread.until) {
+		return c.unread.arrived, min(expires, c.unread.expires)
 	}
-	return expires
+	return now, expires
 }
 
-// add is called once there is room for a command with the given expiry.
-func (b *backlog) add(expires fsm.Instant) {
+// add is called once there is room for a command with the given arrival and expiry.
+func (b *backlog) add(arrived time.Time, expires fsm.Instant) {
 	// never extend a backlog, or it would last as long as the load
 	if now := time.Now(); b.waited > backlogMin && now.After(b.until) {
-		b.expires, b.until = expires, now.Add(backlogTime)
+		b.arrived, b.expires, b.until = arrived, expires, now.Add(backlogTime)
 	}
 	b.waited = 0
 }

@@ -109,10 +109,10 @@ func TestBacklog(t *testing.T) {
 			{backlogMin + 1, backlogTime, 50, 50}, // the backlog is read, and later input does not inherit its age
 		} {
 			c.unread.waited = step.waited
-			c.unread.add(b.expiry)
+			c.unread.add(time.Now(), b.expiry)
 			time.Sleep(step.later)
 			b.expiry = step.expiry
-			if got := c.expiry(); got != step.want {
+			if _, got := c.arrival(time.Now()); got != step.want {
 				t.Errorf("%+v: %d", step, got)
 			}
 		}
@@ -178,22 +178,6 @@ func TestSlowReader(t *testing.T) {
 	}
 	if messages >= 200*256 {
 		t.Errorf("it got %d messages", messages)
-	}
-}
-
-// A lock granted to a disconnected client is released. Otherwise the client's retry would wait on
-// itself until the lock expires.
-func TestGoneClient(t *testing.T) {
-	for _, line := range []string{"SET a 1 NX", `EVAL "return redis.call('hset', KEYS[1], ARGV[1], 1)" 1 a me`} {
-		t.Run(line, func(t *testing.T) {
-			b, other := goneClient(t, line)
-			require.Eventually(t, "the lock to be free", func() bool { return other.ask("PTTL a") == ":-2" })
-			for range 2 { // clients that found it taken are notified
-				if channel := <-b.said; !strings.HasPrefix(channel, "redisson") {
-					t.Error(channel)
-				}
-			}
-		})
 	}
 }
 

@@ -64,8 +64,8 @@ func TestGoneClientHoldsLockAgain(t *testing.T) {
 		{"SET k me NX", "SET k me PX 30000", "+OK", time.Millisecond, ":1"},
 		{"SET k me NX PX 30000", "GET k", `"me"`, 3 * time.Second, ":1"},
 		{"SET k me NX", "GET k", `"me"`, 3 * time.Second, ":1"},
-		{"SET k me NX PX 30000", "GET another", "null", time.Millisecond, ":0"},
-		{"SET k me NX", "GET another", "null", time.Millisecond, ":0"},
+		{"SET k me NX PX 30000", "GET k", `"me"`, time.Millisecond, ":1"},
+		{"SET k me NX", "GET k", `"me"`, time.Millisecond, ":1"},
 	} {
 		t.Run(c.first+" "+c.then, func(t *testing.T) {
 			var b *withholding
@@ -123,36 +123,6 @@ func TestGoneClientTakesNoItem(t *testing.T) {
 	}
 }
 
-// A client disconnects while its second command's reply is queued behind the first. The second
-// command is rolled back, although the client was connected when it finished.
-func TestDroppedReplyTakesNothing(t *testing.T) {
-	for _, second := range []string{"SET b me NX", "BLPOP list 0", `EVAL "return redis.call('set', KEYS[1], 'me')" 1 b`} {
-		t.Run(second, func(t *testing.T) {
-			var b *withholding
-			inBubbleOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{},
-				func(t *testing.T, connect func() *testClient) {
-					gone, other := connect(), connect()
-					other.ask("RPUSH list job")
-					b.write.Store(true)
-					gone.send("SET a me NX\r\n")
-					synctest.Wait()
-					gone.send(second + "\r\nGET c\r\n")
-					synctest.Wait()
-					_ = gone.Close()
-					synctest.Wait()
-					if got := other.ask("EXISTS b") + other.ask("LLEN list"); got != ":0:1" {
-						t.Errorf("before the first command ends: %s", got)
-					}
-					close(b.gate)
-					synctest.Wait()
-					if got := other.ask("EXISTS a b") + other.ask("LLEN list"); got != ":0:1" {
-						t.Error(got)
-					}
-				})
-		})
-	}
-}
-
 // A lock is not acquired if the identity's other clients have left no quota for the reply.
 func TestNoRoomForTheReplyToALock(t *testing.T) {
 	inBubbleWith(t, func() backend.Backend { return newWithholding() }, Options{},
@@ -167,25 +137,5 @@ func TestNoRoomForTheReplyToALock(t *testing.T) {
 				t.Errorf("%.100s", got)
 			}
 			other.want("EXISTS a", ":0")
-		})
-}
-
-// A client that can still read gets no success reply for a lock that was rolled back.
-func TestDroppedReplyIsNotSent(t *testing.T) {
-	var b *withholding
-	inBubbleOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{},
-		func(t *testing.T, connect func() *testClient) {
-			c := connect()
-			b.read.Store(true)
-			for _, line := range []string{"GET a", "SET b me NX", "*no number"} { // the last one closes the connection
-				c.send(line + "\r\n")
-				synctest.Wait()
-			}
-			close(b.gate)
-			if first, then := c.readReply(), c.readReply(); first != "null" || then != "closed" {
-				t.Errorf("%s, %s", first, then)
-			}
-			synctest.Wait()
-			connect().want("EXISTS b", ":0")
 		})
 }

@@ -25,8 +25,9 @@
 //	transact.go  reads the keys
 //	cached.go    recalls the locks among them that native clients have cached
 //	access.go    checks what the client may read and write
+//	overdue.go   withdraws it if its client might have given up
 //	slot.go      sends the reply, in command order
-//	taken.go     undoes acquisitions whose reply cannot be delivered
+//	taken.go     pushes back popped items whose reply cannot be delivered
 //	unread.go    limits unread replies
 //
 // hub.go notifies connections of lock changes, through lock clients' channels (channel.go),

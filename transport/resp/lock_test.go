@@ -31,8 +31,7 @@ func TestVeryLongTimes(t *testing.T) {
 	})
 }
 
-// A client that half-closes after its last command still reads the reply, which never reports a
-// lock that was rolled back.
+// A client that half-closes after its last command still reads the reply.
 func TestHalfClosed(t *testing.T) {
 	b := newStalling()
 	defer b.Close()
@@ -47,8 +46,8 @@ func TestHalfClosed(t *testing.T) {
 	})
 	close(b.release)
 	told, held := c.readReply(), dial(t, address).ask("EXISTS a")
-	if told == "+OK" && held != ":1" {
-		t.Errorf("the reply is %s, but the lock is not held (%s)", told, held)
+	if told != "+OK" || held != ":1" {
+		t.Errorf("the reply is %s, and EXISTS returns %s", told, held)
 	}
 }
 

@@ -98,7 +98,7 @@ func (x *call) resume() bool {
 func (c *conn) resumeNext(connected bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.resumed, c.abandoned = c.server.commandContext(), !connected
+	c.resumed, c.abandoned = c.server.commandContext(time.Now()), !connected
 }
 
 // end returns a channel that is closed when the call finishes. conn.mu must be held.

@@ -57,7 +57,7 @@ type outcome struct {
 	result any
 	ok     bool
 	again  bool        // it must reenter the queues and rerun
-	taken  []taken     // locks that it acquired
+	taken  []string    // locks that it acquired
 	cached *cachedKeys // locks that it must recall before it reruns, or nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -40,7 +41,8 @@ func incrementing(keys ...string) step {
 // enter enqueues a command. The test runs its goroutine.
 func (c *conn) enter(keys []string, do step) *entry {
 	x := &call{
-		conn: c, who: c.who.Load(), args: []string{"eval"}, names: keys, ctx: c.server.commandContext(), slot: new(replySlot),
+		conn: c, who: c.who.Load(), args: []string{"eval"}, names: keys,
+		arrived: time.Now(), ctx: c.server.commandContext(time.Now()), slot: new(replySlot),
 	}
 	e := newEntry(x, true, do)
 	c.server.queue.add(e, keys)
@@ -145,7 +147,7 @@ func TestLongCommandsLeaveQueues(t *testing.T) {
 							return a.tx.Run("exists", "k")
 						})
 					}
-					c.dispatch([]string{"exec"})
+					c.dispatch([]string{"exec"}, time.Now())
 				}
 			}
 			connect().want("SET k v NX", "+OK")

@@ -30,6 +30,7 @@ type round struct {
 	keyRoom   [1]*roundKey
 	firstFrom [2]origin
 
+	commit      commit
 	writes      []fsm.Write
 	origins     []origin // one per write
 	size        int      // total bytes in writes
@@ -167,8 +168,13 @@ func (r *round) conclude(m *entry, a *attempt, reply any, err error) bool {
 		m.failWith(err)
 	case m.undo != nil && m.conn.isBroken(): // do not pop an item for a disconnected client
 		m.quiet = true
+	case !m.readOnly && m.isWithdrawn(m.tries > 0):
+		m.quiet = true
 	case !a.mayWrite():
 		r.needsLatest = true
+	//fault:overdue-command-ends-next-hold false
+	case a.changesNewerKey():
+		m.failWith(errOverdue)
 	default:
 		m.result, m.ok = reply, true
 		r.add(m)
@@ -206,7 +212,8 @@ func (s *Server) settle(r *round, members []*entry) {
 		}
 		return
 	}
-	result, err := s.write(members[0].ctx, r.identity, r.writes, earliestExpiry(members), members[0].tries > 0 &&
+	r.commit = commit{members[0].ctx, members}
+	result, err := s.write(&r.commit, r.identity, r.writes, earliestExpiry(members), members[0].tries > 0 &&
 		mayReserve(members))
 	switch {
 	case err != nil:
@@ -341,11 +348,10 @@ func (r *round) committed(result fsm.Result, members []*entry) {
 			if from.entry.taken == nil {
 				from.entry.taken = from.entry.lock[:0]
 			}
-			until := fsm.Instant(0)
-			if w.TTL > 0 {
-				until = result.At.Add(w.TTL)
-			}
-			from.entry.taken = append(from.entry.taken, taken{w.Name, w.Value, token, until})
+			from.entry.taken = append(from.entry.taken, w.Name)
+		}
+		if m := from.entry; time.Since(m.arrived) > promptTime {
+			m.conn.server.lateWrites.add(token, m.arrived)
 		}
 		if len(rest) > 0 {
 			token, rest = rest[0], rest[1:]

@@ -41,6 +41,7 @@ type Server struct {
 	commands     map[string]command
 	hub          *hub
 	queue        queue
+	lateWrites   lateWrites
 	leaders      sync.Once // starts announceLeaders
 	lastID       atomic.Int64
 	ctx, work    context.Context // canceled when Shutdown starts, and when it times out
@@ -76,9 +77,8 @@ type sharedDeadline struct {
 	usableUntil time.Time          // later commands need a new one
 }
 
-// commandContext returns a context that expires after commandMax or slightly earlier.
-func (s *Server) commandContext() context.Context {
-	now := time.Now()
+// commandContext returns a context that expires about commandMax after now.
+func (s *Server) commandContext(now time.Time) context.Context {
 	p := s.latest.Load()
 	if p == nil || now.After(p.usableUntil) {
 		p = &sharedDeadline{usableUntil: now.Add(deadlineWindow)}

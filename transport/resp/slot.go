@@ -11,7 +11,7 @@ type replySlot struct {
 	reserved int // the part of size reserved for a reply that is not encoded yet
 	bytes    []byte
 	ready    bool
-	taker    *call // the call, if it acquired or popped something for the client
+	taker    *call // the call, if it popped an item for the client
 	// subscribes marks the reply to a SUBSCRIBE. No message is pushed before it, because many
 	// clients would mistake the message for the reply to another command.
 	subscribes bool

@@ -19,8 +19,11 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
@@ -67,6 +70,7 @@ type Service struct {
 	leaderChanges func() <-chan struct{}
 	ready         func() error
 	expiry        func() fsm.Instant
+	lastTokenAt   func(time.Time) fsm.Token
 	jobs          jobScanner
 
 	ctx    context.Context
@@ -96,6 +100,8 @@ type (
 	readier       interface{ Ready() error }
 	// An expirer knows when a request that has just arrived becomes stale; see cluster.Node.
 	expirer interface{ Expiry() fsm.Instant }
+	// A tokenHistory knows which tokens had been issued at a recent time; see cluster.Node.
+	tokenHistory interface{ LastTokenAt(time.Time) fsm.Token }
 )
 
 // agentLabel precedes the node ID in the label of the session that a node uses for sessionless
@@ -146,6 +152,9 @@ func New(b backend.Backend, o Options) (*Service, error) {
 	}
 	if e, ok := b.(expirer); ok {
 		s.expiry = e.Expiry
+	}
+	if h, ok := b.(tokenHistory); ok {
+		s.lastTokenAt = h.LastTokenAt
 	}
 	if r, ok := b.(readier); ok {
 		s.ready = r.Ready
@@ -205,8 +214,11 @@ func (s *Service) Ready() error {
 	return s.ready()
 }
 
-// A request is the state stored in a short request's context.
+// A request is a short request's context.
 type request struct {
+	context.Context
+	arrived   time.Time
+	endsHolds atomic.Bool // see SetEndsHolds
 	expires   fsm.Instant
 	postponed fsm.Duration // how far recalls have moved expires
 
@@ -227,8 +239,8 @@ func requestOf(ctx context.Context) *request {
 // Arrived returns a context for a request that has just been read and may have to wait before it
 // runs. Call replied once the reply is encoded.
 func (s *Service) Arrived(ctx context.Context) (with context.Context, replied func()) {
-	r := &request{expires: s.Expiry(ctx), free: func() {}}
-	return context.WithValue(ctx, requestKey{}, r), r.end
+	r := &request{Context: ctx, arrived: time.Now(), expires: s.Expiry(ctx), free: func() {}}
+	return r, r.end
 }
 
 func (r *request) end() {
@@ -241,6 +253,7 @@ func (r *request) end() {
 // Forward copies the request, if any, from one context to ctx. It is for a gateway that calls
 // another server.
 func Forward(ctx, from context.Context) context.Context {
+	ctx = context.WithValue(ctx, caller.Key{}, from.Value(caller.Key{}))
 	return context.WithValue(ctx, requestKey{}, from.Value(requestKey{}))
 }
 

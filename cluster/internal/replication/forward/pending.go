@@ -5,8 +5,8 @@
 // inbox.
 //
 // Invariants: a command that was sent either gets a response or has an unknown outcome, and never
-// "fails". It is resent until it gets a response, and the state machine detects duplicates. Every
-// response comes from a committed entry.
+// "fails". It is resent until it gets a response or its caller has left, and the state machine
+// detects duplicates. Every response comes from a committed entry.
 package forward
 
 import (
@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -34,6 +35,7 @@ type command = pending.Command[commandState]
 
 type commandState struct {
 	session fsm.SessionID // or 0
+	caller  caller.Caller // or nil
 	sentAt  time.Duration
 	sum     uint32 // fsm.Sum
 	sent    bool   // a Sender has seen it, so its outcome is unknown until there is a response
@@ -84,10 +86,21 @@ func New(now func() time.Duration) *PendingCommands {
 // node is the leader and its inbox is full. (A remote leader with a full inbox refuses the stream
 // as a whole. Its commands may have been accepted earlier, so they are resent.)
 func (p *PendingCommands) Submit(c *fsm.Command, view **fsm.View, respond pending.Func) (pending.Ticket, error) {
+	return p.SubmitFor(nil, c, view, respond)
+}
+
+// SubmitFor is Submit for a command that is sent only while client, if not nil, wants it.
+// Otherwise it fails with caller.ErrGone.
+func (p *PendingCommands) SubmitFor(
+	client caller.Caller, c *fsm.Command, view **fsm.View, respond pending.Func,
+) (pending.Ticket, error) {
+	if client != nil && !client.Wants(c.Op, caller.New) {
+		return pending.Ticket{}, NeverSent(caller.ErrGone)
+	}
 	buffer := p.buffers.Get().(*[]byte)
 	defer p.buffers.Put(buffer)
 	*buffer = fsm.AppendCommand((*buffer)[:0], c)
-	ticket, to, err := p.add(c, *buffer, view, respond)
+	ticket, to, err := p.add(client, c, *buffer, view, respond)
 	if err != nil {
 		return ticket, err
 	}
@@ -106,7 +119,7 @@ func (p *PendingCommands) Submit(c *fsm.Command, view **fsm.View, respond pendin
 // add registers a caller and returns where to send the command. SetRoute stores the new route
 // before it collects the commands to resend, so every command reaches the new route.
 func (p *PendingCommands) add(
-	c *fsm.Command, raw []byte, view **fsm.View, respond pending.Func,
+	client caller.Caller, c *fsm.Command, raw []byte, view **fsm.View, respond pending.Func,
 ) (pending.Ticket, Sender, error) {
 	key, sum := c.Key(), fsm.Sum(raw)
 	p.mu.Lock()
@@ -125,8 +138,9 @@ func (p *PendingCommands) add(
 	}
 	if w.Callers() > 1 {
 		w.State.shared = true // the caller suspects that the command was lost, so it is sent again
+		w.State.caller = nil  // its call can now return before the command is removed
 	} else {
-		w.State = commandState{session: c.Session, sum: sum, view: view, sentAt: p.now()}
+		w.State = commandState{session: c.Session, caller: client, sum: sum, view: view, sentAt: p.now()}
 		if earlier, ok := p.unverified[key]; ok {
 			w.State.after = earlier.at
 			delete(p.unverified, key)

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/caller"
+	"github.com/lockd-io/lockd/internal/pending"
 )
 
 const (
@@ -49,7 +51,9 @@ func (p *PendingCommands) SetRoute(to Sender) {
 // resend resends all pending commands or, for responseOverdue, those that have waited too long. It
 // returns how many. Duplicates are harmless.
 func (p *PendingCommands) resend(why resendReason) int {
-	due, to := p.dueForResend(why)
+	var withdrawn pending.Responses
+	defer withdrawn.Deliver()
+	due, to := p.dueForResend(why, &withdrawn)
 	for _, c := range due {
 		if !to.Put(c.op, c.session, c.raw) {
 			p.noteRefused(c.key)
@@ -81,7 +85,7 @@ type dueCommand struct {
 	raw     []byte
 }
 
-func (p *PendingCommands) dueForResend(why resendReason) (due []dueCommand, to Sender) {
+func (p *PendingCommands) dueForResend(why resendReason, withdrawn *pending.Responses) (due []dueCommand, to Sender) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.route == nil {
@@ -101,6 +105,11 @@ func (p *PendingCommands) dueForResend(why resendReason) (due []dueCommand, to S
 				continue
 			}
 		}
+		//fault:request-outlives-caller false
+		if !isWanted(w) {
+			p.giveUp(w, why, withdrawn)
+			continue
+		}
 		due = append(due, dueCommand{w.Key, w.Op, s.session, w.Bytes()})
 	}
 	for _, c := range due {
@@ -113,6 +122,26 @@ func (p *PendingCommands) dueForResend(why resendReason) (due []dueCommand, to S
 		p.table.MoveToBack(w)
 	}
 	return due, p.route
+}
+
+// isWanted reports whether a command that has waited may be sent.
+func isWanted(w *command) bool {
+	stage := caller.Unsent
+	if w.State.sent {
+		stage = caller.Sent
+	}
+	return w.State.caller == nil || w.State.caller.Wants(w.Op, stage)
+}
+
+// giveUp fails a command that must not be sent, unless the leader is probably just slow to respond
+// to it. mu is held.
+func (p *PendingCommands) giveUp(w *command, why resendReason, out *pending.Responses) {
+	switch {
+	case !w.State.sent:
+		p.table.Complete(w, &fsm.Result{}, NeverSent(caller.ErrGone), out)
+	case why != responseOverdue || w.State.refused:
+		p.table.Complete(w, &fsm.Result{}, OutcomeUnknown(caller.ErrGone), out)
+	}
 }
 
 // timeout returns how long a command may wait before it is resent. Each duplicate is written to the

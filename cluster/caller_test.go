@@ -1,0 +1,57 @@
+package cluster
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport"
+	"github.com/lockd-io/lockd/transport/agent"
+)
+
+// agentAt returns an agent whose session is open.
+func (w *testCluster) agentAt(at *testNode) *agent.Agent {
+	a, err := agent.New(at.Node, agent.Options{TTL: time.Hour})
+	require.NoError(w.t, err)
+	w.t.Cleanup(func() { _ = a.Close(w.ctx()) })
+	_, err = a.Acquire(w.ctx(), sessionless("first", 0))
+	require.NoError(w.t, err)
+	return a
+}
+
+func sessionless(name string, wait time.Duration) agent.Request {
+	return agent.Request{Specs: []fsm.LockSpec{backend.Exclusive(name)}, MaxHold: time.Hour, Wait: wait}
+}
+
+// An acquire with an idempotency key continues without its client only if it was sent.
+func TestUnsentKeyedAcquireEndsWithItsCaller(t *testing.T) {
+	w := newTestCluster(t, 3, longHeartbeat)
+	follower := w.follower()
+	a := w.agentAt(follower)
+	w.blockStreams(transport.KindForward, true)
+	w.until("the route to be lost", func() bool { return follower.pending.Route() == nil })
+	keyed := sessionless("n", 0)
+	keyed.Key = backend.NewNonce()
+	ctx, cancel := context.WithTimeout(w.ctx(), 100*time.Millisecond)
+	defer cancel()
+	_, _ = a.Acquire(ctx, keyed)
+	w.blockStreams(transport.KindForward, false)
+	if r, err := a.Acquire(w.ctx(), sessionless("n", 0)); r.Status != fsm.StatusOK {
+		t.Errorf("the next acquire got %v, %v", r.Status, err)
+	}
+}
+
+// A node that was paused does not take the tokens that it learns afterwards for older ones.
+func TestLastTokenAt(t *testing.T) {
+	var a arrivals
+	a.sampleToken(10, time.Second)
+	a.sampleToken(20, 9*time.Second)
+	for at, want := range map[time.Duration]fsm.Token{0: 0, time.Second: 10, 8 * time.Second: 10, time.Minute: 20} {
+		if got := a.lastTokenAt(at); got != want {
+			t.Errorf("at %v: %d, want %d", at, got, want)
+		}
+	}
+}

@@ -1,0 +1,79 @@
+package etcd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/internal/caller"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/service"
+)
+
+// send sends a request to the state machine. If it waits for a leader for so long that its client
+// might have retried it and locked the same key again, it is withdrawn. A transaction is then sent
+// anew, on the condition that its keys are older than any such retry (S28).
+func (s *Server) send(
+	ctx context.Context, identity string, r *keyspace.Request, expires fsm.Instant,
+) (*keyspace.Response, error) {
+	arrived := service.SetEndsHolds(ctx, canEndNewerHold(r))
+	a, err := s.service.Agent.Keyspace(ctx, identity, r, expires)
+	if !errors.Is(err, caller.ErrGone) || r.Kind != keyspace.Transact {
+		return a, err
+	}
+	sent := errors.Is(err, backend.ErrUnknown)
+	// Only a delete's result shows whether the first attempt has executed.
+	if sent && (len(r.Txn.Then) != 1 || r.Txn.Then[0].Kind != keyspace.Delete) {
+		return nil, err
+	}
+	service.SetEndsHolds(ctx, false)
+	guarded := ifUnchangedSince(r, keyspace.Revision(s.service.LastTokenBeforeRetry(arrived)))
+	a, guardedErr := s.service.Agent.Keyspace(ctx, identity, guarded, expires)
+	switch {
+	case guardedErr != nil:
+		return nil, fmt.Errorf("%w: %w", err, guardedErr)
+	case a.Code != keyspace.OK && !sent:
+		return a, nil
+	case a.Code != keyspace.OK, !a.Succeeded, sent && a.Results[0].Count == 0:
+		return nil, err
+	}
+	return a, nil
+}
+
+// canEndNewerHold reports whether a request can delete or overwrite a key that is created after
+// its arrival. Clients can reuse keys, values and even lease IDs, but not revisions.
+func canEndNewerHold(r *keyspace.Request) bool {
+	writes := func(o keyspace.Op) bool { return o.Kind != keyspace.Get }
+	return r.Kind == keyspace.Revoke || slices.ContainsFunc(r.Txn.Else, writes) ||
+		slices.ContainsFunc(r.Txn.Then, writes) && !slices.ContainsFunc(r.Txn.If, namesRevision)
+}
+
+// namesRevision reports whether a comparison requires a certain revision of a key, or its absence.
+func namesRevision(c keyspace.Compare) bool {
+	switch c.Field {
+	case keyspace.FieldCreated, keyspace.FieldModified:
+		return c.Relation == keyspace.Equal || c.Relation == keyspace.Less
+	case keyspace.FieldVersion:
+		return c.Relation == keyspace.Equal && c.Number == 0
+	default:
+		return false
+	}
+}
+
+// ifUnchangedSince returns a transaction's Then branch, with the further condition that no key that
+// it writes was modified after a revision.
+func ifUnchangedSince(r *keyspace.Request, last keyspace.Revision) *keyspace.Request {
+	guarded := *r
+	guarded.Txn = keyspace.Txn{If: slices.Clone(r.Txn.If), Then: r.Txn.Then}
+	for _, o := range r.Txn.Then {
+		if o.Kind != keyspace.Get {
+			guarded.Txn.If = append(guarded.Txn.If, keyspace.Compare{
+				Interval: o.Interval, Field: keyspace.FieldModified, Relation: keyspace.Less, Number: int64(last) + 1,
+			})
+		}
+	}
+	return &guarded
+}

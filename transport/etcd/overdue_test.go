@@ -1,0 +1,85 @@
+package etcd
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/caller"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/service"
+)
+
+// A leaderless node calls outage before it sends its first request.
+type leaderless struct {
+	noExpiry
+	outage func()
+}
+
+func (n *leaderless) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+	if c.Op == fsm.OpKeyspace && n.outage != nil {
+		n.outage()
+		n.outage = nil
+		if client := caller.Of(ctx); client != nil && !client.Wants(c.Op, caller.Unsent) {
+			return fsm.Result{}, errors.Join(backend.ErrUnavailable, caller.ErrGone)
+		}
+	}
+	return n.Node.Do(ctx, c)
+}
+
+func serveAfter(t *testing.T, n *testNode, outage func()) *Server {
+	svc, err := service.New(&leaderless{noExpiry{n.Node}, outage}, service.Options{})
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = svc.Close(contextOf(t)) })
+	return New(svc, n.Node, Options{})
+}
+
+// A delete that has waited for a leader executes, unless its key was written after a possible retry.
+func TestOverdueDeleteSparesTheNextHold(t *testing.T) {
+	t.Parallel()
+	n := startNodes(t, 1)[0]
+	c := dial(t, n)
+	for _, again := range []bool{false, true} {
+		put, err := c.Put(contextOf(t), "k", "me")
+		require.NoError(t, err)
+		require.Eventually(t, "a sample", func() bool { return n.LastTokenAt(time.Now()) >= fsm.Token(put.Header.Revision) })
+		s := serveAfter(t, n, func() {
+			time.Sleep(caller.RetryAfter)
+			if again {
+				_, err := c.Put(contextOf(t), "k", "me")
+				require.NoError(t, err)
+			}
+		})
+		ctx, replied := s.service.Arrived(contextOf(t))
+		_, failure := s.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte("k")})
+		replied()
+		got, err := c.Get(contextOf(t), "k")
+		require.NoError(t, err)
+		if (got.Count == 1) != again || (failure != nil) != again {
+			t.Errorf("locked again: %v, but %d keys remain, with the error %v", again, got.Count, failure)
+		}
+	}
+}
+
+// A Lock or Campaign that is canceled while there is no leader never enters the queue.
+func TestCanceledLockIsNotSent(t *testing.T) {
+	t.Parallel()
+	n := startNodes(t, 1)[0]
+	c := dial(t, n)
+	lease, err := c.Grant(contextOf(t), 600)
+	require.NoError(t, err)
+	before, err := c.Get(contextOf(t), "k")
+	require.NoError(t, err)
+	ctx, cancel := context.WithCancel(contextOf(t))
+	_, failure := serveAfter(t, n, cancel).enqueue(ctx, "k", "", int64(lease.ID))
+	after, err := c.Get(contextOf(t), "k")
+	require.NoError(t, err)
+	if failure == nil || after.Header.Revision != before.Header.Revision {
+		t.Errorf("the revision went from %d to %d: %v", before.Header.Revision, after.Header.Revision, failure)
+	}
+}

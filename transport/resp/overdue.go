@@ -1,0 +1,127 @@
+package resp
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/caller"
+	"github.com/lockd-io/lockd/transport/resp/data"
+)
+
+// A client that gives up on a release retries it elsewhere, and can lock again with the same value.
+// The first attempt must not end that hold (S28). A write names the token that it replaces, so it
+// is harmless however late it commits, but a command that runs or reruns late finds the new hold.
+//
+//   - If its client has disconnected, a command is withdrawn as soon as it has to wait or rerun.
+//     Otherwise it executes, because a client can send a release and exit without reading the reply.
+//   - Some clients retry without disconnecting, and a network failure hides a disconnect. So a
+//     command that is older than caller.RetryAfter changes no key that was written after that age.
+
+const (
+	// promptTime is the age up to which a command does not count as having waited. A node cannot
+	// detect shorter delays of its own either.
+	promptTime = time.Second
+	// lateWritesMax bounds lateWrites. If it is exceeded, some overdue commands fail needlessly.
+	lateWritesMax = 1 << 14
+)
+
+const errOverdue = data.Error("TRYAGAIN the key has changed while this command was delayed")
+
+// disconnected is called when the client's input has ended.
+func (c *conn) disconnected() {
+	if c.server.service.Ready() != nil {
+		c.withdrawn.Store(true)
+	}
+	c.cancel()
+}
+
+// isWithdrawn reports whether the command must have no effect because its client has left. Neither
+// must the connection's other commands from then on, since they might depend on it.
+func (e *entry) isWithdrawn(waited bool) bool {
+	c := e.conn
+	if !c.isBroken() || e.undoes {
+		return false
+	}
+	if waited || time.Since(e.arrived) > promptTime {
+		c.withdrawn.Store(true)
+	}
+	return c.withdrawn.Load()
+}
+
+// A commit is the context in which a round's writes are sent, and their caller.Caller.
+type commit struct {
+	context.Context
+	members []*entry
+}
+
+// Value implements context.Context.
+func (c *commit) Value(key any) any {
+	if _, is := key.(caller.Key); is {
+		return c
+	}
+	return c.Context.Value(key)
+}
+
+// Wants implements caller.Caller. Writes that were never sent are withdrawn if any client has left,
+// and the other members rerun. After that, the remaining clients need to learn the outcome.
+func (c *commit) Wants(_ fsm.Op, stage caller.Stage) bool {
+	if stage == caller.Sent {
+		return slices.ContainsFunc(c.members, func(m *entry) bool { return !m.isWithdrawn(true) })
+	}
+	return !slices.ContainsFunc(c.members, func(m *entry) bool {
+		return m.ok && !m.readOnly && m.isWithdrawn(stage == caller.Unsent)
+	})
+}
+
+// changesNewerKey reports whether the attempt changes a key that its client might have written
+// after giving up on it. A blocking command is expected to wait for newer keys.
+func (a *attempt) changesNewerKey() bool {
+	for i := range a.changes {
+		if a.changes[i].Effect == data.Keeps || !a.keys[i].Held {
+			continue
+		}
+		if a.waits || a.undoes || time.Since(a.arrived) <= caller.RetryAfter {
+			return false
+		}
+		if a.isNewer(a.round.find(a.changes[i].Name)) {
+			return true
+		}
+	}
+	return false
+}
+
+// isNewer reports whether a key might have been written after a retry of the command. A command
+// that arrived earlier, such as the SETNX before an EXPIRE, cannot have followed that retry.
+func (a *attempt) isNewer(k *roundKey) bool {
+	if k.changed != nil {
+		return k.changed.arrived.After(a.arrived)
+	}
+	s := a.conn.server
+	return k.token > s.service.LastTokenBeforeRetry(a.arrived) && !s.lateWrites.precedes(k.token, a.arrived)
+}
+
+// lateWrites remembers the tokens that delayed commands got, and when those commands had arrived.
+type lateWrites struct {
+	mu      sync.Mutex
+	arrived map[fsm.Token]time.Time
+}
+
+func (l *lateWrites) add(token fsm.Token, arrived time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.arrived == nil || len(l.arrived) == lateWritesMax {
+		l.arrived = make(map[fsm.Token]time.Time)
+	}
+	l.arrived[token] = arrived
+}
+
+// precedes reports whether the command that got a token is known to have arrived by t.
+func (l *lateWrites) precedes(token fsm.Token, t time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	arrived, known := l.arrived[token]
+	return known && !arrived.After(t)
+}

@@ -1,0 +1,113 @@
+package resp
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/caller"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/mem"
+)
+
+// A leaderless backend holds writes back until it has a leader, as a node does.
+type leaderless struct {
+	*mem.Backend
+	elected   chan struct{}
+	lastToken fsm.Token // before the outage
+}
+
+func (b *leaderless) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+	if c.Op == fsm.OpWrite {
+		<-b.elected
+		if !caller.Of(ctx).Wants(c.Op, caller.Unsent) {
+			return fsm.Result{}, errors.Join(backend.ErrUnavailable, caller.ErrGone)
+		}
+	}
+	return b.Backend.Do(ctx, c)
+}
+
+func (b *leaderless) LastTokenAt(time.Time) fsm.Token { return b.lastToken }
+
+// inOutage runs f with a node that has no leader until elect is called, and a client of another
+// node, which holds k with the value "me".
+func inOutage(t *testing.T, f func(t *testing.T, connect func() *testClient, other *testClient, elect func())) {
+	var b *leaderless
+	create := func() backend.Backend {
+		b = &leaderless{Backend: mem.New(), elected: make(chan struct{})}
+		return b
+	}
+	inBubbleOver(t, create, Options{}, func(t *testing.T, connect func() *testClient) {
+		_, another, stop := serveInBubble(t, b.Another(), Options{})
+		defer stop()
+		other := another()
+		other.want("SET k me NX", "+OK")
+		v, _ := b.Inspect(t.Context(), backend.Query{Name: "k"})
+		b.lastToken = v.Locks[0].Holders[0].Token
+		f(t, connect, other, func() {
+			close(b.elected)
+			synctest.Wait()
+		})
+	})
+}
+
+// A disconnected client's waiting commands are withdrawn, but not other clients' behind them.
+func TestWaitingCommandEndsWithItsConnection(t *testing.T) {
+	for _, lines := range []string{
+		"DELIFEQ k me", "SET new me NX", "SET k another", "MULTI\r\nDEL k\r\nEXEC", "DEL k\r\nSET k again NX",
+	} {
+		inOutage(t, func(t *testing.T, connect func() *testClient, other *testClient, elect func()) {
+			gone, stays := connect(), connect()
+			gone.send(lines + "\r\n")
+			if strings.HasPrefix(lines, "MULTI") {
+				gone.wantReplies("+OK", "+QUEUED")
+			}
+			synctest.Wait()
+			stays.send("PEXPIRE k 60000\r\n")
+			_ = gone.Close()
+			synctest.Wait()
+			elect()
+			stays.wantReplies(":1")
+			other.want("MGET k new", `*["me" null]`)
+		})
+	}
+}
+
+// A client retries its release through another node without closing the first connection, and locks
+// again with the same value.
+//
+//fault:overdue-command-ends-next-hold
+func TestOverdueCommandSparesTheNextHold(t *testing.T) {
+	for _, line := range []string{
+		"DELIFEQ k me", "DEL k", "PEXPIRE k 1", "SET k free", `EVAL "return redis.call('del', KEYS[1])" 1 k`,
+	} {
+		inOutage(t, func(t *testing.T, connect func() *testClient, other *testClient, elect func()) {
+			first := connect()
+			first.send(line + "\r\n")
+			time.Sleep(3 * time.Second)
+			other.want("DELIFEQ k me", ":1")
+			other.want("SET k me NX", "+OK")
+			elect()
+			first.wantReplies("-" + string(errOverdue))
+			other.want("GET k", `"me"`)
+		})
+	}
+}
+
+// A patient client's commands outlast an outage, even those that change what earlier ones wrote.
+func TestOverdueCommandsExecute(t *testing.T) {
+	inOutage(t, func(_ *testing.T, connect func() *testClient, _ *testClient, elect func()) {
+		c := connect()
+		for _, line := range []string{"DELIFEQ k me", "SETNX new me", "EXPIRE new 60", "DEL new"} {
+			c.send(line + "\r\n")
+			synctest.Wait()
+		}
+		time.Sleep(8 * time.Second)
+		elect()
+		c.wantReplies(":1", ":1", ":1", ":1")
+	})
+}
