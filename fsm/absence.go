@@ -15,7 +15,8 @@ package fsm
 // Two kinds of queue are also ordered outside the state machine, so their waiters are never
 // skipped: those that etcd clients see (I11), and those of guarded names.
 //
-// Deadlock detection assumes that a disconnected waiter returns.
+// The deadlock search for a new request assumes that a disconnected waiter returns. The audit waits
+// until it has.
 
 // A disconnection belongs to a session that was waiting when its connection ended. It outlasts an
 // ended session until that has no waits. It is immutable.

@@ -20,6 +20,7 @@ type request struct {
 	converts GrantID
 	keyHash  string // see Command.HoldKey
 	notify   bool   // Command.Notify
+	detect   bool   // Command.Detect, from LevelSecond on: see deadlock_audit.go
 	// awaitsRecall marks an acquire that waits only for the responses to recalls: see try.go.
 	awaitsRecall bool
 }
@@ -124,6 +125,7 @@ func (s *State) admit(ss, to *session, r *request, c *Command, hash uint64) Resu
 	if refusal := s.checkWait(ss, r, c, blocked); refusal.Status != 0 {
 		return refusal
 	}
+	r.detect = c.Detect && s.level >= LevelSecond
 	return s.park(*r, c.Specs, c.Wait, hash)
 }
 

@@ -37,6 +37,10 @@ func (s *State) Apply(at Index, term Term, e *Entry) []Outcome {
 	s.sweep()
 	s.continueBacklog()
 	s.runAll(e.Commands)
+	//fault:late-cycle-ignored false
+	if s.audited.Len() > 0 || s.audit.periodEnd > 0 {
+		s.auditWaiters()
+	}
 	s.allow(s.consequences())
 	s.correctTimers()
 	s.hashOutcomes()

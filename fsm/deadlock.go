@@ -23,7 +23,8 @@ import (
 // assumes that it keeps none: it can miss such a deadlock, but never reports a false one. A timeout
 // does not count as a way out, since a request that gives up has failed.
 //
-// For prefix locks, see deadlock_prefix.go.
+// For prefix locks, see deadlock_prefix.go. A cycle that this search misses, or that closes later,
+// is broken by the audit: see deadlock_audit.go.
 //
 // A holder is an owner in a session. A client can also acquire as another owner or in another
 // session while it works under a grant. Command.Within lists such enclosing grants, which count as

@@ -135,6 +135,7 @@ func (p *lockers) grants() (all []*grant) {
 // held.
 func (p *lockers) ends(c Command, free bool) bool {
 	s := restored(p.t, p.s)
+	s.audited.Clear(false) // no other request may fail either
 	c.Detect = false
 	switch apply(s, c).Status {
 	case StatusQueued:

@@ -87,7 +87,7 @@
 //	prefix.go    prefix locks, and the gates (gate.go) at which requests below them wait
 //	recall.go    notify holders that a request waits; listener.go has their table
 //	cache.go     grants that a client reuses; try.go: non-blocking acquires that meet them
-//	deadlock.go  deadlock detection
+//	deadlock.go  deadlock detection on arrival; deadlock_audit.go: among waiters
 //	manual.go    take or change a manual hold
 //	guest.go     acquire under one's own manual hold
 //	store.go     values stored with a lock
@@ -113,7 +113,8 @@
 //	I5  Every waiter belongs to open sessions, and is in the queue of each of its names.
 //	I6  Queues are ordered and served by arrival, except that conversions come first, and that
 //	    a waiter that is stopped at a gate is overtaken by requests that may pass it. An
-//	    absent or yielding waiter keeps its position, but blocks no other.
+//	    absent or yielding waiter keeps its position, but blocks no other. For the one
+//	    case in which a gate costs a waiter its position, see State.returnToGate.
 //	I7  Every deadline has a timer that is not late, and nothing else has a timer.
 //	I8  A session's responses are within its window, and only waiters have StatusQueued.
 //	I9  A session's unacknowledged events have no gaps.

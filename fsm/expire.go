@@ -55,6 +55,9 @@ func (s *State) NextDeadline() (Instant, bool) {
 	if len(s.timers) > 0 {
 		next = min(next, s.timers[0].at)
 	}
+	if s.audit.next != 0 {
+		next = min(next, s.audit.periodEnd)
+	}
 	if s.ended.Len()+s.backlog.Len() > 0 {
 		return s.now, true
 	}

@@ -170,8 +170,12 @@ func checkTries(s *State) error {
 			waits = waits || slices.ContainsFunc(w.specs, func(o LockSpec) bool { return o.Name == h.name || o.covers(h.name) })
 		}
 		for e := range s.tries.Ascend {
-			waits = waits || e.waiter.before(&w.request) &&
-				slices.ContainsFunc(w.specs, func(o LockSpec) bool { return o.Name == e.spec.Name })
+			waits = waits || (e.waiter.before(&w.request) || slices.ContainsFunc(w.specs, func(o LockSpec) bool {
+				return o.covers(e.spec.Name) // it has passed the gate
+			})) &&
+				slices.ContainsFunc(w.specs, func(o LockSpec) bool {
+					return o.Name == e.spec.Name || o.covers(e.spec.Name) || e.spec.covers(o.Name)
+				})
 		}
 		if !waits {
 			return fmt.Errorf("the try s%d#%d waits for nothing", w.sender, w.seq)

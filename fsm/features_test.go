@@ -32,6 +32,41 @@ func TestFeaturesTogether(t *testing.T) {
 	}
 }
 
+// TestGatesWithEtcdClients concentrates on what is rare in TestFeaturesTogether: multi-lock waiters
+// that pass gates and lose their right to, in queues that etcd clients see.
+func TestGatesWithEtcdClients(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(*blendSeeds * 2) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			b := newBlend(t, seed)
+			b.crossing = true
+			for range 40 {
+				b.apply(anyOf(b, 0, 0, Second), b.commands()...)
+			}
+			b.drain()
+		})
+	}
+}
+
+func (b *blend) crossingCommand(n *native) Command {
+	c := n.command(OpAcquire)
+	if b.oneIn(3) {
+		b.etcdKey(&c)
+		return c
+	}
+	c.Owner, c.Wait, c.Detect = fmt.Sprint(c.Seq), Forever, b.oneIn(4)
+	c.Specs = []LockSpec{{Name: anyOf(b, "a/x", "a/b/x", "a/b/y"), Kind: KindLock, Mode: Exclusive}}
+	if b.oneIn(3) {
+		c.Specs = prefixSpec(anyOf(b, "a/", "a/b/"))
+	} else if g, held := b.s.grants.Max(); held {
+		c.Within = []GrantRef{{Session: g.session, Grant: g.id, Proof: Secret{1}.Proof()}}
+	}
+	if !b.oneIn(4) {
+		c.Specs = append(c.Specs, LockSpec{Name: "z", Kind: KindLock, Mode: Exclusive})
+	}
+	return c
+}
+
 var blendSeeds = flag.Int("blends", 48, "the number of seeds for TestFeaturesTogether")
 
 // A blend generates commands from a seed.
@@ -43,6 +78,7 @@ type blend struct {
 	nonces         uint64
 	guarding, etcd bool
 	caching        bool
+	crossing       bool
 	recalls        *recallChecker
 }
 
@@ -111,6 +147,8 @@ func (b *blend) commands() (all []Command) {
 		case ss.waiting > 0 && b.oneIn(4):
 			attach := Command{Op: OpAttach, Session: n.id, Incarnation: 1, Secret: Secret{1}, Nonce: b.nonce()}
 			all = append(all, attach, Command{Op: OpDisconnect, Nonce: b.nonce(), For: n.id, Proof: attach.Nonce.Lo})
+		case b.crossing:
+			all = append(all, b.crossingCommand(n))
 		case b.guarding && b.oneIn(6):
 			all = append(all, b.mirror())
 		case b.caching && b.oneIn(100):
@@ -248,11 +286,6 @@ func (b *blend) drain() {
 		c := operator.command(OpForce)
 		c.Specs = []LockSpec{{Name: g.name}}
 		b.apply(0, c)
-	}
-	for l := range b.s.locks.from("") {
-		if l.shown {
-			return // State.sendBack cannot reorder this queue
-		}
 	}
 	if b.s.parked.Len() > 0 {
 		b.fail("waiters are stuck")

@@ -156,6 +156,8 @@ func (s *State) openGate(prefix string) {
 		s.removeStop(t)
 		if e := s.entryOf(t.name, t.turn); !s.stopAtGate(e.waiter, t.name, t.prefix) {
 			s.arrive(e)
+		} else if e.waiter.awaitsRecall {
+			s.wakeQueue(t.name) // the next gate might decide the try
 		}
 		if s.isSpent() {
 			s.wakeQueue(t.prefix)
@@ -169,24 +171,75 @@ func (s *State) openGate(prefix string) {
 // for each other forever. Suppose s1 waits for deploy/ and db, and s2 passes the gate on its way to
 // deploy/web and db: each is then ahead of the other in one queue.
 //
-// Each wakeup sends back one waiter, whose name then wakes the prefix again. A queue that etcd
-// clients see keeps its order (I11).
+// Each wakeup sends back one waiter, whose name then wakes the prefix again.
 func (s *State) sendBack(prefix *lock) {
 	if prefix.kind != KindPrefix {
 		return
 	}
 	s.steps += 3
 	l := s.locks.firstActiveBelow(prefix.name)
-	if l == nil || l.holds > 0 || l.shown {
+	if l == nil || l.holds > 0 {
 		return
 	}
 	w := s.firstInLine(l)
-	if w == nil || len(w.specs) == 1 && l.kind != KindPrefix || !s.overtakes(prefix, &w.request) || s.grantable(w) {
-		return
+	if w != nil && w.entry(l.name).waitsElsewhere() && s.overtakes(prefix, &w.request) && !s.grantable(w) {
+		s.returnToGate(w.entry(l.name))
 	}
-	if s.stopAtGate(w, l.name, "") {
-		s.lines.Delete(s.entryOf(l.name, w.turn))
-		s.wakeQueue(l.name)
+}
+
+// waitsElsewhere reports whether an entry's waiter depends on other names as well.
+func (e *queueEntry) waitsElsewhere() bool {
+	return len(e.waiter.specs) > 1 || e.spec.Kind == KindPrefix
+}
+
+// returnToGate takes an entry out of line if a gate is closed to it now, and reports whether it did.
+//
+// An etcd client that overtook the waiter would hold the lock, but keep waiting for the waiter's
+// placeholder (I11). If that could happen, the waiter starts over at the end of its queues.
+func (s *State) returnToGate(e *queueEntry) bool {
+	w, name := e.waiter, e.spec.Name
+	switch gate := s.nextGate(&w.request, name, ""); {
+	case gate == "":
+		return false
+	case s.lock(name).shown && s.isEtcdKeyPast(gate, e):
+		again := s.renumbered(w)
+		s.approach(again)
+		s.joinQueues(again)
+		s.wakeQueues(again)
+	default:
+		s.addStop(stop{gate, w.turn, name})
+		s.lines.Delete(e)
+		s.wakeQueue(name)
+	}
+	return true
+}
+
+// isEtcdKeyPast reports whether an etcd key behind an entry might have passed a gate. It can have
+// while the prefix's waiter was disconnected.
+func (s *State) isEtcdKeyPast(gate string, ahead *queueEntry) bool {
+	name, visits := ahead.spec.Name, 0
+	for e := range from(s.queues, ahead) {
+		if e.spec.Name != name {
+			break
+		}
+		s.steps++
+		visits++
+		if visits > sendBackVisitsMax {
+			return true
+		}
+		if e.waiter.isEtcdKey() { // keys pass gates in order, so the first one decides
+			at := s.gateOf(&e.waiter.request, name)
+			return at == "" || IsBelow(at, gate)
+		}
+	}
+	return false
+}
+
+// approach stops a waiter that is about to rejoin its queues at their closed gates.
+func (s *State) approach(w *waiter) {
+	for i := range w.specs {
+		s.useLock(&w.specs[i])
+		s.stopAtGate(w, w.specs[i].Name, "")
 	}
 }
 

@@ -179,7 +179,10 @@ func (s *State) isNext(w *waiter) bool {
 // renumber gives a new turn to a waiter for a guarded name that has passed its gates. Later turns
 // might have held the name meanwhile, and a mirror replaces and deletes keys on the premise that
 // they are granted in order.
-func (s *State) renumber(w *waiter) {
+func (s *State) renumber(w *waiter) { s.joinQueues(s.renumbered(w)) }
+
+// renumbered withdraws a waiter, and returns a copy with the next turn that is in no queue yet.
+func (s *State) renumbered(w *waiter) *waiter {
 	s.withdraw(w, StatusQueued)
 	s.lastWaiter++
 	if ss := s.session(w.sender); ss != nil && w.turn <= ss.lastInterrupted {
@@ -187,7 +190,7 @@ func (s *State) renumber(w *waiter) {
 	}
 	again := *w // w might be in a View
 	again.turn, again.since = s.lastWaiter, s.now
-	s.joinQueues(&again)
+	return &again
 }
 
 // isUnconfirmed reports whether the name that w waits for might be free: it is free here, and the

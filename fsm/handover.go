@@ -36,6 +36,8 @@ func (s *State) grantQueue(name string) {
 		if w == nil {
 			if l.isIdle() {
 				s.deleteLock(l)
+			} else if s.mayHide(l) {
+				s.hideQueue(l)
 			}
 			break
 		}

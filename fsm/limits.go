@@ -80,12 +80,28 @@ const (
 	// one has waiters.
 	ownGrantsMax = 64
 	// deadlockVisitsMax bounds the holders and waiters that deadlock detection visits per entry,
-	// which takes a few milliseconds and delays every client. A request that needs more waits
-	// unchecked.
+	// which takes a few milliseconds and delays every client. A request that needs more is left to
+	// the audit.
 	deadlockVisitsMax = 10_000
 	// deadlockVisitsShare is each identity's own budget once others have exhausted
 	// deadlockVisitsMax.
 	deadlockVisitsShare = 1000
+	// auditSteps bounds the steps per auditPeriod after which the deadlock audit starts no further
+	// search, to keep it below 1 % of a CPU.
+	auditSteps, auditPeriod = 10_000, Second
+	// auditSearchSteps bounds one such search. A request in a simple cycle takes three steps.
+	auditSearchSteps = StepsMax / 5
+	// auditScanMax bounds the holds that the audit passes over at one lock, or below one prefix,
+	// because they are going to end.
+	auditScanMax = 64
+	// cyclesKept bounds a session's unacknowledged events that include a cycle, of up to 16 KB.
+	cyclesKept = 8
+	// sendBackVisitsMax bounds the waiters that are checked for an etcd key behind one that returns to
+	// its gate. With more, there is assumed to be one.
+	sendBackVisitsMax = 1024
+	// tryScanMax bounds the names below a prefix that one review of a try visits, and triesReviewedMax
+	// the tries below it that one wakeup reviews. Beyond them, a try that must fail does so later.
+	tryScanMax, triesReviewedMax = 1024, 256
 	// waitChainHoldersMax bounds the holders of one lock that View.WaitChain examines. There can be
 	// a million readers, and Apply might be blocked meanwhile.
 	waitChainHoldersMax = 100

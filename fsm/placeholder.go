@@ -53,6 +53,35 @@ func (p *etcdLocks) ShowQueue(name string, most int) (shown int) {
 	return shown
 }
 
+// mayHide reports whether a shown queue can be hidden again if it has no etcd key. A guarded name
+// would gain nothing, since it skips no waiters either way.
+//
+// A hold keeps its placeholder. Observers would take the deletion for a release, and so would a
+// candidate whose own key has just expired: it would consider itself elected alongside the holder.
+func (s *State) mayHide(l *lock) bool {
+	return l.shown && l.holds == 0 && l.waiting <= keyspace.ShownMax && s.level >= LevelSecond && !s.guards(l.name)
+}
+
+// hideQueue undoes ShowQueue unless an etcd client waits, so that absent waiters are skipped again.
+func (s *State) hideQueue(l *lock) {
+	all := while(s.queues, firstOf(l.name), func(e *queueEntry) bool {
+		return e.spec.Name == l.name && !e.waiter.isEtcdKey()
+	})
+	s.steps += len(all)
+	if len(all) < int(l.waiting) {
+		return
+	}
+	s.ownLock(l).shown = false
+	for _, e := range all {
+		s.removePlaceholder(l.name, e.waiter.holder, e.waiter.turn)
+		if s.isAbsent(e.waiter) {
+			s.updateLine(e)
+		}
+	}
+	s.steps += s.space.Steps()
+	s.wakeQueue(l.name)
+}
+
 func (p *etcdLocks) ShowHeld(name string) {
 	s := (*State)(p)
 	if l := s.lock(name); l != nil && l.kind == KindLock && !l.named && s.space.Pair(name) == nil {

@@ -88,7 +88,7 @@ func (s *State) reviewRecalls(name string) {
 		s.wakeQueue(name)
 		return
 	}
-	s.reviewTry(name)
+	s.reviewTries(l)
 }
 
 // isWanted reports whether a request waits for a lock, for a prefix above it or, if it is a prefix

@@ -145,6 +145,11 @@ func (s *State) load(kind byte, x *coder[[]byte]) bool {
 	case recordReserved:
 		number(x, &s.reservedUntil)
 		return s.level >= LevelSecond
+	case recordAuditedWaiter:
+		return s.loadAuditedWaiter(read(x, codeAuditedWaiter))
+	case recordAudit:
+		codeAudit(x, &s.audit)
+		return s.level >= LevelSecond
 	case recordTombstone:
 		return s.loadTombstone(read(x, codeTombstone))
 	case recordEnded:
@@ -164,6 +169,13 @@ func (s *State) load(kind byte, x *coder[[]byte]) bool {
 		return s.loadJob(read(x, codeJob))
 	case recordWaitingRun:
 		return s.loadWaitingRun(read(x, codeWaitingRun))
+	}
+	return s.loadKeyspace(kind, x)
+}
+
+// loadKeyspace is load for the records of the keyspace.
+func (s *State) loadKeyspace(kind byte, x *coder[[]byte]) bool {
+	switch kind {
 	case recordKeyspace:
 		return s.space.Load(*read(x, codeHeader))
 	case recordPair:

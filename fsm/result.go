@@ -59,7 +59,7 @@ const (
 	// StatusLate: the command arrived after its Expires; nothing was done.
 	StatusLate
 	// StatusDeadlock: the acquire would wait forever. Result.Body holds the cycle (see
-	// DecodeLinks), except in the response to a retry.
+	// DecodeLinks), except in the response to a retry. It can also end a wait.
 	StatusDeadlock
 	// StatusNotDue: the acquire was for a scheduled run of a job that has succeeded recently.
 	StatusNotDue

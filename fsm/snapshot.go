@@ -54,6 +54,8 @@ const (
 	recordListeningWaiter
 	recordReserved
 	recordManualWaiter
+	recordAuditedWaiter
+	recordAudit
 )
 
 // A snapshotWriter buffers records for large writes.
@@ -93,6 +95,10 @@ func (v *View) WriteTo(w io.Writer) (int64, error) {
 	writeAll(sw, recordListener, v.listeners.Ascend, codeListener)
 	if v.reservedUntil > 0 {
 		write(sw, recordReserved, &v.reservedUntil, number)
+	}
+	if v.audit.periodEnd > 0 {
+		writeAll(sw, recordAuditedWaiter, v.auditedWaiters, codeAuditedWaiter)
+		write(sw, recordAudit, &v.audit, codeAudit)
 	}
 	writeAll(sw, recordPostponed, v.backlog.Ascend, codePostponed)
 	writeAll(sw, recordTombstone, v.tombstonesByEnd.Ascend, codeTombstone)

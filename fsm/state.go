@@ -30,6 +30,7 @@ type State struct {
 	tombstones  map[idempotencyKey]*tombstone // index of tombstonesByEnd
 	onBehalf    *btree.BTreeG[*waiter]        // waiters on behalf of others, by session, key, turn
 	guests      *btree.BTreeG[*queueEntry]    // waiters with a hold key, by name, key, turn
+	audited     *btree.BTreeG[*waiter]        // waiters with Command.Detect, by turn
 	spareLocks  spares[lock]
 	spareGrants spares[grant]
 	spareEvents spares[event]
@@ -83,6 +84,7 @@ type content struct {
 	guarded  []string // prefixes of guarded names; replaced, never modified
 	prefixes int      // derived: prefix locks plus stops
 	recovery recovery
+	audit    audit
 	// reservations of contended keys, earliest first; replaced, never modified
 	reservations []reservation
 
@@ -179,6 +181,7 @@ func NewAt(level Level) *State {
 		keys:        make(map[idempotencyKey]GrantID),
 		onBehalf:    btree.NewG(treeDegree, onBehalfLess),
 		guests:      btree.NewG(treeDegree, guestLess),
+		audited:     btree.NewG(treeDegree, turnLess),
 	}
 	s.space = keyspace.NewWith(s.quotas)
 	s.space.Grace = level.leaseGrace()

@@ -16,6 +16,7 @@ import "strings"
 //     overtaken meanwhile.
 //   - The waits and grants of ended sessions (State.ended). Commands treat such a session as gone
 //     immediately. Its locks are released incrementally, and it gets no new ones.
+//   - The search for cycles among waiters (State.audit), which has a budget per second.
 //
 // All deferred work is included in snapshots. Steps are counted only where every node takes the
 // same ones regardless of its caches, or nodes would diverge.

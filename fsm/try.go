@@ -1,9 +1,14 @@
 package fsm
 
+import "slices"
+
 // An acquire that does not wait, a try, must not fail because of a cached grant that is not in use.
 // Only its holder knows that. So a try whose result depends on cached grants joins the queue, which
 // recalls them. It is granted like any waiter, and gets StatusBusy as soon as no response to a
 // recall could make it grantable.
+//
+// Such a try blocks names that it might never get. So a later try that it blocks, in a queue, at a
+// gate or below a prefix, waits for its result too.
 //
 // Trying is the way to avoid a deadlock, so deadlock detection ignores these waiters.
 
@@ -12,7 +17,7 @@ package fsm
 func (s *State) tryBlocked(ss *session, r *request, c *Command, hash uint64, blocked int) Result {
 	refusal := s.refuseTry(r, c, blocked)
 	//fault:try-ignores-cache false
-	if s.cached.Len()+s.tries.Len() > 0 && refusal.Status == StatusBusy && s.mayYetBeGranted(r, c.Specs) {
+	if s.cached.Len()+s.tries.Len() > 0 && refusal.Status == StatusBusy && s.mayYetBeGranted(r, c.Specs, tryScanMax) {
 		if refusal = s.checkWaitLimits(ss, r, c); refusal.Status == 0 {
 			r.awaitsRecall = true
 			return s.park(*r, c.Specs, tryWait, hash)
@@ -24,11 +29,12 @@ func (s *State) tryBlocked(ss *session, r *request, c *Command, hash uint64, blo
 }
 
 // mayYetBeGranted reports whether enough of a try's names are available, or depend on a recall.
-func (s *State) mayYetBeGranted(r *request, specs []LockSpec) bool {
+// It visits up to scan names below its prefixes.
+func (s *State) mayYetBeGranted(r *request, specs []LockSpec, scan int) bool {
 	s.steps += 2 * len(specs)
 	missing := r.needed(len(specs))
 	for i := range specs {
-		if admitted, _ := s.checkSpec(r, &specs[i]); admitted || s.dependsOnRecall(r, &specs[i]) {
+		if admitted, _ := s.checkSpec(r, &specs[i]); admitted || s.dependsOnRecall(r, &specs[i], max(scan/len(specs), 1)) {
 			missing--
 		}
 	}
@@ -36,21 +42,28 @@ func (s *State) mayYetBeGranted(r *request, specs []LockSpec) bool {
 }
 
 // dependsOnRecall reports whether an unavailable name might become available to a try just because
-// cached grants are returned.
-func (s *State) dependsOnRecall(r *request, w *LockSpec) bool {
-	if s.gateOf(r, w.Name) != "" {
+// cached grants are returned, and earlier tries fail.
+func (s *State) dependsOnRecall(r *request, w *LockSpec, scan int) bool {
+	l := s.lock(w.Name)
+	if l != nil && r.mayBeGuest(w) && r.presents(l.value()) {
+		first := s.firstGuest(l)
+		return l.holds == 1 && first != nil && first.awaitsRecall
+	}
+	if l != nil && w.Kind == KindPrefix && s.overtakes(l, r) {
+		scan = 1 // the first in line checks them
+	}
+	gate := s.gateOf(r, w.Name)
+	if gate != "" && s.staysClosed(gate, r) || w.Kind == KindPrefix && s.isInUseBelow(w.Name, scan) {
 		return false
 	}
-	l := s.lock(w.Name)
+	undecided := gate != "" || w.Kind == KindPrefix
 	if l == nil {
-		return w.Kind == KindPrefix && s.isCachedBelow(w.Name)
+		return undecided
 	}
 	switch first := s.firstInLine(l); {
 	case first == nil || !first.before(r):
-	case first.awaitsRecall:
-		if l.fits(w.Mode, w.Permits, w.Limit) { // that try might fail, or share the lock
-			return true
-		}
+	case first.awaitsRecall, w.Mode != Exclusive && s.grantable(first): // it might leave room
+		undecided = true
 	case w.Mode != Shared || l.mode != Exclusive:
 		// Only a reader can share the lock with an ordinary waiter, and only if that waits for a
 		// writer.
@@ -58,8 +71,8 @@ func (s *State) dependsOnRecall(r *request, w *LockSpec) bool {
 	}
 	ordinary := l.holds - l.cached
 	switch {
-	case w.Kind == KindPrefix:
-		return ordinary == 0 && s.isCachedBelow(w.Name)
+	case undecided && l.fits(w.Mode, w.Permits, w.Limit):
+		return true
 	case r.converts != 0:
 		return l.cached > 0 && ordinary == 1
 	default:
@@ -67,25 +80,66 @@ func (s *State) dependsOnRecall(r *request, w *LockSpec) bool {
 	}
 }
 
-// isCachedBelow reports whether a name below a prefix is cached, or has just been returned and is
-// about to be deleted or to become dormant. It reports false if the first name below is held as an
-// ordinary lock.
-func (s *State) isCachedBelow(prefix string) bool {
-	s.steps += 3
-	switch l := s.locks.firstActiveBelow(prefix); {
-	case l == nil || l.holds > l.cached:
-		return false
-	case l.holds == 0 && s.firstInLine(l) == nil:
-		return true
+// staysClosed reports whether a prefix's gate is closed to a request by more than a try.
+func (s *State) staysClosed(prefix string, r *request) bool {
+	l := s.prefixLock(prefix)
+	return l != nil && s.isInUse(l, r)
+}
+
+// isInUse reports whether a lock has an ordinary hold, or is free for an ordinary waiter ahead of r.
+func (s *State) isInUse(l *lock, r *request) bool {
+	if l.holds > 0 {
+		return l.holds > l.cached
 	}
-	first, found := firstFrom(s.cached, heldName{name: prefix + "\x00", cached: true})
-	return found && IsBelow(first.name, prefix)
+	first := s.firstInLine(l)
+	return first != nil && !first.awaitsRecall && first.before(r)
+}
+
+// isInUseBelow reports whether one of the first names below a prefix is in use. The others come
+// into view as the cached ones are returned.
+func (s *State) isInUseBelow(prefix string, left int) bool {
+	for l := range from(s.locks.active, &lock{name: prefix + "\x00"}) {
+		if left == 0 || !IsBelow(l.name, prefix) {
+			break
+		}
+		s.steps++
+		left--
+		if s.isInUse(l, &request{turn: turnLast}) {
+			return true
+		}
+	}
+	return false
+}
+
+// reviewTries reviews the tries that a change of a lock can decide: those for the lock itself, for
+// the prefixes above it and, if it is a prefix, for the names below.
+func (s *State) reviewTries(l *lock) {
+	if s.tries.Len() == 0 {
+		return
+	}
+	names, scan := []string{l.name}, 1
+	if s.prefixes > 0 && s.isInUse(l, &request{turn: turnLast}) {
+		names, scan = slices.AppendSeq(names, prefixesOf(l.name)), tryScanMax
+		for e := range from(s.tries, firstOf(l.name+"\x00")) {
+			if l.kind != KindPrefix || !IsBelow(e.spec.Name, l.name) || len(names) > triesReviewedMax {
+				break
+			}
+			names = append(names, e.spec.Name)
+		}
+	}
+	s.steps += len(names)
+	enough := s.steps + triesReviewedMax*changeSteps
+	for _, name := range slices.Compact(names) {
+		if s.steps < enough {
+			s.reviewTry(name, scan)
+		}
+	}
 }
 
 // reviewTry fails the first try in a name's queue if it is decided. That wakes the queue again, for
 // the next one.
-func (s *State) reviewTry(name string) {
-	if w := s.firstTry(name); w != nil && !s.isEnding(w) && !s.mayYetBeGranted(&w.request, w.specs) {
+func (s *State) reviewTry(name string, scan int) {
+	if w := s.firstTry(name); w != nil && !s.isEnding(w) && !s.mayYetBeGranted(&w.request, w.specs, scan) {
 		s.refuseWaiter(w, StatusBusy)
 		s.refuseKey(idempotencyKey{w.session, w.key}, StatusBusy)
 	}

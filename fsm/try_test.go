@@ -85,15 +85,15 @@ func (b *blend) holdCached() (responses []Command) {
 	return responses
 }
 
-// tries returns up to three tries. One for a prefix, or for any of its names, comes alone: it
-// blocks names that it might not get, like any waiter.
+// tries returns up to three tries. One for any of its names comes alone: which one it gets depends
+// on the order of the responses.
 func (b *blend) tries() (all []Command) {
 	count := anyOf(b, 1, 1, 2, 3)
 	for i := range count {
 		c := b.natives[3].command(OpAcquire)
 		for range anyOf(b, 1, 2, 3) {
 			w := b.cacheableLock()
-			if count == 1 && b.oneIn(2) {
+			if b.oneIn(3) {
 				w = prefixSpec(anyOf(b, "a/", "a/", "a/b/", "y/"))[0]
 			}
 			clashes := func(o LockSpec) bool { return o.Name == w.Name || o.covers(w.Name) || w.covers(o.Name) }

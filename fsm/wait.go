@@ -45,6 +45,11 @@ func firstOf(name string) *queueEntry {
 	return &queueEntry{waiter: &waiter{request: request{converts: 1}}, spec: &LockSpec{Name: name}}
 }
 
+// entry returns w's entry in the queue of one of its names.
+func (w *waiter) entry(name string) *queueEntry {
+	return &w.entries[slices.IndexFunc(w.specs, func(spec LockSpec) bool { return spec.Name == name })]
+}
+
 // onBehalf reports whether w waits for a sessionless client, or for another session, which might
 // end first.
 func (w *waiter) onBehalf() bool { return w.session != w.sender }
@@ -92,6 +97,9 @@ func (s *State) joinQueues(w *waiter) (position uint32) {
 		l := s.lock(w.specs[i].Name)
 		if l.shown && w.converts == 0 { // a conversion's hold already has a key
 			s.addPlaceholder(l, w.holder, w.turn, 0)
+			if s.mayHide(l) {
+				s.wakeQueue(l.name)
+			}
 		}
 		if s.prefixes > 0 {
 			s.settle(l)
@@ -112,6 +120,9 @@ func (s *State) enqueue(w *waiter) (position uint32) {
 		s.onBehalf.ReplaceOrInsert(w)
 	}
 	s.nest(w)
+	if w.detect {
+		s.audited.ReplaceOrInsert(w)
+	}
 	s.quotas.Add(w.identity, quota.Waiters, len(w.specs))
 	if ss := s.session(w.sender); ss != nil {
 		s.own(ss).waiting += uint32(len(w.specs))
@@ -162,6 +173,9 @@ func (s *State) dequeue(w *waiter) {
 	for _, ref := range w.within {
 		s.nested.Delete(nestedWait{ref, w})
 	}
+	if w.detect {
+		s.audited.Delete(w)
+	}
 	s.unindexGuest(w)
 	s.timers.remove(w.timer)
 	s.quotas.Add(w.identity, quota.Waiters, -len(w.specs))
@@ -197,6 +211,10 @@ func (s *State) endWait(w *waiter, r Result) {
 		r.Incarnation = ss.incarnation
 	}
 	r = s.addEvent(ss, OutcomeGranted, w.seq, r)
+	if r.Status == StatusDeadlock {
+		ss.dropCycle()
+		r.Body = "" // as in State.sequenced
+	}
 	if !ss.isSettled(w.seq) {
 		s.keep(ss, storedResponse{seq: w.seq, hash: w.hash, result: r})
 	}

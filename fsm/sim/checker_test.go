@@ -135,6 +135,9 @@ func (h *historyChecker) checkNumbered(c *fsm.Command, r *fsm.Result) {
 	}
 	n := commandID{c.Session, c.Seq}
 	before, known := h.answers[n]
+	if before.Status == fsm.StatusDeadlock { // the first one can be an event
+		before.Body = ""
+	}
 	switch {
 	case r.Status == fsm.StatusOldSeq:
 	case h.abandoned[n]:

@@ -91,6 +91,11 @@ func (conn *Conn) deliverLocked(o *fsm.Outcome, s *attachedSession) bool {
 	if o.Kind == fsm.OutcomeEnded && conn.sessions[o.Key.Session] == s {
 		delete(conn.sessions, o.Key.Session)
 	}
+	if o.Result.Status == fsm.StatusDeadlock {
+		redacted := *o // other subscribers share o
+		redacted.Result = conn.who.Redact(o.Result)
+		return conn.receiver.Event(&redacted)
+	}
 	return conn.receiver.Event(o)
 }
 

@@ -1,0 +1,170 @@
+package fsm
+
+// A cycle can also close long after its requests have arrived: a disconnected waiter returns, a
+// gate opens, an any-of request gets one name rather than another, a cached grant turns out to be
+// in use. Any list of such events would be incomplete. So every entry ends with an audit of the
+// waiters that have Command.Detect, which looks for cycles in the wait-for graph (wait_graph.go).
+// It also finds those for which the search on arrival had no budget.
+//
+// The graph can overlook a cycle among many holds that are going to end. But each release is an
+// entry, and the last one leaves only the cycle.
+//
+// A round of the audit visits those waiters from the latest to the earliest. It pauses after
+// auditSteps in one auditPeriod, so a quiet cluster breaks a cycle in the entry that closes it, and
+// a busy one spends only a few milliseconds per second.
+
+// An audit is the progress of the current round. It becomes zero after a period that ends without
+// audited waiters.
+type audit struct {
+	next      WaiterID // the round continues at this turn; 0 if it is complete
+	again     bool     // the state has changed during the round, so another one follows
+	spent     int      // steps in this period
+	periodEnd Instant
+}
+
+func turnLess(a, b *waiter) bool { return a.turn < b.turn }
+
+// auditWaiters starts or continues a round.
+func (s *State) auditWaiters() {
+	a := &s.audit
+	if s.audited.Len() == 0 {
+		a.next, a.again = 0, false
+		if s.now >= a.periodEnd {
+			*a = audit{}
+		}
+		return
+	}
+	if s.now >= a.periodEnd {
+		a.spent, a.periodEnd = 0, s.now.Add(auditPeriod)
+	}
+	if a.next == 0 || a.next == turnLast {
+		a.next = turnLast
+	} else if s.steps > 0 {
+		a.again = true
+	}
+	var graph *waitGraph
+	for a.next != 0 && a.spent < auditSteps {
+		steps, outcomes := s.steps, len(s.out)
+		if graph == nil {
+			graph = newWaitGraph(s)
+		}
+		var valid bool
+		a.next, valid = s.auditFrom(graph, a.next)
+		if !valid {
+			graph = nil
+		}
+		if a.next == 0 && a.again {
+			a.next, a.again = turnLast, false
+		}
+		s.countOutcomes(outcomes)
+		a.spent += s.steps - steps
+	}
+}
+
+// auditFrom audits the latest waiter up to a turn. It returns the turn at which to continue, and
+// whether the graph is still valid.
+func (s *State) auditFrom(graph *waitGraph, turn WaiterID) (next WaiterID, valid bool) {
+	var w *waiter
+	s.probe.waiter.turn = turn
+	s.audited.DescendLessOrEqual(&s.probe.waiter, func(latest *waiter) bool {
+		w = latest
+		return false
+	})
+	if w == nil {
+		return 0, true
+	}
+	n, known := graph.search(w)
+	if !known || n.cleared || !s.breakCycle(graph, n) {
+		return w.turn - 1, known
+	}
+	s.allow(s.budget.command)
+	s.handOver()
+	s.steps += s.space.Steps()
+	s.audit.again = true
+	return turn, false // w might be behind a second cycle
+}
+
+// breakCycle breaks the cycle that a stuck waiter is in or behind, and reports whether it did.
+// Restoring the order at a gate comes first, because it fails no request.
+func (s *State) breakCycle(graph *waitGraph, stuck *waitNode) bool {
+	for _, e := range graph.overtakers {
+		if !graph.nodes[e.waiter].cleared {
+			return s.returnToGate(e)
+		}
+	}
+	graph.overtakers = nil
+	victim := s.victimOf(stuck)
+	if victim == nil || !victim.detect {
+		return false
+	}
+	var links []Link
+	for n := victim; len(links) < linksMax && (n != victim || links == nil); n = n.blocker {
+		links = append(links, n.obstacle.link(&s.content, n.waiter, n.specs[n.position].Mode))
+	}
+	refusal := Result{Status: StatusDeadlock, Position: uint32(victim.position + 1), Body: EncodeLinks(links)}
+	key, copies := idempotencyKey{victim.session, victim.key}, []*waiter{victim.waiter}
+	if s.isDuplicate(key) {
+		copies = s.duplicatesOf(key)
+	}
+	for _, w := range copies {
+		s.withdraw(w, StatusDeadlock)
+		s.wakeQueues(w)
+		s.endWait(w, refusal)
+	}
+	s.refuseKey(key, StatusDeadlock)
+	return true
+}
+
+// victimOf follows the edges from a stuck waiter into a cycle, and returns the latest request there
+// that keeps a hold. That one would have been rejected on arrival, had the cycle existed then.
+// Rejecting a request that is only ahead in a queue would free nothing.
+func (s *State) victimOf(n *waitNode) (victim *waitNode) {
+	for visits := make(map[*waitNode]int); visits[n] < 2; n = n.blocker {
+		s.steps++
+		visits[n]++
+		inCycle := visits[n] == 2
+		// A later request is in the way only if it keeps a hold that has let it pass a gate.
+		keeps := n.obstacle.hold != nil || n.before(&n.blocker.request)
+		if inCycle && keeps && (victim == nil || n.blocker.turn > victim.turn) {
+			victim = n.blocker
+		}
+	}
+	return victim
+}
+
+// dropCycle removes the cycle from the stored copy of a session's last event, unless the session
+// has few events. The outcome keeps it.
+func (ss *session) dropCycle() {
+	if len(ss.events) > cyclesKept {
+		ss.events[len(ss.events)-1].result.Body = ""
+	}
+}
+
+func codeAudit(x *coder[[]byte], a *audit) {
+	number(x, &a.next)
+	x.flag(&a.again)
+	number(x, &a.spent)
+	number(x, &a.periodEnd)
+	x.check(a.spent >= 0 && a.periodEnd > 0)
+}
+
+// auditedWaiters visits the waiters that have a codeAuditedWaiter record.
+func (v *View) auditedWaiters(visit func(*waiter) bool) {
+	v.parked.Ascend(func(w *waiter) bool { return !w.detect || visit(w) })
+}
+
+// codeAuditedWaiter codes what a waiter's record, whose format is frozen, has no room for.
+func codeAuditedWaiter(x *coder[[]byte], w *waiter) {
+	number(x, &w.sender)
+	number(x, &w.seq)
+}
+
+func (s *State) loadAuditedWaiter(record *waiter) bool {
+	w := s.waiter(record.sender, record.seq)
+	if w == nil || w.isEtcdKey() || w.turn == 0 || s.level < LevelSecond {
+		return false
+	}
+	w.detect = true
+	_, twice := s.audited.ReplaceOrInsert(w)
+	return !twice
+}

@@ -1,0 +1,276 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+)
+
+// In random programs that declare every wait, with prefixes, any-of requests and disconnects, no
+// waiter is left once all holders that do not wait have released their locks. And a waiter that is
+// rejected would never have been granted.
+//
+//fault:late-cycle-ignored
+func TestDeclaredDeadlocksEnd(t *testing.T) {
+	t.Parallel()
+	late := 0
+	for i := range uint64(*programsOfLocks) {
+		seed := 700 + i // program 707 has a cycle without a hold, which is rare
+		p := newLockers(t, seed)
+		p.nesting, p.choosy = seed%4 > 0, seed%3 == 0
+		for range 30 {
+			late += p.audit(seed, p.disturb()...)
+		}
+		for id := range SessionID(lockerSessions) {
+			late += p.audit(seed, p.numbered(id+1, Command{Op: OpRelease}))
+		}
+		for p.releaseAny(p.s) {
+			late += p.audit(seed)
+		}
+		if p.s.parked.Len() > 0 {
+			t.Fatalf("program %d: waiters are stuck\n%s", seed, printed(p.s))
+		}
+	}
+	if t.Logf("%d cycles have closed late", late); late < *programsOfLocks/50 {
+		t.Error("too few")
+	}
+}
+
+func printed(s *State) string {
+	var b strings.Builder
+	printState(&b, s)
+	return b.String()
+}
+
+// disturb releases a grant, or returns the commands of a disconnect or a declared acquire.
+func (p *lockers) disturb() []Command {
+	switch p.r.IntN(6) {
+	case 0:
+		p.releaseAny(p.s)
+		return nil
+	case 1:
+		attach := p.numbered(SessionID(1+p.r.IntN(lockerSessions)), Command{Op: OpAttach, Secret: Secret{1}})
+		attach.Nonce.Lo = uint64(attach.Seq)
+		return []Command{attach, {Op: OpDisconnect, Nonce: attach.Nonce, For: attach.Session, Proof: attach.Nonce.Lo}}
+	}
+	c := p.acquire()
+	c.Detect = true
+	return []Command{c}
+}
+
+// releaseAny ends a random grant that no wait keeps held, and reports whether there was one.
+func (p *lockers) releaseAny(s *State) bool {
+	all := slices.DeleteFunc((&lockers{s: s}).grants(), func(g *grant) bool { return keeps(s, g, Command{}, false) })
+	if len(all) > 0 {
+		s.endGrant(all[p.r.IntN(len(all))], StatusOK)
+		s.handOver()
+	}
+	return len(all) > 0
+}
+
+// audit applies an entry, and returns 1 if that rejects a waiter. In a copy of the state whose audit
+// is paused, that waiter must be stuck.
+func (p *lockers) audit(seed uint64, all ...Command) int {
+	e, twin := &Entry{Term: 1, Now: p.s.now.Add(Second), Commands: all}, restored(p.t, p.s)
+	for _, o := range p.s.Apply(p.s.applied+1, 1, e) {
+		if o.Kind != OutcomeGranted || o.Result.Status != StatusDeadlock || o.Result.Index != p.s.applied {
+			continue
+		}
+		twin.audit = audit{spent: auditSteps, periodEnd: instantMax}
+		twin.Apply(twin.applied+1, 1, e)
+		before := printed(twin)
+		for p.releaseAny(twin) {
+		}
+		if links, ok := DecodeLinks(o.Result.Body); !ok || twin.waiter(o.Key.Session, o.Key.Seq) == nil {
+			p.t.Fatalf("program %d: %+v is rejected for %v, and would be granted\n%s", seed, o.Key, links, before)
+		}
+		return 1
+	}
+	return 0
+}
+
+// A script applies commands in storybook syntax, one per entry, and numbers them.
+type script struct {
+	*State
+	t      *testing.T
+	seq    int
+	cycles []string // the names in each cycle for which a waiter was rejected
+}
+
+func newScript(t *testing.T) *script {
+	s := &script{State: New(), t: t}
+	for _, nonce := range "abcde" {
+		s.run(fmt.Sprintf("open %c ttl=1h", nonce))
+	}
+	return s
+}
+
+// run applies lines in which "#" stands for the next seq. An empty line lets a second pass.
+func (s *script) run(lines ...string) {
+	for _, line := range lines {
+		s.seq++
+		e := Entry{Term: 1, Now: s.now.Add(Second)}
+		if line != "" {
+			line = strings.Replace(line, "#", fmt.Sprint("#", s.seq), 1)
+			e.Now, e.Commands = s.now, []Command{parseCommand(s.t, line)}
+		}
+		for _, o := range s.Apply(s.applied+1, 1, &e) {
+			if links, ok := DecodeLinks(o.Result.Body); ok && o.Kind == OutcomeGranted {
+				s.cycles = append(s.cycles, links[0].Name+">"+links[len(links)-1].Name)
+			}
+		}
+		if s.steps > StepsMax {
+			s.t.Fatalf("%q takes %d steps", line, s.steps)
+		}
+	}
+}
+
+// holding checks the invariants, and returns the holds as "name:session".
+func (s *script) holding() (all []string) {
+	require.NoError(s.t, s.Check())
+	for g := range s.grants.Ascend {
+		all = append(all, fmt.Sprintf("%s:%d", g.name, g.session))
+	}
+	return all
+}
+
+const declared = " wait=forever detect"
+
+//fault:late-cycle-ignored
+func TestCycleClosesLater(t *testing.T) {
+	for name, row := range map[string]struct {
+		lines []string // the last one closes the cycle
+		want  string
+	}{
+		"a waiter returns": {[]string{
+			"s2# acquire a/x", "s1# acquire z", "s1# acquire a/x" + declared, "s3# acquire a/ prefix" + declared,
+			"s1 attach a1 secret=a", "s1 disconnect a1", "", "s2# release g1", "s3# acquire z" + declared,
+			"s1 attach a2 secret=a",
+		}, "[z>a/]"},
+		"a cached grant is kept": {[]string{
+			"s1# acquire x cache=16", "s2# acquire y", "s1# acquire y" + declared, "s2# acquire x" + declared,
+			"s1# keep g1 token=t1",
+		}, "[x>y]"},
+		"an any-of request gets a name": {[]string{
+			"s3# acquire x", "s3# acquire v", "s2# acquire y", "s1# acquire x,v need=1" + declared,
+			"s1# acquire y" + declared, "s2# acquire x" + declared, "s3# release g1",
+		}, "[x>y]"},
+		"a guest overtakes": {[]string{
+			"s3# write x freeze=k", "s2# acquire y", "s1# acquire y" + declared, "s2# acquire x" + declared,
+			"s1# acquire x holdkey=k",
+		}, "[x>y]"},
+		"a yielding waiter is overtaken": {[]string{
+			"s3# acquire p permits=1 limit=4", "s2# acquire y", "s1# acquire y" + declared,
+			"s2# acquire p permits=1 limit=1" + declared, "s1# acquire p permits=1 limit=4",
+		}, "[p>y]"},
+		"the last request prefers to wait": {[]string{
+			"s1# acquire x", "s2# acquire y", "s1# acquire y" + declared, "s2# acquire x wait=forever",
+		}, "[]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, last := newScript(t), len(row.lines)-1
+			s.run(row.lines[:last]...)
+			wantPrinted(t, "[]", s.cycles)
+			s.State = restored(t, s.State)
+			s.run(row.lines[last])
+			wantPrinted(t, row.want, s.cycles)
+		})
+	}
+}
+
+// The audit breaks a cycle among more holders or waiters than the search on arrival can visit, and
+// then stops asking for entries.
+func TestUncheckedCycleIsBroken(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct{ crowd, wanted string }{
+		"waiters": {"s3# acquire p/x owner=%d" + declared, "p/x"},
+		"readers": {"s3# acquire p/x owner=%d mode=shared", "p/x"},
+		"names":   {"s3# acquire p/%d", "p/ prefix"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newScript(t)
+			s.run("s4# acquire p/x mode=shared", "s1# acquire mine", "s4# acquire mine within=s4/g1/d"+declared)
+			for i := range deadlockVisitsMax {
+				s.run(fmt.Sprintf(row.crowd, i))
+			}
+			s.run("s1# acquire " + row.wanted + declared)
+			wantPrinted(t, "1", s.Unchecked())
+			for at, _ := s.NextDeadline(); at <= s.now.Add(Second); at, _ = s.NextDeadline() {
+				s.run("")
+			}
+			wantPrinted(t, "[p/x>mine] true", s.cycles, s.now < Instant(60*Second))
+		})
+	}
+}
+
+// s3 has passed the gate of a/, and is behind the prefix's waiter s2 in another queue.
+func TestWaitersThatHoldNothingAreServed(t *testing.T) {
+	for name, row := range map[string]struct {
+		lines []string
+		want  string
+	}{
+		"an etcd client has left": {
+			[]string{"s4# keyspace lock a/w/7", "s4# keyspace revoke 7", "s1# release g1"}, "[a/:2 y:2]",
+		},
+		"an etcd client is at the gate": {[]string{"s4# keyspace lock a/w/7", "s1# release g1"}, "[a/:2 y:2]"},
+		"an etcd client is past the gate": {[]string{
+			"s2 attach b1 secret=b", "s2 disconnect b1", "", "s4# keyspace lock a/w/7", "s2 attach b2 secret=b",
+			"s1# release g1",
+		}, "[a/w:0]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newScript(t)
+			s.run("s4# keyspace grant 7", "s1# acquire a/x,y", "s2# acquire a/,y prefix wait=forever",
+				"s3# acquire a/w,y within=s1/g1/a wait=forever")
+			s.run(row.lines...)
+			wantPrinted(t, row.want, s.holding())
+		})
+	}
+}
+
+// A cycle that exists only because s3 is past the gate without a right fails no request.
+func TestCycleIsBrokenAtTheGate(t *testing.T) {
+	s := newScript(t)
+	s.run("s1# acquire a/x", "s4# acquire a/a", "s2# acquire a/,y prefix wait=forever",
+		"s3# acquire a/w,y within=s1/g1/a wait=forever", "s1# release g1", "s4# acquire a/w within=s4/g2/d wait=forever",
+		"s5# acquire a/a"+declared)
+	wantPrinted(t, "[] [a/a:4 a/w:4]", s.cycles, s.holding())
+}
+
+func TestWaiterIsSkippedAfterTheLastEtcdKey(t *testing.T) {
+	s := newScript(t)
+	s.run("s1# acquire x", "s2# acquire x wait=forever", "s3# acquire x wait=forever", "s4# keyspace grant 7",
+		"s4# keyspace lock x/7", "s4# keyspace revoke 7", "s2 attach b1 secret=b", "s2 disconnect b1", "",
+		"s1# release g1")
+	wantPrinted(t, "[x:3] false 0", s.holding(), s.lock("x").shown, s.placeholders.Len())
+}
+
+// The try of s2 fails once s1 reports that it uses c/a. The try of s3 must not fail with it.
+func TestTryBehindAFailingTry(t *testing.T) {
+	for name, row := range map[string]struct{ first, second, want string }{
+		"at a gate":      {"c/ prefix", "c/b", "c/b"},
+		"inner prefix":   {"c/ prefix", "c/d/ prefix", "c/d/"},
+		"semaphore":      {"c/ prefix", "c/p permits=1 limit=1", "c/p"},
+		"below a prefix": {"c/a,d/x", "d/ prefix", "d/"},
+		"guest":          {"c/a,m holdkey=k", "m holdkey=k", "m"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newScript(t)
+			s.run("s1# acquire c/a cache=16", "s4# write m freeze=k", "s2# acquire "+row.first, "s3# acquire "+row.second,
+				"s1# keep g1 token=t1")
+			wantPrinted(t, "[m:0 c/a:1 "+row.want+":3] 0", s.holding(), s.parked.Len())
+		})
+	}
+}
+
+// A try for a prefix does not wait for a paused client if another name is in use. Its gate would
+// keep out Redis clients, which cannot wait.
+func TestTryForAUsedPrefixFailsImmediately(t *testing.T) {
+	s := newScript(t)
+	s.run("s1# acquire c/z cache=16", "s2# acquire c/a cache=16", "s3# acquire c/ prefix", "s1# keep g1 token=t1",
+		"s3# acquire c/ prefix", "s4# write c/b put=v")
+	wantPrinted(t, "[c/b:0 c/z:1 c/a:2] 0", s.holding(), s.parked.Len())
+}

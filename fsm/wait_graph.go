@@ -1,0 +1,273 @@
+package fsm
+
+// A waitGraph finds waiters that block each other now. Unlike a deadlockSearch, it predicts no
+// grants: its edges are the reasons for which State.checkSpec does not admit a waiter.
+//
+// Every waiter that it meets is presumed stuck. A waiter is cleared if stuck waiters block too few
+// of its names, and the waiters that relied on it are then examined again. Those that remain can
+// only be granted after each other. One obstacle per name is proof enough, so the length of a queue
+// costs nothing.
+type waitGraph struct {
+	s       *State
+	nodes   map[*waiter]*waitNode
+	todo    []*waitNode
+	current *waitNode // the one being examined
+	limit   int       // the step count at which the search gives up
+
+	// Names whose holds all end, and prefixes below which everything does.
+	released, drained map[string]bool
+	// overtakers are the obstacles that have lost their right to be past a gate.
+	overtakers []*queueEntry
+}
+
+// A waitNode is what the graph knows about a waiter.
+type waitNode struct {
+	*waiter
+	cleared    bool
+	due        bool // it is in todo
+	dependents []*waitNode
+
+	// One reason why it is stuck: specs[position] has an obstacle, which blocker keeps in place.
+	position int
+	obstacle obstacle
+	blocker  *waitNode
+}
+
+func newWaitGraph(s *State) *waitGraph {
+	s.steps += changeSteps
+	return &waitGraph{
+		s: s, nodes: make(map[*waiter]*waitNode), released: make(map[string]bool), drained: make(map[string]bool),
+	}
+}
+
+// search returns a waiter's node. If known is false, the budget ran out and the graph is useless.
+func (g *waitGraph) search(w *waiter) (n *waitNode, known bool) {
+	g.limit = g.s.steps + auditSearchSteps
+	n = g.node(w)
+	for len(g.todo) > 0 && !g.isSpent() {
+		last := len(g.todo) - 1
+		g.current, g.todo = g.todo[last], g.todo[:last]
+		g.current.due = false
+		if !g.isStuck(g.current) {
+			g.current.cleared = true
+			g.schedule(g.current.dependents...)
+		}
+	}
+	return n, !g.isSpent()
+}
+
+func (g *waitGraph) isSpent() bool { return g.s.steps >= g.limit }
+
+// node returns a waiter's node. A disconnected waiter is cleared, since its session might expire.
+func (g *waitGraph) node(w *waiter) *waitNode {
+	g.s.steps++
+	n := g.nodes[w]
+	if n == nil {
+		n = &waitNode{waiter: w, cleared: w.try || g.s.isTransient(w) || g.s.disconnectionOf(w.sender) != nil}
+		g.nodes[w] = n
+		g.schedule(n)
+	}
+	return n
+}
+
+func (g *waitGraph) schedule(all ...*waitNode) {
+	for _, n := range all {
+		if !n.cleared && !n.due {
+			n.due = true
+			g.todo = append(g.todo, n)
+		}
+	}
+}
+
+// relyOn reports whether w is presumed stuck. The current waiter is examined again if that changes.
+func (g *waitGraph) relyOn(w *waiter) bool {
+	n := g.node(w)
+	if !n.cleared {
+		n.dependents = append(n.dependents, g.current)
+	}
+	return !n.cleared
+}
+
+// blame is relyOn for the waiter that keeps an obstacle in place, and records the edge.
+func (g *waitGraph) blame(w *waiter, o obstacle) bool {
+	if !g.relyOn(w) {
+		return false
+	}
+	g.current.obstacle, g.current.blocker = o, g.nodes[w]
+	return true
+}
+
+// isStuck reports whether stuck waiters block more of a waiter's names than it can do without.
+func (g *waitGraph) isStuck(n *waitNode) bool {
+	spare := len(n.specs) - n.needed(len(n.specs))
+	for i := 0; i < len(n.specs) && !g.isSpent(); i++ {
+		if !g.isBlocked(n.waiter, &n.specs[i]) {
+			continue
+		}
+		if spare == 0 {
+			n.position = i
+			return g.areSiblingsStuck(n.waiter)
+		}
+		spare--
+	}
+	return false
+}
+
+// areSiblingsStuck checks the waiters whose grant would let w bypass a queue: its duplicates, and
+// its owner's other requests for the same locks.
+func (g *waitGraph) areSiblingsStuck(w *waiter) bool {
+	stuck := true
+	if w.key != (Nonce{}) {
+		for _, duplicate := range g.s.duplicatesOf(idempotencyKey{w.session, w.key}) {
+			stuck = stuck && g.relyOn(duplicate)
+		}
+	}
+	for i := range w.specs {
+		if w.specs[i].Kind == KindSemaphore {
+			continue
+		}
+		g.s.ownersQueue(w.holder, w.specs[i].Name, 0, func(e *queueEntry) bool {
+			stuck = stuck && (e.waiter == w || g.relyOn(e.waiter))
+			return stuck
+		})
+	}
+	return stuck
+}
+
+// isBlocked reports whether a stuck waiter keeps w from one of its names.
+func (g *waitGraph) isBlocked(w *waiter, spec *LockSpec) bool {
+	g.s.steps++
+	l := g.s.lock(spec.Name)
+	switch {
+	case g.s.reenters(l, &w.holder, spec.Mode):
+		return false
+	case w.converts != 0:
+		return g.isHeld(l, spec, w.converts)
+	case w.mayBeGuest(spec) && w.presents(l.value()):
+		first := g.s.firstGuest(l)
+		return g.isHeld(l, spec, 0) || first.before(&w.request) && g.blame(first, obstacle{entry: first.entry(l.name)})
+	case l.kind == KindSemaphore: // only the first waiter needs to count the permits
+		return g.isAwaited(l, w.turn) || g.isGated(w, l.name) || g.isHeld(l, spec, 0)
+	}
+	return g.isHeld(l, spec, 0) || g.isGated(w, l.name) || g.isAwaited(l, w.turn) ||
+		l.kind == KindPrefix && g.isUsedBelow(spec)
+}
+
+// isGated reports whether a stuck waiter keeps the gate closed at which w is stopped.
+func (g *waitGraph) isGated(w *waiter, name string) bool {
+	gate := g.s.gateOf(&w.request, name)
+	if gate == "" {
+		return false
+	}
+	l := g.s.prefixLock(gate)
+	return l != nil && (g.isHeld(l, &LockSpec{Name: gate, Mode: Exclusive}, 0) || g.isAwaited(l, w.turn))
+}
+
+// isAwaited reports whether the first waiter in line for a lock is stuck, and precedes a turn.
+func (g *waitGraph) isAwaited(l *lock, turn WaiterID) bool {
+	first := g.s.firstInLine(l)
+	if first == nil || !first.before(&request{turn: turn}) {
+		return false
+	}
+	e := first.entry(l.name)
+	if g.s.prefixes > 0 && e.waitsElsewhere() {
+		keyless := first.request
+		keyless.keyHash = ""
+		switch {
+		case g.s.nextGate(&first.request, l.name, "") != "":
+			g.overtakers = append(g.overtakers, e)
+		case first.keyHash != "" && g.s.nextGate(&keyless, l.name, "") != "":
+			return false // it can be sent back when the manual hold ends
+		}
+	}
+	return g.blame(first, obstacle{entry: e})
+}
+
+// isHeld reports whether the holds that stuck waiters keep, apart from one grant, exclude a spec.
+func (g *waitGraph) isHeld(l *lock, spec *LockSpec, except GrantID) (held bool) {
+	if g.released[l.name] || l.fits(spec.Mode, spec.Permits, spec.Limit) {
+		return false
+	}
+	kept, ending := lock{kind: l.kind}, 0
+	l.holders.each(nil, func(hold *grant) bool {
+		if hold.id != except && g.isKept(hold) {
+			kept.take(hold.mode, hold.permits, hold.limit)
+			held = !kept.fits(spec.Mode, spec.Permits, spec.Limit)
+		} else {
+			ending++
+		}
+		return !held && ending < auditScanMax && !g.isSpent()
+	})
+	if ending == auditScanMax && l.kind == KindLock {
+		held = g.isKeptByRecent(spec, except)
+	}
+	g.released[l.name] = !held && kept.holds == 0 && except == 0
+	return held
+}
+
+// isUsedBelow reports whether a stuck waiter keeps or awaits a name below a prefix.
+func (g *waitGraph) isUsedBelow(prefix *LockSpec) (used bool) {
+	if g.drained[prefix.Name] {
+		return false
+	}
+	left := auditScanMax
+	for l := range from(g.s.locks.active, &lock{name: prefix.Name + "\x00"}) {
+		if used || left <= 0 || !prefix.covers(l.name) {
+			break
+		}
+		g.s.steps++
+		left--
+		l.holders.each(nil, func(hold *grant) bool {
+			left--
+			used = g.isKept(hold)
+			return !used && left > 0
+		})
+		used = used || g.isAwaited(l, turnLast)
+	}
+	used = used || left <= 0 && g.isKeptByRecent(prefix, 0)
+	g.drained[prefix.Name] = !used
+	return used
+}
+
+// isKeptByRecent starts from the other end if a lock or a prefix has too many holds to visit. It
+// reports whether one of the latest audited waiters is stuck, and keeps such a hold.
+func (g *waitGraph) isKeptByRecent(spec *LockSpec, except GrantID) (kept bool) {
+	check := func(hold *grant) {
+		g.s.steps++
+		if !kept && hold != nil && hold.id != except && (hold.name == spec.Name || spec.covers(hold.name)) {
+			kept = g.isKept(hold)
+		}
+	}
+	enough := g.s.steps + auditScanMax*changeSteps
+	g.s.audited.Descend(func(w *waiter) bool {
+		check(g.s.ownHold(g.s.lock(spec.Name), &w.holder))
+		for _, ref := range w.within {
+			hold, _ := firstFrom(g.s.grants, &grant{session: ref.Session, id: ref.Grant, name: spec.Name})
+			check(hold)
+		}
+		return !kept && g.s.steps < enough
+	})
+	return kept
+}
+
+// isKept reports whether a stuck waiter is nested in a grant, or has the same owner. A client
+// returns an unused cached grant whatever its owner waits for.
+func (g *waitGraph) isKept(hold *grant) (kept bool) {
+	g.s.steps++
+	if g.s.session(hold.session) == nil {
+		return false
+	}
+	visit := func(w *waiter) bool {
+		kept = g.blame(w, obstacle{hold: hold})
+		return !kept && !g.isSpent()
+	}
+	g.s.waitsWithin(hold.ref(), visit)
+	if !kept && hold.former != nil { // moveNested might have run out of budget
+		g.s.waitsWithin(GrantRef{Session: hold.session, Grant: hold.former.id}, visit)
+	}
+	if !kept && !g.s.listenerOf(hold).isCached() {
+		owner := hold.holder()
+		g.s.waitsOf(&owner, visit)
+	}
+	return kept
+}
