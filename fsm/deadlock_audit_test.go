@@ -71,8 +71,8 @@ func (p *lockers) releaseAny(s *State) bool {
 	return len(all) > 0
 }
 
-// audit applies an entry, and returns 1 if that rejects a waiter. In a copy of the state whose audit
-// is paused, that waiter must be stuck.
+// audit applies an entry, and returns 1 if that rejects a waiter. In a copy of the state whose
+// audit is paused, that waiter must be stuck.
 func (p *lockers) audit(seed uint64, all ...Command) int {
 	e, twin := &Entry{Term: 1, Now: p.s.now.Add(Second), Commands: all}, restored(p.t, p.s)
 	for _, o := range p.s.Apply(p.s.applied+1, 1, e) {

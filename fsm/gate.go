@@ -192,7 +192,7 @@ func (e *queueEntry) waitsElsewhere() bool {
 	return len(e.waiter.specs) > 1 || e.spec.Kind == KindPrefix
 }
 
-// returnToGate takes an entry out of line if a gate is closed to it now, and reports whether it did.
+// returnToGate takes an entry out of line if a gate is closed to it, and reports whether it did.
 //
 // An etcd client that overtook the waiter would hold the lock, but keep waiting for the waiter's
 // placeholder (I11). If that could happen, the waiter starts over at the end of its queues.

@@ -96,11 +96,12 @@ const (
 	auditScanMax = 64
 	// cyclesKept bounds a session's unacknowledged events that include a cycle, of up to 16 KB.
 	cyclesKept = 8
-	// sendBackVisitsMax bounds the waiters that are checked for an etcd key behind one that returns to
-	// its gate. With more, there is assumed to be one.
+	// sendBackVisitsMax bounds the waiters that are checked for an etcd key behind one that returns
+	// to its gate. With more, there is assumed to be one.
 	sendBackVisitsMax = 1024
-	// tryScanMax bounds the names below a prefix that one review of a try visits, and triesReviewedMax
-	// the tries below it that one wakeup reviews. Beyond them, a try that must fail does so later.
+	// tryScanMax bounds the names below a prefix that one review of a try visits, and
+	// triesReviewedMax the tries below it that one wakeup reviews. Beyond them, a try that must
+	// fail does so later.
 	tryScanMax, triesReviewedMax = 1024, 256
 	// waitChainHoldersMax bounds the holders of one lock that View.WaitChain examines. There can be
 	// a million readers, and Apply might be blocked meanwhile.

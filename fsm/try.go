@@ -86,7 +86,8 @@ func (s *State) staysClosed(prefix string, r *request) bool {
 	return l != nil && s.isInUse(l, r)
 }
 
-// isInUse reports whether a lock has an ordinary hold, or is free for an ordinary waiter ahead of r.
+// isInUse reports whether a lock has an ordinary hold, or is free for an ordinary waiter that is
+// ahead of r.
 func (s *State) isInUse(l *lock, r *request) bool {
 	if l.holds > 0 {
 		return l.holds > l.cached
