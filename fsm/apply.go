@@ -145,7 +145,7 @@ func (s *State) repeat(ss *session, c *Command, slot int, hash uint64) bool {
 	case !found:
 	case earlier.Status == StatusSeqReused:
 		s.fill(slot, earlier)
-		s.endSession(ss, earlier.Status)
+		s.endCopied(ss)
 	default:
 		s.out[slot].Result = earlier // keeps its original time and log position
 	}

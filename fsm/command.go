@@ -77,7 +77,7 @@ type Command struct {
 	// Need is how many of an OpAcquire's Specs suffice, in order of preference. 0 means all.
 	Need uint32
 	// MaxWaiters makes an OpAcquire fail instead of wait if one of its queues would become longer
-	// than this. 0 means no limit.
+	// than this. 0 means no limit. See also Salt.
 	MaxWaiters uint32
 	// Cache asks for an OpAcquire's grant to be cached, with a block of this many tokens: BlockMin
 	// to BlockMax, or 0 for an ordinary grant. See cache.go. It needs LevelSecond.

@@ -62,7 +62,8 @@
 // # Exactly-once execution
 //
 // A session's command is identified by (session, incarnation, seq). A retry gets the first
-// response. A different command with the same seq ends the session.
+// response. A different command with the same seq ends the session, whose grants last until it
+// would have expired (copy.go).
 //
 // A session stores responses in WindowSize slots, indexed by seq modulo WindowSize. A command is
 // settled once the client reuses its slot or advances its mark past it, and a delayed duplicate of

@@ -13,16 +13,37 @@ func (m *model) open(c *Command) Result {
 		if ss.secret != c.Secret {
 			return Result{Status: StatusBadSecret}
 		}
+		if ss.wasCopied() {
+			return Result{Status: StatusSessionGone}
+		}
 		m.renew(ss)
 		return Result{Status: StatusOK, Session: ss.id}
 	}
+	for _, ss := range m.remembered {
+		if ss.nonce == c.Nonce && ss.secret == c.Secret && ss.deadline > m.now {
+			return Result{Status: StatusSessionGone}
+		}
+	}
 	m.lastSession++
 	m.sessions[m.lastSession] = &modelSession{
-		id: m.lastSession, incarnation: 1, nonce: c.Nonce, secret: c.Secret, ttl: c.TTL, mark: 1,
+		id: m.lastSession, incarnation: 1, nonce: c.Nonce, secret: c.Secret, ttl: c.TTL, mark: 1, identity: c.Identity,
 		deadline: m.now + Instant(c.TTL), answers: map[Seq]modelResponse{}, done: map[Seq]bool{},
 	}
 	return Result{Status: StatusOK, Session: m.lastSession}
 }
+
+// endCopied ends a session that has reused a seq, or only fences it if it holds a lock.
+func (m *model) endCopied(ss *modelSession) {
+	if m.level < LevelSecond || !slices.ContainsFunc(m.grants, func(g *modelGrant) bool { return g.session == ss.id }) {
+		m.endSession(ss, StatusSeqReused)
+		return
+	}
+	ss.incarnation++
+	ss.resumes, ss.mark = nil, ss.lastSeq+1
+	m.disconnect(&Command{For: ss.id, Proof: ss.attachment})
+}
+
+func (ss *modelSession) wasCopied() bool { return ss.incarnation > 1 && len(ss.resumes) == 0 }
 
 // resume starts the next incarnation. Its mark is after all numbers that were used before.
 func (m *model) resume(ss *modelSession, c *Command) Result {
@@ -144,6 +165,10 @@ func (m *model) grantOfAcquire(ss *modelSession, seq Seq) *modelGrant {
 
 // endSession withdraws the session's waits, and those of others on its behalf, and ends its grants.
 func (m *model) endSession(ss *modelSession, why Status) {
+	if m.level >= LevelSecond && ss.identity != "" {
+		ss.deadline = m.now.Add(TombstoneTTL)
+		m.remembered = append(m.remembered, ss)
+	}
 	var own, onBehalf []*modelWaiter
 	for _, w := range slices.Clone(m.waiters) {
 		switch ss.id {

@@ -12,6 +12,7 @@ import (
 // and it keeps all responses.
 type model struct {
 	level       Level
+	remembered  []*modelSession // ended sessions, whose deadline is that of their tombstone
 	now         Instant
 	sessions    map[SessionID]*modelSession
 	lastSession SessionID
@@ -33,6 +34,7 @@ type modelSession struct {
 	incarnation Incarnation
 	nonce       Nonce
 	resumes     []Nonce
+	identity    string
 	secret      Secret
 	ttl         Duration
 	deadline    Instant
@@ -151,7 +153,7 @@ func (m *model) renew(ss *modelSession) { ss.deadline = max(ss.deadline, m.now+I
 // refusal is the status with which the session rejects c, or 0.
 func (m *model) refusal(c *Command) Status {
 	switch ss := m.sessions[c.Session]; {
-	case ss == nil:
+	case ss == nil, c.Op != OpResume && c.Incarnation != ss.incarnation && ss.wasCopied():
 		return StatusSessionGone
 	case c.Op != OpResume && c.Incarnation != ss.incarnation:
 		return StatusFenced
@@ -278,7 +280,7 @@ func (m *model) applyNumbered(ss *modelSession, c *Command, answer func(Result))
 	switch event := ss.waitEvent(c.Seq); {
 	case answered && earlier.content != "" && earlier.content != content, w != nil && w.content != content:
 		answer(Result{Status: StatusSeqReused})
-		m.endSession(ss, StatusSeqReused)
+		m.endCopied(ss)
 	case answered:
 		answer(earlier.result)
 	case w != nil:

@@ -7,7 +7,8 @@ type Op uint8
 
 const (
 	_ Op = iota
-	// OpOpen opens a session. A retry with an open session's nonce returns that session.
+	// OpOpen opens a session. A retry with an open session's nonce returns that session. A
+	// delayed duplicate of an ended session's open gets StatusSessionGone: see rememberOpen.
 	OpOpen
 	// OpAttach authenticates the sender with the session's secret, renews the session and resends
 	// its unacknowledged events. It is numbered like a renewal.

@@ -232,6 +232,9 @@ func (h *harness) checkLookup(ss *modelSession, seq Seq) {
 	case rare(h.t, "incarnation", 5):
 		if k.Incarnation--; k.Incarnation > 0 {
 			want, status = Completed, StatusFenced
+			if ss.wasCopied() {
+				status = StatusSessionGone
+			}
 		} else {
 			k.Incarnation = ss.incarnation + 1
 		}

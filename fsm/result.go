@@ -29,7 +29,7 @@ const (
 	StatusFenced
 	// StatusOldSeq: the seq is settled and not waiting; nothing was done.
 	StatusOldSeq
-	// StatusSeqReused: a different command had the same seq; the session was ended.
+	// StatusSeqReused: a different command had the same seq; the session was ended: see copy.go.
 	StatusSeqReused
 	// StatusBadSecret: the secret is wrong; nothing was done.
 	StatusBadSecret

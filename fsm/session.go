@@ -125,9 +125,16 @@ func (s *State) open(c *Command) Result {
 		if ss.secret != c.Secret {
 			return Result{Status: StatusBadSecret}
 		}
+		if s.level >= LevelSecond && ss.fenced() == StatusSessionGone {
+			return Result{Status: StatusSessionGone} // further copies must not keep it alive
+		}
 		// The client counts a full TTL from the response, even for a retry.
 		s.moveDeadline(ss)
 		return Result{Status: StatusOK, Session: id}
+	}
+	//fault:ended-session-opens-again false
+	if s.remembered(openKey(c.Nonce, &c.Secret)) != nil {
+		return Result{Status: StatusSessionGone}
 	}
 	by := s.quotas.Identify(c.Identity)
 	if refusal := s.checkQuota(by, quota.Sessions, 1); refusal.Status != 0 {
@@ -183,7 +190,8 @@ func (s *State) fence(ss *session) {
 }
 
 // fenced returns the status for a command from another incarnation. If no process has resumed the
-// session, it was fenced for exceeding its response quota, and its client needs a new one.
+// session, it was fenced for exceeding its response quota or for having a copy, and its client
+// needs a new one.
 func (ss *session) fenced() Status {
 	if ss.incarnation > 1 && len(ss.resumes) == 0 {
 		return StatusSessionGone

@@ -25,6 +25,7 @@ func (s *State) endSession(ss *session, why Status) {
 	s.sessions.Delete(ss)
 	s.lastUsed = nil
 	delete(s.opens, ss.nonce)
+	s.rememberOpen(ss)
 	s.quotas.Add(ss.identity, quota.Sessions, -1)
 	s.quotas.Add(ss.identity, quota.Grants, -len(ss.events))
 	s.quotas.Add(ss.identity, quota.Responses, -ss.window.charged())

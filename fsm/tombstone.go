@@ -1,6 +1,9 @@
 package fsm
 
-import "cmp"
+import (
+	"cmp"
+	"math"
+)
 
 // A client can choose its own idempotency key, such as HTTP's Idempotency-Key, so that a duplicate
 // of its request has no effect. The network can deliver a duplicate long after the grant was
@@ -46,6 +49,23 @@ func (s *State) remember(of idempotencyKey) {
 		s.tombstonesByEnd.Delete(oldest)
 		delete(s.tombstones, oldest.idempotencyKey)
 	}
+}
+
+// rememberOpen keeps a delayed duplicate of an ended session's OpOpen from opening another session,
+// in which the requests behind it would execute again. A session without an identity belongs to the
+// process that runs the backend, and sends nothing before it knows its ID. It needs no tombstone,
+// which every process that uses lockapi/local would have to load.
+func (s *State) rememberOpen(ss *session) {
+	if s.level >= LevelSecond && ss.identity != nil {
+		s.remember(openKey(ss.nonce, &ss.secret))
+	}
+}
+
+// openKey returns the key of an OpOpen's tombstone. A client chooses the nonce, and must not be
+// able to block another's request. So the key includes the secret, and names no real session.
+func openKey(n Nonce, secret *Secret) idempotencyKey {
+	n.Lo = mixString(n.Lo, string(secret[:]))
+	return idempotencyKey{session: math.MaxUint64, key: n.Remembered()}
 }
 
 // refuseKey ends an acquire on behalf of another whose client was refused the lock. Its waiting

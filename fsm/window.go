@@ -185,7 +185,9 @@ func (s *State) earlierResponse(ss *session, c *Command, hash uint64) (Result, b
 	switch a, found := s.known(ss, c.Seq); {
 	case found && a.hash != hash && a.hash != hashAbandoned:
 		return Result{Status: StatusSeqReused}, true
-	case !found && ss.isSettled(c.Seq):
+	case !found && ss.isSettled(c.Seq),
+		// An event has no hash to compare, so its grant might be for a copy of the sender.
+		a.hash == hashAbandoned && c.isSalted() && s.level >= LevelSecond && ss.isSettled(c.Seq):
 		return Result{Status: StatusOldSeq, At: s.now, Index: s.applied}, true
 	default:
 		return a.result, found
