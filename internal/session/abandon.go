@@ -18,6 +18,7 @@ const withdrawTimeout = 100 * time.Millisecond
 // remains, and returns its error. It uses a response that has just arrived.
 func (s *Session) withdraw(ctx context.Context, a *pendingAcquire, why error) error {
 	s.mu.Lock()
+	s.stopAwaitingResponse(a)
 	a.withdrawn = make(chan struct{})
 	switch {
 	case s.over != nil:

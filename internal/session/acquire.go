@@ -28,6 +28,8 @@ type pendingAcquire struct {
 	queued  bool // has joined the queue
 	settled bool // has its final result
 
+	awaitsResponse bool // is salted, and its first response is outstanding
+
 	recalled  bool // a recall has overtaken its grant
 	abandoned bool
 	uncertain bool // withdrawn while the lock possibly had no holder
@@ -138,6 +140,8 @@ func (s *Session) mayHaveLeftMinHold(a *pendingAcquire, err error) bool {
 // submit sends the acquire until there is a response. It returns neither a grant nor an error if
 // the acquire is queued or its grant is not valid yet: see awaitGrant.
 func (s *Session) submit(ctx context.Context, a *pendingAcquire, retry retryPolicy) (*Grant, error) {
+	salted := a.cmd.Behalf == fsm.BehalfSelf && s.client.saltsAcquires()
+	a.awaitsResponse = salted
 	if _, err := s.issue(ctx, &a.cmd, a, Ordinary); err != nil {
 		if ended := ctx.Err(); ended != nil && errors.Is(err, ended) {
 			err = unsentError(ctx, err)
@@ -148,6 +152,8 @@ func (s *Session) submit(ctx context.Context, a *pendingAcquire, retry retryPoli
 	r, err := s.do(within, &a.cmd, retry)
 	release()
 	switch {
+	case err == nil && salted && s.endIfCopied(r.Status):
+		return nil, s.cause()
 	case err == nil:
 		return s.handleResponse(a, r), nil
 	case s.cause() != nil:
@@ -175,6 +181,7 @@ func (s *Session) handleResponse(a *pendingAcquire, r fsm.Result) *Grant {
 	s.mu.Lock()
 	now := s.now()
 	s.credit(a.sent, now, r)
+	s.stopAwaitingResponse(a)
 	s.settle(a, r)
 	g := a.grant
 	if g != nil && (g.cause != nil || !s.hold(g, now)) {
@@ -205,7 +212,9 @@ func (s *Session) settle(a *pendingAcquire, r fsm.Result) {
 		a.result = &final
 	}
 	delete(s.acquires, a.cmd.Seq)
-	s.settleSeq(a.cmd.Seq)
+	if !a.awaitsResponse {
+		s.settleSeq(a.cmd.Seq)
+	}
 	if a.done != nil {
 		close(a.done)
 	}

@@ -59,6 +59,9 @@ func (s *Session) issue(ctx context.Context, c *fsm.Command, a *pendingAcquire, 
 		if a.sent = now; c.Owner == "" {
 			c.Owner = s.generatedOwner(c)
 		}
+		if a.awaitsResponse {
+			c.Salt(uint32(now)) // see Client.saltsAcquires
+		}
 		s.acquires[c.Seq] = a
 		s.delegate = s.delegate || c.Behalf != fsm.BehalfSelf
 	}

@@ -158,6 +158,7 @@ func (s *Session) finishCommand(c *fsm.Command, sent time.Duration, r fsm.Result
 	s.credit(sent, s.now(), r)
 	s.settleSeq(c.Seq)
 	s.unlock()
+	s.endIfCopied(r.Status)
 	s.endIfGone(r)
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/wire"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
@@ -38,6 +39,20 @@ func (e *ClustersError) Error() string {
 
 // Unwrap returns ErrInvalid.
 func (e *ClustersError) Unwrap() error { return backend.ErrInvalid }
+
+// A clusterHeader names the client's cluster in every call, for the node to check. A link's hello
+// is not enough: gRPC redials a broken connection, and another cluster's node can have its address.
+type clusterHeader struct{ book *addressBook }
+
+// GetRequestMetadata implements credentials.PerRPCCredentials.
+func (h clusterHeader) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
+	h.book.mu.Lock()
+	defer h.book.mu.Unlock()
+	return map[string]string{wire.ClusterKey: h.book.cluster}, nil
+}
+
+// RequireTransportSecurity implements credentials.PerRPCCredentials.
+func (clusterHeader) RequireTransportSecurity() bool { return false }
 
 // A foreignNode is a node from another cluster that responded at one of an endpoint's addresses.
 type foreignNode struct{ endpoint, cluster string }

@@ -58,7 +58,7 @@ func (b *Backend) dial(ctx context.Context, endpoint, address string) (*link, er
 	if err != nil {
 		return nil, err
 	}
-	conn, failed, err := b.newConn(endpoint, address, identity.token)
+	conn, failed, err := b.newConn(endpoint, address, identity.token, grpc.WithPerRPCCredentials(clusterHeader{b.book}))
 	if err != nil {
 		return nil, err
 	}
@@ -85,10 +85,9 @@ func (b *Backend) dial(ctx context.Context, endpoint, address string) (*link, er
 // newConn returns a connection to one of the endpoint's addresses, which is dialed on first use.
 // failed receives the last dial or TLS error, which gRPC would flatten to a string.
 func (b *Backend) newConn(
-	endpoint, address string, token bearer,
+	endpoint, address string, token bearer, known ...grpc.DialOption,
 ) (conn *grpc.ClientConn, failed *atomic.Pointer[error], err error) {
 	failed = new(atomic.Pointer[error])
-	var known []grpc.DialOption
 	if token != "" {
 		known = append(known, grpc.WithPerRPCCredentials(token))
 	}

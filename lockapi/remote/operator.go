@@ -55,7 +55,7 @@ func (b *Backend) operate(ctx context.Context, what string, call func(lockdv1.Op
 	if err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
-	conn, _, err := b.newConn(endpoint, address, token)
+	conn, _, err := b.newConn(endpoint, address, token, grpc.WithPerRPCCredentials(clusterHeader{b.book}))
 	if err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}

@@ -29,7 +29,8 @@ const (
 // authentication.
 func (c *conn) identify(who *access.Caller) {
 	c.who.Store(who)
-	c.chargeTo(c.server.service.Usage.Of(who.IdentityOrAddress()))
+	c.reader.account = c.server.service.Usage.Of(who.IdentityOrAddress())
+	c.chargeTo(c.reader.account)
 	c.refused = service.Admit(who, usage.Urgent)
 	c.trust(who.Known())
 }

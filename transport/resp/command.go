@@ -116,7 +116,7 @@ func (c *conn) dispatch(args []string, now time.Time) {
 	arrived, expires := c.arrival(now)
 	x := &call{
 		conn: c, who: c.who.Load(), database: c.database, args: args, reply: reply{version: c.version}, expires: expires,
-		arrived: arrived, slot: &replySlot{size: sizeOf(args)},
+		arrived: arrived, slot: &replySlot{size: sizeOf(args), meter: c.reader.meter},
 	}
 	c.expect(x.slot)
 	name := strings.ToLower(args[0])
@@ -141,6 +141,9 @@ func (c *conn) dispatch(args []string, now time.Time) {
 		x.fail("NOAUTH Authentication required.")
 	case c.lockdClient:
 		x.fail("LOCKD this is a lockd node, not a Redis server: use a lockd:// URL")
+	case c.reader.excess != nil:
+		c.transaction.broken = c.transaction.begun
+		x.fail("TRYAGAIN " + c.reader.excess.Error())
 	case c.inTransaction(x, name, k):
 	case !known:
 		x.fail(fmt.Sprintf("ERR unknown command '%.64s': lockd supports only lock commands; see docs/redis.md", args[0]))

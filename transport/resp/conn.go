@@ -155,6 +155,7 @@ func (c *conn) read() {
 	for !c.quit {
 		args, err := c.reader.next()
 		if err != nil {
+			c.reader.meter.Free()
 			if wrong := protocolError(""); errors.As(err, &wrong) {
 				r := reply{version: c.version}
 				r.fail("ERR " + wrong.Error())

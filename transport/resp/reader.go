@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/lockd-io/lockd/transport/usage"
 )
 
 // A protocolError is sent to the client before the connection is closed, since the remaining input
@@ -24,11 +26,16 @@ type reader struct {
 	from *bufio.Reader
 	args int // limits per command
 	size int
+
+	account *usage.Account // is charged for large commands, unless it is nil
+	meter   *usage.Meter   // of the last command, if that was large; the caller takes it over
+	excess  error          // if not nil, the last command exceeded the quota, and its arguments are truncated
 }
 
 // next returns the next command's arguments, starting with its name. An error is a protocolError or
 // comes from the connection.
 func (r *reader) next() ([]string, error) {
+	r.meter, r.excess = nil, nil
 	for {
 		first, err := r.from.Peek(1)
 		if err != nil {
@@ -56,15 +63,22 @@ func (r *reader) array() ([]string, error) {
 		return nil, protocolError("invalid multibulk length")
 	}
 	text, ends := make([]byte, 0, 512), make([]int, 0, 16)
+	total := 0
 	for range n {
 		size, err := r.length('$', "invalid bulk length")
 		if err != nil {
 			return nil, err
 		}
-		if size < 0 || len(text)+size > r.size {
+		if size < 0 || total+size > r.size {
 			return nil, protocolError("invalid bulk length")
 		}
-		if text, err = r.bulk(text, size); err != nil {
+		total += size
+		if total <= unreadStep || r.charge(total) {
+			text, err = r.bulk(text, size)
+		} else {
+			_, err = r.from.Discard(size)
+		}
+		if err != nil {
 			return nil, err
 		}
 		ends = append(ends, len(text))
@@ -80,6 +94,18 @@ func (r *reader) array() ([]string, error) {
 		args[i], start = all[start:end], end
 	}
 	return args, nil
+}
+
+// charge reports whether the client's quota has room for a command of this size. Otherwise each of
+// thousands of connections could keep one such command waiting, and a second one half sent.
+func (r *reader) charge(size int) bool {
+	if r.account != nil && r.excess == nil {
+		if r.meter == nil {
+			r.meter = r.account.Meter(usage.Ordinary)
+		}
+		r.excess = r.meter.Reach(size)
+	}
+	return r.excess == nil
 }
 
 // bulk appends the next n bytes to text. It allocates only for bytes that have arrived, regardless

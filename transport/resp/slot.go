@@ -3,6 +3,8 @@ package resp
 import (
 	"slices"
 	"time"
+
+	"github.com/lockd-io/lockd/transport/usage"
 )
 
 // A replySlot holds a reply's position in command order.
@@ -10,6 +12,7 @@ type replySlot struct {
 	size     int // counted in conn.size: the command's size, then the reply's
 	reserved int // the part of size reserved for a reply that is not encoded yet
 	bytes    []byte
+	meter    *usage.Meter // charges a large command until it has a reply
 	ready    bool
 	taker    *call // the call, if it popped an item for the client
 	// subscribes marks the reply to a SUBSCRIBE. No message is pushed before it, because many
@@ -40,6 +43,7 @@ func (c *conn) expect(a *replySlot) {
 // command's outcome is unknown, and closes the connection.
 func (c *conn) send(a *replySlot, bytes []byte) {
 	c.mu.Lock()
+	a.meter.Free()
 	size := len(bytes)
 	if a.taker != nil {
 		size += a.taker.size

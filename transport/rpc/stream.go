@@ -59,6 +59,9 @@ func (s *stream) run() error {
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
+		if err == nil && s.received == 0 { // not sooner: the hello tells a client what is wrong
+			err = s.server.checkCluster(s.ctx)
+		}
 		if err == nil {
 			commands.Reset(&frame)
 			frame.Reset()

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/status"
 
+	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/contain/calls"
 	"github.com/lockd-io/lockd/transport/service"
 	"github.com/lockd-io/lockd/transport/usage"
@@ -23,6 +24,12 @@ type countedCall struct {
 	end   func()
 	open  func()                // leaves the gate for opening streams; nil for a unary call
 	run   func() (leave func()) // nil for a call that blocks until an event
+
+	service *service.Service
+	rank    usage.Rank
+	request any          // that Receive is reading
+	meter   *usage.Meter // nil for a small request
+	excess  error        // why the request was dropped
 }
 
 // begin counts a call. It is calls.Server.Begin.
@@ -33,7 +40,7 @@ func (s *Server) begin(ctx context.Context, method string, streams bool) (calls.
 	if err != nil {
 		return nil, wire.StatusError(err)
 	}
-	c := &countedCall{codec: s.codec, ctx: who.Context(ctx), conn: who.Usage(), end: end}
+	c := &countedCall{codec: s.codec, ctx: who.Context(ctx), conn: who.Usage(), end: end, service: s.service, rank: rank}
 	if streams {
 		c.open = s.service.Open(who)
 	}
@@ -50,6 +57,31 @@ func (s *Server) begin(ctx context.Context, method string, streams bool) (calls.
 
 // Context implements calls.Call.
 func (c *countedCall) Context() context.Context { return c.ctx }
+
+// Receive implements calls.Call.
+func (c *countedCall) Receive(request any, decode func(any) error) error {
+	c.request = request
+	if err := decode(c); err != nil {
+		return err
+	}
+	if c.excess != nil {
+		return wire.StatusError(c.excess)
+	}
+	return nil
+}
+
+// Admit implements wire.Received.
+func (c *countedCall) Admit(bytes int) (message any) {
+	if bytes <= usage.SmallRequest {
+		return c.request
+	}
+	c.meter.Free() // gRPC also decodes a second request, before it rejects the call for that
+	c.meter = c.service.Meter(access.From(c.ctx), c.rank)
+	if c.excess = c.meter.Reach(bytes); c.excess != nil {
+		return nil
+	}
+	return c.request
+}
 
 // Run implements calls.Call. If the client has too many unread replies, the call is rejected before
 // it does anything. After that, only a large reply can be rejected; the request may have had an
@@ -118,5 +150,6 @@ func (c *countedCall) Opened() {
 // End implements calls.Call.
 func (c *countedCall) End() {
 	c.Opened()
+	c.meter.Free()
 	c.end()
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/usage"
@@ -107,10 +108,29 @@ func (conn *Conn) Submit(c *fsm.Command) {
 	case fsm.OpAttach:
 		conn.attach(c, addsSession)
 	case fsm.OpOpen, fsm.OpResume, fsm.OpClose:
-		conn.service.submit(*c, func(k fsm.Key, r fsm.Result, err error) { conn.handleResponse(op, addsSession, k, &r, err) })
+		conn.submit(c, func(k fsm.Key, r fsm.Result, err error) { conn.handleResponse(op, addsSession, k, &r, err) })
 	default:
-		conn.service.submit(*c, conn.respond)
+		conn.submit(c, conn.respond)
 	}
+}
+
+// submit charges a large command's bytes until its response. Beyond the quota, the client is told
+// when to retry. If the node stopped reading instead, the renewals behind the command would wait.
+func (conn *Conn) submit(c *fsm.Command, respond func(fsm.Key, fsm.Result, error)) {
+	size := sizeOf(c)
+	//fault:command-bytes-are-not-counted true
+	if size <= smallCommand {
+		conn.service.submit(*c, respond)
+		return
+	}
+	if err := conn.account.Take(usage.RequestBytes, size, rankOf(c.Op)); err != nil {
+		respond(c.Key(), fsm.Result{}, err)
+		return
+	}
+	conn.service.submit(*c, func(k fsm.Key, r fsm.Result, err error) {
+		conn.account.Free(usage.RequestBytes, size)
+		respond(k, r, err)
+	})
 }
 
 // accept counts c as in flight, or rejects it and returns ok == false. If c may add a session to
@@ -170,6 +190,12 @@ func (conn *Conn) handleResponse(op fsm.Op, addsSession bool, k fsm.Key, r *fsm.
 	defer conn.mu.Unlock()
 	conn.doneLocked(addsSession)
 	if conn.closed {
+		return
+	}
+	if err != nil && k.Class == fsm.ClassSeq && errors.Is(err, pending.ErrKeyReused) {
+		// A copy of the client has this seq in flight. After any other error, the client would
+		// abandon that acquire, and so release the copy's lock. Now it leaves the session.
+		conn.receiver.Respond(k, fsm.Result{Status: fsm.StatusSeqReused}, nil)
 		return
 	}
 	if r.Status == fsm.StatusOK && err == nil {

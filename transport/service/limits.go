@@ -27,3 +27,23 @@ func rankOf(op fsm.Op) usage.Rank {
 // showsSecret reports whether a command carries a session's secret, so that the connection may use
 // the session if it succeeds.
 func showsSecret(op fsm.Op) bool { return op == fsm.OpOpen || op == fsm.OpAttach || op == fsm.OpResume }
+
+const (
+	// smallCommand is the size up to which a command counts only by number. Its entry in the node's
+	// tables is about as large.
+	smallCommand = 256
+	// specSize and refSize are about the encoded sizes of a lock without its name, and of a grant.
+	specSize, refSize = 8, 24
+)
+
+// sizeOf estimates the bytes in those fields of a client's command that can be large.
+func sizeOf(c *fsm.Command) int {
+	size := len(c.Owner) + len(c.Body) + len(c.HoldKey) + refSize*len(c.Within)
+	for i := range c.Specs {
+		size += specSize + len(c.Specs[i].Name)
+	}
+	if job := c.Job; job != nil {
+		size += len(job.Name) + len(job.Host) + len(job.User) + len(job.Why) + len(job.End.Output)
+	}
+	return size
+}

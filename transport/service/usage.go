@@ -85,3 +85,8 @@ const SmallReply = 8 << 10
 func (s *Service) Take(who *access.Caller, r usage.Resource, n int, by usage.Rank) (free func(), err error) {
 	return s.Usage.Take(who.IdentityOrAddress(), r, n, by)
 }
+
+// Meter returns a meter for the bytes of a client's large request.
+func (s *Service) Meter(who *access.Caller, by usage.Rank) *usage.Meter {
+	return s.Usage.Of(who.IdentityOrAddress()).Meter(by)
+}

@@ -18,6 +18,9 @@ const (
 	// UnreadBytesMax limits unread replies, pages read on clients' behalf, and the state that
 	// connections keep between commands.
 	UnreadBytesMax = 256 << 20
+	// RequestBytesMax limits the bytes of large requests that have no response yet. A node keeps
+	// several copies of each, and one identity's share must leave room in the leader's inbox.
+	RequestBytesMax = 32 << 20
 
 	// Operators get an extra 1/reservePart of each limit, which must hold several pages of locks.
 	reservePart = 16
@@ -30,11 +33,12 @@ var resourceInfo = [resources]struct {
 	name, advice string
 	max          int64
 }{
-	Connections: {"connections", "close some, or share one for many requests", ConnectionsMax},
-	Requests:    {"requests and streams in progress", "wait until some have ended, or cancel them", RequestsMax},
-	Watches:     {"watches", "cancel some, or watch a prefix", WatchesMax},
-	Followers:   {"clients that follow events or the dashboard", "close some", FollowersMax},
-	Commands:    {"commands without a response", "wait for some responses", CommandsMax},
+	Connections:  {"connections", "close some, or share one for many requests", ConnectionsMax},
+	Requests:     {"requests and streams in progress", "wait until some have ended, or cancel them", RequestsMax},
+	Watches:      {"watches", "cancel some, or watch a prefix", WatchesMax},
+	Followers:    {"clients that follow events or the dashboard", "close some", FollowersMax},
+	Commands:     {"commands without a response", "wait for some responses", CommandsMax},
+	RequestBytes: {"bytes of requests without a response", "wait for some responses", RequestBytesMax},
 	UnreadBytes: {
 		"bytes of unread replies, transactions and subscriptions",
 		"read the replies, or close some connections", UnreadBytesMax,

@@ -5,9 +5,10 @@
 // identity therefore leaves enough for the rest, and nothing needs configuring. Operator requests
 // have a reserve.
 //
-// Every protocol charges for what it retains for a client: connections, requests, watches and
-// unread replies. All methods are safe for concurrent use, and charging takes no lock shared
-// between clients.
+// Every protocol charges for what it retains for a client: connections, requests and their bytes,
+// watches and unread replies.
+//
+// All methods are safe for concurrent use, and charging takes no lock shared between clients.
 package usage
 
 import (
@@ -32,6 +33,7 @@ const (
 	Followers
 	Commands
 	UnreadBytes
+	RequestBytes
 	resources
 )
 

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
 )
 
@@ -29,6 +30,9 @@ func readBody(r *http.Request) ([]byte, error) {
 	body, err := io.ReadAll(r.Body)
 	if large, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return nil, newHTTPError(http.StatusRequestEntityTooLarge, fmt.Sprintf("the body exceeds %d bytes", large.Limit))
+	}
+	if errors.Is(err, backend.ErrOverloaded) {
+		return nil, err
 	}
 	if err != nil {
 		return nil, invalid("cannot read the body: " + err.Error())

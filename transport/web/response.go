@@ -11,6 +11,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
+	"github.com/lockd-io/lockd/transport/service"
 	"github.com/lockd-io/lockd/transport/usage"
 )
 
@@ -21,9 +22,10 @@ const (
 
 // Error codes that derive from neither an HTTP status nor a state machine status.
 const (
-	codeOverloaded = "overloaded"
-	codeNoSession  = "no_session"
-	codeNoJob      = "no_job"
+	codeOverloaded   = "overloaded"
+	codeNoSession    = "no_session"
+	codeWrongCluster = "wrong_cluster"
+	codeNoJob        = "no_job"
 )
 
 // A httpError is an error response. Every error under /v1 has a human-readable message and a
@@ -108,6 +110,8 @@ func (s *Server) toHTTPError(h http.Header, path string, err error) *httpError {
 			return &httpError{http.StatusTooManyRequests, fsm.StatusLimit.String(), err.Error()}
 		}
 		return &httpError{http.StatusServiceUnavailable, codeOverloaded, err.Error()}
+	case errors.Is(err, service.ErrWrongCluster):
+		return &httpError{http.StatusMisdirectedRequest, codeWrongCluster, err.Error()}
 	case errors.Is(err, backend.ErrInvalid), errors.Is(err, backend.ErrLimit):
 		status = http.StatusBadRequest
 	case errors.Is(err, backend.ErrTooLate):

@@ -161,7 +161,7 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) (failure error
 	}
 	who := access.From(r.Context())
 	rank := s.service.Guard.Rank(to.action)
-	end, err := s.begin(w, who, rank)
+	end, err := s.begin(w, r, who, rank)
 	if err != nil {
 		return err
 	}
@@ -191,14 +191,6 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) (failure error
 	default:
 		return s.serve(w, r, to, subject)
 	}
-}
-
-// begin counts a request against the client's quota until end is called.
-func (s *Server) begin(w http.ResponseWriter, who *access.Caller, by usage.Rank) (end func(), err error) {
-	if end, err = s.service.Begin(who, by); err != nil {
-		w.Header().Set("Connection", "close") // the connection itself may exceed the quota
-	}
-	return end, err
 }
 
 // serve handles a request that is not a stream.

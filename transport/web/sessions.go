@@ -66,6 +66,9 @@ func (s *Server) openSession(w http.ResponseWriter, r *http.Request, _ string) e
 		TTL: fsm.Duration(ttl), Label: cmp.Or(q.Label, "http"),
 		Identity: access.From(r.Context()).IdentityOrAddress(),
 	})
+	if err == nil && result.Status == fsm.StatusSessionGone { // the session with this key has ended
+		return errNoSession
+	}
 	if err := outcome(nil, result, err); err != nil {
 		return err
 	}

@@ -39,6 +39,7 @@ type sessionStream struct {
 	work   sync.WaitGroup
 
 	session fsm.SessionID // set before the first request
+	cluster string        // in which the session is
 	proof   uint64        // of the session's grants
 
 	opening  chan fsm.Result // the response to the open or the attach
@@ -70,8 +71,7 @@ func (s *Server) openStream(w http.ResponseWriter, r *http.Request) error {
 	}
 	defer socket.Close()
 	_ = socket.SetDeadline(time.Now().Add(headerTimeout))
-	if _, err := fmt.Fprintf(socket, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n",
-		streamProtocol); err != nil {
+	if _, err := io.WriteString(socket, s.upgradeResponse()); err != nil {
 		return nil // the client has disconnected
 	}
 	st := &sessionStream{
@@ -141,8 +141,11 @@ func (st *sessionStream) readLine(in *bufio.Reader) ([]byte, error) {
 
 // open handles the first line. It opens a session unless the line names one, and attaches to it.
 func (st *sessionStream) open(line []byte) error {
-	c, err := parseOpen(line)
+	c, cluster, err := parseOpen(line)
 	if err != nil {
+		return err
+	}
+	if err := st.server.service.CheckCluster(st.ctx, cluster); err != nil {
 		return err
 	}
 	st.mu.Lock()
@@ -155,6 +158,7 @@ func (st *sessionStream) open(line []byte) error {
 			return err
 		}
 	}
+	st.cluster, _ = st.server.clusterID() // only now, because a new node might not have had one
 	_, err = st.call(&fsm.Command{
 		Op: fsm.OpAttach, Nonce: backend.NewNonce(), Session: st.session, Incarnation: firstIncarnation, Seq: randomSeq(),
 		Seen: c.Seen, Secret: c.Secret,
@@ -194,7 +198,7 @@ func (st *sessionStream) submit(line []byte) error {
 	switch {
 	case err != nil:
 	case q.Op == "inspect":
-		err = st.inspect(&q)
+		err = st.inspect(q.ID, q.Name)
 	default:
 		if c, err = q.command(st.session, st.proof); err == nil {
 			st.conn.Submit(&c)
@@ -207,11 +211,11 @@ func (st *sessionStream) submit(line []byte) error {
 }
 
 // inspect starts to read a lock. Reads must not delay the renewals behind them.
-func (st *sessionStream) inspect(q *streamRequest) error {
-	if !fsm.ValidName(q.Name) {
+func (st *sessionStream) inspect(id fsm.Seq, name string) error {
+	if !fsm.ValidName(name) {
 		return invalid(fsm.LimitName.String())
 	}
-	if err := st.who.Check(showLock, q.Name); err != nil {
+	if err := st.who.Check(showLock, name); err != nil {
 		return err
 	}
 	end, err := st.server.service.Begin(st.who, usage.Urgent)
@@ -223,12 +227,12 @@ func (st *sessionStream) inspect(q *streamRequest) error {
 		defer end()
 		st.reads <- struct{}{}
 		defer func() { <-st.reads }()
-		lock, err := st.readLock(q.Name)
+		lock, err := st.readLock(name)
 		if err != nil {
-			st.reject(q.ID, err)
+			st.reject(id, err)
 			return
 		}
-		st.send(streamMessage{ID: q.ID, Status: fsm.StatusOK.String(), Lock: lock})
+		st.send(streamMessage{ID: id, Status: fsm.StatusOK.String(), Lock: lock})
 	})
 	return nil
 }

@@ -28,6 +28,7 @@ type streamMessage struct {
 	Error   string          `json:"error,omitempty"`
 	Retry   int64           `json:"retry_ms,omitempty"`
 	Session fsm.SessionID   `json:"session,omitempty,string"`
+	Cluster string          `json:"cluster,omitempty"`
 	At      int64           `json:"at_ms,omitempty"`
 	Until   int64           `json:"until_ms,omitempty"`
 	Grant   fsm.GrantID     `json:"grant,omitempty,string"`
@@ -93,6 +94,9 @@ func (st *sessionStream) Respond(k fsm.Key, r fsm.Result, err error) {
 		why = backend.ErrorOf(r)
 	}
 	switch {
+	case r.Status == fsm.StatusSeqReused:
+		st.send(streamMessage{Event: "ended", Status: r.Status.String(),
+			Error: "two requests had the same id: a copy of this process uses the same session"})
 	case errors.Is(why, backend.ErrSessionGone), errors.Is(why, backend.ErrFenced), errors.Is(why, backend.ErrDenied):
 		// The response does not reveal whether the session exists.
 		st.send(streamMessage{Event: "ended", Status: codeNoSession, Error: backend.ErrSessionGone.Error()})
@@ -102,7 +106,7 @@ func (st *sessionStream) Respond(k fsm.Key, r fsm.Result, err error) {
 		st.send(streamMessage{Event: "error", Status: r.Status.String(), Error: why.Error()})
 	case opening:
 		if r.Session == 0 { // the attach; its events follow
-			st.send(streamMessage{Event: "opened", Session: st.session})
+			st.send(streamMessage{Event: "opened", Session: st.session, Cluster: st.cluster})
 		}
 		st.opening <- r
 	case k.Class == fsm.ClassRenewal && errors.Is(err, backend.ErrForbidden):

@@ -19,32 +19,33 @@ import (
 type openRequest struct {
 	Op string `json:"op"`
 	sessionRequest
+	Cluster string        `json:"cluster"`
 	Secret  string        `json:"secret"`
 	Session fsm.SessionID `json:"session,string"`
 	Seen    fsm.EventID   `json:"seen"`
 }
 
-// parseOpen returns the OpOpen for the first line, without its nonce. If Session is set, the
-// session exists.
-func parseOpen(line []byte) (fsm.Command, error) {
+// parseOpen returns the OpOpen for the first line, without its nonce, and the client's cluster. If
+// Session is set, the session exists.
+func parseOpen(line []byte) (c fsm.Command, cluster string, err error) {
 	q := openRequest{sessionRequest: sessionRequest{TTLMillis: backend.DefaultTTL.Milliseconds()}}
-	err := decodeLine(line, &q)
+	err = decodeLine(line, &q)
 	ttl, ttlErr := q.validate()
 	secret, secretErr := hex.DecodeString(q.Secret)
 	switch err := cmp.Or(err, ttlErr); {
 	case q.Op != "open":
-		return fsm.Command{}, invalid(`the first line must have "op":"open"`)
+		return fsm.Command{}, "", invalid(`the first line must have "op":"open"`)
 	case err != nil:
-		return fsm.Command{}, err
+		return fsm.Command{}, "", err
 	case secretErr != nil || len(secret) != len(fsm.Secret{}):
-		return fsm.Command{}, invalid(fsm.LimitSecret.String() + ", in hexadecimal")
+		return fsm.Command{}, "", invalid(fsm.LimitSecret.String() + ", in hexadecimal")
 	case q.Session == 0 && q.Seen != 0:
-		return fsm.Command{}, invalid("seen needs a session")
+		return fsm.Command{}, "", invalid("seen needs a session")
 	}
 	return fsm.Command{
 		Op: fsm.OpOpen, Secret: fsm.Secret(secret), TTL: fsm.Duration(ttl), Label: cmp.Or(q.Label, "http"),
 		Session: q.Session, Seen: q.Seen,
-	}, nil
+	}, q.Cluster, nil
 }
 
 // A streamRequest is any later line.
@@ -61,6 +62,7 @@ type streamRequest struct {
 	WaitMillis    int64       `json:"wait_ms"`
 	MaxHoldMillis int64       `json:"max_hold_ms"`
 	Owner         string      `json:"owner"`
+	Salt          uint32      `json:"salt"`
 	Within        []string    `json:"within"`
 	Target        fsm.Seq     `json:"target"`
 	Grant         fsm.GrantID `json:"grant,string"`
@@ -89,6 +91,9 @@ func (q *streamRequest) command(session fsm.SessionID, proof uint64) (fsm.Comman
 	case "acquire":
 		c.Op, c.MaxHold = fsm.OpAcquire, fsm.Duration(hold)
 		err = cmp.Or(err, q.addLocks(&c), q.addWait(&c, proof))
+		if q.Salt != 0 {
+			c.Salt(q.Salt)
+		}
 	case "release":
 		c.Op, c.Grant = fsm.OpRelease, q.Grant
 	case "extend":

@@ -328,7 +328,7 @@ func FuzzStreamRequest(f *testing.F) {
 	f.Add([]byte(`{"id":1,` + waitForA + `,"within":["1"]}`))
 	f.Add([]byte(openLine(1, `,"session":"4","seen":2`)))
 	f.Fuzz(func(t *testing.T, line []byte) {
-		_, _ = parseOpen(line)
+		_, _, _ = parseOpen(line)
 		var q streamRequest
 		if decodeLine(line, &q) != nil {
 			return

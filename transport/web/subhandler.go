@@ -32,7 +32,7 @@ func (s *Server) serveSubHandler(w http.ResponseWriter, r *http.Request) error {
 	if s.sub.Waits(r.URL.Path) {
 		rank = usage.Ordinary
 	}
-	end, err := s.begin(w, who, rank)
+	end, err := s.begin(w, r, who, rank)
 	if err != nil {
 		return err
 	}

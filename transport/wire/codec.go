@@ -6,7 +6,8 @@ import (
 	"google.golang.org/grpc/mem"
 )
 
-// Codec returns the server's gRPC codec: protobuf, with support for Counted and Encoded messages.
+// Codec returns the server's gRPC codec: protobuf, with support for Counted, Encoded and Received
+// messages.
 func Codec() encoding.CodecV2 {
 	room := make([]byte, 0, endRoom)
 	return codec{encoding.GetCodecV2(proto.Name), &room}
@@ -33,6 +34,13 @@ type Counted struct {
 	Take    func(bytes int) error
 	Free    func(bytes int)
 	size    int
+}
+
+// A Received stands for a client's message whose size counts against a quota.
+type Received interface {
+	// Admit returns the message to decode into, or nil to drop the bytes. It returns no error,
+	// because gRPC would report that as an internal one.
+	Admit(bytes int) (message any)
 }
 
 // An Encoded is a message that is encoded before it reaches gRPC, so that its size is known.
@@ -68,4 +76,11 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 }
 
 // Unmarshal implements encoding.CodecV2.
-func (c codec) Unmarshal(data mem.BufferSlice, v any) error { return c.messages.Unmarshal(data, v) }
+func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
+	if r, ok := v.(Received); ok {
+		if v = r.Admit(data.Len()); v == nil {
+			return nil
+		}
+	}
+	return c.messages.Unmarshal(data, v)
+}

@@ -26,3 +26,7 @@ func partyMessage(p fsm.Party) *lockdv1.Party {
 func partyOf(m *lockdv1.Party) fsm.Party {
 	return fsm.Party{Session: fsm.SessionID(m.GetSession()), Label: m.GetLabel(), Owner: m.GetOwner()}
 }
+
+// ClusterKey is the gRPC metadata key for the ID of the client's cluster. A node of another cluster
+// rejects the call, or a stream's commands.
+const ClusterKey = "lockd-cluster"

@@ -42,6 +42,8 @@ type Server struct {
 // A Call is a call that Begin has admitted.
 type Call interface {
 	Context() context.Context
+	// Receive reads a call's only request with decode, and charges it until End.
+	Receive(request any, decode func(any) error) error
 	// Run calls a unary handler and returns its response, wrapped as by Counted. gRPC starts a call
 	// when its headers arrive, but Run is called only once the request is complete and authorized,
 	// so that a half-sent request cannot hold a slot that other calls wait for.
@@ -57,7 +59,8 @@ type Call interface {
 // A countedStream is a Call's stream.
 type countedStream struct {
 	grpc.ServerStream
-	call Call
+	call       Call
+	oneRequest bool // which the handler keeps for as long as the stream lasts
 }
 
 // Context implements grpc.ServerStream.
@@ -66,6 +69,9 @@ func (s countedStream) Context() context.Context { return s.call.Context() }
 // RecvMsg implements grpc.ServerStream.
 func (s countedStream) RecvMsg(message any) error {
 	s.call.Opened()
+	if s.oneRequest {
+		return s.call.Receive(message, s.ServerStream.RecvMsg)
+	}
 	return s.ServerStream.RecvMsg(message)
 }
 
@@ -101,7 +107,7 @@ func (s *Server) RegisterService(service *grpc.ServiceDesc, with any) {
 				if s.reading.Add(1) > readingMax {
 					defer time.AfterFunc(requestTime, func() { End(ctx) }).Stop()
 				}
-				return decode(request)
+				return call.Receive(request, decode)
 			}
 			run := func(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 				return call.Run(func() (any, error) { return handle(ctx, request) })
@@ -121,7 +127,7 @@ func (s *Server) RegisterService(service *grpc.ServiceDesc, with any) {
 				return err
 			}
 			defer call.End()
-			return serve(with, countedStream{stream, call})
+			return serve(with, countedStream{stream, call, !service.Streams[i].ClientStreams})
 		}
 	}
 	s.Server.RegisterService(&contained, with)

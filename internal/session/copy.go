@@ -1,0 +1,38 @@
+package session
+
+import (
+	"fmt"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// errCopied ends a session that a copy of this process uses too: see fsm/copy.go. The client sends
+// nothing further in it, because a withdrawal or a close could release the other copy's locks.
+var errCopied = fmt.Errorf("%w: a copy of this process uses the same session", backend.ErrSessionGone)
+
+// saltsAcquires reports whether the backend is a cluster, which two copies of a process can share.
+// The salt is the clock reading that an acquire needs anyway, in nanoseconds. It costs nothing,
+// unlike the kernel's random numbers, and a generator in memory would be copied too.
+func (c *Client) saltsAcquires() bool {
+	return c.capabilities.Survives == backend.SurvivesMinority && c.capabilities.Deadlocks
+}
+
+// endIfCopied checks the response to a command whose seq this process has not settled. If the state
+// machine considers it settled, or has another command with it, there is a second sender.
+func (s *Session) endIfCopied(status fsm.Status) (ended bool) {
+	if status != fsm.StatusOldSeq && status != fsm.StatusSeqReused {
+		return false
+	}
+	s.end(errCopied)
+	return true
+}
+
+// stopAwaitingResponse settles the seq of an acquire whose event has overtaken its response. Only
+// the response shows that the event was not for a copy's acquire. mu must be held.
+func (s *Session) stopAwaitingResponse(a *pendingAcquire) {
+	a.awaitsResponse = false
+	if a.settled {
+		s.settleSeq(a.cmd.Seq)
+	}
+}

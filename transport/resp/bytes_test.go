@@ -1,0 +1,43 @@
+package resp
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/transport/usage"
+)
+
+func TestLargeCommandsAreCharged(t *testing.T) {
+	s, address := serveBackend(t, mem.New(), Options{})
+	table, c := s.service.Usage, dial(t, address)
+	script := "return 1" + strings.Repeat(" ", 2*unreadStep)
+	head := fmt.Sprintf("*3\r\n$4\r\nEVAL\r\n$%d\r\n%s\r\n", len(script), script)
+	expect := func(command, want string) {
+		t.Helper()
+		_, err := io.WriteString(c.Conn, command+"\r\n")
+		require.NoError(t, err)
+		if got := c.readReply(); !strings.Contains(got, want) {
+			t.Fatalf("%.20q: got %.200s, want %s", command, got, want)
+		}
+	}
+	large := head + "$1\r\n0"
+	expect(large, "1")
+
+	unfinished := dial(t, address)
+	_, err := io.WriteString(unfinished.Conn, head)
+	require.NoError(t, err)
+	require.Eventually(t, "a charge", func() bool { return table.Total(usage.RequestBytes) > 0 })
+	require.NoError(t, unfinished.Conn.Close())
+	require.Eventually(t, "its end", func() bool { return table.Total(usage.RequestBytes) == 0 })
+
+	table.Of("others").Add(usage.RequestBytes, usage.RequestBytesMax)
+	expect(large, "TRYAGAIN")
+	expect("SET a b NX PX 60000", "OK")
+	expect("MULTI", "OK")
+	expect(large, "TRYAGAIN")
+	expect("EXEC", "EXECABORT")
+}

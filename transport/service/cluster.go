@@ -1,0 +1,36 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// ErrWrongCluster means that the client belongs to another cluster than this node. Nothing was done.
+var ErrWrongCluster = errors.New("the endpoints belong to different clusters, which would grant the same locks")
+
+// CheckCluster returns nil if this node may serve a client of the cluster with this ID: it is this
+// cluster, or a lost one whose backup was restored here, or "" because the client has no cluster
+// yet. Otherwise the error is ErrWrongCluster, or ErrUnavailable if the node cannot tell yet.
+func (s *Service) CheckCluster(ctx context.Context, id string) error {
+	//fault:node-serves-another-cluster true
+	if id == "" {
+		return nil
+	}
+	notReady := s.Ready() // first, because only a ready node is sure to have applied a restore
+	now, err := s.Status(ctx)
+	switch {
+	case err != nil && !errors.Is(err, backend.ErrUnsupported):
+		return err
+	case id == now.ClusterID, slices.Contains(now.Predecessors, id):
+		return nil
+	case notReady != nil:
+		return fmt.Errorf("%w: this node is not in cluster %.64q, or not yet: %s", backend.ErrUnavailable, id,
+			notReady.Error())
+	}
+	return fmt.Errorf("%w: the client uses %.64q, and this node is in %q. Use one cluster's endpoints; "+
+		"if this one replaces a lost cluster without its backup, restart the client", ErrWrongCluster, id, now.ClusterID)
+}
