@@ -96,7 +96,8 @@ func Cases(only *regexp.Regexp) (names []string) {
 }
 
 func selectCases(only *regexp.Regexp) []testCase {
-	all := slices.Concat(leaseCases(), reconnectCases(), messageCases(), lockCases(), lifecycleCases(), loadCases())
+	all := slices.Concat(leaseCases(), reconnectCases(), identityCases(), messageCases(), lockCases(),
+		lifecycleCases(), loadCases())
 	return slices.DeleteFunc(all, func(c testCase) bool { return only != nil && !only.MatchString(c.name) })
 }
 

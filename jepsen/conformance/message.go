@@ -15,13 +15,15 @@ type message struct {
 	isRequest bool
 	line      []byte // without the newline
 
-	Op     string `json:"op"`
-	ID     int64  `json:"id"`
-	Mark   int64  `json:"mark"`
-	Secret string `json:"secret"`
-	Event  string `json:"event"`
-	Status string `json:"status"`
-	Grant  string `json:"grant"`
+	Op      string `json:"op"`
+	ID      int64  `json:"id"`
+	Mark    int64  `json:"mark"`
+	Secret  string `json:"secret"`
+	Cluster string `json:"cluster"`
+	Salt    uint32 `json:"salt"`
+	Event   string `json:"event"`
+	Status  string `json:"status"`
+	Grant   string `json:"grant"`
 }
 
 // isResponse reports whether m is a response, as opposed to a request or an event.

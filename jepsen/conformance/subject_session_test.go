@@ -23,6 +23,7 @@ type fields = map[string]any
 type line struct {
 	ID, Seen                      int64
 	Event, Status, Session, Grant string
+	Cluster                       string
 	Tokens                        []driver.Token
 	AtMillis                      int64 `json:"at_ms"`
 	UntilMillis                   int64 `json:"until_ms"`
@@ -45,11 +46,13 @@ type pending struct {
 	request     fields
 	first, last time.Time // when it was sent; last is zero if it is to be sent again
 	then        func(line)
+	early       *line // an event that has overtaken the response
 }
 
 // A link is the subject's connection.
 type link struct {
 	conn     net.Conn
+	cluster  string
 	dials    int
 	failures int      // since the last response
 	notFound []string // the endpoints that have responded with 404
@@ -79,7 +82,9 @@ func (s *subject) transmit(id int64) {
 		p.first = p.last
 	}
 	p.request["id"], p.request["mark"], p.request["seen"] = id, s.mark, s.seen
-	_ = json.NewEncoder(s.conn).Encode(p.request) // the reader sees a failure
+	if s.id != "" || s.bug == "sends before opened" {
+		_ = json.NewEncoder(s.conn).Encode(p.request) // the reader sees a failure
+	}
 }
 
 func (s *subject) tick() {
@@ -116,6 +121,9 @@ func (s *subject) dial() {
 	}
 	s.conn = conn
 	open := fields{"op": "open", "secret": s.secret, "ttl_ms": s.ttl.Milliseconds()}
+	if s.bug != "forgets its cluster" {
+		open["cluster"] = s.cluster
+	}
 	if s.id != "" {
 		open["session"], open["seen"] = s.id, s.seen
 	}
@@ -179,8 +187,17 @@ func (s *subject) receive(l line) {
 	case "":
 		s.receiveResponse(l)
 	case "opened":
-		s.id = l.Session
+		if s.id == "" {
+			for _, p := range s.pending {
+				p.last = time.Time{}
+			}
+		}
+		s.id, s.cluster = l.Session, l.Cluster
 	case "done":
+		if p := s.pending[l.ID]; p != nil && s.bug != "trusts an early done" {
+			p.early = &l
+			return
+		}
 		for _, h := range s.holds {
 			if h.call == l.ID {
 				s.finish(h, l)
@@ -204,6 +221,10 @@ func (s *subject) receiveResponse(l line) {
 		p.last = time.Time{}
 		return
 	}
+	if l.Status == "old_seq" {
+		s.endSession()
+		return
+	}
 	delete(s.pending, l.ID)
 	for s.mark <= s.lastID && s.pending[s.mark] == nil {
 		s.mark++
@@ -217,6 +238,9 @@ func (s *subject) receiveResponse(l line) {
 			s.offset = offset
 		}
 		s.ends = max(s.ends, at+s.ttl)
+	}
+	if l.Status == "queued" && p.early != nil {
+		l = *p.early
 	}
 	if p.then != nil {
 		p.then(l)

@@ -5,6 +5,7 @@ package conformance
 import (
 	"bufio"
 	"encoding/json"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"sync"
@@ -133,9 +134,13 @@ func (s *subject) acquire(h *hold) {
 		h.Locks[0].Mode = "shared"
 	}
 	h.result = line{}
+	var salt uint32
+	if s.bug != "has no salt" {
+		salt = rand.Uint32()
+	}
 	h.call = s.send(fields{
 		"op": "acquire", "locks": h.Locks, "wait_ms": h.WaitMillis, "max_hold_ms": h.MaxHoldMillis,
-		"owner": h.Candidate, "within": within,
+		"owner": h.Candidate, "within": within, "salt": salt,
 	}, func(l line) { s.finish(h, l) })
 }
 

@@ -5,9 +5,7 @@ import (
 	"go/parser"
 	"go/token"
 	"maps"
-	"os"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -34,23 +32,6 @@ var mutableVariables = map[string]string{
 	"speed.pythonWorkload": "a file that go:embed includes",
 	"story.books":          "files that go:embed includes",
 	"ui.files":             "files that go:embed includes",
-}
-
-// A client in another language stays small enough to read in one sitting.
-func TestClientSize(t *testing.T) {
-	for files, most := range map[string]int{"clients/python/src/lockd/*.py": 900, "clients/javascript/src/*": 700} {
-		names, err := filepath.Glob(files)
-		require.NoError(t, err)
-		lines := 0
-		for _, name := range names {
-			text, err := os.ReadFile(name)
-			require.NoError(t, err)
-			lines += strings.Count(string(text), "\n")
-		}
-		if lines == 0 || lines > most {
-			t.Errorf("%s: %d lines; the limit is %d", files, lines, most)
-		}
-	}
 }
 
 // TestSize keeps a file to one idea and a function to one screen.

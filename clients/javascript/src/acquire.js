@@ -1,6 +1,7 @@
 import { checkNumber, checkOptions, errorOf, lost } from './check.js';
 import { Grant, RELEASED } from './grant.js';
 import { now } from './lease.js';
+import { newSalt } from './unique.js';
 
 const BACKSTOP = 1000; // how long after its timeout an acquire still waits for the node's response
 const WAIT_MAX = 86_400_000; // longer waits rely on the backstop alone
@@ -15,7 +16,7 @@ export async function acquire({ config, currentSession }, fields, options) {
   while (!signal?.aborted) {
     const session = currentSession(), { holds } = session, left = timeout && Math.max(Math.ceil(due - now()), 1);
     const outer = [within].flat().flatMap(grant => Grant.idIn(session, grant)).slice(0, 64);
-    const request = { op: 'acquire', ...fields, wait_ms: left > WAIT_MAX ? -1 : left, within: outer };
+    const request = { op: 'acquire', ...fields, wait_ms: left > WAIT_MAX ? -1 : left, within: outer, salt: newSalt() };
     let result = await session.call(request, limits);
     if (result.count > 1) { // the lock is reentrant, but leadership is not
       const leads = holds.leads(candidacy); // otherwise this acquire overtook the last term's release

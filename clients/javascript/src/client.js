@@ -9,7 +9,7 @@ const CLOSED = { status: 'closed', error: 'the client was closed' };
 export class Client {
   #core; #session; #closed = false; #closing;
   constructor(endpoints, options) {
-    checkOptions(options, 'ttl', 'timeout', 'label', 'ca', 'cert', 'key', 'tokenFile', 'config');
+    checkOptions(options, 'ttl', 'timeout', 'label', 'ca', 'cert', 'key', 'tokenFile', 'config', 'cluster');
     this.#core = { config: configure(endpoints, options), currentSession: () => this.#currentSession() };
   }
 

@@ -11,7 +11,7 @@ const SCALAR = String.raw`"[^"\\]*"|'(?:[^']|'')*'|[^\s"'[\]{}&*!|>%@#](?:(?!:\s
 const LINE = new RegExp(String.raw`^(?:([\w-]+):|\s*-)(?:\s+(?:\[((?:(?!\s#).)*)\]|(${SCALAR})))?(?:\s+#.*|\s*)$`);
 const env = key => process.env[`LOCKD_${key.toUpperCase().replace('-', '_')}`] || undefined;
 
-export function configure(endpoints, { ttl = 10_000, timeout = 10_000, label, config, ...options } = {}) {
+export function configure(endpoints, { ttl = 10_000, timeout = 10_000, label, config, cluster, ...options } = {}) {
   if (!endpoints && env('backend')) invalid('LOCKD_BACKEND is not supported: set LOCKD_ENDPOINTS instead');
   endpoints ??= env('endpoints');
   const files = Object.fromEntries(FILES.map(([name, key]) => [name, options[name] || env(key)]));
@@ -28,7 +28,8 @@ export function configure(endpoints, { ttl = 10_000, timeout = 10_000, label, co
   const tls = Boolean(files.ca || files.cert);
   if (files.tokenFile && !tls && nodes.some(node => node.remote)) invalid('a token for another host needs TLS: set ca');
   label ??= `${hostname()}/${process.pid}/${basename(process.argv[1] ?? 'node')}`.replace(/[^ -~]/g, '?').slice(0, 128);
-  return { ...files, nodes, tls, label: checkText('label', label, 128),
+  if (cluster !== undefined) checkText('cluster', cluster, 64);
+  return { ...files, nodes, tls, cluster, label: checkText('label', label, 128),
     ttl: checkNumber('ttl', ttl, 500, 86_400_000), timeout: checkNumber('timeout', timeout, 1) };
 }
 

@@ -4,9 +4,10 @@ import https from 'node:https';
 
 const parse = text => { try { return JSON.parse(text); } catch { return null; } };
 
-// connect sends the line open to a node, and calls receive with each message. Every failure becomes
-// an "error" event, whose status is "retry" unless the node would fail again.
-export function connect(config, { host, port }, open, receive) {
+// connect calls upgraded with the ID of the node's cluster, if any, and then receive with each
+// message. Every failure becomes an "error" event, whose status is "retry" unless the node would
+// fail again.
+export function connect(config, { host, port }, upgraded, receive) {
   let stream, rest = '';
   const fail = (status, error) => receive({ event: 'error', status, error });
   const broken = ({ code, message }) =>
@@ -26,9 +27,10 @@ export function connect(config, { host, port }, open, receive) {
   } catch (error) { queueMicrotask(() => fail('invalid', error.message)); }
   stream?.on('socket', socket => socket.unref()).on('error', broken).on('response', response => {
     response.take(16).toArray().then(chunks => refused(response.statusCode, parse(chunks.join(''))), broken);
-  }).on('upgrade', (_, socket) => { // the node sends nothing before open
+  }).on('upgrade', (response, socket) => { // the node sends nothing before open
     stream = socket.on('error', broken).on('close', () => fail('retry', 'connection closed'));
-    socket.setNoDelay().setEncoding('utf8').on('data', read).write(open);
+    socket.setNoDelay().setEncoding('utf8').on('data', read);
+    upgraded(response.headers['lockd-cluster']);
   });
   return { write: text => stream.write(text), destroy: () => stream?.destroy() };
 }

@@ -1,3 +1,4 @@
+import { chooseCluster } from './cluster.js';
 import { connect } from './connection.js';
 
 const PAUSE = 100; // after every node has failed
@@ -53,7 +54,18 @@ export class Link {
   #dial() {
     const node = this.#config.nodes[this.#turn % this.#config.nodes.length];
     const receive = message => connection === this.#connection && this.#session.receive(message);
-    const connection = connect(this.#config, node, this.#session.openLine(), receive);
+    const connection = connect(this.#config, node, cluster => this.#open(connection, node, cluster), receive);
     [this.#connection, this.#dialed] = [connection, this.#session.awake];
+  }
+
+  async #open(connection, node, cluster) {
+    if (!this.#config.cluster && this.#config.nodes.length > 1) {
+      this.#dialed = Infinity; // the wait for other nodes is not this one's fault
+      const chosen = await chooseCluster(this.#config, node, cluster);
+      this.#config.cluster ??= chosen;
+      if (connection !== this.#connection) return;
+      this.#dialed = this.#session.awake;
+    }
+    connection.write(this.#session.openLine());
   }
 }

@@ -1,8 +1,8 @@
-import { randomBytes } from 'node:crypto';
 import { lost } from './check.js';
 import { Holds } from './holds.js';
 import { now } from './lease.js';
 import { Link } from './link.js';
+import { newSecret } from './unique.js';
 
 const WINDOW = 1024, EXIT_TIMEOUT = 2000;
 const TICK = 50; // one timer serves all deadlines and abort signals, well within the safety margin
@@ -13,7 +13,7 @@ process.on('beforeExit', () => sessions.forEach(session => session.close('the ev
 export class Session {
   holds; ended; // ended is the result of every further call
   awake = 0; // a clock that stops while the event loop is blocked, which is no node's fault
-  #config; #link; #timer; #id; #secret = randomBytes(32).toString('hex'); #next = 1; #mark = 1; #seen = 0;
+  #config; #link; #timer; #id; #secret = newSecret(); #next = 1; #mark = 1; #seen = 0;
   #backlog = new Set(); #pending = new Map(); #queued = new Map(); // the stages of a request
   #calls = new Set(); #renewal; #renewed = now(); #ticked = now(); #flushing = false;
   constructor(config) {
@@ -47,8 +47,8 @@ export class Session {
   rejected(result) { if (!this.holds.lease.covers()) this.#end(result); }
 
   openLine() {
-    const { ttl, label } = this.#config, known = this.#id && { session: this.#id, seen: this.#seen };
-    return `${JSON.stringify({ op: 'open', secret: this.#secret, ttl_ms: ttl, label, ...known })}\n`;
+    const { ttl, label, cluster } = this.#config, known = this.#id && { session: this.#id, seen: this.#seen };
+    return `${JSON.stringify({ op: 'open', secret: this.#secret, ttl_ms: ttl, label, cluster, ...known })}\n`;
   }
 
   receive(message) {
@@ -56,13 +56,16 @@ export class Session {
     this.#seen = message.seen ?? this.#seen;
     switch (message.event) {
       case undefined: return request && this.#response(request, message);
-      case 'done': return this.#finish(request ?? this.#queued.get(message.id), message);
+      case 'done':
+        if (request) request.early = message; // only the response shows that it is not for a copy of this process
+        return this.#finish(this.#queued.get(message.id), message);
       case 'lost': return this.holds.lose(message, this.#next);
       case 'behind': this.#renewed = -Infinity; return this.#renew();
       case 'ended': return this.#end(lost(message.error));
       case 'error': return this.#link.fail(message);
       case 'opened':
         [this.#id, this.#link.ready, this.#config.reached] = [message.session, true, true];
+        this.#config.cluster = message.cluster ?? this.#config.cluster; // it outlives this session
         this.#pending.forEach(pending => Object.assign(pending, { written: this.awake, retryAt: Infinity }));
         this.#link.write([...this.#pending.values()].map(pending => pending.line).join(''));
         this.#flush();
@@ -75,11 +78,14 @@ export class Session {
       request.retryAt = now() + (response.retry_ms ?? 0);
       return;
     }
+    // Another sender has used this id. Any further request could release that one's locks.
+    if (response.status === 'old_seq') return this.#end(lost('a copy of this process uses the same session'));
     this.#link.responded(request.written);
     // The lease counts from the first attempt, because the response might have been delayed. The
     // planted fault that measures it from the response passes now() instead.
     if (response.at_ms !== undefined) this.holds.credit(request.sent, response.at_ms);
     if (response.status !== 'queued') return this.#finish(request, response);
+    if (request.early) return this.#finish(request, request.early);
     this.#queued.set(request.id, request);
     this.#settle(request);
   }

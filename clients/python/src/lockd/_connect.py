@@ -5,10 +5,14 @@ import contextlib
 import encodings.idna  # noqa: F401 (getaddrinfo imports it on first use, and a fork during that would hang the child)
 import http.client
 import json
+import logging
 import os
 import re
 import socket
 import ssl
+import threading
+import time
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -16,6 +20,14 @@ from .errors import Error, Forbidden, Invalid, Unavailable, Unsupported, error_f
 
 _IDENTITY = ("cert", "key", "token-file")
 _KEYS = ("endpoints", "backend", "ca", *_IDENTITY)
+_SURVEY_SECONDS = 0.5  # how long a new client waits for its other endpoints to name their cluster
+
+
+@dataclass(frozen=True)
+class Connection:
+    """An upgraded, non-blocking socket, and the ID of its node's cluster, or "" if the node has none yet."""
+    sock: socket.socket
+    cluster: str
 
 
 def configure(given: dict[str, Any], path: object) -> dict[str, Any]:
@@ -68,8 +80,8 @@ def _parse(name: str, text: str) -> dict[str, str]:
             for key, value in values.items()}
 
 
-def dial(endpoint: str, settings: dict[str, Any], timeout: float) -> socket.socket | Error:
-    """Returns an upgraded, non-blocking socket, or why there is none. Only Unavailable is temporary."""
+def dial(endpoint: str, settings: dict[str, Any], timeout: float) -> Connection | Error:
+    """Returns a connection, or why there is none. Only Unavailable is temporary."""
     host, port, tls, authorization = endpoint.rsplit(":", 1)[0].strip("[]"), int(endpoint.split(":")[-1]), None, ""
     try:  # for each connection, so that the files can be rotated
         if settings.keys() & ("ca", "cert", "key"):
@@ -102,8 +114,33 @@ def dial(endpoint: str, settings: dict[str, Any], timeout: float) -> socket.sock
                 return Unavailable(f"HTTP {status}: {body[:300]}")
             sock.setblocking(False)
             on_failure.pop_all()
-            return sock
+            return Connection(sock, response.getheader("Lockd-Cluster", ""))
     except ssl.SSLCertVerificationError as error:
         return Forbidden(f"its certificate is not trusted: {error.verify_message}")
     except Exception as error:  # whatever the peer is, the engine must hear of it
         return Unavailable(f"{error}: is lockd running there?")
+
+
+def choose_cluster(reached: str, cluster: str, settings: dict[str, Any]) -> str:
+    """Returns the cluster of the lowest endpoint that responds, given that the endpoint `reached` is in `cluster`.
+    If the endpoints name several clusters, all clients then choose the same one, in whatever order they list them."""
+    responses = {reached: cluster}
+
+    def ask(endpoint: str) -> None:
+        result = dial(endpoint, settings, _SURVEY_SECONDS)
+        if isinstance(result, Connection):
+            result.sock.close()
+            responses[endpoint] = result.cluster
+
+    deadline = time.monotonic() + _SURVEY_SECONDS
+    threads = [threading.Thread(target=ask, args=(endpoint,), name="lockd", daemon=True)
+               for endpoint in set(settings["endpoints"]) - {reached}]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join(deadline - time.monotonic())
+    clusters = {endpoint: named for endpoint, named in sorted(responses.copy().items()) if named}
+    if len(set(clusters.values())) > 1:
+        logging.getLogger("lockd").error("the endpoints belong to different clusters, which would grant the same "
+                                         "locks: %s. Using only the first; remove the others", clusters)
+    return next(iter(clusters.values()), "")

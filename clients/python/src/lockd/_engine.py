@@ -15,7 +15,7 @@ from contextlib import suppress
 from math import inf
 from typing import Any, Callable
 
-from ._connect import dial
+from ._connect import Connection, choose_cluster, dial
 from ._session import Promise, Request, Session, now
 from .errors import Error, LockLost, Unavailable, error_for
 
@@ -25,14 +25,13 @@ _would_block = suppress(BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteE
 
 
 class Engine:
-    def __init__(self, settings: dict[str, Any], timeout: float, new_session: Callable[[], Session]) -> None:
+    def __init__(self, settings: dict[str, Any], cluster: str, timeout: float,
+                 new_session: Callable[[], Session]) -> None:
         self.settings, self.timeout, self.new_session = settings, timeout, new_session
         self.nodes: deque[str] = deque(settings["endpoints"])  # the current one first
         self.closed = self.unreferenced = self.reached = False
-        self.reset()
-        _engines.add(self)
-
-    def reset(self) -> None:
+        self.cluster = cluster  # its ID, once known; it outlives sessions
+        self.successors: dict[int, Engine] = {}  # by the PID of a forked child
         self.inbox: deque[Callable[[Session], object]] = deque()
         self.wakeup: tuple[socket.socket, ...] = ()
         self.sock: Any = None  # a socket, while connected
@@ -40,6 +39,22 @@ class Engine:
         self.session, self.started, self.stopped, self.idle = self.new_session(), threading.Lock(), Promise(), False
         self.partial, self.failures, self.timeouts, self.thread = b"", 0, 0, threading.Thread()  # run sets thread
         self.dial_at, self.connected_at, self.failing_since, self.stop_at = 0.0, 0.0, inf, inf
+        _engines.add(self)
+
+    def is_inherited(self) -> bool:
+        """Returns whether a parent process created this engine. uWSGI forks without running Python's hooks."""
+        return self.session.pid != os.getpid()
+
+    def successor(self) -> Engine:
+        """Returns the engine that replaces an inherited one. Threads that race for it all get the same."""
+        self.close_sockets()
+        engine = Engine(self.settings, self.cluster, self.timeout, self.new_session)
+        engine.closed = self.closed
+        engine.reached = self.reached
+        if self.closed:
+            engine.started.acquire()  # so that no thread starts
+            engine.stopped.set(True)
+        return self.successors.setdefault(os.getpid(), engine)
 
     def post(self, action: Callable[[Session], object]) -> None:
         self.inbox.append(action)
@@ -101,14 +116,22 @@ class Engine:
         for message in map(json.loads, lines):
             if message.get("event") == "error":
                 return self.disconnect(error_for(message["status"], message["error"]))
+            if self.proves_copy(message):  # send nothing more: it could release the other copy's locks
+                return self.restart(LockLost("a copy of this process uses the same session"))
             if message.get("event") == "ended":
                 return self.restart(LockLost("its session expired, or an operator ended it"))
             if message.get("event") == "opened":  # that took a commit, and the requests need another
                 self.reached, self.connected_at = True, now()
+                self.cluster = message.get("cluster", self.cluster)
             if (request := self.session.unanswered.get(message.get("id"))) and message["status"] != "retry":
                 self.errors, self.failures = {}, 0
                 self.timeouts = self.timeouts if now() - request.sent > self.patience(0) else 0
             self.session.receive(message)
+
+    def proves_copy(self, message: dict[str, Any]) -> bool:
+        """Returns whether another process has used the id of one of this session's requests."""
+        status = message.get("status")
+        return status == "seq_reused" or status == "old_seq" and message.get("id") in self.session.unanswered
 
     def patience(self, timeouts: int) -> float:
         """Returns how long a node has to respond. If all time out, the cluster might just be slow."""
@@ -130,13 +153,19 @@ class Engine:
 
     def dial(self, timeout: float) -> None:
         result, rounds = dial(self.nodes[0], self.settings, timeout), self.failures / len(self.nodes)
-        self.post(lambda _: self.disconnect(result) if isinstance(result, Error) else self.connect(result))
+        if isinstance(result, Connection) and not self.cluster:
+            try:
+                self.cluster = choose_cluster(self.nodes[0], result.cluster, self.settings)
+            except RuntimeError as error:  # no thread can start
+                result.sock.close()
+                result = Unavailable(str(error))
+        self.post(lambda _: self.disconnect(result) if isinstance(result, Error) else self.connect(result.sock))
         if rounds == 10:  # here, because a logger can block
             logging.getLogger("lockd").warning("lockd is unavailable; retrying: %s", self.trouble())
 
     def connect(self, sock: socket.socket) -> None:
         self.sock, self.partial, self.connected_at = sock, b"", now()
-        self.session.connected()
+        self.session.connected(self.cluster)
 
     def disconnect(self, why: Error) -> None:
         self.errors[self.nodes[0]], self.failures = why, self.failures + 1
@@ -172,16 +201,18 @@ class Engine:
 
 @atexit.register
 def _close_all() -> None:
-    for engine in [engine for engine in list(_engines) if engine.thread.is_alive() and engine.close(1)]:
+    running = [engine for engine in list(_engines) if not engine.is_inherited() and engine.thread.is_alive()]
+    for engine in running:
+        engine.close(1)
+    for engine in running:
         engine.thread.join(2)
 
 
 def _after_fork() -> None:
-    for engine in [engine for engine in _engines if not engine.stopped.value]:
-        for hold in engine.session.holds.values():
-            hold.value = LockLost("it belongs to the parent process")
+    """Closes the parent's sockets in a child that might never use a client, so that nodes see the parent exit."""
+    for engine in list(_engines):
+        engine.session.pid = 0  # in a new PID namespace, the child can have its parent's PID
         engine.close_sockets()
-        engine.reset()
 
 
 getattr(os, "register_at_fork", lambda **_: None)(after_in_child=_after_fork)  # Windows cannot fork

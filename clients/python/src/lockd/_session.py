@@ -35,6 +35,7 @@ class Request(Promise):
         super().__init__()
         self.op, self.deadline, self.fields = op, deadline, fields
         self.id, self.line, self.sent, self.queued = 0, b"", 0.0, False
+        self.early: dict[str, Any] | None = None  # a `done` event that has overtaken the response
 
 
 class Hold(Promise):
@@ -46,6 +47,8 @@ class Hold(Promise):
 
     def remaining(self) -> float:
         """Reads the clock, and returns the seconds left, or 0 if the grant has ended."""
+        if self.session.pid != os.getpid() and not self.released:
+            self.value = self.value or LockLost("it belongs to the parent process")
         left = 0 if self.value or self.released else self.session.deadline(self.until_ms) - now()
         if left < 0:
             own = self.until_ms < self.session.ends_ms
@@ -58,7 +61,8 @@ class Session:
     def __init__(self, ttl: float, label: str) -> None:
         self.id, self.seen, self.next_id, self.renewal, self.out = "", 0, 1, 0, bytearray()
         self.ttl_ms, self.margin, self.offset, self.ends_ms = int(ttl * 1000), max(ttl / 10, 0.2), -inf, 0
-        self.hello = {"op": "open", "secret": os.urandom(32).hex(), "ttl_ms": self.ttl_ms, "label": label}
+        self.hello = {"op": "open", "ttl_ms": self.ttl_ms, "label": label}
+        self.pid = os.getpid()  # the only process that may use it
         self.renew_after, self.renew_at, self.retry_at, self.first_until_ms = min(ttl / 3, 10), inf, inf, inf
         self.backlog: deque[Request] = deque()  # not yet in the window
         self.unanswered: OrderedDict[int, Request] = OrderedDict()
@@ -75,10 +79,19 @@ class Session:
     def mark(self) -> int:
         return next(iter(self.unanswered), self.next_id)
 
-    def connected(self) -> None:
+    def connected(self, cluster: str) -> None:
+        self.hello.setdefault("secret", os.urandom(32).hex())  # only now, so that copies of an unused client differ
+        self.hello["cluster"] = cluster
         hello = {**self.hello, "session": self.id, "seen": self.seen} if self.id else self.hello
-        self.out = bytearray(json.dumps(hello).encode() + b"\n" + b"".join(r.line for r in self.unanswered.values()))
+        self.out = bytearray(json.dumps(hello).encode() + b"\n")
+        self.write(*self.unanswered.values())
         self.renew_at = 0 if self.id else now() + self.renew_after
+
+    def write(self, *requests: Request) -> None:
+        """Writes nothing until the session is known. Behind a delayed `open`, a request could execute in another."""
+        if self.id:
+            for request in requests:
+                self.out += request.line
 
     def send(self, request: Request) -> None:
         request.id, request.sent = self.next_id, now()
@@ -86,9 +99,12 @@ class Session:
         if request.op == "acquire":
             self.acquires[request.id], left = request, (request.deadline - request.sent) * 1000
             line["wait_ms"] = -1 if left == inf else max(1, ceil(left)) if request.deadline else 0
+            # From the kernel, because a copy of this process would have the same state in any other generator.
+            line["salt"] = int.from_bytes(os.urandom(4), "big")
+            request.early = None
         request.line = json.dumps(line).encode() + b"\n"
         self.unanswered[request.id], self.next_id = request, self.next_id + 1
-        self.out += request.line
+        self.write(request)
 
     def advance(self) -> float:
         """Does what is due, and returns when to call it again."""
@@ -138,9 +154,13 @@ class Session:
 
     def receive(self, message: dict[str, Any]) -> None:
         event, self.seen = message.get("event"), message.get("seen", self.seen)
-        self.id = message["session"] if event == "opened" else self.id
-        if event is None and message["id"] in self.unanswered:
+        if event == "opened" and not self.id:
+            self.id = message["session"]
+            self.write(*self.unanswered.values())
+        elif event is None and message["id"] in self.unanswered:
             self.respond(self.unanswered[message["id"]], message)
+        elif event == "done" and message["id"] in self.unanswered:
+            self.unanswered[message["id"]].early = message  # only the response shows that it is not for a copy
         elif event == "done" and message["id"] in self.acquires:
             self.settle(self.acquires[message["id"]], message)
         elif event == "lost" and (hold := self.holds.pop(message["grant"], None)):
@@ -161,6 +181,8 @@ class Session:
             self.offset = max(self.offset, request.sent - message["at_ms"] * _SECONDS_PER_MS)
             self.ends_ms = max(self.ends_ms, message["at_ms"] + self.ttl_ms)
         if request.op == "acquire":
+            if request.early and message["status"] == "queued":
+                message = request.early
             return self.settle(request, message)
         if request.op == "renew":
             for acquire, (granted, arrived) in list(self.unconfirmed.items()):

@@ -44,7 +44,8 @@ class Lost:
     __bool__ = is_set
 
     async def wait(self, timeout: float | None = None) -> bool:
-        await self._client._wait(self._hold, inf if timeout is None else timeout)
+        if not self.is_set():  # in a forked child, nothing else would notice
+            await self._client._wait(self._hold, inf if timeout is None else timeout)
         return self.is_set()
 
 
@@ -186,15 +187,28 @@ class _Client(Generic[_L, _E]):
 
     def __init__(self, endpoints: Sequence[str] | None = None, *, ttl: float = 10, timeout: float = 10,
                  label: str = "", ca: _File = None, cert: _File = None, key: _File = None, token_file: _File = None,
-                 config: _File = None) -> None:
-        """Connects on first use. Locks expire `ttl` seconds after a crash. Calls wait `timeout` for a node."""
+                 config: _File = None, cluster: str = "") -> None:
+        """Connects on first use. Locks expire `ttl` seconds after a crash. Calls wait `timeout` for a node.
+        With `cluster`, only the nodes of the cluster with that ID serve this client."""
         if not 0.5 <= ttl <= 86400 or not 0 < timeout <= _YEAR or endpoints is not None and not endpoints:
             raise Invalid("ttl must be 0.5 seconds to a day, timeout must be positive, and endpoints not empty")
         given = {"endpoints": endpoints, "ca": ca, "cert": cert, "key": key, "token-file": token_file}
         host, program = socket.gethostname()[:64], ascii(os.path.basename(sys.argv[0]))[1:-1][:50]
-        self._engine = Engine(configure(given, config), float(timeout),
-                              lambda: Session(float(ttl), str(label or f"{host}/{os.getpid()}/{program}")))
-        weakref.finalize(self, setattr, self._engine, "unreferenced", True)
+        self._use(Engine(configure(given, config), str(cluster or ""), float(timeout),
+                         lambda: Session(float(ttl), str(label or f"{host}/{os.getpid()}/{program}"))))
+
+    def _use(self, engine: Engine) -> None:
+        self._last_engine = engine
+        weakref.finalize(self, setattr, engine, "unreferenced", True)
+
+    @property
+    def _engine(self) -> Engine:
+        """This process's engine. A forked child gets its own, with its own session."""
+        engine = self._last_engine
+        if engine.is_inherited():
+            engine = engine.successor()
+            self._use(engine)
+        return engine
 
     def lock(self, name: str, *, max_hold: float | None = None) -> _L:
         """Returns a handle on an exclusive lock. With `max_hold`, each grant ends after that many seconds."""
@@ -227,12 +241,13 @@ class _Client(Generic[_L, _E]):
 
     async def _call(self, request: Request, timeout: float = 0) -> Any:
         """Returns the request's value, or None if an acquire is still queued after the timeout."""
-        self._engine.post(lambda session: session.backlog.append(request))
-        if self._engine.closed:  # checked second, because the thread might stop at any time
+        engine = self._engine
+        engine.post(lambda session: session.backlog.append(request))
+        if engine.closed:  # checked second, because the thread might stop at any time
             raise Unavailable("the client was closed")
-        await self._wait(request, timeout or self._engine.timeout)
+        await self._wait(request, timeout or engine.timeout)
         if isinstance(value := request.value, Error) or value is None and not (request.queued and request.deadline):
-            raise copy.copy(value) or Unavailable(self._engine.trouble())  # threads can share an error
+            raise copy.copy(value) or Unavailable(engine.trouble())  # threads can share an error
         return value
 
     async def _wait(self, promise: Promise, timeout: float) -> None:

@@ -28,5 +28,6 @@ class Unsupported(Error):
 
 def error_for(status: str, message: str) -> Error:
     kinds = {"deadlock": Deadlock, "not_held": LockLost, "retry": Unavailable, "invalid": Invalid,
-             "forbidden": Forbidden, "unauthenticated": Forbidden, "level": Unsupported, "guarded": Unsupported}
+             "forbidden": Forbidden, "unauthenticated": Forbidden, "level": Unsupported, "guarded": Unsupported,
+             "wrong_cluster": Invalid}
     return kinds.get(status, Error)(message)

@@ -1,0 +1,13 @@
+// A snapshot of a process copies the state of its random number generator, so these mix in the clock.
+import { createHash, randomBytes, randomInt } from 'node:crypto';
+
+/** Returns a session's secret. */
+export function newSecret() {
+  return createHash('sha256').update(randomBytes(32)).update(`${process.hrtime.bigint()} ${Date.now()}`).digest('hex');
+}
+
+/** Returns the salt by which the cluster tells an acquire from that of a copy of this process. */
+export function newSalt() {
+  const [, nanoseconds] = process.hrtime();
+  return randomInt(2 ** 31) ^ nanoseconds;
+}
