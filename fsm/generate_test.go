@@ -35,6 +35,8 @@ func (h *harness) updateSenders(out []Outcome) {
 				if s.session != o.Result.Session {
 					*s = sender{nonce: s.nonce, session: o.Result.Session, incarnation: 1, next: 1, mark: 1}
 				}
+			case o.Key == Key{Class: ClassNonce, Seq: Seq(s.nonce.Lo)} && o.Result.Status == StatusSessionGone:
+				s.nonce.Lo += 1 << 32 // an ended session does not open again
 			case o.Key.Class == ClassNonce && o.Result.Incarnation > s.incarnation && o.Result.Session == s.session:
 				s.incarnation, s.lastRenewal, s.skipped = o.Result.Incarnation, 0, nil
 				s.next, s.mark = Seq(o.Result.Value), Seq(o.Result.Value)

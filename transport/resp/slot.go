@@ -13,8 +13,8 @@ type replySlot struct {
 	reserved int // the part of size reserved for a reply that is not encoded yet
 	bytes    []byte
 	meter    *usage.Meter // charges a large command until it has a reply
+	taker    *call        // the call, if it popped an item for the client
 	ready    bool
-	taker    *call // the call, if it popped an item for the client
 	// subscribes marks the reply to a SUBSCRIBE. No message is pushed before it, because many
 	// clients would mistake the message for the reply to another command.
 	subscribes bool
