@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/lockd-io/lockd/transport/usage"
+	"github.com/lockd-io/lockd/transport/wire"
 )
 
 // portCredentials expose a connection's TLS state to its calls. The port has already completed the
@@ -17,7 +18,11 @@ type portCredentials struct{}
 
 // ServerHandshake implements credentials.TransportCredentials.
 func (portCredentials) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	return c, connInfo{c}, nil
+	info := connInfo{c}
+	if counted := info.Usage(); counted != nil {
+		return meteredConn{c, counted}, info, nil
+	}
+	return c, info, nil
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
@@ -66,4 +71,19 @@ func (i connInfo) PeerCertificate() *x509.Certificate {
 		return c.PeerCertificate()
 	}
 	return nil
+}
+
+// A meteredConn charges for the requests that gRPC has read only in part.
+type meteredConn struct {
+	net.Conn
+	usage *usage.Conn
+}
+
+// Read implements net.Conn. Beyond the quota it fails, and gRPC closes the connection.
+func (c meteredConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if excess := c.usage.Received(n, wire.FrameSizeMax); excess != nil {
+		return 0, excess
+	}
+	return n, err
 }

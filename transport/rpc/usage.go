@@ -28,6 +28,7 @@ type countedCall struct {
 	service *service.Service
 	rank    usage.Rank
 	request any          // that Receive is reading
+	size    int          // its bytes
 	meter   *usage.Meter // nil for a small request
 	excess  error        // why the request was dropped
 }
@@ -61,6 +62,10 @@ func (c *countedCall) Context() context.Context { return c.ctx }
 // Receive implements calls.Call.
 func (c *countedCall) Receive(request any, decode func(any) error) error {
 	c.request = request
+	if c.conn != nil {
+		c.conn.BeginRequest()
+		defer func() { c.conn.EndRequest(c.size) }()
+	}
 	if err := decode(c); err != nil {
 		return err
 	}
@@ -72,6 +77,7 @@ func (c *countedCall) Receive(request any, decode func(any) error) error {
 
 // Admit implements wire.Received.
 func (c *countedCall) Admit(bytes int) (message any) {
+	c.size = bytes
 	if bytes <= usage.SmallRequest {
 		return c.request
 	}

@@ -7,6 +7,7 @@ import "sync"
 type Conn struct {
 	table   *Table
 	onAdmit func()
+	partial partial
 
 	mu      sync.Mutex // guards the fields below
 	account *Account

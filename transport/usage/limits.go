@@ -21,6 +21,9 @@ const (
 	// RequestBytesMax limits the bytes of large requests that have no response yet. A node keeps
 	// several copies of each, and one identity's share must leave room in the leader's inbox.
 	RequestBytesMax = 32 << 20
+	// PartialBytesMax limits the bytes of gRPC requests that have arrived only in part. It is higher,
+	// because exceeding it costs a client its connection.
+	PartialBytesMax = 128 << 20
 
 	// Operators get an extra 1/reservePart of each limit, which must hold several pages of locks.
 	reservePart = 16
@@ -39,6 +42,7 @@ var resourceInfo = [resources]struct {
 	Followers:    {"clients that follow events or the dashboard", "close some", FollowersMax},
 	Commands:     {"commands without a response", "wait for some responses", CommandsMax},
 	RequestBytes: {"bytes of requests without a response", "wait for some responses", RequestBytesMax},
+	PartialBytes: {"bytes of incomplete requests", "send fewer large requests at a time", PartialBytesMax},
 	UnreadBytes: {
 		"bytes of unread replies, transactions and subscriptions",
 		"read the replies, or close some connections", UnreadBytesMax,

@@ -34,6 +34,7 @@ const (
 	Commands
 	UnreadBytes
 	RequestBytes
+	PartialBytes
 	resources
 )
 
