@@ -50,7 +50,7 @@ type commandState struct {
 
 	// after is the entry that responded to an earlier attempt, which this node might not have
 	// applied yet. Only a later entry responds to this attempt, possibly with a different result: a
-	// queued acquire gets its current position, and an open gets a new session if the first has
+	// queued acquire gets its current position, and an open no longer gets its session if that has
 	// ended.
 	after fsm.Index
 }
