@@ -12,7 +12,7 @@ import (
 // and it keeps all responses.
 type model struct {
 	level       Level
-	remembered  []*modelSession // ended sessions, whose deadline is that of their tombstone
+	remembered  []*modelSession // ended sessions, each with its tombstone's deadline
 	now         Instant
 	sessions    map[SessionID]*modelSession
 	lastSession SessionID

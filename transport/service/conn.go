@@ -114,7 +114,7 @@ func (conn *Conn) Submit(c *fsm.Command) {
 	}
 }
 
-// submit charges a large command's bytes until its response. Beyond the quota, the client is told
+// submit charges a large command's bytes until its response. Beyond the quota, the client learns
 // when to retry. If the node stopped reading instead, the renewals behind the command would wait.
 func (conn *Conn) submit(c *fsm.Command, respond func(fsm.Key, fsm.Result, error)) {
 	size := sizeOf(c)

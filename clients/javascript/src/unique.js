@@ -6,7 +6,7 @@ export function newSecret() {
   return createHash('sha256').update(randomBytes(32)).update(`${process.hrtime.bigint()} ${Date.now()}`).digest('hex');
 }
 
-/** Returns the salt by which the cluster tells an acquire from that of a copy of this process. */
+/** Returns the salt that distinguishes an acquire from the same one by a copy of this process. */
 export function newSalt() {
   const [, nanoseconds] = process.hrtime();
   return randomInt(2 ** 31) ^ nanoseconds;
