@@ -91,6 +91,6 @@ func (n *Node) attached(sub *machine.Subscription, r fsm.Result, err error) erro
 func attachCommand(a *backend.Attachment) fsm.Command {
 	return fsm.Command{
 		Op: fsm.OpAttach, Nonce: backend.NewNonce(), Session: a.Session, Incarnation: a.Incarnation,
-		Seq: a.Renewal, Seen: a.Seen, Secret: a.Secret, Identity: a.Identity,
+		Seq: a.Renewal, Seen: a.Seen, Observed: a.Observed, Secret: a.Secret, Identity: a.Identity,
 	}
 }

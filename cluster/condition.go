@@ -23,6 +23,7 @@ func (n *Node) condition() admin.Condition {
 		Build: build(), Latest: cmp.Or(n.hooks.knows, fsm.LevelLatest), Clock: n.now(),
 		WriteTime: n.writeTime(), Stalled: n.storage.Stalled(),
 		Disk: diskProblem(n.storage.Space()), Size: sizeProblem(n.machine.Fullest()),
+		Floor: floorProblem(fsm.Token(n.machine.KeyspaceRevision()), n.peers.WallClock()),
 		Files: fileProblem("certificate", n.port.Credentials().Failure()),
 	}
 	c.Certificate, _ = n.port.Credentials().Expiring(time.Now())

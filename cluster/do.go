@@ -96,6 +96,9 @@ func (n *Node) submitOrFail(c *fsm.Command, respond pending.Func) {
 func (n *Node) submit(
 	client caller.Caller, c *fsm.Command, view **fsm.View, respond pending.Func,
 ) (pending.Ticket, error) {
+	if c.Observed != 0 && n.machine.Level() < fsm.LevelSecond {
+		c.Observed = 0 // the attach works without it
+	}
 	if refusal := c.Validate(n.machine.Level()); refusal.Status != 0 {
 		respond(c.Key(), refusal, nil)
 		return pending.Ticket{}, nil

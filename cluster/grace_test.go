@@ -28,7 +28,7 @@ func TestGracePeriodAfterRestart(t *testing.T) {
 	require.NoError(t, old.leader().SaveSnapshot(t.Context(), &file))
 	w := newTestCluster(t, 1, nil)
 	a := w.leader()
-	done, err := a.RestoreSnapshot(t.Context(), &file, admin.Restore{Epoch: 2})
+	done, err := a.RestoreSnapshot(t.Context(), &file, admin.Restore{})
 	require.NoError(t, err)
 	start := a.machine.Facts().Now
 	w.kill(a)
@@ -51,7 +51,7 @@ func TestReadyAfterGracePeriod(t *testing.T) {
 	a := w.leader()
 	w.ready(a)
 	if _, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(old.save(old.leader())),
-		admin.Restore{Epoch: 2}); err != nil {
+		admin.Restore{}); err != nil {
 		t.Fatal(err)
 	}
 	assert.ErrorIs(t, a.Ready(), errRecovering, "after the restore")
@@ -80,10 +80,11 @@ func TestInterruptedRestore(t *testing.T) {
 	var file bytes.Buffer
 	require.NoError(t, old.leader().SaveSnapshot(t.Context(), &file))
 	w := newTestCluster(t, 1, nil)
-	a, o := w.leader(), admin.Restore{Epoch: 2, ClientsStopped: true}
+	a, o := w.leader(), admin.Restore{ClientsStopped: true}
 	origin, state, err := backup.Read(bytes.NewReader(file.Bytes()))
 	require.NoError(t, err)
 	commands, _ := recovery(origin.ClusterID, state, o)
+	commands[0].Floor = a.tokenFloor()
 	if err := a.recoverPart(t.Context(), commands[0]); err != nil || len(commands) != 2 || !a.machine.InGracePeriod() {
 		t.Fatalf("%d parts, quiet %v, %v", len(commands), a.machine.InGracePeriod(), err)
 	}
@@ -102,7 +103,7 @@ func TestRestoreWithALongLease(t *testing.T) {
 	w.keyspaceRequest(p, keyspace.Request{Kind: keyspace.Grant, Lease: 1, TTL: keyspace.TTLMax})
 	var file bytes.Buffer
 	require.NoError(t, w.leader().SaveSnapshot(t.Context(), &file))
-	if _, err := w.leader().RestoreSnapshot(t.Context(), &file, admin.Restore{Epoch: 2}); !errors.Is(err,
+	if _, err := w.leader().RestoreSnapshot(t.Context(), &file, admin.Restore{}); !errors.Is(err,
 		backend.ErrRefused) || !strings.Contains(err.Error(), "lease") || w.leader().machine.InGracePeriod() {
 		t.Error(err)
 	}
@@ -128,14 +129,14 @@ func TestBootstrapWithGuardedNames(t *testing.T) {
 func TestLongestTTL(t *testing.T) {
 	for _, longest := range []time.Duration{0, time.Second, 5 * time.Minute} {
 		want := max(longest, lockapi.DefaultTTL)
-		commands, done := recovery("", fsm.New(), admin.Restore{Epoch: 2, LongestTTL: longest})
+		commands, done := recovery("", fsm.New(), admin.Restore{LongestTTL: longest})
 		if last := commands[len(commands)-1]; done.Quiet != want || last.MaxHold != fsm.Duration(want) {
 			t.Errorf("%v: quiet for %v, and %v in the log; want %v", longest, done.Quiet, last.MaxHold, want)
 		}
 	}
 	node := newTestCluster(t, 1, nil).leader()
 	if _, err := node.RestoreSnapshot(t.Context(), nil,
-		admin.Restore{NoBackup: true, Epoch: 2, LongestTTL: 25 * time.Hour}); !errors.Is(err, lockapi.ErrInvalid) {
+		admin.Restore{NoBackup: true, LongestTTL: 25 * time.Hour}); !errors.Is(err, lockapi.ErrInvalid) {
 		t.Errorf("25h: %v", err)
 	}
 }

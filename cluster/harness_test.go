@@ -44,6 +44,7 @@ type testCluster struct {
 	inboxBytes int
 	awaiting   bool      // the cluster is bootstrapped with AwaitBackup
 	knows      fsm.Level // the level that new nodes advertise; 0 is the latest
+	years      []int     // in which the nodes' wall clocks start; nil is the present
 
 	mu          sync.Mutex // guards the fields below
 	nodes       map[string]*testNode
@@ -253,7 +254,7 @@ func (w *testCluster) start(id string) {
 	n, err := openNode(cfg, testHooks{
 		measuredWrite: func() time.Duration { return time.Duration(c.writeTime.Load()) },
 		writeTimeout:  testTimeout, oldAddressTimeout: testTimeout, inboxBytes: w.inboxBytes, knows: w.knows,
-		digestEvery: 100 * time.Millisecond,
+		digestEvery: 100 * time.Millisecond, wallClock: w.clockOf(id),
 		refuseStream: func(kind transport.Kind, peer string) bool {
 			w.mu.Lock()
 			defer w.mu.Unlock()

@@ -279,6 +279,10 @@ func (n *Node) ReadKeyspace(ctx context.Context, stale bool) (*keyspace.View, er
 // KeyspaceRevision returns the latest revision in the local state.
 func (n *Node) KeyspaceRevision() keyspace.Revision { return n.machine.KeyspaceRevision() }
 
+// KeyspaceGaps returns the ranges of revisions that the local state has skipped, and a channel that
+// is closed when they change. The caller must not modify the slice.
+func (n *Node) KeyspaceGaps() ([]fsm.Gap, <-chan struct{}) { return n.machine.Gaps() }
+
 // NoneCreatedUntil reports whether no key in i was created at or before revision last. If so, it
 // also returns the number of keys in i and the current revision. It reads only the local state, yet
 // true is reliable, because new keys have higher revisions. False may just mean that this node is

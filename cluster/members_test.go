@@ -287,19 +287,19 @@ func TestBackup(t *testing.T) {
 	var file bytes.Buffer
 	require.NoError(t, old.leader().SaveSnapshot(t.Context(), &file))
 	if _, err := old.leader().RestoreSnapshot(t.Context(), bytes.NewReader(file.Bytes()),
-		admin.Restore{Epoch: 2}); !errors.Is(err, backend.ErrRefused) {
+		admin.Restore{}); !errors.Is(err, backend.ErrRefused) {
 		t.Errorf("into the cluster itself, which is in use: %v", err)
 	}
 	w := newTestCluster(t, 3, nil)
 	restore := func(at *testNode, o admin.Restore) (admin.Restored, error) {
 		return at.RestoreSnapshot(t.Context(), bytes.NewReader(file.Bytes()), o)
 	}
-	if _, err := restore(w.leader(), admin.Restore{Epoch: 1}); !errors.Is(err, lockapi.ErrInvalid) {
-		t.Errorf("the epoch of the backup itself: %v", err)
+	if _, err := restore(w.leader(), admin.Restore{MinToken: fsm.FloorLimit + 1}); !errors.Is(err, lockapi.ErrInvalid) {
+		t.Errorf("a minimum token that leaves too few: %v", err)
 	}
 	leader := w.leader()
 	start := leader.machine.Facts().Now
-	done, err := restore(w.follower(), admin.Restore{Epoch: 2})
+	done, err := restore(w.follower(), admin.Restore{})
 	if err != nil || done.Quiet != lockapi.DefaultTTL {
 		t.Fatalf("%+v, %v", done, err)
 	}
@@ -312,11 +312,11 @@ func TestBackup(t *testing.T) {
 	if after.Status != fsm.StatusOK || after.Token <= before.Token || after.At.Sub(start) < fsm.Duration(done.Quiet) {
 		t.Errorf("granted %v after %v, token %v after %v", after.Status, after.At.Sub(start), after.Token, before.Token)
 	}
-	if _, err := restore(w.leader(), admin.Restore{Epoch: 2, ClientsStopped: true}); !errors.Is(err, backend.ErrRefused) {
+	if _, err := restore(w.leader(), admin.Restore{ClientsStopped: true}); !errors.Is(err, backend.ErrRefused) {
 		t.Errorf("into a cluster that was restored: %v", err)
 	}
 	if _, err := w.leader().RestoreSnapshot(t.Context(), bytes.NewReader(file.Bytes()[:file.Len()-9]),
-		admin.Restore{Epoch: 3}); !errors.Is(err, lockapi.ErrInvalid) {
+		admin.Restore{}); !errors.Is(err, lockapi.ErrInvalid) {
 		t.Errorf("a file that was cut: %v", err)
 	}
 }

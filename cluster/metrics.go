@@ -45,10 +45,10 @@ type Metrics struct {
 	Keys     int `gauge:"lockd_etcd_keys" help:"Keys in the etcd keyspace, including placeholders."`
 	Leases   int `gauge:"lockd_etcd_leases" help:"Leases in the etcd keyspace."`
 
-	Cached         int     `gauge:"lockd_cached_grants" help:"Grants that clients have cached, in use or not."`
-	Recalls        uint64  `counter:"lockd_recalls_total" help:"Grants that were recalled."`
-	RecallTimeouts uint64  `counter:"lockd_recall_timeouts_total" help:"Cached grants lost to a recall timeout."`
-	EpochUsed      float64 `gauge:"lockd_epoch_tokens_used_ratio" help:"Share of the epoch's tokens that is used."`
+	Cached         int           `gauge:"lockd_cached_grants" help:"Grants that clients have cached, in use or not."`
+	Recalls        uint64        `counter:"lockd_recalls_total" help:"Grants that were recalled."`
+	RecallTimeouts uint64        `counter:"lockd_recall_timeouts_total" help:"Cached grants lost to a recall timeout."`
+	TokenLead      time.Duration `gauge:"lockd_token_lead_seconds" help:"How far tokens are ahead of the clock."`
 
 	Proposals Histogram     `histogram:"lockd_proposal_seconds" help:"Latency from proposing an entry to applying it, on the leader."`
 	LogWrites Histogram     `histogram:"lockd_log_write_seconds" help:"Log write latency, including fsync."`
@@ -119,7 +119,7 @@ func (n *Node) Metrics() Metrics {
 	m.Sessions, m.Grants, m.Waiters = machine.Sessions, machine.Grants, machine.Waiters
 	m.Keys, m.Leases = machine.Keys, machine.Leases
 	m.Cached, m.Recalls, m.RecallTimeouts = machine.Cached, machine.Recalls, machine.RecallTimeouts
-	m.EpochUsed = machine.LastToken.EpochUsed()
+	m.TokenLead = tokenLead(machine.LastToken, n.peers.WallClock())
 	space := n.storage.Space()
 	m.DiskFree, m.DiskLow = space.Free, space.Low
 	waiting := n.pending.Counts()

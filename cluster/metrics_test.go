@@ -101,7 +101,7 @@ func TestRecallMetrics(t *testing.T) {
 	w.do(n, waiter.acquire("wanted", fsm.Forever))
 	w.do(n, fsm.Command{Op: fsm.OpRenew, Session: holder.id, Incarnation: 1, Seq: 1})
 	m := n.Metrics()
-	if m.Cached != 1 || m.Recalls != 1 || m.RecallTimeouts != 0 || m.EpochUsed <= 0 || m.EpochUsed > 1e-9 {
-		t.Errorf("%d cached, %d recalls, %d timeouts, %v of the epoch", m.Cached, m.Recalls, m.RecallTimeouts, m.EpochUsed)
+	if m.Cached != 1 || m.Recalls != 1 || m.RecallTimeouts != 0 || m.TokenLead > leadTolerated {
+		t.Errorf("%d cached, %d recalls, %d timeouts, %v ahead", m.Cached, m.Recalls, m.RecallTimeouts, m.TokenLead)
 	}
 }

@@ -104,6 +104,8 @@ type testHooks struct {
 	measuredWrite func() time.Duration
 	// knows is the highest feature level that the node advertises. 0 is fsm.LevelLatest.
 	knows fsm.Level
+	// wallClock replaces the clock from which the token floor is derived.
+	wallClock func() fsm.WallTime
 	// digestEvery is the machine time between state digests. 0 is the default.
 	digestEvery time.Duration
 	// inboxBytes limits the leader's inbox. 0 is the default.

@@ -66,7 +66,7 @@ func (n *Node) SaveSnapshot(ctx context.Context, to io.Writer) error {
 // SaveDataDir writes a backup from a stopped node's data directory. Use it on a surviving disk
 // after quorum loss, when Node.SaveSnapshot cannot work. It does not modify the directory, which
 // may be a read-only copy. The backup lacks entries that were committed without this node; the
-// epoch given to the restore keeps their tokens from being reissued.
+// token floor keeps their tokens from being reissued.
 //
 // If part of the directory is damaged, damage describes it and the backup contains everything
 // before that point. If err is not nil, the output is unusable.
@@ -83,7 +83,7 @@ func SaveDataDir(dir string, to io.Writer) (damage, err error) {
 	state, damage := storage.Salvage(dir, identity)
 	if state == nil {
 		return nil, fmt.Errorf("cluster: data directory %s: no recoverable state: %w (to recover without a backup: lockd "+
-			"snapshot restore --no-backup --epoch N)", dir, damage)
+			"snapshot restore --no-backup)", dir, damage)
 	}
 	return damage, backup.Write(to, backup.Origin{
 		ClusterID: identity.Cluster.String(), Node: identity.ID, SavedAt: time.Now().UTC(),
@@ -99,8 +99,8 @@ func (n *Node) RestoreSnapshot(ctx context.Context, from io.Reader, o admin.Rest
 			return admin.Restored{}, fmt.Errorf("%w: %w", backend.ErrInvalid, err)
 		}
 	}
-	if err := checkEpoch(old.LastToken().Epoch(), o); err != nil {
-		return admin.Restored{}, err
+	if o.MinToken > fsm.FloorLimit {
+		return admin.Restored{}, fmt.Errorf("%w: the minimum token must be at most %v", backend.ErrInvalid, fsm.FloorLimit)
 	}
 	if o.LongestTTL < 0 || o.LongestTTL > graceMax {
 		return admin.Restored{}, fmt.Errorf("%w: the longest client TTL must be at most %v", backend.ErrInvalid, graceMax)
@@ -112,7 +112,7 @@ func (n *Node) RestoreSnapshot(ctx context.Context, from io.Reader, o admin.Rest
 	if err != nil {
 		return admin.Restored{}, err
 	}
-	if current.LastToken() == fsm.New().LastToken() {
+	if !current.HasIssuedTokens() {
 		if err := n.awaitBackup(ctx); err != nil && !errors.Is(err, backend.ErrRefused) {
 			return admin.Restored{}, err
 		}
@@ -123,33 +123,27 @@ func (n *Node) RestoreSnapshot(ctx context.Context, from io.Reader, o admin.Rest
 			return admin.Restored{}, err
 		}
 	}
+	now := n.tokenFloor()
+	if now == 0 && o.NoBackup && o.MinToken == 0 {
+		return admin.Restored{}, fmt.Errorf("%w: no node has a plausible clock, so tokens would repeat: "+
+			"set the clocks, or pass --min-token", backend.ErrRefused)
+	}
+	saved := fsm.FloorAt(fsm.WallTime(origin.SavedAt.UnixNano()))
+	floor := max(old.FloorAfter(saved, now), o.MinToken)
 	for _, c := range commands {
+		c.Floor = floor // only the first attempt's has an effect
 		if err := n.recoverPart(ctx, c); err != nil {
 			return admin.Restored{}, err
 		}
 	}
-	n.cfg.Logger.Warn("restored a backup", "from_cluster", origin.ClusterID, "saved", origin.SavedAt, "epoch", o.Epoch,
+	restored, err := n.readThroughLog(ctx)
+	if err != nil {
+		return admin.Restored{}, err
+	}
+	done.Floor = restored.Gaps()[0].To
+	n.cfg.Logger.Warn("restored a backup", "from_cluster", origin.ClusterID, "saved", origin.SavedAt, "floor", done.Floor,
 		"grace_period", done.Quiet)
 	return done, nil
-}
-
-// checkEpoch checks the new epoch against the backup's.
-func checkEpoch(last fsm.Epoch, o admin.Restore) error {
-	switch {
-	case o.NoBackup && o.Epoch > last:
-		return nil // only the operator can know
-	case o.NoBackup:
-		return fmt.Errorf("%w: epoch %d: without a backup, the epoch must be higher than any used before, and at least %d",
-			backend.ErrInvalid, o.Epoch, last+1)
-	case o.Epoch <= last:
-		return fmt.Errorf("%w: epoch %d: the backup has epoch %d, and the new epoch must be higher than any used before",
-			backend.ErrInvalid, o.Epoch, last)
-	case o.Epoch > last+1 && !o.SkipEpochs:
-		return fmt.Errorf("%w: epoch %d: the backup has epoch %d, so the next one is %d, unless this service has been "+
-			"restored since the backup was saved; "+
-			"in that case, use --skip-epochs", backend.ErrInvalid, o.Epoch, last, last+1)
-	}
-	return nil
 }
 
 const (
@@ -190,19 +184,19 @@ func checkLasting(old *fsm.State, quiet time.Duration) error {
 // recovery returns the commands that restore a cluster's state. They are deterministic, so retrying
 // an interrupted restore resumes it.
 func recovery(cluster string, old *fsm.State, o admin.Restore) (commands []fsm.Command, done admin.Restored) {
-	past := old.Past(o.Epoch)
+	var past fsm.Past
 	if !o.NoBackup {
-		past = past.After(cluster)
+		past = old.Past(cluster)
 	}
 	requests, keys := backup.Keys(old)
-	done = admin.Restored{Epoch: o.Epoch, Keys: keys}
+	done = admin.Restored{Keys: keys}
 	if !o.ClientsStopped {
 		// Sessions may have been opened since the backup, usually with the default TTL.
 		done.Quiet = max(time.Duration(old.LongestLease()), backend.DefaultTTL, o.LongestTTL)
 	}
 	requests = append(requests, old.Inheritance()...)
 	content := sha256.New()
-	fmt.Fprintln(content, past, done.Quiet)
+	fmt.Fprintln(content, past, old.LastToken(), o.MinToken, done.Quiet)
 	for _, body := range append(requests, "") {
 		fmt.Fprintln(content, len(body), body)
 		commands = append(commands, fsm.Command{Op: fsm.OpRecover, Past: &past, Body: body, MaxHold: fsm.Forever})
@@ -235,8 +229,6 @@ func (n *Node) recoverPart(ctx context.Context, c fsm.Command) error {
 		case r.Status == fsm.StatusBusy:
 			return fmt.Errorf("%w: this cluster is in use or was already restored. A restore needs a new cluster: "+
 				"stop all nodes, empty their data directories, start them with --await-backup, and retry", backend.ErrRefused)
-		case r.Status == fsm.StatusInvalid:
-			return fmt.Errorf("%w: epoch %d: already used by this cluster, or too high", backend.ErrInvalid, c.Past.Epoch)
 		}
 		return backend.ErrorOf(r)
 	}

@@ -88,7 +88,7 @@ func (n *Node) createParts(writeTimeout time.Duration) {
 		Member: func(id string) (member.ServerAddress, bool) {
 			m, known := table.Member(id)
 			return m.ServerAddress, known
-		}, Moved: n.cfg.Moved,
+		}, Moved: n.cfg.Moved, WallClock: n.hooks.wallClock,
 		CloseStreams: func(of member.Ref, except fsm.Nonce) { n.raftTransport.CloseStreams(of, except) }, Fail: n.fail,
 		Logger: n.cfg.Logger,
 	})
@@ -271,8 +271,8 @@ func (n *Node) start() {
 func (n *Node) newProposer() *leader.Proposer {
 	return leader.NewProposer(leader.Options{
 		Machine: n.machine, Propose: n.propose, Writing: n.storage.Writing, Now: n.now,
-		HeartbeatTimeout: n.cfg.HeartbeatTimeout,
-		Fail:             n.fail, LastReading: n.lastLeaderTime, OnAwaited: n.announceCommitted, Forming: n.forming,
+		HeartbeatTimeout: n.cfg.HeartbeatTimeout, Floor: n.takeoverFloor,
+		Fail: n.fail, LastReading: n.lastLeaderTime, OnAwaited: n.announceCommitted, Forming: n.forming,
 		OnFull: func() { n.counters.inboxRefused.Add(1) }, InboxBytes: n.hooks.inboxBytes, Logger: n.cfg.Logger,
 	})
 }

@@ -32,7 +32,7 @@ var errStopping = fmt.Errorf("cluster: the node is shutting down: %w", backend.E
 
 // errAwaitsBackup means that the cluster replaces a lost one and has not been restored yet.
 var errAwaitsBackup = errors.New("the cluster grants nothing until a backup is restored: lockd snapshot restore FILE " +
-	"--epoch N (if there is none: lockd snapshot restore --no-backup --epoch N)")
+	"(if there is none: lockd snapshot restore --no-backup)")
 
 // errRecovering means that the grace period after a restore has not ended.
 var errRecovering = errors.New("a backup was restored: nothing is granted until the old cluster's leases have expired")

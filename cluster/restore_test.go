@@ -56,7 +56,7 @@ func TestAwaitBackup(t *testing.T) {
 	}
 	restored := nodes[1].machine.AppliedIndex()
 	if _, err := nodes[1].RestoreSnapshot(t.Context(), bytes.NewReader(file),
-		admin.Restore{Epoch: 2, ClientsStopped: true}); err != nil {
+		admin.Restore{ClientsStopped: true}); err != nil {
 		t.Fatal(err)
 	}
 	if r := early.response().result; r.Status != fsm.StatusOK || r.Index <= restored {
@@ -88,22 +88,18 @@ func storeValue(t *testing.T, b backend.Backend, value string) {
 	require.NoError(t, err)
 }
 
-// An operator has no backup, but knows an epoch higher than any used before. Tokens start there,
-// and IDs start above any earlier cluster's.
+// An operator has no backup, but knows that the lost cluster's tokens were ahead of the clock.
 func TestRestoreWithoutABackup(t *testing.T) {
 	w := newAwaitingCluster(t, 1)
 	a := w.all()[0]
-	if _, err := a.RestoreSnapshot(t.Context(), nil, admin.Restore{NoBackup: true, Epoch: 1}); !errors.Is(err,
-		lockapi.ErrInvalid) {
-		t.Errorf("the epoch of every new cluster: %v", err)
-	}
-	done, err := a.RestoreSnapshot(t.Context(), nil, admin.Restore{NoBackup: true, Epoch: 5, ClientsStopped: true})
-	if err != nil || done.Epoch != 5 {
+	const last = fsm.TokenExact
+	done, err := a.RestoreSnapshot(t.Context(), nil, admin.Restore{NoBackup: true, MinToken: last, ClientsStopped: true})
+	if err != nil || done.Floor != last {
 		t.Fatalf("%+v, %v", done, err)
 	}
 	p := w.open(a, lockapi.DefaultTTL)
 	r := w.do(a, p.acquire("x", fsm.Forever))
-	if r.Token.Epoch() != 5 || p.id <= fsm.New().Past(4).Session {
+	if r.Token != last+1 {
 		t.Errorf("token %v, session %v", r.Token, p.id)
 	}
 	if s, err := a.Status(t.Context()); err != nil || len(s.Predecessors) > 0 {
@@ -124,13 +120,13 @@ func TestRestoreRefusesLastingLocks(t *testing.T) {
 	file := old.save(old.leader())
 	w := newTestCluster(t, 1, nil)
 	a := w.leader()
-	if _, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file), admin.Restore{Epoch: 2}); !errors.Is(err,
+	if _, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file), admin.Restore{}); !errors.Is(err,
 		backend.ErrRefused) || !strings.Contains(err.Error(), `"job" by "v"`) {
 		t.Errorf("%v", err)
 	}
 	w.awaits(a)
 	if _, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file),
-		admin.Restore{Epoch: 2, ClientsStopped: true}); err != nil {
+		admin.Restore{ClientsStopped: true}); err != nil {
 		t.Fatal(err)
 	}
 	w.open(a, lockapi.DefaultTTL)
@@ -139,30 +135,16 @@ func TestRestoreRefusesLastingLocks(t *testing.T) {
 	a = old.leader()
 	deletion := fsm.Write{Name: "job", Kind: fsm.WriteDelete, Token: a.machine.View().Lock("job").Holders[0].Token}
 	old.do(a, p.next(fsm.Command{Op: fsm.OpWrite, Writes: []fsm.Write{deletion}}))
-	_, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file), admin.Restore{Epoch: 2})
+	_, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file), admin.Restore{})
 	_, held, _ := a.machine.View().Sizes()
 	if stopped := a.machine.View().Unrestored(); !errors.Is(err, backend.ErrRefused) || held != 0 || stopped {
 		t.Errorf("%v, with %d locks held; stopped granting: %v", err, held, stopped)
 	}
 }
 
-// The epoch must be the next one unless the operator skips explicitly: there are only 32,767, and
-// not every program can handle tokens above 2^53.
-func TestRestoredEpoch(t *testing.T) {
-	for _, c := range []struct {
-		last, next fsm.Epoch
-		skip, ok   bool
-	}{{1, 0, false, false}, {2, 1, true, false}, {2, 2, true, false}, {2, 3, false, true}, {2, 4, false, false},
-		{2, 4, true, true}} {
-		if err := checkEpoch(c.last, admin.Restore{Epoch: c.next, SkipEpochs: c.skip}); err == nil != c.ok {
-			t.Errorf("%+v: %v", c, err)
-		}
-	}
-}
-
 // A client may have opened a session after the backup was saved, even if there was none before.
 func TestGracePeriodWithoutSessions(t *testing.T) {
-	if _, done := recovery("old", fsm.New(), admin.Restore{Epoch: 2}); done.Quiet != lockapi.DefaultTTL {
+	if _, done := recovery("old", fsm.New(), admin.Restore{}); done.Quiet != lockapi.DefaultTTL {
 		t.Errorf("nothing is granted for %v", done.Quiet)
 	}
 }

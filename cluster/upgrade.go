@@ -71,20 +71,29 @@ func (n *Node) upgrade(ctx context.Context) admin.Upgrade {
 	return u
 }
 
-// raise raises the cluster's feature level. The caller must have checked that all members support
-// it.
+// raise raises the cluster's feature level, and then the token floor, which the leader's takeover
+// could not carry at a lower level. The caller must have checked that all members support it.
 func (n *Node) raise(ctx context.Context, to fsm.Level) error {
-	if n.machine.Level() >= to {
+	if n.machine.Level() < to {
+		if err := n.commitLevel(ctx, to, 0); err != nil {
+			return err
+		}
+		n.cfg.Logger.Info("raised the feature level", "level", to)
+	}
+	if to < fsm.LevelSecond {
 		return nil
 	}
-	r, err := n.do(ctx, fsm.Command{Op: fsm.OpLevel, Nonce: backend.NewNonce(), Level: to})
+	return n.commitLevel(ctx, to, n.tokenFloor())
+}
+
+func (n *Node) commitLevel(ctx context.Context, to fsm.Level, floor fsm.Token) error {
+	r, err := n.do(ctx, fsm.Command{Op: fsm.OpLevel, Nonce: backend.NewNonce(), Level: to, Floor: floor})
 	if err == nil {
 		err = backend.ErrorOf(r)
 	}
 	if err != nil {
 		return fmt.Errorf("cluster: raise the feature level to %d: %w", to, err)
 	}
-	n.cfg.Logger.Info("raised the feature level", "level", to)
 	return nil
 }
 

@@ -184,6 +184,7 @@ func (s *State) execute(ss *session, c *Command, hash uint64) Result {
 	case OpRead:
 		return Result{Status: StatusOK}
 	case OpTakeover:
+		s.raiseCounters(c.Floor)
 		return Result{Status: StatusOK, Term: s.term}
 	case OpKeyspace:
 		return s.runKeyspace(c)

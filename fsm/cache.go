@@ -33,7 +33,7 @@ func (c *Command) mayCache() bool {
 // A lock that others already want would be recalled immediately. And a request that has passed a
 // closed gate had a right to, which the client's next hold might lack.
 func (s *State) reserveTokens(ref GrantRef, asked uint32) uint32 {
-	if asked == 0 || s.lastToken > blockTokensMax {
+	if asked == 0 || s.lastToken > blockTokensMax && s.lastToken <= TokenExact {
 		return 0
 	}
 	g := s.grant(ref.Session, ref.Grant)
@@ -48,12 +48,16 @@ func (s *State) reserveTokens(ref GrantRef, asked uint32) uint32 {
 	if _, ok := s.quotas.Check(g.identity, quota.Cached, 1); !ok {
 		return 0
 	}
+	interval := tokenInterval
+	if len(s.gaps) > 0 {
+		interval = tokenIntervalWithFloor
+	}
 	// A token bucket that holds one second's worth. One block takes at most half of what is left.
 	from := max(s.reservedUntil, s.now.Add(-Second))
-	tokens := uint32(min(Duration(asked), max(s.now.Sub(from)/tokenInterval/2, BlockMin)))
-	s.reservedUntil = min(s.now, from.Add(Duration(tokens)*tokenInterval))
+	tokens := uint32(min(Duration(asked), max(s.now.Sub(from)/interval/2, BlockMin)))
+	s.reservedUntil = min(s.now, from.Add(Duration(tokens)*interval))
 	//fault:block-not-reserved skip
-	s.lastToken += uint64(tokens - 1)
+	s.lastToken += Token(tokens - 1)
 	return tokens
 }
 

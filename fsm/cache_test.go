@@ -79,7 +79,7 @@ func TestCachedQuota(t *testing.T) {
 	}
 }
 
-// The end of an epoch is left to ordinary grants.
+// The last exact tokens are left to ordinary grants.
 func TestBlocksStopAtCeiling(t *testing.T) {
 	s := New()
 	s.lastToken = blockTokensMax - 1

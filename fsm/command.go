@@ -162,6 +162,12 @@ type Command struct {
 	// Clock is the wall-clock time at which a backend received a command with a Job. The backend
 	// sets it, and never trusts the client's value. It never decides who holds a lock.
 	Clock WallTime
+	// Floor makes an OpTakeover, OpLevel or OpRecover raise the counters of tokens and IDs: see
+	// floor.go.
+	Floor Token
+	// Observed is, for an OpAttach, the latest Result.At among the session's events and successful
+	// responses that the client has received. See rollback.go.
+	Observed Instant
 	// HoldKey lets an OpAcquire through the manual holds with this key: see guest.go and gate.go.
 	// The hash is public, so a backend must replace what the client sent with its HashHoldKey.
 	HoldKey string

@@ -96,6 +96,8 @@
 //	write.go     Redis clients' keys
 //	etcd.go      etcd clients' keys, with package keyspace
 //	guard.go     names that are also locked in a Redis server
+//	floor.go     tokens and IDs that rise even if all disks are lost
+//	rollback.go  sessions whose clients remember a later state
 //	recover.go   restore from a backup
 //
 // # Invariants

@@ -22,6 +22,8 @@ const (
 	extendedByNotify
 	extendedByCache
 	extendedByManual
+	extendedByFloor
+	extendedByObserved
 )
 
 func (c *Command) extensions() (has extensions) {
@@ -39,6 +41,12 @@ func (c *Command) extensions() (has extensions) {
 	}
 	if c.Manual != nil {
 		has |= extendedByManual
+	}
+	if c.Floor != 0 {
+		has |= extendedByFloor
+	}
+	if c.Observed != 0 {
+		has |= extendedByObserved
 	}
 	return has
 }
@@ -78,6 +86,12 @@ func (c *Command) codeExtension(x *coder[string]) {
 			c.Manual = new(ManualHold)
 		}
 		codeManualHold(x, c.Manual)
+	}
+	if has&extendedByFloor != 0 {
+		number(x, &c.Floor)
+	}
+	if has&extendedByObserved != 0 {
+		number(x, &c.Observed)
 	}
 	fixed(x, &c.Clock)
 	x.check(has != 0 && has == c.extensions()) // every command has only one encoding

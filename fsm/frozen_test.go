@@ -131,7 +131,7 @@ func TestLimitsAreFrozen(t *testing.T) {
 			IdentitySizeMax, EntrySizeMax, KeyspaceSizeMax, recordSizeMax)
 		fmt.Fprintln(w, "commands:", CommandsMax, SpecsMax, WritesMax, WithinMax, WindowSize, freeSlots, ResumesKept)
 		fmt.Fprintln(w, "state:", ReentryMax, SessionHoldsMax, SessionWaitersMax, NameWaitersMax, OwnerWaitersMax,
-			WaitersMax, EventsMax, ReservationsMax, LimitsMax, TombstonesMax, epochMax, EpochExact)
+			WaitersMax, EventsMax, ReservationsMax, LimitsMax, TombstonesMax, epochMax, uint64(TokenExact>>epochBits-1))
 		fmt.Fprintln(w, "work:", positionVisitsMax, EventsResentMax, ownGrantsMax, deadlockVisitsMax,
 			deadlockVisitsShare, forcedMax, linksMax, SweepMax)
 		fmt.Fprint(w, "time:")

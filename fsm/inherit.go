@@ -51,7 +51,7 @@ func decodeInherited[E any](body, mark string, code func(*coder[[]byte], *E)) (a
 // inheritValues adds a lost cluster's values. Their timestamps mean nothing here, and are reset.
 func (s *State) inheritValues(values []*stored) {
 	for _, v := range values {
-		if v.at = s.now; v.token.Epoch() < s.epoch {
+		if v.at = s.now; v.token < s.gaps[0].To {
 			s.putStored(v)
 		}
 	}

@@ -122,7 +122,7 @@ func (c *checker) held(counted *lock, g, last *grant) bool {
 		return c.broken("I1: grant %d of %q in mode %d", g.id, l.name, g.mode)
 	case again && (last.token != g.token || last.mode != g.mode):
 		return c.broken("I3: a hold of %q has tokens %d and %d", l.name, last.token, g.token)
-	case !again && (c.tokens[g.token] || g.token == 0 || g.token > makeToken(c.s.epoch, c.s.lastToken)):
+	case !again && (c.tokens[g.token] || g.token == 0 || g.token > c.s.lastToken):
 		return c.broken("I3: token %d of %q", g.token, l.name)
 	case !g.guardIsValid(c.s) || again && !sameKey(last, g):
 		return c.broken("I10: grant %d of %q ends at %d, and has the key %+v", g.id, l.name, g.until, g.guard)

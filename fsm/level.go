@@ -28,6 +28,10 @@ const (
 	LevelLatest Level = LevelSecond
 )
 
+// Draft numbers the versions of LevelLatest until a release freezes it. Raise it with any change
+// to what that level does with the same bytes. Nodes with different drafts refuse each other.
+const Draft = 1
+
 // ErrLevel is wrapped by the errors of decoders and Restore if the data was written at a feature
 // level that this build does not support. The data is not corrupt: a newer build can read it.
 var ErrLevel = errors.New("a newer build of lockd is required")
@@ -78,5 +82,6 @@ func (s *State) raise(c *Command) Result {
 		s.startYielding()
 	}
 	s.space.Grace = s.level.leaseGrace()
+	s.raiseCounters(c.Floor)
 	return Result{Status: StatusOK, Value: uint64(s.level)}
 }

@@ -169,12 +169,15 @@ const (
 	// lasts for a tenth of a second of constant use, so the round trips for the next one cost
 	// little.
 	BlockMin, BlockMax = 16, 1 << 20
-	// tokenInterval limits the tokens that all blocks reserve to one per interval. Otherwise one
-	// client could use up an epoch within an hour.
+	// tokenInterval limits the tokens that all blocks reserve to one per interval, so that no client
+	// can use them up.
 	tokenInterval Duration = 16
-	// blockTokensMax is the counter value above which no block is reserved. The rest of the epoch
-	// lasts for a decade of ordinary grants.
-	blockTokensMax = 7 << (tokenCounterBits - 3)
+	// tokenIntervalWithFloor replaces it in a cluster, whose counter must rise more slowly than its
+	// floor. It leaves 1.75 million tokens a second for ordinary grants.
+	tokenIntervalWithFloor Duration = 160
+	// blockTokensMax is the token from which no block is reserved until TokenExact. The tokens in
+	// between last for a decade of ordinary grants.
+	blockTokensMax = TokenExact - 1<<45
 
 	// GuardWait is how long a non-blocking acquire waits for a guarded name's key. It covers an
 	// election and a round trip.

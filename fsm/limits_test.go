@@ -101,8 +101,8 @@ func TestBasicLevelHasOneLimit(t *testing.T) {
 // Restore accepts each counter's highest value, and nothing beyond its range.
 func TestRestoreAtLimits(t *testing.T) {
 	for name, set := range map[string]func(s *State, beyond uint8){
-		"epoch":       func(s *State, beyond uint8) { s.epoch = epochMax + Epoch(beyond) },
-		"token":       func(s *State, beyond uint8) { s.lastToken = 1<<tokenCounterBits - 1 + uint64(beyond) },
+		"token":       func(s *State, beyond uint8) { s.lastToken = 1<<63 - 1 + Token(beyond) },
+		"gap":         func(s *State, beyond uint8) { s.gaps = []Gap{{To: s.lastToken + Token(beyond)}} },
 		"incarnation": func(s *State, beyond uint8) { s.session(1).incarnation = Incarnation(1 - beyond) },
 		"ended session": func(s *State, beyond uint8) {
 			s.ended.ReplaceOrInsert(&endedSession{id: s.lastSession + SessionID(beyond)})

@@ -98,7 +98,7 @@ func TestViewFlags(t *testing.T) {
 	wantPrinted(t, "true true false false", kept.IsMinHold(), kept.Ends(), key.IsMinHold(), key.Ends())
 	wantPrinted(t, "true false false false", keys.Hides("key"), keys.Hides("sem"), keys.Recovering, v.Unrestored())
 
-	s = NewAfter(makeToken(2, 7))
+	s = NewAfter(Epoch(2).Token(7))
 	wantPrinted(t, "t7 of epoch 2", token(s.LastToken()))
 	play(t, s, "recover r epoch=3")
 	wantPrinted(t, "true true 0", s.View().Keyspace().Recovering, s.View().Unrestored(), s.LongestLease())
@@ -106,7 +106,7 @@ func TestViewFlags(t *testing.T) {
 	next, _ := s.NextDeadline()
 	wantPrinted(t, "9 5", next, s.ViewAt(5).Now())
 	wantPrinted(t, "true false 9", s.View().Keyspace().Recovering, s.View().Unrestored(), s.LongestLease())
-	wantPrinted(t, "true message", s.Past(4).Session == idGap, ChangeMessage.String()+(ChangeMessage+1).String())
+	wantPrinted(t, "message", ChangeMessage.String()+(ChangeMessage+1).String())
 }
 
 // A grace period must also cover a sessionless wait that was granted after the backup. An etcd key

@@ -108,7 +108,7 @@ type modelWaiter struct {
 
 func newModel(level Level) *model {
 	return &model{
-		level: level, sessions: map[SessionID]*modelSession{}, values: map[string]modelValue{}, lastToken: makeToken(1, 0),
+		level: level, sessions: map[SessionID]*modelSession{}, values: map[string]modelValue{}, lastToken: tokenStart,
 		inUse: map[string]bool{},
 	}
 }

@@ -77,36 +77,36 @@ const instantMax = Instant(1<<63 - 1)
 // Sub returns the duration i-j.
 func (i Instant) Sub(j Instant) Duration { return Duration(i - j) }
 
-// Token is a fencing token: a 15-bit epoch and a 48-bit counter, so that it is positive as an
-// int64. Tokens always increase, across all names and kinds.
+// Token is a fencing token. Tokens always increase, across all names and kinds, and are positive as
+// an int64.
 type Token uint64
 
-const tokenCounterBits = 48
+const (
+	// tokenStart is the token counter of a new state.
+	tokenStart Token = 1 << epochBits
+	// TokenExact is the last token up to which a float64 represents all exactly. Lua and JavaScript
+	// must read higher ones as strings.
+	TokenExact Token = 1 << 53
+	// FloorLimit is the highest Command.Floor. It leaves half of all tokens.
+	FloorLimit Token = 1 << 62
+)
 
-// Epoch increases with each restore from a backup, so that new tokens are higher than the lost
-// cluster's.
+// An Epoch is the high 15 bits of a token, as the formats of LevelFirst encode them.
 type Epoch uint16
 
-const epochMax Epoch = 1<<15 - 1
+const (
+	epochBits       = 48
+	epochMax  Epoch = 1<<15 - 1
+)
 
-// EpochExact is the last epoch whose tokens a float64 represents exactly. Later tokens exceed 2^53,
-// so JavaScript, for example, must read them as strings.
-const EpochExact Epoch = 1<<(53-tokenCounterBits) - 1
+// Token returns the epoch's token with these low bits.
+func (e Epoch) Token(counter uint64) Token { return Token(uint64(e)<<epochBits | counter) }
 
-func makeToken(e Epoch, counter uint64) Token {
-	return Token(uint64(e)<<tokenCounterBits | counter)
+func (t Token) split() (e Epoch, counter uint64) {
+	return Epoch(t >> epochBits), uint64(t) & (1<<epochBits - 1)
 }
 
-// Epoch returns the token's epoch.
-func (t Token) Epoch() Epoch { return Epoch(t >> tokenCounterBits) }
-
-// EpochUsed returns the share of its epoch's tokens that are not higher than t, from 0 to 1.
-func (t Token) EpochUsed() float64 {
-	const tokens = 1 << tokenCounterBits
-	return float64(t%tokens) / tokens
-}
-
-// String returns the decimal form. JSON uses it too, since tokens exceed 2^53 from epoch 32 on.
+// String returns the decimal form. JSON uses it too, since tokens can exceed TokenExact.
 func (t Token) String() string { return strconv.FormatUint(uint64(t), 10) }
 
 func (id SessionID) String() string { return strconv.FormatUint(uint64(id), 10) }

@@ -32,7 +32,7 @@ func (s *State) newToken(of SessionID) Token {
 	case n == nil:
 		//fault:repeated-token skip
 		s.lastToken++ // I3: tokens never repeat and always increase
-		return makeToken(s.epoch, s.lastToken)
+		return s.lastToken
 	case of == n.others:
 		return 0
 	case len(n.next) == 0:

@@ -31,7 +31,7 @@ const (
 	// OpRead changes nothing. Its outcome provides an index and a time to read at.
 	OpRead
 	// OpTakeover is a new leader's first command. Its outcome reports its entry's term and the
-	// machine time.
+	// machine time. It can carry a Command.Floor.
 	OpTakeover
 	// OpResume starts a session's next incarnation, for a new process that knows the secret.
 	// Commands from earlier incarnations are fenced; grants and waits remain. A retry of the last
@@ -52,8 +52,8 @@ const (
 	// holds of Specs[0].Name, restricted to session For and to Token if those are nonzero. Without
 	// a name, it ends session For or, if Target is set, only that acquire's wait.
 	OpForce
-	// OpRecover is one step of a recovery from a backup. It uses Past, Body and, in the last step,
-	// MaxHold.
+	// OpRecover is one step of a recovery from a backup. It uses Floor, Past, Body and, in the last
+	// step, MaxHold.
 	OpRecover
 	// OpLevel raises the state's feature level to Command.Level. Every node must support that
 	// level.

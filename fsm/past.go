@@ -2,20 +2,30 @@ package fsm
 
 import "github.com/lockd-io/lockd/fsm/keyspace"
 
-// idGap exceeds the IDs that a cluster issues in the months after a backup, at 100,000 per second.
-// Surviving clients might still send those IDs, which must not match anything in the new cluster.
-const idGap = 1 << 40
+// tokensUnknown exceeds the tokens that a cluster issues in the months after a backup, at 100,000
+// per second.
+const tokensUnknown = 1 << 40
 
-// Past returns IDs higher than any that this state or its successors issued before the given epoch.
-// Each epoch in between was a cluster, restored from this state or a later one, that issued its own
-// IDs.
-func (s *State) Past(epoch Epoch) Past {
-	lost := idGap * uint64(epoch-s.epoch)
-	return Past{
-		Epoch: epoch, Session: s.lastSession + SessionID(lost), Grant: s.lastGrant + GrantID(lost),
-		Waiter:   s.lastWaiter + WaiterID(lost),
-		Clusters: s.recovery.clusters,
+// FloorAfter returns the floor for a cluster that replaces this state's. saved and now are the
+// floors at the time of the backup and at present, or 0 if the clock was not plausible.
+//
+// Normally that is now. But a counter that was ahead of the clock can have kept its lead, and if it
+// still seems to be ahead, the clock says nothing about how far it has moved since the backup.
+func (s *State) FloorAfter(saved, now Token) Token {
+	floor := s.lastToken + 1
+	if floor > now {
+		floor += tokensUnknown
 	}
+	if saved > 0 && now > saved {
+		floor += now - saved
+	}
+	return max(floor, now)
+}
+
+// Past returns the Past of a cluster that replaces this state's, which had the given ID.
+func (s *State) Past(cluster string) Past {
+	earlier := s.recovery.clusters
+	return Past{Clusters: append([]string{cluster}, earlier[:min(len(earlier), clustersMax-1)]...)}
 }
 
 // LongestLease returns how long after its last contact a client of this state can still consider

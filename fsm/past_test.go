@@ -77,7 +77,7 @@ func TestPastNumbers(t *testing.T) {
 	}
 	old := New()
 	old.Apply(1, 1, &Entry{Term: 1, Commands: []Command{open(1), open(2), acquire(1), acquire(2)}})
-	past := old.Past(2).After("old")
+	past := Past{Epoch: 2}
 	past.Session, past.Grant, past.Waiter = old.lastSession, old.lastGrant, old.lastWaiter
 	s := New()
 	s.Apply(1, 1, &Entry{
@@ -91,18 +91,6 @@ func TestPastNumbers(t *testing.T) {
 	}
 	if id := s.grantsOf(3)[0].id; id <= old.grantsOf(1)[0].id {
 		t.Errorf("grant %v comes again", id)
-	}
-}
-
-// One backup is restored twice: into a cluster that is also lost, and into the next. That one
-// starts above the IDs that the first issued.
-func TestPastOfSeveralClusters(t *testing.T) {
-	old := New()
-	first, second := old.Past(2), old.Past(3)
-	given := uint64(1 << 39)
-	if second.Session <= first.Session+SessionID(given) || second.Grant <= first.Grant+GrantID(given) ||
-		second.Waiter <= first.Waiter+WaiterID(given) {
-		t.Errorf("%+v after %+v", second, first)
 	}
 }
 
@@ -126,7 +114,9 @@ func TestPartsOfOneBackup(t *testing.T) {
 func TestPastClusters(t *testing.T) {
 	past := Past{}
 	for i := range 2 * clustersMax {
-		past = past.After(string(rune('A' + i)))
+		old := New()
+		old.recovery.clusters = past.Clusters
+		past = old.Past(string(rune('A' + i)))
 	}
 	if n := len(past.Clusters); n != clustersMax || past.Clusters[0] != "`" || past.Clusters[1] != "_" {
 		t.Errorf("%q", past.Clusters)

@@ -10,7 +10,7 @@ import (
 // printState prints the whole state, one line for each session and lock.
 func printState(b *strings.Builder, s *State) {
 	fmt.Fprintf(b, "-- entry %d, term %d, time %s, last token %s\n",
-		s.applied, s.term, instant(s.now), token(makeToken(s.epoch, s.lastToken)))
+		s.applied, s.term, instant(s.now), token(s.lastToken))
 	printList(b, "guarded: ", " ", s.guarded)
 	if len(s.guarded) > 0 {
 		b.WriteByte('\n')
@@ -23,7 +23,7 @@ func printState(b *strings.Builder, s *State) {
 		if len(r.clusters) > 0 {
 			b.WriteByte('\n')
 		}
-		fmt.Fprintf(b, "recovered, epoch %d, sessions after %d", s.epoch, s.lastSession)
+		fmt.Fprintf(b, "recovered, epoch %d, sessions after %d", s.lastToken>>epochBits, s.lastSession)
 		if r.graceEnd == instantMax {
 			fmt.Fprintf(b, ", waits for part %d", r.next)
 		} else if r.graceEnd > 0 {
@@ -346,11 +346,11 @@ func (h holder) print() string {
 }
 
 func token(t Token) string {
-	counter := uint64(t) & (1<<tokenCounterBits - 1)
-	if t.Epoch() == 1 {
+	epoch, counter := t.split()
+	if epoch == 1 {
 		return fmt.Sprintf("t%d", counter)
 	}
-	return fmt.Sprintf("t%d of epoch %d", counter, t.Epoch())
+	return fmt.Sprintf("t%d of epoch %d", counter, epoch)
 }
 
 func tokens(list Tokens) string {

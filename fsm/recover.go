@@ -14,13 +14,12 @@ import "strings"
 // some might already be in the log, and a new leader accepts commands before it has applied its
 // log.
 //
-// A cluster can be bootstrapped for a recovery. An OpRecover without an epoch then comes first, and
+// A cluster can be bootstrapped for a recovery. An OpRecover without a floor then comes first, and
 // nothing is granted until a recovery completes.
 
-// A Past holds a lost cluster's last IDs.
+// A Past describes the clusters that were lost.
 type Past struct {
-	// Epoch is the new cluster's epoch. It must exceed every epoch that the service has ever had,
-	// even after the backup, so that no token repeats. Only an operator can know that.
+	// These fields are in logs of LevelFirst, which has no Command.Floor.
 	Epoch   Epoch
 	Session SessionID
 	Grant   GrantID
@@ -45,6 +44,9 @@ func (c *Command) past() (p Past) {
 	return p
 }
 
+// awaitsBackup reports whether an OpRecover only stops the cluster until a recovery.
+func (c *Command) awaitsBackup() bool { return c.Floor == 0 && c.past().Epoch == 0 }
+
 func (c *Command) codePast(x *coder[string]) {
 	p := c.past()
 	number(x, &p.Epoch)
@@ -55,12 +57,6 @@ func (c *Command) codePast(x *coder[string]) {
 	if x.reads {
 		c.Past = &p
 	}
-}
-
-// After returns the Past of a cluster that replaces the one with this ID.
-func (p Past) After(cluster string) Past {
-	p.Clusters = append([]string{cluster}, p.Clusters[:min(len(p.Clusters), clustersMax-1)]...)
-	return p
 }
 
 // A recovery tracks the progress of a restore, so that each of its commands takes effect once.
@@ -93,7 +89,7 @@ func (s *State) isUnused() bool {
 }
 
 // recover runs one step of a recovery. It changes nothing and returns StatusBusy if the state is in
-// use or another recovery has begun, or StatusInvalid if the epoch does not increase.
+// use or another recovery has begun, or StatusInvalid if an epoch does not increase.
 func (s *State) recover(c *Command) Result {
 	r := &s.recovery
 	begins, past := c.Nonce.Lo == 0, c.past()
@@ -103,21 +99,14 @@ func (s *State) recover(c *Command) Result {
 	case begins && (r.id != 0 || !s.isUnused()), !begins &&
 		(r.id != c.Nonce.Hi || c.Nonce.Lo != r.next || r.graceEnd != instantMax):
 		return Result{Status: StatusBusy}
-	case past.Epoch == 0:
-		r.graceEnd = instantMax // await a backup
+	case c.awaitsBackup():
+		r.graceEnd = instantMax
 		return Result{Status: StatusOK}
-	case begins && past.Epoch <= s.epoch:
+	case begins && past.Epoch > 0 && past.Epoch.Token(0) <= s.lastToken:
 		return Result{Status: StatusInvalid}
 	}
 	if begins {
-		r.id, s.epoch = c.Nonce.Hi, past.Epoch // I3: all later tokens are higher
-		s.lastSession, s.lastGrant, s.lastWaiter = max(s.lastSession, past.Session), max(s.lastGrant, past.Grant),
-			max(s.lastWaiter, past.Waiter)
-		r.clusters = nil
-		for _, id := range past.Clusters {
-			r.clusters = append(r.clusters, strings.Clone(id)) // do not pin the entry
-		}
-		s.space.Forget((*etcdLocks)(s).Latest()) // or watchers of the lost cluster's keys would wait forever
+		s.beginRecovery(c)
 	}
 	r.next, r.graceEnd = c.Nonce.Lo+1, instantMax
 	if c.MaxHold != Forever {
@@ -131,6 +120,27 @@ func (s *State) recover(c *Command) Result {
 		s.runKeyspace(c)
 	}
 	return Result{Status: StatusOK}
+}
+
+// beginRecovery moves all counters past the lost cluster's (I3).
+func (s *State) beginRecovery(c *Command) {
+	past := c.past()
+	s.raiseCounters(c.Floor)
+	lostUntil := s.lastToken
+	if past.Epoch > 0 {
+		_, counter := s.lastToken.split()
+		lostUntil = past.Epoch.Token(0)
+		s.lastToken = max(s.lastToken, past.Epoch.Token(counter))
+	}
+	s.gaps = []Gap{{To: lostUntil}}
+	s.lastSession = max(s.lastSession, past.Session)
+	s.lastGrant = max(s.lastGrant, past.Grant)
+	s.lastWaiter = max(s.lastWaiter, past.Waiter)
+	s.recovery.id, s.recovery.clusters = c.Nonce.Hi, nil
+	for _, id := range past.Clusters {
+		s.recovery.clusters = append(s.recovery.clusters, strings.Clone(id)) // do not pin the entry
+	}
+	s.space.Forget((*etcdLocks)(s).Latest())
 }
 
 // endGracePeriod clears the grace period once it has passed.

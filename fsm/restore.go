@@ -118,7 +118,14 @@ func (s *State) load(kind byte, x *coder[[]byte]) bool {
 	case recordHeader:
 		codeContent(x, &s.content)
 		s.space.Grace = s.level.leaseGrace()
-		return s.epoch <= epochMax && s.lastToken < 1<<tokenCounterBits
+		if s.recovery.id != 0 { // LevelFirst has no recordGaps
+			epoch, _ := s.lastToken.split()
+			s.gaps = []Gap{{To: epoch.Token(0)}}
+		}
+		return true
+	case recordGaps:
+		s.gaps = *read(x, codeGaps)
+		return s.level >= LevelSecond && len(s.gaps) > 0 && s.gaps[len(s.gaps)-1].To <= s.lastToken
 	case recordSession:
 		return s.loadSession(read(x, codeSession))
 	case recordAccount:

@@ -95,6 +95,9 @@ func (s *State) sender(c *Command) (*session, Result) {
 		return nil, Result{Status: ss.fenced()}
 	case (c.Op == OpAttach || c.Op == OpResume) && c.Secret != ss.secret:
 		return nil, Result{Status: StatusBadSecret}
+	//fault:rolled-back-session-renewed false
+	case c.Observed != 0 && ss.isBehind(c.Observed):
+		return nil, Result{Status: StatusSessionGone}
 	case c.Op == OpResume && ss.superseded(c.Nonce):
 		return nil, Result{Status: StatusFenced}
 	}

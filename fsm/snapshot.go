@@ -56,6 +56,7 @@ const (
 	recordManualWaiter
 	recordAuditedWaiter
 	recordAudit
+	recordGaps
 )
 
 // A snapshotWriter buffers records for large writes.
@@ -99,6 +100,9 @@ func (v *View) WriteTo(w io.Writer) (int64, error) {
 	if v.audit.periodEnd > 0 {
 		writeAll(sw, recordAuditedWaiter, v.auditedWaiters, codeAuditedWaiter)
 		write(sw, recordAudit, &v.audit, codeAudit)
+	}
+	if len(v.gaps) > 0 && v.level >= LevelSecond {
+		write(sw, recordGaps, &v.gaps, codeGaps)
 	}
 	writeAll(sw, recordPostponed, v.backlog.Ascend, codePostponed)
 	writeAll(sw, recordTombstone, v.tombstonesByEnd.Ascend, codeTombstone)
@@ -152,15 +156,20 @@ func (sw *snapshotWriter) flush() {
 // codeContent codes the fields outside the tables. The level comes first, since the rest can depend
 // on it.
 func codeContent(x *coder[[]byte], c *content) {
+	epoch, counter := c.lastToken.split()
 	number(x, &c.level)
-	number(x, &c.epoch)
+	number(x, &epoch)
 	number(x, &c.applied)
 	number(x, &c.term)
 	number(x, &c.now)
 	number(x, &c.lastSession)
 	number(x, &c.lastGrant)
 	number(x, &c.lastWaiter)
-	number(x, &c.lastToken)
+	number(x, &counter)
+	x.check(epoch <= epochMax && counter < 1<<epochBits)
+	if x.reads {
+		c.lastToken = epoch.Token(counter)
+	}
 	fixed(x, &c.chain)
 	for i := range c.recent {
 		number(x, &c.recent[i].Index)

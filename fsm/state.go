@@ -67,7 +67,6 @@ type State struct {
 // content is the part of a State that a View shares.
 type content struct {
 	level   Level
-	epoch   Epoch
 	applied Index
 	term    Term
 	now     Instant
@@ -77,7 +76,8 @@ type content struct {
 	lastSession SessionID
 	lastGrant   GrantID
 	lastWaiter  WaiterID
-	lastToken   uint64 // counter part of the last token
+	lastToken   Token
+	gaps        []Gap // replaced, never modified
 	// reservedUntil is the time up to which blocks have used the rate of tokens: see reserveTokens.
 	reservedUntil Instant
 
@@ -152,7 +152,7 @@ func NewAt(level Level) *State {
 	s := &State{
 		content: content{
 			level:           level,
-			epoch:           1,
+			lastToken:       tokenStart,
 			sessions:        btree.NewG(treeDegree, func(a, b *session) bool { return a.id < b.id }),
 			locks:           newLockTable(),
 			grants:          btree.NewG(treeDegree, grantLess),
@@ -195,12 +195,12 @@ func NewAt(level Level) *State {
 // last.
 func NewAfter(last Token) *State {
 	s := New()
-	s.epoch, s.lastToken = last.Epoch(), uint64(last)&(1<<tokenCounterBits-1)
+	s.lastToken = last
 	return s
 }
 
-// LastToken returns the highest token issued so far.
-func (c *content) LastToken() Token { return makeToken(c.epoch, c.lastToken) }
+// LastToken returns the token counter. Every later token is higher.
+func (c *content) LastToken() Token { return c.lastToken }
 
 // Now returns the machine time of the last entry.
 func (c *content) Now() Instant { return c.now }

@@ -39,13 +39,13 @@ func storedIn(n int, value string) *State {
 func TestValuesAreRecovered(t *testing.T) {
 	const locks = 100 // with more than one command can have
 	old, s := storedIn(locks, strings.Repeat("v", StoredSizeMax)), New()
-	bodies, past := old.Inheritance(), old.Past(2)
+	bodies, floor := old.Inheritance(), old.FloorAfter(0, 0)
 	if len(bodies) < 2 {
 		t.Fatalf("%d commands", len(bodies))
 	}
 	var e Entry
 	for i, body := range append(bodies, "") {
-		c := Command{Op: OpRecover, Nonce: Nonce{Hi: 1, Lo: uint64(i)}, Past: &past, Body: body, MaxHold: Forever}
+		c := Command{Op: OpRecover, Nonce: Nonce{Hi: 1, Lo: uint64(i)}, Floor: floor, Body: body, MaxHold: Forever}
 		if r := c.Validate(LevelLatest); r.Status != 0 {
 			t.Fatalf("part %d: %+v", i, r)
 		}
@@ -62,7 +62,7 @@ func TestValuesAreRecovered(t *testing.T) {
 		}
 	}
 	assert.NoError(t, s.Check())
-	half := Command{Op: OpRecover, Nonce: Nonce{Hi: 1}, Past: &past, Body: bodies[0][:50], MaxHold: Forever}
+	half := Command{Op: OpRecover, Nonce: Nonce{Hi: 1}, Floor: floor, Body: bodies[0][:50], MaxHold: Forever}
 	if r := half.Validate(LevelLatest); r != invalid(LimitKeyspace) {
 		t.Errorf("half of a value: %+v", r)
 	}

@@ -36,6 +36,7 @@ func ParseWith(
 //fault:reader-joins-writer
 //fault:excess-permits
 //fault:repeated-token
+//fault:rolled-back-session-renewed
 //fault:queue-jumping
 //fault:retry-executes-again
 //fault:time-goes-back

@@ -51,6 +51,9 @@ func (c *Command) Validate(level Level) Result {
 	if c.HoldKey != "" && !c.mayHaveHoldKey() {
 		return Result{Status: StatusInvalid}
 	}
+	if c.Floor != 0 && !c.mayHaveFloor() || c.Observed != 0 && (c.Op != OpAttach || c.Observed < 0) {
+		return Result{Status: StatusInvalid}
+	}
 	if c.Job != nil || c.Op == OpJob {
 		if r := c.validateJob(); r.Status != 0 {
 			return r
@@ -232,7 +235,7 @@ func (c *Command) validateNames() Result {
 func (c *Command) validateRecover() Result {
 	past := c.past()
 	switch {
-	case c.Nonce.Hi == 0, past.Epoch > epochMax, len(past.Clusters) > clustersMax, past.Epoch == 0 &&
+	case c.Nonce.Hi == 0, past.Epoch > epochMax, len(past.Clusters) > clustersMax, c.awaitsBackup() &&
 		(c.Nonce.Lo > 0 || c.Body != "" || c.MaxHold != Forever):
 		return Result{Status: StatusInvalid}
 	case slices.ContainsFunc(past.Clusters, func(id string) bool { return len(id) > clusterSizeMax }):

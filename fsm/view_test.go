@@ -210,7 +210,7 @@ func TestCommandHashCoversContent(t *testing.T) {
 		now := c.hash()
 		switch field, _, _ := strings.Cut(field[1:], "."); field {
 		case "Session", "Incarnation", "Seq", "Mark", "Seen", "Secret", "TTL", "Label", "Identity", "Turn", "Since",
-			"Past", "Level", "Clock",
+			"Past", "Level", "Clock", "Floor", "Observed",
 			"Detect", "Within": // they only affect deadlock detection
 			if now != before {
 				t.Errorf("%s is in the hash", field)
@@ -276,15 +276,9 @@ func TestDeadlineAtGreatestInstant(t *testing.T) {
 	}
 }
 
-// TestToken: a token has 15 bits of epoch and 48 bits of counter, and is positive as an int64.
+// TestToken: a token is positive as an int64.
 func TestToken(t *testing.T) {
-	last := makeToken(epochMax, 1<<tokenCounterBits-1)
-	if last.Epoch() != epochMax || last.String() != "9223372036854775807" || int64(last) < 0 {
-		t.Errorf("the last token is %s of epoch %d", last, last.Epoch())
-	}
-	if first := makeToken(1, 1); first.Epoch() != 1 || first.String() != "281474976710657" || first >= makeToken(2, 0) {
-		t.Errorf("the first token is %s of epoch %d", first, first.Epoch())
-	}
+	wantPrinted(t, "281474976710657 9223372036854775807", tokenStart+1, epochMax.Token(1<<epochBits-1))
 	if SessionID(1<<63).String() != "9223372036854775808" || GrantID(7).String() != "7" {
 		t.Error("numbers are decimal")
 	}

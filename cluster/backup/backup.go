@@ -40,8 +40,7 @@ type Origin struct {
 // Write writes a backup of state. It fails if the cluster is still waiting to be restored.
 func Write(to io.Writer, o Origin, state *fsm.View) error {
 	if state.Unrestored() {
-		return errors.New("this cluster has not been fully restored: use its original backup, with an epoch higher than " +
-			"any it was restored with")
+		return errors.New("this cluster has not been fully restored: use its original backup")
 	}
 	line, err := json.Marshal(o)
 	if err != nil {

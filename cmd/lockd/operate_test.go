@@ -27,9 +27,8 @@ func TestOperatorErrorHints(t *testing.T) {
 		{"snapshot save " + key, "is not a lockd backup"},
 		{"snapshot save " + data, "is not a regular file"},
 		{"members add b 127.0.0.1:1 --timeout 5s", "nothing was changed"},
-		{"snapshot restore " + file + " --epoch 1", "--epoch must be greater than 1"},
-		{"snapshot restore " + file + " --epoch 3", "--skip-epochs"},
-		{"snapshot restore --no-backup", "needs --epoch N"},
+		{"snapshot restore " + file + " --min-token 9223372036854775807", "must be at most"},
+		{"snapshot restore --no-backup " + file, "cannot be used with a FILE"},
 		{"snapshot save --data-dir " + data + " " + file, "its node is running"},
 	} {
 		args := append(strings.Fields(c.command), "--endpoints", endpoint)

@@ -262,6 +262,10 @@ func parseRareOption(t testing.TB, c *fsm.Command, key, value string) {
 		c.LastToken = fsm.Token(1<<48 + Number(t, value, "t"))
 	case "part":
 		c.Nonce.Lo = Number(t, value, "")
+	case "floor":
+		c.Floor = fsm.Token(1<<48 + Number(t, value, "t"))
+	case "observed":
+		c.Observed = fsm.Instant(parseDuration(t, value))
 	case "epoch":
 		c.Past.Epoch = fsm.Epoch(Number(t, value, ""))
 	case "sessions":

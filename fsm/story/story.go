@@ -49,14 +49,14 @@
 //	s1#13 keep g1 [token=TOKEN]
 //	s1#14 recall NAME [notify]
 //	s1 renew NUMBER
-//	s1 attach NONCE [secret=TEXT]
+//	s1 attach NONCE [secret=TEXT] [observed=INSTANT]
 //	s1 disconnect NONCE (of an attach)
 //	s1 resume NONCE [secret=TEXT]
 //	read NONCE
-//	takeover NONCE
+//	takeover NONCE [floor=TOKEN]
 //	guard nothing|PREFIX[,PREFIX...]
 //	confirm NAME turn=N since=INSTANT [max=D]
-//	recover NONCE[/CLUSTER,...] [part=N] [epoch=N] [sessions=N] [put=KEY[=VALUE]] [max=D]
+//	recover NONCE[/CLUSTER,...] [part=N] [floor=TOKEN | epoch=N sessions=N] [put=KEY[=VALUE]] [max=D]
 //
 // With "prefix", an acquire's only name, or each that ends with a slash, is a prefix lock.
 //

@@ -82,7 +82,7 @@ func TestBackup(t *testing.T) {
 
 	n, _ := startNode(t, cluster.Config{ID: "n1", DataDir: t.TempDir(), BootstrapExpect: 1})
 	check(n.WaitReady(t.Context()))
-	must(n.RestoreSnapshot(t.Context(), bytes.NewReader(file), admin.Restore{Epoch: 2, ClientsStopped: true}))
+	must(n.RestoreSnapshot(t.Context(), bytes.NewReader(file), admin.Restore{ClientsStopped: true}))
 	session := do(t, n, "open new").Session
 	if got := do(t, n, fmt.Sprintf("s%d#1 acquire log/mutex", uint64(session))); got.Token <= saved.LastToken() {
 		t.Errorf("token %d after %d", got.Token, saved.LastToken())

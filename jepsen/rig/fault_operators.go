@@ -19,12 +19,12 @@ import (
 const LostAndRestored = "the cluster is lost, and a backup restored"
 
 // AllowRestore declares that the clients can tolerate the loss of the cluster.
-func (r *Rig) AllowRestore() { r.epoch = 1 }
+func (r *Rig) AllowRestore() { r.mayRestore = true }
 
 // operatorFaults are operator actions and oversights while clients are running.
 func operatorFaults() []Fault {
 	possible := func(r *Rig) error {
-		if r.epoch == 0 {
+		if !r.mayRestore {
 			return errors.New("the clients must survive it: WORKLOAD=together")
 		}
 		return nil
@@ -161,13 +161,12 @@ func (r *Rig) rebootstrap() error {
 // restoreBackup restores a backup into the new cluster and waits until it grants locks. It returns
 // a note for the event log.
 func (r *Rig) restoreBackup(ctx context.Context, backup string) (said string, err error) {
-	args := []string{"snapshot", "restore", backup, "--endpoints", r.Endpoints(), "--epoch", fmt.Sprint(r.epoch + 1)}
+	args := []string{"snapshot", "restore", backup, "--endpoints", r.Endpoints()}
 	for {
 		out, err := r.Lockd(ctx, args...).CombinedOutput()
 		text := strings.TrimSpace(string(out))
 		switch {
 		case err == nil:
-			r.epoch++
 			if said == "" {
 				wait.For(ctx, nil, restoredAfter)
 			}
@@ -179,7 +178,6 @@ func (r *Rig) restoreBackup(ctx context.Context, backup string) (said string, er
 			args = append(args, "--clients-stopped")
 			wait.For(ctx, nil, endlessMax)
 		case strings.Contains(text, "refused: "):
-			r.epoch = 1
 			return ", failed: " + text, nil // clients got there first; their history shows any damage
 		case ctx.Err() != nil:
 			return "", fmt.Errorf("snapshot restore: %w: %s", err, text)

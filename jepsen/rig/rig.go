@@ -24,13 +24,13 @@ const (
 
 // A Rig is a cluster of nodes, numbered from 1, and a host for clients.
 type Rig struct {
-	Nodes  []*Node
-	dir    string
-	binary string
-	net    *network
-	older  string // an earlier build of lockd: see BootstrapWith
-	trust  *trust // see Encrypt; nil without TLS
-	epoch  int    // see AllowRestore; 0 if the cluster must not be lost
+	Nodes      []*Node
+	dir        string
+	binary     string
+	net        *network
+	older      string // an earlier build of lockd: see BootstrapWith
+	trust      *trust // see Encrypt; nil without TLS
+	mayRestore bool   // see AllowRestore
 	// OnLost, if not nil, is called after all of the rig's nodes are lost and before they bootstrap
 	// a new cluster. It must stop any other members.
 	OnLost func()

@@ -50,7 +50,7 @@ func TestRestoreWhileLocksAreCached(t *testing.T) {
 		require.NoError(t, os.RemoveAll(n.dataDir()))
 	}
 	c.awaitBackup()
-	mustLockd(t, "snapshot", "restore", backup, "--epoch", "2", "--endpoints", c.endpoints())
+	mustLockd(t, "snapshot", "restore", backup, "--endpoints", c.endpoints())
 	next, err := c.client(t, lockapi.Options{}).Mutex("x").Acquire(t.Context())
 	require.NoError(t, err)
 	if before := last.Swap(uint64(next.Token)); before >= uint64(next.Token) {

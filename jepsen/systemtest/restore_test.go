@@ -33,7 +33,7 @@ func TestRestoreWhileClientsLive(t *testing.T) {
 	}
 	c.awaitBackup()
 	c.run("--connect-timeout", "1s", "--wait", "1s", "x", "--", "true").assertExit(t, 69)
-	mustLockd(t, "snapshot", "restore", backup, "--epoch", "2", "--endpoints", c.endpoints())
+	mustLockd(t, "snapshot", "restore", backup, "--endpoints", c.endpoints())
 
 	waiter.requireExit(t, 0)
 	holder.assertExit(t, 74)
@@ -89,7 +89,7 @@ func TestLastDisk(t *testing.T) {
 		require.NoError(t, os.RemoveAll(n.dataDir()))
 	}
 	c.awaitBackup()
-	mustLockd(t, "snapshot", "restore", backup, "--epoch", "2", "--endpoints", c.endpoints())
+	mustLockd(t, "snapshot", "restore", backup, "--endpoints", c.endpoints())
 
 	holder.assertExit(t, 74)
 	waiter.requireExit(t, 0)

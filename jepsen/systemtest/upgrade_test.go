@@ -168,7 +168,7 @@ func TestRestoreBackupOfFrozenBuild(t *testing.T) {
 		require.NoError(t, os.RemoveAll(n.dataDir()))
 	}
 	c.awaitBackup()
-	restore := []string{"snapshot", "restore", backup, "--epoch", "2", "--clients-stopped", "--endpoints", c.endpoints()}
+	restore := []string{"snapshot", "restore", backup, "--clients-stopped", "--endpoints", c.endpoints()}
 	mustLockd(t, restore...)
 	if _, token, _ := c.holdingRun("x", "30s"); token <= before {
 		t.Errorf("token %d after %d", token, before)

@@ -113,13 +113,10 @@ type Forced struct {
 
 // Restore holds the options for restoring a backup.
 type Restore struct {
-	// Epoch is the token epoch of the new cluster. To keep tokens unique, it must be higher than
-	// every epoch that the service has ever had, including those after the backup. Unless
-	// SkipEpochs is set, it must be the backup's epoch plus one.
-	Epoch fsm.Epoch
-	// SkipEpochs confirms a higher epoch, which is needed if the service was restored after this
-	// backup was saved.
-	SkipEpochs bool
+	// MinToken makes all new tokens higher than this one, which is at most fsm.FloorLimit. They
+	// exceed the backup's and the clock's floor anyway, so it is needed only if the lost cluster's
+	// counter got ahead of the clock after the backup.
+	MinToken fsm.Token
 	// ClientsStopped confirms that no client of the old cluster is still running, so locks can be
 	// granted immediately.
 	ClientsStopped bool
@@ -127,15 +124,14 @@ type Restore struct {
 	// locks are granted until such holders have given up. It matters only if it exceeds both 10
 	// seconds and the TTLs in the backup.
 	LongestTTL time.Duration
-	// NoBackup replaces a lost cluster without reading a backup. Only the numbering continues, from
-	// Epoch, which can be any epoch higher than all earlier ones. Clients of the lost cluster do
-	// not recognize the new one.
+	// NoBackup replaces a lost cluster without reading a backup. Clients of the lost cluster do not
+	// recognize the new one.
 	NoBackup bool
 }
 
 // Restored is the result of a restore.
 type Restored struct {
-	Epoch fsm.Epoch     `json:"epoch"`
-	Quiet time.Duration `json:"-"`    // no locks are granted for this long
-	Keys  int           `json:"keys"` // etcd keys without a lease
+	Floor fsm.Token     `json:"floor,string"` // all new tokens are higher
+	Quiet time.Duration `json:"-"`            // no locks are granted for this long
+	Keys  int           `json:"keys"`         // etcd keys without a lease
 }

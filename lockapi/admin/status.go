@@ -48,6 +48,7 @@ type Condition struct {
 	Disk        string `json:"disk,omitempty"`        // the data disk is full or nearly full
 	Certificate string `json:"certificate,omitempty"` // the certificate expires soon, or has expired
 	Size        string `json:"size,omitempty"`        // the state is near one of its limits
+	Floor       string `json:"floor,omitempty"`       // tokens could repeat if all disks were lost
 	Files       string `json:"files,omitempty"`       // a file is invalid, or would break the next start
 }
 

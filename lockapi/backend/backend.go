@@ -65,6 +65,9 @@ type Attachment struct {
 	// Seen is the event up to which the client has received everything.
 	Seen   fsm.EventID
 	Secret fsm.Secret
+	// Observed is the attach's Command.Observed. Only a cluster needs it, and a connection to one
+	// keeps track of it by itself.
+	Observed fsm.Instant
 	// Identity is the attach's Command.Identity.
 	Identity string
 }

@@ -5,8 +5,8 @@ package local
 import "time"
 
 const (
-	// tokensPerEpoch is the size of an epoch. The state counts tokens within one and must not reach
-	// its end.
+	// tokensPerEpoch is the size of an epoch. Older builds, which can share the directory, count
+	// tokens within one and must not reach its end.
 	tokensPerEpoch = 1 << 48
 	// tokensPerSecond scales wall-clock time to the first token, so that tokens increase even if
 	// the directory was deleted or was in memory. It allows one token per nanosecond, more than a

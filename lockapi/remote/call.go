@@ -115,6 +115,12 @@ func (b *Backend) send(a *call) {
 	}
 	state.unknown = state.mayHaveEffect()
 	state.sentOn, state.sentAt = l, l.now()
+	if a.Op == fsm.OpAttach {
+		var c fsm.Command
+		_ = fsm.DecodeClientCommand(string(a.Raw), &c) // this package encoded it
+		b.sendAttach(&c, l)
+		return
+	}
 	l.out.Command(a.Raw)
 }
 

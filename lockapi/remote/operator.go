@@ -181,13 +181,13 @@ func (b *Backend) RestoreSnapshot(
 			return err
 		}
 		if err := sendParts(stream, from, &lockdv1.RestoreSnapshotRequest{
-			Epoch: uint32(o.Epoch), ClientsStopped: o.ClientsStopped, SkipEpochs: o.SkipEpochs, NoBackup: o.NoBackup,
+			MinToken: uint64(o.MinToken), ClientsStopped: o.ClientsStopped, NoBackup: o.NoBackup,
 			LongestTtlNanos: int64(o.LongestTTL),
 		}); err != nil {
 			return err
 		}
 		r, err := stream.CloseAndRecv()
-		done = admin.Restored{Epoch: fsm.Epoch(r.GetEpoch()), Quiet: time.Duration(r.GetQuietNanos()), Keys: int(r.GetKeys())}
+		done = admin.Restored{Floor: fsm.Token(r.GetFloor()), Quiet: time.Duration(r.GetQuietNanos()), Keys: int(r.GetKeys())}
 		return err
 	})
 	return done, err
@@ -199,9 +199,9 @@ func sendParts(
 	next *lockdv1.RestoreSnapshotRequest,
 ) error {
 	part := make([]byte, wire.SnapshotPartMax)
-	for {
+	for first := true; ; first = false {
 		n, err := io.ReadFull(from, part)
-		if n > 0 || next.GetEpoch() > 0 || next.GetNoBackup() {
+		if n > 0 || first {
 			next.Data = part[:n]
 			if to.Send(next) != nil {
 				return nil // the node rejected it; CloseAndRecv returns the reason

@@ -44,6 +44,7 @@ func (b *Backend) handleEvent(o *fsm.Outcome) {
 	if s == nil || s.incarnation != o.Key.Incarnation {
 		return
 	}
+	s.observed = max(s.observed, o.Result.At)
 	s.deliver(o)
 	if o.Kind == fsm.OutcomeEnded {
 		b.removeIfDone(s) // not while it has pending commands, which still get responses
@@ -52,6 +53,9 @@ func (b *Backend) handleEvent(o *fsm.Outcome) {
 
 // handleResponse handles the state machine's response to a command.
 func (b *Backend) handleResponse(l *link, a *call, r *fsm.Result, out *pending.Responses) {
+	if s := a.State.session; s != nil && (r.Status == fsm.StatusOK || r.Status == fsm.StatusQueued) {
+		s.observed = max(s.observed, r.At)
+	}
 	switch {
 	case r.Status == fsm.StatusLevel && r.Value == 0 && a.Op == fsm.OpAcquire: // an older node cannot decode it
 		r.Value, r.Body = uint64(fsm.LevelLatest), "upgrade the nodes, and run `lockd upgrade finalize`"

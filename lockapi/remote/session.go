@@ -15,8 +15,9 @@ import (
 type session struct {
 	id          fsm.SessionID
 	incarnation fsm.Incarnation
-	renewal     fsm.Seq    // used by the last attach
-	secret      fsm.Secret // zero if unknown
+	renewal     fsm.Seq     // used by the last attach
+	secret      fsm.Secret  // zero if unknown
+	observed    fsm.Instant // see fsm.Command.Observed
 
 	attachedOn  *link              // commands may be sent on this link
 	attachingOn *link              // an attach is in flight on this link
@@ -101,7 +102,16 @@ func (b *Backend) reattach(s *session, l *link) {
 		Session: s.id, Incarnation: s.incarnation, Renewal: s.renewal, Secret: s.secret,
 	})
 	l.attaches[c.Key()] = pendingAttach{s, s.incarnation, s.secret}
-	l.out.Command(b.encode(&c))
+	b.sendAttach(&c, l)
+}
+
+// sendAttach sends an attach with what the session has observed by now, so that the cluster notices
+// if its disks were rolled back.
+func (b *Backend) sendAttach(c *fsm.Command, l *link) {
+	if s := b.sessions[c.Session]; s != nil && l.hello.Load().GetDetectsRollback() {
+		c.Observed = s.observed
+	}
+	l.out.Command(b.encode(c))
 }
 
 // attachCommand returns an attach with a fresh nonce that identifies its response. The node does

@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -27,6 +28,8 @@ func (h *history) NoneCreatedUntil(keyspace.Revision, keyspace.Interval) (keyspa
 }
 
 func (h *history) KeyspaceRevision() keyspace.Revision { return h.now }
+
+func (h *history) KeyspaceGaps() ([]fsm.Gap, <-chan struct{}) { return nil, nil }
 
 func (h *history) ReadKeyspace(context.Context, bool) (*keyspace.View, error) {
 	return h.View(h.now, 0), nil

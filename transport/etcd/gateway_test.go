@@ -28,6 +28,7 @@ type webNode struct {
 	*Server
 	gateway *Gateway
 	url     string
+	transcript
 }
 
 func startWeb(t testing.TB) *webNode {
@@ -48,42 +49,63 @@ func startWeb(t testing.TB) *webNode {
 		http.DefaultClient.CloseIdleConnections()
 		assert.NoError(t, errors.Join(server.Shutdown(ctx), <-served))
 	})
-	return &webNode{s, gateway, "http://" + l.Addr().String()}
+	return &webNode{s, gateway, "http://" + l.Addr().String(), transcript{zero: int64(s.node.KeyspaceRevision())}}
 }
 
-// In transcripts <text> stands for text in base64, and #n for the nth revision of a new cluster.
+// In a transcript <text> stands for text in base64, #n for the nth revision of a new cluster, and
+// %n for the lease ID that was generated from that revision: in hexadecimal within <text>.
+type transcript struct{ zero int64 }
+
+const leaseMark = 0x6a << 56
+
 var (
 	word      = regexp.MustCompile(`<([^<>]*)>`)
 	bytesOf   = regexp.MustCompile(`"(key|value|name)":"([\w+/=]*)"`)
 	header    = regexp.MustCompile(`"header":\{[^}]*"revision":"(\d+)"[^}]*\}`)
 	short     = regexp.MustCompile(`#(\d+)`)
-	revision  = regexp.MustCompile(`\b2814749767\d{5}\b`)
+	revision  = regexp.MustCompile(`\b\d{15,16}\b`)
 	separator = strings.NewReplacer(`, "`, `,"`, `, {`, `,{`, "\u00a0", " ") // protojson puts spaces in some builds
 )
 
-const revisionZero = 1 << 48
+// leases returns the first generated lease IDs in a base, by their names.
+func (tr transcript) leases(base int) map[string]string {
+	ids := make(map[string]string)
+	for n := range int64(10) {
+		ids[fmt.Sprint("%", n)] = strconv.FormatInt(leaseMark|(tr.zero+n), base)
+	}
+	return ids
+}
 
-func encode(text string) string {
+func (tr transcript) encode(text string) string {
 	text = word.ReplaceAllStringFunc(text, func(w string) string {
+		for name, id := range tr.leases(16) {
+			w = strings.ReplaceAll(w, name, id)
+		}
 		return base64.StdEncoding.EncodeToString([]byte(w[1 : len(w)-1]))
 	})
 	return short.ReplaceAllStringFunc(text, func(r string) string {
-		n, _ := strconv.Atoi(r[1:])
-		return strconv.Itoa(revisionZero + n)
+		n, _ := strconv.ParseInt(r[1:], 10, 64)
+		return fmt.Sprint(tr.zero + n)
 	})
 }
 
-func decode(text string) string {
+func (tr transcript) decode(text string) string {
 	text = header.ReplaceAllString(separator.Replace(text), `"header":$1`)
 	text = revision.ReplaceAllStringFunc(text, func(r string) string {
-		n, _ := strconv.Atoi(r)
-		return "#" + strconv.Itoa(n-revisionZero)
+		n, _ := strconv.ParseInt(r, 10, 64)
+		return fmt.Sprint("#", n-tr.zero)
 	})
-	return bytesOf.ReplaceAllStringFunc(text, func(field string) string {
+	text = bytesOf.ReplaceAllStringFunc(text, func(field string) string {
 		parts := bytesOf.FindStringSubmatch(field)
 		raw, _ := base64.StdEncoding.DecodeString(parts[2])
 		return fmt.Sprintf(`"%s":"<%s>"`, parts[1], raw)
 	})
+	for _, base := range []int{10, 16} {
+		for name, id := range tr.leases(base) {
+			text = strings.ReplaceAll(text, id, name)
+		}
+	}
+	return text
 }
 
 // TestGateway runs the conversations in testdata/json. A directive is a path, its arguments are
@@ -104,8 +126,8 @@ func TestGateway(t *testing.T) {
 			}
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
-			status, body := n.send(ctx, t, method, d.Cmd, encode(d.Input), headers...)
-			return fmt.Sprintf("%d %s\n", status, strings.TrimSpace(decode(body)))
+			status, body := n.send(ctx, t, method, d.Cmd, n.encode(d.Input), headers...)
+			return fmt.Sprintf("%d %s\n", status, strings.TrimSpace(n.decode(body)))
 		})
 	})
 }

@@ -33,11 +33,43 @@ func TestWaitersAfterRestore(t *testing.T) {
 	c = dial(t, restored)
 	early := c.Watch(ctx, keys[0], from, clientv3.WithCreatedNotify())
 	<-early
-	_, err = restored.RestoreSnapshot(ctx, &file, admin.Restore{Epoch: 2, ClientsStopped: true})
+	_, err = restored.RestoreSnapshot(ctx, &file, admin.Restore{ClientsStopped: true})
 	require.NoError(t, err)
 	for when, watch := range map[string]clientv3.WatchChan{"before": early, "after": c.Watch(ctx, keys[1], from)} {
 		if r := <-watch; !errors.Is(r.Err(), rpctypes.ErrCompacted) {
 			t.Errorf("who has come %s the restore hears %+v", when, r)
 		}
+	}
+}
+
+// All disks are lost, and no operator steps in. Revisions keep rising, and the new cluster cancels
+// a waiter's watch. A watch from the first revision is not from the lost cluster.
+func TestWaiterAfterAllDisksAreLost(t *testing.T) {
+	t.Parallel()
+	ctx := contextOf(t)
+	before, err := dial(t, startNodes(t, 1)[0]).Put(ctx, "key", "")
+	require.NoError(t, err)
+	c := dial(t, startNodes(t, 1)[0])
+	if r := <-c.Watch(ctx, "key", clientv3.WithRev(before.Header.Revision)); !errors.Is(r.Err(), rpctypes.ErrCompacted) {
+		t.Errorf("the old watch gets %+v", r)
+	}
+	_, err = c.Put(ctx, "key", "")
+	require.NoError(t, err)
+	if r := <-c.Watch(ctx, "key", clientv3.WithRev(1)); len(r.Events) != 1 || r.Header.Revision <= before.Header.Revision {
+		t.Errorf("after revision %d, a new watch gets %+v", before.Header.Revision, r)
+	}
+}
+
+// A watch can arrive before its node has applied the gap in which it starts.
+func TestWatchBeforeItsGap(t *testing.T) {
+	t.Parallel()
+	node, ctx := startNodes(t, 1)[0], contextOf(t)
+	lost := int64(node.KeyspaceRevision()) + 2
+	watch := dial(t, node).Watch(ctx, "key", clientv3.WithRev(lost), clientv3.WithCreatedNotify())
+	<-watch
+	_, err := node.Finalize(ctx, false) // raises the floor
+	require.NoError(t, err)
+	if r := <-watch; !errors.Is(r.Err(), rpctypes.ErrCompacted) {
+		t.Errorf("the watch gets %+v", r)
 	}
 }

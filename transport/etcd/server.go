@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 	"google.golang.org/grpc"
 
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/logqueue"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -30,6 +31,9 @@ type Node interface {
 	ReadKeyspace(ctx context.Context, stale bool) (*keyspace.View, error)
 	// KeyspaceRevision returns the latest revision in the node's local state.
 	KeyspaceRevision() keyspace.Revision
+	// KeyspaceGaps returns the ranges of revisions that the local state has skipped, and a channel
+	// that is closed when they change.
+	KeyspaceGaps() ([]fsm.Gap, <-chan struct{})
 	// NoneCreatedUntil reports whether no key in i was created at or before revision last. If so,
 	// it also returns the latest revision and the number of keys in i. It reads only local state,
 	// so false can also mean that the node is behind or that there are too many keys.

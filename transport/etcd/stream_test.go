@@ -16,6 +16,7 @@ import (
 
 // A lineReader reads a streaming response line by line.
 type lineReader struct {
+	transcript
 	t    *testing.T
 	from *bufio.Scanner
 }
@@ -23,18 +24,18 @@ type lineReader struct {
 // open sends a request whose response lasts until the test ends.
 func (n *webNode) open(t *testing.T, path, body string) *lineReader {
 	t.Helper()
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, n.url+path, strings.NewReader(encode(body)))
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, n.url+path, strings.NewReader(n.encode(body)))
 	require.NoError(t, err)
 	a, err := http.DefaultClient.Do(r)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = a.Body.Close() })
-	return &lineReader{t, bufio.NewScanner(a.Body)}
+	return &lineReader{n.transcript, t, bufio.NewScanner(a.Body)}
 }
 
 func (l *lineReader) expect(want string) {
 	l.t.Helper()
-	if l.from.Scan(); decode(l.from.Text()) != want {
-		l.t.Errorf("%s\nnot %s (%v)", decode(l.from.Text()), want, l.from.Err())
+	if l.from.Scan(); l.decode(l.from.Text()) != want {
+		l.t.Errorf("%s\nnot %s (%v)", l.decode(l.from.Text()), want, l.from.Err())
 	}
 }
 
@@ -80,7 +81,7 @@ func TestHangingUp(t *testing.T) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		if status, body := n.send(ctx, t, http.MethodPost, "/v3/lock/lock", encode(`{"name":"<a>"}`)); status != 0 {
+		if status, body := n.send(ctx, t, http.MethodPost, "/v3/lock/lock", n.encode(`{"name":"<a>"}`)); status != 0 {
 			t.Errorf("%d %s", status, body)
 		}
 	}()

@@ -129,7 +129,7 @@ func TestLargeResponsesTakeTurns(t *testing.T) {
 		}
 		replied()
 		ctx, replied = s.service.Arrived(contextOf(t))
-		body := encode(`{"key":"<k>","range_end":"<` + c.end + `>"}`)
+		body := transcript{}.encode(`{"key":"<k>","range_end":"<` + c.end + `>"}`)
 		w := httptest.NewRecorder()
 		gateway.ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodPost, "/v3/kv/range", strings.NewReader(body)))
 		if w.Code != http.StatusOK || len(s.largeReads) != c.busy {

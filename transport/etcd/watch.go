@@ -9,7 +9,6 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/contain/calls"
@@ -31,7 +30,8 @@ type watchStream struct {
 	nextID  int64
 	// leaderless is the origin under which a watch timed out waiting for a leader. Until it
 	// changes, later watches do not wait.
-	leaderless *origin
+	leaderless  *origin
+	gapsChanged <-chan struct{}
 	progress
 }
 
@@ -39,6 +39,8 @@ type watchStream struct {
 type clientWatch struct {
 	watch
 	noPut, noDelete, withPrevious, withProgress bool
+
+	start keyspace.Revision
 }
 
 // Watch implements pb.WatchServer.
@@ -53,6 +55,7 @@ func (s *Server) Watch(stream pb.Watch_WatchServer) error {
 		reader: newReader(), watches: make(map[int64]*clientWatch),
 	}
 	defer w.close()
+	_, w.gapsChanged = s.node.KeyspaceGaps()
 	requests := make(chan *pb.WatchRequest)
 	go func() {
 		defer s.service.Panics.Contain(protocol, func() { calls.End(stream.Context()) })
@@ -64,6 +67,8 @@ func (s *Server) Watch(stream pb.Watch_WatchServer) error {
 			err = w.handle(r)
 		case <-w.reader.wake:
 			err = w.deliver()
+		case <-w.gapsChanged:
+			err = w.checkGaps()
 		case <-w.due:
 			w.startProgress()
 		case <-leader.changes:
@@ -144,6 +149,9 @@ func (w *watchStream) deliver() error {
 		})
 	}
 	r, err := w.next(c, ready)
+	if lost, err := w.cancelIfLost(c); lost {
+		return err
+	}
 	if errors.Is(err, keyspace.ErrCompacted) {
 		return w.compacted(c)
 	}
@@ -176,17 +184,17 @@ func (w *watchStream) next(c *clientWatch, ready *watch) (*pb.WatchResponse, err
 
 // compacted handles a watch that has fallen behind the history. A single-key watch, as used by a
 // lock waiter, can continue: a key with an old revision is unchanged, and a missing key was
-// deleted. Any other watch is canceled. So is every watch from before a cluster restore, which
-// drops all lock keys, including the waiter's own, so that a deletion does not mean that its turn
-// has come.
+// deleted. Any other watch is canceled.
 func (w *watchStream) compacted(c *clientWatch) error {
 	view, err := w.view(w.Context(), true)
 	if err != nil {
 		return err
 	}
+	if lost, err := w.cancelIfLost(c); lost { // the view might be the first with its gap
+		return err
+	}
 	found, _ := view.Get(c.Interval, &keyspace.Range{KeysOnly: true})
-	missed := c.End != "" || len(found.Pairs) > 0 && found.Pairs[0].Modified >= c.next ||
-		fsm.Token(c.next).Epoch() < fsm.Token(view.Revision).Epoch()
+	missed := c.End != "" || len(found.Pairs) > 0 && found.Pairs[0].Modified >= c.next
 	if missed {
 		w.end(c)
 		return w.Send(&pb.WatchResponse{
@@ -254,11 +262,16 @@ func (w *watchStream) create(r *pb.WatchCreateRequest) error {
 		now = w.currentRevision(c.Key)
 		from = now + 1
 	}
+	c.start = from
 	w.feed.add(&c.watch, from)
 	if c.withProgress && w.due == nil {
 		w.due = time.After(progressInterval)
 	}
-	return w.Send(&pb.WatchResponse{Header: w.header(now), WatchId: id, Created: true})
+	if err := w.Send(&pb.WatchResponse{Header: w.header(now), WatchId: id, Created: true}); err != nil {
+		return err
+	}
+	_, err := w.cancelIfLost(c)
+	return err
 }
 
 // allowed returns an error if the client lacks the right to read a watch's keys.

@@ -99,6 +99,7 @@ func (s *Server) broadcast(h *lockdv1.Hello) {
 func helloOf(s admin.Status) *lockdv1.Hello {
 	h := &lockdv1.Hello{
 		ClusterId: s.ClusterID, Node: s.Node, Leader: s.Leader, Predecessors: s.Predecessors, AwaitsBackup: s.AwaitsBackup,
+		DetectsRollback: true,
 	}
 	for _, n := range s.Nodes {
 		if n.Address == "" {

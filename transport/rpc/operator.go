@@ -139,16 +139,16 @@ func (s *operatorServer) RestoreSnapshot(
 	if err != nil {
 		return err
 	}
+	epoch := fsm.Epoch(min(first.GetEpoch(), 1<<16-1))
 	done, err := o.RestoreSnapshot(from.Context(), &partReader{from: from, rest: first.GetData()}, admin.Restore{
-		Epoch: fsm.Epoch(min(first.GetEpoch(), 1<<16-1)), ClientsStopped: first.GetClientsStopped(),
-		SkipEpochs: first.GetSkipEpochs(), NoBackup: first.GetNoBackup(),
-		LongestTTL: time.Duration(first.GetLongestTtlNanos()),
+		MinToken: max(fsm.Token(first.GetMinToken()), epoch.Token(0)), ClientsStopped: first.GetClientsStopped(),
+		NoBackup: first.GetNoBackup(), LongestTTL: time.Duration(first.GetLongestTtlNanos()),
 	})
 	if err != nil {
 		return operatorError(err)
 	}
 	return from.SendAndClose(&lockdv1.RestoreSnapshotResponse{
-		Epoch: uint32(done.Epoch), QuietNanos: int64(done.Quiet), Keys: uint32(done.Keys),
+		Floor: uint64(done.Floor), QuietNanos: int64(done.Quiet), Keys: uint32(done.Keys),
 	})
 }
 

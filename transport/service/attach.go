@@ -13,6 +13,7 @@ func (conn *Conn) attach(c *fsm.Command, addsSession bool) {
 	k, id, s := c.Key(), c.Session, &attachedSession{}
 	cancel := conn.service.subscribe(backend.Attachment{
 		Session: c.Session, Incarnation: c.Incarnation, Renewal: c.Seq, Seen: c.Seen, Secret: c.Secret, Identity: c.Identity,
+		Observed: c.Observed,
 	}, func(o *fsm.Outcome) bool { return conn.event(o, s) }, func(err error) {
 		conn.handleAttachResponse(k, id, addsSession, s, err)
 	})

@@ -19,7 +19,7 @@ func StatusResponse(s admin.Status) *lockdv1.StatusResponse {
 			Disk: s.Condition.Disk, Certificate: s.Condition.Certificate,
 			Descriptors: uint32(s.Condition.Descriptors), DescriptorsWanted: uint32(s.Condition.DescriptorsWanted),
 			Policy: s.Condition.Policy, Size: s.Condition.Size,
-			WriteNanos: int64(s.Condition.WriteTime), Files: s.Condition.Files,
+			WriteNanos: int64(s.Condition.WriteTime), Files: s.Condition.Files, Floor: s.Condition.Floor,
 		},
 	}
 	for _, n := range s.Nodes {
@@ -41,7 +41,7 @@ func StatusOf(m *lockdv1.StatusResponse) admin.Status {
 		Certificate: c.GetCertificate(),
 		Descriptors: int(c.GetDescriptors()), DescriptorsWanted: int(c.GetDescriptorsWanted()), Policy: c.GetPolicy(),
 		Size:      c.GetSize(),
-		WriteTime: time.Duration(c.GetWriteNanos()), Files: c.GetFiles(),
+		WriteTime: time.Duration(c.GetWriteNanos()), Files: c.GetFiles(), Floor: c.GetFloor(),
 	}
 	for _, n := range m.GetMembers() {
 		s.Nodes = append(s.Nodes, admin.NodeStatus{

@@ -109,7 +109,7 @@ func (m *testManager) startPeer(t *testing.T, id string, alive bool) *peers.Peer
 	serving.Go(func() {
 		for nc, err := l.Accept(); err == nil; nc, err = l.Accept() {
 			if c, err := p.Accept(t.Context(), nc); err == nil {
-				_ = peers.Respond(t.Context(), c, func(q peers.Request) peers.Reply {
+				_ = p.Respond(t.Context(), c, func(q peers.Request) peers.Reply {
 					r := (*m.respond.Load())(id, q)
 					r.From = p.SelfReport()
 					return r

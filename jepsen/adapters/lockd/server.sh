@@ -8,8 +8,7 @@ case $1 in
     if [[ -e $DATA/restore ]]; then
       export LOCKD_AWAIT_BACKUP=true
       rm "$DATA/restore"
-      epoch=$(lockd snapshot inspect --json "$BACKUP" | jq '.epoch + 1')
-      [[ $NUMBER != 1 ]] || until lockd snapshot restore "$BACKUP" --epoch "$epoch"; do sleep 0.5; done &
+      [[ $NUMBER != 1 ]] || until lockd snapshot restore "$BACKUP"; do sleep 0.5; done &
     fi
     [[ -s $DATA/key ]] || (umask 077 && echo 0123456789abcdef0123456789abcdef >"$DATA/key")
     exec lockd serve --node-id "n$NUMBER" --data-dir "$DATA/lockd" --listen "$ADDRESS:7600" --join "${nodes%,}" \

@@ -572,10 +572,11 @@ type Hello struct {
 	Draining      bool                   `protobuf:"varint,6,opt,name=draining,proto3" json:"draining,omitempty"`                               // the node is shutting down, or its disk has stalled: use another node
 	// The clusters that this one has replaced by restoring their backups, latest first. Their clients
 	// continue here with new sessions.
-	Predecessors  []string `protobuf:"bytes,7,rep,name=predecessors,proto3" json:"predecessors,omitempty"`
-	AwaitsBackup  bool     `protobuf:"varint,8,opt,name=awaits_backup,json=awaitsBackup,proto3" json:"awaits_backup,omitempty"` // the cluster replaces a lost one and grants nothing until it is restored
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Predecessors    []string `protobuf:"bytes,7,rep,name=predecessors,proto3" json:"predecessors,omitempty"`
+	AwaitsBackup    bool     `protobuf:"varint,8,opt,name=awaits_backup,json=awaitsBackup,proto3" json:"awaits_backup,omitempty"`          // the cluster replaces a lost one and grants nothing until it is restored
+	DetectsRollback bool     `protobuf:"varint,9,opt,name=detects_rollback,json=detectsRollback,proto3" json:"detects_rollback,omitempty"` // an attach may say what the client has observed
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Hello) Reset() {
@@ -660,6 +661,13 @@ func (x *Hello) GetPredecessors() []string {
 func (x *Hello) GetAwaitsBackup() bool {
 	if x != nil {
 		return x.AwaitsBackup
+	}
+	return false
+}
+
+func (x *Hello) GetDetectsRollback() bool {
+	if x != nil {
+		return x.DetectsRollback
 	}
 	return false
 }
@@ -2904,6 +2912,7 @@ type Condition struct {
 	Size              string                 `protobuf:"bytes,9,opt,name=size,proto3" json:"size,omitempty"`                                                     // a warning that the lock or session limit is near, or empty
 	Files             string                 `protobuf:"bytes,11,opt,name=files,proto3" json:"files,omitempty"`                                                  // the error in a changed file whose previous content stays in force, or empty
 	WriteNanos        int64                  `protobuf:"varint,10,opt,name=write_nanos,json=writeNanos,proto3" json:"write_nanos,omitempty"`                     // current log write latency, including fsync; 0 if unknown
+	Floor             string                 `protobuf:"bytes,12,opt,name=floor,proto3" json:"floor,omitempty"`                                                  // why tokens could repeat if all disks were lost, or empty
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -3013,6 +3022,13 @@ func (x *Condition) GetWriteNanos() int64 {
 		return x.WriteNanos
 	}
 	return 0
+}
+
+func (x *Condition) GetFloor() string {
+	if x != nil {
+		return x.Floor
+	}
+	return ""
 }
 
 // Member is one node of the cluster.
@@ -3983,12 +3999,12 @@ func (x *SnapshotPart) GetData() []byte {
 // RestoreSnapshotRequest is the next part of a backup.
 type RestoreSnapshotRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
-	Epoch           uint32                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`                                         // first message: the new cluster's epoch, higher than any used before
+	Epoch           uint32                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`                                         // first message: from older clients, min_token divided by 2^48
 	ClientsStopped  bool                   `protobuf:"varint,2,opt,name=clients_stopped,json=clientsStopped,proto3" json:"clients_stopped,omitempty"` // first message: all old clients have stopped, so there is no grace period
 	Data            []byte                 `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
-	SkipEpochs      bool                   `protobuf:"varint,4,opt,name=skip_epochs,json=skipEpochs,proto3" json:"skip_epochs,omitempty"`                  // first message: the epoch need not directly follow the backup's
 	NoBackup        bool                   `protobuf:"varint,5,opt,name=no_backup,json=noBackup,proto3" json:"no_backup,omitempty"`                        // first message: there is no backup; a waiting cluster starts empty
 	LongestTtlNanos int64                  `protobuf:"varint,6,opt,name=longest_ttl_nanos,json=longestTtlNanos,proto3" json:"longest_ttl_nanos,omitempty"` // first message: the longest client TTL, if the backup does not record it
+	MinToken        uint64                 `protobuf:"varint,7,opt,name=min_token,json=minToken,proto3" json:"min_token,omitempty"`                        // first message: all new tokens must be higher
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -4044,13 +4060,6 @@ func (x *RestoreSnapshotRequest) GetData() []byte {
 	return nil
 }
 
-func (x *RestoreSnapshotRequest) GetSkipEpochs() bool {
-	if x != nil {
-		return x.SkipEpochs
-	}
-	return false
-}
-
 func (x *RestoreSnapshotRequest) GetNoBackup() bool {
 	if x != nil {
 		return x.NoBackup
@@ -4065,12 +4074,19 @@ func (x *RestoreSnapshotRequest) GetLongestTtlNanos() int64 {
 	return 0
 }
 
+func (x *RestoreSnapshotRequest) GetMinToken() uint64 {
+	if x != nil {
+		return x.MinToken
+	}
+	return 0
+}
+
 // RestoreSnapshotResponse says what was restored.
 type RestoreSnapshotResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Epoch         uint32                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	QuietNanos    int64                  `protobuf:"varint,2,opt,name=quiet_nanos,json=quietNanos,proto3" json:"quiet_nanos,omitempty"` // the grace period, during which nothing is granted
 	Keys          uint32                 `protobuf:"varint,3,opt,name=keys,proto3" json:"keys,omitempty"`                               // etcd keys without a lease
+	Floor         uint64                 `protobuf:"varint,4,opt,name=floor,proto3" json:"floor,omitempty"`                             // all new tokens are higher
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4105,13 +4121,6 @@ func (*RestoreSnapshotResponse) Descriptor() ([]byte, []int) {
 	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{47}
 }
 
-func (x *RestoreSnapshotResponse) GetEpoch() uint32 {
-	if x != nil {
-		return x.Epoch
-	}
-	return 0
-}
-
 func (x *RestoreSnapshotResponse) GetQuietNanos() int64 {
 	if x != nil {
 		return x.QuietNanos
@@ -4126,6 +4135,13 @@ func (x *RestoreSnapshotResponse) GetKeys() uint32 {
 	return 0
 }
 
+func (x *RestoreSnapshotResponse) GetFloor() uint64 {
+	if x != nil {
+		return x.Floor
+	}
+	return 0
+}
+
 var File_lockd_v1_lockd_proto protoreflect.FileDescriptor
 
 const file_lockd_v1_lockd_proto_rawDesc = "" +
@@ -4136,7 +4152,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\vServerFrame\x12%\n" +
 	"\x05hello\x18\x01 \x01(\v2\x0f.lockd.v1.HelloR\x05hello\x12\x1a\n" +
 	"\boutcomes\x18\x02 \x01(\fR\boutcomes\x12+\n" +
-	"\arefused\x18\x03 \x03(\v2\x11.lockd.v1.RefusedR\arefused\"\xfc\x01\n" +
+	"\arefused\x18\x03 \x03(\v2\x11.lockd.v1.RefusedR\arefused\"\xa7\x02\n" +
 	"\x05Hello\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -4146,7 +4162,8 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\taddresses\x18\x05 \x03(\tR\taddresses\x12\x1a\n" +
 	"\bdraining\x18\x06 \x01(\bR\bdraining\x12\"\n" +
 	"\fpredecessors\x18\a \x03(\tR\fpredecessors\x12#\n" +
-	"\rawaits_backup\x18\b \x01(\bR\fawaitsBackup\"\x92\x01\n" +
+	"\rawaits_backup\x18\b \x01(\bR\fawaitsBackup\x12)\n" +
+	"\x10detects_rollback\x18\t \x01(\bR\x0fdetectsRollback\"\x92\x01\n" +
 	"\x04Want\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\"\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x0e.lockd.v1.KindR\x04kind\x12\"\n" +
@@ -4349,7 +4366,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\fpredecessors\x18\t \x03(\tR\fpredecessors\x12#\n" +
 	"\rawaits_backup\x18\n" +
 	" \x01(\bR\fawaitsBackup\x121\n" +
-	"\tcondition\x18\v \x01(\v2\x13.lockd.v1.ConditionR\tcondition\"\xc4\x02\n" +
+	"\tcondition\x18\v \x01(\v2\x13.lockd.v1.ConditionR\tcondition\"\xda\x02\n" +
 	"\tCondition\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\tR\x05build\x12\x16\n" +
 	"\x06latest\x18\x02 \x01(\rR\x06latest\x12\x1f\n" +
@@ -4364,7 +4381,8 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x05files\x18\v \x01(\tR\x05files\x12\x1f\n" +
 	"\vwrite_nanos\x18\n" +
 	" \x01(\x03R\n" +
-	"writeNanos\"^\n" +
+	"writeNanos\x12\x14\n" +
+	"\x05floor\x18\f \x01(\tR\x05floor\"^\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
@@ -4426,20 +4444,19 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x06latest\x18\x02 \x01(\rR\x06latest\"\x15\n" +
 	"\x13SaveSnapshotRequest\"\"\n" +
 	"\fSnapshotPart\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data\"\xd5\x01\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\"\xd7\x01\n" +
 	"\x16RestoreSnapshotRequest\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\rR\x05epoch\x12'\n" +
 	"\x0fclients_stopped\x18\x02 \x01(\bR\x0eclientsStopped\x12\x12\n" +
-	"\x04data\x18\x03 \x01(\fR\x04data\x12\x1f\n" +
-	"\vskip_epochs\x18\x04 \x01(\bR\n" +
-	"skipEpochs\x12\x1b\n" +
+	"\x04data\x18\x03 \x01(\fR\x04data\x12\x1b\n" +
 	"\tno_backup\x18\x05 \x01(\bR\bnoBackup\x12*\n" +
-	"\x11longest_ttl_nanos\x18\x06 \x01(\x03R\x0flongestTtlNanos\"d\n" +
-	"\x17RestoreSnapshotResponse\x12\x14\n" +
-	"\x05epoch\x18\x01 \x01(\rR\x05epoch\x12\x1f\n" +
+	"\x11longest_ttl_nanos\x18\x06 \x01(\x03R\x0flongestTtlNanos\x12\x1b\n" +
+	"\tmin_token\x18\a \x01(\x04R\bminTokenJ\x04\b\x04\x10\x05\"j\n" +
+	"\x17RestoreSnapshotResponse\x12\x1f\n" +
 	"\vquiet_nanos\x18\x02 \x01(\x03R\n" +
 	"quietNanos\x12\x12\n" +
-	"\x04keys\x18\x03 \x01(\rR\x04keys*P\n" +
+	"\x04keys\x18\x03 \x01(\rR\x04keys\x12\x14\n" +
+	"\x05floor\x18\x04 \x01(\x04R\x05floorJ\x04\b\x01\x10\x02*P\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tKIND_LOCK\x10\x01\x12\x12\n" +

@@ -9,8 +9,15 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
-// A welcome is the response to the report with which a dialer opens a Raft or forward stream.
+// An announcement opens a Raft or forward stream.
+type announcement struct {
+	stamp
+	Report
+}
+
+// A welcome is the response to an announcement.
 type welcome struct {
+	stamp
 	Refusal
 	Level fsm.Level       `json:"level"`
 	Boot  member.Instance `json:"boot_id"`
@@ -22,7 +29,7 @@ func (p *Peers) announce(ctx context.Context, c *transport.Conn) error {
 	defer cancel()
 	var got welcome
 	err := within(ctx, c, func() error {
-		if err := writePreamble(c, p.SelfReport()); err != nil {
+		if err := writePreamble(c, announcement{p.stamp(), p.SelfReport()}); err != nil {
 			return err
 		}
 		return readPreamble(c, &got)
@@ -37,7 +44,7 @@ func (p *Peers) announce(ctx context.Context, c *transport.Conn) error {
 		return fmt.Errorf("rejected node %s, which runs an older build: this node %s", c.Peer.ID, older.Reason)
 	}
 	c.Boot = fsm.Nonce(got.Boot)
-	return nil
+	return p.checkStamp(c.Peer.ID, got.Level, got.stamp)
 }
 
 // HandleRefusal converts a refusal to an error, or returns nil for the zero Refusal. It stops this
@@ -63,14 +70,17 @@ func (p *Peers) checkAnnouncement(ctx context.Context, c *transport.Conn) error 
 	defer cancel()
 	var refusal Refusal
 	err := within(ctx, c, func() error {
-		var announced Report
+		var announced announcement
 		if err := readPreamble(c, &announced); err != nil {
 			return err
 		}
 		announced.Ref = member.RefOf(c.Peer)
 		c.Boot = fsm.Nonce(announced.Boot)
-		refusal = p.Check(ctx, announced)
-		return writePreamble(c, welcome{refusal, p.MaxLevel, p.Boot})
+		if err := p.checkStamp(c.Peer.ID, announced.Level, announced.stamp); err != nil {
+			return err
+		}
+		refusal = p.Check(ctx, announced.Report)
+		return writePreamble(c, welcome{p.stamp(), refusal, p.MaxLevel, p.Boot})
 	})
 	if err == nil && refusal != (Refusal{}) {
 		err = fmt.Errorf("refused: this node %s", refusal.Reason)

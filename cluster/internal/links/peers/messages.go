@@ -36,6 +36,7 @@ const (
 
 // A Request is the only message that the dialer sends on a control stream.
 type Request struct {
+	stamp
 	Kind   RequestKind `json:"kind"`
 	From   Report      `json:"from"`
 	Member member.Ref  `json:"member,omitzero"` // the node to admit
@@ -49,6 +50,7 @@ type Request struct {
 
 // A Reply is the response to a Request.
 type Reply struct {
+	stamp
 	From    Report  `json:"from"`
 	Refusal Refusal `json:"refusal,omitzero"`
 	// Check is the responder's outcome hash (RequestCompare), state digest (RequestDigest) or last
@@ -146,8 +148,9 @@ func (r *Report) check(c *transport.Conn) error {
 }
 
 // exchange sends q on c and returns the reply. It closes c.
-func exchange(ctx context.Context, c *transport.Conn, q Request) (r Reply, err error) {
+func (p *Peers) exchange(ctx context.Context, c *transport.Conn, q Request) (r Reply, err error) {
 	defer c.Close()
+	q.stamp = p.stamp()
 	err = within(ctx, c, func() error {
 		if err := writeJSON(c, frameRequest, q); err != nil {
 			return err
@@ -155,13 +158,16 @@ func exchange(ctx context.Context, c *transport.Conn, q Request) (r Reply, err e
 		if err := readJSON(c, frameReply, &r); err != nil {
 			return err
 		}
-		return r.From.check(c)
+		if err := r.From.check(c); err != nil {
+			return err
+		}
+		return p.checkStamp(c.Peer.ID, r.From.Level, r.stamp)
 	})
 	return r, err
 }
 
 // Respond reads one request from c, sends the reply that handle returns, and closes c.
-func Respond(ctx context.Context, c *transport.Conn, handle func(Request) Reply) error {
+func (p *Peers) Respond(ctx context.Context, c *transport.Conn, handle func(Request) Reply) error {
 	defer c.Close()
 	return within(ctx, c, func() error {
 		var q Request
@@ -171,7 +177,12 @@ func Respond(ctx context.Context, c *transport.Conn, handle func(Request) Reply)
 		if err := q.From.check(c); err != nil {
 			return err
 		}
-		return writeJSON(c, frameReply, handle(q))
+		if err := p.checkStamp(c.Peer.ID, q.From.Level, q.stamp); err != nil {
+			return err
+		}
+		r := handle(q)
+		r.stamp = p.stamp()
+		return writeJSON(c, frameReply, r)
 	})
 }
 

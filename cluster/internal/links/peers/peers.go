@@ -44,11 +44,12 @@ type Peers struct {
 	key   transport.Key
 	names *dnsCache
 
-	mu           sync.Mutex         // guards the fields below; never held across I/O
-	verified     map[string]process // by ID: peers that responded at their advertised address
-	moves        map[string]move    // by ID: members that are not at their configured address
-	lastRefusals map[string]string  // by ID: the last refusal logged
-	stopped      bool               // Fail was called
+	mu           sync.Mutex              // guards the fields below; never held across I/O
+	verified     map[string]process      // by ID: peers that responded at their advertised address
+	moves        map[string]move         // by ID: members that are not at their configured address
+	lastRefusals map[string]string       // by ID: the last refusal logged
+	clocks       map[string]clockReading // by ID
+	stopped      bool                    // Fail was called
 }
 
 type Options struct {
@@ -74,6 +75,8 @@ type Options struct {
 	MaxLevel fsm.Level
 	// Level returns the cluster's feature level as of the last applied entry. Nil means level 1.
 	Level func() fsm.Level
+	// WallClock returns this node's wall clock. Nil means the system's.
+	WallClock func() fsm.WallTime
 	// Logger logs refused peers. Nil disables logging.
 	Logger *slog.Logger
 }
@@ -82,10 +85,14 @@ func New(o Options) *Peers {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+	if o.WallClock == nil {
+		o.WallClock = func() fsm.WallTime { return fsm.WallTime(time.Now().UnixNano()) }
+	}
 	o.MaxLevel, o.OldAddressTimeout = cmp.Or(o.MaxLevel, fsm.LevelLatest), cmp.Or(o.OldAddressTimeout, oldAddressTimeout)
 	return &Peers{
 		Options: o, Boot: member.Instance(backend.NewNonce()), key: transport.NewKey(o.Key), names: newDNSCache(),
 		verified: make(map[string]process), moves: make(map[string]move), lastRefusals: make(map[string]string),
+		clocks: make(map[string]clockReading),
 	}
 }
 
@@ -250,5 +257,5 @@ func (p *Peers) ask(ctx context.Context, address string, q Request) (Reply, erro
 	if q.From.Address == "" {
 		q.From = p.SelfReport()
 	}
-	return exchange(ctx, c, q)
+	return p.exchange(ctx, c, q)
 }

@@ -101,7 +101,7 @@ func startPeer(t *testing.T, dir, id string, cluster member.ClusterID, known *me
 				case err != nil:
 					p.errs <- err
 				case c.Kind == transport.KindControl:
-					_ = Respond(ctx, c, func(Request) Reply { return Reply{From: p.SelfReport()} })
+					_ = p.Respond(ctx, c, func(Request) Reply { return Reply{From: p.SelfReport()} })
 				default:
 					p.streams <- c
 				}

@@ -15,7 +15,7 @@ import (
 func (d *Driver) Serve(ctx context.Context, c *transport.Conn) {
 	ctx, cancel := context.WithTimeout(ctx, peers.AddMemberTimeout+peers.ControlTimeout)
 	defer cancel()
-	err := peers.Respond(ctx, c, func(q peers.Request) peers.Reply { return d.handle(ctx, c.Peer, q) })
+	err := d.Peers.Respond(ctx, c, func(q peers.Request) peers.Reply { return d.handle(ctx, c.Peer, q) })
 	if err != nil && ctx.Err() == nil {
 		d.Logger.Debug("control stream ended", "peer", c.Peer.ID, "error", err)
 	}

@@ -87,6 +87,9 @@ type Options struct {
 	// Forming reports whether the cluster is still forming, so that a committed entry may be on too
 	// few disks to acknowledge.
 	Forming func() bool
+	// Floor returns the token floor for a takeover, or 0 if there is none at the feature level that
+	// this node has applied. Nil means always 0.
+	Floor func() fsm.Token
 	// InboxBytes limits the bytes of commands in the inbox. The default is 64 MiB.
 	InboxBytes int
 	// OnFull is called for each command or frame that is refused for lack of room.
@@ -99,6 +102,9 @@ type Options struct {
 var ErrRefused = errors.New("cluster: the entry was refused")
 
 func NewProposer(o Options) *Proposer {
+	if o.Floor == nil {
+		o.Floor = func() fsm.Token { return 0 }
+	}
 	p := &Proposer{Options: o, Inbox: newInbox(o), sessionOrigins: make(map[fsm.SessionID]origin)}
 	p.queues = newQueues(o.OnFull)
 	p.ctx, p.stop = context.WithCancel(context.Background())
@@ -148,13 +154,14 @@ func (p *Proposer) run() error {
 // time. The monotonic clock is read, and entries are stamped, only after that. The takeover entry
 // carries no term, so it does not advance machine time, whichever leader commits it (T3).
 func (p *Proposer) takeover() error {
-	command := fsm.Command{Op: fsm.OpTakeover, Nonce: backend.NewNonce()}
-	body := fsm.AppendCommand(fsm.AppendEntryHeader(nil), &command)
-	seal := func() []byte { return fsm.SealEntry(body, 0, 0, fsm.Check{}, 1) }
+	command := fsm.Command{Op: fsm.OpTakeover, Nonce: backend.NewNonce(), Floor: p.Floor()}
 	p.progress.begin()
-	done, err := p.Propose(seal())()
-	if err != nil {
-		done, err = p.retryRefused(err, seal)
+	done, err := p.commitTakeover(&command)
+	if err == nil && command.Floor == 0 {
+		// A node that has just started learns the feature level only by applying its log.
+		if command.Floor = p.Floor(); command.Floor > 0 {
+			done, err = p.commitTakeover(&command)
+		}
 	}
 	if err != nil {
 		return err
@@ -175,6 +182,16 @@ func (p *Proposer) takeover() error {
 		}
 	}
 	return errors.New("cluster: takeover was applied without a response")
+}
+
+func (p *Proposer) commitTakeover(command *fsm.Command) (machine.Applied, error) {
+	body := fsm.AppendCommand(fsm.AppendEntryHeader(nil), command)
+	seal := func() []byte { return fsm.SealEntry(body, 0, 0, fsm.Check{}, 1) }
+	done, err := p.Propose(seal())()
+	if err != nil {
+		return p.retryRefused(err, seal)
+	}
+	return done, nil
 }
 
 // Reading returns the machine time as of the clock's last advance, or zero before the takeover.

@@ -83,6 +83,7 @@ type Machine struct {
 	level          atomic.Uint32 // copy of facts.Level, readable without the lock
 	index          atomic.Uint64 // copy of facts.Applied, likewise
 	gracePeriod    atomic.Bool   // see Quiet
+	gaps           atomic.Pointer[publishedGaps]
 	proposing      atomic.Bool   // this node is the leader, so Apply returns outcomes
 	outcomeBuffers sync.Pool     // of *[]fsm.Outcome; see Applied.Recycle
 	SnapshotDue    chan struct{} // capacity 1; signals that a snapshot should be taken
@@ -146,6 +147,7 @@ func New(o Options) *Machine {
 }
 
 func (m *Machine) publishLocked() {
+	m.publishGapsLocked()
 	m.facts.Applied, m.facts.Term, m.facts.Now, m.facts.Level = m.state.Applied(), m.state.Term(), m.state.Now(),
 		m.state.Level()
 	m.applied.wake()

@@ -70,15 +70,15 @@ func TestShowOwnersAndWaiting(t *testing.T) {
 	}
 }
 
-// restore warns when the epoch is so high that tokens collide in programs that read them as
+// restore warns when the floor is so high that tokens collide in programs that read them as
 // floating-point numbers.
 func TestRestoreWarnsOfHighTokens(t *testing.T) {
-	for epoch, warns := range map[fsm.Epoch]bool{31: false, 32: true} {
+	for floor, warns := range map[fsm.Token]bool{1<<53 - 1: false, 1 << 53: true} {
 		var out strings.Builder
-		printRestored(&out, backup.Origin{}, admin.Restored{Epoch: epoch})
-		first := uint64(epoch) << 48
+		printRestored(&out, backup.Origin{}, admin.Restored{Floor: floor})
+		first := uint64(floor)
 		if exact := uint64(float64(first+1)) == first+1; exact == warns || strings.Contains(out.String(), "2^53") != warns {
-			t.Errorf("epoch %d: %s", epoch, out.String())
+			t.Errorf("floor %d: %s", floor, out.String())
 		}
 	}
 }

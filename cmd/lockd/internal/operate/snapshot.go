@@ -29,8 +29,8 @@ func newSnapshot() *cobra.Command {
 		Use:   "snapshot",
 		Short: "Save, inspect and restore backups of the cluster",
 		Long: `Backups are for recovering from the loss of a majority of the disks. A backup
-does not bring locks back. It ensures that the new cluster never reissues a
-fencing token or a session ID. See docs/operating.md for the procedure.`,
+does not bring locks back. It restores values, jobs and etcd keys, and lets
+running clients move to the new cluster. See docs/operating.md.`,
 	}
 	command.AddCommand(newSnapshotSave(), newSnapshotInspect(), newSnapshotRestore())
 	return command
@@ -49,7 +49,7 @@ locks. With -, the backup goes to standard output.
 
 If the cluster has permanently lost quorum, stop a surviving node and save from
 its disk with --data-dir, which only reads. Among several such backups, use the
-highest epoch, and then the highest entry.`,
+highest token, and then the highest entry.`,
 		Example: `  lockd snapshot save /var/backups/lockd-$(date +%F)
   lockd snapshot save --data-dir /var/lib/lockd last-disk`,
 		RunE: func(command *cobra.Command, args []string) error {
@@ -91,8 +91,8 @@ func saveBackup(command *cobra.Command, path string, write func(io.Writer) error
 		return err
 	}
 	sessions, held, _ := state.Sizes()
-	fmt.Fprintf(command.OutOrStdout(), "saved %s: entry %d, epoch %d, %d sessions, %d locks held\n",
-		path, state.Applied(), state.LastToken().Epoch(), sessions, held)
+	fmt.Fprintf(command.OutOrStdout(), "saved %s: entry %d, token %d, %d sessions, %d locks held\n",
+		path, state.Applied(), state.LastToken(), sessions, held)
 	return nil
 }
 
@@ -163,7 +163,7 @@ type contents struct {
 	backup.Origin
 	Index    fsm.Index     `json:"index"`
 	Level    fsm.Level     `json:"level"`
-	Epoch    fsm.Epoch     `json:"epoch"`
+	Token    fsm.Token     `json:"token,string"`
 	Sessions int           `json:"sessions"`
 	Held     int           `json:"held"`
 	Waiting  int           `json:"waiting"`
@@ -201,7 +201,7 @@ names grouped by their first path segment. This needs no cluster.`,
 }
 
 func contentsOf(origin backup.Origin, state *fsm.State) contents {
-	c := contents{Origin: origin, Index: state.Applied(), Level: state.Level(), Epoch: state.LastToken().Epoch()}
+	c := contents{Origin: origin, Index: state.Applied(), Level: state.Level(), Token: state.LastToken()}
 	c.Sessions, c.Held, c.Waiting = state.Sizes()
 	c.Keys, _ = state.Keyspace().Sizes()
 	c.Names = []prefixCount{}
@@ -229,9 +229,9 @@ const listedPrefixes = 20
 
 func (c *contents) print(out io.Writer) error {
 	w := table(out)
-	fmt.Fprintf(w, "cluster\t%s\nsaved\t%s by %s\nentry\t%d\nfeature level\t%d\nepoch\t%d\nsessions\t%d\nlocks "+
+	fmt.Fprintf(w, "cluster\t%s\nsaved\t%s by %s\nentry\t%d\nfeature level\t%d\ntoken\t%d\nsessions\t%d\nlocks "+
 		"held\t%d\nwaiting\t%d\netcd keys\t%d\n",
-		c.ClusterID, c.SavedAt.Format(time.DateTime), c.Node, c.Index, c.Level, c.Epoch, c.Sessions, c.Held,
+		c.ClusterID, c.SavedAt.Format(time.DateTime), c.Node, c.Index, c.Level, c.Token, c.Sessions, c.Held,
 		c.Waiting, c.Keys)
 	if len(c.Names) > 0 {
 		fmt.Fprintln(w, "\nPREFIX\tNAMES")
@@ -249,9 +249,8 @@ func (c *contents) print(out io.Writer) error {
 func newSnapshotRestore() *cobra.Command {
 	var f operatorFlags
 	var o admin.Restore
-	var epoch uint16
 	command := &cobra.Command{
-		Use:   "restore [FILE] --epoch N",
+		Use:   "restore [FILE]",
 		Short: "Restore a lost cluster's backup into a new cluster",
 		Long: `Make a new cluster the successor of a lost one. Fencing tokens continue above
 the old ones, and lock values and etcd keys without a lease are restored.
@@ -267,17 +266,14 @@ longest. The backup does not know about locks taken after it was saved. If it
 contains locks that never expire, such as Redis keys without an expiry, restore
 fails and names them. Pass --clients-stopped once no old client is running.
 
---epoch is the high part of all new tokens, and must be higher than any epoch
-this service has used. Normally it is one more than "lockd snapshot inspect"
-shows. If another restore has happened since FILE was saved, use the epoch that
-it printed as the next one, with --skip-epochs.
+New tokens exceed both the backup's and a floor that rises with the clock.
+--min-token is needed only if "lockd doctor" reported that the lost cluster's
+tokens were ahead of the clock, and FILE is older than that report.
 
-Without any backup, pass --no-backup and an epoch that is certainly higher (a
-token's epoch is the token divided by 2^48), and restart all clients.`,
-		Example: `  lockd snapshot restore /var/backups/lockd-2026-12-01 --epoch 2
-  lockd snapshot restore --no-backup --epoch 9`,
+Without any backup, pass --no-backup, and restart all clients.`,
+		Example: `  lockd snapshot restore /var/backups/lockd-2026-12-01
+  lockd snapshot restore --no-backup --longest-ttl 5m`,
 		RunE: func(command *cobra.Command, args []string) error {
-			o.Epoch = fsm.Epoch(epoch)
 			file, origin, err := chosenBackup(o, args)
 			if err != nil {
 				return err
@@ -293,15 +289,13 @@ token's epoch is the token divided by 2^48), and restart all clients.`,
 		},
 	}
 	f.add(command, snapshotTimeout)
-	command.Flags().Uint16Var(&epoch, "epoch", 0, "epoch of the new tokens, higher than all earlier ones")
-	command.Flags().BoolVar(&o.SkipEpochs, "skip-epochs", false,
-		"allow an --epoch beyond the backup's next, because another restore used that")
+	command.Flags().Uint64Var((*uint64)(&o.MinToken), "min-token", 0, "make all new tokens higher than this `token`")
 	command.Flags().BoolVar(&o.ClientsStopped, "clients-stopped", false,
 		"assert that no client of the old cluster is running, and grant locks immediately")
 	command.Flags().DurationVar(&o.LongestTTL, "longest-ttl", 0,
 		"longest TTL of any old client, if above 10s; nothing is granted for this long")
 	command.MarkFlagsMutuallyExclusive("clients-stopped", "longest-ttl")
-	command.Flags().BoolVar(&o.NoBackup, "no-backup", false, "restore without a FILE, only setting the epoch")
+	command.Flags().BoolVar(&o.NoBackup, "no-backup", false, "restore without a FILE, only waiting for the old leases")
 	return command
 }
 
@@ -310,35 +304,16 @@ func chosenBackup(o admin.Restore, args []string) (file *os.File, origin backup.
 	switch {
 	case o.NoBackup && len(args) > 0:
 		return nil, origin, cli.Usagef("--no-backup cannot be used with a FILE")
-	case o.NoBackup && o.Epoch <= fsm.New().LastToken().Epoch():
-		return nil, origin,
-			cli.Usagef("--no-backup needs --epoch N, higher than any epoch this service has used (2 if it was never restored)")
 	case o.NoBackup:
 		return nil, origin, nil
 	case len(args) == 0:
 		return nil, origin, cli.Usagef("missing FILE: specify a backup from lockd snapshot save")
 	}
-	origin, state, err := readBackup(args[0])
-	if err == nil {
-		err = checkEpoch(o, state.LastToken().Epoch())
-	}
+	origin, _, err = readBackup(args[0])
 	if err == nil {
 		file, err = os.Open(args[0])
 	}
 	return file, origin, err
-}
-
-// checkEpoch checks --epoch against the last epoch of the backup, as the cluster does.
-func checkEpoch(o admin.Restore, last fsm.Epoch) error {
-	const otherwise = "If this service has not been restored since the backup was saved, use --epoch %d; " +
-		"otherwise use the next epoch that the last restore printed, with --skip-epochs"
-	switch {
-	case o.Epoch <= last:
-		return cli.Usagef("--epoch must be greater than %d, the backup's epoch. "+otherwise, last, last+1)
-	case o.Epoch > last+1 && !o.SkipEpochs:
-		return cli.Usagef("--epoch %d: the backup has epoch %d. "+otherwise, o.Epoch, last, last+1)
-	}
-	return nil
 }
 
 // printRestored prints what was restored, and what the operator must check.
@@ -355,9 +330,9 @@ func printRestored(out io.Writer, origin backup.Origin, done admin.Restored) {
 note: if clients hold locks that are not in the backup and last longer than that, stop them now
 `, done.Quiet)
 	}
-	if done.Epoch > fsm.EpochExact {
-		fmt.Fprintf(out, "warning: tokens of epoch %d are above 2^53: programs that read them as floating-point numbers, "+
-			"as JavaScript does, cannot tell them apart\n", done.Epoch)
+	fmt.Fprintf(out, "tokens continue above %d\n", done.Floor)
+	if done.Floor >= fsm.TokenExact {
+		fmt.Fprintln(out, "warning: tokens are above 2^53: programs that read them as floating-point numbers, "+
+			"as JavaScript does, cannot tell them apart")
 	}
-	fmt.Fprintf(out, "note: the epoch is now %d, so the next restore must use --epoch %d\n", done.Epoch, done.Epoch+1)
 }

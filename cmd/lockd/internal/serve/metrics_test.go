@@ -25,7 +25,7 @@ import (
 
 // fullCounts has a value for each kind of metric.
 func fullCounts(context.Context) counts {
-	m := cluster.Metrics{Leader: true, Term: 3, MachineTime: 1500 * time.Millisecond, EpochUsed: 0.25}
+	m := cluster.Metrics{Leader: true, Term: 3, MachineTime: 1500 * time.Millisecond, TokenLead: time.Second / 4}
 	m.Commands[fsm.OpAcquire], m.Responses[fsm.StatusOK] = 7, 5
 	m.Proposals.Buckets[0], m.Proposals.Buckets[2], m.Proposals.Sum = 2, 1, 3*time.Millisecond
 	m.LogWrites.Buckets[len(m.LogWrites.Buckets)-1] = 1
@@ -88,7 +88,7 @@ func TestMetricsAreAsCounted(t *testing.T) {
 		`lockd_commands_total{op="acquire"} 7`, `lockd_responses_total{status="ok"} 5`, `lockd_resent_total{cause="route"} 0`,
 		`lockd_proposal_seconds_bucket{le="0.00025"} 2`, `lockd_proposal_seconds_bucket{le="0.001"} 3`,
 		"lockd_proposal_seconds_sum 0.003", "lockd_proposal_seconds_count 3",
-		"lockd_client_connections 4", "lockd_epoch_tokens_used_ratio 0.25",
+		"lockd_client_connections 4", "lockd_token_lead_seconds 0.25",
 		"lockd_connections_accepted_total 9", `lockd_connections_closed_total{reason="evicted"} 1`,
 		`lockd_connections_closed_total{reason="unknown"} 2`, `lockd_connections_closed_total{reason="refused"} 3`,
 		`lockd_findings{check="disk",severity="critical"} 2`, `lockd_findings{check="wait",severity="advice"} 0`,

@@ -1,0 +1,117 @@
+package fsm
+
+import (
+	"fmt"
+	"math"
+	"testing"
+	"time"
+)
+
+func floorIn(year int) Token {
+	return FloorAt(WallTime(time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC).UnixNano()))
+}
+
+func takeOver(s *State, floor Token) {
+	takeover := Command{Op: OpTakeover, Nonce: Nonce{Lo: 1}, Floor: floor}
+	s.Apply(s.Applied()+1, 1, &Entry{Commands: []Command{takeover}})
+}
+
+// openSession opens a session, and returns its name in a storybook.
+func openSession(t *testing.T, s *State) string {
+	return fmt.Sprint("s", play(t, s, "open a").Session)
+}
+
+func TestImplausibleClocksHaveNoFloor(t *testing.T) {
+	wantPrinted(t, "0 0 0 0 0 0",
+		FloorAt(math.MinInt64), floorIn(1970), floorIn(2025), floorIn(2059), floorIn(2060), FloorAt(math.MaxInt64))
+}
+
+// Each year's cluster starts empty. Its numbers exceed the previous one's, a float64 represents
+// them, and caching and snapshots work wherever the floor falls in the old format's epochs.
+//
+//fault:floor-ignored
+//fault:floor-spares-sessions
+//fault:floor-spares-grants
+func TestFloorInEveryYear(t *testing.T) {
+	old := New()
+	play(t, old, "open a", "s1#1 acquire x")
+	for year := 2026; year <= 2058; year++ {
+		s := New()
+		takeOver(s, floorIn(year))
+		session := openSession(t, s)
+		r := play(t, s, session+"#1 acquire x cache=16")
+		play(t, s, session+"#2 acquire x owner=other wait=forever")
+		if r.Token <= old.lastToken || r.Token >= TokenExact || r.Value != 16 {
+			t.Errorf("%d: a block of %d from token %v, after %v", year, r.Value, r.Token, old.lastToken)
+		}
+		if s.lastSession <= old.lastSession || r.Grant <= old.lastGrant || s.lastWaiter <= old.lastWaiter {
+			t.Errorf("%d: session %s, grant %v or waiter %v repeats", year, session, r.Grant, s.lastWaiter)
+		}
+		old = restored(t, s)
+	}
+}
+
+func TestTokensCrossAnEpoch(t *testing.T) {
+	s := New()
+	takeOver(s, Epoch(4).Token(0)-1)
+	session := openSession(t, s)
+	play(t, s, session+"#1 acquire x,y")
+	wantPrinted(t, "t2 of epoch 4", token(play(t, restored(t, s), session+"#2 acquire z").Token))
+}
+
+// A client asks for the largest block every millisecond.
+func TestFloorOutrunsBlocks(t *testing.T) {
+	s, floor := New(), floorIn(2031)
+	takeOver(s, floor)
+	session := openSession(t, s)
+	for i := 1; i <= 1000; i++ {
+		s.now = s.now.Add(Millisecond)
+		r := play(t, s, fmt.Sprintf("%s#%d acquire x%d cache=%d", session, i, i, BlockMax))
+		floor += Token(Millisecond / FloorInterval)
+		if r.Value <= BlockMin || s.lastToken >= floor {
+			t.Fatalf("after %d ms: a block of %d up to %v, and the floor is %v", i, r.Value, s.lastToken, floor)
+		}
+	}
+}
+
+func TestGapsAreBounded(t *testing.T) {
+	s := New()
+	for i := range Token(2 * gapsMax) {
+		takeOver(s, floorMin+100*i)
+	}
+	gaps := restored(t, s).Gaps()
+	wantPrinted(t, "32 true true", len(gaps), gaps[0] == Gap{tokenStart, floorMin}, gaps[gapsMax-1].To == s.lastToken)
+}
+
+func TestFloorIssuesNoTokens(t *testing.T) {
+	s := New()
+	takeOver(s, floorIn(2031))
+	unused := s.HasIssuedTokens()
+	play(t, s, openSession(t, s)+"#1 acquire x")
+	used := s.HasIssuedTokens()
+	takeOver(s, floorIn(2033))
+	wantPrinted(t, "false true true", unused, used, s.HasIssuedTokens())
+}
+
+// A node that replays a restore of the first level, and one that loads a later snapshot, must write
+// the same gaps after an upgrade.
+func TestGapOfFirstLevelRestore(t *testing.T) {
+	s := NewAt(LevelFirst)
+	play(t, s, "open a", "s1#1 acquire x", "s1#2 release g1", "recover r epoch=3 max=0s")
+	wantPrinted(t, "[{0 844424930131968}] [{0 844424930131968}]", s.Gaps(), restored(t, s).Gaps())
+}
+
+func TestFloorAfterBackup(t *testing.T) {
+	const last = floorMin + 1000
+	for name, c := range map[string]struct{ saved, now, want Token }{
+		"the clock was ahead of the counter": {last + 5, last + 500, last + 500},
+		"the counter had a lead":             {last - 100, last + 500, last + 601},
+		"the counter is still ahead":         {last - 100, last - 50, last + 51 + tokensUnknown},
+		"the clock has gone back":            {last + 5, last - 50, last + 1 + tokensUnknown},
+		"no plausible clock":                 {last + 5, 0, last + 1 + tokensUnknown},
+	} {
+		if got := NewAfter(last).FloorAfter(c.saved, c.now); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
