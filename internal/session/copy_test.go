@@ -9,7 +9,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A copiedBackend is a cluster in which a copy of the client sends its first acquire just before it.
+// A copiedBackend is a cluster in which a copy of the client sends its first acquire before it.
 type copiedBackend struct {
 	backend.Backend
 	copied bool

@@ -9,7 +9,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// ErrWrongCluster means that the client belongs to another cluster than this node. Nothing was done.
+// ErrWrongCluster means that the client belongs to another cluster. Nothing was done.
 var ErrWrongCluster = errors.New("the endpoints belong to different clusters, which would grant the same locks")
 
 // CheckCluster returns nil if this node may serve a client of the cluster with this ID: it is this

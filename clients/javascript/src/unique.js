@@ -1,4 +1,4 @@
-// A snapshot of a process copies the state of its random number generator, so these mix in the clock.
+// A snapshot of a process copies its random number generator, so these mix in the clock.
 import { createHash, randomBytes, randomInt } from 'node:crypto';
 
 /** Returns a session's secret. */
