@@ -24,24 +24,18 @@ import (
 type stalling struct {
 	backend.Backend
 	arrived chan string // the first name of each write
-	said    chan string // the channels of all messages
 	release chan struct{}
 }
 
 func newStalling() *stalling {
 	return &stalling{
-		Backend: mem.New(), arrived: make(chan string, 100), said: make(chan string, 100), release: make(chan struct{}),
+		Backend: mem.New(), arrived: make(chan string, 100), release: make(chan struct{}),
 	}
 }
 
 func (b *stalling) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if c.Op == fsm.OpWrite {
 		b.arrived <- c.Writes[0].Name
-		for _, w := range c.Writes {
-			if w.Kind == fsm.WriteMessage {
-				b.said <- w.Name
-			}
-		}
 		select {
 		case <-b.release:
 		case <-ctx.Done():
@@ -209,13 +203,13 @@ func TestQuitAndClosedSide(t *testing.T) {
 
 // An item pushed to a list stays there. Otherwise a released permit would be lost forever.
 func TestGoneClientReleases(t *testing.T) {
-	_, other := goneClient(t, "RPUSH a permit")
+	other := goneClient(t, "RPUSH a permit")
 	other.want("LPOP a", `"permit"`)
 }
 
 // goneClient makes a client send a line and disconnect before it executes.
-func goneClient(t *testing.T, line string) (b *stalling, other *testClient) {
-	b = newStalling()
+func goneClient(t *testing.T, line string) (other *testClient) {
+	b := newStalling()
 	t.Cleanup(func() { _ = b.Close() })
 	s, address := serveBackend(t, b, Options{})
 	gone := dial(t, address)
@@ -232,7 +226,7 @@ func goneClient(t *testing.T, line string) (b *stalling, other *testClient) {
 		defer s.mu.Unlock()
 		return len(s.conns) == 0
 	})
-	return b, dial(t, address)
+	return dial(t, address)
 }
 
 // Redis clients and native sessions exclude each other, and neither can release the other's locks.

@@ -56,6 +56,14 @@ type Record struct {
 	// AwaitBackup means that the cluster replaces a lost one. While it has members to add, the
 	// bootstrap node ensures that nothing is granted until the backup is restored.
 	AwaitBackup bool `json:"await_backup,omitempty"`
+	// Seen is the first cluster that this node has met. It is set only until the node joins one.
+	Seen Sighting `json:"seen,omitzero"`
+}
+
+// A Sighting is a cluster, and the address at which one of its members responded.
+type Sighting struct {
+	Cluster member.ClusterID `json:"cluster_id"`
+	Address string           `json:"address"`
 }
 
 // InitialLevel returns the cluster's initial feature level: the highest that all initial members
@@ -87,7 +95,7 @@ func (s Record) Formed() bool {
 func (s Record) InUse() bool { return s.Cluster.Known() || s.Promised != member.Ref{} }
 
 func (s Record) Equal(t Record) bool {
-	return s.Version == t.Version && s.Ref == t.Ref && s.Cluster == t.Cluster &&
+	return s.Version == t.Version && s.Ref == t.Ref && s.Cluster == t.Cluster && s.Seen == t.Seen &&
 		s.Promised == t.Promised && s.AwaitBackup == t.AwaitBackup && slices.Equal(s.InitialMembers, t.InitialMembers)
 }
 

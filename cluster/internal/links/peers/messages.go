@@ -221,6 +221,8 @@ type Report struct {
 
 	Promised member.Ref       `json:"promised_to"`
 	Cluster  member.ClusterID `json:"cluster_id"`
+	// SeenCluster is a cluster that this empty node has met, and that might still exist.
+	SeenCluster member.ClusterID `json:"seen_cluster,omitzero"`
 	// PendingMembers lists the IDs of the nodes that the bootstrap node is about to add.
 	PendingMembers []string `json:"pending_members,omitempty"`
 	// KnownPeers lists the addresses of recently contacted nodes.

@@ -136,6 +136,9 @@ func (f *formation) waitingFor(now time.Duration) string {
 		return fmt.Sprintf("%s is in cluster %s, and this node waits to be added to it: lockd members add %s %s",
 			s.ID, s.Cluster, f.self.ID, f.address)
 	}
+	if why := f.remembered(); why != "" {
+		return why + adviceSilentCluster
+	}
 	peers := f.peers(now)
 	if p := f.self.Promised; p != (member.Ref{}) && p != f.self.Ref && p != f.abdicated &&
 		now-max(f.started, f.last(p).at) > stuckAfter {

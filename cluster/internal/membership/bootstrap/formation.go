@@ -42,7 +42,8 @@ import (
 //   - F4. A node whose proposer has abdicated can promise to join another that asks.
 //   - F5. A proposer with E promises, including its own, creates the cluster ID, bootstraps a
 //     single-node cluster, and then adds the other E-1 nodes one at a time.
-//   - F6. A node that learns of an existing cluster only waits to be added.
+//   - F6. A node that learns of an existing cluster only waits to be added, even if that cluster
+//     goes silent or the node restarts (see memory.go).
 //
 // Safety: with fewer than 2E nodes (which F0 ensures if the nodes know of each other), any two sets
 // of E promises share a node. That node can have moved its promise between the proposers only by F3
@@ -65,11 +66,13 @@ type formation struct {
 	self datadir.Record
 	formationOptions
 	seen            map[observationKey]observation
-	hints           map[string]time.Duration // addresses reported by other nodes, and when
-	seeds           map[string]seedState     // by Join address
-	knownCandidates map[string]string        // addresses, by ID, of nodes that could bootstrap at last contact
-	conflictSource  string                   // the node that reported this node's ID to be in use, or ""
-	abdicated       member.Ref               // the proposer that has this node's promise, if it has abdicated
+	hints           map[string]time.Duration    // addresses reported by other nodes, and when
+	seeds           map[string]seedState        // by Join address
+	knownCandidates map[string]string           // addresses, by ID, of nodes that could bootstrap at last contact
+	conflictSource  string                      // the node that reported this node's ID to be in use, or ""
+	abdicated       member.Ref                  // the proposer that has this node's promise, if it has abdicated
+	sighting        datadir.Sighting            // step saves it as self.Seen
+	witnesses       map[string]member.ClusterID // the clusters that other empty nodes have seen, by ID
 }
 
 // formationOptions are a formation's immutable parameters.
@@ -90,7 +93,7 @@ func newFormation(me datadir.Record, o formationOptions) *formation {
 	return &formation{
 		self: me, formationOptions: o,
 		seen: make(map[observationKey]observation), hints: make(map[string]time.Duration), seeds: make(map[string]seedState),
-		knownCandidates: make(map[string]string),
+		knownCandidates: make(map[string]string), sighting: me.Seen, witnesses: make(map[string]member.ClusterID),
 	}
 }
 
@@ -115,10 +118,14 @@ func (f *formation) saved(s datadir.Record) { f.self = s }
 // one if nothing changes, and the addresses to ask for a promise. Call it again after a change.
 func (f *formation) step(now time.Duration) (next datadir.Record, ask []string) {
 	next = f.self
-	if f.self.Cluster.Known() || f.expect == 0 || f.conflictSource != "" || len(f.sameID(now, f.self.ID)) > 0 {
+	if f.self.Cluster.Known() {
 		return next, nil
 	}
-	if _, found := f.cluster(now); found { // F6
+	next.Seen = f.sighting
+	if f.expect == 0 || f.conflictSource != "" || len(f.sameID(now, f.self.ID)) > 0 {
+		return next, nil
+	}
+	if _, found := f.cluster(now); found || f.remembered() != "" { // F6
 		return next, nil
 	}
 	switch f.self.Promised {
@@ -128,11 +135,11 @@ func (f *formation) step(now time.Duration) (next datadir.Record, ask []string) 
 		}
 	case f.self.Ref:
 		if promised := f.promisedPeers(now); len(promised) >= f.expect-1 && !f.tooManyCandidates(now) {
-			next.Cluster = f.newClusterID // F5
+			next.Cluster, next.Seen = f.newClusterID, datadir.Sighting{} // F5
 			next.InitialMembers = append([]datadir.InitialMember{{Ref: f.self.Ref, Address: f.address, Level: f.level}},
 				promised[:f.expect-1]...)
-			next.AwaitBackup = f.awaitBackup || slices.ContainsFunc(f.peers(now), func(s observation) bool {
-				return s.AwaitBackup && s.Promised == f.self.Ref
+			next.AwaitBackup = f.awaitBackup || slices.ContainsFunc(f.contacted(now), func(s observation) bool {
+				return s.AwaitBackup // even if it is not an initial member
 			})
 			return next, nil
 		}
@@ -193,6 +200,9 @@ func (f *formation) promise(now time.Duration, r peers.Report) (next datadir.Rec
 	if s, found := f.cluster(now); found { // F6
 		return next, fmt.Sprintf("knows that %s is in cluster %s", s.ID, s.Cluster)
 	}
+	if why := f.remembered(); why != "" {
+		return next, why
+	}
 	switch {
 	case f.self.Promised == r.Ref:
 		return next, ""
@@ -222,7 +232,9 @@ func (f *formation) admit(r peers.Report, as member.Ref) (next datadir.Record, r
 	case as != f.self.Ref:
 		return next, "does not have the data directory that promised: its disk was wiped or exchanged. " +
 			"Restore the old directory, or add it to the cluster as a new node"
+	case slices.Contains(r.PendingMembers, f.self.ID) && f.seenCluster().Known() && f.seenCluster() != r.Cluster:
+		return next, f.remembered() // since it promised; an operator can still add it to any cluster
 	}
-	next.Cluster = r.Cluster
+	next.Cluster, next.Seen = r.Cluster, datadir.Sighting{}
 	return next, ""
 }

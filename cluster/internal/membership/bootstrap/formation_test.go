@@ -103,7 +103,8 @@ func TestFormationStep(t *testing.T) {
 			if !slices.Equal(ask, asked) || !slices.Equal(owed, tc.owed) || next.Cluster.Known() != (tc.owed != nil) {
 				t.Errorf("asks %v, owes %v, cluster %q; want %v, %v", ask, owed, next.Cluster, asked, tc.owed)
 			}
-			// A report that is too old does not count.
+			// A report that is too old does not count, apart from the cluster that it names.
+			f.self.Seen = next.Seen
 			if next, ask := f.step(recentFor + 1); !next.Equal(f.self) || ask != nil {
 				t.Errorf("acts on old news: %+v, asks %v", next, ask)
 			}

@@ -24,7 +24,7 @@ type observation struct {
 func (f *formation) report(now time.Duration) peers.Report {
 	r := peers.Report{
 		Ref: f.self.Ref, Boot: f.boot, Address: f.address, Expect: f.expect, Level: f.level, AwaitBackup: f.awaitBackup,
-		Promised: f.self.Promised, Cluster: f.self.Cluster,
+		Promised: f.self.Promised, Cluster: f.self.Cluster, SeenCluster: f.seenCluster(),
 	}
 	for _, p := range f.self.InitialMembers {
 		r.PendingMembers = append(r.PendingMembers, p.ID)
@@ -42,6 +42,7 @@ func (f *formation) observe(now time.Duration, r peers.Report) {
 	if r.Boot == f.boot {
 		return // the report is this process's own
 	}
+	f.remember(r)
 	if r.Ref == f.self.Promised && r.Promised != (member.Ref{}) && r.Promised != r.Ref {
 		// It will never bootstrap a cluster (F3). A report without a promise proves nothing,
 		// because it might predate the proposal.
@@ -84,6 +85,9 @@ func (f *formation) addHints(now time.Duration, addresses []string) {
 // addresses returns the addresses to probe: Join addresses, contacted nodes, and hints.
 func (f *formation) addresses() []string {
 	all := slices.Clone(f.join)
+	if f.sighting.Cluster.Known() {
+		all = append(all, f.sighting.Address)
+	}
 	for key := range f.seen {
 		all = append(all, key.address)
 	}
