@@ -13,12 +13,13 @@ import (
 // Attach implements backend.Backend.
 func (n *Node) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
 	events, ended := mailbox.New(new(sync.WaitGroup)), false // its goroutine ends with ctx at the latest
-	c := attachCommand(&a)
+	c := n.attachCommand(&a)
 	sub, err := n.subs.Add(&a, c.Key(), machine.Listener{
 		OnEvent: func(o *fsm.Outcome) bool {
 			ended = o.Kind == fsm.OutcomeEnded
 			return events.Add(o)
 		},
+		OnReport: n.reattach(c),
 		OnEnd: func() {
 			if !ended { // otherwise the reader must still get that event
 				events.Close()
@@ -51,17 +52,14 @@ func (n *Node) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Out
 // cancel means that the client's connection has ended. Unless the session has another one, its
 // waiters are then not granted until its next command.
 func (n *Node) Subscribe(a backend.Attachment, onEvent func(*fsm.Outcome) bool, respond func(error)) (cancel func()) {
-	c := attachCommand(&a)
-	// A client attaches at node A, gives up during an election, and attaches at B. If A's attach is
-	// applied last, A's report counts although the client is connected. So B attaches again.
-	again := func() { go n.Submit(c, func(fsm.Key, fsm.Result, error) {}) }
-	sub, err := n.subs.Add(&a, c.Key(), machine.Listener{OnEvent: onEvent, OnReport: again})
+	c := n.attachCommand(&a)
+	sub, err := n.subs.Add(&a, c.Key(), machine.Listener{OnEvent: onEvent, OnReport: n.reattach(c)})
 	if err != nil {
 		respond(err)
 		return func() {}
 	}
 	n.Submit(c, func(_ fsm.Key, r fsm.Result, err error) { respond(n.attached(sub, r, err)) })
-	session, attach, identity := a.Session, c.Nonce, a.Identity
+	session, attach, identity := a.Session, c.Nonce.Lo, a.Identity
 	return func() {
 		if n.subs.Remove(sub) {
 			go n.reportDisconnect(session, attach, identity) // cancel can run in a response's callback
@@ -69,11 +67,18 @@ func (n *Node) Subscribe(a backend.Attachment, onEvent func(*fsm.Outcome) bool, 
 	}
 }
 
+// reattach returns a function that repeats an attach, to undo a wrong report. The leader can take
+// this node for dead. Or a client attaches at node A, gives up during an election, and attaches
+// here: if A's attach is applied last, A's report counts although the client is connected.
+func (n *Node) reattach(c fsm.Command) func() {
+	return func() { go n.Submit(c, func(fsm.Key, fsm.Result, error) {}) }
+}
+
 // reportDisconnect sends an OpDisconnect, at the expense of the client's identity. There is at most
 // one per successful attach. It is sent even if the session has no waits here, since this node
 // might lag. If it is lost, or the feature level is too low, the session just expires.
-func (n *Node) reportDisconnect(id fsm.SessionID, attach fsm.Nonce, identity string) {
-	c := fsm.Command{Op: fsm.OpDisconnect, Nonce: backend.NewNonce(), For: id, Proof: attach.Lo, Identity: identity}
+func (n *Node) reportDisconnect(id fsm.SessionID, attach uint64, identity string) {
+	c := fsm.Command{Op: fsm.OpDisconnect, Nonce: backend.NewNonce(), For: id, Proof: attach, Identity: identity}
 	n.submitOrFail(&c, func(fsm.Key, fsm.Result, error) {})
 }
 
@@ -88,9 +93,9 @@ func (n *Node) attached(sub *machine.Subscription, r fsm.Result, err error) erro
 	return err
 }
 
-func attachCommand(a *backend.Attachment) fsm.Command {
+func (n *Node) attachCommand(a *backend.Attachment) fsm.Command {
 	return fsm.Command{
-		Op: fsm.OpAttach, Nonce: backend.NewNonce(), Session: a.Session, Incarnation: a.Incarnation,
+		Op: fsm.OpAttach, Nonce: n.attachNonce(), Session: a.Session, Incarnation: a.Incarnation,
 		Seq: a.Renewal, Seen: a.Seen, Observed: a.Observed, Secret: a.Secret, Identity: a.Identity,
 	}
 }

@@ -61,6 +61,7 @@ type Node struct {
 	logReads, stateReads reads                          // through the log; from confirmed local state
 	caughtUp             atomic.Pointer[leader.Leader]  // the leader this node has caught up with
 	stopping             atomic.Bool                    // see Stop
+	boot                 uint64                         // random; see attachNonce
 	counters             counters
 	writes               writeTimes  // see avoidSlowLeader
 	formed               atomic.Bool // see forming
@@ -120,7 +121,7 @@ func openNode(cfg Config, hooks testHooks) (*Node, error) {
 	n := &Node{
 		cfg: cfg, hooks: hooks, startedAt: time.Now(), port: cfg.Port,
 		leadershipChanges: make(chan bool), opened: make(chan struct{}), raftStopped: make(chan struct{}),
-		done: make(chan struct{}),
+		done: make(chan struct{}), boot: backend.NewNonce().Hi,
 	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	err := n.open()

@@ -238,7 +238,7 @@ func (n *Node) raftOptions() storage.RaftOptions {
 // start starts the background goroutines. All of them end with n.ctx.
 func (n *Node) start() {
 	n.background.Go(func() {
-		n.leadership.Run(n.routeCommands, n.catchUp, n.members.CheckAddresses, n.members.ReplaceDead)
+		n.leadership.Run(n.routeCommands, n.catchUp, n.members.CheckAddresses, n.members.ReplaceDead, n.reportDeadNodes)
 	})
 	n.background.Go(func() { n.link.Maintain(n.ctx) })
 	n.background.Go(func() { n.watchArrivals(n.ctx) })
@@ -251,6 +251,7 @@ func (n *Node) start() {
 	n.background.Go(func() { n.watchCertificate(n.ctx) })
 	n.background.Go(func() { n.outages.Run(n.ctx, n.Diagnose) })
 	n.background.Go(func() { n.members.CampaignOnLeaderExit(n.ctx) })
+	n.background.Go(func() { n.reportEarlierRuns(n.ctx) })
 	if n.cfg.AutoFinalize {
 		n.background.Go(func() { n.autoFinalize(n.ctx) })
 	}

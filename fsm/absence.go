@@ -10,7 +10,7 @@ package fsm
 //
 // A report names the attach that the connection served, and counts only for the session's last one,
 // and only once. A lost report costs the idle time. A node that still serves the session undoes a
-// wrong one by attaching it again.
+// wrong one by attaching it again. If the node itself dies, the leader sends the reports.
 //
 // Two kinds of queue are also ordered outside the state machine, so their waiters are never
 // skipped: those that etcd clients see (I11), and those of guarded names.
@@ -127,6 +127,21 @@ func (s *State) updateLine(e *queueEntry) {
 		s.useLock(e.spec)
 		s.lines.ReplaceOrInsert(e)
 	}
+}
+
+// WaitingAttachments yields the sessions that have waits, each with the Command.Proof that would
+// report its connection as ended.
+func (v *View) WaitingAttachments(yield func(SessionID, uint64) bool) {
+	v.sessions.Ascend(func(ss *session) bool {
+		return ss.attachment == 0 || ss.waiting == 0 || yield(ss.id, ss.attachment)
+	})
+}
+
+// NeedsAttach reports whether a session is open but has no connection on record: that was reported
+// as ended, or began before LevelSecond.
+func (s *State) NeedsAttach(id SessionID) bool {
+	ss := s.session(id)
+	return s.level >= LevelSecond && ss != nil && ss.attachment == 0
 }
 
 // attachedSessions visits the sessions that have a codeAttachment record.

@@ -34,14 +34,15 @@ type ServerOptions struct {
 type Server struct {
 	ServerOptions
 
-	mu       sync.Mutex // guards the fields below; never held across I/O
-	streams  map[*Stream]struct{}
+	mu       sync.Mutex         // guards the fields below; never held across I/O
+	streams  map[*Stream]string // with the other node's ID
+	ended    uint64             // number of streams
 	contacts map[member.Ref]contact
 }
 
 // NewServer returns a Server that has no streams yet.
 func NewServer(o ServerOptions) *Server {
-	return &Server{ServerOptions: o, streams: make(map[*Stream]struct{}), contacts: make(map[member.Ref]contact)}
+	return &Server{ServerOptions: o, streams: make(map[*Stream]string), contacts: make(map[member.Ref]contact)}
 }
 
 // Serve handles another node's frames until the connection breaks or ctx ends.
@@ -50,7 +51,7 @@ func (f *Server) Serve(ctx context.Context, conn *transport.Conn) error {
 	defer context.AfterFunc(ctx, s.close)()
 	var reads sync.WaitGroup
 	defer reads.Wait()
-	f.add(s)
+	f.add(s, conn.Peer.ID)
 	defer f.remove(s)
 	var in incoming
 	peer := member.RefOf(conn.Peer)
@@ -154,14 +155,28 @@ func (f *Server) Count() int {
 	return len(f.streams)
 }
 
-func (f *Server) add(s *Stream) {
+// Connected returns the IDs of the nodes whose streams have neither ended nor gone silent, and
+// how many streams have ended so far.
+func (f *Server) Connected() (ids []string, ended uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.streams[s] = struct{}{}
+	for s, id := range f.streams {
+		if s.sinceLastRead() <= silenceMax*f.HeartbeatTimeout {
+			ids = append(ids, id)
+		}
+	}
+	return ids, f.ended
+}
+
+func (f *Server) add(s *Stream, id string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.streams[s] = id
 }
 
 func (f *Server) remove(s *Stream) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	delete(f.streams, s)
+	f.ended++
 }

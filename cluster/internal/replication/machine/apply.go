@@ -70,7 +70,7 @@ func (m *Machine) Apply(log *raft.Log) any {
 		return err
 	}
 	m.Subs.deliver(outcomes, fromApply)
-	m.Subs.reported(m.entry.Commands[:m.state.Ran()])
+	m.Subs.reported(m, m.entry.Commands[:m.state.Ran()])
 	m.Callers.Respond(nil)
 	m.addLogBytes(len(log.Data))
 	if m.proposing.Load() {

@@ -19,7 +19,8 @@ type Listener struct {
 	OnEvent func(*fsm.Outcome) bool
 	// OnEnd, if not nil, is called after the last event.
 	OnEnd func()
-	// OnReport, if not nil, is called when a connection of the session was reported as ended.
+	// OnReport, if not nil, is called when the state has no connection of the session on record,
+	// normally because one was reported as ended.
 	OnReport func()
 }
 
@@ -189,26 +190,42 @@ func (s *Subscriptions) deliverLocked(o *fsm.Outcome, from source) {
 	}
 }
 
-// reported notifies one listener of each session that an OpDisconnect among the commands names.
-func (s *Subscriptions) reported(commands []fsm.Command) {
+// reported notifies the sessions that the commands have left without a connection on record.
+func (s *Subscriptions) reported(m *Machine, commands []fsm.Command) {
 	for i := range commands {
-		if commands[i].Op == fsm.OpDisconnect {
-			s.notifyOne(commands[i].For)
+		switch c := &commands[i]; c.Op {
+		case fsm.OpDisconnect:
+			s.mu.Lock()
+			s.bySession[c.For].reportIfDetached(m, c.For)
+			s.mu.Unlock()
+		case fsm.OpLevel:
+			s.mu.Lock()
+			for id, all := range s.bySession {
+				all.reportIfDetached(m, id)
+			}
+			s.mu.Unlock()
+		default:
 		}
 	}
 }
 
-func (s *Subscriptions) notifyOne(id fsm.SessionID) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if all := s.bySession[id]; all != nil {
-		for sub := range all.subs {
-			if sub.OnReport != nil {
-				sub.OnReport()
-				return
-			}
+// reportIfDetached notifies one listener, if any, unless the session has a connection on record.
+func (a *audience) reportIfDetached(m *Machine, id fsm.SessionID) {
+	if a == nil || !m.needsAttach(id) {
+		return
+	}
+	for sub := range a.subs {
+		if sub.OnReport != nil {
+			sub.OnReport()
+			return
 		}
 	}
+}
+
+func (m *Machine) needsAttach(id fsm.SessionID) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.state.NeedsAttach(id)
 }
 
 // deliver never blocks. It returns false if the event was dropped because the listener had no room.
@@ -252,6 +269,7 @@ func (s *Subscriptions) restored(m *Machine) {
 		for i := range events {
 			s.deliverLocked(&events[i], fromApply)
 		}
+		all.reportIfDetached(m, id)
 		if ended {
 			facts := m.Facts()
 			s.deliverLocked(&fsm.Outcome{

@@ -1,0 +1,102 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/transport"
+)
+
+// queueAt opens a session that waits for the lock "n". It is attached as an embedded client is.
+func (w *testCluster) queueAt(at *testNode) *testSession {
+	p := w.open(at, time.Hour)
+	_, err := at.Attach(w.t.Context(), p.attachment(1))
+	require.NoError(w.t, err)
+	w.want(at, p.acquire("n", fsm.Forever), fsm.StatusQueued)
+	return p
+}
+
+// awaitWaiters waits until the lock "n" has that many connected and disconnected waiters.
+func (w *testCluster) awaitWaiters(at *testNode, connected, disconnected int) {
+	w.t.Helper()
+	w.until("the waiters to be marked", func() bool {
+		count := make(map[bool]int)
+		for _, waiter := range at.machine.View().Lock("n").Waiters {
+			count[waiter.Disconnected]++
+		}
+		return count[false] == connected && count[true] == disconnected
+	})
+}
+
+// A node dies with an embedded waiter and a sessionless one.
+func TestDeadNodesWaitersAreSkipped(t *testing.T) {
+	for _, role := range []string{"leader", "follower"} {
+		t.Run(role, func(t *testing.T) {
+			w := newTestCluster(t, 3, nil)
+			dies, lives := w.leaderAndFollower()
+			if role == "follower" {
+				dies, lives = lives, dies
+			}
+			holder := w.open(lives, time.Hour)
+			held := w.do(lives, holder.acquire("n", 0))
+			w.queueAt(dies)
+			a := w.agentAt(dies)
+			go func() { _, _ = a.Acquire(t.Context(), sessionless("n", time.Hour)) }()
+			w.awaitWaiters(lives, 2, 0)
+			next := w.queueAt(lives)
+			w.kill(dies)
+			w.awaitWaiters(lives, 1, 2)
+			w.want(lives, holder.release(held.Grant), fsm.StatusOK)
+			w.until("the live waiter to get the lock", func() bool {
+				holders := lives.machine.View().Lock("n").Holders
+				return len(holders) == 1 && holders[0].Session == next.id
+			})
+		})
+	}
+}
+
+// No leader sees this node without a stream.
+func TestRestartedNodeReportsItsOldWaiters(t *testing.T) {
+	w := newTestCluster(t, 1, nil)
+	only := w.leader()
+	w.do(only, w.open(only, time.Hour).acquire("n", 0))
+	w.queueAt(only)
+	w.kill(only)
+	w.restart(only)
+	w.queueAt(only)
+	w.awaitWaiters(only, 1, 1)
+}
+
+// The waiter sends nothing: its node undoes each report.
+func TestUnreachableNodesWaitersReturn(t *testing.T) {
+	w := newTestCluster(t, 3, longHeartbeat)
+	leader, follower := w.leaderAndFollower()
+	w.do(leader, w.open(leader, time.Hour).acquire("n", 0))
+	w.queueAt(follower)
+	for range 2 {
+		w.blockStreams(transport.KindForward, true)
+		w.awaitWaiters(leader, 0, 1)
+		w.blockStreams(transport.KindForward, false)
+		w.awaitWaiters(leader, 1, 0)
+	}
+}
+
+func TestWaiterFromBeforeAnUpgradeIsSkipped(t *testing.T) {
+	w := newTestClusterWith(t, 1, nil, func(w *testCluster) { w.knows = fsm.LevelFirst })
+	only := w.leader()
+	w.do(only, w.open(only, time.Hour).acquire("n", 0))
+	p := w.open(only, time.Hour)
+	disconnect := p.connect(only)
+	w.want(only, p.acquire("n", fsm.Forever), fsm.StatusQueued)
+	require.NoError(t, only.raise(w.ctx(), fsm.LevelSecond))
+	w.until("its connection to be on record", func() bool {
+		for range only.machine.View().WaitingAttachments {
+			return true
+		}
+		return false
+	})
+	disconnect()
+	w.awaitWaiters(only, 0, 1)
+}
