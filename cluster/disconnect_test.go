@@ -17,7 +17,7 @@ func (p *testSession) connect(at *testNode) (disconnect func()) {
 	return disconnect
 }
 
-// One waiter's connection ends, and another has moved to a second node before its first connection
+// One waiter's connection ends, and another has moved to a second connection before its first one
 // ends. Across a leader change, the lock goes to the one that moved, and then to the one that
 // returned, ahead of a later one.
 func TestDisconnectedWaiterIsSkipped(t *testing.T) {
@@ -30,14 +30,14 @@ func TestDisconnectedWaiterIsSkipped(t *testing.T) {
 	for _, p := range []*testSession{killed, moved, last} {
 		w.want(leader, p.acquire("n", fsm.Forever), fsm.StatusQueued)
 	}
-	moved.connect(leader)
+	moved.connect(follower)
 	leave()
 	kill()
 	lock := func() fsm.LockView { return follower.machine.View().Lock("n") }
 	w.until("the waiter to be disconnected", func() bool {
 		return len(lock().Waiters) == 3 && lock().Waiters[0].Disconnected
 	})
-	w.kill(leader) // which reports nothing about its own clients
+	w.kill(leader)
 
 	w.want(follower, holder.release(held.Grant), fsm.StatusOK)
 	holds := func(p *testSession) func() bool {
