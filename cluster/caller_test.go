@@ -26,8 +26,8 @@ func sessionless(name string, wait time.Duration) agent.Request {
 	return agent.Request{Specs: []fsm.LockSpec{backend.Exclusive(name)}, MaxHold: time.Hour, Wait: wait}
 }
 
-// An acquire with an idempotency key continues without its client only if it was sent.
-func TestUnsentKeyedAcquireEndsWithItsCaller(t *testing.T) {
+// An acquire with an idempotency key continues without its client only if it reached a leader.
+func TestKeyedAcquireEndsWithItsCaller(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	follower := w.follower()
 	a := w.agentAt(follower)

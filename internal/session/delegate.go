@@ -1,11 +1,13 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -75,7 +77,7 @@ func (s *Session) giveUp(ctx context.Context, a *pendingAcquire, why error) erro
 	if neverSent(why) {
 		return unsentError(ctx, why)
 	}
-	return fmt.Errorf("%w: %w", backend.ErrUnknown, context.Cause(ctx))
+	return fmt.Errorf("%w: %w", backend.ErrUnknown, cmp.Or(context.Cause(ctx), caller.ErrGone))
 }
 
 // DoFor sends any other command on behalf of another party until it gets a response. If the session

@@ -49,10 +49,8 @@ func (f *keyedRequest) Value(key any) any {
 	return nil
 }
 
-// Wants implements caller.Caller.
-func (f *keyedRequest) Wants(_ fsm.Op, stage caller.Stage) bool {
-	return stage == caller.Sent || f.callers.Load() > 0
-}
+// Wants implements caller.Caller. Without a caller the acquire is not sent, or not again.
+func (f *keyedRequest) Wants(fsm.Op, caller.Stage) bool { return f.callers.Load() > 0 }
 
 // join waits for the acquire with r's key, starting it if necessary.
 func (a *Agent) join(ctx context.Context, r Request) (fsm.Result, error) {
