@@ -66,7 +66,8 @@ type Config struct {
 	// on each, and more than half of the nodes that could bootstrap, or two clusters could form.
 	// With 0 the node never bootstraps and waits to be added to an existing cluster. With 1 and
 	// other nodes in Join, it bootstraps only after all of them have responded and none belongs to
-	// a cluster or could bootstrap one. Ignored once the node is a member.
+	// a cluster or could bootstrap one. It can stay set once the node is a member, which never
+	// bootstraps.
 	BootstrapExpect int
 
 	// BootstrapAlone confirms that unreachable nodes in Join will not bootstrap this cluster, so
@@ -76,13 +77,15 @@ type Config struct {
 
 	// AwaitBackup is for nodes that bootstrap a replacement for a lost cluster. The new cluster
 	// grants nothing until a backup is restored (Node.RestoreSnapshot), because the lost cluster's
-	// clients may still be using their locks. Setting it on one bootstrap node is enough. Ignored
-	// once the node is a member.
+	// clients may still be using their locks. Setting it on one bootstrap node is enough, but a
+	// node that has met the lost cluster takes part only if it is set there. It requires
+	// BootstrapExpect. A node that is already a member logs a warning.
 	AwaitBackup bool
 
 	// Guard is the mirror's Options.Guard (package lockapi/redis/mirror), for nodes that bootstrap
 	// a mirrored cluster. Without it, until the first mirror runs, clients could acquire guarded
-	// names that a Redis client holds. Ignored once the node is a member.
+	// names that a Redis client holds. Set it on all of them: a node logs a warning if its cluster
+	// does not guard these names.
 	Guard []string
 
 	// ReplaceDeadAfter is how long a voter must be dead before the leader replaces it with a spare,
@@ -98,18 +101,20 @@ type Config struct {
 	ClusterKey []byte
 
 	// Credentials enable TLS with nodes and clients; nil disables encryption. The caller retains
-	// ownership. Either all nodes of a cluster have credentials or none does. Ignored if Port is
-	// set, since a Port has its own.
+	// ownership. Either all nodes of a cluster have credentials or none does. With a Port, pass
+	// them to transport.Listen: Open rejects credentials that are not the Port's.
 	Credentials *certs.Credentials
 
 	// Port accepts connections from other nodes. If nil, the node opens a port on Listen and closes
 	// it in Close. Otherwise the caller owns the port and must keep it open while the node runs.
+	// Listen must then be empty or name the same address.
 	Port *transport.Port
 
 	// Logger receives state changes, not routine activity. If it is nil, only WaitReady and the
 	// node's clients log, and only why they have to wait. Its handler is called in order on a
 	// separate goroutine. If it blocks, lines are dropped and counted (Metrics.LogDropped). Close
-	// waits up to a second for the last lines.
+	// waits up to a second for the last lines. Without a Logger, warnings about fields that have no
+	// effect go to slog.Default.
 	Logger *slog.Logger
 
 	// Policy, if not nil, returns the hash of the active access policy and the error of its last
@@ -220,7 +225,7 @@ func (c *Config) Validate() error {
 	}
 	refuse(c.BootstrapExpect < 0 || c.BootstrapExpect > bootstrapExpectMax, "BootstrapExpect",
 		fmt.Sprint(c.BootstrapExpect), "not in 0..%d", bootstrapExpectMax)
-	refuse(c.BootstrapAlone && c.BootstrapExpect != 1, "BootstrapAlone", "", "requires BootstrapExpect 1")
+	wrong = append(wrong, c.conflicts()...)
 	for _, prefix := range c.Guard {
 		refuse(!fsm.ValidName(prefix), "Guard", strconv.Quote(prefix), "must be a valid name prefix (%s)", fsm.LimitName)
 	}

@@ -134,6 +134,7 @@ func openNode(cfg Config, hooks testHooks) (*Node, error) {
 		close(n.opened)
 		return nil, errors.Join(failure.Advise(err), n.release())
 	}
+	n.warnOfDirectory()
 	n.start()
 	close(n.opened)
 	return n, nil

@@ -41,6 +41,7 @@ func configFileOf(flags *pflag.FlagSet) *configFile {
 // These do not count as changed flags.
 func Configure(flags *pflag.FlagSet) (err error) {
 	file := configFileOf(flags)
+	typedToken := flags.Changed("token-file") // a variable also serves other commands, and yields
 	if err := setFromVariables(flags); err != nil || file == nil {
 		return err
 	}
@@ -60,6 +61,9 @@ func Configure(flags *pflag.FlagSet) (err error) {
 	c := &file.resolved
 	s.endpoints, s.backend, s.tokenFile = c.Endpoints, c.Backend, c.TokenFile
 	s.tls = certs.Files{CA: c.CA, Cert: c.Cert, Key: c.Key}
+	if typedToken && c.TokenFile != "" && c.Backend != "" && c.URL() == c.Backend {
+		return Usagef("--token-file has no effect: it needs --endpoints, or a %s:// URL without token-file=", remote.Scheme)
+	}
 	return nil
 }
 

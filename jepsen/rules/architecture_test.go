@@ -156,6 +156,7 @@ var layers = []layer{
 	{8, "lockapi/backend", nil},
 	{0, "internal/clock", []string{"golang.org/x/sys/unix"}},
 	{0, "internal/durable", nil},
+	{0, "internal/urlquery", nil},
 
 	// Only for tests.
 	{3, "jepsen/systemtest/assert", nil},

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/lockd-io/lockd/internal/urlquery"
 )
 
 // An Opener opens the backend that a URL describes.
@@ -41,6 +43,9 @@ func Open(ctx context.Context, rawURL string) (Backend, error) {
 		return openConfigured(ctx)
 	}
 	u, err := parseURL(rawURL)
+	if err == nil {
+		err = urlquery.Check(u)
+	}
 	if err != nil {
 		if detail := new(url.Error); errors.As(err, &detail) {
 			err = detail.Err // omit the URL, which can contain a password

@@ -94,7 +94,7 @@ func TestTLS(t *testing.T) {
 
 func TestURL(t *testing.T) {
 	for _, bad := range []string{"etcd://", "etcd://x,,y", "etcd://x/path", "etcd://x?nonsense=1", "etcds://x?ca=/missing",
-		"etcd://x?cert=/missing"} {
+		"etcd://x?cert=/missing", "etcd://user@x", "etcd://x?ca=", "etcd://x?ca=a;prefix=b"} {
 		if _, err := lockapi.Open(t.Context(), bad, lockapi.Options{}); !errors.Is(err, lockapi.ErrInvalid) {
 			t.Errorf("%s: %v", bad, err)
 		}

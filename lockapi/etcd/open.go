@@ -82,6 +82,9 @@ func configOf(u *url.URL) (c clientv3.Config, prefix string, err error) {
 	if u.User != nil {
 		c.Username = u.User.Username()
 		c.Password, _ = u.User.Password()
+		if c.Username == "" || c.Password == "" { // etcd's client would not authenticate
+			return c, "", errors.New("a user needs a password, and a password needs a user: etcd://USER:PASSWORD@HOST:PORT")
+		}
 	}
 	c.Logger = zap.NewNop()
 	c.MaxUnaryRetries = uint(len(c.Endpoints)) + 1 // this package retries, and can then report the cause

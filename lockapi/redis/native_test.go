@@ -110,10 +110,18 @@ func TestURL(t *testing.T) {
 	for _, bad := range []string{
 		"redis://x/notadatabase", "redis://x/0?nonsense=1", "redis://x,y,z", "redis://x?mode=nonsense", "redis://x?prefix={",
 		"rediss://x?ca=/missing",
+		// These would have no effect.
+		"redis://x?prefix=a&prefix=b", "redis://x?prefix=a;pool_size=1", "redis://x?prefix=a#b", "rediss://x?ca=",
+		"redis://x/1?mode=cluster", "redis://x?mode=cluster&read_only=true", "redis://x?mode=cluster&addr=y:1",
+		"redis://x?mode=sentinel&master_name=m&password=p", "redis://x/1?db=2", "redis:x:1",
 		"redis://x,y?mode=redlock", "redis://x,y,x?mode=redlock", "redis://x?mode=sentinel", "redis://x?pool_size=9999999999",
 	} {
 		if _, err := lockapi.Open(t.Context(), bad, lockapi.Options{}); !errors.Is(err, lockapi.ErrInvalid) {
 			t.Errorf("%s: %v", bad, err)
 		}
+	}
+	_, err := lockapi.Open(t.Context(), "redis://x?ca=ca.pem", lockapi.Options{})
+	if err == nil || !strings.Contains(err.Error(), "rediss://") {
+		t.Errorf("a CA without TLS: %v", err)
 	}
 }

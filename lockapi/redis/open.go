@@ -14,6 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
+	"github.com/lockd-io/lockd/internal/urlquery"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/internal/tlsfile"
 )
@@ -34,6 +35,9 @@ func open(_ context.Context, u *url.URL) (backend.Backend, error) {
 
 // newMasters creates one client per Redlock server, or a single client in the other modes.
 func newMasters(u url.URL) (masters, error) {
+	if err := checkEffective(&u); err != nil {
+		return nil, err
+	}
 	query, hosts := u.Query(), strings.Split(u.Host, ",")
 	prefix, mode := take(query, "prefix"), take(query, "mode")
 	security, err := tlsfile.Read(take(query, "ca"), take(query, "cert"), take(query, "key"))
@@ -74,6 +78,30 @@ func newMasters(u url.URL) (masters, error) {
 		m = append(m, newServer(client, prefix, host, false))
 	}
 	return m, nil
+}
+
+// checkEffective rejects the parts of a URL that this package overrides or go-redis does not use.
+func checkEffective(u *url.URL) error {
+	query := u.Query()
+	wrong := []error{
+		urlquery.Forbid(query, "replicas might lack the latest locks, so remove it",
+			"read_only", "replica_only", "route_by_latency", "route_randomly", "use_disconnected_replicas"),
+		urlquery.Forbid(query, "write redis://USER:PASSWORD@HOST:PORT,HOST:PORT", "addr", "username", "password"),
+		urlquery.Forbid(query, "it is always on, so remove it", "context_timeout_enabled"),
+	}
+	if u.Scheme != "rediss" {
+		wrong = append(wrong, urlquery.Forbid(query, "use rediss:// for TLS", "ca", "cert", "key", "skip_verify"))
+	}
+	if u.Opaque != "" {
+		wrong = append(wrong, errors.New("the URL must begin with redis:// or rediss://"))
+	}
+	switch database := strings.Trim(u.Path, "/"); {
+	case database != "" && query.Has("db"):
+		wrong = append(wrong, errors.New("both the path and db= select a database: remove one"))
+	case database != "" && database != "0" && query.Get("mode") == "cluster":
+		wrong = append(wrong, errors.New("a Redis Cluster has only database 0: use prefix= to separate locks"))
+	}
+	return errors.Join(wrong...)
 }
 
 // take removes and returns a query parameter that go-redis does not know.
@@ -117,7 +145,6 @@ func connect(
 			return nil, err
 		}
 		o.MaintNotificationsConfig, o.IdentitySuffix = quiet, identity
-		o.ReadOnly, o.RouteByLatency, o.RouteRandomly = false, false, false // replicas may lack the latest locks
 		secure(o.TLSConfig, security)
 		return redis.NewClusterClient(o), nil
 	case "sentinel":
@@ -134,7 +161,7 @@ func connect(
 		if o.MasterName == "" {
 			return nil, errors.New("mode=sentinel needs master_name=NAME, as configured in the sentinels")
 		}
-		o.RouteByLatency, o.RouteRandomly, o.ReplicaOnly, o.IdentitySuffix = false, false, false, identity
+		o.IdentitySuffix = identity
 		secure(o.TLSConfig, security)
 		return redis.NewFailoverClient(o), nil
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/internal/urlquery"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/certs"
 )
@@ -64,8 +65,11 @@ func openURL(ctx context.Context, u *url.URL) (backend.Backend, error) {
 // ParseURL parses lockd://HOST:PORT,HOST:PORT?spread=1&ca=FILE&cert=FILE&key=FILE&token-file=FILE.
 // The error is ErrInvalid.
 func ParseURL(u *url.URL) (endpoints []string, o Options, err error) {
+	if err := urlquery.Check(u); err != nil {
+		return nil, Options{}, fmt.Errorf("%w: %w", backend.ErrInvalid, err)
+	}
 	for key, values := range u.Query() {
-		value := values[len(values)-1]
+		value := values[0]
 		switch {
 		case key == "spread" && (value == "" || value == "1" || value == "true"):
 			o.Spread = true

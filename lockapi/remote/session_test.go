@@ -214,6 +214,7 @@ func TestEndpoints(t *testing.T) {
 	for raw, good := range map[string]bool{
 		"lockd://127.0.0.1:1": true, "lockd://127.0.0.1:1,127.0.0.1:2?spread=1": true, "lockd://[::1]:1/": true,
 		"lockd://127.0.0.1:1?spread=0": true, "lockd://127.0.0.1:1?spread=7": false, "lockd://127.0.0.1:1?x=1": false,
+		"lockd://127.0.0.1:1?ca=a;spread=1": false, "lockd://127.0.0.1:1?ca=": false, "lockd://127.0.0.1:1?ca=%zz": false,
 		"lockd://user@127.0.0.1:1": false, "lockd://127.0.0.1:1/path": false, "lockd://": false,
 	} {
 		u, err := url.Parse(raw)

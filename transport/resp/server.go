@@ -18,9 +18,9 @@ import (
 
 // Options configures a Server. The zero value is valid.
 type Options struct {
-	// Authenticate checks AUTH and HELLO ... AUTH if the service has no policy. The user is
-	// "default" if the client names none. If Authenticate is nil, any client is accepted as the
-	// default user, as by a Redis server without a password.
+	// Authenticate checks AUTH and HELLO ... AUTH. The user is "default" if the client names none.
+	// It must be nil if the service has a policy, or Serve fails. Without either, any client is
+	// accepted as the default user, as by a Redis server without a password.
 	Authenticate func(user, password string) bool
 	// Follow returns a stream of future changes. If it is nil, clients are not notified of releases
 	// and fall back on their timers.
@@ -91,6 +91,11 @@ func (s *Server) commandContext(now time.Time) context.Context {
 // Serve accepts connections on l until Shutdown, and then returns nil. It can be called for several
 // listeners.
 func (s *Server) Serve(l net.Listener) error {
+	if s.authenticate != nil && s.service.Guard.PolicyHash() != "" {
+		const conflict = "resp: Options.Authenticate cannot be used with a policy: add the password to it as a token"
+		s.logger.Error(conflict)
+		return errors.Join(errors.New(conflict), l.Close())
+	}
 	stop := context.AfterFunc(s.ctx, func() { _ = l.Close() })
 	defer stop()
 	for {

@@ -55,6 +55,9 @@ func (o *Options) validate() error {
 			wrong = append(wrong, fmt.Errorf("option ExternalURLs: %w", err))
 		}
 	}
+	if n := o.Overview; n.Look == nil && (n.Follow != nil || n.Status != nil || n.Survey != nil) {
+		wrong = append(wrong, errors.New("option Overview: has no effect without Look"))
+	}
 	return errors.Join(wrong...)
 }
 

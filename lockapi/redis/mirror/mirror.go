@@ -75,6 +75,9 @@ func (o *Options) Check() error {
 	if o.Hold != 0 && (o.Hold < holdMin || o.Hold > holdMax) {
 		wrong = append(wrong, fmt.Errorf("hold %v: must be %v to %v", o.Hold, holdMin, holdMax))
 	}
+	if o.Hold != 0 && len(o.Guard) == 0 {
+		wrong = append(wrong, fmt.Errorf("hold %v: has no effect without prefixes to guard", o.Hold))
+	}
 	return errors.Join(wrong...)
 }
 

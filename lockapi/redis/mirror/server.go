@@ -12,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/urlquery"
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
@@ -34,12 +35,17 @@ func newServer(address string) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
+	u, _ := url.Parse(address) // go-redis has parsed it
+	overridden := urlquery.Forbid(u.Query(), "the mirror sets it, so remove it", "context_timeout_enabled", "pool_size")
+	if err := errors.Join(urlquery.Check(u), overridden); err != nil {
+		return nil, err
+	}
 	// Only some cloud services support maintenance notifications.
 	o.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
 	o.ContextTimeoutEnabled = true
 	// After PoolSize failed dials, go-redis 9.24 dials only once a second. A Redis that has lost
 	// its keys must get them back as soon as it is up.
-	o.PoolSize = max(o.PoolSize, dialsMax)
+	o.PoolSize = dialsMax
 	return &server{
 		client: redis.NewClient(o), taking: redis.NewScript(takeScript), dropping: redis.NewScript(dropScript),
 		publishing: redis.NewScript(publishScript), contact: contact{log: slog.New(slog.DiscardHandler)},

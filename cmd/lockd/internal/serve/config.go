@@ -1,8 +1,10 @@
 package serve
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"slices"
@@ -49,8 +51,12 @@ func fromFile(flags *pflag.FlagSet) error {
 		return fmt.Errorf("--config: %w", err)
 	}
 	var keys map[string]yaml.Node
-	if err := yaml.Unmarshal(text, &keys); err != nil {
+	documents := yaml.NewDecoder(bytes.NewReader(text))
+	if err := documents.Decode(&keys); err != nil && !errors.Is(err, io.EOF) {
 		return fmt.Errorf("--config %s: %w", path, err)
+	}
+	if !errors.Is(documents.Decode(new(yaml.Node)), io.EOF) {
+		return fmt.Errorf("--config %s: only the first YAML document would count: remove the --- after it", path)
 	}
 	var wrong []error
 	for _, key := range slices.Sorted(maps.Keys(keys)) {

@@ -72,6 +72,8 @@ Every flag can also be set as a LOCKD_* variable or as a key in the YAML file.`,
 				return cli.Usagef("%w", err)
 			}
 			switch {
+			case f.probeOnly && f.checkOnly:
+				return cli.Usagef("--probe and --check are separate checks: run one at a time")
 			case f.probeOnly:
 				return cli.WithExitCode(f.probe(command.Context(), command.OutOrStdout()))
 			case f.checkOnly:

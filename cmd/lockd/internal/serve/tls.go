@@ -26,6 +26,9 @@ func (f *serveFlags) openCredentials() error {
 	if !f.tls.Given() {
 		return nil
 	}
+	if f.insecure {
+		f.config.Logger.Warn("--insecure has no effect with --tls-cert: every connection needs TLS")
+	}
 	address := f.advertised()
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {

@@ -1,0 +1,77 @@
+package cluster
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"slices"
+)
+
+// No field of Config is ignored silently. If another field would override it, Validate fails. If
+// that depends on the data directory or on the cluster, the node logs a warning instead, since it
+// must be able to restart with the configuration of its first start.
+
+// conflicts returns the fields that would have no effect because of other fields.
+func (c *Config) conflicts() (wrong []FieldError) {
+	refuse := func(bad bool, field, problem string) {
+		if bad {
+			wrong = append(wrong, FieldError{Field: field, Problem: problem})
+		}
+	}
+	refuse(c.BootstrapAlone && c.BootstrapExpect != 1, "BootstrapAlone", "requires BootstrapExpect 1")
+	refuse(c.AwaitBackup && c.BootstrapExpect == 0, "AwaitBackup",
+		"has no effect on a node that does not bootstrap: set bootstrap-expect too")
+	if c.Port != nil {
+		refuse(c.Credentials != nil && c.Credentials != c.Port.Credentials(), "Credentials",
+			"the Port does not use them: pass them to transport.Listen, in transport.Options")
+		refuse(c.Listen != "" && !canBind(c.Listen, c.bound()), "Listen",
+			"the Port listens on "+c.bound()+": set only one of the two")
+	}
+	return wrong
+}
+
+// canBind reports whether listening on an address can result in the address bound. It does not
+// resolve names.
+func canBind(listen, bound string) bool {
+	host, port, _ := net.SplitHostPort(listen) // Validate reports the error
+	boundHost, boundPort, _ := net.SplitHostPort(bound)
+	ip, boundIP := net.ParseIP(host), net.ParseIP(boundHost)
+	switch {
+	case port != "0" && port != boundPort:
+		return false
+	case host == "" || ip.IsUnspecified():
+		return boundIP.IsUnspecified()
+	case ip == nil:
+		return !boundIP.IsUnspecified()
+	}
+	return ip.Equal(boundIP)
+}
+
+// warnOfDirectory reports the fields that have no effect with this data directory.
+func (n *Node) warnOfDirectory() {
+	isMember := n.identity.ClusterID().Known()
+	if n.cfg.AwaitBackup && isMember {
+		n.warnOfConfig("await-backup has no effect, because this node is already a member: remove the setting. " +
+			"To replace a lost cluster, start with empty data directories")
+	}
+	if n.cfg.Moved && !isMember {
+		n.warnOfConfig("moved has no effect, because the data directory belongs to no cluster: " +
+			"use the member's directory, or remove the setting")
+	}
+}
+
+// warnOfGuard reports a Config.Guard that the cluster was not bootstrapped with.
+func (n *Node) warnOfGuard(ctx context.Context) {
+	unguarded := func(prefix string) bool { return !slices.Contains(n.Guarded(), prefix) }
+	if len(n.cfg.Guard) > 0 && n.awaitCaughtUp(ctx) && slices.ContainsFunc(n.cfg.Guard, unguarded) {
+		n.warnOfConfig("guard has no effect until the leader runs a mirror with the same prefixes")
+	}
+}
+
+func (n *Node) warnOfConfig(text string) {
+	if n.cfg.withoutLogger {
+		slog.Warn("lockd: "+text, "node", n.cfg.ID)
+		return
+	}
+	n.cfg.Logger.Warn(text)
+}

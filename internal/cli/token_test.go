@@ -1,0 +1,20 @@
+package cli
+
+import (
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+)
+
+func TestTokenFileMustHaveAnEffect(t *testing.T) {
+	for url, valid := range map[string]bool{"lockd://a:1": true, "lockd://a:1?token-file=b": false, "redis://a": false} {
+		command := new(cobra.Command)
+		new(Service).AddFlags(command)
+		require.NoError(t, command.ParseFlags([]string{"--backend", url, "--token-file", "token"}))
+		if err := Configure(command.Flags()); (err == nil) != valid {
+			t.Errorf("%s: %v", url, err)
+		}
+	}
+}

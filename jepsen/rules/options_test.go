@@ -1,0 +1,77 @@
+package rules
+
+import (
+	"go/ast"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// reviewedOptions lists the fields of every public Config and Options. Before you add one, find the
+// cases in which another field, a backend or stored state overrides it, and make each an error or a
+// warning, as cluster/config_effect.go does.
+var reviewedOptions = map[string]string{
+	"cluster.Config": "ID DataDir Listen Advertise Join Moved AutoFinalize NoGossip BootstrapExpect BootstrapAlone " +
+		"AwaitBackup Guard ReplaceDeadAfter ClusterKey Credentials Port Logger Policy NextStart HeartbeatTimeout " +
+		"SnapshotBytes SnapshotInterval TrailingLogs Journal",
+	"lockapi.Options":               "TTL Label Require SessionFile WaitInDeadlocks OnWarning WarnBefore Logger",
+	"lockapi/redis/mirror.Options":  "URL Publish Guard Hold Follow Logger",
+	"lockapi/remote.Options":        "Spread TokenFile Logger TLS Dial",
+	"transport.Options":             "Logger Credentials",
+	"transport/access.Options":      "Policy Audit Logger",
+	"transport/agent.Options":       "TTL Label Logger",
+	"transport/etcd.Options":        "Logger",
+	"transport/resp.Options":        "Authenticate Follow StartWorker Logger",
+	"transport/resp/script.Options": "Start Logger Panics",
+	"transport/rpc.Options":         "Logger Register",
+	"transport/service.Options":     "Status Guard Panics Usage Logger",
+	"transport/web.Options":         "Hosts ExternalURLs Metrics Overview Advice SubHandler Logger",
+}
+
+// Every public option has been reviewed, is used by its package, and is not documented as ignored.
+func TestNoOptionIsIgnored(t *testing.T) {
+	isOptions, ignored := regexp.MustCompile(`^([A-Z]\w*)?(Config|Options)$`), regexp.MustCompile(`(?i)\bignored\b`)
+	used, declared := make(map[string]bool), make(map[string]string)
+	for _, f := range sources(t) {
+		if f.test || !under(f.dir, []string{"cluster", "lockapi", "transport"}) || strings.Contains(f.dir, "internal") {
+			continue
+		}
+		for n := range ast.Preorder(f.ast) {
+			if selector, is := n.(*ast.SelectorExpr); is {
+				used[f.dir+"."+selector.Sel.Name] = true
+			}
+			spec, is := n.(*ast.TypeSpec)
+			if !is || !isOptions.MatchString(spec.Name.Name) {
+				continue
+			}
+			reviewed := strings.Fields(reviewedOptions[f.dir+"."+spec.Name.Name])
+			for name, field := range exportedFields(spec) {
+				declared[f.dir+"."+name] = f.at(field)
+				if !slices.Contains(reviewed, name) || ignored.MatchString(field.Doc.Text()) {
+					t.Errorf("%s: %s might be ignored silently: see reviewedOptions", f.at(field), name)
+				}
+			}
+		}
+	}
+	for name, at := range declared {
+		if !used[name] {
+			t.Errorf("%s: nothing reads this option", at)
+		}
+	}
+}
+
+// exportedFields returns a type's exported fields by name, if it is a struct.
+func exportedFields(spec *ast.TypeSpec) map[string]*ast.Field {
+	fields := make(map[string]*ast.Field)
+	if s, is := spec.Type.(*ast.StructType); is {
+		for _, field := range s.Fields.List {
+			for _, name := range field.Names {
+				if name.IsExported() {
+					fields[name.Name] = field
+				}
+			}
+		}
+	}
+	return fields
+}
