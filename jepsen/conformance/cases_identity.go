@@ -14,6 +14,8 @@ func identityCases() []testCase {
 			rule: "One cluster: every open after the first opened names its cluster, even for a new session"},
 		{name: "late-open", run: lateOpen,
 			rule: "Connect: a client sends no request until it knows its session"},
+		{name: "rollback", run: rollback,
+			rule: "Reconnect: open has the highest stamp that the session has received"},
 		{name: "copy-acquires", run: copyAcquires,
 			rule: "Copies of a process: each acquire has a new salt, and done counts only after the response"},
 		{name: "copy-is-ahead", run: copyIsAhead,
@@ -65,6 +67,23 @@ func lateOpen(t *trial) {
 	})
 	c.granted(c.wait("a"))
 	t.require(!closed(early.sprung), "a request followed a delayed open, and could execute in a later session")
+}
+
+// rollback delivers a grant with a stamp that the cluster has never issued, as if its disks had
+// been rolled back since.
+func rollback(t *trial) {
+	c := t.client(func(n *network) {
+		n.intercept(func(m *message) bool {
+			if m.isGrant() {
+				m.set("stamp", `"7000000000000000"`)
+			}
+			return true
+		})
+	})
+	forgotten := c.acquire("a")
+	c.net.cutAt(func(m *message) bool { return m.Op == "acquire" })
+	c.granted(c.wait("b"))
+	t.require(!c.valid(forgotten), "TWO HOLDERS: the client keeps a grant that the cluster has forgotten")
 }
 
 // copyAcquires sends the client's acquire first as a copy of its process would. It also presents

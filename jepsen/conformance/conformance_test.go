@@ -99,6 +99,7 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		{"delivers expired grants", "^stale-grant$", "had expired"},
 		{"ignores max holds", "^max-hold", "passed a check"},
 		{"retries with a new id", "^lost-response$", "its own first attempt"},
+		{"forgets its stamp", "^rollback$", "has forgotten"},
 		{"forgets its cluster", "^same-cluster$", "did not name the cluster"},
 		{"sends before opened", "^late-open$", "followed a delayed open"},
 		{"has no salt", "^copy-acquires$", "TWO HOLDERS"},

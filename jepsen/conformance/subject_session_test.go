@@ -21,6 +21,7 @@ type fields = map[string]any
 
 // A line is a response or an event.
 type line struct {
+	Stamp                         string
 	ID, Seen                      int64
 	Event, Status, Session, Grant string
 	Cluster                       string
@@ -34,6 +35,7 @@ type line struct {
 type session struct {
 	secret, id         string
 	lastID, mark, seen int64
+	stamp              string
 	pending            map[int64]*pending
 	revoked            []string
 	offset             time.Time
@@ -127,6 +129,9 @@ func (s *subject) dial() {
 	if s.id != "" {
 		open["session"], open["seen"] = s.id, s.seen
 	}
+	if s.stamp != "" && s.bug != "forgets its stamp" {
+		open["stamp"] = s.stamp
+	}
 	fmt.Fprint(conn, "GET /v1/stream HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: lockd\r\n\r\n")
 	_ = json.NewEncoder(conn).Encode(open)
 	go s.read(conn)
@@ -182,7 +187,7 @@ func (s *subject) disconnect() {
 }
 
 func (s *subject) receive(l line) {
-	s.seen = max(s.seen, l.Seen)
+	s.seen, s.stamp = max(s.seen, l.Seen), max(s.stamp, l.Stamp)
 	switch l.Event {
 	case "":
 		s.receiveResponse(l)

@@ -161,7 +161,7 @@ func (st *sessionStream) open(line []byte) error {
 	st.cluster, _ = st.server.clusterID() // only now, because a new node might not have had one
 	_, err = st.call(&fsm.Command{
 		Op: fsm.OpAttach, Nonce: backend.NewNonce(), Session: st.session, Incarnation: firstIncarnation, Seq: randomSeq(),
-		Seen: c.Seen, Secret: c.Secret,
+		Seen: c.Seen, Observed: c.Observed, Secret: c.Secret,
 	})
 	return err
 }

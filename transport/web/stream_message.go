@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"strconv"
 	"time"
@@ -30,11 +31,27 @@ type streamMessage struct {
 	Session fsm.SessionID   `json:"session,omitempty,string"`
 	Cluster string          `json:"cluster,omitempty"`
 	At      int64           `json:"at_ms,omitempty"`
+	Stamp   stamp           `json:"stamp,omitempty"`
 	Until   int64           `json:"until_ms,omitempty"`
 	Grant   fsm.GrantID     `json:"grant,omitempty,string"`
 	Tokens  []string        `json:"tokens,omitempty"`
 	Count   uint32          `json:"count,omitempty"`
 	Lock    json.RawMessage `json:"lock,omitempty"`
+}
+
+// A stamp is the exact machine time of a result, for fsm.Command.Observed. It has a fixed width,
+// so that clients can compare stamps as strings.
+type stamp fsm.Instant
+
+func (s stamp) MarshalText() ([]byte, error) { return fmt.Appendf(nil, "%016x", int64(s)), nil }
+
+func (s *stamp) UnmarshalText(text []byte) error {
+	at, err := strconv.ParseUint(string(text), 16, 63)
+	if err != nil {
+		return errors.New("stamp must be copied from a response or an event")
+	}
+	*s = stamp(at)
+	return nil
 }
 
 // size estimates the memory that a message takes until the client has read it.
@@ -124,6 +141,7 @@ func (st *sessionStream) respond(k fsm.Key, r *fsm.Result) {
 	case fsm.StatusOK, fsm.StatusQueued, fsm.StatusBusy, fsm.StatusNotHeld: // others might come from the node
 		// Rounded up, so that the client underestimates the time until a max hold ends.
 		m.At = int64(r.At)/int64(fsm.Millisecond) + 1
+		m.Stamp = stamp(r.At)
 	}
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -171,7 +189,7 @@ func newEventMessage(o *fsm.Outcome) streamMessage {
 			m.Error = "its max hold expired"
 		}
 	}
-	m.Seen = o.Event
+	m.Seen, m.Stamp = o.Event, stamp(o.Result.At)
 	return m
 }
 

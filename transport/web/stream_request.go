@@ -23,6 +23,7 @@ type openRequest struct {
 	Secret  string        `json:"secret"`
 	Session fsm.SessionID `json:"session,string"`
 	Seen    fsm.EventID   `json:"seen"`
+	Stamp   stamp         `json:"stamp"`
 }
 
 // parseOpen returns the OpOpen for the first line, without its nonce, and the client's cluster. If
@@ -39,12 +40,12 @@ func parseOpen(line []byte) (c fsm.Command, cluster string, err error) {
 		return fsm.Command{}, "", err
 	case secretErr != nil || len(secret) != len(fsm.Secret{}):
 		return fsm.Command{}, "", invalid(fsm.LimitSecret.String() + ", in hexadecimal")
-	case q.Session == 0 && q.Seen != 0:
-		return fsm.Command{}, "", invalid("seen needs a session")
+	case q.Session == 0 && (q.Seen != 0 || q.Stamp != 0):
+		return fsm.Command{}, "", invalid("stamp or seen needs a session")
 	}
 	return fsm.Command{
 		Op: fsm.OpOpen, Secret: fsm.Secret(secret), TTL: fsm.Duration(ttl), Label: cmp.Or(q.Label, "http"),
-		Session: q.Session, Seen: q.Seen,
+		Session: q.Session, Seen: q.Seen, Observed: fsm.Instant(q.Stamp),
 	}, q.Cluster, nil
 }
 

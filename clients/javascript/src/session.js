@@ -14,6 +14,7 @@ export class Session {
   holds; ended; // ended is the result of every further call
   awake = 0; // a clock that stops while the event loop is blocked, which is no node's fault
   #config; #link; #timer; #id; #secret = newSecret(); #next = 1; #mark = 1; #seen = 0;
+  #stamp; // the highest so far, by which the cluster notices that its disks were rolled back
   #backlog = new Set(); #pending = new Map(); #queued = new Map(); // the stages of a request
   #calls = new Set(); #renewal; #renewed = now(); #ticked = now(); #flushing = false;
   constructor(config) {
@@ -47,13 +48,15 @@ export class Session {
   rejected(result) { if (!this.holds.lease.covers()) this.#end(result); }
 
   openLine() {
-    const { ttl, label, cluster } = this.#config, known = this.#id && { session: this.#id, seen: this.#seen };
+    const { ttl, label, cluster } = this.#config;
+    const known = this.#id && { session: this.#id, seen: this.#seen, stamp: this.#stamp };
     return `${JSON.stringify({ op: 'open', secret: this.#secret, ttl_ms: ttl, label, cluster, ...known })}\n`;
   }
 
   receive(message) {
     const request = this.#pending.get(message.id);
     this.#seen = message.seen ?? this.#seen;
+    if (message.stamp > (this.#stamp ?? '')) this.#stamp = message.stamp;
     switch (message.event) {
       case undefined: return request && this.#response(request, message);
       case 'done':

@@ -62,6 +62,7 @@ class Session:
         self.id, self.seen, self.next_id, self.renewal, self.out = "", 0, 1, 0, bytearray()
         self.ttl_ms, self.margin, self.offset, self.ends_ms = int(ttl * 1000), max(ttl / 10, 0.2), -inf, 0
         self.hello = {"op": "open", "ttl_ms": self.ttl_ms, "label": label}
+        self.stamp = ""  # the highest so far, by which the cluster notices that its disks were rolled back
         self.pid = os.getpid()  # the only process that may use it
         self.renew_after, self.renew_at, self.retry_at, self.first_until_ms = min(ttl / 3, 10), inf, inf, inf
         self.backlog: deque[Request] = deque()  # not yet in the window
@@ -83,6 +84,8 @@ class Session:
         self.hello.setdefault("secret", os.urandom(32).hex())  # only now, so that copies of an unused client differ
         self.hello["cluster"] = cluster
         hello = {**self.hello, "session": self.id, "seen": self.seen} if self.id else self.hello
+        if self.stamp:
+            hello["stamp"] = self.stamp
         self.out = bytearray(json.dumps(hello).encode() + b"\n")
         self.write(*self.unanswered.values())
         self.renew_at = 0 if self.id else now() + self.renew_after
@@ -154,6 +157,8 @@ class Session:
 
     def receive(self, message: dict[str, Any]) -> None:
         event, self.seen = message.get("event"), message.get("seen", self.seen)
+        if "stamp" in message:
+            self.stamp = max(self.stamp, message["stamp"])
         if event == "opened" and not self.id:
             self.id = message["session"]
             self.write(*self.unanswered.values())
