@@ -118,6 +118,7 @@ func (s *State) updatePresence(id SessionID) {
 func (s *State) updateLine(e *queueEntry) {
 	l, w := s.lock(e.spec.Name), e.waiter
 	s.steps += changeSteps
+	s.noteLine(l)
 	switch {
 	case s.isSkipped(l, w):
 		s.lines.Delete(e)

@@ -1,5 +1,7 @@
 package fsm
 
+import "cmp"
+
 // A BriefView is for readers that block Apply (see State.PeekAt), such as a dashboard. Each of its
 // methods visits a bounded number of objects, whatever clients have created. All other reads need a
 // View.
@@ -27,10 +29,10 @@ const (
 
 // Summary is like View.Lock, but omits WaitChain and Stored, and lists at most listed holders and
 // as many waiters. Holds and Waits are still totals. A holder's Count and Expires reflect only its
-// first grants, and Overlaps only the prefixes above.
+// first grants, and Overlaps has a name below it only if it is a prefix lock.
 func (b BriefView) Summary(name string, listed int) LockView {
 	l := b.of.show(name, listed, briefGrants)
-	l.Overlaps = b.of.prefixesAbove(name)
+	l.Overlaps = b.of.overlaps(name, cmp.Or(l.Kind, KindLock))
 	return l
 }
 

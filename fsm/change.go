@@ -20,13 +20,19 @@ const (
 	ChangeLeft
 	// ChangeMessage: a Redis client has published Owner on the channel Name. No lock has changed.
 	ChangeMessage
+	// ChangeLine: a waiter might have begun or ceased to block later requests for the name,
+	// because it is absent, has returned or has passed a gate.
+	ChangeLine
 )
+
+// HasParty reports whether changes of this kind describe a grant or a wait.
+func (k ChangeKind) HasParty() bool { return k < ChangeMessage }
 
 // String returns the kind as one word.
 func (k ChangeKind) String() string {
 	words := [...]string{
 		ChangeGranted: "granted", ChangeEnded: "ended", ChangeExtended: "extended", ChangeQueued: "queued",
-		ChangeLeft: "left", ChangeMessage: "message",
+		ChangeLeft: "left", ChangeMessage: "message", ChangeLine: "line",
 	}
 	if int(k) < len(words) {
 		return words[k]
@@ -50,6 +56,10 @@ type Change struct {
 	// Optional marks a new grant or wait whose request could do without this name: it does not
 	// wait, or needs only some of its names. Remote clients do not receive this field.
 	Optional bool
+	// Prefix marks a change to a prefix lock, which can flip the Availability of every name below
+	// it. Unheld marks a change to the queue of a name that has no holder, other than a plain
+	// handoff, which can flip that name's. Remote clients do not receive these fields.
+	Prefix, Unheld bool
 
 	Grant GrantID  // of a grant
 	Token Token    // of a cached grant: the first of its block, until OpKeep replaces it
@@ -82,7 +92,22 @@ func (s *State) noteGrant(kind ChangeKind, g *grant, why Status) {
 			Index: s.applied, At: s.now, Kind: kind, Reason: why, Name: g.name, Session: g.session, Label: s.labelOf(g.session),
 			Owner: g.holder().shown(), ByValue: g.kind == holderValue,
 			Mode: g.mode, Permits: g.permits, Grant: g.id, Token: g.token, Until: g.until,
-			Turn: g.turn(),
+			Turn: g.turn(), Prefix: s.prefixes > 0 && s.holdsPrefix(g),
+		})
+	}
+}
+
+// holdsPrefix reports whether a grant is of a prefix lock. Like all that only watchers need, it
+// takes no steps.
+func (s *State) holdsPrefix(g *grant) bool {
+	return strings.IndexByte(prefixSeparators, g.name[len(g.name)-1]) >= 0 && s.lock(g.name).kind == KindPrefix
+}
+
+// noteLine records that a waiter might have left or joined a lock's line.
+func (s *State) noteLine(l *lock) {
+	if s.watched && l.holds == 0 {
+		s.changes = append(s.changes, Change{
+			Index: s.applied, At: s.now, Kind: ChangeLine, Name: l.name, Prefix: l.kind == KindPrefix, Unheld: true,
 		})
 	}
 }
@@ -137,6 +162,15 @@ func (s *State) noteWait(kind ChangeKind, w *waiter, why Status) {
 			Index: s.applied, At: s.now, Kind: kind, Reason: why, Name: spec.Name, Session: w.session, Label: label,
 			Owner: w.shown(),
 			Mode:  spec.Mode, Permits: spec.Permits, Turn: w.turn, Within: innermost(w.within),
+			Prefix: spec.Kind == KindPrefix,
 		})
+	}
+}
+
+// noteUnheld completes the changes that noteWait has just recorded.
+func (s *State) noteUnheld(w *waiter) {
+	for i := 0; s.watched && i < len(w.specs); i++ {
+		c := &s.changes[len(s.changes)-1-i]
+		c.Unheld = s.lock(c.Name).holds == 0
 	}
 }

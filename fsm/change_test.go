@@ -21,11 +21,12 @@ func newFollower() *follower {
 func (f *follower) apply(changes []Change) error {
 	for _, c := range changes {
 		c.Label, c.Within, c.Optional = "", GrantRef{}, false // covered by other tests
+		c.Prefix, c.Unheld = false, false
 		grant, wait := fmt.Sprintf("%d %q", c.Grant, c.Name), fmt.Sprintf("%d %q", c.Turn, c.Name)
 		_, held := f.held[grant]
 		_, waits := f.waiting[wait]
 		switch {
-		case c.Kind == ChangeMessage:
+		case !c.Kind.HasParty():
 		case c.Kind == ChangeGranted && !held, c.Kind == ChangeExtended && held:
 			c.Kind, c.Index, c.At = ChangeGranted, 0, 0
 			f.held[grant] = c

@@ -93,12 +93,14 @@
 //	guest.go     acquire under one's own manual hold
 //	store.go     values stored with a lock
 //	job.go       the history of scheduled jobs
-//	write.go     Redis clients' keys
+//	write.go     Redis clients' keys; write_pass.go: releases that pass a gate
 //	etcd.go      etcd clients' keys, with package keyspace
 //	guard.go     names that are also locked in a Redis server
 //	floor.go     tokens and IDs that rise even if all disks are lost
 //	rollback.go  sessions whose clients remember a later state
 //	recover.go   restore from a backup
+//
+// Readers learn whether a name is taken, and why, from availability.go.
 //
 // # Invariants
 //

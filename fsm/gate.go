@@ -246,6 +246,7 @@ func (s *State) approach(w *waiter) {
 // arrive puts a waiter that has passed its last gate in line for its name.
 func (s *State) arrive(e *queueEntry) {
 	l := s.useLock(e.spec)
+	s.noteLine(l)
 	switch {
 	case s.guardsSpec(e.spec):
 		s.renumber(e.waiter)

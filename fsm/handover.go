@@ -74,7 +74,10 @@ func (s *State) grantWaiter(w *waiter, checked string, key *guard) {
 	if s.placeholders.Len() > 0 { //mutant:equivalent >= only a shortcut
 		s.keepPlaceholders(w, specs)
 	}
-	s.withdraw(w, StatusOK)
+	s.leaveQueues(w, StatusOK)
+	if len(specs) < len(w.specs) {
+		s.noteUnheld(w)
+	}
 	for i := range w.specs {
 		if other := w.specs[i].Name; other != checked {
 			s.wakeQueue(other)

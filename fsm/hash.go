@@ -114,6 +114,9 @@ func (c *Command) hashExtensions(h uint64) uint64 {
 }
 
 func (w *Write) hash(h uint64) uint64 {
+	if w.Pass != 0 {
+		h = mix(h, uint64(w.Pass))
+	}
 	h = mixString(mixString(mix(h, uint64(w.Kind)), w.Name), w.Value)
 	h = mix(mix(mix(h, uint64(w.Token)), uint64(w.Until)), uint64(w.TTL))
 	if w.Timed {

@@ -57,7 +57,7 @@ func (o Op) Level() Level {
 func (c *Command) Needs() Level {
 	switch {
 	case c.extensions() != 0, c.Op == OpRecover && strings.HasPrefix(c.Body, jobsMark),
-		c.Op == OpAcquire && slices.ContainsFunc(c.Specs, isPrefix):
+		c.Op == OpAcquire && slices.ContainsFunc(c.Specs, isPrefix), c.Op == OpWrite && c.hasPass():
 		return LevelSecond
 	case c.MinHold != 0,
 		c.Op == OpAcquire && (c.Detect || len(c.Within) > 0 || c.MaxWaiters > 0 || c.Need > 0 || c.Converts > 0):

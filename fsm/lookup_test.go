@@ -106,7 +106,7 @@ func TestViewFlags(t *testing.T) {
 	next, _ := s.NextDeadline()
 	wantPrinted(t, "9 5", next, s.ViewAt(5).Now())
 	wantPrinted(t, "true false 9", s.View().Keyspace().Recovering, s.View().Unrestored(), s.LongestLease())
-	wantPrinted(t, "message", ChangeMessage.String()+(ChangeMessage+1).String())
+	wantPrinted(t, "message", ChangeMessage.String()+(ChangeLine+1).String())
 }
 
 // A grace period must also cover a sessionless wait that was granted after the backup. An etcd key

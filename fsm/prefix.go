@@ -40,7 +40,9 @@ func IsBelow(name, prefix string) bool {
 	return len(name) > len(prefix) && strings.HasPrefix(name, prefix)
 }
 
-// prefixesOf yields the valid prefixes that a name is below, outermost first.
+// Prefixes yields the valid prefixes that a name is below, outermost first.
+func Prefixes(name string) iter.Seq[string] { return prefixesOf(name) }
+
 func prefixesOf(name string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		end := 0

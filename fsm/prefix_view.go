@@ -27,21 +27,6 @@ func (v *View) overlaps(name string, kind Kind) []LockView {
 	return all
 }
 
-// Obstacle returns the lock among l.Overlaps that best explains why a new request for l's name, as
-// this kind, would wait: the first that is held, or else the first. It returns nil if none does.
-func (l *LockView) Obstacle(kind Kind) (first *LockView) {
-	for i := range l.Overlaps {
-		switch o := &l.Overlaps[i]; {
-		case kind != KindPrefix && IsBelow(o.Name, l.Name):
-		case len(o.Holders) > 0:
-			return o
-		case first == nil:
-			first = o
-		}
-	}
-	return first
-}
-
 // firstObstacle returns a hold or a waiter of another name that blocks a waiter's name.
 func (v *View) firstObstacle(w *waiter, spec *LockSpec) (o obstacle, found bool) {
 	var l *lock

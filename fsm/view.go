@@ -127,6 +127,7 @@ func (v *View) showLock(l *lock, listed, counted int) LockView {
 	}
 	if l.waiting > 0 { //mutant:equivalent >= only a shortcut
 		shown.Waiters = v.waiters(l, listed)
+		v.listFirstInLine(l, &shown)
 	}
 	return shown
 }
@@ -188,17 +189,22 @@ func (v *View) waiters(l *lock, listed int) []WaiterView {
 		if e.spec.Name != l.name || len(all) == listed {
 			break
 		}
-		w := e.waiter
-		label, _ := v.client(&w.holder)
-		all = append(all, WaiterView{
-			Session: w.session, Label: label, Owner: w.shown(), Mode: e.spec.Mode, Permits: e.spec.Permits,
-			Position: uint32(len(all)) + 1, Waiting: v.now.Sub(w.since), Turn: w.turn, Denied: w.denied,
-			Disconnected: v.disconnectionOf(w.sender) != nil,
-			Skipped:      v.isSkipped(l, w) || len(all) < yieldingMax && v.yields(l, e),
-			Within:       sessionsOf(w.within),
-		})
+		shown := v.showWaiter(e, uint32(len(all))+1)
+		shown.Skipped = v.isSkipped(l, e.waiter) || len(all) < yieldingMax && v.yields(l, e)
+		all = append(all, shown)
 	}
 	return all
+}
+
+// showWaiter returns a queue entry, without Skipped.
+func (v *View) showWaiter(e *queueEntry, position uint32) WaiterView {
+	w := e.waiter
+	label, _ := v.client(&w.holder)
+	return WaiterView{
+		Session: w.session, Label: label, Owner: w.shown(), Mode: e.spec.Mode, Permits: e.spec.Permits,
+		Position: position, Waiting: v.now.Sub(w.since), Turn: w.turn, Denied: w.denied,
+		Disconnected: v.disconnectionOf(w.sender) != nil, Within: sessionsOf(w.within),
+	}
 }
 
 func sessionsOf(refs []GrantRef) (all []SessionID) {
@@ -236,6 +242,8 @@ type LockView struct {
 	Cached  uint32  // how many of Holds are cached
 	Waits   uint32  // total; Waiters lists the first ListedMax
 	Holders []HolderView
+	// Waiters includes the first that is not skipped. If that is beyond the end of a truncated list,
+	// it replaces the last, and its Position is an upper bound.
 	Waiters []WaiterView
 
 	// Set only when a single name is requested.
@@ -243,7 +251,7 @@ type LockView struct {
 	Stored    Stored // its stored value, even while it is free
 	// Overlaps lists the other names in use that a prefix lock ties to this one, each with its
 	// first holder and waiter: the prefix locks above it, outermost first, and then, if the name
-	// is or could be a prefix lock, one name below it. See Obstacle.
+	// is or could be a prefix lock, one name below it. See AvailabilityFor.
 	Overlaps []LockView
 	// NextTurn is the turn of a guarded name's first waiter that is not stopped at a gate, or 0. It
 	// is only in a node's own view.

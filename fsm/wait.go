@@ -92,6 +92,7 @@ func (s *State) park(r request, specs []LockSpec, wait Duration, hash uint64) Re
 // joinQueues announces a new waiter and enqueues it. It returns its position in the longest queue.
 func (s *State) joinQueues(w *waiter) (position uint32) {
 	s.noteWait(ChangeQueued, w, StatusOK)
+	s.noteUnheld(w)
 	position = s.enqueue(w)
 	for i := range w.specs {
 		l := s.lock(w.specs[i].Name)
@@ -150,8 +151,14 @@ func (s *State) enqueue(w *waiter) (position uint32) {
 	return position
 }
 
-// withdraw removes a waiter from its queues.
+// withdraw removes a waiter that is not granted from its queues.
 func (s *State) withdraw(w *waiter, why Status) {
+	s.leaveQueues(w, why)
+	s.noteUnheld(w)
+}
+
+// leaveQueues announces the end of a wait, and removes the waiter from its queues.
+func (s *State) leaveQueues(w *waiter, why Status) {
 	s.noteWait(ChangeLeft, w, why)
 	if s.placeholders.Len() > 0 { //mutant:equivalent >= only a shortcut
 		for i := range w.specs {

@@ -18,6 +18,7 @@ type Write struct {
 	Until Instant
 	Timed bool
 	Kind  WriteKind
+	Pass  Pass   // of a WritePut that creates the key
 	Value string // WritePut: any bytes; WriteMessage: the message
 	// TTL is the key's TTL from now, for WritePut and WriteEnd. 0 means no expiry, and KeepTTL
 	// keeps the current one.
@@ -59,8 +60,7 @@ func (c *Command) codeWrites(x *coder[string]) {
 
 func codeWrite(x *coder[string], w *Write) {
 	x.text(&w.Name, ChannelSizeMax)
-	number(x, &w.Kind)
-	x.check(w.Kind < writeEnd)
+	w.codeKind(x)
 	if w.Kind != WriteMessage {
 		x.flag(&w.Chained)
 	}
@@ -100,7 +100,7 @@ func (c *Command) validateWrites() Result {
 		switch {
 		case w.Kind >= writeEnd, w.Until < 0, w.Chained && !w.follows(before), !w.Chained && w.needsKey() && w.Token == 0:
 			return Result{Status: StatusInvalid, Position: at}
-		case len(w.Identity) > IdentitySizeMax:
+		case len(w.Identity) > IdentitySizeMax, w.Pass >= passEnd:
 			return Result{Status: StatusInvalid, Position: at}
 		case len(w.Value) > ValueSizeMax:
 			return Result{Status: StatusInvalid, Limit: LimitValue, Position: at}
@@ -256,7 +256,7 @@ func (s *State) checkWrite(w *Write) Result {
 		return Result{}
 	case l != nil && l.waiting > 0 && l.kind != KindLock: // skipped waiters still determine the kind
 		return Result{Status: StatusBusy}
-	case s.isGated(w.Name):
+	case s.isGated(w.Name) && !s.passesGates(w, l):
 		return Result{Status: StatusBusy}
 	case s.guards(w.Name):
 		return Result{Status: StatusGuarded}

@@ -43,15 +43,16 @@ func (a *All) DryRun(ctx context.Context) (DryRunResult, error) {
 			return DryRunResult{}, q.wrapError(&backend.ConflictError{Spec: s, Kind: v.Kind, Limit: v.Limit})
 		}
 		l, spec := publicLock(v), publicSpec(s)
-		passes := q.passOwnPrefixes(ctx, &v) // the waiters are then stopped by that prefix
-		if (!l.hasQueue() || passes) && l.admits(spec) && v.Obstacle(s.Kind) == nil || q.reenters(&l, spec) ||
-			spec.Mode == ModeExclusive && q.isOnlyGuest(&v) {
+		if q.passOwnPrefixes(ctx, &v) {
+			v.Waiters = nil // they are stopped by that prefix
+		}
+		if !v.AvailabilityFor(s).Taken() || q.reenters(&l, spec) || spec.Mode == ModeExclusive && q.isOnlyGuest(&v) {
 			free++
 			continue
 		}
 		if only, err := q.isOnlyCached(ctx, s, &v); err != nil {
 			return DryRunResult{}, err
-		} else if only && (!l.hasQueue() || passes) {
+		} else if only {
 			cached++
 			continue
 		}
@@ -67,17 +68,17 @@ func (a *All) DryRun(ctx context.Context) (DryRunResult, error) {
 }
 
 // isOnlyCached reports whether nothing but cached grants holds l or, for a prefix lock, the names
-// below it, and no prefix lock above it is in the way.
+// below it, and neither a waiter nor a prefix lock above it is in the way.
 func (q *request) isOnlyCached(ctx context.Context, s fsm.LockSpec, l *fsm.LockView) (bool, error) {
-	isAbove := func(other fsm.LockView) bool { return fsm.IsBelow(l.Name, other.Name) }
-	if l.Holds > l.Cached || slices.ContainsFunc(l.Overlaps, isAbove) {
+	returned := fsm.LockView{Name: l.Name, Waiters: l.Waiters, Overlaps: l.Overlaps}
+	if l.Holds > l.Cached || returned.Availability().Taken() {
 		return false, nil
 	}
 	if s.Kind != fsm.KindPrefix {
 		return l.Cached > 0, nil
 	}
 	inUse := func(below fsm.LockView) bool { return below.Holds > below.Cached || below.Waits > 0 }
-	if len(l.Overlaps) == 0 || inUse(l.Overlaps[0]) {
+	if len(l.Overlaps) == 0 || inUse(l.Overlaps[len(l.Overlaps)-1]) {
 		return false, nil
 	}
 	for page := (backend.Query{Prefix: s.Name, Limit: backend.PageMax}); ; { // Overlaps has only the first
@@ -127,20 +128,4 @@ func (q *request) passOwnPrefixes(ctx context.Context, l *fsm.LockView) bool {
 		}
 	}
 	return false
-}
-
-// hasQueue reports whether l has a waiter that a new request could not pass.
-func (l *LockInfo) hasQueue() bool {
-	return l.WaiterCount > len(l.Waiters) || slices.ContainsFunc(l.Waiters, func(w Waiter) bool { return !w.Skipped })
-}
-
-// admits reports whether l's holders leave room for s.
-func (l *LockInfo) admits(s LockSpec) bool {
-	if s.Mode == ModePermits {
-		held := l.permitsHeld()
-		return held == 0 || held+int64(s.Permits) <= int64(min(s.Limit, l.Limit))
-	}
-	return !slices.ContainsFunc(l.Holders, func(h Holder) bool {
-		return s.Mode != ModeShared || h.Mode == ModeExclusive
-	})
 }

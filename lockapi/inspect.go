@@ -116,16 +116,11 @@ func (q *request) holders(ctx context.Context) ([]Holder, error) {
 	return l.Holders, err
 }
 
-func (q *request) isHeld(ctx context.Context) (bool, error) {
-	l, err := q.inspect(ctx)
-	return len(l.Holders) > 0, err
-}
-
-// permitsHeld is a lower bound: it counts one permit for each holder that is not listed.
-func (l *LockInfo) permitsHeld() int64 {
-	held := int64(l.HolderCount - len(l.Holders))
-	for i := range l.Holders {
-		held += int64(l.Holders[i].Permits)
+func (q *request) isTaken(ctx context.Context) (bool, error) {
+	v, err := inspect(ctx, q.engine, q.Spec.Name)
+	want := fsm.LockSpec{Kind: q.Spec.Kind, Mode: fsm.Exclusive}
+	if want.Kind == fsm.KindSemaphore {
+		want.Mode, want.Permits, want.Limit = fsm.Counted, 1, v.Limit
 	}
-	return held
+	return v.AvailabilityFor(want).Taken(), err
 }

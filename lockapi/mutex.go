@@ -100,6 +100,7 @@ func (m *Mutex) WithHoldKey(key string) *Mutex { return &Mutex{m.q.withHoldKey(k
 // decide whether to work without the lock. The errors are those of Client.Inspect.
 func (m *Mutex) Holders(ctx context.Context) ([]Holder, error) { return m.q.holders(ctx) }
 
-// IsLocked reports whether any client, including this one, holds the lock or has cached it. The
-// result can be stale by the time it arrives: to take the lock if it is free, use TryAcquire.
-func (m *Mutex) IsLocked(ctx context.Context) (bool, error) { return m.q.isHeld(ctx) }
+// IsLocked reports whether any client, including this one, holds the lock or has cached it, or
+// whether a prefix lock or an earlier waiter keeps new requests out. The result can be stale by the
+// time it arrives: to take the lock if it is free, use TryAcquire.
+func (m *Mutex) IsLocked(ctx context.Context) (bool, error) { return m.q.isTaken(ctx) }

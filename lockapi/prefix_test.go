@@ -6,10 +6,12 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
 // A freeze waits for the running deployment, keeps later ones out, and lets its own work through.
@@ -76,6 +78,35 @@ func TestPrefixIsRejected(t *testing.T) {
 		require.NoError(t, err)
 		if _, err := limited.Prefix("a/").TryAcquire(w.Ctx); !errors.Is(err, lockapi.ErrUnsupported) {
 			t.Errorf("without the capability: %v", err)
+		}
+	})
+}
+
+// A name below a held prefix is locked, and a watch of it sees the prefix end.
+func TestFrozenNameIsLocked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, ctx := mem.New(), t.Context()
+		defer b.Close()
+		c, err := lockapi.New(b, lockapi.Options{})
+		require.NoError(t, err)
+		defer c.Close(ctx)
+		freeze, err := c.Prefix("deploy/").Acquire(ctx)
+		require.NoError(t, err)
+		for _, isLocked := range []func(context.Context) (bool, error){
+			c.Mutex("deploy/web").IsLocked, c.RWMutex("deploy/web").IsLocked, c.Semaphore("deploy/web", 2).IsLocked,
+		} {
+			if locked, err := isLocked(ctx); err != nil || !locked {
+				t.Errorf("%t, %v", locked, err)
+			}
+		}
+		within, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		for events, err := range c.Watch(within, "deploy/web", 0) {
+			require.NoError(t, err)
+			if len(events.All) > 0 && events.All[0].Name == "deploy/" {
+				break
+			}
+			_ = freeze.Release(ctx)
 		}
 	})
 }

@@ -64,4 +64,4 @@ func (m *RWMutex) WithMaxWaiters(n int) *RWMutex { return &RWMutex{m.q.withMaxWa
 func (m *RWMutex) Holders(ctx context.Context) ([]Holder, error) { return m.q.holders(ctx) }
 
 // IsLocked reports whether the lock is held in either mode: see Mutex.IsLocked.
-func (m *RWMutex) IsLocked(ctx context.Context) (bool, error) { return m.q.isHeld(ctx) }
+func (m *RWMutex) IsLocked(ctx context.Context) (bool, error) { return m.q.isTaken(ctx) }

@@ -1,13 +1,11 @@
 package cli
 
 import (
-	"fmt"
 	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // whyInListMax is the maximum length of a reason in a list, in characters.
@@ -59,49 +57,19 @@ func RecallMark(cached, wanted bool) string {
 // by the other readers. key is the request's hold key, if any. The result is "" if nothing blocks
 // the request.
 func Blocker(lock *fsm.LockView, want fsm.LockSpec, key string, now time.Time) string {
-	own, other := ownBlocker(lock, want, key, now), prefixBlocker(*lock, want.Kind, key, now)
-	switch {
-	case other == "":
-		return own
-	case own == "" || len(lock.Holders) == 0: // its waiters are blocked for the same reason
-		return other
-	}
-	return own + "; also " + other
-}
-
-// ownBlocker is Blocker for the lock's own holders and waiters.
-func ownBlocker(lock *fsm.LockView, want fsm.LockSpec, key string, now time.Time) string {
-	holders, waiters := lock.Holders, lock.Waiters
-	if len(holders) > 0 && key != "" && want.Kind != fsm.KindPrefix && want.Mode == fsm.Exclusive {
-		if n, _ := admin.NoteOf(&holders[0]); n.KeyHash == fsm.HashHoldKey(key) {
-			holders, waiters = holders[1:], nil // its own hold, for which the others wait
-		}
-	}
-	if len(holders) > 0 && !admits(lock, want) {
-		return "held by " + Holding(&holders[0], now)
-	}
-	if len(waiters) == 0 {
+	lock = withoutOwnHolds(*lock, want, key)
+	switch a, other := lock.AvailabilityFor(want), lock.Obstacle(want.Kind); {
+	case !a.Taken():
 		return ""
+	case a.Reason == fsm.ReasonAwaited && want.Mode == fsm.Shared && a.Waiter.Mode == fsm.Exclusive:
+		return "a writer is ahead in the queue: " + waiting(a, now)
+	case a.Reason == fsm.ReasonAwaited:
+		return "another client is ahead in the queue: " + waiting(a, now)
+	case a.Reason == fsm.ReasonHeld && other.Taken():
+		return Taken(a, now) + "; also " + Taken(other, now)
+	default:
+		return Taken(a, now)
 	}
-	w, what := &waiters[0], "another client"
-	if want.Mode == fsm.Shared && w.Mode == fsm.Exclusive {
-		what = "a writer"
-	}
-	who := fsm.Party{Session: w.Session, Label: w.Label, Owner: backend.GivenOwner(w.Owner)}
-	return fmt.Sprintf("%s is ahead in the queue: %s, waiting since %s",
-		what, Printable(who.String()), clock(now.Add(-time.Duration(w.Waiting)), now))
-}
-
-// admits reports whether a lock's holders leave room for a request.
-func admits(lock *fsm.LockView, want fsm.LockSpec) bool {
-	if want.Mode != fsm.Counted {
-		return want.Mode == fsm.Shared && lock.Holders[0].Mode == fsm.Shared
-	}
-	permits := uint64(want.Permits)
-	for i := range lock.Holders {
-		permits += uint64(lock.Holders[i].Permits)
-	}
-	return permits <= uint64(min(want.Limit, lock.Limit))
 }
 
 // HolderInList is like Holding, for a list that shows the duration in its own column.

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
@@ -9,39 +8,40 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Overlap says how a lock in another's Overlaps blocks that name: `below "deploy/", which is held
-// by anna since 14:02`, or `above "deploy/web", which is held by ...`.
-func Overlap(name string, other *fsm.LockView, now time.Time) string {
-	where := "above"
-	if fsm.IsBelow(name, other.Name) {
-		where = "below"
+// Taken completes the sentence "NAME is ..." for a taken name: `below "deploy/", which is held by
+// anna since 14:02`.
+func Taken(a fsm.Availability, now time.Time) string {
+	if a.Holder != nil {
+		return a.Describe(Holding(a.Holder, now))
 	}
-	switch {
-	case len(other.Holders) > 0:
-		return fmt.Sprintf("%s %q, which is held by %s", where, other.Name, Holding(&other.Holders[0], now))
-	case len(other.Waiters) > 0:
-		w := &other.Waiters[0]
-		who := fsm.Party{Session: w.Session, Label: w.Label, Owner: backend.GivenOwner(w.Owner)}
-		return fmt.Sprintf("%s %q, which is requested by %s, waiting since %s",
-			where, other.Name, Printable(who.String()), clock(now.Add(-time.Duration(w.Waiting)), now))
-	}
-	return fmt.Sprintf("%s %q, which is in use", where, other.Name)
+	return a.Describe(waiting(a, now))
 }
 
-// prefixBlocker is Blocker for the names that prefix locks tie to a lock.
-func prefixBlocker(lock fsm.LockView, kind fsm.Kind, key string, now time.Time) string {
+// waiting describes the waiter that has taken a name.
+func waiting(a fsm.Availability, now time.Time) string {
+	who, _ := backend.BlockerOf(a)
+	return Printable(who) + ", waiting since " + clock(now.Add(-time.Duration(a.Waiter.Waiting)), now)
+}
+
+// withoutOwnHolds returns a lock without the manual holds that a request's hold key opens.
+func withoutOwnHolds(lock fsm.LockView, want fsm.LockSpec, key string) *fsm.LockView {
+	isOwn := func(l *fsm.LockView) bool {
+		if key == "" || len(l.Holders) == 0 {
+			return false
+		}
+		n, _ := admin.NoteOf(&l.Holders[0])
+		return n.KeyHash == fsm.HashHoldKey(key)
+	}
 	all := lock.Overlaps
 	for i := range all {
-		if key != "" && len(all[i].Holders) > 0 && fsm.IsBelow(lock.Name, all[i].Name) {
-			if n, _ := admin.NoteOf(&all[i].Holders[0]); n.KeyHash == fsm.HashHoldKey(key) {
-				lock.Overlaps = all[i+1:] // the key opens this gate, and the outer ones
-			}
+		if fsm.IsBelow(lock.Name, all[i].Name) && isOwn(&all[i]) {
+			lock.Overlaps = all[i+1:] // the key opens this gate, and the outer ones
 		}
 	}
-	if other := lock.Obstacle(kind); other != nil {
-		return Overlap(lock.Name, other, now)
+	if want.Kind != fsm.KindPrefix && want.Mode == fsm.Exclusive && isOwn(&lock) {
+		lock.Holders, lock.Waiters = lock.Holders[1:], nil // the others wait for that hold
 	}
-	return ""
+	return &lock
 }
 
 // CheckPrefix returns a usage error unless name can be used with --recursive.

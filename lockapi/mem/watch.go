@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/backend/feed"
 )
 
 var _ backend.Watcher = (*Backend)(nil)
@@ -22,4 +23,9 @@ func (b *Backend) Watch(ctx context.Context, prefix string, after fsm.Index) ite
 		defer context.AfterFunc(b.open, func() { end(backend.ErrClosed) })()
 		b.machine.changes.Watch(ctx, prefix, after)(yield)
 	}
+}
+
+// Follow returns all changes after an entry, unfiltered, as a node does for its protocols.
+func (b *Backend) Follow(after fsm.Index) (*feed.Follower, error) {
+	return b.machine.changes.Follow(after)
 }

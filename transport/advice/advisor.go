@@ -107,7 +107,7 @@ func (a *Advisor) add(all []fsm.Change, limit int) (work int) {
 			return work
 		}
 		c := &all[i]
-		if c.Kind == fsm.ChangeMessage {
+		if !c.Kind.HasParty() {
 			continue
 		}
 		if !c.ByValue { // Redis keys have no owner: many clients can write the same value

@@ -56,7 +56,8 @@ type Wait struct {
 	Name      string `json:"name"`
 	Waiter    string `json:"waiter"`
 	WaitingMS int64  `json:"waiting_ms"`
-	Holder    string `json:"holder"` // "" if the lock is free and the waiter needs other locks too
+	Reason    string `json:"reason"` // see fsm.Reason; "" if the lock is available to the waiter
+	Holder    string `json:"holder"` // of the lock or of a prefix above it, or ""
 	HeldMS    int64  `json:"held_ms"`
 	Granted   uint64 `json:"granted"` // grants to other clients since the wait began
 	Explanation
@@ -143,22 +144,37 @@ func cycleDocument(cycle []*order, now fsm.Instant) Cycle {
 func (w *longWait) document() Wait {
 	d := Wait{Name: w.name, WaitingMS: millis(w.waits), Granted: w.granted}
 	d.Waiter = fsm.Party{
-		Session: w.waiter.Session, Label: w.waiter.Label, Owner: backend.GivenOwner(w.waiter.Owner),
+		Session: w.Waiter.Session, Label: w.Waiter.Label, Owner: backend.GivenOwner(w.Waiter.Owner),
 	}.String()
-	if w.holder != nil {
+	a := w.Availability
+	d.Reason = a.Reason.String()
+	if a.Holder != nil && a.Reason != fsm.ReasonUsedBelow { // the reader might have no right to that name
 		d.Holder = backend.ShownParty(fsm.Party{
-			Session: w.holder.Session, Label: w.holder.Label, Owner: w.holder.Owner,
+			Session: a.Holder.Session, Label: a.Holder.Label, Owner: a.Holder.Owner,
 		}).String()
-		d.HeldMS = millis(w.holder.Held)
+		d.HeldMS = millis(a.Holder.Held)
 	}
 	waited := fmt.Sprintf("%s has waited for %q for %s", d.Waiter, w.name, duration(w.waits))
 	switch {
+	case a.Reason == fsm.ReasonPrefixHeld:
+		d.Explanation = explain(waited+"; it is "+backend.ExplainTaken(a), "ask that holder when the prefix will be released")
+	case a.Reason == fsm.ReasonPrefixAwaited:
+		d.Explanation = explain(waited+"; it is "+backend.ExplainTaken(a),
+			"run lockd show on that prefix to see what it waits for, or give its wait a timeout")
+	case a.Reason == fsm.ReasonUsedBelow:
+		d.Explanation = explain(waited+"; a name below that prefix is still in use",
+			"run lockd show on the prefix to see which: new requests below it wait meanwhile")
+	case w.Waiter.Disconnected:
+		d.Explanation = explain(waited+", and has disconnected", "check that client: its wait ends with its session")
 	case w.granted > 1:
 		d.Explanation = explain(fmt.Sprintf("%s, behind %d other clients", waited, w.granted),
 			"hold the lock for less time, or spread the work over several locks")
-	case w.holder != nil:
-		d.Explanation = explain(fmt.Sprintf("%s, and %s has held it for %s", waited, d.Holder, duration(w.holder.Held)),
+	case a.Reason == fsm.ReasonHeld:
+		d.Explanation = explain(fmt.Sprintf("%s, and %s has held it for %s", waited, d.Holder, duration(a.Holder.Held)),
 			"unless this is a leader election, check that the holder is making progress")
+	case w.Guarded:
+		d.Explanation = explain(waited+"; the lock is guarded, and its key in Redis has not been acquired",
+			"check who holds that key, and that the mirror can reach Redis")
 	default:
 		d.Explanation = explain(waited+"; the lock is free, but the request needs other locks too",
 			"check who holds those: the request blocks later waiters meanwhile")

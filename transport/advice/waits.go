@@ -22,11 +22,10 @@ type queues struct {
 
 // A longWait is a lock's longest wait.
 type longWait struct {
-	name    string
-	waits   fsm.Duration
-	waiter  fsm.WaiterView
-	holder  *fsm.HolderView // the first holder; nil if the waiter is blocked by other locks
-	granted uint64          // grants to other clients since the wait began
+	name  string
+	waits fsm.Duration
+	fsm.Delay
+	granted uint64 // grants to other clients since the wait began
 }
 
 func newQueues() queues {
@@ -69,21 +68,14 @@ func (q *queues) scan(node *Node) error {
 		long = long[:min(len(long), listMax)]
 	}
 	for i := range long {
-		if err := node.Look(func(v fsm.BriefView) {
-			if l := v.Summary(long[i].name, 1); len(l.Waiters) > 0 {
-				long[i].waiter = l.Waiters[0]
-				if len(l.Holders) > 0 {
-					long[i].holder = &l.Holders[0]
-				}
-			}
-		}); err != nil {
+		if err := node.Look(func(v fsm.BriefView) { long[i].Delay, _ = v.FirstDelay(long[i].name) }); err != nil {
 			return err
 		}
 	}
-	q.long = slices.DeleteFunc(long, func(w longWait) bool { return w.waiter.Turn == 0 }) // the wait has ended
+	q.long = slices.DeleteFunc(long, func(w longWait) bool { return w.Waiter.Turn == 0 }) // the wait has ended
 	for i := range q.long {
 		w := &q.long[i]
-		if begun, known := q.begun.get(position{w.waiter.Turn, w.name}); known {
+		if begun, known := q.begun.get(position{w.Waiter.Turn, w.name}); known {
 			granted, _ := q.granted.get(w.name)
 			w.granted = granted - min(begun, granted)
 		}

@@ -74,12 +74,21 @@ func (x *call) await(do step) (reply any, ok bool) {
 		defer timer.Stop()
 		up = timer.C
 	}
+	names, signal := x.names, x.signalWait()
+	if signal.lock != "" {
+		names = []string{x.names[0], signal.lock}
+	}
 	for {
-		changed, forget := x.conn.server.hub.wait(x.names)
+		changed, forget := x.conn.server.hub.wait(names)
 		x.renew()
 		if reply, ok = x.transact(true, do); reply != nil || !ok {
 			forget()
 			return reply, ok
+		}
+		if signal.isDue(x.conn.server) {
+			forget()
+			x.undo = nil // nothing was popped
+			return []any{x.args[1], "1"}, true
 		}
 		x.conn.park(true)
 		select {

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -51,6 +52,7 @@ type call struct {
 	ctx         context.Context // bounds the wait for a leader
 	reply
 	at               fsm.Index // the log entry that the reply reflects
+	validAt          fsm.Index // replaces at for key tracking, unless it is 0: see validUntil
 	didRead, changed bool      // it has read, or changed, its keys
 	quiet            bool      // the outcome is unknown: close the connection without a reply
 
@@ -238,7 +240,7 @@ func (x *call) run() {
 	}
 	c.reclaim()
 	if x.tracks {
-		c.server.hub.end(c, x.names, x.at, x.didRead, x.changed)
+		c.server.hub.end(c, x.names, cmp.Or(x.validAt, x.at), x.didRead, x.changed)
 	}
 }
 

@@ -23,6 +23,7 @@
 //	round.go     runs it in a batch with its successors and commits the writes
 //	merge.go     merges the batch's writes into one command
 //	transact.go  reads the keys
+//	blocked.go   shows names that a prefix lock or a waiter has taken, and lets releases pass
 //	cached.go    recalls the locks among them that native clients have cached
 //	access.go    checks what the client may read and write
 //	overdue.go   withdraws it if its client might have given up
@@ -31,7 +32,8 @@
 //	unread.go    limits unread replies
 //
 // hub.go notifies connections of lock changes, through lock clients' channels (channel.go),
-// keyspace events (keyspace.go) and key tracking (track.go).
+// keyspace events (keyspace.go) and key tracking (track.go). unblock.go does the same for blocked
+// names.
 //
 // # Replies to avoid
 //

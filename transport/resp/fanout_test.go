@@ -74,7 +74,7 @@ func TestSubscriptionsOfOneIdentity(t *testing.T) {
 // One identity can have thousands of clients that wait for a lock on its channel, and hundreds
 // that wait for each of many locks with a pattern.
 func TestManyWaitersOfOneIdentity(t *testing.T) {
-	h := newHub(nil, contain.New(nil))
+	h := newHub(nil, nil, contain.New(nil))
 	subscribe := func(n int, name string, pattern bool) {
 		for i := range n {
 			if err := h.subscribe(new(conn), "app", name, pattern); err != nil {
@@ -90,7 +90,7 @@ func TestManyWaitersOfOneIdentity(t *testing.T) {
 
 // Waking a blocking command is one step, however many keys it has: its own goroutine removes them.
 func TestWakeLeavesOtherKeys(t *testing.T) {
-	h := newHub(newFeed().follow, contain.New(nil))
+	h := newHub(nil, newFeed().follow, contain.New(nil))
 	defer h.close()
 	changed, forget := h.wait([]string{"a", "b", "c"})
 	h.deliver(t.Context(), []fsm.Change{{Kind: fsm.ChangeGranted, Name: "a"}})

@@ -2,6 +2,8 @@ package resp
 
 import (
 	"context"
+	"crypto/rand"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -24,10 +26,12 @@ type Changes interface {
 const changeBatchSize = 256
 
 // A hub delivers lock changes to connections that subscribe to channels, track keys or block on
-// them. It reads changes only while there are such connections.
+// them. It reads changes only while there are such connections, or refused names.
 type hub struct {
-	follow func() (Changes, error)
-	panics *contain.Panics // the hub handles every client's changes
+	follow     func() (Changes, error)
+	panics     *contain.Panics // the hub handles every client's changes
+	server     *Server
+	ownChannel string // see unblockedChannel
 
 	mu            sync.Mutex                  // guards the fields below; taken before conn.mu
 	channels      map[string]*audience        // by name
@@ -38,17 +42,19 @@ type hub struct {
 	trackers      map[*conn]*tracker
 	steps         int                             // see yield
 	awaited       map[string]map[*waiter]struct{} // by lock name
+	refused       map[string]bool                 // blocked names that clients have read
 	stop          context.CancelFunc              // stops the reader goroutine; nil if none is running
 	closed        bool
 	reading       sync.WaitGroup
 }
 
-func newHub(follow func() (Changes, error), panics *contain.Panics) *hub {
+func newHub(s *Server, follow func() (Changes, error), panics *contain.Panics) *hub {
 	return &hub{
 		follow: follow, panics: panics, channels: make(map[string]*audience),
 		patterns: newTopics(), keyspace: newTopics(),
 		tracked: make(map[string]map[*conn]*track), trackers: make(map[*conn]*tracker),
-		awaited: make(map[string]map[*waiter]struct{}),
+		awaited: make(map[string]map[*waiter]struct{}), refused: make(map[string]bool),
+		server: s, ownChannel: unblockedChannel + rand.Text(),
 	}
 }
 
@@ -112,7 +118,7 @@ func (h *hub) unsubscribe(c *conn, name string, pattern bool) {
 
 // update starts or stops reading changes as needed.
 func (h *hub) update() {
-	wanted := len(h.channels)+len(h.patterns.all)+len(h.keyspace.all)+len(h.trackers)+len(h.awaited) > 0
+	wanted := len(h.channels)+len(h.patterns.all)+len(h.keyspace.all)+len(h.trackers)+len(h.awaited)+len(h.refused) > 0
 	switch {
 	case wanted && h.stop == nil && !h.closed && h.follow != nil:
 		changes, err := h.follow()
@@ -163,39 +169,63 @@ func (h *hub) deliver(ctx context.Context, all []fsm.Change) {
 	defer h.panics.Contain(protocolName, h.missed)
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	var flipped flips
 	for i := 0; i < len(all) && ctx.Err() == nil; i++ {
 		change := &all[i]
+		if change.Prefix || change.Unheld {
+			flipped.add(change.Name, change.Prefix, change.Index)
+		}
 		switch change.Kind {
 		case fsm.ChangeGranted, fsm.ChangeEnded, fsm.ChangeExtended:
 		case fsm.ChangeMessage:
 			if !data.IsNodeChannel(change.Name) {
 				h.publish(change.Name, change.Owner, "")
+			} else if strings.HasPrefix(change.Name, unblockedChannel) && change.Name != h.ownChannel {
+				flipped.add(change.Owner, false, change.Index)
 			}
 			continue
 		default:
 			continue
 		}
-		for w := range h.awaited[change.Name] {
-			h.wake(w)
-			h.yield()
+		if change.Kind == fsm.ChangeGranted && h.refused[change.Name] { // to the waiter that blocked it
+			flipped.add(change.Name, false, change.Index)
 		}
-		for c, t := range h.tracked[change.Name] {
-			t.changed = max(t.changed, change.Index)
-			h.notify(change.Name, c, t)
-			h.yield()
-		}
+		h.notifyReaders(change.Name, change.Index)
 		next := (*fsm.Change)(nil)
 		if i+1 < len(all) {
 			next = &all[i+1]
 		}
 		h.notifyKeyspace(change, next)
 		// otherwise the client publishes it
-		if change.Kind == fsm.ChangeEnded && len(h.channels)+len(h.patterns.all) > 0 &&
-			(change.Reason != fsm.StatusOK || !change.ByValue) {
-			for channel, text := range releases(change.Name, change.Owner) {
-				h.publish(channel, text, change.Name)
-			}
+		if change.Kind == fsm.ChangeEnded && (change.Reason != fsm.StatusOK || !change.ByValue) {
+			h.publishRelease(change.Name, change.Owner)
 		}
+	}
+	if flipped.names != nil {
+		h.reviewFlips(&flipped)
+	}
+}
+
+// notifyReaders notifies the connections that block on a lock or track it. mu must be held.
+func (h *hub) notifyReaders(name string, changed fsm.Index) {
+	for w := range h.awaited[name] {
+		h.wake(w)
+		h.yield()
+	}
+	for c, t := range h.tracked[name] {
+		t.changed = max(t.changed, changed)
+		h.notify(name, c, t)
+		h.yield()
+	}
+}
+
+// publishRelease announces on lock clients' channels that a lock is free. mu must be held.
+func (h *hub) publishRelease(name, value string) {
+	if len(h.channels)+len(h.patterns.all) == 0 {
+		return
+	}
+	for channel, text := range releases(name, value) {
+		h.publish(channel, text, name)
 	}
 }
 
@@ -272,6 +302,7 @@ func (h *hub) missed() {
 			h.yield()
 		}
 	}
+	h.review(slices.Collect(maps.Keys(h.refused)), lastIndex)
 	h.invalidateKeyspace()
 	for channel := range h.channels {
 		if text := redissonMessage(channel); text != "" { // other clients need the lock's name, and use timers

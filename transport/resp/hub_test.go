@@ -124,7 +124,7 @@ func TestNotificationLimits(t *testing.T) {
 		t.Errorf("one channel more: %s", got)
 	}
 	server, _ := serveBackend(t, mem.New(), Options{})
-	h := newHub(nil, contain.New(nil))
+	h := newHub(nil, nil, contain.New(nil))
 	here, there := net.Pipe()
 	defer there.Close()
 	go func() { _, _ = io.Copy(io.Discard, there) }()

@@ -64,16 +64,20 @@ func eventOf(value string) string {
 
 // notifyKeyspace publishes a change's keyspace events. mu must be held.
 func (h *hub) notifyKeyspace(change, next *fsm.Change) {
-	if h.eventChannels+len(h.keyspace.all) == 0 {
-		return
+	if h.eventChannels+len(h.keyspace.all) > 0 {
+		h.publishKeyEvents(change.Name, keyEvents(change, next)...)
 	}
-	database, key := databaseOf(change.Name)
+}
+
+// publishKeyEvents publishes keyspace events about a lock. mu must be held.
+func (h *hub) publishKeyEvents(name string, events ...string) {
+	database, key := databaseOf(name)
 	channel := "__keyspace@" + database + "__:" + key
 	topics := h.match(&h.keyspace, channel)
-	for _, event := range keyEvents(change, next) {
-		h.publishTo(topics, channel, event, change.Name)
+	for _, event := range events {
+		h.publishTo(topics, channel, event, name)
 		channel := "__keyevent@" + database + "__:" + event
-		h.publishTo(h.match(&h.keyspace, channel), channel, key, change.Name)
+		h.publishTo(h.match(&h.keyspace, channel), channel, key, name)
 	}
 }
 

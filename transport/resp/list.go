@@ -39,7 +39,7 @@ func (a *attempt) list(prefix string) ([]string, error) {
 		l := &v.Locks[i]
 		// in another database
 		other := strings.HasPrefix(l.Name, data.DatabasePrefix) && !strings.HasPrefix(prefix, data.DatabasePrefix)
-		if !other && l.Holds+l.Waits > 0 {
+		if !other && l.AvailabilityFor(anyKey()).Taken() {
 			names = append(names, l.Name)
 		}
 	}

@@ -41,9 +41,9 @@ func (r *round) add(m *entry) {
 	a := m.attempt
 	for i := range a.changes {
 		c, k := &a.changes[i], r.find(a.changes[i].Name)
-		if k.Foreign && k.token == 0 {
+		if a.keys[i].isHidden() {
 			r.needsLatest = true
-			continue // the lock has no holder, and is awaited or below a prefix lock
+			continue // no write can require that a name is blocked
 		}
 		timed := (c.Timed || a.keys[i].watched) && k.Held && !k.Foreign && !k.ends
 		r.needsLatest = r.needsLatest || c.Timed && !k.ends
@@ -72,6 +72,9 @@ func (r *round) write(m *entry, k *roundKey, c *data.Change) {
 			w.Identity = by
 		}
 		w.Kind, w.Value, w.TTL = fsm.WritePut, c.Value, ttlOf(c.TTL)
+		if k.blocked != nil {
+			w.Pass = k.blocked.pass
+		}
 		from.fresh = !k.Held || k.Value != c.Value
 	case data.Deletes:
 		w.Kind = fsm.WriteDelete

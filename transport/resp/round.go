@@ -139,17 +139,26 @@ func (r *round) run(m *entry) bool {
 }
 
 func (r *round) attempt(m *entry, workMax int) (a *attempt, reply any, err error) {
-	m.bytes, m.quiet, m.outcome = nil, false, outcome{}
-	if m.slot.reserved > 0 { // by an earlier attempt
+	a = &attempt{call: m.call, round: r, queued: len(m.keys) > 0, alone: workMax == 0}
+	a.tx.WorkMax = workMax
+	if reply, err = a.execute(m); a.metGate {
+		return a.reconsider(m, reply, err)
+	}
+	return a, reply, err
+}
+
+// execute runs a member's command, and discards what earlier attempts have left in the member.
+func (a *attempt) execute(m *entry) (reply any, err error) {
+	m.bytes, m.quiet, m.outcome, m.validAt = nil, false, outcome{}, 0
+	if m.slot.reserved > 0 {
 		_ = m.conn.reserve(m.slot, 0)
 	}
-	a = &attempt{call: m.call, round: r, queued: len(m.keys) > 0, alone: workMax == 0}
-	a.tx = data.Tx{Read: a.read, List: a.list, Clock: time.Now, Prefix: m.prefix(), WorkMax: workMax}
+	a.tx.Read, a.tx.List, a.tx.Clock, a.tx.Prefix = a.read, a.list, time.Now, m.prefix()
 	reply, err = a.contained(m.do)
 	if err == nil && m.who.HasPolicy() { // mayWrite searches the scripts for the keys' values
 		err = a.tx.Spend(len(a.keys) * sizeOf(a.sources) / 8)
 	}
-	return a, reply, err
+	return reply, err
 }
 
 // conclude records a member's reply and writes. It returns false if the member must wait for the

@@ -61,9 +61,10 @@ func New(svc *service.Service, o Options) *Server {
 	s := &Server{
 		service: svc, authenticate: o.Authenticate, logger: logqueue.New(o.Logger),
 		scripts:  script.NewRunner(script.Options{Start: o.StartWorker, Logger: o.Logger, Panics: svc.Panics}),
-		commands: servedCommands(), conns: make(map[*conn]struct{}), hub: newHub(o.Follow, svc.Panics),
+		commands: servedCommands(), conns: make(map[*conn]struct{}),
 		workers: wait.Workers{Idle: idleMax}, queue: queue{last: make(map[string]*entry)},
 	}
+	s.hub = newHub(s, o.Follow, svc.Panics)
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.work, s.abort = context.WithCancel(context.Background())
 	return s

@@ -133,6 +133,14 @@ func (h *hub) end(c *conn, names []string, at fsm.Index, didRead, changed bool) 
 	}
 }
 
+// validUntil records that the reply reflects a key only up to a log index, whatever else the call
+// reads or writes. Later changes then cause an invalidation.
+func (x *call) validUntil(index fsm.Index) {
+	if x.validAt == 0 || index < x.validAt {
+		x.validAt = index
+	}
+}
+
 // makeRoom invalidates some tracked locks if there are too many.
 func (h *hub) makeRoom(more int) {
 	tries := more

@@ -8,7 +8,6 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/resp/data"
-	"github.com/lockd-io/lockd/transport/service"
 )
 
 // A node runs a command or script on its local, possibly stale, copy of the keys. The changes
@@ -22,8 +21,9 @@ type seenKey struct {
 	name     string
 	token    fsm.Token   // 0 if there is none
 	until    fsm.Instant // 0 if it never expires
-	watched  bool        // its expiry must also be unchanged
 	identity string      // the writer, or "" if unknown
+	blocked  *blockage   // nil unless a prefix lock or a waiter has taken the name
+	watched  bool        // its expiry must also be unchanged
 	cached   bool        // its holders have cached it, and might not be using it
 }
 
@@ -36,8 +36,11 @@ type attempt struct {
 	*call
 	tx         data.Tx
 	round      *round
-	queued     bool                // other commands might be waiting for its keys
-	alone      bool                // it holds Server.costly
+	queued     bool // other commands might be waiting for its keys
+	alone      bool // it holds Server.costly
+	mode       gateMode
+	metGate    bool                // another mode might change its result
+	passedGate bool                // it has ignored an awaited prefix
 	keys       []seenKey           // the keys that tx has read
 	keyRoom    [1]seenKey          // backing array for the first key
 	changes    []data.Change       // tx's changes to keys, in the same order
@@ -154,6 +157,12 @@ func (a *attempt) find(name string) (*seenKey, error) {
 	if a.mustRecall(&k.seenKey) {
 		return &seenKey{name: name, cached: true}, nil
 	}
+	if k.blocked != nil {
+		return a.throughGates(k.seenKey), nil
+	}
+	if k.cached { // it was released and cached again during the recall, and nothing announces its disuse
+		a.validUntil(1)
+	}
 	return &k.seenKey, nil
 }
 
@@ -184,34 +193,6 @@ func (a *attempt) took() time.Duration { return a.scripts + time.Duration(a.tx.W
 // seen returns a key that the transaction has read.
 func (a *attempt) seen(name string) *seenKey {
 	return &a.keys[slices.IndexFunc(a.keys, func(k seenKey) bool { return k.name == name })]
-}
-
-// prefixRetry is the TTL of a key that a prefix lock excludes. No message announces the end of that
-// lock to the key's subscribers, and clients retry when the TTL has passed.
-const prefixRetry = time.Second
-
-// keyIn returns a lock as a Redis client sees it. A lock held through another protocol appears as a
-// read-only key.
-func keyIn(v *backend.View) (k seenKey) {
-	l := &v.Locks[0]
-	k.name = l.Name
-	if len(l.Holders) == 0 {
-		if above := l.Obstacle(fsm.KindLock); above != nil {
-			k.Key = data.Key{Held: true, Foreign: true, Value: "lockd prefix=" + above.Name, Left: prefixRetry}
-		} else if l.Waits > 0 {
-			k.Key = data.Key{Held: true, Foreign: true, Value: "lockd waits"}
-		}
-		return k
-	}
-	h := &l.Holders[0]
-	if k.Held = true; h.Ends() {
-		k.Left, k.until = time.Duration(max(h.Expires, 1)), v.At.Add(h.Expires)
-	}
-	k.Value, k.token, k.identity, k.cached = h.Value, h.Token, h.Identity, service.OnlyCached(l)
-	if k.Foreign = !h.ByValue || l.Holds > 1; k.Foreign { // a process runs under a manual hold
-		k.Value = fmt.Sprintf("lockd session=%d token=%d", h.Session, h.Token)
-	}
-	return k
 }
 
 // ttlOf converts d to a key's TTL. A TTL of centuries means no expiry.

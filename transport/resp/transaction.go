@@ -147,7 +147,7 @@ func exec(x *call) ([]string, step) {
 				return nil, err
 			}
 			now := a.seen(name)
-			if now.token != was.token || now.Held != was.Held || now.until != was.until {
+			if now.token != was.token || now.isTaken() != was.isTaken() || now.until != was.until {
 				return nil, nil
 			}
 			now.watched = true

@@ -25,7 +25,7 @@ const (
 	actionForceUnlock = "UNLOCK /v1/terraform/{name} (other holder)"
 )
 
-// lockRetryDelay is the delay before LOCK retries a lock that was busy but has no holder.
+// lockRetryDelay is the delay before LOCK retries a lock that was busy but is available now.
 const lockRetryDelay = 20 * time.Millisecond
 
 // A stateLock is the part of the lock info that lockd reads.
@@ -64,9 +64,9 @@ func (s *Server) lockState(w http.ResponseWriter, r *http.Request, name string) 
 			return nil
 		case k.held:
 			return respondLocked(w, k.info)
-		case k.above != nil:
-			return respondLocked(w, prefixInfo(k.above))
-		case !wait.For(r.Context(), nil, lockRetryDelay): // just released, or reserved for earlier waiters
+		case k.blocker.Taken():
+			return respondLocked(w, blockerInfo(k.blocker))
+		case !wait.For(r.Context(), nil, lockRetryDelay): // just released
 			return r.Context().Err()
 		}
 	}
@@ -125,7 +125,7 @@ type stateKey struct {
 	by     stateLock
 	// identity is the holder's identity, or "" if it is unknown.
 	identity string
-	above    *fsm.LockView // a prefix lock that excludes the state, if it is not held
+	blocker  fsm.Availability // a prefix lock or a waiter, if the state is not held
 }
 
 // isOwn reports whether the lock can belong to this client and ID. The ID alone proves nothing,
@@ -139,10 +139,11 @@ func (s *Server) stateKey(r *http.Request, name string) (k stateKey, err error) 
 	if err != nil || len(view.Locks) == 0 {
 		return k, err
 	}
-	if len(view.Locks[0].Holders) == 0 {
-		return stateKey{above: view.Locks[0].Obstacle(fsm.KindLock)}, nil
+	a := view.Locks[0].AvailabilityFor(backend.Exclusive(name))
+	if a.Reason != fsm.ReasonHeld {
+		return stateKey{blocker: a}, nil
 	}
-	h := &view.Locks[0].Holders[0]
+	h := a.Holder
 	k.held, k.cached, k.identity = true, service.OnlyCached(&view.Locks[0]), h.Identity
 	if h.ByValue && json.Unmarshal([]byte(h.Value), &k.by) == nil {
 		k.info, k.token = h.Value, h.Token
@@ -156,16 +157,19 @@ func (s *Server) stateKey(r *http.Request, name string) (k stateKey, err error) 
 	return k, err
 }
 
-// prefixInfo describes a prefix lock as the lock info of a state below it.
-func prefixInfo(l *fsm.LockView) string {
-	n := admin.Note{Who: "a client that waits for it"}
-	if len(l.Holders) > 0 {
-		h, hasNote := &l.Holders[0], false
-		if n, hasNote = admin.NoteOf(h); !hasNote {
-			n.Who = h.Label
-		}
+// blockerInfo describes a prefix lock or a waiter as the lock info of a state that it blocks.
+func blockerInfo(a fsm.Availability) string {
+	n, hasNote := admin.Note{}, false
+	if a.Holder != nil {
+		n, hasNote = admin.NoteOf(a.Holder)
 	}
-	n.ID, n.Operation = "lockd-prefix", "a lock on all of "+l.Name
+	if !hasNote {
+		n.Who, _ = backend.BlockerOf(a)
+	}
+	n.ID, n.Operation = "lockd-prefix", "a lock on all of "+a.Name
+	if a.Reason == fsm.ReasonAwaited {
+		n.ID, n.Operation = "lockd-waiter", "an earlier request for "+a.Name
+	}
 	return n.String()
 }
 

@@ -25,6 +25,8 @@ type record struct {
 	mode     fsm.Mode
 	byValue  bool
 	optional bool
+	prefix   bool
+	unheld   bool
 }
 
 // A detail is the rest of an fsm.Change. It is zero unless a session or a wait is involved.
@@ -42,6 +44,7 @@ func (c *chunk) add(x *fsm.Change) {
 	r.index, r.at, r.name, r.owner = x.Index, x.At, x.Name, x.Owner
 	r.grant, r.token, r.until, r.permits = x.Grant, x.Token, x.Until, x.Permits
 	r.kind, r.why, r.mode, r.byValue, r.optional = x.Kind, x.Reason, x.Mode, x.ByValue, x.Optional
+	r.prefix, r.unheld = x.Prefix, x.Unheld
 	if x.Session != 0 || x.Label != "" || x.Turn != 0 || x.Within != (fsm.GrantRef{}) {
 		if c.details == nil {
 			c.details = new([chunkSize]detail)
@@ -58,7 +61,7 @@ func (c *chunk) change(i uint64) fsm.Change {
 	x := fsm.Change{
 		Index: r.index, At: r.at, Name: r.name, Owner: r.owner, Grant: r.grant, Token: r.token,
 		Until: r.until, Permits: r.permits, Kind: r.kind, Reason: r.why, Mode: r.mode,
-		ByValue: r.byValue, Optional: r.optional,
+		ByValue: r.byValue, Optional: r.optional, Prefix: r.prefix, Unheld: r.unheld,
 	}
 	if c.details != nil {
 		d := &c.details[i]

@@ -40,7 +40,8 @@ func (f *Feed) watch(
 		}
 		told.All = nil // the reader can keep the last batch
 		for i := range all {
-			if c := &all[i]; c.Kind != fsm.ChangeMessage && strings.HasPrefix(c.Name, prefix) {
+			c := &all[i]
+			if c.Kind.HasParty() && (strings.HasPrefix(c.Name, prefix) || c.Prefix && fsm.IsBelow(prefix, c.Name)) {
 				told.All = append(told.All, *c)
 			}
 		}

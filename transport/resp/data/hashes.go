@@ -32,7 +32,7 @@ func hmset(tx *Tx, a []string) any {
 
 func hsetnx(tx *Tx, a []string) any {
 	h, _ := get[hash](tx, a[0])
-	if h.find(a[1]) >= 0 {
+	if h.find(a[1]) >= 0 || tx.isForeign(a[0]) {
 		return count(0)
 	}
 	return hset(tx, a)

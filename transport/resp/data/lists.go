@@ -16,6 +16,9 @@ func push(left, mustExist bool) func(*Tx, []string) any {
 			l = l.with(item, left)
 		}
 		tx.put(a[0], l)
+		if tx.isFrozen(a[0]) { // count the prefix's holder: to some locks, a length of 1 means acquired
+			return count(len(l) + 1)
+		}
 		return count(len(l))
 	}
 }
@@ -47,7 +50,7 @@ func pop(left bool) func(*Tx, []string) any {
 			}
 		}
 		l, held := get[list](tx, a[0])
-		if !held {
+		if !held || tx.isForeign(a[0]) { // an item would be a semaphore's token
 			return nil
 		}
 		var taken []any
@@ -93,6 +96,9 @@ func lrem(tx *Tx, a []string) any {
 	l, held := get[list](tx, a[0])
 	if !held {
 		return count(0)
+	}
+	if tx.isForeign(a[0]) { // the item can be in a Frozen list behind it
+		fail(errForeign)
 	}
 	if most < 0 { // from the end
 		slices.Reverse(l)
@@ -149,7 +155,7 @@ func lmove(tx *Tx, a []string) any {
 	}
 	from, to := side(a[2]), side(a[3])
 	l, held := get[list](tx, a[0])
-	if !held {
+	if !held || tx.isForeign(a[0]) {
 		return nil
 	}
 	get[list](tx, a[1])

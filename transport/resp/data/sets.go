@@ -38,5 +38,5 @@ func sismember(tx *Tx, a []string) any {
 
 func scard(tx *Tx, a []string) any {
 	s, _ := get[set](tx, a[0])
-	return count(len(s))
+	return tx.cardinality(a[0], len(s))
 }

@@ -112,7 +112,7 @@ func zscore(tx *Tx, a []string) any {
 
 func zcard(tx *Tx, a []string) any {
 	z, _ := get[sorted](tx, a[0])
-	return count(len(z))
+	return tx.cardinality(a[0], len(z))
 }
 
 // scores returns a predicate for the score range. A bound that starts with ( is exclusive.
@@ -140,7 +140,7 @@ func zcount(tx *Tx, a []string) any {
 			n++
 		}
 	}
-	return count(n)
+	return tx.cardinality(a[0], n)
 }
 
 func zrank(reverse bool) func(*Tx, []string) any {
@@ -169,6 +169,9 @@ func zpop(greatest bool) func(*Tx, []string) any {
 			}
 		}
 		z, _ := get[sorted](tx, a[0])
+		if tx.isForeign(a[0]) {
+			n = 0
+		}
 		taken := slices.Clone(z)
 		if greatest {
 			slices.Reverse(taken)

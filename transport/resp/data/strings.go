@@ -195,6 +195,9 @@ func stepBy(sign int64) func(*Tx, []string) any {
 
 func incr(tx *Tx, name string, by int64) any {
 	v, held := get[text](tx, name)
+	if tx.isForeign(name) {
+		fail(errForeign)
+	}
 	n := int64(0)
 	if held {
 		n = integer(string(v))

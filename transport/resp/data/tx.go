@@ -12,10 +12,12 @@ import (
 type Key struct {
 	Held  bool   // the key exists
 	Value string // encoded; see encode
-	// Foreign is set if the lock is held through another protocol. The key then has a synthetic,
-	// read-only value.
+	// Foreign is set if the lock is taken through another protocol. The key then has a synthetic,
+	// read-only value: see foreign.go.
 	Foreign bool
-	Left    time.Duration // remaining TTL; 0 means no expiry
+	// Frozen is set for a list, or a missing key, below a held prefix: see mayUseFrozen.
+	Frozen bool
+	Left   time.Duration // remaining TTL; 0 means no expiry
 }
 
 // A Tx is a transaction. Commands read keys through it and buffer their changes in it until the
@@ -36,13 +38,16 @@ type Tx struct {
 	// exceed WorkMax fails with ErrCostly before it does the work. A WorkMax of 0 means no limit.
 	Work, WorkMax int
 
-	argc int // the current command's argument count
+	argc    int      // the current command's argument count
+	command *Command // the current command
 
 	keys   []*key          // in the order first read
 	byName map[string]*key // index of keys, if there are many
 	first  key             // preallocated for a single key
 	room   [1]*key
 	clocks bool
+
+	anyForeign bool // a key is Foreign or Frozen
 }
 
 // manyKeys is the number of keys at which a transaction indexes them by name.
@@ -90,7 +95,13 @@ func caught(thrown any) error {
 }
 
 // key returns a key, reading it on first use.
-func (tx *Tx) key(name string) *key { return tx.named(tx.Prefix + name) }
+func (tx *Tx) key(name string) *key {
+	k := tx.named(tx.Prefix + name)
+	if k.was.Frozen && !mayUseFrozen(tx.command.Name) {
+		fail(errForeign)
+	}
+	return k
+}
 
 // named is like key, but takes a lock name.
 func (tx *Tx) named(name string) *key {
@@ -108,6 +119,7 @@ func (tx *Tx) named(name string) *key {
 		k = new(key)
 	}
 	k.name, k.was = name, was
+	tx.anyForeign = tx.anyForeign || was.Foreign || was.Frozen
 	if was.Held {
 		if k.value, err = decode(was.Value); err != nil {
 			fail(err)
@@ -174,7 +186,11 @@ func get[V value](tx *Tx, name string) (v V, held bool) {
 		return v, false
 	}
 	v, ok := k.value.(V)
-	if !ok {
+	switch {
+	case ok:
+	case k.was.Foreign:
+		v = foreignAs(v, k.was.Value).(V)
+	default:
 		fail(errWrongType)
 	}
 	return v, true
@@ -248,7 +264,7 @@ func (tx *Tx) Run(args ...string) (reply any, err error) {
 	if !c.AcceptsArgs(len(args)) {
 		return Error(fmt.Sprintf("ERR wrong number of arguments for '%s' command", c.Name)), nil
 	}
-	tx.argc = len(args)
+	tx.command, tx.argc = c, len(args)
 	defer func() {
 		tx.argc = 0
 		thrown := caught(recover())

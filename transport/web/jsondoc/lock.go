@@ -20,12 +20,38 @@ type Lock struct {
 	WaiterCount uint32   `json:"waiter_count"`
 	Holders     []Holder `json:"holders"`
 	Waiters     []Waiter `json:"waiters"`
+	// Blocker is set if the name is taken, but not because of its own holders.
+	Blocker *Blocker `json:"blocker,omitempty"`
 	// Blocked has one sentence for each holder that is itself waiting for another lock.
 	Blocked []string `json:"blocked,omitempty"`
 	// Overlaps has the prefix locks above the name and, for a prefix, one lock below it.
 	Overlaps []Lock `json:"overlaps,omitempty"`
 	// Stored is the lock's value, if any, even while the lock is free.
 	Stored *Stored `json:"stored,omitempty"`
+}
+
+// A Blocker is the prefix lock, the earlier waiter or the name below that a new request would wait
+// for.
+type Blocker struct {
+	Reason      string `json:"reason"` // awaited, prefix_held, prefix_awaited, used_below
+	Lock        string `json:"lock"`   // the name that Who holds or waits for
+	Who         string `json:"who"`
+	Why         string `json:"why,omitempty"`
+	ExpiresInMS *int64 `json:"expires_in_ms"` // unless renewed; null if no end is known
+	Text        string `json:"text"`          // completes the sentence "NAME is ..."
+}
+
+// newBlocker returns Lock.Blocker.
+func newBlocker(a fsm.Availability) *Blocker {
+	if !a.Taken() || a.Reason == fsm.ReasonHeld {
+		return nil
+	}
+	b := &Blocker{Reason: a.Reason.String(), Lock: a.Name, Text: backend.ExplainTaken(a)}
+	b.Who, b.Why = backend.BlockerOf(a)
+	if a.Holder != nil {
+		b.ExpiresInMS = expiry(a.Holder)
+	}
+	return b
 }
 
 // Stored is the value of a lock: see Grant.Store. It is zero if there is none.
@@ -107,6 +133,7 @@ func NewLock(v fsm.LockView) Lock {
 		Name: v.Name, Kind: backend.KindName(v.Kind), Limit: v.Limit, HolderCount: v.Holds, WaiterCount: v.Waits,
 		Holders: make([]Holder, 0, len(v.Holders)),
 		Waiters: make([]Waiter, 0, len(v.Waiters)),
+		Blocker: newBlocker(v.Availability()),
 	}
 	for i := range v.Holders {
 		h := &v.Holders[i]

@@ -373,7 +373,7 @@ func TestPageHasNotes(t *testing.T) {
 			Name: "x", Kind: fsm.KindLock, Holds: 1, Holders: []fsm.HolderView{{Owner: note.String(), Held: fsm.Second}},
 		},
 	}
-	if h := row.document(1).Holders[0]; h.Label != "anna" || h.Owner != "release freeze" || h.Since != 59_000 {
+	if h := row.document(1, nil).Holders[0]; h.Label != "anna" || h.Owner != "release freeze" || h.Since != 59_000 {
 		t.Errorf("%+v", h)
 	}
 	var n nameCount

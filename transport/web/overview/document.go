@@ -85,6 +85,22 @@ type Lock struct {
 	WaiterCount uint32      `json:"waiter_count"`
 	Holders     []Holder    `json:"holders"`
 	Waiters     []Who       `json:"waiters"`
+	Blocker     *Blocker    `json:"blocker,omitempty"` // if it is taken, but not because of its holders
+}
+
+// A Blocker is the holder or waiter that a new request for a lock would wait for.
+type Blocker struct {
+	Who
+	Reason string `json:"reason"`  // see fsm.Reason
+	Lock   string `json:"lock"`    // the name that it holds or waits for
+	Text   string `json:"text"`    // completes the sentence "NAME is ..."
+	Ends   *int64 `json:"ends_ms"` // only if it is a hold that expires and has no session
+}
+
+// A Stopped is a waiter for a name below a prefix lock.
+type Stopped struct {
+	Who
+	Lock string `json:"lock"`
 }
 
 // A Detail is the lock that a viewer has chosen.
@@ -92,6 +108,8 @@ type Detail struct {
 	Lock
 	Recent     []Event `json:"recent"`      // newest first
 	MayRelease bool    `json:"may_release"` // the viewer can force-release it
+
+	Stopped []Stopped `json:"stopped,omitempty"` // the first waiters that a prefix lock keeps out
 }
 
 // An Event is something that happened to a lock.

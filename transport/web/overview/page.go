@@ -10,7 +10,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
 	"github.com/lockd-io/lockd/transport/findings"
-	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
 // The actions, as named in package access, for which a page reports the viewer's rights.
@@ -39,7 +38,7 @@ func (s *summary) page(v *Viewer) *Page {
 	may := func(name string) bool { return p.May.All || v.caller.May(access.Read, name) }
 	p.Locks, p.Sessions = s.lists(may), s.loads(p.May.All, may)
 	if row := s.locks[v.chosen]; v.chosen != "" && row != nil && may(v.chosen) {
-		p.Chosen = row.detail()
+		p.Chosen = row.detail(may)
 		p.Chosen.MayRelease = v.caller.MayDo(ForceRelease, v.chosen)
 	}
 	return p
@@ -84,7 +83,7 @@ func (s *summary) lists(may func(string) bool) []Lock {
 	chosen = slices.Compact(chosen)
 	listed := make([]Lock, 0, len(chosen))
 	for _, row := range chosen {
-		listed = append(listed, row.document(listedMax))
+		listed = append(listed, row.document(listedMax, may))
 	}
 	return listed
 }
@@ -124,39 +123,75 @@ func (s *summary) loads(all bool, may func(string) bool) []Session {
 }
 
 // document describes a lock with its first holders and waiters.
-func (row *lockRow) document(listed int) Lock {
-	d := jsondoc.NewLock(fsm.LockView{Name: row.Name, Kind: row.Kind, Limit: row.Limit, Holds: row.Holds, Waits: row.Waits,
-		Holders: row.Holders[:min(len(row.Holders), listed)], Waiters: row.Waiters[:min(len(row.Waiters), listed)]})
+func (row *lockRow) document(listed int, may func(string) bool) Lock {
 	l := Lock{
-		Name: d.Name, Kind: d.Kind, Limit: d.Limit, Grants: row.rate, HolderCount: d.HolderCount, WaiterCount: d.WaiterCount,
-		Holders: make([]Holder, len(d.Holders)), Waiters: make([]Who, len(d.Waiters)),
+		Name: row.Name, Kind: backend.KindName(row.Kind), Limit: row.Limit, Grants: row.rate,
+		HolderCount: row.Holds, WaiterCount: row.Waits, Blocker: row.blocker(may),
+		Holders: make([]Holder, min(len(row.Holders), listed)), Waiters: make([]Who, min(len(row.Waiters), listed)),
 	}
-	for i, h := range d.Holders {
-		held, label, owner := row.Holders[i].Held, h.Label, h.Owner
-		if n, ok := admin.NoteOf(&row.Holders[i]); ok && n.Operation != admin.NoteRun {
-			held, label, owner = held+fsm.Duration(n.Before), n.Holder(), n.Why()
-		}
-		if row.Holders[i].IsMinHold() {
-			owner = "" // an opaque number
-		}
-		l.Holders[i] = Holder{
-			Who:   Who{h.Session, label, truncateOwner(owner), h.Mode, h.Permits, millis(row.at - fsm.Instant(held)), nil},
-			Token: h.Token, Cached: h.Cached, Wanted: h.Wanted,
-		}
+	for i := range l.Holders {
+		l.Holders[i] = row.holder(&row.Holders[i])
 	}
-	for i, w := range d.Waiters {
-		l.Waiters[i] = Who{w.Session, w.Label, truncateOwner(w.Owner), w.Mode, w.Permits,
-			millis(row.at - fsm.Instant(row.Waiters[i].Waiting)), nil}
-		for _, outer := range row.Waiters[i].Within {
-			l.Waiters[i].Within = append(l.Waiters[i].Within, outer.String())
-		}
+	for i := range l.Waiters {
+		l.Waiters[i] = row.waiter(&row.Waiters[i])
 	}
 	return l
 }
 
+func (row *lockRow) holder(h *fsm.HolderView) Holder {
+	held, label, owner := h.Held, h.Label, backend.GivenOwner(h.Owner)
+	if n, ok := admin.NoteOf(h); ok && n.Operation != admin.NoteRun {
+		held, label, owner = held+fsm.Duration(n.Before), n.Holder(), n.Why()
+	}
+	if h.IsMinHold() {
+		owner = "" // an opaque number
+	}
+	who := Who{
+		Session: h.Session, Label: label, Owner: truncateOwner(owner), Mode: backend.ModeName(h.Mode),
+		Permits: h.Permits, Since: millis(row.at - fsm.Instant(held)),
+	}
+	return Holder{Who: who, Token: h.Token, Cached: h.Cached, Wanted: h.Recalled}
+}
+
+func (row *lockRow) waiter(w *fsm.WaiterView) Who {
+	who := Who{
+		Session: w.Session, Label: w.Label, Owner: truncateOwner(backend.GivenOwner(w.Owner)),
+		Mode: backend.ModeName(w.Mode), Permits: w.Permits, Since: millis(row.at - fsm.Instant(w.Waiting)),
+	}
+	for _, outer := range w.Within {
+		who.Within = append(who.Within, outer.String())
+	}
+	return who
+}
+
+// blocker returns Lock.Blocker. A viewer sees the prefix locks above a name that it can read, but
+// not necessarily the names below.
+func (row *lockRow) blocker(may func(string) bool) *Blocker {
+	a := row.Availability()
+	if !a.Taken() || a.Reason == fsm.ReasonHeld || a.Reason == fsm.ReasonUsedBelow && !may(a.Name) {
+		return nil
+	}
+	b := &Blocker{Reason: a.Reason.String(), Lock: a.Name, Text: backend.ExplainTaken(a)}
+	if a.Waiter != nil {
+		b.Who = row.waiter(a.Waiter)
+		return b
+	}
+	b.Who = row.holder(a.Holder).Who
+	if left, ends := a.Expires(); ends && b.Session == fsm.ReservedSession {
+		at := millis(row.at + fsm.Instant(left))
+		b.Ends = &at
+	}
+	return b
+}
+
 // detail describes a chosen lock.
-func (row *lockRow) detail() *Detail {
-	d := &Detail{Lock: row.document(detailMax), Recent: []Event{}}
+func (row *lockRow) detail(may func(string) bool) *Detail {
+	d := &Detail{Lock: row.document(detailMax, may), Recent: []Event{}}
+	for i := range row.stopped {
+		if w := &row.stopped[i]; may(w.Name) {
+			d.Stopped = append(d.Stopped, Stopped{row.waiter(&w.WaiterView), w.Name})
+		}
+	}
 	for i := range d.Holders {
 		if h := &row.Holders[i]; h.Ends() {
 			ends := millis(row.at + fsm.Instant(h.Expires))

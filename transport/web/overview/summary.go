@@ -32,10 +32,11 @@ type summary struct {
 // A lockRow is a snapshot of one lock.
 type lockRow struct {
 	fsm.LockView
-	at     fsm.Instant // when it was read
-	index  fsm.Index   // the applied index at that time
-	rate   float64     // grants per second
-	recent []event
+	at      fsm.Instant // when it was read
+	index   fsm.Index   // the applied index at that time
+	rate    float64     // grants per second
+	recent  []event
+	stopped []fsm.StoppedWaiter // if it is chosen
 }
 
 // A sessionRow is a snapshot of one session.
@@ -118,11 +119,12 @@ func (w *summarizer) readLocks(s *summary, names []string) {
 	for part := range slices.Chunk(names, readBatchSize) {
 		_ = w.board.node.Look(func(v fsm.BriefView) { // the next summary reports an untrusted state
 			for _, name := range part {
-				listed := listedMax
+				row, listed := &lockRow{at: v.Now(), index: v.Applied()}, listedMax
 				if slices.Contains(s.chosen, name) {
-					listed = detailMax
+					row.stopped, listed = v.Stopped(name, detailMax), detailMax
 				}
-				s.locks[name] = &lockRow{LockView: v.Summary(name, listed), at: v.Now(), index: v.Applied()}
+				row.LockView = v.Summary(name, listed)
+				s.locks[name] = row
 			}
 		})
 	}

@@ -55,7 +55,7 @@ func newTally() *tally {
 }
 
 func (t *tally) add(c *fsm.Change) {
-	if c.Kind == fsm.ChangeMessage {
+	if !c.Kind.HasParty() {
 		return
 	}
 	held, waits := 0, 0

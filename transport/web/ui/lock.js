@@ -4,6 +4,7 @@ import { ask } from './ask.js';
 import { until } from './clock.js';
 import { find, text } from './dom.js';
 import { holder, number, plural, rate, who } from './format.js';
+import { lockLinks } from './locks.js';
 import { REORDER_DELAY, Rows } from './rows.js';
 
 const holderColumns = [
@@ -15,15 +16,15 @@ const holderColumns = [
       label: 'Release…',
       class: 'danger',
       describe: (h) => `Force-release the lock held by ${who(h)}`,
-      allowed: (h) => h.lock.may_release,
+      allowed: (h) => h.lock.may_release && !h.via,
       run: askToRelease,
     },
   },
 ];
 
 const waiterColumns = [
-  { title: 'Position', class: 'number position', value: (w) => number(w.position) },
-  { title: 'Client', header: true, value: who, note: mode },
+  { title: 'Position', class: 'number position', value: (w) => (w.lock ? '–' : number(w.position)) },
+  { title: 'Client', header: true, value: who, note: (w) => [w.lock && `for ${w.lock}`, mode(w)].filter(Boolean).join(', ') },
   { title: 'For', class: 'number', since: (w) => w.since_ms },
 ];
 
@@ -62,13 +63,26 @@ export class LockView {
     if (this.#name !== lock.name) {
       for (const rows of [this.holders, this.queue, this.recent]) rows.reorder();
     }
-    this.holders.show(lock.holders.map((h) => ({ key: `${h.session} ${h.owner} ${h.token}`, lock, ...h })));
-    this.queue.show(lock.waiters.map((w, i) => ({ key: `${w.session} ${w.owner} ${w.since_ms}`, position: i + 1, ...w })));
+    this.#showBlocker(lock);
+    const above = lock.blocker?.reason === 'prefix_held' ? [{ ...lock.blocker, via: lock.blocker.lock }] : [];
+    this.holders.show([...lock.holders, ...above].map((h) => ({ key: `${h.session} ${h.owner} ${h.token}`, ...h, lock })));
+    const waiters = [...lock.waiters, ...(lock.stopped ?? [])];
+    this.queue.show(waiters.map((w, i) => ({ key: `${w.session} ${w.owner} ${w.since_ms} ${w.lock}`, position: i + 1, ...w })));
     this.#showRecent(lock);
     if (this.#name !== lock.name) {
       this.#name = lock.name;
       find('h2', this.#section).focus(); // also scrolls it into view
     }
+  }
+
+  /** showBlocker says why a lock is taken, unless its own holders are the reason. */
+  #showBlocker({ name, blocker }) {
+    const line = find('.blocker', this.#section);
+    line.hidden = !blocker;
+    const sentence = blocker ? `${name} is ${blocker.text}.` : '';
+    if (line.firstChild?.data === sentence) return; // keep the focus on the link
+    const other = blocker && blocker.lock !== name ? [' See ', ...lockLinks([blocker.lock])] : [];
+    line.replaceChildren(sentence, ...other);
   }
 
   /** showRecent throttles updates, because a busy lock's history changes completely every second. */
@@ -81,9 +95,11 @@ export class LockView {
 }
 
 function facts(lock) {
-  const kind = lock.kind === 'semaphore' ? `Semaphore of ${plural(lock.limit, 'permit')}` : { lock: 'Lock', prefix: 'Prefix lock', '': 'Free' }[lock.kind];
+  const idle = lock.blocker ? 'Blocked' : 'Free';
+  const kind = lock.kind === 'semaphore' ? `Semaphore of ${plural(lock.limit, 'permit')}` : { lock: 'Lock', prefix: 'Prefix lock', '': idle }[lock.kind];
   const shown = lock.waiters.length < lock.waiter_count ? ` (first ${number(lock.waiters.length)} shown)` : '';
-  return `${kind}, ${plural(lock.holder_count, 'holder')}, ${number(lock.waiter_count)} waiting${shown}, ${rate(lock.grants_per_s)} grants/s`;
+  const below = lock.stopped ? ' for it and more below it' : '';
+  return `${kind}, ${plural(lock.holder_count, 'holder')}, ${number(lock.waiter_count)} waiting${shown}${below}, ${rate(lock.grants_per_s)} grants/s`;
 }
 
 /** mode describes the mode of a holder or waiter, unless it is exclusive. */
@@ -93,7 +109,7 @@ function mode(w) {
 
 function describeHold(h) {
   const ends = h.session === '0' && h.ends_ms !== null && until(h.ends_ms); // sessions are renewed instead
-  return [ends, mode(h), `token ${h.token}`].filter(Boolean).join(', ');
+  return [ends, mode(h), h.via ? `holds all of ${h.via}` : `token ${h.token}`].filter(Boolean).join(', ');
 }
 
 function askToRelease({ lock, session, token, ...hold }) {

@@ -7,11 +7,17 @@ const ROWS = 50;
 
 const columns = [
   { title: 'Lock', header: true, value: (l) => lockLinks([l.name]) },
-  { title: 'Held by', class: 'wide', value: (l) => firstOf(l.holders.map(holder), l.holder_count) },
+  { title: 'Held by', class: 'wide', value: heldBy },
   { title: 'For', class: 'number', since: (l) => l.holders[0]?.since_ms ?? null },
   { title: 'Queue', class: 'number', value: (l) => number(l.waiter_count) },
   { title: 'Grants/s', class: 'number', value: (l) => rate(l.grants_per_s) },
 ];
+
+/** heldBy names a lock's holders or, if it has none, what else has taken it. */
+function heldBy({ kind, holders, holder_count: count, blocker }) {
+  if (count === 0 && blocker) return blocker.text;
+  return `${kind === 'prefix' ? '(recursive) ' : ''}${firstOf(holders.map(holder), count)}`;
+}
 
 const orders = {
   traffic: (a, b) => b.grants_per_s - a.grants_per_s || b.waiter_count - a.waiter_count,

@@ -42,7 +42,7 @@ export class Waits {
  */
 function queuesOf({ locks, sessions, now_ms: now }) {
   const waited = locks.filter(({ waiter_count: n, waiters }) => n > SHORT || (n > 0 && now - waiters[0].since_ms >= MOMENT));
-  const holding = new Map(waited.flatMap((lock) => lock.holders.map((h) => [keyOf(h), who(h)])));
+  const holding = new Map(waited.flatMap((lock) => blockersOf(lock).map((h) => [keyOf(h), who(h)])));
   const queues = waited.map((lock) => {
     const [chained, known] = [new Map(), new Set()];
     const far = sessions.filter((s) => s.waits.includes(lock.name)); // the page lists only the first waiters
@@ -55,7 +55,7 @@ function queuesOf({ locks, sessions, now_ms: now }) {
     }
     return {
       lock: lock.name,
-      holders: lock.holders.map((h) => ({ key: keyOf(h), name: who(h) })),
+      holders: blockersOf(lock).map((h) => ({ key: keyOf(h), name: who(h) })),
       chained: [...chained.values()],
       others: Math.max(0, lock.waiter_count - known.size),
     };
@@ -63,5 +63,8 @@ function queuesOf({ locks, sessions, now_ms: now }) {
   const weight = (queue) => queue.chained.length * 1e6 + queue.others;
   return queues.sort((a, b) => weight(b) - weight(a)).slice(0, QUEUES).sort((a, b) => (a.lock < b.lock ? -1 : 1));
 }
+
+/** blockersOf returns the clients that a lock's queue waits for, which a prefix lock can tie to it. */
+const blockersOf = ({ name, holders, blocker }) => (blocker && blocker.lock !== name ? [...holders, blocker] : holders);
 
 const keyOf = ({ session, owner, label }) => (session === '0' ? `${owner} ${label}` : session);

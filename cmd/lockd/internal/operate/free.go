@@ -82,8 +82,8 @@ func (f *holdFlags) free(ctx context.Context, cluster manualHolder, q admin.Free
 
 func notHeld(lock *fsm.LockView) error {
 	but := ""
-	if above := lock.Obstacle(fsm.KindLock); above != nil {
-		but = ". It is " + cli.Overlap(lock.Name, above, time.Now())
+	if above := lock.Obstacle(fsm.KindLock); above.Taken() {
+		but = ". It is " + cli.Taken(above, time.Now())
 	}
 	return cli.Error(cli.ExitNotHeld, fmt.Errorf("%q is not held, so nothing was changed%s", lock.Name, but))
 }

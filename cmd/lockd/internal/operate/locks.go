@@ -154,15 +154,16 @@ A free lock is not an error: the exit code is 0, and its JSON kind is "".` + rea
 
 // showWhy prints the holder and what it is waiting for.
 func showWhy(out io.Writer, lock *fsm.LockView) error {
-	if len(lock.Holders) == 0 && lock.Obstacle(lock.Kind) != nil {
+	state := "free"
+	switch a := lock.Availability(); {
+	case len(lock.Holders) > 0:
+		state = "held by " + cli.Holding(&lock.Holders[0], time.Now())
+	case a.Reason == fsm.ReasonAwaited:
+		state = cli.Taken(a, time.Now())
+	case a.Taken():
 		return printOverlaps(out, lock)
 	}
-	if len(lock.Holders) == 0 {
-		_, err := fmt.Fprintf(out, "%s is free\n", cli.Printable(lock.Name))
-		return err
-	}
-	if _, err := fmt.Fprintf(out, "%s is held by %s\n",
-		cli.Printable(lock.Name), cli.Holding(&lock.Holders[0], time.Now())); err != nil {
+	if _, err := fmt.Fprintf(out, "%s is %s\n", cli.Printable(lock.Name), state); err != nil || len(lock.Holders) == 0 {
 		return err
 	}
 	return errors.Join(printOverlaps(out, lock), printBlocked(out, lock))
@@ -175,7 +176,9 @@ func printOverlaps(out io.Writer, lock *fsm.LockView) error {
 		text = name + " is a prefix lock: it excludes every name that begins with it\n"
 	}
 	for i := range lock.Overlaps {
-		text += name + " is " + cli.Overlap(lock.Name, &lock.Overlaps[i], time.Now()) + "\n"
+		if a := lock.Overlaps[i].Excludes(lock.Name); a.Taken() {
+			text += name + " is " + cli.Taken(a, time.Now()) + "\n"
+		}
 	}
 	_, err := io.WriteString(out, text)
 	return err
@@ -194,7 +197,7 @@ func printBlocked(out io.Writer, lock *fsm.LockView) error {
 func show(out io.Writer, lock fsm.LockView) error {
 	w := table(out)
 	if len(lock.Holders)+len(lock.Waiters) == 0 {
-		if lock.Obstacle(fsm.KindLock) == nil {
+		if !lock.Availability().Taken() {
 			fmt.Fprintf(w, "%q is free\n", lock.Name)
 		}
 		return errors.Join(w.Flush(), printOverlaps(out, &lock), printStored(out, &lock))

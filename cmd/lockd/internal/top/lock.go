@@ -30,11 +30,18 @@ func (m *model) drawLock(at time.Time, limit int) []line {
 	kind := map[string]string{
 		"lock": "lock", "prefix": "prefix lock", "semaphore": "semaphore of " + plural(l.Limit, "permit"),
 	}[l.Kind]
-	if l.Kind == "" {
+	switch {
+	case l.Kind != "":
+	case l.Blocker != nil:
+		kind = "blocked"
+	default:
 		kind = "free"
 	}
 	lines = append(lines, flow(m.width, span{kind, plain}, span{plural(l.HolderCount, "holder"), plain},
 		span{number(l.WaiterCount) + " waiting", plain}, span{rate(l.Grants) + " grants/s", plain})...)
+	if l.Blocker != nil {
+		lines = append(lines, wrap(span{cli.Printable(l.Blocker.Text), plain}, m.width, 2)...)
+	}
 	now, room := m.now(at), limit-len(lines)
 	add := func(part []line) {
 		lines = append(append(lines, nil), part...)
@@ -81,7 +88,11 @@ func (m *model) queue(l *overview.Detail, now int64) *table {
 	for i, w := range l.Waiters {
 		t.rows = append(t.rows, row{cells: []string{number(i + 1), who(w), mode(w), duration(now - w.Since)}})
 	}
-	if l.WaiterCount == 0 {
+	for _, w := range l.Stopped {
+		waiter := who(w.Who) + " for " + cli.Printable(w.Lock)
+		t.rows = append(t.rows, row{cells: []string{"-", waiter, mode(w.Who), duration(now - w.Since)}})
+	}
+	if l.WaiterCount == 0 && len(l.Stopped) == 0 {
 		t.rows = []row{{cells: []string{"-", "none", "-", "-"}}}
 	}
 	t.missing = int(l.WaiterCount) - len(l.Waiters)

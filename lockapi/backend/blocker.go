@@ -1,0 +1,28 @@
+package backend
+
+import (
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/admin"
+)
+
+// BlockerOf names the client that has taken a name, and returns the reason in its note, if any.
+func BlockerOf(a fsm.Availability) (who, why string) {
+	if w := a.Waiter; w != nil {
+		return fsm.Party{Session: w.Session, Label: w.Label, Owner: GivenOwner(w.Owner)}.String(), ""
+	}
+	h := a.Holder
+	if n, ok := admin.NoteOf(h); ok {
+		return n.Holder(), n.Why()
+	}
+	return ShownParty(fsm.Party{Session: h.Session, Label: h.Label, Owner: h.Owner}).String(), ""
+}
+
+// ExplainTaken completes the sentence "NAME is ..." for a taken name, without any times:
+// `below "deploy/", which is held by anna (release freeze)`.
+func ExplainTaken(a fsm.Availability) string {
+	who, why := BlockerOf(a)
+	if why != "" {
+		who += " (" + why + ")"
+	}
+	return a.Describe(who)
+}

@@ -1,0 +1,44 @@
+package advice
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// A wait for a name without a holder gets its own reason.
+func TestReasonsForWaits(t *testing.T) {
+	inBubble(t, func(m *machine, a *Advisor) {
+		anna, ben := m.open("anna", fsm.Hour), m.open("ben", fsm.Hour)
+		m.apply(fsm.Command{Op: fsm.OpGuard, Nonce: backend.NewNonce(), Specs: []fsm.LockSpec{{Name: "guarded"}}})
+		m.acquire(ben, "1", "other")
+		m.acquire(ben, "2", "awaited/earlier", "other")
+		for _, name := range []string{"held/", "awaited/"} {
+			prefix := []fsm.LockSpec{{Name: name, Kind: fsm.KindPrefix, Mode: fsm.Exclusive}}
+			m.apply(fsm.Command{Op: fsm.OpAcquire, Session: anna, Wait: fsm.Forever, Specs: prefix})
+			m.acquire(ben, name, name+"x")
+		}
+		m.acquire(ben, "3", "guarded")
+		time.Sleep(80 * time.Second)
+		synctest.Wait()
+		texts := make(map[string]string)
+		for _, w := range a.All().Waits {
+			texts[w.Name] = w.Text
+		}
+		for name, want := range map[string]string{
+			"held/x":          `below "held/", which is held by anna`,
+			"awaited/x":       `below "awaited/", which is requested by anna`,
+			"awaited/":        "a name below that prefix is still in use",
+			"awaited/earlier": "needs other locks too",
+			"guarded":         "the lock is guarded",
+		} {
+			if !strings.Contains(texts[name], want) {
+				t.Errorf("%s: %q", name, texts[name])
+			}
+		}
+	})
+}

@@ -1,0 +1,57 @@
+package data
+
+import (
+	"math"
+	"strings"
+)
+
+// A Foreign key has no type of its own. Each command sees it as a lock of the type that it expects,
+// held by another client, so that the caller waits as it would for any holder.
+
+// foreignScore is a foreign holder's score, which locks use as an expiry: later than any clock.
+const foreignScore = 1 << 62
+
+// foreignAs returns a foreign holder as a value of the same type as like.
+func foreignAs(like value, holder string) value {
+	switch like.(type) {
+	case hash:
+		return hash{{modeField, writeMode}, {holder, "1"}}
+	case list:
+		return list{holder}
+	case set:
+		return set{holder}
+	case sorted:
+		return sorted{{holder, foreignScore}}
+	}
+	return text(holder)
+}
+
+// isForeign reports whether a key that the current command has read is Foreign.
+func (tx *Tx) isForeign(name string) bool { return tx.anyForeign && tx.key(name).was.Foreign }
+
+// isFrozen is like isForeign for a Frozen key.
+func (tx *Tx) isFrozen(name string) bool { return tx.anyForeign && tx.key(name).was.Frozen }
+
+// cardinality returns the size of a set or sorted set with n members. Semaphores compare it with
+// their limit, and a foreign holder leaves no room under any limit.
+func (tx *Tx) cardinality(name string, n int) any {
+	if n > 0 && tx.isForeign(name) {
+		return count(math.MaxInt32)
+	}
+	return count(n)
+}
+
+// mayUseFrozen reports whether a command works on a Frozen list: it can return an item or tidy up,
+// but neither take an item nor learn that its own is the first.
+func mayUseFrozen(command string) bool {
+	switch command {
+	case "lpush", "rpush", "lpushx", "rpushx", "lrem", "ltrim", "del", "unlink", "expire", "pexpire":
+		return true
+	}
+	return false
+}
+
+// IsForeign reports whether a command or script has failed because it would change a Foreign key.
+func IsForeign(err error) bool {
+	return err != nil && strings.Contains(err.Error(), string(errForeign)) // a worker sends only text
+}

@@ -1,0 +1,38 @@
+package resp
+
+import "strings"
+
+// python-redis-lock and its ports wait for lock:NAME with BLPOP lock-signal:NAME, to which the
+// releasing client pushes. A native holder, a prefix lock or a waiter pushes nothing, so the node
+// stands in for them, as it does on channels (channel.go). A signal only makes the client retry.
+
+// A signalWait is a blocking pop of such a list. It is zero for any other command.
+type signalWait struct {
+	lock     string // the lock's name
+	promised bool   // the lock was last held by a Redis client, which sends its own signal
+}
+
+func (x *call) signalWait() signalWait {
+	name, found := strings.CutPrefix(x.args[1], "lock-signal:")
+	if !found || len(x.args) != 3 {
+		return signalWait{}
+	}
+	lock := x.prefix() + "lock:" + name
+	if !x.who.MayDo(actionRead, lock) {
+		return signalWait{}
+	}
+	return signalWait{lock: lock}
+}
+
+// isDue reports whether the lock is available, and no client is going to signal that.
+func (w *signalWait) isDue(s *Server) bool {
+	if w.lock == "" {
+		return false
+	}
+	k := s.localKey(w.lock)
+	if k.isTaken() && !k.cached { // the retry recalls a cached lock
+		w.promised = k.Held && !k.Foreign
+		return false
+	}
+	return !w.promised
+}
