@@ -136,8 +136,7 @@ func (f *runFlags) acquireError(err error, within time.Duration) error {
 	case errors.Is(err, lockapi.ErrNotAcquired) && f.quiet:
 		return cli.Error(int(f.busyExit), nil)
 	case errors.Is(err, lockapi.ErrNotAcquired) && !f.wait.set:
-		return cli.Error(int(f.busyExit), fmt.Errorf("%s: not acquired: the queue is full (--max-waiters %d)",
-			f.request, f.maxWaiters))
+		return cli.Error(int(f.busyExit), fmt.Errorf("%s: not acquired: %s", f.request, f.whyNotWaiting()))
 	case errors.Is(err, lockapi.ErrNotAcquired):
 		return cli.Error(int(f.busyExit), fmt.Errorf("%s: not acquired: held by another client (--wait %v)",
 			f.request, f.wait.value))
@@ -150,6 +149,18 @@ func (f *runFlags) acquireError(err error, within time.Duration) error {
 		return cli.Error(cli.ExitUnavailable, fmt.Errorf("%s: %w", f.request, err))
 	}
 	return err
+}
+
+// whyNotWaiting explains the refusal of a run that would have waited indefinitely.
+func (f *runFlags) whyNotWaiting() string {
+	var causes []string
+	if f.maxWaiters > 0 {
+		causes = append(causes, fmt.Sprintf("the queue is full (--max-waiters %d)", f.maxWaiters))
+	}
+	if f.job.every > 0 {
+		causes = append(causes, "another scheduled run of the job is in progress")
+	}
+	return cmp.Or(strings.Join(causes, ", or "), "the service has ended the wait")
 }
 
 // usesCluster reports whether the service is a cluster, through --endpoints or --backend.
