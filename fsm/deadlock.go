@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"encoding/binary"
 	"slices"
 )
 
@@ -29,28 +28,6 @@ import (
 // A holder is an owner in a session. A client can also acquire as another owner or in another
 // session while it works under a grant. Command.Within lists such enclosing grants, which count as
 // waiting until the acquire ends.
-
-// A GrantRef refers to a grant from outside its session. It is ignored without the right proof, so
-// only a process that got it from the holder can nest an acquire in the grant, and it matches
-// nothing in another cluster that uses the same IDs.
-type GrantRef struct {
-	Session SessionID
-	Grant   GrantID
-	Proof   uint64 // see Secret.Proof; for a sessionless grant, its acquire's Command.Proof
-}
-
-// Proof returns the part of a session's hashed secret that a GrantRef carries.
-func (s Secret) Proof() uint64 { return binary.LittleEndian.Uint64(s[:8]) }
-
-// proven returns the references whose proofs are valid, with the proofs removed.
-func (s *State) proven(refs []GrantRef) (all []GrantRef) {
-	for _, ref := range refs {
-		if ss := s.session(ref.Session); ss != nil && ss.id != ReservedSession && ss.secret.Proof() == ref.Proof {
-			all = append(all, GrantRef{Session: ref.Session, Grant: ref.Grant})
-		}
-	}
-	return all
-}
 
 func (g *grant) ref() GrantRef { return GrantRef{Session: g.session, Grant: g.id} }
 

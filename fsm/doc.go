@@ -57,6 +57,7 @@
 //	Command.Proof       change or release a sessionless grant (State.entitled)
 //	Command.Within      store a value, pass a prefix's gate, and learn that it is blocked by
 //	                    its own hold (State.proven)
+//	JobReport.Proof     report a run whose grant was lost (State.reportLate)
 //	Command.HoldKey     acquire a name that is held manually, or below one (request.presents)
 //
 // # Exactly-once execution

@@ -24,11 +24,15 @@ const (
 	extendedByManual
 	extendedByFloor
 	extendedByObserved
+	extendedByRunProof
 )
 
 func (c *Command) extensions() (has extensions) {
 	if c.Job != nil {
 		has |= extendedByJob
+		if c.Job.Proof != 0 {
+			has |= extendedByRunProof
+		}
 	}
 	if c.HoldKey != "" {
 		has |= extendedByHoldKey
@@ -92,6 +96,9 @@ func (c *Command) codeExtension(x *coder[string]) {
 	}
 	if has&extendedByObserved != 0 {
 		number(x, &c.Observed)
+	}
+	if has&extendedByRunProof != 0 && c.Job != nil {
+		fixed(x, &c.Job.Proof)
 	}
 	fixed(x, &c.Clock)
 	x.check(has != 0 && has == c.extensions()) // every command has only one encoding

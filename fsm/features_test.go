@@ -198,7 +198,8 @@ func (b *blend) command(n *native) Command {
 		if r := b.s.job("job").Last(func(*Run) bool { return b.oneIn(2) }); r != nil {
 			end.Run = r.Token
 		}
-		c.Op, c.Job = OpJob, anyOf(b, &JobReport{Name: "job", Action: JobEnded, End: end.End, Run: end.Run},
+		c.Op, c.Job = OpJob, anyOf(b,
+			&JobReport{Name: "job", Action: JobEnded, End: end.End, Run: end.Run, Proof: Secret{1}.Proof()},
 			&JobReport{Name: "job", Action: anyOf(b, JobExpect, JobForget), Expect: anyOf(b, 0, Hour)},
 			&JobReport{Name: "job", Action: JobNotStarted, End: RunEnd{Result: RunNotStarted}, Every: 8 * Second})
 		if b.oneIn(4) {

@@ -53,7 +53,7 @@ func (s *State) force(c *Command) Result {
 		result.Token = max(result.Token, was.token)
 		g := s.grant(was.session, was.id)
 		if was.kind == holderKey { // an etcd client holds the lock while its key exists
-			s.space.Remove(was.owner, (*etcdLocks)(s).Next())
+			s.space.Evict(was.owner, (*etcdLocks)(s).Next())
 		}
 		s.loseGrant(g, StatusForced)
 	}

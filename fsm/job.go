@@ -51,6 +51,7 @@ type Run struct {
 	Overlaps  uint32 // later ticks that were skipped because of it
 
 	grant     GrantRef // while it is running; without a proof
+	proof     uint64   // of its session, which a late report must present
 	overlapAt Instant  // of the last overlap
 }
 

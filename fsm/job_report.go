@@ -14,6 +14,8 @@ type JobReport struct {
 	End    RunEnd   // OpRelease, OpClose, JobEnded and JobNotStarted
 	Run    Token    // OpClose and JobEnded
 	Expect Duration // JobExpect
+	// Proof is, for JobEnded, the Secret.Proof of the session that started the run.
+	Proof uint64
 }
 
 // A JobAction says what an OpJob does. Its values are part of the wire and log formats.
@@ -27,7 +29,7 @@ const (
 	// JobForget deletes a job. The status is StatusNotHeld if there is none.
 	JobForget
 	// JobEnded reports the end of a run whose grant was lost. The status is StatusNotHeld if the
-	// run is unknown, or has been reported before.
+	// run is unknown, is another session's, or has been reported before.
 	JobEnded
 	// JobNotStarted records a run that failed before it requested its lock, unless another host has
 	// taken care of this tick.
@@ -88,5 +90,8 @@ func codeRunEnd[T string | []byte](x *coder[T], e *RunEnd) {
 func (j *JobReport) hash(h uint64) uint64 {
 	var x coder[string]
 	j.code(&x)
+	if j.Proof != 0 {
+		h = mix(h, j.Proof)
+	}
 	return mixString(h, string(x.out))
 }

@@ -137,6 +137,7 @@ func (s *State) startRun(r *request, lock string, given *Result) {
 	}
 	run := r.run.newRun(s.now)
 	run.Token, run.grant = given.Token, GrantRef{Session: r.session, Grant: given.Grant}
+	run.proof = s.session(r.session).secret.Proof()
 	j.Lock, j.Runs = strings.Clone(lock), append(j.Runs, run)
 	s.putJob(j)
 }
@@ -239,6 +240,10 @@ func (s *State) changeJob(c *Command) Result {
 func (s *State) reportLate(j *Job, report *JobReport, now Stamp) Result {
 	at := slices.IndexFunc(j.Runs, func(r *Run) bool { return r.Token == report.Run && r.Result >= RunForced })
 	if at < 0 {
+		return Result{Status: StatusNotHeld}
+	}
+	//fault:run-reported-by-any false
+	if j.Runs[at].proof != report.Proof {
 		return Result{Status: StatusNotHeld}
 	}
 	end := report.End

@@ -83,6 +83,7 @@ func codeRun[T string | []byte](x *coder[T], r *Run) {
 	number(x, &r.grant.Session)
 	number(x, &r.grant.Grant)
 	number(x, &r.overlapAt)
+	fixed(x, &r.proof)
 	x.check(r.Result > 0 && r.Result < runResultEnd && r.Running() == (r.grant.Grant != 0))
 }
 

@@ -75,13 +75,19 @@ func (l Level) leaseGrace() int64 {
 	return keyspace.LeaseGrace
 }
 
+// configureKeyspace applies the state's level to its keyspace.
+func (s *State) configureKeyspace() {
+	s.space.Grace = s.level.leaseGrace()
+	s.space.Cancels = s.level >= LevelSecond
+}
+
 // raise executes OpLevel. It never lowers the level, so a delayed duplicate is harmless.
 func (s *State) raise(c *Command) Result {
 	before := s.level
 	if s.level = max(before, c.Level); before < LevelSecond && s.level >= LevelSecond {
 		s.startYielding()
 	}
-	s.space.Grace = s.level.leaseGrace()
+	s.configureKeyspace()
 	s.raiseCounters(c.Floor)
 	return Result{Status: StatusOK, Value: uint64(s.level)}
 }

@@ -117,7 +117,7 @@ func (s *State) load(kind byte, x *coder[[]byte]) bool {
 	switch kind {
 	case recordHeader:
 		codeContent(x, &s.content)
-		s.space.Grace = s.level.leaseGrace()
+		s.configureKeyspace()
 		if s.recovery.id != 0 { // LevelFirst has no recordGaps
 			epoch, _ := s.lastToken.split()
 			s.gaps = []Gap{{To: epoch.Token(0)}}
@@ -189,6 +189,8 @@ func (s *State) loadKeyspace(kind byte, x *coder[[]byte]) bool {
 		return s.space.Load(read(x, codePairOf))
 	case recordLease:
 		return s.space.Load(read(x, codeLease))
+	case recordCanceledLease:
+		return s.space.Cancel(read(x, codeCanceledLease).ID)
 	case recordKeyEvent:
 		e := read(x, codeKeyEvent)
 		if e.Pair != nil {

@@ -22,6 +22,14 @@ type GrantView struct {
 	Until Instant // when its MaxHold ends; 0 means never
 	Since Instant // see Result.Since
 	Names []HeldView
+	Run   RunView // zero unless it is for a job
+}
+
+// A RunView is what a client needs to report the run of a grant.
+type RunView struct {
+	Job     string
+	Token   Token
+	Running Duration
 }
 
 // A HeldView is one name of a grant. GrantView.Names is sorted by name, not in request order.
@@ -39,6 +47,7 @@ type WaitView struct {
 	Converts GrantID // see Command.Converts
 	MaxHold  Duration
 	MinHold  Duration
+	Job      string // that the grant will run, or ""
 	Waiting  Duration
 	Deadline Instant // when the wait times out; 0 means never
 }
@@ -55,7 +64,26 @@ func (v *View) Session(
 	if page.Grants, more = v.grantsOf(id, afterGrant, limit); !more {
 		page.Waits, more = v.waitsOf(id, afterWait, limit-len(page.Grants), math.MaxInt)
 	}
+	v.addRuns(id, page.Grants)
 	return page, more, true
+}
+
+// addRuns sets the runs of a session's grants. Only a State indexes runs by grant.
+func (v *View) addRuns(id SessionID, grants []GrantView) {
+	if len(grants) == 0 {
+		return
+	}
+	runs := make(map[GrantID]RunView)
+	for j := range v.jobs.Ascend {
+		for _, r := range j.Runs {
+			if r.grant.Session == id {
+				runs[r.grant.Grant] = RunView{Job: j.Name, Token: r.Token, Running: v.now.Sub(r.Started.At)}
+			}
+		}
+	}
+	for i := range grants {
+		grants[i].Run = runs[grants[i].Grant]
+	}
 }
 
 // sessionHead returns a session's view without its grants and waits.
@@ -110,6 +138,9 @@ func (v *View) waitsOf(id SessionID, after Seq, limit, visits int) (page []WaitV
 			MinHold: w.minHold,
 			Waiting: v.now.Sub(w.since), Deadline: w.deadline,
 		})
+		if w.run != nil {
+			page[len(page)-1].Job = w.run.Name
+		}
 	}
 	return page, false
 }

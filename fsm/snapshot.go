@@ -57,6 +57,7 @@ const (
 	recordAuditedWaiter
 	recordAudit
 	recordGaps
+	recordCanceledLease
 )
 
 // A snapshotWriter buffers records for large writes.
@@ -113,6 +114,7 @@ func (v *View) WriteTo(w io.Writer) (int64, error) {
 		write(sw, recordKeyspace, &v.space.Header, codeHeader)
 		writeAll(sw, recordPair, v.space.Pairs, codePairOf)
 		writeAll(sw, recordLease, v.space.AllLeases, codeLease)
+		writeAll(sw, recordCanceledLease, v.space.CanceledLeases, codeCanceledLease)
 		writeAll(sw, recordKeyEvent, func(visit func(*keyspace.Event) bool) { v.space.Events(0, visit) }, codeKeyEvent)
 		writeAll(sw, recordPlaceholder, v.placeholders.Ascend, codePlaceholder)
 	}
@@ -340,6 +342,8 @@ func codeLease(x *coder[[]byte], l *keyspace.Lease) {
 	signed(x, &l.Noted)
 	number(x, &l.Creator)
 }
+
+func codeCanceledLease(x *coder[[]byte], l *keyspace.Lease) { signed(x, &l.ID) }
 
 func codeKeyEvent(x *coder[[]byte], e *keyspace.Event) {
 	signed(x, &e.Revision)

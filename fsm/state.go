@@ -184,7 +184,7 @@ func NewAt(level Level) *State {
 		audited:     btree.NewG(treeDegree, turnLess),
 	}
 	s.space = keyspace.NewWith(s.quotas)
-	s.space.Grace = level.leaseGrace()
+	s.configureKeyspace()
 	s.searched.by = make(map[*identity]int)
 	s.seqIndexes = make(map[SessionID]*seqIndex)
 	s.putSession(&session{id: ReservedSession, incarnation: 1, mark: 1, deadline: instantMax})

@@ -106,7 +106,7 @@ func (s *State) storing(c *Command) (*grant, Result) {
 	s.steps += len(c.Within)
 	refusal := Result{Status: StatusNotHeld}
 	for _, ref := range c.Within {
-		if ss := s.session(ref.Session); ss == nil || ss.id != ReservedSession && ss.secret.Proof() != ref.Proof {
+		if ref.Session != ReservedSession && !s.proves(ref) {
 			continue
 		}
 		rows := s.entitled(ref.Session, ref.Grant, ref.Proof)

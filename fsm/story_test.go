@@ -37,6 +37,8 @@ func ParseWith(
 //fault:excess-permits
 //fault:repeated-token
 //fault:rolled-back-session-renewed
+//fault:evicted-lease-renews
+//fault:run-reported-by-any
 //fault:queue-jumping
 //fault:retry-executes-again
 //fault:time-goes-back

@@ -69,7 +69,7 @@ func endOf(e job.End) fsm.RunEnd {
 
 // Finish is Release with the result of the job's run, in the same command. A run whose grant ends
 // in any other way is recorded as job.Lost. A result that clients cannot report counts as
-// job.Failed. If the grant is not for a job, or was resumed, Finish only releases it.
+// job.Failed. If the grant is not for a job, Finish only releases it.
 //
 // The errors are those of Release. After ErrLost, Finish has still reported the result, in a new
 // session if necessary, unless the error also matches ErrUnknown. A scheduled job whose success was

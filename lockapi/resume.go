@@ -68,7 +68,8 @@ func (w *Waiting) MaxHold() time.Duration { return w.q.MaxHold }
 func (w *Waiting) MinHold() time.Duration { return w.q.MinHold }
 
 // Acquire keeps waiting at the same position: see Mutex.Acquire. The deadline of the original
-// acquire still applies; when it passes, the error is ErrNotAcquired.
+// acquire still applies; when it passes, the error is ErrNotAcquired. So do its options. If the
+// session ends, they end with it, and the error is ErrSessionGone: acquire as usual.
 func (w *Waiting) Acquire(ctx context.Context) (*Grant, error) {
 	g, err := w.queued.Acquire(ctx)
 	return publicGrant(g), w.q.wrapError(err)

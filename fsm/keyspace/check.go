@@ -155,7 +155,7 @@ func (x *execution) checkPut(o *Op) (Code, string) {
 		return ReadOnly, o.Key
 	case old == nil && (o.KeepValue || o.KeepLease):
 		return KeyNotFound, ""
-	case !o.KeepLease && o.Lease != 0 && x.leaseOf(x.by, o.Lease) == nil:
+	case !o.KeepLease && o.Lease != 0 && !x.leaseOf(x.by, o.Lease).isLive():
 		return LeaseNotFound, ""
 	case old != nil && x.protects(old, o):
 		return Barred, old.Lock()

@@ -9,12 +9,13 @@ import (
 // A Lease expires after its TTL unless it is renewed, and its keys are deleted with it. It is
 // immutable: a renewal replaces it.
 type Lease struct {
-	ID      LeaseID
-	TTL     int64 // seconds
-	End     int64 // machine time
-	Creator Identity
-	Owner   *quota.Identity // charged for it
-	Noted   int64           // its time in State.due, which is never late
+	ID       LeaseID
+	TTL      int64 // seconds
+	End      int64 // machine time
+	Creator  Identity
+	Owner    *quota.Identity // charged for it
+	Noted    int64           // its time in State.due, which is never late
+	Canceled bool            // see cancel.go
 }
 
 // leaseMark makes generated lease IDs as long as etcd's. A key that ends with its lease's ID joins
@@ -105,7 +106,7 @@ func (s *State) renew(all []Renewal, now int64) Response {
 	r := Response{Leases: make([]LeaseView, len(all))}
 	for i, one := range all {
 		r.Leases[i].ID = one.Lease
-		if l := s.leaseOf(one.By, one.Lease); l != nil {
+		if l := s.leaseOf(one.By, one.Lease); l.isLive() {
 			if end := s.after(now, l.TTL); end != l.End { // it might already be renewed: see fsm.State.renewLeases
 				later := *l
 				//fault:keepalive-ignored skip
@@ -121,7 +122,7 @@ func (s *State) renew(all []Renewal, now int64) Response {
 // timeToLive returns a lease's remaining TTL, without the grace.
 func (d *data) timeToLive(id LeaseID, now int64) LeaseView {
 	l := d.lease(id)
-	if l == nil {
+	if !l.isLive() {
 		return LeaseView{ID: id}
 	}
 	return LeaseView{ID: id, TTL: l.TTL, Left: max(0, d.ends(l)-d.Grace-now) / 1e9}

@@ -66,6 +66,9 @@ func (x *execution) put(o *Op) Result {
 		if o.KeepLease {
 			p.Lease = old.Lease
 		}
+		if p.Lease != old.Lease {
+			x.cancelIfTaken(old)
+		}
 		p.Owner = x.ownerOf(p, old)
 		if o.WithPrevious {
 			result.Pairs = []Pair{*old}
@@ -89,6 +92,7 @@ func (x *execution) delete(o *Op) Result {
 		return true
 	})
 	for _, p := range all {
+		x.cancelIfTaken(p)
 		x.remove(p, x.change())
 		if o.WithPrevious {
 			result.Pairs = append(result.Pairs, *p)

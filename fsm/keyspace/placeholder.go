@@ -29,7 +29,7 @@ func (s *State) AddPlaceholder(key, value string, at Revision) {
 	s.put(&Pair{Key: key, Value: value, Created: at, Modified: at, Version: 1, Use: Placeholder}, nil)
 }
 
-// Remove deletes a placeholder, or a key that has lost its lock.
+// Remove deletes a placeholder.
 func (s *State) Remove(key string, at Revision) {
 	if p := s.get(key); p != nil {
 		s.remove(p, at)

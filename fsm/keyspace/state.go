@@ -37,6 +37,8 @@ type State struct {
 	quotas *quota.Table
 	// Asking is the identity charged for the next request; nil is the reserved one.
 	Asking *quota.Identity
+	// Cancels enables the cancellation of leases, which an older feature level lacks.
+	Cancels bool
 
 	changes []*Event // since the last Reset; not part of the state
 }

@@ -42,6 +42,8 @@ func parseJobOption(t testing.TB, c *fsm.Command, key, value string) {
 		if c.Op == fsm.OpJob {
 			j.Action = fsm.JobEnded
 		}
+	case "reporter":
+		j.Proof = secret(value).Proof()
 	case "expect":
 		j.Action, j.Expect = fsm.JobExpect, parseDuration(t, value)
 	case "forget":

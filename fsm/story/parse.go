@@ -62,7 +62,7 @@ func Command(t testing.TB, line string) fsm.Command {
 		return c
 	}
 	if c.Op == fsm.OpKeyspace {
-		if key, value, _ := strings.Cut(words[0], "="); key == "expires" {
+		if key, value, _ := strings.Cut(words[0], "="); key == "expires" || key == "identity" {
 			parseOption(t, &c, key, value)
 			words = words[1:]
 		}

@@ -233,7 +233,7 @@ func (s *Session) granted(a *pendingAcquire, r fsm.Result) {
 	g := newGrant(s, &a.cmd, r)
 	g.within = a.within
 	if a.cmd.Job != nil {
-		g.run = &jobRun{name: a.cmd.Job.Name, began: s.now()}
+		g.run = &jobRun{name: a.cmd.Job.Name, token: r.Token, began: s.now()}
 	}
 	if a.cmd.Cache > 0 && r.Value > 0 {
 		g.cached = s.newCachedGrant(a, &r)

@@ -14,6 +14,7 @@ import (
 // A jobRun is the run that a grant is for.
 type jobRun struct {
 	name  string
+	token fsm.Token      // not necessarily Grant.token after a resume, which sorts the names
 	began time.Duration  // on the lease clock
 	end   *fsm.JobReport // for the release; nil until Finish. Session.mu guards it.
 }
@@ -39,7 +40,7 @@ func (g *Grant) endRun(end fsm.RunEnd) *fsm.JobReport {
 	defer s.unlock()
 	if g.run.end == nil {
 		end.Took = fsm.Duration(s.now() - g.run.began)
-		g.run.end = &fsm.JobReport{Name: g.run.name, Run: g.token, End: end}
+		g.run.end = &fsm.JobReport{Name: g.run.name, Run: g.run.token, End: end}
 	}
 	return g.run.end
 }
@@ -52,7 +53,7 @@ func (g *Grant) Finish(ctx context.Context, end fsm.RunEnd) error {
 	report := g.endRun(end)
 	err := g.Release(ctx)
 	if errors.Is(err, backend.ErrLost) {
-		return errors.Join(err, g.session.client.reportLate(ctx, *report))
+		return errors.Join(err, g.reportLate(ctx, *report))
 	}
 	return err
 }
@@ -69,16 +70,17 @@ func (c *Client) FinishAndClose(ctx context.Context, h Hold, end fsm.RunEnd) err
 		reported, err = g.session.close(ctx, report)
 	}
 	if !reported {
-		err = cmp.Or(err, c.reportLate(ctx, *report))
+		err = cmp.Or(err, g.reportLate(ctx, *report))
 	}
 	return cmp.Or(err, c.Close(ctx))
 }
 
 // reportLate reports a run whose grant was lost. It might have succeeded all the same, and must
 // then not be repeated.
-func (c *Client) reportLate(ctx context.Context, report fsm.JobReport) error {
+func (g *Grant) reportLate(ctx context.Context, report fsm.JobReport) error {
 	report.Action = fsm.JobEnded
-	if err := c.ChangeJob(ctx, &report, 0); err != nil && !errors.Is(err, backend.ErrNotHeld) {
+	report.Proof = g.ref().Proof
+	if err := g.session.client.ChangeJob(ctx, &report, 0); err != nil && !errors.Is(err, backend.ErrNotHeld) {
 		return fmt.Errorf("report the result: %w: %w", backend.ErrUnknown, err)
 	}
 	return nil

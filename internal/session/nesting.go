@@ -18,7 +18,7 @@ type withinKey struct{}
 // A chain lists the grants in which work is nested, outermost first. It is immutable.
 type chain []link
 
-// A link is one grant of a chain. hold is set only if that is a cached grant of this process.
+// A link is one grant of a chain. hold is set if that is a grant of this process.
 type link struct {
 	ref  fsm.GrantRef
 	hold Hold
@@ -42,21 +42,22 @@ func (c chain) in(ctx context.Context) context.Context {
 }
 
 // and returns the chain followed by a hold.
-func (c chain) and(h Hold) chain {
-	last := link{ref: h.grant.ref()}
-	if h.grant.cached != nil {
-		last.hold = h
-	}
-	return append(slices.Clip(c), last)
-}
+func (c chain) and(h Hold) chain { return append(slices.Clip(c), link{h.grant.ref(), h}) }
 
-// refs returns the chain for the service or another process. To them, a cached grant's next hold
-// would look like the one in the chain. So refs omits holds that have ended, and pins the others.
-func (c chain) refs() (all []fsm.GrantRef) {
+// refs returns the chain for a client's service or, if that is nil, for another process. To them, a
+// cached grant's next hold would look like the one in the chain. So refs omits holds that have
+// ended, and pins the others.
+func (c chain) refs(to *Client) (all []fsm.GrantRef) {
 	for _, l := range c {
-		//fault:ended-hold-encloses true
-		if l.hold.grant == nil || l.hold.pin() {
+		switch g := l.hold.grant; {
+		case g == nil:
 			all = append(all, l.ref)
+		//fault:ended-hold-encloses false
+		case !l.hold.pin():
+		case g.session.client == to:
+			all = append(all, l.ref)
+		default:
+			all = append(all, g.export())
 		}
 	}
 	return all
@@ -68,10 +69,15 @@ func chainOf(ctx context.Context) chain {
 }
 
 // ChainOf returns the grants in which a context's acquires are nested.
-func ChainOf(ctx context.Context) []fsm.GrantRef { return chainOf(ctx).refs() }
+func ChainOf(ctx context.Context) []fsm.GrantRef { return chainOf(ctx).refs(nil) }
 
 // Chain returns references to the grants in which g is nested, followed by one to g.
-func (g *Grant) Chain() []fsm.GrantRef { return append(g.within.refs(), g.ref()) }
+func (g *Grant) Chain() []fsm.GrantRef { return append(g.within.refs(nil), g.export()) }
+
+// export returns a reference that proves only g.
+func (g *Grant) export() fsm.GrantRef {
+	return backend.Export(g.ref(), backend.LevelOf(g.session.client.backend))
+}
 
 func (g *Grant) ref() fsm.GrantRef { return backend.Ref(g.session.id, g.session.secret, g.id) }
 
@@ -84,6 +90,6 @@ func (a *pendingAcquire) nest(ctx context.Context, in *Client, holds bool) {
 		return
 	}
 	c := &a.cmd
-	c.Within = a.within.refs()
+	c.Within = a.within.refs(in)
 	c.Detect = !in.config.WaitInDeadlocks && (holds && c.Wait != 0 || len(c.Within) > 0)
 }

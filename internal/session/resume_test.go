@@ -514,15 +514,13 @@ func TestResumedWaits(t *testing.T) {
 			!errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("abandon when no node responds: %v", err)
 		}
-		taken := w.Taking(found.Waits[3].Acquire)
 		time.Sleep(2 * ttl) // and the session ends
 		l2.Heal()
-		time.Sleep(ttl)
-		if v := w.Show("x"); len(v.Waiters) != 1 || v.Waiters[0].Session != fsm.SessionID(c.Session()) {
-			t.Errorf("%+v", v.Waiters)
+		if _, err := found.Waits[3].Acquire(w.Ctx); !errors.Is(err, lockapi.ErrSessionGone) {
+			t.Errorf("its session has ended: %v", err)
 		}
 		w.Release(blocking)
-		w.Release(<-taken)
+		w.Release(w.Take(c.Mutex("x").Acquire))
 		w.wantFile(path, true) // for the next session
 	})
 }

@@ -69,7 +69,8 @@ func (s *Session) takeOver(nonce fsm.Nonce) (*Resumed, error) {
 	return s.confirmGrants(grants, waits), nil
 }
 
-// adopt adds the grants and waits that were read to the session. mu must be held.
+// adopt adds the grants and waits that were read to the session. Their options stay in force in the
+// state machine, and no acquire is ever sent from what is rebuilt here. mu must be held.
 func (s *Session) adopt(left *fsm.SessionView) (grants []*Grant, waits []*Waiting) {
 	granted := make(map[fsm.Seq]bool)
 	depth := make(map[holdKey]uint32)
@@ -85,6 +86,9 @@ func (s *Session) adopt(left *fsm.SessionView) (grants []*Grant, waits []*Waitin
 		}
 		g := s.allocGrant(v.Grant, first.LockSpec, first.Token, v.Since, v.Until)
 		g.owner, g.rest, g.count = v.Owner, v.Names[1:], depth[at]
+		if run := v.Run; run.Job != "" {
+			g.run = &jobRun{name: run.Job, token: run.Token, began: s.now() - time.Duration(run.Running)}
+		}
 		s.grants[g.id] = g
 		grants, granted[v.Seq] = append(grants, g), true
 	}
@@ -97,6 +101,9 @@ func (s *Session) adopt(left *fsm.SessionView) (grants []*Grant, waits []*Waitin
 			Op: fsm.OpAcquire, Session: s.id, Seq: v.Seq, Specs: v.Specs, Owner: v.Owner, MaxHold: v.MaxHold, MinHold: v.MinHold,
 			Need: v.Need, Converts: v.Converts,
 		}}
+		if v.Job != "" {
+			a.cmd.Job = &fsm.JobReport{Name: v.Job}
+		}
 		s.acquires[v.Seq] = a
 		waits = append(waits, &Waiting{session: s, acquire: a})
 	}

@@ -19,7 +19,7 @@ type Waiting struct {
 	begun   bool // Acquire or Abandon was called; guarded by Session.mu
 }
 
-// Request returns the arguments of the acquire.
+// Request describes the acquire. It lacks some options, so it must not be sent.
 func (w *Waiting) Request() Request {
 	c := &w.acquire.cmd
 	return Request{
@@ -28,18 +28,13 @@ func (w *Waiting) Request() Request {
 	}
 }
 
-// Acquire keeps waiting until the lock is granted or ctx ends. If the session ends, it queues again
-// in the next one.
+// Acquire keeps waiting until the lock is granted or ctx ends. If the session ends, so does the
+// wait: only the earlier process knew all its options, such as a hold key.
 func (w *Waiting) Acquire(ctx context.Context) (*Grant, error) {
 	if err := w.begin(); err != nil {
 		return nil, err
 	}
-	g, err := w.session.awaitGrant(ctx, w.acquire)
-	if err == nil || !errors.Is(err, backend.ErrSessionGone) {
-		return g, err
-	}
-	q := w.Request()
-	return w.session.client.Acquire(ctx, &q, true)
+	return w.session.awaitGrant(ctx, w.acquire)
 }
 
 // Abandon leaves the queue. If ctx ends first, it continues in the background.

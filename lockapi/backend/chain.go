@@ -31,7 +31,31 @@ func ParseChain(text string) (chain []fsm.GrantRef) {
 // TrimChain returns the innermost grants of a chain, as many as a command can carry.
 func TrimChain(chain []fsm.GrantRef) []fsm.GrantRef { return chain[max(0, len(chain)-fsm.WithinMax):] }
 
-// Ref returns a reference to a grant of the session with the given ID and secret.
+// Ref returns a reference to a grant of the session with the given ID and secret. It proves all of
+// the session's grants: see Export.
 func Ref(id fsm.SessionID, secret fsm.Secret, g fsm.GrantID) fsm.GrantRef {
 	return fsm.GrantRef{Session: id, Grant: g, Proof: HashSecret(secret).Proof()}
+}
+
+// A Leveled backend's state can be at an earlier feature level than this build's.
+type Leveled interface {
+	// Level returns the highest level that the state is known to have reached. It does not block.
+	Level() fsm.Level
+}
+
+// LevelOf returns a backend's feature level, which is the latest unless it is Leveled.
+func LevelOf(b Backend) fsm.Level {
+	if l, ok := b.(Leveled); ok {
+		return l.Level()
+	}
+	return fsm.LevelLatest
+}
+
+// Export returns the result of Ref as it is given to another process: it then proves only its own
+// grant. The first feature level accepts no such proof, so there it stays as it is.
+func Export(ref fsm.GrantRef, level fsm.Level) fsm.GrantRef {
+	if level < fsm.LevelSecond {
+		return ref
+	}
+	return ref.Narrow()
 }

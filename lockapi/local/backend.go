@@ -201,6 +201,9 @@ func (b *Backend) checkDeleted() {
 	}
 }
 
+// Level implements backend.Leveled.
+func (b *Backend) Level() fsm.Level { return b.level }
+
 // Capabilities implements backend.Backend.
 func (b *Backend) Capabilities() backend.Capabilities {
 	return backend.Capabilities{

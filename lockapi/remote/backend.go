@@ -93,6 +93,13 @@ func newBackend(known *addressBook, o Options) *Backend {
 	return b
 }
 
+// Level implements backend.Leveled.
+func (b *Backend) Level() fsm.Level {
+	b.book.mu.Lock()
+	defer b.book.mu.Unlock()
+	return max(b.book.level, fsm.LevelFirst)
+}
+
 // Capabilities implements backend.Backend.
 func (b *Backend) Capabilities() backend.Capabilities {
 	return backend.Capabilities{

@@ -39,16 +39,16 @@ func (s *Server) watchLeader() {
 }
 
 // refreshForStream is refreshStatus for a new stream, whose first hello must name the current
-// leader. The cached hello does, unless the leader has just changed. Rereading the status would
-// cost more than the rest of the stream's setup.
+// leader and level. The cached hello does, unless they have just changed. Rereading the status
+// would cost more than the rest of the stream's setup.
 func (s *Server) refreshForStream(ctx context.Context) {
 	s.mu.Lock()
-	changed := s.changed
+	changed, level := s.changed, s.hello.GetLevel()
 	s.mu.Unlock()
 	select {
 	case <-changed:
 	default:
-		if changed != nil {
+		if changed != nil && level == uint32(s.service.Level()) {
 			return
 		}
 	}
@@ -69,6 +69,7 @@ func (s *Server) refreshStatus(ctx context.Context) {
 	defer s.mu.Unlock()
 	s.changed = changed
 	h := helloOf(now)
+	h.Level = uint32(s.service.Level())
 	if err != nil {
 		h.Node, h.ClusterId = s.hello.GetNode(), s.hello.GetClusterId()
 		h.Predecessors, h.AwaitsBackup = s.hello.GetPredecessors(), s.hello.GetAwaitsBackup()

@@ -245,7 +245,8 @@ func (s *Server) acquire(w http.ResponseWriter, r *http.Request, name string) er
 	a := newGrantResponse(name, request.For, result)
 	a.Mode, a.Permits = q.Mode, q.Permits
 	if to.Session != fsm.ReservedSession {
-		a.Within = backend.FormatChain(append(request.Within, to.Ref(result.Grant)))
+		own := backend.Export(to.Ref(result.Grant), s.service.Level())
+		a.Within = backend.FormatChain(append(request.Within, own))
 	}
 	return respond(w, a)
 }

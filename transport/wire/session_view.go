@@ -37,6 +37,7 @@ func sessionMessage(v *fsm.SessionView, more bool) (*lockdv1.Session, bool) {
 func sessionGrant(g *fsm.GrantView) *lockdv1.SessionGrant {
 	m := &lockdv1.SessionGrant{
 		Grant: uint64(g.Grant), Seq: uint64(g.Seq), Owner: g.Owner, UntilNanos: int64(g.Until), SinceNanos: int64(g.Since),
+		Job: g.Run.Job, Run: uint64(g.Run.Token), RunningNanos: int64(g.Run.Running),
 	}
 	for i := range g.Names {
 		h := &g.Names[i]
@@ -49,7 +50,7 @@ func sessionWait(w *fsm.WaitView) *lockdv1.SessionWait {
 	m := &lockdv1.SessionWait{
 		Seq: uint64(w.Seq), Owner: w.Owner, MaxHoldNanos: int64(w.MaxHold), MinHoldNanos: int64(w.MinHold),
 		WaitingNanos:  int64(w.Waiting),
-		DeadlineNanos: int64(w.Deadline), Need: w.Need, Converts: uint64(w.Converts),
+		DeadlineNanos: int64(w.Deadline), Need: w.Need, Converts: uint64(w.Converts), Job: w.Job,
 	}
 	for i := range w.Specs {
 		m.Wants = append(m.Wants, wantMessage(&w.Specs[i]))
@@ -75,6 +76,7 @@ func sessionOf(m *lockdv1.Session) *fsm.SessionView {
 			Grant: fsm.GrantID(g.GetGrant()), Seq: fsm.Seq(g.GetSeq()), Owner: g.GetOwner(),
 			Until: fsm.Instant(g.GetUntilNanos()),
 			Since: fsm.Instant(g.GetSinceNanos()),
+			Run:   fsm.RunView{Job: g.GetJob(), Token: fsm.Token(g.GetRun()), Running: fsm.Duration(g.GetRunningNanos())},
 		}
 		for _, h := range g.GetNames() {
 			grant.Names = append(grant.Names, fsm.HeldView{LockSpec: wantOf(h.GetWant()), Token: fsm.Token(h.GetToken())})
@@ -86,7 +88,7 @@ func sessionOf(m *lockdv1.Session) *fsm.SessionView {
 			Seq: fsm.Seq(w.GetSeq()), Owner: w.GetOwner(), MaxHold: fsm.Duration(w.GetMaxHoldNanos()),
 			MinHold: fsm.Duration(w.GetMinHoldNanos()),
 			Waiting: fsm.Duration(w.GetWaitingNanos()), Deadline: fsm.Instant(w.GetDeadlineNanos()),
-			Need: w.GetNeed(), Converts: fsm.GrantID(w.GetConverts()),
+			Need: w.GetNeed(), Converts: fsm.GrantID(w.GetConverts()), Job: w.GetJob(),
 		}
 		for _, want := range w.GetWants() {
 			wait.Specs = append(wait.Specs, wantOf(want))

@@ -61,7 +61,10 @@ func valueOfHolder(t *testing.T, b backend.Backend) {
 	u.store(u.take(reading{u.RWMutex(n)}), "v", lockapi.ErrConflict)
 	u.store(u.take(some{1, u.Semaphore(m, 2)}), "v", lockapi.ErrConflict)
 	g := u.take(u.Mutex(name("held")))
+	edited := backend.ParseChain(u.take(u.Mutex(name("given"))).Chain())
+	edited[0].Grant = backend.ParseChain(g.Chain())[0].Grant
 	for _, refused := range []error{
+		other.Store(lockapi.Within(other.ctx, backend.FormatChain(edited)), g.Name, "with another grant's proof"),
 		other.Store(other.ctx, g.Name, "v"), // not nested in the grant
 		other.Store(lockapi.Within(other.ctx, fmt.Sprintf("%d:%d:0", u.Session(), backend.ParseChain(g.Chain())[0].Grant)),
 			g.Name, "forged"),

@@ -575,6 +575,7 @@ type Hello struct {
 	Predecessors    []string `protobuf:"bytes,7,rep,name=predecessors,proto3" json:"predecessors,omitempty"`
 	AwaitsBackup    bool     `protobuf:"varint,8,opt,name=awaits_backup,json=awaitsBackup,proto3" json:"awaits_backup,omitempty"`          // the cluster replaces a lost one and grants nothing until it is restored
 	DetectsRollback bool     `protobuf:"varint,9,opt,name=detects_rollback,json=detectsRollback,proto3" json:"detects_rollback,omitempty"` // an attach may say what the client has observed
+	Level           uint32   `protobuf:"varint,10,opt,name=level,proto3" json:"level,omitempty"`                                           // the cluster's feature level; 0 from a node that supports only level 1
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -670,6 +671,13 @@ func (x *Hello) GetDetectsRollback() bool {
 		return x.DetectsRollback
 	}
 	return false
+}
+
+func (x *Hello) GetLevel() uint32 {
+	if x != nil {
+		return x.Level
+	}
+	return 0
 }
 
 // Want is one name of an acquire, with the mode to hold it.
@@ -2053,9 +2061,12 @@ type SessionGrant struct {
 	Grant         uint64                 `protobuf:"varint,1,opt,name=grant,proto3" json:"grant,omitempty"`
 	Seq           uint64                 `protobuf:"varint,2,opt,name=seq,proto3" json:"seq,omitempty"` // seq of the acquire; 0 if another session has sent it on behalf of this one
 	Owner         string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
-	UntilNanos    int64                  `protobuf:"varint,4,opt,name=until_nanos,json=untilNanos,proto3" json:"until_nanos,omitempty"` // when max_hold ends it; 0 means never
-	Names         []*Held                `protobuf:"bytes,5,rep,name=names,proto3" json:"names,omitempty"`                              // in the order of names
-	SinceNanos    int64                  `protobuf:"varint,6,opt,name=since_nanos,json=sinceNanos,proto3" json:"since_nanos,omitempty"` // for a guarded name: the machine time from which until_nanos counts in real time
+	UntilNanos    int64                  `protobuf:"varint,4,opt,name=until_nanos,json=untilNanos,proto3" json:"until_nanos,omitempty"`       // when max_hold ends it; 0 means never
+	Names         []*Held                `protobuf:"bytes,5,rep,name=names,proto3" json:"names,omitempty"`                                    // in the order of names
+	SinceNanos    int64                  `protobuf:"varint,6,opt,name=since_nanos,json=sinceNanos,proto3" json:"since_nanos,omitempty"`       // for a guarded name: the machine time from which until_nanos counts in real time
+	Job           string                 `protobuf:"bytes,7,opt,name=job,proto3" json:"job,omitempty"`                                        // the job that the grant runs, if any
+	Run           uint64                 `protobuf:"varint,8,opt,name=run,proto3" json:"run,omitempty"`                                       // the token of that run
+	RunningNanos  int64                  `protobuf:"varint,9,opt,name=running_nanos,json=runningNanos,proto3" json:"running_nanos,omitempty"` // how long it has been running
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2132,6 +2143,27 @@ func (x *SessionGrant) GetSinceNanos() int64 {
 	return 0
 }
 
+func (x *SessionGrant) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *SessionGrant) GetRun() uint64 {
+	if x != nil {
+		return x.Run
+	}
+	return 0
+}
+
+func (x *SessionGrant) GetRunningNanos() int64 {
+	if x != nil {
+		return x.RunningNanos
+	}
+	return 0
+}
+
 // Held is one name of a grant.
 type Held struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2197,6 +2229,7 @@ type SessionWait struct {
 	MinHoldNanos  int64                  `protobuf:"varint,7,opt,name=min_hold_nanos,json=minHoldNanos,proto3" json:"min_hold_nanos,omitempty"`
 	Need          uint32                 `protobuf:"varint,8,opt,name=need,proto3" json:"need,omitempty"`         // how many of the wants suffice; 0 means all
 	Converts      uint64                 `protobuf:"varint,9,opt,name=converts,proto3" json:"converts,omitempty"` // the grant that an upgrade replaces; otherwise 0
+	Job           string                 `protobuf:"bytes,10,opt,name=job,proto3" json:"job,omitempty"`           // the job that the grant will run, if any
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2292,6 +2325,13 @@ func (x *SessionWait) GetConverts() uint64 {
 		return x.Converts
 	}
 	return 0
+}
+
+func (x *SessionWait) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
 }
 
 // Lock is one name with its holders and waiters.
@@ -4152,7 +4192,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\vServerFrame\x12%\n" +
 	"\x05hello\x18\x01 \x01(\v2\x0f.lockd.v1.HelloR\x05hello\x12\x1a\n" +
 	"\boutcomes\x18\x02 \x01(\fR\boutcomes\x12+\n" +
-	"\arefused\x18\x03 \x03(\v2\x11.lockd.v1.RefusedR\arefused\"\xa7\x02\n" +
+	"\arefused\x18\x03 \x03(\v2\x11.lockd.v1.RefusedR\arefused\"\xbd\x02\n" +
 	"\x05Hello\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -4163,7 +4203,9 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\bdraining\x18\x06 \x01(\bR\bdraining\x12\"\n" +
 	"\fpredecessors\x18\a \x03(\tR\fpredecessors\x12#\n" +
 	"\rawaits_backup\x18\b \x01(\bR\fawaitsBackup\x12)\n" +
-	"\x10detects_rollback\x18\t \x01(\bR\x0fdetectsRollback\"\x92\x01\n" +
+	"\x10detects_rollback\x18\t \x01(\bR\x0fdetectsRollback\x12\x14\n" +
+	"\x05level\x18\n" +
+	" \x01(\rR\x05level\"\x92\x01\n" +
 	"\x04Want\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\"\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x0e.lockd.v1.KindR\x04kind\x12\"\n" +
@@ -4286,7 +4328,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\tttl_nanos\x18\x05 \x01(\x03R\bttlNanos\x12#\n" +
 	"\rexpires_nanos\x18\x06 \x01(\x03R\fexpiresNanos\x12.\n" +
 	"\x06grants\x18\a \x03(\v2\x16.lockd.v1.SessionGrantR\x06grants\x12+\n" +
-	"\x05waits\x18\b \x03(\v2\x15.lockd.v1.SessionWaitR\x05waits\"\xb4\x01\n" +
+	"\x05waits\x18\b \x03(\v2\x15.lockd.v1.SessionWaitR\x05waits\"\xfd\x01\n" +
 	"\fSessionGrant\x12\x14\n" +
 	"\x05grant\x18\x01 \x01(\x04R\x05grant\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x14\n" +
@@ -4295,10 +4337,13 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"untilNanos\x12$\n" +
 	"\x05names\x18\x05 \x03(\v2\x0e.lockd.v1.HeldR\x05names\x12\x1f\n" +
 	"\vsince_nanos\x18\x06 \x01(\x03R\n" +
-	"sinceNanos\"@\n" +
+	"sinceNanos\x12\x10\n" +
+	"\x03job\x18\a \x01(\tR\x03job\x12\x10\n" +
+	"\x03run\x18\b \x01(\x04R\x03run\x12#\n" +
+	"\rrunning_nanos\x18\t \x01(\x03R\frunningNanos\"@\n" +
 	"\x04Held\x12\"\n" +
 	"\x04want\x18\x01 \x01(\v2\x0e.lockd.v1.WantR\x04want\x12\x14\n" +
-	"\x05token\x18\x02 \x01(\x04R\x05token\"\xa3\x02\n" +
+	"\x05token\x18\x02 \x01(\x04R\x05token\"\xb5\x02\n" +
 	"\vSessionWait\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12$\n" +
@@ -4308,7 +4353,9 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x0edeadline_nanos\x18\x06 \x01(\x03R\rdeadlineNanos\x12$\n" +
 	"\x0emin_hold_nanos\x18\a \x01(\x03R\fminHoldNanos\x12\x12\n" +
 	"\x04need\x18\b \x01(\rR\x04need\x12\x1a\n" +
-	"\bconverts\x18\t \x01(\x04R\bconverts\"\xe8\x02\n" +
+	"\bconverts\x18\t \x01(\x04R\bconverts\x12\x10\n" +
+	"\x03job\x18\n" +
+	" \x01(\tR\x03job\"\xe8\x02\n" +
 	"\x04Lock\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\"\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x0e.lockd.v1.KindR\x04kind\x12\x14\n" +

@@ -30,10 +30,14 @@ func newRelease() *cobra.Command {
 		Short: "Revoke a lock from its holder",
 		Long: `Revoke a lock from its holder. The next waiter gets it immediately.
 
-The holder is notified: its grant's context is canceled, and "lockd run" kills
-its command. It can still write until the notification arrives, so this is safe
-only if the resource checks fencing tokens. A holder that acquired several names
-in one request loses all of them. To end your own manual hold, use "lockd free".
+A holder with a session is notified: its grant's context is canceled, and
+"lockd run" kills its command. An etcd client's next lease renewal fails. Redis
+and sessionless HTTP clients find out only when they extend or release the lock,
+and Terraform and the user of a manual hold are never notified. The holder can
+write until it knows, so this is safe only if the resource checks fencing tokens.
+
+A holder that acquired several names in one request loses all of them. To end
+your own manual hold, use "lockd free".
 To let the holder finish its current step, try "lockd ask" first.
 
 Exits with 1 if the lock is not held. The release is recorded in the audit log.`,
