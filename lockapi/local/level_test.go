@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -49,5 +50,17 @@ func TestDirectoryOfNewerBuild(t *testing.T) {
 	_, err := Open(t.Context(), startedAt(t, fsm.LevelLatest+1))
 	if !errors.Is(err, fsm.ErrLevel) || !errors.Is(err, backend.ErrInvalid) || errors.Is(err, errDamaged) {
 		t.Errorf("%v", err)
+	}
+}
+
+// The first level knows only the proofs of whole sessions.
+func TestChainWorksAtEveryLevel(t *testing.T) {
+	for level := fsm.LevelFirst; level <= fsm.LevelLatest; level++ {
+		c, err := lockapi.New(mustOpen(t, startedAt(t, level)), lockapi.Options{})
+		require.NoError(t, err)
+		g, err := c.Mutex("x").Acquire(t.Context())
+		require.NoError(t, err)
+		require.NoError(t, c.Store(lockapi.Within(t.Context(), g.Chain()), "x", "v"))
+		require.NoError(t, c.Close(t.Context()))
 	}
 }

@@ -160,3 +160,18 @@ func TestMutexThroughFailures(t *testing.T) {
 		assert.NoError(t, <-locked)
 	}
 }
+
+// Programs such as Vault watch only their session.
+func TestForcedReleaseEndsTheSession(t *testing.T) {
+	t.Parallel()
+	n, ctx := startNodes(t, 1)[0], contextOf(t)
+	s := session(t, dial(t, n), 10)
+	require.NoError(t, concurrency.NewMutex(s, "seat").Lock(ctx))
+	_, err := n.ForceRelease(ctx, "seat", 0, 0)
+	require.NoError(t, err)
+	select {
+	case <-s.Done():
+	case <-ctx.Done():
+		t.Error("the holder was not notified")
+	}
+}

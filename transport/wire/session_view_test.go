@@ -1,0 +1,21 @@
+package wire
+
+import (
+	"fmt"
+	"testing"
+	"testing/quick"
+
+	"github.com/lockd-io/lockd/fsm"
+)
+
+// A field that is not transmitted would be lost only when a cluster's client resumes.
+func TestSessionViewKeepsEveryField(t *testing.T) {
+	keeps := func(g fsm.GrantView, w fsm.WaitView) bool {
+		v := &fsm.SessionView{Grants: []fsm.GrantView{g}, Waits: []fsm.WaitView{w}}
+		m, _ := sessionMessage(v, false)
+		return fmt.Sprint(sessionOf(m)) == fmt.Sprint(v)
+	}
+	if err := quick.Check(keeps, nil); err != nil {
+		t.Error(err)
+	}
+}
