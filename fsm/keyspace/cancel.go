@@ -1,7 +1,7 @@
 package keyspace
 
 // Many etcd clients watch only their lease, and keep working if their lock key is deleted. So when
-// another party takes a lock key, its lease is canceled: its client is told that it no longer
+// another party takes a lock key, its lease is canceled: its client learns that it no longer
 // exists, and can neither renew it nor attach keys to it.
 //
 // The lease's other keys stay until it expires or is revoked. Suppose a client holds a and b with

@@ -21,14 +21,7 @@ func ownHoldHint(name string) string {
 	return "To end your own manual hold, use lockd free " + cli.Printable(name)
 }
 
-func newRelease() *cobra.Command {
-	var f operatorFlags
-	var force, asJSON bool
-	var session, token uint64
-	command := &cobra.Command{
-		Use:   "release --force NAME",
-		Short: "Revoke a lock from its holder",
-		Long: `Revoke a lock from its holder. The next waiter gets it immediately.
+const releaseHelp = `Revoke a lock from its holder. The next waiter gets it immediately.
 
 A holder with a session is notified: its grant's context is canceled, and
 "lockd run" kills its command. An etcd client's next lease renewal fails. Redis
@@ -40,7 +33,16 @@ A holder that acquired several names in one request loses all of them. To end
 your own manual hold, use "lockd free".
 To let the holder finish its current step, try "lockd ask" first.
 
-Exits with 1 if the lock is not held. The release is recorded in the audit log.`,
+Exits with 1 if the lock is not held. The release is recorded in the audit log.`
+
+func newRelease() *cobra.Command {
+	var f operatorFlags
+	var force, asJSON bool
+	var session, token uint64
+	command := &cobra.Command{
+		Use:   "release --force NAME",
+		Short: "Revoke a lock from its holder",
+		Long:  releaseHelp,
 		Example: `  lockd show backup                     # who holds it, and since when
   lockd release --force backup
   lockd release --force backup --session 17
