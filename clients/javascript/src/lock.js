@@ -27,7 +27,11 @@ export class Lock {
     try { return await work(grant); } finally { await grant.release(); }
   }
 
-  isLocked() { return this.#read().then(l => l.holders.reduce((n, h) => n + (h.permits || 1), 0) >= (l.limit || 1)); }
+  async isLocked() {
+    const { blocker, holders, limit } = await this.#read();
+    return Boolean(blocker) || holders.reduce((n, h) => n + (h.permits || 1), 0) >= (limit || 1);
+  }
+
   async leader() { return (await this.#read()).holders.find(holder => holder.mode === 'exclusive')?.owner || null; }
   async #read() {
     const result = await this.#core.currentSession().call({ op: 'inspect', name: this.#fields.locks[0].name });

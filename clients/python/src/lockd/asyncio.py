@@ -111,8 +111,10 @@ class Lock:
         return await Grant.extend(self.grant, ttl)
 
     async def is_locked(self) -> bool:
-        """Asks the cluster whether any client holds the lock, or all permits of a semaphore. See `owned`."""
+        """Asks the cluster whether the lock is taken: by holders, a prefix lock or an earlier waiter. See `owned`."""
         locks = [(await self._client._call(Request("inspect", name=spec["name"])))["lock"] for spec in self._specs]
+        if any("blocker" in lock for lock in locks):
+            return True
         return any(lock["holders"] and sum(h["permits"] for h in lock["holders"]) >= lock["limit"] for lock in locks)
 
     def owned(self) -> bool:
