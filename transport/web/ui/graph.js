@@ -16,7 +16,8 @@ export function draw(queues) {
     if (drawn.has(holder.key)) continue;
     const held = queues.filter((queue) => queue.holders[0]?.key === holder.key);
     const boxes = [];
-    grow(queues, boxes, drawn, { ...holder, why: held.length === 1 ? `holds ${held[0].lock}` : `holds ${number(held.length)} of these` }, []);
+    const what = held.length === 1 ? held[0].lock : `${number(held.length)} of these`;
+    grow(queues, boxes, drawn, { ...holder, why: `${holder.verb} ${what}` }, []);
     trees.push(drawTree(boxes));
   }
   return trees;

@@ -98,7 +98,7 @@ function facts(lock) {
   const idle = lock.blocker ? 'Blocked' : 'Free';
   const kind = lock.kind === 'semaphore' ? `Semaphore of ${plural(lock.limit, 'permit')}` : { lock: 'Lock', prefix: 'Prefix lock', '': idle }[lock.kind];
   const shown = lock.waiters.length < lock.waiter_count ? ` (first ${number(lock.waiters.length)} shown)` : '';
-  const below = lock.stopped ? ' for it and more below it' : '';
+  const below = lock.stopped ? ' (others below it)' : '';
   return `${kind}, ${plural(lock.holder_count, 'holder')}, ${number(lock.waiter_count)} waiting${shown}${below}, ${rate(lock.grants_per_s)} grants/s`;
 }
 

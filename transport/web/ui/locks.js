@@ -1,6 +1,6 @@
 // The locks with the most traffic, or with the longest queues.
 import { el, find } from './dom.js';
-import { firstOf, holder, number, rate } from './format.js';
+import { firstOf, holder, number, rate, who } from './format.js';
 import { REORDER_DELAY, Rows } from './rows.js';
 
 const ROWS = 50;
@@ -14,8 +14,8 @@ const columns = [
 ];
 
 /** heldBy names a lock's holders or, if it has none, what else has taken it. */
-function heldBy({ kind, holders, holder_count: count, blocker }) {
-  if (count === 0 && blocker) return blocker.text;
+function heldBy({ name, kind, holders, holder_count: count, blocker }) {
+  if (count === 0 && blocker && blocker.lock !== name) return `blocked by ${who(blocker)}`;
   return `${kind === 'prefix' ? '(recursive) ' : ''}${firstOf(holders.map(holder), count)}`;
 }
 

@@ -55,7 +55,7 @@ function queuesOf({ locks, sessions, now_ms: now }) {
     }
     return {
       lock: lock.name,
-      holders: blockersOf(lock).map((h) => ({ key: keyOf(h), name: who(h) })),
+      holders: blockersOf(lock).map((h) => ({ key: keyOf(h), name: who(h), verb: h.reason ? 'blocks' : 'holds' })),
       chained: [...chained.values()],
       others: Math.max(0, lock.waiter_count - known.size),
     };
@@ -64,7 +64,11 @@ function queuesOf({ locks, sessions, now_ms: now }) {
   return queues.sort((a, b) => weight(b) - weight(a)).slice(0, QUEUES).sort((a, b) => (a.lock < b.lock ? -1 : 1));
 }
 
-/** blockersOf returns the clients that a lock's queue waits for, which a prefix lock can tie to it. */
-const blockersOf = ({ name, holders, blocker }) => (blocker && blocker.lock !== name ? [...holders, blocker] : holders);
+/** blockersOf returns a lock's holders or, if it has none, the client of another name that its queue waits for. */
+function blockersOf({ name, holders, waiters, blocker }) {
+  if (holders.length > 0 || !blocker || blocker.lock === name) return holders;
+  // A waiter that is older than the request for the prefix goes first. An edge would show a false cycle.
+  return blocker.reason === 'prefix_awaited' && waiters[0].since_ms <= blocker.since_ms ? [] : [blocker];
+}
 
 const keyOf = ({ session, owner, label }) => (session === '0' ? `${owner} ${label}` : session);
