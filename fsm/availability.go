@@ -176,7 +176,7 @@ func (v *View) listFirstInLine(l *lock, shown *LockView) {
 // A Delay says what a waiter waits for.
 type Delay struct {
 	Waiter WaiterView
-	// Availability is that of the name for this waiter. If the name is not taken, the waiter is
+	// Availability is the name's, for this waiter. If the name is not taken, the waiter is
 	// disconnected, lacks the key of a Guarded name, or needs other names too.
 	Availability Availability
 	Guarded      bool
