@@ -328,7 +328,7 @@ func TestAnnouncementIsBoundToHandshake(t *testing.T) {
 		me.Instance = c.instance
 		conn, err := transport.Dial(t.Context(), a.Address, transport.KindRaft, me, a.key, nil, nil)
 		require.NoError(t, err)
-		said := b.SelfReport()
+		said := announcement{b.stamp(), b.SelfReport()}
 		var verdict Refusal
 		require.NoError(t, errors.Join(writePreamble(conn, said), readPreamble(conn, &verdict)))
 		taken := verdict == (Refusal{})
