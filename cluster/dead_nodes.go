@@ -12,12 +12,12 @@ import (
 )
 
 // A node that dies cannot report that its clients' connections have ended, and its embedded clients
-// and its agent die with it. Their waiters would be granted locks that then stay idle. So the leader
+// and its agent die with it. Their waiters would be granted locks that stay idle. So the leader
 // reports the waiting sessions of every node that has no stream to it. A node that restarts before
-// the leader notices reports those of its earlier runs. A wrong report is undone: see reattach.
+// the leader notices reports its earlier runs' sessions. A wrong report is undone: see reattach.
 //
 // The state keeps the low half of each session's last attach nonce, whose bits say where it was
-// attached. If two nodes or runs have the same bits, a report is omitted or wrong, but never unsafe.
+// attached. If two nodes or runs have the same bits, a report is omitted or wrong, which is safe.
 const (
 	nodeBits uint64 = 0xffffff_0000_000000 // a hash of the node's ID
 	bootBits uint64 = 0x000000_ffff_000000 // random per run; the rest is random per attach

@@ -39,7 +39,7 @@ func serveAfter(t *testing.T, n *testNode, outage func()) *Server {
 	return New(svc, n.Node, Options{})
 }
 
-// A delete that has waited for a leader executes, unless its key was written after a possible retry.
+// A delete that waited for a leader executes, unless its key was written after a possible retry.
 func TestOverdueDeleteSparesTheNextHold(t *testing.T) {
 	t.Parallel()
 	n := startNodes(t, 1)[0]

@@ -16,7 +16,7 @@ import (
 // is harmless however late it commits, but a command that runs or reruns late finds the new hold.
 //
 //   - If its client has disconnected, a command is withdrawn as soon as it has to wait or rerun.
-//     Otherwise it executes, because a client can send a release and exit without reading the reply.
+//     Otherwise it executes: a client can send a release and exit without reading the reply.
 //   - Some clients retry without disconnecting, and a network failure hides a disconnect. So a
 //     command that is older than caller.RetryAfter changes no key that was written after that age.
 
