@@ -85,9 +85,11 @@ var resumedOptions = map[string]resumedOption{
 	"WithMaxHold": {
 		func(_ *restart, m *lockapi.Mutex) *lockapi.Mutex { return m.WithMaxHold(time.Minute) },
 		func(r *restart, g *lockapi.Grant) {
-			<-g.Context().Done()
-			r.try(r.other.Mutex("x"), lockapi.ErrNotAcquired) // the client gives up first
-			time.Sleep(time.Minute)
+			time.Sleep(time.Minute - time.Millisecond)
+			if g.Valid() {
+				r.Error("the client does not give up first")
+			}
+			time.Sleep(time.Second)
 			r.try(r.other.Mutex("x"), nil)
 		},
 	},
