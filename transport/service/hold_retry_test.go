@@ -13,6 +13,7 @@ import (
 )
 
 // attempt sends one attempt of one of anna's requests for x, and checks its outcome.
+// wait must be below a session's TTL, because the agent does not renew in virtual time.
 func (p *people) attempt(request uint64, wait time.Duration, want bool) {
 	p.Helper()
 	held, _, err := p.Hold(p.Context(), p.as("anna"), admin.Hold{
@@ -29,7 +30,7 @@ func TestHolderDoesNotWaitForItself(t *testing.T) {
 		p.hold("ben", "", 0, 0)
 		var attempts sync.WaitGroup
 		for _, request := range []uint64{1, 1, 2, 0} {
-			attempts.Go(func() { p.attempt(request, time.Minute, true) })
+			attempts.Go(func() { p.attempt(request, time.Second, true) })
 		}
 		synctest.Wait()
 		p.free("ben", false)
@@ -46,8 +47,8 @@ func TestRefusedRetryEndsTheFirstAttempt(t *testing.T) {
 		p := newPeople(t, nil)
 		p.hold("ben", "", 0, 0)
 		var first sync.WaitGroup
-		first.Go(func() { p.attempt(1, time.Hour, false) })
-		p.attempt(1, time.Minute, false)
+		first.Go(func() { p.attempt(1, 5*time.Second, false) })
+		p.attempt(1, time.Second, false)
 		p.free("ben", false)
 		first.Wait()
 	})
@@ -58,8 +59,8 @@ func TestRefusalSparesTheHoldersOtherRequests(t *testing.T) {
 		p := newPeople(t, nil)
 		p.hold("ben", "", 0, 0)
 		var other sync.WaitGroup
-		other.Go(func() { p.attempt(1, time.Hour, true) })
-		p.attempt(2, time.Minute, false)
+		other.Go(func() { p.attempt(1, 5*time.Second, true) })
+		p.attempt(2, time.Second, false)
 		p.free("ben", false)
 		other.Wait()
 	})
@@ -83,9 +84,9 @@ func TestCanceledHoldHasAnUnknownOutcome(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPeople(t, nil)
 		p.hold("ben", "", 0, 0)
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		_, _, err := p.Hold(ctx, p.as("anna"), admin.Hold{Name: "x", By: admin.Person{User: "anna"}, Wait: time.Hour})
+		_, _, err := p.Hold(ctx, p.as("anna"), admin.Hold{Name: "x", By: admin.Person{User: "anna"}, Wait: 5 * time.Second})
 		if !errors.Is(err, backend.ErrUnknown) {
 			t.Error(err)
 		}
