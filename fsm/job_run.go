@@ -72,6 +72,7 @@ func (s *State) mayRun(q *runRequest) Status {
 	if last != nil && q.asked.until(s.now).Sub(last.Started) < q.Every-slack(q.Every) {
 		return StatusNotDue
 	}
+	//fault:job-runs-overlap false
 	if j.Last((*Run).runsOnSchedule) != nil {
 		return StatusBusy
 	}

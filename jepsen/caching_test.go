@@ -20,7 +20,7 @@ import (
 const togetherIdleMax = 12 * time.Second
 
 // quietNames are the locks that caching clients use most, and other clients now and then.
-const quietNames = "q1,q2,q3,q4,q5"
+const quietNames = "q1,q2,q3,r/q4,r/q5"
 
 // runWithoutFaults runs the clients of the workload "together" against a healthy service, and
 // returns their trace. They still pause and kill their own processes.

@@ -41,6 +41,10 @@ func (e *experiment) run(t *testing.T, lasts time.Duration) (shows string) {
 		finding = e.runPaused(t, lasts)
 	case e.language != "":
 		finding = e.runLanguage(t, lasts)
+	case e.workload == loss:
+		finding = e.runLoss(t, lasts)
+	case e.only != "":
+		_, finding = e.runTogether(t, lasts, "-only", e.only)
 	case e.workload == together:
 		finding = e.runCaching(t, lasts)
 	default:
@@ -83,16 +87,39 @@ func (e *experiment) runLanguage(t *testing.T, lasts time.Duration) (finding str
 	return finding
 }
 
+// runLoss runs the workload "loss", and returns the first violation of a safety property.
+func (e *experiment) runLoss(t *testing.T, lasts time.Duration) (finding string) {
+	t.Helper()
+	var stdout bytes.Buffer
+	cmd := e.togetherCommand(lasts, "-quiet", quietNames)
+	cmd.Stdout, cmd.Stderr = &stdout, os.Stderr
+	announceLosses(t, e.nodes.(*rig.Rig), cmd)
+	require.NoError(t, cmd.Start())
+	e.injectFaults(t, lasts-settleTime)
+	require.NoError(t, cmd.Wait())
+	trace, err := history.LoadTrace(&stdout)
+	require.NoError(t, err)
+	return firstViolation(&trace)
+}
+
 func (e *experiment) runTogether(t *testing.T, lasts time.Duration, flags ...string) (*history.Trace, string) {
 	t.Helper()
-	trace := runWithoutFaults(t, e.nodes.Command(context.Background(), append([]string{
+	trace := runWithoutFaults(t, e.togetherCommand(lasts, flags...))
+	return trace, firstViolation(trace)
+}
+
+func (e *experiment) togetherCommand(lasts time.Duration, flags ...string) *exec.Cmd {
+	return e.nodes.Command(context.Background(), append([]string{
 		e.clients, "-endpoints", e.nodes.Endpoints(), "-lockd", e.lockd, "-time", lasts.String(),
 		"-seed", fmt.Sprint(e.seed*100 + e.runs),
-	}, flags...)...))
+	}, flags...)...)
+}
+
+func firstViolation(trace *history.Trace) string {
 	if found := verdict.CrossProtocol(trace, togetherIdleMax); len(found) > 0 {
-		return trace, found[0].String()
+		return found[0].String()
 	}
-	return trace, ""
+	return ""
 }
 
 // A clientRun is a running `lockd jepsen`.
@@ -181,6 +208,11 @@ func findingKinds() map[string]string {
 		"a local acquire of":       "a lost lock was acquired locally",
 		"a recall of":              "a recall got no response",
 		"is only cached":           "an unused cached lock failed a try",
+		"runs again at most":       "a job ran too soon after a success",
+		"is orphaned":              "a manual hold outlived its key",
+		"is issued twice":          "an ID was issued twice",
+		"matches a new one":        "an old request matched a new hold",
+		"accepts a stale write":    "a stale write was accepted",
 		"never given":              "a session released a grant that it never held",
 		"the lock was free":        "a free lock was refused",
 		"after all clients exited": "locks outlived their sessions",

@@ -13,6 +13,9 @@ import (
 // operators and intruders.
 const together = "together"
 
+// loss is the workload in which such clients keep running while the cluster loses its state.
+const loss = "loss"
+
 // A plantedFault names a marked fault (see overlay.Fault) and the workload that must detect it.
 type plantedFault struct {
 	name     string
@@ -21,6 +24,7 @@ type plantedFault struct {
 	clients  bool          // plant it in the clients, not in the nodes
 	timeout  time.Duration // the clients' --timeout; 0: the default of the test
 	language string        // plant it in this language's package, which then contends with Go clients
+	only     string        // regexp of the clients of "together"; "" for the caching ones
 	paused   bool          // run two client processes and occasionally pause one
 
 	mutant overlay.Mutant
@@ -57,6 +61,14 @@ func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 		{name: "recall-not-sent", workload: together},
 		{name: "block-not-reserved", workload: together},
 		{name: "try-ignores-cache", workload: together},
+		{name: "prefix-ignores-holders", workload: together, only: "prefix|^lockapi$|^HTTP$|fenced"},
+		{name: "gate-ignores-holder", workload: together, only: "prefix|^lockapi$|^HTTP$|fenced"},
+		{name: "job-runs-twice", workload: together, only: "job"},
+		{name: "job-runs-overlap", workload: together, only: "job"},
+		{name: "floor-ignored", workload: loss, faults: "from old disks"},
+		{name: "floor-spares-sessions", workload: loss, faults: "all disks are lost"},
+		{name: "floor-spares-grants", workload: loss, faults: "all disks are lost"},
+		{name: "rolled-back-session-renewed", workload: loss, faults: "from old disks"},
 		{name: "python-lease-from-response", workload: together, language: "Python"},
 		{name: "javascript-lease-from-response", workload: together, language: "JavaScript"},
 		{name: "order-lock-stolen", workload: "mutex"},

@@ -26,6 +26,9 @@ var (
 	tries          = flag.Int("tries", 3, "how many times each fault must be caught, each with a new seed and cluster")
 )
 
+// isTraced reports whether the command "together" runs the workload's clients.
+func (p *plantedFault) isTraced() bool { return p.workload == together || p.workload == loss }
+
 // command returns the equivalent shell command.
 func (p *plantedFault) command() string {
 	text := "lockd jepsen --workload " + p.workload
@@ -37,6 +40,9 @@ func (p *plantedFault) command() string {
 	}
 	if p.workload == together {
 		text = "make jepsen WORKLOAD=together CLIENTS=" + cmp.Or(p.language, "cached")
+	}
+	if p.only != "" {
+		text = fmt.Sprintf("make jepsen WORKLOAD=together CLIENTS='%s'", strings.ReplaceAll(p.only, "|", `\|`))
 	}
 	if p.faults != "" {
 		// A Markdown table needs bars escaped, even in code spans.
@@ -61,6 +67,8 @@ func (p *plantedFault) durations() []time.Duration {
 		return []time.Duration{5 * time.Second, 10 * time.Second, 20 * time.Second, 40 * time.Second, time.Minute}
 	case p.workload == together: // a pause takes seconds, and about one a minute shows an expired lease
 		return append([]time.Duration{15 * time.Second, 15 * time.Second}, slices.Repeat(all[4:], 8)...)
+	case p.workload == loss: // each run has time for one loss
+		return slices.Repeat(all[3:4], 8)
 	case p.faults != "":
 		return all[2:]
 	case p.paused: // pauses rarely hit a critical moment
@@ -79,12 +87,12 @@ func TestPlanted(t *testing.T) {
 	build := planter(t, all, "./cmd/lockd")
 	unchanged := build(t, overlay.None)
 	buildTogether := build
-	if slices.ContainsFunc(all, func(p plantedFault) bool { return p.workload == together }) {
+	if slices.ContainsFunc(all, func(p plantedFault) bool { return p.isTraced() }) {
 		buildTogether = planter(t, all, "./jepsen/together")
 	}
 	// clients returns the program that runs p's workload, with a fault or none.
 	clients := func(t *testing.T, p plantedFault, fault int) string {
-		if p.workload == together {
+		if p.isTraced() {
 			return buildTogether(t, fault)
 		}
 		return build(t, fault)

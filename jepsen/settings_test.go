@@ -23,6 +23,7 @@ var settings = []setting{
 		return nil
 	}},
 	{together, prepareTogether},
+	{loss, func(*testing.T, *rig.Rig, string) error { return nil }},
 }
 
 // settingOf returns the setting with this name, or nil if the name is a plain workload.

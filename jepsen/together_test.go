@@ -22,17 +22,23 @@ import (
 	"github.com/lockd-io/lockd/jepsen/verdict"
 )
 
-// faultsOfTogether returns this workload's default faults. ONLY can select any fault.
-func faultsOfTogether() []string {
-	return []string{
-		"kill the leader", "pause a follower", "pause the leader", "cut the leader off",
-		"a replaced node comes back with its old disk",
-		"a node is replaced, and then another disk is lost", "the leader's log output blocks", rig.LostAndRestored,
+// defaultFaults returns a workload's default faults, or nil for all. ONLY can select any fault.
+func defaultFaults(workload string) []string {
+	switch workload {
+	case together:
+		return []string{
+			"kill the leader", "pause a follower", "pause the leader", "cut the leader off",
+			"a replaced node comes back with its old disk",
+			"a node is replaced, and then another disk is lost", "the leader's log output blocks", rig.LostAndRestored,
+		}
+	case loss:
+		return []string{rig.AllDisksLost, rig.AllDisksOld}
 	}
+	return nil
 }
 
-// togetherNames returns the locks that all clients contend for.
-func togetherNames() []string { return []string{"a", "b", "c"} }
+// togetherNames returns the locks that all clients contend for: below no, one and two prefixes.
+func togetherNames() []string { return []string{"a", "p/b", "p/q/c"} }
 
 // Files in the trial's directory.
 const (
@@ -103,29 +109,48 @@ func prepareTogether(t *testing.T, r *rig.Rig, dir string) error {
 // not recover.
 func (run *trial) startTogether() func(context.Context) clientResult {
 	t := run.t
-	binary := require.Build(t, "./together")
 	args := []string{
-		binary, "-endpoints", run.rig.Endpoints(), "-names", strings.Join(togetherNames(), ","), "-lockd", run.binary,
-		"-quiet", quietNames, "-time", lasts.String(),
-		"-seed", fmt.Sprint(*seed), "-only", *clients, "-intruder", filepath.Join(run.dir, intruderToken), "-guest",
-		filepath.Join(run.dir, guestToken),
+		"-intruder", filepath.Join(run.dir, intruderToken), "-guest", filepath.Join(run.dir, guestToken),
 		"-policy", filepath.Join(run.dir, policyFile), "-guarded", guardedName, "-redis",
 		run.rig.ClientsHost() + ":" + redisPort,
 	}
-	if *lockd == "" { // another build might accept neither this build's node nor its clients
+	if *lockd == "" { // another build might not accept this build's node
 		address, key, files, err := run.rig.Embedding("embedded")
 		require.NoError(t, err)
-		args = append(args, "-embed", address, "-embed-key", key, "-embed-cert", files.Cert, "-embed-cert-key", files.Key,
-			"-clients", "../clients")
+		args = append(args, "-embed", address, "-embed-key", key, "-embed-cert", files.Cert, "-embed-cert-key", files.Key)
 	}
-	var stdout, stderr bytes.Buffer
-	cmd := run.rig.Command(context.Background(), args...)
+	cmd := run.togetherCommand(args...)
 	run.rig.OnLost = func() { run.endEmbedded(cmd) }
+	return run.startTraced(cmd)
+}
+
+// startLoss is startClients for the workload "loss".
+func (run *trial) startLoss() func(context.Context) clientResult {
+	cmd := run.togetherCommand()
+	announceLosses(run.t, run.rig, cmd)
+	return run.startTraced(cmd)
+}
+
+// togetherCommand returns the command that runs clients of all protocols.
+func (run *trial) togetherCommand(flags ...string) *exec.Cmd {
+	if *lockd == "" { // another build might not accept these clients
+		flags = append(flags, "-clients", "../clients")
+	}
+	return run.rig.Command(context.Background(), append([]string{
+		require.Build(run.t, "./together"), "-endpoints", run.rig.Endpoints(), "-names", strings.Join(togetherNames(), ","),
+		"-quiet", quietNames, "-lockd", run.binary, "-time", lasts.String(), "-seed", fmt.Sprint(*seed), "-only", *clients,
+	}, flags...)...)
+}
+
+// startTraced starts clients that write a trace, and returns a function that waits for the verdict.
+func (run *trial) startTraced(cmd *exec.Cmd) func(context.Context) clientResult {
+	t := run.t
+	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	began := time.Now()
 	require.NoError(t, cmd.Start())
-	var result clientResult
+	result := clientResult{Began: began} // the report needs it even if the clients fail
 	judge := sync.OnceFunc(func() {
 		ended := cmd.Wait()
 		trace, err := history.LoadTrace(&stdout)
@@ -179,6 +204,7 @@ func (run *trial) judgeTogether(trace *history.Trace, began time.Time) clientRes
 	if *clients == "" && *lockd == "" && !run.broken { // another build might not cache
 		caching.checkEnough(t, time.Since(began))
 	}
+	run.reportTallies(trace)
 	if *lockd == "" {
 		for _, language := range languagesOf(trace, *clients) {
 			t.Log(language)
@@ -189,6 +215,26 @@ func (run *trial) judgeTogether(trace *history.Trace, began time.Time) clientRes
 		}
 	}
 	return got
+}
+
+// talliedAfter is the length from which a run must have tested everything that is tallied. In a
+// shorter one, a single fault can take most of the time.
+const talliedAfter = 2 * time.Minute
+
+// reportTallies reports how much a trace has tested, and fails a full run that omitted something.
+func (run *trial) reportTallies(trace *history.Trace) {
+	all := featureTallies(trace)
+	if run.workload == loss {
+		all = append(all, lossTallies(trace)...)
+	}
+	full := *lasts >= talliedAfter && *clients == "" && *only == "" && *lockd == "" && !run.broken
+	for _, n := range all {
+		run.t.Log(n)
+		run.page.Facts = append(run.page.Facts, n.String())
+		if full && n.count == 0 {
+			run.t.Errorf("this run tested too little: no %s", n.what)
+		}
+	}
 }
 
 // addFaults adds the faults to a trace, along with the healthy periods between them.

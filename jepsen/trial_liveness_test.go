@@ -59,7 +59,7 @@ func (run *trial) isIdle(ctx context.Context, n *rig.Node) bool {
 		return false
 	}
 	gauges := []string{"lockd_grants", "lockd_waiters", "lockd_sessions"}
-	if protocolOf(run.workload) != nil || run.workload == together {
+	if protocolOf(run.workload) != nil || run.workload == together || run.workload == loss {
 		gauges = gauges[:2] // each node keeps a session for these clients' commands
 	}
 	for _, gauge := range gauges {

@@ -59,8 +59,8 @@ type clientResult struct {
 func (run *trial) withFaults(ctx context.Context, all *figures) {
 	run.with(ctx, all, func(ctx context.Context) {
 		faults, missing := possibleFaults(run.t, run.rig)
-		if run.workload == together && *only == "" {
-			faults = slices.DeleteFunc(faults, func(f rig.Fault) bool { return !slices.Contains(faultsOfTogether(), f.Name) })
+		if usual := defaultFaults(run.workload); usual != nil && *only == "" {
+			faults = slices.DeleteFunc(faults, func(f rig.Fault) bool { return !slices.Contains(usual, f.Name) })
 		}
 		run.page.Facts = append(run.page.Facts, missing...)
 		run.events = run.injectFaults(ctx, faults)
@@ -132,6 +132,9 @@ func (run *trial) startClients() func(context.Context) clientResult {
 	}
 	if run.workload == together {
 		return run.startTogether()
+	}
+	if run.workload == loss {
+		return run.startLoss()
 	}
 	t, load := run.t, run.workload
 	if settingOf(load) != nil {

@@ -42,6 +42,22 @@ type Attempt struct {
 	Fetched int64 `json:"fetched,omitempty"`
 	// Recalls is how many of the client's grants were recalled since its previous attempt.
 	Recalls int `json:"recalls,omitempty"`
+	// TTL is the longest that the client can rely on the lock without a response. It matters only
+	// after a StateLoss.
+	TTL int64 `json:"ttl,omitempty"`
+	// Prefix means that the lock also excludes every name that begins with Name.
+	Prefix bool `json:"prefix,omitempty"`
+	// Within is the lock in which the acquire is nested.
+	Within string `json:"within,omitempty"`
+	// Job names the job that the hold is a run of, and Every is its interval. Succeeded means that
+	// the service acknowledged the run's success.
+	Job       string `json:"job,omitempty"`
+	Every     int64  `json:"every,omitempty"`
+	Succeeded bool   `json:"succeeded,omitempty"`
+	// Person is the unique name under which the client requested a manual hold. Settled means that
+	// the service had refused or freed that hold by Left.
+	Person  string `json:"person,omitempty"`
+	Settled bool   `json:"settled,omitempty"`
 }
 
 // GrantRequested returns the earliest time at which the service can have made the attempt's grant.
@@ -84,12 +100,26 @@ const (
 	Unanswered EventKind = "unanswered"
 )
 
+// A Listed is a person's hold that a linearizable read returned between From and To.
+type Listed struct {
+	Person string `json:"person"`
+	From   int64  `json:"from"`
+	To     int64  `json:"to"`
+}
+
 // A Trace combines the records of all clients that contend for the same locks.
 type Trace struct {
 	Attempts []Attempt `json:"turns"`
 	Events   []Event   `json:"acts"`
 	// Quiet lists the locks that are requested only now and then, so that they can be cached.
-	Quiet []string `json:"quiet,omitempty"`
+	Quiet  []string    `json:"quiet,omitempty"`
+	Listed []Listed    `json:"listed,omitempty"`
+	IDs    []ID        `json:"ids,omitempty"`
+	Losses []StateLoss `json:"losses,omitempty"` // oldest first
+	// Writes went to one fenced resource per lock, in this order.
+	Writes []Use `json:"writes,omitempty"`
+	// Replays are extensions and releases of holds that had ended.
+	Replays []Use `json:"replays,omitempty"`
 }
 
 // SaveTrace writes a trace as JSON.

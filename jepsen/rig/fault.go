@@ -44,10 +44,10 @@ const (
 func (f Fault) takesDisk() bool { return f.target == targetDisk || f.target == targetMembers }
 
 // Faults returns all faults. After any of them is undone, all nodes are running and their disks
-// contain everything that they acknowledged.
+// contain everything that they acknowledged, unless the fault is the loss of the whole cluster.
 func Faults() []Fault {
 	return slices.Concat(memberFaults(), operatorFaults(), processFaults(), versionFaults(), certificateFaults(),
-		networkFaults(), diskFaults(), fsyncFaults(), slowFaults())
+		networkFaults(), diskFaults(), fsyncFaults(), slowFaults(), lossFaults())
 }
 
 // Possible returns nil if this host and cluster support the fault, or an error that says what is

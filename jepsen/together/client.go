@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"math/rand/v2"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
 const (
@@ -20,11 +22,15 @@ const (
 	never   = math.MaxInt64
 )
 
-// A way is one client's method of locking in one protocol. lock tries once or waits until ctx ends.
-// An error means only that the client does not hold the lock as far as it knows.
+// A locker tries once or waits until ctx ends. An error means only that the client does not hold
+// the lock as far as it knows.
+type locker func(ctx context.Context, c *client, name string) (*hold, error)
+
+// A way is one client's method of locking in one protocol.
 type way struct {
 	name string
-	lock func(ctx context.Context, c *client, name string) (*hold, error)
+	lock locker
+	ttl  time.Duration // of its lockapi session; 0 for the usual one
 	on   scope
 	// begin, if not nil, prepares the client to request a lock.
 	begin func(ctx context.Context, c *client) error
@@ -38,6 +44,9 @@ const (
 	everything
 	guardedOnly
 	languagesOnly // only languagesLock
+	busyAndQuiet  // the quiet names as often as the others
+	prefixesOnly  // the prefixes above the busy and the quiet names
+	pairOnly      // a lock that is named after the way
 )
 
 // A hold is a client's view of a lock that it was granted.
@@ -58,7 +67,8 @@ type hold struct {
 	renew func(ctx context.Context)
 	// release retries until it gets a response or times out. Its ctx outlives the run.
 	release       func(ctx context.Context)
-	unconditional bool // release ends the lock regardless of its holder
+	unconditional bool     // release ends the lock regardless of its holder
+	replay        replayer // nil if the protocol cannot name an ended hold
 	// from and to, if not 0, bound a local lease that has already ended.
 	from, to int64
 }
@@ -79,6 +89,10 @@ type client struct {
 	rng    *rand.Rand
 	// session is the way's state between locks.
 	session any
+	// sessionID is the last lockapi session that it has recorded.
+	sessionID uint64
+	// backend, if not nil, is the connection of its latest lockapi client.
+	backend *remote.Backend
 	// resent means that a delayed duplicate might still arrive. The client then stays on the same
 	// lock.
 	resent bool
@@ -98,7 +112,8 @@ const visitEvery = 4 * time.Second
 
 // nextName returns the lock to request next: one of names, or now and then a quiet one.
 func (c *client) nextName(names []string) string {
-	if now := history.HostClock(); now > c.nextVisit && len(c.quiet) > 0 && c.way.on != guardedOnly {
+	visits := c.way.on != guardedOnly && c.way.on != prefixesOnly && c.way.on != pairOnly
+	if now := history.HostClock(); now > c.nextVisit && len(c.quiet) > 0 && visits {
 		due := c.nextVisit > 0
 		if c.nextVisit = now + c.rng.Int64N(2*int64(visitEvery)); due {
 			names = c.quiet
@@ -119,17 +134,23 @@ func (c *client) run(ctx context.Context) {
 		if !c.resent {
 			c.name = c.nextName(names)
 		}
-		if c.attempt(ctx) && !c.resent && c.rng.IntN(3) > 0 {
+		if c.attempt(ctx) && !c.resent && c.rng.IntN(3) > 0 && c.way.on != pairOnly {
 			rest = ttl / 2
 		}
 		wait.For(ctx, nil, c.backOff+time.Duration(c.rng.Int64N(int64(rest))))
 		c.backOff = 0
 	}
+	if c.backend != nil {
+		_ = c.backend.Close() // as if its process had exited: the session is left to expire
+	}
 }
 
 // request starts the current attempt over, as a request for name. It returns the time.
 func (c *client) request(name string) int64 {
-	c.current = history.Attempt{Client: c.number, By: c.way.name, Name: name, Requested: history.HostClock()}
+	c.current = history.Attempt{
+		Client: c.number, By: c.way.name, Name: name, Prefix: isPrefix(name), TTL: int64(cmp.Or(c.way.ttl, ttl)),
+		Requested: history.HostClock(),
+	}
 	return c.current.Requested
 }
 
@@ -157,11 +178,15 @@ func (c *client) attempt(ctx context.Context) bool {
 	over, done := context.WithTimeout(context.WithoutCancel(ctx), lateFor)
 	defer done()
 	h.release(over)
+	c.keepForReplay(h)
 	return true
 }
 
 // workTime returns how long to hold a lock: usually briefly, sometimes for longer than its TTL.
 func (c *client) workTime(lasts time.Duration) time.Duration {
+	if c.way.on == pairOnly { // the lock is nearly always held, and often changes hands
+		lasts = ttl / 6
+	}
 	if lasts == 0 && (c.resent || c.rng.IntN(12) == 0) {
 		lasts = 2 * ttl
 	}
@@ -181,7 +206,7 @@ func (c *client) work(ctx context.Context, h *hold, t *history.Attempt) {
 		if t.From == 0 {
 			t.From = now
 		}
-		if t.To = max(t.From, now-h.reaction); now > end {
+		if t.To = max(t.From, now-h.reaction); now > c.workUntil(end, t) {
 			return
 		}
 		if h.renew != nil && now > renewed+int64(ttl/3) {

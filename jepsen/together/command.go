@@ -18,7 +18,7 @@ import (
 
 // runner locks with `lockd run`, whose command reports when it was running. If blocked is set,
 // writes to its standard error block.
-func runner(blocked bool) func(ctx context.Context, c *client, name string) (*hold, error) {
+func runner(blocked bool) locker {
 	return func(ctx context.Context, c *client, name string) (*hold, error) {
 		self, err := os.Executable()
 		if err != nil {

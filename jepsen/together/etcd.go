@@ -30,6 +30,9 @@ func revisionOf(answer fields) uint64 {
 func (c *client) newLease(ctx context.Context) (id string, until int64, err error) {
 	until = history.HostClock() + int64(ttl)
 	got, err := c.nodes.etcd(ctx, c.anyNode(), "lease/grant", fields{"TTL": int(ttl / time.Second)})
+	if err == nil {
+		c.issued("etcd lease", got.text("ID"))
+	}
 	return got.text("ID"), until, err
 }
 
@@ -39,6 +42,15 @@ func (c *client) revoke(lease string) func(context.Context) {
 		_, _ = resend(ctx, c, func(ctx context.Context, address string) (fields, error) {
 			return c.nodes.etcd(ctx, address, "lease/revoke", fields{"ID": lease})
 		})
+	}
+}
+
+// replayLease returns a replayer that renews and revokes a lease.
+func (n *nodes) replayLease(lease string) replayer {
+	return func(ctx context.Context, address string) bool {
+		_, _ = n.etcd(ctx, address, "lease/keepalive", fields{"ID": lease}) // succeeds even without the lease
+		_, err := n.etcd(ctx, address, "lease/revoke", fields{"ID": lease})
+		return err == nil
 	}
 }
 
@@ -91,6 +103,7 @@ func (c *client) lockWith(ctx context.Context, name, lease string, until int64) 
 			return c.nodes.etcd(ctx, address, "lock/unlock", fields{"key": got.text("key")})
 		})
 	}}
+	h.replay = c.nodes.replayLease(lease)
 	h.renew = func(ctx context.Context) { h.until = max(h.until, c.keepAlive(ctx, lease)) }
 	return h, nil
 }
@@ -112,7 +125,7 @@ func (c *client) keepAlive(ctx context.Context, lease string) (until int64) {
 
 // absent locks with a transaction that creates the key NAME if it does not exist. The arguments
 // choose how the comparison expresses that.
-func absent(target, result, value string, when bool) func(ctx context.Context, c *client, name string) (*hold, error) {
+func absent(target, result, value string, when bool) locker {
 	field := map[string]string{"CREATE": "create_revision", "VERSION": "version", "MOD": "mod_revision"}[target]
 	branch := map[bool]string{true: "success", false: "failure"}[when]
 	return func(ctx context.Context, c *client, name string) (*hold, error) {
@@ -127,7 +140,9 @@ func absent(target, result, value string, when bool) func(ctx context.Context, c
 			branch:    []fields{{"requestPut": fields{"key": b64(name), "value": b64(fmt.Sprint(c.number)), "lease": lease}}},
 		})
 		if succeeded, _ := got["succeeded"].(bool); err == nil && succeeded == when {
-			return &hold{token: revisionOf(got), revision: true, until: until, release: c.revoke(lease)}, nil
+			return &hold{
+				token: revisionOf(got), revision: true, until: until, release: c.revoke(lease), replay: c.nodes.replayLease(lease),
+			}, nil
 		}
 		over, done := context.WithTimeout(context.WithoutCancel(ctx), lateFor)
 		defer done()

@@ -56,13 +56,18 @@ func (w *world) languages() (selected []language, err error) {
 func (w *world) runLanguages(ctx context.Context, all []language, seed uint64) error {
 	var working sync.WaitGroup
 	failed := make([]error, len(all))
+	began := history.HostClock()
 	for i, l := range all {
 		number := firstWorker + i*workersEach
 		rng := rand.New(rand.NewPCG(seed, uint64(number)))
 		working.Go(func() {
 			for failed[i] == nil && ctx.Err() == nil {
 				p := &process{world: w, language: l, rng: rng, acquires: make(chan struct{}), holds: make(chan struct{})}
-				if err := p.run(ctx, number); err != nil {
+				err := p.run(ctx, number)
+				if w.wipedAt.Load() > began {
+					return // it refuses the new cluster, and its successor is already running
+				}
+				if err != nil {
 					failed[i] = fmt.Errorf("%s: %w", l.by, err)
 				}
 			}
@@ -107,7 +112,7 @@ func (p *process) run(ctx context.Context, number int) (err error) {
 		return err
 	}
 	defer p.program.Kill()
-	p.features, err = p.program.Connect(life, p.link.addresses, ttl)
+	p.features, err = p.program.Connect(life, p.link.addresses, p.sessionTTL())
 	p.expect(err)
 	var working sync.WaitGroup
 	for i := range workersEach {
@@ -119,13 +124,22 @@ func (p *process) run(ctx context.Context, number int) (err error) {
 		working.Go(func() { (&worker{client: c, process: p, names: names}).run(life) })
 	}
 	for wait.For(life, nil, p.between(p.calm/2, 3*p.calm/2)) {
-		p.disturb(life)
+		if !p.losses { // otherwise its session must live to see the old disks
+			p.disturb(life)
+		}
 	}
 	working.Wait()
 	if err := context.Cause(life); !errors.Is(err, errKilled) && !errors.Is(err, context.Cause(ctx)) {
 		return err
 	}
 	return nil
+}
+
+func (p *process) sessionTTL() time.Duration {
+	if p.losses {
+		return survivorTTL
+	}
+	return ttl
 }
 
 // expect ends run with err, unless it is nil or a correct client can report it under faults.

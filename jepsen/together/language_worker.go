@@ -54,7 +54,7 @@ func (c *worker) request() (q driver.Request, cancelAfter time.Duration) {
 		}
 	}
 	if len(q.Locks) == 1 && q.Locks[0].Mode == "" && c.rng.IntN(4) == 0 {
-		q.MaxHoldMillis = (ttl/6 + c.upTo(ttl)).Milliseconds()
+		q.MaxHoldMillis = (c.process.sessionTTL()/6 + c.upTo(ttl)).Milliseconds()
 	}
 	return q, cancelAfter
 }
@@ -74,7 +74,7 @@ func (c *worker) attempt(ctx context.Context) {
 	p := c.process
 	q, cancelAfter := c.request()
 	disturbed := offer(p.acquires)
-	t := history.Attempt{Client: c.number, By: p.by, Requested: history.HostClock()}
+	t := history.Attempt{Client: c.number, By: p.by, TTL: int64(p.sessionTTL()), Requested: history.HostClock()}
 	call := p.program.Send(q)
 	if cancelAfter > 0 && wait.For(ctx, call.Done(), cancelAfter) {
 		p.expect(call.Cancel(ctx))
@@ -120,11 +120,11 @@ func (c *worker) work(ctx context.Context, grant *driver.Grant, lasts time.Durat
 			t.Lost = err == nil
 			return
 		}
-		if t.From, t.To = from, now; now >= from+int64(lasts) {
+		if t.From, t.To = from, now; now >= c.workUntil(from+int64(lasts), t) {
 			return
 		}
 		if maxHold && c.rng.IntN(50) == 0 {
-			_, err := grant.Extend(ctx, ttl/6+c.upTo(ttl))
+			_, err := grant.Extend(ctx, p.sessionTTL()/6+c.upTo(ttl))
 			p.expect(err)
 		}
 	}

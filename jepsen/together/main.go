@@ -8,6 +8,11 @@
 // take them in bursts, and every other client requests one now and then. With -dir, only the
 // caching clients run, on a lock directory.
 //
+// Some clients hold the prefixes above those names, run a scheduled job, or take manual holds.
+//
+// With -losses, the cluster can lose its state. Holders then write to fenced resources, and their
+// requests are replayed later.
+//
 // With -clients, the Python and JavaScript packages take part too, in processes that are paused,
 // partitioned and killed.
 //
@@ -97,16 +102,24 @@ type world struct {
 	embedded        atomic.Pointer[cluster.Node] // nil until the embedded node starts
 	guest           guest
 	match           *regexp.Regexp // selects clients, "operator" and "intruder PATH"
+	losses          bool           // the cluster can lose its state
+	lostAt          atomic.Int64   // when it last did
+	wipedAt         atomic.Int64   // when it last lost all disks
 
 	mu    sync.Mutex // guards the fields below
 	trace history.Trace
 	seen  map[string]seen // identifiers of each lock's last holder, for the intruder
+	// With losses, fences has the last write that each lock's resource accepted, and ended has the
+	// holds that can be replayed. The first endedBeforeLoss of them precede the latest loss.
+	fences          map[string]history.Use
+	ended           []endedHold
+	endedBeforeLoss int
 }
 
 func run() error {
 	w := &world{seen: make(map[string]seen)}
 	endpoints := flag.String("endpoints", "127.0.0.1:7600", "comma-separated node addresses")
-	names := flag.String("names", "a,b,c", "comma-separated lock names")
+	names := flag.String("names", "a,p/b,p/q/c", "comma-separated lock names")
 	lasts := flag.Duration("time", 20*time.Second, "how long the clients run")
 	seed := flag.Uint64("seed", 1, "random seed")
 	only := flag.String("only", "",
@@ -137,6 +150,9 @@ func run() error {
 	if w.lockd, err = exec.LookPath(w.lockd); err != nil {
 		return err
 	}
+	if w.losses {
+		return w.save(w.runThroughLosses(ctx, os.Stdin, *seed))
+	}
 	w.embedding.files.CA = files.CA
 	if w.server != "" {
 		w.nodes.idle[w.server] = make(chan net.Conn, 1)
@@ -150,20 +166,9 @@ func run() error {
 
 // runAll runs the clients, the operators and, given its token file, the intruder until ctx ends.
 func (w *world) runAll(ctx context.Context, intruder string, seed uint64) error {
-	languages, err := w.languages()
-	if err != nil {
-		return err
-	}
 	var working sync.WaitGroup
 	var failed []error
-	working.Go(func() { err = w.runLanguages(ctx, languages, seed) })
-	for i, way := range w.ways() {
-		if !w.match.MatchString(way.name) || len(w.namesFor(way)) == 0 {
-			continue
-		}
-		c := &client{world: w, number: i + 1, way: way, rng: rand.New(rand.NewPCG(seed, uint64(i)))}
-		working.Go(func() { c.run(ctx) })
-	}
+	working.Go(func() { w.listManualHolds(ctx) })
 	working.Go(func() { w.observe(ctx) })
 	working.Go(func() { w.endNode(ctx) })
 	working.Go(func() { w.operate(ctx, rand.New(rand.NewPCG(seed, 1000))) })
@@ -179,16 +184,36 @@ func (w *world) runAll(ctx context.Context, intruder string, seed uint64) error 
 			}
 		})
 	}
-	failed = append(failed, w.runCachers(ctx, target{endpoints: w.nodes.addresses, files: w.nodes.files}, seed))
+	failed = append(failed, w.runClients(ctx, w.ways(), seed))
 	working.Wait()
-	return errors.Join(append(failed, err)...)
+	return errors.Join(failed...)
+}
+
+// runClients runs the selected ways, languages and caching clients until ctx ends.
+func (w *world) runClients(ctx context.Context, ways []way, seed uint64) error {
+	languages, err := w.languages()
+	if err != nil {
+		return err
+	}
+	var working sync.WaitGroup
+	working.Go(func() { err = w.runLanguages(ctx, languages, seed) })
+	for i, way := range ways {
+		if !w.match.MatchString(way.name) || len(w.namesFor(way)) == 0 {
+			continue
+		}
+		c := &client{world: w, number: i + 1, way: way, rng: rand.New(rand.NewPCG(seed, uint64(i)))}
+		working.Go(func() { c.run(ctx) })
+	}
+	failed := w.runCachers(ctx, target{endpoints: w.nodes.addresses, files: w.nodes.files}, seed)
+	working.Wait()
+	return errors.Join(failed, err)
 }
 
 // save writes the trace to standard output, even if the clients have failed.
 func (w *world) save(failed error) error {
 	w.mu.Lock() // late responses can still arrive
 	defer w.mu.Unlock()
-	w.trace.Quiet = w.quiet
+	w.trace.Quiet = slices.Concat(w.quiet, prefixesOf(w.quiet))
 	return errors.Join(failed, history.SaveTrace(os.Stdout, &w.trace))
 }
 
@@ -207,6 +232,7 @@ func (w *world) addFlags() {
 		w.quiet = strings.Split(names, ",")
 		return nil
 	})
+	flag.BoolVar(&w.losses, "losses", false, "expect the cluster to lose its state, as announced on standard input")
 	flag.StringVar(&w.dir, "dir", "", "run only the caching clients, on this lock `directory`")
 	flag.StringVar(&w.sources, "clients", "", "`directory` of the Python and JavaScript packages")
 	flag.DurationVar(&w.calm, "calm", 8*time.Second, "mean time between two faults of a Python or JavaScript process")
@@ -231,6 +257,12 @@ func (w *world) namesFor(of way) (all []string) {
 		return nil
 	case of.on == languagesOnly:
 		return []string{languagesLock}
+	case of.on == busyAndQuiet:
+		return slices.Concat(w.names, w.quiet)
+	case of.on == prefixesOnly:
+		return prefixesOf(slices.Concat(w.names, w.quiet))
+	case of.on == pairOnly:
+		return []string{of.name}
 	case of.on != guardedOnly:
 		all = w.names
 	}
@@ -272,5 +304,13 @@ func (w *world) ways() []way {
 		{name: "etcd version < 1", lock: absent("VERSION", "LESS", "1", true)},
 		{name: "etcd unless version > 0", lock: absent("VERSION", "GREATER", "0", false)},
 		{name: "lockapi, next to other languages", lock: native, on: languagesOnly},
+		{name: "lockapi, a prefix", lock: seldom(native), on: prefixesOnly},
+		{name: "HTTP, a prefix", lock: seldom(webTimed), on: prefixesOnly},
+		{name: "manual hold, a prefix", lock: seldom(manually(0)), on: prefixesOnly},
+		{name: "manual hold", lock: manually(0), on: busyAndQuiet},
+		{name: "manual hold, with an expiry", lock: manually(2 * ttl), on: busyAndQuiet},
+		{name: "lockapi, a job", lock: scheduled, on: busyAndQuiet},
+		{name: "lockapi, a job, too", lock: scheduled, on: busyAndQuiet},
+		{name: "Redis, fenced", lock: fencedRedis},
 	}
 }

@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
@@ -43,13 +45,30 @@ func (c *client) native() (*lockapi.Client, error) {
 }
 
 func (c *client) acquire(ctx context.Context, client *lockapi.Client, name string) (*hold, error) {
-	grant, err := client.Mutex(name).Acquire(ctx) // no timeout
+	lock := client.Mutex(name)
+	if isPrefix(name) {
+		lock = client.Prefix(name)
+	}
+	grant, err := lock.Acquire(ctx) // no timeout
 	if err != nil {
 		return nil, err
 	}
+	c.recordIDs(grant)
 	return &hold{
 		token: uint64(grant.Token), valid: grant.Valid, release: func(ctx context.Context) { _ = grant.Release(ctx) },
 	}, nil
+}
+
+// recordIDs records the IDs of a grant that is not nested, and of its session if that is new.
+func (c *client) recordIDs(grant *lockapi.Grant) {
+	chain := backend.ParseChain(grant.Chain())
+	for _, link := range chain {
+		c.issued("grant", fmt.Sprint(uint64(link.Grant)))
+		if id := uint64(link.Session); id != c.sessionID {
+			c.sessionID = id
+			c.issued("session", fmt.Sprint(id))
+		}
+	}
 }
 
 // nativeBlocked uses a new session for each lock, and a logger that blocks. It works until the
@@ -69,8 +88,9 @@ func nativeBlocked(ctx context.Context, c *client, name string) (*hold, error) {
 	}
 	waiting, done := context.WithTimeout(ctx, ttl)
 	defer done()
-	// Real programs hold several locks, and each loss is logged.
-	_, err = client.Mutex(fmt.Sprintf("%s/of client %d", name, c.number)).Acquire(waiting)
+	// Real programs hold several locks, and each loss is logged. This one is not in the trace, so it
+	// must not be below a prefix.
+	_, err = client.Mutex(fmt.Sprintf("client %d, with %s", c.number, name)).Acquire(waiting)
 	if err != nil {
 		over(ctx)
 		return nil, err
@@ -88,9 +108,10 @@ func nativeBlocked(ctx context.Context, c *client, name string) (*hold, error) {
 }
 
 func (c *client) open(log *slog.Logger) (*lockapi.Client, error) {
-	backend, err := remote.Open(c.nodes.addresses, remote.Options{TLS: c.nodes.files})
+	b, err := remote.Open(c.nodes.addresses, remote.Options{TLS: c.nodes.files})
 	if err != nil {
 		return nil, err
 	}
-	return lockapi.New(backend, lockapi.Options{TTL: ttl, Logger: log})
+	c.backend = b
+	return lockapi.New(b, lockapi.Options{TTL: cmp.Or(c.way.ttl, ttl), Logger: log})
 }

@@ -90,6 +90,16 @@ func (f fields) text(name string) string {
 	return s
 }
 
+// objects returns the objects in an array.
+func (f fields) objects(name string) (all []fields) {
+	array, _ := f[name].([]any)
+	for _, element := range array {
+		object, _ := element.(map[string]any)
+		all = append(all, object)
+	}
+	return all
+}
+
 // request sends a JSON request to a node. A nil body sends none. header alternates names and
 // values.
 func (n *nodes) request(

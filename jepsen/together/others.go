@@ -38,6 +38,9 @@ func (w *world) recordAttempt(t history.Attempt) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.trace.Attempts = append(w.trace.Attempts, t)
+	if w.losses && t.From > 0 && !t.Shared {
+		w.writeLocked(&t)
+	}
 }
 
 // operate plays an operator who occasionally force-releases a lock.
@@ -96,8 +99,8 @@ func (w *world) holder(ctx context.Context, address, name string) (string, error
 		return "", err
 	}
 	for _, kind := range []string{"holders", "waiters"} {
-		if all, _ := got[kind].([]any); len(all) > 0 {
-			one, _ := all[0].(map[string]any)
+		if all := got.objects(kind); len(all) > 0 {
+			one := all[0]
 			return fmt.Sprintf("%s: session %v, owner %q, token %v", kind, one["session"], one["owner"], one["token"]), nil
 		}
 	}

@@ -16,8 +16,9 @@ import (
 
 // A redisLock is the common SET NX pattern.
 type redisLock struct {
-	px   bool // with an expiry
-	same bool // one value per process instead of one per lock
+	px     bool // with an expiry
+	same   bool // one value per process instead of one per lock
+	fenced bool // it reads its token
 	// release returns the release command.
 	release func(name, value string) []string
 }
@@ -64,10 +65,24 @@ func (r redisLock) lock(ctx context.Context, c *client, name string) (*hold, err
 	}
 	c.show(name, seen{value: value})
 	h := &hold{until: until, release: release}
+	h.replay = func(ctx context.Context, address string) bool {
+		extended, _ := c.nodes.redis(ctx, address, "SET", name, value, "IFEQ", value, "PX", fmt.Sprint(ttl.Milliseconds()))
+		released, _ := c.nodes.redis(ctx, address, r.release(name, value)...)
+		return extended == "OK" || released == "1"
+	}
+	if r.fenced {
+		said, _ := c.nodes.redis(trying, c.anyNode(), "LOCKD.FENCE", name, value)
+		h.token, _ = strconv.ParseUint(said, 10, 64) // 0 without a response, or if the lock has ended
+	}
 	if !r.px && c.rng.IntN(8) == 0 {
 		h.lasts = 8 * ttl // longer than a restored cluster waits for old leases
 	}
 	return h, nil
+}
+
+// fencedRedis locks with an expiry and a new value, and reads the lock's token.
+func fencedRedis(ctx context.Context, c *client, name string) (*hold, error) {
+	return redisLock{px: true, fenced: true, release: deleteOwn}.lock(ctx, c, name)
 }
 
 // deleting releases with DEL, which could end another client's lock. It therefore sends DEL only if

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/url"
 	"strconv"
 	"time"
@@ -15,14 +16,20 @@ func pathOf(name, what string) string { return "/v1/locks/" + url.PathEscape(nam
 // webWait is how long HTTP clients wait for a lock.
 const webWait = 2 * time.Second
 
+// proofDigits is the length of the secret that follows the ID of a grant without a session.
+const proofDigits = 20
+
 // webTimed locks for a limited time. If there is no response, it gives up and closes the
 // connection.
 func webTimed(ctx context.Context, c *client, name string) (*hold, error) {
 	sent := history.HostClock()
 	ctx, done := context.WithTimeout(ctx, 2*webWait)
 	defer done()
-	got, err := c.nodes.request(ctx, "POST", c.anyNode(), pathOf(name, "acquire"),
-		fields{"max_hold_ms": ttl.Milliseconds(), "wait_ms": webWait.Milliseconds()})
+	body := fields{"max_hold_ms": ttl.Milliseconds(), "wait_ms": webWait.Milliseconds()}
+	if isPrefix(name) {
+		body["mode"] = "prefix"
+	}
+	got, err := c.nodes.request(ctx, "POST", c.anyNode(), pathOf(name, "acquire"), body)
 	return c.webHold(name, got, sent, err, nil)
 }
 
@@ -47,12 +54,23 @@ func (c *client) webHold(
 		return nil, err
 	}
 	token, err := strconv.ParseUint(got.text("token"), 10, 64)
-	what := fields{"grant": got.text("grant")}
+	id := got.text("grant")
+	what := fields{"grant": id}
 	if life != nil {
 		what["session"], header = life.id, []string{"Lockd-Session-Secret", life.secret}
+	} else {
+		id = id[:max(0, len(id)-proofDigits)]
+	}
+	c.issued("grant", id)
+	replay := func(ctx context.Context, address string) bool {
+		longer := maps.Clone(what)
+		longer["max_hold_ms"] = ttl.Milliseconds()
+		_, errExtend := c.nodes.request(ctx, "POST", address, pathOf(name, "extend"), longer, header...)
+		_, errRelease := c.nodes.request(ctx, "POST", address, pathOf(name, "release"), what, header...)
+		return errExtend == nil || errRelease == nil
 	}
 	c.show(name, seen{grant: got.text("grant")})
-	return &hold{token: token, until: sent + int64(ttl), release: func(ctx context.Context) {
+	return &hold{token: token, until: sent + int64(ttl), replay: replay, release: func(ctx context.Context) {
 		_, _ = resend(ctx, c, func(ctx context.Context, address string) (fields, error) {
 			return c.nodes.request(ctx, "POST", address, pathOf(name, "release"), what, header...)
 		})
@@ -78,6 +96,7 @@ func webSession(ctx context.Context, c *client, name string) (*hold, error) {
 		}
 		life = &webSessionState{got.text("session"), got.text("secret"), sent + int64(ttl)}
 		c.session = life
+		c.issued("session", life.id)
 	}
 	got, err := c.nodes.request(ctx, "POST", c.anyNode(), pathOf(name, "acquire"),
 		fields{"session": life.id, "wait_ms": webWait.Milliseconds()}, "Lockd-Session-Secret", life.secret)

@@ -21,17 +21,24 @@ import (
 //     passed over for longer than that.
 //   - While it is healthy, a responsive client responds to a recall, and an unused cached lock
 //     fails no try.
+//   - A prefix counts as a hold of every name below it.
+//   - A job has one run at a time, and none too soon after a success.
+//   - A manual hold that was refused or freed does not exist.
+//   - No ID is issued twice, no request for a lost hold is accepted, and neither is a stale write.
+//
+// All of that applies across a history.StateLoss too, with three exceptions: an old hold can
+// overlap with new ones for one TTL, a job's success can be forgotten, and old disks can revive a
+// manual hold.
 //
 // It returns one finding per pair of protocols, along with the surrounding events.
 func CrossProtocol(s *history.Trace, timeout time.Duration) (found []Finding) {
-	s = &history.Trace{Attempts: s.Attempts, Events: slices.Concat(s.Events, staleReleases(s)), Quiet: s.Quiet}
-	names := make(map[string][]history.Attempt)
-	for _, t := range s.Attempts {
-		names[t.Name] = append(names[t.Name], t)
-	}
+	extended := *s
+	s = &extended
+	s.Events = slices.Concat(s.Events, staleReleases(s))
+	names := attemptsByLock(s)
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		j := lockChecker{trace: s, name: name, attempts: names[name], timeout: int64(timeout), seen: make(map[string]bool)}
-		slices.SortFunc(j.attempts, func(a, b history.Attempt) int { return cmp.Compare(a.From, b.From) })
+		slices.SortFunc(j.attempts, byFrom)
 		if !slices.Contains(s.Quiet, name) { // otherwise, two failed attempts do not show constant demand
 			j.idle()
 		}
@@ -41,7 +48,8 @@ func CrossProtocol(s *history.Trace, timeout time.Duration) (found []Finding) {
 		j.refusedTries()
 		found = append(found, j.found...)
 	}
-	found = append(found, tokenFindings(s)...)
+	found = slices.Concat(found, tokenFindings(s), jobFindings(s), orphanFindings(s), repeatedIDs(s), matchedReplays(s),
+		staleWrites(s))
 	known := make(map[string]bool)
 	for _, a := range s.Events {
 		if a.Kind == history.Forbidden && !known[a.What] {
@@ -114,16 +122,17 @@ func (j *lockChecker) exclusion() {
 	var all []history.Attempt
 	for _, t := range j.holders() {
 		if t = excused(j.trace, t); t.From > 0 {
-			all = append(all, t)
+			all = append(all, protectedParts(j.trace, t)...)
 		}
 	}
+	slices.SortStableFunc(all, byFrom)
 	var tokens highest
 	for i, last := 0, 0; i < len(all); i++ {
 		t := &all[i]
 		if i > 0 && all[last].To > t.From && !(all[last].Shared && t.Shared) {
 			j.add(&all[last], t, fmt.Sprintf("two clients hold %q for %.3f s", j.name, seconds(min(all[last].To, t.To)-t.From)))
 		} else if earlier := tokens.conflicting(t); earlier != nil && t.Token != 0 && t.Token <= earlier.Token &&
-			(t.Token < earlier.Token || !isDowngrade(earlier, t)) {
+			(t.Token < earlier.Token || !isDowngrade(earlier, t) && !areParts(earlier, t)) {
 			j.add(earlier, t, fmt.Sprintf("the token of %q does not increase", j.name))
 		}
 		if t.Token != 0 {
@@ -137,6 +146,7 @@ func (j *lockChecker) exclusion() {
 
 // idle finds periods in which a requested lock stays free although the cluster is healthy.
 func (j *lockChecker) idle() {
+	blockers := j.blockers()
 	for _, healthy := range j.trace.Events {
 		if healthy.Kind != history.Healthy {
 			continue
@@ -160,7 +170,7 @@ func (j *lockChecker) idle() {
 						j.name, seconds(free), seconds(until), j.timeline(free, until, nil, nil))})
 			}
 		}
-		for _, t := range j.holders() {
+		for _, t := range blockers {
 			if t.To < healthy.From || t.From > healthy.To {
 				continue
 			}
@@ -185,7 +195,7 @@ func (j *lockChecker) passedOver() {
 			}
 			for _, t := range j.holders() {
 				later := t.Requested > since && !t.Converted // a conversion arrived with the hold that it converts
-				if later && t.From < min(waits.Left, healthy.To) && (waits.From == 0 || waits.From > t.From) {
+				if later && t.From < min(waits.Left, healthy.To) && (waits.From == 0 || waits.From > t.From) && !j.passesGate(&t) {
 					j.add(waits, &t, fmt.Sprintf("%q goes to a client that came %.3f s after one that is still waiting",
 						j.name, seconds(t.Requested-waits.Requested)))
 					break
@@ -222,6 +232,9 @@ func (j *lockChecker) timeline(from, to int64, a, b *history.Attempt) (text stri
 			continue
 		}
 		who := fmt.Sprintf("client %d (%s)", t.Client, t.By)
+		if t.Name != j.name {
+			who += fmt.Sprintf(", for %q,", t.Name)
+		}
 		lines = append(lines, line{t.Requested, who + " requests it"})
 		token := fmt.Sprintf("token %d", t.Token)
 		if t.Local {
@@ -238,6 +251,11 @@ func (j *lockChecker) timeline(from, to int64, a, b *history.Attempt) (text stri
 			event.To > max(from, to-contextMax) &&
 			event.From <= to {
 			lines = append(lines, line{event.From, fmt.Sprintf("%s, until %.3f s", event.What, seconds(event.To))})
+		}
+	}
+	for _, l := range j.trace.Losses {
+		if l.At > from && l.At <= to {
+			lines = append(lines, line{l.At, "the cluster's state is lost"})
 		}
 	}
 	slices.SortStableFunc(lines, func(a, b line) int { return cmp.Compare(a.at, b.at) })

@@ -47,7 +47,8 @@ func (j *lockChecker) refusedTries() {
 		}
 		before, after := &holders[i-1], &holders[i]
 		if after.Local && !after.Shared && after.Token == before.Token+1 && before.Left < try.Requested &&
-			try.Left < after.Requested && !wasForced(j.trace, after) && !j.mayHaveWaiter(before, after) {
+			try.Left < after.Requested && !wasForced(j.trace, after) && !onOldLease(j.trace, after) &&
+			!j.mayHaveWaiter(before, after) {
 			j.add(before, &try, fmt.Sprintf("a try of %q fails although the lock is only cached", j.name))
 		}
 	}

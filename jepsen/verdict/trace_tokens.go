@@ -70,7 +70,7 @@ func tokenFindings(s *history.Trace) []Finding {
 		case earlier == nil || t.Token > earlier.Token:
 		case !t.Local:
 			j.add(earlier, t, fmt.Sprintf("%q gets a token that is not above an earlier one of %q", t.Name, earlier.Name))
-		case !wasForced(s, t):
+		case !wasForced(s, t) && !onOldLease(s, t):
 			j.add(earlier, t, fmt.Sprintf("a local acquire of %q succeeds after a hold with a higher token", t.Name))
 		}
 		if !t.Revision {
