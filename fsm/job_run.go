@@ -244,7 +244,7 @@ func (s *State) reportLate(j *Job, report *JobReport, now Stamp) Result {
 		return Result{Status: StatusNotHeld}
 	}
 	//fault:run-reported-by-any false
-	if j.Runs[at].proof != report.Proof {
+	if report.Proof == 0 || j.Runs[at].proof != report.Proof {
 		return Result{Status: StatusNotHeld}
 	}
 	end := report.End

@@ -75,7 +75,7 @@ func codeRun[T string | []byte](x *coder[T], r *Run) {
 	number(x, &r.Token)
 	codeOrigin(x, &r.Origin)
 	codeRunEnd(x, &r.RunEnd)
-	x.flag(&r.Scheduled)
+	hasProof := codeRunFlags(x, r)
 	number(x, &r.MaxRun)
 	codeStamp(x, &r.Started)
 	codeStamp(x, &r.Ended)
@@ -83,8 +83,29 @@ func codeRun[T string | []byte](x *coder[T], r *Run) {
 	number(x, &r.grant.Session)
 	number(x, &r.grant.Grant)
 	number(x, &r.overlapAt)
-	fixed(x, &r.proof)
+	if hasProof {
+		fixed(x, &r.proof)
+		x.check(r.proof != 0)
+	}
 	x.check(r.Result > 0 && r.Result < runResultEnd && r.Running() == (r.grant.Grant != 0))
+}
+
+// codeRunFlags codes Scheduled, and whether a proof follows. Backups of earlier drafts have none.
+func codeRunFlags[T string | []byte](x *coder[T], r *Run) (hasProof bool) {
+	const scheduled, withProof = 1, 2
+	var flags uint8
+	if r.Scheduled {
+		flags |= scheduled
+	}
+	if r.proof != 0 {
+		flags |= withProof
+	}
+	number(x, &flags)
+	x.check(flags <= scheduled|withProof)
+	if x.reads {
+		r.Scheduled = flags&scheduled != 0
+	}
+	return flags&withProof != 0
 }
 
 // A waitingRun is a snapshot's record of a waiter's run.

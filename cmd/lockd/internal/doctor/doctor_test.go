@@ -188,6 +188,9 @@ func TestChecks(t *testing.T) {
 		{"a fast clock", func(w *fakeCluster) { w.rate["n2"] = 1.2 }, "clock n2: 20% faster"},
 		{"a slow clock", func(w *fakeCluster) { w.rate["n3"] = 0.9 }, "clock n3: 10% slower"},
 		{"a clock as good as any", func(w *fakeCluster) { w.rate["n3"] = 1.0005 }, ""},
+		{"tokens ahead of the clock", func(w *fakeCluster) {
+			w.says["n1"] = of(func(c *admin.Condition) { c.Floor = "the token counter is ahead of the clock" })
+		}, "token-floor n1: ahead of the clock"},
 		{"few files", func(w *fakeCluster) {
 			w.says["n1"] = of(func(c *admin.Condition) { c.Descriptors = 1024 })
 		}, "open-files n1: open file limit is 1024"},
