@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -46,6 +47,10 @@ func NewServer(o ServerOptions) *Server {
 }
 
 // Serve handles another node's frames until the connection breaks or ctx ends.
+//
+// Nodes ping several times a second, so the frames after a long silence have been delayed, by the
+// network or by a pause that machine time has not counted. Their clients might have retried them
+// since. The stream then ends, and its node resends what is still wanted (S28).
 func (f *Server) Serve(ctx context.Context, conn *transport.Conn) error {
 	s := newStream(conn, f.Now)
 	defer context.AfterFunc(ctx, s.close)()
@@ -55,11 +60,17 @@ func (f *Server) Serve(ctx context.Context, conn *transport.Conn) error {
 	defer f.remove(s)
 	var in incoming
 	peer := member.RefOf(conn.Peer)
-	who := peer.String()
+	who, previous := peer.String(), f.Now()
 	return s.serve(func(kind transport.FrameType, body []byte) (err error) {
 		if !f.IsMember(who) {
 			return fmt.Errorf("node %s is not a member", who)
 		}
+		read := time.Duration(s.lastRead.Load())
+		//fault:stale-frame-proposed false
+		if read-previous > caller.RetryAfter {
+			return fmt.Errorf("nothing was read from node %s for %v", who, read-previous)
+		}
+		previous = read
 		f.noteContact(peer)
 		var number, write uint64
 		if kind == framePing || kind == frameRead {

@@ -277,3 +277,23 @@ func TestPongDecodes(t *testing.T) {
 		t.Errorf("%q, %v", got, err)
 	}
 }
+
+// A release lies in the socket of a paused leader, while its client retries through another node.
+//
+//fault:stale-frame-proposed
+func TestCommandsAfterSilenceAreDropped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		proposed := 0
+		_, send, _, end := serving(t, func(_ *Stream, commands []fsm.Encoded) bool {
+			proposed += len(commands)
+			return true
+		})
+		for _, silence := range []time.Duration{2 * time.Second, 2 * time.Second, 3 * time.Second} {
+			time.Sleep(silence)
+			send.Write(frameCommands, fsm.AppendCommand(nil, clustertest.Release(1, 1)))
+		}
+		if err := end(); proposed != 2 {
+			t.Errorf("%d commands were proposed, and the stream ended with %v", proposed, err)
+		}
+	})
+}
