@@ -45,8 +45,8 @@ func newRelease() *cobra.Command {
 		Long:  releaseHelp,
 		Example: `  lockd show backup                     # who holds it, and since when
   lockd release --force backup
-  lockd release --force backup --session 17
-  lockd release --force backup --token 281474976710657`,
+  lockd release --force backup --session 12686403372843
+  lockd release --force backup --token 811929815861657`,
 		ValidArgsFunction: f.CompleteNames,
 		RunE: func(command *cobra.Command, args []string) error {
 			name := args[0]

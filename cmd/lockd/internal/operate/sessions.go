@@ -102,7 +102,7 @@ revoke its rights or token first.
 never select a node's own session ("node n1"): pass its ID.
 
 Exits with 1 if there was nothing to end. The action is audited.`,
-		Example: `  lockd sessions end 1742
+		Example: `  lockd sessions end 12686403372843
   lockd sessions end --client build-17
   lockd sessions end --identity 10.1.2.3 --yes`,
 		RunE: func(command *cobra.Command, args []string) error {
