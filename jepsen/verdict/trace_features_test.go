@@ -60,6 +60,8 @@ func TestPrefixLeavesNoWaiterStuck(t *testing.T) {
 	expectFinding(t, "", s, below, holdOf("p/", 1, 2, 290))
 	expectFinding(t, "", s, prefix, below, holdOf("p/b", 1, 2, 290))
 	expectFinding(t, `no client gets "p/a"`, s, waitFor("p/", 5, 50), below, holdOf("p/b", 1, 2, 290))
+	// Two brief waits, each during a handoff below the prefix.
+	expectFinding(t, "", s, waitFor("p/", 5, 6), holdOf("p/b", 1, 8, 290), waitFor("p/", 292, 293))
 
 	late := holdOf("p/a", 2, 200, 210)
 	expectFinding(t, "still waiting", s, prefix, holdOf("p/b", 1, 2, 290), late)

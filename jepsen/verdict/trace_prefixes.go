@@ -35,13 +35,21 @@ func attemptsByLock(s *history.Trace) map[string][]history.Attempt {
 
 func byFrom(a, b history.Attempt) int { return cmp.Compare(a.From, b.From) }
 
-// blockers returns the holds that keep the lock from being granted, sorted by From. If s1 holds p/a
-// and s2 waits for p/, then p/b is free but unavailable. So a hold below a prefix counts for as
-// long as that prefix is awaited. The wait alone does not count: it might be stuck.
+// blockers returns the holds that keep the lock from being granted, sorted by From: its own, and
+// those above and below it. If s1 holds p/a and s2 waits for p/, then p/b is unavailable too. So a
+// hold below a common prefix counts for as long as that prefix is awaited. The wait alone does not
+// count: it might be stuck.
 func (j *lockChecker) blockers() []history.Attempt {
 	all := slices.Clone(j.holders())
+	if own := slices.IndexFunc(j.attempts, func(t history.Attempt) bool { return t.Name == j.name }); own >= 0 {
+		for _, t := range j.trace.Attempts {
+			if t.From > 0 && covers(&j.attempts[own], t.Name) {
+				all = append(all, t)
+			}
+		}
+	}
 	for _, waits := range j.attempts {
-		if !waits.Prefix {
+		if !covers(&waits, j.name) {
 			continue
 		}
 		until := cmp.Or(waits.From, waits.Left)
