@@ -190,6 +190,7 @@ func recovery(cluster string, old *fsm.State, o admin.Restore) (commands []fsm.C
 	}
 	requests, keys := backup.Keys(old)
 	done = admin.Restored{Keys: keys}
+	done.Quiet = o.LongestTTL
 	if !o.ClientsStopped {
 		// Sessions may have been opened since the backup, usually with the default TTL.
 		done.Quiet = max(time.Duration(old.LongestLease()), backend.DefaultTTL, o.LongestTTL)

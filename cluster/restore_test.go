@@ -148,3 +148,11 @@ func TestGracePeriodWithoutSessions(t *testing.T) {
 		t.Errorf("nothing is granted for %v", done.Quiet)
 	}
 }
+
+// An operator has stopped the holders without an expiry, and other clients are still running.
+func TestGracePeriodWithSomeClientsStopped(t *testing.T) {
+	o := admin.Restore{ClientsStopped: true, LongestTTL: 3 * lockapi.DefaultTTL}
+	if _, done := recovery("old", fsm.New(), o); done.Quiet != o.LongestTTL {
+		t.Errorf("nothing is granted for %v", done.Quiet)
+	}
+}

@@ -118,11 +118,11 @@ type Restore struct {
 	// counter got ahead of the clock after the backup.
 	MinToken fsm.Token
 	// ClientsStopped confirms that no client of the old cluster is still running, so locks can be
-	// granted immediately.
+	// granted immediately. With LongestTTL, it confirms that only for clients with longer leases.
 	ClientsStopped bool
 	// LongestTTL is the longest TTL that a client of the old cluster may have, at most 24 hours. No
-	// locks are granted until such holders have given up. It matters only if it exceeds both 10
-	// seconds and the TTLs in the backup.
+	// locks are granted until such holders have given up. Without ClientsStopped, it matters only if
+	// it exceeds both 10 seconds and the TTLs in the backup.
 	LongestTTL time.Duration
 	// NoBackup replaces a lost cluster without reading a backup. Clients of the lost cluster do not
 	// recognize the new one.

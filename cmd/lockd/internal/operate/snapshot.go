@@ -265,6 +265,7 @@ the longest TTL in the backup, --longest-ttl, or 10 seconds, whichever is
 longest. The backup does not know about locks taken after it was saved. If it
 contains locks that never expire, such as Redis keys without an expiry, restore
 fails and names them. Pass --clients-stopped once no old client is running.
+If you have stopped only those holders, add --longest-ttl for the other clients.
 
 New tokens exceed both the backup's and a floor that rises with the clock.
 --min-token is needed only if "lockd doctor" reported that the lost cluster's
@@ -294,7 +295,6 @@ Without any backup, pass --no-backup, and restart all clients.`,
 		"assert that no client of the old cluster is running, and grant locks immediately")
 	command.Flags().DurationVar(&o.LongestTTL, "longest-ttl", 0,
 		"longest TTL of any old client, if above 10s; nothing is granted for this long")
-	command.MarkFlagsMutuallyExclusive("clients-stopped", "longest-ttl")
 	command.Flags().BoolVar(&o.NoBackup, "no-backup", false, "restore without a FILE, only waiting for the old leases")
 	return command
 }
