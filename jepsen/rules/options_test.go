@@ -17,7 +17,7 @@ var reviewedOptions = map[string]string{
 		"SnapshotBytes SnapshotInterval TrailingLogs Journal",
 	"lockapi.Options":               "TTL Label Require SessionFile WaitInDeadlocks OnWarning WarnBefore Logger",
 	"lockapi/redis/mirror.Options":  "URL Publish Guard Hold Follow Logger",
-	"lockapi/remote.Options":        "Spread TokenFile Logger TLS Dial",
+	"lockapi/remote.Options":        "Spread Cluster TokenFile Logger TLS Dial",
 	"transport.Options":             "Logger Credentials",
 	"transport/access.Options":      "Policy Audit Logger",
 	"transport/agent.Options":       "TTL Label Logger",

@@ -63,6 +63,7 @@ func Open(endpoints []string, o Options) (*Backend, error) {
 		return nil, err
 	}
 	b := newBackend(newAddressBook(endpoints), o)
+	b.book.forgetClusters(o.Cluster)
 	if logger != nil {
 		b.work.Go(func() {
 			defer b.ReportOutages(logger)()

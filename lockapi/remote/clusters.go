@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -117,13 +118,13 @@ func (b *addressBook) clustersError() error {
 			continue
 		}
 		if e.Clusters[at] = s.cluster; at == ours { // it has left the client's cluster
-			ours = "this client"
+			ours = ""
 		}
 	}
 	if len(e.Clusters) == 0 {
 		return nil
 	}
-	e.Clusters[ours] = b.cluster
+	e.Clusters[cmp.Or(ours, "this client")] = b.cluster
 	return e
 }
 
@@ -149,12 +150,12 @@ func (b *addressBook) hasCluster() bool {
 	return b.cluster != ""
 }
 
-// forgetClusters forgets the client's cluster. It is only called before the first link, when the
-// client is still free to use any cluster.
-func (b *addressBook) forgetClusters() {
+// forgetClusters forgets every cluster but the configured one, if any. It is only called before the
+// first link, when the client is still free to use any cluster.
+func (b *addressBook) forgetClusters(configured string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.cluster, b.clusterEndpoint, b.predecessors = "", "", nil
+	b.cluster, b.clusterEndpoint, b.predecessors = configured, "", nil
 	clear(b.foreign)
 	clear(b.clusterKnown)
 }

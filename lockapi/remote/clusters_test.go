@@ -210,3 +210,20 @@ func TestNameOfTwoClusters(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A client that was given its cluster's ID refuses another cluster, even if it reaches no other.
+func TestConfiguredCluster(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1)
+	for id, accepted := range map[string]bool{"c1": true, "c2": false} {
+		o := patient
+		o.Cluster = id
+		b, err := Open([]string{w.nodes[0].proxy.address()}, o)
+		require.NoError(t, err)
+		_, err = b.Do(t.Context(), openCommand(1))
+		if _, refused := errors.AsType[*ClustersError](err); refused == accepted || accepted && err != nil {
+			t.Errorf("%s: %v", id, err)
+		}
+		b.Close()
+	}
+}

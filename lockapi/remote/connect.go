@@ -133,7 +133,7 @@ func (r *race) handle(done dialResult) bool {
 // finish ends the race and returns the best link.
 func (r *race) finish() *link {
 	if r.b.checkClusters() != nil && !r.b.book.hasConnected() {
-		r.b.book.forgetClusters()
+		r.b.book.forgetClusters(r.b.options.Cluster)
 		return r.discard() // after the first link, existing sessions continue in their cluster
 	}
 	if r.best != nil {

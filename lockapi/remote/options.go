@@ -24,6 +24,9 @@ type Options struct {
 	// Spread connects to any node rather than the leader, which spreads many clients across the
 	// cluster. Commands then take one more hop.
 	Spread bool
+	// Cluster is the ID of the only cluster to use, as "lockd status" shows it. A cluster that was
+	// restored from its backup counts too. If it is empty, the first nodes to respond determine it.
+	Cluster string
 	// TokenFile is a file containing the client's bearer token; "lockd token" creates one. It is
 	// reread for each new connection and after a refusal, so that a rotated token is picked up. The
 	// token is never sent unencrypted to another host.
@@ -62,8 +65,8 @@ func openURL(ctx context.Context, u *url.URL) (backend.Backend, error) {
 	return Open(endpoints, o)
 }
 
-// ParseURL parses lockd://HOST:PORT,HOST:PORT?spread=1&ca=FILE&cert=FILE&key=FILE&token-file=FILE.
-// The error is ErrInvalid.
+// ParseURL parses lockd://HOST:PORT,HOST:PORT?spread=1&ca=FILE&cert=FILE&key=FILE&token-file=FILE,
+// and cluster=ID. The error is ErrInvalid.
 func ParseURL(u *url.URL) (endpoints []string, o Options, err error) {
 	if err := urlquery.Check(u); err != nil {
 		return nil, Options{}, fmt.Errorf("%w: %w", backend.ErrInvalid, err)
@@ -74,6 +77,8 @@ func ParseURL(u *url.URL) (endpoints []string, o Options, err error) {
 		case key == "spread" && (value == "" || value == "1" || value == "true"):
 			o.Spread = true
 		case key == "spread" && (value == "0" || value == "false"):
+		case key == "cluster" && value != "":
+			o.Cluster = value
 		case key == "ca":
 			o.TLS.CA = value
 		case key == "cert":
