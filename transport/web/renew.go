@@ -12,12 +12,14 @@ import (
 
 type renewRequest struct {
 	Seen       uint64 `json:"seen,string"` // the last event that the client knows of
+	Stamp      stamp  `json:"stamp"`       // from the last renewal
 	WaitMillis int64  `json:"wait_ms"`     // how long to delay a response that has no events
 }
 
 type renewResponse struct {
 	Session fsm.SessionID    `json:"session,string"`
 	Seen    uint64           `json:"seen,string"` // to be sent with the next renewal
+	Stamp   stamp            `json:"stamp"`       // likewise
 	Lost    []lossResponse   `json:"lost"`
 	Wanted  []wantedResponse `json:"wanted"`
 }
@@ -55,7 +57,7 @@ func (s *Server) renewSession(w http.ResponseWriter, r *http.Request, id string)
 	defer cancel()
 	waited := time.NewTimer(wait) // from the arrival: the client's lease counts from then
 	defer waited.Stop()
-	events, err := s.attach(ctx, b, fsm.EventID(q.Seen))
+	events, err := s.attach(ctx, b, q)
 	if err != nil {
 		return err
 	}
@@ -67,7 +69,8 @@ func (s *Server) renewSession(w http.ResponseWriter, r *http.Request, id string)
 		return err
 	}
 	a := renewResponse{
-		Session: b.Session, Seen: min(q.Seen, result.Value), Lost: []lossResponse{}, Wanted: []wantedResponse{},
+		Session: b.Session, Seen: min(q.Seen, result.Value), Stamp: stamp(result.At),
+		Lost: []lossResponse{}, Wanted: []wantedResponse{},
 	}
 	a.collect(events, fsm.EventID(result.Value))
 	// A client that has too many requests waiting still gets its renewal, but immediately.

@@ -103,10 +103,10 @@ func sessionWithSecret(r *http.Request, id string) (b agent.Beneficiary, err err
 
 // attach checks the secret and renews the session. The error does not distinguish an unknown
 // session from a wrong secret.
-func (s *Server) attach(ctx context.Context, b agent.Beneficiary, seen fsm.EventID) (<-chan fsm.Outcome, error) {
+func (s *Server) attach(ctx context.Context, b agent.Beneficiary, q renewRequest) (<-chan fsm.Outcome, error) {
 	events, err := s.service.Attach(ctx, backend.Attachment{
-		Session: b.Session, Incarnation: firstIncarnation, Renewal: randomSeq(), Seen: seen, Secret: b.Secret,
-		Identity: b.Identity,
+		Session: b.Session, Incarnation: firstIncarnation, Renewal: randomSeq(), Secret: b.Secret, Identity: b.Identity,
+		Seen: fsm.EventID(q.Seen), Observed: fsm.Instant(q.Stamp),
 	})
 	if errors.Is(err, backend.ErrSessionGone) || errors.Is(err, backend.ErrDenied) || errors.Is(err, backend.ErrFenced) {
 		return nil, errNoSession
@@ -123,7 +123,7 @@ func (s *Server) closeSession(w http.ResponseWriter, r *http.Request, id string)
 	if err := decode(r, new(struct{})); err != nil {
 		return err
 	}
-	if _, err := s.attach(r.Context(), b, 0); err != nil {
+	if _, err := s.attach(r.Context(), b, renewRequest{}); err != nil {
 		return err
 	}
 	// No other HTTP request uses the session's own sequence numbers, so 1 is free.
