@@ -104,7 +104,7 @@ func (n *Node) submit(
 		return pending.Ticket{}, nil
 	}
 	backend.Admit(c)
-	return n.pending.SubmitFor(client, c, view, respond)
+	return n.pending.Submit(client, c, view, respond)
 }
 
 var _ backend.Backend = (*Node)(nil)

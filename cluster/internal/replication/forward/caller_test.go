@@ -24,7 +24,7 @@ func TestCommandDoesNotOutliveItsCaller(t *testing.T) {
 		p, l, next := newTestPending(t), new(listener), new(recordingSender)
 		p.SetRoute(first)
 		c := fsm.Command{Op: fsm.OpRelease, Session: 1, Incarnation: 1, Seq: 1, Grant: 1}
-		_, err := p.SubmitFor(impatientCaller{}, &c, nil, l.respond)
+		_, err := p.Submit(impatientCaller{}, &c, nil, l.respond)
 		require.NoError(t, err)
 		p.at += 10 * resendAfter
 		if p.resend(responseOverdue) > 0 || len(l.all) > 0 {

@@ -42,7 +42,7 @@ func TestInstalledSnapshotResends(t *testing.T) {
 	heard := make(map[*fsm.Command]*listener)
 	ask := func(c *fsm.Command, into **fsm.View) *fsm.Command {
 		heard[c] = &listener{}
-		if _, err := b.Submit(c, into, heard[c].respond); err != nil {
+		if _, err := b.Submit(nil, c, into, heard[c].respond); err != nil {
 			t.Fatal(err)
 		}
 		return c

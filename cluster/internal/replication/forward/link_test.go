@@ -138,7 +138,7 @@ func (f *testLeader) start() func() {
 
 func (f *testLeader) submitted(c *fsm.Command) *listener {
 	l := &listener{}
-	if _, err := f.Pending.Submit(c, nil, l.respond); err != nil {
+	if _, err := f.Pending.Submit(nil, c, nil, l.respond); err != nil {
 		panic(err)
 	}
 	return l

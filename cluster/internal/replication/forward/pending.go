@@ -85,13 +85,9 @@ func New(now func() time.Duration) *PendingCommands {
 // or sent. The error is an OverloadError if too many commands are pending on this node, or if this
 // node is the leader and its inbox is full. (A remote leader with a full inbox refuses the stream
 // as a whole. Its commands may have been accepted earlier, so they are resent.)
-func (p *PendingCommands) Submit(c *fsm.Command, view **fsm.View, respond pending.Func) (pending.Ticket, error) {
-	return p.SubmitFor(nil, c, view, respond)
-}
-
-// SubmitFor is Submit for a command that is sent only while client, if not nil, wants it.
-// Otherwise it fails with caller.ErrGone.
-func (p *PendingCommands) SubmitFor(
+//
+// c is sent only while client, if not nil, wants it. Otherwise it fails with caller.ErrGone.
+func (p *PendingCommands) Submit(
 	client caller.Caller, c *fsm.Command, view **fsm.View, respond pending.Func,
 ) (pending.Ticket, error) {
 	if client != nil && !client.Wants(c.Op, caller.New) {

@@ -62,7 +62,7 @@ func newTestPending(t *testing.T) *testPending {
 func (b *testPending) ask(c *fsm.Command) (*listener, pending.Ticket) {
 	b.t.Helper()
 	l := &listener{}
-	at, err := b.Submit(c, nil, l.respond)
+	at, err := b.Submit(nil, c, nil, l.respond)
 	require.NoError(b.t, err)
 	return l, at
 }
@@ -278,7 +278,7 @@ func TestOneNumberTwoCommands(t *testing.T) {
 	other := clustertest.Release(1, 5)
 	other.Grant = 99
 	l := &listener{}
-	if _, err := b.Submit(other, nil, l.respond); !errors.Is(err, lockapi.ErrInvalid) {
+	if _, err := b.Submit(nil, other, nil, l.respond); !errors.Is(err, lockapi.ErrInvalid) {
 		t.Errorf("got %v, want ErrInvalid", err)
 	}
 	if len(l.all) != 0 {
@@ -396,7 +396,7 @@ func TestReadWaitsForLocalApply(t *testing.T) {
 	c := &fsm.Command{Op: fsm.OpRead, Nonce: fsm.Nonce{Hi: 1, Lo: 2}}
 	var view *fsm.View
 	l := &listener{}
-	_, err := b.Submit(c, &view, l.respond)
+	_, err := b.Submit(nil, c, &view, l.respond)
 	require.NoError(t, err)
 	ok := fsm.Result{Status: fsm.StatusOK, Index: 3}
 	b.leader(c, ok)
@@ -423,7 +423,7 @@ func TestResponsesFromSnapshot(t *testing.T) {
 	read := &fsm.Command{Op: fsm.OpRead, Nonce: fsm.Nonce{Hi: 1, Lo: 2}}
 	var view *fsm.View
 	lr := &listener{}
-	_, err := b.Submit(read, &view, lr.respond)
+	_, err := b.Submit(nil, read, &view, lr.respond)
 	require.NoError(t, err)
 	b.leader(read, fsm.Result{Status: fsm.StatusOK, Index: 6})
 	ok := fsm.Result{Status: fsm.StatusOK, Index: 4}
@@ -462,7 +462,7 @@ func TestCloseFailsPendingCommands(t *testing.T) {
 	if len(late.all) != 1 || errors.Is(late.all[0].err, lockapi.ErrUnknown) || !errors.Is(late.all[0].err, why) {
 		t.Errorf("never sent: %+v, want why", late.all)
 	}
-	_, err := b.Submit(clustertest.Release(1, 3), nil, late.respond)
+	_, err := b.Submit(nil, clustertest.Release(1, 3), nil, late.respond)
 	assert.ErrorIs(t, err, why, "after the close")
 }
 
@@ -473,7 +473,7 @@ func TestTooManyPendingCommands(t *testing.T) {
 	for i := range pendingMax - 1 {
 		b.unverified[fsm.Key{Seq: fsm.Seq(i)}] = leaderResponse{}
 	}
-	_, err := b.Submit(clustertest.Release(1, 1), nil, func(fsm.Key, fsm.Result, error) {})
+	_, err := b.Submit(nil, clustertest.Release(1, 1), nil, func(fsm.Key, fsm.Result, error) {})
 	if !errors.Is(err, lockapi.ErrOverloaded) || errors.Is(err, lockapi.ErrUnknown) {
 		t.Errorf("got %v", err)
 	}
