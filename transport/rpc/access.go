@@ -34,12 +34,6 @@ func (s *Server) checkCluster(ctx context.Context) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	s.mu.Lock()
-	own := s.hello.GetClusterId()
-	s.mu.Unlock()
-	if ids[0] == own { // reading the status would cost more than most calls
-		return nil
-	}
 	return wire.StatusError(s.service.CheckCluster(ctx, ids[0]))
 }
 

@@ -20,12 +20,18 @@ func (s *Service) CheckCluster(ctx context.Context, id string) error {
 	if id == "" {
 		return nil
 	}
+	if own := s.clusterID.Load(); own != nil && *own == id { // the status costs more than most requests
+		return nil
+	}
 	notReady := s.Ready() // first, because only a ready node is sure to have applied a restore
 	now, err := s.Status(ctx)
 	switch {
 	case err != nil && !errors.Is(err, backend.ErrUnsupported):
 		return err
-	case id == now.ClusterID, slices.Contains(now.Predecessors, id):
+	case id == now.ClusterID:
+		s.clusterID.Store(new(now.ClusterID))
+		return nil
+	case slices.Contains(now.Predecessors, id):
 		return nil
 	case notReady != nil:
 		return fmt.Errorf("%w: this node is not in cluster %.64q, or not yet: %s", backend.ErrUnavailable, id,

@@ -72,6 +72,7 @@ type Service struct {
 	expiry        func() fsm.Instant
 	lastTokenAt   func(time.Time) fsm.Token
 	jobs          jobScanner
+	clusterID     atomic.Pointer[string] // cached by CheckCluster; a node never changes its cluster
 
 	ctx    context.Context
 	cancel context.CancelFunc

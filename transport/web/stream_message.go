@@ -2,9 +2,10 @@ package web
 
 import (
 	"bytes"
+	"encoding/binary"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 	"strconv"
 	"time"
@@ -43,7 +44,11 @@ type streamMessage struct {
 // so that clients can compare stamps as strings.
 type stamp fsm.Instant
 
-func (s stamp) MarshalText() ([]byte, error) { return fmt.Appendf(nil, "%016x", int64(s)), nil }
+func (s stamp) MarshalText() ([]byte, error) {
+	var raw [8]byte // nearly every message has a stamp, and fmt would allocate twice
+	binary.BigEndian.PutUint64(raw[:], uint64(s))
+	return hex.AppendEncode(nil, raw[:]), nil
+}
 
 func (s *stamp) UnmarshalText(text []byte) error {
 	at, err := strconv.ParseUint(string(text), 16, 63)
