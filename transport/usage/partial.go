@@ -11,8 +11,9 @@ const partialStep = 64 << 10
 type partial struct {
 	requests  atomic.Int64 // that are incomplete
 	completed atomic.Int64 // bytes, since the last read
+	charged   atomic.Int64 // bytes; whoever swaps them out must refund them or put them back
 
-	bytes, charged int64 // used only by the connection's reader
+	bytes int64 // used only by the connection's reader
 }
 
 // BeginRequest records that a request has begun to arrive.
@@ -20,8 +21,11 @@ func (c *Conn) BeginRequest() { c.partial.requests.Add(1) }
 
 // EndRequest records that such a request is complete and has this many bytes, or has failed.
 func (c *Conn) EndRequest(bytes int) {
-	c.partial.completed.Add(int64(bytes))
-	c.partial.requests.Add(-1)
+	p := &c.partial
+	p.completed.Add(int64(bytes))
+	if p.requests.Add(-1) == 0 && p.charged.Load() > 0 { // there might be no further read
+		c.Add(PartialBytes, -int(p.charged.Swap(0)))
+	}
 }
 
 // Received charges for the connection's incomplete requests, after its only reader has read more
@@ -32,15 +36,20 @@ func (c *Conn) Received(bytes, requestSizeMax int) error {
 	p := &c.partial
 	p.bytes += int64(bytes) - p.completed.Swap(0)
 	p.bytes = max(0, min(p.bytes, p.requests.Load()*int64(requestSizeMax)))
-	more := p.bytes/partialStep*partialStep - p.charged
-	switch {
+	due := p.bytes / partialStep * partialStep
+	if due == p.charged.Load() {
+		return nil
+	}
+	charged := p.charged.Swap(0)
+	switch more := due - charged; {
 	case more < 0:
 		c.Add(PartialBytes, int(more))
 	case more > 0:
 		if err := c.Take(PartialBytes, int(more), 0); err != nil {
+			p.charged.Store(charged)
 			return err
 		}
 	}
-	p.charged += more
+	p.charged.Store(due)
 	return nil
 }

@@ -26,3 +26,20 @@ func TestIncompleteRequestsAreCharged(t *testing.T) {
 		t.Error("a closed connection is still charged")
 	}
 }
+
+// A connection can be idle after its last request, so the refund must not wait for the next read.
+func TestIdleConnectionIsNotCharged(t *testing.T) {
+	const size = 1 << 20
+	u := New()
+	c := u.Open("anna", nil)
+	for range 2 {
+		c.BeginRequest()
+		if err := c.Received(size, size); err != nil || u.Total(PartialBytes) != size {
+			t.Fatalf("%d bytes are charged for the request: %v", u.Total(PartialBytes), err)
+		}
+		c.EndRequest(size)
+		if left := u.Total(PartialBytes); left != 0 {
+			t.Fatalf("%d bytes are charged after the request", left)
+		}
+	}
+}
