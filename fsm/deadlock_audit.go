@@ -81,7 +81,8 @@ func (s *State) auditFrom(graph *waitGraph, turn WaiterID) (next WaiterID, valid
 	s.handOver()
 	s.steps += s.space.Steps()
 	s.audit.again = true
-	return turn, false // w might be behind a second cycle
+	// w might be behind a second cycle. Later arrivals wait for the next round, so this one ends.
+	return w.turn, false
 }
 
 // breakCycle breaks the cycle that a stuck waiter is in or behind, and reports whether it did.

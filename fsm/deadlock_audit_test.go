@@ -274,3 +274,25 @@ func TestTryForAUsedPrefixFailsImmediately(t *testing.T) {
 		"s3# acquire c/ prefix", "s4# write c/b put=v")
 	wantPrinted(t, "[c/b:0 c/z:1 c/a:2] 0", s.holding(), s.parked.Len())
 }
+
+// A client that closes cycles as fast as the audit breaks them must not keep it from earlier ones.
+func TestAuditReachesEarlierCycles(t *testing.T) {
+	s := newScript(t)
+	s.audit.periodEnd = instantMax
+	for i := range 5 {
+		s.audit.spent = auditSteps
+		s.run(fmt.Sprintf("s1# acquire x%d owner=a%[1]d", i))
+		s.run(fmt.Sprintf("s2# acquire y%d owner=b%[1]d", i))
+		s.run(fmt.Sprintf("s1# acquire y%d owner=a%[1]d wait=forever", i))
+		s.run(fmt.Sprintf("s2# acquire x%d owner=b%[1]d wait=forever", i))
+		last, _ := s.parked.Max()
+		s.loadAuditedWaiter(last) // as if the search on arrival had had no budget
+		if i > 0 {
+			s.audit.spent = auditSteps - 1 // enough for one search
+			s.Apply(s.applied+1, 0, &Entry{})
+		}
+	}
+	if s.lock("x0").waiting > 0 {
+		t.Errorf("the first cycle remains\n%s", printed(s.State))
+	}
+}
