@@ -14,8 +14,8 @@ import (
 // Replacing all disks takes longer.
 const leadTolerated = 10 * time.Second
 
-// tokenFloor returns the floor by the median of the voters' clocks, or 0 if none is plausible. While
-// a cluster forms, its initial members count as voters.
+// tokenFloor returns the floor by the median of the voters' clocks, or 0 if none is plausible.
+// While a cluster forms, its initial members count as voters.
 func (n *Node) tokenFloor() fsm.Token {
 	voters := append(n.voterIDs(), n.cfg.ID)
 	for _, m := range n.identity.Record().InitialMembers {

@@ -169,8 +169,8 @@ const (
 	// lasts for a tenth of a second of constant use, so the round trips for the next one cost
 	// little.
 	BlockMin, BlockMax = 16, 1 << 20
-	// tokenInterval limits the tokens that all blocks reserve to one per interval, so that no client
-	// can use them up.
+	// tokenInterval limits the tokens that all blocks reserve to one per interval, so that no
+	// client can use them up.
 	tokenInterval Duration = 16
 	// tokenIntervalWithFloor replaces it in a cluster, whose counter must rise more slowly than its
 	// floor. It leaves 1.75 million tokens a second for ordinary grants.

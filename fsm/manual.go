@@ -20,7 +20,8 @@ type ManualHold struct {
 	// otherwise means 0.
 	TTL Duration
 	// Replaces, if not 0, is the token of the holder's key, which the command changes instead of
-	// waiting. If the key has another token, the status is StatusBusy and the request can be resent.
+	// waiting. If the key has another token, the status is StatusBusy and the request can be
+	// resent.
 	Replaces Token
 }
 

@@ -242,8 +242,8 @@ type LockView struct {
 	Cached  uint32  // how many of Holds are cached
 	Waits   uint32  // total; Waiters lists the first ListedMax
 	Holders []HolderView
-	// Waiters includes the first that is not skipped. If that is beyond the end of a truncated list,
-	// it replaces the last, and its Position is an upper bound.
+	// Waiters includes the first that is not skipped. If that is beyond the end of a truncated
+	// list, it replaces the last, and its Position is an upper bound.
 	Waiters []WaiterView
 
 	// Set only when a single name is requested.

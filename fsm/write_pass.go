@@ -12,7 +12,8 @@ const (
 	_ Pass = iota
 	// PassAwaited passes the prefixes that are only awaited, as a nested acquire does.
 	PassAwaited
-	// PassHeld also passes a held prefix. Nodes hide the key from clients for as long as that lasts.
+	// PassHeld also passes a held prefix. Nodes hide the key from clients for as long as that
+	// lasts.
 	PassHeld
 	passEnd
 )

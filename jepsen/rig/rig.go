@@ -34,8 +34,8 @@ type Rig struct {
 	// OnLost, if not nil, is called after all of the rig's nodes are lost and before they bootstrap
 	// a new cluster. It must stop any other members.
 	OnLost func()
-	// OnStateLost, if not nil, enables AllDisksLost and AllDisksOld. They call it while all nodes are
-	// down, with the time at which the old disks were copied, or the zero time.
+	// OnStateLost, if not nil, enables AllDisksLost and AllDisksOld. They call it while all nodes
+	// are down, with the time at which the old disks were copied, or the zero time.
 	OnStateLost func(copied time.Time)
 }
 

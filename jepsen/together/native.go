@@ -88,8 +88,8 @@ func nativeBlocked(ctx context.Context, c *client, name string) (*hold, error) {
 	}
 	waiting, done := context.WithTimeout(ctx, ttl)
 	defer done()
-	// Real programs hold several locks, and each loss is logged. This one is not in the trace, so it
-	// must not be below a prefix.
+	// Real programs hold several locks, and each loss is logged. This one is not in the trace, so
+	// it must not be below a prefix.
 	_, err = client.Mutex(fmt.Sprintf("client %d, with %s", c.number, name)).Acquire(waiting)
 	if err != nil {
 		over(ctx)

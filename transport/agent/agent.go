@@ -70,8 +70,8 @@ type Request struct {
 	Within []fsm.GrantRef
 	// HoldKey lets the request through a prefix that is held manually with this key.
 	HoldKey string
-	// Manual makes the grant a key, and requires a ManualKey. Unlike other keyed requests, it leaves
-	// the queue when ctx ends. The error is then ErrUnknown.
+	// Manual makes the grant a key, and requires a ManualKey. Unlike other keyed requests, it
+	// leaves the queue when ctx ends. The error is then ErrUnknown.
 	Manual *fsm.ManualHold
 	// Notify makes the grant accept recalls, which go to the beneficiary's session. It requires
 	// one, and fsm.LevelSecond. Converts must be 0.

@@ -28,9 +28,9 @@ const (
 	asHolder gateMode = iota
 	// asNewcomer sees the keys as taken. The result counts unless the command writes one anyway.
 	asNewcomer
-	// asReturner is like asHolder, but can also push to lists below a held prefix: a semaphore whose
-	// last token is out has no key that would delay the prefix. The result counts if the command
-	// is from any holder, or writes only lists.
+	// asReturner is like asHolder, but can also push to lists below a held prefix: a semaphore
+	// whose last token is out has no key that would delay the prefix. The result counts if the
+	// command is from any holder, or writes only lists.
 	asReturner
 )
 

@@ -139,7 +139,7 @@ func (r *round) run(m *entry) bool {
 }
 
 func (r *round) attempt(m *entry, workMax int) (a *attempt, reply any, err error) {
-	a = &attempt{call: m.call, round: r, queued: len(m.keys) > 0, alone: workMax == 0}
+	a = &attempt{call: m.call, round: r, queued: len(m.keys) > 0, alone: workMax == 0, mode: asHolder}
 	a.tx.WorkMax = workMax
 	if reply, err = a.execute(m); a.metGate {
 		return a.reconsider(m, reply, err)

@@ -21,8 +21,8 @@ const (
 	// RequestBytesMax limits the bytes of large requests that have no response yet. A node keeps
 	// several copies of each, and one identity's share must leave room in the leader's inbox.
 	RequestBytesMax = 32 << 20
-	// PartialBytesMax limits the bytes of gRPC requests that have arrived only in part. It is higher,
-	// because exceeding it costs a client its connection.
+	// PartialBytesMax limits the bytes of gRPC requests that have arrived only in part. It is
+	// higher, because exceeding it costs a client its connection.
 	PartialBytesMax = 128 << 20
 
 	// Operators get an extra 1/reservePart of each limit, which must hold several pages of locks.
