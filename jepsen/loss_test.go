@@ -57,6 +57,9 @@ func featureTallies(trace *history.Trace) []tally {
 		tallyOf("prefix holds", trace.Attempts, func(t history.Attempt) bool { return t.Prefix && t.From > 0 }),
 		tallyOf("successful runs of a job", trace.Attempts, func(t history.Attempt) bool { return t.Succeeded }),
 		tallyOf("manual holds", trace.Attempts, func(t history.Attempt) bool { return t.Person != "" && t.Token != 0 }),
+		tallyOf("listings of manual holds", trace.Listed, func(l history.Listed) bool {
+			return slices.ContainsFunc(trace.Attempts, func(t history.Attempt) bool { return t.Person == l.Person })
+		}),
 	}
 }
 

@@ -91,7 +91,7 @@ type client struct {
 	session any
 	// sessionID is the last lockapi session that it has recorded.
 	sessionID uint64
-	// backend, if not nil, is the connection of its latest lockapi client.
+	// backend, if not nil, is its connection to the cluster.
 	backend *remote.Backend
 	// resent means that a delayed duplicate might still arrive. The client then stays on the same
 	// lock.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
@@ -69,22 +70,29 @@ func tokenOf(lock *fsm.LockView, person string) uint64 {
 	return 0
 }
 
-// settle repeats a request until it gets a response, even after the run has ended. Like a command
-// line, it uses a new connection each time.
+// settle repeats a request until it gets a response, even after the run has ended. It reconnects
+// after a failure, because the cluster might be a new one.
 func (c *client) settle(ctx context.Context, send func(context.Context, *remote.Backend) (bool, error)) (bool, error) {
 	ctx, done := context.WithTimeout(context.WithoutCancel(ctx), settleMax)
 	defer done()
 	for {
-		b, err := remote.Open(c.nodes.addresses, remote.Options{TLS: c.nodes.files})
-		if err != nil {
-			return false, err
+		if c.backend == nil {
+			b, err := remote.Open(c.nodes.addresses, remote.Options{TLS: c.nodes.files})
+			if err != nil {
+				return false, err
+			}
+			c.backend = b
 		}
 		trying, cancel := context.WithTimeout(ctx, manualTimeout)
-		ok, err := send(trying, b)
+		ok, err := send(trying, c.backend)
 		cancel()
-		_ = b.Close()
-		if err == nil || !wait.For(ctx, nil, resendAfter/12) {
-			return ok, err
+		if err == nil {
+			return ok, nil
+		}
+		_ = c.backend.Close()
+		c.backend = nil
+		if !wait.For(ctx, nil, resendAfter/12) {
+			return false, err
 		}
 	}
 }
@@ -99,7 +107,8 @@ func (w *world) listManualHolds(ctx context.Context) {
 		w.mu.Lock()
 		for _, lock := range got.objects("locks") {
 			for _, holder := range lock.objects("holders") {
-				if who := holder.text("who"); who != "" {
+				// With a policy, the identity follows the name.
+				if who, _, _ := strings.Cut(holder.text("who"), " "); who != "" {
 					w.trace.Listed = append(w.trace.Listed, history.Listed{Person: who, From: sent, To: history.HostClock()})
 				}
 			}

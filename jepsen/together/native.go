@@ -78,12 +78,15 @@ func nativeBlocked(ctx context.Context, c *client, name string) (*hold, error) {
 	if err != nil {
 		return nil, err
 	}
+	connection := c.backend
+	c.backend = nil
 	over := func(ctx context.Context) { // in the background, because Close can block on the log
 		ctx = context.WithoutCancel(ctx)
 		go func() {
 			closing, done := context.WithTimeout(ctx, ttl)
 			defer done()
 			_ = client.Close(closing)
+			_ = connection.Close()
 		}()
 	}
 	waiting, done := context.WithTimeout(ctx, ttl)
