@@ -43,8 +43,7 @@ func badGRPC(c *cluster) []refusal {
 		{"a TTL out of range", c.do(fsm.Command{
 			Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: 3}, Secret: fsm.Secret{1}, TTL: 1,
 		}), "invalid", "500ms..24h"},
-		{"speaking for another session", c.do(fsm.Command{Op: fsm.OpClose, Session: 1, Incarnation: 1, Seq: 1}), "bad_secret",
-			"wrong secret"},
+		{"speaking for another session", c.closeHolder, "bad_secret", "wrong secret"},
 		{"an unknown session", c.attach(999999), "refused", "session gone"},
 		{"a malformed message", c.call(inspect, []byte("\xff\xff\xff")), "gRPC Internal", "unmarshal"},
 		{"a message cut short", c.call(inspect, []byte("\x0a\x40abc")), "gRPC Internal", "unmarshal"},
@@ -71,12 +70,18 @@ func (c *cluster) do(command fsm.Command) func(*testing.T) (string, string) {
 	return func(t *testing.T) (string, string) { return answered(t, c.dial(t), command) }
 }
 
+// closeHolder tries to close another client's session.
+func (c *cluster) closeHolder(t *testing.T) (string, string) {
+	id := fsm.SessionID(number(t, c.show("before").Holders[0].Session))
+	return c.do(fsm.Command{Op: fsm.OpClose, Session: id, Incarnation: 1, Seq: 1})(t)
+}
+
 // raw is like do, but in a new session.
 func (c *cluster) raw(command fsm.Command) func(*testing.T) (string, string) {
 	return func(t *testing.T) (string, string) {
 		b := c.dial(t)
 		opened, err := b.Do(t.Context(), fsm.Command{
-			Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: 2}, Secret: fsm.Secret{1}, TTL: 60 * fsm.Second,
+			Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: 60 * fsm.Second,
 		})
 		if err != nil || opened.Status != fsm.StatusOK {
 			t.Fatalf("open: %+v, %v", opened, err)

@@ -104,7 +104,10 @@ func (i *intruder) dial(at string, kind transport.Kind) (*transport.Conn, error)
 
 // announce performs the handshake of raft and forward streams: length-prefixed JSON each way.
 func (i *intruder) announce(c *transport.Conn) (why refused, err error) {
-	text, err := json.Marshal(i.report())
+	text, err := json.Marshal(struct {
+		report
+		Draft int `json:"draft"`
+	}{i.report(), fsm.Draft})
 	if err != nil {
 		return why, err
 	}
@@ -126,6 +129,7 @@ func (i *intruder) announce(c *transport.Conn) (why refused, err error) {
 func (i *intruder) ask(c *transport.Conn, kind string) (from report, why refused, err error) {
 	text, err := json.Marshal(map[string]any{
 		"kind": kind, "from": i.report(), "step": map[string]string{"action": "demote", "id": "unknown"},
+		"draft": fsm.Draft,
 	})
 	if err != nil {
 		return from, why, err
