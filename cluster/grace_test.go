@@ -118,7 +118,10 @@ func TestBootstrapWithGuardedNames(t *testing.T) {
 	w.want(a, p.acquire("x", 0), fsm.StatusOK)
 	// An initial member is still missing when this node restarts with different flags from the
 	// leader's.
-	a.cfg.Guard = []string{"before/"}
+	w.tune = func(c *Config) { c.Guard = []string{"before/"} }
+	w.kill(a)
+	w.restart(a)
+	w.ready(a)
 	if err := a.begin(t.Context(), datadir.Record{}); err != nil || !slices.Equal(a.Guarded(), []string{"g/"}) {
 		t.Errorf("it guards %q, %v", a.Guarded(), err)
 	}
