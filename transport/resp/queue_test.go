@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
@@ -126,6 +127,7 @@ func TestLongCommandsLeaveQueues(t *testing.T) {
 				c := connect()
 				go func() { _, _ = io.Copy(io.Discard, c) }()
 			}
+			synctest.Wait() // the readers are idle, so the test can dispatch for them
 			var run atomic.Int64
 			s.mu.Lock()
 			var all []*conn
