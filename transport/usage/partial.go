@@ -11,7 +11,7 @@ const partialStep = 64 << 10
 type partial struct {
 	requests  atomic.Int64 // that are incomplete
 	completed atomic.Int64 // bytes, since the last read
-	charged   atomic.Int64 // bytes; whoever swaps them out must refund them or put them back
+	charged   atomic.Int64 // bytes; a goroutine that takes them must refund or return them
 
 	bytes int64 // used only by the connection's reader
 }
