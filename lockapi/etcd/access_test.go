@@ -54,7 +54,7 @@ func TestRestrictedUser(t *testing.T) {
 		"another prefix": as("locker:p%40ss%2Fword", ""), "a wrong password": as("locker:wrong", "locks/"),
 	} {
 		_, err := storetest.User(t, url, lockapi.Options{}).Inspect(ctx, "x")
-		if err == nil || errors.Is(err, lockapi.ErrUnavailable) || !strings.Contains(err.Error(), "password") {
+		if err == nil || errors.Is(err, lockapi.ErrUnavailable) || !strings.Contains(err.Error(), "credentials") {
 			t.Errorf("%s: %v", what, err)
 		}
 		short, cancel := context.WithTimeout(ctx, 3*time.Second)
