@@ -141,13 +141,15 @@ func (run *trial) startClients() func(context.Context) clientResult {
 		load = "mixed"
 	}
 	ttl := "1s" // short, so that many expire
+	limit := *lasts
 	if load == "engine" {
-		ttl = "4s" // these clients should keep their locks
+		ttl = "4s"         // these clients should keep their locks
+		limit += time.Hour // they are interrupted below
 	}
 	var stdout, stderr bytes.Buffer
 	cmd := run.rig.Lockd(context.Background(), "jepsen", "--endpoints", run.rig.Endpoints(), "--workload", load, "--seed",
 		fmt.Sprint(*seed),
-		"--time", lasts.String(), "--clients", fmt.Sprint(trialClients), "--ttl", ttl, "--wait", "100ms", "--timeout", "2s",
+		"--time", limit.String(), "--clients", fmt.Sprint(trialClients), "--ttl", ttl, "--wait", "100ms", "--timeout", "2s",
 		"--out", filepath.Join(run.dir, "history"), "--json")
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // forward Ctrl-C only after recovery
@@ -157,6 +159,11 @@ func (run *trial) startClients() func(context.Context) clientResult {
 		_ = cmd.Wait()
 	})
 	return func(ctx context.Context) (got clientResult) {
+		if load == "engine" { // Idle needs the whole quiet time, however long the last fault took
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, quietTime)
+			defer cancel()
+		}
 		stopping := context.AfterFunc(ctx, func() { _ = cmd.Process.Signal(os.Interrupt) })
 		defer stopping()
 		ended := cmd.Wait()
