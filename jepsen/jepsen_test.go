@@ -118,11 +118,12 @@ func TestEngine(t *testing.T) {
 
 // Three nodes run in this process, on loopback.
 func TestCluster(t *testing.T) {
-	addresses := porttest.Addresses(t, 3)
+	addresses, key := porttest.Addresses(t, 3), porttest.ClusterKey()
 	var nodes []backend.Backend
 	for i, address := range addresses {
 		node, err := cluster.Open(cluster.Config{
 			ID: fmt.Sprintf("n%d", i+1), DataDir: t.TempDir(), Listen: address, Join: addresses, BootstrapExpect: 3,
+			ClusterKey: key,
 		})
 		require.NoError(t, err)
 		t.Cleanup(func() { node.Close() })

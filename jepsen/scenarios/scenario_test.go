@@ -38,10 +38,11 @@ func newScenario(t *testing.T, tune ...func(*cluster.Config)) *scenario {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*waitTimeout)
 	s := &scenario{t: t, ctx: ctx, record: history.NewRecorder()}
-	addresses := porttest.Addresses(t, 3)
+	addresses, key := porttest.Addresses(t, 3), porttest.ClusterKey()
 	for i, address := range addresses {
 		s.nodes = append(s.nodes, &node{cfg: cluster.Config{
 			ID: fmt.Sprintf("n%d", i+1), DataDir: t.TempDir(), Listen: address, Join: addresses, BootstrapExpect: 3,
+			ClusterKey:       key,
 			HeartbeatTimeout: 300 * time.Millisecond, NoGossip: true,
 		}})
 	}

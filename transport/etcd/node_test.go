@@ -15,6 +15,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
+	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
 	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/rpc"
@@ -43,10 +44,11 @@ func startNodes(t testing.TB, n int) []*testNode {
 		require.NoError(t, err)
 		ports[i], join[i] = port, port.Addr().String()
 	}
-	nodes := make([]*testNode, n)
+	nodes, key := make([]*testNode, n), porttest.ClusterKey()
 	for i := range n {
 		node := startNode(t, ports[i], cluster.Config{
 			ID: fmt.Sprintf("n%d", i+1), DataDir: t.TempDir(), Join: join, NoGossip: true, BootstrapExpect: n, Port: ports[i],
+			ClusterKey: key,
 		})
 		t.Cleanup(func() {
 			assert.NoError(t, node.stop())
