@@ -121,8 +121,8 @@ type Restore struct {
 	// granted immediately. With LongestTTL, it confirms that only for clients with longer leases.
 	ClientsStopped bool
 	// LongestTTL is the longest TTL that a client of the old cluster may have, at most 24 hours. No
-	// locks are granted until such holders have given up. Without ClientsStopped, it matters only if
-	// it exceeds both 10 seconds and the TTLs in the backup.
+	// locks are granted until such holders have given up. Without ClientsStopped, it matters only
+	// if it exceeds both 10 seconds and the TTLs in the backup.
 	LongestTTL time.Duration
 	// NoBackup replaces a lost cluster without reading a backup. Clients of the lost cluster do not
 	// recognize the new one.

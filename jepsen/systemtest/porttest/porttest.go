@@ -54,7 +54,7 @@ func Addresses(t testing.TB, n int) (all []string) {
 }
 
 // ClusterKey returns a key for one test cluster. Its ports might have belonged to a stopped member
-// of another test's cluster, whose nodes still dial them. Without a key, it would defer to them.
+// of another test's cluster, whose nodes still dial them. Without a key, it would not form.
 func ClusterKey() []byte { return fmt.Appendf(nil, "%032x", rand.Uint64()) }
 
 func loopback(port int) string { return fmt.Sprint("127.0.0.1:", port) }
