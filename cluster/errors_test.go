@@ -10,7 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/lockapi"
 )
 

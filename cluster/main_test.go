@@ -5,7 +5,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
+	"github.com/lockd-io/lockd/internal/testing/leaktest"
 )
 
 // TestMain ignores one memberlist goroutine: a probe waits about a second for its response, even

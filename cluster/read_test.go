@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 

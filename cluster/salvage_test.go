@@ -10,7 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/backup"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // image copies a node's data directory as a power failure would leave it.

@@ -6,7 +6,7 @@ import (
 	"io"
 	"testing"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // A workload has a state machine with many sessions, which hold many names, and the next entry.

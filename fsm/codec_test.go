@@ -14,9 +14,9 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
-	"github.com/lockd-io/lockd/jepsen/systemtest/testsize"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // A corpus has everything that running the storybooks encodes.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // keyspaceState is the example state with keys and leases, some of them in the queues of locks.

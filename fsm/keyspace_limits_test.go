@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // keyspaceCommand is a request of session 4 of the example state.

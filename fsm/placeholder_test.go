@@ -5,7 +5,7 @@ import (
 	"unsafe"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // TestPlaceholderKeepsNoEntry: a decoded entry's strings alias one buffer of up to EntrySizeMax,

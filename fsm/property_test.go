@@ -14,7 +14,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/testsize"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // TestProperties applies random entries to the state machine. After each entry it checks that

@@ -7,7 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/fsm/quota"
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/internal/testing/assert"
 )
 
 // A valueDriver sends the commands of several identities, and checks after each that an identity

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/internal/testing/assert"
 )
 
 // nodeSteps are the limits of nodes: TestMain sets others for most tests.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/quota"
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/internal/testing/assert"
 )
 
 // storedIn returns a state in which each of n locks has a value, and is held.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/quota"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // TestValuesSize: all keys together have a limit, also after a restart, and room again when keys

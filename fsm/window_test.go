@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/quota"
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/internal/testing/assert"
 )
 
 // TestSlotsAreReused: a session's command 1 stays outstanding for a long time, and later ones do

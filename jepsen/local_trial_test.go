@@ -16,10 +16,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/faults/overlay"
+	"github.com/lockd-io/lockd/internal/testing/overlay"
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/report"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 )
 

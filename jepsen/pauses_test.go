@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/rig"
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 	"github.com/lockd-io/lockd/jepsen/workload"
 )

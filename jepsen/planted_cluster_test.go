@@ -15,10 +15,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/testing/porttest"
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/harness"
 	"github.com/lockd-io/lockd/jepsen/rig"
-	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // startRig starts a cluster into which faults can be injected.

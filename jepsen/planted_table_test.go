@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/faults/overlay"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/overlay"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // together is the workload in which clients of all protocols contend for the same locks, alongside

@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/faults/overlay"
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/overlay"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 var (

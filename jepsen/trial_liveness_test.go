@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/rig"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 )
 

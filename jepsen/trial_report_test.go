@@ -8,10 +8,10 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/report"
 	"github.com/lockd-io/lockd/jepsen/rig"
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
+	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 )
 

@@ -4,7 +4,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
+	"github.com/lockd-io/lockd/internal/testing/leaktest"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }

@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // useAllDescriptors opens files until the process runs out of descriptors. release closes them.

@@ -6,8 +6,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/console"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/console"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // Without a terminal, SIGHUP comes from logrotate or a reload, and does not stop a node.

@@ -20,7 +20,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/lockd-io/lockd/internal/cli"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/require"
 	_ "github.com/lockd-io/lockd/lockapi/mem" // for --backend mem://
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/lockd-io/lockd/cmd/lockd/internal/run"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/cli"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/redis"
 )

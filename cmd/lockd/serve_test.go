@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/internal/cli"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // A node serves, stops on a signal, and keeps its state across a restart.

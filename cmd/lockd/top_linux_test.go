@@ -4,8 +4,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
-	"github.com/lockd-io/lockd/jepsen/systemtest/console"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/console"
 )
 
 // On a terminal, lockd top shows a newly acquired lock, opens its details, and restores the

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/quota"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 func put(key, value string, lease LeaseID) Op {

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/jepsen/systemtest/testsize"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 var (

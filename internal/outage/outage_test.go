@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
+	"github.com/lockd-io/lockd/internal/testing/logtest"
 )
 
 func TestReporter(t *testing.T) {

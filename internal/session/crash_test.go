@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
+	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
+	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 )
 

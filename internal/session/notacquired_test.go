@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/jepsen/systemtest/sessiontest"
+	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/wait"
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 

@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/leaktest"
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/driver"
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
-	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/service"
 	"github.com/lockd-io/lockd/transport/web"

@@ -14,7 +14,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/lockd-io/lockd/jepsen/faults/overlay"
+	"github.com/lockd-io/lockd/internal/testing/overlay"
 )
 
 // A mutant replaces one operator.

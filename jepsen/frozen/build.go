@@ -17,7 +17,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // ErrNoHistory means that the source tree is not a git repository.

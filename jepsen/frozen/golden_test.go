@@ -20,7 +20,7 @@ import (
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cluster/backup"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/fsm/story"
+	"github.com/lockd-io/lockd/internal/testing/story"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport"
 )

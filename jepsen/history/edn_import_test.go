@@ -8,7 +8,7 @@ import (
 
 	"olympos.io/encoding/edn"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // A history can be one map per line, a vector, a list, or records.

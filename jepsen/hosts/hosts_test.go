@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/hosts"
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A fault that has no effect would make every service look safe, so these tests check each effect.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // A node takes a while to reject an unusable disk. Until then it runs without logging.

@@ -59,10 +59,10 @@ var layers = []layer{
 
 	// The checkers are part of lockd jepsen. The rig for lockd's own clusters is above it.
 	{50, "jepsen/rig", []string{"golang.org/x/sys/unix"}},
-	{50, "jepsen/systemtest/console", []string{"golang.org/x/sys/unix"}},
+	{50, "internal/testing/console", []string{"golang.org/x/sys/unix"}},
 	// Shared by the mutation tests and the jepsen suite.
 	{55, "jepsen/frozen", nil},
-	{50, "jepsen/faults/overlay", nil},
+	{50, "internal/testing/overlay", nil},
 	{35, "jepsen/conformance", nil},
 	{35, "jepsen/trial", nil},
 	{30, "jepsen/verdict", []string{"github.com/anishathalye/porcupine"}},
@@ -131,7 +131,7 @@ var layers = []layer{
 	{24, "transport/advice", nil},
 	{25, "transport/findings", nil},
 	{22, "transport/access", []string{"go.yaml.in/yaml/v3", "google.golang.org/grpc"}},
-	{23, "transport/access/accesstest", nil},
+	{23, "internal/testing/accesstest", nil},
 	// Resource usage per client.
 	{21, "transport/usage", nil},
 	{10, "transport/reload", nil},
@@ -159,15 +159,15 @@ var layers = []layer{
 	{0, "internal/urlquery", nil},
 
 	// Only for tests.
-	{3, "jepsen/systemtest/assert", nil},
-	{4, "jepsen/systemtest/require", nil},
-	{5, "jepsen/systemtest/logtest", nil},
-	{5, "jepsen/systemtest/testsize", nil},
-	{5, "jepsen/systemtest/porttest", nil},
-	{45, "jepsen/systemtest/sessiontest", nil},
-	{45, "jepsen/systemtest/storetest", nil},
-	{5, "jepsen/systemtest/leaktest", []string{"go.uber.org/goleak"}},
-	{5, "fsm/story", []string{"github.com/cockroachdb/datadriven"}},
+	{3, "internal/testing/assert", nil},
+	{4, "internal/testing/require", nil},
+	{5, "internal/testing/logtest", nil},
+	{5, "internal/testing/testsize", nil},
+	{5, "internal/testing/porttest", nil},
+	{45, "internal/testing/sessiontest", nil},
+	{45, "internal/testing/storetest", nil},
+	{5, "internal/testing/leaktest", []string{"go.uber.org/goleak"}},
+	{5, "internal/testing/story", []string{"github.com/cockroachdb/datadriven"}},
 	// For cluster operators.
 	{5, "lockapi/admin", nil},
 	// For any package that takes a logger.

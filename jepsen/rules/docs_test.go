@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // eachFile visits the repository's files that have one of the suffixes. It skips .git, which
@@ -39,7 +39,7 @@ func TestDocumentsNameTests(t *testing.T) {
 			there = append(there, string(m[1]))
 		}
 	}, "_test.go")
-	stories, err := filepath.Glob("fsm/story/*.txt")
+	stories, err := filepath.Glob("internal/testing/story/*.txt")
 	require.NoError(t, err)
 	edges, err := filepath.Glob("fsm/testdata/edges/*.txt")
 	require.NoError(t, err)

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/history"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/workload"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )

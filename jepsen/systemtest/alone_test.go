@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // Three nodes are each configured to bootstrap a single-node cluster and to join the other two, and

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/wait"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
 

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/internal/testing/porttest"
 )
 
 // startSingleNode starts a single-node cluster and waits until it is ready.

@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/porttest"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // startNode starts a single-node cluster.

@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/console"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/console"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // roundsEnv names the variable that sets how many times tests try to produce two holders.

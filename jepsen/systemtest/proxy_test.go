@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/internal/testing/porttest"
 )
 
 // startProxy returns the address of a proxy to target. It resets every connection after a random

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/driver"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 	"github.com/lockd-io/lockd/jepsen/trial"
 )
 

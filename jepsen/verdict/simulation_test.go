@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/jepsen/history"
-	"github.com/lockd-io/lockd/jepsen/systemtest/testsize"
 	"github.com/lockd-io/lockd/jepsen/workload"
 )
 

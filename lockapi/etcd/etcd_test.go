@@ -5,8 +5,8 @@ package etcd_test
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
-	"github.com/lockd-io/lockd/jepsen/systemtest/storetest"
+	"github.com/lockd-io/lockd/internal/testing/leaktest"
+	"github.com/lockd-io/lockd/internal/testing/storetest"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/backend/backendtest"
 )

@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
-	"github.com/lockd-io/lockd/jepsen/systemtest/storetest"
+	"github.com/lockd-io/lockd/internal/testing/porttest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/storetest"
 	"github.com/lockd-io/lockd/lockapi"
 )
 

@@ -14,9 +14,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
-	"github.com/lockd-io/lockd/jepsen/systemtest/storetest"
+	"github.com/lockd-io/lockd/internal/testing/porttest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/storetest"
 	_ "github.com/lockd-io/lockd/lockapi/etcd"
 )
 

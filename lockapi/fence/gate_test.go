@@ -3,7 +3,7 @@ package fence
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/internal/testing/assert"
 )
 
 // Requests with the tokens 6 and 7 have waited for one with 5, and 7 was faster. Then 6 is late.

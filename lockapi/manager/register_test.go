@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/manager"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // The disk of the only node stalls. The client looks for a better node, and keeps its link: a new

@@ -4,7 +4,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // A host gets one quota, whichever of its addresses it uses.

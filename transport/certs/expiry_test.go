@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // Warnings escalate 30, 7 and 1 days before expiry, and at expiry. A one-day certificate warns only

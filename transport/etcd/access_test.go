@@ -7,9 +7,9 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/accesstest"
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/transport/access"
-	"github.com/lockd-io/lockd/transport/access/accesstest"
 )
 
 // callerWith returns a client with the given policy rules.

@@ -10,8 +10,8 @@ import (
 
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // A lineReader reads a streaming response line by line.

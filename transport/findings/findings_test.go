@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/testing/accesstest"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport/access"
-	"github.com/lockd-io/lockd/transport/access/accesstest"
 	"github.com/lockd-io/lockd/transport/advice"
 	"github.com/lockd-io/lockd/transport/contain"
 )

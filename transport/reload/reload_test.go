@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/logtest"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // A valid new file replaces the value. An invalid or missing one keeps the old value and is logged

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/accesstest"
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/access"
-	"github.com/lockd-io/lockd/transport/access/accesstest"
 	"github.com/lockd-io/lockd/transport/service"
 )
 

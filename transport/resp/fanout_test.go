@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/testing/accesstest"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/access"
-	"github.com/lockd-io/lockd/transport/access/accesstest"
 	"github.com/lockd-io/lockd/transport/contain"
 	"github.com/lockd-io/lockd/transport/service"
 )

@@ -15,9 +15,9 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
-	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/leaktest"
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/resp/script/scripttest"

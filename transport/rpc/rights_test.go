@@ -8,10 +8,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/lockd-io/lockd/internal/testing/accesstest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/access"
-	"github.com/lockd-io/lockd/transport/access/accesstest"
 	"github.com/lockd-io/lockd/transport/service"
 	"github.com/lockd-io/lockd/transport/wire"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"

@@ -20,7 +20,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // heartbeat is so long that no timeout that derives from it expires in a test.

@@ -15,7 +15,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/cluster/raftlog"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // A member gets the entries in rounds. It is caught up after a short one, or when it lacks nothing.

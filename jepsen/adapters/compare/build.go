@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/lockd-io/lockd/jepsen/faults/overlay"
+	"github.com/lockd-io/lockd/internal/testing/overlay"
 )
 
 // The paths are relative to jepsen/adapters, where this program runs.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/harness"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // A short run: both services start, and both libraries can lock.

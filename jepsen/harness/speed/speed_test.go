@@ -5,8 +5,8 @@ import (
 	"os"
 	"testing"
 
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/harness"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
 )
 
 // replay returns a contender that reports these costs in rotation.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/installed"
-	"github.com/lockd-io/lockd/jepsen/systemtest/servers"
+	"github.com/lockd-io/lockd/internal/testing/installed"
+	"github.com/lockd-io/lockd/internal/testing/servers"
 )
 
 // A client is a lock library and a program that uses it.

@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
-	"github.com/lockd-io/lockd/jepsen/systemtest/servers"
+	"github.com/lockd-io/lockd/internal/testing/porttest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/servers"
 )
 
 // testPatroni runs two PostgreSQL servers under Patroni, with its leader key in the cluster. The

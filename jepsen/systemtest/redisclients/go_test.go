@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/installed"
-	"github.com/lockd-io/lockd/jepsen/systemtest/servers"
+	"github.com/lockd-io/lockd/internal/testing/installed"
+	"github.com/lockd-io/lockd/internal/testing/servers"
 )
 
 // goClients share one program in go/, whose first argument selects the client.

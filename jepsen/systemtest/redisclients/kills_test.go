@@ -10,8 +10,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
-	"github.com/lockd-io/lockd/jepsen/systemtest/servers"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/servers"
 )
 
 const (

@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/installed"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
-	"github.com/lockd-io/lockd/jepsen/systemtest/servers"
+	"github.com/lockd-io/lockd/internal/testing/installed"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/servers"
 )
 
 // A knowing client is configured with several nodes.

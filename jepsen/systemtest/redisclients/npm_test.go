@@ -5,8 +5,8 @@ package redisclients
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/installed"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/installed"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // npmClients are the programs in node/. make deps WITH=clients installs their packages.

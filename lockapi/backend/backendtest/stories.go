@@ -8,7 +8,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/fsm/story"
+	"github.com/lockd-io/lockd/internal/testing/story"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 

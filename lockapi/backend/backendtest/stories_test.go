@@ -9,7 +9,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/lockd-io/lockd/fsm/story"
+	"github.com/lockd-io/lockd/internal/testing/story"
 )
 
 // TestWhatIsReplayed checks testdata/replayed.txt, which lists how much of each storybook is

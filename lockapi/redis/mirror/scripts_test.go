@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
-	"github.com/lockd-io/lockd/lockapi/redis/mirror/redistest"
+	"github.com/lockd-io/lockd/internal/testing/redistest"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 func newTestServer(t *testing.T) (*server, *redistest.Server) {

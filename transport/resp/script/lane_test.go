@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/transport/resp/script"
 	"github.com/lockd-io/lockd/transport/resp/script/frame"
 	"github.com/lockd-io/lockd/transport/resp/script/scripttest"

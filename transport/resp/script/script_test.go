@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/leaktest"
+	"github.com/lockd-io/lockd/internal/testing/leaktest"
 	"github.com/lockd-io/lockd/transport/resp/data"
 	"github.com/lockd-io/lockd/transport/resp/data/datatest"
 	"github.com/lockd-io/lockd/transport/resp/script"

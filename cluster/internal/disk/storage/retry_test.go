@@ -18,7 +18,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/cluster/raftlog"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // A write that fails for lack of file descriptors is retried, and the storage does not fail. If

@@ -14,8 +14,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/raftlog"
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // A vote is made durable in one write before the response, even if the power fails before raft.db

@@ -9,9 +9,9 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
-	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/porttest"
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/transport"
 )
 

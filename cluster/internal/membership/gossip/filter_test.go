@@ -17,8 +17,8 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 var testKey = []byte("0123456789abcdef")

@@ -17,7 +17,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
+	"github.com/lockd-io/lockd/internal/testing/assert"
 )
 
 // A testProposer is a Proposer with a real Machine and a fake Raft, which commits every entry

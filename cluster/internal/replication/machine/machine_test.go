@@ -16,7 +16,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // A testMachine is a Machine that stops after a failure like a node, together with its Callers.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/console"
+	"github.com/lockd-io/lockd/internal/testing/console"
 )
 
 // The command starts in the foreground only if no other process in the job might need the terminal.

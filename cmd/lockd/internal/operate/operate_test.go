@@ -8,7 +8,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/backup"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/cli"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 

@@ -28,10 +28,10 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/accesstest"
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/access"
-	"github.com/lockd-io/lockd/transport/access/accesstest"
 	"github.com/lockd-io/lockd/transport/wire"
 	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )

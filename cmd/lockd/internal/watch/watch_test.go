@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/nodes"
-	"github.com/lockd-io/lockd/jepsen/systemtest/assert"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // A fakeNode has one event, named after its index, for each index above oldest up to last.

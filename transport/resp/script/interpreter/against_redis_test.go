@@ -10,7 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/lockd-io/lockd/lockapi/redis/mirror/redistest"
+	"github.com/lockd-io/lockd/internal/testing/redistest"
 	"github.com/lockd-io/lockd/transport/resp/data"
 	"github.com/lockd-io/lockd/transport/resp/data/datatest"
 )

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/transport/resp/data"
 	"github.com/lockd-io/lockd/transport/resp/data/datatest"
 	"github.com/lockd-io/lockd/transport/resp/script/interpreter"

@@ -22,7 +22,7 @@ import (
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/installed"
+	"github.com/lockd-io/lockd/internal/testing/installed"
 )
 
 // markup is a lock name that would run a script if the page parsed it as HTML.

@@ -15,7 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/porttest"
+	"github.com/lockd-io/lockd/internal/testing/porttest"
 )
 
 // startTimeout bounds the wait for a server to start.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/systemtest/logtest"
-	"github.com/lockd-io/lockd/jepsen/systemtest/require"
+	"github.com/lockd-io/lockd/internal/testing/logtest"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // A Process is a program that runs until it is killed.
