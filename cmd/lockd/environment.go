@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/run"
-	"github.com/lockd-io/lockd/internal/cli"
 )
 
 // fromEnvironment fills in the flags that the command line does not set: first from LOCKD_*

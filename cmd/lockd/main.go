@@ -27,17 +27,17 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 	"github.com/spf13/cobra"
 
+	"github.com/lockd-io/lockd/cmd/lockd/internal/bench"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/doctor"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/jepsen"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/operate"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/run"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/serve"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/top"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/watch"
-	"github.com/lockd-io/lockd/internal/cli"
 	"github.com/lockd-io/lockd/internal/logqueue"
-	"github.com/lockd-io/lockd/jepsen/harness/benchcmd"
-	"github.com/lockd-io/lockd/jepsen/harness/jepsencmd"
 	"github.com/lockd-io/lockd/transport/resp/script/worker"
 )
 
@@ -89,7 +89,7 @@ of --config, LOCKD_CONFIG, ~/.config/lockd/client.yaml and
 		PersistentPreRunE: fromEnvironment,
 	}
 	root.AddCommand(serve.Command(), serve.Dev(), run.Command(), top.Command(), watch.Command(), doctor.Advise(),
-		benchcmd.Command(), jepsencmd.Command(), doctor.Command(), newVersion(), newManual())
+		bench.Command(), jepsen.Command(), doctor.Command(), newVersion(), newManual())
 	root.AddCommand(operate.Commands()...)
 	root.SetFlagErrorFunc(cli.FlagError)
 	walk(root, cli.CheckArguments)

@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 	"go.uber.org/zap"
 
-	"github.com/lockd-io/lockd/jepsen/harness/load"
+	"github.com/lockd-io/lockd/internal/loadgen"
 )
 
 // EtcdConfig configures a silent client that balances calls over etcd members or lockd nodes.
@@ -29,21 +29,21 @@ func EtcdSession(ctx, alive context.Context, client *clientv3.Client, ttl time.D
 
 // EtcdMutex is the adapter for etcd's concurrency.Mutex. Each client has its own session, opened on
 // first use and again after it expires. The token is the revision at which the lock was acquired.
-func EtcdMutex(config clientv3.Config, ttl time.Duration) load.Dial {
-	return func(context.Context) (load.Conn, error) {
+func EtcdMutex(config clientv3.Config, ttl time.Duration) loadgen.Dial {
+	return func(context.Context) (loadgen.Conn, error) {
 		client, err := clientv3.New(config)
 		if err != nil {
-			return load.Conn{}, err
+			return loadgen.Conn{}, err
 		}
 		var mu sync.Mutex // guards sessions
 		var sessions []*concurrency.Session
-		mutex := func(name string) load.Mutex {
+		mutex := func(name string) loadgen.Mutex {
 			var l etcdLease
-			return func(ctx context.Context) (load.Grant, error) {
+			return func(ctx context.Context) (loadgen.Grant, error) {
 				if l.session == nil || !l.Valid() {
 					session, err := EtcdSession(ctx, context.Background(), client, ttl)
 					if err != nil {
-						return load.Grant{}, err
+						return loadgen.Grant{}, err
 					}
 					mu.Lock()
 					l.session, sessions = session, append(sessions, session)
@@ -51,13 +51,13 @@ func EtcdMutex(config clientv3.Config, ttl time.Duration) load.Dial {
 				}
 				l.mutex = concurrency.NewMutex(l.session, name)
 				if err := l.mutex.Lock(ctx); err != nil {
-					return load.Grant{}, err
+					return loadgen.Grant{}, err
 				}
-				return load.Grant{Token: uint64(l.mutex.Header().Revision), Lease: l}, nil
+				return loadgen.Grant{Token: uint64(l.mutex.Header().Revision), Lease: l}, nil
 			}
 		}
-		return load.Conn{Mutex: mutex, Close: func(context.Context) error {
-			err := load.Parallel(len(sessions), func(i int) error { return sessions[i].Close() })
+		return loadgen.Conn{Mutex: mutex, Close: func(context.Context) error {
+			err := loadgen.Parallel(len(sessions), func(i int) error { return sessions[i].Close() })
 			return errors.Join(err, client.Close())
 		}}, nil
 	}

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/harness/load"
+	"github.com/lockd-io/lockd/internal/loadgen"
 )
 
 // replyTimeout bounds the wait for a stalled server.
@@ -124,23 +124,23 @@ func RedisOnce(ctx context.Context, address, reply string, words ...string) erro
 
 // RedisSetNX is the adapter for SET NX PX and the compare-and-delete script. It does not wait for
 // a held lock, and every client needs its own stream.
-func RedisSetNX(address string) load.Dial {
-	return func(ctx context.Context) (load.Conn, error) {
+func RedisSetNX(address string) loadgen.Dial {
+	return func(ctx context.Context) (loadgen.Conn, error) {
 		r, err := DialRedis(ctx, address, "")
 		if err != nil {
-			return load.Conn{}, err
+			return loadgen.Conn{}, err
 		}
 		script, err := r.Do("SCRIPT", "LOAD", releaseScript)
 		if err != nil {
 			r.Close()
-			return load.Conn{}, err
+			return loadgen.Conn{}, err
 		}
-		mutex := func(key string) load.Mutex {
-			release := load.ReleaseFunc(func(context.Context) error { return r.Want("1", "EVALSHA", script, "1", key, "v") })
-			return func(context.Context) (load.Grant, error) {
-				return load.Grant{Lease: release}, r.Want("OK", "SET", key, "v", "NX", "PX", "60000")
+		mutex := func(key string) loadgen.Mutex {
+			release := loadgen.ReleaseFunc(func(context.Context) error { return r.Want("1", "EVALSHA", script, "1", key, "v") })
+			return func(context.Context) (loadgen.Grant, error) {
+				return loadgen.Grant{Lease: release}, r.Want("OK", "SET", key, "v", "NX", "PX", "60000")
 			}
 		}
-		return load.Conn{Mutex: mutex, Close: func(context.Context) error { r.Close(); return nil }}, nil
+		return loadgen.Conn{Mutex: mutex, Close: func(context.Context) error { r.Close(); return nil }}, nil
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"text/tabwriter"
 
-	"github.com/lockd-io/lockd/jepsen/harness/load"
+	"github.com/lockd-io/lockd/internal/loadgen"
 )
 
 // A Table compares contenders in several cases.
@@ -38,10 +38,10 @@ type Contender struct {
 
 // Cycles returns a contender that runs plan against dial. Its figures are the cycles per second
 // and, if the plan has a Counter, that counter's increase per cycle.
-func (e *Env) Cycles(name string, plan load.Plan, dial load.Dial) Contender {
+func (e *Env) Cycles(name string, plan loadgen.Plan, dial loadgen.Dial) Contender {
 	plan.Prefix, plan.Warmup, plan.Duration = "lock/", e.Duration/4, e.Duration
 	return Contender{name, func(ctx context.Context) ([]float64, error) {
-		s, err := load.Measure(ctx, plan, dial)
+		s, err := loadgen.Measure(ctx, plan, dial)
 		return []float64{s.CyclesPerSecond, s.Counted / float64(s.Cycles)}, err
 	}}
 }

@@ -35,7 +35,7 @@ var layers = []layer{
 	{60, "jepsen", nil},
 	{60, "jepsen/faults", nil},
 	{60, "jepsen/harness/speed", []string{"go.etcd.io/etcd/client/v3"}},
-	{43, "jepsen/harness/load", nil},
+	{43, "internal/loadgen", nil},
 	{44, "jepsen/harness", []string{"go.etcd.io/etcd/client/v3", "go.uber.org/zap"}},
 	{60, "examples", nil},
 	{60, "tools", nil},
@@ -43,9 +43,9 @@ var layers = []layer{
 	// The program, its mutually independent commands, and their shared code.
 	{50, "cmd/lockd", []string{"github.com/redis/go-redis/v9/logging", "github.com/spf13/cobra",
 		"github.com/spf13/pflag"}},
-	{45, "jepsen/harness/benchcmd", []string{"github.com/spf13/cobra"}},
+	{45, "cmd/lockd/internal/bench", []string{"github.com/spf13/cobra"}},
 	{45, "cmd/lockd/internal/doctor", []string{"github.com/spf13/cobra"}},
-	{45, "jepsen/harness/jepsencmd", []string{"github.com/spf13/cobra", "github.com/spf13/pflag"}},
+	{45, "cmd/lockd/internal/jepsen", []string{"github.com/spf13/cobra", "github.com/spf13/pflag"}},
 	{45, "cmd/lockd/internal/operate", []string{"github.com/spf13/cobra"}},
 	{45, "cmd/lockd/internal/run", []string{"github.com/spf13/cobra", "golang.org/x/sys/unix"}},
 	{45, "cmd/lockd/internal/serve", []string{"github.com/prometheus/client_golang", "github.com/spf13/cobra",
@@ -54,7 +54,7 @@ var layers = []layer{
 		[]string{"github.com/gdamore/tcell/v2", "github.com/rivo/uniseg", "github.com/spf13/cobra"}},
 	{45, "cmd/lockd/internal/watch", []string{"github.com/spf13/cobra"}},
 	{44, "cmd/lockd/internal/nodes", nil},
-	{43, "internal/cli", []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/term"}},
+	{43, "cmd/lockd/internal/cli", []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/term"}},
 	{42, "cmd/lockd/internal/child", []string{"golang.org/x/sys/unix"}},
 
 	// The checkers are part of lockd jepsen. The rig for lockd's own clusters is above it.

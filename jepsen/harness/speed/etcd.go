@@ -7,8 +7,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/lockd-io/lockd/internal/loadgen"
 	"github.com/lockd-io/lockd/jepsen/harness"
-	"github.com/lockd-io/lockd/jepsen/harness/load"
 	_ "github.com/lockd-io/lockd/lockapi/etcd" // etcd://
 )
 
@@ -19,7 +19,7 @@ const (
 
 var cyclesColumn = []harness.Column{{Name: "cycles/s", Ratio: true}}
 
-func etcdMutex(c harness.Cluster) load.Dial {
+func etcdMutex(c harness.Cluster) loadgen.Dial {
 	return harness.EtcdMutex(harness.EtcdConfig(c.Addresses()), time.Minute)
 }
 
@@ -34,9 +34,9 @@ func etcd(ctx context.Context, e *harness.Env) error {
 	}
 	lockd, etcd := harness.Lockd(e.Lockd, nil), harness.Etcd(*binary)
 	// cases has one case per client count, and one in which 16 clients contend.
-	cases := func(names [2]string, dials [2]load.Dial, counts ...int) (all []harness.Case) {
+	cases := func(names [2]string, dials [2]loadgen.Dial, counts ...int) (all []harness.Case) {
 		for i, n := range append(counts, 16) {
-			plan := load.Plan{Clients: n, Streams: etcdStreams, Contended: i == len(counts)}
+			plan := loadgen.Plan{Clients: n, Streams: etcdStreams, Contended: i == len(counts)}
 			name := fmt.Sprint(n, " clients")
 			if plan.Contended {
 				name += ", one name"
@@ -52,7 +52,7 @@ func etcd(ctx context.Context, e *harness.Env) error {
 			return nil, err
 		}
 		members, err := e.Start(ctx, etcd)
-		dials := [2]load.Dial{etcdMutex(nodes), etcdMutex(members)}
+		dials := [2]loadgen.Dial{etcdMutex(nodes), etcdMutex(members)}
 		return cases([2]string{"lockd", "etcd"}, dials, 1, 16, 64, 256, 1024), err
 	}
 	memory := func(context.Context) (all []harness.Case, _ error) {
@@ -65,7 +65,7 @@ func etcd(ctx context.Context, e *harness.Env) error {
 	}
 	library := func(ctx context.Context) ([]harness.Case, error) {
 		members, err := e.Start(ctx, etcd)
-		dials := [2]load.Dial{load.URL("etcd://" + members.Endpoints()), etcdMutex(members)}
+		dials := [2]loadgen.Dial{loadgen.URL("etcd://" + members.Endpoints()), etcdMutex(members)}
 		return cases([2]string{"lockapi/etcd", "concurrency.Mutex"}, dials, 1, 64), err
 	}
 	bytesColumn := []harness.Column{{Name: "bytes", Ratio: true}}
@@ -98,7 +98,7 @@ func bytesPerItem(e *harness.Env, s harness.Service, items int, keys bool) func(
 			}
 		}
 		before := servers.Processes().ResidentMemory()
-		err = load.Parallel(items, func(i int) error {
+		err = loadgen.Parallel(items, func(i int) error {
 			if !keys {
 				_, err := client.Grant(ctx, idleTTL)
 				return err

@@ -18,8 +18,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/loadgen"
 	"github.com/lockd-io/lockd/jepsen/harness"
-	"github.com/lockd-io/lockd/jepsen/harness/load"
 )
 
 func main() {
@@ -35,7 +35,7 @@ func main() {
 
 // A benchResult is the output of lockd bench, and the CPU time of that process in seconds.
 type benchResult struct {
-	load.Summary
+	loadgen.Summary
 	cpuTime float64
 }
 

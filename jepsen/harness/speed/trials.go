@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/loadgen"
 	"github.com/lockd-io/lockd/jepsen/harness"
-	"github.com/lockd-io/lockd/jepsen/harness/load"
 )
 
 // A build is one of the two lockd binaries that before compares.
@@ -94,7 +94,7 @@ func redisPort(connections int) measureFunc {
 		if err != nil {
 			return nil, err
 		}
-		plan := load.Plan{Clients: connections, Streams: connections}
+		plan := loadgen.Plan{Clients: connections, Streams: connections}
 		return b.Cycles(b.name, plan, harness.RedisSetNX(leader.Address)).Measure(ctx)
 	}
 }
@@ -103,7 +103,7 @@ func etcdPort(ctx context.Context, b *build) ([]float64, error) {
 	if _, err := b.leader(ctx); err != nil {
 		return nil, err
 	}
-	return b.Cycles(b.name, load.Plan{Clients: 64, Streams: etcdStreams}, etcdMutex(b.nodes)).Measure(ctx)
+	return b.Cycles(b.name, loadgen.Plan{Clients: 64, Streams: etcdStreams}, etcdMutex(b.nodes)).Measure(ctx)
 }
 
 // firstLock measures the time from starting the nodes until a client holds a lock.
@@ -139,7 +139,7 @@ func heldMemory(ctx context.Context, b *build) ([]float64, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := load.Parallel(heldClients, func(i int) error { return hold(ctx, leader.Address, i) }); err != nil {
+	if err := loadgen.Parallel(heldClients, func(i int) error { return hold(ctx, leader.Address, i) }); err != nil {
 		return nil, fmt.Errorf("holding %d locks: %w", heldLocks, err)
 	}
 	text, err := harness.Get(ctx, "http://"+leader.Spare+"/debug/pprof/heap?gc=1&debug=1")

@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/nodes"
-	"github.com/lockd-io/lockd/internal/cli"
 )
 
 // Advise returns lockd advise.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )

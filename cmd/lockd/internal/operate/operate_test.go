@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/cluster/backup"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/internal/cli"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )

@@ -16,8 +16,8 @@ import (
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cluster/backup"
 	"github.com/lockd-io/lockd/cluster/raftlog"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/internal/cli"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/internal/cli"
 	"github.com/lockd-io/lockd/lockapi"
 )
 

@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
-	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"

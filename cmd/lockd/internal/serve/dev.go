@@ -20,7 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/internal/logqueue"
 	"github.com/lockd-io/lockd/transport"
 )

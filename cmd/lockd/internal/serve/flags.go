@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/transport/certs"
 	"github.com/lockd-io/lockd/transport/web"
 )

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/internal/cli"
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/transport/access"
 )

@@ -10,30 +10,30 @@ import (
 	"github.com/gofrs/flock"
 	_ "modernc.org/sqlite"
 
-	"github.com/lockd-io/lockd/jepsen/harness/load"
+	"github.com/lockd-io/lockd/internal/loadgen"
 )
 
 // adapters are the locks that are used from Go. Each keeps its state in a directory.
-var adapters = map[string]func(dir string) load.Dial{
+var adapters = map[string]func(dir string) loadgen.Dial{
 	"lockd":      lockapiMutex,
 	"cached":     cachedMutex,
 	"backend":    bareCommands,
 	"gofrs":      gofrsFlock,
-	"sqlite":     func(dir string) load.Dial { return sqliteRow(dir, "") },
-	"sqlite-wal": func(dir string) load.Dial { return sqliteRow(dir, "&_pragma=journal_mode(wal)") },
+	"sqlite":     func(dir string) loadgen.Dial { return sqliteRow(dir, "") },
+	"sqlite-wal": func(dir string) loadgen.Dial { return sqliteRow(dir, "&_pragma=journal_mode(wal)") },
 }
 
 // singleLock returns a connection to a service that has only one lock, whatever its name.
-func singleLock(acquire func(context.Context) error, release load.ReleaseFunc, close func() error) load.Conn {
-	mutex := func(ctx context.Context) (load.Grant, error) { return load.Grant{Lease: release}, acquire(ctx) }
-	return load.Conn{
-		Mutex: func(string) load.Mutex { return mutex },
+func singleLock(acquire func(context.Context) error, release loadgen.ReleaseFunc, close func() error) loadgen.Conn {
+	mutex := func(ctx context.Context) (loadgen.Grant, error) { return loadgen.Grant{Lease: release}, acquire(ctx) }
+	return loadgen.Conn{
+		Mutex: func(string) loadgen.Mutex { return mutex },
 		Close: func(context.Context) error { return close() },
 	}
 }
 
-func gofrsFlock(dir string) load.Dial {
-	return func(context.Context) (load.Conn, error) {
+func gofrsFlock(dir string) loadgen.Dial {
+	return func(context.Context) (loadgen.Conn, error) {
 		f := flock.New(filepath.Join(dir, "file"))
 		acquire := func(ctx context.Context) error {
 			_, err := f.TryLockContext(ctx, time.Millisecond) // polls until it has the lock or an error
@@ -44,15 +44,15 @@ func gofrsFlock(dir string) load.Dial {
 }
 
 // sqliteRow uses a row as a lock, held from BEGIN IMMEDIATE to COMMIT.
-func sqliteRow(dir, pragmas string) load.Dial {
-	return func(ctx context.Context) (load.Conn, error) {
+func sqliteRow(dir, pragmas string) loadgen.Dial {
+	return func(ctx context.Context) (loadgen.Conn, error) {
 		db, err := sql.Open("sqlite", "file:"+filepath.Join(dir, "locks.db")+"?_pragma=busy_timeout(60000)"+pragmas)
 		if err != nil {
-			return load.Conn{}, err
+			return loadgen.Conn{}, err
 		}
 		conn, err := db.Conn(ctx)
 		if err != nil {
-			return load.Conn{}, err
+			return loadgen.Conn{}, err
 		}
 		prepare := func(query string) func(context.Context) error {
 			statement, prepareErr := conn.PrepareContext(ctx, query)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/jepsen/harness/load"
+	"github.com/lockd-io/lockd/internal/loadgen"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/local"
 )
@@ -14,23 +14,23 @@ import (
 func lockDir(dir string) string { return filepath.Join(dir, "locks") }
 
 // lockapiMutex uses lockd as applications do.
-func lockapiMutex(dir string) load.Dial { return load.URL("local://" + lockDir(dir)) }
+func lockapiMutex(dir string) loadgen.Dial { return loadgen.URL("local://" + lockDir(dir)) }
 
 // cachedMutex keeps the lock in the client between cycles.
-func cachedMutex(dir string) load.Dial {
-	return func(ctx context.Context) (load.Conn, error) {
+func cachedMutex(dir string) loadgen.Dial {
+	return func(ctx context.Context) (loadgen.Conn, error) {
 		conn, err := lockapiMutex(dir)(ctx)
-		conn.Mutex = func(name string) load.Mutex { return conn.CachedMutex(name, time.Minute) }
+		conn.Mutex = func(name string) loadgen.Mutex { return conn.CachedMutex(name, time.Minute) }
 		return conn, err
 	}
 }
 
 // bareCommands sends the same commands without a client. It cannot wait for a held lock.
-func bareCommands(dir string) load.Dial {
-	return func(ctx context.Context) (load.Conn, error) {
+func bareCommands(dir string) loadgen.Dial {
+	return func(ctx context.Context) (loadgen.Conn, error) {
 		b, err := local.Open(ctx, lockDir(dir))
 		if err != nil {
-			return load.Conn{}, err
+			return loadgen.Conn{}, err
 		}
 		var last fsm.Result
 		do := func(c fsm.Command) (err error) {

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/loadgen"
 	"github.com/lockd-io/lockd/jepsen/harness"
-	"github.com/lockd-io/lockd/jepsen/harness/load"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/local"
 )
@@ -30,7 +30,7 @@ func hold(ctx context.Context, dir, _ string, n int) error {
 		return err
 	}
 	const clients = 8 // each is limited to 65,536 grants
-	err = load.Parallel(clients, func(i int) error {
+	err = loadgen.Parallel(clients, func(i int) error {
 		client, err := lockapi.New(b, lockapi.Options{})
 		for ; i < n && err == nil; i += clients {
 			_, err = client.Mutex(fmt.Sprint("held ", i)).Acquire(ctx)

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/loadgen"
 	"github.com/lockd-io/lockd/jepsen/harness"
-	"github.com/lockd-io/lockd/jepsen/harness/load"
 	_ "github.com/lockd-io/lockd/lockapi/redis" // redis://
 )
 
@@ -52,7 +52,7 @@ func (t tables) protocol(ctx context.Context) (cases []harness.Case, err error) 
 	}
 	server, err := t.Start(ctx, harness.Redis(1, "--appendonly", "yes", "--appendfsync", "always"))
 	for _, n := range []int{1, 64, 1024} {
-		plan := load.Plan{Clients: n, Streams: n}
+		plan := loadgen.Plan{Clients: n, Streams: n}
 		cases = append(cases, harness.Case{Name: fmt.Sprint(n, " connections"), Contenders: []harness.Contender{
 			t.Cycles("lockd, three nodes", plan, harness.RedisSetNX(leader.Address)),
 			t.Cycles("redis-server, appendfsync always", plan, harness.RedisSetNX(server.Endpoints())),
@@ -89,17 +89,17 @@ func (t tables) idleMemory(ctx context.Context) ([]harness.Case, error) {
 func (t tables) libraries(ctx context.Context) (cases []harness.Case, err error) {
 	server, err := t.Start(ctx, harness.Redis(1))
 	address := server.Endpoints()
-	add := func(name string, plan load.Plan) {
+	add := func(name string, plan loadgen.Plan) {
 		plan.Streams, plan.Counter = plan.Clients, func() float64 { return socketReads(ctx, address) }
 		cases = append(cases, harness.Case{Name: name, Contenders: []harness.Contender{
-			t.Cycles("lockapi/redis", plan, load.URL("redis://"+address)),
+			t.Cycles("lockapi/redis", plan, loadgen.URL("redis://"+address)),
 			t.Cycles("redsync", plan, goRedis(address, redsyncMutex)),
 			t.Cycles("redislock", plan, goRedis(address, redislockMutex)),
 		}})
 	}
-	add("1 client", load.Plan{Clients: 1})
-	add("16 clients", load.Plan{Clients: 16})
-	add("16 clients, one name", load.Plan{Clients: 16, Contended: true, Hold: time.Millisecond})
+	add("1 client", loadgen.Plan{Clients: 1})
+	add("16 clients", loadgen.Plan{Clients: 16})
+	add("16 clients, one name", loadgen.Plan{Clients: 16, Contended: true, Hold: time.Millisecond})
 	return cases, err
 }
 

@@ -1,9 +1,9 @@
-// Package jepsencmd implements "lockd jepsen", which tests whether a running cluster keeps its
+// Package jepsen implements "lockd jepsen", which tests whether a running cluster keeps its
 // guarantees.
 //
 // Its flags select a load from package workload, and package verdict checks the resulting history.
 // With --client, it runs package trial or package conformance instead.
-package jepsencmd
+package jepsen
 
 import (
 	"context"
@@ -19,7 +19,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 	"github.com/lockd-io/lockd/jepsen/workload"

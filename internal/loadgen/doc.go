@@ -1,4 +1,4 @@
-// Package load generates lock cycles (an acquire followed by a release) against any lock service
+// Package loadgen generates lock cycles (an acquire followed by a release) against any lock service
 // and measures them as clients see them. A client is a goroutine that runs cycles back to back.
 // Clients share streams; a stream is one [Conn]. An adapter for a service is a [Dial] function.
 //
@@ -21,4 +21,4 @@
 // One process can be too slow to saturate a cluster. [RunInWorkers] starts parts of a plan
 // simultaneously in processes that run [Work]. They report counts rather than quantiles, so the
 // merged result is exact.
-package load
+package loadgen

@@ -1,4 +1,4 @@
-package benchcmd
+package bench
 
 import (
 	"context"
@@ -7,12 +7,12 @@ import (
 	"math"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/cli"
-	"github.com/lockd-io/lockd/jepsen/harness/load"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/internal/loadgen"
 )
 
 // progress shows a progress line on a terminal until stop is called.
-func progress(ctx context.Context, w io.Writer, p load.Plan) (stop func()) {
+func progress(ctx context.Context, w io.Writer, p loadgen.Plan) (stop func()) {
 	began, total := time.Now(), p.Warmup+p.Duration
 	return cli.ShowProgress(ctx, w, func(ctx context.Context) {
 		tick := time.NewTicker(time.Second)
@@ -37,14 +37,14 @@ func printHeader(w io.Writer) {
 		"GAP MS", "FAIRNESS", "ERRORS")
 }
 
-func printRow(w io.Writer, r load.Summary) {
+func printRow(w io.Writer, r loadgen.Summary) {
 	fairness := "-"
 	if r.Fairness.Ratio != nil {
 		fairness = fmt.Sprintf("%.2f", *r.Fairness.Ratio)
 	}
 	cells := []any{fmt.Sprint(r.Clients), fmt.Sprint(r.Streams), fmt.Sprint(r.Processes),
 		fmt.Sprintf("%.0f", r.CyclesPerSecond)}
-	for _, s := range []load.Percentiles{r.Acquire, r.Cycle} {
+	for _, s := range []loadgen.Percentiles{r.Acquire, r.Cycle} {
 		cells = append(cells, threeDigits(s.P50), threeDigits(s.P99), threeDigits(s.Max))
 	}
 	fmt.Fprintf(w, rowFormat, append(cells, fmt.Sprint(r.LongestGap), fairness, fmt.Sprint(r.Errors))...)

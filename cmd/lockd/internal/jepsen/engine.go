@@ -1,4 +1,4 @@
-package jepsencmd
+package jepsen
 
 import (
 	"cmp"
@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/verdict"
 	"github.com/lockd-io/lockd/jepsen/workload"

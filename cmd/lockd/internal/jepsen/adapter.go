@@ -1,4 +1,4 @@
-package jepsencmd
+package jepsen
 
 import (
 	"cmp"
@@ -16,7 +16,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/lockd-io/lockd/internal/cli"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/jepsen/driver"
 	"github.com/lockd-io/lockd/jepsen/hosts"
 	"github.com/lockd-io/lockd/jepsen/trial"

@@ -1,5 +1,5 @@
-// Package benchcmd implements "lockd bench", the command line of package load.
-package benchcmd
+// Package bench implements "lockd bench", the command line of package load.
+package bench
 
 import (
 	"context"
@@ -15,8 +15,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/lockd-io/lockd/internal/cli"
-	"github.com/lockd-io/lockd/jepsen/harness/load"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/internal/loadgen"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -31,7 +31,7 @@ type benchFlags struct {
 	cli.Service
 	clients   []int
 	processes int
-	plan      load.Plan
+	plan      loadgen.Plan
 	cached    bool
 	asJSON    bool
 	profile   string
@@ -134,7 +134,7 @@ func (f *benchFlags) run(ctx context.Context, stdout, stderr io.Writer) error {
 	defer stop()
 	print := printRow
 	if f.asJSON {
-		print = func(w io.Writer, r load.Summary) { _ = json.NewEncoder(w).Encode(r) }
+		print = func(w io.Writer, r loadgen.Summary) { _ = json.NewEncoder(w).Encode(r) }
 	} else {
 		printHeader(stdout)
 	}
@@ -161,7 +161,7 @@ func (f *benchFlags) run(ctx context.Context, stdout, stderr io.Writer) error {
 	return nil
 }
 
-func (f *benchFlags) measure(ctx context.Context, clients int, stderr io.Writer) (load.Result, error) {
+func (f *benchFlags) measure(ctx context.Context, clients int, stderr io.Writer) (loadgen.Result, error) {
 	p := f.plan
 	p.Clients = clients
 	defer progress(ctx, stderr, p)()
@@ -170,15 +170,15 @@ func (f *benchFlags) measure(ctx context.Context, clients int, stderr io.Writer)
 	}
 	within, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
-	b, err := load.Open(within, p, f.dial(within))
+	b, err := loadgen.Open(within, p, f.dial(within))
 	if err != nil {
-		return load.Result{}, err
+		return loadgen.Result{}, err
 	}
 	return b.Run(ctx, time.Now())
 }
 
-func (f *benchFlags) dial(ctx context.Context) load.Dial {
-	return load.Backend(func() (backend.Backend, error) { return f.Open(ctx) })
+func (f *benchFlags) dial(ctx context.Context) loadgen.Dial {
+	return loadgen.Backend(func() (backend.Backend, error) { return f.Open(ctx) })
 }
 
 func profileTo(path string) (stop func(), err error) {

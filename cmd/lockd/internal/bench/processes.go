@@ -1,4 +1,4 @@
-package benchcmd
+package bench
 
 import (
 	"context"
@@ -13,20 +13,20 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/lockd-io/lockd/internal/cli"
-	"github.com/lockd-io/lockd/jepsen/harness/load"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/internal/loadgen"
 )
 
-func (f *benchFlags) measureInProcesses(ctx context.Context, p load.Plan, stderr io.Writer) (_ load.Result, err error) {
+func (f *benchFlags) measureInProcesses(ctx context.Context, p loadgen.Plan, stderr io.Writer) (_ loadgen.Result, err error) {
 	plans, err := p.Split(f.processes)
 	if err != nil {
-		return load.Result{}, cli.Usagef("%w", err)
+		return loadgen.Result{}, cli.Usagef("%w", err)
 	}
-	var workers []load.Worker
+	var workers []loadgen.Worker
 	for range plans {
 		w, process, startErr := f.start(stderr)
 		if startErr != nil {
-			return load.Result{}, startErr
+			return loadgen.Result{}, startErr
 		}
 		defer func() {
 			_ = w.In.Close() // makes the process exit
@@ -34,13 +34,13 @@ func (f *benchFlags) measureInProcesses(ctx context.Context, p load.Plan, stderr
 		}()
 		workers = append(workers, w)
 	}
-	return load.RunInWorkers(ctx, plans, workers)
+	return loadgen.RunInWorkers(ctx, plans, workers)
 }
 
-func (f *benchFlags) start(stderr io.Writer) (load.Worker, *exec.Cmd, error) {
+func (f *benchFlags) start(stderr io.Writer) (loadgen.Worker, *exec.Cmd, error) {
 	path, err := os.Executable()
 	if err != nil {
-		return load.Worker{}, nil, err
+		return loadgen.Worker{}, nil, err
 	}
 	c := exec.Command(path, "bench", "--worker")
 	c.Args[0] = os.Args[0]
@@ -49,20 +49,20 @@ func (f *benchFlags) start(stderr io.Writer) (load.Worker, *exec.Cmd, error) {
 	c.Env = f.Inherit(c.Env) // unlike a command line, this hides a password in a URL from other users
 	in, err := c.StdinPipe()
 	if err != nil {
-		return load.Worker{}, nil, err
+		return loadgen.Worker{}, nil, err
 	}
 	out, err := c.StdoutPipe()
 	if err != nil {
-		return load.Worker{}, nil, err
+		return loadgen.Worker{}, nil, err
 	}
-	return load.Worker{In: in, Out: out}, c, c.Start()
+	return loadgen.Worker{In: in, Out: out}, c, c.Start()
 }
 
 // work is the main function of a worker. It ignores Ctrl-C, which goes to the whole process
 // group: the parent stops the worker by closing its input.
 func (f *benchFlags) work(command *cobra.Command) error {
 	signal.Ignore(os.Interrupt, syscall.SIGHUP)
-	err := load.Work(command.Context(), command.InOrStdin(), command.OutOrStdout(), f.dial(command.Context()))
+	err := loadgen.Work(command.Context(), command.InOrStdin(), command.OutOrStdout(), f.dial(command.Context()))
 	if err != nil {
 		return cli.Error(cli.ExitFailure, nil) // the parent prints the error
 	}
