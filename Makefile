@@ -6,11 +6,11 @@ GO          ?= go
 MODULE      := github.com/lockd-io/lockd
 COVERED     := fsm lockapi internal/session cluster
 COVER_MIN   := 85
-CONCURRENT  := ./cluster/... ./internal/... ./lockapi/... ./transport/... ./cmd/... ./jepsen/scenarios ./jepsen/workload
+CONCURRENT  := ./cluster/... ./internal/... ./lockapi/... ./transport/... ./cmd/... ./test/scenarios ./jepsen/workload
 UNIT         = $(GO) test -vet=off -parallel 8 -json -v=false
 # The longest packages, ordered so that those that mostly sleep run next to those that compute.
-LONGEST     := fsm cmd/lockd/internal/child jepsen/scenarios cluster cmd/lockd/internal/serve examples jepsen lockapi/remote lockapi/local \
-               transport/resp/script cmd/lockd jepsen/rules transport/etcd transport/resp internal/session fsm/keyspace cluster/...
+LONGEST     := fsm cmd/lockd/internal/child test/scenarios cluster cmd/lockd/internal/serve examples jepsen lockapi/remote lockapi/local \
+               transport/resp/script cmd/lockd test/rules transport/etcd transport/resp internal/session fsm/keyspace cluster/...
 FUZZTIME    ?= 1m
 GOLANGCI    ?= $(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.12.2
 TOOL        := $(GO) tool -modfile=.ci/tools/go.mod
@@ -59,10 +59,10 @@ test-race: ## concurrent packages under the race detector; fails below 85% cover
 
 test-system: deps/etcd ## real processes under kills and pauses (root)
 	@mkdir -p bin
-	$(GO) test -tags system -count=1 -parallel 5 -timeout 40m -v ./jepsen/systemtest/... ./jepsen/hosts ./jepsen/trial | tee bin/system.log || { .ci/failures bin/system.log; exit 1; }
+	$(GO) test -tags system -count=1 -parallel 5 -timeout 40m -v ./test/system/... ./jepsen/hosts ./jepsen/trial | tee bin/system.log || { .ci/failures bin/system.log; exit 1; }
 
 mutants: ## gremlins' mutants of the packages PKG, or of the lines that differ from main; fails if under 90 % are killed: HELP=1
-	@$(GO) run ./jepsen/faults mutants $(flags)
+	@$(GO) run ./tools/mutate mutants $(flags)
 
 fuzz: ## every fuzz target for FUZZTIME (1m)
 	@for p in $$($(GO) list ./...); do \
@@ -93,43 +93,43 @@ test-with/sql                = $(call modules,lockapi/fence/sqlitetest examples/
 test-with/monitoring         = $(call modules,packaging/monitoring,) ## check that Prometheus parses the alerts and the dashboard, and that nodes export their metrics
 test-with/kubernetes         = $(call modules,packaging/kubernetes,) ## check the manifests against Kubernetes' types, and their arguments against a node
 test-with/image              = $(call modules,tools/image,-v) ## build the container image and run it with crun, read-only and with little memory (root; make deps WITH=image)
-test-with/upstream           = $(call tests,system,./jepsen/rules -run=TestUpstream) ## check with the module proxy that embedding programs still need the replace directive in docs/embedding.md
+test-with/upstream           = $(call tests,system,./test/rules -run=TestUpstream) ## check with the module proxy that embedding programs still need the replace directive in docs/embedding.md
 test-with/local              = $(call tests,,./lockapi/local -run=Each -thorough) ## host-local locks: processes count to 100,000 and die at every step of every command (two minutes)
-test-with/snapshot           = $(call tests,system,./jepsen/systemtest -run=TestSnapshotWhileANodeIsDown -state=200) ## install a 200 MB snapshot while a node is down (root; about a minute)
-test-with/hostile            = $(call tests,system,./jepsen/systemtest -run=TestHostileClients) ## 16 clients lock and count while another sends each protocol's most expensive requests (root): LASTS (20s)
-test-with/week               = $(GO) test -tags=system,week -count=1 -timeout=0 -v ./jepsen/systemtest -run=TestWeek $(flags) ## ten cron jobs on three hosts, with failures, an upgrade and a freeze (root): WEEK (1h)
+test-with/snapshot           = $(call tests,system,./test/system -run=TestSnapshotWhileANodeIsDown -state=200) ## install a 200 MB snapshot while a node is down (root; about a minute)
+test-with/hostile            = $(call tests,system,./test/system -run=TestHostileClients) ## 16 clients lock and count while another sends each protocol's most expensive requests (root): LASTS (20s)
+test-with/week               = $(GO) test -tags=system,week -count=1 -timeout=0 -v ./test/system -run=TestWeek $(flags) ## ten cron jobs on three hosts, with failures, an upgrade and a freeze (root): WEEK (1h)
 test-with/sim                = $(call tests,,./fsm/sim -run=^TestSimulation$$ -seeds=10000) ## simulate the replicated state machine under faults: SEEDS (10000) histories, starting at seed FIRST (1)
-test-with/clients            = $(call tests,clients,./jepsen/systemtest/redisclients -run=TestClients) ## third-party Redis lock clients against lockd and redis-server: RUN=TestClients/NAME, REDIS_ONLY=1
-test-with/clients-quick      = $(call tests,clients,./jepsen/systemtest/redisclients -short -run='TestClients/^(redsync-goredis|redis-py|symfony-phpredis|redlock-5)$$') ## the same with one client per language and fewer faults (one to two minutes)
-test-with/failover           = $(call tests,clients,./jepsen/systemtest/redisclients -run=TestFailover) ## multi-node Redis clients while leaders are killed (seven minutes); prints the table of docs/redis-clients.md: UPDATE=1 writes it, RUN=TestFailover/NAME
-test-with/etcd-clients       = $(call tests,clients,./jepsen/systemtest/etcdclients) ## etcd lock clients and edge cases against etcd 3.4, 3.7 and lockd: RUN=TestClients//NAME, ETCD_ONLY=1, PATRONI (absolute path of other sources)
-test-with/etcd-clients-quick = $(call tests,clients,./jepsen/systemtest/etcdclients -short -run='TestClients/lockd/^(etcdctl 3.4|Go concurrency|etcd3gw)') ## three of those clients against lockd only, with one leader kill (at most 90 s)
-test-with/browser            = $(call modules,transport/web/ui/uitest,-tags=browser -v) ## the dashboard in Chromium (make deps WITH=browser): clicks, updates, accessibility, cross-origin attacks
-test-with/pictures           = $(call modules,transport/web/ui/uitest,-tags=pictures -v) ## take dashboard screenshots, light and dark, desktop and phone: PICTURES (absolute directory; default bin)
+test-with/clients            = $(call tests,clients,./test/redisclients -run=TestClients) ## third-party Redis lock clients against lockd and redis-server: RUN=TestClients/NAME, REDIS_ONLY=1
+test-with/clients-quick      = $(call tests,clients,./test/redisclients -short -run='TestClients/^(redsync-goredis|redis-py|symfony-phpredis|redlock-5)$$') ## the same with one client per language and fewer faults (one to two minutes)
+test-with/failover           = $(call tests,clients,./test/redisclients -run=TestFailover) ## multi-node Redis clients while leaders are killed (seven minutes); prints the table of docs/redis-clients.md: UPDATE=1 writes it, RUN=TestFailover/NAME
+test-with/etcd-clients       = $(call tests,clients,./test/etcdclients) ## etcd lock clients and edge cases against etcd 3.4, 3.7 and lockd: RUN=TestClients//NAME, ETCD_ONLY=1, PATRONI (absolute path of other sources)
+test-with/etcd-clients-quick = $(call tests,clients,./test/etcdclients -short -run='TestClients/lockd/^(etcdctl 3.4|Go concurrency|etcd3gw)') ## three of those clients against lockd only, with one leader kill (at most 90 s)
+test-with/browser            = $(call modules,test/dashboard,-tags=browser -v) ## the dashboard in Chromium (make deps WITH=browser): clicks, updates, accessibility, cross-origin attacks
+test-with/pictures           = $(call modules,test/dashboard,-tags=pictures -v) ## take dashboard screenshots, light and dark, desktop and phone: PICTURES (absolute directory; default bin)
 test-with/adapters           = $(GO) test -C jepsen/adapters -mod=mod -vet=all -count=1 -parallel=6 -timeout=30m -v ./... $(flags) ## each adapter of docs/comparison.md for a few seconds, and the page against its results (root; make deps WITH=others)
-test-with/bench              = $(call modules,jepsen/harness/compare,./...); $(call tests,system,./jepsen/harness/speed) ## smoke test of the benchmark harness; measures nothing
+test-with/bench              = $(call modules,tools/bench/compare,./...); $(call tests,system,./tools/bench) ## smoke test of the benchmark harness; measures nothing
 
 jepsen/all    = $(call tests,jepsen,./jepsen -run='Test(Suite|Pauses|Local)/$(WORKLOAD)' $(if $(WORKLOAD)$(ONLY)$(LASTS),,-enough)) ## clients and faults on real processes (root): WORKLOAD, LASTS (2m30s each), SEED, ONLY, REPORT, LOCKD (absolute path of another build), HOURS (successive seeds)
 jepsen/clock  = $(call tests,jepsen,./jepsen -run=TestWallClock -clock) ## clients while the host's clock jumps forward and back (root); restores the clock afterwards
 jepsen/others = $(GO) run -C jepsen/adapters -mod=mod ./compare -bin=$(CACHE)/adapters $(flags) ## many lock services under the same faults (root; an hour; make deps WITH=others); updates docs/comparison.md: ONLY, SEED, RESUME=1
 
-faults/all    = $(GO) run ./jepsen/faults planted $(flags) ## each fault that is marked in the source must make its tests fail: ONLY, PARALLEL
+faults/all    = $(GO) run ./tools/mutate planted $(flags) ## each fault that is marked in the source must make its tests fail: ONLY, PARALLEL
 faults/jepsen = $(call tests,planted,./jepsen -run='TestPlanted(Local)?$$') ## mutation tests of the suite in jepsen: PLANTED (all) faults in lockd, each to be detected TRIES (3) times (root)
 
 bench/all    = $(GO) test -run='^$$' -bench=. -benchmem ./... $(flags) ## every Go benchmark once, with allocations
-bench/before = $(GO) run ./jepsen/harness/speed before $(flags) ## this tree against an earlier commit (BEFORE, or .ci/baseline); fails if a ratio is below 0.7: ROUNDS, TIME, ONLY, JSON=1, HELP=1
-bench/cached = $(GO) run ./jepsen/harness/speed cached $(flags) ## cached locks against ordinary ones, on a cluster (3 minutes): HELP=1
-bench/python = $(GO) run ./jepsen/harness/speed python $(flags) ## the Python client against redis-py's Lock (4 minutes; make deps WITH=clients): HELP=1
-bench/local  = $(call program,jepsen/harness/compare/local) ## local:// against flock, a robust mutex and SQLite (5 minutes): HELP=1
-bench/redis  = $(call program,jepsen/harness/compare/redis,-lockd=$(CURDIR)/bin/lockd) ## the Redis port against redis-server, and lockapi/redis against other libraries: HELP=1
-bench/etcd   = $(GO) run ./jepsen/harness/speed etcd $(flags) ## lockd against etcd, using etcd's own client (5 minutes): HELP=1
-bench/secure = $(GO) run ./jepsen/harness/speed secure $(flags) ## the cost of TLS and of a policy, compared with plaintext: HELP=1
+bench/before = $(GO) run ./tools/bench before $(flags) ## this tree against an earlier commit (BEFORE, or .ci/baseline); fails if a ratio is below 0.7: ROUNDS, TIME, ONLY, JSON=1, HELP=1
+bench/cached = $(GO) run ./tools/bench cached $(flags) ## cached locks against ordinary ones, on a cluster (3 minutes): HELP=1
+bench/python = $(GO) run ./tools/bench python $(flags) ## the Python client against redis-py's Lock (4 minutes; make deps WITH=clients): HELP=1
+bench/local  = $(call program,tools/bench/compare/local) ## local:// against flock, a robust mutex and SQLite (5 minutes): HELP=1
+bench/redis  = $(call program,tools/bench/compare/redis,-lockd=$(CURDIR)/bin/lockd) ## the Redis port against redis-server, and lockapi/redis against other libraries: HELP=1
+bench/etcd   = $(GO) run ./tools/bench etcd $(flags) ## lockd against etcd, using etcd's own client (5 minutes): HELP=1
+bench/secure = $(GO) run ./tools/bench secure $(flags) ## the cost of TLS and of a policy, compared with plaintext: HELP=1
 
 package/all     = @[[ -x bin/lockd ]] || GO="$(GO)" .ci/built bin/lockd ./cmd/lockd; packaging/package bin/lockd bin/package ## package the existing bin/lockd for this host in bin/package: an archive, and a .deb or .rpm (seconds)
 package/clients = @packaging/clients bin/package ## package the Python and JavaScript clients in bin/package: a wheel, an sdist, a .deb and an npm tarball (seconds)
 
 deps/all     = .ci/deps system ## Go modules, and the apt packages for test-system, release, package WITH=clients and test-with WITH=redis
-deps/etcd    = mkdir -p $(CACHE)/etcd && $(GO) build -C jepsen/systemtest/etcdclients/etcd -o $(CACHE)/etcd ./etcd ./etcdctl ## build etcd and etcdctl 3.7.1 in a cache directory
+deps/etcd    = mkdir -p $(CACHE)/etcd && $(GO) build -C test/etcdclients/etcd -o $(CACHE)/etcd ./etcd ./etcdctl ## build etcd and etcdctl 3.7.1 in a cache directory
 deps/browser = .ci/deps browser $(CACHE) ## Chromium (apt) and an npm package (cached), for test-with WITH=browser
 deps/image   = .ci/deps image ## crun and skopeo (apt), for test-with WITH=image
 deps/others  = .ci/deps others $(CACHE) ## other lock services (apt, and kube-apiserver from conda-forge), for jepsen WITH=others and test-with WITH=adapters

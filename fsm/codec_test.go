@@ -37,7 +37,7 @@ func collect(t testing.TB) *corpus {
 	if collected != nil {
 		return collected
 	}
-	books, err := filepath.Glob("story/*.txt")
+	books, err := filepath.Glob("../internal/testing/story/*.txt")
 	if err != nil || len(books) == 0 {
 		t.Fatal("no storybooks", err)
 	}

@@ -17,8 +17,8 @@ import (
 
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/jepsen/harness"
 	"github.com/lockd-io/lockd/jepsen/rig"
+	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
 
 // startRig starts a cluster into which faults can be injected.

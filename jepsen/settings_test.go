@@ -5,7 +5,7 @@ package jepsen_test
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/jepsen/frozen"
+	"github.com/lockd-io/lockd/internal/testing/oldbuild"
 	"github.com/lockd-io/lockd/jepsen/rig"
 )
 
@@ -19,7 +19,7 @@ type setting struct {
 var settings = []setting{
 	{"certificates", func(_ *testing.T, r *rig.Rig, _ string) error { return r.Encrypt() }},
 	{"versions", func(t *testing.T, r *rig.Rig, _ string) error {
-		r.BootstrapWith(frozen.Build(t))
+		r.BootstrapWith(oldbuild.Frozen(t))
 		return nil
 	}},
 	{together, prepareTogether},

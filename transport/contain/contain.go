@@ -10,7 +10,7 @@
 //	}()
 //
 // So does every callback that a node's goroutine runs for a connection, such as a response handler.
-// A test in jepsen/rules checks every go statement in the protocol packages.
+// A test in test/rules checks every go statement in the protocol packages.
 //
 // Panics in the state machine are not contained: they can leave its state half updated, so the node
 // must stop.

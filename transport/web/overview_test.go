@@ -115,7 +115,7 @@ func TestPageHeaders(t *testing.T) {
 		}
 	}
 	for path, code := range map[string]int{
-		"/ui/": 308, "/ui/none.js": 404, "/ui/ui.go": 404, "/ui/..%2Fserver.go": 404, "/ui/uitest": 404,
+		"/ui/": 308, "/ui/none.js": 404, "/ui/ui.go": 404, "/ui/..%2Fserver.go": 404,
 	} {
 		w := httptest.NewRecorder()
 		r := httptest.NewRequest(http.MethodGet, path, nil)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/jepsen/adapters"
 	"github.com/lockd-io/lockd/jepsen/driver"
-	"github.com/lockd-io/lockd/jepsen/harness"
+	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
 
 func main() {

@@ -1,0 +1,123 @@
+//go:build browser || pictures
+
+package dashboard
+
+import (
+	"bufio"
+	"context"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/lockapi"
+	_ "github.com/lockd-io/lockd/lockapi/remote"
+)
+
+// A testCluster is one or more nodes in a separate process.
+type testCluster struct {
+	t          *testing.T
+	endpoints  []string
+	parameters string // URL parameters for clients
+}
+
+// build builds lockd and returns its path.
+func build(t *testing.T) string {
+	t.Helper()
+	program := filepath.Join(t.TempDir(), "lockd")
+	if out, err := exec.Command("go", "build", "-C", "../..", "-o", program,
+		"./cmd/lockd").CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return program
+}
+
+// start starts three nodes.
+func start(t *testing.T, listen string) *testCluster {
+	t.Helper()
+	return run(t, build(t), "dev", "--listen", listen)
+}
+
+// run starts lockd, and returns when it is ready. It ends with the test.
+func run(t *testing.T, program string, args ...string) *testCluster {
+	t.Helper()
+	lockd := exec.Command(program, args...)
+	lockd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	out, err := lockd.StdoutPipe()
+	if err == nil {
+		err = lockd.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = lockd.Process.Signal(syscall.SIGTERM)
+		_ = lockd.Wait()
+	})
+	for lines := bufio.NewScanner(out); lines.Scan(); {
+		if _, list, ready := strings.Cut(lines.Text(), "ready endpoints="); ready {
+			return &testCluster{t: t, endpoints: strings.Split(list, ",")}
+		}
+		if _, address, ready := strings.Cut(lines.Text(), " listen="); ready && strings.HasPrefix(lines.Text(), "ready ") {
+			return &testCluster{t: t, endpoints: []string{address}}
+		}
+	}
+	t.Fatal("lockd has ended before it was ready")
+	return nil
+}
+
+func (c *testCluster) url() string { return "http://" + c.endpoints[0] }
+
+// client returns a client with its own session. The default TTL could expire on a busy machine.
+func (c *testCluster) client(label string) *lockapi.Client {
+	c.t.Helper()
+	client, err := lockapi.Open(context.Background(), "lockd://"+strings.Join(c.endpoints, ",")+c.parameters,
+		lockapi.Options{Label: label, TTL: 5 * time.Minute})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.t.Cleanup(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		defer cancel()
+		_ = client.Close(ctx)
+	})
+	return client
+}
+
+// hold acquires a name for the rest of the test.
+func (c *testCluster) hold(client *lockapi.Client, name string) *lockapi.Grant {
+	c.t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	defer cancel()
+	grant, err := client.Mutex(name).Acquire(ctx)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return grant
+}
+
+// wait makes a client wait for a lock until it is granted or the test ends.
+func (c *testCluster) wait(client *lockapi.Client, name string) {
+	ctx, cancel := context.WithCancel(context.Background())
+	c.t.Cleanup(cancel)
+	go func() { _, _ = client.Mutex(name).Acquire(ctx) }()
+}
+
+// work makes a client acquire and release a lock repeatedly until the test ends.
+func (c *testCluster) work(client *lockapi.Client, name string, pause time.Duration) {
+	ctx, cancel := context.WithCancel(context.Background())
+	c.t.Cleanup(cancel)
+	go func() {
+		for ctx.Err() == nil {
+			if grant, err := client.Mutex(name).Acquire(ctx); err == nil {
+				_ = grant.Release(ctx)
+			}
+			select {
+			case <-time.After(pause):
+			case <-ctx.Done():
+			}
+		}
+	}()
+}

@@ -1,0 +1,60 @@
+//go:build browser
+
+package dashboard
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+)
+
+// Under a policy, the page asks for a token, keeps it in this tab, and shows what the token can
+// read.
+func TestLogin(t *testing.T) {
+	dir, program := t.TempDir(), build(t)
+	token := filepath.Join(dir, "token")
+	out, err := exec.Command(program, "token", token).Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	policy := filepath.Join(dir, "policy.yaml")
+	text := fmt.Sprintf("identities:\n  - name: app\n    tokens: [%s]\n    rules: [{prefix: app/, rights: [acquire]}]\n",
+		strings.Fields(string(out))[1])
+	if err := os.WriteFile(policy, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c := run(t, program, "serve", "--node-id", "n1", "--data-dir", filepath.Join(dir, "data"), "--listen",
+		"127.0.0.1:8533", "--bootstrap-expect", "1", "--policy", policy)
+	c.parameters = "?token-file=" + token
+	c.hold(c.client("worker"), "app/1")
+	file, err := os.ReadFile(token)
+	if err != nil {
+		t.Fatal(err)
+	}
+	secret := strings.TrimSpace(string(file))
+	b := open(t)
+	b.visit(c.url() + "/ui")
+	for _, try := range []string{"wrong", secret} {
+		b.until("the question for a token", `document.querySelector('#login').open`)
+		b.do(chromedp.SendKeys(chromedp.CSS("#token"), try+"\r"))
+		if try == "wrong" {
+			b.until("the refusal", `document.querySelector('#login .error').textContent.includes('token is not in the node')`)
+		}
+	}
+	b.until("the lock", `document.querySelector('#locks tbody').innerText.includes('app/1')`)
+	if ask[bool](b, `[...document.querySelectorAll('#nodes button')].some((button) => !button.hidden)`) {
+		t.Error("the page offers what the token does not allow")
+	}
+	if ask[bool](b, fmt.Sprintf(`location.href.includes(%q) || document.cookie !== '' || localStorage.length > 0`,
+		secret)) {
+		t.Error("the token is where it should not be")
+	}
+	b.said() // discard the earlier rejections
+	b.click(`#logout`)
+	b.until("the question again", `document.querySelector('#login').open && sessionStorage.length === 0`)
+}

@@ -1,0 +1,89 @@
+//go:build system
+
+package system
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi"
+)
+
+// The policy changes while a client is connected and holds a lock. The client keeps its lock, gets
+// no new ones while it lacks the right, and resumes on the same connection when the right is
+// restored. The same applies to a protocol without sessions.
+func TestPolicyChangesUnderClients(t *testing.T) {
+	dir := t.TempDir()
+	token, policy := filepath.Join(dir, "token"), filepath.Join(dir, "policy.yaml")
+	hash := newToken(t, token)
+	allow := func(right string) {
+		t.Helper()
+		writeFile(t, policy+".new",
+			fmt.Sprintf("identities:\n  - name: app\n    tokens: [%s]\n    rules: [{prefix: app/, rights: [%s]}]\n",
+				hash, right))
+		require.NoError(t, os.Rename(policy+".new", policy))
+	}
+	allow("acquire")
+	address := startNode(t, "--policy", policy).listen
+	client, err := lockapi.Open(t.Context(), "lockd://"+address+"?token-file="+token, lockapi.Options{})
+	require.NoError(t, err)
+	defer client.Close(t.Context())
+	redis := connectRedis(t, address)
+	if got := redis("AUTH " + strings.TrimSpace(readFile(t, token))); got != "+OK" {
+		t.Fatalf("AUTH: %s", got)
+	}
+
+	held, err := client.Mutex("app/held").Acquire(t.Context())
+	require.NoError(t, err)
+	for round, right := range []string{"acquire", "read", "acquire", "read"} {
+		allow(right)
+		require.Eventually(t, fmt.Sprintf("in round %d the client may %s", round, right), func() bool {
+			err := cycle(t.Context(), client.Mutex("app/x").Acquire)
+			if err != nil && !errors.Is(err, lockapi.ErrForbidden) {
+				t.Fatalf("round %d: %v", round, err)
+			}
+			return (err == nil) == (right == "acquire")
+		})
+		want := map[string]string{"acquire": "+OK", "read": "-NOPERM"}[right]
+		got := "-TRYAGAIN"
+		for strings.HasPrefix(got, "-TRYAGAIN") { // the node was paused and did not execute it
+			got = redis(fmt.Sprintf("SET app/r%d v NX PX 60000", round))
+		}
+		if !strings.HasPrefix(got, want) {
+			t.Errorf("round %d: Redis replies %q, want %s", round, got, want)
+		}
+		if !held.Valid() {
+			t.Fatalf("round %d: the lock that was held is lost", round)
+		}
+	}
+	assert.NoError(t, held.Release(t.Context()), "release after losing the right to acquire")
+}
+
+// connectRedis returns a function that sends a line on one connection and returns the first line of
+// the reply.
+func connectRedis(t *testing.T, address string) func(line string) string {
+	t.Helper()
+	c, err := net.Dial("tcp", address)
+	require.NoError(t, err)
+	t.Cleanup(func() { c.Close() })
+	answers := bufio.NewReader(c)
+	return func(line string) string {
+		t.Helper()
+		_ = c.SetDeadline(time.Now().Add(waitTimeout))
+		if _, err := fmt.Fprintf(c, "%s\r\n", line); err != nil {
+			t.Fatal(err)
+		}
+		answer, err := answers.ReadString('\n')
+		require.NoError(t, err)
+		return strings.TrimSpace(answer)
+	}
+}

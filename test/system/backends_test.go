@@ -1,0 +1,98 @@
+//go:build system
+
+package system
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/installed"
+	"github.com/lockd-io/lockd/internal/testing/porttest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/servers"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	_ "github.com/lockd-io/lockd/lockapi/etcd"
+	_ "github.com/lockd-io/lockd/lockapi/local"
+	_ "github.com/lockd-io/lockd/lockapi/mem"
+	_ "github.com/lockd-io/lockd/lockapi/redis"
+	_ "github.com/lockd-io/lockd/lockapi/remote"
+)
+
+var rewrite = flag.Bool("rewrite", false, "regenerate the documentation tables that tests check")
+
+// TestBackends checks that one program prints the same output with five backend URLs, and that the
+// table in docs/go.md matches each backend's capabilities.
+func TestBackends(t *testing.T) {
+	t.Parallel()
+	ports := []int{porttest.Port(t), porttest.Port(t)}
+	redis, etcd := fmt.Sprintf("127.0.0.1:%d", ports[0]), fmt.Sprintf("127.0.0.1:%d", ports[1])
+	servers.Launch(t, "redis-server", "--port", fmt.Sprint(ports[0]), "--save", "", "--dir", t.TempDir()).AwaitText(t,
+		"Ready to accept")
+	peer := fmt.Sprintf("http://127.0.0.1:%d", ports[1]+1)
+	server, err := installed.Cached("etcd", "etcd")
+	require.NoError(t, err)
+	servers.Launch(t, server, "--data-dir", filepath.Join(t.TempDir(), "etcd"),
+		"--listen-client-urls", "http://"+etcd, "--advertise-client-urls", "http://"+etcd,
+		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer).AwaitText(t,
+		"serving client traffic")
+	program := require.Build(t, "github.com/lockd-io/lockd/examples/tour")
+	var first string
+	table := "| URL | fair queues | fencing tokens | readers | semaphores | several at once | locks survive |\n" +
+		"|---|---|---|---|---|---|---|\n"
+	for _, url := range []string{
+		"lockd://" + startCluster(t).endpoints(), "local://" + t.TempDir(), "redis://" + redis + "/0", "etcd://" + etcd,
+		"mem://tour",
+	} {
+		out, err := exec.Command(program, url).CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s: %v\n%s", url, err, out)
+		}
+		if first == "" {
+			first = string(out)
+			t.Logf("%s", out)
+		}
+		if string(out) != first {
+			t.Errorf("%s:\n%s", url, out)
+		}
+		backend, err := backend.Open(t.Context(), url)
+		require.NoError(t, err)
+		table += row(url, backend.Capabilities())
+		assert.NoError(t, backend.Close())
+	}
+	checkTable(t, "../../docs/go.md", "| URL | fair queues |", table)
+}
+
+// row returns a backend's row of the table.
+func row(url string, c lockapi.Capabilities) string {
+	scheme, _, _ := strings.Cut(url, "://")
+	cells := []string{"`" + scheme + "://`"}
+	for _, has := range []bool{c.Fair, c.Fencing, c.Shared, c.Semaphores, c.Atomic} {
+		cells = append(cells, map[bool]string{true: "yes", false: "no"}[has])
+	}
+	return "| " + strings.Join(append(cells, c.Survives.String()), " | ") + " |\n"
+}
+
+// checkTable compares table with the one in page that starts with begin, or rewrites it.
+func checkTable(t *testing.T, page, begin, table string) {
+	t.Helper()
+	text, err := os.ReadFile(page)
+	require.NoError(t, err)
+	before, rest, found := strings.Cut(string(text), begin)
+	old, after, _ := strings.Cut(begin+rest, "\n\n")
+	switch {
+	case !found:
+		t.Fatalf("%s has no table that begins with %q", page, begin)
+	case old+"\n" == table:
+	case *rewrite:
+		require.NoError(t, os.WriteFile(page, []byte(before+table+"\n"+after), 0o644))
+	default:
+		t.Errorf("the table in %s differs (write it with -args -rewrite):\n%s", page, table)
+	}
+}

@@ -1,0 +1,104 @@
+//go:build system
+
+package system
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// A trial is a cluster, the flags for its clients, and the faults to inject while they run.
+type trial struct {
+	c           *cluster
+	clientFlags []string
+	faults      func(progress func() int)
+	after       func()
+}
+
+// trials are the faults that every workload must survive.
+var trials = map[string]func(t *testing.T) trial{
+	"leaders die":        killLeaders,
+	"installed snapshot": installedSnapshot,
+	"resets":             resets,
+}
+
+// TestCounter runs each kind of lock under each fault. Exclusion must hold, and no run may fail.
+func TestCounter(t *testing.T) {
+	for _, workload := range workloads {
+		for name, prepare := range trials {
+			t.Run(workload.name+"/"+name, func(t *testing.T) {
+				t.Parallel()
+				try := prepare(t)
+				workload.run(t, try)
+				if try.after != nil {
+					try.after()
+				}
+			})
+		}
+	}
+}
+
+// killLeaders kills the leader a quarter and half of the way through, and restarts it a second
+// later.
+func killLeaders(t *testing.T) trial {
+	c := startCluster(t)
+	faults := func(progress func() int) { killLeaderTwice(c, progress) }
+	return trial{c: c, clientFlags: []string{"--endpoints", c.endpoints()}, faults: faults}
+}
+
+func killLeaderTwice(c *cluster, progress func() int) {
+	for _, at := range []int{runs / 4, runs / 2} {
+		require.Eventually(c.t, "progress", func() bool { return progress() >= at })
+		leader := c.leader()
+		leader.kill()
+		c.t.Logf("killed the leader %s at %d", leader.id, progress())
+		time.Sleep(time.Second)
+		leader.boot()
+	}
+}
+
+// installedSnapshot restarts a node that has to install a snapshot, and then kills the
+// leader.
+func installedSnapshot(t *testing.T) trial {
+	c := startCluster(t, "--snapshot-interval", "1s", "--trailing-logs", "16")
+	away := c.followers()[0]
+	away.kill()
+	faults := func(progress func() int) {
+		require.Eventually(t, "progress", func() bool { return progress() >= runs/2 })
+		before := away.logged("snapshot restored")
+		away.boot()
+		require.Eventually(t, away.id+" installs a snapshot", func() bool {
+			return away.logged("snapshot restored") > before
+		})
+		t.Logf("%s came back through a snapshot at %d", away.id, progress())
+		leader := c.leader()
+		leader.kill()
+		t.Logf("killed the leader %s at %d", leader.id, progress())
+		time.Sleep(time.Second)
+		leader.boot()
+	}
+	return trial{c: c, clientFlags: []string{"--endpoints", c.endpoints()}, faults: faults}
+}
+
+// resets resets client connections at random, and kills leaders.
+func resets(t *testing.T) trial {
+	c := startCluster(t)
+	through := ""
+	var count atomic.Int64
+	for _, n := range c.nodes {
+		through += "," + startProxy(t, n.listen, 300*time.Millisecond, &count)
+	}
+	return trial{
+		c: c, clientFlags: []string{"--backend", "lockd://" + through[1:] + "?spread=1"},
+		faults: func(progress func() int) { killLeaderTwice(c, progress) },
+		after: func() {
+			t.Logf("%d connections were reset", count.Load())
+			if count.Load() == 0 {
+				t.Error("no connection was reset: the test tested nothing")
+			}
+		},
+	}
+}

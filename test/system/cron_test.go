@@ -1,0 +1,48 @@
+//go:build system
+
+package system
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// Three hosts start the same job in turn, as if their clocks were skewed. It runs once, and the
+// other hosts print nothing, because cron would send mail. This holds even if the host that runs
+// the job dies.
+func TestCronOnSeveralHosts(t *testing.T) {
+	c := startCluster(t)
+	sent := filepath.Join(t.TempDir(), "sent")
+	machine := func(name, script string) int {
+		p, code := tried(t, func() *process {
+			return c.run("--wait", "0", "--at-least", "1h", "--quiet", name, "--", "sh", "-c", script)
+		})
+		if said := p.log.String(); said != "" {
+			t.Errorf("%s: %s", name, said)
+		}
+		return code
+	}
+	const report = "report"
+	for i, want := range []int{0, 75, 75} {
+		if code := machine(report, "echo sent >> "+sent); code != want {
+			t.Errorf("machine %d: exit code %d, want %d", i+1, code, want)
+		}
+	}
+	if n := strings.Count(readFile(t, sent), "sent"); n != 1 {
+		t.Errorf("%d reports", n)
+	}
+	const backup = "backup"
+	dies := c.run("--ttl", "500ms", "--at-least", "1h", backup, "--", "sleep", "600")
+	c.awaitHolders(backup, 1)
+	dies.kill()
+	require.Eventually(t, "its session to end", func() bool {
+		h := c.show(backup).Holders
+		return len(h) == 1 && h[0].Session == "0"
+	})
+	if code := machine(backup, "true"); code != 75 {
+		t.Errorf("after the death of the first machine: exit code %d", code)
+	}
+}

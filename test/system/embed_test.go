@@ -1,0 +1,29 @@
+//go:build system
+
+package system
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/lockd-io/lockd/internal/testing/porttest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// Three processes of examples/embed form a cluster, and each increments a counter file 25 times
+// under a lock.
+func TestEmbeddedNodes(t *testing.T) {
+	dir := t.TempDir()
+	program := require.Build(t, "github.com/lockd-io/lockd/examples/embed")
+	addresses := porttest.Addresses(t, 3)
+	file := filepath.Join(dir, "counter")
+	writeFile(t, file, "0")
+	for i, listen := range addresses {
+		id := fmt.Sprintf("n%d", i+1)
+		start(t, exec.Command(program, id, filepath.Join(dir, id), listen, strings.Join(addresses, ","), file))
+	}
+	require.Eventually(t, "all have incremented it", func() bool { return strings.TrimSpace(readFile(t, file)) == "75" })
+}

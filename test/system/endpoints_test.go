@@ -1,0 +1,105 @@
+//go:build system
+
+package system
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/lockd-io/lockd/internal/testing/porttest"
+)
+
+// startSingleNode starts a single-node cluster and waits until it is ready.
+func startSingleNode(t *testing.T, address string, flags ...string) *node {
+	t.Helper()
+	n := newNode(t, "n1", address, append(flags, "--bootstrap-expect", "1", "--heartbeat-timeout", "200ms")...)
+	n.start()
+	return n
+}
+
+// Clients are given the endpoints of three separate clusters. None gets a lock, and each reports
+// which endpoint belongs to which cluster.
+func TestEndpointsOfSeveralClusters(t *testing.T) {
+	c := &cluster{t: t}
+	var ids []string
+	for range 3 {
+		n := startSingleNode(t, porttest.Address(t))
+		s := statusOf(t, n.listen)
+		c.nodes, ids = append(c.nodes, n), append(ids, s.ClusterID)
+	}
+	inside := filepath.Join(t.TempDir(), "inside")
+	for range roundsAsked(t, 3) {
+		var clients []*process
+		for range 3 {
+			rand.Shuffle(3, func(i, k int) { c.nodes[i], c.nodes[k] = c.nodes[k], c.nodes[i] })
+			clients = append(clients, c.run("x", "--", "sh", "-c", "echo in >> "+inside+"; sleep 1"))
+		}
+		for _, p := range clients {
+			p.assertExit(t, 64)
+			for _, id := range ids {
+				if !strings.Contains(p.log.String(), id) {
+					t.Errorf("does not name cluster %s: %s", id, p.log.String())
+				}
+			}
+		}
+		if text, err := os.ReadFile(inside); err == nil {
+			t.Fatalf("a client held the lock: %q", text)
+		}
+	}
+	for _, look := range [][]string{{"status"}, {"ls"}, {"show", "x"}, {"members"}} {
+		p := startIn(t, nil, append(look, "--endpoints", c.endpoints())...)
+		if code := p.wait(t); code != 64 || !strings.Contains(p.log.String(), ids[0]) {
+			t.Errorf("%v exits %d: %s", look, code, p.log.String())
+		}
+	}
+}
+
+// A name has several addresses, and the first does not respond. Both clients and bootstrapping
+// nodes fall back to another.
+func TestNameWithAnUnresponsiveAddress(t *testing.T) {
+	w := newNetwork(t, 5)
+	// Hosts 1 to 3 are the cluster, 4 drops all packets, and 5 has the clients.
+	several := "127.0.0.1 localhost\n"
+	for _, i := range []int{4, 1, 2, 3} {
+		several += w.address(i) + " several.lk\n"
+	}
+	w.hostsFiles(several)
+	w.rules(4, "table inet silent {\n chain in { type filter hook input priority 0; policy drop;\n }\n}\n")
+	c := &cluster{t: t}
+	for i := 1; i <= 3; i++ {
+		c.nodes = append(c.nodes, w.node(i, "--join", "several.lk:7600"))
+	}
+	c.start()
+	first := token(t, "several.lk:7600", w.in(5)...)
+	c.nodes[0].signal(syscall.SIGSTOP) // the second address, and perhaps the leader
+	second := token(t, "several.lk:7600", w.in(5)...)
+	p := startIn(t, w.in(5), "status", "--endpoints", "several.lk:7600")
+	p.assertExit(t, 0)
+	if first >= second {
+		t.Errorf("tokens %d and %d", first, second)
+	}
+	c.nodes[0].signal(syscall.SIGCONT)
+}
+
+// Endpoint lists can contain IPv6 addresses, or a mix of IPv4 and IPv6.
+func TestEndpointsOfIPv6(t *testing.T) {
+	port := []int{porttest.Port(t), porttest.Port(t)}
+	n := startSingleNode(t, fmt.Sprintf("[::1]:%d", port[0]))
+	for _, endpoints := range []string{
+		n.listen, n.listen + "," + fmt.Sprintf("[::1]:%d", port[1]), fmt.Sprintf("127.0.0.1:%d,", port[1]) + n.listen,
+	} {
+		token(t, endpoints)
+		p := startIn(t, nil, "run", "--backend", "lockd://"+endpoints, "y", "--", "true")
+		p.assertExit(t, 0)
+		look := exec.Command(binary, "ls")
+		look.Env = append(os.Environ(), "LOCKD_ENDPOINTS="+endpoints)
+		p = start(t, look)
+		p.assertExit(t, 0)
+	}
+}

@@ -1,0 +1,186 @@
+//go:build system
+
+package system
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi"
+)
+
+// The nodes' disks fill up one at a time while a client locks and unlocks. With one full disk,
+// leadership moves and the client notices nothing. With two, locking stops. It resumes
+// automatically when space is freed, and nothing is lost.
+func TestFullDisks(t *testing.T) {
+	t.Parallel()
+	c := prepareCluster(t, "--log-level", "info")
+	disks := map[*node]string{}
+	for _, n := range c.nodes {
+		d := newDisk(t)
+		disks[n] = d.dir
+		n.flag("--data-dir", filepath.Join(d.dir, "data"))
+	}
+	c.start()
+	_, held, release := c.holdingRun("held", "10m")
+	w := startLongWorkload(t, c)
+	says := func(n *node) string {
+		response, err := (&http.Client{Timeout: time.Second}).Get("http://" + n.listen + "/v1/status")
+		if err != nil {
+			return err.Error()
+		}
+		defer response.Body.Close()
+		var s struct{ Waiting string }
+		if err := json.NewDecoder(response.Body).Decode(&s); err != nil {
+			return err.Error()
+		}
+		return s.Waiting
+	}
+
+	first := c.leader()
+	makeRoomOnFirst := eatDisk(t, disks[first])
+	require.Eventually(t, "the node with the full disk gives up the leadership",
+		func() bool { return c.leader() != first })
+	require.Eventually(t, "it cannot store more", func() bool { return strings.Contains(says(first), "stores nothing") })
+	w.grants(50)
+
+	second := c.leader()
+	makeRoomOnSecond := eatDisk(t, disks[second])
+	require.Eventually(t, "the second cannot store more", func() bool {
+		return strings.Contains(says(second), "stores nothing")
+	})
+	before := w.count.Load()
+	time.Sleep(3 * time.Second) // let in-flight requests finish
+	during := w.count.Load()
+	time.Sleep(3 * time.Second)
+	if now := w.count.Load(); now != during {
+		t.Errorf("%d grants while two disks of three were full", now-during)
+	}
+	t.Logf("%d grants with one full disk at most, %d until locks stopped", before, during)
+	makeRoomOnFirst()
+	w.grants(50)
+	makeRoomOnSecond()
+	w.grants(50)
+	if errs := w.stop(); len(errs) > 0 {
+		t.Errorf("the client had %d errors, the first: %v", len(errs), errs[0])
+	}
+	if now := c.show("held"); len(now.Holders) != 1 || number(t, now.Holders[0].Token) != held {
+		t.Errorf("at the end %+v, before it was held with token %d", now.Holders, held)
+	}
+	release()
+	for _, n := range c.nodes {
+		require.Eventually(t, n.id+" has space, and what the others have", func() bool {
+			var own, leader status
+			return query(&own, "status", "--endpoints", n.listen) == nil &&
+				query(&leader, "status", "--endpoints", c.leader().listen) == nil &&
+				own.AppliedIndex+100 > leader.AppliedIndex && says(n) == ""
+		})
+		if n.logged("node stops") > 0 {
+			t.Errorf("%s has stopped", n.id)
+		}
+	}
+}
+
+// eatDisk keeps a disk full, like a runaway logger, until the returned function is called.
+func eatDisk(t *testing.T, disk string) (giveBack func()) {
+	t.Helper()
+	file, err := os.Create(filepath.Join(disk, "filler"))
+	require.NoError(t, err)
+	stop, stopped := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(stopped)
+		for size := int64(0); ; {
+			for step := int64(16 << 20); step >= 64<<10; step /= 2 {
+				for unix.Fallocate(int(file.Fd()), 0, size, step) == nil {
+					size += step
+				}
+			}
+			select {
+			case <-stop:
+				return
+			case <-time.After(20 * time.Millisecond):
+			}
+		}
+	}()
+	giveBack = sync.OnceFunc(func() {
+		close(stop)
+		<-stopped
+		assert.NoError(t, errors.Join(file.Close(), os.Remove(file.Name())))
+	})
+	t.Cleanup(giveBack)
+	return giveBack
+}
+
+// A longWorkload is a client whose every acquire writes 32 KiB to the log.
+type longWorkload struct {
+	t     *testing.T
+	count atomic.Int64
+	stop  func() []error
+}
+
+func startLongWorkload(t *testing.T, c *cluster) *longWorkload {
+	w, ctx := &longWorkload{t: t}, context.Background()
+	client, err := lockapi.Open(ctx, "lockd://"+c.endpoints(), lockapi.Options{TTL: 5 * time.Minute})
+	require.NoError(t, err)
+	ctx, cancel := context.WithCancel(ctx)
+	var mu sync.Mutex // guards errs
+	var errs []error
+	var done sync.WaitGroup
+	work := func(prefix string) {
+		last := uint64(0)
+		for ctx.Err() == nil {
+			grant, err := client.All(longNames(prefix)...).Acquire(ctx)
+			if err == nil {
+				if uint64(grant.Token) <= last {
+					err = fmt.Errorf("token %d after %d", grant.Token, last)
+				}
+				last = uint64(grant.Token)
+				if released := grant.Release(ctx); err == nil {
+					err = released
+				}
+			}
+			if err != nil && ctx.Err() == nil {
+				mu.Lock()
+				errs = append(errs, err)
+				mu.Unlock()
+				time.Sleep(100 * time.Millisecond)
+				continue
+			}
+			w.count.Add(1)
+		}
+	}
+	for i := range 6 {
+		done.Go(func() { work(fmt.Sprint(i, "/")) })
+	}
+	w.stop = sync.OnceValue(func() []error {
+		cancel()
+		done.Wait()
+		closing, over := context.WithTimeout(context.Background(), time.Second)
+		defer over()
+		_ = client.Close(closing)
+		return errs
+	})
+	t.Cleanup(func() { w.stop() })
+	return w
+}
+
+// grants waits for n more grants.
+func (w *longWorkload) grants(n int64) {
+	w.t.Helper()
+	until := w.count.Load() + n
+	require.Eventually(w.t, fmt.Sprintf("%d further grants", n), func() bool { return w.count.Load() >= until })
+}

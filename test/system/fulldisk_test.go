@@ -1,0 +1,71 @@
+//go:build system
+
+package system
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/internal/testing/porttest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi"
+)
+
+// A disk has no room for a snapshot. The node keeps running, the failed snapshot leaves nothing
+// behind, and the next one succeeds once there is room.
+func TestSnapshotOnAFullDisk(t *testing.T) {
+	disk := mountTmpfs(t, "32m")
+	port, data := porttest.Port(t), filepath.Join(disk, "data")
+	n := start(t, exec.Command(binary, singleNode(data, port, "--snapshot-interval", "200ms", "--log-level", "info")...))
+	n.awaitReady(t)
+	fillDisk(t, disk, 48<<10)
+
+	client, err := lockapi.Open(t.Context(), fmt.Sprintf("lockd://127.0.0.1:%d", port), lockapi.Options{})
+	require.NoError(t, err)
+	defer client.Close(t.Context())
+	for i := range 8 { // 32 KiB of names each, which all go into a snapshot
+		if _, err := client.All(longNames(fmt.Sprint(i, "/"))...).Acquire(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(tail(n.log.String(), 30))
+		}
+	})
+	n.awaitLog(t, "failed to take snapshot")
+	snapshots := func(ending string) []string {
+		found, err := filepath.Glob(filepath.Join(data, "snapshots", "*"+ending))
+		require.NoError(t, err)
+		return found
+	}
+	// Each retry briefly creates a file.
+	require.Eventually(t, "nothing is left of it", func() bool { return len(snapshots(".tmp")) == 0 })
+	before := snapshots("[0-9]") // one might predate the full disk
+	require.NoError(t, os.Remove(filepath.Join(disk, "filler")))
+	require.Eventually(t, "a snapshot is taken", func() bool {
+		return slices.ContainsFunc(snapshots("[0-9]"), func(taken string) bool { return !slices.Contains(before, taken) })
+	})
+	if !n.running() {
+		t.Fatalf("it has ended:\n%s", tail(n.log.String(), 5))
+	}
+}
+
+// fillDisk fills a disk until left bytes are free.
+func fillDisk(t *testing.T, disk string, left int64) {
+	t.Helper()
+	file, err := os.Create(filepath.Join(disk, "filler"))
+	require.NoError(t, err)
+	defer file.Close()
+	require.Eventually(t, "the disk is full", func() bool { // the node can write concurrently
+		var free unix.Statfs_t
+		require.NoError(t, unix.Statfs(disk, &free))
+		return unix.Fallocate(int(file.Fd()), 0, 0, int64(free.Bavail)*free.Bsize-left) == nil
+	})
+}

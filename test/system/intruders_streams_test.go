@@ -1,0 +1,234 @@
+//go:build system
+
+package system
+
+import (
+	"context"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/hkdf"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/transport"
+	"github.com/lockd-io/lockd/transport/certs"
+)
+
+// A report holds the fields of a node's self-description that its peers check.
+type report struct {
+	ID       string    `json:"id"`
+	Instance string    `json:"instance"`
+	Boot     string    `json:"boot_id"`
+	Address  string    `json:"address"`
+	Level    fsm.Level `json:"level"`
+	Cluster  string    `json:"cluster_id"`
+}
+
+func (i *intruder) report() report {
+	id := i.identity
+	return report{id.ID, fmt.Sprintf("%016x%016x", id.Instance.Hi, id.Instance.Lo), i.boot, i.address, fsm.LevelLatest,
+		fmt.Sprintf("%x", id.Cluster)}
+}
+
+// A refused carries the reason that a node rejects a peer.
+type refused struct {
+	Reason string `json:"reason"`
+}
+
+// stream opens a raft or forward stream and performs its handshake.
+func (i *intruder) stream(at string, kind transport.Kind) string {
+	c, err := i.dial(at, kind)
+	if err != nil {
+		return err.Error()
+	}
+	defer c.Close()
+	why, err := i.announce(c)
+	if err != nil {
+		return err.Error()
+	}
+	return why.Reason
+}
+
+// control sends a probe, and a change to a nonexistent member. Both must be allowed or both denied.
+func (i *intruder) control(at string) string {
+	var told [2]string
+	for k, kind := range []string{"probe", "change"} {
+		c, err := i.dial(at, transport.KindControl)
+		if err != nil {
+			return err.Error()
+		}
+		_, why, err := i.ask(c, kind)
+		c.Close()
+		if err != nil {
+			return err.Error()
+		}
+		told[k] = why.Reason
+	}
+	if strings.Contains(told[1], "no member is named") {
+		told[1] = "" // the sender was accepted
+	}
+	if (told[0] == "") != (told[1] == "") {
+		return fmt.Sprintf("to ask: %q, to change members: %q", told[0], told[1])
+	}
+	return told[1]
+}
+
+func (i *intruder) dial(at string, kind transport.Kind) (*transport.Conn, error) {
+	var credentials *certs.Credentials
+	if i.files.Given() {
+		var err error
+		if credentials, err = certs.OpenClient(nil, i.files); err != nil {
+			return nil, err
+		}
+		defer credentials.Close()
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
+	defer cancel()
+	c, err := transport.Dial(ctx, at, kind, i.identity, transport.NewKey([]byte(strings.TrimSpace(i.key))),
+		credentials, nil)
+	if err != nil {
+		return nil, err
+	}
+	return c, c.SetDeadline(time.Now().Add(waitTimeout))
+}
+
+// announce performs the handshake of raft and forward streams: length-prefixed JSON each way.
+func (i *intruder) announce(c *transport.Conn) (why refused, err error) {
+	text, err := json.Marshal(struct {
+		report
+		Draft int `json:"draft"`
+	}{i.report(), fsm.Draft})
+	if err != nil {
+		return why, err
+	}
+	if _, err := c.Write(append([]byte{byte(len(text)), byte(len(text) >> 8)}, text...)); err != nil {
+		return why, err
+	}
+	var size [2]byte
+	if _, err := io.ReadFull(c, size[:]); err != nil {
+		return why, err
+	}
+	answer := make([]byte, int(size[0])|int(size[1])<<8)
+	if _, err := io.ReadFull(c, answer); err != nil {
+		return why, err
+	}
+	return why, json.Unmarshal(answer, &why)
+}
+
+// ask sends a control stream's single request.
+func (i *intruder) ask(c *transport.Conn, kind string) (from report, why refused, err error) {
+	text, err := json.Marshal(map[string]any{
+		"kind": kind, "from": i.report(), "step": map[string]string{"action": "demote", "id": "unknown"},
+		"draft": fsm.Draft,
+	})
+	if err != nil {
+		return from, why, err
+	}
+	if err := transport.NewFrameWriter(c).Write(1, text); err != nil {
+		return from, why, err
+	}
+	_, answer, err := transport.NewFrameReader(c).Read()
+	if err != nil {
+		return from, why, err
+	}
+	var reply struct {
+		From    report
+		Refusal refused
+	}
+	err = json.Unmarshal(answer, &reply)
+	return reply.From, reply.Refusal, err
+}
+
+// bootOf asks a node for its boot ID, as another member would.
+func (i intruder) bootOf(t *testing.T, n *node, as certs.Files, who transport.Identity, address string) string {
+	t.Helper()
+	i.files, i.identity, i.address, i.boot = as, who, address, strings.Repeat("1", 32)
+	c, err := i.dial(n.listen, transport.KindControl)
+	require.NoError(t, err)
+	defer c.Close()
+	from, why, err := i.ask(c, "identify")
+	if err != nil || why.Reason != "" || from.Boot == "" {
+		t.Fatalf("%+v %+v %v", from, why, err)
+	}
+	return from.Boot
+}
+
+// gossip sends the intruder's ping, unencrypted if it has no CA, followed by a valid one. Packets
+// are handled in order, so once the second is acknowledged, the first either has been or never will
+// be.
+func (i *intruder) gossip(at string) string {
+	host, port, _ := net.SplitHostPort(at)
+	number, _ := strconv.Atoi(port)
+	above := net.JoinHostPort(host, strconv.Itoa(number+1))
+	tried, err := net.Dial("udp", above)
+	if err != nil {
+		return err.Error()
+	}
+	defer tried.Close()
+	right, err := net.Dial("udp", above)
+	if err != nil {
+		return err.Error()
+	}
+	defer right.Close()
+	key := i.key
+	if !i.files.Given() {
+		key = ""
+	}
+	answer := make([]byte, 1<<10)
+	for end := time.Now().Add(waitTimeout); time.Now().Before(end); {
+		_, err := tried.Write(ping(key))
+		if err == nil {
+			_, err = right.Write(ping(clusterKey))
+		}
+		if err != nil {
+			return err.Error()
+		}
+		_ = right.SetReadDeadline(time.Now().Add(time.Second))
+		if _, err := right.Read(answer); err != nil {
+			continue // a packet was lost
+		}
+		_ = tried.SetReadDeadline(time.Now().Add(10 * time.Millisecond)) // any reply has already arrived
+		if _, err := tried.Read(answer); err != nil {
+			return "no reply to gossip"
+		}
+		return ""
+	}
+	return "the gossip port does not respond"
+}
+
+// ping returns a memberlist packet: the label and a ping for any recipient, encrypted if there is a
+// key.
+func ping(clusterKey string) []byte {
+	const label = "lockd"
+	packet := append([]byte{244, byte(len(label))}, label...)
+	message := append([]byte{0, 0x82}, "\xa5SeqNo\x01\xa4Node\xa0"...)
+	if clusterKey == "" {
+		return append(packet, message...)
+	}
+	key, err := hkdf.Key(sha256.New, []byte(strings.TrimSpace(clusterKey)), nil, "lockd gossip 1", 32)
+	if err != nil {
+		panic(err)
+	}
+	block, err := aes.NewCipher(key)
+	if err != nil {
+		panic(err)
+	}
+	sealer, err := cipher.NewGCM(block)
+	if err != nil {
+		panic(err)
+	}
+	nonce := make([]byte, sealer.NonceSize())
+	_, _ = rand.Read(nonce)
+	packet = append(append(packet, 1), nonce...)
+	return sealer.Seal(packet, nonce, message, []byte(label))
+}

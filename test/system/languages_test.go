@@ -1,0 +1,119 @@
+//go:build system
+
+package system
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/oldbuild"
+	"github.com/lockd-io/lockd/internal/testing/porttest"
+	"github.com/lockd-io/lockd/internal/testing/redistest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/jepsen/driver"
+	"github.com/lockd-io/lockd/lockapi"
+)
+
+// debianPython is not whichever python3 comes first in PATH.
+const debianPython = "/usr/bin/python3 -B "
+
+// The packages in clients pass their own tests, and the conformance suite. These start many
+// processes, so they run one at a time, and not next to the tests that need the CPU for elections.
+func TestLanguages(t *testing.T) {
+	const conformance = `"$LOCKD" jepsen --client `
+	for _, run := range []struct{ name, dir, command string }{
+		{"Python", "python/tests", debianPython + "-m unittest"},
+		{"Python conforms", "python/tests", conformance + "'" + debianPython + "driver.py'"},
+		{"asyncio conforms", "python/tests", conformance + "'" + debianPython + "driver.py --asyncio'"},
+		{"JavaScript", "javascript", "node --test test/*.test.js"},
+		{"JavaScript conforms", "javascript", conformance + "'node test/driver.js'"},
+	} {
+		t.Run(run.name, func(t *testing.T) {
+			// After a hang, timeout ends the nodes too, and the output shows how far the run got.
+			cmd := exec.Command("timeout", "--kill-after=30s", "10m", "sh", "-c", run.command)
+			cmd.Dir, cmd.Env = "../../clients/"+run.dir, append(os.Environ(), "LOCKD="+binary)
+			out, err := cmd.CombinedOutput()
+			if err != nil {
+				t.Fatalf("%s: %v\n%s", run.command, err, out)
+			}
+			lines := strings.Split(strings.TrimSpace(string(out)), "\n")
+			t.Log(lines[len(lines)-1])
+		})
+	}
+}
+
+// startLanguages starts a Python and a JavaScript client.
+func startLanguages(t *testing.T, endpoint string) map[string]*driver.Process {
+	t.Helper()
+	all := make(map[string]*driver.Process)
+	for language, command := range map[string]string{
+		"python":     debianPython + "../../clients/python/tests/driver.py",
+		"javascript": "node ../../clients/javascript/test/driver.js",
+	} {
+		p, err := driver.Start(driver.Options{Command: strings.Fields(command)})
+		require.NoError(t, err)
+		t.Cleanup(p.Kill)
+		_, err = p.Connect(t.Context(), []string{endpoint}, 10*time.Minute)
+		require.NoError(t, err)
+		all[language] = p
+	}
+	return all
+}
+
+// acquireIn acquires one lock, and tries again while a loaded host makes that time out.
+func acquireIn(t *testing.T, p *driver.Process, name string, waitMillis int64) (g *driver.Grant, err error) {
+	t.Helper()
+	require.Eventually(t, "the node responds", func() bool {
+		g, err = p.Acquire(t.Context(), driver.Request{Locks: []driver.Lock{{Name: name}}, WaitMillis: waitMillis})
+		return driver.Code(err) != "unavailable"
+	})
+	return g, err
+}
+
+// The frozen build has no session stream. Once a node is upgraded, the same clients work, even
+// before the feature level is raised.
+func TestLanguagesAndOlderNode(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, "n1", porttest.Address(t), "--bootstrap-expect", "1")
+	n.program = oldbuild.Frozen(t)
+	n.start()
+	clients := startLanguages(t, n.listen)
+	for language, p := range clients {
+		if _, err := acquireIn(t, p, language, driver.Forever); driver.Code(err) != "unsupported" {
+			t.Errorf("%s: %v", language, err)
+		}
+	}
+	n.change(binary)
+	for language, p := range clients {
+		g, err := acquireIn(t, p, language, driver.Forever)
+		require.NoError(t, err, language)
+		_, err = p.Acquire(t.Context(), driver.Request{
+			Locks: []driver.Lock{{Name: language}}, WaitMillis: driver.Forever, Within: []driver.ID{g.ID},
+		})
+		if driver.Code(err) != "deadlock" {
+			t.Errorf("%s waits for itself: %v", language, err)
+		}
+	}
+}
+
+// A try gets a lock that a Go client has only cached. A guarded name is rejected and left free,
+// because these clients would not notice when its key expires.
+func TestLanguagesAndOtherLocks(t *testing.T) {
+	t.Parallel()
+	c := startGuarded(t, redistest.Start(t, false))
+	rival := c.client(t, lockapi.Options{TTL: time.Minute})
+	for language, p := range startLanguages(t, c.nodes[0].listen) {
+		cacheLocks(t, rival, language)
+		g, err := acquireIn(t, p, language, 0)
+		require.NoError(t, err, language)
+		require.True(t, g != nil, language+": the cached lock is busy")
+		_, err = acquireIn(t, p, "lock:"+language, driver.Forever)
+		if err == nil || !strings.Contains(err.Error(), "--guard") {
+			t.Errorf("%s acquires a guarded name: %v", language, err)
+		}
+		c.awaitHolders("lock:"+language, 0)
+	}
+}

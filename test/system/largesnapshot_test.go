@@ -1,0 +1,108 @@
+//go:build system
+
+package system
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi"
+)
+
+// largeState is small by default, so that the test is quick.
+var largeState = flag.Int("state", 16, "MiB of state in TestSnapshotWhileANodeIsDown")
+
+// One node is down, and another is so far behind that it needs a full snapshot. The leader keeps
+// its leadership during the install, although only the installing node can confirm it, and locking
+// then resumes. A busy host can also cause an election, but not every time.
+func TestSnapshotWhileANodeIsDown(t *testing.T) {
+	for range 3 {
+		if installWhileANodeIsDown(t) {
+			return
+		}
+	}
+	t.Error("each time there was an election")
+}
+
+// installWhileANodeIsDown reports whether the leader kept its leadership.
+func installWhileANodeIsDown(t *testing.T) bool {
+	t.Helper()
+	c := startCluster(t, "--log-level", "info", "--snapshot-bytes", fmt.Sprint(*largeState<<20/4*3),
+		"--trailing-logs", "1")
+	leader, others := c.leader(), c.followers()
+	behind, down := others[0], others[1]
+	behind.kill()
+	start := time.Now()
+	holdMany(t, c, *largeState<<20)
+	t.Logf("%d MiB of names are held after %v", *largeState, time.Since(start).Round(time.Second))
+	snapshots := func(n *node) int {
+		found, err := filepath.Glob(filepath.Join(n.dataDir(), "snapshots", "*"))
+		require.NoError(t, err)
+		return len(found)
+	}
+	before := statusOf(t, leader.listen)
+
+	installed := snapshots(behind)
+	start = time.Now()
+	behind.boot()
+	require.Eventually(t, "the snapshot arrives", func() bool { return snapshots(behind) > installed })
+	down.kill()
+	deadline := start.Add(10 * time.Minute) // a large one takes longer than waitTimeout
+	for done := false; !done && time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+		done = behind.logged("snapshot restored") > 0
+	}
+	took := time.Since(start)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
+	defer cancel()
+	_, err := openClient(t, c).Mutex("after").Acquire(ctx)
+	require.NoError(t, err)
+	after := statusOf(t, leader.listen)
+	t.Logf("installed %v after the start of the node; most memory: leader %s, installing node %s",
+		took.Round(10*time.Millisecond), peak(t, leader), peak(t, behind))
+	if after.Leader != before.Leader || after.Term != before.Term {
+		t.Logf("%s led in term %d before, %s in term %d after", before.Leader, before.Term, after.Leader, after.Term)
+		return false
+	}
+	if n := behind.logged("snapshot restored"); n != 1 {
+		t.Errorf("it was installed %d times", n)
+	}
+	return true
+}
+
+// holdMany acquires and holds locks whose names total the given size.
+func holdMany(t *testing.T, c *cluster, bytes int) {
+	t.Helper()
+	const perAcquire, perSession = fsm.SpecsMax * fsm.NameSizeMax, fsm.SessionHoldsMax / 2 / fsm.SpecsMax
+	acquires := bytes / perAcquire
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	for first := 0; first < acquires; first += perSession {
+		client, err := lockapi.Open(t.Context(), "lockd://"+c.endpoints(), lockapi.Options{TTL: time.Hour})
+		require.NoError(t, err)
+		for worker := range 4 {
+			clients.Go(func() {
+				for i := first + worker; i < min(first+perSession, acquires); i += 4 {
+					if _, err := client.All(longNames(fmt.Sprint(i, "/"))...).Acquire(t.Context()); err != nil {
+						t.Error(err)
+						return
+					}
+				}
+			})
+		}
+	}
+}
+
+// peak returns a node's peak memory use.
+func peak(t *testing.T, n *node) string {
+	t.Helper()
+	status := readFile(t, fmt.Sprintf("/proc/%d/status", n.cmd.Process.Pid))
+	return regexp.MustCompile(`VmHWM:\s+(.*)`).FindStringSubmatch(status)[1]
+}

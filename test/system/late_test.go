@@ -1,0 +1,121 @@
+//go:build system
+
+package system
+
+import (
+	"bufio"
+	"fmt"
+	"net"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/transport/wire/lockdv1"
+)
+
+// redisClientTimeout is how long Redis clients wait for a reply before they retry.
+const redisClientTimeout = 3 * time.Second
+
+// sends opens a connection and sends text. The returned function waits for the first line of the
+// response.
+func sends(t *testing.T, address, text string) (answer func() string) {
+	t.Helper()
+	c, err := net.Dial("tcp", address)
+	require.NoError(t, err)
+	t.Cleanup(func() { c.Close() })
+	if _, err := fmt.Fprint(c, text); err != nil {
+		t.Fatal(err)
+	}
+	return func() string {
+		t.Helper()
+		_ = c.SetDeadline(time.Now().Add(waitTimeout))
+		line, err := bufio.NewReader(c).ReadString('\n')
+		require.NoError(t, err)
+		return strings.TrimSpace(line)
+	}
+}
+
+// operates connects to a node and returns a function that sends it a force-release.
+func operates(t *testing.T, address, name string) (send func() (answer func() string)) {
+	t.Helper()
+	conn, err := grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	require.NoError(t, err)
+	t.Cleanup(func() { conn.Close() })
+	operator := lockdv1.NewOperatorClient(conn)
+	if _, err := operator.ForceRelease(t.Context(), &lockdv1.ForceReleaseRequest{Name: "unused"}); err != nil {
+		t.Fatal(err)
+	}
+	return func() func() string {
+		said := make(chan string, 1)
+		go func() {
+			_, err := operator.ForceRelease(t.Context(), &lockdv1.ForceReleaseRequest{Name: name})
+			said <- fmt.Sprint(err)
+		}()
+		return func() string { return <-said }
+	}
+}
+
+// A node is paused with pending client requests, and the clients retry on another node. When the
+// node resumes, it neither releases their next lock nor acquires one for a client that has moved
+// on.
+func TestStoppedNodeExecutesNothingLate(t *testing.T) {
+	for name, choose := range map[string]func(*cluster) *node{
+		"a follower": func(c *cluster) *node { return c.followers()[0] },
+		"the leader": func(c *cluster) *node { return c.leader() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := startCluster(t)
+			slow := choose(c)
+			other := c.without(slow).nodes[0]
+			const lock = "set k program nx px 600000"
+			const script = "if redis.call('get',KEYS[1]) == ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end"
+			const unlock = `eval "` + script + `" 1 k program`
+			redis := connectRedis(t, other.listen)
+			if a := redis(lock); a != "+OK" {
+				t.Fatal(a)
+			}
+			force := operates(t, slow.listen, "k")
+			slow.stop(t)
+			body := `{"max_hold_ms":600000}`
+			late := map[string]func() string{
+				"unlock": sends(t, slow.listen,
+					fmt.Sprintf("*5\r\n$4\r\neval\r\n$%d\r\n%s\r\n$1\r\n1\r\n$1\r\nk\r\n$7\r\nprogram\r\n", len(script), script)),
+				"lock":  sends(t, slow.listen, "set gone v nx px 600000\r\n"),
+				"force": force(),
+				"acquire": sends(t, slow.listen, fmt.Sprintf("POST /v1/locks/gone/acquire HTTP/1.1\r\nHost: %s\r\nContent-Type: "+
+					"application/json\r\nContent-Length: %d\r\n\r\n%s", slow.listen, len(body), body)),
+			}
+			time.Sleep(redisClientTimeout)
+			if a := redis(unlock); a != ":1" {
+				t.Fatalf("unlock through another node: %s", a)
+			}
+			if a := redis(lock); a != "+OK" {
+				t.Fatalf("lock again: %s", a)
+			}
+			slow.signal(syscall.SIGCONT)
+			for what, answer := range late {
+				if a := answer(); !strings.HasPrefix(a, "-TRYAGAIN ") && !strings.HasPrefix(a, "HTTP/1.1 503 ") &&
+					!strings.Contains(a, "expired before it was executed") {
+					t.Errorf("the late %s got %q", what, a)
+				}
+			}
+			if s := c.show("k"); len(s.Holders) != 1 {
+				t.Errorf("the next lock is gone: %+v", s)
+			}
+			if s := c.show("gone"); len(s.Holders) != 0 {
+				t.Errorf("an orphaned lock: %+v", s)
+			}
+			// The node serves new requests.
+			again := connectRedis(t, slow.listen)
+			require.Eventually(t, "the node executes what comes now", func() bool {
+				return again("set new v nx px 600000") == "+OK"
+			})
+		})
+	}
+}

@@ -1,0 +1,216 @@
+//go:build system
+
+package system
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/lockd-io/lockd/internal/testing/porttest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// token runs a command under a lock and returns its token.
+func token(t *testing.T, endpoints string, prefix ...string) uint64 {
+	t.Helper()
+	p := startIn(t, prefix, "run", "--endpoints", endpoints, "--wait", "60s", "moved", "--", "sh", "-c",
+		"echo $LOCKD_TOKEN")
+	p.requireExit(t, 0)
+	return number(t, p.out.String())
+}
+
+// flag sets a flag of the node.
+func (n *node) flag(name, value string) {
+	for i, arg := range n.args {
+		if arg == name {
+			n.args[i+1] = value
+			return
+		}
+	}
+	n.args = append(n.args, name, value)
+}
+
+// moveTo makes the node start at another address.
+func (n *node) moveTo(address, join string) {
+	n.listen = address
+	n.flag("--listen", address)
+	n.flag("--join", join)
+}
+
+// awaitAddresses waits until every node reports all nodes as alive at their current addresses.
+func (c *cluster) awaitAddresses() {
+	c.t.Helper()
+	require.Eventually(c.t, "all nodes know each other's addresses", func() bool {
+		for _, asked := range c.nodes {
+			var s status
+			if query(&s, "status", "--endpoints", asked.listen) != nil || s.Leader == "" || len(s.Nodes) != len(c.nodes) {
+				return false
+			}
+			for i, n := range s.Nodes { // both are sorted by ID
+				if n.Address != c.nodes[i].listen || !n.Alive {
+					return false
+				}
+			}
+		}
+		return true
+	})
+}
+
+// With --moved, one member moves, and then all of them swap addresses.
+func TestMoved(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	first := token(t, c.endpoints())
+	n := c.followers()[0]
+	n.signal(syscall.SIGTERM)
+	n.wait(t)
+	n.moveTo(porttest.Address(t), c.endpoints())
+	n.args = append(n.args, "--moved")
+	n.boot()
+	c.awaitAddresses()
+	second := token(t, n.listen)
+
+	c.killAll()
+	join, before := c.endpoints(), []string{}
+	for _, n := range c.nodes {
+		before = append(before, n.listen)
+	}
+	for i, m := range c.nodes {
+		m.moveTo(before[(i+1)%3], join)
+		if m != n {
+			m.args = append(m.args, "--moved")
+		}
+		m.boot()
+	}
+	c.awaitAddresses()
+	third := token(t, c.endpoints())
+	if first >= second || second >= third {
+		t.Errorf("tokens %d, %d, %d", first, second, third)
+	}
+	for _, n := range c.nodes { // --moved is no longer needed
+		n.kill()
+		n.args = n.args[:len(n.args)-1]
+		n.boot()
+	}
+	c.awaitAddresses()
+}
+
+// While the original runs, a copy of its data directory is rejected, with or without --moved.
+func TestUndeclaredMoveIsRefused(t *testing.T) {
+	c := startCluster(t)
+	n := c.followers()[0]
+	n.signal(syscall.SIGTERM)
+	n.wait(t)
+	copied := filepath.Join(t.TempDir(), "copy")
+	require.Command(t, "cp", "-a", n.dataDir(), copied)
+	n.boot()
+	c.awaitAddresses()
+	for flag, says := range map[string]string{"": "--moved", "--moved": "Stop one of them"} {
+		dir := filepath.Join(t.TempDir(), "copy")
+		require.Command(t, "cp", "-a", copied, dir)
+		duplicate := &node{t: t, id: n.id, args: append([]string{}, n.args...)}
+		duplicate.moveTo(porttest.Address(t), c.endpoints())
+		duplicate.flag("--data-dir", dir)
+		if flag != "" {
+			duplicate.args = append(duplicate.args, flag)
+		}
+		duplicate.boot()
+		if code := duplicate.wait(t); code != 70 || !strings.Contains(duplicate.process.log.String(), says) {
+			t.Errorf("%q: exits %d, says\n%s", flag, code, duplicate.process.log.String())
+		}
+		if flag == "" {
+			require.Eventually(t, "another node to say why", func() bool {
+				return c.nodes[0].logged("--moved")+c.nodes[1].logged("--moved")+c.nodes[2].logged("--moved") > 0
+			})
+		}
+	}
+	token(t, n.listen)
+}
+
+func (n *node) dataDir() string {
+	for i, arg := range n.args {
+		if arg == "--data-dir" {
+			return n.args[i+1]
+		}
+	}
+	return ""
+}
+
+// Members that advertise DNS names move without --moved, first one and then all three, while a lock
+// is held.
+func TestMovedWithNames(t *testing.T) {
+	t.Parallel()
+	w := newNetwork(t, 6)
+	dir := t.TempDir()
+	const all = "n1.lk:7600,n2.lk:7600,n3.lk:7600"
+	at := map[string]int{"n1": 1, "n2": 2, "n3": 3}
+	w.names(at)
+	c := &cluster{t: t}
+	for i, id := range []string{"n1", "n2", "n3"} {
+		c.nodes = append(c.nodes, w.node(i+1, "--advertise", id+".lk:7600", "--join", all))
+	}
+	c.start()
+	move := func(n *node, host int) {
+		n.kill()
+		at[n.id] = host
+		w.names(at)
+		n.prefix = w.in(host)
+		n.flag("--listen", w.address(host)+":7600")
+	}
+	first := token(t, all, w.in(6)...)
+	done := filepath.Join(dir, "done")
+	held := startIn(t, w.in(6), "run", "--endpoints", all, "--ttl", "60s", "held", "--", "sh", "-c",
+		"echo in; while ! test -e "+done+"; do sleep 0.1; done")
+	held.awaitOutput(t, "in")
+	move(c.nodes[0], 4)
+	c.nodes[0].start()
+	second := token(t, all, w.in(6)...)
+	for i, host := range []int{5, 1, 2} {
+		move(c.nodes[i], host)
+	}
+	c.start()
+	third := token(t, all, w.in(6)...)
+	if first >= second || second >= third {
+		t.Errorf("tokens %d, %d, %d", first, second, third)
+	}
+	writeFile(t, done, "")
+	held.assertExit(t, 0)
+}
+
+// names sets the addresses to which all hosts resolve ID.lk.
+func (w *network) names(at map[string]int) {
+	w.t.Helper()
+	text := "127.0.0.1 localhost\n"
+	for id, host := range at {
+		text += fmt.Sprintf("%s %s.lk\n", w.address(host), id)
+	}
+	w.hostsFiles(text)
+}
+
+// hostsFiles writes /etc/hosts for all hosts.
+func (w *network) hostsFiles(text string) { w.t.Helper(); w.etcFiles("hosts", text) }
+
+// etcFiles writes a file in /etc for all hosts.
+func (w *network) etcFiles(name, text string) {
+	w.t.Helper()
+	for i := 1; i <= w.hosts; i++ {
+		dir := filepath.Join("/etc/netns", w.host(i)) // bound over /etc by ip netns exec
+		if _, err := os.Stat(dir); err != nil {
+			require.NoError(w.t, os.MkdirAll(dir, 0o755))
+			w.t.Cleanup(func() { os.RemoveAll(dir) })
+		}
+		writeFile(w.t, filepath.Join(dir, name), text)
+	}
+}
+
+// startIn starts lockd behind a command prefix, which can select a host.
+func startIn(t *testing.T, prefix []string, args ...string) *process {
+	t.Helper()
+	all := append(append(append([]string{}, prefix...), binary), args...)
+	return start(t, exec.Command(all[0], all[1:]...))
+}

@@ -1,0 +1,180 @@
+//go:build system
+
+package system
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/transport/certs"
+)
+
+const (
+	podDomain = ".lockd-nodes.lockd.svc"
+	service   = "lockd:7600"
+	balancer  = "10.77.0.200" // the address of the service
+)
+
+// pods are the nodes from packaging/kubernetes, in the namespace lockd. Each has its own host,
+// whose address is the pod's.
+type pods struct {
+	*cluster
+	w         *network
+	dns       *nameServer
+	authority *certs.CA
+	dir       string // holds the secret and each pod's disk
+	hosts     []int
+}
+
+const (
+	podHosts   = 6 // not all are in use
+	dnsHost    = 7
+	clientHost = 8
+)
+
+func startPods(t *testing.T) *pods {
+	t.Helper()
+	p := &pods{cluster: &cluster{t: t}, w: newNetwork(t, clientHost), authority: newCA(t), dir: t.TempDir()}
+	p.dns = p.w.serveNames(dnsHost, "lockd.svc.cluster.local svc.cluster.local cluster.local")
+	require.Command(t, "mkdir", filepath.Join(p.dir, "secret"))
+	writeFile(t, filepath.Join(p.dir, "secret/key"), clusterKey)
+	pair, err := p.authority.Client("client", certs.Days(1))
+	client := savePair(t, p.authority, pair, err)
+	t.Setenv("LOCKD_ENDPOINTS", service)
+	t.Setenv("LOCKD_CA", client.CA)
+	t.Setenv("LOCKD_CERT", client.Cert)
+	t.Setenv("LOCKD_KEY", client.Key)
+	for range 3 {
+		p.add()
+	}
+	p.place(1, 2, 3)
+	p.bootAll()
+	time.Sleep(2 * time.Second) // a pod's DNS name appears a while after it starts
+	p.publish()
+	return p
+}
+
+// add adds an unstarted pod without an address.
+func (p *pods) add() *node {
+	p.t.Helper()
+	name := fmt.Sprintf("lockd-%d", len(p.nodes))
+	pair, err := p.authority.Node(name, []string{name + podDomain, "lockd", "lockd.lockd", "127.0.0.1", balancer},
+		certs.Days(1))
+	f := savePair(p.t, p.authority, pair, err)
+	for from, to := range map[string]string{f.CA: "ca.pem", f.Cert: name + ".pem", f.Key: name + "-key.pem"} {
+		require.Command(p.t, "cp", from, filepath.Join(p.dir, "secret", to))
+	}
+	values := strings.NewReplacer("$(POD_NAME)", name, "$(POD_NAMESPACE)", "lockd", "=/secret/", "="+p.dir+"/secret/",
+		"=/data/", "="+p.dir+"/"+name+"/")
+	n := &node{t: p.t, id: name}
+	for _, arg := range podArgs(p.t)[1:] { // after serve
+		n.args = append(n.args, values.Replace(arg))
+	}
+	p.nodes = append(p.nodes, n)
+	return n
+}
+
+// podArgs returns the container's arguments.
+func podArgs(t *testing.T) []string {
+	t.Helper()
+	text, err := os.ReadFile("../../packaging/kubernetes/statefulset.yaml")
+	require.NoError(t, err)
+	var set struct {
+		Spec struct {
+			Template struct {
+				Spec struct{ Containers []struct{ Args []string } }
+			}
+		}
+	}
+	require.NoError(t, yaml.Unmarshal(text, &set))
+	return set.Spec.Template.Spec.Containers[0].Args
+}
+
+// place assigns the pods their addresses. All other addresses drop traffic.
+func (p *pods) place(hosts ...int) {
+	p.t.Helper()
+	p.hosts = hosts
+	for host := 1; host <= podHosts; host++ {
+		rules := "flush ruleset\n"
+		if i := slices.Index(hosts, host); i >= 0 {
+			p.nodes[i].prefix = p.w.in(host)
+		} else {
+			rules += "table inet gone {\n chain in { type filter hook input priority 0; policy drop;\n }\n}\n"
+		}
+		p.w.rules(host, rules)
+	}
+}
+
+// publish updates the pods' DNS records and the service's backends, which are chosen at random, as
+// by kube-proxy.
+func (p *pods) publish() {
+	p.t.Helper()
+	names := map[string]string{"lockd.lockd.svc.cluster.local": balancer}
+	var to []string
+	for i, host := range p.hosts {
+		names[p.nodes[i].id+podDomain+".cluster.local"] = p.w.address(host)
+		to = append(to, fmt.Sprintf("%d : %s", i, p.w.address(host)))
+	}
+	p.dns.set(names)
+	p.w.rules(clientHost,
+		"flush ruleset\ntable ip service {\n chain out { type nat hook output priority -100;\n  ip daddr "+balancer+
+			" tcp dport 7600 dnat to numgen random mod "+strconv.Itoa(len(to))+" map { "+strings.Join(to, ", ")+" }\n }\n}\n")
+}
+
+// client runs a lockd command outside the pods, with the service as its endpoint.
+func (p *pods) client(args ...string) *process {
+	p.t.Helper()
+	return startIn(p.t, p.w.in(clientHost), args...)
+}
+
+// curl returns a host's response to a client in another Kubernetes namespace.
+func (p *pods) curl(host, path string) string {
+	args := append(p.w.in(clientHost), "curl", "-s", "--cacert", os.Getenv("LOCKD_CA"), "--cert", os.Getenv("LOCKD_CERT"),
+		"--key", os.Getenv("LOCKD_KEY"))
+	out, _ := exec.Command(args[0], append(args[1:], "https://"+host+":7600"+path)...).Output()
+	return string(out)
+}
+
+// granted waits until a client gets a lock, and logs how long that took.
+func (p *pods) granted(what string, since time.Time) {
+	p.t.Helper()
+	token(p.t, service, p.w.in(clientHost)...)
+	p.t.Logf("%s: a lock is granted after %v", what, time.Since(since).Round(10*time.Millisecond))
+}
+
+// state waits until all pods are ready, and returns the members, their names and the lock's holder.
+func (p *pods) state() string {
+	p.t.Helper()
+	for _, n := range p.nodes {
+		n.awaitReady(p.t)
+	}
+	var s status
+	require.Eventually(p.t, "all members are alive", func() bool {
+		s = status{}
+		look := p.client("status", "--json")
+		return look.wait(p.t) == 0 && json.Unmarshal([]byte(look.out.String()), &s) == nil && len(s.Nodes) == len(p.nodes) &&
+			!slices.ContainsFunc(s.Nodes, func(n member) bool { return !n.Alive })
+	})
+	for _, n := range p.nodes {
+		require.Eventually(p.t, "gossip knows all pods", func() bool {
+			return strings.Contains(p.curl(n.id+podDomain, "/metrics"), fmt.Sprintf("\nlockd_gossip_members %d\n", len(p.nodes)))
+		})
+	}
+	var lock lockState
+	look := p.client("show", "held", "--json")
+	if code := look.wait(p.t); code != 0 || json.Unmarshal([]byte(look.out.String()), &lock) != nil {
+		p.t.Fatalf("show exits %d: %s", code, look.log.String())
+	}
+	return fmt.Sprintf("cluster %s, members %v, held by %v", s.ClusterID, s.Nodes, lock.Holders)
+}

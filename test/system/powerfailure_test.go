@@ -1,0 +1,143 @@
+//go:build system
+
+package system
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi"
+	_ "github.com/lockd-io/lockd/lockapi/remote"
+)
+
+// A disk is an ext4 image that is mounted with a long commit interval, so that during a test the
+// image contains only fsynced data.
+type disk struct {
+	t                 *testing.T
+	image, after, dir string
+}
+
+func newDisk(t *testing.T) *disk {
+	t.Helper()
+	at := t.TempDir()
+	d := &disk{t, filepath.Join(at, "image"), filepath.Join(at, "after"), t.TempDir()}
+	require.Command(t, "truncate", "-s", "200M", d.image)
+	require.Command(t, "mkfs.ext4", "-q", d.image)
+	d.mount(d.image)
+	return d
+}
+
+func (d *disk) mount(image string) {
+	d.t.Helper()
+	require.Command(d.t, "mount", "-o", "loop,commit=600", image, d.dir)
+	d.t.Cleanup(func() { require.Command(d.t, "umount", d.dir) })
+}
+
+// copy saves the disk's current contents, without unsynced writes.
+func (d *disk) copy() { require.Command(d.t, "cp", "--sparse=always", d.image, d.after) }
+
+// restore reverts the disk to the copy.
+func (d *disk) restore() {
+	require.Command(d.t, "umount", d.dir)
+	require.Command(d.t, "mount", "-o", "loop,commit=600", d.after, d.dir)
+}
+
+// Power fails on all three hosts simultaneously while clients lock and unlock. Afterwards, no token
+// is reissued, and a held lock is still held.
+func TestPowerFailure(t *testing.T) {
+	const names = 16
+	c := prepareCluster(t)
+	var disks []*disk
+	for _, n := range c.nodes {
+		d := newDisk(t)
+		disks = append(disks, d)
+		n.flag("--data-dir", filepath.Join(d.dir, "data"))
+	}
+	c.bootAll()
+	c.leader()
+	_, held, release := c.holdingRun("held", "60s")
+
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
+	var last [names]atomic.Uint64 // the last acknowledged token
+	var given atomic.Int64
+	var clients sync.WaitGroup
+	for i := range names {
+		client := openClient(t, c)
+		clients.Go(func() {
+			mutex := client.Mutex(fmt.Sprintf("cut%d", i))
+			for {
+				grant, err := mutex.Acquire(ctx)
+				if err != nil {
+					return
+				}
+				last[i].Store(uint64(grant.Token))
+				given.Add(1)
+				_ = grant.Release(ctx)
+			}
+		})
+	}
+	require.Eventually(t, "there were 2,000 grants", func() bool { return given.Load() >= 2000 })
+	c.signalAll(syscall.SIGSTOP)
+	for _, d := range disks {
+		d.copy()
+	}
+	c.killAll()
+	stop()
+	clients.Wait()
+	for _, d := range disks {
+		d.restore()
+	}
+	c.bootAll()
+	c.leader()
+	if now := c.show("held"); len(now.Holders) != 1 || number(t, now.Holders[0].Token) != held {
+		t.Errorf("after the cut %+v, before it was held with token %d", now.Holders, held)
+	}
+	release()
+	client := openClient(t, c)
+	for i := range names {
+		ctx, done := context.WithTimeout(context.Background(), time.Minute)
+		grant, err := client.Mutex(fmt.Sprintf("cut%d", i)).Acquire(ctx)
+		done()
+		require.NoError(t, err)
+		if before := last[i].Load(); uint64(grant.Token) <= before {
+			t.Errorf("cut%d: token %d after the cut, a client had %d before", i, grant.Token, before)
+		}
+	}
+	t.Logf("power was cut after %d grants", given.Load())
+}
+
+// openClient returns a client whose locks expire soon after an outage.
+func openClient(t *testing.T, c *cluster) *lockapi.Client {
+	return c.client(t, lockapi.Options{TTL: 5 * time.Second})
+}
+
+// mountTmpfs mounts a tmpfs for the duration of the test.
+func mountTmpfs(t *testing.T, size string) (dir string) {
+	t.Helper()
+	return mount(t, "-t", "tmpfs", "-o", "size="+size, "tmpfs")
+}
+
+// mountExt4 mounts a small ext4 image without reserved blocks for the duration of the test.
+func mountExt4(t *testing.T, options string) (dir string) {
+	t.Helper()
+	image := filepath.Join(t.TempDir(), "image")
+	require.Command(t, "truncate", "-s", "64M", image)
+	require.Command(t, "mkfs.ext4", "-q", "-m", "0", image)
+	return mount(t, "-o", options, image)
+}
+
+func mount(t *testing.T, args ...string) (dir string) {
+	t.Helper()
+	dir = t.TempDir()
+	require.Command(t, append(append([]string{"mount"}, args...), dir)...)
+	t.Cleanup(func() { require.Command(t, "umount", dir) })
+	return dir
+}

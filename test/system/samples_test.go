@@ -1,0 +1,161 @@
+//go:build system
+
+package system
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/fence"
+	"github.com/lockd-io/lockd/transport/certs"
+)
+
+// A task is a section of docs/tasks.md, with its code by language.
+type task struct {
+	title string
+	code  map[string]string
+}
+
+// codeBlocks returns the last fenced block of each language.
+func codeBlocks(markdown string) map[string]string {
+	code := make(map[string]string)
+	for _, m := range regexp.MustCompile("(?s)```(\\w+)\n(.*?)```").FindAllStringSubmatch(markdown, -1) {
+		code[m[1]] = m[2]
+	}
+	return code
+}
+
+// completeTasks returns each task of the page as it would run: after the first section, which
+// connects. The last section connects in another way, so it is followed by the first task instead.
+func completeTasks(t *testing.T, page string) (tasks []task) {
+	t.Helper()
+	sections := strings.Split(page, "\n## ")[1:]
+	for i := 1; i < len(sections); i++ {
+		title, _, _ := strings.Cut(sections[i], "\n")
+		connect, use := codeBlocks(sections[0]), codeBlocks(sections[i])
+		if i == len(sections)-1 {
+			connect, use = use, codeBlocks(sections[1])
+		}
+		code := make(map[string]string)
+		for _, language := range []string{"sh", "go", "python", "js"} {
+			require.True(t, connect[language] != "" && use[language] != "", title+": no sample in "+language)
+			code[language] = connect[language] + use[language]
+		}
+		tasks = append(tasks, task{title, code})
+	}
+	return tasks
+}
+
+// goSamples is a program that runs the sample whose title is its argument.
+const goSamples = `package main
+import (
+	"context"; "errors"; "fmt"; "log"; "net/http"; "os"; "strings"; "time"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/election"
+	_ "github.com/lockd-io/lockd/lockapi/remote"
+)
+func work(ctx context.Context) error { fmt.Println("working"); return ctx.Err() }
+func main() {
+	if err := map[string]func(ctx context.Context) error{%s}[os.Args[1]](context.Background()); err != nil {
+		log.Fatal(err)
+	}
+}`
+
+func buildGoSamples(t *testing.T, tasks []task) (program string) {
+	t.Helper()
+	var functions strings.Builder
+	for _, task := range tasks {
+		fmt.Fprintf(&functions, "%q: func(ctx context.Context) error {\n%s},\n", task.title, task.code["go"])
+	}
+	source := filepath.Join(t.TempDir(), "samples.go")
+	writeFile(t, source, fmt.Sprintf(goSamples, &functions))
+	return require.Build(t, source)
+}
+
+// sampleDirectory returns a directory that has the script ./work, and both clients for import.
+func sampleDirectory(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	clients, err := filepath.Abs("../../clients")
+	require.NoError(t, err)
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "node_modules"), 0o700))
+	require.NoError(t, os.Symlink(filepath.Join(clients, "javascript"), filepath.Join(dir, "node_modules/lockd")))
+	require.NoError(t, os.Symlink(filepath.Join(clients, "python/src/lockd"), filepath.Join(dir, "lockd")))
+	// Another process writes the script: a parallel test's fork could keep our descriptor open, and
+	// executing the file would then fail with ETXTBSY.
+	const write = `printf '#!/bin/sh\necho working\n' >"$0" && chmod +x "$0"`
+	require.Command(t, "sh", "-c", write, filepath.Join(dir, "work"))
+	return dir
+}
+
+// startTokenNode starts a node that needs TLS and a token, and writes ca.pem and app.token to dir.
+func startTokenNode(t *testing.T, dir string) *node {
+	t.Helper()
+	authority := newCA(t)
+	pair, err := authority.Node("n1", []string{"127.0.0.1"}, certs.Days(1))
+	files := savePair(t, authority, pair, err)
+	key, policy := filepath.Join(dir, "key"), filepath.Join(dir, "policy.yaml")
+	writeFile(t, filepath.Join(dir, "ca.pem"), readFile(t, files.CA))
+	writeFile(t, key, clusterKey)
+	const identities = `identities: [{name: app, tokens: ["%s"], rules: [{prefix: "", rights: [acquire]}]}]` + "\n"
+	writeFile(t, policy, fmt.Sprintf(identities, newToken(t, filepath.Join(dir, "app.token"))))
+	return startNode(t, append(tlsArgs(files), "--gossip-key-file", key, "--policy", policy)...)
+}
+
+// Every sample in docs/tasks.md, and the Python and JavaScript samples in the READMEs, run against
+// real nodes.
+func TestSamples(t *testing.T) {
+	t.Parallel()
+	dir := sampleDirectory(t)
+	plain, secure := startNode(t), startTokenNode(t, dir)
+	mustLockd(t, "hold", "deploy", "--endpoints", plain.listen)
+	var writes atomic.Int32
+	storage := httptest.NewServer(fence.Handler(
+		http.HandlerFunc(func(http.ResponseWriter, *http.Request) { writes.Add(1) }),
+		func(r *http.Request) string { return r.URL.Path }))
+	defer storage.Close()
+
+	run := func(what, want string, command ...string) {
+		cmd := exec.Command(command[0], command[1:]...)
+		cmd.Dir = dir
+		cmd.Env = append(os.Environ(), "LOCKD_ENDPOINTS="+plain.listen,
+			"PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"))
+		p := start(t, cmd)
+		if !p.assertExit(t, 0) || !strings.Contains(p.out.String(), want) {
+			t.Errorf("%s, with %s: want %q in\n%s", what, command[0], want, p.out.String())
+		}
+	}
+	runScripts := func(what, want string, code map[string]string) {
+		run(what, want, "python3", "-B", "-c", "def work(): print('working')\n"+code["python"])
+		run(what, want, "node", "--input-type=module", "-e",
+			"const work = async () => console.log('working');\n"+code["js"])
+	}
+	page := strings.NewReplacer("10.0.0.1:7600", secure.listen, "http://storage", storage.URL).
+		Replace(readFile(t, "../../docs/tasks.md"))
+	tasks := completeTasks(t, page)
+	program := buildGoSamples(t, tasks)
+	for _, task := range tasks {
+		want, special := map[string]string{"Fence a resource": "", "See who holds a lock": "held"}[task.title]
+		if !special {
+			want = "working"
+		}
+		run(task.title, want, "sh", "-ec", task.code["sh"])
+		run(task.title, want, program, task.title)
+		runScripts(task.title, want, task.code)
+	}
+	if n := writes.Load(); n != 4 {
+		t.Errorf("the fenced resource accepted %d writes, want one for each language", n)
+	}
+	runScripts("README.md", "fencing token", codeBlocks(readFile(t, "../../README.md")))
+	runScripts("the packages' READMEs", "token",
+		codeBlocks(readFile(t, "../../clients/python/README.md")+readFile(t, "../../clients/javascript/README.md")))
+}

@@ -1,0 +1,43 @@
+//go:build system
+
+package system
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/remote"
+)
+
+// One process concurrently opens tens of thousands of clients on one backend, with contexts that
+// never end. Each gets its session and its lock.
+func TestManySessionsOfOneProcess(t *testing.T) {
+	t.Parallel()
+	const n = 34_000
+	c := startCluster(t)
+	backend, err := remote.Open(strings.Split(c.endpoints(), ","), remote.Options{})
+	require.NoError(t, err)
+	begun := time.Now()
+	var all sync.WaitGroup
+	for i := range n {
+		client, err := lockapi.New(backend, lockapi.Options{TTL: 10 * time.Minute})
+		require.NoError(t, err)
+		defer client.Close(t.Context())
+		all.Go(func() {
+			if _, err := client.Mutex(fmt.Sprint("many/", i)).Acquire(context.Background()); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	all.Wait()
+	t.Logf("%d sessions, and a lock for each, in %v", n, time.Since(begun))
+	if err := backend.Close(); err != nil { // skip closing each session: the cluster ends with the test
+		t.Error(err)
+	}
+}

@@ -1,0 +1,95 @@
+//go:build system
+
+package system
+
+import (
+	"fmt"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// elapsed returns a condition that becomes true once span has passed.
+func elapsed(span string) func() bool {
+	d, err := time.ParseDuration(span)
+	if err != nil {
+		panic(err)
+	}
+	at := time.Now().Add(d)
+	return func() bool { return time.Now().After(at) }
+}
+
+// A fatal signal ends a waiting `lockd run`, stopped or not, without a core dump, and removes it
+// from the queue. Non-fatal signals do not.
+func TestSignalsWhileWaiting(t *testing.T) {
+	c := startCluster(t)
+	holder, _, release := c.holdingRun("waited-for", "10s")
+	// Use a separate process group: SIGTSTP does not stop a process in an orphaned group, and a
+	// container's groups are all orphaned.
+	waiting := func() *process {
+		cmd := exec.Command(binary, "run", "--endpoints", c.endpoints(), "waited-for", "--", "false")
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+		p := start(t, cmd)
+		c.awaitWaiters("waited-for", 1)
+		return p
+	}
+	for _, sig := range []syscall.Signal{unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGABRT, unix.SIGTERM, unix.SIGUSR1,
+		unix.SIGUSR2, unix.SIGALRM} {
+		for _, stopped := range []bool{false, true} {
+			p := waiting()
+			if stopped {
+				p.signal(unix.SIGTSTP)
+				require.Eventually(t, "it is stopped", func() bool {
+					return strings.Contains(readFile(t, fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid)), ") T ")
+				})
+			}
+			p.signal(sig)
+			p.signal(unix.SIGCONT)
+			code := p.wait(t)
+			status := p.cmd.ProcessState.Sys().(syscall.WaitStatus)
+			if code != 128+int(sig) || !status.Signaled() || status.CoreDump() {
+				t.Errorf("%s, stopped %v: exit %d, %v", unix.SignalName(sig), stopped, code, p.cmd.ProcessState)
+			}
+			if text := p.log.String(); text != "" {
+				t.Errorf("%s: it says\n%s", unix.SignalName(sig), tail(text, 5))
+			}
+			if w := c.show("waited-for").Waiters; len(w) != 0 {
+				t.Errorf("%s: it is still in the queue: %+v", unix.SignalName(sig), w)
+			}
+		}
+	}
+	p := waiting()
+	p.signal(unix.SIGWINCH)
+	p.signal(unix.SIGCONT)
+	release()
+	p.assertExit(t, 1)
+	holder.wait(t)
+}
+
+// A runner loses the lock for a command that it lacks permission to kill. It warns that the command
+// might still be running, and does not wait for it.
+func TestSetUIDLoss(t *testing.T) {
+	t.Setenv(roundsEnv, "1")
+	runRounds(t, func(r *overlapRound) {
+		holder := r.runAs(unprivileged, shortTTL)
+		command := r.command()
+		defer unix.Kill(-command, unix.SIGKILL)
+		r.c.signalAll(unix.SIGSTOP)
+		code := holder.wait(r.T)
+		r.c.signalAll(unix.SIGCONT)
+		if text := holder.log.String(); code != 74 || !strings.Contains(text, "MAY STILL RUN") {
+			r.Errorf("exit %d:\n%s", code, text)
+		}
+		if err := unix.Kill(command, 0); err != nil {
+			r.Errorf("the command is no longer running: %v", err)
+		}
+		_ = unix.Kill(-command, unix.SIGKILL) // as root
+		r.startNext().assertExit(r.T, 0)
+	})
+}

@@ -1,0 +1,39 @@
+//go:build system
+
+package system
+
+import (
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// All nodes share one disk, which stalls for a few seconds, as during a hypervisor snapshot.
+// Leadership can move, but no node exits.
+func TestSharedDiskStalls(t *testing.T) {
+	t.Parallel() // it mostly waits
+	c, d := prepareCluster(t), newDisk(t)
+	for _, n := range c.nodes {
+		n.flag("--data-dir", filepath.Join(d.dir, n.id))
+	}
+	c.start()
+	w := startLongWorkload(t, c)
+	w.grants(50)
+	require.Command(t, "fsfreeze", "--freeze", d.dir)
+	time.Sleep(4 * time.Second) // a leader steps down after half of this
+	require.Command(t, "fsfreeze", "--unfreeze", d.dir)
+	w.grants(50)
+	running := 0
+	for _, n := range c.nodes {
+		if n.running() {
+			running++
+		} else {
+			t.Logf("%s said at the end:\n%s", n.id, tail(n.log.String(), 5))
+		}
+	}
+	if running < len(c.nodes) {
+		t.Errorf("%d nodes run", running)
+	}
+}

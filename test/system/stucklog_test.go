@@ -1,0 +1,106 @@
+//go:build system
+
+package system
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// A stuckPipe is a pipe that is open but never read.
+type stuckPipe struct {
+	path string
+	file *os.File
+}
+
+func newStuckPipe(t *testing.T) *stuckPipe {
+	t.Helper()
+	p := &stuckPipe{path: filepath.Join(t.TempDir(), "pipe")}
+	err := unix.Mkfifo(p.path, 0o600)
+	if err == nil {
+		p.file, err = os.OpenFile(p.path, os.O_RDWR|unix.O_NONBLOCK, 0)
+	}
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = p.file.Close() })
+	return p
+}
+
+// prefix returns a command prefix that redirects standard error to the pipe.
+func (p *stuckPipe) prefix() []string { return []string{"sh", "-c", `exec "$@" 2>` + p.path, "sh"} }
+
+// fill fills the pipe, so that further writes block.
+func (p *stuckPipe) fill(t *testing.T) {
+	t.Helper()
+	raw, err := p.file.SyscallConn()
+	require.NoError(t, err)
+	_ = raw.Control(func(fd uintptr) {
+		for err == nil {
+			_, err = unix.Write(int(fd), []byte("x"))
+		}
+	})
+	require.ErrorIs(t, err, unix.EAGAIN)
+}
+
+// A node whose log output is blocked becomes the leader. It serves normally and shuts down on
+// request.
+func TestLeaderWithAStuckLog(t *testing.T) {
+	c := prepareCluster(t)
+	stuck, pipe := c.nodes[0], newStuckPipe(t)
+	stuck.prefix = pipe.prefix()
+	c.start()
+	lead := func(n *node) {
+		require.Eventually(t, n.id+" leads", func() bool {
+			_, _ = lockd(t.Context(), "members", "transfer", "--to", n.id, "--endpoints", c.endpoints())
+			return c.leader() == n
+		})
+	}
+	lead(c.nodes[1])
+	pipe.fill(t)
+	lead(stuck)
+	c.run("--wait", "20s", "x", "--", "true").assertExit(t, 0)
+	stuck.signal(syscall.SIGTERM)
+	stuck.assertExit(t, 0)
+}
+
+// A runner's standard error is blocked when it has to report that its guard was killed. It still
+// terminates its command when the lock is lost.
+func TestRunnerWithAStuckLog(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	pipe, pid := newStuckPipe(t), filepath.Join(t.TempDir(), "pid")
+	pipe.fill(t)
+	args := append(pipe.prefix(), binary, "run", "--endpoints", c.endpoints(), "--ttl", "4s", "x", "--", "sh", "-c",
+		"echo $$ >"+pid+"; exec sleep 1000")
+	runner := start(t, exec.Command(args[0], args[1:]...))
+	require.Eventually(t, "the command runs", func() bool {
+		text, _ := os.ReadFile(pid)
+		return strings.HasSuffix(string(text), "\n")
+	})
+	command, err := strconv.Atoi(strings.TrimSpace(readFile(t, pid)))
+	require.NoError(t, err)
+	threads, _ := filepath.Glob("/proc/" + strconv.Itoa(runner.cmd.Process.Pid) + "/task/*/children")
+	for _, thread := range threads {
+		children, _ := os.ReadFile(thread)
+		for _, child := range strings.Fields(string(children)) {
+			if at, _ := strconv.Atoi(child); at != command {
+				_ = unix.Kill(at, unix.SIGKILL)
+			}
+		}
+	}
+	for _, n := range c.nodes {
+		n.signal(syscall.SIGSTOP)
+		defer n.signal(syscall.SIGCONT)
+	}
+	runner.assertExit(t, 74)
+	assert.ErrorIs(t, unix.Kill(command, 0), unix.ESRCH, "the command still runs")
+}

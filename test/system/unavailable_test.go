@@ -1,0 +1,73 @@
+//go:build system
+
+package system
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi"
+)
+
+// All nodes hang until a client has lost its lock, so the holder of any lock is unknown. A caller
+// must not get ErrNotAcquired, 75 or 409, because it would leave its work to a holder that might
+// not exist.
+func TestUnavailableIsNotHeld(t *testing.T) {
+	t.Parallel() // it mostly waits
+	c := startCluster(t)
+	client := c.client(t, lockapi.Options{TTL: 4 * time.Second})
+	held, err := client.Mutex("held").Acquire(t.Context())
+	require.NoError(t, err)
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := client.Mutex("job").TryAcquire(ended); !errors.Is(err, context.Canceled) ||
+		errors.Is(err, lockapi.ErrNotAcquired) {
+		t.Errorf("a context that had ended: %v", err)
+	}
+	waits := c.run("--wait", "20s", "held", "--", "true")
+	c.awaitWaiters("held", 1)
+
+	c.signalAll(syscall.SIGSTOP)
+	<-held.Context().Done()
+	for _, name := range []string{"job", "held"} {
+		for call, acquire := range map[string]func(context.Context) (*lockapi.Grant, error){
+			"try": client.Mutex(name).TryAcquire, "acquire": client.Mutex(name).Acquire,
+		} {
+			timed, cancel := context.WithTimeout(t.Context(), time.Second)
+			g, err := acquire(timed)
+			cancel()
+			if g != nil || errors.Is(err, lockapi.ErrNotAcquired) || !errors.Is(err, context.DeadlineExceeded) ||
+				!errors.Is(err, lockapi.ErrUnavailable) {
+				t.Errorf("%s of %q while no node responds: %v, %v", call, name, g, err)
+			}
+		}
+	}
+	for _, p := range []*process{c.run("--connect-timeout", "1s", "--wait", "0", "job", "--", "true"), waits} {
+		if code := p.wait(t); code != 69 || strings.Contains(p.log.String(), "held by another") {
+			t.Errorf("%v exits with %d: %s", p.cmd.Args[3:], code, p.log.String())
+		}
+	}
+	c.nodes[0].signal(syscall.SIGCONT) // it responds, but has no leader
+	if status, answer := curl(t, c.nodes[0], "/v1/locks/job/acquire", `{"max_hold_ms":60000}`); status != "503" &&
+		status != "504" {
+		t.Errorf("over HTTP: %s %v", status, answer)
+	}
+
+	c.signalAll(syscall.SIGCONT)
+	timed, cancel := context.WithTimeout(t.Context(), waitTimeout) // so that the logs are shown if nodes have exited
+	defer cancel()
+	grant, err := client.Mutex("job").Acquire(timed)
+	require.NoError(t, err)
+	_, err = client.Mutex("job").TryAcquire(t.Context())
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "a lock that is held")
+	if p, code := tried(t, func() *process { return c.run("--wait", "0", "job", "--", "true") }); code != 75 {
+		t.Errorf("a lock that is held: %s", p.log.String())
+	}
+	assert.NoError(t, grant.Release(t.Context()))
+}

@@ -1,0 +1,199 @@
+//go:build system
+
+package system
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/testing/oldbuild"
+	"github.com/lockd-io/lockd/internal/testing/porttest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// change restarts a node with another build.
+func (n *node) change(program string) {
+	n.t.Helper()
+	n.terminate()
+	n.program = program
+	n.start()
+}
+
+// workers contend for one lock at a backend URL until stop is called, half of them using another
+// build. Each run writes its token and increments a counter. stop fails the test if a client
+// failed, a run is missing, or the tokens do not increase.
+func workers(t *testing.T, url string, programs ...string) (runs func() int, stop func()) {
+	dir := t.TempDir()
+	writeFile(t, filepath.Join(dir, "n"), "0\n")
+	writeFile(t, filepath.Join(dir, "tokens"), "")
+	var all []*process
+	for i := range 4 {
+		script := `while [ ! -e $D/stop ]; do "$0" run --backend ` + url +
+			` counter -- sh -c 'echo $LOCKD_TOKEN >> $D/tokens; ` + increment("n") + `' || exit 1; done`
+		cmd := exec.Command("sh", "-c", script, programs[i%len(programs)])
+		cmd.Env = append(os.Environ(), "D="+dir)
+		all = append(all, start(t, cmd))
+	}
+	tokens := func() []string { return strings.Fields(readFile(t, filepath.Join(dir, "tokens"))) }
+	return func() int { return len(tokens()) }, func() {
+		t.Helper()
+		writeFile(t, filepath.Join(dir, "stop"), "")
+		for _, p := range all {
+			p.assertExit(t, 0)
+		}
+		last := uint64(0)
+		for _, token := range tokens() {
+			if now := number(t, token); now <= last {
+				t.Errorf("token %d comes after %d", now, last)
+			} else {
+				last = now
+			}
+		}
+		wantNumber(t, filepath.Join(dir, "n"), len(tokens()))
+		t.Logf("%d runs", len(tokens()))
+	}
+}
+
+// useSecondLevel runs a command that needs fsm.LevelSecond, and returns the rejection or nil.
+func useSecondLevel(t *testing.T, url string) error {
+	b, err := backend.Open(t.Context(), url)
+	require.NoError(t, err)
+	defer b.Close()
+	opened, err := b.Do(t.Context(), fsm.Command{
+		Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Hour,
+	})
+	require.NoError(t, err)
+	r, err := b.Do(t.Context(), fsm.Command{
+		Op: fsm.OpAcquire, Session: opened.Session, Incarnation: 1, Seq: 1,
+		Specs: []fsm.LockSpec{backend.Exclusive("nightly")}, Job: &fsm.JobReport{Name: "nightly"},
+	})
+	require.NoError(t, err)
+	return backend.ErrorOf(r)
+}
+
+// A cluster of the frozen build is upgraded to this one node by node, rolled back, upgraded again,
+// and finalized, while old and new clients work. No client fails, and one lock stays held
+// throughout. Afterwards the frozen build is rejected, and says why.
+func TestRollingUpgrade(t *testing.T) {
+	t.Parallel()
+	first, next := oldbuild.Frozen(t), binary
+	c := prepareCluster(t, "--snapshot-interval", "1s", "--trailing-logs", "16")
+	for _, n := range c.nodes {
+		n.program = first
+	}
+	c.start()
+	holder, token, release := c.holdingRun("kept", "30s")
+	url := "lockd://" + c.endpoints()
+	runs, stop := workers(t, url, next, first)
+	for _, program := range []string{next, first, next} {
+		for _, n := range c.nodes {
+			before := runs()
+			n.change(program)
+			require.Eventually(t, fmt.Sprintf("work continues with %s as %s", n.id, program),
+				func() bool { return runs() > before+4 })
+		}
+	}
+	if err := useSecondLevel(t, url); !strings.Contains(fmt.Sprint(err), "lockd upgrade finalize") {
+		t.Errorf("a feature of the new level, before finalize: %v", err)
+	}
+	last := c.nodes[2]
+	last.change(first)
+	if out, err := lockd(t.Context(), "upgrade", "finalize", "--endpoints", c.nodes[0].listen); err == nil ||
+		!strings.Contains(err.Error(), fmt.Sprintf("n3 runs a build that only supports level %d", fsm.LevelFirst)) {
+		t.Errorf("finalize with an older node: %v\n%s", err, out)
+	}
+	if out, _ := lockd(t.Context(), "doctor", "--endpoints", c.endpoints()); !strings.Contains(out,
+		"the nodes run different versions: n1, n2 ") {
+		t.Errorf("the doctor does not say that a node is older:\n%s", out)
+	}
+	last.change(next)
+	if out, _ := lockd(t.Context(), "doctor", "--endpoints", c.endpoints()); !strings.Contains(out,
+		"lockd upgrade finalize") {
+		t.Errorf("the doctor does not say that the upgrade is not finished:\n%s", out)
+	}
+	out, err := lockd(t.Context(), "upgrade", "finalize", "--endpoints", c.endpoints())
+	if err != nil || !strings.Contains(out, fmt.Sprintf("at feature level %d", fsm.LevelLatest)) {
+		t.Fatalf("finalize: %v\n%s", err, out)
+	}
+	if err := useSecondLevel(t, url); err != nil {
+		t.Errorf("a feature of the new level, after finalize: %v", err)
+	}
+	last.signal(syscall.SIGTERM)
+	last.wait(t)
+	last.program = first
+	last.boot()
+	if last.wait(t) == 0 {
+		t.Errorf("an older node keeps running:\n%s", tail(last.log.String(), 30))
+	}
+	last.program = next
+	last.start()
+	address := porttest.Address(t)
+	empty := start(t, exec.Command(first, "serve", "--node-id", "n4", "--data-dir", filepath.Join(t.TempDir(), "n4"),
+		"--listen", address, "--join", c.endpoints()))
+	if code := empty.wait(t); code != 70 || !strings.Contains(empty.log.String(),
+		fmt.Sprintf("this build of lockd only supports level %d: install", fsm.LevelFirst)) {
+		t.Errorf("a new node of the first build exits %d:\n%s", code, tail(empty.log.String(), 30))
+	}
+	stop()
+	if held := c.show("kept").Holders; len(held) != 1 || number(t, held[0].Token) != token {
+		t.Errorf("the lock with token %d: %+v", token, held)
+	}
+	release()
+	holder.assertExit(t, 0)
+}
+
+// A cluster of this build restores a backup that the frozen build saved from its own cluster.
+func TestRestoreBackupOfFrozenBuild(t *testing.T) {
+	t.Parallel()
+	first, c := oldbuild.Frozen(t), prepareCluster(t)
+	for _, n := range c.nodes {
+		n.program = first
+	}
+	c.start()
+	holder, before, _ := c.holdingRun("x", "30s")
+	backup := filepath.Join(t.TempDir(), "backup")
+	require.Command(t, first, "snapshot", "save", backup, "--endpoints", c.endpoints())
+	holder.kill()
+	for _, n := range c.nodes {
+		n.kill()
+		n.program = binary
+		require.NoError(t, os.RemoveAll(n.dataDir()))
+	}
+	c.awaitBackup()
+	restore := []string{"snapshot", "restore", backup, "--clients-stopped", "--endpoints", c.endpoints()}
+	mustLockd(t, restore...)
+	if _, token, _ := c.holdingRun("x", "30s"); token <= before {
+		t.Errorf("token %d after %d", token, before)
+	}
+	require.NoError(t, useSecondLevel(t, "lockd://"+c.endpoints()))
+}
+
+// Both builds share a local:// directory that the frozen build has started. The frozen build stays
+// out of one that this build has started, and does not damage it.
+func TestLocalDirectoryOfTwoBuilds(t *testing.T) {
+	t.Parallel()
+	first, url := oldbuild.Frozen(t), "local://"+t.TempDir()
+	require.Command(t, first, "run", "--backend", url, "x", "--", "true")
+	runs, stop := workers(t, url, binary, first)
+	require.Eventually(t, "both builds to work", func() bool { return runs() > 20 })
+	if err := useSecondLevel(t, url); !errors.Is(err, backend.ErrUnsupported) {
+		t.Errorf("a feature of the new level: %v", err)
+	}
+	stop()
+
+	url = "local://" + t.TempDir()
+	mustLockd(t, "run", "--backend", url, "x", "--", "true")
+	out, err := exec.Command(first, "run", "--backend", url, "x", "--", "true").CombinedOutput()
+	if err == nil || !strings.Contains(string(out), fsm.ErrLevel.Error()) {
+		t.Errorf("the frozen build: %v\n%s", err, out)
+	}
+	require.NoError(t, useSecondLevel(t, url))
+}

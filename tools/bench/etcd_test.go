@@ -1,0 +1,24 @@
+//go:build system
+
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/tools/bench/internal/harness"
+)
+
+// A short run: both clusters start, the clients can lock, and no lock has two holders.
+func TestEtcd(t *testing.T) {
+	var out strings.Builder
+	args := strings.Fields("-lockd ../../bin/lockd -rounds 1 -time 100ms -items 100")
+	require.NoError(t, harness.Run(t.Context(), etcd, args, &out))
+	for _, row := range []string{"256 clients", "one name", "held key", "idle lease", "lockapi/etcd"} {
+		if !strings.Contains(out.String(), row) {
+			t.Errorf("no row %q", row)
+		}
+	}
+	t.Log("\n", &out)
+}

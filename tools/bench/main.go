@@ -1,0 +1,60 @@
+// Command bench runs the benchmarks that need no third-party Go lock library:
+//
+//	speed before  this tree against an earlier commit; fails on a regression
+//	speed cached  cached locks against ordinary ones
+//	speed etcd    lockd against etcd, and lockapi/etcd against etcd's own client
+//	speed python  the Python client against redis-py's Lock
+//	speed secure  the cost of TLS and of a policy
+//
+// Run it with make bench WITH=before, and so on.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/loadgen"
+	"github.com/lockd-io/lockd/tools/bench/internal/harness"
+)
+
+func main() {
+	programs := map[string]harness.Program{
+		"before": before, "cached": cached, "etcd": etcd, "python": python, "secure": secure,
+	}
+	if len(os.Args) < 2 || programs[os.Args[1]] == nil {
+		fmt.Fprintln(os.Stderr, "usage: speed before|cached|etcd|python|secure [FLAG...]")
+		os.Exit(2)
+	}
+	harness.Main(programs[os.Args[1]], os.Args[2:])
+}
+
+// A benchResult is the output of lockd bench, and the CPU time of that process in seconds.
+type benchResult struct {
+	loadgen.Summary
+	cpuTime float64
+}
+
+// bench runs the bench subcommand of a lockd binary, without a warm-up unless flags ask for one.
+func bench(ctx context.Context, lockd string, duration time.Duration, flags ...string) (r benchResult, err error) {
+	args := append([]string{"bench", "--json", "--warmup", "0s", "--duration", duration.String()}, flags...)
+	command := exec.CommandContext(ctx, lockd, args...)
+	var stderr strings.Builder
+	command.Stderr = &stderr
+	out, err := command.Output()
+	if err == nil {
+		err = json.Unmarshal(out, &r)
+	}
+	if err == nil && (r.Errors > 0 || r.Cycles == 0) {
+		err = fmt.Errorf("%d cycles and %d errors: %s", r.Cycles, r.Errors, r.FirstError)
+	}
+	if err != nil {
+		return r, fmt.Errorf("lockd bench %s: %w %s", strings.Join(flags, " "), err, &stderr)
+	}
+	r.cpuTime = (command.ProcessState.UserTime() + command.ProcessState.SystemTime()).Seconds()
+	return r, nil
+}

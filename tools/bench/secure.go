@@ -1,0 +1,84 @@
+package main
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/lockd-io/lockd/tools/bench/internal/harness"
+)
+
+// secure compares a plaintext cluster with one that uses TLS, and one that also checks every
+// command against a policy.
+func secure(ctx context.Context, e *harness.Env) error {
+	e.BenchFlags(5 * time.Second)
+	clients := e.Flags.String("clients", "256", "number of clients")
+	if err := e.Parse("tables: secure"); err != nil {
+		return err
+	}
+	path := func(names ...string) string { return filepath.Join(e.Dir, filepath.Join(names...)) }
+	tlsFlags := func(prefix, owner string) []string {
+		return []string{prefix + "ca", path(owner, "ca.pem"), prefix + "cert", path(owner, "cert.pem"),
+			prefix + "key", path(owner, "key.pem")}
+	}
+	withTLS := func(s *harness.Server) []string { return tlsFlags("--tls-", s.ID) }
+	withPolicy := func(s *harness.Server) []string { return append(withTLS(s), "--policy", path("policy.yaml")) }
+	cases := func(context.Context) ([]harness.Case, error) {
+		if err := writeCredentials(e.Lockd, e.Dir); err != nil {
+			return nil, err
+		}
+		c := harness.Case{Name: *clients + " clients"}
+		for i, serveFlags := range []func(*harness.Server) []string{nil, withTLS, withPolicy} {
+			nodes, err := e.Launch(harness.Lockd(e.Lockd, serveFlags)) // lockd bench waits for them
+			if err != nil {
+				return nil, err
+			}
+			flags := []string{"--warmup", "1s", "--clients", *clients, "--endpoints", nodes.Endpoints()}
+			if serveFlags != nil {
+				flags = append(flags, tlsFlags("--", "bench")...)
+			}
+			name := []string{"plaintext", "TLS", "TLS and a policy"}[i]
+			c.Contenders = append(c.Contenders, harness.Contender{Name: name,
+				Measure: func(ctx context.Context) ([]float64, error) {
+					r, err := bench(ctx, e.Lockd, e.Duration, flags...)
+					return []float64{r.CyclesPerSecond}, err
+				}})
+		}
+		return []harness.Case{c}, nil
+	}
+	return e.Print(ctx, harness.Table{Name: "secure", Columns: cyclesColumn, Cases: cases})
+}
+
+// writeCredentials issues certificates for three nodes and a client, and writes a policy of 21
+// identities with 20 rules each. The client matches the very last rule.
+func writeCredentials(lockd, dir string) error {
+	ca := filepath.Join(dir, "ca")
+	issue := func(owner string, args ...string) []string { return append(args, "--out", filepath.Join(dir, owner)) }
+	commands := [][]string{issue("ca", "cert", "ca"), issue("bench", "cert", "client", "--ca", ca, "--name", "bench")}
+	for _, id := range []string{"n1", "n2", "n3"} {
+		commands = append(commands, issue(id, "cert", "node", "--ca", ca, "--id", id, "--host", "127.0.0.1"))
+	}
+	for _, args := range commands {
+		if out, err := exec.Command(lockd, args...).CombinedOutput(); err != nil {
+			return fmt.Errorf("lockd %s: %w: %s", strings.Join(args, " "), err, out)
+		}
+	}
+	const rule = "      - {prefix: %s/, rights: [acquire]}\n"
+	policy := "identities:\n"
+	for i := range 20 {
+		policy += fmt.Sprintf("  - name: i%d\n    tokens: [%x]\n    rules:\n", i, sha256.Sum256([]byte{byte(i)}))
+		for k := range 20 {
+			policy += fmt.Sprintf(rule, fmt.Sprintf("jobs%d/%d", i, k))
+		}
+	}
+	policy += "  - name: bench\n    certificates: [bench]\n    rules:\n"
+	for k := range 19 {
+		policy += fmt.Sprintf(rule, fmt.Sprint("jobs/", k))
+	}
+	return os.WriteFile(filepath.Join(dir, "policy.yaml"), fmt.Appendf([]byte(policy), rule, "bench"), 0o600)
+}

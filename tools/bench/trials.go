@@ -1,0 +1,179 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/loadgen"
+	"github.com/lockd-io/lockd/tools/bench/internal/harness"
+)
+
+// A build is one of the two lockd binaries that before compares.
+type build struct {
+	*harness.Env
+	name, binary string
+	nodes        harness.Cluster // started on first use
+}
+
+// A trial measures some figures of a build in one run.
+type trial struct {
+	figures []string // a name that ends in "/s" is a rate; all others are costs
+	measure measureFunc
+	rounds  int // 0 means -rounds
+}
+
+type measureFunc func(ctx context.Context, b *build) ([]float64, error)
+
+var trials = []trial{
+	{[]string{"host-local lock: cycles/s", "host-local lock: median cycle, us"}, hostLocal, 0},
+	{[]string{"1 client: cycles/s"}, native(false, "--clients", "1"), 0},
+	{[]string{"64 clients: cycles/s", "64 clients: CPU time of the nodes per cycle, us"},
+		native(false, "--clients", "64"), 0},
+	{[]string{"1,024 clients: cycles/s", "1,024 clients: CPU time of nodes and client per cycle, us"},
+		native(true, "--clients", "1024"), 0},
+	{[]string{"16 clients, one name: cycles/s"}, native(false, "--clients", "16", "--contended"), 0},
+	{[]string{"Redis port, 1 connection: cycles/s"}, redisPort(1), 0},
+	{[]string{"Redis port, 64 connections: cycles/s"}, redisPort(64), 0},
+	{[]string{"Redis port, 1,024 connections: cycles/s"}, redisPort(1024), 0},
+	{[]string{"etcd port, 64 clients: cycles/s"}, etcdPort, 0},
+	{[]string{"new cluster: seconds to the first lock"}, firstLock, 0},
+	{[]string{"100,000 locks held: memory of a node, MB"}, heldMemory, 1},
+}
+
+func (t *trial) on(b *build) harness.Contender {
+	return harness.Contender{Name: b.name, Measure: func(ctx context.Context) ([]float64, error) {
+		return t.measure(ctx, b)
+	}}
+}
+
+// leader starts b.nodes if necessary and returns their leader.
+func (b *build) leader(ctx context.Context) (_ *harness.Server, err error) {
+	if b.nodes == nil {
+		if b.nodes, err = b.Start(ctx, harness.Lockd(b.binary, nil)); err != nil {
+			return nil, err
+		}
+	}
+	return b.nodes.Leader(ctx)
+}
+
+// hostLocal measures the local backend in a directory that, like /run, is in memory.
+func hostLocal(ctx context.Context, b *build) ([]float64, error) {
+	dir, err := os.MkdirTemp("/dev/shm", "lockd-speed-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+	r, err := bench(ctx, b.binary, b.Duration, "--clients", "1", "--backend", "local://"+dir)
+	return []float64{r.CyclesPerSecond, r.Cycle.P50 * 1000}, err
+}
+
+// native measures cycles per second and CPU time per cycle: the nodes', plus the client's if
+// withClient is set.
+func native(withClient bool, flags ...string) measureFunc {
+	return func(ctx context.Context, b *build) ([]float64, error) {
+		if _, err := b.leader(ctx); err != nil {
+			return nil, err
+		}
+		began := b.nodes.Processes().CPUTime()
+		r, err := bench(ctx, b.binary, b.Duration, append([]string{"--endpoints", b.nodes.Endpoints()}, flags...)...)
+		cpuTime := b.nodes.Processes().CPUTime() - began
+		if withClient {
+			cpuTime += r.cpuTime
+		}
+		return []float64{r.CyclesPerSecond, cpuTime * 1e6 / float64(r.Cycles)}, err
+	}
+}
+
+func redisPort(connections int) measureFunc {
+	return func(ctx context.Context, b *build) ([]float64, error) {
+		leader, err := b.leader(ctx)
+		if err != nil {
+			return nil, err
+		}
+		plan := loadgen.Plan{Clients: connections, Streams: connections}
+		return b.Cycles(b.name, plan, harness.RedisSetNX(leader.Address)).Measure(ctx)
+	}
+}
+
+func etcdPort(ctx context.Context, b *build) ([]float64, error) {
+	if _, err := b.leader(ctx); err != nil {
+		return nil, err
+	}
+	return b.Cycles(b.name, loadgen.Plan{Clients: 64, Streams: etcdStreams}, etcdMutex(b.nodes)).Measure(ctx)
+}
+
+// firstLock measures the time from starting the nodes until a client holds a lock.
+func firstLock(ctx context.Context, b *build) ([]float64, error) {
+	began := time.Now()
+	nodes, err := b.Launch(harness.Lockd(b.binary, nil))
+	if err != nil {
+		return nil, err
+	}
+	defer nodes.Stop()
+	err = harness.Retry(ctx, func(ctx context.Context) error {
+		return harness.RedisOnce(ctx, nodes[0].Address, "OK", "SET", "first", "v", "NX", "PX", "1000")
+	})
+	return []float64{time.Since(began).Seconds()}, err
+}
+
+const (
+	heldLocks   = 100_000
+	heldClients = 50 // each has its own IP address, because nodes enforce per-client quotas
+	heldBatch   = 20
+)
+
+// heldMemory measures the leader's heap after a garbage collection; resident memory would depend on
+// when the last one ran. The locks are Redis keys, which every build understands.
+func heldMemory(ctx context.Context, b *build) ([]float64, error) {
+	pprof := func(s *harness.Server) []string { return []string{"--pprof", s.Spare} }
+	nodes, err := b.Start(ctx, harness.Lockd(b.binary, pprof))
+	if err != nil {
+		return nil, err
+	}
+	defer nodes.Stop()
+	leader, err := nodes.Leader(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := loadgen.Parallel(heldClients, func(i int) error { return hold(ctx, leader.Address, i) }); err != nil {
+		return nil, fmt.Errorf("holding %d locks: %w", heldLocks, err)
+	}
+	text, err := harness.Get(ctx, "http://"+leader.Spare+"/debug/pprof/heap?gc=1&debug=1")
+	if err != nil {
+		return nil, err
+	}
+	_, rest, _ := strings.Cut(string(text), "\n# HeapAlloc = ")
+	number, _, _ := strings.Cut(rest, "\n")
+	bytes, err := strconv.ParseFloat(number, 64)
+	return []float64{bytes / 1e6}, err
+}
+
+// hold acquires one client's share of the locks. It retries a batch that an overloaded node rejects
+// in part; SET NX leaves the keys of an earlier attempt as they are.
+func hold(ctx context.Context, address string, client int) error {
+	r, err := harness.DialRedis(ctx, address, fmt.Sprint("127.0.1.", client+1))
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	for first := 0; first < heldLocks/heldClients && err == nil; first += heldBatch {
+		err = harness.Retry(ctx, func(context.Context) error {
+			for i := range heldBatch {
+				name := fmt.Sprintf("held/%d/%d", client, first+i)
+				r.Queue("SET", name, name, "NX", "PX", "3600000") // distinct values are distinct holders
+			}
+			failure := r.Flush()
+			for range heldBatch {
+				if _, err := r.Reply(); err != nil {
+					failure = err
+				}
+			}
+			return failure
+		})
+	}
+	return err
+}

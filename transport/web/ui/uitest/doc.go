@@ -1,4 +1,0 @@
-// Package uitest tests the dashboard in Chromium against a three-node cluster, and takes the
-// screenshots for the documentation. It is a separate module, to keep the browser driver out of
-// lockd's dependencies. Run it with make test-with WITH=browser.
-package uitest
