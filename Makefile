@@ -73,8 +73,8 @@ lint: ## golangci-lint (vet, staticcheck, line lengths, spelling) and the phrase
 	.ci/phrases
 	$(GOLANGCI) run
 
-proto: ## generate transport/wire/lockdv1 from its .proto
-	cd transport/wire && $(GO) generate ./...
+proto: ## generate internal/wire/lockdv1 from its .proto
+	cd internal/wire && $(GO) generate ./...
 
 release: ## build all platforms' archives and packages in bin/release (many minutes), for this commit's tag or as a snapshot; TWICE=1 checks reproducibility
 	packaging/release $(TWICE)

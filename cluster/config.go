@@ -12,8 +12,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/transport"
-	"github.com/lockd-io/lockd/transport/certs"
 )
 
 // Config configures a node. The zero value is valid for every field that is not marked as required.

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/transport"
-	"github.com/lockd-io/lockd/transport/certs"
 )
 
 func TestOverriddenFieldsAreRejected(t *testing.T) {

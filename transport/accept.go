@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/wait"
-	"github.com/lockd-io/lockd/transport/usage"
 )
 
 // acceptLoop accepts connections until the port is closed.

@@ -50,7 +50,7 @@
 // 2*GOMAXPROCS client handshakes compute at a time. Node handshakes bypass this limit.
 //
 // Subpackages implement the client protocols. Each translates its messages into calls to
-// transport/service.
+// internal/serving/service.
 //
 // # Streams between nodes
 //

@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/logqueue"
-	"github.com/lockd-io/lockd/transport/certs"
-	"github.com/lockd-io/lockd/transport/contain"
-	"github.com/lockd-io/lockd/transport/usage"
+	"github.com/lockd-io/lockd/internal/serving/contain"
+	"github.com/lockd-io/lockd/internal/serving/usage"
+	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 // Options configures a Port. The zero value is valid.

@@ -9,7 +9,7 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/lockd-io/lockd/transport/certs"
+	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 // secure performs the TLS handshake on c, whose first bytes are in c.unread, and switches c to the

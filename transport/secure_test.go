@@ -22,7 +22,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/transport/certs"
+	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 func newCA(t *testing.T) *certs.CA {

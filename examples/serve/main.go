@@ -12,9 +12,9 @@ import (
 	"os/signal"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/rpc"
-	"github.com/lockd-io/lockd/transport/service"
 	"github.com/lockd-io/lockd/transport/web"
 )
 

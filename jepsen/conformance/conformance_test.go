@@ -15,12 +15,12 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/leaktest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/driver"
 	"github.com/lockd-io/lockd/transport"
-	"github.com/lockd-io/lockd/transport/service"
 	"github.com/lockd-io/lockd/transport/web"
 )
 

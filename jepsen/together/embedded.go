@@ -11,7 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/transport/certs"
+	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 // An embedding configures a node in this process.

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/history"
-	"github.com/lockd-io/lockd/transport/certs"
+	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 // nodes holds a cluster's addresses and the connections to it.

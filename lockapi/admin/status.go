@@ -31,7 +31,7 @@ type Status struct {
 	Condition Condition `json:"condition,omitzero"`
 }
 
-// Condition is a node's report on itself, and the input of package transport/findings. Disk,
+// Condition is a node's report on itself, and the input of package internal/serving/diagnose. Disk,
 // Certificate, Size and Files each describe a problem, and are empty if there is none.
 type Condition struct {
 	Build     string        `json:"build"`         // the lockd version

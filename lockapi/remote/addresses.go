@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/transport/wire/lockdv1"
+	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 )
 
 // An addressBook tracks the addresses to dial and what is known about the nodes behind them.

@@ -16,10 +16,10 @@ import (
 	"github.com/lockd-io/lockd/internal/outage"
 	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/internal/wire"
+	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/transport/wire"
-	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
 // Backend is a backend.Backend that sends commands to a cluster over gRPC.

@@ -4,7 +4,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/lockd-io/lockd/transport/certs"
+	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 // A token is only sent unencrypted to this host: an eavesdropper on any network, even a private

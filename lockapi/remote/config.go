@@ -6,7 +6,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/clientconfig"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/transport/certs"
+	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 // openConfigured opens the service that the lockd command would use without flags. That can be

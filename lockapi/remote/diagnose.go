@@ -10,7 +10,7 @@ import (
 	"syscall"
 
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/transport/certs"
+	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 var (

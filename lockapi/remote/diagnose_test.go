@@ -21,8 +21,8 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/logtest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/transport"
-	"github.com/lockd-io/lockd/transport/certs"
 )
 
 // The most specific cause wins, even if another node is merely down.

@@ -14,10 +14,10 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/pending"
+	"github.com/lockd-io/lockd/internal/wire"
+	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/transport/certs"
-	"github.com/lockd-io/lockd/transport/wire"
-	"github.com/lockd-io/lockd/transport/wire/lockdv1"
+	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 // A link is a connection to a node, with one stream.

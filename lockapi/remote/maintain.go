@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/lockd-io/lockd/transport/wire/lockdv1"
+	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 )
 
 var (

@@ -13,17 +13,17 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/wire"
+	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/transport/wire"
-	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
 var _ admin.Operator = (*Backend)(nil)
 
 // operatorNode waits for a node that can take an operator's request. That is the current link's
 // node, or a node that refuses new links because this client has used up its connection quota, in
-// which case link is nil. Such a node still accepts operator requests; see package transport/usage.
+// which case link is nil. Such a node still accepts operator requests; see package internal/serving/usage.
 func (b *Backend) operatorNode(ctx context.Context) (link *link, endpoint, address string, err error) {
 	for {
 		within, cancel := context.WithTimeout(ctx, helloTimeout)

@@ -6,9 +6,9 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/pending"
+	"github.com/lockd-io/lockd/internal/wire"
+	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/transport/wire"
-	"github.com/lockd-io/lockd/transport/wire/lockdv1"
 )
 
 // receive handles the outcomes in a frame and adds the responses for callers to out. A response

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/transport/certs"
+	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 // webTimeout is how long a node may take to start its response. The overview first counts changes

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/transport/certs"
+	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 // HTTP requests carry the client's certificate and token, and never follow a redirect elsewhere.

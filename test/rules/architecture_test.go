@@ -123,36 +123,36 @@ var layers = []layer{
 	{45, "transport/resp/script/worker", []string{"golang.org/x/sys/unix"}},
 	{44, "transport/resp/script/interpreter", []string{"github.com/yuin/gopher-lua"}},
 	{46, "transport/resp/script/scripttest", nil},
-	{27, "transport/resp/data", nil},
-	{28, "transport/resp/data/datatest", []string{"github.com/redis/go-redis/v9"}},
+	{27, "transport/resp/internal/data", nil},
+	{28, "transport/resp/internal/data/datatest", []string{"github.com/redis/go-redis/v9"}},
 	// The view of a node that all protocols share.
-	{25, "transport/service", nil},
+	{25, "internal/serving/service", nil},
 	// Analysis of how locks are used.
-	{24, "transport/advice", nil},
-	{25, "transport/findings", nil},
-	{22, "transport/access", []string{"go.yaml.in/yaml/v3", "google.golang.org/grpc"}},
+	{24, "internal/serving/advice", nil},
+	{25, "internal/serving/diagnose", nil},
+	{22, "internal/serving/access", []string{"go.yaml.in/yaml/v3", "google.golang.org/grpc"}},
 	{23, "internal/testing/accesstest", nil},
 	// Resource usage per client.
-	{21, "transport/usage", nil},
-	{10, "transport/reload", nil},
+	{21, "internal/serving/usage", nil},
+	{10, "internal/reload", nil},
 	// Keeps a panic from affecting other connections.
-	{10, "transport/contain", nil},
-	{11, "transport/contain/calls", []string{"google.golang.org/grpc"}},
+	{10, "internal/serving/contain", nil},
+	{11, "internal/serving/contain/calls", []string{"google.golang.org/grpc"}},
 	// Also used by clients.
-	{12, "transport/certs", nil},
+	{12, "lockapi/certs", nil},
 	{20, "lockapi/backend/backendtest", []string{"github.com/cockroachdb/datadriven"}},
 	// For applications, on top of lockapi.
 	{20, "lockapi/election", nil},
 	{20, "lockapi/fence", []string{"golang.org/x/sys/unix"}},
 	// Shared by the gRPC client and server.
-	{20, "transport/wire", []string{"google.golang.org/grpc", "google.golang.org/protobuf"}},
+	{20, "internal/wire", []string{"google.golang.org/grpc", "google.golang.org/protobuf"}},
 
-	{10, "transport/web/jsondoc", nil},
+	{10, "internal/jsondoc", nil},
 	{10, "lockapi", nil},
 
 	{9, "lockapi/job", nil},
 	{9, "internal/session", nil},
-	{10, "transport/agent", nil},
+	{10, "internal/serving/agent", nil},
 	{8, "lockapi/backend", nil},
 	{0, "internal/clock", []string{"golang.org/x/sys/unix"}},
 	{0, "internal/durable", nil},

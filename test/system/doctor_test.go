@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/transport/certs"
+	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 // Each node develops a problem, and lockd doctor reports them, most serious first. A problem that

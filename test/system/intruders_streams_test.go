@@ -20,8 +20,8 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/transport"
-	"github.com/lockd-io/lockd/transport/certs"
 )
 
 // A report holds the fields of a node's self-description that its peers check.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/transport"
-	"github.com/lockd-io/lockd/transport/certs"
 )
 
 // An intruder tries to get into a cluster with TLS. Most lack just one of a member's credentials.

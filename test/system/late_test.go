@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/transport/wire/lockdv1"
+	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 )
 
 // redisClientTimeout is how long Redis clients wait for a reply before they retry.

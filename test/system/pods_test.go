@@ -17,7 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/transport/certs"
+	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 const (

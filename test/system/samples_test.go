@@ -15,8 +15,8 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/fence"
-	"github.com/lockd-io/lockd/transport/certs"
 )
 
 // A task is a section of docs/tasks.md, with its code by language.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/transport/certs"
+	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 // A secureCluster is a cluster with TLS, and the CA for its nodes and clients.

@@ -29,9 +29,9 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/lockd-io/lockd/transport/access"
-	"github.com/lockd-io/lockd/transport/contain/calls"
-	"github.com/lockd-io/lockd/transport/service"
+	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/internal/serving/contain/calls"
+	"github.com/lockd-io/lockd/internal/serving/service"
 )
 
 // A Gateway serves a Server's API as JSON over HTTP/1, as etcd does: clients POST a request message

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/transport/resp/data"
-	"github.com/lockd-io/lockd/transport/service"
+	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
 // A name is blocked if the state machine says that a prefix lock or a waiter has taken it. To a

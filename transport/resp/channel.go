@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 
-	"github.com/lockd-io/lockd/transport/resp/data"
+	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
 // Lock clients that do not poll expect a release message, each on its own conventional channel, and

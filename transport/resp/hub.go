@@ -9,9 +9,9 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/transport/access"
-	"github.com/lockd-io/lockd/transport/contain"
-	"github.com/lockd-io/lockd/transport/resp/data"
+	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/internal/serving/contain"
+	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
 // Changes is a stream of lock changes in log order. Next appends the next changes to dst, blocking

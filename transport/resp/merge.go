@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/transport/resp/data"
+	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
 // manyKeys is the number of keys at which a round indexes them by name.

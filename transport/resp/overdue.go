@@ -8,7 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/caller"
-	"github.com/lockd-io/lockd/transport/resp/data"
+	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
 // A client that gives up on a release retries it elsewhere, and can lock again with the same value.

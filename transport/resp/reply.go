@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/lockd-io/lockd/transport/resp/data"
+	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
 // A reply is an encoded reply or message. RESP2 and RESP3 encode nulls and maps differently.

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/transport/resp/script"
-	"github.com/lockd-io/lockd/transport/service"
 )
 
 // Options configures a Server. The zero value is valid.

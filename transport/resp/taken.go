@@ -1,6 +1,6 @@
 package resp
 
-import "github.com/lockd-io/lockd/transport/resp/data"
+import "github.com/lockd-io/lockd/transport/resp/internal/data"
 
 // A taker records what a blocking command popped for its client. It belongs to the reply: whenever
 // the reply is dropped, the item is pushed back.

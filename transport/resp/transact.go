@@ -7,7 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/transport/resp/data"
+	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
 // A node runs a command or script on its local, possibly stale, copy of the keys. The changes

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/transport/resp/data"
+	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
 // A transaction is a connection's WATCH and MULTI state. Only the reader goroutine uses it.

@@ -3,8 +3,8 @@ package resp
 import (
 	"fmt"
 
-	"github.com/lockd-io/lockd/transport/resp/data"
-	"github.com/lockd-io/lockd/transport/usage"
+	"github.com/lockd-io/lockd/internal/serving/usage"
+	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
 // Unread replies stay in the node's memory. A reply is therefore charged from the moment it exists,

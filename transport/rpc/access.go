@@ -6,9 +6,9 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
-	"github.com/lockd-io/lockd/transport/access"
-	"github.com/lockd-io/lockd/transport/wire"
-	"github.com/lockd-io/lockd/transport/wire/lockdv1"
+	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/internal/wire"
+	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 )
 
 // allow is the access.Gate for the server's calls. service.Conn checks a stream's commands

@@ -8,8 +8,8 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
-	"github.com/lockd-io/lockd/transport/usage"
-	"github.com/lockd-io/lockd/transport/wire"
+	"github.com/lockd-io/lockd/internal/serving/usage"
+	"github.com/lockd-io/lockd/internal/wire"
 )
 
 // portCredentials expose a connection's TLS state to its calls. The port has already completed the

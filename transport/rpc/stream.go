@@ -11,10 +11,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/transport/contain/calls"
-	"github.com/lockd-io/lockd/transport/service"
-	"github.com/lockd-io/lockd/transport/wire"
-	"github.com/lockd-io/lockd/transport/wire/lockdv1"
+	"github.com/lockd-io/lockd/internal/serving/contain/calls"
+	"github.com/lockd-io/lockd/internal/serving/service"
+	"github.com/lockd-io/lockd/internal/wire"
+	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 )
 
 // A stream is one client stream. Its gRPC handler goroutine reads commands, and a second goroutine

@@ -4,8 +4,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/transport/wire"
-	"github.com/lockd-io/lockd/transport/wire/lockdv1"
+	"github.com/lockd-io/lockd/internal/wire"
+	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 )
 
 // Watch implements lockdv1.LockdServer. A client that stops reading blocks only this call, and

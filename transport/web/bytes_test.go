@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/transport/usage"
+	"github.com/lockd-io/lockd/internal/serving/usage"
 )
 
 func TestLargeBodiesAreCharged(t *testing.T) {

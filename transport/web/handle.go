@@ -6,8 +6,8 @@ import (
 	"strconv"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/transport/agent"
 )
 
 // A client refers to its grant by a handle, which acquire returns in the field grant. With a

@@ -6,10 +6,10 @@ import (
 	"net/http"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/jsondoc"
+	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/transport/access"
-	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
 // forceRelease is the equivalent of lockd release --force. Given a token, it ends only that hold,

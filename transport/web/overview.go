@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/transport/access"
-	"github.com/lockd-io/lockd/transport/usage"
-	"github.com/lockd-io/lockd/transport/web/overview"
+	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/internal/serving/overview"
+	"github.com/lockd-io/lockd/internal/serving/usage"
 )
 
 const typeEvents = "text/event-stream"

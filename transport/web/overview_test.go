@@ -17,14 +17,14 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/serving/advice"
+	"github.com/lockd-io/lockd/internal/serving/diagnose"
+	"github.com/lockd-io/lockd/internal/serving/overview"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/transport/advice"
-	"github.com/lockd-io/lockd/transport/findings"
-	"github.com/lockd-io/lockd/transport/web/overview"
 )
 
 // An operated node executes operators' requests, and its locks never change by themselves.
@@ -69,7 +69,7 @@ func (n *operated) options() Options {
 			f(n.state.Peek().Brief())
 			return nil
 		},
-		Status: n.fakeNode.Status, Survey: func(_, _ time.Duration) *findings.Survey { return new(findings.Survey) },
+		Status: n.fakeNode.Status, Survey: func(_, _ time.Duration) *diagnose.Survey { return new(diagnose.Survey) },
 	}}
 }
 

@@ -5,8 +5,8 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/lockd-io/lockd/transport/access"
-	"github.com/lockd-io/lockd/transport/web/ui"
+	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/transport/web/internal/ui"
 )
 
 // pagePolicy restricts the dashboard to its own files, forbids framing it, and prevents scripts

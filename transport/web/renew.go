@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/transport/service"
-	"github.com/lockd-io/lockd/transport/usage"
+	"github.com/lockd-io/lockd/internal/serving/service"
+	"github.com/lockd-io/lockd/internal/serving/usage"
 )
 
 type renewRequest struct {

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/internal/serving/service"
+	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/transport/access"
-	"github.com/lockd-io/lockd/transport/service"
-	"github.com/lockd-io/lockd/transport/usage"
 )
 
 const (

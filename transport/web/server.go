@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/logqueue"
-	"github.com/lockd-io/lockd/transport/advice"
-	"github.com/lockd-io/lockd/transport/findings"
-	"github.com/lockd-io/lockd/transport/service"
-	"github.com/lockd-io/lockd/transport/web/overview"
+	"github.com/lockd-io/lockd/internal/serving/advice"
+	"github.com/lockd-io/lockd/internal/serving/diagnose"
+	"github.com/lockd-io/lockd/internal/serving/overview"
+	"github.com/lockd-io/lockd/internal/serving/service"
 )
 
 // Options configures a Server. The zero value is valid.
@@ -81,7 +81,7 @@ type Server struct {
 
 	metrics http.Handler
 	board   *overview.Board                                      // nil without an overview
-	survey  func(ageMax, waitMax time.Duration) *findings.Survey // nil without an overview
+	survey  func(ageMax, waitMax time.Duration) *diagnose.Survey // nil without an overview
 	advisor *advice.Advisor                                      // nil without advice
 	sub     SubHandler
 	http    http.Server

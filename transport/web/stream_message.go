@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/internal/serving/service"
+	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/transport/access"
-	"github.com/lockd-io/lockd/transport/service"
-	"github.com/lockd-io/lockd/transport/usage"
 )
 
 // statusRetry is the status of all errors after which the client sends the same line again.

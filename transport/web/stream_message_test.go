@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/transport/usage"
 )
 
 // newMeteredStream returns a stream whose writer has not started, and its client. All identities

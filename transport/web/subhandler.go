@@ -6,9 +6,9 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/lockd-io/lockd/transport/access"
-	"github.com/lockd-io/lockd/transport/service"
-	"github.com/lockd-io/lockd/transport/usage"
+	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/internal/serving/service"
+	"github.com/lockd-io/lockd/internal/serving/usage"
 )
 
 // A SubHandler serves another API on the same port. Its requests are subject to the same quotas and

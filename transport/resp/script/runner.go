@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/transport/contain"
-	"github.com/lockd-io/lockd/transport/resp/data"
+	"github.com/lockd-io/lockd/internal/serving/contain"
+	"github.com/lockd-io/lockd/transport/resp/internal/data"
 	"github.com/lockd-io/lockd/transport/resp/script/frame"
 )
 

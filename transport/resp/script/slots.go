@@ -8,7 +8,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/lockd-io/lockd/transport/resp/data"
+	"github.com/lockd-io/lockd/transport/resp/internal/data"
 	"github.com/lockd-io/lockd/transport/resp/script/frame"
 )
 

@@ -18,8 +18,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/transport"
-	"github.com/lockd-io/lockd/transport/certs"
 )
 
 // Peers opens and accepts streams to other nodes. The handshake in package transport proves that a

@@ -22,11 +22,11 @@ import (
 	"github.com/lockd-io/lockd/internal/clientconfig"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/certs"
 	_ "github.com/lockd-io/lockd/lockapi/etcd" // for --backend etcd://
 	"github.com/lockd-io/lockd/lockapi/local"
 	_ "github.com/lockd-io/lockd/lockapi/redis" // for --backend redis://
 	"github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/transport/certs"
 )
 
 const (

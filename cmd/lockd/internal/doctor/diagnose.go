@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/serving/diagnose"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/transport/findings"
 )
 
 const (
@@ -30,7 +30,7 @@ type cluster interface {
 
 // A fetcher returns the findings of the first node that responds. It tries the preferred addresses
 // before the configured endpoints.
-type fetcher func(preferred ...string) ([]findings.Finding, error)
+type fetcher func(preferred ...string) ([]diagnose.Finding, error)
 
 // diagnose probes every member, and merges the results with one node's findings. It needs neither
 // a leader nor a quorum, and fails only if no node responds.
@@ -39,7 +39,7 @@ func diagnose(ctx context.Context, c cluster, fetch fetcher) (*report, error) {
 	if err != nil {
 		return nil, err
 	}
-	probes := make([]findings.Probe, len(status.Nodes))
+	probes := make([]diagnose.Probe, len(status.Nodes))
 	var probing sync.WaitGroup
 	for i, member := range status.Nodes {
 		probing.Go(func() {
@@ -76,13 +76,13 @@ func diagnose(ctx context.Context, c cluster, fetch fetcher) (*report, error) {
 	if err != nil {
 		return nil, err
 	}
-	all := filter(findings.AddProbes(fromNode, probes), false)
+	all := filter(diagnose.AddProbes(fromNode, probes), false)
 	return &report{
 		Healthy: len(all) == 0, Nodes: max(1, len(reachable)), Findings: all, Unchecked: unchecked, leader: status.Leader,
 	}, nil
 }
 
-func sample(ctx context.Context, c cluster, address string) (s findings.Sample, err error) {
+func sample(ctx context.Context, c cluster, address string) (s diagnose.Sample, err error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	s.Sent = time.Now()

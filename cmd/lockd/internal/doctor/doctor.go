@@ -12,16 +12,16 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/nodes"
+	"github.com/lockd-io/lockd/internal/serving/diagnose"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/transport/findings"
 )
 
 // A report is the output of lockd doctor --json.
 type report struct {
 	Healthy  bool               `json:"healthy"`
 	Nodes    int                `json:"nodes"`    // how many responded
-	Findings []findings.Finding `json:"findings"` // most severe first; never null
+	Findings []diagnose.Finding `json:"findings"` // most severe first; never null
 	// Unchecked lists the nodes whose version does not validate its configuration file.
 	Unchecked []string `json:"unchecked,omitempty"`
 	leader    string
@@ -70,8 +70,8 @@ if no node responds.`,
 }
 
 func fetchFrom(ctx context.Context, web *remote.Web) fetcher {
-	return func(preferred ...string) ([]findings.Finding, error) {
-		r, _, err := nodes.Fetch[findings.Report](ctx, web, "/v1/findings", "findings", preferred...)
+	return func(preferred ...string) ([]diagnose.Finding, error) {
+		r, _, err := nodes.Fetch[diagnose.Report](ctx, web, "/v1/findings", "findings", preferred...)
 		return r.Findings, err
 	}
 }
@@ -79,8 +79,8 @@ func fetchFrom(ctx context.Context, web *remote.Web) fetcher {
 // checksHelp lists either the checks that give advice, or all the others.
 func checksHelp(advice bool) string {
 	var text strings.Builder
-	for _, c := range findings.Checks() {
-		if (c.Severity == findings.Advice) == advice {
+	for _, c := range diagnose.Checks() {
+		if (c.Severity == diagnose.Advice) == advice {
 			fmt.Fprintf(&text, "  %-12s %s\n", c.Name, c.About)
 		}
 	}
@@ -88,10 +88,10 @@ func checksHelp(advice bool) string {
 }
 
 // filter returns either the findings that are advice, or all the others.
-func filter(all []findings.Finding, advice bool) []findings.Finding {
-	kept := []findings.Finding{}
+func filter(all []diagnose.Finding, advice bool) []diagnose.Finding {
+	kept := []diagnose.Finding{}
 	for _, f := range all {
-		if (f.Severity == findings.Advice) == advice {
+		if (f.Severity == diagnose.Advice) == advice {
 			kept = append(kept, f)
 		}
 	}
@@ -114,7 +114,7 @@ func (r *report) print(out io.Writer, asJSON bool) (err error) {
 	return err
 }
 
-func printList(out io.Writer, all []findings.Finding, ifEmpty string) error {
+func printList(out io.Writer, all []diagnose.Finding, ifEmpty string) error {
 	var text strings.Builder
 	for i, f := range all {
 		fmt.Fprintf(&text, "%d. %s\n   %s\n", i+1, cli.Printable(f.Summary()), cli.Printable(f.Remedy))

@@ -12,11 +12,11 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/serving/contain"
+	"github.com/lockd-io/lockd/internal/serving/diagnose"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/transport/contain"
-	"github.com/lockd-io/lockd/transport/findings"
 )
 
 // A fakeCluster simulates three healthy nodes, n1 to n3, led by n1. The system test TestDoctor
@@ -111,8 +111,8 @@ func (a fakeBackend) Health(context.Context) (all []admin.NodeHealth) {
 // diagnose runs the doctor against a real monitor on n1.
 func (w *fakeCluster) diagnose(t *testing.T) *report {
 	c := fakeBackend{w}
-	monitor := findings.NewMonitor(findings.Node{Status: c.Status, Health: c.Health}, nil, contain.New(nil))
-	r, err := diagnose(t.Context(), c, func(...string) ([]findings.Finding, error) {
+	monitor := diagnose.NewMonitor(diagnose.Node{Status: c.Status, Health: c.Health}, nil, contain.New(nil))
+	r, err := diagnose(t.Context(), c, func(...string) ([]diagnose.Finding, error) {
 		return monitor.Survey(0, time.Minute).Findings(), nil
 	})
 	require.NoError(t, err)
@@ -215,7 +215,7 @@ func TestChecks(t *testing.T) {
 			}
 			got := r.Findings
 			if strings.HasPrefix(c.findings, "data-dir") { // the cluster also lacks that member
-				got = slices.DeleteFunc(got, func(f findings.Finding) bool { return f.Check == "down" })
+				got = slices.DeleteFunc(got, func(f diagnose.Finding) bool { return f.Check == "down" })
 			}
 			if c.findings == "" {
 				return
@@ -228,8 +228,8 @@ func TestChecks(t *testing.T) {
 			}
 		})
 	}
-	for _, row := range findings.Checks() {
-		if !found[row.Name] && row.Severity != findings.Advice {
+	for _, row := range diagnose.Checks() {
+		if !found[row.Name] && row.Severity != diagnose.Advice {
 			t.Errorf("no test produces what the check %q finds", row.Name)
 		}
 	}

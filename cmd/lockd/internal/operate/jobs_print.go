@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/internal/jsondoc"
 	"github.com/lockd-io/lockd/lockapi/job"
-	"github.com/lockd-io/lockd/transport/web/jsondoc"
 )
 
 const noJobs = "No jobs yet. Every lockd run is recorded here: see lockd jobs --help."

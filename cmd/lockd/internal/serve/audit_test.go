@@ -12,8 +12,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/transport/access"
 )
 
 // The audit log records each request once, with its action and effect.

@@ -15,11 +15,11 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/serving/diagnose"
+	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/lockapi/redis/mirror"
 	"github.com/lockd-io/lockd/transport"
-	"github.com/lockd-io/lockd/transport/findings"
 	"github.com/lockd-io/lockd/transport/resp/script"
-	"github.com/lockd-io/lockd/transport/service"
 )
 
 // counts holds the counters of a node and its port. Struct tags name each field's metric, so that
@@ -33,7 +33,7 @@ type counts struct {
 	// zero without TLS
 	Until time.Time `gauge:"lockd_certificate_expiry_timestamp_seconds" help:"Earliest expiry in this node's certificate chain."`
 
-	Findings []findings.Count `gauge:"lockd_findings,check severity" help:"Current findings of each check, as this node sees the cluster."`
+	Findings []diagnose.Count `gauge:"lockd_findings,check severity" help:"Current findings of each check, as this node sees the cluster."`
 
 	Jobs service.JobMetrics
 }
@@ -132,7 +132,7 @@ func (c nodeCollector) Collect(to chan<- prometheus.Metric) {
 				to <- prometheus.MustNewConstMetric(s.desc, s.kind, number(element.FieldByIndex(s.inner)), key.String())
 			}
 		case reflect.Slice:
-			for _, n := range v.Interface().([]findings.Count) {
+			for _, n := range v.Interface().([]diagnose.Count) {
 				to <- prometheus.MustNewConstMetric(s.desc, s.kind, float64(n.Value), n.Check, string(n.Severity))
 			}
 		default:

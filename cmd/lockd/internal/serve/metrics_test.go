@@ -15,12 +15,12 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/serving/diagnose"
+	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/redis/mirror"
 	"github.com/lockd-io/lockd/transport"
-	"github.com/lockd-io/lockd/transport/findings"
 	"github.com/lockd-io/lockd/transport/resp/script"
-	"github.com/lockd-io/lockd/transport/service"
 )
 
 // fullCounts has a value for each kind of metric.
@@ -33,7 +33,7 @@ func fullCounts(context.Context) counts {
 	mirrored.Names[mirror.Held] = 8
 	return counts{m, transport.Stats{Accepted: 9, Evicted: 1, Unknown: 2, Refused: 3, Clients: 4}, mirrored,
 		script.Counts{TooLong: 3}, 1, time.Unix(1800000000, 0),
-		findings.Counts([]findings.Finding{{Check: "disk"}, {Check: "disk"}}),
+		diagnose.Counts([]diagnose.Finding{{Check: "disk"}, {Check: "disk"}}),
 		service.JobMetrics{Total: 5, NeedAttention: 2, Hidden: 1, ByName: map[string]service.JobGauges{
 			"new":    {Deadline: time.Unix(1700000000, 0)},
 			"a\"\nb": {LastSuccess: time.Unix(1600000000, 0), Failures: 3, Running: true, Hung: true},

@@ -15,8 +15,8 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/wait"
-	"github.com/lockd-io/lockd/transport/access"
 )
 
 // nextStartInterval is how often a node validates its files. lockd doctor takes twice as long, so

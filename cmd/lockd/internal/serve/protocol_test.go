@@ -13,12 +13,12 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/serving/agent"
+	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
-	"github.com/lockd-io/lockd/transport/agent"
-	"github.com/lockd-io/lockd/transport/service"
 )
 
 // A toy protocol has one request, "TOY NAME", which takes a lock for a minute.

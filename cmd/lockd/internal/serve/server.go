@@ -11,18 +11,18 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/internal/serving/advice"
+	"github.com/lockd-io/lockd/internal/serving/diagnose"
+	"github.com/lockd-io/lockd/internal/serving/overview"
+	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/lockapi/redis/mirror"
 	"github.com/lockd-io/lockd/transport"
-	"github.com/lockd-io/lockd/transport/access"
-	"github.com/lockd-io/lockd/transport/advice"
 	"github.com/lockd-io/lockd/transport/etcd"
-	"github.com/lockd-io/lockd/transport/findings"
 	"github.com/lockd-io/lockd/transport/resp"
 	"github.com/lockd-io/lockd/transport/resp/script"
 	"github.com/lockd-io/lockd/transport/rpc"
-	"github.com/lockd-io/lockd/transport/service"
 	"github.com/lockd-io/lockd/transport/web"
-	"github.com/lockd-io/lockd/transport/web/overview"
 )
 
 // drainTimeout is how long a stopping server waits for its clients to move to other nodes. Running
@@ -47,7 +47,7 @@ type server struct {
 	gateway   *etcd.Gateway
 	redis     *resp.Server
 	advisor   *advice.Advisor
-	monitor   *findings.Monitor
+	monitor   *diagnose.Monitor
 	mirror    atomic.Pointer[mirror.Mirror] // nil without --mirror
 	log       *slog.Logger
 }
@@ -81,7 +81,7 @@ func startServer(port *transport.Port, c cluster.Config, o clientOptions) (*serv
 		return nil, errors.Join(err, s.close())
 	}
 	s.advisor = advice.New(advice.Node{Follow: s.node.Follow, Look: s.node.Look})
-	s.monitor = findings.NewMonitor(findings.Node{Status: s.node.Status, Health: s.node.Health}, s.advisor, port.Panics())
+	s.monitor = diagnose.NewMonitor(diagnose.Node{Status: s.node.Status, Health: s.node.Health}, s.advisor, port.Panics())
 	http, err := web.New(s.service, web.Options{
 		Logger: s.log, Metrics: metricsHandler(s.counts), SubHandler: s.gateway, Advice: s.advisor,
 		Hosts: hosts(c), ExternalURLs: o.externalURLs,
@@ -106,7 +106,7 @@ func startServer(port *transport.Port, c cluster.Config, o clientOptions) (*serv
 func (s *server) counts(ctx context.Context) counts {
 	c := counts{Metrics: s.node.Metrics(), Port: s.port.Stats(), Watches: s.etcd.Watches(), Scripts: s.redis.Scripts()}
 	// An unresponsive member must not delay a scrape, which then gets the previous poll.
-	c.Findings = findings.Counts(s.monitor.Survey(5*time.Second, 250*time.Millisecond).Findings())
+	c.Findings = diagnose.Counts(s.monitor.Survey(5*time.Second, 250*time.Millisecond).Findings())
 	c.Jobs = s.service.JobMetrics(ctx, access.From(ctx))
 	if m := s.mirror.Load(); m != nil {
 		c.Mirror = m.Metrics()

@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/transport/web/overview"
+	"github.com/lockd-io/lockd/internal/serving/overview"
 )
 
 // drawClients renders the heaviest clients and their blockers, within a limit of lines.

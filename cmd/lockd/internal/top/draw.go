@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/transport/findings"
+	"github.com/lockd-io/lockd/internal/serving/diagnose"
 )
 
 // nodesHeightMin is the minimum terminal height for showing the nodes.
@@ -60,7 +60,7 @@ func (m *model) drawProblems(at time.Time) []line {
 	}
 	shown := 0
 	for _, f := range m.page.Findings {
-		if f.Severity != findings.Advice && shown < findingsMax {
+		if f.Severity != diagnose.Advice && shown < findingsMax {
 			say(f.Summary())
 			shown++
 		}

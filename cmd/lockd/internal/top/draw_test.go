@@ -10,7 +10,7 @@ import (
 	"github.com/gdamore/tcell/v2"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/nodes"
-	"github.com/lockd-io/lockd/transport/web/overview"
+	"github.com/lockd-io/lockd/internal/serving/overview"
 )
 
 // Each file scripts a session: "page" arrives from the cluster, "keys" are pressed, "after"

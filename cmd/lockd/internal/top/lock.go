@@ -5,7 +5,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/transport/web/overview"
+	"github.com/lockd-io/lockd/internal/serving/overview"
 )
 
 // queueSplitMin is the minimum number of lines that the queue shares with the recent events.

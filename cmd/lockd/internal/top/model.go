@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/transport/web/overview"
+	"github.com/lockd-io/lockd/internal/serving/overview"
 )
 
 // reorderDelay is how long the list keeps its order after the selection has moved, so that the user

@@ -3,7 +3,7 @@ package frame
 import (
 	"encoding/binary"
 
-	"github.com/lockd-io/lockd/transport/resp/data"
+	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
 // depthMax limits the nesting of a reply. Scripts have a lower limit.

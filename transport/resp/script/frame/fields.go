@@ -3,7 +3,7 @@ package frame
 import (
 	"time"
 
-	"github.com/lockd-io/lockd/transport/resp/data"
+	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
 func (*Ready) kind() byte    { return 1 }

@@ -20,7 +20,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/lockd-io/lockd/transport/resp/data"
+	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
 // SizeMax limits the size of a message. The largest are a 64 KiB script with 256 KiB of arguments,

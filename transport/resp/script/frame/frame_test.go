@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/assert"
-	"github.com/lockd-io/lockd/transport/resp/data"
+	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
 // messages returns one message of each type, with all fields set.

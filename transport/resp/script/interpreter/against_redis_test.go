@@ -11,8 +11,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/lockd-io/lockd/internal/testing/redistest"
-	"github.com/lockd-io/lockd/transport/resp/data"
-	"github.com/lockd-io/lockd/transport/resp/data/datatest"
+	"github.com/lockd-io/lockd/transport/resp/internal/data"
+	"github.com/lockd-io/lockd/transport/resp/internal/data/datatest"
 )
 
 // TestIdioms runs common acquire, release and renewal scripts on a free key, the client's own key

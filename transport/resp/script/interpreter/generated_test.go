@@ -14,7 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/lockd-io/lockd/internal/testing/redistest"
-	"github.com/lockd-io/lockd/transport/resp/data/datatest"
+	"github.com/lockd-io/lockd/transport/resp/internal/data/datatest"
 )
 
 var lasts = flag.Duration("lasts", 10*time.Second, "for how long TestGenerated compares scripts")

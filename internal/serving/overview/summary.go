@@ -1,0 +1,220 @@
+package overview
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/internal/serving/diagnose"
+	"github.com/lockd-io/lockd/lockapi/admin"
+)
+
+// A summary is the immutable data from which all viewers' pages are derived.
+type summary struct {
+	at       fsm.Instant
+	seconds  int // how long rates have been measured, up to about ten
+	status   admin.Status
+	survey   *diagnose.Survey
+	findings []diagnose.Finding
+	problem  string // why the state is not shown, or ""
+	totals   Totals
+	locks    map[string]*lockRow
+	sessions []*sessionRow // heaviest first
+	chains   []string      // locks in wait chains
+	viewers  []*Viewer     // the viewers that it was produced for
+	all      bool          // one of them can read all locks
+	chosen   []string      // the locks that they have chosen
+}
+
+// A lockRow is a snapshot of one lock.
+type lockRow struct {
+	fsm.LockView
+	at      fsm.Instant // when it was read
+	index   fsm.Index   // the applied index at that time
+	rate    float64     // grants per second
+	recent  []event
+	stopped []fsm.StoppedWaiter // if it is chosen
+}
+
+// A sessionRow is a snapshot of one session.
+type sessionRow struct {
+	fsm.SessionView // its first holds and waits
+	load
+}
+
+// covers reports whether the summary has everything that v can see: either it was produced for v,
+// or both v and one of its viewers can read all locks.
+func (s *summary) covers(v *Viewer) bool {
+	return slices.Contains(s.viewers, v) || s.all && v.seesAll() && (v.chosen == "" || slices.Contains(s.chosen, v.chosen))
+}
+
+// summarize reads the data for the current viewers.
+func (w *summarizer) summarize(ctx context.Context) *summary {
+	viewers, t := w.board.watching(), w.tally
+	s := &summary{
+		seconds: int(t.seconds + 0.5), locks: make(map[string]*lockRow), viewers: viewers,
+		all: slices.ContainsFunc(viewers, (*Viewer).seesAll),
+	}
+	s.status, _ = w.board.node.Status(ctx) // on failure, no nodes are shown
+	if s.survey = w.board.node.Survey(surveyInterval, 0); time.Since(s.survey.Time) > surveyAgeMax {
+		s.survey = new(diagnose.Survey)
+	}
+	s.findings = s.survey.Findings()
+	for _, v := range viewers {
+		if v.chosen != "" {
+			s.chosen = append(s.chosen, v.chosen)
+		}
+	}
+	chosen := chosenBy(viewers)
+	for _, n := range t.names {
+		n.chosen = false
+	}
+	for _, name := range chosen {
+		t.name(name).chosen = true
+	}
+	if err := w.board.node.Look(func(v fsm.BriefView) {
+		s.at = v.Now()
+		s.totals.Sessions, s.totals.Held, s.totals.Waiting = v.Sizes()
+	}); err != nil {
+		s.problem = err.Error()
+		return s
+	}
+	s.totals.Grants = round(t.rate(t.grants))
+	names := append(w.namesFor(viewers), chosen...)
+	w.readLocks(s, names)
+	w.readSessions(s, viewers)
+	s.chains = s.chained()
+	w.readLocks(s, slices.Clone(s.chains))
+	return s
+}
+
+// namesFor returns the top locks by traffic and by queue length, overall and for each restricted
+// viewer.
+func (w *summarizer) namesFor(viewers []*Viewer) (names []string) {
+	all := false
+	for _, v := range viewers {
+		listed := func(n *nameCount) bool { return n.shown() && v.caller.May(access.Read, n.name) }
+		if v.seesAll() {
+			if all {
+				continue
+			}
+			all, listed = true, (*nameCount).shown
+		}
+		for _, order := range []func(a, b *nameCount) int{byTraffic, byQueue} {
+			for _, n := range topN(rowsMax, maps.Values(w.tally.names), order, listed) {
+				names = append(names, n.name)
+			}
+		}
+	}
+	return names
+}
+
+// readLocks reads locks in small batches, and corrects their counts.
+func (w *summarizer) readLocks(s *summary, names []string) {
+	slices.Sort(names)
+	names = slices.DeleteFunc(slices.Compact(names), func(name string) bool { return s.locks[name] != nil })
+	for part := range slices.Chunk(names, readBatchSize) {
+		_ = w.board.node.Look(func(v fsm.BriefView) { // the next summary reports an untrusted state
+			for _, name := range part {
+				row, listed := &lockRow{at: v.Now(), index: v.Applied()}, listedMax
+				if slices.Contains(s.chosen, name) {
+					row.stopped, listed = v.Stopped(name, detailMax), detailMax
+				}
+				row.LockView = v.Summary(name, listed)
+				s.locks[name] = row
+			}
+		})
+	}
+	for _, name := range names {
+		row, n := s.locks[name], w.tally.name(name)
+		if row == nil {
+			continue
+		}
+		if n.waits, n.read = int(row.Waits), row.index; row.Holds == 0 {
+			n.held = 0
+		} else {
+			n.held = max(n.held, int(row.Holds)) // one hold can have several grants
+		}
+		row.rate = round(w.tally.rate(n.grants))
+		if n.chosen {
+			row.recent = slices.Clone(n.recent)
+		}
+	}
+}
+
+// readSessions reads the heaviest sessions, and those that block other clients.
+func (w *summarizer) readSessions(s *summary, viewers []*Viewer) {
+	var ids []fsm.SessionID
+	for _, ss := range topN(rowsMax, maps.Values(w.tally.sessions), byLoad, (*load).shown) {
+		ids = append(ids, ss.id)
+	}
+	restricted := slices.ContainsFunc(viewers, func(v *Viewer) bool { return !v.seesAll() })
+	for _, l := range s.locks {
+		if restricted || l.Waits > 0 {
+			for i := range l.Holders {
+				ids = append(ids, l.Holders[i].Session)
+			}
+		}
+	}
+	slices.Sort(ids)
+	var read []load
+	for part := range slices.Chunk(slices.Compact(ids), readBatchSize) {
+		_ = w.board.node.Look(func(v fsm.BriefView) {
+			for _, id := range part {
+				row := readSession(v, id)
+				if read = append(read, row.load); row.lasts(v) {
+					s.sessions = append(s.sessions, row)
+				}
+			}
+		})
+	}
+	for _, now := range read {
+		*w.tally.session(now.id) = now
+	}
+	slices.SortStableFunc(s.sessions, func(a, b *sessionRow) int { return byLoad(&a.load, &b.load) })
+}
+
+// readSession reads a session. The row is empty if the session does not exist or is the reserved
+// one.
+func readSession(v fsm.BriefView, id fsm.SessionID) *sessionRow {
+	row := &sessionRow{load: load{id: id, read: v.Applied()}}
+	if id == fsm.ReservedSession {
+		return row
+	}
+	v.Sessions(id-1, 1, func(ss fsm.SessionSummary) {
+		if ss.ID == id {
+			row.holds, row.waits = int(ss.Holds), int(ss.Waits)
+		}
+	})
+	row.SessionView = v.Session(id, listedMax)
+	return row
+}
+
+// lasts reports whether the session has held or waited for a lock for at least sessionAgeMin. Other
+// sessions would flicker.
+func (row *sessionRow) lasts(v fsm.BriefView) bool {
+	if len(row.Waits) > 0 && row.Waits[0].Waiting >= sessionAgeMin {
+		return true
+	}
+	return len(row.Grants) > 0 &&
+		slices.ContainsFunc(v.Summary(row.Grants[0].Names[0].Name, listedMax).Holders, func(h fsm.HolderView) bool {
+			return h.Session == row.id && h.Held >= sessionAgeMin
+		})
+}
+
+// chained returns the locks that holders are waiting for. Wait chains and cycles consist of these.
+func (s *summary) chained() (names []string) {
+	for _, row := range s.sessions {
+		for i := range row.Waits {
+			for _, want := range row.Waits[i].Specs {
+				if row.holds > 0 && len(names) < chainsMax {
+					names = append(names, want.Name)
+				}
+			}
+		}
+	}
+	return names
+}

@@ -1,0 +1,78 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/internal/testing/accesstest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/mem"
+)
+
+// A session belongs to the identity that opened it, which can use it from any connection. Another
+// identity cannot, even with a stolen secret.
+func TestSessionBelongsToAnIdentity(t *testing.T) {
+	text := "identities:\n"
+	for _, name := range []string{"owner", "thief"} {
+		text += fmt.Sprintf("- {name: %s, tokens: [%s], rules: [{prefix: \"\", rights: [acquire]}]}\n",
+			name, access.HashToken(name))
+	}
+	guard := accesstest.Open(t, text)
+	b := &delayingBackend{Backend: mem.New()}
+	defer b.Close()
+	s, err := New(b, Options{Guard: guard})
+	require.NoError(t, err)
+	defer s.Close(context.Background())
+	// send sends a command over a new connection.
+	send := func(token string, c *fsm.Command) (fsm.Result, error) {
+		l := &recorder{}
+		conn := s.NewConn(guard.Caller("test", nil, nil).With(token), l, 9)
+		defer conn.Close()
+		conn.Submit(c)
+		return l.lastResult, errors.Join(append(l.errs, backend.ErrorOf(l.lastResult))...)
+	}
+	open := openCommand(1)
+	open.Identity = "thief" // the client cannot choose this
+	opened, err := send("owner", open)
+	require.NoError(t, err)
+	if _, err := b.Do(t.Context(), fsm.Command{
+		Op: fsm.OpAcquire, Session: opened.Session, Incarnation: 1, Seq: 1, Specs: []fsm.LockSpec{backend.Exclusive("x")},
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if v, err := s.Inspect(t.Context(), backend.Query{Name: "x"}); err != nil ||
+		v.Locks[0].Holders[0].Identity != "owner" {
+		t.Errorf("what the session holds belongs to another identity: %+v, %v", v.Locks, err)
+	}
+	attach := attachCommand(opened.Session, 1)
+	resume := &fsm.Command{Op: fsm.OpResume, Session: opened.Session, Secret: secret, Nonce: fsm.Nonce{Hi: 1, Lo: 2}}
+	for _, c := range []*fsm.Command{attach, resume} {
+		if _, err := send("thief", c); !errors.Is(err, lockapi.ErrDenied) {
+			t.Errorf("%v by another identity: %v", c.Op, err)
+		}
+		if _, err := send("owner", c); err != nil {
+			t.Errorf("%v by its own identity: %v", c.Op, err)
+		}
+	}
+}
+
+// A connection may open and close any number of sessions in turn.
+func TestClosedSessionsDoNotCount(t *testing.T) {
+	s, _ := newService(t)
+	l := &recorder{}
+	conn := s.NewConn(anyone(s), l, 1)
+	for n := range uint64(3) {
+		conn.Submit(openCommand(n + 1))
+		id := l.lastResult.Session
+		conn.Submit(&fsm.Command{Op: fsm.OpClose, Session: id, Incarnation: 1, Seq: 1, Mark: 1})
+		if len(l.errs) > 0 || l.lastResult.Status != fsm.StatusOK {
+			t.Fatalf("session %d: %+v, %v", n+1, l.lastResult, l.errs)
+		}
+	}
+}

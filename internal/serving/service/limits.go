@@ -1,0 +1,49 @@
+package service
+
+import (
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/serving/usage"
+)
+
+// earlyEventsMax is how many events may arrive before the response to their attach. The state
+// machine redelivers no more than that at a time.
+const earlyEventsMax = fsm.EventsResentMax
+
+// attachesMax limits a connection's in-flight attaches for one session. Each makes the state
+// machine redeliver the session's events. A client needs one, and occasionally a second.
+const attachesMax = 8
+
+// rankOf returns Urgent for a command that keeps or releases what a client holds. If renewals were
+// rejected like acquires, new clients could make existing sessions expire.
+func rankOf(op fsm.Op) usage.Rank {
+	switch op {
+	case fsm.OpRenew, fsm.OpAttach, fsm.OpResume, fsm.OpClose, fsm.OpRelease, fsm.OpExtend, fsm.OpAbandon:
+		return usage.Urgent
+	default:
+		return usage.Ordinary
+	}
+}
+
+// showsSecret reports whether a command carries a session's secret, so that the connection may use
+// the session if it succeeds.
+func showsSecret(op fsm.Op) bool { return op == fsm.OpOpen || op == fsm.OpAttach || op == fsm.OpResume }
+
+const (
+	// smallCommand is the size up to which a command counts only by number. Its entry in the node's
+	// tables is about as large.
+	smallCommand = 256
+	// specSize and refSize are about the encoded sizes of a lock without its name, and of a grant.
+	specSize, refSize = 8, 24
+)
+
+// sizeOf estimates the bytes in those fields of a client's command that can be large.
+func sizeOf(c *fsm.Command) int {
+	size := len(c.Owner) + len(c.Body) + len(c.HoldKey) + refSize*len(c.Within)
+	for i := range c.Specs {
+		size += specSize + len(c.Specs[i].Name)
+	}
+	if job := c.Job; job != nil {
+		size += len(job.Name) + len(job.Host) + len(job.User) + len(job.Why) + len(job.End.Output)
+	}
+	return size
+}

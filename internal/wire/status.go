@@ -1,0 +1,52 @@
+package wire
+
+import (
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/wire/lockdv1"
+	"github.com/lockd-io/lockd/lockapi/admin"
+)
+
+// StatusResponse converts s to a message.
+func StatusResponse(s admin.Status) *lockdv1.StatusResponse {
+	m := &lockdv1.StatusResponse{
+		ClusterId: s.ClusterID, Node: s.Node, Leader: s.Leader, Term: uint64(s.Term),
+		AppliedIndex: uint64(s.AppliedIndex), Level: uint32(s.Level), Waiting: s.Waiting,
+		Predecessors: s.Predecessors, AwaitsBackup: s.AwaitsBackup,
+		Condition: &lockdv1.Condition{
+			Build: s.Condition.Build, Latest: uint32(s.Condition.Latest), ClockNanos: int64(s.Condition.Clock),
+			Disk: s.Condition.Disk, Certificate: s.Condition.Certificate,
+			Descriptors: uint32(s.Condition.Descriptors), DescriptorsWanted: uint32(s.Condition.DescriptorsWanted),
+			Policy: s.Condition.Policy, Size: s.Condition.Size,
+			WriteNanos: int64(s.Condition.WriteTime), Files: s.Condition.Files, Floor: s.Condition.Floor,
+		},
+	}
+	for _, n := range s.Nodes {
+		m.Members = append(m.Members, &lockdv1.Member{Id: n.ID, Address: n.Address, Voter: n.Voter, Alive: n.Alive})
+	}
+	return m
+}
+
+// StatusOf converts a message to a status.
+func StatusOf(m *lockdv1.StatusResponse) admin.Status {
+	s := admin.Status{
+		ClusterID: m.GetClusterId(), Node: m.GetNode(), Leader: m.GetLeader(), Term: fsm.Term(m.GetTerm()),
+		AppliedIndex: fsm.Index(m.GetAppliedIndex()), Level: fsm.Level(m.GetLevel()), Waiting: m.GetWaiting(),
+		Predecessors: m.GetPredecessors(), AwaitsBackup: m.GetAwaitsBackup(),
+	}
+	c := m.GetCondition()
+	s.Condition = admin.Condition{
+		Build: c.GetBuild(), Latest: fsm.Level(c.GetLatest()), Clock: time.Duration(c.GetClockNanos()), Disk: c.GetDisk(),
+		Certificate: c.GetCertificate(),
+		Descriptors: int(c.GetDescriptors()), DescriptorsWanted: int(c.GetDescriptorsWanted()), Policy: c.GetPolicy(),
+		Size:      c.GetSize(),
+		WriteTime: time.Duration(c.GetWriteNanos()), Files: c.GetFiles(), Floor: c.GetFloor(),
+	}
+	for _, n := range m.GetMembers() {
+		s.Nodes = append(s.Nodes, admin.NodeStatus{
+			ID: n.GetId(), Address: n.GetAddress(), Voter: n.GetVoter(), Alive: n.GetAlive(),
+		})
+	}
+	return s
+}

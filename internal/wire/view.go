@@ -1,0 +1,139 @@
+package wire
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/wire/lockdv1"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// QueryRequest converts q to a message.
+func QueryRequest(q backend.Query) *lockdv1.InspectRequest {
+	r := &lockdv1.InspectRequest{
+		Name: q.Name, Prefix: q.Prefix, After: q.After,
+		PageSize: uint32(max(0, min(q.Limit, 1<<31-1))), Stale: q.Stale, Jobs: q.Jobs,
+	}
+	if q.Session != 0 {
+		r.Session, r.Secret = uint64(q.Session), q.Secret[:]
+		r.AfterGrant, r.AfterWait = uint64(q.AfterGrant), uint64(q.AfterWait)
+	}
+	return r
+}
+
+// QueryOf converts a message to a query.
+func QueryOf(r *lockdv1.InspectRequest) backend.Query {
+	q := backend.Query{
+		Name: r.GetName(), Prefix: r.GetPrefix(), After: r.GetAfter(),
+		Limit: int(min(r.GetPageSize(), 1<<31-1)), Stale: r.GetStale(), Jobs: r.GetJobs(),
+		Session: fsm.SessionID(r.GetSession()), AfterGrant: fsm.GrantID(r.GetAfterGrant()),
+		AfterWait: fsm.Seq(r.GetAfterWait()),
+	}
+	copy(q.Secret[:], r.GetSecret()) // a secret of the wrong length matches no session
+	return q
+}
+
+// ViewResponse converts v to a message. After pageSizeCutoff bytes it omits the remaining locks and
+// sets More.
+func ViewResponse(v backend.View) *lockdv1.InspectResponse {
+	m := &lockdv1.InspectResponse{Index: uint64(v.Index), AtNanos: int64(v.At), More: v.More}
+	if v.Session != nil {
+		m.Session, m.More = sessionMessage(v.Session, m.GetMore())
+		return m
+	}
+	size := 0
+	for i := range v.Locks {
+		if size >= pageSizeCutoff {
+			m.More = true
+			break
+		}
+		l := LockMessage(&v.Locks[i])
+		size += proto.Size(l)
+		m.Locks = append(m.Locks, l)
+	}
+	return m
+}
+
+// LockMessage converts l to a message.
+func LockMessage(l *fsm.LockView) *lockdv1.Lock {
+	m := &lockdv1.Lock{
+		Name: l.Name, Kind: lockdv1.Kind(l.Kind), Limit: uint32(l.Limit), Holds: l.Holds, Waits: l.Waits,
+		Cached: l.Cached,
+	}
+	for i := range l.Holders {
+		h := &l.Holders[i]
+		m.Holders = append(m.Holders, &lockdv1.Holder{
+			Session: uint64(h.Session), Label: h.Label, Identity: h.Identity, Owner: h.Owner, Mode: lockdv1.Mode(h.Mode),
+			Permits: uint32(h.Permits), Count: h.Count, Token: uint64(h.Token),
+			HeldNanos: int64(h.Held), ExpiresNanos: int64(h.Expires),
+			Cached: h.Cached, Listens: h.Listens, Recalled: h.Recalled,
+		})
+	}
+	for i := range l.Waiters {
+		w := &l.Waiters[i]
+		m.Waiters = append(m.Waiters, &lockdv1.Waiter{
+			Session: uint64(w.Session), Label: w.Label, Owner: w.Owner, Mode: lockdv1.Mode(w.Mode),
+			Permits: uint32(w.Permits), Position: w.Position, WaitingNanos: int64(w.Waiting),
+			Disconnected: w.Disconnected, Skipped: w.Skipped,
+		})
+	}
+	for _, link := range l.WaitChain {
+		m.Why = append(m.Why, linkMessage(link))
+	}
+	for i := range l.Overlaps {
+		m.Overlaps = append(m.Overlaps, LockMessage(&l.Overlaps[i]))
+	}
+	if v := &l.Stored; v.Value != "" {
+		m.Stored = &lockdv1.Stored{Value: []byte(v.Value), Token: uint64(v.Token), AgeNanos: int64(v.Age)}
+	}
+	return m
+}
+
+// ViewOf converts a message to a view.
+func ViewOf(m *lockdv1.InspectResponse) backend.View {
+	v := backend.View{Index: fsm.Index(m.GetIndex()), At: fsm.Instant(m.GetAtNanos()), More: m.GetMore()}
+	for _, l := range m.GetLocks() {
+		v.Locks = append(v.Locks, LockOf(l))
+	}
+	v.Clock = fsm.WallTime(m.GetJobs().GetClockUnixNanos())
+	for _, j := range m.GetJobs().GetJobs() {
+		v.Jobs = append(v.Jobs, jobOf(j))
+	}
+	if s := m.GetSession(); s != nil {
+		v.Session = sessionOf(s)
+	}
+	return v
+}
+
+// LockOf converts a message to a lock.
+func LockOf(m *lockdv1.Lock) fsm.LockView {
+	l := fsm.LockView{
+		Name: m.GetName(), Kind: fsm.Kind(m.GetKind()), Limit: fsm.Permits(m.GetLimit()),
+		Holds: m.GetHolds(), Waits: m.GetWaits(), Cached: m.GetCached(),
+	}
+	for _, h := range m.GetHolders() {
+		l.Holders = append(l.Holders, fsm.HolderView{
+			Session: fsm.SessionID(h.GetSession()), Label: h.GetLabel(), Owner: h.GetOwner(), Mode: fsm.Mode(h.GetMode()),
+			Permits: fsm.Permits(h.GetPermits()), Count: h.GetCount(), Token: fsm.Token(h.GetToken()),
+			Held: fsm.Duration(h.GetHeldNanos()), Expires: fsm.Duration(h.GetExpiresNanos()), Identity: h.GetIdentity(),
+			Cached: h.GetCached(), Listens: h.GetListens(), Recalled: h.GetRecalled(),
+		})
+	}
+	for _, w := range m.GetWaiters() {
+		l.Waiters = append(l.Waiters, fsm.WaiterView{
+			Session: fsm.SessionID(w.GetSession()), Label: w.GetLabel(), Owner: w.GetOwner(), Mode: fsm.Mode(w.GetMode()),
+			Permits: fsm.Permits(w.GetPermits()), Position: w.GetPosition(), Waiting: fsm.Duration(w.GetWaitingNanos()),
+			Disconnected: w.GetDisconnected(), Skipped: w.GetSkipped(),
+		})
+	}
+	for _, link := range m.GetWhy() {
+		l.WaitChain = append(l.WaitChain, linkOf(link))
+	}
+	for _, o := range m.GetOverlaps() {
+		l.Overlaps = append(l.Overlaps, LockOf(o))
+	}
+	if v := m.GetStored(); v != nil {
+		l.Stored = fsm.Stored{Value: string(v.GetValue()), Token: fsm.Token(v.GetToken()), Age: fsm.Duration(v.GetAgeNanos())}
+	}
+	return l
+}

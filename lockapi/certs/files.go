@@ -1,0 +1,243 @@
+package certs
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/reload"
+)
+
+// Files names PEM files. CA can contain several CA certificates, which are all trusted. Cert
+// contains a certificate followed by any intermediates.
+type Files struct{ CA, Cert, Key string }
+
+// Given reports whether any file is set.
+func (f Files) Given() bool { return f != Files{} }
+
+// Credentials holds a process's certificate and trusted CAs, and reloads them when their files
+// change. All methods are safe for concurrent use.
+type Credentials struct{ files *reload.Value[*material] }
+
+// material is one loaded version of the files.
+type material struct {
+	roots   *x509.CertPool   // nil means the system roots
+	pair    *tls.Certificate // nil if there is none
+	clients *tls.Config      // a node's config for client connections
+	nodes   *tls.Config      // a node's config for node connections
+	until   time.Time        // when a node's certificate chain expires
+}
+
+// OpenNode loads the credentials of the node with the given ID. All three files are required.
+// Unless host is empty, the certificate must be valid for it. A reload applies the same checks; if
+// they fail, the node keeps its previous credentials and logs the reason.
+func OpenNode(logger *slog.Logger, f Files, id, host string) (*Credentials, error) {
+	if f.CA == "" || f.Cert == "" || f.Key == "" {
+		return nil, errors.New("a node needs all three: the CA, its certificate and its key")
+	}
+	return open(logger, f, func(m *material) error {
+		m.clients, m.nodes = m.acceptClients(), m.acceptNodes()
+		if err := m.checkNode(id, host); err != nil {
+			return fmt.Errorf("%s: %w", f.Cert, err)
+		}
+		return nil
+	})
+}
+
+// OpenClient loads a client's credentials. Without CA it trusts the system roots, and without Cert
+// and Key it presents no certificate.
+func OpenClient(logger *slog.Logger, f Files) (*Credentials, error) {
+	return open(logger, f, func(*material) error { return nil })
+}
+
+func open(logger *slog.Logger, f Files, check func(*material) error) (*Credentials, error) {
+	var names []string
+	for _, name := range []string{f.CA, f.Cert, f.Key} {
+		if name != "" {
+			names = append(names, name)
+		}
+	}
+	value, err := reload.Open(logger, func() (*material, error) {
+		m, err := f.read()
+		if err == nil {
+			err = check(m)
+		}
+		return m, err
+	}, names...)
+	if err != nil {
+		return nil, err
+	}
+	return &Credentials{value}, nil
+}
+
+// Until returns when a node's certificate, or any certificate in its chain, expires. It returns the
+// zero time for a client.
+func (c *Credentials) Until() time.Time { return c.files.Get().until }
+
+// Certificate returns the process's own certificate, or nil. The pointer changes on every reload.
+func (c *Credentials) Certificate() *tls.Certificate { return c.files.Get().pair }
+
+// Failure returns an error if the files are currently invalid and earlier versions are in use.
+func (c *Credentials) Failure() error {
+	if c == nil {
+		return nil
+	}
+	return c.files.Failure()
+}
+
+// Close stops watching the files. The credentials remain usable.
+func (c *Credentials) Close() { c.files.Close() }
+
+// read loads the files and checks that the key matches the certificate.
+func (f Files) read() (*material, error) {
+	m := new(material)
+	if f.CA != "" {
+		text, err := os.ReadFile(f.CA)
+		if err != nil {
+			return nil, err
+		}
+		authorities, err := parseCertificates(text)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", f.CA, err)
+		}
+		m.roots = x509.NewCertPool()
+		for _, a := range authorities {
+			m.roots.AddCert(a)
+		}
+	}
+	if f.Cert == "" && f.Key == "" {
+		return m, nil
+	}
+	if f.Cert == "" || f.Key == "" {
+		return nil, errors.New("a certificate and its key must be given together")
+	}
+	pair, err := tls.LoadX509KeyPair(f.Cert, f.Key)
+	if err != nil {
+		return nil, fmt.Errorf("%s and %s: %w", f.Cert, f.Key, err)
+	}
+	m.pair = &pair
+	return m, nil
+}
+
+// parseCertificates returns all certificates in PEM data, and fails if there are none.
+func parseCertificates(text []byte) (all []*x509.Certificate, err error) {
+	for {
+		var block *pem.Block
+		if block, text = pem.Decode(text); block == nil {
+			break
+		}
+		if block.Type != blockCertificate {
+			continue
+		}
+		c, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, c)
+	}
+	if len(all) == 0 {
+		return nil, errors.New("no PEM certificate found")
+	}
+	return all, nil
+}
+
+// ALPN protocol names.
+const (
+	ProtocolNode = "lockd-node"
+	ProtocolHTTP = "http/1.1"
+	ProtocolGRPC = "h2"
+)
+
+// Accept returns the server configuration for a ClientHello. A peer that claims to be a node must
+// present a node certificate. For clients, a certificate is optional.
+func (c *Credentials) Accept(hello *tls.ClientHelloInfo) *tls.Config {
+	if IsNode(hello) {
+		return c.files.Get().nodes
+	}
+	return c.files.Get().clients
+}
+
+// IsNode reports whether the peer claims to be a node.
+func IsNode(hello *tls.ClientHelloInfo) bool {
+	return slices.Contains(hello.SupportedProtos, ProtocolNode)
+}
+
+// acceptClients returns a node's configuration for client connections. It prefers HTTP/1, because
+// gRPC clients offer only HTTP/2, while curl and browsers offer both.
+func (m *material) acceptClients() *tls.Config {
+	return &tls.Config{
+		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*m.pair},
+		NextProtos: []string{ProtocolHTTP, ProtocolGRPC},
+		ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: m.roots,
+		// A session ticket would admit a client whose CA is no longer trusted.
+		SessionTicketsDisabled: true,
+	}
+}
+
+// acceptNodes returns a node's configuration for incoming node connections.
+func (m *material) acceptNodes() *tls.Config {
+	c := m.acceptClients()
+	c.NextProtos, c.ClientAuth = []string{ProtocolNode}, tls.RequireAndVerifyClientCert
+	c.VerifyConnection = func(s tls.ConnectionState) error {
+		_, err := NodeID(s.PeerCertificates[0])
+		return err
+	}
+	return c
+}
+
+// CallNode returns the configuration for dialing another node. The ID in the peer's certificate is
+// checked later, once the peer has claimed one; see NodeID.
+func (c *Credentials) CallNode() *tls.Config {
+	m := c.files.Get()
+	return &tls.Config{
+		MinVersion: tls.VersionTLS13, GetClientCertificate: m.present, NextProtos: []string{ProtocolNode},
+		InsecureSkipVerify: true, // skips the host name, since nodes move; see VerifyConnection
+		VerifyConnection: func(s tls.ConnectionState) error {
+			if _, err := m.verify(s.PeerCertificates, x509.ExtKeyUsageServerAuth); err != nil {
+				return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: err}
+			}
+			_, err := NodeID(s.PeerCertificates[0])
+			return err
+		},
+	}
+}
+
+// Call returns a client's configuration for dialing the node at host.
+func (c *Credentials) Call(host string) *tls.Config {
+	m := c.files.Get()
+	return &tls.Config{MinVersion: tls.VersionTLS13, GetClientCertificate: m.present, RootCAs: m.roots, ServerName: host}
+}
+
+// present returns the process's certificate regardless of the CAs that the peer lists. If it were
+// withheld, the peer could not report what is wrong with it.
+func (m *material) present(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+	if m.pair == nil {
+		return new(tls.Certificate), nil
+	}
+	return m.pair, nil
+}
+
+// verify checks that chain[0] is currently valid for a use and chains to a trusted CA through the
+// remaining certificates. until is when the verified chain expires.
+func (m *material) verify(chain []*x509.Certificate, use x509.ExtKeyUsage) (until time.Time, err error) {
+	intermediates := x509.NewCertPool()
+	for _, c := range chain[1:] {
+		intermediates.AddCert(c)
+	}
+	chains, err := chain[0].Verify(x509.VerifyOptions{
+		Roots: m.roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{use},
+	})
+	for _, verified := range chains {
+		first := slices.MinFunc(verified, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+		if first.NotAfter.After(until) {
+			until = first.NotAfter
+		}
+	}
+	return until, err
+}

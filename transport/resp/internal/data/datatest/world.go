@@ -1,0 +1,96 @@
+// Package datatest provides an in-memory keyspace for testing commands, and normalizes replies for
+// comparison with a Redis server's.
+package datatest
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/lockd-io/lockd/transport/resp/internal/data"
+)
+
+// A World holds the committed keys.
+type World map[string]data.Key
+
+// Begin returns a transaction on the keys.
+func (w World) Begin() *data.Tx {
+	return &data.Tx{Read: func(name string) (data.Key, error) { return w[name], nil }, Clock: time.Now}
+}
+
+// Commit applies a transaction's changes.
+func (w World) Commit(tx *data.Tx) {
+	for _, c := range tx.Changes() {
+		k := c.Was
+		switch c.Effect {
+		case data.Keeps:
+			continue
+		case data.Deletes:
+			delete(w, c.Name)
+			continue
+		case data.Puts:
+			k.Held, k.Value = true, c.Value
+		}
+		if c.NewExpiry {
+			k.Left = c.TTL
+		}
+		w[c.Name] = k
+	}
+}
+
+// Run executes a command. A failed command has no effect.
+func (w World) Run(t testing.TB, args ...string) any {
+	t.Helper()
+	tx := w.Begin()
+	reply, err := tx.Run(args...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, failed := reply.(data.Error); !failed {
+		w.Commit(tx)
+	}
+	return reply
+}
+
+// Plain converts a reply to the form that go-redis returns, reducing errors to their first word.
+func Plain(reply any) any {
+	switch v := reply.(type) {
+	case data.Status:
+		return string(v)
+	case data.Error:
+		return failure(string(v))
+	case data.Map:
+		return Plain([]any(v))
+	case []any:
+		all := []any{}
+		for _, each := range v {
+			all = append(all, Plain(each))
+		}
+		return all
+	}
+	return reply
+}
+
+// Result converts a go-redis result to the form that Plain returns.
+func Result(c *redis.Cmd) any {
+	reply, err := c.Result()
+	switch {
+	case errors.Is(err, redis.Nil):
+		return nil
+	case err != nil:
+		return failure(err.Error())
+	}
+	if all, is := reply.([]any); is {
+		for i, each := range all {
+			if err, is := each.(error); is {
+				all[i] = failure(err.Error())
+			}
+		}
+	}
+	return reply
+}
+
+func failure(text string) string { return "error " + strings.Fields(text)[0] }
