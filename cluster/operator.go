@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/cluster/backup"
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/storage"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/backup"
 	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"

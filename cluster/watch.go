@@ -6,8 +6,8 @@ import (
 	"iter"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/feed"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/backend/feed"
 )
 
 // watchStartHeartbeats is how many heartbeat timeouts a watch waits for its node to catch up, which

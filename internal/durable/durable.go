@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 )
 
 // Write writes and fsyncs a temporary file, then publishes it at path with os.Rename, which
@@ -33,6 +34,9 @@ func Write(path string, data []byte, perm fs.FileMode, publish func(from, to str
 
 // SyncDirectory fsyncs a directory, where the operating system supports that.
 func SyncDirectory(dir string) error {
+	if runtime.GOOS == "windows" {
+		return nil
+	}
 	d, err := os.Open(dir)
 	if err != nil {
 		return err

@@ -5,8 +5,8 @@ import (
 	"iter"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/feed"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/backend/feed"
 )
 
 var _ backend.Watcher = (*Backend)(nil)

@@ -21,8 +21,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/cluster/backup"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/backup"
 	"github.com/lockd-io/lockd/internal/testing/story"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport"

@@ -16,7 +16,7 @@ var reviewedOptions = map[string]string{
 		"AwaitBackup Guard ReplaceDeadAfter ClusterKey Credentials Port Logger Policy NextStart HeartbeatTimeout " +
 		"SnapshotBytes SnapshotInterval TrailingLogs Journal",
 	"lockapi.Options":                  "TTL Label Require SessionFile WaitInDeadlocks OnWarning WarnBefore Logger",
-	"lockapi/redis/mirror.Options":     "URL Publish Guard Hold Follow Logger",
+	"internal/serving/mirror.Options":  "URL Publish Guard Hold Follow Logger",
 	"lockapi/remote.Options":           "Spread Cluster TokenFile Logger TLS Dial",
 	"transport.Options":                "Logger Credentials",
 	"internal/serving/access.Options":  "Policy Audit Logger",

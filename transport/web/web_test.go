@@ -21,6 +21,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/quota"
+	"github.com/lockd-io/lockd/internal/feed"
 	"github.com/lockd-io/lockd/internal/jsondoc"
 	"github.com/lockd-io/lockd/internal/logqueue"
 	"github.com/lockd-io/lockd/internal/serving/service"
@@ -32,7 +33,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/backend/feed"
 	"github.com/lockd-io/lockd/transport"
 )
 

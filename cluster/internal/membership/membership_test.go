@@ -10,10 +10,10 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
-	"github.com/lockd-io/lockd/cluster/raftlog"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )

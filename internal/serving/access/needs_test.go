@@ -15,7 +15,7 @@ var rewrite = flag.Bool("rewrite", false, "write the table of rights into docs/r
 
 // The table in docs/rights.md matches the code.
 func TestRightsInDocumentation(t *testing.T) {
-	const page, begin = "../../docs/rights.md", "| protocol | what | needs |\n"
+	const page, begin = "../../../docs/rights.md", "| protocol | what | needs |\n"
 	table := begin + "|---|---|---|\n"
 	all := Needs()
 	for i := 0; i < len(all); {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
-	"github.com/lockd-io/lockd/cluster/raftlog"
+	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 )
 
 // MakePrivateDir durably creates dir, accessible only to its owner. If a power failure removed the

@@ -17,8 +17,8 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
+	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/cluster/raftlog"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"

@@ -8,7 +8,7 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/lockd-io/lockd/cluster/raftlog"
+	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 )
 
 // Errors with which a node stops itself. Package cluster re-exports them.

@@ -13,7 +13,7 @@ import (
 	berrors "go.etcd.io/bbolt/errors"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
-	"github.com/lockd-io/lockd/cluster/raftlog"
+	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 )
 
 // keyHardState is the only key in raft.db. raft-boltdb writes each key in its own transaction, so

@@ -16,7 +16,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
-	"github.com/lockd-io/lockd/cluster/raftlog"
+	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 )
 
 // A failStop wraps Raft's log store and stable store so that the first write that fails or hangs

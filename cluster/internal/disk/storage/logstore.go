@@ -12,8 +12,8 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
+	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/cluster/raftlog"
 )
 
 // openLog opens the Raft log. Like the vote file, the log records its directory's instance ID.

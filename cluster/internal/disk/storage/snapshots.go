@@ -17,8 +17,8 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
+	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 	"github.com/lockd-io/lockd/cluster/internal/links/hashilog"
-	"github.com/lockd-io/lockd/cluster/raftlog"
 )
 
 // openSnapshots opens the snapshot store and removes incomplete snapshots left by a crash, which

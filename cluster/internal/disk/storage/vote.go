@@ -14,7 +14,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
-	"github.com/lockd-io/lockd/cluster/raftlog"
+	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 )
 
 // errDamagedVote means that the stored term or vote is not what this node wrote.

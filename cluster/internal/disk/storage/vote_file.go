@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
-	"github.com/lockd-io/lockd/cluster/raftlog"
+	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 )
 
 // The vote file has two pairs of slots, which are written alternately. Both slots of a pair get the

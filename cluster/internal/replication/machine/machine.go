@@ -42,7 +42,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi/backend/feed"
+	"github.com/lockd-io/lockd/internal/feed"
 )
 
 // A Machine implements raft.FSM on an fsm.State. Raft calls Apply, Snapshot and Restore from one

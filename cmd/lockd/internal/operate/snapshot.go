@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/cluster/backup"
-	"github.com/lockd-io/lockd/cluster/raftlog"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/backup"
+	"github.com/lockd-io/lockd/internal/durable"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -139,7 +139,7 @@ func saveFile(path string, write func(io.Writer) error) (err error) {
 	if err := os.Rename(file.Name(), path); err != nil {
 		return err
 	}
-	return raftlog.SyncDir(filepath.Dir(path)) // otherwise a power failure could undo the rename
+	return durable.SyncDirectory(filepath.Dir(path)) // otherwise a power failure could undo the rename
 }
 
 func readBackup(path string) (backup.Origin, *fsm.State, error) {

@@ -16,9 +16,9 @@ import (
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/serving/diagnose"
+	"github.com/lockd-io/lockd/internal/serving/mirror"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/lockapi/redis/mirror"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/resp/script"
 )

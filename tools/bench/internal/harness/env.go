@@ -1,13 +1,6 @@
 // Package harness is the shared machinery for comparing lock services on one host: it starts
 // servers, runs contenders in alternating rounds, and prints medians and ratios. Alternating makes
 // other load on the host affect all contenders equally, so it cancels out of the ratios.
-//
-//	load       the load generator and the adapter interface; adapter for lockapi
-//	(here)     servers, rounds and tables; adapters for the Redis and etcd protocols
-//	benchcmd   lockd bench
-//	jepsencmd  lockd jepsen
-//	speed      make bench WITH=before, cached, etcd, python or secure
-//	compare    a separate module for everything that needs third-party lock libraries
 package harness
 
 import (
