@@ -93,7 +93,7 @@ test-with/sql                = $(call modules,lockapi/fence/sqlitetest examples/
 test-with/monitoring         = $(call modules,packaging/monitoring,) ## check that Prometheus parses the alerts and the dashboard, and that nodes export their metrics
 test-with/kubernetes         = $(call modules,packaging/kubernetes,) ## check the manifests against Kubernetes' types, and their arguments against a node
 test-with/image              = $(call modules,tools/image,-v) ## build the container image and run it with crun, read-only and with little memory (root; make deps WITH=image)
-test-with/upstream           = $(call tests,system,./test/rules -run=TestUpstream) ## check with the module proxy that embedding programs still need the replace directive in docs/embedding.md
+test-with/upstream           = $(call tests,system,./test/rules -run=TestUpstream) ## check with the module proxy that embedding programs still need the replace directive in docs/guide/embedding.md
 test-with/local              = $(call tests,,./lockapi/local -run=Each -thorough) ## host-local locks: processes count to 100,000 and die at every step of every command (two minutes)
 test-with/snapshot           = $(call tests,system,./test/system -run=TestSnapshotWhileANodeIsDown -state=200) ## install a 200 MB snapshot while a node is down (root; about a minute)
 test-with/hostile            = $(call tests,system,./test/system -run=TestHostileClients) ## 16 clients lock and count while another sends each protocol's most expensive requests (root): LASTS (20s)
@@ -101,17 +101,17 @@ test-with/week               = $(GO) test -tags=system,week -count=1 -timeout=0 
 test-with/sim                = $(call tests,,./fsm/sim -run=^TestSimulation$$ -seeds=10000) ## simulate the replicated state machine under faults: SEEDS (10000) histories, starting at seed FIRST (1)
 test-with/clients            = $(call tests,clients,./test/redisclients -run=TestClients) ## third-party Redis lock clients against lockd and redis-server: RUN=TestClients/NAME, REDIS_ONLY=1
 test-with/clients-quick      = $(call tests,clients,./test/redisclients -short -run='TestClients/^(redsync-goredis|redis-py|symfony-phpredis|redlock-5)$$') ## the same with one client per language and fewer faults (one to two minutes)
-test-with/failover           = $(call tests,clients,./test/redisclients -run=TestFailover) ## multi-node Redis clients while leaders are killed (seven minutes); prints the table of docs/redis-clients.md: UPDATE=1 writes it, RUN=TestFailover/NAME
+test-with/failover           = $(call tests,clients,./test/redisclients -run=TestFailover) ## multi-node Redis clients while leaders are killed (seven minutes); prints the table of docs/guide/redis-clients.md: UPDATE=1 writes it, RUN=TestFailover/NAME
 test-with/etcd-clients       = $(call tests,clients,./test/etcdclients) ## etcd lock clients and edge cases against etcd 3.4, 3.7 and lockd: RUN=TestClients//NAME, ETCD_ONLY=1, PATRONI (absolute path of other sources)
 test-with/etcd-clients-quick = $(call tests,clients,./test/etcdclients -short -run='TestClients/lockd/^(etcdctl 3.4|Go concurrency|etcd3gw)') ## three of those clients against lockd only, with one leader kill (at most 90 s)
 test-with/browser            = $(call modules,test/dashboard,-tags=browser -v) ## the dashboard in Chromium (make deps WITH=browser): clicks, updates, accessibility, cross-origin attacks
 test-with/pictures           = $(call modules,test/dashboard,-tags=pictures -v) ## take dashboard screenshots, light and dark, desktop and phone: PICTURES (absolute directory; default bin)
-test-with/adapters           = $(GO) test -C jepsen/adapters -mod=mod -vet=all -count=1 -parallel=6 -timeout=30m -v ./... $(flags) ## each adapter of docs/comparison.md for a few seconds, and the page against its results (root; make deps WITH=others)
+test-with/adapters           = $(GO) test -C jepsen/adapters -mod=mod -vet=all -count=1 -parallel=6 -timeout=30m -v ./... $(flags) ## each adapter of docs/reference/comparison.md for a few seconds, and the page against its results (root; make deps WITH=others)
 test-with/bench              = $(call modules,tools/bench/compare,./...); $(call tests,system,./tools/bench) ## smoke test of the benchmark harness; measures nothing
 
 jepsen/all    = $(call tests,jepsen,./jepsen -run='Test(Suite|Pauses|Local)/$(WORKLOAD)' $(if $(WORKLOAD)$(ONLY)$(LASTS),,-enough)) ## clients and faults on real processes (root): WORKLOAD, LASTS (2m30s each), SEED, ONLY, REPORT, LOCKD (absolute path of another build), HOURS (successive seeds)
 jepsen/clock  = $(call tests,jepsen,./jepsen -run=TestWallClock -clock) ## clients while the host's clock jumps forward and back (root); restores the clock afterwards
-jepsen/others = $(GO) run -C jepsen/adapters -mod=mod ./compare -bin=$(CACHE)/adapters $(flags) ## many lock services under the same faults (root; an hour; make deps WITH=others); updates docs/comparison.md: ONLY, SEED, RESUME=1
+jepsen/others = $(GO) run -C jepsen/adapters -mod=mod ./compare -bin=$(CACHE)/adapters $(flags) ## many lock services under the same faults (root; an hour; make deps WITH=others); updates docs/reference/comparison.md: ONLY, SEED, RESUME=1
 
 faults/all    = $(GO) run ./tools/mutate planted $(flags) ## each fault that is marked in the source must make its tests fail: ONLY, PARALLEL
 faults/jepsen = $(call tests,planted,./jepsen -run='TestPlanted(Local)?$$') ## mutation tests of the suite in jepsen: PLANTED (all) faults in lockd, each to be detected TRIES (3) times (root)

@@ -14,7 +14,7 @@ import (
 // Metrics holds a node's counters and gauges. Counters start at zero when the node is opened and
 // never decrease; gauges are as of the call. Every node applies entries, but only the leader
 // proposes them. The field tags give the type, name and label in GET /metrics, where durations are
-// in seconds. See docs/metrics.md.
+// in seconds. See docs/reference/metrics.md.
 type Metrics struct {
 	Leader        bool     `gauge:"lockd_leader" help:"1 if this node is the leader and has committed its takeover."`
 	Ready         bool     `gauge:"lockd_ready" help:"1 if this node is ready to serve."`

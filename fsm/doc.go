@@ -105,7 +105,7 @@
 //
 // # Invariants
 //
-// [State.Check] tests them. Code, tests and docs/testing.md cite them.
+// [State.Check] tests them. Code, tests and docs/internals/testing.md cite them.
 //
 //	I1  A lock has one exclusive hold or any number of shared holds, never both. A
 //	    semaphore's held permits never exceed the lowest limit among its holds. A

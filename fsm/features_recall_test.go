@@ -44,7 +44,7 @@ func (b *blend) cacheableLock() LockSpec {
 	return LockSpec{Name: anyOf(b, "a/x", "a/b/x", "z", "y/x"), Kind: KindLock, Mode: anyOf(b, Shared, Exclusive)}
 }
 
-// A recallChecker checks what docs/guarantees.md says about recalls and blocks of tokens, from the
+// A recallChecker checks what docs/reference/guarantees.md says about recalls and blocks of tokens, from the
 // commands, the outcomes and the changes.
 type recallChecker struct {
 	acquires  map[commandID]Command

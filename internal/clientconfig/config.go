@@ -2,7 +2,7 @@
 // lockd command and lockapi.Open("") share it, so that they always agree.
 //
 // Flags take precedence over LOCKD_* variables, and those over the client configuration file. This
-// package parses YAML, so lockapi and cluster must not import it: see docs/embedding.md.
+// package parses YAML, so lockapi and cluster must not import it: see docs/guide/embedding.md.
 package clientconfig
 
 import (
@@ -105,7 +105,7 @@ func Resolve(given Settings, path string) (Config, error) {
 func (c *Config) Source() string {
 	switch {
 	case c.isDefault:
-		return "No address is configured: set --endpoints or LOCKD_ENDPOINTS, or install a client.yaml (docs/install.md)"
+		return "No address is configured: set --endpoints or LOCKD_ENDPOINTS, or install a client.yaml (docs/operate/install.md)"
 	case c.File != "":
 		return "The client configuration is " + c.File
 	}

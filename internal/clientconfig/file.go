@@ -78,7 +78,7 @@ func read(path string) (s Settings, name string, err error) {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return s, "", fmt.Errorf("client configuration: %w: run as its owner, or install your own in "+
-			"~/.config/lockd (docs/install.md)", err)
+			"~/.config/lockd (docs/operate/install.md)", err)
 	case err != nil:
 		return s, "", fmt.Errorf("client configuration: %w", err)
 	}

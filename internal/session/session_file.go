@@ -31,7 +31,7 @@ type record struct {
 	secret  fsm.Secret
 }
 
-// recordText is the file's JSON format (docs/formats.md).
+// recordText is the file's JSON format (docs/internals/formats.md).
 type recordText struct {
 	Format  string        `json:"format"`
 	Version int           `json:"version"`

@@ -1,4 +1,4 @@
-"""Implements the protocol of docs/adapters.md for the Python adapters, like adapter.go."""
+"""Implements the protocol of docs/reference/jepsen-adapters.md for the Python adapters, like adapter.go."""
 import json
 import sys
 

@@ -1,4 +1,4 @@
-// Package conformance tests whether a client follows docs/protocol.md. The client can be in any
+// Package conformance tests whether a client follows docs/reference/client-protocol.md. The client can be in any
 // language: package driver controls it. Each case starts its own client process, which reaches the
 // cluster only through proxies that inject faults. The Go client is the rival for the locks, and
 // reports what the cluster really holds.
@@ -70,7 +70,7 @@ const (
 type Result struct {
 	Case     string   `json:"case"`
 	Outcome  Outcome  `json:"outcome"`
-	Rule     string   `json:"rule"`             // the section of docs/protocol.md, and what it requires
+	Rule     string   `json:"rule"`             // the section of docs/reference/client-protocol.md, and what it requires
 	Detail   string   `json:"detail,omitempty"` // what happened instead
 	Exchange []string `json:"exchange,omitempty"`
 	Attempts int      `json:"attempts"`

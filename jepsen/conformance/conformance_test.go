@@ -138,11 +138,11 @@ func TestUndeclaredFeatures(t *testing.T) {
 }
 
 func TestDocumentListsEveryCase(t *testing.T) {
-	page, err := os.ReadFile("../../docs/conformance.md")
+	page, err := os.ReadFile("../../docs/reference/conformance.md")
 	require.NoError(t, err)
 	for _, name := range Cases(nil) {
 		if !strings.Contains(string(page), "`"+name+"`") {
-			t.Errorf("docs/conformance.md does not list %s", name)
+			t.Errorf("docs/reference/conformance.md does not list %s", name)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/driver"
 )
 
-// A subject is a client for the suite to test, written from docs/protocol.md, with its driver. It
+// A subject is a client for the suite to test, written from docs/reference/client-protocol.md, with its driver. It
 // can have one planted bug. All its methods run under mu.
 type subject struct {
 	mu  sync.Mutex

@@ -1,6 +1,6 @@
 // Package driver controls a lock client that runs in another process, in any language. That program
 // reads requests from stdin and writes responses to stdout, one JSON object per line.
-// docs/conformance.md and docs/adapters.md specify them.
+// docs/reference/conformance.md and docs/reference/jepsen-adapters.md specify them.
 //
 //	p, err := driver.Start(driver.Options{Command: []string{"node", "driver.js"}})
 //	defer p.Kill()
@@ -58,7 +58,7 @@ type Response struct {
 	Lost      ID       `json:"lost,omitempty"` // a loss notification, which has no other field
 }
 
-// A Service is an adapter's description of its lock service. docs/adapters.md specifies the shell
+// A Service is an adapter's description of its lock service. docs/reference/jepsen-adapters.md specifies the shell
 // commands and their environment. Only Name is required.
 type Service struct {
 	Name     string `json:"name"`

@@ -1,5 +1,5 @@
 // Package trial tests any lock service under one fault, through an adapter: a program that wraps
-// the service's client, and says how to start its servers. docs/adapters.md specifies adapters.
+// the service's client, and says how to start its servers. docs/reference/jepsen-adapters.md specifies adapters.
 //
 //	service, err := trial.Describe(ctx, program)
 //	t := trial.Trial{Program: program, Service: *service, Fault: trial.Faults()[1], TTL: 2 * time.Second}

@@ -1,6 +1,6 @@
 // Package kubernetes checks the manifests: Kubernetes' types know every field, cross-references
 // match, and a node accepts the pods' arguments with the files that the commands in
-// docs/kubernetes.md create.
+// docs/operate/kubernetes.md create.
 package kubernetes
 
 import (

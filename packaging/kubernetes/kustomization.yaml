@@ -1,4 +1,4 @@
-# Create the secret as in docs/kubernetes.md, then run: kubectl apply -k packaging/kubernetes
+# Create the secret as in docs/operate/kubernetes.md, then run: kubectl apply -k packaging/kubernetes
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [services.yaml, statefulset.yaml, disruption.yaml]

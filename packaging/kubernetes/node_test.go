@@ -24,7 +24,7 @@ const kubectl = `#!/bin/sh
 case "$*" in "create secret generic "*) cp -r "${5#--from-file=}" "$SECRETS/$4" ;; esac
 `
 
-// follow runs the commands in docs/kubernetes.md up to the first that needs a cluster, plus those
+// follow runs the commands in docs/operate/kubernetes.md up to the first that needs a cluster, plus those
 // that create the client's secret. It returns the directory of secrets.
 func follow(t *testing.T) string {
 	t.Helper()
@@ -39,7 +39,7 @@ func follow(t *testing.T) string {
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	t.Setenv("SECRETS", secrets)
 	var script strings.Builder
-	for line := range strings.Lines(string(file(t, "../../docs/kubernetes.md"))) {
+	for line := range strings.Lines(string(file(t, "../../docs/operate/kubernetes.md"))) {
 		command, is := strings.CutPrefix(line, "    ")
 		if is && (!strings.Contains(script.String(), "apply -k") || strings.Contains(command, "--name hello") ||
 			strings.Contains(command, "create secret")) {

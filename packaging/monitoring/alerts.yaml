@@ -1,4 +1,4 @@
-# Prometheus alerts for a scrape job named lockd. See docs/metrics.md for the metrics and docs/operating.md
+# Prometheus alerts for a scrape job named lockd. See docs/reference/metrics.md for the metrics and docs/operate/runbook.md
 # for what to do.
 groups:
   - name: lockd

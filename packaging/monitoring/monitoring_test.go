@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 )
 
-// check parses an expression and looks up its metrics in docs/metrics.md, which another test
+// check parses an expression and looks up its metrics in docs/reference/metrics.md, which another test
 // compares with a running node.
 func check(t *testing.T, known, expression string) {
 	t.Helper()
@@ -48,7 +48,7 @@ func read(t *testing.T, path string) []byte {
 }
 
 func TestAlerts(t *testing.T) {
-	known := string(read(t, "../../docs/metrics.md"))
+	known := string(read(t, "../../docs/reference/metrics.md"))
 	groups, errs := rulefmt.Parse(read(t, "alerts.yaml"), false, model.UTF8Validation, parser.NewParser(parser.Options{}),
 		slog.New(slog.DiscardHandler))
 	for _, err := range errs {
@@ -62,7 +62,7 @@ func TestAlerts(t *testing.T) {
 }
 
 func TestDashboard(t *testing.T) {
-	known := string(read(t, "../../docs/metrics.md"))
+	known := string(read(t, "../../docs/reference/metrics.md"))
 	var dashboard struct {
 		Panels []struct {
 			Title   string

@@ -101,7 +101,7 @@ func unpackPatroni(t *testing.T) *patroniServers {
 	return p
 }
 
-// configuration matches docs/etcd.md, with a shorter TTL and more frequent polling.
+// configuration matches docs/guide/etcd.md, with a shorter TTL and more frequent polling.
 const configuration = `
 scope: demo
 name: pg%[1]d

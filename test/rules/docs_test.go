@@ -83,7 +83,7 @@ func TestDocumentsNameFiles(t *testing.T) {
 	named := regexp.MustCompile(
 		"`((?:[\\w.-]+/)*[\\w-]+\\.(?:go|proto)|(?:cluster|cmd|fsm|jepsen|lockapi|transport)/[\\w./-]*\\w)/?`")
 	eachFile(t, func(document string, text []byte) {
-		if document == "docs/track-record.md" {
+		if document == "docs/internals/track-record.md" {
 			return // it also names files in hashicorp/raft
 		}
 		for _, m := range named.FindAllSubmatch(text, -1) {

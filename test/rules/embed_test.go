@@ -43,9 +43,9 @@ var embedded = []string{
 	"golang.org/x/tools", // for dns's generators: required, not linked
 }
 
-// TestReadme compiles the programs in README.md and docs/go.md, outside this tree.
+// TestReadme compiles the programs in README.md and docs/guide/go.md, outside this tree.
 func TestReadme(t *testing.T) {
-	for _, page := range []string{"README.md", "docs/go.md"} {
+	for _, page := range []string{"README.md", "docs/guide/go.md"} {
 		programs := programsOf(t, page)
 		if len(programs) == 0 {
 			t.Errorf("%s shows no program", page)
@@ -56,10 +56,10 @@ func TestReadme(t *testing.T) {
 	}
 }
 
-// TestEmbedding checks that the program in docs/embedding.md matches examples/embed, and what it
+// TestEmbedding checks that the program in docs/guide/embedding.md matches examples/embed, and what it
 // depends on in a module of its own.
 func TestEmbedding(t *testing.T) {
-	const page = "docs/embedding.md"
+	const page = "docs/guide/embedding.md"
 	example, err := os.ReadFile("examples/embed/main.go")
 	require.NoError(t, err)
 	if programs := programsOf(t, page); !slices.Equal(programs, []string{string(example)}) {
@@ -94,28 +94,28 @@ func TestEmbedding(t *testing.T) {
 // droppedPackage is missing from go-metrics 0.7.0.
 const droppedPackage = "github.com/hashicorp/go-metrics/compat"
 
-// docs/embedding.md pins go-metrics to the version that lockd is tested with, and only as long as a
+// docs/guide/embedding.md pins go-metrics to the version that lockd is tested with, and only as long as a
 // dependency imports the package that later versions lack.
 func TestReplaceIsNeeded(t *testing.T) {
 	want := run(t, ".", "list", "-deps", `-f={{if eq .ImportPath "`+droppedPackage+
 		`"}}{{.Module.Path}}={{.Module.Path}}@{{.Module.Version}}{{end}}`, "./cluster")
 	if want = strings.TrimSpace(want); want == "" {
-		t.Fatalf("nothing imports %s: remove the replace directive from docs/embedding.md, and this test",
+		t.Fatalf("nothing imports %s: remove the replace directive from docs/guide/embedding.md, and this test",
 			droppedPackage)
 	}
 	if documented := documentedReplace(t); documented != want {
-		t.Errorf("docs/embedding.md replaces %s, want %s", documented, want)
+		t.Errorf("docs/guide/embedding.md replaces %s, want %s", documented, want)
 	}
 }
 
-// documentedReplace returns the replace directive in docs/embedding.md, as go mod edit takes it.
+// documentedReplace returns the replace directive in docs/guide/embedding.md, as go mod edit takes it.
 func documentedReplace(t *testing.T) string {
 	t.Helper()
-	text, err := os.ReadFile("docs/embedding.md")
+	text, err := os.ReadFile("docs/guide/embedding.md")
 	require.NoError(t, err)
 	m := regexp.MustCompile(`(?m)^    replace (\S+) => (\S+) (\S+)$`).FindStringSubmatch(string(text))
 	if m == nil {
-		t.Fatal("docs/embedding.md has no replace directive")
+		t.Fatal("docs/guide/embedding.md has no replace directive")
 	}
 	return m[1] + "=" + m[2] + "@" + m[3]
 }

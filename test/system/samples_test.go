@@ -19,7 +19,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/fence"
 )
 
-// A task is a section of docs/tasks.md, with its code by language.
+// A task is a section of docs/guide/tasks.md, with its code by language.
 type task struct {
 	title string
 	code  map[string]string
@@ -111,7 +111,7 @@ func startTokenNode(t *testing.T, dir string) *node {
 	return startNode(t, append(tlsArgs(files), "--gossip-key-file", key, "--policy", policy)...)
 }
 
-// Every sample in docs/tasks.md, and the Python and JavaScript samples in the READMEs, run against
+// Every sample in docs/guide/tasks.md, and the Python and JavaScript samples in the READMEs, run against
 // real nodes.
 func TestSamples(t *testing.T) {
 	t.Parallel()
@@ -140,7 +140,7 @@ func TestSamples(t *testing.T) {
 			"const work = async () => console.log('working');\n"+code["js"])
 	}
 	page := strings.NewReplacer("10.0.0.1:7600", secure.listen, "http://storage", storage.URL).
-		Replace(readFile(t, "../../docs/tasks.md"))
+		Replace(readFile(t, "../../docs/guide/tasks.md"))
 	tasks := completeTasks(t, page)
 	program := buildGoSamples(t, tasks)
 	for _, task := range tasks {

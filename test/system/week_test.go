@@ -59,7 +59,7 @@ type week struct {
 	*cluster
 	dir, list         string // list is the first nodes' endpoints
 	began             time.Time
-	nightly, weekdays []string // the flags of the two crontab lines in docs/cron.md
+	nightly, weekdays []string // the flags of the two crontab lines in docs/guide/cron.md
 	ticks             sync.WaitGroup
 
 	mu    sync.Mutex
@@ -76,7 +76,7 @@ func (w *week) sleepUntil(day int, at time.Duration) {
 }
 
 // TestWeek runs ten jobs on three hosts for a shortened week, with the crontab lines of
-// docs/cron.md. Jobs fail, hang, are killed and run long, while the cluster is upgraded, repaired,
+// docs/guide/cron.md. Jobs fail, hang, are killed and run long, while the cluster is upgraded, repaired,
 // restarted and frozen. No job runs twice, and lockd jobs agrees with the jobs' own ledgers.
 func TestWeek(t *testing.T) {
 	first, c := oldbuild.Frozen(t), prepareCluster(t)
@@ -115,7 +115,7 @@ func TestWeek(t *testing.T) {
 
 func (w *week) readCrontab() {
 	lines := regexp.MustCompile(`(?m)^    [\d*].* lockd run (.*) \S+ -- `).FindAllStringSubmatch(
-		readFile(w.t, "../../docs/cron.md"), -1)
+		readFile(w.t, "../../docs/guide/cron.md"), -1)
 	for i, flags := range []*[]string{&w.nightly, &w.weekdays} {
 		for word := range strings.FieldsSeq(lines[i][1]) {
 			if d, err := time.ParseDuration(word); err == nil {

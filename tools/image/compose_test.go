@@ -18,7 +18,7 @@ type service struct {
 }
 
 // testCompose runs compose.yaml: containers that reach each other by name on a private network. One
-// then loses its volume and recovers as docs/operating.md describes.
+// then loses its volume and recovers as docs/operate/runbook.md describes.
 func (i *unpacked) testCompose(t *testing.T) {
 	text, err := os.ReadFile("compose.yaml")
 	if err != nil {

@@ -65,7 +65,7 @@ func (r *release) config() v1.Config {
 			"org.opencontainers.image.description":   "a distributed lock service",
 			"org.opencontainers.image.url":           "https://github.com/lockd-io/lockd",
 			"org.opencontainers.image.source":        "https://github.com/lockd-io/lockd",
-			"org.opencontainers.image.documentation": "https://github.com/lockd-io/lockd/blob/main/docs/install.md#containers",
+			"org.opencontainers.image.documentation": "https://github.com/lockd-io/lockd/blob/main/docs/operate/install.md#containers",
 			"org.opencontainers.image.licenses":      "Apache-2.0",
 			"org.opencontainers.image.version":       r.version,
 			"org.opencontainers.image.revision":      r.commit,

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// testHostSettings mounts /etc/lockd, as docs/install.md sets it up for a package, into a
+// testHostSettings mounts /etc/lockd, as docs/operate/install.md sets it up for a package, into a
 // container. Only the data directory needs to change, and the health check works with TLS.
 func (i *unpacked) testHostSettings(t *testing.T) {
 	networks, hosts := connect(t, []string{"n1"}) // at 10.0.0.1, as in lockd.yaml

@@ -1,5 +1,5 @@
 // Command mutate tests the tests: it builds them with bugs, and checks that they fail. The source
-// tree is not changed. See "Mutation tests" in docs/testing.md.
+// tree is not changed. See "Mutation tests" in docs/internals/testing.md.
 //
 //	go run ./tools/mutate planted              the marked faults: see overlay.Fault
 //	go run ./tools/mutate mutants -pkg ./fsm   the mutants that gremlins generates

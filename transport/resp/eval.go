@@ -111,6 +111,6 @@ func scriptCommand(x *call) {
 		scripts.Clear(x.identity())
 		x.status("OK")
 	default:
-		x.fail(fmt.Sprintf("ERR unknown subcommand '%.64s'. docs/redis.md lists the commands", x.args[1]))
+		x.fail(fmt.Sprintf("ERR unknown subcommand '%.64s'. docs/guide/redis.md lists the commands", x.args[1]))
 	}
 }

@@ -172,7 +172,7 @@ func client(x *call) {
 	case sub == "tracking" && len(x.args) > 2:
 		x.track(x.args[2:])
 	default:
-		x.fail(fmt.Sprintf("ERR unknown subcommand '%.64s'. docs/redis.md lists the commands", x.args[1]))
+		x.fail(fmt.Sprintf("ERR unknown subcommand '%.64s'. docs/guide/redis.md lists the commands", x.args[1]))
 	}
 }
 

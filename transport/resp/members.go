@@ -129,7 +129,7 @@ func cluster(x *call) {
 		at := slices.IndexFunc(all, func(m member) bool { return m.own })
 		x.bulk(all[max(at, 0)].id) // a removed node reports the master's ID
 	default:
-		x.fail(fmt.Sprintf("ERR unknown subcommand '%.64s'. docs/redis.md lists the commands", x.args[1]))
+		x.fail(fmt.Sprintf("ERR unknown subcommand '%.64s'. docs/guide/redis.md lists the commands", x.args[1]))
 	}
 }
 

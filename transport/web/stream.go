@@ -26,7 +26,7 @@ import (
 // streamProtocol is the value of the Upgrade header.
 const streamProtocol = "lockd"
 
-// A sessionStream serves one session over an upgraded connection, as docs/protocol.md describes.
+// A sessionStream serves one session over an upgraded connection, as docs/reference/client-protocol.md describes.
 // It translates JSON lines to the commands that a Go client would send, so the client has the same
 // guarantees. The handler's goroutine reads, and a second one writes.
 type sessionStream struct {
@@ -61,7 +61,7 @@ func (s *Server) openStream(w http.ResponseWriter, r *http.Request) error {
 	if r.Method != http.MethodGet || !strings.EqualFold(r.Header.Get("Upgrade"), streamProtocol) {
 		w.Header().Set("Upgrade", streamProtocol)
 		return &httpError{http.StatusUpgradeRequired, "upgrade", "this path needs the headers Connection: Upgrade and " +
-			"Upgrade: " + streamProtocol + "; a proxy must forward them (docs/protocol.md)"}
+			"Upgrade: " + streamProtocol + "; a proxy must forward them (docs/reference/client-protocol.md)"}
 	}
 	s.streams.Add(1) // while the HTTP server still waits for this request
 	defer s.streams.Done()

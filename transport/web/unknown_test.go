@@ -240,9 +240,9 @@ func TestReserveForOperators(t *testing.T) {
 	}
 }
 
-// docs/http.md lists every error code.
+// docs/reference/http.md lists every error code.
 func TestCodesAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/http.md")
+	page, err := os.ReadFile("../../docs/reference/http.md")
 	require.NoError(t, err)
 	codes := map[string]int{"secret": 401, codeNoSession: 404, "overloaded": 503}
 	for status := 400; status < 600; status++ {
@@ -258,7 +258,7 @@ func TestCodesAreDocumented(t *testing.T) {
 	for code, status := range codes {
 		row := regexp.MustCompile(fmt.Sprintf("(?m)^\\| [0-9, ]*%d[0-9, ]* \\|[^|]*`%s`", status, regexp.QuoteMeta(code)))
 		if !row.Match(page) {
-			t.Errorf("docs/http.md has no row of %d %s", status, code)
+			t.Errorf("docs/reference/http.md has no row of %d %s", status, code)
 		}
 	}
 }

@@ -1,5 +1,5 @@
 /// <reference lib="esnext.disposable" />
-// Times are in milliseconds. The manual is docs/javascript.md in the lockd repository.
+// Times are in milliseconds. The manual is docs/guide/javascript.md in the lockd repository.
 export interface Files { ca?: string; cert?: string; key?: string; tokenFile?: string; config?: string }
 export interface ClientOptions extends Files { ttl?: number; timeout?: number; label?: string; cluster?: string }
 export interface LockOptions { maxHold?: number }

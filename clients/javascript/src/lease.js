@@ -16,7 +16,7 @@ export function now() {
 export const marginOf = ttl => Math.max(ttl / 10, 200); // time to act after a check
 const discount = machineTime => machineTime - machineTime / 1024; // clocks drift
 
-/** A Lease bounds the cluster's machine time by the local clock: see docs/protocol.md. */
+/** A Lease bounds the cluster's machine time by the local clock: see docs/reference/client-protocol.md. */
 export class Lease {
   #ttl; #offset = -Infinity; #ends = 0;
   constructor(ttl) { this.#ttl = ttl; }

@@ -9,7 +9,7 @@ const TICK = 50; // one timer serves all deadlines and abort signals, well withi
 const sessions = new Set();
 process.on('beforeExit', () => sessions.forEach(session => session.close('the event loop has ended', EXIT_TIMEOUT)));
 
-/** A Session sends requests until they have a result, and renews itself: see docs/protocol.md. */
+/** A Session sends requests until they have a result, and renews itself: see docs/reference/client-protocol.md. */
 export class Session {
   holds; ended; // ended is the result of every further call
   awake = 0; // a clock that stops while the event loop is blocked, which is no node's fault

@@ -9,7 +9,7 @@ const [{ address }] = await startNodes([freeAddress()]);
 const read = name => readFileSync(join(root, name), 'utf8');
 const hasUsing = Number.parseInt(process.versions.node) >= 24;
 
-for (const page of ['README.md', '../../docs/javascript.md']) {
+for (const page of ['README.md', '../../docs/guide/javascript.md']) {
   test(`the samples in ${page} run`, async () => {
     const samples = [...read(page).matchAll(/^```js\n(.*?)^```/gms)].map(match => match[1]);
     assert.notEqual(samples.length, 0);
@@ -25,5 +25,5 @@ for (const page of ['README.md', '../../docs/javascript.md']) {
 test('the types and the page cover every export', () => {
   const declared = [...read('src/index.d.ts').matchAll(/^export class (\w+)/gm)].map(match => match[1]);
   assert.deepEqual(declared.sort(), Object.keys(api).sort());
-  for (const name of declared) assert.ok(read('../../docs/javascript.md').includes(name), name);
+  for (const name of declared) assert.ok(read('../../docs/guide/javascript.md').includes(name), name);
 });

@@ -138,7 +138,7 @@ func (m *Manager) quorumLoss() string {
 	}
 	slices.Sort(missing)
 	return fmt.Sprintf(
-		`no quorum since %s: no response from %s. Restart these nodes; if they are permanently lost, see "Recover from quorum loss" in docs/operating.md`,
+		`no quorum since %s: no response from %s. Restart these nodes; if they are permanently lost, see "Recover from quorum loss" in docs/operate/runbook.md`,
 		current.Since.UTC().Format(time.RFC3339), strings.Join(missing, ", "))
 }
 

@@ -76,7 +76,7 @@ func noQuorum(s *Survey) (problem, remedy string) {
 	case alive <= voters/2:
 		return fmt.Sprintf("no quorum: %d of %d voters are alive; locks are not granted or released, and do not expire",
 				alive, voters),
-			"restart " + s.down() + "; if that is impossible, recover from quorum loss (docs/operating.md)"
+			"restart " + s.down() + "; if that is impossible, recover from quorum loss (docs/operate/runbook.md)"
 	case s.status.Leader == "":
 		return "no leader, although a quorum of voters is alive; locks are not granted or released",
 			"if this lasts more than a few seconds, check the logs and the network between the nodes"

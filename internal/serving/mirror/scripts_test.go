@@ -116,7 +116,7 @@ func TestPublished(t *testing.T) {
 // The documented script rejects an earlier holder's write, whether the later holder has written or
 // has only been published.
 func TestDocumentedScript(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/redis-mirror.md")
+	page, err := os.ReadFile("../../../docs/operate/redis-mirror.md")
 	require.NoError(t, err)
 	script := regexp.MustCompile("(?s)```lua\n(.*?)```").FindSubmatch(page)
 	if script == nil {

@@ -1,4 +1,4 @@
-// Command compare runs every adapter under every fault, and writes docs/comparison.md:
+// Command compare runs every adapter under every fault, and writes docs/reference/comparison.md:
 //
 //	make deps WITH=others
 //	make jepsen WITH=others ONLY=nats
@@ -24,7 +24,7 @@ import (
 
 const (
 	resultsFile = "compare/results.jsonl"
-	pageFile    = rootModule + "/docs/comparison.md"
+	pageFile    = rootModule + "/docs/reference/comparison.md"
 )
 
 // A comparison is one execution of this program.
@@ -112,7 +112,7 @@ func (c *comparison) plan(ctx context.Context) (cells []cell, err error) {
 		}
 	}
 	if !matched {
-		return nil, fmt.Errorf("-only %s matches no ID/FAULT; %s lists them", c.only, "docs/comparison.md")
+		return nil, fmt.Errorf("-only %s matches no ID/FAULT; %s lists them", c.only, "docs/reference/comparison.md")
 	}
 	rand.Shuffle(len(cells), func(i, j int) { cells[i], cells[j] = cells[j], cells[i] })
 	return cells, nil

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# One lockd node, with default timeouts. A restore follows docs/operating.md.
+# One lockd node, with default timeouts. A restore follows docs/operate/runbook.md.
 set -eu
 nodes=$(printf '%s:7600,' $ADDRESSES)
 export LOCKD_ENDPOINTS=$ADDRESS:7600

@@ -1,4 +1,4 @@
-"""One session of docs/protocol.md, without I/O. Other threads only read its promises and holds."""
+"""One session of docs/reference/client-protocol.md, without I/O. Other threads only read its promises and holds."""
 from __future__ import annotations
 
 import json

@@ -25,7 +25,7 @@ import (
 // Without that entry, the new cluster would grant the client's locks to others after ten seconds.
 // An uncommitted entry at worst makes the new cluster wait longer. (It might also end a session
 // that the lost nodes kept. Like anything else that they did without this disk, no backup can
-// reveal that, and the operator must allow for it; see docs/operating.md.)
+// reveal that, and the operator must allow for it; see docs/operate/runbook.md.)
 func Salvage(dir string, identity datadir.Record) (*fsm.State, error) {
 	log, damage := raftlog.Read(filepath.Join(dir, datadir.LogDir), logOwner(identity.Instance))
 	defer func() { _ = log.Close() }() // even if it is corrupt

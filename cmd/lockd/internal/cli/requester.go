@@ -17,7 +17,7 @@ import (
 )
 
 // A Requester has the flags that say who runs a command. The name and the reason only describe the
-// holder. The hold key is a credential: see docs/holders.md.
+// holder. The hold key is a credential: see docs/guide/holders.md.
 type Requester struct {
 	as, why string
 	// Key is the value of --hold-key.

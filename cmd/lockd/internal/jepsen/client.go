@@ -193,7 +193,7 @@ func (f *jepsenFlags) report(w io.Writer, results []conformance.Result) error {
 	for _, r := range results {
 		counts[r.Outcome]++
 		if !f.asJSON && (r.Outcome == conformance.Violated || r.Outcome == conformance.Undecided) {
-			fmt.Fprint(w, cli.PrintableLines(fmt.Sprintf("\n%s: %s\n  docs/protocol.md, %s\n  %s\n",
+			fmt.Fprint(w, cli.PrintableLines(fmt.Sprintf("\n%s: %s\n  docs/reference/client-protocol.md, %s\n  %s\n",
 				r.Case, r.Detail, r.Rule, strings.Join(r.Exchange, "\n  "))))
 		}
 	}

@@ -49,7 +49,7 @@ lock service.
 By default, its clients contend for a few names, abandon locks, disappear, send
 duplicate commands through two nodes, and let their sessions expire. It records
 every call and response, and checks that the history is linearizable: that some
-order of the calls yields these responses under docs/guarantees.md. It also
+order of the calls yields these responses under docs/reference/guarantees.md. It also
 checks each response against the log position that the service reports for it.
 
 --workload engine is different: applications using the Go client take turns at a
@@ -77,13 +77,13 @@ If PROGRAM describes a service, it is an adapter, and jepsen tests that lock
 service. It starts the servers, and injects pauses, crashes, packet loss, clock
 jumps and disk faults, most of which need root. The exit code is 1 if a fault
 breaks or stalls the lock. --ttl (here 2s) sets the pace, and --out keeps the
-logs. docs/adapters.md shows how to write an adapter in one page.
+logs. docs/reference/jepsen-adapters.md shows how to write an adapter in one page.
 
 Otherwise PROGRAM drives a lockd client, which jepsen tests against
-docs/protocol.md. Each case starts it behind proxies that delay responses, break
+docs/reference/client-protocol.md. Each case starts it behind proxies that delay responses, break
 connections and partition it, while a rival competes for its locks. A failure
 names the rule and shows the exchange, and the exit code is 1. Unless --endpoints
-is given, the suite starts a private cluster. docs/conformance.md lists the cases.`
+is given, the suite starts a private cluster. docs/reference/conformance.md lists the cases.`
 
 // Command returns the jepsen subcommand.
 func Command() *cobra.Command {

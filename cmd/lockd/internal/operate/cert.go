@@ -18,7 +18,7 @@ const (
 )
 
 const certHelp = `Issue TLS certificates for nodes and clients. To use your own CA instead, see
-docs/access.md.
+docs/operate/access.md.
 
 1. Create a CA, once, on a host that is not a node. Keep ca/ca-key.pem secret.
      lockd cert ca --out ca

@@ -74,7 +74,7 @@ If the lock is held, even by the same user, hold names the holder and exits with
 
 With --recursive, NAME is a prefix that ends with / or :, and the hold excludes
 every lock that begins with it. With --wait, their current holders finish, and
-no new ones start. See docs/prefixes.md.
+no new ones start. See docs/guide/prefixes.md.
 
 A hold is identified by its key. hold generates the key and saves it for
 your account, separately for each CI pipeline and each --as. "lockd free" uses

@@ -23,7 +23,7 @@ With NAME, show that job's runs, and the output of its last failures.
 Every lockd run is recorded as a run of a job, named by --job or by its first
 lock. A job can be late only if it has an interval (lockd run --every) or an
 expectation (lockd jobs expect). To pause one, use lockd hold. For a job that is
-named like a subcommand, write lockd jobs -- NAME. See docs/cron.md.
+named like a subcommand, write lockd jobs -- NAME. See docs/guide/cron.md.
 
 Exits with 65 if --check is set and a job needs attention, and with 66 if there
 is no job NAME.`

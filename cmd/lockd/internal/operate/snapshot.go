@@ -30,7 +30,7 @@ func newSnapshot() *cobra.Command {
 		Short: "Save, inspect and restore backups of the cluster",
 		Long: `Backups are for recovering from the loss of a majority of the disks. A backup
 does not bring locks back. It restores values, jobs and etcd keys, and lets
-running clients move to the new cluster. See docs/operating.md.`,
+running clients move to the new cluster. See docs/operate/runbook.md.`,
 	}
 	command.AddCommand(newSnapshotSave(), newSnapshotInspect(), newSnapshotRestore())
 	return command

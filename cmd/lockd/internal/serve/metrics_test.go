@@ -50,9 +50,9 @@ func exposition(t *testing.T) string {
 	return w.Body.String()
 }
 
-// docs/metrics.md lists exactly the metrics that are served, with their types and labels.
+// docs/reference/metrics.md lists exactly the metrics that are served, with their types and labels.
 func TestMetricsAreAsDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/metrics.md")
+	page, err := os.ReadFile("../../../../docs/reference/metrics.md")
 	require.NoError(t, err)
 	var documented, shown []string
 	for _, row := range regexp.MustCompile(
@@ -66,7 +66,7 @@ func TestMetricsAreAsDocumented(t *testing.T) {
 	slices.Sort(documented)
 	slices.Sort(shown)
 	if !slices.Equal(documented, shown) {
-		t.Errorf("docs/metrics.md lists\n%s\nand GET /metrics shows\n%s",
+		t.Errorf("docs/reference/metrics.md lists\n%s\nand GET /metrics shows\n%s",
 			strings.Join(documented, "\n"), strings.Join(shown, "\n"))
 	}
 	descs := make(map[string]*prometheus.Desc)
@@ -75,7 +75,7 @@ func TestMetricsAreAsDocumented(t *testing.T) {
 		i := slices.IndexFunc(all, func(s series) bool { return s.desc == d })
 		if label := all[i].label; label != "" &&
 			!regexp.MustCompile("`"+name+"` \\| (counter|gauge) \\| `"+label+"` \\|").Match(page) {
-			t.Errorf("docs/metrics.md does not say that %s has the label %s", name, label)
+			t.Errorf("docs/reference/metrics.md does not say that %s has the label %s", name, label)
 		}
 	}
 }
