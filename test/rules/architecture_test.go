@@ -31,7 +31,7 @@ const topLevel = 60
 
 var layers = []layer{
 	// Its hostile clients speak raw gRPC.
-	{60, "test/system", []string{"golang.org/x/sys/unix", "go.etcd.io/etcd/api/v3", "google.golang.org/grpc"}},
+	{60, "test", []string{"golang.org/x/sys/unix", "go.etcd.io/etcd/api/v3", "google.golang.org/grpc"}},
 	{60, "jepsen", nil},
 	{60, "tools/mutate", nil},
 	{60, "tools/bench", []string{"go.etcd.io/etcd/client/v3"}},
@@ -61,7 +61,10 @@ var layers = []layer{
 	{50, "jepsen/rig", []string{"golang.org/x/sys/unix"}},
 	{50, "internal/testing/console", []string{"golang.org/x/sys/unix"}},
 	// Shared by the mutation tests and the jepsen suite.
-	{55, "test/frozen", nil},
+	{55, "internal/testing/oldbuild", nil},
+	{45, "internal/testing/servers", nil},
+	{45, "internal/testing/redistest", nil},
+	{5, "internal/testing/installed", nil},
 	{50, "internal/testing/overlay", nil},
 	{35, "jepsen/conformance", nil},
 	{35, "jepsen/trial", nil},
@@ -130,6 +133,7 @@ var layers = []layer{
 	// Analysis of how locks are used.
 	{24, "internal/serving/advice", nil},
 	{25, "internal/serving/diagnose", nil},
+	{26, "internal/serving/overview", nil},
 	{22, "internal/serving/access", []string{"go.yaml.in/yaml/v3", "google.golang.org/grpc"}},
 	{23, "internal/testing/accesstest", nil},
 	// Resource usage per client.

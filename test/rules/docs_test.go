@@ -61,7 +61,8 @@ func TestDocumentsNameTests(t *testing.T) {
 		}
 		for _, m := range stored.FindAllStringSubmatch(string(text), -1) {
 			for _, name := range strings.Split(m[1], ", ") {
-				if name = strings.Trim(name, "`"); name != "" && !story[name] {
+				name = strings.Trim(name, "`")
+				if name != "" && !story[name] {
 					t.Errorf("%s: there is no story %q", document, name)
 				}
 			}

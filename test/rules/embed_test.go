@@ -99,7 +99,8 @@ const droppedPackage = "github.com/hashicorp/go-metrics/compat"
 func TestReplaceIsNeeded(t *testing.T) {
 	want := run(t, ".", "list", "-deps", `-f={{if eq .ImportPath "`+droppedPackage+
 		`"}}{{.Module.Path}}={{.Module.Path}}@{{.Module.Version}}{{end}}`, "./cluster")
-	if want = strings.TrimSpace(want); want == "" {
+	want = strings.TrimSpace(want)
+	if want == "" {
 		t.Fatalf("nothing imports %s: remove the replace directive from docs/guide/embedding.md, and this test",
 			droppedPackage)
 	}

@@ -80,7 +80,8 @@ func TestMachineHasNoMapOrder(t *testing.T) {
 			}
 			name := functionName(fn)
 			for _, n := range mapOrders(fn, info) {
-				if needed[name] = true; mapRanges[name] == "" {
+				needed[name] = true
+				if mapRanges[name] == "" {
 					t.Errorf("%s: %s depends on the order of a map", f.at(n), name)
 				}
 			}

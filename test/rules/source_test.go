@@ -28,8 +28,8 @@ var mutableVariables = map[string]string{
 	"porttest.tried":       "ports that tests of one process have used",
 	"clustertest.parallel": "tests that run in parallel, which package testing does not report",
 	"backend.schemes":      "the scheme table of Open, as in database/sql",
-	"frozen.building":      "serializes builds among the tests of one process",
-	"speed.pythonWorkload": "a file that go:embed includes",
+	"oldbuild.building":    "serializes builds among the tests of one process",
+	"bench.pythonWorkload": "a file that go:embed includes",
 	"story.books":          "files that go:embed includes",
 	"ui.files":             "files that go:embed includes",
 }
@@ -54,7 +54,8 @@ func TestSize(t *testing.T) {
 			if lines <= functionLinesMax || isTable(fn) {
 				continue
 			}
-			if needed[name] = true; longFunctions[name] == "" {
+			needed[name] = true
+			if longFunctions[name] == "" {
 				t.Errorf("%s: %s has %d lines, more than %d", f.at(fn), name, lines, functionLinesMax)
 			}
 		}
@@ -180,7 +181,8 @@ func TestNoMutableVariables(t *testing.T) {
 					if full := path.Base(dir) + "." + name.Name; mutableVariables[full] != "" || name.Name == "_" {
 						continue
 					}
-					if declared[name.Name] = true; len(spec.Values) == 0 {
+					declared[name.Name] = true
+					if len(spec.Values) == 0 {
 						t.Errorf("%s: package variable %s starts empty, so something must change it", f.at(name), name.Name)
 					}
 				}

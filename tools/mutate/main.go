@@ -23,14 +23,14 @@ func main() {
 	err := run(ctx, os.Args[1:])
 	stop()
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "faults:", err)
+		fmt.Fprintln(os.Stderr, "mutate:", err)
 		os.Exit(1)
 	}
 }
 
 func run(ctx context.Context, args []string) error {
 	if len(args) == 0 || args[0] != "planted" && args[0] != "mutants" {
-		return errors.New("usage: faults planted|mutants [flags]")
+		return errors.New("usage: mutate planted|mutants [flags]")
 	}
 	r := &runner{out: os.Stdout}
 	var o mutantOptions

@@ -120,7 +120,8 @@ func (r *runner) trace(ctx context.Context, pkg string, o *mutantOptions) ([]*tr
 	r.each(ctx, len(names), func(i int) {
 		t := overlay.Test{Package: pkg, Name: names[i]}
 		binary := filepath.Join(r.scratch, fmt.Sprint("trace", i, ".test"))
-		if errs[i] = overlay.Select(r.binaries[pkg], binary, overlay.Trace); errs[i] != nil {
+		errs[i] = overlay.Select(r.binaries[pkg], binary, overlay.Trace)
+		if errs[i] != nil {
 			return
 		}
 		defer os.Remove(binary)

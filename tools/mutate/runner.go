@@ -123,7 +123,9 @@ func (r *runner) test(ctx context.Context, binary string, t overlay.Test, timeou
 	cmd.Dir = filepath.Join(r.root, t.Package)
 	cmd.Env = append(os.Environ(), "TMPDIR="+tmp, "SHRINK=1ms", "RAPID_NOFAILFILE=1") // any counterexample will do
 	var output head
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &output, &output, time.Second
+	cmd.Stdout = &output
+	cmd.Stderr = &output
+	cmd.WaitDelay = time.Second
 	killGroup := inProcessGroup(cmd)
 	start := time.Now()
 	err = cmd.Run()
@@ -157,7 +159,8 @@ func (r *runner) detects(ctx context.Context, binary string, t overlay.Test, bas
 		case got.err == nil:
 			return false
 		case !got.timedOut:
-			if failures++; failures == 2 {
+			failures++
+			if failures == 2 {
 				return true
 			}
 		case r.test(ctx, r.binaries[t.Package], t, timeout/3).err == nil:

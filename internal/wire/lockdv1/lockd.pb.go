@@ -1,7 +1,7 @@
 // Package lockd.v1 is the gRPC protocol between a lockd node and its clients.
 //
 // Stream carries commands and their outcomes in the encoding of the replicated log, which
-// docs/formats.md specifies. All other methods use ordinary messages. The package comment of
+// docs/internals/formats.md specifies. All other methods use ordinary messages. The package comment of
 // github.com/lockd-io/lockd/transport/rpc describes the protocol. The package comment of
 // github.com/lockd-io/lockd/fsm describes the commands.
 //
@@ -4579,7 +4579,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x04Free\x12\x15.lockd.v1.FreeRequest\x1a\x16.lockd.v1.FreeResponse\x12A\n" +
 	"\bFinalize\x12\x19.lockd.v1.FinalizeRequest\x1a\x1a.lockd.v1.FinalizeResponse\x12G\n" +
 	"\fSaveSnapshot\x12\x1d.lockd.v1.SaveSnapshotRequest\x1a\x16.lockd.v1.SnapshotPart0\x01\x12X\n" +
-	"\x0fRestoreSnapshot\x12 .lockd.v1.RestoreSnapshotRequest\x1a!.lockd.v1.RestoreSnapshotResponse(\x01B:Z8github.com/lockd-io/lockd/transport/wire/lockdv1;lockdv1b\x06proto3"
+	"\x0fRestoreSnapshot\x12 .lockd.v1.RestoreSnapshotRequest\x1a!.lockd.v1.RestoreSnapshotResponse(\x01B9Z7github.com/lockd-io/lockd/internal/wire/lockdv1;lockdv1b\x06proto3"
 
 var (
 	file_lockd_v1_lockd_proto_rawDescOnce sync.Once

@@ -1,7 +1,7 @@
 // Package lockd.v1 is the gRPC protocol between a lockd node and its clients.
 //
 // Stream carries commands and their outcomes in the encoding of the replicated log, which
-// docs/formats.md specifies. All other methods use ordinary messages. The package comment of
+// docs/internals/formats.md specifies. All other methods use ordinary messages. The package comment of
 // github.com/lockd-io/lockd/transport/rpc describes the protocol. The package comment of
 // github.com/lockd-io/lockd/fsm describes the commands.
 //

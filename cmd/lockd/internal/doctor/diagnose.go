@@ -32,9 +32,9 @@ type cluster interface {
 // before the configured endpoints.
 type fetcher func(preferred ...string) ([]diagnose.Finding, error)
 
-// diagnose probes every member, and merges the results with one node's findings. It needs neither
+// examine probes every member, and merges the results with one node's findings. It needs neither
 // a leader nor a quorum, and fails only if no node responds.
-func diagnose(ctx context.Context, c cluster, fetch fetcher) (*report, error) {
+func examine(ctx context.Context, c cluster, fetch fetcher) (*report, error) {
 	status, err := c.Status(ctx)
 	if err != nil {
 		return nil, err
@@ -45,7 +45,8 @@ func diagnose(ctx context.Context, c cluster, fetch fetcher) (*report, error) {
 		probing.Go(func() {
 			p := &probes[i]
 			p.NodeStatus = member
-			if p.First, p.Err = sample(ctx, c, p.Address); p.Err != nil {
+			p.First, p.Err = sample(ctx, c, p.Address)
+			if p.Err != nil {
 				return
 			}
 			if p.ID == status.Node { // a node detects lag by comparing two polls: trigger the first

@@ -55,7 +55,7 @@ if no node responds.`,
 			defer web.Close()
 			var r *report
 			err = service.Read(command.Context(), func(ctx context.Context, b backend.Backend) (err error) {
-				r, err = diagnose(ctx, b.(cluster), fetchFrom(command.Context(), web)) // Web rejects other backends
+				r, err = examine(ctx, b.(cluster), fetchFrom(command.Context(), web)) // Web rejects other backends
 				return err
 			})
 			if err != nil {

@@ -108,11 +108,11 @@ func (a fakeBackend) Health(context.Context) (all []admin.NodeHealth) {
 	return all
 }
 
-// diagnose runs the doctor against a real monitor on n1.
-func (w *fakeCluster) diagnose(t *testing.T) *report {
+// examine runs the doctor against a real monitor on n1.
+func (w *fakeCluster) examine(t *testing.T) *report {
 	c := fakeBackend{w}
 	monitor := diagnose.NewMonitor(diagnose.Node{Status: c.Status, Health: c.Health}, nil, contain.New(nil))
-	r, err := diagnose(t.Context(), c, func(...string) ([]diagnose.Finding, error) {
+	r, err := examine(t.Context(), c, func(...string) ([]diagnose.Finding, error) {
 		return monitor.Survey(0, time.Minute).Findings(), nil
 	})
 	require.NoError(t, err)
@@ -207,7 +207,7 @@ func TestChecks(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newFakeCluster()
 			c.happens(w)
-			r := w.diagnose(t)
+			r := w.examine(t)
 			var out strings.Builder
 			if err := r.print(&out, false); (err == nil) != (c.findings == "") ||
 				err != nil && cli.ExitCode(err) != cli.ExitProblemsFound {
@@ -222,7 +222,8 @@ func TestChecks(t *testing.T) {
 			}
 			check, rest, _ := strings.Cut(c.findings, " ")
 			node, problem, _ := strings.Cut(rest, ": ")
-			if found[check] = true; len(got) != 1 || got[0].Check != check || got[0].Node != node ||
+			found[check] = true
+			if len(got) != 1 || got[0].Check != check || got[0].Node != node ||
 				!strings.Contains(got[0].Problem, problem) || got[0].Remedy == "" {
 				t.Errorf("%s: %+v, not %s", c.what, got, c.findings)
 			}
@@ -240,7 +241,7 @@ func TestEmptiedNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newFakeCluster()
 		w.empty("n3")
-		if f := w.diagnose(t).Findings[0]; !strings.HasSuffix(f.Remedy, "lockd members replace n3 n3 n3:7600") {
+		if f := w.examine(t).Findings[0]; !strings.HasSuffix(f.Remedy, "lockd members replace n3 n3 n3:7600") {
 			t.Errorf("%+v", f)
 		}
 	})
@@ -252,7 +253,8 @@ func TestOlderNodes(t *testing.T) {
 		w := newFakeCluster()
 		w.says["n2"] = func(s *admin.Status) { s.Condition.Latest = 1 }
 		var out strings.Builder
-		if _ = w.diagnose(t).print(&out, false); !strings.Contains(out.String(), "Not checked: the configuration of n2 (") {
+		_ = w.examine(t).print(&out, false)
+		if !strings.Contains(out.String(), "Not checked: the configuration of n2 (") {
 			t.Error(&out)
 		}
 	})
@@ -265,7 +267,7 @@ func TestOrderOfFindings(t *testing.T) {
 		w.rate["n1"] = 2
 		w.says["n2"] = func(s *admin.Status) { s.Condition.Disk = "full: make room" }
 		w.die("n3")
-		r := w.diagnose(t)
+		r := w.examine(t)
 		var order []string
 		for _, f := range r.Findings {
 			order = append(order, f.Check)
