@@ -59,7 +59,9 @@ func (n *Node) Subscribe(a backend.Attachment, onEvent func(*fsm.Outcome) bool, 
 		return func() {}
 	}
 	n.Submit(c, func(_ fsm.Key, r fsm.Result, err error) { respond(n.attached(sub, r, err)) })
-	session, attach, identity := a.Session, c.Nonce.Lo, a.Identity
+	session := a.Session
+	attach := c.Nonce.Lo
+	identity := a.Identity
 	return func() {
 		if n.subs.Remove(sub) {
 			go n.reportDisconnect(session, attach, identity) // cancel can run in a response's callback

@@ -63,7 +63,8 @@ func (n *Node) asOperator(ctx context.Context, do func(*agent.Agent) error) erro
 func (n *Node) EndSession(ctx context.Context, id fsm.SessionID) (ended bool, err error) {
 	err = n.asOperator(ctx, func(a *agent.Agent) error {
 		r, err := a.EndSession(ctx, id)
-		if ended = r.Status == fsm.StatusOK; ended || r.Status == fsm.StatusNotHeld {
+		ended = r.Status == fsm.StatusOK
+		if ended || r.Status == fsm.StatusNotHeld {
 			return err
 		}
 		return errors.Join(err, backend.ErrorOf(r))

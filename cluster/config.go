@@ -233,7 +233,9 @@ func (c *Config) Validate() error {
 	refuse(key == 0 && !c.onLoopback(), "ClusterKey", "", "required for non-loopback addresses")
 	refuse(key > 0 && key < clusterKeySizeMin, "ClusterKey", "", "%d bytes, at least %d are needed",
 		key, clusterKeySizeMin)
-	beat, dead, every := c.HeartbeatTimeout, c.ReplaceDeadAfter, c.SnapshotInterval
+	beat := c.HeartbeatTimeout
+	dead := c.ReplaceDeadAfter
+	every := c.SnapshotInterval
 	refuse(beat != 0 && (beat < heartbeatTimeoutMin || beat > heartbeatTimeoutMax), "HeartbeatTimeout", beat.String(),
 		"not in %v..%v", heartbeatTimeoutMin, heartbeatTimeoutMax)
 	refuse(dead != 0 && dead < replaceDeadMin*cmp.Or(beat, heartbeatTimeoutDefault), "ReplaceDeadAfter", dead.String(),

@@ -108,7 +108,8 @@ func TestCorruptEntryStopsTheNode(t *testing.T) {
 		t.Error("a snapshot of a state that lacks an entry")
 	}
 	entry := fsm.SealEntry(fsm.AppendEntryHeader(nil), 1, 0, fsm.Check{}, 0)
-	if leader.machine.Apply(&raft.Log{Index: 1 << 20, Term: 1, Data: entry}); leader.machine.Facts().Applied > applied {
+	leader.machine.Apply(&raft.Log{Index: 1 << 20, Term: 1, Data: entry})
+	if leader.machine.Facts().Applied > applied {
 		t.Error("an entry was applied past the corrupt one")
 	}
 	if err := leader.machine.Restore(io.NopCloser(strings.NewReader(""))); err == nil {

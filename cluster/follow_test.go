@@ -36,7 +36,8 @@ func TestFollow(t *testing.T) {
 			next, err := changes.Next(w.ctx(), make([]fsm.Change, 0, 10))
 			require.NoError(t, err)
 			for _, n := range next {
-				if at = n.Index; at <= view.Index {
+				at = n.Index
+				if at <= view.Index {
 					continue
 				}
 				if n.Kind == fsm.ChangeGranted {
@@ -70,7 +71,8 @@ func TestWatchReplaysHistory(t *testing.T) {
 		var all []fsm.Change
 		for events, err := range n.Watch(t.Context(), "", first.Index-1) {
 			require.NoError(t, err)
-			if all = append(all, events.All...); events.Index >= second.Index {
+			all = append(all, events.All...)
+			if events.Index >= second.Index {
 				break
 			}
 		}

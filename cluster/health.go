@@ -25,7 +25,9 @@ func (n *Node) Health(ctx context.Context) []admin.NodeHealth {
 			if r, err := n.peers.Query(ctx, m.ID, peers.RequestHealth, fsm.Check{}); err == nil && r.Health != nil {
 				h := *r.Health
 				// The member responded after this node had applied status.AppliedIndex.
-				h.ID, h.Responded, h.Behind = m.ID, true, uint64(max(status.AppliedIndex, h.Applied)-h.Applied)
+				h.ID = m.ID
+				h.Responded = true
+				h.Behind = uint64(max(status.AppliedIndex, h.Applied) - h.Applied)
 				all[i] = h
 			}
 		})

@@ -109,16 +109,24 @@ func (n *Node) Metrics() Metrics {
 	m.LeaderChanges, m.Uncounted = n.leadership.Counts()
 	facts, machine := n.machine.Facts(), n.machine.Counts()
 	m.AppliedIndex, m.MachineTime = facts.Applied, time.Duration(facts.Now)
-	m.Entries, m.EntryBytes, m.Commands, m.Responses = machine.Entries, machine.EntryBytes, machine.Commands,
-		machine.Responses
-	m.ExpiredSessions, m.ExpiredGrants, m.ExpiredWaits = machine.ExpiredSessions, machine.ExpiredGrants,
-		machine.ExpiredWaits
+	m.Entries = machine.Entries
+	m.EntryBytes = machine.EntryBytes
+	m.Commands = machine.Commands
+	m.Responses = machine.Responses
+	m.ExpiredSessions = machine.ExpiredSessions
+	m.ExpiredGrants = machine.ExpiredGrants
+	m.ExpiredWaits = machine.ExpiredWaits
 	m.Unchecked, m.EntryStepsMax = machine.Unchecked, machine.StepsMax
-	m.SnapshotsTaken, m.SnapshotsInstalled, m.ApplyPauseMax = machine.SnapshotsTaken, machine.SnapshotsInstalled,
-		machine.ApplyPauseMax
-	m.Sessions, m.Grants, m.Waiters = machine.Sessions, machine.Grants, machine.Waiters
+	m.SnapshotsTaken = machine.SnapshotsTaken
+	m.SnapshotsInstalled = machine.SnapshotsInstalled
+	m.ApplyPauseMax = machine.ApplyPauseMax
+	m.Sessions = machine.Sessions
+	m.Grants = machine.Grants
+	m.Waiters = machine.Waiters
 	m.Keys, m.Leases = machine.Keys, machine.Leases
-	m.Cached, m.Recalls, m.RecallTimeouts = machine.Cached, machine.Recalls, machine.RecallTimeouts
+	m.Cached = machine.Cached
+	m.Recalls = machine.Recalls
+	m.RecallTimeouts = machine.RecallTimeouts
 	m.TokenLead = tokenLead(machine.LastToken, n.peers.WallClock())
 	space := n.storage.Space()
 	m.DiskFree, m.DiskLow = space.Free, space.Low

@@ -77,7 +77,9 @@ func (n *Node) awaitFormed(ctx context.Context) bool {
 // everything acknowledged before it learned of that leader. A bootstrap node also needs a quorum of
 // the initial members to be voters. Otherwise the error says what is missing.
 func (n *Node) Ready() error {
-	current, mismatch, backup := n.leadership.Current(), n.machine.Mismatch(), n.lacksBackup()
+	current := n.leadership.Current()
+	mismatch := n.machine.Mismatch()
+	backup := n.lacksBackup()
 	switch {
 	case n.Err() != nil:
 		return n.Err()

@@ -87,13 +87,16 @@ func (d *slowDisk) successor(now, own time.Duration, others map[string]time.Dura
 	if slow && !d.slow {
 		d.since = now - own // the slow write has just ended
 	}
-	if d.slow = slow; !slow || now-d.since < slowWritesFor || d.pause > 0 && now-d.last < d.pause {
+	d.slow = slow
+	if !slow || now-d.since < slowWritesFor || d.pause > 0 && now-d.last < d.pause {
 		return ""
 	}
 	if now-d.last > 2*slowDiskPauseMax {
 		d.pause = 0
 	}
-	d.slow, d.last, d.pause = false, now, min(max(2*d.pause, slowDiskPauseMin), slowDiskPauseMax)
+	d.slow = false
+	d.last = now
+	d.pause = min(max(2*d.pause, slowDiskPauseMin), slowDiskPauseMax)
 	return best
 }
 

@@ -59,7 +59,8 @@ func (n *Node) upgrade(ctx context.Context) admin.Upgrade {
 		asked.Go(func() {
 			at, _ := n.peers.Locate(m.ID)
 			r, err := n.peers.Ask(ctx, at.Address, peers.Request{Kind: peers.RequestIdentify})
-			if u.Nodes[i].Latest = r.From.Level; err != nil || r.From.ID != m.ID {
+			u.Nodes[i].Latest = r.From.Level
+			if err != nil || r.From.ID != m.ID {
 				u.Nodes[i].Latest = 0
 			}
 		})

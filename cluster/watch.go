@@ -37,7 +37,8 @@ func (n *Node) Watch(ctx context.Context, prefix string, after fsm.Index) iter.S
 		}
 		cluster := n.identity.ClusterID().String()
 		for events, err := range n.machine.Changes.Watch(ctx, prefix, after) {
-			if events.Cluster = cluster; !yield(events, err) {
+			events.Cluster = cluster
+			if !yield(events, err) {
 				return
 			}
 		}

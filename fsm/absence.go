@@ -56,7 +56,8 @@ func (c *content) isSkipped(l *lock, w *waiter) bool {
 func (s *State) disconnect(c *Command) Result {
 	if ss := s.session(c.For); ss != nil && ss.attachment == c.Proof {
 		ss = s.own(ss)
-		if ss.attachment = 0; ss.waiting > 0 && ss.waiting <= disconnectedWaitsMax {
+		ss.attachment = 0
+		if ss.waiting > 0 && ss.waiting <= disconnectedWaitsMax {
 			ss.lastInterrupted = s.lastWaiter
 			s.addDisconnection(&disconnection{session: ss.id, absentAt: s.now.Add(DisconnectGrace)})
 		}

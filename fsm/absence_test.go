@@ -13,7 +13,8 @@ func TestDisconnectIsBounded(t *testing.T) {
 		for i := range waits {
 			play(t, s, fmt.Sprintf("s2#%d acquire x owner=%d wait=forever", i+1, i))
 		}
-		if play(t, s, "s2 disconnect c"); s.View().Lock("x").Waiters[0].Disconnected != want {
+		play(t, s, "s2 disconnect c")
+		if s.View().Lock("x").Waiters[0].Disconnected != want {
 			t.Errorf("with %d waits, disconnected is not %v", waits, want)
 		}
 	}

@@ -179,14 +179,16 @@ func (s *State) checkSpec(r *request, w *LockSpec) (admitted bool, refusal Resul
 // grantable reports whether a waiter can be granted now. A guarded name is granted only by
 // OpConfirm, unless its owner re-enters it.
 func (s *State) grantable(w *waiter) bool {
-	if s.steps += len(w.specs); s.isEnding(w) || s.disconnectionOf(w.sender) != nil {
+	s.steps += len(w.specs)
+	if s.isEnding(w) || s.disconnectionOf(w.sender) != nil {
 		return false
 	}
 	mayLack := len(w.specs) - w.needed(len(w.specs))
 	for i := range w.specs {
 		spec := &w.specs[i]
 		if admitted, _ := s.checkSpec(&w.request, spec); !admitted || s.needsKey(&w.request, spec) {
-			if mayLack--; mayLack < 0 {
+			mayLack--
+			if mayLack < 0 {
 				return false
 			}
 		}
@@ -256,7 +258,9 @@ func (s *State) firstInLine(l *lock) (first *waiter) {
 		return nil
 	}
 	p, yielding := &s.probe.inner, 0
-	p.spec.Name, p.waiter.turn, p.waiter.converts = l.name, 0, 1
+	p.spec.Name = l.name
+	p.waiter.turn = 0
+	p.waiter.converts = 1
 	p.entry = queueEntry{waiter: &p.waiter, spec: &p.spec}
 	s.lines.AscendGreaterOrEqual(&p.entry, func(e *queueEntry) bool {
 		if e.spec.Name != l.name {
@@ -279,7 +283,8 @@ func (s *State) updateReentries(l *lock, h holder) (any bool) {
 		return false
 	}
 	s.ownersQueue(h, l.name, 0, func(e *queueEntry) bool {
-		if s.steps++; s.reenters(l, &h, e.spec.Mode) {
+		s.steps++
+		if s.reenters(l, &h, e.spec.Mode) {
 			any = true
 			s.lines.Delete(e)
 		} else if s.gateOf(&e.waiter.request, l.name) == "" && !s.isSkipped(l, e.waiter) {

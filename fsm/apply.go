@@ -19,9 +19,15 @@ func (s *State) Apply(at Index, term Term, e *Entry) []Outcome {
 	if at <= s.applied {
 		panic("fsm: an entry was applied out of order")
 	}
-	s.out, s.changes, s.applied, s.term = s.out[:0], s.changes[:0], at, term
+	s.out = s.out[:0]
+	s.changes = s.changes[:0]
+	s.applied = at
+	s.term = term
 	s.space.Reset()
-	s.awaited, s.visitsLeft, s.unchecked, s.steps = false, deadlockVisitsMax, 0, 0
+	s.awaited = false
+	s.visitsLeft = deadlockVisitsMax
+	s.unchecked = 0
+	s.steps = 0
 	s.searched = searched{by: s.searched.by}
 	clear(s.searched.by)
 	clear(s.seqIndexes)
@@ -121,7 +127,8 @@ func (s *State) sequenced(c *Command, slot int, malformed Result) {
 	if s.session(c.Session) == nil {
 		return // the session has ended, and its window with it
 	}
-	if ss = s.own(ss); !ss.isSettled(c.Seq) { // the command might have ended a wait in the same slot
+	ss = s.own(ss)
+	if !ss.isSettled(c.Seq) { // the command might have ended a wait in the same slot
 		if result.Status == StatusDeadlock {
 			result.Body = "" // up to 16 KB per slot, so a retry gets the status without the cycle
 		}
@@ -213,7 +220,9 @@ func (s *State) execute(ss *session, c *Command, hash uint64) Result {
 
 // fill stamps r with the time and log position, stores it in the outcome at slot, and returns it.
 func (s *State) fill(slot int, r Result) Result {
-	r.At, r.Index, r.Order = s.now, s.applied, uint32(slot)+1
+	r.At = s.now
+	r.Index = s.applied
+	r.Order = uint32(slot) + 1
 	s.out[slot].Result = r
 	return r
 }

@@ -59,7 +59,8 @@ func (s *State) grantedBefore(to *session, key Nonce, proof uint64, specs []Lock
 		if row == nil {
 			continue
 		}
-		if names, which = names+1, which|1<<i; names == 1 {
+		names, which = names+1, which|1<<i
+		if names == 1 {
 			result.Token = row.token
 		} else {
 			rest = row.token.append(rest)
@@ -68,7 +69,8 @@ func (s *State) grantedBefore(to *session, key Nonce, proof uint64, specs []Lock
 	if asked := (&request{need: need}).needed(len(specs)); names != asked || len(rows) != asked || rows[0].proof != proof {
 		return Result{Status: StatusInvalid}, true // the key belongs to a different request
 	}
-	if result.Rest = Tokens(rest); need > 0 {
+	result.Rest = Tokens(rest)
+	if need > 0 {
 		result.Value = which
 	}
 	return result, true
@@ -110,7 +112,9 @@ func rowNamed(rows []*grant, w *LockSpec) *grant {
 // duplicatesOf returns the waiters with this key, in arrival order.
 func (s *State) duplicatesOf(k idempotencyKey) []*waiter {
 	p := &s.probe.waiter
-	p.session, p.key, p.turn = k.session, k.key, 0
+	p.session = k.session
+	p.key = k.key
+	p.turn = 0
 	return while(s.onBehalf, p, func(w *waiter) bool { return w.session == k.session && w.key == k.key })
 }
 
@@ -121,7 +125,9 @@ func (s *State) isDuplicate(k idempotencyKey) bool {
 		return false
 	}
 	p := &s.probe.waiter
-	p.session, p.key, p.turn = k.session, k.key, 0
+	p.session = k.session
+	p.key = k.key
+	p.turn = 0
 	for w := range from(s.onBehalf, p) {
 		return w.session == k.session && w.key == k.key
 	}

@@ -39,7 +39,8 @@ func newWorkload(b testing.TB, sessions, names int) *workload {
 }
 
 func (w *workload) add(c Command) {
-	if w.e.Commands = append(w.e.Commands, c); len(w.e.Commands) == CommandsMax {
+	w.e.Commands = append(w.e.Commands, c)
+	if len(w.e.Commands) == CommandsMax {
 		w.apply()
 	}
 }

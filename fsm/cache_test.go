@@ -38,7 +38,8 @@ func TestRecallsScale(t *testing.T) {
 			c.cache(holders, row.held)
 			apply := func(all ...Command) {
 				c.do(all...)
-				if total += c.s.Steps(); c.s.Steps() > StepsMax {
+				total += c.s.Steps()
+				if c.s.Steps() > StepsMax {
 					t.Fatalf("an entry takes %d steps", c.s.Steps())
 				}
 			}

@@ -114,7 +114,8 @@ func (s *State) noteLine(l *lock) {
 
 // noteNew records one name of a request's new grant.
 func (s *State) noteNew(g *grant, r *request) {
-	if s.noteGrant(ChangeGranted, g, StatusOK); s.watched {
+	s.noteGrant(ChangeGranted, g, StatusOK)
+	if s.watched {
 		last := &s.changes[len(s.changes)-1]
 		last.Within, last.Optional = innermost(r.within), r.awaitsRecall
 	}

@@ -80,7 +80,8 @@ func TestChangesNeedWatch(t *testing.T) {
 			Specs: []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}},
 		},
 	}}
-	if s.Apply(1, 1, &e); len(s.Changes()) != 0 {
+	s.Apply(1, 1, &e)
+	if len(s.Changes()) != 0 {
 		t.Error(s.Changes())
 	}
 	s.Watch(true)

@@ -55,7 +55,8 @@ func DecodeCommands(src []byte, dst []Command, ends []int) ([]Command, []int, er
 func DecodeClientCommand(src string, c *Command) error {
 	*c = Command{Specs: c.Specs[:0]}
 	x := coder[string]{in: src, reads: true}
-	if c.codeOp(&x); c.Op.ClientMaySend() {
+	c.codeOp(&x)
+	if c.Op.ClientMaySend() {
 		x.in = src
 		c.code(&x)
 	} else if c.codeSender(&x); !x.bad {

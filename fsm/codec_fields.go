@@ -48,7 +48,8 @@ func number[T string | []byte, N ~int | ~int64 | ~uint8 | ~uint16 | ~uint32 | ~u
 		return
 	}
 	u := x.uvarint()
-	if *n = N(u); *n < 0 || uint64(*n) != u {
+	*n = N(u)
+	if *n < 0 || uint64(*n) != u {
 		*n = 0
 		x.fail()
 	}
@@ -57,7 +58,8 @@ func number[T string | []byte, N ~int | ~int64 | ~uint8 | ~uint16 | ~uint32 | ~u
 // signed codes a signed number as a varint.
 func signed[T string | []byte, N ~int | ~int64](x *coder[T], n *N) {
 	u := uint64(*n)<<1 ^ uint64(*n>>63)
-	if number(x, &u); x.reads {
+	number(x, &u)
+	if x.reads {
 		*n = N(u>>1) ^ -N(u&1)
 	}
 }
@@ -121,7 +123,8 @@ func (x *coder[T]) flag(is *bool) {
 
 func (x *coder[T]) text(s *string, sizeMax int) {
 	n := len(*s)
-	if number(x, &n); !x.reads {
+	number(x, &n)
+	if !x.reads {
 		x.out = append(x.out, *s...)
 		return
 	}
@@ -146,8 +149,10 @@ func (x *coder[T]) nonce(n *Nonce) {
 // must encode to at least one byte.
 func length[T string | []byte, E any](x *coder[T], list *[]E, most int) int {
 	n := len(*list)
-	if number(x, &n); x.reads {
-		if x.check(n <= min(most, len(x.in))); x.bad {
+	number(x, &n)
+	if x.reads {
+		x.check(n <= min(most, len(x.in)))
+		if x.bad {
 			n = 0
 		}
 		*list = slices.Grow((*list)[:0], n)[:n]
@@ -165,7 +170,8 @@ func texts[T string | []byte](x *coder[T], list *[]string, most, sizeMax int) {
 // optional codes whether a value is present. When decoding, it allocates a zero value.
 func optional[T string | []byte, E any](x *coder[T], e **E) bool {
 	is := *e != nil
-	if x.flag(&is); is && x.reads {
+	x.flag(&is)
+	if is && x.reads {
 		*e = new(E)
 	}
 	return is

@@ -84,7 +84,8 @@ func (c *corpus) add(e *Entry, out []Outcome) {
 func decodeCommand(src []byte, c *Command) (n int, err error) {
 	x := coder[string]{in: string(src), reads: true}
 	*c = Command{}
-	if c.code(&x); x.bad {
+	c.code(&x)
+	if x.bad {
 		return 0, ErrCorrupt
 	}
 	return len(src) - len(x.in), nil
@@ -459,7 +460,8 @@ type limitedWriter struct {
 
 func (f *limitedWriter) Write(b []byte) (int, error) {
 	n := min(len(b), f.left)
-	if f.left -= n; n < len(b) {
+	f.left -= n
+	if n < len(b) {
 		return n, f.err
 	}
 	return n, nil

@@ -91,7 +91,8 @@ func (s *State) convert(r *request, specs []LockSpec) Result {
 	s.exchange(r.session, r.converts, func(g *grant) former {
 		f := now
 		w := specs[slices.IndexFunc(specs, func(w LockSpec) bool { return w.Name == g.name })]
-		if f.mode, f.token = w.Mode, g.token; g.mode == Shared && w.Mode == Exclusive {
+		f.mode, f.token = w.Mode, g.token
+		if g.mode == Shared && w.Mode == Exclusive {
 			f.token = s.newToken(g.session) // higher than the other readers' tokens
 		}
 		return f
@@ -104,7 +105,8 @@ func (s *State) convert(r *request, specs []LockSpec) Result {
 	rows := s.namesOf(r.session, now.id)
 	for i := range specs {
 		g := rowNamed(rows, &specs[i])
-		if result.Until = g.until; i == 0 {
+		result.Until = g.until
+		if i == 0 {
 			result.Token = g.token
 		} else {
 			rest = g.token.append(rest)
@@ -123,7 +125,8 @@ func (s *State) undo(g *grant) (left uint32) {
 	names, depth := 0, uint32(0)
 	s.exchange(g.session, g.id, func(g *grant) former {
 		f := *g.former
-		if names, depth = names+1, g.depth(); depth > 1 {
+		names, depth = names+1, g.depth()
+		if depth > 1 {
 			f.mode, f.token = g.mode, g.token // the owner has since re-entered as a writer
 		}
 		return f
@@ -175,7 +178,8 @@ func (s *State) exchange(id SessionID, old GrantID, becomes func(*grant) former,
 			timer = s.timers.add(g.until, timerGrant, uint64(f.id), id)
 		}
 		later, changed := *g, *g.terms // g might be in a View
-		if changed.former = nil; undoable {
+		changed.former = nil
+		if undoable {
 			changed.former = &former{g.id, g.seq, g.mode, g.token}
 		}
 		changed.key = key
@@ -211,7 +215,8 @@ func (s *State) exchange(id SessionID, old GrantID, becomes func(*grant) former,
 func (s *State) moveNested(from, to GrantRef) {
 	var all []*waiter
 	s.waitsWithin(from, func(w *waiter) bool {
-		if s.visitsLeft -= changeSteps * (len(w.within) + len(w.specs)); s.visitsLeft > 0 {
+		s.visitsLeft -= changeSteps * (len(w.within) + len(w.specs))
+		if s.visitsLeft > 0 {
 			all = append(all, w)
 		}
 		return s.visitsLeft > 0

@@ -71,7 +71,8 @@ func (f *deadlockSearch) cycle(free *deadlockSearch) []Link {
 			break
 		}
 		links = append(links, link)
-		if at = next; at == f.asked {
+		at = next
+		if at == f.asked {
 			break
 		}
 	}

@@ -52,7 +52,8 @@ func nestedLess(a, b nestedWait) bool {
 // only competing upgrades. cycle is nil if the budget ran out while tracing it.
 func (s *State) deadlock(r *request, c *Command, blocked bool) (cycle []Link, closes bool) {
 	if r.converts != 0 {
-		if cycle = s.upgradeCycle(r, c.Specs); cycle != nil {
+		cycle = s.upgradeCycle(r, c.Specs)
+		if cycle != nil {
 			return cycle, true
 		}
 	}
@@ -139,7 +140,8 @@ type searched struct {
 func (s *State) allowSearch(c *Command) {
 	n := &s.searched
 	n.limit = deadlockVisitsMax - n.all
-	if n.of = nil; c.Op == OpAcquire && c.Detect {
+	n.of = nil
+	if c.Op == OpAcquire && c.Detect {
 		if ss := s.session(c.Session); ss != nil {
 			n.of = ss.identity
 		}
@@ -172,7 +174,8 @@ func (s *State) mayCloseCycle(r *request, specs []LockSpec) bool {
 			slices.ContainsFunc(specs, func(w LockSpec) bool { return w.Name == g.name }) || s.mayObstruct(g.name, specs)
 	}
 	for g := range from(s.grants, &grant{session: r.session}) {
-		if seen++; may || g.session != r.session || seen > ownGrantsMax {
+		seen++
+		if may || g.session != r.session || seen > ownGrantsMax {
 			may = may || g.session == r.session
 			break
 		}

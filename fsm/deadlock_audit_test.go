@@ -34,7 +34,8 @@ func TestDeclaredDeadlocksEnd(t *testing.T) {
 			t.Fatalf("program %d: waiters are stuck\n%s", seed, printed(p.s))
 		}
 	}
-	if t.Logf("%d cycles have closed late", late); late < *programsOfLocks/50 {
+	t.Logf("%d cycles have closed late", late)
+	if late < *programsOfLocks/50 {
 		t.Error("too few")
 	}
 }

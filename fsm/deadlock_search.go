@@ -133,7 +133,8 @@ func (k *kept) admits(w *LockSpec) bool {
 // join only in a second walk.
 func (f *deadlockSearch) scanQueue(name string) {
 	f.second, f.skipped = false, false
-	if f.walk(name); f.skipped {
+	f.walk(name)
+	if f.skipped {
 		f.second = true
 		f.walk(name)
 	}
@@ -141,11 +142,14 @@ func (f *deadlockSearch) scanQueue(name string) {
 
 // walk walks a name's queue from its head to the first blocked waiter, which cannot be overtaken.
 func (f *deadlockSearch) walk(name string) {
-	l, k, open := f.s.lock(name), kept{}, true
+	l := f.s.lock(name)
+	k := kept{}
+	open := true
 	if l != nil {
 		converted, to := f.converted(name)
 		l.holders.each(nil, func(g *grant) bool {
-			if f.s.visitsLeft--; (g.id != converted || g.mode == to) && !f.ends(g, name) {
+			f.s.visitsLeft--
+			if (g.id != converted || g.mode == to) && !f.ends(g, name) {
 				k.add(g.mode, g.permits, g.limit)
 			}
 			return f.s.visitsLeft > 0
@@ -153,7 +157,8 @@ func (f *deadlockSearch) walk(name string) {
 		last := f.queues[name]
 		open = f.asked.converts == 0 || f.passAsked(name, &k)
 		f.s.walkQueue(&f.s.probe.ahead, name, func(e *queueEntry) bool {
-			if f.s.visitsLeft--; !open || last.before(&e.waiter.request) || f.s.visitsLeft <= 0 {
+			f.s.visitsLeft--
+			if !open || last.before(&e.waiter.request) || f.s.visitsLeft <= 0 {
 				return false
 			}
 			open = f.pass(e.waiter, e.spec, &k)
@@ -284,7 +289,8 @@ func (f *deadlockSearch) waitsFor(h *holder, name string) (blocked *waiter) {
 		return f.asked
 	}
 	f.s.waitsOf(h, func(w *waiter) bool {
-		if f.s.visitsLeft--; f.isBlocked(w, name) {
+		f.s.visitsLeft--
+		if f.isBlocked(w, name) {
 			blocked = w
 		}
 		return blocked == nil && f.s.visitsLeft > 0
@@ -298,7 +304,8 @@ func (f *deadlockSearch) waitsForNested(ref GrantRef, name string) (blocked *wai
 		return f.asked
 	}
 	f.s.waitsWithin(ref, func(w *waiter) bool {
-		if f.s.visitsLeft--; f.isBlocked(w, name) {
+		f.s.visitsLeft--
+		if f.isBlocked(w, name) {
 			blocked = w
 		}
 		return blocked == nil && f.s.visitsLeft > 0

@@ -62,7 +62,8 @@ func (p *lockers) acquire() Command {
 			w.Permits = 1 + Permits(p.r.IntN(int(w.Limit)))
 		}
 		if p.nesting {
-			if w.Name = []string{"a/", "a/x", "b", "a/p", "a/b/", "a/b/p"}[n]; ValidPrefix(w.Name) {
+			w.Name = []string{"a/", "a/x", "b", "a/p", "a/b/", "a/b/p"}[n]
+			if ValidPrefix(w.Name) {
 				w.Kind, w.Mode = KindPrefix, Exclusive
 			}
 		}
@@ -258,7 +259,8 @@ func TestNoFalseDeadlocksWithNeed(t *testing.T) {
 				goesOn = goesOn || p.ends(c, false)
 			}
 			if r := apply(p.s, c); r.Status == StatusDeadlock {
-				if found++; goesOn {
+				found++
+				if goesOn {
 					t.Fatalf("program %d: %+v is refused, and would be granted", seed, c)
 				}
 			}

@@ -119,7 +119,8 @@ func (c *etcdClient) lock() {
 			c.restart()
 			return
 		}
-		if c.made = a.Revision; !a.Succeeded {
+		c.made = a.Revision
+		if !a.Succeeded {
 			c.made = a.Results[0].Pairs[0].Created
 		}
 		c.next = c.list
@@ -164,10 +165,12 @@ func (c *etcdClient) watch() {
 		gone = gone || e.Key() == c.ahead && e.Pair == nil
 		return true
 	})
-	if c.from = keyspace.Revision(c.m.s.LastToken()) + 1; !gone {
+	c.from = keyspace.Revision(c.m.s.LastToken()) + 1
+	if !gone {
 		return
 	}
-	if c.next = c.list; c.kind == etcdSingle {
+	c.next = c.list
+	if c.kind == etcdSingle {
 		c.next = c.lockSingle
 	}
 }

@@ -61,7 +61,8 @@ func (c *Command) codeOp(x *coder[string]) (extended bool) {
 	if c.extensions() != 0 {
 		op |= opExtended
 	}
-	if number(x, &op); x.reads {
+	number(x, &op)
+	if x.reads {
 		c.Op = op &^ opExtended
 	}
 	return op&opExtended != 0

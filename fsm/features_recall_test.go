@@ -29,7 +29,8 @@ func (b *blend) cachingCommand(n *native) Command {
 		c.Wait, c.Notify = anyOf(b, 0, 0, 4*Second), b.oneIn(4)
 	default:
 		b.acquire(&c)
-		if c.Wait, c.Notify = anyOf(b, 0, 0, 0, c.Wait), b.oneIn(2); c.Job != nil {
+		c.Wait, c.Notify = anyOf(b, 0, 0, 0, c.Wait), b.oneIn(2)
+		if c.Job != nil {
 			c.Clock = WallTime(b.s.now)
 		} else if b.oneIn(3) {
 			c.Behalf, c.For, c.Secret = BehalfAnother, b.natives[0].id, Secret{1}

@@ -84,7 +84,8 @@ type blend struct {
 
 func newBlend(t *testing.T, seed uint64) *blend {
 	b := &blend{t: t, Rand: rand.New(rand.NewPCG(seed, 0)), s: New(), recalls: newRecallChecker()}
-	if b.s.Watch(true); b.oneIn(3) {
+	b.s.Watch(true)
+	if b.oneIn(3) {
 		b.s.budget.entry, b.s.budget.backlog, b.s.budget.command = 0, 1+b.IntN(60), b.IntN(60)
 	}
 	return b

@@ -70,7 +70,8 @@ func digest(t *testing.T, book string, level Level, budget stepLimits) string {
 			}
 			e.Commands, steps = e.Commands[s.Ran():], steps+s.Steps()
 		}
-		if clear(raw); !bytes.Equal(viewBytes(t, view), viewed) {
+		clear(raw)
+		if !bytes.Equal(viewBytes(t, view), viewed) {
 			t.Errorf("%s: an earlier View has changed", d.Pos)
 		}
 		view = s.View()

@@ -42,7 +42,8 @@ func (c *content) firstStop(prefix string) (first stop, found bool) {
 // stoppedAt returns the prefix at which a waiter for a name is stopped, or "", and the steps taken.
 func (c *content) stoppedAt(name string, turn WaiterID) (gate string, steps int) {
 	for prefix := range prefixesOf(name) {
-		if steps++; c.stops.Has(stop{prefix, turn, name}) {
+		steps++
+		if c.stops.Has(stop{prefix, turn, name}) {
 			return prefix, steps
 		}
 	}
@@ -273,7 +274,8 @@ func codeStop(x *coder[[]byte], t *stop) {
 	x.text(&t.name, NameSizeMax)
 	number(x, &t.turn)
 	number(x, &size)
-	if x.check(size < len(t.name)); x.reads && !x.bad {
+	x.check(size < len(t.name))
+	if x.reads && !x.bad {
 		t.prefix = t.name[:size]
 	}
 }

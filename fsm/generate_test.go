@@ -225,7 +225,8 @@ func (h *harness) randomOp(s *sender, c *Command) {
 		if !rare(t, "repeat resume", 3) {
 			s.resumes++
 		}
-		if c.Nonce = (Nonce{Hi: 8, Lo: s.resumes}); rare(t, "wrong secret", 4) {
+		c.Nonce = (Nonce{Hi: 8, Lo: s.resumes})
+		if rare(t, "wrong secret", 4) {
 			c.Secret[0]++
 		}
 	case kind >= 56:
@@ -367,7 +368,8 @@ func (h *harness) chainedWrite(before *Write) Write {
 	if before.Kind != WriteDelete {
 		w.Kind = choose(h.t, "next", WritePut, WriteDelete, WriteDelete, WriteEnd)
 	}
-	if w.Identity = choose(h.t, "next writer", "", "a", "b"); w.Kind != WritePut {
+	w.Identity = choose(h.t, "next writer", "", "a", "b")
+	if w.Kind != WritePut {
 		w.Value, w.Identity = "", ""
 	}
 	if w.Kind == WriteDelete {
@@ -399,7 +401,8 @@ func (h *harness) randomSpecs() (all []LockSpec) {
 		if rare(t, "conflict", 30) {
 			want = LockSpec{want.Name, KindSemaphore, Counted, 2, choose[Permits](t, "declared", 2, 3, 1)}
 		}
-		if want.Name = h.nest(want.Name); ValidPrefix(want.Name) && !rare(t, "other kind", 20) {
+		want.Name = h.nest(want.Name)
+		if ValidPrefix(want.Name) && !rare(t, "other kind", 20) {
 			want = LockSpec{Name: want.Name, Kind: KindPrefix, Mode: Exclusive}
 		}
 		twice := slices.ContainsFunc(all, func(o LockSpec) bool {
@@ -418,7 +421,8 @@ func (h *harness) randomBehalf(c *Command) bool {
 	t := h.t
 	switch pick(t, "behalf", 12) {
 	case 10:
-		if c.Behalf = BehalfNobody; c.Op == OpAcquire && !rare(t, "no deadline", 10) {
+		c.Behalf = BehalfNobody
+		if c.Op == OpAcquire && !rare(t, "no deadline", 10) {
 			c.MaxHold = choose(t, "max", 4*Second, Second, 1)
 		}
 		c.Proof = choose[uint64](t, "proof", 1, 1, 1, 2)
@@ -441,7 +445,8 @@ func (h *harness) randomGrant(s *sender, c *Command) {
 	t := h.t
 	if n := len(h.model.grants); n > 0 && rare(t, "any grant", 3) {
 		g := h.model.grants[pick(t, "which", n)]
-		if c.Grant = g.id; g.former != nil && rare(t, "of before", 2) {
+		c.Grant = g.id
+		if g.former != nil && rare(t, "of before", 2) {
 			c.Grant = g.former.id
 		}
 		if h.randomBehalf(c) {
@@ -452,7 +457,8 @@ func (h *harness) randomGrant(s *sender, c *Command) {
 		}
 		if g.session == 0 && !rare(t, "wrong session", 5) {
 			c.Behalf, c.For, c.Secret, c.Specs = BehalfNobody, 0, Secret{}, []LockSpec{{Name: g.names[0].Name}}
-			if c.Proof = g.proof; rare(t, "wrong proof", 8) {
+			c.Proof = g.proof
+			if rare(t, "wrong proof", 8) {
 				c.Proof++
 			}
 		}

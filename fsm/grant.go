@@ -73,7 +73,9 @@ func (s *State) ownHold(l *lock, h *holder) *grant {
 		return nil
 	}
 	p := &s.probe.hold
-	p.session, p.kind, p.owner = h.session, h.kind, h.owner
+	p.session = h.session
+	p.kind = h.kind
+	p.owner = h.owner
 	var first *grant
 	l.holders.each(p, func(g *grant) bool {
 		if sameHold(g, p) {
@@ -134,7 +136,10 @@ func (s *State) grantAll(specs []LockSpec, r *request, key *guard, token Token) 
 	var rest []byte
 	for i := range specs {
 		g := s.addHold(&specs[i], r, token)
-		g.until, g.timer, g.terms, g.alone = result.Until, timer, kept, len(specs) == 1
+		g.until = result.Until
+		g.timer = timer
+		g.terms = kept
+		g.alone = len(specs) == 1
 		s.noteNew(g, r)
 		if i == 0 {
 			result.Token, result.Count = g.token, g.depth()
@@ -174,10 +179,13 @@ func (s *State) addHold(w *LockSpec, r *request, token Token) *grant {
 		g.seq = r.seq
 	}
 	if before != nil {
-		g.owner, g.token, g.since = before.owner, before.token, before.since
+		g.owner = before.owner
+		g.token = before.token
+		g.since = before.since
 		g.join(before)
 	} else {
-		if g.token = token; token == 0 {
+		g.token = token
+		if token == 0 {
 			g.token = s.newToken(r.session)
 		}
 		g.owner, g.since = r.keptOwner(), s.now

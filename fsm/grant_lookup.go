@@ -8,7 +8,9 @@ func (s *State) namesOf(id SessionID, g GrantID) []*grant {
 		return s.rows
 	}
 	p := &s.probe.grant
-	p.session, p.id, p.name = id, g, ""
+	p.session = id
+	p.id = g
+	p.name = ""
 	s.rows = s.rows[:0]
 	s.grants.AscendGreaterOrEqual(p, func(row *grant) bool {
 		if row.session != id || row.id != g {

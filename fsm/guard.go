@@ -29,7 +29,8 @@ type guard struct {
 
 // join returns the guard for a grant whose own deadline is own, and when that grant ends.
 func (k guard) join(own Instant) (*guard, Instant) {
-	if k.own = own; own == 0 {
+	k.own = own
+	if own == 0 {
 		return &k, k.until
 	}
 	return &k, min(own, k.until)

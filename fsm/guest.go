@@ -186,7 +186,8 @@ func (c *checker) guests() {
 		if !e.waiter.mayBeGuest(e.spec) || c.s.isAbsent(e.waiter) {
 			continue
 		}
-		if entries++; !c.s.guests.Has(e) {
+		entries++
+		if !c.s.guests.Has(e) {
 			c.broken("I5: waiter %d has a hold key, and is not indexed for %q", e.waiter.turn, e.spec.Name)
 		}
 	}

@@ -13,7 +13,8 @@ func (m *mixture) freeze(n *native) Command {
 		return m.holdManually(n, &w)
 	}
 	if g := m.s.keyHold(w.Name); g != nil {
-		if w.Token = g.token; rare(m.t, "free", 2) {
+		w.Token = g.token
+		if rare(m.t, "free", 2) {
 			w = Write{Name: w.Name, Token: g.token, Kind: WriteDelete}
 		}
 	} else if ValidPrefix(w.Name) { // the key replaces a sessionless prefix lock

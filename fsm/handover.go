@@ -41,7 +41,8 @@ func (s *State) grantQueue(name string) {
 			}
 			break
 		}
-		if s.grantWaiter(w, name, nil); s.isSpent() {
+		s.grantWaiter(w, name, nil)
+		if s.isSpent() {
 			s.wakeQueue(name)
 			return
 		}
@@ -57,7 +58,8 @@ func (s *State) grantQueue(name string) {
 // grantReentries grants waiters whose owner now holds the name, wherever they are in the queue.
 func (s *State) grantReentries(m wakeup) {
 	for e := s.ownersWaiter(&m, 0); e != nil; e = s.ownersWaiter(&m, e.waiter.turn) {
-		if s.steps++; s.reenters(s.lock(m.name), &m.holder, e.spec.Mode) && s.grantable(e.waiter) {
+		s.steps++
+		if s.reenters(s.lock(m.name), &m.holder, e.spec.Mode) && s.grantable(e.waiter) {
 			s.grantWaiter(e.waiter, "", nil)
 		}
 	}
@@ -117,7 +119,9 @@ func (s *State) ownersWaiter(m *wakeup, after WaiterID) (found *queueEntry) {
 // false.
 func (s *State) ownersQueue(h holder, name string, after WaiterID, visit func(*queueEntry) bool) {
 	p := &s.probe.outer
-	p.spec.Name, p.waiter.holder, p.waiter.turn = name, h, after+1
+	p.spec.Name = name
+	p.waiter.holder = h
+	p.waiter.turn = after + 1
 	p.entry = queueEntry{waiter: &p.waiter, spec: &p.spec}
 	s.ownerQueues.AscendGreaterOrEqual(&p.entry, func(e *queueEntry) bool {
 		return e.spec.Name == name && e.waiter.holder == h && visit(e)

@@ -43,7 +43,8 @@ func (h *holders) remove(g *grant) {
 		h.one = nil
 		return
 	}
-	if h.many.Delete(g); h.many.Len() == 1 {
+	h.many.Delete(g)
+	if h.many.Len() == 1 {
 		h.one, _ = h.many.Min()
 		h.many = nil
 	}

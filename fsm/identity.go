@@ -62,7 +62,8 @@ func codeIdentity(x *coder[[]byte], i **identity) {
 	if !x.reads || n == 0 {
 		return
 	}
-	if x.check(n <= uint64(len(x.identities))); !x.bad {
+	x.check(n <= uint64(len(x.identities)))
+	if !x.bad {
 		*i = x.identities[n-1]
 	}
 }

@@ -27,7 +27,8 @@ func encodeInherited[E any, V ~func(*E) bool](
 		x.out = x.out[:0]
 	}
 	all(func(e *E) bool {
-		if code(&x, e); len(x.out) > KeyspaceSizeMax/4 {
+		code(&x, e)
+		if len(x.out) > KeyspaceSizeMax/4 {
 			flush()
 		}
 		return true
@@ -51,7 +52,8 @@ func decodeInherited[E any](body, mark string, code func(*coder[[]byte], *E)) (a
 // inheritValues adds a lost cluster's values. Their timestamps mean nothing here, and are reset.
 func (s *State) inheritValues(values []*stored) {
 	for _, v := range values {
-		if v.at = s.now; v.token < s.gaps[0].To {
+		v.at = s.now
+		if v.token < s.gaps[0].To {
 			s.putStored(v)
 		}
 	}
@@ -64,7 +66,9 @@ func (s *State) inheritJobs(jobs []*Job) {
 		j.Since.At = s.now
 		for _, r := range j.Runs {
 			if r.Running() {
-				r.Result, r.Ended, r.grant = RunLost, r.Started, GrantRef{}
+				r.Result = RunLost
+				r.Ended = r.Started
+				r.grant = GrantRef{}
 				j.Failures++
 			}
 			r.Started.At, r.Ended.At, r.overlapAt = s.now, s.now, 0

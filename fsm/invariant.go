@@ -152,7 +152,9 @@ func (c *checker) entry(e *queueEntry) bool {
 		if !c.endQueue() {
 			return false
 		}
-		c.queue, c.length, c.since = name, 0, 0
+		c.queue = name
+		c.length = 0
+		c.since = 0
 	}
 	c.length++
 	switch {
@@ -188,7 +190,8 @@ func (c *checker) parked(w *waiter) bool {
 		return c.broken("I5: waiter %d has a key that was granted", w.turn)
 	}
 	if w.onBehalf() {
-		if c.onBehalf++; !c.s.onBehalf.Has(w) {
+		c.onBehalf++
+		if !c.s.onBehalf.Has(w) {
 			return c.broken("I5: waiter %d is not found by session %d", w.turn, w.session)
 		}
 	}
@@ -217,7 +220,8 @@ func (c *checker) grant(g *grant) bool {
 		return true
 	}
 	if g.key != (Nonce{}) {
-		if c.keys++; c.s.keys[g.idempotencyKey()] != g.id {
+		c.keys++
+		if c.s.keys[g.idempotencyKey()] != g.id {
 			return c.broken("I4: grant %d is not found by its key", g.id)
 		}
 	}

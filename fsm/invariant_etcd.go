@@ -40,7 +40,11 @@ func (c *checker) etcdKeys() {
 
 // shownQueue checks that a lock's holders and waiters are in the same order as their keys.
 func (c *checker) shownQueue(l *lock, placeholders *int) bool {
-	s, held, last, ok, placed := c.s, keyspace.Revision(0), keyspace.Revision(0), true, false
+	s := c.s
+	held := keyspace.Revision(0)
+	last := keyspace.Revision(0)
+	ok := true
+	placed := false
 	created := func(h holder, turn WaiterID) keyspace.Revision {
 		key := h.owner
 		if l.needsPlaceholder(&h) {

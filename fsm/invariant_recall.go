@@ -2,7 +2,9 @@ package fsm
 
 // listeners checks I16 and I17, and the indexes of recalls.
 func (c *checker) listeners() {
-	s, unrecalled, cached := c.s, 0, 0
+	s := c.s
+	unrecalled := 0
+	cached := 0
 	for n := range s.listeners.Ascend {
 		rows := s.namesOf(n.Session, n.Grant)
 		switch {
@@ -24,7 +26,8 @@ func (c *checker) listeners() {
 	tries := 0
 	for e := range s.queues.Ascend {
 		if e.waiter.awaitsRecall {
-			if tries++; !s.tries.Has(e) || e.waiter.deadline == 0 {
+			tries++
+			if !s.tries.Has(e) || e.waiter.deadline == 0 {
 				c.broken("I5: waiter %d is a try, and is not indexed or has no deadline", e.waiter.turn)
 			}
 		}

@@ -166,7 +166,8 @@ func (j *Job) retain() (kept []*Run) {
 			ended++
 		}
 		if r.Failed() {
-			if failed++; failed > JobOutputsKept {
+			failed++
+			if failed > JobOutputsKept {
 				r = r.withoutOutput()
 			}
 		}

@@ -18,13 +18,15 @@ func (q *runRequest) isScheduled() bool { return q != nil && q.Every > 0 }
 
 // acquireForJob is State.admit for an acquire that starts a run.
 func (s *State) acquireForJob(ss *session, r *request, c *Command, hash uint64) (result Result) {
-	if r.run, result = s.requestRun(c, r.identity); result.Status != 0 {
+	r.run, result = s.requestRun(c, r.identity)
+	if result.Status != 0 {
 		return result
 	}
 	if s.mayRun(r.run) == StatusNotDue { // whether or not the lock is free; admit checks the rest
 		return Result{Status: StatusNotDue}
 	}
-	if result = s.admit(ss, ss, r, c, hash); result.Status == StatusBusy {
+	result = s.admit(ss, ss, r, c, hash)
+	if result.Status == StatusBusy {
 		return s.skipTick(r.run, c, result)
 	}
 	return result
@@ -40,7 +42,8 @@ func (s *State) requestRun(c *Command, by *identity) (*runRequest, Result) {
 		return q, Result{}
 	}
 	return q, s.monitor(q.Name, by, q.asked, func(j *Job) {
-		if j.Every = q.Every; len(c.Specs) > 0 {
+		j.Every = q.Every
+		if len(c.Specs) > 0 {
 			j.Lock = strings.Clone(c.Specs[0].Name)
 		}
 	})
@@ -105,7 +108,9 @@ func (s *State) skipTick(q *runRequest, c *Command, busy Result) Result {
 	j = s.editJob(q.Name, j.owner)
 	j.Runs[at] = &r
 	s.putJob(j)
-	busy.Token, busy.Since, busy.Count = r.Token, r.Started.At, r.Overlaps
+	busy.Token = r.Token
+	busy.Since = r.Started.At
+	busy.Count = r.Overlaps
 	return busy
 }
 
@@ -213,7 +218,9 @@ func (s *State) endRun(j *Job, at int, end RunEnd, now Stamp) {
 
 // changeJob executes OpJob.
 func (s *State) changeJob(c *Command) Result {
-	name, by, now := strings.Clone(c.Job.Name), s.quotas.Identify(c.Identity), Stamp{c.Clock, s.now}
+	name := strings.Clone(c.Job.Name)
+	by := s.quotas.Identify(c.Identity)
+	now := Stamp{c.Clock, s.now}
 	old, r := s.job(name), Result{}
 	switch action := c.Job.Action; {
 	case action == JobNotStarted:
@@ -224,7 +231,9 @@ func (s *State) changeJob(c *Command) Result {
 		r.Status = StatusNotHeld
 	case action == JobExpect:
 		j := s.editJob(name, by.Title())
-		j.Every, j.Expect, j.Since = 0, 0, Stamp{}
+		j.Every = 0
+		j.Expect = 0
+		j.Since = Stamp{}
 		s.putJob(j)
 	case action == JobForget:
 		s.deleteJob(old)

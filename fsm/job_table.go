@@ -145,7 +145,8 @@ func (s *State) countJob(j *Job, sign int) (spare int) {
 	all := ownerSpare{s.spareOf[j.owner], j.owner}
 	s.bySpare.Delete(all)
 	delete(s.spareOf, j.owner)
-	if all.bytes += sign * spare; all.bytes > 0 {
+	all.bytes += sign * spare
+	if all.bytes > 0 {
 		s.spareOf[j.owner] = all.bytes
 		s.bySpare.ReplaceOrInsert(all)
 	}
@@ -154,7 +155,9 @@ func (s *State) countJob(j *Job, sign int) (spare int) {
 
 // jobs checks I14, and the index.
 func (c *checker) jobs() {
-	bytes, spare, running := 0, 0, 0
+	bytes := 0
+	spare := 0
+	running := 0
 	for j := range c.s.jobs.Ascend {
 		bytes, spare = bytes+j.size(), spare+j.spare()
 		scheduled := 0
@@ -165,7 +168,8 @@ func (c *checker) jobs() {
 			if !r.Running() {
 				continue
 			}
-			if running++; c.s.grant(r.grant.Session, r.grant.Grant) == nil || c.s.running[r.grant.Grant] != j.Name {
+			running++
+			if c.s.grant(r.grant.Session, r.grant.Grant) == nil || c.s.running[r.grant.Grant] != j.Name {
 				c.broken("I14: run %d of %q is running without a grant", r.Token, j.Name)
 			}
 		}

@@ -49,7 +49,8 @@ func newJobHost(s *State, identity string) *jobHost {
 }
 
 func (h *jobHost) do(c Command) Result {
-	if c.Identity = h.name; c.Op.is(bySession) {
+	c.Identity = h.name
+	if c.Op.is(bySession) {
 		h.seq++
 		c.Session, c.Incarnation, c.Seq, c.Mark = h.session, 1, h.seq, h.seq
 	}
@@ -204,7 +205,8 @@ func TestJobReportValidation(t *testing.T) {
 			Specs: []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}},
 		}
 		wantPrinted(t, "level true", c.Validate(LevelFirst).Status, c.Validate(LevelSecond).Status == 0)
-		if set(&c, c.Job); c.Validate(LevelSecond).Status != StatusInvalid {
+		set(&c, c.Job)
+		if c.Validate(LevelSecond).Status != StatusInvalid {
 			t.Errorf("%s: %v", name, c.Validate(LevelSecond).Status)
 		}
 	}

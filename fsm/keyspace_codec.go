@@ -118,7 +118,8 @@ func codePair[T string | []byte](x *coder[T], p *keyspace.Pair) {
 // DecodeKeyspaceResponse decodes Result.Body. The error is ErrCorrupt.
 func DecodeKeyspaceResponse(body string) (*keyspace.Response, error) {
 	x, a := coder[string]{in: body, reads: true}, new(keyspace.Response)
-	if codeResponse(&x, a); x.bad || len(x.in) > 0 {
+	codeResponse(&x, a)
+	if x.bad || len(x.in) > 0 {
 		return nil, ErrCorrupt
 	}
 	return a, nil

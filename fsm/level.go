@@ -84,7 +84,8 @@ func (s *State) configureKeyspace() {
 // raise executes OpLevel. It never lowers the level, so a delayed duplicate is harmless.
 func (s *State) raise(c *Command) Result {
 	before := s.level
-	if s.level = max(before, c.Level); before < LevelSecond && s.level >= LevelSecond {
+	s.level = max(before, c.Level)
+	if before < LevelSecond && s.level >= LevelSecond {
 		s.startYielding()
 	}
 	s.configureKeyspace()

@@ -80,7 +80,8 @@ func (n *listener) isCached() bool { return n != nil && n.tokens > 0 }
 
 // addListener adds the listener of the grant with these rows.
 func (s *State) addListener(n *listener, rows []*grant) {
-	if n.timer = nil; n.deadline > 0 {
+	n.timer = nil
+	if n.deadline > 0 {
 		n.timer = s.timers.add(n.deadline, timerRecall, uint64(n.Grant), n.Session)
 	}
 	s.listeners.ReplaceOrInsert(n)
@@ -165,7 +166,10 @@ func (s *State) loadListeningWaiter(record *waiter) bool {
 		record.cache > 0 && (len(w.specs) > 1 || w.specs[0].Kind != KindLock) {
 		return false
 	}
-	if w.notify, w.cache, w.awaitsRecall = record.notify, record.cache, record.awaitsRecall; w.awaitsRecall {
+	w.notify = record.notify
+	w.cache = record.cache
+	w.awaitsRecall = record.awaitsRecall
+	if w.awaitsRecall {
 		s.indexTry(w)
 	}
 	return true

@@ -112,10 +112,12 @@ func (l *lock) countLimit(limit Permits, more int) {
 	if !found {
 		uses = slices.Insert(uses, at, limitUse{limit: limit})
 	}
-	if uses[at].holds += uint32(more); uses[at].holds == 0 {
+	uses[at].holds += uint32(more)
+	if uses[at].holds == 0 {
 		uses = slices.Delete(uses, at, at+1)
 	}
-	if l.limit, l.limits = uses[0].limit, &uses; len(uses) == 1 {
+	l.limit, l.limits = uses[0].limit, &uses
+	if len(uses) == 1 {
 		l.limits = nil
 	}
 }
@@ -141,9 +143,12 @@ func (l *lock) isIdle() bool { return l.holds == 0 && l.waiting == 0 }
 // useLock returns a name's active lock for modification, creating it if the name is idle.
 func (s *State) useLock(w *LockSpec) *lock {
 	if l := s.lock(w.Name); l != nil {
-		if l = s.ownLock(l); l.isIdle() && l.kind != w.Kind {
+		l = s.ownLock(l)
+		if l.isIdle() && l.kind != w.Kind {
 			s.countPrefix(l, -1)
-			l.kind, l.limit, l.shown = w.Kind, w.Limit, false
+			l.kind = w.Kind
+			l.limit = w.Limit
+			l.shown = false
 			s.countPrefix(l, 1)
 		}
 		if l.dormant {

@@ -177,13 +177,15 @@ func (m *mixture) nativeCommand(n *native) Command {
 		c := n.command(OpAcquire)
 		c.Specs, c.Owner = m.h.randomSpecs(), choose(t, "owner", "", "o")
 		c.Wait, c.MaxHold = choose(t, "wait", Forever, Forever, 4*Second, 0), choose(t, "max", 0, 0, Second)
-		if c.Detect = rare(t, "detect", 2); c.Detect {
+		c.Detect = rare(t, "detect", 2)
+		if c.Detect {
 			for _, g := range m.s.grantsOf(n.id) {
 				c.Within = append(c.Within, GrantRef{Session: n.id, Grant: g.id, Proof: m.s.session(n.id).secret.Proof()})
 			}
 			c.Within = c.Within[:min(len(c.Within), WithinMax)]
 		}
-		if c.Notify = rare(t, "notify", 4); c.Notify {
+		c.Notify = rare(t, "notify", 4)
+		if c.Notify {
 			return c
 		}
 		if rare(t, "cache", 3) {
@@ -359,14 +361,16 @@ func (m *mixture) follow() {
 		if m.keys[e.Key()] != e.Before {
 			m.t.Fatalf("event %+v of %q does not follow the one before", e, e.Key())
 		}
-		if m.keys[e.Key()] = e.Pair; e.Pair == nil {
+		m.keys[e.Key()] = e.Pair
+		if e.Pair == nil {
 			delete(m.keys, e.Key())
 		}
 	}
 	m.last = last
 	n := 0
 	m.s.Keyspace().Pairs(func(p *keyspace.Pair) bool {
-		if n++; m.keys[p.Key] != p {
+		n++
+		if m.keys[p.Key] != p {
 			m.t.Fatalf("no event has told of %+v", p)
 		}
 		return true
@@ -391,7 +395,8 @@ func (m *mixture) checkTokens() {
 
 // acquired is called when a client considers itself the holder.
 func (m *mixture) acquired(c *etcdClient, at keyspace.Revision) {
-	if m.t.Logf("%q holds at revision %d", c.key, at); !c.believes() {
+	m.t.Logf("%q holds at revision %d", c.key, at)
+	if !c.believes() {
 		return
 	}
 	if at <= m.seen[c.name] || at < keyspace.Revision(m.tokens[c.name]) {

@@ -96,7 +96,8 @@ func (m *model) void(g *modelGrant) {
 	back.names = slices.Clone(back.names)
 	for i := range back.names {
 		n, now := &back.names[i], g.named(back.names[i].Name)
-		if n.left = now.left; len(m.hold(n.Name, g.session, g.owner)) > 1 { // its owner has entered again, as a writer
+		n.left = now.left
+		if len(m.hold(n.Name, g.session, g.owner)) > 1 { // its owner has entered again, as a writer
 			n.Mode, n.token = now.Mode, now.token
 		}
 	}

@@ -268,7 +268,8 @@ func (m *model) grantAll(w *modelWaiter) Result {
 		want := w.wants[i]
 		n := grantedName{LockSpec: want, least: m.now + Instant(w.minHold)}
 		own := m.hold(want.Name, w.session, w.owner)
-		if m.inUse[want.Name] = true; len(own) > 0 {
+		m.inUse[want.Name] = true
+		if len(own) > 0 {
 			n.token = own[0].named(want.Name).token
 			if own[0].guard.turn != 0 {
 				g.guard = own[0].guard
@@ -278,7 +279,8 @@ func (m *model) grantAll(w *modelWaiter) Result {
 			n.token = m.lastToken
 			m.wakeups = append(m.wakeups, modelWakeup{name: want.Name, entered: true, session: w.session, owner: w.owner})
 		}
-		if g.names = append(g.names, n); len(g.names) == 1 {
+		g.names = append(g.names, n)
+		if len(g.names) == 1 {
 			r.Token, r.Count = n.token, uint32(len(own)+1)
 		}
 	}

@@ -44,7 +44,8 @@ func (m *model) awaitsKey(w *modelWaiter) bool {
 
 // setEnd sets the grant's deadline: its own, or its key's if that is earlier.
 func (g *modelGrant) setEnd() {
-	if g.until = g.own; g.guard.turn != 0 && (g.own == 0 || g.guard.until < g.own) {
+	g.until = g.own
+	if g.guard.turn != 0 && (g.own == 0 || g.guard.until < g.own) {
 		g.until = g.guard.until
 	}
 }

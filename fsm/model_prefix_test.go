@@ -129,7 +129,8 @@ func (m *model) clearsPrefixes(w *modelWaiter, want *LockSpec) bool {
 // settle records whether a name is in use. A name that was released counts until its wakeup, which
 // determines the order of tokens.
 func (m *model) settle(name string) {
-	if m.inUse[name] = true; len(m.holders(name)) == 0 && m.firstInLine(name) == nil {
+	m.inUse[name] = true
+	if len(m.holders(name)) == 0 && m.firstInLine(name) == nil {
 		delete(m.inUse, name)
 	}
 }
@@ -145,7 +146,8 @@ func (m *model) reviewPrefixes(name string) {
 			}
 		}
 	}
-	if m.settle(name); len(m.holders(name)) > 0 {
+	m.settle(name)
+	if len(m.holders(name)) > 0 {
 		return
 	}
 	if first := m.firstInLine(name); first != nil && m.isPrefix(name) {
@@ -169,7 +171,8 @@ func (m *model) sendBack(prefix string, first *modelWaiter) {
 		w := m.firstInLine(name)
 		if w != nil && len(m.holders(name)) == 0 && w.turn > first.turn && (len(w.wants) > 1 || m.isPrefix(name)) &&
 			!m.canGrantEnough(w) {
-			if w.gates[name] = m.nextGate(w, name, ""); w.gates[name] != "" {
+			w.gates[name] = m.nextGate(w, name, "")
+			if w.gates[name] != "" {
 				m.wakeups = append(m.wakeups, modelWakeup{name: name})
 			}
 		}
@@ -179,7 +182,8 @@ func (m *model) sendBack(prefix string, first *modelWaiter) {
 
 // pass moves a waiter to its next gate, or to its name.
 func (m *model) pass(w *modelWaiter, want *LockSpec) {
-	if w.gates[want.Name] = m.nextGate(w, want.Name, w.gates[want.Name]); w.gates[want.Name] != "" {
+	w.gates[want.Name] = m.nextGate(w, want.Name, w.gates[want.Name])
+	if w.gates[want.Name] != "" {
 		return
 	}
 	if m.guardsWant(want) {

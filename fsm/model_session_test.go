@@ -48,7 +48,8 @@ func (ss *modelSession) wasCopied() bool { return ss.incarnation > 1 && len(ss.r
 // resume starts the next incarnation. Its mark is after all numbers that were used before.
 func (m *model) resume(ss *modelSession, c *Command) Result {
 	if !slices.Contains(ss.resumes, c.Nonce) {
-		if ss.resumes = append(ss.resumes, c.Nonce); len(ss.resumes) > ResumesKept {
+		ss.resumes = append(ss.resumes, c.Nonce)
+		if len(ss.resumes) > ResumesKept {
 			ss.resumes = ss.resumes[1:]
 		}
 		ss.incarnation++

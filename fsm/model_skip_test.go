@@ -84,7 +84,8 @@ func (m *model) rejoin(all []*modelWaiter, before map[*LockSpec]bool) {
 		for i := range w.wants {
 			want := &w.wants[i]
 			if before[want] && !now[want] && w.gates[want.Name] == "" && !m.canReenter(w.session, w.owner, want) {
-				if w.gates[want.Name] = m.nextGate(w, want.Name, ""); w.gates[want.Name] == "" {
+				w.gates[want.Name] = m.nextGate(w, want.Name, "")
+				if w.gates[want.Name] == "" {
 					m.inUse[want.Name] = true
 				}
 			}

@@ -33,7 +33,8 @@ func (m *model) store(c *Command) Result {
 		case n.Mode == Shared:
 			refusal = Result{Status: StatusModeConflict}
 		default:
-			if m.values[n.Name] = (modelValue{c.Body, n.token, m.now}); c.Body == "" {
+			m.values[n.Name] = (modelValue{c.Body, n.token, m.now})
+			if c.Body == "" {
 				delete(m.values, n.Name)
 			}
 			return Result{Status: StatusOK, Grant: g.id, Token: n.token}
@@ -70,7 +71,8 @@ func (h *harness) randomStore(s *sender, c *Command) {
 			ref.Grant = s.grants[n-1-pick(t, "grant", min(4, n))]
 		} else if n := len(h.model.grants); n > 0 {
 			g := h.model.grants[pick(t, "any grant", n)]
-			if ref = (GrantRef{Session: g.session, Grant: g.id, Proof: g.proof}); g.session != ReservedSession {
+			ref = (GrantRef{Session: g.session, Grant: g.id, Proof: g.proof})
+			if g.session != ReservedSession {
 				ref.Proof = h.model.sessions[g.session].secret.Proof()
 			}
 			c.Specs[0].Name = g.names[0].Name

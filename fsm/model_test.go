@@ -298,7 +298,8 @@ func (m *model) applyNumbered(ss *modelSession, c *Command, answer func(Result))
 			r = m.execute(ss, c, content)
 		}
 		ss.done[c.Seq] = true
-		if m.outcomes[slot].Result = r; r.Status != StatusQueued {
+		m.outcomes[slot].Result = r
+		if r.Status != StatusQueued {
 			ss.answers[c.Seq] = modelResponse{content, r}
 		}
 	}

@@ -48,7 +48,8 @@ func TestNumbering(t *testing.T) {
 	}
 	for _, other := range [][]LockSpec{wants("d", "strange"),
 		{{Name: "a", Kind: KindSemaphore, Mode: Counted, Permits: 1, Limit: 1}}} {
-		if acquire.Specs = other; s.Admits(&acquire) {
+		acquire.Specs = other
+		if s.Admits(&acquire) {
 			t.Errorf("%+v is admitted", other)
 		}
 	}

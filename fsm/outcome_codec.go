@@ -17,7 +17,8 @@ func AppendOutcome(dst []byte, o *Outcome) []byte {
 func DecodeOutcome(src []byte, o *Outcome) (n int, err error) {
 	x := coder[[]byte]{in: src, reads: true}
 	*o = Outcome{}
-	if o.code(&x); x.bad {
+	o.code(&x)
+	if x.bad {
 		return 0, ErrCorrupt
 	}
 	return len(src) - len(x.in), nil

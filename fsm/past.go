@@ -68,7 +68,8 @@ func (s *State) Lasting(d Duration, limit int) (list []Lasting, all int) {
 		if g.kind == holderNobody || s.endsWithALease(g) || g.until > 0 && max(g.span, s.spanTo(g.until)) <= d {
 			continue
 		}
-		if all++; len(list) < limit {
+		all++
+		if len(list) < limit {
 			list = append(list, Lasting{g.name, g.holder().shown()})
 		}
 	}

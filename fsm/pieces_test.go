@@ -55,7 +55,8 @@ func (p *pieces) apply(term Term, e *Entry) {
 	for rest := *e; ; {
 		p.applyOnce(term, &rest)
 		ran := p.s.Ran()
-		if rest.Commands = rest.Commands[ran:]; len(rest.Commands) == 0 {
+		rest.Commands = rest.Commands[ran:]
+		if len(rest.Commands) == 0 {
 			return
 		}
 	}
@@ -82,7 +83,8 @@ func (p *pieces) applyOnce(term Term, e *Entry) {
 		if other := p.tokens[g.token]; other != "" && other != hold {
 			p.t.Fatalf("token %v is that of %v and %v", g.token, other, hold)
 		}
-		if p.tokens[g.token] = hold; len(p.tokens) > before && p.ended[g.session] {
+		p.tokens[g.token] = hold
+		if len(p.tokens) > before && p.ended[g.session] {
 			p.t.Fatalf("session %d has ended, and gets %q", g.session, g.name)
 		}
 		before = len(p.tokens)

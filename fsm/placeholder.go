@@ -32,7 +32,8 @@ func (p *etcdLocks) ShowQueue(name string, most int) (shown int) {
 	if l == nil || l.shown || l.kind != KindLock {
 		return 0
 	}
-	if shown = int(l.holds + l.waiting); shown > most {
+	shown = int(l.holds + l.waiting)
+	if shown > most {
 		return shown
 	}
 	l = s.ownLock(l)
@@ -130,7 +131,8 @@ func (s *State) addPlaceholder(l *lock, h holder, turn WaiterID, id GrantID) {
 	if !l.needsPlaceholder(&h) || turn == 0 && l.isGuest(&h) || s.placeholders.Has(&t) {
 		return
 	}
-	if t.key = keyspace.PlaceholderKey(l.name, 'w', uint64(turn)); turn == 0 {
+	t.key = keyspace.PlaceholderKey(l.name, 'w', uint64(turn))
+	if turn == 0 {
 		t.key = keyspace.PlaceholderKey(l.name, 'g', uint64(id))
 	}
 	s.placeholders.ReplaceOrInsert(&t)

@@ -48,7 +48,8 @@ func prefixesOf(name string) iter.Seq[string] {
 		end := 0
 		for range PrefixDepthMax {
 			at := strings.IndexAny(name[end:], prefixSeparators)
-			if end += at + 1; at < 0 || end == len(name) || !yield(name[:end]) {
+			end += at + 1
+			if at < 0 || end == len(name) || !yield(name[:end]) {
 				return
 			}
 		}

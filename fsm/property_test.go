@@ -230,7 +230,8 @@ func (h *harness) checkLookup(ss *modelSession, seq Seq) {
 	answer, answered := ss.answer(seq)
 	switch {
 	case rare(h.t, "incarnation", 5):
-		if k.Incarnation--; k.Incarnation > 0 {
+		k.Incarnation--
+		if k.Incarnation > 0 {
 			want, status = Completed, StatusFenced
 			if ss.wasCopied() {
 				status = StatusSessionGone

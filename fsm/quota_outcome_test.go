@@ -123,7 +123,8 @@ func TestKeptResponsesCount(t *testing.T) {
 	open(1, "b")
 	greedy := SessionID(2)
 	for ; ; greedy++ {
-		if open(greedy, "a"); greedy > 2*quota.ResponsesMax/WindowSize {
+		open(greedy, "a")
+		if greedy > 2*quota.ResponsesMax/WindowSize {
 			t.Fatalf("an identity may have %d sessions with %d places each", greedy, WindowSize)
 		}
 		release(greedy, 1+WindowSize/2)
@@ -134,7 +135,8 @@ func TestKeptResponsesCount(t *testing.T) {
 	if got := release(greedy-1, 3); got != StatusNotHeld {
 		t.Errorf("a session that was there before: %v", got)
 	}
-	if release(1, 1+WindowSize/2); release(1, 2) != StatusNotHeld {
+	release(1, 1+WindowSize/2)
+	if release(1, 2) != StatusNotHeld {
 		t.Error("another identity cannot use its session")
 	}
 

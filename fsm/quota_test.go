@@ -77,7 +77,8 @@ func TestQuotas(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s, seq := New(), Seq(0)
 			do := func(c Command) Result {
-				if seq++; c.Op.is(bySession) {
+				seq++
+				if c.Op.is(bySession) {
 					c.Session, c.Incarnation, c.Seq, c.Mark = 1, 1, seq, seq
 				}
 				return s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []Command{c}})[0].Result

@@ -40,7 +40,8 @@ func (s *State) keepGrant(ss *session, c *Command) Result {
 	case old == nil:
 		s.listen(g.ref(), 0)
 	case old.tokens > 0:
-		if result.Token = s.uncache(g, old, c.Token); result.Token == 0 {
+		result.Token = s.uncache(g, old, c.Token)
+		if result.Token == 0 {
 			return Result{Status: StatusInvalid}
 		}
 		fallthrough
@@ -139,9 +140,11 @@ func (s *State) recall(ref GrantRef, urgent bool) {
 	rows := s.namesOf(ref.Session, ref.Grant)
 	g, next := rows[0], *s.removeListener(rows)
 	event := Result{Status: StatusOK, Grant: g.id, Token: g.token}
-	if next.recalled = true; next.tokens > 0 {
+	next.recalled = true
+	if next.tokens > 0 {
 		next.deadline = s.now.Add(RecallTimeout)
-		if event.Until = next.deadline; urgent {
+		event.Until = next.deadline
+		if urgent {
 			event.Value = 1
 		}
 	}

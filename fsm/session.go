@@ -166,7 +166,8 @@ func (s *State) renew(c *Command) Result {
 		return refusal
 	}
 	s.reconnect(ss.id)
-	if ss = s.own(ss); c.Op == OpAttach && s.level >= LevelSecond {
+	ss = s.own(ss)
+	if c.Op == OpAttach && s.level >= LevelSecond {
 		ss.attachment = c.Nonce.Lo
 	}
 	ss.mark = max(ss.mark, min(c.Mark, ss.lastSeq+1))

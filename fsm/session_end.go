@@ -77,7 +77,8 @@ func (s *State) endPiece(e *endedSession) (done bool) {
 // true when none are left.
 func (s *State) endGrants(e *endedSession) (done bool) {
 	for g := s.firstGrant(e.id); g != nil; g = s.firstGrant(e.id) {
-		if s.endGrant(g, e.why); s.isSpent() {
+		s.endGrant(g, e.why)
+		if s.isSpent() {
 			return s.firstGrant(e.id) == nil
 		}
 	}
@@ -87,7 +88,9 @@ func (s *State) endGrants(e *endedSession) (done bool) {
 // firstGrant returns a session's first grant, or nil.
 func (s *State) firstGrant(id SessionID) (first *grant) {
 	p := &s.probe.grant
-	p.session, p.id, p.name = id, 0, ""
+	p.session = id
+	p.id = 0
+	p.name = ""
 	s.grants.AscendGreaterOrEqual(p, func(g *grant) bool {
 		if g.session == id {
 			first = g

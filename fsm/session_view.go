@@ -58,10 +58,12 @@ type WaitView struct {
 func (v *View) Session(
 	id SessionID, afterGrant GrantID, afterWait Seq, limit int,
 ) (page SessionView, more, found bool) {
-	if page, found = v.sessionHead(id); !found {
+	page, found = v.sessionHead(id)
+	if !found {
 		return page, false, false
 	}
-	if page.Grants, more = v.grantsOf(id, afterGrant, limit); !more {
+	page.Grants, more = v.grantsOf(id, afterGrant, limit)
+	if !more {
 		page.Waits, more = v.waitsOf(id, afterWait, limit-len(page.Grants), math.MaxInt)
 	}
 	v.addRuns(id, page.Grants)

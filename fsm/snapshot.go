@@ -218,7 +218,8 @@ func codeSession(x *coder[[]byte], ss *session) {
 func (w *window) code(x *coder[[]byte], mark Seq) {
 	kept, size := w.kept(mark), w.size() // a restored node must charge the same quota
 	number(x, &size)
-	if x.check(size >= 0 && size <= WindowSize && size&(size-1) == 0); x.reads && !x.bad && size > 0 {
+	x.check(size >= 0 && size <= WindowSize && size&(size-1) == 0)
+	if x.reads && !x.bad && size > 0 {
 		*w = newWindow(size)
 	}
 	for i := range length(x, &kept, WindowSize) {

@@ -45,7 +45,8 @@ func (c *costs) do(all ...Command) Result {
 func (c *costs) number(next *Command) {
 	if id := next.Session; id != 0 && next.Seq == 0 {
 		c.seq[id]++
-		if next.Incarnation, next.Seq = 1, c.seq[id]; next.Mark == 0 {
+		next.Incarnation, next.Seq = 1, c.seq[id]
+		if next.Mark == 0 {
 			next.Mark, next.Seen = c.seq[id], EventID(1<<62)
 		}
 	}
@@ -444,7 +445,8 @@ func TestEntriesAreBounded(t *testing.T) {
 			ran := c.s.Ran()
 			for n := 0; n < 10 && len(all) > 0; n++ {
 				now := c.s.Ran()
-				if all = all[now:]; len(all) > 0 {
+				all = all[now:]
+				if len(all) > 0 {
 					apply()
 				}
 			}

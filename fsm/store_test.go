@@ -94,7 +94,8 @@ func TestStoredLimit(t *testing.T) {
 	if percent, limit := s.Fullest(); percent != 100 || limit != "bytes of the values of locks: 67108864" {
 		t.Errorf("%d %% of %q", percent, limit)
 	}
-	if s.quotas.Add(nil, quota.StoredBytes, -quota.StoredBytesMax); s.Check() != nil {
+	s.quotas.Add(nil, quota.StoredBytes, -quota.StoredBytesMax)
+	if s.Check() != nil {
 		t.Error(s.Check())
 	}
 }

@@ -174,7 +174,8 @@ func (r *storyRunner) apply(t testing.TB, d *datadriven.TestData, b *strings.Bui
 	}
 	if r.restoring {
 		before := snapshot(t, r.s)
-		if clear(raw); !bytes.Equal(before, snapshot(t, r.s)) {
+		clear(raw)
+		if !bytes.Equal(before, snapshot(t, r.s)) {
 			t.Fatalf("%s: the state keeps the entry's memory", d.Pos)
 		}
 		r.restore(t)

@@ -18,7 +18,8 @@ func (s *State) tryBlocked(ss *session, r *request, c *Command, hash uint64, blo
 	refusal := s.refuseTry(r, c, blocked)
 	//fault:try-ignores-cache false
 	if s.cached.Len()+s.tries.Len() > 0 && refusal.Status == StatusBusy && s.mayYetBeGranted(r, c.Specs, tryScanMax) {
-		if refusal = s.checkWaitLimits(ss, r, c); refusal.Status == 0 {
+		refusal = s.checkWaitLimits(ss, r, c)
+		if refusal.Status == 0 {
 			r.awaitsRecall = true
 			return s.park(*r, c.Specs, tryWait, hash)
 		}

@@ -74,7 +74,8 @@ func (b *blend) holdCached() (responses []Command) {
 		}
 		for _, g := range b.s.grantsOf(n.id) {
 			if c := n.command(anyOf(b, OpRelease, OpRelease, OpKeep)); !isOrdinary(g) {
-				if c.Grant, c.Mark = g.id, 1; c.Op == OpKeep {
+				c.Grant, c.Mark = g.id, 1
+				if c.Op == OpKeep {
 					c.Token = g.token
 				}
 				responses = append(responses, c)
@@ -101,7 +102,8 @@ func (b *blend) tries() (all []Command) {
 				c.Specs = append(c.Specs, w)
 			}
 		}
-		if c.Owner = fmt.Sprint(i); count == 1 && b.oneIn(4) {
+		c.Owner = fmt.Sprint(i)
+		if count == 1 && b.oneIn(4) {
 			c.Need = 1
 		}
 		all = append(all, c)

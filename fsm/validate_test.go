@@ -32,7 +32,8 @@ func TestValidateAtLimits(t *testing.T) {
 		{acquire, 0, func(c *Command, n int) { c.MaxHold = MaxHoldMax + Duration(n) }},
 		{acquire, 0, func(c *Command, n int) { c.MinHold = MaxHoldMax + Duration(n) }},
 		{acquire + " for=s2", int(behalfEnd) - 1, func(c *Command, n int) {
-			if c.Behalf = Behalf(n); c.Behalf != BehalfAnother {
+			c.Behalf = Behalf(n)
+			if c.Behalf != BehalfAnother {
 				c.For, c.MaxHold = 0, Hour
 			}
 		}},
@@ -73,7 +74,8 @@ func TestValidateAtLimits(t *testing.T) {
 		if r := c.Validate(LevelLatest); r.Status != 0 || err != nil {
 			t.Errorf("%s at the limit %d: %+v, %v", row.command, row.limit, r, err)
 		}
-		if row.set(&c, row.limit+1); c.Validate(LevelLatest).Status == 0 {
+		row.set(&c, row.limit+1)
+		if c.Validate(LevelLatest).Status == 0 {
 			t.Errorf("%s is valid beyond the limit %d", row.command, row.limit)
 		}
 	}

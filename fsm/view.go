@@ -168,7 +168,8 @@ func (v *View) holders(l *lock, listed, counted int) []HolderView {
 			Count: 1, Token: g.token, Held: v.now.Sub(g.since), Expires: ends.Sub(v.now),
 			Turn: g.turn(), Since: g.basis(),
 		}
-		if shown.ByValue = g.kind == holderValue; shown.ByValue {
+		shown.ByValue = g.kind == holderValue
+		if shown.ByValue {
 			shown.Value = g.owner
 		}
 		shown.showListener(v.listenerOf(g))
@@ -218,7 +219,8 @@ func sessionsOf(refs []GrantRef) (all []SessionID) {
 func (v *View) client(h *holder) (label string, ends Instant) {
 	if h.kind == holderKey {
 		lease, ends := v.space.LeaseOf(h.owner)
-		if label = "etcd client"; lease != 0 {
+		label = "etcd client"
+		if lease != 0 {
 			label += ", lease " + strconv.FormatInt(int64(lease), 16) // as etcdctl prints it
 		}
 		return label, Instant(ends)
@@ -287,7 +289,9 @@ type HolderView struct {
 // showListener adds the listener, which can be nil, of one of the hold's grants.
 func (h *HolderView) showListener(n *listener) {
 	if n != nil {
-		h.Cached, h.Listens, h.Recalled = h.Cached || n.isCached(), true, h.Recalled || n.recalled
+		h.Cached = h.Cached || n.isCached()
+		h.Listens = true
+		h.Recalled = h.Recalled || n.recalled
 	}
 }
 

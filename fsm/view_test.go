@@ -216,7 +216,8 @@ func TestCommandHashCoversContent(t *testing.T) {
 				t.Errorf("%s is in the hash", field)
 			}
 		default:
-			if covered++; now == before {
+			covered++
+			if now == before {
 				t.Errorf("%s is not in the hash", field)
 			}
 		}

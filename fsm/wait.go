@@ -214,7 +214,8 @@ func (s *State) endWait(w *waiter, r Result) {
 	if ss == nil {
 		return
 	}
-	if ss = s.own(ss); w.turn <= ss.lastInterrupted {
+	ss = s.own(ss)
+	if w.turn <= ss.lastInterrupted {
 		r.Incarnation = ss.incarnation
 	}
 	r = s.addEvent(ss, OutcomeGranted, w.seq, r)
@@ -230,7 +231,9 @@ func (s *State) endWait(w *waiter, r Result) {
 // walkQueue visits a name's queue from its head until visit returns false. A nested walk needs its
 // own probe, since the tree still uses the outer one.
 func (s *State) walkQueue(p *queueProbe, name string, visit func(*queueEntry) bool) {
-	p.spec.Name, p.waiter.turn, p.waiter.converts = name, 0, 1
+	p.spec.Name = name
+	p.waiter.turn = 0
+	p.waiter.converts = 1
 	p.entry = queueEntry{waiter: &p.waiter, spec: &p.spec}
 	s.queues.AscendGreaterOrEqual(&p.entry, func(e *queueEntry) bool {
 		return e.spec.Name == name && visit(e)

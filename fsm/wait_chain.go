@@ -65,7 +65,8 @@ func (v *View) reason(w *waiter) (link Link, next *waiter) {
 		}
 		seen := 0
 		l.holders.each(nil, func(g *grant) bool {
-			if seen++; seen > waitChainHoldersMax {
+			seen++
+			if seen > waitChainHoldersMax {
 				return false
 			}
 			if g.holder() == w.holder && l.kind != KindSemaphore {

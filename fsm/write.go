@@ -66,7 +66,8 @@ func codeWrite(x *coder[string], w *Write) {
 	}
 	if w.Kind != WriteMessage && !w.Chained {
 		number(x, &w.Token)
-		if x.flag(&w.Timed); w.Timed {
+		x.flag(&w.Timed)
+		if w.Timed {
 			number(x, &w.Until)
 		}
 	}
@@ -289,7 +290,8 @@ func (s *State) writeKey(w *Write) Token {
 	g := s.holdBefore(w)
 	ttl := w.TTL
 	if g != nil && ttl == KeepTTL {
-		if ttl = 0; g.until != 0 {
+		ttl = 0
+		if g.until != 0 {
 			ttl = max(g.until.Sub(s.now), 1) // it can be overdue: see SweepMax
 		}
 	}

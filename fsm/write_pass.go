@@ -24,7 +24,8 @@ const passShift = 4
 // codeKind codes Kind and Pass. A Write without a Pass has the bytes of LevelFirst.
 func (w *Write) codeKind(x *coder[string]) {
 	both := w.Kind | WriteKind(w.Pass)<<passShift
-	if number(x, &both); x.reads {
+	number(x, &both)
+	if x.reads {
 		w.Kind, w.Pass = both&(1<<passShift-1), Pass(both>>passShift)
 	}
 	x.check(w.Kind < writeEnd && w.Pass < passEnd)

@@ -52,10 +52,12 @@ func cachingOf(trace *history.Trace) cachingFigures {
 	for _, t := range slices.SortedFunc(slices.Values(trace.Attempts), func(a, b history.Attempt) int {
 		return cmp.Compare(a.From, b.From)
 	}) {
-		if f.recalls += t.Recalls; t.From == 0 {
+		f.recalls += t.Recalls
+		if t.From == 0 {
 			continue
 		}
-		if f.holds++; t.Local {
+		f.holds++
+		if t.Local {
 			f.local++
 		}
 		if t.Local && t.Shared {

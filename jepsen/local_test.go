@@ -73,7 +73,8 @@ func checkLocalCaching(ctx context.Context, t *testing.T, lasts time.Duration) {
 		t.Error(found)
 	}
 	caching := cachingOf(trace)
-	if t.Logf("seed %d: %v", *seed, caching); ctx.Err() == nil {
+	t.Logf("seed %d: %v", *seed, caching)
+	if ctx.Err() == nil {
 		caching.checkEnough(t, lasts)
 	}
 }

@@ -210,7 +210,8 @@ const clientsMax = 1_000_000
 func (l *localTrial) add(p *localProcess, h history.History, from, to int64) {
 	for _, o := range h {
 		o.ID, o.Client, o.Node = len(l.history)+1, p.number*clientsMax+o.Client, fmt.Sprint(p.number)
-		if o.Call -= l.began; o.Return != 0 {
+		o.Call -= l.began
+		if o.Return != 0 {
 			o.Return -= l.began
 		}
 		l.history = append(l.history, o)

@@ -97,7 +97,8 @@ func pauseRepeatedly(ctx context.Context, cmd *exec.Cmd, rng *rand.Rand) {
 			if errors.Join(err, cmd.Process.Signal(syscall.SIGCONT)) != nil {
 				return // it has ended
 			}
-			if wait.For(ctx, nil, between); ctx.Err() != nil {
+			wait.For(ctx, nil, between)
+			if ctx.Err() != nil {
 				return
 			}
 		}

@@ -193,7 +193,8 @@ func (p *plantedFault) catch(t *testing.T, start func(seed int) (run func(time.D
 		shows := ""
 		for _, round := range p.durations() {
 			sum += round
-			if shows = run(round); shows != "" {
+			shows = run(round)
+			if shows != "" {
 				break
 			}
 		}

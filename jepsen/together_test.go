@@ -251,12 +251,14 @@ func (run *trial) addFaults(trace *history.Trace, began time.Time) {
 			a.Kind, a.To = history.Restored, at(end)
 		}
 		trace.Events = append(trace.Events, a)
-		if healthy.To = a.From; healthy.From < healthy.To {
+		healthy.To = a.From
+		if healthy.From < healthy.To {
 			trace.Events = append(trace.Events, healthy)
 		}
 		healthy.From = max(healthy.From, at(end))
 	}
-	if healthy.To = min(clock, at(began.Add(*lasts))); !run.broken && healthy.From < healthy.To {
+	healthy.To = min(clock, at(began.Add(*lasts)))
+	if !run.broken && healthy.From < healthy.To {
 		trace.Events = append(trace.Events, healthy)
 	}
 }
@@ -281,7 +283,8 @@ func holdsByClient(trace *history.Trace) string {
 		if _, known := had[t.By]; !known {
 			kinds = append(kinds, t.By)
 		}
-		if had[t.By] += 0; t.From > 0 {
+		had[t.By] += 0
+		if t.From > 0 {
 			had[t.By]++
 		}
 	}

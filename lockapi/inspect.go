@@ -120,7 +120,9 @@ func (q *request) isTaken(ctx context.Context) (bool, error) {
 	v, err := inspect(ctx, q.engine, q.Spec.Name)
 	want := fsm.LockSpec{Kind: q.Spec.Kind, Mode: fsm.Exclusive}
 	if want.Kind == fsm.KindSemaphore {
-		want.Mode, want.Permits, want.Limit = fsm.Counted, 1, v.Limit
+		want.Mode = fsm.Counted
+		want.Permits = 1
+		want.Limit = v.Limit
 	}
 	return v.AvailabilityFor(want).Taken(), err
 }

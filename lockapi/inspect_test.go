@@ -78,7 +78,8 @@ func TestList(t *testing.T) {
 			break
 		}
 		for _, err := range c.List(w.Ctx, "\x00") {
-			if n = 0; !errors.Is(err, lockapi.ErrInvalid) {
+			n = 0
+			if !errors.Is(err, lockapi.ErrInvalid) {
 				t.Errorf("invalid prefix: %v", err)
 			}
 		}

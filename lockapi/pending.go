@@ -103,7 +103,8 @@ func (p *Pending) run(ctx context.Context) {
 func (p *Pending) claimAs(c claim) (winner claim, g *Grant, first bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if first = p.claim == unclaimed; first {
+	first = p.claim == unclaimed
+	if first {
 		p.claim = c
 	}
 	return p.claim, p.grant, first

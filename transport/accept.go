@@ -110,7 +110,8 @@ func (p *Port) route(c *conn) {
 			_ = c.Close()
 			return
 		}
-		if l = p.sniff(c); l != nil && !l.protocol.negotiatedBy(alpn) {
+		l = p.sniff(c)
+		if l != nil && !l.protocol.negotiatedBy(alpn) {
 			l = nil
 		}
 	}
@@ -283,7 +284,8 @@ func (p *pendingConns) evictOldestExcept(c *conn) (evicted *conn) {
 func (p *pendingConns) takeLocked(i int) *conn {
 	c := p.order[i]
 	p.order = slices.Delete(p.order, i, i+1)
-	if p.perAddress[c.address]--; p.perAddress[c.address] == 0 {
+	p.perAddress[c.address]--
+	if p.perAddress[c.address] == 0 {
 		delete(p.perAddress, c.address)
 	}
 	return c

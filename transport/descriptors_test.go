@@ -74,7 +74,8 @@ func TestSilentConnectionsLeaveDescriptors(t *testing.T) {
 		go func() {
 			_, _ = io.Copy(io.Discard, nc)
 			_ = nc.Close()
-			if gone.Add(1); i == 0 {
+			gone.Add(1)
+			if i == 0 {
 				close(first)
 			}
 		}()

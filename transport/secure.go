@@ -19,7 +19,8 @@ func (p *Port) secure(c *conn) (alpn string, err error) {
 	defer gate.leave()
 	var node bool
 	inner := tls.Server(gate, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		if node = certs.IsNode(hello); !node {
+		node = certs.IsNode(hello)
+		if !node {
 			gate.enter()
 		}
 		p.pending.renew(c)
@@ -29,7 +30,8 @@ func (p *Port) secure(c *conn) (alpn string, err error) {
 	defer cancel()
 	if err := inner.HandshakeContext(ctx); err != nil {
 		p.logFailedHandshake(c, node, err)
-		if c.unread = nil; ctx.Err() == nil && c.SetDeadline(time.Now().Add(lingerTimeout)) == nil {
+		c.unread = nil
+		if ctx.Err() == nil && c.SetDeadline(time.Now().Add(lingerTimeout)) == nil {
 			linger(c) // let the peer read the alert
 		}
 		return "", err

@@ -90,7 +90,8 @@ func TestPackaging(t *testing.T) {
 	}
 	set := 0
 	command.Flags().Visit(func(*pflag.Flag) { set++ })
-	if set -= 2; set < 6 { // without --config and --check
+	set -= 2
+	if set < 6 { // without --config and --check
 		t.Errorf("packaging/lockd.yaml sets only %d flags", set)
 	}
 	unit := map[string]string{}

@@ -105,7 +105,8 @@ func TestDevRefusesOtherAddresses(t *testing.T) {
 	var told bytes.Buffer
 	again := exec.Command("lockd", args...)
 	again.Stderr = &told
-	if _ = again.Run(); again.ProcessState.ExitCode() != cli.ExitUsage ||
+	_ = again.Run()
+	if again.ProcessState.ExitCode() != cli.ExitUsage ||
 		!strings.Contains(told.String(), "has the address "+first) {
 		t.Errorf("exit code %d:\n%s", again.ProcessState.ExitCode(), &told)
 	}

@@ -22,7 +22,10 @@ func main() {
 	if len(os.Args) != 6 {
 		log.Fatal("usage: embed ID DIRECTORY LISTEN JOIN,... COUNTER")
 	}
-	id, dir, listen, join := os.Args[1], os.Args[2], os.Args[3], strings.Split(os.Args[4], ",")
+	id := os.Args[1]
+	dir := os.Args[2]
+	listen := os.Args[3]
+	join := strings.Split(os.Args[4], ",")
 	node, err := cluster.Open(cluster.Config{ID: id, DataDir: dir, Listen: listen, Join: join, BootstrapExpect: 3})
 	must(err)
 	defer node.Close()

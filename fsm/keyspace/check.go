@@ -72,7 +72,8 @@ func (x *execution) visitsTooMany() bool {
 				left = x.readQueue(o.Interval, &o.Range, left).left
 				continue
 			}
-			if count(ops[i].Interval, compared); ops[i].Range.Revision > 0 {
+			count(ops[i].Interval, compared)
+			if ops[i].Range.Revision > 0 {
 				left -= x.events.Len()
 			}
 		}
@@ -92,7 +93,8 @@ func (x *execution) readsQueue(o *Op) bool {
 // covered all keys.
 func (x *execution) visitsAtMost() (visits int) {
 	count := func(i *Interval, at Revision) {
-		if visits++; i.End != "" {
+		visits++
+		if i.End != "" {
 			visits += x.pairs.Len()
 		}
 		if at > 0 {
@@ -190,7 +192,9 @@ func (x *execution) checkPut(o *Op) (Code, string) {
 
 // checkSizes checks the size limits of a transaction that writes.
 func (x *execution) checkSizes() Response {
-	attached, response, writes := 0, 0, false
+	attached := 0
+	response := 0
+	writes := false
 	for i := range x.ops {
 		o := &x.ops[i]
 		switch {

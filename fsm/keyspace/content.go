@@ -92,7 +92,8 @@ func (s *State) Check(latest Revision) error {
 // Shared returns the state's own pair if it equals p, and otherwise p, to avoid storing it twice.
 func (s *State) Shared(p *Pair) *Pair {
 	if now := s.get(p.Key); now != nil {
-		if p.Owner = now.Owner; *now == *p { // events do not record the owner
+		p.Owner = now.Owner
+		if *now == *p { // events do not record the owner
 			return now
 		}
 	}

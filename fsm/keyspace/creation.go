@@ -65,7 +65,9 @@ func (s *State) noteCreation(p *Pair, change int32) {
 
 // checkCreations returns an error if the index lacks a key or has a wrong count.
 func (d *data) checkCreations() error {
-	all, folder, head := 0, int32(0), creation{}
+	all := 0
+	folder := int32(0)
+	head := creation{}
 	wrong := func() bool { return head.keys != folder && (head.keys > 0 || folder > folderWalkMax) }
 	for c := range d.created.Ascend {
 		if !c.sameFolder(head) {
@@ -74,7 +76,8 @@ func (d *data) checkCreations() error {
 			}
 			head, folder = c, 0
 		}
-		if head.keys = max(head.keys, c.keys); c.keys == 0 {
+		head.keys = max(head.keys, c.keys)
+		if c.keys == 0 {
 			folder++
 			all++
 		}
@@ -123,7 +126,8 @@ func (d *data) readQueue(i Interval, r *Range, visits int) *queueRead {
 			next = creation{key: c.key, folder: c.folder, at: math.MaxInt64}
 			return false
 		})
-		if from = next; from.key != "" && !q.search(from) {
+		from = next
+		if from.key != "" && !q.search(from) {
 			break
 		}
 	}
@@ -133,12 +137,15 @@ func (d *data) readQueue(i Interval, r *Range, visits int) *queueRead {
 // search visits a folder's first two keys in the requested order; the second shows whether there
 // are more. It returns false if the read must stop.
 func (q *queueRead) search(folder creation) bool {
-	visited, best, more := 0, Revision(0), true
+	visited := 0
+	best := Revision(0)
+	more := true
 	visit := func(c creation) bool {
 		if !c.sameFolder(folder) || c.keys > 0 || visited >= 2 && c.at != best {
 			return false
 		}
-		if visited++; visited == 1 {
+		visited++
+		if visited == 1 {
 			best = c.at
 		}
 		more = q.visit(c)
@@ -158,7 +165,8 @@ func (q *queueRead) search(folder creation) bool {
 
 // visit returns false if the read must stop.
 func (q *queueRead) visit(c creation) bool {
-	if q.left--; q.left < 0 || q.probes != nil && !q.probes.step() {
+	q.left--
+	if q.left < 0 || q.probes != nil && !q.probes.step() {
 		return false
 	}
 	if c.at < q.CreatedMin || q.CreatedMax != 0 && c.at > q.CreatedMax {
@@ -168,7 +176,8 @@ func (q *queueRead) visit(c creation) bool {
 	if q.Order == Descending {
 		earlier = c.at > q.first.at
 	}
-	if q.matches++; q.matches == 1 || earlier || c.at == q.first.at && c.key < q.first.key {
+	q.matches++
+	if q.matches == 1 || earlier || c.at == q.first.at && c.key < q.first.key {
 		q.first = c
 	}
 	return true

@@ -18,7 +18,8 @@ func (x *execution) show() (tooMany string) {
 	left := ShownMax
 	show := func(name string) {
 		if name != "" && tooMany == "" {
-			if left -= x.locks.ShowQueue(name, left); left < 0 {
+			left -= x.locks.ShowQueue(name, left)
+			if left < 0 {
 				tooMany = name
 			}
 		}
@@ -29,7 +30,8 @@ func (x *execution) show() (tooMany string) {
 	for _, ops := range [][]Op{x.txn.Then, x.txn.Else} {
 		for i := range ops {
 			o := &ops[i]
-			if show(o.queue()); o.Kind == Put {
+			show(o.queue())
+			if o.Kind == Put {
 				if use, name := x.use(o); use == Queued {
 					show(name)
 				}

@@ -127,10 +127,12 @@ func randomOps(t *rapid.T, n *naive) (all []Op) {
 		switch o.Kind {
 		case Put:
 			o.End = ""
-			if o.KeepValue = yes("keep value"); !o.KeepValue {
+			o.KeepValue = yes("keep value")
+			if !o.KeepValue {
 				o.Value = rapid.SampledFrom([]string{"", "x", "y"}).Draw(t, "value")
 			}
-			if o.KeepLease = yes("keep lease"); !o.KeepLease && yes("lease") {
+			o.KeepLease = yes("keep lease")
+			if !o.KeepLease && yes("lease") {
 				o.Lease = randomLease(t)
 			}
 			o.WithPrevious = yes("previous")

@@ -168,7 +168,8 @@ func (n *naive) transact(by Identity, t *Txn) Response {
 			if o.KeepLease {
 				p.Lease = old.Lease
 			}
-			if after[o.Key] = p; had && o.WithPrevious {
+			after[o.Key] = p
+			if had && o.WithPrevious {
 				result.Pairs = []Pair{old}
 			}
 		case Delete:
@@ -177,7 +178,8 @@ func (n *naive) transact(by Identity, t *Txn) Response {
 				delete(after, p.Key)
 				changed = true
 			}
-			if result.Count = int64(len(gone)); o.WithPrevious {
+			result.Count = int64(len(gone))
+			if o.WithPrevious {
 				result.Pairs = gone
 			}
 		default:
@@ -187,12 +189,14 @@ func (n *naive) transact(by Identity, t *Txn) Response {
 			}
 			result = n.get(o, at)
 		}
-		if result.Revision = before; changed {
+		result.Revision = before
+		if changed {
 			result.Revision = before + 1
 		}
 		r.Results = append(r.Results, result)
 	}
-	if n.latest++; !changed {
+	n.latest++
+	if !changed {
 		delete(n.past, n.latest)
 		n.latest--
 	}

@@ -59,7 +59,10 @@ func (x *execution) put(o *Op) Result {
 	p := &Pair{Value: strings.Clone(o.Value), Created: at, Modified: at, Version: 1, Lease: o.Lease, Owner: x.Asking}
 	result := Result{Kind: Put, Revision: at}
 	if old != nil {
-		p.Key, p.Created, p.Version, p.Use = old.Key, old.Created, old.Version+1, old.Use
+		p.Key = old.Key
+		p.Created = old.Created
+		p.Version = old.Version + 1
+		p.Use = old.Use
 		if o.KeepValue {
 			p.Value = old.Value
 		}

@@ -44,10 +44,12 @@ func (x *execution) checkQuotas() (e quota.Excess, ok bool) {
 type added struct{ pairs, size int }
 
 func (x *execution) fits(a added) (e quota.Excess, ok bool) {
-	if e, ok = x.quotas.Check(x.Asking, quota.Pairs, a.pairs); !ok && a.pairs > 0 {
+	e, ok = x.quotas.Check(x.Asking, quota.Pairs, a.pairs)
+	if !ok && a.pairs > 0 {
 		return e, false
 	}
-	if e, ok = x.quotas.Check(x.Asking, quota.PairBytes, a.size); !ok && a.size > 0 {
+	e, ok = x.quotas.Check(x.Asking, quota.PairBytes, a.size)
+	if !ok && a.size > 0 {
 		return e, false
 	}
 	return quota.Excess{}, true

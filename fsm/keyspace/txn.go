@@ -46,7 +46,8 @@ func (s *State) transact(asked *Request, locks Locks) Response {
 	for i := range t.If {
 		r.Succeeded = r.Succeeded && s.Holds(&t.If[i])
 	}
-	if x.ops = t.Then; !r.Succeeded {
+	x.ops = t.Then
+	if !r.Succeeded {
 		x.ops = t.Else
 	}
 	if refusal := x.check(); refusal.Code != OK {

@@ -123,7 +123,8 @@ func (t *Table) Add(i *Identity, r Resource, n int) {
 	empty := i.account.Use == Use{}
 	if i.account.era != t.era { // it might be in a clone
 		a := *i.account
-		if a.era, i.account = t.era, &a; !empty {
+		a.era, i.account = t.era, &a
+		if !empty {
 			t.accounts.ReplaceOrInsert(&a)
 		}
 	}

@@ -17,7 +17,8 @@ func (p *process) scheduleAction() {
 			return
 		}
 		if p.active() && p.pausedUntil <= p.sim.now && !p.closing {
-			if p.releaseExpired(); p.sim.quiescing {
+			p.releaseExpired()
+			if p.sim.quiescing {
 				p.releaseAll()
 			} else {
 				p.randomAction()

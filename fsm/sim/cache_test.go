@@ -55,7 +55,8 @@ func (p *process) cacheEnds(a *acquire) fsm.Instant {
 
 // renewed handles the response to a renewal, which names the session's last event.
 func (p *process) renewed(sent time.Duration, r *fsm.Result) {
-	if p.credit(sent, r.At, p.ttl); fsm.EventID(r.Value) <= p.seen {
+	p.credit(sent, r.At, p.ttl)
+	if fsm.EventID(r.Value) <= p.seen {
 		p.complete = max(p.complete, r.At)
 	}
 }
@@ -113,7 +114,8 @@ func (sim *simulation) useToken(want fsm.LockSpec, token fsm.Token) {
 	if token < f.writer || want.Mode == fsm.Exclusive && token < f.any {
 		sim.fail("%+v is held with token %d after %+v", want, token, f)
 	}
-	if f.any = max(f.any, token); want.Mode == fsm.Exclusive {
+	f.any = max(f.any, token)
+	if want.Mode == fsm.Exclusive {
 		f.writer = token
 	}
 	sim.fences[want.Name] = f

@@ -138,7 +138,8 @@ func (sim *simulation) quiesce() {
 	})
 	sim.run(sim.now + 5*time.Second)
 	for _, n := range sim.nodes {
-		if n.snapshot(); n.applied != len(sim.log) {
+		n.snapshot()
+		if n.applied != len(sim.log) {
 			sim.fail("node %d has applied %d of %d entries", n.id, n.applied, len(sim.log))
 		}
 	}

@@ -92,9 +92,12 @@ func Resolve(given Settings, path string) (Config, error) {
 	// An identity is replaced as a whole. Otherwise the file's token would override a given
 	// certificate, and the client would act under another name.
 	if !c.hasIdentity() {
-		c.Cert, c.Key, c.TokenFile = file.Cert, file.Key, file.TokenFile
+		c.Cert = file.Cert
+		c.Key = file.Key
+		c.TokenFile = file.TokenFile
 	}
-	if c.isDefault = c.Endpoints == nil && c.Backend == ""; c.isDefault {
+	c.isDefault = c.Endpoints == nil && c.Backend == ""
+	if c.isDefault {
 		c.Endpoints = []string{EndpointDefault}
 	}
 	return c, nil

@@ -33,7 +33,8 @@ func find(path string) (s Settings, name string, err error) {
 	if path != "" {
 		return read(path)
 	}
-	if path = os.Getenv("LOCKD_CONFIG"); path != "" {
+	path = os.Getenv("LOCKD_CONFIG")
+	if path != "" {
 		// lockd serve uses the same variable, and the container image sets it.
 		if s, name, err = read(path); !errors.Is(err, errNodeFile) {
 			return s, name, err
@@ -113,7 +114,8 @@ func parse(name string, text []byte) (s Settings, err error) {
 		if err == nil && seen[key] {
 			err = fmt.Errorf("%s is set twice", key)
 		}
-		if seen[key] = true; err != nil {
+		seen[key] = true
+		if err != nil {
 			wrong = append(wrong, fmt.Errorf("%s:%d: %w", name, pairs[0].Line, err))
 		}
 	}
@@ -156,7 +158,8 @@ func (s *Settings) setEndpoints(value *yaml.Node) error {
 	}
 	for _, item := range items {
 		for endpoint := range strings.SplitSeq(item.Value, ",") {
-			if endpoint = strings.TrimSpace(endpoint); !isEndpoint(endpoint) {
+			endpoint = strings.TrimSpace(endpoint)
+			if !isEndpoint(endpoint) {
 				return errors.New("endpoints must be a list of HOST:PORT, such as [10.0.0.1:7600, 10.0.0.2:7600]")
 			}
 			s.Endpoints = append(s.Endpoints, endpoint)

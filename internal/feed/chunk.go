@@ -41,16 +41,29 @@ type detail struct {
 // composite literal would be built on the stack and copied, which takes longer.
 func (c *chunk) add(x *fsm.Change) {
 	r := &c.records[c.size]
-	r.index, r.at, r.name, r.owner = x.Index, x.At, x.Name, x.Owner
-	r.grant, r.token, r.until, r.permits = x.Grant, x.Token, x.Until, x.Permits
-	r.kind, r.why, r.mode, r.byValue, r.optional = x.Kind, x.Reason, x.Mode, x.ByValue, x.Optional
+	r.index = x.Index
+	r.at = x.At
+	r.name = x.Name
+	r.owner = x.Owner
+	r.grant = x.Grant
+	r.token = x.Token
+	r.until = x.Until
+	r.permits = x.Permits
+	r.kind = x.Kind
+	r.why = x.Reason
+	r.mode = x.Mode
+	r.byValue = x.ByValue
+	r.optional = x.Optional
 	r.prefix, r.unheld = x.Prefix, x.Unheld
 	if x.Session != 0 || x.Label != "" || x.Turn != 0 || x.Within != (fsm.GrantRef{}) {
 		if c.details == nil {
 			c.details = new([chunkSize]detail)
 		}
 		d := &c.details[c.size]
-		d.session, d.label, d.turn, d.within = x.Session, x.Label, x.Turn, x.Within
+		d.session = x.Session
+		d.label = x.Label
+		d.turn = x.Turn
+		d.within = x.Within
 	}
 	c.size++
 }
@@ -65,7 +78,10 @@ func (c *chunk) change(i uint64) fsm.Change {
 	}
 	if c.details != nil {
 		d := &c.details[i]
-		x.Session, x.Label, x.Turn, x.Within = d.session, d.label, d.turn, d.within
+		x.Session = d.session
+		x.Label = d.label
+		x.Turn = d.turn
+		x.Within = d.within
 	}
 	return x
 }

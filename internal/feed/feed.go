@@ -48,7 +48,10 @@ func (f *Feed) Reset(applied fsm.Index) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.first = f.next() + 1
-	f.chunks, f.text, f.after, f.applied = nil, 0, applied, applied
+	f.chunks = nil
+	f.text = 0
+	f.after = applied
+	f.applied = applied
 	f.wake()
 }
 

@@ -219,7 +219,8 @@ func (g *Generator) recordError(ctx context.Context, err error) {
 		err = fmt.Errorf("no response within %v after the run ended: %w", g.drain, err)
 	}
 	g.mu.Lock()
-	if g.Errors++; g.Errors == 1 {
+	g.Errors++
+	if g.Errors == 1 {
 		g.FirstError = err.Error()
 	}
 	g.mu.Unlock()

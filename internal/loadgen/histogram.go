@@ -63,7 +63,8 @@ func (h *histogram) Quantile(p float64) time.Duration {
 	rank := min(uint64(math.Floor(p*float64(n))), max(n, 1)-1)
 	var seen uint64
 	for i := range h.Counts {
-		if seen += atomic.LoadUint64(&h.Counts[i]); seen > rank {
+		seen += atomic.LoadUint64(&h.Counts[i])
+		if seen > rank {
 			return min(midpoint(i), h.Max())
 		}
 	}

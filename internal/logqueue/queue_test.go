@@ -64,7 +64,8 @@ func TestFullLog(t *testing.T) {
 			t.Errorf("Flush took %v", took)
 		}
 		start = time.Now()
-		if Flush(l); time.Since(start) > 0 {
+		Flush(l)
+		if time.Since(start) > 0 {
 			t.Error("the next Flush waits, too")
 		}
 		close(p.full)

@@ -80,7 +80,8 @@ func (m *Mailbox) run() {
 			return
 		}
 		o := m.queue[0]
-		if m.queue = m.queue[1:]; len(m.queue) == 0 {
+		m.queue = m.queue[1:]
+		if len(m.queue) == 0 {
 			m.queue = nil
 		}
 		m.mu.Unlock()

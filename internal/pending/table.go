@@ -138,7 +138,8 @@ func (t Ticket) is(c caller) bool { return c.id == t.id }
 // Withdraw removes a caller from the command that Find returned. The command is removed along with
 // its last caller.
 func (t *Table[S]) Withdraw(c *Command[S], ticket Ticket) {
-	if c.callers = slices.DeleteFunc(c.callers, ticket.is); len(c.callers) == 0 {
+	c.callers = slices.DeleteFunc(c.callers, ticket.is)
+	if len(c.callers) == 0 {
 		t.remove(c)
 	}
 }

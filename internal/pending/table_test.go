@@ -34,13 +34,15 @@ func TestCallersShareACommand(t *testing.T) {
 	if _, _, err := add(&table, c, respond(4)); !errors.Is(err, ErrKeyReused) {
 		t.Errorf("a different command with the same key: %v", err)
 	}
-	if table.Withdraw(table.Find(first), first); table.Find(first) != nil || table.Find(second) != shared {
+	table.Withdraw(table.Find(first), first)
+	if table.Find(first) != nil || table.Find(second) != shared {
 		t.Error("the wrong caller was withdrawn")
 	}
 	var out Responses
 	table.Complete(shared, &fsm.Result{}, nil, &out)
 	out.Deliver()
-	if out.Deliver(); !slices.Equal(got, []int{2, 3}) || table.Len() != 0 {
+	out.Deliver()
+	if !slices.Equal(got, []int{2, 3}) || table.Len() != 0 {
 		t.Errorf("responses went to %v; %d commands remain", got, table.Len())
 	}
 }
@@ -56,7 +58,8 @@ func TestReuse(t *testing.T) {
 	if c != old || c.State != 0 || c.Callers() != 1 || !slices.Equal(c.Raw, raw) || table.Find(ticket) != nil {
 		t.Errorf("%+v", c)
 	}
-	if clear(c.Raw); slices.Equal(c.Raw, raw) {
+	clear(c.Raw)
+	if slices.Equal(c.Raw, raw) {
 		t.Error("the result of Bytes was reused")
 	}
 }

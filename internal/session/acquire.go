@@ -44,7 +44,8 @@ type pendingAcquire struct {
 
 // jobDone records the response to one of the commands that withdraw a.
 func (a *pendingAcquire) jobDone() {
-	if a.jobs--; a.jobs == 0 {
+	a.jobs--
+	if a.jobs == 0 {
 		close(a.withdrawn)
 	}
 }
@@ -56,7 +57,9 @@ func newPendingAcquire(ctx context.Context, c *Client, q *Request, wait bool) *p
 	}
 	a.cmd.Op, a.cmd.Specs, a.cmd.Owner, a.cmd.Wait = fsm.OpAcquire, q.Specs, q.Owner, waitLimit(ctx, wait)
 	a.cmd.MaxHold, a.cmd.MinHold = fsm.Duration(q.MaxHold), fsm.Duration(q.MinHold)
-	a.observer, a.cmd.HoldKey, a.cmd.Job = q.Observer, q.HoldKey, q.Job
+	a.observer = q.Observer
+	a.cmd.HoldKey = q.HoldKey
+	a.cmd.Job = q.Job
 	a.nest(ctx, c, q.Owner != "")
 	a.cmd.MaxWaiters, a.cmd.Need = uint32(q.MaxWaiters), uint32(q.Need)
 	if q.Specs == nil {

@@ -24,7 +24,10 @@ func (d *backgroundRelease) command() fsm.Command {
 	c := fsm.Command{Op: fsm.OpRelease, Grant: d.grant, Void: !d.used}
 	if d.withdraws != nil && d.withdraws.cmd.Behalf != fsm.BehalfSelf {
 		of := &d.withdraws.cmd
-		c.Behalf, c.For, c.Secret, c.Proof = of.Behalf, of.For, of.Secret, of.Proof
+		c.Behalf = of.Behalf
+		c.For = of.For
+		c.Secret = of.Secret
+		c.Proof = of.Proof
 		c.Identity, c.Specs = of.Identity, of.Specs[:1]
 	}
 	return c
@@ -43,7 +46,8 @@ func (s *Session) runBackgroundReleases() {
 			d.withdraws.jobDone()
 		}
 		if d.expired {
-			if s.expired--; s.expired == 0 {
+			s.expired--
+			if s.expired == 0 {
 				s.issueWaiting()
 				s.wakeRenewals()
 			}

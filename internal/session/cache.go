@@ -197,7 +197,8 @@ func (s *Session) endCached(g *Grant) (idle bool) {
 
 // retire pins a grant, and returns it to the service if it is idle. mu must be held.
 func (s *Session) retire(g *Grant) (idle bool) {
-	if idle = g.pin(); idle {
+	idle = g.pin()
+	if idle {
 		s.discard(g)
 	}
 	return idle
@@ -214,7 +215,8 @@ func (s *Session) discard(g *Grant) {
 // cacheDueAt returns when the cache next needs a sweep, a renewal or an OpKeep. mu must be held.
 func (s *Session) cacheDueAt() (at time.Duration, ok bool) {
 	c := &s.cache
-	if at = c.nextSweep; c.keepAt != 0 {
+	at = c.nextSweep
+	if c.keepAt != 0 {
 		at = min(at, c.keepAt)
 	}
 	if len(c.grants) > 0 && s.expired == 0 { // see renewUntilEnd

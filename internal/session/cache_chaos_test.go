@@ -49,7 +49,8 @@ func (c cacheChaos) run(d time.Duration) {
 			wg.Go(func() {
 				for ctx.Err() == nil {
 					c.burst(ctx, client, n > 0)
-					if c.sleep(ctx, c.some(ttl)); c.n(20) == 0 {
+					c.sleep(ctx, c.some(ttl))
+					if c.n(20) == 0 {
 						c.w.Stall(c.some(ttl)) // as if there were no leader
 					}
 				}
@@ -139,7 +140,8 @@ func (c cacheChaos) use(ctx context.Context, client *lockapi.Client, g *lockapi.
 	if err := g.Release(ctx); err != nil {
 		c.allowed(ctx, err)
 	}
-	if calls.Wait(); g.Valid() || g.Context().Err() == nil {
+	calls.Wait()
+	if g.Valid() || g.Context().Err() == nil {
 		c.t.Errorf("token %d is valid after its release", g.Token)
 	}
 }

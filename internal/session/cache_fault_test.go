@@ -267,7 +267,8 @@ func TestCachingClientsExcludeEachOther(t *testing.T) {
 						last = g.Token
 					}
 					readers.Add(-1)
-					if w.Release(g); i%50 == 49 {
+					w.Release(g)
+					if i%50 == 49 {
 						time.Sleep(time.Duration(n+1) * 300 * time.Millisecond)
 					}
 				}

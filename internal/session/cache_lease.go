@@ -82,7 +82,8 @@ func (s *Session) handledEvents() {
 // cache's lease. mu must be held.
 func (s *Session) hear(at fsm.Instant) {
 	c := &s.cache
-	if c.heard = max(c.heard, at); len(c.grants) == 0 {
+	c.heard = max(c.heard, at)
+	if len(c.grants) == 0 {
 		return
 	}
 	s.expire(s.now())

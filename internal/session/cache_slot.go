@@ -64,7 +64,10 @@ func (c *Client) acquireLocally(ctx context.Context, q *Request) *Grant {
 	slot.credit++
 	//fault:local-token-repeated skip
 	g.token++
-	g.cached.released, g.cached.index, g.cached.since, g.within = false, -1, now, within
+	g.cached.released = false
+	g.cached.index = -1
+	g.cached.since = now
+	g.within = within
 	g.Public = c.config.NewHold(g.spec.Name, Hold{g, g.token})
 	return g
 }
@@ -79,18 +82,23 @@ func (h Hold) releaseLocally() bool {
 	if !h.isCurrentLocked() {
 		return true
 	}
-	if c.pinned = c.pinned || g.token == c.last || now >= g.session.cache.ends(); c.pinned {
+	c.pinned = c.pinned || g.token == c.last || now >= g.session.cache.ends()
+	if c.pinned {
 		return false
 	}
-	if c.released = true; c.observed { // the context ends before the next hold begins
+	c.released = true
+	if c.observed { // the context ends before the next hold begins
 		c.observed = false
 		c.slot.mu.Unlock()
 		g.cancelContext()
-		if c.slot.mu.Lock(); c.pinned {
+		c.slot.mu.Lock()
+		if c.pinned {
 			return false
 		}
 	}
-	c.index, c.since, g.within = len(c.slot.idle), now, nil
+	c.index = len(c.slot.idle)
+	c.since = now
+	g.within = nil
 	c.slot.idle = append(c.slot.idle, g)
 	return true
 }
@@ -135,10 +143,12 @@ func (slot *cacheSlot) recalled(now time.Duration) {
 	if most := creditMax + recallCost*slot.grants; slot.credit >= most {
 		slot.credit, slot.pause = most, 0
 	}
-	if slot.credit -= recallCost; slot.credit >= 0 {
+	slot.credit -= recallCost
+	if slot.credit >= 0 {
 		return
 	}
-	if slot.credit = 0; now >= slot.pausedUntil {
+	slot.credit = 0
+	if now >= slot.pausedUntil {
 		slot.pause = min(max(2*slot.pause, pauseMin), pauseMax)
 		slot.pausedUntil = now + slot.pause
 	}

@@ -19,7 +19,8 @@ type paged struct {
 }
 
 func (p *paged) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
-	if p.pages++; p.pages > 20 {
+	p.pages++
+	if p.pages > 20 {
 		return backend.View{}, errors.New("too many pages")
 	}
 	q.Limit = 2

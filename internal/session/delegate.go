@@ -32,7 +32,9 @@ func (s *Session) AcquireFor(ctx context.Context, c fsm.Command, keyed bool) (fs
 	}
 	for {
 		s.mu.Lock()
-		settled, r, over := a.settled, a.result, s.over
+		settled := a.settled
+		r := a.result
+		over := s.over
 		if a.done == nil {
 			a.done = make(chan struct{})
 		}

@@ -78,7 +78,8 @@ func TestExtendedGrantExpiresLast(t *testing.T) {
 	first, second := &Grant{until: 1}, &Grant{until: 2}
 	heap.Push(&s.maxHolds, first)
 	heap.Push(&s.maxHolds, second)
-	if s.updateDeadline(first, 3, 0); s.maxHolds[0] != second {
+	s.updateDeadline(first, 3, 0)
+	if s.maxHolds[0] != second {
 		t.Error("the extended grant still expires first")
 	}
 }
@@ -165,11 +166,13 @@ func TestWarningIsDue(t *testing.T) {
 		s.client.warnings.running = true // nothing is delivered
 		s.held, s.lease = 1, localLease{offset: end}
 		s.grants = map[fsm.GrantID]*Grant{0: {confirmed: true, heapIndex: -1}}
-		if s.warnIfDue(now); s.warned != due {
+		s.warnIfDue(now)
+		if s.warned != due {
 			t.Errorf("warned at %v: %t", now, s.warned)
 		}
 		s.warned = true
-		if s.checkAverted(now); s.warned != (now >= end-before) {
+		s.checkAverted(now)
+		if s.warned != (now >= end-before) {
 			t.Errorf("averted at %v: %t", now, !s.warned)
 		}
 	}

@@ -36,7 +36,8 @@ func TestFullEventChannelRequestsARenewal(t *testing.T) {
 		}
 		close(events)
 		s.cancel(nil)
-		if s.listen(events); s.renewals.wanted != test.want {
+		s.listen(events)
+		if s.renewals.wanted != test.want {
 			t.Errorf("%+v", test)
 		}
 	}
@@ -47,7 +48,8 @@ func TestGrantBeforeResume(t *testing.T) {
 	s := &Session{foundAt: 7, releasers: backgroundReleasesMax}
 	for index, want := range map[fsm.Index]int{7: 0, 8: 1} {
 		s.releases = nil
-		if s.handleGranted(&fsm.Outcome{Result: fsm.Result{Status: fsm.StatusOK, Index: index}}); len(s.releases) != want {
+		s.handleGranted(&fsm.Outcome{Result: fsm.Result{Status: fsm.StatusOK, Index: index}})
+		if len(s.releases) != want {
 			t.Errorf("index %d: %d releases", index, len(s.releases))
 		}
 	}

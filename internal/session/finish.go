@@ -20,7 +20,8 @@ func (s *Session) finish(g *Grant, cause error) {
 	g.cause = cause
 	delete(s.grants, g.id)
 	if g.confirmed {
-		if s.held--; s.held == 0 {
+		s.held--
+		if s.held == 0 {
 			s.endWarning(Warning{Kind: WarnAverted})
 		}
 	}

@@ -68,8 +68,13 @@ func newGrant(s *Session, c *fsm.Command, r fsm.Result) *Grant {
 
 func (s *Session) allocGrant(id fsm.GrantID, first fsm.LockSpec, token fsm.Token, since, until fsm.Instant) *Grant {
 	g := s.client.config.NewGrant(first.Name, token)
-	g.session, g.id, g.spec, g.token = s, id, first, token
-	g.since, g.until, g.heapIndex = since, until, -1
+	g.session = s
+	g.id = id
+	g.spec = first
+	g.token = token
+	g.since = since
+	g.until = until
+	g.heapIndex = -1
 	g.ends, _ = s.lease.guardedUntil(since, until)
 	return g
 }

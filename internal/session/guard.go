@@ -62,7 +62,8 @@ func (s *Session) updateDeadline(g *Grant, until, since fsm.Instant) {
 		if g.heapIndex >= 0 {
 			heap.Remove(&s.guards, g.heapIndex)
 		}
-		if g.until, g.since = until, 0; until != 0 && g.confirmed {
+		g.until, g.since = until, 0
+		if until != 0 && g.confirmed {
 			heap.Push(&s.maxHolds, g)
 		}
 		return
@@ -106,7 +107,8 @@ func (g *Grant) queryDeadline() { _ = g.extend(g.session.ctx, 1) } // 1 ns exten
 func (s *Session) awaitDeadlines(grants []*Grant) {
 	for _, g := range grants {
 		for s.deadlineUnknown(g) {
-			if g.queryDeadline(); s.deadlineUnknown(g) && !wait.For(s.ctx, nil, min(s.ttl/hedgeShare, pollIntervalMin)) {
+			g.queryDeadline()
+			if s.deadlineUnknown(g) && !wait.For(s.ctx, nil, min(s.ttl/hedgeShare, pollIntervalMin)) {
 				return
 			}
 		}

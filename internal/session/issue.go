@@ -56,7 +56,8 @@ func (s *Session) issue(ctx context.Context, c *fsm.Command, a *pendingAcquire, 
 		s.stamp(c, s.take(r, c.Identity))
 	}
 	if a != nil {
-		if a.sent = now; c.Owner == "" {
+		a.sent = now
+		if c.Owner == "" {
 			c.Owner = s.generatedOwner(c)
 		}
 		if a.awaitsResponse {
@@ -182,7 +183,9 @@ func (s *Session) issueWaiting() {
 
 // stamp sets c's header, which stays the same for every retry.
 func (s *Session) stamp(c *fsm.Command, seq fsm.Seq) {
-	c.Session, c.Incarnation, c.Seq = s.id, s.incarnation, seq
+	c.Session = s.id
+	c.Incarnation = s.incarnation
+	c.Seq = seq
 	c.Mark, c.Seen = s.window.mark, s.seen
 }
 

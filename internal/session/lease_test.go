@@ -80,7 +80,8 @@ func TestLeaseEndsBeforeTheKey(t *testing.T) {
 			sent := local(real)
 			for _, step := range []string{"way there", "way back"} {
 				d := time.Duration(rapid.Int64Range(0, int64(10*time.Second)).Draw(t, step))
-				if real += d; !rapid.Bool().Draw(t, "is paused") {
+				real += d
+				if !rapid.Bool().Draw(t, "is paused") {
 					machine += fsm.Instant(d)
 				}
 				if step == "way there" {
@@ -175,13 +176,15 @@ func TestWindowIsFull(t *testing.T) {
 	if n != fsm.WindowSize {
 		t.Errorf("%d numbers were given out", n)
 	}
-	if w.settle(2); w.mark != 1 || w.free(0) != 1 {
+	w.settle(2)
+	if w.mark != 1 || w.free(0) != 1 {
 		t.Errorf("mark %d, %d free", w.mark, w.free(0))
 	}
 	if seq := w.take(""); seq != fsm.WindowSize+2 {
 		t.Errorf("number %d after all but the second are in use", seq)
 	}
-	if w.settle(1); w.mark != 3 {
+	w.settle(1)
+	if w.mark != 3 {
 		t.Errorf("mark %d", w.mark)
 	}
 }

@@ -94,7 +94,8 @@ func TestMaxHoldAfterAStall(t *testing.T) {
 		taken := w.Taking(c.Mutex("x").WithMaxHold(3 * time.Minute).Acquire)
 		w.Stall(2 * time.Minute)
 		w.Release(held)
-		if synctest.Wait(); len(taken) == 0 {
+		synctest.Wait()
+		if len(taken) == 0 {
 			t.Error("not granted yet")
 		}
 		w.Release(<-taken)

@@ -43,13 +43,16 @@ func (c *Client) Watch(ctx context.Context, prefix string, after fsm.Index, yiel
 	for n := 0; ; n++ {
 		var failed error
 		for events, err := range b.Watch(ctx, prefix, after) {
-			if failed = err; err != nil {
+			failed = err
+			if err != nil {
 				break
 			}
 			if cluster != "" && events.Cluster != cluster { // after is an index of the lost cluster's log
 				return backend.ErrTooLate
 			}
-			n, after, cluster = 0, events.Index, events.Cluster
+			n = 0
+			after = events.Index
+			cluster = events.Cluster
 			if !yield(events) {
 				return nil
 			}

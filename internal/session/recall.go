@@ -50,7 +50,8 @@ func (g *Grant) Wanted() <-chan struct{} {
 func (s *Session) handleRecall(o *fsm.Outcome) {
 	//fault:recall-ignored false
 	if g := s.grants[o.Result.Grant]; g != nil {
-		if s.recalled(g, o.Result.At); o.Result.Value != 0 && g.cached != nil {
+		s.recalled(g, o.Result.At)
+		if o.Result.Value != 0 && g.cached != nil {
 			s.recalledUrgently(g)
 		}
 	} else if a := s.acquires[o.Key.Seq]; a != nil {
@@ -66,7 +67,8 @@ func (s *Session) handleRecall(o *fsm.Outcome) {
 func (s *Session) recalled(g *Grant, at fsm.Instant) {
 	if !g.wanted {
 		s.client.recalls.Add(1)
-		if g.wanted = true; g.recall != nil && g.recall.wanted != nil {
+		g.wanted = true
+		if g.recall != nil && g.recall.wanted != nil {
 			close(g.recall.wanted)
 		}
 		if g.cached != nil {
@@ -74,7 +76,8 @@ func (s *Session) recalled(g *Grant, at fsm.Instant) {
 		}
 	}
 	if s.isCached(g) && !s.retire(g) {
-		if s.cache.unanswered[g] = at; s.cache.keepAt == 0 {
+		s.cache.unanswered[g] = at
+		if s.cache.keepAt == 0 {
 			s.cache.keepAt = s.now() + keepDelay
 			s.wakeRenewals()
 		}
@@ -86,7 +89,8 @@ func (s *Session) recalled(g *Grant, at fsm.Instant) {
 // its turn. mu must be held.
 func (s *Session) recalledUrgently(g *Grant) {
 	slot := g.cached.slot
-	if slot.pausedUntil = max(slot.pausedUntil, s.now()+urgentPause); s.isCached(g) {
+	slot.pausedUntil = max(slot.pausedUntil, s.now()+urgentPause)
+	if s.isCached(g) {
 		s.keep(g)
 	}
 }
@@ -109,7 +113,8 @@ func (s *Session) keep(g *Grant) <-chan struct{} {
 	if r.kept != nil {
 		return r.kept
 	}
-	if r.kept = make(chan struct{}); g.cached != nil {
+	r.kept = make(chan struct{})
+	if g.cached != nil {
 		g.pin()
 	}
 	c, done := fsm.Command{Op: fsm.OpKeep, Grant: g.id, Token: g.token}, r.kept
@@ -129,7 +134,8 @@ func (g *Grant) kept(r *fsm.Result) {
 	s.mu.Lock()
 	switch {
 	case r.Status == fsm.StatusOK:
-		if s.leaveCache(g); r.Value != 0 {
+		s.leaveCache(g)
+		if r.Value != 0 {
 			s.recalled(g, r.At)
 		}
 	case g.cached != nil && g.cause == nil && g.upgrades.running == 0:

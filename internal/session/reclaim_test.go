@@ -79,7 +79,8 @@ func TestReclaimGrant(t *testing.T) {
 					t.Fatal("two callers hold the lock")
 				}
 				require.NoError(t, (<-first)())
-				if synctest.Wait(); len(second) == 1 { // an election has rejected it instead
+				synctest.Wait()
+				if len(second) == 1 { // an election has rejected it instead
 					require.NoError(t, (<-second)())
 				}
 				w.WantIdle("x")
@@ -100,7 +101,8 @@ func TestReclaimWait(t *testing.T) {
 				synctest.Wait()
 				mine := w.start(acquire, c)
 				w.Release(held)
-				if synctest.Wait(); len(mine) != 1 {
+				synctest.Wait()
+				if len(mine) != 1 {
 					t.Fatalf("the wait was not reclaimed: %+v", w.Show("x"))
 				}
 				require.NoError(t, (<-mine)())
@@ -147,7 +149,8 @@ func TestReclaimReaders(t *testing.T) {
 		}
 		c, _ := w.restart(func(old *lockapi.Client) { lockTwice(old) })
 		l := lockTwice(c)
-		if l.Unlock(); w.Show("x").Holds != 1 {
+		l.Unlock()
+		if w.Show("x").Holds != 1 {
 			t.Errorf("%+v", w.Show("x"))
 		}
 		l.Unlock()

@@ -72,7 +72,8 @@ func (s *Session) renewUntilEnd() {
 		s.expire(now)
 		s.warnIfDue(now)
 		s.keepRecalled(now)
-		if s.sweepCache(now); len(s.cache.grants) > 0 {
+		s.sweepCache(now)
+		if len(s.cache.grants) > 0 {
 			next = min(next, s.renewCacheAt())
 		}
 		if s.renewals.lastEvent > s.seen && s.renewals.inFlight == 0 {

@@ -31,7 +31,8 @@ func (o *outage) fail(ctx context.Context, call string) error {
 	if call != o.call || !time.Now().Before(o.until) {
 		return nil
 	}
-	if o.failures.Add(1); o.err == nil {
+	o.failures.Add(1)
+	if o.err == nil {
 		_, err := sessiontest.Hang(ctx)
 		return err
 	}
@@ -126,7 +127,8 @@ func TestSessionEndsBeforeItIsAttached(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		o := &outage{Backend: w.Machine.Another(), call: "attach", until: time.Now().Add(2 * ttl)}
 		c := w.clientOf(o, lockapi.Options{})
-		if w.Release(w.Acquire(c.Mutex("x"))); c.Session() != 2 {
+		w.Release(w.Acquire(c.Mutex("x")))
+		if c.Session() != 2 {
 			t.Errorf("session %d", c.Session())
 		}
 	})

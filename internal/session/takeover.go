@@ -51,7 +51,8 @@ func (s *Session) takeOver(nonce fsm.Nonce) (*Resumed, error) {
 		return nil, err
 	}
 	s.mu.Lock()
-	if s.incarnation, s.life = r.Incarnation, time.Duration(left.TTL); s.client.capabilities.Expiry {
+	s.incarnation, s.life = r.Incarnation, time.Duration(left.TTL)
+	if s.client.capabilities.Expiry {
 		s.ttl = s.life
 	}
 	s.lease.margin = marginOf(s.ttl)
@@ -81,11 +82,14 @@ func (s *Session) adopt(left *fsm.SessionView) (grants []*Grant, waits []*Waitin
 		}
 		first := v.Names[0]
 		at := holdKey{first.Name, v.Owner}
-		if depth[at]++; first.Kind == fsm.KindSemaphore {
+		depth[at]++
+		if first.Kind == fsm.KindSemaphore {
 			depth[at] = 1
 		}
 		g := s.allocGrant(v.Grant, first.LockSpec, first.Token, v.Since, v.Until)
-		g.owner, g.rest, g.count = v.Owner, v.Names[1:], depth[at]
+		g.owner = v.Owner
+		g.rest = v.Names[1:]
+		g.count = depth[at]
 		if run := v.Run; run.Job != "" {
 			g.run = &jobRun{name: run.Job, token: run.Token, began: s.now() - time.Duration(run.Running)}
 		}

@@ -55,7 +55,8 @@ func (s *Session) warnAt() (at time.Duration, ok bool) {
 func (s *Session) warnIfDue(now time.Duration) {
 	if at, ok := s.warnAt(); ok && now >= at && now < s.lease.sessionUntil() {
 		held := s.heldGrants()
-		if s.warned = len(held) > 0; s.warned {
+		s.warned = len(held) > 0
+		if s.warned {
 			s.client.warnings.add(Warning{Kind: WarnEndangered, Grants: held, Until: s.wallTime(s.lease.sessionUntil())})
 		}
 	}

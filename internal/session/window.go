@@ -86,7 +86,8 @@ func (w *window) settle(seq fsm.Seq) {
 		return
 	}
 	if u.identity != "" {
-		if w.has[u.identity]--; w.has[u.identity] == 0 {
+		w.has[u.identity]--
+		if w.has[u.identity] == 0 {
 			delete(w.has, u.identity)
 		}
 	}

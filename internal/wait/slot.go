@@ -19,7 +19,8 @@ type Slot struct {
 func (s *Slot) Restrict(may func(identity string) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.may = may; !s.busy {
+	s.may = may
+	if !s.busy {
 		s.next()
 	}
 }
@@ -58,7 +59,8 @@ func (s *Slot) Leave() {
 
 func (s *Slot) next() {
 	t := s.waiting.Next(s.may)
-	if s.busy = t != nil; s.busy {
+	s.busy = t != nil
+	if s.busy {
 		close(t.Value)
 	}
 }

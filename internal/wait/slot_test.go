@@ -28,7 +28,8 @@ func TestSlot(t *testing.T) {
 		}
 		want := func(what string, all ...string) {
 			t.Helper()
-			if synctest.Wait(); !slices.Equal(order, all) {
+			synctest.Wait()
+			if !slices.Equal(order, all) {
 				t.Errorf("%s: %v, not %v", what, order, all)
 			}
 			order = nil

@@ -84,7 +84,8 @@ func (q *Turns[T]) first(may func(identity string) bool) (latest *line[T]) {
 // Remove removes a value that is still queued.
 func (q *Turns[T]) Remove(t *Turn[T]) {
 	l := t.line
-	if l.waiting.Remove(t.element); l.waiting.Len() == 0 {
+	l.waiting.Remove(t.element)
+	if l.waiting.Len() == 0 {
 		q.order.Remove(l.element)
 		delete(q.lines, l.identity)
 	}

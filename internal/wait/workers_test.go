@@ -41,7 +41,8 @@ func TestIdleWorkers(t *testing.T) {
 		kept := weak.Make(used)
 		w.Go(func() { used[0]++ })
 		synctest.Wait()
-		if runtime.GC(); kept.Value() != nil {
+		runtime.GC()
+		if kept.Value() != nil {
 			t.Error("it is kept")
 		}
 	})

@@ -78,7 +78,8 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 // Unmarshal implements encoding.CodecV2.
 func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	if r, ok := v.(Received); ok {
-		if v = r.Admit(data.Len()); v == nil {
+		v = r.Admit(data.Len())
+		if v == nil {
 			return nil
 		}
 	}

@@ -52,7 +52,8 @@ func (p *Packer) Response(k fsm.Key, r *fsm.Result, err error) {
 	o := fsm.Outcome{Kind: fsm.OutcomeResponse, Key: k, Pos: -1, Result: *r}
 	if err != nil {
 		var refused *lockdv1.Refused
-		if o.Result, refused = convertError(err); refused != nil {
+		o.Result, refused = convertError(err)
+		if refused != nil {
 			p.Refused(k, refused)
 			return
 		}
@@ -79,7 +80,8 @@ func (p *Packer) added(size int) {
 		wait.Wake(p.wake)
 	}
 	p.size += size
-	if p.frameSize += size; p.frameSize >= packSize {
+	p.frameSize += size
+	if p.frameSize >= packSize {
 		p.seal()
 	}
 }

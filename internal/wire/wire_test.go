@@ -54,11 +54,13 @@ func TestCommandsRoundTrip(t *testing.T) {
 			names = append(names, fmt.Sprint(i, n))
 		}
 		want = append(want, *acquire(fsm.Seq(i+1), names...))
-		if p.Command(fsm.AppendCommand(nil, &want[i])); i%300 == 0 {
+		p.Command(fsm.AppendCommand(nil, &want[i]))
+		if i%300 == 0 {
 			frames = p.Take(frames)
 		}
 	}
-	if frames = p.Take(frames); p.Size() != 0 || len(p.Take(nil)) != 0 {
+	frames = p.Take(frames)
+	if p.Size() != 0 || len(p.Take(nil)) != 0 {
 		t.Error("the packer is not empty after Take")
 	}
 	var r CommandReader

@@ -62,7 +62,9 @@ type Variant struct {
 // WithScript returns the variant with count servers that a script controls. The script's first
 // argument is the command; more lists its commands other than start and ready.
 func (v Variant) WithScript(count int, script string, more ...string) Variant {
-	v.Servers, v.Start, v.Ready = count, "exec "+script+" start", "exec "+script+" ready"
+	v.Servers = count
+	v.Start = "exec " + script + " start"
+	v.Ready = "exec " + script + " ready"
 	commands := map[string]*string{"leader": &v.Leader, "backup": &v.Backup, "restore": &v.Restore}
 	for _, name := range more {
 		*commands[name] = "exec " + script + " " + name
@@ -108,7 +110,8 @@ func (s *session) execute(r driver.Request) (response driver.Response, err error
 		s.acquire, err = s.Connect(ctx, Config{Name: r.Name, Hosts: r.Endpoints, TTL: s.ttl})
 	case "acquire":
 		s.grant, err = s.acquire(ctx, r.Locks[0].Name, time.Duration(r.WaitMillis)*time.Millisecond)
-		if response.OK = s.grant != nil; response.OK && s.grant.Token != 0 {
+		response.OK = s.grant != nil
+		if response.OK && s.grant.Token != 0 {
 			response.Tokens = []driver.Token{driver.Token(s.grant.Token)}
 		}
 	case "check":

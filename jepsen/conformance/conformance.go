@@ -133,7 +133,8 @@ func (s *Suite) Run(ctx context.Context) ([]Result, error) {
 			if ctx.Err() != nil {
 				return
 			}
-			if results[i] = r; s.Progress != nil {
+			results[i] = r
+			if s.Progress != nil {
 				s.Progress(r)
 			}
 		})

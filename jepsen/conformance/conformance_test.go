@@ -117,7 +117,8 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 			for try := range 5 {
 				s := s
 				s.Prefix = fmt.Sprint(try)
-				if results = run(t, s, c.bug, c.only); !slices.ContainsFunc(results, missed) {
+				results = run(t, s, c.bug, c.only)
+				if !slices.ContainsFunc(results, missed) {
 					return
 				}
 			}

@@ -89,7 +89,8 @@ func (c *conn) serve(s state) {
 func readHead(r *bufio.Reader) (head string, err error) {
 	for len(head) < http.DefaultMaxHeaderBytes {
 		line, err := r.ReadSlice('\n')
-		if head += string(line); err != nil || strings.TrimSpace(string(line)) == "" {
+		head += string(line)
+		if err != nil || strings.TrimSpace(string(line)) == "" {
 			return head, err
 		}
 	}
@@ -101,7 +102,8 @@ func (c *conn) relay(from *bufio.Reader, isRequest bool) {
 	var line []byte
 	for len(line) < lineSizeMax {
 		part, err := from.ReadSlice('\n')
-		if line = append(line, part...); err == bufio.ErrBufferFull {
+		line = append(line, part...)
+		if err == bufio.ErrBufferFull {
 			continue
 		} else if err != nil {
 			return // a broken connection can end in the middle of a line

@@ -94,7 +94,8 @@ func (n *network) brokenRule(m *message, parseErr error) string {
 	case parseErr != nil:
 		return "Requests: each line is a JSON object, in which ids are numbers and grants are strings"
 	case m.conn.secret == "":
-		if m.conn.secret = m.Secret; m.Op != "open" || len(m.Secret) != 64 {
+		m.conn.secret = m.Secret
+		if m.Op != "open" || len(m.Secret) != 64 {
 			return "Connect: the first line is open, with a secret of 32 bytes in hexadecimal"
 		}
 		return ""

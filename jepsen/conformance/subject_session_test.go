@@ -80,7 +80,8 @@ func (s *subject) transmit(id int64) {
 	if s.conn == nil || !p.last.IsZero() || heldBack {
 		return
 	}
-	if p.last = time.Now(); p.first.IsZero() || s.bug == "counts from the retry" {
+	p.last = time.Now()
+	if p.first.IsZero() || s.bug == "counts from the retry" {
 		p.first = p.last
 	}
 	p.request["id"], p.request["mark"], p.request["seen"] = id, s.mark, s.seen
@@ -171,7 +172,8 @@ func (s *subject) disconnect() {
 	s.conn = nil
 	s.failures++
 	for id, p := range maps.Clone(s.pending) {
-		if p.last = (time.Time{}); s.bug == "retries with a new id" && p.request["op"] == "acquire" {
+		p.last = (time.Time{})
+		if s.bug == "retries with a new id" && p.request["op"] == "acquire" {
 			delete(s.pending, id)
 			s.send(p.request, p.then)
 		}
@@ -222,7 +224,8 @@ func (s *subject) receiveResponse(l line) {
 	if p == nil {
 		return
 	}
-	if s.failures = 0; l.Status == "retry" {
+	s.failures = 0
+	if l.Status == "retry" {
 		p.last = time.Time{}
 		return
 	}

@@ -112,7 +112,8 @@ func (s *subject) change(r driver.Request, h *hold, answer func(bool)) {
 		return
 	}
 	request := fields{"op": r.Op, "grant": h.result.Grant}
-	if h.ended = r.Op == "release"; !h.ended {
+	h.ended = r.Op == "release"
+	if !h.ended {
 		request["max_hold_ms"] = r.MaxHoldMillis
 	}
 	s.send(request, func(l line) {

@@ -47,7 +47,8 @@ func (r *ednReader) errorf(what string) error {
 
 // values parses values up to the closing bracket end, or to the end of the input if end is 0.
 func (r *ednReader) values(end byte) ([]any, error) {
-	if r.depth++; r.depth > ednDepthMax {
+	r.depth++
+	if r.depth > ednDepthMax {
 		return nil, r.errorf("values nested too deep")
 	}
 	defer func() { r.depth-- }()
@@ -80,7 +81,8 @@ func (r *ednReader) values(end byte) ([]any, error) {
 
 // value parses one value.
 func (r *ednReader) value() (any, error) {
-	if r.skipSpace(); r.at == len(r.text) {
+	r.skipSpace()
+	if r.at == len(r.text) {
 		return nil, r.errorf("unexpected end of input, want a value")
 	}
 	c := r.text[r.at]
@@ -118,7 +120,8 @@ func (r *ednReader) tagged() (any, error) {
 	if r.word(r.at) == "" {
 		return nil, r.errorf("# without a tag")
 	}
-	if r.depth++; r.depth > ednDepthMax {
+	r.depth++
+	if r.depth > ednDepthMax {
 		return nil, r.errorf("values nested too deep")
 	}
 	defer func() { r.depth-- }()

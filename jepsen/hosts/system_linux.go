@@ -79,7 +79,8 @@ func openDevice(address netip.Addr) (*os.File, error) {
 	}
 	set := func(fd int, device string, op uint, flags uint16, ip []byte) error {
 		request, _ := unix.NewIfreq(device) // fails only for long names
-		if request.SetUint16(flags); ip != nil {
+		request.SetUint16(flags)
+		if ip != nil {
 			_ = request.SetInet4Addr(ip) // fails only for IPv6
 		}
 		return unix.IoctlIfreq(fd, op, request)

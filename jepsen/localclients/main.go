@@ -44,7 +44,8 @@ func main() {
 func run(dir, kind string, load *workload.Load) error {
 	ctx, done := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer done()
-	if load.Names = workload.Names(kind, ""); load.Names == nil {
+	load.Names = workload.Names(kind, "")
+	if load.Names == nil {
 		return fmt.Errorf("unknown workload %q", kind)
 	}
 	url := "local://" + dir

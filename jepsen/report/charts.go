@@ -128,7 +128,8 @@ func (d *drawing) intervals() {
 		}
 		s := &all[i]
 		s.From, s.To, s.PerSecond = fmt.Sprintf("%.0f", from), fmt.Sprintf("%.0f", to), float64(s.Answers)/(to-from)
-		if slices.Sort(took[i]); len(took[i]) > 0 {
+		slices.Sort(took[i])
+		if len(took[i]) > 0 {
 			s.Median, s.Slowest = formatDuration(took[i][len(took[i])/2]), formatDuration(took[i][len(took[i])-1])
 		}
 	}

@@ -31,7 +31,8 @@ const characterWidth = 6.4
 
 func (d *drawing) span(begin, end int64, class, text, title string) span {
 	s := span{X: d.Time.at(begin), W: max(2, d.Time.at(end)-d.Time.at(begin)), Class: class, Text: text, Title: title}
-	if s.TextX = s.X + 3; widthOf(text) > s.W-4 {
+	s.TextX = s.X + 3
+	if widthOf(text) > s.W-4 {
 		s.Text = ""
 	}
 	return s
@@ -92,7 +93,8 @@ func (d *drawing) faults() {
 	first, to := len(d.Rows), make(map[string][]string)
 	for _, f := range sorted {
 		i := slices.IndexFunc(d.Rows[first:], func(r row) bool { return r.Name == f.Name })
-		if i += first; i < first {
+		i += first
+		if i < first {
 			i = len(d.Rows)
 			d.Rows = append(d.Rows, row{Name: f.Name})
 		}

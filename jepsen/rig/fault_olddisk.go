@@ -20,7 +20,9 @@ import (
 // the latest one.
 func returnOldDisk(ctx context.Context, r *Rig, rng *rand.Rand) (undo func() error, hit string, err error) {
 	order := rng.Perm(len(r.Nodes))
-	replaced, late, others := r.Nodes[order[0]], r.Nodes[order[1]], order[2:]
+	replaced := r.Nodes[order[0]]
+	late := r.Nodes[order[1]]
+	others := order[2:]
 	r.lead(ctx, late)
 	if err := r.replace(ctx, replaced); err != nil {
 		return r.restoreMembers, replaced.ID + " (failed)", nil

@@ -84,7 +84,9 @@ func (r *Rig) replaceTwice(ctx context.Context, n, first, second *Node) error {
 // which still leaves a quorum.
 func replaceAndLose(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 	order := rng.Perm(len(r.Nodes))
-	replaced, stays, lost := r.Nodes[order[0]], r.Nodes[order[1]], r.Nodes[order[2]]
+	replaced := r.Nodes[order[0]]
+	stays := r.Nodes[order[1]]
+	lost := r.Nodes[order[2]]
 	hit := fmt.Sprintf("%s, and then %s", replaced.ID, lost.ID)
 	if r.replaceTwice(ctx, replaced, stays, lost) != nil {
 		return r.restoreMembers, hit + " (failed)", nil

@@ -31,9 +31,12 @@ func slowFaults() []Fault {
 func slowDisks(name string, who selector) Fault {
 	return Fault{Name: name, target: targetSlow, probe: canFreeze,
 		begin: func(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
-			nodes, most, hit := who(ctx, r, rng), slowness[rng.IntN(len(slowness))], ""
+			nodes := who(ctx, r, rng)
+			most := slowness[rng.IntN(len(slowness))]
+			hit := ""
 			pause := func(time.Duration) time.Duration { return most }
-			if hit = fmt.Sprintf("%s, %v", idsOf(nodes), most); rng.IntN(2) == 0 {
+			hit = fmt.Sprintf("%s, %v", idsOf(nodes), most)
+			if rng.IntN(2) == 0 {
 				hit += " after a ramp-up"
 				pause = func(since time.Duration) time.Duration { return most * min(since, growsFor) / growsFor }
 			}

@@ -76,7 +76,8 @@ func (n *Nemesis) next(together int) (chosen []Fault) {
 	var later []Fault
 	for len(chosen) < together {
 		if len(n.queue) == 0 {
-			if n.queue = n.shuffled(); len(later) >= len(n.queue) {
+			n.queue = n.shuffled()
+			if len(later) >= len(n.queue) {
 				n.queue = nil
 				return chosen // no other fault can be added
 			}
@@ -115,7 +116,8 @@ func (n *Nemesis) inject(ctx context.Context, faults []Fault) (err error) {
 		if err != nil {
 			return fmt.Errorf("%s: %w", f.Name, err)
 		}
-		if e.Target = hit; f.serves {
+		e.Target = hit
+		if f.serves {
 			e.Serves = time.Now()
 		}
 		undo, n.events = append(undo, u), append(n.events, e)

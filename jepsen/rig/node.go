@@ -79,7 +79,9 @@ func (n *Node) start() error {
 		}
 		writeMark(n.log, endMark)
 	}()
-	n.cmd, n.exited, n.stopped = cmd, done, false
+	n.cmd = cmd
+	n.exited = done
+	n.stopped = false
 	return nil
 }
 

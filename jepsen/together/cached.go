@@ -65,7 +65,9 @@ func (c *cacher) run(ctx context.Context) {
 		if err != nil {
 			continue
 		}
-		c.client, c.stats, c.fetched = client, lockapi.CacheStats{}, make(map[lockapi.Token]int64)
+		c.client = client
+		c.stats = lockapi.CacheStats{}
+		c.fetched = make(map[lockapi.Token]int64)
 		life, end := context.WithTimeout(ctx, lifeMin+c.upTo(lifeMin))
 		var watching sync.WaitGroup
 		for _, name := range c.quiet {

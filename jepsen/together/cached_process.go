@@ -178,7 +178,9 @@ func (w *world) endPause(ctx context.Context, e history.Event, rng *rand.Rand) (
 	lasts := time.Duration(rng.Int64N(int64(ttl)))
 	switch n := rng.IntN(8); {
 	case n == 0:
-		e.What, e.Kind, e.To = "a process is killed: "+e.By, history.Killed, e.From+int64(longTTL)
+		e.What = "a process is killed: " + e.By
+		e.Kind = history.Killed
+		e.To = e.From + int64(longTTL)
 		w.record(e)
 		return true
 	case n < 6:

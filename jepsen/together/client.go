@@ -115,7 +115,8 @@ func (c *client) nextName(names []string) string {
 	visits := c.way.on != guardedOnly && c.way.on != prefixesOnly && c.way.on != pairOnly
 	if now := history.HostClock(); now > c.nextVisit && len(c.quiet) > 0 && visits {
 		due := c.nextVisit > 0
-		if c.nextVisit = now + c.rng.Int64N(2*int64(visitEvery)); due {
+		c.nextVisit = now + c.rng.Int64N(2*int64(visitEvery))
+		if due {
 			names = c.quiet
 		}
 	}
@@ -169,8 +170,11 @@ func (c *client) attempt(ctx context.Context) bool {
 	if h.name != "" {
 		t.Name = h.name
 	}
-	t.Token, t.NoExpiry, t.Unconditional = h.token, h.until == never && h.valid == nil, h.unconditional
-	if t.Revision = h.revision; h.to > 0 {
+	t.Token = h.token
+	t.NoExpiry = h.until == never && h.valid == nil
+	t.Unconditional = h.unconditional
+	t.Revision = h.revision
+	if h.to > 0 {
 		t.From, t.To = h.from, h.to
 		return true
 	}
@@ -206,7 +210,8 @@ func (c *client) work(ctx context.Context, h *hold, t *history.Attempt) {
 		if t.From == 0 {
 			t.From = now
 		}
-		if t.To = max(t.From, now-h.reaction); now > c.workUntil(end, t) {
+		t.To = max(t.From, now-h.reaction)
+		if now > c.workUntil(end, t) {
 			return
 		}
 		if h.renew != nil && now > renewed+int64(ttl/3) {

@@ -116,11 +116,13 @@ func (c *worker) work(ctx context.Context, grant *driver.Grant, lasts time.Durat
 		now := history.HostClock() // before the check, so that the recorded lease never exceeds the real one
 		valid, err := grant.Check(ctx)
 		p.checks.RUnlock()
-		if p.expect(err); !valid {
+		p.expect(err)
+		if !valid {
 			t.Lost = err == nil
 			return
 		}
-		if t.From, t.To = from, now; now >= c.workUntil(from+int64(lasts), t) {
+		t.From, t.To = from, now
+		if now >= c.workUntil(from+int64(lasts), t) {
 			return
 		}
 		if maxHold && c.rng.IntN(50) == 0 {

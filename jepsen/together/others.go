@@ -162,7 +162,8 @@ func (w *world) try(ctx context.Context, token, address, name string, what attem
 		"Bearer "+token); err != nil {
 		return
 	}
-	if a.To = history.HostClock(); !what.harmless {
+	a.To = history.HostClock()
+	if !what.harmless {
 		a.Kind = history.Forbidden
 	}
 	w.record(a)

@@ -51,7 +51,8 @@ func (g *guest) allow(may bool) error {
 	if err := os.Rename(g.policy+".new", g.policy); err != nil {
 		return err
 	}
-	if g.revoked = 0; !may {
+	g.revoked = 0
+	if !may {
 		g.revoked = history.HostClock()
 	}
 	return nil

@@ -78,7 +78,8 @@ func (c *client) contend(ctx context.Context) error {
 		return err
 	}
 	r.update(func() {
-		if h.acquired = r.now(); len(grant.Tokens) > 0 {
+		h.acquired = r.now()
+		if len(grant.Tokens) > 0 {
 			h.token, h.hasToken = uint64(grant.Tokens[0]), true
 		}
 		r.history.holds = append(r.history.holds, h)
@@ -101,7 +102,11 @@ func (c *client) work(ctx context.Context, grant *driver.Grant, h *hold) error {
 			return nil
 		}
 		if !held {
-			r.update(func() { h.ended, h.lost, h.unsure = r.now(), true, err != nil })
+			r.update(func() {
+				h.ended = r.now()
+				h.lost = true
+				h.unsure = err != nil
+			})
 			return err
 		}
 		r.update(func() { h.confirmed = sent })
@@ -115,7 +120,8 @@ func (c *client) work(ctx context.Context, grant *driver.Grant, h *hold) error {
 			_ = r.counter.Write(workload.WriteRequest{Token: h.token, Fenced: seen.Fenced + 1, Unfenced: seen.Unfenced + 1})
 			h.wrote = r.now()
 			r.history.updates = append(r.history.updates, h.wrote)
-			if done = h.wrote > until && !r.pinned; done {
+			done = h.wrote > until && !r.pinned
+			if done {
 				h.ended = h.wrote
 			}
 		})

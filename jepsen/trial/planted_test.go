@@ -47,7 +47,8 @@ func TestPlantedAdapterBugs(t *testing.T) {
 			// Whether a run exposes a bug depends on timing.
 			var r trial.Result
 			for seed := range uint64(5) {
-				if r = runTrial(t, file, c.fault, seed); r.Verdict == trial.Broken || c.reasons == "" {
+				r = runTrial(t, file, c.fault, seed)
+				if r.Verdict == trial.Broken || c.reasons == "" {
 					break
 				}
 			}

@@ -163,7 +163,9 @@ func kill(servers ...*server) {
 // command runs a shell command on a server, with its output in the server's log.
 func (r *run) command(ctx context.Context, s *server, line string, env ...string) error {
 	cmd := exec.CommandContext(ctx, "sh", "-c", line)
-	cmd.Env, cmd.Stdout, cmd.Stderr = slices.Concat(os.Environ(), r.Program.Env, s.env, env), s.log, s.log
+	cmd.Env = slices.Concat(os.Environ(), r.Program.Env, s.env, env)
+	cmd.Stdout = s.log
+	cmd.Stderr = s.log
 	if err := s.host.Enter(cmd.Start); err != nil {
 		return err
 	}

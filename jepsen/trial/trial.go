@@ -96,7 +96,8 @@ type run struct {
 // adapter exited, the fault could not be injected, or ctx ended. No process or mount remains.
 func (t Trial) Run(ctx context.Context) (result Result, err error) {
 	result = Result{Fault: t.Fault.Name, Seed: t.Seed, Verdict: NotRun}
-	if result.Reason = t.Fault.Inapplicable(t.Service); result.Reason != "" {
+	result.Reason = t.Fault.Inapplicable(t.Service)
+	if result.Reason != "" {
 		return result, nil
 	}
 	if err := hosts.Supported(); err != nil && t.needsHosts() {

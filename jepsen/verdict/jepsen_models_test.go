@@ -157,7 +157,8 @@ func jepsenRun(rng *rand.Rand, r jepsenModel) ([]jepsenOp, string) {
 			o := &ops[c.at]
 			c.fence = 0
 			if o.acquire && r.fences && rng.IntN(4) > 0 {
-				if c.fence = state.highest + 1; state.count > 0 && state.owner == c.client && state.fence > 0 {
+				c.fence = state.highest + 1
+				if state.count > 0 && state.owner == c.client && state.fence > 0 {
 					c.fence = state.fence
 				}
 				if rng.IntN(15) == 0 {

@@ -88,7 +88,8 @@ func (s unionFind) find(name string) string {
 }
 
 func (s unionFind) union(a, b string) {
-	if a, b = s.find(a), s.find(b); a != b {
+	a, b = s.find(a), s.find(b)
+	if a != b {
 		s[b] = a
 	}
 }

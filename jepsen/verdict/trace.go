@@ -121,7 +121,8 @@ func (j *lockChecker) holders() []history.Attempt {
 func (j *lockChecker) exclusion() {
 	var all []history.Attempt
 	for _, t := range j.holders() {
-		if t = excused(j.trace, t); t.From > 0 {
+		t = excused(j.trace, t)
+		if t.From > 0 {
 			all = append(all, protectedParts(j.trace, t)...)
 		}
 	}

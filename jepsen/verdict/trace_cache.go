@@ -57,7 +57,9 @@ func (j *lockChecker) refusedTries() {
 // mayHaveWaiter reports whether a request might have waited between two holds of one cached grant.
 // A request can outlive its attempt, but without faults its recall would have prevented the second.
 func (j *lockChecker) mayHaveWaiter(before, after *history.Attempt) bool {
-	from, to, healthy := before.Requested, after.From, false
+	from := before.Requested
+	to := after.From
+	healthy := false
 	for _, e := range j.trace.Events {
 		healthy = healthy || e.Kind == history.Healthy && e.From < from && to < e.To
 		outlives := e.Kind == history.Killed || e.Kind == history.Partitioned

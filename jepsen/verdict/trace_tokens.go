@@ -43,7 +43,8 @@ func tokenFindings(s *history.Trace) []Finding {
 	var granted, held []*history.Attempt
 	for i := range s.Attempts {
 		if t := &s.Attempts[i]; t.Token != 0 {
-			if granted = append(granted, t); t.From > 0 {
+			granted = append(granted, t)
+			if t.From > 0 {
 				held = append(held, t)
 			}
 		}

@@ -148,10 +148,13 @@ func (s *session) release(ctx context.Context) (alive bool) {
 // non-exclusive lock.
 func (s *session) store(ctx context.Context) (alive bool) {
 	c := s.client
-	h, at, value := held{}, 0, ""
+	h := held{}
+	at := 0
+	value := ""
 	for range 4 { // look for an exclusive hold
 		h = s.held[c.rng.IntN(len(s.held))]
-		if at = c.rng.IntN(len(h.wants)); h.wants[at].Mode == history.Exclusive {
+		at = c.rng.IntN(len(h.wants))
+		if h.wants[at].Mode == history.Exclusive {
 			break
 		}
 	}

@@ -173,7 +173,11 @@ func (s *session) attach(ctx context.Context, index int) error {
 // numbered assigns the session's next sequence number to a command.
 func (s *session) numbered(cmd fsm.Command) fsm.Command {
 	s.seq++
-	cmd.Session, cmd.Incarnation, cmd.Seq, cmd.Mark, cmd.Seen = s.id, 1, s.seq, s.seq, s.seen
+	cmd.Session = s.id
+	cmd.Incarnation = 1
+	cmd.Seq = s.seq
+	cmd.Mark = s.seq
+	cmd.Seen = s.seen
 	return cmd
 }
 

@@ -68,7 +68,10 @@ const EngineName = "engine"
 
 // Names returns a workload's locks, with the given prefix, or nil if there is no such workload.
 func Names(workload, prefix string) []Name {
-	a, b, c, s := prefix+"a", prefix+"b", prefix+"c", prefix+"s"
+	a := prefix + "a"
+	b := prefix + "b"
+	c := prefix + "c"
+	s := prefix + "s"
 	switch workload {
 	case "mutex":
 		return []Name{{Name: a}, {Name: b}}

@@ -48,7 +48,8 @@ func TestObserve(t *testing.T) {
 	seen := 0
 	for leader, err := range election.Observe(ctx, newClient(t, machine), "seat", time.Millisecond) {
 		if seen == len(steps) {
-			if seen++; !errors.Is(err, context.Canceled) || leader != (election.Leader{}) {
+			seen++
+			if !errors.Is(err, context.Canceled) || leader != (election.Leader{}) {
 				t.Errorf("at the end: %+v, %v", leader, err)
 			}
 			continue
@@ -80,7 +81,8 @@ func TestObserveInvalid(t *testing.T) {
 	}{{"", 0}, {"seat", -1}} {
 		n := 0
 		for _, err := range election.Observe(t.Context(), c, bad.name, bad.interval) {
-			if n++; !errors.Is(err, lockapi.ErrInvalid) {
+			n++
+			if !errors.Is(err, lockapi.ErrInvalid) {
 				t.Errorf("%+v: %v", bad, err)
 			}
 		}

@@ -119,7 +119,8 @@ func (b *Backend) run(under *call, c *fsm.Command, work func() (fsm.Result, erro
 	response, err := work()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if under.result = response; err != nil {
+	under.result = response
+	if err != nil {
 		under.err = b.failure(err)
 	}
 	delete(b.calls, c.Key())

@@ -62,7 +62,8 @@ func (b *Backend) follow(a *acquire) {
 		case fsm.ChangeGranted:
 			b.accept(next)
 			b.enter(next, &c)
-			if names++; names == len(next.command.Specs) {
+			names++
+			if names == len(next.command.Specs) {
 				next, names = a, 0
 			}
 		case fsm.ChangeEnded:
@@ -122,7 +123,8 @@ func (b *Backend) leave(c *fsm.Change) {
 	}
 	of := changedHold(c)
 	h := b.holds[of]
-	if h.grants--; h.grants > 0 {
+	h.grants--
+	if h.grants > 0 {
 		return
 	}
 	delete(b.holds, of)

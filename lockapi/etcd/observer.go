@@ -59,8 +59,12 @@ func (o *observer) add(name string, kv *mvccpb.KeyValue) {
 func enterAs(w fsm.LockSpec, ours bool, acquire func(fsm.LockSpec) fsm.Result) (fsm.LockSpec, fsm.Result) {
 	r := acquire(w)
 	if !ours && r.Status == fsm.StatusKindConflict {
-		w.Kind, w.Mode, w.Permits, w.Limit = fsm.KindSemaphore, fsm.Counted, 1, 1
-		if r = acquire(w); r.Status == fsm.StatusLimitConflict {
+		w.Kind = fsm.KindSemaphore
+		w.Mode = fsm.Counted
+		w.Permits = 1
+		w.Limit = 1
+		r = acquire(w)
+		if r.Status == fsm.StatusLimitConflict {
 			w.Permits, w.Limit = fsm.Permits(r.Value), fsm.Permits(r.Value)
 			r = acquire(w)
 		}

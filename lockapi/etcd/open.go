@@ -56,7 +56,9 @@ func configOf(u *url.URL) (c clientv3.Config, prefix string, err error) {
 		return value
 	}
 	prefix = take("prefix")
-	ca, cert, key := take("ca"), take("cert"), take("key")
+	ca := take("ca")
+	cert := take("cert")
+	key := take("key")
 	scheme := "http://"
 	if u.Scheme == "etcds" || ca+cert+key != "" {
 		scheme = "https://"

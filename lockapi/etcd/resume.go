@@ -91,7 +91,9 @@ func (b *Backend) takeRecord(ctx context.Context, s *session) error {
 	if r.Secret != s.secret {
 		return errSecret
 	}
-	s.label, s.ttl, r.Process = r.Label, time.Duration(r.TTL), b.process
+	s.label = r.Label
+	s.ttl = time.Duration(r.TTL)
+	r.Process = b.process
 	same := clientv3.Compare(clientv3.ModRevision(key), "=", found.Kvs[0].ModRevision)
 	written, err := b.client.Txn(ctx).If(same).Then(clientv3.OpPut(key, encodeValue(r),
 		clientv3.WithIgnoreLease())).Commit()

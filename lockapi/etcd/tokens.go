@@ -57,7 +57,8 @@ func (b *Backend) catchUp() {
 	for b.ctx.Err() == nil {
 		revision := fsm.Token(b.drawOne())
 		b.mu.Lock()
-		if b.reached = max(b.reached, revision); b.reached >= b.issued {
+		b.reached = max(b.reached, revision)
+		if b.reached >= b.issued {
 			for i := range b.late {
 				b.readers.Deliver(&b.late[i])
 			}

@@ -15,7 +15,8 @@ func (b *Backend) enqueue(c *fsm.Command) *turn {
 	t := &turn{over: make(chan struct{})}
 	for _, w := range c.Specs {
 		n := b.nameOf(w.Name)
-		if t.names = append(t.names, w.Name); n.turn != nil {
+		t.names = append(t.names, w.Name)
+		if n.turn != nil {
 			t.ahead = append(t.ahead, n.turn)
 		}
 		n.turn = t

@@ -196,7 +196,8 @@ func TestLateReport(t *testing.T) {
 			a.down.Store(true)
 			time.Sleep(2 * time.Hour)
 			b.want("!failed (failed on web: lost, result unknown)")
-			if a.down.Store(false); !finish(a, g) {
+			a.down.Store(false)
+			if !finish(a, g) {
 				t.Errorf("%s: wrong error", name)
 			}
 			b.want("ok (ok)")

@@ -47,14 +47,16 @@ func FromView(v fsm.JobView, now fsm.Stamp, withOutput bool) Job {
 	var took []time.Duration
 	for i, r := range v.Runs {
 		run := &j.Runs[len(v.Runs)-1-i]
-		if *run = runOf(r, now); !withOutput {
+		*run = runOf(r, now)
+		if !withOutput {
 			run.Output = ""
 		}
 		if r.Succeeded() {
 			j.LastSuccess, took = run, append(took, run.Took)
 		}
 	}
-	if slices.Sort(took); len(took) > 0 {
+	slices.Sort(took)
+	if len(took) > 0 {
 		j.Usually = took[len(took)/2]
 	}
 	if allowed, since := v.LateAfter(), v.Since; allowed > 0 {
@@ -66,7 +68,8 @@ func FromView(v fsm.JobView, now fsm.Stamp, withOutput bool) Job {
 	for i := range v.LockNow.Holders {
 		h := &v.LockNow.Holders[i]
 		if n, ok := admin.NoteOf(h); ok && h.Session == fsm.ReservedSession {
-			if j.Pause = (&Pause{By: n.Holder(), Why: n.Why()}); h.Ends() {
+			j.Pause = (&Pause{By: n.Holder(), Why: n.Why()})
+			if h.Ends() {
 				j.Pause.Until = j.Now.Add(time.Duration(h.Expires))
 			}
 		}

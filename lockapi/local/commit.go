@@ -31,7 +31,8 @@ func (b *Backend) commit(batch []*call) (left []*call, err error) {
 	}
 	before, dead := b.replica.at, []*call(nil)
 	if err == nil {
-		if dead = b.deadUsers(batch); dead != nil {
+		dead = b.deadUsers(batch)
+		if dead != nil {
 			batch = append(dead, batch...)
 		}
 		b.wakeLosers(batch)

@@ -28,7 +28,9 @@ func (b *Backend) compactIfDue(before uint64) {
 	if half := r.log.start + (r.log.end()-r.log.start)/2; before >= half || r.at < half {
 		return
 	}
-	start, v, h := r.at, r.state.View(), r.liveOwners()
+	start := r.at
+	v := r.state.View()
+	h := r.liveOwners()
 	b.work.Go(func() { b.compact(start, v, h) })
 }
 

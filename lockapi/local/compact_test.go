@@ -69,7 +69,8 @@ func (b *Backend) replace(t *testing.T) {
 	defer b.control.unlock()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.advance(); b.err != nil {
+	b.advance()
+	if b.err != nil {
 		t.Fatal(b.err)
 	}
 	defer func(background func(func())) { b.replica.background = background }(b.replica.background)
@@ -100,7 +101,8 @@ func TestCompactorWakesLate(t *testing.T) {
 		others.replace(t)
 	}
 	latest := others.control.current.Load()
-	if stopped.compact(start, v, h); others.control.current.Load() != latest {
+	stopped.compact(start, v, h)
+	if others.control.current.Load() != latest {
 		t.Error("an old log is the current one")
 	}
 	for i, b := range []*Backend{stopped, idle, others, mustOpen(t, dir)} {

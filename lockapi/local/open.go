@@ -142,7 +142,9 @@ func share(file *os.File) error {
 	if err := unix.Stat(filepath.Dir(file.Name()), &above); err != nil {
 		return err
 	}
-	owner, group, mode := -1, -1, fs.FileMode(0o600)
+	owner := -1
+	group := -1
+	mode := fs.FileMode(0o600)
 	if os.Geteuid() == 0 { // only root can change the owner
 		owner = int(above.Uid)
 	}

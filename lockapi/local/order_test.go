@@ -91,7 +91,8 @@ func TestCatchesUpBefore(t *testing.T) {
 		idle.mu.Lock()
 		at := idle.replica.at
 		idle.mu.Unlock()
-		if caughtUp = at >= working.control.flushed.Load(); !caughtUp && time.Since(began) > 20*time.Second {
+		caughtUp = at >= working.control.flushed.Load()
+		if !caughtUp && time.Since(began) > 20*time.Second {
 			t.Errorf("it has applied %d of %d bytes", at, working.control.flushed.Load())
 			break
 		}

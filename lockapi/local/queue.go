@@ -33,7 +33,11 @@ var calls = sync.Pool{New: func() any { return &call{done: make(chan struct{}, 1
 // newCall returns a pooled call. Return it to the pool only when it can no longer be completed.
 func newCall(c *fsm.Command) *call {
 	a := calls.Get().(*call)
-	a.op, a.session, a.wants, a.wait, a.maxHold = c.Op, c.Session, c.Specs, c.Wait, c.MaxHold
+	a.op = c.Op
+	a.session = c.Session
+	a.wants = c.Specs
+	a.wait = c.Wait
+	a.maxHold = c.MaxHold
 	a.result, a.err = fsm.Result{}, nil
 	a.body = fsm.AppendCommand(a.body[:0], c)
 	return a

@@ -113,7 +113,9 @@ func (r *replica) open(start uint64) error {
 	if err != nil {
 		return err
 	}
-	r.at, r.state, r.owners = start, state, h
+	r.at = start
+	r.state = state
+	r.owners = h
 	r.restored()
 	return nil
 }

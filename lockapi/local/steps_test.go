@@ -49,7 +49,8 @@ func (s *stepTrial) run() (reached bool, last uint64, err error) {
 	if s.signal == unix.SIGSTOP {
 		var info unix.Siginfo
 		err := unix.Waitid(unix.P_PID, c.Process.Pid, &info, unix.WSTOPPED|unix.WEXITED|unix.WNOWAIT, nil)
-		if reached = info.Code == cldStopped; err == nil && reached {
+		reached = info.Code == cldStopped
+		if err == nil && reached {
 			err = s.while()
 		}
 		if err := errors.Join(err, c.Process.Signal(unix.SIGCONT), c.Wait()); err != nil && reached {
@@ -57,7 +58,8 @@ func (s *stepTrial) run() (reached bool, last uint64, err error) {
 		}
 	} else if err = c.Wait(); err != nil {
 		status := c.ProcessState.Sys().(syscall.WaitStatus)
-		if reached = status.Signaled() && status.Signal() == s.signal; !reached {
+		reached = status.Signaled() && status.Signal() == s.signal
+		if !reached {
 			return false, 0, fmt.Errorf("%w: %s", err, &problems)
 		}
 	}

@@ -47,7 +47,8 @@ func parseRecord(b []byte) (by writer, entry []byte, size uint64, err error) {
 		return 0, nil, 0, errDamaged
 	}
 	n := binary.LittleEndian.Uint32(b)
-	if size = recordSize(int(n)); size > uint64(len(b)) {
+	size = recordSize(int(n))
+	if size > uint64(len(b)) {
 		return 0, nil, 0, errDamaged
 	}
 	return writer(binary.LittleEndian.Uint64(b[8:])), b[recordHeader : recordHeader+n], size, nil

@@ -184,7 +184,8 @@ func (b *Backend) poll() (wait time.Duration, dead []*call) {
 		// in a container, some dead processes appear alive
 		now, shared := machineTime(), b.control.namespace == initialPIDNamespace
 		if !shared || now.Sub(fsm.Instant(b.control.deaths.Load())) >= fsm.Duration(deathCheck) {
-			if dead = b.deadSessions(b.allSessions()); shared {
+			dead = b.deadSessions(b.allSessions())
+			if shared {
 				b.control.deaths.Store(uint64(now))
 			}
 		}
@@ -193,7 +194,9 @@ func (b *Backend) poll() (wait time.Duration, dead []*call) {
 	default:
 		b.replica.closeLog()
 	}
-	b.holds, b.waited, b.polled = holds, waits, b.replica.at
+	b.holds = holds
+	b.waited = waits
+	b.polled = b.replica.at
 	now := machineTime()
 	if ends <= now || len(dead) > 0 {
 		return 0, dead

@@ -81,7 +81,8 @@ func (b *Backend) acquire(ctx context.Context, c fsm.Command, minHold time.Durat
 	var a *acquire
 	first := false
 	if s := b.sessions[c.Session]; s != nil {
-		if a = s.acquires[c.Seq]; a == nil {
+		a = s.acquires[c.Seq]
+		if a == nil {
 			first, a = true, b.newAcquire(s, &c, inner.Specs, minHold)
 			b.machine.Go(func() { b.decide(a, inner) })
 		}

@@ -31,7 +31,8 @@ func (m masters) readHolders(ctx context.Context, names []string) (map[string][]
 	for _, response := range responses {
 		for name, parts := range response {
 			for _, p := range parts {
-				if seen[[2]string{name, p.id}]++; seen[[2]string{name, p.id}] == m.quorum() {
+				seen[[2]string{name, p.id}]++
+				if seen[[2]string{name, p.id}] == m.quorum() {
 					all[name] = append(all[name], p)
 				}
 			}
@@ -115,7 +116,8 @@ func parseHolders(name, limit string, fields map[string]string, now time.Time) [
 		if want.Kind == fsm.KindSemaphore {
 			p.want.Permits = permits
 		}
-		if p.life = time.UnixMilli(ends).Sub(now); p.life > 0 {
+		p.life = time.UnixMilli(ends).Sub(now)
+		if p.life > 0 {
 			all = append(all, p)
 		}
 	}
@@ -165,7 +167,8 @@ func (s *server) scan(ctx context.Context, one redis.Cmdable, pattern string) (a
 				all = append(all, key[len(s.prefix):])
 			}
 		}
-		if cursor = next; cursor == 0 {
+		cursor = next
+		if cursor == 0 {
 			return all, nil
 		}
 	}

@@ -97,7 +97,8 @@ func (b *Backend) view(of string, parts []holder) fsm.LockView {
 			Mode: p.want.Mode, Permits: p.want.Permits, Count: 1, Token: p.token, Expires: fsm.Duration(p.life),
 		}
 		if fields := strings.SplitN(p.id, ":", 4); len(fields) == 4 && strings.HasPrefix(p.id, mark) {
-			if v.Label = strings.TrimSuffix(fields[3], ":"); fields[1] == minHoldOwner {
+			v.Label = strings.TrimSuffix(fields[3], ":")
+			if fields[1] == minHoldOwner {
 				v.Owner = "min hold"
 			}
 		} else {
@@ -109,7 +110,10 @@ func (b *Backend) view(of string, parts []holder) fsm.LockView {
 				continue // released in the meantime
 			}
 			h := n.holds[at]
-			v.Session, v.Label, v.Owner, v.Count = h.session.id, h.session.label, h.owner, uint32(h.count)
+			v.Session = h.session.id
+			v.Label = h.session.label
+			v.Owner = h.owner
+			v.Count = uint32(h.count)
 			v.Token, v.Held = h.token, b.machine.State.Now().Sub(h.since)
 		}
 		l.Kind, l.Limit = p.want.Kind, p.want.Limit

@@ -21,7 +21,8 @@ func TestInspectNeedsQuorum(t *testing.T) {
 		m = append(m, newHooked(t, func(c redis.Cmder) any {
 			if get, ok := c.(*redis.StringCmd); ok {
 				value := values[get.Args()[1].(string)]
-				if get.SetVal(value); value == "" {
+				get.SetVal(value)
+				if value == "" {
 					return redis.Nil
 				}
 			}

@@ -155,7 +155,8 @@ func (b *Backend) enter(a *acquire, began time.Duration) (missing []fsm.LockSpec
 			b.nameOf(a.wants[i].Name).asking = reserved
 		}
 	}
-	if a.entered = entered; len(missing) == 0 {
+	a.entered = entered
+	if len(missing) == 0 {
 		b.leaveQueue(a)
 		a.stamp()
 	}

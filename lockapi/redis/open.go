@@ -66,7 +66,8 @@ func newMasters(u url.URL) (masters, error) {
 		}
 		return append(m, newServer(client, prefix, u.Host, mode == "cluster" && tagOf(prefix) == "")), nil
 	}
-	if slices.Sort(hosts); len(hosts) < 3 || len(slices.Compact(slices.Clone(hosts))) < len(hosts) {
+	slices.Sort(hosts)
+	if len(hosts) < 3 || len(slices.Compact(slices.Clone(hosts))) < len(hosts) {
 		return nil, errors.New("mode=redlock needs three or more independent servers: " +
 			"redis://HOST:PORT,HOST:PORT,HOST:PORT?mode=redlock")
 	}

@@ -195,7 +195,8 @@ func TestLostRepliesInAQueue(t *testing.T) {
 					t.Errorf("acquire: %v", err)
 					return
 				}
-				if inside++; inside != 1 || uint64(g.Token) <= last {
+				inside++
+				if inside != 1 || uint64(g.Token) <= last {
 					t.Errorf("%d are inside, with token %d after %d", inside, g.Token, last)
 				}
 				last = uint64(g.Token)

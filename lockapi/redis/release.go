@@ -14,7 +14,8 @@ func (b *Backend) leave(a *acquire) {
 		if h == nil {
 			continue // its request is still in flight
 		}
-		if h.count--; h.count > 0 {
+		h.count--
+		if h.count > 0 {
 			continue
 		}
 		h.left = max(0, h.least-b.now())
@@ -72,11 +73,15 @@ func (b *Backend) releaseLater(holds []*hold) {
 // flush sends the releases that releaseLater has queued. It returns a channel that is closed when
 // Redis has responded, or nil if there were none. b.mu is held.
 func (b *Backend) flush() <-chan struct{} {
-	holds, done, ended := b.returning, b.returned, b.ended
+	holds := b.returning
+	done := b.returned
+	ended := b.ended
 	if done == nil || b.ctx.Err() != nil {
 		return nil
 	}
-	b.returning, b.returned, b.ended = nil, nil, nil
+	b.returning = nil
+	b.returned = nil
+	b.ended = nil
 	b.machine.Go(func() {
 		for b.masters.release(b.ctx, holds) != nil && b.ctx.Err() == nil {
 			// The keys may expire meanwhile and go to another holder, which is safe because a

@@ -35,7 +35,8 @@ func TestSlowRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		renewals := 0
 		slow := newScripted(t, func(*redis.Script, []any, []any) any {
-			if renewals++; renewals == 1 {
+			renewals++
+			if renewals == 1 {
 				time.Sleep(2 * time.Second)
 			}
 			return []any{}
@@ -60,7 +61,8 @@ func TestKeySetDuringARenewal(t *testing.T) {
 		s := newSession(1, &fsm.Command{TTL: 4 * fsm.Second})
 		s.add(&hold{want: fsm.LockSpec{Name: "x"}, renewed: old})
 		b = newUnconnected(t, newScripted(t, func(*redis.Script, []any, []any) any {
-			if renewals++; renewals == 1 {
+			renewals++
+			if renewals == 1 {
 				b.mu.Lock()
 				s.add(&hold{want: fsm.LockSpec{Name: "y"}, renewed: old})
 				b.mu.Unlock()

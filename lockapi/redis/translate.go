@@ -32,7 +32,9 @@ func (b *Backend) translate(o *fsm.Outcome) {
 	switch {
 	case r.Status == fsm.StatusBusy:
 		why := a.refusal
-		why.At, why.Index, why.Order = r.At, r.Index, r.Order
+		why.At = r.At
+		why.Index = r.Index
+		why.Order = r.Order
 		*r = why
 	case r.Count > 0: // the result of an acquire
 		r.Token, r.Rest, r.Count = a.held[0].Token, restOf(a.held), a.count

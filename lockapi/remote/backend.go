@@ -204,7 +204,9 @@ func (b *Backend) callNode(
 func (b *Backend) currentLink(ctx context.Context) (*link, error) {
 	for {
 		b.mu.Lock()
-		l, changed, closed := b.link, b.linkChanged, b.closed
+		l := b.link
+		changed := b.linkChanged
+		closed := b.closed
 		b.mu.Unlock()
 		conflict := b.book.clusterConflict()
 		switch {

@@ -90,7 +90,8 @@ func (b *Backend) submit(c *fsm.Command, r *mailbox.Mailbox, respond pending.Fun
 		b.addCall(a)
 	}
 	b.send(a)
-	if state.started = state.sentAt.at; state.sentOn == nil {
+	state.started = state.sentAt.at
+	if state.sentOn == nil {
 		state.started = clock()
 	}
 	return ticket, nil

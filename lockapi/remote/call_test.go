@@ -59,14 +59,16 @@ func TestAttachAfterRefusal(t *testing.T) {
 	refusal := wire.Outcome{
 		Refusal: lockdv1.Refusal_REFUSAL_NOT_ATTACHED, Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: c.Key()},
 	}
-	if b.deliver(l, refusal); a.State.sentOn != nil || len(l.attaches) != 1 {
+	b.deliver(l, refusal)
+	if a.State.sentOn != nil || len(l.attaches) != 1 {
 		t.Fatalf("refused: sent %t, %d attaches", a.State.sentOn != nil, len(l.attaches))
 	}
 	for key := range l.attaches {
 		attached := wire.Outcome{Outcome: fsm.Outcome{
 			Kind: fsm.OutcomeResponse, Key: key, Result: fsm.Result{Status: fsm.StatusOK},
 		}}
-		if b.deliver(l, attached); a.State.sentOn != l {
+		b.deliver(l, attached)
+		if a.State.sentOn != l {
 			t.Error("the session is attached, but the command is not sent")
 		}
 	}
@@ -121,7 +123,8 @@ func TestSentOncePerLink(t *testing.T) {
 	if err != nil || a.State.sentOn != l || sent == 0 {
 		t.Fatalf("%+v, %v", a, err)
 	}
-	if b.confirmSession(l, 7, 1, &attach, nil); l.out.Size() != sent {
+	b.confirmSession(l, 7, 1, &attach, nil)
+	if l.out.Size() != sent {
 		t.Error("the command is sent twice")
 	}
 }

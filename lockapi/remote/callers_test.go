@@ -34,7 +34,8 @@ func TestSecondCallerInheritsUnknown(t *testing.T) {
 			}
 		}
 		_, b.link = idleBackend()
-		if b.send(stays.call); b.link.out.Size() == 0 {
+		b.send(stays.call)
+		if b.link.out.Size() == 0 {
 			t.Errorf("%v: the command was not resent", refusal)
 		}
 		response.Result.Status = fsm.StatusOK

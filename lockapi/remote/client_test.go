@@ -39,7 +39,8 @@ func TestClientsUnderFaults(t *testing.T) {
 						return
 					}
 					mu.Lock()
-					if holders[i]++; holders[i] != 1 {
+					holders[i]++
+					if holders[i] != 1 {
 						t.Errorf("%d holders", holders[i])
 					}
 					if fsm.Token(g.Token) <= tokens[i] {

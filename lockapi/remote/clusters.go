@@ -117,7 +117,8 @@ func (b *addressBook) clustersError() error {
 		if slices.Contains(b.predecessors, s.cluster) {
 			continue
 		}
-		if e.Clusters[at] = s.cluster; at == ours { // it has left the client's cluster
+		e.Clusters[at] = s.cluster
+		if at == ours { // it has left the client's cluster
 			ours = ""
 		}
 	}
@@ -155,7 +156,9 @@ func (b *addressBook) hasCluster() bool {
 func (b *addressBook) forgetClusters(configured string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.cluster, b.clusterEndpoint, b.predecessors = configured, "", nil
+	b.cluster = configured
+	b.clusterEndpoint = ""
+	b.predecessors = nil
 	clear(b.foreign)
 	clear(b.clusterKnown)
 }
@@ -216,7 +219,8 @@ func (b *Backend) pollEndpoints() {
 			case <-ctx.Done():
 				running = 0
 			case got := <-results:
-				if running += got.moreAddresses; got.moreAddresses > 0 {
+				running += got.moreAddresses
+				if got.moreAddresses > 0 {
 					continue
 				}
 				running--

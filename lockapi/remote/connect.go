@@ -236,7 +236,8 @@ func (r *race) score(l *link) int {
 	case h.GetNode() == "", h.GetLeader() == h.GetNode():
 		score = scoreMax // the leader, or a standalone server
 	case h.GetLeader() != "":
-		if score = 2; r.b.options.Spread {
+		score = 2
+		if r.b.options.Spread {
 			score = scoreMax
 		}
 	}
@@ -254,7 +255,8 @@ func (r *race) betterMayRespond(l *link) bool {
 	leader := r.b.book.leader(h)
 	named := leader != "" && leader != l.address
 	if named && !r.b.options.Spread && !r.b.book.avoids(leader, time.Now()) {
-		if r.start(leader); r.tried[leader] > 0 {
+		r.start(leader)
+		if r.tried[leader] > 0 {
 			return true
 		}
 	}

@@ -37,13 +37,18 @@ func (b *Backend) check(l *link, h *linkHealth) (sessions int) {
 	}
 	switch {
 	case received != h.received:
-		h.received, h.pongs, h.silent, h.idle = received, pongs, 0, 0
+		h.received = received
+		h.pongs = pongs
+		h.silent = 0
+		h.idle = 0
 	case waiting || l.pinging.Load():
-		if h.silent++; h.silent == silentChecks/2 {
+		h.silent++
+		if h.silent == silentChecks/2 {
 			b.ping(l)
 		}
 	case sessions > 0:
-		if h.silent, h.idle = 0, h.idle+1; h.idle >= idleChecks {
+		h.silent, h.idle = 0, h.idle+1
+		if h.idle >= idleChecks {
 			h.idle = 0
 			b.ping(l)
 		}
@@ -52,7 +57,8 @@ func (b *Backend) check(l *link, h *linkHealth) (sessions int) {
 	}
 	l.silent.Store(h.silent >= silentChecks/2)
 	hello := l.hello.Load()
-	if h.leaderless++; hello.GetNode() == "" || hello.GetLeader() != "" || sessions == 0 {
+	h.leaderless++
+	if hello.GetNode() == "" || hello.GetLeader() != "" || sessions == 0 {
 		h.leaderless = 0
 	}
 	return sessions

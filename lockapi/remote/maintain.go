@@ -20,10 +20,12 @@ func (b *Backend) run() {
 	for {
 		next := b.maintain(l, &giveUps)
 		if next == nil {
-			if failures++; l == nil || l.responded.Load() {
+			failures++
+			if l == nil || l.responded.Load() {
 				failures = 0
 			}
-			if next = b.connect(l, failures); next != nil && next == l {
+			next = b.connect(l, failures)
+			if next != nil && next == l {
 				continue
 			}
 		}
@@ -35,7 +37,8 @@ func (b *Backend) run() {
 		if l != nil {
 			l.close()
 		}
-		if l = next; l == nil {
+		l = next
+		if l == nil {
 			return
 		}
 	}
@@ -139,7 +142,8 @@ type leaderSearch struct {
 func (s *leaderSearch) dialLeader() {
 	h := s.link.hello.Load()
 	if h != s.learned {
-		if s.learned = h; !s.b.book.learn(s.link.address, h) {
+		s.learned = h
+		if !s.b.book.learn(s.link.address, h) {
 			s.link.close() // it had no cluster and has now joined a different one
 			return
 		}
@@ -164,7 +168,8 @@ func (s *leaderSearch) found(got dialResult) bool {
 		return false
 	}
 	leader := s.leader
-	if s.running--; s.running == 0 {
+	s.running--
+	if s.running == 0 {
 		s.leader = ""
 	}
 	if got.err == nil {

@@ -45,7 +45,9 @@ func (b *Backend) addCall(a *call) {
 
 // removeCall removes a from its session's calls, if it has a session.
 func (b *Backend) removeCall(a *call) {
-	s, prev, next := a.State.session, a.State.prev, a.State.next
+	s := a.State.session
+	prev := a.State.prev
+	next := a.State.next
 	if s == nil {
 		return
 	}

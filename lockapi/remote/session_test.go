@@ -260,10 +260,12 @@ func TestSecretBecomesKnown(t *testing.T) {
 		})
 	}
 	a.State.sentOn = b.link
-	if answer(l, lockdv1.Refusal_REFUSAL_UNKNOWN, 0); a.done || a.State.sentOn != b.link {
+	answer(l, lockdv1.Refusal_REFUSAL_UNKNOWN, 0)
+	if a.done || a.State.sentOn != b.link {
 		t.Errorf("%+v", a)
 	}
-	if answer(l, 0, fsm.StatusNotHeld); !a.done || a.result.Status != fsm.StatusNotHeld {
+	answer(l, 0, fsm.StatusNotHeld)
+	if !a.done || a.result.Status != fsm.StatusNotHeld {
 		t.Errorf("%+v", a)
 	}
 }

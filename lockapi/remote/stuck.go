@@ -95,11 +95,13 @@ func (b *Backend) checkOverdue(l *link) {
 		if a == nil || a.State.sentOn != l {
 			continue
 		}
-		if still = append(still, d); b.isStuck(l, a, d.urgent) {
+		still = append(still, d)
+		if b.isStuck(l, a, d.urgent) {
 			l.markSuspect()
 		}
 	}
-	if l.progress.overdue = still; len(still) > 0 && !l.suspect.Load() && l == b.link {
+	l.progress.overdue = still
+	if len(still) > 0 && !l.suspect.Load() && l == b.link {
 		b.checkOverdueLater(l)
 	}
 }

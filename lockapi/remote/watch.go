@@ -54,7 +54,8 @@ func (b *Backend) watch(
 			break
 		}
 		silence.Stop() // the reader may take its time
-		if events.All = wire.AppendEvents(events.All, m); !m.GetMore() {
+		events.All = wire.AppendEvents(events.All, m)
+		if !m.GetMore() {
 			events.Index = fsm.Index(m.GetIndex())
 			if !yield(events, nil) {
 				return nil

@@ -155,7 +155,8 @@ func (n *node) Submit(c fsm.Command, answer func(fsm.Key, fsm.Result, error)) {
 func (n *node) runSlowly(f func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.queue = append(n.queue, f); len(n.queue) > 1 {
+	n.queue = append(n.queue, f)
+	if len(n.queue) > 1 {
 		return
 	}
 	go func() {
@@ -164,7 +165,8 @@ func (n *node) runSlowly(f func()) {
 			next()
 			next = nil
 			n.mu.Lock()
-			if n.queue = n.queue[1:]; len(n.queue) > 0 {
+			n.queue = n.queue[1:]
+			if len(n.queue) > 0 {
 				next = n.queue[0]
 			}
 			n.mu.Unlock()

@@ -140,7 +140,8 @@ func (p *patroniServers) start(t *testing.T, number, port int, cluster []string)
 		data: filepath.Join(p.home, "data", strconv.Itoa(number)),
 	}
 	t.Cleanup(func() {
-		if s.kill(); t.Failed() {
+		s.kill()
+		if t.Failed() {
 			t.Logf("Patroni at port %d:\n%s", port, s.Output())
 		}
 	})

@@ -143,7 +143,8 @@ func watchNegative(p *probe) {
 	w.create(&pb.WatchCreateRequest{Key: p.k("a"), StartRevision: -1})
 	for {
 		m := w.next()
-		if p.say(m); m.Canceled {
+		p.say(m)
+		if m.Canceled {
 			return
 		}
 	}
@@ -166,7 +167,8 @@ func watchSameID(p *probe) {
 func watchEmptyKey(p *probe) {
 	w := p.watch(&pb.WatchCreateRequest{})
 	_, err := p.Put(p.ctx, &pb.PutRequest{Key: []byte{0}})
-	if p.say("put", err); err != nil {
+	p.say("put", err)
+	if err != nil {
 		return
 	}
 	m := w.next()

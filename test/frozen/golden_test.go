@@ -121,7 +121,8 @@ func TestForwardStream(t *testing.T) {
 		if errors.Is(err, io.EOF) {
 			break
 		}
-		if check(err); kind == frameCommands {
+		check(err)
+		if kind == frameCommands {
 			commands, _, err := fsm.DecodeCommands(payload, nil, nil)
 			check(err)
 			state.Apply(state.Applied()+1, 1, &fsm.Entry{Term: 1, Commands: commands})

@@ -190,7 +190,8 @@ func TestEtcdRightsAtANodeThatIsBehind(t *testing.T) {
 		append([]string{"-v"}, curlArgs(behind, "/v3/lease/revoke", fmt.Sprintf(`{"ID":%q}`, lease), bob)...)...))
 	asked.awaitLog(t, "> POST")
 	behind.signal(syscall.SIGCONT)
-	if asked.wait(t); strings.HasSuffix(asked.out.String(), "#200") {
+	asked.wait(t)
+	if strings.HasSuffix(asked.out.String(), "#200") {
 		t.Errorf("bob ends the lease of alice: %s", asked.out.String())
 	}
 	if id, _ := strconv.ParseInt(lease, 10, 64); !keyExists(t, leads, fmt.Sprintf("jobs/%x", id), alice) {

@@ -204,7 +204,8 @@ func stolenSession(t *testing.T, c *secureCluster, at string) []string {
 			cells[k] = doesNotApply
 			continue
 		}
-		if cells[k] = wordFor(steal(&thief)); cells[k] != "secret" {
+		cells[k] = wordFor(steal(&thief))
+		if cells[k] != "secret" {
 			t.Errorf("the thief of a session, by %s: %s", w.name, cells[k])
 		}
 		if told := steal(&owner); told != "" {

@@ -112,7 +112,8 @@ func (g *gate) compare(
 		rows, low = nil, nil
 		for i, figure := range figures {
 			r := g.row(figure, append(samples[0], last[0]...).Figure(i), samples[1].Figure(i))
-			if rows = append(rows, r); !(r.Ratio >= r.Least) { // NaN fails too
+			rows = append(rows, r)
+			if !(r.Ratio >= r.Least) { // NaN fails too
 				low = append(low, fmt.Sprintf("%s: %.2f", figure, r.Ratio))
 			}
 		}

@@ -140,7 +140,8 @@ func txnOf(r *pb.TxnRequest) (*keyspace.Txn, error) {
 		if err := checkKeys(c.Key, c.RangeEnd); err != nil {
 			return nil, err
 		}
-		if t.If[i] = compareOf(c); !t.If[i].Valid() {
+		t.If[i] = compareOf(c)
+		if !t.If[i].Valid() {
 			return nil, errCompare
 		}
 	}

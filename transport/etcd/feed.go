@@ -40,7 +40,8 @@ func (f *feed) add(w *watch, from keyspace.Revision) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	w.next, w.removed = from, false
-	if f.count++; f.stop == nil && f.err == nil {
+	f.count++
+	if f.stop == nil && f.err == nil {
 		f.at = f.node.KeyspaceRevision()
 		ctx, stop := context.WithCancel(context.Background())
 		f.stop = stop
@@ -65,7 +66,8 @@ func (f *feed) remove(w *watch) {
 		f.idle.remove(w)
 	}
 	w.removed = true
-	if f.count--; f.count == 0 && f.stop != nil {
+	f.count--
+	if f.count == 0 && f.stop != nil {
 		f.stop()
 		f.stop = nil
 	}
@@ -80,7 +82,8 @@ func (f *feed) follow(ctx context.Context) {
 	for {
 		var err error
 		events, err = f.node.KeyspaceEvents(ctx, from, events[:0])
-		if from = f.deliver(ctx, events, err); from == 0 {
+		from = f.deliver(ctx, events, err)
+		if from == 0 {
 			return
 		}
 		clear(events)
@@ -204,7 +207,8 @@ func (f *feed) take(r *reader) *watch {
 	defer f.mu.Unlock()
 	for len(r.ready) > 0 {
 		w := r.ready[0]
-		if r.ready = r.ready[1:]; len(r.ready) > 0 {
+		r.ready = r.ready[1:]
+		if len(r.ready) > 0 {
 			r.signal()
 		}
 		if !w.removed {
@@ -231,7 +235,8 @@ func (f *feed) read(w *watch, sizeMax int) ([]*keyspace.Event, error) {
 		if size >= sizeMax && e.Order == 0 {
 			break
 		}
-		if last = e.Revision; w.Has(e.Key()) {
+		last = e.Revision
+		if w.Has(e.Key()) {
 			found = append(found, e)
 			size += len(e.Key()) + eventOverhead
 			if e.Pair != nil {
@@ -240,7 +245,8 @@ func (f *feed) read(w *watch, sizeMax int) ([]*keyspace.Event, error) {
 		}
 	}
 	clear(events[len(found):])
-	if w.reader.events = found; cap(found) > eventsKept {
+	w.reader.events = found
+	if cap(found) > eventsKept {
 		w.reader.events = nil
 	}
 	f.mu.Lock()

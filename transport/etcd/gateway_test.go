@@ -139,7 +139,8 @@ func (n *webNode) send(ctx context.Context, t testing.TB, method, path, body str
 	require.NoError(t, err)
 	for _, line := range headers {
 		name, value, _ := strings.Cut(line, ": ")
-		if r.Header.Set(name, value); name == "Host" {
+		r.Header.Set(name, value)
+		if name == "Host" {
 			r.Host = value
 		}
 	}

@@ -54,7 +54,8 @@ func (t *idleWatches) in(i keyspace.Interval) *interest {
 }
 
 func (t *idleWatches) remove(w *watch) {
-	if delete(w.idle.watches, w); len(w.idle.watches) == 0 {
+	delete(w.idle.watches, w)
+	if len(w.idle.watches) == 0 {
 		t.removeAll(w.idle)
 	}
 	w.idle = nil

@@ -35,7 +35,8 @@ func needsLeader(ctx context.Context) bool {
 func (s *Server) monitorLeader(ctx context.Context) (*leaderMonitor, error) {
 	v := &leaderMonitor{server: s}
 	if needsLeader(ctx) {
-		if v.update(); v.late != nil {
+		v.update()
+		if v.late != nil {
 			return nil, rpctypes.ErrGRPCNoLeader
 		}
 	}

@@ -95,12 +95,16 @@ func (s *Server) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 	for {
 		select {
 		case current = <-next:
-			next, end, done = nil, nil, current.done
+			next = nil
+			end = nil
+			done = current.done
 		case <-done:
 			if err := s.sendRenewals(stream, current); err != nil {
 				return err
 			}
-			next, end, done = parts, ended, nil
+			next = parts
+			end = ended
+			done = nil
 		case err := <-end:
 			return err
 		case <-leader.changes:
@@ -199,7 +203,8 @@ func (r *renewals) add(one keyspace.Renewal, last *part) *part {
 		last = &part{renewalBatch: next}
 	}
 	last.at = append(last.at, len(next.leases))
-	if next.leases = append(next.leases, one); len(next.leases) == keyspace.RenewalsMax {
+	next.leases = append(next.leases, one)
+	if len(next.leases) == keyspace.RenewalsMax {
 		r.next = nil
 		if next.timer.Stop() {
 			go r.send(next)

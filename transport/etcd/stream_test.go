@@ -34,7 +34,8 @@ func (n *webNode) open(t *testing.T, path, body string) *lineReader {
 
 func (l *lineReader) expect(want string) {
 	l.t.Helper()
-	if l.from.Scan(); l.decode(l.from.Text()) != want {
+	l.from.Scan()
+	if l.decode(l.from.Text()) != want {
 		l.t.Errorf("%s\nnot %s (%v)", l.decode(l.from.Text()), want, l.from.Err())
 	}
 }

@@ -88,7 +88,8 @@ func TestWatchChanges(t *testing.T) {
 			}
 			put(t, c, folder+"a", "3")
 			got := changes(t, seen, strings.Count(w.want, ",")+1)
-			if got = strings.ReplaceAll(got, folder, ""); got != w.want {
+			got = strings.ReplaceAll(got, folder, "")
+			if got != w.want {
 				t.Errorf("%s, not %s", got, w.want)
 			}
 		})

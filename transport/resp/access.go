@@ -173,7 +173,9 @@ func (a *attempt) mayWrite() bool {
 		return true
 	}
 	for i := range a.changes {
-		c, was, action := &a.changes[i], &a.keys[i], actionLock
+		c := &a.changes[i]
+		was := &a.keys[i]
+		action := actionLock
 		if c.Effect == data.Keeps {
 			continue
 		}

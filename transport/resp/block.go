@@ -81,7 +81,8 @@ func (x *call) await(do step) (reply any, ok bool) {
 	for {
 		changed, forget := x.conn.server.hub.wait(names)
 		x.renew()
-		if reply, ok = x.transact(true, do); reply != nil || !ok {
+		reply, ok = x.transact(true, do)
+		if reply != nil || !ok {
 			forget()
 			return reply, ok
 		}
@@ -114,7 +115,8 @@ func (x *call) await(do step) (reply any, ok bool) {
 func (c *conn) park(parked bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.parked = parked; parked {
+	c.parked = parked
+	if parked {
 		c.room.Broadcast()
 	}
 }

@@ -61,11 +61,13 @@ func keyIn(v *backend.View) (k seenKey) {
 		return k
 	}
 	h := a.Holder
-	if k.Held = true; h.Ends() {
+	k.Held = true
+	if h.Ends() {
 		k.Left, k.until = time.Duration(max(h.Expires, 1)), v.At.Add(h.Expires)
 	}
 	k.Value, k.token, k.identity, k.cached = h.Value, h.Token, h.Identity, service.OnlyCached(l)
-	if k.Foreign = !h.ByValue || l.Holds > 1; k.Foreign { // a process runs under a manual hold
+	k.Foreign = !h.ByValue || l.Holds > 1
+	if k.Foreign { // a process runs under a manual hold
 		k.Value = fmt.Sprintf("lockd session=%d token=%d", h.Session, h.Token)
 	}
 	above := l.Obstacle(fsm.KindLock)

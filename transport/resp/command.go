@@ -156,7 +156,9 @@ func (c *conn) dispatch(args []string, now time.Time) {
 		k.run(x)
 	default:
 		if keys, do := k.plan(x); do != nil {
-			x.do, x.waits, started = do, k.waits, true
+			x.do = do
+			x.waits = k.waits
+			started = true
 			x.start(keys)
 			return
 		}
@@ -184,13 +186,15 @@ func sizeOf(args []string) int {
 
 // start runs a command with keys in its own goroutine, if the client may use the keys.
 func (x *call) start(keys []string) {
-	if x.names = keys; x.database != 0 {
+	x.names = keys
+	if x.database != 0 {
 		x.names = make([]string, len(keys))
 		for i, key := range keys {
 			x.names[i] = x.prefix() + key
 		}
 	}
-	if x.readOnly = data.IsReadOnly(x.args[0]); x.readOnly && !x.allowed(actionRead) {
+	x.readOnly = data.IsReadOnly(x.args[0])
+	if x.readOnly && !x.allowed(actionRead) {
 		x.leave()
 		x.conn.send(x.slot, x.bytes)
 		return

@@ -77,7 +77,8 @@ func TestConflictingRounds(t *testing.T) {
 					if _, twice := given.LoadOrStore(n, true); twice {
 						t.Errorf("%s: %d, as another command", lines[i], n)
 					}
-					if total.Add(1); lines[i] == undeclared {
+					total.Add(1)
+					if lines[i] == undeclared {
 						continue // it need not wait for earlier commands with that key
 					}
 					if n < last {

@@ -56,7 +56,8 @@ func TestPipeline(t *testing.T) {
 			c.send("SET a 1 NX\r\nSET b 1 NX\r\nPING\r\nSET a 2 NX\r\nGET b\r\nSET c 1 NX\r\n")
 			synctest.Wait()
 			begun := []string{<-b.arrived, <-b.arrived, <-b.arrived}
-			if slices.Sort(begun); !slices.Equal(begun, []string{"a", "b", "c"}) || len(b.arrived) > 0 {
+			slices.Sort(begun)
+			if !slices.Equal(begun, []string{"a", "b", "c"}) || len(b.arrived) > 0 {
 				t.Fatalf("%q have begun, and %d more", begun, len(b.arrived))
 			}
 			close(b.release)

@@ -98,7 +98,8 @@ func TestWakeLeavesOtherKeys(t *testing.T) {
 	if len(h.awaited["b"])+len(h.awaited["c"]) != 2 {
 		t.Error("a change of one key has visited the command's other keys")
 	}
-	if forget(); len(h.awaited) > 0 {
+	forget()
+	if len(h.awaited) > 0 {
 		t.Errorf("%d keys are still awaited", len(h.awaited))
 	}
 }

@@ -106,7 +106,8 @@ func (h *hub) unsubscribe(c *conn, name string, pattern bool) {
 	if pattern {
 		h.topicsOf(name).remove(c, name)
 	} else if a := h.channels[name]; a.has(c) {
-		if a.leave(c); len(a.subscribers) == 0 {
+		a.leave(c)
+		if len(a.subscribers) == 0 {
 			delete(h.channels, name)
 			if strings.HasPrefix(name, keyChannels) {
 				h.eventChannels--
@@ -274,7 +275,8 @@ func (h *hub) match(among *topics, channel string) []*topic {
 // yield periodically releases mu. Call it for each step of any work whose size clients control.
 // State read before the call might be stale afterwards.
 func (h *hub) yield() {
-	if h.steps++; h.steps%stepsMax == 0 {
+	h.steps++
+	if h.steps%stepsMax == 0 {
 		h.mu.Unlock()
 		h.mu.Lock()
 	}

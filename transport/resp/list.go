@@ -13,7 +13,8 @@ import (
 // client that resets all locks would never come back for one that it missed. A key created between
 // the listing and the commit is ordered after the transaction.
 func (a *attempt) list(prefix string) ([]string, error) {
-	if a.lists++; a.lists > listsMax {
+	a.lists++
+	if a.lists > listsMax {
 		return nil, data.Error(fmt.Sprintf("LOCKD one command can call KEYS at most %d times", listsMax))
 	}
 	if prefix != "" && !fsm.ValidName(prefix) {

@@ -74,10 +74,12 @@ func membersOf(status *admin.Status) []member {
 		sum := sha1.Sum([]byte(n.ID))
 		m := member{id: hex.EncodeToString(sum[:]), master: n.ID == leader, own: n.ID == status.Node}
 		host, port, err := net.SplitHostPort(n.Address)
-		if m.port, _ = strconv.Atoi(port); err != nil || m.port == 0 {
+		m.port, _ = strconv.Atoi(port)
+		if err != nil || m.port == 0 {
 			continue
 		}
-		if m.host = host; m.master {
+		m.host = host
+		if m.master {
 			all = slices.Insert(all, 0, m)
 		} else {
 			all = append(all, m)

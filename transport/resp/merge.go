@@ -109,12 +109,17 @@ func (r *round) append(w fsm.Write, from origin) {
 func (k *roundKey) change(m *entry, c *data.Change) {
 	k.changed, k.token = m, unsettled
 	if c.NewExpiry || c.Effect != data.Puts || !k.Held {
-		k.Left, k.until, k.ends = c.TTL, unsettled, true
+		k.Left = c.TTL
+		k.until = unsettled
+		k.ends = true
 	}
 	switch c.Effect {
 	case data.Puts:
 		k.Held, k.Value, k.identity = true, c.Value, m.identity()
 	case data.Deletes:
-		k.Key, k.token, k.until, k.identity = data.Key{}, 0, 0, ""
+		k.Key = data.Key{}
+		k.token = 0
+		k.until = 0
+		k.identity = ""
 	}
 }

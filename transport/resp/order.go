@@ -30,7 +30,8 @@ func (c *conn) begin(x *call) {
 	if x.waits {
 		c.waiting++
 	}
-	if x.ordered = x.ordered || x.waits || len(x.names) == 0; x.ordered {
+	x.ordered = x.ordered || x.waits || len(x.names) == 0
+	if x.ordered {
 		if c.stage.running > 0 {
 			c.stage.done = make(chan struct{})
 			x.before = append(x.before, c.stage.done)
@@ -116,7 +117,8 @@ func (c *conn) entersNow(x *call) bool {
 	first := true
 	for _, name := range x.names {
 		if last := c.last[name]; last != nil && last != x {
-			if first = false; !last.queued {
+			first = false
+			if !last.queued {
 				return false
 			}
 		}
@@ -198,7 +200,8 @@ func (c *conn) end(x *call) {
 	if x.stage.first == x {
 		x.stage.first = nil
 	}
-	if x.stage.running--; x.stage.running == 0 && x.stage.done != nil {
+	x.stage.running--
+	if x.stage.running == 0 && x.stage.done != nil {
 		close(x.stage.done)
 	}
 	if x.done != nil {

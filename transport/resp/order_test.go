@@ -48,7 +48,8 @@ func TestUndeclaredKeysInOrder(t *testing.T) {
 					for len(b.arrived) > 0 {
 						begun = append(begun, <-b.arrived)
 					}
-					if slices.Sort(begun); !slices.Equal(begun, c.begins) {
+					slices.Sort(begun)
+					if !slices.Equal(begun, c.begins) {
 						t.Errorf("%q have begun", begun)
 					}
 					close(b.release)
@@ -77,12 +78,14 @@ func TestBehindSlowCommand(t *testing.T) {
 					other.ask("SET released me")
 					b.write.Store(true)
 					c.send("PUBLISH slow x\r\nPEXPIRE extended 60000\r\nDEL released\r\n")
-					if synctest.Wait(); gone {
+					synctest.Wait()
+					if gone {
 						_ = c.Close()
 					}
 					time.Sleep(8 * time.Second)
 					close(b.gate)
-					if synctest.Wait(); gone {
+					synctest.Wait()
+					if gone {
 						if got := other.ask("PTTL extended") + other.ask("EXISTS released"); got != ":1000:1" {
 							t.Errorf("commands of a client that has disconnected have an effect: %s", got)
 						}
@@ -172,7 +175,8 @@ func TestBehindWait(t *testing.T) {
 				c.send(strings.Join(lines, "\r\n") + "\r\n")
 				other.ask("RPUSH b job")
 				other.ask("SET item x")
-				if time.Sleep(time.Hour); gone {
+				time.Sleep(time.Hour)
+				if gone {
 					_ = c.Close()
 					synctest.Wait()
 				}
@@ -180,7 +184,8 @@ func TestBehindWait(t *testing.T) {
 					t.Errorf("while the first command waits: %s", got)
 				}
 				other.ask("RPUSH a job")
-				if synctest.Wait(); gone {
+				synctest.Wait()
+				if gone {
 					if got := other.ask("EXISTS lock") + other.ask("LLEN a") + other.ask("LLEN b"); got != ":0:1:1" {
 						t.Errorf("the client has disconnected: %s", got)
 					}
@@ -237,7 +242,8 @@ func TestResumedCommandExpires(t *testing.T) {
 		c.readWindow.until.Store(math.MaxInt64)
 		x := &call{conn: c, ctx: t.Context(), expires: at(2500)}
 		for range 2 { // for an earlier command, and then for a recall
-			if x.resume(); x.expires != at(want) {
+			x.resume()
+			if x.expires != at(want) {
 				t.Errorf("resumed after %d ms: expires at %d, not %d", resumed, x.expires, at(want))
 			}
 		}

@@ -95,7 +95,8 @@ func (p *part) begins(text string) bool {
 func (p *part) find(text string) int {
 	for at := 0; ; at++ {
 		next := strings.Index(text[at:], p.text[:p.literal])
-		if at += next; next < 0 || at+p.size > len(text) {
+		at += next
+		if next < 0 || at+p.size > len(text) {
 			return -1
 		}
 		if p.begins(text[at:]) {

@@ -72,7 +72,9 @@ func (s *Server) lead(members []*entry) {
 	first := members[0]
 	defer s.service.Panics.Contain(protocolName, func() { // other entries in these queues must not wait forever
 		for _, m := range members {
-			m.finished, m.ok, m.quiet = true, false, true
+			m.finished = true
+			m.ok = false
+			m.quiet = true
 		}
 		s.dismiss(members)
 	})
@@ -83,8 +85,10 @@ func (s *Server) lead(members []*entry) {
 		members = s.queue.join(members)
 		n := 0 // number of members that r has run
 		for n < len(members) && (n == 0 || r.admits(first, members[n])) && r.run(members[n]) {
-			if n++; n == len(members) && r.changes { // in a read-only round, new members would see stale reads
-				if members = s.queue.join(members); len(members) > n {
+			n++
+			if n == len(members) && r.changes { // in a read-only round, new members would see stale reads
+				members = s.queue.join(members)
+				if len(members) > n {
 					r.synced = false
 				}
 			}
@@ -149,7 +153,10 @@ func (r *round) attempt(m *entry, workMax int) (a *attempt, reply any, err error
 
 // execute runs a member's command, and discards what earlier attempts have left in the member.
 func (a *attempt) execute(m *entry) (reply any, err error) {
-	m.bytes, m.quiet, m.outcome, m.validAt = nil, false, outcome{}, 0
+	m.bytes = nil
+	m.quiet = false
+	m.outcome = outcome{}
+	m.validAt = 0
 	if m.slot.reserved > 0 {
 		_ = m.conn.reserve(m.slot, 0)
 	}
@@ -167,7 +174,8 @@ func (r *round) conclude(m *entry, a *attempt, reply any, err error) bool {
 	if errors.Is(err, errUnsettled) || errors.Is(err, script.ErrQueued) || a.queued && errors.Is(err, data.ErrCostly) {
 		return false
 	}
-	if m.cached = a.cachedKeys(); m.cached != nil {
+	m.cached = a.cachedKeys()
+	if m.cached != nil {
 		return false
 	}
 	m.attempt, m.didRead, a.changes = a, a.tx.DidRead, a.tx.Changes()
@@ -276,14 +284,19 @@ func (r *round) separate(refusal fsm.Result, members []*entry) {
 // behind it must rerun too, because entries leave the key queues in order.
 func withdraw(members []*entry, over func(*entry) bool) {
 	for _, m := range members {
-		if m.finished = over(m); !m.finished {
+		m.finished = over(m)
+		if !m.finished {
 			return
 		}
 	}
 }
 
 // void discards the result of an attempt that had no effect.
-func (e *entry) void() { e.result, e.ok, e.bytes = nil, false, nil }
+func (e *entry) void() {
+	e.result = nil
+	e.ok = false
+	e.bytes = nil
+}
 
 // earliestExpiry returns the earliest expiry among the members.
 func earliestExpiry(members []*entry) (first fsm.Instant) {
@@ -340,7 +353,9 @@ func (e *entry) unwritten(err error) (over bool) {
 // committed records the result of the committed command in its members.
 func (r *round) committed(result fsm.Result, members []*entry) {
 	for _, m := range members {
-		m.finished, m.at, m.changed = true, result.Index, true
+		m.finished = true
+		m.at = result.Index
+		m.changed = true
 		if m.tracks && slices.ContainsFunc(m.attempt.keys, func(k seenKey) bool {
 			return r.find(k.name).changedAfter(m, members)
 		}) {

@@ -49,7 +49,9 @@ func (c *conn) send(a *replySlot, bytes []byte) {
 		size += a.taker.size
 	}
 	c.count(size - a.size)
-	a.bytes, a.ready, a.size = bytes, true, size
+	a.bytes = bytes
+	a.ready = true
+	a.size = size
 	c.flush()
 }
 
@@ -63,7 +65,8 @@ func (c *conn) push(values ...any) {
 	r := reply{version: c.pushes, bytes: c.unsent}
 	r.message(values...)
 	c.count(len(r.bytes) - len(c.unsent))
-	if c.unsent = r.bytes; len(c.unsent) > unsentMax || len(c.unsent) > unreadStep && c.isFull() {
+	c.unsent = r.bytes
+	if len(c.unsent) > unsentMax || len(c.unsent) > unreadStep && c.isFull() {
 		c.terminate()
 	}
 	if !c.writing {
@@ -106,7 +109,8 @@ func (c *conn) flushReady() {
 		c.mu.Lock()
 		c.sending = 0
 		c.count(0)
-		if c.spare = nil; cap(out) <= bufferSize {
+		c.spare = nil
+		if cap(out) <= bufferSize {
 			c.spare = out
 		}
 		if err != nil {

@@ -36,7 +36,8 @@ func (a *audience) join(c *conn, identity string) {
 func (a *audience) leave(c *conn) {
 	identity := a.subscribers[c]
 	delete(a.subscribers, c)
-	if a.identities[identity]--; a.identities[identity] == 0 {
+	a.identities[identity]--
+	if a.identities[identity] == 0 {
 		delete(a.identities, identity)
 	}
 }
@@ -102,7 +103,9 @@ func (s *topics) add(c *conn, identity, text string) error {
 	if t != nil && t.has(c) {
 		return nil
 	}
-	own, others, subscriptions := 0, 0, 0
+	own := 0
+	others := 0
+	subscriptions := 0
 	for _, similar := range s.bySuffix[end] {
 		if n := similar.identities[identity]; n > 0 {
 			own += similar.pattern.cost()
@@ -146,7 +149,8 @@ func (s *topics) remove(c *conn, text string) {
 	}
 	delete(s.all, text)
 	end := suffixOf(text)
-	if delete(s.bySuffix[end], text); len(s.bySuffix[end]) == 0 {
+	delete(s.bySuffix[end], text)
+	if len(s.bySuffix[end]) == 0 {
 		delete(s.bySuffix, end)
 	}
 }

@@ -78,7 +78,8 @@ func TestHubLetsOthersIn(t *testing.T) {
 			case <-entered:
 				in = true
 			default:
-				if work(); time.Since(began) > 10*time.Second {
+				work()
+				if time.Since(began) > 10*time.Second {
 					t.Errorf("the hub is blocked during %s", name)
 					in = true
 				}
@@ -96,7 +97,8 @@ func TestHubLetsOthersIn(t *testing.T) {
 	steps := func(what string, least, most int, work func()) {
 		t.Helper()
 		before := h.steps
-		if work(); h.steps-before < least || h.steps-before > most {
+		work()
+		if h.steps-before < least || h.steps-before > most {
 			t.Errorf("%s: the hub could be used at %d points, not %d", what, h.steps-before, least)
 		}
 	}

@@ -80,7 +80,8 @@ func (h *hub) track(c *conn, on, noloop bool) {
 // untrack stops a connection's tracking of a lock.
 func (h *hub) untrack(name string, c *conn) {
 	by := h.tracked[name]
-	if delete(by, c); len(by) == 0 {
+	delete(by, c)
+	if len(by) == 0 {
 		delete(h.tracked, name)
 	}
 	if t := h.trackers[c]; t != nil {
@@ -125,7 +126,8 @@ func (h *hub) end(c *conn, names []string, at fsm.Index, didRead, changed bool) 
 		}
 		t.running--
 		known := at
-		if t.didRead = t.didRead || didRead; t.didRead && changed && !noloop {
+		t.didRead = t.didRead || didRead
+		if t.didRead && changed && !noloop {
 			known--
 		}
 		t.done = max(t.done, known)

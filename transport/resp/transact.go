@@ -57,7 +57,8 @@ type attempt struct {
 // outcome is unknown and the connection will close.
 func (x *call) transact(latest bool, f step) (reply any, ok bool) {
 	q, e := &x.conn.server.queue, x.entry
-	if x.entry = nil; e == nil {
+	x.entry = nil
+	if e == nil {
 		e = newEntry(x, latest, f)
 		if x.readsOne() {
 			q.add(e, nil)
@@ -73,11 +74,13 @@ func (x *call) transact(latest bool, f step) (reply any, ok bool) {
 		if !e.again {
 			break
 		}
-		if e.finished = false; e.apart {
+		e.finished = false
+		if e.apart {
 			e.keys = nil
 		}
 		if cached := e.cached; cached != nil && e.apart {
-			if e.cached, e.latest = nil, true; !x.recall(cached) {
+			e.cached, e.latest = nil, true
+			if !x.recall(cached) {
 				return nil, false
 			}
 		}
@@ -129,7 +132,8 @@ func (a *attempt) find(name string) (*seenKey, error) {
 	}
 	k := a.round.find(name)
 	if k == nil {
-		if a.reads++; a.reads > fsm.WritesMax {
+		a.reads++
+		if a.reads > fsm.WritesMax {
 			return nil, errTooMany
 		}
 		v, err := a.round.readKey(a.call, name)
@@ -137,7 +141,8 @@ func (a *attempt) find(name string) (*seenKey, error) {
 			return nil, err
 		}
 		a.at = v.Index
-		if k = &a.round.firstKey; len(a.round.keys) > 0 {
+		k = &a.round.firstKey
+		if len(a.round.keys) > 0 {
 			k = new(roundKey)
 		}
 		k.seenKey, k.awaited = keyIn(&v), v.Locks[0].Waits > 0 || len(v.Locks[0].Overlaps) > 0

@@ -67,9 +67,12 @@ func (c *conn) inTransaction(x *call, name string, k command) bool {
 		x.status("QUEUED")
 	default:
 		keys, do := k.plan(x)
-		if t.broken = t.broken || do == nil; do != nil {
+		t.broken = t.broken || do == nil
+		if do != nil {
 			t.ordered = t.ordered || len(keys) == 0
-			t.keys, t.steps, t.args = append(t.keys, keys...), append(t.steps, do), append(t.args, x.args...)
+			t.keys = append(t.keys, keys...)
+			t.steps = append(t.steps, do)
+			t.args = append(t.args, x.args...)
 			for _, text := range append(x.sources, x.args...) {
 				t.size += len(text)
 			}
@@ -117,7 +120,8 @@ func watch(x *call) ([]string, step) {
 			if err != nil {
 				return nil, err
 			}
-			if *k = keyIn(&v); a.mustRecall(k) { // EXEC recalls it, and finds it changed if it is in use
+			*k = keyIn(&v)
+			if a.mustRecall(k) { // EXEC recalls it, and finds it changed if it is in use
 				*k = seenKey{name: k.name}
 			}
 			k.Value = ""

@@ -21,7 +21,8 @@ func (c *conn) chargeTo(account *usage.Account) {
 	if c.account != nil {
 		c.account.Free(usage.UnreadBytes, c.counted)
 	}
-	if c.account, c.counted = account, 0; account != nil {
+	c.account, c.counted = account, 0
+	if account != nil {
 		c.count(0)
 	}
 }

@@ -36,7 +36,8 @@ func (h *hub) wait(names []string) (changed <-chan struct{}, forget func()) {
 		defer h.mu.Unlock()
 		h.wake(w)
 		for _, name := range names {
-			if delete(h.awaited[name], w); len(h.awaited[name]) == 0 {
+			delete(h.awaited[name], w)
+			if len(h.awaited[name]) == 0 {
 				delete(h.awaited, name)
 			}
 			h.yield()

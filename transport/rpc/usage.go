@@ -83,7 +83,8 @@ func (c *countedCall) Admit(bytes int) (message any) {
 	}
 	c.meter.Free() // gRPC also decodes a second request, before it rejects the call for that
 	c.meter = c.service.Meter(access.From(c.ctx), c.rank)
-	if c.excess = c.meter.Reach(bytes); c.excess != nil {
+	c.excess = c.meter.Reach(bytes)
+	if c.excess != nil {
 		return nil
 	}
 	return c.request

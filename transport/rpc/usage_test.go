@@ -36,7 +36,8 @@ func TestCallsWithoutBody(t *testing.T) {
 		require.NoError(t, err)
 	}
 	for s.service.Usage.Total(usage.Requests) < incomplete {
-		if time.Sleep(time.Millisecond); ctx.Err() != nil {
+		time.Sleep(time.Millisecond)
+		if ctx.Err() != nil {
 			t.Fatal("the calls have not begun")
 		}
 	}

@@ -78,7 +78,8 @@ func (ts *testServer) send(method, target, body string, headers ...string) (int,
 	r.Header.Set("Content-Type", "application/json; charset=utf-8")
 	for _, line := range headers {
 		name, value, _ := strings.Cut(line, ": ")
-		if r.Header.Set(name, value); name == "Host" {
+		r.Header.Set(name, value)
+		if name == "Host" {
 			r.Host = value
 		}
 	}
@@ -385,7 +386,8 @@ func TestTwoOriginsAreRefused(t *testing.T) {
 		r.Host = "127.0.0.1:7600"
 		r.Header = http.Header{"Content-Type": {"application/json"}, "Origin": origins}
 		w := httptest.NewRecorder()
-		if s.Handler().ServeHTTP(w, r); w.Code != http.StatusForbidden {
+		s.Handler().ServeHTTP(w, r)
+		if w.Code != http.StatusForbidden {
 			t.Errorf("%v: %d %s", origins, w.Code, w.Body)
 		}
 	}

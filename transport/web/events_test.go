@@ -42,7 +42,8 @@ func TestEvents(t *testing.T) {
 		defer answer.Body.Close()
 		var got []string
 		for in := bufio.NewScanner(answer.Body); in.Scan(); {
-			if got = append(got, in.Text()); len(got) > 2 && strings.HasPrefix(in.Text(), "id: ") ||
+			got = append(got, in.Text())
+			if len(got) > 2 && strings.HasPrefix(in.Text(), "id: ") ||
 				answer.StatusCode != http.StatusOK {
 				break // the first id is where the stream begins
 			}

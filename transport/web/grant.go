@@ -158,7 +158,9 @@ func (q *acquireRequest) agentRequest(to agent.Beneficiary, name string) (agent.
 	wait, waitErr := parseWait(q.WaitMillis)
 	hold, holdErr := milliseconds(q.MaxHoldMillis, time.Duration(fsm.MaxHoldMax), fsm.LimitMaxHold.String())
 	least, leastErr := milliseconds(q.MinHoldMillis, time.Duration(fsm.MaxHoldMax), fsm.LimitMinHold.String())
-	converts, valid, convertsErr := fsm.GrantID(0), q.Converts != "", error(nil)
+	converts := fsm.GrantID(0)
+	valid := q.Converts != ""
+	convertsErr := error(nil)
 	if valid {
 		converts, convertsErr = parseHandle(q.Converts, "converts", &to)
 	}

@@ -77,7 +77,8 @@ func TestListJobs(t *testing.T) {
 				t.Errorf("a list has runs or output: %+v", j)
 			}
 		}
-		if got += fmt.Sprintf("%d of %d, more %t", page.NeedAttention, page.Total, page.More); got != c.want {
+		got += fmt.Sprintf("%d of %d, more %t", page.NeedAttention, page.Total, page.More)
+		if got != c.want {
 			t.Errorf("%s reads ?%s:\n got %s\nwant %s", c.token, c.query, got, c.want)
 		}
 	}

@@ -112,7 +112,8 @@ func parse(r *http.Request, known ...string) (p parameters, err error) {
 		"client":         func(v string) error { p.client = v; return checkNamePart(v) },
 		"after_identity": func(v string) error { p.afterIdentity = v; return checkNamePart(v) },
 		"lock": func(v string) error {
-			if p.lock = v; !fsm.ValidName(v) {
+			p.lock = v
+			if !fsm.ValidName(v) {
 				return errors.New(fsm.LimitName.String())
 			}
 			return nil

@@ -105,12 +105,14 @@ func TestPageHeaders(t *testing.T) {
 		}
 		r.RemoteAddr = "192.0.2.1:5" // without TLS, a token could be intercepted
 		w = httptest.NewRecorder()
-		if s.Handler().ServeHTTP(w, r); w.Code != http.StatusForbidden {
+		s.Handler().ServeHTTP(w, r)
+		if w.Code != http.StatusForbidden {
 			t.Errorf("%s from another machine, without TLS: %d", path, w.Code)
 		}
 		r.Header.Set("X-Forwarded-Proto", "https")
 		w = httptest.NewRecorder()
-		if s.Handler().ServeHTTP(w, r); w.Code != http.StatusOK {
+		s.Handler().ServeHTTP(w, r)
+		if w.Code != http.StatusOK {
 			t.Errorf("%s through a proxy with TLS: %d", path, w.Code)
 		}
 	}
@@ -120,7 +122,8 @@ func TestPageHeaders(t *testing.T) {
 		w := httptest.NewRecorder()
 		r := httptest.NewRequest(http.MethodGet, path, nil)
 		r.Host, r.RemoteAddr = "localhost", "[::1]:5"
-		if s.Handler().ServeHTTP(w, r); w.Code != code {
+		s.Handler().ServeHTTP(w, r)
+		if w.Code != code {
 			t.Errorf("%s: %d, want %d", path, w.Code, code)
 		}
 	}
@@ -194,7 +197,8 @@ func TestOverviewOnce(t *testing.T) {
 		r := httptest.NewRequest(http.MethodGet, "/v1/overview", nil)
 		r.Host = "localhost"
 		r.Header.Set("Sec-Fetch-Site", "cross-site")
-		if s.Handler().ServeHTTP(w, r); w.Code != http.StatusForbidden {
+		s.Handler().ServeHTTP(w, r)
+		if w.Code != http.StatusForbidden {
 			t.Errorf("for a foreign page: %d %s", w.Code, w.Body)
 		}
 		assert.NoError(t, closeServer(t.Context(), s))

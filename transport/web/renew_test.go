@@ -49,7 +49,8 @@ func TestNotify(t *testing.T) {
 
 		waiting := s.renew(`{"wait_ms":20000}`)
 		other.expect(409, "busy", "POST", "/v1/locks/x/acquire", `{"max_hold_ms":1000}`)
-		if synctest.Wait(); len(waiting) > 0 {
+		synctest.Wait()
+		if len(waiting) > 0 {
 			t.Fatalf("after a failed try: %v", <-waiting)
 		}
 		other.expect(409, "timeout", "POST", "/v1/locks/x/acquire", `{"max_hold_ms":1000,"wait_ms":10}`)

@@ -69,7 +69,8 @@ func invalidJSON(what, quoted string, err error) error {
 		case reflect.Bool:
 			kind = "true or false"
 		case reflect.Slice:
-			if kind = "a list"; wrong.Type.Elem().Kind() == reflect.Uint8 {
+			kind = "a list"
+			if wrong.Type.Elem().Kind() == reflect.Uint8 {
 				kind = "a string in base64"
 			}
 		case reflect.Struct:

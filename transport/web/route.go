@@ -99,7 +99,8 @@ func (to *route) match(path string) (subject string, ok bool) {
 		return "", path == pattern
 	}
 	_, after, _ := strings.Cut(rest, "}")
-	if subject, ok = strings.CutPrefix(path, before); ok {
+	subject, ok = strings.CutPrefix(path, before)
+	if ok {
 		subject, ok = strings.CutSuffix(subject, after)
 	}
 	return subject, ok && !strings.Contains(subject, "/")

@@ -132,7 +132,8 @@ func (st *sessionStream) readLine(in *bufio.Reader) ([]byte, error) {
 	long := append([]byte(nil), line...)
 	for errors.Is(err, bufio.ErrBufferFull) {
 		line, err = in.ReadSlice('\n')
-		if long = append(long, line...); len(long) > streamLineSizeMax {
+		long = append(long, line...)
+		if len(long) > streamLineSizeMax {
 			return nil, invalid(fmt.Sprintf("a line exceeds %d bytes", streamLineSizeMax))
 		}
 	}

@@ -152,7 +152,8 @@ func (st *sessionStream) respond(k fsm.Key, r *fsm.Result) {
 	defer st.mu.Unlock()
 	st.queue(m)
 	if k.Class == fsm.ClassRenewal {
-		if st.latest = max(st.latest, fsm.EventID(r.Value)); st.latest > st.seen {
+		st.latest = max(st.latest, fsm.EventID(r.Value))
+		if st.latest > st.seen {
 			st.queue(streamMessage{Event: "behind"})
 		}
 	}
@@ -241,13 +242,16 @@ func (st *sessionStream) write() (closed bool) {
 		}
 		st.mu.Lock()
 		batch := st.out
-		st.out, st.events, closed = nil, 0, st.closed
+		st.out = nil
+		st.events = 0
+		closed = st.closed
 		st.mu.Unlock()
 		var lines bytes.Buffer
 		encoder, size := json.NewEncoder(&lines), 0
 		for i := range batch {
 			_ = encoder.Encode(&batch[i]) // its types cannot fail
-			if size += batch[i].size(); batch[i].Event == "" {
+			size += batch[i].size()
+			if batch[i].Event == "" {
 				<-st.inFlight
 			}
 		}

@@ -73,7 +73,8 @@ func TestSubHandlerHasNoDeadline(t *testing.T) {
 			require.NoError(t, err)
 			lines := bufio.NewScanner(answer.Body)
 			for i := range 3 {
-				if lines.Scan(); lines.Text() != fmt.Sprintf("line %d", i) {
+				lines.Scan()
+				if lines.Text() != fmt.Sprintf("line %d", i) {
 					t.Fatalf("%q, %v", lines.Text(), lines.Err())
 				}
 			}

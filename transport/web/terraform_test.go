@@ -137,7 +137,8 @@ func TestStateOfAnotherIdentity(t *testing.T) {
 		r.Header.Set("Content-Type", typeJSON)
 		r.SetBasicAuth("any", step.who)
 		w := httptest.NewRecorder()
-		if s.Handler().ServeHTTP(w, r); w.Code != step.status {
+		s.Handler().ServeHTTP(w, r)
+		if w.Code != step.status {
 			t.Errorf("%s: %s: %d %s, not %d", step.who, step.method, w.Code, w.Body, step.status)
 		}
 	}
@@ -167,7 +168,8 @@ func TestReleaseWithoutTheRight(t *testing.T) {
 		r.Header.Set("Content-Type", typeJSON)
 		r.SetBasicAuth("any", who)
 		w := httptest.NewRecorder()
-		if node.ServeHTTP(w, r); w.Code != status {
+		node.ServeHTTP(w, r)
+		if w.Code != status {
 			t.Errorf("%s: %s %s %s: %d %s, not %d", who, method, path, body, w.Code, w.Body, status)
 		}
 		return w.Body.String()
@@ -203,7 +205,8 @@ func TestTerraformRecallsCachedLock(t *testing.T) {
 		w, r := httptest.NewRecorder(), httptest.NewRequest("LOCK", "http://127.0.0.1/v1/terraform/"+name,
 			strings.NewReader(`{"ID":"1"}`))
 		r.Header.Set("Content-Type", "application/json")
-		if ts.Handler().ServeHTTP(w, r); w.Code != want {
+		ts.Handler().ServeHTTP(w, r)
+		if w.Code != want {
 			t.Errorf("%s: %d %s", name, w.Code, w.Body)
 		}
 	}

@@ -118,7 +118,8 @@ func (m *Manager) RequestStep(ctx context.Context, q peers.Request, first bool, 
 		case refusal.Code == peers.RefusedUnreachable && m.Now()-start < m.HeartbeatTimeout:
 			reason = refusal.Reason // not reported: the first check only starts a catch-up round
 		default:
-			if reason = refusal.Reason; reason != reported {
+			reason = refusal.Reason
+			if reason != reported {
 				reported = reason
 				progress("  " + reason)
 			}

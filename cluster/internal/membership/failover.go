@@ -91,7 +91,9 @@ func (m *Manager) ShouldCampaign(ctx context.Context, gone *leader.Leader) bool 
 	slot, own := m.HeartbeatTimeout/slotsPerTimeout, fsm.Index(m.Raft().LastIndex())
 	voters := m.Voters()
 	var mu sync.Mutex // guards the variables below
-	agree, before, position := 1, 0, 0
+	agree := 1
+	before := 0
+	position := 0
 	var polls sync.WaitGroup
 	for _, node := range voters {
 		if node.Ref == m.Self() || node.ID == gone.ID {

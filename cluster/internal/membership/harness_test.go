@@ -52,7 +52,8 @@ func newTestManager(t *testing.T, members string) *testManager {
 		if strings.Contains(word, id) {
 			server.Suffrage = raft.Nonvoter
 		}
-		if configuration.Servers = append(configuration.Servers, server); id == "c" {
+		configuration.Servers = append(configuration.Servers, server)
+		if id == "c" {
 			own = p
 		}
 	}

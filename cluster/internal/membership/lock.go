@@ -48,7 +48,8 @@ func (l *ChangeLock) Release(keep bool, now time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.steps--
-	if l.until = 0; keep {
+	l.until = 0
+	if keep {
 		l.until = now + lockRetention
 	}
 }

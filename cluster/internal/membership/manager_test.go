@@ -51,13 +51,15 @@ func TestCampaignSlot(t *testing.T) {
 		}
 	}
 	for id, want := range map[string]bool{"": true, "a": false} {
-		if m.follow(id); m.staysLeaderless(t.Context(), gone, 0) != want {
+		m.follow(id)
+		if m.staysLeaderless(t.Context(), gone, 0) != want {
 			t.Errorf("with leader %q, it is not %t", id, want)
 		}
 	}
 	for _, members := range []string{"A -B C -E", "A B c D -E"} { // half of the voters; a non-voter
 		m := newTestManager(t, members)
-		if m.elapse(100*heartbeat, func() {}); m.ShouldCampaign(t.Context(), m.follow("e")) {
+		m.elapse(100*heartbeat, func() {})
+		if m.ShouldCampaign(t.Context(), m.follow("e")) {
 			t.Errorf("%s: it campaigns", members)
 		}
 	}
@@ -98,13 +100,15 @@ func TestQuorumLoss(t *testing.T) {
 		}
 		if missing != "" {
 			ctx, done := m.WithQuorum(t.Context())
-			if <-ctx.Done(); !errors.Is(context.Cause(ctx), backend.ErrRefused) {
+			<-ctx.Done()
+			if !errors.Is(context.Cause(ctx), backend.ErrRefused) {
 				t.Errorf("%s: %v", members, context.Cause(ctx))
 			}
 			done()
 		}
 		for _, id := range []string{"b", ""} {
-			if m.follow(id); m.NoLeaderReason() != "" {
+			m.follow(id)
+			if m.NoLeaderReason() != "" {
 				t.Errorf("%s, with leader %q: %s", members, id, m.NoLeaderReason())
 			}
 		}

@@ -88,14 +88,16 @@ func TestPollingRates(t *testing.T) {
 		m.lastPoll.Store(&memberPoll{during: m.Leadership.Current()})
 		ctx, done := m.WithQuorum(ctx)
 		<-ctx.Done()
-		if done(); polls != 10 {
+		done()
+		if polls != 10 {
 			t.Errorf("%d quorum checks in a second", polls)
 		}
 	})
 	m.inBubble(t, time.Second, func(_ context.Context, m *Manager) {
 		m.DeferExit()()
 		for _, want := range []bool{true, false} {
-			if synctest.Wait(); m.leaving.Load() != want {
+			synctest.Wait()
+			if m.leaving.Load() != want {
 				t.Errorf("the exit is deferred: %t", !want)
 			}
 			time.Sleep(exitDelay)
@@ -146,7 +148,8 @@ func TestNodeRemovesItself(t *testing.T) {
 				cancel()
 			}
 		})
-		if cancel(); !errors.Is(err, want) {
+		cancel()
+		if !errors.Is(err, want) {
 			t.Errorf("removed: %t: %v", removed, err)
 		}
 	}
@@ -168,7 +171,8 @@ func TestReportMove(t *testing.T) {
 		want   int
 	}{{"", true, 0}, {"a", false, 1}, {"a", true, 2}} {
 		m.Moved = test.moved
-		if m.reportMove(t.Context(), m.follow(test.leader), at.ServerAddress); len(requests) != test.want {
+		m.reportMove(t.Context(), m.follow(test.leader), at.ServerAddress)
+		if len(requests) != test.want {
 			t.Errorf("%+v: %d requests", test, len(requests))
 		}
 		for len(requests) > 0 {
@@ -185,7 +189,8 @@ func TestRejectDuplicate(t *testing.T) {
 	for members, want := range map[string]bool{"C a": true, "-C": false, "A C": false} {
 		m := newTestManager(t, members)
 		err := m.RejectDuplicate()
-		if m.Address = "moved:1"; err != nil || (m.RejectDuplicate() != nil) != want {
+		m.Address = "moved:1"
+		if err != nil || (m.RejectDuplicate() != nil) != want {
 			t.Errorf("%s: %v at the old address, %v at the new one", members, err, m.RejectDuplicate())
 		}
 	}

@@ -39,7 +39,8 @@ func (m *Manager) Transfer(ctx context.Context, to string) error {
 			if m.Raft().State() != raft.Leader || m.OnlyVoter() {
 				return nil
 			}
-			if last = m.tryTransfer(ctx, successor); last == nil {
+			last = m.tryTransfer(ctx, successor)
+			if last == nil {
 				return nil
 			}
 			m.Logger.Info("leadership transfer failed", "to", successor.ID, "error", last)

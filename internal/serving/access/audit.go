@@ -148,7 +148,8 @@ func (a *Audit) run() {
 	for {
 		select {
 		case l := <-a.queue:
-			if lines++; lines > auditLinesMax {
+			lines++
+			if lines > auditLinesMax {
 				select {
 				case <-time.After(time.Second - time.Since(second)):
 				case <-a.stop:

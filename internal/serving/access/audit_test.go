@@ -62,7 +62,8 @@ func TestAuditOutage(t *testing.T) {
 		write := func() { a.queue <- auditLine{Action: "x"}; synctest.Wait() }
 		for range 2 {
 			file := a.file
-			if write(); a.file != file {
+			write()
+			if a.file != file {
 				t.Error("the file was reopened although it had not moved")
 			}
 			require.NoError(t, os.RemoveAll(dir))
@@ -82,7 +83,8 @@ func TestAuditOutage(t *testing.T) {
 				t.Error("the removed file was still open")
 			}
 		}
-		if a.Close(); a.file.Close() == nil {
+		a.Close()
+		if a.file.Close() == nil {
 			t.Error("the file was still open after Close")
 		}
 	})

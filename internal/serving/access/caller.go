@@ -113,7 +113,8 @@ func (c *Caller) decide() *decision {
 			d.identity.rules = everything()
 		}
 	case c.token != nil:
-		if d.identity = policy.tokens[*c.token]; d.identity == nil {
+		d.identity = policy.tokens[*c.token]
+		if d.identity == nil {
 			d.identity, d.badToken = &Identity{}, true
 		}
 	default:

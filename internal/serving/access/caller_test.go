@@ -27,7 +27,8 @@ func TestRedactJobs(t *testing.T) {
 	app, _, _, _ := sampleCallers(t)
 	shared := &fsm.Job{Name: "app/job", Lock: "secret"}
 	all := []fsm.JobView{{Job: shared, LockNow: fsm.LockView{Holds: 1}}, {Job: &fsm.Job{Name: "app/b", Lock: "app/b"}}}
-	if app.RedactJobs(all); all[0].Lock != "" || all[0].LockNow.Holds != 0 || all[1].Lock == "" || shared.Lock == "" {
+	app.RedactJobs(all)
+	if all[0].Lock != "" || all[0].LockNow.Holds != 0 || all[1].Lock == "" || shared.Lock == "" {
 		t.Errorf("%+v", all)
 	}
 }
@@ -124,7 +125,8 @@ func TestRedact(t *testing.T) {
 	if got := app.Redact(fsm.Result{Status: fsm.StatusOK, Body: body}); got.Body != body {
 		t.Errorf("another result was changed to %q", got.Body)
 	}
-	if app.RedactLocks([]fsm.LockView{{WaitChain: links}}); !reflect.DeepEqual(links, want) {
+	app.RedactLocks([]fsm.LockView{{WaitChain: links}})
+	if !reflect.DeepEqual(links, want) {
 		t.Errorf("wait chain: %+v", links)
 	}
 }

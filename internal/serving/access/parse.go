@@ -59,7 +59,8 @@ func Parse(text []byte) (*Policy, error) {
 		hash: hex.EncodeToString(sum[:8]), tokens: make(map[[sha256.Size]byte]*Identity),
 		certificates: make(map[string]*Identity),
 	}}
-	if c.check(&f); c.wrong != nil {
+	c.check(&f)
+	if c.wrong != nil {
 		return nil, errors.Join(c.wrong...)
 	}
 	return c.policy, nil

@@ -44,7 +44,8 @@ func everything() []rule { return []rule{{rights: allRights}} }
 func (i *Identity) May(r Rights, name string) bool {
 	for k := range i.rules {
 		if rule := &i.rules[k]; rule.rights&r != 0 && rule.has(name) {
-			if r &^= rule.rights; r == 0 {
+			r &^= rule.rights
+			if r == 0 {
 				return true
 			}
 		}
@@ -61,7 +62,8 @@ func (i *Identity) MayAll(r Rights, from, to string) bool {
 			continue
 		}
 		if end := after(rule.prefix); end == afterAll || to != afterAll && to <= end {
-			if r &^= rule.rights; r == 0 {
+			r &^= rule.rights
+			if r == 0 {
 				return true
 			}
 		}

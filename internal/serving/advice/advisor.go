@@ -103,7 +103,8 @@ func (a *Advisor) add(all []fsm.Change, limit int) (work int) {
 	defer a.mu.Unlock()
 	before := a.orders.work
 	for i := range all {
-		if work = i*changeWork + a.orders.work - before; work >= limit {
+		work = i*changeWork + a.orders.work - before
+		if work >= limit {
 			return work
 		}
 		c := &all[i]

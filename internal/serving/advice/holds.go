@@ -98,7 +98,8 @@ func (h *holds) begin(c *fsm.Change, by owner, ref fsm.GrantRef) {
 
 func (h *holds) end(c *fsm.Change, by owner, ref fsm.GrantRef) {
 	grant, known := h.grants.get(ref)
-	if h.ended = grant; !known {
+	h.ended = grant
+	if !known {
 		return
 	}
 	grant.names = slices.DeleteFunc(grant.names, func(n held) bool { return n.name == c.Name })
@@ -110,7 +111,8 @@ func (h *holds) end(c *fsm.Change, by owner, ref fsm.GrantRef) {
 		return
 	}
 	all, _ := h.owners.get(by)
-	if all = slices.DeleteFunc(all, func(other fsm.GrantRef) bool { return other == ref }); len(all) > 0 {
+	all = slices.DeleteFunc(all, func(other fsm.GrantRef) bool { return other == ref })
+	if len(all) > 0 {
 		h.owners.put(by, all)
 	} else {
 		h.owners.remove(by)

@@ -37,7 +37,8 @@ func (r recalls) scan(node *Node) error {
 		for id, t := range r {
 			open := false
 			v.Sessions(id-1, 1, func(ss fsm.SessionSummary) {
-				if open = ss.ID == id; open && v.Now().Add(ss.Left-ss.TTL) > t.last {
+				open = ss.ID == id
+				if open && v.Now().Add(ss.Left-ss.TTL) > t.last {
 					t.renewed = true
 				}
 			})

@@ -14,7 +14,8 @@ func newRecent[K comparable, V any](size int) recent[K, V] {
 func (r *recent[K, V]) get(k K) (V, bool) {
 	v, ok := r.young[k]
 	if !ok {
-		if v, ok = r.old[k]; ok {
+		v, ok = r.old[k]
+		if ok {
 			r.put(k, v)
 		}
 	}

@@ -193,9 +193,14 @@ func (b *Beneficiary) Ref(g fsm.GrantID) fsm.GrantRef {
 
 // apply makes c a command on the beneficiary's behalf.
 func (b *Beneficiary) apply(c *fsm.Command) {
-	c.Behalf, c.Identity, c.Proof = fsm.BehalfNobody, b.Identity, b.Proof
+	c.Behalf = fsm.BehalfNobody
+	c.Identity = b.Identity
+	c.Proof = b.Proof
 	if b.Session != fsm.ReservedSession {
-		c.Behalf, c.For, c.Secret, c.Proof = fsm.BehalfAnother, b.Session, b.Secret, 0
+		c.Behalf = fsm.BehalfAnother
+		c.For = b.Session
+		c.Secret = b.Secret
+		c.Proof = 0
 	} else if c.Op == fsm.OpRelease {
 		c.Own = b.Own
 	}

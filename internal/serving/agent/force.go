@@ -40,7 +40,8 @@ func (a *Agent) Force(
 		}
 		r.Value += all.Value
 		r.Token = max(r.Token, all.Token)
-		if all = r; err != nil || r.Status != fsm.StatusOK || r.Position == 0 { // one command ends only a few hundred grants
+		all = r
+		if err != nil || r.Status != fsm.StatusOK || r.Position == 0 { // one command ends only a few hundred grants
 			return all, wrapError("force release of", name, err)
 		}
 		c.LastToken, c.Expires = r.Rest.All()[0], 0 // however late it is, it cannot end the next hold

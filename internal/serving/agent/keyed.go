@@ -107,7 +107,8 @@ func (a *Agent) startKeyed(r Request) (*keyedRequest, error) {
 		f.result, f.err = a.acquire(ctx, &f.request, true)
 		a.mu.Lock()
 		delete(a.keyed, at)
-		if a.perIdentity[by]--; a.perIdentity[by] == 0 {
+		a.perIdentity[by]--
+		if a.perIdentity[by] == 0 {
 			delete(a.perIdentity, by)
 		}
 		a.mu.Unlock()

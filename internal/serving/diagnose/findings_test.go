@@ -60,10 +60,12 @@ func TestPolls(t *testing.T) {
 			}
 		}
 		time.Sleep(pollIntervalMin)
-		if m.Survey(time.Minute, time.Hour); polls != 1 {
+		m.Survey(time.Minute, time.Hour)
+		if polls != 1 {
 			t.Error("a recent poll was not reused")
 		}
-		if m.Survey(0, time.Hour); polls != 2 {
+		m.Survey(0, time.Hour)
+		if polls != 2 {
 			t.Error("an outdated poll was reused")
 		}
 	})

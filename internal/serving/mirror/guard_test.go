@@ -216,7 +216,8 @@ func TestSinceIsBeforeTheWrite(t *testing.T) {
 	for done := false; !done; {
 		errors := w.mirror.Metrics().Errors
 		since, written := w.confirmedLate()
-		if done = w.mirror.Metrics().Errors == errors; done && since > written { // otherwise it was a retry
+		done = w.mirror.Metrics().Errors == errors
+		if done && since > written { // otherwise it was a retry
 			t.Errorf("the key was confirmed since %v, and was written after %v", time.Duration(since), time.Duration(written))
 		}
 	}

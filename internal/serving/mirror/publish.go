@@ -17,7 +17,9 @@ func (m *Mirror) publish(ctx context.Context, names map[string]mark) error {
 		n := notice{name: name, index: v.Index, holders: v.Locks[0].Holds}
 		for _, h := range v.Locks[0].Holders {
 			if h.Token > n.token {
-				n.token, n.label, n.owner = h.Token, h.Label, h.Owner
+				n.token = h.Token
+				n.label = h.Label
+				n.owner = h.Owner
 			}
 		}
 		notices = append(notices, n)

@@ -135,7 +135,9 @@ func (v *Viewer) Next(ctx context.Context) (*Page, error) {
 	b := v.board
 	for {
 		b.mu.Lock()
-		last, next, closed := b.last, b.next, b.closed
+		last := b.last
+		next := b.next
+		closed := b.closed
 		b.mu.Unlock()
 		switch {
 		case closed:

@@ -179,7 +179,8 @@ func TestFirstPageWithOtherViewers(t *testing.T) {
 		}{{some, []string{"app/1"}}, {others, []string{"secret/1"}}, {all, []string{"app/1", "secret/1"}}} {
 			v := watch(t, b, next.who, "")
 			p, err := v.Next(t.Context())
-			if v.Close(); err != nil || !slices.Equal(names(p), next.want) {
+			v.Close()
+			if err != nil || !slices.Equal(names(p), next.want) {
 				t.Errorf("%v, not %v, %v", names(p), next.want, err)
 			}
 		}
@@ -377,7 +378,8 @@ func TestPageHasNotes(t *testing.T) {
 		t.Errorf("%+v", h)
 	}
 	var n nameCount
-	if n.note(&fsm.Change{Kind: fsm.ChangeGranted, Name: "x", Owner: note.String()}); n.recent[0].owner != "anna" {
+	n.note(&fsm.Change{Kind: fsm.ChangeGranted, Name: "x", Owner: note.String()})
+	if n.recent[0].owner != "anna" {
 		t.Errorf("%+v", n.recent)
 	}
 }

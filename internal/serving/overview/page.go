@@ -66,7 +66,8 @@ func (s *summary) lists(may func(string) bool) []Lock {
 	var visible, chosen []*lockRow
 	for name, row := range s.locks {
 		if may(name) && (row.Kind != 0 || row.rate > 0) {
-			if visible = append(visible, row); slices.Contains(s.chains, name) {
+			visible = append(visible, row)
+			if slices.Contains(s.chains, name) {
 				chosen = append(chosen, row)
 			}
 		}
@@ -110,12 +111,14 @@ func (s *summary) loads(all bool, may func(string) bool) []Session {
 		if !all {
 			hidden := func(name string) bool { return !may(name) }
 			d.Holds, d.Waits = slices.DeleteFunc(d.Holds, hidden), slices.DeleteFunc(d.Waits, hidden)
-			if d.HoldCount, d.WaitCount = len(d.Holds), len(d.Waits); d.HoldCount+d.WaitCount == 0 {
+			d.HoldCount, d.WaitCount = len(d.Holds), len(d.Waits)
+			if d.HoldCount+d.WaitCount == 0 {
 				continue
 			}
 		}
 		d.Holds, d.Waits = d.Holds[:min(len(d.Holds), listedMax)], d.Waits[:min(len(d.Waits), listedMax)]
-		if listed = append(listed, d); len(listed) == sessionsMax {
+		listed = append(listed, d)
+		if len(listed) == sessionsMax {
 			break
 		}
 	}
@@ -139,7 +142,9 @@ func (row *lockRow) document(listed int, may func(string) bool) Lock {
 }
 
 func (row *lockRow) holder(h *fsm.HolderView) Holder {
-	held, label, owner := h.Held, h.Label, backend.GivenOwner(h.Owner)
+	held := h.Held
+	label := h.Label
+	owner := backend.GivenOwner(h.Owner)
 	if n, ok := admin.NoteOf(h); ok && n.Operation != admin.NoteRun {
 		held, label, owner = held+fsm.Duration(n.Before), n.Holder(), n.Why()
 	}

@@ -112,7 +112,9 @@ func (w *summarizer) seed(ctx context.Context) {
 		for _, seen := range names {
 			if seen.waits > 0 || len(w.tally.names) < countedMax {
 				n := w.tally.name(seen.name)
-				n.held, n.waits, n.read = seen.held, seen.waits, seen.read
+				n.held = seen.held
+				n.waits = seen.waits
+				n.read = seen.read
 			}
 		}
 	}

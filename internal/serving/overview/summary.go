@@ -59,7 +59,8 @@ func (w *summarizer) summarize(ctx context.Context) *summary {
 		all: slices.ContainsFunc(viewers, (*Viewer).seesAll),
 	}
 	s.status, _ = w.board.node.Status(ctx) // on failure, no nodes are shown
-	if s.survey = w.board.node.Survey(surveyInterval, 0); time.Since(s.survey.Time) > surveyAgeMax {
+	s.survey = w.board.node.Survey(surveyInterval, 0)
+	if time.Since(s.survey.Time) > surveyAgeMax {
 		s.survey = new(diagnose.Survey)
 	}
 	s.findings = s.survey.Findings()
@@ -133,7 +134,8 @@ func (w *summarizer) readLocks(s *summary, names []string) {
 		if row == nil {
 			continue
 		}
-		if n.waits, n.read = int(row.Waits), row.index; row.Holds == 0 {
+		n.waits, n.read = int(row.Waits), row.index
+		if row.Holds == 0 {
 			n.held = 0
 		} else {
 			n.held = max(n.held, int(row.Holds)) // one hold can have several grants
@@ -165,7 +167,8 @@ func (w *summarizer) readSessions(s *summary, viewers []*Viewer) {
 		_ = w.board.node.Look(func(v fsm.BriefView) {
 			for _, id := range part {
 				row := readSession(v, id)
-				if read = append(read, row.load); row.lasts(v) {
+				read = append(read, row.load)
+				if row.lasts(v) {
 					s.sessions = append(s.sessions, row)
 				}
 			}

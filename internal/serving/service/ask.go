@@ -27,7 +27,9 @@ func (s *Service) Ask(ctx context.Context, who *access.Caller, name string) (fsm
 		case err != nil:
 			return lock, err
 		case r.Status == fsm.StatusNotHeld:
-			lock.Holders, lock.Holds, lock.Cached = nil, 0, 0
+			lock.Holders = nil
+			lock.Holds = 0
+			lock.Cached = 0
 		case r.Status != fsm.StatusOK:
 			return lock, backend.ErrorOf(r)
 		case lock.Holds == 0: // it was acquired in between

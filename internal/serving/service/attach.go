@@ -10,7 +10,9 @@ import (
 // attach sends an attach to the backend. If it succeeds, the connection may use the session and
 // receives its events until the session or the connection ends.
 func (conn *Conn) attach(c *fsm.Command, addsSession bool) {
-	k, id, s := c.Key(), c.Session, &attachedSession{}
+	k := c.Key()
+	id := c.Session
+	s := &attachedSession{}
 	cancel := conn.service.subscribe(backend.Attachment{
 		Session: c.Session, Incarnation: c.Incarnation, Renewal: c.Seq, Seen: c.Seen, Secret: c.Secret, Identity: c.Identity,
 		Observed: c.Observed,
@@ -32,7 +34,8 @@ func (conn *Conn) handleAttachResponse(k fsm.Key, id fsm.SessionID, addsSession 
 	defer conn.service.Panics.Contain(protocol, conn.end)
 	conn.mu.Lock()
 	conn.doneLocked(addsSession)
-	if conn.attaching[id]--; conn.attaching[id] == 0 {
+	conn.attaching[id]--
+	if conn.attaching[id] == 0 {
 		delete(conn.attaching, id)
 	}
 	s.completed = true

@@ -152,7 +152,8 @@ func (conn *Conn) accept(c *fsm.Command) (addsSession, ok bool) {
 	if c.Op == fsm.OpAttach {
 		conn.attaching[c.Session]++
 	}
-	if addsSession = showsSecret(c.Op) && conn.sessions[c.Session] == nil; addsSession {
+	addsSession = showsSecret(c.Op) && conn.sessions[c.Session] == nil
+	if addsSession {
 		conn.sessionsPending++
 	}
 	return addsSession, true

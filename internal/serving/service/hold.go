@@ -205,7 +205,8 @@ func noteOf(who *access.Caller, p admin.Person) (admin.Note, error) {
 	if who.HasPolicy() {
 		n.Identity = who.Identity()
 	}
-	if n.Who = cmp.Or(p.As, n.Identity, p.User); n.Who == "" || !fsm.ValidText(n.Who, personSizeMax) {
+	n.Who = cmp.Or(p.As, n.Identity, p.User)
+	if n.Who == "" || !fsm.ValidText(n.Who, personSizeMax) {
 		return n, fmt.Errorf("%w: the holder needs a name of at most %d bytes", backend.ErrInvalid, personSizeMax)
 	}
 	return n, nil

@@ -106,7 +106,8 @@ func (s *Service) Jobs(ctx context.Context, who *access.Caller, prefix string, o
 	choose := func(from []scannedJob) {
 		for i := range from {
 			if j := &from[i]; strings.HasPrefix(j.Name, prefix) && who.May(access.Read, j.Name) {
-				if page.Total++; page.Total > offset && len(chosen) < limit {
+				page.Total++
+				if page.Total > offset && len(chosen) < limit {
 					chosen = append(chosen, j)
 				}
 			}
@@ -118,7 +119,8 @@ func (s *Service) Jobs(ctx context.Context, who *access.Caller, prefix string, o
 	page.Jobs = func(yield func(job.Job) bool) {
 		for _, j := range chosen {
 			own := []fsm.JobView{j.JobView} // a copy, because other clients share the scan
-			if who.RedactJobs(own); !yield(job.FromView(own[0], j.at, false)) {
+			who.RedactJobs(own)
+			if !yield(job.FromView(own[0], j.at, false)) {
 				return
 			}
 		}

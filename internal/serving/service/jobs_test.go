@@ -90,7 +90,8 @@ func TestJobScanIsShared(t *testing.T) {
 		}
 		const many = backend.PageMax + 1
 		for i := range many {
-			if run(job.Spec{Name: fmt.Sprint(i)}, job.OK); i < 2 {
+			run(job.Spec{Name: fmt.Sprint(i)}, job.OK)
+			if i < 2 {
 				if _, total := first(); total != i+1 {
 					t.Errorf("%d of %d jobs are listed", total, i+1)
 				}

@@ -273,7 +273,8 @@ func UntilReplied(ctx context.Context, free func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.free()
-	if r.free = free; r.replied {
+	r.free = free
+	if r.replied {
 		free()
 	}
 }

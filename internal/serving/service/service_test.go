@@ -168,7 +168,8 @@ func TestOverload(t *testing.T) {
 	}
 	assert.NoError(t, s.Usage.Of("another").Take(usage.Commands, 1, usage.Ordinary), "another client is refused")
 	b.release()
-	if a.Submit(acquireCommand(id, 3)); one.lastResult.Status != fsm.StatusOK || s.Usage.Total(usage.Commands) != 1 {
+	a.Submit(acquireCommand(id, 3))
+	if one.lastResult.Status != fsm.StatusOK || s.Usage.Total(usage.Commands) != 1 {
 		t.Errorf("after the overload: %+v, %d in flight", one.lastResult, s.Usage.Total(usage.Commands))
 	}
 	a.Close()
@@ -192,10 +193,12 @@ func TestSessionLimit(t *testing.T) {
 		t.Errorf("%d of three commands were sent, 1 is allowed: %v", len(b.delayed), l.errs)
 	}
 	b.release()
-	if sp.Submit(attachCommand(id, 1)); len(l.errs) != 2 || l.lastResult.Status != fsm.StatusOK {
+	sp.Submit(attachCommand(id, 1))
+	if len(l.errs) != 2 || l.lastResult.Status != fsm.StatusOK {
 		t.Errorf("a session that is attached already: %v", l.errs)
 	}
-	if sp.Submit(&fsm.Command{Op: fsm.OpClose, Session: id, Incarnation: 1, Seq: 1, Mark: 1}); l.lastResult.Status !=
+	sp.Submit(&fsm.Command{Op: fsm.OpClose, Session: id, Incarnation: 1, Seq: 1, Mark: 1})
+	if l.lastResult.Status !=
 		fsm.StatusOK {
 		t.Fatalf("%+v", l.lastResult)
 	}
@@ -212,19 +215,22 @@ func TestCommandsNeedTheSecret(t *testing.T) {
 	wrong := attachCommand(id, 1)
 	wrong.Secret[0]++
 	for i, c := range []*fsm.Command{acquireCommand(id, 1), wrong, acquireCommand(id, 1)} {
-		if sp.Submit(c); len(l.errs) != i+1 || errors.Is(l.errs[i], ErrNotAttached) != (i != 1) ||
+		sp.Submit(c)
+		if len(l.errs) != i+1 || errors.Is(l.errs[i], ErrNotAttached) != (i != 1) ||
 			!errors.Is(l.errs[i], lockapi.ErrDenied) {
 			t.Fatalf("%d: %v", i, l.errs)
 		}
 	}
 	for _, c := range []*fsm.Command{{Op: fsm.OpTakeover}, {Op: fsm.OpLevel}, {Op: fsm.OpRead},
 		{Op: fsm.OpOpen, TTL: fsm.Hour}} {
-		if sp.Submit(c); l.lastResult.Status != fsm.StatusLevel && l.lastResult.Status != fsm.StatusInvalid {
+		sp.Submit(c)
+		if l.lastResult.Status != fsm.StatusLevel && l.lastResult.Status != fsm.StatusInvalid {
 			t.Errorf("%+v: %+v", c, l.lastResult)
 		}
 	}
 	sp.Submit(attachCommand(id, 2))
-	if sp.Submit(acquireCommand(id, 1)); l.lastResult.Status != fsm.StatusOK {
+	sp.Submit(acquireCommand(id, 1))
+	if l.lastResult.Status != fsm.StatusOK {
 		t.Errorf("%+v", l.lastResult)
 	}
 }
@@ -269,7 +275,8 @@ func TestEventsFollowTheResponse(t *testing.T) {
 	before := len(l.log)
 	sp.Close()
 	b.release()
-	if b.subs[1].onEvent(event(101)); !b.subs[1].canceled || !b.subs[2].canceled || len(l.log) != before {
+	b.subs[1].onEvent(event(101))
+	if !b.subs[1].canceled || !b.subs[2].canceled || len(l.log) != before {
 		t.Errorf("after Close: %v, %v, %v", b.subs[1].canceled, b.subs[2].canceled, l.log[before:])
 	}
 }
@@ -281,7 +288,8 @@ func TestCloseDuringAttach(t *testing.T) {
 	sp := s.NewConn(anyone(s), l, 9)
 	sp.Submit(openCommand(1))
 	b.duringSubscribe = sp.Close
-	if sp.Submit(attachCommand(l.lastResult.Session, 1)); !b.subs[0].canceled {
+	sp.Submit(attachCommand(l.lastResult.Session, 1))
+	if !b.subs[0].canceled {
 		t.Error("the subscription was not canceled")
 	}
 }
@@ -306,7 +314,8 @@ func TestAttachesAreLimited(t *testing.T) {
 		t.Errorf("%d attaches were sent: %v", len(b.delayed), l.errs)
 	}
 	b.release()
-	if conn.Submit(attachCommand(id, 99)); len(l.errs) != 1 || len(conn.attaching) != 0 {
+	conn.Submit(attachCommand(id, 99))
+	if len(l.errs) != 1 || len(conn.attaching) != 0 {
 		t.Errorf("%v, %d in flight", l.errs, len(conn.attaching))
 	}
 }

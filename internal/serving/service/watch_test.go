@@ -85,10 +85,12 @@ func TestWatchEndsWithTheRight(t *testing.T) {
 	before, told := guard.PolicyHash(), 0
 	var last error
 	for events, err := range s.Watch(t.Context(), guard.Caller("test", nil, nil).With("me"), watchAction, "mine/", 0) {
-		if last = err; err != nil {
+		last = err
+		if err != nil {
 			break
 		}
-		if told += len(events.All); told > 0 {
+		told += len(events.All)
+		if told > 0 {
 			t.Fatalf("%+v", events)
 		}
 		write("yours/")

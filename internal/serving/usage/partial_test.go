@@ -22,7 +22,8 @@ func TestIncompleteRequestsAreCharged(t *testing.T) {
 	if c.Received(2*size, size) == nil {
 		t.Error("the quota does not apply")
 	}
-	if c.Close(); u.Total(PartialBytes) != 0 {
+	c.Close()
+	if u.Total(PartialBytes) != 0 {
 		t.Error("a closed connection is still charged")
 	}
 }

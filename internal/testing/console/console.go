@@ -64,7 +64,9 @@ func New(t testing.TB, shell string, environment ...string) *Console {
 	keys, tty := open(t)
 	defer tty.Close()
 	c := &Console{t: t, keys: keys, shell: exec.Command(shell, shells[shell]...)}
-	c.shell.Stdin, c.shell.Stdout, c.shell.Stderr = tty, tty, tty
+	c.shell.Stdin = tty
+	c.shell.Stdout = tty
+	c.shell.Stderr = tty
 	c.shell.Env = append(os.Environ(), append([]string{"PS1=", "ENV=", "HISTFILE=", "TERM=xterm"}, environment...)...)
 	c.shell.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	require.NoError(t, c.shell.Start())

@@ -22,7 +22,9 @@ func (m Mutant) InScript() bool { return len(m) > 0 && isScript(m[0].File) }
 // addScriptMarkers adds the faults that are marked in a script's text.
 func addScriptMarkers(faults map[string]*Fault, file, text string) error {
 	for _, at := range regexp.MustCompile(scriptMarker).FindAllStringSubmatchIndex(text, -1) {
-		name, action, line := text[at[2]:at[3]], text[at[4]:at[5]], text[at[6]:at[7]]
+		name := text[at[2]:at[3]]
+		action := text[at[4]:at[5]]
+		line := text[at[6]:at[7]]
 		old, replacement, ok := strings.Cut(action, " -> ")
 		if !ok || strings.Count(line, old) != 1 {
 			return fmt.Errorf("%s: fault %s: want OLD -> NEW, with OLD once in the next line", file, name)

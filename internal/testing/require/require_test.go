@@ -33,7 +33,8 @@ func TestChecksFail(t *testing.T) {
 				check(r)
 				r.message = "the test continued"
 			}()
-			if <-done; r.message != want {
+			<-done
+			if r.message != want {
 				t.Errorf("got %q, want %q", r.message, want)
 			}
 		})

@@ -107,7 +107,9 @@ func Certificate(t *testing.T) (cert, key string) {
 func Contend(t *testing.T, url string) {
 	x, y := lockapi.Exclusive("x"), lockapi.Exclusive("y")
 	orders := [][]lockapi.LockSpec{{x, y}, {y, x}, {x}}
-	count, last, ctx := 0, lockapi.Token(0), Context(t)
+	count := 0
+	last := lockapi.Token(0)
+	ctx := Context(t)
 	var all sync.WaitGroup
 	for i := range 3 {
 		u := User(t, url, lockapi.Options{})

@@ -120,7 +120,8 @@ func parseWrites(t testing.TB, c *fsm.Command, words []string) {
 		case "end":
 			w.Kind, w.TTL = fsm.WriteEnd, parseDuration(t, value)
 		case "life":
-			if w.TTL = fsm.KeepTTL; value != "same" {
+			w.TTL = fsm.KeepTTL
+			if value != "same" {
 				w.TTL = parseDuration(t, value)
 			}
 		default:
@@ -220,14 +221,16 @@ func parseOption(t testing.TB, c *fsm.Command, key, value string) {
 		})
 	case "permits":
 		setEach(c, value, func(w *fsm.LockSpec, v string) {
-			if w.Permits = fsm.Permits(Number(t, v, "")); w.Permits > 0 {
+			w.Permits = fsm.Permits(Number(t, v, ""))
+			if w.Permits > 0 {
 				w.Kind, w.Mode = fsm.KindSemaphore, fsm.Counted
 			}
 		})
 	case "limit":
 		setEach(c, value, func(w *fsm.LockSpec, v string) { w.Limit = fsm.Permits(Number(t, v, "")) })
 	case "for":
-		if c.Behalf = fsm.BehalfNobody; value != "none" {
+		c.Behalf = fsm.BehalfNobody
+		if value != "none" {
 			c.Behalf, c.For = fsm.BehalfAnother, fsm.SessionID(Number(t, value, "s"))
 		}
 	case "key":

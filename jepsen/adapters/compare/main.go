@@ -94,7 +94,8 @@ func (c *comparison) plan(ctx context.Context) (cells []cell, err error) {
 			if !c.only.MatchString(a.id + "/" + t.Fault.Name) {
 				continue
 			}
-			if matched = true; t.Service.Name == "" {
+			matched = true
+			if t.Service.Name == "" {
 				service, err := trial.Describe(ctx, t.Program)
 				if err != nil {
 					return nil, fmt.Errorf("%s (make deps WITH=others installs what it needs): %w", a.id, err)

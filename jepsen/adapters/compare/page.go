@@ -71,7 +71,9 @@ func summarize(c record) summary {
 		Fenced: true,
 	}}
 	if !c.isSettled() {
-		s.Verdict, s.Reason, s.Timeline = trial.NotRun, "needs more runs", nil
+		s.Verdict = trial.NotRun
+		s.Reason = "needs more runs"
+		s.Timeline = nil
 	}
 	if s.Timeline != nil {
 		s.Anchor = c.ID + "-" + c.Fault

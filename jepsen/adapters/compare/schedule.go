@@ -38,7 +38,8 @@ func (c *comparison) runCells(ctx context.Context, queue []cell) (err error) {
 				go func() { failed := next.runOnce(ctx); outcomes <- outcome{next, failed} }()
 			}
 		case o := <-outcomes:
-			if running--; o.err != nil {
+			running--
+			if o.err != nil {
 				if ctx.Err() == nil {
 					fmt.Fprintf(os.Stderr, "%s/%s failed: %v\n", o.ID, o.Fault, o.err)
 					err = errors.Join(err, fmt.Errorf("%s/%s failed; RESUME=1 repeats it", o.ID, o.Fault))
@@ -82,8 +83,9 @@ func (m *cpuMeter) idle() float64 {
 	before := *m
 	*m = cpuMeter{}
 	for i, field := range strings.Fields(line) {
-		ticks, _ := strconv.ParseFloat(field, 64)  // 0 for the label
-		if m.allTicks += ticks; i == 4 || i == 5 { // idle, and waiting for a disk
+		ticks, _ := strconv.ParseFloat(field, 64) // 0 for the label
+		m.allTicks += ticks
+		if i == 4 || i == 5 { // idle, and waiting for a disk
 			m.idleTicks += ticks
 		}
 	}

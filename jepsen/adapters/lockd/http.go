@@ -28,7 +28,9 @@ func connectHTTP(_ context.Context, c adapters.Config) (adapters.Acquire, error)
 }
 
 func (c *httpClient) acquire(ctx context.Context, name string, wait time.Duration) (*adapters.Grant, error) {
-	sent, key, maxHold := time.Now(), rand.Text(), c.ttl.Milliseconds()
+	sent := time.Now()
+	key := rand.Text()
+	maxHold := c.ttl.Milliseconds()
 	request := map[string]any{"max_hold_ms": maxHold, "wait_ms": wait.Milliseconds()}
 	var got httpResponse
 	var ok bool
@@ -36,7 +38,8 @@ func (c *httpClient) acquire(ctx context.Context, name string, wait time.Duratio
 	for range c.nodes { // the key makes a retry safe
 		attempt, done := context.WithTimeout(ctx, 2*wait)
 		ok, err = c.post(attempt, name+"/acquire", key, request, &got)
-		if done(); err == nil {
+		done()
+		if err == nil {
 			break
 		}
 	}
@@ -65,7 +68,8 @@ func (c *httpClient) post(ctx context.Context, path, key string, body, result an
 	if err != nil {
 		return false, err
 	}
-	if request.Header.Set("Content-Type", "application/json"); key != "" {
+	request.Header.Set("Content-Type", "application/json")
+	if key != "" {
 		request.Header.Set("Idempotency-Key", key)
 	}
 	response, err := http.DefaultClient.Do(request)

@@ -37,7 +37,9 @@ func anyOf(t *testing.T, b backend.Backend) {
 
 func twoOf(t *testing.T, b backend.Backend) {
 	u, other := newUser(t, b), newUser(t, b)
-	x, y, z := name("x"), name("y"), name("z")
+	x := name("x")
+	y := name("y")
+	z := name("z")
 	held := other.take(other.Mutex(y))
 	two := u.Some(2, lockapi.Exclusive(x), lockapi.Shared(y), lockapi.Shared(z))
 	g := u.take(two)

@@ -41,7 +41,9 @@ func deadlock(t *testing.T, b backend.Backend) {
 }
 
 func deadlockOfProcesses(t *testing.T, b backend.Backend) {
-	one, two, child := newUser(t, b), newUser(t, b), newUser(t, b)
+	one := newUser(t, b)
+	two := newUser(t, b)
+	child := newUser(t, b)
 	n, m := name("a"), name("b")
 	_, gb, _ := crossed(one, two, n, m)
 	chain := gb.Chain()

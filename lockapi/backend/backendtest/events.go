@@ -83,7 +83,9 @@ func attachSecret(t *testing.T, b backend.Backend) {
 func attachTwice(t *testing.T, b backend.Backend) {
 	s := openSession(t, b, fsm.Hour)
 	ctx, cancel := context.WithCancel(s.ctx)
-	first, second, third := s.attach(s.ctx), s.attach(ctx), s.attach(s.ctx)
+	first := s.attach(s.ctx)
+	second := s.attach(ctx)
+	third := s.attach(s.ctx)
 	cancel()
 	s.wantEnd(second)
 	s.want(s.do(s.acquire(name("twice"), 0, fsm.Millisecond)), fsm.StatusOK)

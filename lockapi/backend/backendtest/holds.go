@@ -100,7 +100,8 @@ func maxHoldLetsNextIn(t *testing.T, b backend.Backend) {
 	if r.Status == fsm.StatusQueued { // otherwise it had already expired
 		r = next.nextIs(events, fsm.OutcomeGranted, fsm.StatusOK).Result
 	}
-	if next.want(r, fsm.StatusOK); r.At < g.Until {
+	next.want(r, fsm.StatusOK)
+	if r.At < g.Until {
 		t.Errorf("granted at %d, but held until %d", r.At, g.Until)
 	}
 	if v := s.inspect(n); len(v.Holders) != 1 || v.Holders[0].Session != next.id {

@@ -70,7 +70,8 @@ func inspectPages(t *testing.T, b backend.Backend) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if more = v.More; len(v.Locks) > 2 || more && len(v.Locks) == 0 {
+		more = v.More
+		if len(v.Locks) > 2 || more && len(v.Locks) == 0 {
 			t.Fatalf("page %+v", v)
 		}
 		for _, l := range v.Locks {

@@ -69,7 +69,9 @@ func ownerReenters(t *testing.T, b backend.Backend) {
 func ownerHoldsUntilLastRelease(t *testing.T, b backend.Backend) {
 	u := newUser(t, b)
 	m := u.Mutex(name("last"))
-	first, second, third := u.take(m.WithOwner("o")), u.take(m.WithOwner("o")), u.take(m.WithOwner("o"))
+	first := u.take(m.WithOwner("o"))
+	second := u.take(m.WithOwner("o"))
+	third := u.take(m.WithOwner("o"))
 	for _, g := range []*lockapi.Grant{first, third, second} {
 		u.busy(m)
 		u.release(g)

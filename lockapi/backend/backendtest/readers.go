@@ -55,8 +55,9 @@ func sharedMode(t *testing.T, b backend.Backend) {
 func readersShare(t *testing.T, b backend.Backend) {
 	u, other := newUser(t, b), newUser(t, b)
 	n := name("readers")
-	first, second, third := u.take(reading{u.RWMutex(n)}), u.take(reading{u.RWMutex(n)}),
-		other.take(reading{other.RWMutex(n)})
+	first := u.take(reading{u.RWMutex(n)})
+	second := u.take(reading{u.RWMutex(n)})
+	third := other.take(reading{other.RWMutex(n)})
 	other.busy(other.RWMutex(n))
 	u.release(first, second)
 	u.busy(u.Mutex(n)) // the same lock

@@ -185,13 +185,20 @@ func (r *replay) compareLocks() {
 		}
 		for k := range l.Waiters {
 			w := &l.Waiters[k]
-			w.Session, w.Waiting, w.Turn, w.Within = r.sessions.here(w.Session), 0, 0, nil
+			w.Session = r.sessions.here(w.Session)
+			w.Waiting = 0
+			w.Turn = 0
+			w.Within = nil
 		}
 		for k := range here.Holders {
-			here.Holders[k].Held, here.Holders[k].Expires, here.Holders[k].Identity = 0, 0, ""
+			here.Holders[k].Held = 0
+			here.Holders[k].Expires = 0
+			here.Holders[k].Identity = ""
 		}
 		for k := range here.Waiters {
-			here.Waiters[k].Waiting, here.Waiters[k].Turn, here.Waiters[k].Within = 0, 0, nil
+			here.Waiters[k].Waiting = 0
+			here.Waiters[k].Turn = 0
+			here.Waiters[k].Within = nil
 		}
 		if here.Name != r.nameHere(l.Name) || here.Kind != l.Kind || here.Limit != l.Limit || here.Holds != l.Holds ||
 			here.Waits != l.Waits ||

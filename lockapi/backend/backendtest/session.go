@@ -101,7 +101,11 @@ func (s *session) do(c fsm.Command) fsm.Result {
 // numbered fills in c's session and next sequence number.
 func (s *session) numbered(c fsm.Command) fsm.Command {
 	s.seq++
-	c.Session, c.Incarnation, c.Seq, c.Mark, c.Seen = s.id, s.incarnation, s.seq, s.seq, s.seen
+	c.Session = s.id
+	c.Incarnation = s.incarnation
+	c.Seq = s.seq
+	c.Mark = s.seq
+	c.Seen = s.seen
 	return c
 }
 

@@ -33,7 +33,8 @@ func expiring(
 		s = openSession(t, b, ttl)
 		var err error
 		if events, err = s.b.Attach(s.ctx, s.attachment()); err == nil {
-			if response = s.do(s.acquire(n, wait, 0)); response.Status != fsm.StatusSessionGone {
+			response = s.do(s.acquire(n, wait, 0))
+			if response.Status != fsm.StatusSessionGone {
 				return s, events, response
 			}
 		} else if !errors.Is(err, lockapi.ErrSessionGone) {
@@ -54,7 +55,8 @@ func expiry(t *testing.T, b backend.Backend) {
 	if r.Status == fsm.StatusQueued { // otherwise the session had already ended
 		r = next.nextIs(granted, fsm.OutcomeGranted, fsm.StatusOK).Result
 	}
-	if next.want(r, fsm.StatusOK); r.At < s.opened.Add(s.open.TTL) {
+	next.want(r, fsm.StatusOK)
+	if r.At < s.opened.Add(s.open.TTL) {
 		t.Errorf("granted at %d; the holder's session was opened at %d for %d", r.At, s.opened, s.open.TTL)
 	}
 	s.want(s.do(s.renew()), fsm.StatusSessionGone)
@@ -75,7 +77,8 @@ func renewal(t *testing.T, b backend.Backend) {
 		renewal(t, b) // one of them expired before its first renewal: start over
 		return
 	}
-	if s.want(g, fsm.StatusOK); err != nil {
+	s.want(g, fsm.StatusOK)
+	if err != nil {
 		t.Fatalf("attach: %v", err)
 	}
 	for {
@@ -83,7 +86,8 @@ func renewal(t *testing.T, b backend.Backend) {
 		if late(r) {
 			break
 		}
-		if s.want(r, fsm.StatusOK); r.At < last {
+		s.want(r, fsm.StatusOK)
+		if r.At < last {
 			t.Fatalf("machine time went from %d to %d", last, r.At)
 		}
 		last = r.At
@@ -127,7 +131,10 @@ func (s *session) resumed(r fsm.Result) *session {
 
 func resume(t *testing.T, b backend.Backend) {
 	holder, s := openSession(t, b, fsm.Hour), openSession(t, b, fsm.Hour)
-	kept, lost, waited, granted := name("kept"), name("lost"), name("waited"), name("granted")
+	kept := name("kept")
+	lost := name("lost")
+	waited := name("waited")
+	granted := name("granted")
 	g := s.hold(kept)
 	s.want(s.do(s.acquire(lost, 0, 50*fsm.Millisecond)), fsm.StatusOK)
 	mine, theirs := holder.hold(granted), holder.hold(waited)

@@ -90,7 +90,9 @@ func conflicts(t *testing.T, b backend.Backend) {
 
 func oneBusyName(t *testing.T, b backend.Backend) {
 	u, other := newUser(t, b), newUser(t, b)
-	x, y, z := name("x"), name("y"), name("z")
+	x := name("x")
+	y := name("y")
+	z := name("z")
 	u.take(u.Mutex(y))
 	other.busy(other.All(lockapi.Exclusive(x), lockapi.Exclusive(y), lockapi.Exclusive(z)))
 	u.take(u.All(lockapi.Exclusive(x), lockapi.Exclusive(z)))

@@ -79,21 +79,25 @@ func storyClauses() []clause {
 
 func replayBook(text string) func(t *testing.T, b backend.Backend) {
 	return func(t *testing.T, b backend.Backend) {
-		r, index, term := newReplay(t, b), fsm.Index(0), fsm.Term(1)
+		r := newReplay(t, b)
+		index := fsm.Index(0)
+		term := fsm.Term(1)
 		ended := false
 		datadriven.RunTestFromString(t, text, func(t *testing.T, d *datadriven.TestData) string {
 			switch {
 			case ended:
 			case d.Cmd == "entry":
 				e, in, _ := story.Entry(t, d, r.machine.Now(), term)
-				if ended = whyEnds(&e) != ""; ended {
+				ended = whyEnds(&e) != ""
+				if ended {
 					return d.Expected
 				}
 				for term, r.at = in, d.Pos; ; {
 					index++
 					r.entry(&e, r.machine.Apply(index, term, &e))
 					ran := r.machine.Ran()
-					if e.Commands = e.Commands[ran:]; len(e.Commands) == 0 { // the rest would take too long
+					e.Commands = e.Commands[ran:]
+					if len(e.Commands) == 0 { // the rest would take too long
 						break
 					}
 				}

@@ -26,7 +26,8 @@ func TestWhatIsReplayed(t *testing.T) {
 					return d.Expected
 				}
 				e, _, _ := story.Entry(t, d, 0, 1)
-				if why = whyEnds(&e); why != "" {
+				why = whyEnds(&e)
+				if why != "" {
 					why = fmt.Sprintf("; ends at line %s, before %s", d.Pos[strings.LastIndex(d.Pos, ":")+1:], why)
 					return d.Expected
 				}

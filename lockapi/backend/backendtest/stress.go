@@ -76,7 +76,9 @@ func goroutinesRise(t *testing.T, b backend.Backend) {
 
 func goroutinesMix(t *testing.T, b backend.Backend) {
 	const limit = 3
-	lock, other, pool := name("rw"), name("other"), name("pool")
+	lock := name("rw")
+	other := name("other")
+	pool := name("pool")
 	var readers, writers, permits atomic.Int32
 	enter := func(inside *atomic.Int32, n, most int32) func(*lockapi.Grant) {
 		return func(*lockapi.Grant) {

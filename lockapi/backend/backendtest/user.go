@@ -111,7 +111,8 @@ func (u *user) waits(p *lockapi.Pending, place int) {
 		if err != nil {
 			u.t.Fatalf("place %d, %v; want %d", last, err, place)
 		}
-		if last = at; at == place {
+		last = at
+		if at == place {
 			return
 		}
 	}

@@ -54,7 +54,9 @@ var passed = []string{"x granted backendtest", "x queued backendtest", "x ended 
 	"x granted backendtest", "x ended backendtest"}
 
 func watch(t *testing.T, b backend.Backend) {
-	one, two, prefix := newUser(t, b), newUser(t, b), name("watch")+"/"
+	one := newUser(t, b)
+	two := newUser(t, b)
+	prefix := name("watch") + "/"
 	all, _ := one.watched(prefix, 0, len(passed), func() { pass(one, two, prefix) })
 	if !slices.Equal(all, passed) {
 		t.Errorf("%q, not %q", all, passed)
@@ -62,7 +64,9 @@ func watch(t *testing.T, b backend.Backend) {
 }
 
 func watchAgain(t *testing.T, b backend.Backend) {
-	one, two, prefix := newUser(t, b), newUser(t, b), name("again")+"/"
+	one := newUser(t, b)
+	two := newUser(t, b)
+	prefix := name("again") + "/"
 	all, indexes := one.watched(prefix, 0, len(passed), func() { pass(one, two, prefix) })
 	for i := range all {
 		if i+1 < len(all) && indexes[i+1] == indexes[i] {

@@ -109,7 +109,8 @@ func (t *Table) remove(id fsm.SessionID, r *reader) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	left := slices.DeleteFunc(t.readers[id], func(other *reader) bool { return other == r })
-	if t.readers[id] = left; len(left) == 0 {
+	t.readers[id] = left
+	if len(left) == 0 {
 		delete(t.readers, id)
 	}
 }

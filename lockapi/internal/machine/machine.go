@@ -105,7 +105,10 @@ func (m *Machine) Own() fsm.SessionID { return m.own.id }
 // Number makes c the next command of the backend's own session.
 func (m *Machine) Number(c fsm.Command) fsm.Command {
 	m.own.seq++
-	c.Session, c.Incarnation, c.Seq, c.Mark = m.own.id, 1, m.own.seq, m.own.seq
+	c.Session = m.own.id
+	c.Incarnation = 1
+	c.Seq = m.own.seq
+	c.Mark = m.own.seq
 	return c
 }
 
@@ -145,7 +148,8 @@ func (m *Machine) onTimer() {
 
 // Run enables or disables the timer. It is initially enabled.
 func (m *Machine) Run(on bool) {
-	if m.running = on; on {
+	m.running = on
+	if on {
 		m.rearm()
 		return
 	}

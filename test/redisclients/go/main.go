@@ -24,7 +24,11 @@ func main() {
 		"redsync-rueidis": redsyncOverRueidis,
 		"redislock":       redislockClient,
 	}
-	name, address, scenario, key, rest := os.Args[1], os.Args[2]+":"+os.Args[3], os.Args[4], os.Args[5], os.Args[6:]
+	name := os.Args[1]
+	address := os.Args[2] + ":" + os.Args[3]
+	scenario := os.Args[4]
+	key := os.Args[5]
+	rest := os.Args[6:]
 	l := connect[name](address)
 	switch scenario {
 	case "answers":

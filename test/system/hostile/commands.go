@@ -23,7 +23,8 @@ func commands(ctx context.Context, c *client) error {
 	for range 20 {
 		ttl := pick(c, fsm.TTLMin, 10*fsm.Second, fsm.TTLMax)
 		opened, err := b.Do(ctx, fsm.Command{Op: fsm.OpOpen, Nonce: nonce(), Secret: secret, TTL: ttl})
-		if c.sent.Add(1); err != nil || opened.Status != fsm.StatusOK {
+		c.sent.Add(1)
+		if err != nil || opened.Status != fsm.StatusOK {
 			return err
 		}
 		seqs := []fsm.Seq{1, 2, 3, 1 + fsm.WindowSize/2, fsm.WindowSize, 1 << 32, fsm.SeqMax, math.MaxUint64}

@@ -93,7 +93,8 @@ func (c *client) redisCommand() []byte {
 		}
 	}
 	add(form)
-	if repeated = strings.TrimSuffix(repeated, "]"); repeated != "" {
+	repeated = strings.TrimSuffix(repeated, "]")
+	if repeated != "" {
 		for n := c.count(400); n > 0 && sizeOf(words) < commandSizeMax; n-- {
 			add(repeated)
 		}

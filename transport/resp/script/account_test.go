@@ -18,7 +18,8 @@ func TestExtendConcurrently(t *testing.T) {
 		}
 	}()
 	for end := int64(1e6); end < 2e12 && !t.Failed(); end += 1e6 {
-		if extend(&until, now, time.Duration(end)); until.Load() < end {
+		extend(&until, now, time.Duration(end))
+		if until.Load() < end {
 			t.Errorf("the end is %d, and not %d or later", until.Load(), end)
 		}
 	}

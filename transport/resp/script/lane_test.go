@@ -39,7 +39,8 @@ func asking(in io.Reader, out io.Writer) {
 		for i := 0; i < len(s.Arguments) && result.Outcome == frame.Ran; i++ {
 			time.Sleep(requestTime)
 			send(id, &frame.Request{List: true})
-			if _, m, _ = frame.Read(from); m == nil || m.(*frame.Response).Abort {
+			_, m, _ = frame.Read(from)
+			if m == nil || m.(*frame.Response).Abort {
 				result.Outcome = frame.Failed
 			}
 		}
@@ -127,7 +128,8 @@ func TestExitsAreCharged(t *testing.T) {
 				if err != nil || !is {
 					return
 				}
-				if seen[s.Arguments[0]] = true; len(seen) == 2 {
+				seen[s.Arguments[0]] = true
+				if len(seen) == 2 {
 					mu.Lock()
 					both++
 					mu.Unlock()

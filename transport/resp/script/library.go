@@ -87,7 +87,8 @@ func (l *Library) Add(identity, text string) (*Script, error) {
 // count adds a script to the sizes, or subtracts it if times is -1.
 func (l *Library) count(k *cached, times int) {
 	l.size += times * k.size()
-	if l.sizes[k.identity] += times * k.size(); l.sizes[k.identity] == 0 {
+	l.sizes[k.identity] += times * k.size()
+	if l.sizes[k.identity] == 0 {
 		delete(l.sizes, k.identity)
 	}
 }

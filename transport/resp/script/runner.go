@@ -101,7 +101,8 @@ func (r *Runner) execute(ctx context.Context, c *Call, x *exchange) (*frame.Resu
 		}
 		alone := (*lane)(nil)
 		if c.alone || slow {
-			if alone = r.laneOf(c, slow); !c.Latest && x.tx != nil {
+			alone = r.laneOf(c, slow)
+			if !c.Latest && x.tx != nil {
 				return nil, nil, errStale
 			}
 		}
@@ -114,7 +115,8 @@ func (r *Runner) execute(ctx context.Context, c *Call, x *exchange) (*frame.Resu
 		if alone == nil {
 			took = account.sharedTime(took, result, j)
 		}
-		if c.Took += took; !slow {
+		c.Took += took
+		if !slow {
 			account.charge(c, took, alone != nil)
 		}
 		switch {
@@ -145,7 +147,8 @@ func (r *Runner) execute(ctx context.Context, c *Call, x *exchange) (*frame.Resu
 				r.markSlow(c)
 			}
 		default:
-			if ends++; j.fate.cause != none && j.fate.cause != hangs || j.exit.Crashed || ends == exitsMax {
+			ends++
+			if j.fate.cause != none && j.fate.cause != hangs || j.exit.Crashed || ends == exitsMax {
 				r.markSlow(c)
 				r.warnStopped(c, j.fate.cause)
 				return nil, nil, reasonOf(j)
@@ -167,7 +170,8 @@ func (x *exchange) runOn(
 		if j == nil {
 			w.stop(invalid)
 		}
-		if took = time.Since(began); alone != nil {
+		took = time.Since(began)
+		if alone != nil {
 			alone.leave(slow, took)
 		}
 	}()

@@ -53,7 +53,8 @@ func (r *Runner) Run(
 		return nil, err
 	}
 	result, w, err := r.execute(ctx, c, x)
-	if c.Size = 0; result != nil {
+	c.Size = 0
+	if result != nil {
 		c.Size = result.Size
 	}
 	switch {
@@ -148,15 +149,21 @@ func (x *exchange) learn(name string) (enough bool, err error) {
 
 // restart discards the requests of a previous run.
 func (x *exchange) restart(alone, brief bool) {
-	x.names, x.failed, x.requests, x.took = x.names[:len(x.script.Known)], nil, 0, 0
-	x.script.Interactive, x.brief, x.began = alone, brief, time.Now()
+	x.names = x.names[:len(x.script.Known)]
+	x.failed = nil
+	x.requests = 0
+	x.took = 0
+	x.script.Interactive = alone
+	x.brief = brief
+	x.began = time.Now()
 }
 
 // mayAsk returns an error if the script must abort. Each request resets the worker's watchdog, so a
 // script that only makes requests and catches every error would never stop. Even the node's
 // response time blocks the script's key queues.
 func (x *exchange) mayAsk() error {
-	if x.requests++; x.requests > 1 {
+	x.requests++
+	if x.requests > 1 {
 		x.took += time.Since(x.responded)
 	}
 	switch {
@@ -203,11 +210,13 @@ func (x *exchange) respond(q *frame.Request) *frame.Response {
 		x.failed = frame.ErrInvalid // it should only be compiling
 	case q.List:
 		refusal := data.Error("")
-		if a.Names, x.failed = x.tx.List(q.Name); errors.As(x.failed, &refusal) {
+		a.Names, x.failed = x.tx.List(q.Name)
+		if errors.As(x.failed, &refusal) {
 			a.Refusal, x.failed = string(refusal), nil
 		}
 	default:
-		if a.Known, x.failed = x.read(q.Name); x.failed == nil {
+		a.Known, x.failed = x.read(q.Name)
+		if x.failed == nil {
 			x.names = append(x.names, q.Name)
 		}
 	}

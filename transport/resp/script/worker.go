@@ -156,7 +156,8 @@ func (w *worker) write() {
 	runtime.Gosched() // batch with other scripts, since each write wakes the worker
 	w.mu.Lock()
 	w.writeOnce()
-	if w.writing = len(w.unsent) > 0 && !w.broken; w.writing {
+	w.writing = len(w.unsent) > 0 && !w.broken
+	if w.writing {
 		w.spawn(w.writeRest)
 	}
 	w.mu.Unlock()
@@ -178,7 +179,8 @@ func (w *worker) writeOnce() {
 	w.mu.Unlock()
 	_, err := w.In.Write(out)
 	w.mu.Lock()
-	if w.spare = nil; cap(out) <= pipeBuffer {
+	w.spare = nil
+	if cap(out) <= pipeBuffer {
 		w.spare = out
 	}
 	if err != nil { // the worker has exited; receive will notice too

@@ -16,7 +16,8 @@ type busyPipe struct {
 }
 
 func (p *busyPipe) Write(b []byte) (int, error) {
-	if p.wrote++; p.wrote == 2 {
+	p.wrote++
+	if p.wrote == 2 {
 		select {
 		case <-p.sent:
 		case <-time.After(time.Minute):

@@ -219,7 +219,8 @@ func TestEveryFieldOfARecordCounts(t *testing.T) {
 	}
 	for i, change := range changes {
 		var changed Record
-		if change(&changed); changed.Equal(Record{}) {
+		change(&changed)
+		if changed.Equal(Record{}) {
 			t.Errorf("change %d is not noticed", i)
 		}
 	}

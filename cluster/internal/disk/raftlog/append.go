@@ -91,7 +91,9 @@ func (l *Log) fail(err error) error {
 // they are the first entries of an empty log.
 func (l *Log) checkAppend(entries []*raft.Log) (reset bool, size int64, err error) {
 	l.mu.RLock()
-	next, reset, closed := l.lastLocked()+1, len(l.locations) == 0, l.closed
+	next := l.lastLocked() + 1
+	reset = len(l.locations) == 0
+	closed := l.closed
 	l.mu.RUnlock()
 	if closed {
 		return false, 0, errClosed
@@ -227,7 +229,9 @@ func (l *Log) rotate(need int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	left := l.tail
-	l.tail, l.offset, l.noSpare = next, segmentHeader, false
+	l.tail = next
+	l.offset = segmentHeader
+	l.noSpare = false
 	l.segments = append(l.segments, next)
 	return l.keepOpen(left)
 }

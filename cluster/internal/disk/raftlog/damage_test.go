@@ -289,13 +289,15 @@ func TestCrashAtEveryStepOfRotation(t *testing.T) {
 			next := testEntries(i, i, 1)
 			if i == 12 { // shortly before the next rotation
 				l.step = func(string) error {
-					if left--; left <= 0 { // all later steps fail too
+					left--
+					if left <= 0 { // all later steps fail too
 						return errCrash
 					}
 					return nil
 				}
 			}
-			if failed = l.StoreLogs(next); failed == nil {
+			failed = l.StoreLogs(next)
+			if failed == nil {
 				entries = append(entries, next...)
 			}
 		}
@@ -361,7 +363,8 @@ func TestCrashAtEveryStepOfCreation(t *testing.T) {
 	for steps := 1; ; steps++ {
 		dir, left := filepath.Join(t.TempDir(), "log"), steps
 		err := create(dir, testMark, testSize, func(string) error {
-			if left--; left == 0 {
+			left--
+			if left == 0 {
 				return errCrash
 			}
 			return nil

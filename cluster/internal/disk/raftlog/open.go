@@ -46,7 +46,8 @@ func (l *Log) load() error {
 	var damage error
 	for _, number := range numbers {
 		s, err := readSegment(l.dir, l.owner, number)
-		if damage = err; err != nil {
+		damage = err
+		if err != nil {
 			break
 		}
 		l.segments = append(l.segments, s)
@@ -134,7 +135,9 @@ func (r *recovery) replay(s *segment) (sealed bool, err error) {
 		return false, err
 	}
 	l := r.log
-	l.tail, l.offset, r.lastOffset = s, segmentHeader, 0
+	l.tail = s
+	l.offset = segmentHeader
+	r.lastOffset = 0
 	var write []location // records of the current, still incomplete write
 	var heads []recordHead
 	for at := l.offset; ; {

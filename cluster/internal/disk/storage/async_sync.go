@@ -80,7 +80,8 @@ func (f *asyncSync) storedByOthers(term, index uint64) {
 func (f *asyncSync) end(err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.failed = f.failed || err != nil; !f.failed {
+	f.failed = f.failed || err != nil
+	if !f.failed {
 		f.first = 0
 	}
 	if f.changed != nil {
@@ -104,7 +105,9 @@ func (f *asyncSync) await(index uint64) bool {
 func (f *asyncSync) awaitUntil(done func() bool) bool {
 	for {
 		f.mu.Lock()
-		now, failed, over := done(), f.failed, f.changed
+		now := done()
+		failed := f.failed
+		over := f.changed
 		f.mu.Unlock()
 		if now || failed {
 			return now

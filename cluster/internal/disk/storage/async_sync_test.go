@@ -148,7 +148,8 @@ func TestAsyncSyncBoundaries(t *testing.T) {
 	var f asyncSync
 	f.begin(&raft.Log{Index: 5, Term: 1})
 	for _, c := range [][2]uint64{{3, 4}, {5, 5}} { // stored by others, committed
-		if f.storedByOthers(1, c[0]); f.bound(9) != c[1] {
+		f.storedByOthers(1, c[0])
+		if f.bound(9) != c[1] {
 			t.Errorf("other nodes have entry %d: committed %d, want %d", c[0], f.bound(9), c[1])
 		}
 	}

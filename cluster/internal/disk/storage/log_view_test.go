@@ -134,7 +134,8 @@ func TestWritesAreReported(t *testing.T) {
 		t.Errorf("%d writes and %d appends reported, %v", written, stored, err)
 	}
 	during := false
-	if _ = s.failStop.write("test", func() error { during = s.Writing(); return nil }); !during || s.Writing() {
+	_ = s.failStop.write("test", func() error { during = s.Writing(); return nil })
+	if !during || s.Writing() {
 		t.Errorf("writing during a write: %t, after it: %t", during, s.Writing())
 	}
 }

@@ -161,7 +161,8 @@ func (r rules) run(runs uint64) (wrong string, elected, acknowledged int) {
 	for seed := range runs {
 		m := newRaftModel(r, seed)
 		for range 600 {
-			if m.step(); m.wrong != "" {
+			m.step()
+			if m.wrong != "" {
 				return m.wrong, 0, 0
 			}
 		}
@@ -187,7 +188,8 @@ func TestRaftModel(t *testing.T) {
 		"a snapshot replaces a longer log":        func(r *rules) { r.replaceRemoved = false },
 	} {
 		r := allRules
-		if broken(&r); true {
+		broken(&r)
+		if true {
 			wrong, _, _ := r.run(50_000)
 			t.Logf("%s: %s", name, wrong)
 			if wrong == "" {
@@ -250,7 +252,8 @@ func TestVotesAfterASnapshotHasReplacedALongerLog(t *testing.T) {
 			replaced++
 		}
 		for range 300 {
-			if m.step(); m.wrong != "" {
+			m.step()
+			if m.wrong != "" {
 				t.Fatal(m.wrong)
 			}
 		}

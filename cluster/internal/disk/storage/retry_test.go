@@ -30,7 +30,8 @@ func TestWritesWaitForDescriptors(t *testing.T) {
 		for what, do := range map[string]func(string, func() error) error{"write": g.write, "read": g.read} {
 			tries := 0
 			err := do(what, func() error {
-				if tries++; tries < 4 {
+				tries++
+				if tries < 4 {
 					return &os.PathError{Op: "open", Path: "x", Err: none}
 				}
 				return nil

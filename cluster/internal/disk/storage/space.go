@@ -81,7 +81,9 @@ func (s *space) update(free, total, snapshot int64) (Space, error) {
 	if free >= raftlog.SegmentSize {
 		s.now.Full = false // the next append will confirm it
 	}
-	s.now.Free, s.now.Size, s.now.Low = free, total, s.now.Full || free+reserved < enough
+	s.now.Free = free
+	s.now.Size = total
+	s.now.Low = s.now.Full || free+reserved < enough
 	if s.now.Low || reserved >= need {
 		return s.now, nil
 	}

@@ -149,7 +149,8 @@ func TestVotePairsAlternate(t *testing.T) {
 			b, _ := decodeHardState(slot, f.owner)
 			got = append(got, b.number)
 		}
-		if slices.Sort(got); !slices.Equal(got, []uint64{number - 1, number - 1, number, number}) {
+		slices.Sort(got)
+		if !slices.Equal(got, []uint64{number - 1, number - 1, number, number}) {
 			t.Errorf("after write %d, the slots hold %v", number, got)
 		}
 	}
@@ -175,7 +176,8 @@ func TestVoteFileIsRepaired(t *testing.T) {
 	for name, content := range map[string][]byte{"old": old, "corrupt": corrupt} {
 		writeAll(t, path, content)
 		s := mustStorage(t, dir)
-		if s.close(t); s.votes.db == nil {
+		s.close(t)
+		if s.votes.db == nil {
 			t.Errorf("%s file: raft.db was not opened", name)
 		}
 		f, err := openVoteFile(dir, s.me.Record())

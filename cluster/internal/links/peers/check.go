@@ -117,7 +117,8 @@ func (p *Peers) Changed(peer string, why error) bool {
 	if len(p.lastRefusals) >= rememberedMax {
 		clear(p.lastRefusals)
 	}
-	if p.lastRefusals[peer] = text; why == nil {
+	p.lastRefusals[peer] = text
+	if why == nil {
 		delete(p.lastRefusals, peer)
 	}
 	return changed && why != nil

@@ -14,7 +14,8 @@ func TestDNSCacheDuringOutage(t *testing.T) {
 		answer, delay := "10.0.0.1:76", time.Duration(0)
 		n := &dnsCache{resolve: func(_ context.Context, name string) []string {
 			said := answer
-			if time.Sleep(delay); said == "" {
+			time.Sleep(delay)
+			if said == "" {
 				said = name
 			}
 			return []string{said}

@@ -88,13 +88,15 @@ func TestMemberComesBack(t *testing.T) {
 		ended := a.Hurry(testAddress("b").Server())
 		require.ErrorIs(t, <-waits, errReconnected)
 		for _, then := range []func(){func() {}, ended, func() { last.Add(1) }} {
-			if waits = attempt(); !isOver(waits) {
+			waits = attempt()
+			if !isOver(waits) {
 				t.Fatal("an attempt waits for the successor")
 			}
 			then()
 		}
 		require.ErrorIs(t, send(entries), gone)
-		if waits = attempt(); isOver(waits) {
+		waits = attempt()
+		if isOver(waits) {
 			t.Error("the transfer has ended, and an attempt does not wait")
 		}
 		a.layer.update(testAddress("b").Server(), (*followerState).release)

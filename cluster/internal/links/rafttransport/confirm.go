@@ -42,7 +42,10 @@ func (t *Transport) Confirm(ctx context.Context, term uint64) bool {
 	c := &t.confirms
 	c.mu.Lock()
 	c.number++
-	c.among, c.term, c.left, c.agreed = among, term, voters/2, make(chan struct{})
+	c.among = among
+	c.term = term
+	c.left = voters / 2
+	c.agreed = make(chan struct{})
 	agreed := c.agreed
 	if c.asking == nil {
 		c.asking = make(map[raft.ServerID]bool)
@@ -90,7 +93,8 @@ func (t *Transport) askVoter(s raft.Server) {
 		c.mu.Lock()
 		latest := number == c.number
 		if agrees && latest && c.left > 0 {
-			if c.left--; c.left == 0 {
+			c.left--
+			if c.left == 0 {
 				close(c.agreed)
 			}
 		}

@@ -26,11 +26,13 @@ func TestNodeWithoutSpaceDoesNotLead(t *testing.T) {
 			new(raft.RequestPreVoteResponse))
 	}
 	a.layer.DiskFull = yes
-	if ask(); <-asked != errDiskFull {
+	ask()
+	if <-asked != errDiskFull {
 		t.Fatal("it campaigns")
 	}
 	a.layer.DiskFull, a.layer.Misplaced = no, yes
-	if ask(); <-asked != errMisplaced {
+	ask()
+	if <-asked != errMisplaced {
 		t.Fatal("it campaigns")
 	}
 	a.layer.Misplaced = no

@@ -72,7 +72,8 @@ func (e *elections) adjust() {
 		lost := max(0, e.tried-1)
 		d = max(e.normal, 2*time.Duration(e.written.Load())) << min(lost, lostMax)
 	}
-	if d = min(d, e.limit); d != e.timeout {
+	d = min(d, e.limit)
+	if d != e.timeout {
 		e.timeout = d
 		e.set(d)
 	}
@@ -121,7 +122,9 @@ func (e *elections) ask(id raft.ServerID, q *raft.RequestVoteRequest, needed int
 	if q.Term > e.term {
 		e.campaign()
 		e.tried++
-		e.term, e.needed, e.possible = q.Term, needed, 0
+		e.term = q.Term
+		e.needed = needed
+		e.possible = 0
 	}
 	if q.Term == e.term && e.mayVote(id, q) {
 		e.possible++

@@ -121,7 +121,8 @@ func TestOnlySyncedEntriesAreSentAsCommitted(t *testing.T) {
 	for _, c := range []struct{ known, sent, want uint64 }{{0, 7, 7}, {5, 7, 5}, {5, 4, 4}, {5, 0, 0}} {
 		committed = c.known
 		q := &raft.AppendEntriesRequest{LeaderCommitIndex: c.sent}
-		if o.boundSent(q); q.LeaderCommitIndex != c.want {
+		o.boundSent(q)
+		if q.LeaderCommitIndex != c.want {
 			t.Errorf("%+v: %d", c, q.LeaderCommitIndex)
 		}
 	}

@@ -33,7 +33,8 @@ func TestLearn(t *testing.T) {
 				select {
 				case rpc := <-f.Consumer():
 					q := rpc.Command.(*raft.AppendEntriesRequest)
-					if told = q.LeaderCommitIndex; q.Term != 4 || q.PrevLogEntry != told || q.PrevLogTerm != 3 ||
+					told = q.LeaderCommitIndex
+					if q.Term != 4 || q.PrevLogEntry != told || q.PrevLogTerm != 3 ||
 						string(q.ID) != "l" || string(q.Addr) != "l:1" {
 						t.Errorf("Raft got %+v", q)
 					}
@@ -58,7 +59,8 @@ func TestLearnFromEntries(t *testing.T) {
 		for i := range uint64(3) {
 			q.Entries = append(q.Entries, &raft.Log{Index: test.first + i, Term: test.term})
 		}
-		if l.learnFrom(q); q.LeaderCommitIndex != test.committed {
+		l.learnFrom(q)
+		if q.LeaderCommitIndex != test.committed {
 			t.Errorf("entries from %d on, of term %d: %d is committed", test.first, test.term, q.LeaderCommitIndex)
 		}
 	}

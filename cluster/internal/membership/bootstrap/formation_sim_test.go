@@ -344,7 +344,8 @@ func TestFormationSimulationFindsFaults(t *testing.T) {
 				size := [][2]int{{3, 2}, {3, 2}, {3, 2}, {5, 3}}[seed%4]
 				w := newSimWorld(seed, size[0], size[1], fault)
 				for range 600 {
-					if w.chaos(); len(w.minted) > 1 {
+					w.chaos()
+					if len(w.minted) > 1 {
 						t.Logf("seed %d\n%v", seed, w)
 						return
 					}

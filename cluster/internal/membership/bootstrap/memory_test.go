@@ -61,7 +61,8 @@ func TestWitnessPreventsBootstrap(t *testing.T) {
 	if takesPart(f) || f.report(time.Hour).SeenCluster.Known() {
 		t.Errorf("it takes part, or passes the report on: %s", f.waitingFor(time.Hour))
 	}
-	if f.observe(time.Hour, testReport("n3", "")); !takesPart(f) {
+	f.observe(time.Hour, testReport("n3", ""))
+	if !takesPart(f) {
 		t.Error(f.waitingFor(time.Hour))
 	}
 }
@@ -82,7 +83,8 @@ func TestWitnessIsNoInitialMember(t *testing.T) {
 // not one of the initial members.
 func TestAwaitBackupEndsTheMemory(t *testing.T) {
 	f := witness("n8", "")
-	if f.awaitBackup = true; !takesPart(f) {
+	f.awaitBackup = true
+	if !takesPart(f) {
 		t.Error(f.waitingFor(time.Hour))
 	}
 	proposer := testFormation("n1", "n1")

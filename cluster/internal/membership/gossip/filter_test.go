@@ -189,7 +189,8 @@ func TestGossipMembersAreBounded(t *testing.T) {
 		g := nodeMeta{"n", fmt.Sprintf("10.0.0.1:%d", i+1)}
 		n := gossipNode(g.address, g.encode())
 		err := d.NotifyAlive(n)
-		if d.NotifyJoin(n); (err != nil) != (i == gossipMembersMax) {
+		d.NotifyJoin(n)
+		if (err != nil) != (i == gossipMembersMax) {
 			t.Fatalf("node %d: %v", i, err)
 		}
 	}

@@ -133,17 +133,23 @@ func (g *Gossip) create(ctx context.Context) *memberlist.Memberlist {
 
 func (g *Gossip) config(port int) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
-	c.Name, c.Label, c.SecretKey = g.self.address, gossipLabel, g.key
+	c.Name = g.self.address
+	c.Label = gossipLabel
+	c.SecretKey = g.key
 	c.Transport, c.ProtocolVersion = g.transport, memberlist.ProtocolVersionMax
 	c.BindPort, c.AdvertisePort = port, port
-	c.TCPTimeout, c.ProbeInterval, c.ProbeTimeout = gossipTimeout, gossipProbeInterval, gossipProbeTimeout
+	c.TCPTimeout = gossipTimeout
+	c.ProbeInterval = gossipProbeInterval
+	c.ProbeTimeout = gossipProbeTimeout
 	c.AwarenessMaxMultiplier = 1
 	// A node's name here is its advertised address, which can be a DNS name. Accept a new IP
 	// address for it once the old one is dead; by default memberlist must first forget the node.
 	c.DeadNodeReclaimTime = time.Nanosecond
 	c.EnableCompression = false // see filter.go
 	c.MsgpackUseNewTimeFormat = true
-	c.Delegate, c.Events, c.Alive = delegate{g}, delegate{g}, delegate{g}
+	c.Delegate = delegate{g}
+	c.Events = delegate{g}
+	c.Alive = delegate{g}
 	c.Logger = log.New(g.log, "", 0)
 	return c
 }

@@ -88,7 +88,8 @@ func (r *rules) store(l, f *disk, at int, length uint8, stored *set) {
 	if f.term < l.term {
 		f.term, f.vote = l.term, 0
 	}
-	if f.leads = false; f.length < length || f.log[length-1] != l.log[length-1] {
+	f.leads = false
+	if f.length < length || f.log[length-1] != l.log[length-1] {
 		f.length, f.log = length, [entriesMax]entry{}
 		copy(f.log[:length], l.log[:length])
 	}
@@ -155,7 +156,8 @@ func (r *rules) electable(w *world, runs set) bool {
 		for d := range disksMax { // it keeps campaigning, so its term becomes the highest
 			try.disks[c].term = max(try.disks[c].term, w.disks[d].term)
 		}
-		if r.elect(&try, c, runs); try.disks[c].leads {
+		r.elect(&try, c, runs)
+		if try.disks[c].leads {
 			return true
 		}
 	}

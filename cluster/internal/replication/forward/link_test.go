@@ -156,7 +156,8 @@ func TestLinkResendsRefusedCommands(t *testing.T) {
 		}
 		transport.NewFrameWriter(end.conn).Write(frameRefused)
 		time.Sleep(resendAfter / 8)
-		if _, end = f.last(); len(end.commands) != 2 {
+		_, end = f.last()
+		if len(end.commands) != 2 {
 			t.Errorf("%d commands sent after a refusal, want it twice", len(end.commands))
 		}
 	})

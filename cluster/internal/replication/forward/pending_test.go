@@ -241,7 +241,8 @@ func TestLeaderRefuses(t *testing.T) {
 	refusal := fsm.Result{Status: fsm.StatusInvalid}
 	l, _ := b.ask(c)
 	b.leader(c, refusal)
-	if b.want(l, refusal); b.size() != 0 {
+	b.want(l, refusal)
+	if b.size() != 0 {
 		t.Error("waits for an apply that never comes")
 	}
 }

@@ -118,7 +118,9 @@ func (p *PendingCommands) dueForResend(why resendReason, withdrawn *pending.Resp
 			w.State.resends = min(w.State.resends+1, resendDoublings)
 			p.resent[why]++
 		}
-		w.State.sent, w.State.sentAt, w.State.refused = true, now, false
+		w.State.sent = true
+		w.State.sentAt = now
+		w.State.refused = false
 		p.table.MoveToBack(w)
 	}
 	return due, p.route

@@ -127,7 +127,9 @@ func (f *Server) handleCommands(s *Stream, in *incoming) {
 		s.sendFrame(frameRefused, nil)
 		return
 	}
-	level, start, behind := f.Level(), 0, false
+	level := f.Level()
+	start := 0
+	behind := false
 	in.encoded = in.encoded[:0]
 	for i := range in.commands {
 		c, raw := &in.commands[i], in.body[start:in.ends[i]]

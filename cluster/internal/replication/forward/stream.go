@@ -182,7 +182,9 @@ func (s *Stream) Flush() {
 func (s *Stream) close() {
 	s.mu.Lock()
 	first := !s.closed
-	s.closed, s.queue, s.size = true, nil, 0
+	s.closed = true
+	s.queue = nil
+	s.size = 0
 	s.mu.Unlock()
 	if first {
 		close(s.done)

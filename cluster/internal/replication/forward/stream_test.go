@@ -159,7 +159,8 @@ func TestServerRefusesWithoutLeadership(t *testing.T) {
 			t.Errorf("%q alive after two heartbeat timeouts of silence", got)
 		}
 		time.Sleep(forgetAfter * time.Second)
-		if f.Alive(); len(f.contacts) != 0 {
+		f.Alive()
+		if len(f.contacts) != 0 {
 			t.Error("remembered forever")
 		}
 		end()

@@ -40,7 +40,8 @@ func TestCompose(t *testing.T) {
 			}
 			p.arrived.addRaw(write("a", 1, size))
 		}
-		if p.compose(e); (len(e.queues) == 0) != c.direct || len(e.items) != c.items {
+		p.compose(e)
+		if (len(e.queues) == 0) != c.direct || len(e.items) != c.items {
 			t.Errorf("%s: %d commands, of which %d were queued", name, len(e.items), len(e.queues))
 		}
 	}

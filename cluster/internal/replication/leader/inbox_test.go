@@ -188,7 +188,8 @@ func TestInboxWakesOncePerBatch(t *testing.T) {
 		b, _ := testInbox(fsm.Hour)
 		b.take(new(batch), 2)
 		for n := 1; n <= 4; n++ {
-			if b.putCommand(command); woken(b) != (n == 2) {
+			b.putCommand(command)
+			if woken(b) != (n == 2) {
 				t.Errorf("%v %d: woken: %t", command.Op, n, n != 2)
 			}
 		}
@@ -199,7 +200,8 @@ func TestInboxWakesOncePerBatch(t *testing.T) {
 func TestBatchReset(t *testing.T) {
 	for size, want := range map[int]int{inboxKeepMax: inboxKeepMax, inboxKeepMax + 1: 0} {
 		b := batch{raw: make([]byte, size)}
-		if b.reset(); len(b.raw) != 0 || cap(b.raw) != want {
+		b.reset()
+		if len(b.raw) != 0 || cap(b.raw) != want {
 			t.Errorf("a buffer of %d bytes keeps %d", size, cap(b.raw))
 		}
 	}

@@ -146,7 +146,8 @@ func (l *Leadership) Publish() {
 func (l *Leadership) publishLocked(proposer *Proposer) {
 	id, address := l.self, l.address
 	if proposer == nil {
-		if id, address = l.leader(); id == l.self { // just deposed, or the gain is not reported yet
+		id, address = l.leader()
+		if id == l.self { // just deposed, or the gain is not reported yet
 			id, address = "", ""
 		}
 	}
@@ -214,7 +215,8 @@ func (l *Leadership) runDependent(d Dependent, changed <-chan struct{}) {
 func (l *Leadership) Counts() (changes uint64, uncounted time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if uncounted = l.uncountedBefore; l.running != nil {
+	uncounted = l.uncountedBefore
+	if l.running != nil {
 		uncounted += l.running.uncounted()
 	}
 	return l.changes, uncounted

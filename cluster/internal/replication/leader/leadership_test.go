@@ -249,7 +249,8 @@ func TestTakeoverRetriesArePaced(t *testing.T) {
 		c.refuse.Store(&raft.ErrNotLeader)
 		c.gains <- true
 		time.Sleep(time.Second)
-		if synctest.Wait(); c.ends.Load() != 21 {
+		synctest.Wait()
+		if c.ends.Load() != 21 {
 			t.Errorf("%d takeovers in one second", c.ends.Load())
 		}
 	})

@@ -37,7 +37,8 @@ func TestProgress(t *testing.T) {
 			{func() { commit <- struct{}{} }, 2, false, 2},
 		} {
 			c.step()
-			if synctest.Wait(); r.Proposed() != c.proposed || r.InFlight() != c.inFlight || reads.Load() != c.reads {
+			synctest.Wait()
+			if r.Proposed() != c.proposed || r.InFlight() != c.inFlight || reads.Load() != c.reads {
 				t.Errorf("step %d: %d proposed, in flight: %t, %d reads", i, r.Proposed(), r.InFlight(), reads.Load())
 			}
 		}
@@ -50,11 +51,13 @@ func TestReadingAndStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
 		r.start()
-		if synctest.Wait(); r.Reading() != (Reading{}) {
+		synctest.Wait()
+		if r.Reading() != (Reading{}) {
 			t.Errorf("before any time has passed: %+v", r.Reading())
 		}
 		time.Sleep(time.Second)
-		if synctest.Wait(); r.Reading() != (Reading{Term: 3, Time: fsm.Instant(time.Second)}) {
+		synctest.Wait()
+		if r.Reading() != (Reading{Term: 3, Time: fsm.Instant(time.Second)}) {
 			t.Errorf("after one second: %+v", r.Reading())
 		}
 		hold := make(chan struct{})
@@ -62,7 +65,8 @@ func TestReadingAndStall(t *testing.T) {
 		r.putReleases(1, 1)
 		time.Sleep(r.HeartbeatTimeout)
 		early := r.Stalled()
-		if time.Sleep(time.Nanosecond); early || !r.Stalled() {
+		time.Sleep(time.Nanosecond)
+		if early || !r.Stalled() {
 			t.Errorf("stalled at the timeout: %t, after it: %t", early, r.Stalled())
 		}
 		close(hold)

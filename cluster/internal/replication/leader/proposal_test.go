@@ -94,7 +94,8 @@ func TestRefusedBeforeTheNextEntry(t *testing.T) {
 		r.putReleases(1, 1)
 		before, calls, hold := len(r.committed()), 0, make(chan struct{})
 		r.setGate(func() error {
-			if calls++; calls > 1 {
+			calls++
+			if calls > 1 {
 				return nil
 			}
 			<-hold
@@ -133,7 +134,8 @@ func TestRefusedDuringAStall(t *testing.T) {
 		r.openSessions(1, fsm.Hour)
 		calls, hold := 0, make(chan struct{})
 		r.setGate(func() error {
-			if calls++; calls == 1 {
+			calls++
+			if calls == 1 {
 				<-hold
 			} else if calls == 2 {
 				return ErrRefused
@@ -164,7 +166,8 @@ func TestDeposedWithTwoEntries(t *testing.T) {
 		r.putReleases(1, 1)
 		calls, hold := 0, make(chan struct{})
 		r.setGate(func() error {
-			if calls++; calls == 1 {
+			calls++
+			if calls == 1 {
 				<-hold
 				return nil
 			}
@@ -197,7 +200,8 @@ func TestBatchMin(t *testing.T) {
 		for range c[0] {
 			r.arrived.addRaw(write("a", 1, 0))
 		}
-		if r.Proposer.propose(); r.batchMin() != c[1] {
+		r.Proposer.propose()
+		if r.batchMin() != c[1] {
 			t.Errorf("after an entry of %d commands: %d, want %d", c[0], r.batchMin(), c[1])
 		}
 	}

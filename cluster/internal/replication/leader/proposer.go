@@ -138,7 +138,8 @@ func (p *Proposer) run() error {
 		idleFor := time.Duration(-1)
 		if len(p.inFlight) < inFlightMax {
 			var idle bool
-			if idleFor, idle = p.gather(); !idle {
+			idleFor, idle = p.gather()
+			if !idle {
 				p.propose()
 				continue
 			}
@@ -159,7 +160,8 @@ func (p *Proposer) takeover() error {
 	done, err := p.commitTakeover(&command)
 	if err == nil && command.Floor == 0 {
 		// A node that has just started learns the feature level only by applying its log.
-		if command.Floor = p.Floor(); command.Floor > 0 {
+		command.Floor = p.Floor()
+		if command.Floor > 0 {
 			done, err = p.commitTakeover(&command)
 		}
 	}
@@ -221,7 +223,8 @@ func (p *Proposer) machineTime() fsm.Instant {
 func (p *Proposer) entryDone() {
 	p.clockMu.Lock()
 	defer p.clockMu.Unlock()
-	if p.clock.entryDone(p.Now()); len(p.inFlight) > 0 {
+	p.clock.entryDone(p.Now())
+	if len(p.inFlight) > 0 {
 		p.clock.inFlight, p.clock.proposedAt = true, p.inFlight[0].at
 	}
 }

@@ -370,7 +370,8 @@ func TestRefusedEntryGetsANewStamp(t *testing.T) {
 		before := r.machine.Facts().Now
 		left := 5
 		r.setGate(func() error {
-			if left--; left >= 0 {
+			left--
+			if left >= 0 {
 				return ErrRefused
 			}
 			return nil
@@ -554,7 +555,8 @@ func TestRefusedByRaft(t *testing.T) {
 		r.openSessions(1, 10*fsm.Second)
 		left := 3
 		r.setGate(func() error {
-			if left--; left >= 0 {
+			left--
+			if left >= 0 {
 				return ErrRefused
 			}
 			return nil

@@ -175,7 +175,8 @@ func (l *queues) fill(e *proposal) {
 		e.items, e.queues = append(e.items, c.item), append(e.queues, q)
 		q.inFlight++
 		l.count(q, -1, -len(c.raw))
-		if q.skip(); q.isEmpty() {
+		q.skip()
+		if q.isEmpty() {
 			heap.Pop(&next)
 		} else {
 			heap.Fix(&next, 0)

@@ -295,7 +295,8 @@ func TestIdleQueues(t *testing.T) {
 	for s := range l.bySource {
 		kept = append(kept, s.identity)
 	}
-	if slices.Sort(kept); !slices.Equal(kept, []string{"debtor", "higher", "lowest", "returning"}) {
+	slices.Sort(kept)
+	if !slices.Equal(kept, []string{"debtor", "higher", "lowest", "returning"}) {
 		t.Errorf("kept the queues of %q", kept)
 	}
 }
@@ -355,7 +356,8 @@ func TestFillStops(t *testing.T) {
 		q.recent = expected * recentCommands
 		q.deferred = slices.Repeat([]command{{raw: raw}}, want)
 		q.waiting = slices.Clone(q.deferred)
-		if l.fill(e); len(e.items) != want {
+		l.fill(e)
+		if len(e.items) != want {
 			t.Errorf("%d commands of %d steps, want %d", len(e.items), expected, want)
 		}
 	}

@@ -82,7 +82,8 @@ func (m *Machine) digest(view *fsm.View) fsm.Check {
 	own := fsm.Check{Index: view.Applied(), Hash: sum.Sum64()}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.digests = append(m.digests, own); len(m.digests) > digestsKept {
+	m.digests = append(m.digests, own)
+	if len(m.digests) > digestsKept {
 		m.digests = slices.Delete(m.digests, 0, 1)
 	}
 	return own

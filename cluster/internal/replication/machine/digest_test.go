@@ -99,7 +99,8 @@ func TestAuditWithoutQuorum(t *testing.T) {
 			m.audit(t.Context(), Voters{
 				Self: "a", IDs: func() []string { return []string{"a", "b", "c", "d"} },
 				Digest: func(_ context.Context, voter string, _ fsm.Index) (uint64, error) {
-					if asked[voter]++; voter != "b" {
+					asked[voter]++
+					if voter != "b" {
 						return 0, io.EOF
 					}
 					return digest, nil

@@ -72,7 +72,8 @@ func (m *Machine) NoneCreatedUntil(
 ) (now keyspace.Revision, count int64, none bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if now = keyspace.Revision(m.state.LastToken()); now < last || m.Mismatch() != nil || m.InGracePeriod() {
+	now = keyspace.Revision(m.state.LastToken())
+	if now < last || m.Mismatch() != nil || m.InGracePeriod() {
 		return 0, 0, false
 	}
 	count, none = m.state.Keyspace().IsFirst(last, i)

@@ -102,7 +102,8 @@ func TestKeyspaceWatcherWakes(t *testing.T) {
 			go func() {
 				synctest.Wait()
 				idle := m.keysChanged.wait()
-				if m.run(fsm.Check{}, openCommand(2)); m.keysChanged.wait() != idle {
+				m.run(fsm.Check{}, openCommand(2))
+				if m.keysChanged.wait() != idle {
 					t.Error("an entry without key changes woke the watchers")
 				}
 				m.run(fsm.Check{}, c.command)

@@ -256,7 +256,8 @@ func TestTermBeforeATakeover(t *testing.T) {
 			t.Errorf("the takeover of term %d comes after term %d", term, before)
 		}
 	}
-	if apply(3, openCommand(2)); apply(4, takeover(4)) != 3 {
+	apply(3, openCommand(2))
+	if apply(4, takeover(4)) != 3 {
 		t.Error("what the leader of term 3 has done does not count")
 	}
 }
@@ -286,7 +287,8 @@ func TestAwaitApplied(t *testing.T) {
 		}
 		synctest.Wait()
 		cancel()
-		if synctest.Wait(); !second || third {
+		synctest.Wait()
+		if !second || third {
 			t.Errorf("after two entries: the second is applied: %t, the third: %t", second, third)
 		}
 	})
@@ -297,7 +299,8 @@ func TestSnapshotIsDueBySize(t *testing.T) {
 	m := newTestMachine(t)
 	m.SnapshotBytes = 10
 	for _, want := range []int{0, 1} {
-		if m.addLogBytes(5); len(m.SnapshotDue) != want {
+		m.addLogBytes(5)
+		if len(m.SnapshotDue) != want {
 			t.Errorf("%d requests after %d bytes", len(m.SnapshotDue), m.bytesSinceSnapshot)
 		}
 	}

@@ -99,7 +99,9 @@ func (m *Machine) ask(ctx context.Context, voters Voters, requests *sync.WaitGro
 		Statement
 		err error
 	}
-	ids, own, d := voters.IDs(), m.Facts().Chain, m.Mismatch()
+	ids := voters.IDs()
+	own := m.Facts().Chain
+	d := m.Mismatch()
 	responses := make(chan response, len(ids))
 	c := tally{voters: len(ids), agreed: own.Index}
 	for _, id := range ids {

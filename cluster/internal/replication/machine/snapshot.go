@@ -23,7 +23,8 @@ const slowRestore = 2 * time.Second
 
 // addLogBytes counts log bytes since the last snapshot and signals when the next is due.
 func (m *Machine) addLogBytes(bytes int) {
-	if m.bytesSinceSnapshot += int64(bytes); m.bytesSinceSnapshot >= m.SnapshotBytes {
+	m.bytesSinceSnapshot += int64(bytes)
+	if m.bytesSinceSnapshot >= m.SnapshotBytes {
 		m.RequestSnapshot()
 	}
 }
@@ -67,7 +68,8 @@ func (m *Machine) Restore(r io.ReadCloser) error {
 	if m.Failed() {
 		return ErrFailed
 	}
-	if m.installs++; m.installs > installsMax {
+	m.installs++
+	if m.installs > installsMax {
 		return m.failWith(m.stuck())
 	}
 	start := time.Now()

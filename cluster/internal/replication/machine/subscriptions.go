@@ -136,7 +136,8 @@ func (s *Subscriptions) removeLocked(sub *Subscription) {
 	}
 	delete(s.attaching, sub.attach)
 	if all := s.bySession[sub.session]; all != nil {
-		if delete(all.subs, sub); len(all.subs) == 0 {
+		delete(all.subs, sub)
+		if len(all.subs) == 0 {
 			delete(s.bySession, sub.session)
 		}
 	}

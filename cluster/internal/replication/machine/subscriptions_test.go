@@ -65,13 +65,15 @@ func TestAttachGetsEventsInOrder(t *testing.T) {
 				t.Errorf("event %d in place %d", o.Event, id+1)
 			}
 		}
-		if s.Remove(sub.Subscription); len(s.attaching) != 0 {
+		s.Remove(sub.Subscription)
+		if len(s.attaching) != 0 {
 			t.Error("still attaching")
 		}
 	}
 	s := NewSubscriptions()
 	sub := listen(s, 0)
-	if s.Remove(sub.Subscription); len(s.attaching)+len(s.bySession) != 0 {
+	s.Remove(sub.Subscription)
+	if len(s.attaching)+len(s.bySession) != 0 {
 		t.Error("remembered after it was given up")
 	}
 }
@@ -142,12 +144,14 @@ func TestEventsFromTwoSources(t *testing.T) {
 		}
 	}
 	next := []fsm.Outcome{{Kind: fsm.OutcomeLoss, Event: 7 + eventsRemembered, Key: event[0].Key}}
-	if s.deliver(next, fromLeader); len(sub.Events) != 1 {
+	s.deliver(next, fromLeader)
+	if len(sub.Events) != 1 {
 		t.Error("a new event was mistaken for the one that it replaces in memory")
 	}
 	later := listen(s, 7)
 	s.deliver(attachAnswer, fromApply)
-	if s.deliver(event, fromApply); len(later.Events) != 0 {
+	s.deliver(event, fromApply)
+	if len(later.Events) != 0 {
 		t.Error("got an event that was acknowledged before the attach")
 	}
 }
@@ -194,7 +198,8 @@ func TestManyListenersOfOneSession(t *testing.T) {
 		}
 	}
 	ended := []fsm.Outcome{{Kind: fsm.OutcomeEnded, Key: fsm.Key{Session: 1, Incarnation: 1}}}
-	if s.deliver(ended, fromApply); notified != 0 {
+	s.deliver(ended, fromApply)
+	if notified != 0 {
 		t.Errorf("%d clients that had not attached were notified", notified)
 	}
 	for range many {
@@ -221,7 +226,8 @@ func TestEventsFromASnapshot(t *testing.T) {
 	leader.run(fsm.Check{}, openCommand(1), openCommand(2), acquire(2), acquire(1))
 	for i, want := range []fsm.OutcomeKind{fsm.OutcomeGranted, fsm.OutcomeEnded} {
 		leader.run(fsm.Check{}, fsm.Command{Op: fsm.OpClose, Session: fsm.SessionID(2 - i), Incarnation: 1, Seq: 2, Mark: 1})
-		if m.installSnapshotOf(leader); len(sub.Events) != 1 {
+		m.installSnapshotOf(leader)
+		if len(sub.Events) != 1 {
 			t.Fatalf("snapshot %d: %d events", i, len(sub.Events))
 		}
 		if got := <-sub.Events; got.Kind != want || want == fsm.OutcomeEnded && got.Pos != -1 {

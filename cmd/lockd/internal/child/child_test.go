@@ -136,7 +136,8 @@ func TestLimit(t *testing.T) {
 		"trap 'exit 0' TERM; sleep 600 & wait": {TimedOut: true},
 	} {
 		c := shell(script)
-		if c.Limit, c.Grace = 300*time.Millisecond, time.Minute; want.Code == 137 {
+		c.Limit, c.Grace = 300*time.Millisecond, time.Minute
+		if want.Code == 137 {
 			c.Grace = time.Millisecond
 		}
 		// On a busy host, the limit can come before the trap.

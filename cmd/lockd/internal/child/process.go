@@ -42,7 +42,8 @@ func start(c Command, t *terminal) (*process, error) {
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		attributes := dieWithParent()
-		if attributes.Setpgid = true; t.forCommand && t.foreground() == unix.Getpgrp() {
+		attributes.Setpgid = true
+		if t.forCommand && t.foreground() == unix.Getpgrp() {
 			attributes.Foreground, attributes.Ctty = true, t.fd // before the command can use the terminal
 		}
 		begun, err := os.StartProcess(c.Path, c.Args, &os.ProcAttr{Env: c.Env, Files: c.Files[:], Sys: attributes})

@@ -41,7 +41,8 @@ func TestReapOrphans(t *testing.T) {
 	}
 	input.Close()
 	awaitExit(t, s.process)
-	if s.process.reapOrphans(); unix.Kill(s.process.pid, 0) != nil {
+	s.process.reapOrphans()
+	if unix.Kill(s.process.pid, 0) != nil {
 		t.Error("the command was reaped")
 	}
 }
@@ -63,7 +64,8 @@ func TestGuardFindsGroupAndMark(t *testing.T) {
 		{leader, commandPID, mark, nil},
 	} {
 		got := commandProcesses(c.group, c.session, c.mark)
-		if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(c.want))) {
+		slices.Sort(got)
+		if !slices.Equal(got, slices.Sorted(slices.Values(c.want))) {
 			t.Errorf("%+v: found %v", c, got)
 		}
 	}

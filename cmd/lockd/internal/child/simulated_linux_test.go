@@ -42,7 +42,8 @@ func simulate(t *testing.T, valid time.Duration, processes string, test func(*te
 			for i, words := range strings.Split(processes, ",") {
 				r := processInfo{pid: commandPID + i, parent: os.Getpid(), group: commandPID, state: 'S'}
 				h.words[r.pid] = words
-				if r.zombie = h.is(r.pid, "zombie"); h.is(r.pid, "job") {
+				r.zombie = h.is(r.pid, "zombie")
+				if h.is(r.pid, "job") {
 					r.group = r.pid
 				}
 				if h.is(r.pid, "stopped") {

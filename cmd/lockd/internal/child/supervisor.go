@@ -272,7 +272,8 @@ func (s *supervisor) terminateRemaining() {
 	killAt := time.Now().Add(s.grace)
 	left, refused := s.process.terminateAll(), 0
 	for pause, none := pollMin, 0; !s.lost(); pause = min(2*pause, pollMax) {
-		if none++; left > 0 {
+		none++
+		if left > 0 {
 			none = 0
 		}
 		if none == emptyScans {
@@ -287,7 +288,8 @@ func (s *supervisor) terminateRemaining() {
 			left = s.process.countAlive()
 			continue
 		}
-		if left, refused = s.process.killAll(); refused > 0 {
+		left, refused = s.process.killAll()
+		if refused > 0 {
 			s.warnOnce("a process of the command is still running, and this user is not allowed to kill it: the lock " +
 				"is held until it ends")
 		}
@@ -297,7 +299,8 @@ func (s *supervisor) terminateRemaining() {
 // killAll repeats kill until no killable process is left.
 func (s *supervisor) killAll() {
 	for pause, none := pollMin, 0; none < emptyScans; pause = min(2*pause, pollMax) {
-		if none++; s.kill() {
+		none++
+		if s.kill() {
 			none = 0
 		}
 		time.Sleep(pause)

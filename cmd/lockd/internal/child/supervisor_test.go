@@ -189,7 +189,8 @@ func TestRunnerKillsPastValidity(t *testing.T) {
 	grant := newGrant(time.Hour)
 	s, _, _ := newTestSupervisor(t, grant, "sleep 60")
 	grant.renew(-time.Millisecond)
-	if s.checkGrant(); !s.killed() {
+	s.checkGrant()
+	if !s.killed() {
 		t.Fatal("the command may go on")
 	}
 	awaitExit(t, s.process)

@@ -29,7 +29,8 @@ func TestCheckSchedule(t *testing.T) {
 		{0, time.Minute, 250 * ms, "0 KILL@0s"},
 	} {
 		simulate(t, c.left, "stubborn", func(t *testing.T, h *host, s *supervisor) {
-			if s.grace = c.grace; s.lost() != (c.left == 0) {
+			s.grace = c.grace
+			if s.lost() != (c.left == 0) {
 				t.Errorf("%v left: lost is %t", c.left, s.lost())
 			}
 			if next := s.checkGrant(); next != c.next {
@@ -112,7 +113,8 @@ func TestKillUntilNoneIsLeft(t *testing.T) {
 	simulate(t, time.Hour, "hidden, job, hidden", func(t *testing.T, h *host, _ *supervisor) {
 		var lastGroup int
 		killCommand(commandPID, func(group int) []int { lastGroup = group; return []int{commandPID + 1} }, h.send)
-		if h.want(t, took, "0 KILL@0s, 1 KILL@0s, 2 KILL@0s"); lastGroup != 0 {
+		h.want(t, took, "0 KILL@0s, 1 KILL@0s, 2 KILL@0s")
+		if lastGroup != 0 {
 			t.Error("the guard still looks for an empty group, whose ID can be reused")
 		}
 	})

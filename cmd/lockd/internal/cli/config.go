@@ -59,7 +59,9 @@ func Configure(flags *pflag.FlagSet) (err error) {
 		return Usagef("%w", err)
 	}
 	c := &file.resolved
-	s.endpoints, s.backend, s.tokenFile = c.Endpoints, c.Backend, c.TokenFile
+	s.endpoints = c.Endpoints
+	s.backend = c.Backend
+	s.tokenFile = c.TokenFile
 	s.tls = certs.Files{CA: c.CA, Cert: c.Cert, Key: c.Key}
 	if typedToken && c.TokenFile != "" && c.Backend != "" && c.URL() == c.Backend {
 		return Usagef("--token-file has no effect: it needs --endpoints, or a %s:// URL without token-file=", remote.Scheme)

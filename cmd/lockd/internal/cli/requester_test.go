@@ -51,7 +51,8 @@ func TestKeyring(t *testing.T) {
 	require.NoError(t, mine.save("newer"))
 	dir, err := keyringDir()
 	require.NoError(t, err)
-	if removeOldest(dir, 1); mine.find(hash) != "" || mine.find(fsm.HashHoldKey("newer")) == "" {
+	removeOldest(dir, 1)
+	if mine.find(hash) != "" || mine.find(fsm.HashHoldKey("newer")) == "" {
 		t.Error("the wrong key was removed")
 	}
 }

@@ -41,7 +41,8 @@ func (f *jepsenFlags) runAdapter(ctx context.Context, flags *pflag.FlagSet, t tr
 	if err != nil {
 		return err
 	}
-	if t.TTL, t.Seed = adapterTTL, f.load.Seed; flags.Changed("ttl") {
+	t.TTL, t.Seed = adapterTTL, f.load.Seed
+	if flags.Changed("ttl") {
 		t.TTL = f.load.TTL
 	}
 	if !f.asJSON {
@@ -50,7 +51,8 @@ func (f *jepsenFlags) runAdapter(ctx context.Context, flags *pflag.FlagSet, t tr
 	}
 	result := adapterResult{Service: t.Service.Name, Seed: t.Seed}
 	err = f.runTrials(ctx, t, faults, func(r trial.Result) {
-		if result.Trials = append(result.Trials, r); !f.asJSON {
+		result.Trials = append(result.Trials, r)
+		if !f.asJSON {
 			printTrial(stdout, r)
 		}
 	})
@@ -93,7 +95,8 @@ func (f *jepsenFlags) runTrials(ctx context.Context, t trial.Trial, faults []tri
 		defer close(results)
 		slots := make(chan struct{}, parallelTrials)
 		for _, t.Fault = range faults {
-			if slots <- struct{}{}; ctx.Err() != nil {
+			slots <- struct{}{}
+			if ctx.Err() != nil {
 				return
 			}
 			if f.out != "" {

@@ -38,7 +38,9 @@ func (f *jepsenFlags) engine(ctx context.Context, stderr io.Writer) (_ jepsenRes
 			return jepsenResult{}, cli.Usagef("--resource %s: %w", f.resource, err)
 		}
 		defer shared.Close()
-		e.Resource, e.Clock, e.Work = shared, history.HostClock, workload.RemoteWork
+		e.Resource = shared
+		e.Clock = history.HostClock
+		e.Work = workload.RemoteWork
 	}
 	if f.out != "" {
 		file, err := f.create("leases.jsonl")

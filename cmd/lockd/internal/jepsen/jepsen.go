@@ -98,7 +98,9 @@ func Command() *cobra.Command {
   sudo lockd jepsen --client 'python3 adapter.py'
   lockd jepsen --client 'ruby driver.rb' --only 'partition|pause'`,
 		RunE: func(command *cobra.Command, _ []string) error {
-			ctx, stdout, stderr := command.Context(), command.OutOrStdout(), command.ErrOrStderr()
+			ctx := command.Context()
+			stdout := command.OutOrStdout()
+			stderr := command.ErrOrStderr()
 			if command.Flags().Changed("client") {
 				return cli.WithExitCode(f.runClient(ctx, command.Flags(), stdout, stderr))
 			}
@@ -147,7 +149,8 @@ func (f *jepsenFlags) check() error {
 	if f.prefix == "" {
 		f.prefix = "jepsen/" + strings.ToLower(rand.Text()[:8]) + "/"
 	}
-	if f.load.Names = workload.Names(f.workload, f.prefix); f.load.Names == nil && f.workload != workload.EngineName {
+	f.load.Names = workload.Names(f.workload, f.prefix)
+	if f.load.Names == nil && f.workload != workload.EngineName {
 		return cli.Usagef("--workload %s: must be one of %s", f.workload, strings.Join(workload.Workloads(), ", "))
 	}
 	switch {

@@ -107,7 +107,8 @@ func newHold() *cobra.Command {
   lockd hold deploy/ --recursive --wait 1h  # deploy/web, deploy/api, ...`,
 		ValidArgsFunction: h.CompleteNames,
 		RunE: func(command *cobra.Command, args []string) error {
-			if h.Name = args[0]; h.Recursive {
+			h.Name = args[0]
+			if h.Recursive {
 				if err := cli.CheckPrefix(h.Name); err != nil {
 					return err
 				}

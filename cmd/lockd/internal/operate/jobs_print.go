@@ -36,7 +36,9 @@ func printJobs(out io.Writer, all []job.Job, asJSON bool, zone *time.Location) e
 	w := table(out)
 	fmt.Fprintln(w, "  JOB\tSTATE\tLAST SUCCESS\tTOOK\tUSUALLY\tHOST")
 	for i := range all {
-		j, mark, success := &all[i], " ", "-\t-\t-\t-"
+		j := &all[i]
+		mark := " "
+		success := "-\t-\t-\t-"
 		if j.NeedsAttention {
 			mark = "!"
 		}
@@ -123,7 +125,9 @@ func printJob(out io.Writer, j *job.Job, asJSON bool, zone *time.Location) error
 }
 
 func printRun(w io.Writer, r *job.Run, zone *time.Location) {
-	result, token, by := r.Outcome(), "-", r.User
+	result := r.Outcome()
+	token := "-"
+	by := r.User
 	if r.Overlaps > 0 {
 		result += fmt.Sprintf(" (ticks skipped: %d)", r.Overlaps)
 	}

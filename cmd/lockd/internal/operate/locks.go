@@ -91,7 +91,9 @@ func listAbove(ctx context.Context, b backend.Backend, prefix string, w io.Write
 // printLock prints a lock's first holder and the number of other holders. Holds and Waits are
 // totals; the lists are capped at fsm.ListedMax.
 func printLock(w io.Writer, lock fsm.LockView) {
-	holder, token, held := "-", "-", "-"
+	holder := "-"
+	token := "-"
+	held := "-"
 	if len(lock.Holders) > 0 {
 		h := lock.Holders[0]
 		holder, token, held = cli.HolderInList(&h, time.Now()), h.Token.String(), formatDuration(cli.HeldFor(&h))

@@ -240,11 +240,13 @@ func (f *sessionFlags) list(ctx context.Context, w *remote.Web) (all web.Clients
 		}
 		all.Sessions, all.HoldNames = append(all.Sessions, page.Sessions...), page.HoldNames
 		for _, i := range page.Identities {
-			if afterIdentity = i.Identity; f.identity == "" || f.identity == i.Identity {
+			afterIdentity = i.Identity
+			if f.identity == "" || f.identity == i.Identity {
 				all.Identities = append(all.Identities, i)
 			}
 		}
-		if after = cmp.Or(page.More, after); page.More == "" && len(page.Identities) < limit {
+		after = cmp.Or(page.More, after)
+		if page.More == "" && len(page.Identities) < limit {
 			return all, nil
 		}
 		if page.More == "" {

@@ -26,7 +26,8 @@ const (
 func (f *runFlags) reportWait(ctx context.Context, b backend.Backend, stderr io.Writer) {
 	pause := quietMax
 	if !cli.IsTerminal(stderr) {
-		if pause = quietInLogMax; f.quiet {
+		pause = quietInLogMax
+		if f.quiet {
 			return
 		}
 	}

@@ -67,7 +67,8 @@ func TestAnotherProtocol(t *testing.T) {
 		require.NoError(t, err)
 		fmt.Fprint(nc, "TOY x\n")
 		got, err := bufio.NewReader(nc).ReadString('\n')
-		if nc.Close(); got != want+" <nil>\n" {
+		nc.Close()
+		if got != want+" <nil>\n" {
 			t.Errorf("answered %q, %v; want %s", got, err, want)
 		}
 	}

@@ -87,7 +87,8 @@ func readKey(path string, logger *slog.Logger) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if key = bytes.TrimSpace(key); len(key) == 0 {
+	key = bytes.TrimSpace(key)
+	if len(key) == 0 {
 		return nil, fmt.Errorf("%s is empty", path)
 	}
 	return key, nil

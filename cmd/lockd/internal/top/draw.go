@@ -39,7 +39,9 @@ func (m *model) draw(at time.Time) []line {
 
 // summary renders the non-interactive output.
 func (m model) summary(at time.Time) []line {
-	m.width, m.height, m.selection = unlimited, unlimited, ""
+	m.width = unlimited
+	m.height = unlimited
+	m.selection = ""
 	lines := append(m.drawProblems(at), m.drawTotals()...)
 	lines = append(append(lines, nil), m.drawNodes(unlimited)...)
 	return append(lines, m.drawList(at, unlimited)...)

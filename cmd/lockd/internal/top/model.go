@@ -54,7 +54,9 @@ func (m *model) apply(n update, now time.Time) {
 	if m.err = n.err; n.page == nil {
 		return
 	}
-	m.page, m.detailed, m.received = n.page, n.lock, now
+	m.page = n.page
+	m.detailed = n.lock
+	m.received = now
 	if !m.moved || now.Sub(m.sorted) >= reorderDelay {
 		m.sort(now)
 		return

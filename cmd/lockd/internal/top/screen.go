@@ -39,7 +39,8 @@ func (s *screen) show(lines []line) {
 		x := 0
 		for _, part := range l {
 			for rest, width := part.text, 0; rest != ""; x += width {
-				if rest, width = s.Put(x, y, rest, tcellStyle(part.style)); width == 0 {
+				rest, width = s.Put(x, y, rest, tcellStyle(part.style))
+				if width == 0 {
 					break // past the right edge
 				}
 			}

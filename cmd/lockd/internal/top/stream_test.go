@@ -66,7 +66,8 @@ func TestNodesDie(t *testing.T) {
 		t.Fatalf("%+v", n)
 	}
 	s.follow(t.Context(), "a b")
-	if n = <-s.updates; n.err != nil || n.page.Locks[0].Name != "a b" || n.page.Cluster.Node != "n2" {
+	n = <-s.updates
+	if n.err != nil || n.page.Locks[0].Name != "a b" || n.page.Cluster.Node != "n2" {
 		t.Errorf("another lock was asked for: %+v", n)
 	}
 	two.CloseClientConnections()

@@ -83,15 +83,19 @@ func (t *table) drawLimited(width, lines int) []line {
 func (t *table) widths(width int) []int {
 	widths := t.naturalWidths()
 	for {
-		least, last, others := -gap, -1, false
+		least := -gap
+		last := -1
+		others := false
 		for i, c := range t.columns {
 			if widths[i] == 0 {
 				continue
 			}
-			if least += gap + widths[i]; !c.right {
+			least += gap + widths[i]
+			if !c.right {
 				least -= max(0, widths[i]-textMin)
 			}
-			if others = last >= 0; last < 0 || c.rank > t.columns[last].rank {
+			others = last >= 0
+			if last < 0 || c.rank > t.columns[last].rank {
 				last = i
 			}
 		}

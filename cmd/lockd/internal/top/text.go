@@ -25,7 +25,8 @@ func elide(s string, limit int) string {
 	start, end := 0, len(s)
 	for letters := uniseg.NewGraphemes(s); letters.Next() && end == len(s); left -= letters.Width() {
 		from, to := letters.Positions()
-		if front -= letters.Width(); front >= 0 {
+		front -= letters.Width()
+		if front >= 0 {
 			start = to
 		}
 		if left <= back {

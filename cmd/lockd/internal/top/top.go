@@ -96,7 +96,8 @@ func watch(ctx context.Context, web *remote.Web) error {
 	for begun := time.Now(); m.page == nil; {
 		select {
 		case n := <-stream.updates:
-			if m.apply(n, time.Now()); n.err != nil && time.Since(begun) > firstResponseTimeout {
+			m.apply(n, time.Now())
+			if n.err != nil && time.Since(begun) > firstResponseTimeout {
 				return n.err
 			}
 		case <-ctx.Done():

@@ -38,8 +38,11 @@ func (p *position) enter(cluster string, stderr io.Writer) error {
 
 // record notes the outcome of an attempt to stream from one node.
 func (p *position) record(streamed bool, err error) {
-	if p.last = err; streamed {
-		p.failures, p.offers, p.skipped = 0, nil, false
+	p.last = err
+	if streamed {
+		p.failures = 0
+		p.offers = nil
+		p.skipped = false
 		return
 	}
 	p.failures++

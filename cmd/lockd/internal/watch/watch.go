@@ -128,7 +128,8 @@ func (f *flags) watch(ctx context.Context, out, stderr io.Writer) error {
 			if err := f.enter(e.Cluster, stderr); err != nil {
 				return err
 			}
-			if broken = f.event(out, e); broken != nil {
+			broken = f.event(out, e)
+			if broken != nil {
 				stop() // another node would not help
 			}
 			return broken

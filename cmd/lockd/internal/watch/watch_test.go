@@ -115,7 +115,8 @@ type until struct {
 }
 
 func (u *until) Write(b []byte) (int, error) {
-	if u.text += string(b); strings.Count(u.text, "\n") >= u.lines {
+	u.text += string(b)
+	if strings.Count(u.text, "\n") >= u.lines {
 		return 0, errSeen
 	}
 	return len(b), nil

@@ -22,7 +22,9 @@ func main() {
 		value   string
 		expires time.Time
 	)
-	ctx, in, out := context.Background(), json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
+	ctx := context.Background()
+	in := json.NewDecoder(os.Stdin)
+	out := json.NewEncoder(os.Stdout)
 	for r := (driver.Request{}); in.Decode(&r) == nil; r = (driver.Request{}) {
 		var err error
 		response := driver.Response{ID: r.ID, OK: true}

@@ -18,7 +18,10 @@ import (
 const ttl = 10
 
 func main() {
-	addresses, scenario, name, rest := strings.Split(os.Args[1], ","), os.Args[2], os.Args[3], os.Args[4:]
+	addresses := strings.Split(os.Args[1], ",")
+	scenario := os.Args[2]
+	name := os.Args[3]
+	rest := os.Args[4:]
 	client := must(clientv3.New(clientv3.Config{Endpoints: addresses}))
 	switch scenario {
 	case "count":

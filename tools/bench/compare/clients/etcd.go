@@ -19,7 +19,9 @@ import (
 // etcdConfig adds timeouts, because a partitioned server does not close its connections.
 func etcdConfig(addresses []string) clientv3.Config {
 	config := harness.EtcdConfig(addresses)
-	config.DialTimeout, config.DialKeepAliveTime, config.DialKeepAliveTimeout = time.Second, time.Second, time.Second
+	config.DialTimeout = time.Second
+	config.DialKeepAliveTime = time.Second
+	config.DialKeepAliveTimeout = time.Second
 	return config
 }
 

@@ -50,7 +50,9 @@ func (r *run) contest(kind string, n int) ([]float64, error) {
 	proceed(workers...)
 	time.Sleep(r.Duration / 10)        // warm-up
 	cpuTime := pids(workers).CPUTime() // slow, so it is read outside the counted interval
-	began, handoffs, cycles := time.Now(), p.handoffs.Load(), make([]float64, n)
+	began := time.Now()
+	handoffs := p.handoffs.Load()
+	cycles := make([]float64, n)
 	for i := range cycles {
 		cycles[i] = float64(p.processes[i].cycles.Load())
 	}

@@ -40,10 +40,15 @@ func bareCommands(dir string) loadgen.Dial {
 			return backend.ErrorOf(last)
 		}
 		err = do(fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), TTL: fsm.Hour})
-		session, seq, specs := last.Session, fsm.Seq(0), []fsm.LockSpec{backend.Exclusive("x")}
+		session := last.Session
+		seq := fsm.Seq(0)
+		specs := []fsm.LockSpec{backend.Exclusive("x")}
 		next := func(c fsm.Command) error {
 			seq++
-			c.Session, c.Incarnation, c.Seq, c.Mark = session, 1, seq, seq
+			c.Session = session
+			c.Incarnation = 1
+			c.Seq = seq
+			c.Mark = seq
 			return do(c)
 		}
 		acquire := func(context.Context) error { return next(fsm.Command{Op: fsm.OpAcquire, Specs: specs, Owner: "o"}) }

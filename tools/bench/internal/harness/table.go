@@ -39,7 +39,9 @@ type Contender struct {
 // Cycles returns a contender that runs plan against dial. Its figures are the cycles per second
 // and, if the plan has a Counter, that counter's increase per cycle.
 func (e *Env) Cycles(name string, plan loadgen.Plan, dial loadgen.Dial) Contender {
-	plan.Prefix, plan.Warmup, plan.Duration = "lock/", e.Duration/4, e.Duration
+	plan.Prefix = "lock/"
+	plan.Warmup = e.Duration / 4
+	plan.Duration = e.Duration
 	return Contender{name, func(ctx context.Context) ([]float64, error) {
 		s, err := loadgen.Measure(ctx, plan, dial)
 		return []float64{s.CyclesPerSecond, s.Counted / float64(s.Cycles)}, err
@@ -68,7 +70,8 @@ func (e *Env) print(ctx context.Context, t *Table) error {
 	w := tabwriter.NewWriter(e.Out, 0, 0, 3, ' ', 0)
 	fmt.Fprintf(w, "%s\t", t.Title)
 	for _, column := range t.Columns {
-		if fmt.Fprintf(w, "\t%s", column.Name); column.Ratio {
+		fmt.Fprintf(w, "\t%s", column.Name)
+		if column.Ratio {
 			fmt.Fprint(w, "\tfirst/this")
 		}
 	}
@@ -81,7 +84,8 @@ func (e *Env) print(ctx context.Context, t *Table) error {
 			fmt.Fprintf(w, "\n%s\t%s", c.Name, contender.Name)
 			for k, column := range t.Columns {
 				own := samples[i].Figure(k)
-				if fmt.Fprintf(w, "\t%s", Format(Median(own))); column.Ratio {
+				fmt.Fprintf(w, "\t%s", Format(Median(own)))
+				if column.Ratio {
 					fmt.Fprintf(w, "\t%s", Format(Ratio(samples[0].Figure(k), own)))
 				}
 			}

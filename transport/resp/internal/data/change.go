@@ -89,7 +89,10 @@ func (tx *Tx) Adopt(c *Change) (err error) {
 	k.mayChange()
 	switch c.Effect {
 	case Deletes:
-		k.value, k.changed, k.newExpiry, k.ttl = nil, true, true, 0
+		k.value = nil
+		k.changed = true
+		k.newExpiry = true
+		k.ttl = 0
 		return nil
 	case Puts:
 		v, err := decode(c.Value)

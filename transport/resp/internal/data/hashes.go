@@ -99,7 +99,8 @@ func hincrby(tx *Tx, a []string) any {
 	h, _ := get[hash](tx, a[0])
 	n := int64(0)
 	if i := h.find(a[1]); i >= 0 {
-		if n = parse(h[i].value); decimal(n) != h[i].value {
+		n = parse(h[i].value)
+		if decimal(n) != h[i].value {
 			fail(Error("ERR hash value is not an integer"))
 		}
 	}

@@ -45,7 +45,8 @@ func pop(left bool) func(*Tx, []string) any {
 			fail(Error("ERR wrong number of arguments for this command"))
 		}
 		if len(a) == 2 {
-			if n = integer(a[1]); n < 0 {
+			n = integer(a[1])
+			if n < 0 {
 				fail(errNegative)
 			}
 		}

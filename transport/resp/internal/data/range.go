@@ -32,7 +32,9 @@ func is(arg string) func(string) bool {
 // selection lists the members in a range of ranks or scores. With reverse, the score bounds are
 // swapped too.
 func selection(tx *Tx, a []string, byScore, reverse bool) any {
-	offset, most, withScores := int64(0), int64(-1), false
+	offset := int64(0)
+	most := int64(-1)
+	withScores := false
 	for i := 3; i < len(a); i++ {
 		switch option := strings.ToLower(a[i]); {
 		case option == "withscores":

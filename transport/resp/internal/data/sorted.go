@@ -164,7 +164,8 @@ func zpop(greatest bool) func(*Tx, []string) any {
 			fail(errSyntax)
 		}
 		if len(a) == 2 {
-			if n = integer(a[1]); n < 0 {
+			n = integer(a[1])
+			if n < 0 {
 				fail(errNegative)
 			}
 		}
@@ -186,7 +187,8 @@ func zpop(greatest bool) func(*Tx, []string) any {
 func memberArray(z sorted, withScores bool) any {
 	all := make([]any, 0, 2*len(z))
 	for _, m := range z {
-		if all = append(all, m.name); withScores {
+		all = append(all, m.name)
+		if withScores {
 			all = append(all, score(m.score))
 		}
 	}

@@ -139,7 +139,8 @@ func (tx *Tx) compares(v value) {
 
 // Spend adds to Work, and returns ErrCostly if that exceeds WorkMax.
 func (tx *Tx) Spend(work int) error {
-	if tx.Work += work; tx.WorkMax > 0 && tx.Work > tx.WorkMax {
+	tx.Work += work
+	if tx.WorkMax > 0 && tx.Work > tx.WorkMax {
 		return ErrCostly
 	}
 	return nil
@@ -227,7 +228,10 @@ func (tx *Tx) drop(name string) bool {
 		return false
 	}
 	k.mayChange()
-	k.value, k.changed, k.newExpiry, k.ttl = nil, true, true, 0
+	k.value = nil
+	k.changed = true
+	k.newExpiry = true
+	k.ttl = 0
 	return true
 }
 

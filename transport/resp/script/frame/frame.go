@@ -166,7 +166,8 @@ func decode(text string) (id uint64, m Message, err error) {
 		return 0, nil, ErrInvalid
 	}
 	c.number(&id)
-	if m.fields(&c); c.invalid || c.in != "" {
+	m.fields(&c)
+	if c.invalid || c.in != "" {
 		return 0, nil, ErrInvalid
 	}
 	return id, m, nil

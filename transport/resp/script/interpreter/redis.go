@@ -52,7 +52,8 @@ func (r *run) redisCall(l *lua.LState, throws bool) int {
 	}
 	args, reply := toArgs(l)
 	if reply == nil {
-		if reply, r.failed = r.call(args); r.failed != nil {
+		reply, r.failed = r.call(args)
+		if r.failed != nil {
 			l.RaiseError("%s", r.failed.Error())
 		}
 	}

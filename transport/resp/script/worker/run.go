@@ -30,7 +30,8 @@ const longMin = 10 * time.Millisecond
 func (w *worker) measured(id uint64, m *frame.Script) *frame.Result {
 	began := w.clock()
 	result := w.run(id, m)
-	if result.Took = w.clock() - began; result.Took > longMin {
+	result.Took = w.clock() - began
+	if result.Took > longMin {
 		debug.FreeOSMemory()
 		result.Took = w.clock() - began
 	}

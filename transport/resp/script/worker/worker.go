@@ -93,7 +93,8 @@ func (w *worker) send(id uint64, m frame.Message) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	begin := len(w.unsent)
-	if w.unsent = frame.Append(w.unsent, id, m); len(w.unsent)-begin > frame.SizeMax {
+	w.unsent = frame.Append(w.unsent, id, m)
+	if len(w.unsent)-begin > frame.SizeMax {
 		tooLarge := &frame.Result{Outcome: frame.Failed, Text: "LOCKD the script's reply and changes exceed 1 MiB"}
 		if result, is := m.(*frame.Result); is {
 			tooLarge.Took = result.Took
