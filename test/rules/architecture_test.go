@@ -63,7 +63,7 @@ var layers = []layer{
 	// Shared by the mutation tests and the jepsen suite.
 	{55, "internal/testing/oldbuild", nil},
 	{45, "internal/testing/servers", nil},
-	{45, "internal/testing/redistest", nil},
+	{45, "internal/testing/redistest", []string{"github.com/redis/go-redis/v9"}},
 	{5, "internal/testing/installed", nil},
 	{50, "internal/testing/overlay", nil},
 	{35, "jepsen/conformance", nil},

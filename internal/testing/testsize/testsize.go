@@ -11,3 +11,12 @@ func Pick[T any](full, short T) T {
 	}
 	return full
 }
+
+// Large skips the test under -short. It marks a test that builds a program, starts many processes,
+// or needs seconds even at its smallest size. CI runs it.
+func Large(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("large test: run without -short")
+	}
+}
