@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/checker"
 	"github.com/lockd-io/lockd/jepsen/driver"
 	"github.com/lockd-io/lockd/jepsen/history"
-	"github.com/lockd-io/lockd/jepsen/verdict"
 )
 
 const (
@@ -110,7 +110,7 @@ func random(t *trial) {
 	x.over.Store(true)
 	running.Wait()
 	for _, name := range x.names {
-		for _, finding := range verdict.MutualExclusion(x.leases[name]) {
+		for _, finding := range checker.MutualExclusion(x.leases[name]) {
 			t.require(false, "lock %q, seed %d: %v", name, t.suite.Seed, finding)
 		}
 		t.awaitLock(name, 0, 0)

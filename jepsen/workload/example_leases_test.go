@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/checker"
 	"github.com/lockd-io/lockd/jepsen/history"
-	"github.com/lockd-io/lockd/jepsen/verdict"
 	"github.com/lockd-io/lockd/jepsen/workload"
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -43,7 +43,7 @@ func ExampleLeases() {
 	record := history.NewRecorder()
 	load.Run(context.Background(), record)
 
-	found := verdict.Linearizable(record.History(), time.Minute)
+	found := checker.Linearizable(record.History(), time.Minute)
 	fmt.Println(found.Verdict)
 	for _, finding := range found.Findings {
 		fmt.Println(finding)

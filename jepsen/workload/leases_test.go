@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/jepsen/checker"
 	"github.com/lockd-io/lockd/jepsen/history"
-	"github.com/lockd-io/lockd/jepsen/verdict"
 	"github.com/lockd-io/lockd/jepsen/workload"
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -86,7 +86,7 @@ func (s *service) Lock(_ context.Context, name string, ttl time.Duration) (workl
 }
 
 // judged runs against the service for twenty virtual seconds and returns the history and verdict.
-func judged(t *testing.T, bug string) (h history.History, found verdict.Linear) {
+func judged(t *testing.T, bug string) (h history.History, found checker.Linear) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &service{bug: bug, locks: make(map[string]lock)}
 		// Calls must take some time, or all timestamps would be equal.
@@ -105,13 +105,13 @@ func judged(t *testing.T, bug string) (h history.History, found verdict.Linear) 
 		h = record.History()
 	})
 	require.NoError(t, h.Validate())
-	return h, verdict.Linearizable(h, time.Minute)
+	return h, checker.Linearizable(h, time.Minute)
 }
 
 // A correct service passes, whatever its clients do, and they try every operation.
 func TestLeases(t *testing.T) {
 	h, found := judged(t, "")
-	if found.Verdict != verdict.Pass {
+	if found.Verdict != checker.Pass {
 		t.Fatal(found.Verdict, found.Findings)
 	}
 	outcomes := make(map[string]int)
@@ -133,7 +133,7 @@ func TestLeasesOfBadLocks(t *testing.T) {
 		"unlocks whatever is there", "renews what is over"} {
 		t.Run(bug, func(t *testing.T) {
 			_, found := judged(t, bug)
-			if found.Verdict != verdict.Violated {
+			if found.Verdict != checker.Violated {
 				t.Fatal(found.Verdict, found.Findings)
 			}
 			t.Log(found.Findings[0])

@@ -13,8 +13,8 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/storetest"
+	"github.com/lockd-io/lockd/jepsen/checker"
 	"github.com/lockd-io/lockd/jepsen/history"
-	"github.com/lockd-io/lockd/jepsen/verdict"
 	"github.com/lockd-io/lockd/jepsen/workload"
 )
 
@@ -57,9 +57,9 @@ func TestHistoryUnderFaults(t *testing.T) {
 	// A process only sees which client heads each queue. That client may still be waiting for
 	// another name, or for its token.
 	h = slices.DeleteFunc(h, func(o history.Op) bool { return o.Kind == history.Inspect })
-	got := verdict.Linearizable(h, time.Minute)
+	got := checker.Linearizable(h, time.Minute)
 	t.Logf("seed %d: %v; %d operations, %d faults; %v", seed, got.Verdict, got.Ops, faults, outcomes)
-	if got.Verdict != verdict.Pass || outcomes["acquire ok "] == 0 {
+	if got.Verdict != checker.Pass || outcomes["acquire ok "] == 0 {
 		t.Errorf("%v; the history is in %s", got.Findings, saved(t, h))
 	}
 }

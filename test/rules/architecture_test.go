@@ -58,7 +58,7 @@ var layers = []layer{
 	{42, "cmd/lockd/internal/child", []string{"golang.org/x/sys/unix"}},
 
 	// The checkers are part of lockd jepsen. The rig for lockd's own clusters is above it.
-	{50, "jepsen/rig", []string{"golang.org/x/sys/unix"}},
+	{50, "jepsen/internal/testbed", []string{"golang.org/x/sys/unix"}},
 	{50, "internal/testing/console", []string{"golang.org/x/sys/unix"}},
 	// Shared by the mutation tests and the jepsen suite.
 	{55, "internal/testing/oldbuild", nil},
@@ -67,10 +67,10 @@ var layers = []layer{
 	{5, "internal/testing/installed", nil},
 	{50, "internal/testing/overlay", nil},
 	{35, "jepsen/conformance", nil},
-	{35, "jepsen/trial", nil},
-	{30, "jepsen/verdict", []string{"github.com/anishathalye/porcupine"}},
-	{20, "jepsen/model", nil},
-	{20, "jepsen/report", nil},
+	{35, "jepsen/blackbox", nil},
+	{30, "jepsen/checker", []string{"github.com/anishathalye/porcupine"}},
+	{20, "jepsen/internal/model", nil},
+	{20, "jepsen/internal/report", nil},
 	{20, "jepsen/workload", nil},
 	{10, "jepsen/history", []string{"golang.org/x/sys/unix"}},
 	{10, "jepsen/driver", nil},

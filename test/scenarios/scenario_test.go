@@ -10,8 +10,8 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/leaktest"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/jepsen/checker"
 	"github.com/lockd-io/lockd/jepsen/history"
-	"github.com/lockd-io/lockd/jepsen/verdict"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -127,9 +127,9 @@ func (s *scenario) transferLeadership() {
 func (s *scenario) judge() {
 	s.t.Helper()
 	h := s.record.History()
-	l := verdict.Linearizable(h, waitTimeout)
-	w := verdict.Witnessed(h)
-	if l.Verdict != verdict.Pass || w.Verdict != verdict.Pass {
+	l := checker.Linearizable(h, waitTimeout)
+	w := checker.Witnessed(h)
+	if l.Verdict != checker.Pass || w.Verdict != checker.Pass {
 		s.t.Errorf("the search says %v, the witness %v", l.Verdict, w.Verdict)
 		for _, f := range append(l.Findings, w.Findings...) {
 			s.t.Error(f)

@@ -18,8 +18,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/blackbox"
 	"github.com/lockd-io/lockd/jepsen/hosts"
-	"github.com/lockd-io/lockd/jepsen/trial"
 )
 
 const (
@@ -82,21 +82,21 @@ func (c *comparison) run(ctx context.Context) (err error) {
 // A cell is a trial to repeat, with its runs so far.
 type cell struct {
 	record
-	trial trial.Trial
+	trial blackbox.Trial
 }
 
 // plan returns the cells to run, shuffled so that the expensive services do not all start together.
 func (c *comparison) plan(ctx context.Context) (cells []cell, err error) {
 	matched := false
 	for _, a := range adapters(c.bin) {
-		t := trial.Trial{Program: a.program(c.bin), TTL: ttl, Seed: c.seed}
-		for _, t.Fault = range trial.Faults() {
+		t := blackbox.Trial{Program: a.program(c.bin), TTL: ttl, Seed: c.seed}
+		for _, t.Fault = range blackbox.Faults() {
 			if !c.only.MatchString(a.id + "/" + t.Fault.Name) {
 				continue
 			}
 			matched = true
 			if t.Service.Name == "" {
-				service, err := trial.Describe(ctx, t.Program)
+				service, err := blackbox.Describe(ctx, t.Program)
 				if err != nil {
 					return nil, fmt.Errorf("%s (make deps WITH=others installs what it needs): %w", a.id, err)
 				}

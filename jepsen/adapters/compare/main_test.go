@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/jepsen/trial"
+	"github.com/lockd-io/lockd/jepsen/blackbox"
 )
 
 func TestMain(m *testing.M) {
@@ -32,7 +32,7 @@ func TestPage(t *testing.T) {
 	for _, a := range adapters("") {
 		service := all.get(a.id, "").Service
 		require.True(t, service != nil, a.id+" has no results")
-		for _, f := range trial.Faults() {
+		for _, f := range blackbox.Faults() {
 			if f.Inapplicable(*service) == "" && !all.get(a.id, f.Name).isSettled() {
 				t.Errorf("%s/%s needs more runs", a.id, f.Name)
 			}
@@ -41,14 +41,14 @@ func TestPage(t *testing.T) {
 }
 
 func TestSettled(t *testing.T) {
-	verdicts := map[rune]trial.Verdict{'h': trial.Held, 'l': trial.LateWrite, 's': trial.Stalled, 'b': trial.Broken}
+	verdicts := map[rune]blackbox.Verdict{'h': blackbox.Held, 'l': blackbox.LateWrite, 's': blackbox.Stalled, 'b': blackbox.Broken}
 	for runs, want := range map[string]bool{
 		"": false, "hh": false, "hhh": true, "b": false, "bb": true, "hhb": false, "hbhhb": true, "ll": false, "lhl": true,
 		"lhh": false, "ss": true, "ssb": false, "b" + strings.Repeat("h", runsMax-1): true,
 	} {
 		var r record
 		for _, letter := range runs {
-			r.Runs = append(r.Runs, trial.Result{Verdict: verdicts[letter]})
+			r.Runs = append(r.Runs, blackbox.Result{Verdict: verdicts[letter]})
 		}
 		if r.isSettled() != want {
 			t.Errorf("%q: settled is %v", runs, !want)
@@ -78,8 +78,8 @@ func TestAdapters(t *testing.T) {
 				t.Log("NOT TRIED: kube-apiserver is not installed; see make deps WITH=others")
 				return
 			}
-			r := runBriefly(t, trial.Trial{Program: a.program(bin)}, "none")
-			if r.Updates == 0 || r.Reason == trial.TwoHolders && a.id != "mariadb-galera" && a.id != "postgresql-pgbouncer" {
+			r := runBriefly(t, blackbox.Trial{Program: a.program(bin)}, "none")
+			if r.Updates == 0 || r.Reason == blackbox.TwoHolders && a.id != "mariadb-galera" && a.id != "postgresql-pgbouncer" {
 				t.Errorf("%+v", r)
 			}
 		})
@@ -90,7 +90,7 @@ func TestAdapters(t *testing.T) {
 			t.Parallel()
 			example := adapter{command: "'" + filepath.Join(bin, "examples", "redis") + "'"}
 			for seed := range uint64(10) { // the example does not renew, so its lock might have expired anyway
-				if runBriefly(t, trial.Trial{Program: example.program(bin), Seed: seed}, fault).Reason == trial.TwoHolders {
+				if runBriefly(t, blackbox.Trial{Program: example.program(bin), Seed: seed}, fault).Reason == blackbox.TwoHolders {
 					return
 				}
 			}
@@ -106,7 +106,7 @@ func TestClockFaultsWork(t *testing.T) {
 		if a.id != "sqlite" && a.id != "postgresql" {
 			continue
 		}
-		if r := runBriefly(t, trial.Trial{Program: a.program("/unused")}, "all-clocks"); r.Verdict == trial.NotRun {
+		if r := runBriefly(t, blackbox.Trial{Program: a.program("/unused")}, "all-clocks"); r.Verdict == blackbox.NotRun {
 			t.Errorf("%s: %s", a.id, r.Reason)
 		}
 	}
@@ -115,18 +115,18 @@ func TestClockFaultsWork(t *testing.T) {
 // A clock jump that no process notices proves nothing, so it must not count as held.
 func TestIgnoredClockIsNotRun(t *testing.T) {
 	const idle = `jq --unbuffered -c '{id, ok: true, service: {name: "idle", servers: 1, start: "exec sleep 3600"}}'`
-	r := runBriefly(t, trial.Trial{Program: adapter{command: idle}.program("/unused")}, "all-clocks")
-	if r.Verdict != trial.NotRun || !strings.Contains(r.Reason, "no process read it") {
+	r := runBriefly(t, blackbox.Trial{Program: adapter{command: idle}.program("/unused")}, "all-clocks")
+	if r.Verdict != blackbox.NotRun || !strings.Contains(r.Reason, "no process read it") {
 		t.Errorf("got %s: %s", r.Verdict, r.Reason)
 	}
 }
 
-func runBriefly(t *testing.T, run trial.Trial, fault string) trial.Result {
+func runBriefly(t *testing.T, run blackbox.Trial, fault string) blackbox.Result {
 	t.Helper()
-	service, err := trial.Describe(t.Context(), run.Program)
+	service, err := blackbox.Describe(t.Context(), run.Program)
 	require.NoError(t, err)
-	faults := trial.Faults()
-	run.Fault = faults[slices.IndexFunc(faults, func(f trial.Fault) bool { return f.Name == fault })]
+	faults := blackbox.Faults()
+	run.Fault = faults[slices.IndexFunc(faults, func(f blackbox.Fault) bool { return f.Name == fault })]
 	run.Service, run.TTL, run.Brief = *service, ttl, true
 	result, err := run.Run(t.Context())
 	require.NoError(t, err)

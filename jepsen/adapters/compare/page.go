@@ -8,8 +8,8 @@ import (
 	"strings"
 	"text/template"
 
+	"github.com/lockd-io/lockd/jepsen/blackbox"
 	"github.com/lockd-io/lockd/jepsen/driver"
-	"github.com/lockd-io/lockd/jepsen/trial"
 )
 
 //go:embed page.tmpl
@@ -24,7 +24,7 @@ type row struct {
 
 // A summary is a cell. Its verdict and timeline are the worst run's, and its figures all runs'.
 type summary struct {
-	trial.Result
+	blackbox.Result
 	Anchor     string // of the timeline; empty if there is none
 	Runs, Seen int    // Seen runs had the verdict
 }
@@ -32,12 +32,12 @@ type summary struct {
 func render(all results) ([]byte, error) {
 	page := struct {
 		Rows             []row
-		Faults           []trial.Fault
+		Faults           []blackbox.Fault
 		Versions         []string
 		TTL, Stall       float64
 		Clients, AllRuns int
-	}{Faults: trial.Faults(), Versions: all.get("", "").Versions, TTL: ttl.Seconds(),
-		Stall: trial.StallTimeout.Seconds(), Clients: trial.Clients}
+	}{Faults: blackbox.Faults(), Versions: all.get("", "").Versions, TTL: ttl.Seconds(),
+		Stall: blackbox.StallTimeout.Seconds(), Clients: blackbox.Clients}
 	for _, a := range adapters("") {
 		known := all.get(a.id, "")
 		if known.Service == nil {
@@ -66,12 +66,12 @@ func render(all results) ([]byte, error) {
 
 func summarize(c record) summary {
 	worst, seen := c.worst()
-	s := summary{Runs: len(c.Runs), Seen: seen, Result: trial.Result{
+	s := summary{Runs: len(c.Runs), Seen: seen, Result: blackbox.Result{
 		Fault: c.Fault, Seed: worst.Seed, Verdict: worst.Verdict, Reason: worst.Reason, Timeline: worst.Timeline,
 		Fenced: true,
 	}}
 	if !c.isSettled() {
-		s.Verdict = trial.NotRun
+		s.Verdict = blackbox.NotRun
 		s.Reason = "needs more runs"
 		s.Timeline = nil
 	}
@@ -92,13 +92,13 @@ func summarize(c record) summary {
 }
 
 // With lists the faults that had a verdict, for the first table.
-func (r row) With(verdict trial.Verdict) string {
+func (r row) With(verdict blackbox.Verdict) string {
 	var faults []string
 	for _, c := range r.Cells {
 		if c.Verdict != verdict {
 			continue
 		}
-		if c.Fault == trial.Faults()[0].Name && c.Anchor != "" {
+		if c.Fault == blackbox.Faults()[0].Name && c.Anchor != "" {
 			return fmt.Sprintf("[no fault at all](#%s), and %d of the faults", c.Anchor, r.Count(verdict)-1)
 		}
 		text := c.Fault
@@ -108,7 +108,7 @@ func (r row) With(verdict trial.Verdict) string {
 				text += "†"
 			}
 		}
-		if verdict == trial.Broken && c.Reason != trial.TwoHolders {
+		if verdict == blackbox.Broken && c.Reason != blackbox.TwoHolders {
 			text += " (" + c.Reason + ")"
 		}
 		if c.Seen < sightings {
@@ -120,7 +120,7 @@ func (r row) With(verdict trial.Verdict) string {
 }
 
 // Count returns the number of faults that had a verdict.
-func (r row) Count(verdict trial.Verdict) (count int) {
+func (r row) Count(verdict blackbox.Verdict) (count int) {
 	for _, c := range r.Cells {
 		if c.Verdict == verdict {
 			count++

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/blackbox"
 	"github.com/lockd-io/lockd/jepsen/driver"
-	"github.com/lockd-io/lockd/jepsen/trial"
 )
 
 const (
@@ -30,26 +30,26 @@ type record struct {
 	Date     string          `json:"date,omitempty"`     // of the row's latest run
 	Versions []string        `json:"versions,omitempty"` // of the servers; only the row with an empty ID
 
-	Fault string         `json:"fault,omitempty"`
-	Runs  []trial.Result `json:"runs,omitempty"`
+	Fault string            `json:"fault,omitempty"`
+	Runs  []blackbox.Result `json:"runs,omitempty"`
 }
 
 // worst returns the run with the worst verdict and the shortest timeline, and how many runs share
 // that verdict.
-func (r record) worst() (run trial.Result, count int) {
-	for _, verdict := range trial.Verdicts() {
-		same := slices.DeleteFunc(slices.Clone(r.Runs), func(run trial.Result) bool { return run.Verdict != verdict })
+func (r record) worst() (run blackbox.Result, count int) {
+	for _, verdict := range blackbox.Verdicts() {
+		same := slices.DeleteFunc(slices.Clone(r.Runs), func(run blackbox.Result) bool { return run.Verdict != verdict })
 		if len(same) > 0 {
-			return slices.MinFunc(same, func(a, b trial.Result) int {
+			return slices.MinFunc(same, func(a, b blackbox.Result) int {
 				return cmp.Or(cmp.Compare(severity(a), severity(b)), cmp.Compare(len(a.Timeline), len(b.Timeline)))
 			}), len(same)
 		}
 	}
-	return trial.Result{}, 0
+	return blackbox.Result{}, 0
 }
 
-func severity(r trial.Result) int {
-	if r.Reason == trial.TwoHolders {
+func severity(r blackbox.Result) int {
+	if r.Reason == blackbox.TwoHolders {
 		return 0
 	}
 	return 1
@@ -61,7 +61,7 @@ func (r record) isSettled() bool {
 	switch {
 	case len(r.Runs) >= runsMax:
 		return true
-	case worst.Verdict == trial.Held || worst.Verdict == trial.LateWrite:
+	case worst.Verdict == blackbox.Held || worst.Verdict == blackbox.LateWrite:
 		return count >= sightings && len(r.Runs) >= runsToPass
 	}
 	return count >= sightings

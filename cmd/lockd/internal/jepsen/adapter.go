@@ -17,9 +17,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/jepsen/blackbox"
 	"github.com/lockd-io/lockd/jepsen/driver"
 	"github.com/lockd-io/lockd/jepsen/hosts"
-	"github.com/lockd-io/lockd/jepsen/trial"
 )
 
 const (
@@ -29,14 +29,14 @@ const (
 
 // An adapterResult is the output of lockd jepsen --client --json for an adapter.
 type adapterResult struct {
-	Verdict trial.Verdict  `json:"verdict"`
-	Service string         `json:"service"`
-	Seed    uint64         `json:"seed"`
-	Trials  []trial.Result `json:"trials"`
+	Verdict blackbox.Verdict  `json:"verdict"`
+	Service string            `json:"service"`
+	Seed    uint64            `json:"seed"`
+	Trials  []blackbox.Result `json:"trials"`
 }
 
 // runAdapter tests an adapter's service under each selected fault.
-func (f *jepsenFlags) runAdapter(ctx context.Context, flags *pflag.FlagSet, t trial.Trial, stdout io.Writer) error {
+func (f *jepsenFlags) runAdapter(ctx context.Context, flags *pflag.FlagSet, t blackbox.Trial, stdout io.Writer) error {
 	faults, err := f.selectFaults(flags, t.Service)
 	if err != nil {
 		return err
@@ -50,7 +50,7 @@ func (f *jepsenFlags) runAdapter(ctx context.Context, flags *pflag.FlagSet, t tr
 			t.TTL, t.Seed, 10*t.TTL, "FAULT", "VERDICT", "UPDATES", "LOST", "GAP", "OLD HOLDER NOTIFIED")
 	}
 	result := adapterResult{Service: t.Service.Name, Seed: t.Seed}
-	err = f.runTrials(ctx, t, faults, func(r trial.Result) {
+	err = f.runTrials(ctx, t, faults, func(r blackbox.Result) {
 		result.Trials = append(result.Trials, r)
 		if !f.asJSON {
 			printTrial(stdout, r)
@@ -62,7 +62,7 @@ func (f *jepsenFlags) runAdapter(ctx context.Context, flags *pflag.FlagSet, t tr
 	return f.reportTrials(stdout, result)
 }
 
-func (f *jepsenFlags) selectFaults(flags *pflag.FlagSet, s driver.Service) ([]trial.Fault, error) {
+func (f *jepsenFlags) selectFaults(flags *pflag.FlagSet, s driver.Service) ([]blackbox.Fault, error) {
 	if err := rejectFlags(flags, "an adapter", "time", "prefix", "endpoints"); err != nil {
 		return nil, err
 	}
@@ -74,7 +74,7 @@ func (f *jepsenFlags) selectFaults(flags *pflag.FlagSet, s driver.Service) ([]tr
 	}
 	only := regexp.MustCompile(f.only) // runClient has checked it
 	var names []string
-	faults := slices.DeleteFunc(trial.Faults(), func(fault trial.Fault) bool {
+	faults := slices.DeleteFunc(blackbox.Faults(), func(fault blackbox.Fault) bool {
 		names = append(names, fault.Name)
 		return !only.MatchString(fault.Name)
 	})
@@ -86,11 +86,11 @@ func (f *jepsenFlags) selectFaults(flags *pflag.FlagSet, s driver.Service) ([]tr
 
 // runTrials runs a few trials at a time, and reports their results in the order of the faults. The
 // first error stops all of them.
-func (f *jepsenFlags) runTrials(ctx context.Context, t trial.Trial, faults []trial.Fault,
-	report func(trial.Result)) error {
+func (f *jepsenFlags) runTrials(ctx context.Context, t blackbox.Trial, faults []blackbox.Fault,
+	report func(blackbox.Result)) error {
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	results := make(chan chan trial.Result, len(faults))
+	results := make(chan chan blackbox.Result, len(faults))
 	go func() {
 		defer close(results)
 		slots := make(chan struct{}, parallelTrials)
@@ -102,9 +102,9 @@ func (f *jepsenFlags) runTrials(ctx context.Context, t trial.Trial, faults []tri
 			if f.out != "" {
 				t.Dir = filepath.Join(f.out, t.Fault.Name)
 			}
-			result := make(chan trial.Result, 1)
+			result := make(chan blackbox.Result, 1)
 			results <- result
-			go func(t trial.Trial) {
+			go func(t blackbox.Trial) {
 				r, err := t.Run(ctx)
 				if err != nil {
 					abort(fmt.Errorf("%s: %w", t.Fault.Name, err))
@@ -124,13 +124,13 @@ func (f *jepsenFlags) runTrials(ctx context.Context, t trial.Trial, faults []tri
 
 const rowFormat = "%-17s  %-18s  %7s  %5s  %6s  %s\n"
 
-func printTrial(w io.Writer, r trial.Result) {
-	if r.Verdict == trial.NotRun {
+func printTrial(w io.Writer, r blackbox.Result) {
+	if r.Verdict == blackbox.NotRun {
 		fmt.Fprintf(w, "%-17s  %s: %s\n", r.Fault, r.Verdict, r.Reason)
 		return
 	}
 	verdict := string(r.Verdict)
-	if r.Fenced && (r.Verdict == trial.Broken || r.Verdict == trial.LateWrite) {
+	if r.Fenced && (r.Verdict == blackbox.Broken || r.Verdict == blackbox.LateWrite) {
 		verdict += ", fenced"
 	}
 	fmt.Fprintf(w, rowFormat, r.Fault, verdict, fmt.Sprint(r.Updates), fmt.Sprint(r.Lost),
@@ -145,18 +145,18 @@ has started. To prevent it, make the resource check fencing tokens.
 // reportTrials prints the timelines and the worst verdict. It returns an error if the service is
 // broken or stalled, or if nothing was tested.
 func (f *jepsenFlags) reportTrials(w io.Writer, result adapterResult) (err error) {
-	counts := map[trial.Verdict]int{}
+	counts := map[blackbox.Verdict]int{}
 	for _, r := range result.Trials {
 		counts[r.Verdict]++
-		if !f.asJSON && r.Reason != "" && r.Verdict != trial.NotRun {
+		if !f.asJSON && r.Reason != "" && r.Verdict != blackbox.NotRun {
 			fmt.Fprintf(w, "\n%s\n", strings.Join(append([]string{r.Fault + ": " + r.Reason}, r.Timeline...), "\n  "))
 		}
 	}
-	if !f.asJSON && counts[trial.LateWrite] > 0 {
+	if !f.asJSON && counts[blackbox.LateWrite] > 0 {
 		fmt.Fprint(w, lateWriteNote)
 	}
 	var summary []string
-	for _, v := range trial.Verdicts() {
+	for _, v := range blackbox.Verdicts() {
 		if counts[v] > 0 {
 			result.Verdict = cmp.Or(result.Verdict, v)
 			summary = append(summary, fmt.Sprint(counts[v], " ", v))
@@ -167,7 +167,7 @@ func (f *jepsenFlags) reportTrials(w io.Writer, result adapterResult) (err error
 	} else {
 		_, err = fmt.Fprintf(w, "\n%s: %s\n", result.Verdict, strings.Join(summary, ", "))
 	}
-	if err == nil && result.Verdict != trial.Held && result.Verdict != trial.LateWrite {
+	if err == nil && result.Verdict != blackbox.Held && result.Verdict != blackbox.LateWrite {
 		return cli.Error(cli.ExitFailure, errors.New("the service did not pass: "+string(result.Verdict)))
 	}
 	return err

@@ -20,9 +20,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/jepsen/blackbox"
 	"github.com/lockd-io/lockd/jepsen/conformance"
 	"github.com/lockd-io/lockd/jepsen/driver"
-	"github.com/lockd-io/lockd/jepsen/trial"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
@@ -59,11 +59,11 @@ func (f *jepsenFlags) runClient(ctx context.Context, flags *pflag.FlagSet, stdou
 		program.Command = strings.Fields(f.client)
 	}
 	ctx, received := cli.Interruptible(ctx)
-	switch service, failed := trial.Describe(ctx, program); {
+	switch service, failed := blackbox.Describe(ctx, program); {
 	case failed != nil:
 		err = cli.Error(cli.ExitFailure, fmt.Errorf("--client: %w", failed))
 	case service != nil:
-		err = f.runAdapter(ctx, flags, trial.Trial{Program: program, Service: *service}, stdout)
+		err = f.runAdapter(ctx, flags, blackbox.Trial{Program: program, Service: *service}, stdout)
 	default:
 		suite := &conformance.Suite{Program: program, Prefix: f.prefix, Only: only, Seed: f.load.Seed}
 		err = f.runConformance(ctx, flags, suite, stdout, stderr)

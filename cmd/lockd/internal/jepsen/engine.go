@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/jepsen/checker"
 	"github.com/lockd-io/lockd/jepsen/history"
-	"github.com/lockd-io/lockd/jepsen/verdict"
 	"github.com/lockd-io/lockd/jepsen/workload"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -73,13 +73,13 @@ func (f *jepsenFlags) engine(ctx context.Context, stderr io.Writer) (_ jepsenRes
 
 func (f *jepsenFlags) engineResult(leases []history.LocalLease, tally workload.Tally, runErr error) jepsenResult {
 	r := jepsenResult{
-		Verdict: verdict.Pass.String(), Seed: f.load.Seed, Operations: len(leases), Groups: 1, Findings: []string{},
+		Verdict: checker.Pass.String(), Seed: f.load.Seed, Operations: len(leases), Groups: 1, Findings: []string{},
 		Outcomes: map[string]int{
 			"held": len(leases), "write ok": tally.Taken, "write overtaken": tally.Refused,
 			"writes of the twin lost": tally.TwinLost(),
 		},
 	}
-	for _, finding := range verdict.MutualExclusion(leases) {
+	for _, finding := range checker.MutualExclusion(leases) {
 		r.Findings = append(r.Findings, finding.String())
 	}
 	if lost := tally.Lost(); lost > 0 {
@@ -90,9 +90,9 @@ func (f *jepsenFlags) engineResult(leases []history.LocalLease, tally workload.T
 	}
 	switch {
 	case len(r.Findings) > 0:
-		r.Verdict = verdict.Violated.String()
+		r.Verdict = checker.Violated.String()
 	case len(leases) == 0:
-		r.Verdict, r.Findings = verdict.Undecided.String(), []string{"no client ever held the lock"}
+		r.Verdict, r.Findings = checker.Undecided.String(), []string{"no client ever held the lock"}
 	}
 	return r
 }

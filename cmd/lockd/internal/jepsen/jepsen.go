@@ -20,8 +20,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/jepsen/checker"
 	"github.com/lockd-io/lockd/jepsen/history"
-	"github.com/lockd-io/lockd/jepsen/verdict"
 	"github.com/lockd-io/lockd/jepsen/workload"
 )
 
@@ -192,10 +192,10 @@ func (f *jepsenFlags) run(ctx context.Context, stdout, stderr io.Writer) error {
 	if err := printJepsen(stdout, result, f.asJSON); err != nil {
 		return err
 	}
-	if sig := received(); sig != nil && result.Verdict == verdict.Pass.String() {
+	if sig := received(); sig != nil && result.Verdict == checker.Pass.String() {
 		return cli.SignalError(sig, false)
 	}
-	if result.Verdict != verdict.Pass.String() {
+	if result.Verdict != checker.Pass.String() {
 		return cli.Error(cli.ExitFailure, errors.New("the cluster did not pass: "+result.Verdict))
 	}
 	return nil

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/jepsen/checker"
 	"github.com/lockd-io/lockd/jepsen/history"
-	"github.com/lockd-io/lockd/jepsen/verdict"
 )
 
 type judgeFlags struct {
@@ -78,7 +78,7 @@ func (f *judgeFlags) run(path string, stdin io.Reader, stdout io.Writer) error {
 	if err := printJepsen(stdout, result, f.asJSON); err != nil {
 		return err
 	}
-	if result.Verdict != verdict.Pass.String() {
+	if result.Verdict != checker.Pass.String() {
 		return cli.Error(cli.ExitFailure, f.verdictError(len(h), judged))
 	}
 	return nil
@@ -101,11 +101,11 @@ func (f *judgeFlags) checkOverwrite(path string) error {
 	return nil
 }
 
-func (f *judgeFlags) verdictError(operations int, judged verdict.Linear) error {
+func (f *judgeFlags) verdictError(operations int, judged checker.Linear) error {
 	switch {
 	case operations == 0:
 		return errors.New("the history is empty")
-	case judged.Verdict == verdict.Undecided:
+	case judged.Verdict == checker.Undecided:
 		return errors.New("not decided in time: raise --search-time, or use each name only for some seconds when you record")
 	case f.out == "":
 		return errors.New("the history is not linearizable; --out DIR saves a picture of it")

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/jepsen/checker"
 	"github.com/lockd-io/lockd/jepsen/history"
-	"github.com/lockd-io/lockd/jepsen/verdict"
 )
 
 // A jepsenResult is the output of lockd jepsen --json.
@@ -33,10 +33,10 @@ type jepsenResult struct {
 	Findings   []string       `json:"findings"`
 }
 
-func (f *jepsenFlags) judge(h history.History, loadErr error) (jepsenResult, verdict.Linear) {
-	judged, witness := verdict.Linearizable(h, f.searchTime), verdict.Witnessed(h)
-	if witness.Verdict == verdict.Violated {
-		judged.Verdict = verdict.Violated
+func (f *jepsenFlags) judge(h history.History, loadErr error) (jepsenResult, checker.Linear) {
+	judged, witness := checker.Linearizable(h, f.searchTime), checker.Witnessed(h)
+	if witness.Verdict == checker.Violated {
+		judged.Verdict = checker.Violated
 		judged.Findings = append(judged.Findings, witness.Findings...)
 	}
 	r := jepsenResult{Seed: f.load.Seed, Operations: len(h), Groups: judged.Parts, Searched: judged.Ops,
@@ -50,11 +50,11 @@ func (f *jepsenFlags) judge(h history.History, loadErr error) (jepsenResult, ver
 		r.Outcomes[what]++
 	}
 	if loadErr != nil {
-		judged.Verdict = verdict.Violated
+		judged.Verdict = checker.Violated
 		r.Findings = append(r.Findings, loadErr.Error())
 	}
 	if len(h) == 0 {
-		judged.Verdict = verdict.Undecided
+		judged.Verdict = checker.Undecided
 		r.Findings = append(r.Findings, "no call got a response")
 	}
 	for _, finding := range judged.Findings {
@@ -65,7 +65,7 @@ func (f *jepsenFlags) judge(h history.History, loadErr error) (jepsenResult, ver
 }
 
 // save writes the history, and its visualization if there is one, in --out.
-func (f *jepsenFlags) save(h history.History, judged verdict.Linear) error {
+func (f *jepsenFlags) save(h history.History, judged checker.Linear) error {
 	if f.out == "" {
 		return nil
 	}

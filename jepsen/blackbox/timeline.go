@@ -1,0 +1,75 @@
+package blackbox
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+)
+
+func proveOverlap(old, next *hold) []event {
+	if old.confirmed > next.confirmed && next.ended > 0 {
+		return []event{ending(next), stillHolds(old)}
+	}
+	return []event{stillHolds(old)}
+}
+
+func proveEnd(old, _ *hold) []event { return []event{ending(old)} }
+
+func proveLateWrite(old, next *hold) []event {
+	return []event{
+		{old.confirmed, fmt.Sprintf("client %d checks the lock, and starts an update", old.client)},
+		{old.wrote, fmt.Sprintf("client %d finishes its update, after client %d has started", old.client, next.client)},
+	}
+}
+
+func stillHolds(h *hold) event {
+	return event{h.confirmed, fmt.Sprintf("client %d's check still succeeds", h.client)}
+}
+
+func acquiring(h *hold) event {
+	if h.hasToken {
+		return event{h.acquired, fmt.Sprintf("client %d acquires the lock, with token %d", h.client, h.token)}
+	}
+	return event{h.acquired, fmt.Sprintf("client %d acquires the lock", h.client)}
+}
+
+func ending(h *hold) event {
+	if h.lost {
+		return event{h.ended, fmt.Sprintf("client %d learns that it has lost the lock", h.client)}
+	}
+	return event{h.ended, fmt.Sprintf("client %d releases the lock", h.client)}
+}
+
+// timeline returns a line for each event of two holds, with a bar for each hold that is active.
+func (h *history) timeline(old, next *hold, proof []event) (lines []string) {
+	events := append([]event{acquiring(old), acquiring(next)}, proof...)
+	events = slices.DeleteFunc(events, func(e event) bool { return e.at == 0 })
+	byTime := func(a, b event) int { return cmp.Compare(a.at, b.at) }
+	last := slices.MaxFunc(events, byTime).at
+	// A fault that began before the first acquire can still be the cause, so include the latest.
+	after := slices.IndexFunc(append(slices.Clone(h.faults), event{at: last + 1}), func(e event) bool {
+		return e.at > old.acquired
+	})
+	if after > 0 && (after == len(h.faults) || h.faults[after].at > next.acquired) {
+		after--
+	}
+	for _, e := range h.faults[after:] {
+		if e.at <= last {
+			events = append(events, event{e.at, "-- " + e.text})
+		}
+	}
+	slices.SortStableFunc(events, byTime)
+	for _, e := range events {
+		lines = append(lines, fmt.Sprintf("%5.2f s  %s %s  %s",
+			(e.at-events[0].at).Seconds(), bar(old, e.at), bar(next, e.at), e.text))
+	}
+	return lines
+}
+
+func bar(h *hold, t time.Duration) string {
+	if h.acquired <= t && (h.activeAt(t) || h.ended == t) {
+		return "█"
+	}
+	return " "
+}

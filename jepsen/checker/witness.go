@@ -1,0 +1,153 @@
+package checker
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/internal/model"
+)
+
+// Witness is the result of checking the order that the service reports.
+type Witness struct {
+	Verdict  Verdict
+	Ops      int // operations with a position
+	Findings []Finding
+}
+
+// findingsMax limits the number of findings, because one bug tends to cause many.
+const findingsMax = 20
+
+// Witnessed checks every operation at the position that the service reports for it, in about the
+// time that it takes to sort them:
+//
+//   - Positions respect real time.
+//   - In position order, the model allows every response. Operations without a position (session
+//     ends, calls without a response) are inserted where they are first needed, if they can be
+//     there.
+//   - Waiters are granted in FIFO order.
+//   - A lock's value is the last one stored.
+//   - A try fails, or a wait times out, only if the lock is held.
+//
+// A disconnected waiter is an exception to the order, and can keep a free lock from being granted.
+//
+// Unlike Linearizable, it handles histories of any length and detects when only some of a session's
+// locks outlive it. A service that reports false positions can deceive it, but cannot deceive
+// Linearizable.
+func Witnessed(h history.History) Witness {
+	w, ops := witnessOf(h)
+	out := Witness{Verdict: Pass, Ops: ops, Findings: w.found}
+	if len(w.found) > 0 {
+		out.Verdict = Violated
+	}
+	return out
+}
+
+// witnessOf replays a history, and returns the witness and the number of operations with a
+// position.
+func witnessOf(h history.History) (w *witness, positions int) {
+	w = &witness{
+		lifetimes: lifetimes(h), lastAlive: make(map[uint64]history.Position), lastHeld: make(map[uint64]history.Position),
+		single: singleNames(h), uncertain: make(map[string][]uncertainty), order: make(map[opKey]int),
+	}
+	var ops []*history.Op
+	for i := range h {
+		o := &h[i]
+		switch {
+		case o.Kind == history.Acquire && o.Code == history.Abandoned:
+			if over := w.addAbandoned(o); over != nil {
+				ops = append(ops, over)
+			}
+		case o.Indeterminate() || o.At == nil && o.Status == history.OK:
+			if o.Kind == history.Acquire || o.Kind == history.Release || o.Kind == history.Close {
+				unknown := *o
+				unknown.Status = history.Unknown // its outcome or its position is unknown
+				w.unknown = append(w.unknown, &unknown)
+				w.noteUncertain(o)
+			}
+		case o.At != nil:
+			ops = append(ops, o)
+			if o.Disconnected {
+				w.noteBlocking(o, o.Return)
+			}
+		}
+	}
+	slices.SortStableFunc(ops, func(a, b *history.Op) int { return position(a).Compare(position(b)) })
+	w.noteSeen(ops)
+	w.checkRealTime(ops)
+	w.checkFairness(ops)
+	w.checkValues(h, ops)
+	for _, o := range ops {
+		w.checkRefusal(o)
+		w.apply(o)
+	}
+	return w, len(ops)
+}
+
+// position returns where an operation took effect. An inspection sees the state after a whole log
+// entry.
+func position(o *history.Op) history.Position {
+	if o.Kind == history.Inspect {
+		return history.Position{Index: o.At.Index, Order: math.MaxUint32}
+	}
+	return *o.At
+}
+
+// A witness replays a history in position order.
+type witness struct {
+	rules     model.Rules
+	state     model.State
+	lifetimes map[uint64]*lifetime
+	unknown   []*history.Op               // unpositioned operations not yet applied
+	lastAlive map[uint64]history.Position // session -> last position at which it was alive
+	lastHeld  map[uint64]history.Position // token -> last position at which it was held
+	single    map[string]bool             // see singleNames
+	uncertain map[string][]uncertainty
+	order     map[opKey]int // the order in which operations were applied
+	found     []Finding
+}
+
+// noteSeen records where each session and token is last seen, so that neither is ended earlier.
+func (w *witness) noteSeen(ops []*history.Op) { // sorted by position
+	for _, o := range ops {
+		at := position(o)
+		if o.Kind != history.Inspect { // an inspection belongs to no session
+			w.lastAlive[o.Session] = at
+		}
+		for _, h := range o.Holders {
+			w.lastAlive[h.Session], w.lastHeld[h.Token] = at, at
+		}
+	}
+}
+
+// mayBeGone reports whether something last seen at p might have ended before o.
+func mayBeGone(p history.Position, o *history.Op) bool { return p.Compare(position(o)) < 0 }
+
+func (w *witness) report(what string, ops ...*history.Op) {
+	if len(w.found) >= findingsMax {
+		return
+	}
+	f := Finding{What: what}
+	for _, o := range ops {
+		f.Ops = append(f.Ops, o.ID)
+	}
+	w.found = append(w.found, f)
+}
+
+// apply applies an operation at its position, after any unpositioned operations that it needs.
+func (w *witness) apply(o *history.Op) {
+	switch {
+	case o.Kind == history.Open || o.Kind == history.Renew:
+		return
+	case o.Kind == history.Release && o.Code == history.Abandoned:
+		w.applyAbandon(o)
+		return
+	case w.step(o):
+		return
+	}
+	if w.explain(o) {
+		return
+	}
+	w.report(fmt.Sprintf("%s, at %v, is impossible: %s", o, o.At, w.state.Describe(o.Names()...)), o)
+}

@@ -1,0 +1,316 @@
+// Command allprotocols runs many clients that contend for a few locks, each with a different protocol
+// or usage pattern, like Redis, etcd, HTTP and lockd programs that share a cluster. They reuse
+// names and values, and retry on another node without canceling the first attempt. Meanwhile one
+// operator force-releases locks, another grants and revokes a guest's right, and an intruder tries
+// to end other clients' locks.
+//
+// A lock that is always awaited is never cached, so there are also quiet locks. Caching clients
+// take them in bursts, and every other client requests one now and then. With -dir, only the
+// caching clients run, on a lock directory.
+//
+// Some clients hold the prefixes above those names, run a scheduled job, or take manual holds.
+//
+// With -losses, the cluster can lose its state. Holders then write to fenced resources, and their
+// requests are replayed later.
+//
+// With -clients, the Python and JavaScript packages take part too, in processes that are paused,
+// partitioned and killed.
+//
+// Each client knows only what its protocol reports. It considers a lock held from the
+// response until it sends the release, its lease expires, or it is notified of the loss. The
+// command writes a history.Trace to standard output, for checker.CrossProtocol to check.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"os/exec"
+	"os/signal"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/jepsen/checker"
+	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/lockapi/certs"
+)
+
+func main() {
+	var err error
+	switch {
+	case len(os.Args) > 1 && os.Args[1] == "hold":
+		err = holdAsCommand(os.Args[2:])
+	case len(os.Args) > 1 && os.Args[1] == "cache":
+		err = cacheAsChild(os.Args[2:])
+	case len(os.Args) == 3 && os.Args[1] == "judge":
+		err = judge(os.Args[2])
+	default:
+		err = run()
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "together:", err)
+		os.Exit(1)
+	}
+}
+
+// idleMax is how long a requested lock may stay free in a healthy cluster. It exceeds the lifetime
+// of anything that clients leave behind.
+const idleMax = 4 * ttl
+
+// judge checks a saved trace.
+func judge(name string) error {
+	file, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	trace, err := history.LoadTrace(file)
+	if err != nil {
+		return err
+	}
+	for _, found := range checker.CrossProtocol(&trace, idleMax) {
+		err = errors.Join(err, errors.New(found.String()))
+	}
+	return err
+}
+
+// A world is the state that all clients share.
+type world struct {
+	nodes *nodes
+	lockd string // the binary, for `lockd run` and operators
+	names []string
+	quiet []string // locks that are mostly used by caching clients
+	dir   string   // a lock directory to use instead of the nodes
+	// sources is the directory of the packages in other languages, or "". calm is the mean time
+	// between two faults of one of their processes.
+	sources string
+	calm    time.Duration
+	// guarded is a lock that also excludes clients of the Redis server at server; "" if there is
+	// none.
+	guarded, server string
+	embedding       embedding
+	embedded        atomic.Pointer[cluster.Node] // nil until the embedded node starts
+	guest           guest
+	match           *regexp.Regexp // selects clients, "operator" and "intruder PATH"
+	losses          bool           // the cluster can lose its state
+	lostAt          atomic.Int64   // when it last did
+	wipedAt         atomic.Int64   // when it last lost all disks
+
+	mu    sync.Mutex // guards the fields below
+	trace history.Trace
+	seen  map[string]seen // identifiers of each lock's last holder, for the intruder
+	// With losses, fences has the last write that each lock's resource accepted, and ended has the
+	// holds that can be replayed. The first endedBeforeLoss of them precede the latest loss.
+	fences          map[string]history.Use
+	ended           []endedHold
+	endedBeforeLoss int
+}
+
+func run() error {
+	w := &world{seen: make(map[string]seen)}
+	endpoints := flag.String("endpoints", "127.0.0.1:7600", "comma-separated node addresses")
+	names := flag.String("names", "a,p/b,p/q/c", "comma-separated lock names")
+	lasts := flag.Duration("time", 20*time.Second, "how long the clients run")
+	seed := flag.Uint64("seed", 1, "random seed")
+	only := flag.String("only", "",
+		"`regexp` that selects clients by name; also matches \"operator\" and \"intruder PATH\"")
+	token := flag.String("intruder", "", "token file of an identity without rights on the locks")
+	guestToken := flag.String("guest", "", "token file of an identity whose right is granted and revoked through -policy")
+	var files certs.Files
+	flag.StringVar(&files.CA, "ca", os.Getenv("LOCKD_CA"), "CA of the nodes; empty without TLS")
+	flag.StringVar(&files.Cert, "cert", os.Getenv("LOCKD_CERT"), "client certificate")
+	flag.StringVar(&files.Key, "key", os.Getenv("LOCKD_KEY"), "client key")
+	w.addFlags()
+	flag.Parse()
+	w.names = strings.Split(*names, ",")
+	var err error
+	if w.match, err = regexp.Compile(*only); err != nil {
+		return err
+	}
+	ctx, done := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer done()
+	ctx, cancel := context.WithTimeout(ctx, *lasts)
+	defer cancel()
+	if w.dir != "" {
+		return w.save(w.runCachers(ctx, target{dir: w.dir}, *seed))
+	}
+	if w.nodes, err = reach(strings.Split(*endpoints, ","), files); err != nil {
+		return err
+	}
+	if w.lockd, err = exec.LookPath(w.lockd); err != nil {
+		return err
+	}
+	if w.losses {
+		return w.save(w.runThroughLosses(ctx, os.Stdin, *seed))
+	}
+	w.embedding.files.CA = files.CA
+	if w.server != "" {
+		w.nodes.idle[w.server] = make(chan net.Conn, 1)
+		w.nodes.plain = w.server
+	}
+	if w.guest.token, err = tokenIn(*guestToken); err != nil {
+		return err
+	}
+	return w.save(w.runAll(ctx, *token, *seed))
+}
+
+// runAll runs the clients, the operators and, given its token file, the intruder until ctx ends.
+func (w *world) runAll(ctx context.Context, intruder string, seed uint64) error {
+	var working sync.WaitGroup
+	var failed []error
+	working.Go(func() { w.listManualHolds(ctx) })
+	working.Go(func() { w.observe(ctx) })
+	working.Go(func() { w.endNode(ctx) })
+	working.Go(func() { w.operate(ctx, rand.New(rand.NewPCG(seed, 1000))) })
+	if intruder != "" {
+		text, err := os.ReadFile(intruder)
+		failed = append(failed, err)
+		working.Go(func() { w.intrude(ctx, strings.TrimSpace(string(text)), rand.New(rand.NewPCG(seed, 1001))) })
+	}
+	if w.guest.token != "" {
+		working.Go(func() {
+			if err := w.changeRights(ctx); err != nil {
+				fmt.Fprintln(os.Stderr, "together: the policy:", err)
+			}
+		})
+	}
+	failed = append(failed, w.runClients(ctx, w.ways(), seed))
+	working.Wait()
+	return errors.Join(failed...)
+}
+
+// runClients runs the selected ways, languages and caching clients until ctx ends.
+func (w *world) runClients(ctx context.Context, ways []way, seed uint64) error {
+	languages, err := w.languages()
+	if err != nil {
+		return err
+	}
+	var working sync.WaitGroup
+	working.Go(func() { err = w.runLanguages(ctx, languages, seed) })
+	for i, way := range ways {
+		if !w.match.MatchString(way.name) || len(w.namesFor(way)) == 0 {
+			continue
+		}
+		c := &client{world: w, number: i + 1, way: way, rng: rand.New(rand.NewPCG(seed, uint64(i)))}
+		working.Go(func() { c.run(ctx) })
+	}
+	failed := w.runCachers(ctx, target{endpoints: w.nodes.addresses, files: w.nodes.files}, seed)
+	working.Wait()
+	return errors.Join(failed, err)
+}
+
+// save writes the trace to standard output, even if the clients have failed.
+func (w *world) save(failed error) error {
+	w.mu.Lock() // late responses can still arrive
+	defer w.mu.Unlock()
+	w.trace.Quiet = slices.Concat(w.quiet, prefixesOf(w.quiet))
+	return errors.Join(failed, history.SaveTrace(os.Stdout, &w.trace))
+}
+
+// tokenIn reads a token file. It returns "" if path is empty.
+func tokenIn(path string) (string, error) {
+	if path == "" {
+		return "", nil
+	}
+	text, err := os.ReadFile(path)
+	return strings.TrimSpace(string(text)), err
+}
+
+// addFlags registers the flags for w's fields.
+func (w *world) addFlags() {
+	flag.Func("quiet", "comma-separated `names` of the locks that caching clients use", func(names string) error {
+		w.quiet = strings.Split(names, ",")
+		return nil
+	})
+	flag.BoolVar(&w.losses, "losses", false, "expect the cluster to lose its state, as announced on standard input")
+	flag.StringVar(&w.dir, "dir", "", "run only the caching clients, on this lock `directory`")
+	flag.StringVar(&w.sources, "clients", "", "`directory` of the Python and JavaScript packages")
+	flag.DurationVar(&w.calm, "calm", 8*time.Second, "mean time between two faults of a Python or JavaScript process")
+	flag.StringVar(&w.guest.policy, "policy", "",
+		"the policy of the nodes, to be replaced by `FILE`.with and FILE.without")
+	flag.StringVar(&w.guarded, "guarded", "", "a name that lockd guards in the server of -redis")
+	flag.StringVar(&w.server, "redis", "", "`address` of a Redis server")
+	flag.StringVar(&w.embedding.address, "embed", "", "`address` for a node in this process")
+	flag.StringVar(&w.embedding.key, "embed-key", "", "cluster key file")
+	flag.StringVar(&w.embedding.files.Cert, "embed-cert", "", "certificate of the embedded node")
+	flag.StringVar(&w.embedding.files.Key, "embed-cert-key", "", "key of the embedded node")
+	flag.StringVar(&w.lockd, "lockd", "lockd", "the lockd binary")
+}
+
+// namesFor returns the locks that a way can use in this run.
+func (w *world) namesFor(of way) (all []string) {
+	switch missing := of.name == "lockapi, in a node" && w.embedding.address == "" || of.name == "HTTP, as a guest" &&
+		w.guest.token == ""; {
+	case missing:
+		return nil
+	case of.on == languagesOnly && w.sources == "":
+		return nil
+	case of.on == languagesOnly:
+		return []string{languagesLock}
+	case of.on == busyAndQuiet:
+		return slices.Concat(w.names, w.quiet)
+	case of.on == prefixesOnly:
+		return prefixesOf(slices.Concat(w.names, w.quiet))
+	case of.on == pairOnly:
+		return []string{of.name}
+	case of.on != guardedOnly:
+		all = w.names
+	}
+	if of.on != ordinary && w.guarded != "" {
+		all = append(slices.Clone(all), w.guarded)
+	}
+	return all
+}
+
+// ways returns all ways to lock.
+func (w *world) ways() []way {
+	return []way{
+		{name: "lockapi", lock: native, on: everything},
+		{name: "lockapi, its log blocks", lock: nativeBlocked, on: everything},
+		{name: "lockapi, upgraded", lock: upgraded},
+		{name: "lockapi, upgraded, too", lock: upgraded},
+		{name: "lockapi, any of two", lock: anyOf},
+		{name: "lockapi, nested", lock: nested},
+		{name: "lockapi, nested, too", lock: nested},
+		{name: "lockapi, in a node", begin: beNode, lock: inNode, on: everything},
+		{name: "lockd run", lock: runner(false), on: everything},
+		{name: "lockd run, its log blocks", lock: runner(true), on: everything},
+		{name: "Redis, beside lockd", lock: directInRedis, on: guardedOnly},
+		{name: "HTTP", lock: webTimed},
+		{name: "HTTP, with a key", lock: webKeyed},
+		{name: "HTTP, with a session", lock: webSession},
+		{name: "HTTP, as a guest", lock: asGuest},
+		{name: "Redis", lock: redisLock{px: true, release: deleteOwn}.lock},
+		{name: "Redis, its value again", lock: redisLock{px: true, same: true, release: deleteOwn}.lock},
+		{name: "Redis, without an expiry", lock: redisLock{release: deleteOwn}.lock},
+		{name: "Redis, with DEL", lock: deleting},
+		{name: "Redis, without scripts", lock: redisLock{px: true, release: delex}.lock},
+		{name: "Redisson", lock: redisson},
+		{name: "etcd lock", lock: etcdLock},
+		{name: "etcd lock, its lease again", lock: etcdLeaseAgain},
+		{name: "etcd create_revision == 0", lock: absent("CREATE", "EQUAL", "0", true)},
+		{name: "etcd version == 0", lock: absent("VERSION", "EQUAL", "0", true)},
+		{name: "etcd mod_revision == 0", lock: absent("MOD", "EQUAL", "0", true)},
+		{name: "etcd version < 1", lock: absent("VERSION", "LESS", "1", true)},
+		{name: "etcd unless version > 0", lock: absent("VERSION", "GREATER", "0", false)},
+		{name: "lockapi, next to other languages", lock: native, on: languagesOnly},
+		{name: "lockapi, a prefix", lock: seldom(native), on: prefixesOnly},
+		{name: "HTTP, a prefix", lock: seldom(webTimed), on: prefixesOnly},
+		{name: "manual hold, a prefix", lock: seldom(manually(0)), on: prefixesOnly},
+		{name: "manual hold", lock: manually(0), on: busyAndQuiet},
+		{name: "manual hold, with an expiry", lock: manually(2 * ttl), on: busyAndQuiet},
+		{name: "lockapi, a job", lock: scheduled, on: busyAndQuiet},
+		{name: "lockapi, a job, too", lock: scheduled, on: busyAndQuiet},
+		{name: "Redis, fenced", lock: fencedRedis},
+	}
+}

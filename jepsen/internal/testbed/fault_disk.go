@@ -1,0 +1,149 @@
+//go:build linux
+
+package testbed
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"syscall"
+)
+
+func diskFaults() []Fault {
+	return []Fault{
+		{Name: "power fails everywhere", target: targetDisk,
+			begin: func(_ context.Context, r *Rig, _ *rand.Rand) (func() error, string, error) {
+				return r.Start, idsOf(r.Nodes), r.FailPower(r.Nodes...)
+			}},
+		{Name: "power fails at a node", target: targetDisk,
+			begin: func(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
+				n := r.anyNode(rng)
+				return r.Start, n.ID, r.FailPower(n)
+			}},
+		{Name: "a disk is full", target: targetDisk, begin: fillDisks(randomNode)},
+		{Name: "the disks of a majority are full", target: targetDisk, begin: fillDisks(majority)},
+		{Name: "a disk hangs", target: targetDisk, probe: canFreeze, begin: freezeDisk},
+		{Name: "a disk is wiped", target: targetDisk, begin: wipeDisk},
+		damageFile("a bit flips", func(path string, rng *rand.Rand) error {
+			data, err := os.ReadFile(path)
+			if err != nil || len(data) == 0 {
+				return err
+			}
+			data[rng.IntN(min(len(data), 1<<20))] ^= 1 << rng.IntN(8)
+			return os.WriteFile(path, data, 0o600)
+		}),
+		damageFile("a file is truncated", func(path string, rng *rand.Rand) error {
+			info, err := os.Stat(path)
+			if err != nil {
+				return err
+			}
+			return os.Truncate(path, rng.Int64N(info.Size()+1))
+		}),
+		damageFile("a file is lost", func(path string, _ *rand.Rand) error { return os.Remove(path) }),
+	}
+}
+
+// FailPower kills nodes and discards their unsynced writes. Call Start to restart them.
+func (r *Rig) FailPower(nodes ...*Node) error {
+	for _, n := range nodes {
+		n.signal(syscall.SIGSTOP)
+	}
+	copies := make([]string, len(nodes))
+	var err error
+	for i, n := range nodes {
+		if copies[i], err = n.disk.Snapshot(); err != nil {
+			return err
+		}
+	}
+	for _, n := range nodes {
+		n.kill()
+	}
+	for i, n := range nodes {
+		if err := n.disk.Restore(copies[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// freezeDisk blocks all writes and fsyncs until the fault is undone. A node that stalls for too
+// long exits.
+func freezeDisk(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
+	n := r.anyNode(rng)
+	thaw, err := n.disk.Freeze()
+	return func() error {
+		if err := thaw(); err != nil {
+			return err
+		}
+		return r.Start()
+	}, n.ID, err
+}
+
+// stopAndCopy stops a node, syncs its disk and copies it.
+func (r *Rig) stopAndCopy(n *Node) (before string, err error) {
+	n.stop(syscall.SIGTERM, stopTimeout)
+	if err := n.disk.Sync(); err != nil {
+		return "", err
+	}
+	return n.disk.Snapshot()
+}
+
+// restoreDisk reverts a node's disk to a copy.
+func (r *Rig) restoreDisk(n *Node, before string) error {
+	n.kill()
+	if err := n.disk.Restore(before); err != nil {
+		return err
+	}
+	return r.Start()
+}
+
+// wipeDisk restarts a node under the same ID with an empty disk. The cluster must not admit it.
+// Undoing the fault restores the old disk.
+func wipeDisk(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
+	n := r.anyNode(rng)
+	before, err := r.stopAndCopy(n)
+	if err != nil {
+		return nil, n.ID, err
+	}
+	if err := os.RemoveAll(n.dataDir()); err != nil {
+		return nil, n.ID, err
+	}
+	return func() error { return r.restoreDisk(n, before) }, n.ID, n.start()
+}
+
+// damageFile stops a node, corrupts one of its files, and restarts it. If the node refuses to run,
+// its old disk is restored. Otherwise it keeps the damaged disk, which holds what it has
+// acknowledged since.
+func damageFile(name string, damage func(path string, rng *rand.Rand) error) Fault {
+	return Fault{Name: name, target: targetDisk,
+		begin: func(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
+			n := r.anyNode(rng)
+			before, err := r.stopAndCopy(n)
+			if err != nil {
+				return nil, n.ID, err
+			}
+			var files []string
+			err = filepath.WalkDir(n.dataDir(), func(path string, entry os.DirEntry, err error) error {
+				if err == nil && entry.Type().IsRegular() && entry.Name() != "lock" {
+					files = append(files, path)
+				}
+				return err
+			})
+			if err != nil || len(files) == 0 {
+				return nil, n.ID, fmt.Errorf("no files: %w", err)
+			}
+			file := files[rng.IntN(len(files))]
+			if err := damage(file, rng); err != nil {
+				return nil, n.ID, err
+			}
+			return func() error {
+				n.awaitOpened(stopTimeout)
+				if n.Running() {
+					return os.Remove(before)
+				}
+				return r.restoreDisk(n, before)
+			}, n.ID + " " + filepath.Base(file), n.start()
+		}}
+}

@@ -1,0 +1,71 @@
+//go:build linux
+
+package testbed
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+)
+
+// A selector picks the nodes that a fault hits.
+type selector func(context.Context, *Rig, *rand.Rand) []*Node
+
+func leader(ctx context.Context, r *Rig, rng *rand.Rand) []*Node {
+	return []*Node{r.leaderOrAny(ctx, rng)}
+}
+func follower(ctx context.Context, r *Rig, rng *rand.Rand) []*Node {
+	return []*Node{r.follower(ctx, rng)}
+}
+func randomNode(_ context.Context, r *Rig, rng *rand.Rand) []*Node { return []*Node{r.anyNode(rng)} }
+func all(_ context.Context, r *Rig, _ *rand.Rand) []*Node          { return r.Nodes }
+
+func majority(_ context.Context, r *Rig, rng *rand.Rand) (some []*Node) {
+	for _, i := range rng.Perm(len(r.Nodes))[:len(r.Nodes)/2+1] {
+		some = append(some, r.Nodes[i])
+	}
+	return some
+}
+
+func allButOne(_ context.Context, r *Rig, rng *rand.Rand) []*Node {
+	spared := rng.IntN(len(r.Nodes))
+	return slices.Concat(r.Nodes[:spared], r.Nodes[spared+1:])
+}
+
+// anyNode returns a random node, preferring one that is running and not paused.
+func (r *Rig) anyNode(rng *rand.Rand) *Node {
+	order := rng.Perm(len(r.Nodes))
+	for _, i := range order {
+		if n := r.Nodes[i]; n.Running() && !n.paused() {
+			return n
+		}
+	}
+	return r.Nodes[order[0]]
+}
+
+// leaderOrAny returns the leader, or any node if no leader is known.
+func (r *Rig) leaderOrAny(ctx context.Context, rng *rand.Rand) *Node {
+	if n := r.Leader(ctx); n != nil {
+		return n
+	}
+	return r.anyNode(rng)
+}
+
+func (r *Rig) follower(ctx context.Context, rng *rand.Rand) *Node {
+	leader := r.leaderOrAny(ctx, rng)
+	others := slices.DeleteFunc(slices.Clone(r.Nodes), func(n *Node) bool { return n == leader })
+	return others[rng.IntN(len(others))]
+}
+
+// hostOf returns the number of the node's host in the network.
+func (r *Rig) hostOf(n *Node) int { return 1 + slices.Index(r.Nodes, n) }
+
+func idsOf(nodes []*Node) (text string) {
+	for i, n := range nodes {
+		if i > 0 {
+			text += " "
+		}
+		text += n.ID
+	}
+	return text
+}

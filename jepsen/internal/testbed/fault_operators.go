@@ -1,0 +1,189 @@
+//go:build linux
+
+package testbed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/wait"
+)
+
+// LostAndRestored names the fault that ends all sessions and resets the nodes' journals.
+const LostAndRestored = "the cluster is lost, and a backup restored"
+
+// AllowRestore declares that the clients can tolerate the loss of the cluster.
+func (r *Rig) AllowRestore() { r.mayRestore = true }
+
+// operatorFaults are operator actions and oversights while clients are running.
+func operatorFaults() []Fault {
+	possible := func(r *Rig) error {
+		if !r.mayRestore {
+			return errors.New("the clients must survive it: WORKLOAD=together")
+		}
+		return nil
+	}
+	return []Fault{
+		{Name: "the leader's log output blocks", target: targetProcess, probe: possible, serves: true, begin: blockLog},
+		{
+			Name: "a node is replaced, and then another disk is lost", target: targetMembers, probe: possible,
+			begin: replaceAndLose,
+		},
+		{Name: LostAndRestored, target: targetMembers, probe: possible, serves: true, begin: loseAndRestore},
+	}
+}
+
+// blockLog stops reading a follower's log output and then makes it the leader.
+func blockLog(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
+	n := r.follower(ctx, rng)
+	resume, err := n.stopReading()
+	if err != nil {
+		return func() error { return nil }, n.ID + " is not running", nil
+	}
+	_ = r.members(ctx, "transfer", "--to", n.ID) // another fault may prevent it
+	return func() error { resume(); return nil }, n.ID, nil
+}
+
+// lead tries to make n the leader.
+func (r *Rig) lead(ctx context.Context, n *Node) {
+	if r.Leader(ctx) != n {
+		_ = r.members(ctx, "transfer", "--to", n.ID)
+	}
+}
+
+// replace wipes a node's disk and replaces the member with itself.
+func (r *Rig) replace(ctx context.Context, n *Node) error {
+	if err := n.wipe(); err != nil {
+		return err
+	}
+	if err := n.start(); err != nil {
+		return err
+	}
+	n.awaitOpened(stopTimeout)
+	return r.members(ctx, "replace", n.ID, n.ID, n.Address)
+}
+
+// replaceTwice replaces n with itself once under each of two leaders. The first leader has taken a
+// snapshot for n's intermediate incarnation, and knows of the latest one only from its log.
+func (r *Rig) replaceTwice(ctx context.Context, n, first, second *Node) error {
+	r.lead(ctx, first)
+	if err := r.replace(ctx, n); err != nil {
+		return err
+	}
+	r.lead(ctx, second)
+	return r.replace(ctx, n)
+}
+
+// replaceAndLose replaces a node with itself. Then all nodes crash and another one loses its disk,
+// which still leaves a quorum.
+func replaceAndLose(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
+	order := rng.Perm(len(r.Nodes))
+	replaced := r.Nodes[order[0]]
+	stays := r.Nodes[order[1]]
+	lost := r.Nodes[order[2]]
+	hit := fmt.Sprintf("%s, and then %s", replaced.ID, lost.ID)
+	if r.replaceTwice(ctx, replaced, stays, lost) != nil {
+		return r.restoreMembers, hit + " (failed)", nil
+	}
+	for _, n := range r.Nodes {
+		n.kill()
+	}
+	if err := lost.wipe(); err != nil {
+		return nil, hit, err
+	}
+	for _, n := range r.Nodes {
+		if n != lost {
+			if err := n.start(); err != nil {
+				return nil, hit, err
+			}
+		}
+	}
+	return r.restoreMembers, hit, nil
+}
+
+const (
+	// operatorPause is the maximum delay before an operator's next command.
+	operatorPause = 3 * time.Second
+	// restoredAfter is how long a restored cluster withholds grants, because leases from the old
+	// cluster might still be valid.
+	restoredAfter = 11 * time.Second
+	// endlessMax is how long clients hold a lock that has no expiry.
+	endlessMax = 25 * time.Second
+)
+
+// loseAndRestore saves a backup, wipes all disks, and restores the backup into a new cluster while
+// clients keep requesting locks.
+func loseAndRestore(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
+	ctx, done := context.WithTimeout(ctx, 2*repairTimeout)
+	defer done()
+	backup := filepath.Join(r.dir, fmt.Sprintf("backup-%d", time.Now().UnixNano()))
+	if out, err := r.Lockd(ctx, "snapshot", "save", backup, "--endpoints", r.Endpoints()).CombinedOutput(); err != nil {
+		return nil, "", fmt.Errorf("snapshot save: %w: %s", err, out)
+	}
+	if err := r.rebootstrap(); err != nil {
+		return nil, "", err
+	}
+	if rng.IntN(2) == 0 { // a human operator instead of a script
+		for r.Leader(ctx) == nil && ctx.Err() == nil {
+			wait.For(ctx, nil, changePause)
+		}
+		wait.For(ctx, nil, time.Duration(rng.Int64N(int64(operatorPause))))
+	}
+	said, err := r.restoreBackup(ctx, backup)
+	for _, n := range r.Nodes {
+		n.setExtraFlags()
+	}
+	return r.Start, idsOf(r.Nodes) + said, err
+}
+
+// rebootstrap kills all nodes, wipes their disks, and lets them bootstrap a new cluster.
+func (r *Rig) rebootstrap() error {
+	for _, n := range r.Nodes {
+		n.kill()
+	}
+	if r.OnLost != nil {
+		r.OnLost()
+	}
+	for _, n := range r.Nodes {
+		if err := errors.Join(n.wipe(), os.Remove(n.Journal)); err != nil {
+			return err
+		}
+		n.joins = false
+		n.setExtraFlags("--await-backup")
+	}
+	return r.Start()
+}
+
+// restoreBackup restores a backup into the new cluster and waits until it grants locks. It returns
+// a note for the event log.
+func (r *Rig) restoreBackup(ctx context.Context, backup string) (said string, err error) {
+	args := []string{"snapshot", "restore", backup, "--endpoints", r.Endpoints()}
+	for {
+		out, err := r.Lockd(ctx, args...).CombinedOutput()
+		text := strings.TrimSpace(string(out))
+		switch {
+		case err == nil:
+			if said == "" {
+				wait.For(ctx, nil, restoredAfter)
+			}
+			return said, nil
+		case said == "" && strings.Contains(text, "--clients-stopped"):
+			// Some clients hold locks without an expiry. The operator waits for them to finish, by
+			// which time all other leases have expired too.
+			said = ", after waiting for locks without an expiry"
+			args = append(args, "--clients-stopped")
+			wait.For(ctx, nil, endlessMax)
+		case strings.Contains(text, "refused: "):
+			return ", failed: " + text, nil // clients got there first; their history shows any damage
+		case ctx.Err() != nil:
+			return "", fmt.Errorf("snapshot restore: %w: %s", err, text)
+		}
+		wait.For(ctx, nil, changePause/4) // there is no leader yet
+	}
+}

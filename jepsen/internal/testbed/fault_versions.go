@@ -1,0 +1,82 @@
+//go:build linux
+
+package testbed
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"syscall"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/wait"
+)
+
+// BootstrapWith bootstraps the cluster with an older build of lockd. Nodes can then switch between
+// that build and the current one, because the upgrade is never finalized. Call it before Start.
+func (r *Rig) BootstrapWith(older string) {
+	r.older = older
+	for _, n := range r.Nodes {
+		n.program = older
+	}
+}
+
+func versionFaults() []Fault {
+	possible := func(r *Rig) error {
+		if r.older == "" {
+			return errors.New("an earlier build must bootstrap the cluster: WORKLOAD=versions")
+		}
+		return nil
+	}
+	return []Fault{
+		{
+			Name: "a node changes its version repeatedly", target: targetProcess, probe: possible,
+			begin: changeVersions(randomNode),
+		},
+		{Name: "all change their version in turn", target: targetProcess, probe: possible, begin: changeVersions(all)},
+	}
+}
+
+// changeVersions switches nodes between the older and the current build until it is undone, using
+// SIGKILL half of the time. Each node keeps its last version, so that later faults hit a
+// mixed-version cluster.
+func changeVersions(who selector) func(context.Context, *Rig, *rand.Rand) (func() error, string, error) {
+	return func(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
+		ctx, stop := context.WithCancel(ctx)
+		// later faults must not depend on the number of changes
+		nodes, own := who(ctx, r, rng), rand.New(rand.NewPCG(rng.Uint64(), 0))
+		ended := make(chan error)
+		go func() {
+			var err error
+			for i := 0; ctx.Err() == nil && err == nil; i++ {
+				signal := []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL}[own.IntN(2)]
+				err = r.changeVersion(ctx, nodes[i%len(nodes)], signal)
+				wait.For(ctx, nil, time.Duration(own.Int64N(int64(changePause))))
+			}
+			ended <- err
+		}()
+		return func() error {
+			stop()
+			return errors.Join(<-ended, r.Start())
+		}, idsOf(nodes), nil
+	}
+}
+
+// changeVersion restarts a node with the other build and waits up to readyTimeout for the cluster.
+func (r *Rig) changeVersion(ctx context.Context, n *Node, end syscall.Signal) error {
+	n.stop(end, stopTimeout)
+	n.mu.Lock()
+	if n.program == r.older {
+		n.program = r.binary
+	} else {
+		n.program = r.older
+	}
+	n.mu.Unlock()
+	if err := n.start(); err != nil {
+		return err
+	}
+	ready, done := context.WithTimeout(ctx, readyTimeout)
+	defer done()
+	_ = r.Ready(ready) // another fault may prevent it
+	return nil
+}

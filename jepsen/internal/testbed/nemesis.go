@@ -1,0 +1,134 @@
+//go:build linux
+
+package testbed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/wait"
+)
+
+// An Event is an injected fault.
+type Event struct {
+	Fault      string
+	Target     string
+	Begin, End time.Time
+	Serves     time.Time // when the cluster must serve despite the fault; zero if only after End
+}
+
+// A Nemesis injects faults into a cluster.
+type Nemesis struct {
+	Rig      *Rig
+	Faults   []Fault
+	Seed     uint64
+	Skip     int           // faults to skip at first, so that runs with one seed cover all faults
+	FaultMax time.Duration // maximum duration of a fault
+	PauseMax time.Duration // maximum time between faults
+	Log      func(string)  // called for each fault; may be nil
+
+	rng    *rand.Rand
+	start  time.Time
+	queue  []Fault
+	events []Event
+}
+
+// Run injects and undoes faults, each equally often, until ctx ends. It injects one at a time in
+// the first third of the run, two in the second, and one to three in the last. The seed determines
+// the order. An error means that injecting or undoing failed: Run does not check the cluster.
+func (n *Nemesis) Run(ctx context.Context, lasts time.Duration) ([]Event, error) {
+	n.rng, n.start = rand.New(rand.NewPCG(n.Seed, 2)), time.Now()
+	n.queue = n.shuffled()
+	n.queue = append(n.queue[n.Skip%len(n.queue):], n.queue[:n.Skip%len(n.queue)]...)
+	for {
+		wait.For(ctx, nil, n.PauseMax/2+time.Duration(n.rng.Int64N(int64(n.PauseMax/2)+1)))
+		if ctx.Err() != nil {
+			return n.events, nil
+		}
+		together := 1 + n.rng.IntN(3)
+		switch gone := time.Since(n.start); {
+		case gone < lasts/3:
+			together = 1
+		case gone < lasts*2/3:
+			together = 2
+		}
+		if err := n.inject(ctx, n.next(together)); err != nil {
+			return n.events, err
+		}
+	}
+}
+
+// shuffled returns all faults in an order determined by the seed.
+func (n *Nemesis) shuffled() []Fault {
+	all := slices.Clone(n.Faults)
+	n.rng.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	return all
+}
+
+// next takes the next compatible faults from the queue, in the order in which they must begin.
+// Skipped faults stay at the front.
+func (n *Nemesis) next(together int) (chosen []Fault) {
+	var later []Fault
+	for len(chosen) < together {
+		if len(n.queue) == 0 {
+			n.queue = n.shuffled()
+			if len(later) >= len(n.queue) {
+				n.queue = nil
+				return chosen // no other fault can be added
+			}
+		}
+		f := n.queue[0]
+		n.queue = n.queue[1:]
+		if slices.ContainsFunc(chosen, func(d Fault) bool { return d.Name == f.Name || d.takesDisk() && f.takesDisk() }) {
+			later = append(later, f)
+			continue
+		}
+		chosen = append(chosen, f)
+	}
+	n.queue = append(later, n.queue...)
+	slices.SortStableFunc(chosen, func(a, b Fault) int { return int(a.target) - int(b.target) })
+	return chosen
+}
+
+// inject begins the faults in order, waits, and undoes them in reverse, even after an error.
+func (n *Nemesis) inject(ctx context.Context, faults []Fault) (err error) {
+	var undo []func() error
+	first := len(n.events)
+	defer func() {
+		for i := len(undo) - 1; i >= 0; i-- {
+			if failed := undo[i](); failed != nil {
+				err = errors.Join(err, fmt.Errorf("undo %s: %w", faults[i].Name, failed))
+			}
+			n.events[first+i].End = time.Now()
+		}
+	}()
+	for i, f := range faults {
+		if i > 0 { // stagger them
+			wait.For(ctx, nil, time.Duration(n.rng.Int64N(int64(n.FaultMax/4)+1)))
+		}
+		e := Event{Fault: f.Name, Begin: time.Now()}
+		u, hit, err := f.begin(context.WithoutCancel(ctx), n.Rig, n.rng)
+		if err != nil {
+			return fmt.Errorf("%s: %w", f.Name, err)
+		}
+		e.Target = hit
+		if f.serves {
+			e.Serves = time.Now()
+		}
+		undo, n.events = append(undo, u), append(n.events, e)
+		if n.Log != nil {
+			n.Log(fmt.Sprintf("%6.1fs %s%s: %s", e.Begin.Sub(n.start).Seconds(), strings.Repeat("  + ", min(i, 1)), f.Name, hit))
+		}
+	}
+	lasts := n.FaultMax/4 + time.Duration(n.rng.Int64N(int64(n.FaultMax*3/4)+1))
+	if len(faults) == 1 && faults[0].serves {
+		lasts = servesFor
+	}
+	wait.For(ctx, nil, lasts)
+	return nil
+}

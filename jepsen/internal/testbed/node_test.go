@@ -1,0 +1,63 @@
+//go:build linux
+
+package testbed
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// A node takes a while to reject an unusable disk. Until then it runs without logging.
+func TestAwaitOpened(t *testing.T) {
+	dir := t.TempDir()
+	log, err := os.Create(filepath.Join(dir, "log"))
+	require.NoError(t, err)
+	defer log.Close()
+	n := &Node{ID: "n1", log: log}
+	defer n.kill()
+	for _, process := range []struct {
+		script string
+		runs   bool
+	}{
+		{"sleep 0.3; echo 'time=1 level=INFO msg=started node=n1' >&2; exec sleep 60", true},
+		{"sleep 0.3; exit 1", false}, // the previous process started, but this one does not
+	} {
+		n.kill()
+		n.program, n.args = "sh", []string{"-c", process.script}
+		require.NoError(t, n.start())
+		n.awaitOpened(time.Minute)
+		if n.Running() != process.runs || n.opened() != process.runs {
+			t.Errorf("%s: runs %t, has started %t", process.script, n.Running(), n.opened())
+		}
+	}
+	timeline := Timeline{}
+	text, err := os.Open(log.Name())
+	require.NoError(t, err)
+	defer text.Close()
+	if err := timeline.read("n1", text); err != nil || len(timeline.Processes) != 2 ||
+		timeline.Processes[0].End.IsZero() || timeline.Processes[1].End.IsZero() {
+		t.Errorf("%+v %v", timeline, err)
+	}
+}
+
+// A node's ready line has no timestamp, so the rig adds a mark with one.
+func TestReadyIsMarked(t *testing.T) {
+	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	require.NoError(t, err)
+	defer log.Close()
+	n := &Node{ID: "n1", log: log, program: "echo", args: []string{"ready node=n1 listen=1"}}
+	require.NoError(t, n.start())
+	<-n.exited
+	timeline := Timeline{}
+	text, err := os.Open(log.Name())
+	require.NoError(t, err)
+	defer text.Close()
+	if err := timeline.read("n1", text); err != nil || len(timeline.Processes) != 1 ||
+		timeline.Processes[0].Ready.IsZero() {
+		t.Errorf("%+v %v", timeline, err)
+	}
+}

@@ -1,0 +1,194 @@
+//go:build linux
+
+package testbed
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/lockd-io/lockd/jepsen/hosts"
+)
+
+const (
+	port       = "7600"
+	gossipPort = "7601"
+	volumeSize = 160 << 20 // a few log segments, plus snapshots
+)
+
+// A Rig is a cluster of nodes, numbered from 1, and a host for clients.
+type Rig struct {
+	Nodes      []*Node
+	dir        string
+	binary     string
+	net        *network
+	older      string // an earlier build of lockd: see BootstrapWith
+	trust      *trust // see Encrypt; nil without TLS
+	mayRestore bool   // see AllowRestore
+	// OnLost, if not nil, is called after all of the rig's nodes are lost and before they bootstrap
+	// a new cluster. It must stop any other members.
+	OnLost func()
+	// OnStateLost, if not nil, enables AllDisksLost and AllDisksOld. They call it while all nodes
+	// are down, with the time at which the old disks were copied, or the zero time.
+	OnStateLost func(copied time.Time)
+}
+
+// New prepares a cluster with the given number of nodes under dir, without starting them. Every
+// node gets the flags. Call Close to clean up.
+func New(dir, binary string, nodes int, flags ...string) (_ *Rig, err error) {
+	r := &Rig{dir: dir, binary: binary}
+	if r.net, err = newNetwork(nodes + 1); err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			r.Close()
+		}
+	}()
+	key := filepath.Join(dir, "key")
+	if err := os.WriteFile(key, []byte("0123456789abcdef0123456789abcdef\n"), 0o600); err != nil {
+		return nil, err
+	}
+	var addresses []string
+	for i := 1; i <= nodes; i++ {
+		addresses = append(addresses, r.net.address(i)+":"+port)
+	}
+	for i, address := range addresses {
+		n := &Node{ID: fmt.Sprintf("n%d", i+1), Address: address, host: r.net.command(i + 1), program: binary}
+		at := filepath.Join(dir, n.ID)
+		if n.disk, err = hosts.NewVolume(at, volumeSize); err != nil {
+			return nil, err
+		}
+		if n.log, err = os.Create(filepath.Join(at, "log")); err != nil {
+			return nil, err
+		}
+		n.Journal = filepath.Join(at, "journal")
+		n.args = append([]string{"serve", "--node-id", n.ID, "--data-dir", n.dataDir(), "--journal", n.Journal,
+			"--listen", address, "--join", strings.Join(addresses, ","), "--bootstrap-expect", fmt.Sprint(nodes),
+			"--gossip-key-file", key, "--insecure"}, flags...)
+		r.Nodes = append(r.Nodes, n)
+	}
+	return r, nil
+}
+
+// AddFlags adds flags to every node, from its next start.
+func (r *Rig) AddFlags(flags ...string) {
+	for _, n := range r.Nodes {
+		n.args = append(n.args, flags...)
+	}
+}
+
+// Close kills all nodes and removes the disks and the network. It keeps the logs.
+func (r *Rig) Close() error {
+	var failed []error
+	for _, n := range r.Nodes {
+		if n.disk != nil {
+			_ = command("fsfreeze", "--unfreeze", n.disk.Dir) // a fault might still be active
+		}
+		n.kill()
+		if n.disk != nil {
+			failed = append(failed, n.disk.Unmount())
+		}
+		if n.log != nil {
+			failed = append(failed, n.log.Close())
+		}
+	}
+	r.net.remove()
+	return errors.Join(failed...)
+}
+
+// Start starts every node that is not running.
+func (r *Rig) Start() error {
+	for _, n := range r.Nodes {
+		if err := n.start(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Endpoints returns the comma-separated addresses of all nodes.
+func (r *Rig) Endpoints() string {
+	var all []string
+	for _, n := range r.Nodes {
+		all = append(all, n.Address)
+	}
+	return strings.Join(all, ",")
+}
+
+// Lockd returns a command that runs lockd on the clients' host.
+func (r *Rig) Lockd(ctx context.Context, args ...string) *exec.Cmd {
+	return r.Command(ctx, append([]string{r.binary}, args...)...)
+}
+
+// ClientsHost returns the address of the clients' host.
+func (r *Rig) ClientsHost() string { return r.net.address(0) }
+
+// Command returns a command that runs on the clients' host.
+func (r *Rig) Command(ctx context.Context, args ...string) *exec.Cmd {
+	full := r.net.command(0, args...)
+	cmd := exec.CommandContext(ctx, full[0], full[1:]...)
+	if r.trust != nil {
+		cmd.Env = append(os.Environ(), "LOCKD_CA="+r.trust.client.CA, "LOCKD_CERT="+r.trust.client.Cert,
+			"LOCKD_KEY="+r.trust.client.Key)
+	}
+	return cmd
+}
+
+// Get returns a curl command that prints a node's response to a GET, with a two-second timeout.
+// args are passed to curl.
+func (r *Rig) Get(ctx context.Context, n *Node, path string, args ...string) *exec.Cmd {
+	url := "http://" + n.Address + path
+	if r.trust != nil {
+		url = "https://" + n.Address + path
+		args = append([]string{"--cacert", r.trust.client.CA, "--cert", r.trust.client.Cert, "--key", r.trust.client.Key},
+			args...)
+	}
+	return r.Command(ctx, append(append([]string{"curl", "-s", "-m", "2"}, args...), url)...)
+}
+
+// Leader returns the leader according to the first node that responds, or nil if none knows one.
+func (r *Rig) Leader(ctx context.Context) *Node {
+	for _, asked := range r.Nodes {
+		if !asked.Running() {
+			continue
+		}
+		ctx, done := context.WithTimeout(ctx, 2*time.Second)
+		out, err := r.Lockd(ctx, "status", "--json", "--endpoints", asked.Address).Output()
+		done()
+		var status struct{ Leader string }
+		if err != nil || json.Unmarshal(out, &status) != nil {
+			continue
+		}
+		for _, n := range r.Nodes {
+			if n.ID == status.Leader {
+				return n
+			}
+		}
+	}
+	return nil
+}
+
+// Ready waits until every node has caught up with a leader.
+func (r *Rig) Ready(ctx context.Context) error {
+	for _, n := range r.Nodes {
+		for {
+			out, err := r.Get(ctx, n, "/readyz", "-o", "/dev/null", "-w", "%{http_code}").Output()
+			if err == nil && string(out) == "200" {
+				break
+			}
+			select {
+			case <-ctx.Done():
+				return fmt.Errorf("%s is not ready: %s", n.ID, out)
+			case <-time.After(100 * time.Millisecond):
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,94 @@
+//go:build jepsen
+
+package suite_test
+
+import (
+	"context"
+	"flag"
+	"math/rand/v2"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+var (
+	steps = flag.Bool("clock", false, "let TestWallClock set the host's clock")
+	far   = flag.Duration("step", 10*time.Minute, "the longest step, forward or back")
+)
+
+// TestWallClock steps the host's wall clock forward and back while clients run. No TTL, timeout or
+// token must depend on that clock. The test requires -clock because it affects every process on the
+// host.
+func TestWallClock(t *testing.T) {
+	if !*steps {
+		t.Fatal("this test steps the host's clock and restores it afterwards: run it with -clock, as make " +
+			"jepsen WITH=clock does")
+	}
+	chooseSeed()
+	correct, err := readWallClock()
+	require.NoError(t, err)
+	defer func() { assert.NoError(t, correct.set(0), "THE HOST'S CLOCK IS NOW WRONG") }()
+	require.NoError(t, correct.set(0), "cannot set the host's clock")
+	ctx, done := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+	defer done()
+	dir := *reportDir
+	if dir == "" {
+		dir = t.TempDir()
+	}
+	rng := rand.New(rand.NewPCG(*seed, 3))
+	made := 0
+	for i, workload := range []string{"mixed", "engine"} {
+		run := trial{
+			t: t, dir: filepath.Join(dir, "clock", workload), binary: lockdBinary(t), workload: workload, number: i,
+			stepped: true,
+		}
+		var all figures
+		run.with(ctx, &all, func(ctx context.Context) {
+			for end := time.Now().Add(*lasts - quietTime); time.Until(end) > 0 && ctx.Err() == nil; made++ { // monotonic clock
+				by := time.Duration(rng.Int64N(int64(2**far))) - *far
+				if rng.IntN(2) == 0 {
+					by /= 1000 // half of the steps are small
+				}
+				assert.NoError(t, correct.set(by))
+				time.Sleep(time.Duration(rng.IntN(1000)) * time.Millisecond)
+			}
+			assert.NoError(t, correct.set(0))
+		})
+		t.Logf("%d clock steps so far; %v", made, &all)
+	}
+}
+
+// A wallClock records the correct offset between wall-clock time and the time since boot.
+type wallClock struct{ ahead time.Duration }
+
+func readWallClock() (w wallClock, err error) {
+	wall, err := clock(unix.CLOCK_REALTIME)
+	if err != nil {
+		return w, err
+	}
+	boot, err := clock(unix.CLOCK_BOOTTIME)
+	return wallClock{wall - boot}, err
+}
+
+func clock(id int32) (time.Duration, error) {
+	var t unix.Timespec
+	err := unix.ClockGettime(id, &t)
+	return time.Duration(t.Nano()), err
+}
+
+// set sets the wall clock to the correct time plus by.
+func (w wallClock) set(by time.Duration) error {
+	boot, err := clock(unix.CLOCK_BOOTTIME)
+	if err != nil {
+		return err
+	}
+	t := unix.NsecToTimespec(int64(boot + w.ahead + by))
+	return unix.ClockSettime(unix.CLOCK_REALTIME, &t)
+}

@@ -1,0 +1,96 @@
+package suite_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/overlay"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// together is the workload in which clients of all protocols contend for the same locks, alongside
+// operators and intruders.
+const together = "together"
+
+// loss is the workload in which such clients keep running while the cluster loses its state.
+const loss = "loss"
+
+// A plantedFault names a marked fault (see overlay.Fault) and the workload that must detect it.
+type plantedFault struct {
+	name     string
+	workload string
+	faults   string        // regexp of rig faults; "" uses a fault-free cluster on loopback
+	clients  bool          // plant it in the clients, not in the nodes
+	timeout  time.Duration // the clients' --timeout; 0: the default of the test
+	language string        // plant it in this language's package, which then contends with Go clients
+	only     string        // regexp of the clients of "together"; "" for the caching ones
+	paused   bool          // run two client processes and occasionally pause one
+
+	mutant overlay.Mutant
+}
+
+// plantedFaults returns the faults that the suite must detect, and all faults that are marked.
+func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
+	t.Helper()
+	const restarts = "kill all|kill a follower|restart one"
+	all := []plantedFault{
+		{name: "second-holder", workload: "mutex"},
+		{name: "reader-joins-writer", workload: "rwlock"},
+		{name: "excess-permits", workload: "semaphore"},
+		{name: "repeated-token", workload: "mutex"},
+		{name: "queue-jumping", workload: "rwlock"},
+		{name: "retry-executes-again", workload: "mutex"},
+		{name: "lost-wakeup", workload: "mutex"},
+		{name: "abandoned-waiter-stays", workload: "mutex"},
+		{name: "fast-clock", workload: "mutex"},
+		{name: "any-value-releases", workload: "resp"},
+		{name: "set-nx-steals", workload: "resp"},
+		{name: "holder-hidden-from-etcd", workload: "etcd"},
+		{name: "keepalive-ignored", workload: "etcd"},
+		{name: "snapshot-drops-waiters", workload: "mixed", faults: restarts},
+		{name: "snapshot-drops-grants", workload: "mixed", faults: restarts},
+		{name: "ack-before-fsync", workload: "mixed", faults: "power fails everywhere"},
+		{name: "stale-read", workload: "mutex", faults: "cut .* off"},
+		{name: "unknown-reported-as-failure", workload: "mutex", clients: true, timeout: 5 * time.Millisecond},
+		{name: "local-lease-never-expires", workload: "engine", clients: true, paused: true},
+		{name: "recall-ignored", workload: together, clients: true},
+		{name: "local-acquire-ignores-lease", workload: together, clients: true},
+		{name: "cache-lease-never-expires", workload: together, clients: true},
+		{name: "local-token-repeated", workload: together, clients: true},
+		{name: "recall-not-sent", workload: together},
+		{name: "block-not-reserved", workload: together},
+		{name: "try-ignores-cache", workload: together},
+		{name: "prefix-ignores-holders", workload: together, only: "prefix|^lockapi$|^HTTP$|fenced"},
+		{name: "gate-ignores-holder", workload: together, only: "prefix|^lockapi$|^HTTP$|fenced"},
+		{name: "job-runs-twice", workload: together, only: "job"},
+		{name: "job-runs-overlap", workload: together, only: "job"},
+		{name: "floor-ignored", workload: loss, faults: "from old disks"},
+		{name: "floor-spares-sessions", workload: loss, faults: "all disks are lost"},
+		{name: "floor-spares-grants", workload: loss, faults: "all disks are lost"},
+		{name: "rolled-back-session-renewed", workload: loss, faults: "from old disks"},
+		{name: "python-lease-from-response", workload: together, language: "Python"},
+		{name: "javascript-lease-from-response", workload: together, language: "JavaScript"},
+		{name: "order-lock-stolen", workload: "mutex"},
+		{name: "compaction-drops-tail", workload: "mutex"},
+	}
+	marked, err := overlay.Faults("../..")
+	require.NoError(t, err)
+	for i, p := range all {
+		if marked[p.name] == nil {
+			t.Fatalf("fault %s marks no statement", p.name)
+		}
+		all[i].mutant = marked[p.name].Mutant
+	}
+	return all, marked
+}
+
+// Every marker fits its statement, and a test or a workload is responsible for detecting it.
+func TestFaultMarkers(t *testing.T) {
+	planted, marked := plantedFaults(t)
+	for name, fault := range marked {
+		if len(fault.Tests) == 0 && !slices.ContainsFunc(planted, func(p plantedFault) bool { return p.name == name }) {
+			t.Errorf("fault %s has neither a test nor a workload", name)
+		}
+	}
+}

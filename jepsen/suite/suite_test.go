@@ -1,0 +1,126 @@
+//go:build jepsen
+
+package suite_test
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"regexp"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/jepsen/internal/testbed"
+	"github.com/lockd-io/lockd/jepsen/workload"
+)
+
+var (
+	seed      = flag.Uint64("seed", 0, "seed for faults and clients; 0 picks a random one")
+	lasts     = flag.Duration("lasts", 150*time.Second, "how long each workload runs")
+	hours     = flag.Float64("hours", 0, "repeat all workloads with successive seeds for this many hours")
+	nodeCount = flag.Int("nodes", 3, "initial number of nodes")
+	only      = flag.String("only", "", "regexp of the faults to inject")
+	clients   = flag.String("clients", "", "regexp of the clients of the workloads \"together\" and \"loss\"")
+	lockd     = flag.String("lockd", "", "lockd binary to test; built from this tree if empty")
+	reportDir = flag.String("report", "", "directory for histories, logs and reports; a temporary one if empty")
+	enough    = flag.Bool("enough", false, "fail if the run falls short of the minimums for a full run")
+)
+
+// TestSuite runs clients while injecting faults into the cluster. The history must be linearizable,
+// the nodes must agree, and the cluster must recover when the faults end.
+func TestSuite(t *testing.T) {
+	chooseSeed()
+	dir := *reportDir
+	if dir == "" {
+		dir = t.TempDir()
+	}
+	binary := lockdBinary(t)
+	ctx, done := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer done()
+	workloads := workload.Workloads()
+	for _, p := range protocols {
+		workloads = append(workloads, p.workload)
+	}
+	for _, s := range settings {
+		workloads = append(workloads, s.name)
+	}
+	var all figures
+	began := time.Now()
+	for round := 0; ctx.Err() == nil; round++ {
+		for i, name := range workloads {
+			if ctx.Err() != nil {
+				break
+			}
+			where := filepath.Join(dir, name)
+			if *hours > 0 {
+				where = filepath.Join(dir, fmt.Sprint(*seed), name)
+			}
+			good := t.Run(name, func(t *testing.T) {
+				run := trial{t: t, dir: where, binary: binary, workload: name, number: i}
+				run.withFaults(ctx, &all)
+			})
+			if good && *hours > 0 { // a long run keeps only what failed
+				assert.NoError(t, os.RemoveAll(where))
+			}
+		}
+		t.Logf("%v: %v", time.Since(began).Round(time.Second), &all)
+		if time.Since(began).Hours() >= *hours {
+			break
+		}
+		*seed++
+	}
+	if *enough && ctx.Err() == nil {
+		all.checkEnough(t)
+	}
+}
+
+// chooseSeed picks a random seed if none was given.
+func chooseSeed() {
+	if *seed == 0 {
+		*seed = uint64(time.Now().UnixNano()) >> 12
+	}
+}
+
+func lockdBinary(t *testing.T) string {
+	t.Helper()
+	if *lockd != "" {
+		return *lockd
+	}
+	return require.Build(t, require.Lockd)
+}
+
+// possibleFaults returns the faults that -only selects and this host supports, and a message for
+// each unsupported one.
+func possibleFaults(t *testing.T, r *testbed.Rig) (some []testbed.Fault, missing []string) {
+	t.Helper()
+	pattern, err := regexp.Compile(*only)
+	require.NoError(t, err)
+	for _, f := range testbed.Faults() {
+		if !pattern.MatchString(f.Name) {
+			continue
+		}
+		if err := f.Possible(r); err != nil {
+			missing = append(missing, "NOT TRIED: "+err.Error())
+			t.Log(missing[len(missing)-1])
+			continue
+		}
+		some = append(some, f)
+	}
+	if len(some) == 0 {
+		t.Fatalf("no fault is called %q, or none is possible", *only)
+	}
+	return some, missing
+}
+
+func awaitReady(t *testing.T, r *testbed.Rig) {
+	t.Helper()
+	ctx, done := context.WithTimeout(context.Background(), time.Minute)
+	defer done()
+	require.NoError(t, r.Ready(ctx))
+}
