@@ -10,7 +10,7 @@ CONCURRENT  := ./cluster/... ./internal/... ./lockapi/... ./transport/... ./cmd/
 UNIT         = $(GO) test -vet=off -parallel 8 -json -v=false
 # The longest packages, ordered so that those that mostly sleep run next to those that compute.
 LONGEST     := fsm cmd/lockd/internal/child test/scenarios cluster cmd/lockd/internal/serve examples jepsen lockapi/remote lockapi/local \
-               transport/resp/script cmd/lockd test/rules transport/etcd transport/resp internal/session fsm/keyspace cluster/...
+               transport/resp/internal/script cmd/lockd test/rules transport/etcd transport/resp internal/session fsm/keyspace cluster/...
 FUZZTIME    ?= 1m
 GOLANGCI    ?= $(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.12.2
 TOOL        := $(GO) tool -modfile=.ci/tools/go.mod
@@ -87,7 +87,7 @@ modules  = for m in $(1); do $(GO) test -C $$m -mod=mod -vet=all -count=1 $(2) .
 program  = $(GO) run -C $(1) -mod=mod . $(2) $(flags)
 
 test-with/redis              = $(call tests,system,./lockapi/redis/... ./transport/resp/...) ## lockapi/redis and the mirror against redis-server (standalone, cluster, Sentinel, Redlock); random commands and scripts against it and lockd
-test-with/scripts            = $(call tests,system,./transport/resp/script -run=TestGenerated) ## generated Lua scripts against lockd and redis-server: LASTS (10s)
+test-with/scripts            = $(call tests,system,./transport/resp/internal/script -run=TestGenerated) ## generated Lua scripts against lockd and redis-server: LASTS (10s)
 test-with/etcd               = $(call tests,system,./lockapi/etcd) ## lockapi/etcd against three etcd servers and etcdctl: ETCD (another server binary)
 test-with/sql                = $(call modules,lockapi/fence/sqlitetest examples/payment,-race) ## lockapi/fence and examples/payment with SQLite (separate modules)
 test-with/monitoring         = $(call modules,packaging/monitoring,) ## check that Prometheus parses the alerts and the dashboard, and that nodes export their metrics

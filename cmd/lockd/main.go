@@ -38,7 +38,7 @@ import (
 	"github.com/lockd-io/lockd/cmd/lockd/internal/top"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/watch"
 	"github.com/lockd-io/lockd/internal/logqueue"
-	"github.com/lockd-io/lockd/transport/resp/script/worker"
+	"github.com/lockd-io/lockd/transport/resp/worker"
 )
 
 func main() {

@@ -121,11 +121,11 @@ var layers = []layer{
 		"github.com/grpc-ecosystem/grpc-gateway/v2", "google.golang.org/grpc", "google.golang.org/protobuf"}},
 	// The Redis keyspace and scripts. Only a main package may import the worker, which contains the
 	// interpreter: see TestInterpreter.
-	{29, "transport/resp/script", []string{"golang.org/x/sys/unix"}},
-	{28, "transport/resp/script/frame", nil},
-	{45, "transport/resp/script/worker", []string{"golang.org/x/sys/unix"}},
-	{44, "transport/resp/script/interpreter", []string{"github.com/yuin/gopher-lua"}},
-	{46, "transport/resp/script/scripttest", nil},
+	{29, "transport/resp/internal/script", []string{"golang.org/x/sys/unix"}},
+	{28, "transport/resp/internal/script/frame", nil},
+	{45, "transport/resp/worker", []string{"golang.org/x/sys/unix"}},
+	{44, "transport/resp/internal/script/interpreter", []string{"github.com/yuin/gopher-lua"}},
+	{46, "transport/resp/internal/script/scripttest", nil},
 	{27, "transport/resp/internal/data", nil},
 	{28, "transport/resp/internal/data/datatest", []string{"github.com/redis/go-redis/v9"}},
 	// The view of a node that all protocols share.
@@ -246,12 +246,12 @@ func refusalOfOurs(from *layer, f *source, dir string) string {
 // TestInterpreter checks that no node parses or executes scripts. Only a worker process has an
 // interpreter, and only a main package can start one. The table cannot express that.
 func TestInterpreter(t *testing.T) {
-	const scripts = module + "/transport/resp/script/"
+	const scripts = module + "/transport/resp/internal/script/"
 	mayImport := map[string]func(f *source) bool{
-		"github.com/yuin/gopher-lua": func(f *source) bool { return f.dir == "transport/resp/script/interpreter" },
-		scripts + "interpreter":      func(f *source) bool { return f.dir == "transport/resp/script/worker" },
-		scripts + "worker": func(f *source) bool {
-			return f.ast.Name.Name == "main" || f.dir == "transport/resp/script/scripttest"
+		"github.com/yuin/gopher-lua": func(f *source) bool { return f.dir == "transport/resp/internal/script/interpreter" },
+		scripts + "interpreter":      func(f *source) bool { return f.dir == "transport/resp/worker" },
+		module + "/transport/resp/worker": func(f *source) bool {
+			return f.ast.Name.Name == "main" || f.dir == "transport/resp/internal/script/scripttest"
 		},
 		scripts + "scripttest": func(*source) bool { return false },
 	}

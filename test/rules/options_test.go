@@ -15,18 +15,18 @@ var reviewedOptions = map[string]string{
 	"cluster.Config": "ID DataDir Listen Advertise Join Moved AutoFinalize NoGossip BootstrapExpect BootstrapAlone " +
 		"AwaitBackup Guard ReplaceDeadAfter ClusterKey Credentials Port Logger Policy NextStart HeartbeatTimeout " +
 		"SnapshotBytes SnapshotInterval TrailingLogs Journal",
-	"lockapi.Options":                  "TTL Label Require SessionFile WaitInDeadlocks OnWarning WarnBefore Logger",
-	"internal/serving/mirror.Options":  "URL Publish Guard Hold Follow Logger",
-	"lockapi/remote.Options":           "Spread Cluster TokenFile Logger TLS Dial",
-	"transport.Options":                "Logger Credentials",
-	"internal/serving/access.Options":  "Policy Audit Logger",
-	"internal/serving/agent.Options":   "TTL Label Logger",
-	"transport/etcd.Options":           "Logger",
-	"transport/resp.Options":           "Authenticate Follow StartWorker Logger",
-	"transport/resp/script.Options":    "Start Logger Panics",
-	"transport/rpc.Options":            "Logger Register",
-	"internal/serving/service.Options": "Status Guard Panics Usage Logger",
-	"transport/web.Options":            "Hosts ExternalURLs Metrics Overview Advice SubHandler Logger",
+	"lockapi.Options":                        "TTL Label Require SessionFile WaitInDeadlocks OnWarning WarnBefore Logger",
+	"internal/serving/mirror.Options":        "URL Publish Guard Hold Follow Logger",
+	"lockapi/remote.Options":                 "Spread Cluster TokenFile Logger TLS Dial",
+	"transport.Options":                      "Logger Credentials",
+	"internal/serving/access.Options":        "Policy Audit Logger",
+	"internal/serving/agent.Options":         "TTL Label Logger",
+	"transport/etcd.Options":                 "Logger",
+	"transport/resp.Options":                 "Authenticate Follow StartWorker Logger",
+	"transport/resp/internal/script.Options": "Start Logger Panics",
+	"transport/rpc.Options":                  "Logger Register",
+	"internal/serving/service.Options":       "Status Guard Panics Usage Logger",
+	"transport/web.Options":                  "Hosts ExternalURLs Metrics Overview Advice SubHandler Logger",
 }
 
 // Every public option has been reviewed, is used by its package, and is not documented as ignored.

@@ -15,7 +15,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/usage"
-	"github.com/lockd-io/lockd/transport/resp/script"
+	"github.com/lockd-io/lockd/transport/resp/internal/script"
 )
 
 // A conn is one client connection. Its goroutine reads commands. Commands for the state machine run

@@ -12,9 +12,9 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
-	"github.com/lockd-io/lockd/transport/resp/script"
-	"github.com/lockd-io/lockd/transport/resp/script/frame"
-	"github.com/lockd-io/lockd/transport/resp/script/scripttest"
+	"github.com/lockd-io/lockd/transport/resp/internal/script"
+	"github.com/lockd-io/lockd/transport/resp/internal/script/frame"
+	"github.com/lockd-io/lockd/transport/resp/internal/script/scripttest"
 )
 
 // longTime is below every limit for a single script.

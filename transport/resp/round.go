@@ -10,7 +10,7 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
-	"github.com/lockd-io/lockd/transport/resp/script"
+	"github.com/lockd-io/lockd/transport/resp/internal/script"
 )
 
 // A round runs a batch of commands, its members, in order. Each sees the uncommitted changes of its

@@ -13,7 +13,7 @@ import (
 	"github.com/lockd-io/lockd/internal/logqueue"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/wait"
-	"github.com/lockd-io/lockd/transport/resp/script"
+	"github.com/lockd-io/lockd/transport/resp/internal/script"
 )
 
 // Options configures a Server. The zero value is valid.
@@ -159,3 +159,9 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	<-done
 	return ctx.Err()
 }
+
+// ScriptCounts holds the counters for scripts and their worker processes.
+type ScriptCounts = script.Counts
+
+// StartWorker starts this program as a script worker.
+func StartWorker() (*script.Process, error) { return script.Self() }

@@ -21,8 +21,8 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
-	"github.com/lockd-io/lockd/transport/resp/script/scripttest"
-	"github.com/lockd-io/lockd/transport/resp/script/worker"
+	"github.com/lockd-io/lockd/transport/resp/internal/script/scripttest"
+	"github.com/lockd-io/lockd/transport/resp/worker"
 )
 
 func TestMain(m *testing.M) {

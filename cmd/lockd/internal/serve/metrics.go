@@ -19,7 +19,7 @@ import (
 	"github.com/lockd-io/lockd/internal/serving/mirror"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/transport"
-	"github.com/lockd-io/lockd/transport/resp/script"
+	"github.com/lockd-io/lockd/transport/resp"
 )
 
 // counts holds the counters of a node and its port. Struct tags name each field's metric, so that
@@ -28,7 +28,7 @@ type counts struct {
 	cluster.Metrics
 	Port    transport.Stats
 	Mirror  mirror.Metrics
-	Scripts script.Counts
+	Scripts resp.ScriptCounts
 	Watches int `gauge:"lockd_etcd_watches" help:"etcd watches at this node."`
 	// zero without TLS
 	Until time.Time `gauge:"lockd_certificate_expiry_timestamp_seconds" help:"Earliest expiry in this node's certificate chain."`

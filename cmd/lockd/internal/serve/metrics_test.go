@@ -20,7 +20,7 @@ import (
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/transport"
-	"github.com/lockd-io/lockd/transport/resp/script"
+	"github.com/lockd-io/lockd/transport/resp"
 )
 
 // fullCounts has a value for each kind of metric.
@@ -32,7 +32,7 @@ func fullCounts(context.Context) counts {
 	mirrored := mirror.Metrics{Up: true, Lost: 6}
 	mirrored.Names[mirror.Held] = 8
 	return counts{m, transport.Stats{Accepted: 9, Evicted: 1, Unknown: 2, Refused: 3, Clients: 4}, mirrored,
-		script.Counts{TooLong: 3}, 1, time.Unix(1800000000, 0),
+		resp.ScriptCounts{TooLong: 3}, 1, time.Unix(1800000000, 0),
 		diagnose.Counts([]diagnose.Finding{{Check: "disk"}, {Check: "disk"}}),
 		service.JobMetrics{Total: 5, NeedAttention: 2, Hidden: 1, ByName: map[string]service.JobGauges{
 			"new":    {Deadline: time.Unix(1700000000, 0)},

@@ -20,7 +20,6 @@ import (
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/etcd"
 	"github.com/lockd-io/lockd/transport/resp"
-	"github.com/lockd-io/lockd/transport/resp/script"
 	"github.com/lockd-io/lockd/transport/rpc"
 	"github.com/lockd-io/lockd/transport/web"
 )
@@ -96,7 +95,7 @@ func startServer(port *transport.Port, c cluster.Config, o clientOptions) (*serv
 	s.serve(transport.GRPC, rpc.New(s.service, rpc.Options{Logger: s.log, Register: s.etcd.Register}))
 	s.serve(transport.HTTP, http)
 	s.redis = resp.New(s.service, resp.Options{
-		Logger: s.log, Authenticate: o.password, StartWorker: script.Self,
+		Logger: s.log, Authenticate: o.password, StartWorker: resp.StartWorker,
 		Follow: func() (resp.Changes, error) { return s.node.Follow(0) },
 	})
 	s.serve(transport.RESP, s.redis)

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
-	"github.com/lockd-io/lockd/transport/resp/script/frame"
-	"github.com/lockd-io/lockd/transport/resp/script/interpreter"
+	"github.com/lockd-io/lockd/transport/resp/internal/script/frame"
+	"github.com/lockd-io/lockd/transport/resp/internal/script/interpreter"
 )
 
 // An execution is one run of a script.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/transport/resp/script"
+	"github.com/lockd-io/lockd/transport/resp/internal/script"
 )
 
 // The log names the owner of a stopped script once, even if it uses new connections.

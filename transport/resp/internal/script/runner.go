@@ -10,7 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/serving/contain"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
-	"github.com/lockd-io/lockd/transport/resp/script/frame"
+	"github.com/lockd-io/lockd/transport/resp/internal/script/frame"
 )
 
 // Options configures a Runner.

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
-	"github.com/lockd-io/lockd/transport/resp/script"
-	"github.com/lockd-io/lockd/transport/resp/script/frame"
-	"github.com/lockd-io/lockd/transport/resp/script/scripttest"
+	"github.com/lockd-io/lockd/transport/resp/internal/script"
+	"github.com/lockd-io/lockd/transport/resp/internal/script/frame"
+	"github.com/lockd-io/lockd/transport/resp/internal/script/scripttest"
 )
 
 // A node rejects any result that no script could have produced. It writes nothing and replaces the

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/transport/resp/script/frame"
+	"github.com/lockd-io/lockd/transport/resp/internal/script/frame"
 )
 
 // A busyPipe is a worker's input on which another script arrives during each write.

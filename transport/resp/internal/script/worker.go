@@ -6,7 +6,7 @@ import (
 	"runtime"
 	"sync"
 
-	"github.com/lockd-io/lockd/transport/resp/script/frame"
+	"github.com/lockd-io/lockd/transport/resp/internal/script/frame"
 )
 
 // pipeBuffer is the size of the buffer for reading from a worker.

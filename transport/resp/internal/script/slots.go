@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
-	"github.com/lockd-io/lockd/transport/resp/script/frame"
+	"github.com/lockd-io/lockd/transport/resp/internal/script/frame"
 )
 
 // worker returns a slot's worker, starting it if necessary. If there are too many slots, it falls

@@ -4,8 +4,8 @@ package scripttest
 import (
 	"io"
 
-	"github.com/lockd-io/lockd/transport/resp/script"
-	"github.com/lockd-io/lockd/transport/resp/script/worker"
+	"github.com/lockd-io/lockd/transport/resp/internal/script"
+	"github.com/lockd-io/lockd/transport/resp/worker"
 )
 
 // Start starts an in-process worker, which cannot be stopped while it runs a script.

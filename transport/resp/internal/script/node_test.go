@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/transport/resp/script"
+	"github.com/lockd-io/lockd/transport/resp/internal/script"
 )
 
 // nodeName is argv[0] of a test process that starts workers, as a node does.

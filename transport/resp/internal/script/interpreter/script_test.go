@@ -7,7 +7,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 	"github.com/lockd-io/lockd/transport/resp/internal/data/datatest"
-	"github.com/lockd-io/lockd/transport/resp/script/interpreter"
+	"github.com/lockd-io/lockd/transport/resp/internal/script/interpreter"
 )
 
 // eval runs a script on the keys.

@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/transport/resp/script/frame"
-	"github.com/lockd-io/lockd/transport/resp/script/interpreter"
+	"github.com/lockd-io/lockd/transport/resp/internal/script/frame"
+	"github.com/lockd-io/lockd/transport/resp/internal/script/interpreter"
 )
 
 const (

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/transport/resp/script"
-	"github.com/lockd-io/lockd/transport/resp/script/frame"
-	"github.com/lockd-io/lockd/transport/resp/script/scripttest"
+	"github.com/lockd-io/lockd/transport/resp/internal/script"
+	"github.com/lockd-io/lockd/transport/resp/internal/script/frame"
+	"github.com/lockd-io/lockd/transport/resp/internal/script/scripttest"
 )
 
 // requestTime is how long asking's scripts run before each request.

@@ -17,8 +17,8 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/leaktest"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 	"github.com/lockd-io/lockd/transport/resp/internal/data/datatest"
-	"github.com/lockd-io/lockd/transport/resp/script"
-	"github.com/lockd-io/lockd/transport/resp/script/worker"
+	"github.com/lockd-io/lockd/transport/resp/internal/script"
+	"github.com/lockd-io/lockd/transport/resp/worker"
 )
 
 func TestMain(m *testing.M) {

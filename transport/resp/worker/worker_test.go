@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/transport/resp/script/frame"
+	"github.com/lockd-io/lockd/transport/resp/internal/script/frame"
 )
 
 // startWorker starts a worker with a custom clock. run returns a script's measured time.
