@@ -139,11 +139,11 @@ func TestUndeclaredFeatures(t *testing.T) {
 }
 
 func TestDocumentListsEveryCase(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/conformance.md")
+	page, err := os.ReadFile("../../docs/reference/client-protocol.md")
 	require.NoError(t, err)
 	for _, name := range Cases(nil) {
 		if !strings.Contains(string(page), "`"+name+"`") {
-			t.Errorf("docs/reference/conformance.md does not list %s", name)
+			t.Errorf("docs/reference/client-protocol.md does not list %s", name)
 		}
 	}
 }

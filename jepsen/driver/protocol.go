@@ -1,6 +1,6 @@
 // Package driver controls a lock client that runs in another process, in any language. That program
 // reads requests from stdin and writes responses to stdout, one JSON object per line.
-// docs/reference/conformance.md and docs/reference/jepsen-adapters.md specify them.
+// docs/reference/client-protocol.md and docs/reference/jepsen-adapters.md specify them.
 //
 //	p, err := driver.Start(driver.Options{Command: []string{"node", "driver.js"}})
 //	defer p.Kill()

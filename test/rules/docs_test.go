@@ -47,13 +47,9 @@ func TestDocumentsNameTests(t *testing.T) {
 	for _, path := range append(stories, edges...) {
 		story[strings.TrimSuffix(filepath.Base(path), ".txt")] = true
 	}
-	documents, err := filepath.Glob("docs/*.md")
-	require.NoError(t, err)
 	named := regexp.MustCompile(`\b(Test[A-Z]\w+|Fuzz[A-Z]\w+)\b`)
 	stored := regexp.MustCompile("stor(?:y|ies|ybooks?) ((?:`\\w+`(?:, )?)+)")
-	for _, document := range append(documents, "README.md", "CONTRIBUTING.md", "jepsen/README.md") {
-		text, err := os.ReadFile(document)
-		require.NoError(t, err)
+	eachFile(t, func(document string, text []byte) {
 		for _, name := range named.FindAllString(string(text), -1) {
 			if !slices.ContainsFunc(there, func(test string) bool { return strings.HasPrefix(test, name) }) {
 				t.Errorf("%s: there is no %s", document, name)
@@ -67,7 +63,7 @@ func TestDocumentsNameTests(t *testing.T) {
 				}
 			}
 		}
-	}
+	}, ".md")
 }
 
 // Every source file or directory that a document names exists. A file's directory may be omitted.

@@ -55,7 +55,7 @@ const (
 	letIn         = "in"
 	onlyHint      = "hint"
 	doesNotApply  = "–"
-	matrixPage    = "../../docs/operate/security-matrix.md"
+	matrixPage    = "../../docs/operate/access.md"
 	matrixHeading = "| who comes"
 )
 
@@ -81,7 +81,7 @@ var refusals = []struct{ told, word string }{
 
 // Every protocol rejects an intruder that lacks one of a member's or client's credentials, for that
 // reason. A member with all of them gets in, which shows that no rejection is a test bug.
-// docs/operate/security-matrix.md has the result.
+// docs/operate/access.md has the result.
 func TestIntruders(t *testing.T) {
 	c := startSecureCluster(t)
 	target, third := c.leader(), c.followers()[0] // only the leader changes members

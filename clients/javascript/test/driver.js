@@ -1,4 +1,4 @@
-// Lets `lockd jepsen --client` drive this package through JSON lines: see docs/reference/conformance.md.
+// Lets `lockd jepsen --client` drive this package through JSON lines: see docs/reference/client-protocol.md.
 import { createInterface } from 'node:readline';
 import { Client, LockLostError, LockManager, LockdError, NotAcquiredError, UnavailableError } from '../src/index.js';
 

@@ -1,4 +1,4 @@
-"""Lets `lockd jepsen --client` drive this package through JSON lines: see docs/reference/conformance.md.
+"""Lets `lockd jepsen --client` drive this package through JSON lines: see docs/reference/client-protocol.md.
 
 With --asyncio, each request is a task. Otherwise it gets a thread, which runs the same coroutine
 without ever suspending it.

@@ -11,11 +11,11 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the table of rights into docs/operate/rights.md")
+var rewrite = flag.Bool("rewrite", false, "write the table of rights into docs/operate/access.md")
 
-// The table in docs/operate/rights.md matches the code.
+// The table in docs/operate/access.md matches the code.
 func TestRightsInDocumentation(t *testing.T) {
-	const page, begin = "../../../docs/operate/rights.md", "| protocol | what | needs |\n"
+	const page, begin = "../../../docs/operate/access.md", "| protocol | what | needs |\n"
 	table := begin + "|---|---|---|\n"
 	all := Needs()
 	for i := 0; i < len(all); {

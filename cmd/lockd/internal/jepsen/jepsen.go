@@ -83,7 +83,7 @@ Otherwise PROGRAM drives a lockd client, which jepsen tests against
 docs/reference/client-protocol.md. Each case starts it behind proxies that delay responses, break
 connections and partition it, while a rival competes for its locks. A failure
 names the rule and shows the exchange, and the exit code is 1. Unless --endpoints
-is given, the suite starts a private cluster. docs/reference/conformance.md lists the cases.`
+is given, the suite starts a private cluster. docs/reference/client-protocol.md lists the cases.`
 
 // Command returns the jepsen subcommand.
 func Command() *cobra.Command {
