@@ -1,7 +1,8 @@
-// Command compare runs every adapter under every fault, and writes docs/reference/comparison.md:
+// Command compare runs every adapter under every fault, and writes docs/reference/comparison.md
+// and results.md:
 //
-//	make deps WITH=others
-//	make jepsen WITH=others ONLY=nats
+//	.ci/deps others
+//	go run -C jepsen/adapters ./compare -only=nats
 //
 // It runs in jepsen/adapters, and needs root.
 package main
@@ -14,6 +15,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"regexp"
 	"syscall"
 	"time"
@@ -22,10 +24,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen/hosts"
 )
 
-const (
-	resultsFile = "compare/results.jsonl"
-	pageFile    = rootModule + "/docs/reference/comparison.md"
-)
+const resultsFile = "compare/results.jsonl"
 
 // A comparison is one execution of this program.
 type comparison struct {
@@ -39,7 +38,7 @@ type comparison struct {
 
 func main() {
 	c := comparison{only: regexp.MustCompile("")}
-	flag.StringVar(&c.bin, "bin", "", "absolute path of the `directory` for builds")
+	flag.StringVar(&c.bin, "bin", "", "absolute path of the `directory` for builds (default: in the user's cache)")
 	flag.TextVar(c.only, "only", c.only, "`regexp` of the cells to run, named ID/FAULT; the page keeps the others")
 	flag.Uint64Var(&c.seed, "seed", 1+rand.Uint64N(1e6), "seed of each cell's first run")
 	flag.BoolVar(&c.resume, "resume", false, "keep all results, and run only what is missing")
@@ -61,6 +60,13 @@ func (c *comparison) run(ctx context.Context) (err error) {
 	if err := hosts.Supported(); err != nil {
 		return err
 	}
+	if c.bin == "" {
+		cache, err := os.UserCacheDir()
+		if err != nil {
+			return fmt.Errorf("%w: set -bin", err)
+		}
+		c.bin = filepath.Join(cache, "lockd-clients", "adapters")
+	}
 	if err := build(ctx, c.bin, true); err != nil {
 		return err
 	}
@@ -72,11 +78,7 @@ func (c *comparison) run(ctx context.Context) (err error) {
 		c.results.put(record{Versions: serverVersions(ctx, c.bin)})
 	}
 	err = c.runCells(ctx, cells)
-	page, failed := render(c.results)
-	if failed == nil {
-		failed = os.WriteFile(pageFile, page, 0o644)
-	}
-	return errors.Join(err, failed)
+	return errors.Join(err, writePages(c.results))
 }
 
 // A cell is a trial to repeat, with its runs so far.
@@ -98,7 +100,7 @@ func (c *comparison) plan(ctx context.Context) (cells []cell, err error) {
 			if t.Service.Name == "" {
 				service, err := blackbox.Describe(ctx, t.Program)
 				if err != nil {
-					return nil, fmt.Errorf("%s (make deps WITH=others installs what it needs): %w", a.id, err)
+					return nil, fmt.Errorf("%s (.ci/deps others installs what it needs): %w", a.id, err)
 				}
 				t.Service = *service
 			}

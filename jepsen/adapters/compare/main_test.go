@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +14,8 @@ import (
 	"github.com/lockd-io/lockd/jepsen/blackbox"
 )
 
+var update = flag.Bool("update", false, "regenerate the pages from the recorded results")
+
 func TestMain(m *testing.M) {
 	if err := os.Chdir(".."); err != nil {
 		panic(err)
@@ -20,15 +23,20 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// The page is what the results produce, and every cell has had enough runs.
+// The pages are what the results produce, and every cell has had enough runs.
 func TestPage(t *testing.T) {
 	all, err := load(resultsFile)
 	require.NoError(t, err)
-	want, err := render(all)
-	require.NoError(t, err)
-	got, err := os.ReadFile(pageFile)
-	require.NoError(t, err)
-	require.True(t, bytes.Equal(got, want), "the page is out of date: make jepsen WITH=others RESUME=1")
+	if *update {
+		require.NoError(t, writePages(all))
+	}
+	for _, page := range pages {
+		want, err := render(page.template, all)
+		require.NoError(t, err)
+		got, err := os.ReadFile(page.file)
+		require.NoError(t, err)
+		require.True(t, bytes.Equal(got, want), page.file+" is out of date: run this test with -update")
+	}
 	for _, a := range adapters("") {
 		service := all.get(a.id, "").Service
 		require.True(t, service != nil, a.id+" has no results")
@@ -75,7 +83,7 @@ func TestAdapters(t *testing.T) {
 			t.Parallel()
 			installed := exec.Command("env", path(bin), "kube-apiserver", "--version")
 			if strings.HasPrefix(a.id, "kubernetes") && installed.Run() != nil {
-				t.Log("NOT TRIED: kube-apiserver is not installed; see make deps WITH=others")
+				t.Log("NOT TRIED: kube-apiserver is not installed; see .ci/deps others")
 				return
 			}
 			r := runBriefly(t, blackbox.Trial{Program: a.program(bin)}, "none")

@@ -3,8 +3,9 @@ package main
 import (
 	"bytes"
 	"cmp"
-	_ "embed"
+	"embed"
 	"fmt"
+	"os"
 	"strings"
 	"text/template"
 
@@ -12,8 +13,17 @@ import (
 	"github.com/lockd-io/lockd/jepsen/driver"
 )
 
-//go:embed page.tmpl
-var pageTemplate string
+//go:embed *.tmpl
+var templates embed.FS
+
+// pages lists the generated files: the summary, and the figures and timelines that it links to.
+var pages = []struct{ template, file string }{
+	{"page.tmpl", rootModule + "/docs/reference/comparison.md"},
+	{"results.tmpl", "compare/results.md"},
+}
+
+// detailsLink leads from the first page to the second.
+const detailsLink = "../../jepsen/adapters/compare/results.md"
 
 // A row is a service, as the template sees it.
 type row struct {
@@ -29,15 +39,30 @@ type summary struct {
 	Runs, Seen int    // Seen runs had the verdict
 }
 
-func render(all results) ([]byte, error) {
+func writePages(all results) error {
+	for _, page := range pages {
+		text, err := render(page.template, all)
+		if err != nil {
+			return err
+		}
+		if err := os.WriteFile(page.file, text, 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// render executes the template with this name.
+func render(name string, all results) ([]byte, error) {
 	page := struct {
 		Rows             []row
 		Faults           []blackbox.Fault
 		Versions         []string
 		TTL, Stall       float64
 		Clients, AllRuns int
+		Details          string
 	}{Faults: blackbox.Faults(), Versions: all.get("", "").Versions, TTL: ttl.Seconds(),
-		Stall: blackbox.StallTimeout.Seconds(), Clients: blackbox.Clients}
+		Stall: blackbox.StallTimeout.Seconds(), Clients: blackbox.Clients, Details: detailsLink}
 	for _, a := range adapters("") {
 		known := all.get(a.id, "")
 		if known.Service == nil {
@@ -52,10 +77,10 @@ func render(all results) ([]byte, error) {
 		}
 		page.Rows = append(page.Rows, r)
 	}
-	t, err := template.New("page").Funcs(template.FuncMap{
+	t, err := template.New(name).Funcs(template.FuncMap{
 		"join":    strings.Join,
 		"seconds": func(millis int64) string { return fmt.Sprintf("%.1f s", float64(millis)/1000) },
-	}).Parse(pageTemplate)
+	}).ParseFS(templates, name)
 	if err != nil {
 		return nil, err
 	}
@@ -99,11 +124,11 @@ func (r row) With(verdict blackbox.Verdict) string {
 			continue
 		}
 		if c.Fault == blackbox.Faults()[0].Name && c.Anchor != "" {
-			return fmt.Sprintf("[no fault at all](#%s), and %d of the faults", c.Anchor, r.Count(verdict)-1)
+			return fmt.Sprintf("[no fault at all](%s#%s), and %d of the faults", detailsLink, c.Anchor, r.Count(verdict)-1)
 		}
 		text := c.Fault
 		if c.Anchor != "" {
-			text = fmt.Sprintf("[%s](#%s)", text, c.Anchor)
+			text = fmt.Sprintf("[%s](%s#%s)", text, detailsLink, c.Anchor)
 			if c.Fenced {
 				text += "†"
 			}

@@ -50,7 +50,7 @@ func (a adapter) program(bin string) driver.Options {
 	return driver.Options{Command: []string{"sh", "-c", "exec " + a.command}, Env: []string{path(bin), "PYTHONPATH=."}}
 }
 
-// path puts the patched builds first. `make deps WITH=others` installs kube-apiserver next to bin.
+// path puts the patched builds first. `.ci/deps others` installs kube-apiserver next to bin.
 func path(bin string) string {
 	return "PATH=" + bin + ":" + os.Getenv("PATH") + ":/usr/sbin:" + filepath.Join(bin, "../kubernetes/bin")
 }

@@ -27,7 +27,7 @@ func main() {
 		"recommended": variant("etcd, recommended", advice, ":2379", true, "The holder also tests `IsOwner` in a "+
 			"transaction before each update. Backups are restored with `etcdutl snapshot restore --bump-revision "+
 			"--mark-compacted`.").WithScript(3, "etcd/server.sh", "leader", "backup", "restore"),
-		"lockd": variant("lockd, etcd protocol", "etcd.md", ":7600", false, "`concurrency.Mutex`, used until the "+
+		"lockd": variant("lockd, etcd protocol", "../guide/etcd.md", ":7600", false, "`concurrency.Mutex`, used until the "+
 			"session is done.").WithScript(3, "lockd/server.sh", "leader"),
 	})
 }

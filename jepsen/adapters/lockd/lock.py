@@ -22,5 +22,5 @@ class Lock:
 
 
 adapter.serve({"default": ({
-    "name": "lockd, Python", "advice": "python.md", "settings": "The Python client, on the stream protocol.",
+    "name": "lockd, Python", "advice": "../guide/python.md", "settings": "The Python client, on the stream protocol.",
     **adapter.script(3, "lockd/server.sh", "leader")}, Lock)}, lockd.Error)

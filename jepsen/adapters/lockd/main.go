@@ -26,18 +26,19 @@ func main() {
 	adapters.Serve(map[string]adapters.Variant{
 		"default": variant("lockd", "guarantees.md", cluster, "Three nodes. The Go client, which tests `Grant.Valid` "+
 			"before each update.").WithScript(3, script, "leader"),
-		"recommended": variant("lockd, recommended", "operating.md#recover-from-quorum-loss", cluster, "The same, but "+
-			"backups are restored with `lockd snapshot restore`.").WithScript(3, script, "leader", "backup", "restore"),
+		"recommended": variant("lockd, recommended", "../operate/runbook.md#recover-from-quorum-loss", cluster,
+			"The same, but backups are restored with `lockd snapshot restore`.").
+			WithScript(3, script, "leader", "backup", "restore"),
 		"http": variant("lockd, HTTP", "http.md", connectHTTP, "A lock with `max_hold_ms` and an idempotency key, "+
 			"renewed with `extend`.").WithScript(3, script, "leader"),
-		"local": variant("lockd, host-local", "backends.md", open("local://"+os.Getenv("DATA"), "", ""),
+		"local": variant("lockd, host-local", "../guide/backends.md", open("local://"+os.Getenv("DATA"), "", ""),
 			"The Go client on a shared directory, without a server or a TTL."),
-		"redis": variant("lockapi on Redis", "backends.md", open("redis://", ":6379", ""),
+		"redis": variant("lockapi on Redis", "../guide/backends.md", open("redis://", ":6379", ""),
 			"lockd's Go client, with its locks in one Redis server that saves snapshots only.").
 			WithScript(1, "redis/server.sh"),
-		"redlock": variant("lockapi on Redlock", "backends.md", open("redis://", ":6379", "?mode=redlock"),
+		"redlock": variant("lockapi on Redlock", "../guide/backends.md", open("redis://", ":6379", "?mode=redlock"),
 			"The same on five such servers.").WithScript(5, "redis/server.sh"),
-		"etcd": variant("lockapi on etcd", "backends.md", open("etcd://", ":2379", ""),
+		"etcd": variant("lockapi on etcd", "../guide/backends.md", open("etcd://", ":2379", ""),
 			"The same on three etcd members.").WithScript(3, "etcd/server.sh", "leader"),
 	})
 }

@@ -32,7 +32,7 @@ func main() {
 		"redlock": variant("Redlock", advice, "redsync on five such servers. They restart without the delay of one "+
 			"TTL that the vendor requires without persistence.", connect).WithScript(5, "redis/server.sh"),
 		"redlock-recommended": variant("Redlock, recommended", advice, aof, connect).WithScript(5, durable),
-		"lockd": variant("lockd, Redis protocol", "redis.md", "redsync with renewal, connected to any node. Tokens "+
+		"lockd": variant("lockd, Redis protocol", "../guide/redis.md", "redsync with renewal, connected to any node. Tokens "+
 			"from `LOCKD.FENCE`.", connectLockd).WithScript(3, "lockd/server.sh", "leader"),
 	})
 }
