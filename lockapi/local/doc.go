@@ -4,7 +4,7 @@
 //	client, err := lockapi.Open(ctx, "local:///run/locks", lockapi.Options{})
 //
 // /run is visible to all processes and is not cleaned up. Only root can create the directory there;
-// docs/operate/runbook.md explains how to share it with other users. The package targets Linux. It
+// docs/guide/backends.md explains how to share it with other users. The package targets Linux. It
 // compiles for macOS, but is untested there.
 //
 // It runs the same state machine as a cluster, with FIFO queues, fencing tokens, shared locks,

@@ -202,7 +202,7 @@ func checkAccessible(t *testing.T, b *browser, loaded, dialog string) {
 	}
 	axe, err := os.ReadFile(path)
 	if err != nil {
-		t.Fatalf("make deps WITH=browser installs it: %v", err)
+		t.Fatalf(".ci/deps browser installs it: %v", err)
 	}
 	// the policy forbids what axe does
 	if _, err := chromedp.Call(b.ctx, page.SetBypassCSP, page.SetBypassCSPParams{Enabled: true}); err != nil {

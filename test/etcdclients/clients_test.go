@@ -45,7 +45,7 @@ func clients(t *testing.T) []client {
 	known := func(version string, err error) string {
 		t.Helper()
 		if err != nil {
-			t.Fatalf("%v: make deps WITH=clients installs what is needed", err)
+			t.Fatalf("%v: .ci/deps clients installs what is needed", err)
 		}
 		return " " + version
 	}

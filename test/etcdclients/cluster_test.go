@@ -19,7 +19,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/servers"
 )
 
-// cached returns the path of a program installed by make deps WITH=clients: etcd 3.7 in etcd, or
+// cached returns the path of a program installed by .ci/deps clients: etcd 3.7 in etcd, or
 // Debian's server in etcd-server.
 func cached(t *testing.T, path ...string) string {
 	t.Helper()

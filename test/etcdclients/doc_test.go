@@ -1,6 +1,8 @@
 // Package etcdclients runs unmodified etcd lock clients against etcd 3.4, etcd 3.7 and a lockd
-// cluster. Install them with `make deps WITH=clients`, and run the tests, which are behind the
-// build tag `clients`, with `make test-with WITH=etcd-clients`.
+// cluster. Install them and run the tests with:
+//
+//	.ci/deps clients
+//	go test -tags clients -timeout 0 ./test/etcdclients
 //
 // TestAnswers sends the same edge cases to each server and compares the responses with
 // testdata/answers.txt. To add a case, write a function, add it to the table in its file, and run

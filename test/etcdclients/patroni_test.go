@@ -73,7 +73,7 @@ type patroniServers struct {
 	servers map[int]*postgres
 }
 
-// unpackPatroni unpacks the packages that make deps WITH=clients downloaded. Installing them would
+// unpackPatroni unpacks the packages that .ci/deps clients downloaded. Installing them would
 // start servers.
 func unpackPatroni(t *testing.T) *patroniServers {
 	t.Helper()
@@ -82,7 +82,7 @@ func unpackPatroni(t *testing.T) *patroniServers {
 	t.Cleanup(func() { _ = os.RemoveAll(home) })
 	packages, _ := filepath.Glob(cached(t, "patroni", "*.deb"))
 	if len(packages) == 0 {
-		t.Fatal("there are no packages of Patroni and PostgreSQL: make deps WITH=clients gets them")
+		t.Fatal("there are no packages of Patroni and PostgreSQL: .ci/deps clients gets them")
 	}
 	for _, one := range packages {
 		if out, err := exec.Command("dpkg-deb", "--extract", one, home).CombinedOutput(); err != nil {

@@ -1,6 +1,8 @@
 // Package redisclients runs unmodified Redis lock clients against redis-server and a lockd cluster,
-// and compares what their callers see. Install the clients with `make deps WITH=clients`, and run
-// the tests, which are behind the build tag `clients`, with `make test-with WITH=clients`.
+// and compares what their callers see. Install the clients and run the tests with:
+//
+//	.ci/deps clients
+//	go test -tags clients -timeout 0 ./test/redisclients -run TestClients
 //
 // Each client has a program that uses it as its README shows. To add one, write the program, add a
 // row to a table (go_test.go, python_test.go, php_test.go, npm_test.go), and run the test with
@@ -21,7 +23,7 @@
 // errors are printed to stderr.
 //
 // The failover programs use Redis clients that know all of a cluster's nodes, while
-// `make test-with WITH=failover` kills leaders:
+// TestFailover kills leaders:
 //
 //	PROGRAM CLIENT HOST:PORT,... KEY    Until killed, sets a random key from KEY-0 to KEY-31
 //	                                    for 30 seconds if it is free, and releases it after

@@ -9,7 +9,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
-// npmClients are the programs in node/. make deps WITH=clients installs their packages.
+// npmClients are the programs in node/. .ci/deps clients installs their packages.
 func npmClients(t *testing.T) []client {
 	modules, err := installed.Cached("node", "node_modules")
 	require.NoError(t, err)

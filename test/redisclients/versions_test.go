@@ -17,7 +17,7 @@ func (c client) title(t *testing.T) string {
 	for _, l := range c.libraries {
 		version, err := c.version(l.packaged)
 		if err != nil {
-			t.Fatalf("%s: %v: make deps WITH=clients installs it", l.packaged, err)
+			t.Fatalf("%s: %v: .ci/deps clients installs it", l.packaged, err)
 		}
 		parts = append(parts, l.name+" "+version)
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
-var hostileFor = flag.Duration("lasts", 20*time.Second, "how long TestHostileClients sends hostile requests")
+var hostileFor = flag.Duration("duration", 20*time.Second, "how long TestHostileClients sends hostile requests")
 
 // Sixteen clients lock and count while another, restricted to its own names, sends anything that
 // the protocols allow. No node exits, and no lock or increment is lost. The slowest cycle is only

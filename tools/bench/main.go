@@ -1,12 +1,12 @@
 // Command bench runs the benchmarks that need no third-party Go lock library:
 //
-//	speed before  this tree against an earlier commit; fails on a regression
-//	speed cached  cached locks against ordinary ones
-//	speed etcd    lockd against etcd, and lockapi/etcd against etcd's own client
-//	speed python  the Python client against redis-py's Lock
-//	speed secure  the cost of TLS and of a policy
+//	bench before  this tree against an earlier commit; fails on a regression
+//	bench cached  cached locks against ordinary ones
+//	bench etcd    lockd against etcd, and lockapi/etcd against etcd's own client
+//	bench python  the Python client against redis-py's Lock
+//	bench secure  the cost of TLS and of a policy
 //
-// Run it with make bench WITH=before, and so on.
+// `make bench` runs the first. For the others, run `make build` and `go run ./tools/bench NAME`.
 package main
 
 import (
@@ -27,7 +27,7 @@ func main() {
 		"before": before, "cached": cached, "etcd": etcd, "python": python, "secure": secure,
 	}
 	if len(os.Args) < 2 || programs[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: speed before|cached|etcd|python|secure [FLAG...]")
+		fmt.Fprintln(os.Stderr, "usage: bench before|cached|etcd|python|secure [FLAG...]")
 		os.Exit(2)
 	}
 	harness.Main(programs[os.Args[1]], os.Args[2:])

@@ -44,7 +44,7 @@ func python(ctx context.Context, e *harness.Env) error {
 	versions, err := b.run(ctx,
 		`import platform, redis; print(f"Python {platform.python_version()}, redis-py {redis.__version__}")`)
 	if err != nil {
-		return fmt.Errorf("%w(make deps WITH=clients installs redis-py)", err)
+		return fmt.Errorf("%w(.ci/deps clients installs redis-py)", err)
 	}
 	fmt.Fprintf(e.Out, "%s\n", versions)
 	return e.Print(ctx,

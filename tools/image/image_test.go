@@ -14,7 +14,7 @@ import (
 )
 
 // TestImage builds the image from the source, as a release does, and runs it. It needs root, crun,
-// skopeo and ip (make deps WITH=image).
+// skopeo and ip (.ci/deps image).
 func TestImage(t *testing.T) {
 	archives := []string{pack(t, runtime.GOARCH, "../..", "./cmd/lockd")}
 	for _, other := range []string{"amd64", "arm64"} {

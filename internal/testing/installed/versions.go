@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// Cached returns a path in the directory where `make deps WITH=clients` puts software that is not a
+// Cached returns a path in the directory where `.ci/deps clients` puts software that is not a
 // Debian package.
 func Cached(path ...string) (string, error) {
 	cache, err := os.UserCacheDir()

@@ -29,7 +29,7 @@ func Launch(t *testing.T, command ...string) *Process {
 	p.command.Stdout, p.command.Stderr = &p.said, &p.said
 	p.command.WaitDelay = time.Second
 	if err := p.command.Start(); err != nil {
-		t.Fatalf("%v: make deps WITH=clients installs what is needed", err)
+		t.Fatalf("%v: .ci/deps clients installs what is needed", err)
 	}
 	go func() {
 		defer close(p.ended)

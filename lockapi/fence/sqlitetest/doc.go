@@ -1,3 +1,5 @@
 // Package sqlitetest tests fence.Table with SQLite. It is a separate module so that lockd's users
-// do not depend on the driver. Run it with make test-with WITH=sql.
+// do not depend on the driver. Run it with:
+//
+//	go test -C lockapi/fence/sqlitetest
 package sqlitetest

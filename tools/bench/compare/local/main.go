@@ -2,7 +2,9 @@
 // shared memory, and SQLite. These locks exclude processes rather than goroutines, so its clients
 // are processes that count in shared memory, which also verifies mutual exclusion.
 //
-// It needs Linux, gcc and a tmpfs. Run it with make bench WITH=local.
+// It needs Linux, gcc and a tmpfs. Run it with:
+//
+//	go run -C tools/bench/compare ./local
 package main
 
 import (

@@ -1,5 +1,8 @@
 // Command redis compares lockd's Redis port with a redis-server that fsyncs every command, and
-// lockapi/redis with other Redis lock libraries. Run it with make bench WITH=redis.
+// lockapi/redis with other Redis lock libraries. Run it with:
+//
+//	make build
+//	go run -C tools/bench/compare ./redis -lockd=$PWD/bin/lockd
 package main
 
 import (

@@ -17,7 +17,7 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/internal/data/datatest"
 )
 
-var lasts = flag.Duration("lasts", 10*time.Second, "for how long TestGenerated compares scripts")
+var duration = flag.Duration("duration", 10*time.Second, "for how long TestGenerated compares scripts")
 
 // TestGenerated runs random scripts in sequence, and compares the replies and keys with a Redis
 // server's.
@@ -28,7 +28,7 @@ func TestGenerated(t *testing.T) {
 	seed, n := rand.Uint64(), 0
 	keys, arguments := []string{"k0", "k1", "k2"}, []string{"me", "you", "100000", "2"}
 	w := datatest.World{}
-	for until := time.Now().Add(*lasts); time.Now().Before(until); n++ {
+	for until := time.Now().Add(*duration); time.Now().Before(until); n++ {
 		if n%50 == 0 {
 			client.FlushAll(t.Context())
 			clear(w)
