@@ -59,7 +59,7 @@ test-race: ## concurrent packages under the race detector; fails below 85% cover
 
 test-system: deps/etcd ## real processes under kills and pauses (root)
 	@mkdir -p bin
-	$(GO) test -tags system -count=1 -parallel 5 -timeout 40m -v ./test/system/... ./jepsen/hosts ./jepsen/blackbox | tee bin/system.log || { .ci/failures bin/system.log; exit 1; }
+	$(GO) test -tags system -count=1 -parallel 5 -timeout 40m -v ./test/system/... ./internal/netns ./jepsen/internal/blackbox | tee bin/system.log || { .ci/failures bin/system.log; exit 1; }
 
 mutants: ## gremlins' mutants of the packages PKG, or of the lines that differ from main; fails if under 90 % are killed: HELP=1
 	@$(GO) run ./tools/mutate mutants $(flags)

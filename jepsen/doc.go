@@ -1,15 +1,14 @@
-// Package jepsen tests lock services in the style of Jepsen. Clients exercise a service (package
-// workload) and record every call and response (history). Checkers compare the history with what a
-// lock service is allowed to do (model, verdict), and a report visualizes it (report). None of this
-// is specific to lockd: it works with any backend.Backend.
+// Package jepsen tests lock services in the style of Jepsen: clients record every call and
+// response, and checkers decide whether a correct service could have produced that history. It is
+// the library behind `lockd jepsen`, and most of it works with any lock service.
 //
-// The tests in this package run against real lockd processes, either with injected faults (build
-// tag jepsen, package rig) or with a bug planted in the code (build tag planted).
+//   - [Check] checks a recorded history. Package history defines the format, and package workload
+//     has clients that record one.
+//   - [RunLoad] and [RunEngine] run a workload against a service, and check it. They inject no
+//     faults: kill or partition servers while they run.
+//   - An [Adapter] starts any lock service and tests it under faults, through a program in any
+//     language.
+//   - [Conformance] tests whether a lockd client, in any language, follows the protocol.
 //
-// Package trial tests any lock service under faults instead, through an adapter in any language
-// (driver, hosts). The module adapters uses it to compare services.
-//
-// This tree also holds the other checks of the whole project: systemtest, the architecture rules
-// (rules), mutation tests (faults), the frozen formats (frozen), and the benchmarks (harness),
-// which includes the subcommands "lockd bench" and "lockd jepsen".
+// README.md in this directory describes the checks, the workloads and the faults.
 package jepsen

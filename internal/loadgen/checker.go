@@ -3,15 +3,16 @@ package loadgen
 import (
 	"fmt"
 	"sync"
+
+	"github.com/lockd-io/lockd/internal/overlap"
 )
 
 // A grantChecker checks the grants of one name.
 type grantChecker struct {
 	name string
 
-	mu       sync.Mutex // guards the fields below
-	last     uint64     // highest token so far
-	previous *Grant     // the latest grant; nil once its release has started
+	mu    sync.Mutex // guards holds
+	holds overlap.Checker[Grant]
 }
 
 // enter checks a new grant against the earlier ones and returns any violation.
@@ -22,12 +23,13 @@ type grantChecker struct {
 func (g *grantChecker) enter(grant *Grant) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	last, before := g.last, g.previous
-	g.last, g.previous = max(last, grant.Token), grant
-	if last > 0 && grant.Token <= last && grant.Valid() {
-		return fmt.Errorf("%q was granted with token %d, after token %d", g.name, grant.Token, last)
+	hold := overlap.Hold[Grant]{Record: grant, To: overlap.Open, Token: grant.Token}
+	before, highest := g.holds.Check(hold)
+	g.holds.Add(hold)
+	if highest.Token > 0 && grant.Valid() {
+		return fmt.Errorf("%q was granted with token %d, after token %d", g.name, grant.Token, highest.Token)
 	}
-	if before != nil && before.Valid() && grant.Valid() {
+	if before.Record != nil && before.Record.Valid() && grant.Valid() {
 		return fmt.Errorf("%q is held twice: with tokens %d and %d", g.name, before.Token, grant.Token)
 	}
 	return nil
@@ -38,7 +40,5 @@ func (g *grantChecker) enter(grant *Grant) error {
 func (g *grantChecker) leave(grant *Grant) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.previous == grant {
-		g.previous = nil
-	}
+	g.holds.End(grant)
 }

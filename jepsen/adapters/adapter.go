@@ -2,7 +2,7 @@
 // a separate module so that their libraries do not become dependencies of lockd's users.
 //
 //	examples      self-contained adapters in Go, Python and shell, to copy
-//	compare       make jepsen WITH=others: runs all adapters, and writes the page
+//	compare       runs all adapters, and writes the page
 //	*/server.sh   starts and queries one of the service's servers
 //
 // This package and adapter.py implement the protocol of docs/reference/jepsen-adapters.md for the other adapters.
@@ -21,7 +21,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/driver"
+	"github.com/lockd-io/lockd/internal/driver"
 )
 
 // A Config is the content of a connect request.

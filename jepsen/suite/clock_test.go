@@ -28,8 +28,7 @@ var (
 // host.
 func TestWallClock(t *testing.T) {
 	if !*steps {
-		t.Fatal("this test steps the host's clock and restores it afterwards: run it with -clock, as make " +
-			"jepsen WITH=clock does")
+		t.Fatal("this test steps the host's clock and restores it afterwards: run it with -clock")
 	}
 	chooseSeed()
 	correct, err := readWallClock()
@@ -51,7 +50,7 @@ func TestWallClock(t *testing.T) {
 		}
 		var all figures
 		run.with(ctx, &all, func(ctx context.Context) {
-			for end := time.Now().Add(*lasts - quietTime); time.Until(end) > 0 && ctx.Err() == nil; made++ { // monotonic clock
+			for end := time.Now().Add(*duration - quietTime); time.Until(end) > 0 && ctx.Err() == nil; made++ { // monotonic clock
 				by := time.Duration(rng.Int64N(int64(2**far))) - *far
 				if rng.IntN(2) == 0 {
 					by /= 1000 // half of the steps are small

@@ -42,7 +42,7 @@ func (f *figures) add(more *figures) {
 	}
 }
 
-const powerFailure = "power fails everywhere" // a rig fault that also ends every trial
+const powerFailure = "power-failure" // a rig fault that also ends every trial
 
 // list returns the figures with their names.
 func (f *figures) list() []report.Figure {

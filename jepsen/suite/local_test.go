@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/jepsen/checker"
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/jepsen/internal/report"
 )
 
@@ -42,12 +42,12 @@ func TestLocal(t *testing.T) {
 			t.Run(name, func(t *testing.T) {
 				ext4 := (uint64(i)+*seed)%2 == 0 // alternates with the seed
 				l := newLocalTrial(t, binary, name, ext4, *seed)
-				l.run(ctx, *lasts/time.Duration(len(localWorkloads)))
+				l.run(ctx, *duration/time.Duration(len(localWorkloads)))
 				figures := l.check()
 				all.add(&figures)
 			})
 		}
-		t.Run("cached", func(t *testing.T) { checkLocalCaching(ctx, t, max(*lasts/5, localCachingMin)) })
+		t.Run("cached", func(t *testing.T) { checkLocalCaching(ctx, t, max(*duration/5, localCachingMin)) })
 		t.Logf("seed %d: %v", *seed, &all)
 		if *enough && ctx.Err() == nil {
 			all.checkEnough(t)
@@ -60,7 +60,8 @@ const localCachingMin = 12 * time.Second
 
 // checkLocalCaching runs the caching clients of the workload "together" on a lock directory.
 func checkLocalCaching(ctx context.Context, t *testing.T, lasts time.Duration) {
-	cmd := exec.CommandContext(ctx, require.Build(t, "../internal/clients/allprotocols"), "-dir", filepath.Join(t.TempDir(), "locks"),
+	cmd := exec.CommandContext(ctx, require.Build(t, "../internal/clients/allprotocols"),
+		"-dir", filepath.Join(t.TempDir(), "locks"),
 		"-quiet", quietNames, "-time", lasts.String(), "-seed", fmt.Sprint(*seed))
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	trace := runWithoutFaults(t, cmd)
@@ -89,7 +90,7 @@ func (l *localTrial) check() localFigures {
 		l.t.Errorf("undecided: %v", got.Findings)
 	}
 	if l.t.Failed() {
-		l.t.Logf("to reproduce: make jepsen SEED=%d WORKLOAD=local/%s LASTS=%v", *seed, l.workload, *lasts)
+		l.t.Logf("to reproduce: make jepsen ARGS='-seed=%d -duration=%v' WORKLOAD=local/%s", *seed, *duration, l.workload)
 		keep(l.t, l.history, &got)
 	}
 	figures := l.figures(&got)

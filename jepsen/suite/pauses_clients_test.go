@@ -70,7 +70,7 @@ type clientProcess struct {
 func startPausedClients(t *testing.T, r *testbed.Rig, dir, resource string, clientAtWork func() int) *pausedClients {
 	p := &pausedClients{
 		t: t, r: r, dir: dir, resource: resource, clientAtWork: clientAtWork, rng: rand.New(rand.NewPCG(*seed, 3)),
-		end: time.Now().Add(*lasts),
+		end: time.Now().Add(*duration),
 	}
 	t.Cleanup(p.killAll) // before the resource waits for them to disconnect
 	for i := range p.running {

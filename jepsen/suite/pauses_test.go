@@ -13,14 +13,14 @@ import (
 
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/jepsen/checker"
+	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/jepsen/internal/testbed"
 	"github.com/lockd-io/lockd/jepsen/workload"
 )
 
 // faultsBesidePauses are the cluster faults of TestPauses. They make sessions and local leases
 // expire.
-var faultsBesidePauses = []string{"pause the leader", "kill the leader", "clients do not reach the leader"}
+var faultsBesidePauses = []string{"leader-pause", "leader-kill", "leader-unreachable"}
 
 // TestPauses pauses application processes while they hold the lock and resumes them when another
 // process might hold it. No two may consider their leases valid at the same time, and the resource
@@ -91,7 +91,7 @@ func serveResource(t *testing.T) (*workload.Resource, net.Listener) {
 
 // injectFaults injects cluster faults until shortly before the end and returns their number.
 func injectFaults(t *testing.T, r *testbed.Rig, faults []testbed.Fault) int {
-	some := *lasts - calmEnd
+	some := *duration - calmEnd
 	ctx, done := context.WithTimeout(context.Background(), some)
 	defer done()
 	n := testbed.Nemesis{Rig: r, Faults: faults, Seed: *seed, FaultMax: 3 * time.Second, PauseMax: 12 * time.Second,

@@ -33,7 +33,7 @@ type plantedFault struct {
 // plantedFaults returns the faults that the suite must detect, and all faults that are marked.
 func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 	t.Helper()
-	const restarts = "kill all|kill a follower|restart one"
+	const restarts = "all-kill|follower-kill|rolling-restart"
 	all := []plantedFault{
 		{name: "second-holder", workload: "mutex"},
 		{name: "reader-joins-writer", workload: "rwlock"},
@@ -50,8 +50,8 @@ func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 		{name: "keepalive-ignored", workload: "etcd"},
 		{name: "snapshot-drops-waiters", workload: "mixed", faults: restarts},
 		{name: "snapshot-drops-grants", workload: "mixed", faults: restarts},
-		{name: "ack-before-fsync", workload: "mixed", faults: "power fails everywhere"},
-		{name: "stale-read", workload: "mutex", faults: "cut .* off"},
+		{name: "ack-before-fsync", workload: "mixed", faults: "power-failure"},
+		{name: "stale-read", workload: "mutex", faults: "leader-partition|server-partition"},
 		{name: "unknown-reported-as-failure", workload: "mutex", clients: true, timeout: 5 * time.Millisecond},
 		{name: "local-lease-never-expires", workload: "engine", clients: true, paused: true},
 		{name: "recall-ignored", workload: together, clients: true},
@@ -65,10 +65,10 @@ func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 		{name: "gate-ignores-holder", workload: together, only: "prefix|^lockapi$|^HTTP$|fenced"},
 		{name: "job-runs-twice", workload: together, only: "job"},
 		{name: "job-runs-overlap", workload: together, only: "job"},
-		{name: "floor-ignored", workload: loss, faults: "from old disks"},
-		{name: "floor-spares-sessions", workload: loss, faults: "all disks are lost"},
-		{name: "floor-spares-grants", workload: loss, faults: "all disks are lost"},
-		{name: "rolled-back-session-renewed", workload: loss, faults: "from old disks"},
+		{name: "floor-ignored", workload: loss, faults: "all-disks-old"},
+		{name: "floor-spares-sessions", workload: loss, faults: "all-disks-lost"},
+		{name: "floor-spares-grants", workload: loss, faults: "all-disks-lost"},
+		{name: "rolled-back-session-renewed", workload: loss, faults: "all-disks-old"},
 		{name: "python-lease-from-response", workload: together, language: "Python"},
 		{name: "javascript-lease-from-response", workload: together, language: "JavaScript"},
 		{name: "order-lock-stolen", workload: "mutex"},

@@ -39,14 +39,15 @@ func (p *plantedFault) command() string {
 		text = "make jepsen WORKLOAD=" + p.workload
 	}
 	if p.workload == together {
-		text = "make jepsen WORKLOAD=together CLIENTS=" + cmp.Or(p.language, "cached")
+		text = "make jepsen WORKLOAD=together ARGS=-clients=" + cmp.Or(p.language, "cached")
 	}
 	if p.only != "" {
-		text = fmt.Sprintf("make jepsen WORKLOAD=together CLIENTS='%s'", strings.ReplaceAll(p.only, "|", `\|`))
+		text = fmt.Sprintf(`make jepsen WORKLOAD=together ARGS='-clients="%s"'`,
+			strings.NewReplacer("|", `\|`, "$", "$$").Replace(p.only))
 	}
 	if p.faults != "" {
 		// A Markdown table needs bars escaped, even in code spans.
-		text = fmt.Sprintf("make jepsen WORKLOAD=%s ONLY=\"%s\"", p.workload, strings.ReplaceAll(p.faults, "|", `\|`))
+		text = fmt.Sprintf(`make jepsen WORKLOAD=%s ARGS='-only="%s"'`, p.workload, strings.ReplaceAll(p.faults, "|", `\|`))
 	}
 	if p.timeout > 0 {
 		text += fmt.Sprintf(" --timeout %v", p.timeout)
@@ -79,7 +80,9 @@ func (p *plantedFault) durations() []time.Duration {
 
 // TestPlanted is a mutation test of the suite. It plants faults in lockd one at a time, and checks
 // that real clients detect each one and find nothing in an unmodified build. It prints a table.
+// Each fault has its own cluster, and -parallel says how many run at a time.
 func TestPlanted(t *testing.T) {
+	t.Parallel()
 	all := selected(t, false)
 	if len(all) == 0 {
 		return
@@ -90,31 +93,43 @@ func TestPlanted(t *testing.T) {
 	if slices.ContainsFunc(all, func(p plantedFault) bool { return p.isTraced() }) {
 		buildTogether = planter(t, all, "./jepsen/internal/clients/allprotocols")
 	}
+	unchangedTogether := buildTogether(t, overlay.None)
 	// clients returns the program that runs p's workload, with a fault or none.
 	clients := func(t *testing.T, p plantedFault, fault int) string {
-		if p.isTraced() {
+		switch {
+		case p.isTraced() && fault == overlay.None:
+			return unchangedTogether
+		case p.isTraced():
 			return buildTogether(t, fault)
+		case fault == overlay.None:
+			return unchanged
+		default:
+			return build(t, fault)
 		}
-		return build(t, fault)
 	}
 	checked := make(map[string]bool)
 	for _, p := range all {
 		if what := p.command(); !checked[what] {
 			checked[what] = true
-			t.Run("nothing/"+what, func(t *testing.T) { checkBaseline(t, p, unchanged, clients(t, p, overlay.None)) })
+			t.Run("nothing/"+what, func(t *testing.T) {
+				t.Parallel()
+				checkBaseline(t, p, unchanged, clients(t, p, overlay.None))
+			})
 		}
 	}
 	fmt.Println("| broken | in | command | caught after | how it shows |\n|---|---|---|---|---|")
 	for i, p := range all {
 		t.Run(p.name, func(t *testing.T) {
+			server, client := unchanged, clients(t, p, overlay.None)
 			switch {
-			case p.language != "":
-				checkCaught(t, p, unchanged, clients(t, p, overlay.None))
+			case p.language != "": // runLanguage plants it
 			case p.clients:
-				checkCaught(t, p, unchanged, clients(t, p, i))
+				client = clients(t, p, i)
 			default:
-				checkCaught(t, p, build(t, i), clients(t, p, overlay.None))
+				server = build(t, i)
 			}
+			t.Parallel() // after the build, so that builds do not overlap
+			checkCaught(t, p, server, client)
 		})
 	}
 }

@@ -21,7 +21,7 @@ func (run *trial) startProtocolClients(p *protocol) func(context.Context) client
 	require.NoError(t, err)
 	defer recorded.Close()
 	var stderr bytes.Buffer
-	cmd := run.rig.Command(context.Background(), p.command(t, run.rig.Endpoints(), *seed, *lasts)...)
+	cmd := run.rig.Command(context.Background(), p.command(t, run.rig.Endpoints(), *seed, *duration)...)
 	cmd.Stdout, cmd.Stderr = recorded, &stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	began := time.Now()

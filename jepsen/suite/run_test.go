@@ -72,8 +72,8 @@ func (run *trial) with(ctx context.Context, all *figures, disturb func(context.C
 	t := run.t
 	defer func() { // runs even if the cluster does not recover
 		if t.Failed() {
-			t.Logf("to reproduce: make jepsen SEED=%d WORKLOAD=%s LASTS=%v; REPORT=DIR keeps the logs of the nodes",
-				*seed, run.workload, *lasts)
+			t.Logf("to reproduce: make jepsen ARGS='-seed=%d -duration=%v' WORKLOAD=%s; -report=DIR keeps the logs",
+				*seed, *duration, run.workload)
 		}
 	}()
 	require.NoError(t, os.MkdirAll(run.dir, 0o700))
@@ -119,8 +119,8 @@ func (run *trial) with(ctx context.Context, all *figures, disturb func(context.C
 	run.page.Title, run.page.Service, run.page.Verdict, run.page.Findings = "lockd, "+run.workload, "lockd", got.Verdict,
 		got.Findings
 	run.page.Findings = append(run.page.Findings, findingsOf(agreed)...)
-	run.page.Facts = append(run.page.Facts, fmt.Sprintf("to reproduce: make jepsen SEED=%d WORKLOAD=%s LASTS=%v",
-		*seed, run.workload, *lasts))
+	run.page.Facts = append(run.page.Facts, fmt.Sprintf("to reproduce: make jepsen ARGS='-seed=%d -duration=%v' WORKLOAD=%s",
+		*seed, *duration, run.workload))
 	run.page.Clients, run.page.Figures, run.page.Outcomes = trialClients, sum.list(), got.Outcomes
 	run.writeReport()
 }
@@ -141,7 +141,7 @@ func (run *trial) startClients() func(context.Context) clientResult {
 		load = "mixed"
 	}
 	ttl := "1s" // short, so that many expire
-	limit := *lasts
+	limit := *duration
 	if load == "engine" {
 		ttl = "4s"         // these clients should keep their locks
 		limit += time.Hour // they are interrupted below
@@ -183,7 +183,7 @@ func (run *trial) startClients() func(context.Context) clientResult {
 // injectFaults injects faults and finishes with a power failure on all nodes.
 func (run *trial) injectFaults(ctx context.Context, faults []testbed.Fault) []testbed.Event {
 	t := run.t
-	some := *lasts - quietTime
+	some := *duration - quietTime
 	ctx, done := context.WithTimeout(ctx, some)
 	defer done()
 	faultMax := 4 * time.Second

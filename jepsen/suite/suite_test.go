@@ -22,7 +22,7 @@ import (
 
 var (
 	seed      = flag.Uint64("seed", 0, "seed for faults and clients; 0 picks a random one")
-	lasts     = flag.Duration("lasts", 150*time.Second, "how long each workload runs")
+	duration  = flag.Duration("duration", 150*time.Second, "how long each workload runs")
 	hours     = flag.Float64("hours", 0, "repeat all workloads with successive seeds for this many hours")
 	nodeCount = flag.Int("nodes", 3, "initial number of nodes")
 	only      = flag.String("only", "", "regexp of the faults to inject")

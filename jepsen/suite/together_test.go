@@ -17,19 +17,19 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/jepsen/checker"
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/jepsen/internal/testbed"
 )
 
-// defaultFaults returns a workload's default faults, or nil for all. ONLY can select any fault.
+// defaultFaults returns a workload's default faults, or nil for all. -only can select any fault.
 func defaultFaults(workload string) []string {
 	switch workload {
 	case together:
 		return []string{
-			"kill the leader", "pause a follower", "pause the leader", "cut the leader off",
-			"a replaced node comes back with its old disk",
-			"a node is replaced, and then another disk is lost", "the leader's log output blocks", testbed.LostAndRestored,
+			"leader-kill", "follower-pause", "leader-pause", "leader-partition",
+			"old-disk-returns",
+			"disk-loss-after-replace", "blocked-log", testbed.LostAndRestored,
 		}
 	case loss:
 		return []string{testbed.AllDisksLost, testbed.AllDisksOld}
@@ -137,8 +137,10 @@ func (run *trial) togetherCommand(flags ...string) *exec.Cmd {
 		flags = append(flags, "-clients", "../../clients")
 	}
 	return run.rig.Command(context.Background(), append([]string{
-		require.Build(run.t, "../internal/clients/allprotocols"), "-endpoints", run.rig.Endpoints(), "-names", strings.Join(togetherNames(), ","),
-		"-quiet", quietNames, "-lockd", run.binary, "-time", lasts.String(), "-seed", fmt.Sprint(*seed), "-only", *clients,
+		require.Build(run.t, "../internal/clients/allprotocols"), "-endpoints", run.rig.Endpoints(),
+		"-names", strings.Join(togetherNames(), ","),
+		"-quiet", quietNames, "-lockd", run.binary, "-time", duration.String(), "-seed", fmt.Sprint(*seed),
+		"-only", *clients,
 	}, flags...)...)
 }
 
@@ -180,7 +182,8 @@ func (run *trial) endEmbedded(clients *exec.Cmd) {
 		return
 	}
 	_ = clients.Process.Signal(syscall.SIGHUP)
-	for run.rig.Get(context.Background(), &testbed.Node{Address: run.rig.ClientsHost() + ":7600"}, "/healthz").Run() == nil {
+	embedded := &testbed.Node{Address: run.rig.ClientsHost() + ":7600"}
+	for run.rig.Get(context.Background(), embedded, "/healthz").Run() == nil {
 		time.Sleep(100 * time.Millisecond)
 	}
 }
@@ -227,7 +230,7 @@ func (run *trial) reportTallies(trace *history.Trace) {
 	if run.workload == loss {
 		all = append(all, lossTallies(trace)...)
 	}
-	full := *lasts >= talliedAfter && *clients == "" && *only == "" && *lockd == "" && !run.broken
+	full := *duration >= talliedAfter && *clients == "" && *only == "" && *lockd == "" && !run.broken
 	for _, n := range all {
 		run.t.Log(n)
 		run.page.Facts = append(run.page.Facts, n.String())
@@ -257,7 +260,7 @@ func (run *trial) addFaults(trace *history.Trace, began time.Time) {
 		}
 		healthy.From = max(healthy.From, at(end))
 	}
-	healthy.To = min(clock, at(began.Add(*lasts)))
+	healthy.To = min(clock, at(began.Add(*duration)))
 	if !run.broken && healthy.From < healthy.To {
 		trace.Events = append(trace.Events, healthy)
 	}

@@ -3,11 +3,10 @@ package workload_test
 import (
 	"context"
 	"fmt"
-	"os"
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/checker"
+	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/workload"
 	"github.com/lockd-io/lockd/lockapi"
@@ -43,13 +42,10 @@ func ExampleLeases() {
 	record := history.NewRecorder()
 	load.Run(context.Background(), record)
 
-	found := checker.Linearizable(record.History(), time.Minute)
+	found := jepsen.Check(record.History(), time.Minute)
 	fmt.Println(found.Verdict)
 	for _, finding := range found.Findings {
 		fmt.Println(finding)
-	}
-	if found.Drawn() {
-		_, _ = found.Picture(os.Stderr)
 	}
 	// Output: pass
 }

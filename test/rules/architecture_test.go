@@ -32,7 +32,8 @@ const topLevel = 60
 var layers = []layer{
 	// Its hostile clients speak raw gRPC.
 	{60, "test", []string{"golang.org/x/sys/unix", "go.etcd.io/etcd/api/v3", "google.golang.org/grpc"}},
-	{60, "jepsen", nil},
+	{60, "jepsen/suite", nil},
+	{60, "jepsen/internal/clients", nil},
 	{60, "tools/mutate", nil},
 	{60, "tools/bench", []string{"go.etcd.io/etcd/client/v3"}},
 	{43, "internal/loadgen", nil},
@@ -66,15 +67,21 @@ var layers = []layer{
 	{45, "internal/testing/redistest", []string{"github.com/redis/go-redis/v9"}},
 	{5, "internal/testing/installed", nil},
 	{50, "internal/testing/overlay", nil},
-	{35, "jepsen/conformance", nil},
-	{35, "jepsen/blackbox", nil},
-	{30, "jepsen/checker", []string{"github.com/anishathalye/porcupine"}},
+	{41, "jepsen", nil},
+	{35, "jepsen/internal/conformance", nil},
+	{35, "jepsen/internal/blackbox", nil},
+	{30, "jepsen/internal/checker", []string{"github.com/anishathalye/porcupine"}},
 	{20, "jepsen/internal/model", nil},
 	{20, "jepsen/internal/report", nil},
 	{20, "jepsen/workload", nil},
 	{10, "jepsen/history", []string{"golang.org/x/sys/unix"}},
-	{10, "jepsen/driver", nil},
-	{10, "jepsen/hosts", []string{"golang.org/x/sys/unix"}},
+	{20, "jepsen/internal/nemesis", nil},
+	{10, "jepsen/internal/volume", []string{"golang.org/x/sys/unix"}},
+	{10, "internal/overlap", nil},
+	{10, "internal/statelog", nil},
+	{10, "internal/testing/etcdclient", []string{"go.etcd.io/etcd/client/v3", "go.uber.org/zap"}},
+	{10, "internal/driver", nil},
+	{10, "internal/netns", []string{"golang.org/x/sys/unix"}},
 
 	// A node and its parts. Parts at the same level do not import each other: the node connects
 	// them.
@@ -385,7 +392,7 @@ func TestRefusals(t *testing.T) {
 		{file: "transport", imports: "github.com/hashicorp/raft", test: true, refused: true},
 		{file: "transport/rpc", imports: module + "/transport"},
 		{file: "transport/rpc", imports: module + "/transport/web", refused: true},
-		{file: "cmd/lockd", imports: module + "/jepsen", test: true, refused: true},
+		{file: "cmd/lockd", imports: module + "/jepsen/suite", test: true, refused: true},
 		{file: "jepsen", imports: module + "/cluster"},
 	} {
 		why := refusal(layerOf(c.file), &source{dir: c.file, test: c.test}, c.imports)

@@ -10,7 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/jepsen/checker"
+	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -94,7 +94,7 @@ func (s *scenario) observe(client int, g *lockapi.Grant, long time.Duration) his
 // checkExclusion reports leases that contradict each other.
 func (s *scenario) checkExclusion(leases ...history.LocalLease) {
 	s.t.Helper()
-	for _, f := range checker.MutualExclusion(leases) {
+	for _, f := range jepsen.CheckLeases(leases) {
 		s.t.Error(f)
 	}
 	for _, b := range leases {

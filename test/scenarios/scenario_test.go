@@ -10,7 +10,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/leaktest"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/jepsen/checker"
+	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
@@ -127,18 +127,17 @@ func (s *scenario) transferLeadership() {
 func (s *scenario) judge() {
 	s.t.Helper()
 	h := s.record.History()
-	l := checker.Linearizable(h, waitTimeout)
-	w := checker.Witnessed(h)
-	if l.Verdict != checker.Pass || w.Verdict != checker.Pass {
-		s.t.Errorf("the search says %v, the witness %v", l.Verdict, w.Verdict)
-		for _, f := range append(l.Findings, w.Findings...) {
+	r := jepsen.Check(h, waitTimeout)
+	if r.Verdict != jepsen.Pass {
+		s.t.Errorf("the verdict is %v", r.Verdict)
+		for _, f := range r.Findings {
 			s.t.Error(f)
 		}
 		for i := range h {
 			s.t.Logf("%d: %s", h[i].ID, &h[i])
 		}
 	}
-	if l.Ops == 0 || w.Ops == 0 {
-		s.t.Errorf("%d operations were searched, %d have positions: nothing was judged", l.Ops, w.Ops)
+	if r.Searched == 0 || r.Witnessed == 0 {
+		s.t.Errorf("%d operations were searched, %d have positions: nothing was judged", r.Searched, r.Witnessed)
 	}
 }

@@ -5,12 +5,8 @@ package system
 import (
 	"bytes"
 	"net"
-	"path/filepath"
-	"runtime"
 	"strings"
 	"sync"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
@@ -74,19 +70,9 @@ func (s *nameServer) answer(query []byte) []byte {
 // listenUDP opens a socket in the namespace of a host.
 func (w *network) listenUDP(host int, address string) (conn net.PacketConn) {
 	w.t.Helper()
-	opened := make(chan error)
-	go func() {
-		runtime.LockOSThread() // never unlocked, so the thread exits with the goroutine
-		fd, err := unix.Open(filepath.Join("/run/netns", w.host(host)), unix.O_RDONLY|unix.O_CLOEXEC, 0)
-		if err == nil {
-			err = unix.Setns(fd, unix.CLONE_NEWNET)
-			_ = unix.Close(fd)
-		}
-		if err == nil {
-			conn, err = net.ListenPacket("udp4", address)
-		}
-		opened <- err
-	}()
-	require.NoError(w.t, <-opened)
+	require.NoError(w.t, w.host(host).Enter(func() (err error) {
+		conn, err = net.ListenPacket("udp4", address)
+		return err
+	}))
 	return conn
 }

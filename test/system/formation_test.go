@@ -7,74 +7,49 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/netns"
+	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
-// A network has a namespace for each host, and one bridge.
+// A network has hosts that are numbered from 1.
 type network struct {
-	t      *testing.T
-	prefix string
-	hosts  int
+	*netns.Network
+	t   *testing.T
+	etc string // a directory whose files replace those in /etc, on all hosts
 }
 
 func newNetwork(t *testing.T, hosts int) *network {
 	t.Helper()
-	w := &network{t: t, prefix: fmt.Sprintf("lk%d", time.Now().UnixNano()%100000), hosts: hosts}
-	bridge := w.prefix + "b"
-	// The bridge has its own namespace, so the host's network is untouched.
-	require.Command(t, "ip", "netns", "add", bridge)
-	t.Cleanup(func() { require.Command(t, "ip", "netns", "del", bridge) })
-	require.Command(t, "ip", "-n", bridge, "link", "add", "br0", "type", "bridge")
-	require.Command(t, "ip", "-n", bridge, "link", "set", "br0", "up")
-	for i := 1; i <= hosts; i++ {
-		ns, outer := w.host(i), fmt.Sprintf("p%d", i)
-		require.Command(t, "ip", "netns", "add", ns)
-		t.Cleanup(func() { require.Command(t, "ip", "netns", "del", ns) })
-		require.Command(t, "ip", "-n", ns, "link", "add", "eth0", "type", "veth", "peer", "name", outer, "netns", bridge)
-		require.Command(t, "ip", "-n", bridge, "link", "set", outer, "master", "br0", "up")
-		require.Command(t, "ip", "-n", ns, "addr", "add", w.address(i)+"/24", "dev", "eth0")
-		require.Command(t, "ip", "-n", ns, "link", "set", "eth0", "up")
-		require.Command(t, "ip", "-n", ns, "link", "set", "lo", "up")
-	}
-	return w
+	n, err := netns.NewNetwork(hosts)
+	require.NoError(t, err)
+	t.Cleanup(func() { assert.NoError(t, n.Close()) })
+	return &network{Network: n, t: t, etc: t.TempDir()}
 }
 
-func (w *network) host(i int) string    { return fmt.Sprintf("%sh%d", w.prefix, i) }
-func (w *network) address(i int) string { return fmt.Sprintf("10.77.0.%d", i) }
+func (w *network) host(i int) *netns.Host { return w.Hosts[i-1] }
+func (w *network) address(i int) string   { return w.host(i).Address.String() }
 
-// in returns the prefix of a command that runs on host i.
-func (w *network) in(i int) []string { return []string{"ip", "netns", "exec", w.host(i)} }
-
-// partition drops all packets between the groups.
-func (w *network) partition(groups ...[]int) {
-	group := make(map[int]int)
-	for g, hosts := range groups {
-		for _, i := range hosts {
-			group[i] = g
-		}
-	}
-	for i := 1; i <= w.hosts; i++ {
-		rules := "flush ruleset\ntable inet cut {\n chain in { type filter hook input priority 0;\n"
-		for k := 1; k <= w.hosts; k++ {
-			if group[i] != group[k] {
-				rules += fmt.Sprintf("  ip saddr %s drop\n", w.address(k))
-			}
-		}
-		w.rules(i, rules+" }\n}\n")
-	}
+// in returns the prefix of a command that runs on host i, with its own view of /etc.
+func (w *network) in(i int) []string {
+	const script = `for f in $(ls "$0"); do mount --bind "$0/$f" "/etc/$f"; done; exec "$@"`
+	return w.host(i).Command("unshare", "--mount", "sh", "-ec", script, w.etc)
 }
 
-func (w *network) heal() {
-	for i := 1; i <= w.hosts; i++ {
-		w.rules(i, "flush ruleset\n")
-	}
+// partition drops all packets between some hosts and the rest.
+func (w *network) partition(side ...*netns.Host) (heal func()) {
+	return w.AddRule(func(p netns.Packet) netns.Action {
+		return netns.Action{Drop: slices.Contains(side, p.From) != slices.Contains(side, p.To)}
+	})
 }
 
+// rules loads nftables rules on a host.
 func (w *network) rules(i int, text string) {
 	w.t.Helper()
 	args := append(w.in(i), "nft", "-f", "-")
@@ -92,7 +67,7 @@ func TestFormationInSplitViews(t *testing.T) {
 	w := newNetwork(t, 4)
 	at := func(i int) string { return w.address(i) + ":7600" }
 	views := map[int][]int{1: {1, 2, 3}, 2: {1, 2, 3}, 3: {2, 3, 4}, 4: {2, 3, 4}}
-	w.partition([]int{1, 2}, []int{3, 4})
+	heal := w.partition(w.host(1), w.host(2))
 	var nodes []*node
 	for i := 1; i <= 4; i++ {
 		var joins []string
@@ -117,7 +92,7 @@ func TestFormationInSplitViews(t *testing.T) {
 			t.Errorf("n%d made a cluster of two: %+v", i, s)
 		}
 	}
-	w.heal()
+	heal()
 	members := func() (ids, leaders map[string]int) {
 		ids, leaders = map[string]int{}, map[string]int{}
 		for i := 1; i <= 4; i++ {

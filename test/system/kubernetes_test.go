@@ -78,7 +78,7 @@ func TestPodsWithOtherAddresses(t *testing.T) {
 func TestPodsFromOutside(t *testing.T) {
 	p := startPods(t)
 	// without its resolv.conf
-	outside := func(host int) []string { return []string{"nsenter", "--net=/run/netns/" + p.w.host(host)} }
+	outside := func(host int) []string { return p.w.host(host).Command() }
 	for _, host := range p.hosts {
 		began := time.Now()
 		token(t, "127.0.0.1:7600", outside(host)...)

@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/driver"
 	"github.com/lockd-io/lockd/internal/testing/oldbuild"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/redistest"
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/jepsen/driver"
 	"github.com/lockd-io/lockd/lockapi"
 )
 

@@ -4,7 +4,6 @@ package system
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -198,14 +197,7 @@ func (w *network) hostsFiles(text string) { w.t.Helper(); w.etcFiles("hosts", te
 // etcFiles writes a file in /etc for all hosts.
 func (w *network) etcFiles(name, text string) {
 	w.t.Helper()
-	for i := 1; i <= w.hosts; i++ {
-		dir := filepath.Join("/etc/netns", w.host(i)) // bound over /etc by ip netns exec
-		if _, err := os.Stat(dir); err != nil {
-			require.NoError(w.t, os.MkdirAll(dir, 0o755))
-			w.t.Cleanup(func() { os.RemoveAll(dir) })
-		}
-		writeFile(w.t, filepath.Join(dir, name), text)
-	}
+	writeFile(w.t, filepath.Join(w.etc, name), text)
 }
 
 // startIn starts lockd behind a command prefix, which can select a host.

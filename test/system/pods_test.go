@@ -23,7 +23,7 @@ import (
 const (
 	podDomain = ".lockd-nodes.lockd.svc"
 	service   = "lockd:7600"
-	balancer  = "10.77.0.200" // the address of the service
+	balancer  = "10.78.0.200" // the address of the service
 )
 
 // pods are the nodes from packaging/kubernetes, in the namespace lockd. Each has its own host,

@@ -8,6 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/internal/loadgen"
+	"github.com/lockd-io/lockd/internal/testing/etcdclient"
 	_ "github.com/lockd-io/lockd/lockapi/etcd" // etcd://
 	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
@@ -20,7 +21,7 @@ const (
 var cyclesColumn = []harness.Column{{Name: "cycles/s", Ratio: true}}
 
 func etcdMutex(c harness.Cluster) loadgen.Dial {
-	return harness.EtcdMutex(harness.EtcdConfig(c.Addresses()), time.Minute)
+	return harness.EtcdMutex(etcdclient.Config(c.Addresses()), time.Minute)
 }
 
 // etcd compares three lockd nodes with three etcd members under etcd's unmodified client, and
@@ -86,7 +87,7 @@ func bytesPerItem(e *harness.Env, s harness.Service, items int, keys bool) func(
 			return nil, err
 		}
 		defer servers.Stop()
-		client, err := clientv3.New(harness.EtcdConfig(servers.Addresses()))
+		client, err := clientv3.New(etcdclient.Config(servers.Addresses()))
 		if err != nil {
 			return nil, err
 		}

@@ -1,13 +1,16 @@
 package main
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/lockd-io/lockd/internal/netns"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // A service is the part of a compose.yaml service that differs between containers.
@@ -89,31 +92,18 @@ func (i *unpacked) testCompose(t *testing.T) {
 	}
 }
 
-// connect creates a network namespace per name, and one with a bridge between them. hosts is a file
-// with their addresses.
+// connect creates a host per name, and returns the paths of their network namespaces. hosts is a
+// file with their addresses.
 func connect(t *testing.T, names []string) (networks map[string]string, hosts string) {
 	t.Helper()
-	ip := func(args ...string) { t.Helper(); command(t, "ip", args...) }
-	add := func(name string) string {
-		name = fmt.Sprintf("lockd-image-%d-%s", os.Getpid(), name)
-		ip("netns", "add", name)
-		t.Cleanup(func() { command(t, "ip", "netns", "delete", name) })
-		return name
-	}
-	middle := add("switch")
-	ip("-n", middle, "link", "add", "switch", "type", "bridge")
-	ip("-n", middle, "link", "set", "switch", "up")
+	network, err := netns.NewSubnet([3]byte{10, 0, 0}, len(names))
+	require.NoError(t, err)
+	t.Cleanup(func() { assert.NoError(t, network.Close()) })
 	networks = map[string]string{}
 	lines := []string{"127.0.0.1 localhost"}
 	for n, name := range names {
-		address := fmt.Sprintf("10.0.0.%d", n+1)
-		lines = append(lines, address+" "+name)
-		networks[name] = add(name)
-		ip("-n", middle, "link", "add", name, "type", "veth", "peer", "name", "eth0", "netns", networks[name])
-		ip("-n", middle, "link", "set", name, "master", "switch", "up")
-		ip("-n", networks[name], "address", "add", address+"/24", "dev", "eth0")
-		ip("-n", networks[name], "link", "set", "eth0", "up")
-		ip("-n", networks[name], "link", "set", "lo", "up")
+		lines = append(lines, network.Hosts[n].Address.String()+" "+name)
+		networks[name] = network.Hosts[n].Path()
 	}
 	hosts = filepath.Join(t.TempDir(), "hosts")
 	if err := os.WriteFile(hosts, []byte(strings.Join(lines, "\n")+"\n"), 0o644); err != nil {

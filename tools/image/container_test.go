@@ -40,7 +40,7 @@ type options struct {
 	command []string          // overrides the image's
 	env     []string          // added to the image's
 	volumes map[string]string // host directory, by container path
-	network string            // namespace name; "" means a new one with only loopback
+	network string            // namespace path; "" means a new one with only loopback
 }
 
 func (i *unpacked) start(t *testing.T, o options) *container {
@@ -99,7 +99,7 @@ func (i *unpacked) spec(o options) *specs.Spec {
 		}},
 	}
 	if o.network != "" {
-		s.Linux.Namespaces[4].Path = "/run/netns/" + o.network
+		s.Linux.Namespaces[4].Path = o.network
 	}
 	for path, directory := range o.volumes {
 		s.Mounts = append(s.Mounts, specs.Mount{

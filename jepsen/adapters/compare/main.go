@@ -20,8 +20,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/blackbox"
-	"github.com/lockd-io/lockd/jepsen/hosts"
+	"github.com/lockd-io/lockd/internal/netns"
+	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
 )
 
 const resultsFile = "compare/results.jsonl"
@@ -57,7 +57,7 @@ func (c *comparison) run(ctx context.Context) (err error) {
 	if c.results, err = load(resultsFile); err != nil {
 		return fmt.Errorf("%s: %w", resultsFile, err)
 	}
-	if err := hosts.Supported(); err != nil {
+	if err := netns.Supported(); err != nil {
 		return err
 	}
 	if c.bin == "" {

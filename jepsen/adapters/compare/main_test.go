@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/jepsen/blackbox"
+	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
 )
 
 var update = flag.Bool("update", false, "regenerate the pages from the recorded results")

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"text/template"
 
-	"github.com/lockd-io/lockd/jepsen/blackbox"
-	"github.com/lockd-io/lockd/jepsen/driver"
+	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
 )
 
 //go:embed *.tmpl

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/blackbox"
-	"github.com/lockd-io/lockd/jepsen/driver"
+	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
 )
 
 const (

@@ -42,7 +42,7 @@ func (c *comparison) runCells(ctx context.Context, queue []cell) (err error) {
 			if o.err != nil {
 				if ctx.Err() == nil {
 					fmt.Fprintf(os.Stderr, "%s/%s failed: %v\n", o.ID, o.Fault, o.err)
-					err = errors.Join(err, fmt.Errorf("%s/%s failed; RESUME=1 repeats it", o.ID, o.Fault))
+					err = errors.Join(err, fmt.Errorf("%s/%s failed; -resume repeats it", o.ID, o.Fault))
 				}
 				continue
 			}

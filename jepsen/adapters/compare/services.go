@@ -10,7 +10,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/lockd-io/lockd/jepsen/driver"
+	"github.com/lockd-io/lockd/internal/driver"
 )
 
 // An adapter is a row of the page.

@@ -9,9 +9,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
+	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/testing/etcdclient"
 	"github.com/lockd-io/lockd/jepsen/adapters"
-	"github.com/lockd-io/lockd/jepsen/driver"
-	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
 
 func main() {
@@ -35,11 +35,11 @@ func main() {
 // connect returns a client that, if ask is set, asks the cluster whether it still holds the lock.
 func connect(port string, ask bool) adapters.Connect {
 	return func(_ context.Context, c adapters.Config) (adapters.Acquire, error) {
-		client, err := clientv3.New(harness.EtcdConfig(c.Addresses("", port)))
+		client, err := clientv3.New(etcdclient.Config(c.Addresses("", port)))
 		var session *concurrency.Session
 		return func(ctx context.Context, name string, wait time.Duration) (_ *adapters.Grant, err error) {
 			if session == nil || session.Ctx().Err() != nil {
-				if session, err = harness.EtcdSession(ctx, context.Background(), client, c.TTL); err != nil {
+				if session, err = etcdclient.Session(ctx, context.Background(), client, c.TTL); err != nil {
 					return nil, err
 				}
 			}

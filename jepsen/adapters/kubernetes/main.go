@@ -11,8 +11,8 @@ import (
 	"k8s.io/client-go/tools/leaderelection"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
+	"github.com/lockd-io/lockd/internal/driver"
 	"github.com/lockd-io/lockd/jepsen/adapters"
-	"github.com/lockd-io/lockd/jepsen/driver"
 )
 
 func main() {

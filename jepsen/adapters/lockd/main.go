@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/driver"
 	"github.com/lockd-io/lockd/jepsen/adapters"
-	"github.com/lockd-io/lockd/jepsen/driver"
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/etcd"   // etcd://
 	_ "github.com/lockd-io/lockd/lockapi/local"  // local://

@@ -10,8 +10,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/lockd-io/lockd/internal/driver"
 	"github.com/lockd-io/lockd/jepsen/adapters"
-	"github.com/lockd-io/lockd/jepsen/driver"
 )
 
 func main() {

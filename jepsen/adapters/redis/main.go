@@ -13,8 +13,8 @@ import (
 	"github.com/go-redsync/redsync/v4/redis/goredis/v9"
 	"github.com/redis/go-redis/v9"
 
+	"github.com/lockd-io/lockd/internal/driver"
 	"github.com/lockd-io/lockd/jepsen/adapters"
-	"github.com/lockd-io/lockd/jepsen/driver"
 )
 
 func main() {

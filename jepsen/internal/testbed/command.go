@@ -15,12 +15,3 @@ func command(args ...string) error {
 	}
 	return nil
 }
-
-func commands(all ...[]string) error {
-	for _, args := range all {
-		if err := command(args...); err != nil {
-			return err
-		}
-	}
-	return nil
-}

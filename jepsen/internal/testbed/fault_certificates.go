@@ -20,8 +20,8 @@ func certificateFaults() []Fault {
 		return nil
 	}
 	return []Fault{
-		{Name: "all certificates are replaced", target: targetProcess, probe: possible, begin: replaceCertificates},
-		{Name: "the CA is replaced", target: targetProcess, probe: possible, begin: replaceCA},
+		{Name: "certificate-rotation", target: targetProcess, probe: possible, begin: replaceCertificates},
+		{Name: "ca-rotation", target: targetProcess, probe: possible, begin: replaceCA},
 	}
 }
 

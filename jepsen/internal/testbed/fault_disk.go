@@ -13,20 +13,20 @@ import (
 
 func diskFaults() []Fault {
 	return []Fault{
-		{Name: "power fails everywhere", target: targetDisk,
+		{Name: "power-failure", target: targetDisk,
 			begin: func(_ context.Context, r *Rig, _ *rand.Rand) (func() error, string, error) {
 				return r.Start, idsOf(r.Nodes), r.FailPower(r.Nodes...)
 			}},
-		{Name: "power fails at a node", target: targetDisk,
+		{Name: "node-power-loss", target: targetDisk,
 			begin: func(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 				n := r.anyNode(rng)
 				return r.Start, n.ID, r.FailPower(n)
 			}},
-		{Name: "a disk is full", target: targetDisk, begin: fillDisks(randomNode)},
-		{Name: "the disks of a majority are full", target: targetDisk, begin: fillDisks(majority)},
-		{Name: "a disk hangs", target: targetDisk, probe: canFreeze, begin: freezeDisk},
-		{Name: "a disk is wiped", target: targetDisk, begin: wipeDisk},
-		damageFile("a bit flips", func(path string, rng *rand.Rand) error {
+		{Name: "node-full-disk", target: targetDisk, begin: fillDisks(randomNode)},
+		{Name: "majority-full-disk", target: targetDisk, begin: fillDisks(majority)},
+		{Name: "hung-disk", target: targetDisk, probe: canFreeze, begin: freezeDisk},
+		{Name: "wiped-disk", target: targetDisk, begin: wipeDisk},
+		damageFile("flipped-bit", func(path string, rng *rand.Rand) error {
 			data, err := os.ReadFile(path)
 			if err != nil || len(data) == 0 {
 				return err
@@ -34,14 +34,14 @@ func diskFaults() []Fault {
 			data[rng.IntN(min(len(data), 1<<20))] ^= 1 << rng.IntN(8)
 			return os.WriteFile(path, data, 0o600)
 		}),
-		damageFile("a file is truncated", func(path string, rng *rand.Rand) error {
+		damageFile("truncated-file", func(path string, rng *rand.Rand) error {
 			info, err := os.Stat(path)
 			if err != nil {
 				return err
 			}
 			return os.Truncate(path, rng.Int64N(info.Size()+1))
 		}),
-		damageFile("a file is lost", func(path string, _ *rand.Rand) error { return os.Remove(path) }),
+		damageFile("lost-file", func(path string, _ *rand.Rand) error { return os.Remove(path) }),
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 // fsyncFaults use strace to make a process's fsyncs fail.
 func fsyncFaults() []Fault {
 	return []Fault{
-		fsyncFault("fsyncs fail", "error=EIO", randomNode, func(r *Rig, nodes []*Node) error {
+		fsyncFault("fsync-failure", "error=EIO", randomNode, func(r *Rig, nodes []*Node) error {
 			for _, n := range nodes { // it should have exited already
 				n.stop(syscall.SIGTERM, stopTimeout)
 			}

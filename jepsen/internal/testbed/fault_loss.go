@@ -16,8 +16,8 @@ import (
 
 // These faults lose acknowledged entries and reset the nodes' journals. No operator intervenes.
 const (
-	AllDisksLost = "all disks are lost"
-	AllDisksOld  = "all nodes start from old disks"
+	AllDisksLost = "all-disks-lost"
+	AllDisksOld  = "all-disks-old"
 )
 
 // copyAgeMin: the cluster serves for up to three times this long after its disks were copied. Many

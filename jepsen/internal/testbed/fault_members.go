@@ -41,11 +41,11 @@ type churn struct {
 func memberFaults() []Fault {
 	votes := []func(*churn, context.Context){(*churn).demoteAndPromote, (*churn).transferLeadership, (*churn).twoOperators}
 	return []Fault{
-		changeMembers("voters and leadership change", votes...),
-		changeMembers("members leave and come back", (*churn).leaveAndReturn),
-		changeMembers("members lose their disks and are replaced", (*churn).loseAndReplace),
-		changeMembers("members change in every way", append(votes, (*churn).leaveAndReturn, (*churn).loseAndReplace)...),
-		{Name: "a replaced node comes back with its old disk", target: targetMembers, begin: returnOldDisk},
+		changeMembers("member-votes", votes...),
+		changeMembers("member-rejoin", (*churn).leaveAndReturn),
+		changeMembers("member-replace", (*churn).loseAndReplace),
+		changeMembers("member-churn", append(votes, (*churn).leaveAndReturn, (*churn).loseAndReplace)...),
+		{Name: "old-disk-returns", target: targetMembers, begin: returnOldDisk},
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
+
+	"github.com/lockd-io/lockd/internal/netns"
 )
 
 // A selector picks the nodes that a fault hits.
@@ -57,8 +59,19 @@ func (r *Rig) follower(ctx context.Context, rng *rand.Rand) *Node {
 	return others[rng.IntN(len(others))]
 }
 
-// hostOf returns the number of the node's host in the network.
-func (r *Rig) hostOf(n *Node) int { return 1 + slices.Index(r.Nodes, n) }
+func (r *Rig) hostsOf(nodes ...*Node) (hosts []*netns.Host) {
+	for _, n := range nodes {
+		hosts = append(hosts, r.net.Hosts[1+slices.Index(r.Nodes, n)])
+	}
+	return hosts
+}
+
+func (r *Rig) nodesOn(hosts []*netns.Host) (nodes []*Node) {
+	for _, h := range hosts {
+		nodes = append(nodes, r.Nodes[slices.Index(r.net.Hosts, h)-1])
+	}
+	return nodes
+}
 
 func idsOf(nodes []*Node) (text string) {
 	for i, n := range nodes {

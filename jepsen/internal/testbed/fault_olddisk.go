@@ -37,10 +37,7 @@ func returnOldDisk(ctx context.Context, r *Rig, rng *rand.Rand) (undo func() err
 			return errors.Join(r.restoreMembers(), os.Remove(before))
 		}, replaced.ID + " (failed)", nil
 	}
-	reconnect, err := r.net.addRules(rules{drops: r.dropsAt(r.hostOf(late), true, true, drop{percent: 100})})
-	if err != nil {
-		return nil, "", err
-	}
+	reconnect := r.partition(late, rng)
 	wait.For(ctx, nil, lateFor)
 	after, err := r.stopAndCopy(replaced)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 )
 
 // LostAndRestored names the fault that ends all sessions and resets the nodes' journals.
-const LostAndRestored = "the cluster is lost, and a backup restored"
+const LostAndRestored = "restore"
 
 // AllowRestore declares that the clients can tolerate the loss of the cluster.
 func (r *Rig) AllowRestore() { r.mayRestore = true }
@@ -30,9 +30,9 @@ func operatorFaults() []Fault {
 		return nil
 	}
 	return []Fault{
-		{Name: "the leader's log output blocks", target: targetProcess, probe: possible, serves: true, begin: blockLog},
+		{Name: "blocked-log", target: targetProcess, probe: possible, serves: true, begin: blockLog},
 		{
-			Name: "a node is replaced, and then another disk is lost", target: targetMembers, probe: possible,
+			Name: "disk-loss-after-replace", target: targetMembers, probe: possible,
 			begin: replaceAndLose,
 		},
 		{Name: LostAndRestored, target: targetMembers, probe: possible, serves: true, begin: loseAndRestore},

@@ -7,58 +7,51 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os/exec"
+	"slices"
 	"syscall"
 	"time"
+
+	"github.com/lockd-io/lockd/jepsen/internal/nemesis"
 )
 
 func processFaults() []Fault {
-	return []Fault{
-		signalNodes("kill the leader", syscall.SIGKILL, leader),
-		signalNodes("kill a follower", syscall.SIGKILL, follower),
-		signalNodes("kill a majority", syscall.SIGKILL, majority),
-		signalNodes("kill all", syscall.SIGKILL, all),
-		signalNodes("stop the leader gracefully", syscall.SIGTERM, leader),
-		pauseNodes("pause the leader", leader),
-		pauseNodes("pause a follower", follower),
-		pauseNodes("pause all", all),
-		{Name: "restart one at a time", target: targetProcess, begin: rollingRestart},
-		{Name: "repeated leadership transfers", target: targetProcess, begin: transferLeadership},
-		{Name: "frequent snapshots", target: targetProcess, begin: frequentSnapshots},
-		{Name: "starve the CPU", target: targetProcess, begin: starveCPU},
+	return slices.Concat(fromCatalog(targetProcess, nemesis.ProcessFaults()), []Fault{
+		{Name: "leader-stop", target: targetProcess, begin: stopLeader},
+		{Name: "rolling-restart", target: targetProcess, begin: rollingRestart},
+		{Name: "leadership-transfers", target: targetProcess, begin: transferLeadership},
+		{Name: "frequent-snapshots", target: targetProcess, begin: frequentSnapshots},
+		{Name: "cpu-starvation", target: targetProcess, begin: starveCPU},
+	})
+}
+
+func stopLeader(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
+	nodes := leader(ctx, r, rng)
+	return r.stopNodes(nodes, syscall.SIGTERM), idsOf(nodes), nil
+}
+
+func (r *Rig) stopNodes(nodes []*Node, s syscall.Signal) (restart func() error) {
+	var gone []<-chan struct{}
+	for _, n := range nodes {
+		gone = append(gone, n.signal(s))
+	}
+	return func() error {
+		for i, n := range nodes {
+			n.awaitExit(gone[i], stopTimeout)
+		}
+		return r.Start()
 	}
 }
 
-func signalNodes(name string, s syscall.Signal, who selector) Fault {
-	return Fault{Name: name, target: targetProcess, begin: func(ctx context.Context, r *Rig, rng *rand.Rand) (func() error,
-		string, error) {
-		nodes := who(ctx, r, rng)
-		var gone []<-chan struct{}
+func pauseNodes(nodes []*Node) (resume func() error) {
+	for _, n := range nodes {
+		n.signal(syscall.SIGSTOP)
+	}
+	return func() error {
 		for _, n := range nodes {
-			gone = append(gone, n.signal(s))
+			n.signal(syscall.SIGCONT)
 		}
-		return func() error {
-			for i, n := range nodes {
-				n.awaitExit(gone[i], stopTimeout)
-			}
-			return r.Start()
-		}, idsOf(nodes), nil
-	}}
-}
-
-func pauseNodes(name string, who selector) Fault {
-	return Fault{Name: name, target: targetProcess, begin: func(ctx context.Context, r *Rig, rng *rand.Rand) (func() error,
-		string, error) {
-		nodes := who(ctx, r, rng)
-		for _, n := range nodes {
-			n.signal(syscall.SIGSTOP)
-		}
-		return func() error {
-			for _, n := range nodes {
-				n.signal(syscall.SIGCONT)
-			}
-			return nil
-		}, idsOf(nodes), nil
-	}}
+		return nil
+	}
 }
 
 // readyTimeout is how long a rolling restart waits for a node to be ready before it

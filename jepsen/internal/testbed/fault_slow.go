@@ -22,10 +22,10 @@ var slowness = []time.Duration{30 * time.Millisecond, 100 * time.Millisecond, 30
 	800 * time.Millisecond, 1500 * time.Millisecond, 4 * time.Second}
 
 func slowFaults() []Fault {
-	beside := slowDisks("a follower's disk is slow", follower)
+	beside := slowDisks("follower-slow-disk", follower)
 	beside.serves = true // the other nodes form a quorum
-	return []Fault{beside, slowDisks("the leader's disk is slow", leader),
-		slowDisks("all disks but one are slow", allButOne), slowDisks("all disks are slow", all)}
+	return []Fault{beside, slowDisks("slow-disk", leader),
+		slowDisks("majority-slow-disk", allButOne), slowDisks("all-slow-disk", all)}
 }
 
 func slowDisks(name string, who selector) Fault {

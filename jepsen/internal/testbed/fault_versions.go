@@ -30,10 +30,10 @@ func versionFaults() []Fault {
 	}
 	return []Fault{
 		{
-			Name: "a node changes its version repeatedly", target: targetProcess, probe: possible,
+			Name: "version-flapping", target: targetProcess, probe: possible,
 			begin: changeVersions(randomNode),
 		},
-		{Name: "all change their version in turn", target: targetProcess, probe: possible, begin: changeVersions(all)},
+		{Name: "version-rollout", target: targetProcess, probe: possible, begin: changeVersions(all)},
 	}
 }
 

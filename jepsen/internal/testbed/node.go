@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/hosts"
+	"github.com/lockd-io/lockd/jepsen/internal/volume"
 )
 
 // A Node is one cluster member, across restarts.
@@ -22,7 +22,7 @@ type Node struct {
 	Address string   // where clients and nodes reach it
 	host    []string // command prefix for running on its host
 	args    []string
-	disk    *hosts.Volume
+	disk    *volume.Volume
 	log     *os.File
 	reader  logReader // copies standard error to log
 	Journal string    // file with its state hash at each index

@@ -13,12 +13,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/hosts"
+	"github.com/lockd-io/lockd/internal/netns"
+	"github.com/lockd-io/lockd/jepsen/internal/volume"
 )
 
 const (
 	port       = "7600"
-	gossipPort = "7601"
+	gossipPort = 7601
 	volumeSize = 160 << 20 // a few log segments, plus snapshots
 )
 
@@ -27,10 +28,10 @@ type Rig struct {
 	Nodes      []*Node
 	dir        string
 	binary     string
-	net        *network
-	older      string // an earlier build of lockd: see BootstrapWith
-	trust      *trust // see Encrypt; nil without TLS
-	mayRestore bool   // see AllowRestore
+	net        *netns.Network // host 0 runs the clients
+	older      string         // an earlier build of lockd: see BootstrapWith
+	trust      *trust         // see Encrypt; nil without TLS
+	mayRestore bool           // see AllowRestore
 	// OnLost, if not nil, is called after all of the rig's nodes are lost and before they bootstrap
 	// a new cluster. It must stop any other members.
 	OnLost func()
@@ -43,7 +44,7 @@ type Rig struct {
 // node gets the flags. Call Close to clean up.
 func New(dir, binary string, nodes int, flags ...string) (_ *Rig, err error) {
 	r := &Rig{dir: dir, binary: binary}
-	if r.net, err = newNetwork(nodes + 1); err != nil {
+	if r.net, err = netns.NewNetwork(nodes + 1); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -57,12 +58,12 @@ func New(dir, binary string, nodes int, flags ...string) (_ *Rig, err error) {
 	}
 	var addresses []string
 	for i := 1; i <= nodes; i++ {
-		addresses = append(addresses, r.net.address(i)+":"+port)
+		addresses = append(addresses, r.net.Hosts[i].Address.String()+":"+port)
 	}
 	for i, address := range addresses {
-		n := &Node{ID: fmt.Sprintf("n%d", i+1), Address: address, host: r.net.command(i + 1), program: binary}
+		n := &Node{ID: fmt.Sprintf("n%d", i+1), Address: address, host: r.net.Hosts[i+1].Command(), program: binary}
 		at := filepath.Join(dir, n.ID)
-		if n.disk, err = hosts.NewVolume(at, volumeSize); err != nil {
+		if n.disk, err = volume.New(at, volumeSize); err != nil {
 			return nil, err
 		}
 		if n.log, err = os.Create(filepath.Join(at, "log")); err != nil {
@@ -99,7 +100,7 @@ func (r *Rig) Close() error {
 			failed = append(failed, n.log.Close())
 		}
 	}
-	r.net.remove()
+	failed = append(failed, r.net.Close())
 	return errors.Join(failed...)
 }
 
@@ -128,11 +129,11 @@ func (r *Rig) Lockd(ctx context.Context, args ...string) *exec.Cmd {
 }
 
 // ClientsHost returns the address of the clients' host.
-func (r *Rig) ClientsHost() string { return r.net.address(0) }
+func (r *Rig) ClientsHost() string { return r.net.Hosts[0].Address.String() }
 
 // Command returns a command that runs on the clients' host.
 func (r *Rig) Command(ctx context.Context, args ...string) *exec.Cmd {
-	full := r.net.command(0, args...)
+	full := r.net.Hosts[0].Command(args...)
 	cmd := exec.CommandContext(ctx, full[0], full[1:]...)
 	if r.trust != nil {
 		cmd.Env = append(os.Environ(), "LOCKD_CA="+r.trust.client.CA, "LOCKD_CERT="+r.trust.client.Cert,

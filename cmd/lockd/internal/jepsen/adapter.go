@@ -1,57 +1,34 @@
 package jepsen
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
-	"regexp"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/pflag"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/jepsen/blackbox"
-	"github.com/lockd-io/lockd/jepsen/driver"
-	"github.com/lockd-io/lockd/jepsen/hosts"
+	"github.com/lockd-io/lockd/jepsen"
 )
-
-const (
-	adapterTTL     = 2 * time.Second // the shortest that etcd grants
-	parallelTrials = 4               // they mostly wait
-)
-
-// An adapterResult is the output of lockd jepsen --client --json for an adapter.
-type adapterResult struct {
-	Verdict blackbox.Verdict  `json:"verdict"`
-	Service string            `json:"service"`
-	Seed    uint64            `json:"seed"`
-	Trials  []blackbox.Result `json:"trials"`
-}
 
 // runAdapter tests an adapter's service under each selected fault.
-func (f *jepsenFlags) runAdapter(ctx context.Context, flags *pflag.FlagSet, t blackbox.Trial, stdout io.Writer) error {
-	faults, err := f.selectFaults(flags, t.Service)
-	if err != nil {
+func (f *jepsenFlags) runAdapter(ctx context.Context, flags *pflag.FlagSet, a *jepsen.Adapter, stdout io.Writer) error {
+	if err := f.checkAdapter(flags, a); err != nil {
 		return err
 	}
-	t.TTL, t.Seed = adapterTTL, f.load.Seed
+	a.Seed, a.Dir = f.load.Seed, f.out
 	if flags.Changed("ttl") {
-		t.TTL = f.load.TTL
+		a.TTL = f.load.TTL
 	}
 	if !f.asJSON {
-		fmt.Fprintf(stdout, "%s, TTL %v, seed %d. Each fault takes about %v.\n\n"+rowFormat, cli.Printable(t.Service.Name),
-			t.TTL, t.Seed, 10*t.TTL, "FAULT", "VERDICT", "UPDATES", "LOST", "GAP", "OLD HOLDER NOTIFIED")
+		fmt.Fprintf(stdout, "%s, TTL %v, seed %d. Each fault takes about %v.\n\n"+rowFormat, cli.Printable(a.Service()),
+			a.TTL, a.Seed, 10*a.TTL, "FAULT", "VERDICT", "UPDATES", "LOST", "GAP", "OLD HOLDER NOTIFIED")
 	}
-	result := adapterResult{Service: t.Service.Name, Seed: t.Seed}
-	err = f.runTrials(ctx, t, faults, func(r blackbox.Result) {
-		result.Trials = append(result.Trials, r)
+	result, err := a.Run(ctx, func(r jepsen.Trial) {
 		if !f.asJSON {
 			printTrial(stdout, r)
 		}
@@ -62,75 +39,31 @@ func (f *jepsenFlags) runAdapter(ctx context.Context, flags *pflag.FlagSet, t bl
 	return f.reportTrials(stdout, result)
 }
 
-func (f *jepsenFlags) selectFaults(flags *pflag.FlagSet, s driver.Service) ([]blackbox.Fault, error) {
+func (f *jepsenFlags) checkAdapter(flags *pflag.FlagSet, a *jepsen.Adapter) error {
 	if err := rejectFlags(flags, "an adapter", "time", "prefix", "endpoints"); err != nil {
-		return nil, err
+		return err
 	}
-	if err := hosts.Supported(); err != nil && s.Servers > 0 {
-		return nil, cli.Error(cli.ExitFailure, fmt.Errorf("start the servers of %s: %w", cli.Printable(s.Name), err))
+	if err := a.Supported(); err != nil {
+		return cli.Error(cli.ExitFailure, fmt.Errorf("start the servers of %s: %w", cli.Printable(a.Service()), err))
 	}
 	if entries, _ := os.ReadDir(f.out); len(entries) > 0 {
-		return nil, cli.Usagef("--out %s: the directory is not empty", f.out)
+		return cli.Usagef("--out %s: the directory is not empty", f.out)
 	}
-	only := regexp.MustCompile(f.only) // runClient has checked it
-	var names []string
-	faults := slices.DeleteFunc(blackbox.Faults(), func(fault blackbox.Fault) bool {
-		names = append(names, fault.Name)
-		return !only.MatchString(fault.Name)
-	})
-	if len(faults) == 0 {
-		return nil, cli.Usagef("--only %s: matches none of %s", f.only, strings.Join(names, ", "))
+	if jepsen.Faults(a.Only) == nil {
+		return cli.Usagef("--only %s: matches none of %s", f.only, strings.Join(jepsen.Faults(nil), ", "))
 	}
-	return faults, nil
-}
-
-// runTrials runs a few trials at a time, and reports their results in the order of the faults. The
-// first error stops all of them.
-func (f *jepsenFlags) runTrials(ctx context.Context, t blackbox.Trial, faults []blackbox.Fault,
-	report func(blackbox.Result)) error {
-	ctx, abort := context.WithCancelCause(ctx)
-	defer abort(nil)
-	results := make(chan chan blackbox.Result, len(faults))
-	go func() {
-		defer close(results)
-		slots := make(chan struct{}, parallelTrials)
-		for _, t.Fault = range faults {
-			slots <- struct{}{}
-			if ctx.Err() != nil {
-				return
-			}
-			if f.out != "" {
-				t.Dir = filepath.Join(f.out, t.Fault.Name)
-			}
-			result := make(chan blackbox.Result, 1)
-			results <- result
-			go func(t blackbox.Trial) {
-				r, err := t.Run(ctx)
-				if err != nil {
-					abort(fmt.Errorf("%s: %w", t.Fault.Name, err))
-				}
-				<-slots
-				result <- r
-			}(t)
-		}
-	}()
-	for result := range results {
-		if r := <-result; ctx.Err() == nil {
-			report(r)
-		}
-	}
-	return context.Cause(ctx)
+	return nil
 }
 
 const rowFormat = "%-17s  %-18s  %7s  %5s  %6s  %s\n"
 
-func printTrial(w io.Writer, r blackbox.Result) {
-	if r.Verdict == blackbox.NotRun {
+func printTrial(w io.Writer, r jepsen.Trial) {
+	if r.Verdict == jepsen.NotRun {
 		fmt.Fprintf(w, "%-17s  %s: %s\n", r.Fault, r.Verdict, r.Reason)
 		return
 	}
 	verdict := string(r.Verdict)
-	if r.Fenced && (r.Verdict == blackbox.Broken || r.Verdict == blackbox.LateWrite) {
+	if r.Fenced && (r.Verdict == jepsen.Broken || r.Verdict == jepsen.LateWrite) {
 		verdict += ", fenced"
 	}
 	fmt.Fprintf(w, rowFormat, r.Fault, verdict, fmt.Sprint(r.Updates), fmt.Sprint(r.Lost),
@@ -144,21 +77,20 @@ has started. To prevent it, make the resource check fencing tokens.
 
 // reportTrials prints the timelines and the worst verdict. It returns an error if the service is
 // broken or stalled, or if nothing was tested.
-func (f *jepsenFlags) reportTrials(w io.Writer, result adapterResult) (err error) {
-	counts := map[blackbox.Verdict]int{}
+func (f *jepsenFlags) reportTrials(w io.Writer, result jepsen.AdapterResult) (err error) {
+	counts := map[jepsen.TrialVerdict]int{}
 	for _, r := range result.Trials {
 		counts[r.Verdict]++
-		if !f.asJSON && r.Reason != "" && r.Verdict != blackbox.NotRun {
+		if !f.asJSON && r.Reason != "" && r.Verdict != jepsen.NotRun {
 			fmt.Fprintf(w, "\n%s\n", strings.Join(append([]string{r.Fault + ": " + r.Reason}, r.Timeline...), "\n  "))
 		}
 	}
-	if !f.asJSON && counts[blackbox.LateWrite] > 0 {
+	if !f.asJSON && counts[jepsen.LateWrite] > 0 {
 		fmt.Fprint(w, lateWriteNote)
 	}
 	var summary []string
-	for _, v := range blackbox.Verdicts() {
+	for _, v := range jepsen.TrialVerdicts() {
 		if counts[v] > 0 {
-			result.Verdict = cmp.Or(result.Verdict, v)
 			summary = append(summary, fmt.Sprint(counts[v], " ", v))
 		}
 	}
@@ -167,7 +99,7 @@ func (f *jepsenFlags) reportTrials(w io.Writer, result adapterResult) (err error
 	} else {
 		_, err = fmt.Fprintf(w, "\n%s: %s\n", result.Verdict, strings.Join(summary, ", "))
 	}
-	if err == nil && result.Verdict != blackbox.Held && result.Verdict != blackbox.LateWrite {
+	if err == nil && !result.Passed() {
 		return cli.Error(cli.ExitFailure, errors.New("the service did not pass: "+string(result.Verdict)))
 	}
 	return err

@@ -2,7 +2,6 @@ package jepsen
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -20,21 +19,12 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/jepsen/blackbox"
-	"github.com/lockd-io/lockd/jepsen/conformance"
-	"github.com/lockd-io/lockd/jepsen/driver"
+	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
 // stopTimeout is how long the private cluster may take to stop before it is killed.
 const stopTimeout = 10 * time.Second
-
-// A clientResult is the output of lockd jepsen --client --json.
-type clientResult struct {
-	Verdict conformance.Outcome  `json:"verdict"`
-	Seed    uint64               `json:"seed"`
-	Cases   []conformance.Result `json:"cases"`
-}
 
 // runClient runs the suite that fits the program: trials for an adapter, and otherwise the
 // conformance suite.
@@ -54,19 +44,20 @@ func (f *jepsenFlags) runClient(ctx context.Context, flags *pflag.FlagSet, stdou
 	if err != nil {
 		return cli.Usagef("--only: %w", err)
 	}
-	program := driver.Options{Command: []string{"sh", "-c", f.client}}
+	command := []string{"sh", "-c", f.client}
 	if runtime.GOOS == "windows" {
-		program.Command = strings.Fields(f.client)
+		command = strings.Fields(f.client)
 	}
 	ctx, received := cli.Interruptible(ctx)
-	switch service, failed := blackbox.Describe(ctx, program); {
+	switch adapter, failed := jepsen.NewAdapter(ctx, command...); {
+	case errors.Is(failed, jepsen.ErrNotAdapter):
+		suite := &jepsen.Conformance{Command: command, Prefix: f.prefix, Only: only, Seed: f.load.Seed}
+		err = f.runConformance(ctx, flags, suite, stdout, stderr)
 	case failed != nil:
 		err = cli.Error(cli.ExitFailure, fmt.Errorf("--client: %w", failed))
-	case service != nil:
-		err = f.runAdapter(ctx, flags, blackbox.Trial{Program: program, Service: *service}, stdout)
 	default:
-		suite := &conformance.Suite{Program: program, Prefix: f.prefix, Only: only, Seed: f.load.Seed}
-		err = f.runConformance(ctx, flags, suite, stdout, stderr)
+		adapter.Only = only
+		err = f.runAdapter(ctx, flags, adapter, stdout)
 	}
 	if sig := received(); sig != nil {
 		return cli.SignalError(sig, false)
@@ -84,13 +75,13 @@ func rejectFlags(flags *pflag.FlagSet, subject string, names ...string) error {
 	return nil
 }
 
-func (f *jepsenFlags) runConformance(ctx context.Context, flags *pflag.FlagSet, suite *conformance.Suite,
+func (f *jepsenFlags) runConformance(ctx context.Context, flags *pflag.FlagSet, suite *jepsen.Conformance,
 	stdout, stderr io.Writer) (err error) {
 	if err := rejectFlags(flags, `a program that describes no "service"`, "ttl", "out"); err != nil {
 		return err
 	}
-	if conformance.Cases(suite.Only) == nil {
-		return cli.Usagef("--only %s: matches none of %s", f.only, strings.Join(conformance.Cases(nil), ", "))
+	if jepsen.Cases(suite.Only) == nil {
+		return cli.Usagef("--only %s: matches none of %s", f.only, strings.Join(jepsen.Cases(nil), ", "))
 	}
 	if flags.Changed("time") {
 		suite.Time = f.load.Time
@@ -105,18 +96,19 @@ func (f *jepsenFlags) runConformance(ctx context.Context, flags *pflag.FlagSet, 
 		return err
 	}
 	defer stop()
-	if !f.asJSON {
-		suite.Progress = func(r conformance.Result) { printCase(stdout, r) }
-	}
-	results, err := suite.Run(ctx)
-	if err = cmp.Or(err, ctx.Err()); err != nil {
+	result, err := suite.Run(ctx, func(c jepsen.Case) {
+		if !f.asJSON {
+			printCase(stdout, c)
+		}
+	})
+	if err != nil {
 		return cli.Error(cli.ExitFailure, fmt.Errorf("--client: %w", err))
 	}
-	return f.report(stdout, results)
+	return f.report(stdout, result)
 }
 
 // openGiven connects the suite to the cluster at --endpoints.
-func (f *jepsenFlags) openGiven(ctx context.Context, s *conformance.Suite, flags *pflag.FlagSet) (func(), error) {
+func (f *jepsenFlags) openGiven(ctx context.Context, s *jepsen.Conformance, flags *pflag.FlagSet) (func(), error) {
 	if flags.Lookup("ca").Value.String() != "" || flags.Lookup("cert").Value.String() != "" {
 		return nil, cli.Usagef("--client cannot inject faults into TLS connections: omit --endpoints to use a " +
 			"private cluster")
@@ -128,18 +120,18 @@ func (f *jepsenFlags) openGiven(ctx context.Context, s *conformance.Suite, flags
 	if err != nil {
 		return nil, err
 	}
-	cluster, ok := b.(conformance.Cluster)
+	cluster, ok := b.(jepsen.Cluster)
 	if !ok || f.Endpoints() == nil {
 		b.Close()
 		return nil, cli.Usagef("--client needs a cluster, and %s is not one", &f.Service)
 	}
-	s.Cluster, s.Endpoints, s.Program.Env = cluster, f.Endpoints(), f.Inherit(nil)
+	s.Cluster, s.Endpoints, s.Env = cluster, f.Endpoints(), f.Inherit(nil)
 	return func() { b.Close() }, nil
 }
 
 // openPrivate runs lockd dev for the suite. This host's settings are for another cluster, so
 // neither the nodes nor the client get them.
-func openPrivate(ctx context.Context, s *conformance.Suite, stderr io.Writer) (stop func(), err error) {
+func openPrivate(ctx context.Context, s *jepsen.Conformance, stderr io.Writer) (stop func(), err error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -174,11 +166,11 @@ func openPrivate(ctx context.Context, s *conformance.Suite, stderr io.Writer) (s
 		return nil, cli.Error(cli.ExitUnavailable, errors.New("the private cluster did not start"))
 	}
 	s.Cluster = b
-	s.Program.Env = []string{"LOCKD_CONFIG=" + os.DevNull, "LOCKD_CA=", "LOCKD_CERT=", "LOCKD_KEY=", "LOCKD_TOKEN_FILE="}
+	s.Env = []string{"LOCKD_CONFIG=" + os.DevNull, "LOCKD_CA=", "LOCKD_CERT=", "LOCKD_KEY=", "LOCKD_TOKEN_FILE="}
 	return func() { b.Close(); stopNodes() }, nil
 }
 
-func printCase(w io.Writer, r conformance.Result) {
+func printCase(w io.Writer, r jepsen.Case) {
 	line := fmt.Sprintf("%-13s  %-19s %5.1f s", r.Outcome, r.Case, r.Seconds)
 	if r.Attempts > 1 {
 		line += fmt.Sprintf("  attempt %d", r.Attempts)
@@ -188,31 +180,22 @@ func printCase(w io.Writer, r conformance.Result) {
 }
 
 // report prints the failures and the verdict, and returns an error unless the client passed.
-func (f *jepsenFlags) report(w io.Writer, results []conformance.Result) error {
-	counts := map[conformance.Outcome]int{}
-	for _, r := range results {
-		counts[r.Outcome]++
-		if !f.asJSON && (r.Outcome == conformance.Violated || r.Outcome == conformance.Undecided) {
+func (f *jepsenFlags) report(w io.Writer, result jepsen.ConformanceResult) error {
+	for _, r := range result.Cases {
+		if !f.asJSON && (r.Outcome == jepsen.Violated || r.Outcome == jepsen.Undecided) {
 			fmt.Fprint(w, cli.PrintableLines(fmt.Sprintf("\n%s: %s\n  docs/reference/client-protocol.md, %s\n  %s\n",
 				r.Case, r.Detail, r.Rule, strings.Join(r.Exchange, "\n  "))))
 		}
-	}
-	result := clientResult{Verdict: conformance.Pass, Seed: f.load.Seed, Cases: results}
-	switch {
-	case counts[conformance.Violated] > 0:
-		result.Verdict = conformance.Violated
-	case counts[conformance.Undecided] > 0 || counts[conformance.Pass] == 0:
-		result.Verdict = conformance.Undecided
 	}
 	var err error
 	if f.asJSON {
 		err = json.NewEncoder(w).Encode(result)
 	} else {
 		_, err = fmt.Fprintf(w, "\n%s: %d passed, %d violated, %d undecided, %d not supported\n", result.Verdict,
-			counts[conformance.Pass], counts[conformance.Violated], counts[conformance.Undecided],
-			counts[conformance.Unsupported])
+			result.Count(jepsen.Pass), result.Count(jepsen.Violated), result.Count(jepsen.Undecided),
+			result.Count(jepsen.Unsupported))
 	}
-	if err == nil && result.Verdict != conformance.Pass {
+	if err == nil && result.Verdict != jepsen.Pass {
 		return cli.Error(cli.ExitFailure, fmt.Errorf("the client did not pass: %s", result.Verdict))
 	}
 	return err

@@ -1,8 +1,7 @@
 // Package jepsen implements "lockd jepsen", which tests whether a running cluster keeps its
 // guarantees.
 //
-// Its flags select a load from package workload, and package verdict checks the resulting history.
-// With --client, it runs package trial or package conformance instead.
+// It parses flags and prints results. The tests themselves are in the top-level package jepsen.
 package jepsen
 
 import (
@@ -20,7 +19,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/jepsen/checker"
+	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/workload"
 )
@@ -192,38 +191,32 @@ func (f *jepsenFlags) run(ctx context.Context, stdout, stderr io.Writer) error {
 	if err := printJepsen(stdout, result, f.asJSON); err != nil {
 		return err
 	}
-	if sig := received(); sig != nil && result.Verdict == checker.Pass.String() {
+	if sig := received(); sig != nil && result.Verdict == jepsen.Pass {
 		return cli.SignalError(sig, false)
 	}
-	if result.Verdict != checker.Pass.String() {
-		return cli.Error(cli.ExitFailure, errors.New("the cluster did not pass: "+result.Verdict))
+	if result.Verdict != jepsen.Pass {
+		return cli.Error(cli.ExitFailure, errors.New("the cluster did not pass: "+string(result.Verdict)))
 	}
 	return nil
 }
 
 // runWorkload runs the workload and checks its history.
-func (f *jepsenFlags) runWorkload(ctx context.Context, stderr io.Writer) (jepsenResult, error) {
+func (f *jepsenFlags) runWorkload(ctx context.Context, stderr io.Writer) (*jepsen.Result, error) {
 	if f.workload == workload.EngineName {
 		return f.engine(ctx, stderr)
 	}
 	close, err := f.openBackends(ctx)
 	if err != nil {
-		return jepsenResult{}, err
+		return nil, err
 	}
 	defer close()
 	// Two TTLs' worth of calls per name is few enough for the linearizability search.
 	f.load.RenameEvery = 2 * f.load.TTL
 	record := history.NewRecorder()
-	stop := f.progress(record, stderr)
-	loadErr := f.load.Run(ctx, record)
-	if loadErr == nil {
-		loadErr = f.load.AwaitNoHolders(ctx)
-	}
-	stop()
-	h := record.History()
-	result, judged := f.judge(h, loadErr)
-	result.Began = record.Began()
-	if err := f.save(h, judged); err != nil {
+	result := jepsen.RunLoad(ctx, &f.load, jepsen.LoadOptions{
+		SearchTime: f.searchTime, Recorder: record, OnRecorded: f.progress(record, stderr),
+	})
+	if err := f.save(result); err != nil {
 		return result, fmt.Errorf("--out: %w", err)
 	}
 	return result, nil

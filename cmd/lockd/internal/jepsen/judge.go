@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/jepsen/checker"
+	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
@@ -71,15 +71,15 @@ func (f *judgeFlags) run(path string, stdin io.Reader, stdout io.Writer) error {
 	if err != nil {
 		return cli.Error(cli.ExitFailure, fmt.Errorf("%s: %w", path, err))
 	}
-	result, judged := f.judge(h, nil)
-	if err := f.save(h, judged); err != nil {
+	result := jepsen.Check(h, f.searchTime)
+	if err := f.save(result); err != nil {
 		return fmt.Errorf("--out: %w", err)
 	}
 	if err := printJepsen(stdout, result, f.asJSON); err != nil {
 		return err
 	}
-	if result.Verdict != checker.Pass.String() {
-		return cli.Error(cli.ExitFailure, f.verdictError(len(h), judged))
+	if result.Verdict != jepsen.Pass {
+		return cli.Error(cli.ExitFailure, f.verdictError(result))
 	}
 	return nil
 }
@@ -101,15 +101,15 @@ func (f *judgeFlags) checkOverwrite(path string) error {
 	return nil
 }
 
-func (f *judgeFlags) verdictError(operations int, judged checker.Linear) error {
+func (f *judgeFlags) verdictError(r *jepsen.Result) error {
 	switch {
-	case operations == 0:
+	case r.Operations == 0:
 		return errors.New("the history is empty")
-	case judged.Verdict == checker.Undecided:
+	case r.Verdict == jepsen.Undecided:
 		return errors.New("not decided in time: raise --search-time, or use each name only for some seconds when you record")
 	case f.out == "":
 		return errors.New("the history is not linearizable; --out DIR saves a picture of it")
-	case judged.Drawn():
+	case r.HasPicture():
 		return fmt.Errorf("the history is not linearizable: see %s", filepath.Join(f.out, "history.html"))
 	default:
 		return errors.New("the history is not linearizable")

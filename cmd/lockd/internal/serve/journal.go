@@ -12,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/internal/statelog"
 )
 
 // insideDir reports whether file is inside dir. Neither has to exist.
@@ -36,7 +36,7 @@ func checkJournal(path string) error {
 	}
 	defer file.Close()
 	// The first line is enough.
-	err = history.LoadJournal(io.LimitReader(file, 64), func(history.Entry) error { return io.EOF })
+	err = statelog.Load(io.LimitReader(file, 64), func(statelog.Entry) error { return io.EOF })
 	if err == io.EOF || err == nil && info.Size() == 0 {
 		return nil
 	}
@@ -66,7 +66,7 @@ func openJournal(path string, c *cluster.Config) (stop func(), err error) {
 		return nil, cli.Usagef("--journal: %w", err)
 	}
 	j := &journal{
-		to: file, entries: make(chan history.Entry, journalQueue), stop: make(chan struct{}), stopped: make(chan struct{}),
+		to: file, entries: make(chan statelog.Entry, journalQueue), stop: make(chan struct{}), stopped: make(chan struct{}),
 		log: c.Logger.With("file", path),
 	}
 	c.Journal = j.add
@@ -77,7 +77,7 @@ func openJournal(path string, c *cluster.Config) (stop func(), err error) {
 // A journal is written by its own goroutine.
 type journal struct {
 	to      io.Writer
-	entries chan history.Entry
+	entries chan statelog.Entry
 	ended   atomic.Bool // after an error
 	stop    chan struct{}
 	stopped chan struct{}
@@ -89,7 +89,7 @@ func (j *journal) add(at fsm.Check) {
 	if j.ended.Load() {
 		return
 	}
-	entry := history.Entry{Index: uint64(at.Index), Hash: at.Hash}
+	entry := statelog.Entry{Index: uint64(at.Index), Hash: at.Hash}
 	select {
 	case j.entries <- entry:
 		return
@@ -125,7 +125,7 @@ func (j *journal) run() {
 	}
 }
 
-func (j *journal) write(entry history.Entry) {
+func (j *journal) write(entry statelog.Entry) {
 	if j.ended.Load() {
 		return
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/internal/statelog"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
@@ -48,7 +48,7 @@ func TestStuckJournal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		unread, stuck := io.Pipe()
 		j := &journal{
-			to: stuck, entries: make(chan history.Entry, journalQueue), stop: make(chan struct{}), stopped: make(chan struct{}),
+			to: stuck, entries: make(chan statelog.Entry, journalQueue), stop: make(chan struct{}), stopped: make(chan struct{}),
 			log: slog.New(slog.DiscardHandler),
 		}
 		go j.run()

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/driver"
 	"github.com/lockd-io/lockd/internal/wait"
-	"github.com/lockd-io/lockd/jepsen/driver"
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 

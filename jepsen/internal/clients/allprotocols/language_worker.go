@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/driver"
 	"github.com/lockd-io/lockd/internal/wait"
-	"github.com/lockd-io/lockd/jepsen/driver"
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 

@@ -8,24 +8,10 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
-	"go.uber.org/zap"
 
 	"github.com/lockd-io/lockd/internal/loadgen"
+	"github.com/lockd-io/lockd/internal/testing/etcdclient"
 )
-
-// EtcdConfig configures a silent client that balances calls over etcd members or lockd nodes.
-func EtcdConfig(addresses []string) clientv3.Config {
-	return clientv3.Config{Endpoints: addresses, Logger: zap.NewNop()}
-}
-
-// EtcdSession grants a lease within ctx, and keeps it alive until alive ends.
-func EtcdSession(ctx, alive context.Context, client *clientv3.Client, ttl time.Duration) (*concurrency.Session, error) {
-	lease, err := client.Grant(ctx, int64(ttl.Seconds()))
-	if err != nil {
-		return nil, err
-	}
-	return concurrency.NewSession(client, concurrency.WithLease(lease.ID), concurrency.WithContext(alive))
-}
 
 // EtcdMutex is the adapter for etcd's concurrency.Mutex. Each client has its own session, opened on
 // first use and again after it expires. The token is the revision at which the lock was acquired.
@@ -41,7 +27,7 @@ func EtcdMutex(config clientv3.Config, ttl time.Duration) loadgen.Dial {
 			var l etcdLease
 			return func(ctx context.Context) (loadgen.Grant, error) {
 				if l.session == nil || !l.Valid() {
-					session, err := EtcdSession(ctx, context.Background(), client, ttl)
+					session, err := etcdclient.Session(ctx, context.Background(), client, ttl)
 					if err != nil {
 						return loadgen.Grant{}, err
 					}

@@ -1,0 +1,112 @@
+package jepsen
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/internal/checker"
+)
+
+// A Verdict is the outcome of a check. Only Pass is a success.
+type Verdict string
+
+// Verdicts.
+const (
+	Pass      Verdict = "pass"
+	Violated  Verdict = "violated"
+	Undecided Verdict = "undecided" // the check timed out, or there was nothing to check
+)
+
+// A Result describes a checked history. As JSON, it is the output of lockd jepsen --json.
+type Result struct {
+	Verdict    Verdict        `json:"verdict"`
+	Seed       uint64         `json:"seed,omitzero"`  // unknown for a recorded history
+	Began      time.Time      `json:"began,omitzero"` // the history's time 0; unknown for a recorded history
+	Operations int            `json:"operations"`
+	Groups     int            `json:"groups"`    // name groups, each checked separately
+	Searched   int            `json:"searched"`  // operations in the linearizability search
+	Shown      int            `json:"shown"`     // of these, the ones ordered only by their log positions
+	Witnessed  int            `json:"witnessed"` // operations that reported their log position
+	Expired    int            `json:"expired"`   // sessions not closed, including those yet to expire
+	Outcomes   map[string]int `json:"outcomes"`
+	Idle       float64        `json:"idle_seconds,omitempty"` // engine workload: time since the last hold ended
+	Findings   []string       `json:"findings"`
+
+	history history.History
+	search  checker.Linear
+}
+
+// Check checks that a history is linearizable, and that each response fits the log position that
+// the service reported for it, if any. searchTime limits the search in each group of names.
+func Check(h history.History, searchTime time.Duration) *Result {
+	search, witness := checker.Linearizable(h, searchTime), checker.Witnessed(h)
+	r := &Result{
+		Verdict: Verdict(search.Verdict.String()), Operations: len(h), Groups: search.Parts, Searched: search.Ops,
+		Shown: search.Shown, Witnessed: witness.Ops, Expired: h.Unclosed(), Outcomes: make(map[string]int),
+		Findings: describe(search.Findings), history: h, search: search,
+	}
+	for i := range h {
+		r.Outcomes[string(h[i].Kind)+" "+cmp.Or(h[i].Code, string(h[i].Status))]++
+	}
+	if witness.Verdict == checker.Violated {
+		r.Verdict = Violated
+		r.Findings = append(r.Findings, describe(witness.Findings)...)
+	}
+	if len(h) == 0 {
+		r.Verdict = Undecided
+		r.Findings = append(r.Findings, "no call got a response")
+	}
+	return r
+}
+
+// CheckLeases returns the first few violations among the local leases on one exclusive lock: two
+// clients that relied on it at the same time, or a token that did not increase.
+func CheckLeases(leases []history.LocalLease) (findings []string) {
+	return describe(checker.MutualExclusion(leases))
+}
+
+func describe(findings []checker.Finding) []string {
+	lines := []string{} // not null in JSON
+	for _, f := range findings {
+		lines = append(lines, f.String())
+	}
+	return lines
+}
+
+// HasPicture reports whether Save writes history.html.
+func (r *Result) HasPicture() bool { return r.search.Drawn() }
+
+// Save creates dir if necessary, and writes the history to history.jsonl and history.edn. If a part
+// of it is not linearizable, history.html visualizes that part. Save replaces earlier files.
+func (r *Result) Save(dir string) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	files := map[string]func(io.Writer) error{
+		"history.jsonl": func(w io.Writer) error { return history.Save(w, r.history) },
+		"history.edn":   func(w io.Writer) error { return history.WriteEDN(w, r.history) },
+	}
+	if r.HasPicture() {
+		files["history.html"] = func(w io.Writer) error {
+			_, err := r.search.Picture(w)
+			return err
+		}
+	} else {
+		_ = os.Remove(filepath.Join(dir, "history.html")) // left by an earlier run
+	}
+	for name, write := range files {
+		file, err := os.OpenFile(filepath.Join(dir, name), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(write(file), file.Close()); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,231 @@
+package conformance
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/lockapi"
+)
+
+func lockCases() []testCase {
+	return []testCase{
+		{name: "exclusion", run: exclusion,
+			rule: "Requests: a lock has one holder, even within one client, and a try does not wait"},
+		{name: "tokens", run: tokens,
+			rule: "Requests: a grant has the cluster's token, which is higher than all earlier ones"},
+		{name: "timeout", run: timeout,
+			rule: "Requests: an acquire waits for wait_ms, and then leaves the queue"},
+		{name: "fifo", run: fifo,
+			rule: "Responses: a queued acquire keeps its position until its done event"},
+		{name: "shared", run: shared, needs: []string{"shared"},
+			rule: "Requests: shared holders admit each other, and exclude a writer"},
+		{name: "semaphore", run: semaphore, needs: []string{"permits"},
+			rule: "Requests: a semaphore's holders have at most limit permits"},
+		{name: "all-or-nothing", run: allOrNothing, needs: []string{"all"},
+			rule: "Requests: the locks of one acquire are granted together or not at all, with a token for each"},
+		{name: "names", run: names,
+			rule: "Requests: a name is any 1 to 512 bytes of UTF-8 without NUL"},
+		{name: "invalid-names", run: invalidNames,
+			rule: "Responses: invalid fails one request, and leaves the session intact"},
+		{name: "inspect", run: inspect, needs: []string{"inspect"},
+			rule: "Requests: inspect reports the cluster's state, not the client's"},
+		{name: "election", run: election, needs: []string{"election"},
+			rule: "Requests: a leader holds the lock with its candidate as the owner"},
+		{name: "deadlock", run: deadlock, needs: []string{"within"},
+			rule: "Requests: with within, the acquire that completes a cycle fails with deadlock"},
+	}
+}
+
+func exclusion(t *trial) {
+	c := t.client()
+	g := c.granted(c.try("a"))
+	t.require(c.valid(g), "a new grant is not valid")
+	t.require(t.rivalTries("a") == nil, "TWO HOLDERS: the rival got a lock that the client holds")
+	c.refused(c.try("a"))
+	c.release(g)
+	t.require(!c.valid(g), "grant %d passed a check after its release", g.ID)
+	t.rivalAcquires("a")
+	c.refused(c.try("a"))
+	t.require(!closed(g.Lost), "a release was notified as a loss")
+	t.awaitLock("a", 1, 0)
+}
+
+// requireToken checks that a grant's i-th token is the token of the lock's only holder.
+func (t *trial) requireToken(g *driver.Grant, i int, name string) {
+	holders := t.inspect(name).Holders
+	t.require(len(holders) == 1 && i < len(g.Tokens) && uint64(holders[0].Token) == uint64(g.Tokens[i]),
+		"grant %d has the tokens %v, but the cluster's holders of %q are %+v", g.ID, g.Tokens, name, holders)
+}
+
+func tokens(t *trial) {
+	c := t.client()
+	for range 3 {
+		earlier := t.rivalAcquires("a")
+		t.rivalReleases(earlier)
+		g := c.acquire("a")
+		t.requireToken(g, 0, "a")
+		t.require(uint64(g.Tokens[0]) > uint64(earlier.Token), "token %d follows %d", g.Tokens[0], earlier.Token)
+		c.release(g)
+	}
+}
+
+func timeout(t *trial) {
+	const wait = 400 * time.Millisecond
+	c := t.client()
+	blocker := t.rivalAcquires("a")
+	began := time.Now()
+	c.refused(c.begin(request(wait.Milliseconds(), "a")))
+	t.require(time.Since(began) > wait/2, "an acquire that was to wait for %v gave up after %v", wait, time.Since(began))
+	t.awaitLock("a", 1, 0)
+	t.rivalReleases(blocker)
+	t.awaitLock("a", 0, 0)
+}
+
+func fifo(t *trial) {
+	c := t.client()
+	blocker := t.rivalAcquires("a")
+	first := c.wait("a")
+	t.awaitLock("a", 1, 1)
+	second := t.rivalWaits("a")
+	t.awaitLock("a", 1, 2)
+	third := c.begin(request(longTTL.Milliseconds(), "a"))
+	t.awaitLock("a", 1, 3)
+
+	// A waiter that is between two connections is skipped after a second.
+	inOrder := func(next, later <-chan struct{}) {
+		t.poll("the next waiter to get the lock", func() bool { return closed(next) || closed(later) })
+		t.expect(!closed(later), "a later waiter was served first")
+	}
+	t.rivalReleases(blocker)
+	inOrder(first.Done(), second.Done())
+	c.release(c.granted(first))
+	inOrder(second.Done(), third.Done())
+	t.rivalReleases(t.rivalGets(second))
+	c.granted(third)
+}
+
+func shared(t *trial) {
+	c := t.client()
+	read := driver.Request{Locks: []driver.Lock{{Name: "a", Mode: "shared"}}}
+	readers := []*driver.Grant{c.granted(c.begin(read)), c.granted(c.begin(read))}
+	c.refused(c.try("a"))
+	writer := t.rivalWaits("a")
+	t.awaitLock("a", 2, 1)
+	c.release(readers[0])
+	t.awaitLock("a", 1, 1)
+	c.release(readers[1])
+	t.rivalGets(writer)
+	c.refused(c.begin(read))
+}
+
+func semaphore(t *trial) {
+	c := t.client()
+	take := func(permits int, waitMillis int64) *driver.Call {
+		return c.begin(driver.Request{
+			Locks: []driver.Lock{{Name: "a", Mode: "permits", Permits: permits, Limit: 3}}, WaitMillis: waitMillis,
+		})
+	}
+	two := c.granted(take(2, 0))
+	c.refused(take(2, 0))
+	c.granted(take(1, 0))
+	waiting := take(2, driver.Forever)
+	t.awaitLock("a", 2, 1)
+	c.release(two)
+	c.granted(waiting)
+	info := t.inspect("a")
+	t.require(info.Limit == 3 && len(info.Holders) == 2 && info.Holders[0].Permits+info.Holders[1].Permits == 3,
+		"the cluster has %+v", info)
+}
+
+func allOrNothing(t *trial) {
+	c := t.client()
+	all := []string{"c", "a", "b"}
+	blocker := t.rivalAcquires("b")
+	c.refused(c.begin(request(0, all...)))
+	call := c.begin(request(driver.Forever, all...))
+	t.awaitLock("b", 1, 1)
+	t.require(t.inspect("a").HolderCount+t.inspect("c").HolderCount == 0, "the client holds some locks while it waits")
+	t.rivalReleases(blocker)
+	g := c.granted(call)
+	for i, name := range all {
+		t.requireToken(g, i, name)
+	}
+	c.release(g)
+	for _, name := range all {
+		t.awaitLock(name, 0, 0)
+	}
+}
+
+func names(t *trial) {
+	c := t.client()
+	for _, name := range []string{
+		"a/b", "a%2Fb", "100%", "../a", "a//", " two words ", `"quoted" \ 'too'`, "a?b#c&d+e", "line\nbreak\u2028",
+		"caf\u00e9", "cafe\u0301", "锁🔒", strings.Repeat("n", fsm.NameSizeMax-len(t.prefix)),
+	} {
+		t.requireToken(c.granted(c.try(name)), 0, name)
+	}
+}
+
+func invalidNames(t *trial) {
+	c := t.client()
+	g := c.acquire("a")
+	for _, name := range []string{
+		"", t.prefix + "a\x00b", t.prefix + strings.Repeat("n", fsm.NameSizeMax+1-len(t.prefix)),
+		t.prefix + strings.Repeat("é", fsm.NameSizeMax/2), // too many bytes, but not too many characters
+	} {
+		_, code := c.result(c.process.Send(driver.Request{Op: "acquire", Locks: []driver.Lock{{Name: name}}}), "invalid")
+		t.require(code != "", "the name %.40q, of %d bytes, caused no error", name, len(name))
+	}
+	t.require(c.valid(g), "an invalid request ended grant %d", g.ID)
+	c.release(g)
+}
+
+func inspect(t *trial) {
+	const name = "a/b %2F"
+	c := t.client()
+	locked := func() bool { return c.ask(driver.Request{Op: "inspect", Name: t.prefix + name}).OK }
+	t.require(!locked(), "a lock that was never used is reported as held")
+	g := t.rivalAcquires(name)
+	t.require(locked(), "the rival's lock is reported as free")
+	t.rivalReleases(g)
+	t.require(!locked(), "a released lock is reported as held")
+}
+
+func election(t *trial) {
+	first, second := t.client(), t.client()
+	leader := func() string { return second.ask(driver.Request{Op: "leader", Name: t.prefix + "a"}).Candidate }
+	campaign := func(c *client, candidate string) *driver.Call {
+		r := request(driver.Forever, "a")
+		r.Candidate = candidate
+		return c.begin(r)
+	}
+	t.require(leader() == "", "an election without candidates has a leader")
+	g := first.granted(campaign(first, "one"))
+	next := campaign(second, "two")
+	t.awaitLock("a", 1, 1)
+	t.require(leader() == "one", `the leader is not reported as "one"`)
+	t.require(slices.ContainsFunc(t.inspect("a").Holders, func(h lockapi.Holder) bool { return h.Owner == "one" }),
+		"the Go client does not see the candidate")
+	first.release(g)
+	second.granted(next)
+	t.require(leader() == "two", `the leader is not reported as "two"`)
+}
+
+func deadlock(t *trial) {
+	one, two := t.client(), t.client()
+	nested := func(c *client, outer *driver.Grant, name string) *driver.Call {
+		r := request(driver.Forever, name)
+		r.Within = []driver.ID{outer.ID}
+		return c.begin(r)
+	}
+	a, b := one.acquire("a"), two.acquire("b")
+	waiting := nested(one, a, "b")
+	t.awaitLock("b", 1, 1)
+	_, code := two.result(nested(two, b, "a"), "deadlock")
+	t.require(code != "", "the acquire that completed the cycle returned without an error")
+	two.release(b)
+	one.granted(waiting)
+}

@@ -1,0 +1,141 @@
+package conformance
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/lockd-io/lockd/internal/driver"
+)
+
+// A client is a process of the program under test, and the proxies between it and the cluster.
+type client struct {
+	t       *trial
+	process *driver.Process
+	net     *network
+}
+
+// client starts a process. prepare sets up the network first, because a client may connect at once.
+func (t *trial) client(prepare ...func(*network)) *client {
+	t.mu.Lock()
+	number := len(t.clients) + 1
+	t.mu.Unlock()
+	c := &client{t: t, net: newNetwork(t, number)}
+	program := t.suite.Program
+	program.Trace = func(direction string, line []byte) {
+		t.note(fmt.Sprint("client ", number), "%s %s", direction, line)
+	}
+	var err error
+	c.process, err = driver.Start(program)
+	t.must(err)
+	t.mu.Lock()
+	t.clients = append(t.clients, c)
+	t.mu.Unlock()
+	t.must(c.net.listen())
+	for _, f := range prepare {
+		f(c.net)
+	}
+	c.ask(driver.Request{Op: "connect", Endpoints: c.net.addresses, TTLMillis: t.ttl.Milliseconds()})
+	return c
+}
+
+// stop closes the client, so that its locks do not stay in the cluster, and ends the process.
+func (c *client) stop(ctx context.Context) {
+	c.net.heal()
+	_ = c.process.Resume()
+	_ = c.process.Close(ctx)
+	c.process.Kill()
+	c.net.close()
+}
+
+// result waits for a response. It returns the code of an error that is among the allowed ones.
+func (c *client) result(call *driver.Call, allowed ...string) (r driver.Response, code string) {
+	ctx, cancel := c.t.step()
+	defer cancel()
+	r, err := call.Wait(ctx)
+	code = driver.Code(err)
+	if err != nil && ctx.Err() != nil {
+		c.t.timedOut(ctx, fmt.Sprint("the response to request ", call.ID))
+	}
+	if err != nil && !slices.Contains(allowed, code) {
+		c.t.expect(code != "unavailable" && code != "lost", "request %d: %v", call.ID, err)
+		c.t.require(false, "request %d: %v", call.ID, err)
+	}
+	return r, code
+}
+
+func (c *client) ask(r driver.Request) driver.Response {
+	response, _ := c.result(c.process.Send(r))
+	return response
+}
+
+// request returns an acquire of exclusive locks.
+func request(waitMillis int64, names ...string) driver.Request {
+	r := driver.Request{WaitMillis: waitMillis}
+	for _, name := range names {
+		r.Locks = append(r.Locks, driver.Lock{Name: name})
+	}
+	return r
+}
+
+// begin sends an acquire, with the trial's prefix added to its names.
+func (c *client) begin(r driver.Request) *driver.Call {
+	r.Op, r.Locks = "acquire", slices.Clone(r.Locks)
+	for i := range r.Locks {
+		r.Locks[i].Name = c.t.prefix + r.Locks[i].Name
+	}
+	return c.process.Send(r)
+}
+
+// outcome returns an acquire's grant, or nil if the client reports that the lock is held.
+func (c *client) outcome(call *driver.Call) *driver.Grant {
+	c.result(call)
+	g, _ := call.Grant(c.t.ctx) // result has handled any error
+	c.t.require(g == nil || len(g.Tokens) > 0, "acquire %d has no tokens", call.ID)
+	return g
+}
+
+// granted returns the grant of an acquire that must succeed.
+func (c *client) granted(call *driver.Call) *driver.Grant {
+	g := c.outcome(call)
+	c.t.require(g != nil, "acquire %d failed, although no other holder was in its way", call.ID)
+	return g
+}
+
+// refused waits for an acquire that must fail because the lock is held.
+func (c *client) refused(call *driver.Call) {
+	c.t.require(c.outcome(call) == nil, "acquire %d succeeded, although the lock was held", call.ID)
+}
+
+func (c *client) try(name string) *driver.Call  { return c.begin(request(0, name)) }
+func (c *client) wait(name string) *driver.Call { return c.begin(request(driver.Forever, name)) }
+func (c *client) acquire(name string) *driver.Grant {
+	return c.granted(c.wait(name))
+}
+
+func (c *client) valid(g *driver.Grant) bool {
+	return c.ask(driver.Request{Op: "check", Grant: g.ID}).OK
+}
+
+// release releases a grant that should still be valid.
+func (c *client) release(g *driver.Grant) {
+	c.t.expect(c.ask(driver.Request{Op: "release", Grant: g.ID}).OK, "the release reports that grant %d was lost", g.ID)
+}
+
+// requireLost checks a grant whose lock the rival has got.
+func (c *client) requireLost(g *driver.Grant) {
+	c.t.require(!c.valid(g), "TWO HOLDERS: grant %d passed a check after the rival had got the lock", g.ID)
+	c.awaitLoss(g)
+}
+
+// awaitLoss waits until the client knows that a grant is lost.
+func (c *client) awaitLoss(g *driver.Grant) {
+	if !c.notifies() {
+		c.t.poll(fmt.Sprintf("grant %d to fail a check", g.ID), func() bool { return !c.valid(g) })
+		return
+	}
+	c.t.await(g.Lost, fmt.Sprintf("the notification that grant %d is lost", g.ID))
+	c.t.require(!c.valid(g), "grant %d passed a check after its loss was notified", g.ID)
+}
+
+func (c *client) notifies() bool { return slices.Contains(c.t.features, "lost") }

@@ -1,0 +1,149 @@
+//go:build unix
+
+package conformance
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/serving/service"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/leaktest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/transport"
+	"github.com/lockd-io/lockd/transport/web"
+)
+
+// subjectVariable makes the test binary run a subject with the bug that it names.
+const subjectVariable = "CONFORMANCE_SUBJECT"
+
+func TestMain(m *testing.M) {
+	if bug, ok := os.LookupEnv(subjectVariable); ok {
+		runSubject(bug)
+		return
+	}
+	leaktest.Main(m)
+}
+
+// startNode returns a suite for a cluster of one node.
+func startNode(t *testing.T) Suite {
+	t.Helper()
+	quiet := slog.New(slog.DiscardHandler)
+	port, err := transport.Listen("127.0.0.1:0", transport.Options{})
+	require.NoError(t, err)
+	node, err := cluster.Open(cluster.Config{
+		ID: "n1", DataDir: t.TempDir(), BootstrapExpect: 1, NoGossip: true, Port: port, Logger: quiet,
+	})
+	require.NoError(t, err)
+	svc, err := service.New(node, service.Options{Logger: quiet})
+	require.NoError(t, err)
+	server, err := web.New(svc, web.Options{Logger: quiet})
+	require.NoError(t, err)
+	var serving sync.WaitGroup
+	listener := port.Listener(transport.HTTP)
+	serving.Go(func() { assert.NoError(t, server.Serve(listener)) })
+	t.Cleanup(func() {
+		assert.NoError(t, svc.Close(context.Background()))
+		assert.NoError(t, server.Shutdown(context.Background()))
+		serving.Wait()
+		assert.NoError(t, node.Close())
+		assert.NoError(t, port.Close())
+	})
+	require.NoError(t, node.WaitReady(t.Context()))
+	return Suite{Cluster: node, Endpoints: []string{port.Addr().String()}, Seed: 1, Time: time.Second, Locks: 1500}
+}
+
+// run runs some cases against a subject with a bug, and returns their results.
+func run(t *testing.T, s Suite, bug, only string) []Result {
+	s.Program = driver.Options{Command: os.Args[:1], Env: []string{subjectVariable + "=" + bug}}
+	s.Prefix, s.Only = s.Prefix+bug+"/", regexp.MustCompile(only)
+	results, err := s.Run(t.Context())
+	if err != nil || len(results) == 0 || len(results) != len(Cases(s.Only)) {
+		t.Errorf("%s: %d results: %v", bug, len(results), err)
+	}
+	return results
+}
+
+func describe(r Result) string {
+	return r.Case + " is " + string(r.Outcome) + ": " + r.Detail + "\n" + strings.Join(r.Exchange, "\n")
+}
+
+func TestCorrectClientPasses(t *testing.T) {
+	t.Parallel()
+	for _, r := range run(t, startNode(t), "none", "") {
+		if r.Outcome != Pass {
+			t.Error(describe(r))
+		}
+	}
+}
+
+func TestPlantedBugsAreCaught(t *testing.T) {
+	t.Parallel()
+	s := startNode(t)
+	var running sync.WaitGroup
+	for _, c := range []struct{ bug, only, want string }{
+		{"counts from the response", "^delayed-response$", "a full TTL after its last renewal"},
+		{"counts from the retry", "^delayed-response$", "a full TTL after its last renewal"},
+		{"never expires", "^(partition|pause)$", "TWO HOLDERS"},
+		{"revives grants", "^no-revival$", "became valid again"},
+		{"delivers expired grants", "^stale-grant$", "had expired"},
+		{"ignores max holds", "^max-hold", "passed a check"},
+		{"retries with a new id", "^lost-response$", "its own first attempt"},
+		{"forgets its stamp", "^rollback$", "has forgotten"},
+		{"forgets its cluster", "^same-cluster$", "did not name the cluster"},
+		{"sends before opened", "^late-open$", "followed a delayed open"},
+		{"has no salt", "^copy-acquires$", "TWO HOLDERS"},
+		{"trusts an early done", "^copy-acquires$", "TWO HOLDERS"},
+		{"tokens are floats", "^large-token$", "became"},
+		{"ignores the window", "^many-locks$", "the client sent"},
+		{"locks are shared", "^random$", "seed 1: client"},
+	} {
+		missed := func(r Result) bool {
+			return r.Outcome != Violated || !strings.Contains(r.Detail, c.want) || r.Rule == "" || len(r.Exchange) == 0
+		}
+		// A stall of this machine can hide a bug, by ending the lease that the bug would overstay.
+		running.Go(func() {
+			var results []Result
+			for try := range 5 {
+				s := s
+				s.Prefix = fmt.Sprint(try)
+				results = run(t, s, c.bug, c.only)
+				if !slices.ContainsFunc(results, missed) {
+					return
+				}
+			}
+			for _, r := range results {
+				t.Errorf("a client that %s: want %q, but %s", c.bug, c.want, describe(r))
+			}
+		})
+	}
+	running.Wait()
+}
+
+func TestUndeclaredFeatures(t *testing.T) {
+	for _, r := range run(t, startNode(t), "no features", "^(shared|cancel-wait|forced-release)$") {
+		if want := map[bool]Outcome{true: Pass, false: Unsupported}[r.Case == "forced-release"]; r.Outcome != want {
+			t.Error(describe(r))
+		}
+	}
+}
+
+func TestDocumentListsEveryCase(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/reference/client-protocol.md")
+	require.NoError(t, err)
+	for _, name := range Cases(nil) {
+		if !strings.Contains(string(page), "`"+name+"`") {
+			t.Errorf("docs/reference/client-protocol.md does not list %s", name)
+		}
+	}
+}

@@ -1,0 +1,273 @@
+//go:build unix
+
+package conformance
+
+import (
+	"bufio"
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/driver"
+)
+
+type fields = map[string]any
+
+// A line is a response or an event.
+type line struct {
+	Stamp                         string
+	ID, Seen                      int64
+	Event, Status, Session, Grant string
+	Cluster                       string
+	Tokens                        []driver.Token
+	AtMillis                      int64 `json:"at_ms"`
+	UntilMillis                   int64 `json:"until_ms"`
+	Lock                          struct{ Holders []struct{ Owner string } }
+}
+
+// A session is the subject's state that ends with its session.
+type session struct {
+	secret, id         string
+	lastID, mark, seen int64
+	stamp              string
+	pending            map[int64]*pending
+	revoked            []string
+	offset             time.Time
+	ends               time.Duration
+	renewal            int64 // the id of the last one
+	renewed            time.Time
+}
+
+type pending struct {
+	request     fields
+	first, last time.Time // when it was sent; last is zero if it is to be sent again
+	then        func(line)
+	early       *line // an event that has overtaken the response
+}
+
+// A link is the subject's connection.
+type link struct {
+	conn     net.Conn
+	cluster  string
+	dials    int
+	failures int      // since the last response
+	notFound []string // the endpoints that have responded with 404
+}
+
+func discount(d time.Duration) time.Duration { return d - d/1024 }
+
+func (s *subject) send(request fields, then func(line)) int64 {
+	if s.secret == "" {
+		secret := make([]byte, 32)
+		_, _ = rand.Read(secret)
+		s.session = session{secret: hex.EncodeToString(secret), mark: 1, pending: map[int64]*pending{}, renewed: time.Now()}
+	}
+	s.lastID++
+	s.pending[s.lastID] = &pending{request: request, then: then}
+	s.transmit(s.lastID)
+	return s.lastID
+}
+
+func (s *subject) transmit(id int64) {
+	p := s.pending[id]
+	heldBack := id >= s.mark+window && p.request["op"] != "renew" && s.bug != "ignores the window"
+	if s.conn == nil || !p.last.IsZero() || heldBack {
+		return
+	}
+	p.last = time.Now()
+	if p.first.IsZero() || s.bug == "counts from the retry" {
+		p.first = p.last
+	}
+	p.request["id"], p.request["mark"], p.request["seen"] = id, s.mark, s.seen
+	if s.id != "" || s.bug == "sends before opened" {
+		_ = json.NewEncoder(s.conn).Encode(p.request) // the reader sees a failure
+	}
+}
+
+func (s *subject) tick() {
+	s.checkAll()
+	if s.secret == "" {
+		return
+	}
+	if time.Since(s.renewed) > min(s.ttl/3, 10*time.Second) {
+		s.renew()
+	}
+	if s.conn == nil {
+		s.dial()
+	}
+	timeout := min(max(s.ttl/6, 250*time.Millisecond), 2*time.Second) << min(s.failures/len(s.endpoints), 2)
+	for _, id := range slices.Sorted(maps.Keys(s.pending)) {
+		s.transmit(id)
+		if last := s.pending[id].last; !last.IsZero() && time.Since(last) > timeout {
+			s.disconnect()
+		}
+	}
+}
+
+func (s *subject) renew() {
+	if s.pending[s.renewal] == nil {
+		s.renewal, s.renewed = s.send(fields{"op": "renew"}, nil), time.Now()
+	}
+}
+
+func (s *subject) dial() {
+	s.dials++
+	conn, err := net.Dial("tcp", s.endpoints[s.dials%len(s.endpoints)])
+	if err != nil {
+		return
+	}
+	s.conn = conn
+	open := fields{"op": "open", "secret": s.secret, "ttl_ms": s.ttl.Milliseconds()}
+	if s.bug != "forgets its cluster" {
+		open["cluster"] = s.cluster
+	}
+	if s.id != "" {
+		open["session"], open["seen"] = s.id, s.seen
+	}
+	if s.stamp != "" && s.bug != "forgets its stamp" {
+		open["stamp"] = s.stamp
+	}
+	fmt.Fprint(conn, "GET /v1/stream HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: lockd\r\n\r\n")
+	_ = json.NewEncoder(conn).Encode(open)
+	go s.read(conn)
+}
+
+func (s *subject) read(conn net.Conn) {
+	ifCurrent := func(f func()) {
+		s.locked(func() {
+			if s.conn == conn {
+				f()
+			}
+		})
+	}
+	defer ifCurrent(s.disconnect)
+	in := bufio.NewReader(conn)
+	response, err := http.ReadResponse(in, nil)
+	if err != nil {
+		return
+	}
+	if response.StatusCode == http.StatusNotFound {
+		ifCurrent(func() { s.notFound = append(s.notFound, conn.RemoteAddr().String()) })
+		return
+	}
+	for lines := json.NewDecoder(in); ; {
+		var l line
+		if lines.Decode(&l) != nil {
+			return
+		}
+		ifCurrent(func() { s.receive(l) })
+	}
+}
+
+func (s *subject) disconnect() {
+	if s.conn != nil {
+		s.conn.Close()
+	}
+	s.conn = nil
+	s.failures++
+	for id, p := range maps.Clone(s.pending) {
+		p.last = (time.Time{})
+		if s.bug == "retries with a new id" && p.request["op"] == "acquire" {
+			delete(s.pending, id)
+			s.send(p.request, p.then)
+		}
+	}
+	for _, h := range s.holds {
+		switch {
+		case len(slices.Compact(slices.Sorted(slices.Values(s.notFound)))) == len(s.endpoints):
+			s.fail(h, "unsupported")
+		case s.failures > 3*len(s.endpoints) && h.WaitMillis != driver.Forever:
+			s.fail(h, "unavailable")
+		}
+	}
+}
+
+func (s *subject) receive(l line) {
+	s.seen, s.stamp = max(s.seen, l.Seen), max(s.stamp, l.Stamp)
+	switch l.Event {
+	case "":
+		s.receiveResponse(l)
+	case "opened":
+		if s.id == "" {
+			for _, p := range s.pending {
+				p.last = time.Time{}
+			}
+		}
+		s.id, s.cluster = l.Session, l.Cluster
+	case "done":
+		if p := s.pending[l.ID]; p != nil && s.bug != "trusts an early done" {
+			p.early = &l
+			return
+		}
+		for _, h := range s.holds {
+			if h.call == l.ID {
+				s.finish(h, l)
+			}
+		}
+	case "lost":
+		s.revoked = append(s.revoked, l.Grant)
+	case "behind":
+		s.renew()
+	case "ended":
+		s.endSession()
+	}
+}
+
+func (s *subject) receiveResponse(l line) {
+	p := s.pending[l.ID]
+	if p == nil {
+		return
+	}
+	s.failures = 0
+	if l.Status == "retry" {
+		p.last = time.Time{}
+		return
+	}
+	if l.Status == "old_seq" {
+		s.endSession()
+		return
+	}
+	delete(s.pending, l.ID)
+	for s.mark <= s.lastID && s.pending[s.mark] == nil {
+		s.mark++
+	}
+	if s.bug == "counts from the response" {
+		p.first = time.Now()
+	}
+	if at := time.Duration(l.AtMillis) * time.Millisecond; at != 0 {
+		s.checkAll()
+		if offset := p.first.Add(-discount(at)); offset.After(s.offset) {
+			s.offset = offset
+		}
+		s.ends = max(s.ends, at+s.ttl)
+	}
+	if l.Status == "queued" && p.early != nil {
+		l = *p.early
+	}
+	if p.then != nil {
+		p.then(l)
+	}
+}
+
+func (s *subject) endSession() {
+	unanswered := s.pending
+	s.session = session{}
+	s.disconnect()
+	s.checkAll()
+	for _, p := range unanswered {
+		if p.then != nil {
+			p.then(line{Status: "ended"})
+		}
+	}
+	for _, h := range s.holds {
+		if !h.delivered && !h.ended {
+			s.acquire(h)
+		}
+	}
+}

@@ -1,0 +1,230 @@
+//go:build unix
+
+package conformance
+
+import (
+	"bufio"
+	"encoding/json"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/driver"
+)
+
+// A subject is a client for the suite to test, written from docs/reference/client-protocol.md, with its driver. It
+// can have one planted bug. All its methods run under mu.
+type subject struct {
+	mu  sync.Mutex
+	bug string
+	out *json.Encoder
+
+	endpoints []string
+	ttl       time.Duration
+	closed    bool
+	holds     map[driver.ID]*hold
+	session
+	link
+}
+
+// A hold is an acquire, and then its grant.
+type hold struct {
+	driver.Request
+	call      int64 // the id of its request; 0 once that has a final result
+	result    line
+	delivered bool
+	ended     bool
+}
+
+func runSubject(bug string) {
+	s := &subject{bug: bug, out: json.NewEncoder(os.Stdout), holds: map[driver.ID]*hold{}}
+	go func() {
+		for range time.Tick(10 * time.Millisecond) {
+			s.locked(s.tick)
+		}
+	}()
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		var r driver.Request
+		if err := json.Unmarshal(lines.Bytes(), &r); err != nil {
+			panic(err)
+		}
+		s.locked(func() { s.execute(r) })
+	}
+}
+
+func (s *subject) locked(f func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f()
+}
+
+func (s *subject) respond(r driver.Response) { _ = s.out.Encode(r) }
+
+func (s *subject) execute(r driver.Request) {
+	h := s.holds[r.Grant]
+	answer := func(ok bool) { s.respond(driver.Response{ID: r.ID, OK: ok}) }
+	switch r.Op {
+	case "connect":
+		s.endpoints, s.ttl = r.Endpoints, time.Duration(r.TTLMillis)*time.Millisecond
+		features := []string{"shared", "permits", "all", "max_hold", "cancel", "lost", "inspect", "election", "within"}
+		if s.bug == "no features" {
+			features = nil
+		}
+		s.respond(driver.Response{ID: r.ID, OK: true, Features: features})
+	case "acquire":
+		s.holds[r.ID] = &hold{Request: r}
+		s.acquire(s.holds[r.ID])
+	case "check":
+		answer(s.check(h))
+	case "release", "extend":
+		s.change(r, h, answer)
+	case "cancel":
+		s.fail(h, "canceled")
+		answer(true)
+	case "inspect", "leader":
+		s.send(fields{"op": "inspect", "name": r.Name}, func(l line) {
+			response := driver.Response{ID: r.ID}
+			for _, holder := range l.Lock.Holders {
+				response.OK, response.Candidate = true, holder.Owner
+			}
+			s.respond(response)
+		})
+	case "close":
+		s.closed = true
+		for _, h := range s.holds {
+			s.fail(h, "closed")
+			h.ended = true
+		}
+		if s.secret == "" {
+			answer(true)
+			return
+		}
+		s.send(fields{"op": "close"}, func(line) { answer(true) })
+	}
+}
+
+// change releases or extends a grant.
+func (s *subject) change(r driver.Request, h *hold, answer func(bool)) {
+	if !s.check(h) {
+		answer(false)
+		return
+	}
+	request := fields{"op": r.Op, "grant": h.result.Grant}
+	h.ended = r.Op == "release"
+	if !h.ended {
+		request["max_hold_ms"] = r.MaxHoldMillis
+	}
+	s.send(request, func(l line) {
+		h.result.UntilMillis = max(h.result.UntilMillis, l.UntilMillis)
+		answer(l.Status == "ok")
+	})
+}
+
+func (s *subject) acquire(h *hold) {
+	if s.closed {
+		s.fail(h, "closed")
+		return
+	}
+	var within []string
+	for _, id := range h.Within {
+		within = append(within, s.holds[id].result.Grant)
+	}
+	if s.bug == "locks are shared" {
+		h.Locks[0].Mode = "shared"
+	}
+	h.result = line{}
+	var salt uint32
+	if s.bug != "has no salt" {
+		salt = rand.Uint32()
+	}
+	h.call = s.send(fields{
+		"op": "acquire", "locks": h.Locks, "wait_ms": h.WaitMillis, "max_hold_ms": h.MaxHoldMillis,
+		"owner": h.Candidate, "within": within, "salt": salt,
+	}, func(l line) { s.finish(h, l) })
+}
+
+// finish handles an acquire's response or done event.
+func (s *subject) finish(h *hold, l line) {
+	if h.ended || h.call == 0 || l.Status == "queued" || l.Status == "ended" {
+		return
+	}
+	switch l.Status {
+	case "ok":
+		h.call, h.result = 0, l
+		if s.isValid(h) || s.bug == "delivers expired grants" {
+			s.deliver(h)
+			return
+		}
+		s.send(fields{"op": "renew"}, func(l line) {
+			if s.isValid(h) {
+				s.deliver(h)
+			} else if l.Status != "ended" {
+				s.fail(h, "lost")
+			}
+		})
+	case "busy", "timeout":
+		h.ended = true
+		s.respond(driver.Response{ID: h.ID})
+	default:
+		s.fail(h, l.Status)
+	}
+}
+
+func (s *subject) deliver(h *hold) {
+	if h.ended {
+		return
+	}
+	h.delivered = true
+	if s.bug == "tokens are floats" {
+		h.result.Tokens[0] = driver.Token(float64(h.result.Tokens[0]))
+	}
+	s.respond(driver.Response{ID: h.ID, OK: true, Tokens: h.result.Tokens})
+}
+
+// fail ends an acquire, unless it has finished.
+func (s *subject) fail(h *hold, code string) {
+	if h.delivered || h.ended {
+		return
+	}
+	h.ended = true
+	if h.call != 0 {
+		s.send(fields{"op": "abandon", "target": h.call}, nil)
+	} else if h.result.Grant != "" {
+		s.send(fields{"op": "release", "grant": h.result.Grant}, nil)
+	}
+	s.respond(driver.Response{ID: h.ID, Error: code})
+}
+
+func (s *subject) isValid(h *hold) bool {
+	ends := s.ends
+	if h.result.UntilMillis != 0 && s.bug != "ignores max holds" {
+		ends = min(ends, time.Duration(h.result.UntilMillis)*time.Millisecond)
+	}
+	deadline := s.offset.Add(discount(ends) - max(s.ttl/10, 200*time.Millisecond))
+	return s.secret != "" && !slices.Contains(s.revoked, h.result.Grant) &&
+		(time.Now().Before(deadline) || s.bug == "never expires")
+}
+
+// check reports whether a grant is valid, and ends it if it has expired.
+func (s *subject) check(h *hold) bool {
+	if !h.delivered || h.ended {
+		return false
+	}
+	valid := s.isValid(h)
+	if !valid && s.bug != "revives grants" {
+		h.ended = true
+		s.respond(driver.Response{Lost: h.ID})
+		if s.secret != "" {
+			s.send(fields{"op": "release", "grant": h.result.Grant}, nil)
+		}
+	}
+	return valid
+}
+
+func (s *subject) checkAll() {
+	for _, h := range s.holds {
+		s.check(h)
+	}
+}

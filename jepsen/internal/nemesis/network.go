@@ -1,0 +1,82 @@
+package nemesis
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/netns"
+)
+
+// A packet is on its way through a cluster in which a fault has hit some hosts.
+type packet struct {
+	netns.Packet
+	cluster *Cluster
+	hit     []*netns.Host
+}
+
+// A filter selects the packets that a fault affects, from the view of the hosts that it has hit.
+type filter func(packet) bool
+
+func inbound(p packet) bool     { return slices.Contains(p.hit, p.To) }
+func outbound(p packet) bool    { return slices.Contains(p.hit, p.From) }
+func bothWays(p packet) bool    { return inbound(p) || outbound(p) }
+func fromClients(p packet) bool { return inbound(p) && !p.cluster.isServer(p.From) }
+func fromPeers(p packet) bool   { return inbound(p) && p.cluster.isServer(p.From) }
+func toPeers(p packet) bool     { return outbound(p) && p.cluster.isServer(p.To) }
+func withPeers(p packet) bool   { return fromPeers(p) || toPeers(p) }
+func gossip(p packet) bool      { return withPeers(p) && p.Port == p.cluster.GossipPort }
+func fromNext(p packet) bool    { return inbound(p) && p.From == p.cluster.next(p.To) }
+func withNext(p packet) bool    { return fromNext(p) || outbound(p) && p.To == p.cluster.next(p.From) }
+
+func (c *Cluster) isServer(h *netns.Host) bool { return slices.Contains(c.Servers, h) }
+
+// next returns a server's successor in a ring.
+func (c *Cluster) next(server *netns.Host) *netns.Host {
+	return c.Servers[(slices.Index(c.Servers, server)+1)%len(c.Servers)]
+}
+
+func (c *Cluster) apply(rule netns.Rule) Undo {
+	remove := c.Network.AddRule(rule)
+	return func() error {
+		remove()
+		return nil
+	}
+}
+
+func drop(percent int, selects filter) func(*Cluster, []*netns.Host) Undo {
+	return func(c *Cluster, hit []*netns.Host) Undo {
+		return c.apply(func(p netns.Packet) netns.Action {
+			return netns.Action{Drop: selects(packet{p, c, hit}) && rand.IntN(100) < percent}
+		})
+	}
+}
+
+func reject(percent int, selects filter) func(*Cluster, []*netns.Host) Undo {
+	return func(c *Cluster, hit []*netns.Host) Undo {
+		return c.apply(func(p netns.Packet) netns.Action {
+			return netns.Action{Reject: p.TCP && selects(packet{p, c, hit}) && rand.IntN(100) < percent}
+		})
+	}
+}
+
+func breakConnections(c *Cluster, hit []*netns.Host) Undo {
+	for _, h := range hit {
+		c.Network.Reset(h)
+	}
+	return func() error { return nil }
+}
+
+func loseResponses(c *Cluster, _ []*netns.Host) Undo {
+	return c.apply(func(p netns.Packet) netns.Action {
+		return netns.Action{Reset: p.Data && !c.isServer(p.To) && rand.IntN(3) == 0}
+	})
+}
+
+func delay(c *Cluster, _ []*netns.Host) Undo {
+	delays := make(map[*netns.Host]time.Duration)
+	for _, h := range c.Network.Hosts {
+		delays[h] = c.Delay()
+	}
+	return c.apply(func(p netns.Packet) netns.Action { return netns.Action{Delay: delays[p.From]} })
+}

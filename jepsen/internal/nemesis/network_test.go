@@ -1,0 +1,44 @@
+package nemesis
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/lockd-io/lockd/internal/netns"
+)
+
+// A fault that affects no packet would make every service look safe. Host 0 is a client, and the
+// fault hits server 1.
+func TestFilters(t *testing.T) {
+	hosts := []*netns.Host{{}, {}, {}, {}}
+	cluster := &Cluster{Servers: hosts[1:], GossipPort: 7601}
+	for name, c := range map[string]struct {
+		selects filter
+		port    uint16
+		want    string
+	}{
+		"inbound":       {inbound, 7600, "0>1 2>1 3>1"},
+		"both ways":     {bothWays, 7600, "0>1 1>0 1>2 1>3 2>1 3>1"},
+		"from clients":  {fromClients, 7600, "0>1"},
+		"from peers":    {fromPeers, 7600, "2>1 3>1"},
+		"to peers":      {toPeers, 7600, "1>2 1>3"},
+		"with peers":    {withPeers, 7600, "1>2 1>3 2>1 3>1"},
+		"gossip":        {gossip, 7601, "1>2 1>3 2>1 3>1"},
+		"not gossip":    {gossip, 7600, ""},
+		"from the next": {fromNext, 7600, "2>1"},
+		"with the next": {withNext, 7600, "1>2 2>1"},
+	} {
+		var links []string
+		for i, from := range hosts {
+			for k, to := range hosts {
+				if i != k && c.selects(packet{netns.Packet{From: from, To: to, Port: c.port}, cluster, hosts[1:2]}) {
+					links = append(links, fmt.Sprintf("%d>%d", i, k))
+				}
+			}
+		}
+		if got := strings.Join(links, " "); got != c.want {
+			t.Errorf("%s selects %q, want %q", name, got, c.want)
+		}
+	}
+}

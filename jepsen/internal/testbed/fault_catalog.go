@@ -1,0 +1,81 @@
+//go:build linux
+
+package testbed
+
+import (
+	"context"
+	"math/rand/v2"
+	"syscall"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/netns"
+	"github.com/lockd-io/lockd/jepsen/internal/nemesis"
+)
+
+// fromCatalog adapts faults of package nemesis.
+func fromCatalog(on target, catalog []nemesis.Fault) (faults []Fault) {
+	for _, f := range catalog {
+		begin := func(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
+			hosts, hit := r.selectHosts(ctx, f.Target, rng)
+			return f.Inject(r.cluster(rng), hosts), hit, nil
+		}
+		faults = append(faults, Fault{Name: f.Name, target: on, begin: begin})
+	}
+	return faults
+}
+
+func (r *Rig) selectHosts(ctx context.Context, t nemesis.Target, rng *rand.Rand) (_ []*netns.Host, hit string) {
+	var who selector
+	switch t {
+	case nemesis.Holder:
+		return r.net.Hosts[:1], "the clients"
+	case nemesis.Leader:
+		who = leader
+	case nemesis.Follower:
+		who = follower
+	case nemesis.AnyServer:
+		who = randomNode
+	case nemesis.Majority:
+		who = majority
+	case nemesis.AllServers:
+		who = all
+	}
+	nodes := who(ctx, r, rng)
+	return r.hostsOf(nodes...), idsOf(nodes)
+}
+
+func (r *Rig) cluster(rng *rand.Rand) *nemesis.Cluster {
+	return &nemesis.Cluster{
+		Network:    r.net,
+		Servers:    r.hostsOf(r.Nodes...),
+		GossipPort: gossipPort,
+		Kill:       func(hosts []*netns.Host) nemesis.Undo { return r.stopNodes(r.nodesOn(hosts), syscall.SIGKILL) },
+		Pause:      func(hosts []*netns.Host) nemesis.Undo { return pauseNodes(r.nodesOn(hosts)) },
+		Delay:      func() time.Duration { return time.Duration(5+rng.IntN(100)) * time.Millisecond },
+	}
+}
+
+func networkFaults() []Fault {
+	return append(fromCatalog(targetNetwork, nemesis.NetworkFaults()),
+		Fault{Name: "catch-up-kill", target: targetNetwork, begin: killCatchingUp})
+}
+
+// partition drops a node's peer traffic. Clients can still reach it.
+func (r *Rig) partition(n *Node, rng *rand.Rand) (heal func() error) {
+	return nemesis.Named("server-partition").Inject(r.cluster(rng), r.hostsOf(n))
+}
+
+// killCatchingUp partitions a follower until the other nodes have compacted entries that it lacks,
+// and then kills it while it catches up.
+func killCatchingUp(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
+	n := r.follower(ctx, rng)
+	heal := r.partition(n, rng)
+	return func() error {
+		if err := heal(); err != nil {
+			return err
+		}
+		time.Sleep(time.Duration(rng.IntN(1000)) * time.Millisecond)
+		n.kill()
+		return r.Start()
+	}, n.ID, nil
+}

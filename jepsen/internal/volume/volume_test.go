@@ -1,0 +1,36 @@
+//go:build system
+
+package volume_test
+
+import (
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/jepsen/internal/volume"
+)
+
+func TestVolumeFillsAndRestores(t *testing.T) {
+	t.Parallel()
+	v, err := volume.New(t.TempDir(), 512<<20)
+	require.NoError(t, err)
+	defer func() { assert.NoError(t, v.Unmount()) }()
+	file := filepath.Join(v.Dir, "file")
+	end, err := v.Fill()
+	require.NoError(t, err)
+	assert.ErrorIs(t, os.WriteFile(file, make([]byte, 1<<20), 0o600), syscall.ENOSPC)
+	require.NoError(t, end())
+
+	require.NoError(t, os.WriteFile(file, []byte("synced"), 0o600))
+	require.NoError(t, v.Sync())
+	snapshot, err := v.Snapshot()
+	require.NoError(t, err)
+	require.NoError(t, os.Remove(file))
+	require.NoError(t, v.Restore(snapshot))
+	text, err := os.ReadFile(file)
+	require.NoError(t, err)
+	require.True(t, string(text) == "synced", "the snapshot has "+string(text))
+}

@@ -1,0 +1,83 @@
+package jepsen
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/workload"
+)
+
+// LoadOptions configure RunLoad. The zero value works.
+type LoadOptions struct {
+	SearchTime time.Duration     // see Check; 0 means two minutes
+	Recorder   *history.Recorder // an empty one, through which the caller can watch; nil means a new one
+	OnRecorded func()            // if not nil, is called when the clients have exited, before the check
+}
+
+// RunLoad runs a load and checks its history. It is also a violation if one command gets two
+// different responses, or if a lock outlives all clients. If ctx ends, RunLoad checks the history
+// so far.
+func RunLoad(ctx context.Context, load *workload.Load, o LoadOptions) *Result {
+	record := cmp.Or(o.Recorder, history.NewRecorder())
+	err := load.Run(ctx, record)
+	if err == nil {
+		err = load.AwaitNoHolders(ctx)
+	}
+	if o.OnRecorded != nil {
+		o.OnRecorded()
+	}
+	r := Check(record.History(), cmp.Or(o.SearchTime, 2*time.Minute))
+	r.Seed = load.Seed
+	r.Began = record.Began()
+	if err != nil {
+		r.Findings = slices.Insert(r.Findings, 0, err.Error())
+		if r.Operations > 0 {
+			r.Verdict = Violated
+		}
+	}
+	return r
+}
+
+// RunEngine runs applications that use the Go client. It checks their local leases, and that their
+// fenced resource lost no write. An error means that the resource could not be read.
+func RunEngine(ctx context.Context, e *workload.Engine) (*Result, error) {
+	leases, runErr := e.Run(ctx)
+	tally, err := e.Resource.Tally()
+	if err != nil {
+		return nil, fmt.Errorf("the resource: %w", err)
+	}
+	r := engineResult(leases, tally, runErr)
+	r.Seed = e.Seed
+	if len(leases) > 0 {
+		last := slices.MaxFunc(leases, func(a, b history.LocalLease) int { return cmp.Compare(a.To, b.To) })
+		r.Idle = time.Duration(e.Clock() - last.To).Seconds()
+	}
+	return r, nil
+}
+
+func engineResult(leases []history.LocalLease, tally workload.Tally, runErr error) *Result {
+	r := &Result{
+		Verdict: Pass, Operations: len(leases), Groups: 1, Findings: CheckLeases(leases),
+		Outcomes: map[string]int{
+			"held": len(leases), "write ok": tally.Taken, "write overtaken": tally.Refused,
+			"writes of the twin lost": tally.TwinLost(),
+		},
+	}
+	if lost := tally.Lost(); lost > 0 {
+		r.Findings = append(r.Findings, fmt.Sprintf("the fenced resource lost %d of %d writes", lost, tally.Taken))
+	}
+	if runErr != nil {
+		r.Findings = append(r.Findings, runErr.Error())
+	}
+	switch {
+	case len(r.Findings) > 0:
+		r.Verdict = Violated
+	case len(leases) == 0:
+		r.Verdict, r.Findings = Undecided, []string{"no client ever held the lock"}
+	}
+	return r
+}
