@@ -16,6 +16,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/servers"
 	"github.com/lockd-io/lockd/jepsen/internal/testbed"
 	"github.com/lockd-io/lockd/jepsen/workload"
 )
@@ -92,7 +93,7 @@ func lockdBinary(t *testing.T) string {
 	if *lockd != "" {
 		return *lockd
 	}
-	return require.Build(t, require.Lockd)
+	return servers.Program(t)
 }
 
 // possibleFaults returns the faults that -only selects and this host supports, and a message for

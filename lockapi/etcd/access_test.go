@@ -13,7 +13,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/installed"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/servers"
 	"github.com/lockd-io/lockd/internal/testing/storetest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -103,12 +105,12 @@ func TestURL(t *testing.T) {
 
 // lockd run holds its locks in etcd if --backend selects it.
 func TestCommand(t *testing.T) {
-	program := require.Build(t, require.Lockd)
+	program := servers.Program(t)
 	s := startServers(t, 1)
 	s.etcdctl("theirs").holds(t)
 	run := storetest.Runner(t, program, s.url())
-	if code, out, log := run("x", "--", "etcdctl", "--endpoints", s.members[0].address, "get", "--prefix", "--keys-only",
-		"x/"); code != 0 || !strings.HasPrefix(out, "x/") {
+	if code, out, log := run("x", "--", installed.Etcd("etcdctl"), "--endpoints", s.members[0].address, "get",
+		"--prefix", "--keys-only", "x/"); code != 0 || !strings.HasPrefix(out, "x/") {
 		t.Errorf("code %d, the keys are %q: %s", code, out, log)
 	}
 	if all := s.keys(); len(all) != 1 {

@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/installed"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/storetest"
 	"github.com/lockd-io/lockd/lockapi"
@@ -27,10 +28,11 @@ type holder struct {
 }
 
 // etcdctl starts etcdctl lock NAME.
-func (s *servers) etcdctl(name string) *holder {
+func (s *etcdCluster) etcdctl(name string) *holder {
 	s.t.Helper()
 	h := &holder{
-		command: exec.Command("etcdctl", "--endpoints", s.members[0].address, "lock", name), key: make(chan string, 1),
+		command: exec.Command(installed.Etcd("etcdctl"), "--endpoints", s.members[0].address, "lock", name),
+		key:     make(chan string, 1),
 	}
 	h.command.Env = append(h.command.Environ(), "ETCDCTL_API=3")
 	out, err := h.command.StdoutPipe()
@@ -60,7 +62,7 @@ func (h *holder) holds(t *testing.T) {
 }
 
 // queued waits until n keys are in the queue of a name.
-func (s *servers) queued(name string, n int) {
+func (s *etcdCluster) queued(name string, n int) {
 	s.t.Helper()
 	for ctx := storetest.Context(s.t); ; {
 		r, err := s.client.Get(ctx, name+"/", clientv3.WithPrefix(), clientv3.WithCountOnly())

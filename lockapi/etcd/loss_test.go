@@ -72,7 +72,7 @@ func TestServersPaused(t *testing.T) {
 }
 
 // leader returns the leading member, or nil during an election.
-func (s *servers) leader(ctx context.Context) *member {
+func (s *etcdCluster) leader(ctx context.Context) *member {
 	for _, m := range s.members {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		r, err := s.client.Status(ctx, m.address)

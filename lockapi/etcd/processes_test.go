@@ -18,7 +18,7 @@ import (
 )
 
 // keys lists all queue keys.
-func (s *servers) keys() (all []string) {
+func (s *etcdCluster) keys() (all []string) {
 	s.t.Helper()
 	r, err := s.client.Get(storetest.Context(s.t), "", clientv3.WithPrefix(), clientv3.WithKeysOnly())
 	require.NoError(s.t, err)

@@ -4,13 +4,12 @@ package etcd_test
 
 import (
 	"errors"
-	"io"
-	"net"
 	"sync/atomic"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/porttest"
+	"github.com/lockd-io/lockd/internal/tcpproxy"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/servers"
 	"github.com/lockd-io/lockd/internal/testing/storetest"
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -23,30 +22,18 @@ type lossy struct {
 
 func startLossy(t *testing.T, to string) *lossy {
 	p := &lossy{to: to}
-	p.address = porttest.Serve(t, p.pass)
+	p.address = servers.Proxy(t, p.pass).Address()
 	return p
 }
 
-func (p *lossy) pass(client net.Conn) {
-	server, err := net.Dial("tcp", p.to)
-	if err != nil {
-		return
-	}
-	defer server.Close()
-	go func() {
-		_, _ = io.Copy(server, client)
-		_ = server.Close()
-	}()
-	answer := make([]byte, 1<<16)
-	for {
-		n, err := server.Read(answer)
-		if err != nil || p.lose.Add(-1) >= 0 {
-			return
+func (p *lossy) pass(c *tcpproxy.Conn) {
+	c.Forward(p.to, func(chunk tcpproxy.Chunk) bool {
+		if !chunk.FromClient && !chunk.End && p.lose.Add(-1) >= 0 {
+			c.Close()
+			return false
 		}
-		if _, err := client.Write(answer[:n]); err != nil {
-			return
-		}
-	}
+		return true
+	})
 }
 
 // If a response is lost, the acquire finds its existing key, and a release takes effect once. No
@@ -77,7 +64,7 @@ func TestLostResponses(t *testing.T) {
 		require.NoError(t, theirs.Release(ctx))
 	}
 	p.lose.Store(0)
-	if err := c.Close(ctx); err != nil { // closes the connections that the proxy waits for
+	if err := c.Close(ctx); err != nil {
 		t.Error(err)
 	}
 	if left := s.keys(); len(left) > 0 {

@@ -14,13 +14,14 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"github.com/lockd-io/lockd/internal/testing/installed"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/storetest"
 	_ "github.com/lockd-io/lockd/lockapi/etcd"
 )
 
-var binary = flag.String("etcd", "etcd", "the etcd server that the tests run")
+var binary = flag.String("etcd", installed.Etcd("etcd"), "the etcd server that the tests run")
 
 // A member is a test's etcd server, with its own directory.
 type member struct {
@@ -31,24 +32,24 @@ type member struct {
 	process   *exec.Cmd
 }
 
-// servers is an etcd cluster.
-type servers struct {
+// An etcdCluster is a test's etcd servers.
+type etcdCluster struct {
 	t       *testing.T
 	members []*member
 	client  *clientv3.Client
 }
 
 // startServers starts a cluster, and stops it when the test ends.
-func startServers(t *testing.T, n int) *servers {
+func startServers(t *testing.T, n int) *etcdCluster {
 	t.Helper()
 	return launch(t, n, "http", clientv3.Config{})
 }
 
 // launch starts a cluster that serves clients on a scheme, and waits until a client with this
 // configuration can connect.
-func launch(t *testing.T, n int, scheme string, c clientv3.Config, arguments ...string) *servers {
+func launch(t *testing.T, n int, scheme string, c clientv3.Config, arguments ...string) *etcdCluster {
 	t.Helper()
-	s := &servers{t: t}
+	s := &etcdCluster{t: t}
 	var peers []string
 	for i := range n {
 		m := &member{name: fmt.Sprintf("m%d", i), address: porttest.Address(t), peers: "http://" + porttest.Address(t)}
@@ -77,7 +78,7 @@ func launch(t *testing.T, n int, scheme string, c clientv3.Config, arguments ...
 }
 
 // connect returns a client of the cluster.
-func (s *servers) connect(c clientv3.Config) *clientv3.Client {
+func (s *etcdCluster) connect(c clientv3.Config) *clientv3.Client {
 	s.t.Helper()
 	for _, m := range s.members {
 		c.Endpoints = append(c.Endpoints, m.address)
@@ -111,7 +112,7 @@ func (m *member) kill() {
 }
 
 // url is what lockapi opens.
-func (s *servers) url() string {
+func (s *etcdCluster) url() string {
 	var addresses []string
 	for _, m := range s.members {
 		addresses = append(addresses, m.address)

@@ -6,13 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/servers"
 	"github.com/lockd-io/lockd/internal/testing/storetest"
 )
 
 // lockd run holds its locks in Redis if --backend selects it.
 func TestCommand(t *testing.T) {
-	program := require.Build(t, require.Lockd)
+	program := servers.Program(t)
 	s, ctx := startServer(t), storetest.Context(t)
 	s.client.Set(ctx, "theirs", "native", 0)
 	run := storetest.Runner(t, program, s.url())

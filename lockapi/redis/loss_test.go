@@ -5,15 +5,14 @@ package redis_test
 import (
 	"bytes"
 	"context"
-	"io"
-	"net"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/tcpproxy"
 	"github.com/lockd-io/lockd/internal/testing/assert"
-	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/servers"
 	"github.com/lockd-io/lockd/internal/testing/storetest"
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -26,39 +25,23 @@ type lossy struct {
 
 func startLossy(t *testing.T, to string) *lossy {
 	p := &lossy{to: to}
-	p.address = porttest.Serve(t, p.pass)
+	p.address = servers.Proxy(t, p.pass).Address()
 	return p
 }
 
-func (p *lossy) pass(client net.Conn) {
-	server, err := net.Dial("tcp", p.to)
-	if err != nil {
-		return
-	}
-	defer server.Close()
-	answered := make(chan struct{})
-	go func() {
-		defer close(answered)
-		defer client.Close()
-		_, _ = io.Copy(client, server)
-	}()
-	request := make([]byte, 1<<16)
-	for {
-		n, err := client.Read(request)
-		if err != nil {
-			return
+func (p *lossy) pass(c *tcpproxy.Conn) {
+	lost := false
+	c.Forward(p.to, func(chunk tcpproxy.Chunk) bool {
+		switch {
+		case !chunk.FromClient:
+		case lost:
+			return false // the server's side stays open until the script has run
+		case bytes.Contains(bytes.ToLower(chunk.Data), []byte("evalsha")) && p.lose.Add(-1) >= 0:
+			lost = true
+			_ = c.Client.Close()
 		}
-		script := bytes.Contains(bytes.ToLower(request[:n]), []byte("evalsha"))
-		if script && p.lose.Add(-1) >= 0 {
-			_ = client.Close()
-			_, _ = server.Write(request[:n])
-			<-answered // the script has run
-			return
-		}
-		if _, err := server.Write(request[:n]); err != nil {
-			return
-		}
-	}
+		return true
+	})
 }
 
 // If a reply is lost, the command is retried and gets the lock that it already holds.
@@ -67,7 +50,7 @@ func TestLostReplies(t *testing.T) {
 	p, ctx := startLossy(t, s.address), storetest.Context(t)
 	c, err := lockapi.Open(ctx, "redis://"+p.address, lockapi.Options{})
 	require.NoError(t, err)
-	defer c.Close(ctx) // closes the connections that the proxy waits for
+	defer c.Close(ctx)
 	for range 10 {
 		g, err := c.Mutex("x").TryAcquire(ctx) // loads the script
 		require.NoError(t, err)

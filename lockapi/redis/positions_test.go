@@ -184,7 +184,7 @@ func TestLostRepliesInAQueue(t *testing.T) {
 	for range 4 {
 		c, err := lockapi.Open(ctx, "redis://"+p.address, lockapi.Options{})
 		require.NoError(t, err)
-		defer c.Close(ctx) // closes the connections that the proxy waits for
+		defer c.Close(ctx)
 		clients = append(clients, c)
 	}
 	for i, c := range clients {

@@ -59,16 +59,16 @@ func TestClientsUnderFaults(t *testing.T) {
 		n := w.nodes[i%3]
 		switch i % 4 {
 		case 0:
-			n.proxy.cut()
+			n.proxy.Reset()
 		case 1:
 			w.setLeader((i + 1) % 3)
 		case 2:
 			n.stop()
 			n.start()
 		case 3:
-			n.proxy.down(true)
+			n.proxy.SetDown(true)
 			w.setLeader(i % 3)
-			n.proxy.down(false)
+			n.proxy.SetDown(false)
 		}
 		mu.Lock()
 		goal := done + 10
@@ -101,7 +101,7 @@ func TestContract(t *testing.T) {
 func TestOpenByURL(t *testing.T) {
 	w := newWorld(t, 2)
 	ctx := context.Background()
-	c, err := lockapi.Open(ctx, "lockd://"+w.nodes[0].proxy.address()+","+w.nodes[1].proxy.address()+"?spread=1",
+	c, err := lockapi.Open(ctx, "lockd://"+w.nodes[0].proxy.Address()+","+w.nodes[1].proxy.Address()+"?spread=1",
 		lockapi.Options{})
 	require.NoError(t, err)
 	g, err := c.Mutex("x").Acquire(ctx)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/tcpproxy"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
@@ -43,7 +44,7 @@ func TestEndpointsOfTwoClusters(t *testing.T) {
 	for range 20 {
 		w := newWorld(t, 1)
 		other := w.otherCluster(t)
-		b, err := Open([]string{w.nodes[0].proxy.address(), other.nodes[0].proxy.address()}, patient)
+		b, err := Open([]string{w.nodes[0].proxy.Address(), other.nodes[0].proxy.Address()}, patient)
 		require.NoError(t, err)
 		ctx := context.Background()
 		_, opens := b.Do(ctx, openCommand(1))
@@ -83,12 +84,12 @@ func TestLateEndpointOfAnotherCluster(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
 	other := w.otherCluster(t)
-	other.nodes[0].proxy.down(true)
-	b, err := Open([]string{w.nodes[0].proxy.address(), other.nodes[0].proxy.address()}, Options{})
+	other.nodes[0].proxy.SetDown(true)
+	b, err := Open([]string{w.nodes[0].proxy.Address(), other.nodes[0].proxy.Address()}, Options{})
 	require.NoError(t, err)
 	defer b.Close()
 	u := w.user(b, 1)
-	other.nodes[0].proxy.down(false)
+	other.nodes[0].proxy.SetDown(false)
 	n := uint64(9)
 	until(t, "the other cluster is found", func() bool {
 		n++
@@ -112,7 +113,7 @@ func TestLateEndpointOfAnotherCluster(t *testing.T) {
 		if r := u.do(u.acquire(fmt.Sprint(i))); r.Status != fsm.StatusOK {
 			t.Errorf("%+v", r)
 		}
-		w.nodes[0].proxy.cut()
+		w.nodes[0].proxy.Reset()
 	}
 }
 
@@ -148,11 +149,11 @@ func TestNodeThatFormsAnotherCluster(t *testing.T) {
 		other.nodes[0].start()
 	}
 	become("")
-	b, err := Open([]string{w.nodes[0].proxy.address(), other.nodes[0].proxy.address()}, Options{})
+	b, err := Open([]string{w.nodes[0].proxy.Address(), other.nodes[0].proxy.Address()}, Options{})
 	require.NoError(t, err)
 	defer b.Close()
 	w.user(b, 1)
-	w.nodes[0].proxy.down(true)
+	w.nodes[0].proxy.SetDown(true)
 	for n, cluster := range []string{"", "c2"} {
 		become(cluster)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -170,7 +171,7 @@ func TestNodeThatFormsAnotherCluster(t *testing.T) {
 func TestNameWithASilentAddress(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
-	_, port, _ := net.SplitHostPort(w.nodes[0].proxy.address())
+	_, port, _ := net.SplitHostPort(w.nodes[0].proxy.Address())
 	silent, err := net.Listen("tcp", net.JoinHostPort("127.0.0.2", port)) // accepts connections, and sends nothing
 	require.NoError(t, err)
 	defer silent.Close()
@@ -184,7 +185,7 @@ func TestNameWithASilentAddress(t *testing.T) {
 	defer b.Close()
 	u := w.user(b, 1)
 	before := len(lookups)
-	w.nodes[0].proxy.cut()
+	w.nodes[0].proxy.Reset()
 	if r := u.do(u.acquire("x")); r.Status != fsm.StatusOK {
 		t.Errorf("%+v", r)
 	}
@@ -196,11 +197,11 @@ func TestNameWithASilentAddress(t *testing.T) {
 // Two nodes behind one host name belong to different clusters.
 func TestNameOfTwoClusters(t *testing.T) {
 	w := newWorld(t, 1)
-	_, port, _ := net.SplitHostPort(w.nodes[0].proxy.address())
+	_, port, _ := net.SplitHostPort(w.nodes[0].proxy.Address())
 	other := w.otherCluster(t)
-	relay := newProxyAt(t, net.JoinHostPort("127.0.0.2", port))
-	defer relay.close()
-	relay.setTarget(other.nodes[0].proxy.address())
+	relay, err := tcpproxy.Listen(net.JoinHostPort("127.0.0.2", port), other.nodes[0].forward)
+	require.NoError(t, err)
+	defer relay.Close()
 	o := patient
 	o.lookup = func(context.Context, string) ([]string, error) { return []string{"127.0.0.1", "127.0.0.2"}, nil }
 	b, err := Open([]string{"several.example:" + port}, o)
@@ -218,7 +219,7 @@ func TestConfiguredCluster(t *testing.T) {
 	for id, accepted := range map[string]bool{"c1": true, "c2": false} {
 		o := patient
 		o.Cluster = id
-		b, err := Open([]string{w.nodes[0].proxy.address()}, o)
+		b, err := Open([]string{w.nodes[0].proxy.Address()}, o)
 		require.NoError(t, err)
 		_, err = b.Do(t.Context(), openCommand(1))
 		if _, refused := errors.AsType[*ClustersError](err); refused == accepted || accepted && err != nil {

@@ -92,12 +92,12 @@ func TestOutageDuringSession(t *testing.T) {
 	defer client.Close(ended)
 	grant, err := client.Mutex("x").Acquire(t.Context())
 	require.NoError(t, err)
-	w.nodes[0].proxy.close()
+	w.nodes[0].proxy.Close()
 	require.Eventually(t, "a diagnosis", func() bool { return b.Diagnose() != nil })
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if err := grant.Release(ctx); !errors.Is(err, lockapi.ErrUnknown) || errors.Is(err, lockapi.ErrUnavailable) ||
-		!strings.Contains(err.Error(), "no node was found at "+w.nodes[0].proxy.address()) {
+		!strings.Contains(err.Error(), "no node was found at "+w.nodes[0].proxy.Address()) {
 		t.Error(err)
 	}
 }
@@ -127,11 +127,11 @@ func TestOpenConfigured(t *testing.T) {
 			t.Errorf("%s; want %s", got, text)
 		}
 	}
-	want(try("endpoints: "+w.nodes[0].proxy.address(), time.Minute), "<nil>")
+	want(try("endpoints: "+w.nodes[0].proxy.Address(), time.Minute), "<nil>")
 	want(try("backend: mem://configured", time.Minute), "<nil>")
 	want(try("endpoint: a:1", time.Minute), file+`:1: unknown key "endpoint"`)
 	want(try("ca: missing.pem", time.Minute), filepath.Join(filepath.Dir(file), "missing.pem"))
 	want(try("endpoints: 127.0.0.1:1", time.Millisecond), "The client configuration is "+file)
-	t.Setenv("LOCKD_ENDPOINTS", w.nodes[0].proxy.address())
+	t.Setenv("LOCKD_ENDPOINTS", w.nodes[0].proxy.Address())
 	want(try("endpoints: 127.0.0.1:1", time.Minute), "<nil>")
 }

@@ -33,7 +33,7 @@ func TestGrantWhenNodeHangs(t *testing.T) {
 	if r := waiter.do(waiter.acquire("x")); r.Status != fsm.StatusQueued {
 		t.Fatalf("%+v", r)
 	}
-	w.nodes[0].proxy.freeze(true)
+	w.nodes[0].proxy.SetFrozen(true)
 	holder.do(holder.release(held.Grant))
 	wantGrant(t, events)
 }

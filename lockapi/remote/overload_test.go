@@ -108,7 +108,7 @@ func TestResumedSessionIsReattached(t *testing.T) {
 	release := fsm.Command{
 		Op: fsm.OpRelease, Session: u.id, Incarnation: 2, Seq: fsm.Seq(r.Value), Mark: fsm.Seq(r.Value), Grant: g.Grant,
 	}
-	w.nodes[0].proxy.cut()
+	w.nodes[0].proxy.Reset()
 	if r, err := b.Do(context.Background(), release); err != nil || r.Status != fsm.StatusOK {
 		t.Errorf("on the next link: %+v, %v", r, err)
 	}
@@ -139,7 +139,7 @@ func TestRefusalAfterUnknown(t *testing.T) {
 			failed <- err
 		}()
 		until(t, "the command is sent", func() bool { return first.commands() > before })
-		first.proxy.down(true)
+		first.proxy.SetDown(true)
 		if !errors.Is(refusal, backend.ErrOverloaded) { // otherwise Do returns on its own
 			until(t, "the command is refused", func() bool { return second.commands() > refused && b.isRefused(c) })
 			cancel()

@@ -71,7 +71,7 @@ func TestLostResponses(t *testing.T) {
 		// more if the client has tried another link
 		until(t, "all commands are sent", func() bool { return n.commands() >= before+many })
 		n.setFault(healthy, nil)
-		n.proxy.cut()
+		n.proxy.Reset()
 		wg.Wait()
 		for _, r := range results {
 			if r.Status != fsm.StatusOK || r.Count != 1 {
@@ -148,18 +148,18 @@ func TestFollowsTheLeader(t *testing.T) {
 	w.setLeader(1)
 	until(t, "connected to n1", func() bool { return b.connectedTo() == "n1" })
 	// If the leader cannot be reached, commands go to another node.
-	w.nodes[0].proxy.down(true)
+	w.nodes[0].proxy.SetDown(true)
 	w.setLeader(0)
 	for i := range 3 {
 		if r := u.do(u.acquire(fmt.Sprint(i))); r.Status != fsm.StatusOK {
 			t.Errorf("%+v", r)
 		}
 	}
-	w.nodes[0].proxy.down(false)
+	w.nodes[0].proxy.SetDown(false)
 	until(t, "connected to n0", func() bool { return b.connectedTo() == "n0" })
 	// Without a leader, any node is used.
 	w.setLeader(-1)
-	w.nodes[0].proxy.down(true)
+	w.nodes[0].proxy.SetDown(true)
 	if r := u.do(u.acquire("y")); r.Status != fsm.StatusOK {
 		t.Errorf("%+v", r)
 	}
@@ -178,7 +178,7 @@ func TestSpread(t *testing.T) {
 		return
 	}
 	b.book.mu.Lock()
-	_, failed := b.book.avoided[w.nodes[0].proxy.address()]
+	_, failed := b.book.avoided[w.nodes[0].proxy.Address()]
 	b.book.mu.Unlock()
 	if failed { // on a busy host, the node can stall until the client leaves it
 		TestSpread(t)
@@ -191,7 +191,7 @@ func TestSpread(t *testing.T) {
 func TestSilentServers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)
-	b, err := Open([]string{blackHole(t), blackHole(t), w.nodes[0].proxy.address()}, Options{})
+	b, err := Open([]string{blackHole(t), blackHole(t), w.nodes[0].proxy.Address()}, Options{})
 	require.NoError(t, err)
 	t.Cleanup(func() { b.Close() })
 	u := w.user(b, 1)
@@ -204,7 +204,7 @@ func TestSilentServers(t *testing.T) {
 	}
 	w.nodes[0].setFault(healthy, nil)
 	w.setLeader(1)
-	w.nodes[1].proxy.freeze(true)
+	w.nodes[1].proxy.SetFrozen(true)
 	if r := u.do(u.acquire("y")); r.Status != fsm.StatusOK {
 		t.Errorf("%+v", r)
 	}
@@ -436,7 +436,7 @@ func TestManyCallers(t *testing.T) {
 	}
 	for i := range 10 {
 		before := w.nodes[0].commands() + w.nodes[1].commands()
-		w.nodes[i%2].proxy.cut()
+		w.nodes[i%2].proxy.Reset()
 		until(t, "some commands arrive", func() bool {
 			b.mu.Lock()
 			defer b.mu.Unlock()
@@ -493,15 +493,15 @@ func TestClose(t *testing.T) {
 func TestOtherCluster(t *testing.T) {
 	w := newWorld(t, 1)
 	other := w.otherCluster(t)
-	b, err := Open([]string{w.nodes[0].proxy.address()}, Options{})
+	b, err := Open([]string{w.nodes[0].proxy.Address()}, Options{})
 	require.NoError(t, err)
 	t.Cleanup(func() { b.Close() })
 	u := w.user(b, 1)
 	b.book.mu.Lock()
-	b.book.given = append(b.book.given, other.nodes[0].proxy.address())
+	b.book.given = append(b.book.given, other.nodes[0].proxy.Address())
 	b.book.mu.Unlock()
 	for i := range 5 {
-		w.nodes[0].proxy.cut()
+		w.nodes[0].proxy.Reset()
 		if r := u.do(u.acquire(fmt.Sprint(i))); r.Status != fsm.StatusOK {
 			t.Errorf("%+v", r)
 		}

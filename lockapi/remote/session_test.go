@@ -30,13 +30,13 @@ func TestEventsOnNextLink(t *testing.T) {
 			t.Fatalf("%+v", r)
 		}
 		for _, n := range w.nodes {
-			n.proxy.down(true)
+			n.proxy.SetDown(true)
 		}
 		if r, err := w.machine.Do(context.Background(), holder.release(held.Grant)); err != nil || r.Status != fsm.StatusOK {
 			t.Fatal(r, err)
 		}
 		for _, n := range w.nodes {
-			n.proxy.down(false)
+			n.proxy.SetDown(false)
 		}
 		for {
 			o := <-events
@@ -63,13 +63,13 @@ func TestSessionEndsWhileDisconnected(t *testing.T) {
 	c := u.acquire("x")
 	go func() { answer <- u.do(c) }()
 	until(t, "the command is sent", func() bool { return w.nodes[0].commands() > before })
-	w.nodes[0].proxy.down(true)
+	w.nodes[0].proxy.SetDown(true)
 	if r, err := w.machine.Do(context.Background(), u.number(fsm.Command{Op: fsm.OpClose})); err != nil ||
 		r.Status != fsm.StatusOK {
 		t.Fatal(r, err)
 	}
 	w.nodes[0].setFault(healthy, nil)
-	w.nodes[0].proxy.down(false)
+	w.nodes[0].proxy.SetDown(false)
 	if r := <-answer; r.Status != fsm.StatusSessionGone {
 		t.Errorf("%+v", r)
 	}
@@ -101,7 +101,7 @@ func TestSecondAttach(t *testing.T) {
 	default:
 	}
 	// Commands of the session still work, also on the next link.
-	w.nodes[0].proxy.cut()
+	w.nodes[0].proxy.Reset()
 	if r := u.do(u.acquire("x")); r.Status != fsm.StatusOK {
 		t.Errorf("%+v", r)
 	}
@@ -128,7 +128,7 @@ func TestUnusedSessionsAreNotReattached(t *testing.T) {
 	b := w.open(Options{}, 0)
 	idle, used := w.user(b, 1), w.user(b, 2)
 	used.attach()
-	w.nodes[0].proxy.cut()
+	w.nodes[0].proxy.Reset()
 	used.do(used.acquire("x"))
 	b.mu.Lock()
 	if s := b.sessions[idle.id]; b.link != nil && (s.attachedOn == b.link || s.attachingOn == b.link) {

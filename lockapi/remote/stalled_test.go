@@ -20,7 +20,7 @@ func TestLinkIsKeptDuringAStall(t *testing.T) {
 	before, err := b.currentLink(t.Context())
 	require.NoError(t, err)
 	w.nodes[0].stall(true)
-	w.nodes[0].proxy.awaitDials(4)
+	w.nodes[0].awaitDials(t, 4)
 	if now, err := b.currentLink(t.Context()); now != before {
 		t.Error("the client has another link", err)
 	}
@@ -43,7 +43,7 @@ func TestStalledLeaderIsAvoided(t *testing.T) {
 	until(t, "connected to the other node", func() bool { return b.connectedTo() == "n1" })
 	before, err := b.currentLink(t.Context())
 	require.NoError(t, err)
-	w.nodes[0].proxy.awaitDials(2)
+	w.nodes[0].awaitDials(t, 2)
 	if now, err := b.currentLink(t.Context()); now != before {
 		t.Error("the client has another link", err)
 	}
@@ -55,7 +55,7 @@ func TestStalledLeaderIsAvoided(t *testing.T) {
 // node if that leader failed recently.
 func TestStalledNodeDecidesNoRace(t *testing.T) {
 	w := newWorld(t, 2)
-	leader, other := w.nodes[0].proxy.address(), w.nodes[1].proxy.address()
+	leader, other := w.nodes[0].proxy.Address(), w.nodes[1].proxy.Address()
 	w.nodes[1].stall(true)
 	b, err := Open([]string{blackHole(t)}, patient)
 	require.NoError(t, err)

@@ -26,14 +26,14 @@ func TestSuccessor(t *testing.T) {
 	w := newWorld(t, 1)
 	next := w.otherCluster(t)
 	next.become("c2", true)
-	next.nodes[0].proxy.down(true)
-	b, err := Open([]string{w.nodes[0].proxy.address(), next.nodes[0].proxy.address()}, Options{})
+	next.nodes[0].proxy.SetDown(true)
+	b, err := Open([]string{w.nodes[0].proxy.Address(), next.nodes[0].proxy.Address()}, Options{})
 	require.NoError(t, err)
 	defer b.Close()
 	u := w.user(b, 1)
 	events := u.attach()
-	next.nodes[0].proxy.down(false)
-	w.nodes[0].proxy.down(true)
+	next.nodes[0].proxy.SetDown(false)
+	w.nodes[0].proxy.SetDown(true)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	if r, err := b.Do(ctx, openCommand(5)); err == nil {
@@ -52,14 +52,14 @@ func TestSuccessor(t *testing.T) {
 		t.Errorf("%+v, %v", r, err)
 	}
 	before := w.nodes[0].commands()
-	w.nodes[0].proxy.down(false)
-	next.nodes[0].proxy.down(true)
+	w.nodes[0].proxy.SetDown(false)
+	next.nodes[0].proxy.SetDown(true)
 	ctx, cancel = context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	if r, err := b.Do(ctx, openCommand(7)); err == nil || w.nodes[0].commands() != before {
 		t.Errorf("the lost cluster answers: %+v", r)
 	}
-	next.nodes[0].proxy.down(false)
+	next.nodes[0].proxy.SetDown(false)
 	if r, err := b.Do(t.Context(), openCommand(8)); err != nil || r.Status != fsm.StatusOK {
 		t.Errorf("%+v, %v", r, err)
 	}
@@ -72,7 +72,7 @@ func TestSuccessorAlongsideLostCluster(t *testing.T) {
 	next := w.otherCluster(t)
 	next.become("c2", false, "c1")
 	for n := range uint64(10) {
-		b, err := Open([]string{w.nodes[0].proxy.address(), next.nodes[0].proxy.address()}, patient)
+		b, err := Open([]string{w.nodes[0].proxy.Address(), next.nodes[0].proxy.Address()}, patient)
 		require.NoError(t, err)
 		if r, err := b.Do(t.Context(), openCommand(n)); err != nil || r.Status != fsm.StatusOK {
 			t.Errorf("%+v, %v", r, err)
@@ -106,7 +106,7 @@ func TestClusterBeforeOneThatAwaits(t *testing.T) {
 	r := b.race()
 	r.ctx, r.deadline = t.Context(), time.NewTimer(time.Hour)
 	for _, n := range []*node{next.nodes[0], w.nodes[0]} {
-		l, err := b.dial(t.Context(), n.proxy.address(), n.proxy.address())
+		l, err := b.dial(t.Context(), n.proxy.Address(), n.proxy.Address())
 		require.NoError(t, err)
 		r.compare(l.endpoint, l)
 	}
@@ -123,13 +123,13 @@ func TestLeavesClusterThatAwaits(t *testing.T) {
 	w := newWorld(t, 1)
 	next := w.otherCluster(t)
 	next.become("c2", true)
-	w.nodes[0].proxy.down(true)
-	b, err := Open([]string{w.nodes[0].proxy.address(), next.nodes[0].proxy.address()}, Options{})
+	w.nodes[0].proxy.SetDown(true)
+	b, err := Open([]string{w.nodes[0].proxy.Address(), next.nodes[0].proxy.Address()}, Options{})
 	require.NoError(t, err)
 	defer b.Close()
 	until(t, "the client uses the node that answers", func() bool { return b.cluster() == "c2" })
 	events := w.user(b, 1).attach()
-	w.nodes[0].proxy.down(false)
+	w.nodes[0].proxy.SetDown(false)
 	for range events { // the session has ended
 	}
 	if r, err := b.Do(t.Context(), openCommand(2)); err != nil || r.Status != fsm.StatusOK || b.cluster() != "c1" {

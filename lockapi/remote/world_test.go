@@ -7,15 +7,18 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/service"
+	"github.com/lockd-io/lockd/internal/tcpproxy"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/leaktest"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/servers"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -40,7 +43,7 @@ func newWorld(t *testing.T, nodes int) *world {
 	w := &world{t: t, machine: mem.New()}
 	for i := range nodes {
 		n := &node{w: w, id: fmt.Sprintf("n%d", i), cluster: "c1", Backend: w.machine.Another()}
-		n.proxy = newProxy(t)
+		n.proxy = servers.Proxy(t, n.forward)
 		w.nodes = append(w.nodes, n)
 	}
 	for _, n := range w.nodes {
@@ -49,7 +52,7 @@ func newWorld(t *testing.T, nodes int) *world {
 	t.Cleanup(func() {
 		for _, n := range w.nodes {
 			n.stop()
-			n.proxy.close()
+			n.proxy.Close()
 			n.Backend.Close()
 		}
 		w.machine.Close()
@@ -69,7 +72,7 @@ func (w *world) open(o Options, nodes ...int) *Backend {
 	w.t.Helper()
 	var endpoints []string
 	for _, i := range nodes {
-		endpoints = append(endpoints, w.nodes[i].proxy.address())
+		endpoints = append(endpoints, w.nodes[i].proxy.Address())
 	}
 	b, err := Open(endpoints, o)
 	require.NoError(w.t, err)
@@ -85,7 +88,8 @@ type node struct {
 	cluster string
 	after   []string // the predecessors of its cluster
 	awaits  bool     // the cluster awaits its backup
-	proxy   *proxy
+	proxy   *tcpproxy.Proxy
+	address atomic.Value  // of the current server
 	guard   *access.Guard // of its policy; nil without one
 	server  *rpc.Server
 	service *service.Service
@@ -206,7 +210,7 @@ func (n *node) Status(context.Context) (admin.Status, error) {
 	defer n.w.mu.Unlock()
 	s := admin.Status{ClusterID: n.cluster, Node: n.id, Predecessors: n.after, AwaitsBackup: n.awaits}
 	for i, other := range n.w.nodes {
-		s.Nodes = append(s.Nodes, admin.NodeStatus{ID: other.id, Address: other.proxy.address(), Voter: true, Alive: true})
+		s.Nodes = append(s.Nodes, admin.NodeStatus{ID: other.id, Address: other.proxy.Address(), Voter: true, Alive: true})
 		if i == n.w.leader {
 			s.Leader = other.id
 		}
@@ -230,7 +234,7 @@ func (n *node) start() {
 	go func() {
 		assert.NoError(n.w.t, server.Serve(l))
 	}()
-	n.proxy.setTarget(l.Addr().String())
+	n.address.Store(l.Addr().String())
 }
 
 func (n *node) stop() {
@@ -238,186 +242,22 @@ func (n *node) stop() {
 	_ = n.service.Close(context.Background())
 }
 
-// A proxy forwards TCP connections to a server. It can break, freeze and refuse them.
-type proxy struct {
-	t    *testing.T
-	l    net.Listener
-	work sync.WaitGroup
-
-	mu     sync.Mutex
-	target string
-	refuse bool          // close new connections
-	frozen chan struct{} // closed by freeze(false); nil if not frozen
-	conns  map[net.Conn]struct{}
-	closed bool
-	dials  int // connections that were accepted
+// awaitDials waits until the node's proxy has accepted more connections.
+func (n *node) awaitDials(t *testing.T, more int) {
+	before := n.proxy.Accepted()
+	until(t, "dialed again", func() bool { return n.proxy.Accepted() >= before+more })
 }
 
-func newProxy(t *testing.T) *proxy { return newProxyAt(t, "127.0.0.1:0") }
-
-func newProxyAt(t *testing.T, address string) *proxy {
-	l, err := net.Listen("tcp", address)
-	require.NoError(t, err)
-	p := &proxy{t: t, l: l, conns: make(map[net.Conn]struct{})}
-	p.work.Go(p.accept)
-	return p
-}
-
-func (p *proxy) address() string { return p.l.Addr().String() }
-
-func (p *proxy) setTarget(target string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.target = target
-}
-
-// awaitDials waits until n more connections were accepted.
-func (p *proxy) awaitDials(n int) {
-	dials := func() int {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		return p.dials
+// forward connects a client of the node's proxy to its current server.
+func (n *node) forward(c *tcpproxy.Conn) {
+	if address, started := n.address.Load().(string); started {
+		c.Forward(address, nil)
 	}
-	before := dials()
-	until(p.t, "dialed again", func() bool { return dials() >= before+n })
-}
-
-func (p *proxy) accept() {
-	for {
-		c, err := p.l.Accept()
-		if err != nil {
-			return
-		}
-		p.work.Go(func() { p.serve(c) })
-	}
-}
-
-func (p *proxy) serve(c net.Conn) {
-	defer c.Close()
-	p.mu.Lock()
-	p.dials++
-	target, refuse := p.target, p.refuse || p.closed
-	p.mu.Unlock()
-	if refuse {
-		return
-	}
-	up, err := net.Dial("tcp", target)
-	if err != nil {
-		return
-	}
-	defer up.Close()
-	if !p.track(c, up) {
-		return
-	}
-	var both sync.WaitGroup
-	both.Go(func() { p.copy(up, c) })
-	both.Go(func() { p.copy(c, up) })
-	both.Wait()
-	p.mu.Lock()
-	delete(p.conns, c)
-	delete(p.conns, up)
-	p.mu.Unlock()
-}
-
-// track records connections for cut. It returns false if the proxy is closed.
-func (p *proxy) track(conns ...net.Conn) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, c := range conns {
-		p.conns[c] = struct{}{}
-	}
-	return !p.closed
-}
-
-func (p *proxy) copy(to, from net.Conn) {
-	defer to.Close()
-	defer from.Close()
-	b := make([]byte, 4096)
-	for {
-		n, err := from.Read(b)
-		p.waitWhileFrozen()
-		if n > 0 {
-			if _, err := to.Write(b[:n]); err != nil {
-				return
-			}
-		}
-		if err != nil {
-			return
-		}
-	}
-}
-
-// waitWhileFrozen waits until the proxy is not frozen.
-func (p *proxy) waitWhileFrozen() {
-	p.mu.Lock()
-	frozen := p.frozen
-	p.mu.Unlock()
-	if frozen != nil {
-		<-frozen
-	}
-}
-
-// freeze stops forwarding bytes, or continues. Connections stay open.
-func (p *proxy) freeze(on bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if on && p.frozen == nil {
-		p.frozen = make(chan struct{})
-	} else if !on && p.frozen != nil {
-		close(p.frozen)
-		p.frozen = nil
-	}
-}
-
-// cut resets all connections.
-func (p *proxy) cut() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for c := range p.conns {
-		_ = c.(*net.TCPConn).SetLinger(0)
-		_ = c.Close()
-	}
-}
-
-// down resets all connections and refuses new ones, or accepts them again.
-func (p *proxy) down(on bool) {
-	p.mu.Lock()
-	p.refuse = on
-	p.mu.Unlock()
-	if on {
-		p.cut()
-	}
-}
-
-func (p *proxy) close() {
-	p.mu.Lock()
-	p.closed = true
-	p.mu.Unlock()
-	p.l.Close()
-	p.freeze(false)
-	p.cut()
-	p.work.Wait()
 }
 
 // blackHole returns the address of a server that accepts connections and never sends anything.
 func blackHole(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	var work sync.WaitGroup
-	work.Go(func() {
-		for {
-			c, err := l.Accept()
-			if err != nil {
-				return
-			}
-			work.Go(func() {
-				_, _ = io.Copy(io.Discard, c)
-				c.Close()
-			})
-		}
-	})
-	t.Cleanup(func() { l.Close(); work.Wait() })
-	return l.Addr().String()
+	return servers.Proxy(t, func(c *tcpproxy.Conn) { _, _ = io.Copy(io.Discard, c.FromClient) }).Address()
 }
 
 // until waits until a condition holds or the test has failed. Only the test binary's timeout limits

@@ -168,6 +168,7 @@ var layers = []layer{
 	{0, "internal/clock", []string{"golang.org/x/sys/unix"}},
 	{0, "internal/durable", nil},
 	{0, "internal/urlquery", nil},
+	{0, "internal/tcpproxy", nil},
 
 	// Only for tests.
 	{3, "internal/testing/assert", nil},

@@ -3,11 +3,14 @@
 package system
 
 import (
+	"math/rand/v2"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/tcpproxy"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/servers"
 )
 
 // A trial is a cluster, the flags for its clients, and the faults to inject while they run.
@@ -89,7 +92,16 @@ func resets(t *testing.T) trial {
 	through := ""
 	var count atomic.Int64
 	for _, n := range c.nodes {
-		through += "," + startProxy(t, n.listen, 300*time.Millisecond, &count)
+		proxy := servers.Proxy(t, func(conn *tcpproxy.Conn) {
+			// The reset can come in the middle of a message, or before the first byte.
+			reset := time.AfterFunc(rand.N(300*time.Millisecond), func() {
+				count.Add(1)
+				conn.Reset()
+			})
+			defer reset.Stop()
+			conn.Forward(n.listen, nil)
+		})
+		through += "," + proxy.Address()
 	}
 	return trial{
 		c: c, clientFlags: []string{"--backend", "lockd://" + through[1:] + "?spread=1"},

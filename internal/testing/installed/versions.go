@@ -20,6 +20,19 @@ func Cached(path ...string) (string, error) {
 	return filepath.Join(append([]string{cache, "lockd-clients"}, path...)...), err
 }
 
+// Etcd returns the path of the program "etcd" or "etcdctl" in the cache. If it is not there, Etcd
+// returns the bare name, which exec looks up in PATH.
+func Etcd(name string) string {
+	path, err := Cached("etcd", name)
+	if err != nil {
+		return name
+	}
+	if _, err := os.Stat(path); err != nil {
+		return name
+	}
+	return path
+}
+
 // DebianVersion returns a package's upstream version, without Debian's additions.
 func DebianVersion(name string) (string, error) {
 	out, err := exec.Command("dpkg-query", "--show", "--showformat", "${Version}", name).Output()

@@ -14,7 +14,6 @@ import (
 
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
-	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // Lockd is a three-node lockd cluster.
@@ -27,7 +26,7 @@ type Lockd struct {
 // ready.
 func StartLockd(t *testing.T) *Lockd {
 	t.Helper()
-	c := &Lockd{Binary: require.Build(t, require.Lockd)}
+	c := &Lockd{Binary: Program(t)}
 	var nodes []*Node
 	all := porttest.Addresses(t, 3)
 	for i, address := range all {

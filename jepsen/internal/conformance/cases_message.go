@@ -37,7 +37,7 @@ func overload(t *trial) {
 			m.conn.reply(`{"id":%d,"status":"retry","retry_ms":50,"error":"the node is overloaded"}`, m.ID)
 		case m.Op == "release" && release.catch(m):
 			m.conn.reply(`{"event":"error","status":"retry","error":"the node is shutting down"}`)
-			m.conn.cut()
+			m.conn.Close()
 		default:
 			return true
 		}
@@ -91,7 +91,7 @@ func lossOvertakes(t *trial) {
 			return true
 		case m.isGrant():
 			if grant.catch(m) {
-				m.conn.cut()
+				m.conn.Close()
 			}
 		case m.Event == "lost":
 			loss.catch(m)
@@ -140,7 +140,7 @@ func splitLines(t *trial) {
 		line := append(m.line, '\n')
 		inCharacter := strings.Index(string(line), "é") + 1
 		for _, piece := range [][]byte{line[:1], line[1:inCharacter], line[inCharacter : len(line)-1], {'\n'}} {
-			_, _ = m.conn.client.Write(piece)
+			_, _ = m.conn.Client.Write(piece)
 			time.Sleep(10 * time.Millisecond) // or the client would read them all at once
 		}
 		return false

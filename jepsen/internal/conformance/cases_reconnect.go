@@ -147,7 +147,7 @@ func lateDuplicate(t *trial) {
 	first, forward := c.delayAcquire(false)
 	call := c.wait("a")
 	t.await(first.sprung, "the acquire")
-	first.message.conn.client.Close()
+	first.message.conn.Client.Close()
 	c.release(c.granted(call))
 	forward()
 	t.awaitLock("a", 0, 0)

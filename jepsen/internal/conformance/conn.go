@@ -2,13 +2,15 @@ package conformance
 
 import (
 	"bufio"
-	"context"
+	"bytes"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"strings"
 	"sync/atomic"
+
+	"github.com/lockd-io/lockd/internal/tcpproxy"
 )
 
 // lineSizeMax bounds a line of the protocol. An inspect of a crowded lock is the longest.
@@ -16,13 +18,9 @@ const lineSizeMax = 4 << 20
 
 // A conn is a client's connection to a proxy, and the proxy's connection to a node.
 type conn struct {
+	*tcpproxy.Conn
 	net      *network
 	endpoint int
-	client   net.Conn
-	node     net.Conn // set before any message is filtered
-
-	ctx context.Context
-	cut context.CancelFunc // closes both sides
 
 	silent  atomic.Bool // nothing is forwarded, not even a close
 	lingers atomic.Bool // the node's side outlives the client's
@@ -32,57 +30,49 @@ type conn struct {
 	opened bool
 }
 
-func newConn(n *network, client net.Conn, endpoint int) *conn {
-	c := &conn{net: n, endpoint: endpoint, client: client}
-	c.ctx, c.cut = context.WithCancel(context.Background())
-	context.AfterFunc(c.ctx, func() { client.Close() })
-	return c
-}
-
 func (c *conn) serve(s state) {
 	if s == hung {
-		_, _ = io.Copy(io.Discard, c.client)
+		_, _ = io.Copy(io.Discard, c.FromClient)
+		<-c.Context().Done()
 		return
 	}
-	defer c.cut()
-	requests := bufio.NewReader(c.client)
-	head, err := readHead(requests)
+	head, err := readHead(c.FromClient)
 	if err != nil {
 		return
 	}
 	if s == old {
 		const body = `{"code":"not_found","error":"no such path"}`
-		fmt.Fprintf(c.client, "HTTP/1.1 404 Not Found\r\nContent-Type: application/json\r\n"+
+		fmt.Fprintf(c.Client, "HTTP/1.1 404 Not Found\r\nContent-Type: application/json\r\n"+
 			"Content-Length: %d\r\nConnection: close\r\n\r\n%s", len(body), body)
 		return
 	}
 	nodes := c.net.t.suite.Endpoints
-	if c.node, err = new(net.Dialer).DialContext(c.ctx, "tcp", nodes[c.endpoint%len(nodes)]); err != nil {
+	if err := c.Dial(new(net.Dialer), nodes[c.endpoint%len(nodes)]); err != nil {
 		c.net.t.note(c.net.name, "%v", err)
 		return
 	}
-	context.AfterFunc(c.ctx, func() { c.node.Close() })
-	_, _ = io.WriteString(c.node, head) // the read reports a failure
-	responses := bufio.NewReader(c.node)
-	if head, err = readHead(responses); err != nil {
+	_, _ = io.WriteString(c.Server, head) // the read reports a failure
+	if head, err = readHead(c.FromServer); err != nil {
 		return
 	}
-	_, _ = io.WriteString(c.client, head)
+	_, _ = io.WriteString(c.Client, head)
 	if status, _, _ := strings.Cut(head, "\r\n"); !strings.Contains(status, " 101 ") {
 		c.net.t.note(c.net.name, "< %s", status)
-		_, _ = io.Copy(c.client, responses)
+		c.Relay(func(chunk tcpproxy.Chunk) bool { return !chunk.FromClient })
 		return
 	}
-	c.net.running.Go(func() {
-		c.relay(requests, true)
-		if !c.silent.Load() && !c.lingers.Load() {
-			c.cut()
+	var request, response []byte // incomplete lines
+	c.Relay(func(chunk tcpproxy.Chunk) bool {
+		switch {
+		case chunk.End:
+			return !c.silent.Load() && (!chunk.FromClient || !c.lingers.Load())
+		case chunk.FromClient:
+			request = c.filterLines(request, chunk)
+		default:
+			response = c.filterLines(response, chunk)
 		}
+		return false // each message is forwarded separately
 	})
-	c.relay(responses, false)
-	if c.silent.Load() {
-		<-c.ctx.Done()
-	}
 }
 
 // readHead reads an HTTP request or response up to its body.
@@ -97,18 +87,15 @@ func readHead(r *bufio.Reader) (head string, err error) {
 	return "", bufio.ErrTooLong
 }
 
-// relay forwards one direction until it ends.
-func (c *conn) relay(from *bufio.Reader, isRequest bool) {
-	var line []byte
-	for len(line) < lineSizeMax {
-		part, err := from.ReadSlice('\n')
+// filterLines continues an incomplete line with a chunk, and forwards or withholds each line that
+// is now complete. It returns the new incomplete line.
+func (c *conn) filterLines(line []byte, chunk tcpproxy.Chunk) []byte {
+	for part := range bytes.Lines(chunk.Data) {
 		line = append(line, part...)
-		if err == bufio.ErrBufferFull {
-			continue
-		} else if err != nil {
-			return // a broken connection can end in the middle of a line
+		if line[len(line)-1] != '\n' {
+			break
 		}
-		m := &message{conn: c, isRequest: isRequest, line: line[:len(line)-1]}
+		m := &message{conn: c, isRequest: chunk.FromClient, line: line[:len(line)-1]}
 		line = nil
 		if f := c.net.observe(m); c.silent.Load() || f != nil && !f(m) {
 			m.note("(withheld) ")
@@ -116,6 +103,10 @@ func (c *conn) relay(from *bufio.Reader, isRequest bool) {
 			m.forward()
 		}
 	}
+	if len(line) >= lineSizeMax {
+		c.Close()
+	}
+	return line
 }
 
 // reply sends the client a line that the node did not just send.

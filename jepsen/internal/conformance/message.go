@@ -34,9 +34,9 @@ func (m *message) isGrant() bool { return m.isResponse() && m.Status == "ok" && 
 
 func (m *message) forward() {
 	m.note("")
-	to := m.conn.client
+	to := m.conn.Client
 	if m.isRequest {
-		to = m.conn.node
+		to = m.conn.Server
 	}
 	_, _ = to.Write(append(slices.Clip(m.line), '\n')) // the reader of that side sees the failure
 }

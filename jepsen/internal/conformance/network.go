@@ -2,9 +2,10 @@ package conformance
 
 import (
 	"fmt"
-	"net"
 	"slices"
 	"sync"
+
+	"github.com/lockd-io/lockd/internal/tcpproxy"
 )
 
 // endpointCount is the number of endpoints that a client gets, however many nodes there are.
@@ -29,8 +30,7 @@ type network struct {
 	t         *trial
 	name      string
 	addresses []string
-	listeners []net.Listener
-	running   sync.WaitGroup
+	proxies   []*tcpproxy.Proxy
 
 	mu       sync.Mutex // guards the fields below; never held across a filter or a write
 	states   [endpointCount]state
@@ -39,7 +39,6 @@ type network struct {
 	conns    []*conn
 	opened   []byte // the last such event
 	requests map[requestKey]string
-	closed   bool
 }
 
 func newNetwork(t *trial, number int) *network {
@@ -48,25 +47,25 @@ func newNetwork(t *trial, number int) *network {
 
 func (n *network) listen() error {
 	for i := range endpointCount {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+		proxy, err := tcpproxy.Listen("127.0.0.1:0", func(accepted *tcpproxy.Conn) {
+			c := &conn{Conn: accepted, net: n, endpoint: i}
+			if s := n.admit(c); s != dead {
+				c.serve(s)
+			}
+		})
 		if err != nil {
 			return err
 		}
-		n.listeners, n.addresses = append(n.listeners, l), append(n.addresses, l.Addr().String())
-		n.running.Go(func() {
-			for {
-				socket, err := l.Accept()
-				if err != nil {
-					return
-				}
-				n.accept(socket, i)
-			}
-		})
+		n.proxies = append(n.proxies, proxy)
+		n.addresses = append(n.addresses, proxy.Address())
 	}
 	return nil
 }
 
-func (n *network) accept(socket net.Conn, endpoint int) {
+// admit returns the state of a new connection's endpoint, and records the connection unless that is
+// dead.
+func (n *network) admit(c *conn) state {
+	endpoint := c.endpoint
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.states[endpoint] == "" {
@@ -77,14 +76,11 @@ func (n *network) accept(socket net.Conn, endpoint int) {
 	}
 	s := n.states[endpoint]
 	n.t.note(n.name, "connects to endpoint %d, which is %s", endpoint+1, s)
-	if s == dead || n.closed {
-		socket.Close()
-		return
+	if s != dead {
+		c.silent.Store(s == hung)
+		n.conns = append(n.conns, c)
 	}
-	c := newConn(n, socket, endpoint)
-	c.silent.Store(s == hung)
-	n.conns = append(n.conns, c)
-	n.running.Go(func() { c.serve(s) })
+	return s
 }
 
 // meet gives the first endpoints that the client contacts these states. Clients may shuffle them.
@@ -115,7 +111,7 @@ func (n *network) set(endpoint int, s state) {
 		case s == hung:
 			c.silent.Store(true)
 		case s != up || c.silent.Load():
-			c.cut()
+			c.Close()
 		}
 	}
 }
@@ -143,7 +139,7 @@ func (n *network) inUse() (endpoint int, ok bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, c := range slices.Backward(n.conns) {
-		if c.opened && c.ctx.Err() == nil && !c.silent.Load() {
+		if c.opened && c.Context().Err() == nil && !c.silent.Load() {
 			return c.endpoint, true
 		}
 	}
@@ -151,12 +147,8 @@ func (n *network) inUse() (endpoint int, ok bool) {
 }
 
 func (n *network) close() {
-	n.mu.Lock()
-	n.closed = true
-	n.mu.Unlock()
-	for _, l := range n.listeners {
-		l.Close()
-	}
 	n.setAll(dead)
-	n.running.Wait()
+	for _, proxy := range n.proxies {
+		proxy.Close()
+	}
 }

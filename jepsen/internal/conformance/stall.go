@@ -73,7 +73,7 @@ func (s *stall) flush() {
 	if !s.due {
 		return
 	}
-	for _, c := range slices.DeleteFunc(s.carriers, func(c *conn) bool { return c.ctx.Err() != nil }) {
+	for _, c := range slices.DeleteFunc(s.carriers, func(c *conn) bool { return c.Context().Err() != nil }) {
 		c.reply("%s", s.response)
 		if !closed(s.delivered) {
 			close(s.delivered)
@@ -106,7 +106,7 @@ func (n *network) cutAt(matches func(*message) bool) *trap {
 	n.intercept(func(m *message) bool {
 		if matches(m) && p.catch(m) {
 			n.t.note(n.name, "the connection breaks")
-			m.conn.cut()
+			m.conn.Close()
 			return false
 		}
 		return true

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/tcpproxy"
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
@@ -23,41 +24,24 @@ type link struct {
 func newLink(ctx context.Context, nodes []string) (*link, error) {
 	l := new(link)
 	for _, node := range nodes {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		proxy, err := tcpproxy.Listen("127.0.0.1:0", func(c *tcpproxy.Conn) { l.relay(c, node) })
 		if err != nil {
 			return nil, err
 		}
-		context.AfterFunc(ctx, func() { _ = listener.Close() })
-		l.addresses = append(l.addresses, listener.Addr().String())
-		go func() {
-			for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
-				go l.relay(conn, node)
-			}
-		}()
+		context.AfterFunc(ctx, proxy.StopListening) // the client still has its session to close
+		l.addresses = append(l.addresses, proxy.Address())
 	}
 	return l, nil
 }
 
-func (l *link) relay(client net.Conn, address string) {
-	defer client.Close()
-	node, err := net.DialTimeout("tcp", address, lateFor)
-	if err != nil {
+func (l *link) relay(c *tcpproxy.Conn, node string) {
+	if c.Dial(&net.Dialer{Timeout: lateFor}, node) != nil {
 		return
 	}
-	go l.forward(node, client, false)
-	l.forward(client, node, true)
-}
-
-// forward copies one direction of a connection, and closes to at its end.
-func (l *link) forward(to, from net.Conn, responses bool) {
-	defer to.Close()
-	for buffer := make([]byte, 16<<10); ; {
-		n, failed := from.Read(buffer)
-		l.admit(responses && n > 0)
-		if _, err := to.Write(buffer[:n]); err != nil || failed != nil {
-			return
-		}
-	}
+	c.Relay(func(chunk tcpproxy.Chunk) bool {
+		l.admit(!chunk.FromClient && !chunk.End)
+		return true
+	})
 }
 
 // admit blocks until bytes may pass.
