@@ -29,7 +29,11 @@ case "$*" in "create secret generic "*) cp -r "${5#--from-file=}" "$SECRETS/$4" 
 func follow(t *testing.T) string {
 	t.Helper()
 	bin, secrets := t.TempDir(), t.TempDir()
-	if out, err := exec.Command("go", "build", "-C", "../..", "-o", filepath.Join(bin, "lockd"),
+	if built := os.Getenv("TEST_LOCKD"); built != "" { // as in servers.Program, which is in another module
+		if err := os.Symlink(built, filepath.Join(bin, "lockd")); err != nil {
+			t.Fatal(err)
+		}
+	} else if out, err := exec.Command("go", "build", "-C", "../..", "-o", filepath.Join(bin, "lockd"),
 		"./cmd/lockd").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}

@@ -3,69 +3,27 @@
 package dashboard
 
 import (
-	"bufio"
 	"context"
-	"os/exec"
-	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/testing/servers"
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/remote"
 )
 
-// A testCluster is one or more nodes in a separate process.
+// A testCluster is one or more nodes in separate processes.
 type testCluster struct {
 	t          *testing.T
 	endpoints  []string
 	parameters string // URL parameters for clients
 }
 
-// build builds lockd and returns its path.
-func build(t *testing.T) string {
+// start starts a cluster, which ends with the test.
+func start(t *testing.T, size int, flags ...string) *testCluster {
 	t.Helper()
-	program := filepath.Join(t.TempDir(), "lockd")
-	if out, err := exec.Command("go", "build", "-C", "../..", "-o", program,
-		"./cmd/lockd").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	return program
-}
-
-// start starts three nodes.
-func start(t *testing.T, listen string) *testCluster {
-	t.Helper()
-	return run(t, build(t), "dev", "--listen", listen)
-}
-
-// run starts lockd, and returns when it is ready. It ends with the test.
-func run(t *testing.T, program string, args ...string) *testCluster {
-	t.Helper()
-	lockd := exec.Command(program, args...)
-	lockd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	out, err := lockd.StdoutPipe()
-	if err == nil {
-		err = lockd.Start()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = lockd.Process.Signal(syscall.SIGTERM)
-		_ = lockd.Wait()
-	})
-	for lines := bufio.NewScanner(out); lines.Scan(); {
-		if _, list, ready := strings.Cut(lines.Text(), "ready endpoints="); ready {
-			return &testCluster{t: t, endpoints: strings.Split(list, ",")}
-		}
-		if _, address, ready := strings.Cut(lines.Text(), " listen="); ready && strings.HasPrefix(lines.Text(), "ready ") {
-			return &testCluster{t: t, endpoints: []string{address}}
-		}
-	}
-	t.Fatal("lockd has ended before it was ready")
-	return nil
+	return &testCluster{t: t, endpoints: servers.StartLockd(t, size, flags...).Nodes.Addresses()}
 }
 
 func (c *testCluster) url() string { return "http://" + c.endpoints[0] }

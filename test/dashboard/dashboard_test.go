@@ -30,7 +30,7 @@ const markup = `<img src=x onerror="window.fooled=1">"'&amp;`
 
 // TestDashboard plays an operator and an attacker against one cluster.
 func TestDashboard(t *testing.T) {
-	c := start(t, "127.0.0.1:8570")
+	c := start(t, 3)
 	first, second := c.client("first"), c.client(markup)
 	grant := c.hold(first, "nightly")
 	c.hold(first, markup)

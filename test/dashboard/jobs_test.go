@@ -20,7 +20,7 @@ import (
 
 // TestJobs follows an operator from the count in the navigation to the output of a failed run.
 func TestJobs(t *testing.T) {
-	c := start(t, "127.0.0.1:8600")
+	c := start(t, 3)
 	client, failing := c.client("cron"), "reports/"+markup
 	runOnce := func(name string, result error) {
 		grant, err := client.Mutex(name).WithJob(job.Spec{Every: 24 * time.Hour, Host: "web1"}).TryAcquire(t.Context())

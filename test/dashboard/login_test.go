@@ -11,12 +11,14 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
+
+	"github.com/lockd-io/lockd/internal/testing/servers"
 )
 
 // Under a policy, the page asks for a token, keeps it in this tab, and shows what the token can
 // read.
 func TestLogin(t *testing.T) {
-	dir, program := t.TempDir(), build(t)
+	dir, program := t.TempDir(), servers.Program(t)
 	token := filepath.Join(dir, "token")
 	out, err := exec.Command(program, "token", token).Output()
 	if err != nil {
@@ -28,8 +30,7 @@ func TestLogin(t *testing.T) {
 	if err := os.WriteFile(policy, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c := run(t, program, "serve", "--node-id", "n1", "--data-dir", filepath.Join(dir, "data"), "--listen",
-		"127.0.0.1:8533", "--bootstrap-expect", "1", "--policy", policy)
+	c := start(t, 1, "--policy", policy)
 	c.parameters = "?token-file=" + token
 	c.hold(c.client("worker"), "app/1")
 	file, err := os.ReadFile(token)

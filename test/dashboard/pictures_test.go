@@ -17,7 +17,7 @@ var pictures = flag.String("pictures", "../../bin", "the directory for the pictu
 // TestPictures takes screenshots of a small shop: steady traffic, a nightly job with 50 waiters,
 // and payments that wait for each other.
 func TestPictures(t *testing.T) {
-	c := start(t, "127.0.0.1:8540")
+	c := start(t, 3)
 	for i, name := range []string{"orders/eu", "orders/us", "orders/asia", "stock/berlin", "stock/oslo", "mail/digest",
 		"search/index", "prices"} {
 		for k := range 2 {

@@ -37,7 +37,7 @@ func (s target) addresses(t *testing.T, c client, first int) string {
 	if c.one {
 		return servers.RouteTo(t, s.Cluster, first).Address
 	}
-	return strings.Join(s.Addresses(), ",")
+	return s.Nodes.Endpoints()
 }
 
 func clients(t *testing.T) []client {
@@ -120,7 +120,7 @@ func TestClients(t *testing.T) {
 	})
 	if !*etcdOnly {
 		t.Run("lockd", func(t *testing.T) {
-			c := servers.StartLockd(t)
+			c := servers.StartLockd(t, 3)
 			try(t, all, target{Cluster: c.Cluster, name: "lockd", lockd: c.Binary})
 		})
 	}

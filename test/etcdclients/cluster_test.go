@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/lockd-io/lockd/internal/testing/installed"
+	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/servers"
@@ -31,29 +32,30 @@ func cached(t *testing.T, path ...string) string {
 // startEtcd starts three members for the duration of the test, and waits until all are ready.
 func startEtcd(t *testing.T, program string) *servers.Cluster {
 	t.Helper()
-	var nodes []*servers.Node
+	var nodes []*launcher.Node
 	var peers []string
 	ports := []int{porttest.Port(t), porttest.Port(t), porttest.Port(t)}
 	for i, port := range ports {
-		nodes = append(nodes, &servers.Node{ID: fmt.Sprintf("m%d", i+1), Address: fmt.Sprintf("127.0.0.1:%d", port)})
+		nodes = append(nodes, &launcher.Node{ID: fmt.Sprintf("m%d", i+1), Address: fmt.Sprintf("127.0.0.1:%d", port)})
 		peers = append(peers, fmt.Sprintf("m%d=http://127.0.0.1:%d", i+1, port+1))
 	}
 	for i, n := range nodes {
 		client, peer := "http://"+n.Address, fmt.Sprintf("http://127.0.0.1:%d", ports[i]+1)
-		n.Command = []string{program, "--name", n.ID, "--data-dir", filepath.Join(t.TempDir(), n.ID), "--logger", "zap",
+		n.Program = program
+		n.Args = []string{"--name", n.ID, "--data-dir", filepath.Join(t.TempDir(), n.ID), "--logger", "zap",
 			"--log-level", "warn",
 			"--listen-client-urls", client, "--advertise-client-urls", client, "--listen-peer-urls", peer,
 			"--initial-advertise-peer-urls", peer,
 			"--initial-cluster", strings.Join(peers, ",")}
 	}
 	return servers.Start(t, servers.Kind{
-		Ready: func(n *servers.Node) bool {
+		Ready: func(n *launcher.Node) bool {
 			return ask(t, n, func(ctx context.Context, c *clientv3.Client) error {
 				_, err := c.Get(ctx, "ready")
 				return err
 			})
 		},
-		Leader: func(n *servers.Node) (leader string) {
+		Leader: func(n *launcher.Node) (leader string) {
 			ask(t, n, func(ctx context.Context, c *clientv3.Client) error {
 				s, err := c.Status(ctx, n.Address)
 				switch {
@@ -71,7 +73,7 @@ func startEtcd(t *testing.T, program string) *servers.Cluster {
 }
 
 // ask queries one node and reports whether it responded.
-func ask(t *testing.T, n *servers.Node, question func(context.Context, *clientv3.Client) error) bool {
+func ask(t *testing.T, n *launcher.Node, question func(context.Context, *clientv3.Client) error) bool {
 	client := connect(t, n.Address)
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)

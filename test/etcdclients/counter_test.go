@@ -36,7 +36,7 @@ func testCount(t *testing.T, c client, s target) string {
 		if s.lockd != "" && process < natives {
 			name := c.keys + "count-" + c.id()
 			return []string{"sh", "shell/count.sh", file, strconv.Itoa(increments), s.lockd, "run", "--endpoints",
-				strings.Join(s.Addresses(), ","), name, "--"}
+				s.Nodes.Endpoints(), name, "--"}
 		}
 		return c.command(s.addresses(t, c, process), "count", "count-"+c.id(), file, strconv.Itoa(increments))
 	})

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -26,7 +27,7 @@ func testPatroni(t *testing.T, s target) {
 	p := unpackPatroni(t)
 	ports := []int{porttest.Port(t), porttest.Port(t)}
 	for i, port := range ports {
-		p.start(t, i, port, s.Addresses())
+		p.start(t, i, port, s.Nodes.Addresses())
 	}
 	w := &writes{Process: servers.Launch(t, "/usr/bin/python3", "-B", "python/postgresql_writes.py",
 		strconv.Itoa(ports[0]), strconv.Itoa(ports[1]))}
@@ -42,10 +43,10 @@ func testPatroni(t *testing.T, s target) {
 		w.goOn(t)
 	}
 	_, leader := s.Roles(t)
-	s.Pause(leader)
+	leader.Signal(syscall.SIGSTOP)
 	s.Roles(t)
 	w.goOn(t)
-	s.Continue(leader)
+	leader.Signal(syscall.SIGCONT)
 	w.goOn(t)
 	t.Logf("4 leaders of %s were killed or paused: %s", s.name, w.since(begun))
 	primary.renew(t, s)
@@ -57,7 +58,7 @@ func testPatroni(t *testing.T, s target) {
 	begun = len(w.all()) - 1
 	primary.kill()
 	w.Await(t, "another primary", func() bool { return w.last() != first })
-	p.start(t, primary.number, first, s.Addresses())
+	p.start(t, primary.number, first, s.Nodes.Addresses())
 	p.servers[first].Await(t, "the killed primary is a replica", p.servers[first].replicates)
 	w.goOn(t)
 	t.Logf("the primary was killed: %s", w.since(begun))
@@ -173,7 +174,7 @@ func (s *postgres) kill() {
 // transaction.
 func (s *postgres) renew(t *testing.T, with target) {
 	t.Helper()
-	client := connect(t, with.Addresses()...)
+	client := connect(t, with.Nodes.Addresses()...)
 	defer client.Close()
 	lease := func() int64 {
 		r, err := client.Get(t.Context(), "/service/demo/leader")

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/servers"
 )
@@ -46,7 +47,7 @@ type probe struct {
 
 // newProbe returns a probe for one node; the Go client also knows the others. Each trial has its
 // own keys, which are deleted afterwards.
-func newProbe(t *testing.T, c *servers.Cluster, n *servers.Node, prefix string, others ...string) *probe {
+func newProbe(t *testing.T, c *servers.Cluster, n *launcher.Node, prefix string, others ...string) *probe {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), probeTimeout)
 	t.Cleanup(cancel)

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/servers"
 )
@@ -52,7 +53,7 @@ func TestAnswers(t *testing.T) {
 	})
 	t.Run("3.7", func(t *testing.T) { recorded.compare(t, "3.7", answersOf(t, startEtcd(t, cached(t, "etcd", "etcd")))) })
 	if !*etcdOnly {
-		t.Run("lockd", func(t *testing.T) { recorded.compare(t, "lockd", answersOf(t, servers.StartLockd(t).Cluster)) })
+		t.Run("lockd", func(t *testing.T) { recorded.compare(t, "lockd", answersOf(t, servers.StartLockd(t, 3).Cluster)) })
 	}
 }
 
@@ -67,23 +68,23 @@ type asking struct {
 func answersOf(t *testing.T, c *servers.Cluster) map[string]string {
 	a := &asking{Cluster: c, found: map[string]string{}}
 	follower, _ := c.Roles(t)
-	a.run(t, inOrder, func() *servers.Node { return follower })
-	t.Run("together", func(t *testing.T) { a.run(t, together, func() *servers.Node { return follower }) })
-	a.run(t, withKills, func() *servers.Node { now, _ := c.Roles(t); return now })
+	a.run(t, inOrder, func() *launcher.Node { return follower })
+	t.Run("together", func(t *testing.T) { a.run(t, together, func() *launcher.Node { return follower }) })
+	a.run(t, withKills, func() *launcher.Node { now, _ := c.Roles(t); return now })
 	t.Run("alone", func(t *testing.T) {
 		for _, n := range c.Nodes {
 			if n != follower {
-				c.Kill(n)
+				n.Kill()
 			}
 		}
 		require.Eventually(t, "no leader", func() bool { return c.Leader(follower) == "" })
-		a.run(t, alone, func() *servers.Node { return follower })
+		a.run(t, alone, func() *launcher.Node { return follower })
 	})
 	return a.found
 }
 
 // run runs the trials of one phase, each against the node that who returns.
-func (a *asking) run(t *testing.T, when phase, who func() *servers.Node) {
+func (a *asking) run(t *testing.T, when phase, who func() *launcher.Node) {
 	for i, this := range trials() {
 		if this.when != when {
 			continue
@@ -94,7 +95,7 @@ func (a *asking) run(t *testing.T, when phase, who func() *servers.Node) {
 			}
 			var others []string
 			if when == withKills {
-				others = a.Addresses()
+				others = a.Nodes.Addresses()
 			}
 			p := newProbe(t, a.Cluster, who(), fmt.Sprintf("t%d/", i), others...)
 			p.begin(when)

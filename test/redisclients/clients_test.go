@@ -23,7 +23,7 @@ type client struct {
 func TestClients(t *testing.T) {
 	s := targets{redis: startRedis(t)}
 	if !*redisOnly {
-		s.lockd = servers.StartLockd(t)
+		s.lockd = servers.StartLockd(t, 3)
 	}
 	scenarios := []struct {
 		name string

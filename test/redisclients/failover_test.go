@@ -22,7 +22,7 @@ const aWhile = time.Second
 // TestFailover kills successive leaders while multi-node clients lock and release, and prints the
 // results as the table in the documentation. With -update it rewrites that table.
 func TestFailover(t *testing.T) {
-	cluster := servers.StartLockd(t)
+	cluster := servers.StartLockd(t, 3)
 	var rows []string
 	for _, c := range severalNodes(t) {
 		row := rowOf(t, c)
@@ -47,7 +47,7 @@ func failOver(t *testing.T, c knowing, cluster *servers.Lockd) outcome {
 	var programs []*servers.Process
 	for range lockers {
 		programs = append(programs,
-			servers.Launch(t, slices.Concat(c.command, []string{strings.Join(cluster.Addresses(), ","), c.name})...))
+			servers.Launch(t, slices.Concat(c.command, []string{cluster.Nodes.Endpoints(), c.name})...))
 	}
 	// allLock reports whether every process has locked and released since then.
 	allLock := func(since time.Time) bool {
@@ -66,7 +66,7 @@ func failOver(t *testing.T, c knowing, cluster *servers.Lockd) outcome {
 	for range kills {
 		_, leader := cluster.Roles(t)
 		began := time.Now()
-		cluster.Kill(leader)
+		leader.Kill()
 		killed := time.Now()
 		cluster.Roles(t)
 		leaderless = append(leaderless, span{began.UnixMilli(), time.Now().UnixMilli()})

@@ -66,9 +66,9 @@ func testKills(t *testing.T, c client, s targets) {
 	}
 	for range rounds {
 		_, leader := s.lockd.Roles(t)
-		before := s.lockd.Status(leader).AppliedIndex
+		before := leader.Status(t.Context()).AppliedIndex
 		require.Eventually(t, "names are locked", func() bool {
-			return s.lockd.Status(leader).AppliedIndex >= before+progress
+			return leader.Status(t.Context()).AppliedIndex >= before+progress
 		})
 		s.lockd.Crash(t, leader)
 	}

@@ -64,6 +64,7 @@ var layers = []layer{
 	// Shared by the mutation tests and the jepsen suite.
 	{55, "internal/testing/oldbuild", nil},
 	{45, "internal/testing/servers", nil},
+	{6, "internal/testing/launcher", nil},
 	{45, "internal/testing/redistest", []string{"github.com/redis/go-redis/v9"}},
 	{5, "internal/testing/installed", nil},
 	{50, "internal/testing/overlay", nil},

@@ -22,6 +22,7 @@ import (
 // no new ones while it lacks the right, and resumes on the same connection when the right is
 // restored. The same applies to a protocol without sessions.
 func TestPolicyChangesUnderClients(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	token, policy := filepath.Join(dir, "token"), filepath.Join(dir, "policy.yaml")
 	hash := newToken(t, token)
@@ -33,7 +34,7 @@ func TestPolicyChangesUnderClients(t *testing.T) {
 		require.NoError(t, os.Rename(policy+".new", policy))
 	}
 	allow("acquire")
-	address := startNode(t, "--policy", policy).listen
+	address := startNode(t, "--policy", policy).Address
 	client, err := lockapi.Open(t.Context(), "lockd://"+address+"?token-file="+token, lockapi.Options{})
 	require.NoError(t, err)
 	defer client.Close(t.Context())

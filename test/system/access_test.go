@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/internal/testing/installed"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -28,7 +29,7 @@ func TestAccess(t *testing.T) {
 		"  - name: ops\n    tokens: [%s]\n    rules: [{prefix: \"\", rights: [release, admin]}]\n"
 	writeFile(t, path("policy.yaml"), fmt.Sprintf(policy, hash("app"), "acquire", hash("ops")))
 	node := startNode(t, "--policy", path("policy.yaml"), "--audit-log", path("audit.log"))
-	address := node.listen
+	address := node.Address
 
 	// token names the token file; "" sends none.
 	run := func(token string, args ...string) (code int, said string) {
@@ -48,7 +49,7 @@ func TestAccess(t *testing.T) {
 	}
 	token := strings.TrimSpace(readFile(t, path("app")))
 	redis := []string{"redis-cli", "--no-auth-warning", "-p", address[len("127.0.0.1:"):]}
-	etcdctl := []string{"etcdctl", "--endpoints", address, "--command-timeout", "20s"}
+	etcdctl := []string{installed.Etcd("etcdctl"), "--endpoints", address, "--command-timeout", "20s"}
 	keys := []string{"curl", "-s", "http://" + address + "/v3/kv/range", "-d", `{"key":"YXBwL3g="}`} // app/x
 	for _, c := range []struct {
 		token   string
@@ -108,7 +109,7 @@ func TestAccess(t *testing.T) {
 			t.Errorf("the audit log has no line %q:\n%s", want, text)
 		}
 	}
-	if strings.Contains(string(text)+node.log.String(), token) {
+	if strings.Contains(string(text)+node.Stderr.String(), token) {
 		t.Error("a log has a token")
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // Three nodes are each configured to bootstrap a single-node cluster and to join the other two, and
@@ -19,7 +20,7 @@ import (
 // bootstraps unless it has --bootstrap-alone.
 func TestClustersOfOne(t *testing.T) {
 	t.Parallel()
-	for round := range roundsAsked(t, 2) {
+	for round := range roundsAsked(t, testsize.Pick(2, 1)) {
 		for _, flag := range []string{"", "--bootstrap-alone"} {
 			t.Run(fmt.Sprintf("%d%s", round, flag), func(t *testing.T) { clustersOfOne(t, flag) })
 		}
@@ -29,10 +30,10 @@ func TestClustersOfOne(t *testing.T) {
 func clustersOfOne(t *testing.T, flag string) {
 	c := prepareCluster(t)
 	for i, n := range c.nodes {
-		n.flag("--bootstrap-expect", "1")
-		n.flag("--heartbeat-timeout", "200ms")
+		n.SetFlag("--bootstrap-expect", "1")
+		n.SetFlag("--heartbeat-timeout", "200ms")
 		if i == 1 && flag != "" {
-			n.args = append(n.args, flag)
+			n.Args = append(n.Args, flag)
 		}
 	}
 	for _, i := range rand.Perm(3) {
@@ -51,7 +52,7 @@ func clustersOfOne(t *testing.T, flag string) {
 	inside, tried := filepath.Join(t.TempDir(), "inside"), filepath.Join(t.TempDir(), "tried")
 	var clients []*process
 	for _, n := range c.nodes {
-		clients = append(clients, startIn(t, nil, "run", "--endpoints", n.listen, "--connect-timeout", "1s",
+		clients = append(clients, startIn(t, nil, "run", "--endpoints", n.Address, "--connect-timeout", "1s",
 			"--wait", "1s", "x", "--",
 			"sh", "-c", "echo in >> "+inside+"; until [ -e "+tried+" ]; do sleep 0.1; done"))
 	}
@@ -62,7 +63,7 @@ func clustersOfOne(t *testing.T, flag string) {
 	require.Eventually(t, "all have tried", func() bool {
 		over := entered()
 		for _, p := range clients {
-			if !p.running() {
+			if !p.Running() {
 				over++
 			}
 		}
@@ -75,7 +76,7 @@ func clustersOfOne(t *testing.T, flag string) {
 	founded, holders := 0, entered()
 	for _, n := range c.nodes {
 		founded += n.logged("bootstrapping a cluster")
-		n.kill()
+		n.Kill()
 	}
 	if limit := len(flag) / max(1, len(flag)); founded > limit || holders > limit {
 		t.Errorf("%d clusters, %d holders of one lock", founded, holders)

@@ -30,19 +30,17 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the documentation tables t
 // TestBackends checks that one program prints the same output with five backend URLs, and that the
 // table in docs/guide/go.md matches each backend's capabilities.
 func TestBackends(t *testing.T) {
+	program := require.Build(t, "github.com/lockd-io/lockd/examples/tour")
 	t.Parallel()
 	ports := []int{porttest.Port(t), porttest.Port(t)}
 	redis, etcd := fmt.Sprintf("127.0.0.1:%d", ports[0]), fmt.Sprintf("127.0.0.1:%d", ports[1])
 	servers.Launch(t, "redis-server", "--port", fmt.Sprint(ports[0]), "--save", "", "--dir", t.TempDir()).AwaitText(t,
 		"Ready to accept")
 	peer := fmt.Sprintf("http://127.0.0.1:%d", ports[1]+1)
-	server, err := installed.Cached("etcd", "etcd")
-	require.NoError(t, err)
-	servers.Launch(t, server, "--data-dir", filepath.Join(t.TempDir(), "etcd"),
+	servers.Launch(t, installed.Etcd("etcd"), "--data-dir", filepath.Join(t.TempDir(), "etcd"),
 		"--listen-client-urls", "http://"+etcd, "--advertise-client-urls", "http://"+etcd,
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer).AwaitText(t,
 		"serving client traffic")
-	program := require.Build(t, "github.com/lockd-io/lockd/examples/tour")
 	var first string
 	table := "| URL | fair queues | fencing tokens | readers | semaphores | several at once | locks survive |\n" +
 		"|---|---|---|---|---|---|---|\n"

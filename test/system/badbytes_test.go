@@ -82,41 +82,41 @@ func badBytes(t *testing.T, c *cluster) []refusal {
 		request  = "POST /v1/sessions HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nConnection: close\r\n"
 		silent   = "without a response"
 	)
-	host, port, err := net.SplitHostPort(n.listen)
+	host, port, err := net.SplitHostPort(n.Address)
 	require.NoError(t, err)
 	gossip := net.JoinHostPort(host, fmt.Sprint(number(t, port)+1))
 	return []refusal{
-		{"random bytes", sendBytes(n.listen, noise), "closed", silent},
-		{"nothing", sendBytesAndClose(n.listen, nil), "closed", silent},
-		{"TLS on a plaintext port", sendBytes(n.listen, []byte("\x16\x03\x01\x00\x05hello")), "closed", "protocol version"},
-		{"a Redis command about data", sendBytesAndClose(n.listen, []byte("*3\r\n$5\r\nPFADD\r\n$1\r\na\r\n$1\r\nb\r\n")),
+		{"random bytes", sendBytes(n.Address, noise), "closed", silent},
+		{"nothing", sendBytesAndClose(n.Address, nil), "closed", silent},
+		{"TLS on a plaintext port", sendBytes(n.Address, []byte("\x16\x03\x01\x00\x05hello")), "closed", "protocol version"},
+		{"a Redis command about data", sendBytesAndClose(n.Address, []byte("*3\r\n$5\r\nPFADD\r\n$1\r\na\r\n$1\r\nb\r\n")),
 			"closed", "lockd supports only lock commands"},
-		{"a Redis command without its arguments", sendBytesAndClose(n.listen, []byte("*1\r\n$3\r\nSET\r\n")), "closed",
+		{"a Redis command without its arguments", sendBytesAndClose(n.Address, []byte("*1\r\n$3\r\nSET\r\n")), "closed",
 			"wrong number of arguments"},
-		{"a Redis command of a gigabyte", sendBytes(n.listen, []byte("*1\r\n$1000000000\r\n")), "closed",
+		{"a Redis command of a gigabyte", sendBytes(n.Address, []byte("*1\r\n$1000000000\r\n")), "closed",
 			"invalid bulk length"},
-		{"Redis arrays in an array", sendBytes(n.listen, []byte("*1\r\n*1\r\n$4\r\nPING\r\n")), "closed", "expected '$'"},
-		{"half a Redis command", sendBytesAndClose(n.listen, []byte("*2\r\n$3\r\nDEL")), "closed", silent},
+		{"Redis arrays in an array", sendBytes(n.Address, []byte("*1\r\n*1\r\n$4\r\nPING\r\n")), "closed", "expected '$'"},
+		{"half a Redis command", sendBytesAndClose(n.Address, []byte("*2\r\n$3\r\nDEL")), "closed", silent},
 		{"a Redis command in an HTTP body",
-			sendBytes(n.listen, []byte(request+"Content-Length: 14\r\n\r\n*1\r\n$4\r\nPING\r\n")), "closed", "400 Bad Request"},
-		{"malformed HTTP/1", sendBytes(n.listen, []byte("GET / HTTP/9\r\n\r\n")), "closed", "400 Bad Request"},
-		{"truncated HTTP/1", sendBytesAndClose(n.listen, []byte("GET /v1/sta")), "closed", "400 Bad Request"},
-		{"HTTP/1 and random bytes", sendBytes(n.listen, append([]byte("GET "), noise...)), "closed", "HTTP/1.1 4"},
-		{"malformed JSON", sendBytes(n.listen, []byte(request+"Content-Length: 4\r\n\r\n{\"a\"")), "closed",
+			sendBytes(n.Address, []byte(request+"Content-Length: 14\r\n\r\n*1\r\n$4\r\nPING\r\n")), "closed", "400 Bad Request"},
+		{"malformed HTTP/1", sendBytes(n.Address, []byte("GET / HTTP/9\r\n\r\n")), "closed", "400 Bad Request"},
+		{"truncated HTTP/1", sendBytesAndClose(n.Address, []byte("GET /v1/sta")), "closed", "400 Bad Request"},
+		{"HTTP/1 and random bytes", sendBytes(n.Address, append([]byte("GET "), noise...)), "closed", "HTTP/1.1 4"},
+		{"malformed JSON", sendBytes(n.Address, []byte(request+"Content-Length: 4\r\n\r\n{\"a\"")), "closed",
 			`400 Bad Request: {"error":"invalid body`},
-		{"a long HTTP header", sendBytes(n.listen,
+		{"a long HTTP header", sendBytes(n.Address,
 			[]byte("GET / HTTP/1.1\r\nHost: x\r\nA: "+strings.Repeat("a", 1<<20)+"\r\n\r\n")), "closed", "431"},
 		{"a long HTTP body",
-			sendBytes(n.listen, []byte(request+"Content-Length: 1000000\r\n\r\n"+strings.Repeat("a", 1_000_000))), "closed",
+			sendBytes(n.Address, []byte(request+"Content-Length: 1000000\r\n\r\n"+strings.Repeat("a", 1_000_000))), "closed",
 			`413 Request Entity Too Large: {"error":`},
-		{"HTTP/2 with a frame of 16 MiB", sendBytes(n.listen, []byte(preface+"\xff\xff\xff\x00\x00\x00\x00\x00\x01")),
+		{"HTTP/2 with a frame of 16 MiB", sendBytes(n.Address, []byte(preface+"\xff\xff\xff\x00\x00\x00\x00\x00\x01")),
 			"closed", "SETTINGS"},
-		{"HTTP/2 that ends in a frame", sendBytesAndClose(n.listen, []byte(preface+settings+"\x00\x10\x00\x01\x04")),
+		{"HTTP/2 that ends in a frame", sendBytesAndClose(n.Address, []byte(preface+settings+"\x00\x10\x00\x01\x04")),
 			"closed", "SETTINGS"},
-		{"HTTP/2 and random bytes", sendBytes(n.listen, append([]byte(preface), noise...)), "closed", "SETTINGS"},
-		{"a node's stream and random bytes", sendBytes(n.listen, append([]byte("LKD1F"), noise...)), "closed", silent},
-		{"a node's stream that ends", sendBytesAndClose(n.listen, []byte("LKD1R\x00\x04abc")), "closed", silent},
-		{"a node's stream of an unknown kind", sendBytes(n.listen, []byte("LKD1X")), "closed", silent},
+		{"HTTP/2 and random bytes", sendBytes(n.Address, append([]byte(preface), noise...)), "closed", "SETTINGS"},
+		{"a node's stream and random bytes", sendBytes(n.Address, append([]byte("LKD1F"), noise...)), "closed", silent},
+		{"a node's stream that ends", sendBytesAndClose(n.Address, []byte("LKD1R\x00\x04abc")), "closed", silent},
+		{"a node's stream of an unknown kind", sendBytes(n.Address, []byte("LKD1X")), "closed", silent},
 		{"random bytes for gossip", sendBytes(gossip, noise), "closed", silent},
 		{"a node with another key", c.rejectedNode("another cluster's, 0123456789"), "not admitted",
 			"give both nodes the same key"},
@@ -140,7 +140,7 @@ func (c *cluster) rejectedNode(key string) func(*testing.T) (string, string) {
 		if len(s.Nodes) != 3 {
 			t.Errorf("the cluster has now %+v", s.Nodes)
 		}
-		p.kill()
+		p.Kill()
 		return "not admitted", line[strings.Index(line, "status="):]
 	}
 }
@@ -149,7 +149,7 @@ func (c *cluster) rejectedNode(key string) func(*testing.T) (string, string) {
 func awaitLine(t *testing.T, p *process, one, two string) (found string) {
 	t.Helper()
 	require.Eventually(t, fmt.Sprintf("the log says %q and %q", one, two), func() bool {
-		for line := range strings.Lines(p.log.String()) {
+		for line := range strings.Lines(p.Stderr.String()) {
 			if strings.Contains(line, one) && strings.Contains(line, two) {
 				found = line
 			}

@@ -22,7 +22,7 @@ import (
 // singleNode returns the arguments for a single-node cluster.
 func singleNode(dir string, port int, more ...string) []string {
 	return append([]string{"serve", "--node-id", "a", "--data-dir", dir, "--listen", fmt.Sprintf("127.0.0.1:%d", port),
-		"--bootstrap-expect", "1", "--log-level", "error"}, more...)
+		"--bootstrap-expect", "1", "--heartbeat-timeout", "200ms", "--log-level", "error"}, more...)
 }
 
 // segment is the first segment of a node's log.
@@ -33,8 +33,8 @@ func stoppedNode(t *testing.T, port int) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "data")
 	p := start(t, exec.Command(binary, singleNode(dir, port)...))
-	p.awaitReady(t)
-	p.signal(syscall.SIGTERM)
+	p.AwaitReady(t)
+	p.Signal(syscall.SIGTERM)
 	p.requireExit(t, 0)
 	return dir
 }
@@ -72,7 +72,7 @@ func fillLog(t *testing.T, p *process, port int, says string) {
 		defer cancel()
 		do(ctx)
 	}
-	for ctx.Err() == nil && !strings.Contains(p.log.String(), says) {
+	for ctx.Err() == nil && !strings.Contains(p.Stderr.String(), says) {
 		within(func(ctx context.Context) {
 			if g, err := client.All(longNames("")...).Acquire(ctx); err == nil {
 				_ = g.Release(ctx)
@@ -149,18 +149,18 @@ func badNodes(t *testing.T) []refusal {
 		{"a disk that becomes full", func(t *testing.T) (string, string) {
 			dir := mountTmpfs(t, "20m") // room for one log segment, but not two
 			p := start(t, exec.Command(binary, singleNode(filepath.Join(dir, "data"), port, "--log-level", "warn")...))
-			p.awaitReady(t)
+			p.AwaitReady(t)
 			fillLog(t, p, port, "until space is freed")
-			defer p.kill()
-			return fmt.Sprintf("running: %v", p.running()), p.log.String()
+			defer p.Kill()
+			return fmt.Sprintf("running: %v", p.Running()), p.Stderr.String()
 		}, "running: true", "until space is freed"},
 		{"a port in use", occupied(port), "exit 1", "on another port"},
 		{"a gossip port in use", occupied(port + 1), "exit 1", "on another port"},
 		{"a directory in use", func(t *testing.T) (string, string) {
 			dir := filepath.Join(t.TempDir(), "data")
 			p := start(t, exec.Command(binary, singleNode(dir, port)...))
-			p.awaitReady(t)
-			defer p.kill()
+			p.AwaitReady(t)
+			defer p.Kill()
 			return command(singleNode(dir, porttest.Port(t))...)(t)
 		}, "exit 1", "another process"},
 		{"a directory with other files", func(t *testing.T) (string, string) {

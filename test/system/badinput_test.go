@@ -46,14 +46,18 @@ func TestBadInput(t *testing.T) {
 		{"command", badCommands(c)}, {"HTTP", badHTTP(c)}, {"gRPC", badGRPC(c)},
 		{"grant", badGrants(c)}, {"port", badBytes(t, c)}, {"node", badNodes(t)}, {"members", badMembers(t, c, key)},
 	} {
-		for _, r := range part.refusals {
+		for i, r := range part.refusals {
 			t.Run(part.of+"/"+strings.ReplaceAll(r.name, " ", "_"), func(t *testing.T) {
 				outcome, message := r.try(t)
 				message = plain(message)
 				if outcome != r.outcome || r.says == "" || !strings.Contains(message, r.says) {
 					t.Errorf("%s: %s: %s\nwanted %s: ...%s...", r.name, outcome, message, r.outcome, r.says)
 				}
-				fmt.Fprintf(w, "%s: %s\t%s\t%s\t%s\n", part.of, r.name, outcome, h.check(t), shortened(message))
+				held := "see below"
+				if !testing.Short() || i == len(part.refusals)-1 { // each check starts five processes
+					held = h.check(t)
+				}
+				fmt.Fprintf(w, "%s: %s\t%s\t%s\t%s\n", part.of, r.name, outcome, held, shortened(message))
 			})
 		}
 	}
@@ -106,11 +110,11 @@ func (h *heldBefore) check(t *testing.T) string {
 	t.Helper()
 	var probes []*process
 	for _, n := range h.c.nodes {
-		if !n.running() {
-			t.Fatalf("%s is no longer running:\n%s", n.id, tail(n.log.String(), 20))
+		if !n.Running() {
+			t.Fatalf("%s is no longer running:\n%s", n.ID, tail(n.Stderr.String(), 20))
 		}
 		probes = append(probes,
-			start(t, exec.Command(binary, "run", "--wait", "30s", "--endpoints", n.listen, "probe/"+n.id, "--", "true")))
+			start(t, exec.Command(binary, "run", "--wait", "30s", "--endpoints", n.Address, "probe/"+n.ID, "--", "true")))
 	}
 	for _, p := range probes {
 		p.assertExit(t, 0)
@@ -140,7 +144,7 @@ func command(args ...string) func(*testing.T) (string, string) {
 	return func(t *testing.T) (string, string) {
 		t.Helper()
 		p := start(t, exec.Command(binary, args...))
-		return fmt.Sprintf("exit %d", p.wait(t)), p.log.String()
+		return fmt.Sprintf("exit %d", p.wait(t)), p.Stderr.String()
 	}
 }
 
@@ -273,5 +277,5 @@ func (c *cluster) staleToken(t *testing.T) (string, string) {
 	if readFile(t, seen) != written {
 		t.Error("the resource was written to with a token of an earlier holder")
 	}
-	return fmt.Sprintf("exit %d, from the resource", code), p.log.String()
+	return fmt.Sprintf("exit %d, from the resource", code), p.Stderr.String()
 }

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/internal/testing/porttest"
-	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // badMembers returns membership changes that must be rejected. key is the cluster key file.
@@ -26,8 +25,8 @@ func badMembers(t *testing.T, c *cluster, key string) []refusal {
 		{"transferring leadership to an unknown id", members("transfer", "--to", "n9"), "exit 1", `no member is named "n9"`},
 		{"promoting a voter", members("promote", "n1"), "exit 1", "is already a voter"},
 		{"adding a member", members("add", "n1", others[2]), "exit 1", "is already a member"},
-		{"adding a member's address", members("add", "n4", follower.listen), "exit 1", "cannot share an address"},
-		{"replacing a node by itself while it lives", members("replace", "n1", "n1", c.nodes[0].listen), "exit 1",
+		{"adding a member's address", members("add", "n4", follower.Address), "exit 1", "cannot share an address"},
+		{"replacing a node by itself while it lives", members("replace", "n1", "n1", c.nodes[0].Address), "exit 1",
 			"is alive: stop it"},
 		{"adding a node of another cluster", members("add", "n1x", others[0]), "exit 1", "belongs to another cluster"},
 		{"adding a node with another key", members("add", "n1x", others[1]), "exit 1", "--gossip-key-file"},
@@ -41,7 +40,7 @@ func badMembers(t *testing.T, c *cluster, key string) []refusal {
 func (c *cluster) unchanged(try func(*testing.T) (string, string)) func(*testing.T) (string, string) {
 	list := func(t *testing.T) string {
 		var s status
-		require.Eventually(t, "the list of members", func() bool {
+		poll(t, "the list of members", func() bool {
 			return query(&s, "status", "--endpoints", c.endpoints()) == nil && s.Leader != ""
 		})
 		return fmt.Sprintf("%+v", s.Nodes)
@@ -59,8 +58,9 @@ func (c *cluster) unchanged(try func(*testing.T) (string, string)) func(*testing
 // withoutLeader sends a change to a node that is still waiting for its peers.
 func withoutLeader(address string) func(*testing.T) (string, string) {
 	return func(t *testing.T) (string, string) {
-		newNode(t, "n1", address, "--join", "127.0.0.1:1", "--bootstrap-expect", "3").boot()
-		statusOf(t, address)
+		n := newNode(t, "n1", address, "--join", "127.0.0.1:1", "--bootstrap-expect", "3")
+		n.boot()
+		n.awaitLog(t, "msg=started ")
 		return command("members", "--endpoints", address, "--timeout", "5s", "remove", "n2")(t)
 	}
 }

@@ -70,8 +70,8 @@ func startCaching(t *testing.T, url string, names ...string) *process {
 // races with the events that it has missed.
 func (p *process) requireNotCached(t *testing.T) {
 	t.Helper()
-	p.signal(syscall.SIGUSR1)
-	p.signal(syscall.SIGCONT)
+	p.Signal(syscall.SIGUSR1)
+	p.Signal(syscall.SIGCONT)
 	p.requireExit(t, 0)
 }
 
@@ -88,7 +88,7 @@ func tryTimed(t *testing.T, client *lockapi.Client, name string) {
 func TestCachedLockOfAnotherProcess(t *testing.T) {
 	t.Parallel()
 	for scheme, location := range map[string]func(*testing.T) string{
-		"lockd": func(t *testing.T) string { return startNode(t).listen }, "local": (*testing.T).TempDir,
+		"lockd": func(t *testing.T) string { return startNode(t).Address }, "local": (*testing.T).TempDir,
 	} {
 		t.Run(scheme, func(t *testing.T) {
 			t.Parallel()
@@ -97,11 +97,11 @@ func TestCachedLockOfAnotherProcess(t *testing.T) {
 			require.NoError(t, err)
 			defer client.Close(t.Context())
 			holder := startCaching(t, url, "stopped", "running")
-			startCaching(t, url, "killed").kill()
+			startCaching(t, url, "killed").Kill()
 			tryTimed(t, client, "killed")
 			tryTimed(t, client, "running")
 			require.Eventually(t, "it stops outside local://'s order lock", func() bool {
-				holder.signal(syscall.SIGCONT)
+				holder.Signal(syscall.SIGCONT)
 				holder.stop(t)
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 				defer cancel()
@@ -127,7 +127,7 @@ func TestRecallOutlivesNodes(t *testing.T) {
 		fail()
 		began := time.Now()
 		if name == "election" { // the other holder stays stopped, so the deadline must survive
-			holder.signal(syscall.SIGCONT)
+			holder.Signal(syscall.SIGCONT)
 		}
 		_, err := waiter.Result()
 		require.NoError(t, err)
@@ -136,21 +136,18 @@ func TestRecallOutlivesNodes(t *testing.T) {
 	}
 	recall("election", func() {
 		leader := c.leader()
-		leader.kill()
+		leader.Kill()
 		leader.boot()
 	})
 	recall("restart", func() {
-		recalled := statusOf(t, c.leader().listen).AppliedIndex
+		recalled := statusOf(t, c.leader().Address).AppliedIndex
 		for _, n := range c.nodes {
-			require.Eventually(t, n.id+" has a snapshot of the recall", func() bool {
+			require.Eventually(t, n.ID+" has a snapshot of the recall", func() bool {
 				require.NoError(t, cycle(t.Context(), client.Mutex("other").Acquire))
-				found, _ := filepath.Glob(filepath.Join(n.dataDir(), "snapshots", "*-*-*[0-9]"))
-				return slices.ContainsFunc(found, func(path string) bool {
-					return number(t, strings.Split(filepath.Base(path), "-")[1]) >= recalled
-				})
+				return n.hasSnapshot(recalled)
 			})
 		}
-		c.killAll()
+		c.all().Kill()
 		c.bootAll()
 	})
 }
@@ -164,7 +161,7 @@ func TestCachedLockInEveryProtocol(t *testing.T) {
 		"], rules: [{prefix: '', rights: [acquire]}]}]\n")
 	t.Parallel()
 	n, token := startNode(t, "--policy", policy), strings.TrimSpace(readFile(t, file))
-	url, tries := "lockd://"+n.listen+"?token-file="+file, triesOf(t, n, file, token)
+	url, tries := "lockd://"+n.Address+"?token-file="+file, triesOf(t, n, file, token)
 	client, err := lockapi.Open(t.Context(), url, lockapi.Options{})
 	require.NoError(t, err)
 	defer client.Close(t.Context())
@@ -194,10 +191,10 @@ func triesOf(t *testing.T, n *node, tokenFile, token string) map[string]func(nam
 	output := func(args ...string) (out string) {
 		for range 20 {
 			cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
-			cmd.Env = append(os.Environ(), "LOCKD_ENDPOINTS="+n.listen, "LOCKD_TOKEN_FILE="+tokenFile)
+			cmd.Env = append(os.Environ(), "LOCKD_ENDPOINTS="+n.Address, "LOCKD_TOKEN_FILE="+tokenFile)
 			text, _ := cmd.CombinedOutput()
 			out = fmt.Sprintf("%s#exit %d", text, cmd.ProcessState.ExitCode())
-			if !regexp.MustCompile(`"late"|TRYAGAIN|#exit 69`).MatchString(out) {
+			if !regexp.MustCompile(`"late"|TRYAGAIN`).MatchString(out) {
 				break
 			}
 			t.Log(out)
@@ -210,7 +207,7 @@ func triesOf(t *testing.T, n *node, tokenFile, token string) map[string]func(nam
 		return strings.Contains(output(append([]string{"curl"}, args...)...), "#200")
 	}
 	etcd, err := clientv3.New(clientv3.Config{
-		Endpoints: []string{n.listen}, Username: "app", Password: token, Logger: zap.NewNop(),
+		Endpoints: []string{n.Address}, Username: "app", Password: token, Logger: zap.NewNop(),
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = etcd.Close() })
@@ -230,7 +227,7 @@ func triesOf(t *testing.T, n *node, tokenFile, token string) map[string]func(nam
 		},
 		"terraform": func(name string) bool { return http("/v1/terraform/"+name, `{"ID":"1"}`, "-X", "LOCK") },
 		"redis": func(name string) bool {
-			return strings.HasPrefix(output("redis-cli", "--no-auth-warning", "-u", "redis://app:"+token+"@"+n.listen,
+			return strings.HasPrefix(output("redis-cli", "--no-auth-warning", "-u", "redis://app:"+token+"@"+n.Address,
 				"SET", name, "v", "NX"), "OK")
 		},
 		"etcd": func(name string) (acquired bool) {

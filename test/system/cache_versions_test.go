@@ -45,9 +45,9 @@ func TestRestoreWhileLocksAreCached(t *testing.T) {
 		}
 	})
 	require.Eventually(t, "local acquires", func() bool { return caching.CacheStats().LocalAcquires > 100 })
-	c.killAll()
+	c.all().Kill()
 	for _, n := range c.nodes {
-		require.NoError(t, os.RemoveAll(n.dataDir()))
+		require.NoError(t, os.RemoveAll(n.DataDir()))
 	}
 	c.awaitBackup()
 	mustLockd(t, "snapshot", "restore", backup, "--endpoints", c.endpoints())
@@ -64,17 +64,16 @@ func TestRestoreWhileLocksAreCached(t *testing.T) {
 }
 
 // The frozen build's client knows nothing of caching, and does not expect a try to be queued.
+// Its tries time out quickly, so this test does not share the CPU with parallel tests.
 func TestFrozenClientAndCachedLock(t *testing.T) {
-	t.Parallel()
 	old, n := oldbuild.Frozen(t), startNode(t)
 	run := func(args ...string) *process {
-		return start(t, exec.Command(old, append([]string{"run", "--endpoints", n.listen}, args...)...))
+		return start(t, exec.Command(old, append([]string{"run", "--endpoints", n.Address}, args...)...))
 	}
 	try := func(name string, want int) {
 		t.Helper()
 		began := time.Now()
-		p, _ := tried(t, func() *process { return run("--wait", "0", name, "--", "true") })
-		p.assertExit(t, want)
+		run("--wait", "0", name, "--", "true").assertExit(t, want)
 		t.Logf("%s: %v", name, time.Since(began))
 	}
 	client := (&cluster{t: t, nodes: []*node{n}}).client(t, lockapi.Options{})
@@ -85,7 +84,7 @@ func TestFrozenClientAndCachedLock(t *testing.T) {
 	require.NoError(t, err)
 	try("used", 75)
 	require.NoError(t, used.Release(t.Context()))
-	startCaching(t, "lockd://"+n.listen, "stopped").stop(t)
+	startCaching(t, "lockd://"+n.Address, "stopped").stop(t)
 	require.Eventually(t, "a try gets the lock, although the first ones give up too soon", func() bool {
 		return run("--wait", "0", "stopped", "--", "true").wait(t) == 0
 	})
@@ -93,8 +92,8 @@ func TestFrozenClientAndCachedLock(t *testing.T) {
 
 // Below feature level 2, WithCache fails with advice, and Wanted does no harm.
 func TestCachingAtFirstLevel(t *testing.T) {
-	t.Parallel()
 	old, dir := oldbuild.Frozen(t), "local://"+t.TempDir()
+	t.Parallel()
 	check := func(url, advice string) {
 		t.Helper()
 		client, err := lockapi.Open(t.Context(), url, lockapi.Options{})
@@ -120,11 +119,11 @@ func TestCachingAtFirstLevel(t *testing.T) {
 		require.NoError(t, err)
 	}
 	n := newNode(t, "n1", porttest.Address(t), "--bootstrap-expect", "1")
-	n.program = old
+	n.Program = old
 	n.start()
-	check("lockd://"+n.listen, "upgrade the nodes")
+	check("lockd://"+n.Address, "upgrade the nodes")
 	n.change(binary)
-	check("lockd://"+n.listen, "lockd upgrade finalize")
+	check("lockd://"+n.Address, "lockd upgrade finalize")
 	require.Command(t, old, "run", "--backend", dir, "x", "--", "true")
 	check(dir, "delete it")
 }

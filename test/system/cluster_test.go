@@ -3,7 +3,6 @@
 package system
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os/exec"
@@ -15,50 +14,46 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/internal/testing/logtest"
-	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/servers"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
 // A node is one `lockd serve`, across restarts.
 type node struct {
-	*process
-	t      *testing.T
-	id     string
-	listen string // where clients and nodes reach it
-	prefix []string
-	// program is the binary to run; "" for the current build.
-	program string
-	args    []string
-	logs    []*logtest.Buffer // of all its processes
+	*launcher.Node
+	*process // the latest
+	t        *testing.T
+	logs     []*logtest.Buffer // of all its processes
 }
 
-// newNode returns a node that is not started, with an empty data directory.
-func newNode(t *testing.T, id, listen string, flags ...string) *node {
-	args := []string{"--node-id", id, "--data-dir", filepath.Join(t.TempDir(), id), "--listen", listen}
-	return &node{t: t, id: id, listen: listen, args: append(args, flags...)}
+// newNode returns a node that is not started. It has an empty data directory and, unless the flags
+// name one, a cluster key of its own.
+func newNode(t *testing.T, id, address string, flags ...string) *node {
+	flags = append([]string{"--gossip-key-file", servers.KeyFile(t)}, flags...)
+	return &node{Node: launcher.NewNode(binary, id, address, filepath.Join(t.TempDir(), id), flags...), t: t}
 }
 
 // boot starts the node.
 func (n *node) boot() {
 	n.t.Helper()
-	args := append(append(append([]string{}, n.prefix...), cmp.Or(n.program, binary), "serve"), n.args...)
-	n.process = start(n.t, exec.Command(args[0], args[1:]...))
-	n.logs = append(n.logs, &n.process.log)
+	n.process = &process{servers.Boot(n.t, n.Node)}
+	n.logs = append(n.logs, &n.Stderr)
 }
 
 // start starts the node and waits until it is ready.
 func (n *node) start() {
 	n.t.Helper()
 	n.boot()
-	n.awaitReady(n.t)
+	n.AwaitReady(n.t)
 }
 
 // terminate stops the node gracefully.
 func (n *node) terminate() {
 	n.t.Helper()
-	n.signal(syscall.SIGTERM)
+	n.Signal(syscall.SIGTERM)
 	n.requireExit(n.t, 0)
 }
 
@@ -71,6 +66,14 @@ func (n *node) logged(text string) int {
 	return count
 }
 
+// hasSnapshot reports whether the node has a complete snapshot that includes a log index.
+func (n *node) hasSnapshot(index uint64) bool {
+	found, _ := filepath.Glob(filepath.Join(n.DataDir(), "snapshots", "*-*-*[0-9]")) // TERM-INDEX-TIME
+	return slices.ContainsFunc(found, func(path string) bool {
+		return number(n.t, strings.Split(filepath.Base(path), "-")[1]) >= index
+	})
+}
+
 // A cluster is three nodes on loopback.
 type cluster struct {
 	t     *testing.T
@@ -81,11 +84,8 @@ type cluster struct {
 func prepareCluster(t *testing.T, flags ...string) *cluster {
 	t.Helper()
 	c := &cluster{t: t}
-	addresses := porttest.Addresses(t, 3)
-	for i, address := range addresses {
-		n := newNode(t, fmt.Sprint("n", i+1), address, "--join", strings.Join(addresses, ","), "--bootstrap-expect", "3")
-		n.args = append(n.args, flags...)
-		c.nodes = append(c.nodes, n)
+	for _, n := range servers.NewCluster(t, 3, flags...) {
+		c.nodes = append(c.nodes, &node{Node: n, t: t})
 	}
 	return c
 }
@@ -110,60 +110,32 @@ func (c *cluster) start() {
 	c.bootAll()
 	c.t.Cleanup(func() {
 		if c.t.Failed() {
-			for _, n := range c.nodes {
-				c.t.Logf("%s said at the end:\n%s", n.id, tail(n.log.String(), 30))
-			}
+			c.t.Log(c.all().Logs())
 		}
 	})
 	for _, n := range c.nodes {
-		n.awaitReady(c.t)
+		n.AwaitReady(c.t)
 	}
 }
 
-func (c *cluster) signalAll(s syscall.Signal) {
+// all returns the current nodes, to act on all of them.
+func (c *cluster) all() (all launcher.Cluster) {
 	for _, n := range c.nodes {
-		n.signal(s)
+		all = append(all, n.Node)
 	}
+	return all
 }
 
-func (c *cluster) killAll() {
-	c.signalAll(syscall.SIGKILL)
-	for _, n := range c.nodes {
-		n.kill()
-	}
-}
+func (c *cluster) endpoints() string { return c.all().Endpoints() }
 
-func (c *cluster) endpoints() string {
-	var all []string
-	for _, n := range c.nodes {
-		all = append(all, n.listen)
-	}
-	return strings.Join(all, ",")
-}
-
-// leader waits until a running node reports a running leader, and returns it.
+// leader waits until there is a leader, and returns it.
 func (c *cluster) leader() *node {
 	c.t.Helper()
-	var found *node
-	require.Eventually(c.t, "a leader", func() bool {
-		for _, asked := range c.nodes {
-			if !asked.running() {
-				continue
-			}
-			var s status
-			if query(&s, "status", "--endpoints", asked.listen) != nil || s.Leader == "" {
-				continue
-			}
-			for _, n := range c.nodes {
-				if n.id == s.Leader && n.running() {
-					found = n
-					return true
-				}
-			}
-		}
-		return false
-	})
-	return found
+	ctx, cancel := context.WithTimeout(c.t.Context(), waitTimeout)
+	defer cancel()
+	i, err := c.all().AwaitLeader(ctx)
+	require.NoError(c.t, err)
+	return c.nodes[i]
 }
 
 // followers returns the nodes that do not lead.
@@ -174,31 +146,28 @@ func (c *cluster) without(n *node) *cluster {
 	return &cluster{t: c.t, nodes: slices.DeleteFunc(slices.Clone(c.nodes), func(o *node) bool { return o == n })}
 }
 
-// statusOf waits until one of the endpoints responds, and returns its status.
-func statusOf(t *testing.T, endpoints string) (s status) {
+// statusOf returns the status of one of the endpoints.
+func statusOf(t *testing.T, endpoints string, flags ...string) (s status) {
 	t.Helper()
-	require.Eventually(t, "a status", func() bool { return query(&s, "status", "--endpoints", endpoints) == nil })
+	mustQuery(t, &s, append([]string{"status", "--endpoints", endpoints}, flags...)...)
 	return s
 }
 
-func (c *cluster) show(name string) lockState {
+// show returns a lock's state. After an outage, the test must first wait for a leader.
+func (c *cluster) show(name string) (s lockState) {
 	c.t.Helper()
-	var s lockState
-	require.Eventually(c.t, "show "+name, func() bool {
-		s = lockState{}
-		return query(&s, "show", name, "--endpoints", c.endpoints()) == nil
-	})
+	mustQuery(c.t, &s, "show", name, "--endpoints", c.endpoints())
 	return s
 }
 
 func (c *cluster) awaitHolders(name string, n int) {
 	c.t.Helper()
-	require.Eventually(c.t, fmt.Sprint(n, " holders of ", name), func() bool { return len(c.show(name).Holders) == n })
+	poll(c.t, fmt.Sprint(n, " holders of ", name), func() bool { return len(c.show(name).Holders) == n })
 }
 
 func (c *cluster) awaitWaiters(name string, n int) {
 	c.t.Helper()
-	require.Eventually(c.t, fmt.Sprint(n, " waiters for ", name), func() bool { return len(c.show(name).Waiters) == n })
+	poll(c.t, fmt.Sprint(n, " waiters for ", name), func() bool { return len(c.show(name).Waiters) == n })
 }
 
 // client returns a client of the cluster, which is closed when the test ends.
@@ -207,7 +176,7 @@ func (c *cluster) client(t *testing.T, o lockapi.Options) *lockapi.Client {
 	client, err := lockapi.Open(t.Context(), "lockd://"+c.endpoints(), o)
 	require.NoError(t, err)
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second) // the nodes might be down
+		ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond) // the nodes might be down
 		defer cancel()
 		_ = client.Close(ctx)
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/lockd-io/lockd/internal/tcpproxy"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/servers"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // A trial is a cluster, the flags for its clients, and the faults to inject while they run.
@@ -30,6 +31,7 @@ var trials = map[string]func(t *testing.T) trial{
 
 // TestCounter runs each kind of lock under each fault. Exclusion must hold, and no run may fail.
 func TestCounter(t *testing.T) {
+	t.Parallel()
 	for _, workload := range workloads {
 		for name, prepare := range trials {
 			t.Run(workload.name+"/"+name, func(t *testing.T) {
@@ -44,8 +46,8 @@ func TestCounter(t *testing.T) {
 	}
 }
 
-// killLeaders kills the leader a quarter and half of the way through, and restarts it a second
-// later.
+// killLeaders kills the leader a quarter and half of the way through, and restarts it once
+// another node leads.
 func killLeaders(t *testing.T) trial {
 	c := startCluster(t)
 	faults := func(progress func() int) { killLeaderTwice(c, progress) }
@@ -53,12 +55,12 @@ func killLeaders(t *testing.T) trial {
 }
 
 func killLeaderTwice(c *cluster, progress func() int) {
-	for _, at := range []int{runs / 4, runs / 2} {
+	for _, at := range []int{runsTotal() / 4, runsTotal() / 2} {
 		require.Eventually(c.t, "progress", func() bool { return progress() >= at })
 		leader := c.leader()
-		leader.kill()
-		c.t.Logf("killed the leader %s at %d", leader.id, progress())
-		time.Sleep(time.Second)
+		leader.Kill()
+		c.t.Logf("killed the leader %s at %d", leader.ID, progress())
+		c.leader()
 		leader.boot()
 	}
 }
@@ -66,21 +68,26 @@ func killLeaderTwice(c *cluster, progress func() int) {
 // installedSnapshot restarts a node that has to install a snapshot, and then kills the
 // leader.
 func installedSnapshot(t *testing.T) trial {
-	c := startCluster(t, "--snapshot-interval", "1s", "--trailing-logs", "16")
+	c := startCluster(t, "--snapshot-interval", testsize.Pick("1s", "300ms"), "--trailing-logs", "16")
 	away := c.followers()[0]
-	away.kill()
+	away.Kill()
+	last := statusOf(t, c.leader().Address).AppliedIndex
 	faults := func(progress func() int) {
-		require.Eventually(t, "progress", func() bool { return progress() >= runs/2 })
+		require.Eventually(t, "progress", func() bool { return progress() >= runsTotal()/2 })
+		for _, n := range c.without(away).nodes {
+			// Beyond the trailing logs, and an entry that might have been in flight.
+			require.Eventually(t, n.ID+" has compacted its log", func() bool { return n.hasSnapshot(last + 20) })
+		}
 		before := away.logged("snapshot restored")
 		away.boot()
-		require.Eventually(t, away.id+" installs a snapshot", func() bool {
+		require.Eventually(t, away.ID+" installs a snapshot", func() bool {
 			return away.logged("snapshot restored") > before
 		})
-		t.Logf("%s came back through a snapshot at %d", away.id, progress())
+		t.Logf("%s came back through a snapshot at %d", away.ID, progress())
 		leader := c.leader()
-		leader.kill()
-		t.Logf("killed the leader %s at %d", leader.id, progress())
-		time.Sleep(time.Second)
+		leader.Kill()
+		t.Logf("killed the leader %s at %d", leader.ID, progress())
+		c.leader()
 		leader.boot()
 	}
 	return trial{c: c, clientFlags: []string{"--endpoints", c.endpoints()}, faults: faults}
@@ -99,7 +106,7 @@ func resets(t *testing.T) trial {
 				conn.Reset()
 			})
 			defer reset.Stop()
-			conn.Forward(n.listen, nil)
+			conn.Forward(n.Address, nil)
 		})
 		through += "," + proxy.Address()
 	}

@@ -6,8 +6,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // Three hosts start the same job in turn, as if their clocks were skewed. It runs once, and the
@@ -17,10 +15,9 @@ func TestCronOnSeveralHosts(t *testing.T) {
 	c := startCluster(t)
 	sent := filepath.Join(t.TempDir(), "sent")
 	machine := func(name, script string) int {
-		p, code := tried(t, func() *process {
-			return c.run("--wait", "0", "--at-least", "1h", "--quiet", name, "--", "sh", "-c", script)
-		})
-		if said := p.log.String(); said != "" {
+		p := c.run("--wait", "0", "--at-least", "1h", "--quiet", name, "--", "sh", "-c", script)
+		code := p.wait(t)
+		if said := p.Stderr.String(); said != "" {
 			t.Errorf("%s: %s", name, said)
 		}
 		return code
@@ -37,8 +34,8 @@ func TestCronOnSeveralHosts(t *testing.T) {
 	const backup = "backup"
 	dies := c.run("--ttl", "500ms", "--at-least", "1h", backup, "--", "sleep", "600")
 	c.awaitHolders(backup, 1)
-	dies.kill()
-	require.Eventually(t, "its session to end", func() bool {
+	dies.Kill()
+	poll(t, "its session to end", func() bool {
 		h := c.show(backup).Holders
 		return len(h) == 1 && h[0].Session == "0"
 	})

@@ -16,12 +16,12 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/logtest"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
 const (
-	crowdClients = 64
-	crowdNames   = 8
+	crowdNames = 8
 	// crowdWork is how long a holder works. Without it, the clients would only measure this host.
 	crowdWork = 2 * time.Millisecond
 )
@@ -62,7 +62,7 @@ func startCrowd(c *cluster) *crowd {
 	k.calls, abort = context.WithCancel(context.WithoutCancel(t.Context()))
 	var ctx context.Context
 	ctx, k.stop = context.WithCancel(k.calls)
-	for i := range crowdClients {
+	for i := range testsize.Pick(64, 16) {
 		url := "lockd://" + c.endpoints()
 		if i%2 == 1 {
 			url += "?spread=1" // use any node, not only the leader
@@ -107,6 +107,7 @@ func (k *crowd) cycle(client *lockapi.Client, name int) {
 	}
 	runtime.Gosched()
 	time.Sleep(crowdWork)
+	pace()
 	lock.writes.Store(writes + 1)
 	lock.token.Store(uint64(grant.Token))
 	lock.grants.Add(1)

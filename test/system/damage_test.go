@@ -17,6 +17,7 @@ import (
 // is repaired from its copy. The node refuses to start and names the remedy, and the other nodes
 // keep serving.
 func TestDamagedNode(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, "--snapshot-interval", "100ms", "--trailing-logs", "1")
 	bad, client := c.followers()[0], openClient(t, c)
 	lock := func() {
@@ -28,7 +29,8 @@ func TestDamagedNode(t *testing.T) {
 	lock()
 	require.Eventually(t, "the node has two snapshots", func() bool {
 		lock()
-		found, err := filepath.Glob(filepath.Join(bad.dataDir(), "snapshots", "*[0-9]"))
+		pace()
+		found, err := filepath.Glob(filepath.Join(bad.DataDir(), "snapshots", "*[0-9]"))
 		return err == nil && len(found) == 2
 	})
 	bad.terminate()
@@ -61,7 +63,7 @@ func TestDamagedNode(t *testing.T) {
 		{"a snapshot that was cut", "snapshots/*/state.bin", half},
 	} {
 		t.Run(d.what, func(t *testing.T) {
-			found, err := filepath.Glob(filepath.Join(bad.dataDir(), d.file))
+			found, err := filepath.Glob(filepath.Join(bad.DataDir(), d.file))
 			if err != nil || len(found) == 0 {
 				t.Fatal(found, err)
 			}
@@ -72,7 +74,7 @@ func TestDamagedNode(t *testing.T) {
 			}
 			bad.boot()
 			code := bad.wait(t)
-			if said := bad.log.String(); code != 1 || !strings.Contains(said, "lockd members replace") {
+			if said := bad.Stderr.String(); code != 1 || !strings.Contains(said, "lockd members replace") {
 				t.Errorf("exit %d:\n%s", code, tail(said, 5))
 			}
 			lock()
@@ -82,13 +84,13 @@ func TestDamagedNode(t *testing.T) {
 		})
 	}
 	bad.boot() // everything is as it was
-	bad.awaitReady(t)
+	bad.AwaitReady(t)
 	lock()
 	bad.terminate()
 	// Recover the node as the error messages advise.
-	require.NoError(t, os.RemoveAll(bad.dataDir()))
+	require.NoError(t, os.RemoveAll(bad.DataDir()))
 	bad.boot()
-	c.members("replace", bad.id, bad.id, bad.listen)
-	bad.awaitReady(t)
+	c.members("replace", bad.ID, bad.ID, bad.Address)
+	bad.AwaitReady(t)
 	lock()
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -24,16 +25,16 @@ func TestFewDescriptors(t *testing.T) {
 	t.Parallel()
 	c := prepareCluster(t, "--snapshot-bytes", fmt.Sprint(24<<20))
 	for _, n := range c.nodes {
-		n.prefix = []string{"sh", "-c", `ulimit -n 64 && exec "$0" "$@"`}
+		n.Prefix = []string{"sh", "-c", `ulimit -n 64 && exec "$0" "$@"`}
 	}
 	c.bootAll()
 	for _, n := range c.nodes {
-		n.awaitReady(t)
+		n.AwaitReady(t)
 		if n.logged("the open file limit restricts") != 1 {
-			t.Errorf("%s did not log its low open file limit", n.id)
+			t.Errorf("%s did not log its low open file limit", n.ID)
 		}
-		openIdleConnections(t, n.listen)
-		openIdleConnections(t, gossipOf(t, n.listen))
+		openIdleConnections(t, n.Address)
+		openIdleConnections(t, gossipOf(t, n.Address))
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 3*waitTimeout)
 	defer cancel()
@@ -46,8 +47,8 @@ func TestFewDescriptors(t *testing.T) {
 				t.Fatalf("before %s: %v", what, err)
 			}
 			for _, n := range c.nodes {
-				if !n.running() {
-					t.Fatalf("before %s, %s ends:\n%s", what, n.id, tail(n.log.String(), 5))
+				if !n.Running() {
+					t.Fatalf("before %s, %s ends:\n%s", what, n.ID, tail(n.Stderr.String(), 5))
 				}
 			}
 		}
@@ -56,7 +57,7 @@ func TestFewDescriptors(t *testing.T) {
 	segment := func(number int) func() bool {
 		return func() bool {
 			for _, n := range c.nodes {
-				files, _ := filepath.Glob(filepath.Join(n.dataDir(), "log", "*.log"))
+				files, _ := filepath.Glob(filepath.Join(n.DataDir(), "log", "*.log"))
 				if len(files) == 0 || filepath.Base(files[len(files)-1]) < fmt.Sprintf("%016x.log", number) {
 					return false
 				}
@@ -64,17 +65,17 @@ func TestFewDescriptors(t *testing.T) {
 			return true
 		}
 	}
-	write("the third segment", segment(3))
+	write("a new segment", segment(testsize.Pick(3, 2)))
 	again := c.nodes[2]
 	again.terminate()
 	again.start()
-	write("the fifth segment", segment(5))
+	write("a new segment after the restart", segment(testsize.Pick(5, 3)))
 	if out, err := lockd(ctx, "run", "--endpoints", c.endpoints(), "x", "--", "echo", "in"); err != nil || out != "in\n" {
 		t.Errorf("a new client: %q, %v", out, err)
 	}
 	for _, n := range c.nodes {
 		if n.logged("near its open file limit") == 0 || n.logged("cannot accept") > 0 {
-			t.Errorf("%s was not crowded, or ran out of files:\n%s", n.id, n.log.String())
+			t.Errorf("%s was not crowded, or ran out of files:\n%s", n.ID, n.Stderr.String())
 		}
 	}
 }

@@ -19,6 +19,7 @@ import (
 // Each node develops a problem, and lockd doctor reports them, most serious first. A problem that
 // has been fixed is no longer reported.
 func TestDoctor(t *testing.T) {
+	t.Parallel()
 	c := startSecureCluster(t)
 	says := func() (checks []string) {
 		var r struct {
@@ -26,7 +27,8 @@ func TestDoctor(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 		defer cancel()
-		out, _ := lockd(ctx, "doctor", "--json", "--endpoints", c.endpoints()) // it exits nonzero if there are findings
+		args := append([]string{"doctor", "--json", "--endpoints", c.endpoints()}, clientArgs(c.client)...)
+		out, _ := lockd(ctx, args...) // it exits nonzero if there are findings
 		if err := json.Unmarshal([]byte(out), &r); err != nil {
 			return []string{"no response"}
 		}
@@ -41,44 +43,44 @@ func TestDoctor(t *testing.T) {
 		t.Helper()
 		var now []string
 		defer func() { t.Logf("%s: %q", what, now) }()
-		require.Eventually(t, "the doctor says of "+what+": "+strings.Join(want, ", "), func() bool {
+		poll(t, "the doctor says of "+what+": "+strings.Join(want, ", "), func() bool {
 			now = says()
 			return slices.Equal(now, want)
 		})
 	}
 	again := func(n *node) {
-		n.signal(syscall.SIGTERM)
+		n.Signal(syscall.SIGTERM)
 		n.wait(t)
 		n.start()
 	}
 	for _, n := range c.nodes { // the test's own limit might be lower
-		n.prefix = []string{"sh", "-c", `ulimit -n 20000 && exec "$0" "$@"`}
+		n.Prefix = []string{"sh", "-c", `ulimit -n 20000 && exec "$0" "$@"`}
 		again(n)
 	}
 	await("a healthy cluster")
 
 	one, two, three := c.nodes[0], c.nodes[1], c.nodes[2]
 	now := time.Now()
-	moveOver(t, c.issueNode(t, c.authority, one.id,
-		certs.Period{From: now.Add(-23 * time.Hour), Until: now.Add(time.Hour)}), c.files[one.id])
+	moveOver(t, c.issueNode(t, c.authority, one.ID,
+		certs.Period{From: now.Add(-23 * time.Hour), Until: now.Add(time.Hour)}), c.files[one.ID])
 	await("a certificate that ends in an hour", "certificate n1")
 
-	two.prefix = []string{"sh", "-c", `ulimit -n 64 && exec "$0" "$@"`}
+	two.Prefix = []string{"sh", "-c", `ulimit -n 64 && exec "$0" "$@"`}
 	again(two)
 	await("a node that may open 64 files", "certificate n1", "open-files n2")
 
 	policy := filepath.Join(t.TempDir(), "policy.yaml")
 	writeFile(t, policy, "identities: []\nanyone: [{prefix: \"\", rights: [read]}]\n")
-	two.flag("--policy", policy)
+	two.SetFlag("--policy", policy)
 	again(two)
 	await("a node with a policy of its own", "certificate n1", "policy", "open-files n2")
 
 	disk := newDisk(t)
-	three.signal(syscall.SIGTERM)
+	three.Signal(syscall.SIGTERM)
 	three.wait(t)
 	await("a node that is down", "certificate n1", "down", "policy", "open-files n2")
-	require.Command(t, "cp", "-a", three.dataDir(), disk.dir)
-	three.flag("--data-dir", filepath.Join(disk.dir, filepath.Base(three.dataDir())))
+	require.Command(t, "cp", "-a", three.DataDir(), disk.dir)
+	three.SetFlag("--data-dir", filepath.Join(disk.dir, filepath.Base(three.DataDir())))
 	three.start()
 	giveBack := eatDisk(t, disk.dir)
 	await("a full disk", "disk n3", "certificate n1", "policy", "open-files n2")

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 const electionTTL = 10 * time.Second
@@ -57,16 +58,17 @@ func (k *heldLocks) check() {
 	}
 }
 
-// No session is lost when there is an election every half TTL for two minutes.
+// No session is lost when there is an election every half TTL for several TTLs.
 func TestElectionsEveryHalfTTL(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := startCluster(t)
-	k := holdLocks(c, 6)
+	k := holdLocks(c, testsize.Pick(6, 2))
 	elections := 0
-	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); elections++ {
+	duration := testsize.Pick(2*time.Minute, 2*electionTTL)
+	for end := time.Now().Add(duration); time.Now().Before(end); elections++ {
 		next := time.Now().Add(electionTTL / 2)
 		leader := c.leader()
-		leader.kill()
+		leader.Kill()
 		c.leader()
 		leader.boot()
 		time.Sleep(time.Until(next))
@@ -78,20 +80,21 @@ func TestElectionsEveryHalfTTL(t *testing.T) {
 // No session is lost when the leader is paused for one and a half TTLs: clients use the other
 // nodes.
 func TestStoppedLeaderCostsNoSession(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t)
-	k := holdLocks(c, 6)
+	k := holdLocks(c, testsize.Pick(6, 2))
 	leader := c.leader()
 	others := c.without(leader).nodes
-	leader.signal(syscall.SIGSTOP)
+	leader.Signal(syscall.SIGSTOP)
 	stopped := time.Now()
 	worked := 0
 	for ; time.Since(stopped) < electionTTL*3/2; worked++ {
-		c.run("--endpoints", others[worked%2].listen, "work", "--", "true").assertExit(t, 0)
+		c.run("--endpoints", others[worked%2].Address, "work", "--", "sleep", testsize.Pick("0", "0.5")).assertExit(t, 0)
 	}
-	leader.signal(syscall.SIGCONT)
-	require.Eventually(t, leader.id+" follows", func() bool {
+	leader.Signal(syscall.SIGCONT)
+	poll(t, leader.ID+" follows", func() bool {
 		var s status
-		return query(&s, "status", "--endpoints", leader.listen) == nil && s.Leader != "" && s.Leader != leader.id
+		return query(&s, "status", "--endpoints", leader.Address) == nil && s.Leader != "" && s.Leader != leader.ID
 	})
 	k.check()
 	t.Logf("%d runs meanwhile; %d sessions, none lost", worked, 2*len(k.names))
@@ -102,26 +105,27 @@ func TestTTLAcrossElection(t *testing.T) {
 	t.Parallel() // it mostly waits
 	const ttl = 12 * time.Second
 	c := startCluster(t)
-	for round := range 3 {
+	for round := range testsize.Pick(3, 1) {
 		name := fmt.Sprintf("ttl%d", round)
 		holder, _, _ := c.holdingRun(name, ttl.String())
 		file := filepath.Join(t.TempDir(), "granted")
 		next := c.run(name, "--", "sh", "-c", "date +%s%N > "+file)
 		c.awaitWaiters(name, 1)
-		holder.signal(syscall.SIGSTOP)
+		holder.Signal(syscall.SIGSTOP)
 		var asked time.Time
 		var left time.Duration
 		require.Eventually(t, "a quarter of the TTL is left", func() bool {
 			asked = time.Now()
 			left = c.expiresIn(name)
+			time.Sleep(left - ttl/4) // instead of polling
 			return left < ttl/4
 		})
 		leader := c.leader()
-		leader.kill()
+		leader.Kill()
 		granted := grantedAfter(t, next, file)
 		late := granted.Sub(asked.Add(left))
 		t.Logf("round %d: %v were left when the leader %s died; the next was granted %v after that",
-			round, left, leader.id, late)
+			round, left, leader.ID, late)
 		if late < 0 {
 			t.Errorf("granted %v too early", -late)
 		}
@@ -129,8 +133,8 @@ func TestTTLAcrossElection(t *testing.T) {
 			t.Errorf("granted %v too late: the TTL was restarted", late)
 		}
 		leader.boot()
-		holder.kill()
-		require.Eventually(t, leader.id+" is ready", func() bool { return leader.running() && c.alive() == 3 })
+		holder.Kill()
+		require.Eventually(t, leader.ID+" is ready", func() bool { return leader.Running() && c.alive() == 3 })
 	}
 }
 
@@ -157,8 +161,7 @@ func (c *cluster) expiresIn(name string) time.Duration {
 			ExpiresInMS int64 `json:"expires_in_ms"`
 		} `json:"holders"`
 	}
-	require.Eventually(c.t, "the holder of "+name, func() bool {
-		return query(&s, "show", name, "--endpoints", c.endpoints()) == nil && len(s.Holders) == 1
-	})
+	mustQuery(c.t, &s, "show", name, "--endpoints", c.endpoints())
+	require.True(c.t, len(s.Holders) == 1, name+" does not have one holder")
 	return time.Duration(s.Holders[0].ExpiresInMS) * time.Millisecond
 }

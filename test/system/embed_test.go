@@ -16,8 +16,9 @@ import (
 // Three processes of examples/embed form a cluster, and each increments a counter file 25 times
 // under a lock.
 func TestEmbeddedNodes(t *testing.T) {
-	dir := t.TempDir()
 	program := require.Build(t, "github.com/lockd-io/lockd/examples/embed")
+	t.Parallel()
+	dir := t.TempDir()
 	addresses := porttest.Addresses(t, 3)
 	file := filepath.Join(dir, "counter")
 	writeFile(t, file, "0")

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/internal/testing/porttest"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // startSingleNode starts a single-node cluster and waits until it is ready.
@@ -30,11 +31,11 @@ func TestEndpointsOfSeveralClusters(t *testing.T) {
 	var ids []string
 	for range 3 {
 		n := startSingleNode(t, porttest.Address(t))
-		s := statusOf(t, n.listen)
+		s := statusOf(t, n.Address)
 		c.nodes, ids = append(c.nodes, n), append(ids, s.ClusterID)
 	}
 	inside := filepath.Join(t.TempDir(), "inside")
-	for range roundsAsked(t, 3) {
+	for range roundsAsked(t, testsize.Pick(3, 1)) {
 		var clients []*process
 		for range 3 {
 			rand.Shuffle(3, func(i, k int) { c.nodes[i], c.nodes[k] = c.nodes[k], c.nodes[i] })
@@ -43,8 +44,8 @@ func TestEndpointsOfSeveralClusters(t *testing.T) {
 		for _, p := range clients {
 			p.assertExit(t, 64)
 			for _, id := range ids {
-				if !strings.Contains(p.log.String(), id) {
-					t.Errorf("does not name cluster %s: %s", id, p.log.String())
+				if !strings.Contains(p.Stderr.String(), id) {
+					t.Errorf("does not name cluster %s: %s", id, p.Stderr.String())
 				}
 			}
 		}
@@ -54,8 +55,8 @@ func TestEndpointsOfSeveralClusters(t *testing.T) {
 	}
 	for _, look := range [][]string{{"status"}, {"ls"}, {"show", "x"}, {"members"}} {
 		p := startIn(t, nil, append(look, "--endpoints", c.endpoints())...)
-		if code := p.wait(t); code != 64 || !strings.Contains(p.log.String(), ids[0]) {
-			t.Errorf("%v exits %d: %s", look, code, p.log.String())
+		if code := p.wait(t); code != 64 || !strings.Contains(p.Stderr.String(), ids[0]) {
+			t.Errorf("%v exits %d: %s", look, code, p.Stderr.String())
 		}
 	}
 }
@@ -63,6 +64,7 @@ func TestEndpointsOfSeveralClusters(t *testing.T) {
 // A name has several addresses, and the first does not respond. Both clients and bootstrapping
 // nodes fall back to another.
 func TestNameWithAnUnresponsiveAddress(t *testing.T) {
+	t.Parallel()
 	w := newNetwork(t, 5)
 	// Hosts 1 to 3 are the cluster, 4 drops all packets, and 5 has the clients.
 	several := "127.0.0.1 localhost\n"
@@ -77,22 +79,23 @@ func TestNameWithAnUnresponsiveAddress(t *testing.T) {
 	}
 	c.start()
 	first := token(t, "several.lk:7600", w.in(5)...)
-	c.nodes[0].signal(syscall.SIGSTOP) // the second address, and perhaps the leader
+	c.nodes[0].Signal(syscall.SIGSTOP) // the second address, and perhaps the leader
 	second := token(t, "several.lk:7600", w.in(5)...)
 	p := startIn(t, w.in(5), "status", "--endpoints", "several.lk:7600")
 	p.assertExit(t, 0)
 	if first >= second {
 		t.Errorf("tokens %d and %d", first, second)
 	}
-	c.nodes[0].signal(syscall.SIGCONT)
+	c.nodes[0].Signal(syscall.SIGCONT)
 }
 
 // Endpoint lists can contain IPv6 addresses, or a mix of IPv4 and IPv6.
 func TestEndpointsOfIPv6(t *testing.T) {
+	t.Parallel()
 	port := []int{porttest.Port(t), porttest.Port(t)}
 	n := startSingleNode(t, fmt.Sprintf("[::1]:%d", port[0]))
 	for _, endpoints := range []string{
-		n.listen, n.listen + "," + fmt.Sprintf("[::1]:%d", port[1]), fmt.Sprintf("127.0.0.1:%d,", port[1]) + n.listen,
+		n.Address, n.Address + "," + fmt.Sprintf("[::1]:%d", port[1]), fmt.Sprintf("127.0.0.1:%d,", port[1]) + n.Address,
 	} {
 		token(t, endpoints)
 		p := startIn(t, nil, "run", "--backend", "lockd://"+endpoints, "y", "--", "true")

@@ -43,6 +43,7 @@ func etcdLease(t *testing.T, n *node, headers ...string) string {
 // etcd clients lock by creating a key if it does not exist. Every way of expressing that excludes
 // `lockd run`, and vice versa.
 func TestEtcdWaysToLock(t *testing.T) {
+	t.Parallel()
 	n := startNode(t)
 	for i, c := range []struct{ compare, branch string }{
 		{`"target":"CREATE","result":"EQUAL","create_revision":"0"`, "success"},
@@ -69,19 +70,18 @@ func TestEtcdWaysToLock(t *testing.T) {
 		if !made {
 			t.Fatalf("%s: a free lock is not acquired", c.compare)
 		}
-		if _, code := tried(t, func() *process {
-			return start(t, exec.Command(binary, "run", "--endpoints", n.listen, "--wait", "0", name, "--", "true"))
-		}); code != 75 {
+		try := start(t, exec.Command(binary, "run", "--endpoints", n.Address, "--wait", "0", name, "--", "true"))
+		if code := try.wait(t); code != 75 {
 			t.Errorf("%s: `lockd run` ends with %d while an etcd client holds the lock", c.compare, code)
 		}
 		curl(t, n, "/v3/lease/revoke", fmt.Sprintf(`{"ID":%q}`, lease))
-		holder := start(t, exec.Command(binary, "run", "--endpoints", n.listen, name, "--", "sh", "-c",
+		holder := start(t, exec.Command(binary, "run", "--endpoints", n.Address, name, "--", "sh", "-c",
 			"echo held; exec sleep 600"))
-		require.Eventually(t, "`lockd run` has the lock", func() bool { return holder.out.String() != "" })
+		require.Eventually(t, "`lockd run` has the lock", func() bool { return holder.Stdout.String() != "" })
 		if made, _ := lock(name); made {
 			t.Errorf("%s: an etcd client got the lock of `lockd run`", c.compare)
 		}
-		holder.kill()
+		holder.Kill()
 	}
 }
 
@@ -115,6 +115,7 @@ func keyExists(t *testing.T, n *node, name, header string) bool {
 // A client without rights on a lock can neither end nor extend another client's hold, even if it
 // has rights on keys with the same names as the lock's keys.
 func TestEtcdRightsOfALock(t *testing.T) {
+	t.Parallel()
 	flags, alice, bob := twoClients(t)
 	n := startNode(t, flags...)
 	lease := etcdLease(t, n, alice)
@@ -160,12 +161,13 @@ func TestEtcdRightsOfALock(t *testing.T) {
 
 // A node that has not yet learned of a lock does not let an unauthorized client end it.
 func TestEtcdRightsAtANodeThatIsBehind(t *testing.T) {
+	t.Parallel()
 	flags, alice, bob := twoClients(t)
 	c := startCluster(t, flags...)
 	first := c.nodes[0]
 	var leader string
 	require.Eventually(t, "a leader", func() bool {
-		out, err := exec.Command("curl", "-sS", "-H", alice, "http://"+first.listen+"/v1/status").Output()
+		out, err := exec.Command("curl", "-sS", "-H", alice, "http://"+first.Address+"/v1/status").Output()
 		var s status
 		if err == nil && json.Unmarshal(out, &s) == nil {
 			leader = s.Leader
@@ -174,14 +176,14 @@ func TestEtcdRightsAtANodeThatIsBehind(t *testing.T) {
 	})
 	var leads, behind *node
 	for _, n := range c.nodes {
-		if n.id == leader {
+		if n.ID == leader {
 			leads = n
 		} else {
 			behind = n
 		}
 	}
 	lease := etcdLease(t, leads, alice)
-	behind.signal(syscall.SIGSTOP)
+	behind.Signal(syscall.SIGSTOP)
 	if status, answer := curl(t, leads, "/v3/lock/lock", fmt.Sprintf(`{"name":%q,"lease":%q}`, key("jobs"), lease),
 		alice); status != "200" {
 		t.Fatalf("alice does not get the lock: %s %v", status, answer)
@@ -189,10 +191,10 @@ func TestEtcdRightsAtANodeThatIsBehind(t *testing.T) {
 	asked := start(t, exec.Command("curl",
 		append([]string{"-v"}, curlArgs(behind, "/v3/lease/revoke", fmt.Sprintf(`{"ID":%q}`, lease), bob)...)...))
 	asked.awaitLog(t, "> POST")
-	behind.signal(syscall.SIGCONT)
+	behind.Signal(syscall.SIGCONT)
 	asked.wait(t)
-	if strings.HasSuffix(asked.out.String(), "#200") {
-		t.Errorf("bob ends the lease of alice: %s", asked.out.String())
+	if strings.HasSuffix(asked.Stdout.String(), "#200") {
+		t.Errorf("bob ends the lease of alice: %s", asked.Stdout.String())
 	}
 	if id, _ := strconv.ParseInt(lease, 10, 64); !keyExists(t, leads, fmt.Sprintf("jobs/%x", id), alice) {
 		t.Error("alice has lost her lock")

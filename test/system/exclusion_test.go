@@ -16,12 +16,12 @@ import (
 
 	"github.com/lockd-io/lockd/internal/testing/console"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // roundsEnv names the variable that sets how many times tests try to produce two holders.
 const (
-	roundsEnv     = "SYSTEMTEST_ROUNDS"
-	roundsDefault = 4
+	roundsEnv = "SYSTEMTEST_ROUNDS"
 	// roundsAtOnce is the number of concurrent rounds. A round mostly waits for a TTL.
 	roundsAtOnce = 8
 )
@@ -47,13 +47,12 @@ func roundsAsked(t *testing.T, usual int) int {
 	return usual
 }
 
-// runRounds runs test for roundsAsked rounds, several at a time.
-func runRounds(t *testing.T, test func(r *overlapRound)) {
-	rounds := roundsAsked(t, roundsDefault)
+// usualRounds returns the number of rounds for a test in which odd and even rounds differ most.
+func usualRounds(t *testing.T) int { return roundsAsked(t, testsize.Pick(4, 2)) }
+
+// runRounds runs test repeatedly, several rounds at a time.
+func runRounds(t *testing.T, rounds int, test func(r *overlapRound)) {
 	c := startCluster(t)
-	if err := os.Chmod(filepath.Dir(binary), 0o755); err != nil { // other users run it too
-		t.Fatal(err)
-	}
 	free := make(chan struct{}, roundsAtOnce)
 	t.Run("round", func(t *testing.T) {
 		for n := range rounds {
@@ -96,7 +95,7 @@ func (r *overlapRound) startNext() *process {
 
 func (r *overlapRound) await(what string, met func() bool) {
 	r.Helper()
-	require.Eventually(r.T, fmt.Sprintf("%s: %s", r.name(), what), met)
+	poll(r.T, fmt.Sprintf("%s: %s", r.name(), what), met)
 }
 
 // writes reports whether the first holder has written.
@@ -135,7 +134,7 @@ func (r *overlapRound) check() {
 // and resumed. Whatever the job's shape, the command must never write while the next holder does.
 func TestTerminalExclusion(t *testing.T) {
 	t.Parallel()
-	runRounds(t, func(r *overlapRound) {
+	runRounds(t, usualRounds(t), func(r *overlapRound) {
 		shell := []string{"bash", "dash"}[r.n/2%2]
 		c := console.New(r.T, shell, "LOCKD="+binary, "LOCKD_ENDPOINTS="+r.c.endpoints())
 		lines := "i=0; while [ $i -lt 500 ]; do i=$((i+1)); echo line $i; done; "
@@ -179,9 +178,10 @@ func (r *overlapRound) pager(c *console.Console, runner string) {
 // A signal ends a command whose children ignore it. The lock is released only after all of them
 // have exited.
 func TestSignalExclusion(t *testing.T) {
+	t.Parallel()
 	signals := []syscall.Signal{unix.SIGINT, unix.SIGTERM, unix.SIGHUP, unix.SIGQUIT, unix.SIGABRT, unix.SIGUSR1,
 		unix.SIGUSR2, unix.SIGALRM}
-	runRounds(t, func(r *overlapRound) {
+	runRounds(t, usualRounds(t), func(r *overlapRound) {
 		scripts := []string{
 			r.write() + " & " + r.write(),
 			"trap '' HUP; " + r.write() + " & trap 'exit 0' HUP INT; " + r.write(),
@@ -193,11 +193,11 @@ func TestSignalExclusion(t *testing.T) {
 		r.await("it writes", r.writes)
 		next := r.startNext()
 		r.await("the next one waits", func() bool { return len(r.c.show(r.name()).Waiters) == 1 })
-		holder.signal(sig)
-		holder.signal(unix.SIGCONT) // in case the command is stopped
+		holder.Signal(sig)
+		holder.Signal(unix.SIGCONT) // in case the command is stopped
 		next.assertExit(r.T, 0)
 		if code := holder.wait(r.T); code != 128+int(sig) && code != 0 {
-			r.Errorf("%v: the holder exits %d:\n%s", sig, code, holder.log.String())
+			r.Errorf("%v: the holder exits %d:\n%s", sig, code, holder.Stderr.String())
 		}
 	})
 }
@@ -206,7 +206,7 @@ func TestSignalExclusion(t *testing.T) {
 // the command started before the next holder writes.
 func TestRunnerExclusion(t *testing.T) {
 	t.Parallel()
-	runRounds(t, func(r *overlapRound) {
+	runRounds(t, usualRounds(t), func(r *overlapRound) {
 		script := []string{r.write() + " & " + r.write(), "timeout 600 sh -c '" + r.write() + "' & " + r.write()}[r.n/2%2]
 		holder := r.c.run("--ttl", shortTTL, r.name(), "--", "sh", "-c", script)
 		r.await("it writes", r.writes)
@@ -214,13 +214,13 @@ func TestRunnerExclusion(t *testing.T) {
 		r.await("the next one waits", func() bool { return len(r.c.show(r.name()).Waiters) == 1 })
 		stopped := r.n%2 == 0
 		if stopped {
-			holder.signal(unix.SIGSTOP)
+			holder.Signal(unix.SIGSTOP)
 		} else {
-			holder.signal(unix.SIGKILL)
+			holder.Signal(unix.SIGKILL)
 		}
 		next.assertExit(r.T, 0)
 		if stopped {
-			holder.signal(unix.SIGCONT)
+			holder.Signal(unix.SIGCONT)
 			holder.assertExit(r.T, 74)
 		}
 	})
@@ -235,8 +235,8 @@ func setUID(t *testing.T, dir string) string {
 	setpriv, err := exec.LookPath("setpriv")
 	require.NoError(t, err)
 	path := filepath.Join(dir, "like-sudo")
-	require.NoError(t, os.WriteFile(path, []byte(readFile(t, setpriv)), 0o755))
-	require.NoError(t, os.Chmod(path, 0o755|os.ModeSetuid))
+	// If this process wrote it, a parallel test's fork could make its execution fail with ETXTBSY.
+	require.Command(t, "install", "-m", "4755", setpriv, path)
 	return path
 }
 
@@ -258,12 +258,12 @@ func (r *overlapRound) command() int {
 // the command runs. If lockd run runs as root, the command dies with it.
 func TestSetUIDExclusion(t *testing.T) {
 	t.Parallel()
-	runRounds(t, func(r *overlapRound) {
+	runRounds(t, usualRounds(t), func(r *overlapRound) {
 		if r.n%2 == 0 {
 			holder := r.runAs(0, shortTTL)
 			command := r.command()
 			next := r.startNext()
-			holder.signal(unix.SIGKILL)
+			holder.Signal(unix.SIGKILL)
 			next.assertExit(r.T, 0)
 			r.await("the command is gone", func() bool { return unix.Kill(command, 0) != nil }) // reaping can lag
 			return
@@ -272,18 +272,18 @@ func TestSetUIDExclusion(t *testing.T) {
 		command := r.command()
 		defer unix.Kill(-command, unix.SIGKILL)
 		next := r.startNext()
-		holder.signal([]syscall.Signal{unix.SIGTERM, unix.SIGINT, unix.SIGQUIT}[r.n/2%3])
+		holder.Signal([]syscall.Signal{unix.SIGTERM, unix.SIGINT, unix.SIGQUIT}[r.n/2%3])
 		r.await("it reports that", func() bool {
-			return strings.Contains(holder.log.String(), "cannot be delivered to the command")
+			return strings.Contains(holder.Stderr.String(), "cannot be delivered to the command")
 		})
 		r.await("a TTL passes", elapsed(shortTTL))
-		if s := r.c.show(r.name()); len(s.Holders) != 1 || len(s.Waiters) != 1 || !holder.running() {
+		if s := r.c.show(r.name()); len(s.Holders) != 1 || len(s.Waiters) != 1 || !holder.Running() {
 			r.Errorf("the command runs, %+v", s)
 		}
 		_ = unix.Kill(-command, unix.SIGKILL) // as root
 		next.assertExit(r.T, 0)
 		holder.assertExit(r.T, 128+int(unix.SIGKILL))
-		if text := holder.log.String(); !strings.Contains(text, "warning: ") || !strings.Contains(text, "is set-uid") {
+		if text := holder.Stderr.String(); !strings.Contains(text, "warning: ") || !strings.Contains(text, "is set-uid") {
 			r.Errorf("it was not warned:\n%s", text)
 		}
 	})

@@ -8,17 +8,18 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
 // latency returns the median latency of an acquire through a node.
 func latency(t *testing.T, n *node, name string) time.Duration {
 	t.Helper()
-	client, err := lockapi.Open(t.Context(), "lockd://"+n.listen+"?spread=1", lockapi.Options{})
+	client, err := lockapi.Open(t.Context(), "lockd://"+n.Address+"?spread=1", lockapi.Options{})
 	require.NoError(t, err)
 	defer client.Close(t.Context())
 	var all []time.Duration
-	for range 300 {
+	for range testsize.Pick(300, 30) {
 		begun := time.Now()
 		grant, err := client.Mutex(name).Acquire(t.Context())
 		require.NoError(t, err)
@@ -35,7 +36,7 @@ func TestAcquireThroughFollower(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	leader, follower := c.leader(), c.followers()[0]
-	for round := range 3 {
+	for round := range testsize.Pick(3, 1) {
 		direct := latency(t, leader, "direct")
 		forwarded := latency(t, follower, "forwarded")
 		t.Logf("round %d: acquire p50 %v at the leader, %v at a follower: ratio %.2f",

@@ -113,7 +113,7 @@ func TestFormationInSplitViews(t *testing.T) {
 	}
 	t.Logf("cluster ids %v, leaders %v", ids, leaders)
 	for _, n := range nodes {
-		t.Logf("%s: %s", n.id, tail(strings.TrimSpace(n.log.String()), 1))
+		t.Logf("%s: %s", n.ID, tail(strings.TrimSpace(n.Stderr.String()), 1))
 	}
 }
 
@@ -127,6 +127,7 @@ func largest(counts map[string]int) (largest int) {
 // A bootstrap node acknowledges nothing without its peers, because only its own disk would have the
 // entry.
 func TestBootstrapNodeAloneGrantsNothing(t *testing.T) {
+	t.Parallel()
 	c := prepareCluster(t)
 	c.bootAll()
 	founder, others := c.nodes[0], c.nodes[1:]
@@ -134,10 +135,10 @@ func TestBootstrapNodeAloneGrantsNothing(t *testing.T) {
 		return founder.logged("bootstrapping a cluster") > 0
 	})
 	for _, n := range others {
-		n.signal(syscall.SIGKILL)
+		n.Signal(syscall.SIGKILL)
 	}
 	for _, n := range others {
-		n.kill()
+		n.Kill()
 	}
 	early := c.run("--connect-timeout", "3s", "--wait", "3s", "early", "--", "true")
 	if code := early.wait(t); code != 69 && code != 75 {
@@ -155,6 +156,6 @@ func (w *network) node(host int, flags ...string) *node {
 	writeFile(w.t, key, clusterKey+"\n")
 	flags = append(flags, "--insecure", "--gossip-key-file", key, "--bootstrap-expect", "3")
 	n := newNode(w.t, fmt.Sprint("n", host), w.address(host)+":7600", flags...)
-	n.prefix = w.in(host)
+	n.Prefix = w.in(host)
 	return n
 }

@@ -33,13 +33,13 @@ func TestFullDisks(t *testing.T) {
 	for _, n := range c.nodes {
 		d := newDisk(t)
 		disks[n] = d.dir
-		n.flag("--data-dir", filepath.Join(d.dir, "data"))
+		n.SetFlag("--data-dir", filepath.Join(d.dir, "data"))
 	}
 	c.start()
 	_, held, release := c.holdingRun("held", "10m")
 	w := startLongWorkload(t, c)
 	says := func(n *node) string {
-		response, err := (&http.Client{Timeout: time.Second}).Get("http://" + n.listen + "/v1/status")
+		response, err := (&http.Client{Timeout: time.Second}).Get("http://" + n.Address + "/v1/status")
 		if err != nil {
 			return err.Error()
 		}
@@ -83,14 +83,14 @@ func TestFullDisks(t *testing.T) {
 	}
 	release()
 	for _, n := range c.nodes {
-		require.Eventually(t, n.id+" has space, and what the others have", func() bool {
+		poll(t, n.ID+" has space, and what the others have", func() bool {
 			var own, leader status
-			return query(&own, "status", "--endpoints", n.listen) == nil &&
-				query(&leader, "status", "--endpoints", c.leader().listen) == nil &&
+			return query(&own, "status", "--endpoints", n.Address) == nil &&
+				query(&leader, "status", "--endpoints", c.leader().Address) == nil &&
 				own.AppliedIndex+100 > leader.AppliedIndex && says(n) == ""
 		})
 		if n.logged("node stops") > 0 {
-			t.Errorf("%s has stopped", n.id)
+			t.Errorf("%s has stopped", n.ID)
 		}
 	}
 }

@@ -20,10 +20,11 @@ import (
 // A disk has no room for a snapshot. The node keeps running, the failed snapshot leaves nothing
 // behind, and the next one succeeds once there is room.
 func TestSnapshotOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	disk := mountTmpfs(t, "32m")
 	port, data := porttest.Port(t), filepath.Join(disk, "data")
 	n := start(t, exec.Command(binary, singleNode(data, port, "--snapshot-interval", "200ms", "--log-level", "info")...))
-	n.awaitReady(t)
+	n.AwaitReady(t)
 	fillDisk(t, disk, 48<<10)
 
 	client, err := lockapi.Open(t.Context(), fmt.Sprintf("lockd://127.0.0.1:%d", port), lockapi.Options{})
@@ -36,7 +37,7 @@ func TestSnapshotOnAFullDisk(t *testing.T) {
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Log(tail(n.log.String(), 30))
+			t.Log(tail(n.Stderr.String(), 30))
 		}
 	})
 	n.awaitLog(t, "failed to take snapshot")
@@ -52,8 +53,8 @@ func TestSnapshotOnAFullDisk(t *testing.T) {
 	require.Eventually(t, "a snapshot is taken", func() bool {
 		return slices.ContainsFunc(snapshots("[0-9]"), func(taken string) bool { return !slices.Contains(before, taken) })
 	})
-	if !n.running() {
-		t.Fatalf("it has ended:\n%s", tail(n.log.String(), 5))
+	if !n.Running() {
+		t.Fatalf("it has ended:\n%s", tail(n.Stderr.String(), 5))
 	}
 }
 

@@ -20,8 +20,8 @@ func TestWaiterBehindANodeThatHangs(t *testing.T) {
 	waiter := c.run("--ttl", "30m", "x", "--", "echo", "granted")
 	c.awaitWaiters("x", 1)
 	leader := c.leader() // both clients are attached to it
-	leader.signal(syscall.SIGSTOP)
-	defer leader.signal(syscall.SIGCONT)
+	leader.Signal(syscall.SIGSTOP)
+	defer leader.Signal(syscall.SIGCONT)
 	writeFile(t, done, "")
 	begun := time.Now()
 	waiter.awaitOutput(t, "granted")

@@ -29,19 +29,19 @@ func TestHoldOutlivesItsLeader(t *testing.T) {
 	ben := hold("ben", "--wait", "10m")
 	waiting(2)
 	leader := c.leader()
-	leader.kill()
+	leader.Kill()
 	if out, err := lockd(t.Context(), "hold", "deploy", "--hold-key", "anna's key", "--for", "1h", "--endpoints",
 		c.endpoints()); err != nil || !strings.Contains(out, ": freeze") {
 		t.Errorf("%v: %s", err, out)
 	}
-	if job.out.String() != "" || !ben.running() {
-		t.Errorf("before the lock is free: %q, %s", job.out.String(), ben.log.String())
+	if job.Stdout.String() != "" || !ben.Running() {
+		t.Errorf("before the lock is free: %q, %s", job.Stdout.String(), ben.Stderr.String())
 	}
 	mustLockd(t, "free", "deploy", "--hold-key", "anna's key", "--endpoints", c.endpoints())
-	if code := job.wait(t); code != 0 || job.out.String() != "deployed\n" {
-		t.Errorf("exit code %d: %s", code, job.log.String())
+	if code := job.wait(t); code != 0 || job.Stdout.String() != "deployed\n" {
+		t.Errorf("exit code %d: %s", code, job.Stderr.String())
 	}
-	if code := ben.wait(t); code != 0 || !strings.Contains(ben.out.String(), "deploy is held by ben since") {
-		t.Errorf("exit code %d: %s%s", code, ben.out.String(), ben.log.String())
+	if code := ben.wait(t); code != 0 || !strings.Contains(ben.Stdout.String(), "deploy is held by ben since") {
+		t.Errorf("exit code %d: %s%s", code, ben.Stdout.String(), ben.Stderr.String())
 	}
 }

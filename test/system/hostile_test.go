@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
@@ -25,9 +26,8 @@ var hostileFor = flag.Duration("duration", 20*time.Second, "how long TestHostile
 
 // Sixteen clients lock and count while another, restricted to its own names, sends anything that
 // the protocols allow. No node exits, and no lock or increment is lost. The slowest cycle is only
-// logged.
+// logged. The test uses all CPUs, so it runs alone.
 func TestHostileClients(t *testing.T) {
-	t.Parallel()
 	dir := t.TempDir()
 	generator := require.Build(t, "./hostile")
 	policy := "identities:\n"
@@ -48,9 +48,9 @@ func TestHostileClients(t *testing.T) {
 	}
 	attack := start(t, exec.Command("nice", "-n", "19", generator, "-endpoints", c.endpoints(), "-token-file",
 		filepath.Join(dir, "mallory"),
-		"-time", hostileFor.String()))
+		"-time", testsize.Pick(*hostileFor, 5*time.Second).String()))
 	var slowestEver int64 // before the current minute
-	for began, minutes := time.Now(), 1; attack.running(); {
+	for began, minutes := time.Now(), 1; attack.Running(); {
 		time.Sleep(100 * time.Millisecond)
 		if time.Since(began) >= time.Duration(minutes)*time.Minute {
 			took := slowest.Swap(0)
@@ -59,16 +59,16 @@ func TestHostileClients(t *testing.T) {
 			slowestEver, minutes = max(slowestEver, took), minutes+1
 		}
 		for _, n := range c.nodes {
-			if !n.running() {
-				t.Fatalf("%s has ended:\n%s", n.id, tail(n.log.String(), 30))
+			if !n.Running() {
+				t.Fatalf("%s has ended:\n%s", n.ID, tail(n.Stderr.String(), 30))
 			}
 		}
 	}
 	stop()
 	workers.Wait()
 	var report map[string]map[string]int64
-	if err := json.Unmarshal([]byte(attack.out.String()), &report); err != nil {
-		t.Fatalf("%v\n%s", err, attack.log.String())
+	if err := json.Unmarshal([]byte(attack.Stdout.String()), &report); err != nil {
+		t.Fatalf("%v\n%s", err, attack.Stderr.String())
 	}
 	for name, p := range report {
 		if p["requests"] == 0 {
@@ -138,7 +138,7 @@ func countUnderLocks(
 // memoryOf returns each node's peak resident size in MiB.
 func memoryOf(c *cluster) (all []int) {
 	for _, n := range c.nodes {
-		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.cmd.Process.Pid))
+		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.PID()))
 		_, peak, _ := strings.Cut(string(text), "VmHWM:")
 		kib := 0
 		_, _ = fmt.Sscan(peak, &kib)

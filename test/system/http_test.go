@@ -45,16 +45,17 @@ func curlArgs(n *node, path, body string, headers ...string) []string {
 		}
 		args = append(args, "-H", h)
 	}
-	return append(args, "http://"+n.listen+path)
+	return append(args, "http://"+n.Address+path)
 }
 
 // The metrics show one leader, and cross-origin web pages cannot get a lock.
 func TestCurlMetricsAndOrigin(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t)
 	require.Eventually(t, "one of three leads, by their own count", func() bool {
 		leaders := 0
 		for _, n := range c.nodes {
-			out, err := exec.Command("curl", "-sSf", "http://"+n.listen+"/metrics").Output()
+			out, err := exec.Command("curl", "-sSf", "http://"+n.Address+"/metrics").Output()
 			require.NoError(t, err, "curl /metrics")
 			text := "\n" + string(out)
 			if strings.Contains(text, "\nlockd_leader 1\n") {
@@ -96,6 +97,7 @@ func expectStatus(t *testing.T) func(status string, n *node, path, body string, 
 // A client with a session's secret can extend and release its locks through any node. Closing the
 // session frees them.
 func TestCurlSession(t *testing.T) {
+	t.Parallel()
 	c, want := startCluster(t), expectStatus(t)
 	long := want("200", c.nodes[1], "/v1/sessions", `{"ttl_ms":600000}`)
 	own := "Lockd-Session-Secret: " + long["secret"].(string)
@@ -127,13 +129,13 @@ func TestCurlLocks(t *testing.T) {
 	want("409", c.nodes[2], acquire, `{"max_hold_ms":60000}`)
 	waiter := start(t, exec.Command("curl", curlArgs(c.nodes[2], acquire, `{"max_hold_ms":60000,"wait_ms":60000}`)...))
 	c.awaitWaiters("by/curl", 1)
-	waiter.kill()
+	waiter.Kill()
 	c.awaitWaiters("by/curl", 0)
 
 	grant := fmt.Sprintf(`{"grant":%q}`, first["grant"])
 	want("200", c.nodes[1], "/v1/locks/by%2Fcurl/extend", fmt.Sprintf(`{"grant":%q,"max_hold_ms":120000}`, first["grant"]))
 	leader, other := c.leader(), c.followers()[0]
-	leader.kill()
+	leader.Kill()
 	want("200", other, "/v1/locks/by%2Fcurl/release", grant)
 	want("404", other, "/v1/locks/by%2Fcurl/release", grant)
 	leader.boot()

@@ -153,7 +153,7 @@ func (i *intruder) ask(c *transport.Conn, kind string) (from report, why refused
 func (i intruder) bootOf(t *testing.T, n *node, as certs.Files, who transport.Identity, address string) string {
 	t.Helper()
 	i.files, i.identity, i.address, i.boot = as, who, address, strings.Repeat("1", 32)
-	c, err := i.dial(n.listen, transport.KindControl)
+	c, err := i.dial(n.Address, transport.KindControl)
 	require.NoError(t, err)
 	defer c.Close()
 	from, why, err := i.ask(c, "identify")

@@ -83,6 +83,7 @@ var refusals = []struct{ told, word string }{
 // reason. A member with all of them gets in, which shows that no rejection is a test bug.
 // docs/operate/access.md has the result.
 func TestIntruders(t *testing.T) {
+	t.Parallel()
 	c := startSecureCluster(t)
 	target, third := c.leader(), c.followers()[0] // only the leader changes members
 	all := intrudersOf(t, c, target, third)
@@ -91,10 +92,10 @@ func TestIntruders(t *testing.T) {
 	for r := range all {
 		cells[r] = make([]string, len(ways))
 		for k := range ways {
-			work.Go(func() { cells[r][k] = all[r].cell(t, &ways[k], target.listen) })
+			work.Go(func() { cells[r][k] = all[r].cell(t, &ways[k], target.Address) })
 		}
 	}
-	cells[len(all)] = stolenSession(t, c, target.listen)
+	cells[len(all)] = stolenSession(t, c, target.Address)
 	work.Wait()
 
 	table := matrixHeading + " |"
@@ -110,7 +111,7 @@ func TestIntruders(t *testing.T) {
 		table += "| " + who + " | " + strings.Join(row, " | ") + " |\n"
 	}
 	checkTable(t, matrixPage, matrixHeading, table)
-	s := statusOf(t, c.endpoints())
+	s := statusOf(t, c.endpoints(), clientArgs(c.client)...)
 	if len(s.Nodes) != 3 {
 		t.Errorf("the members: %v", s.Nodes)
 	}
@@ -123,10 +124,10 @@ func intrudersOf(t *testing.T, c *secureCluster, target, third *node) []intruder
 	foreign.CA = c.client.CA // so that the nodes reject it, not the reverse
 	fourth := c.issueNode(t, c.authority, "n4", certs.Days(1))
 	member := intruder{
-		who: "a member, with all that it has", files: c.files[third.id], key: clusterKey,
-		identity: identityIn(t, third.dataDir()), address: third.listen, client: true,
+		who: "a member, with all that it has", files: c.files[third.ID], key: clusterKey,
+		identity: identityIn(t, third.DataDir()), address: third.Address, client: true,
 	}
-	member.boot = member.bootOf(t, third, c.files[target.id], identityIn(t, target.dataDir()), target.listen)
+	member.boot = member.bootOf(t, third, c.files[target.ID], identityIn(t, target.DataDir()), target.Address)
 	with := func(who string, change func(*intruder)) intruder {
 		i := member
 		i.who = who

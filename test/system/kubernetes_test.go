@@ -16,6 +16,7 @@ import (
 // Pods change addresses: all together, then by swapping them, even while DNS still has the old
 // ones, and then one at a time. They remain one cluster, and a client holds its lock throughout.
 func TestPodsWithOtherAddresses(t *testing.T) {
+	t.Parallel()
 	began := time.Now()
 	p := startPods(t)
 	p.granted("a new cluster", began)
@@ -43,7 +44,7 @@ func TestPodsWithOtherAddresses(t *testing.T) {
 		{"each at the address of another, known after 5s", []int{6, 4, 5}, 5 * time.Second},
 		{"all at new addresses, known after 5s", []int{1, 2, 3}, 5 * time.Second},
 	} {
-		p.signalAll(syscall.SIGTERM)
+		p.all().Signal(syscall.SIGTERM)
 		for _, n := range p.nodes {
 			n.wait(t)
 		}
@@ -56,9 +57,9 @@ func TestPodsWithOtherAddresses(t *testing.T) {
 	}
 	for i := 2; i >= 0; i-- {
 		host := i + 2 // free, or just vacated by the previous pod
-		what := p.nodes[i].id + " alone moves"
+		what := p.nodes[i].ID + " alone moves"
 		began := time.Now()
-		p.nodes[i].signal(syscall.SIGTERM)
+		p.nodes[i].Signal(syscall.SIGTERM)
 		p.granted(what, began)
 		p.nodes[i].wait(t)
 		p.hosts[i] = host
@@ -76,9 +77,12 @@ func TestPodsWithOtherAddresses(t *testing.T) {
 // load balancer. It also changes the membership as in docs/operate/kubernetes.md, replacing a node that
 // lost its disk and adding two.
 func TestPodsFromOutside(t *testing.T) {
+	t.Parallel()
 	p := startPods(t)
 	// without its resolv.conf
-	outside := func(host int) []string { return p.w.host(host).Command() }
+	outside := func(host int) []string {
+		return p.configured(p.w.host(host).Command())
+	}
 	for _, host := range p.hosts {
 		began := time.Now()
 		token(t, "127.0.0.1:7600", outside(host)...)
@@ -93,12 +97,12 @@ func TestPodsFromOutside(t *testing.T) {
 		c.requireExit(t, 0)
 	}
 	lost := p.nodes[1]
-	lost.kill()
-	require.NoError(t, os.RemoveAll(filepath.Join(p.dir, lost.id)))
+	lost.Kill()
+	require.NoError(t, os.RemoveAll(filepath.Join(p.dir, lost.ID)))
 	p.place(1, 4, 3)
 	lost.boot()
 	p.publish()
-	change("replace", lost.id, lost.id, lost.id+podDomain+":7600")
+	change("replace", lost.ID, lost.ID, lost.ID+podDomain+":7600")
 
 	more := []*node{p.add(), p.add()}
 	p.place(1, 4, 3, 5, 6)
@@ -107,7 +111,7 @@ func TestPodsFromOutside(t *testing.T) {
 		n.boot()
 	}
 	for _, n := range more {
-		change("add", n.id, n.id+podDomain+":7600")
+		change("add", n.ID, n.ID+podDomain+":7600")
 	}
 	t.Log(p.state())
 }

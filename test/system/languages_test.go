@@ -63,24 +63,19 @@ func startLanguages(t *testing.T, endpoint string) map[string]*driver.Process {
 	return all
 }
 
-// acquireIn acquires one lock, and tries again while a loaded host makes that time out.
-func acquireIn(t *testing.T, p *driver.Process, name string, waitMillis int64) (g *driver.Grant, err error) {
-	t.Helper()
-	require.Eventually(t, "the node responds", func() bool {
-		g, err = p.Acquire(t.Context(), driver.Request{Locks: []driver.Lock{{Name: name}}, WaitMillis: waitMillis})
-		return driver.Code(err) != "unavailable"
-	})
-	return g, err
+// acquireIn acquires one lock.
+func acquireIn(t *testing.T, p *driver.Process, name string, waitMillis int64) (*driver.Grant, error) {
+	return p.Acquire(t.Context(), driver.Request{Locks: []driver.Lock{{Name: name}}, WaitMillis: waitMillis})
 }
 
 // The frozen build has no session stream. Once a node is upgraded, the same clients work, even
 // before the feature level is raised.
 func TestLanguagesAndOlderNode(t *testing.T) {
-	t.Parallel()
 	n := newNode(t, "n1", porttest.Address(t), "--bootstrap-expect", "1")
-	n.program = oldbuild.Frozen(t)
+	n.Program = oldbuild.Frozen(t)
+	t.Parallel()
 	n.start()
-	clients := startLanguages(t, n.listen)
+	clients := startLanguages(t, n.Address)
 	for language, p := range clients {
 		if _, err := acquireIn(t, p, language, driver.Forever); driver.Code(err) != "unsupported" {
 			t.Errorf("%s: %v", language, err)
@@ -105,7 +100,7 @@ func TestLanguagesAndOtherLocks(t *testing.T) {
 	t.Parallel()
 	c := startGuarded(t, redistest.Start(t, false))
 	rival := c.client(t, lockapi.Options{TTL: time.Minute})
-	for language, p := range startLanguages(t, c.nodes[0].listen) {
+	for language, p := range startLanguages(t, c.nodes[0].Address) {
 		cacheLocks(t, rival, language)
 		g, err := acquireIn(t, p, language, 0)
 		require.NoError(t, err, language)

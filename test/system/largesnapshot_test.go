@@ -39,32 +39,33 @@ func installWhileANodeIsDown(t *testing.T) bool {
 		"--trailing-logs", "1")
 	leader, others := c.leader(), c.followers()
 	behind, down := others[0], others[1]
-	behind.kill()
+	behind.Kill()
 	start := time.Now()
 	holdMany(t, c, *largeState<<20)
 	t.Logf("%d MiB of names are held after %v", *largeState, time.Since(start).Round(time.Second))
 	snapshots := func(n *node) int {
-		found, err := filepath.Glob(filepath.Join(n.dataDir(), "snapshots", "*"))
+		found, err := filepath.Glob(filepath.Join(n.DataDir(), "snapshots", "*"))
 		require.NoError(t, err)
 		return len(found)
 	}
-	before := statusOf(t, leader.listen)
+	before := statusOf(t, leader.Address)
 
 	installed := snapshots(behind)
 	start = time.Now()
 	behind.boot()
 	require.Eventually(t, "the snapshot arrives", func() bool { return snapshots(behind) > installed })
-	down.kill()
+	down.Kill()
 	deadline := start.Add(10 * time.Minute) // a large one takes longer than waitTimeout
-	for done := false; !done && time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
-		done = behind.logged("snapshot restored") > 0
+	for behind.logged("snapshot restored") == 0 {
+		require.True(t, behind.Running() && time.Now().Before(deadline), "the snapshot was not installed")
+		time.Sleep(50 * time.Millisecond)
 	}
 	took := time.Since(start)
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	_, err := openClient(t, c).Mutex("after").Acquire(ctx)
 	require.NoError(t, err)
-	after := statusOf(t, leader.listen)
+	after := statusOf(t, leader.Address)
 	t.Logf("installed %v after the start of the node; most memory: leader %s, installing node %s",
 		took.Round(10*time.Millisecond), peak(t, leader), peak(t, behind))
 	if after.Leader != before.Leader || after.Term != before.Term {
@@ -103,6 +104,6 @@ func holdMany(t *testing.T, c *cluster, bytes int) {
 // peak returns a node's peak memory use.
 func peak(t *testing.T, n *node) string {
 	t.Helper()
-	status := readFile(t, fmt.Sprintf("/proc/%d/status", n.cmd.Process.Pid))
+	status := readFile(t, fmt.Sprintf("/proc/%d/status", n.PID()))
 	return regexp.MustCompile(`VmHWM:\s+(.*)`).FindStringSubmatch(status)[1]
 }

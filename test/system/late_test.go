@@ -76,20 +76,20 @@ func TestStoppedNodeExecutesNothingLate(t *testing.T) {
 			const lock = "set k program nx px 600000"
 			const script = "if redis.call('get',KEYS[1]) == ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end"
 			const unlock = `eval "` + script + `" 1 k program`
-			redis := connectRedis(t, other.listen)
+			redis := connectRedis(t, other.Address)
 			if a := redis(lock); a != "+OK" {
 				t.Fatal(a)
 			}
-			force := operates(t, slow.listen, "k")
+			force := operates(t, slow.Address, "k")
 			slow.stop(t)
 			body := `{"max_hold_ms":600000}`
 			late := map[string]func() string{
-				"unlock": sends(t, slow.listen,
+				"unlock": sends(t, slow.Address,
 					fmt.Sprintf("*5\r\n$4\r\neval\r\n$%d\r\n%s\r\n$1\r\n1\r\n$1\r\nk\r\n$7\r\nprogram\r\n", len(script), script)),
-				"lock":  sends(t, slow.listen, "set gone v nx px 600000\r\n"),
+				"lock":  sends(t, slow.Address, "set gone v nx px 600000\r\n"),
 				"force": force(),
-				"acquire": sends(t, slow.listen, fmt.Sprintf("POST /v1/locks/gone/acquire HTTP/1.1\r\nHost: %s\r\nContent-Type: "+
-					"application/json\r\nContent-Length: %d\r\n\r\n%s", slow.listen, len(body), body)),
+				"acquire": sends(t, slow.Address, fmt.Sprintf("POST /v1/locks/gone/acquire HTTP/1.1\r\nHost: %s\r\nContent-Type: "+
+					"application/json\r\nContent-Length: %d\r\n\r\n%s", slow.Address, len(body), body)),
 			}
 			time.Sleep(redisClientTimeout)
 			if a := redis(unlock); a != ":1" {
@@ -98,7 +98,7 @@ func TestStoppedNodeExecutesNothingLate(t *testing.T) {
 			if a := redis(lock); a != "+OK" {
 				t.Fatalf("lock again: %s", a)
 			}
-			slow.signal(syscall.SIGCONT)
+			slow.Signal(syscall.SIGCONT)
 			for what, answer := range late {
 				if a := answer(); !strings.HasPrefix(a, "-TRYAGAIN ") && !strings.HasPrefix(a, "HTTP/1.1 503 ") &&
 					!strings.Contains(a, "expired before it was executed") {
@@ -112,7 +112,7 @@ func TestStoppedNodeExecutesNothingLate(t *testing.T) {
 				t.Errorf("an orphaned lock: %+v", s)
 			}
 			// The node serves new requests.
-			again := connectRedis(t, slow.listen)
+			again := connectRedis(t, slow.Address)
 			require.Eventually(t, "the node executes what comes now", func() bool {
 				return again("set new v nx px 600000") == "+OK"
 			})

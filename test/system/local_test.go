@@ -22,6 +22,7 @@ import (
 // Processes share locks on a disk that fills up. They continue until their log is full. Then calls
 // fail with the reason, but no process dies. Everything recovers once there is room.
 func TestLocalLocksOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	t.Run("tmpfs", func(t *testing.T) { localLocksOnAFullDisk(t, mountTmpfs(t, "32m")) })
 	t.Run("ext4", func(t *testing.T) { localLocksOnAFullDisk(t, mountExt4(t, "loop")) })
 }
@@ -32,7 +33,7 @@ func localLocksOnAFullDisk(t *testing.T, disk string) {
 		return start(t, exec.Command(binary, append([]string{"run", "--backend", url}, args...)...))
 	}
 	holder := run("held", "--", "sh", "-c", "echo holds; exec sleep 1000")
-	require.Eventually(t, "it holds", func() bool { return holder.out.String() != "" })
+	require.Eventually(t, "it holds", func() bool { return holder.Stdout.String() != "" })
 	fillDisk(t, disk, 1<<20)
 	run("free", "--", "true").assertExit(t, 0)
 	client, err := lockapi.Open(t.Context(), url, lockapi.Options{})
@@ -51,15 +52,15 @@ func localLocksOnAFullDisk(t *testing.T, disk string) {
 	})
 	late := run("--connect-timeout", "1s", "--wait", "1s", "free", "--", "true")
 	late.assertExit(t, 69)
-	if !holder.running() {
-		t.Fatalf("the holder has ended: %s", holder.log.String())
+	if !holder.Running() {
+		t.Fatalf("the holder has ended: %s", holder.Stderr.String())
 	}
 	require.NoError(t, os.Remove(filepath.Join(disk, "filler")))
 	assert.NoError(t, use(waitTimeout))
 	if _, err := client.Mutex("held").TryAcquire(t.Context()); !errors.Is(err, lockapi.ErrNotAcquired) {
 		t.Errorf("the lock that was held all the time: %v", err)
 	}
-	holder.kill()
+	holder.Kill()
 	if _, err := client.Mutex("held").Acquire(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -89,16 +90,14 @@ func TestLocalLocksOfAGroup(t *testing.T) {
 	const group, one, two, stranger = 54000, 54001, 54002, 54003
 	_, run := sharedDirectory(t, "root", "54000", "2770")
 	holder := run(one, group, "x", "--", "sh", "-c", "echo holds; exec sleep 1000")
-	require.Eventually(t, "it holds", func() bool { return holder.out.String() != "" || !holder.running() })
-	if p, code := tried(t, func() *process { return run(two, group, "--wait", "0", "x", "--", "true") }); code != 75 {
-		t.Errorf("the other user: %s", p.log.String())
-	}
+	require.Eventually(t, "it holds", func() bool { return holder.Stdout.String() != "" || !holder.Running() })
+	run(two, group, "--wait", "0", "x", "--", "true").assertExit(t, 75)
 	next := run(two, group, "x", "--", "true")
-	holder.kill()
+	holder.Kill()
 	next.assertExit(t, 0)
 	if p := run(stranger, stranger, "x", "--", "true"); p.wait(t) == 0 ||
-		!strings.Contains(p.log.String(), "with a shared group") {
-		t.Errorf("a stranger: %s", p.log.String())
+		!strings.Contains(p.Stderr.String(), "with a shared group") {
+		t.Errorf("a stranger: %s", p.Stderr.String())
 	}
 }
 
@@ -111,7 +110,7 @@ func TestLocalLocksOfAUserAndRoot(t *testing.T) {
 	require.NoError(t, err)
 	defer client.Close(t.Context())
 	holder := run(user, user, "x", "--", "sh", "-c", "echo holds; exec sleep 1000")
-	require.Eventually(t, "it holds", func() bool { return holder.out.String() != "" || !holder.running() })
+	require.Eventually(t, "it holds", func() bool { return holder.Stdout.String() != "" || !holder.Running() })
 	for first := ""; ; {
 		logs, err := filepath.Glob(filepath.Join(dir, "log.*"))
 		if err != nil || len(logs) == 0 {
@@ -126,10 +125,8 @@ func TestLocalLocksOfAUserAndRoot(t *testing.T) {
 			require.NoError(t, cycle(t.Context(), client.Mutex("y").Acquire))
 		}
 	}
-	if p, code := tried(t, func() *process { return run(user, user, "--wait", "0", "x", "--", "true") }); code != 75 {
-		t.Errorf("another process of the user: %s", p.log.String())
-	}
-	if !holder.running() {
-		t.Errorf("the holder has ended: %s", holder.log.String())
+	run(user, user, "--wait", "0", "x", "--", "true").assertExit(t, 75)
+	if !holder.Running() {
+		t.Errorf("the holder has ended: %s", holder.Stderr.String())
 	}
 }

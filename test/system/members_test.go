@@ -20,7 +20,8 @@ const membersRoundsDefault = 1
 // prepare returns an unstarted node that will find the cluster and wait to be added.
 func (c *cluster) prepare(id string) *node {
 	c.t.Helper()
-	return newNode(c.t, id, porttest.Address(c.t), "--join", c.endpoints())
+	key := c.nodes[0].Flag("--gossip-key-file")
+	return newNode(c.t, id, porttest.Address(c.t), "--join", c.endpoints(), "--gossip-key-file", key)
 }
 
 // members runs lockd members against all nodes and checks that it succeeds.
@@ -30,7 +31,7 @@ func (c *cluster) members(args ...string) {
 	p := startIn(c.t, nil, append([]string{"members", "--endpoints", c.endpoints()}, args...)...)
 	defer func() {
 		if took := time.Since(began); took > 3*time.Second {
-			c.t.Logf("members %v took %v: %s", args, took, p.out.String())
+			c.t.Logf("members %v took %v: %s", args, took, p.Stdout.String())
 		}
 	}()
 	p.requireExit(c.t, 0)
@@ -41,16 +42,16 @@ func (c *cluster) add(id string) {
 	c.t.Helper()
 	n := c.prepare(id)
 	n.boot()
-	c.members("add", id, n.listen)
+	c.members("add", id, n.Address)
 	c.nodes = append(c.nodes, n)
-	n.awaitReady(c.t)
+	n.AwaitReady(c.t)
 }
 
 // forget checks that a removed node exits on its own and logs why.
 func (c *cluster) forget(n *node) {
 	c.t.Helper()
-	if code := n.wait(c.t); code == 0 || !strings.Contains(n.log.String(), "was removed from the cluster") {
-		c.t.Errorf("%s was removed, and exits %d:\n%s", n.id, code, tail(n.log.String(), 5))
+	if code := n.wait(c.t); code == 0 || !strings.Contains(n.Stderr.String(), "was removed from the cluster") {
+		c.t.Errorf("%s was removed, and exits %d:\n%s", n.ID, code, tail(n.Stderr.String(), 5))
 	}
 	c.drop(n)
 }
@@ -64,10 +65,10 @@ func (c *cluster) replace(old *node, id string) {
 	c.t.Helper()
 	n := c.prepare(id)
 	n.boot()
-	c.members("replace", old.id, id, n.listen)
+	c.members("replace", old.ID, id, n.Address)
 	c.nodes = append(c.nodes, n)
 	c.forget(old)
-	n.awaitReady(c.t)
+	n.AwaitReady(c.t)
 }
 
 // replaceDead kills a node, wipes its disk, and replaces it with a new one.
@@ -76,9 +77,9 @@ func (c *cluster) replaceDead(old *node, id string) {
 	c.lose(old)
 	n := c.prepare(id)
 	n.boot()
-	c.members("replace", old.id, id, n.listen)
+	c.members("replace", old.ID, id, n.Address)
 	c.nodes = append(c.nodes, n)
-	n.awaitReady(c.t)
+	n.AwaitReady(c.t)
 }
 
 // returnWiped kills a node, wipes its disk, and restarts it under the same ID while the replace
@@ -86,27 +87,27 @@ func (c *cluster) replaceDead(old *node, id string) {
 func (c *cluster) returnWiped(n *node) {
 	c.t.Helper()
 	c.lose(n)
-	command := startIn(c.t, nil, "members", "--endpoints", c.endpoints(), "replace", n.id, n.id, n.listen)
+	command := startIn(c.t, nil, "members", "--endpoints", c.endpoints(), "replace", n.ID, n.ID, n.Address)
 	command.awaitOutput(c.t, "check that it is running")
 	n.boot()
 	command.requireExit(c.t, 0)
 	c.nodes = append(c.nodes, n)
-	n.awaitReady(c.t)
+	n.AwaitReady(c.t)
 }
 
 // lose kills a node, wipes its disk, and waits until the leader reports it as down.
 func (c *cluster) lose(n *node) {
 	c.t.Helper()
-	n.kill()
-	require.NoError(c.t, os.RemoveAll(n.dataDir()))
+	n.Kill()
+	require.NoError(c.t, os.RemoveAll(n.DataDir()))
 	c.drop(n)
-	c.awaitDead(n.id)
+	c.awaitDead(n.ID)
 }
 
 // awaitDead waits until the leader reports a node as down.
 func (c *cluster) awaitDead(id string) {
 	c.t.Helper()
-	require.Eventually(c.t, id+" is reported as down", func() bool {
+	poll(c.t, id+" is reported as down", func() bool {
 		var s status
 		if query(&s, "status", "--endpoints", c.endpoints()) != nil || s.Leader == "" {
 			return false
@@ -134,16 +135,16 @@ func TestMembersChangeUnderLoad(t *testing.T) {
 		k.during("3 to 5 nodes", func() { c.add(id()); c.add(id()) })
 		k.during("the leader is removed", func() {
 			leader := c.leader()
-			c.members("remove", leader.id)
+			c.members("remove", leader.ID)
 			c.forget(leader)
 		})
 		k.during("4 to 3 nodes", func() {
 			n := c.followers()[0]
-			c.members("remove", n.id)
+			c.members("remove", n.ID)
 			c.forget(n)
 		})
 		for _, old := range slices.Clone(c.nodes) {
-			k.during("replace "+old.id, func() { c.replace(old, id()) })
+			k.during("replace "+old.ID, func() { c.replace(old, id()) })
 		}
 		k.during("replace a dead node", func() { c.replaceDead(c.followers()[0], id()) })
 		k.during("a node comes back with an empty disk", func() { c.returnWiped(c.followers()[0]) })

@@ -20,6 +20,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/redistest"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/remote"
 )
@@ -90,8 +91,9 @@ func (l *redisLock) unlock(ctx context.Context) {
 // while Redis restarts and leaders are killed. No increment is lost.
 func TestMigration(t *testing.T) {
 	t.Parallel()
-	const of, each = 8, 125
-	const total = 2 * of * each
+	const of = 8
+	each := testsize.Pick(125, 40)
+	total := 2 * of * each
 	server := redistest.Start(t, true)
 	c := startGuarded(t, server)
 	ctx, cancel := context.WithTimeout(context.Background(), 5*waitTimeout)
@@ -133,7 +135,7 @@ func TestMigration(t *testing.T) {
 		})
 	}
 	reached := func(share int64) {
-		require.Eventually(t, "progress", func() bool { return number.done.Load() >= total*share/8 || t.Failed() })
+		require.Eventually(t, "progress", func() bool { return number.done.Load() >= int64(total)*share/8 || t.Failed() })
 		t.Logf("after %v: %d increments, %d by Redis clients, %d by lockd clients",
 			time.Since(began).Round(time.Millisecond), number.done.Load(), old.Load(), moved.Load())
 	}
@@ -142,11 +144,11 @@ func TestMigration(t *testing.T) {
 	server.Restart()
 	reached(3)
 	leader := c.leader()
-	leader.kill()
+	leader.Kill()
 	reached(5)
 	leader.boot()
 	server.Kill()
-	c.leader().kill()
+	c.leader().Kill()
 	server.Restart()
 	all.Wait()
 	reached(8)
@@ -164,7 +166,7 @@ func TestGuardedLockOutlivesItsLeader(t *testing.T) {
 	grant, err := c.client(t, lockapi.Options{}).Mutex("lock:a").Acquire(ctx)
 	require.NoError(t, err)
 	key := server.Client.Get(ctx, "lock:a").Val()
-	c.leader().kill()
+	c.leader().Kill()
 	for began := time.Now(); time.Since(began) < 2*hold; time.Sleep(50 * time.Millisecond) {
 		if now := server.Client.Get(ctx, "lock:a").Val(); now != key {
 			t.Fatalf("after %v: the key was %q and is %q; the grant ended because of: %v",
@@ -181,6 +183,7 @@ func TestGuardedLockOutlivesItsLeader(t *testing.T) {
 // TestRedisForgets measures how long a held lock's key is missing after Redis restarts without
 // persistence. A Redis client could take the lock during that time.
 func TestRedisForgets(t *testing.T) {
+	t.Parallel()
 	server := redistest.Start(t, false)
 	c := startGuarded(t, server)
 	ctx, cancel := context.WithTimeout(context.Background(), 2*waitTimeout)
@@ -188,7 +191,7 @@ func TestRedisForgets(t *testing.T) {
 	grant, err := c.client(t, lockapi.Options{}).Mutex("lock:a").Acquire(ctx)
 	require.NoError(t, err)
 	var missing []time.Duration
-	for range 10 {
+	for range testsize.Pick(10, 3) {
 		server.Kill()
 		server.Restart()
 		answers := time.Now()
@@ -221,6 +224,7 @@ func TestRedisIsPaused(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, grant.Release(ctx))
 		cycles++
+		pace()
 	}
 	t.Logf("%d locks were acquired and released meanwhile", cycles)
 	_, err = client.Mutex("lock:b").TryAcquire(ctx)

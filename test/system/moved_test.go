@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
@@ -20,38 +22,27 @@ func token(t *testing.T, endpoints string, prefix ...string) uint64 {
 	p := startIn(t, prefix, "run", "--endpoints", endpoints, "--wait", "60s", "moved", "--", "sh", "-c",
 		"echo $LOCKD_TOKEN")
 	p.requireExit(t, 0)
-	return number(t, p.out.String())
-}
-
-// flag sets a flag of the node.
-func (n *node) flag(name, value string) {
-	for i, arg := range n.args {
-		if arg == name {
-			n.args[i+1] = value
-			return
-		}
-	}
-	n.args = append(n.args, name, value)
+	return number(t, p.Stdout.String())
 }
 
 // moveTo makes the node start at another address.
 func (n *node) moveTo(address, join string) {
-	n.listen = address
-	n.flag("--listen", address)
-	n.flag("--join", join)
+	n.Address = address
+	n.SetFlag("--listen", address)
+	n.SetFlag("--join", join)
 }
 
 // awaitAddresses waits until every node reports all nodes as alive at their current addresses.
 func (c *cluster) awaitAddresses() {
 	c.t.Helper()
-	require.Eventually(c.t, "all nodes know each other's addresses", func() bool {
+	poll(c.t, "all nodes know each other's addresses", func() bool {
 		for _, asked := range c.nodes {
 			var s status
-			if query(&s, "status", "--endpoints", asked.listen) != nil || s.Leader == "" || len(s.Nodes) != len(c.nodes) {
+			if query(&s, "status", "--endpoints", asked.Address) != nil || s.Leader == "" || len(s.Nodes) != len(c.nodes) {
 				return false
 			}
 			for i, n := range s.Nodes { // both are sorted by ID
-				if n.Address != c.nodes[i].listen || !n.Alive {
+				if n.Address != c.nodes[i].Address || !n.Alive {
 					return false
 				}
 			}
@@ -66,23 +57,23 @@ func TestMoved(t *testing.T) {
 	c := startCluster(t)
 	first := token(t, c.endpoints())
 	n := c.followers()[0]
-	n.signal(syscall.SIGTERM)
+	n.Signal(syscall.SIGTERM)
 	n.wait(t)
 	n.moveTo(porttest.Address(t), c.endpoints())
-	n.args = append(n.args, "--moved")
+	n.Args = append(n.Args, "--moved")
 	n.boot()
 	c.awaitAddresses()
-	second := token(t, n.listen)
+	second := token(t, n.Address)
 
-	c.killAll()
+	c.all().Kill()
 	join, before := c.endpoints(), []string{}
 	for _, n := range c.nodes {
-		before = append(before, n.listen)
+		before = append(before, n.Address)
 	}
 	for i, m := range c.nodes {
 		m.moveTo(before[(i+1)%3], join)
 		if m != n {
-			m.args = append(m.args, "--moved")
+			m.Args = append(m.Args, "--moved")
 		}
 		m.boot()
 	}
@@ -92,8 +83,8 @@ func TestMoved(t *testing.T) {
 		t.Errorf("tokens %d, %d, %d", first, second, third)
 	}
 	for _, n := range c.nodes { // --moved is no longer needed
-		n.kill()
-		n.args = n.args[:len(n.args)-1]
+		n.Kill()
+		n.Args = n.Args[:len(n.Args)-1]
 		n.boot()
 	}
 	c.awaitAddresses()
@@ -101,26 +92,27 @@ func TestMoved(t *testing.T) {
 
 // While the original runs, a copy of its data directory is rejected, with or without --moved.
 func TestUndeclaredMoveIsRefused(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t)
 	n := c.followers()[0]
-	n.signal(syscall.SIGTERM)
+	n.Signal(syscall.SIGTERM)
 	n.wait(t)
 	copied := filepath.Join(t.TempDir(), "copy")
-	require.Command(t, "cp", "-a", n.dataDir(), copied)
+	require.Command(t, "cp", "-a", n.DataDir(), copied)
 	n.boot()
 	c.awaitAddresses()
 	for flag, says := range map[string]string{"": "--moved", "--moved": "Stop one of them"} {
 		dir := filepath.Join(t.TempDir(), "copy")
 		require.Command(t, "cp", "-a", copied, dir)
-		duplicate := &node{t: t, id: n.id, args: append([]string{}, n.args...)}
+		duplicate := &node{Node: &launcher.Node{ID: n.ID, Program: binary, Args: slices.Clone(n.Args)}, t: t}
 		duplicate.moveTo(porttest.Address(t), c.endpoints())
-		duplicate.flag("--data-dir", dir)
+		duplicate.SetFlag("--data-dir", dir)
 		if flag != "" {
-			duplicate.args = append(duplicate.args, flag)
+			duplicate.Args = append(duplicate.Args, flag)
 		}
 		duplicate.boot()
-		if code := duplicate.wait(t); code != 70 || !strings.Contains(duplicate.process.log.String(), says) {
-			t.Errorf("%q: exits %d, says\n%s", flag, code, duplicate.process.log.String())
+		if code := duplicate.wait(t); code != 70 || !strings.Contains(duplicate.Stderr.String(), says) {
+			t.Errorf("%q: exits %d, says\n%s", flag, code, duplicate.Stderr.String())
 		}
 		if flag == "" {
 			require.Eventually(t, "another node to say why", func() bool {
@@ -128,16 +120,7 @@ func TestUndeclaredMoveIsRefused(t *testing.T) {
 			})
 		}
 	}
-	token(t, n.listen)
-}
-
-func (n *node) dataDir() string {
-	for i, arg := range n.args {
-		if arg == "--data-dir" {
-			return n.args[i+1]
-		}
-	}
-	return ""
+	token(t, n.Address)
 }
 
 // Members that advertise DNS names move without --moved, first one and then all three, while a lock
@@ -155,11 +138,11 @@ func TestMovedWithNames(t *testing.T) {
 	}
 	c.start()
 	move := func(n *node, host int) {
-		n.kill()
-		at[n.id] = host
+		n.Kill()
+		at[n.ID] = host
 		w.names(at)
-		n.prefix = w.in(host)
-		n.flag("--listen", w.address(host)+":7600")
+		n.Prefix = w.in(host)
+		n.SetFlag("--listen", w.address(host)+":7600")
 	}
 	first := token(t, all, w.in(6)...)
 	done := filepath.Join(dir, "done")

@@ -43,8 +43,8 @@ print(m.version("lockd"), lockd.Client.__name__)'`
 		cmd := exec.Command("sh", "-ec", c.script, "sh", filepath.Join(built, c.file))
 		cmd.Dir, cmd.Env = t.TempDir(), append(os.Environ(), "PYTHONPATH=")
 		p := start(t, cmd)
-		if p.assertExit(t, 0) && p.out.String() != c.want {
-			t.Errorf("%s: got %q, want %q", c.file, p.out.String(), c.want)
+		if p.assertExit(t, 0) && p.Stdout.String() != c.want {
+			t.Errorf("%s: got %q, want %q", c.file, p.Stdout.String(), c.want)
 		}
 	}
 	require.Command(t, "../../packaging/clients", again, version)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/remote" // lockd://
 )
@@ -66,9 +67,10 @@ func TestStoppedProgram(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "granted")
 	next := c.run("paused", "--", "sh", "-c", "date +%s%N > "+file)
 	c.awaitWaiters("paused", 1)
-	time.Sleep(2 * pauseTTL) // through several renewals
+	renewed := lastLeaseEnd(t, holder).Add(testsize.Pick(2*pauseTTL, pauseTTL/2))
+	holder.Await(t, "several renewals", func() bool { return lastLeaseEnd(t, holder).After(renewed) })
 
-	holder.signal(syscall.SIGSTOP)
+	holder.Signal(syscall.SIGSTOP)
 	stopped := time.Now()
 	granted := grantedAfter(t, next, file)
 	leaseEnd := lastLeaseEnd(t, holder) // all of its output has arrived by now
@@ -80,9 +82,9 @@ func TestStoppedProgram(t *testing.T) {
 	t.Logf("stopped; the next was granted %v later, %v after TTL since the last acknowledged renewal was sent",
 		granted.Sub(stopped), granted.Sub(earliest))
 
-	holder.signal(syscall.SIGCONT)
+	holder.Signal(syscall.SIGCONT)
 	holder.wait(t)
-	if out := holder.out.String(); !strings.Contains(out, "lost at") {
+	if out := holder.Stdout.String(); !strings.Contains(out, "lost at") {
 		t.Errorf("the program did not find its grant lost:\n%s", tail(out, 5))
 	}
 	// recomputed for each line, from two clocks
@@ -93,7 +95,7 @@ func TestStoppedProgram(t *testing.T) {
 
 func lastLeaseEnd(t *testing.T, p *process) (last time.Time) {
 	t.Helper()
-	lines := bufio.NewScanner(strings.NewReader(p.out.String()))
+	lines := bufio.NewScanner(strings.NewReader(p.Stdout.String()))
 	for lines.Scan() {
 		if text, ok := strings.CutPrefix(lines.Text(), "valid until "); ok && len(text) >= 19 {
 			last = time.Unix(0, int64(number(t, text)))
@@ -120,14 +122,14 @@ func TestStoppedRun(t *testing.T) {
 
 	asked := time.Now()
 	earliest := asked.Add(c.expiresIn("stopped")) // or later, after another renewal
-	holder.signal(syscall.SIGSTOP)
+	holder.Signal(syscall.SIGSTOP)
 	stopped := time.Now()
 	granted := grantedAfter(t, next, file)
 	if granted.Before(earliest) {
 		t.Errorf("granted %v too early", earliest.Sub(granted))
 	}
 	t.Logf("stopped; the next was granted %v later", granted.Sub(stopped))
-	holder.signal(syscall.SIGCONT)
+	holder.Signal(syscall.SIGCONT)
 	holder.assertExit(t, 74)
 	require.Eventually(t, "the child is gone", func() bool { return syscall.Kill(child, 0) != nil })
 }
@@ -136,31 +138,31 @@ func TestStoppedRun(t *testing.T) {
 func TestStaleLeaderShowsNothingOld(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
-	for round := range 3 {
+	for round := range testsize.Pick(3, 1) {
 		name := fmt.Sprintf("stale%d", round)
 		_, _, release := c.holdingRun(name, "10s")
 		old := c.leader()
 		oldSession := c.show(name).Holders[0].Session
-		old.signal(syscall.SIGSTOP)
+		old.Signal(syscall.SIGSTOP)
 		reach := c.without(old).endpoints()
 		release()
-		require.Eventually(t, "the old hold is released", func() bool {
+		poll(t, "the old hold is released", func() bool {
 			var s lockState
 			return query(&s, "show", name, "--endpoints", reach) == nil && len(s.Holders) == 0
 		})
 		// Query the stopped node before resuming it, so that the query is the first thing it
 		// handles.
-		asked := start(t, exec.Command(binary, "show", name, "--json", "--endpoints", old.listen))
-		old.signal(syscall.SIGCONT)
+		asked := start(t, exec.Command(binary, "show", name, "--json", "--endpoints", old.Address))
+		old.Signal(syscall.SIGCONT)
 		asked.wait(t)
-		if strings.Contains(asked.out.String(), `"session":"`+oldSession+`"`) ||
-			strings.Contains(asked.out.String(), `"session": "`+oldSession+`"`) {
-			t.Errorf("the old leader shows the released hold: %s", asked.out.String())
+		if strings.Contains(asked.Stdout.String(), `"session":"`+oldSession+`"`) ||
+			strings.Contains(asked.Stdout.String(), `"session": "`+oldSession+`"`) {
+			t.Errorf("the old leader shows the released hold: %s", asked.Stdout.String())
 		}
-		t.Logf("round %d: %s, awake again, says %s", round, old.id, strings.Join(strings.Fields(asked.out.String()), ""))
-		require.Eventually(t, old.id+" follows", func() bool {
+		t.Logf("round %d: %s, awake again, says %s", round, old.ID, strings.Join(strings.Fields(asked.Stdout.String()), ""))
+		poll(t, old.ID+" follows", func() bool {
 			var s status
-			return query(&s, "status", "--endpoints", old.listen) == nil && s.Leader != ""
+			return query(&s, "status", "--endpoints", old.Address) == nil && s.Leader != ""
 		})
 	}
 }

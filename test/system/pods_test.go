@@ -16,6 +16,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
@@ -33,7 +34,8 @@ type pods struct {
 	w         *network
 	dns       *nameServer
 	authority *certs.CA
-	dir       string // holds the secret and each pod's disk
+	files     certs.Files // the clients'
+	dir       string      // holds the secret and each pod's disk
 	hosts     []int
 }
 
@@ -50,11 +52,7 @@ func startPods(t *testing.T) *pods {
 	require.Command(t, "mkdir", filepath.Join(p.dir, "secret"))
 	writeFile(t, filepath.Join(p.dir, "secret/key"), clusterKey)
 	pair, err := p.authority.Client("client", certs.Days(1))
-	client := savePair(t, p.authority, pair, err)
-	t.Setenv("LOCKD_ENDPOINTS", service)
-	t.Setenv("LOCKD_CA", client.CA)
-	t.Setenv("LOCKD_CERT", client.Cert)
-	t.Setenv("LOCKD_KEY", client.Key)
+	p.files = savePair(t, p.authority, pair, err)
 	for range 3 {
 		p.add()
 	}
@@ -77,9 +75,9 @@ func (p *pods) add() *node {
 	}
 	values := strings.NewReplacer("$(POD_NAME)", name, "$(POD_NAMESPACE)", "lockd", "=/secret/", "="+p.dir+"/secret/",
 		"=/data/", "="+p.dir+"/"+name+"/")
-	n := &node{t: p.t, id: name}
-	for _, arg := range podArgs(p.t)[1:] { // after serve
-		n.args = append(n.args, values.Replace(arg))
+	n := &node{Node: &launcher.Node{ID: name, Program: binary}, t: p.t}
+	for _, arg := range podArgs(p.t) {
+		n.Args = append(n.Args, values.Replace(arg))
 	}
 	p.nodes = append(p.nodes, n)
 	return n
@@ -108,7 +106,7 @@ func (p *pods) place(hosts ...int) {
 	for host := 1; host <= podHosts; host++ {
 		rules := "flush ruleset\n"
 		if i := slices.Index(hosts, host); i >= 0 {
-			p.nodes[i].prefix = p.w.in(host)
+			p.nodes[i].Prefix = p.w.in(host)
 		} else {
 			rules += "table inet gone {\n chain in { type filter hook input priority 0; policy drop;\n }\n}\n"
 		}
@@ -123,7 +121,7 @@ func (p *pods) publish() {
 	names := map[string]string{"lockd.lockd.svc.cluster.local": balancer}
 	var to []string
 	for i, host := range p.hosts {
-		names[p.nodes[i].id+podDomain+".cluster.local"] = p.w.address(host)
+		names[p.nodes[i].ID+podDomain+".cluster.local"] = p.w.address(host)
 		to = append(to, fmt.Sprintf("%d : %s", i, p.w.address(host)))
 	}
 	p.dns.set(names)
@@ -132,16 +130,21 @@ func (p *pods) publish() {
 			" tcp dport 7600 dnat to numgen random mod "+strconv.Itoa(len(to))+" map { "+strings.Join(to, ", ")+" }\n }\n}\n")
 }
 
+// configured extends a command prefix with a client's environment.
+func (p *pods) configured(prefix []string) []string {
+	return slices.Concat(prefix, []string{"env", "LOCKD_ENDPOINTS=" + service}, clientEnv(p.files))
+}
+
 // client runs a lockd command outside the pods, with the service as its endpoint.
 func (p *pods) client(args ...string) *process {
 	p.t.Helper()
-	return startIn(p.t, p.w.in(clientHost), args...)
+	return startIn(p.t, p.configured(p.w.in(clientHost)), args...)
 }
 
 // curl returns a host's response to a client in another Kubernetes namespace.
 func (p *pods) curl(host, path string) string {
-	args := append(p.w.in(clientHost), "curl", "-s", "--cacert", os.Getenv("LOCKD_CA"), "--cert", os.Getenv("LOCKD_CERT"),
-		"--key", os.Getenv("LOCKD_KEY"))
+	args := append(p.w.in(clientHost), "curl", "-s", "--cacert", p.files.CA, "--cert", p.files.Cert,
+		"--key", p.files.Key)
 	out, _ := exec.Command(args[0], append(args[1:], "https://"+host+":7600"+path)...).Output()
 	return string(out)
 }
@@ -149,7 +152,7 @@ func (p *pods) curl(host, path string) string {
 // granted waits until a client gets a lock, and logs how long that took.
 func (p *pods) granted(what string, since time.Time) {
 	p.t.Helper()
-	token(p.t, service, p.w.in(clientHost)...)
+	token(p.t, service, p.configured(p.w.in(clientHost))...)
 	p.t.Logf("%s: a lock is granted after %v", what, time.Since(since).Round(10*time.Millisecond))
 }
 
@@ -157,24 +160,24 @@ func (p *pods) granted(what string, since time.Time) {
 func (p *pods) state() string {
 	p.t.Helper()
 	for _, n := range p.nodes {
-		n.awaitReady(p.t)
+		n.AwaitReady(p.t)
 	}
 	var s status
-	require.Eventually(p.t, "all members are alive", func() bool {
+	poll(p.t, "all members are alive", func() bool {
 		s = status{}
 		look := p.client("status", "--json")
-		return look.wait(p.t) == 0 && json.Unmarshal([]byte(look.out.String()), &s) == nil && len(s.Nodes) == len(p.nodes) &&
-			!slices.ContainsFunc(s.Nodes, func(n member) bool { return !n.Alive })
+		return look.wait(p.t) == 0 && json.Unmarshal([]byte(look.Stdout.String()), &s) == nil &&
+			len(s.Nodes) == len(p.nodes) && !slices.ContainsFunc(s.Nodes, func(n member) bool { return !n.Alive })
 	})
 	for _, n := range p.nodes {
-		require.Eventually(p.t, "gossip knows all pods", func() bool {
-			return strings.Contains(p.curl(n.id+podDomain, "/metrics"), fmt.Sprintf("\nlockd_gossip_members %d\n", len(p.nodes)))
+		poll(p.t, "gossip knows all pods", func() bool {
+			return strings.Contains(p.curl(n.ID+podDomain, "/metrics"), fmt.Sprintf("\nlockd_gossip_members %d\n", len(p.nodes)))
 		})
 	}
 	var lock lockState
 	look := p.client("show", "held", "--json")
-	if code := look.wait(p.t); code != 0 || json.Unmarshal([]byte(look.out.String()), &lock) != nil {
-		p.t.Fatalf("show exits %d: %s", code, look.log.String())
+	if code := look.wait(p.t); code != 0 || json.Unmarshal([]byte(look.Stdout.String()), &lock) != nil {
+		p.t.Fatalf("show exits %d: %s", code, look.Stderr.String())
 	}
 	return fmt.Sprintf("cluster %s, members %v, held by %v", s.ClusterID, s.Nodes, lock.Holders)
 }

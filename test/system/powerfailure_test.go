@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/remote"
 )
@@ -52,13 +53,14 @@ func (d *disk) restore() {
 // Power fails on all three hosts simultaneously while clients lock and unlock. Afterwards, no token
 // is reissued, and a held lock is still held.
 func TestPowerFailure(t *testing.T) {
+	t.Parallel()
 	const names = 16
 	c := prepareCluster(t)
 	var disks []*disk
 	for _, n := range c.nodes {
 		d := newDisk(t)
 		disks = append(disks, d)
-		n.flag("--data-dir", filepath.Join(d.dir, "data"))
+		n.SetFlag("--data-dir", filepath.Join(d.dir, "data"))
 	}
 	c.bootAll()
 	c.leader()
@@ -84,12 +86,12 @@ func TestPowerFailure(t *testing.T) {
 			}
 		})
 	}
-	require.Eventually(t, "there were 2,000 grants", func() bool { return given.Load() >= 2000 })
-	c.signalAll(syscall.SIGSTOP)
+	require.Eventually(t, "enough grants", func() bool { return given.Load() >= testsize.Pick[int64](2000, 500) })
+	c.all().Signal(syscall.SIGSTOP)
 	for _, d := range disks {
 		d.copy()
 	}
-	c.killAll()
+	c.all().Kill()
 	stop()
 	clients.Wait()
 	for _, d := range disks {
@@ -138,6 +140,7 @@ func mount(t *testing.T, args ...string) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
 	require.Command(t, append(append([]string{"mount"}, args...), dir)...)
-	t.Cleanup(func() { require.Command(t, "umount", dir) })
+	// A parallel test's child has copies of this process's descriptors until it execs.
+	t.Cleanup(func() { require.Command(t, "umount", "--lazy", dir) })
 	return dir
 }

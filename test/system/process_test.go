@@ -18,11 +18,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/logtest"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/servers"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
-// binary is the lockd that all tests run, built once.
+// binary is the lockd that all tests run.
 var binary string
 
 func TestMain(m *testing.M) {
@@ -35,73 +36,70 @@ func TestMain(m *testing.M) {
 	if os.Getenv(holderEnv) != "" || os.Getenv(resumerEnv) != "" { // a helper program, which needs no lockd build
 		os.Exit(m.Run())
 	}
-	os.Exit(func() int {
-		if os.Geteuid() != 0 {
-			fmt.Fprintln(os.Stderr, "these tests need root for network namespaces; run `make test-system` as root")
-			return 1
-		}
-		dir, err := os.MkdirTemp("", "lockd-system-")
-		if err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			return 1
-		}
-		defer os.RemoveAll(dir)
-		binary = filepath.Join(dir, "lockd")
-		build := exec.Command("go", "build", "-o", binary, "github.com/lockd-io/lockd/cmd/lockd")
-		if out, err := build.CombinedOutput(); err != nil {
-			fmt.Fprintf(os.Stderr, "building lockd: %v\n%s", err, out)
-			return 1
-		}
-		return m.Run()
-	}())
+	if err := installAndRun(m); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+// installAndRun runs the tests with a copy of lockd that other users can run too.
+func installAndRun(m *testing.M) error {
+	if os.Geteuid() != 0 {
+		return errors.New("these tests need root for network namespaces; run `make test-system` as root")
+	}
+	program, err := servers.FindProgram()
+	if err != nil {
+		return err
+	}
+	content, err := os.ReadFile(program)
+	if err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp("", "lockd-system-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	binary = filepath.Join(dir, "lockd")
+	err = errors.Join(os.Chmod(dir, 0o755), os.WriteFile(binary, content, 0o755), os.Setenv("TEST_LOCKD", binary))
+	if err == nil {
+		m.Run() // package testing exits with its result
+	}
+	return err
 }
 
 const waitTimeout = require.Timeout
 
-// tried runs a non-waiting command to completion, retrying while no node responds in time.
-func tried(t *testing.T, run func() *process) (p *process, code int) {
+// poll is like require.Eventually, but slower, for a condition that starts a process.
+func poll(t *testing.T, what string, met func() bool) {
 	t.Helper()
-	require.Eventually(t, "a response", func() bool {
-		p = run()
-		code = p.wait(t)
-		return code != 69
+	require.Eventually(t, what, func() bool {
+		if met() {
+			return true
+		}
+		time.Sleep(100 * time.Millisecond)
+		return false
 	})
-	return p, code
 }
 
+// pace slows a client's loop under -short, to leave the CPU to parallel tests.
+func pace() { time.Sleep(testsize.Pick(0, 50*time.Millisecond)) }
+
 // A process is a child of the test.
-type process struct {
-	cmd  *exec.Cmd
-	out  logtest.Buffer // stdout
-	log  logtest.Buffer // stderr
-	done chan struct{}
-}
+type process struct{ *servers.Process }
 
 func start(t *testing.T, cmd *exec.Cmd) *process {
 	t.Helper()
-	p := &process{cmd: cmd, done: make(chan struct{})}
-	cmd.Stdout, cmd.Stderr = &p.out, &p.log
-	cmd.WaitDelay = time.Second
-	if err := cmd.Start(); err != nil {
-		t.Fatalf("%v: %v", cmd.Args, err)
-	}
-	go func() {
-		defer close(p.done)
-		_ = cmd.Wait() // the exit code is read from ProcessState
-	}()
-	t.Cleanup(p.kill)
-	return p
+	return &process{servers.LaunchCmd(t, cmd)}
 }
-
-func (p *process) signal(s syscall.Signal) { _ = p.cmd.Process.Signal(s) }
 
 // stop sends SIGSTOP and waits until every thread has stopped, which can take a while on a busy
 // host.
 func (p *process) stop(t *testing.T) {
 	t.Helper()
-	p.signal(syscall.SIGSTOP)
+	p.Signal(syscall.SIGSTOP)
 	require.Eventually(t, "the process is stopped", func() bool {
-		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", p.cmd.Process.Pid))
+		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", p.PID()))
 		return err == nil && !slices.ContainsFunc(threads, func(path string) bool {
 			stat, _ := os.ReadFile(path)
 			return !bytes.Contains(stat, []byte(") T ")) // after the name
@@ -109,21 +107,15 @@ func (p *process) stop(t *testing.T) {
 	})
 }
 
-// kill sends SIGKILL and waits for the process to exit.
-func (p *process) kill() {
-	p.signal(syscall.SIGKILL)
-	<-p.done
-}
-
 // wait returns the exit code, or 128+n after signal n.
 func (p *process) wait(t *testing.T) int {
 	t.Helper()
 	select {
-	case <-p.done:
+	case <-p.Exited():
 	case <-time.After(2 * waitTimeout):
-		t.Fatalf("%v does not end; it said:\n%s", p.cmd.Args, p.log.String())
+		t.Fatalf("%v does not end; it said:\n%s", p.Cmd.Args, p.Stderr.String())
 	}
-	status := p.cmd.ProcessState.Sys().(syscall.WaitStatus)
+	status := p.Cmd.ProcessState.Sys().(syscall.WaitStatus)
 	if status.Signaled() {
 		return 128 + int(status.Signal())
 	}
@@ -135,8 +127,8 @@ func (p *process) assertExit(t *testing.T, want int) bool {
 	t.Helper()
 	code := p.wait(t)
 	if code != want {
-		t.Errorf("%q exits with %d, want %d:\n%s%s", p.cmd.Args[1:], code, want, tail(p.out.String(), 30),
-			tail(p.log.String(), 30))
+		t.Errorf("%q exits with %d, want %d:\n%s%s", p.Cmd.Args[1:], code, want, tail(p.Stdout.String(), 30),
+			tail(p.Stderr.String(), 30))
 	}
 	return code == want
 }
@@ -152,22 +144,13 @@ func (p *process) requireExit(t *testing.T, want int) {
 // awaitOutput waits until the process has written text to its standard output.
 func (p *process) awaitOutput(t *testing.T, text string) {
 	t.Helper()
-	require.Eventually(t, "the output has "+text, func() bool { return strings.Contains(p.out.String(), text) })
+	p.Await(t, "the output has "+text, func() bool { return strings.Contains(p.Stdout.String(), text) })
 }
 
 // awaitLog is like awaitOutput, for standard error.
 func (p *process) awaitLog(t *testing.T, text string) {
 	t.Helper()
-	require.Eventually(t, "the log has "+text, func() bool { return strings.Contains(p.log.String(), text) })
-}
-
-func (p *process) running() bool {
-	select {
-	case <-p.done:
-		return false
-	default:
-		return true
-	}
+	p.Await(t, "the log has "+text, func() bool { return strings.Contains(p.Stderr.String(), text) })
 }
 
 // lockd runs one command to completion and returns its output.
@@ -189,6 +172,12 @@ func query(answer any, args ...string) error {
 		return err
 	}
 	return json.Unmarshal([]byte(out), answer)
+}
+
+// mustQuery runs a command with --json once, and stops the test if it fails.
+func mustQuery(t *testing.T, response any, args ...string) {
+	t.Helper()
+	require.NoError(t, json.Unmarshal([]byte(mustLockd(t, append(args, "--json")...)), response))
 }
 
 // status is a subset of `lockd status --json`.
@@ -222,12 +211,6 @@ type lockState struct {
 		Session  string `json:"session"`
 		Position int    `json:"position"`
 	} `json:"waiters"`
-}
-
-// awaitReady waits until a node reports that it is ready.
-func (p *process) awaitReady(t *testing.T) {
-	t.Helper()
-	p.awaitOutput(t, "ready node=")
 }
 
 // mustLockd is like lockd, but stops the test if the command fails.

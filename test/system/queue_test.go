@@ -47,7 +47,10 @@ const interrupted, killed, timedOut = 3, 5, 7
 func TestQueueSurvivesItsWaitersAndItsLeader(t *testing.T) {
 	t.Parallel() // it mostly waits
 	for _, l := range queueTests() {
-		t.Run(l.name, func(t *testing.T) { queueOfTen(t, l) })
+		t.Run(l.name, func(t *testing.T) {
+			t.Parallel()
+			queueOfTen(t, l)
+		})
 	}
 }
 
@@ -61,7 +64,7 @@ func queueOfTen(t *testing.T, l queueTest) {
 	c.awaitHolders("queue", 1)
 
 	waiters := make([]*process, 11)
-	var again func() *process // the one that times out
+	queued := make(map[string]bool) // by session
 	for i := 1; i <= 10; i++ {
 		args := []string{"--ttl", ttl.String()}
 		if i == timedOut {
@@ -69,29 +72,23 @@ func queueOfTen(t *testing.T, l queueTest) {
 		}
 		args = append(append(args, l.flags(i)...), "--", "sh", "-c", fmt.Sprintf("echo %d $(date +%%s%%N) >> %s", i, order))
 		waiters[i] = c.run(args...)
-		if i == timedOut {
-			again = func() *process { return c.run(args...) }
-		}
-		require.Eventually(t, fmt.Sprintf("waiter %d is in the queue", i), func() bool {
-			// The one that times out might have left by the time the next arrives.
-			s := c.show("queue")
-			return len(s.Waiters) >= i || i >= timedOut && len(s.Waiters) >= i-1
+		// The queue's length proves nothing, because the one that times out can leave at any time.
+		poll(t, fmt.Sprintf("waiter %d is in the queue", i), func() bool {
+			before := len(queued)
+			for _, w := range c.show("queue").Waiters {
+				queued[w.Session] = true
+			}
+			return len(queued) > before || !waiters[i].Running()
 		})
 	}
-	code := waiters[timedOut].wait(t)
-	if code == 69 { // no node responded in time
-		waiters[timedOut], code = tried(t, again)
-	}
-	if code != 75 {
-		t.Errorf("the one that times out exits %d, not 75:\n%s", code, waiters[timedOut].log.String())
-	}
-	waiters[interrupted].signal(syscall.SIGINT)
+	waiters[timedOut].assertExit(t, 75)
+	waiters[interrupted].Signal(syscall.SIGINT)
 	waiters[interrupted].assertExit(t, 128+int(syscall.SIGINT))
-	waiters[killed].kill()
+	waiters[killed].Kill()
 	leader := c.leader()
-	leader.kill()
+	leader.Kill()
 	c.leader()
-	require.Eventually(t, "the interrupted one has left the queue",
+	poll(t, "the interrupted one has left the queue",
 		func() bool { return len(c.show("queue").Waiters) <= 8 })
 
 	writeFile(t, release, "")
@@ -112,7 +109,7 @@ func TestKilledWaiterIsSkipped(t *testing.T) {
 	c.awaitWaiters("x", 1)
 	next := c.run("x", "--", "true")
 	c.awaitWaiters("x", 2)
-	dead.kill()
+	dead.Kill()
 	require.Eventually(t, "show to report the waiter", func() bool {
 		return strings.Contains(mustLockd(t, "show", "x", "--endpoints", c.endpoints()), "1. disconnected")
 	})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // holdingRun starts a run that writes its token to a file, and holds the lock until
@@ -28,10 +29,11 @@ func (c *cluster) holdingRun(name, ttl string) (p *process, token uint64, releas
 // All nodes are killed while a lock is held. Afterwards the hold has the same token, and the next
 // token is higher.
 func TestHoldSurvivesRestartOfAllNodes(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t)
 	holder, token, release := c.holdingRun("kept", "30s")
 	before := c.show("kept")
-	c.killAll()
+	c.all().Kill()
 	c.bootAll()
 	c.leader()
 	after := c.show("kept")
@@ -65,8 +67,8 @@ func TestOutageLongerThanTTL(t *testing.T) {
 	require.Eventually(t, "the child runs", func() bool { return fileExists(alive) })
 	next := c.run("outage", "--", "sh", "-c", "date +%s%N > "+granted)
 	c.awaitWaiters("outage", 1)
-	c.killAll()
-	time.Sleep(2 * ttl) // the outage itself
+	c.all().Kill()
+	time.Sleep(testsize.Pick(2*ttl, ttl+time.Second)) // the outage itself
 	holder.assertExit(t, 74)
 	c.bootAll()
 	next.requireExit(t, 0)
@@ -76,7 +78,7 @@ func TestOutageLongerThanTTL(t *testing.T) {
 	}
 	t.Logf("the next was granted %v after the last sign of life of the old holder's child",
 		time.Duration(firstGranted-lastAlive))
-	if s := strings.TrimSpace(holder.log.String()); s != "" {
+	if s := strings.TrimSpace(holder.Stderr.String()); s != "" {
 		t.Logf("the holder said: %s", s)
 	}
 }

@@ -28,8 +28,8 @@ func TestRestoreWhileClientsLive(t *testing.T) {
 	mustLockd(t, "snapshot", "save", backup, "--endpoints", c.endpoints())
 
 	for _, n := range c.nodes {
-		n.kill()
-		require.NoError(t, os.RemoveAll(n.args[3]))
+		n.Kill()
+		require.NoError(t, os.RemoveAll(n.DataDir()))
 	}
 	c.awaitBackup()
 	c.run("--connect-timeout", "1s", "--wait", "1s", "x", "--", "true").assertExit(t, 69)
@@ -50,10 +50,10 @@ func TestRestoreWhileClientsLive(t *testing.T) {
 // awaitBackup bootstraps a new cluster on empty disks, which waits for a backup.
 func (c *cluster) awaitBackup() {
 	c.t.Helper()
-	c.nodes[1].args = append(c.nodes[1].args, "--await-backup") // one of them is enough
+	c.nodes[1].Args = append(c.nodes[1].Args, "--await-backup") // one of them is enough
 	c.bootAll()
-	require.Eventually(c.t, "the new cluster awaits the backup", func() bool {
-		out, err := lockd(c.t.Context(), "status", "--endpoints", c.nodes[0].listen)
+	poll(c.t, "the new cluster awaits the backup", func() bool {
+		out, err := lockd(c.t.Context(), "status", "--endpoints", c.nodes[0].Address)
 		return err == nil && strings.Contains(out, "lockd snapshot restore")
 	})
 }
@@ -74,19 +74,19 @@ func TestLastDisk(t *testing.T) {
 
 	last := c.nodes[0]
 	for _, n := range c.nodes[1:] {
-		n.kill()
+		n.Kill()
 	}
 	if out, err := lockd(t.Context(), "snapshot", "save", backup, "--endpoints", c.endpoints()); err == nil ||
 		!strings.Contains(err.Error(), "no response from n2, n3") {
 		t.Errorf("a backup without a quorum: %v: %s", err, out)
 	}
-	last.kill()
-	if out, err := lockd(t.Context(), "snapshot", "save", "--data-dir", last.dataDir(), backup); err != nil ||
+	last.Kill()
+	if out, err := lockd(t.Context(), "snapshot", "save", "--data-dir", last.DataDir(), backup); err != nil ||
 		!strings.Contains(out, "1 locks held") {
 		t.Fatalf("%v: %s", err, out)
 	}
 	for _, n := range c.nodes {
-		require.NoError(t, os.RemoveAll(n.dataDir()))
+		require.NoError(t, os.RemoveAll(n.DataDir()))
 	}
 	c.awaitBackup()
 	mustLockd(t, "snapshot", "restore", backup, "--endpoints", c.endpoints())

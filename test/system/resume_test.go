@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -32,7 +33,8 @@ func TestResumerProgram(t *testing.T) {
 		return // not running as that program
 	}
 	client, err := lockapi.Open(t.Context(), os.Getenv(resumerURLEnv), lockapi.Options{
-		TTL: 30 * time.Second, SessionFile: os.Getenv(resumerFileEnv), // the next process can be slow to start
+		TTL:         testsize.Pick(30*time.Second, 15*time.Second), // the next process can be slow to start
+		SessionFile: os.Getenv(resumerFileEnv),
 	})
 	require.NoError(t, err)
 	if mode == "begin" {
@@ -83,21 +85,22 @@ func resumeSession(t *testing.T, client *lockapi.Client) {
 
 func resumer(t *testing.T, c *cluster, mode, file string) *process {
 	t.Helper()
-	cmd := exec.Command(os.Args[0], "-test.run=^TestResumerProgram$", "-test.v", "-test.timeout=5m")
+	cmd := exec.Command(os.Args[0], "-test.run=^TestResumerProgram$", "-test.v", "-test.timeout=5m",
+		fmt.Sprint("-test.short=", testing.Short()))
 	cmd.Env = append(os.Environ(), resumerEnv+"="+mode, resumerFileEnv+"="+file, resumerURLEnv+"=lockd://"+c.endpoints())
 	p := start(t, cmd)
 	require.Eventually(t, mode+": the program has its session", func() bool {
-		if !p.running() {
-			t.Fatalf("%s: the program has ended:\n%s", mode, p.out.String())
+		if !p.Running() {
+			t.Fatalf("%s: the program has ended:\n%s", mode, p.Stdout.String())
 		}
-		return strings.Contains(p.out.String(), "session ")
+		return strings.Contains(p.Stdout.String(), "session ")
 	})
 	return p
 }
 
 // linesOf returns the lines with a prefix that a program printed.
 func linesOf(p *process, prefix string) (lines []string) {
-	for line := range strings.Lines(p.out.String()) {
+	for line := range strings.Lines(p.Stdout.String()) {
 		if strings.HasPrefix(line, prefix) {
 			lines = append(lines, strings.TrimSpace(line))
 		}
@@ -119,7 +122,7 @@ func TestResume(t *testing.T) {
 	next := c.run("queued", "--", "sh", "-c", "echo $LOCKD_TOKEN > "+behind)
 	c.awaitWaiters("queued", 2)
 
-	first.kill()
+	first.Kill()
 	second := resumer(t, c, "resume", file)
 	for _, what := range []string{"session ", "holds "} {
 		before, after := strings.Join(linesOf(first, what), "\n"), strings.Join(linesOf(second, what), "\n")
@@ -135,7 +138,7 @@ func TestResume(t *testing.T) {
 	require.Eventually(t, "it is granted what it waited for", func() bool {
 		return len(linesOf(second, "granted queued")) == 1
 	})
-	if fileExists(behind) || !next.running() {
+	if fileExists(behind) || !next.Running() {
 		t.Error("the waiter behind it was granted before it")
 	}
 
@@ -143,13 +146,13 @@ func TestResume(t *testing.T) {
 	writeFile(t, copied, readFile(t, file))
 	third := resumer(t, c, "resume", copied)
 	if code := second.wait(t); code != 0 || len(linesOf(second, "lost, fenced true")) != 1 {
-		t.Errorf("the program whose session was taken over exits %d and says:\n%s", code, second.out.String())
+		t.Errorf("the program whose session was taken over exits %d and says:\n%s", code, second.Stdout.String())
 	}
 	if got := len(linesOf(third, "holds ")); got != 4 {
-		t.Errorf("the last process holds %d grants, not 4:\n%s", got, third.out.String())
+		t.Errorf("the last process holds %d grants, not 4:\n%s", got, third.Stdout.String())
 	}
-	t.Logf("it was\n%sand came back as\n%s", first.out.String(), second.out.String())
-	third.kill()
+	t.Logf("it was\n%sand came back as\n%s", first.Stdout.String(), second.Stdout.String())
+	third.Kill()
 	if code := next.wait(t); code != 0 { // after the dead session's TTL
 		t.Errorf("the waiter behind it exits %d", code)
 	}

@@ -29,9 +29,9 @@ func TestRolledBackSessionEnds(t *testing.T) {
 	first := acquire("first")
 	_, opened := c.postSession("", `{"ttl_ms":3600000}`)
 	renew := "/" + opened.Session + "/renew"
-	c.killAll()
+	c.all().Kill()
 	for _, n := range c.nodes {
-		require.NoError(t, os.CopyFS(filepath.Join(old, n.id), os.DirFS(n.dataDir())))
+		require.NoError(t, os.CopyFS(filepath.Join(old, n.ID), os.DirFS(n.DataDir())))
 	}
 	c.start()
 	forgotten := acquire("second")
@@ -42,10 +42,10 @@ func TestRolledBackSessionEnds(t *testing.T) {
 		t.Errorf("an HTTP renewal gets %d", status)
 	}
 
-	c.killAll()
+	c.all().Kill()
 	for _, n := range c.nodes {
-		require.NoError(t, os.RemoveAll(n.dataDir()))
-		require.NoError(t, os.CopyFS(n.dataDir(), os.DirFS(filepath.Join(old, n.id))))
+		require.NoError(t, os.RemoveAll(n.DataDir()))
+		require.NoError(t, os.CopyFS(n.DataDir(), os.DirFS(filepath.Join(old, n.ID))))
 	}
 	c.start()
 	require.Eventually(t, "the client gives up its lock", func() bool { return forgotten.Context().Err() != nil })
@@ -59,7 +59,7 @@ func TestRolledBackSessionEnds(t *testing.T) {
 
 // postSession sends a request to /v1/sessions or a path below it, always with the same secret.
 func (c *cluster) postSession(path, body string) (status int, response struct{ Session, Stamp string }) {
-	url := "http://" + c.leader().listen + "/v1/sessions" + path
+	url := "http://" + c.leader().Address + "/v1/sessions" + path
 	request, err := http.NewRequestWithContext(c.t.Context(), http.MethodPost, url, strings.NewReader(body))
 	require.NoError(c.t, err)
 	request.Close = true // the node is about to be killed

@@ -25,6 +25,7 @@ import (
 // certificates to the new one, then stop trusting the old one. After each step a node is killed and
 // restarted, to force reconnects. No client sees an error.
 func TestTLSRotation(t *testing.T) {
+	t.Parallel()
 	c := startSecureCluster(t)
 	clientLog := new(logtest.Buffer)
 	backend, err := remote.Open(strings.Split(c.endpoints(), ","),
@@ -52,7 +53,7 @@ func TestTLSRotation(t *testing.T) {
 			return strings.Count(clientLog.String(), loaded) > clientBefore
 		})
 		restarted := c.nodes[steps%len(c.nodes)]
-		restarted.kill()
+		restarted.Kill()
 		restarted.start()
 		steps++
 		t.Logf("%s: %d locks so far", what, stop.taken.Load())
@@ -65,8 +66,8 @@ func TestTLSRotation(t *testing.T) {
 	stop.end()
 
 	old := c.issueClient(t, c.authority, certs.Days(1))
-	if out, err := lockd(t.Context(), "status", "--endpoints", c.endpoints(), "--cert", old.Cert, "--key",
-		old.Key); err == nil {
+	if out, err := lockd(t.Context(), "status", "--endpoints", c.endpoints(), "--ca", c.client.CA,
+		"--cert", old.Cert, "--key", old.Key); err == nil {
 		t.Errorf("a client of the old CA got in: %s", out)
 	}
 }
@@ -75,7 +76,7 @@ func TestTLSRotation(t *testing.T) {
 func (c *secureCluster) replace(t *testing.T, by *certs.CA) {
 	t.Helper()
 	for _, n := range c.nodes {
-		moveOver(t, c.issueNode(t, by, n.id, certs.Days(1)), c.files[n.id])
+		moveOver(t, c.issueNode(t, by, n.ID, certs.Days(1)), c.files[n.ID])
 	}
 	moveOver(t, c.issueClient(t, by, certs.Days(1)), c.client)
 }
@@ -127,6 +128,7 @@ func loadLocks(t *testing.T, b backend.Backend) *load {
 					return
 				}
 				l.taken.Add(1)
+				pace()
 			}
 		})
 	}

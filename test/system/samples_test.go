@@ -117,7 +117,7 @@ func TestSamples(t *testing.T) {
 	t.Parallel()
 	dir := sampleDirectory(t)
 	plain, secure := startNode(t), startTokenNode(t, dir)
-	mustLockd(t, "hold", "deploy", "--endpoints", plain.listen)
+	mustLockd(t, "hold", "deploy", "--endpoints", plain.Address)
 	var writes atomic.Int32
 	storage := httptest.NewServer(fence.Handler(
 		http.HandlerFunc(func(http.ResponseWriter, *http.Request) { writes.Add(1) }),
@@ -127,11 +127,11 @@ func TestSamples(t *testing.T) {
 	run := func(what, want string, command ...string) {
 		cmd := exec.Command(command[0], command[1:]...)
 		cmd.Dir = dir
-		cmd.Env = append(os.Environ(), "LOCKD_ENDPOINTS="+plain.listen,
+		cmd.Env = append(os.Environ(), "LOCKD_ENDPOINTS="+plain.Address,
 			"PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"))
 		p := start(t, cmd)
-		if !p.assertExit(t, 0) || !strings.Contains(p.out.String(), want) {
-			t.Errorf("%s, with %s: want %q in\n%s", what, command[0], want, p.out.String())
+		if !p.assertExit(t, 0) || !strings.Contains(p.Stdout.String(), want) {
+			t.Errorf("%s, with %s: want %q in\n%s", what, command[0], want, p.Stdout.String())
 		}
 	}
 	runScripts := func(what, want string, code map[string]string) {
@@ -139,7 +139,7 @@ func TestSamples(t *testing.T) {
 		run(what, want, "node", "--input-type=module", "-e",
 			"const work = async () => console.log('working');\n"+code["js"])
 	}
-	page := strings.NewReplacer("10.0.0.1:7600", secure.listen, "http://storage", storage.URL).
+	page := strings.NewReplacer("10.0.0.1:7600", secure.Address, "http://storage", storage.URL).
 		Replace(readFile(t, "../../docs/guide/tasks.md"))
 	tasks := completeTasks(t, page)
 	program := buildGoSamples(t, tasks)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
@@ -19,7 +20,7 @@ import (
 // never end. Each gets its session and its lock.
 func TestManySessionsOfOneProcess(t *testing.T) {
 	t.Parallel()
-	const n = 34_000
+	n := testsize.Pick(34_000, 3_000)
 	c := startCluster(t)
 	backend, err := remote.Open(strings.Split(c.endpoints(), ","), remote.Options{})
 	require.NoError(t, err)

@@ -28,6 +28,7 @@ func elapsed(span string) func() bool {
 // A fatal signal ends a waiting `lockd run`, stopped or not, without a core dump, and removes it
 // from the queue. Non-fatal signals do not.
 func TestSignalsWhileWaiting(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t)
 	holder, _, release := c.holdingRun("waited-for", "10s")
 	// Use a separate process group: SIGTSTP does not stop a process in an orphaned group, and a
@@ -44,19 +45,19 @@ func TestSignalsWhileWaiting(t *testing.T) {
 		for _, stopped := range []bool{false, true} {
 			p := waiting()
 			if stopped {
-				p.signal(unix.SIGTSTP)
+				p.Signal(unix.SIGTSTP)
 				require.Eventually(t, "it is stopped", func() bool {
-					return strings.Contains(readFile(t, fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid)), ") T ")
+					return strings.Contains(readFile(t, fmt.Sprintf("/proc/%d/stat", p.PID())), ") T ")
 				})
 			}
-			p.signal(sig)
-			p.signal(unix.SIGCONT)
+			p.Signal(sig)
+			p.Signal(unix.SIGCONT)
 			code := p.wait(t)
-			status := p.cmd.ProcessState.Sys().(syscall.WaitStatus)
+			status := p.Cmd.ProcessState.Sys().(syscall.WaitStatus)
 			if code != 128+int(sig) || !status.Signaled() || status.CoreDump() {
-				t.Errorf("%s, stopped %v: exit %d, %v", unix.SignalName(sig), stopped, code, p.cmd.ProcessState)
+				t.Errorf("%s, stopped %v: exit %d, %v", unix.SignalName(sig), stopped, code, p.Cmd.ProcessState)
 			}
-			if text := p.log.String(); text != "" {
+			if text := p.Stderr.String(); text != "" {
 				t.Errorf("%s: it says\n%s", unix.SignalName(sig), tail(text, 5))
 			}
 			if w := c.show("waited-for").Waiters; len(w) != 0 {
@@ -65,8 +66,8 @@ func TestSignalsWhileWaiting(t *testing.T) {
 		}
 	}
 	p := waiting()
-	p.signal(unix.SIGWINCH)
-	p.signal(unix.SIGCONT)
+	p.Signal(unix.SIGWINCH)
+	p.Signal(unix.SIGCONT)
 	release()
 	p.assertExit(t, 1)
 	holder.wait(t)
@@ -75,15 +76,15 @@ func TestSignalsWhileWaiting(t *testing.T) {
 // A runner loses the lock for a command that it lacks permission to kill. It warns that the command
 // might still be running, and does not wait for it.
 func TestSetUIDLoss(t *testing.T) {
-	t.Setenv(roundsEnv, "1")
-	runRounds(t, func(r *overlapRound) {
+	t.Parallel()
+	runRounds(t, 1, func(r *overlapRound) {
 		holder := r.runAs(unprivileged, shortTTL)
 		command := r.command()
 		defer unix.Kill(-command, unix.SIGKILL)
-		r.c.signalAll(unix.SIGSTOP)
+		r.c.all().Signal(unix.SIGSTOP)
 		code := holder.wait(r.T)
-		r.c.signalAll(unix.SIGCONT)
-		if text := holder.log.String(); code != 74 || !strings.Contains(text, "MAY STILL RUN") {
+		r.c.all().Signal(unix.SIGCONT)
+		if text := holder.Stderr.String(); code != 74 || !strings.Contains(text, "MAY STILL RUN") {
 			r.Errorf("exit %d:\n%s", code, text)
 		}
 		if err := unix.Kill(command, 0); err != nil {

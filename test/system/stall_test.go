@@ -16,7 +16,7 @@ func TestSharedDiskStalls(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c, d := prepareCluster(t), newDisk(t)
 	for _, n := range c.nodes {
-		n.flag("--data-dir", filepath.Join(d.dir, n.id))
+		n.SetFlag("--data-dir", filepath.Join(d.dir, n.ID))
 	}
 	c.start()
 	w := startLongWorkload(t, c)
@@ -27,10 +27,10 @@ func TestSharedDiskStalls(t *testing.T) {
 	w.grants(50)
 	running := 0
 	for _, n := range c.nodes {
-		if n.running() {
+		if n.Running() {
 			running++
 		} else {
-			t.Logf("%s said at the end:\n%s", n.id, tail(n.log.String(), 5))
+			t.Logf("%s said at the end:\n%s", n.ID, tail(n.Stderr.String(), 5))
 		}
 	}
 	if running < len(c.nodes) {

@@ -56,19 +56,19 @@ func (p *stuckPipe) fill(t *testing.T) {
 func TestLeaderWithAStuckLog(t *testing.T) {
 	c := prepareCluster(t)
 	stuck, pipe := c.nodes[0], newStuckPipe(t)
-	stuck.prefix = pipe.prefix()
+	stuck.Prefix = pipe.prefix()
 	c.start()
 	lead := func(n *node) {
-		require.Eventually(t, n.id+" leads", func() bool {
-			_, _ = lockd(t.Context(), "members", "transfer", "--to", n.id, "--endpoints", c.endpoints())
-			return c.leader() == n
-		})
+		if c.leader() != n {
+			mustLockd(t, "members", "transfer", "--to", n.ID, "--endpoints", c.endpoints())
+		}
+		require.Eventually(t, n.ID+" leads", func() bool { return c.leader() == n })
 	}
 	lead(c.nodes[1])
 	pipe.fill(t)
 	lead(stuck)
 	c.run("--wait", "20s", "x", "--", "true").assertExit(t, 0)
-	stuck.signal(syscall.SIGTERM)
+	stuck.Signal(syscall.SIGTERM)
 	stuck.assertExit(t, 0)
 }
 
@@ -88,7 +88,7 @@ func TestRunnerWithAStuckLog(t *testing.T) {
 	})
 	command, err := strconv.Atoi(strings.TrimSpace(readFile(t, pid)))
 	require.NoError(t, err)
-	threads, _ := filepath.Glob("/proc/" + strconv.Itoa(runner.cmd.Process.Pid) + "/task/*/children")
+	threads, _ := filepath.Glob("/proc/" + strconv.Itoa(runner.PID()) + "/task/*/children")
 	for _, thread := range threads {
 		children, _ := os.ReadFile(thread)
 		for _, child := range strings.Fields(string(children)) {
@@ -98,8 +98,8 @@ func TestRunnerWithAStuckLog(t *testing.T) {
 		}
 	}
 	for _, n := range c.nodes {
-		n.signal(syscall.SIGSTOP)
-		defer n.signal(syscall.SIGCONT)
+		n.Signal(syscall.SIGSTOP)
+		defer n.Signal(syscall.SIGCONT)
 	}
 	runner.assertExit(t, 74)
 	assert.ErrorIs(t, unix.Kill(command, 0), unix.ESRCH, "the command still runs")

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/testing/installed"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
@@ -30,21 +31,31 @@ func tlsArgs(f certs.Files) []string {
 	return []string{"--tls-ca", f.CA, "--tls-cert", f.Cert, "--tls-key", f.Key}
 }
 
-// startSecureCluster starts three nodes with TLS, and puts the CA and a client certificate in the
-// environment.
+func clientArgs(f certs.Files) []string {
+	return []string{"--ca", f.CA, "--cert", f.Cert, "--key", f.Key}
+}
+
+func clientEnv(f certs.Files) []string {
+	return []string{"LOCKD_CA=" + f.CA, "LOCKD_CERT=" + f.Cert, "LOCKD_KEY=" + f.Key}
+}
+
+// startSecureCluster starts three nodes with TLS.
 func startSecureCluster(t *testing.T) *secureCluster {
 	t.Helper()
 	c := &secureCluster{authority: newCA(t), key: filepath.Join(t.TempDir(), "key"), files: map[string]certs.Files{}}
 	writeFile(t, c.key, clusterKey)
 	c.cluster = prepareCluster(t, "--gossip-key-file", c.key)
 	for _, n := range c.nodes {
-		c.files[n.id] = c.issueNode(t, c.authority, n.id, certs.Days(1))
-		n.args = append(n.args, tlsArgs(c.files[n.id])...)
+		c.files[n.ID] = c.issueNode(t, c.authority, n.ID, certs.Days(1))
+		n.Args = append(n.Args, tlsArgs(c.files[n.ID])...)
 	}
 	c.client = c.issueClient(t, c.authority, certs.Days(1))
-	t.Setenv("LOCKD_CA", c.client.CA)
-	t.Setenv("LOCKD_CERT", c.client.Cert)
-	t.Setenv("LOCKD_KEY", c.client.Key)
+	for _, n := range c.nodes {
+		n.Get = func(ctx context.Context, path string) ([]byte, error) {
+			return exec.CommandContext(ctx, "curl", "-sf", "--cacert", c.client.CA, "--cert", c.client.Cert,
+				"--key", c.client.Key, "https://"+n.Address+path).Output()
+		}
+	}
 	c.start()
 	return c
 }
@@ -85,6 +96,7 @@ var (
 // detect the problem itself, it does not start; otherwise the members reject it. Either way it logs
 // the cause.
 func TestTLSRefusesNodes(t *testing.T) {
+	t.Parallel()
 	c := startSecureCluster(t)
 	another := newCA(t)
 	right := c.issueNode(t, c.authority, "n4", certs.Days(1))
@@ -125,8 +137,8 @@ func TestTLSRefusesNodes(t *testing.T) {
 			if !row.starts {
 				fourth.assertExit(t, 64)
 			}
-			require.Eventually(t, "it says "+row.says, func() bool { return strings.Contains(fourth.log.String(), row.says) })
-			s := statusOf(t, c.endpoints())
+			require.Eventually(t, "it says "+row.says, func() bool { return strings.Contains(fourth.Stderr.String(), row.says) })
+			s := statusOf(t, c.endpoints(), clientArgs(c.client)...)
 			if len(s.Nodes) != 3 {
 				t.Error(s.Nodes)
 			}
@@ -145,17 +157,18 @@ func bothCAs(t *testing.T, a, b *certs.CA) string {
 // Clients of every protocol can connect with the cluster's CA. Misconfigured clients get an error
 // that names the problem.
 func TestTLSClients(t *testing.T) {
+	t.Parallel()
 	c := startSecureCluster(t)
 	another := newCA(t)
 	foreign := c.issueClient(t, another, certs.Days(1))
-	at := c.nodes[1].listen
+	at := c.nodes[1].Address
 	host, port, _ := strings.Cut(at, ":")
-	clientArgs := func(f certs.Files) []string { return []string{"--ca", f.CA, "--cert", f.Cert, "--key", f.Key} }
 	status := []string{binary, "status", "--endpoints", at}
 	lockd := func(more ...string) []string { return append(append([]string{}, status...), more...) }
 	old, early := c.issueClient(t, c.authority, expired), c.issueClient(t, c.authority, notValid)
 	curl := []string{"curl", "-sS", "--cacert", c.client.CA, "https://" + at + "/v1/status"}
 	redis := []string{"redis-cli", "--tls", "--cacert", c.client.CA, "-h", host, "-p", port}
+	etcdctl := installed.Etcd("etcdctl")
 	certificate := []string{"--cert", c.client.Cert, "--key", c.client.Key}
 	for _, row := range []struct {
 		what    string
@@ -169,7 +182,7 @@ func TestTLSClients(t *testing.T) {
 			c.client.Cert + "&key=" + c.client.Key}, "leader", false},
 		{"curl", slices.Concat(curl, certificate), `"leader"`, false},
 		{"redis-cli", slices.Concat(redis, certificate, []string{"set", "r", "1", "nx", "px", "60000"}), "OK", false},
-		{"etcdctl", []string{"etcdctl", "--cacert", c.client.CA, "--cert", c.client.Cert, "--key", c.client.Key,
+		{"etcdctl", []string{etcdctl, "--cacert", c.client.CA, "--cert", c.client.Cert, "--key", c.client.Key,
 			"--endpoints", "https://" + at, "lease", "grant", "60"}, "granted", false},
 
 		{"lockd without a certificate", append([]string{"env", "-u", "LOCKD_CERT", "-u", "LOCKD_KEY"}, status...),
@@ -180,7 +193,7 @@ func TestTLSClients(t *testing.T) {
 			"this port needs TLS", true},
 		{"curl in plaintext", []string{"curl", "-sS", "http://" + at + "/v1/status"}, "this port needs TLS", false},
 		{"redis-cli in plaintext", []string{"redis-cli", "-h", host, "-p", port, "ping"}, "this port needs TLS", false},
-		{"etcdctl in plaintext", []string{"etcdctl", "--endpoints", "http://" + at, "lease", "grant", "60"},
+		{"etcdctl in plaintext", []string{etcdctl, "--endpoints", "http://" + at, "lease", "grant", "60"},
 			"this port needs TLS", true},
 		{"another CA's certificate", lockd("--cert", foreign.Cert, "--key", foreign.Key), "does not trust the CA", true},
 		{"another CA", lockd("--ca", foreign.CA), "unknown authority", true},
@@ -191,7 +204,7 @@ func TestTLSClients(t *testing.T) {
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 		cmd := exec.CommandContext(ctx, row.command[0], row.command[1:]...)
-		cmd.Env = append(cmd.Environ(), "ETCDCTL_API=3")
+		cmd.Env = slices.Concat(cmd.Environ(), clientEnv(c.client), []string{"ETCDCTL_API=3"})
 		out, err := cmd.CombinedOutput()
 		cancel()
 		if !strings.Contains(string(out), row.says) || (err != nil) != row.fails {

@@ -30,14 +30,13 @@ func TestLocalLocksSurviveTmpfiles(t *testing.T) {
 		return start(t, exec.Command(binary, append([]string{"run", "--backend", "local://" + dir}, args...)...))
 	}
 	holder := run("x", "--", "sh", "-c", "echo holds; exec sleep 1000")
-	require.Eventually(t, "it holds", func() bool { return holder.out.String() != "" || !holder.running() })
+	require.Eventually(t, "it holds", func() bool { return holder.Stdout.String() != "" || !holder.Running() })
 	clean(t, filepath.Dir(dir))
-	if p, code := tried(t, func() *process {
-		return run("--wait", "0", "x", "--", "true")
-	}); code != 75 || !holder.running() {
-		t.Errorf("code %d while the lock is held: %s\nthe holder: %s", code, p.log.String(), holder.log.String())
+	p := run("--wait", "0", "x", "--", "true")
+	if code := p.wait(t); code != 75 || !holder.Running() {
+		t.Errorf("code %d while the lock is held: %s\nthe holder: %s", code, p.Stderr.String(), holder.Stderr.String())
 	}
-	holder.kill()
+	holder.Kill()
 	logs, err := filepath.Glob(filepath.Join(dir, "log.*"))
 	if err != nil || len(logs) != 1 {
 		t.Fatal(logs, err)
@@ -59,7 +58,7 @@ func TestLocalLocksInAPrivateTmp(t *testing.T) {
 		args := append(before, binary, "run", "--backend", "local://"+tmp+"/locks", "x", "--", "true")
 		p := start(t, exec.Command(args[0], args[1:]...))
 		p.assertExit(t, 0)
-		return p.log.String()
+		return p.Stderr.String()
 	}
 	if log := run("unshare", "-m", "sh", "-c", `mount --bind "$0" "$1"; shift; exec "$@"`, own,
 		tmp); !strings.Contains(log, "warning: "+tmp+"/locks: only this systemd service") {

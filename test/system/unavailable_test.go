@@ -33,7 +33,7 @@ func TestUnavailableIsNotHeld(t *testing.T) {
 	waits := c.run("--wait", "20s", "held", "--", "true")
 	c.awaitWaiters("held", 1)
 
-	c.signalAll(syscall.SIGSTOP)
+	c.all().Signal(syscall.SIGSTOP)
 	<-held.Context().Done()
 	for _, name := range []string{"job", "held"} {
 		for call, acquire := range map[string]func(context.Context) (*lockapi.Grant, error){
@@ -49,25 +49,23 @@ func TestUnavailableIsNotHeld(t *testing.T) {
 		}
 	}
 	for _, p := range []*process{c.run("--connect-timeout", "1s", "--wait", "0", "job", "--", "true"), waits} {
-		if code := p.wait(t); code != 69 || strings.Contains(p.log.String(), "held by another") {
-			t.Errorf("%v exits with %d: %s", p.cmd.Args[3:], code, p.log.String())
+		if code := p.wait(t); code != 69 || strings.Contains(p.Stderr.String(), "held by another") {
+			t.Errorf("%v exits with %d: %s", p.Cmd.Args[3:], code, p.Stderr.String())
 		}
 	}
-	c.nodes[0].signal(syscall.SIGCONT) // it responds, but has no leader
+	c.nodes[0].Signal(syscall.SIGCONT) // it responds, but has no leader
 	if status, answer := curl(t, c.nodes[0], "/v1/locks/job/acquire", `{"max_hold_ms":60000}`); status != "503" &&
 		status != "504" {
 		t.Errorf("over HTTP: %s %v", status, answer)
 	}
 
-	c.signalAll(syscall.SIGCONT)
+	c.all().Signal(syscall.SIGCONT)
 	timed, cancel := context.WithTimeout(t.Context(), waitTimeout) // so that the logs are shown if nodes have exited
 	defer cancel()
 	grant, err := client.Mutex("job").Acquire(timed)
 	require.NoError(t, err)
 	_, err = client.Mutex("job").TryAcquire(t.Context())
 	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "a lock that is held")
-	if p, code := tried(t, func() *process { return c.run("--wait", "0", "job", "--", "true") }); code != 75 {
-		t.Errorf("a lock that is held: %s", p.log.String())
-	}
+	c.run("--wait", "0", "job", "--", "true").assertExit(t, 75)
 	assert.NoError(t, grant.Release(t.Context()))
 }

@@ -14,8 +14,8 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/testing/oldbuild"
-	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -23,7 +23,7 @@ import (
 func (n *node) change(program string) {
 	n.t.Helper()
 	n.terminate()
-	n.program = program
+	n.Program = program
 	n.start()
 }
 
@@ -37,7 +37,8 @@ func workers(t *testing.T, url string, programs ...string) (runs func() int, sto
 	var all []*process
 	for i := range 4 {
 		script := `while [ ! -e $D/stop ]; do "$0" run --backend ` + url +
-			` counter -- sh -c 'echo $LOCKD_TOKEN >> $D/tokens; ` + increment("n") + `' || exit 1; done`
+			` counter -- sh -c 'echo $LOCKD_TOKEN >> $D/tokens; ` + increment("n") + `' || exit 1; ` +
+			testsize.Pick("", "sleep 0.2; ") + "done"
 		cmd := exec.Command("sh", "-c", script, programs[i%len(programs)])
 		cmd.Env = append(os.Environ(), "D="+dir)
 		all = append(all, start(t, cmd))
@@ -83,11 +84,11 @@ func useSecondLevel(t *testing.T, url string) error {
 // and finalized, while old and new clients work. No client fails, and one lock stays held
 // throughout. Afterwards the frozen build is rejected, and says why.
 func TestRollingUpgrade(t *testing.T) {
-	t.Parallel()
 	first, next := oldbuild.Frozen(t), binary
+	t.Parallel()
 	c := prepareCluster(t, "--snapshot-interval", "1s", "--trailing-logs", "16")
 	for _, n := range c.nodes {
-		n.program = first
+		n.Program = first
 	}
 	c.start()
 	holder, token, release := c.holdingRun("kept", "30s")
@@ -97,7 +98,7 @@ func TestRollingUpgrade(t *testing.T) {
 		for _, n := range c.nodes {
 			before := runs()
 			n.change(program)
-			require.Eventually(t, fmt.Sprintf("work continues with %s as %s", n.id, program),
+			require.Eventually(t, fmt.Sprintf("work continues with %s as %s", n.ID, program),
 				func() bool { return runs() > before+4 })
 		}
 	}
@@ -106,7 +107,7 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 	last := c.nodes[2]
 	last.change(first)
-	if out, err := lockd(t.Context(), "upgrade", "finalize", "--endpoints", c.nodes[0].listen); err == nil ||
+	if out, err := lockd(t.Context(), "upgrade", "finalize", "--endpoints", c.nodes[0].Address); err == nil ||
 		!strings.Contains(err.Error(), fmt.Sprintf("n3 runs a build that only supports level %d", fsm.LevelFirst)) {
 		t.Errorf("finalize with an older node: %v\n%s", err, out)
 	}
@@ -126,21 +127,21 @@ func TestRollingUpgrade(t *testing.T) {
 	if err := useSecondLevel(t, url); err != nil {
 		t.Errorf("a feature of the new level, after finalize: %v", err)
 	}
-	last.signal(syscall.SIGTERM)
+	last.Signal(syscall.SIGTERM)
 	last.wait(t)
-	last.program = first
+	last.Program = first
 	last.boot()
 	if last.wait(t) == 0 {
-		t.Errorf("an older node keeps running:\n%s", tail(last.log.String(), 30))
+		t.Errorf("an older node keeps running:\n%s", tail(last.Stderr.String(), 30))
 	}
-	last.program = next
+	last.Program = next
 	last.start()
-	address := porttest.Address(t)
-	empty := start(t, exec.Command(first, "serve", "--node-id", "n4", "--data-dir", filepath.Join(t.TempDir(), "n4"),
-		"--listen", address, "--join", c.endpoints()))
-	if code := empty.wait(t); code != 70 || !strings.Contains(empty.log.String(),
+	empty := c.prepare("n4")
+	empty.Program = first
+	empty.boot()
+	if code := empty.wait(t); code != 70 || !strings.Contains(empty.Stderr.String(),
 		fmt.Sprintf("this build of lockd only supports level %d: install", fsm.LevelFirst)) {
-		t.Errorf("a new node of the first build exits %d:\n%s", code, tail(empty.log.String(), 30))
+		t.Errorf("a new node of the first build exits %d:\n%s", code, tail(empty.Stderr.String(), 30))
 	}
 	stop()
 	if held := c.show("kept").Holders; len(held) != 1 || number(t, held[0].Token) != token {
@@ -152,20 +153,20 @@ func TestRollingUpgrade(t *testing.T) {
 
 // A cluster of this build restores a backup that the frozen build saved from its own cluster.
 func TestRestoreBackupOfFrozenBuild(t *testing.T) {
-	t.Parallel()
 	first, c := oldbuild.Frozen(t), prepareCluster(t)
+	t.Parallel()
 	for _, n := range c.nodes {
-		n.program = first
+		n.Program = first
 	}
 	c.start()
 	holder, before, _ := c.holdingRun("x", "30s")
 	backup := filepath.Join(t.TempDir(), "backup")
 	require.Command(t, first, "snapshot", "save", backup, "--endpoints", c.endpoints())
-	holder.kill()
+	holder.Kill()
 	for _, n := range c.nodes {
-		n.kill()
-		n.program = binary
-		require.NoError(t, os.RemoveAll(n.dataDir()))
+		n.Kill()
+		n.Program = binary
+		require.NoError(t, os.RemoveAll(n.DataDir()))
 	}
 	c.awaitBackup()
 	restore := []string{"snapshot", "restore", backup, "--clients-stopped", "--endpoints", c.endpoints()}
@@ -179,8 +180,8 @@ func TestRestoreBackupOfFrozenBuild(t *testing.T) {
 // Both builds share a local:// directory that the frozen build has started. The frozen build stays
 // out of one that this build has started, and does not damage it.
 func TestLocalDirectoryOfTwoBuilds(t *testing.T) {
-	t.Parallel()
 	first, url := oldbuild.Frozen(t), "local://"+t.TempDir()
+	t.Parallel()
 	require.Command(t, first, "run", "--backend", url, "x", "--", "true")
 	runs, stop := workers(t, url, binary, first)
 	require.Eventually(t, "both builds to work", func() bool { return runs() > 20 })

@@ -81,7 +81,7 @@ func (w *week) sleepUntil(day int, at time.Duration) {
 func TestWeek(t *testing.T) {
 	first, c := oldbuild.Frozen(t), prepareCluster(t)
 	for _, n := range c.nodes {
-		n.program = first
+		n.Program = first
 	}
 	c.start()
 	w := &week{cluster: c, dir: t.TempDir(), list: c.endpoints(), began: time.Now(), exits: map[int]int{}}
@@ -195,14 +195,14 @@ func (w *week) operate(day int) {
 		w.sleepUntil(day, nightOf(7)-time.Minute)
 		leader.stop(w.t)
 		w.sleepUntil(day, nightOf(9))
-		leader.kill()
+		leader.Kill()
 		leader.start()
 	case 6:
 		ctl("hold", "deploy/", "--recursive", "--for", scaled(20*time.Hour).String(), "--as", "anna", "--why", "release",
 			"--hold-key", "week")
 	case 7: // all nodes are down for the first ticks
 		w.sleepUntil(day, nightOf(0)-time.Minute)
-		w.killAll()
+		w.all().Kill()
 		w.sleepUntil(day, nightOf(1))
 		w.start()
 	}

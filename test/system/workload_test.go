@@ -13,13 +13,13 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
-const (
-	shells = 8
-	rounds = 15
-	runs   = shells * rounds
-)
+const shells = 8
+
+func runsPerShell() int { return testsize.Pick(15, 5) }
+func runsTotal() int    { return shells * runsPerShell() }
 
 // workloads run shells that use `lockd run`, and check what they leave behind.
 var workloads = []struct {
@@ -45,8 +45,9 @@ func runShells(t *testing.T, try trial, dir string, jobs func(shell, round int) 
 	var all []*process
 	for s := range shells {
 		var script strings.Builder
-		for r := range rounds {
+		for r := range runsPerShell() {
 			j := jobs(s, r)
+			j.command += testsize.Pick("", "; sleep 0.1") // so that a few runs still span the faults
 			fmt.Fprintf(&script, "\"$0\" run $REACH %s -- sh -c '%s; echo %d >> $D/runs' || exit 1\n", j.locks, j.command, s)
 		}
 		cmd := exec.Command("sh", "-c", script.String(), binary)
@@ -57,10 +58,10 @@ func runShells(t *testing.T, try trial, dir string, jobs func(shell, round int) 
 	for _, p := range all {
 		p.assertExit(t, 0)
 	}
-	if n := strings.Count(readFile(t, filepath.Join(dir, "runs")), "\n"); n != runs {
-		t.Errorf("%d runs, not %d", n, runs)
+	if n := strings.Count(readFile(t, filepath.Join(dir, "runs")), "\n"); n != runsTotal() {
+		t.Errorf("%d runs, not %d", n, runsTotal())
 	}
-	t.Logf("%d runs in %v", runs, time.Since(started).Round(time.Millisecond))
+	t.Logf("%d runs in %v", runsTotal(), time.Since(started).Round(time.Millisecond))
 }
 
 // increment returns a command that increments the number in each of the files.
@@ -82,13 +83,13 @@ func wantNumber(t *testing.T, file string, want int) {
 	}
 }
 
-// Eight shells each increment a number 15 times. No increment is lost.
+// Eight shells each increment a number repeatedly. No increment is lost.
 func exclusive(t *testing.T, try trial) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "n")
 	writeFile(t, file, "0\n")
 	runShells(t, try, dir, func(int, int) job { return job{"counter", increment("n")} })
-	wantNumber(t, file, runs)
+	wantNumber(t, file, runsTotal())
 }
 
 // About half of the runs increment two counters in sequence, and the rest compare them under a
@@ -117,7 +118,7 @@ func readersAmongWriters(t *testing.T, try trial) {
 			most, often = max(most, n), often+1
 		}
 	}
-	t.Logf("readers met other readers %d times of %d, at most %d together", often, runs-writes, most)
+	t.Logf("readers met other readers %d times of %d, at most %d together", often, runsTotal()-writes, most)
 	if often == 0 {
 		t.Error("no reader ever met another: the lock was not shared")
 	}
@@ -158,7 +159,7 @@ func severalNames(t *testing.T, try trial) {
 	}
 	of := func(shell, round int) []string { return sets[(7*shell+round)%len(sets)] }
 	for s := range shells {
-		for r := range rounds {
+		for r := range runsPerShell() {
 			for _, name := range of(s, r) {
 				want[name]++
 			}

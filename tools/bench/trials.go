@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/loadgen"
+	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
 
@@ -142,7 +143,7 @@ func heldMemory(ctx context.Context, b *build) ([]float64, error) {
 	if err := loadgen.Parallel(heldClients, func(i int) error { return hold(ctx, leader.Address, i) }); err != nil {
 		return nil, fmt.Errorf("holding %d locks: %w", heldLocks, err)
 	}
-	text, err := harness.Get(ctx, "http://"+leader.Spare+"/debug/pprof/heap?gc=1&debug=1")
+	text, err := launcher.Get(ctx, "http://"+leader.Spare+"/debug/pprof/heap?gc=1&debug=1")
 	if err != nil {
 		return nil, err
 	}

@@ -6,15 +6,16 @@ package main
 
 import (
 	"bufio"
-	"encoding/json"
+	"context"
 	"fmt"
 	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync"
 	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/launcher"
 )
 
 // report is the command that must not run concurrently with itself.
@@ -24,7 +25,7 @@ const report = "#!/bin/sh\necho \"report with token $LOCKD_TOKEN\"\nsleep 5\nech
 type recorder struct {
 	dir   string
 	env   []string
-	nodes map[string]*exec.Cmd
+	nodes launcher.Cluster
 	began time.Time
 
 	mu    sync.Mutex
@@ -48,9 +49,9 @@ func main() {
 	dir, err := os.MkdirTemp("", "recording")
 	check(err)
 	defer os.RemoveAll(dir)
-	s := &recorder{dir: dir, nodes: make(map[string]*exec.Cmd)}
-	defer s.close()
+	s := &recorder{dir: dir}
 	s.open(program)
+	defer s.nodes.Kill()
 	s.play()
 	check(draw(os.Stdout, s.lines))
 }
@@ -61,7 +62,7 @@ func check(err error) {
 	}
 }
 
-// open starts three nodes, and waits for a leader.
+// open starts three nodes.
 func (s *recorder) open(program string) {
 	check(os.Symlink(program, filepath.Join(s.dir, "lockd")))
 	check(os.WriteFile(filepath.Join(s.dir, "report.sh"), []byte(report), 0o755))
@@ -69,37 +70,9 @@ func (s *recorder) open(program string) {
 	for i := range 3 {
 		addresses = append(addresses, fmt.Sprintf("127.0.0.1:%d", 7660+10*i))
 	}
-	all := strings.Join(addresses, ",")
-	for i, address := range addresses {
-		id := fmt.Sprint("n", i+1)
-		node := exec.Command(program, "serve", "--node-id", id, "--data-dir", filepath.Join(s.dir, id), "--listen", address,
-			"--join", all, "--bootstrap-expect", "3")
-		check(node.Start())
-		s.nodes[id] = node
-	}
-	s.env = append(os.Environ(), "LOCKD_ENDPOINTS="+all, "PATH="+s.dir+":"+os.Getenv("PATH"))
-	for s.leader() == "" {
-		time.Sleep(100 * time.Millisecond)
-	}
-}
-
-func (s *recorder) close() {
-	for _, node := range s.nodes {
-		_ = node.Process.Kill()
-		_ = node.Wait()
-	}
-}
-
-func (s *recorder) leader() string {
-	var status struct{ Leader string }
-	out, err := s.shell("lockd status --json").Output()
-	if err == nil {
-		err = json.Unmarshal(out, &status)
-	}
-	if err != nil {
-		return ""
-	}
-	return status.Leader
+	s.nodes = launcher.NewCluster(program, s.dir, addresses)
+	check(s.nodes.Start())
+	s.env = append(os.Environ(), "LOCKD_ENDPOINTS="+s.nodes.Endpoints(), "PATH="+s.dir+":"+os.Getenv("PATH"))
 }
 
 func (s *recorder) shell(command string) *exec.Cmd {
@@ -110,15 +83,17 @@ func (s *recorder) shell(command string) *exec.Cmd {
 
 // play runs the scenario.
 func (s *recorder) play() {
-	leader := s.leader()
-	s.env = append(s.env, fmt.Sprint("LEADER=", s.nodes[leader].Process.Pid))
+	i, err := s.nodes.AwaitLeader(context.Background())
+	check(err)
+	leader := s.nodes[i]
+	s.env = append(s.env, fmt.Sprint("LEADER=", leader.Latest().PID()))
 	s.began = time.Now()
 	var reports sync.WaitGroup
 	for terminal := range 2 {
 		reports.Go(func() { s.run(terminal, "lockd run nightly -- ./report.sh") })
 		time.Sleep(time.Second)
 	}
-	for _, command := range []string{"lockd show nightly", "kill -9 $LEADER   # " + leader + " leads the cluster",
+	for _, command := range []string{"lockd show nightly", "kill -9 $LEADER   # " + leader.ID + " leads the cluster",
 		"lockd show nightly"} {
 		s.run(2, command)
 		time.Sleep(1200 * time.Millisecond)

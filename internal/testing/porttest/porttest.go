@@ -5,11 +5,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"sync"
 	"sync/atomic"
 	"testing"
-
-	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // The ports are below the ephemeral range, so they are still free when a server restarts.
@@ -25,12 +22,12 @@ var (
 	tried atomic.Int64
 )
 
-// Port returns a free port that no other call in this process returns. The port above it is also
-// free, for gossip or other peer traffic.
+// Port returns a free TCP port. No other call returns it before the test ends, not even in another
+// process while the server is down. The port above it is also free, for TCP and UDP.
 func Port(t testing.TB) int {
 	t.Helper()
 	for range pairs {
-		if port := lowest + 2*((first+int(tried.Add(1)))%pairs); free(port) && free(port+1) {
+		if port := lowest + 2*((first+int(tried.Add(1)))%pairs); reserve(t, port) && free(port+1) {
 			return port
 		}
 	}
@@ -59,6 +56,17 @@ func ClusterKey() []byte { return fmt.Appendf(nil, "%032x", rand.Uint64()) }
 
 func loopback(port int) string { return fmt.Sprint("127.0.0.1:", port) }
 
+// reserve claims a TCP port for the rest of the test, by holding the UDP port with that number.
+func reserve(t testing.TB, port int) bool {
+	claim, err := net.ListenPacket("udp", loopback(port))
+	if err != nil {
+		return false
+	}
+	t.Cleanup(func() { _ = claim.Close() })
+	stream, err := net.Listen("tcp", loopback(port))
+	return err == nil && stream.Close() == nil
+}
+
 func free(port int) bool {
 	stream, err := net.Listen("tcp", loopback(port))
 	if err != nil {
@@ -67,30 +75,4 @@ func free(port int) bool {
 	defer stream.Close()
 	packets, err := net.ListenPacket("udp", loopback(port))
 	return err == nil && packets.Close() == nil
-}
-
-// Serve calls handle in a new goroutine for each connection to the returned address, and closes the
-// connection afterwards. When the test ends, Serve waits for those calls to return.
-func Serve(t testing.TB, handle func(net.Conn)) (address string) {
-	t.Helper()
-	l, err := net.Listen("tcp", loopback(0))
-	require.NoError(t, err)
-	var running sync.WaitGroup
-	running.Go(func() {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			running.Go(func() {
-				defer conn.Close()
-				handle(conn)
-			})
-		}
-	})
-	t.Cleanup(func() {
-		_ = l.Close()
-		running.Wait()
-	})
-	return l.Addr().String()
 }

@@ -3,63 +3,53 @@
 package servers
 
 import (
-	"context"
 	"encoding/json"
-	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
-// Lockd is a three-node lockd cluster.
+// Lockd is a running lockd cluster.
 type Lockd struct {
 	*Cluster
 	Binary string // path of lockd
 }
 
-// StartLockd builds lockd, starts three nodes for the duration of the test, and waits until all are
-// ready.
-func StartLockd(t *testing.T) *Lockd {
+// readyLine begins the line that a node prints once it has caught up with a leader.
+const readyLine = "ready node="
+
+// KeyFile writes a new cluster key, and returns its path. With a key of its own, a cluster ignores
+// the nodes of other tests, even if they dial its ports.
+func KeyFile(t *testing.T) string {
 	t.Helper()
-	c := &Lockd{Binary: Program(t)}
-	var nodes []*Node
-	all := porttest.Addresses(t, 3)
-	for i, address := range all {
-		n := &Node{ID: fmt.Sprintf("n%d", i+1), Address: address}
-		nodes = append(nodes, n)
-		n.Command = []string{c.Binary, "serve", "--node-id", n.ID, "--data-dir", filepath.Join(t.TempDir(), n.ID),
-			"--listen", n.Address, "--join", strings.Join(all, ","), "--bootstrap-expect", "3"}
-	}
-	c.Cluster = Start(t, Kind{
-		Ready:  func(n *Node) bool { return strings.Contains(n.Output(), "ready node=") },
-		Leader: func(n *Node) string { return c.Status(n).Leader },
-	}, nodes...)
-	return c
+	path := filepath.Join(t.TempDir(), "key")
+	require.NoError(t, os.WriteFile(path, porttest.ClusterKey(), 0o600))
+	return path
 }
 
-// Status is a subset of `lockd status --json`.
-type Status struct {
-	Leader       string
-	AppliedIndex uint64 `json:"applied_index"`
+// NewCluster returns lockd nodes on loopback that are not started. They have their own ports,
+// directories and cluster key.
+func NewCluster(t *testing.T, size int, flags ...string) launcher.Cluster {
+	t.Helper()
+	flags = append([]string{"--gossip-key-file", KeyFile(t)}, flags...)
+	return launcher.NewCluster(Program(t), t.TempDir(), porttest.Addresses(t, size), flags...)
 }
 
-// Status returns a node's status, or the zero value if it does not respond.
-func (c *Lockd) Status(n *Node) (s Status) {
-	if n.Down.Load() {
-		return Status{}
+// StartLockd starts a new cluster for the duration of the test, and waits until it is ready.
+func StartLockd(t *testing.T, size int, flags ...string) *Lockd {
+	t.Helper()
+	kind := Kind{
+		Ready:  func(n *launcher.Node) bool { return strings.Contains(n.Latest().Stdout.String(), readyLine) },
+		Leader: func(n *launcher.Node) string { return n.Status(t.Context()).Leader },
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
-	defer cancel()
-	out, err := exec.CommandContext(ctx, c.Binary, "status", "--json", "--endpoints", n.Address).Output()
-	if err != nil || json.Unmarshal(out, &s) != nil {
-		return Status{}
-	}
-	return s
+	return &Lockd{Cluster: Start(t, kind, NewCluster(t, size, flags...)...), Binary: Program(t)}
 }
 
 // Held returns the names of all locks.

@@ -1,7 +1,7 @@
 //go:build unix
 
-// Package servers runs server programs for tests, singly or as clusters on loopback whose leaders
-// can be killed.
+// Package servers ties servers to a test: it provides the lockd program, gives package launcher's
+// nodes their ports, directories and keys, and ends processes and proxies when the test ends.
 package servers
 
 import (
@@ -9,50 +9,59 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/lockd-io/lockd/internal/testing/logtest"
+	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
-// A Process is a program that runs until it is killed.
-type Process struct {
-	command *exec.Cmd
-	said    logtest.Buffer
-	ended   chan struct{}
-}
+// A Process is a program that ends with its test, if not earlier.
+type Process struct{ *launcher.Process }
 
 // Launch starts a program, and kills it when the test ends.
 func Launch(t *testing.T, command ...string) *Process {
 	t.Helper()
-	p := &Process{command: exec.Command(command[0], command[1:]...), ended: make(chan struct{})}
-	p.command.Stdout, p.command.Stderr = &p.said, &p.said
-	p.command.WaitDelay = time.Second
-	if err := p.command.Start(); err != nil {
-		t.Fatalf("%v: .ci/deps clients installs what is needed", err)
-	}
-	go func() {
-		defer close(p.ended)
-		_ = p.command.Wait() // either it was killed, or its output shows why it exited
-	}()
-	t.Cleanup(p.Kill)
-	return p
+	return LaunchCmd(t, exec.Command(command[0], command[1:]...))
 }
 
-// Output returns the process's output so far.
-func (p *Process) Output() string { return p.said.String() }
+// LaunchCmd is like Launch, for a command that needs more than arguments.
+func LaunchCmd(t *testing.T, cmd *exec.Cmd) *Process {
+	t.Helper()
+	p, err := launcher.Start(cmd)
+	if err != nil {
+		t.Fatalf("%v: .ci/deps installs the programs that tests need", err)
+	}
+	t.Cleanup(p.Kill)
+	return &Process{p}
+}
 
-// Await waits for a condition, and fails the test if the process exits first.
+// Boot starts a node without waiting for it, and kills that process when the test ends.
+func Boot(t *testing.T, n *launcher.Node) *Process {
+	t.Helper()
+	require.NoError(t, n.Start())
+	t.Cleanup(n.Latest().Kill)
+	return &Process{n.Latest()}
+}
+
+// Await waits for a condition, and fails the test if the process exits without meeting it.
 func (p *Process) Await(t *testing.T, what string, met func() bool) {
 	t.Helper()
 	require.Eventually(t, what, func() bool {
-		select {
-		case <-p.ended:
-			t.Fatalf("%v ended:\n%s", p.command.Args, p.Output())
-		default:
+		running := p.Running()
+		if met() {
+			return true
 		}
-		return met()
+		if !running {
+			t.Fatalf("%v ended before: %s\n%s", p.Cmd.Args, what, p.Output())
+		}
+		return false
 	})
+}
+
+// AwaitReady waits until `lockd serve` has printed that it is ready. That needs neither a
+// certificate nor a route to the node.
+func (p *Process) AwaitReady(t *testing.T) {
+	t.Helper()
+	p.AwaitText(t, readyLine)
 }
 
 // AwaitText waits until the process has printed a string.
@@ -61,16 +70,10 @@ func (p *Process) AwaitText(t *testing.T, text string) {
 	p.Await(t, text, func() bool { return strings.Contains(p.Output(), text) })
 }
 
-// Kill sends SIGKILL and waits for the process to exit.
-func (p *Process) Kill() {
-	_ = p.command.Process.Kill()
-	<-p.ended
-}
-
 // Interrupt sends SIGINT and waits for the process to exit.
 func (p *Process) Interrupt() {
-	_ = p.command.Process.Signal(os.Interrupt)
-	<-p.ended
+	p.Signal(os.Interrupt)
+	<-p.Exited()
 }
 
 // Build compiles a Go program from the module in a directory.

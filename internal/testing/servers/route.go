@@ -8,13 +8,14 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/internal/tcpproxy"
+	"github.com/lockd-io/lockd/internal/testing/launcher"
 )
 
 // A Route is a round-robin load balancer for a cluster: each connection goes to the next node that
 // accepts it.
 type Route struct {
 	Address string // HOST:PORT
-	nodes   []*Node
+	nodes   []*launcher.Node
 	next    atomic.Int64
 	Cut     atomic.Int64 // connections that ended because their node was killed
 }
@@ -34,8 +35,9 @@ func (r *Route) carry(c *tcpproxy.Conn) {
 		if c.Dial(new(net.Dialer), n.Address) != nil {
 			continue
 		}
+		serving := n.Latest()
 		c.Relay(nil)
-		if n.Down.Load() {
+		if serving.Killed() {
 			r.Cut.Add(1)
 		}
 		return

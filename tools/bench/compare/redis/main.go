@@ -70,7 +70,7 @@ func (t tables) idleMemory(ctx context.Context) ([]harness.Case, error) {
 	if err != nil {
 		return nil, err
 	}
-	node := harness.Processes{leader.Process.Pid}
+	node := harness.Processes{leader.Latest().PID()}
 	before := node.ResidentMemory()
 	for i := range t.idle {
 		r, err := harness.DialRedis(ctx, leader.Address, "")

@@ -51,7 +51,7 @@ func Run(ctx context.Context, program Program, args []string, out io.Writer) err
 	err := program(ctx, e)
 	for _, c := range e.clusters {
 		if err != nil && ctx.Err() == nil {
-			err = fmt.Errorf("%w%s", err, c.Logs())
+			err = fmt.Errorf("%w%s", err, c.nodes().Logs())
 		}
 	}
 	e.stopClusters()
