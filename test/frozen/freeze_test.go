@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -55,13 +56,18 @@ func runScript(t *testing.T, n *cluster.Node, prefix string, session int) {
 //
 //	go test -tags freeze -run TestFreeze ./test/frozen
 func TestFreeze(t *testing.T) {
-	root := must(moduleRoot(t.Context()))
-	if changed := must(run(t.Context(), root, "git", "status", "--porcelain", "--", "*.go", "go.mod")); changed != "" {
+	const root = "../.."
+	git := func(args ...string) string {
+		cmd := exec.CommandContext(t.Context(), "git", args...)
+		cmd.Dir = root
+		return strings.TrimSpace(string(must(cmd.Output())))
+	}
+	if changed := git("status", "--porcelain", "--", "*.go", "go.mod"); changed != "" {
 		t.Fatalf("the files must be written by a commit; commit these first:\n%s", changed)
 	}
 	writeDataDirAndBackup(t)
 	writeStream(t)
-	file, head := filepath.Join(root, ".ci", "frozen"), must(run(t.Context(), root, "git", "rev-parse", "HEAD"))
+	file, head := filepath.Join(root, ".ci", "frozen"), git("rev-parse", "HEAD")
 	check(os.WriteFile(file, regexp.MustCompile(`[0-9a-f]{40}`).ReplaceAll(must(os.ReadFile(file)), []byte(head)), 0o644))
 }
 
