@@ -91,6 +91,7 @@ of --config, LOCKD_CONFIG, ~/.config/lockd/client.yaml and
 	root.AddCommand(serve.Command(), serve.Dev(), run.Command(), top.Command(), watch.Command(), doctor.Advise(),
 		bench.Command(), jepsen.Command(), doctor.Command(), newVersion(), newManual())
 	root.AddCommand(operate.Commands()...)
+	groupCommands(root)
 	root.SetFlagErrorFunc(cli.FlagError)
 	walk(root, cli.CheckArguments)
 	return root
