@@ -1,6 +1,9 @@
 // Package admin defines the operator interface of a cluster: membership, upgrades, backups and
 // forced releases. Applications that only take locks do not need it. Its errors are defined in
 // package lockapi.
+//
+// The Backend that remote.Open returns is an [Operator], and so is an embedded cluster.Node. Both
+// also report the cluster's [Status].
 package admin
 
 import (

@@ -14,6 +14,19 @@ import (
 	"github.com/lockd-io/lockd/lockapi/internal/delivery"
 )
 
+// All processes append their commands to one log, and each applies the whole log to its own replica
+// of the state machine (package fsm). They share a mapped file (control.go) with one slot per
+// process (slots.go). The holder of the order lock (order.go) appends to the log. The newest
+// records are in the mapped file (tail.go) and move to a log file (log.go) when it runs out of
+// space. The log file is replaced before it fills up (compact.go).
+//
+// backend.go implements the API, queue.go and commit.go append commands, replica.go applies them,
+// and watch.go waits for events and detects dead processes. directory.go keeps cleanup tools away.
+//
+// A process counts as alive while its slot has a kernel lock and the process exists; a child may
+// have inherited the lock. If it dies during an append, its record is never published and is
+// overwritten.
+
 // Backend is this process's handle on a lock directory. It implements backend.Backend.
 type Backend struct {
 	control *control

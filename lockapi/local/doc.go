@@ -18,21 +18,6 @@
 // overlayfs and its upper directory are distinct. Containers can share the directory if they have
 // the same boot ID (/proc/sys/kernel/random/boot_id) and time namespace.
 //
-// # How it works
-//
-// All processes append their commands to one log, and each applies the whole log to its own replica
-// of the state machine (package fsm). They share a mapped file (control.go) with one slot per
-// process (slots.go). The holder of the order lock (order.go) appends to the log. The newest
-// records are in the mapped file (tail.go) and move to a log file (log.go) when it runs out of
-// space. The log file is replaced before it fills up (compact.go).
-//
-// backend.go implements the API, queue.go and commit.go append commands, replica.go applies them,
-// and watch.go waits for events and detects dead processes. directory.go keeps cleanup tools away.
-//
-// A process counts as alive while its slot has a kernel lock and the process exists; a child may
-// have inherited the lock. If it dies during an append, its record is never published and is
-// overwritten.
-//
 // # Failures
 //
 //   - The directory is deleted: its users notice within a second, lose their locks and must reopen

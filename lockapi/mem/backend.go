@@ -12,7 +12,9 @@ import (
 	inner "github.com/lockd-io/lockd/lockapi/internal/machine"
 )
 
-// A machine is a state machine and the backends that share it.
+// A machine is a state machine and the backends that share it. A timer applies an empty entry at
+// each deadline, so sessions and waits expire without further commands. While it has no open
+// Backend, nothing runs, but its time still advances.
 type machine struct {
 	mu    inner.Mutex // guards the fields below
 	inner *inner.Machine

@@ -10,7 +10,6 @@
 // process exits, so that its tokens never repeat. Use few names, or use New, whose state machine is
 // garbage collected. In a testing/synctest bubble, use New: bubbles must not share a state machine.
 //
-// Time comes from the runtime's monotonic clock. A timer applies an empty entry at each deadline,
-// so sessions and waits expire without further commands. While a state machine has no open Backend,
-// nothing runs, but its time still advances.
+// Sessions and waits expire by the runtime's monotonic clock, so a test in a bubble can wait out a
+// TTL without delay.
 package mem

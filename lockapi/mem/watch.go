@@ -25,7 +25,11 @@ func (b *Backend) Watch(ctx context.Context, prefix string, after fsm.Index) ite
 	}
 }
 
+// A Follower reads the changes of [Backend.Follow]. Its method Next(ctx, dst) waits for changes and
+// appends them to dst. Call Close when it is no longer needed.
+type Follower = feed.Follower
+
 // Follow returns all changes after an entry, unfiltered, as a node does for its protocols.
-func (b *Backend) Follow(after fsm.Index) (*feed.Follower, error) {
+func (b *Backend) Follow(after fsm.Index) (*Follower, error) {
 	return b.machine.changes.Follow(after)
 }

@@ -22,6 +22,14 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
+// A Backend has one gRPC stream to one node, shared by all its goroutines and sessions. Do encodes
+// its command as the log will store it, keeps it in a pending table, and appends it to a buffer.
+// One goroutine sends the buffer as a frame, and another reads responses and wakes the callers. A
+// call needs no goroutine or timer of its own.
+//
+// It never decides that a session has ended; only the state machine does. It never sends a
+// session's commands before the node has accepted the session's secret.
+
 // Backend is a backend.Backend that sends commands to a cluster over gRPC.
 type Backend struct {
 	options Options

@@ -13,7 +13,27 @@ var (
 	errDraining   = errors.New("the node is shutting down, or its disk has stalled")
 )
 
-// run keeps the backend connected until it is closed.
+// run keeps the backend connected until it is closed. It replaces the link when:
+//
+//   - the connection breaks;
+//   - a command is pending and nothing has arrived for a second, not even the response to a health
+//     check, or only such responses have arrived for four seconds. A link with sessions but no
+//     pending commands sends a health check after two idle seconds;
+//   - the node has had no leader for four seconds;
+//   - a command is stuck: a caller has called Do for it again, and either later commands have got
+//     responses or nothing has arrived at all;
+//   - the node is shutting down;
+//   - the cluster's policy no longer recognizes the link's token or certificate, and the client has
+//     a new one.
+//
+// Some of these timeouts grow with the number of sessions, or after consecutive failures.
+//
+// The Backend then dials all endpoints a few milliseconds apart, preferring the leader. It
+// reattaches the sessions in use and resends every pending command unchanged, which is always safe.
+//
+// If the node reports another leader, the Backend connects to it and keeps using the old link until
+// the new one is ready. If the node is overloaded, the Backend keeps the link and returns the
+// error; lockapi.Client retries after the delay that the node asked for.
 func (b *Backend) run() {
 	var l *link
 	failures, giveUps := 0, 0

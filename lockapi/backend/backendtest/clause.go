@@ -9,7 +9,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A clause is one case of the contract.
+// A clause is one case of the contract. Each subject's file starts with a table of them. Some send
+// individual commands (a session), and others use lockapi.Client (a user). The state machine's
+// storybooks are clauses too.
 type clause struct {
 	says  string
 	needs need

@@ -4,10 +4,9 @@
 //		backendtest.Run(t, func(t *testing.T) backend.Backend { return open(t) })
 //	}
 //
-// The contract consists of clauses, grouped by subject; each file starts with a table of them. Some
-// send individual commands (a session), and others use lockapi.Client (a user). Each clause states
+// The contract consists of clauses, which run as subtests, grouped by subject. Each clause states
 // which capabilities it needs, and a backend that lacks one must reject the requests that rely on
-// it. The state machine's storybooks are clauses too.
+// it.
 //
 // All clauses run concurrently against one backend, with their own names and sessions; only those
 // about Close open another. They check order and results, never speed. A test fails if it takes a
