@@ -4,8 +4,12 @@ run:
   build-tags: [system, week, jepsen, clients, freeze]
 linters:
   default: none
-  enable: [govet, lll, misspell, revive, staticcheck, unused]
+  enable: [errcheck, exhaustive, govet, lll, misspell, revive, staticcheck, unused]
   settings:
+    exhaustive:
+      default-signifies-exhaustive: true
+      # A constant such as opEnd marks the end of its enumeration and is never a value.
+      ignore-enum-members: '\.[a-z]\w*End$'
     # lll limits code. revive limits comments (see the exclusions), and counts a tab as four columns.
     lll:
       line-length: 120
@@ -25,7 +29,13 @@ linters:
       # staticcheck's own defaults, without golangci-lint's quick fixes.
       checks: [all, -QF*, -ST1000, -ST1003, -ST1016, -ST1020, -ST1021, -ST1022]
   exclusions:
+    # Close, Flush, printing and os.Remove. Still check Close or Sync after writing a file.
+    presets: [std-error-handling]
     rules:
+      # A test's defer and go statements have no caller to return an error to.
+      - linters: [errcheck]
+        path: _test\.go$
+        source: '^\s*(defer|go) [\w.]+\(.*\)( //.*)?$'
       # Code, and the examples and directives in comments, may exceed 100 columns.
       - linters: [revive]
         text: line-length-limit

@@ -69,6 +69,8 @@ func (n *Node) respond(ctx context.Context, who member.Ref, q peers.Request) (r 
 	case peers.RequestCompare:
 		own := n.machine.Compare(who.ID, q.Check)
 		r.Check, r.Witness = own.Check, own.Witness
+	case peers.RequestAdmit, peers.RequestIdentify, peers.RequestProbe, peers.RequestPromise:
+		// The bootstrap driver handles these.
 	}
 	return r
 }

@@ -91,7 +91,9 @@ func (a *arrivals) sample(now time.Duration, reported fsm.Instant) {
 	if a.sampled > 0 && now-a.sampled > pauseMin {
 		a.paused = now + backlogTime
 	}
-	a.settled, a.known, a.sampled = min(a.known, reported), reported, now // a new leader's time may lag
+	a.settled = min(a.known, reported) // a new leader's time may lag
+	a.known = reported
+	a.sampled = now
 }
 
 // expiry returns the deadline for a request that is read now, or 0 if this node has just started

@@ -167,7 +167,10 @@ func (n *Node) Status(context.Context) (admin.Status, error) {
 		AppliedIndex: facts.Applied, Level: facts.Level,
 		Predecessors: n.machine.Predecessors(), AwaitsBackup: facts.AwaitsBackup, Condition: n.condition(),
 	}
-	if d, why, backup := n.machine.Mismatch(), n.waitReason(), n.lacksBackup(); d != nil {
+	d := n.machine.Mismatch()
+	why := n.waitReason()
+	backup := n.lacksBackup()
+	if d != nil {
 		s.Waiting = mismatchPrefix + d.Why.Error()
 	} else if why == "" && backup != nil {
 		s.Waiting = backup.Error()

@@ -63,6 +63,7 @@ func TestInstalledSnapshotCompletesAllCommands(t *testing.T) {
 			same = got.result.Status == fsm.StatusOK && got.result.Session == want[i].Session
 		case fsm.OpRenew:
 			same = got.result.Status == fsm.StatusOK
+		default: // compared above
 		}
 		if got.err != nil || !same {
 			t.Errorf("command %d: %+v, want %+v", i, got, want[i])

@@ -10,9 +10,10 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 )
 
-// Each handshake message is a little-endian u16 length followed by that many bytes; docs/internals/formats.md
-// gives their order. Every message except the proof starts with fsm.FormatVersion, which is checked
-// first, so that nodes with different formats never exchange anything else.
+// Each handshake message is a little-endian u16 length followed by that many bytes;
+// docs/internals/formats.md gives their order. Every message except the proof starts with
+// fsm.FormatVersion, which is checked first, so that nodes with different formats never exchange
+// anything else.
 
 const (
 	// versionTLS replaces the version in the response to a dialer that does not use TLS.

@@ -117,8 +117,9 @@ func nextPortIsFree(address net.Addr) bool {
 // NewPort creates a Port from an existing socket and takes ownership of it.
 func NewPort(listener net.Listener, o Options) *Port {
 	o.Logger = logqueue.New(o.Logger)
-	o.sniffTimeout, o.pendingMax, o.clientsMax = cmp.Or(o.sniffTimeout, SniffTimeout), cmp.Or(o.pendingMax, PendingMax),
-		cmp.Or(o.clientsMax, ClientsMax)
+	o.sniffTimeout = cmp.Or(o.sniffTimeout, SniffTimeout)
+	o.pendingMax = cmp.Or(o.pendingMax, PendingMax)
+	o.clientsMax = cmp.Or(o.clientsMax, ClientsMax)
 	p := &Port{
 		socket: listener, options: o, usage: usage.New().WithLimit(usage.Connections, o.clientsMax),
 		handshakes: make(chan struct{}, handshakesMax()), panics: contain.New(o.Logger),

@@ -108,7 +108,8 @@ func Resolve(given Settings, path string) (Config, error) {
 func (c *Config) Source() string {
 	switch {
 	case c.isDefault:
-		return "No address is configured: set --endpoints or LOCKD_ENDPOINTS, or install a client.yaml (docs/operate/install.md)"
+		return "No address is configured: set --endpoints or LOCKD_ENDPOINTS, " +
+			"or install a client.yaml (docs/operate/install.md)"
 	case c.File != "":
 		return "The client configuration is " + c.File
 	}

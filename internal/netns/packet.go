@@ -72,7 +72,10 @@ func (s segment) rejection() []byte {
 func resetPacket(f flow, seq, ack uint32, flags byte) []byte {
 	packet := make([]byte, 2*headerSize)
 	ip, tcp := packet[:headerSize], packet[headerSize:]
-	ip[0], ip[3], ip[8], ip[9] = 0x45, byte(len(packet)), 64, protocolTCP // version, length, TTL
+	ip[0] = 0x45 // version and header length
+	ip[3] = byte(len(packet))
+	ip[8] = 64 // TTL
+	ip[9] = protocolTCP
 	copy(ip[12:], f.from.Addr().AsSlice())
 	copy(ip[16:], f.to.Addr().AsSlice())
 	binary.BigEndian.PutUint16(ip[10:], checksum(0, ip))

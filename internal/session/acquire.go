@@ -55,7 +55,10 @@ func newPendingAcquire(ctx context.Context, c *Client, q *Request, wait bool) *p
 	if a == nil {
 		a = new(pendingAcquire)
 	}
-	a.cmd.Op, a.cmd.Specs, a.cmd.Owner, a.cmd.Wait = fsm.OpAcquire, q.Specs, q.Owner, waitLimit(ctx, wait)
+	a.cmd.Op = fsm.OpAcquire
+	a.cmd.Specs = q.Specs
+	a.cmd.Owner = q.Owner
+	a.cmd.Wait = waitLimit(ctx, wait)
 	a.cmd.MaxHold, a.cmd.MinHold = fsm.Duration(q.MaxHold), fsm.Duration(q.MinHold)
 	a.observer = q.Observer
 	a.cmd.HoldKey = q.HoldKey

@@ -33,9 +33,9 @@ const (
 	// longHoldMin and longHoldMax: a hold that lasts about this long becomes an ordinary one. It
 	// then has the session's longer lease, and listings show it.
 	longHoldMin, longHoldMax = 2 * time.Second, 3 * time.Second
-	// earlyShare: an idle grant is returned up to 1/earlyShare of its cache time early, so that
+	// earlyDivisor: an idle grant is returned up to 1/earlyDivisor of its cache time early, so that
 	// one sweep returns many.
-	earlyShare = 8
+	earlyDivisor = 8
 	// cacheTimeMin keeps sweeps from running constantly.
 	cacheTimeMin = 10 * time.Millisecond
 )
@@ -256,7 +256,7 @@ func (g *Grant) pinIfDue(now time.Duration) (next time.Duration, due bool) {
 	c.slot.mu.Lock()
 	defer c.slot.mu.Unlock()
 	if c.index >= 0 {
-		next, due = c.since+c.keepFor, now-c.since >= c.keepFor-c.keepFor/earlyShare
+		next, due = c.since+c.keepFor, now-c.since >= c.keepFor-c.keepFor/earlyDivisor
 	} else {
 		next, due = min(c.since+longHoldMax, now+c.keepFor), now-c.since >= longHoldMin
 	}

@@ -17,7 +17,7 @@ import (
 // every other recall happens at A or later.
 
 // cacheRenewal is the longest interval between renewals while the cache is not empty.
-const cacheRenewal = time.Duration(fsm.RecallTimeout) / renewShare
+const cacheRenewal = time.Duration(fsm.RecallTimeout) / renewDivisor
 
 // A cacheLease tracks up to when the client knows of all recalls.
 type cacheLease struct {

@@ -175,7 +175,7 @@ func (c *Client) currentSession() (*Session, error) {
 	rest := time.Duration(0)
 	if last := c.current; last != nil {
 		// Limit the rate at which short-lived sessions are replaced.
-		rest = min(max(0, c.config.TTL/renewShare-(c.now()-last.born)), reopenPauseMax)
+		rest = min(max(0, c.config.TTL/renewDivisor-(c.now()-last.born)), reopenPauseMax)
 	}
 	c.current = newSession(c)
 	s := c.current

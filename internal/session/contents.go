@@ -31,7 +31,9 @@ func (s *Session) readContents(left *fsm.SessionView) error {
 			if of == "waits" {
 				q.AfterWait = lastWait(page, q.AfterWait)
 			} else {
-				waits, q.AfterGrant, s.foundAt = left.Waits, lastGrant(page, q.AfterGrant), v.Index
+				waits = left.Waits
+				q.AfterGrant = lastGrant(page, q.AfterGrant)
+				s.foundAt = v.Index
 			}
 			*left, more = *page, v.More
 			left.Grants, left.Waits = grants, waits

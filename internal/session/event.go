@@ -30,7 +30,7 @@ func (s *Session) attach() (<-chan fsm.Outcome, error) {
 		case isPermanent(err), s.deniedByPolicy(err):
 			return nil, err
 		}
-		if !wait.For(s.ctx, nil, min(backend.PauseAfter(err, n), s.ttl/renewShare)) {
+		if !wait.For(s.ctx, nil, min(backend.PauseAfter(err, n), s.ttl/renewDivisor)) {
 			return nil, s.cause()
 		}
 	}
@@ -46,7 +46,7 @@ func (s *Session) attachOnce() (<-chan fsm.Outcome, error) {
 	}
 	s.unlock()
 	ctx, cancel := context.WithCancel(s.ctx)
-	limit := time.AfterFunc(s.ttl/renewShare, cancel)
+	limit := time.AfterFunc(s.ttl/renewDivisor, cancel)
 	events, err := s.backend.Attach(ctx, a)
 	if !limit.Stop() && err == nil {
 		err = fmt.Errorf("%w: attach timed out", backend.ErrUnknown)
@@ -113,6 +113,8 @@ func (s *Session) handleEvent(o *fsm.Outcome) {
 			s.handleLoss(o)
 		case fsm.OutcomeRecall:
 			s.handleRecall(o)
+		case fsm.OutcomeEnded, fsm.OutcomeResponse:
+			// Not an event about a grant.
 		}
 		s.handledEvents()
 	}
@@ -168,6 +170,7 @@ func (s *Session) handleLoss(o *fsm.Outcome) {
 		why = "its max hold expired"
 	case fsm.StatusRecallTimeout:
 		why = "it was cached, and this client did not respond to its recall in time"
+	default: // keep the general reason
 	}
 	cause := fmt.Errorf("%w: %s", backend.ErrLost, why)
 	if g := s.grants[o.Result.Grant]; g != nil {

@@ -14,8 +14,8 @@ import (
 // a deadline that it has already learned: see localLease.guardedUntil.
 
 const (
-	// pollShare: the client polls again after 1/pollShare of the remaining time.
-	pollShare = 3
+	// pollDivisor: the client polls again after 1/pollDivisor of the remaining time.
+	pollDivisor = 3
 	// pollIntervalMin is the shortest time between two polls.
 	pollIntervalMin = 100 * time.Millisecond
 )
@@ -87,7 +87,7 @@ func (g *Grant) pollDeadline() {
 		if over {
 			return
 		}
-		timer := time.NewTimer(max(left/pollShare, pollIntervalMin))
+		timer := time.NewTimer(max(left/pollDivisor, pollIntervalMin))
 		select {
 		case <-timer.C:
 		case <-g.over:
@@ -108,7 +108,7 @@ func (s *Session) awaitDeadlines(grants []*Grant) {
 	for _, g := range grants {
 		for s.deadlineUnknown(g) {
 			g.queryDeadline()
-			if s.deadlineUnknown(g) && !wait.For(s.ctx, nil, min(s.ttl/hedgeShare, pollIntervalMin)) {
+			if s.deadlineUnknown(g) && !wait.For(s.ctx, nil, min(s.ttl/hedgeDivisor, pollIntervalMin)) {
 				return
 			}
 		}

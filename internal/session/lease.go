@@ -8,16 +8,16 @@ import (
 )
 
 const (
-	// marginShare and marginMin define the safety margin by which the local lease ends early:
+	// marginDivisor and marginMin define the safety margin by which the local lease ends early:
 	// enough time to check the clock and then take one action.
-	marginShare = 10
-	marginMin   = 200 * time.Millisecond
-	// driftShare: the local clock may run slower than machine time by one part in driftShare. NTP
-	// slews by at most one part in 2,000.
-	driftShare = 1024
+	marginDivisor = 10
+	marginMin     = 200 * time.Millisecond
+	// driftDivisor: the local clock may run slower than machine time by one part in driftDivisor.
+	// NTP slews by at most one part in 2,000.
+	driftDivisor = 1024
 )
 
-func marginOf(ttl time.Duration) time.Duration { return max(ttl/marginShare, marginMin) }
+func marginOf(ttl time.Duration) time.Duration { return max(ttl/marginDivisor, marginMin) }
 
 // A localLease bounds machine time using only the client's own clock.
 //
@@ -54,7 +54,7 @@ const (
 )
 
 // discount returns the least time that the local clock can show for a span of machine time.
-func discount(i fsm.Instant) time.Duration { return time.Duration(i - i/driftShare) }
+func discount(i fsm.Instant) time.Duration { return time.Duration(i - i/driftDivisor) }
 
 // credit records an acknowledged command that was first sent at sent and applied at at.
 func (b *localLease) credit(sent time.Duration, at fsm.Instant) {

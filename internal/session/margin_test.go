@@ -50,7 +50,7 @@ func TestMarginOfAResumedSession(t *testing.T) {
 			began := time.Now()
 			l.Cut()
 			<-kept.Context().Done()
-			believes := test.session - test.session/sessiontest.DriftShare - sessiontest.MarginOf(test.session)
+			believes := test.session - test.session/sessiontest.DriftDivisor - sessiontest.MarginOf(test.session)
 			if d := time.Since(began); !near(d, believes) {
 				t.Errorf("session %v, options %v: believed for %v, not %v", test.session, test.options, d, believes)
 			}

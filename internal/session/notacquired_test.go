@@ -138,8 +138,9 @@ func goneUnanswered(w *world, c *lockapi.Client, l *sessiontest.Line) (context.C
 			return sessiontest.Hang(ctx)
 		case fsm.OpAbandon:
 			return fsm.Result{Status: fsm.StatusSessionGone}, nil
+		default:
+			return pass()
 		}
-		return pass()
 	}, nil)
 	return w.Timeout(time.Second), "x"
 }

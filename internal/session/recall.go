@@ -36,7 +36,8 @@ func (g *Grant) Wanted() <-chan struct{} {
 	if r.wanted != nil {
 		return r.wanted
 	}
-	switch r.wanted = make(chan struct{}); {
+	r.wanted = make(chan struct{})
+	switch {
 	case g.wanted:
 		close(r.wanted)
 	case g.cached == nil && g.cause == nil && s.client.capabilities.Recalls:

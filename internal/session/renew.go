@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// renewShare: a session renews after 1/renewShare of its TTL, so it survives two failed
+	// renewDivisor: a session renews after 1/renewDivisor of its TTL, so it survives two failed
 	// renewals.
-	renewShare = 3
+	renewDivisor = 3
 	// renewJitter: renewals are shifted randomly by up to one part in renewJitter, so that clients
 	// that started together do not renew together.
 	renewJitter = 10
@@ -41,7 +41,7 @@ type renewals struct {
 
 // renewAt returns when to renew next after a renewal at now.
 func renewAt(now, ttl time.Duration) time.Duration {
-	d := ttl / renewShare
+	d := ttl / renewDivisor
 	at := now + d - d/renewJitter + rand.N(2*d/renewJitter)
 	return at - at%(ttl/renewTogether)
 }
@@ -79,16 +79,16 @@ func (s *Session) renewUntilEnd() {
 		if s.renewals.lastEvent > s.seen && s.renewals.inFlight == 0 {
 			next = min(next, s.renewals.sent+missedAfter)
 		}
-		busy := s.renewals.inFlight > 0 && now-s.renewals.sent < s.ttl/hedgeShare
+		busy := s.renewals.inFlight > 0 && now-s.renewals.sent < s.ttl/hedgeDivisor
 		// Expired grants are released before the session sends anything else. The release renews
 		// it.
 		if s.expired == 0 && (now >= next || s.renewals.wanted && !busy) {
 			s.startRenewal(now)
 			next = renewAt(now, s.life)
 		}
-		sleep := s.life / hedgeShare // timers can stop while the host sleeps
+		sleep := s.life / hedgeDivisor // timers can stop while the host sleeps
 		if len(s.maxHolds)+s.guards.Len() > 0 {
-			sleep = min(sleep, s.ttl/hedgeShare)
+			sleep = min(sleep, s.ttl/hedgeDivisor)
 		}
 		if s.expired == 0 {
 			sleep = min(sleep, next-now)

@@ -57,7 +57,7 @@ func (b *renewing) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 // A requested renewal waits for the one in flight, but not for long. A session that has missed
 // events keeps renewing, at a limited rate.
 func TestRequestedRenewals(t *testing.T) {
-	const ms, hedge = time.Millisecond, backend.DefaultTTL / hedgeShare
+	const ms, hedge = time.Millisecond, backend.DefaultTTL / hedgeDivisor
 	for _, test := range []struct {
 		delay           time.Duration
 		lastEvent       uint64
@@ -101,7 +101,7 @@ func TestClockChecksWithoutExpiry(t *testing.T) {
 			}
 			s.tasks.Go(s.renewUntilEnd)
 			synctest.Wait()
-			if d := s.renewals.nextCheck - s.now(); (d <= s.ttl/hedgeShare) != (grants != [2]int{}) {
+			if d := s.renewals.nextCheck - s.now(); (d <= s.ttl/hedgeDivisor) != (grants != [2]int{}) {
 				t.Errorf("%v grants: the next check is in %v", grants, d)
 			}
 		})
@@ -125,7 +125,7 @@ func TestRenewAt(t *testing.T) {
 // An overloaded node can delay any command, but not a renewal for long.
 func TestRetryDelay(t *testing.T) {
 	s, full := testSession(t, silent{}), &backend.OverloadError{RetryAfter: 5 * time.Second}
-	if d := s.retryDelay(&fsm.Command{Op: fsm.OpRenew}, full, 0); d != s.ttl/hedgeShare {
+	if d := s.retryDelay(&fsm.Command{Op: fsm.OpRenew}, full, 0); d != s.ttl/hedgeDivisor {
 		t.Errorf("a renewal waits for %v", d)
 	}
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// hedgeShare: a command without a response after 1/hedgeShare of the TTL is sent a second time, so
-// that one stuck node does not cost the session.
-const hedgeShare = 6
+// hedgeDivisor: a command without a response after 1/hedgeDivisor of the TTL is sent a second time,
+// so that one stuck node does not cost the session.
+const hedgeDivisor = 6
 
 // A retryPolicy says which rejections do retries. Once a command might have taken effect, do always
 // retries it.
@@ -130,9 +130,9 @@ func (s *Session) doHedged(ctx context.Context, c *fsm.Command) (fsm.Result, err
 // however long the TTL is.
 func (s *Session) hedgeDelay(c *fsm.Command) time.Duration {
 	if c.Op == fsm.OpKeep {
-		return min(s.ttl, time.Duration(fsm.RecallTimeout)) / hedgeShare
+		return min(s.ttl, time.Duration(fsm.RecallTimeout)) / hedgeDivisor
 	}
-	return s.ttl / hedgeShare
+	return s.ttl / hedgeDivisor
 }
 
 // complete numbers an urgent command if necessary, and sends it until there is a response. The
@@ -208,7 +208,7 @@ func (s *Session) credit(sent, now time.Duration, r fsm.Result) {
 func (s *Session) retryDelay(c *fsm.Command, err error, n int) time.Duration {
 	d := backend.PauseAfter(err, n)
 	if c.Op == fsm.OpRenew {
-		d = min(d, s.ttl/hedgeShare)
+		d = min(d, s.ttl/hedgeDivisor)
 	}
 	return d
 }

@@ -177,6 +177,7 @@ func TestGrantWhileClosing(t *testing.T) {
 				<-granted
 			case fsm.OpClose:
 				<-closed
+			default: // other responses are not delayed
 			}
 			return r, err
 		}, func(fsm.Outcome) bool { return false })

@@ -23,21 +23,21 @@ const (
 	WarnLost       = "lost"
 )
 
-// warnShare: by default, the client warns when 1/warnShare of the TTL less the margin is left. By
-// then one renewal has failed and further ones have been sent.
-const warnShare = 3
+// warnDivisor: by default, the client warns when 1/warnDivisor of the TTL less the margin is left.
+// By then one renewal has failed and further ones have been sent.
+const warnDivisor = 3
 
 // warnBeforeMax returns the longest WarnBefore that causes no warning between two renewals.
 func warnBeforeMax(ttl time.Duration) time.Duration {
-	longest := ttl/renewShare + ttl/renewShare/renewJitter
-	return ttl - marginOf(ttl) - longest - ttl/(4*renewShare) // leave time for the response
+	longest := ttl/renewDivisor + ttl/renewDivisor/renewJitter
+	return ttl - marginOf(ttl) - longest - ttl/(4*renewDivisor) // leave time for the response
 }
 
 // warnBefore returns how long before the end of a session with this TTL to warn.
 func (o *Config) warnBefore(ttl time.Duration) time.Duration {
 	before := o.WarnBefore
 	if before == 0 {
-		before = (ttl - marginOf(ttl)) / warnShare
+		before = (ttl - marginOf(ttl)) / warnDivisor
 	}
 	return min(before, warnBeforeMax(ttl)) // a resumed session can have another TTL
 }

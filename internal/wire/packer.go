@@ -93,7 +93,9 @@ func (p *Packer) seal() {
 		p.commands = spareRoom(p.commands)
 	} else {
 		p.complete = append(p.complete, &lockdv1.ServerFrame{Hello: p.hello, Outcomes: p.outcomes, Refused: p.refused})
-		p.hello, p.outcomes, p.refused = nil, spareRoom(p.outcomes), nil
+		p.hello = nil
+		p.outcomes = spareRoom(p.outcomes)
+		p.refused = nil
 	}
 	p.frameSize = 0
 }

@@ -41,7 +41,9 @@ func (r *Recorder) Call(o Op) *Op {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.n++
-	o.ID, o.Status, o.Call = r.n, Unknown, r.now()
+	o.ID = r.n
+	o.Status = Unknown
+	o.Call = r.now()
 	r.each(o)
 	return &o
 }

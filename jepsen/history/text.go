@@ -65,6 +65,8 @@ func wanted(wants []LockSpec) string {
 			text += " shared"
 		case Permits:
 			text += fmt.Sprintf(" %d of %d", w.Permits, w.Limit)
+		case Exclusive:
+			// Implied.
 		}
 		all = append(all, text)
 	}

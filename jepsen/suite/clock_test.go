@@ -50,7 +50,8 @@ func TestWallClock(t *testing.T) {
 		}
 		var all figures
 		run.with(ctx, &all, func(ctx context.Context) {
-			for end := time.Now().Add(*duration - quietTime); time.Until(end) > 0 && ctx.Err() == nil; made++ { // monotonic clock
+			// end uses the monotonic clock.
+			for end := time.Now().Add(*duration - quietTime); time.Until(end) > 0 && ctx.Err() == nil; made++ {
 				by := time.Duration(rng.Int64N(int64(2**far))) - *far
 				if rng.IntN(2) == 0 {
 					by /= 1000 // half of the steps are small

@@ -92,6 +92,7 @@ func (l *localTrial) waitsForDead() (all []time.Duration) {
 			closed[o.Session] = true
 		case history.Release:
 			released[o.Grant] = true
+		default: // the figures need no other operation
 		}
 	}
 	for _, held := range l.history {

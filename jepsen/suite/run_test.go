@@ -119,7 +119,8 @@ func (run *trial) with(ctx context.Context, all *figures, disturb func(context.C
 	run.page.Title, run.page.Service, run.page.Verdict, run.page.Findings = "lockd, "+run.workload, "lockd", got.Verdict,
 		got.Findings
 	run.page.Findings = append(run.page.Findings, findingsOf(agreed)...)
-	run.page.Facts = append(run.page.Facts, fmt.Sprintf("to reproduce: make jepsen ARGS='-seed=%d -duration=%v' WORKLOAD=%s",
+	run.page.Facts = append(run.page.Facts, fmt.Sprintf(
+		"to reproduce: make jepsen ARGS='-seed=%d -duration=%v' WORKLOAD=%s",
 		*seed, *duration, run.workload))
 	run.page.Clients, run.page.Figures, run.page.Outcomes = trialClients, sum.list(), got.Outcomes
 	run.writeReport()

@@ -38,8 +38,9 @@ func Outcome(s fsm.Status) (status history.Status, code string) {
 		return history.OK, ""
 	case fsm.StatusSessionGone:
 		return history.Fail, history.NoSession
+	default:
+		return history.Fail, s.String() // the other history codes match the state machine's names
 	}
-	return history.Fail, s.String() // the other history codes match the state machine's names
 }
 
 // Position returns a result's position, or nil if it did not come from a log entry.

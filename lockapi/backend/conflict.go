@@ -71,6 +71,7 @@ func Refusal(specs []fsm.LockSpec, r fsm.Result) error {
 		return &ConflictError{Spec: w, Kind: w.Kind, Mode: other}
 	case fsm.StatusLimitConflict:
 		return &ConflictError{Spec: w, Kind: w.Kind, Limit: fsm.Permits(r.Value)}
+	default: // not a conflict
 	}
 	if len(specs) > 1 {
 		err = fmt.Errorf("%q: %w", w.Name, err)

@@ -29,8 +29,9 @@ func refused(err error) bool {
 	case codes.InvalidArgument, codes.PermissionDenied, codes.Unauthenticated, codes.NotFound, codes.OutOfRange,
 		codes.FailedPrecondition:
 		return true
+	default:
+		return false
 	}
-	return false
 }
 
 // badCertificate reports whether the TLS handshake failed. Only the error string reveals that.

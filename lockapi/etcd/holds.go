@@ -68,6 +68,8 @@ func (b *Backend) follow(a *acquire) {
 			}
 		case fsm.ChangeEnded:
 			b.leave(&c)
+		case fsm.ChangeExtended, fsm.ChangeLine, fsm.ChangeMessage:
+			// The holders and waiters stay the same.
 		}
 	}
 	for _, turn := range left {

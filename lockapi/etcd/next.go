@@ -23,6 +23,7 @@ func (b *Backend) grantsAfter(c *fsm.Command) (sum int) {
 				sum += n.nextGrants()
 			}
 		}
+	default: // no other command frees a lock here
 	}
 	if a != nil {
 		for _, w := range a.command.Specs {

@@ -27,7 +27,7 @@ func TestManyTriesAfterADeath(t *testing.T) {
 	}
 	b.control.lock()
 	b.mu.Lock()
-	b.advance()
+	_ = b.advance()
 	ends := b.deadUsers(batch)
 	b.mu.Unlock()
 	b.control.unlock()

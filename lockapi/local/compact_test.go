@@ -23,7 +23,7 @@ func TestReplacedAfterDeletion(t *testing.T) {
 	take(t, holder, "x", 1)
 	old.control.lock()
 	old.mu.Lock()
-	old.advance()
+	_ = old.advance()
 	err := old.replica.replaceLog()
 	old.mu.Unlock()
 	old.control.unlock()
@@ -69,7 +69,7 @@ func (b *Backend) replace(t *testing.T) {
 	defer b.control.unlock()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.advance()
+	_ = b.advance()
 	if b.err != nil {
 		t.Fatal(b.err)
 	}

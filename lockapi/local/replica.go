@@ -159,6 +159,7 @@ func (r *replica) apply(by writer, body []byte, size uint64) error {
 		case fsm.OpResume:
 			r.resumed(by, c.Session, o.Result.Incarnation)
 			r.owners[c.Session] = by
+		default: // the session's owner stays the same
 		}
 	}
 	r.applied(by, outcomes)

@@ -74,6 +74,7 @@ func (b *Backend) wakeLosers(batch []*call) {
 			for _, w := range a.wants {
 				losers = append(losers, b.replica.state.Users(w.Name)...)
 			}
+		default: // no other command takes locks from another process
 		}
 		for _, id := range losers {
 			if owner, known := b.replica.owners[id]; known && owner != b.control.me {

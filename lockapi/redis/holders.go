@@ -56,13 +56,16 @@ func (s *server) readHolders(ctx context.Context, names []string) (map[string][]
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	var clock *redis.TimeCmd
-	values, lives, hashes := make([]*redis.StringCmd, len(names)), make([]*redis.DurationCmd, len(names)),
-		make([]*redis.MapStringStringCmd, len(names))
+	values := make([]*redis.StringCmd, len(names))
+	lives := make([]*redis.DurationCmd, len(names))
+	hashes := make([]*redis.MapStringStringCmd, len(names))
 	commands, _ := s.client.Pipelined(ctx, func(p redis.Pipeliner) error {
 		clock = p.Time(ctx)
 		for i, name := range names {
 			key := s.prefix + name
-			values[i], lives[i], hashes[i] = p.Get(ctx, key), p.PTTL(ctx, key), p.HGetAll(ctx, key)
+			values[i] = p.Get(ctx, key)
+			lives[i] = p.PTTL(ctx, key)
+			hashes[i] = p.HGetAll(ctx, key)
 		}
 		return nil
 	})

@@ -81,6 +81,8 @@ func (b *Backend) follow(a *acquire, change *fsm.Change) (left bool) {
 		}
 		b.leave(a)
 		b.finish(a)
+	case fsm.ChangeExtended, fsm.ChangeLine, fsm.ChangeMessage:
+		// The holders and waiters stay the same.
 	}
 	return false
 }

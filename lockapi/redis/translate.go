@@ -37,7 +37,9 @@ func (b *Backend) translate(o *fsm.Outcome) {
 		why.Order = r.Order
 		*r = why
 	case r.Count > 0: // the result of an acquire
-		r.Token, r.Rest, r.Count = a.held[0].Token, restOf(a.held), a.count
+		r.Token = a.held[0].Token
+		r.Rest = restOf(a.held)
+		r.Count = a.count
 	default:
 		r.Token = a.sorted()[0].Token
 	}

@@ -23,7 +23,8 @@ var _ admin.Operator = (*Backend)(nil)
 
 // operatorNode waits for a node that can take an operator's request. That is the current link's
 // node, or a node that refuses new links because this client has used up its connection quota, in
-// which case link is nil. Such a node still accepts operator requests; see package internal/serving/usage.
+// which case link is nil. Such a node still accepts operator requests; see package
+// internal/serving/usage.
 func (b *Backend) operatorNode(ctx context.Context) (link *link, endpoint, address string, err error) {
 	for {
 		within, cancel := context.WithTimeout(ctx, helloTimeout)

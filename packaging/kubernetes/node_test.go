@@ -24,8 +24,8 @@ const kubectl = `#!/bin/sh
 case "$*" in "create secret generic "*) cp -r "${5#--from-file=}" "$SECRETS/$4" ;; esac
 `
 
-// follow runs the commands in docs/operate/kubernetes.md up to the first that needs a cluster, plus those
-// that create the client's secret. It returns the directory of secrets.
+// follow runs the commands in docs/operate/kubernetes.md up to the first that needs a cluster, plus
+// those that create the client's secret. It returns the directory of secrets.
 func follow(t *testing.T) string {
 	t.Helper()
 	bin, secrets := t.TempDir(), t.TempDir()

@@ -15,8 +15,8 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 )
 
-// check parses an expression and looks up its metrics in docs/reference/metrics.md, which another test
-// compares with a running node.
+// check parses an expression and looks up its metrics in docs/reference/metrics.md, which another
+// test compares with a running node.
 func check(t *testing.T, known, expression string) {
 	t.Helper()
 	expression = strings.ReplaceAll(expression, "$__rate_interval", "1m")

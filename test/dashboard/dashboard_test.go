@@ -193,8 +193,9 @@ func elements(b *browser) int64 {
 	return counters.Nodes
 }
 
-// checkAccessible reloads the page, waits for the expression loaded, and runs axe-core in both color
-// schemes and at phone width. If dialog is not "", it also runs it after a click on that selector.
+// checkAccessible reloads the page, waits for the expression loaded, and runs axe-core in both
+// color schemes and at phone width. If dialog is not "", it also runs it after a click on that
+// selector.
 func checkAccessible(t *testing.T, b *browser, loaded, dialog string) {
 	path, err := installed.Cached("browser", "node_modules", "axe-core", "axe.min.js")
 	if err != nil {

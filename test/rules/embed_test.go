@@ -56,8 +56,8 @@ func TestReadme(t *testing.T) {
 	}
 }
 
-// TestEmbedding checks that the program in docs/guide/embedding.md matches examples/embed, and what it
-// depends on in a module of its own.
+// TestEmbedding checks that the program in docs/guide/embedding.md matches examples/embed, and what
+// it depends on in a module of its own.
 func TestEmbedding(t *testing.T) {
 	const page = "docs/guide/embedding.md"
 	example, err := os.ReadFile("examples/embed/main.go")
@@ -94,8 +94,8 @@ func TestEmbedding(t *testing.T) {
 // droppedPackage is missing from go-metrics 0.7.0.
 const droppedPackage = "github.com/hashicorp/go-metrics/compat"
 
-// docs/guide/embedding.md pins go-metrics to the version that lockd is tested with, and only as long as a
-// dependency imports the package that later versions lack.
+// docs/guide/embedding.md pins go-metrics to the version that lockd is tested with, and only as
+// long as a dependency imports the package that later versions lack.
 func TestReplaceIsNeeded(t *testing.T) {
 	want := run(t, ".", "list", "-deps", `-f={{if eq .ImportPath "`+droppedPackage+
 		`"}}{{.Module.Path}}={{.Module.Path}}@{{.Module.Version}}{{end}}`, "./cluster")
@@ -109,7 +109,8 @@ func TestReplaceIsNeeded(t *testing.T) {
 	}
 }
 
-// documentedReplace returns the replace directive in docs/guide/embedding.md, as go mod edit takes it.
+// documentedReplace returns the replace directive in docs/guide/embedding.md, as go mod edit takes
+// it.
 func documentedReplace(t *testing.T) string {
 	t.Helper()
 	text, err := os.ReadFile("docs/guide/embedding.md")

@@ -11,8 +11,8 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
-// The replace directive in docs/guide/embedding.md is still needed with the newest raft-boltdb, and still
-// helps. This test needs the module proxy.
+// The replace directive in docs/guide/embedding.md is still needed with the newest raft-boltdb, and
+// still helps. This test needs the module proxy.
 func TestUpstreamNeedsReplace(t *testing.T) {
 	example, err := os.ReadFile("examples/embed/main.go")
 	require.NoError(t, err)

@@ -74,8 +74,8 @@ func TestPodsWithOtherAddresses(t *testing.T) {
 
 // A client outside the cluster cannot resolve the pod names to which nodes redirect it. It still
 // gets locks from whichever node it reaches, through kubectl port-forward (the pod's loopback) or a
-// load balancer. It also changes the membership as in docs/operate/kubernetes.md, replacing a node that
-// lost its disk and adding two.
+// load balancer. It also changes the membership as in docs/operate/kubernetes.md, replacing a node
+// that lost its disk and adding two.
 func TestPodsFromOutside(t *testing.T) {
 	t.Parallel()
 	p := startPods(t)

@@ -111,8 +111,8 @@ func startTokenNode(t *testing.T, dir string) *node {
 	return startNode(t, append(tlsArgs(files), "--gossip-key-file", key, "--policy", policy)...)
 }
 
-// Every sample in docs/guide/tasks.md, and the Python and JavaScript samples in the READMEs, run against
-// real nodes.
+// Every sample in docs/guide/tasks.md, and the Python and JavaScript samples in the READMEs, run
+// against real nodes.
 func TestSamples(t *testing.T) {
 	t.Parallel()
 	dir := sampleDirectory(t)

@@ -76,8 +76,9 @@ func (w *week) sleepUntil(day int, at time.Duration) {
 }
 
 // TestWeek runs ten jobs on three hosts for a shortened week, with the crontab lines of
-// docs/guide/cron.md. Jobs fail, hang, are killed and run long, while the cluster is upgraded, repaired,
-// restarted and frozen. No job runs twice, and lockd jobs agrees with the jobs' own ledgers.
+// docs/guide/cron.md. Jobs fail, hang, are killed and run long, while the cluster is upgraded,
+// repaired, restarted and frozen. No job runs twice, and lockd jobs agrees with the jobs' own
+// ledgers.
 func TestWeek(t *testing.T) {
 	first, c := oldbuild.Frozen(t), prepareCluster(t)
 	for _, n := range c.nodes {

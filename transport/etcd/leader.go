@@ -81,8 +81,10 @@ func (s *Server) currentOrigin() *origin {
 	if err != nil {
 		return o
 	}
-	o.cluster, o.member, o.term, o.hasLeader = numericID(now.ClusterID), numericID(now.Node), uint64(now.Term),
-		now.Leader != ""
+	o.cluster = numericID(now.ClusterID)
+	o.member = numericID(now.Node)
+	o.term = uint64(now.Term)
+	o.hasLeader = now.Leader != ""
 	s.origin.Store(o)
 	return o
 }

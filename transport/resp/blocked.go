@@ -65,7 +65,10 @@ func keyIn(v *backend.View) (k seenKey) {
 	if h.Ends() {
 		k.Left, k.until = time.Duration(max(h.Expires, 1)), v.At.Add(h.Expires)
 	}
-	k.Value, k.token, k.identity, k.cached = h.Value, h.Token, h.Identity, service.OnlyCached(l)
+	k.Value = h.Value
+	k.token = h.Token
+	k.identity = h.Identity
+	k.cached = service.OnlyCached(l)
 	k.Foreign = !h.ByValue || l.Holds > 1
 	if k.Foreign { // a process runs under a manual hold
 		k.Value = fmt.Sprintf("lockd session=%d token=%d", h.Session, h.Token)

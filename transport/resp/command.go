@@ -148,7 +148,8 @@ func (c *conn) dispatch(args []string, now time.Time) {
 		x.fail("TRYAGAIN " + c.reader.excess.Error())
 	case c.inTransaction(x, name, k):
 	case !known:
-		x.fail(fmt.Sprintf("ERR unknown command '%.64s': lockd supports only lock commands; see docs/guide/redis.md", args[0]))
+		x.fail(fmt.Sprintf("ERR unknown command '%.64s': lockd supports only lock commands; see docs/guide/redis.md",
+			args[0]))
 	case k.arity > 0 && len(args) != k.arity, len(args) < -k.arity:
 		x.fail(fmt.Sprintf("ERR wrong number of arguments for '%s' command", name))
 	case !k.beforeAuth && !x.allowed(actionOther):

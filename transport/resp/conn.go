@@ -215,7 +215,9 @@ func (c *conn) arrival(now time.Time) (time.Time, fsm.Instant) {
 func (b *backlog) add(arrived time.Time, expires fsm.Instant) {
 	// never extend a backlog, or it would last as long as the load
 	if now := time.Now(); b.waited > backlogMin && now.After(b.until) {
-		b.arrived, b.expires, b.until = arrived, expires, now.Add(backlogTime)
+		b.arrived = arrived
+		b.expires = expires
+		b.until = now.Add(backlogTime)
 	}
 	b.waited = 0
 }

@@ -62,7 +62,9 @@ func (a *attempt) runScript(c *script.Call) (reply any, err error) {
 	if c.WaitsForTurn() {
 		a.leave() // it will wait for other scripts
 	}
-	c.Queued, c.Latest, c.Earlier = a.queued, a.round.latest, a.took()
+	c.Queued = a.queued
+	c.Latest = a.round.latest
+	c.Earlier = a.took()
 	if a.alone { // workers have their own scheduling
 		a.conn.server.costly.Leave()
 		defer func() {

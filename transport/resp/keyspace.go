@@ -35,6 +35,7 @@ func keyEvents(change, next *fsm.Change) []string {
 			return []string{"persist"}
 		}
 		return []string{"expire"}
+	default: // handled below
 	}
 	replaced := next != nil && next.Kind == fsm.ChangeGranted && next.Name == change.Name && next.Index == change.Index
 	switch {

@@ -71,7 +71,9 @@ func (r *round) write(m *entry, k *roundKey, c *data.Change) {
 		if by := m.identity(); by != r.identity {
 			w.Identity = by
 		}
-		w.Kind, w.Value, w.TTL = fsm.WritePut, c.Value, ttlOf(c.TTL)
+		w.Kind = fsm.WritePut
+		w.Value = c.Value
+		w.TTL = ttlOf(c.TTL)
 		if k.blocked != nil {
 			w.Pass = k.blocked.pass
 		}
@@ -80,6 +82,8 @@ func (r *round) write(m *entry, k *roundKey, c *data.Change) {
 		w.Kind = fsm.WriteDelete
 	case data.Ends:
 		w.Kind, w.TTL = fsm.WriteEnd, ttlOf(c.TTL)
+	case data.Keeps:
+		// Nothing to write.
 	}
 	if c.Effect == data.Puts && !c.NewExpiry && k.Held {
 		w.TTL = fsm.KeepTTL
@@ -115,11 +119,15 @@ func (k *roundKey) change(m *entry, c *data.Change) {
 	}
 	switch c.Effect {
 	case data.Puts:
-		k.Held, k.Value, k.identity = true, c.Value, m.identity()
+		k.Held = true
+		k.Value = c.Value
+		k.identity = m.identity()
 	case data.Deletes:
 		k.Key = data.Key{}
 		k.token = 0
 		k.until = 0
 		k.identity = ""
+	case data.Ends, data.Keeps:
+		// The value stays the same.
 	}
 }

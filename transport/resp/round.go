@@ -160,7 +160,10 @@ func (a *attempt) execute(m *entry) (reply any, err error) {
 	if m.slot.reserved > 0 {
 		_ = m.conn.reserve(m.slot, 0)
 	}
-	a.tx.Read, a.tx.List, a.tx.Clock, a.tx.Prefix = a.read, a.list, time.Now, m.prefix()
+	a.tx.Read = a.read
+	a.tx.List = a.list
+	a.tx.Clock = time.Now
+	a.tx.Prefix = m.prefix()
 	reply, err = a.contained(m.do)
 	if err == nil && m.who.HasPolicy() { // mayWrite searches the scripts for the keys' values
 		err = a.tx.Spend(len(a.keys) * sizeOf(a.sources) / 8)
@@ -178,7 +181,9 @@ func (r *round) conclude(m *entry, a *attempt, reply any, err error) bool {
 	if m.cached != nil {
 		return false
 	}
-	m.attempt, m.didRead, a.changes = a, a.tx.DidRead, a.tx.Changes()
+	m.attempt = a
+	m.didRead = a.tx.DidRead
+	a.changes = a.tx.Changes()
 	switch {
 	case err != nil:
 		r.needsLatest = r.needsLatest || errors.As(err, new(data.Error))

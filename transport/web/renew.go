@@ -134,6 +134,8 @@ func (a *renewResponse) add(o *fsm.Outcome) {
 		a.Lost = append(a.Lost, lossResponse{o.Result.Grant, o.Result.Token, o.Result.Status.String()})
 	case fsm.OutcomeRecall:
 		a.Wanted = append(a.Wanted, wantedResponse{o.Result.Grant, o.Result.Token})
+	case fsm.OutcomeEnded, fsm.OutcomeGranted, fsm.OutcomeResponse:
+		// A renewal reports only losses and recalls.
 	}
 }
 

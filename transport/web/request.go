@@ -75,6 +75,7 @@ func invalidJSON(what, quoted string, err error) error {
 			}
 		case reflect.Struct:
 			kind = "an object"
+		default: // a number
 		}
 		field := wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:] // without embedded types
 		err = fmt.Errorf("field %s must be %s, not a %s", field, kind, wrong.Value)

@@ -26,9 +26,10 @@ import (
 // streamProtocol is the value of the Upgrade header.
 const streamProtocol = "lockd"
 
-// A sessionStream serves one session over an upgraded connection, as docs/reference/client-protocol.md describes.
-// It translates JSON lines to the commands that a Go client would send, so the client has the same
-// guarantees. The handler's goroutine reads, and a second one writes.
+// A sessionStream serves one session over an upgraded connection, as
+// docs/reference/client-protocol.md describes. It translates JSON lines to the commands that a Go
+// client would send, so the client has the same guarantees. The handler's goroutine reads, and a
+// second one writes.
 type sessionStream struct {
 	server *Server
 	who    *access.Caller

@@ -143,10 +143,11 @@ func (st *sessionStream) Respond(k fsm.Key, r fsm.Result, err error) {
 func (st *sessionStream) respond(k fsm.Key, r *fsm.Result) {
 	m := newResultMessage(k.Seq, r)
 	switch r.Status {
-	case fsm.StatusOK, fsm.StatusQueued, fsm.StatusBusy, fsm.StatusNotHeld: // others might come from the node
+	case fsm.StatusOK, fsm.StatusQueued, fsm.StatusBusy, fsm.StatusNotHeld:
 		// Rounded up, so that the client underestimates the time until a max hold ends.
 		m.At = int64(r.At)/int64(fsm.Millisecond) + 1
 		m.Stamp = stamp(r.At)
+	default: // other statuses might come from the node, without a machine time
 	}
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -194,6 +195,7 @@ func newEventMessage(o *fsm.Outcome) streamMessage {
 		if o.Result.Status == fsm.StatusMaxHold {
 			m.Error = "its max hold expired"
 		}
+	default: // reported as "other"
 	}
 	m.Seen, m.Stamp = o.Event, stamp(o.Result.At)
 	return m

@@ -98,7 +98,9 @@ func (q *streamRequest) command(session fsm.SessionID, proof uint64) (fsm.Comman
 	case "release":
 		c.Op, c.Grant = fsm.OpRelease, q.Grant
 	case "extend":
-		c.Op, c.Grant, c.MaxHold = fsm.OpExtend, q.Grant, fsm.Duration(hold)
+		c.Op = fsm.OpExtend
+		c.Grant = q.Grant
+		c.MaxHold = fsm.Duration(hold)
 	case "abandon":
 		c.Op, c.Target = fsm.OpAbandon, q.Target
 	case "renew":

@@ -144,7 +144,9 @@ func (s *Server) stateKey(r *http.Request, name string) (k stateKey, err error) 
 		return stateKey{blocker: a}, nil
 	}
 	h := a.Holder
-	k.held, k.cached, k.identity = true, service.OnlyCached(&view.Locks[0]), h.Identity
+	k.held = true
+	k.cached = service.OnlyCached(&view.Locks[0])
+	k.identity = h.Identity
 	if h.ByValue && json.Unmarshal([]byte(h.Value), &k.by) == nil {
 		k.info, k.token = h.Value, h.Token
 		return k, nil

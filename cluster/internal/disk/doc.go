@@ -5,5 +5,6 @@
 //     space and write latency.
 //   - failure defines the errors with which a node stops when it can no longer trust its state.
 //
-// Package cluster polls these for its Condition, which internal/serving/diagnose reports to operators.
+// Package cluster polls these for its Condition, which internal/serving/diagnose reports to
+// operators.
 package disk

@@ -29,9 +29,9 @@ const (
 	// redialPauseMin is the delay after the first probe of the leader's address. An exiting process
 	// can still accept connections for a moment.
 	redialPauseMin = time.Millisecond
-	// probeShare limits probing to half a heartbeat timeout. After that, the leader is either alive
-	// or about to time out.
-	probeShare = 2
+	// probeDivisor limits probing to half a heartbeat timeout. After that, the leader is either
+	// alive or about to time out.
+	probeDivisor = 2
 	// slotsPerTimeout divides the heartbeat timeout into campaign slots. A slot is long enough to
 	// win an election, so that the next candidate need not campaign.
 	slotsPerTimeout = 8
@@ -65,7 +65,7 @@ func (m *Manager) hasExited(ctx context.Context, who *leader.Leader) bool {
 	if who.ID == "" || who.Proposer != nil {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, m.HeartbeatTimeout/probeShare)
+	ctx, cancel := context.WithTimeout(ctx, m.HeartbeatTimeout/probeDivisor)
 	defer cancel()
 	for pause := redialPauseMin; ctx.Err() == nil; pause *= 2 {
 		c, err := new(net.Dialer).DialContext(ctx, "tcp", who.Address)

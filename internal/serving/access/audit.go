@@ -142,7 +142,7 @@ func (c *Caller) record(action string, names []string, effect string, outcome er
 func (a *Audit) run() {
 	defer close(a.stopped)
 	if a.path != "" {
-		defer func() { _ = a.file.Close() }()
+		defer func() { a.closeFile(a.file) }()
 	}
 	second, lines := time.Now(), 0
 	for {
@@ -210,6 +210,13 @@ func (a *Audit) follow() error {
 	if err := a.open(); err != nil {
 		return err
 	}
-	_ = old.Close() // all its lines are written
+	a.closeFile(old)
 	return nil
+}
+
+// closeFile logs a failure, because file systems such as NFS report failed writes only on close.
+func (a *Audit) closeFile(file *os.File) {
+	if err := file.Close(); err != nil {
+		a.logger.Error("cannot close the audit log: its last lines might be lost", "error", err)
+	}
 }

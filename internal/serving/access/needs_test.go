@@ -58,6 +58,8 @@ func needed(n *Need) string {
 		return text + ", on any name"
 	case Named:
 		return text + ", on each name"
+	case Everywhere:
+		// Described below.
 	}
 	if n.Rights != Admin {
 		text += ", on all names"

@@ -70,6 +70,8 @@ func (h *holds) add(c *fsm.Change) (before []held) {
 			before = h.before(c, by, ref)
 		}
 		h.begin(c, by, ref)
+	case fsm.ChangeExtended, fsm.ChangeLine, fsm.ChangeMessage:
+		// No hold begins or ends.
 	}
 	return before
 }

@@ -46,6 +46,8 @@ func (q *queues) add(c *fsm.Change) {
 		if granted, known := q.granted.get(c.Name); known {
 			q.granted.put(c.Name, granted+1)
 		}
+	case fsm.ChangeEnded, fsm.ChangeExtended, fsm.ChangeLine, fsm.ChangeMessage:
+		// No wait begins, ends or is overtaken.
 	}
 }
 

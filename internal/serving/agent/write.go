@@ -51,6 +51,7 @@ func isRepeatable(c *fsm.Command) bool {
 		return r.Idempotent()
 	case fsm.OpForce, fsm.OpStore:
 		return false // by then, another client might hold the lock or have stored a value
+	default:
+		return true
 	}
-	return true
 }

@@ -79,7 +79,9 @@ func (p *Panics) due() (silent int, due bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if now := time.Now(); p.reported.IsZero() || now.Sub(p.reported) >= reportInterval {
-		silent, p.silent, p.reported = p.silent, 0, now
+		silent = p.silent
+		p.silent = 0
+		p.reported = now
 		return silent, true
 	}
 	p.silent++

@@ -146,7 +146,9 @@ func (row *lockRow) holder(h *fsm.HolderView) Holder {
 	label := h.Label
 	owner := backend.GivenOwner(h.Owner)
 	if n, ok := admin.NoteOf(h); ok && n.Operation != admin.NoteRun {
-		held, label, owner = held+fsm.Duration(n.Before), n.Holder(), n.Why()
+		held = held + fsm.Duration(n.Before)
+		label = n.Holder()
+		owner = n.Why()
 	}
 	if h.IsMinHold() {
 		owner = "" // an opaque number

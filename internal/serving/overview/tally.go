@@ -68,6 +68,8 @@ func (t *tally) add(c *fsm.Change) {
 		waits = 1
 	case fsm.ChangeLeft:
 		waits = -1
+	case fsm.ChangeExtended, fsm.ChangeLine, fsm.ChangeMessage:
+		// The counts stay the same.
 	}
 	n, s := t.name(c.Name), t.session(c.Session)
 	if c.Index > n.read { // otherwise the last read already includes it

@@ -209,6 +209,7 @@ func (conn *Conn) handleResponse(op fsm.Op, addsSession bool, k fsm.Key, r *fsm.
 			if s := conn.sessions[k.Session]; s != nil && s.cancel == nil {
 				delete(conn.sessions, k.Session) // without a subscription no event reports its end
 			}
+		default: // no other command adds or removes a session
 		}
 	}
 	conn.receiver.Respond(k, conn.who.Redact(*r), err)

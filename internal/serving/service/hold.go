@@ -178,7 +178,10 @@ func (s *Service) Free(
 					return false, lock, err
 				}
 			}
-			by, f.Force, forced = has, false, true // never free the next holder
+			// Never free the next holder.
+			by = has
+			f.Force = false
+			forced = true
 		}
 		var r fsm.Result
 		r, err = s.Agent.Write(ctx, who.IdentityOrAddress(), []fsm.Write{{Name: f.Name, Token: token, Kind: fsm.WriteDelete}},

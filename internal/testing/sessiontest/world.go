@@ -1,6 +1,6 @@
 // Package sessiontest runs clients and agents against one state machine in virtual time, over
-// connections with injectable faults. The tests of lockapi, internal/session and internal/serving/agent
-// share it.
+// connections with injectable faults. The tests of lockapi, internal/session and
+// internal/serving/agent share it.
 package sessiontest
 
 import (
@@ -147,8 +147,8 @@ func (w *World) WantIdle(name string) {
 
 // The documented constants of the client.
 const (
-	Grace      = 100 * time.Millisecond // how long a call waits for a response after its context ends
-	DriftShare = 1024                   // clock rates may differ by one part in driftShare
+	Grace        = 100 * time.Millisecond // how long a call waits for a response after its context ends
+	DriftDivisor = 1024                   // clock rates may differ by one part in driftDivisor
 )
 
 // MarginOf is the safety margin: how long before a deadline the client stops relying on a lease.

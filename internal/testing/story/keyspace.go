@@ -18,7 +18,9 @@ func request(t testing.TB, words []string) string {
 	}
 	switch kind, rest := words[0], words[1:]; kind {
 	case "grant":
-		r.Kind, r.Lease, r.TTL = keyspace.Grant, lease(t, rest[0]), 10
+		r.Kind = keyspace.Grant
+		r.Lease = lease(t, rest[0])
+		r.TTL = 10
 		if len(rest) > 1 {
 			r.TTL = int64(Number(t, rest[1], "ttl="))
 		}

@@ -133,18 +133,25 @@ func parseWrites(t testing.TB, c *fsm.Command, words []string) {
 func parseSubject(t testing.TB, c *fsm.Command, subject string) {
 	switch c.Op {
 	case fsm.OpOpen:
-		c.Nonce, c.Secret, c.TTL = nonce(subject), secret(subject), 10*fsm.Second
+		c.Nonce = nonce(subject)
+		c.Secret = secret(subject)
+		c.TTL = 10 * fsm.Second
 	case fsm.OpAttach:
 		c.Nonce = nonce(subject)
 	case fsm.OpDisconnect:
-		c.For, c.Proof, c.Session, c.Incarnation = c.Session, nonce(subject).Lo, 0, 0
+		c.For = c.Session
+		c.Proof = nonce(subject).Lo
+		c.Session = 0
+		c.Incarnation = 0
 	case fsm.OpResume:
 		c.Nonce, c.Incarnation = nonce(subject), 0
 	case fsm.OpRead, fsm.OpTakeover:
 		c.Nonce = nonce(subject)
 	case fsm.OpRecover:
 		subject, lost, _ := strings.Cut(subject, "/") // the clusters that it replaces
-		c.Nonce, c.MaxHold, c.Past = fsm.Nonce{Hi: nonce(subject).Lo}, fsm.Forever, new(fsm.Past)
+		c.Nonce = fsm.Nonce{Hi: nonce(subject).Lo}
+		c.MaxHold = fsm.Forever
+		c.Past = new(fsm.Past)
 		if lost != "" {
 			c.Past.Clusters = strings.Split(lost, ",")
 		}

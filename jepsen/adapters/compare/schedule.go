@@ -28,7 +28,8 @@ func (c *comparison) runCells(ctx context.Context, queue []cell) (err error) {
 	ticker := time.NewTicker(idleInterval)
 	defer ticker.Stop()
 	var cpu cpuMeter
-	for running, total, done := 0, len(queue), 0; running > 0 || len(queue) > 0 && ctx.Err() == nil; {
+	total := len(queue)
+	for running, done := 0, 0; running > 0 || len(queue) > 0 && ctx.Err() == nil; {
 		select {
 		case <-ticker.C:
 			idle := cpu.idle() >= idleMin || running == 0

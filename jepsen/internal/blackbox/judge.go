@@ -101,7 +101,9 @@ func tokenFalls(old, next *hold) bool {
 func (h *history) judge(r *Result, tally workload.Tally, ttl time.Duration, undisturbed bool) {
 	// An acquire whose first check failed claimed nothing: its response might just have been late.
 	holds := slices.DeleteFunc(slices.Clone(h.holds), func(held *hold) bool { return held.confirmed == 0 })
-	r.Updates, r.Lost, r.GapMillis = tally.Written, tally.TwinLost(), h.longestGap().Milliseconds()
+	r.Updates = tally.Written
+	r.Lost = tally.TwinLost()
+	r.GapMillis = h.longestGap().Milliseconds()
 	disordered, _ := closestPair(holds, tokenFalls)
 	r.Fenced = tally.Lost() == 0 && disordered == nil &&
 		!slices.ContainsFunc(holds, func(held *hold) bool { return !held.hasToken })
@@ -113,12 +115,16 @@ func (h *history) judge(r *Result, tally workload.Tally, ttl time.Duration, undi
 	}
 	for _, v := range h.violations(tally, ttl, undisturbed) {
 		if old, next := closestPair(holds, v.applies); old != nil {
-			r.Verdict, r.Reason, r.Timeline = v.verdict, v.reason, h.timeline(old, next, v.proof(old, next))
+			r.Verdict = v.verdict
+			r.Reason = v.reason
+			r.Timeline = h.timeline(old, next, v.proof(old, next))
 			break
 		}
 	}
 	if h.stalled && r.Verdict != Broken {
-		r.Verdict, r.Reason, r.Timeline = Stalled, fmt.Sprintf("no holder for %v after the fault", StallTimeout), nil
+		r.Verdict = Stalled
+		r.Reason = fmt.Sprintf("no holder for %v after the fault", StallTimeout)
+		r.Timeline = nil
 	}
 }
 

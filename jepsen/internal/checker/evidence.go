@@ -52,7 +52,8 @@ func mayHaveEnded(part history.History, acquire *history.Op, by int64) bool {
 			return o.Grant == acquire.Grant && o.Call > acquire.Call && (o.Status != history.Fail || o.Code == history.NoSession)
 		case history.Close, history.Ended:
 			return true
+		default:
+			return false
 		}
-		return false
 	})
 }

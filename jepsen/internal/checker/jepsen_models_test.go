@@ -13,8 +13,8 @@ import (
 
 // A jepsenModel is one of the lock models in Jepsen's suites: Knossos's mutex (with an owner, as in
 // the Hazelcast suite), and Hazelcast's reentrant lock, fenced lock and semaphore. They are
-// reimplemented here from their documentation and share nothing with jepsen/internal/model. A fence of 0
-// means none, a hold keeps its fence, and a new hold has a higher fence than all earlier ones.
+// reimplemented here from their documentation and share nothing with jepsen/internal/model. A fence
+// of 0 means none, a hold keeps its fence, and a new hold has a higher fence than all earlier ones.
 type jepsenModel struct {
 	name   string
 	lock   history.Lock

@@ -66,6 +66,8 @@ func partition(h history.History) (all []history.History, found []Finding) {
 			for root := range sessions[o.Session] {
 				put(root, o)
 			}
+		case history.Open, history.Renew:
+			// These concern no lock.
 		}
 	}
 	return all, found

@@ -112,6 +112,7 @@ func (c *client) onEvent(o fsm.Outcome) {
 		if c.op != nil && c.executed && o.Key.Seq == c.command.Seq {
 			c.answer = &o.Result
 		}
+	default: // the simulated client ignores other outcomes here
 	}
 }
 

@@ -1,7 +1,7 @@
-// Package conformance tests whether a client follows docs/reference/client-protocol.md. The client can be in any
-// language: package driver controls it. Each case starts its own client process, which reaches the
-// cluster only through proxies that inject faults. The Go client is the rival for the locks, and
-// reports what the cluster really holds.
+// Package conformance tests whether a client follows docs/reference/client-protocol.md. The client
+// can be in any language: package driver controls it. Each case starts its own client process,
+// which reaches the cluster only through proxies that inject faults. The Go client is the rival for
+// the locks, and reports what the cluster really holds.
 //
 // A slow machine must not fail a correct client. So the cases assert order: once the rival has the
 // lock, a check must fail. An outcome that slowness can also explain, such as a lease that expires
@@ -180,7 +180,9 @@ func (s *Suite) runCase(ctx context.Context, c testCase, features []string) Resu
 		if end.retry && r.Attempts < attemptsMax {
 			continue
 		}
-		r.Outcome, r.Detail, r.Rule = end.outcome, end.detail, cmp.Or(end.rule, c.rule)
+		r.Outcome = end.outcome
+		r.Detail = end.detail
+		r.Rule = cmp.Or(end.rule, c.rule)
 		if r.Outcome == Violated || r.Outcome == Undecided {
 			r.Exchange = end.exchange
 		}

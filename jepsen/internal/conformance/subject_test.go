@@ -14,8 +14,8 @@ import (
 	"github.com/lockd-io/lockd/internal/driver"
 )
 
-// A subject is a client for the suite to test, written from docs/reference/client-protocol.md, with its driver. It
-// can have one planted bug. All its methods run under mu.
+// A subject is a client for the suite to test, written from docs/reference/client-protocol.md, with
+// its driver. It can have one planted bug. All its methods run under mu.
 type subject struct {
 	mu  sync.Mutex
 	bug string

@@ -1,6 +1,6 @@
 // Package model defines the responses that a lock service is allowed to give. It is derived from
-// docs/reference/guarantees.md and is independent of lockd's implementation: it tracks holders, but has no
-// queue and no log.
+// docs/reference/guarantees.md and is independent of lockd's implementation: it tracks holders, but
+// has no queue and no log.
 //
 // One model covers every kind of lock. A mutex is a name that is acquired exclusively, a read-write
 // lock is one that is also acquired shared, and a semaphore is one with permits. An acquire of
@@ -83,6 +83,8 @@ func (r Rules) acquire(s State, o *history.Op) (State, bool) {
 			return s, true
 		}
 		return next, true
+	case history.Fail:
+		// Handled below.
 	}
 	if o.Code == history.Busy && r.TriesOnly {
 		return s, !admitted

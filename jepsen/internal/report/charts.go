@@ -127,7 +127,9 @@ func (d *drawing) intervals() {
 			to = d.Time.Last
 		}
 		s := &all[i]
-		s.From, s.To, s.PerSecond = fmt.Sprintf("%.0f", from), fmt.Sprintf("%.0f", to), float64(s.Answers)/(to-from)
+		s.From = fmt.Sprintf("%.0f", from)
+		s.To = fmt.Sprintf("%.0f", to)
+		s.PerSecond = float64(s.Answers) / (to - from)
 		slices.Sort(took[i])
 		if len(took[i]) > 0 {
 			s.Median, s.Slowest = formatDuration(took[i][len(took[i])/2]), formatDuration(took[i][len(took[i])-1])

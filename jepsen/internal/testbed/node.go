@@ -135,6 +135,7 @@ func (n *Node) signal(s syscall.Signal) (exited <-chan struct{}) {
 		n.stopped = true
 	case syscall.SIGCONT:
 		n.stopped = false
+	default: // other signals neither pause nor resume it
 	}
 	return n.exited
 }

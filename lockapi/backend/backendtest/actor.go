@@ -89,14 +89,18 @@ func (r *replay) receive(want *fsm.Outcome) {
 // commandHere translates a command's numbers, names and durations from the book.
 func (r *replay) commandHere(c *fsm.Command) fsm.Command {
 	here := *c
-	here.Session, here.Grant, here.Converts = r.sessions.here(c.Session), r.grants.here(c.Grant), r.grants.here(c.Converts)
+	here.Session = r.sessions.here(c.Session)
+	here.Grant = r.grants.here(c.Grant)
+	here.Converts = r.grants.here(c.Converts)
 	if c.Nonce != (fsm.Nonce{}) {
 		here.Nonce.Hi = r.nonces
 	}
 	if a := r.actors[c.Session]; a != nil {
 		here.Seen = a.eventHere(c.Seen)
 		if c.Key().Class == fsm.ClassSeq {
-			here.Seq, here.Mark, here.Target = a.seqHere(c.Seq), a.seqHere(c.Mark), a.seqHere(c.Target)
+			here.Seq = a.seqHere(c.Seq)
+			here.Mark = a.seqHere(c.Mark)
+			here.Target = a.seqHere(c.Target)
 		}
 	}
 	here.Specs = slices.Clone(c.Specs)
@@ -113,8 +117,9 @@ func (r *replay) commandHere(c *fsm.Command) fsm.Command {
 			here.Within[i].Proof = backend.HashSecret(a.secret).Proof()
 		}
 	}
-	here.TTL, here.Wait, here.MaxHold = longer(c.TTL, fsm.TTLMin, fsm.TTLMax), longer(c.Wait, 1, fsm.WaitMax),
-		longer(c.MaxHold, 1, fsm.MaxHoldMax)
+	here.TTL = longer(c.TTL, fsm.TTLMin, fsm.TTLMax)
+	here.Wait = longer(c.Wait, 1, fsm.WaitMax)
+	here.MaxHold = longer(c.MaxHold, 1, fsm.MaxHoldMax)
 	return here
 }
 

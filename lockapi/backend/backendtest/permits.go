@@ -134,7 +134,7 @@ func limitsDisagree(t *testing.T, b backend.Backend) {
 	}
 	for _, limit := range []int{1, 2, 4} {
 		conflict := new(lockapi.ConflictError)
-		err := other.refused(some{1, other.Semaphore(n, limit)}, lockapi.ErrConflict)
+		err := other.refusal(some{1, other.Semaphore(n, limit)}, lockapi.ErrConflict)
 		if !errors.As(err, &conflict) || conflict.Limit != 3 {
 			t.Errorf("limit %d: %v", limit, err)
 		}

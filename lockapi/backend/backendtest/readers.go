@@ -124,7 +124,7 @@ func modesConflict(t *testing.T, b backend.Backend) {
 		delete(locks, held)
 		for _, l := range locks {
 			conflict := new(lockapi.ConflictError)
-			if err := u.refused(l, lockapi.ErrConflict); !errors.As(err, &conflict) || conflict.Mode != held {
+			if err := u.refusal(l, lockapi.ErrConflict); !errors.As(err, &conflict) || conflict.Mode != held {
 				t.Errorf("while it is held in mode %s: %v", held, err)
 			}
 			u.release(g)

@@ -180,7 +180,10 @@ func (r *replay) compareLocks() {
 		here := v.Locks[i]
 		for k := range l.Holders {
 			h := &l.Holders[k]
-			h.Session, h.Token, h.Held, h.Expires = r.sessions.here(h.Session), r.tokens.here(h.Token), 0, 0
+			h.Session = r.sessions.here(h.Session)
+			h.Token = r.tokens.here(h.Token)
+			h.Held = 0
+			h.Expires = 0
 			h.Identity = "" // a node identifies the client by its address
 		}
 		for k := range l.Waiters {

@@ -103,7 +103,7 @@ func oneConflict(t *testing.T, b backend.Backend) {
 	x, pool := name("x"), name("pool")
 	u.take(some{1, u.Semaphore(pool, 2)})
 	want, conflict := lockapi.Exclusive(pool), new(lockapi.ConflictError)
-	if err := u.refused(u.All(lockapi.Exclusive(x), want), lockapi.ErrConflict); !errors.As(err, &conflict) ||
+	if err := u.refusal(u.All(lockapi.Exclusive(x), want), lockapi.ErrConflict); !errors.As(err, &conflict) ||
 		conflict.Spec != want {
 		t.Errorf("%v; want a conflict of %+v", err, want)
 	}

@@ -78,8 +78,14 @@ func (u *user) take(l lock) *lockapi.Grant {
 	return g
 }
 
-// refused expects this kind of error from TryAcquire, and returns it.
-func (u *user) refused(l lock, kind error) error {
+// refused expects this kind of error from TryAcquire.
+func (u *user) refused(l lock, kind error) {
+	u.t.Helper()
+	_ = u.refusal(l, kind)
+}
+
+// refusal is like refused, and returns the error.
+func (u *user) refusal(l lock, kind error) error {
 	u.t.Helper()
 	g, err := l.TryAcquire(u.ctx)
 	if !errors.Is(err, kind) {

@@ -1,5 +1,5 @@
-// Command go runs the Go Redis lock client that its first argument selects. See ../doc_test.go for the
-// remaining arguments.
+// Command go runs the Go Redis lock client that its first argument selects. See ../doc_test.go for
+// the remaining arguments.
 package main
 
 import (

@@ -20,7 +20,7 @@ func Open(dir string, owner Owner) (*Log, error) { return open(dir, owner, Segme
 func open(dir string, owner Owner, size int64, at step) (*Log, error) {
 	l := &Log{dir: dir, owner: owner, segmentSize: size, step: at}
 	if err := l.load(); err != nil {
-		l.closeFiles()
+		_ = l.closeFiles() // err is the cause to report
 		return nil, err
 	}
 	return l, nil

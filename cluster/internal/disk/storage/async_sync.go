@@ -60,7 +60,10 @@ func (f *failStop) storeLazily(entries []*raft.Log) error {
 func (f *asyncSync) begin(first *raft.Log) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.first, f.term, f.others, f.changed = first.Index, first.Term, 0, make(chan struct{})
+	f.first = first.Index
+	f.term = first.Term
+	f.others = 0
+	f.changed = make(chan struct{})
 }
 
 // storedByOthers records that the leader of term knows that a quorum has stored the entries up to

@@ -66,7 +66,8 @@ func (f *failStop) err() error {
 	return f.failed
 }
 
-// fail stops the storage permanently and returns the error. The first cause wins.
+// fail stops the storage permanently and returns the error. The first cause wins. It also
+// reports the error to onFail, so a caller may drop it.
 func (f *failStop) fail(why error) error {
 	f.mu.Lock()
 	first := f.failed == nil
@@ -142,7 +143,7 @@ func (f *failStop) writeWithin(fsyncs int, what string, current *atomic.Pointer[
 	defer f.writing.Add(-1)
 	timeout := time.Duration(fsyncs) * HangTimeout(f.writeTimeout)
 	w := startWatchdog(timeout, func() {
-		f.fail(fmt.Errorf("%s takes more than %v: the disk hangs", what, timeout))
+		_ = f.fail(fmt.Errorf("%s takes more than %v: the disk hangs", what, timeout))
 	})
 	defer func() { f.recordLatency(w.stop()) }()
 	if current != nil {
@@ -191,7 +192,7 @@ func (f *failStop) GetLog(index uint64, entry *raft.Log) error {
 	}
 	err := f.readEntry(index, entry)
 	if err != nil && raftWouldPanic() {
-		f.fail(fmt.Errorf("read the log: entry %d: %w", index, err)) // even if the entry is missing
+		_ = f.fail(fmt.Errorf("read the log: entry %d: %w", index, err)) // even if the entry is missing
 		runtime.Goexit()
 	}
 	return err

@@ -13,8 +13,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 )
 
-// reserveShare limits the reserve to 1/reserveShare of the disk.
-const reserveShare = 8
+// reserveDivisor limits the reserve to 1/reserveDivisor of the disk.
+const reserveDivisor = 8
 
 // Space describes the disk that holds the data directory.
 type Space struct {
@@ -67,7 +67,7 @@ func (s *space) check(snaps raft.SnapshotStore) (Space, error) {
 // update records the disk's free and total bytes. It creates the reserve if there is room for twice
 // its size, and grows it along with the size of the latest snapshot.
 func (s *space) update(free, total, snapshot int64) (Space, error) {
-	need := min(raftlog.SegmentSize+snapshot, total/reserveShare)
+	need := min(raftlog.SegmentSize+snapshot, total/reserveDivisor)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	reserved := int64(0)

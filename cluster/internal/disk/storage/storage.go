@@ -127,7 +127,9 @@ func Open(dir string, o Options) (*Storage, error) {
 				return err
 			}
 		}
-		s.failStop.log, s.failStop.votes, s.failStop.terms = s.log, s.votes, s.votes
+		s.failStop.log = s.log
+		s.failStop.votes = s.votes
+		s.failStop.terms = s.votes
 		return reconcileLog(s.log, s.snaps, list)
 	})
 	if err != nil {

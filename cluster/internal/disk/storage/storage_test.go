@@ -675,7 +675,7 @@ func TestStorageClosesWhileAWriteHangs(t *testing.T) {
 		done <- s.failStop.write("test", func() error { close(entered); <-leave; return nil })
 	}()
 	<-entered
-	s.failStop.fail(errors.New("hangs"))
+	_ = s.failStop.fail(errors.New("hangs"))
 	require.ErrorIs(t, s.Close(), failure.ErrStorage)
 	close(leave)
 	<-done

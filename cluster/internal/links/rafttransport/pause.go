@@ -24,8 +24,8 @@ type pauseDetector struct {
 	start     time.Time
 }
 
-// Raft must accept a request to campaign within 1/campaignShare of a heartbeat timeout.
-const campaignShare = 16
+// Raft must accept a request to campaign within 1/campaignDivisor of a heartbeat timeout.
+const campaignDivisor = 16
 
 // checksPerThreshold is the number of checks per pause threshold.
 const checksPerThreshold = 8
@@ -67,7 +67,7 @@ func (t *Transport) Campaign() {
 	if t.asked.Load() {
 		return
 	}
-	t.takeOver(t.pauses.threshold/campaignShare, raft.RPC{
+	t.takeOver(t.pauses.threshold/campaignDivisor, raft.RPC{
 		Command:  &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}},
 		RespChan: make(chan raft.RPCResponse, 1),
 	})

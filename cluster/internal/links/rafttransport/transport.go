@@ -38,9 +38,9 @@ const (
 // the connection's goroutine, so the term can change after the main loop has checked that this node
 // leads and before it stamps an entry with the term. The entry then gets another leader's term. If
 // that leader has its own entry at the same index, the two are considered equal, and nodes apply
-// different entries (hashicorp/raft#695; docs/internals/track-record.md shows how to reproduce it). The cost
-// is that heartbeats queue behind a follower's fsync, which the election timeout allows for. They
-// must not queue behind a snapshot installation; see install.go.
+// different entries (hashicorp/raft#695; docs/internals/track-record.md shows how to reproduce it).
+// The cost is that heartbeats queue behind a follower's fsync, which the election timeout allows
+// for. They must not queue behind a snapshot installation; see install.go.
 type Transport struct {
 	*raft.NetworkTransport
 	sender   leaderSender // sends all of this node's messages as leader

@@ -72,10 +72,13 @@ func TestLostVoteIsWithheld(t *testing.T) {
 			}
 			<-received
 			<-received
-		} else if latest.Store(&raft.Configuration{Servers: []raft.Server{member(to, raft.Voter)}}); !a.withholds(to, q) {
-			t.Errorf("%s: it is sent before the leader's configuration has that", c.what)
-		} else if !errors.Is(single, errWithheld) || !errors.Is(piped, errWithheld) || len(received) > 0 {
-			t.Errorf("%s: %v, %v, and it has got %d", c.what, single, piped, len(received))
+		} else {
+			latest.Store(&raft.Configuration{Servers: []raft.Server{member(to, raft.Voter)}})
+			if !a.withholds(to, q) {
+				t.Errorf("%s: it is sent before the leader's configuration has that", c.what)
+			} else if !errors.Is(single, errWithheld) || !errors.Is(piped, errWithheld) || len(received) > 0 {
+				t.Errorf("%s: %v, %v, and it has got %d", c.what, single, piped, len(received))
+			}
 		}
 		p.Close()
 	}

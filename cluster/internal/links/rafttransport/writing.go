@@ -15,9 +15,9 @@ import (
 //
 // A disk that hangs completely stops this node, and with it these responses; see package storage.
 
-// Raft's main loop is considered busy after 1/busyShare of a heartbeat timeout. Until then
+// Raft's main loop is considered busy after 1/busyDivisor of a heartbeat timeout. Until then
 // heartbeats wait for it, so that they can confirm reads.
-const busyShare = 4
+const busyDivisor = 4
 
 // A writer is the leader whose entries Raft might be writing. The zero value means none.
 type writer struct {
@@ -63,7 +63,7 @@ func (t *Transport) forwardOrRespond(rpc raft.RPC, fromPeer bool) bool {
 		if t.busy == nil {
 			t.busy = time.NewTimer(0)
 		}
-		t.busy.Reset(t.layer.HeartbeatTimeout / busyShare)
+		t.busy.Reset(t.layer.HeartbeatTimeout / busyDivisor)
 		defer t.busy.Stop()
 		busy = t.busy.C
 	}

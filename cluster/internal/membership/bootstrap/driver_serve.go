@@ -70,6 +70,8 @@ func (d *Driver) check(
 			return true, peers.Refusal{Code: peers.RefusedUnavailable, Reason: "compares its state only with members"}
 		}
 		return true, peers.Refusal{}
+	case peers.RequestAdmit, peers.RequestIdentify, peers.RequestProbe, peers.RequestPromise:
+		// Handled below.
 	}
 	if refusal := d.checkIdentity(peer); refusal != (peers.Refusal{}) {
 		return false, refusal

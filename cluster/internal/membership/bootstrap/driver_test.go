@@ -374,7 +374,7 @@ func TestDriverFormsThreeNodes(t *testing.T) {
 	// Each node knows only one other, by its gossip port.
 	host, port, _ := net.SplitHostPort(configs[1].Listen)
 	var number int
-	fmt.Sscan(port, &number)
+	_, _ = fmt.Sscan(port, &number)
 	configs[2].Join = []string{net.JoinHostPort(host, fmt.Sprint(number+1))}
 	var nodes []*testNode
 	for _, cfg := range configs {

@@ -187,6 +187,7 @@ func (w *simWorld) deliver(m simMail) {
 		next, _ = n.up.promise(w.now, m.report)
 	case peers.RequestAdmit:
 		next, _ = n.up.admit(m.report, n.up.self.Ref)
+	default: // other requests change nothing
 	}
 	if w.fault == tellsBeforeItIsSaved {
 		early := *n.up

@@ -48,7 +48,7 @@ func packed(parts ...[]byte) []byte {
 func bomb() []byte {
 	var squeezed bytes.Buffer
 	w := lzw.NewWriter(&squeezed, lzw.LSB, 8)
-	w.Write(make([]byte, 1<<20))
+	_, _ = w.Write(make([]byte, 1<<20))
 	w.Close()
 	return append([]byte{gossipCompressed, 0x82}, squeezed.Bytes()...)
 }
@@ -139,7 +139,7 @@ func TestGossipFilterOfStreams(t *testing.T) {
 			here, there := net.Pipe()
 			defer here.Close()
 			go func() {
-				there.Write(c.said)
+				_, _ = there.Write(c.said)
 				there.Close()
 			}()
 			r, err := f.stream(here, c.labeled)

@@ -179,7 +179,8 @@ type gossipConn struct {
 
 func (c *gossipConn) Read(b []byte) (int, error) {
 	if c.content == nil && c.err == nil {
-		if c.content, c.err = c.transport.filter.stream(c.Conn, c.incoming); errors.Is(c.err, errGossip) {
+		c.content, c.err = c.transport.filter.stream(c.Conn, c.incoming)
+		if errors.Is(c.err, errGossip) {
 			c.transport.refused(c.RemoteAddr(), c.err)
 		}
 	}

@@ -239,8 +239,9 @@ func (s Step) Done(now Nodes) bool {
 		return !known
 	case Transfer:
 		return n.Leader
+	default:
+		return false
 	}
-	return false
 }
 
 func (s Step) String() string {

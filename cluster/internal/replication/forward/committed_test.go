@@ -38,13 +38,13 @@ func TestReadIndex(t *testing.T) {
 		for i, want := range []answer{{Committed{8, 3, 50}, true}, {Committed{}, false}} {
 			go func() { c, known := ask(); answers <- answer{c, known} }()
 			synctest.Wait()
-			leader.Write(frameCommitted, appendCommitted(nil, Committed{7, 3, 40}, 1))
-			leader.Write(frameCommitted, appendCommitted(nil, Committed{7, 3, 0}, 0)) // a notice
+			_ = leader.Write(frameCommitted, appendCommitted(nil, Committed{7, 3, 40}, 1))
+			_ = leader.Write(frameCommitted, appendCommitted(nil, Committed{7, 3, 0}, 0)) // a notice
 			synctest.Wait()
 			if len(answers) > 0 {
 				t.Fatalf("%+v", <-answers)
 			}
-			leader.Write(frameCommitted, appendCommitted(nil, want.Committed, uint64(i+2)))
+			_ = leader.Write(frameCommitted, appendCommitted(nil, want.Committed, uint64(i+2)))
 			if got := <-answers; got != want {
 				t.Errorf("%+v, want %+v", got, want)
 			}
@@ -63,7 +63,7 @@ func TestReadIndex(t *testing.T) {
 func TestServerAnnouncesCommits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, send, receive, end := serving(t, func(*Stream, []fsm.Encoded) bool { return true })
-		send.Write(frameRead, []byte{5})
+		_ = send.Write(frameRead, []byte{5})
 		want := func(what Committed, read uint64) {
 			kind, body, err := receive.Read()
 			if err != nil || kind != frameCommitted {
@@ -78,7 +78,7 @@ func TestServerAnnouncesCommits(t *testing.T) {
 		want(Committed{Index: 11, Term: 4}, 0)
 		time.Sleep(2 * f.HeartbeatTimeout)
 		f.Announce(Committed{Index: 12, Term: 4}) // a node that does not ping is not notified
-		send.Write(frameRead, []byte{6})
+		_ = send.Write(frameRead, []byte{6})
 		want(Committed{9, 3, 7}, 6)
 		end()
 	})

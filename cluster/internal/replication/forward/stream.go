@@ -205,7 +205,8 @@ func (s *Stream) write() {
 		}
 		runtime.Gosched()
 		s.mu.Lock()
-		taken, s.queue, s.size = s.queue, taken[:0], 0
+		taken, s.queue = s.queue, taken[:0]
+		s.size = 0
 		s.mu.Unlock()
 		for i := range taken {
 			if err := w.Write(taken[i].kind, taken[i].body); err != nil {

@@ -107,7 +107,7 @@ func TestOnlyMembersAreServed(t *testing.T) {
 		f, send, receive, end := serving(t, func(*Stream, []fsm.Encoded) bool { return true })
 		var removed atomic.Bool
 		f.IsMember = func(who string) bool { return !removed.Load() && who == (member.Ref{ID: "peer"}).String() }
-		send.Write(framePing, appendNumbers(nil, 7, 20_000))
+		_ = send.Write(framePing, appendNumbers(nil, 7, 20_000))
 		if _, _, err := receive.Read(); err != nil || f.Applied()["peer"] != 7 ||
 			f.WriteTimes()["peer"] != 20*time.Millisecond || len(f.Alive()) != 1 {
 			t.Errorf("a member: %v, %v", f.Applied(), err)
@@ -116,7 +116,7 @@ func TestOnlyMembersAreServed(t *testing.T) {
 		if len(f.Applied())+len(f.Alive()) > 0 {
 			t.Error("it counts as alive")
 		}
-		send.Write(framePing, appendNumbers(nil, 7, 20_000))
+		_ = send.Write(framePing, appendNumbers(nil, 7, 20_000))
 		if kind, _, err := receive.Read(); err == nil {
 			t.Errorf("answered with %d", kind)
 		}
@@ -129,11 +129,11 @@ func TestOnlyMembersAreServed(t *testing.T) {
 func TestServerRefusesWithoutLeadership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, send, receive, end := serving(t, func(*Stream, []fsm.Encoded) bool { return false })
-		send.Write(frameCommands, fsm.AppendCommand(nil, clustertest.Release(1, 1)))
+		_ = send.Write(frameCommands, fsm.AppendCommand(nil, clustertest.Release(1, 1)))
 		if kind, _, err := receive.Read(); err != nil || kind != frameRefused {
 			t.Errorf("kind %d, %v", kind, err)
 		}
-		send.Write(framePing, appendNumbers(nil, 7, 20_000))
+		_ = send.Write(framePing, appendNumbers(nil, 7, 20_000))
 		kind, body, err := receive.Read()
 		term, at, alive, bad := decodePong(body)
 		if err != nil || kind != framePong || bad != nil || term != 3 || at != 7 || len(alive) != 2 || alive[0] != "peer" ||
@@ -143,7 +143,7 @@ func TestServerRefusesWithoutLeadership(t *testing.T) {
 		if got := f.Applied(); len(got) != 1 || got["peer"] != 7 {
 			t.Errorf("who has applied what: %v", got)
 		}
-		send.Write(framePing, appendNumbers(nil, 3, 0)) // it has come back with an empty disk
+		_ = send.Write(framePing, appendNumbers(nil, 3, 0)) // it has come back with an empty disk
 		if _, _, err := receive.Read(); err != nil || f.Applied()["peer"] != 3 {
 			t.Errorf("who has applied what after a loss: %v, %v", f.Applied(), err)
 		}
@@ -186,7 +186,7 @@ func TestServerClosesInvalidStreams(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				_, send, receive, end := serving(t, func(*Stream, []fsm.Encoded) bool { return false })
-				send.Write(frame.kind, frame.body)
+				_ = send.Write(frame.kind, frame.body)
 				if _, _, err := receive.Read(); !errors.Is(err, io.EOF) {
 					t.Error(err)
 				}
@@ -204,7 +204,7 @@ func TestOnlyTheLeaderRejectsMalformedCommands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, send, receive, end := serving(t, func(*Stream, []fsm.Encoded) bool { return false })
 		malformed := &fsm.Command{Op: fsm.OpExtend, Session: 1, Incarnation: 1, Seq: 1}
-		send.Write(frameCommands, fsm.AppendCommand(nil, malformed))
+		_ = send.Write(frameCommands, fsm.AppendCommand(nil, malformed))
 		if kind, _, err := receive.Read(); err != nil || kind != frameRefused {
 			t.Errorf("kind %d, %v", kind, err)
 		}
@@ -222,7 +222,7 @@ func TestServerChecksWhatItProposes(t *testing.T) {
 			return leads
 		})
 		bad := &fsm.Command{Op: fsm.OpExtend, Session: 1, Incarnation: 1, Seq: 1}
-		send.Write(frameCommands, fsm.AppendCommand(fsm.AppendCommand(nil, bad), clustertest.Release(1, 2)))
+		_ = send.Write(frameCommands, fsm.AppendCommand(fsm.AppendCommand(nil, bad), clustertest.Release(1, 2)))
 		kind, body, err := receive.Read()
 		if err != nil || kind != frameOutcomes {
 			t.Fatalf("kind %d, %v", kind, err)
@@ -238,7 +238,7 @@ func TestServerChecksWhatItProposes(t *testing.T) {
 			t.Errorf("proposed %+v, want one command", proposed)
 		}
 		leads = false
-		send.Write(frameCommands, fsm.AppendCommand(nil, clustertest.Release(1, 3)))
+		_ = send.Write(frameCommands, fsm.AppendCommand(nil, clustertest.Release(1, 3)))
 		if kind, _, err := receive.Read(); err != nil || kind != frameRefused {
 			t.Errorf("kind %d, %v", kind, err)
 		}
@@ -256,7 +256,7 @@ func TestANewerCommandIsNotProposed(t *testing.T) {
 			return true
 		})
 		newer := fsm.Command{Op: math.MaxUint8, Session: 1, Incarnation: 1, Seq: 1, Mark: 1}
-		send.Write(frameCommands, fsm.AppendCommand(fsm.AppendCommand(nil, clustertest.Release(1, 2)), &newer))
+		_ = send.Write(frameCommands, fsm.AppendCommand(fsm.AppendCommand(nil, clustertest.Release(1, 2)), &newer))
 		if kind, _, err := receive.Read(); !errors.Is(err, io.EOF) {
 			t.Errorf("answered with a frame of kind %d, %v", kind, err)
 		}
@@ -291,7 +291,7 @@ func TestCommandsAfterSilenceAreDropped(t *testing.T) {
 		})
 		for _, silence := range []time.Duration{2 * time.Second, 2 * time.Second, 3 * time.Second} {
 			time.Sleep(silence)
-			send.Write(frameCommands, fsm.AppendCommand(nil, clustertest.Release(1, 1)))
+			_ = send.Write(frameCommands, fsm.AppendCommand(nil, clustertest.Release(1, 1)))
 		}
 		if err := end(); proposed != 2 {
 			t.Errorf("%d commands were proposed, and the stream ended with %v", proposed, err)

@@ -56,6 +56,7 @@ func (t *Counts) count(index fsm.Index, bytes int, commands []fsm.Command, outco
 				t.ExpiredGrants++
 			case fsm.StatusRecallTimeout:
 				t.RecallTimeouts++
+			default: // other losses have no counter here
 			}
 		case fsm.OutcomeRecall:
 			t.Recalls++

@@ -148,8 +148,10 @@ func New(o Options) *Machine {
 
 func (m *Machine) publishLocked() {
 	m.publishGapsLocked()
-	m.facts.Applied, m.facts.Term, m.facts.Now, m.facts.Level = m.state.Applied(), m.state.Term(), m.state.Now(),
-		m.state.Level()
+	m.facts.Applied = m.state.Applied()
+	m.facts.Term = m.state.Term()
+	m.facts.Now = m.state.Now()
+	m.facts.Level = m.state.Level()
 	m.applied.wake()
 	m.facts.Chain = m.state.Chain()
 	m.checks[m.facts.Chain.Index%checksKept] = m.facts.Chain

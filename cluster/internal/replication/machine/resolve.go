@@ -162,6 +162,8 @@ func (m *Machine) decide(c tally) quorumResult {
 		}
 	case diverged:
 		m.Fail(fmt.Errorf("%w: %s have a different state: %w", failure.ErrDiverged, strings.Join(c.disagree, ", "), d.Why))
+	case undecided, unwitnessed:
+		// The mismatch remains.
 	}
 	return v
 }

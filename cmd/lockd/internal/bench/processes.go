@@ -17,7 +17,9 @@ import (
 	"github.com/lockd-io/lockd/internal/loadgen"
 )
 
-func (f *benchFlags) measureInProcesses(ctx context.Context, p loadgen.Plan, stderr io.Writer) (_ loadgen.Result, err error) {
+func (f *benchFlags) measureInProcesses(
+	ctx context.Context, p loadgen.Plan, stderr io.Writer,
+) (_ loadgen.Result, err error) {
 	plans, err := p.Split(f.processes)
 	if err != nil {
 		return loadgen.Result{}, cli.Usagef("%w", err)

@@ -44,8 +44,9 @@ func isForwarded(sig syscall.Signal) bool {
 		return false
 	case 32, 33, 34: // the C library's
 		return false
+	default:
+		return !slices.Contains(stopSignals[:], sig)
 	}
-	return !slices.Contains(stopSignals[:], sig)
 }
 
 // ParseSignal parses a signal for Command.OnWanted: TERM, SIGTERM, term or 15.
@@ -68,8 +69,9 @@ func needsContinue(sig unix.Signal) bool {
 	switch sig {
 	case unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGABRT, unix.SIGTERM:
 		return true
+	default:
+		return false
 	}
-	return false
 }
 
 // jobSignals subscribes to job-control signals and SIGWINCH. stop restores the defaults.

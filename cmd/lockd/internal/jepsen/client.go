@@ -125,7 +125,9 @@ func (f *jepsenFlags) openGiven(ctx context.Context, s *jepsen.Conformance, flag
 		b.Close()
 		return nil, cli.Usagef("--client needs a cluster, and %s is not one", &f.Service)
 	}
-	s.Cluster, s.Endpoints, s.Env = cluster, f.Endpoints(), f.Inherit(nil)
+	s.Cluster = cluster
+	s.Endpoints = f.Endpoints()
+	s.Env = f.Inherit(nil)
 	return func() { b.Close() }, nil
 }
 

@@ -199,7 +199,8 @@ func Each(
 			rounds, failures = 0, 0
 		}
 		errs[i] = remote.EndpointError{Endpoint: endpoints[i], Err: err}
-		switch failures++; {
+		failures++
+		switch {
 		case failures >= len(endpoints):
 			failures = 0
 			if err := failed(AllFailed(errs)); err != nil {

@@ -96,7 +96,9 @@ func printLock(w io.Writer, lock fsm.LockView) {
 	held := "-"
 	if len(lock.Holders) > 0 {
 		h := lock.Holders[0]
-		holder, token, held = cli.HolderInList(&h, time.Now()), h.Token.String(), formatDuration(cli.HeldFor(&h))
+		holder = cli.HolderInList(&h, time.Now())
+		token = h.Token.String()
+		held = formatDuration(cli.HeldFor(&h))
 	}
 	if lock.Kind == fsm.KindPrefix {
 		holder = "(recursive) " + holder

@@ -124,6 +124,7 @@ func newMembersChange(use, short, long, example string) *cobra.Command {
 		command.Flags().BoolVar(&c.NonVoter, "non-voter", false, "add it as a non-voter")
 	case admin.TransferLeadership:
 		command.Flags().StringVar(&c.ID, "to", "", "`ID` of the new leader (default: the most up-to-date voter)")
+	default: // the other actions have no flags of their own
 	}
 	return command
 }

@@ -51,7 +51,8 @@ type model struct {
 }
 
 func (m *model) apply(n update, now time.Time) {
-	if m.err = n.err; n.page == nil {
+	m.err = n.err
+	if n.page == nil {
 		return
 	}
 	m.page = n.page
@@ -78,8 +79,9 @@ func (m *model) sort(now time.Time) {
 			return cmp.Or(traffic, queue, cmp.Compare(a.Name, b.Name))
 		case byQueue:
 			return cmp.Or(queue, traffic, cmp.Compare(a.Name, b.Name))
+		default:
+			return cmp.Compare(a.Name, b.Name)
 		}
-		return cmp.Compare(a.Name, b.Name)
 	})
 	m.names = m.names[:0:0]
 	for _, l := range sorted {

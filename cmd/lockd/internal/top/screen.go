@@ -57,6 +57,7 @@ func tcellStyle(l style) tcell.Style {
 		return tcell.StyleDefault.Bold(true).Foreground(tcell.ColorRed)
 	case selected:
 		return tcell.StyleDefault.Reverse(true)
+	default:
+		return tcell.StyleDefault
 	}
-	return tcell.StyleDefault
 }

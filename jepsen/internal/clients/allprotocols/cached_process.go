@@ -187,7 +187,9 @@ func (w *world) endPause(ctx context.Context, e history.Event, rng *rand.Rand) (
 		lasts = longPauseMin + time.Duration(rng.Int64N(int64(longPauseMax-longPauseMin)))
 	}
 	wait.For(ctx, nil, lasts)
-	e.What, e.Kind, e.To = "a process is paused: "+e.By, history.Paused, history.HostClock()
+	e.What = "a process is paused: " + e.By
+	e.Kind = history.Paused
+	e.To = history.HostClock()
 	w.record(e)
 	return false
 }

@@ -1,8 +1,8 @@
-// Command allprotocols runs many clients that contend for a few locks, each with a different protocol
-// or usage pattern, like Redis, etcd, HTTP and lockd programs that share a cluster. They reuse
-// names and values, and retry on another node without canceling the first attempt. Meanwhile one
-// operator force-releases locks, another grants and revokes a guest's right, and an intruder tries
-// to end other clients' locks.
+// Command allprotocols runs many clients that contend for a few locks, each with a different
+// protocol or usage pattern, like Redis, etcd, HTTP and lockd programs that share a cluster. They
+// reuse names and values, and retry on another node without canceling the first attempt. Meanwhile
+// one operator force-releases locks, another grants and revokes a guest's right, and an intruder
+// tries to end other clients' locks.
 //
 // A lock that is always awaited is never cached, so there are also quiet locks. Caching clients
 // take them in bursts, and every other client requests one now and then. With -dir, only the

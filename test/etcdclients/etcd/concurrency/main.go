@@ -1,4 +1,5 @@
-// Concurrency uses the locks and elections of etcd's Go client. See ../../doc_test.go for its output.
+// Concurrency uses the locks and elections of etcd's Go client. See ../../doc_test.go for its
+// output.
 package main
 
 import (

@@ -100,6 +100,8 @@ func (tx *Tx) Adopt(c *Change) (err error) {
 			return ErrChange
 		}
 		k.value, k.changed = v, true
+	case Ends, Keeps:
+		// The value stays the same.
 	}
 	if c.NewExpiry || c.Effect == Ends {
 		k.newExpiry, k.ttl = true, c.TTL

@@ -262,7 +262,8 @@ func (tx *Tx) now() time.Time {
 func (tx *Tx) Run(args ...string) (reply any, err error) {
 	c, ok := Find(args)
 	if !ok {
-		return nil, Error(fmt.Sprintf("ERR unknown command '%.64s': lockd supports only lock commands; see docs/guide/redis.md",
+		return nil, Error(fmt.Sprintf(
+			"ERR unknown command '%.64s': lockd supports only lock commands; see docs/guide/redis.md",
 			args[0]))
 	}
 	if !c.AcceptsArgs(len(args)) {

@@ -44,7 +44,7 @@ func (l *lane) enter(ctx context.Context, identity string, slow bool) error {
 func (l *lane) leave(slow bool, took time.Duration) {
 	if slow {
 		l.turns.Restrict(func(identity string) bool { return !strings.HasPrefix(identity, slowPrefix) })
-		time.AfterFunc(min(took, timeMax)*(slowShare-1), func() { l.turns.Restrict(nil) })
+		time.AfterFunc(min(took, timeMax)*(slowDivisor-1), func() { l.turns.Restrict(nil) })
 	}
 	l.turns.Leave()
 }

@@ -64,8 +64,8 @@ const (
 	// warnInterval is the minimum time between two warnings about the scripts of one identity,
 	// so that a client cannot flood the log.
 	warnInterval = time.Minute
-	// All slow clients together use at most 1/slowShare of a CPU.
-	slowShare = 4
+	// All slow clients together use at most 1/slowDivisor of a CPU.
+	slowDivisor = 4
 	// exitsMax is the number of worker deaths after which a solo script is blamed, even though it
 	// exceeded no limit.
 	exitsMax = 4

@@ -202,8 +202,9 @@ func reasonOf(j *job) data.Error {
 			memoryMax>>20))
 	case hangs:
 		return data.Error("TRYAGAIN the script was stopped and had no effect: the node is too busy to finish it")
+	default:
+		return data.Error("LOCKD the script crashed its interpreter and had no effect: " + j.exit.Reason)
 	}
-	return data.Error("LOCKD the script crashed its interpreter and had no effect: " + j.exit.Reason)
 }
 
 // markSlow is called when a script has exceeded a limit. Its connection now runs scripts solo. Its

@@ -33,6 +33,8 @@ func (w World) Commit(tx *data.Tx) {
 			continue
 		case data.Puts:
 			k.Held, k.Value = true, c.Value
+		case data.Ends:
+			// Only the expiry changes.
 		}
 		if c.NewExpiry {
 			k.Left = c.TTL

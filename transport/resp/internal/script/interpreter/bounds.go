@@ -41,6 +41,7 @@ func visit(v reflect.Value) {
 				}
 			}
 		}
+	default: // a leaf of the syntax tree
 	}
 }
 

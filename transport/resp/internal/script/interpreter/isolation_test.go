@@ -86,5 +86,6 @@ func walk(found map[any]string, v reflect.Value, path string) {
 			walk(found, entries.Key(), path+"{}")
 			walk(found, entries.Value(), path+"{}")
 		}
+	default: // nothing to descend into
 	}
 }
