@@ -182,7 +182,7 @@ func TestEDN(t *testing.T) {
 
 // The histories in the checkers' test data can be exported.
 func TestEDNOfFiles(t *testing.T) {
-	paths, err := filepath.Glob("../verdict/testdata/*/*.jsonl")
+	paths, err := filepath.Glob("../internal/checker/testdata/*/*.jsonl")
 	if err != nil || len(paths) == 0 {
 		t.Fatal(paths, err)
 	}

@@ -26,7 +26,7 @@ var (
 	tries          = flag.Int("tries", 3, "how many times each fault must be caught, each with a new seed and cluster")
 )
 
-// isTraced reports whether the command "together" runs the workload's clients.
+// isTraced reports whether the command allprotocols runs the workload's clients.
 func (p *plantedFault) isTraced() bool { return p.workload == together || p.workload == loss }
 
 // command returns the equivalent shell command.

@@ -11,17 +11,17 @@ import (
 
 	"github.com/lockd-io/lockd/internal/driver"
 	"github.com/lockd-io/lockd/internal/testing/etcdclient"
-	"github.com/lockd-io/lockd/jepsen/adapters"
+	"github.com/lockd-io/lockd/jepsen/adapters/internal/adapter"
 )
 
 func main() {
-	variant := func(name, advice, port string, ask bool, settings string) adapters.Variant {
-		return adapters.Variant{Connect: connect(port, ask), Service: driver.Service{
-			Name: name, Advice: advice, Version: adapters.Library("go.etcd.io/etcd/client/v3"), Settings: settings,
+	variant := func(name, advice, port string, ask bool, settings string) adapter.Variant {
+		return adapter.Variant{Connect: connect(port, ask), Service: driver.Service{
+			Name: name, Advice: advice, Version: adapter.Library("go.etcd.io/etcd/client/v3"), Settings: settings,
 		}}
 	}
 	const advice = "https://etcd.io/docs/v3.6/learning/why/#notes-on-the-usage-of-lock-and-lease"
-	adapters.Serve(map[string]adapters.Variant{
+	adapter.Serve(map[string]adapter.Variant{
 		"default": variant("etcd", advice, ":2379", false, "Three members. `concurrency.Mutex`, used until the "+
 			"session is done. The token is the revision.").WithScript(3, "etcd/server.sh", "leader"),
 		"recommended": variant("etcd, recommended", advice, ":2379", true, "The holder also tests `IsOwner` in a "+
@@ -33,11 +33,11 @@ func main() {
 }
 
 // connect returns a client that, if ask is set, asks the cluster whether it still holds the lock.
-func connect(port string, ask bool) adapters.Connect {
-	return func(_ context.Context, c adapters.Config) (adapters.Acquire, error) {
+func connect(port string, ask bool) adapter.Connect {
+	return func(_ context.Context, c adapter.Config) (adapter.Acquire, error) {
 		client, err := clientv3.New(etcdclient.Config(c.Addresses("", port)))
 		var session *concurrency.Session
-		return func(ctx context.Context, name string, wait time.Duration) (_ *adapters.Grant, err error) {
+		return func(ctx context.Context, name string, wait time.Duration) (_ *adapter.Grant, err error) {
 			if session == nil || session.Ctx().Err() != nil {
 				if session, err = etcdclient.Session(ctx, context.Background(), client, c.TTL); err != nil {
 					return nil, err
@@ -67,7 +67,7 @@ func connect(port string, ask bool) adapters.Connect {
 				}
 				return err
 			}
-			return &adapters.Grant{Token: uint64(mutex.Header().Revision), Check: check, Release: release}, nil
+			return &adapter.Grant{Token: uint64(mutex.Header().Revision), Check: check, Release: release}, nil
 		}, err
 	}
 }

@@ -12,17 +12,17 @@ import (
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
 	"github.com/lockd-io/lockd/internal/driver"
-	"github.com/lockd-io/lockd/jepsen/adapters"
+	"github.com/lockd-io/lockd/jepsen/adapters/internal/adapter"
 )
 
 func main() {
-	variant := func(name string, release bool, settings string) adapters.Variant {
-		return adapters.Variant{Connect: connect(release), Service: driver.Service{
-			Name: name, Version: adapters.Library("k8s.io/client-go"), Settings: settings,
+	variant := func(name string, release bool, settings string) adapter.Variant {
+		return adapter.Variant{Connect: connect(release), Service: driver.Service{
+			Name: name, Version: adapter.Library("k8s.io/client-go"), Settings: settings,
 			Advice: "https://pkg.go.dev/k8s.io/client-go/tools/leaderelection",
 		}}.WithScript(1, "kubernetes/server.sh")
 	}
-	adapters.Serve(map[string]adapters.Variant{
+	adapter.Serve(map[string]adapter.Variant{
 		"default": variant("Kubernetes lease", false, "One host with kube-apiserver and etcd; clock jumps reach only "+
 			"etcd. client-go's usual 15 s, 10 s and 2 s, scaled to the TTL. The leader works until its context ends."),
 		"release": variant("Kubernetes lease, ReleaseOnCancel", true, "The same with `ReleaseOnCancel`, as in "+
@@ -38,14 +38,14 @@ type campaign struct {
 	ended   chan struct{}
 }
 
-func connect(release bool) adapters.Connect {
-	return func(_ context.Context, c adapters.Config) (adapters.Acquire, error) {
+func connect(release bool) adapter.Connect {
+	return func(_ context.Context, c adapter.Config) (adapter.Acquire, error) {
 		leases, err := coordination.NewForConfig(&rest.Config{
 			Host: "https://" + c.Hosts[0] + ":6443", BearerToken: "test", TLSClientConfig: rest.TLSClientConfig{Insecure: true},
 			Timeout: c.TTL / 3, // half of the renew deadline, as in resourcelock.NewFromKubeconfig
 		})
 		var pending *campaign
-		return func(_ context.Context, name string, wait time.Duration) (*adapters.Grant, error) {
+		return func(_ context.Context, name string, wait time.Duration) (*adapter.Grant, error) {
 			if pending == nil {
 				pending = run(c.TTL, release, &resourcelock.LeaseLock{Client: leases,
 					LeaseMeta:  meta.ObjectMeta{Namespace: "default", Name: name},
@@ -55,7 +55,7 @@ func connect(release bool) adapters.Connect {
 			case leading := <-pending.leading:
 				won := pending
 				pending = nil
-				return &adapters.Grant{
+				return &adapter.Grant{
 					Check:   func(context.Context) (bool, error) { return leading.Err() == nil, nil },
 					Release: func(context.Context) error { won.resign(); <-won.ended; return nil },
 				}, nil

@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/adapters"
+	"github.com/lockd-io/lockd/jepsen/adapters/internal/adapter"
 )
 
 // An httpClient uses one node, and moves to the next after an error.
@@ -23,11 +23,11 @@ type httpResponse struct {
 	Token uint64 `json:",string"`
 }
 
-func connectHTTP(_ context.Context, c adapters.Config) (adapters.Acquire, error) {
+func connectHTTP(_ context.Context, c adapter.Config) (adapter.Acquire, error) {
 	return (&httpClient{nodes: c.Addresses("http://", ":7600/v1/locks/"), ttl: c.TTL}).acquire, nil
 }
 
-func (c *httpClient) acquire(ctx context.Context, name string, wait time.Duration) (*adapters.Grant, error) {
+func (c *httpClient) acquire(ctx context.Context, name string, wait time.Duration) (*adapter.Grant, error) {
 	sent := time.Now()
 	key := rand.Text()
 	maxHold := c.ttl.Milliseconds()
@@ -46,7 +46,7 @@ func (c *httpClient) acquire(ctx context.Context, name string, wait time.Duratio
 	if !ok {
 		return nil, err
 	}
-	grant := adapters.Renewed(sent, c.ttl, func(ctx context.Context) (bool, error) {
+	grant := adapter.Renewed(sent, c.ttl, func(ctx context.Context) (bool, error) {
 		return c.post(ctx, name+"/extend", "", map[string]any{"grant": got.Grant, "max_hold_ms": maxHold}, new(httpResponse))
 	}, func(ctx context.Context) error {
 		_, err := c.post(ctx, name+"/release", "", map[string]any{"grant": got.Grant}, new(httpResponse))

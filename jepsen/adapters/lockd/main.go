@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/driver"
-	"github.com/lockd-io/lockd/jepsen/adapters"
+	"github.com/lockd-io/lockd/jepsen/adapters/internal/adapter"
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/etcd"   // etcd://
 	_ "github.com/lockd-io/lockd/lockapi/local"  // local://
@@ -18,12 +18,12 @@ import (
 )
 
 func main() {
-	variant := func(name, advice string, connect adapters.Connect, settings string) adapters.Variant {
-		return adapters.Variant{Connect: connect, Service: driver.Service{Name: name, Advice: advice, Settings: settings}}
+	variant := func(name, advice string, connect adapter.Connect, settings string) adapter.Variant {
+		return adapter.Variant{Connect: connect, Service: driver.Service{Name: name, Advice: advice, Settings: settings}}
 	}
 	const script = "lockd/server.sh"
 	cluster := open("lockd://", ":7600", "")
-	adapters.Serve(map[string]adapters.Variant{
+	adapter.Serve(map[string]adapter.Variant{
 		"default": variant("lockd", "guarantees.md", cluster, "Three nodes. The Go client, which tests `Grant.Valid` "+
 			"before each update.").WithScript(3, script, "leader"),
 		"recommended": variant("lockd, recommended", "../operate/runbook.md#recover-from-quorum-loss", cluster,
@@ -43,11 +43,11 @@ func main() {
 	})
 }
 
-func open(scheme, port, query string) adapters.Connect {
-	return func(ctx context.Context, c adapters.Config) (adapters.Acquire, error) {
+func open(scheme, port, query string) adapter.Connect {
+	return func(ctx context.Context, c adapter.Config) (adapter.Acquire, error) {
 		url := scheme + strings.Join(c.Addresses("", port), ",") + query
 		client, err := lockapi.Open(ctx, url, lockapi.Options{TTL: c.TTL})
-		return func(ctx context.Context, name string, wait time.Duration) (*adapters.Grant, error) {
+		return func(ctx context.Context, name string, wait time.Duration) (*adapter.Grant, error) {
 			ctx, done := context.WithTimeout(ctx, wait)
 			defer done()
 			grant, err := client.Mutex(name).Acquire(ctx)
@@ -57,7 +57,7 @@ func open(scheme, port, query string) adapters.Connect {
 				return nil, err
 			}
 			check := func(context.Context) (bool, error) { return grant.Valid(), nil }
-			return &adapters.Grant{Token: uint64(grant.Token), Check: check, Release: grant.Release}, nil
+			return &adapter.Grant{Token: uint64(grant.Token), Check: check, Release: grant.Release}, nil
 		}, err
 	}
 }

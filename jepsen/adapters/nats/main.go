@@ -11,17 +11,17 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/lockd-io/lockd/internal/driver"
-	"github.com/lockd-io/lockd/jepsen/adapters"
+	"github.com/lockd-io/lockd/jepsen/adapters/internal/adapter"
 )
 
 func main() {
-	variant := func(name, script, settings string) adapters.Variant {
-		return adapters.Variant{Connect: connect, Service: driver.Service{
-			Name: name, Version: adapters.Library("github.com/nats-io/nats.go"), Settings: settings,
+	variant := func(name, script, settings string) adapter.Variant {
+		return adapter.Variant{Connect: connect, Service: driver.Service{
+			Name: name, Version: adapter.Library("github.com/nats-io/nats.go"), Settings: settings,
 			Advice: "https://docs.nats.io/nats-concepts/jetstream#syncing-data-to-disk",
 		}}.WithScript(3, script, "leader")
 	}
-	adapters.Serve(map[string]adapters.Variant{
+	adapter.Serve(map[string]adapter.Variant{
 		"default": variant("NATS KV", "nats/server.sh", "A bucket with three replicas and a TTL. `Create` acquires; "+
 			"`Update` and `Delete` name the last revision. The token is the first revision."),
 		"recommended": variant("NATS KV, recommended", "env SYNC=always nats/server.sh",
@@ -29,7 +29,7 @@ func main() {
 	})
 }
 
-func connect(ctx context.Context, c adapters.Config) (adapters.Acquire, error) {
+func connect(ctx context.Context, c adapter.Config) (adapter.Acquire, error) {
 	conn, err := nats.Connect(strings.Join(c.Hosts, ","))
 	if err != nil {
 		return nil, err
@@ -43,7 +43,7 @@ func connect(ctx context.Context, c adapters.Config) (adapters.Acquire, error) {
 		conn.Close()
 		return nil, err
 	}
-	return func(ctx context.Context, name string, _ time.Duration) (*adapters.Grant, error) {
+	return func(ctx context.Context, name string, _ time.Duration) (*adapter.Grant, error) {
 		ctx, done := context.WithTimeout(ctx, c.TTL/2)
 		defer done()
 		sent := time.Now()
@@ -52,7 +52,7 @@ func connect(ctx context.Context, c adapters.Config) (adapters.Acquire, error) {
 			return nil, unlessConflict(err)
 		}
 		token := revision
-		grant := adapters.Renewed(sent, c.TTL, func(ctx context.Context) (bool, error) {
+		grant := adapter.Renewed(sent, c.TTL, func(ctx context.Context) (bool, error) {
 			next, err := bucket.Update(ctx, name, []byte(c.Name), revision)
 			if err == nil {
 				revision = next

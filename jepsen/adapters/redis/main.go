@@ -14,18 +14,18 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/lockd-io/lockd/internal/driver"
-	"github.com/lockd-io/lockd/jepsen/adapters"
+	"github.com/lockd-io/lockd/jepsen/adapters/internal/adapter"
 )
 
 func main() {
-	variant := func(name, advice, settings string, connect adapters.Connect) adapters.Variant {
-		return adapters.Variant{Connect: connect, Service: driver.Service{
-			Name: name, Advice: advice, Version: adapters.Library("github.com/go-redsync/redsync/v4"), Settings: settings,
+	variant := func(name, advice, settings string, connect adapter.Connect) adapter.Variant {
+		return adapter.Variant{Connect: connect, Service: driver.Service{
+			Name: name, Advice: advice, Version: adapter.Library("github.com/go-redsync/redsync/v4"), Settings: settings,
 		}}
 	}
 	const advice = "https://redis.io/docs/latest/develop/clients/patterns/distributed-locks/"
 	const durable, aof = "env AOF=yes redis/server.sh", "The same with `appendonly yes` and `appendfsync always`."
-	adapters.Serve(map[string]adapters.Variant{
+	adapter.Serve(map[string]adapter.Variant{
 		"default": variant("Redis", advice, "One server that saves snapshots only. redsync's `SET NX PX`, with renewal.",
 			connect).WithScript(1, "redis/server.sh"),
 		"recommended": variant("Redis, recommended", advice, aof, connect).WithScript(1, durable),
@@ -37,7 +37,7 @@ func main() {
 	})
 }
 
-func connect(_ context.Context, c adapters.Config) (adapters.Acquire, error) {
+func connect(_ context.Context, c adapter.Config) (adapter.Acquire, error) {
 	var servers []pools.Pool
 	for _, address := range c.Addresses("", ":6379") {
 		client := redis.NewClient(&redis.Options{Addr: address, ContextTimeoutEnabled: true})
@@ -46,7 +46,7 @@ func connect(_ context.Context, c adapters.Config) (adapters.Acquire, error) {
 	return acquire(redsync.New(servers...), c.TTL, nil), nil
 }
 
-func connectLockd(_ context.Context, c adapters.Config) (adapters.Acquire, error) {
+func connectLockd(_ context.Context, c adapter.Config) (adapter.Acquire, error) {
 	nodes := c.Addresses("", ":7600")
 	anyNode := func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return (&net.Dialer{Timeout: c.TTL / 4}).DialContext(ctx, network, nodes[rand.IntN(len(nodes))])
@@ -56,8 +56,8 @@ func connectLockd(_ context.Context, c adapters.Config) (adapters.Acquire, error
 }
 
 // acquire tries once. fence, if not nil, provides tokens.
-func acquire(locks *redsync.Redsync, ttl time.Duration, fence *redis.Client) adapters.Acquire {
-	return func(ctx context.Context, name string, _ time.Duration) (_ *adapters.Grant, err error) {
+func acquire(locks *redsync.Redsync, ttl time.Duration, fence *redis.Client) adapter.Acquire {
+	return func(ctx context.Context, name string, _ time.Duration) (_ *adapter.Grant, err error) {
 		mutex, sent := locks.NewMutex(name, redsync.WithExpiry(ttl)), time.Now()
 		if err := mutex.TryLockContext(ctx); err != nil {
 			return nil, unlessTaken(err)
@@ -69,7 +69,7 @@ func acquire(locks *redsync.Redsync, ttl time.Duration, fence *redis.Client) ada
 				return nil, errors.Join(err, release(ctx))
 			}
 		}
-		grant := adapters.Renewed(sent, ttl, func(ctx context.Context) (bool, error) {
+		grant := adapter.Renewed(sent, ttl, func(ctx context.Context) (bool, error) {
 			held, err := mutex.ExtendContext(ctx)
 			return held, unlessTaken(err)
 		}, release)

@@ -1,14 +1,6 @@
-// Package adapters holds the adapters of docs/reference/comparison.md, one directory for each
-// service. It is a separate module so that their libraries do not become dependencies of lockd's
-// users.
-//
-//	examples      self-contained adapters in Go, Python and shell, to copy
-//	compare       runs all adapters, and writes the page
-//	*/server.sh   starts and queries one of the service's servers
-//
-// This package and adapter.py implement the protocol of docs/reference/jepsen-adapters.md for the
-// other adapters. Those run in this directory, with the name of a variant as their argument.
-package adapters
+// Package adapter implements docs/reference/jepsen-adapters.md for the adapters in Go, as adapter.py
+// does for those in Python.
+package adapter
 
 import (
 	"cmp"
