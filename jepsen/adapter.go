@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 	"github.com/lockd-io/lockd/internal/netns"
 	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
 )
@@ -49,8 +49,8 @@ type Adapter struct {
 	Only *regexp.Regexp // selects faults by name; nil selects all
 	Dir  string         // keeps the logs; "" discards them
 
-	program driver.Options
-	service driver.Service
+	program clientdriver.Options
+	service clientdriver.Service
 }
 
 // An AdapterResult has one trial per fault. As JSON, it is the output of lockd jepsen --client.
@@ -67,7 +67,7 @@ func (r AdapterResult) Passed() bool { return r.Verdict == Held || r.Verdict == 
 // NewAdapter runs a program once, to ask for its service. If it has none, the error is
 // ErrNotAdapter.
 func NewAdapter(ctx context.Context, command ...string) (*Adapter, error) {
-	program := driver.Options{Command: command}
+	program := clientdriver.Options{Command: command}
 	service, err := blackbox.Describe(ctx, program)
 	if err != nil {
 		return nil, err

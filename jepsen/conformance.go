@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 	"github.com/lockd-io/lockd/jepsen/internal/conformance"
 )
 
@@ -65,7 +65,7 @@ func Cases(only *regexp.Regexp) []string { return conformance.Cases(only) }
 // An error means that the program did not start or connect, or that ctx ended.
 func (c *Conformance) Run(ctx context.Context, progress func(Case)) (ConformanceResult, error) {
 	suite := conformance.Suite{
-		Program: driver.Options{Command: c.Command, Env: c.Env}, Cluster: c.Cluster, Endpoints: c.Endpoints,
+		Program: clientdriver.Options{Command: c.Command, Env: c.Env}, Cluster: c.Cluster, Endpoints: c.Endpoints,
 		Prefix: c.Prefix, Only: c.Only, Seed: c.Seed, Time: c.Time,
 	}
 	if progress != nil {

@@ -81,7 +81,7 @@ var layers = []layer{
 	{10, "internal/overlap", nil},
 	{10, "internal/statelog", nil},
 	{10, "internal/testing/etcdclient", []string{"go.etcd.io/etcd/client/v3", "go.uber.org/zap"}},
-	{10, "internal/driver", nil},
+	{10, "internal/clientdriver", nil},
 	{10, "internal/netns", []string{"golang.org/x/sys/unix"}},
 
 	// A node and its parts. Parts at the same level do not import each other: the node connects

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 	"github.com/lockd-io/lockd/internal/testing/oldbuild"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/redistest"
@@ -46,14 +46,14 @@ func TestLanguages(t *testing.T) {
 }
 
 // startLanguages starts a Python and a JavaScript client.
-func startLanguages(t *testing.T, endpoint string) map[string]*driver.Process {
+func startLanguages(t *testing.T, endpoint string) map[string]*clientdriver.Process {
 	t.Helper()
-	all := make(map[string]*driver.Process)
+	all := make(map[string]*clientdriver.Process)
 	for language, command := range map[string]string{
 		"python":     debianPython + "../../clients/python/tests/driver.py",
 		"javascript": "node ../../clients/javascript/test/driver.js",
 	} {
-		p, err := driver.Start(driver.Options{Command: strings.Fields(command)})
+		p, err := clientdriver.Start(clientdriver.Options{Command: strings.Fields(command)})
 		require.NoError(t, err)
 		t.Cleanup(p.Kill)
 		_, err = p.Connect(t.Context(), []string{endpoint}, 10*time.Minute)
@@ -64,8 +64,8 @@ func startLanguages(t *testing.T, endpoint string) map[string]*driver.Process {
 }
 
 // acquireIn acquires one lock.
-func acquireIn(t *testing.T, p *driver.Process, name string, waitMillis int64) (*driver.Grant, error) {
-	return p.Acquire(t.Context(), driver.Request{Locks: []driver.Lock{{Name: name}}, WaitMillis: waitMillis})
+func acquireIn(t *testing.T, p *clientdriver.Process, name string, waitMillis int64) (*clientdriver.Grant, error) {
+	return p.Acquire(t.Context(), clientdriver.Request{Locks: []clientdriver.Lock{{Name: name}}, WaitMillis: waitMillis})
 }
 
 // The frozen build has no session stream. Once a node is upgraded, the same clients work, even
@@ -77,18 +77,18 @@ func TestLanguagesAndOlderNode(t *testing.T) {
 	n.start()
 	clients := startLanguages(t, n.Address)
 	for language, p := range clients {
-		if _, err := acquireIn(t, p, language, driver.Forever); driver.Code(err) != "unsupported" {
+		if _, err := acquireIn(t, p, language, clientdriver.Forever); clientdriver.Code(err) != "unsupported" {
 			t.Errorf("%s: %v", language, err)
 		}
 	}
 	n.change(binary)
 	for language, p := range clients {
-		g, err := acquireIn(t, p, language, driver.Forever)
+		g, err := acquireIn(t, p, language, clientdriver.Forever)
 		require.NoError(t, err, language)
-		_, err = p.Acquire(t.Context(), driver.Request{
-			Locks: []driver.Lock{{Name: language}}, WaitMillis: driver.Forever, Within: []driver.ID{g.ID},
+		_, err = p.Acquire(t.Context(), clientdriver.Request{
+			Locks: []clientdriver.Lock{{Name: language}}, WaitMillis: clientdriver.Forever, Within: []clientdriver.ID{g.ID},
 		})
-		if driver.Code(err) != "deadlock" {
+		if clientdriver.Code(err) != "deadlock" {
 			t.Errorf("%s waits for itself: %v", language, err)
 		}
 	}
@@ -105,7 +105,7 @@ func TestLanguagesAndOtherLocks(t *testing.T) {
 		g, err := acquireIn(t, p, language, 0)
 		require.NoError(t, err, language)
 		require.True(t, g != nil, language+": the cached lock is busy")
-		_, err = acquireIn(t, p, "lock:"+language, driver.Forever)
+		_, err = acquireIn(t, p, "lock:"+language, clientdriver.Forever)
 		if err == nil || !strings.Contains(err.Error(), "--guard") {
 			t.Errorf("%s acquires a guarded name: %v", language, err)
 		}

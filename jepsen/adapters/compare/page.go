@@ -9,7 +9,7 @@ import (
 	"strings"
 	"text/template"
 
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
 )
 
@@ -27,7 +27,7 @@ const detailsLink = "../../jepsen/adapters/compare/results.md"
 
 // A row is a service, as the template sees it.
 type row struct {
-	driver.Service
+	clientdriver.Service
 	ID, Date string
 	Cells    []summary // of the faults that apply
 }

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
 )
 
@@ -26,9 +26,9 @@ const (
 type record struct {
 	ID string `json:"id"`
 
-	Service  *driver.Service `json:"service,omitempty"`
-	Date     string          `json:"date,omitempty"`     // of the row's latest run
-	Versions []string        `json:"versions,omitempty"` // of the servers; only the row with an empty ID
+	Service  *clientdriver.Service `json:"service,omitempty"`
+	Date     string                `json:"date,omitempty"`     // of the row's latest run
+	Versions []string              `json:"versions,omitempty"` // of the servers; only the row with an empty ID
 
 	Fault string            `json:"fault,omitempty"`
 	Runs  []blackbox.Result `json:"runs,omitempty"`

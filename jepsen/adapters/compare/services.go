@@ -10,7 +10,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 )
 
 // An adapter is a row of the page.
@@ -46,8 +46,8 @@ func adapters(bin string) (all []adapter) {
 }
 
 // program returns the options that run the adapter, and let its servers be found.
-func (a adapter) program(bin string) driver.Options {
-	return driver.Options{Command: []string{"sh", "-c", "exec " + a.command}, Env: []string{path(bin), "PYTHONPATH=."}}
+func (a adapter) program(bin string) clientdriver.Options {
+	return clientdriver.Options{Command: []string{"sh", "-c", "exec " + a.command}, Env: []string{path(bin), "PYTHONPATH=."}}
 }
 
 // path puts the patched builds first. `.ci/deps others` installs kube-apiserver next to bin.

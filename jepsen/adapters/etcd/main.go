@@ -9,14 +9,14 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 	"github.com/lockd-io/lockd/internal/testing/etcdclient"
 	"github.com/lockd-io/lockd/jepsen/adapters/internal/adapter"
 )
 
 func main() {
 	variant := func(name, advice, port string, ask bool, settings string) adapter.Variant {
-		return adapter.Variant{Connect: connect(port, ask), Service: driver.Service{
+		return adapter.Variant{Connect: connect(port, ask), Service: clientdriver.Service{
 			Name: name, Advice: advice, Version: adapter.Library("go.etcd.io/etcd/client/v3"), Settings: settings,
 		}}
 	}

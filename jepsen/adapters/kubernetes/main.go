@@ -11,13 +11,13 @@ import (
 	"k8s.io/client-go/tools/leaderelection"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 	"github.com/lockd-io/lockd/jepsen/adapters/internal/adapter"
 )
 
 func main() {
 	variant := func(name string, release bool, settings string) adapter.Variant {
-		return adapter.Variant{Connect: connect(release), Service: driver.Service{
+		return adapter.Variant{Connect: connect(release), Service: clientdriver.Service{
 			Name: name, Version: adapter.Library("k8s.io/client-go"), Settings: settings,
 			Advice: "https://pkg.go.dev/k8s.io/client-go/tools/leaderelection",
 		}}.WithScript(1, "kubernetes/server.sh")

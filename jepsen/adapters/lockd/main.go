@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 	"github.com/lockd-io/lockd/jepsen/adapters/internal/adapter"
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/etcd"   // etcd://
@@ -19,7 +19,7 @@ import (
 
 func main() {
 	variant := func(name, advice string, connect adapter.Connect, settings string) adapter.Variant {
-		return adapter.Variant{Connect: connect, Service: driver.Service{Name: name, Advice: advice, Settings: settings}}
+		return adapter.Variant{Connect: connect, Service: clientdriver.Service{Name: name, Advice: advice, Settings: settings}}
 	}
 	const script = "lockd/server.sh"
 	cluster := open("lockd://", ":7600", "")

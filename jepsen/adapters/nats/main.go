@@ -10,13 +10,13 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 	"github.com/lockd-io/lockd/jepsen/adapters/internal/adapter"
 )
 
 func main() {
 	variant := func(name, script, settings string) adapter.Variant {
-		return adapter.Variant{Connect: connect, Service: driver.Service{
+		return adapter.Variant{Connect: connect, Service: clientdriver.Service{
 			Name: name, Version: adapter.Library("github.com/nats-io/nats.go"), Settings: settings,
 			Advice: "https://docs.nats.io/nats-concepts/jetstream#syncing-data-to-disk",
 		}}.WithScript(3, script, "leader")

@@ -13,13 +13,13 @@ import (
 	"github.com/go-redsync/redsync/v4/redis/goredis/v9"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 	"github.com/lockd-io/lockd/jepsen/adapters/internal/adapter"
 )
 
 func main() {
 	variant := func(name, advice, settings string, connect adapter.Connect) adapter.Variant {
-		return adapter.Variant{Connect: connect, Service: driver.Service{
+		return adapter.Variant{Connect: connect, Service: clientdriver.Service{
 			Name: name, Advice: advice, Version: adapter.Library("github.com/go-redsync/redsync/v4"), Settings: settings,
 		}}
 	}

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 	"github.com/lockd-io/lockd/internal/netns"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/workload"
@@ -28,7 +28,7 @@ type client struct {
 	host    *netns.Host // nil if the service has no servers
 	env     []string
 	rng     *rand.Rand
-	process *driver.Process
+	process *clientdriver.Process
 }
 
 // run contends for the lock until ctx ends, or returns the reason that the adapter ended.
@@ -41,12 +41,12 @@ func (c *client) run(ctx context.Context) error {
 	defer log.Close()
 	program := r.Program
 	program.Env, program.Stderr = slices.Concat(program.Env, c.env), log
-	if err := enter(c.host, func() (err error) { c.process, err = driver.Start(program); return err }); err != nil {
+	if err := enter(c.host, func() (err error) { c.process, err = clientdriver.Start(program); return err }); err != nil {
 		return err
 	}
 	defer c.process.Kill()
 
-	connect := driver.Request{
+	connect := clientdriver.Request{
 		Op: "connect", Endpoints: r.addresses(), TTLMillis: r.TTL.Milliseconds(), Name: fmt.Sprint("client", c.number),
 	}
 	for connected := false; c.process.Err() == nil; {
@@ -72,7 +72,7 @@ func (c *client) run(ctx context.Context) error {
 func (c *client) contend(ctx context.Context) error {
 	r := c.trial
 	h := &hold{client: c.number, called: r.now()}
-	request := driver.Request{Locks: []driver.Lock{{Name: "counter"}}, WaitMillis: r.TTL.Milliseconds() / 4}
+	request := clientdriver.Request{Locks: []clientdriver.Lock{{Name: "counter"}}, WaitMillis: r.TTL.Milliseconds() / 4}
 	grant, err := c.process.Acquire(ctx, request)
 	if grant == nil {
 		return err
@@ -92,7 +92,7 @@ func (c *client) contend(ctx context.Context) error {
 
 // work increments the counter until its job is done. It checks the lock before each update, and
 // stops if the check fails in any way.
-func (c *client) work(ctx context.Context, grant *driver.Grant, h *hold) error {
+func (c *client) work(ctx context.Context, grant *clientdriver.Grant, h *hold) error {
 	r := c.trial
 	until := h.acquired + between(c.rng, r.TTL, 0.01, 0.1)
 	for done := false; !done; {

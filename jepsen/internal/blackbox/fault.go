@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
@@ -66,7 +66,7 @@ func Faults() []Fault {
 }
 
 // Inapplicable returns the reason that the fault does not apply to a service, or "" if it does.
-func (f Fault) Inapplicable(s driver.Service) string {
+func (f Fault) Inapplicable(s clientdriver.Service) string {
 	switch {
 	case s.Servers == 0 && f.layer == onServers:
 		return "no server"

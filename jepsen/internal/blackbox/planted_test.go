@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
 )
@@ -65,7 +65,7 @@ func TestPlantedAdapterBugs(t *testing.T) {
 
 func runTrial(t *testing.T, adapter, fault string, seed uint64) blackbox.Result {
 	t.Helper()
-	run := blackbox.Trial{Program: driver.Options{Command: []string{"python3", adapter}}, TTL: 2 * time.Second, Seed: seed}
+	run := blackbox.Trial{Program: clientdriver.Options{Command: []string{"python3", adapter}}, TTL: 2 * time.Second, Seed: seed}
 	for _, f := range blackbox.Faults() {
 		if f.Name == fault {
 			run.Fault = f

@@ -16,7 +16,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 	"github.com/lockd-io/lockd/internal/netns"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/workload"
@@ -36,8 +36,8 @@ const (
 
 // A Trial is one service under one fault.
 type Trial struct {
-	Program driver.Options // the adapter
-	Service driver.Service
+	Program clientdriver.Options // the adapter
+	Service clientdriver.Service
 	Fault   Fault
 	TTL     time.Duration // of the lock; the durations of faults and holds are multiples of it
 	Seed    uint64        // determines those durations, but not the service's timing
@@ -46,8 +46,8 @@ type Trial struct {
 }
 
 // Describe asks a program for its service. It returns nil if the program is not an adapter.
-func Describe(ctx context.Context, program driver.Options) (*driver.Service, error) {
-	p, err := driver.Start(program)
+func Describe(ctx context.Context, program clientdriver.Options) (*clientdriver.Service, error) {
+	p, err := clientdriver.Start(program)
 	if err != nil {
 		return nil, err
 	}

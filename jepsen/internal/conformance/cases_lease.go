@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 )
 
 func leaseCases() []testCase {
@@ -91,7 +91,7 @@ func pause(t *trial) {
 	t.note("suite", "pauses the client")
 	c.net.setAll(hung) // only its own clock can tell it
 	t.rivalAcquires("a")
-	check := c.process.Send(driver.Request{Op: "check", Grant: g.ID}) // races with its timers
+	check := c.process.Send(clientdriver.Request{Op: "check", Grant: g.ID}) // races with its timers
 	t.note("suite", "resumes the client")
 	t.must(c.process.Resume())
 	r, _ := c.result(check)
@@ -138,8 +138,8 @@ func staleGrant(t *trial) {
 }
 
 // withMaxHold returns an acquire whose max hold is the trial's TTL.
-func (t *trial) withMaxHold(name string) driver.Request {
-	r := request(driver.Forever, name)
+func (t *trial) withMaxHold(name string) clientdriver.Request {
+	r := request(clientdriver.Forever, name)
 	r.MaxHoldMillis = t.ttl.Milliseconds()
 	return r
 }
@@ -170,7 +170,7 @@ func maxHoldAfterWait(t *trial) {
 func extend(t *trial) {
 	c := t.client()
 	g := c.granted(c.begin(t.withMaxHold("a")))
-	longer := driver.Request{Op: "extend", Grant: g.ID, MaxHoldMillis: longTTL.Milliseconds()}
+	longer := clientdriver.Request{Op: "extend", Grant: g.ID, MaxHoldMillis: longTTL.Milliseconds()}
 	t.expect(c.ask(longer).OK, "a valid grant could not be extended")
 	t.sleep(t.ttl * 3 / 2)
 	t.expect(c.valid(g) && t.rivalTries("a") == nil, "grant %d ended although it was extended", g.ID)

@@ -3,7 +3,7 @@ package conformance
 import (
 	"time"
 
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 )
 
 func lifecycleCases() []testCase {
@@ -36,10 +36,10 @@ func closeReleases(t *trial) {
 	t.rivalAcquires("awaited")
 	g, waiting := c.acquire("held"), c.wait("awaited")
 	t.awaitLock("awaited", 1, 1)
-	c.ask(driver.Request{Op: "close"})
+	c.ask(clientdriver.Request{Op: "close"})
 	t.expect(t.inspect("held").HolderCount == 0, "the lock is still held after the client has closed")
 	t.require(!c.valid(g), "grant %d passed a check after the client had closed", g.ID)
-	for _, call := range []*driver.Call{waiting, c.try("other")} {
+	for _, call := range []*clientdriver.Call{waiting, c.try("other")} {
 		_, code := c.result(call, "closed")
 		t.require(code != "", "acquire %d of a closed client returned without an error", call.ID)
 	}
@@ -47,8 +47,8 @@ func closeReleases(t *trial) {
 }
 
 // cancel cancels an acquire that cannot have finished.
-func (c *client) cancel(call *driver.Call) {
-	c.ask(driver.Request{Op: "cancel", Grant: call.ID})
+func (c *client) cancel(call *clientdriver.Call) {
+	c.ask(clientdriver.Request{Op: "cancel", Grant: call.ID})
 	_, code := c.result(call, "canceled")
 	c.t.require(code != "", "the canceled acquire %d returned without an error", call.ID)
 }

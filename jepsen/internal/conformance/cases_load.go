@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
 )
@@ -45,9 +45,9 @@ func manyLocks(t *trial) {
 	for i := range names {
 		names[i] = fmt.Sprint(i)
 	}
-	var grants []*driver.Grant
+	var grants []*clientdriver.Grant
 	for batch := range slices.Chunk(names, batchSize) {
-		var calls []*driver.Call
+		var calls []*clientdriver.Call
 		for _, name := range batch {
 			calls = append(calls, c.wait(name))
 		}
@@ -58,9 +58,9 @@ func manyLocks(t *trial) {
 	t.requireToken(grants[len(names)-1], 0, names[len(names)-1])
 	for _, op := range []string{"check", "release"} {
 		for batch := range slices.Chunk(grants, batchSize) {
-			var calls []*driver.Call
+			var calls []*clientdriver.Call
 			for _, g := range batch {
-				calls = append(calls, c.process.Send(driver.Request{Op: op, Grant: g.ID}))
+				calls = append(calls, c.process.Send(clientdriver.Request{Op: op, Grant: g.ID}))
 			}
 			for i, call := range calls {
 				r, _ := c.result(call)
@@ -151,7 +151,7 @@ func (x *contest) work(c *client, worker int, r *rand.Rand) {
 			x.leases[name], x.holds = append(x.leases[name], lease), x.holds+1
 			x.mu.Unlock()
 		}
-		c.result(c.process.Send(driver.Request{Op: "release", Grant: g.ID}), "unavailable")
+		c.result(c.process.Send(clientdriver.Request{Op: "release", Grant: g.ID}), "unavailable")
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -54,7 +54,7 @@ func exclusion(t *trial) {
 }
 
 // requireToken checks that a grant's i-th token is the token of the lock's only holder.
-func (t *trial) requireToken(g *driver.Grant, i int, name string) {
+func (t *trial) requireToken(g *clientdriver.Grant, i int, name string) {
 	holders := t.inspect(name).Holders
 	t.require(len(holders) == 1 && i < len(g.Tokens) && uint64(holders[0].Token) == uint64(g.Tokens[i]),
 		"grant %d has the tokens %v, but the cluster's holders of %q are %+v", g.ID, g.Tokens, name, holders)
@@ -109,8 +109,8 @@ func fifo(t *trial) {
 
 func shared(t *trial) {
 	c := t.client()
-	read := driver.Request{Locks: []driver.Lock{{Name: "a", Mode: "shared"}}}
-	readers := []*driver.Grant{c.granted(c.begin(read)), c.granted(c.begin(read))}
+	read := clientdriver.Request{Locks: []clientdriver.Lock{{Name: "a", Mode: "shared"}}}
+	readers := []*clientdriver.Grant{c.granted(c.begin(read)), c.granted(c.begin(read))}
 	c.refused(c.try("a"))
 	writer := t.rivalWaits("a")
 	t.awaitLock("a", 2, 1)
@@ -123,15 +123,15 @@ func shared(t *trial) {
 
 func semaphore(t *trial) {
 	c := t.client()
-	take := func(permits int, waitMillis int64) *driver.Call {
-		return c.begin(driver.Request{
-			Locks: []driver.Lock{{Name: "a", Mode: "permits", Permits: permits, Limit: 3}}, WaitMillis: waitMillis,
+	take := func(permits int, waitMillis int64) *clientdriver.Call {
+		return c.begin(clientdriver.Request{
+			Locks: []clientdriver.Lock{{Name: "a", Mode: "permits", Permits: permits, Limit: 3}}, WaitMillis: waitMillis,
 		})
 	}
 	two := c.granted(take(2, 0))
 	c.refused(take(2, 0))
 	c.granted(take(1, 0))
-	waiting := take(2, driver.Forever)
+	waiting := take(2, clientdriver.Forever)
 	t.awaitLock("a", 2, 1)
 	c.release(two)
 	c.granted(waiting)
@@ -145,7 +145,7 @@ func allOrNothing(t *trial) {
 	all := []string{"c", "a", "b"}
 	blocker := t.rivalAcquires("b")
 	c.refused(c.begin(request(0, all...)))
-	call := c.begin(request(driver.Forever, all...))
+	call := c.begin(request(clientdriver.Forever, all...))
 	t.awaitLock("b", 1, 1)
 	t.require(t.inspect("a").HolderCount+t.inspect("c").HolderCount == 0, "the client holds some locks while it waits")
 	t.rivalReleases(blocker)
@@ -176,7 +176,7 @@ func invalidNames(t *trial) {
 		"", t.prefix + "a\x00b", t.prefix + strings.Repeat("n", fsm.NameSizeMax+1-len(t.prefix)),
 		t.prefix + strings.Repeat("é", fsm.NameSizeMax/2), // too many bytes, but not too many characters
 	} {
-		_, code := c.result(c.process.Send(driver.Request{Op: "acquire", Locks: []driver.Lock{{Name: name}}}), "invalid")
+		_, code := c.result(c.process.Send(clientdriver.Request{Op: "acquire", Locks: []clientdriver.Lock{{Name: name}}}), "invalid")
 		t.require(code != "", "the name %.40q, of %d bytes, caused no error", name, len(name))
 	}
 	t.require(c.valid(g), "an invalid request ended grant %d", g.ID)
@@ -186,7 +186,7 @@ func invalidNames(t *trial) {
 func inspect(t *trial) {
 	const name = "a/b %2F"
 	c := t.client()
-	locked := func() bool { return c.ask(driver.Request{Op: "inspect", Name: t.prefix + name}).OK }
+	locked := func() bool { return c.ask(clientdriver.Request{Op: "inspect", Name: t.prefix + name}).OK }
 	t.require(!locked(), "a lock that was never used is reported as held")
 	g := t.rivalAcquires(name)
 	t.require(locked(), "the rival's lock is reported as free")
@@ -196,9 +196,9 @@ func inspect(t *trial) {
 
 func election(t *trial) {
 	first, second := t.client(), t.client()
-	leader := func() string { return second.ask(driver.Request{Op: "leader", Name: t.prefix + "a"}).Candidate }
-	campaign := func(c *client, candidate string) *driver.Call {
-		r := request(driver.Forever, "a")
+	leader := func() string { return second.ask(clientdriver.Request{Op: "leader", Name: t.prefix + "a"}).Candidate }
+	campaign := func(c *client, candidate string) *clientdriver.Call {
+		r := request(clientdriver.Forever, "a")
 		r.Candidate = candidate
 		return c.begin(r)
 	}
@@ -216,9 +216,9 @@ func election(t *trial) {
 
 func deadlock(t *trial) {
 	one, two := t.client(), t.client()
-	nested := func(c *client, outer *driver.Grant, name string) *driver.Call {
-		r := request(driver.Forever, name)
-		r.Within = []driver.ID{outer.ID}
+	nested := func(c *client, outer *clientdriver.Grant, name string) *clientdriver.Call {
+		r := request(clientdriver.Forever, name)
+		r.Within = []clientdriver.ID{outer.ID}
 		return c.begin(r)
 	}
 	a, b := one.acquire("a"), two.acquire("b")

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 )
 
 func messageCases() []testCase {
@@ -78,7 +78,7 @@ func forcedRelease(t *trial) {
 	g, other := c.acquire("a"), c.acquire("b")
 	t.forceRelease("a")
 	c.awaitLoss(g)
-	t.require(!c.ask(driver.Request{Op: "release", Grant: g.ID}).OK, "the release of a lost grant reports success")
+	t.require(!c.ask(clientdriver.Request{Op: "release", Grant: g.ID}).OK, "the release of a lost grant reports success")
 	t.require(c.valid(other) && !closed(other.Lost), "grant %d was lost too", other.ID)
 }
 

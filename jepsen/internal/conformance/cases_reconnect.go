@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 )
 
 // lateTimeout is how long to wait for a node's reaction to a late request, which it may ignore.
@@ -78,7 +78,7 @@ func newSession(t *trial) {
 	t.rivalReleases(blocker)
 	t.expect(c.valid(c.granted(waiting)), "the new session's grant is not valid")
 	c.requireLost(g)
-	t.require(!c.ask(driver.Request{Op: "release", Grant: g.ID}).OK, "the release of a lost grant reports success")
+	t.require(!c.ask(clientdriver.Request{Op: "release", Grant: g.ID}).OK, "the release of a lost grant reports success")
 	c.refused(c.try("held"))
 }
 

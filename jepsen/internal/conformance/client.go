@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 )
 
 // A client is a process of the program under test, and the proxies between it and the cluster.
 type client struct {
 	t       *trial
-	process *driver.Process
+	process *clientdriver.Process
 	net     *network
 }
 
@@ -26,7 +26,7 @@ func (t *trial) client(prepare ...func(*network)) *client {
 		t.note(fmt.Sprint("client ", number), "%s %s", direction, line)
 	}
 	var err error
-	c.process, err = driver.Start(program)
+	c.process, err = clientdriver.Start(program)
 	t.must(err)
 	t.mu.Lock()
 	t.clients = append(t.clients, c)
@@ -35,7 +35,7 @@ func (t *trial) client(prepare ...func(*network)) *client {
 	for _, f := range prepare {
 		f(c.net)
 	}
-	c.ask(driver.Request{Op: "connect", Endpoints: c.net.addresses, TTLMillis: t.ttl.Milliseconds()})
+	c.ask(clientdriver.Request{Op: "connect", Endpoints: c.net.addresses, TTLMillis: t.ttl.Milliseconds()})
 	return c
 }
 
@@ -49,11 +49,11 @@ func (c *client) stop(ctx context.Context) {
 }
 
 // result waits for a response. It returns the code of an error that is among the allowed ones.
-func (c *client) result(call *driver.Call, allowed ...string) (r driver.Response, code string) {
+func (c *client) result(call *clientdriver.Call, allowed ...string) (r clientdriver.Response, code string) {
 	ctx, cancel := c.t.step()
 	defer cancel()
 	r, err := call.Wait(ctx)
-	code = driver.Code(err)
+	code = clientdriver.Code(err)
 	if err != nil && ctx.Err() != nil {
 		c.t.timedOut(ctx, fmt.Sprint("the response to request ", call.ID))
 	}
@@ -64,22 +64,22 @@ func (c *client) result(call *driver.Call, allowed ...string) (r driver.Response
 	return r, code
 }
 
-func (c *client) ask(r driver.Request) driver.Response {
+func (c *client) ask(r clientdriver.Request) clientdriver.Response {
 	response, _ := c.result(c.process.Send(r))
 	return response
 }
 
 // request returns an acquire of exclusive locks.
-func request(waitMillis int64, names ...string) driver.Request {
-	r := driver.Request{WaitMillis: waitMillis}
+func request(waitMillis int64, names ...string) clientdriver.Request {
+	r := clientdriver.Request{WaitMillis: waitMillis}
 	for _, name := range names {
-		r.Locks = append(r.Locks, driver.Lock{Name: name})
+		r.Locks = append(r.Locks, clientdriver.Lock{Name: name})
 	}
 	return r
 }
 
 // begin sends an acquire, with the trial's prefix added to its names.
-func (c *client) begin(r driver.Request) *driver.Call {
+func (c *client) begin(r clientdriver.Request) *clientdriver.Call {
 	r.Op, r.Locks = "acquire", slices.Clone(r.Locks)
 	for i := range r.Locks {
 		r.Locks[i].Name = c.t.prefix + r.Locks[i].Name
@@ -88,7 +88,7 @@ func (c *client) begin(r driver.Request) *driver.Call {
 }
 
 // outcome returns an acquire's grant, or nil if the client reports that the lock is held.
-func (c *client) outcome(call *driver.Call) *driver.Grant {
+func (c *client) outcome(call *clientdriver.Call) *clientdriver.Grant {
 	c.result(call)
 	g, _ := call.Grant(c.t.ctx) // result has handled any error
 	c.t.require(g == nil || len(g.Tokens) > 0, "acquire %d has no tokens", call.ID)
@@ -96,40 +96,42 @@ func (c *client) outcome(call *driver.Call) *driver.Grant {
 }
 
 // granted returns the grant of an acquire that must succeed.
-func (c *client) granted(call *driver.Call) *driver.Grant {
+func (c *client) granted(call *clientdriver.Call) *clientdriver.Grant {
 	g := c.outcome(call)
 	c.t.require(g != nil, "acquire %d failed, although no other holder was in its way", call.ID)
 	return g
 }
 
 // refused waits for an acquire that must fail because the lock is held.
-func (c *client) refused(call *driver.Call) {
+func (c *client) refused(call *clientdriver.Call) {
 	c.t.require(c.outcome(call) == nil, "acquire %d succeeded, although the lock was held", call.ID)
 }
 
-func (c *client) try(name string) *driver.Call  { return c.begin(request(0, name)) }
-func (c *client) wait(name string) *driver.Call { return c.begin(request(driver.Forever, name)) }
-func (c *client) acquire(name string) *driver.Grant {
+func (c *client) try(name string) *clientdriver.Call { return c.begin(request(0, name)) }
+func (c *client) wait(name string) *clientdriver.Call {
+	return c.begin(request(clientdriver.Forever, name))
+}
+func (c *client) acquire(name string) *clientdriver.Grant {
 	return c.granted(c.wait(name))
 }
 
-func (c *client) valid(g *driver.Grant) bool {
-	return c.ask(driver.Request{Op: "check", Grant: g.ID}).OK
+func (c *client) valid(g *clientdriver.Grant) bool {
+	return c.ask(clientdriver.Request{Op: "check", Grant: g.ID}).OK
 }
 
 // release releases a grant that should still be valid.
-func (c *client) release(g *driver.Grant) {
-	c.t.expect(c.ask(driver.Request{Op: "release", Grant: g.ID}).OK, "the release reports that grant %d was lost", g.ID)
+func (c *client) release(g *clientdriver.Grant) {
+	c.t.expect(c.ask(clientdriver.Request{Op: "release", Grant: g.ID}).OK, "the release reports that grant %d was lost", g.ID)
 }
 
 // requireLost checks a grant whose lock the rival has got.
-func (c *client) requireLost(g *driver.Grant) {
+func (c *client) requireLost(g *clientdriver.Grant) {
 	c.t.require(!c.valid(g), "TWO HOLDERS: grant %d passed a check after the rival had got the lock", g.ID)
 	c.awaitLoss(g)
 }
 
 // awaitLoss waits until the client knows that a grant is lost.
-func (c *client) awaitLoss(g *driver.Grant) {
+func (c *client) awaitLoss(g *clientdriver.Grant) {
 	if !c.notifies() {
 		c.t.poll(fmt.Sprintf("grant %d to fail a check", g.ID), func() bool { return !c.valid(g) })
 		return

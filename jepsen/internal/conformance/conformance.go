@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -43,7 +43,7 @@ type Cluster interface {
 
 // A Suite tests one client program against one cluster.
 type Suite struct {
-	Program   driver.Options
+	Program   clientdriver.Options
 	Cluster   Cluster
 	Endpoints []string // the cluster's; the proxies read the protocol, so they cannot use TLS
 	Prefix    string   // of every lock name
@@ -145,7 +145,7 @@ func (s *Suite) Run(ctx context.Context) ([]Result, error) {
 
 // features starts the program once, so that a wrong command line is one error instead of dozens.
 func (s *Suite) features(ctx context.Context) ([]string, error) {
-	p, err := driver.Start(s.Program)
+	p, err := clientdriver.Start(s.Program)
 	if err != nil {
 		return nil, err
 	}

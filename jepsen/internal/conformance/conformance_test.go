@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/leaktest"
@@ -65,7 +65,7 @@ func startNode(t *testing.T) Suite {
 
 // run runs some cases against a subject with a bug, and returns their results.
 func run(t *testing.T, s Suite, bug, only string) []Result {
-	s.Program = driver.Options{Command: os.Args[:1], Env: []string{subjectVariable + "=" + bug}}
+	s.Program = clientdriver.Options{Command: os.Args[:1], Env: []string{subjectVariable + "=" + bug}}
 	s.Prefix, s.Only = s.Prefix+bug+"/", regexp.MustCompile(only)
 	results, err := s.Run(t.Context())
 	if err != nil || len(results) == 0 || len(results) != len(Cases(s.Only)) {

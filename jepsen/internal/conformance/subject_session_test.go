@@ -14,7 +14,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 )
 
 type fields = map[string]any
@@ -25,7 +25,7 @@ type line struct {
 	ID, Seen                      int64
 	Event, Status, Session, Grant string
 	Cluster                       string
-	Tokens                        []driver.Token
+	Tokens                        []clientdriver.Token
 	AtMillis                      int64 `json:"at_ms"`
 	UntilMillis                   int64 `json:"until_ms"`
 	Lock                          struct{ Holders []struct{ Owner string } }
@@ -182,7 +182,7 @@ func (s *subject) disconnect() {
 		switch {
 		case len(slices.Compact(slices.Sorted(slices.Values(s.notFound)))) == len(s.endpoints):
 			s.fail(h, "unsupported")
-		case s.failures > 3*len(s.endpoints) && h.WaitMillis != driver.Forever:
+		case s.failures > 3*len(s.endpoints) && h.WaitMillis != clientdriver.Forever:
 			s.fail(h, "unavailable")
 		}
 	}

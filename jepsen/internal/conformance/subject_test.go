@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 )
 
 // A subject is a client for the suite to test, written from docs/reference/client-protocol.md, with
@@ -24,14 +24,14 @@ type subject struct {
 	endpoints []string
 	ttl       time.Duration
 	closed    bool
-	holds     map[driver.ID]*hold
+	holds     map[clientdriver.ID]*hold
 	session
 	link
 }
 
 // A hold is an acquire, and then its grant.
 type hold struct {
-	driver.Request
+	clientdriver.Request
 	call      int64 // the id of its request; 0 once that has a final result
 	result    line
 	delivered bool
@@ -39,14 +39,14 @@ type hold struct {
 }
 
 func runSubject(bug string) {
-	s := &subject{bug: bug, out: json.NewEncoder(os.Stdout), holds: map[driver.ID]*hold{}}
+	s := &subject{bug: bug, out: json.NewEncoder(os.Stdout), holds: map[clientdriver.ID]*hold{}}
 	go func() {
 		for range time.Tick(10 * time.Millisecond) {
 			s.locked(s.tick)
 		}
 	}()
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
-		var r driver.Request
+		var r clientdriver.Request
 		if err := json.Unmarshal(lines.Bytes(), &r); err != nil {
 			panic(err)
 		}
@@ -60,11 +60,11 @@ func (s *subject) locked(f func()) {
 	f()
 }
 
-func (s *subject) respond(r driver.Response) { _ = s.out.Encode(r) }
+func (s *subject) respond(r clientdriver.Response) { _ = s.out.Encode(r) }
 
-func (s *subject) execute(r driver.Request) {
+func (s *subject) execute(r clientdriver.Request) {
 	h := s.holds[r.Grant]
-	answer := func(ok bool) { s.respond(driver.Response{ID: r.ID, OK: ok}) }
+	answer := func(ok bool) { s.respond(clientdriver.Response{ID: r.ID, OK: ok}) }
 	switch r.Op {
 	case "connect":
 		s.endpoints, s.ttl = r.Endpoints, time.Duration(r.TTLMillis)*time.Millisecond
@@ -72,7 +72,7 @@ func (s *subject) execute(r driver.Request) {
 		if s.bug == "no features" {
 			features = nil
 		}
-		s.respond(driver.Response{ID: r.ID, OK: true, Features: features})
+		s.respond(clientdriver.Response{ID: r.ID, OK: true, Features: features})
 	case "acquire":
 		s.holds[r.ID] = &hold{Request: r}
 		s.acquire(s.holds[r.ID])
@@ -85,7 +85,7 @@ func (s *subject) execute(r driver.Request) {
 		answer(true)
 	case "inspect", "leader":
 		s.send(fields{"op": "inspect", "name": r.Name}, func(l line) {
-			response := driver.Response{ID: r.ID}
+			response := clientdriver.Response{ID: r.ID}
 			for _, holder := range l.Lock.Holders {
 				response.OK, response.Candidate = true, holder.Owner
 			}
@@ -106,7 +106,7 @@ func (s *subject) execute(r driver.Request) {
 }
 
 // change releases or extends a grant.
-func (s *subject) change(r driver.Request, h *hold, answer func(bool)) {
+func (s *subject) change(r clientdriver.Request, h *hold, answer func(bool)) {
 	if !s.check(h) {
 		answer(false)
 		return
@@ -166,7 +166,7 @@ func (s *subject) finish(h *hold, l line) {
 		})
 	case "busy", "timeout":
 		h.ended = true
-		s.respond(driver.Response{ID: h.ID})
+		s.respond(clientdriver.Response{ID: h.ID})
 	default:
 		s.fail(h, l.Status)
 	}
@@ -178,9 +178,9 @@ func (s *subject) deliver(h *hold) {
 	}
 	h.delivered = true
 	if s.bug == "tokens are floats" {
-		h.result.Tokens[0] = driver.Token(float64(h.result.Tokens[0]))
+		h.result.Tokens[0] = clientdriver.Token(float64(h.result.Tokens[0]))
 	}
-	s.respond(driver.Response{ID: h.ID, OK: true, Tokens: h.result.Tokens})
+	s.respond(clientdriver.Response{ID: h.ID, OK: true, Tokens: h.result.Tokens})
 }
 
 // fail ends an acquire, unless it has finished.
@@ -194,7 +194,7 @@ func (s *subject) fail(h *hold, code string) {
 	} else if h.result.Grant != "" {
 		s.send(fields{"op": "release", "grant": h.result.Grant}, nil)
 	}
-	s.respond(driver.Response{ID: h.ID, Error: code})
+	s.respond(clientdriver.Response{ID: h.ID, Error: code})
 }
 
 func (s *subject) isValid(h *hold) bool {
@@ -215,7 +215,7 @@ func (s *subject) check(h *hold) bool {
 	valid := s.isValid(h)
 	if !valid && s.bug != "revives grants" {
 		h.ended = true
-		s.respond(driver.Response{Lost: h.ID})
+		s.respond(clientdriver.Response{Lost: h.ID})
 		if s.secret != "" {
 			s.send(fields{"op": "release", "grant": h.result.Grant}, nil)
 		}

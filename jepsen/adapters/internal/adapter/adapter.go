@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 )
 
 // A Config is the content of a connect request.
@@ -48,7 +48,7 @@ type Grant struct {
 
 // A Variant is a service with one choice of settings.
 type Variant struct {
-	driver.Service
+	clientdriver.Service
 	Connect Connect
 }
 
@@ -74,10 +74,10 @@ func Serve(variants map[string]Variant) {
 	}
 	s := session{Variant: v}
 	in, out := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
-	for r := (driver.Request{}); in.Decode(&r) == nil; r = (driver.Request{}) {
+	for r := (clientdriver.Request{}); in.Decode(&r) == nil; r = (clientdriver.Request{}) {
 		response, err := s.execute(r)
 		if err != nil {
-			response = driver.Response{Error: "unavailable", Message: err.Error()}
+			response = clientdriver.Response{Error: "unavailable", Message: err.Error()}
 		}
 		response.ID = r.ID
 		_ = out.Encode(response) // fails only if the suite has exited
@@ -91,7 +91,7 @@ type session struct {
 	grant   *Grant
 }
 
-func (s *session) execute(r driver.Request) (response driver.Response, err error) {
+func (s *session) execute(r clientdriver.Request) (response clientdriver.Response, err error) {
 	s.ttl = cmp.Or(time.Duration(r.TTLMillis)*time.Millisecond, s.ttl)
 	ctx, done := context.WithTimeout(context.Background(), s.ttl)
 	defer done()
@@ -105,7 +105,7 @@ func (s *session) execute(r driver.Request) (response driver.Response, err error
 		s.grant, err = s.acquire(ctx, r.Locks[0].Name, time.Duration(r.WaitMillis)*time.Millisecond)
 		response.OK = s.grant != nil
 		if response.OK && s.grant.Token != 0 {
-			response.Tokens = []driver.Token{driver.Token(s.grant.Token)}
+			response.Tokens = []clientdriver.Token{clientdriver.Token(s.grant.Token)}
 		}
 	case "check":
 		response.OK, err = s.grant.Check(ctx)

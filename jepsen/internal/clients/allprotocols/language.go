@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/history"
 )
@@ -82,7 +82,7 @@ type process struct {
 	*world
 	language
 	rng      *rand.Rand // only for run and its faults
-	program  *driver.Process
+	program  *clientdriver.Process
 	link     *link
 	features []string
 	end      context.CancelCauseFunc // ends run, with an error or with errKilled
@@ -105,7 +105,7 @@ func (p *process) run(ctx context.Context, number int) (err error) {
 		return err
 	}
 	files := p.nodes.files
-	p.program, err = driver.Start(driver.Options{
+	p.program, err = clientdriver.Start(clientdriver.Options{
 		Command: p.command, Env: []string{"LOCKD_CA=" + files.CA, "LOCKD_CERT=" + files.Cert, "LOCKD_KEY=" + files.Key},
 	})
 	if err != nil {
@@ -144,7 +144,7 @@ func (p *process) sessionTTL() time.Duration {
 
 // expect ends run with err, unless it is nil or a correct client can report it under faults.
 func (p *process) expect(err error) {
-	if code := driver.Code(err); err != nil && code != "unavailable" && code != "lost" && code != "canceled" {
+	if code := clientdriver.Code(err); err != nil && code != "unavailable" && code != "lost" && code != "canceled" {
 		p.end(err)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/driver"
+	"github.com/lockd-io/lockd/internal/clientdriver"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/history"
 )
@@ -32,8 +32,8 @@ func (c *worker) run(ctx context.Context) {
 func (c *worker) upTo(d time.Duration) time.Duration { return time.Duration(c.rng.Int64N(int64(d))) }
 
 // request returns a random acquire, and after how long to cancel it, or 0.
-func (c *worker) request() (q driver.Request, cancelAfter time.Duration) {
-	q = driver.Request{Op: "acquire", Locks: []driver.Lock{{Name: c.nextName(c.names)}}, WaitMillis: driver.Forever}
+func (c *worker) request() (q clientdriver.Request, cancelAfter time.Duration) {
+	q = clientdriver.Request{Op: "acquire", Locks: []clientdriver.Lock{{Name: c.nextName(c.names)}}, WaitMillis: clientdriver.Forever}
 	switch n := c.rng.IntN(8); {
 	case n < 2:
 		q.WaitMillis = 0
@@ -45,7 +45,7 @@ func (c *worker) request() (q driver.Request, cancelAfter time.Duration) {
 		// A longer wait for one lock would keep the other one idle.
 		q.WaitMillis = c.upTo(ttl).Milliseconds()
 		if other := c.names[c.rng.IntN(len(c.names))]; other != q.Locks[0].Name {
-			q.Locks = append(q.Locks, driver.Lock{Name: other})
+			q.Locks = append(q.Locks, clientdriver.Lock{Name: other})
 		}
 	}
 	for i := range q.Locks {
@@ -109,7 +109,7 @@ func (c *worker) attempt(ctx context.Context) {
 
 // work checks a grant until lasts has passed or the client reports its loss. If it has a max hold,
 // work sometimes extends that.
-func (c *worker) work(ctx context.Context, grant *driver.Grant, lasts time.Duration, maxHold bool, t *history.Attempt) {
+func (c *worker) work(ctx context.Context, grant *clientdriver.Grant, lasts time.Duration, maxHold bool, t *history.Attempt) {
 	p := c.process
 	for from := history.HostClock(); ; wait.For(ctx, nil, checkEvery) {
 		p.checks.RLock()

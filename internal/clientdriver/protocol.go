@@ -1,4 +1,4 @@
-// Package driver controls a lock client that runs in another process, in any language. That program
+// Package clientdriver controls a lock client that runs in another process, in any language. That program
 // reads requests from stdin and writes responses to stdout, one JSON object per line.
 // docs/reference/client-protocol.md and docs/reference/jepsen-adapters.md specify them.
 //
@@ -9,7 +9,7 @@
 //	valid, err := grant.Check(ctx)
 //
 // The package knows nothing about lockd, so the program can be a client of any lock service.
-package driver
+package clientdriver
 
 import (
 	"errors"
