@@ -9,6 +9,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/internal/query"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -50,7 +51,7 @@ func (n *Node) Inspect(ctx context.Context, q backend.Query) (backend.View, erro
 	if err != nil {
 		return backend.View{}, err
 	}
-	found, err := q.Of(view)
+	found, err := query.Run(q, view)
 	if err != nil {
 		return backend.View{}, fmt.Errorf("cluster: %w", err)
 	}
@@ -62,7 +63,7 @@ func (n *Node) inspectBrief(q backend.Query) (found backend.View, err error) {
 	if err := n.checkTrusted(); err != nil {
 		return found, err
 	}
-	n.machine.Look(0, func(v fsm.BriefView) { found = q.OfBrief(v) })
+	n.machine.Look(0, func(v fsm.BriefView) { found = query.RunBrief(q, v) })
 	return found, nil
 }
 

@@ -44,7 +44,7 @@ func (n *Node) ForceRelease(ctx context.Context, name string, of fsm.SessionID, 
 	case r.Status == fsm.StatusNotHeld:
 		return admin.Forced{}, nil
 	}
-	return admin.Forced{Grants: int(r.Value), Token: r.Token}, backend.ErrorOf(r)
+	return admin.Forced{Grants: r.Forced(), Token: r.Token}, backend.ErrorOf(r)
 }
 
 // SaveSnapshot implements admin.Operator.

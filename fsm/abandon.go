@@ -1,25 +1,27 @@
 package fsm
 
+import "github.com/lockd-io/lockd/fsm/api"
+
 // abandon withdraws the acquire whose seq is target, whatever its state. If the acquire has not
 // arrived, its seq is marked as abandoned: the abandon might have overtaken it through another
 // node, and the acquire would then hold or wait forever without a client. The status is StatusOK,
 // or StatusUnconfirmed if the guarded name it waited for might have been free.
-func (s *State) abandon(ss *session, target Seq) Result {
-	r := Result{Status: StatusOK}
-	burnt := Result{Status: StatusAbandoned, At: s.now, Index: s.applied}
+func (s *State) abandon(ss *session, target api.Seq) api.Result {
+	r := api.Result{Status: api.StatusOK}
+	burnt := api.Result{Status: api.StatusAbandoned, At: s.now, Index: s.applied}
 	if w := s.waiter(ss.id, target); w != nil {
 		if s.isUnconfirmed(w) {
-			r.Status = StatusUnconfirmed
+			r.Status = api.StatusUnconfirmed
 		}
 		//fault:abandoned-waiter-stays skip
-		s.withdraw(w, StatusAbandoned)
+		s.withdraw(w, api.StatusAbandoned)
 		s.wakeQueues(w)
 	} else if g := s.acquired(ss, target); g != nil && g.kind != holderValue { // see manual.go
 		s.undo(g)
 	}
 	if e := s.endOfWait(ss, target); e != nil {
-		if e.result.Status == StatusUnconfirmed { // it timed out just before
-			r.Status = StatusUnconfirmed
+		if e.result.Status == api.StatusUnconfirmed { // it timed out just before
+			r.Status = api.StatusUnconfirmed
 		}
 		changed := *e // e might be in a View
 		changed.result = burnt
@@ -36,7 +38,7 @@ func (s *State) abandon(ss *session, target Seq) Result {
 // both are acknowledged (a renewal can overtake the abandon), among all the session's grants. A
 // grant on behalf of another is found only through the response or the event. A client that has
 // acknowledged both knows the grant ID and can release it.
-func (s *State) acquired(ss *session, seq Seq) *grant {
+func (s *State) acquired(ss *session, seq api.Seq) *grant {
 	if a, found := s.known(ss, seq); found || !ss.isSettled(seq) {
 		return s.grantOf(ss, seq, &a.result)
 	}
@@ -45,7 +47,7 @@ func (s *State) acquired(ss *session, seq Seq) *grant {
 
 // grantOf returns the grant named in a response. It belongs to the session, or to the session on
 // whose behalf the acquire was sent.
-func (s *State) grantOf(ss *session, seq Seq, r *Result) *grant {
+func (s *State) grantOf(ss *session, seq api.Seq, r *api.Result) *grant {
 	if r.Grant == 0 || r.Count == 0 {
 		return nil // an extension's response also names a grant, but has no count
 	}

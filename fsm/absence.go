@@ -1,5 +1,10 @@
 package fsm
 
+import (
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
+)
+
 // A killed client's session lasts until its TTL expires. If its waiter were granted the lock in the
 // meantime, the lock would be idle for the rest of that time. So a node reports the end of a
 // client's connection (OpDisconnect), and until the session's next command:
@@ -21,15 +26,15 @@ package fsm
 // A disconnection belongs to a session that was waiting when its connection ended. It outlasts an
 // ended session until that has no waits. It is immutable.
 type disconnection struct {
-	session  SessionID
-	absentAt Instant // when DisconnectGrace ends; 0 once it has
-	timer    *timer  // derived
+	session  api.SessionID
+	absentAt api.Instant // when DisconnectGrace ends; 0 once it has
+	timer    *timer      // derived
 }
 
 func disconnectionLess(a, b *disconnection) bool { return a.session < b.session }
 
 // disconnectionOf returns a session's disconnection, or nil.
-func (c *content) disconnectionOf(id SessionID) *disconnection {
+func (c *content) disconnectionOf(id api.SessionID) *disconnection {
 	if c.disconnections.Len() == 0 {
 		return nil
 	}
@@ -49,11 +54,11 @@ func (c *content) isSkipped(l *lock, w *waiter) bool {
 	if l.shown {
 		return false
 	}
-	return c.isAbsent(w) && (l.kind == KindPrefix || !c.guards(l.name))
+	return c.isAbsent(w) && (l.kind == api.KindPrefix || !c.guards(l.name))
 }
 
 // disconnect executes OpDisconnect. The status is StatusOK even if the report has no effect.
-func (s *State) disconnect(c *Command) Result {
+func (s *State) disconnect(c *api.Command) api.Result {
 	if ss := s.session(c.For); ss != nil && ss.attachment == c.Proof {
 		ss = s.own(ss)
 		ss.attachment = 0
@@ -62,7 +67,7 @@ func (s *State) disconnect(c *Command) Result {
 			s.addDisconnection(&disconnection{session: ss.id, absentAt: s.now.Add(DisconnectGrace)})
 		}
 	}
-	return Result{Status: StatusOK}
+	return api.Result{Status: api.StatusOK}
 }
 
 func (s *State) addDisconnection(d *disconnection) (twice bool) {
@@ -75,7 +80,7 @@ func (s *State) addDisconnection(d *disconnection) (twice bool) {
 }
 
 // removeDisconnection reports whether the session had one.
-func (s *State) removeDisconnection(id SessionID) bool {
+func (s *State) removeDisconnection(id api.SessionID) bool {
 	d := s.disconnectionOf(id)
 	if d != nil {
 		s.steps += changeSteps
@@ -86,21 +91,21 @@ func (s *State) removeDisconnection(id SessionID) bool {
 }
 
 // becomeAbsent starts skipping a disconnected session's waiters.
-func (s *State) becomeAbsent(id SessionID) {
+func (s *State) becomeAbsent(id api.SessionID) {
 	s.removeDisconnection(id)
 	s.addDisconnection(&disconnection{session: id})
 	s.updatePresence(id)
 }
 
 // reconnect precedes each of a session's commands.
-func (s *State) reconnect(id SessionID) {
+func (s *State) reconnect(id api.SessionID) {
 	if s.disconnections.Len() > 0 && s.removeDisconnection(id) { //mutant:equivalent >= only a shortcut
 		s.updatePresence(id)
 	}
 }
 
 // updatePresence updates the queues of a session's waiters, which have become absent or returned.
-func (s *State) updatePresence(id SessionID) {
+func (s *State) updatePresence(id api.SessionID) {
 	for _, w := range s.waitersOf(id) {
 		s.unindexGuest(w)
 		s.indexGuest(w)
@@ -133,7 +138,7 @@ func (s *State) updateLine(e *queueEntry) {
 
 // WaitingAttachments yields the sessions that have waits, each with the Command.Proof that would
 // report its connection as ended.
-func (v *View) WaitingAttachments(yield func(SessionID, uint64) bool) {
+func (v *View) WaitingAttachments(yield func(api.SessionID, uint64) bool) {
 	v.sessions.Ascend(func(ss *session) bool {
 		return ss.attachment == 0 || ss.waiting == 0 || yield(ss.id, ss.attachment)
 	})
@@ -141,9 +146,9 @@ func (v *View) WaitingAttachments(yield func(SessionID, uint64) bool) {
 
 // NeedsAttach reports whether a session is open but has no connection on record: that was reported
 // as ended, or began before LevelSecond.
-func (s *State) NeedsAttach(id SessionID) bool {
+func (s *State) NeedsAttach(id api.SessionID) bool {
 	ss := s.session(id)
-	return s.level >= LevelSecond && ss != nil && ss.attachment == 0
+	return s.level >= api.LevelSecond && ss != nil && ss.attachment == 0
 }
 
 // attachedSessions visits the sessions that have a codeAttachment record.
@@ -152,31 +157,31 @@ func (v *View) attachedSessions(visit func(*session) bool) {
 }
 
 // codeAttachment codes what a session's record, whose format is frozen, has no room for.
-func codeAttachment(x *coder[[]byte], ss *session) {
-	number(x, &ss.id)
-	fixed(x, &ss.attachment)
-	number(x, &ss.lastInterrupted)
+func codeAttachment(x *codec.Coder[[]byte], ss *session) {
+	codec.Number(x, &ss.id)
+	codec.Fixed(x, &ss.attachment)
+	codec.Number(x, &ss.lastInterrupted)
 }
 
 func (s *State) loadAttachment(record *session) bool {
 	ss := s.session(record.id)
-	if ss == nil || ss.id == ReservedSession || s.level < LevelSecond {
+	if ss == nil || ss.id == api.ReservedSession || s.level < api.LevelSecond {
 		return false
 	}
 	ss.attachment, ss.lastInterrupted = record.attachment, record.lastInterrupted
 	return true
 }
 
-func codeDisconnection(x *coder[[]byte], d *disconnection) {
-	number(x, &d.session)
-	number(x, &d.absentAt)
+func codeDisconnection(x *codec.Coder[[]byte], d *disconnection) {
+	codec.Number(x, &d.session)
+	codec.Number(x, &d.absentAt)
 }
 
 // disconnection checks that a disconnection has a session that cannot be reported again, and its
 // timer.
 func (c *checker) disconnection(d *disconnection) bool {
 	ss := c.s.session(d.session)
-	if d.session == ReservedSession || !c.s.isKnown(d.session) || ss != nil && ss.attachment != 0 {
+	if d.session == api.ReservedSession || !c.s.isKnown(d.session) || ss != nil && ss.attachment != 0 {
 		return c.broken("I5: session %d is disconnected, but is attached or does not exist", d.session)
 	}
 	return c.timer(d.timer, d.absentAt, timerAbsence, uint64(d.session))

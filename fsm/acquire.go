@@ -1,23 +1,25 @@
 package fsm
 
+import "github.com/lockd-io/lockd/fsm/api"
+
 // A request holds the parameters of a new or waiting acquire, apart from its names.
 type request struct {
-	holder             // receives the grant
-	identity *identity // is charged for the grant
-	turn     WaiterID  // arrival order among all waiters; turnLast if new
-	sender   SessionID // sent the acquire, and receives the event when the wait ends
-	seq      Seq       // of the acquire, in the sender's session
-	key      Nonce     // idempotency key of an acquire on behalf of another
-	maxHold  Duration
-	minHold  Duration
-	proof    uint64      // Command.Proof
-	need     uint32      // number of names required; 0 means all
-	cache    uint32      // Command.Cache
-	within   []GrantRef  // enclosing grants, held until the acquire ends
-	run      *runRequest // nil unless it is for a job
-	manual   *ManualHold // nil unless its holder is a holderPending
+	holder                 // receives the grant
+	identity *identity     // is charged for the grant
+	turn     api.WaiterID  // arrival order among all waiters; turnLast if new
+	sender   api.SessionID // sent the acquire, and receives the event when the wait ends
+	seq      api.Seq       // of the acquire, in the sender's session
+	key      api.Nonce     // idempotency key of an acquire on behalf of another
+	maxHold  api.Duration
+	minHold  api.Duration
+	proof    uint64          // Command.Proof
+	need     uint32          // number of names required; 0 means all
+	cache    uint32          // Command.Cache
+	within   []api.GrantRef  // enclosing grants, held until the acquire ends
+	run      *runRequest     // nil unless it is for a job
+	manual   *api.ManualHold // nil unless its holder is a holderPending
 	// converts is the grant that this request replaces, and the first of within. 0 means none.
-	converts GrantID
+	converts api.GrantID
 	keyHash  string // see Command.HoldKey
 	notify   bool   // Command.Notify
 	detect   bool   // Command.Detect, from LevelSecond on: see deadlock_audit.go
@@ -25,7 +27,7 @@ type request struct {
 	awaitsRecall bool
 }
 
-const turnLast = WaiterID(1<<64 - 1)
+const turnLast = api.WaiterID(1<<64 - 1)
 
 // before reports whether r is ahead of o in a queue.
 func (r *request) before(o *request) bool {
@@ -50,12 +52,12 @@ func (r *request) before(o *request) bool {
 // A request that needs only some of its names also joins every queue, and gets the first available
 // ones in its order of preference. It cannot be overtaken either, so it blocks free names until
 // enough are available.
-func (s *State) acquire(ss *session, c *Command, hash uint64) Result {
+func (s *State) acquire(ss *session, c *api.Command, hash uint64) api.Result {
 	to, refusal := s.holderOf(ss, c)
 	if refusal.Status != 0 {
 		return refusal
 	}
-	if c.Behalf != BehalfSelf {
+	if c.Behalf != api.BehalfSelf {
 		if c.Manual != nil {
 			return s.holdManually(ss, c, hash)
 		}
@@ -63,21 +65,21 @@ func (s *State) acquire(ss *session, c *Command, hash uint64) Result {
 			return again
 		}
 		if s.remembered(idempotencyKey{to.id, c.Nonce}) != nil {
-			return Result{Status: StatusNotHeld}
+			return api.Result{Status: api.StatusNotHeld}
 		}
 	}
 	by := s.requester(to, c)
 	if refusal := s.checkAcquireLimits(to, by, c); refusal.Status != 0 {
 		return refusal
 	}
-	plain := c.Behalf == BehalfSelf && c.MinHold == 0 && c.Converts == 0 && (c.Job == nil || c.Job.Every == 0)
+	plain := c.Behalf == api.BehalfSelf && c.MinHold == 0 && c.Converts == 0 && (c.Job == nil || c.Job.Every == 0)
 	if position := s.guardConflict(c.Specs, plain); position > 0 {
-		return Result{Status: StatusGuarded, Position: position}
+		return api.Result{Status: api.StatusGuarded, Position: position}
 	}
 	r := request{
 		holder: holder{session: to.id, owner: c.Owner}, identity: by, turn: turnLast,
 		sender: ss.id, seq: c.Seq, key: c.Nonce, maxHold: c.MaxHold, minHold: c.MinHold, proof: c.Proof, need: c.Need,
-		within: s.proven(c.Within), keyHash: c.keyHash(), notify: c.Notify, cache: c.Cache,
+		within: s.proven(c.Within), keyHash: presentedKeyHash(c), notify: c.Notify, cache: c.Cache,
 	}
 	if c.Converts != 0 {
 		if refusal := s.convertible(&r, c); refusal.Status != 0 {
@@ -91,7 +93,7 @@ func (s *State) acquire(ss *session, c *Command, hash uint64) Result {
 }
 
 // admit grants a valid request, queues it, or finds it busy.
-func (s *State) admit(ss, to *session, r *request, c *Command, hash uint64) Result {
+func (s *State) admit(ss, to *session, r *request, c *api.Command, hash uint64) api.Result {
 	s.steps += 2*len(c.Specs) + len(c.Within)
 	blocked, free := 0, uint32(0)
 	for i := range c.Specs {
@@ -112,7 +114,7 @@ func (s *State) admit(ss, to *session, r *request, c *Command, hash uint64) Resu
 	switch {
 	case blocked == 0 && !s.needsKey(r, &c.Specs[0]):
 		if why := s.mayRun(r.run); why != 0 {
-			return Result{Status: why}
+			return api.Result{Status: why}
 		}
 		specs, which := s.choose(r, c.Specs)
 		given := s.grantAll(specs, r, nil, 0)
@@ -125,55 +127,55 @@ func (s *State) admit(ss, to *session, r *request, c *Command, hash uint64) Resu
 	if refusal := s.checkWait(ss, r, c, blocked); refusal.Status != 0 {
 		return refusal
 	}
-	r.detect = c.Detect && s.level >= LevelSecond
+	r.detect = c.Detect && s.level >= api.LevelSecond
 	return s.park(*r, c.Specs, c.Wait, hash)
 }
 
 // checkWait returns a nonzero refusal if a request must not wait: it exceeds a limit, the queue is
 // longer than it accepts, or it would deadlock. blocked is the 1-based position of the first
 // unavailable name, or 0.
-func (s *State) checkWait(ss *session, r *request, c *Command, blocked int) Result {
+func (s *State) checkWait(ss *session, r *request, c *api.Command, blocked int) api.Result {
 	if refusal := s.checkWaitLimits(ss, r, c); refusal.Status != 0 {
 		return refusal
 	}
 	key := idempotencyKey{r.session, c.Nonce}
 	if position := s.longestQueue(c.Specs) + 1; c.MaxWaiters > 0 && position > c.MaxWaiters && !s.isDuplicate(key) {
-		s.refuseKey(key, StatusBusy)
-		return Result{Status: StatusBusy, Position: uint32(max(blocked, 1)), Value: uint64(position)}
+		s.refuseKey(key, api.StatusBusy)
+		return api.Result{Status: api.StatusBusy, Position: uint32(max(blocked, 1)), Value: uint64(position)}
 	}
 	if cycle, closes := s.deadlock(r, c, blocked > 0); closes {
-		s.refuseKey(key, StatusDeadlock)
-		return Result{Status: StatusDeadlock, Position: uint32(blocked), Body: EncodeLinks(cycle)}
+		s.refuseKey(key, api.StatusDeadlock)
+		return api.Result{Status: api.StatusDeadlock, Position: uint32(blocked), Body: api.EncodeLinks(cycle)}
 	}
-	return Result{}
+	return api.Result{}
 }
 
 // checkSpec reports whether one name can be granted to a request now. A nonzero refusal says why it
 // never can.
-func (s *State) checkSpec(r *request, w *LockSpec) (admitted bool, refusal Result) {
+func (s *State) checkSpec(r *request, w *api.LockSpec) (admitted bool, refusal api.Result) {
 	l := s.lock(w.Name)
 	if l == nil {
-		return s.clearsPrefixes(r, w), Result{}
+		return s.clearsPrefixes(r, w), api.Result{}
 	}
 	if refusal := l.conflict(w, s.level); refusal.Status != 0 {
 		return false, refusal
 	}
 	if g := s.ownHold(l, &r.holder); g != nil {
 		if r.converts != 0 {
-			return s.converts(l, g, w.Mode), Result{}
+			return s.converts(l, g, w.Mode), api.Result{}
 		}
 		if g.mode != w.Mode {
-			return false, Result{Status: StatusModeConflict}
+			return false, api.Result{Status: api.StatusModeConflict}
 		}
-		if n := g.depth(); n >= ReentryMax {
-			return false, Result{Status: StatusLimit, Limit: LimitReentry, Value: uint64(n + 1)}
+		if n := g.depth(); n >= api.ReentryMax {
+			return false, api.Result{Status: api.StatusLimit, Limit: api.LimitReentry, Value: uint64(n + 1)}
 		}
-		return true, Result{}
+		return true, api.Result{}
 	}
 	if r.mayBeGuest(w) && r.presents(l.value()) {
-		return s.admitsGuest(l, r), Result{}
+		return s.admitsGuest(l, r), api.Result{}
 	}
-	return l.fits(w.Mode, w.Permits, w.Limit) && !s.overtakes(l, r) && s.clearsPrefixes(r, w), Result{}
+	return l.fits(w.Mode, w.Permits, w.Limit) && !s.overtakes(l, r) && s.clearsPrefixes(r, w), api.Result{}
 }
 
 // grantable reports whether a waiter can be granted now. A guarded name is granted only by
@@ -206,7 +208,7 @@ func (r *request) needed(of int) int {
 
 // choose returns the names that a grantable request gets. If it needs only some, which has a bit
 // for each.
-func (s *State) choose(r *request, specs []LockSpec) (chosen []LockSpec, which uint64) {
+func (s *State) choose(r *request, specs []api.LockSpec) (chosen []api.LockSpec, which uint64) {
 	if r.need == 0 {
 		return specs, 0
 	}
@@ -225,9 +227,9 @@ func (s *State) choose(r *request, specs []LockSpec) (chosen []LockSpec, which u
 //
 // Semaphores are not reentrant: each acquire takes more permits. A hold with ReentryMax grants
 // cannot be re-entered until one is released.
-func (s *State) reenters(l *lock, h *holder, mode Mode) bool {
+func (s *State) reenters(l *lock, h *holder, mode api.Mode) bool {
 	g := s.ownHold(l, h)
-	return g != nil && g.mode == mode && g.depth() < ReentryMax
+	return g != nil && g.mode == mode && g.depth() < api.ReentryMax
 }
 
 // overtakes reports whether a request would overtake a waiter in the lock's queue.
@@ -279,7 +281,7 @@ func (s *State) firstInLine(l *lock) (first *waiter) {
 // updateReentries records which of a holder's waiters re-enter the lock, after its hold has
 // changed. It reports whether any does.
 func (s *State) updateReentries(l *lock, h holder) (any bool) {
-	if l.waiting == 0 || l.kind == KindSemaphore {
+	if l.waiting == 0 || l.kind == api.KindSemaphore {
 		return false
 	}
 	s.ownersQueue(h, l.name, 0, func(e *queueEntry) bool {

@@ -1,6 +1,9 @@
 package fsm
 
-import "github.com/lockd-io/lockd/fsm/quota"
+import (
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/quota"
+)
 
 // Apply applies one log entry and returns its outcomes: a response to each command (but see
 // GracePeriodEnd), and events. The result depends only on the state and the arguments.
@@ -15,7 +18,7 @@ import "github.com/lockd-io/lockd/fsm/quota"
 // step budget is spent (see steps.go). The rest have no effect and no outcome: see Ran.
 //
 // Indexes must increase. The outcomes are valid until the next Apply.
-func (s *State) Apply(at Index, term Term, e *Entry) []Outcome {
+func (s *State) Apply(at api.Index, term api.Term, e *Entry) []api.Outcome {
 	if at <= s.applied {
 		panic("fsm: an entry was applied out of order")
 	}
@@ -54,7 +57,7 @@ func (s *State) Apply(at Index, term Term, e *Entry) []Outcome {
 }
 
 // runAll runs commands until the entry's budget is spent. It always runs the first.
-func (s *State) runAll(all []Command) {
+func (s *State) runAll(all []api.Command) {
 	enough := max(s.budget.entry, s.steps+s.budget.commands)
 	s.costs = s.costs[:0]
 	for i := range all {
@@ -86,12 +89,15 @@ func (s *State) Ran() int { return len(s.costs) }
 func (s *State) Costs() []int { return s.costs }
 
 // run executes the command at pos. Its response precedes its consequences (handoffs, losses).
-func (s *State) run(c *Command, pos int) {
+func (s *State) run(c *api.Command, pos int) {
 	slot, key := len(s.out), c.Key()
-	s.out = append(s.out, Outcome{Kind: OutcomeResponse, Key: key, Pos: pos})
+	s.out = append(s.out, api.Outcome{Kind: api.OutcomeResponse, Key: key, Pos: pos})
 	refusal := c.Validate(s.level)
+	if c.Op == api.OpRecover && refusal.Status == 0 && !validRecoveryBody(c.Body) {
+		refusal = api.Result{Status: api.StatusInvalid, Limit: api.LimitKeyspace}
+	}
 	switch {
-	case key.Class == ClassSeq && c.Seq.isValid():
+	case key.Class == api.ClassSeq && c.Seq.Valid():
 		s.sequenced(c, slot, refusal)
 	case refusal.Status != 0:
 		s.fill(slot, refusal)
@@ -102,7 +108,7 @@ func (s *State) run(c *Command, pos int) {
 
 // sequenced runs a command at most once: a retry gets the first response. malformed is the result
 // of Validate. It is stored too, so that a retry is also rejected.
-func (s *State) sequenced(c *Command, slot int, malformed Result) {
+func (s *State) sequenced(c *api.Command, slot int, malformed api.Result) {
 	ss, refusal := s.sender(c)
 	if refusal.Status != 0 {
 		s.fill(slot, refusal)
@@ -111,7 +117,7 @@ func (s *State) sequenced(c *Command, slot int, malformed Result) {
 	s.reconnect(ss.id)
 	ss = s.own(ss)
 	s.acknowledge(ss, c)
-	hash := c.hash()
+	hash := c.Hash()
 	// Nearly every command is new, and passing a Result around to learn that is expensive.
 	if mayRepeat := c.Seq <= ss.lastSeq || ss.isSettled(c.Seq); mayRepeat && s.repeat(ss, c, slot, hash) {
 		return
@@ -129,12 +135,12 @@ func (s *State) sequenced(c *Command, slot int, malformed Result) {
 	}
 	ss = s.own(ss)
 	if !ss.isSettled(c.Seq) { // the command might have ended a wait in the same slot
-		if result.Status == StatusDeadlock {
+		if result.Status == api.StatusDeadlock {
 			result.Body = "" // up to 16 KB per slot, so a retry gets the status without the cycle
 		}
 		s.keep(ss, storedResponse{seq: c.Seq, hash: hash, result: result})
 	}
-	if ss.window.charged() > charged && ss.incarnation < IncarnationMax {
+	if ss.window.charged() > charged && ss.incarnation < api.IncarnationMax {
 		// A rejection would need a slot too, so fence the session instead. Its locks stay held
 		// until the TTL expires, because the client still relies on them.
 		if _, ok := s.quotas.Check(ss.identity, quota.Responses, 0); !ok {
@@ -146,11 +152,11 @@ func (s *State) sequenced(c *Command, slot int, malformed Result) {
 
 // repeat responds to a command that must not execute, because its seq was used before. It reports
 // whether it did.
-func (s *State) repeat(ss *session, c *Command, slot int, hash uint64) bool {
+func (s *State) repeat(ss *session, c *api.Command, slot int, hash uint64) bool {
 	earlier, found := s.earlierResponse(ss, c, hash)
 	switch {
 	case !found:
-	case earlier.Status == StatusSeqReused:
+	case earlier.Status == api.StatusSeqReused:
 		s.fill(slot, earlier)
 		s.endCopied(ss)
 	default:
@@ -160,66 +166,68 @@ func (s *State) repeat(ss *session, c *Command, slot int, hash uint64) bool {
 }
 
 // execute runs a command. ss is the sender for ClassSeq commands, and nil otherwise.
-func (s *State) execute(ss *session, c *Command, hash uint64) Result {
+func (s *State) execute(ss *session, c *api.Command, hash uint64) api.Result {
 	//fault:late-command-executes false
 	if c.Expires != 0 && s.now > c.Expires {
-		return Result{Status: StatusLate}
+		return api.Result{Status: api.StatusLate}
 	}
 	switch c.Op {
-	case OpAcquire:
+	case api.OpAcquire:
 		return s.noteAcquire(ss, c, hash)
-	case OpRelease:
+	case api.OpRelease:
 		return s.release(ss, c)
-	case OpExtend:
+	case api.OpExtend:
 		return s.extend(ss, c)
-	case OpAbandon:
+	case api.OpAbandon:
 		return s.abandon(ss, c.Target)
-	case OpAttach, OpRenew:
+	case api.OpAttach, api.OpRenew:
 		return s.renew(c)
-	case OpOpen:
+	case api.OpOpen:
 		return s.open(c)
-	case OpResume:
+	case api.OpResume:
 		return s.resume(c)
-	case OpClose:
+	case api.OpClose:
 		if c.Job != nil {
 			s.reportOwnRun(ss, c)
 		}
-		s.endSession(ss, StatusOK)
-		return Result{Status: StatusOK}
-	case OpDisconnect:
+		s.endSession(ss, api.StatusOK)
+		return api.Result{Status: api.StatusOK}
+	case api.OpDisconnect:
 		return s.disconnect(c)
-	case OpRead:
-		return Result{Status: StatusOK}
-	case OpTakeover:
+	case api.OpRead:
+		return api.Result{Status: api.StatusOK}
+	case api.OpTakeover:
 		s.raiseCounters(c.Floor)
-		return Result{Status: StatusOK, Term: s.term}
-	case OpKeyspace:
+		return api.Result{Status: api.StatusOK, Term: s.term}
+	case api.OpKeyspace:
 		return s.runKeyspace(c)
-	case OpForce:
+	case api.OpForce:
 		return s.force(c)
-	case OpWrite:
+	case api.OpWrite:
 		return s.write(c)
-	case OpStore:
+	case api.OpStore:
 		return s.store(c)
-	case OpJob:
+	case api.OpJob:
 		return s.changeJob(c)
-	case OpKeep:
+	case api.OpKeep:
 		return s.keepGrant(ss, c)
-	case OpRecall:
+	case api.OpRecall:
 		return s.ask(c)
-	case OpGuard:
+	case api.OpGuard:
 		return s.setGuarded(c)
-	case OpConfirm:
+	case api.OpConfirm:
 		return s.confirm(c)
-	case OpRecover:
+	case api.OpRecover:
 		return s.recover(c)
-	default: // OpLevel; Validate rejects unknown ops
+	case api.OpLevel:
 		return s.raise(c)
 	}
+	// The switch has no default, so that the linter reports a missing op.
+	panic("fsm: Validate accepted an op that has no implementation")
 }
 
 // fill stamps r with the time and log position, stores it in the outcome at slot, and returns it.
-func (s *State) fill(slot int, r Result) Result {
+func (s *State) fill(slot int, r api.Result) api.Result {
 	r.At = s.now
 	r.Index = s.applied
 	r.Order = uint32(slot) + 1

@@ -1,163 +1,18 @@
 package fsm
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// A name without a holder can still be taken: a prefix lock or an earlier waiter keeps requests
-// out. This file is the only place that says so to readers. It works on a LockView, so a remote
-// client gets the same answer as a node. The answer agrees with State.checkSpec, except while
-// wakeups are deferred (steps.go).
-//
-// For an exclusive lock, the answer flips only with a Change: one of the name's own grants, one of
-// its waits with Change.Unheld, or any with Change.Prefix of a name above it.
-
-// A Reason says why a name is taken.
-type Reason uint8
-
-const (
-	_                   Reason = iota
-	ReasonHeld                 // its holders leave no room
-	ReasonAwaited              // an earlier request waits for it
-	ReasonPrefixHeld           // a prefix above it is held
-	ReasonPrefixAwaited        // a prefix above it is awaited, and none is held
-	ReasonUsedBelow            // it is wanted as a prefix, and a name below it is in use
-)
-
-// String returns the reason as one word, or "" if there is none.
-func (r Reason) String() string {
-	return [...]string{"", "held", "awaited", "prefix_held", "prefix_awaited", "used_below"}[r]
-}
-
-// Availability says whether a name is taken, why, by whom and until when. It is zero if the name is
-// available. Otherwise it has either a Holder or a Waiter, which point into the LockView.
-type Availability struct {
-	Reason Reason
-	Name   string // of the lock that Holder holds, or that Waiter waits for
-	Holder *HolderView
-	Waiter *WaiterView
-}
-
-// Taken reports whether a new request would have to wait.
-func (a Availability) Taken() bool { return a.Reason != 0 }
-
-// Expires returns the time until the hold ends unless it is renewed, or false if no end is known.
-func (a Availability) Expires() (Duration, bool) {
-	if a.Holder == nil || !a.Holder.Ends() {
-		return 0, false
-	}
-	return a.Holder.Expires, true
-}
-
-// Describe completes the sentence "NAME is ..." for a taken name, given a description of its Holder
-// or Waiter: `below "deploy/", which is held by anna`.
-func (a Availability) Describe(who string) string {
-	by := "held by " + who
-	if a.Holder == nil {
-		by = "requested by " + who
-	}
-	switch a.Reason {
-	case ReasonPrefixHeld, ReasonPrefixAwaited:
-		return fmt.Sprintf("below %q, which is %s", a.Name, by)
-	case ReasonUsedBelow:
-		return fmt.Sprintf("above %q, which is %s", a.Name, by)
-	}
-	return by
-}
-
-// Availability is AvailabilityFor an exclusive request of the kind that the name is in use as, or
-// for one permit of a semaphore.
-func (l *LockView) Availability() Availability {
-	if l.Kind == KindSemaphore {
-		return l.AvailabilityFor(LockSpec{Kind: l.Kind, Mode: Counted, Permits: 1, Limit: l.Limit})
-	}
-	return l.AvailabilityFor(LockSpec{Kind: cmp.Or(l.Kind, KindLock), Mode: Exclusive})
-}
-
-// AvailabilityFor says what a new request would wait for, if it presents no holder's credential. It
-// ignores want.Name. A cached grant counts as a hold. In a listing, which has no Overlaps, only the
-// lock's own holders and waiters count.
-func (l *LockView) AvailabilityFor(want LockSpec) Availability {
-	otherKind := l.Kind != 0 && l.Kind != want.Kind
-	if len(l.Holders) > 0 && (otherKind || !l.hasRoom(&want)) {
-		return Availability{Reason: ReasonHeld, Name: l.Name, Holder: &l.Holders[0]}
-	}
-	if a := l.Obstacle(want.Kind); a.Taken() { // its waiters are usually blocked for the same reason
-		return a
-	}
-	w := l.firstInLine()
-	if w == nil && otherKind && len(l.Waiters) > 0 { // skipped waiters still determine the kind
-		w = &l.Waiters[0]
-	}
-	if w == nil {
-		return Availability{}
-	}
-	return Availability{Reason: ReasonAwaited, Name: l.Name, Waiter: w}
-}
-
-// Obstacle is the part of AvailabilityFor that concerns other names: the first of l.Overlaps that
-// is held or, failing that, awaited.
-func (l *LockView) Obstacle(kind Kind) (first Availability) {
-	for i := range l.Overlaps {
-		switch a := l.Overlaps[i].Excludes(l.Name); {
-		case a.Reason == ReasonUsedBelow && kind != KindPrefix:
-		case a.Holder != nil:
-			return a
-		case !first.Taken():
-			first = a
-		}
-	}
-	return first
-}
-
-// Excludes says how l, which is among a name's Overlaps, keeps requests for that name out.
-func (l *LockView) Excludes(name string) (a Availability) {
-	if len(l.Holders) > 0 {
-		a = Availability{Reason: ReasonPrefixHeld, Name: l.Name, Holder: &l.Holders[0]}
-	} else if w := l.firstInLine(); w != nil {
-		a = Availability{Reason: ReasonPrefixAwaited, Name: l.Name, Waiter: w}
-	}
-	if a.Taken() && IsBelow(l.Name, name) {
-		a.Reason = ReasonUsedBelow
-	}
-	return a
-}
-
-// hasRoom is lock.fits for a view with holders. It counts one permit for each that is not listed.
-func (l *LockView) hasRoom(want *LockSpec) bool {
-	if want.Mode != Counted {
-		return want.Mode == Shared && l.Holders[0].Mode == Shared
-	}
-	permits := uint64(want.Permits) + uint64(max(int(l.Holds)-len(l.Holders), 0))
-	for i := range l.Holders {
-		permits += uint64(l.Holders[i].Permits)
-	}
-	return permits <= uint64(min(want.Limit, l.Limit))
-}
-
-// firstInLine returns the first waiter that a new request cannot pass, or nil.
-func (l *LockView) firstInLine() *WaiterView {
-	for i := range l.Waiters {
-		if w := &l.Waiters[i]; !w.Skipped && !l.reenters(w) {
-			return w
-		}
-	}
-	return nil
-}
-
-// reenters is State.reenters for a reader. Any other hold keeps new requests out anyway.
-func (l *LockView) reenters(w *WaiterView) bool {
-	return w.Mode == Shared && w.Session != ReservedSession && slices.ContainsFunc(l.Holders, func(h HolderView) bool {
-		return h.Session == w.Session && h.Owner == w.Owner && h.Mode == Shared && h.Count < ReentryMax
-	})
-}
+// api/availability.go tells readers whether a name is taken. This file adds what only the state
+// knows.
 
 // listFirstInLine replaces the last of a truncated list of waiters with the first in line, if none
 // of them is in line. Otherwise the name would appear to be available.
-func (v *View) listFirstInLine(l *lock, shown *LockView) {
-	if n := len(shown.Waiters); n == 0 || n == int(l.waiting) || shown.firstInLine() != nil {
+func (v *View) listFirstInLine(l *lock, shown *api.LockView) {
+	if n := len(shown.Waiters); n == 0 || n == int(l.waiting) || shown.FirstInLine() != nil {
 		return
 	}
 	yielding := 0
@@ -175,10 +30,10 @@ func (v *View) listFirstInLine(l *lock, shown *LockView) {
 
 // A Delay says what a waiter waits for.
 type Delay struct {
-	Waiter WaiterView
+	Waiter api.WaiterView
 	// Availability is the name's, for this waiter. If the name is not taken, the waiter is
 	// disconnected, lacks the key of a Guarded name, or needs other names too.
-	Availability Availability
+	Availability api.Availability
 	Guarded      bool
 }
 
@@ -190,10 +45,12 @@ func (b BriefView) FirstDelay(name string) (Delay, bool) {
 	}
 	l, own := b.Summary(name, 1), b.of.locks.get(name)
 	gate, _ := b.of.stoppedAt(name, e.waiter.turn)
-	l.Overlaps = slices.DeleteFunc(l.Overlaps, func(o LockView) bool { return IsBelow(name, o.Name) && o.Name != gate })
+	l.Overlaps = slices.DeleteFunc(l.Overlaps, func(o api.LockView) bool {
+		return api.IsBelow(name, o.Name) && o.Name != gate
+	})
 	d := Delay{Waiter: b.of.showWaiter(e, 1), Availability: l.Obstacle(l.Kind), Guarded: b.of.guardsSpec(e.spec)}
 	if own.holds > 0 && !own.fits(e.spec.Mode, e.spec.Permits, e.spec.Limit) {
-		d.Availability = Availability{Reason: ReasonHeld, Name: name, Holder: &l.Holders[0]}
+		d.Availability = api.Availability{Reason: api.ReasonHeld, Name: name, Holder: &l.Holders[0]}
 	}
 	return d, true
 }
@@ -201,7 +58,7 @@ func (b BriefView) FirstDelay(name string) (Delay, bool) {
 // A StoppedWaiter waits at a prefix's gate for a name below it. Its Position is 0.
 type StoppedWaiter struct {
 	Name string
-	WaiterView
+	api.WaiterView
 }
 
 // Stopped returns the first waiters at a prefix's gate, up to limit.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // In random histories of all features, a view says that a name is taken exactly if the state
@@ -13,15 +15,17 @@ func TestAvailability(t *testing.T) {
 	for seed := range uint64(*blendSeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			b, taken := newBlend(t, seed), make(map[string]bool)
-			b.caching, b.guarding, b.etcd = b.oneIn(3), b.oneIn(4), b.oneIn(3)
+			b.caching = b.oneIn(3)
+			b.guarding = b.oneIn(4)
+			b.etcd = b.oneIn(3)
 			for range 120 {
 				all := b.commands()
 				for _, c := range all {
-					if c.Op == OpWrite {
-						c.Writes[0].Pass = anyOf(b, 0, PassAwaited, PassHeld)
+					if c.Op == api.OpWrite {
+						c.Writes[0].Pass = anyOf(b, 0, api.PassAwaited, api.PassHeld)
 					}
 				}
-				b.apply(anyOf(b, 0, 0, 300*Millisecond, Second), all...)
+				b.apply(anyOf(b, 0, 0, 300*api.Millisecond, api.Second), all...)
 				for _, name := range []string{"a/", "a/b/", "a/x", "a/b/x", "a/b/idle", "a/p", "z", "y/", "y/x"} {
 					taken[name] = b.checkAvailability(name, taken[name])
 				}
@@ -34,11 +38,13 @@ func TestAvailability(t *testing.T) {
 func (b *blend) checkAvailability(name string, before bool) bool {
 	v := b.s.View()
 	full, brief := v.Lock(name), v.Brief().Summary(name, 1)
-	wants := []LockSpec{
-		{name, KindLock, Exclusive, 0, 0}, {name, KindLock, Shared, 0, 0}, {name, KindSemaphore, Counted, 1, 3},
+	wants := []api.LockSpec{
+		{Name: name, Kind: api.KindLock, Mode: api.Exclusive, Permits: 0, Limit: 0}, {
+			Name: name, Kind: api.KindLock, Mode: api.Shared, Permits: 0, Limit: 0,
+		}, {Name: name, Kind: api.KindSemaphore, Mode: api.Counted, Permits: 1, Limit: 3},
 	}
-	if ValidPrefix(name) {
-		wants = append(wants, LockSpec{name, KindPrefix, Exclusive, 0, 0})
+	if api.ValidPrefix(name) {
+		wants = append(wants, api.LockSpec{Name: name, Kind: api.KindPrefix, Mode: api.Exclusive, Permits: 0, Limit: 0})
 	}
 	for _, want := range wants {
 		admitted, _ := b.s.checkSpec(&request{holder: holder{kind: holderEnd}, turn: turnLast}, &want)
@@ -50,8 +56,8 @@ func (b *blend) checkAvailability(name string, before bool) bool {
 	if brief.AvailabilityFor(wants[0]).Taken() != taken && b.s.backlog.Len() == 0 {
 		b.fail("%q is taken: %t, but not so in a summary", name, taken)
 	}
-	announces := func(c Change) bool {
-		return c.Name == name && (c.Grant != 0 || c.Unheld) || c.Prefix && IsBelow(name, c.Name)
+	announces := func(c api.Change) bool {
+		return c.Name == name && (c.Grant != 0 || c.Unheld) || c.Prefix && api.IsBelow(name, c.Name)
 	}
 	if taken != before && !slices.ContainsFunc(b.s.Changes(), announces) {
 		b.fail("%q is now taken: %t, with the changes %+v", name, taken, b.s.Changes())
@@ -64,30 +70,32 @@ func (b *blend) checkAvailability(name string, before bool) bool {
 //fault:release-passes-held-prefix
 func TestWritesPassGates(t *testing.T) {
 	s, client := New(), native{id: 1}
-	do := func(c Command) Result { return s.Apply(s.applied+1, 0, &Entry{Commands: []Command{c}})[0].Result }
-	write := func(w Write, want Status) Token {
+	do := func(c api.Command) api.Result {
+		return s.Apply(s.applied+1, 0, &Entry{Commands: []api.Command{c}})[0].Result
+	}
+	write := func(w api.Write, want api.Status) api.Token {
 		t.Helper()
-		c := client.command(OpWrite)
-		c.Writes = []Write{w}
+		c := client.command(api.OpWrite)
+		c.Writes = []api.Write{w}
 		r := do(c)
 		if r.Status != want {
 			t.Fatalf("%+v: got %v, want %v", w, r.Status, want)
 		}
 		return r.Token
 	}
-	do(Command{Op: OpOpen, Nonce: Nonce{Lo: 1}, TTL: Hour})
-	lock := write(Write{Name: "a/lock", Kind: WritePut}, StatusOK)
-	freeze := client.command(OpAcquire)
-	freeze.Specs, freeze.Wait = []LockSpec{{Name: "a/", Kind: KindPrefix, Mode: Exclusive}}, Forever
+	do(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, TTL: api.Hour})
+	lock := write(api.Write{Name: "a/lock", Kind: api.WritePut}, api.StatusOK)
+	freeze := client.command(api.OpAcquire)
+	freeze.Specs, freeze.Wait = []api.LockSpec{{Name: "a/", Kind: api.KindPrefix, Mode: api.Exclusive}}, api.Forever
 	do(freeze)
-	write(Write{Name: "a/signal", Kind: WritePut}, StatusBusy)
-	signal := write(Write{Name: "a/signal", Kind: WritePut, Pass: PassAwaited}, StatusOK)
-	write(Write{Name: "a/lock", Kind: WriteDelete, Token: lock}, StatusOK)
-	write(Write{Name: "a/signal", Kind: WriteDelete, Token: signal}, StatusOK)
-	write(Write{Name: "a/signal", Kind: WritePut, Pass: PassAwaited}, StatusBusy)
-	write(Write{Name: "a/tokens", Kind: WritePut, Pass: PassHeld}, StatusOK)
+	write(api.Write{Name: "a/signal", Kind: api.WritePut}, api.StatusBusy)
+	signal := write(api.Write{Name: "a/signal", Kind: api.WritePut, Pass: api.PassAwaited}, api.StatusOK)
+	write(api.Write{Name: "a/lock", Kind: api.WriteDelete, Token: lock}, api.StatusOK)
+	write(api.Write{Name: "a/signal", Kind: api.WriteDelete, Token: signal}, api.StatusOK)
+	write(api.Write{Name: "a/signal", Kind: api.WritePut, Pass: api.PassAwaited}, api.StatusBusy)
+	write(api.Write{Name: "a/tokens", Kind: api.WritePut, Pass: api.PassHeld}, api.StatusOK)
 
-	s, client = NewAt(LevelFirst), native{id: 1}
-	do(Command{Op: OpOpen, Nonce: Nonce{Lo: 1}, TTL: Hour})
-	write(Write{Name: "a/tokens", Kind: WritePut, Pass: PassHeld}, StatusLevel)
+	s, client = NewAt(api.LevelFirst), native{id: 1}
+	do(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, TTL: api.Hour})
+	write(api.Write{Name: "a/tokens", Kind: api.WritePut, Pass: api.PassHeld}, api.StatusLevel)
 }

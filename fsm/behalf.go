@@ -2,29 +2,31 @@ package fsm
 
 import (
 	"cmp"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // An idempotencyKey identifies an acquire on behalf of another across nodes.
 type idempotencyKey struct {
-	session SessionID
-	key     Nonce
+	session api.SessionID
+	key     api.Nonce
 }
 
 func (g *grant) idempotencyKey() idempotencyKey { return idempotencyKey{g.session, g.key} }
 
 // holderOf returns the session that a command's grant belongs to. A command for another session
 // must carry that session's secret. For ReservedSession, see entitled.
-func (s *State) holderOf(ss *session, c *Command) (*session, Result) {
+func (s *State) holderOf(ss *session, c *api.Command) (*session, api.Result) {
 	switch c.Behalf {
-	case BehalfNobody:
-		return s.session(ReservedSession), Result{}
-	case BehalfAnother:
+	case api.BehalfNobody:
+		return s.session(api.ReservedSession), api.Result{}
+	case api.BehalfAnother:
 		if to := s.session(c.For); to != nil && to.secret == c.Secret {
-			return to, Result{}
+			return to, api.Result{}
 		}
-		return nil, Result{Status: StatusBadBeneficiary}
+		return nil, api.Result{Status: api.StatusBadBeneficiary}
 	default:
-		return ss, Result{}
+		return ss, api.Result{}
 	}
 }
 
@@ -32,9 +34,9 @@ func (s *State) holderOf(ss *session, c *Command) (*session, Result) {
 // right to it. Events and listings reveal every grant ID, so an ID is not a credential. For a
 // session's grants, the sender has presented the secret (see holderOf). ReservedSession holds the
 // grants of all sessionless clients, so each has its own proof.
-func (s *State) entitled(of SessionID, g GrantID, proof uint64) []*grant {
+func (s *State) entitled(of api.SessionID, g api.GrantID, proof uint64) []*grant {
 	rows := s.namesOf(of, g)
-	if of == ReservedSession && len(rows) > 0 && rows[0].proof != proof {
+	if of == api.ReservedSession && len(rows) > 0 && rows[0].proof != proof {
 		return nil
 	}
 	return rows
@@ -42,14 +44,16 @@ func (s *State) entitled(of SessionID, g GrantID, proof uint64) []*grant {
 
 // grantedBefore finds the grant of an earlier acquire with this key. An HTTP client that gets no
 // response retries, possibly through another node whose session never saw the first attempt.
-func (s *State) grantedBefore(to *session, key Nonce, proof uint64, specs []LockSpec, need uint32) (Result, bool) {
+func (s *State) grantedBefore(
+	to *session, key api.Nonce, proof uint64, specs []api.LockSpec, need uint32,
+) (api.Result, bool) {
 	id, found := s.keys[idempotencyKey{to.id, key}]
 	if !found {
-		return Result{}, false
+		return api.Result{}, false
 	}
 	rows := s.namesOf(to.id, id)
-	result := Result{Status: StatusOK, Grant: id, Until: rows[0].until, Count: 1}
-	if to.id != ReservedSession {
+	result := api.Result{Status: api.StatusOK, Grant: id, Until: rows[0].until, Count: 1}
+	if to.id != api.ReservedSession {
 		result.Session = to.id
 	}
 	var rest []byte
@@ -63,13 +67,13 @@ func (s *State) grantedBefore(to *session, key Nonce, proof uint64, specs []Lock
 		if names == 1 {
 			result.Token = row.token
 		} else {
-			rest = row.token.append(rest)
+			rest = row.token.AppendTo(rest)
 		}
 	}
 	if asked := (&request{need: need}).needed(len(specs)); names != asked || len(rows) != asked || rows[0].proof != proof {
-		return Result{Status: StatusInvalid}, true // the key belongs to a different request
+		return api.Result{Status: api.StatusInvalid}, true // the key belongs to a different request
 	}
-	result.Rest = Tokens(rest)
+	result.Rest = api.Tokens(rest)
 	if need > 0 {
 		result.Value = which
 	}
@@ -78,12 +82,12 @@ func (s *State) grantedBefore(to *session, key Nonce, proof uint64, specs []Lock
 
 // completeDuplicates ends the waits that have the same key as a new grant. They are duplicates of
 // its acquire that came through other nodes, and would otherwise get a second grant.
-func (s *State) completeDuplicates(to *session, key Nonce) {
-	if key == (Nonce{}) {
+func (s *State) completeDuplicates(to *session, key api.Nonce) {
+	if key == (api.Nonce{}) {
 		return
 	}
 	for _, w := range s.duplicatesOf(idempotencyKey{to.id, key}) {
-		s.withdraw(w, StatusOK)
+		s.withdraw(w, api.StatusOK)
 		s.wakeQueues(w)
 		r, _ := s.grantedBefore(to, w.key, w.proof, w.specs, w.need)
 		s.endWait(w, r)
@@ -92,15 +96,15 @@ func (s *State) completeDuplicates(to *session, key Nonce) {
 
 // endKey retires the idempotency key of a grant that has ended.
 func (s *State) endKey(g *grant) {
-	if g.key != (Nonce{}) {
+	if g.key != (api.Nonce{}) {
 		delete(s.keys, g.idempotencyKey())
-		if g.key.isRemembered() && s.session(g.session) != nil {
+		if g.key.IsRemembered() && s.session(g.session) != nil {
 			s.remember(g.idempotencyKey())
 		}
 	}
 }
 
-func rowNamed(rows []*grant, w *LockSpec) *grant {
+func rowNamed(rows []*grant, w *api.LockSpec) *grant {
 	for _, row := range rows {
 		if row.name == w.Name && row.mode == w.Mode && row.permits == w.Permits {
 			return row
@@ -121,7 +125,7 @@ func (s *State) duplicatesOf(k idempotencyKey) []*waiter {
 // isDuplicate reports whether a request with this key is already waiting. Duplicates share its
 // result.
 func (s *State) isDuplicate(k idempotencyKey) bool {
-	if k.key == (Nonce{}) {
+	if k.key == (api.Nonce{}) {
 		return false
 	}
 	p := &s.probe.waiter
@@ -135,5 +139,5 @@ func (s *State) isDuplicate(k idempotencyKey) bool {
 }
 
 func onBehalfLess(a, b *waiter) bool {
-	return cmp.Or(cmp.Compare(a.session, b.session), a.key.compare(b.key), cmp.Compare(a.turn, b.turn)) < 0
+	return cmp.Or(cmp.Compare(a.session, b.session), compareNonces(a.key, b.key), cmp.Compare(a.turn, b.turn)) < 0
 }

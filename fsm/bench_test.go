@@ -6,31 +6,32 @@ import (
 	"io"
 	"testing"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // A workload has a state machine with many sessions, which hold many names, and the next entry.
 type workload struct {
 	s     *State
-	index Index
+	index api.Index
 	e     Entry
-	seq   []Seq // the last one of each session
-	wants [][]LockSpec
+	seq   []api.Seq // the last one of each session
+	wants [][]api.LockSpec
 }
 
 // newWorkload makes a state with that many sessions and held names.
 func newWorkload(b testing.TB, sessions, names int) *workload {
 	b.Helper()
-	w := &workload{s: New(), seq: make([]Seq, sessions)}
+	w := &workload{s: New(), seq: make([]api.Seq, sessions)}
 	for i := range sessions {
-		w.add(Command{Op: OpOpen, Nonce: Nonce{Lo: uint64(i)}, TTL: TTLMax})
+		w.add(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: uint64(i)}, TTL: api.TTLMax})
 	}
 	for i := range names {
 		w.acquire(i%sessions, fmt.Sprintf("held/%d", i))
 	}
 	w.apply()
 	for i := range 1024 {
-		w.wants = append(w.wants, []LockSpec{{Name: fmt.Sprintf("idle/%d", i), Kind: KindLock, Mode: Exclusive}})
+		w.wants = append(w.wants, []api.LockSpec{{Name: fmt.Sprintf("idle/%d", i), Kind: api.KindLock, Mode: api.Exclusive}})
 	}
 	if w.s.locks.len() != names {
 		b.Fatalf("%d names, not %d", w.s.locks.len(), names)
@@ -38,29 +39,31 @@ func newWorkload(b testing.TB, sessions, names int) *workload {
 	return w
 }
 
-func (w *workload) add(c Command) {
+func (w *workload) add(c api.Command) {
 	w.e.Commands = append(w.e.Commands, c)
 	if len(w.e.Commands) == CommandsMax {
 		w.apply()
 	}
 }
 
-func (w *workload) apply() []Outcome {
+func (w *workload) apply() []api.Outcome {
 	w.index++
 	out := w.s.Apply(w.index, 1, &w.e)
 	w.e.Commands = w.e.Commands[:0]
 	return out
 }
 
-func (w *workload) next(session int) Command {
+func (w *workload) next(session int) api.Command {
 	w.seq[session]++
 	seq := w.seq[session]
-	return Command{Session: SessionID(session + 1), Incarnation: 1, Seq: seq, Mark: seq}
+	return api.Command{Session: api.SessionID(session + 1), Incarnation: 1, Seq: seq, Mark: seq}
 }
 
 func (w *workload) acquire(session int, name string) {
 	c := w.next(session)
-	c.Op, c.Wait, c.Specs = OpAcquire, Forever, []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}}
+	c.Op = api.OpAcquire
+	c.Wait = api.Forever
+	c.Specs = []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}}
 	w.add(c)
 }
 
@@ -75,13 +78,15 @@ func BenchmarkApply(b *testing.B) {
 		b.Run(fmt.Sprintf("held=%d,watched=%v", c.names, c.watched), func(b *testing.B) {
 			w := newWorkload(b, batch, c.names)
 			w.s.Watch(c.watched)
-			var grants [batch]GrantID
+			var grants [batch]api.GrantID
 			b.ReportAllocs()
 			b.ResetTimer()
 			for n := 0; n < b.N; n += 2 * batch {
 				for i := range batch {
 					c := w.next(i)
-					c.Op, c.Wait, c.Specs = OpAcquire, Forever, w.wants[i]
+					c.Op = api.OpAcquire
+					c.Wait = api.Forever
+					c.Specs = w.wants[i]
 					w.e.Commands = append(w.e.Commands, c)
 				}
 				for i, o := range w.apply() {
@@ -89,7 +94,7 @@ func BenchmarkApply(b *testing.B) {
 				}
 				for i := range batch {
 					c := w.next(i)
-					c.Op, c.Grant = OpRelease, grants[i]
+					c.Op, c.Grant = api.OpRelease, grants[i]
 					w.e.Commands = append(w.e.Commands, c)
 				}
 				w.apply()
@@ -103,22 +108,26 @@ func BenchmarkApply(b *testing.B) {
 func BenchmarkHandOver(b *testing.B) {
 	const sessions = 16
 	w := newWorkload(b, sessions, 0)
-	want := []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}}
-	holder, grant := 0, GrantID(1)
+	want := []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}}
+	holder, grant := 0, api.GrantID(1)
 	for i := range sessions {
 		w.acquire(i, "x")
 	}
 	w.apply()
-	seen := make([]EventID, sessions)
+	seen := make([]api.EventID, sessions)
 	b.ReportAllocs()
 	b.ResetTimer()
 	for range b.N {
 		release, again := w.next(holder), w.next(holder)
-		release.Op, release.Grant, release.Seen = OpRelease, grant, seen[holder]
-		again.Op, again.Wait, again.Specs = OpAcquire, Forever, want
+		release.Op = api.OpRelease
+		release.Grant = grant
+		release.Seen = seen[holder]
+		again.Op = api.OpAcquire
+		again.Wait = api.Forever
+		again.Specs = want
 		w.e.Commands = append(w.e.Commands, release, again)
 		for _, o := range w.apply() {
-			if o.Kind == OutcomeGranted {
+			if o.Kind == api.OutcomeGranted {
 				holder, grant = int(o.Key.Session)-1, o.Result.Grant
 				seen[holder] = o.Event
 			}
@@ -133,10 +142,10 @@ func BenchmarkRenew(b *testing.B) {
 	b.ReportAllocs()
 	b.ResetTimer()
 	for n := 0; n < b.N; n += batch {
-		w.e.Term, w.e.Now = 1, w.e.Now+Instant(Millisecond)
+		w.e.Term, w.e.Now = 1, w.e.Now+api.Instant(api.Millisecond)
 		for i := range batch {
-			w.e.Commands = append(w.e.Commands, Command{
-				Op: OpRenew, Session: SessionID((n+i)%sessions + 1), Incarnation: 1, Seq: Seq(n),
+			w.e.Commands = append(w.e.Commands, api.Command{
+				Op: api.OpRenew, Session: api.SessionID((n+i)%sessions + 1), Incarnation: 1, Seq: api.Seq(n),
 			})
 		}
 		w.apply()
@@ -160,7 +169,7 @@ func BenchmarkView(b *testing.B) {
 				v := w.s.View()
 				for i := range 256 {
 					c := w.next(i * 39)
-					c.Op, c.Specs = OpAcquire, w.wants[i]
+					c.Op, c.Specs = api.OpAcquire, w.wants[i]
 					w.e.Commands = append(w.e.Commands, c)
 				}
 				b.StartTimer()
@@ -168,7 +177,7 @@ func BenchmarkView(b *testing.B) {
 				b.StopTimer()
 				for i := range 256 {
 					c := w.next(i * 39)
-					c.Op, c.Grant = OpRelease, out[i].Result.Grant
+					c.Op, c.Grant = api.OpRelease, out[i].Result.Grant
 					w.e.Commands = append(w.e.Commands, c)
 				}
 				w.apply()
@@ -205,14 +214,16 @@ func BenchmarkEntry(b *testing.B) {
 	w := newWorkload(b, 1, 0)
 	for i := range 256 {
 		c := w.next(0)
-		c.Op, c.Wait, c.Specs = OpAcquire, Forever, w.wants[i]
+		c.Op = api.OpAcquire
+		c.Wait = api.Forever
+		c.Specs = w.wants[i]
 		w.e.Commands = append(w.e.Commands, c)
 	}
 	var encoded []byte
 	encode := func() {
 		encoded = AppendEntryHeader(encoded)
 		for i := range w.e.Commands {
-			encoded = AppendCommand(encoded, &w.e.Commands[i])
+			encoded = api.AppendCommand(encoded, &w.e.Commands[i])
 		}
 		encoded = SealEntry(encoded, 1, 1, Check{}, len(w.e.Commands))
 	}
@@ -236,15 +247,15 @@ func BenchmarkEntry(b *testing.B) {
 		w.index++
 		out := w.s.Apply(w.index, 1, &w.e)
 		var frame []byte
-		var o Outcome
+		var o api.Outcome
 		b.ReportAllocs()
 		for range b.N {
 			frame = frame[:0]
 			for i := range out {
-				frame = AppendOutcome(frame, &out[i])
+				frame = api.AppendOutcome(frame, &out[i])
 			}
 			for rest := frame; len(rest) > 0; {
-				n, err := DecodeOutcome(rest, &o)
+				n, err := api.DecodeOutcome(rest, &o)
 				require.NoError(b, err)
 				rest = rest[n:]
 			}
@@ -258,25 +269,26 @@ func BenchmarkDeadlock(b *testing.B) {
 	for _, size := range []struct{ names, waiters int }{{1, 9000}, {100, 1000}} {
 		b.Run(fmt.Sprintf("%d names, %d waiters", size.names, size.waiters), func(b *testing.B) {
 			s := New()
-			seq := Seq(0)
-			acquire := func(name, owner string, detect bool) Result {
+			seq := api.Seq(0)
+			acquire := func(name, owner string, detect bool) api.Result {
 				seq++
-				return apply(s, Command{
-					Op: OpAcquire, Session: 1, Incarnation: 1, Seq: seq, Mark: seq, Owner: owner, Wait: Forever, Detect: detect,
-					Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}},
+				return apply(s, api.Command{
+					Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: seq, Mark: seq, Owner: owner, Wait: api.Forever,
+					Detect: detect,
+					Specs:  []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}},
 				})
 			}
-			apply(s, Command{Op: OpOpen, Nonce: Nonce{Lo: 1}, Secret: Secret{1}, TTL: Hour})
+			apply(s, api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, Secret: api.Secret{1}, TTL: api.Hour})
 			acquire("mine", "me", false)
 			acquire("mine", "you", false)
 			for i := range size.names + size.waiters {
 				acquire(fmt.Sprint("n", i%size.names), fmt.Sprint("o", i), false)
 			}
 			for b.Loop() {
-				if r := acquire("n0", "me", true); r.Status != StatusQueued {
+				if r := acquire("n0", "me", true); r.Status != api.StatusQueued {
 					b.Fatal(r.Status)
 				}
-				apply(s, Command{Op: OpAbandon, Session: 1, Incarnation: 1, Seq: seq + 1, Mark: seq + 1, Target: seq})
+				apply(s, api.Command{Op: api.OpAbandon, Session: 1, Incarnation: 1, Seq: seq + 1, Mark: seq + 1, Target: seq})
 				seq++
 			}
 		})

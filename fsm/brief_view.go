@@ -1,6 +1,10 @@
 package fsm
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/lockd-io/lockd/fsm/api"
+)
 
 // A BriefView is for readers that block Apply (see State.PeekAt), such as a dashboard. Each of its
 // methods visits a bounded number of objects, whatever clients have created. All other reads need a
@@ -11,10 +15,10 @@ type BriefView struct{ of *View }
 func (v *View) Brief() BriefView { return BriefView{v} }
 
 // Now returns the view's machine time.
-func (b BriefView) Now() Instant { return b.of.now }
+func (b BriefView) Now() api.Instant { return b.of.now }
 
 // Applied returns the index of the last entry in the view.
-func (b BriefView) Applied() Index { return b.of.applied }
+func (b BriefView) Applied() api.Index { return b.of.applied }
 
 // Sizes returns the numbers of sessions, held names and waits.
 func (b BriefView) Sizes() (sessions, held, waits int) { return b.of.Sizes() }
@@ -30,15 +34,15 @@ const (
 // Summary is like View.Lock, but omits WaitChain and Stored, and lists at most listed holders and
 // as many waiters. Holds and Waits are still totals. A holder's Count and Expires reflect only its
 // first grants, and Overlaps has a name below it only if it is a prefix lock.
-func (b BriefView) Summary(name string, listed int) LockView {
+func (b BriefView) Summary(name string, listed int) api.LockView {
 	l := b.of.show(name, listed, briefGrants)
-	l.Overlaps = b.of.overlaps(name, cmp.Or(l.Kind, KindLock))
+	l.Overlaps = b.of.overlaps(name, cmp.Or(l.Kind, api.KindLock))
 	return l
 }
 
 // Session returns up to limit of a session's grants and up to limit of its waits, or none if there
 // is no such session. It omits waits that come after many on behalf of other clients.
-func (b BriefView) Session(id SessionID, limit int) SessionView {
+func (b BriefView) Session(id api.SessionID, limit int) api.SessionView {
 	page, _ := b.of.sessionHead(id)
 	page.Grants, _ = b.of.grantsOf(id, 0, limit)
 	page.Waits, _ = b.of.waitsOf(id, 0, limit, briefWaits)
@@ -62,29 +66,19 @@ func (b BriefView) Names(after string, limit int, visit func(name string, grants
 	return ""
 }
 
-// A SessionSummary says how much a session holds and when it expires.
-type SessionSummary struct {
-	ID           SessionID
-	Label        string
-	Identity     string // see Command.Identity
-	Holds, Waits uint32 // held names; queue entries
-	TTL          Duration
-	Left         Duration // until it expires unless renewed; negative if overdue
-}
-
 // Sessions is View.Sessions.
-func (b BriefView) Sessions(after SessionID, limit int, visit func(SessionSummary)) (last SessionID) {
+func (b BriefView) Sessions(after api.SessionID, limit int, visit func(api.SessionSummary)) (last api.SessionID) {
 	return b.of.Sessions(after, limit, visit)
 }
 
 // Sessions calls visit for up to limit sessions with IDs above after. It returns the last ID, or 0
 // if there are no more.
-func (v *View) Sessions(after SessionID, limit int, visit func(SessionSummary)) (last SessionID) {
+func (v *View) Sessions(after api.SessionID, limit int, visit func(api.SessionSummary)) (last api.SessionID) {
 	for ss := range from(v.sessions, &session{id: after + 1}) {
 		if limit == 0 {
 			return last
 		}
-		visit(SessionSummary{
+		visit(api.SessionSummary{
 			ID: ss.id, Label: ss.label, Identity: ss.identity.Title(), Holds: ss.grants, Waits: ss.waiting, TTL: ss.ttl,
 			Left: ss.deadline.Sub(v.now),
 		})
@@ -96,11 +90,11 @@ func (v *View) Sessions(after SessionID, limit int, visit func(SessionSummary)) 
 
 // Queues calls visit for up to limit names that have waiters and sort above after, with how long
 // the first waiter has waited. It returns the last name, or "" if there are no more.
-func (b BriefView) Queues(after string, limit int, visit func(name string, waits Duration)) (last string) {
+func (b BriefView) Queues(after string, limit int, visit func(name string, waits api.Duration)) (last string) {
 	for ; limit > 0; limit-- {
 		found := ""
 		// the next possible name
-		for e := range from(b.of.queues, &queueEntry{waiter: &waiter{}, spec: &LockSpec{Name: after + "\x00"}}) {
+		for e := range from(b.of.queues, &queueEntry{waiter: &waiter{}, spec: &api.LockSpec{Name: after + "\x00"}}) {
 			found = e.spec.Name
 			visit(found, b.of.now.Sub(e.waiter.since))
 			break

@@ -4,15 +4,17 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // TestBriefViewPages: paged reads return the same as the full lists, without duplicates, at any
 // page size.
 func TestBriefViewPages(t *testing.T) {
 	s := exampleState(t)
-	v := s.PeekAt(Instant(Hour))
+	v := s.PeekAt(api.Instant(api.Hour))
 	if x := v.Summary("x", 1); len(x.Holders) != 1 || len(x.Waiters) != 1 || x.Holds != 1 || x.Waits != 4 ||
-		x.Waiters[0].Waiting != Hour-2*Second {
+		x.Waiters[0].Waiting != api.Hour-2*api.Second {
 		t.Errorf("%+v", x)
 	}
 	locks, _ := s.peekAt(v.Now()).Locks("", "", 100)
@@ -26,9 +28,9 @@ func TestBriefViewPages(t *testing.T) {
 				at++
 			})
 		}
-		waited := slices.DeleteFunc(slices.Clone(locks), func(l LockView) bool { return l.Waits == 0 })
+		waited := slices.DeleteFunc(slices.Clone(locks), func(l api.LockView) bool { return l.Waits == 0 })
 		for after, more := "", true; more; more = after != "" {
-			after = v.Queues(after, limit, func(name string, waits Duration) {
+			after = v.Queues(after, limit, func(name string, waits api.Duration) {
 				if l := waited[0]; l.Name != name || l.Waiters[0].Waiting != waits {
 					t.Errorf("%d at a time: a waiter has waited for %s for %v, want %+v", limit, name, waits, l)
 				}
@@ -38,12 +40,13 @@ func TestBriefViewPages(t *testing.T) {
 		if len(waited) > 0 {
 			t.Errorf("%d at a time: no queue of %+v", limit, waited)
 		}
-		next := SessionID(1)
-		for after, more := SessionID(0), true; more; more = after != 0 {
-			after = v.Sessions(after, limit, func(got SessionSummary) {
+		next := api.SessionID(1)
+		for after, more := api.SessionID(0), true; more; more = after != 0 {
+			after = v.Sessions(after, limit, func(got api.SessionSummary) {
 				ss := s.session(next)
-				if want := (SessionSummary{next, ss.label, ss.identity.Title(), ss.grants, ss.waiting, ss.ttl,
-					ss.deadline.Sub(Instant(Hour))}); got != want {
+				if want := (api.SessionSummary{ID: next, Label: ss.label, Identity: ss.identity.Title(),
+					Holds: ss.grants, Waits: ss.waiting, TTL: ss.ttl,
+					Left: ss.deadline.Sub(api.Instant(api.Hour))}); got != want {
 					t.Errorf("%d at a time: %+v, want %+v", limit, got, want)
 				}
 				next++
@@ -61,29 +64,30 @@ func TestBriefViewIsBounded(t *testing.T) {
 	const many = 500
 	s, e := New(), Entry{Term: 1}
 	for i := range 2 {
-		e.Commands = append(e.Commands, Command{Op: OpOpen, Nonce: Nonce{Lo: uint64(i + 1)}, TTL: Hour})
+		e.Commands = append(e.Commands, api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: uint64(i + 1)}, TTL: api.Hour})
 	}
-	seq := Seq(0)
-	acquire := func(session SessionID, name, owner string, mode Mode, behalf Behalf) {
+	seq := api.Seq(0)
+	acquire := func(session api.SessionID, name, owner string, mode api.Mode, behalf api.Behalf) {
 		seq++
-		c := Command{
-			Op: OpAcquire, Session: session, Incarnation: 1, Seq: seq, Mark: seq, Owner: owner, Behalf: behalf, Wait: Forever,
-			Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: mode}},
+		c := api.Command{
+			Op: api.OpAcquire, Session: session, Incarnation: 1, Seq: seq, Mark: seq, Owner: owner, Behalf: behalf,
+			Wait:  api.Forever,
+			Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: mode}},
 		}
-		if behalf == BehalfNobody {
-			c.MaxHold = Hour
+		if behalf == api.BehalfNobody {
+			c.MaxHold = api.Hour
 		}
 		e.Commands = append(e.Commands, c)
 	}
 	for range many {
-		acquire(1, "x", "a", Shared, BehalfSelf)
+		acquire(1, "x", "a", api.Shared, api.BehalfSelf)
 	}
-	acquire(1, "x", "b", Shared, BehalfSelf)
-	acquire(2, "y", "", Exclusive, BehalfSelf)
+	acquire(1, "x", "b", api.Shared, api.BehalfSelf)
+	acquire(2, "y", "", api.Exclusive, api.BehalfSelf)
 	for i := range many {
-		acquire(1, "y", fmt.Sprint(i), Exclusive, BehalfNobody)
+		acquire(1, "y", fmt.Sprint(i), api.Exclusive, api.BehalfNobody)
 	}
-	acquire(1, "y", "", Exclusive, BehalfSelf)
+	acquire(1, "y", "", api.Exclusive, api.BehalfSelf)
 	s.Apply(1, 1, &e)
 	if all := s.View().Lock("x").Holders; len(all) != 2 || all[0].Count != many || all[1].Owner != "b" {
 		t.Fatalf("%+v", all)

@@ -1,6 +1,9 @@
 package fsm
 
-import "github.com/lockd-io/lockd/fsm/quota"
+import (
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/quota"
+)
 
 // A client can keep a grant after its application has released the lock, and start further holds on
 // it without a command. The state sees one cached grant, which might or might not be in use. It is
@@ -20,20 +23,13 @@ import "github.com/lockd-io/lockd/fsm/quota"
 // Cluster file systems cache locks in the same way: see the glocks of GFS2, and the delegations of
 // NFSv4 (RFC 8881, section 10.4).
 
-// mayCache reports whether an acquire can be cached: it is for one lock, and nothing about its
-// holds depends on the state machine.
-func (c *Command) mayCache() bool {
-	return c.Cache >= BlockMin && c.Cache <= BlockMax && len(c.Specs) == 1 && c.Specs[0].Kind == KindLock &&
-		c.Behalf == BehalfSelf && c.MaxHold == 0 && c.MinHold == 0 && c.Need == 0 && c.Job == nil && c.HoldKey == ""
-}
-
 // reserveTokens reserves a block of at most asked tokens for the grant that was just created, and
 // returns its size. It returns 0 if the grant is not to be cached.
 //
 // A lock that others already want would be recalled immediately. And a request that has passed a
 // closed gate had a right to, which the client's next hold might lack.
-func (s *State) reserveTokens(ref GrantRef, asked uint32) uint32 {
-	if asked == 0 || s.lastToken > blockTokensMax && s.lastToken <= TokenExact {
+func (s *State) reserveTokens(ref api.GrantRef, asked uint32) uint32 {
+	if asked == 0 || s.lastToken > blockTokensMax && s.lastToken <= api.TokenExact {
 		return 0
 	}
 	g := s.grant(ref.Session, ref.Grant)
@@ -53,11 +49,11 @@ func (s *State) reserveTokens(ref GrantRef, asked uint32) uint32 {
 		interval = tokenIntervalWithFloor
 	}
 	// A token bucket that holds one second's worth. One block takes at most half of what is left.
-	from := max(s.reservedUntil, s.now.Add(-Second))
-	tokens := uint32(min(Duration(asked), max(s.now.Sub(from)/interval/2, BlockMin)))
-	s.reservedUntil = min(s.now, from.Add(Duration(tokens)*interval))
+	from := max(s.reservedUntil, s.now.Add(-api.Second))
+	tokens := uint32(min(api.Duration(asked), max(s.now.Sub(from)/interval/2, api.BlockMin)))
+	s.reservedUntil = min(s.now, from.Add(api.Duration(tokens)*interval))
 	//fault:block-not-reserved skip
-	s.lastToken += Token(tokens - 1)
+	s.lastToken += api.Token(tokens - 1)
 	return tokens
 }
 
@@ -67,8 +63,8 @@ func (s *State) isWatched(l *lock) bool { return l.named || s.guards(l.name) }
 
 // uncache makes a cached grant an ordinary one, with the token of its current hold, and returns
 // that token. It returns 0, and changes nothing, if the token is not in its block.
-func (s *State) uncache(g *grant, old *listener, token Token) Token {
-	if token < g.token || token-g.token >= Token(old.tokens) {
+func (s *State) uncache(g *grant, old *listener, token api.Token) api.Token {
+	if token < g.token || token-g.token >= api.Token(old.tokens) {
 		return 0
 	}
 	s.removeListener([]*grant{g})

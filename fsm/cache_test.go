@@ -5,15 +5,18 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/quota"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // cache makes sessions 1 and 2 cache n grants.
-func (c *costs) cache(n int, specs func(i int) []LockSpec) {
+func (c *costs) cache(n int, specs func(i int) []api.LockSpec) {
 	for i := range n {
-		c.do(Command{Op: OpAcquire, Session: SessionID(1 + i%2), Owner: fmt.Sprint(i), Specs: specs(i), Cache: BlockMin})
+		c.do(api.Command{
+			Op: api.OpAcquire, Session: api.SessionID(1 + i%2), Owner: fmt.Sprint(i), Specs: specs(i), Cache: api.BlockMin,
+		})
 	}
 }
 
@@ -21,22 +24,22 @@ func (c *costs) cache(n int, specs func(i int) []LockSpec) {
 func TestRecallsScale(t *testing.T) {
 	t.Parallel()
 	holders := testsize.Pick(100_000, 10_000)
-	reader := func(int) []LockSpec { return names(1, Shared) }
+	reader := func(int) []api.LockSpec { return names(1, api.Shared) }
 	for name, row := range map[string]struct {
-		held   func(i int) []LockSpec
-		wanted []LockSpec
-		wait   Duration
+		held   func(i int) []api.LockSpec
+		wanted []api.LockSpec
+		wait   api.Duration
 		copies int
 	}{
-		"writer":           {reader, names(1, Exclusive), Forever, 1},
-		"prefix":           {nameBelow, prefixSpec("p/"), Forever, 1},
-		"tries":            {reader, names(1, Exclusive), 0, holders / 4},
+		"writer":           {reader, names(1, api.Exclusive), api.Forever, 1},
+		"prefix":           {nameBelow, prefixSpec("p/"), api.Forever, 1},
+		"tries":            {reader, names(1, api.Exclusive), 0, holders / 4},
 		"tries for prefix": {nameBelow, prefixSpec("p/"), 0, holders / 4},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, total := newCosts(), 0
 			c.cache(holders, row.held)
-			apply := func(all ...Command) {
+			apply := func(all ...api.Command) {
 				c.do(all...)
 				total += c.s.Steps()
 				if c.s.Steps() > StepsMax {
@@ -49,11 +52,11 @@ func TestRecallsScale(t *testing.T) {
 				}
 			}
 			for i := range row.copies {
-				apply(Command{Op: OpAcquire, Session: 3, Owner: fmt.Sprint(i), Specs: row.wanted, Wait: row.wait})
+				apply(api.Command{Op: api.OpAcquire, Session: 3, Owner: fmt.Sprint(i), Specs: row.wanted, Wait: row.wait})
 			}
 			finish()
 			wantPrinted(t, fmt.Sprint(holders, row.copies, 0), c.s.cached.Len(), c.s.parked.Len(), c.s.unrecalled.Len())
-			c.s.now = c.s.now.Add(RecallTimeout)
+			c.s.now = c.s.now.Add(api.RecallTimeout)
 			finish()
 			wantPrinted(t, "1 0", c.s.grants.Len(), c.s.parked.Len())
 			require.NoError(t, c.s.Check())
@@ -68,7 +71,7 @@ func TestRecallsScale(t *testing.T) {
 func TestCachedQuota(t *testing.T) {
 	s := New()
 	for i, identity := range []string{"greedy", "modest"} {
-		apply(s, Command{Op: OpOpen, Nonce: Nonce{Lo: uint64(i + 1)}, TTL: Hour, Identity: identity})
+		apply(s, api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: uint64(i + 1)}, TTL: api.Hour, Identity: identity})
 	}
 	s.quotas.Add(s.session(1).identity, quota.Cached, quota.Share(0, quota.CachedMax)-1)
 	last, beyond := play(t, s, "s1#1 acquire a cache=16"), play(t, s, "s1#2 acquire b cache=16")
@@ -106,12 +109,14 @@ func TestCheckRecalls(t *testing.T) {
 		invariant string
 		violate   func(s *State)
 	}{
-		"no grant":       {"I16", func(s *State) { s.listeners.ReplaceOrInsert(&listener{GrantRef: GrantRef{Grant: 9}}) }},
+		"no grant": {"I16", func(s *State) {
+			s.listeners.ReplaceOrInsert(&listener{GrantRef: api.GrantRef{Grant: 9}})
+		}},
 		"no index":       {"I16", func(s *State) { s.unrecalled.Clear(false) }},
 		"stale index":    {"I16", func(s *State) { s.cached.ReplaceOrInsert(heldName{name: "q"}) }},
 		"no recall":      {"I16", func(s *State) { s.lock("idle").named = true }},
 		"no deadline":    {"I17", func(s *State) { of(s, "x").deadline = 0 }},
-		"large block":    {"I17", func(s *State) { of(s, "x").tokens = BlockMax + 1 }},
+		"large block":    {"I17", func(s *State) { of(s, "x").tokens = api.BlockMax + 1 }},
 		"unissued block": {"I3", func(s *State) { of(s, "idle").tokens++ }},
 		"unknown try":    {"I5", func(s *State) { s.tries.Clear(false) }},
 	} {
@@ -130,7 +135,7 @@ func TestUpgradePassesTry(t *testing.T) {
 	play(t, s, "open a", "open b", "s1#1 acquire x mode=shared cache=16", "s2#1 acquire x mode=shared",
 		"s2#2 acquire x converts=g2")
 	s.budget.entry, s.budget.command = 0, 0
-	out := s.Apply(s.applied+1, 1, &Entry{Commands: []Command{
+	out := s.Apply(s.applied+1, 1, &Entry{Commands: []api.Command{
 		parseCommand(t, "s1#2 keep g1 token=t1"), parseCommand(t, "s1#3 acquire x converts=g1 wait=forever"),
 	}})
 	wantPrinted(t, "ok queued", out[0].Result.Status, out[1].Result.Status)

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // TestClientProtocol runs well-behaved clients on a network that delays, duplicates, reorders and
@@ -20,14 +22,14 @@ func TestClientProtocol(t *testing.T) {
 		}
 		n.drain()
 		n.compareGrants()
-		n.each(func(c *client, seq Seq, a *clientAcquire) {
+		n.each(func(c *client, seq api.Seq, a *clientAcquire) {
 			if a.grant == 0 && !a.done {
 				c.abandon(seq)
 			}
 		})
 		n.drain() // undoing an upgrade restores the old grant
 		n.compareGrants()
-		n.each(func(c *client, seq Seq, a *clientAcquire) {
+		n.each(func(c *client, seq api.Seq, a *clientAcquire) {
 			if !a.done {
 				c.release(seq)
 			}
@@ -43,31 +45,31 @@ func TestClientProtocol(t *testing.T) {
 type network struct {
 	t        *rapid.T
 	s        *State
-	index    Index
+	index    api.Index
 	clients  []*client
-	commands []Command // to the state machine
-	outcomes []Outcome // to the clients
+	commands []api.Command // to the state machine
+	outcomes []api.Outcome // to the clients
 }
 
 // A client numbers, marks and acknowledges as the documentation says.
 type client struct {
 	network     *network
-	session     SessionID
-	next        Seq
-	lastRenewal Seq
-	outstanding map[Seq]Command // retried unchanged until they complete
-	parked      map[Seq]bool
-	acquires    map[Seq]*clientAcquire
-	events      map[EventID]bool
-	seen        EventID
+	session     api.SessionID
+	next        api.Seq
+	lastRenewal api.Seq
+	outstanding map[api.Seq]api.Command // retried unchanged until they complete
+	parked      map[api.Seq]bool
+	acquires    map[api.Seq]*clientAcquire
+	events      map[api.EventID]bool
+	seen        api.EventID
 }
 
 // A clientAcquire is what a client knows of an acquire.
 type clientAcquire struct {
-	command  Command
-	grant    GrantID
-	released GrantID        // released after the abandon
-	abandon  Seq            // seq of the abandon; then only the response to that counts
+	command  api.Command
+	grant    api.GrantID
+	released api.GrantID    // released after the abandon
+	abandon  api.Seq        // seq of the abandon; then only the response to that counts
 	done     bool           // it holds nothing, or its release is being retried
 	converts *clientAcquire // the acquire that it converts
 	changing bool           // unusable until its pending conversion ends
@@ -76,17 +78,17 @@ type clientAcquire struct {
 func newNetwork(t *rapid.T) *network {
 	n := &network{t: t, s: New()}
 	for i := range 3 {
-		n.apply(Command{Op: OpOpen, Nonce: Nonce{Lo: uint64(i)}, TTL: TTLMax})
+		n.apply(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: uint64(i)}, TTL: api.TTLMax})
 		n.clients = append(n.clients, &client{
-			network: n, session: SessionID(i + 1), next: 1, outstanding: map[Seq]Command{},
-			parked: map[Seq]bool{}, acquires: map[Seq]*clientAcquire{}, events: map[EventID]bool{},
+			network: n, session: api.SessionID(i + 1), next: 1, outstanding: map[api.Seq]api.Command{},
+			parked: map[api.Seq]bool{}, acquires: map[api.Seq]*clientAcquire{}, events: map[api.EventID]bool{},
 		})
 	}
 	n.outcomes = nil
 	return n
 }
 
-func (n *network) apply(commands ...Command) {
+func (n *network) apply(commands ...api.Command) {
 	n.index++
 	n.outcomes = append(n.outcomes, n.s.Apply(n.index, 1, &Entry{Term: 1, Commands: commands})...)
 	if err := n.s.Check(); err != nil {
@@ -94,7 +96,7 @@ func (n *network) apply(commands ...Command) {
 	}
 }
 
-func (n *network) each(visit func(*client, Seq, *clientAcquire)) {
+func (n *network) each(visit func(*client, api.Seq, *clientAcquire)) {
 	for _, c := range n.clients {
 		for _, seq := range slices.Sorted(maps.Keys(c.acquires)) {
 			visit(c, seq, c.acquires[seq])
@@ -107,7 +109,7 @@ func (n *network) step() {
 	switch pick(n.t, "step", 13) {
 	case 12:
 		if seq := c.pickAcquire(func(a *clientAcquire) bool {
-			return a.held() && a.command.Specs[0].Kind == KindLock
+			return a.held() && a.command.Specs[0].Kind == api.KindLock
 		}); seq != 0 {
 			c.convert(c.acquires[seq])
 		}
@@ -190,7 +192,7 @@ func (n *network) drain() {
 
 // compareGrants compares the grants that the clients know of with the state's, session by session.
 func (n *network) compareGrants() {
-	known, granted := map[SessionID][]GrantID{}, map[SessionID][]GrantID{}
+	known, granted := map[api.SessionID][]api.GrantID{}, map[api.SessionID][]api.GrantID{}
 	for _, c := range n.clients {
 		for _, a := range c.acquires {
 			if a.grant != 0 && !a.done {
@@ -198,7 +200,7 @@ func (n *network) compareGrants() {
 			}
 		}
 	}
-	for id := range SessionID(len(n.clients) + 1) {
+	for id := range api.SessionID(len(n.clients) + 1) {
 		for _, g := range n.s.grantsOf(id) {
 			granted[id] = append(granted[id], g.id)
 		}
@@ -214,19 +216,22 @@ func (a *clientAcquire) held() bool { return a.grant != 0 && !a.done && a.abando
 
 // downgrades reports whether it is a downgrade, which cannot be undone.
 func (a *clientAcquire) downgrades() bool {
-	return a.converts != nil && a.command.Specs[0].Mode == Shared
+	return a.converts != nil && a.command.Specs[0].Mode == api.Shared
 }
 
 // holder is the session that the grant belongs to.
-func (a *clientAcquire) holder() SessionID {
-	if a.command.Behalf == BehalfSelf {
+func (a *clientAcquire) holder() api.SessionID {
+	if a.command.Behalf == api.BehalfSelf {
 		return a.command.Session
 	}
 	return a.command.For
 }
 
-func (c *client) send(m Command) Seq {
-	m.Session, m.Incarnation, m.Seq, m.Seen = c.session, 1, c.next, c.seen
+func (c *client) send(m api.Command) api.Seq {
+	m.Session = c.session
+	m.Incarnation = 1
+	m.Seq = c.next
+	m.Seen = c.seen
 	m.Mark = c.next
 	for seq := range c.outstanding {
 		if !c.parked[seq] {
@@ -240,19 +245,19 @@ func (c *client) send(m Command) Seq {
 }
 
 func (c *client) acquire() {
-	m := Command{
-		Op: OpAcquire, Wait: choose(c.network.t, "wait", Forever, Forever, 0),
+	m := api.Command{
+		Op: api.OpAcquire, Wait: choose(c.network.t, "wait", api.Forever, api.Forever, 0),
 		Owner: choose(c.network.t, "owner", "", "o"),
 	}
 	m.Specs = append(m.Specs, c.want(choose(c.network.t, "name", "a", "b", "p")))
 	if rare(c.network.t, "other", 2) {
 		m.Specs = append(m.Specs, c.want("other"))
 	}
-	switch to := SessionID(pick(c.network.t, "behalf", 8)); {
+	switch to := api.SessionID(pick(c.network.t, "behalf", 8)); {
 	case to == 0:
-		m.Behalf, m.MaxHold = BehalfNobody, MaxHoldMax
+		m.Behalf, m.MaxHold = api.BehalfNobody, api.MaxHoldMax
 	case to <= 3 && to != c.session:
-		m.Behalf, m.For = BehalfAnother, to
+		m.Behalf, m.For = api.BehalfAnother, to
 	}
 	seq := c.send(m)
 	c.acquires[seq] = &clientAcquire{command: c.outstanding[seq]}
@@ -260,12 +265,12 @@ func (c *client) acquire() {
 
 // convert sends a request that converts a grant.
 func (c *client) convert(of *clientAcquire) {
-	m := Command{
-		Op: OpAcquire, Wait: choose(c.network.t, "wait", Forever, Forever, 0), Converts: of.grant,
+	m := api.Command{
+		Op: api.OpAcquire, Wait: choose(c.network.t, "wait", api.Forever, api.Forever, 0), Converts: of.grant,
 		Specs:  slices.Clone(of.command.Specs),
 		Behalf: of.command.Behalf, For: of.command.For,
 	}
-	mode := choose(c.network.t, "mode", Exclusive, Exclusive, Shared)
+	mode := choose(c.network.t, "mode", api.Exclusive, api.Exclusive, api.Shared)
 	for i := range m.Specs {
 		m.Specs[i].Mode = mode
 	}
@@ -275,43 +280,48 @@ func (c *client) convert(of *clientAcquire) {
 }
 
 // want returns a random want for a name; p is a semaphore.
-func (c *client) want(name string) LockSpec {
+func (c *client) want(name string) api.LockSpec {
 	if name == "p" {
-		return LockSpec{name, KindSemaphore, Counted, choose[Permits](c.network.t, "permits", 1, 2), 3}
+		return api.LockSpec{
+			Name: name, Kind: api.KindSemaphore, Mode: api.Counted, Permits: choose[api.Permits](c.network.t, "permits", 1, 2),
+			Limit: 3,
+		}
 	}
-	return LockSpec{name, KindLock, choose(c.network.t, "mode", Exclusive, Shared), 0, 0}
+	return api.LockSpec{
+		Name: name, Kind: api.KindLock, Mode: choose(c.network.t, "mode", api.Exclusive, api.Shared), Permits: 0, Limit: 0,
+	}
 }
 
-func (c *client) release(seq Seq) {
+func (c *client) release(seq api.Seq) {
 	a := c.acquires[seq]
 	a.done = true
 	c.releaseGrant(a, a.grant)
 }
 
-func (c *client) releaseGrant(a *clientAcquire, g GrantID) {
-	m := Command{Op: OpRelease, Grant: g, Void: a.abandon != 0, Behalf: a.command.Behalf, For: a.command.For}
-	if m.Behalf != BehalfSelf {
+func (c *client) releaseGrant(a *clientAcquire, g api.GrantID) {
+	m := api.Command{Op: api.OpRelease, Grant: g, Void: a.abandon != 0, Behalf: a.command.Behalf, For: a.command.For}
+	if m.Behalf != api.BehalfSelf {
 		m.Specs = a.command.Specs[:1]
 	}
 	c.send(m)
 }
 
-func (c *client) abandon(seq Seq) {
+func (c *client) abandon(seq api.Seq) {
 	if a := c.acquires[seq]; a.abandon == 0 {
-		a.abandon = c.send(Command{Op: OpAbandon, Target: seq})
+		a.abandon = c.send(api.Command{Op: api.OpAbandon, Target: seq})
 	}
 }
 
 func (c *client) renew() {
 	c.lastRenewal++
-	c.network.commands = append(c.network.commands, Command{
-		Op: OpRenew, Session: c.session, Incarnation: 1, Seq: c.lastRenewal, Seen: c.seen,
+	c.network.commands = append(c.network.commands, api.Command{
+		Op: api.OpRenew, Session: c.session, Incarnation: 1, Seq: c.lastRenewal, Seen: c.seen,
 	})
 }
 
 // pickAcquire returns the seq of a random acquire for which match is true, or 0.
-func (c *client) pickAcquire(match func(*clientAcquire) bool) Seq {
-	var all []Seq
+func (c *client) pickAcquire(match func(*clientAcquire) bool) api.Seq {
+	var all []api.Seq
 	for _, seq := range slices.Sorted(maps.Keys(c.acquires)) {
 		if match(c.acquires[seq]) {
 			all = append(all, seq)
@@ -325,7 +335,7 @@ func (c *client) pickAcquire(match func(*clientAcquire) bool) Seq {
 
 // receive handles an outcome. Events arrive in any order and more than once; the client
 // acknowledges those before the first gap.
-func (c *client) receive(o *Outcome) {
+func (c *client) receive(o *api.Outcome) {
 	if o.Event != 0 {
 		c.events[o.Event] = true
 		for c.events[c.seen+1] {
@@ -334,25 +344,26 @@ func (c *client) receive(o *Outcome) {
 		c.acquireEnded(o.Key.Seq, &o.Result)
 		return
 	}
-	if o.Kind != OutcomeResponse {
+	if o.Kind != api.OutcomeResponse {
 		c.network.t.Fatalf("s%d: %+v", c.session, o)
 	}
 	m, open := c.outstanding[o.Key.Seq]
-	if o.Key.Class != ClassSeq || !open {
+	if o.Key.Class != api.ClassSeq || !open {
 		return
 	}
 	switch {
-	case m.Op == OpAcquire && o.Result.Status == StatusQueued:
+	case m.Op == api.OpAcquire && o.Result.Status == api.StatusQueued:
 		delete(c.outstanding, m.Seq)
 		c.parked[m.Seq] = true
-	case m.Op == OpAcquire:
+	case m.Op == api.OpAcquire:
 		delete(c.outstanding, m.Seq)
 		c.acquireEnded(m.Seq, &o.Result)
-	case m.Op == OpRelease && m.Behalf != BehalfSelf && o.Result.Status == StatusNotHeld: // the abandon has released it
+	case m.Op == api.OpRelease && m.Behalf != api.BehalfSelf && o.Result.Status == api.StatusNotHeld:
+		// The abandon has released it.
 		delete(c.outstanding, m.Seq)
-	case o.Result.Status != StatusOK:
+	case o.Result.Status != api.StatusOK:
 		c.network.t.Fatalf("s%d#%d %v: %v", c.session, m.Seq, m.Op, o.Result.Status)
-	case m.Op == OpAbandon:
+	case m.Op == api.OpAbandon:
 		delete(c.outstanding, m.Seq)
 		a := c.acquires[m.Target]
 		a.done = true
@@ -364,11 +375,11 @@ func (c *client) receive(o *Outcome) {
 
 // acquireEnded records the result of an acquire, once. If the acquire was abandoned, only the
 // answer to the abandon counts.
-func (c *client) acquireEnded(seq Seq, r *Result) {
+func (c *client) acquireEnded(seq api.Seq, r *api.Result) {
 	a := c.acquires[seq]
 	// The state machine finds a grant on behalf of another session only by the response and the
 	// event. A renewal that acknowledges them may arrive before the abandon.
-	if a.command.Behalf != BehalfSelf && a.abandon != 0 && r.Status == StatusOK && a.released != r.Grant {
+	if a.command.Behalf != api.BehalfSelf && a.abandon != 0 && r.Status == api.StatusOK && a.released != r.Grant {
 		a.released = r.Grant
 		c.releaseGrant(a, r.Grant)
 	}
@@ -377,12 +388,12 @@ func (c *client) acquireEnded(seq Seq, r *Result) {
 	}
 	delete(c.outstanding, seq)
 	if a.converts != nil {
-		a.converts.changing, a.converts.done = false, r.Status == StatusOK
+		a.converts.changing, a.converts.done = false, r.Status == api.StatusOK
 	}
 	switch r.Status {
-	case StatusOK:
+	case api.StatusOK:
 		a.grant = r.Grant
-	case StatusBusy, StatusModeConflict, StatusDeadlock:
+	case api.StatusBusy, api.StatusModeConflict, api.StatusDeadlock:
 		a.done = true
 	default:
 		c.network.t.Fatalf("s%d#%d: %v", c.session, seq, r.Status)

@@ -3,34 +3,23 @@ package fsm
 import (
 	"strings"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
 // These views let operators see which client uses how much, and evict it.
-
-// A ClientView is one session in a listing.
-type ClientView struct {
-	SessionSummary
-	Age Duration
-	// HoldNames and WaitNames are the first few names that the session holds and waits for.
-	HoldNames, WaitNames []string
-}
-
-// A ClientFilter selects the sessions to list.
-type ClientFilter struct {
-	Identity string // "" matches any
-	Label    string // a substring; "" matches any
-}
 
 // clientNamesMax is how many names a listing shows per session.
 const clientNamesMax = 3
 
 // Clients returns up to limit matching sessions with IDs above after, examining at most visits
 // sessions. last is where to continue, or 0 if there are no more.
-func (v *View) Clients(f ClientFilter, after SessionID, limit, visits int) (page []ClientView, last SessionID) {
-	last = v.Sessions(after, visits, func(g SessionSummary) {
+func (v *View) Clients(
+	f api.ClientFilter, after api.SessionID, limit, visits int,
+) (page []api.ClientView, last api.SessionID) {
+	last = v.Sessions(after, visits, func(g api.SessionSummary) {
 		if len(page) < limit && (f.Identity == "" || f.Identity == g.Identity) && strings.Contains(g.Label, f.Label) {
-			page = append(page, ClientView{SessionSummary: g})
+			page = append(page, api.ClientView{SessionSummary: g})
 		}
 	})
 	if len(page) == limit {
@@ -56,19 +45,17 @@ func (v *View) Clients(f ClientFilter, after SessionID, limit, visits int) (page
 	return page, last
 }
 
-// An IdentityView is one identity's usage of each limited resource.
-type IdentityView struct {
-	Name   string
-	Quotas []quota.Quota
-}
-
 // Identities returns up to limit identities whose names sort above after.
-func (v *View) Identities(after string, limit int) (page []IdentityView) {
+func (v *View) Identities(after string, limit int) (page []api.IdentityView) {
 	for a := range from(v.accounts, &quota.Account{Identity: &identity{Name: after + "\x00"}}) {
 		if len(page) == limit {
 			break
 		}
-		page = append(page, IdentityView{a.Identity.Name, a.Quotas(&v.total)})
+		shown := api.IdentityView{Name: a.Identity.Name}
+		for _, q := range a.Quotas(&v.total) {
+			shown.Quotas = append(shown.Quotas, api.Quota(q))
+		}
+		page = append(page, shown)
 	}
 	return page
 }
@@ -76,14 +63,14 @@ func (v *View) Identities(after string, limit int) (page []IdentityView) {
 // A SessionlessHold is a hold of a client without a session.
 type SessionlessHold struct {
 	Name  string
-	Token Token
+	Token api.Token
 }
 
 // SessionlessHolds calls visit for each of an identity's sessionless holds, until visit returns
 // false.
 func (v *View) SessionlessHolds(name string, visit func(SessionlessHold) bool) {
-	for g := range from(v.grants, &grant{session: ReservedSession}) {
-		if g.session != ReservedSession || g.identity.Title() == name && !visit(SessionlessHold{g.name, g.token}) {
+	for g := range from(v.grants, &grant{session: api.ReservedSession}) {
+		if g.session != api.ReservedSession || g.identity.Title() == name && !visit(SessionlessHold{g.name, g.token}) {
 			return
 		}
 	}
@@ -91,15 +78,15 @@ func (v *View) SessionlessHolds(name string, visit func(SessionlessHold) bool) {
 
 // A SessionlessWait identifies a sessionless client's wait by the acquire that a node sent for it.
 type SessionlessWait struct {
-	Session SessionID // of the node
-	Seq     Seq
+	Session api.SessionID // of the node
+	Seq     api.Seq
 }
 
 // SessionlessWaits calls visit for each of an identity's sessionless waits, until visit returns
 // false.
 func (v *View) SessionlessWaits(name string, visit func(SessionlessWait) bool) {
 	for w := range from(v.parked, &waiter{}) {
-		if w.session == ReservedSession && !w.isEtcdKey() && w.identity.Title() == name &&
+		if w.session == api.ReservedSession && !w.isEtcdKey() && w.identity.Title() == name &&
 			!visit(SessionlessWait{w.sender, w.seq}) {
 			return
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"hash/crc32"
 	"io"
 	"path/filepath"
@@ -14,6 +15,8 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
@@ -47,7 +50,7 @@ func collect(t testing.TB) *corpus {
 			continue
 		}
 		r := newStoryRunner()
-		r.onEntry = func(_ Index, _ Term, e *Entry, out []Outcome) {
+		r.onEntry = func(_ api.Index, _ api.Term, e *Entry, out []api.Outcome) {
 			c.add(e, out)
 			if b := snapshot(t, r.s); len(b) < 4<<10 {
 				c.snapshots = append(c.snapshots, b)
@@ -63,32 +66,32 @@ func collect(t testing.TB) *corpus {
 	return c
 }
 
-func (c *corpus) add(e *Entry, out []Outcome) {
+func (c *corpus) add(e *Entry, out []api.Outcome) {
 	if len(e.Commands) > 100 {
 		return
 	}
 	valid := Entry{Term: e.Term, Now: e.Now, Check: Check{Index: 7, Hash: 1 << 60}}
 	for i := range e.Commands {
-		if r := e.Commands[i].Validate(LevelLatest); r.Status == 0 {
-			c.commands = append(c.commands, AppendCommand(nil, &e.Commands[i]))
+		if r := e.Commands[i].Validate(api.LevelLatest); r.Status == 0 {
+			c.commands = append(c.commands, api.AppendCommand(nil, &e.Commands[i]))
 			valid.Commands = append(valid.Commands, e.Commands[i])
 		}
 	}
 	for i := range out {
-		c.outcomes = append(c.outcomes, AppendOutcome(nil, &out[i]))
+		c.outcomes = append(c.outcomes, api.AppendOutcome(nil, &out[i]))
 	}
 	c.entries = append(c.entries, encodeEntry(&valid))
 }
 
 // decodeCommand decodes one command from the front of src.
-func decodeCommand(src []byte, c *Command) (n int, err error) {
-	x := coder[string]{in: string(src), reads: true}
-	*c = Command{}
-	c.code(&x)
-	if x.bad {
-		return 0, ErrCorrupt
+func decodeCommand(src []byte, c *api.Command) (n int, err error) {
+	x := codec.Coder[string]{In: string(src), Reads: true}
+	*c = api.Command{}
+	api.CodeCommand(&x, c)
+	if x.Bad {
+		return 0, api.ErrCorrupt
 	}
-	return len(src) - len(x.in), nil
+	return len(src) - len(x.In), nil
 }
 
 // TestCommandsRoundTrip: a decoded command encodes to the same bytes, and a truncated one is
@@ -98,16 +101,16 @@ func TestCommandsRoundTrip(t *testing.T) {
 	all := slices.Clone(collect(t).commands)
 	for _, b := range all {
 		frame = append(frame, b...)
-		var c Command
+		var c api.Command
 		n, err := decodeCommand(b, &c)
 		if err != nil || n != len(b) {
 			t.Fatalf("%x: %d of %d bytes, %v", b, n, len(b), err)
 		}
-		if again := AppendCommand(nil, &c); !bytes.Equal(again, b) {
+		if again := api.AppendCommand(nil, &c); !bytes.Equal(again, b) {
 			t.Fatalf("%+v\nis %x, was %x", c, again, b)
 		}
 		for cut := range b {
-			if n, err := decodeCommand(b[:cut], &c); !errors.Is(err, ErrCorrupt) || n != 0 {
+			if n, err := decodeCommand(b[:cut], &c); !errors.Is(err, api.ErrCorrupt) || n != 0 {
 				t.Fatalf("%d of %x: %v", cut, b, err)
 			}
 		}
@@ -126,12 +129,12 @@ func TestCommandsRoundTrip(t *testing.T) {
 	decoded, _, err = DecodeCommands(bytes.Join(all, nil), decoded[:0], nil)
 	require.NoError(t, err)
 	for i := range decoded {
-		if again := AppendCommand(nil, &decoded[i]); !bytes.Equal(again, all[i]) {
+		if again := api.AppendCommand(nil, &decoded[i]); !bytes.Equal(again, all[i]) {
 			t.Fatalf("%+v\nis %x, was %x", decoded[i], again, all[i])
 		}
 	}
 	_, _, err = DecodeCommands(append(frame, 0), nil, nil)
-	require.ErrorIs(t, err, ErrCorrupt, "a frame with a trailing byte")
+	require.ErrorIs(t, err, api.ErrCorrupt, "a frame with a trailing byte")
 }
 
 // TestSum: two commands have the same sum if they only differ in what they acknowledge and from
@@ -140,120 +143,62 @@ func TestCommandsRoundTrip(t *testing.T) {
 func TestSum(t *testing.T) {
 	sums := map[uint32]string{}
 	for _, b := range collect(t).commands {
-		var c Command
+		var c api.Command
 		if _, err := decodeCommand(b, &c); err != nil {
 			t.Fatal(err)
 		}
-		c.Mark, c.Seen, c.Identity = 0, 0, ""
-		content := string(AppendCommand(nil, &c))
-		if other, known := sums[Sum(b)]; known && other != content {
+		c.Mark = 0
+		c.Seen = 0
+		c.Identity = ""
+		content := string(api.AppendCommand(nil, &c))
+		if other, known := sums[api.Sum(b)]; known && other != content {
 			t.Fatalf("%x and %x have the same sum", other, content)
 		}
-		sums[Sum(b)] = content
-		c.Mark, c.Seen, c.Identity = 1<<40, 77, "another address"
-		later := AppendCommand(nil, &c)
-		if Sum(later) != Sum(b) {
+		sums[api.Sum(b)] = content
+		c.Mark = 1 << 40
+		c.Seen = 77
+		c.Identity = "another address"
+		later := api.AppendCommand(nil, &c)
+		if api.Sum(later) != api.Sum(b) {
 			t.Fatalf("%x and %x have different sums", later, b)
 		}
 		var e Entry
-		if err := DecodeEntry(encodeEntry(&Entry{Commands: []Command{{Op: OpRead}, c}}), &e); err != nil ||
-			e.Sum(1) != Sum(b) || e.Sum(0) == e.Sum(1) {
+		if err := DecodeEntry(encodeEntry(&Entry{Commands: []api.Command{{Op: api.OpRead}, c}}), &e); err != nil ||
+			e.Sum(1) != api.Sum(b) || e.Sum(0) == e.Sum(1) {
 			t.Fatalf("in an entry: %v", err)
 		}
 		for cut := range later {
-			Sum(later[:cut])
-		}
-	}
-}
-
-// TestCommandIsStrict: commands with an unknown op or behalf are rejected. Those that must prove a
-// session have a secret, others have none.
-func TestCommandIsStrict(t *testing.T) {
-	c := Command{Op: OpRelease, Session: 1, Incarnation: 1, Seq: 1, Grant: 1}
-	b := AppendCommand(nil, &c)
-	if n, err := decodeCommand(b, &c); err != nil || n != len(b) || c.Behalf != BehalfSelf || c.HasSecret() {
-		t.Fatalf("%+v: %d of %d bytes, %v", c, n, len(b), err)
-	}
-	b[len(b)-1] = byte(behalfEnd)
-	_, err := decodeCommand(append(b, make([]byte, 100)...), &c)
-	assert.ErrorIs(t, err, ErrCorrupt, "an unknown behalf")
-	b[0] = byte(opEnd)
-	_, err = decodeCommand(b, &c)
-	assert.ErrorIs(t, err, ErrCorrupt, "an unknown op")
-	for op := OpOpen; op < opEnd; op++ {
-		proves := op == OpOpen || op == OpAttach || op == OpResume
-		if c := (Command{Op: op}); c.HasSecret() != proves {
-			t.Errorf("%v has a secret: %v", op, c.HasSecret())
-		}
-		if c := (Command{Op: op, Behalf: BehalfAnother}); !c.HasSecret() {
-			t.Errorf("%v on another's behalf has no secret", op)
+			api.Sum(later[:cut])
 		}
 	}
 }
 
 // TestCommandsDecodeBounded: DecodeCommands accepts at most CommandsMax commands.
 func TestCommandsDecodeBounded(t *testing.T) {
-	one := AppendCommand(nil, &Command{Op: OpClose, Session: 1, Incarnation: 1, Seq: 1})
+	one := api.AppendCommand(nil, &api.Command{Op: api.OpClose, Session: 1, Incarnation: 1, Seq: 1})
 	if all, _, err := DecodeCommands(bytes.Repeat(one, CommandsMax), nil, nil); err != nil || len(all) != CommandsMax {
 		t.Fatalf("%d commands, %v", len(all), err)
 	}
 	_, _, err := DecodeCommands(bytes.Repeat(one, CommandsMax+1), nil, nil)
-	require.ErrorIs(t, err, ErrCorrupt, "one more")
+	require.ErrorIs(t, err, api.ErrCorrupt, "one more")
 }
 
 // TestOutcomesRoundTrip: a decoded outcome encodes to the same bytes, and a truncated one is
 // rejected.
 func TestOutcomesRoundTrip(t *testing.T) {
 	for _, b := range collect(t).outcomes {
-		var o Outcome
-		n, err := DecodeOutcome(b, &o)
+		var o api.Outcome
+		n, err := api.DecodeOutcome(b, &o)
 		if err != nil || n != len(b) {
 			t.Fatalf("%x: %d of %d bytes, %v", b, n, len(b), err)
 		}
-		if again := AppendOutcome(nil, &o); !bytes.Equal(again, b) {
+		if again := api.AppendOutcome(nil, &o); !bytes.Equal(again, b) {
 			t.Fatalf("%+v\nis %x, was %x", o, again, b)
 		}
 		for cut := range b {
-			if n, err := DecodeOutcome(b[:cut], &o); !errors.Is(err, ErrCorrupt) || n != 0 {
+			if n, err := api.DecodeOutcome(b[:cut], &o); !errors.Is(err, api.ErrCorrupt) || n != 0 {
 				t.Fatalf("%d of %x: %v", cut, b, err)
 			}
-		}
-	}
-}
-
-// TestOutcomeHasOneForm: other encodings of the same outcome are rejected.
-func TestOutcomeHasOneForm(t *testing.T) {
-	o := Outcome{
-		Kind: OutcomeResponse, Key: Key{Class: ClassSeq, Session: 1, Incarnation: 1, Seq: 1},
-		Result: Result{Status: StatusOK},
-	}
-	good := AppendOutcome(nil, &o)
-	var decoded Outcome
-	if _, err := DecodeOutcome(good, &decoded); err != nil || decoded != o {
-		t.Fatalf("%+v, %v", decoded, err)
-	}
-	status := len(good) - 5 // then has, at, index, order
-	for name, change := range map[string]func([]byte) []byte{
-		"no kind":              func(b []byte) []byte { b[0] = 0; return b },
-		"an unknown kind":      func(b []byte) []byte { b[0] = byte(OutcomeRecall) + 1; return b },
-		"no class":             func(b []byte) []byte { b[1] = 0; return b },
-		"an unknown class":     func(b []byte) []byte { b[1] = byte(ClassNonce) + 1; return b },
-		"no status":            func(b []byte) []byte { b[status] = 0; return b },
-		"an unknown status":    func(b []byte) []byte { b[status] = byte(statusEnd); return b },
-		"nothing that is rare": func(b []byte) []byte { b[status+1] = hasRare; return append(b, 0, 0, 0, 0, 0, 0) },
-		"half a token":         func(b []byte) []byte { b[status+1] = hasRare; return append(b, 0, 0, 0, 0, 1, 0x80, 0) },
-		"an empty place":       func(b []byte) []byte { b[status+1] = hasSession; return append(b, 0, 0, 0) },
-		"a long zero":          func(b []byte) []byte { b[len(b)-1] = 0x80; return append(b, 0) },
-		"over 64 bits": func(b []byte) []byte {
-			return append(b[:len(b)-1], 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 2)
-		},
-		"a session over 64 bits": func(b []byte) []byte {
-			return slices.Concat(b[:3], bytes.Repeat([]byte{0xff}, 9), []byte{3}, b[4:])
-		},
-		"an order over 32 bits": func(b []byte) []byte { return append(b[:len(b)-1], 0xff, 0xff, 0xff, 0xff, 0x7f) },
-	} {
-		if _, err := DecodeOutcome(change(slices.Clone(good)), &decoded); !errors.Is(err, ErrCorrupt) {
-			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
@@ -268,12 +213,12 @@ func TestEntriesRoundTrip(t *testing.T) {
 			t.Fatalf("%+v\nis %x, was %x", e, again, b)
 		}
 		for i := 0; i < len(b); i += 1 + len(b)/testsize.Pick(1<<30, 256) {
-			if err := DecodeEntry(b[:i], &e); !errors.Is(err, ErrCorrupt) {
+			if err := DecodeEntry(b[:i], &e); !errors.Is(err, api.ErrCorrupt) {
 				t.Fatalf("%d of %d bytes: %v", i, len(b), err)
 			}
 			damaged := slices.Clone(b)
 			damaged[i] ^= 1 << (i % 8)
-			if err := DecodeEntry(damaged, &e); !errors.Is(err, ErrCorrupt) {
+			if err := DecodeEntry(damaged, &e); !errors.Is(err, api.ErrCorrupt) {
 				t.Fatalf("byte %d of %d changed: %v", i, len(b), err)
 			}
 		}
@@ -282,30 +227,31 @@ func TestEntriesRoundTrip(t *testing.T) {
 
 // TestEntryIsStrict: an invalid entry is rejected even if its checksum is right.
 func TestEntryIsStrict(t *testing.T) {
-	read := Command{Op: OpRead, Nonce: Nonce{1, 2}}
-	build := func(commands []Command, count int, now Instant) []byte {
+	read := api.Command{Op: api.OpRead, Nonce: api.Nonce{Hi: 1, Lo: 2}}
+	build := func(commands []api.Command, count int, now api.Instant) []byte {
 		b := AppendEntryHeader([]byte("reused"))
 		for i := range commands {
-			b = AppendCommand(b, &commands[i])
+			b = api.AppendCommand(b, &commands[i])
 		}
 		return SealEntry(b, 3, now, Check{4, 5}, count)
 	}
 	var e Entry
-	require.NoError(t, DecodeEntry(build([]Command{read, read}, 2, 9), &e))
+	require.NoError(t, DecodeEntry(build([]api.Command{read, read}, 2, 9), &e))
 	dropEmptySpecs(&e)
-	if want := (Entry{Term: 3, Now: 9, Check: Check{4, 5}, Commands: []Command{read, read}}); !reflect.DeepEqual(e, want) {
+	if want := (Entry{Term: 3, Now: 9, Check: Check{4, 5}, Commands: []api.Command{read, read}}); !reflect.DeepEqual(e,
+		want) {
 		t.Fatalf("%+v", e)
 	}
 	for name, b := range map[string][]byte{
-		"fewer than counted": build([]Command{read}, 2, 9),
-		"more than counted":  build([]Command{read, read}, 1, 9),
+		"fewer than counted": build([]api.Command{read}, 2, 9),
+		"more than counted":  build([]api.Command{read, read}, 1, 9),
 		"too many":           build(nil, CommandsMax+1, 9),
 		"negative time":      build(nil, 0, -1),
 		"another magic":      fixChecksum(append([]byte{0}, build(nil, 0, 9)[1:]...)),
 		"half a header":      fixChecksum(build(nil, 0, 9)[:entryHeaderSize]),
-		"an unknown op":      fixChecksum(append(build([]Command{}, 1, 9)[:entryHeaderSize], byte(opEnd), 0, 0, 0, 0)),
+		"an unknown op":      fixChecksum(append(build([]api.Command{}, 1, 9)[:entryHeaderSize], byte(opEnd()), 0, 0, 0, 0)),
 	} {
-		if err := DecodeEntry(b, &e); !errors.Is(err, ErrCorrupt) {
+		if err := DecodeEntry(b, &e); !errors.Is(err, api.ErrCorrupt) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -315,7 +261,7 @@ func TestEntryIsStrict(t *testing.T) {
 func fixChecksum(b []byte) []byte {
 	if len(b) >= 4 {
 		body := b[:len(b)-4]
-		binary.LittleEndian.PutUint32(b[len(body):], crc32.Checksum(body, castagnoli))
+		binary.LittleEndian.PutUint32(b[len(body):], crc32.Checksum(body, codec.Castagnoli))
 	}
 	return b
 }
@@ -329,16 +275,16 @@ func TestSnapshotsRoundTrip(t *testing.T) {
 		if !bytes.Equal(snapshot(t, s), b) {
 			t.Fatal("a restored state writes another snapshot")
 		}
-		if _, err := Restore(bytes.NewReader(append(slices.Clone(b), 0))); !errors.Is(err, ErrCorrupt) {
+		if _, err := Restore(bytes.NewReader(append(slices.Clone(b), 0))); !errors.Is(err, api.ErrCorrupt) {
 			t.Fatalf("one byte more: %v", err)
 		}
 		for i := n % 7; i < len(b); i += 1 + len(b)/testsize.Pick(20, 4) {
-			if _, err := Restore(bytes.NewReader(b[:i])); !errors.Is(err, ErrCorrupt) {
+			if _, err := Restore(bytes.NewReader(b[:i])); !errors.Is(err, api.ErrCorrupt) {
 				t.Fatalf("%d of %d bytes: %v", i, len(b), err)
 			}
 			damaged := slices.Clone(b)
 			damaged[i] ^= 1 << (i % 8)
-			want := ErrCorrupt
+			want := api.ErrCorrupt
 			if i == len(snapshotMagic) {
 				want = ErrFormat
 			}
@@ -379,7 +325,7 @@ func TestSnapshotIsStrict(t *testing.T) {
 	}
 	refused := func(name string, change func([][]byte) [][]byte) {
 		t.Helper()
-		if s, err := Restore(bytes.NewReader(rewriteRecords(b, change))); !errors.Is(err, ErrCorrupt) || s != nil {
+		if s, err := Restore(bytes.NewReader(rewriteRecords(b, change))); !errors.Is(err, api.ErrCorrupt) || s != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -416,7 +362,7 @@ func TestRestoreNeedsAMark(t *testing.T) {
 	s := exampleState(t)
 	s.session(1).mark = 0
 	_, err := Restore(bytes.NewReader(snapshot(t, s)))
-	require.ErrorIs(t, err, ErrCorrupt)
+	require.ErrorIs(t, err, api.ErrCorrupt)
 }
 
 // TestRestoreReportsTheReader: Restore returns the error of its reader.
@@ -436,8 +382,8 @@ func TestSnapshotReportsTheWriter(t *testing.T) {
 	broken := errors.New("broken")
 	s := New()
 	for i := range 2000 { // about 64 KiB, so that there are several writes
-		s.Apply(Index(i+1), 1,
-			&Entry{Commands: []Command{{Op: OpOpen, Nonce: Nonce{Lo: uint64(i)}, TTL: Second, Label: "label"}}})
+		s.Apply(api.Index(i+1), 1,
+			&Entry{Commands: []api.Command{{Op: api.OpOpen, Nonce: api.Nonce{Lo: uint64(i)}, TTL: api.Second, Label: "label"}}})
 	}
 	size := len(snapshot(t, s))
 	for _, limit := range []int{0, 1, size / 2, size - 1} {
@@ -465,4 +411,32 @@ func (f *limitedWriter) Write(b []byte) (int, error) {
 		return n, f.err
 	}
 	return n, nil
+}
+
+// The largest entry and the largest outcome can be decoded.
+func TestDecodeAtLimits(t *testing.T) {
+	full := Entry{Commands: slices.Repeat([]api.Command{{Op: api.OpRead}}, CommandsMax)}
+	assert.NoError(t, DecodeEntry(encodeEntry(&full), &full), "a full entry")
+	for _, row := range []struct {
+		tokens int
+		each   api.Token
+		want   error
+	}{{api.WritesMax - 1, 1 << 63, nil}, {api.WritesMax, 1, api.ErrCorrupt}} {
+		o := api.Outcome{Kind: api.OutcomeEnded, Key: api.Key{Class: api.ClassNonce}, Result: api.Result{
+			Status: api.StatusOK, Rest: api.Tokens(slices.Repeat(row.each.AppendTo(nil), row.tokens)),
+		}}
+		b := api.AppendOutcome(nil, &o)
+		if n, err := api.DecodeOutcome(append(b, 0), &o); !errors.Is(err, row.want) || err == nil && n != len(b) {
+			t.Errorf("%d tokens: %d of %d bytes, %v", row.tokens, n, len(b), err)
+		}
+	}
+}
+
+// opEnd returns the first op that this build does not know, which has no name.
+func opEnd() api.Op {
+	op := api.OpOpen
+	for op.String() != fmt.Sprintf("op %d", op) {
+		op++
+	}
+	return op
 }

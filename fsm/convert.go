@@ -1,6 +1,10 @@
 package fsm
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/lockd-io/lockd/fsm/api"
+)
 
 // A conversion changes the mode of a grant: a writer becomes a reader (a downgrade), or the reverse
 // (an upgrade). It is an OpAcquire of the same names, with Command.Converts set to the grant it
@@ -16,49 +20,49 @@ import "slices"
 
 // A former is what a grant was before its upgrade.
 type former struct {
-	id    GrantID
-	seq   Seq
-	mode  Mode
-	token Token
+	id    api.GrantID
+	seq   api.Seq
+	mode  api.Mode
+	token api.Token
 }
 
 // convertible checks that a request can replace the grant it names, and gives the request that
 // grant's owner.
-func (s *State) convertible(r *request, c *Command) Result {
+func (s *State) convertible(r *request, c *api.Command) api.Result {
 	rows := s.entitled(r.session, c.Converts, c.Proof)
 	if len(rows) == 0 || rows[0].kind != holderClient {
-		return Result{Status: StatusNotHeld}
+		return api.Result{Status: api.StatusNotHeld}
 	}
 	// A run keeps its grant, and a cached grant needs an OpKeep first.
 	if _, runs := s.running[c.Converts]; runs || s.listenerOf(rows[0]).isCached() || len(rows) != len(c.Specs) {
-		return Result{Status: StatusInvalid}
+		return api.Result{Status: api.StatusInvalid}
 	}
 	for i := range c.Specs {
 		w := &c.Specs[i]
 		at := slices.IndexFunc(rows, func(g *grant) bool { return g.name == w.Name })
 		switch {
 		case at < 0:
-			return Result{Status: StatusInvalid, Position: uint32(i + 1)}
-		case s.lock(w.Name).kind != KindLock:
-			return Result{Status: StatusKindConflict, Position: uint32(i + 1)}
+			return api.Result{Status: api.StatusInvalid, Position: uint32(i + 1)}
+		case s.lock(w.Name).kind != api.KindLock:
+			return api.Result{Status: api.StatusKindConflict, Position: uint32(i + 1)}
 		case rows[at].mode != w.Mode && rows[at].depth() > 1: // the hold's other grants would change mode too
-			return Result{Status: StatusModeConflict, Position: uint32(i + 1)}
+			return api.Result{Status: api.StatusModeConflict, Position: uint32(i + 1)}
 		case rows[at].mode != w.Mode && s.hasGuest(w.Name): // a guest is exclusive, like its host
-			return Result{Status: StatusModeConflict, Position: uint32(i + 1)}
+			return api.Result{Status: api.StatusModeConflict, Position: uint32(i + 1)}
 		}
 	}
 	r.owner, r.converts = rows[0].owner, c.Converts
-	r.within = append([]GrantRef{rows[0].ref()}, r.within[max(0, len(r.within)-WithinMax+1):]...) // held meanwhile
-	return Result{}
+	r.within = append([]api.GrantRef{rows[0].ref()}, r.within[max(0, len(r.within)-api.WithinMax+1):]...) // held meanwhile
+	return api.Result{}
 }
 
 // converts reports whether one name can be converted now. g is the first grant of its hold.
-func (s *State) converts(l *lock, g *grant, to Mode) bool {
-	return g.mode == to || g.depth() == 1 && (to == Shared || l.holds == 1)
+func (s *State) converts(l *lock, g *grant, to api.Mode) bool {
+	return g.mode == to || g.depth() == 1 && (to == api.Shared || l.holds == 1)
 }
 
 // upgradeCycle returns the cycle that an upgrade would form with another waiting upgrade, or nil.
-func (s *State) upgradeCycle(r *request, specs []LockSpec) (links []Link) {
+func (s *State) upgradeCycle(r *request, specs []api.LockSpec) (links []api.Link) {
 	for i := range specs {
 		w := &specs[i]
 		s.walkQueue(&s.probe.outer, w.Name, func(e *queueEntry) bool {
@@ -67,9 +71,9 @@ func (s *State) upgradeCycle(r *request, specs []LockSpec) (links []Link) {
 			}
 			if o := e.waiter; o.converts != 0 && o.converts != r.converts {
 				me, other := s.party(r.holder), s.party(o.holder)
-				links = []Link{
-					{Name: w.Name, Mode: w.Mode, Waiter: me, Blocker: other, Has: Shared, Since: o.since},
-					{Name: w.Name, Mode: e.spec.Mode, Waiter: other, Blocker: me, Has: Shared, Since: s.now},
+				links = []api.Link{
+					{Name: w.Name, Mode: w.Mode, Waiter: me, Blocker: other, Has: api.Shared, Since: o.since},
+					{Name: w.Name, Mode: e.spec.Mode, Waiter: other, Blocker: me, Has: api.Shared, Since: s.now},
 				}
 			}
 			return false
@@ -82,7 +86,7 @@ func (s *State) upgradeCycle(r *request, specs []LockSpec) (links []Link) {
 }
 
 // convert gives a grant a new ID and the modes in specs.
-func (s *State) convert(r *request, specs []LockSpec) Result {
+func (s *State) convert(r *request, specs []api.LockSpec) api.Result {
 	s.lastGrant++
 	now := former{id: s.lastGrant}
 	if r.sender == r.session {
@@ -90,15 +94,15 @@ func (s *State) convert(r *request, specs []LockSpec) Result {
 	}
 	s.exchange(r.session, r.converts, func(g *grant) former {
 		f := now
-		w := specs[slices.IndexFunc(specs, func(w LockSpec) bool { return w.Name == g.name })]
+		w := specs[slices.IndexFunc(specs, func(w api.LockSpec) bool { return w.Name == g.name })]
 		f.mode, f.token = w.Mode, g.token
-		if g.mode == Shared && w.Mode == Exclusive {
+		if g.mode == api.Shared && w.Mode == api.Exclusive {
 			f.token = s.newToken(g.session) // higher than the other readers' tokens
 		}
 		return f
-	}, r.key, specs[0].Mode == Exclusive)
-	result := Result{Status: StatusOK, Grant: now.id, Count: 1}
-	if r.sender != r.session && r.session != ReservedSession {
+	}, r.key, specs[0].Mode == api.Exclusive)
+	result := api.Result{Status: api.StatusOK, Grant: now.id, Count: 1}
+	if r.sender != r.session && r.session != api.ReservedSession {
 		result.Session = r.session
 	}
 	var rest []byte
@@ -109,10 +113,10 @@ func (s *State) convert(r *request, specs []LockSpec) Result {
 		if i == 0 {
 			result.Token = g.token
 		} else {
-			rest = g.token.append(rest)
+			rest = g.token.AppendTo(rest)
 		}
 	}
-	result.Rest = Tokens(rest)
+	result.Rest = api.Tokens(rest)
 	return result
 }
 
@@ -120,7 +124,7 @@ func (s *State) convert(r *request, specs []LockSpec) Result {
 // The result is the same as endGrant's.
 func (s *State) undo(g *grant) (left uint32) {
 	if g.former == nil {
-		return s.endGrant(g, StatusAbandoned)
+		return s.endGrant(g, api.StatusAbandoned)
 	}
 	names, depth := 0, uint32(0)
 	s.exchange(g.session, g.id, func(g *grant) former {
@@ -130,7 +134,7 @@ func (s *State) undo(g *grant) (left uint32) {
 			f.mode, f.token = g.mode, g.token // the owner has since re-entered as a writer
 		}
 		return f
-	}, Nonce{}, false) // no key: the client already got the response to the original acquire
+	}, api.Nonce{}, false) // no key: the client already got the response to the original acquire
 	if names > 1 {
 		return 0
 	}
@@ -140,9 +144,9 @@ func (s *State) undo(g *grant) (left uint32) {
 // releaseConverted handles the release of a grant that no longer exists. If an upgrade replaced it,
 // the client might never have seen the response, and undoing that upgrade must not restore the
 // released grant. (A client with its own session waits for the undo instead.)
-func (s *State) releaseConverted(ss *session, c *Command) {
+func (s *State) releaseConverted(ss *session, c *api.Command) {
 	to, refusal := s.holderOf(ss, c)
-	if c.Behalf == BehalfSelf || refusal.Status != 0 {
+	if c.Behalf == api.BehalfSelf || refusal.Status != 0 {
 		return
 	}
 	l := s.lock(c.Specs[0].Name)
@@ -164,9 +168,9 @@ func (s *State) releaseConverted(ss *session, c *Command) {
 
 // exchange replaces each row of a grant with a new one for the same holder, under this idempotency
 // key. If undoable is set, the new rows remember the old ones.
-func (s *State) exchange(id SessionID, old GrantID, becomes func(*grant) former, key Nonce, undoable bool) {
+func (s *State) exchange(id api.SessionID, old api.GrantID, becomes func(*grant) former, key api.Nonce, undoable bool) {
 	rows := slices.Clone(s.namesOf(id, old))
-	first, next := rows[0], GrantRef{Session: id}
+	first, next := rows[0], api.GrantRef{Session: id}
 	s.timers.remove(first.timer)
 	s.endKey(first)
 	listens := s.removeListener(rows)
@@ -183,9 +187,14 @@ func (s *State) exchange(id SessionID, old GrantID, becomes func(*grant) former,
 			changed.former = &former{g.id, g.seq, g.mode, g.token}
 		}
 		changed.key = key
-		later.era, later.id, later.seq, later.mode, later.token, later.timer, later.terms = s.era, f.id, f.seq, f.mode,
-			f.token, timer, changed.keep()
-		s.noteGrant(ChangeEnded, g, StatusOK)
+		later.era = s.era
+		later.id = f.id
+		later.seq = f.seq
+		later.mode = f.mode
+		later.token = f.token
+		later.timer = timer
+		later.terms = changed.keep()
+		s.noteGrant(api.ChangeEnded, g, api.StatusOK)
 		s.grants.Delete(g)
 		s.grants.ReplaceOrInsert(&later)
 		s.indexGrant(&later)
@@ -195,10 +204,10 @@ func (s *State) exchange(id SessionID, old GrantID, becomes func(*grant) former,
 		if l.holds == 1 {
 			l.mode = later.mode
 		}
-		if key != (Nonce{}) {
+		if key != (api.Nonce{}) {
 			s.keys[later.idempotencyKey()] = f.id
 		}
-		s.noteGrant(ChangeGranted, &later, StatusOK)
+		s.noteGrant(api.ChangeGranted, &later, api.StatusOK)
 		s.updateReentries(l, later.holder())
 		s.wakeQueue(g.name)
 		s.wakeOwner(&later) // it might be waiting for the name in the new mode
@@ -212,7 +221,7 @@ func (s *State) exchange(id SessionID, old GrantID, becomes func(*grant) former,
 
 // moveNested moves the waits nested in a grant to its replacement. There can be a million, so it
 // stops when the search budget is spent. A deadlock might then go undetected.
-func (s *State) moveNested(from, to GrantRef) {
+func (s *State) moveNested(from, to api.GrantRef) {
 	var all []*waiter
 	s.waitsWithin(from, func(w *waiter) bool {
 		s.visitsLeft -= changeSteps * (len(w.within) + len(w.specs))
@@ -237,15 +246,15 @@ func (s *State) moveNested(from, to GrantRef) {
 // endConversions rejects the waiting conversions of a grant that has ended. They are at the head of
 // its name's queue. If a conversion with an idempotency key replaced the grant, its duplicates are
 // left to completeDuplicates.
-func (s *State) endConversions(name string, of GrantRef, by Nonce) {
+func (s *State) endConversions(name string, of api.GrantRef, by api.Nonce) {
 	var all []*waiter
 	s.walkQueue(&s.probe.outer, name, func(e *queueEntry) bool {
-		if w := e.waiter; w.converts == of.Grant && w.session == of.Session && (by == Nonce{} || w.key != by) {
+		if w := e.waiter; w.converts == of.Grant && w.session == of.Session && (by == api.Nonce{} || w.key != by) {
 			all = append(all, w)
 		}
 		return e.waiter.converts != 0
 	})
 	for _, w := range all {
-		s.refuseWaiter(w, StatusNotHeld)
+		s.refuseWaiter(w, api.StatusNotHeld)
 	}
 }

@@ -1,6 +1,10 @@
 package fsm
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/lockd-io/lockd/fsm/api"
+)
 
 // A timeline applies one command per entry, each time to a state restored from a snapshot.
 type timeline struct {
@@ -8,11 +12,11 @@ type timeline struct {
 	s *State
 }
 
-func (l *timeline) at(now Duration, c Command, want Status) {
+func (l *timeline) at(now api.Duration, c api.Command, want api.Status) {
 	l.t.Helper()
 	l.s = restored(l.t, l.s)
-	for _, o := range l.s.Apply(l.s.Applied()+1, 1, &Entry{Term: 1, Now: Instant(now), Commands: []Command{c}}) {
-		if o.Kind == OutcomeResponse && o.Result.Status != want {
+	for _, o := range l.s.Apply(l.s.Applied()+1, 1, &Entry{Term: 1, Now: api.Instant(now), Commands: []api.Command{c}}) {
+		if o.Kind == api.OutcomeResponse && o.Result.Status != want {
 			l.t.Fatalf("%v: got %v, want %v", c.Op, o.Result.Status, want)
 		}
 	}
@@ -21,14 +25,16 @@ func (l *timeline) at(now Duration, c Command, want Status) {
 	}
 }
 
-func clientOpen(n byte, ttl Duration) Command {
-	return Command{Op: OpOpen, Nonce: Nonce{Lo: uint64(n)}, Secret: Secret{n}, TTL: ttl, Identity: "client"}
+func clientOpen(n byte, ttl api.Duration) api.Command {
+	return api.Command{
+		Op: api.OpOpen, Nonce: api.Nonce{Lo: uint64(n)}, Secret: api.Secret{n}, TTL: ttl, Identity: "client",
+	}
 }
 
-func saltedAcquire(id SessionID, seq Seq, name string, wait Duration, salt uint32) Command {
-	c := Command{
-		Op: OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: 1, Wait: wait,
-		Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}},
+func saltedAcquire(id api.SessionID, seq api.Seq, name string, wait api.Duration, salt uint32) api.Command {
+	c := api.Command{
+		Op: api.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: 1, Wait: wait,
+		Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}},
 	}
 	c.Salt(salt)
 	return c
@@ -37,54 +43,56 @@ func saltedAcquire(id SessionID, seq Seq, name string, wait Duration, salt uint3
 //fault:copied-session-frees-its-locks
 func TestCopiedSessionKeepsItsLocksUntilItExpires(t *testing.T) {
 	l := timeline{t, New()}
-	l.at(0, clientOpen(1, 10*Second), StatusOK)
-	l.at(0, clientOpen(2, Hour), StatusOK)
-	l.at(0, saltedAcquire(2, 1, "awaited", 0, 0), StatusOK)
-	l.at(0, saltedAcquire(1, 1, "awaited", Forever, 0), StatusQueued)
-	l.at(0, saltedAcquire(1, 2, "held", 0, 7), StatusOK)
-	l.at(0, saltedAcquire(1, 2, "held", 0, 7), StatusOK)
-	l.at(0, saltedAcquire(1, 2, "held", 0, 8), StatusSeqReused)
+	l.at(0, clientOpen(1, 10*api.Second), api.StatusOK)
+	l.at(0, clientOpen(2, api.Hour), api.StatusOK)
+	l.at(0, saltedAcquire(2, 1, "awaited", 0, 0), api.StatusOK)
+	l.at(0, saltedAcquire(1, 1, "awaited", api.Forever, 0), api.StatusQueued)
+	l.at(0, saltedAcquire(1, 2, "held", 0, 7), api.StatusOK)
+	l.at(0, saltedAcquire(1, 2, "held", 0, 7), api.StatusOK)
+	l.at(0, saltedAcquire(1, 2, "held", 0, 8), api.StatusSeqReused)
 
-	l.at(9*Second, Command{Op: OpRenew, Session: 1, Incarnation: 1, Seq: 1}, StatusSessionGone)
-	l.at(9*Second, Command{Op: OpClose, Session: 1, Incarnation: 1, Seq: 3}, StatusSessionGone)
-	l.at(9*Second, clientOpen(1, 10*Second), StatusSessionGone)
-	l.at(9*Second, Command{Op: OpRelease, Session: 2, Incarnation: 1, Seq: 2, Grant: 1}, StatusOK)
-	l.at(9*Second, saltedAcquire(2, 3, "awaited", 0, 0), StatusOK)
-	l.at(9*Second, saltedAcquire(2, 4, "held", 0, 0), StatusBusy)
-	l.at(10*Second, saltedAcquire(2, 5, "held", 0, 0), StatusOK)
+	l.at(9*api.Second, api.Command{Op: api.OpRenew, Session: 1, Incarnation: 1, Seq: 1}, api.StatusSessionGone)
+	l.at(9*api.Second, api.Command{Op: api.OpClose, Session: 1, Incarnation: 1, Seq: 3}, api.StatusSessionGone)
+	l.at(9*api.Second, clientOpen(1, 10*api.Second), api.StatusSessionGone)
+	l.at(9*api.Second, api.Command{Op: api.OpRelease, Session: 2, Incarnation: 1, Seq: 2, Grant: 1}, api.StatusOK)
+	l.at(9*api.Second, saltedAcquire(2, 3, "awaited", 0, 0), api.StatusOK)
+	l.at(9*api.Second, saltedAcquire(2, 4, "held", 0, 0), api.StatusBusy)
+	l.at(10*api.Second, saltedAcquire(2, 5, "held", 0, 0), api.StatusOK)
 }
 
 func TestCopyDoesNotGetTheGrantOfAnEvent(t *testing.T) {
 	l := timeline{t, New()}
-	l.at(0, clientOpen(1, Hour), StatusOK)
-	l.at(0, clientOpen(2, Hour), StatusOK)
-	l.at(0, saltedAcquire(2, 1, "x", 0, 0), StatusOK)
-	l.at(0, saltedAcquire(1, 1, "x", Forever, 7), StatusQueued)
-	l.at(0, Command{Op: OpRenew, Session: 1, Incarnation: 1, Seq: 1, Mark: 2}, StatusOK)
-	l.at(0, Command{Op: OpClose, Session: 2, Incarnation: 1, Seq: 2}, StatusOK)
-	l.at(0, saltedAcquire(1, 1, "x", Forever, 8), StatusOldSeq)
+	l.at(0, clientOpen(1, api.Hour), api.StatusOK)
+	l.at(0, clientOpen(2, api.Hour), api.StatusOK)
+	l.at(0, saltedAcquire(2, 1, "x", 0, 0), api.StatusOK)
+	l.at(0, saltedAcquire(1, 1, "x", api.Forever, 7), api.StatusQueued)
+	l.at(0, api.Command{Op: api.OpRenew, Session: 1, Incarnation: 1, Seq: 1, Mark: 2}, api.StatusOK)
+	l.at(0, api.Command{Op: api.OpClose, Session: 2, Incarnation: 1, Seq: 2}, api.StatusOK)
+	l.at(0, saltedAcquire(1, 1, "x", api.Forever, 8), api.StatusOldSeq)
 }
 
 func TestSaltRevealsACopyAtTheFirstLevel(t *testing.T) {
-	l := timeline{t, NewAt(LevelFirst)}
-	l.at(0, clientOpen(1, Hour), StatusOK)
-	l.at(0, saltedAcquire(1, 1, "x", 0, 7), StatusOK)
-	l.at(0, saltedAcquire(1, 1, "x", 0, 8), StatusSeqReused)
+	l := timeline{t, NewAt(api.LevelFirst)}
+	l.at(0, clientOpen(1, api.Hour), api.StatusOK)
+	l.at(0, saltedAcquire(1, 1, "x", 0, 7), api.StatusOK)
+	l.at(0, saltedAcquire(1, 1, "x", 0, 8), api.StatusSeqReused)
 }
 
 //fault:ended-session-opens-again
 func TestEndedSessionDoesNotOpenAgain(t *testing.T) {
 	l := timeline{t, New()}
-	closed, expired, forced := clientOpen(1, Hour), clientOpen(2, Second), clientOpen(3, Hour)
-	for _, open := range []Command{closed, expired, forced} {
-		l.at(0, open, StatusOK)
+	closed := clientOpen(1, api.Hour)
+	expired := clientOpen(2, api.Second)
+	forced := clientOpen(3, api.Hour)
+	for _, open := range []api.Command{closed, expired, forced} {
+		l.at(0, open, api.StatusOK)
 	}
-	l.at(Second, Command{Op: OpForce, Session: 1, Incarnation: 1, Seq: 1, For: 3}, StatusOK)
-	l.at(Second, Command{Op: OpClose, Session: 1, Incarnation: 1, Seq: 2}, StatusOK)
-	for _, open := range []Command{closed, expired, forced} {
-		l.at(TombstoneTTL, open, StatusSessionGone)
+	l.at(api.Second, api.Command{Op: api.OpForce, Session: 1, Incarnation: 1, Seq: 1, For: 3}, api.StatusOK)
+	l.at(api.Second, api.Command{Op: api.OpClose, Session: 1, Incarnation: 1, Seq: 2}, api.StatusOK)
+	for _, open := range []api.Command{closed, expired, forced} {
+		l.at(TombstoneTTL, open, api.StatusSessionGone)
 	}
 	closed.Secret[0]++ // another client's request
-	l.at(TombstoneTTL, closed, StatusOK)
-	l.at(TombstoneTTL+Second, expired, StatusOK)
+	l.at(TombstoneTTL, closed, api.StatusOK)
+	l.at(TombstoneTTL+api.Second, expired, api.StatusOK)
 }

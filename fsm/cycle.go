@@ -1,57 +1,13 @@
 package fsm
 
 import (
-	"fmt"
 	"slices"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// A Link is one edge of a wait-for cycle: Waiter wants Name, which Blocker holds or requested
-// first. Blocker is the next link's Waiter, or keeps the lock until that wait ends.
-type Link struct {
-	Name    string
-	Mode    Mode // requested by the waiter
-	Waiter  Party
-	Blocker Party
-	Has     Mode    // held or requested by the blocker
-	Waits   bool    // the blocker is not a holder, but is ahead in the queue
-	Since   Instant // when the blocker acquired the name or started waiting
-}
-
-// A Party is the public description of a holder.
-type Party struct {
-	Session SessionID // ReservedSession if it has none
-	Label   string    // of the session
-	Owner   string
-}
-
-// String describes the link in a sentence.
-func (l Link) String() string {
-	if l.Name == "" {
-		return "blocked at a lock that you have no right to read"
-	}
-	how := map[Mode]string{Exclusive: "", Shared: " (shared)", Counted: " (permits)"}
-	if l.Waits {
-		return fmt.Sprintf("%s waits for %q%s, and %s%s is ahead of it in the queue",
-			l.Waiter, l.Name, how[l.Mode], l.Blocker, how[l.Has])
-	}
-	return fmt.Sprintf("%s waits for %q%s, held by %s%s", l.Waiter, l.Name, how[l.Mode], l.Blocker, how[l.Has])
-}
-
-// String names a party by its label and owner, or by its session.
-func (p Party) String() string {
-	switch {
-	case p.Label != "" && p.Owner != "":
-		return p.Label + " (" + p.Owner + ")"
-	case p.Label != "" || p.Owner != "":
-		return p.Label + p.Owner
-	case p.Session == ReservedSession:
-		return "a client without a session"
-	}
-	return "session " + p.Session.String()
-}
-
-func (c *content) party(h holder) Party {
-	p := Party{Session: h.session, Owner: h.shown()}
+func (c *content) party(h holder) api.Party {
+	p := api.Party{Session: h.session, Owner: h.shown()}
 	if ss, found := c.sessions.Get(&session{id: h.session}); found {
 		p.Label = ss.label
 	} else {
@@ -63,9 +19,9 @@ func (c *content) party(h holder) Party {
 // cycle returns the path from the new request back to itself. free is a search in which no holder
 // waits for that request, so every waiter in the cycle is granted, each because of an earlier one.
 // Following the grants backward therefore terminates.
-func (f *deadlockSearch) cycle(free *deadlockSearch) []Link {
-	var links []Link
-	for at := f.asked; at != nil && len(links) < linksMax; {
+func (f *deadlockSearch) cycle(free *deadlockSearch) []api.Link {
+	var links []api.Link
+	for at := f.asked; at != nil && len(links) < api.LinksMax; {
 		link, next := f.blockerOf(at, free)
 		if link.Name == "" {
 			break
@@ -80,7 +36,7 @@ func (f *deadlockSearch) cycle(free *deadlockSearch) []Link {
 }
 
 // blockerOf finds why a waiter is not granted: a name that blocks it, and the party responsible.
-func (f *deadlockSearch) blockerOf(w *waiter, free *deadlockSearch) (link Link, next *waiter) {
+func (f *deadlockSearch) blockerOf(w *waiter, free *deadlockSearch) (link api.Link, next *waiter) {
 	rank := func(o *waiter) int {
 		if o == f.asked {
 			return 0
@@ -102,7 +58,9 @@ func (f *deadlockSearch) blockerOf(w *waiter, free *deadlockSearch) (link Link, 
 		}
 		consider := func(by *waiter, o obstacle) {
 			if by != nil && rank(by) < best {
-				best, next, link = rank(by), by, o.link(&f.s.content, w, spec.Mode)
+				best = rank(by)
+				next = by
+				link = o.link(&f.s.content, w, spec.Mode)
 			}
 		}
 		considerKeeper := func(o obstacle) bool { consider(f.keeper(o, spec.Name), o); return true }
@@ -117,8 +75,8 @@ func (f *deadlockSearch) blockerOf(w *waiter, free *deadlockSearch) (link Link, 
 
 // blockersIn calls consider for each hold and waiter of a lock that might block w, with a waiter
 // that keeps it in place, or nil.
-func (f *deadlockSearch) blockersIn(l *lock, w *waiter, spec *LockSpec, consider func(*waiter, obstacle)) {
-	blocks := func(mode Mode) bool { return spec.Mode != Shared || mode != Shared }
+func (f *deadlockSearch) blockersIn(l *lock, w *waiter, spec *api.LockSpec, consider func(*waiter, obstacle)) {
+	blocks := func(mode api.Mode) bool { return spec.Mode != api.Shared || mode != api.Shared }
 	l.holders.each(nil, func(g *grant) bool {
 		f.s.visitsLeft--
 		if blocks(g.mode) && g.id != w.converts {
@@ -128,8 +86,8 @@ func (f *deadlockSearch) blockersIn(l *lock, w *waiter, spec *LockSpec, consider
 		return f.s.visitsLeft > 0
 	})
 	if w != f.asked && f.asked.converts != 0 &&
-		slices.ContainsFunc(f.asked.specs, func(o LockSpec) bool { return o.Name == spec.Name }) {
-		upgrade := &queueEntry{waiter: f.asked, spec: &LockSpec{Name: spec.Name, Mode: Exclusive}}
+		slices.ContainsFunc(f.asked.specs, func(o api.LockSpec) bool { return o.Name == spec.Name }) {
+		upgrade := &queueEntry{waiter: f.asked, spec: &api.LockSpec{Name: spec.Name, Mode: api.Exclusive}}
 		consider(f.asked, obstacle{entry: upgrade}) // it would go to the head of the queue
 	}
 	stopped := f.gateOf(w, spec.Name) != ""
@@ -153,37 +111,4 @@ func (f *deadlockSearch) blockersIn(l *lock, w *waiter, spec *LockSpec, consider
 		}
 		return true
 	})
-}
-
-// EncodeLinks returns the Result.Body of a StatusDeadlock.
-func EncodeLinks(links []Link) string {
-	x := coder[[]byte]{}
-	codeLinks(&x, &links)
-	return string(x.out)
-}
-
-// DecodeLinks returns the cycle of a StatusDeadlock, starting and ending at the rejected request.
-func DecodeLinks(body string) (links []Link, ok bool) {
-	x := coder[[]byte]{in: []byte(body), reads: true}
-	codeLinks(&x, &links)
-	return links, !x.bad && len(x.in) == 0 && len(links) > 0
-}
-
-func codeLinks(x *coder[[]byte], links *[]Link) {
-	for i := range length(x, links, linksMax) {
-		l := &(*links)[i]
-		x.text(&l.Name, NameSizeMax)
-		number(x, &l.Mode)
-		l.Waiter.code(x)
-		l.Blocker.code(x)
-		number(x, &l.Has)
-		x.flag(&l.Waits)
-		number(x, &l.Since)
-	}
-}
-
-func (p *Party) code(x *coder[[]byte]) {
-	number(x, &p.Session)
-	x.text(&p.Label, LabelSizeMax)
-	x.text(&p.Owner, ShownSizeMax)
 }

@@ -2,6 +2,8 @@ package fsm
 
 import (
 	"slices"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Deadlock detection. A request deadlocks if it waits, directly or through other waiters, for its
@@ -29,11 +31,11 @@ import (
 // session while it works under a grant. Command.Within lists such enclosing grants, which count as
 // waiting until the acquire ends.
 
-func (g *grant) ref() GrantRef { return GrantRef{Session: g.session, Grant: g.id} }
+func (g *grant) ref() api.GrantRef { return api.GrantRef{Session: g.session, Grant: g.id} }
 
 // A nestedWait indexes a waiter by one of its enclosing grants.
 type nestedWait struct {
-	GrantRef
+	api.GrantRef
 	waiter *waiter
 }
 
@@ -50,7 +52,7 @@ func nestedLess(a, b nestedWait) bool {
 
 // deadlock reports whether queuing a request would close a cycle. Without Command.Detect, it finds
 // only competing upgrades. cycle is nil if the budget ran out while tracing it.
-func (s *State) deadlock(r *request, c *Command, blocked bool) (cycle []Link, closes bool) {
+func (s *State) deadlock(r *request, c *api.Command, blocked bool) (cycle []api.Link, closes bool) {
 	if r.converts != 0 {
 		cycle = s.upgradeCycle(r, c.Specs)
 		if cycle != nil {
@@ -67,25 +69,25 @@ func (s *State) deadlock(r *request, c *Command, blocked bool) (cycle []Link, cl
 // that another holder is doing the work, which is wrong if the request is nested in a hold of the
 // same name: a job would be skipped because its own wrapper has the lock. Such a request gets the
 // same result as if it waited. Other cycles do not count, since trying is the way to avoid them.
-func (s *State) refuseTry(r *request, c *Command, blocked int) Result {
-	if c.Detect && s.level >= LevelSecond && s.encloses(r.within, c.Specs) {
+func (s *State) refuseTry(r *request, c *api.Command, blocked int) api.Result {
+	if c.Detect && s.level >= api.LevelSecond && s.encloses(r.within, c.Specs) {
 		if cycle, closes := s.closesCycle(*r, c.Specs); closes {
-			return Result{Status: StatusDeadlock, Position: uint32(blocked), Body: EncodeLinks(cycle)}
+			return api.Result{Status: api.StatusDeadlock, Position: uint32(blocked), Body: api.EncodeLinks(cycle)}
 		}
 	}
-	return Result{Status: StatusBusy, Position: uint32(blocked)}
+	return api.Result{Status: api.StatusBusy, Position: uint32(blocked)}
 }
 
 // encloses reports whether one of the grants holds one of the names, or a name below one of the
 // prefixes. It reports false if it exceeds the search budget.
-func (s *State) encloses(within []GrantRef, specs []LockSpec) bool {
+func (s *State) encloses(within []api.GrantRef, specs []api.LockSpec) bool {
 	for _, ref := range within {
 		if s.visitsLeft <= 0 {
 			break
 		}
 		for _, g := range s.namesOf(ref.Session, ref.Grant) {
 			s.visitsLeft--
-			if slices.ContainsFunc(specs, func(w LockSpec) bool { return w.Name == g.name || w.covers(g.name) }) {
+			if slices.ContainsFunc(specs, func(w api.LockSpec) bool { return w.Name == g.name || w.Covers(g.name) }) {
 				return true
 			}
 		}
@@ -95,7 +97,7 @@ func (s *State) encloses(within []GrantRef, specs []LockSpec) bool {
 
 // closesCycle reports whether queuing a request would close a cycle, and returns the cycle. It
 // reports false if the search exceeds its budget.
-func (s *State) closesCycle(r request, specs []LockSpec) (cycle []Link, closes bool) {
+func (s *State) closesCycle(r request, specs []api.LockSpec) (cycle []api.Link, closes bool) {
 	defer func() {
 		if s.visitsLeft <= 0 && !closes {
 			s.unchecked++
@@ -137,11 +139,11 @@ type searched struct {
 
 // allowSearch sets a command's budget for deadlock detection. Each identity keeps its own share
 // when one client exhausts the common budget, or other clients' requests would wait unchecked.
-func (s *State) allowSearch(c *Command) {
+func (s *State) allowSearch(c *api.Command) {
 	n := &s.searched
 	n.limit = deadlockVisitsMax - n.all
 	n.of = nil
-	if c.Op == OpAcquire && c.Detect {
+	if c.Op == api.OpAcquire && c.Detect {
 		if ss := s.session(c.Session); ss != nil {
 			n.of = ss.identity
 		}
@@ -165,13 +167,13 @@ func (s *State) Unchecked() uint64 { return s.unchecked }
 
 // mayCloseCycle is a cheap filter: it reports whether any request might wait for what r's holder
 // holds or is queued for. Usually none does.
-func (s *State) mayCloseCycle(r *request, specs []LockSpec) bool {
+func (s *State) mayCloseCycle(r *request, specs []api.LockSpec) bool {
 	may, seen := false, 0
 	s.waitsOf(&r.holder, func(*waiter) bool { may = true; return false })
 	check := func(g *grant) {
 		s.visitsLeft--
 		may = may || s.lock(g.name).waiting > 0 ||
-			slices.ContainsFunc(specs, func(w LockSpec) bool { return w.Name == g.name }) || s.mayObstruct(g.name, specs)
+			slices.ContainsFunc(specs, func(w api.LockSpec) bool { return w.Name == g.name }) || s.mayObstruct(g.name, specs)
 	}
 	for g := range from(s.grants, &grant{session: r.session}) {
 		seen++
@@ -197,7 +199,9 @@ func (s *State) mayCloseCycle(r *request, specs []LockSpec) bool {
 // waitsOf visits a holder's waits, once per name, until visit returns false.
 func (s *State) waitsOf(h *holder, visit func(*waiter) bool) {
 	p := &s.probe.waits
-	p.spec.Name, p.waiter.holder, p.waiter.turn = "", *h, 0
+	p.spec.Name = ""
+	p.waiter.holder = *h
+	p.waiter.turn = 0
 	p.entry = queueEntry{waiter: &p.waiter, spec: &p.spec}
 	s.ownerQueues.AscendGreaterOrEqual(&p.entry, func(e *queueEntry) bool {
 		return e.waiter.holder == *h && visit(e.waiter)
@@ -212,7 +216,7 @@ func (s *State) nest(w *waiter) {
 }
 
 // waitsWithin visits the waits nested in a grant, until visit returns false.
-func (s *State) waitsWithin(ref GrantRef, visit func(*waiter) bool) {
+func (s *State) waitsWithin(ref api.GrantRef, visit func(*waiter) bool) {
 	if s.nested.Len() > 0 { //mutant:equivalent >= only a shortcut
 		s.nested.AscendGreaterOrEqual(nestedWait{ref, &waiter{}}, func(n nestedWait) bool {
 			return n.GrantRef == ref && visit(n.waiter)

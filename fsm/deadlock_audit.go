@@ -1,5 +1,10 @@
 package fsm
 
+import (
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
+)
+
 // A cycle can also close long after its requests have arrived: a disconnected waiter returns, a
 // gate opens, an any-of request gets one name rather than another, a cached grant turns out to be
 // in use. Any list of such events would be incomplete. So every entry ends with an audit of the
@@ -16,10 +21,10 @@ package fsm
 // An audit is the progress of the current round. It becomes zero after a period that ends without
 // audited waiters.
 type audit struct {
-	next      WaiterID // the round continues at this turn; 0 if it is complete
-	again     bool     // the state has changed during the round, so another one follows
-	spent     int      // steps in this period
-	periodEnd Instant
+	next      api.WaiterID // the round continues at this turn; 0 if it is complete
+	again     bool         // the state has changed during the round, so another one follows
+	spent     int          // steps in this period
+	periodEnd api.Instant
 }
 
 func turnLess(a, b *waiter) bool { return a.turn < b.turn }
@@ -63,7 +68,7 @@ func (s *State) auditWaiters() {
 
 // auditFrom audits the latest waiter up to a turn. It returns the turn at which to continue, and
 // whether the graph is still valid.
-func (s *State) auditFrom(graph *waitGraph, turn WaiterID) (next WaiterID, valid bool) {
+func (s *State) auditFrom(graph *waitGraph, turn api.WaiterID) (next api.WaiterID, valid bool) {
 	var w *waiter
 	s.probe.waiter.turn = turn
 	s.audited.DescendLessOrEqual(&s.probe.waiter, func(latest *waiter) bool {
@@ -98,21 +103,21 @@ func (s *State) breakCycle(graph *waitGraph, stuck *waitNode) bool {
 	if victim == nil || !victim.detect {
 		return false
 	}
-	var links []Link
-	for n := victim; len(links) < linksMax && (n != victim || links == nil); n = n.blocker {
+	var links []api.Link
+	for n := victim; len(links) < api.LinksMax && (n != victim || links == nil); n = n.blocker {
 		links = append(links, n.obstacle.link(&s.content, n.waiter, n.specs[n.position].Mode))
 	}
-	refusal := Result{Status: StatusDeadlock, Position: uint32(victim.position + 1), Body: EncodeLinks(links)}
+	refusal := api.Result{Status: api.StatusDeadlock, Position: uint32(victim.position + 1), Body: api.EncodeLinks(links)}
 	key, copies := idempotencyKey{victim.session, victim.key}, []*waiter{victim.waiter}
 	if s.isDuplicate(key) {
 		copies = s.duplicatesOf(key)
 	}
 	for _, w := range copies {
-		s.withdraw(w, StatusDeadlock)
+		s.withdraw(w, api.StatusDeadlock)
 		s.wakeQueues(w)
 		s.endWait(w, refusal)
 	}
-	s.refuseKey(key, StatusDeadlock)
+	s.refuseKey(key, api.StatusDeadlock)
 	return true
 }
 
@@ -141,12 +146,12 @@ func (ss *session) dropCycle() {
 	}
 }
 
-func codeAudit(x *coder[[]byte], a *audit) {
-	number(x, &a.next)
-	x.flag(&a.again)
-	number(x, &a.spent)
-	number(x, &a.periodEnd)
-	x.check(a.spent >= 0 && a.periodEnd > 0)
+func codeAudit(x *codec.Coder[[]byte], a *audit) {
+	codec.Number(x, &a.next)
+	x.Flag(&a.again)
+	codec.Number(x, &a.spent)
+	codec.Number(x, &a.periodEnd)
+	x.Check(a.spent >= 0 && a.periodEnd > 0)
 }
 
 // auditedWaiters visits the waiters that have a codeAuditedWaiter record.
@@ -155,14 +160,14 @@ func (v *View) auditedWaiters(visit func(*waiter) bool) {
 }
 
 // codeAuditedWaiter codes what a waiter's record, whose format is frozen, has no room for.
-func codeAuditedWaiter(x *coder[[]byte], w *waiter) {
-	number(x, &w.sender)
-	number(x, &w.seq)
+func codeAuditedWaiter(x *codec.Coder[[]byte], w *waiter) {
+	codec.Number(x, &w.sender)
+	codec.Number(x, &w.seq)
 }
 
 func (s *State) loadAuditedWaiter(record *waiter) bool {
 	w := s.waiter(record.sender, record.seq)
-	if w == nil || w.isEtcdKey() || w.turn == 0 || s.level < LevelSecond {
+	if w == nil || w.isEtcdKey() || w.turn == 0 || s.level < api.LevelSecond {
 		return false
 	}
 	w.detect = true

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -24,8 +25,8 @@ func TestDeclaredDeadlocksEnd(t *testing.T) {
 		for range 30 {
 			late += p.audit(seed, p.disturb()...)
 		}
-		for id := range SessionID(lockerSessions) {
-			late += p.audit(seed, p.numbered(id+1, Command{Op: OpRelease}))
+		for id := range api.SessionID(lockerSessions) {
+			late += p.audit(seed, p.numbered(id+1, api.Command{Op: api.OpRelease}))
 		}
 		for p.releaseAny(p.s) {
 			late += p.audit(seed)
@@ -47,26 +48,26 @@ func printed(s *State) string {
 }
 
 // disturb releases a grant, or returns the commands of a disconnect or a declared acquire.
-func (p *lockers) disturb() []Command {
+func (p *lockers) disturb() []api.Command {
 	switch p.r.IntN(6) {
 	case 0:
 		p.releaseAny(p.s)
 		return nil
 	case 1:
-		attach := p.numbered(SessionID(1+p.r.IntN(lockerSessions)), Command{Op: OpAttach, Secret: Secret{1}})
+		attach := p.numbered(api.SessionID(1+p.r.IntN(lockerSessions)), api.Command{Op: api.OpAttach, Secret: api.Secret{1}})
 		attach.Nonce.Lo = uint64(attach.Seq)
-		return []Command{attach, {Op: OpDisconnect, Nonce: attach.Nonce, For: attach.Session, Proof: attach.Nonce.Lo}}
+		return []api.Command{attach, {Op: api.OpDisconnect, Nonce: attach.Nonce, For: attach.Session, Proof: attach.Nonce.Lo}}
 	}
 	c := p.acquire()
 	c.Detect = true
-	return []Command{c}
+	return []api.Command{c}
 }
 
 // releaseAny ends a random grant that no wait keeps held, and reports whether there was one.
 func (p *lockers) releaseAny(s *State) bool {
-	all := slices.DeleteFunc((&lockers{s: s}).grants(), func(g *grant) bool { return keeps(s, g, Command{}, false) })
+	all := slices.DeleteFunc((&lockers{s: s}).grants(), func(g *grant) bool { return keeps(s, g, api.Command{}, false) })
 	if len(all) > 0 {
-		s.endGrant(all[p.r.IntN(len(all))], StatusOK)
+		s.endGrant(all[p.r.IntN(len(all))], api.StatusOK)
 		s.handOver()
 	}
 	return len(all) > 0
@@ -74,18 +75,18 @@ func (p *lockers) releaseAny(s *State) bool {
 
 // audit applies an entry, and returns 1 if that rejects a waiter. In a copy of the state whose
 // audit is paused, that waiter must be stuck.
-func (p *lockers) audit(seed uint64, all ...Command) int {
-	e, twin := &Entry{Term: 1, Now: p.s.now.Add(Second), Commands: all}, restored(p.t, p.s)
+func (p *lockers) audit(seed uint64, all ...api.Command) int {
+	e, twin := &Entry{Term: 1, Now: p.s.now.Add(api.Second), Commands: all}, restored(p.t, p.s)
 	for _, o := range p.s.Apply(p.s.applied+1, 1, e) {
-		if o.Kind != OutcomeGranted || o.Result.Status != StatusDeadlock || o.Result.Index != p.s.applied {
+		if o.Kind != api.OutcomeGranted || o.Result.Status != api.StatusDeadlock || o.Result.Index != p.s.applied {
 			continue
 		}
-		twin.audit = audit{spent: auditSteps, periodEnd: instantMax}
+		twin.audit = audit{spent: auditSteps, periodEnd: api.InstantMax}
 		twin.Apply(twin.applied+1, 1, e)
 		before := printed(twin)
 		for p.releaseAny(twin) {
 		}
-		if links, ok := DecodeLinks(o.Result.Body); !ok || twin.waiter(o.Key.Session, o.Key.Seq) == nil {
+		if links, ok := api.DecodeLinks(o.Result.Body); !ok || twin.waiter(o.Key.Session, o.Key.Seq) == nil {
 			p.t.Fatalf("program %d: %+v is rejected for %v, and would be granted\n%s", seed, o.Key, links, before)
 		}
 		return 1
@@ -113,13 +114,13 @@ func newScript(t *testing.T) *script {
 func (s *script) run(lines ...string) {
 	for _, line := range lines {
 		s.seq++
-		e := Entry{Term: 1, Now: s.now.Add(Second)}
+		e := Entry{Term: 1, Now: s.now.Add(api.Second)}
 		if line != "" {
 			line = strings.Replace(line, "#", fmt.Sprint("#", s.seq), 1)
-			e.Now, e.Commands = s.now, []Command{parseCommand(s.t, line)}
+			e.Now, e.Commands = s.now, []api.Command{parseCommand(s.t, line)}
 		}
 		for _, o := range s.Apply(s.applied+1, 1, &e) {
-			if links, ok := DecodeLinks(o.Result.Body); ok && o.Kind == OutcomeGranted {
+			if links, ok := api.DecodeLinks(o.Result.Body); ok && o.Kind == api.OutcomeGranted {
 				s.cycles = append(s.cycles, links[0].Name+">"+links[len(links)-1].Name)
 			}
 		}
@@ -199,10 +200,10 @@ func TestUncheckedCycleIsBroken(t *testing.T) {
 			}
 			s.run("s1# acquire " + row.wanted + declared)
 			wantPrinted(t, "1", s.Unchecked())
-			for at, _ := s.NextDeadline(); at <= s.now.Add(Second); at, _ = s.NextDeadline() {
+			for at, _ := s.NextDeadline(); at <= s.now.Add(api.Second); at, _ = s.NextDeadline() {
 				s.run("")
 			}
-			wantPrinted(t, "[p/x>mine] true", s.cycles, s.now < Instant(60*Second))
+			wantPrinted(t, "[p/x>mine] true", s.cycles, s.now < api.Instant(60*api.Second))
 		})
 	}
 }
@@ -279,7 +280,7 @@ func TestTryForAUsedPrefixFailsImmediately(t *testing.T) {
 // A client that closes cycles as fast as the audit breaks them must not keep it from earlier ones.
 func TestAuditReachesEarlierCycles(t *testing.T) {
 	s := newScript(t)
-	s.audit.periodEnd = instantMax
+	s.audit.periodEnd = api.InstantMax
 	for i := range 5 {
 		s.audit.spent = auditSteps
 		s.run(fmt.Sprintf("s1# acquire x%d owner=a%[1]d", i))

@@ -3,6 +3,8 @@ package fsm
 import (
 	"fmt"
 	"testing"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Every client waits for an entry, so all of its requests share one deadlock search budget. The
@@ -10,10 +12,10 @@ import (
 func TestSearchBudgetIsPerEntry(t *testing.T) {
 	p := newLockers(t, 0)
 	const waiting = 200
-	acquire := func(id SessionID, owner, name string) Command {
-		return p.numbered(id, Command{
-			Op: OpAcquire, Owner: owner, Wait: Forever, Detect: true,
-			Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}},
+	acquire := func(id api.SessionID, owner, name string) api.Command {
+		return p.numbered(id, api.Command{
+			Op: api.OpAcquire, Owner: owner, Wait: api.Forever, Detect: true,
+			Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}},
 		})
 	}
 	apply(p.s, acquire(1, "o", "a"))
@@ -28,7 +30,7 @@ func TestSearchBudgetIsPerEntry(t *testing.T) {
 	}
 	found := 0
 	for _, o := range p.s.Apply(p.s.Applied()+1, 1, &e) {
-		if o.Result.Status == StatusDeadlock {
+		if o.Result.Status == api.StatusDeadlock {
 			found++
 		}
 	}
@@ -43,19 +45,19 @@ func TestDeadlockIsReportedWithoutItsCycle(t *testing.T) {
 	told := 0
 	for readers := 2000; readers < 5000; readers += 100 {
 		p := newLockers(t, 0)
-		acquire := func(id SessionID, owner, name string, mode Mode) Status {
-			c := Command{
-				Op: OpAcquire, Owner: owner, Wait: Forever, Detect: true,
-				Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: mode}},
+		acquire := func(id api.SessionID, owner, name string, mode api.Mode) api.Status {
+			c := api.Command{
+				Op: api.OpAcquire, Owner: owner, Wait: api.Forever, Detect: true,
+				Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: mode}},
 			}
 			return apply(p.s, p.numbered(id, c)).Status
 		}
-		acquire(1, "me", "mine", Exclusive)
+		acquire(1, "me", "mine", api.Exclusive)
 		for i := range readers {
-			acquire(2, fmt.Sprintf("%04d", i), "book", Shared)
+			acquire(2, fmt.Sprintf("%04d", i), "book", api.Shared)
 		}
-		acquire(2, fmt.Sprintf("%04d", readers-1), "mine", Exclusive)
-		if acquire(1, "me", "book", Exclusive) == StatusDeadlock {
+		acquire(2, fmt.Sprintf("%04d", readers-1), "mine", api.Exclusive)
+		if acquire(1, "me", "book", api.Exclusive) == api.StatusDeadlock {
 			told++
 		} else if p.s.Unchecked() == 0 {
 			t.Fatalf("with %d readers, no deadlock is reported or counted", readers)
@@ -70,15 +72,17 @@ func TestDeadlockIsReportedWithoutItsCycle(t *testing.T) {
 // of names.
 func TestSearchBudgetCountsEnclosingNames(t *testing.T) {
 	p := newLockers(t, 0)
-	c := Command{Op: OpAcquire, Owner: "o"}
-	for i := range SpecsMax {
-		c.Specs = append(c.Specs, LockSpec{Name: fmt.Sprint(i), Kind: KindLock, Mode: Exclusive})
+	c := api.Command{Op: api.OpAcquire, Owner: "o"}
+	for i := range api.SpecsMax {
+		c.Specs = append(c.Specs, api.LockSpec{Name: fmt.Sprint(i), Kind: api.KindLock, Mode: api.Exclusive})
 	}
 	outer := apply(p.s, p.numbered(1, c))
-	c.Specs, c.Wait, c.Detect = []LockSpec{{Name: "a", Kind: KindLock, Mode: Exclusive}}, Forever, true
+	c.Specs = []api.LockSpec{{Name: "a", Kind: api.KindLock, Mode: api.Exclusive}}
+	c.Wait = api.Forever
+	c.Detect = true
 	apply(p.s, p.numbered(2, c))
-	c.Within = []GrantRef{{Session: 1, Grant: outer.Grant, Proof: Secret{1}.Proof()}}
-	if r := apply(p.s, p.numbered(3, c)); r.Status != StatusQueued || p.s.visitsLeft > deadlockVisitsMax-SpecsMax {
+	c.Within = []api.GrantRef{{Session: 1, Grant: outer.Grant, Proof: api.Secret{1}.Proof()}}
+	if r := apply(p.s, p.numbered(3, c)); r.Status != api.StatusQueued || p.s.visitsLeft > deadlockVisitsMax-api.SpecsMax {
 		t.Errorf("%v, and %d were looked at", r.Status, deadlockVisitsMax-p.s.visitsLeft)
 	}
 }
@@ -89,23 +93,23 @@ func TestNestedWaitsHaveALimit(t *testing.T) {
 	t.Parallel()
 	p := newLockers(t, 0)
 	owners := 0
-	acquire := func(id SessionID, within []GrantRef) {
+	acquire := func(id api.SessionID, within []api.GrantRef) {
 		owners++
-		c := Command{
-			Op: OpAcquire, Owner: fmt.Sprint(owners), Wait: Forever, Within: within,
-			Specs: []LockSpec{{Name: "a", Kind: KindLock, Mode: Exclusive}},
+		c := api.Command{
+			Op: api.OpAcquire, Owner: fmt.Sprint(owners), Wait: api.Forever, Within: within,
+			Specs: []api.LockSpec{{Name: "a", Kind: api.KindLock, Mode: api.Exclusive}},
 		}
 		apply(p.s, p.numbered(id, c))
 	}
 	acquire(1, nil)
-	within := make([]GrantRef, WithinMax)
+	within := make([]api.GrantRef, api.WithinMax)
 	for i := range within {
-		within[i] = GrantRef{Session: 1, Grant: GrantID(i), Proof: Secret{1}.Proof()}
+		within[i] = api.GrantRef{Session: 1, Grant: api.GrantID(i), Proof: api.Secret{1}.Proof()}
 	}
-	for range WaitersMax/WithinMax + 1 {
+	for range WaitersMax/api.WithinMax + 1 {
 		acquire(2, within)
 	}
-	if n := p.s.nested.Len(); n > WaitersMax || p.s.parked.Len() <= WaitersMax/WithinMax {
+	if n := p.s.nested.Len(); n > WaitersMax || p.s.parked.Len() <= WaitersMax/api.WithinMax {
 		t.Errorf("%d waits are %d times within a grant", p.s.parked.Len(), n)
 	}
 	restored(t, p.s)

@@ -1,6 +1,10 @@
 package fsm
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/lockd-io/lockd/fsm/api"
+)
 
 // A prefix lock makes a waiter depend on other names than its own: on the prefixes above it while
 // it is stopped at a gate and, if it wants a prefix, on the names below. The search counts only
@@ -15,14 +19,14 @@ type obstacle struct {
 
 // mayObstruct reports whether a hold of a name can be an obstacle to any request, including a new
 // one for specs.
-func (s *State) mayObstruct(name string, specs []LockSpec) bool {
-	if slices.ContainsFunc(specs, func(w LockSpec) bool { return w.covers(name) }) {
+func (s *State) mayObstruct(name string, specs []api.LockSpec) bool {
+	if slices.ContainsFunc(specs, func(w api.LockSpec) bool { return w.Covers(name) }) {
 		return true
 	}
 	if s.prefixes == 0 {
 		return false
 	}
-	for prefix := range prefixesOf(name) {
+	for prefix := range api.Prefixes(name) {
 		if s.prefixLock(prefix) != nil {
 			return true
 		}
@@ -49,7 +53,7 @@ func (f *deadlockSearch) obstaclesAbove(w *waiter, name string, visit func(obsta
 	first := f.gateOf(w, name)
 	for gate := first; gate != ""; gate = f.gate(func() string { return f.s.nextGate(&w.request, name, gate) }) {
 		l := f.s.lock(gate)
-		if l == nil || l.kind != KindPrefix {
+		if l == nil || l.kind != api.KindPrefix {
 			continue
 		}
 		precedes := func(o *waiter) bool {
@@ -65,18 +69,18 @@ func (f *deadlockSearch) obstaclesAbove(w *waiter, name string, visit func(obsta
 }
 
 // obstaclesBelow is like obstaclesAbove for the names below a prefix. Other kinds have none.
-func (f *deadlockSearch) obstaclesBelow(w *waiter, spec *LockSpec, visit func(obstacle) bool) (all bool) {
-	if spec.Kind != KindPrefix {
+func (f *deadlockSearch) obstaclesBelow(w *waiter, spec *api.LockSpec, visit func(obstacle) bool) (all bool) {
+	if spec.Kind != api.KindPrefix {
 		return true
 	}
 	own := f.gateOf(w, spec.Name)
 	for l := range f.s.locks.from(spec.Name + "\x00") {
-		if !spec.covers(l.name) {
+		if !spec.Covers(l.name) {
 			break
 		}
 		precedes := func(o *waiter) bool {
 			at := f.gateOf(o, l.name)
-			return at == "" || IsBelow(at, spec.Name) || o.before(&w.request) && (at == spec.Name || at == own)
+			return at == "" || api.IsBelow(at, spec.Name) || o.before(&w.request) && (at == spec.Name || at == own)
 		}
 		if !f.obstaclesOf(l, precedes, visit) {
 			return false
@@ -126,13 +130,20 @@ func (f *deadlockSearch) endsFor(name string) func(obstacle) bool {
 }
 
 // link describes how an obstacle blocks a waiter.
-func (o obstacle) link(c *content, w *waiter, mode Mode) Link {
-	l := Link{Mode: mode, Waiter: c.party(w.holder)}
+func (o obstacle) link(c *content, w *waiter, mode api.Mode) api.Link {
+	l := api.Link{Mode: mode, Waiter: c.party(w.holder)}
 	if g := o.hold; g != nil {
-		l.Name, l.Blocker, l.Has, l.Since = g.name, c.party(g.holder()), g.mode, g.since
+		l.Name = g.name
+		l.Blocker = c.party(g.holder())
+		l.Has = g.mode
+		l.Since = g.since
 		return l
 	}
 	spec, ahead := o.entry.spec, o.entry.waiter
-	l.Name, l.Blocker, l.Has, l.Since, l.Waits = spec.Name, c.party(ahead.holder), spec.Mode, ahead.since, true
+	l.Name = spec.Name
+	l.Blocker = c.party(ahead.holder)
+	l.Has = spec.Mode
+	l.Since = ahead.since
+	l.Waits = true
 	return l
 }

@@ -3,6 +3,8 @@ package fsm
 import (
 	"math/bits"
 	"slices"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A deadlockSearch determines which waiters are granted if every holder that is not waiting
@@ -110,23 +112,23 @@ func (f *deadlockSearch) admit(w *waiter, p *waiterState, name int) {
 type kept struct {
 	exclusive, shared bool
 	permits           uint64
-	limit             Permits // the lowest limit of a semaphore's holders; 0 if none
+	limit             api.Permits // the lowest limit of a semaphore's holders; 0 if none
 }
 
-func (k *kept) add(mode Mode, permits, limit Permits) {
-	k.exclusive = k.exclusive || mode == Exclusive
-	k.shared = k.shared || mode == Shared
+func (k *kept) add(mode api.Mode, permits, limit api.Permits) {
+	k.exclusive = k.exclusive || mode == api.Exclusive
+	k.shared = k.shared || mode == api.Shared
 	k.permits += uint64(permits)
 	if limit > 0 && (k.limit == 0 || limit < k.limit) {
 		k.limit = limit
 	}
 }
 
-func (k *kept) admits(w *LockSpec) bool {
-	if w.Kind == KindSemaphore {
+func (k *kept) admits(w *api.LockSpec) bool {
+	if w.Kind == api.KindSemaphore {
 		return k.permits == 0 || k.permits+uint64(w.Permits) <= uint64(min(k.limit, w.Limit))
 	}
-	return !k.exclusive && (!k.shared || w.Mode == Shared)
+	return !k.exclusive && (!k.shared || w.Mode == api.Shared)
 }
 
 // scanQueue simulates a name's queue. Waiters that are stopped at a gate block no others, so they
@@ -172,13 +174,13 @@ func (f *deadlockSearch) walk(name string) {
 
 // passAsked is pass for the new request, which is not in any queue yet.
 func (f *deadlockSearch) passAsked(name string, k *kept) (open bool) {
-	i := slices.IndexFunc(f.asked.specs, func(w LockSpec) bool { return w.Name == name })
+	i := slices.IndexFunc(f.asked.specs, func(w api.LockSpec) bool { return w.Name == name })
 	return i < 0 || f.s.visitsLeft > 0 && f.pass(f.asked, &f.asked.specs[i], k)
 }
 
 // converted returns the grant that the head of a name's queue converts, or 0, and the target mode.
-func (f *deadlockSearch) converted(name string) (id GrantID, to Mode) {
-	i := slices.IndexFunc(f.asked.specs, func(w LockSpec) bool { return w.Name == name })
+func (f *deadlockSearch) converted(name string) (id api.GrantID, to api.Mode) {
+	i := slices.IndexFunc(f.asked.specs, func(w api.LockSpec) bool { return w.Name == name })
 	if f.asked.converts != 0 && i >= 0 {
 		return f.asked.converts, f.asked.specs[i].Mode
 	}
@@ -193,7 +195,7 @@ func (f *deadlockSearch) converted(name string) (id GrantID, to Mode) {
 }
 
 // pass simulates one waiter, and reports whether the waiters behind it get their turn.
-func (f *deadlockSearch) pass(w *waiter, spec *LockSpec, k *kept) bool {
+func (f *deadlockSearch) pass(w *waiter, spec *api.LockSpec, k *kept) bool {
 	if f.s.isTransient(w) {
 		return true
 	}
@@ -202,7 +204,7 @@ func (f *deadlockSearch) pass(w *waiter, spec *LockSpec, k *kept) bool {
 		return true
 	}
 	p := f.state(w)
-	i := slices.IndexFunc(w.specs, func(o LockSpec) bool { return o.Name == spec.Name })
+	i := slices.IndexFunc(w.specs, func(o api.LockSpec) bool { return o.Name == spec.Name })
 	if p.enters&(1<<i) != 0 {
 		return true // the existing hold determines whether others are blocked
 	}
@@ -241,7 +243,7 @@ func (f *deadlockSearch) isOnlyWait(w *waiter) bool {
 }
 
 // reenter admits the holder's other requests for a lock that it will hold.
-func (f *deadlockSearch) reenter(w *waiter, has *LockSpec) {
+func (f *deadlockSearch) reenter(w *waiter, has *api.LockSpec) {
 	enter := func(other *waiter) {
 		for i := range other.specs {
 			if o := &other.specs[i]; other != w && o.Name == has.Name && o.Mode == has.Mode {
@@ -251,7 +253,7 @@ func (f *deadlockSearch) reenter(w *waiter, has *LockSpec) {
 			}
 		}
 	}
-	if has.Kind == KindSemaphore {
+	if has.Kind == api.KindSemaphore {
 		return
 	}
 	f.s.waitsOf(&w.holder, func(other *waiter) bool {
@@ -299,7 +301,7 @@ func (f *deadlockSearch) waitsFor(h *holder, name string) (blocked *waiter) {
 }
 
 // waitsForNested returns a blocked waiter that is nested in a grant and so keeps it held, or nil.
-func (f *deadlockSearch) waitsForNested(ref GrantRef, name string) (blocked *waiter) {
+func (f *deadlockSearch) waitsForNested(ref api.GrantRef, name string) (blocked *waiter) {
 	if slices.Contains(f.asked.within, ref) && f.isBlocked(f.asked, name) {
 		return f.asked
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
@@ -19,7 +20,7 @@ type lockers struct {
 	t   *testing.T
 	r   *rand.Rand
 	s   *State
-	seq Seq
+	seq api.Seq
 	log []string
 	// choosy: requests need only some of their names.
 	choosy bool
@@ -32,42 +33,47 @@ const lockerSessions = 4
 func newLockers(t *testing.T, seed uint64) *lockers {
 	p := &lockers{t: t, r: rand.New(rand.NewPCG(seed, 1)), s: New()}
 	for i := range lockerSessions {
-		apply(p.s, Command{Op: OpOpen, Nonce: Nonce{Lo: uint64(i) + 1}, Secret: Secret{1}, TTL: Hour})
+		apply(p.s, api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: uint64(i) + 1}, Secret: api.Secret{1}, TTL: api.Hour})
 	}
 	return p
 }
 
 // apply applies a command alone, and returns its response.
-func apply(s *State, c Command) Result {
-	return s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []Command{c}})[0].Result
+func apply(s *State, c api.Command) api.Result {
+	return s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []api.Command{c}})[0].Result
 }
 
-func (p *lockers) numbered(id SessionID, c Command) Command {
+func (p *lockers) numbered(id api.SessionID, c api.Command) api.Command {
 	p.seq++
-	c.Session, c.Incarnation, c.Seq, c.Mark = id, 1, p.seq, p.seq
+	c.Session = id
+	c.Incarnation = 1
+	c.Seq = p.seq
+	c.Mark = p.seq
 	return c
 }
 
 // acquire is a request of any kind.
-func (p *lockers) acquire() Command {
-	c := Command{Op: OpAcquire, Owner: string(rune('o' + p.r.IntN(2))), Wait: Forever, Detect: p.r.IntN(8) > 0}
+func (p *lockers) acquire() api.Command {
+	c := api.Command{Op: api.OpAcquire, Owner: string(rune('o' + p.r.IntN(2))), Wait: api.Forever, Detect: p.r.IntN(8) > 0}
 	if p.r.IntN(3) == 0 {
-		c.Wait = Hour
+		c.Wait = api.Hour
 	}
 	names := p.r.Perm(3 + p.r.IntN(4))[:1+p.r.IntN(8)/3]
 	for _, n := range names {
-		w := LockSpec{Name: string(rune('a' + n)), Kind: KindLock, Mode: Exclusive + Mode(p.r.IntN(2))}
+		w := api.LockSpec{Name: string(rune('a' + n)), Kind: api.KindLock, Mode: api.Exclusive + api.Mode(p.r.IntN(2))}
 		if n == 3 || n == 5 {
-			w.Kind, w.Mode, w.Limit = KindSemaphore, Counted, Permits(n-p.r.IntN(2))
-			w.Permits = 1 + Permits(p.r.IntN(int(w.Limit)))
+			w.Kind = api.KindSemaphore
+			w.Mode = api.Counted
+			w.Limit = api.Permits(n - p.r.IntN(2))
+			w.Permits = 1 + api.Permits(p.r.IntN(int(w.Limit)))
 		}
 		if p.nesting {
 			w.Name = []string{"a/", "a/x", "b", "a/p", "a/b/", "a/b/p"}[n]
-			if ValidPrefix(w.Name) {
-				w.Kind, w.Mode = KindPrefix, Exclusive
+			if api.ValidPrefix(w.Name) {
+				w.Kind, w.Mode = api.KindPrefix, api.Exclusive
 			}
 		}
-		if !slices.ContainsFunc(c.Specs, func(o LockSpec) bool { return o.covers(w.Name) || w.covers(o.Name) }) {
+		if !slices.ContainsFunc(c.Specs, func(o api.LockSpec) bool { return o.Covers(w.Name) || w.Covers(o.Name) }) {
 			c.Specs = append(c.Specs, w)
 		}
 	}
@@ -77,21 +83,23 @@ func (p *lockers) acquire() Command {
 	for all := p.grants(); len(all) > 0 && p.r.IntN(4) == 0; {
 		g := all[p.r.IntN(len(all))]
 		ref := g.ref()
-		ref.Proof = Secret{1}.Proof()
+		ref.Proof = api.Secret{1}.Proof()
 		c.Within = append(c.Within, ref)
 	}
 	if all := p.grants(); len(all) > 0 && p.r.IntN(5) == 0 {
-		if g := all[p.r.IntN(len(all))]; g.session != ReservedSession && p.convert(&c, g) {
+		if g := all[p.r.IntN(len(all))]; g.session != api.ReservedSession && p.convert(&c, g) {
 			return p.numbered(g.session, c)
 		}
 		return p.acquire()
 	}
-	from, to := SessionID(1+p.r.IntN(lockerSessions)), SessionID(p.r.IntN(3*lockerSessions))
+	from, to := api.SessionID(1+p.r.IntN(lockerSessions)), api.SessionID(p.r.IntN(3*lockerSessions))
 	switch {
-	case to == ReservedSession:
-		c.Behalf, c.MaxHold = BehalfNobody, Hour
+	case to == api.ReservedSession:
+		c.Behalf, c.MaxHold = api.BehalfNobody, api.Hour
 	case to <= lockerSessions && to != from:
-		c.Behalf, c.For, c.Secret = BehalfAnother, to, Secret{1}
+		c.Behalf = api.BehalfAnother
+		c.For = to
+		c.Secret = api.Secret{1}
 	}
 	c = p.numbered(from, c)
 	by, converts := holderOf(&c), false
@@ -104,23 +112,27 @@ func (p *lockers) acquire() Command {
 
 // convert makes c an upgrade or a downgrade of a grant, if it only has locks. An owner does nothing
 // else meanwhile.
-func (p *lockers) convert(c *Command, g *grant) bool {
-	c.Converts, c.Need, c.Specs, c.Owner, c.Detect = g.id, 0, nil, g.owner, true // a second upgrade is always rejected
-	mode := Exclusive + Mode(p.r.IntN(4)/3)
+func (p *lockers) convert(c *api.Command, g *grant) bool {
+	c.Converts = g.id
+	c.Need = 0
+	c.Specs = nil
+	c.Owner = g.owner
+	c.Detect = true // a second upgrade is always rejected
+	mode := api.Exclusive + api.Mode(p.r.IntN(4)/3)
 	by := g.holder()
 	p.s.waitsOf(&by, func(*waiter) bool { c.Converts = 0; return false })
 	for _, row := range p.s.namesOf(g.session, g.id) {
-		if p.s.lock(row.name).kind != KindLock {
+		if p.s.lock(row.name).kind != api.KindLock {
 			c.Converts = 0
 		}
-		c.Specs = append(c.Specs, LockSpec{Name: row.name, Kind: KindLock, Mode: mode})
+		c.Specs = append(c.Specs, api.LockSpec{Name: row.name, Kind: api.KindLock, Mode: mode})
 	}
 	return c.Converts != 0
 }
 
 // holderOf returns the holder of c's grant.
-func holderOf(c *Command) holder {
-	if c.Behalf != BehalfSelf {
+func holderOf(c *api.Command) holder {
+	if c.Behalf != api.BehalfSelf {
 		return holder{session: c.For, owner: c.Owner}
 	}
 	return holder{session: c.Session, owner: c.Owner}
@@ -134,13 +146,13 @@ func (p *lockers) grants() (all []*grant) {
 // ends makes every holder that is not waiting release its grants, in random order, until nothing
 // changes. It reports whether request c is granted. If free is set, c's own wait keeps nothing
 // held.
-func (p *lockers) ends(c Command, free bool) bool {
+func (p *lockers) ends(c api.Command, free bool) bool {
 	s := restored(p.t, p.s)
 	s.audited.Clear(false) // no other request may fail either
 	c.Detect = false
 	switch apply(s, c).Status {
-	case StatusQueued:
-	case StatusDeadlock: // two upgrades
+	case api.StatusQueued:
+	case api.StatusDeadlock: // two upgrades
 		return free
 	default:
 		return true
@@ -158,11 +170,11 @@ func (p *lockers) ends(c Command, free bool) bool {
 		}
 		g := can[p.r.IntN(len(can))]
 		plain := g.id == c.Converts
-		s.endGrant(g, StatusOK)
+		s.endGrant(g, api.StatusOK)
 		s.handOver()
 		if plain { // it is free to release that, too
 			c.Converts, c.Seq = 0, c.Seq+1
-			if apply(s, c).Status != StatusQueued {
+			if apply(s, c).Status != api.StatusQueued {
 				return true
 			}
 		}
@@ -173,17 +185,17 @@ func (p *lockers) ends(c Command, free bool) bool {
 // dependsOnOrder reports whether the order of releases can decide if a request is granted once its
 // owner releases everything: the owner would re-enter a lock if it still held it. Such a request
 // waits for its own owner in any case.
-func (p *lockers) dependsOnOrder(c *Command) bool {
+func (p *lockers) dependsOnOrder(c *api.Command) bool {
 	by := holderOf(c)
 	waits := false
 	p.s.waitsOf(&by, func(*waiter) bool { waits = true; return false })
 	return waits || slices.ContainsFunc(p.grants(), func(g *grant) bool {
-		return g.holder() == by && slices.ContainsFunc(c.Specs, func(w LockSpec) bool { return w.Name == g.name })
+		return g.holder() == by && slices.ContainsFunc(c.Specs, func(w api.LockSpec) bool { return w.Name == g.name })
 	})
 }
 
 // keeps reports whether a wait keeps a grant held.
-func keeps(s *State, g *grant, c Command, free bool) (kept bool) {
+func keeps(s *State, g *grant, c api.Command, free bool) (kept bool) {
 	s.parked.Ascend(func(w *waiter) bool {
 		asked := w.sender == c.Session && w.seq == c.Seq
 		if !asked || !free {
@@ -206,30 +218,31 @@ func TestDeadlocksAreFound(t *testing.T) {
 			if all := p.grants(); len(all) > 0 && p.r.IntN(4) == 0 {
 				g := all[p.r.IntN(len(all))]
 				p.log = append(p.log, fmt.Sprintf("s%d releases g%d", g.session, g.id))
-				p.s.endGrant(g, StatusOK)
+				p.s.endGrant(g, api.StatusOK)
 				p.s.handOver()
 				continue
 			}
 			if all := p.s.waitersOf(1); len(all) > 0 && p.r.IntN(8) == 0 {
 				p.log = append(p.log, fmt.Sprintf("s1#%d gives up", all[0].seq))
-				apply(p.s, p.numbered(1, Command{Op: OpAbandon, Target: all[0].seq}))
+				apply(p.s, p.numbered(1, api.Command{Op: api.OpAbandon, Target: all[0].seq}))
 			}
 			c := p.acquire()
 			p.log = append(p.log, fmt.Sprintf("#%d of %v wants %v within %v", c.Seq, holderOf(&c), c.Specs, c.Within))
 			deadlock := c.Detect && !p.ends(c, false)
 			deadlock = deadlock &&
-				(p.ends(c, true) || p.dependsOnOrder(&c) && apply(restored(t, p.s), c).Status == StatusDeadlock)
+				(p.ends(c, true) || p.dependsOnOrder(&c) && apply(restored(t, p.s), c).Status == api.StatusDeadlock)
 			r := apply(p.s, c)
-			if (r.Status == StatusDeadlock) != deadlock {
+			if (r.Status == api.StatusDeadlock) != deadlock {
 				t.Fatalf("program %d: %v, and it is %v that it is a deadlock:\n%s",
 					seed, r.Status, deadlock, strings.Join(p.log, "\n"))
 			}
 			switch r.Status {
-			case StatusDeadlock:
+			case api.StatusDeadlock:
 				found++
 				checkLinks(t, &c, r.Body)
-			case StatusQueued:
+			case api.StatusQueued:
 				waited++
+			default:
 			}
 			require.NoError(t, p.s.Check())
 		}
@@ -250,7 +263,7 @@ func TestNoFalseDeadlocksWithNeed(t *testing.T) {
 		p.choosy = true
 		for range 25 {
 			if all := p.grants(); len(all) > 0 && p.r.IntN(4) == 0 {
-				p.s.endGrant(all[p.r.IntN(len(all))], StatusOK)
+				p.s.endGrant(all[p.r.IntN(len(all))], api.StatusOK)
 				p.s.handOver()
 			}
 			c := p.acquire()
@@ -258,7 +271,7 @@ func TestNoFalseDeadlocksWithNeed(t *testing.T) {
 			for range 3 { // in one order of releases or another
 				goesOn = goesOn || p.ends(c, false)
 			}
-			if r := apply(p.s, c); r.Status == StatusDeadlock {
+			if r := apply(p.s, c); r.Status == api.StatusDeadlock {
 				found++
 				if goesOn {
 					t.Fatalf("program %d: %+v is refused, and would be granted", seed, c)
@@ -273,15 +286,15 @@ func TestNoFalseDeadlocksWithNeed(t *testing.T) {
 
 // checkLinks checks that a cycle is valid: it starts with the request, and each blocker is the next
 // waiter or keeps a lock until that wait ends.
-func checkLinks(t *testing.T, c *Command, body string) {
-	links, ok := DecodeLinks(body)
+func checkLinks(t *testing.T, c *api.Command, body string) {
+	links, ok := api.DecodeLinks(body)
 	if !ok || links[0].Waiter.Session != holderOf(c).session ||
-		!slices.ContainsFunc(c.Specs, func(w LockSpec) bool { return w.Name == links[0].Name }) {
+		!slices.ContainsFunc(c.Specs, func(w api.LockSpec) bool { return w.Name == links[0].Name }) {
 		t.Fatalf("%v: %v", c, links)
 	}
 	last := links[len(links)-1].Blocker
 	own := last.Session == holderOf(c).session && last.Owner == c.Owner
-	if !own && len(c.Within) == 0 && len(links) < linksMax {
+	if !own && len(c.Within) == 0 && len(links) < api.LinksMax {
 		t.Fatalf("%v does not come back: %v", c, links)
 	}
 }
@@ -289,25 +302,25 @@ func checkLinks(t *testing.T, c *Command, body string) {
 // A search that would take too long is abandoned: the request waits, and is counted.
 func TestSearchIsLimited(t *testing.T) {
 	s := New()
-	seq := Seq(0)
-	acquire := func(name, owner string) Result {
+	seq := api.Seq(0)
+	acquire := func(name, owner string) api.Result {
 		seq++
-		return apply(s, Command{
-			Op: OpAcquire, Session: 1, Incarnation: 1, Seq: seq, Mark: seq, Owner: owner, Wait: Forever, Detect: true,
-			Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}},
+		return apply(s, api.Command{
+			Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: seq, Mark: seq, Owner: owner, Wait: api.Forever, Detect: true,
+			Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}},
 		})
 	}
-	apply(s, Command{Op: OpOpen, Nonce: Nonce{Lo: 1}, Secret: Secret{1}, TTL: Hour})
+	apply(s, api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, Secret: api.Secret{1}, TTL: api.Hour})
 	acquire("mine", "me")
 	acquire("theirs", "you")
 	acquire("mine", "you")
-	if r := acquire("theirs", "me"); r.Status != StatusDeadlock || s.Unchecked() != 0 {
+	if r := acquire("theirs", "me"); r.Status != api.StatusDeadlock || s.Unchecked() != 0 {
 		t.Errorf("%v, %d unchecked", r.Status, s.Unchecked())
 	}
 	for i := range deadlockVisitsMax {
 		acquire("theirs", fmt.Sprint("other ", i))
 	}
-	if r := acquire("theirs", "me"); r.Status != StatusQueued || s.Unchecked() != 1 {
+	if r := acquire("theirs", "me"); r.Status != api.StatusQueued || s.Unchecked() != 1 {
 		t.Errorf("behind many: %v, %d unchecked", r.Status, s.Unchecked())
 	}
 }

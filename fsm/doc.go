@@ -1,5 +1,10 @@
 // Package fsm implements lockd's lock table as a deterministic state machine.
 //
+// Use it to implement a backend, or to read a node's log or snapshots. Create a [State] with [New]
+// or [Restore], pass it each log entry in order, and read it through a [View], which also writes
+// snapshots. Package [api] defines the commands and their results. Applications that only take
+// locks use package lockapi.
+//
 // The input is a log of entries, each a batch of commands with one timestamp. The output of
 // [State.Apply] is a list of outcomes: a response to each command, and events for sessions whose
 // waits have ended or whose grants were lost.
@@ -11,7 +16,7 @@
 // Deadlines are measured in machine time: the leader's clock, as the log records it. It never goes
 // backward, and it advances only when an entry is applied (see [Entry]).
 //
-// Any change to what Apply does with the same bytes needs a new feature level: see level.go.
+// Any change to what Apply does with the same bytes needs a new feature level: see [api.Level].
 //
 // # Example
 //
@@ -42,6 +47,14 @@
 //	turn         a waiter's arrival number, which orders it in every queue
 //	recall       an event that tells a holder that its lock is wanted
 //	event        an outcome that is resent until the session acknowledges it
+//	listener     a grant that accepts recalls
+//	gate         where requests for names below a prefix wait while the prefix is held or awaited
+//	stop         the record that a waiter waits at a gate
+//	line         the waiters in a queue that block later ones: not stopped, skipped or re-entering
+//	guest        a hold acquired under a manual hold, by presenting that hold's key
+//	placeholder  an etcd key that shows etcd clients a holder or waiter without a key of its own
+//	guarded      a name that is also locked in a Redis server, which must confirm each grant
+//	step         the unit of work, counted alike on every node; each entry has a budget of them
 //
 // A release names a grant by its ID, which is never reused. A delayed release therefore cannot free
 // a newer hold.
@@ -75,7 +88,7 @@
 //
 // # Where to look
 //
-// Apply (apply.go) validates a command (command.go, validate.go), looks for an earlier response
+// Apply (apply.go) validates a command (api/validate.go), looks for an earlier response
 // (window.go), and executes it:
 //
 //	session.go   open, attach, renew, resume, close
@@ -101,7 +114,7 @@
 //	rollback.go  sessions whose clients remember a later state
 //	recover.go   restore from a backup
 //
-// Readers learn whether a name is taken, and why, from availability.go.
+// Readers learn whether a name is taken, and why, from api/availability.go.
 //
 // # Invariants
 //

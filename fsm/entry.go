@@ -3,7 +3,31 @@ package fsm
 import (
 	"encoding/binary"
 	"hash/crc32"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
+
+// A Check is the last index that an entry's proposer had applied, and its rolling hash of outcomes
+// at that index. A node with a different hash there has diverged.
+type Check struct {
+	Index api.Index `json:"index"`
+	Hash  uint64    `json:"hash"`
+}
+
+// An Entry is one log entry: a batch of commands with one timestamp.
+type Entry struct {
+	// Term is the term in which the proposer stamped Now. If the entry was logged in a different
+	// term, the commands run but time does not advance. Otherwise a leader that lost and regained
+	// leadership could count the time in between, during which another leader renewed sessions.
+	Term     api.Term
+	Now      api.Instant
+	Check    Check
+	Commands []api.Command
+
+	raw  []byte // the encoded Commands, if the entry was decoded
+	ends []int  // end offset of each command in raw
+}
 
 // An entry is a fixed-size header, its commands, and a CRC-32C of both:
 //
@@ -19,8 +43,6 @@ const (
 	entryTailSize   = 4
 )
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // AppendEntryHeader starts an entry in b[:0], leaving room for the header that SealEntry writes.
 // Add commands with AppendCommand.
 func AppendEntryHeader(b []byte) []byte {
@@ -29,14 +51,14 @@ func AppendEntryHeader(b []byte) []byte {
 
 // SealEntry completes an entry of count commands: it writes the header and appends the
 // checksum.
-func SealEntry(b []byte, term Term, now Instant, check Check, count int) []byte {
+func SealEntry(b []byte, term api.Term, now api.Instant, check Check, count int) []byte {
 	h := append(b[:0], entryMagic, FormatVersion)
 	h = binary.LittleEndian.AppendUint64(h, uint64(term))
 	h = binary.LittleEndian.AppendUint64(h, uint64(now))
 	h = binary.LittleEndian.AppendUint64(h, uint64(check.Index))
 	h = binary.LittleEndian.AppendUint64(h, check.Hash)
 	binary.LittleEndian.AppendUint32(h, uint32(count))
-	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, codec.Castagnoli))
 }
 
 // DecodeEntry decodes an entry into e, reusing e.Commands. The error is ErrCorrupt, ErrFormat, or
@@ -44,28 +66,29 @@ func SealEntry(b []byte, term Term, now Instant, check Check, count int) []byte 
 // entry in its log must stop, or it would diverge.
 func DecodeEntry(b []byte, e *Entry) error {
 	if len(b) < entryHeaderSize+entryTailSize || b[0] != entryMagic {
-		return ErrCorrupt
+		return api.ErrCorrupt
 	}
 	body := b[:len(b)-entryTailSize]
-	if binary.LittleEndian.Uint32(b[len(body):]) != crc32.Checksum(body, castagnoli) {
-		return ErrCorrupt
+	if binary.LittleEndian.Uint32(b[len(body):]) != crc32.Checksum(body, codec.Castagnoli) {
+		return api.ErrCorrupt
 	}
 	if err := CheckFormat(uint64(b[1])); err != nil {
 		return err
 	}
-	h := coder[[]byte]{in: body[2:entryHeaderSize], reads: true}
-	fixed(&h, &e.Term)
-	fixed(&h, &e.Now)
-	fixed(&h, &e.Check.Index)
-	fixed(&h, &e.Check.Hash)
-	count := int(binary.LittleEndian.Uint32(h.in))
+	h := codec.Coder[[]byte]{In: body[2:entryHeaderSize], Reads: true}
+	codec.Fixed(&h, &e.Term)
+	codec.Fixed(&h, &e.Now)
+	codec.Fixed(&h, &e.Check.Index)
+	codec.Fixed(&h, &e.Check.Hash)
+	count := int(binary.LittleEndian.Uint32(h.In))
 	if count > CommandsMax || e.Now < 0 {
-		return ErrCorrupt
+		return api.ErrCorrupt
 	}
 	e.raw = body[entryHeaderSize:]
 	var err error
-	if e.Commands, e.ends, err = DecodeCommands(e.raw, e.Commands[:0], e.ends[:0]); err == nil && len(e.ends) != count {
-		err = ErrCorrupt
+	e.Commands, e.ends, err = DecodeCommands(e.raw, e.Commands[:0], e.ends[:0])
+	if err == nil && len(e.ends) != count {
+		err = api.ErrCorrupt
 	}
 	return err
 }
@@ -77,5 +100,41 @@ func (e *Entry) Sum(command int) uint32 {
 	if command > 0 {
 		start = e.ends[command-1]
 	}
-	return Sum(e.raw[start:e.ends[command]])
+	return api.Sum(e.raw[start:e.ends[command]])
+}
+
+// An Encoded is a validated, encoded command, with the fields that a forwarding node needs.
+type Encoded struct {
+	Raw     []byte
+	Op      api.Op
+	Session api.SessionID // the sender; 0 if none
+	Sum     uint32        // of Raw, see Sum
+}
+
+// DecodeCommands decodes all commands in src. It appends them to dst, reusing spare capacity, and
+// appends each one's end offset to ends. Their strings share one copy of src. The error is
+// ErrCorrupt, or ErrLevel if the commands require a newer build.
+func DecodeCommands(src []byte, dst []api.Command, ends []int) ([]api.Command, []int, error) {
+	x := codec.Coder[string]{In: string(src), Reads: true}
+	for len(x.In) > 0 {
+		if len(dst) >= CommandsMax {
+			return dst, ends, api.ErrCorrupt
+		}
+		if len(dst) < cap(dst) {
+			dst = dst[:len(dst)+1]
+		} else {
+			dst = append(dst, api.Command{})
+		}
+		c := &dst[len(dst)-1]
+		*c = api.Command{Specs: c.Specs[:0], Writes: c.Writes[:0]}
+		api.CodeCommand(&x, c)
+		switch {
+		case x.Bad:
+			return dst, ends, api.ErrCorrupt
+		case c.Op == api.OpLevel && c.Level > api.LevelLatest:
+			return dst, ends, errLevel(c.Level)
+		}
+		ends = append(ends, len(src)-len(x.In))
+	}
+	return dst, ends, nil
 }

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/fsm/quota"
 )
@@ -14,27 +16,27 @@ import (
 func (s *State) Awaited() bool { return s.awaited }
 
 // runKeyspace runs a keyspace request.
-func (s *State) runKeyspace(c *Command) Result {
+func (s *State) runKeyspace(c *api.Command) api.Result {
 	if !decodeRequest(c.Body, &s.keyspaceRequest) {
-		return invalid(LimitKeyspace)
+		return api.Result{Status: api.StatusInvalid, Limit: api.LimitKeyspace}
 	}
 	s.chargedTo = s.quotas.Identify(c.Identity)
 	s.space.Asking = s.chargedTo
 	response := s.space.Do(&s.keyspaceRequest, int64(s.now), (*etcdLocks)(s))
 	s.steps += s.space.Steps()
-	x := coder[string]{out: s.encoded[:0]}
+	x := codec.Coder[string]{Out: s.encoded[:0]}
 	codeResponse(&x, &response)
-	s.encoded = x.out
-	return Result{Status: StatusOK, Body: string(x.out)}
+	s.encoded = x.Out
+	return api.Result{Status: api.StatusOK, Body: string(x.Out)}
 }
 
 // renewLeases renews a command's leases before expiry runs, as renewSender does for its session. A
 // new leader's first command renews all leases.
-func (s *State) renewLeases(c *Command) {
+func (s *State) renewLeases(c *api.Command) {
 	switch {
-	case c.Op == OpTakeover:
+	case c.Op == api.OpTakeover:
 		s.space.Resume(int64(s.now))
-	case c.Op == OpKeyspace && c.Body != "" && c.Body[0] == byte(keyspace.Renew):
+	case c.Op == api.OpKeyspace && c.Body != "" && c.Body[0] == byte(keyspace.Renew):
 		if _, refusal := s.sender(c); refusal.Status == 0 {
 			s.runKeyspace(c)
 		}
@@ -54,14 +56,14 @@ func (p *etcdLocks) Latest() keyspace.Revision { return keyspace.Revision((*Stat
 
 func (p *etcdLocks) Check(name string) (lockable bool, refusal keyspace.Code) {
 	s := (*State)(p)
-	if !ValidName(name) {
+	if !api.ValidName(name) {
 		return false, keyspace.OK
 	}
 	l := s.lock(name)
 	switch {
-	case l != nil && !l.isIdle() && l.kind == KindSemaphore:
+	case l != nil && !l.isIdle() && l.kind == api.KindSemaphore:
 		return false, keyspace.Semaphore
-	case l != nil && !l.isIdle() && l.kind == KindPrefix:
+	case l != nil && !l.isIdle() && l.kind == api.KindPrefix:
 		return false, keyspace.Prefix
 	case s.guards(name):
 		return false, keyspace.Guarded
@@ -77,16 +79,16 @@ func (p *etcdLocks) Check(name string) (lockable bool, refusal keyspace.Code) {
 
 func (p *etcdLocks) Enter(name, key string, created keyspace.Revision, another bool) {
 	s := (*State)(p)
-	s.etcdSpec[0] = LockSpec{Name: name, Kind: KindLock, Mode: Exclusive}
-	r := request{holder: holder{ReservedSession, holderKey, key}, identity: s.chargedTo, turn: turnLast}
+	s.etcdSpec[0] = api.LockSpec{Name: name, Kind: api.KindLock, Mode: api.Exclusive}
+	r := request{holder: holder{api.ReservedSession, holderKey, key}, identity: s.chargedTo, turn: turnLast}
 	if free, _ := s.checkSpec(&r, &s.etcdSpec[0]); !free {
-		r.seq = Seq(s.lastWaiter + 1)
-		s.park(r, s.etcdSpec[:], Forever, 0)
+		r.seq = api.Seq(s.lastWaiter + 1)
+		s.park(r, s.etcdSpec[:], api.Forever, 0)
 		s.numberPlaceholder(name, r.holder, s.lastWaiter)
 	} else if another {
 		s.grantAll(s.etcdSpec[:], &r, nil, 0)
 	} else {
-		s.grantAll(s.etcdSpec[:], &r, nil, Token(created))
+		s.grantAll(s.etcdSpec[:], &r, nil, api.Token(created))
 	}
 	if key != name {
 		s.ownLock(s.lock(name)).shown = true
@@ -99,11 +101,11 @@ func (p *etcdLocks) Leave(name, key string) {
 	if l == nil {
 		return
 	}
-	h := holder{ReservedSession, holderKey, key}
+	h := holder{api.ReservedSession, holderKey, key}
 	if g := s.ownHold(l, &h); g != nil {
-		s.endGrant(g, StatusOK)
+		s.endGrant(g, api.StatusOK)
 	} else if e := s.ownersWaiter(&wakeup{name: name, holder: h}, 0); e != nil {
-		s.withdraw(e.waiter, StatusAbandoned)
+		s.withdraw(e.waiter, api.StatusAbandoned)
 		s.wakeQueues(e.waiter)
 	}
 }

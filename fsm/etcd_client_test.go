@@ -5,6 +5,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
@@ -18,7 +19,7 @@ type etcdClient struct {
 	busy bool // its request is in flight
 
 	lease keyspace.LeaseID
-	alive Instant // when its lease ends, as far as it knows
+	alive api.Instant // when its lease ends, as far as it knows
 	key   string
 	made  keyspace.Revision // when the key was created
 	holds bool              // it considers itself the holder
@@ -85,8 +86,8 @@ func (c *etcdClient) renew() {
 
 // end is when the client thinks that its lease ends: it counts from the response, unless that is
 // late.
-func (c *etcdClient) end(sent Instant) Instant {
-	return min(c.m.clock, sent.Add(keyspace.LeaseGrace)).Add(etcdTTL * Second)
+func (c *etcdClient) end(sent api.Instant) api.Instant {
+	return min(c.m.clock, sent.Add(keyspace.LeaseGrace)).Add(etcdTTL * api.Second)
 }
 
 // below are all keys below NAME/.
@@ -138,7 +139,9 @@ func (c *etcdClient) list() {
 			c.next = c.checkOwn
 			return
 		}
-		c.ahead, c.from, c.next = found[0].Key, at, c.watch
+		c.ahead = found[0].Key
+		c.from = at
+		c.next = c.watch
 	})
 }
 
@@ -218,7 +221,9 @@ func (c *etcdClient) lockSingle() {
 		case a.Succeeded != way.exists:
 			c.hold(a.Revision)
 		default:
-			c.ahead, c.from, c.next = c.key, a.Revision, c.watch
+			c.ahead = c.key
+			c.from = a.Revision
+			c.next = c.watch
 		}
 	})
 }

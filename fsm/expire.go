@@ -1,12 +1,14 @@
 package fsm
 
+import "github.com/lockd-io/lockd/fsm/api"
+
 // sweep expires what is due, ordered by deadline, kind and ID. Keyspace leases are the last kind.
 // It stops after SweepMax expiries or when the budget is spent; the next entry continues.
 func (s *State) sweep() {
 	s.allow(s.budget.expiry)
 	for n := 0; n < SweepMax && s.correctTimers(); n++ {
 		before := len(s.out)
-		if len(s.timers) > 0 && s.timers[0].at <= s.now && s.timers[0].at <= Instant(s.space.NextEnd()) {
+		if len(s.timers) > 0 && s.timers[0].at <= s.now && s.timers[0].at <= api.Instant(s.space.NextEnd()) {
 			s.expire(s.timers[0])
 		} else if !s.space.Expire(int64(s.now), (*etcdLocks)(s)) {
 			return
@@ -47,8 +49,8 @@ func (s *State) correctTimer() bool {
 
 // NextDeadline returns the earliest time at which something might expire. Expiry requires an entry,
 // which can be empty.
-func (s *State) NextDeadline() (Instant, bool) {
-	next := Instant(s.space.NextEnd())
+func (s *State) NextDeadline() (api.Instant, bool) {
+	next := api.Instant(s.space.NextEnd())
 	if end := s.recovery.graceEnd; end > 0 {
 		next = min(next, end)
 	}
@@ -62,28 +64,28 @@ func (s *State) NextDeadline() (Instant, bool) {
 		return s.now, true
 	}
 	_, leases := s.space.Sizes()
-	return next, next < instantMax || len(s.timers)+leases > 0
+	return next, next < api.InstantMax || len(s.timers)+leases > 0
 }
 
 func (s *State) expire(t *timer) {
 	switch t.kind {
 	case timerWait:
 		w := s.waiter(t.session, t.seq)
-		why := StatusTimeout
+		why := api.StatusTimeout
 		if s.isUnconfirmed(w) {
-			why = StatusUnconfirmed
+			why = api.StatusUnconfirmed
 		} else if w.awaitsRecall {
-			why = StatusBusy
+			why = api.StatusBusy
 		}
 		s.refuseWaiter(w, why)
 		s.refuseKey(idempotencyKey{w.session, w.key}, why)
 	case timerGrant:
-		s.loseGrant(s.grant(t.session, GrantID(t.number)), StatusMaxHold)
+		s.loseGrant(s.grant(t.session, api.GrantID(t.number)), api.StatusMaxHold)
 	case timerRecall:
-		s.loseGrant(s.grant(t.session, GrantID(t.number)), StatusRecallTimeout)
+		s.loseGrant(s.grant(t.session, api.GrantID(t.number)), api.StatusRecallTimeout)
 	case timerAbsence:
 		s.becomeAbsent(t.session)
 	case timerSession:
-		s.endSession(s.session(t.session), StatusSessionGone)
+		s.endSession(s.session(t.session), api.StatusSessionGone)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
@@ -23,9 +24,11 @@ func TestFeaturesTogether(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			b := newBlend(t, seed)
 			b.caching = seed%2 == 1
-			b.s.jobBytesMax, b.guarding, b.etcd = anyOf(b, 2500, JobBytesMax), b.oneIn(4), b.oneIn(3)
+			b.s.jobBytesMax = anyOf(b, 2500, JobBytesMax)
+			b.guarding = b.oneIn(4)
+			b.etcd = b.oneIn(3)
 			for range 120 {
-				b.apply(anyOf(b, 0, 0, 0, 300*Millisecond, Second, 3*Second), b.commands()...)
+				b.apply(anyOf(b, 0, 0, 0, 300*api.Millisecond, api.Second, 3*api.Second), b.commands()...)
 			}
 			b.drain()
 		})
@@ -41,28 +44,30 @@ func TestGatesWithEtcdClients(t *testing.T) {
 			b := newBlend(t, seed)
 			b.crossing = true
 			for range 40 {
-				b.apply(anyOf(b, 0, 0, Second), b.commands()...)
+				b.apply(anyOf(b, 0, 0, api.Second), b.commands()...)
 			}
 			b.drain()
 		})
 	}
 }
 
-func (b *blend) crossingCommand(n *native) Command {
-	c := n.command(OpAcquire)
+func (b *blend) crossingCommand(n *native) api.Command {
+	c := n.command(api.OpAcquire)
 	if b.oneIn(3) {
 		b.etcdKey(&c)
 		return c
 	}
-	c.Owner, c.Wait, c.Detect = fmt.Sprint(c.Seq), Forever, b.oneIn(4)
-	c.Specs = []LockSpec{{Name: anyOf(b, "a/x", "a/b/x", "a/b/y"), Kind: KindLock, Mode: Exclusive}}
+	c.Owner = fmt.Sprint(c.Seq)
+	c.Wait = api.Forever
+	c.Detect = b.oneIn(4)
+	c.Specs = []api.LockSpec{{Name: anyOf(b, "a/x", "a/b/x", "a/b/y"), Kind: api.KindLock, Mode: api.Exclusive}}
 	if b.oneIn(3) {
 		c.Specs = prefixSpec(anyOf(b, "a/", "a/b/"))
 	} else if g, held := b.s.grants.Max(); held {
-		c.Within = []GrantRef{{Session: g.session, Grant: g.id, Proof: Secret{1}.Proof()}}
+		c.Within = []api.GrantRef{{Session: g.session, Grant: g.id, Proof: api.Secret{1}.Proof()}}
 	}
 	if !b.oneIn(4) {
-		c.Specs = append(c.Specs, LockSpec{Name: "z", Kind: KindLock, Mode: Exclusive})
+		c.Specs = append(c.Specs, api.LockSpec{Name: "z", Kind: api.KindLock, Mode: api.Exclusive})
 	}
 	return c
 }
@@ -86,7 +91,9 @@ func newBlend(t *testing.T, seed uint64) *blend {
 	b := &blend{t: t, Rand: rand.New(rand.NewPCG(seed, 0)), s: New(), recalls: newRecallChecker()}
 	b.s.Watch(true)
 	if b.oneIn(3) {
-		b.s.budget.entry, b.s.budget.backlog, b.s.budget.command = 0, 1+b.IntN(60), b.IntN(60)
+		b.s.budget.entry = 0
+		b.s.budget.backlog = 1 + b.IntN(60)
+		b.s.budget.command = b.IntN(60)
 	}
 	return b
 }
@@ -95,18 +102,18 @@ func anyOf[T any](b *blend, all ...T) T { return all[b.IntN(len(all))] }
 
 func (b *blend) oneIn(n int) bool { return b.IntN(n) == 0 }
 
-func (b *blend) nonce() Nonce {
+func (b *blend) nonce() api.Nonce {
 	b.nonces++
-	return Nonce{Lo: b.nonces}
+	return api.Nonce{Lo: b.nonces}
 }
 
 func (b *blend) name() string {
 	return anyOf(b, "a/", "a/b/", "a/x", "a/x", "a/b/x", "a/p", "z", "z", "y/", "y/x")
 }
 
-func (b *blend) apply(passed Duration, all ...Command) {
+func (b *blend) apply(passed api.Duration, all ...api.Command) {
 	for i := range all {
-		if ss := b.s.session(all[i].Session); ss != nil && all[i].Op != OpResume {
+		if ss := b.s.session(all[i].Session); ss != nil && all[i].Op != api.OpResume {
 			all[i].Incarnation = ss.incarnation
 		}
 	}
@@ -134,26 +141,26 @@ func (b *blend) fail(format string, args ...any) {
 	b.t.Fatalf("%s\n%s", fmt.Sprintf(format, args...), &state)
 }
 
-func (b *blend) commands() (all []Command) {
+func (b *blend) commands() (all []api.Command) {
 	for range 1 + b.IntN(3) {
 		n := &b.natives[b.IntN(len(b.natives))]
 		switch ss := b.s.session(n.id); {
 		case n.id == 0 || ss == nil:
 			*n = native{id: b.s.lastSession + 1}
-			return append(all, Command{
-				Op: OpOpen, Nonce: b.nonce(), Secret: Secret{1}, TTL: anyOf(b, Hour, Hour, 10*Second),
+			return append(all, api.Command{
+				Op: api.OpOpen, Nonce: b.nonce(), Secret: api.Secret{1}, TTL: anyOf(b, api.Hour, api.Hour, 10*api.Second),
 				Identity: anyOf(b, "", "a", "b"),
 			})
 		case b.s.disconnectionOf(n.id) != nil && !b.oneIn(4):
 		case ss.waiting > 0 && b.oneIn(4):
-			attach := Command{Op: OpAttach, Session: n.id, Incarnation: 1, Secret: Secret{1}, Nonce: b.nonce()}
-			all = append(all, attach, Command{Op: OpDisconnect, Nonce: b.nonce(), For: n.id, Proof: attach.Nonce.Lo})
+			attach := api.Command{Op: api.OpAttach, Session: n.id, Incarnation: 1, Secret: api.Secret{1}, Nonce: b.nonce()}
+			all = append(all, attach, api.Command{Op: api.OpDisconnect, Nonce: b.nonce(), For: n.id, Proof: attach.Nonce.Lo})
 		case b.crossing:
 			all = append(all, b.crossingCommand(n))
 		case b.guarding && b.oneIn(6):
 			all = append(all, b.mirror())
 		case b.caching && b.oneIn(100):
-			all = append(all, Command{Op: OpResume, Session: n.id, Secret: Secret{1}, Nonce: b.nonce()})
+			all = append(all, api.Command{Op: api.OpResume, Session: n.id, Secret: api.Secret{1}, Nonce: b.nonce()})
 			return all
 		case b.caching && !b.oneIn(3):
 			all = append(all, b.cachingCommand(n))
@@ -164,13 +171,13 @@ func (b *blend) commands() (all []Command) {
 	return all
 }
 
-func (b *blend) mirror() Command {
+func (b *blend) mirror() api.Command {
 	if b.oneIn(3) {
-		return Command{Op: OpGuard, Nonce: b.nonce(), Specs: anyOf(b, nil, []LockSpec{{Name: "a/x"}})}
+		return api.Command{Op: api.OpGuard, Nonce: b.nonce(), Specs: anyOf(b, nil, []api.LockSpec{{Name: "a/x"}})}
 	}
-	c := Command{
-		Op: OpConfirm, Nonce: b.nonce(), Specs: []LockSpec{{Name: "a/x"}}, Turn: 1, Since: b.s.now,
-		MaxHold: anyOf(b, 0, 4*Second, 4*Second),
+	c := api.Command{
+		Op: api.OpConfirm, Nonce: b.nonce(), Specs: []api.LockSpec{{Name: "a/x"}}, Turn: 1, Since: b.s.now,
+		MaxHold: anyOf(b, 0, 4*api.Second, 4*api.Second),
 	}
 	b.s.walkQueue(new(queueProbe), "a/x", func(e *queueEntry) bool {
 		c.Turn = e.waiter.turn
@@ -179,32 +186,37 @@ func (b *blend) mirror() Command {
 	return c
 }
 
-func (b *blend) command(n *native) Command {
-	c, own := n.command(OpAcquire), b.s.grantsOf(n.id)
-	end := &JobReport{Name: "job", End: anyOf(b, runOK, runFailed)}
+func (b *blend) command(n *native) api.Command {
+	c, own := n.command(api.OpAcquire), b.s.grantsOf(n.id)
+	end := &api.JobReport{Name: "job", End: anyOf(b, runOK, runFailed)}
 	switch op := b.IntN(30); {
 	case op < 8 && len(own) > 0:
-		c.Op, c.Grant, c.Void, c.Job = OpRelease, anyOf(b, own...).id, b.oneIn(8), anyOf(b, nil, end, end)
+		c.Op = api.OpRelease
+		c.Grant = anyOf(b, own...).id
+		c.Void = b.oneIn(8)
+		c.Job = anyOf(b, nil, end, end)
 	case op == 8 && len(own) > 0:
-		c.Converts, c.Wait = anyOf(b, own...).id, Forever
-		mode := anyOf(b, Shared, Exclusive)
+		c.Converts, c.Wait = anyOf(b, own...).id, api.Forever
+		mode := anyOf(b, api.Shared, api.Exclusive)
 		for _, g := range b.s.namesOf(n.id, c.Converts) {
-			c.Specs = append(c.Specs, LockSpec{Name: g.name, Kind: KindLock, Mode: mode})
+			c.Specs = append(c.Specs, api.LockSpec{Name: g.name, Kind: api.KindLock, Mode: mode})
 		}
 	case op == 9 && c.Seq > 1:
-		c.Op, c.Target = OpAbandon, max(1, c.Seq-min(c.Seq, 1+Seq(b.IntN(3))))
+		c.Op, c.Target = api.OpAbandon, max(1, c.Seq-min(c.Seq, 1+api.Seq(b.IntN(3))))
 	case op == 10:
-		c.Op, c.Specs = OpForce, []LockSpec{{Name: b.name()}}
+		c.Op, c.Specs = api.OpForce, []api.LockSpec{{Name: b.name()}}
 	case op == 11 || op == 12:
-		if r := b.s.job("job").Last(func(*Run) bool { return b.oneIn(2) }); r != nil {
+		if r := b.s.job("job").last(func(*runRecord) bool { return b.oneIn(2) }); r != nil {
 			end.Run = r.Token
 		}
-		c.Op, c.Job = OpJob, anyOf(b,
-			&JobReport{Name: "job", Action: JobEnded, End: end.End, Run: end.Run, Proof: Secret{1}.Proof()},
-			&JobReport{Name: "job", Action: anyOf(b, JobExpect, JobForget), Expect: anyOf(b, 0, Hour)},
-			&JobReport{Name: "job", Action: JobNotStarted, End: RunEnd{Result: RunNotStarted}, Every: 8 * Second})
+		c.Op, c.Job = api.OpJob, anyOf(b,
+			&api.JobReport{Name: "job", Action: api.JobEnded, End: end.End, Run: end.Run, Proof: api.Secret{1}.Proof()},
+			&api.JobReport{Name: "job", Action: anyOf(b, api.JobExpect, api.JobForget), Expect: anyOf(b, 0, api.Hour)},
+			&api.JobReport{
+				Name: "job", Action: api.JobNotStarted, End: api.RunEnd{Result: api.RunNotStarted}, Every: 8 * api.Second,
+			})
 		if b.oneIn(4) {
-			c.Op, c.Job = OpClose, end
+			c.Op, c.Job = api.OpClose, end
 		}
 	case op >= 13 && op < 17:
 		b.freeze(&c)
@@ -214,29 +226,31 @@ func (b *blend) command(n *native) Command {
 		b.acquire(&c)
 	}
 	if c.Job != nil {
-		c.Clock = WallTime(b.s.now)
+		c.Clock = api.WallTime(b.s.now)
 	}
 	return c
 }
 
 // freeze starts, changes or ends a manual hold.
-func (b *blend) freeze(c *Command) {
-	w := Write{Name: b.name(), Kind: WritePut, TTL: anyOf(b, 0, 10*Second)}
-	w.Value = keyHashMark + HashHoldKey(anyOf(b, "k", "k", "l")) + anyOf(b, "", "why")
+func (b *blend) freeze(c *api.Command) {
+	w := api.Write{Name: b.name(), Kind: api.WritePut, TTL: anyOf(b, 0, 10*api.Second)}
+	w.Value = keyHashMark + api.HashHoldKey(anyOf(b, "k", "k", "l")) + anyOf(b, "", "why")
 	switch g := b.s.firstHold(w.Name); {
-	case g == nil && ValidPrefix(w.Name):
-		c.Specs = []LockSpec{{Name: w.Name, Kind: KindPrefix, Mode: Exclusive}}
-		c.Behalf, c.Wait, c.MaxHold = BehalfNobody, Forever, 20*Second
+	case g == nil && api.ValidPrefix(w.Name):
+		c.Specs = []api.LockSpec{{Name: w.Name, Kind: api.KindPrefix, Mode: api.Exclusive}}
+		c.Behalf = api.BehalfNobody
+		c.Wait = api.Forever
+		c.MaxHold = 20 * api.Second
 		return
 	case g != nil && g.kind == holderValue && b.oneIn(2):
-		w = Write{Name: w.Name, Token: g.token, Kind: WriteDelete}
+		w = api.Write{Name: w.Name, Token: g.token, Kind: api.WriteDelete}
 	case g != nil:
 		w.Token = g.token
 	}
-	c.Op, c.Writes = OpWrite, []Write{w}
+	c.Op, c.Writes = api.OpWrite, []api.Write{w}
 }
 
-func (b *blend) etcdKey(c *Command) {
+func (b *blend) etcdKey(c *api.Command) {
 	lease := keyspace.LeaseID(7 + b.IntN(2))
 	r := &keyspace.Request{Kind: keyspace.Grant, Lease: lease, TTL: 20}
 	if !b.oneIn(3) {
@@ -246,33 +260,39 @@ func (b *blend) etcdKey(c *Command) {
 		r.Txn.Then = []keyspace.Op{{Interval: key, Kind: keyspace.Put, Lease: lease}}
 		r.Txn.Else = []keyspace.Op{{Interval: key, Kind: keyspace.Delete}}
 	}
-	c.Op, c.Body = OpKeyspace, string(AppendKeyspaceRequest(nil, r))
+	c.Op, c.Body = api.OpKeyspace, string(AppendKeyspaceRequest(nil, r))
 }
 
-func (b *blend) acquire(c *Command) {
+func (b *blend) acquire(c *api.Command) {
 	for range anyOf(b, 1, 1, 2, 3) {
-		w := LockSpec{Name: b.name(), Kind: KindLock, Mode: anyOf(b, Exclusive, Exclusive, Shared)}
-		if ValidPrefix(w.Name) {
-			w.Kind, w.Mode = KindPrefix, Exclusive
+		w := api.LockSpec{Name: b.name(), Kind: api.KindLock, Mode: anyOf(b, api.Exclusive, api.Exclusive, api.Shared)}
+		if api.ValidPrefix(w.Name) {
+			w.Kind, w.Mode = api.KindPrefix, api.Exclusive
 		} else if w.Name == "a/p" {
-			w = LockSpec{w.Name, KindSemaphore, Counted, 1, anyOf[Permits](b, 1, 3, 3)}
+			w = api.LockSpec{
+				Name: w.Name, Kind: api.KindSemaphore, Mode: api.Counted, Permits: 1, Limit: anyOf[api.Permits](b, 1, 3, 3),
+			}
 		}
-		clashes := func(o LockSpec) bool { return o.Name == w.Name || o.covers(w.Name) || w.covers(o.Name) }
+		clashes := func(o api.LockSpec) bool { return o.Name == w.Name || o.Covers(w.Name) || w.Covers(o.Name) }
 		if !slices.ContainsFunc(c.Specs, clashes) {
 			c.Specs = append(c.Specs, w)
 		}
 	}
-	c.Owner, c.HoldKey, c.Detect = anyOf(b, "", "o"), HashHoldKey(anyOf(b, "", "", "k", "k", "l")), b.oneIn(2)
-	c.Wait, c.Need = anyOf(b, Forever, 10*Second, 4*Second, 0), anyOf[uint32](b, 0, 0, 0, 1)
-	c.MaxHold, c.MinHold = anyOf(b, 0, 4*Second), anyOf(b, 0, 0, 0, 2*Second)
+	c.Owner = anyOf(b, "", "o")
+	c.HoldKey = api.HashHoldKey(anyOf(b, "", "", "k", "k", "l"))
+	c.Detect = b.oneIn(2)
+	c.Wait, c.Need = anyOf(b, api.Forever, 10*api.Second, 4*api.Second, 0), anyOf[uint32](b, 0, 0, 0, 1)
+	c.MaxHold, c.MinHold = anyOf(b, 0, 4*api.Second), anyOf(b, 0, 0, 0, 2*api.Second)
 	other := b.natives[b.IntN(len(b.natives))].id
 	if all := b.s.grantsOf(other); len(all) > 0 && b.oneIn(2) {
-		c.Within = []GrantRef{{Session: other, Grant: anyOf(b, all...).id, Proof: Secret{1}.Proof()}}
+		c.Within = []api.GrantRef{{Session: other, Grant: anyOf(b, all...).id, Proof: api.Secret{1}.Proof()}}
 	}
 	if b.oneIn(2) {
-		c.Job = &JobReport{Name: anyOf(b, "job", "job", "other"), Every: anyOf(b, 0, 8*Second)}
-	} else if other != ReservedSession && b.oneIn(4) {
-		c.Behalf, c.For, c.Secret = BehalfAnother, other, Secret{1}
+		c.Job = &api.JobReport{Name: anyOf(b, "job", "job", "other"), Every: anyOf(b, 0, 8*api.Second)}
+	} else if other != api.ReservedSession && b.oneIn(4) {
+		c.Behalf = api.BehalfAnother
+		c.For = other
+		c.Secret = api.Secret{1}
 	}
 }
 
@@ -280,13 +300,15 @@ func (b *blend) acquire(c *Command) {
 func (b *blend) drain() {
 	b.s.budget = standardSteps
 	operator := native{id: b.s.lastSession + 1}
-	b.apply(0, Command{Op: OpOpen, Nonce: b.nonce(), TTL: Hour}, Command{Op: OpGuard, Nonce: b.nonce()})
+	b.apply(0, api.Command{Op: api.OpOpen, Nonce: b.nonce(), TTL: api.Hour}, api.Command{
+		Op: api.OpGuard, Nonce: b.nonce(),
+	})
 	for i := range b.natives {
-		b.apply(0, b.natives[i].command(OpRelease))
+		b.apply(0, b.natives[i].command(api.OpRelease))
 	}
 	for g, held := b.s.grants.Min(); held; g, held = b.s.grants.Min() {
-		c := operator.command(OpForce)
-		c.Specs = []LockSpec{{Name: g.name}}
+		c := operator.command(api.OpForce)
+		c.Specs = []api.LockSpec{{Name: g.name}}
 		b.apply(0, c)
 	}
 	if b.s.parked.Len() > 0 {

@@ -1,6 +1,11 @@
 package fsm
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
+)
 
 // A fenced resource remembers tokens for longer than any cluster lives. So each leader's takeover
 // carries a floor that is derived from the wall clock, and the counters of tokens and IDs are
@@ -9,16 +14,19 @@ import "slices"
 //
 // A floor never lowers a counter, so a cluster that keeps its disks does not depend on the clock.
 
+// tokenStart is the token counter of a new state.
+const tokenStart api.Token = 1 << codec.EpochBits
+
 const (
 	// floorStart is 2026-01-01, and floorMin is the floor at that time. It exceeds the tokens of a
 	// cluster that has never had a floor.
-	floorStart WallTime = 1_767_225_600 * WallTime(Second)
-	floorMin            = 2 * tokenStart
+	floorStart api.WallTime = 1_767_225_600 * api.WallTime(api.Second)
+	floorMin                = 2 * tokenStart
 	// floorMax is the floor in 2058. It leaves decades of tokens up to TokenExact, whatever a wrong
 	// clock has said.
-	floorMax = TokenExact - 1<<48
+	floorMax = api.TokenExact - 1<<48
 	// FloorInterval is the time in which the floor rises by one token.
-	FloorInterval Duration = 125
+	FloorInterval api.Duration = 125
 	// IDs rise more slowly, to keep them short: a million grants and waiters a second, and 125,000
 	// sessions. No cluster sustains that.
 	tokensPerGrant, tokensPerSession = 8, 64
@@ -30,11 +38,11 @@ const (
 
 // FloorAt returns the token floor at a wall-clock time, or 0 if the clock is not plausible: before
 // 2026, or after April 2058.
-func FloorAt(now WallTime) Token {
+func FloorAt(now api.WallTime) api.Token {
 	if now < floorStart {
 		return 0
 	}
-	floor := floorMin + Token(Duration(now-floorStart)/FloorInterval)
+	floor := floorMin + api.Token(api.Duration(now-floorStart)/FloorInterval)
 	if floor > floorMax {
 		return 0
 	}
@@ -43,7 +51,7 @@ func FloorAt(now WallTime) Token {
 
 // A Gap is a jump of the token counter. A token or an etcd revision between From and To is from a
 // history that was lost.
-type Gap struct{ From, To Token }
+type Gap struct{ From, To api.Token }
 
 // Gaps returns the first gap and the latest ones, in order. The caller must not modify the slice.
 func (c *content) Gaps() []Gap { return c.gaps }
@@ -63,12 +71,12 @@ func (c *content) HasIssuedTokens() bool {
 
 // raiseCounters makes all later tokens and IDs higher than those of any cluster that has stayed
 // below floor (I3).
-func (s *State) raiseCounters(floor Token) {
+func (s *State) raiseCounters(floor api.Token) {
 	//fault:floor-spares-sessions skip
-	s.lastSession = max(s.lastSession, SessionID(floor/tokensPerSession))
+	s.lastSession = max(s.lastSession, api.SessionID(floor/tokensPerSession))
 	//fault:floor-spares-grants skip
-	s.lastGrant = max(s.lastGrant, GrantID(floor/tokensPerGrant))
-	s.lastWaiter = max(s.lastWaiter, WaiterID(floor/tokensPerGrant))
+	s.lastGrant = max(s.lastGrant, api.GrantID(floor/tokensPerGrant))
+	s.lastWaiter = max(s.lastWaiter, api.WaiterID(floor/tokensPerGrant))
 	//fault:floor-ignored true
 	if floor <= s.lastToken {
 		return
@@ -80,17 +88,13 @@ func (s *State) raiseCounters(floor Token) {
 	s.lastToken = floor
 }
 
-func (c *Command) mayHaveFloor() bool {
-	return (c.Op == OpTakeover || c.Op == OpLevel || c.Op == OpRecover) && c.Floor <= FloorLimit
-}
-
-func codeGaps(x *coder[[]byte], gaps *[]Gap) {
-	last := Token(0)
-	for i := range length(x, gaps, gapsMax) {
+func codeGaps(x *codec.Coder[[]byte], gaps *[]Gap) {
+	last := api.Token(0)
+	for i := range codec.Length(x, gaps, gapsMax) {
 		gap := &(*gaps)[i]
-		number(x, &gap.From)
-		number(x, &gap.To)
-		x.check(last <= gap.From && gap.From < gap.To)
+		codec.Number(x, &gap.From)
+		codec.Number(x, &gap.To)
+		x.Check(last <= gap.From && gap.From < gap.To)
 		last = gap.To
 	}
 }

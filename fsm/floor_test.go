@@ -5,15 +5,17 @@ import (
 	"math"
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
-func floorIn(year int) Token {
-	return FloorAt(WallTime(time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC).UnixNano()))
+func floorIn(year int) api.Token {
+	return FloorAt(api.WallTime(time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC).UnixNano()))
 }
 
-func takeOver(s *State, floor Token) {
-	takeover := Command{Op: OpTakeover, Nonce: Nonce{Lo: 1}, Floor: floor}
-	s.Apply(s.Applied()+1, 1, &Entry{Commands: []Command{takeover}})
+func takeOver(s *State, floor api.Token) {
+	takeover := api.Command{Op: api.OpTakeover, Nonce: api.Nonce{Lo: 1}, Floor: floor}
+	s.Apply(s.Applied()+1, 1, &Entry{Commands: []api.Command{takeover}})
 }
 
 // openSession opens a session, and returns its name in a storybook.
@@ -41,7 +43,7 @@ func TestFloorInEveryYear(t *testing.T) {
 		session := openSession(t, s)
 		r := play(t, s, session+"#1 acquire x cache=16")
 		play(t, s, session+"#2 acquire x owner=other wait=forever")
-		if r.Token <= old.lastToken || r.Token >= TokenExact || r.Value != 16 {
+		if r.Token <= old.lastToken || r.Token >= api.TokenExact || r.Value != 16 {
 			t.Errorf("%d: a block of %d from token %v, after %v", year, r.Value, r.Token, old.lastToken)
 		}
 		if s.lastSession <= old.lastSession || r.Grant <= old.lastGrant || s.lastWaiter <= old.lastWaiter {
@@ -53,7 +55,7 @@ func TestFloorInEveryYear(t *testing.T) {
 
 func TestTokensCrossAnEpoch(t *testing.T) {
 	s := New()
-	takeOver(s, Epoch(4).Token(0)-1)
+	takeOver(s, api.Epoch(4).Token(0)-1)
 	session := openSession(t, s)
 	play(t, s, session+"#1 acquire x,y")
 	wantPrinted(t, "t2 of epoch 4", token(play(t, restored(t, s), session+"#2 acquire z").Token))
@@ -65,10 +67,10 @@ func TestFloorOutrunsBlocks(t *testing.T) {
 	takeOver(s, floor)
 	session := openSession(t, s)
 	for i := 1; i <= 1000; i++ {
-		s.now = s.now.Add(Millisecond)
-		r := play(t, s, fmt.Sprintf("%s#%d acquire x%d cache=%d", session, i, i, BlockMax))
-		floor += Token(Millisecond / FloorInterval)
-		if r.Value <= BlockMin || s.lastToken >= floor {
+		s.now = s.now.Add(api.Millisecond)
+		r := play(t, s, fmt.Sprintf("%s#%d acquire x%d cache=%d", session, i, i, api.BlockMax))
+		floor += api.Token(api.Millisecond / FloorInterval)
+		if r.Value <= api.BlockMin || s.lastToken >= floor {
 			t.Fatalf("after %d ms: a block of %d up to %v, and the floor is %v", i, r.Value, s.lastToken, floor)
 		}
 	}
@@ -76,7 +78,7 @@ func TestFloorOutrunsBlocks(t *testing.T) {
 
 func TestGapsAreBounded(t *testing.T) {
 	s := New()
-	for i := range Token(2 * gapsMax) {
+	for i := range api.Token(2 * gapsMax) {
 		takeOver(s, floorMin+100*i)
 	}
 	gaps := restored(t, s).Gaps()
@@ -96,14 +98,14 @@ func TestFloorIssuesNoTokens(t *testing.T) {
 // A node that replays a restore of the first level, and one that loads a later snapshot, must write
 // the same gaps after an upgrade.
 func TestGapOfFirstLevelRestore(t *testing.T) {
-	s := NewAt(LevelFirst)
+	s := NewAt(api.LevelFirst)
 	play(t, s, "open a", "s1#1 acquire x", "s1#2 release g1", "recover r epoch=3 max=0s")
 	wantPrinted(t, "[{0 844424930131968}] [{0 844424930131968}]", s.Gaps(), restored(t, s).Gaps())
 }
 
 func TestFloorAfterBackup(t *testing.T) {
 	const last = floorMin + 1000
-	for name, c := range map[string]struct{ saved, now, want Token }{
+	for name, c := range map[string]struct{ saved, now, want api.Token }{
 		"the clock was ahead of the counter": {last + 5, last + 500, last + 500},
 		"the counter had a lead":             {last - 100, last + 500, last + 601},
 		"the counter is still ahead":         {last - 100, last - 50, last + 51 + tokensUnknown},

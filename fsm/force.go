@@ -1,32 +1,36 @@
 package fsm
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/lockd-io/lockd/fsm/api"
+)
 
 // force executes OpForce: it ends all holds of a name, one session's holds, or the hold with a
 // given token. A grant ends as a whole, because a client that acquired several names atomically
 // never expects to hold only some.
 //
-// Result.Value is the number of grants ended, at most forcedMax, and Result.Token is their highest
+// Result.Forced is the number of grants ended, at most forcedMax, and Result.Token is their highest
 // token. If more might remain, Result.Position is 1, and the caller must resend the command with
 // LastToken set to Result.Rest, the highest token that any of them can have.
-func (s *State) force(c *Command) Result {
+func (s *State) force(c *api.Command) api.Result {
 	if c.Target != 0 {
 		w := s.waiter(c.For, c.Target)
 		if w == nil || w.isEtcdKey() { // an etcd client's wait ends with its key
-			return Result{Status: StatusNotHeld}
+			return api.Result{Status: api.StatusNotHeld}
 		}
 		key := idempotencyKey{w.session, w.key}
-		s.refuseWaiter(w, StatusForced)
-		s.refuseKey(key, StatusForced)
-		return Result{Status: StatusOK, Value: 1}
+		s.refuseWaiter(w, api.StatusForced)
+		s.refuseKey(key, api.StatusForced)
+		return api.Result{Status: api.StatusOK, Value: 1}
 	}
 	if len(c.Specs) == 0 {
 		ss := s.session(c.For)
 		if ss == nil {
-			return Result{Status: StatusNotHeld} // StatusSessionGone would refer to the sender
+			return api.Result{Status: api.StatusNotHeld} // StatusSessionGone would refer to the sender
 		}
-		result := Result{Status: StatusOK, Value: uint64(ss.grants)}
-		s.endSession(ss, StatusSessionGone)
+		result := api.Result{Status: api.StatusOK, Value: uint64(ss.grants)}
+		s.endSession(ss, api.StatusSessionGone)
 		return result
 	}
 	name := c.Specs[0].Name
@@ -34,7 +38,7 @@ func (s *State) force(c *Command) Result {
 	if l := s.lock(name); l != nil {
 		l.holders.each(nil, func(g *grant) bool {
 			s.steps++
-			if (c.For == ReservedSession || g.session == c.For) && (c.Token == 0 || g.token == c.Token) &&
+			if (c.For == api.ReservedSession || g.session == c.For) && (c.Token == 0 || g.token == c.Token) &&
 				(c.LastToken == 0 || g.token <= c.LastToken) {
 				copied := *g // an ended grant's memory is reused
 				ended = append(ended, &copied)
@@ -43,11 +47,11 @@ func (s *State) force(c *Command) Result {
 		})
 	}
 	if len(ended) == 0 {
-		return Result{Status: StatusNotHeld}
+		return api.Result{Status: api.StatusNotHeld}
 	}
-	result := Result{Status: StatusOK, Value: uint64(len(ended))}
+	result := api.Result{Status: api.StatusOK, Value: uint64(len(ended))}
 	if len(ended) == forcedMax {
-		result.Position, result.Rest = 1, Tokens(cmp.Or(c.LastToken, s.LastToken()).append(nil))
+		result.Position, result.Rest = 1, api.Tokens(cmp.Or(c.LastToken, s.LastToken()).AppendTo(nil))
 	}
 	for _, was := range ended {
 		result.Token = max(result.Token, was.token)
@@ -55,7 +59,7 @@ func (s *State) force(c *Command) Result {
 		if was.kind == holderKey { // an etcd client holds the lock while its key exists
 			s.space.Evict(was.owner, (*etcdLocks)(s).Next())
 		}
-		s.loseGrant(g, StatusForced)
+		s.loseGrant(g, api.StatusForced)
 	}
 	return result
 }

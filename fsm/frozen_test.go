@@ -10,6 +10,9 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
 // These tests pin what storybooks do not print, but two builds in one cluster must agree on:
@@ -26,17 +29,17 @@ func frozen(t *testing.T, name string, print func(w io.Writer)) {
 }
 
 // Each storybook also runs with budgets so small that most work is deferred.
-func TestStoriesAreFrozen(t *testing.T) { freezeStories(t, "stories", LevelFirst) }
+func TestStoriesAreFrozen(t *testing.T) { freezeStories(t, "stories", api.LevelFirst) }
 
-func TestStoriesAreFrozenAtSecondLevel(t *testing.T) { freezeStories(t, "stories_2", LevelSecond) }
+func TestStoriesAreFrozenAtSecondLevel(t *testing.T) { freezeStories(t, "stories_2", api.LevelSecond) }
 
-func freezeStories(t *testing.T, file string, level Level) {
+func freezeStories(t *testing.T, file string, level api.Level) {
 	small := stepLimits{entry: 60, commands: 15, expiry: 23, backlog: 22, command: 11, waits: 1}
 	frozen(t, file, func(w io.Writer) {
 		for _, book := range storybooks(t) {
 			name := strings.TrimSuffix(filepath.Base(book), ".txt")
 			// The first level keeps the old input of storybooks that changed for a later one.
-			if old, _ := filepath.Glob("testdata/frozen/first/" + name + ".txt"); level == LevelFirst && old != nil {
+			if old, _ := filepath.Glob("testdata/frozen/first/" + name + ".txt"); level == api.LevelFirst && old != nil {
 				book = old[0]
 			}
 			if name != "limits_of_sessions" && name != "pages" && name != "sweep_limit" { // too large
@@ -49,15 +52,18 @@ func freezeStories(t *testing.T, file string, level Level) {
 
 // digest applies a storybook's entries, and returns their steps and a checksum of all bytes that
 // nodes exchange. It also checks that an entry changes no earlier View.
-func digest(t *testing.T, book string, level Level, budget stepLimits) string {
-	s, term, steps, sum := NewAt(level), Term(1), 0, crc32.NewIEEE()
+func digest(t *testing.T, book string, level api.Level, budget stepLimits) string {
+	s := NewAt(level)
+	term := api.Term(1)
+	steps := 0
+	sum := crc32.NewIEEE()
 	s.budget = budget
 	view, viewed := s.View(), snapshot(t, s)
 	datadriven.RunTest(t, book, func(t *testing.T, d *datadriven.TestData) string {
 		if d.Cmd != "entry" {
 			return d.Expected
 		}
-		if level == LevelFirst { // its checksums were recorded before hold keys were hashed
+		if level == api.LevelFirst { // its checksums were recorded before hold keys were hashed
 			d.Input = strings.ReplaceAll(d.Input, "holdkey=", "rawkey=")
 		}
 		var e Entry
@@ -66,7 +72,7 @@ func digest(t *testing.T, book string, level Level, budget stepLimits) string {
 		raw := reencode(t, &e)
 		for more := true; more; more = len(e.Commands) > 0 {
 			for _, o := range s.Apply(s.Applied()+1, term, &e) {
-				sum.Write(AppendOutcome(nil, &o))
+				sum.Write(api.AppendOutcome(nil, &o))
 			}
 			e.Commands, steps = e.Commands[s.Ran():], steps+s.Steps()
 		}
@@ -89,16 +95,16 @@ func TestSearchesAreFrozen(t *testing.T) {
 		sum, deadlocks := crc32.NewIEEE(), 0
 		for seed := range uint64(60) {
 			p := newLockers(t, seed)
-			p.s.level = LevelFirst
+			p.s.level = api.LevelFirst
 			p.choosy = seed%3 == 0
 			for range 25 {
 				if all := p.grants(); len(all) > 0 && p.r.IntN(4) == 0 {
-					p.s.endGrant(all[p.r.IntN(len(all))], StatusOK)
+					p.s.endGrant(all[p.r.IntN(len(all))], api.StatusOK)
 					p.s.handOver()
 				}
 				c := p.acquire()
 				searchWithEachBudget(t, p.s, &c, sum)
-				if apply(p.s, c).Status == StatusDeadlock {
+				if apply(p.s, c).Status == api.StatusDeadlock {
 					deadlocks++
 				}
 				fmt.Fprintln(sum, p.s.Chain(), p.s.Steps())
@@ -108,7 +114,7 @@ func TestSearchesAreFrozen(t *testing.T) {
 	})
 }
 
-func searchWithEachBudget(t *testing.T, s *State, c *Command, w io.Writer) {
+func searchWithEachBudget(t *testing.T, s *State, c *api.Command, w io.Writer) {
 	r := request{holder: holderOf(c), turn: turnLast, need: c.Need, within: s.proven(c.Within)}
 	if c.Converts != 0 && s.convertible(&r, c).Status != 0 {
 		return
@@ -121,25 +127,30 @@ func searchWithEachBudget(t *testing.T, s *State, c *Command, w io.Writer) {
 		if closes && !complete {
 			t.Errorf("a search of %d visits reports a false deadlock: %v", budget, cycle)
 		}
-		fmt.Fprintln(w, closes, EncodeLinks(cycle), s.visitsLeft, s.unchecked)
+		fmt.Fprintln(w, closes, api.EncodeLinks(cycle), s.visitsLeft, s.unchecked)
 	}
 }
 
 func TestLimitsAreFrozen(t *testing.T) {
 	frozen(t, "limits", func(w io.Writer) {
 		fmt.Fprintf(w, "steps: %+v\n", nodeSteps)
-		fmt.Fprintln(w, "bytes:", NameSizeMax, ChannelSizeMax, OwnerSizeMax, ValueSizeMax, StoredSizeMax, LabelSizeMax,
-			IdentitySizeMax, EntrySizeMax, KeyspaceSizeMax, recordSizeMax)
-		fmt.Fprintln(w, "commands:", CommandsMax, SpecsMax, WritesMax, WithinMax, WindowSize, freeSlots, ResumesKept)
-		fmt.Fprintln(w, "state:", ReentryMax, SessionHoldsMax, SessionWaitersMax, NameWaitersMax, OwnerWaitersMax,
-			WaitersMax, EventsMax, ReservationsMax, LimitsMax, TombstonesMax, epochMax, uint64(TokenExact>>epochBits-1))
+		fmt.Fprintln(w, "bytes:", api.NameSizeMax, api.ChannelSizeMax, api.OwnerSizeMax, api.ValueSizeMax,
+			api.StoredSizeMax, api.LabelSizeMax,
+			api.IdentitySizeMax, api.EntrySizeMax, api.KeyspaceSizeMax, recordSizeMax)
+		fmt.Fprintln(w, "commands:", CommandsMax, api.SpecsMax, api.WritesMax, api.WithinMax, api.WindowSize,
+			freeSlots, ResumesKept)
+		fmt.Fprintln(w, "state:", api.ReentryMax, api.SessionHoldsMax, api.SessionWaitersMax, api.NameWaitersMax,
+			api.OwnerWaitersMax,
+			WaitersMax, EventsMax, ReservationsMax, LimitsMax, TombstonesMax, api.EpochMax,
+			uint64(api.TokenExact>>codec.EpochBits-1))
 		fmt.Fprintln(w, "work:", positionVisitsMax, EventsResentMax, ownGrantsMax, deadlockVisitsMax,
-			deadlockVisitsShare, forcedMax, linksMax, SweepMax)
+			deadlockVisitsShare, forcedMax, api.LinksMax, SweepMax)
 		fmt.Fprint(w, "time:")
-		for _, d := range []Duration{
-			Forever, ReservationTime, GuardWait, GuardHoldMax, TombstoneTTL, TTLMin, TTLMax, WaitMax, MaxHoldMax,
+		for _, d := range []api.Duration{
+			api.Forever, ReservationTime, GuardWait, api.GuardHoldMax, TombstoneTTL, api.TTLMin, api.TTLMax,
+			api.WaitMax, api.MaxHoldMax,
 		} {
-			fmt.Fprint(w, " ", instant(Instant(d)))
+			fmt.Fprint(w, " ", instant(api.Instant(d)))
 		}
 		fmt.Fprintln(w)
 	})

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -31,16 +32,16 @@ func FuzzDecodeCommand(f *testing.F) {
 		f.Add(b)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		var c Command
+		var c api.Command
 		var n int
 		var err error
 		checkAllocation(t, len(b), 100, func() { n, err = decodeCommand(b, &c) })
 		if err != nil {
 			return
 		}
-		c.Validate(LevelLatest)
-		c.hash()
-		if again := AppendCommand(nil, &c); !bytes.Equal(again, b[:n]) {
+		c.Validate(api.LevelLatest)
+		c.Hash()
+		if again := api.AppendCommand(nil, &c); !bytes.Equal(again, b[:n]) {
 			t.Fatalf("%+v\nis %x, was %x", c, again, b[:n])
 		}
 	})
@@ -53,7 +54,7 @@ func FuzzDecodeCommands(f *testing.F) {
 		f.Add(bytes.Join(all.commands[i:i+3], nil))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		var commands []Command
+		var commands []api.Command
 		var err error
 		checkAllocation(t, len(b), 400, func() { commands, _, err = DecodeCommands(b, nil, nil) })
 		if err != nil {
@@ -61,7 +62,7 @@ func FuzzDecodeCommands(f *testing.F) {
 		}
 		var again []byte
 		for i := range commands {
-			again = AppendCommand(again, &commands[i])
+			again = api.AppendCommand(again, &commands[i])
 		}
 		if !bytes.Equal(again, b) {
 			t.Fatalf("%+v\nis %x, was %x", commands, again, b)
@@ -74,14 +75,14 @@ func FuzzDecodeOutcome(f *testing.F) {
 		f.Add(b)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		var o Outcome
+		var o api.Outcome
 		var n int
 		var err error
-		checkAllocation(t, len(b), 100, func() { n, err = DecodeOutcome(b, &o) })
+		checkAllocation(t, len(b), 100, func() { n, err = api.DecodeOutcome(b, &o) })
 		if err != nil {
 			return
 		}
-		if again := AppendOutcome(nil, &o); !bytes.Equal(again, b[:n]) {
+		if again := api.AppendOutcome(nil, &o); !bytes.Equal(again, b[:n]) {
 			t.Fatalf("%+v\nis %x, was %x", o, again, b[:n])
 		}
 	})
@@ -138,8 +139,8 @@ func exercise(t *testing.T, s *State) {
 	locksOf(v)
 	s.sessions.Ascend(func(ss *session) bool {
 		sessionOf(v, ss.id, 2)
-		s.Lookup(Key{Class: ClassSeq, Session: ss.id, Incarnation: ss.incarnation, Seq: ss.mark})
-		if all, known := s.Undelivered(ss.id, 3); known != (ss.id != ReservedSession) || len(all) > 3 {
+		s.Lookup(api.Key{Class: api.ClassSeq, Session: ss.id, Incarnation: ss.incarnation, Seq: ss.mark})
+		if all, known := s.Undelivered(ss.id, 3); known != (ss.id != api.ReservedSession) || len(all) > 3 {
 			t.Fatalf("session %d has %d events, known %v", ss.id, len(all), known)
 		}
 		return true

@@ -3,6 +3,9 @@ package fsm
 import (
 	"cmp"
 	"strings"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
 // Every prefix has a gate, which requests for the names below it pass in arrival order, outermost
@@ -23,7 +26,7 @@ import (
 // A stop records that the waiter with this turn is stopped at a prefix's gate on its way to a name.
 type stop struct {
 	prefix string // a substring of name
-	turn   WaiterID
+	turn   api.WaiterID
 	name   string
 }
 
@@ -40,8 +43,8 @@ func (c *content) firstStop(prefix string) (first stop, found bool) {
 }
 
 // stoppedAt returns the prefix at which a waiter for a name is stopped, or "", and the steps taken.
-func (c *content) stoppedAt(name string, turn WaiterID) (gate string, steps int) {
-	for prefix := range prefixesOf(name) {
+func (c *content) stoppedAt(name string, turn api.WaiterID) (gate string, steps int) {
+	for prefix := range api.Prefixes(name) {
 		steps++
 		if c.stops.Has(stop{prefix, turn, name}) {
 			return prefix, steps
@@ -72,7 +75,7 @@ func (s *State) isGated(name string) bool {
 // nextGate returns the first prefix below passed at which a request for a name must stop, or "".
 func (s *State) nextGate(r *request, name, passed string) (gate string) {
 	within := r.within
-	for prefix := range prefixesOf(name) {
+	for prefix := range api.Prefixes(name) {
 		if len(prefix) <= len(passed) {
 			continue
 		}
@@ -93,7 +96,7 @@ func (s *State) nextGate(r *request, name, passed string) (gate string) {
 
 // isClosed reports whether a prefix's gate is closed to the request with this turn. l is the
 // prefix's lock, or nil. A gate outlasts its lock until all stopped waiters have passed.
-func (s *State) isClosed(prefix string, l *lock, turn WaiterID) bool {
+func (s *State) isClosed(prefix string, l *lock, turn api.WaiterID) bool {
 	s.steps += 2
 	//fault:gate-ignores-holder false
 	if l != nil && l.holds > 0 {
@@ -107,7 +110,7 @@ func (s *State) isClosed(prefix string, l *lock, turn WaiterID) bool {
 }
 
 // reaches reports whether a grant holds a prefix, or a name below it.
-func (s *State) reaches(ref GrantRef, prefix string) bool {
+func (s *State) reaches(ref api.GrantRef, prefix string) bool {
 	s.steps++
 	for g := range from(s.grants, &grant{session: ref.Session, id: ref.Grant, name: prefix}) {
 		return g.ref() == ref && strings.HasPrefix(g.name, prefix)
@@ -174,7 +177,7 @@ func (s *State) openGate(prefix string) {
 //
 // Each wakeup sends back one waiter, whose name then wakes the prefix again.
 func (s *State) sendBack(prefix *lock) {
-	if prefix.kind != KindPrefix {
+	if prefix.kind != api.KindPrefix {
 		return
 	}
 	s.steps += 3
@@ -190,7 +193,7 @@ func (s *State) sendBack(prefix *lock) {
 
 // waitsElsewhere reports whether an entry's waiter depends on other names as well.
 func (e *queueEntry) waitsElsewhere() bool {
-	return len(e.waiter.specs) > 1 || e.spec.Kind == KindPrefix
+	return len(e.waiter.specs) > 1 || e.spec.Kind == api.KindPrefix
 }
 
 // returnToGate takes an entry out of line if a gate is closed to it, and reports whether it did.
@@ -230,7 +233,7 @@ func (s *State) isEtcdKeyPast(gate string, ahead *queueEntry) bool {
 		}
 		if e.waiter.isEtcdKey() { // keys pass gates in order, so the first one decides
 			at := s.gateOf(&e.waiter.request, name)
-			return at == "" || IsBelow(at, gate)
+			return at == "" || api.IsBelow(at, gate)
 		}
 	}
 	return false
@@ -259,8 +262,8 @@ func (s *State) arrive(e *queueEntry) {
 
 // entryOf returns the entry of the waiter with this turn in a name's queue, or nil. It does not
 // find conversions.
-func (c *content) entryOf(name string, turn WaiterID) *queueEntry {
-	e, _ := c.queues.Get(&queueEntry{waiter: &waiter{request: request{turn: turn}}, spec: &LockSpec{Name: name}})
+func (c *content) entryOf(name string, turn api.WaiterID) *queueEntry {
+	e, _ := c.queues.Get(&queueEntry{waiter: &waiter{request: request{turn: turn}}, spec: &api.LockSpec{Name: name}})
 	return e
 }
 
@@ -269,13 +272,13 @@ func (c *content) allStops(visit func(*stop) bool) {
 	c.stops.Ascend(func(t stop) bool { return visit(&t) })
 }
 
-func codeStop(x *coder[[]byte], t *stop) {
+func codeStop(x *codec.Coder[[]byte], t *stop) {
 	size := len(t.prefix)
-	x.text(&t.name, NameSizeMax)
-	number(x, &t.turn)
-	number(x, &size)
-	x.check(size < len(t.name))
-	if x.reads && !x.bad {
+	x.Text(&t.name, api.NameSizeMax)
+	codec.Number(x, &t.turn)
+	codec.Number(x, &size)
+	x.Check(size < len(t.name))
+	if x.Reads && !x.Bad {
 		t.prefix = t.name[:size]
 	}
 }

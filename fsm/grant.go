@@ -1,25 +1,28 @@
 package fsm
 
-import "github.com/lockd-io/lockd/fsm/quota"
+import (
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/quota"
+)
 
 // A grant is one name of a successful acquire. An acquire of several names creates one such row per
 // name; the rows share an ID, and start and end together. One owner's grants on one lock form a
 // hold, which has one token. A grant is immutable, except for its timer.
 type grant struct {
 	era     uint64
-	id      GrantID
-	session SessionID
-	seq     Seq // of the acquire; 0 if another session sent it
+	id      api.GrantID
+	session api.SessionID
+	seq     api.Seq // of the acquire; 0 if another session sent it
 	name    string
 	owner   string
-	token   Token
-	since   Instant // of the hold's first grant
-	until   Instant // when its MaxHold ends; 0 means never
-	timer   *timer  // derived; shared by all names
-	*terms          // never nil
-	permits Permits
-	limit   Permits // of the semaphore, as stated by this holder
-	mode    Mode
+	token   api.Token
+	since   api.Instant // of the hold's first grant
+	until   api.Instant // when its MaxHold ends; 0 means never
+	timer   *timer      // derived; shared by all names
+	*terms              // never nil
+	permits api.Permits
+	limit   api.Permits // of the semaphore, as stated by this holder
+	mode    api.Mode
 	kind    holderKind // identifies the holder, with session and owner
 	alone   bool       // derived: known to be the only row, see recentRow
 	// count is the number of grants in the hold, shared among them, or nil if the hold was never
@@ -30,12 +33,12 @@ type grant struct {
 // terms holds a grant's rarely used fields, kept separate because there can be millions of grants.
 // It is immutable.
 type terms struct {
-	key          Nonce    // idempotency key of an acquire on behalf of another
-	proof        uint64   // Command.Proof; an upgrade keeps it
-	minUntil     Instant  // when its MinHold ends; 0 if it has none
-	inheritedMin Instant  // the latest MinHold end inherited from ended grants of its hold
-	span         Duration // the duration for which until was last set; the client can extend by as much again
-	guard        *guard   // nil unless the name is guarded
+	key          api.Nonce    // idempotency key of an acquire on behalf of another
+	proof        uint64       // Command.Proof; an upgrade keeps it
+	minUntil     api.Instant  // when its MinHold ends; 0 if it has none
+	inheritedMin api.Instant  // the latest MinHold end inherited from ended grants of its hold
+	span         api.Duration // the duration for which until was last set; the client can extend by as much again
+	guard        *guard       // nil unless the name is guarded
 	// former is the grant before an upgrade, or nil.
 	former *former
 	// identity is charged for the grant. Its plain grants share their terms.
@@ -69,7 +72,7 @@ func grantLess(a, b *grant) bool {
 
 // ownHold returns the first grant of the holder's hold on a lock, or nil.
 func (s *State) ownHold(l *lock, h *holder) *grant {
-	if l.holds == 0 || l.kind == KindSemaphore {
+	if l.holds == 0 || l.kind == api.KindSemaphore {
 		return nil
 	}
 	p := &s.probe.hold
@@ -106,7 +109,7 @@ func (g *grant) join(first *grant) {
 
 // grantAll grants all specs, which must be available. key is the guard of a guarded name, or nil.
 // token is a preassigned token for a single name, or 0.
-func (s *State) grantAll(specs []LockSpec, r *request, key *guard, token Token) Result {
+func (s *State) grantAll(specs []api.LockSpec, r *request, key *guard, token api.Token) api.Result {
 	if r.converts != 0 {
 		return s.convert(r, specs)
 	}
@@ -116,8 +119,8 @@ func (s *State) grantAll(specs []LockSpec, r *request, key *guard, token Token) 
 	to := s.own(s.session(r.session))
 	s.steps += changeSteps * len(specs)
 	s.lastGrant++
-	result := Result{Status: StatusOK, Grant: s.lastGrant}
-	if r.sender != r.session && r.session != ReservedSession {
+	result := api.Result{Status: api.StatusOK, Grant: s.lastGrant}
+	if r.sender != r.session && r.session != api.ReservedSession {
 		result.Session = r.session
 	}
 	var timer *timer
@@ -143,14 +146,14 @@ func (s *State) grantAll(specs []LockSpec, r *request, key *guard, token Token) 
 		s.noteNew(g, r)
 		if i == 0 {
 			result.Token, result.Count = g.token, g.depth()
-			if g.key != (Nonce{}) {
+			if g.key != (api.Nonce{}) {
 				s.keys[g.idempotencyKey()] = g.id
 			}
 		} else {
-			rest = g.token.append(rest)
+			rest = g.token.AppendTo(rest)
 		}
 	}
-	result.Rest = Tokens(rest)
+	result.Rest = api.Tokens(rest)
 	to.grants += uint32(len(specs))
 	if r.run != nil {
 		s.startRun(r, specs[0].Name, &result)
@@ -166,7 +169,7 @@ func (s *State) grantAll(specs []LockSpec, r *request, key *guard, token Token) 
 
 // addHold adds a grant of one name: to the owner's existing hold, with its token, or to a new
 // hold with a new token.
-func (s *State) addHold(w *LockSpec, r *request, token Token) *grant {
+func (s *State) addHold(w *api.LockSpec, r *request, token api.Token) *grant {
 	l := s.useLock(w)
 	s.granted[s.lastGrant%recentGrants] = l
 	before := s.ownHold(l, &r.holder)
@@ -197,7 +200,7 @@ func (s *State) addHold(w *LockSpec, r *request, token Token) *grant {
 	s.grants.ReplaceOrInsert(g)
 	s.indexGrant(g)
 	l.holders.put(g)
-	if l.waiting > 0 && (before == nil || g.depth() == ReentryMax) && s.updateReentries(l, g.holder()) {
+	if l.waiting > 0 && (before == nil || g.depth() == api.ReentryMax) && s.updateReentries(l, g.holder()) {
 		s.wakeOwner(g)
 	}
 	if l.shown && before == nil {
@@ -207,35 +210,35 @@ func (s *State) addHold(w *LockSpec, r *request, token Token) *grant {
 }
 
 // release executes OpRelease. The status is StatusNotHeld if the grant has already ended.
-func (s *State) release(ss *session, c *Command) Result {
+func (s *State) release(ss *session, c *api.Command) api.Result {
 	g, refusal := s.grantOfCommand(ss, c)
 	if refusal.Status != 0 {
 		s.releaseConverted(ss, c)
 		return refusal
 	}
-	result := Result{Status: StatusOK, Grant: g.id, Token: g.token}
+	result := api.Result{Status: api.StatusOK, Grant: g.id, Token: g.token}
 	if c.Job != nil {
 		s.reportRun(g.id, c)
 	}
 	if c.Void {
 		result.Count = s.undo(g)
 	} else {
-		result.Count = s.endGrant(g, StatusOK)
+		result.Count = s.endGrant(g, api.StatusOK)
 	}
 	return result
 }
 
 // loseGrant ends a grant that its client has not released, and notifies its session.
-func (s *State) loseGrant(g *grant, why Status) {
+func (s *State) loseGrant(g *grant, why api.Status) {
 	if ss := s.session(g.session); ss != nil {
-		s.addEvent(ss, OutcomeLoss, 0, Result{Status: why, Grant: g.id, Token: g.token})
+		s.addEvent(ss, api.OutcomeLoss, 0, api.Result{Status: why, Grant: g.id, Token: g.token})
 	}
 	s.endGrant(g, why)
 }
 
 // endGrant ends all rows of g's grant. A hold ends with its last grant. For a single-name grant, it
 // returns how many grants remain in the hold.
-func (s *State) endGrant(g *grant, why Status) (left uint32) {
+func (s *State) endGrant(g *grant, why api.Status) (left uint32) {
 	rows := s.namesOf(g.session, g.id)
 	s.timers.remove(g.timer)
 	s.endKey(g)
@@ -246,14 +249,14 @@ func (s *State) endGrant(g *grant, why Status) (left uint32) {
 		s.endListener(rows)
 	}
 	if s.nested.Len() > 0 { //mutant:equivalent >= only a shortcut
-		defer s.endConversions(g.name, g.ref(), Nonce{}) // g might be reused by then
+		defer s.endConversions(g.name, g.ref(), api.Nonce{}) // g might be reused by then
 	}
 	if ss := s.session(g.session); ss != nil {
 		s.own(ss).grants -= uint32(len(rows))
 	}
 	s.steps += changeSteps * len(rows)
 	for _, row := range rows {
-		s.noteGrant(ChangeEnded, row, why)
+		s.noteGrant(api.ChangeEnded, row, why)
 		s.grants.Delete(row)
 		s.quotas.Add(row.identity, quota.Grants, -1)
 		s.quotas.Add(row.identity, quota.KeyBytes, -row.valueSize())
@@ -279,7 +282,7 @@ func (s *State) endGrant(g *grant, why Status) (left uint32) {
 			left = other.depth()
 			switch {
 			case l.waiting == 0:
-			case left == ReentryMax-1: // the owner can re-enter again, so its waiters stop blocking others
+			case left == api.ReentryMax-1: // the owner can re-enter again, so its waiters stop blocking others
 				s.updateReentries(l, other.holder())
 				s.wakeOwner(other)
 				s.wakeQueue(l.name)
@@ -311,12 +314,12 @@ func (s *State) remainingHold(l *lock, lost *grant) *grant {
 
 // extend moves a grant's MaxHold deadline, but never earlier, since the client might rely on the
 // later one. A grant without a deadline stays without one.
-func (s *State) extend(ss *session, c *Command) Result {
+func (s *State) extend(ss *session, c *api.Command) api.Result {
 	g, refusal := s.grantOfCommand(ss, c)
 	if refusal.Status != 0 {
 		return refusal
 	}
-	r := Result{Status: StatusOK, Grant: g.id, Token: g.token, Until: g.until, Since: g.basis()}
+	r := api.Result{Status: api.StatusOK, Grant: g.id, Token: g.token, Until: g.until, Since: g.basis()}
 	own := g.until
 	if g.guard != nil {
 		own = g.guard.own
@@ -329,11 +332,11 @@ func (s *State) extend(ss *session, c *Command) Result {
 
 // spanTo returns the time until a deadline, or 0 if there is none or it has passed. A grant can be
 // overdue, because an entry expires only a limited number.
-func (s *State) spanTo(until Instant) Duration { return max(0, until.Sub(s.now)) }
+func (s *State) spanTo(until api.Instant) api.Duration { return max(0, until.Sub(s.now)) }
 
 // moveEnd sets the deadline of all rows of g's grant; 0 means none. key is the guard of a guarded
 // name, or nil. It returns when the grant ends, which is earlier if the guard expires first.
-func (s *State) moveEnd(g *grant, until Instant, key *guard) Instant {
+func (s *State) moveEnd(g *grant, until api.Instant, key *guard) api.Instant {
 	if key != nil {
 		key, until = key.join(until)
 	}
@@ -350,9 +353,12 @@ func (s *State) moveEnd(g *grant, until Instant, key *guard) Instant {
 	for _, row := range s.namesOf(g.session, g.id) {
 		later, changed := *row, *row.terms // row might be in a View
 		changed.span, changed.guard = s.spanTo(until), key
-		later.era, later.until, later.timer, later.terms = s.era, until, t, changed.keep()
+		later.era = s.era
+		later.until = until
+		later.timer = t
+		later.terms = changed.keep()
 		s.replaceGrant(&later)
-		s.noteGrant(ChangeExtended, &later, StatusOK)
+		s.noteGrant(api.ChangeExtended, &later, api.StatusOK)
 	}
 	return until
 }
@@ -366,19 +372,19 @@ func (s *State) replaceGrant(later *grant) {
 
 // grantOfCommand returns the first row of the grant that a release or extension names. A Redis or
 // etcd key's grant cannot be reached by its ID.
-func (s *State) grantOfCommand(ss *session, c *Command) (*grant, Result) {
+func (s *State) grantOfCommand(ss *session, c *api.Command) (*grant, api.Result) {
 	to, refusal := s.holderOf(ss, c)
 	if refusal.Status != 0 {
 		return nil, refusal
 	}
 	rows := s.entitled(to.id, c.Grant, c.Proof)
 	if c.Own && len(rows) > 0 && rows[0].identity.Title() != c.Identity {
-		return nil, Result{Status: StatusNotHeld}
+		return nil, api.Result{Status: api.StatusNotHeld}
 	}
 	for _, row := range rows {
-		if c.Behalf == BehalfSelf || row.name == c.Specs[0].Name && row.kind == holderClient {
-			return rows[0], Result{}
+		if c.Behalf == api.BehalfSelf || row.name == c.Specs[0].Name && row.kind == holderClient {
+			return rows[0], api.Result{}
 		}
 	}
-	return nil, Result{Status: StatusNotHeld}
+	return nil, api.Result{Status: api.StatusNotHeld}
 }

@@ -1,7 +1,9 @@
 package fsm
 
+import "github.com/lockd-io/lockd/fsm/api"
+
 // namesOf returns the rows of a grant. The slice is valid until the next call.
-func (s *State) namesOf(id SessionID, g GrantID) []*grant {
+func (s *State) namesOf(id api.SessionID, g api.GrantID) []*grant {
 	if row := s.recentRow(id, g); row != nil {
 		s.rows = append(s.rows[:0], row)
 		s.steps++
@@ -24,7 +26,7 @@ func (s *State) namesOf(id SessionID, g GrantID) []*grant {
 }
 
 // grant returns the first row of a grant, or nil.
-func (s *State) grant(id SessionID, g GrantID) *grant {
+func (s *State) grant(id api.SessionID, g api.GrantID) *grant {
 	if rows := s.namesOf(id, g); len(rows) > 0 {
 		return rows[0]
 	}
@@ -32,7 +34,7 @@ func (s *State) grant(id SessionID, g GrantID) *grant {
 }
 
 // grantsOf returns the first row of each of a session's grants.
-func (s *State) grantsOf(id SessionID) []*grant {
+func (s *State) grantsOf(id api.SessionID) []*grant {
 	var all []*grant
 	for g := range from(s.grants, &grant{session: id}) {
 		if g.session != id {
@@ -54,7 +56,7 @@ const recentGrants = 1024
 // recentLock returns the held lock that is remembered for a grant, or nil. It might be another
 // grant's. A held lock from the current era is always the one in the tree: only idle locks are
 // deleted, and only those from earlier eras are replaced.
-func (s *State) recentLock(id GrantID) *lock {
+func (s *State) recentLock(id api.GrantID) *lock {
 	if l := s.granted[id%recentGrants]; l != nil && l.era == s.era && l.holds > 0 {
 		return l
 	}
@@ -63,7 +65,7 @@ func (s *State) recentLock(id GrantID) *lock {
 
 // recentRow returns the row of a recent single-name grant that is its lock's only grant. If it
 // returns nil, the grant might still exist.
-func (s *State) recentRow(session SessionID, id GrantID) *grant {
+func (s *State) recentRow(session api.SessionID, id api.GrantID) *grant {
 	if l := s.recentLock(id); l != nil {
 		if g := l.holders.one; g != nil && g.alone && g.id == id && g.session == session {
 			return g

@@ -3,6 +3,8 @@ package fsm
 import (
 	"slices"
 	"strings"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Guarded names are also locked by the clients of an external lock service that knows nothing of
@@ -21,14 +23,14 @@ import (
 // A guard is the extra state of a guarded name's grant. It is immutable. All grants of a hold have
 // equal guards, except for own.
 type guard struct {
-	turn  WaiterID // for which the key was written
-	since Instant  // the key was written after this time
-	until Instant  // and exists at least until this time
-	own   Instant  // when the grant's own MaxHold ends; 0 means never
+	turn  api.WaiterID // for which the key was written
+	since api.Instant  // the key was written after this time
+	until api.Instant  // and exists at least until this time
+	own   api.Instant  // when the grant's own MaxHold ends; 0 means never
 }
 
 // join returns the guard for a grant whose own deadline is own, and when that grant ends.
-func (k guard) join(own Instant) (*guard, Instant) {
+func (k guard) join(own api.Instant) (*guard, api.Instant) {
 	k.own = own
 	if own == 0 {
 		return &k, k.until
@@ -37,7 +39,7 @@ func (k guard) join(own Instant) (*guard, Instant) {
 }
 
 // turn returns a guarded grant's turn, or 0.
-func (g *grant) turn() WaiterID {
+func (g *grant) turn() api.WaiterID {
 	if g.guard == nil {
 		return 0
 	}
@@ -45,7 +47,7 @@ func (g *grant) turn() WaiterID {
 }
 
 // basis returns the time from which a guarded grant's deadline was counted, or 0.
-func (g *grant) basis() Instant {
+func (g *grant) basis() api.Instant {
 	if g.guard == nil {
 		return 0
 	}
@@ -60,7 +62,7 @@ func (g *grant) guardIsValid(s *State) bool {
 	}
 	_, ends := k.join(k.own)
 	return k.turn > 0 && k.turn <= s.lastWaiter && k.since <= s.now && g.until > 0 && g.until == ends &&
-		g.mode == Exclusive && s.guards(g.name)
+		g.mode == api.Exclusive && s.guards(g.name)
 }
 
 // sameKey reports whether two grants of one hold have the same key, or both have none.
@@ -77,22 +79,24 @@ func (c *content) guards(name string) bool {
 }
 
 // guardsSpec reports whether a spec is for a guarded name. A prefix lock has no key.
-func (c *content) guardsSpec(w *LockSpec) bool { return c.guards(w.Name) && w.Kind != KindPrefix }
+func (c *content) guardsSpec(w *api.LockSpec) bool {
+	return c.guards(w.Name) && w.Kind != api.KindPrefix
+}
 
 // guardConflict returns the 1-based index of the first guarded name in a request that must not
 // include one, or 0. Each name has one key, and each key serves one request.
-func (s *State) guardConflict(specs []LockSpec, self bool) uint32 {
+func (s *State) guardConflict(specs []api.LockSpec, self bool) uint32 {
 	if len(s.guarded) == 0 {
 		return 0
 	}
-	plain := self && len(specs) == 1 && specs[0].Mode == Exclusive
-	return uint32(slices.IndexFunc(specs, func(w LockSpec) bool { return !plain && s.guardsSpec(&w) }) + 1)
+	plain := self && len(specs) == 1 && specs[0].Mode == api.Exclusive
+	return uint32(slices.IndexFunc(specs, func(w api.LockSpec) bool { return !plain && s.guardsSpec(&w) }) + 1)
 }
 
 // needsKey reports whether only OpConfirm can grant a request. The owner of a guarded name can
 // re-enter it immediately.
-func (s *State) needsKey(r *request, w *LockSpec) bool {
-	if !s.guards(w.Name) || w.Kind == KindPrefix {
+func (s *State) needsKey(r *request, w *api.LockSpec) bool {
+	if !s.guards(w.Name) || w.Kind == api.KindPrefix {
 		return false
 	}
 	l := s.lock(w.Name)
@@ -101,7 +105,7 @@ func (s *State) needsKey(r *request, w *LockSpec) bool {
 
 // joinGuard returns the guard of a new grant, or nil if the name is not guarded, and caps the
 // deadline in r at the key's. key is nil on re-entry.
-func (s *State) joinGuard(specs []LockSpec, of *request, key *guard, r *Result) *guard {
+func (s *State) joinGuard(specs []api.LockSpec, of *request, key *guard, r *api.Result) *guard {
 	if key == nil && len(s.guarded) > 0 && len(specs) == 1 { //mutant:equivalent >= only a shortcut
 		if l := s.lock(specs[0].Name); l != nil {
 			if g := s.ownHold(l, &of.holder); g != nil {
@@ -121,27 +125,27 @@ func (s *State) joinGuard(specs []LockSpec, of *request, key *guard, r *Result) 
 // The status is StatusOK if Turn holds the name, StatusBusy if it still waits behind others,
 // StatusNotHeld if it does neither and its key can be deleted, or StatusTimeout if the confirmation
 // is stale and was ignored.
-func (s *State) confirm(c *Command) Result {
+func (s *State) confirm(c *api.Command) api.Result {
 	name, until := c.Specs[0].Name, c.Since.Add(c.MaxHold)
 	holds, w := s.turnOf(name, c.Turn)
 	switch {
 	case c.Since > s.now:
-		return Result{Status: StatusInvalid}
+		return api.Result{Status: api.StatusInvalid}
 	case len(holds) == 0 && (w == nil || s.isEnding(w)):
-		return Result{Status: StatusNotHeld}
+		return api.Result{Status: api.StatusNotHeld}
 	case c.MaxHold > 0 && until <= s.now,
 		// The client counts from a command applied before Since, possibly this acquire.
 		w != nil && c.Since <= w.since,
 		len(holds) > 0 && c.Since < holds[0].guard.since:
-		return Result{Status: StatusTimeout}
+		return api.Result{Status: api.StatusTimeout}
 	case c.MaxHold == 0:
 		return s.denyTurn(holds, w)
 	case w != nil:
 		if !s.isNext(w) {
-			return Result{Status: StatusBusy}
+			return api.Result{Status: api.StatusBusy}
 		}
 		s.grantWaiter(w, name, &guard{turn: w.turn, since: c.Since, until: until})
-		return Result{Status: StatusOK}
+		return api.Result{Status: api.StatusOK}
 	}
 	for _, g := range holds {
 		if until > g.guard.until { // never shorten: a client might rely on the later deadline
@@ -150,31 +154,31 @@ func (s *State) confirm(c *Command) Result {
 			s.moveEnd(g, later.own, &later)
 		}
 	}
-	return Result{Status: StatusOK}
+	return api.Result{Status: api.StatusOK}
 }
 
 // denyTurn records that another client holds a turn's key.
-func (s *State) denyTurn(holds []*grant, w *waiter) Result {
+func (s *State) denyTurn(holds []*grant, w *waiter) api.Result {
 	switch {
 	case w == nil:
 		for _, g := range holds {
-			s.loseGrant(g, StatusForced)
+			s.loseGrant(g, api.StatusForced)
 		}
 	case w.try || w.awaitsRecall:
-		s.refuseWaiter(w, StatusBusy)
+		s.refuseWaiter(w, api.StatusBusy)
 	case !w.denied:
 		s.dequeue(w)
 		told := *w // w might be in a View
 		told.denied = true
 		s.enqueue(&told)
 	}
-	return Result{Status: StatusOK}
+	return api.Result{Status: api.StatusOK}
 }
 
 // isNext reports whether a waiter for a guarded name lacks only its key.
 func (s *State) isNext(w *waiter) bool {
 	l := s.lock(w.specs[0].Name)
-	return l.fits(Exclusive, 0, 0) && !s.overtakes(l, &w.request) && s.gateOf(&w.request, l.name) == ""
+	return l.fits(api.Exclusive, 0, 0) && !s.overtakes(l, &w.request) && s.gateOf(&w.request, l.name) == ""
 }
 
 // renumber gives a new turn to a waiter for a guarded name that has passed its gates. Later turns
@@ -184,7 +188,7 @@ func (s *State) renumber(w *waiter) { s.joinQueues(s.renumbered(w)) }
 
 // renumbered withdraws a waiter, and returns a copy with the next turn that is in no queue yet.
 func (s *State) renumbered(w *waiter) *waiter {
-	s.withdraw(w, StatusQueued)
+	s.withdraw(w, api.StatusQueued)
 	s.lastWaiter++
 	if ss := s.session(w.sender); ss != nil && w.turn <= ss.lastInterrupted {
 		s.own(ss).lastInterrupted = s.lastWaiter // this also marks its later waits, which is harmless
@@ -202,9 +206,9 @@ func (s *State) isUnconfirmed(w *waiter) bool {
 }
 
 // turnOf returns the grants of the hold with this turn, or its waiter.
-func (s *State) turnOf(name string, turn WaiterID) (holds []*grant, w *waiter) {
+func (s *State) turnOf(name string, turn api.WaiterID) (holds []*grant, w *waiter) {
 	l := s.lock(name)
-	if l == nil || l.kind == KindPrefix || !s.guards(name) {
+	if l == nil || l.kind == api.KindPrefix || !s.guards(name) {
 		return nil, nil
 	}
 	l.holders.each(nil, func(g *grant) bool {
@@ -220,10 +224,10 @@ func (s *State) turnOf(name string, turn WaiterID) (holds []*grant, w *waiter) {
 }
 
 // refuseWaiter ends a wait without a grant.
-func (s *State) refuseWaiter(w *waiter, why Status) {
+func (s *State) refuseWaiter(w *waiter, why api.Status) {
 	s.withdraw(w, why)
 	s.wakeQueues(w)
-	s.endWait(w, Result{Status: why})
+	s.endWait(w, api.Result{Status: why})
 }
 
 // setGuarded replaces the guarded prefixes. Current holders of newly guarded names keep them,
@@ -231,10 +235,10 @@ func (s *State) refuseWaiter(w *waiter, why Status) {
 //
 // A waiting etcd client cannot be notified: it considers itself the holder once the keys ahead of
 // its own are deleted. If there is one, the status is StatusBusy and nothing changes.
-func (s *State) setGuarded(c *Command) Result {
+func (s *State) setGuarded(c *api.Command) api.Result {
 	for i := range c.Specs {
 		if s.etcdClientWaits(c.Specs[i].Name) {
-			return Result{Status: StatusBusy}
+			return api.Result{Status: api.StatusBusy}
 		}
 	}
 	s.guarded = nil
@@ -264,14 +268,14 @@ func (s *State) setGuarded(c *Command) Result {
 		}
 	}
 	for _, w := range refused {
-		s.refuseWaiter(w, StatusGuarded)
+		s.refuseWaiter(w, api.StatusGuarded)
 	}
-	return Result{Status: StatusOK}
+	return api.Result{Status: api.StatusOK}
 }
 
 // etcdClientWaits reports whether an etcd client waits for a name with this prefix.
 func (s *State) etcdClientWaits(prefix string) bool {
-	return slices.ContainsFunc(s.waitersOf(ReservedSession), func(w *waiter) bool {
+	return slices.ContainsFunc(s.waitersOf(api.ReservedSession), func(w *waiter) bool {
 		return strings.HasPrefix(w.specs[0].Name, prefix)
 	})
 }

@@ -2,9 +2,10 @@ package fsm
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
 	"strings"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
 // A manual hold has no session, so its credential is a hold key: a string that its holder chose.
@@ -22,27 +23,15 @@ import (
 // detection treats them as such from the start, since the host can end at any time.
 
 const (
-	// HoldKeySizeMax bounds a hold key, which is only an ID.
-	HoldKeySizeMax = 128
 
 	// keyHashMark precedes the hash in a host's value, which is a JSON object: see admin.Note.
 	keyHashMark = `{"KeyHash":"`
-	keyHashSize = 32
 )
-
-// HashHoldKey returns the public form of a hold key, or "" if there is no key.
-func HashHoldKey(key string) string {
-	if key == "" {
-		return ""
-	}
-	sum := sha256.Sum256([]byte(key))
-	return hex.EncodeToString(sum[:keyHashSize/2])
-}
 
 // keyHashOf returns the hash of the hold key that a value begins with, or "".
 func keyHashOf(value string) string {
-	if rest, ok := strings.CutPrefix(value, keyHashMark); ok && len(rest) >= keyHashSize {
-		return rest[:keyHashSize]
+	if rest, ok := strings.CutPrefix(value, keyHashMark); ok && len(rest) >= codec.KeyHashSize {
+		return rest[:codec.KeyHashSize]
 	}
 	return ""
 }
@@ -55,10 +44,10 @@ func (g *grant) keyHash() string {
 	return keyHashOf(g.owner)
 }
 
-// keyHash returns a copy of the hash that a backend put in place of c's hold key, or "". Text of
-// any other size matches no hold, and would make a waiter's snapshot record invalid.
-func (c *Command) keyHash() string {
-	if len(c.HoldKey) != keyHashSize {
+// presentedKeyHash returns a copy of the hash that a backend put in place of c's hold key, or "".
+// Text of any other size matches no hold, and would make a waiter's snapshot record invalid.
+func presentedKeyHash(c *api.Command) string {
+	if len(c.HoldKey) != codec.KeyHashSize {
 		return ""
 	}
 	return strings.Clone(c.HoldKey)
@@ -70,14 +59,8 @@ func (r *request) presents(g *grant) bool { return r.keyHash != "" && r.keyHash 
 // mayBeGuest reports whether a request has a hold key, and is a session's own for an exclusive
 // lock. A shared guest would turn the host's lock into a shared one, and the guest of a prefix
 // would close its gate to the key. For other requests, a key only opens gates.
-func (r *request) mayBeGuest(w *LockSpec) bool {
-	return r.keyHash != "" && w.Kind == KindLock && w.Mode == Exclusive && r.sender == r.session
-}
-
-// mayHaveHoldKey reports whether c's hold key is valid: only an acquire that is not a conversion
-// can have one.
-func (c *Command) mayHaveHoldKey() bool {
-	return c.Op == OpAcquire && len(c.HoldKey) <= HoldKeySizeMax && c.Converts == 0
+func (r *request) mayBeGuest(w *api.LockSpec) bool {
+	return r.keyHash != "" && w.Kind == api.KindLock && w.Mode == api.Exclusive && r.sender == r.session
 }
 
 // value returns the lock's hold by value, or nil. It sorts before its guest.
@@ -114,7 +97,7 @@ func (s *State) firstGuest(l *lock) *waiter {
 	if hash == "" {
 		return nil
 	}
-	first := &queueEntry{waiter: &waiter{request: request{keyHash: hash}}, spec: &LockSpec{Name: l.name}}
+	first := &queueEntry{waiter: &waiter{request: request{keyHash: hash}}, spec: &api.LockSpec{Name: l.name}}
 	for e := range from(s.guests, first) {
 		if e.spec.Name == l.name && e.waiter.keyHash == hash {
 			return e.waiter
@@ -162,16 +145,16 @@ func (v *View) waitingGuests(visit func(*waiter) bool) {
 }
 
 // codeGuest codes what a waiter's record, whose format is frozen, has no room for.
-func codeGuest(x *coder[[]byte], w *waiter) {
-	number(x, &w.sender)
-	number(x, &w.seq)
-	x.text(&w.keyHash, keyHashSize)
-	x.check(len(w.keyHash) == keyHashSize)
+func codeGuest(x *codec.Coder[[]byte], w *waiter) {
+	codec.Number(x, &w.sender)
+	codec.Number(x, &w.seq)
+	x.Text(&w.keyHash, codec.KeyHashSize)
+	x.Check(len(w.keyHash) == codec.KeyHashSize)
 }
 
 func (s *State) loadGuest(record *waiter) bool {
 	w := s.waiter(record.sender, record.seq)
-	if w == nil || w.keyHash != "" || s.level < LevelSecond {
+	if w == nil || w.keyHash != "" || s.level < api.LevelSecond {
 		return false
 	}
 	w.keyHash = record.keyHash

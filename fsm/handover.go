@@ -1,5 +1,7 @@
 package fsm
 
+import "github.com/lockd-io/lockd/fsm/api"
+
 // A wakeup identifies waiters that might now be grantable: a changed name's queue or, if entered is
 // set, the waits of an owner that now holds the name and can re-enter it.
 type wakeup struct {
@@ -76,7 +78,7 @@ func (s *State) grantWaiter(w *waiter, checked string, key *guard) {
 	if s.placeholders.Len() > 0 { //mutant:equivalent >= only a shortcut
 		s.keepPlaceholders(w, specs)
 	}
-	s.leaveQueues(w, StatusOK)
+	s.leaveQueues(w, api.StatusOK)
 	if len(specs) < len(w.specs) {
 		s.noteUnheld(w)
 	}
@@ -107,7 +109,7 @@ func (s *State) wakeOwner(g *grant) {
 }
 
 // ownersWaiter returns the owner's first waiter for the name after a given turn.
-func (s *State) ownersWaiter(m *wakeup, after WaiterID) (found *queueEntry) {
+func (s *State) ownersWaiter(m *wakeup, after api.WaiterID) (found *queueEntry) {
 	s.ownersQueue(m.holder, m.name, after, func(e *queueEntry) bool {
 		found = e
 		return false
@@ -117,7 +119,7 @@ func (s *State) ownersWaiter(m *wakeup, after WaiterID) (found *queueEntry) {
 
 // ownersQueue visits a holder's entries in a name's queue after a given turn, until visit returns
 // false.
-func (s *State) ownersQueue(h holder, name string, after WaiterID, visit func(*queueEntry) bool) {
+func (s *State) ownersQueue(h holder, name string, after api.WaiterID, visit func(*queueEntry) bool) {
 	p := &s.probe.outer
 	p.spec.Name = name
 	p.waiter.holder = h

@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A holderKind says what a holder's owner field means, and so what can end its holds.
@@ -27,7 +29,7 @@ const (
 
 // A holder identifies who holds or waits for a name. Only a holderClient can have a session.
 type holder struct {
-	session SessionID
+	session api.SessionID
 	kind    holderKind
 	owner   string
 }
@@ -62,13 +64,13 @@ func (h holder) shown() string {
 		return h.owner
 	}
 	text := strings.TrimPrefix(h.owner, "\x00") // the prefix of hashes and other composite values
-	if len(text) > ShownSizeMax {
-		text = firstBytes(text, ShownSizeMax-len(shortened)) + shortened
+	if len(text) > api.ShownSizeMax {
+		text = firstBytes(text, api.ShownSizeMax-len(shortened)) + shortened
 	}
-	if ValidText(text, ShownSizeMax) {
+	if api.ValidText(text, api.ShownSizeMax) {
 		return text
 	}
-	start := firstBytes(h.owner, (ShownSizeMax-len(shortened)-len(`""`))/len(`\xff`))
+	start := firstBytes(h.owner, (api.ShownSizeMax-len(shortened)-len(`""`))/len(`\xff`))
 	if len(start) < len(h.owner) {
 		return strconv.QuoteToASCII(start) + shortened
 	}

@@ -1,6 +1,10 @@
 package fsm
 
-import "github.com/lockd-io/lockd/fsm/quota"
+import (
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
+	"github.com/lockd-io/lockd/fsm/quota"
+)
 
 // An identity is the party charged for a request: the client's name in the policy, or its address.
 // The serving node sets it (Command.Identity). The reserved identity, for nodes, operators and
@@ -29,7 +33,7 @@ type sharedTerms struct {
 }
 
 // withSpan returns the terms of a plain grant. A span of 0 means no deadline.
-func (p *sharedTerms) withSpan(span Duration) *terms {
+func (p *sharedTerms) withSpan(span api.Duration) *terms {
 	if span == 0 {
 		return &p.untimed
 	}
@@ -44,37 +48,46 @@ func (p *sharedTerms) withSpan(span Duration) *terms {
 }
 
 // requester returns the identity charged for an acquire whose grant goes to the session to.
-func (s *State) requester(to *session, c *Command) *identity {
-	if to.id != ReservedSession {
+func (s *State) requester(to *session, c *api.Command) *identity {
+	if to.id != api.ReservedSession {
 		return to.identity
 	}
 	return s.quotas.Identify(c.Identity)
 }
 
+// An identityTable numbers the identities of a snapshot. It is the Table of the snapshot's coder.
+type identityTable struct {
+	positions map[*identity]uint64 // for encoding
+	listed    []*identity          // for decoding
+}
+
+func identitiesOf(x *codec.Coder[[]byte]) *identityTable { return x.Table.(*identityTable) }
+
 // codeIdentity codes an identity as its 1-based position among a snapshot's accounts. 0 is the
 // reserved identity.
-func codeIdentity(x *coder[[]byte], i **identity) {
+func codeIdentity(x *codec.Coder[[]byte], i **identity) {
 	n := uint64(0)
-	if !x.reads && *i != nil {
-		n = x.positions[*i]
+	if !x.Reads && *i != nil {
+		n = identitiesOf(x).positions[*i]
 	}
-	number(x, &n)
-	if !x.reads || n == 0 {
+	codec.Number(x, &n)
+	if !x.Reads || n == 0 {
 		return
 	}
-	x.check(n <= uint64(len(x.identities)))
-	if !x.bad {
-		*i = x.identities[n-1]
+	listed := identitiesOf(x).listed
+	x.Check(n <= uint64(len(listed)))
+	if !x.Bad {
+		*i = listed[n-1]
 	}
 }
 
 // codeAccount codes an identity's name. Its usage is recomputed during the restore.
-func codeAccount(x *coder[[]byte], a *quota.Account) {
+func codeAccount(x *codec.Coder[[]byte], a *quota.Account) {
 	name := a.Identity.Title()
-	x.text(&name, IdentitySizeMax)
-	if x.reads {
+	x.Text(&name, api.IdentitySizeMax)
+	if x.Reads {
 		a.Identity = &identity{Name: name}
-		x.check(name != "")
+		x.Check(name != "")
 	}
 }
 
@@ -87,7 +100,7 @@ func (c *checker) accounts() {
 		}
 		used[i][r] += n
 	}
-	for ss := range from(c.s.sessions, &session{id: ReservedSession + 1}) {
+	for ss := range from(c.s.sessions, &session{id: api.ReservedSession + 1}) {
 		count(ss.identity, quota.Sessions, 1)
 		count(ss.identity, quota.Grants, len(ss.events))
 		count(ss.identity, quota.Responses, ss.window.charged())
@@ -98,7 +111,7 @@ func (c *checker) accounts() {
 		if c.s.listenerOf(g).isCached() {
 			count(g.identity, quota.Cached, 1)
 		}
-		if ss := c.s.session(g.session); ss == nil && !c.s.hasEnded(g.session) || ss != nil && ss.id != ReservedSession &&
+		if ss := c.s.session(g.session); ss == nil && !c.s.hasEnded(g.session) || ss != nil && ss.id != api.ReservedSession &&
 			g.identity != ss.identity {
 			c.broken("I13: grant %d belongs to %q, and its session to another identity", g.id, g.identity.Title())
 		}

@@ -1,34 +1,37 @@
 package fsm
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
+)
 
 // Recovery from a backup carries over stored values, since a job that resumes needs its last
 // checkpoint, and jobs, since their alarms would otherwise be silenced. They travel in the Body of
-// OpRecover, after a mark that no keyspace request begins with. No value has an empty name, so the
-// second mark is not the beginning of a list of values.
-const storedMark, jobsMark = "\x00", "\x00\x00"
+// OpRecover, after codec.StoredMark or codec.JobsMark.
 
 // Inheritance returns all stored values and jobs, split into bodies for OpRecover commands.
 func (s *State) Inheritance() (bodies []string) {
-	return append(encodeInherited(s.stored.Ascend, storedMark, codeStored),
-		encodeInherited(s.jobs.Ascend, jobsMark, codeJob)...)
+	return append(encodeInherited(s.stored.Ascend, codec.StoredMark, codeStored),
+		encodeInherited(s.jobs.Ascend, codec.JobsMark, codeJob)...)
 }
 
 // encodeInherited starts a new body once one is a quarter full, which leaves room for the largest
 // element.
 func encodeInherited[E any, V ~func(*E) bool](
-	all func(V), mark string, code func(*coder[string], *E),
+	all func(V), mark string, code func(*codec.Coder[string], *E),
 ) (bodies []string) {
-	x := coder[string]{}
+	x := codec.Coder[string]{}
 	flush := func() {
-		if len(x.out) > 0 {
-			bodies = append(bodies, mark+string(x.out))
+		if len(x.Out) > 0 {
+			bodies = append(bodies, mark+string(x.Out))
 		}
-		x.out = x.out[:0]
+		x.Out = x.Out[:0]
 	}
 	all(func(e *E) bool {
 		code(&x, e)
-		if len(x.out) > KeyspaceSizeMax/4 {
+		if len(x.Out) > api.KeyspaceSizeMax/4 {
 			flush()
 		}
 		return true
@@ -38,15 +41,24 @@ func encodeInherited[E any, V ~func(*E) bool](
 }
 
 // decodeInherited decodes one body from Inheritance, if it has the mark.
-func decodeInherited[E any](body, mark string, code func(*coder[[]byte], *E)) (all []*E, ok bool) {
+func decodeInherited[E any](body, mark string, code func(*codec.Coder[[]byte], *E)) (all []*E, ok bool) {
 	if !strings.HasPrefix(body, mark) {
 		return nil, false
 	}
-	x := coder[[]byte]{in: []byte(body[len(mark):]), reads: true} // its strings do not pin the entry
-	for len(x.in) > 0 {
+	x := codec.Coder[[]byte]{In: []byte(body[len(mark):]), Reads: true} // its strings do not pin the entry
+	for len(x.In) > 0 {
 		all = append(all, read(&x, code))
 	}
-	return all, !x.bad
+	return all, !x.Bad
+}
+
+// validRecoveryBody reports whether the Body of an OpRecover is well formed. Command.Validate
+// cannot check that, because the body consists of the state's own records.
+func validRecoveryBody(body string) bool {
+	_, keys := DecodeKeyspaceRequest(body)
+	_, values := decodeInherited(body, codec.StoredMark, codeStored)
+	_, jobs := decodeInherited(body, codec.JobsMark, codeJob)
+	return body == "" || keys || values || jobs
 }
 
 // inheritValues adds a lost cluster's values. Their timestamps mean nothing here, and are reset.
@@ -61,17 +73,19 @@ func (s *State) inheritValues(values []*stored) {
 
 // inheritJobs adds a lost cluster's jobs. Their runs have lost their grants, and only their wall
 // clock times still mean something.
-func (s *State) inheritJobs(jobs []*Job) {
+func (s *State) inheritJobs(jobs []*jobRecord) {
 	for _, j := range jobs {
 		j.Since.At = s.now
 		for _, r := range j.Runs {
 			if r.Running() {
-				r.Result = RunLost
+				r.Result = api.RunLost
 				r.Ended = r.Started
-				r.grant = GrantRef{}
+				r.grant = api.GrantRef{}
 				j.Failures++
 			}
-			r.Started.At, r.Ended.At, r.overlapAt = s.now, s.now, 0
+			r.Started.At = s.now
+			r.Ended.At = s.now
+			r.overlapAt = 0
 		}
 		j.Runs = j.retain()
 		s.putJob(j)

@@ -3,6 +3,8 @@ package fsm
 import (
 	"fmt"
 	"slices"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Check returns an error that cites a violated invariant, or nil. It walks the whole state, and is
@@ -14,7 +16,7 @@ func (s *State) Check() (err error) {
 		}
 		return false
 	}
-	c := &checker{s: s, broken: broken, tokens: make(map[Token]bool, s.locks.len())}
+	c := &checker{s: s, broken: broken, tokens: make(map[api.Token]bool, s.locks.len())}
 	s.locks.from("")(c.lock)
 	s.grants.Ascend(c.grant)
 	s.queues.Ascend(c.entry)
@@ -61,7 +63,7 @@ func (s *State) Check() (err error) {
 type checker struct {
 	s      *State
 	broken func(format string, args ...any) bool
-	tokens map[Token]bool
+	tokens map[api.Token]bool
 	grants int    // counted by lock
 	last   *grant // the previous grant, in ID order
 	keys   int    // idempotency keys of grants
@@ -72,12 +74,12 @@ type checker struct {
 	onBehalf int    // waiters on behalf of others
 	queue    string // the name of the current queue
 	length   uint32 // of the queue so far
-	since    Instant
+	since    api.Instant
 }
 
 // lock counts the holds of a name, and compares the result with its fields.
 func (c *checker) lock(l *lock) bool {
-	if !ValidName(l.name) || l.kind < KindLock || l.kind > KindPrefix {
+	if !api.ValidName(l.name) || l.kind < api.KindLock || l.kind > api.KindPrefix {
 		return c.broken("I1: lock %q of kind %d", l.name, l.kind)
 	}
 	if l.isIdle() && !c.s.postponed[wakeup{name: l.name}] {
@@ -87,7 +89,7 @@ func (c *checker) lock(l *lock) bool {
 	ok, depth := true, uint32(0)
 	var last *grant
 	l.holders.each(nil, func(g *grant) bool {
-		if last != nil && (l.kind == KindSemaphore || !sameHold(last, g)) {
+		if last != nil && (l.kind == api.KindSemaphore || !sameHold(last, g)) {
 			ok, depth = c.depth(last, depth), 0
 		}
 		depth++
@@ -114,11 +116,11 @@ func (c *checker) depth(g *grant, counted uint32) bool {
 // held adds a grant to its lock's counts. last is the previous grant.
 func (c *checker) held(counted *lock, g, last *grant) bool {
 	l := counted
-	again := last != nil && l.kind != KindSemaphore && sameHold(last, g)
-	guest := last.keyHash() != "" && g.kind != holderValue && g.mode == Exclusive && c.s.level >= LevelSecond
-	spec := LockSpec{Name: g.name, Kind: l.kind, Mode: g.mode, Permits: g.permits, Limit: g.limit}
+	again := last != nil && l.kind != api.KindSemaphore && sameHold(last, g)
+	guest := last.keyHash() != "" && g.kind != holderValue && g.mode == api.Exclusive && c.s.level >= api.LevelSecond
+	spec := api.LockSpec{Name: g.name, Kind: l.kind, Mode: g.mode, Permits: g.permits, Limit: g.limit}
 	switch {
-	case spec.validate(nil).Status != 0 || g.name != l.name:
+	case spec.Validate(nil).Status != 0 || g.name != l.name:
 		return c.broken("I1: grant %d of %q in mode %d", g.id, l.name, g.mode)
 	case again && (last.token != g.token || last.mode != g.mode):
 		return c.broken("I3: a hold of %q has tokens %d and %d", l.name, last.token, g.token)
@@ -130,7 +132,7 @@ func (c *checker) held(counted *lock, g, last *grant) bool {
 		return c.broken("I1: %q is held by more than it admits", l.name)
 	}
 	if row, found := c.s.grants.Get(g); !found || row != g || !c.s.isKnown(g.session) || g.id > c.s.lastGrant ||
-		g.kind != holderClient && g.session != ReservedSession {
+		g.kind != holderClient && g.session != api.ReservedSession {
 		return c.broken("I4: grant %d of %q has no session", g.id, l.name)
 	}
 	if !again {
@@ -195,7 +197,7 @@ func (c *checker) parked(w *waiter) bool {
 			return c.broken("I5: waiter %d is not found by session %d", w.turn, w.session)
 		}
 	}
-	if old := (GrantRef{Session: w.session, Grant: w.converts}); old.Grant != 0 &&
+	if old := (api.GrantRef{Session: w.session, Grant: w.converts}); old.Grant != 0 &&
 		(c.s.grant(old.Session, old.Grant) == nil || len(w.within) == 0 || w.within[0] != old) {
 		return c.broken("I5: waiter %d converts grant %d, which has ended", w.turn, w.converts)
 	}
@@ -219,7 +221,7 @@ func (c *checker) grant(g *grant) bool {
 	if !first {
 		return true
 	}
-	if g.key != (Nonce{}) {
+	if g.key != (api.Nonce{}) {
 		c.keys++
 		if c.s.keys[g.idempotencyKey()] != g.id {
 			return c.broken("I4: grant %d is not found by its key", g.id)
@@ -246,7 +248,7 @@ func (c *checker) session(ss *session) bool {
 	if int(ss.grants) != grants {
 		return c.broken("I4: session %d counts %d grants of %d", ss.id, ss.grants, grants)
 	}
-	if ss.id == ReservedSession {
+	if ss.id == api.ReservedSession {
 		return len(ss.events) == 0 && int(ss.waiting) == waiting ||
 			c.broken("I9: ReservedSession has events, or counts %d queue entries of %d", ss.waiting, waiting)
 	}
@@ -257,7 +259,7 @@ func (c *checker) session(ss *session) bool {
 		return c.broken("I7: session %d has no timer, or a late one", ss.id)
 	}
 	for _, a := range ss.window.kept(ss.mark) {
-		if waits := c.s.waiter(ss.id, a.seq) != nil; a.seq > ss.lastSeq || waits != (a.result.Status == StatusQueued) {
+		if waits := c.s.waiter(ss.id, a.seq) != nil; a.seq > ss.lastSeq || waits != (a.result.Status == api.StatusQueued) {
 			return c.broken("I8: session %d has a response to seq %d with mark %d", ss.id, a.seq, ss.mark)
 		}
 	}
@@ -279,7 +281,7 @@ func (c *checker) session(ss *session) bool {
 }
 
 // timer checks that there is a timer if and only if there is a deadline.
-func (c *checker) timer(t *timer, at Instant, kind uint8, number uint64) bool {
+func (c *checker) timer(t *timer, at api.Instant, kind uint8, number uint64) bool {
 	if at == 0 {
 		return t == nil || c.broken("I7: a timer for what has no deadline")
 	}

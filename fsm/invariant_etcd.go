@@ -1,6 +1,9 @@
 package fsm
 
-import "github.com/lockd-io/lockd/fsm/keyspace"
+import (
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/keyspace"
+)
 
 // etcdKeys checks the keyspace and I11: the keys under NAME/ are in the order in which their owners
 // hold and wait for NAME. An etcd client considers itself the holder when its key is first.
@@ -45,7 +48,7 @@ func (c *checker) shownQueue(l *lock, placeholders *int) bool {
 	last := keyspace.Revision(0)
 	ok := true
 	placed := false
-	created := func(h holder, turn WaiterID) keyspace.Revision {
+	created := func(h holder, turn api.WaiterID) keyspace.Revision {
 		key := h.owner
 		if l.needsPlaceholder(&h) {
 			t, has := s.placeholders.Get(&placeholder{name: l.name, holder: h, turn: turn})

@@ -1,10 +1,12 @@
 package fsm
 
+import "github.com/lockd-io/lockd/fsm/api"
+
 // prefixLocks checks I15, and that the gates and the lock table agree with the queues.
 func (c *checker) prefixLocks() {
 	s, count := c.s, c.s.stops.Len()
 	for l := range s.locks.from("") {
-		if l.kind == KindPrefix {
+		if l.kind == api.KindPrefix {
 			count++
 			c.prefixLock(l)
 		}
@@ -30,7 +32,7 @@ func (c *checker) prefixLock(prefix *lock) {
 		return
 	}
 	for l := range from(c.s.locks.active, &lock{name: prefix.name + "\x00"}) {
-		if !IsBelow(l.name, prefix.name) {
+		if !api.IsBelow(l.name, prefix.name) {
 			return
 		}
 		l.holders.each(nil, func(g *grant) bool {

@@ -1,5 +1,7 @@
 package fsm
 
+import "github.com/lockd-io/lockd/fsm/api"
+
 // listeners checks I16 and I17, and the indexes of recalls.
 func (c *checker) listeners() {
 	s := c.s
@@ -8,7 +10,7 @@ func (c *checker) listeners() {
 	for n := range s.listeners.Ascend {
 		rows := s.namesOf(n.Session, n.Grant)
 		switch {
-		case len(rows) == 0 || n.Session == ReservedSession:
+		case len(rows) == 0 || n.Session == api.ReservedSession:
 			c.broken("I16: grant %d accepts recalls, but has ended or has no session", n.Grant)
 			return
 		case (n.deadline > 0) != (n.recalled && n.isCached()):
@@ -44,9 +46,9 @@ func (c *checker) listeners() {
 // block checks a cached grant and its tokens.
 func (c *checker) block(n *listener, rows []*grant) {
 	g := rows[0]
-	last := g.token + Token(n.tokens) - 1
+	last := g.token + api.Token(n.tokens) - 1
 	switch {
-	case len(rows) > 1 || c.s.lock(g.name).kind != KindLock || n.tokens > BlockMax:
+	case len(rows) > 1 || c.s.lock(g.name).kind != api.KindLock || n.tokens > api.BlockMax:
 		c.broken("I17: grant %d is cached, but is not for one lock", g.id)
 	case last > c.s.LastToken():
 		c.broken("I3: the block of grant %d ends at the unreserved token %d", g.id, last)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
@@ -31,11 +32,11 @@ func exampleState(t testing.TB) *State {
 		"guard g\ns3#3 acquire g wait=forever",
 		"confirm g turn=6 since=7s max=60s\ns3#4 acquire g max=30s\ns2#3 acquire g wait=forever",
 	} {
-		e := Entry{Term: 1, Now: Instant(i) * Instant(Second)}
+		e := Entry{Term: 1, Now: api.Instant(i) * api.Instant(api.Second)}
 		for _, line := range strings.Split(lines, "\n") {
 			e.Commands = append(e.Commands, parseCommand(t, line))
 		}
-		s.Apply(Index(i+1), 1, &e)
+		s.Apply(api.Index(i+1), 1, &e)
 	}
 	if err := s.Check(); err != nil || len(s.session(1).events) != 1 || s.lock("x").waiting != 4 {
 		t.Fatal("the example state is wrong:", err)
@@ -54,8 +55,8 @@ func firstGrant(s *State, name string) *grant {
 }
 
 // addSecondHold adds a hold of x by s2 to that of s1, with correct counters.
-func addSecondHold(s *State, mode Mode) {
-	s.grantAll([]LockSpec{{Name: "x", Kind: KindLock, Mode: mode}},
+func addSecondHold(s *State, mode api.Mode) {
+	s.grantAll([]api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: mode}},
 		&request{holder: holder{session: 2}, sender: 2, seq: 9}, nil, 0)
 }
 
@@ -65,27 +66,27 @@ func TestCheck(t *testing.T) {
 		name, invariant string
 		violate         func(s *State)
 	}{
-		{"two holders", "I1", func(s *State) { addSecondHold(s, Exclusive) }},
-		{"a reader beside a writer", "I1", func(s *State) { addSecondHold(s, Shared) }},
+		{"two holders", "I1", func(s *State) { addSecondHold(s, api.Exclusive) }},
+		{"a reader beside a writer", "I1", func(s *State) { addSecondHold(s, api.Shared) }},
 		{"more permits than the limit", "I1", func(s *State) { s.lock("sem").limit = 2 }},
 		{"a semaphore without a limit", "I1", func(s *State) { s.lock("sem").limit = 0 }},
 		{"permits of a lock", "I1", func(s *State) { firstGrant(s, "x").permits = 1 }},
 		{"a wrong count of permits", "I1", func(s *State) { s.lock("sem").taken++ }},
-		{"a lock of another mode", "I1", func(s *State) { s.lock("x").mode = Shared }},
-		{"a semaphore that was a lock", "I1", func(s *State) { s.lock("x").kind = KindSemaphore }},
-		{"no name", "I1", func(s *State) { s.locks.active.ReplaceOrInsert(&lock{kind: KindLock}) }},
+		{"a lock of another mode", "I1", func(s *State) { s.lock("x").mode = api.Shared }},
+		{"a semaphore that was a lock", "I1", func(s *State) { s.lock("x").kind = api.KindSemaphore }},
+		{"no name", "I1", func(s *State) { s.locks.active.ReplaceOrInsert(&lock{kind: api.KindLock}) }},
 		{"waiters and no holder", "I2", func(s *State) {
 			for _, name := range []string{"x", "x", "y"} {
-				s.endGrant(firstGrant(s, name), StatusOK)
+				s.endGrant(firstGrant(s, name), api.StatusOK)
 			}
 			s.wakeups = nil
 		}},
 		{"a waiter that could be granted", "I2", func(s *State) {
-			s.endGrant(firstGrant(s, "sem"), StatusOK)
+			s.endGrant(firstGrant(s, "sem"), api.StatusOK)
 			s.wakeups = nil
 		}},
 		{"a wakeup that has not run", "I2", func(s *State) { s.wakeQueue("x") }},
-		{"an idle name", "I2", func(s *State) { s.locks.active.ReplaceOrInsert(&lock{name: "idle", kind: KindLock}) }},
+		{"an idle name", "I2", func(s *State) { s.locks.active.ReplaceOrInsert(&lock{name: "idle", kind: api.KindLock}) }},
 		{"one token for two holds", "I3", func(s *State) { firstGrant(s, "y").token = firstGrant(s, "x").token }},
 		{"a token above the last one", "I3", func(s *State) { firstGrant(s, "y").token += 20 }},
 		{"no token", "I3", func(s *State) { firstGrant(s, "y").token = 0 }},
@@ -110,7 +111,7 @@ func TestCheck(t *testing.T) {
 		{"a hold of an ended session", "I4", func(s *State) {
 			ss := s.session(3)
 			for _, w := range s.waitersOf(3) {
-				s.withdraw(w, StatusOK)
+				s.withdraw(w, api.StatusOK)
 			}
 			s.sessions.Delete(ss)
 			delete(s.opens, ss.nonce)
@@ -133,7 +134,7 @@ func TestCheck(t *testing.T) {
 		{"a wrong count of waits", "I5", func(s *State) { s.session(2).waiting++ }},
 		{"a waiter that others can overtake", "I6", func(s *State) { s.lines.Delete(&s.waiter(3, 2).entries[0]) }},
 		{"a waiter above the last one", "I6", func(s *State) { s.lastWaiter = 6 }},
-		{"a queue out of order", "I6", func(s *State) { s.waiter(2, 1).since = Instant(Hour) }},
+		{"a queue out of order", "I6", func(s *State) { s.waiter(2, 1).since = api.Instant(api.Hour) }},
 		{"a wait without a timer", "I7", func(s *State) { s.timers.remove(s.waiter(2, 1).timer) }},
 		{"a timer without a grant", "I7", func(s *State) { s.timers.add(1, timerGrant, 99, 1) }},
 		{"a timer at another time", "I7", func(s *State) { s.waiter(2, 1).timer.at++ }},
@@ -147,7 +148,7 @@ func TestCheck(t *testing.T) {
 		{"an answer above the last seq", "I8", func(s *State) { s.session(1).lastSeq = 1 }},
 		{"an answer to a parked acquire", "I8", func(s *State) {
 			ss := s.session(2)
-			ss.window.put(storedResponse{seq: 1, result: Result{Status: StatusOK}}, ss.mark)
+			ss.window.put(storedResponse{seq: 1, result: api.Result{Status: api.StatusOK}}, ss.mark)
 		}},
 		{"a lost event", "I9", func(s *State) { s.session(1).events = nil }},
 		{"an acknowledged event", "I9", func(s *State) { s.session(1).seen = 1 }},
@@ -157,7 +158,7 @@ func TestCheck(t *testing.T) {
 			ss.lastEvent = 3
 		}},
 		{"a nonce with another session", "I9", func(s *State) { s.opens[s.session(1).nonce] = 2 }},
-		{"a nonce that no session has", "I9", func(s *State) { s.opens[Nonce{9, 9}] = 1 }},
+		{"a nonce that no session has", "I9", func(s *State) { s.opens[api.Nonce{Hi: 9, Lo: 9}] = 1 }},
 		{"a guarded grant that outlives its key", "I10", func(s *State) {
 			firstGrant(s, "g").guard = &guard{turn: 6, since: 1, until: 2}
 		}},
@@ -165,7 +166,7 @@ func TestCheck(t *testing.T) {
 		{"two keys of one hold", "I10", func(s *State) { firstGrant(s, "g").guard.turn = 5 }},
 		{"a key of a name that is not guarded", "I10", func(s *State) { s.guarded = nil }},
 		{"a waiter that wants a guarded name as it cannot be had", "I2",
-			func(s *State) { s.waiter(2, 3).specs[0].Mode = Shared }},
+			func(s *State) { s.waiter(2, 3).specs[0].Mode = api.Shared }},
 	} {
 		t.Run(strings.ReplaceAll(c.name, " ", "_"), func(t *testing.T) {
 			s := exampleState(t)

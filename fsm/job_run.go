@@ -4,29 +4,30 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
 // A runRequest is the run that an acquire starts when it is granted. It is immutable.
 type runRequest struct {
-	JobReport
-	asked Stamp
+	api.JobReport
+	asked api.Stamp
 }
 
 // isScheduled reports whether the run starts only if its job is due. q can be nil.
 func (q *runRequest) isScheduled() bool { return q != nil && q.Every > 0 }
 
 // acquireForJob is State.admit for an acquire that starts a run.
-func (s *State) acquireForJob(ss *session, r *request, c *Command, hash uint64) (result Result) {
+func (s *State) acquireForJob(ss *session, r *request, c *api.Command, hash uint64) (result api.Result) {
 	r.run, result = s.requestRun(c, r.identity)
 	if result.Status != 0 {
 		return result
 	}
-	if s.mayRun(r.run) == StatusNotDue { // whether or not the lock is free; admit checks the rest
-		return Result{Status: StatusNotDue}
+	if s.mayRun(r.run) == api.StatusNotDue { // whether or not the lock is free; admit checks the rest
+		return api.Result{Status: api.StatusNotDue}
 	}
 	result = s.admit(ss, ss, r, c, hash)
-	if result.Status == StatusBusy {
+	if result.Status == api.StatusBusy {
 		return s.skipTick(r.run, c, result)
 	}
 	return result
@@ -34,14 +35,14 @@ func (s *State) acquireForJob(ss *session, r *request, c *Command, hash uint64) 
 
 // requestRun returns the run that a command asks for. If it states an interval, the job is
 // monitored from now on, so that it becomes late even if it never gets its lock.
-func (s *State) requestRun(c *Command, by *identity) (*runRequest, Result) {
-	q := &runRequest{asked: Stamp{c.Clock, s.now}, JobReport: JobReport{
-		Name: strings.Clone(c.Job.Name), Origin: c.Job.clone(), Every: c.Job.Every, MaxRun: c.Job.MaxRun,
+func (s *State) requestRun(c *api.Command, by *identity) (*runRequest, api.Result) {
+	q := &runRequest{asked: api.Stamp{Wall: c.Clock, At: s.now}, JobReport: api.JobReport{
+		Name: strings.Clone(c.Job.Name), Origin: cloneOrigin(c.Job.Origin), Every: c.Job.Every, MaxRun: c.Job.MaxRun,
 	}}
 	if old := s.job(q.Name); q.Every == 0 || old != nil && old.Every == q.Every {
-		return q, Result{}
+		return q, api.Result{}
 	}
-	return q, s.monitor(q.Name, by, q.asked, func(j *Job) {
+	return q, s.monitor(q.Name, by, q.asked, func(j *jobRecord) {
 		j.Every = q.Every
 		if len(c.Specs) > 0 {
 			j.Lock = strings.Clone(c.Specs[0].Name)
@@ -50,7 +51,7 @@ func (s *State) requestRun(c *Command, by *identity) (*runRequest, Result) {
 }
 
 // monitor gives a job an interval or an expectation, within the identity's quota.
-func (s *State) monitor(name string, by *identity, now Stamp, set func(*Job)) Result {
+func (s *State) monitor(name string, by *identity, now api.Stamp, set func(*jobRecord)) api.Result {
 	j := s.editJob(name, by.Title())
 	if !j.isMonitored() {
 		if refusal := s.checkQuota(by, quota.Jobs, 1); refusal.Status != 0 {
@@ -60,24 +61,24 @@ func (s *State) monitor(name string, by *identity, now Stamp, set func(*Job)) Re
 	}
 	set(j)
 	s.putJob(j)
-	return Result{}
+	return api.Result{}
 }
 
 // mayRun returns 0 if a run can start now. A scheduled one gets StatusNotDue after a recent
 // success, and StatusBusy while another is running, whose locks need not exclude its own.
-func (s *State) mayRun(q *runRequest) Status {
+func (s *State) mayRun(q *runRequest) api.Status {
 	if !q.isScheduled() {
 		return 0
 	}
 	j := s.job(q.Name)
-	last := j.Last((*Run).succeededOnSchedule)
+	last := j.last((*runRecord).succeededOnSchedule)
 	//fault:job-runs-twice false
-	if last != nil && q.asked.until(s.now).Sub(last.Started) < q.Every-slack(q.Every) {
-		return StatusNotDue
+	if last != nil && stampAt(q.asked, s.now).Sub(last.Started) < q.Every-api.JobSlack(q.Every) {
+		return api.StatusNotDue
 	}
 	//fault:job-runs-overlap false
-	if j.Last((*Run).runsOnSchedule) != nil {
-		return StatusBusy
+	if j.last((*runRecord).runsOnSchedule) != nil {
+		return api.StatusBusy
 	}
 	return 0
 }
@@ -85,12 +86,12 @@ func (s *State) mayRun(q *runRequest) Status {
 // skipTick returns the response to an acquire that finds its lock busy. If it has lost to a run of
 // an earlier tick, that is an overlap. Only the first host of each tick learns of it, so that one
 // reports it: Token and Since are then the run's token and start, and Count is its overlaps.
-func (s *State) skipTick(q *runRequest, c *Command, busy Result) Result {
+func (s *State) skipTick(q *runRequest, c *api.Command, busy api.Result) api.Result {
 	j := s.job(q.Name)
 	if j == nil || q.Manual || c.Wait != 0 {
 		return busy
 	}
-	at := slices.IndexFunc(j.Runs, (*Run).Running)
+	at := slices.IndexFunc(j.Runs, (*runRecord).Running)
 	if at < 0 {
 		return busy
 	}
@@ -100,7 +101,7 @@ func (s *State) skipTick(q *runRequest, c *Command, busy Result) Result {
 	}
 	// With an interval, extra ticks are only there for retries. They lose nothing to a run that
 	// takes as long as usual.
-	if last := j.Last((*Run).Succeeded); q.isScheduled() && last != nil &&
+	if last := j.last((*runRecord).Succeeded); q.isScheduled() && last != nil &&
 		s.now.Sub(r.Started.At)/2 < min(last.Took, q.Every/2) {
 		return busy
 	}
@@ -115,22 +116,22 @@ func (s *State) skipTick(q *runRequest, c *Command, busy Result) Result {
 }
 
 // tickWidth returns how far apart the hosts' acquires for one tick can be.
-func tickWidth(minHold Duration) Duration {
+func tickWidth(minHold api.Duration) api.Duration {
 	if minHold > 0 {
 		return minHold
 	}
-	return 60 * Second
+	return 60 * api.Second
 }
 
-func (q *runRequest) newRun(now Instant) *Run {
-	return &Run{
-		Origin: q.Origin, RunEnd: RunEnd{Result: RunRunning}, Scheduled: q.isScheduled(), MaxRun: q.MaxRun,
-		Started: q.asked.until(now),
-	}
+func (q *runRequest) newRun(now api.Instant) *runRecord {
+	return &runRecord{Run: api.Run{
+		Origin: q.Origin, RunEnd: api.RunEnd{Result: api.RunRunning}, Scheduled: q.isScheduled(), MaxRun: q.MaxRun,
+		Started: stampAt(q.asked, now),
+	}}
 }
 
 // startRun records the run of a request that was just granted.
-func (s *State) startRun(r *request, lock string, given *Result) {
+func (s *State) startRun(r *request, lock string, given *api.Result) {
 	j := s.editJob(r.run.Name, r.identity.Title())
 	running := 0
 	for _, other := range j.Runs {
@@ -142,7 +143,7 @@ func (s *State) startRun(r *request, lock string, given *Result) {
 		return
 	}
 	run := r.run.newRun(s.now)
-	run.Token, run.grant = given.Token, GrantRef{Session: r.session, Grant: given.Grant}
+	run.Token, run.grant = given.Token, api.GrantRef{Session: r.session, Grant: given.Grant}
 	run.proof = s.session(r.session).secret.Proof()
 	j.Lock, j.Runs = strings.Clone(lock), append(j.Runs, run)
 	s.putJob(j)
@@ -150,55 +151,57 @@ func (s *State) startRun(r *request, lock string, given *Result) {
 
 // runOf returns a copy of the job that a grant runs, for editing, and the run's index. The job is
 // nil if there is none.
-func (s *State) runOf(id GrantID) (j *Job, at int) {
+func (s *State) runOf(id api.GrantID) (j *jobRecord, at int) {
 	name, found := s.running[id]
 	if !found {
 		return nil, 0
 	}
 	j = s.editJob(name, s.job(name).owner)
-	return j, slices.IndexFunc(j.Runs, func(r *Run) bool { return r.grant.Grant == id })
+	return j, slices.IndexFunc(j.Runs, func(r *runRecord) bool { return r.grant.Grant == id })
 }
 
 // reportRun ends the run of a grant that its client releases.
-func (s *State) reportRun(id GrantID, c *Command) {
+func (s *State) reportRun(id api.GrantID, c *api.Command) {
 	if j, at := s.runOf(id); j != nil {
-		s.endRun(j, at, c.Job.End, Stamp{c.Clock, s.now})
+		s.endRun(j, at, c.Job.End, api.Stamp{Wall: c.Clock, At: s.now})
 	}
 }
 
 // reportOwnRun ends a run of a session that its client closes, so that a client that runs one job
 // needs no release.
-func (s *State) reportOwnRun(ss *session, c *Command) {
-	own := func(r *Run) bool { return r.Token == c.Job.Run && r.grant.Session == ss.id }
-	if r := s.job(c.Job.Name).Last(own); r != nil {
+func (s *State) reportOwnRun(ss *session, c *api.Command) {
+	own := func(r *runRecord) bool { return r.Token == c.Job.Run && r.grant.Session == ss.id }
+	if r := s.job(c.Job.Name).last(own); r != nil {
 		s.reportRun(r.grant.Grant, c)
 	}
 }
 
 // loseRun ends the run, if any, of a grant that ends without a report.
-func (s *State) loseRun(id GrantID, why Status) {
+func (s *State) loseRun(id api.GrantID, why api.Status) {
 	j, at := s.runOf(id)
 	if j == nil {
 		return
 	}
-	if why == StatusAbandoned { // its client never had the grant
+	if why == api.StatusAbandoned { // its client never had the grant
 		j.Runs = slices.Delete(j.Runs, at, at+1)
 		s.putJob(j)
 		return
 	}
 	started := j.Runs[at].Started
-	end := RunEnd{Result: RunLost, Took: s.now.Sub(started.At)}
-	if why == StatusForced {
-		end.Result = RunForced
+	end := api.RunEnd{Result: api.RunLost, Took: s.now.Sub(started.At)}
+	if why == api.StatusForced {
+		end.Result = api.RunForced
 	}
-	s.endRun(j, at, end, started.until(s.now))
+	s.endRun(j, at, end, stampAt(started, s.now))
 }
 
 // endRun sets the result of a run, or replaces a lost one's.
-func (s *State) endRun(j *Job, at int, end RunEnd, now Stamp) {
+func (s *State) endRun(j *jobRecord, at int, end api.RunEnd, now api.Stamp) {
 	r := *j.Runs[at]
 	wasRunning := r.Running()
-	r.RunEnd, r.grant, r.Output = end, GrantRef{}, strings.Clone(end.Output)
+	r.RunEnd = end
+	r.grant = api.GrantRef{}
+	r.Output = strings.Clone(end.Output)
 	if r.Succeeded() {
 		r.Output = ""
 	}
@@ -208,7 +211,7 @@ func (s *State) endRun(j *Job, at int, end RunEnd, now Stamp) {
 	case wasRunning:
 		r.Ended, j.Failures = now, j.Failures+1
 	case r.Succeeded():
-		later := slices.DeleteFunc(slices.Clone(j.Runs[at+1:]), func(r *Run) bool { return !r.Failed() })
+		later := slices.DeleteFunc(slices.Clone(j.Runs[at+1:]), func(r *runRecord) bool { return !r.Failed() })
 		j.Failures = min(j.Failures, uint32(len(later)))
 	}
 	j.Runs[at] = &r
@@ -217,64 +220,65 @@ func (s *State) endRun(j *Job, at int, end RunEnd, now Stamp) {
 }
 
 // changeJob executes OpJob.
-func (s *State) changeJob(c *Command) Result {
+func (s *State) changeJob(c *api.Command) api.Result {
 	name := strings.Clone(c.Job.Name)
 	by := s.quotas.Identify(c.Identity)
-	now := Stamp{c.Clock, s.now}
-	old, r := s.job(name), Result{}
+	now := api.Stamp{Wall: c.Clock, At: s.now}
+	old, r := s.job(name), api.Result{}
 	switch action := c.Job.Action; {
-	case action == JobNotStarted:
+	case action == api.JobNotStarted:
 		r = s.failToStart(c, by)
-	case action == JobExpect && c.Job.Expect > 0:
-		r = s.monitor(name, by, now, func(j *Job) { j.Expect = c.Job.Expect })
+	case action == api.JobExpect && c.Job.Expect > 0:
+		r = s.monitor(name, by, now, func(j *jobRecord) { j.Expect = c.Job.Expect })
 	case old == nil:
-		r.Status = StatusNotHeld
-	case action == JobExpect:
+		r.Status = api.StatusNotHeld
+	case action == api.JobExpect:
 		j := s.editJob(name, by.Title())
 		j.Every = 0
 		j.Expect = 0
-		j.Since = Stamp{}
+		j.Since = api.Stamp{}
 		s.putJob(j)
-	case action == JobForget:
+	case action == api.JobForget:
 		s.deleteJob(old)
 	default:
 		r = s.reportLate(s.editJob(name, old.owner), c.Job, now)
 	}
 	if r.Status == 0 {
-		r.Status = StatusOK
+		r.Status = api.StatusOK
 	}
 	return r
 }
 
 // reportLate executes JobEnded. The report can arrive before the run's session has expired.
-func (s *State) reportLate(j *Job, report *JobReport, now Stamp) Result {
-	at := slices.IndexFunc(j.Runs, func(r *Run) bool { return r.Token == report.Run && r.Result >= RunForced })
+func (s *State) reportLate(j *jobRecord, report *api.JobReport, now api.Stamp) api.Result {
+	at := slices.IndexFunc(j.Runs, func(r *runRecord) bool { return r.Token == report.Run && r.Result >= api.RunForced })
 	if at < 0 {
-		return Result{Status: StatusNotHeld}
+		return api.Result{Status: api.StatusNotHeld}
 	}
 	//fault:run-reported-by-any false
 	if report.Proof == 0 || j.Runs[at].proof != report.Proof {
-		return Result{Status: StatusNotHeld}
+		return api.Result{Status: api.StatusNotHeld}
 	}
 	end := report.End
-	if j.Runs[at].Result == RunForced && end.Result == RunInterrupted {
-		end.Result = RunForced // the client cannot tell why it lost the lock
+	if j.Runs[at].Result == api.RunForced && end.Result == api.RunInterrupted {
+		end.Result = api.RunForced // the client cannot tell why it lost the lock
 	}
 	s.endRun(j, at, end, now)
-	return Result{}
+	return api.Result{}
 }
 
 // failToStart executes JobNotStarted.
-func (s *State) failToStart(c *Command, by *identity) Result {
+func (s *State) failToStart(c *api.Command, by *identity) api.Result {
 	q, refusal := s.requestRun(c, by)
 	if refusal.Status != 0 || s.mayRun(q) != 0 {
 		return refusal
 	}
 	j := s.editJob(q.Name, by.Title())
-	if r := j.Last(func(r *Run) bool { return !r.Failed() }); r != nil && s.now.Sub(r.Started.At) < tickWidth(c.MinHold) {
-		return Result{}
+	if r := j.last(func(r *runRecord) bool { return !r.Failed() }); r != nil &&
+		s.now.Sub(r.Started.At) < tickWidth(c.MinHold) {
+		return api.Result{}
 	}
 	j.Runs = append(j.Runs, q.newRun(s.now))
 	s.endRun(j, len(j.Runs)-1, c.Job.End, q.asked)
-	return Result{}
+	return api.Result{}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/btree"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
@@ -20,10 +21,10 @@ const jobOverhead, runOverhead = 300, 200
 // jobIndex is derived from the table of jobs.
 type jobIndex struct {
 	jobBytes    int
-	jobBytesMax int                 // JobBytesMax, except in tests
-	running     map[GrantID]string  // the job of each running run
-	evictable   *btree.BTreeG[*Job] // in the order of eviction, for each owner
-	spareOf     map[string]int      // evictable bytes by owner
+	jobBytesMax int                       // JobBytesMax, except in tests
+	running     map[api.GrantID]string    // the job of each running run
+	evictable   *btree.BTreeG[*jobRecord] // in the order of eviction, for each owner
+	spareOf     map[string]int            // evictable bytes by owner
 	bySpare     *btree.BTreeG[ownerSpare]
 }
 
@@ -32,12 +33,12 @@ type ownerSpare struct {
 	owner string
 }
 
-func jobLess(a, b *Job) bool { return a.Name < b.Name }
+func jobLess(a, b *jobRecord) bool { return a.Name < b.Name }
 
 func newJobIndex() jobIndex {
 	return jobIndex{
-		jobBytesMax: JobBytesMax, running: make(map[GrantID]string), spareOf: make(map[string]int),
-		evictable: btree.NewG(treeDegree, func(a, b *Job) bool {
+		jobBytesMax: JobBytesMax, running: make(map[api.GrantID]string), spareOf: make(map[string]int),
+		evictable: btree.NewG(treeDegree, func(a, b *jobRecord) bool {
 			if a.owner == b.owner && a.isMonitored() != b.isMonitored() {
 				return b.isMonitored()
 			}
@@ -49,19 +50,19 @@ func newJobIndex() jobIndex {
 	}
 }
 
-func sizeOfRuns(runs []*Run) (size int) {
+func sizeOfRuns(runs []*runRecord) (size int) {
 	for _, r := range runs {
 		size += runOverhead + len(r.Host) + len(r.User) + len(r.Why) + len(r.Output)
 	}
 	return size
 }
 
-func (j *Job) size() int {
+func (j *jobRecord) size() int {
 	return jobOverhead + len(j.Name) + len(j.Lock) + len(j.owner) + sizeOfRuns(j.Runs)
 }
 
 // spare returns how many bytes evicting the job would free.
-func (j *Job) spare() int {
+func (j *jobRecord) spare() int {
 	if j.isMonitored() {
 		return sizeOfRuns(j.Runs) - sizeOfRuns(j.essential())
 	}
@@ -69,14 +70,14 @@ func (j *Job) spare() int {
 }
 
 // job returns a job, or nil.
-func (c *content) job(name string) *Job {
-	j, _ := c.jobs.Get(&Job{Name: name})
+func (c *content) job(name string) *jobRecord {
+	j, _ := c.jobs.Get(&jobRecord{Name: name})
 	return j
 }
 
 // editJob returns a new job, or a copy to modify and pass to putJob. The job keeps both strings.
-func (s *State) editJob(name, owner string) *Job {
-	j := Job{Name: name}
+func (s *State) editJob(name, owner string) *jobRecord {
+	j := jobRecord{Name: name}
 	if old := s.job(name); old != nil {
 		j = *old
 	}
@@ -85,7 +86,7 @@ func (s *State) editJob(name, owner string) *Job {
 }
 
 // putJob stores a job, or deletes it if nothing is left of it, and then makes room.
-func (s *State) putJob(j *Job) {
+func (s *State) putJob(j *jobRecord) {
 	if old := s.job(j.Name); old != nil {
 		s.deleteJob(old)
 	}
@@ -101,8 +102,8 @@ func (s *State) putJob(j *Job) {
 }
 
 func (s *State) evict(owner string) {
-	var first Job
-	for j := range from(s.evictable, &Job{owner: owner}) {
+	var first jobRecord
+	for j := range from(s.evictable, &jobRecord{owner: owner}) {
 		first = *j
 		break
 	}
@@ -113,7 +114,7 @@ func (s *State) evict(owner string) {
 	}
 }
 
-func (s *State) insertJob(j *Job) {
+func (s *State) insertJob(j *jobRecord) {
 	s.jobs.ReplaceOrInsert(j)
 	if s.countJob(j, 1) > 0 {
 		s.evictable.ReplaceOrInsert(j)
@@ -125,7 +126,7 @@ func (s *State) insertJob(j *Job) {
 	}
 }
 
-func (s *State) deleteJob(j *Job) {
+func (s *State) deleteJob(j *jobRecord) {
 	s.jobs.Delete(j)
 	s.evictable.Delete(j)
 	s.countJob(j, -1)
@@ -135,7 +136,7 @@ func (s *State) deleteJob(j *Job) {
 }
 
 // countJob charges (1) or refunds (-1) a job, and returns its spare bytes.
-func (s *State) countJob(j *Job, sign int) (spare int) {
+func (s *State) countJob(j *jobRecord, sign int) (spare int) {
 	s.steps += changeSteps + len(j.Runs)
 	s.jobBytes += sign * j.size()
 	if j.isMonitored() {

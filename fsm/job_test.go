@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
-func printJob(b *strings.Builder, j *Job) {
+func printJob(b *strings.Builder, j *jobRecord) {
 	fmt.Fprintf(b, "job %s", j.Name)
 	if j.isMonitored() {
-		fmt.Fprintf(b, ", late after %v", time.Duration(j.LateAfter()))
+		fmt.Fprintf(b, ", late after %v", time.Duration(j.view().LateAfter()))
 	}
 	if j.Failures > 0 {
 		fmt.Fprintf(b, ", %d failures in a row", j.Failures)
@@ -37,35 +39,38 @@ func printJob(b *strings.Builder, j *Job) {
 // A jobHost runs jobs in its own session.
 type jobHost struct {
 	s       *State
-	session SessionID
-	seq     Seq
+	session api.SessionID
+	seq     api.Seq
 	name    string
 }
 
 func newJobHost(s *State, identity string) *jobHost {
 	h := &jobHost{s: s, name: identity}
-	h.session = h.do(Command{Op: OpOpen, Nonce: Nonce{Lo: uint64(s.applied + 1)}, TTL: TTLMax}).Session
+	h.session = h.do(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: uint64(s.applied + 1)}, TTL: api.TTLMax}).Session
 	return h
 }
 
-func (h *jobHost) do(c Command) Result {
+func (h *jobHost) do(c api.Command) api.Result {
 	c.Identity = h.name
-	if c.Op.is(bySession) {
+	if c.Op.BySession() {
 		h.seq++
-		c.Session, c.Incarnation, c.Seq, c.Mark = h.session, 1, h.seq, h.seq
+		c.Session = h.session
+		c.Incarnation = 1
+		c.Seq = h.seq
+		c.Mark = h.seq
 	}
-	return h.s.Apply(h.s.applied+1, 0, &Entry{Commands: []Command{c}})[0].Result
+	return h.s.Apply(h.s.applied+1, 0, &Entry{Commands: []api.Command{c}})[0].Result
 }
 
-func (h *jobHost) start(name string, every Duration, mode Mode) Result {
-	return h.do(Command{
-		Op: OpAcquire, Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: mode}}, Owner: fmt.Sprint(h.seq),
-		Job: &JobReport{Name: name, Every: every},
+func (h *jobHost) start(name string, every api.Duration, mode api.Mode) api.Result {
+	return h.do(api.Command{
+		Op: api.OpAcquire, Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: mode}}, Owner: fmt.Sprint(h.seq),
+		Job: &api.JobReport{Name: name, Every: every},
 	})
 }
 
-func (h *jobHost) run(name string, every Duration, end RunEnd) {
-	h.do(Command{Op: OpRelease, Grant: h.start(name, every, Exclusive).Grant, Job: &JobReport{End: end}})
+func (h *jobHost) run(name string, every api.Duration, end api.RunEnd) {
+	h.do(api.Command{Op: api.OpRelease, Grant: h.start(name, every, api.Exclusive).Grant, Job: &api.JobReport{End: end}})
 }
 
 // results returns a letter for each of a job's runs: upper case if it has output.
@@ -80,13 +85,15 @@ func (h *jobHost) results(name string) (text string) {
 	return text
 }
 
-var runOK, runFailed = RunEnd{Result: RunOK, Output: "dropped"}, RunEnd{Result: RunFailed, Code: 1, Output: "no disk"}
+var runOK, runFailed = api.RunEnd{Result: api.RunOK, Output: "dropped"}, api.RunEnd{
+	Result: api.RunFailed, Code: 1, Output: "no disk",
+}
 
 // Successes do not push out failures, and failures do not push out the successes that say whether
 // the job is due or late.
 func TestJobRetention(t *testing.T) {
 	h := newJobHost(New(), "web")
-	h.run("x", Hour, runOK)
+	h.run("x", api.Hour, runOK)
 	h.run("x", 0, runOK)
 	h.run("x", 0, runOK)
 	for range 25 {
@@ -97,18 +104,18 @@ func TestJobRetention(t *testing.T) {
 		h.run("x", 0, runOK)
 	}
 	wantPrinted(t, "o"+strings.Repeat("f", 17)+"FFF"+strings.Repeat("o", 20)+" 0 not_due", h.results("x"),
-		h.s.job("x").Failures, h.start("x", Hour, Exclusive).Status)
+		h.s.job("x").Failures, h.start("x", api.Hour, api.Exclusive).Status)
 }
 
 func TestJobRunningMax(t *testing.T) {
 	h := newJobHost(New(), "web")
 	for range JobRunningMax + 5 {
-		if r := h.start("x", 0, Shared); r.Status != StatusOK {
+		if r := h.start("x", 0, api.Shared); r.Status != api.StatusOK {
 			t.Fatal(r.Status)
 		}
 	}
-	h.start("x", Hour, Shared)
-	wantPrinted(t, fmt.Sprint(JobRunningMax+1, " busy"), len(h.results("x")), h.start("x", Hour, Shared).Status)
+	h.start("x", api.Hour, api.Shared)
+	wantPrinted(t, fmt.Sprint(JobRunningMax+1, " busy"), len(h.results("x")), h.start("x", api.Hour, api.Shared).Status)
 }
 
 // A client that invents names loses its own history, and nothing that decides whether a job runs.
@@ -116,15 +123,15 @@ func TestJobEviction(t *testing.T) {
 	s := New()
 	modest, greedy := newJobHost(s, "modest"), newJobHost(s, "greedy")
 	modest.run("small", 0, runFailed)
-	greedy.run("nightly", Hour, runFailed)
-	greedy.run("nightly", Hour, runFailed)
-	greedy.run("nightly", Hour, runOK)
-	large := RunEnd{Result: RunFailed, Output: strings.Repeat("x", RunOutputSizeMax)}
-	const invented = JobBytesMax / RunOutputSizeMax
+	greedy.run("nightly", api.Hour, runFailed)
+	greedy.run("nightly", api.Hour, runFailed)
+	greedy.run("nightly", api.Hour, runOK)
+	large := api.RunEnd{Result: api.RunFailed, Output: strings.Repeat("x", api.RunOutputSizeMax)}
+	const invented = JobBytesMax / api.RunOutputSizeMax
 	for i := range invented {
 		greedy.run(fmt.Sprint("build/", i), 0, large)
 	}
-	if s.jobBytes > JobBytesMax || s.jobBytes < JobBytesMax-2*RunOutputSizeMax || len(snapshot(t, s)) > JobBytesMax {
+	if s.jobBytes > JobBytesMax || s.jobBytes < JobBytesMax-2*api.RunOutputSizeMax || len(snapshot(t, s)) > JobBytesMax {
 		t.Errorf("jobs take %d bytes", s.jobBytes)
 	}
 	wantPrinted(t, "F FFo true F", modest.results("small"), greedy.results("nightly"), s.job("build/0") == nil,
@@ -132,45 +139,52 @@ func TestJobEviction(t *testing.T) {
 	s.jobBytesMax = 0
 	modest.run("another", 0, runOK)
 	wantPrinted(t, "1 fo not_due <nil>", s.jobs.Len(), greedy.results("nightly"),
-		greedy.start("nightly", Hour, Exclusive).Status, s.Check())
+		greedy.start("nightly", api.Hour, api.Exclusive).Status, s.Check())
 }
 
 func TestJobQuota(t *testing.T) {
 	s := New()
 	greedy, other := newJobHost(s, "greedy"), newJobHost(s, "other")
-	r := Result{Status: StatusOK}
-	for i := 0; r.Status == StatusOK; i++ {
-		r = greedy.do(Command{Op: OpJob, Job: &JobReport{Name: fmt.Sprint(i), Action: JobExpect, Expect: Hour}})
+	r := api.Result{Status: api.StatusOK}
+	for i := 0; r.Status == api.StatusOK; i++ {
+		r = greedy.do(api.Command{
+			Op: api.OpJob, Job: &api.JobReport{Name: fmt.Sprint(i), Action: api.JobExpect, Expect: api.Hour},
+		})
 	}
-	wantPrinted(t, "1008 true limit ok ok ok", s.jobs.Len(), r.Limit == LimitJobs,
-		greedy.start("new", Hour, Exclusive).Status, greedy.start("1", Hour, Exclusive).Status,
-		greedy.start("unscheduled", 0, Exclusive).Status, other.start("new", Hour, Exclusive).Status)
+	wantPrinted(t, "1008 true limit ok ok ok", s.jobs.Len(), r.Limit == api.LimitJobs,
+		greedy.start("new", api.Hour, api.Exclusive).Status, greedy.start("1", api.Hour, api.Exclusive).Status,
+		greedy.start("unscheduled", 0, api.Exclusive).Status, other.start("new", api.Hour, api.Exclusive).Status)
 }
 
 func TestJobsSurviveRecovery(t *testing.T) {
 	old := newJobHost(New(), "web")
-	old.run("done", Hour, runOK)
-	old.start("running", Hour, Exclusive)
+	old.run("done", api.Hour, runOK)
+	old.start("running", api.Hour, api.Exclusive)
 	for i := range 100 { // more than one body
-		old.run(fmt.Sprint("failed/", i), 0, RunEnd{Result: RunFailed, Output: strings.Repeat("x", RunOutputSizeMax)})
+		old.run(fmt.Sprint("failed/", i), 0, api.RunEnd{
+			Result: api.RunFailed, Output: strings.Repeat("x", api.RunOutputSizeMax),
+		})
 	}
 	h := newJobHost(New(), "web")
 	for i, body := range old.s.Inheritance() {
-		c := Command{Op: OpRecover, Nonce: Nonce{1, uint64(i)}, Past: &Past{Epoch: 2}, Body: body, MaxHold: Forever}
-		wantPrinted(t, "level ok", c.Validate(LevelFirst).Status, h.do(c).Status)
+		c := api.Command{
+			Op: api.OpRecover, Nonce: api.Nonce{Hi: 1, Lo: uint64(i)}, Past: &api.Past{Epoch: 2}, Body: body,
+			MaxHold: api.Forever,
+		}
+		wantPrinted(t, "level ok", c.Validate(api.LevelFirst).Status, h.do(c).Status)
 	}
-	h.do(Command{Op: OpRecover, Nonce: Nonce{1, h.s.recovery.next}, Past: &Past{Epoch: 2}})
+	h.do(api.Command{Op: api.OpRecover, Nonce: api.Nonce{Hi: 1, Lo: h.s.recovery.next}, Past: &api.Past{Epoch: 2}})
 	wantPrinted(t, "102 l F not_due ok <nil>", h.s.jobs.Len(), h.results("running"), h.results("failed/99"),
-		h.start("done", Hour, Exclusive).Status, h.start("running", Hour, Exclusive).Status, h.s.Check())
+		h.start("done", api.Hour, api.Exclusive).Status, h.start("running", api.Hour, api.Exclusive).Status, h.s.Check())
 }
 
 func TestJobPages(t *testing.T) {
 	h := newJobHost(New(), "web")
 	for _, name := range []string{"a", "b/1", "b/2", "b/3", "c"} {
-		h.start(name, 0, Exclusive)
+		h.start(name, 0, api.Exclusive)
 	}
 	before := h.s.View()
-	h.do(Command{Op: OpClose})
+	h.do(api.Command{Op: api.OpClose})
 	first, more := before.Jobs("b/", "", 2)
 	rest, evenMore := before.Jobs("b/", first[1].Name, 2)
 	_, found := before.Job("b/")
@@ -180,46 +194,52 @@ func TestJobPages(t *testing.T) {
 
 func TestJobReportValidation(t *testing.T) {
 	long := func(n int) string { return strings.Repeat("x", n+1) }
-	for name, set := range map[string]func(*Command, *JobReport){
-		"no name":           func(_ *Command, j *JobReport) { j.Name = "" },
-		"host":              func(_ *Command, j *JobReport) { j.Host = long(LabelSizeMax) },
-		"user":              func(_ *Command, j *JobReport) { j.User = long(LabelSizeMax) },
-		"why":               func(_ *Command, j *JobReport) { j.Why = long(RunWhySizeMax) },
-		"output":            func(_ *Command, j *JobReport) { j.End.Output = long(RunOutputSizeMax) },
-		"long interval":     func(_ *Command, j *JobReport) { j.Every = JobIntervalMax + 1 },
-		"negative interval": func(_ *Command, j *JobReport) { j.MaxRun = -1 },
-		"action":            func(_ *Command, j *JobReport) { j.Action = JobForget },
-		"end":               func(_ *Command, j *JobReport) { j.End.Result = RunOK },
-		"conversion":        func(c *Command, _ *JobReport) { c.Converts = 1 },
-		"for another":       func(c *Command, _ *JobReport) { c.Behalf, c.MaxHold = BehalfNobody, Hour },
-		"other op":          func(c *Command, _ *JobReport) { c.Op = OpRenew },
-		"no end":            func(c *Command, _ *JobReport) { c.Op = OpRelease },
-		"still running":     func(c *Command, j *JobReport) { c.Op, j.End.Result = OpRelease, RunRunning },
-		"negative duration": func(c *Command, j *JobReport) { c.Op, j.End = OpRelease, RunEnd{Result: RunOK, Took: -1} },
-		"no action":         func(c *Command, _ *JobReport) { c.Op = OpJob },
-		"no report":         func(c *Command, _ *JobReport) { c.Op, c.Job = OpJob, nil },
-		"success unlocked":  func(c *Command, j *JobReport) { c.Op, j.Action, j.End.Result = OpJob, JobNotStarted, RunOK },
+	for name, set := range map[string]func(*api.Command, *api.JobReport){
+		"no name":           func(_ *api.Command, j *api.JobReport) { j.Name = "" },
+		"host":              func(_ *api.Command, j *api.JobReport) { j.Host = long(api.LabelSizeMax) },
+		"user":              func(_ *api.Command, j *api.JobReport) { j.User = long(api.LabelSizeMax) },
+		"why":               func(_ *api.Command, j *api.JobReport) { j.Why = long(api.RunWhySizeMax) },
+		"output":            func(_ *api.Command, j *api.JobReport) { j.End.Output = long(api.RunOutputSizeMax) },
+		"long interval":     func(_ *api.Command, j *api.JobReport) { j.Every = api.JobIntervalMax + 1 },
+		"negative interval": func(_ *api.Command, j *api.JobReport) { j.MaxRun = -1 },
+		"action":            func(_ *api.Command, j *api.JobReport) { j.Action = api.JobForget },
+		"end":               func(_ *api.Command, j *api.JobReport) { j.End.Result = api.RunOK },
+		"conversion":        func(c *api.Command, _ *api.JobReport) { c.Converts = 1 },
+		"for another":       func(c *api.Command, _ *api.JobReport) { c.Behalf, c.MaxHold = api.BehalfNobody, api.Hour },
+		"other op":          func(c *api.Command, _ *api.JobReport) { c.Op = api.OpRenew },
+		"no end":            func(c *api.Command, _ *api.JobReport) { c.Op = api.OpRelease },
+		"still running":     func(c *api.Command, j *api.JobReport) { c.Op, j.End.Result = api.OpRelease, api.RunRunning },
+		"negative duration": func(c *api.Command, j *api.JobReport) {
+			c.Op, j.End = api.OpRelease, api.RunEnd{Result: api.RunOK, Took: -1}
+		},
+		"no action": func(c *api.Command, _ *api.JobReport) { c.Op = api.OpJob },
+		"no report": func(c *api.Command, _ *api.JobReport) { c.Op, c.Job = api.OpJob, nil },
+		"success unlocked": func(c *api.Command, j *api.JobReport) {
+			c.Op = api.OpJob
+			j.Action = api.JobNotStarted
+			j.End.Result = api.RunOK
+		},
 	} {
-		c := Command{
-			Op: OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Job: &JobReport{Name: "x"},
-			Specs: []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}},
+		c := api.Command{
+			Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Job: &api.JobReport{Name: "x"},
+			Specs: []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}},
 		}
-		wantPrinted(t, "level true", c.Validate(LevelFirst).Status, c.Validate(LevelSecond).Status == 0)
+		wantPrinted(t, "level true", c.Validate(api.LevelFirst).Status, c.Validate(api.LevelSecond).Status == 0)
 		set(&c, c.Job)
-		if c.Validate(LevelSecond).Status != StatusInvalid {
-			t.Errorf("%s: %v", name, c.Validate(LevelSecond).Status)
+		if c.Validate(api.LevelSecond).Status != api.StatusInvalid {
+			t.Errorf("%s: %v", name, c.Validate(api.LevelSecond).Status)
 		}
 	}
 }
 
 // Each node stamps a retry with its own clock, and it is still the same command.
 func TestSumIgnoresClock(t *testing.T) {
-	c := Command{Op: OpRelease, Session: 1, Incarnation: 1, Seq: 1, Job: &JobReport{End: runOK}}
-	first := Sum(AppendCommand(nil, &c))
+	c := api.Command{Op: api.OpRelease, Session: 1, Incarnation: 1, Seq: 1, Job: &api.JobReport{End: runOK}}
+	first := api.Sum(api.AppendCommand(nil, &c))
 	c.Clock = 1 << 60
-	stamped := Sum(AppendCommand(nil, &c))
+	stamped := api.Sum(api.AppendCommand(nil, &c))
 	c.Job.End.Code++
-	wantPrinted(t, "true false", stamped == first, Sum(AppendCommand(nil, &c)) == first)
+	wantPrinted(t, "true false", stamped == first, api.Sum(api.AppendCommand(nil, &c)) == first)
 }
 
 // TestScheduledRunsKeepApart lets hosts try, wait, succeed, fail, give up and die at random, with
@@ -229,32 +249,33 @@ func TestSumIgnoresClock(t *testing.T) {
 //fault:job-runs-twice
 func TestScheduledRunsKeepApart(t *testing.T) {
 	t.Parallel()
-	const every, room = 80 * Second, 2500
+	const every, room = 80 * api.Second, 2500
 	rapid.Check(t, func(t *rapid.T) {
 		s, replica := New(), New()
 		s.jobBytesMax = room
-		seqs, scheduled := map[SessionID]Seq{}, map[Key]bool{}
-		var running GrantRef
-		var started Instant
-		succeeded := Instant(-every)
+		seqs, scheduled := map[api.SessionID]api.Seq{}, map[api.Key]bool{}
+		var running api.GrantRef
+		var started api.Instant
+		succeeded := api.Instant(-every)
 		for range 1 + pick(t, "entries", 80) {
 			c := randomJobCommand(t, s, seqs, every)
-			scheduled[c.Key()] = c.Op == OpAcquire && c.Job.Every > 0
-			e := &Entry{Now: s.now.Add(Duration(pick(t, "seconds", 12)) * Second), Commands: []Command{c}}
-			e.Commands[0].Clock = WallTime(e.Now)
+			scheduled[c.Key()] = c.Op == api.OpAcquire && c.Job.Every > 0
+			e := &Entry{Now: s.now.Add(api.Duration(pick(t, "seconds", 12)) * api.Second), Commands: []api.Command{c}}
+			e.Commands[0].Clock = api.WallTime(e.Now)
 			replica = restored(t, replica)
 			replica.jobBytesMax = room
 			replica.Apply(s.applied+1, 0, e)
 			for _, o := range s.Apply(s.applied+1, 0, e) {
 				switch r := o.Result; {
-				case r.Status != StatusOK:
-				case o.Kind == OutcomeResponse && c.Op == OpRelease && r.Grant == running.Grant && c.Job.End.Result == RunOK:
+				case r.Status != api.StatusOK:
+				case o.Kind == api.OutcomeResponse && c.Op == api.OpRelease && r.Grant == running.Grant &&
+					c.Job.End.Result == api.RunOK:
 					succeeded = started
-				case o.Kind != OutcomeEnded && scheduled[o.Key]:
+				case o.Kind != api.OutcomeEnded && scheduled[o.Key]:
 					if s.grant(running.Session, running.Grant) != nil || s.now.Sub(succeeded) < every*7/8 {
 						t.Fatalf("a run starts at %v; the last success started at %v", s.now, succeeded)
 					}
-					running, started = GrantRef{Session: o.Key.Session, Grant: r.Grant}, s.now
+					running, started = api.GrantRef{Session: o.Key.Session, Grant: r.Grant}, s.now
 				}
 			}
 			if err := s.Check(); err != nil || !bytes.Equal(snapshot(t, s), snapshot(t, replica)) {
@@ -264,24 +285,32 @@ func TestScheduledRunsKeepApart(t *testing.T) {
 	})
 }
 
-func randomJobCommand(t *rapid.T, s *State, seqs map[SessionID]Seq, every Duration) Command {
-	id := s.lastSession - SessionID(pick(t, "session", 3))
-	if s.session(id) == nil || id == ReservedSession {
-		return Command{Op: OpOpen, Nonce: Nonce{Lo: uint64(s.applied + 1)}, TTL: 60 * Second, Identity: fmt.Sprint(id % 2)}
+func randomJobCommand(t *rapid.T, s *State, seqs map[api.SessionID]api.Seq, every api.Duration) api.Command {
+	id := s.lastSession - api.SessionID(pick(t, "session", 3))
+	if s.session(id) == nil || id == api.ReservedSession {
+		return api.Command{
+			Op: api.OpOpen, Nonce: api.Nonce{Lo: uint64(s.applied + 1)}, TTL: 60 * api.Second, Identity: fmt.Sprint(id % 2),
+		}
 	}
 	seqs[id]++
-	c := Command{Session: id, Incarnation: 1, Seq: seqs[id]}
+	c := api.Command{Session: id, Incarnation: 1, Seq: seqs[id]}
 	switch g, choice := s.firstGrant(id), pick(t, "command", 8); {
 	case g != nil && choice < 5:
-		c.Op, c.Grant, c.Job = OpRelease, g.id, &JobReport{End: []RunEnd{runOK, runFailed}[choice%2]}
+		c.Op = api.OpRelease
+		c.Grant = g.id
+		c.Job = &api.JobReport{End: []api.RunEnd{runOK, runFailed}[choice%2]}
 	case choice == 5 && c.Seq > 1:
-		c.Op, c.Target = OpAbandon, c.Seq-1
+		c.Op, c.Target = api.OpAbandon, c.Seq-1
 	default:
-		c.Op, c.Owner, c.Job = OpAcquire, fmt.Sprint(c.Seq), &JobReport{Name: "nightly", Every: every}
-		c.Specs = []LockSpec{{Name: fmt.Sprint(pick(t, "lock", 2)), Kind: KindLock, Mode: Mode(1 + pick(t, "mode", 2))}}
-		c.Wait, c.MinHold = Duration(-pick(t, "waits", 2)), Duration(pick(t, "min hold", 2))*5*Second
+		c.Op = api.OpAcquire
+		c.Owner = fmt.Sprint(c.Seq)
+		c.Job = &api.JobReport{Name: "nightly", Every: every}
+		c.Specs = []api.LockSpec{
+			{Name: fmt.Sprint(pick(t, "lock", 2)), Kind: api.KindLock, Mode: api.Mode(1 + pick(t, "mode", 2))},
+		}
+		c.Wait, c.MinHold = api.Duration(-pick(t, "waits", 2)), api.Duration(pick(t, "min hold", 2))*5*api.Second
 		if choice == 7 {
-			c.Job = &JobReport{Name: []string{"nightly", "other", "third"}[pick(t, "job", 3)]}
+			c.Job = &api.JobReport{Name: []string{"nightly", "other", "third"}[pick(t, "job", 3)]}
 		}
 	}
 	return c

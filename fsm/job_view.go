@@ -2,39 +2,45 @@ package fsm
 
 import (
 	"math"
+	"slices"
 	"strings"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
-// A JobView is a job, and the current state of its lock.
-type JobView struct {
-	*Job // must not be modified
-	// LockNow lists at most one holder and one waiter. If the lock has no holder, it is the
-	// outermost prefix lock above it that has one, if any.
-	LockNow LockView
-}
-
-func (v *View) showJob(j *Job) JobView {
+func (v *View) showJob(j *jobRecord) api.JobView {
 	l := v.show(j.Lock, 1, 1)
 	for _, above := range v.prefixesAbove(j.Lock) {
 		if l.Holds == 0 && above.Holds > 0 {
 			l = above
 		}
 	}
-	return JobView{j, l}
+	return api.JobView{Job: j.view(), LockNow: l}
+}
+
+// view returns the part of a job that readers may see.
+func (j *jobRecord) view() *api.Job {
+	shown := &api.Job{Name: j.Name, Lock: j.Lock, Every: j.Every, Expect: j.Expect, Since: j.Since, Failures: j.Failures}
+	shown.Runs = slices.Grow(shown.Runs, len(j.Runs))
+	for _, r := range j.Runs {
+		shown.Runs = append(shown.Runs, &r.Run)
+	}
+	return shown
 }
 
 // Job returns one job, or false if there is none.
-func (v *View) Job(name string) (JobView, bool) {
+func (v *View) Job(name string) (api.JobView, bool) {
 	if j := v.job(name); j != nil {
 		return v.showJob(j), true
 	}
-	return JobView{}, false
+	return api.JobView{}, false
 }
 
 // Jobs returns a sorted page of up to limit jobs whose names begin with prefix and sort above
 // after. more reports whether others follow.
-func (v *View) Jobs(prefix, after string, limit int) (page []JobView, more bool) {
-	for j := range from(v.jobs, &Job{Name: max(prefix, after)}) {
+func (v *View) Jobs(prefix, after string, limit int) (page []api.JobView, more bool) {
+	for j := range from(v.jobs, &jobRecord{Name: max(prefix, after)}) {
 		switch {
 		case j.Name == after:
 			continue
@@ -48,50 +54,50 @@ func (v *View) Jobs(prefix, after string, limit int) (page []JobView, more bool)
 	return page, false
 }
 
-func codeStamp[T string | []byte](x *coder[T], t *Stamp) {
-	signed(x, &t.Wall)
-	number(x, &t.At)
+func codeStamp[T string | []byte](x *codec.Coder[T], t *api.Stamp) {
+	codec.Signed(x, &t.Wall)
+	codec.Number(x, &t.At)
 }
 
-func codeJob[T string | []byte](x *coder[T], j *Job) {
-	x.text(&j.Name, NameSizeMax)
-	x.text(&j.Lock, NameSizeMax)
-	number(x, &j.Every)
-	number(x, &j.Expect)
+func codeJob[T string | []byte](x *codec.Coder[T], j *jobRecord) {
+	x.Text(&j.Name, api.NameSizeMax)
+	x.Text(&j.Lock, api.NameSizeMax)
+	codec.Number(x, &j.Every)
+	codec.Number(x, &j.Expect)
 	codeStamp(x, &j.Since)
-	number(x, &j.Failures)
-	x.text(&j.owner, IdentitySizeMax)
-	number(x, &j.used)
-	for i := range length(x, &j.Runs, math.MaxUint8) {
-		if x.reads {
-			j.Runs[i] = new(Run)
+	codec.Number(x, &j.Failures)
+	x.Text(&j.owner, api.IdentitySizeMax)
+	codec.Number(x, &j.used)
+	for i := range codec.Length(x, &j.Runs, math.MaxUint8) {
+		if x.Reads {
+			j.Runs[i] = new(runRecord)
 		}
 		codeRun(x, j.Runs[i])
 	}
-	x.check(ValidName(j.Name) && j.used > 0)
+	x.Check(api.ValidName(j.Name) && j.used > 0)
 }
 
-func codeRun[T string | []byte](x *coder[T], r *Run) {
-	number(x, &r.Token)
-	codeOrigin(x, &r.Origin)
-	codeRunEnd(x, &r.RunEnd)
+func codeRun[T string | []byte](x *codec.Coder[T], r *runRecord) {
+	codec.Number(x, &r.Token)
+	api.CodeOrigin(x, &r.Origin)
+	api.CodeRunEnd(x, &r.RunEnd)
 	hasProof := codeRunFlags(x, r)
-	number(x, &r.MaxRun)
+	codec.Number(x, &r.MaxRun)
 	codeStamp(x, &r.Started)
 	codeStamp(x, &r.Ended)
-	number(x, &r.Overlaps)
-	number(x, &r.grant.Session)
-	number(x, &r.grant.Grant)
-	number(x, &r.overlapAt)
+	codec.Number(x, &r.Overlaps)
+	codec.Number(x, &r.grant.Session)
+	codec.Number(x, &r.grant.Grant)
+	codec.Number(x, &r.overlapAt)
 	if hasProof {
-		fixed(x, &r.proof)
-		x.check(r.proof != 0)
+		codec.Fixed(x, &r.proof)
+		x.Check(r.proof != 0)
 	}
-	x.check(r.Result > 0 && r.Result < runResultEnd && r.Running() == (r.grant.Grant != 0))
+	x.Check(r.Result > 0 && r.Result <= api.RunRunning && r.Running() == (r.grant.Grant != 0))
 }
 
 // codeRunFlags codes Scheduled, and whether a proof follows. Backups of earlier drafts have none.
-func codeRunFlags[T string | []byte](x *coder[T], r *Run) (hasProof bool) {
+func codeRunFlags[T string | []byte](x *codec.Coder[T], r *runRecord) (hasProof bool) {
 	const scheduled, withProof = 1, 2
 	var flags uint8
 	if r.Scheduled {
@@ -100,9 +106,9 @@ func codeRunFlags[T string | []byte](x *coder[T], r *Run) (hasProof bool) {
 	if r.proof != 0 {
 		flags |= withProof
 	}
-	number(x, &flags)
-	x.check(flags <= scheduled|withProof)
-	if x.reads {
+	codec.Number(x, &flags)
+	x.Check(flags <= scheduled|withProof)
+	if x.Reads {
 		r.Scheduled = flags&scheduled != 0
 	}
 	return flags&withProof != 0
@@ -110,8 +116,8 @@ func codeRunFlags[T string | []byte](x *coder[T], r *Run) (hasProof bool) {
 
 // A waitingRun is a snapshot's record of a waiter's run.
 type waitingRun struct {
-	sender SessionID
-	seq    Seq
+	sender api.SessionID
+	seq    api.Seq
 	runRequest
 }
 
@@ -119,19 +125,19 @@ func (v *View) waitingRuns(visit func(*waitingRun) bool) {
 	v.parked.Ascend(func(w *waiter) bool { return w.run == nil || visit(&waitingRun{w.sender, w.seq, *w.run}) })
 }
 
-func codeWaitingRun(x *coder[[]byte], w *waitingRun) {
-	number(x, &w.sender)
-	number(x, &w.seq)
-	x.text(&w.Name, NameSizeMax)
-	codeOrigin(x, &w.Origin)
-	number(x, &w.Every)
-	number(x, &w.MaxRun)
+func codeWaitingRun(x *codec.Coder[[]byte], w *waitingRun) {
+	codec.Number(x, &w.sender)
+	codec.Number(x, &w.seq)
+	x.Text(&w.Name, api.NameSizeMax)
+	api.CodeOrigin(x, &w.Origin)
+	codec.Number(x, &w.Every)
+	codec.Number(x, &w.MaxRun)
 	codeStamp(x, &w.asked)
-	x.check(ValidName(w.Name))
+	x.Check(api.ValidName(w.Name))
 }
 
-func (s *State) loadJob(j *Job) bool {
-	if s.level < LevelSecond || s.job(j.Name) != nil {
+func (s *State) loadJob(j *jobRecord) bool {
+	if s.level < api.LevelSecond || s.job(j.Name) != nil {
 		return false
 	}
 	s.insertJob(j)
@@ -140,7 +146,7 @@ func (s *State) loadJob(j *Job) bool {
 
 func (s *State) loadWaitingRun(r *waitingRun) bool {
 	w := s.waiter(r.sender, r.seq)
-	if s.level < LevelSecond || w == nil || w.run != nil {
+	if s.level < api.LevelSecond || w == nil || w.run != nil {
 		return false
 	}
 	w.run = &r.runRequest

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
@@ -16,7 +17,7 @@ type keyspaceLoad struct {
 
 func (w *keyspaceLoad) request(r *keyspace.Request) {
 	c := w.next(0)
-	c.Op, c.Body = OpKeyspace, string(AppendKeyspaceRequest(nil, r))
+	c.Op, c.Body = api.OpKeyspace, string(AppendKeyspaceRequest(nil, r))
 	w.add(c)
 }
 
@@ -53,8 +54,8 @@ func BenchmarkKeyspace(b *testing.B) {
 		w.lock(i)
 	}
 	w.apply()
-	var lock, unlock, renew []Command
-	fill := func(to *[]Command, request func(int)) {
+	var lock, unlock, renew []api.Command
+	fill := func(to *[]api.Command, request func(int)) {
 		for i := range batch {
 			request(held + i)
 		}
@@ -66,7 +67,7 @@ func BenchmarkKeyspace(b *testing.B) {
 	fill(&renew, func(i int) {
 		w.request(&keyspace.Request{Kind: keyspace.Renew, Renewals: []keyspace.Renewal{{Lease: leaseOf(i)}}})
 	})
-	run := func(commands []Command) {
+	run := func(commands []api.Command) {
 		for _, c := range commands {
 			n := w.next(0)
 			c.Seq, c.Mark = n.Seq, n.Mark

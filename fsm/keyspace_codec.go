@@ -3,6 +3,8 @@ package fsm
 import (
 	"math"
 
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
@@ -11,9 +13,9 @@ import (
 
 // AppendKeyspaceRequest appends the encoding of a request, for Command.Body, to dst.
 func AppendKeyspaceRequest(dst []byte, r *keyspace.Request) []byte {
-	x := coder[string]{out: dst}
+	x := codec.Coder[string]{Out: dst}
 	codeRequest(&x, r)
-	return x.out
+	return x.Out
 }
 
 // DecodeKeyspaceRequest decodes a complete request. ok is false if it is malformed or exceeds a
@@ -25,126 +27,126 @@ func DecodeKeyspaceRequest(body string) (r *keyspace.Request, ok bool) {
 
 // decodeRequest decodes into r, reusing its slices.
 func decodeRequest(body string, r *keyspace.Request) (ok bool) {
-	x := coder[string]{in: body, reads: true}
+	x := codec.Coder[string]{In: body, Reads: true}
 	codeRequest(&x, r)
-	return !x.bad && len(x.in) == 0
+	return !x.Bad && len(x.In) == 0
 }
 
-func codeRequest(x *coder[string], r *keyspace.Request) {
-	number(x, &r.Kind)
-	number(x, &r.By)
+func codeRequest(x *codec.Coder[string], r *keyspace.Request) {
+	codec.Number(x, &r.Kind)
+	codec.Number(x, &r.By)
 	switch r.Kind {
 	case keyspace.Transact:
-		for i := range length(x, &r.Txn.If, keyspace.OpsMax) {
+		for i := range codec.Length(x, &r.Txn.If, keyspace.OpsMax) {
 			codeCompare(x, &r.Txn.If[i])
 		}
-		for i := range length(x, &r.Txn.Then, keyspace.OpsMax) {
+		for i := range codec.Length(x, &r.Txn.Then, keyspace.OpsMax) {
 			codeOp(x, &r.Txn.Then[i])
 		}
-		for i := range length(x, &r.Txn.Else, keyspace.OpsMax) {
+		for i := range codec.Length(x, &r.Txn.Else, keyspace.OpsMax) {
 			codeOp(x, &r.Txn.Else[i])
 		}
 	case keyspace.Grant:
-		signed(x, &r.Lease)
-		signed(x, &r.TTL)
+		codec.Signed(x, &r.Lease)
+		codec.Signed(x, &r.TTL)
 	case keyspace.Revoke, keyspace.TimeToLive:
-		signed(x, &r.Lease)
+		codec.Signed(x, &r.Lease)
 	case keyspace.Renew:
-		for i := range length(x, &r.Renewals, keyspace.RenewalsMax) {
-			fixed(x, &r.Renewals[i].Lease) // the fixed size bounds the renewals per entry: see renewLeases
-			fixed(x, &r.Renewals[i].By)
+		for i := range codec.Length(x, &r.Renewals, keyspace.RenewalsMax) {
+			codec.Fixed(x, &r.Renewals[i].Lease) // the fixed size bounds the renewals per entry: see renewLeases
+			codec.Fixed(x, &r.Renewals[i].By)
 		}
 	default:
-		x.check(false)
+		x.Check(false)
 	}
 }
 
-func codeInterval(x *coder[string], i *keyspace.Interval) {
-	x.text(&i.Key, keyspace.KeySizeMax)
-	x.text(&i.End, keyspace.KeySizeMax)
+func codeInterval(x *codec.Coder[string], i *keyspace.Interval) {
+	x.Text(&i.Key, keyspace.KeySizeMax)
+	x.Text(&i.End, keyspace.KeySizeMax)
 }
 
-func codeCompare(x *coder[string], c *keyspace.Compare) {
+func codeCompare(x *codec.Coder[string], c *keyspace.Compare) {
 	codeInterval(x, &c.Interval)
-	number(x, &c.Field)
-	number(x, &c.Relation)
+	codec.Number(x, &c.Field)
+	codec.Number(x, &c.Relation)
 	if c.Field == keyspace.FieldValue {
-		x.text(&c.Value, keyspace.ValueSizeMax)
+		x.Text(&c.Value, keyspace.ValueSizeMax)
 	} else {
-		signed(x, &c.Number)
+		codec.Signed(x, &c.Number)
 	}
-	x.check(c.Valid())
+	x.Check(c.Valid())
 }
 
-func codeOp(x *coder[string], o *keyspace.Op) {
-	number(x, &o.Kind)
+func codeOp(x *codec.Coder[string], o *keyspace.Op) {
+	codec.Number(x, &o.Kind)
 	codeInterval(x, &o.Interval)
 	if o.Kind == keyspace.Get {
 		g := &o.Range
-		signed(x, &g.Limit)
-		signed(x, &g.Revision)
-		number(x, &g.Sort)
-		number(x, &g.Order)
-		x.flag(&g.KeysOnly)
-		x.flag(&g.CountOnly)
-		signed(x, &g.ModifiedMin)
-		signed(x, &g.ModifiedMax)
-		signed(x, &g.CreatedMin)
-		signed(x, &g.CreatedMax)
+		codec.Signed(x, &g.Limit)
+		codec.Signed(x, &g.Revision)
+		codec.Number(x, &g.Sort)
+		codec.Number(x, &g.Order)
+		x.Flag(&g.KeysOnly)
+		x.Flag(&g.CountOnly)
+		codec.Signed(x, &g.ModifiedMin)
+		codec.Signed(x, &g.ModifiedMax)
+		codec.Signed(x, &g.CreatedMin)
+		codec.Signed(x, &g.CreatedMax)
 	} else {
-		x.flag(&o.WithPrevious)
-		number(x, &o.Barred)
-		number(x, &o.Own)
+		x.Flag(&o.WithPrevious)
+		codec.Number(x, &o.Barred)
+		codec.Number(x, &o.Own)
 	}
 	if o.Kind == keyspace.Put {
-		x.text(&o.Value, keyspace.ValueSizeMax)
-		signed(x, &o.Lease)
-		x.flag(&o.KeepValue)
-		x.flag(&o.KeepLease)
+		x.Text(&o.Value, keyspace.ValueSizeMax)
+		codec.Signed(x, &o.Lease)
+		x.Flag(&o.KeepValue)
+		x.Flag(&o.KeepLease)
 	}
-	x.check(o.Valid())
+	x.Check(o.Valid())
 }
 
-func codePair[T string | []byte](x *coder[T], p *keyspace.Pair) {
-	x.text(&p.Key, keyspace.KeySizeMax)
-	x.text(&p.Value, keyspace.ValueSizeMax)
-	signed(x, &p.Created)
-	signed(x, &p.Modified)
-	signed(x, &p.Version)
-	signed(x, &p.Lease)
-	number(x, &p.Use)
+func codePair[T string | []byte](x *codec.Coder[T], p *keyspace.Pair) {
+	x.Text(&p.Key, keyspace.KeySizeMax)
+	x.Text(&p.Value, keyspace.ValueSizeMax)
+	codec.Signed(x, &p.Created)
+	codec.Signed(x, &p.Modified)
+	codec.Signed(x, &p.Version)
+	codec.Signed(x, &p.Lease)
+	codec.Number(x, &p.Use)
 }
 
 // DecodeKeyspaceResponse decodes Result.Body. The error is ErrCorrupt.
 func DecodeKeyspaceResponse(body string) (*keyspace.Response, error) {
-	x, a := coder[string]{in: body, reads: true}, new(keyspace.Response)
+	x, a := codec.Coder[string]{In: body, Reads: true}, new(keyspace.Response)
 	codeResponse(&x, a)
-	if x.bad || len(x.in) > 0 {
-		return nil, ErrCorrupt
+	if x.Bad || len(x.In) > 0 {
+		return nil, api.ErrCorrupt
 	}
 	return a, nil
 }
 
-func codeResponse(x *coder[string], a *keyspace.Response) {
-	number(x, &a.Code)
-	x.check(a.Code.Valid())
-	x.text(&a.Name, math.MaxInt32)
-	signed(x, &a.Revision)
-	x.flag(&a.Succeeded)
-	for i := range length(x, &a.Results, keyspace.OpsMax) {
+func codeResponse(x *codec.Coder[string], a *keyspace.Response) {
+	codec.Number(x, &a.Code)
+	x.Check(a.Code.Valid())
+	x.Text(&a.Name, math.MaxInt32)
+	codec.Signed(x, &a.Revision)
+	x.Flag(&a.Succeeded)
+	for i := range codec.Length(x, &a.Results, keyspace.OpsMax) {
 		o := &a.Results[i]
-		number(x, &o.Kind)
-		x.flag(&o.More)
-		signed(x, &o.Revision)
-		signed(x, &o.Count)
-		for k := range length(x, &o.Pairs, math.MaxInt32) {
+		codec.Number(x, &o.Kind)
+		x.Flag(&o.More)
+		codec.Signed(x, &o.Revision)
+		codec.Signed(x, &o.Count)
+		for k := range codec.Length(x, &o.Pairs, math.MaxInt32) {
 			codePair(x, &o.Pairs[k])
 		}
 	}
-	for i := range length(x, &a.Leases, keyspace.RenewalsMax) {
+	for i := range codec.Length(x, &a.Leases, keyspace.RenewalsMax) {
 		l := &a.Leases[i]
-		signed(x, &l.ID)
-		signed(x, &l.TTL)
-		signed(x, &l.Left)
+		codec.Signed(x, &l.ID)
+		codec.Signed(x, &l.TTL)
+		codec.Signed(x, &l.Left)
 	}
 }

@@ -3,6 +3,8 @@ package fsm
 import (
 	"testing"
 
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
@@ -27,8 +29,8 @@ func keyspaceState(t testing.TB) *State {
 // FuzzKeyspaceRequest runs what it decodes.
 func FuzzKeyspaceRequest(f *testing.F) {
 	for _, b := range collect(f).commands {
-		var c Command
-		if _, err := decodeCommand(b, &c); err == nil && c.Op == OpKeyspace {
+		var c api.Command
+		if _, err := decodeCommand(b, &c); err == nil && c.Op == api.OpKeyspace {
 			f.Add(c.Body)
 		}
 	}
@@ -43,10 +45,10 @@ func FuzzKeyspaceRequest(f *testing.F) {
 			t.Fatalf("%+v\nis %x, was %x", r, again, body)
 		}
 		s := keyspaceState(t)
-		out := s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []Command{
-			{Op: OpKeyspace, Session: 4, Incarnation: 1, Seq: 20, Body: body},
+		out := s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []api.Command{
+			{Op: api.OpKeyspace, Session: 4, Incarnation: 1, Seq: 20, Body: body},
 		}})
-		if _, err := DecodeKeyspaceResponse(out[0].Result.Body); out[0].Result.Status == StatusOK && err != nil {
+		if _, err := DecodeKeyspaceResponse(out[0].Result.Body); out[0].Result.Status == api.StatusOK && err != nil {
 			t.Fatalf("the answer to %+v: %v", r, err)
 		}
 		require.NoError(t, s.Check())
@@ -56,15 +58,15 @@ func FuzzKeyspaceRequest(f *testing.F) {
 }
 
 func encodeResponse(a *keyspace.Response) string {
-	x := coder[string]{}
+	x := codec.Coder[string]{}
 	codeResponse(&x, a)
-	return string(x.out)
+	return string(x.Out)
 }
 
 func FuzzDecodeKeyspaceResponse(f *testing.F) {
 	for _, b := range collect(f).outcomes {
-		var o Outcome
-		if _, err := DecodeOutcome(b, &o); err == nil && o.Result.Body != "" {
+		var o api.Outcome
+		if _, err := api.DecodeOutcome(b, &o); err == nil && o.Result.Body != "" {
 			f.Add(o.Result.Body)
 		}
 	}

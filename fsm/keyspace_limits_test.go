@@ -5,14 +5,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // keyspaceCommand is a request of session 4 of the example state.
-func keyspaceCommand(seq Seq, r *keyspace.Request) Command {
-	return Command{
-		Op: OpKeyspace, Session: 4, Incarnation: 1, Seq: seq, Mark: 20, Body: string(AppendKeyspaceRequest(nil, r)),
+func keyspaceCommand(seq api.Seq, r *keyspace.Request) api.Command {
+	return api.Command{
+		Op: api.OpKeyspace, Session: 4, Incarnation: 1, Seq: seq, Mark: 20, Body: string(AppendKeyspaceRequest(nil, r)),
 	}
 }
 
@@ -26,11 +27,12 @@ func thenRequest(ops ...keyspace.Op) *keyspace.Request {
 
 // TestManyDeletesRestore deletes as many keys in one revision as can be deleted.
 func TestManyDeletesRestore(t *testing.T) {
-	s, seq := keyspaceState(t), Seq(20)
+	s, seq := keyspaceState(t), api.Seq(20)
 	apply := func(r *keyspace.Request) {
 		c := keyspaceCommand(seq, r)
 		c.Mark = seq
-		if out := s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []Command{c}}); out[0].Result.Status != StatusOK ||
+		if out := s.Apply(s.Applied()+1, 1,
+			&Entry{Term: 1, Commands: []api.Command{c}}); out[0].Result.Status != api.StatusOK ||
 			out[0].Result.Body[0] != 0 {
 			t.Fatalf("%+v", out[0].Result)
 		}
@@ -55,13 +57,13 @@ func TestLargeResponsesRestore(t *testing.T) {
 	for i := range 3 {
 		ops = append(ops, put(fmt.Sprintf("large/%d", i), strings.Repeat("v", keyspace.ValueSizeMax), 0))
 	}
-	e := Entry{Term: 1, Commands: []Command{keyspaceCommand(20, thenRequest(ops...))}}
+	e := Entry{Term: 1, Commands: []api.Command{keyspaceCommand(20, thenRequest(ops...))}}
 	read := thenRequest(keyspace.Op{Kind: keyspace.Get, Interval: keyspace.Interval{Key: "large/", End: "large0"}})
-	for seq := Seq(21); seq < 20+WindowSize; seq++ {
+	for seq := api.Seq(21); seq < 20+api.WindowSize; seq++ {
 		e.Commands = append(e.Commands, keyspaceCommand(seq, read))
 	}
 	for _, o := range s.Apply(s.Applied()+1, 1, &e) {
-		if o.Result.Status != StatusOK {
+		if o.Result.Status != api.StatusOK {
 			t.Fatalf("%+v", o.Result.Status)
 		}
 	}
@@ -76,20 +78,20 @@ func TestLeaseIDIsNotALockName(t *testing.T) {
 	number := s.LastToken() + 1
 	name := fmt.Sprintf("/locks/%d", number)
 	out := s.Apply(s.Applied()+1, 1, &Entry{
-		Term: 1, Commands: []Command{keyspaceCommand(20, &keyspace.Request{Kind: keyspace.Grant, TTL: 60})},
+		Term: 1, Commands: []api.Command{keyspaceCommand(20, &keyspace.Request{Kind: keyspace.Grant, TTL: 60})},
 	})
 	a, err := DecodeKeyspaceResponse(out[0].Result.Body)
 	require.NoError(t, err)
 	lock := thenRequest(put(name, "", a.Leases[0].ID))
 	lock.Txn.If = []keyspace.Compare{{Interval: keyspace.Interval{Key: name}, Field: keyspace.FieldCreated}}
-	out = s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []Command{
+	out = s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []api.Command{
 		keyspaceCommand(21, lock),
 		{
-			Op: OpAcquire, Session: 4, Incarnation: 1, Seq: 22, Mark: 20,
-			Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}},
+			Op: api.OpAcquire, Session: 4, Incarnation: 1, Seq: 22, Mark: 20,
+			Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}},
 		},
 	}})
-	if got := out[1].Result.Status; got != StatusBusy {
+	if got := out[1].Result.Status; got != api.StatusBusy {
 		t.Fatalf("a client of etcd has %q by lease %d, and another acquired it: %v", name, a.Leases[0].ID, got)
 	}
 }
@@ -97,21 +99,22 @@ func TestLeaseIDIsNotALockName(t *testing.T) {
 // TestHistoryIsInOrder deletes a key whose hold has a placeholder, and makes another key in the
 // same transaction. The state machine deletes the placeholder, at a later revision.
 func TestHistoryIsInOrder(t *testing.T) {
-	s, seq := New(), Seq(0)
-	apply := func(c Command) {
+	s, seq := New(), api.Seq(0)
+	apply := func(c api.Command) {
 		t.Helper()
-		if out := s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []Command{c}}); out[0].Result.Status != StatusOK {
+		if out := s.Apply(s.Applied()+1, 1,
+			&Entry{Term: 1, Commands: []api.Command{c}}); out[0].Result.Status != api.StatusOK {
 			t.Fatalf("%+v", out[0].Result)
 		}
 	}
 	do := func(r *keyspace.Request) {
 		t.Helper()
 		seq++
-		apply(Command{
-			Op: OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Mark: seq, Body: string(AppendKeyspaceRequest(nil, r)),
+		apply(api.Command{
+			Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Mark: seq, Body: string(AppendKeyspaceRequest(nil, r)),
 		})
 	}
-	apply(Command{Op: OpOpen, Nonce: Nonce{1, 1}, TTL: Second})
+	apply(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1, Lo: 1}, TTL: api.Second})
 	do(&keyspace.Request{Kind: keyspace.Grant, Lease: 7, TTL: 60})
 	n := keyspace.Interval{Key: "n"}
 	do(&keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{
@@ -132,8 +135,9 @@ func TestHistoryIsInOrder(t *testing.T) {
 func TestLongQueuesHideNoOtherKeys(t *testing.T) {
 	c := newCosts()
 	for i := range keyspace.ShownMax + 1 {
-		c.do(Command{
-			Op: OpAcquire, Session: 2, Owner: fmt.Sprint(i), Specs: []LockSpec{{Name: "config", Kind: KindLock, Mode: Shared}},
+		c.do(api.Command{
+			Op: api.OpAcquire, Session: 2, Owner: fmt.Sprint(i),
+			Specs: []api.LockSpec{{Name: "config", Kind: api.KindLock, Mode: api.Shared}},
 		})
 	}
 	c.do(c.keyspace(&keyspace.Request{Kind: keyspace.Grant, Lease: 7, TTL: 60}))

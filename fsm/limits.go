@@ -1,81 +1,29 @@
 package fsm
 
-import "github.com/lockd-io/lockd/fsm/quota"
+import (
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/quota"
+)
 
-// LimitID names a limit on the wire.
-type LimitID uint8
-
-// Limits of the state machine. A command that would exceed one changes nothing, and is rejected
-// with StatusLimit, the limit's ID and the offending value.
+// Limits that only the state machine and its drivers need. Package api has those that clients see.
 const (
-	// NameSizeMax bounds a name, so that many fit in one message.
-	NameSizeMax = 512
-	// ChannelSizeMax bounds a channel name: a lock name plus the affixes that clients add.
-	ChannelSizeMax = NameSizeMax + 64
-	// OwnerSizeMax bounds an owner, which is only an ID.
-	OwnerSizeMax = 128
-	// ValueSizeMax bounds a Redis key's value, which names one holder or lists several.
-	ValueSizeMax = 32 << 10
-	// ShownSizeMax bounds the displayed part of a key's value. An operator's note fits (see
-	// admin.Note). A page of locks or a batch of events can contain a thousand.
-	ShownSizeMax = 2 << 10
-	// StoredSizeMax bounds a stored value, which is a checkpoint or an address, not a file.
-	StoredSizeMax = 4 << 10
-	// LabelSizeMax bounds a label, typically host/pid/program, which listings show in a column.
-	LabelSizeMax = 128
-	// IdentitySizeMax bounds an identity: a name in a policy, an address, or a certificate's DNS
-	// name.
-	IdentitySizeMax = 256
-	// SpecsMax bounds the names in one acquire.
-	SpecsMax = 64
-	// PrefixDepthMax bounds the separators in the name of a prefix lock, and so the gates that a
-	// request passes.
-	PrefixDepthMax = 8
-	// WindowSize is how many responses a session keeps, and so how many commands it can have in
-	// flight.
-	WindowSize = 1024
-	// ReentryMax bounds the grants in one hold. More probably indicate a leak.
-	ReentryMax = 1024
-	// SessionHoldsMax bounds one session's grants. A single command might scan them all (see
-	// seq_index.go).
-	SessionHoldsMax = 1 << 16
-	// KeyTTLMax is the TTL of a key that never expires.
-	KeyTTLMax Duration = 1 << 62
 	// ReservationsMax bounds key reservations, which every write checks. More would help only if
 	// nodes competed for more keys at a time.
 	ReservationsMax = 16
-	// WritesMax bounds the keys in one OpWrite. A client might renew a hundred locks atomically.
-	WritesMax = 1024
-	// SessionWaitersMax bounds one session's queue entries, one per name of a waiting acquire. Each
-	// wait becomes an event, and a single command might scan those too.
-	SessionWaitersMax = 1 << 16
-	// NameWaitersMax bounds the length of one queue.
-	NameWaitersMax = 1 << 16
 	// WaitersMax bounds the entries in all queues and, separately, their references to enclosing
 	// grants.
 	WaitersMax = quota.WaitersMax
-	// OwnerWaitersMax bounds one owner's entries in one lock's queue, which are all checked for
-	// re-entry when the owner gets the lock. Acquires without an explicit owner each get a
-	// different one. It also bounds the waiting duplicates of one request, which end together.
-	OwnerWaitersMax = 64
 	// positionVisitsMax bounds the waiters visited to find one waiter's position, since thousands
 	// might ask every second. Beyond it, the queue length is reported instead.
 	positionVisitsMax = 256
-	// ListedMax bounds the holders, and the waiters, listed for one name. The counts remain totals.
-	ListedMax = 1000
-	// PageHoldsMax bounds the holders and waiters in one page of names, which must fit in a
-	// message.
-	PageHoldsMax = 4096
 	// EventsMax bounds one session's unacknowledged events. A grant causes at most one, and a wait
 	// two (granted, then lost). Recalls add at most one for each.
-	EventsMax = SessionHoldsMax + 2*SessionWaitersMax
+	EventsMax = api.SessionHoldsMax + 2*api.SessionWaitersMax
 	// EventsResentMax bounds the events that one renewal resends, which must fit in a message.
 	EventsResentMax = 256
 	// ResumesKept is how many of a session's resumes are recognized as duplicates. A duplicate that
 	// arrives after eight later resumes would have been delayed for minutes.
 	ResumesKept = 8
-	// WithinMax bounds the nesting depth of an acquire.
-	WithinMax = 64
 	// ownGrantsMax is how many of a session's grants mayCloseCycle examines before it assumes that
 	// one has waiters.
 	ownGrantsMax = 64
@@ -88,7 +36,7 @@ const (
 	deadlockVisitsShare = 1000
 	// auditSteps bounds the steps per auditPeriod after which the deadlock audit starts no further
 	// search, to keep it below 1 % of a CPU.
-	auditSteps, auditPeriod = 10_000, Second
+	auditSteps, auditPeriod = 10_000, api.Second
 	// auditSearchSteps bounds one such search. A request in a simple cycle takes three steps.
 	auditSearchSteps = StepsMax / 5
 	// auditScanMax bounds the holds that the audit passes over at one lock, or below one prefix,
@@ -111,14 +59,12 @@ const (
 	// LimitsMax bounds the distinct limits in use on one semaphore, as during a rollout of its
 	// clients. A client with yet another limit waits.
 	LimitsMax = 8
-	// linksMax bounds the links reported for a deadlock.
-	linksMax = 16
 	// SweepMax bounds the expiries in one entry, so that a hundred thousand do not block commands.
 	// Later entries handle the rest.
 	SweepMax = 1000
 	// TombstoneTTL is how long a client's idempotency key is remembered after its request has
 	// ended. A client's kernel stops retransmitting two minutes after the connection is closed.
-	TombstoneTTL = 300 * Second
+	TombstoneTTL = 300 * api.Second
 	// TombstonesMax bounds the remembered keys, of about 150 bytes each. Above 3,400 keys per
 	// second, the oldest are forgotten early.
 	TombstonesMax = 1 << 20
@@ -132,139 +78,36 @@ const (
 	// JobRunningMax bounds the recorded runs of one job at a time, since every change copies their
 	// list. More can run, but only a scheduled one is recorded.
 	JobRunningMax = 64
-	// RunOutputSizeMax bounds a run's output: enough for an error and a short stack trace.
-	RunOutputSizeMax = 4 << 10
-	// RunWhySizeMax bounds the reason for a run: a sentence, or the URL of a pipeline.
-	RunWhySizeMax = 256
 	// CommandsMax bounds the commands in one entry and, with EntrySizeMax, what a decoder
 	// allocates.
 	CommandsMax = 1 << 14
-	// EntrySizeMax bounds an entry, so that an append does not delay heartbeats.
-	EntrySizeMax = 256 << 10
-
-	// KeyspaceSizeMax bounds an encoded keyspace request or OpWrite, several of which must fit in
-	// an entry.
-	KeyspaceSizeMax = EntrySizeMax / 2
 
 	// DisconnectGrace is how long a disconnected waiter still blocks later requests. A live client
 	// reconnects within milliseconds.
-	DisconnectGrace = Second
+	DisconnectGrace = api.Second
 	// disconnectedWaitsMax bounds the queue entries of a session that is marked as disconnected,
 	// since one command changes them all. A session with more is treated as connected.
 	disconnectedWaitsMax = 1024
 	// YieldMax bounds how long a semaphore's waiter with a much lower limit lets others go first. A
 	// rollout usually takes less.
-	YieldMax = 600 * Second
+	YieldMax = 600 * api.Second
 	// yieldingMax bounds the yielding waiters that a request passes. With more, a drain is
 	// worthwhile.
 	yieldingMax = 32
 
-	// RecallTimeout is how long a session has to respond to the recall of a cached grant. It bounds
-	// what a dead client's unused locks cost others, and must outlast an election plus a third of
-	// itself, the interval between renewals.
-	RecallTimeout = 5 * Second
 	// tryWait bounds how long a try waits for recalls, which later entries might have to send.
-	tryWait = RecallTimeout + Second
-	// BlockMin and BlockMax bound the tokens that a cached grant reserves. A block of BlockMax
-	// lasts for a tenth of a second of constant use, so the round trips for the next one cost
-	// little.
-	BlockMin, BlockMax = 16, 1 << 20
+	tryWait = api.RecallTimeout + api.Second
 	// tokenInterval limits the tokens that all blocks reserve to one per interval, so that no
 	// client can use them up.
-	tokenInterval Duration = 16
+	tokenInterval api.Duration = 16
 	// tokenIntervalWithFloor replaces it in a cluster, whose counter must rise more slowly than its
 	// floor. It leaves 1.75 million tokens a second for ordinary grants.
-	tokenIntervalWithFloor Duration = 160
+	tokenIntervalWithFloor api.Duration = 160
 	// blockTokensMax is the token from which no block is reserved until TokenExact. The tokens in
 	// between last for a decade of ordinary grants.
-	blockTokensMax = TokenExact - 1<<45
+	blockTokensMax = api.TokenExact - 1<<45
 
 	// GuardWait is how long a non-blocking acquire waits for a guarded name's key. It covers an
 	// election and a round trip.
-	GuardWait = 5 * Second
-	// GuardHoldMax bounds how long an OpConfirm is valid. Clients remember their send times for
-	// that long.
-	GuardHoldMax = 60 * Second
-	// TTLMin allows for three renewals over a network.
-	TTLMin = 500 * Millisecond
-	// TTLMax is the longest that a crashed client can hold its locks.
-	TTLMax = 24 * Hour
-	// WaitMax and MaxHoldMax prevent an Instant from overflowing.
-	WaitMax    = 365 * 24 * Hour
-	MaxHoldMax = 365 * 24 * Hour
-	// JobIntervalMax allows for a yearly job.
-	JobIntervalMax = 400 * 24 * Hour
+	GuardWait = 5 * api.Second
 )
-
-// IDs of limits and malformed fields. Their values are part of the wire format.
-const (
-	_ LimitID = iota
-	LimitName
-	LimitOwner
-	LimitLabel
-	LimitSpecs
-	LimitReentry
-	LimitSessions
-	LimitSessionHolds
-	LimitSessionWaiters
-	LimitNameWaiters
-	LimitWaiters
-	LimitGrants
-	LimitTTL
-	LimitWait
-	LimitMaxHold
-	LimitPermits
-	LimitSecret
-	LimitKeyBytes
-	LimitValue
-	LimitGuardHold
-	LimitKeyspace
-	LimitMinHold
-	LimitWithin
-	LimitStored
-	LimitStoredAll
-	LimitJobs
-	LimitJobInterval
-	LimitRun
-	LimitPrefix
-	limitEnd
-)
-
-var limitNames = [limitEnd]string{
-	LimitName:           "name: 1..512 bytes of UTF-8, no NUL",
-	LimitOwner:          "owner: at most 128 bytes of UTF-8, no NUL",
-	LimitLabel:          "label: at most 128 bytes of UTF-8, no NUL",
-	LimitSpecs:          "names per acquire: 1..64, all distinct",
-	LimitReentry:        "grants per hold: 1024",
-	LimitSessions:       "sessions: 1048576",
-	LimitSessionHolds:   "grants per session: 65536",
-	LimitSessionWaiters: "queue entries per session: 65536",
-	LimitNameWaiters:    "waiters per name: 65536, and 64 per owner or request",
-	LimitWaiters:        "total waiters: 1048576",
-	LimitGrants:         "total grants: 2097152",
-	LimitTTL:            "session TTL: 500ms..24h",
-	LimitWait:           "wait: 0..8760h, or forever",
-	LimitMaxHold:        "max hold: 0..8760h",
-	LimitPermits:        "permits: 1..limit of a semaphore, 0 of a lock",
-	LimitKeyBytes:       "values of all keys: 256 MiB",
-	LimitValue:          "value of a key: at most 32 KiB",
-	LimitGuardHold:      "validity of a confirmation: at most 60s",
-	LimitKeyspace:       "writes per request: well formed, at most 128 KiB and 1024 keys",
-	LimitWithin:         "enclosing grants per acquire: 64",
-	LimitMinHold:        "min hold: 0..8760h, and not above max hold",
-	LimitSecret:         "secret: 32 random bytes, not all zero",
-	LimitStored:         "value of a lock: at most 4096 bytes",
-	LimitPrefix:         "prefix: ends with / or :, has at most 8 of those, and covers no other name of the acquire",
-	LimitStoredAll:      "values of all locks, with their names: 64 MiB",
-	LimitJobs:           "jobs with an interval or an expectation: 2048",
-	LimitJobInterval:    "interval, expectation and time limit of a job: 0..400d",
-	LimitRun:            "host and user of a run: 128 bytes of UTF-8; its reason: 256; its output: 4096 bytes",
-}
-
-// String returns the limit's name and bounds.
-func (l LimitID) String() string {
-	if l > 0 && l < limitEnd {
-		return limitNames[l]
-	}
-	return "unnamed limit"
-}

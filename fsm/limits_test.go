@@ -6,40 +6,41 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
 // A session's grants and unacknowledged events share a limit. ReservedSession has none.
 func TestSessionHoldsLimit(t *testing.T) {
 	for want, ss := range map[string]*session{
-		"status 0 0":  {id: 1, grants: SessionHoldsMax - 3, events: make([]*event, 1)},
-		"limit 65537": {id: 1, grants: SessionHoldsMax - 3, events: make([]*event, 2)},
+		"status 0 0":  {id: 1, grants: api.SessionHoldsMax - 3, events: make([]*event, 1)},
+		"limit 65537": {id: 1, grants: api.SessionHoldsMax - 3, events: make([]*event, 2)},
 	} {
-		c := &Command{Specs: names(2, Shared)}
+		c := &api.Command{Specs: names(2, api.Shared)}
 		r := New().checkAcquireLimits(ss, nil, c)
 		wantPrinted(t, want, r.Status, r.Value)
-		ss.id = ReservedSession
+		ss.id = api.ReservedSession
 		wantPrinted(t, "status 0", New().checkAcquireLimits(ss, nil, c).Status)
 	}
 }
 
 // Once a queue is half full, an identity may have only as many waiters as there are free positions.
 func TestQueueLeavesRoomForOthers(t *testing.T) {
-	const half = NameWaitersMax / 2
+	const half = api.NameWaitersMax / 2
 	for _, row := range []struct {
 		by        string
 		own, free int
-		want      Status
+		want      api.Status
 	}{
-		{"a", half + 1, half + 1, 0}, {"a", half, half, StatusLimit}, {"a", half - 1, half, 0},
-		{"", half, 1, 0}, {"", 0, 0, StatusLimit},
+		{"a", half + 1, half + 1, 0}, {"a", half, half, api.StatusLimit}, {"a", half - 1, half, 0},
+		{"", half, 1, 0}, {"", 0, 0, api.StatusLimit},
 	} {
 		s := New()
-		by, c := s.quotas.Identify(row.by), &Command{Specs: names(1, Shared)}
+		by, c := s.quotas.Identify(row.by), &api.Command{Specs: names(1, api.Shared)}
 		s.quotas.Add(by, quota.Waiters, row.own)
-		s.useLock(&c.Specs[0]).waiting = uint32(NameWaitersMax - row.free)
+		s.useLock(&c.Specs[0]).waiting = uint32(api.NameWaitersMax - row.free)
 		r := s.checkWaitLimits(&session{}, &request{identity: by}, c)
-		if r.Status != row.want || r.Status != 0 && (r.Position != 1 || int(r.Value) != NameWaitersMax-row.free+1) {
+		if r.Status != row.want || r.Status != 0 && (r.Position != 1 || int(r.Value) != api.NameWaitersMax-row.free+1) {
 			t.Errorf("%+v: %+v", row, r)
 		}
 	}
@@ -50,12 +51,12 @@ func TestQueueLeavesRoomForOthers(t *testing.T) {
 func TestResponseQuotaFences(t *testing.T) {
 	s := New()
 	play(t, s, "open a identity=i", "open b identity=i", "s1#1 release g1", "s1#17 release g1")
-	s.own(s.session(1)).resumes = []Nonce{{Lo: 1}} // the client still needs a new session
-	s.own(s.session(2)).incarnation = IncarnationMax
+	s.own(s.session(1)).resumes = []api.Nonce{{Lo: 1}} // the client still needs a new session
+	s.own(s.session(2)).incarnation = api.IncarnationMax
 	s.quotas.Add(nil, quota.Responses, quota.ResponsesMax)
 	wantPrinted(t, "not_held", play(t, s, "s1#2 release g1", "s1#3 release g1").Status)
 	wantPrinted(t, "session_gone", play(t, s, "s1#33 release g1", "s1#4 release g1").Status)
-	last := func(seq int) string { return fmt.Sprintf("s2#%d release g1 inc=%d", seq, IncarnationMax) }
+	last := func(seq int) string { return fmt.Sprintf("s2#%d release g1 inc=%d", seq, api.IncarnationMax) }
 	wantPrinted(t, "not_held", play(t, s, last(1), last(17), last(2)).Status)
 }
 
@@ -74,7 +75,7 @@ func TestRenewalShrinksWindow(t *testing.T) {
 // At the limit, a value can still be replaced with one that fits into the freed room.
 func TestStoredValueCountsOnce(t *testing.T) {
 	s := New()
-	store := func(seq int, value string) Status {
+	store := func(seq int, value string) api.Status {
 		return play(t, s, fmt.Sprintf("s1#%d store x within=s1/g1/a value=%s", seq, value)).Status
 	}
 	play(t, s, "open a", "s1#1 acquire x")
@@ -92,7 +93,7 @@ func TestStoredValueCountsOnce(t *testing.T) {
 
 // A semaphore's clients must agree on its limit at LevelBasic.
 func TestBasicLevelHasOneLimit(t *testing.T) {
-	s := NewAt(LevelBasic)
+	s := NewAt(api.LevelBasic)
 	play(t, s, "open a", "s1#1 acquire x permits=1 limit=3")
 	wantPrinted(t, "ok limit_conflict",
 		play(t, s, "s1#2 acquire x permits=1 limit=3").Status, play(t, s, "s1#3 acquire x permits=1 limit=4").Status)
@@ -101,34 +102,34 @@ func TestBasicLevelHasOneLimit(t *testing.T) {
 // Restore accepts each counter's highest value, and nothing beyond its range.
 func TestRestoreAtLimits(t *testing.T) {
 	for name, set := range map[string]func(s *State, beyond uint8){
-		"token":       func(s *State, beyond uint8) { s.lastToken = 1<<63 - 1 + Token(beyond) },
-		"gap":         func(s *State, beyond uint8) { s.gaps = []Gap{{To: s.lastToken + Token(beyond)}} },
-		"incarnation": func(s *State, beyond uint8) { s.session(1).incarnation = Incarnation(1 - beyond) },
+		"token":       func(s *State, beyond uint8) { s.lastToken = 1<<63 - 1 + api.Token(beyond) },
+		"gap":         func(s *State, beyond uint8) { s.gaps = []Gap{{To: s.lastToken + api.Token(beyond)}} },
+		"incarnation": func(s *State, beyond uint8) { s.session(1).incarnation = api.Incarnation(1 - beyond) },
 		"ended session": func(s *State, beyond uint8) {
-			s.ended.ReplaceOrInsert(&endedSession{id: s.lastSession + SessionID(beyond)})
+			s.ended.ReplaceOrInsert(&endedSession{id: s.lastSession + api.SessionID(beyond)})
 		},
 		"first ended session": func(s *State, beyond uint8) {
-			s.ended.ReplaceOrInsert(&endedSession{id: SessionID(2 - 2*beyond)})
+			s.ended.ReplaceOrInsert(&endedSession{id: api.SessionID(2 - 2*beyond)})
 		},
 		"token of a value": func(s *State, beyond uint8) {
-			s.putStored(&stored{name: "x", value: "v", token: Token(1 - beyond)})
+			s.putStored(&stored{name: "x", value: "v", token: api.Token(1 - beyond)})
 		},
 		"limit of a semaphore": func(s *State, beyond uint8) {
-			s.useLock(&LockSpec{Name: "x", Kind: KindSemaphore, Limit: Permits(1 - beyond)})
+			s.useLock(&api.LockSpec{Name: "x", Kind: api.KindSemaphore, Limit: api.Permits(1 - beyond)})
 			s.postpone([]wakeup{{name: "x"}})
 		},
 		"kind of event": func(s *State, beyond uint8) {
-			s.addEvent(s.session(1), OutcomeRecall+OutcomeKind(beyond), 0, Result{Status: StatusOK})
+			s.addEvent(s.session(1), api.OutcomeRecall+api.OutcomeKind(beyond), 0, api.Result{Status: api.StatusOK})
 		},
-		"time of a block": func(s *State, beyond uint8) { s.reservedUntil = s.now + Instant(beyond) },
+		"time of a block": func(s *State, beyond uint8) { s.reservedUntil = s.now + api.Instant(beyond) },
 		"time of a value": func(s *State, beyond uint8) {
-			s.putStored(&stored{name: "x", value: "v", token: 1, at: Instant(beyond)})
+			s.putStored(&stored{name: "x", value: "v", token: 1, at: api.Instant(beyond)})
 		},
 		"kind of holder": func(s *State, beyond uint8) {
 			s.postpone([]wakeup{{name: "x", holder: holder{kind: holderEnd - 1 + holderKind(beyond)}}})
 		},
 	} {
-		for beyond, want := range []error{nil, ErrCorrupt} {
+		for beyond, want := range []error{nil, api.ErrCorrupt} {
 			s := New()
 			play(t, s, "open a", "open b", "s2#1 close")
 			set(s, uint8(beyond))
@@ -148,7 +149,7 @@ func (w *writeCounter) Write(b []byte) (int, error) {
 
 // A snapshot is streamed in large writes, and a backup's values are packed into few commands.
 func TestBatchSizes(t *testing.T) {
-	s, w := storedIn(40, string(make([]byte, StoredSizeMax))), new(writeCounter)
+	s, w := storedIn(40, string(make([]byte, api.StoredSizeMax))), new(writeCounter)
 	if _, err := s.View().WriteTo(w); err != nil || w.writes > 4 || w.largest > 80<<10 {
 		t.Errorf("%+v, %v", w, err)
 	}
@@ -159,7 +160,7 @@ func TestBatchSizes(t *testing.T) {
 func TestCycleAllocations(t *testing.T) {
 	s := New()
 	play(t, s, "open a")
-	e := &Entry{Term: 1, Commands: []Command{parseCommand(t, "s1#1 acquire name"), parseCommand(t, "s1#1 release g1")}}
+	e := &Entry{Term: 1, Commands: []api.Command{parseCommand(t, "s1#1 acquire name"), parseCommand(t, "s1#1 release g1")}}
 	acquire, release := &e.Commands[0], &e.Commands[1]
 	if n := testing.AllocsPerRun(100, func() {
 		acquire.Seq, acquire.Mark = release.Seq+1, release.Seq+1

@@ -6,30 +6,32 @@ import (
 
 	"github.com/google/btree"
 
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
 // A listener is the extra state of a grant that accepts recalls: see recall.go. It has a table of
 // its own, so that other grants pay nothing for it. It is immutable.
 type listener struct {
-	GrantRef
+	api.GrantRef
 	recalled bool
-	tokens   uint32  // the size of its block while it is cached; otherwise 0
-	deadline Instant // when a recalled, cached grant ends; otherwise 0
-	timer    *timer  // derived
+	tokens   uint32      // the size of its block while it is cached; otherwise 0
+	deadline api.Instant // when a recalled, cached grant ends; otherwise 0
+	timer    *timer      // derived
 }
 
-func (r GrantRef) compare(o GrantRef) int {
+func compareRefs(r api.GrantRef, o api.GrantRef) int {
 	return cmp.Or(cmp.Compare(r.Session, o.Session), cmp.Compare(r.Grant, o.Grant))
 }
 
-func listenerLess(a, b *listener) bool { return a.compare(b.GrantRef) < 0 }
+func listenerLess(a, b *listener) bool { return compareRefs(a.GrantRef, b.GrantRef) < 0 }
 
 // A heldName indexes a listener by one of its names.
 type heldName struct {
 	name   string
 	cached bool
-	GrantRef
+	api.GrantRef
 }
 
 // heldNameLess orders by name, and within a name puts the cached grants first.
@@ -37,7 +39,7 @@ func heldNameLess(a, b heldName) bool {
 	if a.name == b.name && a.cached != b.cached {
 		return a.cached
 	}
-	return cmp.Or(strings.Compare(a.name, b.name), a.compare(b.GrantRef)) < 0
+	return cmp.Or(strings.Compare(a.name, b.name), compareRefs(a.GrantRef, b.GrantRef)) < 0
 }
 
 // A recallIndex is derived from the listeners and the waiters.
@@ -127,17 +129,17 @@ func (s *State) endListener(rows []*grant) {
 	}
 }
 
-func codeListener(x *coder[[]byte], n *listener) {
-	number(x, &n.Session)
-	number(x, &n.Grant)
-	x.flag(&n.recalled)
-	number(x, &n.tokens)
-	number(x, &n.deadline)
+func codeListener(x *codec.Coder[[]byte], n *listener) {
+	codec.Number(x, &n.Session)
+	codec.Number(x, &n.Grant)
+	x.Flag(&n.recalled)
+	codec.Number(x, &n.tokens)
+	codec.Number(x, &n.deadline)
 }
 
 func (s *State) loadListener(n *listener) bool {
 	rows := s.namesOf(n.Session, n.Grant)
-	if len(rows) == 0 || s.listeners.Has(n) || s.level < LevelSecond {
+	if len(rows) == 0 || s.listeners.Has(n) || s.level < api.LevelSecond {
 		return false
 	}
 	s.addListener(n, rows)
@@ -150,20 +152,20 @@ func (v *View) listeningWaiters(visit func(*waiter) bool) {
 }
 
 // codeListeningWaiter codes what a waiter's record, whose format is frozen, has no room for.
-func codeListeningWaiter(x *coder[[]byte], w *waiter) {
-	number(x, &w.sender)
-	number(x, &w.seq)
-	x.flag(&w.notify)
-	number(x, &w.cache)
-	x.flag(&w.awaitsRecall)
-	x.check(w.cache == 0 || w.cache >= BlockMin && w.cache <= BlockMax)
+func codeListeningWaiter(x *codec.Coder[[]byte], w *waiter) {
+	codec.Number(x, &w.sender)
+	codec.Number(x, &w.seq)
+	x.Flag(&w.notify)
+	codec.Number(x, &w.cache)
+	x.Flag(&w.awaitsRecall)
+	x.Check(w.cache == 0 || w.cache >= api.BlockMin && w.cache <= api.BlockMax)
 }
 
 func (s *State) loadListeningWaiter(record *waiter) bool {
 	w := s.waiter(record.sender, record.seq)
-	if w == nil || w.awaitsRecall || s.level < LevelSecond ||
-		(record.notify || record.cache > 0) && (w.session == ReservedSession || w.converts != 0) ||
-		record.cache > 0 && (len(w.specs) > 1 || w.specs[0].Kind != KindLock) {
+	if w == nil || w.awaitsRecall || s.level < api.LevelSecond ||
+		(record.notify || record.cache > 0) && (w.session == api.ReservedSession || w.converts != 0) ||
+		record.cache > 0 && (len(w.specs) > 1 || w.specs[0].Kind != api.KindLock) {
 		return false
 	}
 	w.notify = record.notify

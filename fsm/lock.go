@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A lock is a name in use. The first acquire creates it, and it is deleted when it has no holders
@@ -11,8 +13,8 @@ import (
 type lock struct {
 	era   uint64
 	name  string
-	limit Permits // of a semaphore: the lowest limit of its holds; otherwise 0
-	kind  Kind
+	limit api.Permits // of a semaphore: the lowest limit of its holds; otherwise 0
+	kind  api.Kind
 	shown bool // its holders and waiters have etcd keys under NAME/: see placeholder
 	named bool // its name exists as an etcd key, created by ShowHeld
 	// dormant says in which tree of the lockTable it is.
@@ -28,17 +30,17 @@ type lock struct {
 
 // A tally counts a lock's holders and waiters.
 type tally struct {
-	mode    Mode    // of a lock's holds; 0 if there are none
-	holds   uint32  // one per owner; for a semaphore, one per grant
-	grants  uint32  // more than holds after a re-entry
-	cached  uint32  // holds whose grant is cached
-	waiting uint32  // length of the queue
-	taken   Permits // held permits of a semaphore
+	mode    api.Mode    // of a lock's holds; 0 if there are none
+	holds   uint32      // one per owner; for a semaphore, one per grant
+	grants  uint32      // more than holds after a re-entry
+	cached  uint32      // holds whose grant is cached
+	waiting uint32      // length of the queue
+	taken   api.Permits // held permits of a semaphore
 }
 
 // A limitUse counts a semaphore's holds that state the same limit.
 type limitUse struct {
-	limit Permits
+	limit api.Permits
 	holds uint32
 }
 
@@ -55,11 +57,11 @@ func (l *lock) limitUses() []limitUse {
 // Each client states a semaphore's limit when it acquires. Clients can disagree during a rollout or
 // after a configuration change. No holder's stated limit may be exceeded, so the lowest one applies
 // for as long as its holder has permits.
-func (l *lock) fits(mode Mode, permits, limit Permits) bool {
+func (l *lock) fits(mode api.Mode, permits, limit api.Permits) bool {
 	switch {
-	case l.kind == KindSemaphore && l.holds == 0:
+	case l.kind == api.KindSemaphore && l.holds == 0:
 		return permits <= limit
-	case l.kind == KindSemaphore:
+	case l.kind == api.KindSemaphore:
 		uses := l.limitUses()
 		same := func(u limitUse) bool { return u.limit == limit }
 		if len(uses) == LimitsMax && !slices.ContainsFunc(uses, same) {
@@ -68,9 +70,9 @@ func (l *lock) fits(mode Mode, permits, limit Permits) bool {
 		limit = min(limit, l.limit)
 		//fault:excess-permits true
 		return uint64(l.taken)+uint64(permits) <= uint64(limit)
-	case mode == Shared:
+	case mode == api.Shared:
 		//fault:reader-joins-writer true
-		return l.mode != Exclusive
+		return l.mode != api.Exclusive
 	default:
 		//fault:second-holder true
 		return l.holds == 0
@@ -78,8 +80,8 @@ func (l *lock) fits(mode Mode, permits, limit Permits) bool {
 }
 
 // take counts a new hold, and leave an ended one.
-func (l *lock) take(mode Mode, permits, limit Permits) {
-	if l.kind != KindSemaphore {
+func (l *lock) take(mode api.Mode, permits, limit api.Permits) {
+	if l.kind != api.KindSemaphore {
 		l.mode = mode
 	} else if l.holds == 0 {
 		l.limit = limit
@@ -90,7 +92,7 @@ func (l *lock) take(mode Mode, permits, limit Permits) {
 	l.taken += permits
 }
 
-func (l *lock) leave(permits, limit Permits) {
+func (l *lock) leave(permits, limit api.Permits) {
 	if l.limits != nil {
 		l.countLimit(limit, -1)
 	}
@@ -102,13 +104,13 @@ func (l *lock) leave(permits, limit Permits) {
 }
 
 // countLimit adds more to the number of holds with this limit.
-func (l *lock) countLimit(limit Permits, more int) {
+func (l *lock) countLimit(limit api.Permits, more int) {
 	uses := slices.Clone(l.limitUses()) // the old slice might be in a View
 	if uses == nil {
 		uses = []limitUse{{l.limit, l.holds}}
 	}
 	at, found := slices.BinarySearchFunc(uses, limit,
-		func(u limitUse, limit Permits) int { return cmp.Compare(u.limit, limit) })
+		func(u limitUse, limit api.Permits) int { return cmp.Compare(u.limit, limit) })
 	if !found {
 		uses = slices.Insert(uses, at, limitUse{limit: limit})
 	}
@@ -124,16 +126,16 @@ func (l *lock) countLimit(limit Permits, more int) {
 
 // conflict returns a rejection if a spec does not match the name's kind or, at LevelBasic, its
 // limit.
-func (l *lock) conflict(w *LockSpec, level Level) Result {
+func (l *lock) conflict(w *api.LockSpec, level api.Level) api.Result {
 	switch {
 	case l.isIdle():
-		return Result{}
+		return api.Result{}
 	case l.kind != w.Kind:
-		return Result{Status: StatusKindConflict}
-	case l.limit != w.Limit && level == LevelBasic:
-		return Result{Status: StatusLimitConflict, Value: uint64(l.limit)}
+		return api.Result{Status: api.StatusKindConflict}
+	case l.limit != w.Limit && level == api.LevelBasic:
+		return api.Result{Status: api.StatusLimitConflict, Value: uint64(l.limit)}
 	}
-	return Result{}
+	return api.Result{}
 }
 
 // isIdle reports whether a name has no holders or waiters. It is then deleted at the end of the
@@ -141,7 +143,7 @@ func (l *lock) conflict(w *LockSpec, level Level) Result {
 func (l *lock) isIdle() bool { return l.holds == 0 && l.waiting == 0 }
 
 // useLock returns a name's active lock for modification, creating it if the name is idle.
-func (s *State) useLock(w *LockSpec) *lock {
+func (s *State) useLock(w *api.LockSpec) *lock {
 	if l := s.lock(w.Name); l != nil {
 		l = s.ownLock(l)
 		if l.isIdle() && l.kind != w.Kind {

@@ -4,6 +4,8 @@ import (
 	"iter"
 
 	"github.com/google/btree"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A lockTable holds the locks, by name. A lock is dormant if it has no holders and all its waiters
@@ -64,7 +66,7 @@ func (t *lockTable) from(first string) iter.Seq[*lock] {
 // firstActiveBelow returns the first active lock below a prefix, or nil.
 func (t *lockTable) firstActiveBelow(prefix string) *lock {
 	for l := range from(t.active, &lock{name: prefix + "\x00"}) {
-		if IsBelow(l.name, prefix) {
+		if api.IsBelow(l.name, prefix) {
 			return l
 		}
 		break

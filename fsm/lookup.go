@@ -1,5 +1,7 @@
 package fsm
 
+import "github.com/lockd-io/lockd/fsm/api"
+
 // Found is what a state knows about a command.
 type Found uint8
 
@@ -19,11 +21,11 @@ const (
 // Resend acquires instead of looking them up. The client treats a response as proof that its
 // session was renewed at that time. That holds for a response from the log, but a wait found here
 // might have ended long after the session's last command.
-func (s *State) Lookup(k Key) (Outcome, Found) {
-	if k.Class != ClassSeq || k.Session == ReservedSession {
-		return Outcome{}, NotFound
+func (s *State) Lookup(k api.Key) (api.Outcome, Found) {
+	if k.Class != api.ClassSeq || k.Session == api.ReservedSession {
+		return api.Outcome{}, NotFound
 	}
-	o := Outcome{Kind: OutcomeResponse, Key: k, Pos: -1}
+	o := api.Outcome{Kind: api.OutcomeResponse, Key: k, Pos: -1}
 	ss := s.session(k.Session)
 	switch {
 	case k.Session > s.lastSession:
@@ -31,19 +33,20 @@ func (s *State) Lookup(k Key) (Outcome, Found) {
 		// ended: a later entry will open it.
 		return o, NotFound
 	case ss == nil:
-		o.Result = Result{Status: StatusSessionGone, At: s.now, Index: s.applied}
+		o.Result = api.Result{Status: api.StatusSessionGone, At: s.now, Index: s.applied}
 		return o, Completed
 	case ss.incarnation < k.Incarnation:
 		return o, NotFound // it was resumed after this state
 	case ss.incarnation > k.Incarnation:
-		o.Result = Result{Status: ss.fenced(), At: s.now, Index: s.applied}
+		o.Result = api.Result{Status: ss.fenced(), At: s.now, Index: s.applied}
 		return o, Completed
 	}
 	a, found := s.known(ss, k.Seq)
-	switch o.Result = a.result; {
+	o.Result = a.result
+	switch {
 	case !found:
 		return o, NotFound
-	case a.result.Status == StatusQueued:
+	case a.result.Status == api.StatusQueued:
 		return o, Parked
 	default:
 		return o, Completed
@@ -51,7 +54,7 @@ func (s *State) Lookup(k Key) (Outcome, Found) {
 }
 
 // TTL returns the session's TTL, or 0 if there is no such session.
-func (s *State) TTL(id SessionID) Duration {
+func (s *State) TTL(id api.SessionID) api.Duration {
 	if ss := s.session(id); ss != nil {
 		return ss.ttl
 	}
@@ -59,18 +62,18 @@ func (s *State) TTL(id SessionID) Duration {
 }
 
 // Ended reports whether the session existed and has ended.
-func (s *State) Ended(id SessionID) bool {
+func (s *State) Ended(id api.SessionID) bool {
 	return id <= s.lastSession && s.session(id) == nil
 }
 
 // Undelivered returns up to limit of the session's oldest unacknowledged events, or false if there
 // is no such session.
-func (s *State) Undelivered(id SessionID, limit int) ([]Outcome, bool) {
+func (s *State) Undelivered(id api.SessionID, limit int) ([]api.Outcome, bool) {
 	ss := s.session(id)
-	if ss == nil || id == ReservedSession {
+	if ss == nil || id == api.ReservedSession {
 		return nil, false
 	}
-	var all []Outcome
+	var all []api.Outcome
 	for _, e := range ss.events[:min(len(ss.events), limit)] {
 		all = append(all, ss.outcome(e))
 	}
@@ -78,7 +81,7 @@ func (s *State) Undelivered(id SessionID, limit int) ([]Outcome, bool) {
 }
 
 // Incarnation returns the session's incarnation, or 0 if there is no such session.
-func (s *State) Incarnation(id SessionID) Incarnation {
+func (s *State) Incarnation(id api.SessionID) api.Incarnation {
 	if ss := s.session(id); ss != nil {
 		return ss.incarnation
 	}
@@ -86,7 +89,7 @@ func (s *State) Incarnation(id SessionID) Incarnation {
 }
 
 // Users returns the sessions that hold or wait for a name, possibly with duplicates.
-func (s *State) Users(name string) (all []SessionID) {
+func (s *State) Users(name string) (all []api.SessionID) {
 	l := s.lock(name)
 	if l == nil {
 		return nil
@@ -106,7 +109,7 @@ func (s *State) Users(name string) (all []SessionID) {
 
 // MaxHoldEnds returns the earliest MaxHold deadline among the session's grants, or false if none
 // has one.
-func (s *State) MaxHoldEnds(id SessionID) (first Instant, any bool) {
+func (s *State) MaxHoldEnds(id api.SessionID) (first api.Instant, any bool) {
 	for g := range from(s.grants, &grant{session: id}) {
 		if g.session != id {
 			break
@@ -119,19 +122,19 @@ func (s *State) MaxHoldEnds(id SessionID) (first Instant, any bool) {
 }
 
 // Busy reports whether the session holds a lock, and whether it waits for one.
-func (s *State) Busy(id SessionID) (holds, waits bool) {
+func (s *State) Busy(id api.SessionID) (holds, waits bool) {
 	ss := s.session(id)
 	return ss != nil && ss.grants > 0, ss != nil && ss.waiting > 0
 }
 
 // CloseCommand returns the command that closes a dead client's session, or false if there is no
 // such session.
-func (s *State) CloseCommand(id SessionID) (Command, bool) {
+func (s *State) CloseCommand(id api.SessionID) (api.Command, bool) {
 	ss := s.session(id)
-	if ss == nil || id == ReservedSession {
-		return Command{}, false
+	if ss == nil || id == api.ReservedSession {
+		return api.Command{}, false
 	}
-	return Command{
-		Op: OpClose, Session: id, Incarnation: ss.incarnation, Seq: ss.lastSeq + 1, Mark: ss.mark, Seen: ss.seen,
+	return api.Command{
+		Op: api.OpClose, Session: id, Incarnation: ss.incarnation, Seq: ss.lastSeq + 1, Mark: ss.mark, Seen: ss.seen,
 	}, true
 }

@@ -4,17 +4,19 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // play applies one entry with commands in storybook syntax, and returns the last response.
-func play(t testing.TB, s *State, lines ...string) (last Result) {
+func play(t testing.TB, s *State, lines ...string) (last api.Result) {
 	t.Helper()
 	e := Entry{Term: 1, Now: s.now}
 	for _, line := range lines {
 		e.Commands = append(e.Commands, parseCommand(t, line))
 	}
 	for _, o := range s.Apply(s.Applied()+1, 1, &e) {
-		if o.Kind == OutcomeResponse {
+		if o.Kind == api.OutcomeResponse {
 			last = o.Result
 		}
 	}
@@ -34,7 +36,7 @@ func TestSessionLookups(t *testing.T) {
 	play(t, s, "open a", "open b", "open c", "s1#1 acquire x max=7ns", "s1#2 acquire y max=5ns", "s1#3 acquire z",
 		"s1#4 acquire w max=6ns", "s2#1 acquire x wait=forever", "s3#1 acquire y wait=forever",
 		"s3#2 acquire v max=1ns", "s1 resume r secret=a")
-	for id, want := range map[SessionID]string{
+	for id, want := range map[api.SessionID]string{
 		1: "2 true false 5 true", 2: "1 false true 0 false", 3: "1 true true 1 true", 4: "0 false false 0 false",
 	} {
 		holds, waits := s.Busy(id)
@@ -43,12 +45,12 @@ func TestSessionLookups(t *testing.T) {
 	}
 	wantPrinted(t, "[1 2] [1] []", s.Users("x"), s.Users("z"), s.Users("idle"))
 	c, open := s.CloseCommand(3)
-	_, reserved := s.CloseCommand(ReservedSession)
+	_, reserved := s.CloseCommand(api.ReservedSession)
 	_, unknown := s.CloseCommand(4)
 	wantPrinted(t, "true false false ok", open, reserved, unknown, apply(s, c).Status)
 	sessions, held, waits := s.Sizes()
 	wantPrinted(t, "2 4 1", sessions, held, waits)
-	o, _ := s.Lookup(Key{Class: ClassSeq, Session: 2, Incarnation: 1, Seq: 1})
+	o, _ := s.Lookup(api.Key{Class: api.ClassSeq, Session: 2, Incarnation: 1, Seq: 1})
 	wantPrinted(t, "queued -1", o.Result.Status, o.Pos)
 }
 
@@ -60,16 +62,16 @@ func TestClientViews(t *testing.T) {
 		play(t, s, fmt.Sprintf("s2#%d acquire %s wait=forever", i+1, name))
 	}
 	v := s.View()
-	clients := func(f ClientFilter, after SessionID, limit, visits int) (text string) {
+	clients := func(f api.ClientFilter, after api.SessionID, limit, visits int) (text string) {
 		page, last := v.Clients(f, after, limit, visits)
 		for _, c := range page {
 			text += fmt.Sprint("s", c.ID, c.HoldNames, c.WaitNames, ", ")
 		}
 		return fmt.Sprint(text, "last ", last)
 	}
-	wantPrinted(t, "s1 [a b c] [], s2 [] [a b c], last 2", clients(ClientFilter{}, 0, 2, 9))
-	wantPrinted(t, "s3 [e] [d], last 0", clients(ClientFilter{Identity: "ann"}, 1, 2, 9))
-	wantPrinted(t, "last 2", clients(ClientFilter{Label: "job"}, 0, 2, 2))
+	wantPrinted(t, "s1 [a b c] [], s2 [] [a b c], last 2", clients(api.ClientFilter{}, 0, 2, 9))
+	wantPrinted(t, "s3 [e] [d], last 0", clients(api.ClientFilter{Identity: "ann"}, 1, 2, 9))
+	wantPrinted(t, "last 2", clients(api.ClientFilter{Label: "job"}, 0, 2, 2))
 	first, rest := v.Identities("", 1), v.Identities("ann", 9)
 	wantPrinted(t, "1 ann 1 bob", len(first), first[0].Name, len(rest), rest[0].Name)
 
@@ -86,7 +88,7 @@ func TestClientViews(t *testing.T) {
 func TestBriefViewLimits(t *testing.T) {
 	v := exampleState(t).PeekAt(0)
 	wantPrinted(t, "sem 2 sem", v.Names("", 2, func(string, uint32, uint32) {}),
-		v.Sessions(0, 2, func(SessionSummary) {}), v.Queues("", 2, func(string, Duration) {}))
+		v.Sessions(0, 2, func(api.SessionSummary) {}), v.Queues("", 2, func(string, api.Duration) {}))
 }
 
 func TestViewFlags(t *testing.T) {
@@ -94,11 +96,13 @@ func TestViewFlags(t *testing.T) {
 	play(t, s, "open a", "s1#1 acquire kept min=1h", "s1#2 release g1", "s1#3 write key put=v",
 		"s1#4 acquire sem permits=1 limit=1")
 	v := s.View()
-	kept, key, keys := v.Lock("kept").Holders[0], v.Lock("key").Holders[0], v.Keyspace()
+	kept := v.Lock("kept").Holders[0]
+	key := v.Lock("key").Holders[0]
+	keys := v.Keyspace()
 	wantPrinted(t, "true true false false", kept.IsMinHold(), kept.Ends(), key.IsMinHold(), key.Ends())
 	wantPrinted(t, "true false false false", keys.Hides("key"), keys.Hides("sem"), keys.Recovering, v.Unrestored())
 
-	s = NewAfter(Epoch(2).Token(7))
+	s = NewAfter(api.Epoch(2).Token(7))
 	wantPrinted(t, "t7 of epoch 2", token(s.LastToken()))
 	play(t, s, "recover r epoch=3")
 	wantPrinted(t, "true true 0", s.View().Keyspace().Recovering, s.View().Unrestored(), s.LongestLease())
@@ -106,7 +110,7 @@ func TestViewFlags(t *testing.T) {
 	next, _ := s.NextDeadline()
 	wantPrinted(t, "9 5", next, s.ViewAt(5).Now())
 	wantPrinted(t, "true false 9", s.View().Keyspace().Recovering, s.View().Unrestored(), s.LongestLease())
-	wantPrinted(t, "message", ChangeMessage.String()+(ChangeLine+1).String())
+	wantPrinted(t, "message", api.ChangeMessage.String()+(api.ChangeLine+1).String())
 }
 
 // A grace period must also cover a sessionless wait that was granted after the backup. An etcd key
@@ -116,8 +120,8 @@ func TestPastWaitsAndEtcdKeys(t *testing.T) {
 	play(t, s, "open a", "s1#1 acquire x", "s1#2 acquire x for=none max=1m wait=1s",
 		"s1#3 acquire x owner=o max=1h wait=1s", "s1#4 keyspace grant 1", "s1#5 keyspace lock a/1",
 		"s1#6 keyspace lock b/1", "s1#7 keyspace then put:b/1", "s1#8 keyspace single c 0")
-	list, _ := s.Lasting(Hour, 9)
-	wantPrinted(t, "1m0s [{b b/1}]", instant(Instant(s.LongestLease())), list)
+	list, _ := s.Lasting(api.Hour, 9)
+	wantPrinted(t, "1m0s [{b b/1}]", instant(api.Instant(s.LongestLease())), list)
 }
 
 // A wait chain prefers holders that wait, also through a nested acquire, among the first hundred.
@@ -140,12 +144,12 @@ func TestWaitChainFindsWaitingHolder(t *testing.T) {
 func TestLinksAreLimited(t *testing.T) {
 	s := New()
 	play(t, s, "open a", "s1#1 acquire n0 owner=0")
-	for i := 1; i <= linksMax+1; i++ {
+	for i := 1; i <= api.LinksMax+1; i++ {
 		play(t, s, fmt.Sprintf("s1#%d acquire n%d owner=%[2]d", 2*i, i),
 			fmt.Sprintf("s1#%d acquire n%d owner=%d wait=forever", 2*i+1, i, i-1))
 	}
-	r := play(t, s, fmt.Sprintf("s1#99 acquire n0 owner=%d wait=forever detect", linksMax+1))
-	cycle, _ := DecodeLinks(r.Body)
-	_, empty := DecodeLinks(EncodeLinks(nil))
+	r := play(t, s, fmt.Sprintf("s1#99 acquire n0 owner=%d wait=forever detect", api.LinksMax+1))
+	cycle, _ := api.DecodeLinks(r.Body)
+	_, empty := api.DecodeLinks(api.EncodeLinks(nil))
 	wantPrinted(t, "16 16 false", len(cycle), len(s.View().WaitChain("n0")), empty)
 }

@@ -1,6 +1,11 @@
 package fsm
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
+)
 
 // A manual hold is a key (see write.go) that its holder waits for in the queue. It might never
 // expire, so no attempt to take it may be left over once its caller has a response. One OpAcquire
@@ -13,41 +18,9 @@ import "strings"
 //     others leave the queue. A delayed one neither takes a freed lock nor undoes a later change.
 //   - Abandoning an attempt does not end its hold, which another attempt might have reported.
 
-// A ManualHold makes a sessionless OpAcquire of one name create a key.
-type ManualHold struct {
-	Value string
-	// TTL counts from the grant. 0 means no expiry. KeepTTL keeps an existing hold's expiry, and
-	// otherwise means 0.
-	TTL Duration
-	// Replaces, if not 0, is the token of the holder's key, which the command changes instead of
-	// waiting. If the key has another token, the status is StatusBusy and the request can be
-	// resent.
-	Replaces Token
-}
-
-func codeManualHold[T string | []byte](x *coder[T], m *ManualHold) {
-	x.text(&m.Value, ValueSizeMax)
-	signed(x, &m.TTL)
-	number(x, &m.Replaces)
-}
-
-func (c *Command) validateManualHold() Result {
-	switch m := c.Manual; {
-	case c.Op != OpAcquire, c.Behalf != BehalfNobody, c.Nonce.Hi == 0,
-		len(c.Specs) != 1, c.Specs[0].Mode != Exclusive,
-		c.MaxHold != 0, c.MinHold != 0, c.Need != 0, c.Converts != 0:
-		return Result{Status: StatusInvalid}
-	case len(m.Value) > ValueSizeMax:
-		return invalid(LimitValue)
-	case m.TTL < KeepTTL || m.TTL > KeyTTLMax:
-		return invalid(LimitMaxHold)
-	}
-	return Result{}
-}
-
 // holdManually executes an acquire with a ManualHold. A successful result has the key's token.
-func (s *State) holdManually(ss *session, c *Command, hash uint64) Result {
-	key := idempotencyKey{ReservedSession, c.Nonce}
+func (s *State) holdManually(ss *session, c *api.Command, hash uint64) api.Result {
+	key := idempotencyKey{api.ReservedSession, c.Nonce}
 	_, executed := s.keys[key]
 	//fault:manual-hold-repeats skip
 	executed = executed || s.remembered(key) != nil
@@ -55,9 +28,9 @@ func (s *State) holdManually(ss *session, c *Command, hash uint64) Result {
 	own := g != nil && g.key.Hi == c.Nonce.Hi
 	switch {
 	case executed && own:
-		return Result{Status: StatusOK, Token: g.token}
+		return api.Result{Status: api.StatusOK, Token: g.token}
 	case executed:
-		return Result{Status: StatusNotHeld}
+		return api.Result{Status: api.StatusNotHeld}
 	case c.Manual.Replaces != 0:
 		return s.changeManualHold(c)
 	case own:
@@ -67,29 +40,30 @@ func (s *State) holdManually(ss *session, c *Command, hash uint64) Result {
 		return refusal
 	}
 	r := request{
-		holder: holder{ReservedSession, holderPending, c.Owner}, identity: s.quotas.Identify(c.Identity),
-		turn: turnLast, sender: ss.id, seq: c.Seq, key: c.Nonce, keyHash: c.keyHash(),
-		manual: &ManualHold{Value: strings.Clone(c.Manual.Value), TTL: c.Manual.TTL},
+		holder: holder{api.ReservedSession, holderPending, c.Owner}, identity: s.quotas.Identify(c.Identity),
+		turn: turnLast, sender: ss.id, seq: c.Seq, key: c.Nonce, keyHash: presentedKeyHash(c),
+		manual: &api.ManualHold{Value: strings.Clone(c.Manual.Value), TTL: c.Manual.TTL},
 	}
-	return s.admit(ss, s.session(ReservedSession), &r, c, hash)
+	return s.admit(ss, s.session(api.ReservedSession), &r, c, hash)
 }
 
 // checkManualHold returns a rejection if a new manual hold must not be requested.
-func (s *State) checkManualHold(c *Command) Result {
+func (s *State) checkManualHold(c *api.Command) api.Result {
 	if position := s.guardConflict(c.Specs, false); position > 0 {
-		return Result{Status: StatusGuarded, Position: position}
+		return api.Result{Status: api.StatusGuarded, Position: position}
 	}
-	if len(s.manualWaits(c.Nonce)) >= OwnerWaitersMax { // they end in one step
-		return Result{Status: StatusLimit, Limit: LimitNameWaiters, Value: OwnerWaitersMax + 1}
+	if len(s.manualWaits(c.Nonce)) >= api.OwnerWaitersMax { // they end in one step
+		return api.Result{Status: api.StatusLimit, Limit: api.LimitNameWaiters, Value: api.OwnerWaitersMax + 1}
 	}
 	return s.checkAddedKeys(c.Identity, addedKeys{keys: 1, size: len(c.Manual.Value)})
 }
 
 // changeManualHold sets the value and expiry of a key, which then belongs to this request.
-func (s *State) changeManualHold(c *Command) Result {
+func (s *State) changeManualHold(c *api.Command) api.Result {
 	name, m := c.Specs[0].Name, c.Manual
-	put := Write{Name: name, Kind: WritePut, Token: m.Replaces, Value: m.Value, TTL: m.TTL}
-	if r := s.write(&Command{Session: c.Session, Identity: c.Identity, Writes: []Write{put}}); r.Status != StatusOK {
+	put := api.Write{Name: name, Kind: api.WritePut, Token: m.Replaces, Value: m.Value, TTL: m.TTL}
+	if r := s.write(&api.Command{Session: c.Session, Identity: c.Identity, Writes: []api.Write{put}}); r.Status !=
+		api.StatusOK {
 		return r
 	}
 	g := s.keyHold(name)
@@ -100,17 +74,17 @@ func (s *State) changeManualHold(c *Command) Result {
 	s.replaceGrant(&later)
 	s.keys[later.idempotencyKey()] = later.id
 	s.completeManualWaits(name, c.Nonce)
-	return Result{Status: StatusOK, Token: later.token}
+	return api.Result{Status: api.StatusOK, Token: later.token}
 }
 
 // joinManualHold completes a request for a hold that its holder already has. Both requests' callers
 // rely on their TTLs, so the hold lasts for the longer one.
-func (s *State) joinManualHold(g *grant, key Nonce, ttl Duration) Result {
-	result := Result{Status: StatusOK, Token: g.token}
-	if key != g.key && key.isRemembered() {
-		s.remember(idempotencyKey{ReservedSession, key})
+func (s *State) joinManualHold(g *grant, key api.Nonce, ttl api.Duration) api.Result {
+	result := api.Result{Status: api.StatusOK, Token: g.token}
+	if key != g.key && key.IsRemembered() {
+		s.remember(idempotencyKey{api.ReservedSession, key})
 	}
-	if ttl != KeepTTL && g.until != 0 && (ttl == 0 || s.now.Add(ttl) > g.until) {
+	if ttl != api.KeepTTL && g.until != 0 && (ttl == 0 || s.now.Add(ttl) > g.until) {
 		s.moveEnd(g, s.endAfter(ttl), nil)
 	}
 	return result
@@ -119,29 +93,29 @@ func (s *State) joinManualHold(g *grant, key Nonce, ttl Duration) Result {
 // asKey returns a request for a manual hold as it is granted: to the key's value.
 func (s *State) asKey(r *request, name string) *request {
 	granted := *r
-	granted.holder = holder{ReservedSession, holderValue, r.manual.Value}
+	granted.holder = holder{api.ReservedSession, holderValue, r.manual.Value}
 	granted.maxHold = max(0, r.manual.TTL)
 	s.movePlaceholder(name, r.holder, 0, granted.holder)
 	return &granted
 }
 
 // completeManualWaits ends the other waits of a holder that has got its manual hold.
-func (s *State) completeManualWaits(name string, key Nonce) {
+func (s *State) completeManualWaits(name string, key api.Nonce) {
 	for _, w := range s.manualWaits(key) {
 		if w.manual == nil || w.specs[0].Name != name {
-			s.refuseWaiter(w, StatusInvalid) // the key belongs to a different request
+			s.refuseWaiter(w, api.StatusInvalid) // the key belongs to a different request
 			continue
 		}
-		s.withdraw(w, StatusOK)
+		s.withdraw(w, api.StatusOK)
 		s.wakeQueues(w)
 		s.endWait(w, s.joinManualHold(s.keyHold(name), w.key, w.manual.TTL))
 	}
 }
 
 // manualWaits returns the waiters of the holder that a key identifies.
-func (s *State) manualWaits(key Nonce) []*waiter {
-	all := while(s.onBehalf, &waiter{request: request{key: Nonce{Hi: key.Hi}}},
-		func(w *waiter) bool { return w.session == ReservedSession && w.key.Hi == key.Hi })
+func (s *State) manualWaits(key api.Nonce) []*waiter {
+	all := while(s.onBehalf, &waiter{request: request{key: api.Nonce{Hi: key.Hi}}},
+		func(w *waiter) bool { return w.session == api.ReservedSession && w.key.Hi == key.Hi })
 	s.steps += len(all)
 	return all
 }
@@ -152,20 +126,20 @@ func (v *View) manualWaiters(visit func(*waiter) bool) {
 }
 
 // codeManualWaiter codes what a waiter's record, whose format is frozen, has no room for.
-func codeManualWaiter(x *coder[[]byte], w *waiter) {
-	number(x, &w.sender)
-	number(x, &w.seq)
-	if x.reads {
-		w.manual = new(ManualHold)
+func codeManualWaiter(x *codec.Coder[[]byte], w *waiter) {
+	codec.Number(x, &w.sender)
+	codec.Number(x, &w.seq)
+	if x.Reads {
+		w.manual = new(api.ManualHold)
 	}
-	codeManualHold(x, w.manual)
+	api.CodeManualHold(x, w.manual)
 }
 
 func (s *State) loadManualWaiter(record *waiter) bool {
 	w := s.waiter(record.sender, record.seq)
-	if s.level < LevelSecond || w == nil || w.kind != holderPending || w.manual != nil {
+	if s.level < api.LevelSecond || w == nil || w.kind != holderPending || w.manual != nil {
 		return false
 	}
 	w.manual = record.manual
-	return len(w.specs) == 1 && w.specs[0].Mode == Exclusive && w.key.Hi != 0
+	return len(w.specs) == 1 && w.specs[0].Mode == api.Exclusive && w.key.Hi != 0
 }

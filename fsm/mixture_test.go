@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
@@ -35,9 +36,9 @@ type mixture struct {
 	h       *harness // generates commands
 	scratch Entry
 	e       Entry
-	index   Index
-	term    Term
-	clock   Instant
+	index   api.Index
+	term    api.Term
+	clock   api.Instant
 	natives []*native // the first sends the requests of the etcd clients
 	clients []*etcdClient
 
@@ -45,7 +46,7 @@ type mixture struct {
 	late    []func()                         // responses in flight
 	keys    map[string]*keyspace.Pair        // as the events tell them
 	last    keyspace.Revision                // of all events
-	tokens  map[string]Token                 // by name: the highest token of a holder without a key
+	tokens  map[string]api.Token             // by name: the highest token of a holder without a key
 	seen    map[string]keyspace.Revision     // by name: the highest revision that a client has seen as its holder
 	nonces  uint64
 	guarded bool
@@ -54,15 +55,15 @@ type mixture struct {
 
 // A native is a session that numbers its commands correctly.
 type native struct {
-	id   SessionID
-	seq  Seq
-	seen EventID
+	id   api.SessionID
+	seq  api.Seq
+	seen api.EventID
 }
 
 func newMixture(t *rapid.T) *mixture {
 	m := &mixture{
 		t: t, s: New(), replica: New(), term: 1, answers: map[int]func(*keyspace.Response){},
-		keys: map[string]*keyspace.Pair{}, tokens: map[string]Token{}, seen: map[string]keyspace.Revision{},
+		keys: map[string]*keyspace.Pair{}, tokens: map[string]api.Token{}, seen: map[string]keyspace.Revision{},
 	}
 	m.recalls = newRecallChecker()
 	m.s.Watch(true)
@@ -77,7 +78,7 @@ func newMixture(t *rapid.T) *mixture {
 	for range 4 {
 		m.natives = append(m.natives, &native{})
 	}
-	m.open(m.natives[0], TTLMax)
+	m.open(m.natives[0], api.TTLMax)
 	m.apply()
 	for i := range 2 + pick(t, "clients", 5) {
 		c := &etcdClient{m: m, name: m.name(choose(t, "lock", "a", "a", "b")), kind: etcdKind(i) % etcdKinds}
@@ -95,25 +96,27 @@ func (m *mixture) name(name string) string {
 	return name
 }
 
-func (m *mixture) open(n *native, ttl Duration) {
+func (m *mixture) open(n *native, ttl api.Duration) {
 	m.nonces++
-	m.e.Commands = append(m.e.Commands, Command{Op: OpOpen, Nonce: Nonce{Lo: m.nonces}, Secret: Secret{1}, TTL: ttl})
+	m.e.Commands = append(m.e.Commands, api.Command{
+		Op: api.OpOpen, Nonce: api.Nonce{Lo: m.nonces}, Secret: api.Secret{1}, TTL: ttl,
+	})
 	*n = native{id: m.s.lastSession + 1}
 	for _, c := range m.e.Commands[:len(m.e.Commands)-1] {
-		if c.Op == OpOpen {
+		if c.Op == api.OpOpen {
 			n.id++
 		}
 	}
 }
 
-func (n *native) command(op Op) Command {
+func (n *native) command(op api.Op) api.Command {
 	n.seq++
-	return Command{Op: op, Session: n.id, Incarnation: 1, Seq: n.seq, Mark: n.seq, Seen: n.seen}
+	return api.Command{Op: op, Session: n.id, Incarnation: 1, Seq: n.seq, Mark: n.seq, Seen: n.seen}
 }
 
 // send adds a request of a client to the entry.
 func (m *mixture) send(r *keyspace.Request, then func(*keyspace.Response)) {
-	c := m.natives[0].command(OpKeyspace)
+	c := m.natives[0].command(api.OpKeyspace)
 	c.Body = string(AppendKeyspaceRequest(nil, r))
 	m.answers[len(m.e.Commands)] = then
 	m.e.Commands = append(m.e.Commands, c)
@@ -122,11 +125,12 @@ func (m *mixture) send(r *keyspace.Request, then func(*keyspace.Response)) {
 // step applies an entry with commands from every kind of client.
 func (m *mixture) step() {
 	t := m.t
-	m.clock += Instant(choose(t, "time", 0, 0, 0, 300*Millisecond, 300*Millisecond, Second, 2*Second, 5*Second))
+	m.clock += api.Instant(choose(t, "time", 0, 0, 0, 300*api.Millisecond, 300*api.Millisecond, api.Second,
+		2*api.Second, 5*api.Second))
 	if rare(t, "election", 20) {
 		m.term++
 		m.nonces++
-		m.e.Commands = append(m.e.Commands, Command{Op: OpTakeover, Nonce: Nonce{Lo: m.nonces}})
+		m.e.Commands = append(m.e.Commands, api.Command{Op: api.OpTakeover, Nonce: api.Nonce{Lo: m.nonces}})
 	}
 	for range pick(t, "commands", 6) {
 		switch n := m.natives[1+pick(t, "native", 3)]; {
@@ -135,7 +139,7 @@ func (m *mixture) step() {
 		case !rare(t, "native", 2):
 			m.clients[pick(t, "client", len(m.clients))].act()
 		case m.s.session(n.id) == nil:
-			m.open(n, choose(t, "ttl", 20*Second, 3*Second))
+			m.open(n, choose(t, "ttl", 20*api.Second, 3*api.Second))
 		case m.s.session(n.id).waiting > 0 && !rare(t, "stays connected", 3):
 			m.disconnect(n)
 		default:
@@ -159,12 +163,14 @@ func (m *mixture) disconnect(n *native) {
 	if m.s.disconnectionOf(n.id) == nil {
 		m.nonces += 2
 		m.e.Commands = append(m.e.Commands,
-			Command{Op: OpAttach, Session: n.id, Incarnation: 1, Secret: Secret{1}, Nonce: Nonce{Lo: m.nonces - 1}},
-			Command{Op: OpDisconnect, Nonce: Nonce{Lo: m.nonces}, For: n.id, Proof: m.nonces - 1})
+			api.Command{
+				Op: api.OpAttach, Session: n.id, Incarnation: 1, Secret: api.Secret{1}, Nonce: api.Nonce{Lo: m.nonces - 1},
+			},
+			api.Command{Op: api.OpDisconnect, Nonce: api.Nonce{Lo: m.nonces}, For: n.id, Proof: m.nonces - 1})
 	}
 }
 
-func (m *mixture) nativeCommand(n *native) Command {
+func (m *mixture) nativeCommand(n *native) api.Command {
 	t := m.t
 	switch pick(t, "op", 20) {
 	case 15, 16:
@@ -174,43 +180,48 @@ func (m *mixture) nativeCommand(n *native) Command {
 	case 12, 13, 14:
 		return m.conversion(n)
 	case 0, 1, 2:
-		c := n.command(OpAcquire)
+		c := n.command(api.OpAcquire)
 		c.Specs, c.Owner = m.h.randomSpecs(), choose(t, "owner", "", "o")
-		c.Wait, c.MaxHold = choose(t, "wait", Forever, Forever, 4*Second, 0), choose(t, "max", 0, 0, Second)
+		c.Wait, c.MaxHold = choose(t, "wait", api.Forever, api.Forever, 4*api.Second, 0), choose(t, "max", 0, 0, api.Second)
 		c.Detect = rare(t, "detect", 2)
 		if c.Detect {
 			for _, g := range m.s.grantsOf(n.id) {
-				c.Within = append(c.Within, GrantRef{Session: n.id, Grant: g.id, Proof: m.s.session(n.id).secret.Proof()})
+				c.Within = append(c.Within, api.GrantRef{Session: n.id, Grant: g.id, Proof: m.s.session(n.id).secret.Proof()})
 			}
-			c.Within = c.Within[:min(len(c.Within), WithinMax)]
+			c.Within = c.Within[:min(len(c.Within), api.WithinMax)]
 		}
 		c.Notify = rare(t, "notify", 4)
 		if c.Notify {
 			return c
 		}
 		if rare(t, "cache", 3) {
-			c.Specs, c.MaxHold, c.Cache = c.Specs[:1], 0, BlockMin
+			c.Specs = c.Specs[:1]
+			c.MaxHold = 0
+			c.Cache = api.BlockMin
 		} else if rare(t, "for none", 4) {
-			c.Behalf, c.MaxHold = BehalfNobody, 4*Second
-			c.Nonce = choose(t, "key", Nonce{}, Nonce{Lo: 1}, Nonce{Lo: 2}.Remembered(), Nonce{Lo: 3}.Remembered())
+			c.Behalf, c.MaxHold = api.BehalfNobody, 4*api.Second
+			c.Nonce = choose(t, "key", api.Nonce{}, api.Nonce{Lo: 1}, api.Nonce{Lo: 2}.Remembered(),
+				api.Nonce{Lo: 3}.Remembered())
 		}
 		return c
 	case 3, 4, 5, 6:
-		c := n.command(OpRelease)
+		c := n.command(api.OpRelease)
 		if all := m.s.grantsOf(n.id); len(all) > 0 {
 			c.Grant = all[pick(t, "grant", len(all))].id
-		} else if all := m.s.grantsOf(ReservedSession); len(all) > 0 { // possibly a key's, which must survive
+		} else if all := m.s.grantsOf(api.ReservedSession); len(all) > 0 { // possibly a key's, which must survive
 			g := all[pick(t, "grant", len(all))]
-			c.Grant, c.Behalf, c.Specs = g.id, BehalfNobody, []LockSpec{{Name: g.name}}
+			c.Grant = g.id
+			c.Behalf = api.BehalfNobody
+			c.Specs = []api.LockSpec{{Name: g.name}}
 		}
 		return c
 	case 7:
-		c := n.command(OpAbandon)
-		c.Target = max(1, c.Seq-min(c.Seq, 1+Seq(pick(t, "target", 6))))
+		c := n.command(api.OpAbandon)
+		c.Target = max(1, c.Seq-min(c.Seq, 1+api.Seq(pick(t, "target", 6))))
 		return c
 	case 8:
 		if rare(t, "close", 3) {
-			return n.command(OpClose)
+			return n.command(api.OpClose)
 		}
 		fallthrough
 	default:
@@ -222,27 +233,27 @@ func (m *mixture) nativeCommand(n *native) Command {
 
 // conversion changes the mode of a grant, mostly one of the session itself. Its client gives some
 // of them up.
-func (m *mixture) conversion(n *native) Command {
+func (m *mixture) conversion(n *native) api.Command {
 	t := m.t
 	all := m.s.grantsOf(n.id)
 	if len(all) == 0 || rare(t, "sessionless", 6) {
-		all = m.s.grantsOf(ReservedSession)
+		all = m.s.grantsOf(api.ReservedSession)
 	}
 	if len(all) == 0 || rare(t, "give up", 4) {
-		c := n.command(OpAbandon)
-		c.Target = max(1, c.Seq-min(c.Seq, 1+Seq(pick(t, "target", 3))))
+		c := n.command(api.OpAbandon)
+		c.Target = max(1, c.Seq-min(c.Seq, 1+api.Seq(pick(t, "target", 3))))
 		return c
 	}
 	g := all[pick(t, "grant", len(all))]
-	c := n.command(OpAcquire)
-	c.Converts, c.Wait = g.id, choose(t, "wait", Forever, 4*Second, 0)
-	if g.session == ReservedSession {
-		c.Behalf, c.Nonce = BehalfNobody,
-			choose(t, "key", Nonce{}, Nonce{Lo: 1}, Nonce{Lo: 2}.Remembered(), Nonce{Lo: 3}.Remembered())
+	c := n.command(api.OpAcquire)
+	c.Converts, c.Wait = g.id, choose(t, "wait", api.Forever, 4*api.Second, 0)
+	if g.session == api.ReservedSession {
+		c.Behalf, c.Nonce = api.BehalfNobody,
+			choose(t, "key", api.Nonce{}, api.Nonce{Lo: 1}, api.Nonce{Lo: 2}.Remembered(), api.Nonce{Lo: 3}.Remembered())
 	}
-	mode := choose(t, "mode", Exclusive, Exclusive, Shared)
+	mode := choose(t, "mode", api.Exclusive, api.Exclusive, api.Shared)
 	for _, row := range m.s.namesOf(g.session, g.id) {
-		c.Specs = append(c.Specs, LockSpec{Name: row.name, Kind: KindLock, Mode: mode})
+		c.Specs = append(c.Specs, api.LockSpec{Name: row.name, Kind: api.KindLock, Mode: mode})
 	}
 	return c
 }
@@ -251,9 +262,9 @@ func (m *mixture) conversion(n *native) Command {
 func (m *mixture) mirror() {
 	m.nonces++
 	if rare(m.t, "guard", 4) {
-		c := Command{Op: OpGuard, Nonce: Nonce{Lo: m.nonces}}
+		c := api.Command{Op: api.OpGuard, Nonce: api.Nonce{Lo: m.nonces}}
 		if rare(m.t, "something", 2) {
-			c.Specs = []LockSpec{{Name: "a"}}
+			c.Specs = []api.LockSpec{{Name: "a"}}
 		}
 		m.e.Commands = append(m.e.Commands, c)
 		return
@@ -264,9 +275,9 @@ func (m *mixture) mirror() {
 		return !m.s.lines.Has(e)
 	})
 	if first != nil && m.s.Now() > 0 {
-		m.e.Commands = append(m.e.Commands, Command{
-			Op: OpConfirm, Nonce: Nonce{Lo: m.nonces}, Specs: []LockSpec{{Name: m.name("a")}}, Turn: first.turn,
-			Since: m.s.Now(), MaxHold: 4 * Second,
+		m.e.Commands = append(m.e.Commands, api.Command{
+			Op: api.OpConfirm, Nonce: api.Nonce{Lo: m.nonces}, Specs: []api.LockSpec{{Name: m.name("a")}}, Turn: first.turn,
+			Since: m.s.Now(), MaxHold: 4 * api.Second,
 		})
 	}
 }
@@ -333,18 +344,18 @@ func (m *mixture) apply() {
 	m.e.Commands = m.e.Commands[:0]
 }
 
-func (m *mixture) receive(o *Outcome) {
+func (m *mixture) receive(o *api.Outcome) {
 	for _, n := range m.natives {
 		if n.id == o.Key.Session {
 			n.seen = max(n.seen, o.Event)
 		}
 	}
 	then := m.answers[o.Pos]
-	if o.Kind != OutcomeResponse || then == nil {
+	if o.Kind != api.OutcomeResponse || then == nil {
 		return
 	}
 	a, err := DecodeKeyspaceResponse(o.Result.Body)
-	if err != nil || o.Result.Status != StatusOK {
+	if err != nil || o.Result.Status != api.StatusOK {
 		m.t.Fatalf("answer %+v: %v", o, err)
 	}
 	m.late = append(m.late, func() { then(a) })
@@ -420,7 +431,7 @@ func (m *mixture) checkHolders() {
 	}
 	m.s.grants.Ascend(func(g *grant) bool {
 		c := holder[g.name]
-		if m.s.lock(g.name).kind == KindPrefix {
+		if m.s.lock(g.name).kind == api.KindPrefix {
 			c = holder[m.name("a")]
 		}
 		if c != nil && g.owner != c.key {
@@ -442,20 +453,20 @@ func (m *mixture) text() string {
 
 // finish makes all but the etcd clients leave. Each of those must then get its lock.
 func (m *mixture) finish() {
-	m.e.Commands = append(m.e.Commands, Command{Op: OpGuard, Nonce: Nonce{Hi: 1}})
+	m.e.Commands = append(m.e.Commands, api.Command{Op: api.OpGuard, Nonce: api.Nonce{Hi: 1}})
 	for _, n := range m.natives[1:] {
 		if m.s.session(n.id) != nil {
-			m.e.Commands = append(m.e.Commands, n.command(OpClose))
+			m.e.Commands = append(m.e.Commands, n.command(api.OpClose))
 		}
 	}
 	for g := range m.s.grants.Ascend {
 		if g.kind == holderValue {
-			c := m.natives[0].command(OpWrite)
-			c.Writes = []Write{{Name: g.name, Token: g.token, Kind: WriteDelete}}
+			c := m.natives[0].command(api.OpWrite)
+			c.Writes = []api.Write{{Name: g.name, Token: g.token, Kind: api.WriteDelete}}
 			m.e.Commands = append(m.e.Commands, c)
 		}
 	}
-	m.clock = m.clock.Add(20 * Second) // the leases of intruders and of dead clients end
+	m.clock = m.clock.Add(20 * api.Second) // the leases of intruders and of dead clients end
 	for _, c := range m.clients {
 		c.busy = false
 	}

@@ -3,66 +3,72 @@ package fsm
 import (
 	"cmp"
 	"slices"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // convertible rejects a conversion that can never be granted. It has the owner of its grant
 // afterwards.
-func (m *model) convertible(w *modelWaiter) Result {
+func (m *model) convertible(w *modelWaiter) api.Result {
 	g := m.grant(w.converts)
 	switch {
 	case g == nil || g.session != w.session || g.byValue() || g.kept || g.proof != w.proof:
-		return Result{Status: StatusNotHeld}
+		return api.Result{Status: api.StatusNotHeld}
 	case len(g.names) != len(w.wants):
-		return Result{Status: StatusInvalid}
+		return api.Result{Status: api.StatusInvalid}
 	}
 	w.owner = g.owner
 	for i, want := range w.wants {
 		switch n := g.named(want.Name); {
 		case n == nil:
-			return Result{Status: StatusInvalid, Position: uint32(i + 1)}
-		case n.Kind != KindLock:
-			return Result{Status: StatusKindConflict, Position: uint32(i + 1)}
+			return api.Result{Status: api.StatusInvalid, Position: uint32(i + 1)}
+		case n.Kind != api.KindLock:
+			return api.Result{Status: api.StatusKindConflict, Position: uint32(i + 1)}
 		case n.Mode != want.Mode && len(m.hold(want.Name, g.session, g.owner)) > 1:
-			return Result{Status: StatusModeConflict, Position: uint32(i + 1)}
+			return api.Result{Status: api.StatusModeConflict, Position: uint32(i + 1)}
 		}
 	}
-	return Result{}
+	return api.Result{}
 }
 
-func (m *model) canConvert(w *modelWaiter, want *LockSpec) bool {
+func (m *model) canConvert(w *modelWaiter, want *api.LockSpec) bool {
 	own := m.hold(want.Name, w.session, w.owner)
 	return own[0].named(want.Name).Mode == want.Mode ||
-		len(own) == 1 && (want.Mode == Shared || len(m.holders(want.Name)) == 1)
+		len(own) == 1 && (want.Mode == api.Shared || len(m.holders(want.Name)) == 1)
 }
 
 // opposed reports whether another conversion waits for one of the names.
 func (m *model) opposed(w *modelWaiter) bool {
 	return w.converts != 0 && slices.ContainsFunc(m.waiters, func(o *modelWaiter) bool {
 		return o.converts != 0 && o.converts != w.converts &&
-			slices.ContainsFunc(w.wants, func(want LockSpec) bool { return o.want(want.Name) != nil })
+			slices.ContainsFunc(w.wants, func(want api.LockSpec) bool { return o.want(want.Name) != nil })
 	})
 }
 
 // convert replaces a grant by another one of the same holder.
-func (m *model) convert(w *modelWaiter) Result {
+func (m *model) convert(w *modelWaiter) api.Result {
 	old := m.grant(w.converts)
 	g := *old
 	m.lastGrant++
-	g.id, g.seq, g.key, g.names, g.former = m.lastGrant, 0, w.key, nil, nil
-	r := Result{Status: StatusOK, Grant: g.id, Until: g.until, Count: 1, Session: w.session}
+	g.id = m.lastGrant
+	g.seq = 0
+	g.key = w.key
+	g.names = nil
+	g.former = nil
+	r := api.Result{Status: api.StatusOK, Grant: g.id, Until: g.until, Count: 1, Session: w.session}
 	if w.sender == w.session {
 		g.seq, r.Session = w.seq, 0
 	}
 	to := w.wants[0].Mode
 	for _, n := range old.byName() {
-		if n.Mode == Shared && to == Exclusive {
+		if n.Mode == api.Shared && to == api.Exclusive {
 			m.lastToken++
 			n.token = m.lastToken
 		}
 		n.Mode = to
 		g.names = append(g.names, n)
 	}
-	if to == Exclusive {
+	if to == api.Exclusive {
 		g.former = old
 	}
 	m.exchange(old, &g)
@@ -92,7 +98,10 @@ func (m *model) void(g *modelGrant) {
 		return
 	}
 	back := *g.former
-	back.former, back.own, back.until, back.key = nil, g.own, g.until, Nonce{}
+	back.former = nil
+	back.own = g.own
+	back.until = g.until
+	back.key = api.Nonce{}
 	back.names = slices.Clone(back.names)
 	for i := range back.names {
 		n, now := &back.names[i], g.named(back.names[i].Name)
@@ -106,7 +115,7 @@ func (m *model) void(g *modelGrant) {
 
 // releaseConverted makes undoing an upgrade leave nothing, since the client has released the
 // original grant.
-func (m *model) releaseConverted(c *Command, to SessionID) {
+func (m *model) releaseConverted(c *api.Command, to api.SessionID) {
 	all := m.holders(c.Specs[0].Name)
 	if len(all) != 1 || all[0].session != to || all[0].former == nil || all[0].former.id != c.Grant ||
 		all[0].proof != c.Proof {
@@ -121,10 +130,10 @@ func (m *model) releaseConverted(c *Command, to SessionID) {
 
 // endConversions rejects the conversions of a grant that has ended, except for copies of the one
 // with the key by, which has replaced it.
-func (m *model) endConversions(g *modelGrant, by Nonce) {
+func (m *model) endConversions(g *modelGrant, by api.Nonce) {
 	for _, w := range slices.Clone(m.waiters) {
-		if w.converts == g.id && w.session == g.session && (by == Nonce{} || w.key != by) {
-			m.refuse(w, StatusNotHeld)
+		if w.converts == g.id && w.session == g.session && (by == api.Nonce{} || w.key != by) {
+			m.refuse(w, api.StatusNotHeld)
 		}
 	}
 }

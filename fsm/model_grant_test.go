@@ -3,6 +3,8 @@ package fsm
 import (
 	"fmt"
 	"slices"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // named returns the entry of one name in the grant, or nil.
@@ -28,9 +30,9 @@ func (m *model) holders(name string) []*modelGrant {
 
 // hold returns the grants of one owner on a lock. For a semaphore there are none, since
 // its grants cannot be re-entered.
-func (m *model) hold(name string, id SessionID, owner string) []*modelGrant {
+func (m *model) hold(name string, id api.SessionID, owner string) []*modelGrant {
 	return slices.DeleteFunc(m.holders(name), func(g *modelGrant) bool {
-		return g.session != id || g.owner != owner || g.named(name).Kind == KindSemaphore
+		return g.session != id || g.owner != owner || g.named(name).Kind == api.KindSemaphore
 	})
 }
 
@@ -49,7 +51,7 @@ func (m *model) queue(name string) []*modelWaiter {
 	return append(converters, others...)
 }
 
-func (w *modelWaiter) want(name string) *LockSpec {
+func (w *modelWaiter) want(name string) *api.LockSpec {
 	for i := range w.wants {
 		if w.wants[i].Name == name {
 			return &w.wants[i]
@@ -59,7 +61,7 @@ func (w *modelWaiter) want(name string) *LockSpec {
 }
 
 // declaration returns the spec with which a name is in use, or nil if the name is idle.
-func (m *model) declaration(name string) *LockSpec {
+func (m *model) declaration(name string) *api.LockSpec {
 	for _, g := range m.holders(name) {
 		return &g.named(name).LockSpec
 	}
@@ -71,30 +73,34 @@ func (m *model) declaration(name string) *LockSpec {
 
 // compatible reports whether w can be held together with what is held: shared with shared,
 // exclusive with nothing, permits up to the smallest limit.
-func (m *model) compatible(w *LockSpec) bool { return compatibleWith(w, m.holders(w.Name)) }
+func (m *model) compatible(w *api.LockSpec) bool { return compatibleWith(w, m.holders(w.Name)) }
 
-func compatibleWith(w *LockSpec, holders []*modelGrant) bool {
-	taken, limit, limits := w.Permits, w.Limit, map[Permits]bool{w.Limit: true}
+func compatibleWith(w *api.LockSpec, holders []*modelGrant) bool {
+	taken := w.Permits
+	limit := w.Limit
+	limits := map[api.Permits]bool{w.Limit: true}
 	for _, g := range holders {
 		n := g.named(w.Name)
-		if w.Kind != KindSemaphore && (w.Mode == Exclusive || n.Mode == Exclusive) {
+		if w.Kind != api.KindSemaphore && (w.Mode == api.Exclusive || n.Mode == api.Exclusive) {
 			return false
 		}
-		taken, limit, limits[n.Limit] = taken+n.Permits, min(limit, n.Limit), true
+		taken = taken + n.Permits
+		limit = min(limit, n.Limit)
+		limits[n.Limit] = true
 	}
 	return taken <= limit && len(limits) <= LimitsMax
 }
 
 // canReenter reports whether the owner holds the name in the wanted mode, and gets another grant.
-func (m *model) canReenter(id SessionID, owner string, w *LockSpec) bool {
+func (m *model) canReenter(id api.SessionID, owner string, w *api.LockSpec) bool {
 	own := m.hold(w.Name, id, owner)
-	return len(own) > 0 && own[0].named(w.Name).Mode == w.Mode && len(own) < ReentryMax
+	return len(own) > 0 && own[0].named(w.Name).Mode == w.Mode && len(own) < api.ReentryMax
 }
 
 // canGrant reports whether one name can be granted to an owner with this turn: either as a
 // re-entry, or if w is compatible and first in line. Earlier waiters that can re-enter the name do
 // not count, since they wait only for another one.
-func (m *model) canGrant(id SessionID, owner string, w *LockSpec, turn WaiterID) bool {
+func (m *model) canGrant(id api.SessionID, owner string, w *api.LockSpec, turn api.WaiterID) bool {
 	if len(m.hold(w.Name, id, owner)) > 0 {
 		return m.canReenter(id, owner, w)
 	}
@@ -129,14 +135,14 @@ func (w *modelWaiter) needs() int {
 	return int(w.need)
 }
 
-func (m *model) acquire(ss *modelSession, to SessionID, c *Command, content string) Result {
-	if c.Behalf != BehalfSelf {
+func (m *model) acquire(ss *modelSession, to api.SessionID, c *api.Command, content string) api.Result {
+	if c.Behalf != api.BehalfSelf {
 		if r, found := m.grantedBefore(to, c.Nonce, c.Proof, c.Specs, c.Need); found {
 			return r
 		}
 	}
-	if place := m.refusedPlace(c.Specs, c.Behalf == BehalfSelf && c.MinHold == 0 && c.Converts == 0); place > 0 {
-		return Result{Status: StatusGuarded, Position: place}
+	if place := m.refusedPlace(c.Specs, c.Behalf == api.BehalfSelf && c.MinHold == 0 && c.Converts == 0); place > 0 {
+		return api.Result{Status: api.StatusGuarded, Position: place}
 	}
 	w := &modelWaiter{
 		sender: ss.id, seq: c.Seq, content: content, session: to, owner: c.Owner, key: c.Nonce, proof: c.Proof,
@@ -158,9 +164,9 @@ func (m *model) acquire(ss *modelSession, to SessionID, c *Command, content stri
 	}
 	switch {
 	case blocked > 0 && c.Wait == 0:
-		return Result{Status: StatusBusy, Position: uint32(blocked)}
+		return api.Result{Status: api.StatusBusy, Position: uint32(blocked)}
 	case blocked > 0 && m.opposed(w):
-		return Result{Status: StatusDeadlock, Position: uint32(blocked)}
+		return api.Result{Status: api.StatusDeadlock, Position: uint32(blocked)}
 	}
 	if blocked == 0 && !m.awaitsKey(w) {
 		r := m.grantAll(w)
@@ -169,19 +175,19 @@ func (m *model) acquire(ss *modelSession, to SessionID, c *Command, content stri
 	}
 	m.lastWaiter = w.turn
 	if c.Wait > 0 {
-		w.deadline = m.now + Instant(c.Wait)
+		w.deadline = m.now + api.Instant(c.Wait)
 	} else if c.Wait == 0 {
-		w.deadline, w.try = m.now+Instant(GuardWait), true
+		w.deadline, w.try = m.now+api.Instant(GuardWait), true
 	}
 	m.waiters = append(m.waiters, w)
 	for _, want := range w.wants {
 		m.settle(want.Name)
 	}
-	return Result{Status: StatusQueued, Position: m.place(w)}
+	return api.Result{Status: api.StatusQueued, Position: m.place(w)}
 }
 
 // never is why an acquire can never be granted, if so.
-func (m *model) never(w *modelWaiter) Result {
+func (m *model) never(w *modelWaiter) api.Result {
 	if w.converts != 0 {
 		return m.convertible(w)
 	}
@@ -191,29 +197,31 @@ func (m *model) never(w *modelWaiter) Result {
 			return r
 		}
 	}
-	return Result{}
+	return api.Result{}
 }
 
 // conflict rejects a want whose kind or mode contradicts how the name is used.
-func (m *model) conflict(to SessionID, owner string, w *LockSpec) Result {
+func (m *model) conflict(to api.SessionID, owner string, w *api.LockSpec) api.Result {
 	is, own := m.declaration(w.Name), m.hold(w.Name, to, owner)
 	switch {
 	case is == nil:
-		return Result{}
+		return api.Result{}
 	case is.Kind != w.Kind:
-		return Result{Status: StatusKindConflict}
-	case m.level == LevelBasic && is.Limit != w.Limit:
-		return Result{Status: StatusLimitConflict, Value: uint64(is.Limit)}
+		return api.Result{Status: api.StatusKindConflict}
+	case m.level == api.LevelBasic && is.Limit != w.Limit:
+		return api.Result{Status: api.StatusLimitConflict, Value: uint64(is.Limit)}
 	case len(own) > 0 && own[0].named(w.Name).Mode != w.Mode:
-		return Result{Status: StatusModeConflict}
+		return api.Result{Status: api.StatusModeConflict}
 	}
-	return Result{}
+	return api.Result{}
 }
 
 // grantedBefore finds the grant of an earlier acquire with this key.
-func (m *model) grantedBefore(to SessionID, key Nonce, proof uint64, wants []LockSpec, need uint32) (Result, bool) {
+func (m *model) grantedBefore(
+	to api.SessionID, key api.Nonce, proof uint64, wants []api.LockSpec, need uint32,
+) (api.Result, bool) {
 	for _, g := range m.grants {
-		if g.session != to || g.key != key || key == (Nonce{}) || g.byValue() {
+		if g.session != to || g.key != key || key == (api.Nonce{}) || g.byValue() {
 			continue
 		}
 		var names []grantedName
@@ -228,32 +236,32 @@ func (m *model) grantedBefore(to SessionID, key Nonce, proof uint64, wants []Loc
 			need, which = uint32(len(wants)), 0
 		}
 		if len(names) != int(need) || len(names) != len(g.names) || g.proof != proof {
-			return Result{Status: StatusInvalid}, true
+			return api.Result{Status: api.StatusInvalid}, true
 		}
-		return Result{
-			Status: StatusOK, Grant: g.id, Session: to, Until: g.until, Count: 1,
+		return api.Result{
+			Status: api.StatusOK, Grant: g.id, Session: to, Until: g.until, Count: 1,
 			Token: names[0].token, Rest: tokensOf(names[1:]), Value: which,
 		}, true
 	}
-	return Result{}, false
+	return api.Result{}, false
 }
 
 // grantAll grants the names of w, as many as it needs. A re-entered hold keeps its token; a new
 // hold gets a new one.
-func (m *model) grantAll(w *modelWaiter) Result {
+func (m *model) grantAll(w *modelWaiter) api.Result {
 	if w.converts != 0 {
 		return m.convert(w)
 	}
 	m.lastGrant++
 	g := &modelGrant{id: m.lastGrant, session: w.session, owner: w.owner, key: w.key, proof: w.proof, guard: w.guard}
-	r := Result{Status: StatusOK, Grant: g.id}
+	r := api.Result{Status: api.StatusOK, Grant: g.id}
 	if w.session == w.sender {
 		g.seq = w.seq
 	} else {
 		r.Session = w.session
 	}
 	if w.maxHold > 0 {
-		g.own = m.now + Instant(w.maxHold)
+		g.own = m.now + api.Instant(w.maxHold)
 	}
 	places := []int{0} // of a key, which write has checked
 	if !g.byValue() {
@@ -266,7 +274,7 @@ func (m *model) grantAll(w *modelWaiter) Result {
 	}
 	for _, i := range places {
 		want := w.wants[i]
-		n := grantedName{LockSpec: want, least: m.now + Instant(w.minHold)}
+		n := grantedName{LockSpec: want, least: m.now + api.Instant(w.minHold)}
 		own := m.hold(want.Name, w.session, w.owner)
 		m.inUse[want.Name] = true
 		if len(own) > 0 {
@@ -286,14 +294,16 @@ func (m *model) grantAll(w *modelWaiter) Result {
 	}
 	m.grants = append(m.grants, g)
 	g.setEnd()
-	r.Until, r.Since, r.Rest = g.until, g.guard.since, tokensOf(g.names[1:])
+	r.Until = g.until
+	r.Since = g.guard.since
+	r.Rest = tokensOf(g.names[1:])
 	return r
 }
 
 // completeDuplicates ends the waits that have the same key as w, which was granted.
 func (m *model) completeDuplicates(w *modelWaiter) {
 	for _, c := range slices.Clone(m.waiters) {
-		if w.key != (Nonce{}) && c.key == w.key && c.session == w.session {
+		if w.key != (api.Nonce{}) && c.key == w.key && c.session == w.session {
 			m.withdraw(c)
 			m.wakeQueues(c.wants)
 			r, _ := m.grantedBefore(w.session, w.key, c.proof, c.wants, c.need)
@@ -322,7 +332,7 @@ func (m *model) endGrant(g *modelGrant) {
 // other grant, passes to an ownerless hold.
 func (m *model) endWithMinHold(g *modelGrant) {
 	m.grants = slices.DeleteFunc(m.grants, func(other *modelGrant) bool { return other == g })
-	defer m.endConversions(g, Nonce{})
+	defer m.endConversions(g, api.Nonce{})
 	for _, n := range g.byName() {
 		if rest := m.hold(n.Name, g.session, g.owner); len(rest) > 0 {
 			still := rest[0].named(n.Name)
@@ -349,7 +359,7 @@ func (m *model) withdraw(w *modelWaiter) {
 	m.waiters = slices.DeleteFunc(m.waiters, func(other *modelWaiter) bool { return other == w })
 }
 
-func (m *model) waiter(id SessionID, seq Seq) *modelWaiter {
+func (m *model) waiter(id api.SessionID, seq api.Seq) *modelWaiter {
 	for _, w := range m.waiters {
 		if w.sender == id && w.seq == seq {
 			return w
@@ -376,11 +386,11 @@ func (m *model) place(w *modelWaiter) uint32 {
 type modelWakeup struct {
 	name    string
 	entered bool
-	session SessionID
+	session api.SessionID
 	owner   string
 }
 
-func (m *model) wakeQueues(wants []LockSpec) {
+func (m *model) wakeQueues(wants []api.LockSpec) {
 	for _, w := range wants {
 		m.wakeups = append(m.wakeups, modelWakeup{name: w.Name})
 	}
@@ -391,7 +401,7 @@ func (m *model) handOver() {
 	for len(m.wakeups) > 0 {
 		wakeup := m.wakeups[0]
 		m.wakeups = m.wakeups[1:]
-		last := WaiterID(0)
+		last := api.WaiterID(0)
 		for w := m.next(wakeup, last); w != nil; w = m.next(wakeup, last) {
 			if wakeup.entered {
 				last = w.turn
@@ -414,7 +424,7 @@ func (m *model) handOver() {
 // next returns the next waiter that a wakeup can grant, or nil. In the queue of a name, that can be
 // the first one that does not re-enter the name. Of an owner's waiters, it is the first after a
 // turn that re-enters the name and can be granted.
-func (m *model) next(wakeup modelWakeup, after WaiterID) *modelWaiter {
+func (m *model) next(wakeup modelWakeup, after api.WaiterID) *modelWaiter {
 	if wakeup.entered {
 		for _, w := range m.waiters {
 			if w.want(wakeup.name) != nil && w.session == wakeup.session && w.owner == wakeup.owner && w.turn > after &&

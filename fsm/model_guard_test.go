@@ -4,13 +4,15 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A modelKey is the key of a guarded name, as the last confirmation described it.
 type modelKey struct {
-	turn  WaiterID // 0 if the name is not guarded
-	since Instant
-	until Instant
+	turn  api.WaiterID // 0 if the name is not guarded
+	since api.Instant
+	until api.Instant
 }
 
 func (m *model) guards(name string) bool {
@@ -22,13 +24,13 @@ func (m *model) guards(name string) bool {
 	return false
 }
 
-func (m *model) guardsWant(w *LockSpec) bool { return m.guards(w.Name) && w.Kind != KindPrefix }
+func (m *model) guardsWant(w *api.LockSpec) bool { return m.guards(w.Name) && w.Kind != api.KindPrefix }
 
 // refusedPlace is the number of the first guarded name that is not asked for in the only way that a
 // guarded name can be; 0 if there is none.
-func (m *model) refusedPlace(wants []LockSpec, self bool) uint32 {
+func (m *model) refusedPlace(wants []api.LockSpec, self bool) uint32 {
 	for i, w := range wants {
-		if m.guardsWant(&w) && (!self || len(wants) > 1 || w.Kind != KindLock || w.Mode != Exclusive) {
+		if m.guardsWant(&w) && (!self || len(wants) > 1 || w.Kind != api.KindLock || w.Mode != api.Exclusive) {
 			return uint32(i + 1)
 		}
 	}
@@ -37,7 +39,7 @@ func (m *model) refusedPlace(wants []LockSpec, self bool) uint32 {
 
 // awaitsKey reports whether one of the names is guarded, and not held by the owner already.
 func (m *model) awaitsKey(w *modelWaiter) bool {
-	return slices.ContainsFunc(w.wants, func(want LockSpec) bool {
+	return slices.ContainsFunc(w.wants, func(want api.LockSpec) bool {
 		return m.guardsWant(&want) && len(m.hold(want.Name, w.session, w.owner)) == 0
 	})
 }
@@ -51,7 +53,7 @@ func (g *modelGrant) setEnd() {
 }
 
 // setGuarded replaces the prefixes of guarded names.
-func (m *model) setGuarded(c *Command) {
+func (m *model) setGuarded(c *api.Command) {
 	skipped := m.skippedWants()
 	m.guarded = nil
 	for _, w := range c.Specs {
@@ -77,25 +79,25 @@ func (m *model) setGuarded(c *Command) {
 	}
 	for _, w := range all {
 		if refused(w) {
-			m.refuse(w, StatusGuarded)
+			m.refuse(w, api.StatusGuarded)
 		}
 	}
 }
 
-func (m *model) refuse(w *modelWaiter, why Status) {
+func (m *model) refuse(w *modelWaiter, why api.Status) {
 	m.withdraw(w)
 	m.wakeQueues(w.wants)
-	m.endWait(w, Result{Status: why})
+	m.endWait(w, api.Result{Status: why})
 }
 
 // confirm handles a mirror's report about a turn's key.
-func (m *model) confirm(c *Command) Status {
-	name, until := c.Specs[0].Name, c.Since+Instant(c.MaxHold)
+func (m *model) confirm(c *api.Command) api.Status {
+	name, until := c.Specs[0].Name, c.Since+api.Instant(c.MaxHold)
 	if c.Since > m.now {
-		return StatusInvalid
+		return api.StatusInvalid
 	}
 	if is := m.declaration(name); is == nil || !m.guardsWant(is) {
-		return StatusNotHeld
+		return api.StatusNotHeld
 	}
 	for _, w := range m.queue(name) {
 		if w.turn == c.Turn {
@@ -105,20 +107,22 @@ func (m *model) confirm(c *Command) Status {
 	held := slices.DeleteFunc(m.holders(name), func(g *modelGrant) bool { return g.guard.turn != c.Turn })
 	switch {
 	case len(held) == 0:
-		return StatusNotHeld
+		return api.StatusNotHeld
 	case c.Since < held[0].guard.since || c.MaxHold > 0 && until <= m.now:
-		return StatusTimeout
+		return api.StatusTimeout
 	}
 	for _, g := range held {
 		if c.MaxHold == 0 {
-			m.addEvent(m.sessions[g.session], OutcomeLoss, 0, Result{Status: StatusForced, Grant: g.id, Token: g.names[0].token})
+			m.addEvent(m.sessions[g.session], api.OutcomeLoss, 0, api.Result{
+				Status: api.StatusForced, Grant: g.id, Token: g.names[0].token,
+			})
 			m.endGrant(g)
 		} else if until > g.guard.until {
 			g.guard.since, g.guard.until = c.Since, until
 			g.setEnd()
 		}
 	}
-	return StatusOK
+	return api.StatusOK
 }
 
 // mightBeFree reports whether a waiter would have got a guarded name if the mirror had said
@@ -128,22 +132,22 @@ func (m *model) mightBeFree(w *modelWaiter) bool {
 	return m.guardsWant(&w.wants[0]) && !w.denied && len(m.holders(name)) == 0 && m.firstInLine(name) == w
 }
 
-func (m *model) confirmWaiter(w *modelWaiter, c *Command, until Instant) Status {
+func (m *model) confirmWaiter(w *modelWaiter, c *api.Command, until api.Instant) api.Status {
 	name := c.Specs[0].Name
 	switch {
 	case c.Since <= w.since || c.MaxHold > 0 && until <= m.now:
-		return StatusTimeout
+		return api.StatusTimeout
 	case c.MaxHold == 0:
 		if w.try {
-			m.refuse(w, StatusBusy)
+			m.refuse(w, api.StatusBusy)
 		}
 		w.denied = true
-		return StatusOK
+		return api.StatusOK
 	case len(m.holders(name)) > 0 || m.firstInLine(name) != w:
-		return StatusBusy
+		return api.StatusBusy
 	}
 	m.withdraw(w)
 	w.guard = modelKey{turn: w.turn, since: c.Since, until: until}
 	m.endWait(w, m.grantAll(w))
-	return StatusOK
+	return api.StatusOK
 }

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // modelPrefixes are the prefixes that the tests lock, outermost first.
@@ -21,22 +23,22 @@ func (h *harness) nest(name string) string {
 }
 
 // randomWithin sometimes nests an acquire in a grant of any session.
-func (h *harness) randomWithin(c *Command) {
+func (h *harness) randomWithin(c *api.Command) {
 	if n := len(h.model.grants); n > 0 && rare(h.t, "nested", 3) {
 		g := h.model.grants[pick(h.t, "which", n)]
-		ref := GrantRef{Session: g.session, Grant: g.id, Proof: g.proof}
+		ref := api.GrantRef{Session: g.session, Grant: g.id, Proof: g.proof}
 		if ss := h.model.sessions[g.session]; ss != nil {
 			ref.Proof = ss.secret.Proof()
 		}
 		if rare(h.t, "wrong proof", 8) {
 			ref.Proof++
 		}
-		c.Within = []GrantRef{ref}
+		c.Within = []api.GrantRef{ref}
 	}
 }
 
 // proven returns the enclosing grants whose proofs are right.
-func (m *model) proven(refs []GrantRef) (all []GrantID) {
+func (m *model) proven(refs []api.GrantRef) (all []api.GrantID) {
 	for _, ref := range refs {
 		if ss := m.sessions[ref.Session]; ss != nil && ss.secret.Proof() == ref.Proof {
 			all = append(all, ref.Grant)
@@ -64,14 +66,14 @@ func (m *model) firstInLine(name string) *modelWaiter {
 
 func (m *model) isPrefix(name string) bool {
 	is := m.declaration(name)
-	return is != nil && is.Kind == KindPrefix
+	return is != nil && is.Kind == api.KindPrefix
 }
 
 // isClosed reports whether a prefix is held, or an earlier waiter wants it or is at its gate.
-func (m *model) isClosed(prefix string, turn WaiterID) bool {
+func (m *model) isClosed(prefix string, turn api.WaiterID) bool {
 	return m.isPrefix(prefix) && len(m.holders(prefix)) > 0 || slices.ContainsFunc(m.waiters, func(o *modelWaiter) bool {
-		return o.turn < turn && slices.ContainsFunc(o.wants, func(want LockSpec) bool {
-			return o.gates[want.Name] == prefix || want.Name == prefix && want.Kind == KindPrefix && m.isInLine(o, prefix)
+		return o.turn < turn && slices.ContainsFunc(o.wants, func(want api.LockSpec) bool {
+			return o.gates[want.Name] == prefix || want.Name == prefix && want.Kind == api.KindPrefix && m.isInLine(o, prefix)
 		})
 	})
 }
@@ -81,7 +83,7 @@ func (m *model) isClosed(prefix string, turn WaiterID) bool {
 func (m *model) mayPass(w *modelWaiter, name, prefix string) bool {
 	return slices.ContainsFunc(m.grants, func(g *modelGrant) bool {
 		return slices.ContainsFunc(g.names, func(n grantedName) bool {
-			own := g.session == w.session && g.owner == w.owner && n.Kind == KindPrefix && below(name, n.Name)
+			own := g.session == w.session && g.owner == w.owner && n.Kind == api.KindPrefix && below(name, n.Name)
 			return strings.HasPrefix(n.Name, prefix) && (own || g.id == w.converts || slices.Contains(w.within, g.id))
 		})
 	})
@@ -102,13 +104,13 @@ func (m *model) isGated(name string) bool {
 }
 
 // clearsPrefixes reports whether prefix locks let a waiter have one of its names.
-func (m *model) clearsPrefixes(w *modelWaiter, want *LockSpec) bool {
+func (m *model) clearsPrefixes(w *modelWaiter, want *api.LockSpec) bool {
 	switch {
 	case m.canReenter(w.session, w.owner, want):
 		return true
 	case w.gates[want.Name] != "":
 		return false
-	case want.Kind != KindPrefix:
+	case want.Kind != api.KindPrefix:
 		return true
 	}
 	for name := range m.inUse {
@@ -138,7 +140,7 @@ func (m *model) settle(name string) {
 // reviewPrefixes opens a name's gate, and wakes the innermost awaited prefix above it.
 func (m *model) reviewPrefixes(name string) {
 	for _, w := range slices.Clone(m.waiters) {
-		for _, want := range slices.SortedFunc(slices.Values(w.wants), func(a, b LockSpec) int {
+		for _, want := range slices.SortedFunc(slices.Values(w.wants), func(a, b api.LockSpec) int {
 			return strings.Compare(a.Name, b.Name)
 		}) {
 			if w.gates[want.Name] == name && !m.isClosed(name, w.turn) {
@@ -181,7 +183,7 @@ func (m *model) sendBack(prefix string, first *modelWaiter) {
 }
 
 // pass moves a waiter to its next gate, or to its name.
-func (m *model) pass(w *modelWaiter, want *LockSpec) {
+func (m *model) pass(w *modelWaiter, want *api.LockSpec) {
 	w.gates[want.Name] = m.nextGate(w, want.Name, w.gates[want.Name])
 	if w.gates[want.Name] != "" {
 		return

@@ -3,50 +3,54 @@ package fsm
 import (
 	"cmp"
 	"slices"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
-func (m *model) open(c *Command) Result {
+func (m *model) open(c *api.Command) api.Result {
 	for _, ss := range m.sessions {
 		if ss.nonce != c.Nonce {
 			continue
 		}
 		if ss.secret != c.Secret {
-			return Result{Status: StatusBadSecret}
+			return api.Result{Status: api.StatusBadSecret}
 		}
 		if ss.wasCopied() {
-			return Result{Status: StatusSessionGone}
+			return api.Result{Status: api.StatusSessionGone}
 		}
 		m.renew(ss)
-		return Result{Status: StatusOK, Session: ss.id}
+		return api.Result{Status: api.StatusOK, Session: ss.id}
 	}
 	for _, ss := range m.remembered {
 		if ss.nonce == c.Nonce && ss.secret == c.Secret && ss.deadline > m.now {
-			return Result{Status: StatusSessionGone}
+			return api.Result{Status: api.StatusSessionGone}
 		}
 	}
 	m.lastSession++
 	m.sessions[m.lastSession] = &modelSession{
 		id: m.lastSession, incarnation: 1, nonce: c.Nonce, secret: c.Secret, ttl: c.TTL, mark: 1, identity: c.Identity,
-		deadline: m.now + Instant(c.TTL), answers: map[Seq]modelResponse{}, done: map[Seq]bool{},
+		deadline: m.now + api.Instant(c.TTL), answers: map[api.Seq]modelResponse{}, done: map[api.Seq]bool{},
 	}
-	return Result{Status: StatusOK, Session: m.lastSession}
+	return api.Result{Status: api.StatusOK, Session: m.lastSession}
 }
 
 // endCopied ends a session that has reused a seq, or only fences it if it holds a lock.
 func (m *model) endCopied(ss *modelSession) {
-	if m.level < LevelSecond || !slices.ContainsFunc(m.grants, func(g *modelGrant) bool { return g.session == ss.id }) {
-		m.endSession(ss, StatusSeqReused)
+	if m.level < api.LevelSecond || !slices.ContainsFunc(m.grants, func(g *modelGrant) bool {
+		return g.session == ss.id
+	}) {
+		m.endSession(ss, api.StatusSeqReused)
 		return
 	}
 	ss.incarnation++
 	ss.resumes, ss.mark = nil, ss.lastSeq+1
-	m.disconnect(&Command{For: ss.id, Proof: ss.attachment})
+	m.disconnect(&api.Command{For: ss.id, Proof: ss.attachment})
 }
 
 func (ss *modelSession) wasCopied() bool { return ss.incarnation > 1 && len(ss.resumes) == 0 }
 
 // resume starts the next incarnation. Its mark is after all numbers that were used before.
-func (m *model) resume(ss *modelSession, c *Command) Result {
+func (m *model) resume(ss *modelSession, c *api.Command) api.Result {
 	if !slices.Contains(ss.resumes, c.Nonce) {
 		ss.resumes = append(ss.resumes, c.Nonce)
 		if len(ss.resumes) > ResumesKept {
@@ -55,16 +59,16 @@ func (m *model) resume(ss *modelSession, c *Command) Result {
 		ss.incarnation++
 		ss.mark = ss.lastSeq + 1
 	}
-	return Result{Status: StatusOK, Session: ss.id, Incarnation: ss.incarnation, Value: uint64(ss.lastSeq) + 1}
+	return api.Result{Status: api.StatusOK, Session: ss.id, Incarnation: ss.incarnation, Value: uint64(ss.lastSeq) + 1}
 }
 
-func (ss *modelSession) acknowledge(seen EventID) {
+func (ss *modelSession) acknowledge(seen api.EventID) {
 	ss.seen = max(ss.seen, min(seen, ss.lastEvent))
-	ss.events = slices.DeleteFunc(ss.events, func(e Outcome) bool { return e.Event <= ss.seen })
+	ss.events = slices.DeleteFunc(ss.events, func(e api.Outcome) bool { return e.Event <= ss.seen })
 }
 
 // unacknowledged returns the unacknowledged events, as told to the present incarnation.
-func (ss *modelSession) unacknowledged() []Outcome {
+func (ss *modelSession) unacknowledged() []api.Outcome {
 	all := slices.Clone(ss.events)
 	for i := range all {
 		all[i].Key.Incarnation = ss.incarnation
@@ -73,28 +77,28 @@ func (ss *modelSession) unacknowledged() []Outcome {
 }
 
 // waitEvent returns the event with which the wait of an acquire ended, until it is acknowledged.
-func (ss *modelSession) waitEvent(seq Seq) *Outcome {
+func (ss *modelSession) waitEvent(seq api.Seq) *api.Outcome {
 	for i := range ss.events {
-		if e := &ss.events[i]; e.Kind == OutcomeGranted && e.Key.Seq == seq {
+		if e := &ss.events[i]; e.Kind == api.OutcomeGranted && e.Key.Seq == seq {
 			return e
 		}
 	}
 	return nil
 }
 
-func (m *model) addEvent(ss *modelSession, kind OutcomeKind, seq Seq, r Result) {
+func (m *model) addEvent(ss *modelSession, kind api.OutcomeKind, seq api.Seq, r api.Result) {
 	ss.lastEvent++
-	key := Key{Class: ClassSeq, Incarnation: ss.incarnation, Session: ss.id, Seq: seq}
-	e := Outcome{Kind: kind, Key: key, Pos: -1, Event: ss.lastEvent, Result: r}
+	key := api.Key{Class: api.ClassSeq, Incarnation: ss.incarnation, Session: ss.id, Seq: seq}
+	e := api.Outcome{Kind: kind, Key: key, Pos: -1, Event: ss.lastEvent, Result: r}
 	m.outcomes = append(m.outcomes, e)
 	ss.events = append(ss.events, e)
 }
 
 // isSettled reports whether the client needs nothing more of a command: it has said so, or used its
 // slot again.
-func (ss *modelSession) isSettled(seq Seq) bool {
+func (ss *modelSession) isSettled(seq api.Seq) bool {
 	for later := range ss.done {
-		if later > seq && later%WindowSize == seq%WindowSize {
+		if later > seq && later%api.WindowSize == seq%api.WindowSize {
 			return true
 		}
 	}
@@ -102,28 +106,28 @@ func (ss *modelSession) isSettled(seq Seq) bool {
 }
 
 // answer returns a response that is still needed.
-func (ss *modelSession) answer(seq Seq) (a modelResponse, answered bool) {
+func (ss *modelSession) answer(seq api.Seq) (a modelResponse, answered bool) {
 	a, answered = ss.answers[seq]
 	return a, answered && !ss.isSettled(seq)
 }
 
 // endWait adds the event for the end of a wait. It also answers later copies of the acquire.
-func (m *model) endWait(w *modelWaiter, r Result) {
+func (m *model) endWait(w *modelWaiter, r api.Result) {
 	ss := m.sessions[w.sender]
 	if w.interrupted {
 		r.Incarnation = ss.incarnation
 	}
-	m.addEvent(ss, OutcomeGranted, w.seq, r)
+	m.addEvent(ss, api.OutcomeGranted, w.seq, r)
 	ss.answers[w.seq] = modelResponse{w.content, r}
 }
 
 // abandon withdraws an acquire that waits, releases one that was granted, and makes sure that one
 // that has not arrived will do nothing.
-func (m *model) abandon(ss *modelSession, target Seq) Result {
-	answer, abandoned := Result{Status: StatusOK}, Result{Status: StatusAbandoned}
+func (m *model) abandon(ss *modelSession, target api.Seq) api.Result {
+	answer, abandoned := api.Result{Status: api.StatusOK}, api.Result{Status: api.StatusAbandoned}
 	if w := m.waiter(ss.id, target); w != nil {
 		if m.mightBeFree(w) {
-			answer.Status = StatusUnconfirmed
+			answer.Status = api.StatusUnconfirmed
 		}
 		m.withdraw(w)
 		m.wakeQueues(w.wants)
@@ -131,8 +135,8 @@ func (m *model) abandon(ss *modelSession, target Seq) Result {
 		m.void(g)
 	}
 	if e := ss.waitEvent(target); e != nil {
-		if e.Result.Status == StatusUnconfirmed {
-			answer.Status = StatusUnconfirmed
+		if e.Result.Status == api.StatusUnconfirmed {
+			answer.Status = api.StatusUnconfirmed
 		}
 		e.Result = abandoned
 	}
@@ -142,13 +146,13 @@ func (m *model) abandon(ss *modelSession, target Seq) Result {
 
 // grantOfAcquire returns the grant of an acquire, or nil. A grant on behalf of another session is
 // only found while the response or the event is kept.
-func (m *model) grantOfAcquire(ss *modelSession, seq Seq) *modelGrant {
+func (m *model) grantOfAcquire(ss *modelSession, seq api.Seq) *modelGrant {
 	for _, g := range m.grants {
 		if g.session == ss.id && g.seq == seq {
 			return g
 		}
 	}
-	known := Result{}
+	known := api.Result{}
 	if e := ss.waitEvent(seq); e != nil {
 		known = e.Result
 	}
@@ -165,8 +169,8 @@ func (m *model) grantOfAcquire(ss *modelSession, seq Seq) *modelGrant {
 }
 
 // endSession withdraws the session's waits, and those of others on its behalf, and ends its grants.
-func (m *model) endSession(ss *modelSession, why Status) {
-	if m.level >= LevelSecond && ss.identity != "" {
+func (m *model) endSession(ss *modelSession, why api.Status) {
+	if m.level >= api.LevelSecond && ss.identity != "" {
 		ss.deadline = m.now.Add(TombstoneTTL)
 		m.remembered = append(m.remembered, ss)
 	}
@@ -183,10 +187,10 @@ func (m *model) endSession(ss *modelSession, why Status) {
 		m.withdraw(w)
 	}
 	delete(m.sessions, ss.id)
-	key := Key{Class: ClassSeq, Session: ss.id, Incarnation: ss.incarnation}
-	m.addOutcome(OutcomeEnded, key, -1, Result{Status: why, Session: ss.id})
+	key := api.Key{Class: api.ClassSeq, Session: ss.id, Incarnation: ss.incarnation}
+	m.addOutcome(api.OutcomeEnded, key, -1, api.Result{Status: why, Session: ss.id})
 	for _, w := range onBehalf {
-		m.endWait(w, Result{Status: StatusBadBeneficiary})
+		m.endWait(w, api.Result{Status: api.StatusBadBeneficiary})
 	}
 	for _, g := range slices.Clone(m.grants) {
 		if g.session == ss.id {

@@ -3,6 +3,8 @@ package fsm
 import (
 	"cmp"
 	"slices"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // randomConnections adds attaches and disconnects: mostly of a waiting session's last attach, and
@@ -14,12 +16,12 @@ func (h *harness) randomConnections(e *Entry) {
 		switch {
 		case ss == nil:
 		case ss.attachment == 0 && !ss.disconnected, rare(h.t, "moves", 10):
-			e.Commands = append(e.Commands, Command{
-				Op: OpAttach, Session: ss.id, Incarnation: s.incarnation, Secret: s.secret(),
-				Nonce: Nonce{Hi: 9, Lo: 1 + uint64(pick(h.t, "connection", 3))},
+			e.Commands = append(e.Commands, api.Command{
+				Op: api.OpAttach, Session: ss.id, Incarnation: s.incarnation, Secret: s.secret(),
+				Nonce: api.Nonce{Hi: 9, Lo: 1 + uint64(pick(h.t, "connection", 3))},
 			})
 		case waits && rare(h.t, "disconnects", 2), rare(h.t, "disconnects without waits", 10):
-			c := Command{Op: OpDisconnect, Nonce: Nonce{Hi: 12}, For: ss.id, Proof: ss.attachment}
+			c := api.Command{Op: api.OpDisconnect, Nonce: api.Nonce{Hi: 12}, For: ss.id, Proof: ss.attachment}
 			if c.Proof == 0 || rare(h.t, "other connection", 5) {
 				c.Proof = 1 + uint64(pick(h.t, "connection", 3))
 			}
@@ -34,14 +36,16 @@ func (h *harness) isSilent(s *sender) bool {
 	return ss != nil && ss.disconnected && !rare(h.t, "returns", 6)
 }
 
-func (m *model) disconnect(c *Command) Result {
+func (m *model) disconnect(c *api.Command) api.Result {
 	if ss := m.sessions[c.For]; ss != nil && ss.attachment == c.Proof {
 		ss.attachment = 0
 		for _, w := range m.waitsOf(ss) {
-			w.interrupted, ss.disconnected, ss.graceEnd = true, true, m.now+Instant(DisconnectGrace)
+			w.interrupted = true
+			ss.disconnected = true
+			ss.graceEnd = m.now + api.Instant(DisconnectGrace)
 		}
 	}
-	return Result{Status: StatusOK}
+	return api.Result{Status: api.StatusOK}
 }
 
 func (m *model) waitsOf(ss *modelSession) []*modelWaiter {
@@ -66,8 +70,8 @@ func (m *model) setPresence(ss *modelSession, absent bool) {
 	}
 }
 
-func (m *model) skippedWants() map[*LockSpec]bool {
-	all := make(map[*LockSpec]bool)
+func (m *model) skippedWants() map[*api.LockSpec]bool {
+	all := make(map[*api.LockSpec]bool)
 	for _, w := range m.waiters {
 		for i := range w.wants {
 			all[&w.wants[i]] = m.isAbsent(w) && !m.guardsWant(&w.wants[i])
@@ -77,7 +81,7 @@ func (m *model) skippedWants() map[*LockSpec]bool {
 }
 
 // rejoin sends the wants that are no longer skipped through their gates, one at a time.
-func (m *model) rejoin(all []*modelWaiter, before map[*LockSpec]bool) {
+func (m *model) rejoin(all []*modelWaiter, before map[*api.LockSpec]bool) {
 	now := m.skippedWants()
 	m.rejoining = before
 	for _, w := range all {
@@ -101,19 +105,19 @@ func (m *model) isAbsent(w *modelWaiter) bool {
 }
 
 // isSkipped reports whether later requests for a name overtake a waiter.
-func (m *model) isSkipped(w *modelWaiter, want *LockSpec) bool {
+func (m *model) isSkipped(w *modelWaiter, want *api.LockSpec) bool {
 	return m.isAbsent(w) && !m.guardsWant(want) || m.rejoining[want] || m.yields(w, want)
 }
 
 // yields reports whether a waiter's limit is at most half of every holder's and is in its way,
 // during the first half of its wait.
-func (m *model) yields(w *modelWaiter, want *LockSpec) bool {
+func (m *model) yields(w *modelWaiter, want *api.LockSpec) bool {
 	for _, g := range m.holders(want.Name) {
 		if 2*want.Limit > g.named(want.Name).Limit {
 			return false
 		}
 	}
 	waited := m.now - w.since
-	return m.level >= LevelSecond && want.Kind == KindSemaphore && len(w.wants) == 1 && !m.compatible(want) &&
-		waited < Instant(YieldMax) && (w.deadline == 0 || waited < (w.deadline-w.since)/2)
+	return m.level >= api.LevelSecond && want.Kind == api.KindSemaphore && len(w.wants) == 1 && !m.compatible(want) &&
+		waited < api.Instant(YieldMax) && (w.deadline == 0 || waited < (w.deadline-w.since)/2)
 }

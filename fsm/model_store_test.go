@@ -5,39 +5,41 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A modelValue is the value of a lock.
 type modelValue struct {
 	value string
-	token Token
-	at    Instant
+	token api.Token
+	at    api.Instant
 }
 
 // store lets only a lock's holder write its value, while the grant that it presents lasts.
-func (m *model) store(c *Command) Result {
-	refusal := Result{Status: StatusNotHeld}
+func (m *model) store(c *api.Command) api.Result {
+	refusal := api.Result{Status: api.StatusNotHeld}
 	for _, ref := range c.Within {
 		g := m.grant(ref.Grant)
 		if g == nil || g.session != ref.Session || g.kept || g.byValue() || g.named(c.Specs[0].Name) == nil {
 			continue
 		}
-		if g.session != ReservedSession && m.sessions[g.session].secret.Proof() != ref.Proof ||
-			g.session == ReservedSession && ref.Proof != g.proof {
+		if g.session != api.ReservedSession && m.sessions[g.session].secret.Proof() != ref.Proof ||
+			g.session == api.ReservedSession && ref.Proof != g.proof {
 			continue
 		}
 		n := g.named(c.Specs[0].Name)
 		switch {
-		case n.Kind == KindSemaphore:
-			refusal = Result{Status: StatusKindConflict}
-		case n.Mode == Shared:
-			refusal = Result{Status: StatusModeConflict}
+		case n.Kind == api.KindSemaphore:
+			refusal = api.Result{Status: api.StatusKindConflict}
+		case n.Mode == api.Shared:
+			refusal = api.Result{Status: api.StatusModeConflict}
 		default:
 			m.values[n.Name] = (modelValue{c.Body, n.token, m.now})
 			if c.Body == "" {
 				delete(m.values, n.Name)
 			}
-			return Result{Status: StatusOK, Grant: g.id, Token: n.token}
+			return api.Result{Status: api.StatusOK, Grant: g.id, Token: n.token}
 		}
 	}
 	return refusal
@@ -60,19 +62,19 @@ func printValuesOf(b *strings.Builder, v *View) {
 
 // randomStore makes c an OpStore: mostly from a holder, sometimes from an earlier one or without a
 // proof.
-func (h *harness) randomStore(s *sender, c *Command) {
+func (h *harness) randomStore(s *sender, c *api.Command) {
 	t := h.t
-	c.Op, c.Body = OpStore, choose(t, "value", "v", "w", "longer", "")
-	c.Specs = []LockSpec{{Name: choose(t, "name", "a", "b", "ab", "p")}}
+	c.Op, c.Body = api.OpStore, choose(t, "value", "v", "w", "longer", "")
+	c.Specs = []api.LockSpec{{Name: choose(t, "name", "a", "b", "ab", "p")}}
 	h.randomExpiry(c)
 	for range choose(t, "refs", 1, 1, 2, 0) {
-		ref := GrantRef{Session: s.session, Grant: GrantID(pick(t, "number", 30)), Proof: s.secret().Proof()}
+		ref := api.GrantRef{Session: s.session, Grant: api.GrantID(pick(t, "number", 30)), Proof: s.secret().Proof()}
 		if n := len(s.grants); n > 0 && !rare(t, "other grant", 4) {
 			ref.Grant = s.grants[n-1-pick(t, "grant", min(4, n))]
 		} else if n := len(h.model.grants); n > 0 {
 			g := h.model.grants[pick(t, "any grant", n)]
-			ref = (GrantRef{Session: g.session, Grant: g.id, Proof: g.proof})
-			if g.session != ReservedSession {
+			ref = (api.GrantRef{Session: g.session, Grant: g.id, Proof: g.proof})
+			if g.session != api.ReservedSession {
 				ref.Proof = h.model.sessions[g.session].secret.Proof()
 			}
 			c.Specs[0].Name = g.names[0].Name

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // locks prints the holders and waiters of all names, like locksOf does for a View.
@@ -38,7 +40,7 @@ func (m *model) printName(b *strings.Builder, name string) {
 	})
 	for i := 0; i < len(grants); {
 		g, count := grants[i], 1
-		if declared.Kind != KindSemaphore {
+		if declared.Kind != api.KindSemaphore {
 			count = len(m.hold(name, g.session, g.owner))
 		}
 		n := g.named(name)
@@ -47,7 +49,7 @@ func (m *model) printName(b *strings.Builder, name string) {
 			n.Mode, n.Permits, n.token, count, g.guard.turn, g.guard.since))
 		i += count
 	}
-	limit := Permits(0) // without a hold, it is left from an earlier one
+	limit := api.Permits(0) // without a hold, it is left from an earlier one
 	for i, g := range grants {
 		if of := g.named(name).Limit; i == 0 || of < limit {
 			limit = of
@@ -105,9 +107,9 @@ func (m *model) session(ss *modelSession) string {
 }
 
 // sessionOf prints a session, which it reads in pages of at most limit grants and waits.
-func sessionOf(v *View, id SessionID, limit int) string {
+func sessionOf(v *View, id api.SessionID, limit int) string {
 	var b strings.Builder
-	grant, wait := GrantID(0), Seq(0)
+	grant, wait := api.GrantID(0), api.Seq(0)
 	for {
 		page, more, found := v.Session(id, grant, wait, limit)
 		if !found {

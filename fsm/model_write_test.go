@@ -3,6 +3,8 @@ package fsm
 import (
 	"cmp"
 	"slices"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // ofValue is the owner of a key's hold in the model: no session can choose it.
@@ -33,8 +35,8 @@ func (m *model) key(name string) *modelGrant {
 }
 
 // before returns what a write changes, or nil: a key or, for a new value, a sessionless lock.
-func (m *model) before(w *Write) *modelGrant {
-	if key := m.key(w.Name); key != nil || w.Kind != WritePut {
+func (m *model) before(w *api.Write) *modelGrant {
+	if key := m.key(w.Name); key != nil || w.Kind != api.WritePut {
 		return key
 	}
 	all := m.holders(w.Name)
@@ -43,7 +45,7 @@ func (m *model) before(w *Write) *modelGrant {
 	}
 	g := all[0]
 	if g.session != 0 || g.kept || m.guardsWant(&g.names[0].LockSpec) || len(g.names) != 1 ||
-		g.names[0].Mode != Exclusive || max(g.names[0].least, g.names[0].left) > m.now {
+		g.names[0].Mode != api.Exclusive || max(g.names[0].least, g.names[0].left) > m.now {
 		return nil
 	}
 	return g
@@ -62,52 +64,52 @@ func (m *model) firstHolder(name string) *modelGrant {
 }
 
 // write writes all keys, if each is as the client has seen it.
-func (m *model) write(c *Command) Result {
+func (m *model) write(c *api.Command) api.Result {
 	for i, w := range c.Writes {
-		want := LockSpec{Name: w.Name, Kind: KindLock, Mode: Exclusive}
+		want := api.LockSpec{Name: w.Name, Kind: api.KindLock, Mode: api.Exclusive}
 		switch key := m.before(&w); {
-		case w.Kind == WriteMessage, w.Chained && w.Kind != WritePut:
+		case w.Kind == api.WriteMessage, w.Chained && w.Kind != api.WritePut:
 		case w.Chained && (len(m.queue(w.Name)) > 0 || m.isGated(w.Name)): // they precede a deleted key
-			return Result{Status: StatusBusy, Position: uint32(i + 1)}
+			return api.Result{Status: api.StatusBusy, Position: uint32(i + 1)}
 		case w.Chained && m.guards(w.Name):
-			return Result{Status: StatusGuarded, Position: uint32(i + 1)}
+			return api.Result{Status: api.StatusGuarded, Position: uint32(i + 1)}
 		case w.Chained:
-		case w.Kind == WriteNothing && w.Token != 0:
+		case w.Kind == api.WriteNothing && w.Token != 0:
 			first := m.firstHolder(w.Name)
 			if first == nil || first.named(w.Name).token != w.Token || w.Timed && first.until != w.Until {
-				return Result{Status: StatusBusy, Position: uint32(i + 1)}
+				return api.Result{Status: api.StatusBusy, Position: uint32(i + 1)}
 			}
 		case w.Token != 0:
 			if key == nil || key.names[0].token != w.Token || w.Timed && key.until != w.Until {
-				return Result{Status: StatusBusy, Position: uint32(i + 1)}
+				return api.Result{Status: api.StatusBusy, Position: uint32(i + 1)}
 			}
 		case !m.canGrant(0, ofValue(""), &want, m.lastWaiter+1), len(m.holders(w.Name)) > 0,
-			w.Kind == WritePut && (m.isGated(w.Name) || m.conflict(0, ofValue(""), &want).Status != 0):
-			return Result{Status: StatusBusy, Position: uint32(i + 1)}
-		case w.Kind == WritePut && m.refusedPlace([]LockSpec{want}, false) > 0:
-			return Result{Status: StatusGuarded, Position: uint32(i + 1)}
+			w.Kind == api.WritePut && (m.isGated(w.Name) || m.conflict(0, ofValue(""), &want).Status != 0):
+			return api.Result{Status: api.StatusBusy, Position: uint32(i + 1)}
+		case w.Kind == api.WritePut && m.refusedPlace([]api.LockSpec{want}, false) > 0:
+			return api.Result{Status: api.StatusGuarded, Position: uint32(i + 1)}
 		}
 	}
 	var put []grantedName
 	for _, w := range c.Writes {
 		key, life := m.before(&w), w.TTL
-		if key != nil && life == KeepTTL {
+		if key != nil && life == api.KeepTTL {
 			life = 0
 			if key.until != 0 {
-				life = max(Duration(key.until-m.now), 1)
+				life = max(api.Duration(key.until-m.now), 1)
 			}
 		}
-		end := m.now + Instant(life)
+		end := m.now + api.Instant(life)
 		if life == 0 {
 			end = 0
 		}
 		switch {
-		case w.Kind == WriteDelete:
+		case w.Kind == api.WriteDelete:
 			m.endGrant(key)
-		case w.Kind == WriteEnd, w.Kind == WritePut && key != nil && key.owner == ofValue(w.Value):
+		case w.Kind == api.WriteEnd, w.Kind == api.WritePut && key != nil && key.owner == ofValue(w.Value):
 			key.until, key.own = end, end
-		case w.Kind == WritePut:
-			want := []LockSpec{{Name: w.Name, Kind: KindLock, Mode: Exclusive}}
+		case w.Kind == api.WritePut:
+			want := []api.LockSpec{{Name: w.Name, Kind: api.KindLock, Mode: api.Exclusive}}
 			if key != nil {
 				want[0].Kind = key.names[0].Kind
 				m.endGrant(key)
@@ -116,7 +118,7 @@ func (m *model) write(c *Command) Result {
 			put = append(put, grantedName{LockSpec: want[0], token: r.Token})
 		}
 	}
-	r := Result{Status: StatusOK}
+	r := api.Result{Status: api.StatusOK}
 	if len(put) > 0 {
 		r.Token, r.Rest = put[0].token, tokensOf(put[1:])
 	}

@@ -1,6 +1,10 @@
 package fsm
 
-import "github.com/lockd-io/lockd/fsm/keyspace"
+import (
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
+	"github.com/lockd-io/lockd/fsm/keyspace"
+)
 
 // tokensUnknown exceeds the tokens that a cluster issues in the months after a backup, at 100,000
 // per second.
@@ -11,7 +15,7 @@ const tokensUnknown = 1 << 40
 //
 // Normally that is now. But a counter that was ahead of the clock can have kept its lead, and if it
 // still seems to be ahead, the clock says nothing about how far it has moved since the backup.
-func (s *State) FloorAfter(saved, now Token) Token {
+func (s *State) FloorAfter(saved, now api.Token) api.Token {
 	floor := s.lastToken + 1
 	if floor > now {
 		floor += tokensUnknown
@@ -23,15 +27,15 @@ func (s *State) FloorAfter(saved, now Token) Token {
 }
 
 // Past returns the Past of a cluster that replaces this state's, which had the given ID.
-func (s *State) Past(cluster string) Past {
+func (s *State) Past(cluster string) api.Past {
 	earlier := s.recovery.clusters
-	return Past{Clusters: append([]string{cluster}, earlier[:min(len(earlier), clustersMax-1)]...)}
+	return api.Past{Clusters: append([]string{cluster}, earlier[:min(len(earlier), codec.ClustersMax-1)]...)}
 }
 
 // LongestLease returns how long after its last contact a client of this state can still consider
 // itself a holder. Lasting lists the exceptions.
-func (s *State) LongestLease() (longest Duration) {
-	if s.recovery.graceEnd < instantMax { // clients of the previous cluster
+func (s *State) LongestLease() (longest api.Duration) {
+	if s.recovery.graceEnd < api.InstantMax { // clients of the previous cluster
 		longest = s.spanTo(s.recovery.graceEnd)
 	}
 	for ss := range s.sessions.Ascend {
@@ -39,16 +43,16 @@ func (s *State) LongestLease() (longest Duration) {
 	}
 	// After the backup, a hold might have been extended, or a wait granted.
 	for g := range s.grants.Ascend {
-		if g.session == ReservedSession && g.kind != holderNobody {
+		if g.session == api.ReservedSession && g.kind != holderNobody {
 			longest = max(longest, g.span, s.spanTo(g.until))
 		}
 	}
 	for w := range s.parked.Ascend {
-		if w.session == ReservedSession {
+		if w.session == api.ReservedSession {
 			longest = max(longest, w.maxHold)
 		}
 	}
-	return max(longest, Duration(s.space.LongestLease()))
+	return max(longest, api.Duration(s.space.LongestLease()))
 }
 
 // A Lasting is a hold that does not expire soon.
@@ -60,9 +64,9 @@ type Lasting struct{ Name, Owner string }
 //
 // An etcd client's hold normally ends with its lease, or is a plain key that the backup preserves.
 // It is listed only if it is a queue key that was overwritten without its lease.
-func (s *State) Lasting(d Duration, limit int) (list []Lasting, all int) {
+func (s *State) Lasting(d api.Duration, limit int) (list []Lasting, all int) {
 	for g := range s.grants.Ascend {
-		if g.session != ReservedSession {
+		if g.session != api.ReservedSession {
 			break // ReservedSession sorts first
 		}
 		if g.kind == holderNobody || s.endsWithALease(g) || g.until > 0 && max(g.span, s.spanTo(g.until)) <= d {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -13,28 +15,30 @@ import (
 // forever for a hold that never expires.
 func TestPastHolds(t *testing.T) {
 	s := New()
-	acquire := func(name, value string, hold Duration) Command {
-		return Command{
-			Op: OpWrite, Session: 1, Incarnation: 1, Seq: Seq(name[0]),
-			Writes: []Write{{Name: name, Kind: WritePut, Value: value, TTL: hold}},
+	acquire := func(name, value string, hold api.Duration) api.Command {
+		return api.Command{
+			Op: api.OpWrite, Session: 1, Incarnation: 1, Seq: api.Seq(name[0]),
+			Writes: []api.Write{{Name: name, Kind: api.WritePut, Value: value, TTL: hold}},
 		}
 	}
 	s.Apply(1, 1, &Entry{
-		Term: 1, Commands: []Command{{Op: OpOpen, Nonce: Nonce{Hi: 1}, TTL: 10 * Second}, acquire("a", "first", 60*Second),
-			acquire("b", "second", 20*Second)},
+		Term: 1, Commands: []api.Command{{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: 10 * api.Second}, acquire("a",
+			"first", 60*api.Second),
+			acquire("b", "second", 20*api.Second)},
 	})
-	if longest := s.LongestLease(); longest != 60*Second {
+	if longest := s.LongestLease(); longest != 60*api.Second {
 		t.Errorf("the longest localLease is %v", longest)
 	}
-	if list, all := s.Lasting(60*Second, 10); all != 0 || list != nil {
+	if list, all := s.Lasting(60*api.Second, 10); all != 0 || list != nil {
 		t.Errorf("%v of %d", list, all)
 	}
-	s.Apply(2, 1, &Entry{Term: 1, Commands: []Command{acquire("c", "third", 0), acquire("d", "fourth", 0)}})
-	if list, all := s.Lasting(59*Second, 2); all != 3 || !slices.Equal(list, []Lasting{{"a", "first"}, {"c", "third"}}) {
+	s.Apply(2, 1, &Entry{Term: 1, Commands: []api.Command{acquire("c", "third", 0), acquire("d", "fourth", 0)}})
+	if list, all := s.Lasting(59*api.Second, 2); all != 3 ||
+		!slices.Equal(list, []Lasting{{"a", "first"}, {"c", "third"}}) {
 		t.Errorf("%v of %d", list, all)
 	}
-	s.Apply(3, 1, &Entry{Term: 1, Now: Instant(55 * Second)})
-	if longest := s.LongestLease(); longest != 60*Second {
+	s.Apply(3, 1, &Entry{Term: 1, Now: api.Instant(55 * api.Second)})
+	if longest := s.LongestLease(); longest != 60*api.Second {
 		t.Errorf("its client may have extended the lock that ends in 5 s, but the longest localLease is %v", longest)
 	}
 }
@@ -44,10 +48,12 @@ func TestPastHolds(t *testing.T) {
 func TestPastHoldsOfAnyValue(t *testing.T) {
 	for _, value := range []string{"kept", "\x00kept", "min hold of grant 1", "a", "a\x00"} {
 		s := New()
-		s.Apply(1, 1, &Entry{Term: 1, Commands: []Command{{Op: OpOpen, Nonce: Nonce{Hi: 1}, TTL: 10 * Second}, {
-			Op: OpWrite, Session: 1, Incarnation: 1, Seq: 1, Writes: []Write{{Name: "a", Kind: WritePut, Value: value}},
-		}}})
-		if _, all := s.Lasting(Hour, 10); all != 1 {
+		s.Apply(1, 1,
+			&Entry{Term: 1, Commands: []api.Command{{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: 10 * api.Second}, {
+				Op: api.OpWrite, Session: 1, Incarnation: 1, Seq: 1,
+				Writes: []api.Write{{Name: "a", Kind: api.WritePut, Value: value}},
+			}}})
+		if _, all := s.Lasting(api.Hour, 10); all != 1 {
 			t.Errorf("%q: %d holds without an end", value, all)
 		}
 		if h := s.View().Lock("a").Holders; len(h) != 1 || !h[0].ByValue || h[0].Value != value {
@@ -59,29 +65,38 @@ func TestPastHoldsOfAnyValue(t *testing.T) {
 // The longest TTL of a session counts, which is neither the first nor the last.
 func TestPastSessions(t *testing.T) {
 	s := New()
-	open := func(n uint64, ttl Duration) Command { return Command{Op: OpOpen, Nonce: Nonce{Hi: n}, TTL: ttl} }
-	s.Apply(1, 1, &Entry{Term: 1, Commands: []Command{open(1, 10*Second), open(2, 40*Second), open(3, 20*Second)}})
-	if longest := s.LongestLease(); longest != 40*Second {
+	open := func(n uint64, ttl api.Duration) api.Command {
+		return api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: n}, TTL: ttl}
+	}
+	s.Apply(1, 1, &Entry{
+		Term: 1, Commands: []api.Command{open(1, 10*api.Second), open(2, 40*api.Second), open(3, 20*api.Second)},
+	})
+	if longest := s.LongestLease(); longest != 40*api.Second {
 		t.Errorf("the longest localLease is %v", longest)
 	}
 }
 
 // The lost cluster's clients might still send its IDs, so none is reused.
 func TestPastNumbers(t *testing.T) {
-	open := func(n uint64) Command { return Command{Op: OpOpen, Nonce: Nonce{Hi: n}, TTL: 10 * Second} }
-	acquire := func(id SessionID) Command {
-		return Command{
-			Op: OpAcquire, Session: id, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o", Wait: Forever,
-			Specs: []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}},
+	open := func(n uint64) api.Command {
+		return api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: n}, TTL: 10 * api.Second}
+	}
+	acquire := func(id api.SessionID) api.Command {
+		return api.Command{
+			Op: api.OpAcquire, Session: id, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o", Wait: api.Forever,
+			Specs: []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}},
 		}
 	}
 	old := New()
-	old.Apply(1, 1, &Entry{Term: 1, Commands: []Command{open(1), open(2), acquire(1), acquire(2)}})
-	past := Past{Epoch: 2}
-	past.Session, past.Grant, past.Waiter = old.lastSession, old.lastGrant, old.lastWaiter
+	old.Apply(1, 1, &Entry{Term: 1, Commands: []api.Command{open(1), open(2), acquire(1), acquire(2)}})
+	past := api.Past{Epoch: 2}
+	past.Session = old.lastSession
+	past.Grant = old.lastGrant
+	past.Waiter = old.lastWaiter
 	s := New()
 	s.Apply(1, 1, &Entry{
-		Term: 1, Commands: []Command{{Op: OpRecover, Nonce: Nonce{Hi: 1}, Past: &past}, open(1), open(2), acquire(3),
+		Term: 1,
+		Commands: []api.Command{{Op: api.OpRecover, Nonce: api.Nonce{Hi: 1}, Past: &past}, open(1), open(2), acquire(3),
 			acquire(4)},
 	})
 	before, after := old.View().Lock("x"), s.View().Lock("x")
@@ -98,27 +113,30 @@ func TestPastNumbers(t *testing.T) {
 // first.
 func TestPartsOfOneBackup(t *testing.T) {
 	s := New()
-	part := func(backup, n uint64) Status {
-		s.Apply(s.applied+1, 1, &Entry{Term: 1, Commands: []Command{
-			{Op: OpRecover, Nonce: Nonce{Hi: backup, Lo: n}, Past: &Past{Epoch: 7}, MaxHold: Forever},
+	part := func(backup, n uint64) api.Status {
+		s.Apply(s.applied+1, 1, &Entry{Term: 1, Commands: []api.Command{
+			{Op: api.OpRecover, Nonce: api.Nonce{Hi: backup, Lo: n}, Past: &api.Past{Epoch: 7}, MaxHold: api.Forever},
 		}})
 		return s.out[0].Result.Status
 	}
-	if begun, other, next := part(1, 0), part(2, 1), part(1, 1); begun != StatusOK || other != StatusBusy ||
-		next != StatusOK {
+	begun := part(1, 0)
+	other := part(2, 1)
+	next := part(1, 1)
+	if begun != api.StatusOK || other != api.StatusBusy ||
+		next != api.StatusOK {
 		t.Errorf("begun: %v, of another: %v, next: %v", begun, other, next)
 	}
 }
 
 // A cluster that was restored many times remembers its most recent predecessors.
 func TestPastClusters(t *testing.T) {
-	past := Past{}
-	for i := range 2 * clustersMax {
+	past := api.Past{}
+	for i := range 2 * codec.ClustersMax {
 		old := New()
 		old.recovery.clusters = past.Clusters
 		past = old.Past(string(rune('A' + i)))
 	}
-	if n := len(past.Clusters); n != clustersMax || past.Clusters[0] != "`" || past.Clusters[1] != "_" {
+	if n := len(past.Clusters); n != codec.ClustersMax || past.Clusters[0] != "`" || past.Clusters[1] != "_" {
 		t.Errorf("%q", past.Clusters)
 	}
 }
@@ -127,20 +145,22 @@ func TestPastClusters(t *testing.T) {
 // same entry, and survives a snapshot.
 func TestOverdueHoldInASnapshot(t *testing.T) {
 	s := New()
-	write := func(n int, w Write) Command {
+	write := func(n int, w api.Write) api.Command {
 		w.Name = fmt.Sprintf("%05d", n)
-		return Command{Op: OpWrite, Session: 1, Incarnation: 1, Seq: Seq(n + 1), Mark: Seq(n + 1), Writes: []Write{w}}
+		return api.Command{
+			Op: api.OpWrite, Session: 1, Incarnation: 1, Seq: api.Seq(n + 1), Mark: api.Seq(n + 1), Writes: []api.Write{w},
+		}
 	}
-	all := []Command{{Op: OpOpen, Nonce: Nonce{Hi: 1}, TTL: Hour}}
+	all := []api.Command{{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: api.Hour}}
 	for n := range SweepMax + 1 {
-		all = append(all, write(n, Write{Kind: WritePut, Value: "o", TTL: Second + Duration(n)}))
+		all = append(all, write(n, api.Write{Kind: api.WritePut, Value: "o", TTL: api.Second + api.Duration(n)}))
 	}
 	s.Apply(1, 1, &Entry{Term: 1, Now: 1, Commands: all})
-	late := write(SweepMax, Write{Kind: WritePut, Value: "o", Token: s.LastToken(), TTL: KeepTTL})
+	late := write(SweepMax, api.Write{Kind: api.WritePut, Value: "o", Token: s.LastToken(), TTL: api.KeepTTL})
 	late.Seq, late.Mark = SweepMax+2, SweepMax+2
-	s.Apply(2, 1, &Entry{Term: 1, Now: Instant(60 * Second), Commands: []Command{late}})
-	if !slices.ContainsFunc(s.out, func(o Outcome) bool {
-		return o.Kind == OutcomeResponse && o.Result.Status == StatusOK
+	s.Apply(2, 1, &Entry{Term: 1, Now: api.Instant(60 * api.Second), Commands: []api.Command{late}})
+	if !slices.ContainsFunc(s.out, func(o api.Outcome) bool {
+		return o.Kind == api.OutcomeResponse && o.Result.Status == api.StatusOK
 	}) {
 		t.Fatalf("it was not extended: %+v", s.out)
 	}
@@ -160,7 +180,7 @@ func TestRecoveryNeedsUnusedState(t *testing.T) {
 	} {
 		s := New()
 		play(t, s, append([]string{"open a"}, use...)...)
-		if got := play(t, s, "recover r epoch=2").Status; got != StatusBusy {
+		if got := play(t, s, "recover r epoch=2").Status; got != api.StatusBusy {
 			t.Errorf("after %q: %v", use, got)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 )
@@ -19,7 +20,7 @@ func TestPieces(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		h := newHarness(t)
-		p := &pieces{t: t, s: New(), replica: New(), ended: map[SessionID]bool{}, tokens: map[Token]string{}}
+		p := &pieces{t: t, s: New(), replica: New(), ended: map[api.SessionID]bool{}, tokens: map[api.Token]string{}}
 		p.s.budget = stepLimits{
 			expiry: pick(t, "expiry", 100), backlog: 1 + pick(t, "backlog", 60), command: pick(t, "command", 60),
 			waits: 1 + pick(t, "waits", 2), commands: pick(t, "commands", 100),
@@ -46,12 +47,12 @@ func TestPieces(t *testing.T) {
 type pieces struct {
 	t          *rapid.T
 	s, replica *State
-	ended      map[SessionID]bool
-	tokens     map[Token]string // the hold of each
+	ended      map[api.SessionID]bool
+	tokens     map[api.Token]string // the hold of each
 }
 
 // apply applies an entry, and then what is left of it.
-func (p *pieces) apply(term Term, e *Entry) {
+func (p *pieces) apply(term api.Term, e *Entry) {
 	for rest := *e; ; {
 		p.applyOnce(term, &rest)
 		ran := p.s.Ran()
@@ -62,7 +63,7 @@ func (p *pieces) apply(term Term, e *Entry) {
 	}
 }
 
-func (p *pieces) applyOnce(term Term, e *Entry) {
+func (p *pieces) applyOnce(term api.Term, e *Entry) {
 	if rare(p.t, "restore", 5) {
 		p.replica = restored(p.t, p.replica)
 	}
@@ -90,9 +91,9 @@ func (p *pieces) applyOnce(term Term, e *Entry) {
 		before = len(p.tokens)
 	}
 	for _, o := range out {
-		if id := o.Key.Session; o.Kind == OutcomeEnded {
+		if id := o.Key.Session; o.Kind == api.OutcomeEnded {
 			p.ended[id] = true
-		} else if o.Kind != OutcomeResponse && p.ended[id] {
+		} else if o.Kind != api.OutcomeResponse && p.ended[id] {
 			p.t.Fatalf("session %d has ended, and gets %+v", id, o)
 		}
 	}
@@ -103,10 +104,10 @@ func (p *pieces) applyOnce(term Term, e *Entry) {
 func TestEndedInPieces(t *testing.T) {
 	r := newRig(t, 3)
 	r.s.budget = stepLimits{backlog: 1, command: 15, waits: 1, commands: 100}
-	acquire := func(id SessionID, name string, wait Duration) Command {
-		return Command{
-			Op: OpAcquire, Session: id, Owner: "o" + name, Wait: wait, Detect: true,
-			Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}},
+	acquire := func(id api.SessionID, name string, wait api.Duration) api.Command {
+		return api.Command{
+			Op: api.OpAcquire, Session: id, Owner: "o" + name, Wait: wait, Detect: true,
+			Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}},
 		}
 	}
 	for _, name := range []string{"a", "b", "c"} {
@@ -114,22 +115,22 @@ func TestEndedInPieces(t *testing.T) {
 		r.do(acquire(1, "of1/"+name, 0))
 	}
 	for _, name := range []string{"a", "b", "c"} {
-		r.do(acquire(1, name, Forever))
+		r.do(acquire(1, name, api.Forever))
 	}
-	r.do(acquire(3, "c", Forever))
+	r.do(acquire(3, "c", api.Forever))
 	// Session 2 releases c in the entry in which session 1 ends: session 3 is next.
-	r.do(Command{Op: OpClose, Session: 1}, Command{Op: OpRelease, Session: 2, Grant: 5})
+	r.do(api.Command{Op: api.OpClose, Session: 1}, api.Command{Op: api.OpRelease, Session: 2, Grant: 5})
 	if got := r.s.View().Lock("c"); len(got.Holders) > 0 {
 		t.Errorf("c is held by %+v", got.Holders)
 	}
-	if got := r.do(Command{Op: OpRelease, Session: 1, Grant: 2}); got.Status != StatusSessionGone {
+	if got := r.do(api.Command{Op: api.OpRelease, Session: 1, Grant: 2}); got.Status != api.StatusSessionGone {
 		t.Errorf("a release of the session: %v", got.Status)
 	}
-	if got := r.do(acquire(3, "of1/c", 0)); got.Status != StatusBusy {
+	if got := r.do(acquire(3, "of1/c", 0)); got.Status != api.StatusBusy {
 		t.Errorf("a lock of the session: %v", got.Status)
 	}
 	// It is not a deadlock that session 3 waits for session 1, which was first in line for c.
-	if got := r.do(acquire(3, "of1/b", Forever)); got.Status != StatusQueued && got.Status != StatusOK {
+	if got := r.do(acquire(3, "of1/b", api.Forever)); got.Status != api.StatusQueued && got.Status != api.StatusOK {
 		t.Errorf("an acquire of a lock of the session: %v", got.Status)
 	}
 	for range 100 {
@@ -140,7 +141,7 @@ func TestEndedInPieces(t *testing.T) {
 			t.Errorf("%s is held by %+v", name, got.Holders)
 		}
 	}
-	if got := r.do(acquire(2, "of1/a", 0)); got.Status != StatusOK || r.s.ended.Len()+r.s.backlog.Len() > 0 {
+	if got := r.do(acquire(2, "of1/a", 0)); got.Status != api.StatusOK || r.s.ended.Len()+r.s.backlog.Len() > 0 {
 		t.Errorf("%v, and %d sessions are left", got.Status, r.s.ended.Len())
 	}
 }
@@ -150,15 +151,15 @@ func TestEndedInPieces(t *testing.T) {
 func TestBacklogIsNotChargedToCommands(t *testing.T) {
 	c := newCosts()
 	c.s.budget = stepLimits{backlog: 200, command: 15, waits: 1, commands: 100}
-	for _, w := range names(SpecsMax, Exclusive) {
-		c.do(Command{Op: OpAcquire, Session: 2, Specs: []LockSpec{w}})
+	for _, w := range names(api.SpecsMax, api.Exclusive) {
+		c.do(api.Command{Op: api.OpAcquire, Session: 2, Specs: []api.LockSpec{w}})
 		look := get(keyspace.Interval{Key: w.Name + "/", End: w.Name + "0"}, keyspace.Range{})
 		c.do(c.keyspace(&keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{look}}}))
 	}
-	c.do(Command{Op: OpClose, Session: 2})
+	c.do(api.Command{Op: api.OpClose, Session: 2})
 	entries := 0
 	for ; c.s.ended.Len()+c.s.backlog.Len() > 0; entries++ {
-		c.apply(Command{Op: OpRenew, Session: 1, Incarnation: 1, Seq: Seq(entries + 1)})
+		c.apply(api.Command{Op: api.OpRenew, Session: 1, Incarnation: 1, Seq: api.Seq(entries + 1)})
 		if cost := c.s.Costs()[0]; cost > CommandSteps {
 			t.Fatalf("a renewal costs %d steps", cost)
 		}
@@ -173,19 +174,21 @@ func TestBacklogIsNotChargedToCommands(t *testing.T) {
 func TestIdleSemaphoreIsFree(t *testing.T) {
 	c := newCosts()
 	c.s.budget = stepLimits{commands: 1000}
-	c.do(Command{
-		Op: OpAcquire, Session: 2, Specs: []LockSpec{{Name: "a", Kind: KindSemaphore, Mode: Counted, Permits: 1, Limit: 1}},
+	c.do(api.Command{
+		Op: api.OpAcquire, Session: 2, Specs: []api.LockSpec{
+			{Name: "a", Kind: api.KindSemaphore, Mode: api.Counted, Permits: 1, Limit: 1},
+		},
 	})
 	c.do(c.keyspace(&keyspace.Request{Kind: keyspace.Grant, Lease: 1, TTL: 60}))
 	put := keyspace.Op{Kind: keyspace.Put, Interval: keyspace.Interval{Key: "a/1"}, Lease: 1}
-	all := []Command{
-		{Op: OpRelease, Session: 2, Grant: 1},
+	all := []api.Command{
+		{Op: api.OpRelease, Session: 2, Grant: 1},
 		c.keyspace(&keyspace.Request{
 			Kind: keyspace.Transact, Txn: keyspace.Txn{If: ifAbsent("a/1"), Then: []keyspace.Op{put}},
 		}),
 	}
 	c.do(all...)
-	if l := c.s.lock("a"); l == nil || l.kind != KindLock || l.holds != 1 {
+	if l := c.s.lock("a"); l == nil || l.kind != api.KindLock || l.holds != 1 {
 		t.Errorf("the etcd client does not hold the lock: %+v", l)
 	}
 	assert.NoError(t, c.s.Check())

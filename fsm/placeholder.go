@@ -1,6 +1,9 @@
 package fsm
 
-import "github.com/lockd-io/lockd/fsm/keyspace"
+import (
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/keyspace"
+)
 
 // An etcd client learns who is ahead of it from the keys under NAME/, in creation order. So once
 // one requests a lock that is in use, every holder and waiter without such a key gets a
@@ -10,9 +13,9 @@ import "github.com/lockd-io/lockd/fsm/keyspace"
 // A placeholder is an etcd key that stands for a waiter or a hold.
 type placeholder struct {
 	name   string
-	holder          // its owner
-	turn   WaiterID // of a waiter; 0 for a hold
-	key    string   // in the keyspace
+	holder              // its owner
+	turn   api.WaiterID // of a waiter; 0 for a hold
+	key    string       // in the keyspace
 }
 
 func placeholderLess(a, b *placeholder) bool {
@@ -29,7 +32,7 @@ func placeholderLess(a, b *placeholder) bool {
 func (p *etcdLocks) ShowQueue(name string, most int) (shown int) {
 	s := (*State)(p)
 	l := s.lock(name)
-	if l == nil || l.shown || l.kind != KindLock {
+	if l == nil || l.shown || l.kind != api.KindLock {
 		return 0
 	}
 	shown = int(l.holds + l.waiting)
@@ -60,7 +63,7 @@ func (p *etcdLocks) ShowQueue(name string, most int) (shown int) {
 // A hold keeps its placeholder. Observers would take the deletion for a release, and so would a
 // candidate whose own key has just expired: it would consider itself elected alongside the holder.
 func (s *State) mayHide(l *lock) bool {
-	return l.shown && l.holds == 0 && l.waiting <= keyspace.ShownMax && s.level >= LevelSecond && !s.guards(l.name)
+	return l.shown && l.holds == 0 && l.waiting <= keyspace.ShownMax && s.level >= api.LevelSecond && !s.guards(l.name)
 }
 
 // hideQueue undoes ShowQueue unless an etcd client waits, so that absent waiters are skipped again.
@@ -85,7 +88,7 @@ func (s *State) hideQueue(l *lock) {
 
 func (p *etcdLocks) ShowHeld(name string) {
 	s := (*State)(p)
-	if l := s.lock(name); l != nil && l.kind == KindLock && !l.named && s.space.Pair(name) == nil {
+	if l := s.lock(name); l != nil && l.kind == api.KindLock && !l.named && s.space.Pair(name) == nil {
 		s.ownLock(l).named = true
 		s.space.AddPlaceholder(l.name, "", p.Next()) // name might alias the entry
 		s.wakeListeners(l.name)
@@ -97,16 +100,18 @@ func (p *etcdLocks) ShowHeld(name string) {
 // the waiter gets a placeholder ahead of its own key, which lasts as long as the wait.
 func (p *etcdLocks) HoldBack(name, key string) {
 	s, at := (*State)(p), p.Next()
-	t := &placeholder{name: name, holder: holder{ReservedSession, holderKey, key}, turn: turnLast}
+	t := &placeholder{name: name, holder: holder{api.ReservedSession, holderKey, key}, turn: turnLast}
 	t.key = keyspace.PlaceholderKey(name, 'p', uint64(at))
 	s.placeholders.ReplaceOrInsert(t)
 	s.space.AddPlaceholder(t.key, "a prefix lock", at)
 }
 
 // numberPlaceholder gives the placeholder from HoldBack, if there is one, its waiter's turn.
-func (s *State) numberPlaceholder(name string, h holder, turn WaiterID) {
+func (s *State) numberPlaceholder(name string, h holder, turn api.WaiterID) {
 	if t, had := s.placeholders.Delete(&placeholder{name: name, holder: h, turn: turnLast}); had {
-		t.name, t.owner, t.turn = s.lock(name).name, h.owner, turn // the old strings alias the entry
+		t.name = s.lock(name).name // the old strings alias the entry
+		t.owner = h.owner
+		t.turn = turn
 		s.placeholders.ReplaceOrInsert(t)
 	}
 }
@@ -126,7 +131,7 @@ func (l *lock) needsPlaceholder(h *holder) bool {
 
 // addPlaceholder creates the key for the waiter with this turn or, if turn is 0, for a hold that
 // has none left from its wait.
-func (s *State) addPlaceholder(l *lock, h holder, turn WaiterID, id GrantID) {
+func (s *State) addPlaceholder(l *lock, h holder, turn api.WaiterID, id api.GrantID) {
 	t := placeholder{name: l.name, holder: h, turn: turn}
 	if !l.needsPlaceholder(&h) || turn == 0 && l.isGuest(&h) || s.placeholders.Has(&t) {
 		return
@@ -145,7 +150,7 @@ func (s *State) addPlaceholder(l *lock, h holder, turn WaiterID, id GrantID) {
 
 // movePlaceholder reassigns a placeholder, if there is one, to another hold. A new key would sort
 // behind the waiters.
-func (s *State) movePlaceholder(name string, of holder, turn WaiterID, to holder) {
+func (s *State) movePlaceholder(name string, of holder, turn api.WaiterID, to holder) {
 	if t, had := s.placeholders.Delete(&placeholder{name: name, holder: of, turn: turn}); had {
 		s.placeholders.ReplaceOrInsert(&placeholder{name: t.name, holder: to, key: t.key}) // name might alias the entry
 	}
@@ -153,7 +158,7 @@ func (s *State) movePlaceholder(name string, of holder, turn WaiterID, to holder
 
 // keepPlaceholders reassigns w's placeholders to its holds, just before w is granted. Those for
 // names that it re-enters or does not get are deleted with the wait.
-func (s *State) keepPlaceholders(w *waiter, granted []LockSpec) {
+func (s *State) keepPlaceholders(w *waiter, granted []api.LockSpec) {
 	if s.isHeldBack(w) {
 		return
 	}
@@ -166,7 +171,7 @@ func (s *State) keepPlaceholders(w *waiter, granted []LockSpec) {
 }
 
 // removePlaceholder deletes the key of a waiter or a hold, if it has one.
-func (s *State) removePlaceholder(name string, h holder, turn WaiterID) {
+func (s *State) removePlaceholder(name string, h holder, turn api.WaiterID) {
 	if t, had := s.placeholders.Delete(&placeholder{name: name, holder: h, turn: turn}); had {
 		s.space.Remove(t.key, (*etcdLocks)(s).Next())
 	}
@@ -176,7 +181,7 @@ func (s *State) removePlaceholder(name string, h holder, turn WaiterID) {
 // placeholder, since a new one would sort behind the waiters.
 func (s *State) endValue(g *grant, next holder) {
 	s.movePlaceholder(g.name, g.holder(), 0, holder{next.session, next.kind, next.keptOwner()})
-	s.endGrant(g, StatusOK)
+	s.endGrant(g, api.StatusOK)
 }
 
 // Keyspace returns the keyspace, which the caller must not modify.

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"unsafe"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
@@ -13,23 +14,23 @@ import (
 func TestPlaceholderKeepsNoEntry(t *testing.T) {
 	s := New()
 	var decoded Entry
-	apply := func(c Command) {
+	apply := func(c api.Command) {
 		t.Helper()
-		require.NoError(t, DecodeEntry(encodeEntry(&Entry{Term: 1, Commands: []Command{c}}), &decoded))
-		if out := s.Apply(s.Applied()+1, 1, &decoded); out[0].Result.Status != StatusOK {
+		require.NoError(t, DecodeEntry(encodeEntry(&Entry{Term: 1, Commands: []api.Command{c}}), &decoded))
+		if out := s.Apply(s.Applied()+1, 1, &decoded); out[0].Result.Status != api.StatusOK {
 			t.Fatalf("%+v: %+v", c, out)
 		}
 	}
-	apply(Command{Op: OpOpen, Nonce: Nonce{Lo: 1}, Secret: Secret{1}, TTL: Hour})
-	put := func(seq Seq, value string, token Token) {
-		apply(Command{
-			Op: OpWrite, Session: 1, Incarnation: 1, Seq: seq, Mark: seq,
-			Writes: []Write{{Name: "x", Token: token, Kind: WritePut, Value: value, TTL: Hour}},
+	apply(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, Secret: api.Secret{1}, TTL: api.Hour})
+	put := func(seq api.Seq, value string, token api.Token) {
+		apply(api.Command{
+			Op: api.OpWrite, Session: 1, Incarnation: 1, Seq: seq, Mark: seq,
+			Writes: []api.Write{{Name: "x", Token: token, Kind: api.WritePut, Value: value, TTL: api.Hour}},
 		})
 	}
 	put(1, "first", 0)
 	look := keyspace.Op{Kind: keyspace.Get, Interval: keyspace.Interval{Key: "x/", End: "x0"}}
-	apply(Command{Op: OpKeyspace, Session: 1, Incarnation: 1, Seq: 2, Mark: 2,
+	apply(api.Command{Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: 2, Mark: 2,
 		Body: string(AppendKeyspaceRequest(nil, &keyspace.Request{
 			Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{look}},
 		}))})

@@ -1,10 +1,6 @@
 package fsm
 
-import (
-	"iter"
-	"slices"
-	"strings"
-)
+import "github.com/lockd-io/lockd/fsm/api"
 
 // A prefix lock (KindPrefix) is an exclusive lock on a name such as "deploy/" that also excludes
 // every longer name that begins with it: the names below it. Holds, queues and deadlines work as
@@ -21,62 +17,10 @@ import (
 // Neither rule visits the names below a prefix, of which there can be millions: see lockTable.
 // While State.prefixes is 0, neither is evaluated.
 
-// prefixSeparators are the characters that can end a prefix. Redis keys conventionally use colons.
-const prefixSeparators = "/:"
-
-// ValidPrefix reports whether a prefix lock can have this name: a valid name that ends with a slash
-// or a colon, and contains at most PrefixDepthMax of them.
-func ValidPrefix(name string) bool {
-	for prefix := range prefixesOf(name + "-") {
-		if prefix == name {
-			return ValidName(name)
-		}
-	}
-	return false
-}
-
-// IsBelow reports whether a prefix lock on prefix excludes a different name.
-func IsBelow(name, prefix string) bool {
-	return len(name) > len(prefix) && strings.HasPrefix(name, prefix)
-}
-
-// Prefixes yields the valid prefixes that a name is below, outermost first.
-func Prefixes(name string) iter.Seq[string] { return prefixesOf(name) }
-
-func prefixesOf(name string) iter.Seq[string] {
-	return func(yield func(string) bool) {
-		end := 0
-		for range PrefixDepthMax {
-			at := strings.IndexAny(name[end:], prefixSeparators)
-			end += at + 1
-			if at < 0 || end == len(name) || !yield(name[:end]) {
-				return
-			}
-		}
-	}
-}
-
-func isPrefix(w LockSpec) bool { return w.Kind == KindPrefix }
-
-// covers reports whether w is a prefix that a name is below.
-func (w *LockSpec) covers(name string) bool { return w.Kind == KindPrefix && IsBelow(name, w.Name) }
-
-// validatePrefix checks a prefix among the specs of an acquire. A request for both a prefix and a
-// name below it would wait for itself.
-func (w *LockSpec) validatePrefix(all []LockSpec) Result {
-	switch {
-	case w.Mode != Exclusive || w.Permits != 0 || w.Limit != 0:
-		return Result{Status: StatusInvalid}
-	case !ValidPrefix(w.Name), slices.ContainsFunc(all, func(o LockSpec) bool { return w.covers(o.Name) }):
-		return invalid(LimitPrefix)
-	}
-	return Result{}
-}
-
 // prefixLock returns the prefix lock with this name, or nil.
 func (s *State) prefixLock(prefix string) *lock {
 	s.steps++
-	if l := s.lock(prefix); l != nil && l.kind == KindPrefix {
+	if l := s.lock(prefix); l != nil && l.kind == api.KindPrefix {
 		return l
 	}
 	return nil
@@ -84,22 +28,22 @@ func (s *State) prefixLock(prefix string) *lock {
 
 // countPrefix adds change to State.prefixes if l is a prefix lock.
 func (s *State) countPrefix(l *lock, change int) {
-	if l.kind == KindPrefix {
+	if l.kind == api.KindPrefix {
 		s.prefixes += change
 	}
 }
 
 // clearsPrefixes reports whether both rules admit a request to one name.
-func (s *State) clearsPrefixes(r *request, w *LockSpec) bool {
-	return s.prefixes == 0 && w.Kind != KindPrefix || s.isUnobstructed(r, w)
+func (s *State) clearsPrefixes(r *request, w *api.LockSpec) bool {
+	return s.prefixes == 0 && w.Kind != api.KindPrefix || s.isUnobstructed(r, w)
 }
 
-func (s *State) isUnobstructed(r *request, w *LockSpec) bool {
-	return s.gateOf(r, w.Name) == "" && (w.Kind != KindPrefix || s.isClearBelow(w.Name, r.turn))
+func (s *State) isUnobstructed(r *request, w *api.LockSpec) bool {
+	return s.gateOf(r, w.Name) == "" && (w.Kind != api.KindPrefix || s.isClearBelow(w.Name, r.turn))
 }
 
 // isClearBelow reports whether nothing below a prefix precedes the request with this turn.
-func (s *State) isClearBelow(prefix string, turn WaiterID) bool {
+func (s *State) isClearBelow(prefix string, turn api.WaiterID) bool {
 	s.steps += 3
 	//fault:prefix-ignores-holders false
 	if s.locks.firstActiveBelow(prefix) != nil {
@@ -109,7 +53,7 @@ func (s *State) isClearBelow(prefix string, turn WaiterID) bool {
 		return false
 	}
 	for inner := range from(s.stops, stop{prefix: prefix, turn: turnLast}) {
-		return !IsBelow(inner.prefix, prefix)
+		return !api.IsBelow(inner.prefix, prefix)
 	}
 	return true
 }
@@ -126,7 +70,7 @@ func (s *State) reviewPrefixes(name string) {
 	// The name blocks the prefixes above it at most by a waiter, which they might send back. Only
 	// the innermost one with a waiter in line can be granted, since that waiter blocks the others.
 	innermost := ""
-	for prefix := range prefixesOf(name) {
+	for prefix := range api.Prefixes(name) {
 		if l := s.prefixLock(prefix); l != nil && s.firstInLine(l) != nil {
 			innermost = l.name
 		}

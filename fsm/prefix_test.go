@@ -7,26 +7,27 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
-func prefixSpec(prefix string) []LockSpec {
-	return []LockSpec{{Name: prefix, Kind: KindPrefix, Mode: Exclusive}}
+func prefixSpec(prefix string) []api.LockSpec {
+	return []api.LockSpec{{Name: prefix, Kind: api.KindPrefix, Mode: api.Exclusive}}
 }
 
 // nameBelow returns the nth name below "p/".
-func nameBelow(n int) []LockSpec {
-	return []LockSpec{{Name: fmt.Sprintf("p/%06d", n), Kind: KindLock, Mode: Exclusive}}
+func nameBelow(n int) []api.LockSpec {
+	return []api.LockSpec{{Name: fmt.Sprintf("p/%06d", n), Kind: api.KindLock, Mode: api.Exclusive}}
 }
 
 // holdBelow has sessions 1 and 2 hold n names below "p/", and returns their releases in random
 // order.
-func (c *costs) holdBelow(n int) (releases []Command) {
+func (c *costs) holdBelow(n int) (releases []api.Command) {
 	for i := range n {
-		id := SessionID(1 + i%2)
-		g := c.do(Command{Op: OpAcquire, Session: id, Specs: nameBelow(i)}).Grant
-		releases = append(releases, Command{Op: OpRelease, Session: id, Grant: g})
+		id := api.SessionID(1 + i%2)
+		g := c.do(api.Command{Op: api.OpAcquire, Session: id, Specs: nameBelow(i)}).Grant
+		releases = append(releases, api.Command{Op: api.OpRelease, Session: id, Grant: g})
 	}
 	rand.New(rand.NewPCG(1, 1)).Shuffle(n, func(i, k int) { releases[i], releases[k] = releases[k], releases[i] })
 	return releases
@@ -41,19 +42,21 @@ func TestPrefixIsGrantedWithTheLastRelease(t *testing.T) {
 	const held, cheap = 100_000, 10 * CommandSteps
 	c := newCosts()
 	releases := c.holdBelow(held)
-	do := func(next Command, want Status) {
+	do := func(next api.Command, want api.Status) {
 		t.Helper()
 		if r := c.do(next); r.Status != want || c.s.Steps() > cheap {
 			t.Fatalf("%v: %v after %d steps, want %v within %d", next.Op, r.Status, c.s.Steps(), want, cheap)
 		}
 	}
-	do(Command{Op: OpAcquire, Session: 3, Specs: prefixSpec("p/")}, StatusBusy)
-	do(Command{Op: OpAcquire, Session: 3, Specs: prefixSpec("p/"), Wait: Forever, Detect: true}, StatusQueued)
+	do(api.Command{Op: api.OpAcquire, Session: 3, Specs: prefixSpec("p/")}, api.StatusBusy)
+	do(api.Command{Op: api.OpAcquire, Session: 3, Specs: prefixSpec("p/"), Wait: api.Forever, Detect: true},
+		api.StatusQueued)
 	for i := range held / 2 {
-		do(Command{Op: OpAcquire, Session: 1, Owner: "later", Specs: nameBelow(2 * i), Wait: Forever}, StatusQueued)
+		do(api.Command{Op: api.OpAcquire, Session: 1, Owner: "later", Specs: nameBelow(2 * i), Wait: api.Forever},
+			api.StatusQueued)
 	}
 	for i, release := range releases {
-		do(release, StatusOK)
+		do(release, api.StatusOK)
 		if granted := c.s.lock("p/").holds > 0; granted != (i == held-1) {
 			t.Fatalf("after %d of %d releases, it is %v that the prefix is held", i+1, held, granted)
 		}
@@ -65,21 +68,21 @@ func TestPrefixIsGrantedWithTheLastRelease(t *testing.T) {
 func TestOtherPrefixesCostNothing(t *testing.T) {
 	c := newCosts()
 	cycle := func() (steps int) {
-		g := c.do(Command{Op: OpAcquire, Session: 2, Specs: nameBelow(0)}).Grant
+		g := c.do(api.Command{Op: api.OpAcquire, Session: 2, Specs: nameBelow(0)}).Grant
 		steps = c.s.Steps()
-		c.do(Command{Op: OpRelease, Session: 2, Grant: g})
+		c.do(api.Command{Op: api.OpRelease, Session: 2, Grant: g})
 		return steps + c.s.Steps()
 	}
 	none := cycle()
-	c.do(Command{Op: OpAcquire, Session: 1, Specs: prefixSpec("p/0/")})
+	c.do(api.Command{Op: api.OpAcquire, Session: 1, Specs: prefixSpec("p/0/")})
 	one := cycle()
 	for i := range 2000 {
-		c.do(Command{Op: OpAcquire, Session: 1, Specs: prefixSpec(fmt.Sprint("p/", i, "/"))})
+		c.do(api.Command{Op: api.OpAcquire, Session: 1, Specs: prefixSpec(fmt.Sprint("p/", i, "/"))})
 	}
 	if many := cycle(); many != one {
 		t.Errorf("%d steps with one other prefix, and %d with thousands", one, many)
 	}
-	for c.do(Command{Op: OpClose, Session: 1}); c.s.ended.Len()+c.s.backlog.Len() > 0; {
+	for c.do(api.Command{Op: api.OpClose, Session: 1}); c.s.ended.Len()+c.s.backlog.Len() > 0; {
 		c.do()
 	}
 	if again := cycle(); again != none {
@@ -89,19 +92,21 @@ func TestOtherPrefixesCostNothing(t *testing.T) {
 
 func TestValidPrefix(t *testing.T) {
 	for name, want := range map[string]bool{
-		"deploy/": true, "lock:deploy:": true, "/": true, strings.Repeat("a/", PrefixDepthMax): true,
-		"": false, "deploy": false, "a/b": false, "\x00/": false, strings.Repeat("a/", PrefixDepthMax+1): false,
-		strings.Repeat("a", NameSizeMax) + "/": false,
+		"deploy/": true, "lock:deploy:": true, "/": true, strings.Repeat("a/", api.PrefixDepthMax): true,
+		"": false, "deploy": false, "a/b": false, "\x00/": false, strings.Repeat("a/", api.PrefixDepthMax+1): false,
+		strings.Repeat("a", api.NameSizeMax) + "/": false,
 	} {
-		if ValidPrefix(name) != want {
+		if api.ValidPrefix(name) != want {
 			t.Errorf("ValidPrefix(%q) is not %v", name, want)
 		}
 	}
 }
 
 func TestPrefixNeedsLevelSecond(t *testing.T) {
-	c := Command{Op: OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Specs: append(nameBelow(0), prefixSpec("q/")...)}
-	if r := c.Validate(LevelFirst); r.Status != StatusLevel || r.Value != uint64(LevelSecond) {
+	c := api.Command{
+		Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Specs: append(nameBelow(0), prefixSpec("q/")...),
+	}
+	if r := c.Validate(api.LevelFirst); r.Status != api.StatusLevel || r.Value != uint64(api.LevelSecond) {
 		t.Errorf("%v, for level %d", r.Status, r.Value)
 	}
 }
@@ -110,13 +115,15 @@ func TestPrefixNeedsLevelSecond(t *testing.T) {
 // nearly all that would wait forever for their own holder are rejected.
 func TestDeadlocksThroughPrefixes(t *testing.T) {
 	t.Parallel()
-	found, missed, programs := 0, 0, testsize.Pick(*programsOfLocks, *programsOfLocks/2)
+	found := 0
+	missed := 0
+	programs := testsize.Pick(*programsOfLocks, *programsOfLocks/2)
 	for seed := range uint64(programs) {
 		p := newLockers(t, seed)
 		p.nesting, p.choosy = true, seed%4 == 0
 		for range 20 {
 			if all := p.grants(); len(all) > 0 && p.r.IntN(3) == 0 {
-				p.s.endGrant(all[p.r.IntN(len(all))], StatusOK)
+				p.s.endGrant(all[p.r.IntN(len(all))], api.StatusOK)
 				p.s.handOver()
 				continue
 			}
@@ -126,13 +133,13 @@ func TestDeadlocksThroughPrefixes(t *testing.T) {
 			var before strings.Builder
 			printState(&before, p.s)
 			switch r := apply(p.s, c); {
-			case r.Status == StatusDeadlock && !stuck:
+			case r.Status == api.StatusDeadlock && !stuck:
 				t.Fatalf("program %d: %v of %v within %v is rejected, and would be granted\n%s",
 					seed, c.Specs, holderOf(&c), c.Within, &before)
-			case r.Status == StatusDeadlock:
+			case r.Status == api.StatusDeadlock:
 				found++
-				if links, _ := DecodeLinks(r.Body); len(links) == 0 || !slices.ContainsFunc(c.Specs, func(w LockSpec) bool {
-					return strings.HasPrefix(w.Name, links[0].Name) || w.covers(links[0].Name)
+				if links, _ := api.DecodeLinks(r.Body); len(links) == 0 || !slices.ContainsFunc(c.Specs, func(w api.LockSpec) bool {
+					return strings.HasPrefix(w.Name, links[0].Name) || w.Covers(links[0].Name)
 				}) {
 					t.Fatalf("program %d: %v has the cycle %v\n%s", seed, c.Specs, links, &before)
 				}
@@ -157,7 +164,7 @@ func BenchmarkPrefix(b *testing.B) {
 		b.StopTimer()
 		c := newCosts()
 		releases := c.holdBelow(held)
-		c.do(Command{Op: OpAcquire, Session: 3, Specs: prefixSpec("p/"), Wait: Forever})
+		c.do(api.Command{Op: api.OpAcquire, Session: 3, Specs: prefixSpec("p/"), Wait: api.Forever})
 		b.StartTimer()
 		for _, release := range releases[1:] {
 			c.do(release)

@@ -1,15 +1,17 @@
 package fsm
 
+import "github.com/lockd-io/lockd/fsm/api"
+
 // overlapsListed is how many holders and waiters LockView.Overlaps lists for each lock.
 const overlapsListed = 1
 
 // prefixesAbove returns the prefix locks that a name is below, outermost first.
-func (v *View) prefixesAbove(name string) (all []LockView) {
+func (v *View) prefixesAbove(name string) (all []api.LockView) {
 	if v.prefixes == 0 {
 		return nil
 	}
-	for prefix := range prefixesOf(name) {
-		if l := v.locks.get(prefix); l != nil && l.kind == KindPrefix && !l.isIdle() {
+	for prefix := range api.Prefixes(name) {
+		if l := v.locks.get(prefix); l != nil && l.kind == api.KindPrefix && !l.isIdle() {
 			all = append(all, v.showLock(l, overlapsListed, briefGrants))
 		}
 	}
@@ -17,9 +19,9 @@ func (v *View) prefixesAbove(name string) (all []LockView) {
 }
 
 // overlaps returns LockView.Overlaps for a name of this kind.
-func (v *View) overlaps(name string, kind Kind) []LockView {
+func (v *View) overlaps(name string, kind api.Kind) []api.LockView {
 	all := v.prefixesAbove(name)
-	if kind == KindPrefix || kind == 0 && v.level >= LevelSecond && ValidPrefix(name) {
+	if kind == api.KindPrefix || kind == 0 && v.level >= api.LevelSecond && api.ValidPrefix(name) {
 		if l := v.locks.firstActiveBelow(name); l != nil && !l.isIdle() {
 			all = append(all, v.showLock(l, overlapsListed, briefGrants))
 		}
@@ -28,11 +30,11 @@ func (v *View) overlaps(name string, kind Kind) []LockView {
 }
 
 // firstObstacle returns a hold or a waiter of another name that blocks a waiter's name.
-func (v *View) firstObstacle(w *waiter, spec *LockSpec) (o obstacle, found bool) {
+func (v *View) firstObstacle(w *waiter, spec *api.LockSpec) (o obstacle, found bool) {
 	var l *lock
 	if gate, _ := v.stoppedAt(spec.Name, w.turn); gate != "" {
 		l = v.locks.get(gate)
-	} else if spec.Kind == KindPrefix {
+	} else if spec.Kind == api.KindPrefix {
 		l = v.locks.firstActiveBelow(spec.Name)
 	}
 	if l == nil {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
@@ -28,9 +29,9 @@ func pair(p *keyspace.Pair) string {
 	if p.Value != "" {
 		text += "=" + p.Value
 	}
-	text += " " + token(Token(p.Created))
+	text += " " + token(api.Token(p.Created))
 	if p.Version > 1 {
-		text += fmt.Sprintf(" version %d %s", p.Version, token(Token(p.Modified)))
+		text += fmt.Sprintf(" version %d %s", p.Version, token(api.Token(p.Modified)))
 	}
 	if p.Lease != 0 {
 		text += fmt.Sprintf(" lease %x", int64(p.Lease))
@@ -53,7 +54,7 @@ func response(body string) string {
 	if a.Code != keyspace.OK {
 		return strings.TrimSpace("refused, " + codes[a.Code] + " " + a.Name)
 	}
-	text := "at " + token(Token(a.Revision))
+	text := "at " + token(api.Token(a.Revision))
 	for _, l := range a.Leases {
 		text += fmt.Sprintf(", lease %x %ds of %ds", int64(l.ID), l.Left, l.TTL)
 	}

@@ -2,9 +2,13 @@ package fsm
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
 // printState prints the whole state, one line for each session and lock.
@@ -23,8 +27,8 @@ func printState(b *strings.Builder, s *State) {
 		if len(r.clusters) > 0 {
 			b.WriteByte('\n')
 		}
-		fmt.Fprintf(b, "recovered, epoch %d, sessions after %d", s.lastToken>>epochBits, s.lastSession)
-		if r.graceEnd == instantMax {
+		fmt.Fprintf(b, "recovered, epoch %d, sessions after %d", s.lastToken>>codec.EpochBits, s.lastSession)
+		if r.graceEnd == api.InstantMax {
 			fmt.Fprintf(b, ", waits for part %d", r.next)
 		} else if r.graceEnd > 0 {
 			fmt.Fprintf(b, ", grants nothing before %s", instant(r.graceEnd))
@@ -32,7 +36,7 @@ func printState(b *strings.Builder, s *State) {
 		b.WriteByte('\n')
 	}
 	s.sessions.Ascend(func(ss *session) bool {
-		if ss.id != ReservedSession {
+		if ss.id != api.ReservedSession {
 			printSession(b, s, ss)
 		}
 		return true
@@ -42,7 +46,7 @@ func printState(b *strings.Builder, s *State) {
 		return true
 	})
 	for v := range s.stored.Ascend {
-		fmt.Fprintf(b, "%s has %s\n", v.name, s.View().storedOf(v.name).print())
+		fmt.Fprintf(b, "%s has %s\n", v.name, printStored(s.View().storedOf(v.name)))
 	}
 	for j := range s.jobs.Ascend {
 		printJob(b, j)
@@ -65,7 +69,7 @@ func printSession(b *strings.Builder, s *State, ss *session) {
 	}
 	var answered, waits, unacknowledged []string
 	for _, a := range ss.window.kept(ss.mark) {
-		if a.result.Status != StatusQueued { // see waits
+		if a.result.Status != api.StatusQueued { // see waits
 			answered = append(answered, fmt.Sprintf("#%d %s", a.seq, brief(&a.result)))
 		}
 	}
@@ -78,9 +82,9 @@ func printSession(b *strings.Builder, s *State, ss *session) {
 	}
 	for _, e := range ss.events {
 		acquire := ""
-		if e.kind == OutcomeGranted {
+		if e.kind == api.OutcomeGranted {
 			acquire = fmt.Sprintf("#%d ", e.seq)
-		} else if e.kind == OutcomeRecall {
+		} else if e.kind == api.OutcomeRecall {
 			acquire = "recall "
 		}
 		unacknowledged = append(unacknowledged, fmt.Sprintf("%d=%s%s", e.id, acquire, brief(&e.result)))
@@ -101,7 +105,7 @@ func printList(b *strings.Builder, before, between string, items []string) {
 	}
 }
 
-func brief(r *Result) string {
+func brief(r *api.Result) string {
 	if r.Grant != 0 {
 		return r.Status.String() + " g" + r.Grant.String()
 	}
@@ -110,16 +114,16 @@ func brief(r *Result) string {
 
 func printHolders(b *strings.Builder, s *State, l *lock) {
 	fmt.Fprintf(b, "%s:", l.name)
-	if l.kind == KindSemaphore {
+	if l.kind == api.KindSemaphore {
 		fmt.Fprintf(b, " %d of %d", l.taken, l.limit)
 	}
-	if l.kind == KindPrefix {
+	if l.kind == api.KindPrefix {
 		b.WriteString(" prefix")
 	}
 	var last *grant
 	var grants, waiters []string
 	l.holders.each(nil, func(g *grant) bool {
-		if last == nil || l.kind == KindSemaphore || !sameHold(last, g) {
+		if last == nil || l.kind == api.KindSemaphore || !sameHold(last, g) {
 			printList(b, " by ", ", ", grants)
 			grants = nil
 			if last != nil {
@@ -166,41 +170,42 @@ func (n *listener) print() string {
 }
 
 // mode is empty for exclusive, the most frequent one.
-func mode(m Mode, permits Permits) string {
+func mode(m api.Mode, permits api.Permits) string {
 	switch m {
-	case Shared:
+	case api.Shared:
 		return " shared"
-	case Counted:
+	case api.Counted:
 		return fmt.Sprintf(" %d", permits)
+	default:
 	}
 	return ""
 }
 
-func behalf(session, sender SessionID) string {
+func behalf(session, sender api.SessionID) string {
 	switch session {
 	case sender:
 		return ""
-	case ReservedSession:
+	case api.ReservedSession:
 		return " for none"
 	}
 	return fmt.Sprintf(" for s%d", session)
 }
 
-func printOutcome(b *strings.Builder, s *State, commands []Command, o *Outcome) {
+func printOutcome(b *strings.Builder, s *State, commands []api.Command, o *api.Outcome) {
 	switch o.Kind {
-	case OutcomeResponse:
+	case api.OutcomeResponse:
 		fmt.Fprintf(b, "%s: ", commandLabel(&commands[o.Pos]))
-	case OutcomeGranted:
+	case api.OutcomeGranted:
 		fmt.Fprintf(b, "=> s%d event %d: #%d ", o.Key.Session, o.Event, o.Key.Seq)
-	case OutcomeLoss:
+	case api.OutcomeLoss:
 		fmt.Fprintf(b, "=> s%d event %d: lost, ", o.Key.Session, o.Event)
-	case OutcomeRecall:
+	case api.OutcomeRecall:
 		fmt.Fprintf(b, "=> s%d event %d: recall of #%d, ", o.Key.Session, o.Event, o.Key.Seq)
-	case OutcomeEnded:
+	case api.OutcomeEnded:
 		fmt.Fprintf(b, "=> s%d ended: ", o.Key.Session)
 	}
 	r := o.Result
-	if o.Kind == OutcomeEnded {
+	if o.Kind == api.OutcomeEnded {
 		r.Session = 0 // is printed already
 	}
 	printResult(b, &r, s.Applied())
@@ -208,20 +213,20 @@ func printOutcome(b *strings.Builder, s *State, commands []Command, o *Outcome) 
 }
 
 // commandLabel identifies a command in the line of its response.
-func commandLabel(c *Command) string {
+func commandLabel(c *api.Command) string {
 	switch k := c.Key(); {
-	case c.Op == OpAttach || c.Op == OpResume:
+	case c.Op == api.OpAttach || c.Op == api.OpResume:
 		return fmt.Sprintf("s%d %s", c.Session, c.Op)
-	case k.Class == ClassNonce:
+	case k.Class == api.ClassNonce:
 		return c.Op.String()
-	case k.Class == ClassRenewal:
+	case k.Class == api.ClassRenewal:
 		return fmt.Sprintf("s%d renew %d", c.Session, c.Seq)
 	default:
 		return fmt.Sprintf("s%d#%d", c.Session, c.Seq)
 	}
 }
 
-func printResult(b *strings.Builder, r *Result, applied Index) {
+func printResult(b *strings.Builder, r *api.Result, applied api.Index) {
 	b.WriteString(r.Status.String())
 	for _, field := range []struct {
 		set  bool
@@ -245,7 +250,7 @@ func printResult(b *strings.Builder, r *Result, applied Index) {
 			fmt.Fprintf(b, " %s %s", field.name, field.text)
 		}
 	}
-	if links, ok := DecodeLinks(r.Body); r.Status == StatusDeadlock && ok {
+	if links, ok := api.DecodeLinks(r.Body); r.Status == api.StatusDeadlock && ok {
 		for _, l := range links {
 			b.WriteString("\n    " + l.String())
 		}
@@ -258,10 +263,10 @@ func printResult(b *strings.Builder, r *Result, applied Index) {
 }
 
 // printCounts prints how many outcomes of each kind have each status.
-func printCounts(b *strings.Builder, out []Outcome) {
+func printCounts(b *strings.Builder, out []api.Outcome) {
 	names := [...]string{"none", "answers", "events", "losses", "ends", "recalls"}
-	for kind := OutcomeResponse; kind <= OutcomeRecall; kind++ {
-		var counts [statusEnd]int
+	for kind := api.OutcomeResponse; kind <= api.OutcomeRecall; kind++ {
+		var counts [math.MaxUint8]int
 		for i := range out {
 			if out[i].Kind == kind {
 				counts[out[i].Result.Status]++
@@ -269,13 +274,13 @@ func printCounts(b *strings.Builder, out []Outcome) {
 		}
 		for status, n := range counts {
 			if n > 0 {
-				fmt.Fprintf(b, "%s: %d %s\n", names[kind], n, Status(status))
+				fmt.Fprintf(b, "%s: %d %s\n", names[kind], n, api.Status(status))
 			}
 		}
 	}
 }
 
-func printLock(b *strings.Builder, l LockView) {
+func printLock(b *strings.Builder, l api.LockView) {
 	fmt.Fprintf(b, "%s kind %d", l.Name, l.Kind)
 	if l.Limit > 0 {
 		fmt.Fprintf(b, " limit %d", l.Limit)
@@ -302,12 +307,12 @@ func printLock(b *strings.Builder, l LockView) {
 		b.WriteString("overlaps ")
 		printLock(b, o)
 	}
-	if l.Stored != (Stored{}) {
-		fmt.Fprintf(b, "  has %s\n", l.Stored.print())
+	if l.Stored != (api.Stored{}) {
+		fmt.Fprintf(b, "  has %s\n", printStored(l.Stored))
 	}
 }
 
-func (v Stored) print() string {
+func printStored(v api.Stored) string {
 	const shown = 20
 	text := strconv.Quote(v.Value)
 	if len(v.Value) > shown {
@@ -316,11 +321,11 @@ func (v Stored) print() string {
 	return fmt.Sprintf("%s of %s, %s old", text, token(v.Token), time.Duration(v.Age))
 }
 
-func countLock(b *strings.Builder, l LockView) {
+func countLock(b *strings.Builder, l api.LockView) {
 	fmt.Fprintf(b, "%s: %d of %d holders, %d of %d waiters\n", l.Name, len(l.Holders), l.Holds, len(l.Waiters), l.Waits)
 }
 
-func permits(n Permits) string {
+func permits(n api.Permits) string {
 	if n == 0 {
 		return ""
 	}
@@ -345,15 +350,15 @@ func (h holder) print() string {
 	}
 }
 
-func token(t Token) string {
-	epoch, counter := t.split()
+func token(t api.Token) string {
+	epoch, counter := t.Split()
 	if epoch == 1 {
 		return fmt.Sprintf("t%d", counter)
 	}
 	return fmt.Sprintf("t%d of epoch %d", counter, epoch)
 }
 
-func tokens(list Tokens) string {
+func tokens(list api.Tokens) string {
 	var all []string
 	for _, t := range list.All() {
 		all = append(all, token(t))
@@ -361,23 +366,23 @@ func tokens(list Tokens) string {
 	return strings.Join(all, " ")
 }
 
-func until(i Instant) string {
+func until(i api.Instant) string {
 	if i == 0 {
 		return ""
 	}
 	return " until " + instant(i)
 }
 
-func since(i Instant) string {
+func since(i api.Instant) string {
 	if i == 0 {
 		return ""
 	}
 	return " since " + instant(i)
 }
 
-func instant(i Instant) string { return time.Duration(i).String() }
+func instant(i api.Instant) string { return time.Duration(i).String() }
 
-func printSessionView(b *strings.Builder, v *SessionView, more, found bool) {
+func printSessionView(b *strings.Builder, v *api.SessionView, more, found bool) {
 	if !found {
 		b.WriteString("no such session\n")
 		return
@@ -400,8 +405,8 @@ func printSessionView(b *strings.Builder, v *SessionView, more, found bool) {
 	}
 }
 
-func want(w *LockSpec) string {
-	if w.Kind == KindSemaphore {
+func want(w *api.LockSpec) string {
+	if w.Kind == api.KindSemaphore {
 		return fmt.Sprintf("%s(%d of %d)", w.Name, w.Permits, w.Limit)
 	}
 	return w.Name + strings.ReplaceAll(mode(w.Mode, 0), " ", ":")

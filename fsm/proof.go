@@ -1,51 +1,22 @@
 package fsm
 
-import (
-	"crypto/sha256"
-	"encoding/binary"
-)
-
-// A GrantRef refers to a grant from outside its session. It is ignored without the right proof, so
-// only a process that got it from the holder can nest an acquire in the grant, and it matches
-// nothing in another cluster that uses the same IDs.
-type GrantRef struct {
-	Session SessionID
-	Grant   GrantID
-	// Proof is Secret.Proof, or the result of Narrow. For a sessionless grant, it is its acquire's
-	// Command.Proof.
-	Proof uint64
-}
-
-// Proof returns the part of a session's hashed secret that proves all its grants and runs.
-func (s Secret) Proof() uint64 { return binary.LittleEndian.Uint64(s[:8]) }
-
-// Narrow replaces the session's proof with one for this grant only, which can be given to another
-// process. It needs LevelSecond.
-func (r GrantRef) Narrow() GrantRef {
-	var text [24]byte
-	binary.LittleEndian.PutUint64(text[:], r.Proof)
-	binary.LittleEndian.PutUint64(text[8:], uint64(r.Session))
-	//fault:chain-proves-any-grant skip
-	binary.LittleEndian.PutUint64(text[16:], uint64(r.Grant))
-	r.Proof = Secret(sha256.Sum256(text[:])).Proof()
-	return r
-}
+import "github.com/lockd-io/lockd/fsm/api"
 
 // proves reports whether a reference to a session's grant has a valid proof.
-func (s *State) proves(ref GrantRef) bool {
+func (s *State) proves(ref api.GrantRef) bool {
 	ss := s.session(ref.Session)
-	if ss == nil || ss.id == ReservedSession {
+	if ss == nil || ss.id == api.ReservedSession {
 		return false
 	}
-	own := GrantRef{Session: ref.Session, Grant: ref.Grant, Proof: ss.secret.Proof()}
-	return ref == own || s.level >= LevelSecond && ref == own.Narrow()
+	own := api.GrantRef{Session: ref.Session, Grant: ref.Grant, Proof: ss.secret.Proof()}
+	return ref == own || s.level >= api.LevelSecond && ref == own.Narrow()
 }
 
 // proven returns the references whose proofs are valid, with the proofs removed.
-func (s *State) proven(refs []GrantRef) (all []GrantRef) {
+func (s *State) proven(refs []api.GrantRef) (all []api.GrantRef) {
 	for _, ref := range refs {
 		if s.proves(ref) {
-			all = append(all, GrantRef{Session: ref.Session, Grant: ref.Grant})
+			all = append(all, api.GrantRef{Session: ref.Session, Grant: ref.Grant})
 		}
 	}
 	return all

@@ -14,6 +14,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
@@ -44,11 +45,11 @@ type harness struct {
 	replica       *State
 	model         *model
 	scratch       Entry // reused by the replica's decoder
-	index         Index
-	term          Term
-	clock         Instant
-	holds         map[Token]string // by token: name, session and owner
-	lastToken     Token
+	index         api.Index
+	term          api.Term
+	clock         api.Instant
+	holds         map[api.Token]string // by token: name, session and owner
+	lastToken     api.Token
 	senders       []*sender
 	savedViews    []savedView
 	follower      *follower
@@ -64,20 +65,20 @@ type savedView struct {
 	bytes []byte
 }
 
-func newHarness(t *rapid.T) *harness { return newHarnessAt(t, LevelLatest) }
+func newHarness(t *rapid.T) *harness { return newHarnessAt(t, api.LevelLatest) }
 
 // newHarnessAt is newHarness for a feature level: there are only commands that it has.
-func newHarnessAt(t *rapid.T, level Level) *harness {
+func newHarnessAt(t *rapid.T, level api.Level) *harness {
 	h := &harness{
-		t: t, s: NewAt(level), replica: NewAt(level), model: newModel(level), term: 1, holds: map[Token]string{},
+		t: t, s: NewAt(level), replica: NewAt(level), model: newModel(level), term: 1, holds: map[api.Token]string{},
 		follower: newFollower(),
 	}
-	h.guarding = level > LevelBasic && rare(t, "guarding", 2)
-	h.nesting = level >= LevelSecond && rare(t, "nesting", 2)
-	h.disconnecting = level >= LevelSecond && rare(t, "disconnecting", 2)
+	h.guarding = level > api.LevelBasic && rare(t, "guarding", 2)
+	h.nesting = level >= api.LevelSecond && rare(t, "nesting", 2)
+	h.disconnecting = level >= api.LevelSecond && rare(t, "disconnecting", 2)
 	h.s.Watch(true) // but not the replica: watching must not change the state
 	for i := range 1 + pick(t, "senders", 5) {
-		h.senders = append(h.senders, &sender{nonce: Nonce{Lo: uint64(i + 1)}, incarnation: 1, next: 1, mark: 1})
+		h.senders = append(h.senders, &sender{nonce: api.Nonce{Lo: uint64(i + 1)}, incarnation: 1, next: 1, mark: 1})
 	}
 	return h
 }
@@ -85,7 +86,7 @@ func newHarnessAt(t *rapid.T, level Level) *harness {
 // step applies one random entry, checks everything and returns the entry.
 func (h *harness) step() *Entry {
 	e := h.randomEntry()
-	h.index += Index(1 + pick(h.t, "index", 3))
+	h.index += api.Index(1 + pick(h.t, "index", 3))
 	predicted := h.model.apply(h.term, e)
 	out := slices.Clone(h.s.Apply(h.index, h.term, e))
 	h.compareOutcomes(e, out, predicted)
@@ -111,7 +112,7 @@ func (h *harness) step() *Entry {
 }
 
 // compareOutcomes compares an entry's outcomes with the model's.
-func (h *harness) compareOutcomes(e *Entry, out, predicted []Outcome) {
+func (h *harness) compareOutcomes(e *Entry, out, predicted []api.Outcome) {
 	same := len(out) == len(predicted)
 	for i := range out {
 		same = same && withoutTime(out[i]) == predicted[i]
@@ -132,7 +133,7 @@ func (h *harness) compareOutcomes(e *Entry, out, predicted []Outcome) {
 
 // checkTime checks the fields that the model does not predict: an outcome has the index and
 // time of the entry that first produced it, so never later ones than the current entry's.
-func (h *harness) checkTime(i int, o *Outcome) {
+func (h *harness) checkTime(i int, o *api.Outcome) {
 	r := &o.Result
 	if r.Index > h.index || r.At > h.model.now || r.Index == h.index && r.At != h.model.now {
 		h.t.Fatalf("outcome %+v of entry %d at %d", o, h.index, h.model.now)
@@ -165,7 +166,7 @@ func (h *harness) checkTokens() {
 
 // replicate encodes the entry and applies it to the replica, which is sometimes restored from
 // its snapshot first.
-func (h *harness) replicate(e *Entry, out []Outcome) {
+func (h *harness) replicate(e *Entry, out []api.Outcome) {
 	if rare(h.t, "restore", 5) {
 		h.replica = restored(h.t, h.replica)
 	}
@@ -215,7 +216,7 @@ func (h *harness) checkQueries() {
 		h.t.Fatalf("session %d of the machine:\n%sof the model:\n%s", ss.id, got, want)
 	}
 	for range 3 {
-		seq := s.next + 1 - Seq(pick(h.t, "lookup", int(min(s.next, numbersBack))+1))
+		seq := s.next + 1 - api.Seq(pick(h.t, "lookup", int(min(s.next, numbersBack))+1))
 		if n := len(s.sent); n > 0 && rare(h.t, "lookup of one that was sent", 2) {
 			seq = max(1, s.sent[pick(h.t, "which", n)].Seq)
 		}
@@ -223,18 +224,18 @@ func (h *harness) checkQueries() {
 	}
 }
 
-func (h *harness) checkLookup(ss *modelSession, seq Seq) {
-	k := Key{Class: ClassSeq, Session: ss.id, Incarnation: ss.incarnation, Seq: seq}
-	want, status := NotFound, Status(0)
+func (h *harness) checkLookup(ss *modelSession, seq api.Seq) {
+	k := api.Key{Class: api.ClassSeq, Session: ss.id, Incarnation: ss.incarnation, Seq: seq}
+	want, status := NotFound, api.Status(0)
 	event := ss.waitEvent(seq)
 	answer, answered := ss.answer(seq)
 	switch {
 	case rare(h.t, "incarnation", 5):
 		k.Incarnation--
 		if k.Incarnation > 0 {
-			want, status = Completed, StatusFenced
+			want, status = Completed, api.StatusFenced
 			if ss.wasCopied() {
-				status = StatusSessionGone
+				status = api.StatusSessionGone
 			}
 		} else {
 			k.Incarnation = ss.incarnation + 1
@@ -242,7 +243,7 @@ func (h *harness) checkLookup(ss *modelSession, seq Seq) {
 	case answered:
 		want, status = Completed, answer.result.Status
 	case h.model.waiter(ss.id, seq) != nil:
-		want, status = Parked, StatusQueued
+		want, status = Parked, api.StatusQueued
 	case event != nil:
 		want, status = Completed, event.Result.Status
 	}

@@ -1,48 +1,51 @@
 package fsm
 
-import "github.com/lockd-io/lockd/fsm/quota"
+import (
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/quota"
+)
 
 // Fullest returns the cluster-wide limit that is closest to exhaustion, and its usage in percent.
 func (s *State) Fullest() (percent int, limit string) { return s.quotas.Fullest() }
 
 // limitOf maps a resource to its LimitID. Keyspace resources have none: their responses carry a
 // message.
-var limitOf = [...]LimitID{
-	quota.Sessions:    LimitSessions,
-	quota.Grants:      LimitGrants,
-	quota.Waiters:     LimitWaiters,
-	quota.KeyBytes:    LimitKeyBytes,
-	quota.StoredBytes: LimitStoredAll,
-	quota.Jobs:        LimitJobs,
+var limitOf = [...]api.LimitID{
+	quota.Sessions:    api.LimitSessions,
+	quota.Grants:      api.LimitGrants,
+	quota.Waiters:     api.LimitWaiters,
+	quota.KeyBytes:    api.LimitKeyBytes,
+	quota.StoredBytes: api.LimitStoredAll,
+	quota.Jobs:        api.LimitJobs,
 }
 
 // checkQuota returns a rejection if n more of a resource would exceed an identity's quota.
-func (s *State) checkQuota(i *identity, r quota.Resource, n int) Result {
+func (s *State) checkQuota(i *identity, r quota.Resource, n int) api.Result {
 	excess, ok := s.quotas.Check(i, r, n)
 	if ok {
-		return Result{}
+		return api.Result{}
 	}
-	return Result{
-		Status: StatusLimit, Limit: limitOf[r], Value: uint64(excess.Used), Count: uint32(excess.Allowed),
+	return api.Result{
+		Status: api.StatusLimit, Limit: limitOf[r], Value: uint64(excess.Used), Count: uint32(excess.Allowed),
 		Body: excess.Identity,
 	}
 }
 
 // checkAcquireLimits returns a rejection if an acquire would exceed a limit on grants.
-func (s *State) checkAcquireLimits(to *session, by *identity, c *Command) Result {
+func (s *State) checkAcquireLimits(to *session, by *identity, c *api.Command) api.Result {
 	if c.Converts != 0 {
-		return Result{} // a conversion adds no grants
+		return api.Result{} // a conversion adds no grants
 	}
 	// Any grant can turn into an event, which is kept until it is acknowledged, so the two share a
 	// limit.
-	if n := int(to.grants) + len(to.events) + len(c.Specs); n > SessionHoldsMax && to.id != ReservedSession {
-		return Result{Status: StatusLimit, Limit: LimitSessionHolds, Value: uint64(n)}
+	if n := int(to.grants) + len(to.events) + len(c.Specs); n > api.SessionHoldsMax && to.id != api.ReservedSession {
+		return api.Result{Status: api.StatusLimit, Limit: api.LimitSessionHolds, Value: uint64(n)}
 	}
 	return s.checkQuota(by, quota.Grants, len(c.Specs))
 }
 
 // longestQueue returns the length of the longest of the names' queues.
-func (s *State) longestQueue(specs []LockSpec) (longest uint32) {
+func (s *State) longestQueue(specs []api.LockSpec) (longest uint32) {
 	for i := range specs {
 		if l := s.lock(specs[i].Name); l != nil {
 			longest = max(longest, l.waiting)
@@ -51,31 +54,35 @@ func (s *State) longestQueue(specs []LockSpec) (longest uint32) {
 	return longest
 }
 
-func (s *State) checkWaitLimits(ss *session, r *request, c *Command) Result {
+func (s *State) checkWaitLimits(ss *session, r *request, c *api.Command) api.Result {
 	// they end together
-	if k := (idempotencyKey{r.session, r.key}); r.key != (Nonce{}) && len(s.duplicatesOf(k)) >= OwnerWaitersMax {
-		return Result{Status: StatusLimit, Limit: LimitNameWaiters, Value: OwnerWaitersMax + 1}
+	if k := (idempotencyKey{r.session, r.key}); r.key != (api.Nonce{}) && len(s.duplicatesOf(k)) >= api.OwnerWaitersMax {
+		return api.Result{Status: api.StatusLimit, Limit: api.LimitNameWaiters, Value: api.OwnerWaitersMax + 1}
 	}
 	for i := range c.Specs {
 		l := s.lock(c.Specs[i].Name)
-		if l == nil || l.waiting < OwnerWaitersMax {
+		if l == nil || l.waiting < api.OwnerWaitersMax {
 			continue
 		}
 		if !s.mayQueue(l, r.identity) {
-			return Result{Status: StatusLimit, Limit: LimitNameWaiters, Value: uint64(l.waiting + 1), Position: uint32(i + 1)}
+			return api.Result{
+				Status: api.StatusLimit, Limit: api.LimitNameWaiters, Value: uint64(l.waiting + 1), Position: uint32(i + 1),
+			}
 		}
-		if l.kind == KindSemaphore {
+		if l.kind == api.KindSemaphore {
 			continue
 		}
 		own := 0
-		s.ownersQueue(r.holder, l.name, 0, func(*queueEntry) bool { own++; return own < OwnerWaitersMax })
+		s.ownersQueue(r.holder, l.name, 0, func(*queueEntry) bool { own++; return own < api.OwnerWaitersMax })
 		s.steps += own
-		if own == OwnerWaitersMax {
-			return Result{Status: StatusLimit, Limit: LimitNameWaiters, Value: uint64(own + 1), Position: uint32(i + 1)}
+		if own == api.OwnerWaitersMax {
+			return api.Result{
+				Status: api.StatusLimit, Limit: api.LimitNameWaiters, Value: uint64(own + 1), Position: uint32(i + 1),
+			}
 		}
 	}
-	if n := int(ss.waiting) + len(ss.events) + len(c.Specs); n > SessionWaitersMax {
-		return Result{Status: StatusLimit, Limit: LimitSessionWaiters, Value: uint64(n)}
+	if n := int(ss.waiting) + len(ss.events) + len(c.Specs); n > api.SessionWaitersMax {
+		return api.Result{Status: api.StatusLimit, Limit: api.LimitSessionWaiters, Value: uint64(n)}
 	}
 	if refusal := s.checkQuota(ss.identity, quota.Grants, 1); refusal.Status != 0 { // the wait ends in an event
 		return refusal
@@ -87,6 +94,6 @@ func (s *State) checkWaitLimits(ss *session, r *request, c *Command) Result {
 // the identity may have only as many waiters as there are free positions, so that others can still
 // join.
 func (s *State) mayQueue(l *lock, by *identity) bool {
-	left := NameWaitersMax - int(l.waiting)
-	return left > 0 && (by == nil || left > NameWaitersMax/2 || s.quotas.Used(by, quota.Waiters) < left)
+	left := api.NameWaitersMax - int(l.waiting)
+	return left > 0 && (by == nil || left > api.NameWaitersMax/2 || s.quotas.Used(by, quota.Waiters) < left)
 }

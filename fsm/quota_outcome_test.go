@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/quota"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -15,52 +16,56 @@ import (
 // count like grants, so that another session does not help it, until it acknowledges them or its
 // session ends.
 func TestKeptEventsCount(t *testing.T) {
-	s, seqs := New(), map[SessionID]Seq{}
-	apply := func(c Command) Result {
-		if c.Op != OpOpen {
+	s, seqs := New(), map[api.SessionID]api.Seq{}
+	apply := func(c api.Command) api.Result {
+		if c.Op != api.OpOpen {
 			seqs[c.Session]++
-			c.Incarnation, c.Seq, c.Mark = 1, seqs[c.Session], seqs[c.Session]
+			c.Incarnation = 1
+			c.Seq = seqs[c.Session]
+			c.Mark = seqs[c.Session]
 		}
-		out := s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Now: s.now.Add(10 * Millisecond), Commands: []Command{c}})
-		return out[slices.IndexFunc(out, func(o Outcome) bool { return o.Kind == OutcomeResponse })].Result
+		out := s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Now: s.now.Add(10 * api.Millisecond), Commands: []api.Command{c}})
+		return out[slices.IndexFunc(out, func(o api.Outcome) bool { return o.Kind == api.OutcomeResponse })].Result
 	}
 	for i, by := range []string{"a", "a", "b"} {
-		apply(Command{Op: OpOpen, Nonce: Nonce{Lo: uint64(i + 1)}, TTL: Hour, Identity: by})
+		apply(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: uint64(i + 1)}, TTL: api.Hour, Identity: by})
 	}
-	want := []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}}
-	held := apply(Command{Op: OpAcquire, Session: 3, Specs: want})
+	want := []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}}
+	held := apply(api.Command{Op: api.OpAcquire, Session: 3, Specs: want})
 	others := quota.GrantsMax - quota.GrantsMax/20
 	s.quotas.Add(nil, quota.Grants, others)
 
-	wait := func(id SessionID, seen EventID) Status {
-		return apply(Command{Op: OpAcquire, Session: id, Seen: seen, Owner: "o", Wait: Millisecond, Specs: want}).Status
+	wait := func(id api.SessionID, seen api.EventID) api.Status {
+		return apply(api.Command{
+			Op: api.OpAcquire, Session: id, Seen: seen, Owner: "o", Wait: api.Millisecond, Specs: want,
+		}).Status
 	}
-	events, last := 0, StatusQueued
-	for ; last == StatusQueued && events < 10_000; events++ {
+	events, last := 0, api.StatusQueued
+	for ; last == api.StatusQueued && events < 10_000; events++ {
 		last = wait(1, 0)
 	}
-	if last != StatusLimit || events < 100 {
+	if last != api.StatusLimit || events < 100 {
 		t.Fatalf("after %d waits: %v", events, last)
 	}
-	if got := wait(2, 0); got != StatusLimit {
+	if got := wait(2, 0); got != api.StatusLimit {
 		t.Errorf("another session of the identity: %v", got)
 	}
-	if got := apply(Command{
-		Op: OpAcquire, Session: 2, Specs: []LockSpec{{Name: "y", Kind: KindLock, Mode: Exclusive}},
-	}).Status; got != StatusLimit {
+	if got := apply(api.Command{
+		Op: api.OpAcquire, Session: 2, Specs: []api.LockSpec{{Name: "y", Kind: api.KindLock, Mode: api.Exclusive}},
+	}).Status; got != api.StatusLimit {
 		t.Errorf("a free lock, whose loss would be an event, too: %v", got)
 	}
-	if got := apply(Command{Op: OpRelease, Session: 3, Grant: held.Grant}).Status; got != StatusOK {
+	if got := apply(api.Command{Op: api.OpRelease, Session: 3, Grant: held.Grant}).Status; got != api.StatusOK {
 		t.Errorf("a release: %v", got)
 	}
-	apply(Command{Op: OpAcquire, Session: 3, Specs: want})
-	if got := wait(1, EventID(events)); got != StatusQueued {
+	apply(api.Command{Op: api.OpAcquire, Session: 3, Specs: want})
+	if got := wait(1, api.EventID(events)); got != api.StatusQueued {
 		t.Errorf("after the events were acknowledged: %v", got)
 	}
 	s.quotas.Add(nil, quota.Grants, -others)
 	assert.NoError(t, s.Check())
 	wait(1, 0)
-	apply(Command{Op: OpClose, Session: 1})
+	apply(api.Command{Op: api.OpClose, Session: 1})
 	if used := s.quotas.Used(s.quotas.Identify("a"), quota.Grants); used != 0 || s.Check() != nil {
 		t.Errorf("%d events of an ended session count: %v", used, s.Check())
 	}
@@ -71,10 +76,11 @@ func TestKeptEventsCount(t *testing.T) {
 // the cycle.
 func TestKeptDeadlocksAreSmall(t *testing.T) {
 	p := newLockers(t, 0)
-	long := strings.Repeat("n", NameSizeMax-1)
-	acquire := func(id SessionID, name string) Command {
-		return p.numbered(id, Command{
-			Op: OpAcquire, Wait: Forever, Detect: true, Specs: []LockSpec{{Name: long + name, Kind: KindLock, Mode: Exclusive}},
+	long := strings.Repeat("n", api.NameSizeMax-1)
+	acquire := func(id api.SessionID, name string) api.Command {
+		return p.numbered(id, api.Command{
+			Op: api.OpAcquire, Wait: api.Forever, Detect: true,
+			Specs: []api.LockSpec{{Name: long + name, Kind: api.KindLock, Mode: api.Exclusive}},
 		})
 	}
 	apply(p.s, acquire(1, "a"))
@@ -82,11 +88,11 @@ func TestKeptDeadlocksAreSmall(t *testing.T) {
 	apply(p.s, acquire(1, "b"))
 	refused := acquire(2, "a")
 	first := apply(p.s, refused)
-	if links, ok := DecodeLinks(first.Body); first.Status != StatusDeadlock || !ok || len(links) != 2 {
+	if links, ok := api.DecodeLinks(first.Body); first.Status != api.StatusDeadlock || !ok || len(links) != 2 {
 		t.Fatalf("%v, %d links", first.Status, len(links))
 	}
 	again := apply(p.s, refused)
-	if again.Status != StatusDeadlock || again.Index != first.Index || len(again.Body) > 1 {
+	if again.Status != api.StatusDeadlock || again.Index != first.Index || len(again.Body) > 1 {
 		t.Errorf("a retry: %v of entry %d, with %d bytes", again.Status, again.Index, len(again.Body))
 	}
 }
@@ -98,45 +104,47 @@ func TestKeptDeadlocksAreSmall(t *testing.T) {
 func TestKeptResponsesCount(t *testing.T) {
 	t.Parallel()
 	s := New()
-	apply := func(c Command) Status {
-		out := s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Now: s.now.Add(Millisecond), Commands: []Command{c}})
-		return out[slices.IndexFunc(out, func(o Outcome) bool { return o.Kind == OutcomeResponse })].Result.Status
+	apply := func(c api.Command) api.Status {
+		out := s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Now: s.now.Add(api.Millisecond), Commands: []api.Command{c}})
+		return out[slices.IndexFunc(out, func(o api.Outcome) bool { return o.Kind == api.OutcomeResponse })].Result.Status
 	}
-	send := func(id SessionID, c Command) Status {
+	send := func(id api.SessionID, c api.Command) api.Status {
 		c.Session, c.Incarnation = id, 1
 		return apply(c)
 	}
-	release := func(id SessionID, seq Seq) Status {
-		return send(id, Command{Op: OpRelease, Seq: seq, Mark: 1, Grant: 1 << 40})
+	release := func(id api.SessionID, seq api.Seq) api.Status {
+		return send(id, api.Command{Op: api.OpRelease, Seq: seq, Mark: 1, Grant: 1 << 40})
 	}
-	acquire := func(id SessionID, seq Seq, name SessionID) Status {
-		return send(id, Command{
-			Op: OpAcquire, Seq: seq, Mark: 1, Specs: []LockSpec{{Name: name.String(), Kind: KindLock, Mode: Exclusive}},
+	acquire := func(id api.SessionID, seq api.Seq, name api.SessionID) api.Status {
+		return send(id, api.Command{
+			Op: api.OpAcquire, Seq: seq, Mark: 1,
+			Specs: []api.LockSpec{{Name: name.String(), Kind: api.KindLock, Mode: api.Exclusive}},
 		})
 	}
-	open := func(id SessionID, by string) {
-		if got := apply(Command{Op: OpOpen, Nonce: Nonce{Lo: uint64(id)}, TTL: Hour, Identity: by}); got != StatusOK {
+	open := func(id api.SessionID, by string) {
+		if got := apply(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: uint64(id)}, TTL: api.Hour, Identity: by}); got !=
+			api.StatusOK {
 			t.Fatal(got)
 		}
 		acquire(id, 1, id)
 	}
 	open(1, "b")
-	greedy := SessionID(2)
+	greedy := api.SessionID(2)
 	for ; ; greedy++ {
 		open(greedy, "a")
-		if greedy > 2*quota.ResponsesMax/WindowSize {
-			t.Fatalf("an identity may have %d sessions with %d places each", greedy, WindowSize)
+		if greedy > 2*quota.ResponsesMax/api.WindowSize {
+			t.Fatalf("an identity may have %d sessions with %d places each", greedy, api.WindowSize)
 		}
-		release(greedy, 1+WindowSize/2)
-		if release(greedy, 2) == StatusSessionGone {
+		release(greedy, 1+api.WindowSize/2)
+		if release(greedy, 2) == api.StatusSessionGone {
 			break
 		}
 	}
-	if got := release(greedy-1, 3); got != StatusNotHeld {
+	if got := release(greedy-1, 3); got != api.StatusNotHeld {
 		t.Errorf("a session that was there before: %v", got)
 	}
-	release(1, 1+WindowSize/2)
-	if release(1, 2) != StatusNotHeld {
+	release(1, 1+api.WindowSize/2)
+	if release(1, 2) != api.StatusNotHeld {
 		t.Error("another identity cannot use its session")
 	}
 
@@ -145,19 +153,23 @@ func TestKeptResponsesCount(t *testing.T) {
 	require.NoError(t, err)
 	places := func() int { return s.quotas.Used(s.quotas.Identify("a"), quota.Responses) }
 	before := places()
-	send(greedy-1, Command{Op: OpRenew, Seq: 1, Mark: 2 + WindowSize/2})
-	if after := places(); after != before-(WindowSize-freeSlots) {
+	send(greedy-1, api.Command{Op: api.OpRenew, Seq: 1, Mark: 2 + api.WindowSize/2})
+	if after := places(); after != before-(api.WindowSize-freeSlots) {
 		t.Errorf("%d places before a renewal that acknowledges all, %d after it", before, after)
 	}
-	if got := acquire(1, 4, greedy); got != StatusBusy {
+	if got := acquire(1, 4, greedy); got != api.StatusBusy {
 		t.Errorf("the lock of the session that is fenced: %v", got)
 	}
-	renew := func(id SessionID) Command { return Command{Op: OpRenew, Session: id, Incarnation: 1, Seq: 2} }
-	s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Now: s.now.Add(Hour - Second), Commands: []Command{renew(1), renew(greedy)}})
-	for range 100 { // an entry ends some sessions
-		s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Now: s.now.Add(Second)})
+	renew := func(id api.SessionID) api.Command {
+		return api.Command{Op: api.OpRenew, Session: id, Incarnation: 1, Seq: 2}
 	}
-	if got := acquire(1, 5, greedy); got != StatusOK {
+	s.Apply(s.Applied()+1, 1, &Entry{
+		Term: 1, Now: s.now.Add(api.Hour - api.Second), Commands: []api.Command{renew(1), renew(greedy)},
+	})
+	for range 100 { // an entry ends some sessions
+		s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Now: s.now.Add(api.Second)})
+	}
+	if got := acquire(1, 5, greedy); got != api.StatusOK {
 		t.Errorf("that lock after its TTL: %v", got)
 	}
 	assert.NoError(t, s.Check())

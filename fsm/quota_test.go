@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/fsm/quota"
 )
@@ -29,75 +30,79 @@ func TestQuotas(t *testing.T) {
 	for name, c := range map[string]struct {
 		resource quota.Resource
 		limit    int
-		command  func(by, name string) Command
+		command  func(by, name string) api.Command
 	}{
-		"sessions": {quota.Sessions, quota.SessionsMax, func(by, name string) Command {
-			return Command{Op: OpOpen, Nonce: Nonce{Hi: uint64(len(name)), Lo: 100}, TTL: Hour, Identity: by}
+		"sessions": {quota.Sessions, quota.SessionsMax, func(by, name string) api.Command {
+			return api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: uint64(len(name)), Lo: 100}, TTL: api.Hour, Identity: by}
 		}},
-		"Redis keys": {quota.Grants, quota.GrantsMax, func(by, name string) Command {
-			return Command{Op: OpWrite, Identity: by, Writes: []Write{{Name: name, Kind: WritePut, Value: "v"}}}
+		"Redis keys": {quota.Grants, quota.GrantsMax, func(by, name string) api.Command {
+			return api.Command{Op: api.OpWrite, Identity: by, Writes: []api.Write{{Name: name, Kind: api.WritePut, Value: "v"}}}
 		}},
-		"Redis keys of several clients": {quota.Grants, quota.GrantsMax, func(by, name string) Command {
-			return Command{
-				Op: OpWrite, Identity: "another", Writes: []Write{{Name: name, Kind: WritePut, Value: "v", Identity: by}},
+		"Redis keys of several clients": {quota.Grants, quota.GrantsMax, func(by, name string) api.Command {
+			return api.Command{
+				Op: api.OpWrite, Identity: "another",
+				Writes: []api.Write{{Name: name, Kind: api.WritePut, Value: "v", Identity: by}},
 			}
 		}},
-		"values of Redis keys": {quota.KeyBytes, quota.KeyBytesMax, func(by, name string) Command {
-			return Command{Op: OpWrite, Identity: by, Writes: []Write{{Name: name, Kind: WritePut, Value: "v"}}}
+		"values of Redis keys": {quota.KeyBytes, quota.KeyBytesMax, func(by, name string) api.Command {
+			return api.Command{Op: api.OpWrite, Identity: by, Writes: []api.Write{{Name: name, Kind: api.WritePut, Value: "v"}}}
 		}},
-		"locks without a session": {quota.Grants, quota.GrantsMax, func(by, name string) Command {
-			return Command{
-				Op: OpAcquire, Identity: by, Behalf: BehalfNobody, MaxHold: Hour,
-				Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}},
+		"locks without a session": {quota.Grants, quota.GrantsMax, func(by, name string) api.Command {
+			return api.Command{
+				Op: api.OpAcquire, Identity: by, Behalf: api.BehalfNobody, MaxHold: api.Hour,
+				Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}},
 			}
 		}},
-		"waiters without a session": {quota.Waiters, quota.WaitersMax, func(by, name string) Command {
-			return Command{
-				Op: OpAcquire, Identity: by, Behalf: BehalfNobody, MaxHold: Hour, Wait: Hour, Owner: name,
-				Specs: []LockSpec{{Name: "held", Kind: KindLock, Mode: Exclusive}},
+		"waiters without a session": {quota.Waiters, quota.WaitersMax, func(by, name string) api.Command {
+			return api.Command{
+				Op: api.OpAcquire, Identity: by, Behalf: api.BehalfNobody, MaxHold: api.Hour, Wait: api.Hour, Owner: name,
+				Specs: []api.LockSpec{{Name: "held", Kind: api.KindLock, Mode: api.Exclusive}},
 			}
 		}},
-		"etcd keys": {quota.Pairs, quota.PairsMax, func(by, name string) Command {
-			return Command{
-				Op: OpKeyspace, Identity: by, Body: string(AppendKeyspaceRequest(nil, thenRequest(put(name+"/x", "v", 0)))),
+		"etcd keys": {quota.Pairs, quota.PairsMax, func(by, name string) api.Command {
+			return api.Command{
+				Op: api.OpKeyspace, Identity: by, Body: string(AppendKeyspaceRequest(nil, thenRequest(put(name+"/x", "v", 0)))),
 			}
 		}},
-		"etcd values": {quota.PairBytes, quota.PairBytesMax, func(by, name string) Command {
-			return Command{
-				Op: OpKeyspace, Identity: by, Body: string(AppendKeyspaceRequest(nil, thenRequest(put(name+"/x", "v", 0)))),
+		"etcd values": {quota.PairBytes, quota.PairBytesMax, func(by, name string) api.Command {
+			return api.Command{
+				Op: api.OpKeyspace, Identity: by, Body: string(AppendKeyspaceRequest(nil, thenRequest(put(name+"/x", "v", 0)))),
 			}
 		}},
-		"etcd leases": {quota.Leases, quota.LeasesMax, func(by, name string) Command {
-			return Command{
-				Op: OpKeyspace, Identity: by,
+		"etcd leases": {quota.Leases, quota.LeasesMax, func(by, name string) api.Command {
+			return api.Command{
+				Op: api.OpKeyspace, Identity: by,
 				Body: string(AppendKeyspaceRequest(nil, &keyspace.Request{Kind: keyspace.Grant, TTL: 60})),
 			}
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, seq := New(), Seq(0)
-			do := func(c Command) Result {
+			s, seq := New(), api.Seq(0)
+			do := func(c api.Command) api.Result {
 				seq++
-				if c.Op.is(bySession) {
-					c.Session, c.Incarnation, c.Seq, c.Mark = 1, 1, seq, seq
+				if c.Op.BySession() {
+					c.Session = 1
+					c.Incarnation = 1
+					c.Seq = seq
+					c.Mark = seq
 				}
-				return s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []Command{c}})[0].Result
+				return s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []api.Command{c}})[0].Result
 			}
-			refused := func(r Result) string {
-				if r.Status == StatusOK && r.Body != "" {
+			refused := func(r api.Result) string {
+				if r.Status == api.StatusOK && r.Body != "" {
 					if a, err := DecodeKeyspaceResponse(r.Body); err != nil || a.Code != keyspace.OK {
 						return fmt.Sprint(a.Name, err)
 					}
 				}
-				if r.Status == StatusOK || r.Status == StatusQueued {
+				if r.Status == api.StatusOK || r.Status == api.StatusQueued {
 					return ""
 				}
 				return fmt.Sprintf("%v %s %s", r.Status, r.Limit, r.Body)
 			}
-			do(Command{Op: OpOpen, Nonce: Nonce{Lo: 1}, TTL: Hour}) // a node
-			do(Command{
-				Op: OpAcquire, Behalf: BehalfNobody, MaxHold: Hour,
-				Specs: []LockSpec{{Name: "held", Kind: KindLock, Mode: Exclusive}},
+			do(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, TTL: api.Hour}) // a node
+			do(api.Command{
+				Op: api.OpAcquire, Behalf: api.BehalfNobody, MaxHold: api.Hour,
+				Specs: []api.LockSpec{{Name: "held", Kind: api.KindLock, Mode: api.Exclusive}},
 			})
 			for i := range 50 { // as many as they can have
 				by := s.quotas.Identify(fmt.Sprint("greedy", i))
@@ -128,39 +133,39 @@ func TestQuotas(t *testing.T) {
 // TestChainedWritesAddNoKeys: a node commits the scripts of several clients in one command. Keys
 // that they set again are no more keys, and what one client adds does not count for another.
 func TestChainedWritesAddNoKeys(t *testing.T) {
-	set := func(name, by string, token Token) Write {
-		return Write{Name: name, Kind: WritePut, Value: "v", Identity: by, Token: token}
+	set := func(name, by string, token api.Token) api.Write {
+		return api.Write{Name: name, Kind: api.WritePut, Value: "v", Identity: by, Token: token}
 	}
-	again := func(name, by string) Write {
-		return Write{Name: name, Kind: WritePut, Value: "w", Identity: by, Chained: true}
+	again := func(name, by string) api.Write {
+		return api.Write{Name: name, Kind: api.WritePut, Value: "w", Identity: by, Chained: true}
 	}
-	remove := Write{Name: "a", Kind: WriteDelete, Chained: true}
+	remove := api.Write{Name: "a", Kind: api.WriteDelete, Chained: true}
 	for _, resource := range []quota.Resource{quota.Grants, quota.KeyBytes} {
 		for name, c := range map[string]struct {
-			writes  func(a Token) []Write
+			writes  func(a api.Token) []api.Write
 			refused bool
 		}{
-			"set again": {func(a Token) []Write {
-				return []Write{set("a", "full", a), again("a", "full"), again("a", "full")}
+			"set again": {func(a api.Token) []api.Write {
+				return []api.Write{set("a", "full", a), again("a", "full"), again("a", "full")}
 			}, false},
-			"deleted and set again": {func(a Token) []Write {
-				return []Write{set("a", "full", a), remove, again("a", "full")}
+			"deleted and set again": {func(a api.Token) []api.Write {
+				return []api.Write{set("a", "full", a), remove, again("a", "full")}
 			}, false},
-			"new": {func(a Token) []Write { return []Write{set("a", "full", a), set("b", "full", 0)} }, true},
-			"one has room for 2": {func(a Token) []Write {
-				return []Write{set("b", "other", 0), set("c", "other", 0), set("d", "last", 0), set("e", "last", 0)}
+			"new": {func(a api.Token) []api.Write { return []api.Write{set("a", "full", a), set("b", "full", 0)} }, true},
+			"one has room for 2": {func(a api.Token) []api.Write {
+				return []api.Write{set("b", "other", 0), set("c", "other", 0), set("d", "last", 0), set("e", "last", 0)}
 			}, false},
-			"but not for 3": {func(a Token) []Write {
-				return []Write{set("b", "other", 0), again("b", "other"), set("c", "other", 0), set("d", "other", 0)}
+			"but not for 3": {func(a api.Token) []api.Write {
+				return []api.Write{set("b", "other", 0), again("b", "other"), set("c", "other", 0), set("d", "other", 0)}
 			}, true},
 		} {
 			t.Run(fmt.Sprint(resource.Name(), " ", name), func(t *testing.T) {
 				s := New()
-				s.Apply(1, 1, &Entry{Term: 1, Commands: []Command{{Op: OpOpen, Nonce: Nonce{Lo: 1}, TTL: Hour}}})
-				write := func(all ...Write) Result {
-					seq := Seq(s.Applied())
-					command := Command{Op: OpWrite, Session: 1, Incarnation: 1, Seq: seq, Mark: seq, Writes: all}
-					return s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []Command{command}})[0].Result
+				s.Apply(1, 1, &Entry{Term: 1, Commands: []api.Command{{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, TTL: api.Hour}}})
+				write := func(all ...api.Write) api.Result {
+					seq := api.Seq(s.Applied())
+					command := api.Command{Op: api.OpWrite, Session: 1, Incarnation: 1, Seq: seq, Mark: seq, Writes: all}
+					return s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []api.Command{command}})[0].Result
 				}
 				a := write(set("a", "full", 0)).Token
 				limit := quota.GrantsMax
@@ -170,7 +175,7 @@ func TestChainedWritesAddNoKeys(t *testing.T) {
 				s.quotas.Add(s.quotas.Identify("full"), resource, 5)
 				most := sort.Search(limit, func(others int) bool { return quota.Share(others, limit) <= 2 })
 				s.quotas.Add(s.quotas.Identify("most"), resource, most-s.quotas.Total(resource))
-				if r := write(c.writes(a)...); (r.Status == StatusLimit) != c.refused {
+				if r := write(c.writes(a)...); (r.Status == api.StatusLimit) != c.refused {
 					t.Errorf("%v %s", r.Status, r.Body)
 				}
 			})

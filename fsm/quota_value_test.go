@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/fsm/quota"
 	"github.com/lockd-io/lockd/internal/testing/assert"
@@ -23,11 +24,16 @@ func (d *valueDriver) used(by string) int {
 	return d.s.quotas.Used(d.s.quotas.Identify(by), d.resource)
 }
 
-func (d *valueDriver) do(c Command) Result {
+func (d *valueDriver) do(c api.Command) api.Result {
 	d.Helper()
-	a, b, seq := d.used("a"), d.used("b"), Seq(d.s.Applied())
-	c.Session, c.Incarnation, c.Seq, c.Mark = 1, 1, seq, seq
-	r := d.s.Apply(d.s.Applied()+1, 1, &Entry{Term: 1, Commands: []Command{c}})[0].Result
+	a := d.used("a")
+	b := d.used("b")
+	seq := api.Seq(d.s.Applied())
+	c.Session = 1
+	c.Incarnation = 1
+	c.Seq = seq
+	c.Mark = seq
+	r := d.s.Apply(d.s.Applied()+1, 1, &Entry{Term: 1, Commands: []api.Command{c}})[0].Result
 	for by, before := range map[string]int{"a": a, "b": b} {
 		if used := d.used(by); used > before && used > quota.Share(d.s.quotas.Total(d.resource)-used, d.limit) {
 			d.Fatalf("%s %s: %s had %d, and has %d, which is more than its quota", d.resource.Name(), c.Op, by, before, used)
@@ -36,7 +42,7 @@ func (d *valueDriver) do(c Command) Result {
 	return r
 }
 
-func (d *valueDriver) keyToken(name string) Token {
+func (d *valueDriver) keyToken(name string) api.Token {
 	if g := d.s.keyHold(name); g != nil {
 		return g.token
 	}
@@ -48,11 +54,11 @@ func (d *valueDriver) keyToken(name string) Token {
 type valueWriter func(d *valueDriver, by, name, value string) bool
 
 func writeRedisKey(d *valueDriver, by, name, value string) bool {
-	w := Write{Name: name, Kind: WritePut, Value: value, Token: d.keyToken(name)}
+	w := api.Write{Name: name, Kind: api.WritePut, Value: value, Token: d.keyToken(name)}
 	if value == "" {
-		w.Kind = WriteDelete
+		w.Kind = api.WriteDelete
 	}
-	return d.do(Command{Op: OpWrite, Identity: by, Writes: []Write{w}}).Status == StatusOK
+	return d.do(api.Command{Op: api.OpWrite, Identity: by, Writes: []api.Write{w}}).Status == api.StatusOK
 }
 
 // rewriteRedisKey writes a key twice in one command, as a node does that commits the scripts of
@@ -62,12 +68,12 @@ func rewriteRedisKey(d *valueDriver, by, name, value string) bool {
 	if value == "" || token == 0 {
 		return writeRedisKey(d, by, name, value)
 	}
-	return d.do(Command{Op: OpWrite, Identity: "another", Writes: []Write{
-		{Name: name, Kind: WritePut, Value: "x" + value[1:], Token: token, Identity: by},
-		{Name: name, Kind: WriteEnd, TTL: Hour, Chained: true},
-		{Name: name, Kind: WritePut, Value: value, Identity: by, Chained: true},
-		{Name: "other/" + name, Kind: WriteMessage, Value: "changed"},
-	}}).Status == StatusOK
+	return d.do(api.Command{Op: api.OpWrite, Identity: "another", Writes: []api.Write{
+		{Name: name, Kind: api.WritePut, Value: "x" + value[1:], Token: token, Identity: by},
+		{Name: name, Kind: api.WriteEnd, TTL: api.Hour, Chained: true},
+		{Name: name, Kind: api.WritePut, Value: value, Identity: by, Chained: true},
+		{Name: "other/" + name, Kind: api.WriteMessage, Value: "changed"},
+	}}).Status == api.StatusOK
 }
 
 func writeEtcdKey(d *valueDriver, by, name, value string) bool {
@@ -75,28 +81,29 @@ func writeEtcdKey(d *valueDriver, by, name, value string) bool {
 	if value == "" {
 		o = keyspace.Op{Kind: keyspace.Delete, Interval: keyspace.Interval{Key: name}}
 	}
-	r := d.do(Command{Op: OpKeyspace, Identity: by, Body: string(AppendKeyspaceRequest(nil, thenRequest(o)))})
+	r := d.do(api.Command{Op: api.OpKeyspace, Identity: by, Body: string(AppendKeyspaceRequest(nil, thenRequest(o)))})
 	a, err := DecodeKeyspaceResponse(r.Body)
 	return err == nil && a.Code == keyspace.OK
 }
 
 func writeLockValue(d *valueDriver, by, name, value string) bool {
-	c := Command{
-		Op: OpAcquire, Identity: by, Behalf: BehalfNobody, Proof: 7, MaxHold: Hour,
-		Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}},
+	c := api.Command{
+		Op: api.OpAcquire, Identity: by, Behalf: api.BehalfNobody, Proof: 7, MaxHold: api.Hour,
+		Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}},
 	}
 	held := d.do(c)
-	stored := d.do(Command{
-		Op: OpStore, Identity: by, Specs: []LockSpec{{Name: name}}, Body: value,
-		Within: []GrantRef{{Session: ReservedSession, Grant: held.Grant, Proof: 7}},
+	stored := d.do(api.Command{
+		Op: api.OpStore, Identity: by, Specs: []api.LockSpec{{Name: name}}, Body: value,
+		Within: []api.GrantRef{{Session: api.ReservedSession, Grant: held.Grant, Proof: 7}},
 	})
-	c = Command{
-		Op: OpRelease, Identity: by, Behalf: BehalfNobody, Proof: 7, Grant: held.Grant, Specs: []LockSpec{{Name: name}},
+	c = api.Command{
+		Op: api.OpRelease, Identity: by, Behalf: api.BehalfNobody, Proof: 7, Grant: held.Grant,
+		Specs: []api.LockSpec{{Name: name}},
 	}
-	if r := d.do(c); r.Status != StatusOK {
+	if r := d.do(c); r.Status != api.StatusOK {
 		d.Fatalf("release: %v", r.Status)
 	}
-	return stored.Status == StatusOK
+	return stored.Status == api.StatusOK
 }
 
 // TestReplacedValuesNeedRoom: identities a and b replace each other's values. The one that gets a
@@ -111,16 +118,16 @@ func TestReplacedValuesNeedRoom(t *testing.T) {
 		size     int
 		write    valueWriter
 	}{
-		"Redis keys":           {quota.KeyBytes, quota.KeyBytesMax, 8, ValueSizeMax, writeRedisKey},
-		"rewritten Redis keys": {quota.KeyBytes, quota.KeyBytesMax, 8, ValueSizeMax, rewriteRedisKey},
+		"Redis keys":           {quota.KeyBytes, quota.KeyBytesMax, 8, api.ValueSizeMax, writeRedisKey},
+		"rewritten Redis keys": {quota.KeyBytes, quota.KeyBytesMax, 8, api.ValueSizeMax, rewriteRedisKey},
 		"number of Redis keys": {quota.Grants, quota.GrantsMax, 20, 10, writeRedisKey},
 		"etcd keys":            {quota.PairBytes, quota.PairBytesMax, 8, keyspace.ValueSizeMax, writeEtcdKey},
 		"number of etcd keys":  {quota.Pairs, quota.PairsMax, 20, 10, writeEtcdKey},
-		"values of locks":      {quota.StoredBytes, quota.StoredBytesMax, 8, StoredSizeMax, writeLockValue},
+		"values of locks":      {quota.StoredBytes, quota.StoredBytesMax, 8, api.StoredSizeMax, writeLockValue},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := &valueDriver{t, New(), c.resource, c.limit}
-			d.s.Apply(1, 1, &Entry{Term: 1, Commands: []Command{{Op: OpOpen, Nonce: Nonce{Lo: 1}, TTL: Hour}}})
+			d.s.Apply(1, 1, &Entry{Term: 1, Commands: []api.Command{{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, TTL: api.Hour}}})
 			others := c.limit - c.limit/c.free
 			d.s.quotas.Add(nil, c.resource, others)
 			value := func(less int, sign string) string { return strings.Repeat(sign, c.size-less) }

@@ -1,6 +1,10 @@
 package fsm
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/lockd-io/lockd/fsm/api"
+)
 
 // A session's grant can accept recalls: it is then a listener. As soon as a request waits for one
 // of its names, the session gets one event (OutcomeRecall). An ordinary holder may ignore that. The
@@ -11,7 +15,7 @@ import "strings"
 // must be recalled all the same. A recall is never withdrawn, even if the waiter gives up.
 
 // listen makes a grant accept recalls. tokens is the size of its block if it is cached, or 0.
-func (s *State) listen(ref GrantRef, tokens uint32) {
+func (s *State) listen(ref api.GrantRef, tokens uint32) {
 	rows := s.namesOf(ref.Session, ref.Grant)
 	s.addListener(&listener{GrantRef: ref, tokens: tokens}, rows)
 	for _, g := range rows {
@@ -20,8 +24,8 @@ func (s *State) listen(ref GrantRef, tokens uint32) {
 }
 
 // acceptRecalls applies an acquire's Notify and Cache to its new grant.
-func (s *State) acceptRecalls(r *request, given *Result) {
-	ref := GrantRef{Session: r.session, Grant: given.Grant}
+func (s *State) acceptRecalls(r *request, given *api.Result) {
+	ref := api.GrantRef{Session: r.session, Grant: given.Grant}
 	tokens := s.reserveTokens(ref, r.cache)
 	if tokens > 0 || r.notify {
 		s.listen(ref, tokens)
@@ -30,19 +34,19 @@ func (s *State) acceptRecalls(r *request, given *Result) {
 }
 
 // keepGrant executes OpKeep.
-func (s *State) keepGrant(ss *session, c *Command) Result {
+func (s *State) keepGrant(ss *session, c *api.Command) api.Result {
 	g := s.grant(ss.id, c.Grant)
 	if g == nil {
-		return Result{Status: StatusNotHeld}
+		return api.Result{Status: api.StatusNotHeld}
 	}
-	result := Result{Status: StatusOK, Grant: g.id, Token: g.token}
+	result := api.Result{Status: api.StatusOK, Grant: g.id, Token: g.token}
 	switch old := s.listenerOf(g); {
 	case old == nil:
 		s.listen(g.ref(), 0)
 	case old.tokens > 0:
 		result.Token = s.uncache(g, old, c.Token)
 		if result.Token == 0 {
-			return Result{Status: StatusInvalid}
+			return api.Result{Status: api.StatusInvalid}
 		}
 		fallthrough
 	default:
@@ -54,12 +58,12 @@ func (s *State) keepGrant(ss *session, c *Command) Result {
 }
 
 // ask executes OpRecall.
-func (s *State) ask(c *Command) Result {
+func (s *State) ask(c *api.Command) api.Result {
 	name := c.Specs[0].Name
 	if l := s.lock(name); l == nil || l.holds == 0 {
-		return Result{Status: StatusNotHeld}
+		return api.Result{Status: api.StatusNotHeld}
 	}
-	result := Result{Status: StatusOK}
+	result := api.Result{Status: api.StatusOK}
 	asked := func(h heldName) bool { return h.name == name && (h.cached || c.Notify) }
 	if !s.recallWhile(name, asked, 0, true) {
 		result.Position = 1
@@ -81,7 +85,7 @@ func (s *State) reviewRecalls(name string) {
 			return h.name == name && (wanted || h.cached && s.isWatched(l))
 		}, converts, urgent)
 	}
-	if done && l.kind == KindPrefix && l.waiting > 0 {
+	if done && l.kind == api.KindPrefix && l.waiting > 0 {
 		below := func(h heldName) bool { return strings.HasPrefix(h.name, name) }
 		done = s.recallWhile(name+"\x00", below, 0, urgent)
 	}
@@ -95,12 +99,12 @@ func (s *State) reviewRecalls(name string) {
 // isWanted reports whether a request waits for a lock, for a prefix above it or, if it is a prefix
 // lock, for a name below it. If the only one is a conversion, converts is its grant, which it does
 // not wait for.
-func (s *State) isWanted(l *lock) (wanted bool, converts GrantID) {
+func (s *State) isWanted(l *lock) (wanted bool, converts api.GrantID) {
 	if s.prefixes > 0 {
-		if _, stopped := s.firstStop(l.name); stopped && l.kind == KindPrefix {
+		if _, stopped := s.firstStop(l.name); stopped && l.kind == api.KindPrefix {
 			return true, 0
 		}
-		for prefix := range prefixesOf(l.name) {
+		for prefix := range api.Prefixes(l.name) {
 			if above := s.prefixLock(prefix); above != nil && above.waiting > 0 {
 				return true, 0
 			}
@@ -117,18 +121,20 @@ func (s *State) isWanted(l *lock) (wanted bool, converts GrantID) {
 
 // recallWhile recalls consecutive wanted listeners, starting at the name first, except for the
 // grant spared. It recalls at least one, and reports false if the budget was spent before the last.
-func (s *State) recallWhile(first string, wanted func(heldName) bool, spared GrantID, urgent bool) (done bool) {
-	for at, any := (heldName{name: first, cached: true}), false; ; at.Grant++ {
+func (s *State) recallWhile(first string, wanted func(heldName) bool, spared api.GrantID, urgent bool) (done bool) {
+	recalled := false
+	for at := (heldName{name: first, cached: true}); ; at.Grant++ {
 		var found bool
-		switch at, found = firstFrom(s.unrecalled, at); {
+		at, found = firstFrom(s.unrecalled, at)
+		switch {
 		case !found || !wanted(at):
 			return true
 		case at.Grant == spared:
-		case any && s.isSpent():
+		case recalled && s.isSpent():
 			return false
 		default:
 			s.recall(at.GrantRef, urgent)
-			any = true
+			recalled = true
 		}
 	}
 }
@@ -136,13 +142,13 @@ func (s *State) recallWhile(first string, wanted func(heldName) bool, spared Gra
 // recall notifies a listener's session, and starts the deadline of a cached grant. urgent
 // means that a request needs to know whether that grant is in use. Otherwise its client can put off
 // an OpKeep, which a thousand readers with short holds then need not send.
-func (s *State) recall(ref GrantRef, urgent bool) {
+func (s *State) recall(ref api.GrantRef, urgent bool) {
 	rows := s.namesOf(ref.Session, ref.Grant)
 	g, next := rows[0], *s.removeListener(rows)
-	event := Result{Status: StatusOK, Grant: g.id, Token: g.token}
+	event := api.Result{Status: api.StatusOK, Grant: g.id, Token: g.token}
 	next.recalled = true
 	if next.tokens > 0 {
-		next.deadline = s.now.Add(RecallTimeout)
+		next.deadline = s.now.Add(api.RecallTimeout)
 		event.Until = next.deadline
 		if urgent {
 			event.Value = 1
@@ -151,7 +157,7 @@ func (s *State) recall(ref GrantRef, urgent bool) {
 	s.addListener(&next, rows)
 	if ss := s.session(g.session); ss != nil {
 		//fault:recall-not-sent skip
-		s.addEvent(ss, OutcomeRecall, g.seq, event)
+		s.addEvent(ss, api.OutcomeRecall, g.seq, event)
 	}
 }
 
@@ -160,16 +166,4 @@ func (s *State) wakeListeners(name string) {
 	if s.unrecalled.Len() > 0 {
 		s.wakeQueue(name)
 	}
-}
-
-// validateRecalls checks the fields that concern recalls.
-func (c *Command) validateRecalls() Result {
-	switch {
-	case c.Op == OpRecall && (len(c.Specs) != 1 || !ValidName(c.Specs[0].Name)):
-		return invalid(LimitName)
-	case c.Op == OpRecall && c.Cache == 0:
-	case c.Op != OpAcquire, c.Behalf == BehalfNobody, c.Converts != 0, c.Cache > 0 && !c.mayCache():
-		return Result{Status: StatusInvalid}
-	}
-	return Result{}
 }

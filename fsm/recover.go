@@ -1,6 +1,11 @@
 package fsm
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
+)
 
 // A new cluster can replace a lost one, from a backup of its state. No hold survives, and what
 // happened after the backup is unknown. The new cluster inherits only the ID counters, so that no
@@ -17,63 +22,21 @@ import "strings"
 // A cluster can be bootstrapped for a recovery. An OpRecover without a floor then comes first, and
 // nothing is granted until a recovery completes.
 
-// A Past describes the clusters that were lost.
-type Past struct {
-	// These fields are in logs of LevelFirst, which has no Command.Floor.
-	Epoch   Epoch
-	Session SessionID
-	Grant   GrantID
-	Waiter  WaiterID
-	// Clusters lists the lost clusters' IDs, most recent first. Their clients may use this cluster
-	// instead.
-	Clusters []string
-}
-
-const (
-	// clustersMax is how many lost clusters are remembered. A client that knows none of them must
-	// restart.
-	clustersMax = 16
-	// clusterSizeMax exceeds the length of a cluster ID.
-	clusterSizeMax = 64
-)
-
-func (c *Command) past() (p Past) {
-	if c.Past != nil {
-		p = *c.Past
-	}
-	return p
-}
-
-// awaitsBackup reports whether an OpRecover only stops the cluster until a recovery.
-func (c *Command) awaitsBackup() bool { return c.Floor == 0 && c.past().Epoch == 0 }
-
-func (c *Command) codePast(x *coder[string]) {
-	p := c.past()
-	number(x, &p.Epoch)
-	number(x, &p.Session)
-	number(x, &p.Grant)
-	number(x, &p.Waiter)
-	texts(x, &p.Clusters, clustersMax, clusterSizeMax)
-	if x.reads {
-		c.Past = &p
-	}
-}
-
 // A recovery tracks the progress of a restore, so that each of its commands takes effect once.
 type recovery struct {
 	id       uint64 // Nonce.Hi of its commands; 0 if there was none
 	next     uint64 // Nonce.Lo of the next one
-	graceEnd Instant
+	graceEnd api.Instant
 	clusters []string // Past.Clusters; never modified in place
 }
 
 // GracePeriodEnd returns the time before which nothing is granted, because a lost cluster's clients
 // might still hold their locks. It is 0 if there is no grace period, and the maximum Instant while
 // a recovery is incomplete.
-func (s *State) GracePeriodEnd() Instant { return s.recovery.graceEnd }
+func (s *State) GracePeriodEnd() api.Instant { return s.recovery.graceEnd }
 
 // Unrestored reports whether the cluster awaits a backup or has only part of one.
-func (v *View) Unrestored() bool { return v.recovery.graceEnd == instantMax }
+func (v *View) Unrestored() bool { return v.recovery.graceEnd == api.InstantMax }
 
 // AwaitsBackup reports whether the cluster is to replace a lost one and no recovery has begun.
 func (s *State) AwaitsBackup() bool { return s.recovery.id == 0 && s.recovery.graceEnd > 0 }
@@ -90,45 +53,45 @@ func (s *State) isUnused() bool {
 
 // recover runs one step of a recovery. It changes nothing and returns StatusBusy if the state is in
 // use or another recovery has begun, or StatusInvalid if an epoch does not increase.
-func (s *State) recover(c *Command) Result {
+func (s *State) recover(c *api.Command) api.Result {
 	r := &s.recovery
-	begins, past := c.Nonce.Lo == 0, c.past()
+	begins, past := c.Nonce.Lo == 0, c.PastOrZero()
 	switch {
 	case r.id == c.Nonce.Hi && c.Nonce.Lo < r.next:
-		return Result{Status: StatusOK} // a duplicate
+		return api.Result{Status: api.StatusOK} // a duplicate
 	case begins && (r.id != 0 || !s.isUnused()), !begins &&
-		(r.id != c.Nonce.Hi || c.Nonce.Lo != r.next || r.graceEnd != instantMax):
-		return Result{Status: StatusBusy}
-	case c.awaitsBackup():
-		r.graceEnd = instantMax
-		return Result{Status: StatusOK}
+		(r.id != c.Nonce.Hi || c.Nonce.Lo != r.next || r.graceEnd != api.InstantMax):
+		return api.Result{Status: api.StatusBusy}
+	case c.AwaitsBackup():
+		r.graceEnd = api.InstantMax
+		return api.Result{Status: api.StatusOK}
 	case begins && past.Epoch > 0 && past.Epoch.Token(0) <= s.lastToken:
-		return Result{Status: StatusInvalid}
+		return api.Result{Status: api.StatusInvalid}
 	}
 	if begins {
 		s.beginRecovery(c)
 	}
-	r.next, r.graceEnd = c.Nonce.Lo+1, instantMax
-	if c.MaxHold != Forever {
+	r.next, r.graceEnd = c.Nonce.Lo+1, api.InstantMax
+	if c.MaxHold != api.Forever {
 		r.graceEnd = s.now.Add(c.MaxHold)
 	}
-	if values, ok := decodeInherited(c.Body, storedMark, codeStored); ok {
+	if values, ok := decodeInherited(c.Body, codec.StoredMark, codeStored); ok {
 		s.inheritValues(values)
-	} else if jobs, ok := decodeInherited(c.Body, jobsMark, codeJob); ok {
+	} else if jobs, ok := decodeInherited(c.Body, codec.JobsMark, codeJob); ok {
 		s.inheritJobs(jobs)
 	} else if c.Body != "" {
 		s.runKeyspace(c)
 	}
-	return Result{Status: StatusOK}
+	return api.Result{Status: api.StatusOK}
 }
 
 // beginRecovery moves all counters past the lost cluster's (I3).
-func (s *State) beginRecovery(c *Command) {
-	past := c.past()
+func (s *State) beginRecovery(c *api.Command) {
+	past := c.PastOrZero()
 	s.raiseCounters(c.Floor)
 	lostUntil := s.lastToken
 	if past.Epoch > 0 {
-		_, counter := s.lastToken.split()
+		_, counter := s.lastToken.Split()
 		lostUntil = past.Epoch.Token(0)
 		s.lastToken = max(s.lastToken, past.Epoch.Token(counter))
 	}
@@ -150,9 +113,9 @@ func (s *State) endGracePeriod() {
 	}
 }
 
-func (r *recovery) code(x *coder[[]byte]) {
-	number(x, &r.id)
-	number(x, &r.next)
-	number(x, &r.graceEnd)
-	texts(x, &r.clusters, clustersMax, clusterSizeMax)
+func (r *recovery) code(x *codec.Coder[[]byte]) {
+	codec.Number(x, &r.id)
+	codec.Number(x, &r.next)
+	codec.Number(x, &r.graceEnd)
+	codec.Texts(x, &r.clusters, codec.ClustersMax, codec.ClusterSizeMax)
 }

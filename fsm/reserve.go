@@ -3,6 +3,9 @@ package fsm
 import (
 	"slices"
 	"strings"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
 // Several nodes can keep writing the same key, each for its own clients. A write takes effect only
@@ -13,26 +16,26 @@ import (
 
 // ReservationTime is how long an unused reservation lasts. A node needs a few milliseconds to
 // reread the key and write it.
-const ReservationTime = 250 * Millisecond
+const ReservationTime = 250 * api.Millisecond
 
 // A reservation is a session's right to the next write of a key.
 type reservation struct {
-	session SessionID
+	session api.SessionID
 	name    string
-	until   Instant
+	until   api.Instant
 }
 
 // writesName reports whether a command writes a key or has a condition on it.
-func (c *Command) writesName(name string) bool {
-	return slices.ContainsFunc(c.Writes, func(w Write) bool { return w.Kind != WriteMessage && w.Name == name })
+func writesName(c *api.Command, name string) bool {
+	return slices.ContainsFunc(c.Writes, func(w api.Write) bool { return w.Kind != api.WriteMessage && w.Name == name })
 }
 
 // reservedForOther returns one of the command's keys that another session may write first, or "".
 // Only the earliest matching reservation counts, so two sessions that want the same two keys cannot
 // block each other.
-func (s *State) reservedForOther(c *Command) string {
+func (s *State) reservedForOther(c *api.Command) string {
 	for i := range s.reservations {
-		if r := &s.reservations[i]; r.until > s.now && c.writesName(r.name) {
+		if r := &s.reservations[i]; r.until > s.now && writesName(c, r.name) {
 			if r.session == c.Session {
 				break
 			}
@@ -43,7 +46,7 @@ func (s *State) reservedForOther(c *Command) string {
 }
 
 // reserve adds a reservation for a key, or renews it without changing its position.
-func (s *State) reserve(session SessionID, name string) {
+func (s *State) reserve(session api.SessionID, name string) {
 	all, found := make([]reservation, 0, len(s.reservations)+1), false
 	for _, r := range s.reservations {
 		if r.session == session && r.name == name {
@@ -60,19 +63,19 @@ func (s *State) reserve(session SessionID, name string) {
 }
 
 // endReservations removes the reservations that a command has used.
-func (s *State) endReservations(c *Command) {
+func (s *State) endReservations(c *api.Command) {
 	if len(s.reservations) > 0 { //mutant:equivalent >= only a shortcut
 		s.reservations = slices.DeleteFunc(slices.Clone(s.reservations), func(r reservation) bool {
-			return r.until <= s.now || r.session == c.Session && c.writesName(r.name)
+			return r.until <= s.now || r.session == c.Session && writesName(c, r.name)
 		})
 	}
 }
 
-func codeReservations(x *coder[[]byte], all *[]reservation) {
-	for i := range length(x, all, ReservationsMax) {
+func codeReservations(x *codec.Coder[[]byte], all *[]reservation) {
+	for i := range codec.Length(x, all, ReservationsMax) {
 		r := &(*all)[i]
-		number(x, &r.session)
-		x.text(&r.name, NameSizeMax)
-		number(x, &r.until)
+		codec.Number(x, &r.session)
+		x.Text(&r.name, api.NameSizeMax)
+		codec.Number(x, &r.until)
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"io"
 	"slices"
 
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
@@ -22,9 +24,9 @@ type snapshotReader struct {
 
 func (sr *snapshotReader) read(b []byte) error {
 	if _, err := io.ReadFull(sr.r, b); err != nil {
-		return fmt.Errorf("%w: truncated snapshot: %w", ErrCorrupt, err)
+		return fmt.Errorf("%w: truncated snapshot: %w", api.ErrCorrupt, err)
 	}
-	sr.sum = crc32.Update(sr.sum, castagnoli, b)
+	sr.sum = crc32.Update(sr.sum, codec.Castagnoli, b)
 	return nil
 }
 
@@ -36,7 +38,7 @@ func (sr *snapshotReader) record() (kind byte, body []byte, err error) {
 	}
 	n := binary.LittleEndian.Uint32(size[:])
 	if n < 1 || n > recordSizeMax {
-		return 0, nil, fmt.Errorf("%w: snapshot record of %d bytes", ErrCorrupt, n)
+		return 0, nil, fmt.Errorf("%w: snapshot record of %d bytes", api.ErrCorrupt, n)
 	}
 	sr.buf = sr.buf[:0]
 	for left := int(n); left > 0; {
@@ -60,42 +62,41 @@ func Restore(from io.Reader) (*State, error) {
 		return nil, err
 	}
 	if string(magic[:len(snapshotMagic)]) != snapshotMagic {
-		return nil, fmt.Errorf("%w: not a snapshot", ErrCorrupt)
+		return nil, fmt.Errorf("%w: not a snapshot", api.ErrCorrupt)
 	}
 	if err := CheckFormat(uint64(magic[len(snapshotMagic)])); err != nil {
 		return nil, err
 	}
-	s, known := New(), []*identity(nil)
+	s, known := New(), new(identityTable)
 	for {
 		kind, body, err := sr.record()
 		if err != nil {
 			return nil, err
 		}
-		x := &coder[[]byte]{in: body, reads: true, identities: known}
+		x := &codec.Coder[[]byte]{In: body, Reads: true, Table: known}
 		if kind == recordEnd {
 			if err := sr.finish(x); err != nil {
 				return nil, err
 			}
 			break
 		}
-		if level := Level((&coder[[]byte]{in: body}).uvarint()); sr.count == 1 && kind == recordHeader &&
-			level > LevelLatest {
+		if level := api.Level((&codec.Coder[[]byte]{In: body}).Uvarint()); sr.count == 1 && kind == recordHeader &&
+			level > api.LevelLatest {
 			return nil, errLevel(level)
 		}
-		if (kind == recordHeader) != (sr.count == 1) || !s.load(kind, x) || x.bad || len(x.in) > 0 {
-			return nil, fmt.Errorf("%w: snapshot record %d of kind %d", ErrCorrupt, sr.count, kind)
+		if (kind == recordHeader) != (sr.count == 1) || !s.load(kind, x) || x.Bad || len(x.In) > 0 {
+			return nil, fmt.Errorf("%w: snapshot record %d of kind %d", api.ErrCorrupt, sr.count, kind)
 		}
-		known = x.identities
 	}
 	if err := s.Check(); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
+		return nil, fmt.Errorf("%w: %w", api.ErrCorrupt, err)
 	}
 	return s, nil
 }
 
-func (sr *snapshotReader) finish(x *coder[[]byte]) error {
-	if x.uvarint() != sr.count-1 || x.bad || len(x.in) > 0 {
-		return fmt.Errorf("%w: snapshot is missing records", ErrCorrupt)
+func (sr *snapshotReader) finish(x *codec.Coder[[]byte]) error {
+	if x.Uvarint() != sr.count-1 || x.Bad || len(x.In) > 0 {
+		return fmt.Errorf("%w: snapshot is missing records", api.ErrCorrupt)
 	}
 	spec := sr.sum
 	var tail [4]byte
@@ -103,33 +104,34 @@ func (sr *snapshotReader) finish(x *coder[[]byte]) error {
 		return err
 	}
 	if binary.LittleEndian.Uint32(tail[:]) != spec {
-		return fmt.Errorf("%w: snapshot checksum mismatch", ErrCorrupt)
+		return fmt.Errorf("%w: snapshot checksum mismatch", api.ErrCorrupt)
 	}
 	if _, err := sr.r.ReadByte(); !errors.Is(err, io.EOF) {
-		return errors.Join(fmt.Errorf("%w: trailing data after the snapshot", ErrCorrupt), err)
+		return errors.Join(fmt.Errorf("%w: trailing data after the snapshot", api.ErrCorrupt), err)
 	}
 	return nil
 }
 
 // load adds one record to the state. It returns false if the record contradicts earlier ones, and
-// sets x.bad if the record is malformed.
-func (s *State) load(kind byte, x *coder[[]byte]) bool {
+// sets x.Bad if the record is malformed.
+func (s *State) load(kind byte, x *codec.Coder[[]byte]) bool {
 	switch kind {
 	case recordHeader:
 		codeContent(x, &s.content)
 		s.configureKeyspace()
 		if s.recovery.id != 0 { // LevelFirst has no recordGaps
-			epoch, _ := s.lastToken.split()
+			epoch, _ := s.lastToken.Split()
 			s.gaps = []Gap{{To: epoch.Token(0)}}
 		}
 		return true
 	case recordGaps:
 		s.gaps = *read(x, codeGaps)
-		return s.level >= LevelSecond && len(s.gaps) > 0 && s.gaps[len(s.gaps)-1].To <= s.lastToken
+		return s.level >= api.LevelSecond && len(s.gaps) > 0 && s.gaps[len(s.gaps)-1].To <= s.lastToken
 	case recordSession:
 		return s.loadSession(read(x, codeSession))
 	case recordAccount:
-		x.identities = append(x.identities, s.quotas.Identify(read(x, codeAccount).Identity.Title()))
+		known := identitiesOf(x)
+		known.listed = append(known.listed, s.quotas.Identify(read(x, codeAccount).Identity.Title()))
 		return true
 	case recordLock, recordDormantLock:
 		return s.loadLock(read(x, codeLock), kind == recordDormantLock)
@@ -150,13 +152,13 @@ func (s *State) load(kind byte, x *coder[[]byte]) bool {
 	case recordListener:
 		return s.loadListener(read(x, codeListener))
 	case recordReserved:
-		number(x, &s.reservedUntil)
-		return s.level >= LevelSecond
+		codec.Number(x, &s.reservedUntil)
+		return s.level >= api.LevelSecond
 	case recordAuditedWaiter:
 		return s.loadAuditedWaiter(read(x, codeAuditedWaiter))
 	case recordAudit:
 		codeAudit(x, &s.audit)
-		return s.level >= LevelSecond
+		return s.level >= api.LevelSecond
 	case recordTombstone:
 		return s.loadTombstone(read(x, codeTombstone))
 	case recordEnded:
@@ -166,7 +168,7 @@ func (s *State) load(kind byte, x *coder[[]byte]) bool {
 	case recordAttachment:
 		return s.loadAttachment(read(x, codeAttachment))
 	case recordDisconnection:
-		return s.level >= LevelSecond && !s.addDisconnection(read(x, codeDisconnection))
+		return s.level >= api.LevelSecond && !s.addDisconnection(read(x, codeDisconnection))
 	case recordPostponed:
 		p := read(x, codePostponed)
 		return !s.addPostponed(p)
@@ -181,7 +183,7 @@ func (s *State) load(kind byte, x *coder[[]byte]) bool {
 }
 
 // loadKeyspace is load for the records of the keyspace.
-func (s *State) loadKeyspace(kind byte, x *coder[[]byte]) bool {
+func (s *State) loadKeyspace(kind byte, x *codec.Coder[[]byte]) bool {
 	switch kind {
 	case recordKeyspace:
 		return s.space.Load(*read(x, codeHeader))
@@ -204,7 +206,7 @@ func (s *State) loadKeyspace(kind byte, x *coder[[]byte]) bool {
 	return false
 }
 
-func read[E any](x *coder[[]byte], code func(*coder[[]byte], *E)) *E {
+func read[E any](x *codec.Coder[[]byte], code func(*codec.Coder[[]byte], *E)) *E {
 	e := new(E)
 	code(x, e)
 	return e
@@ -224,7 +226,7 @@ func (s *State) loadSession(ss *session) bool {
 }
 
 func (s *State) loadLock(l *lock, dormant bool) bool {
-	if s.lock(l.name) != nil || (l.kind == KindSemaphore) != (l.limit > 0) {
+	if s.lock(l.name) != nil || (l.kind == api.KindSemaphore) != (l.limit > 0) {
 		return false
 	}
 	l.dormant = dormant
@@ -243,7 +245,7 @@ func (s *State) loadGrant(g *grant) bool {
 	} else if g.until > 0 {
 		g.timer = s.timers.add(g.until, timerGrant, uint64(g.id), g.session)
 	}
-	if g.key != (Nonce{}) {
+	if g.key != (api.Nonce{}) {
 		s.keys[g.idempotencyKey()] = g.id
 	}
 	g.name = l.name // share the string
@@ -267,11 +269,11 @@ func (s *State) loadGrant(g *grant) bool {
 func (s *State) loadWaiter(w *waiter) bool {
 	for i := range w.specs {
 		spec := &w.specs[i]
-		if l := s.lock(spec.Name); l == nil || l.conflict(spec, s.level).Status != 0 || spec.validate(w.specs).Status != 0 {
+		if l := s.lock(spec.Name); l == nil || l.conflict(spec, s.level).Status != 0 || spec.Validate(w.specs).Status != 0 {
 			return false
 		}
 	}
-	if w.try && w.denied || (w.sender == ReservedSession) != (w.kind == holderKey) || !s.isKnown(w.sender) ||
+	if w.try && w.denied || (w.sender == api.ReservedSession) != (w.kind == holderKey) || !s.isKnown(w.sender) ||
 		!s.isKnown(w.session) ||
 		s.waiter(w.sender, w.seq) != nil || len(w.specs) == 0 {
 		return false
@@ -281,7 +283,7 @@ func (s *State) loadWaiter(w *waiter) bool {
 }
 
 func (s *State) loadTombstone(m *tombstone) bool {
-	if s.tombstones[m.idempotencyKey] != nil || !m.key.isRemembered() || s.tombstonesByEnd.Len() >= TombstonesMax {
+	if s.tombstones[m.idempotencyKey] != nil || !m.key.IsRemembered() || s.tombstonesByEnd.Len() >= TombstonesMax {
 		return false
 	}
 	s.tombstones[m.idempotencyKey] = m

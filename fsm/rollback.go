@@ -3,6 +3,8 @@ package fsm
 import (
 	"cmp"
 	"slices"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // If all nodes start from old copies of their disks, a session can be open in the state while its
@@ -17,11 +19,11 @@ import (
 // isBehind reports whether the session has no record of a result that its client has observed.
 // Every response renews the session, and so does the acknowledgment of an event. A later result
 // must therefore be an event that is still here.
-func (ss *session) isBehind(observed Instant) bool {
+func (ss *session) isBehind(observed api.Instant) bool {
 	if observed <= ss.deadline.Add(-ss.ttl) {
 		return false
 	}
-	_, found := slices.BinarySearchFunc(ss.events, observed, func(e *event, at Instant) int {
+	_, found := slices.BinarySearchFunc(ss.events, observed, func(e *event, at api.Instant) int {
 		return cmp.Compare(e.result.At, at)
 	})
 	return !found

@@ -1,5 +1,7 @@
 package fsm
 
+import "github.com/lockd-io/lockd/fsm/api"
+
 // A client can retry or abandon any of its earlier acquires. Finding that acquire's effect means
 // scanning the session's grants and events. There can be 65,536 of each, and thousands of such
 // commands in an entry, so the first one builds an index that lasts for the entry.
@@ -8,8 +10,8 @@ package fsm
 type seqIndex struct {
 	// grants is nil until it is needed. Every command that another has overtaken needs only events,
 	// and a session that returns a large cache sends thousands of those.
-	grants map[Seq]GrantID
-	events map[Seq]EventID
+	grants map[api.Seq]api.GrantID
+	events map[api.Seq]api.EventID
 }
 
 // seqIndexOf returns a session's index, or nil if a scan is faster.
@@ -24,9 +26,9 @@ func (s *State) seqIndexOf(ss *session) *seqIndex {
 	if size <= s.budget.scan { //mutant:equivalent < an index finds the same
 		return nil
 	}
-	n = &seqIndex{events: make(map[Seq]EventID)}
+	n = &seqIndex{events: make(map[api.Seq]api.EventID)}
 	for _, e := range ss.events {
-		if e.kind == OutcomeGranted {
+		if e.kind == api.OutcomeGranted {
 			n.events[e.seq] = e.id
 		}
 	}
@@ -42,7 +44,7 @@ func (s *State) indexGrant(g *grant) {
 }
 
 // endOfWait returns the unacknowledged event that ended a wait, or nil.
-func (s *State) endOfWait(ss *session, seq Seq) *event {
+func (s *State) endOfWait(ss *session, seq api.Seq) *event {
 	if n := s.seqIndexOf(ss); n != nil {
 		id, found := n.events[seq]
 		if !found || len(ss.events) == 0 || id < ss.events[0].id {
@@ -51,7 +53,7 @@ func (s *State) endOfWait(ss *session, seq Seq) *event {
 		return ss.events[id-ss.events[0].id] // events have no gaps (I9)
 	}
 	for _, e := range ss.events {
-		if e.kind == OutcomeGranted && e.seq == seq {
+		if e.kind == api.OutcomeGranted && e.seq == seq {
 			return e
 		}
 	}
@@ -59,10 +61,10 @@ func (s *State) endOfWait(ss *session, seq Seq) *event {
 }
 
 // grantOfSeq returns the grant of the session's acquire with this seq, or nil.
-func (s *State) grantOfSeq(ss *session, seq Seq) *grant {
+func (s *State) grantOfSeq(ss *session, seq api.Seq) *grant {
 	if n := s.seqIndexOf(ss); n != nil {
 		if n.grants == nil {
-			n.grants = make(map[Seq]GrantID, ss.grants)
+			n.grants = make(map[api.Seq]api.GrantID, ss.grants)
 			for _, g := range s.grantsOf(ss.id) {
 				n.grants[g.seq] = g.id
 			}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
@@ -11,30 +12,30 @@ import (
 // are in the state's trees, keyed by session ID.
 type session struct {
 	era         uint64
-	id          SessionID
-	incarnation Incarnation
-	secret      Secret  // hashed
-	nonce       Nonce   // of the OpOpen
-	resumes     []Nonce // of the last ResumesKept resumes; replaced, never modified
+	id          api.SessionID
+	incarnation api.Incarnation
+	secret      api.Secret  // hashed
+	nonce       api.Nonce   // of the OpOpen
+	resumes     []api.Nonce // of the last ResumesKept resumes; replaced, never modified
 	label       string
 	identity    *identity // that opened it
-	opened      Instant
-	ttl         Duration
-	deadline    Instant
-	timerAt     Instant // when its timer fires, which can be before the deadline
-	timer       *timer  // derived
+	opened      api.Instant
+	ttl         api.Duration
+	deadline    api.Instant
+	timerAt     api.Instant // when its timer fires, which can be before the deadline
+	timer       *timer      // derived
 
-	attachment      uint64   // Nonce.Lo of the last attach, until its connection ends; see absence.go
-	lastInterrupted WaiterID // its waits up to this turn were in progress when a connection ended
+	attachment      uint64       // Nonce.Lo of the last attach, until its connection ends; see absence.go
+	lastInterrupted api.WaiterID // its waits up to this turn were in progress when a connection ended
 
-	mark    Seq // every command below it has completed or is waiting
-	lastSeq Seq // the highest that was executed or abandoned
+	mark    api.Seq // every command below it has completed or is waiting
+	lastSeq api.Seq // the highest that was executed or abandoned
 	window  window
 
-	seen      EventID // acknowledged up to here
-	lastEvent EventID
-	events    []*event // unacknowledged, in order
-	resentIn  Index    // the entry that last resent them; used only within that entry
+	seen      api.EventID // acknowledged up to here
+	lastEvent api.EventID
+	events    []*event  // unacknowledged, in order
+	resentIn  api.Index // the entry that last resent them; used only within that entry
 
 	grants  uint32 // derived counts
 	waiting uint32 // queue entries
@@ -44,10 +45,10 @@ type session struct {
 // 100,000, and only their slice is copied after a View.
 type event struct {
 	era    uint64
-	id     EventID
-	kind   OutcomeKind
-	seq    Seq // of the acquire, for OutcomeGranted and OutcomeRecall
-	result Result
+	id     api.EventID
+	kind   api.OutcomeKind
+	seq    api.Seq // of the acquire, for OutcomeGranted and OutcomeRecall
+	result api.Result
 }
 
 func (ss *session) clone() *session {
@@ -59,14 +60,14 @@ func (ss *session) clone() *session {
 
 // acknowledge advances the mark and the acknowledged events. Commands can overtake each other, so
 // neither ever decreases.
-func (s *State) acknowledge(ss *session, c *Command) {
+func (s *State) acknowledge(ss *session, c *api.Command) {
 	if c.Mark <= c.Seq {
 		ss.mark = max(ss.mark, c.Mark)
 	}
 	s.acknowledgeEvents(ss, c.Seen)
 }
 
-func (s *State) acknowledgeEvents(ss *session, seen EventID) {
+func (s *State) acknowledgeEvents(ss *session, seen api.EventID) {
 	ss.seen = max(ss.seen, min(seen, ss.lastEvent))
 	n := 0
 	for n < len(ss.events) && ss.events[n].id <= ss.seen {
@@ -85,28 +86,28 @@ func (s *State) acknowledgeEvents(ss *session, seen EventID) {
 }
 
 // sender returns the session that sent c, or a rejection.
-func (s *State) sender(c *Command) (*session, Result) {
+func (s *State) sender(c *api.Command) (*session, api.Result) {
 	ss := s.session(c.Session)
 	switch {
-	case ss == nil || c.Session == ReservedSession:
-		return nil, Result{Status: StatusSessionGone}
+	case ss == nil || c.Session == api.ReservedSession:
+		return nil, api.Result{Status: api.StatusSessionGone}
 	//fault:old-incarnation-accepted false
-	case c.Op != OpResume && c.Incarnation != ss.incarnation:
-		return nil, Result{Status: ss.fenced()}
-	case (c.Op == OpAttach || c.Op == OpResume) && c.Secret != ss.secret:
-		return nil, Result{Status: StatusBadSecret}
+	case c.Op != api.OpResume && c.Incarnation != ss.incarnation:
+		return nil, api.Result{Status: ss.fenced()}
+	case (c.Op == api.OpAttach || c.Op == api.OpResume) && c.Secret != ss.secret:
+		return nil, api.Result{Status: api.StatusBadSecret}
 	//fault:rolled-back-session-renewed false
 	case c.Observed != 0 && ss.isBehind(c.Observed):
-		return nil, Result{Status: StatusSessionGone}
-	case c.Op == OpResume && ss.superseded(c.Nonce):
-		return nil, Result{Status: StatusFenced}
+		return nil, api.Result{Status: api.StatusSessionGone}
+	case c.Op == api.OpResume && ss.superseded(c.Nonce):
+		return nil, api.Result{Status: api.StatusFenced}
 	}
-	return ss, Result{}
+	return ss, api.Result{}
 }
 
 // renewSender renews a command's session, unless the sender is rejected.
-func (s *State) renewSender(c *Command) {
-	if !c.Op.is(bySession) && c.Op != OpResume {
+func (s *State) renewSender(c *api.Command) {
+	if !c.Op.BySession() && c.Op != api.OpResume {
 		return
 	}
 	if ss, refusal := s.sender(c); refusal.Status == 0 {
@@ -122,22 +123,22 @@ func (s *State) moveDeadline(ss *session) {
 	}
 }
 
-func (s *State) open(c *Command) Result {
+func (s *State) open(c *api.Command) api.Result {
 	if id, ok := s.opens[c.Nonce]; ok {
 		ss := s.session(id)
 		if ss.secret != c.Secret {
-			return Result{Status: StatusBadSecret}
+			return api.Result{Status: api.StatusBadSecret}
 		}
-		if s.level >= LevelSecond && ss.fenced() == StatusSessionGone {
-			return Result{Status: StatusSessionGone} // further copies must not keep it alive
+		if s.level >= api.LevelSecond && ss.fenced() == api.StatusSessionGone {
+			return api.Result{Status: api.StatusSessionGone} // further copies must not keep it alive
 		}
 		// The client counts a full TTL from the response, even for a retry.
 		s.moveDeadline(ss)
-		return Result{Status: StatusOK, Session: id}
+		return api.Result{Status: api.StatusOK, Session: id}
 	}
 	//fault:ended-session-opens-again false
 	if s.remembered(openKey(c.Nonce, &c.Secret)) != nil {
-		return Result{Status: StatusSessionGone}
+		return api.Result{Status: api.StatusSessionGone}
 	}
 	by := s.quotas.Identify(c.Identity)
 	if refusal := s.checkQuota(by, quota.Sessions, 1); refusal.Status != 0 {
@@ -154,26 +155,26 @@ func (s *State) open(c *Command) Result {
 	s.putSession(ss)
 	s.opens[c.Nonce] = ss.id
 	ss.timer = s.timers.add(ss.deadline, timerSession, uint64(ss.id), ss.id)
-	return Result{Status: StatusOK, Session: ss.id}
+	return api.Result{Status: api.StatusOK, Session: ss.id}
 }
 
 // renew responds to an attach or a renewal; renewSender has already renewed the session. It resends
 // the unacknowledged events, once per entry, in case they were lost. The response names the last
 // event, so that the client can notice a gap.
-func (s *State) renew(c *Command) Result {
+func (s *State) renew(c *api.Command) api.Result {
 	ss, refusal := s.sender(c)
 	if refusal.Status != 0 {
 		return refusal
 	}
 	s.reconnect(ss.id)
 	ss = s.own(ss)
-	if c.Op == OpAttach && s.level >= LevelSecond {
+	if c.Op == api.OpAttach && s.level >= api.LevelSecond {
 		ss.attachment = c.Nonce.Lo
 	}
 	ss.mark = max(ss.mark, min(c.Mark, ss.lastSeq+1))
 	s.acknowledgeEvents(ss, c.Seen)
-	if c.Op == OpRenew && ss.resentIn == s.applied { // an attach always resends: its listener missed earlier outcomes
-		return Result{Status: StatusOK, Session: ss.id, Value: uint64(ss.lastEvent)}
+	if c.Op == api.OpRenew && ss.resentIn == s.applied { // an attach always resends: its listener missed earlier outcomes
+		return api.Result{Status: api.StatusOK, Session: ss.id, Value: uint64(ss.lastEvent)}
 	}
 	ss.resentIn = s.applied
 	if ss.window.charged() > 0 && ss.lastSeq+1-ss.mark <= freeSlots { // shrink the window after a burst
@@ -182,7 +183,7 @@ func (s *State) renew(c *Command) Result {
 	for _, e := range ss.events[:min(len(ss.events), EventsResentMax)] {
 		s.out = append(s.out, ss.outcome(e))
 	}
-	return Result{Status: StatusOK, Session: ss.id, Value: uint64(ss.lastEvent)}
+	return api.Result{Status: api.StatusOK, Session: ss.id, Value: uint64(ss.lastEvent)}
 }
 
 // fence starts the session's next incarnation. The previous one's commands no longer take effect,
@@ -196,45 +197,45 @@ func (s *State) fence(ss *session) {
 // fenced returns the status for a command from another incarnation. If no process has resumed the
 // session, it was fenced for exceeding its response quota or for having a copy, and its client
 // needs a new one.
-func (ss *session) fenced() Status {
+func (ss *session) fenced() api.Status {
 	if ss.incarnation > 1 && len(ss.resumes) == 0 {
-		return StatusSessionGone
+		return api.StatusSessionGone
 	}
-	return StatusFenced
+	return api.StatusFenced
 }
 
 // superseded reports whether n is the nonce of a resume that a later one followed. If its duplicate
 // started a new incarnation, it would fence the current process and leave the session unusable.
-func (ss *session) superseded(n Nonce) bool {
+func (ss *session) superseded(n api.Nonce) bool {
 	i := slices.Index(ss.resumes, n)
 	return i >= 0 && i < len(ss.resumes)-1
 }
 
 // resume starts the session's next incarnation. The previous one's in-flight commands are fenced,
 // so the mark moves past them. Grants and waits are kept.
-func (s *State) resume(c *Command) Result {
+func (s *State) resume(c *api.Command) api.Result {
 	ss, refusal := s.sender(c)
 	if refusal.Status != 0 {
 		return refusal
 	}
 	ss = s.own(ss)
 	if !slices.Contains(ss.resumes, c.Nonce) {
-		if ss.incarnation == IncarnationMax {
-			return Result{Status: StatusFenced}
+		if ss.incarnation == api.IncarnationMax {
+			return api.Result{Status: api.StatusFenced}
 		}
 		kept := ss.resumes[max(0, len(ss.resumes)-ResumesKept+1):]
 		ss.resumes = append(slices.Clone(kept), c.Nonce)
 		s.fence(ss)
 	}
-	return Result{
-		Status: StatusOK, Session: ss.id, Incarnation: ss.incarnation, Value: uint64(ss.lastSeq + 1),
+	return api.Result{
+		Status: api.StatusOK, Session: ss.id, Incarnation: ss.incarnation, Value: uint64(ss.lastSeq + 1),
 	}
 }
 
 // addEvent adds an event to the session and to this entry's outcomes, and returns its result.
 // ReservedSession gets no events.
-func (s *State) addEvent(ss *session, kind OutcomeKind, seq Seq, r Result) Result {
-	if ss.id == ReservedSession {
+func (s *State) addEvent(ss *session, kind api.OutcomeKind, seq api.Seq, r api.Result) api.Result {
+	if ss.id == api.ReservedSession {
 		return r
 	}
 	ss = s.own(ss)
@@ -245,15 +246,15 @@ func (s *State) addEvent(ss *session, kind OutcomeKind, seq Seq, r Result) Resul
 	e.result = s.fill(len(s.out)-1, r)
 	ss.events = append(ss.events, e)
 	s.quotas.Add(ss.identity, quota.Grants, 1)
-	if n := s.seqIndexes[ss.id]; n != nil && kind == OutcomeGranted {
+	if n := s.seqIndexes[ss.id]; n != nil && kind == api.OutcomeGranted {
 		n.events[seq] = e.id
 	}
 	return e.result
 }
 
-func (ss *session) outcome(e *event) Outcome {
-	return Outcome{
+func (ss *session) outcome(e *event) api.Outcome {
+	return api.Outcome{
 		Kind: e.kind, Pos: -1, Event: e.id, Result: e.result,
-		Key: Key{Class: ClassSeq, Session: ss.id, Incarnation: ss.incarnation, Seq: e.seq},
+		Key: api.Key{Class: api.ClassSeq, Session: ss.id, Incarnation: ss.incarnation, Seq: e.seq},
 	}
 }

@@ -6,14 +6,16 @@ import (
 
 	"github.com/google/btree"
 
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
 // An endedSession is a session that has ended but still has waits or grants to clean up. It is
 // immutable.
 type endedSession struct {
-	id    SessionID
-	why   Status
+	id    api.SessionID
+	why   api.Status
 	label string
 }
 
@@ -21,7 +23,7 @@ func endedLess(a, b *endedSession) bool { return a.id < b.id }
 
 // endSession ends a session, immediately for all commands. Its waits and grants end as far as the
 // entry's budget allows, and later entries end the rest.
-func (s *State) endSession(ss *session, why Status) {
+func (s *State) endSession(ss *session, why api.Status) {
 	s.sessions.Delete(ss)
 	s.lastUsed = nil
 	delete(s.opens, ss.nonce)
@@ -30,11 +32,11 @@ func (s *State) endSession(ss *session, why Status) {
 	s.quotas.Add(ss.identity, quota.Grants, -len(ss.events))
 	s.quotas.Add(ss.identity, quota.Responses, -ss.window.charged())
 	s.timers.remove(ss.timer)
-	s.out = append(s.out, Outcome{
-		Kind: OutcomeEnded, Pos: -1,
-		Key: Key{Class: ClassSeq, Session: ss.id, Incarnation: ss.incarnation},
+	s.out = append(s.out, api.Outcome{
+		Kind: api.OutcomeEnded, Pos: -1,
+		Key: api.Key{Class: api.ClassSeq, Session: ss.id, Incarnation: ss.incarnation},
 	})
-	s.fill(len(s.out)-1, Result{Status: why, Session: ss.id})
+	s.fill(len(s.out)-1, api.Result{Status: why, Session: ss.id})
 	e := &endedSession{id: ss.id, why: why, label: ss.label}
 	s.ended.ReplaceOrInsert(e)
 	s.steps += changeSteps
@@ -58,7 +60,7 @@ func (s *State) endPiece(e *endedSession) (done bool) {
 		s.withdraw(w, e.why)
 	}
 	for _, w := range onBehalf {
-		s.endWait(w, Result{Status: StatusBadBeneficiary})
+		s.endWait(w, api.Result{Status: api.StatusBadBeneficiary})
 	}
 	if !more && !others {
 		done = s.endGrants(e)
@@ -86,7 +88,7 @@ func (s *State) endGrants(e *endedSession) (done bool) {
 }
 
 // firstGrant returns a session's first grant, or nil.
-func (s *State) firstGrant(id SessionID) (first *grant) {
+func (s *State) firstGrant(id api.SessionID) (first *grant) {
 	p := &s.probe.grant
 	p.session = id
 	p.id = 0
@@ -124,21 +126,21 @@ func (s *State) isEnding(w *waiter) bool {
 	return s.ended.Len() > 0 && (s.hasEnded(w.sender) || s.hasEnded(w.session))
 }
 
-func (s *State) hasEnded(id SessionID) bool { return s.ended.Has(&endedSession{id: id}) }
+func (s *State) hasEnded(id api.SessionID) bool { return s.ended.Has(&endedSession{id: id}) }
 
 // endedLabel returns the label of an ended session that still has waits or grants.
-func (c *content) endedLabel(id SessionID) string {
+func (c *content) endedLabel(id api.SessionID) string {
 	if e, found := c.ended.Get(&endedSession{id: id}); found {
 		return e.label
 	}
 	return ""
 }
 
-func codeEnded(x *coder[[]byte], e *endedSession) {
-	number(x, &e.id)
-	number(x, &e.why)
-	x.text(&e.label, LabelSizeMax)
+func codeEnded(x *codec.Coder[[]byte], e *endedSession) {
+	codec.Number(x, &e.id)
+	codec.Number(x, &e.why)
+	x.Text(&e.label, api.LabelSizeMax)
 }
 
 // isKnown reports whether a session is open or still being cleaned up.
-func (s *State) isKnown(id SessionID) bool { return s.session(id) != nil || s.hasEnded(id) }
+func (s *State) isKnown(id api.SessionID) bool { return s.session(id) != nil || s.hasEnded(id) }

@@ -1,13 +1,17 @@
 package fsm
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/lockd-io/lockd/fsm/api"
+)
 
 // Grants share terms only if these are equal, and later grants do not change them.
 func TestSharedTerms(t *testing.T) {
 	quotas := newQuotas()
 	a, b := quotas.Identify("a"), quotas.Identify("b")
 	kept := make(map[*terms]terms)
-	for span := range Duration(3 * sharedSpansMax) {
+	for span := range api.Duration(3 * sharedSpansMax) {
 		plain := terms{span: span, identity: a}
 		first := plain.keep()
 		for _, want := range []terms{

@@ -6,6 +6,8 @@ import (
 	"io"
 	"math"
 
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
@@ -18,7 +20,7 @@ const (
 	// each encoded in less than twice ResponseSizeMax. Its events take less than 64 MiB, even if
 	// all WaitersMax waits were on its behalf and all were granted and lost. Such a
 	// session has no keyspace responses, which leaves room for its recalls.
-	recordSizeMax = WindowSize*2*keyspace.ResponseSizeMax + 64<<20
+	recordSizeMax = api.WindowSize*2*keyspace.ResponseSizeMax + 64<<20
 	// recordPart is how far a reader allocates ahead of the data it has read.
 	recordPart = 1 << 20
 )
@@ -62,7 +64,7 @@ const (
 
 // A snapshotWriter buffers records for large writes.
 type snapshotWriter struct {
-	coder[[]byte]
+	codec.Coder[[]byte]
 	w       io.Writer
 	sum     uint32
 	count   uint64
@@ -73,14 +75,15 @@ type snapshotWriter struct {
 // WriteTo writes the canonical snapshot of the view.
 func (v *View) WriteTo(w io.Writer) (int64, error) {
 	sw := &snapshotWriter{w: w}
-	sw.out = append(append(sw.out, snapshotMagic...), FormatVersion)
+	sw.Out = append(append(sw.Out, snapshotMagic...), FormatVersion)
 	write(sw, recordHeader, &v.content, codeContent)
-	sw.positions = make(map[*identity]uint64, v.accounts.Len())
+	positions := make(map[*identity]uint64, v.accounts.Len())
 	for a := range v.accounts.Ascend {
-		sw.positions[a.Identity] = uint64(len(sw.positions) + 1)
+		positions[a.Identity] = uint64(len(positions) + 1)
 	}
+	sw.Table = &identityTable{positions: positions}
 	writeAll(sw, recordAccount, v.accounts.Ascend, codeAccount)
-	writeAll(sw, recordSession, from(v.sessions, &session{id: ReservedSession + 1}), codeSession)
+	writeAll(sw, recordSession, from(v.sessions, &session{id: api.ReservedSession + 1}), codeSession)
 	writeAll(sw, recordEnded, v.ended.Ascend, codeEnded)
 	writeAll(sw, recordAttachment, v.attachedSessions, codeAttachment)
 	writeAll(sw, recordDisconnection, v.disconnections.Ascend, codeDisconnection)
@@ -96,13 +99,13 @@ func (v *View) WriteTo(w io.Writer) (int64, error) {
 	writeAll(sw, recordListeningWaiter, v.listeningWaiters, codeListeningWaiter)
 	writeAll(sw, recordListener, v.listeners.Ascend, codeListener)
 	if v.reservedUntil > 0 {
-		write(sw, recordReserved, &v.reservedUntil, number)
+		write(sw, recordReserved, &v.reservedUntil, codec.Number)
 	}
 	if v.audit.periodEnd > 0 {
 		writeAll(sw, recordAuditedWaiter, v.auditedWaiters, codeAuditedWaiter)
 		write(sw, recordAudit, &v.audit, codeAudit)
 	}
-	if len(v.gaps) > 0 && v.level >= LevelSecond {
+	if len(v.gaps) > 0 && v.level >= api.LevelSecond {
 		write(sw, recordGaps, &v.gaps, codeGaps)
 	}
 	writeAll(sw, recordPostponed, v.backlog.Ascend, codePostponed)
@@ -119,28 +122,30 @@ func (v *View) WriteTo(w io.Writer) (int64, error) {
 		writeAll(sw, recordPlaceholder, v.placeholders.Ascend, codePlaceholder)
 	}
 	count := sw.count
-	write(sw, recordEnd, &count, number)
+	write(sw, recordEnd, &count, codec.Number)
 	sw.flush()
-	sw.out = binary.LittleEndian.AppendUint32(sw.out, sw.sum)
+	sw.Out = binary.LittleEndian.AppendUint32(sw.Out, sw.sum)
 	sw.flush()
 	return sw.written, sw.err
 }
 
 // writeAll writes a table, until a write fails.
-func writeAll[E any, V ~func(*E) bool](sw *snapshotWriter, kind byte, all func(V), code func(*coder[[]byte], *E)) {
+func writeAll[E any, V ~func(*E) bool](
+	sw *snapshotWriter, kind byte, all func(V), code func(*codec.Coder[[]byte], *E),
+) {
 	all(func(e *E) bool {
 		write(sw, kind, e, code)
 		return sw.err == nil
 	})
 }
 
-func write[E any](sw *snapshotWriter, kind byte, e *E, code func(*coder[[]byte], *E)) {
-	start := len(sw.out)
-	sw.out = append(sw.out, 0, 0, 0, 0, kind)
-	code(&sw.coder, e)
-	binary.LittleEndian.PutUint32(sw.out[start:], uint32(len(sw.out)-start-4))
+func write[E any](sw *snapshotWriter, kind byte, e *E, code func(*codec.Coder[[]byte], *E)) {
+	start := len(sw.Out)
+	sw.Out = append(sw.Out, 0, 0, 0, 0, kind)
+	code(&sw.Coder, e)
+	binary.LittleEndian.PutUint32(sw.Out[start:], uint32(len(sw.Out)-start-4))
 	sw.count++
-	if len(sw.out) >= 64<<10 {
+	if len(sw.Out) >= 64<<10 {
 		sw.flush()
 	}
 }
@@ -148,211 +153,211 @@ func write[E any](sw *snapshotWriter, kind byte, e *E, code func(*coder[[]byte],
 func (sw *snapshotWriter) flush() {
 	if sw.err == nil {
 		var n int
-		sw.sum = crc32.Update(sw.sum, castagnoli, sw.out)
-		n, sw.err = sw.w.Write(sw.out)
+		sw.sum = crc32.Update(sw.sum, codec.Castagnoli, sw.Out)
+		n, sw.err = sw.w.Write(sw.Out)
 		sw.written += int64(n)
 	}
-	sw.out = sw.out[:0]
+	sw.Out = sw.Out[:0]
 }
 
 // codeContent codes the fields outside the tables. The level comes first, since the rest can depend
 // on it.
-func codeContent(x *coder[[]byte], c *content) {
-	epoch, counter := c.lastToken.split()
-	number(x, &c.level)
-	number(x, &epoch)
-	number(x, &c.applied)
-	number(x, &c.term)
-	number(x, &c.now)
-	number(x, &c.lastSession)
-	number(x, &c.lastGrant)
-	number(x, &c.lastWaiter)
-	number(x, &counter)
-	x.check(epoch <= epochMax && counter < 1<<epochBits)
-	if x.reads {
+func codeContent(x *codec.Coder[[]byte], c *content) {
+	epoch, counter := c.lastToken.Split()
+	codec.Number(x, &c.level)
+	codec.Number(x, &epoch)
+	codec.Number(x, &c.applied)
+	codec.Number(x, &c.term)
+	codec.Number(x, &c.now)
+	codec.Number(x, &c.lastSession)
+	codec.Number(x, &c.lastGrant)
+	codec.Number(x, &c.lastWaiter)
+	codec.Number(x, &counter)
+	x.Check(epoch <= api.EpochMax && counter < 1<<codec.EpochBits)
+	if x.Reads {
 		c.lastToken = epoch.Token(counter)
 	}
-	fixed(x, &c.chain)
+	codec.Fixed(x, &c.chain)
 	for i := range c.recent {
-		number(x, &c.recent[i].Index)
-		fixed(x, &c.recent[i].Hash)
+		codec.Number(x, &c.recent[i].Index)
+		codec.Fixed(x, &c.recent[i].Hash)
 	}
-	texts(x, &c.guarded, SpecsMax, NameSizeMax)
+	codec.Texts(x, &c.guarded, api.SpecsMax, api.NameSizeMax)
 	c.recovery.code(x)
 	codeReservations(x, &c.reservations)
 }
 
-func codeSession(x *coder[[]byte], ss *session) {
-	number(x, &ss.id)
-	number(x, &ss.incarnation)
-	x.secret(&ss.secret)
-	x.nonce(&ss.nonce)
-	for i := range length(x, &ss.resumes, ResumesKept) {
-		x.nonce(&ss.resumes[i])
+func codeSession(x *codec.Coder[[]byte], ss *session) {
+	codec.Number(x, &ss.id)
+	codec.Number(x, &ss.incarnation)
+	x.Bytes(ss.secret[:])
+	api.CodeNonce(x, &ss.nonce)
+	for i := range codec.Length(x, &ss.resumes, ResumesKept) {
+		api.CodeNonce(x, &ss.resumes[i])
 	}
-	x.text(&ss.label, LabelSizeMax)
+	x.Text(&ss.label, api.LabelSizeMax)
 	codeIdentity(x, &ss.identity)
-	number(x, &ss.opened)
-	number(x, &ss.ttl)
-	number(x, &ss.deadline)
-	number(x, &ss.timerAt)
-	number(x, &ss.mark)
-	number(x, &ss.lastSeq)
-	number(x, &ss.seen)
-	number(x, &ss.lastEvent)
-	x.check(ss.id > 0 && ss.incarnation > 0 && ss.mark > 0)
+	codec.Number(x, &ss.opened)
+	codec.Number(x, &ss.ttl)
+	codec.Number(x, &ss.deadline)
+	codec.Number(x, &ss.timerAt)
+	codec.Number(x, &ss.mark)
+	codec.Number(x, &ss.lastSeq)
+	codec.Number(x, &ss.seen)
+	codec.Number(x, &ss.lastEvent)
+	x.Check(ss.id > 0 && ss.incarnation > 0 && ss.mark > 0)
 	ss.window.code(x, ss.mark)
-	for i := range length(x, &ss.events, math.MaxInt32) {
-		if x.reads {
+	for i := range codec.Length(x, &ss.events, math.MaxInt32) {
+		if x.Reads {
 			ss.events[i] = new(event)
 		}
 		e := ss.events[i]
-		number(x, &e.id)
-		number(x, &e.kind)
-		number(x, &e.seq)
-		e.result.code(x)
-		x.check(e.kind == OutcomeGranted || e.kind == OutcomeLoss || e.kind == OutcomeRecall)
+		codec.Number(x, &e.id)
+		codec.Number(x, &e.kind)
+		codec.Number(x, &e.seq)
+		api.CodeResult(x, &e.result)
+		x.Check(e.kind == api.OutcomeGranted || e.kind == api.OutcomeLoss || e.kind == api.OutcomeRecall)
 	}
 }
 
-func (w *window) code(x *coder[[]byte], mark Seq) {
+func (w *window) code(x *codec.Coder[[]byte], mark api.Seq) {
 	kept, size := w.kept(mark), w.size() // a restored node must charge the same quota
-	number(x, &size)
-	x.check(size >= 0 && size <= WindowSize && size&(size-1) == 0)
-	if x.reads && !x.bad && size > 0 {
+	codec.Number(x, &size)
+	x.Check(size >= 0 && size <= api.WindowSize && size&(size-1) == 0)
+	if x.Reads && !x.Bad && size > 0 {
 		*w = newWindow(size)
 	}
-	for i := range length(x, &kept, WindowSize) {
+	for i := range codec.Length(x, &kept, api.WindowSize) {
 		a := &kept[i]
-		number(x, &a.seq)
-		fixed(x, &a.hash)
-		a.result.code(x)
-		x.check(a.seq >= mark && (i == 0 || a.seq > kept[i-1].seq) && (!x.reads || w.latest(a.seq) == nil))
-		if x.reads && !x.bad {
+		codec.Number(x, &a.seq)
+		codec.Fixed(x, &a.hash)
+		api.CodeResult(x, &a.result)
+		x.Check(a.seq >= mark && (i == 0 || a.seq > kept[i-1].seq) && (!x.Reads || w.latest(a.seq) == nil))
+		if x.Reads && !x.Bad {
 			w.put(*a, mark)
 		}
 	}
 }
 
-func codeLock(x *coder[[]byte], l *lock) {
-	x.text(&l.name, NameSizeMax)
-	number(x, &l.kind)
-	number(x, &l.limit)
-	x.flag(&l.shown)
-	x.flag(&l.named)
+func codeLock(x *codec.Coder[[]byte], l *lock) {
+	x.Text(&l.name, api.NameSizeMax)
+	codec.Number(x, &l.kind)
+	codec.Number(x, &l.limit)
+	x.Flag(&l.shown)
+	x.Flag(&l.named)
 }
 
-func codeGrant(x *coder[[]byte], g *grant) {
+func codeGrant(x *codec.Coder[[]byte], g *grant) {
 	codeHolder(x, &g.session, &g.kind, &g.owner)
-	number(x, &g.id)
-	number(x, &g.seq)
-	x.text(&g.name, NameSizeMax)
-	number(x, &g.mode)
-	number(x, &g.permits)
-	number(x, &g.token)
-	number(x, &g.since)
-	number(x, &g.until)
+	codec.Number(x, &g.id)
+	codec.Number(x, &g.seq)
+	x.Text(&g.name, api.NameSizeMax)
+	codec.Number(x, &g.mode)
+	codec.Number(x, &g.permits)
+	codec.Number(x, &g.token)
+	codec.Number(x, &g.since)
+	codec.Number(x, &g.until)
 	t := *g.terms
 	codeIdentity(x, &t.identity)
-	x.nonce(&t.key)
-	if g.session == ReservedSession {
-		fixed(x, &t.proof)
+	api.CodeNonce(x, &t.key)
+	if g.session == api.ReservedSession {
+		codec.Fixed(x, &t.proof)
 	}
-	number(x, &t.minUntil)
-	number(x, &t.inheritedMin)
-	number(x, &t.span)
-	if optional(x, &t.guard) {
-		number(x, &t.guard.turn)
-		number(x, &t.guard.since)
-		number(x, &t.guard.until)
-		number(x, &t.guard.own)
+	codec.Number(x, &t.minUntil)
+	codec.Number(x, &t.inheritedMin)
+	codec.Number(x, &t.span)
+	if codec.Optional(x, &t.guard) {
+		codec.Number(x, &t.guard.turn)
+		codec.Number(x, &t.guard.since)
+		codec.Number(x, &t.guard.until)
+		codec.Number(x, &t.guard.own)
 	}
-	number(x, &g.limit)
-	if optional(x, &t.former) {
-		number(x, &t.former.id)
-		number(x, &t.former.seq)
-		number(x, &t.former.mode)
-		number(x, &t.former.token)
+	codec.Number(x, &g.limit)
+	if codec.Optional(x, &t.former) {
+		codec.Number(x, &t.former.id)
+		codec.Number(x, &t.former.seq)
+		codec.Number(x, &t.former.mode)
+		codec.Number(x, &t.former.token)
 	}
-	if x.reads {
+	if x.Reads {
 		g.terms = t.keep()
 	}
 }
 
-func codeWaiter(x *coder[[]byte], w *waiter) {
+func codeWaiter(x *codec.Coder[[]byte], w *waiter) {
 	codeHolder(x, &w.session, &w.kind, &w.owner)
 	codeIdentity(x, &w.identity)
-	number(x, &w.turn)
-	number(x, &w.sender)
-	number(x, &w.seq)
-	fixed(x, &w.hash)
-	number(x, &w.maxHold)
-	number(x, &w.minHold)
-	number(x, &w.since)
-	number(x, &w.deadline)
-	x.nonce(&w.key)
-	if w.session == ReservedSession {
-		fixed(x, &w.proof)
+	codec.Number(x, &w.turn)
+	codec.Number(x, &w.sender)
+	codec.Number(x, &w.seq)
+	codec.Fixed(x, &w.hash)
+	codec.Number(x, &w.maxHold)
+	codec.Number(x, &w.minHold)
+	codec.Number(x, &w.since)
+	codec.Number(x, &w.deadline)
+	api.CodeNonce(x, &w.key)
+	if w.session == api.ReservedSession {
+		codec.Fixed(x, &w.proof)
 	}
-	for i := range length(x, &w.specs, SpecsMax) {
-		codeSpec(x, &w.specs[i])
+	for i := range codec.Length(x, &w.specs, api.SpecsMax) {
+		api.CodeSpec(x, &w.specs[i])
 	}
-	x.flag(&w.try)
-	x.flag(&w.denied)
-	number(x, &w.need)
-	number(x, &w.converts)
-	codeRefs(x, &w.within)
+	x.Flag(&w.try)
+	x.Flag(&w.denied)
+	codec.Number(x, &w.need)
+	codec.Number(x, &w.converts)
+	api.CodeRefs(x, &w.within)
 }
 
-func codeHolder(x *coder[[]byte], session *SessionID, kind *holderKind, owner *string) {
-	number(x, session)
-	number(x, kind)
-	x.text(owner, ValueSizeMax)
-	x.check(*kind < holderEnd && (*session == ReservedSession || *kind == holderClient))
+func codeHolder(x *codec.Coder[[]byte], session *api.SessionID, kind *holderKind, owner *string) {
+	codec.Number(x, session)
+	codec.Number(x, kind)
+	x.Text(owner, api.ValueSizeMax)
+	x.Check(*kind < holderEnd && (*session == api.ReservedSession || *kind == holderClient))
 }
 
-func codeTombstone(x *coder[[]byte], m *tombstone) {
-	number(x, &m.session)
-	x.nonce(&m.key)
-	number(x, &m.until)
+func codeTombstone(x *codec.Coder[[]byte], m *tombstone) {
+	codec.Number(x, &m.session)
+	api.CodeNonce(x, &m.key)
+	codec.Number(x, &m.until)
 }
 
-func codePlaceholder(x *coder[[]byte], t *placeholder) {
-	x.text(&t.name, NameSizeMax)
+func codePlaceholder(x *codec.Coder[[]byte], t *placeholder) {
+	x.Text(&t.name, api.NameSizeMax)
 	codeHolder(x, &t.session, &t.kind, &t.owner)
-	number(x, &t.turn)
-	x.text(&t.key, keyspace.KeySizeMax)
+	codec.Number(x, &t.turn)
+	x.Text(&t.key, keyspace.KeySizeMax)
 }
 
-func codeHeader(x *coder[[]byte], h *keyspace.Header) {
-	signed(x, &h.Dropped)
-	signed(x, &h.Resumed)
+func codeHeader(x *codec.Coder[[]byte], h *keyspace.Header) {
+	codec.Signed(x, &h.Dropped)
+	codec.Signed(x, &h.Resumed)
 }
 
 // codePairOf codes a key and its identity.
-func codePairOf(x *coder[[]byte], p *keyspace.Pair) {
+func codePairOf(x *codec.Coder[[]byte], p *keyspace.Pair) {
 	codePair(x, p)
 	codeIdentity(x, &p.Owner)
 }
 
-func codeLease(x *coder[[]byte], l *keyspace.Lease) {
+func codeLease(x *codec.Coder[[]byte], l *keyspace.Lease) {
 	codeIdentity(x, &l.Owner)
-	signed(x, &l.ID)
-	signed(x, &l.TTL)
-	signed(x, &l.End)
-	signed(x, &l.Noted)
-	number(x, &l.Creator)
+	codec.Signed(x, &l.ID)
+	codec.Signed(x, &l.TTL)
+	codec.Signed(x, &l.End)
+	codec.Signed(x, &l.Noted)
+	codec.Number(x, &l.Creator)
 }
 
-func codeCanceledLease(x *coder[[]byte], l *keyspace.Lease) { signed(x, &l.ID) }
+func codeCanceledLease(x *codec.Coder[[]byte], l *keyspace.Lease) { codec.Signed(x, &l.ID) }
 
-func codeKeyEvent(x *coder[[]byte], e *keyspace.Event) {
-	signed(x, &e.Revision)
-	number(x, &e.Order) // a revision can delete all keys
-	if optional(x, &e.Pair) {
+func codeKeyEvent(x *codec.Coder[[]byte], e *keyspace.Event) {
+	codec.Signed(x, &e.Revision)
+	codec.Number(x, &e.Order) // a revision can delete all keys
+	if codec.Optional(x, &e.Pair) {
 		codePair(x, e.Pair)
 	}
-	if optional(x, &e.Before) {
+	if codec.Optional(x, &e.Before) {
 		codePair(x, e.Before)
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/btree"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/fsm/quota"
 )
@@ -25,12 +26,12 @@ type State struct {
 	era         uint64
 	quotas      *quota.Table
 	timers      timerHeap
-	opens       map[Nonce]SessionID           // nonces of open sessions
-	keys        map[idempotencyKey]GrantID    // idempotency keys of grants
-	tombstones  map[idempotencyKey]*tombstone // index of tombstonesByEnd
-	onBehalf    *btree.BTreeG[*waiter]        // waiters on behalf of others, by session, key, turn
-	guests      *btree.BTreeG[*queueEntry]    // waiters with a hold key, by name, key, turn
-	audited     *btree.BTreeG[*waiter]        // waiters with Command.Detect, by turn
+	opens       map[api.Nonce]api.SessionID    // nonces of open sessions
+	keys        map[idempotencyKey]api.GrantID // idempotency keys of grants
+	tombstones  map[idempotencyKey]*tombstone  // index of tombstonesByEnd
+	onBehalf    *btree.BTreeG[*waiter]         // waiters on behalf of others, by session, key, turn
+	guests      *btree.BTreeG[*queueEntry]     // waiters with a hold key, by name, key, turn
+	audited     *btree.BTreeG[*waiter]         // waiters with Command.Detect, by turn
 	spareLocks  spares[lock]
 	spareGrants spares[grant]
 	spareEvents spares[event]
@@ -41,8 +42,8 @@ type State struct {
 	numbering   *numbering          // nil unless an external service issues the tokens
 
 	// Scratch space for one Apply.
-	out     []Outcome
-	changes []Change
+	out     []api.Outcome
+	changes []api.Change
 	watched bool       // see Watch
 	awaited bool       // see Awaited
 	costs   []int      // see Costs
@@ -52,34 +53,34 @@ type State struct {
 	// visitsLeft is how many more holders and waiters deadlock detection may visit.
 	visitsLeft      int
 	searched        searched
-	seqIndexes      map[SessionID]*seqIndex // of this entry; never iterated
-	unchecked       uint64                  // see Unchecked
-	wakeups         []wakeup                // for handOver
-	rows            []*grant                // the result of namesOf
+	seqIndexes      map[api.SessionID]*seqIndex // of this entry; never iterated
+	unchecked       uint64                      // see Unchecked
+	wakeups         []wakeup                    // for handOver
+	rows            []*grant                    // the result of namesOf
 	probe           probes
 	chargedTo       *identity        // charged for the current write or keyspace request
 	keyspaceRequest keyspace.Request // of runKeyspace
 	encoded         []byte           // its encoded response
-	etcdSpec        [1]LockSpec      // of etcdLocks.Enter
+	etcdSpec        [1]api.LockSpec  // of etcdLocks.Enter
 	peeked          View             // the result of Peek
 }
 
 // content is the part of a State that a View shares.
 type content struct {
-	level   Level
-	applied Index
-	term    Term
-	now     Instant
+	level   api.Level
+	applied api.Index
+	term    api.Term
+	now     api.Instant
 	chain   uint64
 	recent  [recentChecks]Check // ring of the last chain values
 
-	lastSession SessionID
-	lastGrant   GrantID
-	lastWaiter  WaiterID
-	lastToken   Token
+	lastSession api.SessionID
+	lastGrant   api.GrantID
+	lastWaiter  api.WaiterID
+	lastToken   api.Token
 	gaps        []Gap // replaced, never modified
 	// reservedUntil is the time up to which blocks have used the rate of tokens: see reserveTokens.
-	reservedUntil Instant
+	reservedUntil api.Instant
 
 	guarded  []string // prefixes of guarded names; replaced, never modified
 	prefixes int      // derived: prefix locks plus stops
@@ -100,7 +101,7 @@ type content struct {
 	placeholders    *btree.BTreeG[*placeholder] // by name, owner, turn
 	tombstonesByEnd *btree.BTreeG[*tombstone]   // by expiry
 	stored          *btree.BTreeG[*stored]      // stored values, by name
-	jobs            *btree.BTreeG[*Job]         // by name
+	jobs            *btree.BTreeG[*jobRecord]   // by name
 	ended           *btree.BTreeG[*endedSession]
 	disconnections  *btree.BTreeG[*disconnection] // by session
 	listeners       *btree.BTreeG[*listener]      // by session, grant
@@ -120,7 +121,7 @@ type probes struct {
 type queueProbe struct {
 	entry  queueEntry
 	waiter waiter
-	spec   LockSpec
+	spec   api.LockSpec
 }
 
 const (
@@ -145,10 +146,10 @@ func while[T any](table *btree.BTreeG[T], first T, wanted func(T) bool) (all []T
 }
 
 // New returns the state before the first entry, at the latest feature level.
-func New() *State { return NewAt(LevelLatest) }
+func New() *State { return NewAt(api.LevelLatest) }
 
 // NewAt is like New, at the given feature level.
-func NewAt(level Level) *State {
+func NewAt(level api.Level) *State {
 	s := &State{
 		content: content{
 			level:           level,
@@ -177,8 +178,8 @@ func NewAt(level Level) *State {
 		quotas:      newQuotas(),
 		tombstones:  make(map[idempotencyKey]*tombstone),
 		postponed:   make(map[wakeup]bool),
-		opens:       make(map[Nonce]SessionID),
-		keys:        make(map[idempotencyKey]GrantID),
+		opens:       make(map[api.Nonce]api.SessionID),
+		keys:        make(map[idempotencyKey]api.GrantID),
 		onBehalf:    btree.NewG(treeDegree, onBehalfLess),
 		guests:      btree.NewG(treeDegree, guestLess),
 		audited:     btree.NewG(treeDegree, turnLess),
@@ -186,33 +187,33 @@ func NewAt(level Level) *State {
 	s.space = keyspace.NewWith(s.quotas)
 	s.configureKeyspace()
 	s.searched.by = make(map[*identity]int)
-	s.seqIndexes = make(map[SessionID]*seqIndex)
-	s.putSession(&session{id: ReservedSession, incarnation: 1, mark: 1, deadline: instantMax})
+	s.seqIndexes = make(map[api.SessionID]*seqIndex)
+	s.putSession(&session{id: api.ReservedSession, incarnation: 1, mark: 1, deadline: api.InstantMax})
 	return s
 }
 
 // NewAfter returns the initial state of a log that replaces a lost one. Its tokens are higher than
 // last.
-func NewAfter(last Token) *State {
+func NewAfter(last api.Token) *State {
 	s := New()
 	s.lastToken = last
 	return s
 }
 
 // LastToken returns the token counter. Every later token is higher.
-func (c *content) LastToken() Token { return c.lastToken }
+func (c *content) LastToken() api.Token { return c.lastToken }
 
 // Now returns the machine time of the last entry.
-func (c *content) Now() Instant { return c.now }
+func (c *content) Now() api.Instant { return c.now }
 
 // Applied returns the index of the last entry, or 0 before the first.
-func (c *content) Applied() Index { return c.applied }
+func (c *content) Applied() api.Index { return c.applied }
 
 // Term returns the log term of the last entry.
-func (c *content) Term() Term { return c.term }
+func (c *content) Term() api.Term { return c.term }
 
 // Level returns the feature level.
-func (c *content) Level() Level { return c.level }
+func (c *content) Level() api.Level { return c.level }
 
 // Sizes returns the numbers of open sessions (excluding ReservedSession), held names and waits.
 func (c *content) Sizes() (sessions, held, waits int) {
@@ -221,7 +222,7 @@ func (c *content) Sizes() (sessions, held, waits int) {
 
 // session returns a session, or nil. It caches the result, since a command looks up its sender
 // several times.
-func (s *State) session(id SessionID) *session {
+func (s *State) session(id api.SessionID) *session {
 	if last := s.lastUsed; last != nil && last.id == id {
 		return last
 	}
@@ -264,7 +265,7 @@ func (s *State) putLock(l *lock) (replaced bool) {
 	return replaced
 }
 
-func (s *State) waiter(id SessionID, seq Seq) *waiter {
+func (s *State) waiter(id api.SessionID, seq api.Seq) *waiter {
 	s.probe.waiter.sender, s.probe.waiter.seq = id, seq
 	w, _ := s.parked.Get(&s.probe.waiter)
 	return w

@@ -1,6 +1,11 @@
 package fsm
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
+)
 
 // Every client waits while an entry is applied, so each entry has a budget of steps. Visiting a
 // table element costs one step, and changing one costs changeSteps. A hundred thousand steps take
@@ -124,9 +129,9 @@ func (s *State) continueBacklog() {
 	}
 }
 
-func codePostponed(x *coder[[]byte], p *postponed) {
-	number(x, &p.number)
-	x.text(&p.name, NameSizeMax)
-	x.flag(&p.entered)
+func codePostponed(x *codec.Coder[[]byte], p *postponed) {
+	codec.Number(x, &p.number)
+	x.Text(&p.name, api.NameSizeMax)
+	x.Flag(&p.entered)
 	codeHolder(x, &p.session, &p.kind, &p.owner)
 }

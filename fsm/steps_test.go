@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 )
@@ -17,23 +18,23 @@ var nodeSteps = standardSteps
 // A costs state has sessions and measures entries.
 type costs struct {
 	s   *State
-	seq [4]Seq
+	seq [4]api.Seq
 	// vary makes a command the nth of an entry that is full of them, if copies of it would have no
 	// effect. nil leaves them equal.
-	vary func(n int, next *Command)
+	vary func(n int, next *api.Command)
 }
 
 func newCosts() *costs {
 	c := &costs{s: New()}
 	c.s.budget = nodeSteps
 	for i := range 3 {
-		c.do(Command{Op: OpOpen, Nonce: Nonce{Lo: uint64(i + 1)}, Secret: Secret{1}, TTL: Hour})
+		c.do(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: uint64(i + 1)}, Secret: api.Secret{1}, TTL: api.Hour})
 	}
 	return c
 }
 
 // do applies an entry and returns its first response.
-func (c *costs) do(all ...Command) Result {
+func (c *costs) do(all ...api.Command) api.Result {
 	for i := range all {
 		c.number(&all[i])
 	}
@@ -42,34 +43,34 @@ func (c *costs) do(all ...Command) Result {
 
 // number makes a command the next one of its session, unless it has a number. One that is not to
 // acknowledge events has a Mark.
-func (c *costs) number(next *Command) {
+func (c *costs) number(next *api.Command) {
 	if id := next.Session; id != 0 && next.Seq == 0 {
 		c.seq[id]++
 		next.Incarnation, next.Seq = 1, c.seq[id]
 		if next.Mark == 0 {
-			next.Mark, next.Seen = c.seq[id], EventID(1<<62)
+			next.Mark, next.Seen = c.seq[id], api.EventID(1<<62)
 		}
 	}
 }
 
-func (c *costs) apply(all ...Command) Result {
+func (c *costs) apply(all ...api.Command) api.Result {
 	for _, o := range c.s.Apply(c.s.Applied()+1, 1, &Entry{Term: 1, Now: c.s.now, Commands: all}) {
-		if o.Kind == OutcomeResponse {
+		if o.Kind == api.OutcomeResponse {
 			return o.Result
 		}
 	}
-	return Result{}
+	return api.Result{}
 }
 
-func names(n int, mode Mode) (all []LockSpec) {
+func names(n int, mode api.Mode) (all []api.LockSpec) {
 	for i := range n {
-		all = append(all, LockSpec{Name: fmt.Sprintf("n%03d", i), Kind: KindLock, Mode: mode})
+		all = append(all, api.LockSpec{Name: fmt.Sprintf("n%03d", i), Kind: api.KindLock, Mode: mode})
 	}
 	return all
 }
 
-func (c *costs) keyspace(r *keyspace.Request) Command {
-	return Command{Op: OpKeyspace, Session: 1, Body: string(AppendKeyspaceRequest(nil, r))}
+func (c *costs) keyspace(r *keyspace.Request) api.Command {
+	return api.Command{Op: api.OpKeyspace, Session: 1, Body: string(AppendKeyspaceRequest(nil, r))}
 }
 
 // fill puts so many keys, 128 in an entry, with a lease unless that is 0.
@@ -87,84 +88,99 @@ func (c *costs) fill(keys int, lease keyspace.LeaseID) {
 // one where it says so. An entry that is full of the same command costs most if each has effect:
 // see costs.vary.
 var costly = []struct {
-	op      Op
+	op      api.Op
 	name    string
-	prepare func(c *costs) Command
+	prepare func(c *costs) api.Command
 }{
-	{OpRelease, "release of 64 names that were re-entered 1,000 times, for all of which their owner waits",
-		func(c *costs) Command {
-			c.do(Command{Op: OpAcquire, Session: 2, Owner: "other", Specs: names(64, Exclusive)[63:]})
-			first := c.do(Command{Op: OpAcquire, Session: 1, Owner: "me", Specs: names(63, Exclusive)}).Grant
-			for range ReentryMax - 1 {
-				c.do(Command{Op: OpAcquire, Session: 1, Owner: "me", Specs: names(63, Exclusive)})
+	{api.OpRelease, "release of 64 names that were re-entered 1,000 times, for all of which their owner waits",
+		func(c *costs) api.Command {
+			c.do(api.Command{Op: api.OpAcquire, Session: 2, Owner: "other", Specs: names(64, api.Exclusive)[63:]})
+			first := c.do(api.Command{Op: api.OpAcquire, Session: 1, Owner: "me", Specs: names(63, api.Exclusive)}).Grant
+			for range api.ReentryMax - 1 {
+				c.do(api.Command{Op: api.OpAcquire, Session: 1, Owner: "me", Specs: names(63, api.Exclusive)})
 			}
-			for range OwnerWaitersMax {
-				c.do(Command{Op: OpAcquire, Session: 1, Owner: "me", Specs: names(64, Exclusive), Wait: Forever})
+			for range api.OwnerWaitersMax {
+				c.do(api.Command{Op: api.OpAcquire, Session: 1, Owner: "me", Specs: names(64, api.Exclusive), Wait: api.Forever})
 			}
-			return Command{Op: OpRelease, Session: 1, Grant: first}
+			return api.Command{Op: api.OpRelease, Session: 1, Grant: first}
 		}},
-	{OpRelease, "release for which 60,000 readers wait", func(c *costs) Command {
-		g := c.do(Command{Op: OpAcquire, Session: 1, Specs: names(1, Exclusive)}).Grant
+	{api.OpRelease, "release for which 60,000 readers wait", func(c *costs) api.Command {
+		g := c.do(api.Command{Op: api.OpAcquire, Session: 1, Specs: names(1, api.Exclusive)}).Grant
 		for i := range 60_000 {
-			c.do(Command{Op: OpAcquire, Session: 2, Owner: fmt.Sprint(i), Specs: names(1, Shared), Wait: Forever})
-		}
-		return Command{Op: OpRelease, Session: 1, Grant: g}
-	}},
-	{OpClose, "close of a session with 60,000 locks", func(c *costs) Command {
-		for i := range 60_000 {
-			c.do(Command{Op: OpAcquire, Session: 1, Specs: []LockSpec{{Name: fmt.Sprint(i), Kind: KindLock, Mode: Exclusive}}})
-		}
-		return Command{Op: OpClose, Session: 1}
-	}},
-	{OpClose, "close of a session with 60,000 waits", func(c *costs) Command {
-		c.do(Command{Op: OpAcquire, Session: 2, Specs: names(64, Exclusive)})
-		for i := range 60_000 / 64 {
-			c.do(Command{Op: OpAcquire, Session: 1, Owner: fmt.Sprint(i), Specs: names(64, Exclusive), Wait: Forever})
-		}
-		return Command{Op: OpClose, Session: 1}
-	}},
-	{OpAcquire, "acquire of 64 names behind 900 waiters for each, with a search for deadlocks", func(c *costs) Command {
-		c.do(Command{Op: OpAcquire, Session: 2, Owner: "o", Specs: names(64, Exclusive)})
-		c.do(Command{
-			Op: OpAcquire, Session: 1, Owner: "me", Specs: []LockSpec{{Name: "mine", Kind: KindLock, Mode: Exclusive}},
-		})
-		for i := range 900 {
-			c.do(Command{
-				Op: OpAcquire, Session: 2, Owner: fmt.Sprint(i),
-				Specs: append(names(63, Exclusive), LockSpec{Name: "mine", Kind: KindLock, Mode: Exclusive}), Wait: Forever,
+			c.do(api.Command{
+				Op: api.OpAcquire, Session: 2, Owner: fmt.Sprint(i), Specs: names(1, api.Shared), Wait: api.Forever,
 			})
 		}
-		return Command{Op: OpAcquire, Session: 1, Owner: "me", Specs: names(64, Exclusive), Wait: Forever, Detect: true}
+		return api.Command{Op: api.OpRelease, Session: 1, Grant: g}
 	}},
-	{OpAbandon, "abandon of an acquire that a session with 60,000 grants has forgotten", func(c *costs) Command {
+	{api.OpClose, "close of a session with 60,000 locks", func(c *costs) api.Command {
 		for i := range 60_000 {
-			c.do(Command{Op: OpAcquire, Session: 1, Specs: []LockSpec{{Name: fmt.Sprint(i), Kind: KindLock, Mode: Exclusive}}})
+			c.do(api.Command{
+				Op: api.OpAcquire, Session: 1,
+				Specs: []api.LockSpec{{Name: fmt.Sprint(i), Kind: api.KindLock, Mode: api.Exclusive}},
+			})
 		}
-		return Command{Op: OpAbandon, Session: 1, Target: 59_999}
+		return api.Command{Op: api.OpClose, Session: 1}
 	}},
-	{OpForce, "forced release of 60,000 readers", func(c *costs) Command {
+	{api.OpClose, "close of a session with 60,000 waits", func(c *costs) api.Command {
+		c.do(api.Command{Op: api.OpAcquire, Session: 2, Specs: names(64, api.Exclusive)})
+		for i := range 60_000 / 64 {
+			c.do(api.Command{
+				Op: api.OpAcquire, Session: 1, Owner: fmt.Sprint(i), Specs: names(64, api.Exclusive), Wait: api.Forever,
+			})
+		}
+		return api.Command{Op: api.OpClose, Session: 1}
+	}},
+	{api.OpAcquire, "acquire of 64 names behind 900 waiters for each, with a search for deadlocks",
+		func(c *costs) api.Command {
+			c.do(api.Command{Op: api.OpAcquire, Session: 2, Owner: "o", Specs: names(64, api.Exclusive)})
+			c.do(api.Command{
+				Op: api.OpAcquire, Session: 1, Owner: "me",
+				Specs: []api.LockSpec{{Name: "mine", Kind: api.KindLock, Mode: api.Exclusive}},
+			})
+			for i := range 900 {
+				c.do(api.Command{
+					Op: api.OpAcquire, Session: 2, Owner: fmt.Sprint(i),
+					Specs: append(names(63, api.Exclusive), api.LockSpec{Name: "mine", Kind: api.KindLock, Mode: api.Exclusive}),
+					Wait:  api.Forever,
+				})
+			}
+			return api.Command{
+				Op: api.OpAcquire, Session: 1, Owner: "me", Specs: names(64, api.Exclusive), Wait: api.Forever, Detect: true,
+			}
+		}},
+	{api.OpAbandon, "abandon of an acquire that a session with 60,000 grants has forgotten", func(c *costs) api.Command {
 		for i := range 60_000 {
-			c.do(Command{Op: OpAcquire, Session: 1, Owner: fmt.Sprint(i), Specs: names(1, Shared)})
+			c.do(api.Command{
+				Op: api.OpAcquire, Session: 1,
+				Specs: []api.LockSpec{{Name: fmt.Sprint(i), Kind: api.KindLock, Mode: api.Exclusive}},
+			})
 		}
-		return Command{Op: OpForce, Session: 2, Specs: names(1, Exclusive)}
+		return api.Command{Op: api.OpAbandon, Session: 1, Target: 59_999}
 	}},
-	{OpWrite, "write of 1,024 keys", func(c *costs) Command {
-		w := Command{Op: OpWrite, Session: 1}
-		for i := range WritesMax {
-			w.Writes = append(w.Writes, Write{Name: fmt.Sprint(i), Kind: WritePut, Value: "v"})
+	{api.OpForce, "forced release of 60,000 readers", func(c *costs) api.Command {
+		for i := range 60_000 {
+			c.do(api.Command{Op: api.OpAcquire, Session: 1, Owner: fmt.Sprint(i), Specs: names(1, api.Shared)})
+		}
+		return api.Command{Op: api.OpForce, Session: 2, Specs: names(1, api.Exclusive)}
+	}},
+	{api.OpWrite, "write of 1,024 keys", func(c *costs) api.Command {
+		w := api.Command{Op: api.OpWrite, Session: 1}
+		for i := range api.WritesMax {
+			w.Writes = append(w.Writes, api.Write{Name: fmt.Sprint(i), Kind: api.WritePut, Value: "v"})
 		}
 		return w
 	}},
-	{OpKeyspace, "end of a lease with as many keys as possible", func(c *costs) Command {
+	{api.OpKeyspace, "end of a lease with as many keys as possible", func(c *costs) api.Command {
 		c.do(c.keyspace(&keyspace.Request{Kind: keyspace.Grant, Lease: 7, TTL: 1000}))
 		c.fill(keyspace.LeasePairsMax, 7)
 		return c.keyspace(&keyspace.Request{Kind: keyspace.Revoke, Lease: 7})
 	}},
-	{OpKeyspace, "delete of as many keys as possible", func(c *costs) Command {
+	{api.OpKeyspace, "delete of as many keys as possible", func(c *costs) api.Command {
 		c.fill(keyspace.DeletesMax, 0)
 		return c.keyspace(thenRequest(keyspace.Op{Kind: keyspace.Delete, Interval: keyspace.Interval{Key: "k/", End: "k0"}}))
 	}},
-	{OpKeyspace, "count of 8,000 keys, 128 times, in a transaction that writes", func(c *costs) Command {
+	{api.OpKeyspace, "count of 8,000 keys, 128 times, in a transaction that writes", func(c *costs) api.Command {
 		c.fill(8000, 0)
 		ops := []keyspace.Op{put("x", "", 0)}
 		for range keyspace.OpsMax - 1 {
@@ -174,138 +190,153 @@ var costly = []struct {
 		}
 		return c.keyspace(thenRequest(ops...))
 	}},
-	{OpKeyspace, "first question about a queue of as many as possible", func(c *costs) Command {
+	{api.OpKeyspace, "first question about a queue of as many as possible", func(c *costs) api.Command {
 		for i := range keyspace.ShownMax {
-			c.do(Command{Op: OpAcquire, Session: 2, Owner: fmt.Sprint(i), Specs: names(1, Exclusive), Wait: Forever})
+			c.do(api.Command{
+				Op: api.OpAcquire, Session: 2, Owner: fmt.Sprint(i), Specs: names(1, api.Exclusive), Wait: api.Forever,
+			})
 		}
 		return c.keyspace(thenRequest(keyspace.Op{
 			Kind: keyspace.Get, Interval: keyspace.Interval{Key: "n000/", End: "n0000"}, Range: keyspace.Range{CountOnly: true},
 		}))
 	}},
-	{OpOpen, "open", func(c *costs) Command {
-		c.vary = func(n int, next *Command) { next.Nonce.Lo = uint64(n + 100) }
-		return Command{Op: OpOpen, Nonce: Nonce{Lo: 100}, TTL: Hour}
+	{api.OpOpen, "open", func(c *costs) api.Command {
+		c.vary = func(n int, next *api.Command) { next.Nonce.Lo = uint64(n + 100) }
+		return api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: 100}, TTL: api.Hour}
 	}},
-	{OpAttach, "attach to a session with 300 events", func(c *costs) Command {
+	{api.OpAttach, "attach to a session with 300 events", func(c *costs) api.Command {
 		c.events(300)
-		c.vary = func(n int, next *Command) { next.Nonce.Lo = uint64(n + 1) }
-		return Command{Op: OpAttach, Session: 1, Incarnation: 1, Seq: 1, Secret: Secret{1}, Nonce: Nonce{Lo: 1}}
-	}},
-	{OpRenew, "renewal of a session with 300 events", func(c *costs) Command {
-		c.events(300)
-		c.vary = func(n int, next *Command) { next.Seq = Seq(n + 1) }
-		return Command{Op: OpRenew, Session: 1, Incarnation: 1, Seq: 1}
-	}},
-	{OpResume, "resume of a session with a full window", func(c *costs) Command {
-		for range WindowSize {
-			c.do(Command{Op: OpRelease, Session: 1, Mark: 1, Grant: 1})
+		c.vary = func(n int, next *api.Command) { next.Nonce.Lo = uint64(n + 1) }
+		return api.Command{
+			Op: api.OpAttach, Session: 1, Incarnation: 1, Seq: 1, Secret: api.Secret{1}, Nonce: api.Nonce{Lo: 1},
 		}
-		c.vary = func(n int, next *Command) { next.Nonce.Lo = uint64(n + 1) }
-		return Command{Op: OpResume, Session: 1, Secret: Secret{1}, Nonce: Nonce{Lo: 1}, Seq: 1}
 	}},
-	{OpAcquire, "copy of an acquire of 64 names, with 900 waiters before it for each", func(c *costs) Command {
-		c.do(Command{Op: OpAcquire, Session: 2, Owner: "o", Specs: names(64, Exclusive)})
-		var last Command
+	{api.OpRenew, "renewal of a session with 300 events", func(c *costs) api.Command {
+		c.events(300)
+		c.vary = func(n int, next *api.Command) { next.Seq = api.Seq(n + 1) }
+		return api.Command{Op: api.OpRenew, Session: 1, Incarnation: 1, Seq: 1}
+	}},
+	{api.OpResume, "resume of a session with a full window", func(c *costs) api.Command {
+		for range api.WindowSize {
+			c.do(api.Command{Op: api.OpRelease, Session: 1, Mark: 1, Grant: 1})
+		}
+		c.vary = func(n int, next *api.Command) { next.Nonce.Lo = uint64(n + 1) }
+		return api.Command{Op: api.OpResume, Session: 1, Secret: api.Secret{1}, Nonce: api.Nonce{Lo: 1}, Seq: 1}
+	}},
+	{api.OpAcquire, "copy of an acquire of 64 names, with 900 waiters before it for each", func(c *costs) api.Command {
+		c.do(api.Command{Op: api.OpAcquire, Session: 2, Owner: "o", Specs: names(64, api.Exclusive)})
+		var last api.Command
 		for i := range 900 {
-			last = Command{Op: OpAcquire, Session: 1, Owner: fmt.Sprint(i), Specs: names(64, Exclusive), Wait: Forever}
+			last = api.Command{
+				Op: api.OpAcquire, Session: 1, Owner: fmt.Sprint(i), Specs: names(64, api.Exclusive), Wait: api.Forever,
+			}
 			c.number(&last)
 			c.apply(last)
 		}
 		return last
 	}},
-	{OpAcquire, "acquire of 64 names that are free, by owners who share them", func(c *costs) Command {
-		c.vary = func(n int, next *Command) { next.Owner = fmt.Sprint(n) }
-		return Command{Op: OpAcquire, Session: 1, Specs: names(64, Shared)}
+	{api.OpAcquire, "acquire of 64 names that are free, by owners who share them", func(c *costs) api.Command {
+		c.vary = func(n int, next *api.Command) { next.Owner = fmt.Sprint(n) }
+		return api.Command{Op: api.OpAcquire, Session: 1, Specs: names(64, api.Shared)}
 	}},
-	{OpRelease, "release for which as many copies of one request wait as possible", func(c *costs) Command {
-		g := c.do(Command{Op: OpAcquire, Session: 3, Specs: names(64, Exclusive)}).Grant
-		for i := range 2 * OwnerWaitersMax {
-			c.do(Command{
-				Op: OpAcquire, Session: 2, Owner: fmt.Sprint(i), Specs: names(64, Exclusive), Wait: Forever,
-				Behalf: BehalfAnother, For: 1, Secret: Secret{1}, Nonce: Nonce{Lo: 7}.Remembered(),
+	{api.OpRelease, "release for which as many copies of one request wait as possible", func(c *costs) api.Command {
+		g := c.do(api.Command{Op: api.OpAcquire, Session: 3, Specs: names(64, api.Exclusive)}).Grant
+		for i := range 2 * api.OwnerWaitersMax {
+			c.do(api.Command{
+				Op: api.OpAcquire, Session: 2, Owner: fmt.Sprint(i), Specs: names(64, api.Exclusive), Wait: api.Forever,
+				Behalf: api.BehalfAnother, For: 1, Secret: api.Secret{1}, Nonce: api.Nonce{Lo: 7}.Remembered(),
 			})
 		}
-		return Command{Op: OpRelease, Session: 3, Grant: g}
+		return api.Command{Op: api.OpRelease, Session: 3, Grant: g}
 	}},
-	{OpExtend, "extension of 64 names", func(c *costs) Command {
-		g := c.do(Command{Op: OpAcquire, Session: 1, Specs: names(64, Exclusive), MaxHold: 60 * Second}).Grant
-		c.vary = func(n int, next *Command) { next.MaxHold = Hour + Duration(n) }
-		return Command{Op: OpExtend, Session: 1, Grant: g, MaxHold: Hour}
+	{api.OpExtend, "extension of 64 names", func(c *costs) api.Command {
+		g := c.do(api.Command{Op: api.OpAcquire, Session: 1, Specs: names(64, api.Exclusive), MaxHold: 60 * api.Second}).Grant
+		c.vary = func(n int, next *api.Command) { next.MaxHold = api.Hour + api.Duration(n) }
+		return api.Command{Op: api.OpExtend, Session: 1, Grant: g, MaxHold: api.Hour}
 	}},
-	{OpStore, "value of a lock, within 64 grants of 64 names", func(c *costs) Command {
-		g := c.do(Command{Op: OpAcquire, Session: 1, Specs: names(64, Exclusive)}).Grant
-		store := Command{Op: OpStore, Session: 1, Specs: []LockSpec{{Name: "n063"}}, Body: "v"}
-		for range WithinMax - 1 {
-			store.Within = append(store.Within, GrantRef{Session: 1, Grant: g, Proof: Secret{1}.Proof()})
+	{api.OpStore, "value of a lock, within 64 grants of 64 names", func(c *costs) api.Command {
+		g := c.do(api.Command{Op: api.OpAcquire, Session: 1, Specs: names(64, api.Exclusive)}).Grant
+		store := api.Command{Op: api.OpStore, Session: 1, Specs: []api.LockSpec{{Name: "n063"}}, Body: "v"}
+		for range api.WithinMax - 1 {
+			store.Within = append(store.Within, api.GrantRef{Session: 1, Grant: g, Proof: api.Secret{1}.Proof()})
 		}
 		return store
 	}},
-	{OpJob, "failure of a job with a full history, which evicts others", func(c *costs) Command {
-		failure := func(name string, output int) Command {
-			end := RunEnd{Result: RunNotStarted, Output: string(make([]byte, output))}
-			return Command{Op: OpJob, Session: 1, Job: &JobReport{Name: name, Action: JobNotStarted, End: end}}
+	{api.OpJob, "failure of a job with a full history, which evicts others", func(c *costs) api.Command {
+		failure := func(name string, output int) api.Command {
+			end := api.RunEnd{Result: api.RunNotStarted, Output: string(make([]byte, output))}
+			return api.Command{Op: api.OpJob, Session: 1, Job: &api.JobReport{Name: name, Action: api.JobNotStarted, End: end}}
 		}
 		for i := range 2000 {
 			c.do(failure(fmt.Sprint(i), 0))
 		}
 		c.s.jobBytesMax = c.s.jobBytes
-		c.vary = func(n int, next *Command) { next.Job = failure(fmt.Sprint("x", n/JobRunsKept), RunOutputSizeMax).Job }
-		return failure("x", RunOutputSizeMax)
+		c.vary = func(n int, next *api.Command) {
+			next.Job = failure(fmt.Sprint("x", n/JobRunsKept), api.RunOutputSizeMax).Job
+		}
+		return failure("x", api.RunOutputSizeMax)
 	}},
-	{OpDisconnect, "disconnect", func(c *costs) Command { return c.attachWithWaits() }},
-	{OpRenew, "return of a session with as many skipped waits as possible", func(c *costs) Command {
+	{api.OpDisconnect, "disconnect", func(c *costs) api.Command { return c.attachWithWaits() }},
+	{api.OpRenew, "return of a session with as many skipped waits as possible", func(c *costs) api.Command {
 		c.do(c.attachWithWaits())
-		c.s.Apply(c.s.Applied()+1, 1, &Entry{Term: 1, Now: Instant(DisconnectGrace)})
-		return Command{Op: OpRenew, Session: 1, Incarnation: 1, Seq: 1}
+		c.s.Apply(c.s.Applied()+1, 1, &Entry{Term: 1, Now: api.Instant(DisconnectGrace)})
+		return api.Command{Op: api.OpRenew, Session: 1, Incarnation: 1, Seq: 1}
 	}},
-	{OpRead, "read", func(*costs) Command { return Command{Op: OpRead, Nonce: Nonce{Lo: 1}} }},
-	{OpLevel, "level", func(*costs) Command { return Command{Op: OpLevel, Nonce: Nonce{Lo: 1}, Level: LevelLatest} }},
-	{OpTakeover, "takeover with 60,000 leases that end at the same time", func(c *costs) Command {
+	{api.OpRead, "read", func(*costs) api.Command { return api.Command{Op: api.OpRead, Nonce: api.Nonce{Lo: 1}} }},
+	{api.OpLevel, "level", func(*costs) api.Command {
+		return api.Command{Op: api.OpLevel, Nonce: api.Nonce{Lo: 1}, Level: api.LevelLatest}
+	}},
+	{api.OpTakeover, "takeover with 60,000 leases that end at the same time", func(c *costs) api.Command {
 		for range 60_000 / 1000 {
-			var all []Command
+			var all []api.Command
 			for range 1000 {
 				all = append(all, c.keyspace(&keyspace.Request{Kind: keyspace.Grant, TTL: 1000}))
 			}
 			c.do(all...)
 		}
-		c.s.Apply(c.s.Applied()+1, 1, &Entry{Term: 1, Now: Instant(900 * Second)})
-		return Command{Op: OpTakeover, Nonce: Nonce{Lo: 1}}
+		c.s.Apply(c.s.Applied()+1, 1, &Entry{Term: 1, Now: api.Instant(900 * api.Second)})
+		return api.Command{Op: api.OpTakeover, Nonce: api.Nonce{Lo: 1}}
 	}},
-	{OpGuard, "guard of a prefix with 30,000 locks and 30,000 waiters", func(c *costs) Command {
+	{api.OpGuard, "guard of a prefix with 30,000 locks and 30,000 waiters", func(c *costs) api.Command {
 		for i := range 30_000 {
-			one := []LockSpec{{Name: fmt.Sprint(i), Kind: KindLock, Mode: Exclusive}}
-			c.do(Command{Op: OpAcquire, Session: 1, Specs: one}, Command{Op: OpAcquire, Session: 2, Specs: one, Wait: Forever})
+			one := []api.LockSpec{{Name: fmt.Sprint(i), Kind: api.KindLock, Mode: api.Exclusive}}
+			c.do(api.Command{Op: api.OpAcquire, Session: 1, Specs: one}, api.Command{
+				Op: api.OpAcquire, Session: 2, Specs: one, Wait: api.Forever,
+			})
 		}
-		return Command{Op: OpGuard, Nonce: Nonce{Lo: 1}, Specs: []LockSpec{{Name: "1"}, {Name: "2"}, {Name: "3"}}}
+		return api.Command{
+			Op: api.OpGuard, Nonce: api.Nonce{Lo: 1}, Specs: []api.LockSpec{{Name: "1"}, {Name: "2"}, {Name: "3"}},
+		}
 	}},
-	{OpConfirm, "key of a lock that was re-entered 1,000 times", func(c *costs) Command {
-		c.do(Command{Op: OpGuard, Nonce: Nonce{Lo: 1}, Specs: []LockSpec{{Name: "n"}}})
-		enter := Command{Op: OpAcquire, Session: 1, Owner: "me", Specs: names(1, Exclusive), Wait: Forever}
+	{api.OpConfirm, "key of a lock that was re-entered 1,000 times", func(c *costs) api.Command {
+		c.do(api.Command{Op: api.OpGuard, Nonce: api.Nonce{Lo: 1}, Specs: []api.LockSpec{{Name: "n"}}})
+		enter := api.Command{Op: api.OpAcquire, Session: 1, Owner: "me", Specs: names(1, api.Exclusive), Wait: api.Forever}
 		c.do(enter)
-		c.s.Apply(c.s.Applied()+1, 1, &Entry{Term: 1, Now: Instant(Second)})
-		confirm := Command{
-			Op: OpConfirm, Nonce: Nonce{Lo: 1}, Specs: names(1, Exclusive), Turn: c.s.lastWaiter, Since: Instant(Second),
-			MaxHold: 20 * Second,
+		c.s.Apply(c.s.Applied()+1, 1, &Entry{Term: 1, Now: api.Instant(api.Second)})
+		confirm := api.Command{
+			Op: api.OpConfirm, Nonce: api.Nonce{Lo: 1}, Specs: names(1, api.Exclusive), Turn: c.s.lastWaiter,
+			Since:   api.Instant(api.Second),
+			MaxHold: 20 * api.Second,
 		}
 		c.do(confirm)
-		for range ReentryMax - 1 {
+		for range api.ReentryMax - 1 {
 			c.do(enter)
 		}
-		c.vary = func(n int, next *Command) { next.MaxHold = 30*Second + Duration(n) }
-		confirm.MaxHold = 30 * Second
+		c.vary = func(n int, next *api.Command) { next.MaxHold = 30*api.Second + api.Duration(n) }
+		confirm.MaxHold = 30 * api.Second
 		return confirm
 	}},
-	{OpRecover, "part of a backup", func(c *costs) Command {
-		c.vary = func(n int, next *Command) {
+	{api.OpRecover, "part of a backup", func(c *costs) api.Command {
+		c.vary = func(n int, next *api.Command) {
 			var ops []keyspace.Op
 			for i := range keyspace.OpsMax {
 				ops = append(ops, put(fmt.Sprintf("k/%d/%d", n, i), "", 0))
 			}
 			next.Nonce.Lo, next.Body = uint64(n), string(AppendKeyspaceRequest(nil, thenRequest(ops...)))
 		}
-		return Command{Op: OpRecover, Nonce: Nonce{Hi: 1}, Past: &Past{Epoch: 2}, MaxHold: Forever}
+		return api.Command{Op: api.OpRecover, Nonce: api.Nonce{Hi: 1}, Past: &api.Past{Epoch: 2}, MaxHold: api.Forever}
 	}},
-	{OpKeyspace, "first of 2,000 large values, as often as possible", func(c *costs) Command {
+	{api.OpKeyspace, "first of 2,000 large values, as often as possible", func(c *costs) api.Command {
 		c.large(2000)
 		ops := []keyspace.Op{put("x", "", 0)}
 		for range 30 {
@@ -316,7 +347,7 @@ var costly = []struct {
 		}
 		return c.keyspace(thenRequest(ops...))
 	}},
-	{OpKeyspace, "comparison of 2,000 large values, as often as possible", func(c *costs) Command {
+	{api.OpKeyspace, "comparison of 2,000 large values, as often as possible", func(c *costs) api.Command {
 		c.large(2000)
 		r := thenRequest(put("x", "", 0))
 		for range 7 {
@@ -327,76 +358,78 @@ var costly = []struct {
 		}
 		return c.keyspace(r)
 	}},
-	{OpKeyspace, "large answer", func(c *costs) Command {
+	{api.OpKeyspace, "large answer", func(c *costs) api.Command {
 		c.large(3)
 		return c.keyspace(thenRequest(put("x", "", 0),
 			keyspace.Op{Kind: keyspace.Get, Interval: keyspace.Interval{Key: "v/", End: "v0"}}))
 	}},
-	{OpKeyspace, "renewal of 4,096 leases", func(c *costs) Command {
+	{api.OpKeyspace, "renewal of 4,096 leases", func(c *costs) api.Command {
 		r := &keyspace.Request{Kind: keyspace.Renew}
 		for i := range keyspace.RenewalsMax {
 			c.do(c.keyspace(&keyspace.Request{Kind: keyspace.Grant, Lease: keyspace.LeaseID(i + 1), TTL: 1000}))
 			r.Renewals = append(r.Renewals, keyspace.Renewal{Lease: keyspace.LeaseID(i + 1)})
 		}
-		c.s.Apply(c.s.Applied()+1, 1, &Entry{Term: 1, Now: Instant(Second)})
+		c.s.Apply(c.s.Applied()+1, 1, &Entry{Term: 1, Now: api.Instant(api.Second)})
 		return c.keyspace(r)
 	}},
-	{OpRelease, "release of a prefix behind which 30,000 names wait", func(c *costs) Command {
-		g := c.do(Command{Op: OpAcquire, Session: 1, Specs: prefixSpec("p/")}).Grant
+	{api.OpRelease, "release of a prefix behind which 30,000 names wait", func(c *costs) api.Command {
+		g := c.do(api.Command{Op: api.OpAcquire, Session: 1, Specs: prefixSpec("p/")}).Grant
 		for i := range 30_000 {
-			c.do(Command{Op: OpAcquire, Session: 2, Specs: nameBelow(i), Wait: Forever})
+			c.do(api.Command{Op: api.OpAcquire, Session: 2, Specs: nameBelow(i), Wait: api.Forever})
 		}
-		return Command{Op: OpRelease, Session: 1, Grant: g}
+		return api.Command{Op: api.OpRelease, Session: 1, Grant: g}
 	}},
-	{OpAcquire, "acquire of 64 names, each below 8 held prefixes, within 64 grants", func(c *costs) Command {
-		next := Command{Op: OpAcquire, Session: 2, Specs: names(SpecsMax, Shared), Wait: Forever, Detect: true}
-		for i := range WithinMax {
-			g := c.do(Command{Op: OpAcquire, Session: 3, Specs: nameBelow(i)}).Grant
-			next.Within = append(next.Within, GrantRef{Session: 3, Grant: g, Proof: Secret{1}.Proof()})
+	{api.OpAcquire, "acquire of 64 names, each below 8 held prefixes, within 64 grants", func(c *costs) api.Command {
+		next := api.Command{
+			Op: api.OpAcquire, Session: 2, Specs: names(api.SpecsMax, api.Shared), Wait: api.Forever, Detect: true,
+		}
+		for i := range api.WithinMax {
+			g := c.do(api.Command{Op: api.OpAcquire, Session: 3, Specs: nameBelow(i)}).Grant
+			next.Within = append(next.Within, api.GrantRef{Session: 3, Grant: g, Proof: api.Secret{1}.Proof()})
 		}
 		for i := range next.Specs {
-			for range PrefixDepthMax {
+			for range api.PrefixDepthMax {
 				next.Specs[i].Name += "/"
-				c.do(Command{Op: OpAcquire, Session: 1, Specs: prefixSpec(next.Specs[i].Name)})
+				c.do(api.Command{Op: api.OpAcquire, Session: 1, Specs: prefixSpec(next.Specs[i].Name)})
 			}
 			next.Specs[i].Name += "x"
 		}
 		return next
 	}},
-	{OpKeep, "keep of 64 names that are wanted", func(c *costs) Command {
-		var grants []GrantID
+	{api.OpKeep, "keep of 64 names that are wanted", func(c *costs) api.Command {
+		var grants []api.GrantID
 		for i := range 100 {
-			r := c.do(Command{Op: OpAcquire, Session: 1, Owner: fmt.Sprint(i), Specs: names(64, Shared)})
+			r := c.do(api.Command{Op: api.OpAcquire, Session: 1, Owner: fmt.Sprint(i), Specs: names(64, api.Shared)})
 			grants = append(grants, r.Grant)
 		}
-		c.do(Command{Op: OpAcquire, Session: 2, Specs: names(64, Exclusive), Wait: Forever})
-		c.vary = func(n int, next *Command) { next.Grant = grants[n%len(grants)] }
-		return Command{Op: OpKeep, Session: 1}
+		c.do(api.Command{Op: api.OpAcquire, Session: 2, Specs: names(64, api.Exclusive), Wait: api.Forever})
+		c.vary = func(n int, next *api.Command) { next.Grant = grants[n%len(grants)] }
+		return api.Command{Op: api.OpKeep, Session: 1}
 	}},
-	{OpRecall, "recall of 10,000 cached readers", func(c *costs) Command {
-		c.cache(10_000, func(int) []LockSpec { return names(1, Shared) })
-		return Command{Op: OpRecall, Session: 3, Specs: names(1, Exclusive)}
+	{api.OpRecall, "recall of 10,000 cached readers", func(c *costs) api.Command {
+		c.cache(10_000, func(int) []api.LockSpec { return names(1, api.Shared) })
+		return api.Command{Op: api.OpRecall, Session: 3, Specs: names(1, api.Exclusive)}
 	}},
 }
 
 // attachWithWaits gives session 1 as many waits as can be skipped, and returns its disconnect.
-func (c *costs) attachWithWaits() Command {
-	c.do(Command{Op: OpAttach, Session: 1, Incarnation: 1, Seq: 1, Secret: Secret{1}, Nonce: Nonce{Lo: 1}})
-	for _, name := range names(disconnectedWaitsMax, Exclusive) {
-		one := []LockSpec{name}
-		c.do(Command{Op: OpAcquire, Session: 2, Specs: one},
-			Command{Op: OpAcquire, Session: 1, Specs: one, Wait: Forever})
+func (c *costs) attachWithWaits() api.Command {
+	c.do(api.Command{Op: api.OpAttach, Session: 1, Incarnation: 1, Seq: 1, Secret: api.Secret{1}, Nonce: api.Nonce{Lo: 1}})
+	for _, name := range names(disconnectedWaitsMax, api.Exclusive) {
+		one := []api.LockSpec{name}
+		c.do(api.Command{Op: api.OpAcquire, Session: 2, Specs: one},
+			api.Command{Op: api.OpAcquire, Session: 1, Specs: one, Wait: api.Forever})
 	}
-	return Command{Op: OpDisconnect, Nonce: Nonce{Lo: 2}, For: 1, Proof: 1}
+	return api.Command{Op: api.OpDisconnect, Nonce: api.Nonce{Lo: 2}, For: 1, Proof: 1}
 }
 
 // events has session 1 get events that it does not acknowledge.
 func (c *costs) events(n int) {
-	g := c.do(Command{Op: OpAcquire, Session: 2, Specs: names(1, Exclusive)}).Grant
+	g := c.do(api.Command{Op: api.OpAcquire, Session: 2, Specs: names(1, api.Exclusive)}).Grant
 	for i := range n {
-		c.do(Command{Op: OpAcquire, Session: 1, Owner: fmt.Sprint(i), Specs: names(1, Shared), Wait: Forever})
+		c.do(api.Command{Op: api.OpAcquire, Session: 1, Owner: fmt.Sprint(i), Specs: names(1, api.Shared), Wait: api.Forever})
 	}
-	c.do(Command{Op: OpRelease, Session: 2, Grant: g})
+	c.do(api.Command{Op: api.OpRelease, Session: 2, Grant: g})
 }
 
 // large puts values of maximum size that only differ at the end.
@@ -412,24 +445,26 @@ func (c *costs) large(n int) {
 // command does itself comes on top.
 func TestEntriesAreBounded(t *testing.T) {
 	t.Parallel()
-	var tested [opEnd]bool
+	tested := map[api.Op]bool{}
 	for _, row := range costly {
 		tested[row.op] = true
 		t.Run(row.name, func(t *testing.T) {
 			c := newCosts()
 			command := row.prepare(c)
-			all := []Command{}
-			for size := 0; len(all) < CommandsMax && size < EntrySizeMax; {
+			all := []api.Command{}
+			for size := 0; len(all) < CommandsMax && size < api.EntrySizeMax; {
 				next := command
 				if c.vary != nil {
 					c.vary(len(all), &next)
 				}
 				c.number(&next)
 				all = append(all, next)
-				size += len(AppendCommand(nil, &next))
+				size += len(api.AppendCommand(nil, &next))
 			}
-			most, longest, worst := 0, time.Duration(0), 0.0
-			apply := func() (first Result) {
+			most := 0
+			longest := time.Duration(0)
+			worst := 0.0
+			apply := func() (first api.Result) {
 				began := time.Now()
 				first = c.apply(all...)
 				took := time.Since(began)
@@ -439,7 +474,7 @@ func TestEntriesAreBounded(t *testing.T) {
 				}
 				return first
 			}
-			if r := apply(); r.Status != StatusOK && r.Status != StatusQueued {
+			if r := apply(); r.Status != api.StatusOK && r.Status != api.StatusQueued {
 				t.Errorf("the answer is %v", r.Status)
 			}
 			ran := c.s.Ran()
@@ -460,7 +495,7 @@ func TestEntriesAreBounded(t *testing.T) {
 			}
 			later := expire()
 			assert.NoError(t, c.s.Check())
-			c.s.now += Instant(2 * Hour)
+			c.s.now += api.Instant(2 * api.Hour)
 			expired := expire()
 			t.Logf("%6d steps, %5.1f ms, %4.0f ns a step; %d commands in the first entry, %d entries later, %d "+
 				"until all has expired",
@@ -470,7 +505,7 @@ func TestEntriesAreBounded(t *testing.T) {
 			}
 		})
 	}
-	for op := Op(1); op < opEnd; op++ {
+	for op := api.Op(1); op < opEnd(); op++ {
 		if !tested[op] {
 			t.Errorf("no case covers the state in which %v costs most", op)
 		}
@@ -509,10 +544,10 @@ func TestReadsDoNotCount(t *testing.T) {
 		c.s.space.IsFirst(0, keyspace.Interval{Key: "k/", End: "k0"})
 	}
 	first, second := c.keyspace(thenRequest(put("x", "", 0))),
-		Command{Op: OpAcquire, Session: 1, Specs: names(1, Exclusive)}
+		api.Command{Op: api.OpAcquire, Session: 1, Specs: names(1, api.Exclusive)}
 	c.number(&first)
 	c.number(&second)
-	e := &Entry{Term: 1, Commands: []Command{first, second}}
+	e := &Entry{Term: 1, Commands: []api.Command{first, second}}
 	own, others := slices.Clone(c.s.Apply(c.s.applied+1, 1, e)), replica.Apply(replica.applied+1, 1, e)
 	if !slices.Equal(own, others) || len(own) != 2 {
 		t.Errorf("outcomes:\n%+v\nof a node that has not read:\n%+v", own, others)
@@ -524,12 +559,12 @@ func TestReadsDoNotCount(t *testing.T) {
 func TestOldAcquiresCount(t *testing.T) {
 	t.Parallel()
 	c := newCosts()
-	var all []Command
-	for id := SessionID(1); id <= 3; id++ {
+	var all []api.Command
+	for id := api.SessionID(1); id <= 3; id++ {
 		for i := range 60_000 {
-			c.do(Command{Op: OpAcquire, Session: id, Owner: fmt.Sprint(i), Specs: names(1, Shared)})
+			c.do(api.Command{Op: api.OpAcquire, Session: id, Owner: fmt.Sprint(i), Specs: names(1, api.Shared)})
 		}
-		all = append(all, Command{Op: OpAbandon, Session: id, Target: 59_999})
+		all = append(all, api.Command{Op: api.OpAbandon, Session: id, Target: 59_999})
 	}
 	c.do(all...)
 	if ran := c.s.Ran(); ran != 1 || c.s.Steps() < 60_000 {
@@ -553,7 +588,7 @@ func TestLeasesExpireInPieces(t *testing.T) {
 			c.do(c.keyspace(thenRequest(ops...)))
 		}
 	}
-	c.s.now += Instant(100 * Second)
+	c.s.now += api.Instant(100 * api.Second)
 	for entries := 1; ; entries++ {
 		c.do()
 		if c.s.Steps() > 3*StepsMax/2 {

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
@@ -21,9 +23,9 @@ import (
 type stored struct {
 	identity *identity // charged for it
 	name     string
-	value    string  // never empty
-	token    Token   // of the hold that wrote it
-	at       Instant // when it was written
+	value    string      // never empty
+	token    api.Token   // of the hold that wrote it
+	at       api.Instant // when it was written
 }
 
 func storedLess(a, b *stored) bool { return a.name < b.name }
@@ -39,27 +41,8 @@ func (v *stored) size() int {
 	return len(v.name) + len(v.value) + storedOverhead
 }
 
-func (c *Command) validateStore() Result {
-	switch {
-	case len(c.Specs) != 1 || !ValidName(c.Specs[0].Name):
-		return invalid(LimitName)
-	case len(c.Body) > StoredSizeMax:
-		return invalid(LimitStored)
-	case len(c.Within) > WithinMax:
-		return invalid(LimitWithin)
-	}
-	return Result{}
-}
-
-func (c *Command) codeStore(x *coder[string]) {
-	c.codeNames(x)
-	x.text(&c.Body, StoredSizeMax)
-	c.codeWithin(x)
-	number(x, &c.Expires)
-}
-
 // store executes OpStore. The result names the writing grant and its token.
-func (s *State) store(c *Command) Result {
+func (s *State) store(c *api.Command) api.Result {
 	g, refusal := s.storing(c)
 	if refusal.Status != 0 {
 		return refusal
@@ -72,7 +55,7 @@ func (s *State) store(c *Command) Result {
 			s.stored.Delete(next)
 			s.quotas.Add(old.identity, quota.StoredBytes, -old.size())
 		}
-		return Result{Status: StatusOK, Grant: g.id, Token: g.token}
+		return api.Result{Status: api.StatusOK, Grant: g.id, Token: g.token}
 	}
 	added := next.size()
 	if old != nil && old.identity == next.identity {
@@ -89,7 +72,7 @@ func (s *State) store(c *Command) Result {
 	}
 	next.name, next.value = strings.Clone(next.name), strings.Clone(next.value) // they might alias the entry
 	s.putStored(next)
-	return Result{Status: StatusOK, Grant: g.id, Token: g.token}
+	return api.Result{Status: api.StatusOK, Grant: g.id, Token: g.token}
 }
 
 func (s *State) putStored(v *stored) (replaced bool) {
@@ -102,11 +85,11 @@ func (s *State) putStored(v *stored) (replaced bool) {
 }
 
 // storing finds the name's exclusive hold among the command's enclosing grants.
-func (s *State) storing(c *Command) (*grant, Result) {
+func (s *State) storing(c *api.Command) (*grant, api.Result) {
 	s.steps += len(c.Within)
-	refusal := Result{Status: StatusNotHeld}
+	refusal := api.Result{Status: api.StatusNotHeld}
 	for _, ref := range c.Within {
-		if ref.Session != ReservedSession && !s.proves(ref) {
+		if ref.Session != api.ReservedSession && !s.proves(ref) {
 			continue
 		}
 		rows := s.entitled(ref.Session, ref.Grant, ref.Proof)
@@ -116,43 +99,36 @@ func (s *State) storing(c *Command) (*grant, Result) {
 		}
 		switch g := rows[at]; {
 		case g.kind != holderClient:
-		case g.mode == Exclusive:
-			return g, Result{}
-		case g.mode == Shared:
-			refusal = Result{Status: StatusModeConflict}
+		case g.mode == api.Exclusive:
+			return g, api.Result{}
+		case g.mode == api.Shared:
+			refusal = api.Result{Status: api.StatusModeConflict}
 		default:
-			refusal = Result{Status: StatusKindConflict}
+			refusal = api.Result{Status: api.StatusKindConflict}
 		}
 	}
 	return nil, refusal
 }
 
-// Stored is a lock's stored value, and which hold wrote it.
-type Stored struct {
-	Value string   // any bytes; "" if there is none
-	Token Token    // of the hold that wrote it
-	Age   Duration // since it was written, or restored from a backup
-}
-
 // storedOf returns a lock's stored value.
-func (v *View) storedOf(name string) Stored {
+func (v *View) storedOf(name string) api.Stored {
 	of, found := v.stored.Get(&stored{name: name})
 	if !found {
-		return Stored{}
+		return api.Stored{}
 	}
-	return Stored{Value: of.value, Token: of.token, Age: v.now.Sub(of.at)}
+	return api.Stored{Value: of.value, Token: of.token, Age: v.now.Sub(of.at)}
 }
 
-func codeStored[T string | []byte](x *coder[T], v *stored) {
-	x.text(&v.name, NameSizeMax)
-	x.text(&v.value, StoredSizeMax)
-	number(x, &v.token)
-	number(x, &v.at)
-	x.check(ValidName(v.name) && v.value != "" && v.token > 0)
+func codeStored[T string | []byte](x *codec.Coder[T], v *stored) {
+	x.Text(&v.name, api.NameSizeMax)
+	x.Text(&v.value, api.StoredSizeMax)
+	codec.Number(x, &v.token)
+	codec.Number(x, &v.at)
+	x.Check(api.ValidName(v.name) && v.value != "" && v.token > 0)
 }
 
 // codeStoredOf codes a value and its identity.
-func codeStoredOf(x *coder[[]byte], v *stored) {
+func codeStoredOf(x *codec.Coder[[]byte], v *stored) {
 	codeStored(x, v)
 	codeIdentity(x, &v.identity)
 }

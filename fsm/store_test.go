@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/quota"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 )
@@ -13,21 +14,24 @@ import (
 func storedIn(n int, value string) *State {
 	s := New()
 	e := Entry{
-		Term: 1, Now: Instant(Hour), Commands: []Command{{Op: OpOpen, Nonce: Nonce{Lo: 1}, Secret: Secret{1}, TTL: Second}},
+		Term: 1, Now: api.Instant(api.Hour),
+		Commands: []api.Command{{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, Secret: api.Secret{1}, TTL: api.Second}},
 	}
 	for i := range n {
 		name := "job/" + strconv.Itoa(i)
-		command := func(op Op) Command {
-			return Command{
-				Op: op, Session: 1, Incarnation: 1, Seq: Seq(len(e.Commands)), Mark: Seq(len(e.Commands)),
-				Specs: []LockSpec{{Name: name}},
+		command := func(op api.Op) api.Command {
+			return api.Command{
+				Op: op, Session: 1, Incarnation: 1, Seq: api.Seq(len(e.Commands)), Mark: api.Seq(len(e.Commands)),
+				Specs: []api.LockSpec{{Name: name}},
 			}
 		}
-		acquire := command(OpAcquire)
-		acquire.Specs = []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}}
+		acquire := command(api.OpAcquire)
+		acquire.Specs = []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}}
 		e.Commands = append(e.Commands, acquire)
-		store := command(OpStore)
-		store.Body, store.Within = value, []GrantRef{{Session: 1, Grant: GrantID(i + 1), Proof: Secret{1}.Proof()}}
+		store := command(api.OpStore)
+		store.Body, store.Within = value, []api.GrantRef{
+			{Session: 1, Grant: api.GrantID(i + 1), Proof: api.Secret{1}.Proof()},
+		}
 		e.Commands = append(e.Commands, store)
 	}
 	s.Apply(1, 1, &e)
@@ -38,15 +42,17 @@ func storedIn(n int, value string) *State {
 // several commands, whose repeats do nothing. What its own holders store then replaces them.
 func TestValuesAreRecovered(t *testing.T) {
 	const locks = 100 // with more than one command can have
-	old, s := storedIn(locks, strings.Repeat("v", StoredSizeMax)), New()
+	old, s := storedIn(locks, strings.Repeat("v", api.StoredSizeMax)), New()
 	bodies, floor := old.Inheritance(), old.FloorAfter(0, 0)
 	if len(bodies) < 2 {
 		t.Fatalf("%d commands", len(bodies))
 	}
 	var e Entry
 	for i, body := range append(bodies, "") {
-		c := Command{Op: OpRecover, Nonce: Nonce{Hi: 1, Lo: uint64(i)}, Floor: floor, Body: body, MaxHold: Forever}
-		if r := c.Validate(LevelLatest); r.Status != 0 {
+		c := api.Command{
+			Op: api.OpRecover, Nonce: api.Nonce{Hi: 1, Lo: uint64(i)}, Floor: floor, Body: body, MaxHold: api.Forever,
+		}
+		if r := c.Validate(api.LevelLatest); r.Status != 0 {
 			t.Fatalf("part %d: %+v", i, r)
 		}
 		e.Commands = append(e.Commands, c)
@@ -62,8 +68,10 @@ func TestValuesAreRecovered(t *testing.T) {
 		}
 	}
 	assert.NoError(t, s.Check())
-	half := Command{Op: OpRecover, Nonce: Nonce{Hi: 1}, Floor: floor, Body: bodies[0][:50], MaxHold: Forever}
-	if r := half.Validate(LevelLatest); r != invalid(LimitKeyspace) {
+	half := api.Command{
+		Op: api.OpRecover, Nonce: api.Nonce{Hi: 1}, Floor: floor, Body: bodies[0][:50], MaxHold: api.Forever,
+	}
+	if r := apply(New(), half); r.Status != api.StatusInvalid || r.Limit != api.LimitKeyspace {
 		t.Errorf("half of a value: %+v", r)
 	}
 }
@@ -73,20 +81,22 @@ func TestValuesAreRecovered(t *testing.T) {
 func TestStoredLimit(t *testing.T) {
 	s := storedIn(2, "value")
 	s.quotas.Add(nil, quota.StoredBytes, quota.StoredBytesMax) // as if others had them
-	seq := Seq(10)
-	store := func(value string) Status {
+	seq := api.Seq(10)
+	store := func(value string) api.Status {
 		seq++
-		c := Command{
-			Op: OpStore, Session: 1, Incarnation: 1, Seq: seq, Specs: []LockSpec{{Name: "job/0"}}, Body: value,
-			Within: []GrantRef{{Session: 1, Grant: 1, Proof: Secret{1}.Proof()}},
+		c := api.Command{
+			Op: api.OpStore, Session: 1, Incarnation: 1, Seq: seq, Specs: []api.LockSpec{{Name: "job/0"}}, Body: value,
+			Within: []api.GrantRef{{Session: 1, Grant: 1, Proof: api.Secret{1}.Proof()}},
 		}
-		return s.Apply(Index(seq), 1, &Entry{Term: 1, Commands: []Command{c}})[0].Result.Status
+		return s.Apply(api.Index(seq), 1, &Entry{Term: 1, Commands: []api.Command{c}})[0].Result.Status
 	}
 	for _, step := range []struct {
 		value string
-		want  Status
-	}{{"longer", StatusLimit}, {"other", StatusOK}, {"less", StatusOK}, {"other", StatusLimit}, {"", StatusOK},
-		{"", StatusOK}, {"x", StatusLimit}} {
+		want  api.Status
+	}{{"longer", api.StatusLimit}, {"other", api.StatusOK}, {"less", api.StatusOK}, {"other", api.StatusLimit}, {
+		"", api.StatusOK,
+	},
+		{"", api.StatusOK}, {"x", api.StatusLimit}} {
 		if got := store(step.value); got != step.want {
 			t.Errorf("%q: %v, not %v", step.value, got, step.want)
 		}

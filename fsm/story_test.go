@@ -10,23 +10,30 @@ import (
 	"unsafe"
 
 	"github.com/cockroachdb/datadriven"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
 // The parser of storybooks is in package story, which imports fsm. So tests in package fsm cannot
 // import it: parser_test.go, in package fsm_test, can, and sets it here.
 var (
-	parseEntry   func(t testing.TB, d *datadriven.TestData, now Instant, term Term) (e Entry, in Term, print string)
-	parseCommand func(t testing.TB, line string) Command
+	parseEntry func(
+		t testing.TB, d *datadriven.TestData, now api.Instant, term api.Term,
+	) (e Entry, in api.Term, print string)
+	parseCommand func(t testing.TB, line string) api.Command
 	parseNumber  func(t testing.TB, word, prefix string) uint64
 )
 
 // ParseWith sets the parser of storybooks. It returns true, so that a variable can call it before
 // any test.
 func ParseWith(
-	entry func(t testing.TB, d *datadriven.TestData, now Instant, term Term) (Entry, Term, string),
-	command func(t testing.TB, line string) Command, number func(t testing.TB, word, prefix string) uint64,
+	entry func(t testing.TB, d *datadriven.TestData, now api.Instant, term api.Term) (Entry, api.Term, string),
+	command func(t testing.TB, line string) api.Command, number func(t testing.TB, word, prefix string) uint64,
 ) bool {
-	parseEntry, parseCommand, parseNumber = entry, command, number
+	parseEntry = entry
+	parseCommand = command
+	parseNumber = number
 	return true
 }
 
@@ -90,10 +97,10 @@ func runStories(t *testing.T, restoring bool) {
 // A storyRunner runs the directives of one storybook.
 type storyRunner struct {
 	s         *State
-	index     Index
-	term      Term
+	index     api.Index
+	term      api.Term
 	restoring bool
-	onEntry   func(at Index, term Term, e *Entry, out []Outcome) // called after each entry; may be nil
+	onEntry   func(at api.Index, term api.Term, e *Entry, out []api.Outcome) // called after each entry; may be nil
 }
 
 func newStoryRunner() *storyRunner { return &storyRunner{s: New(), term: 1} }
@@ -124,7 +131,7 @@ func (r *storyRunner) run(t testing.TB, d *datadriven.TestData) string {
 	case "lookup":
 		r.lookup(t, d, &b)
 	case "undelivered":
-		all, ok := r.s.Undelivered(SessionID(parseNumber(t, d.CmdArgs[0].Key, "s")), EventsResentMax)
+		all, ok := r.s.Undelivered(api.SessionID(parseNumber(t, d.CmdArgs[0].Key, "s")), EventsResentMax)
 		if !ok {
 			b.WriteString("no such session\n")
 		}
@@ -229,7 +236,7 @@ func reencode(t testing.TB, e *Entry) (raw []byte) {
 		return nil
 	}
 	for i := range e.Commands {
-		if r := e.Commands[i].Validate(LevelLatest); r.Status != 0 {
+		if r := e.Commands[i].Validate(api.LevelLatest); r.Status != 0 {
 			return nil
 		}
 	}
@@ -242,9 +249,9 @@ func reencode(t testing.TB, e *Entry) (raw []byte) {
 	if !reflect.DeepEqual(*e, decoded) {
 		t.Fatalf("entry\n%+v\ndecoded as\n%+v", *e, decoded)
 	}
-	x := coder[string]{in: unsafe.String(unsafe.SliceData(raw), len(raw)), reads: true}
+	x := codec.Coder[string]{In: unsafe.String(unsafe.SliceData(raw), len(raw)), Reads: true}
 	for i := range e.Commands {
-		e.Commands[i].code(&x)
+		api.CodeCommand(&x, &e.Commands[i])
 	}
 	return raw
 }
@@ -252,7 +259,7 @@ func reencode(t testing.TB, e *Entry) (raw []byte) {
 func encodeEntry(e *Entry) []byte {
 	b := AppendEntryHeader(nil)
 	for i := range e.Commands {
-		b = AppendCommand(b, &e.Commands[i])
+		b = api.AppendCommand(b, &e.Commands[i])
 	}
 	return SealEntry(b, e.Term, e.Now, e.Check, len(e.Commands))
 }
@@ -268,7 +275,10 @@ func dropEmptySpecs(e *Entry) {
 }
 
 func (r *storyRunner) list(t testing.TB, d *datadriven.TestData, b *strings.Builder) {
-	limit, prefix, after, show := 100, "", "", printLock
+	limit := 100
+	prefix := ""
+	after := ""
+	show := printLock
 	for _, arg := range d.CmdArgs {
 		switch value := strings.Join(arg.Vals, ","); arg.Key {
 		case "prefix":
@@ -289,18 +299,20 @@ func (r *storyRunner) list(t testing.TB, d *datadriven.TestData, b *strings.Buil
 }
 
 func (r *storyRunner) session(t testing.TB, d *datadriven.TestData, b *strings.Builder) {
-	limit, grant, wait := 100, GrantID(0), Seq(0)
+	limit := 100
+	grant := api.GrantID(0)
+	wait := api.Seq(0)
 	for _, arg := range d.CmdArgs[1:] {
 		switch n := parseNumber(t, arg.Vals[0], ""); arg.Key {
 		case "grant":
-			grant = GrantID(n)
+			grant = api.GrantID(n)
 		case "wait":
-			wait = Seq(n)
+			wait = api.Seq(n)
 		case "limit":
 			limit = int(n)
 		}
 	}
-	page, more, found := r.s.View().Session(SessionID(parseNumber(t, d.CmdArgs[0].Key, "s")), grant, wait, limit)
+	page, more, found := r.s.View().Session(api.SessionID(parseNumber(t, d.CmdArgs[0].Key, "s")), grant, wait, limit)
 	printSessionView(b, &page, more, found)
 }
 

@@ -1,6 +1,10 @@
 package fsm
 
-import "container/heap"
+import (
+	"container/heap"
+
+	"github.com/lockd-io/lockd/fsm/api"
+)
 
 // Kinds of deadlines, in the order in which simultaneous ones expire: a wait times out before its
 // lock is freed.
@@ -14,12 +18,12 @@ const (
 
 // A timer is a deadline in the heap. It is derived state, and not in snapshots.
 type timer struct {
-	at      Instant
+	at      api.Instant
 	kind    uint8
 	number  uint64 // ID of the waiter, grant or session: the last tiebreaker
-	session SessionID
-	seq     Seq // of a waiter
-	index   int // in the heap
+	session api.SessionID
+	seq     api.Seq // of a waiter
+	index   int     // in the heap
 }
 
 func (t *timer) before(u *timer) bool {
@@ -53,7 +57,7 @@ func (h *timerHeap) Pop() any {
 	return t
 }
 
-func (h *timerHeap) add(at Instant, kind uint8, number uint64, id SessionID) *timer {
+func (h *timerHeap) add(at api.Instant, kind uint8, number uint64, id api.SessionID) *timer {
 	t := &timer{at: at, kind: kind, number: number, session: id, index: len(*h)}
 	heap.Push(h, t)
 	return t
@@ -67,7 +71,7 @@ func (h *timerHeap) remove(t *timer) {
 }
 
 // move changes the time of t.
-func (h *timerHeap) move(t *timer, at Instant) {
+func (h *timerHeap) move(t *timer, at api.Instant) {
 	t.at = at
 	heap.Fix(h, t.index)
 }

@@ -3,6 +3,9 @@ package fsm
 import (
 	"cmp"
 	"math"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
 // A client can choose its own idempotency key, such as HTTP's Idempotency-Key, so that a duplicate
@@ -10,27 +13,18 @@ import (
 // released, so the state keeps a tombstone for the key for TombstoneTTL after the request has
 // ended.
 
-// rememberedBit marks nonces chosen by clients.
-const rememberedBit = 1 << 63
-
-// Remembered returns n marked as a client's idempotency key, which outlives its request.
-func (n Nonce) Remembered() Nonce { return Nonce{Hi: n.Hi | rememberedBit, Lo: n.Lo} }
-
-// Transient returns n marked as a key that is not used after its request.
-func (n Nonce) Transient() Nonce { return Nonce{Hi: n.Hi &^ rememberedBit, Lo: n.Lo} }
-
-func (n Nonce) isRemembered() bool { return n.Hi&rememberedBit != 0 }
-
-func (n Nonce) compare(m Nonce) int { return cmp.Or(cmp.Compare(n.Hi, m.Hi), cmp.Compare(n.Lo, m.Lo)) }
+func compareNonces(n api.Nonce, m api.Nonce) int {
+	return cmp.Or(cmp.Compare(n.Hi, m.Hi), cmp.Compare(n.Lo, m.Lo))
+}
 
 // A tombstone records a request that has ended. It is immutable.
 type tombstone struct {
 	idempotencyKey
-	until Instant // when it expires
+	until api.Instant // when it expires
 }
 
 func tombstoneLess(a, b *tombstone) bool {
-	return cmp.Or(cmp.Compare(a.until, b.until), cmp.Compare(a.session, b.session), a.key.compare(b.key)) < 0
+	return cmp.Or(cmp.Compare(a.until, b.until), cmp.Compare(a.session, b.session), compareNonces(a.key, b.key)) < 0
 }
 
 // remember adds a tombstone. If there are too many, it drops the oldest.
@@ -56,22 +50,22 @@ func (s *State) remember(of idempotencyKey) {
 // process that runs the backend, and sends nothing before it knows its ID. It needs no tombstone,
 // which every process that uses lockapi/local would have to load.
 func (s *State) rememberOpen(ss *session) {
-	if s.level >= LevelSecond && ss.identity != nil {
+	if s.level >= api.LevelSecond && ss.identity != nil {
 		s.remember(openKey(ss.nonce, &ss.secret))
 	}
 }
 
 // openKey returns the key of an OpOpen's tombstone. A client chooses the nonce, and must not be
 // able to block another's request. So the key includes the secret, and names no real session.
-func openKey(n Nonce, secret *Secret) idempotencyKey {
-	n.Lo = mixString(n.Lo, string(secret[:]))
+func openKey(n api.Nonce, secret *api.Secret) idempotencyKey {
+	n.Lo = codec.MixString(n.Lo, string(secret[:]))
 	return idempotencyKey{session: math.MaxUint64, key: n.Remembered()}
 }
 
 // refuseKey ends an acquire on behalf of another whose client was refused the lock. Its waiting
 // duplicates leave the queue, and later ones have no effect.
-func (s *State) refuseKey(k idempotencyKey, why Status) {
-	if !k.key.isRemembered() {
+func (s *State) refuseKey(k idempotencyKey, why api.Status) {
+	if !k.key.IsRemembered() {
 		return
 	}
 	s.remember(k)

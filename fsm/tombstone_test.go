@@ -1,16 +1,22 @@
 package fsm
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/lockd-io/lockd/fsm/api"
+)
 
 // A busy client uses a thousand idempotency keys per second. Each is remembered for the full TTL,
 // and they are removed incrementally, so that no command waits for the cleanup.
 func TestManyTombstones(t *testing.T) {
 	t.Parallel()
 	s := New()
-	of := func(i uint64) idempotencyKey { return idempotencyKey{ReservedSession, Nonce{Lo: i}.Remembered()} }
+	of := func(i uint64) idempotencyKey {
+		return idempotencyKey{api.ReservedSession, api.Nonce{Lo: i}.Remembered()}
+	}
 	const requests = 299_000
 	for i := range uint64(requests) {
-		s.now = Instant(i) * Instant(Millisecond)
+		s.now = api.Instant(i) * api.Instant(api.Millisecond)
 		s.remember(of(i))
 	}
 	if s.remembered(of(0)) == nil {
@@ -22,10 +28,10 @@ func TestManyTombstones(t *testing.T) {
 		t.Errorf("one command has removed %d memories", requests-left)
 	}
 	for i := range uint64(requests) {
-		s.now = s.now.Add(Second)
+		s.now = s.now.Add(api.Second)
 		s.remember(of(requests + 1 + i))
 	}
-	if left := len(s.tombstones); left > int(TombstoneTTL/Second)+1 {
+	if left := len(s.tombstones); left > int(TombstoneTTL/api.Second)+1 {
 		t.Errorf("%d are left of those that are over", left)
 	}
 }

@@ -1,6 +1,10 @@
 package fsm
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/lockd-io/lockd/fsm/api"
+)
 
 // An acquire that does not wait, a try, must not fail because of a cached grant that is not in use.
 // Only its holder knows that. So a try whose result depends on cached grants joins the queue, which
@@ -14,10 +18,10 @@ import "slices"
 
 // tryBlocked responds to a try that cannot be granted now. blocked is the 1-based position of the
 // first unavailable name.
-func (s *State) tryBlocked(ss *session, r *request, c *Command, hash uint64, blocked int) Result {
+func (s *State) tryBlocked(ss *session, r *request, c *api.Command, hash uint64, blocked int) api.Result {
 	refusal := s.refuseTry(r, c, blocked)
 	//fault:try-ignores-cache false
-	if s.cached.Len()+s.tries.Len() > 0 && refusal.Status == StatusBusy && s.mayYetBeGranted(r, c.Specs, tryScanMax) {
+	if s.cached.Len()+s.tries.Len() > 0 && refusal.Status == api.StatusBusy && s.mayYetBeGranted(r, c.Specs, tryScanMax) {
 		refusal = s.checkWaitLimits(ss, r, c)
 		if refusal.Status == 0 {
 			r.awaitsRecall = true
@@ -31,7 +35,7 @@ func (s *State) tryBlocked(ss *session, r *request, c *Command, hash uint64, blo
 
 // mayYetBeGranted reports whether enough of a try's names are available, or depend on a recall.
 // It visits up to scan names below its prefixes.
-func (s *State) mayYetBeGranted(r *request, specs []LockSpec, scan int) bool {
+func (s *State) mayYetBeGranted(r *request, specs []api.LockSpec, scan int) bool {
 	s.steps += 2 * len(specs)
 	missing := r.needed(len(specs))
 	for i := range specs {
@@ -44,28 +48,28 @@ func (s *State) mayYetBeGranted(r *request, specs []LockSpec, scan int) bool {
 
 // dependsOnRecall reports whether an unavailable name might become available to a try just because
 // cached grants are returned, and earlier tries fail.
-func (s *State) dependsOnRecall(r *request, w *LockSpec, scan int) bool {
+func (s *State) dependsOnRecall(r *request, w *api.LockSpec, scan int) bool {
 	l := s.lock(w.Name)
 	if l != nil && r.mayBeGuest(w) && r.presents(l.value()) {
 		first := s.firstGuest(l)
 		return l.holds == 1 && first != nil && first.awaitsRecall
 	}
-	if l != nil && w.Kind == KindPrefix && s.overtakes(l, r) {
+	if l != nil && w.Kind == api.KindPrefix && s.overtakes(l, r) {
 		scan = 1 // the first in line checks them
 	}
 	gate := s.gateOf(r, w.Name)
-	if gate != "" && s.staysClosed(gate, r) || w.Kind == KindPrefix && s.isInUseBelow(w.Name, scan) {
+	if gate != "" && s.staysClosed(gate, r) || w.Kind == api.KindPrefix && s.isInUseBelow(w.Name, scan) {
 		return false
 	}
-	undecided := gate != "" || w.Kind == KindPrefix
+	undecided := gate != "" || w.Kind == api.KindPrefix
 	if l == nil {
 		return undecided
 	}
 	switch first := s.firstInLine(l); {
 	case first == nil || !first.before(r):
-	case first.awaitsRecall, w.Mode != Exclusive && s.grantable(first): // it might leave room
+	case first.awaitsRecall, w.Mode != api.Exclusive && s.grantable(first): // it might leave room
 		undecided = true
-	case w.Mode != Shared || l.mode != Exclusive:
+	case w.Mode != api.Shared || l.mode != api.Exclusive:
 		// Only a reader can share the lock with an ordinary waiter, and only if that waits for a
 		// writer.
 		return false
@@ -77,7 +81,7 @@ func (s *State) dependsOnRecall(r *request, w *LockSpec, scan int) bool {
 	case r.converts != 0:
 		return l.cached > 0 && ordinary == 1
 	default:
-		return l.cached > 0 && (ordinary == 0 || w.Mode == Shared && l.mode == Shared)
+		return l.cached > 0 && (ordinary == 0 || w.Mode == api.Shared && l.mode == api.Shared)
 	}
 }
 
@@ -101,7 +105,7 @@ func (s *State) isInUse(l *lock, r *request) bool {
 // into view as the cached ones are returned.
 func (s *State) isInUseBelow(prefix string, left int) bool {
 	for l := range from(s.locks.active, &lock{name: prefix + "\x00"}) {
-		if left == 0 || !IsBelow(l.name, prefix) {
+		if left == 0 || !api.IsBelow(l.name, prefix) {
 			break
 		}
 		s.steps++
@@ -121,9 +125,9 @@ func (s *State) reviewTries(l *lock) {
 	}
 	names, scan := []string{l.name}, 1
 	if s.prefixes > 0 && s.isInUse(l, &request{turn: turnLast}) {
-		names, scan = slices.AppendSeq(names, prefixesOf(l.name)), tryScanMax
+		names, scan = slices.AppendSeq(names, api.Prefixes(l.name)), tryScanMax
 		for e := range from(s.tries, firstOf(l.name+"\x00")) {
-			if l.kind != KindPrefix || !IsBelow(e.spec.Name, l.name) || len(names) > triesReviewedMax {
+			if l.kind != api.KindPrefix || !api.IsBelow(e.spec.Name, l.name) || len(names) > triesReviewedMax {
 				break
 			}
 			names = append(names, e.spec.Name)
@@ -142,8 +146,8 @@ func (s *State) reviewTries(l *lock) {
 // the next one.
 func (s *State) reviewTry(name string, scan int) {
 	if w := s.firstTry(name); w != nil && !s.isEnding(w) && !s.mayYetBeGranted(&w.request, w.specs, scan) {
-		s.refuseWaiter(w, StatusBusy)
-		s.refuseKey(idempotencyKey{w.session, w.key}, StatusBusy)
+		s.refuseWaiter(w, api.StatusBusy)
+		s.refuseKey(idempotencyKey{w.session, w.key}, api.StatusBusy)
 	}
 }
 
@@ -164,7 +168,7 @@ func (s *State) wakeTries(name string) {
 		return
 	}
 	s.wakeQueue(name)
-	for prefix := range prefixesOf(name) {
+	for prefix := range api.Prefixes(name) {
 		if l := s.prefixLock(prefix); l != nil && l.waiting > 0 {
 			s.wakeQueue(l.name)
 		}

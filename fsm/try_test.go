@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // TestTriesSeeThroughCaches sends tries to a state with cached grants, whose holders then respond
@@ -45,18 +47,20 @@ func TestTriesSeeThroughCaches(t *testing.T) {
 }
 
 // holdCached makes three sessions hold locks, mostly cached. It returns their responses to recalls.
-func (b *blend) holdCached() (responses []Command) {
+func (b *blend) holdCached() (responses []api.Command) {
 	for i := range b.natives {
-		b.natives[i].id = SessionID(i + 1)
-		responses = append(responses, Command{Op: OpOpen, Nonce: b.nonce(), Secret: Secret{1}, TTL: Hour})
+		b.natives[i].id = api.SessionID(i + 1)
+		responses = append(responses, api.Command{Op: api.OpOpen, Nonce: b.nonce(), Secret: api.Secret{1}, TTL: api.Hour})
 	}
 	budget := b.s.budget
 	b.s.budget = standardSteps
 	b.apply(0, responses...)
-	var acquires []Command
+	var acquires []api.Command
 	for i := range 1 + b.IntN(6) {
-		c := b.natives[b.IntN(3)].command(OpAcquire)
-		c.Specs, c.Owner, c.Cache = []LockSpec{b.cacheableLock()}, fmt.Sprint(i), anyOf[uint32](b, 0, 16, 16, 16, 16)
+		c := b.natives[b.IntN(3)].command(api.OpAcquire)
+		c.Specs = []api.LockSpec{b.cacheableLock()}
+		c.Owner = fmt.Sprint(i)
+		c.Cache = anyOf[uint32](b, 0, 16, 16, 16, 16)
 		acquires = append(acquires, c)
 	}
 	for _, c := range acquires {
@@ -69,13 +73,13 @@ func (b *blend) holdCached() (responses []Command) {
 		n := &b.natives[i]
 		isOrdinary := func(g *grant) bool { return !b.s.listenerOf(g).isCached() }
 		if !slices.ContainsFunc(b.s.grantsOf(n.id), isOrdinary) && b.oneIn(2) {
-			responses = append(responses, n.command(OpClose))
+			responses = append(responses, n.command(api.OpClose))
 			continue
 		}
 		for _, g := range b.s.grantsOf(n.id) {
-			if c := n.command(anyOf(b, OpRelease, OpRelease, OpKeep)); !isOrdinary(g) {
+			if c := n.command(anyOf(b, api.OpRelease, api.OpRelease, api.OpKeep)); !isOrdinary(g) {
 				c.Grant, c.Mark = g.id, 1
-				if c.Op == OpKeep {
+				if c.Op == api.OpKeep {
 					c.Token = g.token
 				}
 				responses = append(responses, c)
@@ -88,16 +92,16 @@ func (b *blend) holdCached() (responses []Command) {
 
 // tries returns up to three tries. One for any of its names comes alone: which one it gets depends
 // on the order of the responses.
-func (b *blend) tries() (all []Command) {
+func (b *blend) tries() (all []api.Command) {
 	count := anyOf(b, 1, 1, 2, 3)
 	for i := range count {
-		c := b.natives[3].command(OpAcquire)
+		c := b.natives[3].command(api.OpAcquire)
 		for range anyOf(b, 1, 2, 3) {
 			w := b.cacheableLock()
 			if b.oneIn(3) {
 				w = prefixSpec(anyOf(b, "a/", "a/", "a/b/", "y/"))[0]
 			}
-			clashes := func(o LockSpec) bool { return o.Name == w.Name || o.covers(w.Name) || w.covers(o.Name) }
+			clashes := func(o api.LockSpec) bool { return o.Name == w.Name || o.Covers(w.Name) || w.Covers(o.Name) }
 			if !slices.ContainsFunc(c.Specs, clashes) {
 				c.Specs = append(c.Specs, w)
 			}
@@ -111,10 +115,12 @@ func (b *blend) tries() (all []Command) {
 	return all
 }
 
-func (b *blend) lateWaiters() (all []Command) {
+func (b *blend) lateWaiters() (all []api.Command) {
 	for i := range b.IntN(4) {
-		c := b.natives[4].command(OpAcquire)
-		c.Specs, c.Owner, c.Wait = []LockSpec{b.cacheableLock()}, fmt.Sprint(i), Forever
+		c := b.natives[4].command(api.OpAcquire)
+		c.Specs = []api.LockSpec{b.cacheableLock()}
+		c.Owner = fmt.Sprint(i)
+		c.Wait = api.Forever
 		all = append(all, c)
 	}
 	return all
@@ -130,8 +136,8 @@ func (b *blend) finishBacklog() {
 func TestTryAtWaitLimit(t *testing.T) {
 	s := New()
 	play(t, s, "open a", "open b", "s1#1 acquire x cache=16")
-	for i := range OwnerWaitersMax {
+	for i := range api.OwnerWaitersMax {
 		wantPrinted(t, "queued", play(t, s, fmt.Sprintf("s2#%d acquire x", i+1)).Status)
 	}
-	wantPrinted(t, "limit", play(t, s, fmt.Sprintf("s2#%d acquire x", OwnerWaitersMax+1)).Status)
+	wantPrinted(t, "limit", play(t, s, fmt.Sprintf("s2#%d acquire x", api.OwnerWaitersMax+1)).Status)
 }

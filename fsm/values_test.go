@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/quota"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
@@ -13,23 +14,23 @@ import (
 // are deleted.
 func TestValuesSize(t *testing.T) {
 	s := New()
-	do := func(c Command) Result {
-		return s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []Command{c}})[0].Result
+	do := func(c api.Command) api.Result {
+		return s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []api.Command{c}})[0].Result
 	}
-	do(Command{Op: OpOpen, Nonce: Nonce{Lo: 1}, Secret: Secret{1}, TTL: Hour})
-	seq := Seq(0)
-	write := func(w Write) Result {
+	do(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, Secret: api.Secret{1}, TTL: api.Hour})
+	seq := api.Seq(0)
+	write := func(w api.Write) api.Result {
 		seq++
-		return do(Command{Op: OpWrite, Session: 1, Incarnation: 1, Seq: seq, Mark: seq, Writes: []Write{w}})
+		return do(api.Command{Op: api.OpWrite, Session: 1, Incarnation: 1, Seq: seq, Mark: seq, Writes: []api.Write{w}})
 	}
 	s.quotas.Add(nil, quota.KeyBytes, quota.KeyBytesMax-10) // as if others had them
-	first := write(Write{Name: "a", Kind: WritePut, Value: "12345"})
-	if r := write(Write{Name: "b", Kind: WritePut, Value: "123456"}); first.Status != StatusOK ||
-		r.Status != StatusLimit || !strings.Contains(r.Limit.String(), "values") {
+	first := write(api.Write{Name: "a", Kind: api.WritePut, Value: "12345"})
+	if r := write(api.Write{Name: "b", Kind: api.WritePut, Value: "123456"}); first.Status != api.StatusOK ||
+		r.Status != api.StatusLimit || !strings.Contains(r.Limit.String(), "values") {
 		t.Errorf("%+v, then %+v", first, r)
 	}
-	write(Write{Name: "a", Kind: WriteDelete, Token: first.Token})
-	if r := write(Write{Name: "b", Kind: WritePut, Value: "123456"}); r.Status != StatusOK {
+	write(api.Write{Name: "a", Kind: api.WriteDelete, Token: first.Token})
+	if r := write(api.Write{Name: "b", Kind: api.WritePut, Value: "123456"}); r.Status != api.StatusOK {
 		t.Errorf("%+v", r)
 	}
 	var snapshot bytes.Buffer

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/fsm/quota"
 )
@@ -23,16 +25,22 @@ type View struct {
 func (s *State) View() *View { return s.ViewAt(s.now) }
 
 // ViewAt is like View after an empty entry at now. Nothing must be due by then: see NextDeadline.
-func (s *State) ViewAt(now Instant) *View {
+func (s *State) ViewAt(now api.Instant) *View {
 	s.era++ // from now on, any existing object might be in a View
 	v := &View{content: s.content}
 	v.now = max(now, s.now)
-	v.sessions, v.locks, v.grants = s.sessions.Clone(), s.locks.clone(), s.grants.Clone()
+	v.sessions = s.sessions.Clone()
+	v.locks = s.locks.clone()
+	v.grants = s.grants.Clone()
 	v.parked, v.queues = s.parked.Clone(), s.queues.Clone()
 	v.ownerQueues, v.nested = s.ownerQueues.Clone(), s.nested.Clone()
-	v.placeholders, v.tombstonesByEnd, v.stored = s.placeholders.Clone(), s.tombstonesByEnd.Clone(), s.stored.Clone()
+	v.placeholders = s.placeholders.Clone()
+	v.tombstonesByEnd = s.tombstonesByEnd.Clone()
+	v.stored = s.stored.Clone()
 	v.lines, v.stops = s.lines.Clone(), s.stops.Clone()
-	v.ended, v.backlog, v.jobs = s.ended.Clone(), s.backlog.Clone(), s.jobs.Clone()
+	v.ended = s.ended.Clone()
+	v.backlog = s.backlog.Clone()
+	v.jobs = s.jobs.Clone()
 	v.disconnections, v.listeners = s.disconnections.Clone(), s.listeners.Clone()
 	v.accounts, v.total = s.quotas.Accounts(), s.quotas.Totals()
 	s.addSpace(v)
@@ -45,9 +53,9 @@ func (s *State) Peek() *View { return s.peekAt(s.now) }
 
 // PeekAt is like Peek with times relative to now, for readers that block Apply. It still includes
 // whatever is due by then.
-func (s *State) PeekAt(now Instant) BriefView { return BriefView{s.peekAt(now)} }
+func (s *State) PeekAt(now api.Instant) BriefView { return BriefView{s.peekAt(now)} }
 
-func (s *State) peekAt(now Instant) *View {
+func (s *State) peekAt(now api.Instant) *View {
 	s.peeked = View{content: s.content, accounts: s.quotas.Peek(), total: s.quotas.Totals()}
 	s.peeked.now = max(now, s.now)
 	s.addSpace(&s.peeked)
@@ -71,7 +79,7 @@ func (v *View) Keyspace() *keyspace.View {
 	keys.Recovering = v.recovery.graceEnd > v.now
 	keys.Hides = func(name string) bool {
 		l := v.locks.get(name)
-		return l != nil && l.kind == KindLock && !l.shown
+		return l != nil && l.kind == api.KindLock && !l.shown
 	}
 	return &keys
 }
@@ -81,8 +89,8 @@ func (v *View) Keyspace() *keyspace.View {
 func (v *View) Guarded() []string { return v.guarded }
 
 // Lock returns the state of one name. If the name is idle, Kind is 0 and the lists are empty.
-func (v *View) Lock(name string) LockView {
-	l := v.show(name, ListedMax, math.MaxInt)
+func (v *View) Lock(name string) api.LockView {
+	l := v.show(name, api.ListedMax, math.MaxInt)
 	l.WaitChain, l.Stored = v.WaitChain(name), v.storedOf(name)
 	l.Overlaps = v.overlaps(name, l.Kind)
 	if first := v.headOfLine(name); first != nil && v.guardsSpec(first.spec) {
@@ -93,7 +101,7 @@ func (v *View) Lock(name string) LockView {
 
 // Locks returns a sorted page of up to limit names that begin with prefix and sort above after.
 // more reports whether others follow. A page ends early at PageHoldsMax holders and waiters.
-func (v *View) Locks(prefix, after string, limit int) (page []LockView, more bool) {
+func (v *View) Locks(prefix, after string, limit int) (page []api.LockView, more bool) {
 	listed := 0
 	for l := range v.locks.from(max(prefix, after)) {
 		switch {
@@ -101,10 +109,10 @@ func (v *View) Locks(prefix, after string, limit int) (page []LockView, more boo
 			continue
 		case !strings.HasPrefix(l.name, prefix):
 			return page, false
-		case len(page) >= limit || listed >= PageHoldsMax:
+		case len(page) >= limit || listed >= api.PageHoldsMax:
 			return page, true
 		}
-		shown := v.showLock(l, ListedMax, math.MaxInt)
+		shown := v.showLock(l, api.ListedMax, math.MaxInt)
 		listed += len(shown.Holders) + len(shown.Waiters)
 		page = append(page, shown)
 	}
@@ -113,15 +121,15 @@ func (v *View) Locks(prefix, after string, limit int) (page []LockView, more boo
 
 // show returns a name with at most listed holders and as many waiters. It counts at most counted
 // grants per hold.
-func (v *View) show(name string, listed, counted int) LockView {
+func (v *View) show(name string, listed, counted int) api.LockView {
 	if l := v.locks.get(name); l != nil {
 		return v.showLock(l, listed, counted)
 	}
-	return LockView{Name: name}
+	return api.LockView{Name: name}
 }
 
-func (v *View) showLock(l *lock, listed, counted int) LockView {
-	shown := LockView{
+func (v *View) showLock(l *lock, listed, counted int) api.LockView {
+	shown := api.LockView{
 		Name: l.name, Kind: l.kind, Limit: l.limit, Holds: l.holds, Cached: l.cached, Waits: l.waiting,
 		Holders: v.holders(l, listed, counted),
 	}
@@ -134,13 +142,13 @@ func (v *View) showLock(l *lock, listed, counted int) LockView {
 
 // holders lists a lock's holds by holder and ID. It skips all but the first counted grants of each
 // hold.
-func (v *View) holders(l *lock, listed, counted int) []HolderView {
-	var all []HolderView
+func (v *View) holders(l *lock, listed, counted int) []api.HolderView {
+	var all []api.HolderView
 	var last, from *grant
 	var label string
-	var clientEnds Instant
+	var clientEnds api.Instant
 	visit := func(g *grant) bool {
-		again := last != nil && l.kind != KindSemaphore && sameHold(last, g) // another grant of the same hold
+		again := last != nil && l.kind != api.KindSemaphore && sameHold(last, g) // another grant of the same hold
 		if !again && len(all) == listed {
 			return false
 		}
@@ -155,7 +163,7 @@ func (v *View) holders(l *lock, listed, counted int) []HolderView {
 		if again {
 			h := &all[len(all)-1]
 			h.Count++
-			h.showListener(v.listenerOf(g))
+			showListener(h, v.listenerOf(g))
 			h.Expires = max(h.Expires, ends.Sub(v.now))
 			if int(h.Count) < counted {
 				return true
@@ -163,7 +171,7 @@ func (v *View) holders(l *lock, listed, counted int) []HolderView {
 			from = &grant{session: g.session, kind: g.kind, owner: g.owner, id: math.MaxUint64} // skip the rest of the hold
 			return false
 		}
-		shown := HolderView{
+		shown := api.HolderView{
 			Session: g.session, Label: label, Identity: g.identity.Title(), Owner: by.shown(), Mode: g.mode, Permits: g.permits,
 			Count: 1, Token: g.token, Held: v.now.Sub(g.since), Expires: ends.Sub(v.now),
 			Turn: g.turn(), Since: g.basis(),
@@ -172,7 +180,7 @@ func (v *View) holders(l *lock, listed, counted int) []HolderView {
 		if shown.ByValue {
 			shown.Value = g.owner
 		}
-		shown.showListener(v.listenerOf(g))
+		showListener(&shown, v.listenerOf(g))
 		all, last = append(all, shown), g
 		return true
 	}
@@ -184,8 +192,8 @@ func (v *View) holders(l *lock, listed, counted int) []HolderView {
 	return all
 }
 
-func (v *View) waiters(l *lock, listed int) []WaiterView {
-	var all []WaiterView
+func (v *View) waiters(l *lock, listed int) []api.WaiterView {
+	var all []api.WaiterView
 	for e := range from(v.queues, firstOf(l.name)) {
 		if e.spec.Name != l.name || len(all) == listed {
 			break
@@ -198,17 +206,17 @@ func (v *View) waiters(l *lock, listed int) []WaiterView {
 }
 
 // showWaiter returns a queue entry, without Skipped.
-func (v *View) showWaiter(e *queueEntry, position uint32) WaiterView {
+func (v *View) showWaiter(e *queueEntry, position uint32) api.WaiterView {
 	w := e.waiter
 	label, _ := v.client(&w.holder)
-	return WaiterView{
+	return api.WaiterView{
 		Session: w.session, Label: label, Owner: w.shown(), Mode: e.spec.Mode, Permits: e.spec.Permits,
 		Position: position, Waiting: v.now.Sub(w.since), Turn: w.turn, Denied: w.denied,
 		Disconnected: v.disconnectionOf(w.sender) != nil, Within: sessionsOf(w.within),
 	}
 }
 
-func sessionsOf(refs []GrantRef) (all []SessionID) {
+func sessionsOf(refs []api.GrantRef) (all []api.SessionID) {
 	for _, ref := range refs {
 		all = append(all, ref.Session)
 	}
@@ -216,113 +224,30 @@ func sessionsOf(refs []GrantRef) (all []SessionID) {
 }
 
 // client returns a holder's display label, and when its session or lease expires unless renewed.
-func (v *View) client(h *holder) (label string, ends Instant) {
+func (v *View) client(h *holder) (label string, ends api.Instant) {
 	if h.kind == holderKey {
 		lease, ends := v.space.LeaseOf(h.owner)
 		label = "etcd client"
 		if lease != 0 {
 			label += ", lease " + strconv.FormatInt(int64(lease), 16) // as etcdctl prints it
 		}
-		return label, Instant(ends)
+		return label, api.Instant(ends)
 	}
 	ss, open := v.sessions.Get(&session{id: h.session})
 	if !open {
 		return v.endedLabel(h.session), v.now
 	}
 	if h.kind == holderNobody {
-		return minHoldLabel, ss.deadline
+		return codec.MinHoldLabel, ss.deadline
 	}
 	return ss.label, ss.deadline
 }
 
-// LockView is the state of one name.
-type LockView struct {
-	Name    string
-	Kind    Kind    // 0 if the name is idle
-	Limit   Permits // of a semaphore: the lowest that its holders stated; otherwise 0
-	Holds   uint32  // total; Holders lists the first ListedMax
-	Cached  uint32  // how many of Holds are cached
-	Waits   uint32  // total; Waiters lists the first ListedMax
-	Holders []HolderView
-	// Waiters includes the first that is not skipped. If that is beyond the end of a truncated
-	// list, it replaces the last, and its Position is an upper bound.
-	Waiters []WaiterView
-
-	// Set only when a single name is requested.
-	WaitChain []Link // what keeps it held, if a holder is waiting for another lock
-	Stored    Stored // its stored value, even while it is free
-	// Overlaps lists the other names in use that a prefix lock ties to this one, each with its
-	// first holder and waiter: the prefix locks above it, outermost first, and then, if the name
-	// is or could be a prefix lock, one name below it. See AvailabilityFor.
-	Overlaps []LockView
-	// NextTurn is the turn of a guarded name's first waiter that is not stopped at a gate, or 0. It
-	// is only in a node's own view.
-	NextTurn WaiterID
-}
-
-// HolderView is one hold of a name. Session is 0 if it belongs to no session.
-type HolderView struct {
-	Session SessionID
-	Label   string // the session's label, or an etcd client's lease
-	// Identity is the party charged for the hold: see Command.Identity.
-	Identity string
-	Owner    string // printable; a long Redis value is truncated
-	ByValue  bool   // held by any client that knows the value, as in Redis
-	Value    string // raw bytes; only in a node's own view
-	Mode     Mode
-	Permits  Permits
-	Count    uint32 // grants in the hold
-	Token    Token
-	Held     Duration // since the hold's first grant
-	Expires  Duration // until the session, lease or MaxHold ends, whichever is first
-	// Cached means that its client reuses it without telling the service, and might not be using
-	// it. Token is then the first of its block.
-	Cached   bool
-	Listens  bool // it accepts recalls
-	Recalled bool // it has been recalled
-
-	// For a guarded name; only in a node's own view.
-	Turn  WaiterID // for which the key was written
-	Since Instant  // from the last OpConfirm
-}
-
 // showListener adds the listener, which can be nil, of one of the hold's grants.
-func (h *HolderView) showListener(n *listener) {
+func showListener(h *api.HolderView, n *listener) {
 	if n != nil {
 		h.Cached = h.Cached || n.isCached()
 		h.Listens = true
 		h.Recalled = h.Recalled || n.recalled
 	}
-}
-
-// Ends reports whether the hold expires unless it is renewed.
-func (h *HolderView) Ends() bool { return h.Expires < KeyTTLMax }
-
-// minHoldLabel labels the remainder of a MinHold, whose session and label might no longer exist.
-const minHoldLabel = "an ended job"
-
-// IsMinHold reports whether the hold is the remainder of a MinHold, whose client released the name
-// or died.
-func (h *HolderView) IsMinHold() bool { return h.Session == ReservedSession && h.Label == minHoldLabel }
-
-// WaiterView is one entry in a name's queue.
-type WaiterView struct {
-	Session  SessionID
-	Label    string
-	Owner    string
-	Mode     Mode
-	Permits  Permits
-	Position uint32 // from 1
-	Waiting  Duration
-	// Disconnected means that its client's connection has ended. It is not granted until the client
-	// returns.
-	Disconnected bool
-	// Skipped means that later requests go first: it has been disconnected for DisconnectGrace, or
-	// has recently asked for a semaphore with at most half of the holders' limit.
-	Skipped bool
-
-	// Only in a node's own view.
-	Within []SessionID // sessions of the enclosing grants: see Command.Within
-	Turn   WaiterID
-	Denied bool // an OpConfirm reported that another client holds the guarded name's key
 }

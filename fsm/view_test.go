@@ -8,6 +8,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
 // TestViewBesideApply reads Views in other goroutines while Apply changes the state.
@@ -15,27 +18,31 @@ func TestViewBesideApply(t *testing.T) {
 	s := New()
 	var open, work Entry
 	for i := range 64 {
-		open.Commands = append(open.Commands, Command{Op: OpOpen, Nonce: Nonce{Lo: uint64(i)}, TTL: Hour})
+		open.Commands = append(open.Commands, api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: uint64(i)}, TTL: api.Hour})
 	}
 	s.Apply(1, 0, &open)
 	var readers sync.WaitGroup
 	for round := range 60 {
-		work.Now += Instant(Second)
+		work.Now += api.Instant(api.Second)
 		work.Commands = work.Commands[:0]
 		for i := range 64 {
-			c := Command{Session: SessionID(i + 1), Incarnation: 1, Seq: Seq(round + 1), Mark: Seq(round + 1)}
+			c := api.Command{Session: api.SessionID(i + 1), Incarnation: 1, Seq: api.Seq(round + 1), Mark: api.Seq(round + 1)}
 			switch (round + i) % 4 {
 			case 0:
-				c.Op, c.Grant = OpRelease, s.lastGrant-GrantID(i)
+				c.Op, c.Grant = api.OpRelease, s.lastGrant-api.GrantID(i)
 			case 1:
-				c.Op, c.Grant, c.MaxHold = OpExtend, s.lastGrant-GrantID(i), Hour
+				c.Op = api.OpExtend
+				c.Grant = s.lastGrant - api.GrantID(i)
+				c.MaxHold = api.Hour
 			default:
-				c.Op, c.Wait, c.MaxHold = OpAcquire, 5*Second, Duration(i%7)*Second
-				c.Specs = []LockSpec{{Name: fmt.Sprint("n", i*round%50), Kind: KindLock, Mode: Exclusive}}
+				c.Op = api.OpAcquire
+				c.Wait = 5 * api.Second
+				c.MaxHold = api.Duration(i%7) * api.Second
+				c.Specs = []api.LockSpec{{Name: fmt.Sprint("n", i*round%50), Kind: api.KindLock, Mode: api.Exclusive}}
 			}
 			work.Commands = append(work.Commands, c)
 		}
-		s.Apply(Index(round+2), 0, &work)
+		s.Apply(api.Index(round+2), 0, &work)
 		v, want := s.View(), snapshot(t, s)
 		readers.Go(func() {
 			for range 4 {
@@ -54,11 +61,11 @@ func TestViewBesideApply(t *testing.T) {
 func TestViewTime(t *testing.T) {
 	s := exampleState(t)
 	v := s.View()
-	s.Apply(100, 1, &Entry{Term: 1, Now: Instant(Hour)})
-	if v.Applied() != 8 || v.Now() != Instant(7*Second) || v.Level() != LevelLatest {
+	s.Apply(100, 1, &Entry{Term: 1, Now: api.Instant(api.Hour)})
+	if v.Applied() != 8 || v.Now() != api.Instant(7*api.Second) || v.Level() != api.LevelLatest {
 		t.Errorf("entry %d, time %d, level %d", v.Applied(), v.Now(), v.Level())
 	}
-	if s.Applied() != 100 || s.Now() != Instant(Hour) || s.Level() != LevelLatest {
+	if s.Applied() != 100 || s.Now() != api.Instant(api.Hour) || s.Level() != api.LevelLatest {
 		t.Errorf("entry %d, time %d, level %d", s.Applied(), s.Now(), s.Level())
 	}
 }
@@ -68,10 +75,10 @@ func TestViewTime(t *testing.T) {
 func TestViewProves(t *testing.T) {
 	v := exampleState(t).View()
 	for _, c := range []struct {
-		id     SessionID
+		id     api.SessionID
 		secret string
 		want   bool
-	}{{1, "a", true}, {1, "b", false}, {2, "b", true}, {9, "a", false}, {ReservedSession, "", false}} {
+	}{{1, "a", true}, {1, "b", false}, {2, "b", true}, {9, "a", false}, {api.ReservedSession, "", false}} {
 		if got := v.Proves(c.id, parseCommand(t, "open x secret="+c.secret).Secret); got != c.want {
 			t.Errorf("session %d, secret %q: %v", c.id, c.secret, got)
 		}
@@ -81,23 +88,23 @@ func TestViewProves(t *testing.T) {
 // TestApplyKeepsNothing: Apply keeps no reference to its commands, so the caller may reuse them.
 func TestApplyKeepsNothing(t *testing.T) {
 	s, other := New(), New()
-	scratch := []LockSpec{{}}
-	apply := func(at Index, c Command, name string) {
-		if c.Op == OpAcquire {
-			c.Specs = []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}}
+	scratch := []api.LockSpec{{}}
+	apply := func(at api.Index, c api.Command, name string) {
+		if c.Op == api.OpAcquire {
+			c.Specs = []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}}
 		}
-		other.Apply(at, 1, &Entry{Commands: []Command{c}})
-		if c.Op == OpAcquire {
+		other.Apply(at, 1, &Entry{Commands: []api.Command{c}})
+		if c.Op == api.OpAcquire {
 			scratch[0] = c.Specs[0]
 			c.Specs = scratch
 		}
-		e := Entry{Commands: []Command{c}}
+		e := Entry{Commands: []api.Command{c}}
 		s.Apply(at, 1, &e)
-		e.Commands[0], scratch[0] = Command{}, LockSpec{Name: "overwritten"}
+		e.Commands[0], scratch[0] = api.Command{}, api.LockSpec{Name: "overwritten"}
 	}
-	apply(1, Command{Op: OpOpen, TTL: Hour}, "")
-	apply(2, Command{Op: OpAcquire, Session: 1, Incarnation: 1, Seq: 1}, "a")
-	apply(3, Command{Op: OpAcquire, Session: 1, Incarnation: 1, Seq: 2, Owner: "o", Wait: Forever}, "a")
+	apply(1, api.Command{Op: api.OpOpen, TTL: api.Hour}, "")
+	apply(2, api.Command{Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: 1}, "a")
+	apply(3, api.Command{Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: 2, Owner: "o", Wait: api.Forever}, "a")
 	if !bytes.Equal(snapshot(t, s), snapshot(t, other)) {
 		t.Error("the state changed when the caller reused the command")
 	}
@@ -108,7 +115,7 @@ func TestApplyKeepsNothing(t *testing.T) {
 func TestApplyRefusesOldIndex(t *testing.T) {
 	s := New()
 	s.Apply(7, 1, &Entry{})
-	for _, at := range []Index{7, 6, 0} {
+	for _, at := range []api.Index{7, 6, 0} {
 		func() {
 			defer func() {
 				if recover() == nil {
@@ -131,8 +138,8 @@ func TestChain(t *testing.T) {
 		t.Error("there is a chain before the first entry")
 	}
 	seen := map[uint64]bool{}
-	for i := Index(1); i <= 200; i++ {
-		e := Entry{Commands: []Command{{Op: OpRead, Nonce: Nonce{Lo: uint64(i)}}}}
+	for i := api.Index(1); i <= 200; i++ {
+		e := Entry{Commands: []api.Command{{Op: api.OpRead, Nonce: api.Nonce{Lo: uint64(i)}}}}
 		s.Apply(i, 1, &e)
 		if i == 150 {
 			e.Commands[0].Nonce.Hi++
@@ -143,7 +150,7 @@ func TestChain(t *testing.T) {
 		}
 		seen[s.Chain().Hash] = true
 	}
-	for i := Index(1); i <= 201; i++ {
+	for i := api.Index(1); i <= 201; i++ {
 		h, known := s.ChainAt(i)
 		if known != (i > 200-recentChecks && i <= 200) || known && !seen[h] {
 			t.Errorf("entry %d: %x, known %v", i, h, known)
@@ -184,10 +191,10 @@ func changeEachField(name string, v reflect.Value, visit func(field string)) {
 
 // TestHashCoversOutcome: every field of an outcome changes the hash.
 func TestHashCoversOutcome(t *testing.T) {
-	o := Outcome{}
-	seen := map[uint64]string{o.hash(1): "nothing"}
+	o := api.Outcome{}
+	seen := map[uint64]string{o.Hash(1): "nothing"}
 	changeEachField("outcome", reflect.ValueOf(&o).Elem(), func(field string) {
-		if h := o.hash(1); seen[h] != "" {
+		if h := o.Hash(1); seen[h] != "" {
 			t.Errorf("%s is not in the hash, which is still that of %s", field, seen[h])
 		} else {
 			seen[h] = field
@@ -201,13 +208,13 @@ func TestHashCoversOutcome(t *testing.T) {
 // TestCommandHashCoversContent: the hash of a command covers what it asks for and on whose behalf,
 // since a retry must be equal in that. It does not cover the sender or what is acknowledged.
 func TestCommandHashCoversContent(t *testing.T) {
-	c := Command{
-		Behalf: BehalfAnother, Specs: []LockSpec{{}}, Writes: []Write{{}}, Within: []GrantRef{{}},
-		Past: &Past{Clusters: []string{""}}, Job: &JobReport{}, Manual: &ManualHold{},
+	c := api.Command{
+		Behalf: api.BehalfAnother, Specs: []api.LockSpec{{}}, Writes: []api.Write{{}}, Within: []api.GrantRef{{}},
+		Past: &api.Past{Clusters: []string{""}}, Job: &api.JobReport{}, Manual: &api.ManualHold{},
 	}
-	covered, before := 0, c.hash()
+	covered, before := 0, c.Hash()
 	changeEachField("", reflect.ValueOf(&c).Elem(), func(field string) {
-		now := c.hash()
+		now := c.Hash()
 		switch field, _, _ := strings.Cut(field[1:], "."); field {
 		case "Session", "Incarnation", "Seq", "Mark", "Seen", "Secret", "TTL", "Label", "Identity", "Turn", "Since",
 			"Past", "Level", "Clock", "Floor", "Observed",
@@ -235,8 +242,8 @@ func TestCommandHashIsNeverReserved(t *testing.T) {
 	seen := map[uint64]bool{}
 	for _, name := range texts {
 		for _, owner := range texts {
-			c := Command{Op: OpAcquire, Owner: owner, Specs: []LockSpec{{Name: name}}}
-			if h := c.hash(); h == hashAbandoned || seen[h] {
+			c := api.Command{Op: api.OpAcquire, Owner: owner, Specs: []api.LockSpec{{Name: name}}}
+			if h := c.Hash(); h == hashAbandoned || seen[h] {
 				t.Errorf("%q by %q has the hash %x", name, owner, h)
 			} else {
 				seen[h] = true
@@ -247,14 +254,14 @@ func TestCommandHashIsNeverReserved(t *testing.T) {
 
 // TestInstantAddSaturates: a deadline in the far future does not overflow into the past.
 func TestInstantAddSaturates(t *testing.T) {
-	const end = Instant(math.MaxInt64)
+	const end = api.Instant(math.MaxInt64)
 	for _, c := range []struct {
-		from Instant
-		add  Duration
-		want Instant
+		from api.Instant
+		add  api.Duration
+		want api.Instant
 	}{
 		{0, 5, 5}, {5, -3, 2}, {end, 0, end}, {end, 1, end}, {end - 3, 3, end}, {end - 3, 4, end},
-		{1, math.MaxInt64, end}, {0, math.MaxInt64, end}, {7, Forever, 6},
+		{1, math.MaxInt64, end}, {0, math.MaxInt64, end}, {7, api.Forever, 6},
 	} {
 		if got := c.from.Add(c.add); got != c.want {
 			t.Errorf("%d + %d is %d, not %d", c.from, c.add, got, c.want)
@@ -265,11 +272,11 @@ func TestInstantAddSaturates(t *testing.T) {
 // TestDeadlineAtGreatestInstant: a deadline that was limited to the highest Instant still counts.
 func TestDeadlineAtGreatestInstant(t *testing.T) {
 	s := New()
-	s.Apply(1, 1, &Entry{Term: 1, Now: math.MaxInt64 - 1, Commands: []Command{
-		{Op: OpOpen, TTL: TTLMax},
+	s.Apply(1, 1, &Entry{Term: 1, Now: math.MaxInt64 - 1, Commands: []api.Command{
+		{Op: api.OpOpen, TTL: api.TTLMax},
 		{
-			Op: OpAcquire, Session: 1, Incarnation: 1, Seq: 1, MaxHold: Hour,
-			Specs: []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}},
+			Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: 1, MaxHold: api.Hour,
+			Specs: []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}},
 		},
 	}})
 	if at, ok := s.NextDeadline(); !ok || at != math.MaxInt64 || s.Check() != nil {
@@ -279,34 +286,9 @@ func TestDeadlineAtGreatestInstant(t *testing.T) {
 
 // TestToken: a token is positive as an int64.
 func TestToken(t *testing.T) {
-	wantPrinted(t, "281474976710657 9223372036854775807", tokenStart+1, epochMax.Token(1<<epochBits-1))
-	if SessionID(1<<63).String() != "9223372036854775808" || GrantID(7).String() != "7" {
+	wantPrinted(t, "281474976710657 9223372036854775807", tokenStart+1, api.EpochMax.Token(1<<codec.EpochBits-1))
+	if api.SessionID(1<<63).String() != "9223372036854775808" || api.GrantID(7).String() != "7" {
 		t.Error("numbers are decimal")
-	}
-}
-
-// TestNames: each status, op and limit has its own name, and unknown ones have a name that says so.
-func TestNames(t *testing.T) {
-	seen := map[string]bool{"": true}
-	name := func(text string) {
-		if seen[text] {
-			t.Errorf("%q is the name of two values", text)
-		}
-		seen[text] = true
-	}
-	for s := StatusOK; s <= statusEnd; s++ {
-		name(s.String())
-	}
-	for o := OpOpen; o <= opEnd; o++ {
-		name(o.String())
-	}
-	for l := LimitName; l <= limitEnd; l++ {
-		name(l.String())
-	}
-	name(Status(0).String())
-	name(Op(0).String())
-	if LimitID(0).String() != "unnamed limit" {
-		t.Errorf("limit 0 is %q", LimitID(0))
 	}
 }
 
@@ -314,19 +296,19 @@ func TestNames(t *testing.T) {
 // first ones are acknowledged.
 func TestEventsResent(t *testing.T) {
 	s := New()
-	e := Entry{Term: 1, Commands: []Command{{Op: OpOpen, TTL: Hour}}}
+	e := Entry{Term: 1, Commands: []api.Command{{Op: api.OpOpen, TTL: api.Hour}}}
 	const losses = EventsResentMax + 44
-	for i := range Seq(losses) {
-		e.Commands = append(e.Commands, Command{
-			Op: OpAcquire, Session: 1, Incarnation: 1, Seq: i + 1, Mark: i + 1, MaxHold: Second,
-			Specs: []LockSpec{{Name: "x", Kind: KindLock, Mode: Exclusive}},
+	for i := range api.Seq(losses) {
+		e.Commands = append(e.Commands, api.Command{
+			Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: i + 1, Mark: i + 1, MaxHold: api.Second,
+			Specs: []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}},
 		})
 	}
 	s.Apply(1, 1, &e)
-	s.Apply(2, 1, &Entry{Term: 1, Now: Instant(Second)})
-	repeated := func(at Index, seen EventID) (first, last EventID) {
-		out := s.Apply(at, 1, &Entry{Term: 1, Commands: []Command{
-			{Op: OpRenew, Session: 1, Incarnation: 1, Seq: 1, Seen: seen},
+	s.Apply(2, 1, &Entry{Term: 1, Now: api.Instant(api.Second)})
+	repeated := func(at api.Index, seen api.EventID) (first, last api.EventID) {
+		out := s.Apply(at, 1, &Entry{Term: 1, Commands: []api.Command{
+			{Op: api.OpRenew, Session: 1, Incarnation: 1, Seq: 1, Seen: seen},
 		}})
 		all, _ := s.Undelivered(1, EventsResentMax)
 		if len(out) != 1+len(all) {
@@ -348,19 +330,19 @@ func TestEventsResent(t *testing.T) {
 func TestEventsAreResentOnce(t *testing.T) {
 	c := newCosts()
 	for i := range 100 {
-		c.do(Command{Op: OpAcquire, Session: 2, Mark: 1, MaxHold: Second, Specs: names(1, Exclusive)})
-		c.s.now += Instant(2 * Second)
+		c.do(api.Command{Op: api.OpAcquire, Session: 2, Mark: 1, MaxHold: api.Second, Specs: names(1, api.Exclusive)})
+		c.s.now += api.Instant(2 * api.Second)
 		c.apply()
 		if events, _ := c.s.Undelivered(2, 1000); len(events) != i+1 {
 			t.Fatalf("%d events", len(events))
 		}
 	}
 	for entry := range 2 {
-		var all []Command
+		var all []api.Command
 		for i := range 50 {
-			all = append(all, Command{Op: OpRenew, Session: 2, Incarnation: 1, Seq: Seq(50*entry + i + 1)})
+			all = append(all, api.Command{Op: api.OpRenew, Session: 2, Incarnation: 1, Seq: api.Seq(50*entry + i + 1)})
 		}
-		all = append(all, Command{Op: OpAttach, Session: 2, Incarnation: 1, Seq: 1000, Secret: Secret{1}})
+		all = append(all, api.Command{Op: api.OpAttach, Session: 2, Incarnation: 1, Seq: 1000, Secret: api.Secret{1}})
 		if out := c.s.Apply(c.s.Applied()+1, 1, &Entry{Term: 1, Now: c.s.now, Commands: all}); len(out) != 251 {
 			t.Errorf("%d outcomes, want 51 answers and twice 100 events", len(out))
 		}

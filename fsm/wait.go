@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
@@ -11,19 +12,19 @@ import (
 type waiter struct {
 	request
 	hash     uint64 // of the command, to recognize a retry
-	specs    []LockSpec
+	specs    []api.LockSpec
 	entries  []queueEntry // derived: one per spec
-	since    Instant
-	deadline Instant // when the wait times out; 0 means never
-	timer    *timer  // derived
-	try      bool    // a non-blocking acquire, waiting only for a guarded name's key
-	denied   bool    // another client held its guarded name's key
+	since    api.Instant
+	deadline api.Instant // when the wait times out; 0 means never
+	timer    *timer      // derived
+	try      bool        // a non-blocking acquire, waiting only for a guarded name's key
+	denied   bool        // another client held its guarded name's key
 }
 
 // A queueEntry is a waiter's entry in one name's queue.
 type queueEntry struct {
 	waiter *waiter
-	spec   *LockSpec
+	spec   *api.LockSpec
 }
 
 func parkedLess(a, b *waiter) bool {
@@ -42,12 +43,12 @@ func queueLess(a, b *queueEntry) bool {
 
 // firstOf returns a search key for the head of a name's queue.
 func firstOf(name string) *queueEntry {
-	return &queueEntry{waiter: &waiter{request: request{converts: 1}}, spec: &LockSpec{Name: name}}
+	return &queueEntry{waiter: &waiter{request: request{converts: 1}}, spec: &api.LockSpec{Name: name}}
 }
 
 // entry returns w's entry in the queue of one of its names.
 func (w *waiter) entry(name string) *queueEntry {
-	return &w.entries[slices.IndexFunc(w.specs, func(spec LockSpec) bool { return spec.Name == name })]
+	return &w.entries[slices.IndexFunc(w.specs, func(spec api.LockSpec) bool { return spec.Name == name })]
 }
 
 // onBehalf reports whether w waits for a sessionless client, or for another session, which might
@@ -67,7 +68,7 @@ func (w *waiter) mayHaveKey() bool {
 
 // park appends an acquire to the queues of its names. A non-blocking acquire is parked only to wait
 // for a guarded name's key.
-func (s *State) park(r request, specs []LockSpec, wait Duration, hash uint64) Result {
+func (s *State) park(r request, specs []api.LockSpec, wait api.Duration, hash uint64) api.Result {
 	s.lastWaiter++
 	r.owner, r.turn = r.keptOwner(), s.lastWaiter
 	if s.nested.Len()+len(r.within) > WaitersMax {
@@ -86,12 +87,12 @@ func (s *State) park(r request, specs []LockSpec, wait Duration, hash uint64) Re
 	case wait == 0:
 		w.deadline, w.try = s.now.Add(GuardWait), true
 	}
-	return Result{Status: StatusQueued, Position: s.joinQueues(w)}
+	return api.Result{Status: api.StatusQueued, Position: s.joinQueues(w)}
 }
 
 // joinQueues announces a new waiter and enqueues it. It returns its position in the longest queue.
 func (s *State) joinQueues(w *waiter) (position uint32) {
-	s.noteWait(ChangeQueued, w, StatusOK)
+	s.noteWait(api.ChangeQueued, w, api.StatusOK)
 	s.noteUnheld(w)
 	position = s.enqueue(w)
 	for i := range w.specs {
@@ -152,14 +153,14 @@ func (s *State) enqueue(w *waiter) (position uint32) {
 }
 
 // withdraw removes a waiter that is not granted from its queues.
-func (s *State) withdraw(w *waiter, why Status) {
+func (s *State) withdraw(w *waiter, why api.Status) {
 	s.leaveQueues(w, why)
 	s.noteUnheld(w)
 }
 
 // leaveQueues announces the end of a wait, and removes the waiter from its queues.
-func (s *State) leaveQueues(w *waiter, why Status) {
-	s.noteWait(ChangeLeft, w, why)
+func (s *State) leaveQueues(w *waiter, why api.Status) {
+	s.noteWait(api.ChangeLeft, w, why)
 	if s.placeholders.Len() > 0 { //mutant:equivalent >= only a shortcut
 		for i := range w.specs {
 			s.removePlaceholder(w.specs[i].Name, w.holder, w.turn)
@@ -205,7 +206,7 @@ func (s *State) dequeue(w *waiter) {
 // endWait completes w, which has left its queues, with r. The result becomes an event and, until
 // the acquire is settled, also its stored response. Otherwise a delayed duplicate would look new
 // once the event is acknowledged, and would get a grant unknown to the client.
-func (s *State) endWait(w *waiter, r Result) {
+func (s *State) endWait(w *waiter, r api.Result) {
 	if w.isEtcdKey() {
 		s.awaited = true // it was granted: only deleting the key ends such a wait otherwise
 		return
@@ -218,8 +219,8 @@ func (s *State) endWait(w *waiter, r Result) {
 	if w.turn <= ss.lastInterrupted {
 		r.Incarnation = ss.incarnation
 	}
-	r = s.addEvent(ss, OutcomeGranted, w.seq, r)
-	if r.Status == StatusDeadlock {
+	r = s.addEvent(ss, api.OutcomeGranted, w.seq, r)
+	if r.Status == api.StatusDeadlock {
 		ss.dropCycle()
 		r.Body = "" // as in State.sequenced
 	}
@@ -241,8 +242,8 @@ func (s *State) walkQueue(p *queueProbe, name string, visit func(*queueEntry) bo
 }
 
 // queuedAgain responds to a retry of an acquire that is still waiting.
-func (s *State) queuedAgain(w *waiter) Result {
-	return Result{Status: StatusQueued, At: s.now, Index: s.applied, Position: s.positionOf(w)}
+func (s *State) queuedAgain(w *waiter) api.Result {
+	return api.Result{Status: api.StatusQueued, At: s.now, Index: s.applied, Position: s.positionOf(w)}
 }
 
 // positionOf returns w's 1-based position in the longest of its queues. Clients can ask constantly,
@@ -269,6 +270,6 @@ func (s *State) positionOf(w *waiter) (longest uint32) {
 	return longest
 }
 
-func (s *State) waitersOf(id SessionID) []*waiter {
+func (s *State) waitersOf(id api.SessionID) []*waiter {
 	return while(s.parked, &waiter{request: request{sender: id}}, func(w *waiter) bool { return w.sender == id })
 }

@@ -1,10 +1,14 @@
 package fsm
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/lockd-io/lockd/fsm/api"
+)
 
 // WaitChain explains what keeps a lock held: what one of its holders waits for, who holds that, and
 // so on, up to a holder that is not waiting. It is empty if no holder is waiting.
-func (v *View) WaitChain(name string) (links []Link) {
+func (v *View) WaitChain(name string) (links []api.Link) {
 	l := v.locks.get(name)
 	if l == nil {
 		return nil
@@ -16,7 +20,7 @@ func (v *View) WaitChain(name string) (links []Link) {
 		seenHolders++
 		return at == nil && seenHolders < waitChainHoldersMax
 	})
-	for seen := []*waiter(nil); at != nil && len(links) < linksMax && !slices.Contains(seen, at); {
+	for seen := []*waiter(nil); at != nil && len(links) < api.LinksMax && !slices.Contains(seen, at); {
 		seen = append(seen, at)
 		link, next := v.reason(at)
 		if link.Name == "" {
@@ -30,7 +34,7 @@ func (v *View) WaitChain(name string) (links []Link) {
 // waitOf returns a waiter that keeps a grant from being released, or nil.
 func (c *content) waitOf(g *grant) (blocked *waiter) {
 	h := g.holder()
-	first := queueEntry{waiter: &waiter{request: request{holder: h}}, spec: &LockSpec{}}
+	first := queueEntry{waiter: &waiter{request: request{holder: h}}, spec: &api.LockSpec{}}
 	c.ownerQueues.AscendGreaterOrEqual(&first, func(e *queueEntry) bool {
 		if e.waiter.holder == h {
 			blocked = e.waiter
@@ -50,7 +54,7 @@ func (c *content) waitOf(g *grant) (blocked *waiter) {
 
 // reason returns why a waiter is not granted: an obstacle or a holder of one of its names or,
 // failing that, a waiter ahead of it. next is that party's own wait, or nil.
-func (v *View) reason(w *waiter) (link Link, next *waiter) {
+func (v *View) reason(w *waiter) (link api.Link, next *waiter) {
 	for i := range w.specs {
 		spec := &w.specs[i]
 		if o, found := v.firstObstacle(w, spec); found {
@@ -69,10 +73,10 @@ func (v *View) reason(w *waiter) (link Link, next *waiter) {
 			if seen > waitChainHoldersMax {
 				return false
 			}
-			if g.holder() == w.holder && l.kind != KindSemaphore {
+			if g.holder() == w.holder && l.kind != api.KindSemaphore {
 				return true
 			}
-			link = Link{
+			link = api.Link{
 				Name: spec.Name, Mode: spec.Mode, Waiter: v.party(w.holder), Blocker: v.party(g.holder()), Has: g.mode,
 				Since: g.since,
 			}
@@ -90,11 +94,11 @@ func (v *View) reason(w *waiter) (link Link, next *waiter) {
 				break
 			}
 			ahead := e.waiter
-			return Link{
+			return api.Link{
 				Name: name, Mode: w.specs[i].Mode, Waiter: v.party(w.holder), Blocker: v.party(ahead.holder), Has: e.spec.Mode,
 				Waits: true, Since: ahead.since,
 			}, ahead
 		}
 	}
-	return Link{}, nil
+	return api.Link{}, nil
 }

@@ -1,5 +1,7 @@
 package fsm
 
+import "github.com/lockd-io/lockd/fsm/api"
+
 // A waitGraph finds waiters that block each other now. Unlike a deadlockSearch, it predicts no
 // grants: its edges are the reasons for which State.checkSpec does not admit a waiter.
 //
@@ -117,13 +119,13 @@ func (g *waitGraph) isStuck(n *waitNode) bool {
 // its owner's other requests for the same locks.
 func (g *waitGraph) areSiblingsStuck(w *waiter) bool {
 	stuck := true
-	if w.key != (Nonce{}) {
+	if w.key != (api.Nonce{}) {
 		for _, duplicate := range g.s.duplicatesOf(idempotencyKey{w.session, w.key}) {
 			stuck = stuck && g.relyOn(duplicate)
 		}
 	}
 	for i := range w.specs {
-		if w.specs[i].Kind == KindSemaphore {
+		if w.specs[i].Kind == api.KindSemaphore {
 			continue
 		}
 		g.s.ownersQueue(w.holder, w.specs[i].Name, 0, func(e *queueEntry) bool {
@@ -135,7 +137,7 @@ func (g *waitGraph) areSiblingsStuck(w *waiter) bool {
 }
 
 // isBlocked reports whether a stuck waiter keeps w from one of its names.
-func (g *waitGraph) isBlocked(w *waiter, spec *LockSpec) bool {
+func (g *waitGraph) isBlocked(w *waiter, spec *api.LockSpec) bool {
 	g.s.steps++
 	l := g.s.lock(spec.Name)
 	switch {
@@ -146,11 +148,11 @@ func (g *waitGraph) isBlocked(w *waiter, spec *LockSpec) bool {
 	case w.mayBeGuest(spec) && w.presents(l.value()):
 		first := g.s.firstGuest(l)
 		return g.isHeld(l, spec, 0) || first.before(&w.request) && g.blame(first, obstacle{entry: first.entry(l.name)})
-	case l.kind == KindSemaphore: // only the first waiter needs to count the permits
+	case l.kind == api.KindSemaphore: // only the first waiter needs to count the permits
 		return g.isAwaited(l, w.turn) || g.isGated(w, l.name) || g.isHeld(l, spec, 0)
 	}
 	return g.isHeld(l, spec, 0) || g.isGated(w, l.name) || g.isAwaited(l, w.turn) ||
-		l.kind == KindPrefix && g.isUsedBelow(spec)
+		l.kind == api.KindPrefix && g.isUsedBelow(spec)
 }
 
 // isGated reports whether a stuck waiter keeps the gate closed at which w is stopped.
@@ -160,11 +162,11 @@ func (g *waitGraph) isGated(w *waiter, name string) bool {
 		return false
 	}
 	l := g.s.prefixLock(gate)
-	return l != nil && (g.isHeld(l, &LockSpec{Name: gate, Mode: Exclusive}, 0) || g.isAwaited(l, w.turn))
+	return l != nil && (g.isHeld(l, &api.LockSpec{Name: gate, Mode: api.Exclusive}, 0) || g.isAwaited(l, w.turn))
 }
 
 // isAwaited reports whether the first waiter in line for a lock is stuck, and precedes a turn.
-func (g *waitGraph) isAwaited(l *lock, turn WaiterID) bool {
+func (g *waitGraph) isAwaited(l *lock, turn api.WaiterID) bool {
 	first := g.s.firstInLine(l)
 	if first == nil || !first.before(&request{turn: turn}) {
 		return false
@@ -184,7 +186,7 @@ func (g *waitGraph) isAwaited(l *lock, turn WaiterID) bool {
 }
 
 // isHeld reports whether the holds that stuck waiters keep, apart from one grant, exclude a spec.
-func (g *waitGraph) isHeld(l *lock, spec *LockSpec, except GrantID) (held bool) {
+func (g *waitGraph) isHeld(l *lock, spec *api.LockSpec, except api.GrantID) (held bool) {
 	if g.released[l.name] || l.fits(spec.Mode, spec.Permits, spec.Limit) {
 		return false
 	}
@@ -198,7 +200,7 @@ func (g *waitGraph) isHeld(l *lock, spec *LockSpec, except GrantID) (held bool) 
 		}
 		return !held && ending < auditScanMax && !g.isSpent()
 	})
-	if ending == auditScanMax && l.kind == KindLock {
+	if ending == auditScanMax && l.kind == api.KindLock {
 		held = g.isKeptByRecent(spec, except)
 	}
 	g.released[l.name] = !held && kept.holds == 0 && except == 0
@@ -206,13 +208,13 @@ func (g *waitGraph) isHeld(l *lock, spec *LockSpec, except GrantID) (held bool) 
 }
 
 // isUsedBelow reports whether a stuck waiter keeps or awaits a name below a prefix.
-func (g *waitGraph) isUsedBelow(prefix *LockSpec) (used bool) {
+func (g *waitGraph) isUsedBelow(prefix *api.LockSpec) (used bool) {
 	if g.drained[prefix.Name] {
 		return false
 	}
 	left := auditScanMax
 	for l := range from(g.s.locks.active, &lock{name: prefix.Name + "\x00"}) {
-		if used || left <= 0 || !prefix.covers(l.name) {
+		if used || left <= 0 || !prefix.Covers(l.name) {
 			break
 		}
 		g.s.steps++
@@ -231,10 +233,10 @@ func (g *waitGraph) isUsedBelow(prefix *LockSpec) (used bool) {
 
 // isKeptByRecent starts from the other end if a lock or a prefix has too many holds to visit. It
 // reports whether one of the latest audited waiters is stuck, and keeps such a hold.
-func (g *waitGraph) isKeptByRecent(spec *LockSpec, except GrantID) (kept bool) {
+func (g *waitGraph) isKeptByRecent(spec *api.LockSpec, except api.GrantID) (kept bool) {
 	check := func(hold *grant) {
 		g.s.steps++
-		if !kept && hold != nil && hold.id != except && (hold.name == spec.Name || spec.covers(hold.name)) {
+		if !kept && hold != nil && hold.id != except && (hold.name == spec.Name || spec.Covers(hold.name)) {
 			kept = g.isKept(hold)
 		}
 	}
@@ -263,7 +265,7 @@ func (g *waitGraph) isKept(hold *grant) (kept bool) {
 	}
 	g.s.waitsWithin(hold.ref(), visit)
 	if !kept && hold.former != nil { // moveNested might have run out of budget
-		g.s.waitsWithin(GrantRef{Session: hold.session, Grant: hold.former.id}, visit)
+		g.s.waitsWithin(api.GrantRef{Session: hold.session, Grant: hold.former.id}, visit)
 	}
 	if !kept && !g.s.listenerOf(hold).isCached() {
 		owner := hold.holder()

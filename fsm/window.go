@@ -5,14 +5,15 @@ import (
 	"math"
 	"slices"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
 // A storedResponse is a command's result, kept until the client's mark passes it.
 type storedResponse struct {
-	seq    Seq
+	seq    api.Seq
 	hash   uint64 // of the command; hashAbandoned matches any
-	result Result
+	result api.Result
 }
 
 // hashAbandoned marks a seq that was abandoned before its command arrived. Any command with that
@@ -34,7 +35,7 @@ type window struct {
 }
 
 // pieceSize is the number of responses per piece, unless the ring is smaller.
-const pieceSize = WindowSize / 64
+const pieceSize = api.WindowSize / 64
 
 func (w window) clone() window { return window{pieces: slices.Clone(w.pieces)} }
 
@@ -46,12 +47,12 @@ func (w *window) size() int {
 }
 
 // at returns the ring element for seq, and the index of its piece. The ring must not be empty.
-func (w *window) at(seq Seq) (a *storedResponse, piece int) {
-	i := int(seq & Seq(w.size()-1))
+func (w *window) at(seq api.Seq) (a *storedResponse, piece int) {
+	i := int(seq & api.Seq(w.size()-1))
 	return &w.pieces[i/pieceSize][i%pieceSize], i / pieceSize
 }
 
-func (w *window) get(seq Seq) *storedResponse {
+func (w *window) get(seq api.Seq) *storedResponse {
 	if a := w.latest(seq); a != nil && a.seq == seq {
 		return a
 	}
@@ -59,7 +60,7 @@ func (w *window) get(seq Seq) *storedResponse {
 }
 
 // latest returns the response in seq's slot, or nil.
-func (w *window) latest(seq Seq) *storedResponse {
+func (w *window) latest(seq api.Seq) *storedResponse {
 	if len(w.pieces) == 0 {
 		return nil
 	}
@@ -69,18 +70,18 @@ func (w *window) latest(seq Seq) *storedResponse {
 	return nil
 }
 
-func sameSlot(a, b Seq) bool { return (a-b)%WindowSize == 0 }
+func sameSlot(a, b api.Seq) bool { return (a-b)%api.WindowSize == 0 }
 
 // isSettled reports whether the client is done with command seq: the mark has passed it, or a later
 // command has taken its slot.
-func (ss *session) isSettled(seq Seq) bool {
+func (ss *session) isSettled(seq api.Seq) bool {
 	later := ss.window.latest(seq)
 	return seq < ss.mark || later != nil && later.seq > seq
 }
 
 // put stores a, which must not be settled, replacing any earlier response in its slot. It grows the
 // ring until a no longer collides with another slot's live response.
-func (w *window) put(a storedResponse, mark Seq) {
+func (w *window) put(a storedResponse, mark api.Seq) {
 	if len(w.pieces) == 0 {
 		*w = newWindow(2)
 	}
@@ -134,7 +135,7 @@ func newWindow(size int) window {
 	return w
 }
 
-func (w *window) grow(mark Seq) {
+func (w *window) grow(mark api.Seq) {
 	old := w.pieces
 	*w = newWindow(2 * w.size())
 	for _, piece := range old {
@@ -148,7 +149,7 @@ func (w *window) grow(mark Seq) {
 }
 
 // kept returns the responses at or above mark, in order.
-func (w *window) kept(mark Seq) []storedResponse {
+func (w *window) kept(mark api.Seq) []storedResponse {
 	var all []storedResponse
 	for _, piece := range w.pieces {
 		for _, a := range piece {
@@ -163,7 +164,7 @@ func (w *window) kept(mark Seq) []storedResponse {
 
 // known finds the response to a session's earlier command: that it is still waiting, its stored
 // result, or how its wait ended.
-func (s *State) known(ss *session, seq Seq) (storedResponse, bool) {
+func (s *State) known(ss *session, seq api.Seq) (storedResponse, bool) {
 	if seq > ss.lastSeq {
 		return storedResponse{}, false
 	}
@@ -181,14 +182,14 @@ func (s *State) known(ss *session, seq Seq) (storedResponse, bool) {
 }
 
 // earlierResponse returns the earlier response to c, or the reason why c must not execute.
-func (s *State) earlierResponse(ss *session, c *Command, hash uint64) (Result, bool) {
+func (s *State) earlierResponse(ss *session, c *api.Command, hash uint64) (api.Result, bool) {
 	switch a, found := s.known(ss, c.Seq); {
 	case found && a.hash != hash && a.hash != hashAbandoned:
-		return Result{Status: StatusSeqReused}, true
+		return api.Result{Status: api.StatusSeqReused}, true
 	case !found && ss.isSettled(c.Seq),
 		// An event has no hash to compare, so its grant might be for a copy of the sender.
-		a.hash == hashAbandoned && c.isSalted() && s.level >= LevelSecond && ss.isSettled(c.Seq):
-		return Result{Status: StatusOldSeq, At: s.now, Index: s.applied}, true
+		a.hash == hashAbandoned && c.IsSalted() && s.level >= api.LevelSecond && ss.isSettled(c.Seq):
+		return api.Result{Status: api.StatusOldSeq, At: s.now, Index: s.applied}, true
 	default:
 		return a.result, found
 	}

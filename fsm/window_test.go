@@ -3,6 +3,7 @@ package fsm
 import (
 	"testing"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/quota"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 )
@@ -13,37 +14,39 @@ import (
 // arrived, or waited.
 func TestSlotsAreReused(t *testing.T) {
 	c := newCosts()
-	holds := c.do(Command{
-		Op: OpAcquire, Session: 2, Specs: []LockSpec{{Name: "held", Kind: KindLock, Mode: Exclusive}},
+	holds := c.do(api.Command{
+		Op: api.OpAcquire, Session: 2, Specs: []api.LockSpec{{Name: "held", Kind: api.KindLock, Mode: api.Exclusive}},
 	}).Grant
-	numbered := func(seq Seq, name string) Command {
-		return Command{
-			Op: OpAcquire, Session: 1, Incarnation: 1, Seq: seq, Mark: 1, Seen: 1 << 62, Wait: Forever,
-			Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}},
+	numbered := func(seq api.Seq, name string) api.Command {
+		return api.Command{
+			Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: seq, Mark: 1, Seen: 1 << 62, Wait: api.Forever,
+			Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}},
 		}
 	}
 	first := numbered(1, "first")
-	answered, lost, waits := numbered(2, "answered"), numbered(3, "lost"), numbered(4, "held")
+	answered := numbered(2, "answered")
+	lost := numbered(3, "lost")
+	waits := numbered(4, "held")
 	grant := c.apply(answered).Grant
-	if r := c.apply(waits); r.Status != StatusQueued {
+	if r := c.apply(waits); r.Status != api.StatusQueued {
 		t.Fatalf("%+v", r)
 	}
-	for seq := Seq(2); seq < 5; seq++ {
-		if r := c.apply(numbered(seq+WindowSize, "other")); r.Status != StatusOK {
+	for seq := api.Seq(2); seq < 5; seq++ {
+		if r := c.apply(numbered(seq+api.WindowSize, "other")); r.Status != api.StatusOK {
 			t.Fatalf("%+v", r)
 		}
 	}
-	if r := c.apply(waits); r.Status != StatusQueued {
+	if r := c.apply(waits); r.Status != api.StatusQueued {
 		t.Errorf("a copy of an acquire that waits: %+v", r)
 	}
-	c.do(Command{Op: OpRelease, Session: 2, Grant: holds})
-	c.do(Command{Op: OpRelease, Session: 1, Incarnation: 1, Seq: 6, Mark: 1, Seen: 1 << 62, Grant: grant})
-	for _, copied := range []Command{answered, lost, waits} {
-		if r := c.apply(copied); r.Status != StatusOldSeq {
+	c.do(api.Command{Op: api.OpRelease, Session: 2, Grant: holds})
+	c.do(api.Command{Op: api.OpRelease, Session: 1, Incarnation: 1, Seq: 6, Mark: 1, Seen: 1 << 62, Grant: grant})
+	for _, copied := range []api.Command{answered, lost, waits} {
+		if r := c.apply(copied); r.Status != api.StatusOldSeq {
 			t.Errorf("a late copy of command %d: %+v", copied.Seq, r)
 		}
 	}
-	if r := c.apply(first); r.Status != StatusOK {
+	if r := c.apply(first); r.Status != api.StatusOK {
 		t.Errorf("the first command: %+v", r)
 	}
 	assert.NoError(t, c.s.Check())
@@ -54,27 +57,29 @@ func TestSlotsAreReused(t *testing.T) {
 // client has given it up, and would not know what it holds.
 func TestWaitsTakeTheirSlot(t *testing.T) {
 	c := newCosts()
-	c.do(Command{Op: OpAcquire, Session: 2, Specs: []LockSpec{{Name: "held", Kind: KindLock, Mode: Exclusive}}})
-	numbered := func(seq Seq, name string) Command {
-		return Command{
-			Op: OpAcquire, Session: 1, Incarnation: 1, Seq: seq, Mark: 1, Wait: Forever,
-			Specs: []LockSpec{{Name: name, Kind: KindLock, Mode: Exclusive}},
+	c.do(api.Command{
+		Op: api.OpAcquire, Session: 2, Specs: []api.LockSpec{{Name: "held", Kind: api.KindLock, Mode: api.Exclusive}},
+	})
+	numbered := func(seq api.Seq, name string) api.Command {
+		return api.Command{
+			Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: seq, Mark: 1, Wait: api.Forever,
+			Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}},
 		}
 	}
-	later := numbered(2+WindowSize, "held")
+	later := numbered(2+api.WindowSize, "held")
 	for range 2 {
-		if r := c.apply(later); r.Status != StatusQueued || r.Position != 1 {
+		if r := c.apply(later); r.Status != api.StatusQueued || r.Position != 1 {
 			t.Fatalf("%+v", r)
 		}
 	}
-	if r := c.apply(numbered(2, "free")); r.Status != StatusOldSeq {
+	if r := c.apply(numbered(2, "free")); r.Status != api.StatusOldSeq {
 		t.Errorf("a late copy of a command that was given up: %+v", r)
 	}
 	c.s = restored(t, c.s)
-	if r := c.apply(numbered(2, "free")); r.Status != StatusOldSeq {
+	if r := c.apply(numbered(2, "free")); r.Status != api.StatusOldSeq {
 		t.Errorf("after a restore: %+v", r)
 	}
-	if r := c.apply(later); r.Status != StatusQueued {
+	if r := c.apply(later); r.Status != api.StatusQueued {
 		t.Errorf("the acquire that waits: %+v", r)
 	}
 }
@@ -84,14 +89,14 @@ func TestWaitsTakeTheirSlot(t *testing.T) {
 func TestGrowingWindowsCostSteps(t *testing.T) {
 	const sessions, placesMax = 2000, StepsMax
 	c := newCosts()
-	release := func(id SessionID, seq Seq) Command {
-		return Command{Op: OpRelease, Session: id, Incarnation: 1, Seq: seq, Mark: 1, Grant: 1}
+	release := func(id api.SessionID, seq api.Seq) api.Command {
+		return api.Command{Op: api.OpRelease, Session: id, Incarnation: 1, Seq: seq, Mark: 1, Grant: 1}
 	}
-	var grow []Command
+	var grow []api.Command
 	for i := range uint64(sessions) {
-		id := c.apply(Command{Op: OpOpen, Nonce: Nonce{Hi: i + 1}, TTL: Hour, Identity: "a"}).Session
+		id := c.apply(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: i + 1}, TTL: api.Hour, Identity: "a"}).Session
 		c.apply(release(id, 1))
-		grow = append(grow, release(id, 1+WindowSize/2))
+		grow = append(grow, release(id, 1+api.WindowSize/2))
 	}
 	c.apply(grow...)
 	if places := c.s.quotas.Total(quota.Responses); places > placesMax {

@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
@@ -29,14 +30,14 @@ func (a addedKeys) plus(k *writtenKey, times int) addedKeys {
 // renew and release a shared lock by rewriting its key, so a value no larger than the previous one
 // is never rejected. If the writer has no room, the value stays charged to the previous identity.
 // kept marks those Writes, and is nil if there are none.
-func (s *State) checkWriteQuotas(c *Command) (kept []bool, refusal Result) {
+func (s *State) checkWriteQuotas(c *api.Command) (kept []bool, refusal api.Result) {
 	keys, added := map[string]writtenKey(nil), map[string]addedKeys(nil) // by name; by identity
 	if len(c.Writes) > 1 {                                               //mutant:equivalent >= only a shortcut
 		keys, added = make(map[string]writtenKey, len(c.Writes)), make(map[string]addedKeys)
 	}
 	for i := range c.Writes {
 		w := &c.Writes[i]
-		if w.Kind != WritePut && w.Kind != WriteDelete {
+		if w.Kind != api.WritePut && w.Kind != api.WriteDelete {
 			continue
 		}
 		before, written := keys[w.Name]
@@ -44,7 +45,7 @@ func (s *State) checkWriteQuotas(c *Command) (kept []bool, refusal Result) {
 			before = s.keyBefore(w)
 		}
 		after := writtenKey{}
-		if w.Kind == WritePut {
+		if w.Kind == api.WritePut {
 			after = writtenKey{keys: 1, identity: cmp.Or(w.Identity, c.Identity), value: w.Value}
 			if before.keys == 1 && !before.isLock && before.value == after.value {
 				continue // only its expiry changes
@@ -72,11 +73,11 @@ func (s *State) checkWriteQuotas(c *Command) (kept []bool, refusal Result) {
 			keys[w.Name] = after
 		}
 	}
-	return kept, Result{}
+	return kept, api.Result{}
 }
 
 // keyBefore returns a key's state before the command's first Write to it.
-func (s *State) keyBefore(w *Write) writtenKey {
+func (s *State) keyBefore(w *api.Write) writtenKey {
 	if w.Token == 0 && !w.Chained {
 		return writtenKey{}
 	}
@@ -91,7 +92,7 @@ func (s *State) keyBefore(w *Write) writtenKey {
 	return k
 }
 
-func (s *State) checkAddedKeys(name string, added addedKeys) (refusal Result) {
+func (s *State) checkAddedKeys(name string, added addedKeys) (refusal api.Result) {
 	by := s.quotas.Identify(name)
 	if added.keys > 0 {
 		refusal = s.checkQuota(by, quota.Grants, added.keys)

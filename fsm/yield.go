@@ -1,5 +1,7 @@
 package fsm
 
+import "github.com/lockd-io/lockd/fsm/api"
+
 // A semaphore's waiter with a lower limit than the holders' can be granted only once the semaphore
 // has drained to that limit (I1). Under constant demand, every rule that serves it must therefore
 // leave permits idle at some point, and can only choose when.
@@ -15,14 +17,14 @@ package fsm
 
 // yields reports whether a waiter lets later requests for a semaphore go first.
 func (c *content) yields(l *lock, e *queueEntry) bool {
-	if l.taken == 0 || e.spec.Limit > l.limit/2 || c.level < LevelSecond {
+	if l.taken == 0 || e.spec.Limit > l.limit/2 || c.level < api.LevelSecond {
 		return false
 	}
 	w, patience := e.waiter, YieldMax
 	if w.deadline > 0 {
 		patience = min(patience, w.deadline.Sub(w.since)/2) // the other half is for the drain
 	}
-	return len(w.specs) == 1 && c.now < w.since.Add(patience) && !l.fits(Counted, e.spec.Permits, e.spec.Limit)
+	return len(w.specs) == 1 && c.now < w.since.Add(patience) && !l.fits(api.Counted, e.spec.Permits, e.spec.Limit)
 }
 
 // startYielding wakes the queues of the waiters that yield because the level has been raised (I2).

@@ -11,7 +11,9 @@ import (
 // small and nested folders, and keys of the same revision.
 func TestQueueReads(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s, n, c := New(), newNaive(), new(counter)
+		s := New()
+		n := newNaive()
+		c := new(counter)
 		folders := rapid.SliceOfN(rapid.SampledFrom([]string{"q/", "q/r/", "q/r/s/", "q/t", "q0", "q", "/", ""}), 1,
 			4).Draw(t, "folders")
 		number := rapid.IntRange(0, folderWalkMax+4)

@@ -4,6 +4,11 @@
 //
 // It is not a database. All keys are in memory, the limits are low, and the history is short.
 //
+// Use its types to build the [Request] that an api.OpKeyspace carries (fsm.AppendKeyspaceRequest),
+// to read its [Response] (fsm.DecodeKeyspaceResponse), and to read keys from a [View]
+// (fsm.View.Keyspace). Only the state machine needs a [State]. To serve etcd clients, use package
+// transport/etcd.
+//
 // # Revisions
 //
 // Every change has a revision, drawn from the same counter as fencing tokens. The revision at which

@@ -32,7 +32,9 @@ func want(t *testing.T, s *State, c *counter, r *Request, code Code, name string
 
 // TestBytes fills the keyspace with large values. The history only has the last of them.
 func TestBytes(t *testing.T) {
-	s, c, value := New(), new(counter), strings.Repeat("v", ValueSizeMax)
+	s := New()
+	c := new(counter)
+	value := strings.Repeat("v", ValueSizeMax)
 	key := func(i int) string { return strconv.Itoa(100_000 + i) }
 	n := quota.PairBytesMax / (ValueSizeMax + 6)
 	for i := range n {

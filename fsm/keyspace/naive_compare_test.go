@@ -26,7 +26,9 @@ func (c *counter) ShowHeld(string)                      {}
 // The events must lead to the same keys.
 func TestAgainstNaive(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s, n, c := New(), newNaive(), new(counter)
+		s := New()
+		n := newNaive()
+		c := new(counter)
 		for range rapid.IntRange(1, 60).Draw(t, "requests") {
 			n.now += rapid.SampledFrom([]int64{0, 0, 1, 500_000_000, 2_000_000_000}).Draw(t, "time")
 			if rapid.IntRange(0, 20).Draw(t, "election") == 20 && len(n.leases) > 0 {

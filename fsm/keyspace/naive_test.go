@@ -148,7 +148,9 @@ func (n *naive) transact(by Identity, t *Txn) Response {
 			return Response{Code: code, Revision: n.latest}
 		}
 	}
-	before, after, changed := n.latest, maps.Clone(n.as(n.latest)), false
+	before := n.latest
+	after := maps.Clone(n.as(n.latest))
+	changed := false
 	n.past[before+1] = after // so that reads see what was written before them
 	for _, o := range ops {
 		result := Result{Kind: o.Kind}

@@ -20,7 +20,10 @@ type View struct {
 func (s *State) View(latest Revision, now int64) *View {
 	v := &View{data: s.data, Revision: latest, now: now}
 	v.probes = nil
-	v.pairs, v.attached, v.leases, v.events = s.pairs.Clone(), s.attached.Clone(), s.leases.Clone(), s.events.Clone()
+	v.pairs = s.pairs.Clone()
+	v.attached = s.attached.Clone()
+	v.leases = s.leases.Clone()
+	v.events = s.events.Clone()
 	v.created = s.created.Clone()
 	return v
 }

@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // scheduleAction does something random from time to time, or releases everything when the
@@ -71,8 +71,8 @@ func (p *process) randomAction() {
 		}
 	case 14, 15, 16:
 		if a := p.pickAcquire(func(a *acquire) bool { return p.believes(a) && a.until != 0 }); a != nil {
-			p.send(fsm.Command{
-				Op: fsm.OpExtend, Grant: a.grant, MaxHold: fsm.Duration(sim.between(300*time.Millisecond, 3*time.Second)),
+			p.send(api.Command{
+				Op: api.OpExtend, Grant: a.grant, MaxHold: api.Duration(sim.between(300*time.Millisecond, 3*time.Second)),
 			})
 		}
 	case 17:
@@ -98,7 +98,7 @@ func (p *process) pickAcquire(match func(*acquire) bool) *acquire {
 	return all[p.sim.rng.IntN(len(all))]
 }
 
-func (p *process) acquire(c fsm.Command) *acquire {
+func (p *process) acquire(c api.Command) *acquire {
 	var open []*acquire
 	for _, a := range p.acquires {
 		if !a.done || a.abandoned {
@@ -113,18 +113,18 @@ func (p *process) acquire(c fsm.Command) *acquire {
 
 // randomAcquire returns an acquire of one to three names. There are few names, so that many
 // conflict.
-func (p *process) randomAcquire() fsm.Command {
+func (p *process) randomAcquire() api.Command {
 	sim := p.sim
-	c := fsm.Command{
-		Op: fsm.OpAcquire, Owner: pick(sim, "", "", "o"),
-		Wait: fsm.Duration(pick(sim, fsm.Forever, fsm.Forever, 2*fsm.Second, 500*fsm.Millisecond, 0)),
+	c := api.Command{
+		Op: api.OpAcquire, Owner: pick(sim, "", "", "o"),
+		Wait: api.Duration(pick(sim, api.Forever, api.Forever, 2*api.Second, 500*api.Millisecond, 0)),
 	}
 	if sim.chance(4) {
-		c.MaxHold = fsm.Duration(sim.between(500*time.Millisecond, 3*time.Second))
+		c.MaxHold = api.Duration(sim.between(500*time.Millisecond, 3*time.Second))
 	}
 	c.Detect = sim.chance(2)
 	if outer := p.pickAcquire(func(a *acquire) bool { return p.believes(a) }); outer != nil && sim.chance(2) {
-		c.Within = []fsm.GrantRef{{Session: p.session, Grant: outer.grant, Proof: p.secret.Proof()}}
+		c.Within = []api.GrantRef{{Session: p.session, Grant: outer.grant, Proof: p.secret.Proof()}}
 	}
 	first, names := sim.rng.IntN(4), pick(sim, 1, 1, 1, 2, 2, 3)
 	for i := range names {
@@ -135,14 +135,14 @@ func (p *process) randomAcquire() fsm.Command {
 
 const poolLimit = 4
 
-func (sim *simulation) randomWant(name string) fsm.LockSpec {
+func (sim *simulation) randomWant(name string) api.LockSpec {
 	if name == "pool" {
-		return fsm.LockSpec{
-			Name: name, Kind: fsm.KindSemaphore, Mode: fsm.Counted, Permits: pick[fsm.Permits](sim, 1, 1, 2, 4),
+		return api.LockSpec{
+			Name: name, Kind: api.KindSemaphore, Mode: api.Counted, Permits: pick[api.Permits](sim, 1, 1, 2, 4),
 			Limit: poolLimit,
 		}
 	}
-	return fsm.LockSpec{Name: name, Kind: fsm.KindLock, Mode: pick(sim, fsm.Exclusive, fsm.Exclusive, fsm.Shared)}
+	return api.LockSpec{Name: name, Kind: api.KindLock, Mode: pick(sim, api.Exclusive, api.Exclusive, api.Shared)}
 }
 
 // release stops relying on the grant, and then releases it.
@@ -151,11 +151,11 @@ func (p *process) release(a *acquire) {
 	p.releaseGrant(a, a.grant)
 }
 
-func (p *process) releaseGrant(a *acquire, g fsm.GrantID) {
-	c := fsm.Command{
-		Op: fsm.OpRelease, Grant: g, Behalf: a.command.Behalf, For: a.command.For, Secret: a.command.Secret,
+func (p *process) releaseGrant(a *acquire, g api.GrantID) {
+	c := api.Command{
+		Op: api.OpRelease, Grant: g, Behalf: a.command.Behalf, For: a.command.For, Secret: a.command.Secret,
 	}
-	if c.Behalf != fsm.BehalfSelf {
+	if c.Behalf != api.BehalfSelf {
 		c.Specs = a.command.Specs[:1]
 	}
 	p.send(c)
@@ -167,7 +167,7 @@ func (p *process) close() {
 		a.done = true
 	}
 	p.closing = true
-	p.send(fsm.Command{Op: fsm.OpClose})
+	p.send(api.Command{Op: api.OpClose})
 }
 
 // releaseAll releases all grants of the session. That includes those that other processes acquired
@@ -183,7 +183,7 @@ func (p *process) releaseAll() {
 			for _, g := range page.Grants {
 				if g.Seq == 0 && !p.knownGrants[g.Grant] {
 					p.knownGrants[g.Grant] = true
-					p.send(fsm.Command{Op: fsm.OpRelease, Grant: g.Grant})
+					p.send(api.Command{Op: api.OpRelease, Grant: g.Grant})
 				}
 			}
 		}
@@ -192,5 +192,5 @@ func (p *process) releaseAll() {
 
 func (p *process) abandon(a *acquire) {
 	a.abandoned = true
-	p.send(fsm.Command{Op: fsm.OpAbandon, Target: a.command.Seq})
+	p.send(api.Command{Op: api.OpAbandon, Target: a.command.Seq})
 }

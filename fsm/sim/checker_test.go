@@ -6,60 +6,61 @@ import (
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A historyChecker sees every entry once, with the outcomes of the first replica, and checks them
 // against the guarantees.
 type historyChecker struct {
 	sim          *simulation
-	incarnations map[fsm.SessionID]fsm.Incarnation
-	ended        map[fsm.SessionID]bool
-	ttl          map[fsm.SessionID]fsm.Duration
-	renewedAt    map[fsm.SessionID]fsm.Instant
-	answers      map[commandID]fsm.Result
+	incarnations map[api.SessionID]api.Incarnation
+	ended        map[api.SessionID]bool
+	ttl          map[api.SessionID]api.Duration
+	renewedAt    map[api.SessionID]api.Instant
+	answers      map[commandID]api.Result
 	abandoned    map[commandID]bool
-	queued       map[commandID]fsm.Command // acquires
-	acquireOf    map[fsm.GrantID]commandID
-	grantOf      map[commandID]fsm.GrantID
-	keys         map[fsm.GrantID]fsm.Nonce
-	kept         map[fsm.Nonce]fsm.GrantID // of the remembered keys
-	refused      map[fsm.Nonce]bool        // keys whose client was rejected the lock
-	holdOf       map[fsm.Token]string      // name, session and owner
-	lastToken    fsm.Token
-	deadlines    map[fsm.GrantID]fsm.Instant // the latest one that completed
-	secrets      map[fsm.SessionID]fsm.Secret
-	resumes      map[fsm.Nonce]fsm.Incarnation // that the resume started
-	lastEvent    map[fsm.SessionID]fsm.EventID
+	queued       map[commandID]api.Command // acquires
+	acquireOf    map[api.GrantID]commandID
+	grantOf      map[commandID]api.GrantID
+	keys         map[api.GrantID]api.Nonce
+	kept         map[api.Nonce]api.GrantID // of the remembered keys
+	refused      map[api.Nonce]bool        // keys whose client was rejected the lock
+	holdOf       map[api.Token]string      // name, session and owner
+	lastToken    api.Token
+	deadlines    map[api.GrantID]api.Instant // the latest one that completed
+	secrets      map[api.SessionID]api.Secret
+	resumes      map[api.Nonce]api.Incarnation // that the resume started
+	lastEvent    map[api.SessionID]api.EventID
 }
 
 // A commandID identifies a command. Later incarnations of the session do not use its seq again.
 type commandID struct {
-	session fsm.SessionID
-	seq     fsm.Seq
+	session api.SessionID
+	seq     api.Seq
 }
 
 func newHistoryChecker(sim *simulation) *historyChecker {
 	return &historyChecker{
-		sim: sim, incarnations: map[fsm.SessionID]fsm.Incarnation{}, ended: map[fsm.SessionID]bool{},
-		ttl: map[fsm.SessionID]fsm.Duration{}, renewedAt: map[fsm.SessionID]fsm.Instant{},
-		answers: map[commandID]fsm.Result{}, abandoned: map[commandID]bool{}, queued: map[commandID]fsm.Command{},
-		acquireOf: map[fsm.GrantID]commandID{}, grantOf: map[commandID]fsm.GrantID{}, keys: map[fsm.GrantID]fsm.Nonce{},
-		kept: map[fsm.Nonce]fsm.GrantID{}, refused: map[fsm.Nonce]bool{},
-		holdOf: map[fsm.Token]string{}, lastEvent: map[fsm.SessionID]fsm.EventID{},
-		deadlines: map[fsm.GrantID]fsm.Instant{}, secrets: map[fsm.SessionID]fsm.Secret{},
-		resumes: map[fsm.Nonce]fsm.Incarnation{},
+		sim: sim, incarnations: map[api.SessionID]api.Incarnation{}, ended: map[api.SessionID]bool{},
+		ttl: map[api.SessionID]api.Duration{}, renewedAt: map[api.SessionID]api.Instant{},
+		answers: map[commandID]api.Result{}, abandoned: map[commandID]bool{}, queued: map[commandID]api.Command{},
+		acquireOf: map[api.GrantID]commandID{}, grantOf: map[commandID]api.GrantID{}, keys: map[api.GrantID]api.Nonce{},
+		kept: map[api.Nonce]api.GrantID{}, refused: map[api.Nonce]bool{},
+		holdOf: map[api.Token]string{}, lastEvent: map[api.SessionID]api.EventID{},
+		deadlines: map[api.GrantID]api.Instant{}, secrets: map[api.SessionID]api.Secret{},
+		resumes: map[api.Nonce]api.Incarnation{},
 	}
 }
 
-func (h *historyChecker) checkEntry(s *fsm.State, r *logEntry, e *fsm.Entry, out []fsm.Outcome) {
+func (h *historyChecker) checkEntry(s *fsm.State, r *logEntry, e *fsm.Entry, out []api.Outcome) {
 	if err := s.Check(); err != nil {
 		h.sim.fail("entry %d: %v", r.index, err)
 	}
-	if most := fsm.Instant(h.sim.now + h.sim.now/1000); s.Now() > most {
+	if most := api.Instant(h.sim.now + h.sim.now/1000); s.Now() > most {
 		h.sim.fail("entry %d: machine time %d is ahead of real time %d", r.index, s.Now(), h.sim.now)
 	}
 	for i := range e.Commands { // a session with a command in the entry is renewed before anything expires
-		if c := &e.Commands[i]; c.Op == fsm.OpResume && h.resumes[c.Nonce] == 0 ||
+		if c := &e.Commands[i]; c.Op == api.OpResume && h.resumes[c.Nonce] == 0 ||
 			c.Incarnation > 0 && c.Incarnation == h.incarnations[c.Session] {
 			h.renewedAt[c.Session] = s.Now()
 		}
@@ -70,17 +71,17 @@ func (h *historyChecker) checkEntry(s *fsm.State, r *logEntry, e *fsm.Entry, out
 		h.sim.logf("   entry %d: %v %d.%d#%d at %d: %v g%d t%d %v", r.index, o.Kind, o.Key.Session, o.Key.Incarnation,
 			o.Key.Seq, o.Pos, o.Result.Status, o.Result.Grant, o.Result.Token&(1<<48-1), o.Event)
 		switch o.Kind {
-		case fsm.OutcomeResponse:
+		case api.OutcomeResponse:
 			answered++
 			h.checkAnswer(s, &e.Commands[o.Pos], o)
-		case fsm.OutcomeGranted:
+		case api.OutcomeGranted:
 			if o.Event == h.lastEvent[o.Key.Session]+1 {
 				h.checkWaitEnd(commandID{o.Key.Session, o.Key.Seq}, &o.Result)
 			}
 			h.lastEvent[o.Key.Session] = max(h.lastEvent[o.Key.Session], o.Event)
-		case fsm.OutcomeLoss, fsm.OutcomeRecall:
+		case api.OutcomeLoss, api.OutcomeRecall:
 			h.lastEvent[o.Key.Session] = max(h.lastEvent[o.Key.Session], o.Event)
-		case fsm.OutcomeEnded:
+		case api.OutcomeEnded:
 			h.checkSessionEnd(s, o)
 		}
 	}
@@ -89,18 +90,20 @@ func (h *historyChecker) checkEntry(s *fsm.State, r *logEntry, e *fsm.Entry, out
 	}
 }
 
-func (h *historyChecker) checkAnswer(s *fsm.State, c *fsm.Command, o *fsm.Outcome) {
+func (h *historyChecker) checkAnswer(s *fsm.State, c *api.Command, o *api.Outcome) {
 	r := &o.Result
 	if o.Key != c.Key() {
 		h.sim.fail("the answer to %+v is %+v", c, o)
 	}
 	switch {
-	case c.Op == fsm.OpOpen && r.Status == fsm.StatusOK:
+	case c.Op == api.OpOpen && r.Status == api.StatusOK:
 		if h.incarnations[r.Session] == 0 {
-			h.incarnations[r.Session], h.ttl[r.Session], h.secrets[r.Session] = 1, c.TTL, c.Secret
+			h.incarnations[r.Session] = 1
+			h.ttl[r.Session] = c.TTL
+			h.secrets[r.Session] = c.Secret
 		}
 		h.renewedAt[r.Session] = s.Now()
-	case c.Op == fsm.OpResume && r.Status == fsm.StatusOK:
+	case c.Op == api.OpResume && r.Status == api.StatusOK:
 		began, copied := h.resumes[c.Nonce]
 		if !copied {
 			began = h.incarnations[r.Session] + 1
@@ -111,16 +114,16 @@ func (h *historyChecker) checkAnswer(s *fsm.State, c *fsm.Command, o *fsm.Outcom
 		}
 		h.incarnations[r.Session], h.resumes[c.Nonce] = r.Incarnation, r.Incarnation
 	case c.Incarnation == 0: // has no session
-	case r.Status == fsm.StatusSessionGone:
+	case r.Status == api.StatusSessionGone:
 		if !h.ended[c.Session] {
 			h.sim.fail("session %d is gone, but it has not ended", c.Session)
 		}
-	case (c.Incarnation != h.incarnations[c.Session]) != (r.Status == fsm.StatusFenced):
+	case (c.Incarnation != h.incarnations[c.Session]) != (r.Status == api.StatusFenced):
 		h.sim.fail("a command of incarnation %d of session %d, which has incarnation %d, is answered %v",
 			c.Incarnation, c.Session,
 			h.incarnations[c.Session], r.Status)
-	case r.Status != fsm.StatusFenced:
-		if o.Key.Class == fsm.ClassSeq {
+	case r.Status != api.StatusFenced:
+		if o.Key.Class == api.ClassSeq {
 			h.checkNumbered(c, r)
 		}
 	}
@@ -128,48 +131,48 @@ func (h *historyChecker) checkAnswer(s *fsm.State, c *fsm.Command, o *fsm.Outcom
 
 // checkNumbered checks that a command takes effect at most once, and always gets the same response.
 // Only the first one says who is in a deadlock.
-func (h *historyChecker) checkNumbered(c *fsm.Command, r *fsm.Result) {
-	if r.Status == fsm.StatusDeadlock {
+func (h *historyChecker) checkNumbered(c *api.Command, r *api.Result) {
+	if r.Status == api.StatusDeadlock {
 		kept := *r
 		kept.Body, r = "", &kept
 	}
 	n := commandID{c.Session, c.Seq}
 	before, known := h.answers[n]
-	if before.Status == fsm.StatusDeadlock { // the first one can be an event
+	if before.Status == api.StatusDeadlock { // the first one can be an event
 		before.Body = ""
 	}
 	switch {
-	case r.Status == fsm.StatusOldSeq:
+	case r.Status == api.StatusOldSeq:
 	case h.abandoned[n]:
-		if r.Status != fsm.StatusAbandoned {
+		if r.Status != api.StatusAbandoned {
 			h.sim.fail("%v was abandoned, but is answered %v", n, r.Status)
 		}
 	case known:
 		if *r != before {
 			h.sim.fail("%v was answered %+v before, and is answered %+v now", n, before, *r)
 		}
-	case r.Status == fsm.StatusQueued:
+	case r.Status == api.StatusQueued:
 		acquire := *c
 		acquire.Specs = slices.Clone(c.Specs)
 		h.queued[n] = acquire
 	default:
 		h.answers[n] = *r
-		if c.Op == fsm.OpAbandon && r.Status == fsm.StatusOK {
+		if c.Op == api.OpAbandon && r.Status == api.StatusOK {
 			h.abandoned[commandID{c.Session, c.Target}] = true
 		}
-		if c.Op == fsm.OpAcquire && r.Status == fsm.StatusOK {
+		if c.Op == api.OpAcquire && r.Status == api.StatusOK {
 			h.checkGrant(n, c, r)
 		}
-		if c.Op == fsm.OpAcquire && r.Status == fsm.StatusNotHeld && h.kept[c.Nonce] == 0 && !h.refused[c.Nonce] {
+		if c.Op == api.OpAcquire && r.Status == api.StatusNotHeld && h.kept[c.Nonce] == 0 && !h.refused[c.Nonce] {
 			h.sim.fail("%v is answered as a late copy, but its key %v never had a grant, nor was it refused", n, c.Nonce)
 		}
-		if c.Op == fsm.OpAcquire && (r.Status == fsm.StatusBusy || r.Status == fsm.StatusDeadlock) {
+		if c.Op == api.OpAcquire && (r.Status == api.StatusBusy || r.Status == api.StatusDeadlock) {
 			h.refuse(c)
 		}
-		if c.Op == fsm.OpExtend && r.Status == fsm.StatusOK {
+		if c.Op == api.OpExtend && r.Status == api.StatusOK {
 			h.checkDeadline(r)
 		}
-		if c.Op == fsm.OpWrite && r.Status == fsm.StatusOK {
+		if c.Op == api.OpWrite && r.Status == api.StatusOK {
 			h.checkWrite(n, &c.Writes[0], r)
 		}
 	}
@@ -177,20 +180,20 @@ func (h *historyChecker) checkNumbered(c *fsm.Command, r *fsm.Result) {
 
 // checkWrite checks that a key was what its program has seen, and that its new value has a new
 // token.
-func (h *historyChecker) checkWrite(n commandID, w *fsm.Write, r *fsm.Result) {
-	if w.Token != 0 && !strings.HasPrefix(h.holdOf[w.Token], holdText(w.Name, fsm.ReservedSession, "")) {
+func (h *historyChecker) checkWrite(n commandID, w *api.Write, r *api.Result) {
+	if w.Token != 0 && !strings.HasPrefix(h.holdOf[w.Token], holdText(w.Name, api.ReservedSession, "")) {
 		h.sim.fail("%v writes the key of %q", n, h.holdOf[w.Token])
 	}
 	if r.Token != 0 {
 		if r.Token <= h.lastToken {
 			h.sim.fail("%v gets token %d after %d", n, r.Token, h.lastToken)
 		}
-		h.lastToken, h.holdOf[r.Token] = r.Token, holdText(w.Name, fsm.ReservedSession, w.Value)
+		h.lastToken, h.holdOf[r.Token] = r.Token, holdText(w.Name, api.ReservedSession, w.Value)
 	}
 }
 
 // checkDeadline checks that a grant's deadline never moves to an earlier time.
-func (h *historyChecker) checkDeadline(r *fsm.Result) {
+func (h *historyChecker) checkDeadline(r *api.Result) {
 	if r.Until < h.deadlines[r.Grant] {
 		h.sim.fail("the deadline of grant %d moves from %d to %d", r.Grant, h.deadlines[r.Grant], r.Until)
 	}
@@ -199,8 +202,8 @@ func (h *historyChecker) checkDeadline(r *fsm.Result) {
 
 // checkWaitEnd checks the event for the end of a wait, which is the response to its acquire from
 // then on.
-func (h *historyChecker) checkWaitEnd(n commandID, r *fsm.Result) {
-	if r.Status == fsm.StatusAbandoned {
+func (h *historyChecker) checkWaitEnd(n commandID, r *api.Result) {
+	if r.Status == api.StatusAbandoned {
 		return // the event of an earlier entry, abandoned since
 	}
 	c, queued := h.queued[n]
@@ -209,15 +212,16 @@ func (h *historyChecker) checkWaitEnd(n commandID, r *fsm.Result) {
 	}
 	h.answers[n] = *r
 	switch r.Status {
-	case fsm.StatusOK:
+	case api.StatusOK:
 		h.checkGrant(n, &c, r)
-	case fsm.StatusTimeout, fsm.StatusDeadlock, fsm.StatusBusy:
+	case api.StatusTimeout, api.StatusDeadlock, api.StatusBusy:
 		h.refuse(&c)
+	default:
 	}
 }
 
 // refuse records that an acquire's client was rejected the lock.
-func (h *historyChecker) refuse(c *fsm.Command) {
+func (h *historyChecker) refuse(c *api.Command) {
 	if c.Nonce == c.Nonce.Remembered() {
 		h.refused[c.Nonce] = true
 	}
@@ -225,8 +229,8 @@ func (h *historyChecker) refuse(c *fsm.Command) {
 
 // checkGrant checks that an acquire has one grant, that tokens increase, and that a token always
 // belongs to the same hold.
-func (h *historyChecker) checkGrant(n commandID, c *fsm.Command, r *fsm.Result) {
-	if by, known := h.acquireOf[r.Grant]; known && (c.Nonce == (fsm.Nonce{}) || h.keys[r.Grant] != c.Nonce) {
+func (h *historyChecker) checkGrant(n commandID, c *api.Command, r *api.Result) {
+	if by, known := h.acquireOf[r.Grant]; known && (c.Nonce == (api.Nonce{}) || h.keys[r.Grant] != c.Nonce) {
 		h.sim.fail("grant %d belongs to %v and %v", r.Grant, by, n)
 	} else if known {
 		return // a retry with the same key
@@ -234,7 +238,9 @@ func (h *historyChecker) checkGrant(n commandID, c *fsm.Command, r *fsm.Result) 
 	if g, known := h.grantOf[n]; known {
 		h.sim.fail("%v has the grants %d and %d", n, g, r.Grant)
 	}
-	h.acquireOf[r.Grant], h.grantOf[n], h.keys[r.Grant] = n, r.Grant, c.Nonce
+	h.acquireOf[r.Grant] = n
+	h.grantOf[n] = r.Grant
+	h.keys[r.Grant] = c.Nonce
 	if c.Nonce == c.Nonce.Remembered() {
 		if h.refused[c.Nonce] {
 			h.sim.fail("%v has grant %d, but the key %v was refused", n, r.Grant, c.Nonce)
@@ -246,13 +252,13 @@ func (h *historyChecker) checkGrant(n commandID, c *fsm.Command, r *fsm.Result) 
 	}
 	h.checkDeadline(r)
 	holder := c.Session
-	if c.Behalf != fsm.BehalfSelf {
+	if c.Behalf != api.BehalfSelf {
 		holder = c.For
 	}
-	if c.Behalf == fsm.BehalfAnother && c.Secret != h.secrets[holder] {
+	if c.Behalf == api.BehalfAnother && c.Secret != h.secrets[holder] {
 		h.sim.fail("%v acquires for session %d with a wrong secret", n, holder)
 	}
-	tokens := append([]fsm.Token{r.Token}, r.Rest.All()...)
+	tokens := append([]api.Token{r.Token}, r.Rest.All()...)
 	if len(tokens) != len(c.Specs) {
 		h.sim.fail("%d tokens for %d names", len(tokens), len(c.Specs))
 	}
@@ -261,25 +267,25 @@ func (h *historyChecker) checkGrant(n commandID, c *fsm.Command, r *fsm.Result) 
 		switch known := h.holdOf[t]; {
 		case known == "" && t > h.lastToken:
 			h.lastToken, h.holdOf[t] = t, hold
-		case known != hold || c.Specs[i].Kind == fsm.KindSemaphore:
+		case known != hold || c.Specs[i].Kind == api.KindSemaphore:
 			h.sim.fail("token %d belongs to %s and %q; the last token was %d", t, hold, known, h.lastToken)
 		}
 	}
-	if c.Cache > 0 && r.Value > 0 {
-		h.lastToken += fsm.Token(r.Value - 1)
+	if c.Cache > 0 && r.BlockSize() > 0 {
+		h.lastToken += api.Token(r.BlockSize() - 1)
 	}
 }
 
-func holdText(name string, by fsm.SessionID, owner string) string {
+func holdText(name string, by api.SessionID, owner string) string {
 	return fmt.Sprintf("%s by s%d/%s", name, by, owner)
 }
 
 // checkSessionEnd checks that a session does not expire before its TTL has passed since the last
 // renewal.
-func (h *historyChecker) checkSessionEnd(s *fsm.State, o *fsm.Outcome) {
+func (h *historyChecker) checkSessionEnd(s *fsm.State, o *api.Outcome) {
 	id := o.Key.Session
 	h.ended[id] = true
-	if due := h.renewedAt[id].Add(h.ttl[id]); o.Result.Status == fsm.StatusSessionGone && s.Now() < due {
+	if due := h.renewedAt[id].Add(h.ttl[id]); o.Result.Status == api.StatusSessionGone && s.Now() < due {
 		h.sim.fail("session %d expired at %d, before its deadline %d", id, s.Now(), due)
 	}
 }

@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // An httpClient has no session. Processes acquire on its behalf, with an idempotency key. If it
@@ -14,10 +14,10 @@ type httpClient struct {
 	id      int
 	clock   clock
 	owner   string
-	key     fsm.Nonce // zero without a request
-	want    fsm.LockSpec
-	maxHold fsm.Duration
-	grant   fsm.GrantID
+	key     api.Nonce // zero without a request
+	want    api.LockSpec
+	maxHold api.Duration
+	grant   api.GrantID
 	until   time.Duration // in local time
 }
 
@@ -32,11 +32,11 @@ func (c *httpClient) scheduleAction() {
 		switch {
 		case c.grant != 0 && (c.sim.quiescing || c.sim.chance(2) || !c.believes()):
 			c.release()
-		case c.grant == 0 && c.key != (fsm.Nonce{}):
+		case c.grant == 0 && c.key != (api.Nonce{}):
 			c.acquire() // repeats the request
 		case c.grant == 0 && !c.sim.quiescing:
 			c.key, c.want = c.sim.nonce(), c.sim.randomWant(pick(c.sim, "a", "pool"))
-			c.maxHold = fsm.Duration(c.sim.between(1500*time.Millisecond, 4*time.Second))
+			c.maxHold = api.Duration(c.sim.between(1500*time.Millisecond, 4*time.Second))
 			c.acquire()
 		}
 		c.scheduleAction()
@@ -49,13 +49,13 @@ func (c *httpClient) believes() bool { return c.grant != 0 && c.clock.read(c.sim
 func (c *httpClient) acquire() {
 	p := c.sim.pickProcess()
 	if p == nil || c.sim.quiescing {
-		c.key = fsm.Nonce{}
+		c.key = api.Nonce{}
 		return
 	}
 	key, sent := c.key, c.clock.read(c.sim.now)
-	a := p.acquire(fsm.Command{
-		Op: fsm.OpAcquire, Behalf: fsm.BehalfNobody, Nonce: key, Owner: c.owner, Specs: []fsm.LockSpec{c.want},
-		Wait: fsm.Duration(pick(c.sim, 0, fsm.Second, 3*fsm.Second)), MaxHold: c.maxHold,
+	a := p.acquire(api.Command{
+		Op: api.OpAcquire, Behalf: api.BehalfNobody, Nonce: key, Owner: c.owner, Specs: []api.LockSpec{c.want},
+		Wait: api.Duration(pick(c.sim, 0, api.Second, 3*api.Second)), MaxHold: c.maxHold,
 	})
 	// The copy identifies the request: it has its key and, in until, when it was first sent.
 	a.httpClient = &httpClient{sim: c.sim, id: c.id, key: key, until: sent}
@@ -72,7 +72,7 @@ func (sim *simulation) pickProcess() *process {
 
 // receiveGrant handles the response to the request with this key, which was first sent at the local
 // time sent.
-func (c *httpClient) receiveGrant(key fsm.Nonce, sent time.Duration, r *fsm.Result) {
+func (c *httpClient) receiveGrant(key api.Nonce, sent time.Duration, r *api.Result) {
 	if c.key != key || c.grant != 0 {
 		return
 	}
@@ -84,9 +84,9 @@ func (c *httpClient) receiveGrant(key fsm.Nonce, sent time.Duration, r *fsm.Resu
 }
 
 // receiveOver handles the response that the grant of the request with this key has ended.
-func (c *httpClient) receiveOver(key fsm.Nonce) {
+func (c *httpClient) receiveOver(key api.Nonce) {
 	if c.key == key && c.grant == 0 {
-		c.key = fsm.Nonce{}
+		c.key = api.Nonce{}
 	}
 }
 
@@ -97,11 +97,11 @@ func (c *httpClient) release() {
 		c.sim.after(c.sim.between(0, 3*time.Second), func() { copied.acquire() })
 	}
 	if p := c.sim.pickProcess(); p != nil {
-		p.send(fsm.Command{
-			Op: fsm.OpRelease, Grant: c.grant, Behalf: fsm.BehalfNobody, Specs: []fsm.LockSpec{{Name: c.want.Name}},
+		p.send(api.Command{
+			Op: api.OpRelease, Grant: c.grant, Behalf: api.BehalfNobody, Specs: []api.LockSpec{{Name: c.want.Name}},
 		})
 	}
-	c.grant, c.key = 0, fsm.Nonce{}
+	c.grant, c.key = 0, api.Nonce{}
 }
 
 // acquireForOther acquires on behalf of another process's session, sometimes with a wrong secret.
@@ -111,7 +111,9 @@ func (p *process) acquireForOther() {
 		return
 	}
 	c := p.randomAcquire()
-	c.Behalf, c.For, c.Secret = fsm.BehalfAnother, other.session, other.secret
+	c.Behalf = api.BehalfAnother
+	c.For = other.session
+	c.Secret = other.secret
 	if p.sim.chance(2) {
 		c.Nonce = p.sim.nonce()
 	}
@@ -123,15 +125,17 @@ func (p *process) acquireForOther() {
 
 // deliverGrant sends a grant to the HTTP client or process that it was acquired for. The message
 // may be lost.
-func (p *process) deliverGrant(a *acquire, r *fsm.Result) {
+func (p *process) deliverGrant(a *acquire, r *api.Result) {
 	switch {
 	case a.httpClient != nil:
-		from, to, result := a.httpClient, p.sim.httpClients[a.httpClient.id], *r
+		from := a.httpClient
+		to := p.sim.httpClients[a.httpClient.id]
+		result := *r
 		a.done = true
 		p.sim.send(func() { to.receiveGrant(from.key, from.until, &result) })
 	case a.forProcess != nil:
 		to, theirs := a.forProcess, &acquire{grant: r.Grant, until: r.Until, command: a.command}
-		theirs.command.Seq, theirs.command.Behalf = 0, fsm.BehalfSelf
+		theirs.command.Seq, theirs.command.Behalf = 0, api.BehalfSelf
 		a.done = true
 		p.sim.send(func() { to.receiveGrant(theirs) })
 	}

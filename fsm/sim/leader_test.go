@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A leader is a node in its term as leader. It packs commands into entries, with the machine time
@@ -11,10 +12,10 @@ import (
 type leader struct {
 	sim       *simulation
 	node      *node
-	term      fsm.Term
-	commands  []fsm.Command
+	term      api.Term
+	commands  []api.Command
 	clock     clock
-	base      fsm.Instant   // machine time at the takeover
+	base      api.Instant   // machine time at the takeover
 	started   time.Duration // local time at the takeover
 	lastRead  time.Duration // local time of the last timestamp
 	uncounted time.Duration // local time that did not count as machine time
@@ -41,7 +42,7 @@ func (sim *simulation) elect() {
 	}
 	l := &leader{sim: sim, node: n, term: sim.term, clock: sim.clock()}
 	sim.leader = l
-	sim.append(l.term, l.seal(0, fsm.Command{Op: fsm.OpTakeover, Nonce: sim.nonce()}))
+	sim.append(l.term, l.seal(0, api.Command{Op: api.OpTakeover, Nonce: sim.nonce()}))
 	for n.applied < len(sim.log) {
 		n.apply()
 	}
@@ -52,11 +53,11 @@ func (sim *simulation) elect() {
 	l.schedulePropose()
 }
 
-func (sim *simulation) nonce() fsm.Nonce {
-	return fsm.Nonce{Hi: sim.rng.Uint64(), Lo: sim.rng.Uint64() | 1}
+func (sim *simulation) nonce() api.Nonce {
+	return api.Nonce{Hi: sim.rng.Uint64(), Lo: sim.rng.Uint64() | 1}
 }
 
-func (l *leader) submit(c fsm.Command) {
+func (l *leader) submit(c api.Command) {
 	if l.sim.leader == l {
 		l.commands = append(l.commands, c)
 	}
@@ -81,18 +82,18 @@ func (l *leader) schedulePropose() {
 
 // stamp returns the machine time. Sometimes it never counts the time since the last call, like a
 // leader after a stall.
-func (l *leader) stamp() fsm.Instant {
+func (l *leader) stamp() api.Instant {
 	now := l.clock.read(l.sim.now)
 	if l.sim.chance(20) {
 		l.uncounted += now - l.lastRead
 	}
 	l.lastRead = now
-	return l.base + fsm.Instant(now-l.started-l.uncounted)
+	return l.base + api.Instant(now-l.started-l.uncounted)
 }
 
 // propose commits an entry. Sometimes the node loses the leadership and gets it back before the
 // entry is in the log. Then the entry has a later term than its timestamp, which must not count.
-func (l *leader) propose(stamp fsm.Instant) {
+func (l *leader) propose(stamp api.Instant) {
 	entry := l.seal(stamp, l.commands...)
 	l.commands = nil
 	if !l.sim.quiescing && l.sim.chance(40) {
@@ -107,28 +108,28 @@ func (l *leader) propose(stamp fsm.Instant) {
 }
 
 // sealAhead encodes the entry again, with a timestamp that is an hour ahead.
-func (l *leader) sealAhead(entry []byte, stamp fsm.Instant) []byte {
+func (l *leader) sealAhead(entry []byte, stamp api.Instant) []byte {
 	var e fsm.Entry
 	if err := fsm.DecodeEntry(entry, &e); err != nil {
 		l.sim.fail("entry: %v", err)
 	}
-	return l.seal(stamp.Add(fsm.Hour), e.Commands...)
+	return l.seal(stamp.Add(api.Hour), e.Commands...)
 }
 
-func (l *leader) seal(stamp fsm.Instant, commands ...fsm.Command) []byte {
+func (l *leader) seal(stamp api.Instant, commands ...api.Command) []byte {
 	b := fsm.AppendEntryHeader(nil)
 	for i := range commands {
-		b = fsm.AppendCommand(b, &commands[i])
+		b = api.AppendCommand(b, &commands[i])
 	}
 	return fsm.SealEntry(b, l.term, stamp, l.node.state.Chain(), len(commands))
 }
 
 // append commits an entry. It sometimes skips an index, since a Raft log also has entries that are
 // not for the state machine.
-func (sim *simulation) append(term fsm.Term, entry []byte) {
-	index := fsm.Index(1)
+func (sim *simulation) append(term api.Term, entry []byte) {
+	index := api.Index(1)
 	if len(sim.log) > 0 {
-		index = sim.log[len(sim.log)-1].index + fsm.Index(pick(sim, 1, 1, 1, 2))
+		index = sim.log[len(sim.log)-1].index + api.Index(pick(sim, 1, 1, 1, 2))
 	}
 	sim.log = append(sim.log, logEntry{index: index, term: term, bytes: entry})
 }

@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // These have the same values as in package lockapi.
@@ -20,19 +20,19 @@ type localLease struct {
 	margin time.Duration
 	known  bool
 	offset time.Duration // the highest t - slow(A)
-	ends   fsm.Instant   // the session's deadline, as far as it was acknowledged
+	ends   api.Instant   // the session's deadline, as far as it was acknowledged
 }
 
-func slow(i fsm.Instant) time.Duration { return time.Duration(i - i/driftShare) }
+func slow(i api.Instant) time.Duration { return time.Duration(i - i/driftShare) }
 
-func (b *localLease) credit(sent time.Duration, at fsm.Instant, ttl fsm.Duration) {
+func (b *localLease) credit(sent time.Duration, at api.Instant, ttl api.Duration) {
 	if offset := sent - slow(at); !b.known || offset > b.offset {
 		b.known, b.offset = true, offset
 	}
 	b.ends = max(b.ends, at.Add(ttl))
 }
 
-func (b *localLease) until(u fsm.Instant) time.Duration { return b.offset + slow(u) - b.margin }
+func (b *localLease) until(u api.Instant) time.Duration { return b.offset + slow(u) - b.margin }
 
 // believes reports whether the process currently considers itself the grant's holder.
 func (p *process) believes(a *acquire) bool {
@@ -54,9 +54,9 @@ func (p *process) releaseExpired() {
 
 // A believedHold is one name that a process or an HTTP client believes it holds.
 type believedHold struct {
-	want    fsm.LockSpec
-	grant   fsm.GrantID
-	session fsm.SessionID
+	want    api.LockSpec
+	grant   api.GrantID
+	session api.SessionID
 	owner   string
 	process int // negative for an HTTP client
 }
@@ -81,13 +81,13 @@ func (sim *simulation) believedHolds() []believedHold {
 	}
 	for _, c := range sim.httpClients {
 		if c.believes() {
-			all = append(all, believedHold{c.want, c.grant, fsm.ReservedSession, c.owner, -1 - c.id})
+			all = append(all, believedHold{c.want, c.grant, api.ReservedSession, c.owner, -1 - c.id})
 		}
 	}
 	for _, b := range sim.programs {
 		if b.believes() {
-			all = append(all, believedHold{fsm.LockSpec{Name: b.name, Kind: fsm.KindLock, Mode: fsm.Exclusive},
-				fsm.GrantID(b.token), fsm.ReservedSession, b.value, -1 - b.id})
+			all = append(all, believedHold{api.LockSpec{Name: b.name, Kind: api.KindLock, Mode: api.Exclusive},
+				api.GrantID(b.token), api.ReservedSession, b.value, -1 - b.id})
 		}
 	}
 	return all
@@ -119,7 +119,7 @@ func (sim *simulation) checkLocalLeases() {
 			same := a.session == b.session && a.owner == b.owner
 			switch {
 			case a.want.Kind != b.want.Kind, a.want.Limit != b.want.Limit,
-				a.want.Kind == fsm.KindLock && !same && (a.want.Mode != fsm.Shared || b.want.Mode != fsm.Shared):
+				a.want.Kind == api.KindLock && !same && (a.want.Mode != api.Shared || b.want.Mode != api.Shared):
 				sim.fail("two believe they hold locks that exclude each other: %+v and %+v", a, b)
 			}
 			taken += uint64(b.want.Permits)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A node has a replica of the state machine, and forwards the commands of processes to the leader.
@@ -22,8 +23,8 @@ type node struct {
 
 // A request is an outstanding command that a process sent through this node.
 type request struct {
-	key fsm.Key
-	op  fsm.Op
+	key api.Key
+	op  api.Op
 	by  *process
 }
 
@@ -83,7 +84,9 @@ func (n *node) start() {
 	if n.up {
 		return
 	}
-	n.up, n.state, n.applied = true, fsm.New(), n.savedAt
+	n.up = true
+	n.state = fsm.New()
+	n.applied = n.savedAt
 	if n.savedAt > 0 {
 		n.state = n.sim.restoreState(n.saved)
 	}
@@ -128,7 +131,7 @@ func (n *node) install(from *node) {
 	var left []request
 	for _, a := range n.pending {
 		o, found := n.state.Lookup(a.key)
-		if found != fsm.Completed || a.op == fsm.OpAcquire {
+		if found != fsm.Completed || a.op == api.OpAcquire {
 			left = append(left, a)
 			continue
 		}
@@ -169,9 +172,9 @@ func (n *node) apply() {
 // deliver sends an outcome on. Responses go to the processes that wait for them, from this node or,
 // if it leads, through the others. Events go to the processes of the session. A lost event is
 // repeated after a renewal.
-func (n *node) deliver(o fsm.Outcome) {
+func (n *node) deliver(o api.Outcome) {
 	sim := n.sim
-	if o.Kind != fsm.OutcomeResponse {
+	if o.Kind != api.OutcomeResponse {
 		for _, p := range sim.processes {
 			if p.session == o.Key.Session && (sim.quiescing || sim.chance(3)) {
 				sim.send(func() { p.receive(o) })
@@ -189,7 +192,7 @@ func (n *node) deliver(o fsm.Outcome) {
 	}
 }
 
-func (n *node) deliverAnswer(o fsm.Outcome) {
+func (n *node) deliverAnswer(o api.Outcome) {
 	left := n.pending[:0]
 	for _, a := range n.pending {
 		if a.key == o.Key {
@@ -202,7 +205,7 @@ func (n *node) deliverAnswer(o fsm.Outcome) {
 }
 
 // submit accepts a command of a process, and forwards it to the leader.
-func (n *node) submit(c fsm.Command, by *process) {
+func (n *node) submit(c api.Command, by *process) {
 	if !n.up {
 		return
 	}

@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A process is a client with one incarnation of a session. It follows the client protocol: it
@@ -16,23 +16,23 @@ type process struct {
 	replaced    bool // another process was started to resume its session
 	clock       clock
 	pausedUntil time.Duration // in simulated time; until then it does nothing
-	session     fsm.SessionID // 0 until it is opened
-	incarnation fsm.Incarnation
-	secret      fsm.Secret
-	nonce       fsm.Nonce // of its open or resume
-	ttl         fsm.Duration
+	session     api.SessionID // 0 until it is opened
+	incarnation api.Incarnation
+	secret      api.Secret
+	nonce       api.Nonce // of its open or resume
+	ttl         api.Duration
 	closing     bool
 
-	next        fsm.Seq
+	next        api.Seq
 	outstanding []*outgoing
 	acquires    []*acquire
 
-	seen        fsm.EventID
-	eventsAhead map[fsm.EventID]bool // received after a gap
-	lost        map[fsm.GrantID]bool // by a loss event
-	knownGrants map[fsm.GrantID]bool // including ended ones
-	lastRenewal fsm.Seq
-	renewalSent map[fsm.Seq]time.Duration // local time of the first sending
+	seen        api.EventID
+	eventsAhead map[api.EventID]bool // received after a gap
+	lost        map[api.GrantID]bool // by a loss event
+	knownGrants map[api.GrantID]bool // including ended ones
+	lastRenewal api.Seq
+	renewalSent map[api.Seq]time.Duration // local time of the first sending
 
 	localLease
 	cache
@@ -40,19 +40,19 @@ type process struct {
 
 // An outgoing command is resent until it gets a response.
 type outgoing struct {
-	command   fsm.Command
+	command   api.Command
 	firstSent time.Duration     // in local time
-	answered  func(*fsm.Result) // tells the program that the command is for, if any
+	answered  func(*api.Result) // tells the program that the command is for, if any
 }
 
 // An acquire is what a process knows of one of its acquires.
 type acquire struct {
-	command    fsm.Command
-	grant      fsm.GrantID
-	until      fsm.Instant
+	command    api.Command
+	grant      api.GrantID
+	until      api.Instant
 	abandoned  bool        // then only the response to the abandon counts
 	done       bool        // not held, or its local lease has expired
-	released   fsm.GrantID // released after the abandon
+	released   api.GrantID // released after the abandon
 	httpClient *httpClient // that the acquire is for, if any
 	block      *block      // while the grant is cached
 	forProcess *process    // that the acquire is for, if for another
@@ -63,25 +63,29 @@ type acquire struct {
 func (sim *simulation) startProcess(before *process) *process {
 	p := &process{
 		sim: sim, id: len(sim.processes), alive: true, clock: sim.clock(), nonce: sim.nonce(), next: 1,
-		ttl:         fsm.Duration(pick(sim, 1, 2, 3, 5)) * fsm.Second,
-		eventsAhead: map[fsm.EventID]bool{}, lost: map[fsm.GrantID]bool{}, knownGrants: map[fsm.GrantID]bool{},
-		renewalSent: map[fsm.Seq]time.Duration{},
+		ttl:         api.Duration(pick(sim, 1, 2, 3, 5)) * api.Second,
+		eventsAhead: map[api.EventID]bool{}, lost: map[api.GrantID]bool{}, knownGrants: map[api.GrantID]bool{},
+		renewalSent: map[api.Seq]time.Duration{},
 	}
 	if before == nil && sim.caching && !sim.chance(3) { // its session must outlast a recall
-		p.caches, p.recalls, p.ttl = true, map[fsm.GrantID]fsm.Instant{}, 2*fsm.RecallTimeout
+		p.caches = true
+		p.recalls = map[api.GrantID]api.Instant{}
+		p.ttl = 2 * api.RecallTimeout
 	}
 	sim.processes = append(sim.processes, p)
-	first := fsm.Command{Op: fsm.OpOpen, Nonce: p.nonce, TTL: p.ttl, Label: "p"}
+	first := api.Command{Op: api.OpOpen, Nonce: p.nonce, TTL: p.ttl, Label: "p"}
 	if before != nil {
-		p.session, p.secret, p.ttl = before.session, before.secret, before.ttl
+		p.session = before.session
+		p.secret = before.secret
+		p.ttl = before.ttl
 		before.replaced = true
-		first = fsm.Command{Op: fsm.OpResume, Nonce: p.nonce, Session: p.session}
+		first = api.Command{Op: api.OpResume, Nonce: p.nonce, Session: p.session}
 	} else {
 		p.secret[0] = byte(p.id)
 		p.secret[1] = 1
 	}
 	first.Secret = p.secret
-	p.margin = max(time.Duration(min(p.ttl, fsm.RecallTimeout))/marginShare, marginMin)
+	p.margin = max(time.Duration(min(p.ttl, api.RecallTimeout))/marginShare, marginMin)
 	p.outstanding = append(p.outstanding, &outgoing{command: first, firstSent: p.localTime()})
 	p.transmit(p.outstanding[0])
 	p.scheduleAction()
@@ -114,8 +118,12 @@ func (p *process) resend(o *outgoing) {
 }
 
 // send numbers a command and sends it. Its mark is the first outstanding number.
-func (p *process) send(c fsm.Command) *outgoing {
-	c.Session, c.Incarnation, c.Seq, c.Seen, c.Mark = p.session, p.incarnation, p.next, p.seen, p.next
+func (p *process) send(c api.Command) *outgoing {
+	c.Session = p.session
+	c.Incarnation = p.incarnation
+	c.Seq = p.next
+	c.Seen = p.seen
+	c.Mark = p.next
 	for _, o := range p.outstanding {
 		c.Mark = min(c.Mark, o.command.Seq)
 	}
@@ -129,7 +137,7 @@ func (p *process) send(c fsm.Command) *outgoing {
 }
 
 // takeOutstanding removes a command from the outstanding ones. It returns nil if it is not there.
-func (p *process) takeOutstanding(seq fsm.Seq) *outgoing {
+func (p *process) takeOutstanding(seq api.Seq) *outgoing {
 	for i, o := range p.outstanding {
 		if o.command.Seq == seq {
 			p.outstanding = append(p.outstanding[:i:i], p.outstanding[i+1:]...)
@@ -149,20 +157,22 @@ func (p *process) scheduleRenewal() {
 		p.lastRenewal++
 		p.renewalSent[p.lastRenewal] = p.localTime()
 		n := p.sim.nodes[p.sim.rng.IntN(len(p.sim.nodes))]
-		c := fsm.Command{
-			Op: fsm.OpRenew, Session: p.session, Incarnation: p.incarnation, Seq: p.lastRenewal, Seen: p.seen,
+		c := api.Command{
+			Op: api.OpRenew, Session: p.session, Incarnation: p.incarnation, Seq: p.lastRenewal, Seen: p.seen,
 		}
 		if p.sim.chance(8) {
-			c.Op, c.Nonce, c.Secret = fsm.OpAttach, fsm.Nonce{Hi: uint64(p.id), Lo: uint64(p.lastRenewal)}, p.secret
+			c.Op = api.OpAttach
+			c.Nonce = api.Nonce{Hi: uint64(p.id), Lo: uint64(p.lastRenewal)}
+			c.Secret = p.secret
 		}
 		p.sim.send(func() { n.submit(c, p) })
 	}
-	third := time.Duration(min(p.ttl, fsm.RecallTimeout)) / 3
+	third := time.Duration(min(p.ttl, api.RecallTimeout)) / 3
 	p.sim.after(p.sim.between(third*9/10, third*11/10), p.scheduleRenewal)
 }
 
 // receive handles an outcome, after the pause if the process is paused.
-func (p *process) receive(o fsm.Outcome) {
+func (p *process) receive(o api.Outcome) {
 	if !p.alive {
 		return
 	}
@@ -172,7 +182,7 @@ func (p *process) receive(o fsm.Outcome) {
 	}
 	p.releaseExpired()
 	switch {
-	case o.Kind == fsm.OutcomeEnded:
+	case o.Kind == api.OutcomeEnded:
 		if p.active() && o.Key.Incarnation == p.incarnation {
 			p.stop(o.Result.Status)
 		}
@@ -180,10 +190,10 @@ func (p *process) receive(o fsm.Outcome) {
 		if p.deafUntil <= p.sim.now {
 			p.receiveEvent(&o)
 		}
-	case o.Key.Class == fsm.ClassNonce:
+	case o.Key.Class == api.ClassNonce:
 		p.receiveSession(&o)
 	case o.Key.Incarnation != p.incarnation: // for the process before
-	case o.Key.Class == fsm.ClassRenewal:
+	case o.Key.Class == api.ClassRenewal:
 		if sent, asked := p.renewalSent[o.Key.Seq]; asked && p.accepted(&o.Result) {
 			p.renewed(sent, &o.Result)
 		}
@@ -195,7 +205,7 @@ func (p *process) receive(o fsm.Outcome) {
 
 // receiveEvent handles each event once, in any order. The process acknowledges the events before
 // the first gap.
-func (p *process) receiveEvent(o *fsm.Outcome) {
+func (p *process) receiveEvent(o *api.Outcome) {
 	if !p.active() || o.Key.Incarnation != p.incarnation || o.Event <= p.seen || p.eventsAhead[o.Event] {
 		return
 	}
@@ -204,9 +214,9 @@ func (p *process) receiveEvent(o *fsm.Outcome) {
 		delete(p.eventsAhead, p.seen)
 	}
 	switch o.Kind {
-	case fsm.OutcomeLoss:
+	case api.OutcomeLoss:
 		p.loseGrant(o.Result.Grant)
-	case fsm.OutcomeRecall:
+	case api.OutcomeRecall:
 		p.receiveRecall(&o.Result)
 	default:
 		p.takeOutstanding(o.Key.Seq)
@@ -214,7 +224,7 @@ func (p *process) receiveEvent(o *fsm.Outcome) {
 	}
 }
 
-func (p *process) loseGrant(g fsm.GrantID) {
+func (p *process) loseGrant(g api.GrantID) {
 	p.lost[g] = true
 	for _, a := range p.acquires {
 		if a.grant == g {
@@ -225,17 +235,17 @@ func (p *process) loseGrant(g fsm.GrantID) {
 
 // accepted reports whether the session accepted the command. If not, the process stops, and the
 // refusal must be right.
-func (p *process) accepted(r *fsm.Result) bool {
+func (p *process) accepted(r *api.Result) bool {
 	switch r.Status {
-	case fsm.StatusFenced:
+	case api.StatusFenced:
 		if p.sim.checker.incarnations[p.session] <= p.incarnation {
 			p.sim.fail("p%d is fenced, but session %d was not resumed", p.id, p.session)
 		}
-	case fsm.StatusSessionGone:
+	case api.StatusSessionGone:
 		if !p.sim.checker.ended[p.session] {
 			p.sim.fail("p%d got session_gone for session %d, but it has not ended", p.id, p.session)
 		}
-	case fsm.StatusSeqReused, fsm.StatusBadSecret, fsm.StatusInvalid, fsm.StatusLevel, fsm.StatusLimit:
+	case api.StatusSeqReused, api.StatusBadSecret, api.StatusInvalid, api.StatusLevel, api.StatusLimit:
 		p.sim.fail("p%d follows the protocol, but is refused with %v", p.id, r.Status)
 	default:
 		return true
@@ -245,7 +255,7 @@ func (p *process) accepted(r *fsm.Result) bool {
 }
 
 // stop ends the process. A new one replaces it later.
-func (p *process) stop(why fsm.Status) {
+func (p *process) stop(why api.Status) {
 	p.sim.logf("p%d of s%d.%d stops: %v", p.id, p.session, p.incarnation, why)
 	p.alive = false
 	if !p.sim.quiescing && !p.closing {

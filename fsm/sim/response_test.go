@@ -1,9 +1,9 @@
 package sim
 
-import "github.com/lockd-io/lockd/fsm"
+import "github.com/lockd-io/lockd/fsm/api"
 
 // receiveSession handles the response to an open, a resume or an attach.
-func (p *process) receiveSession(o *fsm.Outcome) {
+func (p *process) receiveSession(o *api.Outcome) {
 	r := &o.Result
 	if uint64(o.Key.Session) != p.nonce.Hi { // an attach; its nonce has the number of the renewal
 		if sent, asked := p.renewalSent[o.Key.Seq]; asked && p.active() && p.accepted(r) {
@@ -15,7 +15,7 @@ func (p *process) receiveSession(o *fsm.Outcome) {
 		return
 	}
 	first := p.outstanding[0]
-	if first.command.Op == fsm.OpResume {
+	if first.command.Op == api.OpResume {
 		p.resume(first, r)
 		return
 	}
@@ -26,18 +26,20 @@ func (p *process) receiveSession(o *fsm.Outcome) {
 
 // resume takes over the resumed session. It reads what the session holds and waits for from a node
 // that has applied the resume.
-func (p *process) resume(first *outgoing, r *fsm.Result) {
+func (p *process) resume(first *outgoing, r *api.Result) {
 	for _, n := range p.sim.nodes {
 		if !n.up || n.state.Applied() < r.Index {
 			continue
 		}
 		page, _, found := n.state.View().Session(p.session, 0, 0, 1000)
 		if !found || page.Incarnation != r.Incarnation {
-			p.stop(fsm.StatusFenced) // the session has ended or was resumed again
+			p.stop(api.StatusFenced) // the session has ended or was resumed again
 			return
 		}
 		p.outstanding = nil
-		p.incarnation, p.next, p.seen = r.Incarnation, fsm.Seq(r.Value), page.Seen
+		p.incarnation = r.Incarnation
+		p.next = r.NextSeq()
+		p.seen = page.Seen
 		p.credit(first.firstSent, r.At, p.ttl)
 		p.sim.logf("p%d resumes s%d.%d with %d grants and %d waits",
 			p.id, p.session, p.incarnation, len(page.Grants), len(page.Waits))
@@ -49,25 +51,25 @@ func (p *process) resume(first *outgoing, r *fsm.Result) {
 
 // adopt takes over a page's grants and waits. It ignores grants that other processes acquired for
 // the session, since they might still withdraw them until the session is notified.
-func (p *process) adopt(page *fsm.SessionView) {
+func (p *process) adopt(page *api.SessionView) {
 	for _, g := range page.Grants {
 		if g.Seq == 0 {
 			continue
 		}
 		p.knownGrants[g.Grant] = true
-		a := &acquire{grant: g.Grant, until: g.Until, command: fsm.Command{Seq: g.Seq, Owner: g.Owner}}
+		a := &acquire{grant: g.Grant, until: g.Until, command: api.Command{Seq: g.Seq, Owner: g.Owner}}
 		for _, h := range g.Names {
 			a.command.Specs = append(a.command.Specs, h.LockSpec)
 		}
 		p.acquires = append(p.acquires, a)
 	}
 	for _, wait := range page.Waits {
-		p.acquires = append(p.acquires, &acquire{command: fsm.Command{Seq: wait.Seq, Owner: wait.Owner, Specs: wait.Specs}})
+		p.acquires = append(p.acquires, &acquire{command: api.Command{Seq: wait.Seq, Owner: wait.Owner, Specs: wait.Specs}})
 	}
 }
 
 // receiveResponse handles the response to a numbered command.
-func (p *process) receiveResponse(o *fsm.Outcome) {
+func (p *process) receiveResponse(o *api.Outcome) {
 	sent := p.takeOutstanding(o.Key.Seq)
 	if sent == nil {
 		return
@@ -77,40 +79,41 @@ func (p *process) receiveResponse(o *fsm.Outcome) {
 		return
 	}
 	c := &sent.command
-	if r.Status != fsm.StatusOldSeq {
+	if r.Status != api.StatusOldSeq {
 		p.credit(sent.firstSent, r.At, p.ttl)
 	}
-	if c.Op == fsm.OpWrite {
+	if c.Op == api.OpWrite {
 		if result := *r; sent.answered != nil {
 			p.sim.send(func() { sent.answered(&result) })
 		}
 		return
 	}
 	switch c.Op {
-	case fsm.OpAcquire:
-		if r.Status != fsm.StatusQueued {
+	case api.OpAcquire:
+		if r.Status != api.StatusQueued {
 			p.acquireEnded(c.Seq, r)
 		}
-	case fsm.OpExtend:
+	case api.OpExtend:
 		for _, a := range p.acquires {
-			if a.grant == c.Grant && r.Status == fsm.StatusOK {
+			if a.grant == c.Grant && r.Status == api.StatusOK {
 				a.until = max(a.until, r.Until)
 			}
 		}
-	case fsm.OpKeep:
+	case api.OpKeep:
 		for _, a := range p.acquires {
-			if a.grant == c.Grant && r.Status == fsm.StatusOK {
+			if a.grant == c.Grant && r.Status == api.StatusOK {
 				a.block = nil
 			}
 		}
-	case fsm.OpAbandon:
+	case api.OpAbandon:
 		for _, a := range p.acquires {
 			if a.command.Seq == c.Target {
 				a.done, a.abandoned = true, false
 			}
 		}
-	case fsm.OpClose:
+	case api.OpClose:
 		p.stop(r.Status)
+	default:
 	}
 }
 
@@ -118,12 +121,12 @@ func (p *process) receiveResponse(o *fsm.Outcome) {
 // response to the abandon counts. But a grant on behalf of another session is released as well: the
 // state machine finds it only by the response and the event, and a renewal that acknowledges them
 // may arrive before the abandon.
-func (p *process) acquireEnded(seq fsm.Seq, r *fsm.Result) {
+func (p *process) acquireEnded(seq api.Seq, r *api.Result) {
 	a := p.pickAcquire(func(a *acquire) bool { return a.command.Seq == seq })
 	if a == nil {
 		return
 	}
-	if a.abandoned && a.command.Behalf != fsm.BehalfSelf && r.Status == fsm.StatusOK && a.released != r.Grant {
+	if a.abandoned && a.command.Behalf != api.BehalfSelf && r.Status == api.StatusOK && a.released != r.Grant {
 		a.released = r.Grant
 		p.releaseGrant(a, r.Grant)
 	}
@@ -131,14 +134,16 @@ func (p *process) acquireEnded(seq fsm.Seq, r *fsm.Result) {
 		return
 	}
 	switch r.Status {
-	case fsm.StatusOK:
-		a.grant, a.until, a.done = r.Grant, r.Until, p.lost[r.Grant]
+	case api.StatusOK:
+		a.grant = r.Grant
+		a.until = r.Until
+		a.done = p.lost[r.Grant]
 		p.knownGrants[r.Grant] = true
 		p.beginHold(a, r)
 		p.deliverGrant(a, r)
-	case fsm.StatusBusy, fsm.StatusTimeout, fsm.StatusDeadlock, fsm.StatusModeConflict, fsm.StatusBadBeneficiary:
+	case api.StatusBusy, api.StatusTimeout, api.StatusDeadlock, api.StatusModeConflict, api.StatusBadBeneficiary:
 		a.done = true
-	case fsm.StatusNotHeld: // a delayed duplicate; historyChecker checks that it is one
+	case api.StatusNotHeld: // a delayed duplicate; historyChecker checks that it is one
 		a.done = true
 		if from := a.httpClient; from != nil {
 			p.sim.send(func() { p.sim.httpClients[from.id].receiveOver(from.key) })

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A simulation is the whole simulated world of one seed, and its scheduler. Its time is real time.
@@ -19,7 +20,7 @@ type simulation struct {
 	log         []logEntry
 	nodes       []*node
 	leader      *leader // nil if there is none
-	term        fsm.Term
+	term        api.Term
 	processes   []*process
 	httpClients []*httpClient
 	programs    []*program
@@ -33,8 +34,8 @@ type simulation struct {
 
 // A logEntry is an entry of the replicated log, with the results of the first replica.
 type logEntry struct {
-	index    fsm.Index
-	term     fsm.Term
+	index    api.Index
+	term     api.Term
 	bytes    []byte
 	chain    fsm.Check // zero until a replica has applied it
 	snapshot []byte    // the first one taken after this entry

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A program is like a Redis client: it has no session, and locks with a key, using a new value each
@@ -16,7 +16,7 @@ type program struct {
 	clock clock
 
 	name, value string        // of the key; value is "" if it wants nothing
-	token       fsm.Token     // 0 if it is not sure to hold the lock
+	token       api.Token     // 0 if it is not sure to hold the lock
 	until       time.Duration // in local time
 }
 
@@ -51,45 +51,45 @@ func (b *program) believes() bool { return b.token != 0 && b.localTime() < b.unt
 
 // write sends a write of its key through a random process, and calls answered if it was executed.
 // The answer may be lost.
-func (b *program) write(w fsm.Write, answered func(sent time.Duration, r *fsm.Result)) {
+func (b *program) write(w api.Write, answered func(sent time.Duration, r *api.Result)) {
 	p := b.sim.pickProcess()
 	if p == nil {
 		return
 	}
 	w.Name = b.name
 	sent, value := b.localTime(), b.value
-	p.send(fsm.Command{Op: fsm.OpWrite, Writes: []fsm.Write{w}}).answered = func(r *fsm.Result) {
-		if b.value == value && r.Status == fsm.StatusOK {
+	p.send(api.Command{Op: api.OpWrite, Writes: []api.Write{w}}).answered = func(r *api.Result) {
+		if b.value == value && r.Status == api.StatusOK {
 			answered(sent, r)
 			b.sim.checkLocalLeases()
 		}
 	}
 }
 
-func (b *program) life() fsm.Duration { return fsm.Duration(b.sim.between(time.Second, 4*time.Second)) }
+func (b *program) life() api.Duration { return api.Duration(b.sim.between(time.Second, 4*time.Second)) }
 
 func (b *program) put() {
 	life := b.life()
-	b.write(fsm.Write{Kind: fsm.WritePut, Value: b.value, TTL: life}, func(sent time.Duration, r *fsm.Result) {
-		b.token, b.until = r.Token, sent+slow(fsm.Instant(life))-marginMin
+	b.write(api.Write{Kind: api.WritePut, Value: b.value, TTL: life}, func(sent time.Duration, r *api.Result) {
+		b.token, b.until = r.Token, sent+slow(api.Instant(life))-marginMin
 	})
 }
 
 func (b *program) extend() {
 	life, token := b.life(), b.token
-	b.write(fsm.Write{Kind: fsm.WriteEnd, Token: b.token, TTL: life}, func(sent time.Duration, r *fsm.Result) {
+	b.write(api.Write{Kind: api.WriteEnd, Token: b.token, TTL: life}, func(sent time.Duration, r *api.Result) {
 		if b.believes() && b.token == token {
-			b.until = sent + slow(fsm.Instant(life)) - marginMin
+			b.until = sent + slow(api.Instant(life)) - marginMin
 		}
 	})
-	b.until = min(b.until, b.localTime()+slow(fsm.Instant(life))-marginMin) // it may end earlier from now on
+	b.until = min(b.until, b.localTime()+slow(api.Instant(life))-marginMin) // it may end earlier from now on
 }
 
 // release stops relying on the lock, and then deletes the key. If the command is lost, the key
 // expires.
 func (b *program) release() {
 	if b.token != 0 {
-		b.write(fsm.Write{Kind: fsm.WriteDelete, Token: b.token}, func(time.Duration, *fsm.Result) {})
+		b.write(api.Write{Kind: api.WriteDelete, Token: b.token}, func(time.Duration, *api.Result) {})
 	}
 	b.token, b.value = 0, ""
 }

@@ -241,7 +241,7 @@ func (s *Session) granted(a *pendingAcquire, r fsm.Result) {
 	if a.cmd.Job != nil {
 		g.run = &jobRun{name: a.cmd.Job.Name, token: r.Token, began: s.now()}
 	}
-	if a.cmd.Cache > 0 && r.Value > 0 {
+	if a.cmd.Cache > 0 && r.BlockSize() > 0 {
 		g.cached = s.newCachedGrant(a, &r)
 	}
 	a.grant = g

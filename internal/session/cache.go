@@ -125,7 +125,8 @@ func (s *Session) newCachedGrant(a *pendingAcquire, r *fsm.Result) *cachedGrant 
 	}
 	slot.grants++
 	return &cachedGrant{
-		slot: slot, first: r.Token, last: r.Token + fsm.Token(r.Value) - 1, granted: r.At, keepFor: a.keepFor, index: -1,
+		slot: slot, first: r.Token, last: r.Token + fsm.Token(r.BlockSize()) - 1, granted: r.At,
+		keepFor: a.keepFor, index: -1,
 	}
 }
 

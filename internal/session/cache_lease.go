@@ -63,7 +63,7 @@ func (s *Session) renewCacheAt() time.Duration {
 
 // renewedCache takes note of a successful renewal's response. mu must be held.
 func (s *Session) renewedCache(r *fsm.Result) {
-	if last := fsm.EventID(r.Value); last <= s.seen {
+	if last := r.LastEvent(); last <= s.seen {
 		s.hear(r.At)
 	} else if s.cache.awaited == 0 {
 		s.cache.heardNext, s.cache.awaited = r.At, last

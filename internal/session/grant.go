@@ -48,7 +48,7 @@ func newGrant(s *Session, c *fsm.Command, r fsm.Result) *Grant {
 	if c.Need > 0 {
 		specs = slices.DeleteFunc(slices.Clone(specs), func(w fsm.LockSpec) bool {
 			place := slices.IndexFunc(c.Specs, func(o fsm.LockSpec) bool { return o.Name == w.Name })
-			return r.Value&(1<<place) == 0
+			return !r.Includes(place)
 		})
 	}
 	g := s.allocGrant(r.Grant, specs[0], r.Token, r.Since, r.Until)

@@ -52,7 +52,7 @@ func (s *Session) handleRecall(o *fsm.Outcome) {
 	//fault:recall-ignored false
 	if g := s.grants[o.Result.Grant]; g != nil {
 		s.recalled(g, o.Result.At)
-		if o.Result.Value != 0 && g.cached != nil {
+		if o.Result.Urgent() && g.cached != nil {
 			s.recalledUrgently(g)
 		}
 	} else if a := s.acquires[o.Key.Seq]; a != nil {
@@ -136,7 +136,7 @@ func (g *Grant) kept(r *fsm.Result) {
 	switch {
 	case r.Status == fsm.StatusOK:
 		s.leaveCache(g)
-		if r.Value != 0 {
+		if r.WasRecalled() {
 			s.recalled(g, r.At)
 		}
 	case g.cached != nil && g.cause == nil && g.upgrades.running == 0:

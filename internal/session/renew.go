@@ -140,7 +140,7 @@ func (s *Session) renew(ctx context.Context, c *fsm.Command, sent time.Duration)
 	s.renewals.inFlight--
 	if err == nil {
 		s.credit(sent, s.now(), r)
-		s.renewals.lastEvent = max(s.renewals.lastEvent, fsm.EventID(r.Value))
+		s.renewals.lastEvent = max(s.renewals.lastEvent, r.LastEvent())
 		if r.Status == fsm.StatusOK {
 			s.renewedCache(&r)
 		}

@@ -56,7 +56,7 @@ func (s *Session) takeOver(nonce fsm.Nonce) (*Resumed, error) {
 		s.ttl = s.life
 	}
 	s.lease.margin = marginOf(s.ttl)
-	s.window, s.seen = newWindow(fsm.Seq(r.Value)), left.Seen
+	s.window, s.seen = newWindow(r.NextSeq()), left.Seen
 	s.credit(sent, s.now(), r)
 	grants, waits := s.adopt(&left)
 	s.unlock()

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/fsm/quota"
 )
 
 // A ClientOperator lists and ends client sessions. Every node implements it.
@@ -39,5 +38,5 @@ type Clients struct {
 	HoldNames  []string // the first names that the queried identity holds without a session
 }
 
-// Quota is quota.Quota, for packages that do not import the state machine's parts.
-type Quota = quota.Quota
+// A Quota is an identity's usage of a resource, and its current allowance.
+type Quota = fsm.Quota

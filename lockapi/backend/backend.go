@@ -1,10 +1,10 @@
 // Package backend defines the contract between lockapi and the services that keep locks. It is for
 // implementors; applications use lockapi.
 //
-// A Backend puts the commands of package fsm in order and returns their results. To add one,
+// A Backend puts the commands of package fsm/api in order and returns their results. To add one,
 // implement the interface, call Register from an init function, and run backendtest.Run against it.
 // The package also has what implementations share: errors and their mapping from statuses
-// (ErrorOf), queries (Query.Of), secrets (Admit) and backoff (PauseAfter).
+// (ErrorOf), queries (Query.Page), secrets (Admit) and backoff (PauseAfter).
 //
 // The client never calls a Backend while it holds a mutex, retries each command until there is a
 // response, and never has more commands in flight than fsm.WindowSize.

@@ -70,7 +70,7 @@ func Refusal(specs []fsm.LockSpec, r fsm.Result) error {
 		}
 		return &ConflictError{Spec: w, Kind: w.Kind, Mode: other}
 	case fsm.StatusLimitConflict:
-		return &ConflictError{Spec: w, Kind: w.Kind, Limit: fsm.Permits(r.Value)}
+		return &ConflictError{Spec: w, Kind: w.Kind, Limit: r.SemaphoreLimit()}
 	default: // not a conflict
 	}
 	if len(specs) > 1 {

@@ -125,7 +125,7 @@ func ErrorOf(r fsm.Result) error {
 	case fsm.StatusBadSecret, fsm.StatusBadBeneficiary:
 		return ErrDenied
 	case fsm.StatusLimit:
-		return &LimitError{Limit: r.Limit, Value: r.Value, Identity: r.Body, Allowed: uint64(r.Count)}
+		return &LimitError{Limit: r.Limit, Value: r.Requested(), Identity: r.Body, Allowed: uint64(r.Count)}
 	case fsm.StatusInvalid:
 		if r.Limit != 0 {
 			return fmt.Errorf("%w (%s)", ErrInvalid, r.Limit)
@@ -134,7 +134,7 @@ func ErrorOf(r fsm.Result) error {
 	case fsm.StatusKindConflict, fsm.StatusModeConflict:
 		return &ConflictError{}
 	case fsm.StatusLimitConflict:
-		return &ConflictError{Kind: fsm.KindSemaphore, Limit: fsm.Permits(r.Value)}
+		return &ConflictError{Kind: fsm.KindSemaphore, Limit: r.SemaphoreLimit()}
 	case fsm.StatusGuarded:
 		return fmt.Errorf("%w: this name also excludes Redis clients (--guard), so it can only be acquired exclusively, "+
 			"alone, and with lockapi or lockd run", ErrUnsupported)
@@ -143,8 +143,8 @@ func ErrorOf(r fsm.Result) error {
 	case fsm.StatusLate:
 		return lateError{}
 	case fsm.StatusLevel:
-		if r.Value > 0 {
-			return fmt.Errorf("%w: this needs feature level %d: %s", ErrUnsupported, r.Value,
+		if r.Level() > 0 {
+			return fmt.Errorf("%w: this needs feature level %d: %s", ErrUnsupported, r.Level(),
 				cmp.Or(r.Body, "run `lockd upgrade finalize` once all nodes run this version"))
 		}
 		return ErrUnsupported

@@ -22,8 +22,6 @@ func (e *OverlapError) Error() string {
 // Is matches ErrNotAcquired.
 func (e *OverlapError) Is(target error) bool { return target == ErrNotAcquired }
 
-func wallClock() fsm.WallTime { return fsm.WallTime(time.Now().UnixNano()) }
-
 // Admit prepares a valid command for the log. It hashes the secret and the hold key, and stamps a
 // command about a job with this host's wall-clock time. A backend calls it once, before it orders
 // or forwards c.
@@ -33,20 +31,6 @@ func Admit(c *fsm.Command) {
 	}
 	c.HoldKey = fsm.HashHoldKey(c.HoldKey)
 	if c.Job != nil {
-		c.Clock = wallClock()
+		c.Clock = fsm.WallTime(time.Now().UnixNano())
 	}
-}
-
-// jobsOf runs a query for jobs.
-func (q Query) jobsOf(v *fsm.View, limit int) (View, error) {
-	if v.Level() < fsm.LevelSecond {
-		return View{}, ErrorOf(fsm.Result{Status: fsm.StatusLevel, Value: uint64(fsm.LevelSecond)})
-	}
-	found := View{Index: v.Applied(), At: v.Now(), Clock: wallClock()}
-	if q.Name == "" {
-		found.Jobs, found.More = v.Jobs(q.Prefix, q.After, limit)
-	} else if j, exists := v.Job(q.Name); exists {
-		found.Jobs = []fsm.JobView{j}
-	}
-	return found, nil
 }

@@ -32,43 +32,8 @@ func (q Query) Validate() error {
 	return nil
 }
 
-// Of runs the query against a view of the state machine. The error is ErrInvalid or, for a session,
-// ErrSessionGone or ErrDenied.
-func (q Query) Of(v *fsm.View) (View, error) {
-	if err := q.Validate(); err != nil {
-		return View{}, err
-	}
-	limit := cmp.Or(q.Limit, pageDefault)
-	if q.Jobs {
-		return q.jobsOf(v, limit)
-	}
-	found := View{Index: v.Applied(), At: v.Now()}
-	if q.Name != "" && q.Brief {
-		return q.OfBrief(v.Brief()), nil
-	}
-	if q.Name != "" {
-		found.Locks = []fsm.LockView{v.Lock(q.Name)}
-		return found, nil
-	}
-	if q.Session != 0 {
-		page, more, exists := v.Session(q.Session, q.AfterGrant, q.AfterWait, limit)
-		switch {
-		case !exists:
-			return View{}, ErrSessionGone
-		case !v.Proves(q.Session, HashSecret(q.Secret)):
-			return View{}, ErrDenied
-		}
-		found.Session, found.More = &page, more
-		return found, nil
-	}
-	found.Locks, found.More = v.Locks(q.Prefix, q.After, limit)
-	return found, nil
-}
-
-// OfBrief runs a Brief query for one name.
-func (q Query) OfBrief(v fsm.BriefView) View {
-	return View{Index: v.Applied(), At: v.Now(), Locks: []fsm.LockView{v.Summary(q.Name, 1)}}
-}
+// PageSize returns Limit, or its default.
+func (q Query) PageSize() int { return cmp.Or(q.Limit, pageDefault) }
 
 // Page returns the sorted page of names that the query selects, for backends without a state
 // machine. It can modify names.
@@ -78,6 +43,6 @@ func (q Query) Page(names []string) (page []string, more bool) {
 	})
 	slices.Sort(names)
 	names = slices.Compact(names)
-	limit := cmp.Or(q.Limit, pageDefault)
+	limit := q.PageSize()
 	return names[:min(limit, len(names))], len(names) > limit
 }

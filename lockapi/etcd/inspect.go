@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/query"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -34,7 +35,7 @@ func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 		if err != nil {
 			return backend.View{}, err
 		}
-		return q.Of(view)
+		return query.Run(q, view)
 	}
 	names, more, err := b.page(ctx, q)
 	if err != nil {

@@ -65,7 +65,7 @@ func enterAs(w fsm.LockSpec, ours bool, acquire func(fsm.LockSpec) fsm.Result) (
 		w.Limit = 1
 		r = acquire(w)
 		if r.Status == fsm.StatusLimitConflict {
-			w.Permits, w.Limit = fsm.Permits(r.Value), fsm.Permits(r.Value)
+			w.Permits, w.Limit = r.SemaphoreLimit(), r.SemaphoreLimit()
 			r = acquire(w)
 		}
 	}

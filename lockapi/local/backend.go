@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/query"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/internal/delivery"
 )
@@ -91,7 +92,7 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	}
 	defer b.queue.leave()
 	if refusal := c.Validate(b.level); refusal.Status != 0 {
-		if refusal.Status == fsm.StatusLevel && refusal.Value > 0 {
+		if refusal.Status == fsm.StatusLevel && refusal.Level() > 0 {
 			refusal.Body = "upgrade all programs that use " + b.replica.dir + ", and delete it once none is running"
 		}
 		return refusal, nil // it could not be decoded from the log
@@ -146,7 +147,7 @@ func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 	}
 	v := b.replica.state.View()
 	b.mu.Unlock()
-	return q.Of(v)
+	return query.Run(q, v)
 }
 
 // refresh applies the published records, unless another process is appending.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/feed"
+	"github.com/lockd-io/lockd/internal/query"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/internal/delivery"
 	inner "github.com/lockd-io/lockd/lockapi/internal/machine"
@@ -113,7 +114,7 @@ func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 	}
 	b.machine.mu.Lock()
 	defer b.machine.mu.Unlock()
-	return q.Of(b.machine.inner.State.Peek())
+	return query.Run(q, b.machine.inner.State.Peek())
 }
 
 // Capabilities implements backend.Backend.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/query"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -58,7 +59,7 @@ func (b *Backend) inspectSession(ctx context.Context, q backend.Query) (backend.
 	defer b.mu.Unlock()
 	b.apply()
 	b.flush()
-	v, err := q.Of(b.machine.State.View())
+	v, err := query.Run(q, b.machine.State.View())
 	if err == nil {
 		b.show(v.Session)
 	}

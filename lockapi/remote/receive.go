@@ -57,7 +57,7 @@ func (b *Backend) handleResponse(l *link, a *call, r *fsm.Result, out *pending.R
 		s.observed = max(s.observed, r.At)
 	}
 	switch {
-	case r.Status == fsm.StatusLevel && r.Value == 0 && a.Op == fsm.OpAcquire: // an older node cannot decode it
+	case r.Status == fsm.StatusLevel && r.Level() == 0 && a.Op == fsm.OpAcquire: // an older node cannot decode it
 		r.Value, r.Body = uint64(fsm.LevelLatest), "upgrade the nodes, and run `lockd upgrade finalize`"
 	case r.Status != fsm.StatusOK:
 	case a.Op == fsm.OpClose:

@@ -116,6 +116,7 @@ var layers = []layer{
 		"google.golang.org/grpc"}},
 	// For backends with an in-process state machine.
 	{12, "internal/feed", nil},
+	{12, "internal/query", nil},
 	{15, "lockapi/internal/delivery", nil},
 	{15, "lockapi/internal/machine", nil},
 	{0, "lockapi/internal/tlsfile", nil},
@@ -194,6 +195,8 @@ var layers = []layer{
 	{0, "internal/wait", nil},
 	{2, "fsm", []string{"github.com/google/btree"}},
 	{1, "fsm/keyspace", []string{"github.com/google/btree"}},
+	{1, "fsm/api", nil},
+	{0, "fsm/internal/codec", nil},
 	{0, "fsm/quota", []string{"github.com/google/btree"}},
 }
 

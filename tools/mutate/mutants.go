@@ -153,6 +153,9 @@ func (r *runner) score(ctx context.Context, pkg string, mutants []mutant, o *mut
 		edits[i] = overlay.Mutant{m.Edit}
 	}
 	testPackages := append([]string{pkg}, strings.Fields(o.tests)...)
+	if strings.HasPrefix(pkg, "./fsm/") && !slices.Contains(testPackages, "./fsm") {
+		testPackages = append(testPackages, "./fsm") // its storybooks and models test the packages below it
+	}
 	if err := r.build(ctx, edits, testPackages); err != nil {
 		return err
 	}

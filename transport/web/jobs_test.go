@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/jsondoc"
+	"github.com/lockd-io/lockd/internal/query"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/accesstest"
@@ -123,7 +124,7 @@ func TestJobsAreUnavailable(t *testing.T) {
 	s, err := newServer(n, Options{})
 	require.NoError(t, err)
 	for _, path := range []string{"/v1/jobs", "/v1/jobs/x"} {
-		n.inspect = func(q backend.Query) (backend.View, error) { return q.Of(fsm.NewAt(fsm.LevelFirst).View()) }
+		n.inspect = func(q backend.Query) (backend.View, error) { return query.Run(q, fsm.NewAt(fsm.LevelFirst).View()) }
 		w := get(s.Handler(), path)
 		if w.Code != http.StatusNotImplemented || !strings.Contains(w.Body.String(), "lockd upgrade finalize") {
 			t.Errorf("%s at feature level 1: %d %s", path, w.Code, w.Body)

@@ -69,12 +69,13 @@ func (s *Server) renewSession(w http.ResponseWriter, r *http.Request, id string)
 		return err
 	}
 	a := renewResponse{
-		Session: b.Session, Seen: min(q.Seen, result.Value), Stamp: stamp(result.At),
+		Session: b.Session, Seen: min(q.Seen, uint64(result.LastEvent())), Stamp: stamp(result.At),
 		Lost: []lossResponse{}, Wanted: []wantedResponse{},
 	}
-	a.collect(events, fsm.EventID(result.Value))
+	a.collect(events, result.LastEvent())
 	// A client that has too many requests waiting still gets its renewal, but immediately.
-	if wait > 0 && a.Seen == result.Value && s.service.Usage.Of(b.Identity).Check(usage.Requests, usage.Ordinary) == nil {
+	if wait > 0 && a.Seen == uint64(result.LastEvent()) &&
+		s.service.Usage.Of(b.Identity).Check(usage.Requests, usage.Ordinary) == nil {
 		service.Yield(ctx)
 		if open := a.await(events, waited.C, s.stopping.Done()); !open {
 			return errNoSession

@@ -153,7 +153,7 @@ func (st *sessionStream) respond(k fsm.Key, r *fsm.Result) {
 	defer st.mu.Unlock()
 	st.queue(m)
 	if k.Class == fsm.ClassRenewal {
-		st.latest = max(st.latest, fsm.EventID(r.Value))
+		st.latest = max(st.latest, r.LastEvent())
 		if st.latest > st.seen {
 			st.queue(streamMessage{Event: "behind"})
 		}

@@ -35,7 +35,7 @@ func (a *Agent) Force(
 	var all fsm.Result
 	for {
 		r, err := a.do(ctx, c, session.Urgent)
-		if all.Value > 0 && err == nil && r.Status == fsm.StatusNotHeld { // the rest ended on their own
+		if all.Forced() > 0 && err == nil && r.Status == fsm.StatusNotHeld { // the rest ended on their own
 			return all, nil
 		}
 		r.Value += all.Value

@@ -25,7 +25,7 @@ func (s *session) cache(name string) fsm.Result {
 	c := s.acquire(name, 0, 0)
 	c.Cache = fsm.BlockMin
 	r := s.want(s.do(c), fsm.StatusOK)
-	if r.Value != fsm.BlockMin {
+	if r.BlockSize() != fsm.BlockMin {
 		s.t.Fatalf("not cached: %+v", r)
 	}
 	return r

@@ -152,9 +152,9 @@ func (r *replay) sameResult(c *fsm.Command, want, got fsm.Result) bool {
 	}
 	switch a := r.actors[c.Session]; {
 	case a != nil && c.Op == fsm.OpRenew:
-		want.Value = uint64(a.eventHere(fsm.EventID(want.Value)))
+		want.Value = uint64(a.eventHere(want.LastEvent()))
 	case a != nil && c.Op == fsm.OpResume:
-		want.Value = uint64(a.seqHere(fsm.Seq(want.Value)))
+		want.Value = uint64(a.seqHere(want.NextSeq()))
 	}
 	rest, restHere := want.Rest.All(), got.Rest.All()
 	same := want.Status == got.Status && want.Incarnation == got.Incarnation && want.Count == got.Count &&

@@ -125,7 +125,7 @@ func closeSession(t *testing.T, b backend.Backend) {
 func (s *session) resumed(r fsm.Result) *session {
 	return &session{
 		t: s.t, b: s.b, ctx: s.ctx, id: s.id, secret: s.secret, seen: s.seen,
-		incarnation: r.Incarnation, seq: fsm.Seq(r.Value) - 1,
+		incarnation: r.Incarnation, seq: r.NextSeq() - 1,
 	}
 }
 
@@ -147,7 +147,7 @@ func resume(t *testing.T, b backend.Backend) {
 	wrong.Secret[0]++
 	s.want(s.do(wrong), fsm.StatusBadSecret)
 	r := s.want(s.do(c), fsm.StatusOK)
-	if r.Session != s.id || r.Incarnation != 2 || fsm.Seq(r.Value) != second.Seq+1 {
+	if r.Session != s.id || r.Incarnation != 2 || r.NextSeq() != second.Seq+1 {
 		t.Fatalf("%+v after seq %d", r, second.Seq)
 	}
 	if again := s.want(s.do(c), fsm.StatusOK); again.Incarnation != 2 {

@@ -82,7 +82,7 @@ func (m *Machine) Apply(command ...fsm.Command) (response fsm.Outcome, events []
 		case o.Kind == fsm.OutcomeResponse && o.Pos < len(command):
 			response = *o
 		case o.Kind == fsm.OutcomeResponse: // to the renewal
-			m.own.seen = fsm.EventID(o.Result.Value)
+			m.own.seen = o.Result.LastEvent()
 		case o.Key.Session != m.own.id:
 			m.events = append(m.events, *o)
 		}

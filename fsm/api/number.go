@@ -1,8 +1,10 @@
-package fsm
+package api
 
 import (
 	"math"
 	"strconv"
+
+	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
 // Each kind of number has its own type, so that they cannot be confused.
@@ -47,7 +49,8 @@ const (
 	IncarnationMax Incarnation = math.MaxUint32
 )
 
-func (q Seq) isValid() bool { return q > 0 && q <= SeqMax }
+// Valid reports whether a command can have this seq.
+func (q Seq) Valid() bool { return q > 0 && q <= SeqMax }
 
 // ReservedSession holds the grants of sessionless clients, each with its own deadline. It never
 // expires, cannot send commands, and gets no events.
@@ -68,11 +71,11 @@ func (i Instant) Add(d Duration) Instant {
 	if sum := i + Instant(d); sum >= i || d < 0 { //mutant:equivalent <= sum equals i if d is 0
 		return sum
 	}
-	return instantMax
+	return InstantMax
 }
 
-// instantMax is never reached.
-const instantMax = Instant(1<<63 - 1)
+// InstantMax is never reached.
+const InstantMax = Instant(1<<63 - 1)
 
 // Sub returns the duration i-j.
 func (i Instant) Sub(j Instant) Duration { return Duration(i - j) }
@@ -82,8 +85,6 @@ func (i Instant) Sub(j Instant) Duration { return Duration(i - j) }
 type Token uint64
 
 const (
-	// tokenStart is the token counter of a new state.
-	tokenStart Token = 1 << epochBits
 	// TokenExact is the last token up to which a float64 represents all exactly. Lua and JavaScript
 	// must read higher ones as strings.
 	TokenExact Token = 1 << 53
@@ -94,16 +95,15 @@ const (
 // An Epoch is the high 15 bits of a token, as the formats of LevelFirst encode them.
 type Epoch uint16
 
-const (
-	epochBits       = 48
-	epochMax  Epoch = 1<<15 - 1
-)
+// EpochMax is the last epoch whose tokens are positive as an int64.
+const EpochMax Epoch = 1<<15 - 1
 
 // Token returns the epoch's token with these low bits.
-func (e Epoch) Token(counter uint64) Token { return Token(uint64(e)<<epochBits | counter) }
+func (e Epoch) Token(counter uint64) Token { return Token(uint64(e)<<codec.EpochBits | counter) }
 
-func (t Token) split() (e Epoch, counter uint64) {
-	return Epoch(t >> epochBits), uint64(t) & (1<<epochBits - 1)
+// Split is the inverse of Epoch.Token.
+func (t Token) Split() (e Epoch, counter uint64) {
+	return Epoch(t >> codec.EpochBits), uint64(t) & (1<<codec.EpochBits - 1)
 }
 
 // String returns the decimal form. JSON uses it too, since tokens can exceed TokenExact.

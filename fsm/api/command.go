@@ -1,4 +1,4 @@
-package fsm
+package api
 
 // Kind is the kind of a name. The first acquire sets it, and it lasts until the name is idle.
 type Kind uint8
@@ -7,7 +7,7 @@ const (
 	_ Kind = iota
 	KindLock
 	KindSemaphore
-	KindPrefix // an exclusive lock on a name and all names below it: see prefix.go
+	KindPrefix // an exclusive lock on a name and all names below it: see fsm/prefix.go
 )
 
 // Mode is how a name is held.
@@ -42,9 +42,6 @@ type LockSpec struct {
 	Limit   Permits // total permits of a semaphore; otherwise 0
 }
 
-// A Nonce is a random number that identifies a command without a seq, and its response.
-type Nonce struct{ Hi, Lo uint64 }
-
 // A Secret proves that a client may act for a session. The client passes a random value to the
 // backend. Logs, states and forwarded frames contain only its SHA-256, and no view reveals it.
 type Secret [32]byte
@@ -58,7 +55,7 @@ type Command struct {
 
 	Behalf Behalf // OpAcquire, OpRelease, OpExtend
 	// Detect makes an OpAcquire fail with StatusDeadlock if it would wait forever because others
-	// wait for what its owner holds. See deadlock.go. From LevelSecond, it also applies to an
+	// wait for what its owner holds. See fsm/deadlock.go. From LevelSecond, it also applies to an
 	// acquire that does not wait, if a grant in Within holds one of its names.
 	Detect bool
 	// Void marks an OpRelease of a grant that the client never received, so that MinHold does not
@@ -68,10 +65,10 @@ type Command struct {
 	// then belong to its Identity, since the proof alone might be stolen.
 	Own bool
 	// Reserve is for OpWrite: if a key is not as expected (StatusBusy), the sender's next write to
-	// it has priority over other sessions for ReservationTime.
+	// it has priority over other sessions for fsm.ReservationTime.
 	Reserve bool
 	// Notify makes an OpAcquire's grant, which must belong to a session, accept recalls: see
-	// recall.go. For OpRecall, it includes such grants. It needs LevelSecond.
+	// fsm/recall.go. For OpRecall, it includes such grants. It needs LevelSecond.
 	Notify bool
 	Level  Level // OpLevel
 	// Need is how many of an OpAcquire's Specs suffice, in order of preference. 0 means all.
@@ -80,7 +77,7 @@ type Command struct {
 	// than this. 0 means no limit. See also Salt.
 	MaxWaiters uint32
 	// Cache asks for an OpAcquire's grant to be cached, with a block of this many tokens: BlockMin
-	// to BlockMax, or 0 for an ordinary grant. See cache.go. It needs LevelSecond.
+	// to BlockMax, or 0 for an ordinary grant. See fsm/cache.go. It needs LevelSecond.
 	Cache uint32
 
 	Session     SessionID
@@ -113,7 +110,7 @@ type Command struct {
 	// has one, with only Name set, which the grant must include.
 	Specs []LockSpec
 	Owner string // OpAcquire
-	// Converts is the grant, of the same names, that an OpAcquire replaces. See convert.go.
+	// Converts is the grant, of the same names, that an OpAcquire replaces. See fsm/convert.go.
 	Converts GrantID
 	Wait     Duration // OpAcquire: 0 does not wait, Forever never times out
 	// MaxHold limits how long a grant lasts: for OpAcquire (0 means no limit), OpExtend (from now)
@@ -139,8 +136,8 @@ type Command struct {
 	LastToken Token
 	// Proof is the credential for a BehalfNobody grant, whose ID is public. The OpAcquire sets it
 	// to a random number that no view reveals. An OpRelease, OpExtend or conversion must present
-	// the same one, or gets StatusNotHeld. See State.entitled. For OpDisconnect, it identifies an
-	// attach.
+	// the same one, or gets StatusNotHeld. See fsm.State.entitled. For OpDisconnect, it identifies
+	// an attach.
 	Proof  uint64
 	Target Seq // OpAbandon: the acquire to withdraw; OpForce: the waiting acquire of session For
 
@@ -150,7 +147,7 @@ type Command struct {
 	Expires Instant
 
 	Writes []Write // OpWrite
-	Body   string  // OpKeyspace; OpStore; OpRecover: a keyspace request, State.Inheritance, or ""
+	Body   string  // OpKeyspace; OpStore; OpRecover: a keyspace request, fsm.State.Inheritance, or ""
 	Past   *Past   // OpRecover; nil means the zero value
 
 	Turn  WaiterID // OpConfirm: the waiter, or the hold's former waiter
@@ -163,15 +160,16 @@ type Command struct {
 	// sets it, and never trusts the client's value. It never decides who holds a lock.
 	Clock WallTime
 	// Floor makes an OpTakeover, OpLevel or OpRecover raise the counters of tokens and IDs: see
-	// floor.go.
+	// fsm/floor.go.
 	Floor Token
 	// Observed is, for an OpAttach, the latest Result.At among the session's events and successful
-	// responses that the client has received. See rollback.go.
+	// responses that the client has received. See fsm/rollback.go.
 	Observed Instant
-	// HoldKey lets an OpAcquire through the manual holds with this key: see guest.go and gate.go.
-	// The hash is public, so a backend must replace what the client sent with its HashHoldKey.
+	// HoldKey lets an OpAcquire through the manual holds with this key: see fsm/guest.go and
+	// fsm/gate.go. The hash is public, so a backend must replace what the client sent with its
+	// HashHoldKey.
 	HoldKey string
-	// Manual makes an OpAcquire take or change a manual hold: see manual.go.
+	// Manual makes an OpAcquire take or change a manual hold: see fsm/manual.go.
 	Manual *ManualHold
 }
 
@@ -206,24 +204,3 @@ func (c *Command) Key() Key {
 // HasSecret reports whether c carries a secret. A backend must replace it with its SHA-256 before
 // it logs or forwards c.
 func (c *Command) HasSecret() bool { return c.Op.is(withSecret) || c.Behalf == BehalfAnother }
-
-// A Check is the last index that an entry's proposer had applied, and its rolling hash of outcomes
-// at that index. A node with a different hash there has diverged.
-type Check struct {
-	Index Index  `json:"index"`
-	Hash  uint64 `json:"hash"`
-}
-
-// An Entry is one log entry: a batch of commands with one timestamp.
-type Entry struct {
-	// Term is the term in which the proposer stamped Now. If the entry was logged in a different
-	// term, the commands run but time does not advance. Otherwise a leader that lost and regained
-	// leadership could count the time in between, during which another leader renewed sessions.
-	Term     Term
-	Now      Instant
-	Check    Check
-	Commands []Command
-
-	raw  []byte // the encoded Commands, if the entry was decoded
-	ends []int  // end offset of each command in raw
-}

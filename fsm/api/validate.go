@@ -1,9 +1,11 @@
-package fsm
+package api
 
 import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
 // ValidName reports whether name is a valid lock name: 1 to NameSizeMax bytes of UTF-8 without NUL.
@@ -26,6 +28,7 @@ func ValidText(text string, sizeMax int) bool {
 
 // Validate checks a command against a feature level, independently of any state. The Result is zero
 // if the command is valid. Backends call it before they log a command, and Apply calls it again.
+// Only Apply decodes the Body of an OpKeyspace or OpRecover.
 func (c *Command) Validate(level Level) Result {
 	if c.Op == 0 || c.Op >= opEnd {
 		return Result{Status: StatusLevel}
@@ -36,10 +39,10 @@ func (c *Command) Validate(level Level) Result {
 		}
 		return Result{Status: StatusLevel, Value: uint64(c.Needs())}
 	}
-	if c.Op.is(bySession) && (c.Session == 0 || c.Incarnation == 0) {
+	if c.Op.BySession() && (c.Session == 0 || c.Incarnation == 0) {
 		return Result{Status: StatusInvalid}
 	}
-	if c.Key().Class == ClassSeq && (!c.Seq.isValid() || c.Mark > c.Seq) {
+	if c.Key().Class == ClassSeq && (!c.Seq.Valid() || c.Mark > c.Seq) {
 		return Result{Status: StatusInvalid}
 	}
 	if len(c.Identity) > IdentitySizeMax {
@@ -118,6 +121,7 @@ func (c *Command) validateOperands() Result {
 		if c.Target == 0 || c.Target >= c.Seq {
 			return Result{Status: StatusInvalid}
 		}
+	default: // no operands, or Validate has checked them
 	}
 	return Result{}
 }
@@ -157,7 +161,7 @@ func (c *Command) validateAcquire() Result {
 
 func (c *Command) validateSpecs() Result {
 	for i := range c.Specs {
-		if r := c.Specs[i].validate(c.Specs); r.Status != 0 {
+		if r := c.Specs[i].Validate(c.Specs); r.Status != 0 {
 			r.Position = uint32(i + 1)
 			return r
 		}
@@ -170,8 +174,8 @@ func (c *Command) validateSpecs() Result {
 	return Result{}
 }
 
-// validate checks one of all the specs of an acquire.
-func (w *LockSpec) validate(all []LockSpec) Result {
+// Validate checks one of all the specs of an acquire.
+func (w *LockSpec) Validate(all []LockSpec) Result {
 	lock := w.Kind == KindLock && (w.Mode == Exclusive || w.Mode == Shared)
 	semaphore := w.Kind == KindSemaphore && w.Mode == Counted
 	switch {
@@ -233,21 +237,40 @@ func (c *Command) validateNames() Result {
 }
 
 func (c *Command) validateRecover() Result {
-	past := c.past()
+	past := c.PastOrZero()
 	switch {
-	case c.Nonce.Hi == 0, past.Epoch > epochMax, len(past.Clusters) > clustersMax, c.awaitsBackup() &&
+	case c.Nonce.Hi == 0, past.Epoch > EpochMax, len(past.Clusters) > codec.ClustersMax, c.AwaitsBackup() &&
 		(c.Nonce.Lo > 0 || c.Body != "" || c.MaxHold != Forever):
 		return Result{Status: StatusInvalid}
-	case slices.ContainsFunc(past.Clusters, func(id string) bool { return len(id) > clusterSizeMax }):
+	case slices.ContainsFunc(past.Clusters, func(id string) bool { return len(id) > codec.ClusterSizeMax }):
 		return Result{Status: StatusInvalid}
 	case c.MaxHold < Forever || c.MaxHold > MaxHoldMax:
 		return invalid(LimitMaxHold)
-	}
-	_, keys := DecodeKeyspaceRequest(c.Body)
-	_, values := decodeInherited(c.Body, storedMark, codeStored)
-	_, jobs := decodeInherited(c.Body, jobsMark, codeJob)
-	if len(c.Body) > KeyspaceSizeMax || c.Body != "" && !keys && !values && !jobs {
+	case len(c.Body) > KeyspaceSizeMax:
 		return invalid(LimitKeyspace)
+	}
+	return Result{}
+}
+
+// mayCache reports whether an acquire can be cached: it is for one lock, and nothing about its
+// holds depends on the state machine.
+func (c *Command) mayCache() bool {
+	return c.Cache >= BlockMin && c.Cache <= BlockMax && len(c.Specs) == 1 && c.Specs[0].Kind == KindLock &&
+		c.Behalf == BehalfSelf && c.MaxHold == 0 && c.MinHold == 0 && c.Need == 0 && c.Job == nil && c.HoldKey == ""
+}
+
+func (c *Command) mayHaveFloor() bool {
+	return (c.Op == OpTakeover || c.Op == OpLevel || c.Op == OpRecover) && c.Floor <= FloorLimit
+}
+
+// validateRecalls checks the fields that concern recalls.
+func (c *Command) validateRecalls() Result {
+	switch {
+	case c.Op == OpRecall && (len(c.Specs) != 1 || !ValidName(c.Specs[0].Name)):
+		return invalid(LimitName)
+	case c.Op == OpRecall && c.Cache == 0:
+	case c.Op != OpAcquire, c.Behalf == BehalfNobody, c.Converts != 0, c.Cache > 0 && !c.mayCache():
+		return Result{Status: StatusInvalid}
 	}
 	return Result{}
 }

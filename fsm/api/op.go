@@ -1,4 +1,4 @@
-package fsm
+package api
 
 import "strconv"
 
@@ -8,7 +8,7 @@ type Op uint8
 const (
 	_ Op = iota
 	// OpOpen opens a session. A retry with an open session's nonce returns that session. A
-	// delayed duplicate of an ended session's open gets StatusSessionGone: see rememberOpen.
+	// delayed duplicate of an ended session's open gets StatusSessionGone.
 	OpOpen
 	// OpAttach authenticates the sender with the session's secret, renews the session and resends
 	// its unacknowledged events. It is numbered like a renewal.
@@ -68,11 +68,11 @@ const (
 	// and, like an acquire, MinHold.
 	OpJob
 	// OpDisconnect reports the end of the connection on which session Command.For was attached,
-	// with the OpAttach whose Nonce.Lo is Command.Proof. See absence.go.
+	// with the OpAttach whose Nonce.Lo is Command.Proof. See fsm/absence.go.
 	OpDisconnect
 	// OpKeep declares that the sender is using Command.Grant, and accepts recalls for it. A cached
-	// grant becomes an ordinary one, with Command.Token, which must be in its block. Result.Value
-	// is 1 if the grant was already recalled.
+	// grant becomes an ordinary one, with Command.Token, which must be in its block.
+	// Result.WasRecalled reports whether the grant was already recalled.
 	OpKeep
 	// OpRecall recalls the cached grants of Specs[0].Name without joining its queue and, with
 	// Command.Notify, all that accept recalls. The status is StatusNotHeld if it has no holders. If
@@ -140,7 +140,10 @@ func (o Op) is(t opFlags) bool { return o.info().opFlags&t != 0 }
 // ClientMaySend reports whether clients may send the op.
 func (o Op) ClientMaySend() bool { return o.is(fromClients) }
 
-// AllowedInGracePeriod reports whether the op runs before State.GracePeriodEnd.
+// BySession reports whether an incarnation of a session sends the op.
+func (o Op) BySession() bool { return o.is(bySession) }
+
+// AllowedInGracePeriod reports whether the op runs before fsm.State.GracePeriodEnd.
 func (o Op) AllowedInGracePeriod() bool { return o.is(inGracePeriod) }
 
 func (o Op) String() string {

@@ -1,4 +1,6 @@
-package fsm
+package api
+
+import "github.com/lockd-io/lockd/fsm/internal/codec"
 
 // A JobReport is what a command says about a job.
 type JobReport struct {
@@ -62,36 +64,22 @@ func (c *Command) validateJob() Result {
 	return Result{}
 }
 
-func (j *JobReport) code(x *coder[string]) {
-	x.text(&j.Name, NameSizeMax)
-	number(x, &j.Action)
-	codeOrigin(x, &j.Origin)
-	number(x, &j.Every)
-	number(x, &j.MaxRun)
-	codeRunEnd(x, &j.End)
-	number(x, &j.Run)
-	number(x, &j.Expect)
-}
-
-func codeOrigin[T string | []byte](x *coder[T], o *Origin) {
-	x.text(&o.Host, LabelSizeMax)
-	x.text(&o.User, LabelSizeMax)
-	x.text(&o.Why, RunWhySizeMax)
-	x.flag(&o.Manual)
-}
-
-func codeRunEnd[T string | []byte](x *coder[T], e *RunEnd) {
-	number(x, &e.Result)
-	number(x, &e.Code)
-	number(x, &e.Took)
-	x.text(&e.Output, RunOutputSizeMax)
+func (j *JobReport) code(x *codec.Coder[string]) {
+	x.Text(&j.Name, NameSizeMax)
+	codec.Number(x, &j.Action)
+	CodeOrigin(x, &j.Origin)
+	codec.Number(x, &j.Every)
+	codec.Number(x, &j.MaxRun)
+	CodeRunEnd(x, &j.End)
+	codec.Number(x, &j.Run)
+	codec.Number(x, &j.Expect)
 }
 
 func (j *JobReport) hash(h uint64) uint64 {
-	var x coder[string]
+	var x codec.Coder[string]
 	j.code(&x)
 	if j.Proof != 0 {
-		h = mix(h, j.Proof)
+		h = codec.Mix(h, j.Proof)
 	}
-	return mixString(h, string(x.out))
+	return codec.MixString(h, string(x.Out))
 }

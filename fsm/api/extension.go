@@ -1,4 +1,6 @@
-package fsm
+package api
+
+import "github.com/lockd-io/lockd/fsm/internal/codec"
 
 // The encoding of LevelFirst is frozen, and has no room for more fields. A command that uses later
 // fields therefore has opExtended set in its op byte, and an extension after its operands:
@@ -56,51 +58,51 @@ func (c *Command) extensions() (has extensions) {
 }
 
 // codeOp codes the op byte, and reports whether the command has an extension.
-func (c *Command) codeOp(x *coder[string]) (extended bool) {
+func (c *Command) codeOp(x *codec.Coder[string]) (extended bool) {
 	op := c.Op
 	if c.extensions() != 0 {
 		op |= opExtended
 	}
-	number(x, &op)
-	if x.reads {
+	codec.Number(x, &op)
+	if x.Reads {
 		c.Op = op &^ opExtended
 	}
 	return op&opExtended != 0
 }
 
-func (c *Command) codeExtension(x *coder[string]) {
+func (c *Command) codeExtension(x *codec.Coder[string]) {
 	has := c.extensions()
-	number(x, &has)
+	codec.Number(x, &has)
 	if has&extendedByJob != 0 {
-		if x.reads {
+		if x.Reads {
 			c.Job = new(JobReport)
 		}
 		c.Job.code(x)
 	}
 	if has&extendedByHoldKey != 0 {
-		x.text(&c.HoldKey, HoldKeySizeMax)
+		x.Text(&c.HoldKey, HoldKeySizeMax)
 	}
-	if x.reads {
+	if x.Reads {
 		c.Notify = has&extendedByNotify != 0
 	}
 	if has&extendedByCache != 0 {
-		number(x, &c.Cache)
+		codec.Number(x, &c.Cache)
 	}
 	if has&extendedByManual != 0 {
-		if x.reads {
+		if x.Reads {
 			c.Manual = new(ManualHold)
 		}
-		codeManualHold(x, c.Manual)
+		CodeManualHold(x, c.Manual)
 	}
 	if has&extendedByFloor != 0 {
-		number(x, &c.Floor)
+		codec.Number(x, &c.Floor)
 	}
 	if has&extendedByObserved != 0 {
-		number(x, &c.Observed)
+		codec.Number(x, &c.Observed)
 	}
 	if has&extendedByRunProof != 0 && c.Job != nil {
-		fixed(x, &c.Job.Proof)
+		codec.Fixed(x, &c.Job.Proof)
 	}
-	fixed(x, &c.Clock)
-	x.check(has != 0 && has == c.extensions()) // every command has only one encoding
+	codec.Fixed(x, &c.Clock)
+	x.Check(has != 0 && has == c.extensions()) // every command has only one encoding
 }

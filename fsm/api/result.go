@@ -1,4 +1,4 @@
-package fsm
+package api
 
 import "strconv"
 
@@ -29,12 +29,13 @@ const (
 	StatusFenced
 	// StatusOldSeq: the seq is settled and not waiting; nothing was done.
 	StatusOldSeq
-	// StatusSeqReused: a different command had the same seq; the session was ended: see copy.go.
+	// StatusSeqReused: a different command had the same seq; the session was ended: see
+	// fsm/copy.go.
 	StatusSeqReused
 	// StatusBadSecret: the secret is wrong; nothing was done.
 	StatusBadSecret
-	// StatusLimit: Result.Value would exceed the limit Result.Limit. For a quota, Result.Body is
-	// the identity and Result.Count is its current allowance.
+	// StatusLimit: Result.Requested would exceed the limit Result.Limit. For a quota, Result.Body
+	// is the identity and Result.Count is its current allowance.
 	StatusLimit
 	// StatusInvalid: the command is malformed; Result.Limit might say which field.
 	StatusInvalid
@@ -42,10 +43,10 @@ const (
 	StatusKindConflict
 	// StatusModeConflict: the owner holds the name in another mode.
 	StatusModeConflict
-	// StatusLevel: the backend does not support the command. A nonzero Result.Value is the feature
+	// StatusLevel: the backend does not support the command. A nonzero Result.Level is the feature
 	// level that does.
 	StatusLevel
-	// StatusLimitConflict: the semaphore has a different limit, Result.Value.
+	// StatusLimitConflict: the semaphore has a different limit, Result.SemaphoreLimit.
 	StatusLimitConflict
 	// StatusBadBeneficiary: session Command.For does not exist, or the secret is wrong. The
 	// response does not say which.
@@ -123,7 +124,7 @@ type Result struct {
 	// Token is the first granted name's token: in the order of Command.Specs for OpAcquire, and in
 	// name order for OpExtend, OpRelease and a loss.
 	Token Token
-	Rest  Tokens  // OpAcquire: the remaining names' tokens, in order; OpForce: see State.force
+	Rest  Tokens  // OpAcquire: the remaining names' tokens, in order; OpForce: see fsm.State.force
 	Until Instant // when MaxHold, or a cached grant's recall, ends the grant; 0 means never
 	// Since is 0 unless the name is guarded. The grant is then valid for Until-Since of real time
 	// after machine time Since: it expires even while machine time is stopped.
@@ -134,18 +135,10 @@ type Result struct {
 	Position uint32
 
 	Limit LimitID // StatusLimit, StatusInvalid
-	// Value depends on the op and the status:
-	//   - OpAcquire with Need: a bit for each granted name in Command.Specs, lowest bit first
-	//   - OpAcquire with Cache: the size of the block that begins with Token, or 0 if not cached
-	//   - OpKeep: 1 if the grant was already recalled
-	//   - OutcomeRecall of a cached grant: 1 if a request needs to know now whether it is in use
-	//   - OpRenew, OpAttach: the session's last event
-	//   - OpResume: the next unused seq
-	//   - StatusLimit: the requested value
-	//   - StatusBusy because of Command.MaxWaiters: the position that the acquire would have had
-	//   - StatusLimitConflict: the semaphore's limit
+	// Value depends on the op and the status. Each of its meanings has a method, such as BlockSize
+	// and NextSeq.
 	Value uint64
-	Body  string // OpKeyspace: see DecodeKeyspaceResponse; StatusDeadlock: see DecodeLinks
+	Body  string // OpKeyspace: see fsm.DecodeKeyspaceResponse; StatusDeadlock: see DecodeLinks
 }
 
 // OutcomeKind is the kind of an Outcome.

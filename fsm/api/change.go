@@ -1,0 +1,69 @@
+package api
+
+// A ChangeKind says what happened to a name.
+type ChangeKind uint8
+
+const (
+	_ ChangeKind = iota
+	// ChangeGranted: the name was acquired or re-entered.
+	ChangeGranted
+	// ChangeEnded: a grant has ended; Reason says why.
+	ChangeEnded
+	// ChangeExtended: a grant's deadline has moved. Only a Redis key's can move earlier.
+	ChangeExtended
+	// ChangeQueued: a waiter has joined the queue.
+	ChangeQueued
+	// ChangeLeft: a waiter has left the queue; Reason is StatusOK if it was granted, and
+	// StatusQueued if it rejoins with a new turn (see fsm.State.renumber).
+	ChangeLeft
+	// ChangeMessage: a Redis client has published Owner on the channel Name. No lock has changed.
+	ChangeMessage
+	// ChangeLine: a waiter might have begun or ceased to block later requests for the name,
+	// because it is absent, has returned or has passed a gate.
+	ChangeLine
+)
+
+// HasParty reports whether changes of this kind describe a grant or a wait.
+func (k ChangeKind) HasParty() bool { return k < ChangeMessage }
+
+// String returns the kind as one word.
+func (k ChangeKind) String() string {
+	words := [...]string{
+		ChangeGranted: "granted", ChangeEnded: "ended", ChangeExtended: "extended", ChangeQueued: "queued",
+		ChangeLeft: "left", ChangeMessage: "message", ChangeLine: "line",
+	}
+	if int(k) < len(words) {
+		return words[k]
+	}
+	return ""
+}
+
+// A Change is what an entry did to one name. Replaying all changes yields every holder and waiter.
+type Change struct {
+	Index   Index // of the entry
+	At      Instant
+	Kind    ChangeKind
+	Reason  Status // ChangeEnded, ChangeLeft
+	Name    string
+	Session SessionID // of the holder or waiter; ReservedSession if sessionless
+	Label   string    // of the session
+	Owner   string    // printable; a long Redis value is truncated, a message is not
+	ByValue bool      // the name is a Redis client's key
+	Mode    Mode
+	Permits Permits
+	// Optional marks a new grant or wait whose request could do without this name: it does not
+	// wait, or needs only some of its names. Remote clients do not receive this field.
+	Optional bool
+	// Prefix marks a change to a prefix lock, which can flip the Availability of every name below
+	// it. Unheld marks a change to the queue of a name that has no holder, other than a plain
+	// handoff, which can flip that name's. Remote clients do not receive these fields.
+	Prefix, Unheld bool
+
+	Grant GrantID  // of a grant
+	Token Token    // of a cached grant: the first of its block, until OpKeep replaces it
+	Until Instant  // when MaxHold ends it; 0 means never
+	Turn  WaiterID // of a wait: its arrival order; of a guarded grant: its former wait's
+	// Within is the innermost enclosing grant of a new grant or wait, or zero if the client named
+	// none.
+	Within GrantRef
+}

@@ -1,0 +1,212 @@
+package api
+
+import (
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+
+	"github.com/lockd-io/lockd/fsm/internal/codec"
+)
+
+// ErrCorrupt means that the bytes are not a valid encoding. If they come from a peer, close the
+// connection. If they come from a log or a disk, stop the node.
+var ErrCorrupt = errors.New("fsm: corrupt bytes")
+
+// AppendCommand appends c's encoding to dst and returns the extended slice. It only encodes
+// the fields that c.Op uses. c must pass Validate.
+func AppendCommand(dst []byte, c *Command) []byte {
+	x := codec.Coder[string]{Out: dst}
+	CodeCommand(&x, c)
+	return x.Out
+}
+
+// DecodeClientCommand decodes src, which is one command from an untrusted client, into c. It reuses
+// the capacity of c.Specs, and c's strings are substrings of src. The error is ErrCorrupt, or
+// ErrLevel if clients of this build cannot send the command; c.Key() is still valid in that case.
+func DecodeClientCommand(src string, c *Command) error {
+	*c = Command{Specs: c.Specs[:0]}
+	x := codec.Coder[string]{In: src, Reads: true}
+	c.codeOp(&x)
+	if !c.Op.ClientMaySend() {
+		c.codeSender(&x)
+		if x.Bad {
+			return ErrCorrupt
+		}
+		return ErrLevel
+	}
+	x.In = src
+	CodeCommand(&x, c)
+	switch {
+	case x.Bad:
+		return ErrCorrupt
+	case x.In != "":
+		return ErrLevel // fields that a later build has added
+	}
+	return nil
+}
+
+// codeSender codes the fields that follow the op in every command, which include its key.
+func (c *Command) codeSender(x *codec.Coder[string]) {
+	x.Text(&c.Identity, IdentitySizeMax)
+	if c.Op.BySession() {
+		codec.Number(x, &c.Session)
+		codec.Number(x, &c.Incarnation)
+		codec.Number(x, &c.Seq)
+		codec.Number(x, &c.Mark)
+		codec.Number(x, &c.Seen)
+	} else {
+		CodeNonce(x, &c.Nonce)
+	}
+}
+
+func (c *Command) codeOperands(x *codec.Coder[string]) {
+	switch c.Op {
+	case OpOpen:
+		x.Bytes(c.Secret[:])
+		codec.Number(x, &c.TTL)
+		x.Text(&c.Label, LabelSizeMax)
+	case OpResume:
+		codec.Number(x, &c.Session)
+		x.Bytes(c.Secret[:])
+	case OpAttach:
+		x.Bytes(c.Secret[:])
+		CodeNonce(x, &c.Nonce)
+	case OpAcquire:
+		c.codeAcquire(x)
+	case OpRelease:
+		codec.Number(x, &c.Grant)
+		x.Flag(&c.Void)
+		x.Flag(&c.Own)
+		c.codeBehalf(x)
+	case OpExtend:
+		codec.Number(x, &c.Grant)
+		codec.Number(x, &c.MaxHold)
+		c.codeBehalf(x)
+	case OpAbandon:
+		codec.Number(x, &c.Target)
+	case OpGuard, OpRecall:
+		c.codeNames(x)
+	case OpKeep:
+		codec.Number(x, &c.Grant)
+		codec.Number(x, &c.Token)
+	case OpConfirm:
+		c.codeNames(x)
+		codec.Number(x, &c.Turn)
+		codec.Number(x, &c.Since)
+		codec.Number(x, &c.MaxHold)
+	case OpKeyspace:
+		x.Text(&c.Body, KeyspaceSizeMax)
+		codec.Number(x, &c.Expires)
+	case OpForce:
+		c.codeNames(x)
+		codec.Number(x, &c.For)
+		codec.Number(x, &c.Target)
+		codec.Number(x, &c.Token)
+		codec.Number(x, &c.LastToken)
+		codec.Number(x, &c.Expires)
+	case OpRecover:
+		c.codePast(x)
+		codec.Signed(x, &c.MaxHold)
+		x.Text(&c.Body, KeyspaceSizeMax)
+	case OpDisconnect:
+		codec.Number(x, &c.For)
+		codec.Fixed(x, &c.Proof)
+	case OpLevel:
+		codec.Number(x, &c.Level)
+	case OpWrite:
+		c.codeWrites(x)
+	case OpStore:
+		c.codeStore(x)
+	case OpJob:
+		codec.Number(x, &c.MinHold)
+	default: // no operands
+	}
+}
+
+func (c *Command) codeAcquire(x *codec.Coder[string]) {
+	for i := range codec.Length(x, &c.Specs, SpecsMax) {
+		CodeSpec(x, &c.Specs[i])
+	}
+	x.Text(&c.Owner, OwnerSizeMax)
+	codec.Signed(x, &c.Wait)
+	codec.Number(x, &c.MaxHold)
+	codec.Number(x, &c.MinHold)
+	c.codeBehalf(x)
+	codec.Number(x, &c.MaxWaiters)
+	codec.Number(x, &c.Need)
+	codec.Number(x, &c.Converts)
+	x.Flag(&c.Detect)
+	c.codeWithin(x)
+}
+
+func (c *Command) codeWithin(x *codec.Coder[string]) {
+	CodeRefs(x, &c.Within)
+	for i := range c.Within {
+		codec.Fixed(x, &c.Within[i].Proof)
+	}
+}
+
+// codeBehalf codes Behalf and the fields that only commands on behalf of another have.
+func (c *Command) codeBehalf(x *codec.Coder[string]) {
+	codec.Number(x, &c.Behalf)
+	x.Check(c.Behalf < behalfEnd)
+	switch c.Behalf {
+	case BehalfSelf:
+		return
+	case BehalfNobody:
+		codec.Fixed(x, &c.Proof)
+	case BehalfAnother:
+		codec.Number(x, &c.For)
+		x.Bytes(c.Secret[:])
+	}
+	if c.Op == OpAcquire {
+		CodeNonce(x, &c.Nonce)
+		codec.Number(x, &c.Expires)
+	} else {
+		c.codeNames(x)
+	}
+}
+
+// codeNames codes only the names of c.Specs.
+func (c *Command) codeNames(x *codec.Coder[string]) {
+	for i := range codec.Length(x, &c.Specs, SpecsMax) {
+		x.Text(&c.Specs[i].Name, NameSizeMax)
+	}
+}
+
+// Sum returns the checksum of an encoded command, for detecting a sender that reuses a seq for a
+// different command. It excludes Mark, Seen, Identity and Clock, which can change between retries.
+func Sum(raw []byte) uint32 {
+	if len(raw) == 0 {
+		return 0
+	}
+	sum := crc32.Checksum(raw[:1], codec.Castagnoli)
+	size, n := binary.Uvarint(raw[1:])
+	if n <= 0 || size > uint64(len(raw)-1-n) {
+		return sum // it cannot be decoded either
+	}
+	rest := raw[1+n+int(size):]
+	if Op(raw[0])&opExtended != 0 {
+		rest = rest[:max(len(rest)-clockSize, 0)]
+	}
+	if !(Op(raw[0]) &^ opExtended).BySession() {
+		return crc32.Update(sum, codec.Castagnoli, rest)
+	}
+	at := 0
+	for range 3 { // session, incarnation, seq
+		at = afterUvarint(rest, at)
+	}
+	sum = crc32.Update(sum, codec.Castagnoli, rest[:at])
+	for range 2 { // mark, seen
+		at = afterUvarint(rest, at)
+	}
+	return crc32.Update(sum, codec.Castagnoli, rest[at:])
+}
+
+// afterUvarint returns the end offset of the uvarint at b[at:].
+func afterUvarint(b []byte, at int) int {
+	for at < len(b) && b[at] >= 0x80 {
+		at++
+	}
+	return min(at+1, len(b))
+}

@@ -1,0 +1,28 @@
+package api_test
+
+import (
+	"fmt"
+
+	"github.com/lockd-io/lockd/fsm/api"
+)
+
+// A client encodes a command. A backend decodes it, and validates it before it logs it.
+func Example() {
+	encoded := api.AppendCommand(nil, &api.Command{
+		Op: api.OpAcquire, Session: 7, Incarnation: 1, Seq: 1,
+		Specs: []api.LockSpec{{Name: "deploy/", Kind: api.KindPrefix, Mode: api.Exclusive}},
+	})
+
+	var c api.Command
+	if err := api.DecodeClientCommand(string(encoded), &c); err != nil {
+		fmt.Println(err)
+		return
+	}
+	fmt.Println(c.Op, c.Specs[0].Name)
+	if refusal := c.Validate(api.LevelFirst); refusal.Status == api.StatusLevel {
+		fmt.Println("needs feature level", refusal.Level())
+	}
+	// Output:
+	// acquire deploy/
+	// needs feature level 2
+}

@@ -1,0 +1,54 @@
+package api
+
+import "github.com/lockd-io/lockd/fsm/internal/codec"
+
+// AppendOutcome appends o's encoding to dst and returns the extended slice.
+func AppendOutcome(dst []byte, o *Outcome) []byte {
+	x := codec.Coder[[]byte]{Out: dst}
+	o.code(&x)
+	return x.Out
+}
+
+// DecodeOutcome decodes one outcome from the front of src into o and returns its size. On
+// an error, which is ErrCorrupt, do not use o.
+func DecodeOutcome(src []byte, o *Outcome) (n int, err error) {
+	x := codec.Coder[[]byte]{In: src, Reads: true}
+	*o = Outcome{}
+	o.code(&x)
+	if x.Bad {
+		return 0, ErrCorrupt
+	}
+	return len(src) - len(x.In), nil
+}
+
+func (o *Outcome) code(x *codec.Coder[[]byte]) {
+	codec.Number(x, &o.Kind)
+	codec.Number(x, &o.Key.Class)
+	x.Check(o.Kind > 0 && o.Kind <= OutcomeRecall && o.Key.Class > 0 && o.Key.Class <= ClassNonce)
+	codec.Number(x, &o.Key.Incarnation)
+	codec.Number(x, &o.Key.Session)
+	codec.Number(x, &o.Key.Seq)
+	codec.Signed(x, &o.Pos)
+	codec.Number(x, &o.Event)
+	CodeResult(x, &o.Result)
+}
+
+// Bits that say which groups of a result's fields are present. Absent fields are zero.
+const (
+	hasGrant   = 1 << iota // grant, token, until, count
+	hasSession             // session, value, position
+	hasRare                // all others
+)
+
+func (r *Result) has() (has uint64) {
+	if r.Grant != 0 || r.Token != 0 || r.Until != 0 || r.Count != 0 {
+		has |= hasGrant
+	}
+	if r.Session != 0 || r.Value != 0 || r.Position != 0 {
+		has |= hasSession
+	}
+	if r.Limit != 0 || r.Term != 0 || r.Incarnation != 0 || r.Since != 0 || r.Rest != "" || r.Body != "" {
+		has |= hasRare
+	}
+	return has
+}

@@ -1,0 +1,85 @@
+package api
+
+import "github.com/lockd-io/lockd/fsm/internal/codec"
+
+// LockView is the state of one name.
+type LockView struct {
+	Name    string
+	Kind    Kind    // 0 if the name is idle
+	Limit   Permits // of a semaphore: the lowest that its holders stated; otherwise 0
+	Holds   uint32  // total; Holders lists the first ListedMax
+	Cached  uint32  // how many of Holds are cached
+	Waits   uint32  // total; Waiters lists the first ListedMax
+	Holders []HolderView
+	// Waiters includes the first that is not skipped. If that is beyond the end of a truncated
+	// list, it replaces the last, and its Position is an upper bound.
+	Waiters []WaiterView
+
+	// Set only when a single name is requested.
+	WaitChain []Link // what keeps it held, if a holder is waiting for another lock
+	Stored    Stored // its stored value, even while it is free
+	// Overlaps lists the other names in use that a prefix lock ties to this one, each with its
+	// first holder and waiter: the prefix locks above it, outermost first, and then, if the name
+	// is or could be a prefix lock, one name below it. See AvailabilityFor.
+	Overlaps []LockView
+	// NextTurn is the turn of a guarded name's first waiter that is not stopped at a gate, or 0. It
+	// is only in a node's own view.
+	NextTurn WaiterID
+}
+
+// HolderView is one hold of a name. Session is 0 if it belongs to no session.
+type HolderView struct {
+	Session SessionID
+	Label   string // the session's label, or an etcd client's lease
+	// Identity is the party charged for the hold: see Command.Identity.
+	Identity string
+	Owner    string // printable; a long Redis value is truncated
+	ByValue  bool   // held by any client that knows the value, as in Redis
+	Value    string // raw bytes; only in a node's own view
+	Mode     Mode
+	Permits  Permits
+	Count    uint32 // grants in the hold
+	Token    Token
+	Held     Duration // since the hold's first grant
+	Expires  Duration // until the session, lease or MaxHold ends, whichever is first
+	// Cached means that its client reuses it without telling the service, and might not be using
+	// it. Token is then the first of its block.
+	Cached   bool
+	Listens  bool // it accepts recalls
+	Recalled bool // it has been recalled
+
+	// For a guarded name; only in a node's own view.
+	Turn  WaiterID // for which the key was written
+	Since Instant  // from the last OpConfirm
+}
+
+// Ends reports whether the hold expires unless it is renewed.
+func (h *HolderView) Ends() bool { return h.Expires < KeyTTLMax }
+
+// IsMinHold reports whether the hold is the remainder of a MinHold, whose client released the name
+// or died.
+func (h *HolderView) IsMinHold() bool {
+	return h.Session == ReservedSession && h.Label == codec.MinHoldLabel
+}
+
+// WaiterView is one entry in a name's queue.
+type WaiterView struct {
+	Session  SessionID
+	Label    string
+	Owner    string
+	Mode     Mode
+	Permits  Permits
+	Position uint32 // from 1
+	Waiting  Duration
+	// Disconnected means that its client's connection has ended. It is not granted until the client
+	// returns.
+	Disconnected bool
+	// Skipped means that later requests go first: it has been disconnected for fsm.DisconnectGrace,
+	// or has recently asked for a semaphore with at most half of the holders' limit.
+	Skipped bool
+
+	// Only in a node's own view.
+	Within []SessionID // sessions of the enclosing grants: see Command.Within
+	Turn   WaiterID
+	Denied bool // an OpConfirm reported that another client holds the guarded name's key
+}

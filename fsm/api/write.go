@@ -1,0 +1,172 @@
+package api
+
+import "github.com/lockd-io/lockd/fsm/internal/codec"
+
+// A Write is what an OpWrite does to one key.
+type Write struct {
+	Name string
+	// Token is the token that the key must still have; each new value gets a new one. A WritePut
+	// can also replace a sessionless lock, and then names that lock's token. 0
+	// requires that the key does not exist and the name has no holders or waiters.
+	Token Token
+	// Until is the expiry that the key must still have, if Timed is set.
+	Until Instant
+	Timed bool
+	Kind  WriteKind
+	Pass  Pass   // of a WritePut that creates the key
+	Value string // WritePut: any bytes; WriteMessage: the message
+	// TTL is the key's TTL from now, for WritePut and WriteEnd. 0 means no expiry, and KeepTTL
+	// keeps the current one.
+	TTL Duration
+	// Chained means that this Write modifies the result of an earlier one in the same command. It
+	// has no condition (no Token, not Timed), because nothing can intervene. This lets a node
+	// commit several clients' scripts in one command.
+	Chained bool
+	// Identity, if set, overrides Command.Identity for a WritePut, since a node can batch several
+	// clients' writes.
+	Identity string
+}
+
+// WriteKind says what a Write does.
+type WriteKind uint8
+
+const (
+	WriteNothing WriteKind = iota // only checks the condition; Token can also be that of any first hold
+	WritePut                      // sets Value
+	WriteDelete
+	WriteEnd     // sets the expiry
+	WriteMessage // publishes Value on the channel Name: see ChangeMessage
+	writeEnd
+)
+
+// KeepTTL keeps a key's current expiry.
+const KeepTTL Duration = -1
+
+// writeOverhead bounds a Write's encoded size apart from its strings.
+const writeOverhead = 40
+
+func (c *Command) codeWrites(x *codec.Coder[string]) {
+	for i := range codec.Length(x, &c.Writes, WritesMax) {
+		codeWrite(x, &c.Writes[i])
+	}
+	codec.Number(x, &c.Expires)
+	x.Flag(&c.Reserve)
+}
+
+func codeWrite(x *codec.Coder[string], w *Write) {
+	x.Text(&w.Name, ChannelSizeMax)
+	w.codeKind(x)
+	if w.Kind != WriteMessage {
+		x.Flag(&w.Chained)
+	}
+	if w.Kind != WriteMessage && !w.Chained {
+		codec.Number(x, &w.Token)
+		x.Flag(&w.Timed)
+		if w.Timed {
+			codec.Number(x, &w.Until)
+		}
+	}
+	if w.Kind == WritePut || w.Kind == WriteMessage {
+		x.Text(&w.Value, ValueSizeMax)
+	}
+	if w.Kind == WritePut || w.Kind == WriteEnd {
+		codec.Signed(x, &w.TTL)
+	}
+	if w.Kind == WritePut {
+		x.Text(&w.Identity, IdentitySizeMax)
+	}
+}
+
+func (c *Command) validateWrites() Result {
+	size := 0
+	for i := range c.Writes {
+		size += len(c.Writes[i].Name) + len(c.Writes[i].Value) + len(c.Writes[i].Identity) + writeOverhead
+	}
+	// an oversized command would block the log
+	if len(c.Writes) == 0 || len(c.Writes) > WritesMax || size > KeyspaceSizeMax {
+		return invalid(LimitKeyspace)
+	}
+	names := map[string]WriteKind(nil) // the last Write to each name
+	if len(c.Writes) > 1 {             //mutant:equivalent >= only a shortcut
+		names = make(map[string]WriteKind, len(c.Writes))
+	}
+	for i := range c.Writes {
+		w, at := &c.Writes[i], uint32(i+1)
+		before, repeated := names[w.Name]
+		switch {
+		case w.Kind >= writeEnd, w.Until < 0, w.Chained && !w.follows(before), !w.Chained && w.needsKey() && w.Token == 0:
+			return Result{Status: StatusInvalid, Position: at}
+		case len(w.Identity) > IdentitySizeMax, w.Pass >= passEnd:
+			return Result{Status: StatusInvalid, Position: at}
+		case len(w.Value) > ValueSizeMax:
+			return Result{Status: StatusInvalid, Limit: LimitValue, Position: at}
+		case w.TTL < KeepTTL || w.TTL > KeyTTLMax:
+			return Result{Status: StatusInvalid, Limit: LimitMaxHold, Position: at}
+		case w.Kind == WriteMessage && len(w.Name) > ChannelSizeMax: // it could not be decoded from the log
+			return Result{Status: StatusInvalid, Limit: LimitName, Position: at}
+		case w.Kind == WriteMessage:
+			continue
+		case !ValidName(w.Name):
+			return Result{Status: StatusInvalid, Limit: LimitName, Position: at}
+		case repeated && !w.Chained:
+			return Result{Status: StatusInvalid, Limit: LimitSpecs, Position: at}
+		}
+		if names != nil {
+			names[w.Name] = w.Kind
+		}
+	}
+	return Result{}
+}
+
+// needsKey reports whether the Write changes a key that must exist.
+func (w *Write) needsKey() bool {
+	return w.Kind == WriteDelete || w.Kind == WriteEnd || w.TTL == KeepTTL
+}
+
+// follows reports whether a chained Write can follow one of this kind for the same key. It cannot
+// follow WriteNothing, which does not establish who owns the key.
+func (w *Write) follows(before WriteKind) bool {
+	switch {
+	case w.Kind == WriteNothing, w.Kind == WriteMessage, w.Token != 0, w.Timed:
+		return false
+	case before == WriteDelete:
+		return !w.needsKey()
+	}
+	return before == WritePut || before == WriteEnd
+}
+
+// A Pass says which closed gates a Write may pass to create its key.
+type Pass uint8
+
+const (
+	_ Pass = iota
+	// PassAwaited passes the prefixes that are only awaited, as a nested acquire does.
+	PassAwaited
+	// PassHeld also passes a held prefix. Nodes hide the key from clients for as long as that
+	// lasts.
+	PassHeld
+	passEnd
+)
+
+// passShift is the position of the Pass in a Write's kind byte.
+const passShift = 4
+
+// codeKind codes Kind and Pass. A Write without a Pass has the bytes of LevelFirst.
+func (w *Write) codeKind(x *codec.Coder[string]) {
+	both := w.Kind | WriteKind(w.Pass)<<passShift
+	codec.Number(x, &both)
+	if x.Reads {
+		w.Kind, w.Pass = both&(1<<passShift-1), Pass(both>>passShift)
+	}
+	x.Check(w.Kind < writeEnd && w.Pass < passEnd)
+}
+
+// hasPass reports whether any of the command's writes has a Pass.
+func (c *Command) hasPass() bool {
+	for i := range c.Writes {
+		if c.Writes[i].Pass != 0 {
+			return true
+		}
+	}
+	return false
+}
