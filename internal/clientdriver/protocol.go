@@ -1,11 +1,11 @@
-// Package clientdriver controls a lock client that runs in another process, in any language. That program
-// reads requests from stdin and writes responses to stdout, one JSON object per line.
+// Package clientdriver controls a lock client that runs in another process, in any language. That
+// program reads requests from stdin and writes responses to stdout, one JSON object per line.
 // docs/reference/client-protocol.md and docs/reference/jepsen-adapters.md specify them.
 //
-//	p, err := driver.Start(driver.Options{Command: []string{"node", "driver.js"}})
+//	p, err := Start(Options{Command: []string{"node", "driver.js"}})
 //	defer p.Kill()
 //	features, err := p.Connect(ctx, []string{"127.0.0.1:7600"}, 2*time.Second)
-//	grant, err := p.Acquire(ctx, driver.Request{Locks: []driver.Lock{{Name: "a"}}, WaitMillis: 500})
+//	grant, err := p.Acquire(ctx, Request{Locks: []Lock{{Name: "a"}}, WaitMillis: 500})
 //	valid, err := grant.Check(ctx)
 //
 // The package knows nothing about lockd, so the program can be a client of any lock service.
@@ -58,8 +58,8 @@ type Response struct {
 	Lost      ID       `json:"lost,omitempty"` // a loss notification, which has no other field
 }
 
-// A Service is an adapter's description of its lock service. docs/reference/jepsen-adapters.md specifies the shell
-// commands and their environment. Only Name is required.
+// A Service is an adapter's description of its lock service. docs/reference/jepsen-adapters.md
+// specifies the shell commands and their environment. Only Name is required.
 type Service struct {
 	Name     string `json:"name"`
 	Version  string `json:"version,omitempty"`

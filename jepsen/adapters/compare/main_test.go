@@ -49,7 +49,9 @@ func TestPage(t *testing.T) {
 }
 
 func TestSettled(t *testing.T) {
-	verdicts := map[rune]blackbox.Verdict{'h': blackbox.Held, 'l': blackbox.LateWrite, 's': blackbox.Stalled, 'b': blackbox.Broken}
+	verdicts := map[rune]blackbox.Verdict{
+		'h': blackbox.Held, 'l': blackbox.LateWrite, 's': blackbox.Stalled, 'b': blackbox.Broken,
+	}
 	for runs, want := range map[string]bool{
 		"": false, "hh": false, "hhh": true, "b": false, "bb": true, "hhb": false, "hbhhb": true, "ll": false, "lhl": true,
 		"lhh": false, "ss": true, "ssb": false, "b" + strings.Repeat("h", runsMax-1): true,

@@ -47,7 +47,9 @@ func adapters(bin string) (all []adapter) {
 
 // program returns the options that run the adapter, and let its servers be found.
 func (a adapter) program(bin string) clientdriver.Options {
-	return clientdriver.Options{Command: []string{"sh", "-c", "exec " + a.command}, Env: []string{path(bin), "PYTHONPATH=."}}
+	return clientdriver.Options{
+		Command: []string{"sh", "-c", "exec " + a.command}, Env: []string{path(bin), "PYTHONPATH=."},
+	}
 }
 
 // path puts the patched builds first. `.ci/deps others` installs kube-apiserver next to bin.

@@ -19,7 +19,9 @@ import (
 
 func main() {
 	variant := func(name, advice string, connect adapter.Connect, settings string) adapter.Variant {
-		return adapter.Variant{Connect: connect, Service: clientdriver.Service{Name: name, Advice: advice, Settings: settings}}
+		return adapter.Variant{
+			Connect: connect, Service: clientdriver.Service{Name: name, Advice: advice, Settings: settings},
+		}
 	}
 	const script = "lockd/server.sh"
 	cluster := open("lockd://", ":7600", "")

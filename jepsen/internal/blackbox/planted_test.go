@@ -65,7 +65,9 @@ func TestPlantedAdapterBugs(t *testing.T) {
 
 func runTrial(t *testing.T, adapter, fault string, seed uint64) blackbox.Result {
 	t.Helper()
-	run := blackbox.Trial{Program: clientdriver.Options{Command: []string{"python3", adapter}}, TTL: 2 * time.Second, Seed: seed}
+	run := blackbox.Trial{
+		Program: clientdriver.Options{Command: []string{"python3", adapter}}, TTL: 2 * time.Second, Seed: seed,
+	}
 	for _, f := range blackbox.Faults() {
 		if f.Name == fault {
 			run.Fault = f

@@ -176,7 +176,8 @@ func invalidNames(t *trial) {
 		"", t.prefix + "a\x00b", t.prefix + strings.Repeat("n", fsm.NameSizeMax+1-len(t.prefix)),
 		t.prefix + strings.Repeat("é", fsm.NameSizeMax/2), // too many bytes, but not too many characters
 	} {
-		_, code := c.result(c.process.Send(clientdriver.Request{Op: "acquire", Locks: []clientdriver.Lock{{Name: name}}}), "invalid")
+		request := clientdriver.Request{Op: "acquire", Locks: []clientdriver.Lock{{Name: name}}}
+		_, code := c.result(c.process.Send(request), "invalid")
 		t.require(code != "", "the name %.40q, of %d bytes, caused no error", name, len(name))
 	}
 	t.require(c.valid(g), "an invalid request ended grant %d", g.ID)

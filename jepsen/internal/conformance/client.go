@@ -121,7 +121,8 @@ func (c *client) valid(g *clientdriver.Grant) bool {
 
 // release releases a grant that should still be valid.
 func (c *client) release(g *clientdriver.Grant) {
-	c.t.expect(c.ask(clientdriver.Request{Op: "release", Grant: g.ID}).OK, "the release reports that grant %d was lost", g.ID)
+	c.t.expect(c.ask(clientdriver.Request{Op: "release", Grant: g.ID}).OK,
+		"the release reports that grant %d was lost", g.ID)
 }
 
 // requireLost checks a grant whose lock the rival has got.

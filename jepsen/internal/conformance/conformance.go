@@ -1,5 +1,5 @@
 // Package conformance tests whether a client follows docs/reference/client-protocol.md. The client
-// can be in any language: package driver controls it. Each case starts its own client process,
+// can be in any language: clientdriver controls it. Each case starts its own client process,
 // which reaches the cluster only through proxies that inject faults. The Go client is the rival for
 // the locks, and reports what the cluster really holds.
 //

@@ -1,5 +1,5 @@
-// Package adapter implements docs/reference/jepsen-adapters.md for the adapters in Go, as adapter.py
-// does for those in Python.
+// Package adapter implements docs/reference/jepsen-adapters.md for the adapters in Go, as
+// adapter.py does for those in Python.
 package adapter
 
 import (

@@ -33,7 +33,9 @@ func (c *worker) upTo(d time.Duration) time.Duration { return time.Duration(c.rn
 
 // request returns a random acquire, and after how long to cancel it, or 0.
 func (c *worker) request() (q clientdriver.Request, cancelAfter time.Duration) {
-	q = clientdriver.Request{Op: "acquire", Locks: []clientdriver.Lock{{Name: c.nextName(c.names)}}, WaitMillis: clientdriver.Forever}
+	q = clientdriver.Request{
+		Op: "acquire", Locks: []clientdriver.Lock{{Name: c.nextName(c.names)}}, WaitMillis: clientdriver.Forever,
+	}
 	switch n := c.rng.IntN(8); {
 	case n < 2:
 		q.WaitMillis = 0
@@ -109,7 +111,8 @@ func (c *worker) attempt(ctx context.Context) {
 
 // work checks a grant until lasts has passed or the client reports its loss. If it has a max hold,
 // work sometimes extends that.
-func (c *worker) work(ctx context.Context, grant *clientdriver.Grant, lasts time.Duration, maxHold bool, t *history.Attempt) {
+func (c *worker) work(ctx context.Context, grant *clientdriver.Grant, lasts time.Duration, maxHold bool,
+	t *history.Attempt) {
 	p := c.process
 	for from := history.HostClock(); ; wait.For(ctx, nil, checkEvery) {
 		p.checks.RLock()

@@ -1,6 +1,6 @@
-//go:build system
+//go:build clients
 
-package etcd_test
+package etcdclients
 
 import (
 	"math/rand/v2"
@@ -11,18 +11,23 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/installed"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/servers"
 	"github.com/lockd-io/lockd/internal/testing/storetest"
+	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/jepsen/history"
-	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/jepsen/workload"
+	_ "github.com/lockd-io/lockd/lockapi/etcd"
 )
 
-// Clients contend for locks in every mode while servers, including the leader, are killed or paused
-// for up to two TTLs. The history must be linearizable.
+// Clients of lockapi/etcd contend for locks in every mode while etcd's servers, including the
+// leader, are killed or paused for up to two TTLs. The history must be linearizable.
 func TestHistoryUnderFaults(t *testing.T) {
 	const lasts, ttl = 20 * time.Second, 2 * time.Second
-	s, record, seed := startServers(t, 3), history.NewRecorder(), uint64(time.Now().UnixNano())
+	s := startEtcd(t, installed.Etcd("etcd"))
+	record := history.NewRecorder()
+	seed := uint64(time.Now().UnixNano())
 	load := workload.Load{
 		Seed: seed, Clients: 8, Pinned: 8, Time: lasts, TTL: ttl, Wait: ttl / 10, Timeout: ttl,
 		Names: workload.Names("mixed", ""), RenameEvery: 2 * ttl, Rest: time.Millisecond,
@@ -31,21 +36,21 @@ func TestHistoryUnderFaults(t *testing.T) {
 		load.Names[i].Together = nil // the checker expects tokens to increase across names, not per name
 	}
 	for range load.Clients {
-		load.Backends = append(load.Backends, storetest.Open(t, s.url()))
+		load.Backends = append(load.Backends, storetest.Open(t, "etcd://"+s.Nodes.Endpoints()))
 	}
 	faults, rng := 0, rand.New(rand.NewPCG(seed, 1))
 	ended := make(chan error, 1)
 	go func() { ended <- load.Run(t.Context(), record) }()
 	for began := time.Now(); time.Since(began) < lasts-2*ttl; faults++ {
-		m, pause := s.members[rng.IntN(len(s.members))], time.Duration(rng.Int64N(int64(2*ttl)))
+		m, pause := s.Nodes[rng.IntN(len(s.Nodes))], time.Duration(rng.Int64N(int64(2*ttl)))
 		if rng.IntN(2) == 0 {
-			m.kill()
+			m.Kill()
 			time.Sleep(pause / 4)
-			m.start(t)
+			servers.Boot(t, m)
 		} else {
-			_ = m.process.Process.Signal(syscall.SIGSTOP)
+			m.Signal(syscall.SIGSTOP)
 			time.Sleep(pause)
-			_ = m.process.Process.Signal(syscall.SIGCONT)
+			m.Signal(syscall.SIGCONT)
 		}
 		time.Sleep(time.Duration(rng.Int64N(int64(ttl))))
 	}
@@ -57,9 +62,9 @@ func TestHistoryUnderFaults(t *testing.T) {
 	// A process only sees which client heads each queue. That client may still be waiting for
 	// another name, or for its token.
 	h = slices.DeleteFunc(h, func(o history.Op) bool { return o.Kind == history.Inspect })
-	got := checker.Linearizable(h, time.Minute)
-	t.Logf("seed %d: %v; %d operations, %d faults; %v", seed, got.Verdict, got.Ops, faults, outcomes)
-	if got.Verdict != checker.Pass || outcomes["acquire ok "] == 0 {
+	got := jepsen.Check(h, time.Minute)
+	t.Logf("seed %d: %v; %d operations, %d faults; %v", seed, got.Verdict, got.Searched, faults, outcomes)
+	if got.Verdict != jepsen.Pass || outcomes["acquire ok "] == 0 {
 		t.Errorf("%v; the history is in %s", got.Findings, saved(t, h))
 	}
 }
