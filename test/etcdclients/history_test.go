@@ -62,6 +62,9 @@ func TestHistoryUnderFaults(t *testing.T) {
 	// A process only sees which client heads each queue. That client may still be waiting for
 	// another name, or for its token.
 	h = slices.DeleteFunc(h, func(o history.Op) bool { return o.Kind == history.Inspect })
+	for i := range h {
+		h[i].Queued, h[i].At = nil, nil // each backend has its own log, so positions are not comparable
+	}
 	got := jepsen.Check(h, time.Minute)
 	t.Logf("seed %d: %v; %d operations, %d faults; %v", seed, got.Verdict, got.Searched, faults, outcomes)
 	if got.Verdict != jepsen.Pass || outcomes["acquire ok "] == 0 {
