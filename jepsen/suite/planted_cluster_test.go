@@ -5,20 +5,18 @@ package suite_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
-	"time"
 
+	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/servers"
 	"github.com/lockd-io/lockd/jepsen/internal/testbed"
-	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
 
 // startRig starts a cluster into which faults can be injected.
@@ -44,72 +42,33 @@ func faultsMatching(t *testing.T, pattern string) []testbed.Fault {
 }
 
 // loopbackNodes are three nodes on loopback. They do not need root.
-type loopbackNodes struct {
-	addresses []string
-	running   []*exec.Cmd
-	ended     []chan struct{}
-}
+type loopbackNodes struct{ launcher.Cluster }
 
+// startLoopback puts each node's log and journal where the rig would.
 func startLoopback(t *testing.T, dir, binary string) *loopbackNodes {
 	t.Helper()
-	l := &loopbackNodes{addresses: porttest.Addresses(t, 3)}
-	for i, address := range l.addresses {
-		id := fmt.Sprintf("n%d", i+1)
-		require.NoError(t, os.Mkdir(filepath.Join(dir, id), 0o700))
-		log, err := os.Create(filepath.Join(dir, id, "log"))
-		require.NoError(t, err)
-		cmd := exec.Command(binary, "serve", "--node-id", id, "--data-dir", filepath.Join(dir, id, "data"),
-			"--journal", filepath.Join(dir, id, "journal"), "--listen", address,
-			"--join", strings.Join(l.addresses, ","), "--bootstrap-expect", "3")
-		cmd.Stdout, cmd.Stderr = log, log
-		err = cmd.Start()
-		log.Close()
-		if err != nil {
-			t.Fatal(errors.Join(err, l.Close()))
+	nodes := launcher.NewCluster(binary, dir, porttest.Addresses(t, 3), "--gossip-key-file", servers.KeyFile(t))
+	for _, n := range nodes {
+		at := filepath.Join(dir, n.ID)
+		require.NoError(t, os.Mkdir(at, 0o700))
+		n.SetFlag("--journal", filepath.Join(at, "journal"))
+		n.Redirect = func(cmd *exec.Cmd) (func(), error) {
+			log, err := os.Create(filepath.Join(at, "log"))
+			cmd.Stdout, cmd.Stderr = log, log
+			return func() { _ = log.Close() }, err
 		}
-		ended := make(chan struct{})
-		go func() {
-			defer close(ended)
-			_ = cmd.Wait() // the log shows how it exited
-		}()
-		l.running, l.ended = append(l.running, cmd), append(l.ended, ended)
 	}
-	return l
+	require.NoError(t, nodes.Start())
+	return &loopbackNodes{nodes}
 }
-
-func (l *loopbackNodes) Endpoints() string { return strings.Join(l.addresses, ",") }
 
 func (l *loopbackNodes) Command(ctx context.Context, args ...string) *exec.Cmd {
 	return exec.CommandContext(ctx, args[0], args[1:]...)
 }
 
-func (l *loopbackNodes) Ready(ctx context.Context) error {
-	for i, address := range l.addresses {
-		for !isReady(ctx, address) {
-			select {
-			case <-l.ended[i]:
-				return fmt.Errorf("node %d has stopped", i+1)
-			case <-ctx.Done():
-				return fmt.Errorf("node %d is not ready", i+1)
-			case <-time.After(50 * time.Millisecond):
-			}
-		}
-	}
-	return nil
-}
-
-func isReady(ctx context.Context, address string) bool {
-	ctx, done := context.WithTimeout(ctx, 2*time.Second)
-	defer done()
-	_, err := harness.Get(ctx, "http://"+address+"/readyz")
-	return err == nil
-}
+func (l *loopbackNodes) Ready(ctx context.Context) error { return l.AwaitReady(ctx) }
 
 func (l *loopbackNodes) Close() error {
-	for i, cmd := range l.running {
-		_ = cmd.Process.Kill() // it might have exited already
-		<-l.ended[i]
-	}
-	l.running = nil
+	l.Kill()
 	return nil
 }

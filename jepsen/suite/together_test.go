@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
@@ -182,7 +183,7 @@ func (run *trial) endEmbedded(clients *exec.Cmd) {
 		return
 	}
 	_ = clients.Process.Signal(syscall.SIGHUP)
-	embedded := &testbed.Node{Address: run.rig.ClientsHost() + ":7600"}
+	embedded := &testbed.Node{Node: &launcher.Node{Address: run.rig.ClientsHost() + ":7600"}}
 	for run.rig.Get(context.Background(), embedded, "/healthz").Run() == nil {
 		time.Sleep(100 * time.Millisecond)
 	}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
@@ -33,7 +34,7 @@ func (r *Rig) Encrypt() (err error) {
 			return err
 		}
 		r.trust.nodes = append(r.trust.nodes, f)
-		n.args = append(n.args, "--tls-ca", f.CA, "--tls-cert", f.Cert, "--tls-key", f.Key)
+		n.Args = append(n.Args, "--tls-ca", f.CA, "--tls-cert", f.Cert, "--tls-key", f.Key)
 	}
 	r.trust.client, err = r.trust.issue(r.trust.ca, nil)
 	return err
@@ -42,7 +43,7 @@ func (r *Rig) Encrypt() (err error) {
 // Embedding returns the address, cluster key file and certificate with which a client can run an
 // embedded node. It requires Encrypt.
 func (r *Rig) Embedding(id string) (address, key string, files certs.Files, err error) {
-	n := &Node{ID: id, Address: r.ClientsHost() + ":" + port}
+	n := &Node{Node: &launcher.Node{ID: id, Address: r.ClientsHost() + ":" + port}}
 	files, err = r.trust.issue(r.trust.ca, n)
 	return n.Address, filepath.Join(r.dir, "key"), files, err
 }

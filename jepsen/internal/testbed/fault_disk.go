@@ -107,7 +107,7 @@ func wipeDisk(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, 
 	if err != nil {
 		return nil, n.ID, err
 	}
-	if err := os.RemoveAll(n.dataDir()); err != nil {
+	if err := os.RemoveAll(n.DataDir()); err != nil {
 		return nil, n.ID, err
 	}
 	return func() error { return r.restoreDisk(n, before) }, n.ID, n.start()
@@ -125,7 +125,7 @@ func damageFile(name string, damage func(path string, rng *rand.Rand) error) Fau
 				return nil, n.ID, err
 			}
 			var files []string
-			err = filepath.WalkDir(n.dataDir(), func(path string, entry os.DirEntry, err error) error {
+			err = filepath.WalkDir(n.DataDir(), func(path string, entry os.DirEntry, err error) error {
 				if err == nil && entry.Type().IsRegular() && entry.Name() != "lock" {
 					files = append(files, path)
 				}

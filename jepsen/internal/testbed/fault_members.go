@@ -221,10 +221,10 @@ func (n *Node) wipe() error {
 	for {
 		n.kill()
 		n.mu.Lock()
-		if !n.runningLocked() { // another fault might have restarted it
+		if !n.Running() { // another fault might have restarted it
 			defer n.mu.Unlock()
 			n.joins = true
-			return os.RemoveAll(n.dataDir())
+			return os.RemoveAll(n.DataDir())
 		}
 		n.mu.Unlock()
 	}

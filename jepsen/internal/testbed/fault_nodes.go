@@ -38,7 +38,7 @@ func allButOne(_ context.Context, r *Rig, rng *rand.Rand) []*Node {
 func (r *Rig) anyNode(rng *rand.Rand) *Node {
 	order := rng.Perm(len(r.Nodes))
 	for _, i := range order {
-		if n := r.Nodes[i]; n.Running() && !n.paused() {
+		if n := r.Nodes[i]; n.Up() {
 			return n
 		}
 	}

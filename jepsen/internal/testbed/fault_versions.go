@@ -17,7 +17,7 @@ import (
 func (r *Rig) BootstrapWith(older string) {
 	r.older = older
 	for _, n := range r.Nodes {
-		n.program = older
+		n.Program = older
 	}
 }
 
@@ -66,10 +66,10 @@ func changeVersions(who selector) func(context.Context, *Rig, *rand.Rand) (func(
 func (r *Rig) changeVersion(ctx context.Context, n *Node, end syscall.Signal) error {
 	n.stop(end, stopTimeout)
 	n.mu.Lock()
-	if n.program == r.older {
-		n.program = r.binary
+	if n.Program == r.older {
+		n.Program = r.binary
 	} else {
-		n.program = r.older
+		n.Program = r.older
 	}
 	n.mu.Unlock()
 	if err := n.start(); err != nil {

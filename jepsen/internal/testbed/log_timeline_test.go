@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -43,7 +44,7 @@ func TestTimeline(t *testing.T) {
 		log, err := os.Open(name)
 		require.NoError(t, err)
 		defer log.Close()
-		r.Nodes = append(r.Nodes, &Node{ID: n.id, log: log})
+		r.Nodes = append(r.Nodes, newNode(&launcher.Node{ID: n.id}, log))
 	}
 	timeline, err := r.Timeline()
 	require.NoError(t, err)

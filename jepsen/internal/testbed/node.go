@@ -7,36 +7,33 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"sync"
 	"syscall"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/jepsen/internal/volume"
 )
 
 // A Node is one cluster member, across restarts.
 type Node struct {
-	ID      string
-	Address string   // where clients and nodes reach it
-	host    []string // command prefix for running on its host
-	args    []string
+	*launcher.Node
 	disk    *volume.Volume
 	log     *os.File
 	reader  logReader // copies standard error to log
 	Journal string    // file with its state hash at each index
 
-	mu         sync.Mutex // guards the fields below
-	program    string     // the lockd binary for the next start
+	mu         sync.Mutex // guards Program and the fields below, and orders starts and signals
 	extraFlags []string   // flags for the next start
-	cmd        *exec.Cmd
-	exited     chan struct{} // closed when cmd has exited
-	stopped    bool          // SIGSTOP
-	joins      bool          // its disk was wiped, so it joins the existing cluster
+	joins      bool       // its disk was wiped, so it joins the existing cluster
 }
 
-func (n *Node) dataDir() string { return filepath.Join(n.disk.Dir, "data") }
+func newNode(server *launcher.Node, log *os.File) *Node {
+	n := &Node{Node: server, log: log}
+	n.Redirect = n.redirect
+	return n
+}
 
 // setExtraFlags sets additional flags, which apply from the node's next start.
 func (n *Node) setExtraFlags(flags ...string) {
@@ -49,100 +46,58 @@ func (n *Node) setExtraFlags(flags ...string) {
 func (n *Node) start() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.runningLocked() {
+	if n.Running() {
 		return nil
 	}
-	args := slices.Concat(n.host, []string{n.program}, n.args, n.extraFlags)
+	flags := slices.Clone(n.extraFlags)
 	if n.joins {
-		args = append(args, "--bootstrap-expect", "0")
+		flags = append(flags, "--bootstrap-expect", "0")
 	}
-	cmd := exec.Command(args[0], args[1:]...)
-	said, err := n.reader.read(cmd, n.log)
+	return n.Start(flags...)
+}
+
+// redirect sends a process's output to the node's log, between marks for its start and its exit.
+func (n *Node) redirect(cmd *exec.Cmd) (atExit func(), err error) {
+	copied, err := n.reader.read(cmd, n.log)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	cmd.Stdout = stdoutWriter{n.log}
-	cmd.WaitDelay = time.Second // a surviving child can hold the pipe open
 	writeMark(n.log, startMark)
-	err = cmd.Start()
-	_ = cmd.Stderr.(io.Closer).Close() // the process has its own descriptor
-	if err != nil {
-		return err
-	}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		_ = cmd.Wait() // the log shows how it exited
+	return func() {
+		_ = cmd.Stderr.(io.Closer).Close()
 		select {
-		case <-said:
+		case <-copied:
 		case <-time.After(cmd.WaitDelay): // reading is stopped, or a child holds the pipe open
 		}
 		writeMark(n.log, endMark)
-	}()
-	n.cmd = cmd
-	n.exited = done
-	n.stopped = false
-	return nil
-}
-
-func (n *Node) runningLocked() bool {
-	if n.cmd == nil {
-		return false
-	}
-	select {
-	case <-n.exited:
-		return false
-	default:
-		return true
-	}
-}
-
-// Running reports whether the process exists, paused or not.
-func (n *Node) Running() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.runningLocked()
-}
-
-func (n *Node) paused() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.stopped
+	}, nil
 }
 
 // pid returns the process ID, or 0 if the node is not running.
 func (n *Node) pid() int {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if !n.runningLocked() {
+	if !n.Running() {
 		return 0
 	}
-	return n.cmd.Process.Pid
+	return n.Latest().PID()
 }
 
 // signal sends a signal. The channel is closed when the process exits.
 func (n *Node) signal(s syscall.Signal) (exited <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !n.runningLocked() {
+	if !n.Running() {
 		none := make(chan struct{})
 		close(none)
 		return none
 	}
-	_ = n.cmd.Process.Signal(s)
-	switch s {
-	case syscall.SIGSTOP:
-		n.stopped = true
-	case syscall.SIGCONT:
-		n.stopped = false
-	default: // other signals neither pause nor resume it
-	}
-	return n.exited
+	n.Signal(s)
+	return n.Latest().Exited()
 }
 
 // awaitExit waits for the process to exit, and kills it after timeout.
 func (n *Node) awaitExit(exited <-chan struct{}, timeout time.Duration) {
-	if n.paused() {
+	if n.Paused() {
 		timeout = 0 // a paused process does not react
 	}
 	select {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -17,7 +18,7 @@ func TestAwaitOpened(t *testing.T) {
 	log, err := os.Create(filepath.Join(dir, "log"))
 	require.NoError(t, err)
 	defer log.Close()
-	n := &Node{ID: "n1", log: log}
+	n := newNode(&launcher.Node{ID: "n1"}, log)
 	defer n.kill()
 	for _, process := range []struct {
 		script string
@@ -27,7 +28,7 @@ func TestAwaitOpened(t *testing.T) {
 		{"sleep 0.3; exit 1", false}, // the previous process started, but this one does not
 	} {
 		n.kill()
-		n.program, n.args = "sh", []string{"-c", process.script}
+		n.Program, n.Args = "sh", []string{"-c", process.script}
 		require.NoError(t, n.start())
 		n.awaitOpened(time.Minute)
 		if n.Running() != process.runs || n.opened() != process.runs {
@@ -49,9 +50,9 @@ func TestReadyIsMarked(t *testing.T) {
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	require.NoError(t, err)
 	defer log.Close()
-	n := &Node{ID: "n1", log: log, program: "echo", args: []string{"ready node=n1 listen=1"}}
+	n := newNode(&launcher.Node{ID: "n1", Program: "echo", Args: []string{"ready node=n1 listen=1"}}, log)
 	require.NoError(t, n.start())
-	<-n.exited
+	<-n.Latest().Exited()
 	timeline := Timeline{}
 	text, err := os.Open(log.Name())
 	require.NoError(t, err)

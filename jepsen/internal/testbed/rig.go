@@ -4,16 +4,15 @@ package testbed
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/internal/netns"
+	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/jepsen/internal/volume"
 )
 
@@ -26,6 +25,7 @@ const (
 // A Rig is a cluster of nodes, numbered from 1, and a host for clients.
 type Rig struct {
 	Nodes      []*Node
+	servers    launcher.Cluster // the same nodes
 	dir        string
 	binary     string
 	net        *netns.Network // host 0 runs the clients
@@ -60,8 +60,12 @@ func New(dir, binary string, nodes int, flags ...string) (_ *Rig, err error) {
 	for i := 1; i <= nodes; i++ {
 		addresses = append(addresses, r.net.Hosts[i].Address.String()+":"+port)
 	}
-	for i, address := range addresses {
-		n := &Node{ID: fmt.Sprintf("n%d", i+1), Address: address, host: r.net.Hosts[i+1].Command(), program: binary}
+	flags = append([]string{"--gossip-key-file", key, "--insecure"}, flags...)
+	r.servers = launcher.NewCluster(binary, dir, addresses, flags...)
+	for i, server := range r.servers {
+		n := newNode(server, nil)
+		n.Prefix = r.net.Hosts[i+1].Command()
+		n.Get = func(ctx context.Context, path string) ([]byte, error) { return r.Get(ctx, n, path, "--fail").Output() }
 		at := filepath.Join(dir, n.ID)
 		if n.disk, err = volume.New(at, volumeSize); err != nil {
 			return nil, err
@@ -70,9 +74,8 @@ func New(dir, binary string, nodes int, flags ...string) (_ *Rig, err error) {
 			return nil, err
 		}
 		n.Journal = filepath.Join(at, "journal")
-		n.args = append([]string{"serve", "--node-id", n.ID, "--data-dir", n.dataDir(), "--journal", n.Journal,
-			"--listen", address, "--join", strings.Join(addresses, ","), "--bootstrap-expect", fmt.Sprint(nodes),
-			"--gossip-key-file", key, "--insecure"}, flags...)
+		n.SetFlag("--journal", n.Journal)
+		n.SetFlag("--data-dir", filepath.Join(n.disk.Dir, "data"))
 		r.Nodes = append(r.Nodes, n)
 	}
 	return r, nil
@@ -81,7 +84,7 @@ func New(dir, binary string, nodes int, flags ...string) (_ *Rig, err error) {
 // AddFlags adds flags to every node, from its next start.
 func (r *Rig) AddFlags(flags ...string) {
 	for _, n := range r.Nodes {
-		n.args = append(n.args, flags...)
+		n.Args = append(n.Args, flags...)
 	}
 }
 
@@ -115,13 +118,7 @@ func (r *Rig) Start() error {
 }
 
 // Endpoints returns the comma-separated addresses of all nodes.
-func (r *Rig) Endpoints() string {
-	var all []string
-	for _, n := range r.Nodes {
-		all = append(all, n.Address)
-	}
-	return strings.Join(all, ",")
-}
+func (r *Rig) Endpoints() string { return r.servers.Endpoints() }
 
 // Lockd returns a command that runs lockd on the clients' host.
 func (r *Rig) Lockd(ctx context.Context, args ...string) *exec.Cmd {
@@ -154,39 +151,22 @@ func (r *Rig) Get(ctx context.Context, n *Node, path string, args ...string) *ex
 	return r.Command(ctx, append(append([]string{"curl", "-s", "-m", "2"}, args...), url)...)
 }
 
-// Leader returns the leader according to the first node that responds, or nil if none knows one.
+// Leader returns the leader according to the first node that names a running one, or nil.
 func (r *Rig) Leader(ctx context.Context) *Node {
-	for _, asked := range r.Nodes {
-		if !asked.Running() {
-			continue
-		}
-		ctx, done := context.WithTimeout(ctx, 2*time.Second)
-		out, err := r.Lockd(ctx, "status", "--json", "--endpoints", asked.Address).Output()
-		done()
-		var status struct{ Leader string }
-		if err != nil || json.Unmarshal(out, &status) != nil {
-			continue
-		}
-		for _, n := range r.Nodes {
-			if n.ID == status.Leader {
-				return n
-			}
-		}
+	if i := r.servers.Leader(ctx); i >= 0 {
+		return r.Nodes[i]
 	}
 	return nil
 }
 
-// Ready waits until every node has caught up with a leader.
+// Ready waits until every node has caught up with a leader. It even waits for a node that has
+// exited, because a concurrent fault might restart it.
 func (r *Rig) Ready(ctx context.Context) error {
 	for _, n := range r.Nodes {
-		for {
-			out, err := r.Get(ctx, n, "/readyz", "-o", "/dev/null", "-w", "%{http_code}").Output()
-			if err == nil && string(out) == "200" {
-				break
-			}
+		for err := n.CheckReady(ctx); err != nil; err = n.CheckReady(ctx) {
 			select {
 			case <-ctx.Done():
-				return fmt.Errorf("%s is not ready: %s", n.ID, out)
+				return fmt.Errorf("%s is not ready: %w", n.ID, err)
 			case <-time.After(100 * time.Millisecond):
 			}
 		}
