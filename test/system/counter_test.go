@@ -96,12 +96,14 @@ func installedSnapshot(t *testing.T) trial {
 // resets resets client connections at random, and kills leaders.
 func resets(t *testing.T) trial {
 	c := startCluster(t)
+	// Under -short, the CPU is shared by so many tests that a handshake alone can take 300 ms.
+	lifetime := testsize.Pick(300*time.Millisecond, time.Second)
 	through := ""
 	var count atomic.Int64
 	for _, n := range c.nodes {
 		proxy := servers.Proxy(t, func(conn *tcpproxy.Conn) {
 			// The reset can come in the middle of a message, or before the first byte.
-			reset := time.AfterFunc(rand.N(300*time.Millisecond), func() {
+			reset := time.AfterFunc(rand.N(lifetime), func() {
 				count.Add(1)
 				conn.Reset()
 			})

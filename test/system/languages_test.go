@@ -32,6 +32,9 @@ func TestLanguages(t *testing.T) {
 		{"JavaScript conforms", "javascript", conformance + "'node test/driver.js'"},
 	} {
 		t.Run(run.name, func(t *testing.T) {
+			if testing.Short() {
+				t.Parallel() // only with each other
+			}
 			// After a hang, timeout ends the nodes too, and the output shows how far the run got.
 			cmd := exec.Command("timeout", "--kill-after=30s", "10m", "sh", "-c", run.command)
 			cmd.Dir, cmd.Env = "../../clients/"+run.dir, append(os.Environ(), "LOCKD="+binary)

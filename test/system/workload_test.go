@@ -48,7 +48,7 @@ func runShells(t *testing.T, try trial, dir string, jobs func(shell, round int) 
 		for r := range runsPerShell() {
 			j := jobs(s, r)
 			j.command += testsize.Pick("", "; sleep 0.1") // so that a few runs still span the faults
-			fmt.Fprintf(&script, "\"$0\" run $REACH %s -- sh -c '%s; echo %d >> $D/runs' || exit 1\n", j.locks, j.command, s)
+			fmt.Fprintf(&script, "\"$0\" run $REACH %s -- sh -c '%s; echo %d >> $D/runs' || exit\n", j.locks, j.command, s)
 		}
 		cmd := exec.Command("sh", "-c", script.String(), binary)
 		cmd.Env = append(os.Environ(), "D="+dir, "REACH="+strings.Join(try.clientFlags, " "))
