@@ -20,15 +20,13 @@ import (
 // debianPython is not whichever python3 comes first in PATH.
 const debianPython = "/usr/bin/python3 -B "
 
-// The packages in clients pass their own tests, and the conformance suite. These start many
-// processes, so they run one at a time, and not next to the tests that need the CPU for elections.
+// The packages in clients pass the conformance suite. It starts many processes, so they run one at
+// a time, and not next to the tests that need the CPU for elections.
 func TestLanguages(t *testing.T) {
 	const conformance = `"$LOCKD" jepsen --client `
 	for _, run := range []struct{ name, dir, command string }{
-		{"Python", "python/tests", debianPython + "-m unittest"},
 		{"Python conforms", "python/tests", conformance + "'" + debianPython + "driver.py'"},
 		{"asyncio conforms", "python/tests", conformance + "'" + debianPython + "driver.py --asyncio'"},
-		{"JavaScript", "javascript", "node --test test/*.test.js"},
 		{"JavaScript conforms", "javascript", conformance + "'node test/driver.js'"},
 	} {
 		t.Run(run.name, func(t *testing.T) {

@@ -3,14 +3,14 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'node:test';
 import * as api from '../src/index.js';
-import { freeAddress, root, runProgram, startNodes } from './world.js';
+import { freeAddress, large, root, runProgram, startNodes } from './world.js';
 
-const [{ address }] = await startNodes([freeAddress()]);
 const read = name => readFileSync(join(root, name), 'utf8');
 const hasUsing = Number.parseInt(process.versions.node) >= 24;
 
 for (const page of ['README.md', '../../docs/guide/javascript.md']) {
-  test(`the samples in ${page} run`, async () => {
+  test(`the samples in ${page} run`, large, async () => {
+    const [{ address }] = await startNodes([freeAddress()]);
     const samples = [...read(page).matchAll(/^```js\n(.*?)^```/gms)].map(match => match[1]);
     assert.notEqual(samples.length, 0);
     // Later samples use the client from the first one.

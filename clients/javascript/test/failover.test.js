@@ -3,10 +3,12 @@ import test from 'node:test';
 import { UnavailableError, UnsupportedError } from '../src/index.js';
 import { configure } from '../src/config.js';
 import { Link } from '../src/link.js';
-import { clientFor, freeAddress, post, show, startNodes, startProxy, until, untilWaiters } from './world.js';
+import {
+  clientFor, freeAddress, large, post, short, show, startNodes, startProxy, until, untilWaiters,
+} from './world.js';
 
-const nodes = await startNodes([freeAddress(), freeAddress(), freeAddress()]);
-const endpoints = nodes.map(node => node.address), { address } = nodes[2];
+const nodes = await startNodes(Array.from({ length: short ? 1 : 3 }, freeAddress));
+const endpoints = nodes.map(node => node.address), { address } = nodes.at(-1);
 
 test('a waiter continues in a new session when its own ends', async t => {
   const holder = await clientFor(t, address).lock('expiry').acquire();
@@ -80,7 +82,7 @@ test('with a long TTL, the timeout grows until a cluster with slow disks can ope
 });
 
 for (const signal of ['SIGSTOP', 'SIGKILL']) {
-  test(`a waiter keeps its position when its node gets ${signal}`, async t => {
+  test(`a waiter keeps its position when its node gets ${signal}`, large, async t => {
     const holding = clientFor(t, endpoints).lock(signal), holder = await holding.acquire(), order = [];
     const lock = clientFor(t, endpoints).lock(signal), first = lock.run(() => order.push('first'));
     await untilWaiters(address, signal, 1);

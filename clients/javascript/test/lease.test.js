@@ -3,7 +3,9 @@ import os from 'node:os';
 import test from 'node:test';
 import { LockLostError } from '../src/index.js';
 import { Lease, now } from '../src/lease.js';
-import { blockEventLoop, clientFor, freeAddress, runProgram, show, startNodes, startProxy, until } from './world.js';
+import {
+  blockEventLoop, clientFor, freeAddress, large, runProgram, show, startNodes, startProxy, until,
+} from './world.js';
 
 const [{ address }] = await startNodes([freeAddress()]);
 
@@ -27,7 +29,7 @@ test('after a blocked event loop, check and signal report the loss before any ti
   assert.throws(() => c.check(), LockLostError);
 });
 
-test('a holder without responses stops before another client gets the lock', async t => {
+test('a holder without responses stops before another client gets the lock', large, async t => {
   const proxy = await startProxy(address), lock = clientFor(t, proxy.address, { ttl: 1000 }).lock('muted');
   const grant = await lock.acquire(), { signal } = grant;
   proxy.muted = true;
@@ -47,7 +49,7 @@ test('the signal aborts without a check and without a node', async t => {
   proxy.muted = false;
 });
 
-test('a blocked event loop causes no reconnect', async t => {
+test('a blocked event loop causes no reconnect', large, async t => {
   const proxy = await startProxy(address), lock = clientFor(t, proxy.address).lock('late');
   await until(async () => { // a stall of the host can cause one, but not every time
     await lock.isLocked();
@@ -59,7 +61,7 @@ test('a blocked event loop causes no reconnect', async t => {
   });
 });
 
-test('extend moves the end of a max hold', async t => {
+test('extend moves the end of a max hold', large, async t => {
   const client = clientFor(t, address, { ttl: 2000 });
   await until(async () => { // a stall of the host can end either grant early
     try {

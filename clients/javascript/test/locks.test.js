@@ -5,7 +5,7 @@ import {
   ClosedError, DeadlockError, InvalidError, LockLostError, LockManager, NotAcquiredError, NotHeldError,
   UnavailableError,
 } from '../src/index.js';
-import { clientFor, freeAddress, post, show, startNodes, until, untilWaiters } from './world.js';
+import { clientFor, freeAddress, large, post, show, startNodes, until, untilWaiters } from './world.js';
 
 const [{ address }] = await startNodes([freeAddress()]);
 
@@ -150,7 +150,7 @@ test('close ends grants and waits', async t => {
   assert.equal(await clientFor(t, address).lock('closed').isLocked(), false);
 });
 
-test('one client holds 10,000 locks', async t => {
+test('one client holds 10,000 locks', large, async t => {
   const client = clientFor(t, address), { signal } = new AbortController();
   const acquires = Array.from({ length: 10_000 }, (_, i) => client.lock(`many/${i}`).acquire({ signal }));
   assert.equal(getEventListeners(signal, 'abort').length, 0);
@@ -159,7 +159,7 @@ test('one client holds 10,000 locks', async t => {
   assert.ok((await Promise.all(grants.map(grant => grant.release()))).every(Boolean));
 });
 
-test('thousands of waiters are granted together', async t => {
+test('thousands of waiters are granted together', large, async t => {
   const client = clientFor(t, address), names = Array.from({ length: 3000 }, (_, i) => `herd/${i}`);
   const holder = clientFor(t, address);
   await Promise.all(names.map(name => holder.lock(name).acquire()));

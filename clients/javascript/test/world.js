@@ -19,6 +19,9 @@ const PATIENCE = 120_000; // it outlasts a stall of the host
 const binary = process.env.LOCKD;
 assert.ok(binary, 'set LOCKD to the path of the lockd binary');
 
+export const short = Boolean(process.env.TEST_SHORT); // as go test -short
+export const large = { skip: short && 'large test: run without TEST_SHORT' };
+
 export const root = fileURLToPath(new URL('..', import.meta.url));
 const scratch = mkdtempSync(join(tmpdir(), 'lockd-js-'));
 export const directory = () => mkdtempSync(join(scratch, 'd'));

@@ -2,7 +2,7 @@
 import asyncio
 import time
 
-from world import PATIENCE, Case, lockd
+from world import PATIENCE, SHORT, Case, lockd
 
 
 class AsyncioTest(Case):
@@ -39,7 +39,8 @@ class AsyncioTest(Case):
             async with self.lock:
                 with self.assertRaises(lockd.Deadlock):
                     await self.lock.acquire()
-                tasks = [asyncio.ensure_future(work()) for _ in range(1500)]  # not nested: they outlive the block
+                count = 20 if SHORT else 1500
+                tasks = [asyncio.ensure_future(work()) for _ in range(count)]  # not nested: they outlive the block
                 await asyncio.sleep(0)
             await asyncio.gather(*tasks)
 

@@ -59,6 +59,7 @@ class ClustersTest(Case):
             self.assertTrue(first.lock(self.name).acquire(timeout=0))
             self.assertFalse(second.lock(self.name).acquire(timeout=0))
         node.kill()
+        node.wait()
         self.assertRaises(lockd.Unavailable, second.lock(self.name).acquire, timeout=1)
         pinned = self.client([high], cluster=first._engine.cluster)
         self.assertRaisesRegex(lockd.Invalid, "different clusters", pinned.lock(self.name).acquire)

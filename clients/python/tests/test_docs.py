@@ -2,14 +2,18 @@
 import pathlib
 import re
 
-from world import ROOT, Case, lockd
+from world import ROOT, Case, large, lockd
+
+PAGE = pathlib.Path(ROOT, "../../docs/guide/python.md").read_text()
 
 
 class DocsTest(Case):
+    @large
     def test_samples(self):
-        page = pathlib.Path(ROOT, "../../docs/guide/python.md").read_text()
-        samples = re.findall(r"^```python\n(.*?)^```", page, re.M | re.S)
+        samples = re.findall(r"^```python\n(.*?)^```", PAGE, re.M | re.S)
         self.assertGreater(len(samples), 0)
         for sample in samples:  # later ones use the client from the first
             self.assertNotIn("Traceback", self.finish(self.program(sample)))
-        self.assertEqual([name for name in lockd.__all__ if f"`{name}`" not in page], [])
+
+    def test_page_covers_every_export(self):
+        self.assertEqual([name for name in lockd.__all__ if f"`{name}`" not in PAGE], [])

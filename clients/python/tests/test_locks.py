@@ -108,6 +108,14 @@ class LockTest(Case):
                 self.assertTrue(one.is_locked())
         self.assertRaises(lockd.Invalid, client.semaphore(self.name, 3, permits=4).acquire)
 
+    def test_name_that_a_waiter_blocks_is_locked(self):
+        client = self.client()
+        with client.lock(self.name):
+            waiter = in_thread(client.all([self.name, self.name + "2"]).acquire)
+            self.until_lock_has(holders=1, waiters=1)
+            self.assertTrue(client.lock(self.name + "2").is_locked())
+        self.assertTrue(waiter())
+
     def test_election(self):
         client = self.client()
         anna, ben = client.election(self.name, "anna"), client.election(self.name, "ben")

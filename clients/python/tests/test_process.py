@@ -4,7 +4,7 @@ import signal
 import time
 from unittest import mock
 
-from world import PATIENCE, Case, free_address, in_thread, lockd, start_nodes, until
+from world import PATIENCE, Case, free_address, in_thread, large, lockd, start_nodes, until
 
 
 class ProcessTest(Case):
@@ -20,6 +20,7 @@ class ProcessTest(Case):
                 print(client.lock(name).is_locked(), bool(grant.lost), client._engine.session.id == session)
         """), "True False True\nTrue\nTrue False True\n")
 
+    @large
     def test_fork_while_threads_lock(self):
         self.finish(self.program("""
             import multiprocessing, threading
@@ -111,6 +112,7 @@ class ProcessTest(Case):
             self.assertRaises(OSError, lock.acquire)
         self.assertTrue(lock.acquire(timeout=PATIENCE))
 
+    @large
     def test_check_fails_after_the_gil_was_held(self):
         holder = self.program("""
             import ctypes
@@ -132,6 +134,7 @@ class ProcessTest(Case):
         self.assertRaises(lockd.LockLost, lock.grant.check)  # it is never revived
         self.until_lock_has(holders=0, waiters=0)
 
+    @large
     def test_wait_outlives_its_node(self):
         addresses = [free_address() for _ in range(3)]
         nodes = start_nodes(addresses)

@@ -1,0 +1,94 @@
+//go:build linux
+
+// Package clients_test runs the unit tests of the Python and JavaScript packages. They need Linux,
+// where all of 127/8 is loopback. TestLanguages in test/system runs the conformance suite.
+package clients_test
+
+import (
+	"context"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/servers"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
+)
+
+// fileTimeout ends a file that hangs. It is below go test's timeout, which would lose the output.
+const fileTimeout = 5 * time.Minute
+
+func TestPython(t *testing.T) {
+	t.Parallel()
+	needInterpreter(t, "Python 3.9", "python3", "-c", "import sys; sys.exit(sys.version_info < (3, 9))")
+	dependOn(t, "python/src", "python/tests", "../docs/guide/python.md")
+	runFiles(t, "python/tests/test_*.py", "python3", "-B", "-m", "unittest", "--verbose", "--failfast")
+}
+
+func TestJavaScript(t *testing.T) {
+	t.Parallel()
+	needInterpreter(t, "Node.js 20", "node", "-e", "process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)")
+	dependOn(t, "javascript", "../docs/guide/javascript.md")
+	runFiles(t, "javascript/test/*.test.js", "node", "--test-reporter=spec")
+}
+
+// needInterpreter skips the test unless the command succeeds. In CI, the test fails instead.
+func needInterpreter(t *testing.T, version, program string, args ...string) {
+	t.Helper()
+	err := exec.Command(program, args...).Run()
+	if err == nil {
+		return
+	}
+	if os.Getenv("CI") != "" {
+		t.Fatalf("CI requires %s or later: %s: %v", version, program, err)
+	}
+	t.Skipf("this client is NOT TESTED: install %s or later (%s: %v)", version, program, err)
+}
+
+// dependOn makes go test's cache notice changes to files that only other processes read.
+func dependOn(t *testing.T, roots ...string) {
+	t.Helper()
+	for _, root := range roots {
+		require.NoError(t, filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
+			if err != nil {
+				return err
+			}
+			_, err = os.Stat(path)
+			return err
+		}))
+	}
+}
+
+// runFiles runs each matching file in its own process. They mostly wait, so all run together.
+func runFiles(t *testing.T, pattern, program string, args ...string) {
+	files, err := filepath.Glob(pattern)
+	require.NoError(t, err)
+	require.True(t, len(files) > 0, "no file matches "+pattern)
+	binary := servers.Program(t)
+	env := append(os.Environ(), "LOCKD="+binary, "TMPDIR="+t.TempDir(), "TEST_SHORT="+testsize.Pick("", "1"))
+	var running sync.WaitGroup
+	for _, file := range files {
+		running.Go(func() {
+			t.Run(filepath.Base(file), func(t *testing.T) {
+				ctx, cancel := context.WithTimeout(t.Context(), fileTimeout)
+				defer cancel()
+				cmd := exec.CommandContext(ctx, program, args...)
+				cmd.Args = append(cmd.Args, filepath.Base(file))
+				cmd.Dir = filepath.Dir(file)
+				cmd.Env = env
+				// After a hang, the file's nodes must end too.
+				cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+				cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+				if out, err := cmd.CombinedOutput(); err != nil {
+					t.Errorf("%v\n%s", err, out)
+				}
+			})
+		})
+	}
+	running.Wait()
+}

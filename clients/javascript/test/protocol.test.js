@@ -1,0 +1,196 @@
+import assert from 'node:assert/strict';
+import test from 'node:test';
+import { ForbiddenError, LockLostError, NotAcquiredError } from '../src/index.js';
+import { Script, track } from './script.js';
+
+const WINDOW = 1024;
+const scripted = (name, run) => test(name, async t => run(await Script.start(t)));
+
+scripted('a reconnect resumes the session, and repeats its requests unchanged', async node => {
+  await node.hold({ stamp: '02' });
+  await node.send({ event: 'other', seen: 3, stamp: '01' });
+  const [line] = await node.acquire({ timeout: 5000 });
+  assert.deepEqual([line.seen, line.wait_ms], [3, 5000]);
+  assert.deepEqual(await node.reconnect(), { ...node.hello, session: '7', seen: 3, stamp: '02', cluster: 'c1' });
+  assert.deepEqual(await node.sent(), [line]);
+});
+
+scripted('each max hold aborts its signal before it ends, without a check or an event', async node => {
+  const signals = [];
+  for (const ms of [3000, 2000, 4000]) signals.push((await node.hold({ until_ms: node.time + ms })).signal);
+  for (const aborted of [[false, true, false], [true, true, false], [true, true, true]]) {
+    await node.pass(1000);
+    assert.deepEqual(signals.map(signal => signal.aborted), aborted);
+    await node.respond(await node.next('release'));
+  }
+});
+
+scripted('a lease counts from the first attempt, less the margin and the drift', async node => {
+  const [line, outcome] = await node.acquire();
+  const sent = node.time;
+  await node.reconnect();
+  await node.grant(line, { at_ms: sent });
+  node.time = sent + 8990;
+  outcome.value.check();
+  node.time++;
+  assert.throws(() => outcome.value.check(), LockLostError);
+});
+
+scripted('a late response does not shorten the lease', async node => {
+  const [slow] = await node.acquire();
+  await node.pass(1000);
+  const grant = await node.hold();
+  await node.respond(slow, { status: 'queued', at_ms: node.time - 500 });
+  node.time += 8900;
+  grant.check();
+});
+
+scripted('renewals keep a grant, but a late one does not revive it', async node => {
+  const grant = await node.hold();
+  for (let round = 0; round < 5; round++) {
+    await node.pass(3300);
+    await node.respond(await node.next('renew'));
+  }
+  await node.pass(3300);
+  const late = await node.next('renew');
+  grant.check();
+  node.time += 6000;
+  await node.respond(late, { at_ms: node.time - 6000 });
+  assert.throws(() => grant.check(), LockLostError);
+  await node.next('release');
+});
+
+scripted('extend never shortens a hold, and reports a loss', async node => {
+  const grant = await node.hold({ until_ms: node.time + 2000 });
+  for (const ms of [5000, 2000]) {
+    track(grant.extend(ms));
+    await node.respond(await node.next('extend'), { until_ms: node.time + ms });
+  }
+  await node.pass(3000);
+  const extended = track(grant.extend(5000));
+  await node.respond(await node.next('extend'), { status: 'not_held', error: 'not held' });
+  assert.ok(extended.error instanceof LockLostError && grant.signal.aborted);
+});
+
+scripted('a release reports a loss that the client had not noticed', async node => {
+  const released = track((await node.hold()).release());
+  await node.respond(await node.next('release'), { status: 'not_held', error: 'not held' });
+  assert.ok(released.error instanceof LockLostError);
+});
+
+for (const [maxHold, result] of [[60_000, 'value'], [500, 'error']]) {
+  scripted(`a stale grant with ${maxHold} ms left needs a renewal`, async node => {
+    const [line, outcome] = await node.acquire();
+    await node.respond(line, { status: 'queued' });
+    node.time += 9500;
+    await node.handOver(line, { until_ms: node.time + maxHold });
+    assert.deepEqual(outcome, {});
+    await node.respond(await node.next('renew'));
+    assert.deepEqual(Object.keys(outcome), [result]);
+  });
+}
+
+scripted('a grant that overtakes the response waits for it', async node => {
+  const [line, outcome] = await node.acquire();
+  await node.handOver(line);
+  assert.deepEqual(outcome, {});
+  await node.respond(line, { status: 'queued' });
+  outcome.value.check();
+});
+
+scripted('a loss that overtakes its grant is remembered', async node => {
+  const [line, outcome] = await node.acquire();
+  await node.send({ event: 'lost', seen: 1, grant: String(line.id), status: 'forced' });
+  await node.pass(200);
+  await node.grant(line);
+  assert.ok(outcome.error instanceof LockLostError);
+});
+
+scripted('a client that is behind renews immediately, one renewal at a time', async node => {
+  await node.send({ event: 'behind' });
+  await node.send({ event: 'behind' });
+  await node.next('renew');
+});
+
+scripted('a retry repeats the line once, after the pause', async node => {
+  const [line] = await node.acquire();
+  await node.send({ id: line.id, status: 'retry', retry_ms: 500 });
+  await node.pass(400);
+  assert.deepEqual(await node.sent(), []);
+  await node.pass(400);
+  assert.deepEqual(await node.sent(), [line]);
+});
+
+scripted('a wait that the node does not end is abandoned', async node => {
+  const [line, outcome] = await node.acquire({ timeout: 500 });
+  await node.respond(line, { status: 'queued' });
+  await node.pass(1400);
+  assert.deepEqual(outcome, {});
+  await node.pass(200);
+  assert.ok(outcome.error instanceof NotAcquiredError);
+  assert.equal((await node.next('abandon')).target, line.id);
+});
+
+scripted('the window waits for its oldest request, and acquires have different salts', async node => {
+  for (let i = 0; i <= WINDOW; i++) track(node.client.lock('a').acquire());
+  const lines = await node.sent();
+  assert.equal(lines.length, WINDOW);
+  assert.ok(lines.some(line => line.salt !== lines[0].salt));
+  await node.respond(lines[1], { status: 'queued' });
+  assert.deepEqual(await node.sent(), []);
+  await node.grant(lines[0]);
+  assert.equal((await node.next('acquire')).mark, lines[2].id);
+});
+
+for (const end of [{ event: 'ended', error: 'expired' }, { status: 'old_seq' }]) {
+  scripted(`after ${end.event ?? end.status}, grants are lost and a wait continues in a new session`, async node => {
+    const grant = await node.hold();
+    const { signal } = grant;
+    const [line] = await node.acquire({ within: grant, timeout: 5000 });
+    await node.pass(1000);
+    await node.send({ id: line.id, ...end });
+    assert.ok(signal.reason instanceof LockLostError);
+    const hello = await node.accept();
+    assert.deepEqual([hello.session, hello.cluster], [undefined, 'c1']);
+    assert.notEqual(hello.secret, node.hello.secret);
+    const again = await node.next('acquire');
+    assert.deepEqual([again.within, again.wait_ms], [[], 4000]);
+  });
+}
+
+scripted('a rejection by every node spares a valid lease', async node => {
+  const rejection = { event: 'error', status: 'forbidden', error: 'revoked' };
+  const grant = await node.hold();
+  const [, waiting] = await node.acquire();
+  await node.send(rejection);
+  await node.pass(200);
+  grant.check();
+  node.time += 10_000;
+  await node.send(rejection);
+  assert.ok(waiting.error instanceof ForbiddenError);
+});
+
+scripted('a silent node is replaced, and a fast response resets the timeout', async node => {
+  for (let round = 1; round <= 3; round++) {
+    await node.acquire();
+    await node.pass(1600);
+    assert.equal(node.connections, round);
+    await node.pass(300);
+    await node.accept();
+    await node.pass(50);
+    for (const line of await node.sent()) await node.grant(line);
+  }
+});
+
+scripted('a blocked event loop is not the fault of the node', async node => {
+  await node.acquire();
+  node.time += 5000;
+  await node.pass(500);
+  assert.equal(node.connections, 1);
+});
+
+scripted('a name without holders is locked if something else blocks it', async node => {
+  const locked = track(node.client.lock('a').isLocked());
+  await node.respond(await node.next('inspect'), { lock: { holders: [], blocker: {} } });
+  assert.equal(locked.value, true);
+});
