@@ -102,7 +102,8 @@ func TestReadWithADeposedLeader(t *testing.T) {
 		assert.NoError(t, err)
 		views <- v
 	}()
-	time.Sleep(follower.cfg.HeartbeatTimeout / 4) // give it time to respond
+	w.until("the read to begin", func() bool { return follower.stateReads.inFlight() || len(views) > 0 })
+	time.Sleep(follower.cfg.HeartbeatTimeout / 4) // only a wrong response can arrive meanwhile
 	w.partition()
 	wake()
 	if v := <-views; len(v.Locks) != 1 || len(v.Locks[0].Holders) != 1 || v.Locks[0].Holders[0].Token != grant.Token {

@@ -47,25 +47,24 @@ func openGossiping(t *testing.T, key []byte, id, listen string, expect int, join
 
 func isReady(n *Node) func() bool { return func() bool { return n.Ready() == nil } }
 
-var gossipTestKey = []byte("0123456789abcdef")
-
 // A node that joins late needs only one address of one member, or of that member's gossip. It needs
 // none if a member has the new node's address. It becomes a member when it is added, never by
 // gossip alone.
 func TestLateJoinerFindsTheCluster(t *testing.T) {
+	key := porttest.ClusterKey()
 	addresses := porttest.Addresses(t, 6)
 	dead := porttest.Address(t)
-	a := openGossiping(t, gossipTestKey, "a", addresses[0], 3, addresses[5])
-	b := openGossiping(t, gossipTestKey, "b", addresses[1], 3, above(addresses[0]))
-	c := openGossiping(t, gossipTestKey, "c", addresses[2], 3, addresses[0])
+	a := openGossiping(t, key, "a", addresses[0], 3, addresses[5])
+	b := openGossiping(t, key, "b", addresses[1], 3, above(addresses[0]))
+	c := openGossiping(t, key, "c", addresses[2], 3, addresses[0])
 	for _, n := range []*Node{a, b, c} {
 		clustertest.Eventually(t, n.cfg.ID+" to be ready", isReady(n))
 	}
-	d := openGossiping(t, gossipTestKey, "d", addresses[3], 3, addresses[1])
+	d := openGossiping(t, key, "d", addresses[3], 3, addresses[1])
 	for _, late := range []*Node{
 		d,
-		openGossiping(t, gossipTestKey, "e", addresses[4], 3, above(addresses[2])),
-		openGossiping(t, gossipTestKey, "f", addresses[5], 3, dead, above(dead)), // a has its address
+		openGossiping(t, key, "e", addresses[4], 3, above(addresses[2])),
+		openGossiping(t, key, "f", addresses[5], 3, dead, above(dead)), // a has its address
 	} {
 		clustertest.Eventually(t, late.cfg.ID+" to find the cluster", func() bool {
 			return strings.Contains(late.driver.Status(), "waits to be added to it")
@@ -95,9 +94,10 @@ func TestLateJoinerFindsTheCluster(t *testing.T) {
 
 // Nodes that have only each other's gossip addresses form a cluster.
 func TestGossipPortsForm(t *testing.T) {
+	key := porttest.ClusterKey()
 	first, second := porttest.Address(t), porttest.Address(t)
-	a := openGossiping(t, nil, "a", first, 2, above(second))
-	b := openGossiping(t, nil, "b", second, 2, above(first))
+	a := openGossiping(t, key, "a", first, 2, above(second))
+	b := openGossiping(t, key, "b", second, 2, above(first))
 	clustertest.Eventually(t, "a cluster", func() bool { return a.Ready() == nil && b.Ready() == nil })
 	clustertest.Eventually(t, "company", func() bool {
 		return len(a.gossip.Members()) == 2 && len(b.gossip.Members()) == 2
@@ -106,9 +106,10 @@ func TestGossipPortsForm(t *testing.T) {
 
 // Gossip does not list nodes with another key, nor nodes that have left.
 func TestGossipMembers(t *testing.T) {
+	key := porttest.ClusterKey()
 	first, second, third := porttest.Address(t), porttest.Address(t), porttest.Address(t)
-	a := openGossiping(t, gossipTestKey, "a", first, 1)
-	b := openGossiping(t, gossipTestKey, "b", second, 0, first)
+	a := openGossiping(t, key, "a", first, 1)
+	b := openGossiping(t, key, "b", second, 0, first)
 	stranger := openGossiping(t, []byte("another key of theirs"), "s", third, 0, above(first))
 	clustertest.Eventually(t, "b to be heard", func() bool { return slices.Equal(a.gossip.Addresses(), []string{second}) })
 	clustertest.Eventually(t, "the stranger to have tried", func() bool {
@@ -157,11 +158,12 @@ func TestGossipNeedsThePortAbove(t *testing.T) {
 
 // A node without gossip is given the gossip port of another node instead of its own port.
 func TestJoinByGossipPortWithoutGossip(t *testing.T) {
+	key := porttest.ClusterKey()
 	first := porttest.Address(t)
-	a := openGossiping(t, gossipTestKey, "a", first, 1)
+	a := openGossiping(t, key, "a", first, 1)
 	clustertest.Eventually(t, "a to be ready", isReady(a))
 	b, err := Open(Config{ID: "b", DataDir: t.TempDir(), Listen: "127.0.0.1:0", Join: []string{above(first)},
-		ClusterKey: gossipTestKey, NoGossip: true})
+		ClusterKey: key, NoGossip: true})
 	require.NoError(t, err)
 	defer b.Close()
 	clustertest.Eventually(t, "b to find the cluster", func() bool {

@@ -325,12 +325,13 @@ func TestBackup(t *testing.T) {
 // client is served while there is only one voter.
 func TestInitialMemberAsNonVoter(t *testing.T) {
 	at := []string{porttest.Address(t), porttest.Address(t), porttest.Address(t)}
-	a := openGossiping(t, gossipTestKey, "a", at[0], 3)
+	key := porttest.ClusterKey()
+	a := openGossiping(t, key, "a", at[0], 3)
 	if _, taken := a.members.Lock.Acquire(fsm.Nonce{Hi: 1}, "the operator's change", a.now()); !taken {
 		t.Fatal("no turn")
 	}
-	b := openGossiping(t, gossipTestKey, "b", at[1], 3, at[0])
-	c := openGossiping(t, gossipTestKey, "c", at[2], 3, at[0])
+	b := openGossiping(t, key, "b", at[1], 3, at[0])
+	c := openGossiping(t, key, "c", at[2], 3, at[0])
 	clustertest.Eventually(t, "a to wait for the operator", func() bool {
 		return strings.Contains(a.driver.Status(), "the operator's change")
 	})

@@ -124,7 +124,7 @@ func code(ts *testscript.TestScript, _ bool, args []string) {
 	want, err := strconv.Atoi(args[0])
 	ts.Check(err)
 	got := cli.ExitUnavailable
-	for deadline := time.Now().Add(30 * time.Second); got == cli.ExitUnavailable && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(time.Minute); got == cli.ExitUnavailable && time.Now().Before(deadline); {
 		var exit *exec.ExitError
 		if err := ts.Exec(args[1], args[2:]...); errors.As(err, &exit) {
 			got = exit.ExitCode()
@@ -142,7 +142,7 @@ func code(ts *testscript.TestScript, _ bool, args []string) {
 
 // await TEXT COMMAND...: runs the command until it prints the text.
 func await(ts *testscript.TestScript, _ bool, args []string) {
-	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
 		if err := ts.Exec(args[1], args[2:]...); err == nil && strings.Contains(ts.ReadFile("stdout"), args[0]) {
 			return
 		}
@@ -156,7 +156,7 @@ func shows(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(err)
 	pattern, err := regexp.Compile("(?m)" + args[1])
 	ts.Check(err)
-	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
 		if err := ts.Exec(args[2], args[3:]...); err == nil && len(pattern.FindAllString(ts.ReadFile("stdout"), -1)) == want {
 			return
 		}

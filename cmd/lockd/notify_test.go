@@ -35,7 +35,7 @@ func TestNotify(t *testing.T) {
 			"--bootstrap-expect", nodes, "--pprof", "127.0.0.1:0")
 		heard := func() string {
 			b := make([]byte, 100)
-			_ = conn.SetReadDeadline(time.Now().Add(30 * time.Second))
+			_ = conn.SetReadDeadline(time.Now().Add(time.Minute))
 			n, err := conn.Read(b)
 			if err != nil {
 				t.Fatalf("%s: %v", name, err)

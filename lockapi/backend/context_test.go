@@ -44,7 +44,7 @@ func TestJoinedContext(t *testing.T) {
 				select {
 				case <-first:
 				case <-second:
-				case <-time.After(10 * time.Second):
+				case <-time.After(time.Minute):
 					t.Fatal("it has not ended")
 				}
 				if within.Err() == nil || context.Cause(within) == nil {

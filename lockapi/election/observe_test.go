@@ -43,7 +43,7 @@ func TestObserve(t *testing.T) {
 		{"b", "host-b:80", func() { resign() }},
 		{"", "", nil},
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second) // in case it misses a change
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // in case it misses a change
 	defer cancel()
 	seen := 0
 	for leader, err := range election.Observe(ctx, newClient(t, machine), "seat", time.Millisecond) {

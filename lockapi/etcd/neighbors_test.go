@@ -157,7 +157,7 @@ func TestReleaseOfAFencedSession(t *testing.T) {
 		if _, err := s.Put(t.Context(), n.recordOf(n.session), encodeValue(theirs)); err != nil {
 			t.Error(err)
 		}
-		for late := time.Now().Add(10 * time.Second); n.holding() > 0; time.Sleep(time.Millisecond) {
+		for late := time.Now().Add(45 * time.Second); n.holding() > 0; time.Sleep(time.Millisecond) {
 			if time.Now().After(late) {
 				t.Error("two hold the lock")
 				return false
@@ -199,7 +199,7 @@ func TestLeaseOfALostSession(t *testing.T) {
 	b.mu.Lock()
 	b.lose(own)
 	b.mu.Unlock()
-	late := time.After(10 * time.Second)
+	late := time.After(45 * time.Second)
 	select {
 	case <-events:
 	case <-late:

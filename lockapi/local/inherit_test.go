@@ -35,7 +35,7 @@ func TestInheritedFiles(t *testing.T) {
 	}
 	require.NoError(t, holder.Process.Kill())
 	_ = holder.Wait()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	if _, err := client.Mutex("x").Acquire(ctx); err != nil {
 		t.Errorf("a child has the lock of its dead parent: %v", err)

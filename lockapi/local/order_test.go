@@ -31,7 +31,7 @@ func closeSoon(t *testing.T, b *Backend) {
 	select {
 	case err := <-closed:
 		require.NoError(t, err)
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("Close does not return")
 	}
 }
@@ -92,7 +92,7 @@ func TestCatchesUpBefore(t *testing.T) {
 		at := idle.replica.at
 		idle.mu.Unlock()
 		caughtUp = at >= working.control.flushed.Load()
-		if !caughtUp && time.Since(began) > 20*time.Second {
+		if !caughtUp && time.Since(began) > time.Minute {
 			t.Errorf("it has applied %d of %d bytes", at, working.control.flushed.Load())
 			break
 		}

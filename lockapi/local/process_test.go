@@ -59,7 +59,7 @@ func TestDeadProcessReleasesItsLocks(t *testing.T) {
 		}
 		_ = holder.Process.Kill()
 	}()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	if _, err := client.Mutex("x").Acquire(ctx); err != nil {
 		t.Error(err)

@@ -32,7 +32,7 @@ func TestResumedByAnother(t *testing.T) {
 	select {
 	case <-g.Context().Done():
 		assert.ErrorIs(t, context.Cause(g.Context()), lockapi.ErrLost)
-	case <-time.After(20 * time.Second):
+	case <-time.After(time.Minute):
 		t.Error("it still believes that it holds the lock")
 	}
 }

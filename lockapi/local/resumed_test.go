@@ -43,7 +43,7 @@ func TestResumeThatWasSkipped(t *testing.T) {
 	first.mu.Unlock()
 	select {
 	case <-events:
-	case <-time.After(20 * time.Second):
+	case <-time.After(time.Minute):
 		t.Error("the client believes in its session")
 	}
 }

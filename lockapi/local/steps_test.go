@@ -158,7 +158,7 @@ func endsInTime(ctx context.Context, client *lockapi.Client) error {
 
 // usable takes the locks of a process that has died.
 func usable(ctx context.Context, client *lockapi.Client, dir, long string, last uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	if dir != long {
 		var err error

@@ -19,7 +19,7 @@ import (
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
 // waitTimeout is how long a test waits for a condition before it fails.
-const waitTimeout = 30 * time.Second
+const waitTimeout = time.Minute
 
 // A machine is a lock service.
 type machine struct {

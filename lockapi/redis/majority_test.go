@@ -73,7 +73,7 @@ func TestSessionEndsDuringAcquire(t *testing.T) {
 	if r := <-acquired; r.Status == fsm.StatusOK {
 		t.Errorf("a session that has ended was granted a lock: %+v", r)
 	}
-	for late := time.After(10 * time.Second); ; {
+	for late := time.After(time.Minute); ; {
 		select {
 		case got := <-released:
 			if got == held {

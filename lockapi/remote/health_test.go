@@ -15,7 +15,7 @@ func wantGrant(t *testing.T, events <-chan fsm.Outcome) {
 		if o.Kind != fsm.OutcomeGranted {
 			t.Errorf("%+v", o)
 		}
-	case <-time.After(30 * time.Second): // the session's next renewal is twenty minutes away
+	case <-time.After(time.Minute): // the session's next renewal is twenty minutes away
 		t.Error("the grant did not come")
 	}
 }

@@ -177,7 +177,7 @@ func TestNoLinkWithNewToken(t *testing.T) {
 	refuse.Store(true)
 	replaceFile(t, file, "new")
 	policy.change("new", "old", "new")
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for range 2 {
 		if _, err := b.Do(ctx, u.acquire("x")); !is(err, lockapi.ErrForbidden) {

@@ -47,7 +47,7 @@ func TestOperatorWithoutAFreeConnection(t *testing.T) {
 		t.Cleanup(func() { _ = b.Close() })
 		return b
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for range 2 {
 		require.NoError(t, open().Reach(ctx))

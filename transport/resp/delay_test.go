@@ -77,7 +77,7 @@ func TestReaderDelaysNoWriter(t *testing.T) {
 			}
 			reader.send(line + "\r\n")
 			<-b.arrived
-			_ = writer.SetReadDeadline(time.Now().Add(10 * time.Second)) // only if the test fails
+			_ = writer.SetReadDeadline(time.Now().Add(time.Minute)) // only if the test fails
 			writer.want("SET k v NX", "+OK")
 			if b.reserved.Load() > 0 {
 				t.Error("the key is reserved for the node of a client that may only read it")

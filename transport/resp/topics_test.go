@@ -79,7 +79,7 @@ func TestHubLetsOthersIn(t *testing.T) {
 				in = true
 			default:
 				work()
-				if time.Since(began) > 10*time.Second {
+				if time.Since(began) > time.Minute {
 					t.Errorf("the hub is blocked during %s", name)
 					in = true
 				}

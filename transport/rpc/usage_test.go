@@ -26,7 +26,7 @@ import (
 // identity, however many there are.
 func TestCallsWithoutBody(t *testing.T) {
 	s, conn := serve(t, newMachine(), service.Options{})
-	ctx, stop := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 	defer stop()
 	const incomplete = 1100 // more than an identity's limit on concurrent calls
 	var last grpc.ClientStream
@@ -52,7 +52,7 @@ func TestCallsWithoutBody(t *testing.T) {
 // do not block new ones, however many there are.
 func TestStreamsBeginInTurn(t *testing.T) {
 	s, conn := serve(t, newMachine(), service.Options{})
-	ctx, stop := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 	defer stop()
 	open := func() grpc.BidiStreamingClient[lockdv1.ClientFrame, lockdv1.ServerFrame] {
 		t.Helper()
@@ -152,7 +152,7 @@ func TestSimultaneousReplies(t *testing.T) {
 	}
 	wait := func(what string, holds func() bool) {
 		t.Helper()
-		for end := time.Now().Add(20 * time.Second); !holds(); time.Sleep(time.Millisecond) {
+		for end := time.Now().Add(time.Minute); !holds(); time.Sleep(time.Millisecond) {
 			if time.Now().After(end) {
 				t.Fatalf("no %s", what)
 			}

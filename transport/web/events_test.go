@@ -6,9 +6,9 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
@@ -63,12 +63,13 @@ func TestEvents(t *testing.T) {
 			t.Errorf("%s: %s", query, got)
 		}
 	}
+	require.Eventually(t, "the followers have left", func() bool { return s.service.Usage.Total(usage.Followers) == 0 })
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
 		get(s.Handler(), "/v1/events")
 	}()
-	time.Sleep(10 * time.Millisecond) // the request ends even if it arrives later
+	require.Eventually(t, "a follower", func() bool { return s.service.Usage.Total(usage.Followers) == 1 })
 	assert.NoError(t, closeServer(t.Context(), s))
 	<-ended
 }

@@ -42,9 +42,15 @@ func InWorld(t *testing.T, f func(t *testing.T, w *World)) {
 		w := &World{T: t, Machine: mem.New(), start: time.Now()}
 		var cancel context.CancelFunc
 		w.Ctx, cancel = context.WithTimeout(t.Context(), 6*time.Hour)
+		t.Cleanup(func() {
+			// Goroutines such as Taking's must finish while they can still report. Afterwards they
+			// would panic, which hides the test's own failure.
+			time.Sleep(2 * Grace)
+			synctest.Wait()
+		})
 		defer cancel()
+		defer w.Close() // even after Fatal, or the bubble would panic with a deadlock
 		f(t, w)
-		w.Close()
 	})
 }
 

@@ -50,17 +50,18 @@ func upgrade(t *testing.T, b backend.Backend) {
 	if _, err := reads.TryUpgrade(u.ctx); !errors.Is(err, lockapi.ErrNotAcquired) || !reads.Valid() {
 		t.Errorf("with another reader: %v", err)
 	}
-	done := make(chan *lockapi.Grant)
+	var writes *lockapi.Grant
+	done := make(chan error, 1)
 	go func() {
-		writes, err := reads.Upgrade(u.ctx)
-		if err != nil {
-			t.Error(err)
-		}
-		done <- writes
+		var err error
+		writes, err = reads.Upgrade(u.ctx)
+		done <- err
 	}()
 	other.waits(writer, 2) // behind the upgrade
 	other.release(one)
-	writes := <-done
+	if err := <-done; err != nil {
+		t.Fatal(err)
+	}
 	if writes == nil || writes.Token <= one.Token || reads.Valid() {
 		t.Fatalf("%+v", writes)
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 )
@@ -84,27 +84,34 @@ func TestRequestsKeepTheirOrder(t *testing.T) {
 // A snapshot arrives while Raft is still writing the entries that it covers. It is not installed,
 // because Raft would lose the entries after it.
 func TestSnapshotOfWhatIsBeingWritten(t *testing.T) {
-	two := newTransports(t, "a", "b")
-	a, b := two[0], two[1]
-	var written atomic.Uint64
-	b.layer.HasEntry = func(index, _ uint64) bool { return index <= written.Load() }
-	go func() {
-		q := &raft.AppendEntriesRequest{Term: 7, PrevLogEntry: 4, PrevLogTerm: 7, Entries: entriesFrom(5, 6)}
-		_ = a.AppendEntries(testAddress("b").Server(), b.LocalAddr(), q, new(raft.AppendEntriesResponse))
-	}()
-	entries := <-b.Consumer()
-	answered := sendSnapshot(a, b, 5)
-	time.Sleep(50 * time.Millisecond) // it arrives meanwhile
-	written.Store(6)
-	entries.Respond(&raft.AppendEntriesResponse{Term: 7, Success: true}, nil)
-	for {
-		select {
-		case rpc := <-b.Consumer():
-			if rpc.Command != nil {
-				t.Fatalf("raft gets a %T", rpc.Command)
-			}
-		case <-answered:
-			return
+	synctest.Test(t, func(t *testing.T) {
+		var written atomic.Uint64
+		incoming := make(chan raft.RPC)
+		b := &Transport{incoming: incoming, requests: make(chan raft.RPC), layer: newStreamLayer(Options{
+			HasEntry:      func(index, _ uint64) bool { return index <= written.Load() },
+			SnapshotIndex: func() uint64 { return 0 },
+		})}
+		defer b.layer.Close()
+		go b.dispatch()
+		incoming <- raft.RPC{
+			Command: &raft.AppendEntriesRequest{Term: 7, PrevLogEntry: 4, PrevLogTerm: 7, Entries: entriesFrom(5, 6)},
 		}
-	}
+		<-b.Consumer()
+		snapshot := snapshotOf("a", 7)
+		snapshot.LastLogIndex = 5
+		responded := make(chan raft.RPCResponse, 1)
+		incoming <- raft.RPC{Command: snapshot, Reader: io.MultiReader(), RespChan: responded}
+		synctest.Wait()
+		written.Store(6)
+		for {
+			select {
+			case rpc := <-b.Consumer():
+				if rpc.Command != nil {
+					t.Fatalf("raft gets a %T", rpc.Command)
+				}
+			case <-responded:
+				return
+			}
+		}
+	})
 }

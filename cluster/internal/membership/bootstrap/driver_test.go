@@ -83,7 +83,7 @@ func testConfigs(t *testing.T, n int) []nodeConfig {
 		id := fmt.Sprintf("n%d", i+1)
 		c := nodeConfig{
 			ID: id, DataDir: filepath.Join(root, id), Listen: porttest.Address(t), BootstrapExpect: n,
-			ClusterKey: []byte("0123456789abcdef"),
+			ClusterKey: keyOf(t),
 		}
 		if i > 0 {
 			c.Join = []string{all[0].Listen}
@@ -896,3 +896,6 @@ func TestDriverStopsWhenItCannotSave(t *testing.T) {
 }
 
 func never() bool { return false }
+
+// keyOf returns the key of all of a test's nodes. Another test's nodes can still dial their ports.
+func keyOf(t *testing.T) []byte { return fmt.Appendf(nil, "%016d %s", os.Getpid(), t.Name()) }

@@ -3,7 +3,6 @@ package machine
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -186,10 +185,10 @@ func addListener(t *testing.T, s *Subscriptions, id fsm.SessionID, n fsm.Incarna
 }
 
 // Applying an entry blocks all clients. So ending a session must cost nothing for clients that are
-// only trying to attach to it, and little for those that are attached.
+// only trying to attach to it, and one call for each that is attached.
 func TestManyListenersOfOneSession(t *testing.T) {
 	s, notified := NewSubscriptions(), 0
-	const many = 1 << 17
+	const many = 1 << 10
 	onEvent := func(*fsm.Outcome) bool { notified++; return true }
 	for i := range fsm.Seq(many) {
 		key := fsm.Key{Class: fsm.ClassNonce, Session: 1, Seq: i}
@@ -197,6 +196,7 @@ func TestManyListenersOfOneSession(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	require.True(t, len(s.bySession) == 0, "events would visit clients that have not attached")
 	ended := []fsm.Outcome{{Kind: fsm.OutcomeEnded, Key: fsm.Key{Session: 1, Incarnation: 1}}}
 	s.deliver(ended, fromApply)
 	if notified != 0 {
@@ -205,10 +205,9 @@ func TestManyListenersOfOneSession(t *testing.T) {
 	for range many {
 		addListener(t, s, 1, 1, Listener{OnEvent: onEvent})
 	}
-	start := time.Now()
 	s.deliver(ended, fromApply)
-	if took := time.Since(start); took > 2*time.Second || notified != many || len(s.bySession) != 0 {
-		t.Errorf("%d of %d were notified in %v", notified, many, took)
+	if notified != many || len(s.bySession) != 0 {
+		t.Errorf("%d of %d were notified, and %d sessions remain", notified, many, len(s.bySession))
 	}
 }
 

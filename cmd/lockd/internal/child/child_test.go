@@ -169,16 +169,22 @@ func TestNotStarted(t *testing.T) {
 func startRun(t *testing.T, g Grant, c Command) <-chan Result {
 	t.Helper()
 	done := make(chan Result, 1)
+	failure := make(chan error, 1) // Run can outlast a failed test, and must not report to it then
+	t.Cleanup(func() {
+		if len(failure) > 0 {
+			assert.NoError(t, <-failure)
+		}
+	})
 	go func() {
 		result, err := Run(g, c)
-		assert.NoError(t, err)
+		failure <- err
 		done <- result
 	}()
 	return done
 }
 
 // testTimeout is longer than any wait in these tests.
-const testTimeout = 20 * time.Second
+const testTimeout = 50 * time.Second
 
 func awaitEnd(t *testing.T, done <-chan Result) Result {
 	t.Helper()

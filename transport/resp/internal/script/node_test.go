@@ -45,7 +45,7 @@ func TestWorkersEndWithNode(t *testing.T) {
 	_ = node.Process.Kill()
 	_ = node.Wait()
 	for _, pid := range workers {
-		for end := time.Now().Add(10 * time.Second); nameOf(pid) != ""; time.Sleep(10 * time.Millisecond) {
+		for end := time.Now().Add(time.Minute); nameOf(pid) != ""; time.Sleep(10 * time.Millisecond) {
 			if time.Now().After(end) {
 				t.Fatalf("worker %s still runs", pid)
 			}

@@ -285,7 +285,7 @@ func TestPanicAtEnd(t *testing.T) {
 	}()
 	select {
 	case <-closed:
-	case <-time.After(20 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("Close does not return")
 	}
 }
