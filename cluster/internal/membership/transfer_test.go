@@ -1,0 +1,30 @@
+package membership
+
+import (
+	"sync/atomic"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/cluster/internal/links/rafttransport"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// After a transfer, even a failed one, the transport must learn from which entry on it may block
+// for the successor again. Otherwise that follower's next outage is subject to Raft's backoff.
+func TestTransferEndsItsHurry(t *testing.T) {
+	m := newTestManager(t, "C -D")
+	var ended atomic.Bool
+	m.Transport = rafttransport.New(rafttransport.Options{
+		HeartbeatTimeout: heartbeat, Logger: m.Logger,
+		Leader: func() (uint64, raft.ServerID, raft.ServerAddress) { return 1, "", "" },
+		LastIndex: func() uint64 {
+			ended.Store(true)
+			return 1
+		},
+	})
+	t.Cleanup(func() { _ = m.Transport.Close() })
+	successor, _ := m.Member("d")
+	require.NoError(t, m.tryTransfer(t.Context(), successor), "a follower has nothing to transfer")
+	require.True(t, ended.Load(), "the successor is still hurried")
+}

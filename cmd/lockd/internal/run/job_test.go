@@ -1,0 +1,173 @@
+package run
+
+import (
+	"context"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/lockapi/mem"
+)
+
+// dryRunFlags has a use of every flag of run, other than those that select the service.
+var dryRunFlags = []string{
+	"--wait 1s", "--at-least 1m", "--max-waiters 1", "--need 1", "--quiet", "--busy-exit 3", "--connect-timeout 1m",
+	"--on-deadlock wait", "--on-wanted TERM", "--shared", "--recursive", "--permits 1 --limit 2", "--ttl 1m",
+	"--grace 1s", "--as anna", "--why test", "--hold-key k", "--mine", "--job j", "--every 1d", "--max-run 1h",
+	"--keep-output", "--dry-run",
+}
+
+// A dry run sends no command and starts none, with any flag, even if its command cannot start.
+func TestDryRunChangesNothing(t *testing.T) {
+	var connection cobra.Command
+	new(cli.Service).AddFlags(&connection)
+	listed := strings.Fields(strings.Join(dryRunFlags, " "))
+	Command().Flags().VisitAll(func(f *pflag.Flag) {
+		if connection.Flags().Lookup(f.Name) == nil && !slices.Contains(listed, "--"+f.Name) {
+			t.Errorf("add --%s to dryRunFlags", f.Name)
+		}
+	})
+	for _, flags := range dryRunFlags {
+		for program, code := range map[string]int{"false": 0, "/no/such": cli.ExitNoCommand, "/": cli.ExitNoExecute} {
+			line := "--dry-run " + flags + " a/ -- " + program
+			b := newFakeService(t, fault{before: func(c fsm.Command) error {
+				t.Errorf("%s sends %v", line, c.Op)
+				return nil
+			}})
+			output, err := execute(t, b, line, "")
+			wantExit(t, err, output, code, "")
+		}
+	}
+}
+
+// A jobService outlives the runs, each of which closes its backend.
+type jobService struct {
+	*mem.Backend
+	t *testing.T
+}
+
+func newJobService(t *testing.T) jobService {
+	b := mem.New()
+	t.Cleanup(func() { _ = b.Close() })
+	return jobService{b, t}
+}
+
+func (s jobService) run(line, script string, code int, pattern string) {
+	s.t.Helper()
+	b := s.Another()
+	defer b.Close()
+	output, err := execute(s.t, b, "--ttl 1h "+line, script)
+	wantExit(s.t, err, output, code, pattern)
+}
+
+// runs returns a job's runs, latest first.
+func (s jobService) runs(name string) []job.Run {
+	s.t.Helper()
+	j, err := newClient(s.t, s.Backend).Job(s.t.Context(), name)
+	require.NoError(s.t, err)
+	if j == nil {
+		return nil
+	}
+	return j.Runs
+}
+
+func TestEveryEndIsRecorded(t *testing.T) {
+	for _, c := range []struct {
+		line, script string
+		code         int
+		outcome      string // of the job j; "" if there is none
+	}{
+		{"j other", "true", 0, "ok"},
+		{"--job j a", "exit 3", 3, "exit 3"},
+		{"j", "exit 137", 137, "exit 137"},
+		{"j", "kill -KILL $$", 137, "killed by signal 9"},
+		{"--max-run 1ms --grace 10ms j", "exec sleep 600", cli.ExitTimedOut, "time limit of 1ms"},
+		{"--every 1d j -- /no/such", "", cli.ExitNoCommand, "cannot be executed"},
+		{"--at-least 1m j -- /no/such", "", cli.ExitNoCommand, "cannot be executed"},
+		{"--job j a -- /", "", cli.ExitNoExecute, "cannot be executed"},
+		{"j -- /no/such", "", cli.ExitNoCommand, ""},
+		{"--every 1m --at-least 1m j", "true", 0, "ok"},
+		{"--every 1m --at-least 61s j", "true", cli.ExitUsage, ""},
+		{"--every 401d j", "true", cli.ExitUsage, ""},
+		{"--max-run 401d j", "true", cli.ExitUsage, ""},
+	} {
+		t.Run(c.line, func(t *testing.T) {
+			s := newJobService(t)
+			s.run(c.line, c.script, c.code, "")
+			got := ""
+			for _, r := range s.runs("j") {
+				got += r.Outcome()
+			}
+			if got != c.outcome {
+				t.Errorf("recorded %q, want %q", got, c.outcome)
+			}
+		})
+	}
+	if end := endOf(child.Result{Lost: true, TimedOut: true}, ""); end.Result != job.Interrupted {
+		t.Errorf("a run that has lost its lock is recorded as %v", end.Result)
+	}
+}
+
+// A job is due until it succeeds. After that a tick is silent, because cron would mail any output.
+func TestTickRunsOnlyWhenDue(t *testing.T) {
+	s := newJobService(t)
+	s.run("--every 1d j", "exit 1", 1, "")
+	s.run("--every 1d j", "echo ran", 0, "^ran\n$")
+	s.run("--every 1d j", "echo ran", 0, "^exit code 0$")
+	s.run("--as anna --why again j", "echo ran", 0, "^ran\n$")
+	if runs := s.runs("j"); len(runs) != 3 || runs[0].User != "anna" || runs[0].Why != "again" {
+		t.Errorf("runs %+v, want three, the last by anna", runs)
+	}
+}
+
+// A tick that finds an earlier one running says so, even with --quiet, and even after a wait.
+func TestOverlappingTick(t *testing.T) {
+	for _, wait := range []time.Duration{0, time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newJobService(t).Backend
+			f := runFlags{quiet: true, busyExit: 9, job: jobFlags{every: time.Minute}, wait: optionalDuration{wait, true}}
+			f.request.names = []string{"j"}
+			_, err := newClient(t, b).Mutex("j").WithJob(f.jobSpec()).Acquire(t.Context())
+			require.NoError(t, err)
+			time.Sleep(2 * time.Minute)
+			_, err = f.acquireLocks(t.Context(), b, newClient(t, b), io.Discard)
+			wantExit(t, err, "", 9, `skipped: an earlier run has been running for \dm on `)
+		})
+	}
+}
+
+// Go ends a process for a broken pipe only on descriptors 1 and 2, so this needs a real process, as
+// in "lockd run --keep-output ... | head". The command writes until its own pipe breaks.
+func TestKeepOutputSurvivesItsReader(t *testing.T) {
+	const inner = "TEST_RUN_WITHOUT_READER"
+	if os.Getenv(inner) != "" {
+		s := newJobService(t)
+		s.run("--keep-output j", `trap "" PIPE; while echo kept >&2; do :; done; exit 3`, 3, "")
+		require.True(t, strings.Contains(s.runs("j")[0].Output, "kept"), "the output is not recorded")
+		return
+	}
+	reader, writer, err := os.Pipe()
+	require.NoError(t, err)
+	defer writer.Close()
+	require.NoError(t, reader.Close())
+	ctx, cancel := context.WithTimeout(t.Context(), require.Timeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^"+t.Name()+"$")
+	cmd.Env = append(os.Environ(), inner+"=1")
+	cmd.Stderr = writer
+	out, err := cmd.Output()
+	require.NoError(t, err, string(out))
+}

@@ -1,0 +1,111 @@
+package lockapi_test
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/sessiontest"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/job"
+)
+
+// handlesOf returns a handle of each type for a name.
+func handlesOf(c *lockapi.Client, name string) []any {
+	return []any{c.Mutex(name), c.RWMutex(name), c.Semaphore(name, 2), c.All(lockapi.Exclusive(name))}
+}
+
+// methodsOf returns the names of the methods that contain part. The tests find them by reflection,
+// so that they include every new one.
+func methodsOf(handle any, part string) (names []string) {
+	for method := range reflect.TypeOf(handle).Methods() {
+		if strings.Contains(method.Name, part) {
+			names = append(names, method.Name)
+		}
+	}
+	return names
+}
+
+// acquireBy calls any of a handle's acquire methods, and waits for the result.
+func acquireBy(ctx context.Context, handle any, method string) (*lockapi.Grant, error) {
+	args := []reflect.Value{reflect.ValueOf(ctx)}
+	if _, counted := handle.(*lockapi.Semaphore); counted {
+		args = append(args, reflect.ValueOf(1))
+	}
+	results := reflect.ValueOf(handle).MethodByName(method).Call(args)
+	if pending, async := results[0].Interface().(*lockapi.Pending); async {
+		return pending.Result()
+	}
+	err, _ := results[1].Interface().(error)
+	return results[0].Interface().(*lockapi.Grant), err
+}
+
+// optionEffects has an argument for each option, and how it shows in the command.
+var optionEffects = map[string]struct {
+	argument any
+	shows    func(*fsm.Command) bool
+}{
+	"WithOwner":      {"me", func(c *fsm.Command) bool { return c.Owner == "me" }},
+	"WithMaxHold":    {time.Hour, func(c *fsm.Command) bool { return c.MaxHold == fsm.Hour }},
+	"WithMinHold":    {time.Hour, func(c *fsm.Command) bool { return c.MinHold == fsm.Hour }},
+	"WithMaxWaiters": {3, func(c *fsm.Command) bool { return c.MaxWaiters == 3 || c.Wait == 0 }},
+	"WithHoldKey":    {"key", func(c *fsm.Command) bool { return c.HoldKey != "" }},
+	"WithJob":        {job.Spec{Name: "j"}, func(c *fsm.Command) bool { return c.Job != nil && c.Job.Name == "j" }},
+	"WithCache":      {time.Minute, func(c *fsm.Command) bool { return c.Cache > 0 }},
+}
+
+func TestEveryOptionReachesEveryAcquire(t *testing.T) {
+	sessiontest.InWorld(t, func(t *testing.T, w *sessiontest.World) {
+		client, line := w.Client(lockapi.Options{})
+		for i, sample := range handlesOf(client, "sample") {
+			for _, option := range methodsOf(sample, "With") {
+				effect, listed := optionEffects[option]
+				require.True(t, listed, "add "+option+" to optionEffects")
+				for _, method := range methodsOf(sample, "Acquire") {
+					name := fmt.Sprintf("%T.%s.%s", sample, option, method)
+					with := reflect.ValueOf(handlesOf(client, name)[i]).MethodByName(option)
+					handle := with.Call([]reflect.Value{reflect.ValueOf(effect.argument)})[0].Interface()
+					line.Forget()
+					grant, err := acquireBy(w.Ctx, handle, method)
+					require.NoError(t, err, name)
+					sent := line.Sent(fsm.OpAcquire)[0].Command
+					require.True(t, effect.shows(&sent), name+" drops the option")
+					require.True(t, (sent.Wait == 0) == strings.HasPrefix(method, "Try"), name+" has the wrong wait")
+					shared := sent.Specs[0].Mode == fsm.Shared
+					require.True(t, shared == strings.Contains(method, "RAcquire"), name+" has the wrong mode")
+					w.Release(grant)
+				}
+			}
+		}
+	})
+}
+
+func TestEveryAcquireValidatesItsName(t *testing.T) {
+	sessiontest.InWorld(t, func(t *testing.T, w *sessiontest.World) {
+		client, line := w.Client(lockapi.Options{})
+		longest := strings.Repeat("x", fsm.NameSizeMax)
+		for _, name := range []string{"", "a\x00", "a\xff", longest + "x"} {
+			for _, handle := range handlesOf(client, name) {
+				for _, method := range methodsOf(handle, "Acquire") {
+					_, err := acquireBy(w.Ctx, handle, method)
+					assert.ErrorIs(t, err, lockapi.ErrInvalid, fmt.Sprintf("%T.%s of %.9q", handle, method, name))
+				}
+			}
+			_, err := client.All(lockapi.Exclusive(name)).DryRun(w.Ctx)
+			assert.ErrorIs(t, err, lockapi.ErrInvalid, "DryRun")
+			_, err = client.Load(w.Ctx, name)
+			assert.ErrorIs(t, err, lockapi.ErrInvalid, "Load")
+			assert.ErrorIs(t, client.Store(w.Ctx, name, "v"), lockapi.ErrInvalid, "Store")
+			assert.ErrorIs(t, client.ExpectJob(w.Ctx, name, time.Hour), lockapi.ErrInvalid, "ExpectJob")
+			assert.ErrorIs(t, client.ForgetJob(w.Ctx, name), lockapi.ErrInvalid, "ForgetJob")
+		}
+		require.True(t, len(line.Sent(fsm.OpAcquire, fsm.OpStore, fsm.OpJob)) == 0, "an invalid request was sent")
+		w.Release(w.Acquire(client.Mutex(longest)))
+	})
+}

@@ -1,0 +1,33 @@
+package etcd
+
+import (
+	"testing"
+
+	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// Only a comparison that a newer key cannot satisfy makes a delayed write harmless.
+func TestWhichRequestsCanEndANewerHold(t *testing.T) {
+	deletes := []keyspace.Op{{Kind: keyspace.Get}, {Kind: keyspace.Delete}}
+	for _, c := range []struct {
+		guard    keyspace.Compare
+		harmless bool
+	}{
+		{keyspace.Compare{Field: keyspace.FieldCreated, Relation: keyspace.Equal, Number: 7}, true},
+		{keyspace.Compare{Field: keyspace.FieldModified, Relation: keyspace.Less, Number: 7}, true},
+		{keyspace.Compare{Field: keyspace.FieldModified, Relation: keyspace.Greater, Number: 7}, false},
+		{keyspace.Compare{Field: keyspace.FieldVersion, Relation: keyspace.Equal}, true},
+		{keyspace.Compare{Field: keyspace.FieldVersion, Relation: keyspace.Equal, Number: 1}, false},
+		{keyspace.Compare{Field: keyspace.FieldVersion, Relation: keyspace.Greater}, false},
+		{keyspace.Compare{Field: keyspace.FieldValue, Relation: keyspace.Equal}, false},
+	} {
+		r := keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{If: []keyspace.Compare{c.guard}, Then: deletes}}
+		if canEndNewerHold(&r) == c.harmless {
+			t.Errorf("a delete if %+v: want harmless to be %t", c.guard, c.harmless)
+		}
+		r.Txn.Else = deletes
+		require.True(t, canEndNewerHold(&r), "a comparison excuses a delete in the other branch")
+	}
+	require.True(t, canEndNewerHold(&keyspace.Request{Kind: keyspace.Revoke}), "a revoke counts as harmless")
+}

@@ -1,0 +1,157 @@
+package web
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/serving/usage"
+	"github.com/lockd-io/lockd/internal/testing/accesstest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// A namedRequest is one way to send a lock's name. It returns the error code, or "" after success.
+type namedRequest func(name string) (code string)
+
+// routeBodies has a valid body for each route with a name in its path. GRANT is a grant's handle.
+var routeBodies = map[string]string{
+	showLock:                              "",
+	"GET /v1/jobs/{name}":                 "",
+	acquireLock:                           `{"max_hold_ms":60000}`,
+	releaseLock:                           `{"grant":"GRANT"}`,
+	"POST /v1/locks/{name}/extend":        `{"grant":"GRANT","max_hold_ms":60000}`,
+	"POST /v1/locks/{name}/store":         `{"grant":"GRANT","value":"v"}`,
+	"POST /v1/locks/{name}/force-release": `{}`,
+	"POST /v1/locks/{name}/ask":           `{}`,
+	"LOCK /v1/terraform/{name}":           `{"ID":"x"}`,
+	"UNLOCK /v1/terraform/{name}":         `{"ID":"x"}`,
+}
+
+// streamFields has the fields of each op of a stream, in all the ways in which it can carry a name.
+var streamFields = map[string][]string{
+	"acquire": {`"locks":[{"name":NAME}]`, `"locks":[{"name":"mine/first"},{"name":NAME}]`},
+	"inspect": {`"name":NAME`},
+	"abandon": nil, "release": nil, "extend": nil, "renew": nil, "close": nil,
+}
+
+// namedRequests returns every entry point that takes a name, for a client that has its rights only
+// below mine/. It fails if a route or an op is missing from the tables.
+func namedRequests(t *testing.T) (*Server, map[string]namedRequest) {
+	guard := accesstest.Open(t, "identities: []\nanyone: [{prefix: mine/, rights: [acquire, read, release]}]\n")
+	s, address := serveStreams(t, newBackend(t), func(s *Server) { s.service.Guard = guard })
+	ts := &testServer{Server: s, t: t}
+	grant := ts.expect(200, "", "POST", "/v1/locks/mine%2Fheld/acquire", routeBodies[acquireLock])["grant"].(string)
+	all := make(map[string]namedRequest)
+	for _, to := range routes() {
+		if !strings.Contains(to.action, "{name}") {
+			continue
+		}
+		body, listed := routeBodies[to.action]
+		require.True(t, listed, "add "+to.action+" to routeBodies")
+		all[to.action] = func(name string) string {
+			method, path, _ := strings.Cut(strings.Replace(to.action, "{name}", url.PathEscape(name), 1), " ")
+			r := httptest.NewRequest(method, path, strings.NewReader(strings.Replace(body, "GRANT", grant, 1)))
+			r.Host = address
+			r.Header.Set("Content-Type", "application/json")
+			w := httptest.NewRecorder()
+			s.Handler().ServeHTTP(w, r)
+			var response struct{ Code string }
+			if w.Code != http.StatusOK {
+				require.NoError(t, json.Unmarshal(w.Body.Bytes(), &response), to.action)
+			}
+			return response.Code
+		}
+	}
+	c, _ := openStreamAs(t, address, 1, "")
+	id := 1
+	_, ops, found := strings.Cut(c.call(id, `"op":"unknown"`, "invalid")["error"].(string), "op must be ")
+	require.True(t, found, "the error does not list the ops")
+	for op := range strings.SplitSeq(strings.Replace(ops, " or ", ", ", 1), ", ") {
+		variants, listed := streamFields[op]
+		require.True(t, listed, "add "+op+" to streamFields")
+		for _, fields := range variants {
+			all[op+" "+fields] = func(name string) string {
+				id++
+				quoted := string(bytes.TrimSpace(encode(name)))
+				c.send(fmt.Sprintf(`{"id":%d,"mark":1,"op":%q,%s}`, id, op, strings.Replace(fields, "NAME", quoted, 1)))
+				return strings.TrimPrefix(c.expect(fmt.Sprintf(`{"id":%d}`, id))["status"].(string), "ok")
+			}
+		}
+	}
+	return s, all
+}
+
+func TestEveryEntryPointChecksItsName(t *testing.T) {
+	longest := "mine/" + strings.Repeat("x", fsm.NameSizeMax-len("mine/"))
+	rejections := map[string]string{"forbidden": "denied", "unauthenticated": "denied", "invalid": "invalid"}
+	s, requests := namedRequests(t)
+	for entry, send := range requests {
+		for name, want := range map[string]string{
+			"mine/a": "", "mine": "", longest: "",
+			"min": "denied", "mines/a": "denied", "Mine/a": "denied", "other/mine/a": "denied",
+			longest + "x": "invalid", "mine/\x00": "invalid",
+		} {
+			if code := send(name); rejections[code] != want {
+				t.Errorf("%s with %.20q (%d bytes): code %q, want %q", entry, name, len(name), code, want)
+			}
+		}
+	}
+	wantOnlyStreamCharged(t, s)
+}
+
+// wantOnlyStreamCharged waits until every quota is refunded, except for one open stream.
+func wantOnlyStreamCharged(t *testing.T, s *Server) {
+	t.Helper()
+	total := s.service.Usage.Total
+	require.Eventually(t, "all quotas are refunded", func() bool {
+		return total(usage.Requests) == 1 && total(usage.Commands) == 0 && total(usage.UnreadBytes) == 0 &&
+			total(usage.RequestBytes) == 0
+	})
+}
+
+func TestEveryEntryPointChecksTheQuota(t *testing.T) {
+	s, requests := namedRequests(t)
+	for _, identity := range []string{usage.AddressOf(nil), "127.0.0.1"} { // the handler's and the stream's
+		s.service.Usage.Of(identity).Add(usage.Requests, usage.RequestsMax)
+		s.service.Usage.Of(identity).Add(usage.Commands, usage.CommandsMax)
+	}
+	for entry, send := range requests {
+		hasReserve := strings.HasSuffix(entry, "/force-release") || strings.HasSuffix(entry, "/ask")
+		if code := send("mine/a"); (code == "limit" || code == statusRetry) == hasReserve {
+			t.Errorf("%s: code %q beyond the quota", entry, code)
+		}
+	}
+}
+
+// Each field is rejected where it would be ignored, and just beyond its range.
+func TestFieldNearMisses(t *testing.T) {
+	ts := newTestServer(t, newBackend(t))
+	grant := ts.expect(200, "", "POST", "/v1/locks/a/acquire", `{"max_hold_ms":600000,"min_hold_ms":600000}`)["grant"]
+	fill := strings.NewReplacer("GRANT", grant.(string), "LONGEST", strings.Repeat("v", fsm.StoredSizeMax)).Replace
+	for _, request := range []string{
+		`acquire {"max_hold_ms":60000,"min_hold_ms":60001}`,
+		`acquire {"converts":"GRANT","max_hold_ms":60000}`,
+		`acquire {"converts":"GRANT","min_hold_ms":1}`,
+		`acquire {"converts":"GRANT","permits":1,"limit":2}`,
+		`release {"grant":"GRANT","max_hold_ms":1}`,
+		`release {"grant":"GRANT","value":""}`,
+		`extend {"grant":"GRANT"}`,
+		`extend {"grant":"GRANT","max_hold_ms":1,"value_base64":"dg=="}`,
+		`store {"grant":"GRANT"}`,
+		`store {"grant":"GRANT","value":"LONGESTv"}`,
+		`force-release {"token":"0"}`,
+		`force-release {"token":"x"}`,
+		`force-release {"tokens":"7"}`,
+		`ask {"token":"7"}`,
+	} {
+		verb, body, _ := strings.Cut(fill(request), " ")
+		ts.expect(400, "invalid", "POST", "/v1/locks/a/"+verb, body)
+	}
+	ts.expect(200, "", "POST", "/v1/locks/a/store", fill(`{"grant":"GRANT","value":"LONGEST"}`))
+}
