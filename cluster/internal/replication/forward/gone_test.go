@@ -1,0 +1,25 @@
+package forward
+
+import (
+	"testing"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/caller"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// A goneCaller has left before its command was submitted.
+type goneCaller struct{}
+
+func (goneCaller) Wants(fsm.Op, caller.Stage) bool { return false }
+
+func TestCommandWithoutCallerIsNeverSent(t *testing.T) {
+	p, route := newTestPending(t), new(recordingSender)
+	p.SetRoute(route)
+	c := fsm.Command{Op: fsm.OpRelease, Session: 1, Incarnation: 1, Seq: 1, Grant: 1}
+	_, err := p.Submit(goneCaller{}, &c, nil, new(listener).respond)
+	require.ErrorIs(t, err, caller.ErrGone)
+	require.ErrorIs(t, err, backend.ErrUnavailable)
+	require.True(t, len(route.sent) == 0 && p.outstanding() == 0, "the command was sent or kept")
+}

@@ -1,0 +1,22 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// A node that has run for longer than its samples reach keeps the latest ones.
+func TestTokenSamplesWrapAround(t *testing.T) {
+	var a arrivals
+	const last = 3 * tokenSamplesMax
+	for i := range last + 1 {
+		a.sampleToken(fsm.Token(i), time.Duration(i)*settleTime)
+	}
+	const oldest = last - tokenSamplesMax + 1
+	require.True(t, len(a.tokens) == tokenSamplesMax, "the samples are not bounded")
+	require.True(t, a.lastTokenAt(oldest*settleTime) == oldest, "a recent sample is missing")
+	require.True(t, a.lastTokenAt(oldest*settleTime-1) == 0, "a token counts as older than it is")
+}
