@@ -122,19 +122,20 @@ func TestLinks(t *testing.T) {
 	}, ".md")
 }
 
-// Every `make` target and WITH= value in a document or comment exists.
+// Every `make` target in a document or comment exists, and the Makefile uses the variable after it.
 func TestMakeTargets(t *testing.T) {
-	makefile, err := os.ReadFile("Makefile")
+	data, err := os.ReadFile("Makefile")
 	require.NoError(t, err)
-	there := make(map[string]bool)
-	for _, m := range regexp.MustCompile(`(?m)^([a-z/-]+) *[:=].*## `).FindAllSubmatch(makefile, -1) {
-		there[strings.TrimSuffix(string(m[1]), "/all")] = true
-	}
-	named := regexp.MustCompile("(?m)(?:`|^(?://\t|    ))make ([a-z-]+)(?: WITH=([a-z-]+))?")
+	makefile := string(data)
+	named := regexp.MustCompile("(?m)(?:`|^(?://\t|    ))make ([a-z-]+)(?: ([A-Z_]+)=)?")
 	eachFile(t, func(path string, text []byte) {
-		for _, m := range named.FindAllSubmatch(text, -1) {
-			if job := strings.TrimSuffix(string(m[1])+"/"+string(m[2]), "/"); !there[job] {
-				t.Errorf("%s: %q: the Makefile has no %s", path, m[0], job)
+		for _, m := range named.FindAllStringSubmatch(string(text), -1) {
+			target, variable := m[1], m[2]
+			if !strings.Contains(makefile, "\n"+target+":") {
+				t.Errorf("%s: %q: the Makefile has no target %s", path, m[0], target)
+			}
+			if variable != "" && !strings.Contains(makefile, "$("+variable+")") {
+				t.Errorf("%s: %q: the Makefile does not use %s", path, m[0], variable)
 			}
 		}
 	}, ".md", ".go")

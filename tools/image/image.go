@@ -61,15 +61,16 @@ func (r *release) config() v1.Config {
 		Volumes:      map[string]struct{}{"/data": {}},
 		WorkingDir:   "/data",
 		Labels: map[string]string{
-			"org.opencontainers.image.title":         "lockd",
-			"org.opencontainers.image.description":   "a distributed lock service",
-			"org.opencontainers.image.url":           "https://github.com/lockd-io/lockd",
-			"org.opencontainers.image.source":        "https://github.com/lockd-io/lockd",
-			"org.opencontainers.image.documentation": "https://github.com/lockd-io/lockd/blob/main/docs/operate/install.md#containers",
-			"org.opencontainers.image.licenses":      "Apache-2.0",
-			"org.opencontainers.image.version":       r.version,
-			"org.opencontainers.image.revision":      r.commit,
-			"org.opencontainers.image.created":       r.time.Format(time.RFC3339),
+			"org.opencontainers.image.title":       "lockd",
+			"org.opencontainers.image.description": "a distributed lock service",
+			"org.opencontainers.image.url":         "https://github.com/lockd-io/lockd",
+			"org.opencontainers.image.source":      "https://github.com/lockd-io/lockd",
+			"org.opencontainers.image.documentation": "https://github.com/lockd-io/lockd/blob/main/" +
+				"docs/operate/install.md#containers",
+			"org.opencontainers.image.licenses": "Apache-2.0",
+			"org.opencontainers.image.version":  r.version,
+			"org.opencontainers.image.revision": r.commit,
+			"org.opencontainers.image.created":  r.time.Format(time.RFC3339),
 		},
 	}
 }
