@@ -81,7 +81,9 @@ func (a *arrivals) lastTokenAt(at time.Duration) fsm.Token {
 
 // LastTokenAt returns the highest token or etcd revision that this node knows to have been issued
 // by t, or 0. t must be within the last 10 s.
-func (n *Node) LastTokenAt(t time.Time) fsm.Token { return n.arrivals.lastTokenAt(t.Sub(n.startedAt)) }
+func (n internalNode) LastTokenAt(t time.Time) fsm.Token {
+	return n.arrivals.lastTokenAt(t.Sub(n.startedAt))
+}
 
 // sample records the latest machine time reported by the leader. A single goroutine calls it,
 // sleeping for settleTime between calls.
@@ -115,7 +117,7 @@ func (a *arrivals) expiry(now time.Duration) fsm.Instant {
 }
 
 // Expiry returns the Command.Expires for a request that a sessionless client has just sent.
-func (n *Node) Expiry() fsm.Instant { return n.arrivals.expiry(n.now()) }
+func (n internalNode) Expiry() fsm.Instant { return n.arrivals.expiry(n.now()) }
 
 // watchArrivals keeps arrivals up to date until ctx ends.
 func (n *Node) watchArrivals(ctx context.Context) {

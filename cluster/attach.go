@@ -51,7 +51,7 @@ func (n *Node) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Out
 //
 // cancel means that the client's connection has ended. Unless the session has another one, its
 // waiters are then not granted until its next command.
-func (n *Node) Subscribe(a backend.Attachment, onEvent func(*fsm.Outcome) bool, respond func(error)) (cancel func()) {
+func (n internalNode) Subscribe(a backend.Attachment, onEvent func(*fsm.Outcome) bool, respond func(error)) (cancel func()) {
 	c := n.attachCommand(&a)
 	sub, err := n.subs.Add(&a, c.Key(), machine.Listener{OnEvent: onEvent, OnReport: n.reattach(c)})
 	if err != nil {
@@ -73,7 +73,7 @@ func (n *Node) Subscribe(a backend.Attachment, onEvent func(*fsm.Outcome) bool, 
 // this node for dead. Or a client attaches at node A, gives up during an election, and attaches
 // here: if A's attach is applied last, A's report counts although the client is connected.
 func (n *Node) reattach(c fsm.Command) func() {
-	return func() { go n.Submit(c, func(fsm.Key, fsm.Result, error) {}) }
+	return func() { go internalNode{n}.Submit(c, func(fsm.Key, fsm.Result, error) {}) }
 }
 
 // reportDisconnect sends an OpDisconnect, at the expense of the client's identity. There is at most

@@ -15,7 +15,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-var _ admin.ClientOperator = (*Node)(nil)
+var _ admin.ClientOperator = internalNode{}
 
 const (
 	// clientVisits is how many sessions one query scans, which takes a few milliseconds.
@@ -31,7 +31,7 @@ const holdNamesMax = 100
 const clientsMax = 1000
 
 // Clients implements admin.ClientOperator.
-func (n *Node) Clients(ctx context.Context, q admin.ClientQuery) (all admin.Clients, err error) {
+func (n internalNode) Clients(ctx context.Context, q admin.ClientQuery) (all admin.Clients, err error) {
 	view, err := n.readState(ctx, false)
 	if err != nil {
 		return all, err
@@ -60,7 +60,7 @@ func (n *Node) asOperator(ctx context.Context, do func(*agent.Agent) error) erro
 }
 
 // EndSession implements admin.ClientOperator.
-func (n *Node) EndSession(ctx context.Context, id fsm.SessionID) (ended bool, err error) {
+func (n internalNode) EndSession(ctx context.Context, id fsm.SessionID) (ended bool, err error) {
 	err = n.asOperator(ctx, func(a *agent.Agent) error {
 		r, err := a.EndSession(ctx, id)
 		ended = r.Status == fsm.StatusOK
@@ -74,7 +74,7 @@ func (n *Node) EndSession(ctx context.Context, id fsm.SessionID) (ended bool, er
 
 // EndIdentity implements admin.ClientOperator. It identifies each hold by token, so that later
 // holds are unaffected.
-func (n *Node) EndIdentity(ctx context.Context, identity string) (int, error) {
+func (n internalNode) EndIdentity(ctx context.Context, identity string) (int, error) {
 	if identity == "" { // the identity of nodes and operators
 		return 0, fmt.Errorf("%w: the identity is missing", backend.ErrRefused)
 	}

@@ -56,7 +56,7 @@ func TestClients(t *testing.T) {
 	}
 	find := func(f fsm.ClientFilter) admin.Clients {
 		t.Helper()
-		all, err := n.Clients(ctx, admin.ClientQuery{ClientFilter: f})
+		all, err := n.Internal().Clients(ctx, admin.ClientQuery{ClientFilter: f})
 		require.NoError(t, err)
 		return all
 	}
@@ -68,10 +68,10 @@ func TestClients(t *testing.T) {
 	if all := find(fsm.ClientFilter{Identity: "mallory", Label: "web-2"}); len(all.Sessions) > 0 {
 		t.Errorf("another client: %+v", all.Sessions)
 	}
-	if ended, err := n.EndSession(ctx, opened); !ended || err != nil {
+	if ended, err := n.Internal().EndSession(ctx, opened); !ended || err != nil {
 		t.Errorf("a session: %v, %v", ended, err)
 	}
-	if ended, err := n.EndSession(ctx, opened); ended || err != nil {
+	if ended, err := n.Internal().EndSession(ctx, opened); ended || err != nil {
 		t.Errorf("a session that has ended: %v, %v", ended, err)
 	}
 	waiting := func(name string) int {
@@ -98,10 +98,10 @@ func TestClients(t *testing.T) {
 		t.Errorf("held without a session: %q", names)
 	}
 	open()
-	if _, err := n.EndIdentity(ctx, ""); !errors.Is(err, backend.ErrRefused) {
+	if _, err := n.Internal().EndIdentity(ctx, ""); !errors.Is(err, backend.ErrRefused) {
 		t.Errorf("no identity: %v", err)
 	}
-	if ended, err := n.EndIdentity(ctx, "mallory"); ended < 6 || err != nil {
+	if ended, err := n.Internal().EndIdentity(ctx, "mallory"); ended < 6 || err != nil {
 		t.Errorf("%d, %v", ended, err)
 	}
 	if left := find(fsm.ClientFilter{Identity: "mallory"}); len(left.Sessions) > 0 {

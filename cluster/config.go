@@ -118,12 +118,13 @@ type Config struct {
 	Logger *slog.Logger
 
 	// Policy, if not nil, returns the hash of the active access policy and the error of its last
-	// reload. The node only reports them, in Status and Health.
+	// reload. The node only reports them, in Status and to lockd doctor. Package cluster/server
+	// sets it.
 	Policy func() (hash string, reloadErr error)
 
 	// NextStart, if not nil, returns what would go wrong if the program were restarted now, such as
 	// an invalid configuration file, or nil. It must not block. The node only reports the error, in
-	// Status and Health.
+	// Status and to lockd doctor.
 	NextStart func() error
 
 	// HeartbeatTimeout is how long a follower waits for the leader before starting an election, how

@@ -62,7 +62,7 @@ func (n *Node) warnOfDirectory() {
 
 // warnOfGuard reports a Config.Guard that the cluster was not bootstrapped with.
 func (n *Node) warnOfGuard(ctx context.Context) {
-	unguarded := func(prefix string) bool { return !slices.Contains(n.Guarded(), prefix) }
+	unguarded := func(prefix string) bool { return !slices.Contains(n.Internal().Guarded(), prefix) }
 	if len(n.cfg.Guard) > 0 && n.awaitCaughtUp(ctx) && slices.ContainsFunc(n.cfg.Guard, unguarded) {
 		n.warnOfConfig("guard has no effect until the leader runs a mirror with the same prefixes")
 	}

@@ -9,10 +9,14 @@ import (
 
 // The backend contract, on a cluster of one node.
 func TestBackend(t *testing.T) {
-	backendtest.Run(t, func(t *testing.T) backend.Backend { return newTestCluster(t, 1, nil).leader() })
+	backendtest.Run(t, func(t *testing.T) backend.Backend {
+		return newTestCluster(t, 1, nil).leader().Internal()
+	})
 }
 
 // The backend contract, on a follower.
 func TestBackendAtAFollower(t *testing.T) {
-	backendtest.Run(t, func(t *testing.T) backend.Backend { return newTestCluster(t, 3, longHeartbeat).follower() })
+	backendtest.Run(t, func(t *testing.T) backend.Backend {
+		return newTestCluster(t, 3, longHeartbeat).follower().Internal()
+	})
 }

@@ -51,9 +51,9 @@ func TestNextStartIsReported(t *testing.T) {
 	if text := n.condition().Files; !strings.HasPrefix(text, "line; line") || len(text) > problemSizeMax+len("...") {
 		t.Error(text)
 	}
-	require.NoError(t, n.CheckDataDir())
+	require.NoError(t, n.Internal().CheckDataDir())
 	require.NoError(t, os.RemoveAll(dir))
-	if err := n.CheckDataDir(); err == nil || !strings.Contains(err.Error(), "lockd members replace a a ") {
+	if err := n.Internal().CheckDataDir(); err == nil || !strings.Contains(err.Error(), "lockd members replace a a ") {
 		t.Error(err)
 	}
 }

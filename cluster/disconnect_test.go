@@ -12,7 +12,7 @@ import (
 func (p *testSession) connect(at *testNode) (disconnect func()) {
 	attached := make(chan error, 1)
 	ignore := func(*fsm.Outcome) bool { return true }
-	disconnect = at.Subscribe(p.attachment(1), ignore, func(err error) { attached <- err })
+	disconnect = at.Internal().Subscribe(p.attachment(1), ignore, func(err error) { attached <- err })
 	require.NoError(p.w.t, <-attached)
 	return disconnect
 }

@@ -65,7 +65,7 @@ func isSessionless(c *fsm.Command) bool {
 // returns, with c's key and what Do would return. respond runs on the goroutine that receives the
 // response, so it must not block or call the node. There is no timeout: the command waits while
 // there is no leader. c's slices must not be modified afterwards.
-func (n *Node) Submit(c fsm.Command, respond func(fsm.Key, fsm.Result, error)) {
+func (n internalNode) Submit(c fsm.Command, respond func(fsm.Key, fsm.Result, error)) {
 	if isInternal(c.Op) {
 		respond(c.Key(), fsm.Result{}, errInternalCommand)
 		return

@@ -1,5 +1,5 @@
-// Package cluster implements the replicated lock service. A [Node] is one cluster member, running
-// in this process, and implements backend.Backend.
+// Package cluster embeds a lockd node in a Go program. Three or five instances of the program then
+// agree on locks through Raft, without a separate server.
 //
 //	node, err := cluster.Open(cluster.Config{
 //		ID: "a", DataDir: "/var/lib/app/locks", Listen: "10.0.0.1:7600",
@@ -9,43 +9,28 @@
 //	defer node.Close()
 //	client, err := lockapi.New(node, lockapi.Options{})
 //
-// docs/ARCHITECTURE.md traces an acquire file by file and lists the internal packages, which
-// parts.go wires together.
+// Such a node serves only its own process and the other nodes, and links no gRPC. To serve remote
+// clients, the lockd command, metrics and the dashboard too, open it with package
+// [github.com/lockd-io/lockd/cluster/server] instead.
 //
-// # Responses and retries
+// # Running a node
 //
-// A follower learns that an entry is committed from the next append, which an idle leader sends
-// after 50 to 100 ms. The leader therefore returns outcomes directly, and the follower uses
-// whichever response comes first. If the two differ, one of the nodes has diverged. Responding only
-// after the local apply would be simpler, but a follower applies an entry only after it has stored
-// it: a slow or full disk would then delay every client of that follower.
+// [Open] returns before the cluster has formed. Requests wait until it has, and so does
+// [Node.WaitReady]; [Node.Ready] suits a readiness probe. A node whose disk fails or whose state
+// cannot be trusted stops permanently: exit when [Node.Done] is closed, and report [Node.Err].
 //
-// Every response is the outcome of a committed entry. A leader that has been deposed without
-// knowing it cannot acknowledge anything, because its proposals do not commit.
+// [Node.Stop] transfers leadership and waits for commands in flight, and [Node.Close] does neither.
+// Either way the node remains a member, and rejoins when its data directory is opened again.
 //
-// Once a command is sent, its outcome is unknown until the response arrives. The node resends it
-// when the route changes, when the leader refuses it, after 4 s without a response, and when
-// an installed snapshot covers its entry but lacks its response. (Acquires are not looked up in
-// snapshots, because their response also says when the session was last renewed.) The state machine
-// deduplicates retries.
+// # The other methods
 //
-// The bootstrap node starts as the only voter. It accepts no client commands until a quorum of the
-// initial members are voters, because anything it acknowledged would be on one disk only.
+//   - To monitor the cluster: Status, Leader, Metrics and Follow.
+//   - To operate it, as the lockd command does: ChangeMembers, Transfer, ForceRelease,
+//     SaveSnapshot, RestoreSnapshot and Finalize.
+//   - The rest are for package lockapi, whose backend a node is.
 //
-// A node whose state cannot be trusted stops permanently ([Node.Err]): when an entry cannot be
-// decoded, when its log cannot be written, or when a quorum has a different state. It closes its
-// streams, stops applying and responding, and closes Done. A node that disagrees with another stops
-// responding until a quorum decides which of them is wrong. See internal/replication/machine.
+// # Security
 //
-// # Time
-//
-// The leader keeps machine time and stamps it into entries, by rules T2 to T5 in
-// internal/replication/leader/clock.go. A leader starts with a takeover, a committed command whose
-// outcome gives its entry's term and machine time. Every later entry is stamped with that term. An
-// entry that commits in a different term does not advance machine time.
-//
-// # Limitations
-//
-// Traffic is encrypted only if Config.Credentials or Config.Port has credentials. Only Attach
-// checks that a caller may act for a session. Close does not transfer leadership; Stop does.
+// Nodes authenticate each other with [Config.ClusterKey]. Traffic is encrypted only with
+// [Config.Credentials]. The node trusts its own process: no policy applies to its methods.
 package cluster

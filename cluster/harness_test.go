@@ -452,7 +452,7 @@ type submission struct {
 
 func (w *testCluster) submit(at *testNode, c fsm.Command) *submission {
 	a := &submission{w: w}
-	at.Submit(c, func(_ fsm.Key, r fsm.Result, err error) {
+	at.Internal().Submit(c, func(_ fsm.Key, r fsm.Result, err error) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		a.received = append(a.received, response{r, err})

@@ -12,7 +12,7 @@ import (
 
 // Health polls all members, and returns their reports in ID order once each has responded or timed
 // out. Every call connects to every member, so it is for diagnostics, not for decisions.
-func (n *Node) Health(ctx context.Context) []admin.NodeHealth {
+func (n internalNode) Health(ctx context.Context) []admin.NodeHealth {
 	status, _ := n.Status(ctx) // never fails
 	all := make([]admin.NodeHealth, len(status.Nodes))
 	var polls sync.WaitGroup

@@ -27,7 +27,7 @@ func TestHealth(t *testing.T) {
 	})
 	for _, c := range []*testNode{leader, follower} {
 		answers := 0
-		for _, h := range c.Health(context.Background()) {
+		for _, h := range c.Internal().Health(context.Background()) {
 			if h.Responded {
 				answers++
 				if h.Term == 0 || h.DiskSize == 0 || h.Applied == 0 || h.Condition.Build == "" || h.Behind > 0 {
@@ -51,7 +51,7 @@ func TestLook(t *testing.T) {
 	for _, c := range w.all() {
 		w.until("the lock to be held for a while", func() bool {
 			var held fsm.Duration
-			if err := c.Look(func(v fsm.BriefView) {
+			if err := c.Internal().Look(func(v fsm.BriefView) {
 				for _, h := range v.Summary("a", 1).Holders {
 					held = h.Held
 				}

@@ -71,7 +71,7 @@ func (n *Node) inspectBrief(q backend.Query) (found backend.View, err error) {
 // for small, frequent reads. The node applies nothing meanwhile, so f must return within a fraction
 // of a millisecond and must not retain the view. If the state cannot be trusted, Look returns an
 // error without calling f.
-func (n *Node) Look(f func(fsm.BriefView)) error {
+func (n internalNode) Look(f func(fsm.BriefView)) error {
 	if err := n.checkTrusted(); err != nil {
 		return err
 	}
@@ -264,12 +264,12 @@ func (n *Node) sendRead() (view *fsm.View, err error) {
 // Guarded returns the name prefixes that are also locked in another lock service, according to the
 // local state. Such names are granted only while a mirror runs on the leader. The caller must not
 // modify the slice.
-func (n *Node) Guarded() []string { return n.machine.View().Guarded() }
+func (n internalNode) Guarded() []string { return n.machine.View().Guarded() }
 
 // ReadKeyspace returns the etcd keyspace, reflecting everything acknowledged before the call. If
 // stale is set, it returns the local state without contacting other nodes. If ctx ends first, the
 // error wraps ErrUnavailable.
-func (n *Node) ReadKeyspace(ctx context.Context, stale bool) (*keyspace.View, error) {
+func (n internalNode) ReadKeyspace(ctx context.Context, stale bool) (*keyspace.View, error) {
 	view, err := n.readState(ctx, stale)
 	if err != nil {
 		return nil, err
@@ -278,17 +278,17 @@ func (n *Node) ReadKeyspace(ctx context.Context, stale bool) (*keyspace.View, er
 }
 
 // KeyspaceRevision returns the latest revision in the local state.
-func (n *Node) KeyspaceRevision() keyspace.Revision { return n.machine.KeyspaceRevision() }
+func (n internalNode) KeyspaceRevision() keyspace.Revision { return n.machine.KeyspaceRevision() }
 
 // KeyspaceGaps returns the ranges of revisions that the local state has skipped, and a channel that
 // is closed when they change. The caller must not modify the slice.
-func (n *Node) KeyspaceGaps() ([]fsm.Gap, <-chan struct{}) { return n.machine.Gaps() }
+func (n internalNode) KeyspaceGaps() ([]fsm.Gap, <-chan struct{}) { return n.machine.Gaps() }
 
 // NoneCreatedUntil reports whether no key in i was created at or before revision last. If so, it
 // also returns the number of keys in i and the current revision. It reads only the local state, yet
 // true is reliable, because new keys have higher revisions. False may just mean that this node is
 // behind or that there are too many keys.
-func (n *Node) NoneCreatedUntil(
+func (n internalNode) NoneCreatedUntil(
 	last keyspace.Revision, i keyspace.Interval,
 ) (now keyspace.Revision, count int64, none bool) {
 	return n.machine.NoneCreatedUntil(last, i)
@@ -298,7 +298,7 @@ func (n *Node) NoneCreatedUntil(
 // and in whole revisions. It returns keyspace.ErrCompacted if some are no longer retained,
 // ErrClosed if the node has stopped, or the cause of ctx. If ctx has already ended, it returns the
 // available changes. The changes are local; other nodes may be ahead or behind.
-func (n *Node) KeyspaceEvents(
+func (n internalNode) KeyspaceEvents(
 	ctx context.Context, from keyspace.Revision, dst []*keyspace.Event,
 ) ([]*keyspace.Event, error) {
 	return n.machine.KeyspaceEvents(ctx, from, dst)

@@ -24,6 +24,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/outage"
 	"github.com/lockd-io/lockd/internal/pending"
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -31,6 +32,9 @@ import (
 // A Node is one cluster member, running in this process. It implements backend.Backend, so
 // lockapi.New(node, lockapi.Options{}) returns an in-process client. All methods are safe for
 // concurrent use.
+//
+// Most programs need only [Node.WaitReady], [Node.Done], [Node.Err] and [Node.Stop], and take locks
+// through the client. The package comment groups the other methods.
 type Node struct {
 	cfg           Config
 	hooks         testHooks
@@ -86,6 +90,13 @@ type Node struct {
 // belongs to, or bootstraps or joins one according to cfg. Commands block until the node is ready
 // (see WaitReady). On error, nothing is left open.
 func Open(cfg Config) (*Node, error) { return openNode(cfg, testHooks{}) }
+
+// Internal returns the methods that only lockd's protocols and diagnostics need. They can change in
+// any release: to serve clients, use package cluster/server.
+func (n *Node) Internal() serving.Node { return internalNode{n} }
+
+// An internalNode has the methods of serving.Node that are not part of the public API.
+type internalNode struct{ *Node }
 
 // testHooks let tests inject faults into a node. The zero value changes nothing.
 type testHooks struct {

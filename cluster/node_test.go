@@ -132,7 +132,7 @@ func TestTransferMovesTheLeadership(t *testing.T) {
 	var changes <-chan struct{}
 	w.until("a leader that knows it", func() bool {
 		old = w.leader()
-		changes = old.LeaderChanges()
+		changes = old.Internal().LeaderChanges()
 		id, _ := old.Leader()
 		return id == old.id // so only changes after its election count
 	})

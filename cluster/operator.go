@@ -33,7 +33,7 @@ func (n *Node) Transfer(ctx context.Context) error { return n.members.Transfer(c
 
 // ForceRelease implements admin.Operator.
 func (n *Node) ForceRelease(ctx context.Context, name string, of fsm.SessionID, token fsm.Token) (admin.Forced, error) {
-	expires, r := n.Expiry(), fsm.Result{}
+	expires, r := n.Internal().Expiry(), fsm.Result{}
 	err := n.asOperator(ctx, func(a *agent.Agent) (err error) {
 		r, err = a.Force(ctx, name, of, token, expires)
 		return err

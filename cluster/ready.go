@@ -156,7 +156,7 @@ func (n *Node) Leader() (id, address string) {
 
 // LeaderChanges returns a channel that is closed when the leader changes. Call it before Leader to
 // avoid missing a change.
-func (n *Node) LeaderChanges() <-chan struct{} { return n.leadership.Current().Changed }
+func (n internalNode) LeaderChanges() <-chan struct{} { return n.leadership.Current().Changed }
 
 // Status returns this node's view of the cluster. Only the leader and the nodes it reaches know
 // which other nodes are alive.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/membership"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -160,9 +161,9 @@ type servedNode struct {
 }
 
 func (w *testCluster) serve(id string) *servedNode {
-	over, err := service.New(w.nodes[id].Node, service.Options{})
+	over, err := service.New(w.nodes[id].Internal(), service.Options{})
 	require.NoError(w.t, err)
-	s := &servedNode{testNode: w.nodes[id], service: over, rpc: rpc.New(over, rpc.Options{})}
+	s := &servedNode{testNode: w.nodes[id], service: over, rpc: rpc.New(&host.Host{Service: over}, rpc.Options{})}
 	go s.rpc.Serve(s.port.Listener(transport.GRPC))
 	return s
 }

@@ -16,6 +16,10 @@ const watchStartHeartbeats = 4
 
 var _ backend.Watcher = (*Node)(nil)
 
+// A Follower reads the changes of [Node.Follow]. Its method Next(ctx, dst) waits for changes and
+// appends them to dst. Call Close when it is no longer needed.
+type Follower = feed.Follower
+
 // Follow returns a reader of changes: grants, releases and queued acquires. It starts after the
 // given entry, or now if after is 0. It returns backend.ErrTooLate if that entry is too old. A node
 // retains the last 65,536 changes, even without readers; after a restart, only those since its last
@@ -23,7 +27,7 @@ var _ backend.Watcher = (*Node)(nil)
 //
 // To track all held locks, call Follow(0), then Inspect, and skip changes whose Index is at most
 // View.Index. The changes are local; other nodes may be ahead or behind.
-func (n *Node) Follow(after fsm.Index) (*feed.Follower, error) {
+func (n *Node) Follow(after fsm.Index) (*Follower, error) {
 	return n.machine.Changes.Follow(after)
 }
 

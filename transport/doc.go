@@ -1,5 +1,9 @@
-// Package transport provides one TCP port that serves every protocol, and authenticated streams
-// between nodes.
+// Package transport provides the single TCP port on which a node serves every protocol. Its
+// subpackages are the client protocols.
+//
+// Packages cluster and cluster/server open a port themselves. Call [Listen] or [NewPort], and set
+// cluster.Config.Port, to know the address before the node starts, to use an inherited socket, or
+// to serve a [Protocol] of your own on the same port.
 //
 // # The port
 //
@@ -15,17 +19,7 @@
 //
 //	port, err := transport.Listen("127.0.0.1:7600", transport.Options{})
 //	...
-//	go grpcServer.Serve(port.Listener(transport.GRPC))
-//	go httpServer.Serve(port.Listener(transport.HTTP))
-//	nodes := port.NodeListener()
-//	for {
-//		nc, err := nodes.Accept()
-//		...
-//		go func() {
-//			conn, err := transport.Accept(ctx, nc, me, key, admit)
-//			...
-//		}()
-//	}
+//	echo := port.Listener(transport.Protocol{Name: "echo", Prefixes: []string{"ECHO "}})
 //
 // If a known protocol has no listener, its connections get an error in that protocol and are
 // closed. Connections with an unknown protocol are closed silently. A web page can make a browser
@@ -46,11 +40,16 @@
 //	PeerCertificate() *x509.Certificate // verified, or nil
 //	Secure() bool
 //
+// # Streams between nodes
+//
+// [Dial], [Connect], [Accept], [FrameReader], [FrameWriter] and the types that they use are the
+// authenticated streams between nodes. Only package cluster needs them.
+package transport
+
+// The design, for contributors.
+//
 // When a node fails, all its clients reconnect to the other nodes simultaneously, so at most
 // 2*GOMAXPROCS client handshakes compute at a time. Node handshakes bypass this limit.
-//
-// Subpackages implement the client protocols. Each translates its messages into calls to
-// internal/serving/service.
 //
 // # Streams between nodes
 //
@@ -82,4 +81,3 @@
 // protocol, or until a node's handshake completes. Beyond PendingMax pending connections, each new
 // one evicts an old one. An unauthenticated peer can make a node allocate at most HandshakeSizeMax
 // bytes per message.
-package transport

@@ -1,4 +1,5 @@
-// Command serve embeds a node that also serves clients: lockd run, lockapi/remote and curl.
+// Command serve embeds a node that also serves clients: the lockd command, lockapi/remote, curl,
+// Prometheus, and a browser at /ui.
 //
 //	go run ./examples/serve n1 /tmp/serve 127.0.0.1:7600
 //	go run ./cmd/lockd run --endpoints 127.0.0.1:7600 demo -- echo "under a lock"
@@ -10,12 +11,10 @@ import (
 	"log"
 	"os"
 	"os/signal"
+	"time"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/internal/serving/service"
-	"github.com/lockd-io/lockd/transport"
-	"github.com/lockd-io/lockd/transport/rpc"
-	"github.com/lockd-io/lockd/transport/web"
+	"github.com/lockd-io/lockd/cluster/server"
 )
 
 func main() {
@@ -23,30 +22,19 @@ func main() {
 		log.Fatal("usage: serve ID DIRECTORY LISTEN")
 	}
 	interrupt, _ := signal.NotifyContext(context.Background(), os.Interrupt)
-	port, err := transport.Listen(os.Args[3], transport.Options{})
+	s, err := server.Open(server.Config{
+		Node: cluster.Config{ID: os.Args[1], DataDir: os.Args[2], Listen: os.Args[3], BootstrapExpect: 1},
+	})
 	must(err)
-	node, err := cluster.Open(cluster.Config{ID: os.Args[1], DataDir: os.Args[2], Port: port, BootstrapExpect: 1})
-	must(err)
-	clients, err := service.New(node, service.Options{})
-	must(err)
-	grpc := rpc.New(clients, rpc.Options{})
-	http, err := web.New(clients, web.Options{})
-	must(err)
-	forGRPC, forHTTP := port.Listener(transport.GRPC), port.Listener(transport.HTTP) // accepts clients from here on
-	go func() { must(grpc.Serve(forGRPC)) }()
-	go func() { must(http.Serve(forHTTP)) }()
-	fmt.Println("serving on", port.Addr())
+	fmt.Println("serving on", s.Addr())
 	select {
 	case <-interrupt.Done():
-	case <-node.Done(): // a failed disk, for example
-		log.Fatal(node.Err())
+	case <-s.Node().Done(): // a failed disk, for example
+		log.Fatal(s.Node().Err())
 	}
-	ctx := context.Background()
-	_ = clients.Close(ctx)
-	_ = grpc.Shutdown(ctx) // clients fail over to other nodes
-	_ = http.Shutdown(ctx)
-	must(node.Stop(ctx))
-	must(port.Close())
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	must(s.Stop(ctx)) // clients fail over to other nodes
 }
 
 func must(err error) {

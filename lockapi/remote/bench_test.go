@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -27,7 +28,7 @@ func BenchmarkCycle(b *testing.B) {
 			over, err := service.New(machine, service.Options{})
 			require.NoError(b, err)
 			defer over.Close(context.Background())
-			server := rpc.New(over, rpc.Options{})
+			server := rpc.New(&host.Host{Service: over}, rpc.Options{})
 			defer server.Close()
 			go func() { _ = server.Serve(l) }()
 			backend, err := Open([]string{l.Addr().String()}, Options{})

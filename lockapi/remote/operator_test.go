@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -33,7 +34,7 @@ func TestOperatorWithoutAFreeConnection(t *testing.T) {
 	port.Usage().WithLimit(usage.Connections, 4) // two of them for the first identity
 	s, err := service.New(withStatus{machine}, service.Options{Usage: port.Usage()})
 	require.NoError(t, err)
-	server := rpc.New(s, rpc.Options{})
+	server := rpc.New(&host.Host{Service: s}, rpc.Options{})
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(port.Listener(transport.GRPC)) }()
 	t.Cleanup(func() {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/tcpproxy"
 	"github.com/lockd-io/lockd/internal/testing/assert"
@@ -229,7 +230,7 @@ func (n *node) start() {
 	require.NoError(n.w.t, err)
 	n.service, err = service.New(n, service.Options{Guard: n.guard})
 	require.NoError(n.w.t, err)
-	n.server = rpc.New(n.service, rpc.Options{})
+	n.server = rpc.New(&host.Host{Service: n.service}, rpc.Options{})
 	server := n.server
 	go func() {
 		assert.NoError(n.w.t, server.Serve(l))

@@ -49,7 +49,7 @@ var layers = []layer{
 	{45, "cmd/lockd/internal/jepsen", []string{"github.com/spf13/cobra", "github.com/spf13/pflag"}},
 	{45, "cmd/lockd/internal/operate", []string{"github.com/spf13/cobra"}},
 	{45, "cmd/lockd/internal/run", []string{"github.com/spf13/cobra", "golang.org/x/sys/unix"}},
-	{45, "cmd/lockd/internal/serve", []string{"github.com/prometheus/client_golang", "github.com/spf13/cobra",
+	{45, "cmd/lockd/internal/serve", []string{"github.com/spf13/cobra",
 		"github.com/spf13/pflag", "go.yaml.in/yaml/v3"}},
 	{45, "cmd/lockd/internal/top",
 		[]string{"github.com/gdamore/tcell/v2", "github.com/rivo/uniseg", "github.com/spf13/cobra"}},
@@ -86,6 +86,7 @@ var layers = []layer{
 
 	// A node and its parts. Parts at the same level do not import each other: the node connects
 	// them.
+	{42, "cluster/server", []string{"github.com/prometheus/client_golang"}},
 	{40, "cluster", []string{"github.com/hashicorp/raft"}},
 	{38, "cluster/internal/membership", []string{"github.com/hashicorp/raft"}},
 	{38, "cluster/internal/replication", nil},
@@ -126,7 +127,7 @@ var layers = []layer{
 	{40, "lockapi/remote", []string{"google.golang.org/grpc", "google.golang.org/protobuf"}},
 
 	{30, "transport", []string{"google.golang.org/grpc", "google.golang.org/protobuf", "golang.org/x/sys/unix"}},
-	{30, "transport/etcd", []string{"go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/server/v3/etcdserver/api",
+	{30, "transport/etcd", []string{"go.etcd.io/etcd/api/v3",
 		"github.com/grpc-ecosystem/grpc-gateway/v2", "google.golang.org/grpc", "google.golang.org/protobuf"}},
 	// The Redis keyspace and scripts. Only a main package may import the worker, which contains the
 	// interpreter: see TestInterpreter.
@@ -138,6 +139,8 @@ var layers = []layer{
 	{27, "transport/resp/internal/data", nil},
 	{28, "transport/resp/internal/data/datatest", []string{"github.com/redis/go-redis/v9"}},
 	// The view of a node that all protocols share.
+	{13, "internal/serving", nil},
+	{27, "internal/serving/host", []string{"google.golang.org/grpc"}},
 	{25, "internal/serving/service", nil},
 	// Analysis of how locks are used.
 	{24, "internal/serving/advice", nil},

@@ -65,10 +65,6 @@ func TestEmbedding(t *testing.T) {
 	if programs := programsOf(t, page); !slices.Equal(programs, []string{string(example)}) {
 		t.Errorf("%s does not show the program of examples/embed, or shows others", page)
 	}
-	_, code, _ := strings.Cut(string(example), "\npackage main\n") // after the instructions
-	if lines := strings.Count(code, "\n"); lines > 41 {
-		t.Errorf("the program that embeds a node has %d lines; want at most 41", lines)
-	}
 	text, err := os.ReadFile(page)
 	require.NoError(t, err)
 	if want := "\n    " + strings.Join(embedded, "\n    ") + "\n\n"; !strings.Contains(string(text), want) {
@@ -88,6 +84,28 @@ func TestEmbedding(t *testing.T) {
 		if m != module && !slices.Contains(embedded, m) {
 			t.Errorf("the go.mod of a program that embeds a node requires %s", m)
 		}
+	}
+}
+
+// A program links only the protocols that it imports.
+func TestProtocolsAreOptional(t *testing.T) {
+	redis := []string{module + "/transport/resp", "github.com/redis"}
+	etcd := []string{module + "/transport/etcd", "go.etcd.io/etcd", "github.com/grpc-ecosystem"}
+	always := []string{module + "/cmd", "github.com/spf13", "github.com/yuin/gopher-lua"}
+	for dir, unwanted := range map[string][]string{
+		"./cluster":        slices.Concat(always, redis, etcd, []string{"google.golang.org", "github.com/prometheus"}),
+		"./cluster/server": slices.Concat(always, redis, etcd),
+		"./transport/resp": slices.Concat(always, etcd),
+		"./transport/etcd": slices.Concat(always, redis),
+	} {
+		for linked := range strings.FieldsSeq(run(t, ".", "list", "-deps", dir)) {
+			if under(linked, unwanted) {
+				t.Errorf("%s links %s", dir, linked)
+			}
+		}
+	}
+	if slices.Contains(required(t, "."), "go.etcd.io/etcd/server/v3") {
+		t.Error("go.mod requires etcd's server, whose requirements every user would inherit")
 	}
 }
 

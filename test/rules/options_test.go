@@ -15,23 +15,25 @@ var reviewedOptions = map[string]string{
 	"cluster.Config": "ID DataDir Listen Advertise Join Moved AutoFinalize NoGossip BootstrapExpect BootstrapAlone " +
 		"AwaitBackup Guard ReplaceDeadAfter ClusterKey Credentials Port Logger Policy NextStart HeartbeatTimeout " +
 		"SnapshotBytes SnapshotInterval TrailingLogs Journal",
+	"cluster/server.Config":                  "Node Protocols GRPC HTTP PolicyFile AuditFile AuditWriter",
 	"lockapi.Options":                        "TTL Label Require SessionFile WaitInDeadlocks OnWarning WarnBefore Logger",
 	"internal/serving/mirror.Options":        "URL Publish Guard Hold Follow Logger",
 	"lockapi/remote.Options":                 "Spread Cluster TokenFile Logger TLS Dial",
 	"transport.Options":                      "Logger Credentials",
 	"internal/serving/access.Options":        "Policy Audit Logger",
 	"internal/serving/agent.Options":         "TTL Label Logger",
-	"transport/etcd.Options":                 "Logger",
-	"transport/resp.Options":                 "Authenticate Follow StartWorker Logger",
+	"transport.Protocol":                     "Name Prefixes Refusal PlaintextRefusal ALPN",
+	"transport/resp.Protocol":                "Password Scripts",
 	"transport/resp/internal/script.Options": "Start Logger Panics",
-	"transport/rpc.Options":                  "Logger Register",
+	"transport/rpc.Options":                  "Register",
 	"internal/serving/service.Options":       "Status Guard Panics Usage Logger",
-	"transport/web.Options":                  "Hosts ExternalURLs Metrics Overview Advice SubHandler Logger",
+	"transport/web.Options":                  "Hosts ExternalURLs",
 }
 
 // Every public option has been reviewed, is used by its package, and is not documented as ignored.
 func TestNoOptionIsIgnored(t *testing.T) {
-	isOptions, ignored := regexp.MustCompile(`^([A-Z]\w*)?(Config|Options)$`), regexp.MustCompile(`(?i)\bignored\b`)
+	isOptions := regexp.MustCompile(`^([A-Z]\w*)?(Config|Options|Protocol)$`)
+	ignored := regexp.MustCompile(`(?i)\bignored\b`)
 	used, declared := make(map[string]bool), make(map[string]string)
 	for _, f := range sources(t) {
 		if f.test || !under(f.dir, []string{"cluster", "lockapi", "transport"}) || strings.Contains(f.dir, "internal") {

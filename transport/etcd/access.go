@@ -7,14 +7,13 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
-	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/etcd/internal/lockpb"
 )
 
 // Actions in access.Needs that are also checked within transactions and streams.
@@ -33,7 +32,7 @@ const (
 )
 
 // allow is the server's access.Gate. Watches are checked individually when they start.
-func (s *Server) allow(ctx context.Context, method string, request any) (access.Done, error) {
+func (s *server) allow(ctx context.Context, method string, request any) (access.Done, error) {
 	err := check(s.service.Guard.CallerOf(ctx), method, request)
 	if errors.Is(err, backend.ErrUnsupported) {
 		return nil, status.Errorf(codes.Unimplemented,
@@ -58,11 +57,11 @@ func check(who *access.Caller, method string, request any) error {
 		return who.Check(method, string(r.Key))
 	case *pb.TxnRequest:
 		return checkTxn(who, method, r)
-	case *v3electionpb.ProclaimRequest:
+	case *lockpb.ProclaimRequest:
 		return who.Check(method, string(r.GetLeader().GetKey()))
-	case *v3electionpb.ResignRequest:
+	case *lockpb.ResignRequest:
 		return who.Check(method, string(r.GetLeader().GetKey()))
-	case *v3lockpb.UnlockRequest:
+	case *lockpb.UnlockRequest:
 		return who.Check(method, string(r.Key))
 	case interface{ GetName() []byte }: // a lock or election request
 		return who.Check(method, string(r.GetName()))
@@ -135,7 +134,7 @@ func denied(err error) error {
 
 // Authenticate implements pb.AuthServer. The password is a lockd token and the user is ignored.
 // Clients then send the token with every call.
-func (s *Server) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
+func (s *server) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
 	if !s.service.Guard.HasPolicy() {
 		return nil, rpctypes.ErrGRPCAuthNotEnabled // clients continue without a token
 	}
@@ -146,7 +145,7 @@ func (s *Server) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*
 }
 
 // AuthStatus implements pb.AuthServer.
-func (s *Server) AuthStatus(context.Context, *pb.AuthStatusRequest) (*pb.AuthStatusResponse, error) {
+func (s *server) AuthStatus(context.Context, *pb.AuthStatusRequest) (*pb.AuthStatusResponse, error) {
 	return &pb.AuthStatusResponse{Header: &pb.ResponseHeader{}, Enabled: s.service.Guard.HasPolicy()}, nil
 }
 
@@ -156,7 +155,7 @@ func (s *Server) AuthStatus(context.Context, *pb.AuthStatusRequest) (*pb.AuthSta
 // enforces them when it applies the command.
 
 // caller returns a request's client, or nil if there is no policy and everything is allowed.
-func (s *Server) caller(ctx context.Context) *access.Caller {
+func (s *server) caller(ctx context.Context) *access.Caller {
 	if !s.service.Guard.HasPolicy() {
 		return nil
 	}

@@ -10,7 +10,7 @@ import (
 // recallFor recalls the cached locks that a transaction tries to acquire, and waits for their
 // holders' responses. The transaction would recall them too, but it returns immediately, and a
 // client that only tries would give up because of the holder's placeholder.
-func (s *Server) recallFor(ctx context.Context, t *keyspace.Txn) error {
+func (s *server) recallFor(ctx context.Context, t *keyspace.Txn) error {
 	var room [1]string
 	names, who := room[:0], s.caller(ctx)
 	for name := range t.Locks {

@@ -3,14 +3,13 @@ package etcd
 import (
 	"context"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	epb "go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
-
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/transport/etcd/internal/lockpb"
 )
 
 var (
@@ -19,18 +18,18 @@ var (
 	errNoKey     = status.Error(codes.Unknown, `"leader" field must be provided`)
 )
 
-// Campaign implements v3electionpb.ElectionServer.
-func (s *Server) Campaign(ctx context.Context, r *epb.CampaignRequest) (*epb.CampaignResponse, error) {
+// Campaign implements lockpb.ElectionServer.
+func (s *server) Campaign(ctx context.Context, r *lockpb.CampaignRequest) (*lockpb.CampaignResponse, error) {
 	p, err := s.enqueue(ctx, string(r.Name), string(r.Value), r.Lease)
 	if err != nil {
 		return nil, err
 	}
-	leader := &epb.LeaderKey{Name: r.Name, Key: []byte(p.key), Rev: int64(p.created), Lease: int64(p.lease)}
-	return &epb.CampaignResponse{Header: s.header(p.held), Leader: leader}, nil
+	leader := &lockpb.LeaderKey{Name: r.Name, Key: []byte(p.key), Rev: int64(p.created), Lease: int64(p.lease)}
+	return &lockpb.CampaignResponse{Header: s.header(p.held), Leader: leader}, nil
 }
 
-// Proclaim implements v3electionpb.ElectionServer.
-func (s *Server) Proclaim(ctx context.Context, r *epb.ProclaimRequest) (*epb.ProclaimResponse, error) {
+// Proclaim implements lockpb.ElectionServer.
+func (s *server) Proclaim(ctx context.Context, r *lockpb.ProclaimRequest) (*lockpb.ProclaimResponse, error) {
 	put := &pb.PutRequest{Key: r.GetLeader().GetKey(), Value: r.Value, IgnoreLease: true}
 	a, err := s.asLeader(ctx, r.Leader, &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: put}})
 	if err != nil {
@@ -39,22 +38,22 @@ func (s *Server) Proclaim(ctx context.Context, r *epb.ProclaimRequest) (*epb.Pro
 	if !a.Succeeded {
 		return nil, errNotLeader
 	}
-	return &epb.ProclaimResponse{Header: a.Header}, nil
+	return &lockpb.ProclaimResponse{Header: a.Header}, nil
 }
 
-// Resign implements v3electionpb.ElectionServer. It succeeds even if another candidate leads.
-func (s *Server) Resign(ctx context.Context, r *epb.ResignRequest) (*epb.ResignResponse, error) {
+// Resign implements lockpb.ElectionServer. It succeeds even if another candidate leads.
+func (s *server) Resign(ctx context.Context, r *lockpb.ResignRequest) (*lockpb.ResignResponse, error) {
 	remove := &pb.DeleteRangeRequest{Key: r.GetLeader().GetKey()}
 	a, err := s.asLeader(ctx, r.Leader,
 		&pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: remove}})
 	if err != nil {
 		return nil, err
 	}
-	return &epb.ResignResponse{Header: a.Header}, nil
+	return &lockpb.ResignResponse{Header: a.Header}, nil
 }
 
 // asLeader runs op if the leader's key is still the one that its campaign created.
-func (s *Server) asLeader(ctx context.Context, l *epb.LeaderKey, op *pb.RequestOp) (*pb.TxnResponse, error) {
+func (s *server) asLeader(ctx context.Context, l *lockpb.LeaderKey, op *pb.RequestOp) (*pb.TxnResponse, error) {
 	if l == nil {
 		return nil, errNoKey
 	}
@@ -68,8 +67,8 @@ func (s *Server) asLeader(ctx context.Context, l *epb.LeaderKey, op *pb.RequestO
 	return a, nil
 }
 
-// Leader implements v3electionpb.ElectionServer.
-func (s *Server) Leader(ctx context.Context, r *epb.LeaderRequest) (*epb.LeaderResponse, error) {
+// Leader implements lockpb.ElectionServer.
+func (s *server) Leader(ctx context.Context, r *lockpb.LeaderRequest) (*lockpb.LeaderResponse, error) {
 	l, err := s.leader(ctx, string(r.Name))
 	if err == nil && l.Kv == nil {
 		err = errNoLeader
@@ -81,7 +80,7 @@ func (s *Server) Leader(ctx context.Context, r *epb.LeaderRequest) (*epb.LeaderR
 }
 
 // leader returns the election's leader. Kv is nil if there is none.
-func (s *Server) leader(ctx context.Context, name string) (*epb.LeaderResponse, error) {
+func (s *server) leader(ctx context.Context, name string) (*lockpb.LeaderResponse, error) {
 	below := queueOf(name)
 	a, err := s.Range(ctx, &pb.RangeRequest{
 		Key: []byte(below.Key), RangeEnd: []byte(below.End), Limit: 1, SortTarget: pb.RangeRequest_CREATE,
@@ -90,16 +89,16 @@ func (s *Server) leader(ctx context.Context, name string) (*epb.LeaderResponse, 
 	if err != nil {
 		return nil, serviceError(err)
 	}
-	l := &epb.LeaderResponse{Header: a.Header}
+	l := &lockpb.LeaderResponse{Header: a.Header}
 	if len(a.Kvs) > 0 {
 		l.Kv = a.Kvs[0]
 	}
 	return l, nil
 }
 
-// Observe implements v3electionpb.ElectionServer. It might skip all but the last of several values
+// Observe implements lockpb.ElectionServer. It might skip all but the last of several values
 // in quick succession.
-func (s *Server) Observe(r *epb.LeaderRequest, stream grpc.ServerStreamingServer[epb.LeaderResponse]) error {
+func (s *server) Observe(r *lockpb.LeaderRequest, stream grpc.ServerStreamingServer[lockpb.LeaderResponse]) error {
 	ctx, done, err := s.callers.begin(stream.Context())
 	if err != nil {
 		return err

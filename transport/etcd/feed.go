@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/serving/contain"
 	"github.com/lockd-io/lockd/internal/wait"
 )
@@ -17,7 +18,7 @@ import (
 //
 // One goroutine follows the history while there are watches.
 type feed struct {
-	node     Node
+	node     serving.Keyspace
 	canceled context.Context // already canceled, for non-blocking reads
 	panics   *contain.Panics // the feed handles every client's changes
 
@@ -29,7 +30,7 @@ type feed struct {
 	err   error              // why there will be no more changes
 }
 
-func newFeed(node Node) *feed {
+func newFeed(node serving.Keyspace) *feed {
 	ended, cancel := context.WithCancel(context.Background())
 	cancel()
 	return &feed{node: node, canceled: ended, panics: contain.New(nil), idle: newIdleWatches()}

@@ -17,8 +17,6 @@ import (
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/etcdserverpb/gw"
-	electiongw "go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb/gw"
-	lockgw "go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb/gw"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
@@ -29,16 +27,18 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/contain/calls"
 	"github.com/lockd-io/lockd/internal/serving/service"
+	"github.com/lockd-io/lockd/transport/etcd/internal/lockpb"
 )
 
-// A Gateway serves a Server's API as JSON over HTTP/1, as etcd does: clients POST a request message
+// A gateway serves a server's API as JSON over HTTP/1, as etcd does: clients POST a request message
 // to its path under /v3/. In responses, 64-bit numbers are strings, bytes are base64, and zero
 // fields are omitted. A stream returns one {"result":...} per line.
-type Gateway struct {
-	node    Node
+type gateway struct {
+	node    serving.Keyspace
 	routes  *runtime.ServeMux
 	conn    *grpc.ClientConn
 	server  *grpc.Server  // serves the same services; streams need a real server
@@ -48,8 +48,8 @@ type Gateway struct {
 // pipeSize is the buffer size, per direction, of the connection from gateway to server.
 const pipeSize = 64 << 10
 
-// NewGateway returns a gateway to s. The caller must close it.
-func NewGateway(s *Server) (*Gateway, error) {
+// newGateway returns a gateway to s. The caller must close it.
+func newGateway(s *server) (*gateway, error) {
 	pipe := bufconn.Listen(pipeSize)
 	conn, err := grpc.NewClient("passthrough:///node", grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return pipe.DialContext(ctx) }))
@@ -66,20 +66,20 @@ func NewGateway(s *Server) (*Gateway, error) {
 	)
 	for _, register := range []func(context.Context, *runtime.ServeMux, *grpc.ClientConn) error{
 		gw.RegisterKVHandler, gw.RegisterLeaseHandler, gw.RegisterWatchHandler, gw.RegisterClusterHandler,
-		gw.RegisterMaintenanceHandler, gw.RegisterAuthHandler, lockgw.RegisterLockHandler, electiongw.RegisterElectionHandler,
+		gw.RegisterMaintenanceHandler, gw.RegisterAuthHandler, lockpb.RegisterLockHandler, lockpb.RegisterElectionHandler,
 	} {
 		if err := register(context.Background(), routes, conn); err != nil {
 			return nil, errors.Join(fmt.Errorf("etcd: %w", err), conn.Close())
 		}
 	}
-	g := &Gateway{
+	g := &gateway{
 		node: s.node, routes: routes, conn: conn,
 		server: grpc.NewServer(grpc.WaitForHandlers(true), grpc.StatsHandler(callers)), serving: make(chan struct{}),
 	}
 	s.Register(&calls.Server{Server: g.server, Panics: s.service.Panics})
 	go func() {
 		defer close(g.serving)
-		if err := g.server.Serve(pipe); err != nil {
+		if err := g.server.Serve(pipe); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
 			s.logger.Error("etcd: JSON gateway stopped", "error", err)
 		}
 	}()
@@ -87,7 +87,7 @@ func NewGateway(s *Server) (*Gateway, error) {
 }
 
 // Close aborts all requests and waits for them to finish.
-func (g *Gateway) Close() {
+func (g *gateway) Close() {
 	g.server.Stop() // first, so that callers get an error that makes them fail over
 	_ = g.conn.Close()
 	<-g.serving
@@ -104,12 +104,12 @@ func marshaler() runtime.Marshaler {
 func noHeader(string) (string, bool) { return "", false }
 
 // Has reports whether the gateway serves a path.
-func (*Gateway) Has(path string) bool {
+func (*gateway) Has(path string) bool {
 	return strings.HasPrefix(canonical(path), "/v3/") || path == healthPath || path == versionPath
 }
 
 // Waits reports whether a request to a path can block indefinitely.
-func (*Gateway) Waits(path string) bool {
+func (*gateway) Waits(path string) bool {
 	switch canonical(path) {
 	case "/v3/watch", "/v3/lock/lock", "/v3/election/campaign", "/v3/election/observe":
 		return true
@@ -130,7 +130,7 @@ func canonical(path string) string {
 
 // ServeHTTP implements http.Handler. It reads the whole body, so the caller must limit its size.
 // The request's context must carry the client for access.From.
-func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.Path {
 	case healthPath:
 		g.health(w, r)
@@ -191,7 +191,7 @@ const (
 )
 
 // health reports the node's health by doing a linearizable read, as etcd does.
-func (g *Gateway) health(w http.ResponseWriter, r *http.Request) {
+func (g *gateway) health(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), healthTimeout)
 	defer cancel()
 	w.Header().Set("Content-Type", "application/json")

@@ -18,6 +18,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/transport/web"
@@ -25,8 +26,8 @@ import (
 
 // A webNode is a single-node cluster that serves etcd's API over HTTP.
 type webNode struct {
-	*Server
-	gateway *Gateway
+	*server
+	gateway *gateway
 	url     string
 	transcript
 }
@@ -34,9 +35,9 @@ type webNode struct {
 func startWeb(t testing.TB) *webNode {
 	t.Helper()
 	s := startNodes(t, 1)[0].server
-	gateway, err := NewGateway(s)
+	gateway, err := newGateway(s)
 	require.NoError(t, err)
-	server, err := web.New(s.service, web.Options{SubHandler: gateway})
+	server, err := web.New(&host.Host{Service: s.service, Extensions: []host.Extension{{Handler: gateway}}}, web.Options{})
 	require.NoError(t, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

@@ -12,7 +12,7 @@ import (
 )
 
 // Range implements pb.KVServer.
-func (s *Server) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
+func (s *server) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
 	op, err := rangeOp(r)
 	if err != nil {
 		return nil, err
@@ -41,7 +41,7 @@ func (s *Server) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRespon
 // node can tell from its local state, which saves one commit per lock handoff. The count might be
 // stale, so only the request of etcd's concurrency package qualifies, which ignores the count.
 // first returns nil if a linearizable read is needed.
-func (s *Server) first(op *keyspace.Op) *pb.RangeResponse {
+func (s *server) first(op *keyspace.Op) *pb.RangeResponse {
 	r := &op.Range
 	waiter := keyspace.Range{
 		CreatedMax: r.CreatedMax, Limit: 1, Sort: keyspace.FieldCreated, Order: keyspace.Descending,
@@ -58,7 +58,7 @@ func (s *Server) first(op *keyspace.Op) *pb.RangeResponse {
 }
 
 // Put implements pb.KVServer.
-func (s *Server) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, error) {
+func (s *server) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, error) {
 	op, err := putOp(r)
 	if err != nil {
 		return nil, err
@@ -71,7 +71,7 @@ func (s *Server) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, er
 }
 
 // DeleteRange implements pb.KVServer.
-func (s *Server) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse, error) {
+func (s *server) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse, error) {
 	op, err := deleteOp(r)
 	if err != nil {
 		return nil, err
@@ -84,7 +84,7 @@ func (s *Server) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*pb
 }
 
 // Txn implements pb.KVServer.
-func (s *Server) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
+func (s *server) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
 	txn, err := txnOf(r)
 	if err != nil {
 		return nil, err
@@ -109,13 +109,13 @@ func (s *Server) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, er
 }
 
 // one runs a single-operation transaction.
-func (s *Server) one(ctx context.Context, op keyspace.Op) (*keyspace.Response, error) {
+func (s *server) one(ctx context.Context, op keyspace.Op) (*keyspace.Response, error) {
 	return s.do(ctx, &keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{op}}})
 }
 
 // do runs a request with the rights of ctx's client, and returns gRPC errors. A write expires if it
 // is delayed, because the client might have given up and reused its lease for the next lock.
-func (s *Server) do(ctx context.Context, r *keyspace.Request) (*keyspace.Response, error) {
+func (s *server) do(ctx context.Context, r *keyspace.Request) (*keyspace.Response, error) {
 	who, expires := s.caller(ctx), fsm.Instant(0)
 	restrict(who, r)
 	if !r.Idempotent() {
@@ -136,7 +136,7 @@ func (s *Server) do(ctx context.Context, r *keyspace.Request) (*keyspace.Respons
 // run runs a request for an identity ("" for this node), with the restrictions recorded in the
 // request. The request has no effect after machine time expires, unless that is 0. If there is no
 // response, run returns a gRPC error.
-func (s *Server) run(
+func (s *server) run(
 	ctx context.Context, identity string, r *keyspace.Request, expires fsm.Instant,
 ) (*keyspace.Response, error) {
 	if !s.currentOrigin().hasLeader && needsLeader(ctx) {
@@ -149,7 +149,7 @@ func (s *Server) run(
 }
 
 // propose runs a request through the log.
-func (s *Server) propose(
+func (s *server) propose(
 	ctx context.Context, identity string, r *keyspace.Request, expires fsm.Instant,
 ) (*keyspace.Response, error) {
 	limited, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -165,7 +165,7 @@ func (s *Server) propose(
 }
 
 // view returns a snapshot of the keyspace, or a gRPC error.
-func (s *Server) view(ctx context.Context, stale bool) (*keyspace.View, error) {
+func (s *server) view(ctx context.Context, stale bool) (*keyspace.View, error) {
 	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	view, err := s.node.ReadKeyspace(limited, stale)

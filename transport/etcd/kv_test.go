@@ -4,10 +4,11 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/internal/serving"
 )
 
 // An emptyQueue is a node whose local state has no key ahead of any waiter.
-type emptyQueue struct{ Node }
+type emptyQueue struct{ serving.Keyspace }
 
 func (emptyQueue) NoneCreatedUntil(keyspace.Revision, keyspace.Interval) (keyspace.Revision, int64, bool) {
 	return 9, 1, true
@@ -15,7 +16,7 @@ func (emptyQueue) NoneCreatedUntil(keyspace.Revision, keyspace.Interval) (keyspa
 
 // A count from local state can be stale, so other ranges need a linearizable read.
 func TestOnlyAWaiterIsServedLocally(t *testing.T) {
-	s := &Server{node: emptyQueue{}}
+	s := &server{node: emptyQueue{}}
 	s.origin.Store(&origin{})
 	for name, change := range map[string]func(*keyspace.Range){
 		"a waiter":        nil,

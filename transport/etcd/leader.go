@@ -19,7 +19,7 @@ const leaderlessMax = 3 * time.Second
 // A leaderMonitor ends a stream when there is no leader, if the client asked for that. This node
 // might be partitioned, and the client can then try another one.
 type leaderMonitor struct {
-	server  *Server
+	server  *server
 	changes <-chan struct{} // leader changes; nil if the client does not require a leader
 	late    <-chan time.Time
 }
@@ -32,7 +32,7 @@ func needsLeader(ctx context.Context) bool {
 
 // monitorLeader returns the monitor for a new stream, or an error if the client requires a leader
 // and there is none.
-func (s *Server) monitorLeader(ctx context.Context) (*leaderMonitor, error) {
+func (s *server) monitorLeader(ctx context.Context) (*leaderMonitor, error) {
 	v := &leaderMonitor{server: s}
 	if needsLeader(ctx) {
 		v.update()
@@ -63,12 +63,12 @@ type origin struct {
 }
 
 // header returns a response header.
-func (s *Server) header(revision keyspace.Revision) *pb.ResponseHeader {
+func (s *server) header(revision keyspace.Revision) *pb.ResponseHeader {
 	o := s.currentOrigin()
 	return &pb.ResponseHeader{ClusterId: o.cluster, MemberId: o.member, RaftTerm: o.term, Revision: int64(revision)}
 }
 
-func (s *Server) currentOrigin() *origin {
+func (s *server) currentOrigin() *origin {
 	if o := s.origin.Load(); o != nil {
 		select {
 		case <-o.changes:

@@ -15,7 +15,7 @@ import (
 )
 
 // LeaseGrant implements pb.LeaseServer.
-func (s *Server) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {
+func (s *server) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {
 	if r.TTL > keyspace.TTLMax {
 		return nil, rpctypes.ErrGRPCLeaseTTLTooLarge
 	}
@@ -27,7 +27,7 @@ func (s *Server) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (*pb.L
 }
 
 // LeaseRevoke implements pb.LeaseServer.
-func (s *Server) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest) (*pb.LeaseRevokeResponse, error) {
+func (s *server) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest) (*pb.LeaseRevokeResponse, error) {
 	a, err := s.do(ctx, &keyspace.Request{Kind: keyspace.Revoke, Lease: keyspace.LeaseID(r.ID)})
 	if err != nil {
 		return nil, err
@@ -36,7 +36,7 @@ func (s *Server) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest) (*pb
 }
 
 // LeaseTimeToLive implements pb.LeaseServer.
-func (s *Server) LeaseTimeToLive(
+func (s *server) LeaseTimeToLive(
 	ctx context.Context, r *pb.LeaseTimeToLiveRequest,
 ) (*pb.LeaseTimeToLiveResponse, error) {
 	view, err := s.view(ctx, false)
@@ -60,7 +60,7 @@ func (s *Server) LeaseTimeToLive(
 }
 
 // LeaseLeases implements pb.LeaseServer.
-func (s *Server) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest) (*pb.LeaseLeasesResponse, error) {
+func (s *server) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest) (*pb.LeaseLeasesResponse, error) {
 	view, err := s.view(ctx, false)
 	if err != nil {
 		return nil, leaderError(err)
@@ -74,7 +74,7 @@ func (s *Server) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest) (*pb
 
 // LeaseKeepAlive implements pb.LeaseServer. A client can pipeline renewals for any number of leases
 // on one stream. The response for an expired lease has a TTL of 0.
-func (s *Server) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
+func (s *server) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 	ctx := stream.Context()
 	leader, err := s.monitorLeader(ctx)
 	if err != nil {
@@ -118,7 +118,7 @@ func (s *Server) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 }
 
 // receiveRenewals adds the client's renewals to the next batch until its input ends.
-func (s *Server) receiveRenewals(stream pb.Lease_LeaseKeepAliveServer, to chan<- *part) error {
+func (s *server) receiveRenewals(stream pb.Lease_LeaseKeepAliveServer, to chan<- *part) error {
 	var last *part
 	who := s.caller(stream.Context())
 	for {
@@ -147,7 +147,7 @@ func (s *Server) receiveRenewals(stream pb.Lease_LeaseKeepAliveServer, to chan<-
 	}
 }
 
-func (s *Server) sendRenewals(stream pb.Lease_LeaseKeepAliveServer, p *part) error {
+func (s *server) sendRenewals(stream pb.Lease_LeaseKeepAliveServer, p *part) error {
 	if p.err != nil {
 		return leaderError(p.err)
 	}

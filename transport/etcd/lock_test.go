@@ -8,7 +8,6 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/etcd/internal/lockpb"
 )
 
 // lease grants a lease with the given ID.
@@ -30,15 +30,15 @@ func (n *webNode) lease(t *testing.T, id int64) {
 type call struct {
 	t      *testing.T
 	cancel func()
-	answer chan *v3lockpb.LockResponse
+	answer chan *lockpb.LockResponse
 	err    chan error
 }
 
 func (n *webNode) lock(t *testing.T, name string, lease int64) *call {
 	ctx, cancel := context.WithCancel(t.Context())
-	c := &call{t: t, cancel: cancel, answer: make(chan *v3lockpb.LockResponse, 1), err: make(chan error, 1)}
+	c := &call{t: t, cancel: cancel, answer: make(chan *lockpb.LockResponse, 1), err: make(chan error, 1)}
 	go func() {
-		r, err := n.Lock(ctx, &v3lockpb.LockRequest{Name: []byte(name), Lease: lease})
+		r, err := n.Lock(ctx, &lockpb.LockRequest{Name: []byte(name), Lease: lease})
 		if err != nil {
 			c.err <- err
 			return
@@ -49,7 +49,7 @@ func (n *webNode) lock(t *testing.T, name string, lease int64) *call {
 }
 
 // held waits until the call holds the lock.
-func (c *call) held() *v3lockpb.LockResponse {
+func (c *call) held() *lockpb.LockResponse {
 	c.t.Helper()
 	select {
 	case r := <-c.answer:
@@ -108,7 +108,7 @@ func (n *webNode) leases(t *testing.T) int {
 
 func (n *webNode) unlock(t *testing.T, key string) {
 	t.Helper()
-	_, err := n.Unlock(t.Context(), &v3lockpb.UnlockRequest{Key: []byte(key)})
+	_, err := n.Unlock(t.Context(), &lockpb.UnlockRequest{Key: []byte(key)})
 	require.NoError(t, err)
 }
 
@@ -228,7 +228,7 @@ func TestLockDuplicateCalls(t *testing.T) {
 
 	gone, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := n.Lock(gone, &v3lockpb.LockRequest{Name: []byte("a"), Lease: 2}); status.Code(err) != codes.Canceled {
+	if _, err := n.Lock(gone, &lockpb.LockRequest{Name: []byte("a"), Lease: 2}); status.Code(err) != codes.Canceled {
 		t.Error(err)
 	}
 	n.expect(t, "a/2")

@@ -14,7 +14,7 @@ import (
 const apiVersion = "3.6.0"
 
 // MemberList implements pb.ClusterServer. Clients use it to discover the nodes' addresses.
-func (s *Server) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.MemberListResponse, error) {
+func (s *server) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.MemberListResponse, error) {
 	if r.Linearizable {
 		if _, err := s.view(ctx, false); err != nil {
 			return nil, err
@@ -38,7 +38,7 @@ func (s *Server) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.M
 }
 
 // Status implements pb.MaintenanceServer.
-func (s *Server) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
+func (s *server) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
 	now, err := s.status(ctx)
 	if err != nil {
 		return nil, err
@@ -59,14 +59,14 @@ func (s *Server) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusRes
 }
 
 // Alarm implements pb.MaintenanceServer. There are no alarms.
-func (s *Server) Alarm(_ context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
+func (s *server) Alarm(_ context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
 	if r.Action == pb.AlarmRequest_ACTIVATE {
 		return nil, errAlarm
 	}
 	return &pb.AlarmResponse{Header: s.header(s.node.KeyspaceRevision())}, nil
 }
 
-func (s *Server) status(ctx context.Context) (admin.Status, error) {
+func (s *server) status(ctx context.Context) (admin.Status, error) {
 	now, err := s.service.Status(ctx)
 	if err != nil {
 		return now, errorOf(err)

@@ -22,7 +22,7 @@ func nests(r *pb.TxnRequest) bool {
 }
 
 // nested runs a nested transaction.
-func (s *Server) nested(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
+func (s *server) nested(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
 	for {
 		view, err := s.view(ctx, false)
 		if err != nil {

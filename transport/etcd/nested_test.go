@@ -7,6 +7,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -49,12 +50,12 @@ func TestNestedTransaction(t *testing.T) {
 
 // A racingNode changes a key after each of the first few reads.
 type racingNode struct {
-	Node
+	serving.Keyspace
 	changes []func()
 }
 
 func (h *racingNode) ReadKeyspace(ctx context.Context, stale bool) (*keyspace.View, error) {
-	view, err := h.Node.ReadKeyspace(ctx, stale)
+	view, err := h.Keyspace.ReadKeyspace(ctx, stale)
 	if len(h.changes) > 0 {
 		h.changes[0]()
 		h.changes = h.changes[1:]

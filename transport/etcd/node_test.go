@@ -13,6 +13,8 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/serving"
+	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/leaktest"
@@ -30,7 +32,7 @@ const testTimeout = time.Minute
 // A testNode is a node with etcd's API on its port.
 type testNode struct {
 	*cluster.Node
-	server  *Server
+	server  *server
 	address string
 	stop    func() error
 }
@@ -64,7 +66,7 @@ func startNodes(t testing.TB, n int) []*testNode {
 // A noExpiry node never expires requests. A node that was paused rejects requests for a while
 // afterwards, since clients might have retried them. etcd's client does not retry writes, so tests
 // would fail on a busy host. TestRequestsExpire covers that rule.
-type noExpiry struct{ *cluster.Node }
+type noExpiry struct{ serving.Node }
 
 func (noExpiry) Expiry() fsm.Instant { return 0 }
 
@@ -72,10 +74,10 @@ func startNode(t testing.TB, port *transport.Port, c cluster.Config) *testNode {
 	t.Helper()
 	node, err := cluster.Open(c)
 	require.NoError(t, err)
-	svc, err := service.New(noExpiry{node}, service.Options{Usage: port.Usage()})
+	svc, err := service.New(noExpiry{node.Internal()}, service.Options{Usage: port.Usage()})
 	require.NoError(t, err)
-	s := New(svc, node, Options{})
-	grpc := rpc.New(svc, rpc.Options{Register: s.Register})
+	s := newServer(svc, node.Internal(), nil)
+	grpc := rpc.New(&host.Host{Service: svc}, rpc.Options{Register: s.Register})
 	listener := port.Listener(transport.GRPC) // from here on the port serves gRPC
 	served := make(chan error, 1)
 	go func() { served <- grpc.Serve(listener) }()

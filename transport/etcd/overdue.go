@@ -16,7 +16,7 @@ import (
 // send sends a request to the state machine. If it waits for a leader for so long that its client
 // might have retried it and locked the same key again, it is withdrawn. A transaction is then sent
 // again, on the condition that its keys are older than any such retry (S28).
-func (s *Server) send(
+func (s *server) send(
 	ctx context.Context, identity string, r *keyspace.Request, expires fsm.Instant,
 ) (*keyspace.Response, error) {
 	arrived := service.SetEndsHolds(ctx, canEndNewerHold(r))

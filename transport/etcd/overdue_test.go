@@ -32,11 +32,11 @@ func (n *leaderless) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) 
 	return n.Node.Do(ctx, c)
 }
 
-func serveAfter(t *testing.T, n *testNode, outage func()) *Server {
-	svc, err := service.New(&leaderless{noExpiry{n.Node}, outage}, service.Options{})
+func serveAfter(t *testing.T, n *testNode, outage func()) *server {
+	svc, err := service.New(&leaderless{noExpiry{n.Internal()}, outage}, service.Options{})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = svc.Close(contextOf(t)) })
-	return New(svc, n.Node, Options{})
+	return newServer(svc, n.Internal(), nil)
 }
 
 // A delete that waited for a leader executes, unless its key was written after a possible retry.
@@ -47,7 +47,7 @@ func TestOverdueDeleteSparesTheNextHold(t *testing.T) {
 	for _, again := range []bool{false, true} {
 		put, err := c.Put(contextOf(t), "k", "me")
 		require.NoError(t, err)
-		require.Eventually(t, "a sample", func() bool { return n.LastTokenAt(time.Now()) >= fsm.Token(put.Header.Revision) })
+		require.Eventually(t, "a sample", func() bool { return n.Internal().LastTokenAt(time.Now()) >= fsm.Token(put.Header.Revision) })
 		s := serveAfter(t, n, func() {
 			time.Sleep(caller.RetryAfter)
 			if again {

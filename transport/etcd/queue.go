@@ -7,13 +7,13 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/etcd/internal/lockpb"
 )
 
 // leaseTTL is the TTL in seconds of the lease granted to a caller that has none. It is never
@@ -41,7 +41,7 @@ func queueOf(name string) keyspace.Interval {
 // enqueue puts a key for a caller and waits until it reaches the front of its queue. It follows the
 // recipe of etcd's client library, so both share one queue. If the caller already has an entry with
 // this lease, that entry is reused. On any error, including cancellation, the entry is abandoned.
-func (s *Server) enqueue(ctx context.Context, name, value string, lease int64) (*queueEntry, error) {
+func (s *server) enqueue(ctx context.Context, name, value string, lease int64) (*queueEntry, error) {
 	ctx, done, err := s.callers.begin(ctx)
 	if err != nil {
 		return nil, err
@@ -64,7 +64,7 @@ func (s *Server) enqueue(ctx context.Context, name, value string, lease int64) (
 // enter puts the key. Once that is sent, it ignores cancellation, which would leave it unknown
 // whether the key exists. If the cluster does not respond, the key might remain until its lease
 // expires.
-func (s *Server) enter(ctx context.Context, p *queueEntry, value string) error {
+func (s *server) enter(ctx context.Context, p *queueEntry, value string) error {
 	ctx = caller.Detach(ctx)
 	if p.lease == 0 {
 		a, err := s.do(ctx, &keyspace.Request{Kind: keyspace.Grant, TTL: leaseTTL})
@@ -93,7 +93,7 @@ func (s *Server) enter(ctx context.Context, p *queueEntry, value string) error {
 }
 
 // awaitTurn blocks until the entry is at the front.
-func (s *Server) awaitTurn(ctx context.Context, p *queueEntry) error {
+func (s *server) awaitTurn(ctx context.Context, p *queueEntry) error {
 	last := keyspace.Range{
 		Limit: 1, Sort: keyspace.FieldCreated, Order: keyspace.Descending, KeysOnly: true, CreatedMax: p.created - 1,
 	}
@@ -126,7 +126,7 @@ func (s *Server) awaitTurn(ctx context.Context, p *queueEntry) error {
 // caller can make several calls with one lease, for example by retrying after a broken connection.
 // The entry then belongs to the latest call, and it stays if one of the other calls might have
 // acquired the lock.
-func (s *Server) abandon(p *queueEntry) {
+func (s *server) abandon(p *queueEntry) {
 	if p.written == 0 && !p.own || p.shared && p.ahead == nil {
 		return
 	}
@@ -155,7 +155,7 @@ func (s *Server) abandon(p *queueEntry) {
 
 // awaitChange waits until one of the intervals has changed at or after revision from. It also
 // returns nil if the history can no longer tell. It fails if ctx is done or the node has stopped.
-func (s *Server) awaitChange(ctx context.Context, from keyspace.Revision, of ...keyspace.Interval) error {
+func (s *server) awaitChange(ctx context.Context, from keyspace.Revision, of ...keyspace.Interval) error {
 	r := newReader()
 	for _, i := range of {
 		w := &watch{Interval: i, reader: r}
@@ -193,21 +193,21 @@ func serviceError(err error) error {
 	}
 }
 
-// Lock implements v3lockpb.LockServer. The response's revision is higher than every earlier
+// Lock implements lockpb.LockServer. The response's revision is higher than every earlier
 // holder's fencing token.
-func (s *Server) Lock(ctx context.Context, r *v3lockpb.LockRequest) (*v3lockpb.LockResponse, error) {
+func (s *server) Lock(ctx context.Context, r *lockpb.LockRequest) (*lockpb.LockResponse, error) {
 	p, err := s.enqueue(ctx, string(r.Name), "", r.Lease)
 	if err != nil {
 		return nil, err
 	}
-	return &v3lockpb.LockResponse{Header: s.header(p.held), Key: []byte(p.key)}, nil
+	return &lockpb.LockResponse{Header: s.header(p.held), Key: []byte(p.key)}, nil
 }
 
-// Unlock implements v3lockpb.LockServer.
-func (s *Server) Unlock(ctx context.Context, r *v3lockpb.UnlockRequest) (*v3lockpb.UnlockResponse, error) {
+// Unlock implements lockpb.LockServer.
+func (s *server) Unlock(ctx context.Context, r *lockpb.UnlockRequest) (*lockpb.UnlockResponse, error) {
 	a, err := s.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: r.Key})
 	if err != nil {
 		return nil, serviceError(err)
 	}
-	return &v3lockpb.UnlockResponse{Header: a.Header}, nil
+	return &lockpb.UnlockResponse{Header: a.Header}, nil
 }

@@ -51,7 +51,7 @@ func (r *largeRead) end() {
 // read runs a read-only transaction, and returns gRPC errors. Holders and waiters from other
 // protocols get placeholder keys when their queue is first read. Only that first read needs a log
 // entry.
-func (s *Server) read(ctx context.Context, t *keyspace.Txn, stale bool) (*keyspace.Response, error) {
+func (s *server) read(ctx context.Context, t *keyspace.Txn, stale bool) (*keyspace.Response, error) {
 	for {
 		view, err := s.view(ctx, stale)
 		if err != nil {
@@ -83,7 +83,7 @@ func (s *Server) read(ctx context.Context, t *keyspace.Txn, stale bool) (*keyspa
 
 // showQueue makes the keyspace create the placeholder keys for the queue that contains in, if in is
 // not zero. After a restore, it also waits until locks can be granted again.
-func (s *Server) showQueue(ctx context.Context, in keyspace.Interval) error {
+func (s *server) showQueue(ctx context.Context, in keyspace.Interval) error {
 	if in.Key == "" {
 		in.Key = "/"
 	} else {

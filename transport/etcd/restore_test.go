@@ -64,7 +64,7 @@ func TestWaiterAfterAllDisksAreLost(t *testing.T) {
 func TestWatchBeforeItsGap(t *testing.T) {
 	t.Parallel()
 	node, ctx := startNodes(t, 1)[0], contextOf(t)
-	lost := int64(node.KeyspaceRevision()) + 2
+	lost := int64(node.Internal().KeyspaceRevision()) + 2
 	watch := dial(t, node).Watch(ctx, "key", clientv3.WithRev(lost), clientv3.WithCreatedNotify())
 	<-watch
 	_, err := node.Finalize(ctx, false) // raises the floor

@@ -13,7 +13,6 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	epb "go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -24,6 +23,7 @@ import (
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/transport/etcd/internal/lockpb"
 )
 
 // guardOf returns a guard for a policy with rules for the identity "me" and for anyone.
@@ -74,10 +74,10 @@ func TestKeysOfALease(t *testing.T) {
 	t.Parallel()
 	n := startNodes(t, 1)[0]
 	guard, _ := guardOf(t, "{prefix: mine, rights: [acquire]}, {prefix: seen, rights: [read]}", "")
-	svc, err := service.New(n.Node, service.Options{Guard: guard})
+	svc, err := service.New(n.Internal(), service.Options{Guard: guard})
 	require.NoError(t, err)
 	defer svc.Close(context.Background())
-	s, me := New(svc, n.Node, Options{}), guard.Caller("etcd", nil, nil).With("me").Context(t.Context())
+	s, me := newServer(svc, n.Internal(), nil), guard.Caller("etcd", nil, nil).With("me").Context(t.Context())
 	defer s.Close(context.Background())
 	for lease, keys := range [][]string{{"mine/a", "seen/a"}, {"mine/b", "other"}} {
 		id := int64(lease + 1)
@@ -98,14 +98,14 @@ func TestKeysOfALease(t *testing.T) {
 
 // An observing stream revokes its client's rights after sending the first leader.
 type observing struct {
-	grpc.ServerStreamingServer[epb.LeaderResponse]
+	grpc.ServerStreamingServer[lockpb.LeaderResponse]
 	ctx  context.Context
-	sent func(*epb.LeaderResponse)
+	sent func(*lockpb.LeaderResponse)
 }
 
 func (o *observing) Context() context.Context { return o.ctx }
 
-func (o *observing) Send(r *epb.LeaderResponse) error {
+func (o *observing) Send(r *lockpb.LeaderResponse) error {
 	o.sent(r)
 	return nil
 }
@@ -115,10 +115,10 @@ func TestObserveAfterRightsRevoked(t *testing.T) {
 	t.Parallel()
 	n := startNodes(t, 1)[0]
 	guard, change := guardOf(t, "{prefix: e, rights: [read]}", "")
-	svc, err := service.New(n.Node, service.Options{Guard: guard})
+	svc, err := service.New(n.Internal(), service.Options{Guard: guard})
 	require.NoError(t, err)
 	defer svc.Close(context.Background())
-	s, me := New(svc, n.Node, Options{}), guard.Caller("etcd", nil, nil).With("me")
+	s, me := newServer(svc, n.Internal(), nil), guard.Caller("etcd", nil, nil).With("me")
 	defer s.Close(context.Background())
 	proclaim := func(value string) {
 		if _, err := n.server.Put(t.Context(), &pb.PutRequest{Key: []byte("e/1"), Value: []byte(value)}); err != nil {
@@ -127,8 +127,8 @@ func TestObserveAfterRightsRevoked(t *testing.T) {
 	}
 	proclaim("one")
 	told := 0
-	err = s.Observe(&epb.LeaderRequest{Name: []byte("e")},
-		&observing{ctx: me.Context(t.Context()), sent: func(r *epb.LeaderResponse) {
+	err = s.Observe(&lockpb.LeaderRequest{Name: []byte("e")},
+		&observing{ctx: me.Context(t.Context()), sent: func(r *lockpb.LeaderResponse) {
 			told++
 			change("", "")
 			require.Eventually(t, "end of the rights", func() bool { return me.Check(actionObserve, "e") != nil })
@@ -144,7 +144,7 @@ func TestObserveAfterRightsRevoked(t *testing.T) {
 func TestRenewalAfterRightsRevoked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		guard, change := guardOf(t, "{prefix: a, rights: [acquire]}", "")
-		s := &Server{service: &service.Service{Guard: guard}}
+		s := &server{service: &service.Service{Guard: guard}}
 		s.renewals.run = func(context.Context, *keyspace.Request) (*keyspace.Response, error) {
 			return nil, errors.New("not needed")
 		}
@@ -209,7 +209,7 @@ func TestRequestsExpire(t *testing.T) {
 	svc, err := service.New(b, service.Options{})
 	require.NoError(t, err)
 	defer svc.Close(context.Background())
-	s := New(svc, &history{State: keyspace.New()}, Options{})
+	s := newServer(svc, &history{State: keyspace.New()}, nil)
 	defer s.Close(context.Background())
 	key := keyspace.Interval{Key: "a"}
 	one := func(kind keyspace.OpKind) []keyspace.Op { return []keyspace.Op{{Kind: kind, Interval: key}} }
@@ -239,7 +239,7 @@ func TestLoginNeedsAToken(t *testing.T) {
 	for password, want := range map[string]error{
 		"me": nil, "wrong": rpctypes.ErrGRPCAuthFailed, "": rpctypes.ErrGRPCAuthFailed,
 	} {
-		if _, err := (&Server{service: &service.Service{Guard: guard}}).Authenticate(anonymous,
+		if _, err := (&server{service: &service.Service{Guard: guard}}).Authenticate(anonymous,
 			&pb.AuthenticateRequest{Name: "x", Password: password}); !errors.Is(err, want) {
 			t.Errorf("%q: %v", password, err)
 		}

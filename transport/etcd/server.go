@@ -9,53 +9,25 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
-	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 	"google.golang.org/grpc"
 
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport/etcd/internal/lockpb"
 )
 
 // protocol identifies this protocol in logs.
 const protocol = "etcd"
 
-// A Node provides access to the keyspace. *cluster.Node implements it.
-type Node interface {
-	// ReadKeyspace returns a snapshot that includes everything acknowledged before the call or, if
-	// stale is set, the node's local state.
-	ReadKeyspace(ctx context.Context, stale bool) (*keyspace.View, error)
-	// KeyspaceRevision returns the latest revision in the node's local state.
-	KeyspaceRevision() keyspace.Revision
-	// KeyspaceGaps returns the ranges of revisions that the local state has skipped, and a channel
-	// that is closed when they change.
-	KeyspaceGaps() ([]fsm.Gap, <-chan struct{})
-	// NoneCreatedUntil reports whether no key in i was created at or before revision last. If so,
-	// it also returns the latest revision and the number of keys in i. It reads only local state,
-	// so false can also mean that the node is behind or that there are too many keys.
-	NoneCreatedUntil(last keyspace.Revision, i keyspace.Interval) (now keyspace.Revision, count int64, none bool)
-	// KeyspaceEvents waits for changes at or after revision from, and appends them to dst, never
-	// splitting a revision. It does not wait if ctx is already done. It returns
-	// keyspace.ErrCompacted if some changes are no longer retained, and backend.ErrClosed after the
-	// last change of a stopped node.
-	KeyspaceEvents(ctx context.Context, from keyspace.Revision, dst []*keyspace.Event) ([]*keyspace.Event, error)
-}
-
-// Options configures a Server. The zero value is valid.
-type Options struct {
-	// Logger receives server errors. If it is nil, nothing is logged.
-	Logger *slog.Logger
-}
-
-// A Server serves etcd's API with a service.Service.
-type Server struct {
+// A server serves etcd's API with a service.Service.
+type server struct {
 	unserved
 	service *service.Service
-	node    Node
+	node    serving.Keyspace
 	feed    *feed
 	logger  *slog.Logger
 
@@ -67,16 +39,16 @@ type Server struct {
 }
 
 // Watches returns the number of open watches.
-func (s *Server) Watches() int {
+func (s *server) Watches() int {
 	s.feed.mu.Lock()
 	defer s.feed.mu.Unlock()
 	return s.feed.count
 }
 
-// New returns a server. The caller retains ownership of the service and the node.
-func New(svc *service.Service, node Node, o Options) *Server {
-	s := &Server{
-		service: svc, node: node, feed: newFeed(node), logger: logqueue.New(o.Logger), startTimeout: watchStartTimeout,
+// newServer returns a server. The caller retains ownership of the service and the node.
+func newServer(svc *service.Service, node serving.Keyspace, logger *slog.Logger) *server {
+	s := &server{
+		service: svc, node: node, feed: newFeed(node), logger: logqueue.New(logger), startTimeout: watchStartTimeout,
 		largeReads: newLargeReads(),
 	}
 	s.callers.init()
@@ -88,7 +60,7 @@ func New(svc *service.Service, node Node, o Options) *Server {
 	return s
 }
 
-// unserved supplies the etcd methods that Server does not implement. They are absent from
+// unserved supplies the etcd methods that server does not implement. They are absent from
 // access.Needs, so allow rejects them.
 type unserved struct {
 	pb.UnimplementedKVServer
@@ -97,15 +69,15 @@ type unserved struct {
 	pb.UnimplementedClusterServer
 	pb.UnimplementedMaintenanceServer
 	pb.UnimplementedAuthServer
-	v3lockpb.UnimplementedLockServer
-	v3electionpb.UnimplementedElectionServer
+	lockpb.UnimplementedLockServer
+	lockpb.UnimplementedElectionServer
 }
 
 // Register adds the services to a gRPC server.
-func (s *Server) Register(to grpc.ServiceRegistrar) {
+func (s *server) Register(to grpc.ServiceRegistrar) {
 	for _, service := range []grpc.ServiceDesc{
 		pb.KV_ServiceDesc, pb.Lease_ServiceDesc, pb.Watch_ServiceDesc, pb.Cluster_ServiceDesc, pb.Maintenance_ServiceDesc,
-		pb.Auth_ServiceDesc, v3lockpb.Lock_ServiceDesc, v3electionpb.Election_ServiceDesc,
+		pb.Auth_ServiceDesc, lockpb.Lock_ServiceDesc, lockpb.Election_ServiceDesc,
 	} {
 		guarded := access.Guarded(service, s.allow)
 		to.RegisterService(&guarded, s)
@@ -143,7 +115,7 @@ func (c *callers) begin(ctx context.Context) (waiting context.Context, done func
 // Close aborts pending lock and election calls, and returns once their queue entries are removed or
 // ctx is done. Call it before closing the service, which the removal needs. Non-blocking requests
 // are still served.
-func (s *Server) Close(ctx context.Context) {
+func (s *server) Close(ctx context.Context) {
 	s.callers.mu.Lock()
 	s.callers.close()
 	s.callers.mu.Unlock()

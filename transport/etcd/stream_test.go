@@ -8,10 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
-
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/transport/etcd/internal/lockpb"
 )
 
 // A lineReader reads a streaming response line by line.
@@ -42,7 +41,7 @@ func (l *lineReader) expect(want string) {
 
 func (n *webNode) campaign(t *testing.T, lease int64, value string) {
 	t.Helper()
-	r := &v3electionpb.CampaignRequest{Name: []byte("e"), Lease: lease, Value: []byte(value)}
+	r := &lockpb.CampaignRequest{Name: []byte("e"), Lease: lease, Value: []byte(value)}
 	_, err := n.Campaign(t.Context(), r)
 	assert.NoError(t, err)
 }

@@ -115,7 +115,7 @@ func TestLargeResponsesTakeTurns(t *testing.T) {
 		put(t, client, fmt.Sprint("k", i), string(make([]byte, keyspace.ValueSizeMax-1)))
 	}
 	s := node.server
-	gateway, err := NewGateway(s)
+	gateway, err := newGateway(s)
 	require.NoError(t, err)
 	defer gateway.Close()
 	for _, c := range []struct {

@@ -21,7 +21,7 @@ const noWatch = -1
 // A watchStream multiplexes watches. One goroutine does all its work, which keeps messages in order
 // and stops reading from a client that does not read.
 type watchStream struct {
-	*Server
+	*server
 	pb.Watch_WatchServer
 	who     *access.Caller
 	account *usage.Account // charged for the watches
@@ -44,14 +44,14 @@ type clientWatch struct {
 }
 
 // Watch implements pb.WatchServer.
-func (s *Server) Watch(stream pb.Watch_WatchServer) error {
+func (s *server) Watch(stream pb.Watch_WatchServer) error {
 	leader, err := s.monitorLeader(stream.Context())
 	if err != nil {
 		return err
 	}
 	who := s.service.Guard.CallerOf(stream.Context())
 	w := &watchStream{
-		Server: s, Watch_WatchServer: stream, who: who, account: s.service.Usage.Of(who.IdentityOrAddress()),
+		server: s, Watch_WatchServer: stream, who: who, account: s.service.Usage.Of(who.IdentityOrAddress()),
 		reader: newReader(), watches: make(map[int64]*clientWatch),
 	}
 	defer w.close()

@@ -24,7 +24,7 @@ func TestLoginNeedsAToken(t *testing.T) {
 		"], rules: []}]\nanyone: [{prefix: public, rights: [read]}]\n"
 	guard := accesstest.Open(t, text)
 	for password, want := range map[string]bool{"me": true, "wrong": false, "": false} {
-		c := &conn{server: &Server{service: &service.Service{Usage: usage.New()}}}
+		c := &conn{server: &server{service: &service.Service{Usage: usage.New()}}}
 		c.who.Store(guard.Caller(protocolName, nil, nil))
 		x := &call{conn: c}
 		if known := x.login("default", password); known != want || strings.Contains(string(x.bytes), "WRONGPASS") == want {
@@ -39,7 +39,7 @@ func TestHiddenKeys(t *testing.T) {
 	all, own := "{prefix: '', rights: [acquire, release]}", "{prefix: mine, rights: [acquire]}"
 	guard := accesstest.Open(t, "identities: [{name: all, tokens: ["+access.HashToken("all")+"], rules: ["+all+
 		"]}, {name: me, tokens: ["+access.HashToken("me")+"], rules: ["+own+"]}]\n")
-	_, address := serveWith(t, b, service.Options{Guard: guard}, Options{})
+	_, address := serveWith(t, b, service.Options{Guard: guard}, options{})
 	one, two := dial(t, address), dial(t, address)
 	one.ask("AUTH all")
 	two.ask("AUTH me")
@@ -90,7 +90,7 @@ func annaBenAndRoot(t *testing.T) *access.Guard {
 func TestLockByHand(t *testing.T) {
 	b := newBackend(t)
 	guard := annaBenAndRoot(t)
-	s, address := serveWith(t, b, service.Options{Guard: guard}, Options{})
+	s, address := serveWith(t, b, service.Options{Guard: guard}, options{})
 	anna := guard.Caller("gRPC", nil, nil).With("anna")
 	if held, _, err := s.service.Hold(t.Context(), anna, admin.Hold{Name: "x"}); err != nil || !held {
 		t.Fatal(held, err)
@@ -109,7 +109,7 @@ func TestLockByHand(t *testing.T) {
 // the name for its own key.
 func TestLockByHandWithGuest(t *testing.T) {
 	b := newBackend(t)
-	s, address := serveWith(t, b, service.Options{}, Options{})
+	s, address := serveWith(t, b, service.Options{}, options{})
 	anna, hold := s.service.Guard.Caller("gRPC", nil, nil), admin.Hold{Name: "x", By: admin.Person{As: "anna", Key: "k"}}
 	if held, _, err := s.service.Hold(t.Context(), anna, hold); err != nil || !held {
 		t.Fatal(held, err)
@@ -130,7 +130,7 @@ func TestLockByHandWithGuest(t *testing.T) {
 func TestLockOfAnotherIdentity(t *testing.T) {
 	b := newBackend(t)
 	guard := annaBenAndRoot(t)
-	_, address := serveWith(t, b, service.Options{Guard: guard}, Options{})
+	_, address := serveWith(t, b, service.Options{Guard: guard}, options{})
 	as := func(name, line string) string {
 		c := dial(t, address)
 		c.ask("AUTH " + name)
@@ -226,7 +226,7 @@ func TestReleaseByScriptAlone(t *testing.T) {
 	for _, c := range []struct{ rights, want string }{{"acquire", "+OK"}, {"read", "-NOPERM"}, {"script", ":1"}} {
 		guard := accesstest.Open(t, "identities: [{name: anna, tokens: ["+access.HashToken("anna")+
 			"], rules: [{prefix: '', rights: ["+c.rights+"]}]}]\n")
-		_, address := serveWith(t, b.Another(), service.Options{Guard: guard}, Options{})
+		_, address := serveWith(t, b.Another(), service.Options{Guard: guard}, options{})
 		client := dial(t, address)
 		client.ask("AUTH anna")
 		line := "SET x v NX"
@@ -248,7 +248,7 @@ func askAs(t *testing.T, b backend.Backend, prefix string) func(who, line string
 			"', rights: [acquire]}]}"
 	}
 	_, address := serveWith(t, b,
-		service.Options{Guard: accesstest.Open(t, "identities: ["+identity("anna")+", "+identity("ben")+"]\n")}, Options{})
+		service.Options{Guard: accesstest.Open(t, "identities: ["+identity("anna")+", "+identity("ben")+"]\n")}, options{})
 	return func(who, line string) string {
 		c := dial(t, address)
 		c.ask("AUTH " + who)
@@ -264,7 +264,7 @@ func TestIdentityOfEarlierCommands(t *testing.T) {
 	t.Cleanup(func() { _ = b.Close() })
 	text := "identities: [{name: anna, tokens: [" + access.HashToken("anna") +
 		"], rules: [{prefix: '', rights: [acquire]}]}]\n"
-	s, address := serveWith(t, b, service.Options{Guard: accesstest.Open(t, text)}, Options{})
+	s, address := serveWith(t, b, service.Options{Guard: accesstest.Open(t, text)}, options{})
 	c := dial(t, address)
 	c.send("AUTH anna\r\nSET x v NX\r\nMGET x y\r\nRESET\r\n")
 	require.Eventually(t, "the command to run", func() bool { return b.reads.Load() > 0 })

@@ -8,7 +8,7 @@ import (
 
 // BenchmarkCycle measures acquire and release by many clients with one connection each.
 func BenchmarkCycle(b *testing.B) {
-	address := startServer(b, Options{})
+	address := startServer(b, options{})
 	b.SetParallelism(128)
 	b.ReportAllocs()
 	b.RunParallel(func(pb *testing.PB) {

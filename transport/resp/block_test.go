@@ -12,7 +12,7 @@ import (
 )
 
 // awaits waits until the given number of clients are blocked on keys.
-func awaits(t *testing.T, s *Server, clients int) {
+func awaits(t *testing.T, s *server, clients int) {
 	t.Helper()
 	require.Eventually(t, "clients to wait", func() bool {
 		s.hub.mu.Lock()
@@ -28,7 +28,7 @@ func awaits(t *testing.T, s *Server, clients int) {
 // Shutdown does not wait for indefinitely blocked clients.
 func TestShutdownWithWaiters(t *testing.T) {
 	b := newBackend(t)
-	s, address := serveBackend(t, b, Options{Follow: newFeed().follow})
+	s, address := serveBackend(t, b, options{Follow: newFeed().follow})
 	c := dial(t, address)
 	c.send("BLPOP queue 0\r\n")
 	awaits(t, s, 1)
@@ -40,7 +40,7 @@ func TestShutdownWithWaiters(t *testing.T) {
 
 // A disconnect after BLPOP and a full pipeline is noticed, although the node has stopped reading.
 func TestFullPipelineThatWaits(t *testing.T) {
-	inBubble(t, Options{}, func(t *testing.T, connect func() *testClient) {
+	inBubble(t, options{}, func(t *testing.T, connect func() *testClient) {
 		c := connect()
 		go func() { _, _ = c.Write([]byte("BLPOP queue 0\r\n" + strings.Repeat("PING\r\n", 2*pipelineMax))) }()
 		c.wantReplies("closed")

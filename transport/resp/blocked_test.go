@@ -18,7 +18,7 @@ import (
 type twoNodes struct {
 	t           *testing.T
 	state       *mem.Backend
-	server      *Server
+	server      *server
 	here, there func() *testClient
 }
 
@@ -26,8 +26,8 @@ func withTwoNodes(t *testing.T, test func(n *twoNodes)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := mem.New()
 		t.Cleanup(func() { _ = b.Close() })
-		o := Options{Follow: func() (Changes, error) { return b.Follow(0) }}
-		start := func() (*Server, func() *testClient) {
+		o := options{Follow: func() (changeStream, error) { return b.Follow(0) }}
+		start := func() (*server, func() *testClient) {
 			s, connect, stop := serveInBubble(t, b, o)
 			t.Cleanup(stop)
 			return s, func() *testClient {

@@ -12,7 +12,7 @@ import (
 )
 
 func TestLargeCommandsAreCharged(t *testing.T) {
-	s, address := serveBackend(t, mem.New(), Options{})
+	s, address := serveBackend(t, mem.New(), options{})
 	table, c := s.service.Usage, dial(t, address)
 	script := "return 1" + strings.Repeat(" ", 2*unreadStep)
 	head := fmt.Sprintf("*3\r\n$4\r\nEVAL\r\n$%d\r\n%s\r\n", len(script), script)

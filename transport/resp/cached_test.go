@@ -53,7 +53,7 @@ func cacheAndDie(t *testing.T, b backend.Backend, names ...string) {
 // withCaching runs a test in virtual time, with the server's backend.
 func withCaching(t *testing.T, test func(t *testing.T, b backend.Backend, connect func() *testClient)) {
 	var b backend.Backend
-	inBubbleOver(t, func() backend.Backend { b = mem.New(); return b }, Options{},
+	inBubbleOver(t, func() backend.Backend { b = mem.New(); return b }, options{},
 		func(t *testing.T, connect func() *testClient) { test(t, b, connect) })
 }
 
@@ -152,7 +152,7 @@ func TestReaderDoesNotRecall(t *testing.T) {
 	b := newBackend(t)
 	guard := accesstest.Open(t, "identities: [{name: r, tokens: ["+access.HashToken("r")+
 		"], rules: [{prefix: '', rights: [read]}]}]\n")
-	_, address := serveWith(t, b, service.Options{Guard: guard}, Options{})
+	_, address := serveWith(t, b, service.Options{Guard: guard}, options{})
 	cacheAndDie(t, b, "x")
 	c := dial(t, address)
 	c.ask("AUTH r")

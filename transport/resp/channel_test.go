@@ -10,7 +10,7 @@ import (
 // Clients have no way to publish on channels reserved for nodes.
 func TestNodeChannels(t *testing.T) {
 	f := newFeed()
-	address := startServer(t, Options{Follow: f.follow})
+	address := startServer(t, options{Follow: f.follow})
 	c := dial(t, address)
 	channels := []string{"+switch-master", "-sdown", "__sentinel__:hello", "__keyspace@0__:k", "__keyevent@0__:del",
 		"__redis__:invalidate"}

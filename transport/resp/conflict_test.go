@@ -32,7 +32,7 @@ func (b conflicting) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) 
 // none is sent before its commit: no two clients get the same number.
 func TestConflictingRounds(t *testing.T) {
 	b := mem.New()
-	_, address := serveBackend(t, conflicting{b}, Options{})
+	_, address := serveBackend(t, conflicting{b}, options{})
 	native, err := lockapi.New(b.Another(), lockapi.Options{})
 	require.NoError(t, err)
 	defer native.Close(context.Background())
@@ -99,7 +99,7 @@ func TestConflictingRounds(t *testing.T) {
 // exactly once, whichever round it is in.
 func TestConflictingMultiKeyRounds(t *testing.T) {
 	b := newBackend(t)
-	_, address := serveBackend(t, conflicting{b}, Options{})
+	_, address := serveBackend(t, conflicting{b}, options{})
 	const keys, clients, batches, batch = 5, 8, 25, 6
 	var (
 		all   sync.WaitGroup
@@ -151,7 +151,7 @@ func TestConflictingMultiKeyRounds(t *testing.T) {
 
 // A client whose scripts exceed a limit cannot block a key, however many it sends.
 func TestSlowScriptsStepAside(t *testing.T) {
-	address := startServer(t, Options{StartWorker: script.Self}) // in-process workers cannot stop a script
+	address := startServer(t, options{StartWorker: script.Self}) // in-process workers cannot stop a script
 	slow, other := dial(t, address), dial(t, address)
 	const endless = `EVAL "while true do end" 1 k` + "\r\n"
 	slow.send(strings.Repeat(endless, queuedMax))

@@ -22,7 +22,7 @@ import (
 // in their own goroutines, so that a pipeline (typical of JavaScript clients) is batched into one
 // log entry. Replies are sent in command order; order.go defines the execution order.
 type conn struct {
-	server  *Server
+	server  *server
 	net     net.Conn
 	id      int64
 	ctx     context.Context // canceled when the connection closes
@@ -77,7 +77,7 @@ type conn struct {
 	pushes    int          // protocol version for push
 }
 
-func newConn(s *Server, nc net.Conn, id int64) *conn {
+func newConn(s *server, nc net.Conn, id int64) *conn {
 	c := &conn{server: s, net: nc, id: id, version: 2, pushes: 2, last: make(map[string]*call), stage: new(stage)}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.room = sync.NewCond(&c.mu)

@@ -50,7 +50,7 @@ func (b *stalling) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 // in the socket.
 func TestPipeline(t *testing.T) {
 	var b *stalling
-	inBubbleOver(t, func() backend.Backend { b = newStalling(); return b }, Options{},
+	inBubbleOver(t, func() backend.Backend { b = newStalling(); return b }, options{},
 		func(t *testing.T, connect func() *testClient) {
 			c := connect()
 			c.send("SET a 1 NX\r\nSET b 1 NX\r\nPING\r\nSET a 2 NX\r\nGET b\r\nSET c 1 NX\r\n")
@@ -68,7 +68,7 @@ func TestPipeline(t *testing.T) {
 // A command behind a waiting one times out together with it, not a full timeout later.
 func TestPipelineThatWaits(t *testing.T) {
 	var b *stalling
-	inBubbleOver(t, func() backend.Backend { b = newStalling(); return b }, Options{},
+	inBubbleOver(t, func() backend.Backend { b = newStalling(); return b }, options{},
 		func(t *testing.T, connect func() *testClient) {
 			c, began := connect(), time.Now()
 			c.send(strings.Repeat("APPEND a 1\r\n", 2*queuedMax))
@@ -93,7 +93,7 @@ func TestBacklog(t *testing.T) {
 		b := &clockBackend{Backend: mem.New(), expiry: 10}
 		svc, err := service.New(b, service.Options{})
 		require.NoError(t, err)
-		c := &conn{ctx: t.Context(), server: &Server{service: svc}}
+		c := &conn{ctx: t.Context(), server: &server{service: svc}}
 		for _, step := range []struct {
 			waited, later time.Duration
 			expiry, want  fsm.Instant
@@ -131,7 +131,7 @@ func TestUnknownOutcome(t *testing.T) {
 	require.NoError(t, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	s := New(svc, Options{})
+	s := newServer(svc, options{})
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(l) }()
 	c := dial(t, l.Addr().String())
@@ -149,7 +149,7 @@ func TestUnknownOutcome(t *testing.T) {
 // A client that does not read is disconnected, without exhausting memory or delaying other clients.
 func TestSlowReader(t *testing.T) {
 	feed := newFeed()
-	address := startServer(t, Options{Follow: feed.follow})
+	address := startServer(t, options{Follow: feed.follow})
 	slow, quick := dial(t, address), dial(t, address)
 	slow.ask("SUBSCRIBE jobs-release")
 	quick.ask("SUBSCRIBE redisson_lock__channel:{last}")
@@ -180,7 +180,7 @@ func TestSlowReader(t *testing.T) {
 func TestQuitAndClosedSide(t *testing.T) {
 	b := newStalling()
 	t.Cleanup(func() { _ = b.Close() })
-	s, address := serveBackend(t, b, Options{})
+	s, address := serveBackend(t, b, options{})
 	c := dial(t, address)
 	c.send("SET a me NX PX 30000\r\nQUIT\r\n")
 	require.NoError(t, c.Conn.(*net.TCPConn).CloseWrite())
@@ -212,7 +212,7 @@ func TestGoneClientReleases(t *testing.T) {
 func goneClient(t *testing.T, line string) (other *testClient) {
 	b := newStalling()
 	t.Cleanup(func() { _ = b.Close() })
-	s, address := serveBackend(t, b, Options{})
+	s, address := serveBackend(t, b, options{})
 	gone := dial(t, address)
 	gone.send(line + "\r\n")
 	<-b.arrived
@@ -234,7 +234,7 @@ func goneClient(t *testing.T, line string) (other *testClient) {
 func TestNativeHolder(t *testing.T) {
 	b := mem.New()
 	defer b.Close()
-	_, address := serveBackend(t, b, Options{})
+	_, address := serveBackend(t, b, options{})
 	client, err := lockapi.New(b.Another(), lockapi.Options{})
 	require.NoError(t, err)
 	defer client.Close(context.Background())

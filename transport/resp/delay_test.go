@@ -68,7 +68,7 @@ func TestReaderDelaysNoWriter(t *testing.T) {
 			b := &contended{stalling: *newStalling()}
 			b.Backend = mem.New()
 			t.Cleanup(func() { _ = b.Close() })
-			_, address := serveWith(t, b, service.Options{Guard: guard}, Options{})
+			_, address := serveWith(t, b, service.Options{Guard: guard}, options{})
 			reader, writer := dial(t, address), dial(t, address)
 			reader.ask("AUTH reader")
 			writer.ask("AUTH writer")
@@ -94,7 +94,7 @@ func TestReadsAreConsistent(t *testing.T) {
 		b := &contended{stalling: *newStalling()}
 		b.Backend = mem.New()
 		t.Cleanup(func() { _ = b.Close() })
-		_, address := serveBackend(t, b, Options{})
+		_, address := serveBackend(t, b, options{})
 		reader, writer := dial(t, address), dial(t, address)
 		writer.ask("SET a old")
 		change := func() {

@@ -69,9 +69,9 @@ func TestGoneClientHoldsLockAgain(t *testing.T) {
 	} {
 		t.Run(c.first+" "+c.then, func(t *testing.T) {
 			var b *withholding
-			inBubbleOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{},
+			inBubbleOver(t, func() backend.Backend { b = newWithholding(); return b }, options{},
 				func(t *testing.T, connect func() *testClient) {
-					_, another, stop := serveInBubble(t, b.Another(), Options{})
+					_, another, stop := serveInBubble(t, b.Another(), options{})
 					defer stop()
 					gone := connect()
 					b.write.Store(true)
@@ -101,7 +101,7 @@ func TestGoneClientTakesNoItem(t *testing.T) {
 		for _, withheld := range []string{"read", "write"} {
 			t.Run(command+" "+withheld, func(t *testing.T) {
 				var b *withholding
-				inBubbleOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{},
+				inBubbleOver(t, func() backend.Backend { b = newWithholding(); return b }, options{},
 					func(t *testing.T, connect func() *testClient) {
 						other := connect()
 						other.ask("RPUSH sem a b c")
@@ -125,8 +125,8 @@ func TestGoneClientTakesNoItem(t *testing.T) {
 
 // A lock is not acquired if the identity's other clients have left no quota for the reply.
 func TestNoRoomForTheReplyToALock(t *testing.T) {
-	inBubbleWith(t, func() backend.Backend { return newWithholding() }, Options{},
-		func(t *testing.T, s *Server, connect func() *testClient) {
+	inBubbleWith(t, func() backend.Backend { return newWithholding() }, options{},
+		func(t *testing.T, s *server, connect func() *testClient) {
 			c, other := connect(), connect()
 			c.ask("PING")
 			for c := range s.conns {

@@ -1,13 +1,22 @@
 // Package resp serves the Redis protocol, so that unmodified Redis lock clients work with a lockd
-// cluster.
+// cluster. Pass a [Protocol] to package [github.com/lockd-io/lockd/cluster/server]:
 //
-//	s := resp.New(service, resp.Options{})
-//	go s.Serve(port.Listener(transport.RESP))
-//	defer s.Shutdown(ctx)
+//	func main() {
+//		worker.Main() // for Scripts
+//		...
+//		s, err := server.Open(server.Config{
+//			Node:      node,
+//			Protocols: []server.Protocol{resp.Protocol{Scripts: true}},
+//		})
 //
 // A key is an exclusive lock, and its value identifies the holder: any client that knows the value
 // can extend and release the lock, over any connection to any node. Redis clients and lockd clients
 // that use the same name exclude each other.
+//
+// docs/guide/redis.md lists the commands, and the differences from Redis.
+package resp
+
+// The design, for contributors.
 //
 // A node does not need to understand the intent of a command or script. It runs it optimistically
 // on its local copy of the keys, using package data, and package script for Lua. The resulting
@@ -41,4 +50,3 @@
 // clients read null as "another client holds the lock", but some read it as "acquired". A rejection
 // never starts with ERR, because the PHP extension also reads that as "another client holds the
 // lock".
-package resp

@@ -10,7 +10,7 @@ import (
 
 // If no worker can start, scripts fail with the reason and everything else works.
 func TestNoWorker(t *testing.T) {
-	c := dial(t, startServer(t, Options{StartWorker: func() (*script.Process, error) {
+	c := dial(t, startServer(t, options{StartWorker: func() (*script.Process, error) {
 		return nil, errors.New("no more processes")
 	}}))
 	for _, line := range []string{"EVAL \"return 1\" 0", "SCRIPT LOAD \"return 1\""} {
@@ -23,7 +23,7 @@ func TestNoWorker(t *testing.T) {
 
 // Within a transaction, scripts and commands see each other's changes.
 func TestScriptInTransaction(t *testing.T) {
-	c := dial(t, startServer(t, Options{}))
+	c := dial(t, startServer(t, options{}))
 	c.ask("SET gone v PX 50000")
 	c.ask("MULTI")
 	for _, line := range []string{

@@ -30,8 +30,8 @@ func TestSubscriptionsOfOneIdentity(t *testing.T) {
 		{"SUBSCRIBE __keyevent@0__:set", similarSubscriptionsMax, 1},
 	} {
 		t.Run(c.command, func(t *testing.T) {
-			options := service.Options{Guard: accesstest.Open(t, policy)}
-			s, address := serveWith(t, mem.New(), options, Options{})
+			o := service.Options{Guard: accesstest.Open(t, policy)}
+			s, address := serveWith(t, mem.New(), o, options{})
 			connect := func(identity string) *testClient {
 				client := dial(t, address)
 				client.ask("AUTH " + identity)

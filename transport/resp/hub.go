@@ -14,10 +14,10 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
-// Changes is a stream of lock changes in log order. Next appends the next changes to dst, blocking
+// changeStream is a stream of lock changes in log order. Next appends the next changes to dst, blocking
 // until there are some. An error other than ctx's means that changes were missed or the node has
 // stopped.
-type Changes interface {
+type changeStream interface {
 	Next(ctx context.Context, dst []fsm.Change) ([]fsm.Change, error)
 	Close()
 }
@@ -28,9 +28,9 @@ const changeBatchSize = 256
 // A hub delivers lock changes to connections that subscribe to channels, track keys or block on
 // them. It reads changes only while there are such connections, or refused names.
 type hub struct {
-	follow     func() (Changes, error)
+	follow     func() (changeStream, error)
 	panics     *contain.Panics // the hub handles every client's changes
-	server     *Server
+	server     *server
 	ownChannel string // see unblockedChannel
 
 	mu            sync.Mutex                  // guards the fields below; taken before conn.mu
@@ -48,7 +48,7 @@ type hub struct {
 	reading       sync.WaitGroup
 }
 
-func newHub(s *Server, follow func() (Changes, error), panics *contain.Panics) *hub {
+func newHub(s *server, follow func() (changeStream, error), panics *contain.Panics) *hub {
 	return &hub{
 		follow: follow, panics: panics, channels: make(map[string]*audience),
 		patterns: newTopics(), keyspace: newTopics(),
@@ -146,7 +146,7 @@ func (h *hub) close() {
 }
 
 // read delivers changes until ctx is done.
-func (h *hub) read(ctx context.Context, changes Changes) {
+func (h *hub) read(ctx context.Context, changes changeStream) {
 	buffer := make([]fsm.Change, 0, changeBatchSize)
 	for {
 		all, err := changes.Next(ctx, buffer)

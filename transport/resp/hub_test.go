@@ -21,9 +21,9 @@ type feed struct{ changes chan []fsm.Change }
 
 func newFeed() *feed { return &feed{changes: make(chan []fsm.Change, 300)} }
 
-func (f *feed) follow() (Changes, error) { return f, nil }
-func (f *feed) send(all ...fsm.Change)   { f.changes <- all }
-func (f *feed) Close()                   {}
+func (f *feed) follow() (changeStream, error) { return f, nil }
+func (f *feed) send(all ...fsm.Change)        { f.changes <- all }
+func (f *feed) Close()                        {}
 
 // Next turns an empty batch into an error, which simulates missed changes.
 func (f *feed) Next(ctx context.Context, dst []fsm.Change) ([]fsm.Change, error) {
@@ -41,7 +41,7 @@ func (f *feed) Next(ctx context.Context, dst []fsm.Change) ([]fsm.Change, error)
 // Each library has its own channel for released locks.
 func TestReleaseChannels(t *testing.T) {
 	f := newFeed()
-	c := dial(t, startServer(t, Options{Follow: f.follow}))
+	c := dial(t, startServer(t, options{Follow: f.follow}))
 	for _, channel := range []string{"redisson_lock__channel:{a}", "redisson_lock__channel:{said by its client}",
 		"redisson_rwlock:{rw}", "jobs-release", mutexReleases} {
 		c.ask("SUBSCRIBE '" + channel + "'")
@@ -65,7 +65,7 @@ func TestReleaseChannels(t *testing.T) {
 // key if changes were missed.
 func TestTracking(t *testing.T) {
 	f := newFeed()
-	c := dial(t, startServer(t, Options{Follow: f.follow}))
+	c := dial(t, startServer(t, options{Follow: f.follow}))
 	c.ask("HELLO 3")
 	c.ask("CLIENT TRACKING ON OPTOUT")
 	c.ask("SET a v NX")
@@ -79,7 +79,7 @@ func TestTracking(t *testing.T) {
 	c.want("PING", "+PONG")
 }
 
-func onlyConn(s *Server) *conn {
+func onlyConn(s *server) *conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.conns {
@@ -90,12 +90,12 @@ func onlyConn(s *Server) *conn {
 
 // Without NOLOOP, a connection is notified of its own changes to keys that it has read.
 func TestTrackingOwnChanges(t *testing.T) {
-	for options, want := range map[string]string{"": "k", " NOLOOP": "other"} {
+	for flags, want := range map[string]string{"": "k", " NOLOOP": "other"} {
 		f, b := newFeed(), mem.New()
 		defer b.Close()
-		s, address := serveBackend(t, b, Options{Follow: f.follow})
+		s, address := serveBackend(t, b, options{Follow: f.follow})
 		c := dial(t, address)
-		for _, line := range []string{"HELLO 3", "CLIENT TRACKING ON" + options, "GET other", "SET k v", "GET k", "DEL k"} {
+		for _, line := range []string{"HELLO 3", "CLIENT TRACKING ON" + flags, "GET other", "SET k v", "GET k", "DEL k"} {
 			c.ask(line)
 		}
 		now, err := b.Inspect(t.Context(), backend.Query{Name: "k"}) // one entry after DEL
@@ -109,21 +109,21 @@ func TestTrackingOwnChanges(t *testing.T) {
 		f.send(fsm.Change{Kind: fsm.ChangeEnded, Name: "k", Index: now.Index - 1},
 			fsm.Change{Kind: fsm.ChangeEnded, Name: "other", Index: lastIndex - 1})
 		if got := c.readReply(); got != fmt.Sprintf(`>["invalidate" *[%q]]`, want) {
-			t.Errorf("%q: %s", options, got)
+			t.Errorf("%q: %s", flags, got)
 		}
 	}
 }
 
 // Subscriptions per connection and tracked locks per node are limited.
 func TestNotificationLimits(t *testing.T) {
-	c := dial(t, startServer(t, Options{Follow: newFeed().follow}))
+	c := dial(t, startServer(t, options{Follow: newFeed().follow}))
 	for i := range channelsMax {
 		c.ask(fmt.Sprintf("SUBSCRIBE %d-release", i))
 	}
 	if got := c.ask("SUBSCRIBE more-release"); got[0] != '-' {
 		t.Errorf("one channel more: %s", got)
 	}
-	server, _ := serveBackend(t, mem.New(), Options{})
+	server, _ := serveBackend(t, mem.New(), options{})
 	h := newHub(nil, nil, contain.New(nil))
 	here, there := net.Pipe()
 	defer there.Close()
@@ -144,7 +144,7 @@ func TestNotificationLimits(t *testing.T) {
 func TestTrackingEnds(t *testing.T) {
 	b := newStalling()
 	defer b.Close()
-	s, address := serveBackend(t, b, Options{Follow: newFeed().follow})
+	s, address := serveBackend(t, b, options{Follow: newFeed().follow})
 	c := dial(t, address)
 	c.ask("HELLO 3")
 	c.send("CLIENT TRACKING ON\r\nSET a 1\r\nSET a 2\r\nCLIENT TRACKING ON NOLOOP\r\n" +

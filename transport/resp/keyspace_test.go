@@ -13,7 +13,7 @@ import (
 // Keyspace events report what happened to a key, whichever protocol changed it.
 func TestKeyspaceEvents(t *testing.T) {
 	f := newFeed()
-	address := startServer(t, Options{Follow: f.follow})
+	address := startServer(t, options{Follow: f.follow})
 	byKey, byEvent, byPattern := dial(t, address), dial(t, address), dial(t, address)
 	byKey.want("CONFIG SET notify-keyspace-events KEA", "+OK")
 	byKey.ask("SUBSCRIBE __keyspace@0__:k")
@@ -67,7 +67,7 @@ func TestKeyspaceEvents(t *testing.T) {
 // A change is compared with the patterns that can match its key, and with few others.
 func TestKeyspacePatterns(t *testing.T) {
 	f := newFeed()
-	s, address := serveBackend(t, mem.New(), Options{Follow: f.follow})
+	s, address := serveBackend(t, mem.New(), options{Follow: f.follow})
 	c := dial(t, address)
 	for _, pattern := range []string{"__keyspace@*__:job:1", "__keyspace*:1", "__keyspace@0__:job:*", "__keyspace@2__:*",
 		"__key*", "__keyevent@?__:set", "*", "__keyspace@0__:job:[12]"} {
@@ -132,7 +132,7 @@ func TestGreedyPatterns(t *testing.T) {
 
 // Patterns for ordinary channels, which every release is compared with, have the same limit.
 func TestPlainPatterns(t *testing.T) {
-	s, address := serveBackend(t, mem.New(), Options{})
+	s, address := serveBackend(t, mem.New(), options{})
 	c := dial(t, address)
 	for i := range 2 * similarPatternsMax {
 		if got := c.ask(fmt.Sprintf("PSUBSCRIBE %d*", i)); i >= similarPatternsMax && got[0] != '-' {
@@ -162,7 +162,7 @@ func TestPatternsWithManyColons(t *testing.T) {
 	}
 
 	f := newFeed()
-	c := dial(t, startServer(t, Options{Follow: f.follow}))
+	c := dial(t, startServer(t, options{Follow: f.follow}))
 	c.ask("PSUBSCRIBE __keyspace*:a:b:c:d:e:f")
 	f.send(fsm.Change{Name: "x:b:c:d:e:f", Kind: fsm.ChangeGranted},
 		fsm.Change{Name: "a:b:c:d:e:f", Kind: fsm.ChangeGranted})

@@ -14,7 +14,7 @@ import (
 // Programs express "forever" as a huge TTL. An overflow would expire the lock that the client has
 // just extended. A TTL of a few years is kept unchanged.
 func TestVeryLongTimes(t *testing.T) {
-	inBubble(t, Options{}, func(t *testing.T, connect func() *testClient) {
+	inBubble(t, options{}, func(t *testing.T, connect func() *testClient) {
 		c := connect()
 		for _, line := range []string{
 			"set k v nx px 18446744073710", "set k v xx ex 9999999999", "expire k 9999999999", "pexpire k 9223372036855",
@@ -35,7 +35,7 @@ func TestVeryLongTimes(t *testing.T) {
 func TestHalfClosed(t *testing.T) {
 	b := newStalling()
 	defer b.Close()
-	s, address := serveBackend(t, b, Options{})
+	s, address := serveBackend(t, b, options{})
 	c := dial(t, address)
 	c.send("SET a 1 NX\r\n")
 	<-b.arrived
@@ -54,7 +54,7 @@ func TestHalfClosed(t *testing.T) {
 // simple-redis-mutex's fencing token is higher than every earlier holder's, whichever connection it
 // uses, and whether or not earlier holders requested theirs.
 func TestCounter(t *testing.T) {
-	address := startServer(t, Options{})
+	address := startServer(t, options{})
 	one, two := dial(t, address), dial(t, address)
 	counter := func(c *testClient) int {
 		t.Helper()
@@ -80,8 +80,8 @@ func (lateBackend) Expiry() fsm.Instant { return 1 }
 // An expired command does not execute, and the client gets an error.
 func TestLateCommand(t *testing.T) {
 	b := newBackend(t)
-	_, now := serveBackend(t, b, Options{})
-	_, late := serveBackend(t, lateBackend{b}, Options{})
+	_, now := serveBackend(t, b, options{})
+	_, late := serveBackend(t, lateBackend{b}, options{})
 	in, out := dial(t, now), dial(t, late)
 	in.ask("set k v nx px 60000")
 	for _, command := range []string{"del k", "delex k ifeq v", "pexpire k 1", "set k w px 60000",

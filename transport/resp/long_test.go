@@ -22,9 +22,9 @@ const longTime = 40 * time.Millisecond
 
 // scriptsTaking returns options for workers in which each script takes a fixed time, and a counter
 // of runs. A script with arguments returns its first key's value.
-func scriptsTaking(took time.Duration) (Options, *atomic.Int64) {
+func scriptsTaking(took time.Duration) (options, *atomic.Int64) {
 	run := new(atomic.Int64)
-	return Options{StartWorker: func() (*script.Process, error) {
+	return options{StartWorker: func() (*script.Process, error) {
 		return scripttest.Serve(func(in io.Reader, out io.Writer) {
 			_, err := out.Write(frame.Append(nil, 0, new(frame.Ready)))
 			for from := bufio.NewReader(in); err == nil; {

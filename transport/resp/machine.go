@@ -13,7 +13,7 @@ import (
 // write commits writes to the state machine. It waits while the cluster has no leader or is
 // overloaded, because most clients would lose a lock on an error or a closed connection. again
 // means that the previous attempt hit a conflict.
-func (s *Server) write(
+func (s *server) write(
 	ctx context.Context, identity string, writes []fsm.Write, expires fsm.Instant, again bool,
 ) (fsm.Result, error) {
 	write := s.service.Agent.Write

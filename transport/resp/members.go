@@ -38,7 +38,7 @@ func (m *member) role() string {
 }
 
 // members returns the nodes, master first, or nil if the server is not part of a cluster.
-func (s *Server) members() []member {
+func (s *server) members() []member {
 	status, err := s.service.Status(s.work)
 	if err != nil {
 		return nil

@@ -60,7 +60,7 @@ func TestMembers(t *testing.T) {
 			{ID: "b", Address: "10.0.0.2:7601"}}},
 	}
 	defer b.Close()
-	_, address := serveBackend(t, b, Options{})
+	_, address := serveBackend(t, b, options{})
 	c := dial(t, address)
 	for _, is := range []struct{ node, leader, master, port string }{
 		{"a", "b", "10.0.0.2", "7601"}, {"a", "", "10.0.0.1", "7600"}, {"removed", "b", "10.0.0.2", "7601"},
@@ -91,7 +91,7 @@ func TestDeadLeaderIsNoMaster(t *testing.T) {
 		},
 	}
 	defer b.Close()
-	_, address := serveBackend(t, b, Options{})
+	_, address := serveBackend(t, b, options{})
 	c := dial(t, address)
 	for line, want := range map[string]string{
 		"sentinel get-master-addr-by-name mymaster": `*["10.0.0.1" "7600"]`,
@@ -112,7 +112,7 @@ func TestOtherMasters(t *testing.T) {
 		},
 	}
 	defer b.Close()
-	_, address := serveBackend(t, b, Options{})
+	_, address := serveBackend(t, b, options{})
 	c := dial(t, address)
 	before := c.ask("sentinel masters")
 	for _, command := range []string{"get-master-addr-by-name", "master", "replicas", "sentinels", "ckquorum"} {
@@ -133,7 +133,7 @@ func TestSwitchMaster(t *testing.T) {
 			Leader: "a", Nodes: []admin.NodeStatus{{ID: "a", Address: "10.0.0.1:7600"}, {ID: "b", Address: "10.0.0.2:7601"}}},
 	}
 	defer b.Close()
-	_, address := serveBackend(t, b, Options{})
+	_, address := serveBackend(t, b, options{})
 	c := dial(t, address)
 	c.ask("subscribe " + switchMaster)
 	b.set("a", "b")

@@ -24,7 +24,7 @@ func TestLargeCommands(t *testing.T) {
 		defer b.Close()
 		svc, err := service.New(b, service.Options{})
 		require.NoError(t, err)
-		s := New(svc, Options{})
+		s := newServer(svc, options{})
 		client, server := net.Pipe()
 		go newConn(s, server, 1).serve()
 		text := strings.Repeat("x", commandSizeMax/2)
@@ -54,7 +54,7 @@ func TestLargeCommands(t *testing.T) {
 
 // A finished command retains only its reply while that waits for an earlier one.
 func TestLargeCommandsThatAreDone(t *testing.T) {
-	inBubbleOver(t, func() backend.Backend { return newStalling() }, Options{},
+	inBubbleOver(t, func() backend.Backend { return newStalling() }, options{},
 		func(t *testing.T, connect func() *testClient) {
 			c := connect()
 			send := func(words ...string) {
@@ -81,7 +81,7 @@ func TestLargeCommandsThatAreDone(t *testing.T) {
 // Like other commands, transactions are charged until they have a reply, so a client cannot pile
 // them up by making them wait.
 func TestLargeTransactionsThatWait(t *testing.T) {
-	inBubbleOver(t, func() backend.Backend { return newStalling() }, Options{},
+	inBubbleOver(t, func() backend.Backend { return newStalling() }, options{},
 		func(t *testing.T, connect func() *testClient) {
 			c, text, sent := connect(), strings.Repeat("x", commandSizeMax/2), atomic.Int64{}
 			go func() { _, _ = io.Copy(io.Discard, c) }()

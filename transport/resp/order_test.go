@@ -39,7 +39,7 @@ func TestUndeclaredKeysInOrder(t *testing.T) {
 	} {
 		t.Run(c.lines, func(t *testing.T) {
 			var b *stalling
-			inBubbleOver(t, func() backend.Backend { b = newStalling(); return b }, Options{},
+			inBubbleOver(t, func() backend.Backend { b = newStalling(); return b }, options{},
 				func(t *testing.T, connect func() *testClient) {
 					client := connect()
 					go func() { _, _ = client.Write([]byte(strings.ReplaceAll(c.lines, "\n", "\r\n") + "\r\n")) }()
@@ -71,7 +71,7 @@ func TestBehindSlowCommand(t *testing.T) {
 	for _, gone := range []bool{false, true} {
 		t.Run(fmt.Sprint("gone=", gone), func(t *testing.T) {
 			var b *withholding
-			inBubbleOver(t, func() backend.Backend { b = newWithholding(); return b }, Options{},
+			inBubbleOver(t, func() backend.Backend { b = newWithholding(); return b }, options{},
 				func(t *testing.T, connect func() *testClient) {
 					c, other := connect(), connect()
 					other.ask("SET extended me PX 9000")
@@ -115,7 +115,7 @@ func (b *paused) Expiry() fsm.Instant {
 func TestBehindSlowCommandAfterPause(t *testing.T) {
 	var b *paused
 	open := func() backend.Backend { b = &paused{withholding: newWithholding()}; return b }
-	inBubbleOver(t, open, Options{}, func(t *testing.T, connect func() *testClient) {
+	inBubbleOver(t, open, options{}, func(t *testing.T, connect func() *testClient) {
 		c, other := connect(), connect()
 		other.ask("SET lock me") // again, after the client has given up on the release
 		b.stopped.Store(true)
@@ -147,7 +147,7 @@ func (b localReads) Inspect(ctx context.Context, q backend.Query) (backend.View,
 func TestTooLongBehindSlowCommand(t *testing.T) {
 	var b localReads
 	open := func() backend.Backend { b = localReads{newWithholding()}; return b }
-	inBubbleOver(t, open, Options{}, func(t *testing.T, connect func() *testClient) {
+	inBubbleOver(t, open, options{}, func(t *testing.T, connect func() *testClient) {
 		c := connect()
 		c.ask("SET lock me")
 		b.write.Store(true)
@@ -167,7 +167,7 @@ func TestTooLongBehindSlowCommand(t *testing.T) {
 func TestBehindWait(t *testing.T) {
 	for _, gone := range []bool{false, true} {
 		t.Run(fmt.Sprint("gone=", gone), func(t *testing.T) {
-			inBubble(t, Options{}, func(t *testing.T, connect func() *testClient) {
+			inBubble(t, options{}, func(t *testing.T, connect func() *testClient) {
 				c, other := connect(), connect()
 				const script = `EVAL "return redis.call('get', KEYS[1])" 1 item`
 				lines := []string{"BLPOP a 0", "BLPOP b 0", "SET lock me NX", "GET item", "PUBLISH c x", "GET item", script,
@@ -204,8 +204,8 @@ func TestBehindWait(t *testing.T) {
 
 // A blocked client that sends QUIT and disconnects pops no item.
 func TestQuitWhileWaiting(t *testing.T) {
-	inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{},
-		func(t *testing.T, s *Server, connect func() *testClient) {
+	inBubbleWith(t, func() backend.Backend { return mem.New() }, options{},
+		func(t *testing.T, s *server, connect func() *testClient) {
 			c, other := connect(), connect()
 			c.send("BLPOP queue 0\r\nQUIT\r\n")
 			synctest.Wait()
@@ -236,7 +236,7 @@ func TestReadWindow(t *testing.T) {
 func TestResumedCommandExpires(t *testing.T) {
 	at := func(ms fsm.Duration) fsm.Instant { return fsm.Instant(1).Add(ms * fsm.Millisecond) }
 	for resumed, want := range map[fsm.Duration]fsm.Duration{5000: 7500, 9900: 10000} {
-		s, _ := serveBackend(t, &clockBackend{mem.New(), at(resumed + 2500)}, Options{})
+		s, _ := serveBackend(t, &clockBackend{mem.New(), at(resumed + 2500)}, options{})
 		here, _ := net.Pipe()
 		c := newConn(s, here, 1)
 		c.readWindow.until.Store(math.MaxInt64)

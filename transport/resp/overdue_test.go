@@ -41,8 +41,8 @@ func inOutage(t *testing.T, f func(t *testing.T, connect func() *testClient, oth
 		b = &leaderless{Backend: mem.New(), elected: make(chan struct{})}
 		return b
 	}
-	inBubbleOver(t, create, Options{}, func(t *testing.T, connect func() *testClient) {
-		_, another, stop := serveInBubble(t, b.Another(), Options{})
+	inBubbleOver(t, create, options{}, func(t *testing.T, connect func() *testClient) {
+		_, another, stop := serveInBubble(t, b.Another(), options{})
 		defer stop()
 		other := another()
 		other.want("SET k me NX", "+OK")

@@ -11,7 +11,7 @@ import (
 // still renew and release what it held before.
 func TestKeysBelowAPrefixLock(t *testing.T) {
 	b := newBackend(t)
-	_, address := serveBackend(t, b, Options{})
+	_, address := serveBackend(t, b, options{})
 	c := dial(t, address)
 	native, err := lockapi.New(b, lockapi.Options{})
 	require.NoError(t, err)

@@ -56,8 +56,8 @@ func (c *conn) enter(keys []string, do step) *entry {
 func TestHandedOffMembers(t *testing.T) {
 	b := &refusing{}
 	b.busy.Store(true)
-	inBubbleWith(t, func() backend.Backend { b.Backend = mem.New(); return b }, Options{},
-		func(t *testing.T, s *Server, connect func() *testClient) {
+	inBubbleWith(t, func() backend.Backend { b.Backend = mem.New(); return b }, options{},
+		func(t *testing.T, s *server, connect func() *testClient) {
 			connect()
 			c := onlyConn(s)
 			first := c.enter([]string{"a"}, incrementing("a", "u"))
@@ -89,8 +89,8 @@ func TestHandedOffMembers(t *testing.T) {
 
 // Slow commands of any kind do not delay the commands ahead of them, and leave the key queues.
 func TestLongCommandsEndRound(t *testing.T) {
-	inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{},
-		func(t *testing.T, s *Server, connect func() *testClient) {
+	inBubbleWith(t, func() backend.Backend { return mem.New() }, options{},
+		func(t *testing.T, s *server, connect func() *testClient) {
 			connect()
 			c := onlyConn(s)
 			run := 0
@@ -121,8 +121,8 @@ func TestLongCommandsEndRound(t *testing.T) {
 // A transaction of slow commands, such as ones on large values, blocks its keys no longer than a
 // script can, and its client's total blocking time is limited.
 func TestLongCommandsLeaveQueues(t *testing.T) {
-	inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{},
-		func(t *testing.T, s *Server, connect func() *testClient) {
+	inBubbleWith(t, func() backend.Backend { return mem.New() }, options{},
+		func(t *testing.T, s *server, connect func() *testClient) {
 			for range 10 {
 				c := connect()
 				go func() { _, _ = io.Copy(io.Discard, c) }()
@@ -163,7 +163,7 @@ func TestLongCommandsLeaveQueues(t *testing.T) {
 // wait for those keys.
 func TestManyKeysAskLeaderOnce(t *testing.T) {
 	b := new(counting)
-	inBubbleOver(t, func() backend.Backend { b.Backend = mem.New(); return b }, Options{},
+	inBubbleOver(t, func() backend.Backend { b.Backend = mem.New(); return b }, options{},
 		func(t *testing.T, connect func() *testClient) {
 			c := connect()
 			c.ask("MSET a 1 b 2 c 3")

@@ -23,7 +23,7 @@ func TestTooManyConnections(t *testing.T) {
 	port.Usage().WithLimit(usage.Connections, 4) // two of them for the first identity
 	guard := accesstest.Open(t, "identities: [{name: alice, tokens: ["+access.HashToken("alice")+
 		"], rules: [{prefix: '', rights: [acquire]}]}]\nanyone: [{prefix: '', rights: [acquire]}]\n")
-	s, _ := serveWith(t, b, service.Options{Guard: guard, Usage: port.Usage()}, Options{})
+	s, _ := serveWith(t, b, service.Options{Guard: guard, Usage: port.Usage()}, options{})
 	go func(l net.Listener) { _ = s.Serve(l) }(port.Listener(transport.RESP))
 	for range 2 {
 		if got := dial(t, port.Addr().String()).ask("PING"); got != "+PONG" {

@@ -23,7 +23,7 @@ func TestRetainedStateIsCharged(t *testing.T) {
 		{"anything, and a reset", "HELLO 3", "SUBSCRIBE c" + strings.Repeat("x", 500) + "%d", "RESET"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s, address := serveBackend(t, mem.New(), Options{})
+			s, address := serveBackend(t, mem.New(), options{})
 			table := s.service.Usage.WithLimit(usage.UnreadBytes, limit)
 			refused := false
 			for conns := 0; !refused; conns++ {

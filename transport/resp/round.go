@@ -68,7 +68,7 @@ var errUnsettled = errors.New("result depends on uncommitted commands")
 
 // lead runs rounds until the first member has an outcome, and then hands the remaining members off
 // to the next one.
-func (s *Server) lead(members []*entry) {
+func (s *server) lead(members []*entry) {
 	first := members[0]
 	defer s.service.Panics.Contain(protocolName, func() { // other entries in these queues must not wait forever
 		for _, m := range members {
@@ -109,7 +109,7 @@ func (s *Server) lead(members []*entry) {
 func (r *round) admits(first, m *entry) bool { return !first.alone && !m.alone && r.took < roundTime }
 
 // dismiss dequeues the finished members and returns the rest.
-func (s *Server) dismiss(members []*entry) (rest []*entry) {
+func (s *server) dismiss(members []*entry) (rest []*entry) {
 	for i, m := range members {
 		switch {
 		case !m.finished:
@@ -222,7 +222,7 @@ func (a *attempt) contained(do step) (reply any, err error) {
 }
 
 // settle commits the members' writes and sets the outcomes of those that need not rerun.
-func (s *Server) settle(r *round, members []*entry) {
+func (s *server) settle(r *round, members []*entry) {
 	if !r.latest && (!r.changes || r.needsLatest) { // the reads might be stale
 		members[0].latest = true
 		return

@@ -49,7 +49,7 @@ func crowdOver(t *testing.T, b backend.Backend, at *gated, lines ...string) (rep
 	inBubbleOver(t, func() backend.Backend {
 		at.Backend, at.gate = mem.New(), make(chan struct{})
 		return b
-	}, Options{}, func(t *testing.T, connect func() *testClient) {
+	}, options{}, func(t *testing.T, connect func() *testClient) {
 		var talkers []*testClient
 		for _, line := range lines {
 			c := connect()
@@ -146,7 +146,7 @@ func TestRoundWithTime(t *testing.T) {
 	inBubbleOver(t, func() backend.Backend {
 		b.Backend, b.gate = mem.New(), make(chan struct{})
 		return b
-	}, Options{}, func(t *testing.T, connect func() *testClient) {
+	}, options{}, func(t *testing.T, connect func() *testClient) {
 		lines := []string{"SET k 1 PX 30000", "INCR k", `EVAL "return redis.call('pttl', KEYS[1])" 1 k`}
 		var talkers []*testClient
 		for _, line := range lines {
@@ -174,7 +174,7 @@ func TestRoundBehindWaiter(t *testing.T) {
 		b.Backend, b.gate = mem.New(), make(chan struct{})
 		close(b.gate)
 		return b
-	}, Options{}, func(t *testing.T, connect func() *testClient) {
+	}, options{}, func(t *testing.T, connect func() *testClient) {
 		if got := connect().ask("SET k a"); got != "+OK" {
 			t.Fatal(got)
 		}
@@ -208,7 +208,7 @@ func TestRoundBehindWaiter(t *testing.T) {
 // Scripts that move units between counters lose none, whatever declared or undeclared keys they
 // share, and each reply reflects a consistent state.
 func TestRoundsOfSeveralKeys(t *testing.T) {
-	address := startServer(t, Options{})
+	address := startServer(t, options{})
 	const keys, clients, moves = 5, 40, 50
 	first := dial(t, address)
 	for i := range keys {
@@ -257,7 +257,7 @@ func TestPipelineForOneKey(t *testing.T) {
 	inBubbleOver(t, func() backend.Backend {
 		b.Backend, b.gate = mem.New(), make(chan struct{})
 		return b
-	}, Options{}, func(t *testing.T, connect func() *testClient) {
+	}, options{}, func(t *testing.T, connect func() *testClient) {
 		c := connect()
 		c.send(strings.Repeat("INCR k\r\nGET k\r\n", 15))
 		synctest.Wait()
@@ -276,7 +276,7 @@ func TestPipelineForOneKey(t *testing.T) {
 
 // A command behind a blocked one does not run before it.
 func TestPipelineBehindWaiter(t *testing.T) {
-	inBubble(t, Options{}, func(t *testing.T, connect func() *testClient) {
+	inBubble(t, options{}, func(t *testing.T, connect func() *testClient) {
 		c := connect()
 		c.send("BLPOP q 0\r\nRPUSH q mine\r\nLPOP q\r\n")
 		synctest.Wait()
@@ -298,7 +298,7 @@ func TestPipelineInOrder(t *testing.T) {
 		for range 400 {
 			lines = append(lines, fmt.Sprintf(one[rand.IntN(len(one))], string("abc"[rand.IntN(3)])))
 		}
-		patient, hasty := dial(t, startServer(t, Options{})), dial(t, startServer(t, Options{}))
+		patient, hasty := dial(t, startServer(t, options{})), dial(t, startServer(t, options{}))
 		go func() { _, _ = hasty.Write([]byte(strings.Join(lines, "\r\n") + "\r\n")) }()
 		for i, line := range lines {
 			if want, got := patient.ask(line), hasty.readReply(); got != want {

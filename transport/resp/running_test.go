@@ -34,7 +34,7 @@ func TestPipelinesTakeTurns(t *testing.T) {
 		b = &slowReader{Backend: mem.New(), release: make(chan struct{})}
 		return b
 	}
-	inBubbleWith(t, open, Options{}, func(t *testing.T, _ *Server, connect func() *testClient) {
+	inBubbleWith(t, open, options{}, func(t *testing.T, _ *server, connect func() *testClient) {
 		for i := range 40 {
 			greedy := connect()
 			go func() {
@@ -61,7 +61,7 @@ func TestPipelinesTakeTurns(t *testing.T) {
 func TestSlowScriptsLeaveRoom(t *testing.T) {
 	o, _ := scriptsTaking(time.Minute)
 	inBubbleWith(t, func() backend.Backend { return mem.New() }, o,
-		func(t *testing.T, s *Server, connect func() *testClient) {
+		func(t *testing.T, s *server, connect func() *testClient) {
 			slow, other := connect(), connect()
 			slow.ask(`EVAL "return 1" 0`)
 			for c := range s.conns {

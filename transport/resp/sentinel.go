@@ -67,7 +67,7 @@ func stateOf(m *member, of int) data.Map {
 }
 
 // announceLeaders publishes leader changes on switchMaster until the server stops.
-func (s *Server) announceLeaders() {
+func (s *server) announceLeaders() {
 	changed, last := s.service.LeaderChanges(), s.members()
 	if changed == nil {
 		return

@@ -16,15 +16,15 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/internal/script"
 )
 
-// Options configures a Server. The zero value is valid.
-type Options struct {
+// options configures a server. The zero value is valid.
+type options struct {
 	// Authenticate checks AUTH and HELLO ... AUTH. The user is "default" if the client names none.
-	// It must be nil if the service has a policy, or Serve fails. Without either, any client is
-	// accepted as the default user, as by a Redis server without a password.
+	// It must be nil if the service has a policy. Without either, any client is accepted as the
+	// default user, as by a Redis server without a password.
 	Authenticate func(user, password string) bool
 	// Follow returns a stream of future changes. If it is nil, clients are not notified of releases
 	// and fall back on their timers.
-	Follow func() (Changes, error)
+	Follow func() (changeStream, error)
 	// StartWorker starts a script worker process. With script.Self, the program's main function
 	// must call worker.Main first. If StartWorker is nil, scripts fail.
 	StartWorker func() (*script.Process, error)
@@ -32,8 +32,8 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// A Server serves the Redis protocol with a service.Service.
-type Server struct {
+// A server serves the Redis protocol with a service.Service.
+type server struct {
 	service      *service.Service
 	authenticate func(user, password string) bool
 	logger       *slog.Logger
@@ -56,9 +56,9 @@ type Server struct {
 	serving sync.WaitGroup // connections
 }
 
-// New returns a server. The caller retains ownership of the service.
-func New(svc *service.Service, o Options) *Server {
-	s := &Server{
+// newServer returns a server. The caller retains ownership of the service.
+func newServer(svc *service.Service, o options) *server {
+	s := &server{
 		service: svc, authenticate: o.Authenticate, logger: logqueue.New(o.Logger),
 		scripts:  script.NewRunner(script.Options{Start: o.StartWorker, Logger: o.Logger, Panics: svc.Panics}),
 		commands: servedCommands(), conns: make(map[*conn]struct{}),
@@ -79,7 +79,7 @@ type sharedDeadline struct {
 }
 
 // commandContext returns a context that expires about commandMax after now.
-func (s *Server) commandContext(now time.Time) context.Context {
+func (s *server) commandContext(now time.Time) context.Context {
 	p := s.latest.Load()
 	if p == nil || now.After(p.usableUntil) {
 		p = &sharedDeadline{usableUntil: now.Add(deadlineWindow)}
@@ -91,12 +91,7 @@ func (s *Server) commandContext(now time.Time) context.Context {
 
 // Serve accepts connections on l until Shutdown, and then returns nil. It can be called for several
 // listeners.
-func (s *Server) Serve(l net.Listener) error {
-	if s.authenticate != nil && s.service.Guard.PolicyHash() != "" {
-		const conflict = "resp: Options.Authenticate cannot be used with a policy: add the password to it as a token"
-		s.logger.Error(conflict)
-		return errors.Join(errors.New(conflict), l.Close())
-	}
+func (s *server) Serve(l net.Listener) error {
 	stop := context.AfterFunc(s.ctx, func() { _ = l.Close() })
 	defer stop()
 	for {
@@ -126,12 +121,12 @@ func (s *Server) Serve(l net.Listener) error {
 }
 
 // Scripts returns the counters for scripts and their worker processes.
-func (s *Server) Scripts() script.Counts { return s.scripts.Counts() }
+func (s *server) Scripts() script.Counts { return s.scripts.Counts() }
 
 // Shutdown stops accepting connections, replies to the commands already received, and closes all
 // connections, forcibly once ctx is done. Close the service first to abort commands that wait for a
 // leader. The server cannot be reused.
-func (s *Server) Shutdown(ctx context.Context) error {
+func (s *server) Shutdown(ctx context.Context) error {
 	defer s.scripts.Close()
 	s.stop()
 	defer s.abort()
@@ -159,9 +154,3 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	<-done
 	return ctx.Err()
 }
-
-// ScriptCounts holds the counters for scripts and their worker processes.
-type ScriptCounts = script.Counts
-
-// StartWorker starts this program as a script worker.
-func StartWorker() (*script.Process, error) { return script.Self() }

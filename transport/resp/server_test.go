@@ -1,10 +1,10 @@
 package resp
 
 import (
-	"net"
 	"testing"
 
 	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/accesstest"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -17,11 +17,7 @@ func TestPasswordWithPolicy(t *testing.T) {
 	svc, err := service.New(newBackend(t), service.Options{Guard: guard})
 	require.NoError(t, err)
 	defer svc.Close(t.Context())
-	s := New(svc, Options{Authenticate: func(_, _ string) bool { return false }})
-	require.NoError(t, s.Shutdown(t.Context())) // so that Serve returns in any case
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	if s.Serve(l) == nil {
+	if _, err := (Protocol{Password: "secret"}).Start(nil, &host.Host{Service: svc}); err == nil {
 		t.Error("it serves")
 	}
 }

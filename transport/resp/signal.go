@@ -25,7 +25,7 @@ func (x *call) signalWait() signalWait {
 }
 
 // isDue reports whether the lock is available, and no client is going to signal that.
-func (w *signalWait) isDue(s *Server) bool {
+func (w *signalWait) isDue(s *server) bool {
 	if w.lock == "" {
 		return false
 	}

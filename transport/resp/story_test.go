@@ -31,24 +31,24 @@ func TestMain(m *testing.M) {
 }
 
 // startServer returns the address of a server with its own state machine.
-func startServer(t testing.TB, o Options) string {
+func startServer(t testing.TB, o options) string {
 	b := newBackend(t)
 	_, address := serveBackend(t, b, o)
 	return address
 }
 
-func serveBackend(t testing.TB, b backend.Backend, o Options) (*Server, string) {
+func serveBackend(t testing.TB, b backend.Backend, o options) (*server, string) {
 	t.Helper()
 	return serveWith(t, b, service.Options{}, o)
 }
 
-func serveWith(t testing.TB, b backend.Backend, with service.Options, o Options) (*Server, string) {
+func serveWith(t testing.TB, b backend.Backend, with service.Options, o options) (*server, string) {
 	t.Helper()
 	svc, err := service.New(b, with)
 	require.NoError(t, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	s := New(svc, withWorker(o))
+	s := newServer(svc, withWorker(o))
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(l) }()
 	t.Cleanup(func() {
@@ -60,7 +60,7 @@ func serveWith(t testing.TB, b backend.Backend, with service.Options, o Options)
 }
 
 // withWorker runs scripts in-process, unless o has its own workers.
-func withWorker(o Options) Options {
+func withWorker(o options) options {
 	if o.StartWorker == nil {
 		o.StartWorker = scripttest.Start
 	}
@@ -69,18 +69,18 @@ func withWorker(o Options) Options {
 
 // inBubble runs a test with a server and a dial function in virtual time, so that a lock's
 // remaining TTL is exactly what its client set.
-func inBubble(t *testing.T, o Options, test func(t *testing.T, connect func() *testClient)) {
+func inBubble(t *testing.T, o options, test func(t *testing.T, connect func() *testClient)) {
 	inBubbleOver(t, func() backend.Backend { return mem.New() }, o, test)
 }
 
 func inBubbleOver(
-	t *testing.T, open func() backend.Backend, o Options, test func(t *testing.T, connect func() *testClient),
+	t *testing.T, open func() backend.Backend, o options, test func(t *testing.T, connect func() *testClient),
 ) {
-	inBubbleWith(t, open, o, func(t *testing.T, _ *Server, connect func() *testClient) { test(t, connect) })
+	inBubbleWith(t, open, o, func(t *testing.T, _ *server, connect func() *testClient) { test(t, connect) })
 }
 
 func inBubbleWith(
-	t *testing.T, open func() backend.Backend, o Options, test func(t *testing.T, s *Server, connect func() *testClient),
+	t *testing.T, open func() backend.Backend, o options, test func(t *testing.T, s *server, connect func() *testClient),
 ) {
 	synctest.Test(t, func(t *testing.T) {
 		b := open()
@@ -92,10 +92,10 @@ func inBubbleWith(
 }
 
 // serveInBubble starts a server inside a synctest bubble.
-func serveInBubble(t *testing.T, b backend.Backend, o Options) (s *Server, connect func() *testClient, stop func()) {
+func serveInBubble(t *testing.T, b backend.Backend, o options) (s *server, connect func() *testClient, stop func()) {
 	svc, err := service.New(b, service.Options{})
 	require.NoError(t, err)
-	s = New(svc, withWorker(o))
+	s = newServer(svc, withWorker(o))
 	stop = func() {
 		assert.NoError(t, errors.Join(svc.Close(context.Background()), s.Shutdown(context.Background())))
 	}
@@ -212,7 +212,7 @@ func readFull(r *bufio.Reader, b []byte) (n int, err error) {
 // its lines is a command, which is printed with its reply.
 func TestStories(t *testing.T) {
 	datadriven.Walk(t, "testdata/talks", func(t *testing.T, path string) {
-		inBubble(t, Options{Authenticate: passwordOf(path)}, func(t *testing.T, connect func() *testClient) {
+		inBubble(t, options{Authenticate: passwordOf(path)}, func(t *testing.T, connect func() *testClient) {
 			talkers := make(map[string]*testClient)
 			datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 				c := talkers[d.Cmd]

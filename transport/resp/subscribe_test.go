@@ -11,7 +11,7 @@ import (
 // A pattern subscriber's messages include the channel.
 func TestPatterns(t *testing.T) {
 	f := newFeed()
-	c := dial(t, startServer(t, Options{Follow: f.follow}))
+	c := dial(t, startServer(t, options{Follow: f.follow}))
 	for _, talk := range [][2]string{
 		{"PSUBSCRIBE redisson_lock__*", `*["psubscribe" "redisson_lock__*" :1]`},
 		{"PUNSUBSCRIBE other", `*["punsubscribe" "other" :1]`},
@@ -34,7 +34,7 @@ func TestPatterns(t *testing.T) {
 func TestMessageBeforeSubscribed(t *testing.T) {
 	b := newBackend(t)
 	f := newFeed()
-	s, address := serveBackend(t, b, Options{Follow: f.follow})
+	s, address := serveBackend(t, b, options{Follow: f.follow})
 	c, witness := dial(t, address), dial(t, address)
 	witness.ask("SUBSCRIBE last")
 	c.send("BLPOP q 0\r\nSUBSCRIBE c\r\n")

@@ -88,7 +88,7 @@ func TestHubLetsOthersIn(t *testing.T) {
 		h.mu.Unlock()
 	}
 
-	server, _ := serveBackend(t, mem.New(), Options{})
+	server, _ := serveBackend(t, mem.New(), options{})
 	here, there := net.Pipe()
 	defer there.Close()
 	go func() { _, _ = io.Copy(io.Discard, there) }()

@@ -27,7 +27,7 @@ func (b laggard) Inspect(ctx context.Context, q backend.Query) (backend.View, er
 func TestStaleKeys(t *testing.T) {
 	b := laggard{mem.New()}
 	defer b.Close()
-	_, address := serveBackend(t, b, Options{})
+	_, address := serveBackend(t, b, options{})
 	c := dial(t, address)
 	for _, step := range []struct{ line, want string }{
 		{"SET k v NX PX 60000", "+OK"},
@@ -46,7 +46,7 @@ func TestStaleKeys(t *testing.T) {
 
 // A script cannot make a node read an unlimited number of keys.
 func TestTooManyKeys(t *testing.T) {
-	c := dial(t, startServer(t, Options{}))
+	c := dial(t, startServer(t, options{}))
 	if got := c.ask("EVAL \"for i = 1, 1100 do redis.pcall('exists', i) end return 1\" 0"); !strings.HasPrefix(got,
 		"-LOCKD one command can use at most 1024 keys") {
 		t.Error(got)
@@ -89,7 +89,7 @@ func TestStaleHolder(t *testing.T) {
 	require.NoError(t, err)
 	b.old, err = b.Backend.Inspect(t.Context(), backend.Query{Name: "x"})
 	require.NoError(t, err)
-	_, address := serveBackend(t, b, Options{})
+	_, address := serveBackend(t, b, options{})
 	c := dial(t, address)
 	ask := func() string {
 		return c.ask("EVAL \"if redis.call('exists', KEYS[1]) == 1 then redis.call('set', KEYS[2], '1') return 'taken' end " +
@@ -115,7 +115,7 @@ func TestWatchedExpiry(t *testing.T) {
 		require.NoError(t, err)
 	}
 	remember("another")
-	_, address := serveBackend(t, b, Options{})
+	_, address := serveBackend(t, b, options{})
 	holder, other := dial(t, address), dial(t, address)
 	holder.ask("SET x v PX 10000")
 	remember("x")
@@ -145,7 +145,7 @@ func TestScriptsThatWait(t *testing.T) {
 	b := &distant{Backend: mem.New(), asked: make(chan struct{}, 100), over: make(chan struct{})}
 	defer close(b.over)
 	t.Cleanup(func() { _ = b.Close() })
-	_, address := serveBackend(t, b, Options{})
+	_, address := serveBackend(t, b, options{})
 	const get = "EVAL \"return redis.call('get', KEYS[1])\" 1 "
 	_, err := dial(t, address).Write([]byte(get + "far\r\n"))
 	require.NoError(t, err)
@@ -163,7 +163,7 @@ func TestRepliesAreNotOlderThanEarlierOnes(t *testing.T) {
 	native, err := lockapi.New(machine.Another(), lockapi.Options{})
 	require.NoError(t, err)
 	defer native.Close(context.Background())
-	_, address := serveBackend(t, b, Options{})
+	_, address := serveBackend(t, b, options{})
 	for _, step := range []struct{ line, want string }{
 		{"DEL x", ":1"},
 		{"PEXPIRE x 60000", ":1"},
@@ -206,7 +206,7 @@ func (b *unreachable) Inspect(ctx context.Context, q backend.Query) (backend.Vie
 // A WATCH after a failed one reads the keys that the first could not.
 func TestWatchAgain(t *testing.T) {
 	b := &unreachable{}
-	inBubbleOver(t, func() backend.Backend { b.Backend = mem.New(); return b }, Options{},
+	inBubbleOver(t, func() backend.Backend { b.Backend = mem.New(); return b }, options{},
 		func(t *testing.T, connect func() *testClient) {
 			c := connect()
 			b.down.Store(true)

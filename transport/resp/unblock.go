@@ -159,7 +159,7 @@ func (h *hub) review(names []string, at fsm.Index) {
 
 // localKey reads a key from the local state. If that fails, the key appears to be available, which
 // only makes clients retry.
-func (s *Server) localKey(name string) seenKey {
+func (s *server) localKey(name string) seenKey {
 	v, err := s.service.Inspect(s.ctx, backend.Query{Name: name, Stale: true, Optimistic: true, Brief: true})
 	if err != nil {
 		return seenKey{name: name}
@@ -168,7 +168,7 @@ func (s *Server) localKey(name string) seenKey {
 }
 
 // passOn makes the other nodes review names. It waits while there is no leader.
-func (s *Server) passOn(channel string, names []string) {
+func (s *server) passOn(channel string, names []string) {
 	for part := range slices.Chunk(names, unblockedBatchSize) {
 		var writes []fsm.Write
 		for _, name := range part {

@@ -13,7 +13,7 @@ import (
 
 // unread returns the number and size of queued replies on all connections, apart from each
 // connection's first, which is being written.
-func (s *Server) unread() (replies, size int) {
+func (s *server) unread() (replies, size int) {
 	for c := range s.conns {
 		c.mu.Lock()
 		replies += len(c.replies)
@@ -42,8 +42,8 @@ func TestUnreadReplies(t *testing.T) {
 			quota + 200*(unreadStep+32<<10)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{},
-				func(t *testing.T, s *Server, connect func() *testClient) {
+			inBubbleWith(t, func() backend.Backend { return mem.New() }, options{},
+				func(t *testing.T, s *server, connect func() *testClient) {
 					s.service.Usage.WithLimit(usage.UnreadBytes, 2*quota)
 					for i := range 8 { // commands for the same key wait for each other
 						if got := connect().ask(fmt.Sprintf(`EVAL "return redis.call('set', KEYS[1], string.rep('v', 32000))" 1 k%d`,
@@ -74,7 +74,7 @@ func TestUnreadReplies(t *testing.T) {
 
 // A reply that is too large is refused before anything is committed.
 func TestReplyTooLarge(t *testing.T) {
-	c := dial(t, startServer(t, Options{}))
+	c := dial(t, startServer(t, options{}))
 	c.ask(`EVAL "return redis.call('set', KEYS[1], string.rep('v', 32000))" 1 k`)
 	if got := c.ask("MGET" + strings.Repeat(" k", 100)); !strings.HasPrefix(got, "-LOCKD the reply would exceed") {
 		t.Errorf("%.100s", got)
@@ -92,7 +92,7 @@ func TestReplyTooLarge(t *testing.T) {
 
 // Items that BLPOP takes count like any other reply.
 func TestItemsTooLarge(t *testing.T) {
-	inBubble(t, Options{}, func(t *testing.T, connect func() *testClient) {
+	inBubble(t, options{}, func(t *testing.T, connect func() *testClient) {
 		const lists = 40
 		c := connect()
 		for i := range lists {
@@ -112,8 +112,8 @@ func TestItemsTooLarge(t *testing.T) {
 // If the identity's other clients do not read their replies, a command with a large reply fails.
 // Small replies always fit.
 func TestNoRoomForALargeReply(t *testing.T) {
-	inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{},
-		func(t *testing.T, s *Server, connect func() *testClient) {
+	inBubbleWith(t, func() backend.Backend { return mem.New() }, options{},
+		func(t *testing.T, s *server, connect func() *testClient) {
 			c := connect()
 			c.ask(`EVAL "return redis.call('set', KEYS[1], string.rep('v', 32000))" 1 k`)
 			for c := range s.conns {
@@ -132,8 +132,8 @@ func TestNoRoomForALargeReply(t *testing.T) {
 // Replies are charged from the moment they exist. If a client pipelines commands and reads nothing,
 // those beyond the quota fail before they take effect.
 func TestRepliesAreChargedImmediately(t *testing.T) {
-	inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{},
-		func(t *testing.T, s *Server, connect func() *testClient) {
+	inBubbleWith(t, func() backend.Backend { return mem.New() }, options{},
+		func(t *testing.T, s *server, connect func() *testClient) {
 			const commands, size, quota = 60, 50_000, 1 << 20
 			s.service.Usage.WithLimit(usage.UnreadBytes, 4*quota) // an identity gets half, and half of that for queued replies
 			silent := connect()
@@ -180,8 +180,8 @@ func TestLargeTransactionEndsEarly(t *testing.T) {
 		"return redis.call('publish', 'c', string.rep('x', 100000))",
 	} {
 		t.Run(script, func(t *testing.T) {
-			inBubbleWith(t, func() backend.Backend { return mem.New() }, Options{},
-				func(t *testing.T, s *Server, connect func() *testClient) {
+			inBubbleWith(t, func() backend.Backend { return mem.New() }, options{},
+				func(t *testing.T, s *server, connect func() *testClient) {
 					c := connect()
 					c.ask("MULTI")
 					for range 50 {

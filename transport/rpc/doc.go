@@ -1,11 +1,18 @@
-// Package rpc is the server of lockd.v1, the gRPC protocol for clients. Package wire encodes the
-// messages, and package lockapi/remote is the client.
+// Package rpc serves lockd.v1, the gRPC protocol of package lockapi/remote and the lockd command,
+// and gRPC's health and reflection services.
 //
-//	svc, err := service.New(node, service.Options{})
-//	server := rpc.New(svc, rpc.Options{})
-//	go server.Serve(port.Listener(transport.GRPC))
-//	...
-//	server.Shutdown(ctx)
+// Every node of package [github.com/lockd-io/lockd/cluster/server] serves it. A program needs this
+// package only for [Options], which adds its own gRPC services to the node's port:
+//
+//	s, err := server.Open(server.Config{
+//		Node: node,
+//		GRPC: rpc.Options{Register: func(r grpc.ServiceRegistrar) {
+//			billingpb.RegisterBillingServer(r, billing)
+//		}},
+//	})
+package rpc
+
+// The protocol, for contributors. Package wire encodes the messages.
 //
 // # Streams
 //
@@ -59,4 +66,3 @@
 //
 // The server makes no locking decisions, does not reorder the backend's outcomes for a session, and
 // never logs a secret.
-package rpc

@@ -21,23 +21,22 @@ import (
 	"github.com/lockd-io/lockd/internal/logqueue"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/contain/calls"
+	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/wire"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 )
 
-// Options configures a Server. The zero value is valid.
+// Options configures a node's gRPC server, as server.Config.GRPC. The zero value is valid.
 type Options struct {
-	// Logger receives messages about failed streams and shutdown. If nil, nothing is logged.
-	Logger *slog.Logger
-	// Register, if not nil, adds more services to the same connections.
+	// Register, if not nil, adds the program's own services to the node's port. Their calls share
+	// its TLS and quotas, but no policy applies: they must authorize their clients themselves.
 	Register func(grpc.ServiceRegistrar)
 }
 
-// Server serves lockd.v1 and gRPC's health and reflection services. It does not own its
-// service.Service.
+// A Server serves lockd.v1 and gRPC's health and reflection services. Package cluster/server
+// creates and runs it.
 type Server struct {
-	lockdv1.UnimplementedLockdServer
 	service *service.Service
 	log     *slog.Logger
 	grpc    *grpc.Server
@@ -56,10 +55,17 @@ type Server struct {
 	drained  chan struct{} // closed when the server is draining and the last stream has ended
 }
 
-// New returns a server. Call Serve to start it.
-func New(svc *service.Service, o Options) *Server {
+// A lockdServer implements the service lockd.v1.Lockd.
+type lockdServer struct {
+	lockdv1.UnimplementedLockdServer
+	*Server
+}
+
+// New returns a server, for package cluster/server. Call Serve to start it.
+func New(h *host.Host, o Options) *Server {
+	svc := h.Service
 	s := &Server{
-		service: svc, log: logqueue.New(o.Logger), health: health.NewServer(),
+		service: svc, log: logqueue.New(h.Logger), health: health.NewServer(),
 		codec: wire.Codec(), hello: &lockdv1.Hello{}, streams: make(map[*stream]struct{}), drained: make(chan struct{}),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -79,12 +85,18 @@ func New(svc *service.Service, o Options) *Server {
 	)
 	to := &calls.Server{Server: s.grpc, Panics: svc.Panics, Begin: s.begin}
 	for service, with := range map[*grpc.ServiceDesc]any{
-		&lockdv1.Lockd_ServiceDesc: s, &lockdv1.Operator_ServiceDesc: &operatorServer{service: svc},
+		&lockdv1.Lockd_ServiceDesc:    &lockdServer{Server: s},
+		&lockdv1.Operator_ServiceDesc: &operatorServer{service: svc},
 	} {
 		guarded := access.Guarded(*service, s.allow)
 		to.RegisterService(&guarded, with)
 	}
 	grpc_health_v1.RegisterHealthServer(to, s.health)
+	for _, e := range h.Extensions {
+		if e.Register != nil {
+			e.Register(to)
+		}
+	}
 	if o.Register != nil {
 		o.Register(to)
 	}
@@ -140,7 +152,7 @@ func (s *Server) Close() {
 }
 
 // Inspect implements lockdv1.LockdServer.
-func (s *Server) Inspect(ctx context.Context, r *lockdv1.InspectRequest) (*lockdv1.InspectResponse, error) {
+func (s *lockdServer) Inspect(ctx context.Context, r *lockdv1.InspectRequest) (*lockdv1.InspectResponse, error) {
 	q := wire.QueryOf(r)
 	if q.Session != 0 {
 		q.Secret = s.service.Guard.CallerOf(ctx).Secret(q.Secret)
@@ -158,7 +170,7 @@ func (s *Server) Inspect(ctx context.Context, r *lockdv1.InspectRequest) (*lockd
 }
 
 // Status implements lockdv1.LockdServer.
-func (s *Server) Status(ctx context.Context, _ *lockdv1.StatusRequest) (*lockdv1.StatusResponse, error) {
+func (s *lockdServer) Status(ctx context.Context, _ *lockdv1.StatusRequest) (*lockdv1.StatusResponse, error) {
 	now, err := s.service.Status(ctx)
 	if err != nil {
 		return nil, wire.StatusError(err)
@@ -167,7 +179,7 @@ func (s *Server) Status(ctx context.Context, _ *lockdv1.StatusRequest) (*lockdv1
 }
 
 // Stream implements lockdv1.LockdServer.
-func (s *Server) Stream(rpc grpc.BidiStreamingServer[lockdv1.ClientFrame, lockdv1.ServerFrame]) error {
+func (s *lockdServer) Stream(rpc grpc.BidiStreamingServer[lockdv1.ClientFrame, lockdv1.ServerFrame]) error {
 	s.refreshForStream(rpc.Context())
 	st, err := s.add(rpc)
 	if err != nil {

@@ -24,6 +24,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -40,7 +41,7 @@ func newServer(t *testing.T, b backend.Backend, o service.Options) *Server {
 	svc, err := service.New(b, o)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = svc.Close(context.Background()) })
-	return New(svc, Options{Logger: o.Logger})
+	return New(&host.Host{Service: svc, Logger: o.Logger}, Options{})
 }
 
 // serve starts a server for b on an in-memory listener and connects to it.

@@ -10,7 +10,7 @@ import (
 
 // Watch implements lockdv1.LockdServer. A client that stops reading blocks only this call, and
 // eventually gets ErrTooLate.
-func (s *Server) Watch(r *lockdv1.WatchRequest, to grpc.ServerStreamingServer[lockdv1.Events]) error {
+func (s *lockdServer) Watch(r *lockdv1.WatchRequest, to grpc.ServerStreamingServer[lockdv1.Events]) error {
 	ctx := to.Context()
 	who := s.service.Guard.CallerOf(ctx)
 	for events, err := range s.service.Watch(ctx, who, lockdv1.Lockd_Watch_FullMethodName, r.GetPrefix(),

@@ -33,7 +33,7 @@ func newTestServer(t *testing.T, b *mem.Backend) *testServer {
 	t.Helper()
 	ts := &testServer{t: t}
 	var err error
-	ts.Server, err = newServer(b, Options{Logger: slog.New(slog.NewTextHandler(&ts.log, nil))})
+	ts.Server, err = newServer(b, fixture{Logger: slog.New(slog.NewTextHandler(&ts.log, nil))})
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		assert.NoError(t, closeServer(context.Background(), ts.Server))
@@ -453,7 +453,7 @@ func FuzzChange(f *testing.F) {
 	f.Add("DELETE", "/v1/sessions/1", "", strings.Repeat("00", 32), "")
 	f.Add("POST", "/v1/locks/%2e%2e/release", `{"grant":"1","session":"2"}`, "", "")
 	b := mem.New()
-	s, err := newServer(b, Options{})
+	s, err := newServer(b, fixture{})
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -480,10 +480,10 @@ func FuzzChange(f *testing.F) {
 }
 
 func TestMetricsHandler(t *testing.T) {
-	ts := &testServer{Server: serverFor(t, &fakeNode{}, Options{}), t: t}
+	ts := &testServer{Server: serverFor(t, &fakeNode{}, fixture{}), t: t}
 	ts.expect(404, "no_such_path", "GET", "/metrics", "")
 	metrics := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"shown":true}`) })
-	ts.Server = serverFor(t, &fakeNode{}, Options{Metrics: metrics})
+	ts.Server = serverFor(t, &fakeNode{}, fixture{Metrics: metrics})
 	if answer := ts.expect(200, "", "GET", "/metrics", ""); answer["shown"] != true {
 		t.Error(answer)
 	}
@@ -500,7 +500,7 @@ func (d *datedNode) Expiry() fsm.Instant { d.now++; return d.now }
 // A request's age counts from its arrival, including the time spent behind earlier requests. Its
 // client may have timed out and sent another.
 func TestRequestsAgeInTheGate(t *testing.T) {
-	s, err := newServer(new(datedNode), Options{})
+	s, err := newServer(new(datedNode), fixture{})
 	require.NoError(t, err)
 	defer closeServer(t.Context(), s)
 	r := httptest.NewRequest(http.MethodPost, "/", nil)

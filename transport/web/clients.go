@@ -5,46 +5,11 @@ import (
 	"strconv"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/jsondoc"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
-
-// Clients is the response to GET /v1/sessions.
-type Clients struct {
-	Sessions []ClientSession `json:"sessions"`
-	// More is the after parameter for the next page, or "" on the last page.
-	More       string           `json:"more,omitempty"`
-	Identities []ClientIdentity `json:"identities"`
-	// HoldNames lists the first locks that the requested identity holds without a session.
-	HoldNames []string `json:"hold_names,omitempty"`
-}
-
-// A ClientSession describes one session.
-type ClientSession struct {
-	Session       fsm.SessionID `json:"session,string"`
-	Label         string        `json:"label"`
-	Identity      string        `json:"identity"` // "" for a node, an operator, or an embedding program
-	AgeMillis     int64         `json:"age_ms"`
-	ExpiresMillis int64         `json:"expires_in_ms"` // unless renewed
-	Holds         uint32        `json:"holds"`
-	Waits         uint32        `json:"waits"`
-	HoldNames     []string      `json:"hold_names,omitempty"` // truncated
-	WaitNames     []string      `json:"wait_names,omitempty"`
-}
-
-// A ClientIdentity lists an identity's resource usage.
-type ClientIdentity struct {
-	Identity string        `json:"identity"`
-	Quotas   []ClientQuota `json:"quotas"`
-}
-
-// A ClientQuota is an identity's usage of a resource, and its current allowance.
-type ClientQuota struct {
-	Resource string `json:"resource"`
-	Used     int    `json:"used"`
-	Allowed  int    `json:"allowed"`
-}
 
 func (s *Server) clientOperator() (admin.ClientOperator, error) {
 	operator, err := s.service.Operator()
@@ -78,21 +43,23 @@ func (s *Server) clients(w http.ResponseWriter, r *http.Request, _ string) error
 	if err != nil {
 		return outcome(nil, fsm.Result{}, err)
 	}
-	shown := Clients{Sessions: []ClientSession{}, Identities: []ClientIdentity{}, HoldNames: all.HoldNames}
+	shown := jsondoc.Clients{
+		Sessions: []jsondoc.ClientSession{}, Identities: []jsondoc.ClientIdentity{}, HoldNames: all.HoldNames,
+	}
 	if all.More != 0 {
 		shown.More = strconv.FormatUint(uint64(all.More), 10)
 	}
 	for i := range all.Sessions {
 		c := &all.Sessions[i]
-		shown.Sessions = append(shown.Sessions, ClientSession{
+		shown.Sessions = append(shown.Sessions, jsondoc.ClientSession{
 			Session: c.ID, Label: c.Label, Identity: c.Identity, AgeMillis: millis(c.Age), ExpiresMillis: max(0, millis(c.Left)),
 			Holds: c.Holds, Waits: c.Waits, HoldNames: c.HoldNames, WaitNames: c.WaitNames,
 		})
 	}
 	for _, i := range all.Identities {
-		one := ClientIdentity{Identity: i.Name}
+		one := jsondoc.ClientIdentity{Identity: i.Name}
 		for _, q := range i.Quotas {
-			one.Quotas = append(one.Quotas, ClientQuota(q))
+			one.Quotas = append(one.Quotas, jsondoc.ClientQuota(q))
 		}
 		shown.Identities = append(shown.Identities, one)
 	}
@@ -100,11 +67,6 @@ func (s *Server) clients(w http.ResponseWriter, r *http.Request, _ string) error
 }
 
 func millis(d fsm.Duration) int64 { return int64(d / fsm.Millisecond) }
-
-// Ended is the response to a request that ends a session or an identity.
-type Ended struct {
-	Ended int `json:"ended"`
-}
 
 // endSession ends any client's session.
 func (s *Server) endSession(w http.ResponseWriter, r *http.Request, id string) error {
@@ -123,7 +85,7 @@ func (s *Server) endSession(w http.ResponseWriter, r *http.Request, id string) e
 	case !ended:
 		return &httpError{http.StatusNotFound, codeNoSession, "no such session"}
 	}
-	return respond(w, Ended{1})
+	return respond(w, jsondoc.Ended{Ended: 1})
 }
 
 // endIdentity ends an identity's sessions, and everything that it holds without one.
@@ -137,5 +99,5 @@ func (s *Server) endIdentity(w http.ResponseWriter, r *http.Request, identity st
 		return operatorError(err)
 	}
 	access.SetEffect(r.Context(), "sessions, locks, keys and leases ended: "+strconv.Itoa(ended))
-	return respond(w, Ended{ended})
+	return respond(w, jsondoc.Ended{Ended: ended})
 }

@@ -1,12 +1,18 @@
-// Package web serves a node over HTTP/1. It exposes the node's state to curl and health probes, and
-// locks to scripts and to languages without a client library. docs/reference/http.md describes the API, and
-// GET / lists its paths.
+// Package web serves a node over HTTP/1: locks for scripts and for the Python and JavaScript
+// clients, /healthz and /readyz for probes, /metrics for Prometheus, and the dashboard at /ui.
+// GET / lists the paths, and docs/reference/http.md describes them.
 //
-//	server, err := web.New(svc, web.Options{})
-//	...
-//	go server.Serve(port.Listener(transport.HTTP))
-//	...
-//	server.Shutdown(ctx)
+// Every node of package [github.com/lockd-io/lockd/cluster/server] serves it. A program needs this
+// package only for [Options]. To keep other web pages out, a node rejects browsers that use a host
+// name that it does not know, so name any proxy in front of it:
+//
+//	s, err := server.Open(server.Config{
+//		Node: node,
+//		HTTP: web.Options{ExternalURLs: []string{"https://locks.example.com"}},
+//	})
+package web
+
+// The design, for contributors.
 //
 // Plain HTTP clients do not assign sequence numbers. The service's Agent does, in a session that
 // belongs to this node, on behalf of the client's session if it has one. A wait is tied to its
@@ -21,4 +27,3 @@
 // must not be cross-origin. The paths of a SubHandler, such as the etcd API (docs/guide/etcd.md), accept
 // any Content-Type, because their clients send none. They rely on the Origin and Sec-Fetch-Site
 // headers instead.
-package web

@@ -29,7 +29,7 @@ func TestEvents(t *testing.T) {
 	n.changes.Add(29, []fsm.Change{{
 		Index: 29, Kind: fsm.ChangeEnded, Name: "a/y", Mode: fsm.Shared, Reason: fsm.StatusForced,
 	}})
-	s := serverFor(t, n, Options{})
+	s := serverFor(t, n, fixture{})
 	h := httptest.NewServer(s.Handler())
 	defer h.Close()
 	lines := func(query, header string) []string {
@@ -78,7 +78,7 @@ func TestEvents(t *testing.T) {
 func TestOldestEvent(t *testing.T) {
 	n := &fakeNode{}
 	n.changes.Reset(20)
-	w := get(serverFor(t, n, Options{}).Handler(), "/v1/events?after=19")
+	w := get(serverFor(t, n, fixture{}).Handler(), "/v1/events?after=19")
 	if oldest := w.Header().Get("Lockd-Oldest-Index"); w.Code != http.StatusGone || oldest != "20" {
 		t.Errorf("%d, oldest %q", w.Code, oldest)
 	}

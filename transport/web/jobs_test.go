@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/internal/jsondoc"
 	"github.com/lockd-io/lockd/internal/query"
 	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/accesstest"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -40,7 +41,7 @@ func serverWithJobs(t *testing.T) *testServer {
 		fmt.Sprintf(identity, "ops", access.HashToken("ops"), "")+
 		fmt.Sprintf(identity, "app", access.HashToken("app"), "app/"))})
 	require.NoError(t, err)
-	s, err := New(svc, Options{})
+	s, err := New(&host.Host{Service: svc}, Options{})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = closeServer(context.Background(), s) })
 	return &testServer{Server: s, t: t}
@@ -121,7 +122,7 @@ func (n *inspected) Inspect(_ context.Context, q backend.Query) (backend.View, e
 
 func TestJobsAreUnavailable(t *testing.T) {
 	n := new(inspected)
-	s, err := newServer(n, Options{})
+	s, err := newServer(n, fixture{})
 	require.NoError(t, err)
 	for _, path := range []string{"/v1/jobs", "/v1/jobs/x"} {
 		n.inspect = func(q backend.Query) (backend.View, error) { return query.Run(q, fsm.NewAt(fsm.LevelFirst).View()) }

@@ -24,7 +24,7 @@ func served(ctx context.Context, s *Server, method, url string, headers ...strin
 // Programs can use any host name. A page that has rebound its name to the node cannot, whichever
 // headers it sets or removes.
 func TestHostNamesOfPrograms(t *testing.T) {
-	s := serverFor(t, &fakeNode{}, Options{SubHandler: fakeSubHandler{func(http.ResponseWriter, *http.Request) {}}})
+	s := serverFor(t, &fakeNode{}, fixture{SubHandler: fakeSubHandler{func(http.ResponseWriter, *http.Request) {}}})
 	const disguised = "User-Agent: curl/8.5.0"
 	for name, c := range map[string]struct {
 		method  string
@@ -58,7 +58,7 @@ func TestHostNamesOfPrograms(t *testing.T) {
 // The dashboard can make changes through a proxy, whichever Host header the proxy sends. Pages from
 // other origins cannot.
 func TestOriginsBehindProxy(t *testing.T) {
-	s := serverFor(t, &fakeNode{}, Options{
+	s := serverFor(t, &fakeNode{}, fixture{
 		SubHandler:   fakeSubHandler{func(http.ResponseWriter, *http.Request) {}},
 		ExternalURLs: []string{"http://Locks.example:8080/lockd/", "https://other.example:443"},
 	})
@@ -82,7 +82,7 @@ func TestOriginsBehindProxy(t *testing.T) {
 		}
 	}
 	for _, text := range []string{"", "a.example", "a.example:80", "ftp://a.example", "http://", "http://*"} {
-		if _, err := newServer(&fakeNode{}, Options{ExternalURLs: []string{text}}); err == nil {
+		if _, err := newServer(&fakeNode{}, fixture{ExternalURLs: []string{text}}); err == nil {
 			t.Errorf("%q is accepted as a URL", text)
 		}
 	}

@@ -60,8 +60,8 @@ type quiet struct{}
 func (quiet) Next(ctx context.Context, dst []fsm.Change) ([]fsm.Change, error) { return dst, ctx.Err() }
 func (quiet) Close()                                                           {}
 
-func (n *operated) options() Options {
-	return Options{Overview: overview.Node{
+func (n *operated) options() fixture {
+	return fixture{Overview: overview.Node{
 		Follow: func(fsm.Index) (overview.Changes, error) { return quiet{}, nil },
 		Look: func(f func(fsm.BriefView)) error {
 			n.mu.Lock()
@@ -127,7 +127,7 @@ func TestPageHeaders(t *testing.T) {
 			t.Errorf("%s: %d, want %d", path, w.Code, code)
 		}
 	}
-	if w := get(serverFor(t, &fakeNode{}, Options{}).Handler(), "/ui"); w.Code != http.StatusNotFound {
+	if w := get(serverFor(t, &fakeNode{}, fixture{}).Handler(), "/ui"); w.Code != http.StatusNotFound {
 		t.Errorf("without an overview: %d", w.Code)
 	}
 }
@@ -274,7 +274,7 @@ func TestAdvice(t *testing.T) {
 		strings.TrimSpace(w.Body.String()) != `{"node":"","findings":[]}` {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
-	if w := get(serverFor(t, &fakeNode{}, Options{}).Handler(), "/v1/advice"); w.Code != http.StatusNotFound {
+	if w := get(serverFor(t, &fakeNode{}, fixture{}).Handler(), "/v1/advice"); w.Code != http.StatusNotFound {
 		t.Errorf("without an advisor: %d", w.Code)
 	}
 }

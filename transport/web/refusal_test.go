@@ -61,7 +61,7 @@ func newFailingServer(t *testing.T, err error) (ts *testServer, log *logtest.Buf
 	t.Helper()
 	log = new(logtest.Buffer)
 	b := newBackend(t)
-	s, bad := newServer(inspectableBackend{failingBackend{b, err, nil}, b}, Options{
+	s, bad := newServer(inspectableBackend{failingBackend{b, err, nil}, b}, fixture{
 		Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	})
 	if bad != nil {
@@ -263,7 +263,7 @@ func FuzzName(f *testing.F) {
 		f.Add(name)
 	}
 	b := mem.New()
-	s, err := newServer(b, Options{})
+	s, err := newServer(b, fixture{})
 	if err != nil {
 		f.Fatal(err)
 	}

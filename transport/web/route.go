@@ -141,12 +141,12 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) (failure error
 			at, subject = i, of
 		}
 	}
-	switch {
+	switch sub := s.subHandler(r.URL.Path); {
 	case (at < 0 || s.routes[at].limit > 0) && !s.isOwnHost(r.Host) && mightBeBrowser(r):
 		w.Header().Set("Connection", "close")
 		return errHost
-	case s.sub != nil && s.sub.Has(r.URL.Path):
-		return s.serveSubHandler(w, r)
+	case sub != nil:
+		return s.serveSubHandler(w, r, sub)
 	case at < 0:
 		return noRoute(r.Method, path)
 	}

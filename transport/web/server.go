@@ -15,11 +15,12 @@ import (
 	"github.com/lockd-io/lockd/internal/logqueue"
 	"github.com/lockd-io/lockd/internal/serving/advice"
 	"github.com/lockd-io/lockd/internal/serving/diagnose"
+	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/serving/overview"
 	"github.com/lockd-io/lockd/internal/serving/service"
 )
 
-// Options configures a Server. The zero value is valid.
+// Options configures a node's HTTP server, as server.Config.HTTP. The zero value is valid.
 type Options struct {
 	// Hosts lists the host names, without ports, that browsers can use in addition to IP addresses,
 	// localhost and names without a dot. "*" allows every name, which lets any web page read this
@@ -29,25 +30,13 @@ type Options struct {
 	// balancer, such as https://locks.example.com. Their host names are added to Hosts, and pages
 	// from their origins can make changes.
 	ExternalURLs []string
-	// Metrics serves GET /metrics. If it is nil, the path does not exist.
-	Metrics http.Handler
-	// Overview backs GET /v1/overview, GET /v1/findings and the dashboard. If it is zero, those
-	// paths do not exist.
-	Overview overview.Node
-	// Advice backs GET /v1/advice. The caller retains ownership. If it is nil, the path does not
-	// exist.
-	Advice *advice.Advisor
-	// SubHandler, if not nil, serves another API under its own paths.
-	SubHandler SubHandler
-	// Logger receives internal errors. If it is nil, nothing is logged.
-	Logger *slog.Logger
 }
 
-func (o *Options) validate() error {
+func (o *Options) validate(h *host.Host) error {
 	var wrong []error
-	for _, host := range o.Hosts {
-		if host == "" || strings.ContainsAny(host, ":/ ") {
-			wrong = append(wrong, fmt.Errorf("option Hosts: %q is not a host name without a port", host))
+	for _, name := range o.Hosts {
+		if name == "" || strings.ContainsAny(name, ":/ ") {
+			wrong = append(wrong, fmt.Errorf("option Hosts: %q is not a host name without a port", name))
 		}
 	}
 	for _, text := range o.ExternalURLs {
@@ -55,7 +44,7 @@ func (o *Options) validate() error {
 			wrong = append(wrong, fmt.Errorf("option ExternalURLs: %w", err))
 		}
 	}
-	if n := o.Overview; n.Look == nil && (n.Follow != nil || n.Status != nil || n.Survey != nil) {
+	if n := h.Overview; n.Look == nil && (n.Follow != nil || n.Status != nil || n.Survey != nil) {
 		wrong = append(wrong, errors.New("option Overview: has no effect without Look"))
 	}
 	return errors.Join(wrong...)
@@ -71,7 +60,7 @@ func ParseExternalURL(text string) (*url.URL, error) {
 	return u, nil
 }
 
-// A Server serves HTTP requests with a service.Service.
+// A Server serves a node's HTTP API. Package cluster/server creates and runs it.
 type Server struct {
 	service *service.Service
 	logger  *slog.Logger
@@ -83,7 +72,7 @@ type Server struct {
 	board   *overview.Board                                      // nil without an overview
 	survey  func(ageMax, waitMax time.Duration) *diagnose.Survey // nil without an overview
 	advisor *advice.Advisor                                      // nil without advice
-	sub     SubHandler
+	subs    []host.SubHandler
 	http    http.Server
 
 	stopping context.Context // ends when Shutdown is called
@@ -91,25 +80,30 @@ type Server struct {
 	streams  sync.WaitGroup // session streams, which the HTTP server does not track
 }
 
-// New returns a server. It starts no goroutines, and the caller retains ownership of svc.
-func New(svc *service.Service, o Options) (*Server, error) {
-	if err := o.validate(); err != nil {
+// New returns a server, for package cluster/server. It starts no goroutines.
+func New(h *host.Host, o Options) (*Server, error) {
+	if err := o.validate(h); err != nil {
 		return nil, fmt.Errorf("web: bad options: %w", err)
 	}
 	s := &Server{
-		service: svc, logger: logqueue.New(o.Logger), routes: routes(), hosts: map[string]bool{}, metrics: o.Metrics,
-		sub: o.SubHandler, advisor: o.Advice, origins: map[string]bool{},
+		service: h.Service, logger: logqueue.New(h.Logger), routes: routes(), hosts: map[string]bool{}, metrics: h.Metrics,
+		advisor: h.Advice, origins: map[string]bool{},
 	}
 	s.stopping, s.stop = context.WithCancel(context.Background())
-	if o.Overview.Look != nil {
-		s.board, s.survey = overview.New(o.Overview, svc.Panics), o.Overview.Survey
+	if h.Overview.Look != nil {
+		s.board, s.survey = overview.New(h.Overview, h.Service.Panics), h.Overview.Survey
 	}
-	for _, host := range o.Hosts {
-		s.hosts[strings.ToLower(host)] = true
+	for _, name := range o.Hosts {
+		s.hosts[strings.ToLower(name)] = true
 	}
 	for _, text := range o.ExternalURLs {
 		u, _ := ParseExternalURL(text) // validated above
 		s.hosts[strings.ToLower(u.Hostname())], s.origins[originOf(u)] = true, true
+	}
+	for _, e := range h.Extensions {
+		if e.Handler != nil {
+			s.subs = append(s.subs, e.Handler)
+		}
 	}
 	s.http = http.Server{
 		Handler:           http.HandlerFunc(s.handle),

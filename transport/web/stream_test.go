@@ -23,7 +23,7 @@ import (
 // serveStreams serves b on a loopback port until the test ends.
 func serveStreams(t *testing.T, b backend.Backend, prepare ...func(*Server)) (s *Server, address string) {
 	t.Helper()
-	s, err := newServer(b, Options{})
+	s, err := newServer(b, fixture{})
 	require.NoError(t, err)
 	for _, f := range prepare {
 		f(s)

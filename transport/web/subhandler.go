@@ -7,29 +7,29 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 )
 
-// A SubHandler serves another API on the same port. Its requests are subject to the same quotas and
-// cross-origin checks as the others, but can have any Content-Type and have no timeout: a wait or a
-// stream ends when the connection closes.
-type SubHandler interface {
-	http.Handler
-	// Has reports whether the handler serves a path.
-	Has(path string) bool
-	// Waits reports whether a request to the path can block indefinitely.
-	Waits(path string) bool
+// subHandler returns the handler that serves a path, or nil.
+func (s *Server) subHandler(path string) host.SubHandler {
+	for _, sub := range s.subs {
+		if sub.Has(path) {
+			return sub
+		}
+	}
+	return nil
 }
 
 // serveSubHandler checks a request, buffers its body, and passes it to the SubHandler.
-func (s *Server) serveSubHandler(w http.ResponseWriter, r *http.Request) error {
+func (s *Server) serveSubHandler(w http.ResponseWriter, r *http.Request, sub host.SubHandler) error {
 	if !s.sameOrigin(r) || !sameSite(r) {
 		w.Header().Set("Connection", "close")
 		return errOrigin
 	}
 	who, rank := access.From(r.Context()), usage.Urgent
-	if s.sub.Waits(r.URL.Path) {
+	if sub.Waits(r.URL.Path) {
 		rank = usage.Ordinary
 	}
 	end, err := s.begin(w, r, who, rank)
@@ -53,7 +53,7 @@ func (s *Server) serveSubHandler(w http.ResponseWriter, r *http.Request) error {
 			writer.extend() // for the buffered remainder
 		}
 	}()
-	s.sub.ServeHTTP(writer, r)
+	sub.ServeHTTP(writer, r)
 	return nil
 }
 

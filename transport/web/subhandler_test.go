@@ -43,7 +43,7 @@ func talkToCountedGuest(t *testing.T, count *usage.Conn, serve http.HandlerFunc,
 	l := &pipes{conns: make(chan net.Conn, 1), closed: make(chan struct{})}
 	client, server := net.Pipe()
 	l.conns <- countedConn{server, count}
-	s := serverFor(t, &fakeNode{}, Options{SubHandler: fakeSubHandler{serve}})
+	s := serverFor(t, &fakeNode{}, fixture{SubHandler: fakeSubHandler{serve}})
 	served := make(chan error)
 	go func() { served <- s.Serve(l) }()
 	if _, err := io.WriteString(client,
@@ -124,7 +124,7 @@ func TestSubHandlerIsProtected(t *testing.T) {
 		body, _ := io.ReadAll(r.Body)
 		fmt.Fprintf(w, `{"size":%d}`, len(body))
 	}}
-	ts := &testServer{Server: serverFor(t, &fakeNode{}, Options{SubHandler: echo}), t: t}
+	ts := &testServer{Server: serverFor(t, &fakeNode{}, fixture{SubHandler: echo}), t: t}
 	ts.expect(200, "", "POST", "/guest/x", "{}")
 	ts.expect(200, "", "POST", "/guest/x", "{}", "Content-Type: text/plain")
 	ts.expect(200, "", "POST", "/guest/x", strings.Repeat(" ", subHandlerBodySizeMax))
@@ -156,7 +156,7 @@ func (w stuckWriter) Write(b []byte) (int, error) {
 func TestUnreadResponsesDoNotBlock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := serverFor(t, &fakeNode{},
-			Options{SubHandler: fakeSubHandler{func(w http.ResponseWriter, _ *http.Request) {
+			fixture{SubHandler: fakeSubHandler{func(w http.ResponseWriter, _ *http.Request) {
 				_, _ = io.WriteString(w, "a page")
 			}}})
 		ask := func(w http.ResponseWriter) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/accesstest"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -22,7 +23,7 @@ import (
 // The requests that two Terraform runs send for one state.
 func TestTerraform(t *testing.T) {
 	b := newBackend(t)
-	s, err := newServer(b, Options{})
+	s, err := newServer(b, fixture{})
 	require.NoError(t, err)
 	defer closeServer(t.Context(), s)
 	keys := []fsm.Write{{Name: "other", Kind: fsm.WritePut, Value: "a key of Redis"},
@@ -92,7 +93,7 @@ func (b *interrupting) Do(ctx context.Context, c fsm.Command) (fsm.Result, error
 func TestForceUnlockOfAnOldLock(t *testing.T) {
 	b := &interrupting{Backend: mem.New()}
 	defer b.Close()
-	s, err := newServer(b, Options{})
+	s, err := newServer(b, fixture{})
 	require.NoError(t, err)
 	defer closeServer(t.Context(), s)
 	askForState(s, "LOCK", "prod", `{"ID":"1"}`)
@@ -120,7 +121,7 @@ func TestStateOfAnotherIdentity(t *testing.T) {
 	}
 	svc, err := service.New(b, service.Options{Guard: accesstest.Open(t, text)})
 	require.NoError(t, err)
-	s, err := New(svc, Options{})
+	s, err := New(&host.Host{Service: svc}, Options{})
 	require.NoError(t, err)
 	defer closeServer(t.Context(), s)
 	for _, step := range []struct {
@@ -156,7 +157,7 @@ func TestReleaseWithoutTheRight(t *testing.T) {
 		}
 		svc, err := service.New(b.Another(), service.Options{Guard: accesstest.Open(t, text)})
 		require.NoError(t, err)
-		s, err := New(svc, Options{})
+		s, err := New(&host.Host{Service: svc}, Options{})
 		require.NoError(t, err)
 		t.Cleanup(func() { closeServer(t.Context(), s) })
 		return s.Handler()

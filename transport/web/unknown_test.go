@@ -116,7 +116,7 @@ func (s inspectableBackend) Inspect(ctx context.Context, q backend.Query) (backe
 // newTestServerWith returns a server that sends commands to b and serves reads from machine.
 func newTestServerWith(t *testing.T, machine *mem.Backend, b backend.Backend) *testServer {
 	t.Helper()
-	s, err := newServer(inspectableBackend{b, machine}, Options{})
+	s, err := newServer(inspectableBackend{b, machine}, fixture{})
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		at, cancel := context.WithCancel(context.Background())
@@ -232,7 +232,7 @@ func TestWaitingRequestsDoNotBlockReleases(t *testing.T) {
 // address.
 func TestReserveForOperators(t *testing.T) {
 	metrics := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{}`) })
-	ts := &testServer{Server: serverFor(t, &fakeNode{}, Options{Metrics: metrics}), t: t}
+	ts := &testServer{Server: serverFor(t, &fakeNode{}, fixture{Metrics: metrics}), t: t}
 	ts.takeAll(usage.UnreadBytes, usage.Urgent)
 	ts.expect(429, "limit", "GET", "/v1/locks", "")
 	for _, path := range []string{"/metrics", "/v1/status"} { // operators need to find the culprit

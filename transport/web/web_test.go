@@ -24,6 +24,9 @@ import (
 	"github.com/lockd-io/lockd/internal/feed"
 	"github.com/lockd-io/lockd/internal/jsondoc"
 	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/internal/serving/advice"
+	"github.com/lockd-io/lockd/internal/serving/host"
+	"github.com/lockd-io/lockd/internal/serving/overview"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/testing/assert"
@@ -37,6 +40,16 @@ import (
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
+
+// A fixture has a test server's Options, and what it gets from its host.Host.
+type fixture struct {
+	Hosts, ExternalURLs []string
+	Metrics             http.Handler
+	Overview            overview.Node
+	Advice              *advice.Advisor
+	SubHandler          host.SubHandler
+	Logger              *slog.Logger
+}
 
 // fakeNode is a backend that responds with the values of its fields.
 type fakeNode struct {
@@ -71,7 +84,7 @@ func (n *fakeNode) Watch(ctx context.Context, prefix string, after fsm.Index) it
 func (n *fakeNode) Status(context.Context) (admin.Status, error) { return n.status, n.err }
 func (n *fakeNode) Ready() error                                 { return n.unready }
 
-func serverFor(t *testing.T, n *fakeNode, o Options) *Server {
+func serverFor(t *testing.T, n *fakeNode, o fixture) *Server {
 	t.Helper()
 	s, err := newServer(n, o)
 	require.NoError(t, err)
@@ -79,12 +92,15 @@ func serverFor(t *testing.T, n *fakeNode, o Options) *Server {
 }
 
 // newServer returns a server and the service that it uses.
-func newServer(b backend.Backend, o Options) (*Server, error) {
+func newServer(b backend.Backend, o fixture) (*Server, error) {
 	svc, err := service.New(b, service.Options{Logger: o.Logger})
 	if err != nil {
 		return nil, err
 	}
-	return New(svc, o)
+	return New(&host.Host{
+		Service: svc, Logger: o.Logger, Metrics: o.Metrics, Overview: o.Overview, Advice: o.Advice,
+		Extensions: []host.Extension{{}, {Handler: o.SubHandler}},
+	}, Options{Hosts: o.Hosts, ExternalURLs: o.ExternalURLs})
 }
 
 // account returns the test client's account.
@@ -134,7 +150,7 @@ const heldJSON = `{"name":"a/b","kind":"lock","limit":0,"holder_count":0,"waiter
 
 func TestLock(t *testing.T) {
 	n := &fakeNode{view: backend.View{Index: 12, At: 3_999_999, Locks: []fsm.LockView{heldLock}}}
-	w := get(serverFor(t, n, Options{}).Handler(), "/v1/locks/a%2Fb?stale=true")
+	w := get(serverFor(t, n, fixture{}).Handler(), "/v1/locks/a%2Fb?stale=true")
 	if w.Code != http.StatusOK || w.Body.String() != heldJSON+"\n" {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
@@ -154,7 +170,7 @@ func TestLock(t *testing.T) {
 // Every valid lock name can be one segment of a path.
 func TestLockNames(t *testing.T) {
 	n := &fakeNode{}
-	h := serverFor(t, n, Options{}).Handler()
+	h := serverFor(t, n, fixture{}).Handler()
 	for _, name := range []string{"a", "..", ".", "a/../b", "a/b", "/", "//a", "%2F",
 		"a b+c?d#e&f=g;h", "ünïcode \u2028", "<script>", "\n", strings.Repeat("n", 512)} {
 		w := get(h, "/v1/locks/"+url.PathEscape(name))
@@ -179,7 +195,7 @@ func TestLockNames(t *testing.T) {
 
 func TestLocks(t *testing.T) {
 	n := &fakeNode{view: backend.View{Index: 1, Locks: []fsm.LockView{heldLock, {Name: "b"}}, More: true}}
-	h := serverFor(t, n, Options{}).Handler()
+	h := serverFor(t, n, fixture{}).Handler()
 	w := get(h, "/v1/locks?prefix=a&after=a%2Fa&limit=2&stale=1")
 	want := `{"locks":[` + heldJSON +
 		`,{"name":"b","kind":"","limit":0,"holder_count":0,"waiter_count":0,"holders":[],"waiters":[]}],"more":true}` + "\n"
@@ -212,7 +228,7 @@ func TestLocks(t *testing.T) {
 func TestStatus(t *testing.T) {
 	n := &fakeNode{status: admin.Status{ClusterID: "c1", Node: "a", Leader: "b", Term: 3, AppliedIndex: 9, Level: 1,
 		Nodes: []admin.NodeStatus{{ID: "a", Address: "127.0.0.1:7600", Voter: true, Alive: true}}}}
-	h := serverFor(t, n, Options{}).Handler()
+	h := serverFor(t, n, fixture{}).Handler()
 	w := get(h, "/v1/status")
 	want := `{"cluster_id":"c1","node":"a","leader":"b","term":3,"applied_index":9,"level":1,` +
 		`"nodes":[{"id":"a","address":"127.0.0.1:7600","voter":true,"alive":true}]}` + "\n"
@@ -228,7 +244,7 @@ func TestStatus(t *testing.T) {
 
 func TestRoot(t *testing.T) {
 	n := &fakeNode{status: admin.Status{ClusterID: "c1", Node: "a", Leader: "b"}}
-	h := serverFor(t, n, Options{}).Handler()
+	h := serverFor(t, n, fixture{}).Handler()
 	w := get(h, "/")
 	if w.Code != http.StatusOK || w.Header().Get("Content-Type") != "text/plain; charset=utf-8" {
 		t.Errorf("%d %v", w.Code, w.Header())
@@ -257,7 +273,7 @@ func TestRoot(t *testing.T) {
 
 func TestProbes(t *testing.T) {
 	n := &fakeNode{err: errors.New("nothing works")}
-	h := serverFor(t, n, Options{}).Handler()
+	h := serverFor(t, n, fixture{}).Handler()
 	for _, c := range []struct {
 		path    string
 		unready error
@@ -283,7 +299,7 @@ func TestProbes(t *testing.T) {
 func TestErrors(t *testing.T) {
 	var log strings.Builder
 	n, logger := &fakeNode{}, logqueue.New(logTo(&log))
-	s := serverFor(t, n, Options{Logger: logger})
+	s := serverFor(t, n, fixture{Logger: logger})
 	for _, c := range []struct {
 		err  error
 		code int
@@ -320,7 +336,7 @@ func TestErrors(t *testing.T) {
 
 // Paths that can only be read refuse other methods, and requests with a body.
 func TestReadOnlyPaths(t *testing.T) {
-	h := serverFor(t, &fakeNode{}, Options{}).Handler()
+	h := serverFor(t, &fakeNode{}, fixture{}).Handler()
 	for _, method := range []string{"POST", "PUT", "DELETE", "PATCH", "OPTIONS", "TRACE", "CONNECT", "BREW"} {
 		w := httptest.NewRecorder()
 		r := httptest.NewRequest(method, "/v1/locks/a", nil)
@@ -363,7 +379,7 @@ func TestHost(t *testing.T) {
 		{"evil.example", []string{"lockd.internal"}, false},
 		{"evil.example", []string{"*"}, true},
 	} {
-		h := serverFor(t, &fakeNode{}, Options{Hosts: c.hosts}).Handler()
+		h := serverFor(t, &fakeNode{}, fixture{Hosts: c.hosts}).Handler()
 		for _, path := range []string{"/", "/v1/status", "/v1/locks", "/v1/locks/a"} {
 			w := httptest.NewRecorder()
 			r := httptest.NewRequest(http.MethodGet, path, nil)
@@ -384,7 +400,7 @@ func TestHost(t *testing.T) {
 // The time and the number of concurrent reads are limited.
 func TestReadLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := serverFor(t, &fakeNode{block: true}, Options{}).Handler()
+		h := serverFor(t, &fakeNode{block: true}, fixture{}).Handler()
 		codes := make(chan int)
 		readsMax := quota.Share(0, usage.UnreadBytesMax) / pageMemory
 		for range readsMax {
@@ -415,7 +431,7 @@ func TestReadLimits(t *testing.T) {
 func TestOverPort(t *testing.T) {
 	p, err := transport.Listen("127.0.0.1:0", transport.Options{})
 	require.NoError(t, err)
-	s := serverFor(t, &fakeNode{view: backend.View{Locks: []fsm.LockView{heldLock}}}, Options{})
+	s := serverFor(t, &fakeNode{view: backend.View{Locks: []fsm.LockView{heldLock}}}, fixture{})
 	listener := p.Listener(transport.HTTP) // from here on the port serves HTTP
 	served := make(chan error)
 	go func() { served <- s.Serve(listener) }()
@@ -456,7 +472,7 @@ func TestSlowLoris(t *testing.T) {
 		l := &pipes{conns: make(chan net.Conn, 1), closed: make(chan struct{})}
 		client, server := net.Pipe()
 		l.conns <- server
-		s := serverFor(t, &fakeNode{}, Options{})
+		s := serverFor(t, &fakeNode{}, fixture{})
 		served := make(chan error)
 		go func() { served <- s.Serve(l) }()
 		start := time.Now()
@@ -478,7 +494,7 @@ func TestShutdownTimeout(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	began := make(chan struct{}, 1)
-	s := serverFor(t, &fakeNode{block: true, blocked: began}, Options{})
+	s := serverFor(t, &fakeNode{block: true, blocked: began}, fixture{})
 	served := make(chan error)
 	go func() { served <- s.Serve(l) }()
 	nc, err := net.Dial("tcp", l.Addr().String())
@@ -494,14 +510,14 @@ func TestShutdownTimeout(t *testing.T) {
 }
 
 func TestOptions(t *testing.T) {
-	if _, err := newServer(&fakeNode{}, Options{Hosts: []string{"", "a:1"}}); err == nil ||
+	if _, err := newServer(&fakeNode{}, fixture{Hosts: []string{"", "a:1"}}); err == nil ||
 		strings.Count(err.Error(), "Hosts") != 2 {
 		t.Error(err)
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	_ = l.Close()
-	if err := serverFor(t, &fakeNode{}, Options{}).Serve(l); err == nil {
+	if err := serverFor(t, &fakeNode{}, fixture{}).Serve(l); err == nil {
 		t.Error("served a closed listener")
 	}
 }

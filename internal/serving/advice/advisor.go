@@ -12,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Node is the part of a cluster.Node that an Advisor needs.
+// Node is the part of a serving.Node that an Advisor needs.
 type Node struct {
 	Follow func(after fsm.Index) (*feed.Follower, error)
 	Look   func(func(fsm.BriefView)) error

@@ -16,6 +16,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/serving"
+	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
@@ -43,7 +45,7 @@ func (faulty) Watch(context.Context, string, fsm.Index) iter.Seq2[backend.Events
 }
 
 // A faultyNode has no keyspace, so all its methods panic.
-type faultyNode struct{ etcd.Node }
+type faultyNode struct{ serving.Node }
 
 // In every protocol, a panic ends only that client's connection or request.
 func TestProtocols(t *testing.T) {
@@ -147,21 +149,19 @@ func startServer(t *testing.T) (*transport.Port, string) {
 	t.Cleanup(func() { _ = b.Close() })
 	svc, err := service.New(b, service.Options{Panics: port.Panics()})
 	require.NoError(t, err)
-	keys := etcd.New(svc, faultyNode{}, etcd.Options{})
-	gateway, err := etcd.NewGateway(keys)
+	h := &host.Host{Node: faultyNode{}, Service: svc}
+	keys, err := etcd.Protocol{}.Start(port, h)
 	require.NoError(t, err)
-	pages, err := web.New(svc, web.Options{SubHandler: gateway})
+	redis, err := resp.Protocol{}.Start(port, h)
 	require.NoError(t, err)
-	for protocol, server := range map[string]interface {
-		Serve(net.Listener) error
-		Shutdown(context.Context) error
-	}{
-		transport.GRPC.Name: rpc.New(svc, rpc.Options{Register: keys.Register}), transport.HTTP.Name: pages,
-		transport.RESP.Name: resp.New(svc, resp.Options{}),
+	h.Extensions = []host.Extension{keys}
+	pages, err := web.New(h, web.Options{})
+	require.NoError(t, err)
+	for l, server := range map[net.Listener]host.Server{
+		port.Listener(transport.GRPC): rpc.New(h, rpc.Options{}),
+		port.Listener(transport.HTTP): pages,
+		redis.Listener:                redis.Server,
 	} {
-		l := port.Listener(map[string]transport.Protocol{
-			"grpc": transport.GRPC, "http": transport.HTTP, "resp": transport.RESP,
-		}[protocol])
 		go func() { _ = server.Serve(l) }()
 		t.Cleanup(func() {
 			now, cancel := context.WithCancel(context.Background())
@@ -169,6 +169,6 @@ func startServer(t *testing.T) (*transport.Port, string) {
 			_ = server.Shutdown(now)
 		})
 	}
-	t.Cleanup(func() { _ = svc.Close(context.Background()); gateway.Close() })
+	t.Cleanup(func() { _ = svc.Close(context.Background()); keys.Abort() })
 	return port, port.Addr().String()
 }

@@ -22,7 +22,7 @@ const (
 	pollIntervalMin = time.Second
 )
 
-// Node is the part of a cluster.Node that a Monitor needs.
+// Node is the part of a serving.Node that a Monitor needs.
 type Node struct {
 	Status func(context.Context) (admin.Status, error)
 	Health func(context.Context) []admin.NodeHealth

@@ -16,7 +16,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A Node is the part of *cluster.Node that the mirror uses.
+// A Node is the part of serving.Node that the mirror uses.
 type Node interface {
 	Do(context.Context, fsm.Command) (fsm.Result, error)
 	Inspect(context.Context, backend.Query) (backend.View, error)

@@ -58,15 +58,21 @@ type counters struct{ taken, deleted, lost, evicted, published atomic.Uint64 }
 // Metrics count a mirror's activity since Start. The field tags give the type, name and label in
 // GET /metrics.
 type Metrics struct {
-	Names     [stateEnd]int `gauge:"lockd_mirror_names,state" help:"Guarded names in use, on the leader."`
-	Up        bool          `gauge:"lockd_mirror_redis_up" help:"1 if the last request to the --mirror Redis server succeeded."`
-	Taken     uint64        `counter:"lockd_mirror_keys_total,what=taken" help:"Operations on the Redis keys of guarded names."`
-	Deleted   uint64        `counter:"lockd_mirror_keys_total,what=deleted"`
-	Lost      uint64        `counter:"lockd_mirror_keys_total,what=lost"`
-	Evicted   uint64        `counter:"lockd_mirror_keys_total,what=evicted"`
-	Published uint64        `counter:"lockd_mirror_published_total" help:"Hashes of published names written to Redis."`
-	Errors    uint64        `counter:"lockd_mirror_errors_total" help:"Failed requests to Redis."`
+	Names     StateCounts `gauge:"lockd_mirror_names,state" help:"Guarded names in use, on the leader."`
+	Up        bool        `gauge:"lockd_mirror_redis_up" help:"1 if the last request to the --mirror Redis server succeeded."`
+	Taken     uint64      `counter:"lockd_mirror_keys_total,what=taken" help:"Operations on the Redis keys of guarded names."`
+	Deleted   uint64      `counter:"lockd_mirror_keys_total,what=deleted"`
+	Lost      uint64      `counter:"lockd_mirror_keys_total,what=lost"`
+	Evicted   uint64      `counter:"lockd_mirror_keys_total,what=evicted"`
+	Published uint64      `counter:"lockd_mirror_published_total" help:"Hashes of published names written to Redis."`
+	Errors    uint64      `counter:"lockd_mirror_errors_total" help:"Failed requests to Redis."`
 }
+
+// StateCounts has a number for each State.
+type StateCounts [stateEnd]int
+
+// Label returns an element's label value, for metrics.
+func (StateCounts) Label(i int) string { return State(i).String() }
 
 // Metrics returns the counters of m.
 func (m *Mirror) Metrics() Metrics {

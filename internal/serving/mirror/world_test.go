@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/leaktest"
 	"github.com/lockd-io/lockd/internal/testing/redistest"
@@ -39,7 +40,7 @@ type world struct {
 
 // A recorder is a node that records the mirror's commands.
 type recorder struct {
-	*cluster.Node
+	serving.Node
 	busy      atomic.Bool // an etcd client is waiting for a name that is to be guarded
 	mu        sync.Mutex
 	confirmed []fsm.Command
@@ -73,7 +74,7 @@ func newWorldHolding(t *testing.T, hold time.Duration) *world {
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = node.Close() })
-	w.node = &recorder{Node: node}
+	w.node = &recorder{Node: node.Internal()}
 	require.NoError(t, node.WaitReady(ctx))
 	w.mirror, err = Start(w.node, Options{
 		URL: w.redis.URL(), Publish: []string{"shown/"}, Guard: []string{"lock:"}, Hold: hold, Logger: log,

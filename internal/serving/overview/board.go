@@ -15,7 +15,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Node is the part of a cluster.Node that a Board needs.
+// Node is the part of a serving.Node that a Board needs.
 type Node struct {
 	// Follow returns the changes after a log index, or from now on if the index is 0.
 	Follow func(after fsm.Index) (Changes, error)

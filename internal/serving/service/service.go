@@ -1,11 +1,6 @@
 // Package service implements what all protocols on a node's port share: session access, event
 // delivery, and load limits.
 //
-//	s, err := service.New(node, service.Options{})
-//	...
-//	go rpc.New(s, rpc.Options{}).Serve(port.Listener(transport.GRPC))
-//	defer s.Close(ctx)
-//
 // A protocol translates its messages into calls to this package. There are two ways to lock:
 //
 //   - Clients with sessions use one [Conn] per connection, and prove ownership with their secrets.
@@ -79,7 +74,7 @@ type Service struct {
 	work   sync.WaitGroup // goroutines for backends without Submit or Subscribe
 }
 
-// Optional backend methods. A cluster.Node has all of them.
+// Optional backend methods. A serving.Node has all of them.
 type (
 	// A submitter runs a command without blocking a goroutine. It calls the callback once, from any
 	// goroutine, possibly before Submit returns.
@@ -99,9 +94,9 @@ type (
 	// before the status to avoid missing a change.
 	leaderWatcher interface{ LeaderChanges() <-chan struct{} }
 	readier       interface{ Ready() error }
-	// An expirer knows when a request that has just arrived becomes stale; see cluster.Node.
+	// An expirer knows when a request that has just arrived becomes stale; see serving.Node.
 	expirer interface{ Expiry() fsm.Instant }
-	// A tokenHistory knows which tokens had been issued at a recent time; see cluster.Node.
+	// A tokenHistory knows which tokens had been issued at a recent time; see serving.Node.
 	tokenHistory interface{ LastTokenAt(time.Time) fsm.Token }
 )
 
@@ -110,7 +105,7 @@ type (
 const agentLabel = "node"
 
 // New returns a service for a backend. The caller still owns the backend and must close it after
-// the service.
+// the service. For a cluster.Node, pass the result of Internal, which has the optional methods.
 func New(b backend.Backend, o Options) (*Service, error) {
 	s := &Service{Guard: o.Guard, Panics: o.Panics, backend: b, Usage: o.Usage, status: o.Status}
 	if s.Panics == nil {

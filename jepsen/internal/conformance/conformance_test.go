@@ -5,7 +5,6 @@ package conformance
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"os"
 	"regexp"
 	"slices"
@@ -15,13 +14,11 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/internal/clientdriver"
-	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/leaktest"
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/transport"
-	"github.com/lockd-io/lockd/transport/web"
 )
 
 // subjectVariable makes the test binary run a subject with the bug that it names.
@@ -38,29 +35,14 @@ func TestMain(m *testing.M) {
 // startNode returns a suite for a cluster of one node.
 func startNode(t *testing.T) Suite {
 	t.Helper()
-	quiet := slog.New(slog.DiscardHandler)
-	port, err := transport.Listen("127.0.0.1:0", transport.Options{})
+	s, err := server.Open(server.Config{Node: cluster.Config{
+		ID: "n1", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1, NoGossip: true,
+	}})
 	require.NoError(t, err)
-	node, err := cluster.Open(cluster.Config{
-		ID: "n1", DataDir: t.TempDir(), BootstrapExpect: 1, NoGossip: true, Port: port, Logger: quiet,
-	})
-	require.NoError(t, err)
-	svc, err := service.New(node, service.Options{Logger: quiet})
-	require.NoError(t, err)
-	server, err := web.New(svc, web.Options{Logger: quiet})
-	require.NoError(t, err)
-	var serving sync.WaitGroup
-	listener := port.Listener(transport.HTTP)
-	serving.Go(func() { assert.NoError(t, server.Serve(listener)) })
-	t.Cleanup(func() {
-		assert.NoError(t, svc.Close(context.Background()))
-		assert.NoError(t, server.Shutdown(context.Background()))
-		serving.Wait()
-		assert.NoError(t, node.Close())
-		assert.NoError(t, port.Close())
-	})
+	t.Cleanup(func() { assert.NoError(t, s.Stop(context.Background())) })
+	node := s.Node()
 	require.NoError(t, node.WaitReady(t.Context()))
-	return Suite{Cluster: node, Endpoints: []string{port.Addr().String()}, Seed: 1, Time: time.Second, Locks: 1500}
+	return Suite{Cluster: node, Endpoints: []string{s.Addr().String()}, Seed: 1, Time: time.Second, Locks: 1500}
 }
 
 // run runs some cases against a subject with a bug, and returns their results.

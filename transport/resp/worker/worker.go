@@ -1,8 +1,10 @@
-// Package worker implements the process that runs Lua scripts for a node; see package script. Nodes
-// re-execute their own program as the worker, so a program that serves the Redis protocol must
-// start its main function with
+// Package worker is the entry point of the processes that run Redis clients' Lua scripts. Scripts
+// are untrusted, so a node never runs them itself: it re-executes its own program as a sandboxed
+// worker. A program that sets resp.Protocol.Scripts must therefore begin main, and TestMain, with
 //
 //	worker.Main()
+//
+// The program's init functions run in each worker too, without its arguments and environment.
 package worker
 
 import (
@@ -36,7 +38,7 @@ func Main() {
 }
 
 // Serve runs the scripts that a node sends until the node closes the connection. It reports their
-// CPU time as zero.
+// CPU time as zero, and has no sandbox: it is for lockd's tests.
 func Serve(in io.Reader, out io.Writer) {
 	serve(in, out, "", func() time.Duration { return 0 })
 }

@@ -17,9 +17,9 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/nodes"
+	"github.com/lockd-io/lockd/internal/jsondoc"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/remote"
-	"github.com/lockd-io/lockd/transport/web"
 )
 
 // sessionFlags select sessions.
@@ -150,19 +150,19 @@ var errNothingToEnd = errors.New("there was nothing to end")
 
 // listToEnd lists what the filters would end. That never includes a node's session, in which the
 // node's HTTP, Redis and etcd clients wait.
-func (f *sessionFlags) listToEnd(ctx context.Context, w *remote.Web) (web.Clients, error) {
+func (f *sessionFlags) listToEnd(ctx context.Context, w *remote.Web) (jsondoc.Clients, error) {
 	all, err := f.list(ctx, w)
-	all.Sessions = slices.DeleteFunc(all.Sessions, func(s web.ClientSession) bool {
+	all.Sessions = slices.DeleteFunc(all.Sessions, func(s jsondoc.ClientSession) bool {
 		return s.Identity == "" && strings.HasPrefix(s.Label, "node ")
 	})
 	if f.client != "" { // only sessions end
-		all.Identities = []web.ClientIdentity{}
+		all.Identities = []jsondoc.ClientIdentity{}
 	}
 	return all, err
 }
 
 // preview prints what would end. It always returns an error, because nothing has ended.
-func (f *sessionFlags) preview(out io.Writer, all web.Clients) error {
+func (f *sessionFlags) preview(out io.Writer, all jsondoc.Clients) error {
 	found := len(all.Sessions)+len(all.HoldNames)+len(all.Identities) > 0
 	var err error
 	if f.asJSON {
@@ -179,7 +179,7 @@ func (f *sessionFlags) preview(out io.Writer, all web.Clients) error {
 // report prints how many things were ended, and returns an error if none were.
 func (f *sessionFlags) report(out io.Writer, ended int) (err error) {
 	if f.asJSON {
-		err = cli.PrintJSON(out, web.Ended{Ended: ended})
+		err = cli.PrintJSON(out, jsondoc.Ended{Ended: ended})
 	} else if ended > 0 {
 		fmt.Fprintf(out, "ended %d: sessions, and sessionless locks, keys and leases\n", ended)
 	}
@@ -206,7 +206,7 @@ func endsOf(ids []string) (paths []string, err error) {
 }
 
 // ends returns the paths that end everything in all.
-func (f *sessionFlags) ends(all web.Clients) (paths []string) {
+func (f *sessionFlags) ends(all jsondoc.Clients) (paths []string) {
 	if f.client == "" {
 		return []string{"/v1/identities/" + url.PathEscape(f.identity) + "/end"}
 	}
@@ -226,15 +226,15 @@ func (f *sessionFlags) each(do func(*remote.Web) error) error {
 }
 
 // list reads all pages.
-func (f *sessionFlags) list(ctx context.Context, w *remote.Web) (all web.Clients, err error) {
-	all = web.Clients{Sessions: []web.ClientSession{}, Identities: []web.ClientIdentity{}}
+func (f *sessionFlags) list(ctx context.Context, w *remote.Web) (all jsondoc.Clients, err error) {
+	all = jsondoc.Clients{Sessions: []jsondoc.ClientSession{}, Identities: []jsondoc.ClientIdentity{}}
 	const limit = 1000
 	for after, afterIdentity := "", ""; ; {
 		query := url.Values{
 			"limit": {fmt.Sprint(limit)}, "after": {after}, "after_identity": {afterIdentity}, "client": {f.client},
 			"identity": {f.identity},
 		}
-		page, _, err := nodes.Fetch[web.Clients](ctx, w, "/v1/sessions?"+query.Encode(), "sessions")
+		page, _, err := nodes.Fetch[jsondoc.Clients](ctx, w, "/v1/sessions?"+query.Encode(), "sessions")
 		if err != nil {
 			return all, err
 		}
@@ -261,7 +261,7 @@ func end(ctx context.Context, w *remote.Web, path string) (int, error) {
 	for _, endpoint := range w.Endpoints() {
 		body, err := nodes.Post(ctx, w, endpoint, path)
 		if err == nil {
-			var ended web.Ended
+			var ended jsondoc.Ended
 			err = json.NewDecoder(io.LimitReader(body, nodes.SizeMax)).Decode(&ended)
 			_ = body.Close()
 			if err == nil {
@@ -276,7 +276,7 @@ func end(ctx context.Context, w *remote.Web, path string) (int, error) {
 	return 0, nodes.AllFailed(failed)
 }
 
-func printSessions(out io.Writer, all web.Clients) error {
+func printSessions(out io.Writer, all jsondoc.Clients) error {
 	t := table(out)
 	fmt.Fprintln(t, "SESSION\tCLIENT\tIDENTITY\tAGE\tHOLDS\tWAITS FOR")
 	for _, s := range all.Sessions {

@@ -1,15 +1,13 @@
 package serve
 
 import (
-	"crypto/sha256"
-	"crypto/subtle"
 	"io"
 	"log/slog"
 
 	"github.com/spf13/pflag"
 
+	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/internal/serving/access"
 )
 
 // accessFlags configure authorization and auditing.
@@ -24,33 +22,28 @@ func (f *accessFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.audit, "audit-log", "-", "append denied requests and operator actions to `FILE`; - is stderr")
 }
 
-// open returns the configured guard. Call close when it is no longer used.
-func (f *accessFlags) open(logger *slog.Logger, stderr io.Writer) (guard *access.Guard, close func(), err error) {
-	audit, err := access.OpenAudit(f.audit, stderr, logger)
-	if err != nil {
-		return nil, nil, cli.Usagef("--audit-log: %w", err)
+// apply sets the policy and the audit log.
+func (f *accessFlags) apply(c *server.Config, stderr io.Writer) error {
+	c.PolicyFile = f.policy
+	switch f.audit {
+	case "":
+		return cli.Usagef("--audit-log: must be a file, or - for stderr")
+	case "-":
+		c.AuditWriter = stderr
+	default:
+		c.AuditFile = f.audit
 	}
-	guard, err = access.Open(access.Options{Policy: f.policy, Audit: audit, Logger: logger})
-	if err != nil {
-		audit.Close()
-		return nil, nil, cli.Usagef("--policy: %w", err)
-	}
-	return guard, func() { guard.Close(); audit.Close() }, nil
+	return nil
 }
 
-// readPassword returns a function that checks Redis clients' password, or nil if path is "". As
-// with Redis's requirepass, the user is "default".
-func readPassword(path string, logger *slog.Logger) (check func(user, password string) bool, err error) {
+// readPassword returns the Redis clients' password, or "" if path is "".
+func readPassword(path string, logger *slog.Logger) (string, error) {
 	if path == "" {
-		return nil, nil
+		return "", nil
 	}
 	password, err := readKey(path, logger)
 	if err != nil {
-		return nil, cli.Usagef("--redis-password-file: %w", err)
+		return "", cli.Usagef("--redis-password-file: %w", err)
 	}
-	want := sha256.Sum256(password)
-	return func(user, password string) bool {
-		got := sha256.Sum256([]byte(password))
-		return subtle.ConstantTimeCompare(got[:], want[:]) == 1 && user == "default"
-	}, nil
+	return string(password), nil
 }

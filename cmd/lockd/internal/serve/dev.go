@@ -20,6 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/internal/logqueue"
 	"github.com/lockd-io/lockd/transport"
@@ -95,28 +96,28 @@ func dev(ctx context.Context, f *devFlags, stdout, stderr io.Writer) (err error)
 	_, _ = rand.Read(key) // never fails
 	running, stopped := context.WithCancelCause(ctx)
 	defer stopped(nil)
-	var nodes []*server
+	var nodes []*server.Server
 	defer func() {
 		level.Set(slog.LevelError + 1) // do not log that the other nodes have stopped
-		err = errors.Join(err, closeAll(nodes, ports[len(nodes):]))
+		err = errors.Join(err, closeAll(nodes, ports))
 	}()
 	for i, port := range ports {
 		id := "n" + strconv.Itoa(i+1)
-		s, err := startServer(port, cluster.Config{
+		s, err := server.Open(server.Config{Protocols: protocols("", new(mirrorFlags)), Node: cluster.Config{
 			ID: id, DataDir: filepath.Join(dir, id), Join: addresses, BootstrapExpect: devNodes, ClusterKey: key,
-			Logger: logger.With("node", id),
-		}, clientOptions{})
+			Port: port, Logger: logger.With("node", id),
+		}})
 		if err != nil {
 			return err
 		}
 		nodes = append(nodes, s)
-		go func() { <-s.node.Done(); stopped(s.node.Err()) }()
+		go func() { <-s.Node().Done(); stopped(s.Node().Err()) }()
 	}
 	if err := checkAddresses(ctx, nodes, addresses); err != nil {
 		return err
 	}
 	for _, s := range nodes {
-		if err = s.node.WaitReady(running); err != nil {
+		if err = s.Node().WaitReady(running); err != nil {
 			break
 		}
 	}
@@ -153,9 +154,9 @@ func checkDevDir(dir string) error {
 
 // checkAddresses returns an error if the cluster in --dir was created at other addresses. Its nodes
 // would look for each other there and never become ready.
-func checkAddresses(ctx context.Context, nodes []*server, addresses []string) error {
+func checkAddresses(ctx context.Context, nodes []*server.Server, addresses []string) error {
 	for i, s := range nodes {
-		status, err := s.node.Status(ctx)
+		status, err := s.Node().Status(ctx)
 		if err != nil {
 			return err
 		}
@@ -209,16 +210,16 @@ func devPorts(first string) (ports []*transport.Port, addresses []string, err er
 	return ports, addresses, nil
 }
 
-// closeAll closes the nodes concurrently, and the ports that have no node yet.
-func closeAll(nodes []*server, ports []*transport.Port) error {
-	for _, p := range ports {
-		_ = p.Close() // it was not used
-	}
+// closeAll closes the nodes concurrently, and then the ports.
+func closeAll(nodes []*server.Server, ports []*transport.Port) error {
 	errs := make([]error, len(nodes))
 	var closing sync.WaitGroup
 	for i, s := range nodes {
-		closing.Go(func() { errs[i] = s.close() })
+		closing.Go(func() { errs[i] = s.Close() })
 	}
 	closing.Wait()
+	for _, p := range ports {
+		errs = append(errs, p.Close())
+	}
 	return errors.Join(errs...)
 }

@@ -200,11 +200,15 @@ func inFlags(err error) error {
 	return cli.Usagef("%s", strings.Join(wrong, "\n"))
 }
 
-// flagName returns the flag that sets a field of cluster.Config.
+// flagName returns the flag that sets a field of cluster.Config or server.Config.
 func flagName(field string) string {
 	switch field {
 	case "ID":
 		return "node-id"
+	case "PolicyFile":
+		return "policy"
+	case "AuditFile":
+		return "audit-log"
 	case "ClusterKey":
 		return "gossip-key-file"
 	}

@@ -2,11 +2,15 @@ package serve
 
 import (
 	"context"
+	"log/slog"
 
 	"github.com/spf13/pflag"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/internal/serving"
+	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/serving/mirror"
+	"github.com/lockd-io/lockd/transport"
 )
 
 type mirrorFlags struct{ options mirror.Options }
@@ -36,47 +40,45 @@ func (f *mirrorFlags) check() error {
 	return nil
 }
 
-// startMirror mirrors locks to Redis until the server is closed. Without a URL, it only warns if
-// the cluster needs a mirror.
-func (s *server) startMirror(o mirror.Options) error {
+// Start implements server.Protocol: it mirrors locks to Redis until the server stops. Without a
+// URL, it only warns if the cluster needs a mirror.
+func (f *mirrorFlags) Start(_ *transport.Port, h *host.Host) (host.Extension, error) {
+	o := f.options
 	if o.URL == "" {
-		go s.warnOfNoMirror()
-		return nil
+		go warnOfNoMirror(h.Node, h.Logger)
+		return host.Extension{Metrics: func() any { return mirror.Metrics{} }}, nil
 	}
-	o.Logger = s.log
-	o.Follow = func() (mirror.Changes, error) { return s.node.Follow(0) }
-	m, err := mirror.Start(s.node, o)
+	o.Logger = h.Logger
+	o.Follow = func() (mirror.Changes, error) { return h.Node.Follow(0) }
+	m, err := mirror.Start(h.Node, o)
 	if err != nil {
-		return err
+		return host.Extension{}, err
 	}
-	s.mirror.Store(m)
-	return nil
-}
-
-// stopMirror stops the mirror, if there is one. The next leader takes over.
-func (s *server) stopMirror() error {
-	if m := s.mirror.Swap(nil); m != nil {
-		return m.Close()
-	}
-	return nil
+	return host.Extension{Metrics: func() any { return m.Metrics() }, Close: m.Close}, nil
 }
 
 // warnOfNoMirror logs an error whenever this node becomes leader and cannot grant guarded names. It
 // returns when the node stops.
-func (s *server) warnOfNoMirror() {
+func warnOfNoMirror(node serving.Node, logger *slog.Logger) {
 	for {
-		changed := s.node.LeaderChanges()
-		if s.node.WaitReady(context.Background()) != nil { // a new leader might not have applied all entries yet
+		changed := node.LeaderChanges()
+		if node.WaitReady(context.Background()) != nil { // a new leader might not have applied all entries yet
 			return
 		}
-		if guarded := s.node.Guarded(); len(guarded) > 0 && s.node.Metrics().Leader {
-			s.log.Error("the leader (this node) has no --mirror, so guarded names cannot be granted: "+
+		if guarded := node.Guarded(); len(guarded) > 0 && leads(node) {
+			logger.Error("the leader (this node) has no --mirror, so guarded names cannot be granted: "+
 				"restart it with --mirror and --guard, or with --mirror alone to stop guarding them", "guarded", guarded)
 		}
 		select {
 		case <-changed:
-		case <-s.node.Done():
+		case <-node.Done():
 			return
 		}
 	}
+}
+
+// leads reports whether a node is the leader.
+func leads(node serving.Node) bool {
+	status, err := node.Status(context.Background())
+	return err == nil && status.Leader == status.Node
 }

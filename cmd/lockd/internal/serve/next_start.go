@@ -47,7 +47,7 @@ func (n *nextStart) watch(ctx context.Context, node *cluster.Node) {
 		return // its content is gone, and the next start will get a new one
 	}
 	for wait.For(ctx, nil, nextStartInterval) {
-		err := cmp.Or(node.CheckDataDir(), n.check())
+		err := cmp.Or(node.Internal().CheckDataDir(), n.check())
 		if err != nil && err.Error() != fmt.Sprint(n.problem()) {
 			f.config.Logger.Warn("do not restart this node yet", "error", err)
 		}

@@ -1,7 +1,7 @@
 // Package serve implements "lockd serve", which runs one node, and "lockd dev", which runs a whole
 // cluster.
 //
-// A server (server.go) is a node plus the protocols on its port. The other files implement flags.
+// Both call package cluster/server. This package adds flags, signals and systemd.
 package serve
 
 import (
@@ -9,14 +9,28 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/internal/logqueue"
-	"github.com/lockd-io/lockd/transport"
+	"github.com/lockd-io/lockd/transport/etcd"
+	"github.com/lockd-io/lockd/transport/resp"
+	"github.com/lockd-io/lockd/transport/web"
 )
+
+// drainTimeout is how long a stopping server waits for its clients to move to other nodes. Running
+// clients move immediately.
+const drainTimeout = 5 * time.Second
+
+// protocols returns what the lockd command serves in addition to gRPC and HTTP.
+func protocols(redisPassword string, mirror *mirrorFlags) []server.Protocol {
+	return []server.Protocol{resp.Protocol{Password: redisPassword, Scripts: true}, etcd.Protocol{}, mirror}
+}
 
 // serve runs a node until a signal arrives or the node fails.
 func serve(command *cobra.Command, f *serveFlags) error {
@@ -36,11 +50,10 @@ func serve(command *cobra.Command, f *serveFlags) error {
 	if err != nil {
 		return err
 	}
-	guard, closeGuard, err := f.access.open(f.config.Logger, cli.Direct(command.ErrOrStderr()))
-	if err != nil {
+	c := server.Config{Protocols: protocols(password, &f.mirror), HTTP: web.Options{ExternalURLs: f.externalURLs}}
+	if err := f.access.apply(&c, cli.Direct(command.ErrOrStderr())); err != nil {
 		return err
 	}
-	defer closeGuard()
 	stopProfiles, err := serveProfiles(f.pprof, f.config.Logger)
 	if err != nil {
 		return err
@@ -63,53 +76,49 @@ func serve(command *cobra.Command, f *serveFlags) error {
 	}
 	defer manager.close()
 	ctx, _ := cli.Interruptible(command.Context())
-	port, err := transport.Listen(f.config.Listen,
-		transport.Options{Logger: f.config.Logger, Credentials: f.config.Credentials})
+	next := &nextStart{running: f}
+	c.Node = f.config
+	c.Node.NextStart = next.problem
+	s, err := server.Open(c)
 	if errors.Is(err, syscall.EADDRNOTAVAIL) { // not exit code 64: a booting host might get the address soon
 		return fmt.Errorf("%w: this host does not have the --listen address; if it is an external address, use --advertise",
 			err)
 	}
 	if err != nil {
-		return err
-	}
-	next := &nextStart{running: f}
-	f.config.NextStart = next.problem
-	s, err := startServer(port, f.config, clientOptions{guard, password, f.externalURLs})
-	if err != nil {
 		return inFlags(err)
 	}
-	if err := s.startMirror(f.mirror.options); err != nil {
-		return errors.Join(err, s.close())
-	}
-	go next.watch(ctx, s.node)
-	s.log.Info("started", "version", command.Root().Version, "listen", s.address(), "data_dir", f.config.DataDir)
-	s.announce(ctx, f.config.ID, out, manager)
-	return s.wait(ctx, manager)
+	go next.watch(ctx, s.Node())
+	c.Node.Logger.Info("started", "version", command.Root().Version, "listen", s.Addr().String(),
+		"data_dir", f.config.DataDir)
+	announce(ctx, s, f.config.ID, out, manager)
+	return stopWhenDone(ctx, s, c.Node.Logger, manager)
 }
 
 // announce reports that the node has started, and then that it is ready, unless it stops first.
-func (s *server) announce(ctx context.Context, id string, out io.Writer, manager *notifier) {
+func announce(ctx context.Context, s *server.Server, id string, out io.Writer, manager *notifier) {
 	// systemd delays the boot until READY=1, so that must not depend on other hosts.
 	manager.notify("READY=1\nSTATUS=waiting for the cluster; lockd status says why")
-	if err := s.node.WaitReady(ctx); err == nil {
-		fmt.Fprintf(out, "ready node=%s listen=%s\n", id, s.address())
+	if err := s.Node().WaitReady(ctx); err == nil {
+		fmt.Fprintf(out, "ready node=%s listen=%s\n", id, s.Addr())
 		manager.notify("STATUS=joined the cluster")
 	}
 }
 
-// wait stops the server when ctx ends, or returns the error if the node fails first.
-func (s *server) wait(ctx context.Context, manager *notifier) error {
+// stopWhenDone stops the server when ctx ends, or returns the error if the node fails first.
+func stopWhenDone(ctx context.Context, s *server.Server, logger *slog.Logger, manager *notifier) error {
 	select {
 	case <-ctx.Done():
 		manager.notify("STOPPING=1")
-		err := s.stop()
+		draining, cancel := context.WithTimeout(context.Background(), drainTimeout)
+		defer cancel()
+		err := s.Stop(draining)
 		if err == nil {
-			s.log.Info("stopped")
+			logger.Info("stopped")
 		}
 		return err
-	case <-s.node.Done():
-		err := s.node.Err()
-		_ = s.close()
+	case <-s.Node().Done():
+		err := s.Node().Err()
+		_ = s.Close()
 		return cli.Error(cli.ExitSoftware, err)
 	}
 }

@@ -1,4 +1,4 @@
-package serve
+package server
 
 import (
 	"bufio"
@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
@@ -26,14 +25,13 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/dynamicpb"
 
-	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/serving/access"
-	"github.com/lockd-io/lockd/internal/testing/accesstest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/wire"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
-	"github.com/lockd-io/lockd/transport"
+	"github.com/lockd-io/lockd/transport/etcd"
+	"github.com/lockd-io/lockd/transport/resp"
 )
 
 // A rightsClient is an identity in TestRights. Its token is its name, and its rights apply to names
@@ -97,7 +95,7 @@ func TestRights(t *testing.T) {
 
 // A guardedServer is a node whose policy defines the rightsClients.
 type guardedServer struct {
-	*server
+	*Server
 	conn *grpc.ClientConn
 }
 
@@ -117,18 +115,15 @@ func startGuarded(t *testing.T) *guardedServer {
 		policy += fmt.Sprintf("  - name: %s\n    tokens: [%s]\n    rules: [{prefix: %s, rights: [%s]}]\n",
 			c.name, access.HashToken(c.name), prefix, rights)
 	}
-	return startWithGuard(t, accesstest.Open(t, policy))
+	return startWithPolicy(t, policy, nil)
 }
 
-func startWithGuard(t *testing.T, guard *access.Guard) *guardedServer {
+func startWithPolicy(t *testing.T, policy string, audit io.Writer) *guardedServer {
 	t.Helper()
-	port, err := transport.Listen("127.0.0.1:0", transport.Options{})
-	require.NoError(t, err)
-	s, err := startServer(port, cluster.Config{
-		ID: "n1", DataDir: t.TempDir(), BootstrapExpect: 1, NoGossip: true, Logger: slog.New(slog.DiscardHandler),
-	}, clientOptions{guard: guard})
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = s.close() })
+	s := start(t, Config{
+		PolicyFile: writePolicy(t, policy), AuditWriter: audit,
+		Protocols: []Protocol{resp.Protocol{Scripts: true}, etcd.Protocol{}},
+	})
 	require.NoError(t, s.node.WaitReady(t.Context()))
 	conn, err := grpc.NewClient("passthrough:///"+s.address(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
@@ -193,16 +188,14 @@ func (s *guardedServer) call(t *testing.T, n *access.Need, token, name string) s
 		return s.watch(t, token, name)
 	}
 	service, short, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/")
-	found, err := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(service))
-	require.NoError(t, err)
-	m := found.(protoreflect.ServiceDescriptor).Methods().ByName(protoreflect.Name(short))
+	input, output, streams := signature(t, service, short)
 	if strings.HasSuffix(method, "/Observe") { // waits for a leader
 		_ = s.call(t, &access.Need{Action: "/v3electionpb.Election/Campaign"}, "all", name)
 	}
-	request := dynamicpb.NewMessage(m.Input())
+	request := dynamicpb.NewMessage(input)
 	setName(request, name)
 	if ofRange {
-		request.Set(m.Input().Fields().ByName("range_end"), protoreflect.ValueOfBytes([]byte(name+"0")))
+		request.Set(input.Fields().ByName("range_end"), protoreflect.ValueOfBytes([]byte(name+"0")))
 	}
 	if ofAnother && n.Protocol == "etcd" {
 		setName(request, fmt.Sprintf("%s/%x", name, s.lease(t, name+"/")))
@@ -211,14 +204,14 @@ func (s *guardedServer) call(t *testing.T, n *access.Need, token, name string) s
 		if _, err := lockdv1.NewOperatorClient(s.conn).Hold(with(t, "all"), held); err != nil {
 			t.Fatal(err)
 		}
-		request.Set(m.Input().Fields().ByName("force"), protoreflect.ValueOfBool(true))
+		request.Set(input.Fields().ByName("force"), protoreflect.ValueOfBool(true))
 	}
 	if strings.HasSuffix(method, "/LeaseRevoke") || strings.HasSuffix(method, "/LeaseTimeToLive") {
 		s.setLease(t, request, name)
 	}
 	ctx, cancel := context.WithCancel(with(t, token))
 	defer cancel()
-	stream, err := s.conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: m.IsStreamingServer(), ClientStreams: true},
+	stream, err := s.conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: streams, ClientStreams: true},
 		method)
 	require.NoError(t, err)
 	if err := stream.SendMsg(request); err != nil && !errors.Is(err, io.EOF) {
@@ -227,7 +220,24 @@ func (s *guardedServer) call(t *testing.T, n *access.Need, token, name string) s
 	if short != "Stream" { // Stream sends a hello unless it fails immediately
 		_ = stream.CloseSend()
 	}
-	return refusal(stream.RecvMsg(dynamicpb.NewMessage(m.Output())))
+	return refusal(stream.RecvMsg(dynamicpb.NewMessage(output)))
+}
+
+// signature returns a method's messages, and whether the server streams.
+func signature(t *testing.T, service, method string) (input, output protoreflect.MessageDescriptor, streams bool) {
+	find := func(name string) protoreflect.Descriptor {
+		found, err := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(name))
+		require.NoError(t, err, name)
+		return found
+	}
+	if strings.HasPrefix(service, "v3") { // etcd's lock and election services have no descriptors
+		name := "lockd.etcd." + strings.Replace(method, "Observe", "Leader", 1)
+		input = find(name + "Request").(protoreflect.MessageDescriptor)
+		output = find(name + "Response").(protoreflect.MessageDescriptor)
+		return input, output, method == "Observe"
+	}
+	m := find(service + "." + method).(protoreflect.MethodDescriptor)
+	return m.Input(), m.Output(), m.IsStreamingServer()
 }
 
 // setName sets the field that names a request's target.

@@ -1,4 +1,4 @@
-package serve
+package server
 
 import (
 	"cmp"
@@ -15,21 +15,17 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/diagnose"
-	"github.com/lockd-io/lockd/internal/serving/mirror"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/transport"
-	"github.com/lockd-io/lockd/transport/resp"
 )
 
 // counts holds the counters of a node and its port. Struct tags name each field's metric, so that
 // their packages need not depend on Prometheus.
 type counts struct {
 	cluster.Metrics
-	Port    transport.Stats
-	Mirror  mirror.Metrics
-	Scripts resp.ScriptCounts
-	Watches int `gauge:"lockd_etcd_watches" help:"etcd watches at this node."`
+	Port transport.Stats
 	// zero without TLS
 	Until time.Time `gauge:"lockd_certificate_expiry_timestamp_seconds" help:"Earliest expiry in this node's certificate chain."`
 
@@ -38,16 +34,36 @@ type counts struct {
 	Jobs service.JobMetrics
 }
 
+// counts returns the server's counts, and each protocol's struct of the same kind.
+func (s *Server) counts(ctx context.Context) []any {
+	c := counts{Metrics: s.node.Metrics(), Port: s.port.Stats()}
+	// An unresponsive member must not delay a scrape, which then gets the previous poll.
+	c.Findings = diagnose.Counts(s.monitor.Survey(5*time.Second, 250*time.Millisecond).Findings())
+	c.Jobs = s.host.Service.JobMetrics(ctx, access.From(ctx))
+	if own := s.port.Credentials(); own != nil {
+		c.Until = own.Until()
+	}
+	all := []any{c}
+	for _, e := range s.host.Extensions {
+		if e.Metrics != nil {
+			all = append(all, e.Metrics())
+		}
+	}
+	return all
+}
+
 // metricsHandler serves GET /metrics: the server's counters, plus the Go runtime's and the
 // process's. It calls read once per request, with the request's context, because the jobs that it
 // returns depend on the client's rights.
-func metricsHandler(read func(context.Context) counts) http.Handler {
+func metricsHandler(read func(context.Context) []any) http.Handler {
 	process := prometheus.NewRegistry()
 	process.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	all := seriesOf(reflect.TypeFor[counts](), nil, make(map[string]*prometheus.Desc))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		node := prometheus.NewRegistry()
-		node.MustRegister(nodeCollector{read(r.Context()), all})
+		for _, now := range read(r.Context()) {
+			all := seriesOf(reflect.TypeOf(now), nil, make(map[string]*prometheus.Desc))
+			node.MustRegister(nodeCollector{now, all})
+		}
 		promhttp.HandlerFor(prometheus.Gatherers{node, process}, promhttp.HandlerOpts{}).ServeHTTP(w, r)
 	})
 }
@@ -64,11 +80,17 @@ type series struct {
 	value []string             // of the label; nil for an array, or without a label
 }
 
-// elements maps a label to the function that names an array's elements.
-var elements = map[string]func(int) string{
-	"op":     func(i int) string { return fsm.Op(i).String() },
-	"status": func(i int) string { return fsm.Status(i).String() },
-	"state":  func(i int) string { return mirror.State(i).String() },
+// element returns the label value of an array's element. Unless the array is indexed by op or
+// status, its type must have a method Label.
+func (s *series) element(array reflect.Value, i int) string {
+	switch s.label {
+	case "op":
+		return fsm.Op(i).String()
+	case "status":
+		return fsm.Status(i).String()
+	default:
+		return array.Interface().(interface{ Label(int) string }).Label(i)
+	}
 }
 
 // seriesOf lists the series of t, the struct at index at in counts, recursively. A metric takes its
@@ -107,7 +129,7 @@ func seriesOf(t reflect.Type, at []int, descs map[string]*prometheus.Desc) (all 
 }
 
 type nodeCollector struct {
-	now counts
+	now any
 	all []series
 }
 
@@ -124,7 +146,7 @@ func (c nodeCollector) Collect(to chan<- prometheus.Metric) {
 		case reflect.Array:
 			for i := range v.Len() {
 				if n := number(v.Index(i)); n > 0 {
-					to <- prometheus.MustNewConstMetric(s.desc, s.kind, n, elements[s.label](i))
+					to <- prometheus.MustNewConstMetric(s.desc, s.kind, n, s.element(v, i))
 				}
 			}
 		case reflect.Map:

@@ -1,21 +1,19 @@
-package serve
+package server
 
 import (
 	"bufio"
 	"context"
 	"fmt"
-	"log/slog"
 	"net"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/serving/agent"
+	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/serving/service"
-	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
@@ -28,6 +26,11 @@ type toy struct {
 }
 
 var toyProtocol = transport.Protocol{Name: "toy", Prefixes: []string{"TOY "}, Refusal: "not served\n"}
+
+func (p *toy) Start(port *transport.Port, h *host.Host) (host.Extension, error) {
+	p.service = h.Service
+	return host.Extension{Server: p, Listener: port.Listener(toyProtocol)}, nil
+}
 
 func (p *toy) Serve(l net.Listener) error {
 	for {
@@ -52,16 +55,7 @@ func (p *toy) Shutdown(context.Context) error { p.conns.Wait(); return nil }
 // Serving a new protocol on a node's port takes only a package and one line.
 func TestAnotherProtocol(t *testing.T) {
 	t.Parallel()
-	port, err := transport.Listen("127.0.0.1:0", transport.Options{})
-	require.NoError(t, err)
-	s, err := startServer(port, cluster.Config{
-		ID: "n1", DataDir: t.TempDir(), BootstrapExpect: 1, NoGossip: true, Logger: slog.New(slog.DiscardHandler),
-	}, clientOptions{})
-	require.NoError(t, err)
-	defer func() {
-		assert.NoError(t, s.stop())
-	}()
-	s.serve(toyProtocol, &toy{service: s.service}) // that one line
+	s := start(t, Config{Protocols: []Protocol{new(toy)}})
 	for _, want := range []string{"ok", "busy"} {
 		nc, err := net.Dial("tcp", s.address())
 		require.NoError(t, err)

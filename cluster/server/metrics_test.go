@@ -1,4 +1,4 @@
-package serve
+package server
 
 import (
 	"context"
@@ -20,30 +20,36 @@ import (
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/transport"
+	"github.com/lockd-io/lockd/transport/etcd"
 	"github.com/lockd-io/lockd/transport/resp"
 )
 
 // fullCounts has a value for each kind of metric.
-func fullCounts(context.Context) counts {
+func fullCounts(t *testing.T) []any {
 	m := cluster.Metrics{Leader: true, Term: 3, MachineTime: 1500 * time.Millisecond, TokenLead: time.Second / 4}
 	m.Commands[fsm.OpAcquire], m.Responses[fsm.StatusOK] = 7, 5
 	m.Proposals.Buckets[0], m.Proposals.Buckets[2], m.Proposals.Sum = 2, 1, 3*time.Millisecond
 	m.LogWrites.Buckets[len(m.LogWrites.Buckets)-1] = 1
 	mirrored := mirror.Metrics{Up: true, Lost: 6}
 	mirrored.Names[mirror.Held] = 8
-	return counts{m, transport.Stats{Accepted: 9, Evicted: 1, Unknown: 2, Refused: 3, Clients: 4}, mirrored,
-		resp.ScriptCounts{TooLong: 3}, 1, time.Unix(1800000000, 0),
+	s := start(t, Config{Protocols: []Protocol{resp.Protocol{}, etcd.Protocol{}}})
+	served := s.counts(s.guard.Anonymous("test").Context(t.Context()))
+	scripts := reflect.New(reflect.TypeOf(served[1])).Elem() // the type is internal to resp
+	scripts.FieldByName("TooLong").SetInt(3)
+	own := counts{m, transport.Stats{Accepted: 9, Evicted: 1, Unknown: 2, Refused: 3, Clients: 4},
+		time.Unix(1800000000, 0),
 		diagnose.Counts([]diagnose.Finding{{Check: "disk"}, {Check: "disk"}}),
 		service.JobMetrics{Total: 5, NeedAttention: 2, Hidden: 1, ByName: map[string]service.JobGauges{
 			"new":    {Deadline: time.Unix(1700000000, 0)},
 			"a\"\nb": {LastSuccess: time.Unix(1600000000, 0), Failures: 3, Running: true, Hung: true},
 		}}}
+	return []any{own, mirrored, scripts.Interface(), served[2]}
 }
 
-func exposition(t *testing.T) string {
+func exposition(t *testing.T, full []any) string {
 	t.Helper()
 	w := httptest.NewRecorder()
-	metricsHandler(fullCounts).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+	metricsHandler(func(context.Context) []any { return full }).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	if w.Code != 200 {
 		t.Fatalf("%d %s", w.Code, w.Body)
 	}
@@ -52,15 +58,16 @@ func exposition(t *testing.T) string {
 
 // docs/reference/metrics.md lists exactly the metrics that are served, with their types and labels.
 func TestMetricsAreAsDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/reference/metrics.md")
+	page, err := os.ReadFile("../../docs/reference/metrics.md")
 	require.NoError(t, err)
+	full := fullCounts(t)
+	text := exposition(t, full)
 	var documented, shown []string
 	for _, row := range regexp.MustCompile(
 		"(?m)^\\| `(lockd_[a-z_]+)` \\| ([a-z]+) \\| (?:`([a-z ]+)`)? ?\\|").FindAllStringSubmatch(string(page), -1) {
 		documented = append(documented, row[1]+" "+row[2])
 	}
-	for _, line := range regexp.MustCompile("(?m)^# TYPE (lockd_[a-z_]+) ([a-z]+)$").FindAllStringSubmatch(exposition(t),
-		-1) {
+	for _, line := range regexp.MustCompile("(?m)^# TYPE (lockd_[a-z_]+) ([a-z]+)$").FindAllStringSubmatch(text, -1) {
 		shown = append(shown, line[1]+" "+line[2])
 	}
 	slices.Sort(documented)
@@ -70,7 +77,10 @@ func TestMetricsAreAsDocumented(t *testing.T) {
 			strings.Join(documented, "\n"), strings.Join(shown, "\n"))
 	}
 	descs := make(map[string]*prometheus.Desc)
-	all := seriesOf(reflect.TypeFor[counts](), nil, descs)
+	var all []series
+	for _, part := range full {
+		all = append(all, seriesOf(reflect.TypeOf(part), nil, descs)...)
+	}
 	for name, d := range descs {
 		i := slices.IndexFunc(all, func(s series) bool { return s.desc == d })
 		if label := all[i].label; label != "" &&
@@ -82,7 +92,7 @@ func TestMetricsAreAsDocumented(t *testing.T) {
 
 // Every field is served, in its unit.
 func TestMetricsAreAsCounted(t *testing.T) {
-	text := exposition(t)
+	text := exposition(t, fullCounts(t))
 	for _, line := range []string{
 		"lockd_leader 1", "lockd_ready 0", "lockd_raft_term 3", "lockd_machine_time_seconds 1.5",
 		`lockd_commands_total{op="acquire"} 7`, `lockd_responses_total{status="ok"} 5`, `lockd_resent_total{cause="route"} 0`,

@@ -1,15 +1,11 @@
-package serve
+package server
 
 import (
 	"bufio"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/lockd-io/lockd/internal/serving/access"
@@ -26,20 +22,14 @@ func TestAuditLines(t *testing.T) {
 		policy += fmt.Sprintf("  - {name: %s, tokens: [%s], rules: [{prefix: '', rights: [%s]}]}\n",
 			name, access.HashToken(name), rights)
 	}
-	flags := accessFlags{policy: filepath.Join(t.TempDir(), "policy"), audit: "-"}
-	require.NoError(t, os.WriteFile(flags.policy, []byte(policy), 0o600))
 	var log strings.Builder
-	guard, closeGuard, err := flags.open(slog.New(slog.DiscardHandler), &log)
-	require.NoError(t, err)
-	closeGuard = sync.OnceFunc(closeGuard)
-	t.Cleanup(closeGuard)
-	s := startWithGuard(t, guard)
+	s := startWithPolicy(t, policy, &log)
 
 	held := s.post(t, "a", "/v1/locks/x/acquire", "", `{"max_hold_ms":600000}`, http.StatusOK)
 	grant := fmt.Sprintf(`{"grant":%q}`, held["grant"])
 	s.post(t, "c", "/v1/locks/x/release", "", grant, http.StatusForbidden)
 	s.post(t, "a", "/v1/locks/x/ask", "", "{}", http.StatusOK)
-	_, err = s.backend(t, "a").ForceRelease(t.Context(), "x", 0, 5)
+	_, err := s.backend(t, "a").ForceRelease(t.Context(), "x", 0, 5)
 	require.NoError(t, err)
 	s.post(t, "a", "/v1/locks/x/force-release", "", "{}", http.StatusOK)
 	s.post(t, "a", "/v1/identities/unknown/end", "", "{}", http.StatusOK)
@@ -63,7 +53,7 @@ func TestAuditLines(t *testing.T) {
 		}
 	}
 
-	closeGuard()
+	require.NoError(t, s.Close())
 	for _, want := range []string{
 		`"POST /v1/locks/{name}/release","names":["x"],"outcome":"denied"`,
 		`"done","reason":"holds ended: 0, only with token 5"`,

@@ -1,0 +1,99 @@
+package server
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"strings"
+
+	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/internal/serving/host"
+	"github.com/lockd-io/lockd/transport"
+	"github.com/lockd-io/lockd/transport/rpc"
+	"github.com/lockd-io/lockd/transport/web"
+)
+
+// Config configures a server. Only Node is required.
+type Config struct {
+	// Node configures the node. Its address, Credentials and Logger also apply to every protocol.
+	// If it has a Port, the caller must close that after the server. Its Policy must be nil.
+	Node cluster.Config
+
+	// Protocols lists what the port serves in addition to gRPC and HTTP, each at most once.
+	Protocols []Protocol
+	// GRPC configures the gRPC server.
+	GRPC rpc.Options
+	// HTTP configures the HTTP server. Browsers can always use the host names in the node's
+	// addresses and certificate.
+	HTTP web.Options
+
+	// PolicyFile is the path of the YAML policy that authorizes clients of every protocol. It is
+	// reloaded when it changes. If it is empty, there is no policy: see the package comment.
+	PolicyFile string
+	// AuditFile, if not empty, is the file to which denied requests and operator actions are
+	// appended, as JSON lines. It is reopened after it has been rotated.
+	AuditFile string
+	// AuditWriter, if not nil, receives those lines instead. AuditFile must then be empty.
+	AuditWriter io.Writer
+}
+
+// A Protocol is a [github.com/lockd-io/lockd/transport/resp.Protocol] or a
+// [github.com/lockd-io/lockd/transport/etcd.Protocol]. To serve a protocol of your own on the same
+// port, see package [transport].
+type Protocol interface {
+	// Start is called once by Open. On error, it leaves nothing running.
+	Start(*transport.Port, *host.Host) (host.Extension, error)
+}
+
+// validate returns a *cluster.ConfigError that lists the invalid fields, or nil. It leaves Node to
+// cluster.Open, which knows the port's address.
+func (c *Config) validate() error {
+	var wrong []cluster.FieldError
+	refuse := func(bad bool, field, problem string) {
+		if bad {
+			wrong = append(wrong, cluster.FieldError{Field: field, Problem: problem})
+		}
+	}
+	refuse(c.Node.Port == nil && c.Node.Listen == "", "Listen", "required without a Port")
+	refuse(c.Node.Policy != nil, "Policy", "authorizes no client: set PolicyFile instead")
+	refuse(c.AuditFile != "" && c.AuditWriter != nil, "AuditWriter", "cannot be used with AuditFile")
+	refuse(c.AuditFile == auditToWriter, "AuditFile", "not a file: set AuditWriter instead")
+	listed := make(map[string]bool)
+	for _, p := range c.Protocols {
+		name := strings.TrimPrefix(fmt.Sprintf("%T", p), "*")
+		refuse(p == nil, "Protocols", "contains nil")
+		refuse(listed[name], "Protocols", "contains "+name+" twice")
+		listed[name] = true
+	}
+	if wrong == nil {
+		return nil
+	}
+	return &cluster.ConfigError{Fields: wrong}
+}
+
+// auditToWriter is the path with which access.OpenAudit uses its writer.
+const auditToWriter = "-"
+
+// fieldError reports that the file in a field of Config cannot be used.
+func fieldError(field string, err error) error {
+	return &cluster.ConfigError{Fields: []cluster.FieldError{{Field: field, Problem: err.Error()}}}
+}
+
+// hosts returns the Host headers that browsers may use: the names in the node's addresses and
+// in its certificate, such as a load balancer's. DNS rebinding cannot produce these.
+func hosts(c cluster.Config) []string {
+	var names []string
+	for _, address := range []string{c.Advertise, c.Listen} {
+		if name, _, err := net.SplitHostPort(address); err == nil && name != "" && net.ParseIP(name) == nil {
+			names = append(names, name)
+		}
+	}
+	if own := c.Port.Credentials(); own != nil {
+		for _, name := range own.Certificate().Leaf.DNSNames {
+			if !strings.Contains(name, "*") {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}

@@ -1,0 +1,163 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"net/http"
+	"slices"
+	"sync"
+
+	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/internal/serving/advice"
+	"github.com/lockd-io/lockd/internal/serving/diagnose"
+	"github.com/lockd-io/lockd/internal/serving/host"
+	"github.com/lockd-io/lockd/internal/serving/overview"
+	"github.com/lockd-io/lockd/internal/serving/service"
+	"github.com/lockd-io/lockd/transport"
+	"github.com/lockd-io/lockd/transport/rpc"
+	"github.com/lockd-io/lockd/transport/web"
+)
+
+// A Server is a node and the protocols on its port. All methods are safe for concurrent use.
+type Server struct {
+	log      *slog.Logger
+	audit    *access.Audit // nil without an audit log
+	guard    *access.Guard
+	port     *transport.Port
+	ownsPort bool
+	node     *cluster.Node
+	host     host.Host
+	monitor  *diagnose.Monitor
+	handler  http.Handler
+	serving  sync.WaitGroup // the calls of host.Server.Serve
+
+	closing  context.Context // canceled by Close, which cuts a Stop short
+	cancel   context.CancelFunc
+	stopOnce sync.Once
+	stopErr  error
+}
+
+// Open starts a node and serves it. It returns once the port accepts clients, whose requests wait
+// until the node is ready (see [cluster.Node.WaitReady]). On error, nothing is left running.
+func Open(c Config) (*Server, error) {
+	if err := c.validate(); err != nil {
+		return nil, err
+	}
+	s := &Server{log: logqueue.New(c.Node.Logger)}
+	s.closing, s.cancel = context.WithCancel(context.Background())
+	for _, step := range []func(*Config) error{s.openGuard, s.openNode, s.openHost, s.startProtocols} {
+		if err := step(&c); err != nil {
+			return nil, errors.Join(err, s.Close())
+		}
+	}
+	return s, nil
+}
+
+// Node returns the node, for in-process clients and for its status. Stop the server, not the node.
+func (s *Server) Node() *cluster.Node { return s.node }
+
+// Addr returns the address on which the server listens.
+func (s *Server) Addr() net.Addr { return s.port.Addr() }
+
+// Handler returns the read-only part of the HTTP API, for the program's own HTTP server: probes,
+// metrics, diagnostics, listings and the dashboard.
+//
+//	mux.Handle("/debug/lockd/", http.StripPrefix("/debug/lockd", s.Handler()))
+//
+// A request has the rights that it would have at the node's port without a client certificate. So
+// if the node has TLS, reading its state takes a policy that grants the right to a token or to
+// every client.
+func (s *Server) Handler() http.Handler { return s.handler }
+
+func (s *Server) openGuard(c *Config) (err error) {
+	if c.AuditFile != "" || c.AuditWriter != nil {
+		s.audit, err = access.OpenAudit(cmp.Or(c.AuditFile, auditToWriter), c.AuditWriter, s.log)
+		if err != nil {
+			return fieldError("AuditFile", err)
+		}
+	}
+	s.guard, err = access.Open(access.Options{Policy: c.PolicyFile, Audit: s.audit, Logger: s.log})
+	if err != nil {
+		return fieldError("PolicyFile", err)
+	}
+	return nil
+}
+
+func (s *Server) openNode(c *Config) (err error) {
+	if c.Node.Port == nil {
+		c.Node.Port, err = transport.Listen(c.Node.Listen, transport.Options{Logger: s.log, Credentials: c.Node.Credentials})
+		if err != nil {
+			return err
+		}
+		s.ownsPort = true
+	}
+	s.port = c.Node.Port
+	if c.Node.Logger != nil {
+		c.Node.Logger = s.log // one queue keeps the lines in order
+	}
+	c.Node.Policy = func() (string, error) { return s.guard.PolicyHash(), s.guard.Failure() }
+	s.node, err = cluster.Open(c.Node)
+	return err
+}
+
+// openHost starts what the protocols share.
+func (s *Server) openHost(*Config) error {
+	node := s.node.Internal()
+	svc, err := service.New(node, service.Options{
+		Logger: s.log, Guard: s.guard, Panics: s.port.Panics(), Usage: s.port.Usage(),
+	})
+	if err != nil {
+		return err
+	}
+	advisor := advice.New(advice.Node{Follow: node.Follow, Look: node.Look})
+	s.monitor = diagnose.NewMonitor(diagnose.Node{Status: node.Status, Health: node.Health}, advisor, s.port.Panics())
+	s.host = host.Host{
+		Node: node, Service: svc, Logger: s.log, Metrics: metricsHandler(s.counts), Advice: advisor,
+		Overview: overview.Node{
+			Follow: func(after fsm.Index) (overview.Changes, error) { return node.Follow(after) },
+			Look:   node.Look,
+			Status: node.Status,
+			Survey: s.monitor.Survey,
+		},
+	}
+	return nil
+}
+
+// startProtocols serves no client until every protocol has started.
+func (s *Server) startProtocols(c *Config) error {
+	for _, p := range c.Protocols {
+		e, err := p.Start(s.port, &s.host)
+		if err != nil {
+			return err
+		}
+		s.host.Extensions = append(s.host.Extensions, e)
+	}
+	c.HTTP.Hosts = append(hosts(c.Node), c.HTTP.Hosts...)
+	pages, err := web.New(&s.host, c.HTTP)
+	if err != nil {
+		return err
+	}
+	s.handler = pages.ReadOnly(s.port.Credentials() != nil)
+	// These drain first, because their clients move to another node when they are asked to.
+	s.host.Extensions = slices.Insert(s.host.Extensions, 0,
+		host.Extension{Server: rpc.New(&s.host, c.GRPC), Listener: s.port.Listener(transport.GRPC)},
+		host.Extension{Server: pages, Listener: s.port.Listener(transport.HTTP)},
+	)
+	for _, e := range s.host.Extensions {
+		if e.Server == nil {
+			continue
+		}
+		s.serving.Go(func() {
+			if err := e.Server.Serve(e.Listener); err != nil && !errors.Is(err, net.ErrClosed) {
+				s.log.Error("stopped serving", "error", err)
+			}
+		})
+	}
+	return nil
+}

@@ -1,0 +1,251 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/internal/serving/host"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/leaktest"
+	"github.com/lockd-io/lockd/internal/testing/porttest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/transport"
+	"github.com/lockd-io/lockd/transport/etcd"
+	"github.com/lockd-io/lockd/transport/resp"
+	"github.com/lockd-io/lockd/transport/resp/worker"
+)
+
+func TestMain(m *testing.M) {
+	worker.Main()
+	leaktest.Main(m)
+}
+
+// alone completes c for a cluster of one node.
+func alone(t *testing.T, c Config) Config {
+	c.Node.ID = "n1"
+	c.Node.DataDir = t.TempDir()
+	c.Node.Listen = "127.0.0.1:0"
+	c.Node.BootstrapExpect = 1
+	c.Node.NoGossip = true
+	return c
+}
+
+// start serves a cluster of one node until the test ends.
+func start(t *testing.T, c Config) *Server {
+	t.Helper()
+	s, err := Open(alone(t, c))
+	require.NoError(t, err)
+	t.Cleanup(func() { assert.NoError(t, s.Close()) })
+	return s
+}
+
+func (s *Server) address() string { return s.Addr().String() }
+
+func writePolicy(t *testing.T, policy string) (path string) {
+	t.Helper()
+	path = filepath.Join(t.TempDir(), "policy.yaml")
+	require.NoError(t, os.WriteFile(path, []byte(policy), 0o600))
+	return path
+}
+
+// readerPolicy lets the token "reader" read everything.
+func readerPolicy(t *testing.T) (path string) {
+	return writePolicy(t,
+		"identities: [{name: r, tokens: ["+access.HashToken("reader")+"], rules: [{prefix: '', rights: [read]}]}]\n")
+}
+
+func credentials(t *testing.T) *certs.Credentials {
+	t.Helper()
+	ca, err := certs.NewCA(certs.Days(100))
+	require.NoError(t, err)
+	pair, err := ca.Node("n1", []string{"127.0.0.1", "locks.example.com"}, certs.Days(90))
+	require.NoError(t, err)
+	files, err := pair.Save(t.TempDir(), ca)
+	require.NoError(t, err)
+	own, err := certs.OpenNode(nil, files, "n1", "127.0.0.1")
+	require.NoError(t, err)
+	t.Cleanup(own.Close)
+	return own
+}
+
+// exchange sends a request in plaintext, and checks what arrives until the node disconnects.
+func exchange(t *testing.T, s *Server, request, want string) {
+	t.Helper()
+	conn, err := net.Dial("tcp", s.address())
+	require.NoError(t, err)
+	defer conn.Close()
+	_, err = io.WriteString(conn, request)
+	require.NoError(t, err)
+	if got, err := io.ReadAll(conn); !strings.Contains(string(got), want) {
+		t.Errorf("%q: got %q, %v; want %q", request, got, err, want)
+	}
+}
+
+func get(path string) string { return "GET " + path + " HTTP/1.0\r\nHost: localhost\r\n\r\n" }
+
+func TestServedByDefault(t *testing.T) {
+	t.Parallel()
+	s := start(t, Config{})
+	require.NoError(t, s.Node().WaitReady(t.Context()))
+	for _, path := range []string{"/healthz", "/readyz", "/ui", "/v1/overview", "/v1/findings", "/v1/advice"} {
+		exchange(t, s, get(path), "200 OK")
+	}
+	exchange(t, s, get("/metrics"), "\nlockd_leader 1\n")
+	exchange(t, s, get("/version"), "404 Not Found") // etcd's
+	exchange(t, s, "PING\r\n", "does not serve the Redis protocol")
+}
+
+func TestRedisPassword(t *testing.T) {
+	t.Parallel()
+	s := start(t, Config{Protocols: []Protocol{resp.Protocol{Password: "secret"}}})
+	for request, want := range map[string]string{
+		"DEL x":               "-NOAUTH",
+		"AUTH secre":          "-WRONGPASS",
+		"AUTH other secret":   "-WRONGPASS",
+		"AUTH secret\r\nPING": "+OK\r\n+PONG",
+	} {
+		exchange(t, s, request+"\r\nQUIT\r\n", want)
+	}
+}
+
+func TestCredentialsProtectEveryProtocol(t *testing.T) {
+	t.Parallel()
+	s := start(t, Config{Node: cluster.Config{Credentials: credentials(t)}, Protocols: []Protocol{resp.Protocol{}}})
+	exchange(t, s, get("/v1/status"), "needs TLS")
+	exchange(t, s, "PING\r\n", "needs TLS")
+	if names := hosts(cluster.Config{Port: s.port}); !slices.Contains(names, "locks.example.com") {
+		t.Errorf("browsers cannot use the certificate's name, only %q", names)
+	}
+}
+
+// Open rejects what it cannot apply, and then leaves the address and the directory free.
+func TestRejectedConfigs(t *testing.T) {
+	t.Parallel()
+	plaintext, err := transport.Listen("127.0.0.1:0", transport.Options{})
+	require.NoError(t, err)
+	defer plaintext.Close()
+	missing := filepath.Join(t.TempDir(), "missing", "file")
+	valid := alone(t, Config{Protocols: []Protocol{etcd.Protocol{}, resp.Protocol{Password: "secret"}}})
+	valid.Node.Listen = porttest.Addresses(t, 1)[0]
+	for want, change := range map[string]func(*Config){
+		"Listen: required":  func(c *Config) { c.Node.Listen = "" },
+		"DataDir: required": func(c *Config) { c.Node.DataDir = "" },
+		"Credentials: ":     func(c *Config) { c.Node.Port, c.Node.Credentials = plaintext, credentials(t) },
+		"Policy: ":          func(c *Config) { c.Node.Policy = func() (string, error) { return "", nil } },
+		"PolicyFile: ":      func(c *Config) { c.PolicyFile = missing },
+		"Password cannot":   func(c *Config) { c.PolicyFile = readerPolicy(t) },
+		"AuditFile: open":   func(c *Config) { c.AuditFile = missing },
+		"AuditFile: not":    func(c *Config) { c.AuditFile = "-" },
+		"AuditWriter: ":     func(c *Config) { c.AuditFile, c.AuditWriter = missing, io.Discard },
+		"contains nil":      func(c *Config) { c.Protocols = []Protocol{nil} },
+		"twice":             func(c *Config) { c.Protocols = append(c.Protocols, &resp.Protocol{}) },
+		"ExternalURLs":      func(c *Config) { c.HTTP.ExternalURLs = []string{"locks"} },
+	} {
+		c := valid
+		change(&c)
+		if _, err := Open(c); err == nil || !strings.Contains(err.Error(), want) {
+			t.Fatalf("got %v, want an error with %q", err, want)
+		}
+	}
+	s, err := Open(valid)
+	require.NoError(t, err)
+	require.NoError(t, s.Close())
+}
+
+// The program's own HTTP server is no way around the node's TLS or policy, and changes nothing.
+func TestHandlerRights(t *testing.T) {
+	t.Parallel()
+	open := start(t, Config{})
+	secure := start(t, Config{Node: cluster.Config{Credentials: credentials(t)}})
+	guarded := start(t, Config{PolicyFile: readerPolicy(t)})
+	closed := start(t, Config{})
+	require.NoError(t, closed.Close())
+	for i, c := range []struct {
+		s                  *Server
+		method, url, token string
+		want               int
+	}{
+		{open, "GET", "http://localhost/metrics", "", 200},
+		{open, "GET", "http://localhost/v1/stream", "", 403},
+		{open, "POST", "http://localhost/v1/locks/x/force-release", "", 403},
+		{secure, "GET", "http://localhost/healthz", "", 200},
+		{secure, "GET", "http://localhost/v1/status", "", 401},
+		{secure, "GET", "http://localhost/ui", "", 403},
+		{secure, "GET", "https://localhost/ui", "", 200},
+		{guarded, "GET", "http://localhost/v1/status", "", 401},
+		{guarded, "GET", "http://localhost/v1/status", "reader", 200},
+		{closed, "GET", "http://localhost/healthz", "", 503},
+	} {
+		r := httptest.NewRequest(c.method, c.url, nil)
+		if c.token != "" {
+			r.Header.Set("Authorization", "Bearer "+c.token)
+		}
+		w := httptest.NewRecorder()
+		c.s.Handler().ServeHTTP(w, r)
+		if w.Code != c.want {
+			t.Errorf("case %d, %s %s: got %d %s, want %d", i, c.method, c.url, w.Code, w.Body, c.want)
+		}
+	}
+}
+
+// A stubborn protocol has a client that never disconnects. It reports each step of its shutdown.
+type stubborn struct {
+	steps  chan string
+	closed chan struct{}
+}
+
+func (p stubborn) Start(port *transport.Port, _ *host.Host) (host.Extension, error) {
+	return host.Extension{
+		Server:    p,
+		Listener:  port.Listener(toyProtocol),
+		Interrupt: func(context.Context) { p.steps <- "interrupt" },
+		Abort:     func() { p.steps <- "abort" },
+		Close: func() error {
+			close(p.closed)
+			return io.ErrClosedPipe
+		},
+	}, nil
+}
+
+func (stubborn) Serve(net.Listener) error { return nil }
+
+func (p stubborn) Shutdown(ctx context.Context) error {
+	p.steps <- fmt.Sprint("drain ", ctx.Err())
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+// Stop keeps the node running while clients drain, until Close cuts that short.
+func TestCloseDuringStop(t *testing.T) {
+	t.Parallel()
+	p := stubborn{steps: make(chan string), closed: make(chan struct{})}
+	s, err := Open(alone(t, Config{Protocols: []Protocol{p}}))
+	require.NoError(t, err)
+	stopped := make(chan error)
+	go func() { stopped <- s.Stop(context.Background()) }()
+	for _, want := range []string{"interrupt", "abort", "drain <nil>"} {
+		if got := <-p.steps; got != want {
+			t.Errorf("got the step %q, want %q", got, want)
+		}
+	}
+	<-p.closed
+	select {
+	case <-s.Node().Done():
+		t.Error("the node stopped before its clients")
+	default:
+	}
+	assert.ErrorIs(t, s.Close(), io.ErrClosedPipe)
+	assert.ErrorIs(t, <-stopped, io.ErrClosedPipe)
+	<-s.Node().Done()
+}

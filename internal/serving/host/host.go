@@ -1,0 +1,78 @@
+// Package host is the contract between package cluster/server and the protocols under transport,
+// which must not import it.
+package host
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"net/http"
+
+	"google.golang.org/grpc"
+
+	"github.com/lockd-io/lockd/internal/serving"
+	"github.com/lockd-io/lockd/internal/serving/advice"
+	"github.com/lockd-io/lockd/internal/serving/overview"
+	"github.com/lockd-io/lockd/internal/serving/service"
+)
+
+// A Host is what a protocol gets from the server that starts it. The protocol owns none of it.
+type Host struct {
+	Node    serving.Node
+	Service *service.Service
+	// Logger receives the protocol's errors. If it is nil, nothing is logged.
+	Logger *slog.Logger
+
+	// Metrics serves GET /metrics. If it is nil, the path does not exist.
+	Metrics http.Handler
+	// Overview backs GET /v1/overview, GET /v1/findings and the dashboard. If it is zero, those
+	// paths do not exist.
+	Overview overview.Node
+	// Advice backs GET /v1/advice. If it is nil, the path does not exist.
+	Advice *advice.Advisor
+
+	// Extensions are the protocols that have started. gRPC and HTTP start last, and serve their
+	// services and paths.
+	Extensions []Extension
+}
+
+// An Extension is what a protocol adds to a server. Every field is optional.
+type Extension struct {
+	// Server serves the connections of Listener.
+	Server   Server
+	Listener net.Listener
+	// Register adds services to the gRPC server.
+	Register func(grpc.ServiceRegistrar)
+	// Handler adds paths to the HTTP server.
+	Handler SubHandler
+	// Metrics returns a struct whose tags name metrics, like those of cluster.Metrics.
+	Metrics func() any
+
+	// Interrupt ends the requests that need the service to clean up. It is called before the
+	// service closes, and must return when ctx ends.
+	Interrupt func(ctx context.Context)
+	// Abort ends the requests that would delay the HTTP server's shutdown. It is called after the
+	// service has closed.
+	Abort func()
+	// Close ends background work. It runs while clients are drained, and the node stops afterwards.
+	Close func() error
+}
+
+// A Server serves one protocol's connections.
+type Server interface {
+	// Serve accepts connections until Shutdown, and then returns nil.
+	Serve(net.Listener) error
+	// Shutdown drains connections, and closes those that remain when ctx ends.
+	Shutdown(context.Context) error
+}
+
+// A SubHandler serves another API on the same port. Its requests are subject to the same quotas and
+// cross-origin checks as the others, but can have any Content-Type and have no timeout: a wait or a
+// stream ends when the connection closes.
+type SubHandler interface {
+	http.Handler
+	// Has reports whether the handler serves a path.
+	Has(path string) bool
+	// Waits reports whether a request to the path can block indefinitely.
+	Waits(path string) bool
+}

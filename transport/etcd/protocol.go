@@ -1,0 +1,30 @@
+package etcd
+
+import (
+	"github.com/lockd-io/lockd/internal/serving/host"
+	"github.com/lockd-io/lockd/transport"
+)
+
+// Protocol adds etcd's gRPC services and its JSON API to a node's port, as an element of
+// server.Config.Protocols. With a policy, clients log in with a token as their password.
+type Protocol struct{}
+
+type metrics struct {
+	Watches int `gauge:"lockd_etcd_watches" help:"etcd watches at this node."`
+}
+
+// Start implements server.Protocol. Only server.Open calls it.
+func (Protocol) Start(_ *transport.Port, h *host.Host) (host.Extension, error) {
+	s := newServer(h.Service, h.Node, h.Logger)
+	g, err := newGateway(s)
+	if err != nil {
+		return host.Extension{}, err
+	}
+	return host.Extension{
+		Register:  s.Register,
+		Handler:   g,
+		Metrics:   func() any { return metrics{Watches: s.Watches()} },
+		Interrupt: s.Close,
+		Abort:     g.Close,
+	}, nil
+}

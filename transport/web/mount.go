@@ -1,0 +1,50 @@
+package web
+
+import (
+	"context"
+	"crypto/x509"
+	"net"
+	"net/http"
+	"net/netip"
+
+	"github.com/lockd-io/lockd/internal/serving/access"
+)
+
+// mountedKey marks the context of a request that arrived at the program's own HTTP server.
+type mountedKey struct{}
+
+// ReadOnly returns a handler for the paths that change nothing, to mount on another HTTP server.
+// secure says whether the node's port requires TLS.
+func (s *Server) ReadOnly(secure bool) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if s.stopping.Err() != nil {
+			s.fail(w, r, newHTTPError(http.StatusServiceUnavailable, "the node has stopped"))
+			return
+		}
+		if r.Method != http.MethodGet && r.Method != http.MethodHead || r.URL.Path == sessionStreamPath {
+			s.fail(w, r, &httpError{http.StatusForbidden, "forbidden", "this address is read-only: use the node's own port"})
+			return
+		}
+		from, _ := netip.ParseAddrPort(r.RemoteAddr) // clients without an IP address share a quota
+		who := s.service.Guard.Caller(protocolName, net.TCPAddrFromAddrPort(from), mountedConn{secure})
+		ctx := context.WithValue(who.Context(r.Context()), mountedKey{}, true)
+		s.handle(w, r.WithContext(ctx))
+	})
+}
+
+// A mountedConn gives a client the rights that it would have at the node's port without a
+// certificate. Its real connection must not decide: plaintext would bypass the node's TLS, and a
+// certificate might be from another CA.
+type mountedConn struct{ secure bool }
+
+func (c mountedConn) Secure() bool { return c.secure }
+
+func (mountedConn) PeerCertificate() *x509.Certificate { return nil }
+
+// isEncrypted reports whether a request arrived over TLS.
+func isEncrypted(r *http.Request) bool {
+	if r.Context().Value(mountedKey{}) != nil {
+		return r.TLS != nil
+	}
+	return access.From(r.Context()).Secure()
+}
