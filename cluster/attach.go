@@ -51,7 +51,9 @@ func (n *Node) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Out
 //
 // cancel means that the client's connection has ended. Unless the session has another one, its
 // waiters are then not granted until its next command.
-func (n internalNode) Subscribe(a backend.Attachment, onEvent func(*fsm.Outcome) bool, respond func(error)) (cancel func()) {
+func (n internalNode) Subscribe(
+	a backend.Attachment, onEvent func(*fsm.Outcome) bool, respond func(error),
+) (cancel func()) {
 	c := n.attachCommand(&a)
 	sub, err := n.subs.Add(&a, c.Key(), machine.Listener{OnEvent: onEvent, OnReport: n.reattach(c)})
 	if err != nil {

@@ -55,12 +55,12 @@ package transport
 //
 // [Dial] and [Accept] open a stream for Raft, for forwarded commands or for one control request.
 // [FrameReader] and [FrameWriter] split it into frames. Both nodes prove that they know the cluster
-// key without sending it; docs/internals/formats.md specifies the messages. Each proof is an HMAC of
-// everything sent before it, so an attacker cannot alter the stream kind, an identity, the version
-// or the reason for a refusal. The proof covers both sides' nonces, which prevents replay, and the
-// sender's role, which prevents reflection. An acceptor reveals its identity only after the dialer
-// has proved that it knows the key, and a [RefusedError] cannot be forged without the key. Nodes of
-// different clusters reject each other even if their keys are equal.
+// key without sending it; docs/internals/formats.md specifies the messages. Each proof is an HMAC
+// of everything sent before it, so an attacker cannot alter the stream kind, an identity, the
+// version or the reason for a refusal. The proof covers both sides' nonces, which prevents replay,
+// and the sender's role, which prevents reflection. An acceptor reveals its identity only after the
+// dialer has proved that it knows the key, and a [RefusedError] cannot be forged without the key.
+// Nodes of different clusters reject each other even if their keys are equal.
 //
 // An empty cluster key proves nothing, so it allows only loopback connections.
 //

@@ -47,7 +47,9 @@ func TestOverdueDeleteSparesTheNextHold(t *testing.T) {
 	for _, again := range []bool{false, true} {
 		put, err := c.Put(contextOf(t), "k", "me")
 		require.NoError(t, err)
-		require.Eventually(t, "a sample", func() bool { return n.Internal().LastTokenAt(time.Now()) >= fsm.Token(put.Header.Revision) })
+		require.Eventually(t, "a sample", func() bool {
+			return n.Internal().LastTokenAt(time.Now()) >= fsm.Token(put.Header.Revision)
+		})
 		s := serveAfter(t, n, func() {
 			time.Sleep(caller.RetryAfter)
 			if again {

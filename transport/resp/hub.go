@@ -14,9 +14,9 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
-// changeStream is a stream of lock changes in log order. Next appends the next changes to dst, blocking
-// until there are some. An error other than ctx's means that changes were missed or the node has
-// stopped.
+// changeStream is a stream of lock changes in log order. Next appends the next changes to dst,
+// blocking until there are some. An error other than ctx's means that changes were missed or the
+// node has stopped.
 type changeStream interface {
 	Next(ctx context.Context, dst []fsm.Change) ([]fsm.Change, error)
 	Close()

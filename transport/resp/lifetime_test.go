@@ -13,7 +13,7 @@ import (
 // A connection's limits bound what is outstanding, not what it has served. A missing reset shows
 // only on a connection that lives beyond each of them.
 func TestConnectionOutlivesItsLimits(t *testing.T) {
-	inBubble(t, Options{}, func(t *testing.T, connect func() *testClient) {
+	inBubble(t, options{}, func(t *testing.T, connect func() *testClient) {
 		c := connect()
 		const rounds = max(pipelineMax, channelsMax, argsMax, transactionKeysMax) + 1
 		text := strings.Repeat("x", max(unsentMax, commandSizeMax)/rounds+1)
@@ -37,7 +37,7 @@ func TestConnectionOutlivesItsLimits(t *testing.T) {
 
 // However a transaction ends, the next one starts clean.
 func TestEveryEndResetsATransaction(t *testing.T) {
-	inBubble(t, Options{}, func(t *testing.T, connect func() *testClient) {
+	inBubble(t, options{}, func(t *testing.T, connect func() *testClient) {
 		c, other := connect(), connect()
 		for _, end := range []string{"EXEC", "DISCARD", "RESET"} {
 			c.want("WATCH watched", "+OK")
