@@ -8,9 +8,9 @@ import (
 
 // These have the same values as in package lockapi.
 const (
-	marginShare = 10
-	marginMin   = 200 * time.Millisecond
-	driftShare  = 1024
+	marginDivisor = 10
+	marginMin     = 200 * time.Millisecond
+	driftDivisor  = 1024
 )
 
 // A localLease is what a process can know about machine time. A command first sent at local time t,
@@ -23,7 +23,7 @@ type localLease struct {
 	ends   api.Instant   // the session's deadline, as far as it was acknowledged
 }
 
-func slow(i api.Instant) time.Duration { return time.Duration(i - i/driftShare) }
+func slow(i api.Instant) time.Duration { return time.Duration(i - i/driftDivisor) }
 
 func (b *localLease) credit(sent time.Duration, at api.Instant, ttl api.Duration) {
 	if offset := sent - slow(at); !b.known || offset > b.offset {

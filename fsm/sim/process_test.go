@@ -85,7 +85,7 @@ func (sim *simulation) startProcess(before *process) *process {
 		p.secret[1] = 1
 	}
 	first.Secret = p.secret
-	p.margin = max(time.Duration(min(p.ttl, api.RecallTimeout))/marginShare, marginMin)
+	p.margin = max(time.Duration(min(p.ttl, api.RecallTimeout))/marginDivisor, marginMin)
 	p.outstanding = append(p.outstanding, &outgoing{command: first, firstSent: p.localTime()})
 	p.transmit(p.outstanding[0])
 	p.scheduleAction()
