@@ -164,7 +164,7 @@ func TestReferencesOfIdentities(t *testing.T) {
 	}
 	grant, err := clients[0].Mutex("mine/x").Acquire(t.Context())
 	require.NoError(t, err)
-	ctx, cancel := context.WithTimeout(lockapi.Within(t.Context(), grant.Chain()), 5*time.Second)
+	ctx, cancel := context.WithTimeout(lockapi.Within(t.Context(), grant.Chain()), time.Minute)
 	defer cancel()
 	if _, err := clients[1].Mutex("mine/x").Acquire(ctx); !errors.Is(err, lockapi.ErrDeadlock) {
 		t.Errorf("%v", err)

@@ -94,6 +94,7 @@ type node struct {
 	guard   *access.Guard // of its policy; nil without one
 	server  *rpc.Server
 	service *service.Service
+	serving sync.WaitGroup
 
 	mu         sync.Mutex
 	fault      fault
@@ -232,14 +233,13 @@ func (n *node) start() {
 	require.NoError(n.w.t, err)
 	n.server = rpc.New(&host.Host{Service: n.service}, rpc.Options{})
 	server := n.server
-	go func() {
-		assert.NoError(n.w.t, server.Serve(l))
-	}()
+	n.serving.Go(func() { assert.NoError(n.w.t, server.Serve(l)) })
 	n.address.Store(l.Addr().String())
 }
 
 func (n *node) stop() {
 	n.server.Close()
+	n.serving.Wait()
 	_ = n.service.Close(context.Background())
 }
 

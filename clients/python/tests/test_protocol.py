@@ -161,7 +161,8 @@ class ProtocolTest(unittest.TestCase):
         cancel = self.engine.session.cancel
         cancel(self.submit("acquire"))
         self.assertEqual(self.sent(), [])
-        stages = [(lambda _: None, "abandon"), (lambda r: self.respond(r, "queued"), "abandon"), (self.grant, "release")]
+        stages = [(lambda _: None, "abandon"), (lambda r: self.respond(r, "queued"), "abandon"),
+                  (self.grant, "release")]
         for advance, op in stages:
             request = self.request()
             advance(request)

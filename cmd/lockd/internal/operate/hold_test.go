@@ -1,0 +1,185 @@
+package operate
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/lockapi/mem"
+)
+
+func TestHoldBelongsToItsKey(t *testing.T) {
+	term := serveBackend(t, mem.New())
+	term.run("hold x --as anna --mine", cli.ExitNotHeld, "not held")
+	term.run("hold x --as anna --why freeze --for 2h", 0, `^x is held by anna since .* until .*: freeze\n$`)
+	term.run("hold x --as anna", cli.ExitNotAcquired, "use --mine to change it")
+	term.run("hold x --as ben --wait 1ms", cli.ExitNotAcquired, `held by anna.*--wait 1ms`)
+	term.run("hold x --as ben --mine", cli.ExitNotAcquired, "do not have its key")
+	term.run("hold x --as anna --mine --why thaw", 0, `until .*: thaw\n$`)
+	term.run("hold x --as anna --mine --for 0", 0, `: thaw\nIt does not expire`)
+	term.run("free x --as ben", cli.ExitNotAcquired, "use --force")
+	term.run("free x --as anna --hold-key wrong", cli.ExitNotAcquired, "use --force")
+	term.run("free x --as anna", 0, "^freed x, which was held by anna")
+	term.run("free x --as anna", cli.ExitNotHeld, "not held")
+	keys, err := os.ReadDir(filepath.Join(os.Getenv("XDG_STATE_HOME"), "lockd", "holds"))
+	require.NoError(t, err)
+	require.True(t, len(keys) == 0, "a key remains without its hold")
+
+	term.run("hold x --as anna --hold-key k", 0, "")
+	term.run("hold x --as anna --hold-key k2", cli.ExitNotAcquired, "")
+	term.run("hold x --as ben --hold-key k --for 1h", 0, "until")
+	term.acquire(term.client.Mutex("x").WithHoldKey("k"))
+	term.run("free x --force", 0, "It is still held by worker")
+	term.run("free x --force", cli.ExitNotAcquired, "use lockd release --force")
+}
+
+func TestHoldWaitsInTheQueue(t *testing.T) {
+	term := serveBackend(t, mem.New())
+	grant := term.acquire(term.client.Mutex("x"))
+	var holding sync.WaitGroup
+	t.Cleanup(holding.Wait)
+	holding.Go(func() { term.run("hold x --as anna --wait 1h", 0, "held by anna") })
+	require.Eventually(t, "the hold waits", func() bool {
+		lock, _ := term.client.Inspect(t.Context(), "x")
+		return lock.WaiterCount == 1 || t.Failed()
+	})
+	require.NoError(t, grant.Release(t.Context()))
+	holding.Wait()
+}
+
+func TestRecursiveHold(t *testing.T) {
+	term := serveBackend(t, mem.New())
+	term.run("hold a/", 0, `warning: this holds only "a/" itself`)
+	term.run("hold a/ --mine --recursive", cli.ExitFailure, "requested as a prefix")
+	term.run("hold a/x", 0, "")
+	term.run("hold b/ --recursive", 0, "^b/ is held")
+	term.run("hold b", 0, "")
+	term.run("hold b/x", cli.ExitNotAcquired, "use --mine$")
+	term.run("free b/x", cli.ExitNotHeld, "It is .*b/")
+	term.run("hold b/x --mine", 0, "")
+	term.run("free b/x", 0, "")
+	term.run("free b/", 0, "") // its key has survived the inner hold's
+}
+
+func TestFlagNearMisses(t *testing.T) {
+	term := serveBackend(t, mem.New())
+	for _, line := range []string{
+		"hold x --for 999ms", "hold x --wait -1s", "hold x --for 0 --until 16:00", "hold x --recursive",
+		"release x", "release x --force --session 0", "release x --force --token 0",
+		"value x --set v --from -", "value x --set v --json", "jobs x --prefix x", "jobs expect x 401d",
+		"sessions end", "sessions end 7 --client x", "sessions end --client= --identity x --yes",
+		"snapshot restore", "snapshot restore file --no-backup",
+	} {
+		term.run(line, cli.ExitUsage, "--|DURATION|FILE")
+	}
+	_, all := newRoot()
+	for _, command := range all {
+		if strings.Contains(command.Use, "NAME") && command.Flags().Lookup("backend") != nil {
+			path := strings.TrimPrefix(command.CommandPath(), "lockd ")
+			term.run(path+" "+strings.Repeat("x", fsm.NameSizeMax+1), cli.ExitUsage, "is not valid")
+		}
+	}
+}
+
+func TestValueNeedsTheEnclosingGrant(t *testing.T) {
+	term := serveBackend(t, mem.New())
+	grant := term.acquire(term.client.Mutex("x"))
+	term.acquire(term.client.Mutex("y"))
+	term.run("value x --set 1", cli.ExitNotHeld, "nothing was stored")
+	t.Setenv(cli.WithinVariable, grant.Chain())
+	term.run("value x --set 2", 0, "^$")
+	term.run("value y --set 3", cli.ExitNotHeld, "nothing was stored")
+	file := filepath.Join(t.TempDir(), "value")
+	require.NoError(t, os.WriteFile(file, make([]byte, fsm.StoredSizeMax+1), 0o600))
+	term.run("value x --from "+file, cli.ExitUsage, "bytes")
+	term.run("value x", 0, "^2$")
+	term.run("value x --set=", 0, "^$")
+	term.run("value x", 0, "^$")
+}
+
+func TestJobsCommand(t *testing.T) {
+	term := serveBackend(t, mem.New())
+	term.run("jobs --check", 0, "^No jobs yet")
+	for name, end := range map[string]job.End{
+		"a": {Result: job.OK}, "b;": {Result: job.Failed, Code: 3, Output: "\x1bfull"},
+	} {
+		grant := term.acquire(term.client.Mutex(name).WithJob(job.Spec{Name: name}))
+		require.NoError(t, grant.Finish(t.Context(), end))
+	}
+	term.run("jobs", 0, `(?s)^1 of 2 jobs needs attention.*\n! b; .*\n  a .*lockd jobs 'b;'\n$`)
+	term.run("jobs --check --json", cli.ExitProblemsFound, `^{"name":"b;"`)
+	term.run("jobs --check --prefix a", 0, "^No job needs attention")
+	term.run("jobs --check a", 0, "^a: ok")
+	term.run("jobs --check b;", cli.ExitProblemsFound, `\(exit 3\):\n  [^\x1b]full\n`)
+	term.run("jobs b", cli.ExitNotHeld, "no job")
+	term.run("jobs forget b", cli.ExitNotHeld, "no job")
+	term.run("jobs forget b;", 0, "is forgotten")
+	term.run("jobs --check", 0, "")
+	term.run("jobs expect c 26h", 0, "late after 26h")
+	term.run("jobs c", 0, "never ran, expected within 26h\nLate without a success by")
+	term.run("hold a --as anna --why freeze --for 1h", 0, "")
+	term.run("jobs a", 0, "^a: paused by anna until .*: freeze\n")
+	term.run("hold a --as anna --mine --for 0", 0, "")
+	term.run("jobs a", 0, "^a: paused by anna: freeze\n")
+}
+
+func TestAsk(t *testing.T) {
+	term := serveBackend(t, mem.New())
+	term.run("ask x", cli.ExitNotHeld, "not held")
+	term.acquire(term.client.Mutex("x"))
+	term.run("ask x", cli.ExitFailure, "^does not listen: worker")
+	term.acquire(term.client.Mutex("cached").WithCache(time.Hour))
+	term.run("ask cached", 0, "^asked: worker")
+}
+
+// A failingReads backend fails reads as scripted, and records the identities of manual holds.
+type failingReads struct {
+	backend.Backend
+	failures chan error
+	requests chan fsm.Nonce
+}
+
+func (b *failingReads) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
+	if err := <-b.failures; err != nil {
+		return backend.View{}, err
+	}
+	return b.Backend.Inspect(ctx, q)
+}
+
+func (b *failingReads) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+	if c.Manual != nil {
+		b.requests <- c.Nonce
+	}
+	return b.Backend.Do(ctx, c)
+}
+
+// A hold succeeds, but the node cannot confirm that. The retry is the same request. If it fails
+// too, the user learns that the outcome is unknown, and still has the key.
+func TestHoldAfterUnknownOutcome(t *testing.T) {
+	for _, retryFailure := range []error{nil, backend.ErrUnsupported} {
+		b := &failingReads{mem.New(), make(chan error, 3), make(chan fsm.Nonce, 10)}
+		b.failures <- nil // a node reads before and after each attempt
+		b.failures <- backend.ErrUnsupported
+		b.failures <- retryFailure
+		close(b.failures)
+		term := serveBackend(t, b)
+		if retryFailure == nil {
+			term.run("hold x", 0, "^x is held")
+			require.True(t, len(b.requests) == 2, "the hold was not retried once")
+			first := <-b.requests
+			require.True(t, first == <-b.requests && first != fsm.Nonce{}, "the retry is another request")
+		} else {
+			term.run("hold x", cli.ExitCode(cli.WithExitCode(retryFailure)), "You might hold the lock")
+		}
+		term.run("free x", 0, "^freed x")
+	}
+}

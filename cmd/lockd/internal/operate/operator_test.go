@@ -1,0 +1,131 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/mem"
+)
+
+// A recorder is a cluster that only describes the operator's requests.
+type recorder struct {
+	*mem.Backend
+	admin.Operator
+	calls chan any
+}
+
+func (r *recorder) ChangeMembers(_ context.Context, c admin.MemberChange, progress func(string)) error {
+	r.calls <- c
+	progress("a step")
+	return nil
+}
+
+// A finalize is the argument of Finalize.
+type finalize struct{ DryRun bool }
+
+func (r *recorder) Finalize(_ context.Context, dryRun bool) (admin.Upgrade, error) {
+	r.calls <- finalize{dryRun}
+	return admin.Upgrade{}, nil
+}
+
+func (r *recorder) RestoreSnapshot(_ context.Context, _ io.Reader, o admin.Restore) (admin.Restored, error) {
+	r.calls <- o
+	return admin.Restored{}, nil
+}
+
+// Every argument and flag crosses the wire, and so does --dry-run on every command that has it.
+func TestRequestsReachTheCluster(t *testing.T) {
+	r := &recorder{Backend: mem.New(), calls: make(chan any, 1)}
+	term := serveBackend(t, r)
+	check := func(line, want string) {
+		t.Helper()
+		term.run(line, 0, "")
+		require.True(t, len(r.calls) == 1, line+" sends no request")
+		if got := fmt.Sprintf("%+v", <-r.calls); got != want {
+			t.Errorf("%s sends %s, want %s", line, got, want)
+		}
+	}
+	type change = admin.MemberChange
+	root, all := newRoot()
+	untested := slices.DeleteFunc(all, func(c *cobra.Command) bool { return c.Flags().Lookup("dry-run") == nil })
+	for line, request := range map[string]any{
+		"members add n4 h:1 --non-voter": change{Action: admin.AddMember, ID: "n4", Address: "h:1", NonVoter: true},
+		"members replace n3 n4 h:1":      change{Action: admin.ReplaceMember, ID: "n4", Address: "h:1", Old: "n3"},
+		"members remove n4":              change{Action: admin.RemoveMember, ID: "n4"},
+		"members promote n4":             change{Action: admin.PromoteMember, ID: "n4"},
+		"members demote n4":              change{Action: admin.DemoteMember, ID: "n4"},
+		"members transfer --to n4":       change{Action: admin.TransferLeadership, ID: "n4"},
+		"upgrade finalize":               finalize{},
+		"upgrade status":                 finalize{DryRun: true},
+
+		"snapshot restore --no-backup --clients-stopped": admin.Restore{NoBackup: true, ClientsStopped: true},
+		"snapshot restore --no-backup --min-token 7":     admin.Restore{NoBackup: true, MinToken: 7},
+		"snapshot restore --no-backup --longest-ttl 1h":  admin.Restore{NoBackup: true, LongestTTL: time.Hour},
+	} {
+		want := fmt.Sprintf("%+v", request)
+		check(line, want)
+		command, _, err := root.Find(strings.Fields(line))
+		require.NoError(t, err)
+		if i := slices.Index(untested, command); i >= 0 {
+			untested = slices.Delete(untested, i, i+1)
+			check(line+" --dry-run", strings.Replace(want, "DryRun:false", "DryRun:true", 1))
+		}
+	}
+	for _, command := range untested {
+		t.Errorf("add %q to the table: it has --dry-run", command.CommandPath())
+	}
+}
+
+// An operator ends only what a command selects.
+func TestRevocationNearMisses(t *testing.T) {
+	term := serveNode(t)
+	token := term.acquire(term.client.Mutex("a/x")).Token
+	term.acquire(term.client.Mutex("y"))
+	session := term.client.Session()
+	term.run("ls a/", 0, `^.*\na/x .*worker.*\n$`)
+	term.run(fmt.Sprint("release a/x --force --token ", token-1), cli.ExitFailure, "no such hold")
+	term.run(fmt.Sprint("release a/x --force --session ", session+1), cli.ExitFailure, "no such hold")
+	term.run("release a/ --force", cli.ExitFailure, "not held")
+	term.run(fmt.Sprint("release a/x --force --token ", token), 0, fmt.Sprint("tokens up to ", token))
+	term.run("sessions --client worker", 0, fmt.Sprint(session))
+	term.run("sessions end --client worker", cli.ExitUsage, "--yes")
+	term.run("sessions end --client other --identity 127.0.0.1 --yes", cli.ExitFailure, "")
+	term.run("sessions end --client worker --identity 127.0.0.2 --yes", cli.ExitFailure, "")
+	term.run("sessions end --identity 127.0.0.2 --yes", cli.ExitFailure, "")
+	term.run(fmt.Sprint("sessions end ", session+1000), cli.ExitFailure, "")
+	term.run("show y", 0, "worker")
+	term.run("sessions end --client worker --yes", 0, "")
+	term.run("release y --force", cli.ExitFailure, "not held")
+}
+
+func TestBackupRoundTrip(t *testing.T) {
+	lost, successor := serveNode(t), serveNode(t)
+	grant := lost.acquire(lost.client.Mutex("a/x"))
+	require.NoError(t, grant.Store(t.Context(), "page 7"))
+	file := filepath.Join(t.TempDir(), "backup")
+	require.NoError(t, os.WriteFile(file+".txt", []byte("notes"), 0o600))
+	lost.run("snapshot save "+file+".txt", cli.ExitUsage, "not a lockd backup")
+	for range 2 {
+		lost.run("snapshot save "+file, 0, "1 locks held")
+	}
+	require.ErrorIs(t, saveFile(file, func(io.Writer) error { return io.ErrClosedPipe }), io.ErrClosedPipe)
+	files, err := os.ReadDir(filepath.Dir(file))
+	require.NoError(t, err)
+	require.True(t, len(files) == 2, "a failed save leaves a file behind")
+	lost.run("snapshot inspect "+file, 0, `\na/ +1\n`)
+	lost.run("snapshot restore "+file, cli.ExitFailure, "")
+	successor.run("snapshot restore "+file, 0, "locks are granted again in 1h")
+	successor.run("value a/x", 0, "^page 7$")
+}

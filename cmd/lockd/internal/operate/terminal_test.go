@@ -1,0 +1,119 @@
+package operate
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/cluster/server"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/internal/serving/host"
+	"github.com/lockd-io/lockd/internal/serving/service"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/transport/rpc"
+)
+
+// A terminal runs commands in this process, as a user types them, against a server on loopback.
+type terminal struct {
+	t        *testing.T
+	endpoint string
+	client   *lockapi.Client // another client of that server, labeled "worker"
+}
+
+func newTerminal(t *testing.T, endpoint string) *terminal {
+	t.Setenv("XDG_STATE_HOME", t.TempDir())
+	t.Setenv("LOCKD_CONFIG", os.DevNull)
+	b, err := remote.Open([]string{endpoint}, remote.Options{})
+	require.NoError(t, err)
+	client, err := lockapi.New(b, lockapi.Options{Label: "worker", TTL: time.Hour})
+	require.NoError(t, err)
+	t.Cleanup(func() {
+		_ = client.Close(context.Background())
+		_ = b.Close()
+	})
+	return &terminal{t, endpoint, client}
+}
+
+// serveBackend returns a terminal for a backend without Raft, which no slow host can disturb.
+func serveBackend(t *testing.T, b backend.Backend) *terminal {
+	svc, err := service.New(b, service.Options{})
+	require.NoError(t, err)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	s := rpc.New(&host.Host{Service: svc}, rpc.Options{})
+	served := make(chan error, 1)
+	go func() { served <- s.Serve(l) }()
+	t.Cleanup(func() {
+		s.Close()
+		<-served
+		_ = svc.Close(context.Background())
+		_ = b.Close()
+	})
+	return newTerminal(t, l.Addr().String())
+}
+
+// serveNode returns a terminal for a cluster of one node.
+func serveNode(t *testing.T) *terminal {
+	s, err := server.Open(server.Config{Node: cluster.Config{
+		ID: "n1", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1, NoGossip: true,
+		Logger: slog.New(slog.DiscardHandler),
+	}})
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = s.Close() })
+	require.NoError(t, s.Node().WaitReady(t.Context()))
+	return newTerminal(t, s.Addr().String())
+}
+
+// newRoot returns lockd with this package's commands, and a list of them and their subcommands.
+func newRoot() (root *cobra.Command, all []*cobra.Command) {
+	root = &cobra.Command{Use: "lockd", SilenceErrors: true, SilenceUsage: true}
+	all = Commands()
+	root.AddCommand(all...)
+	for i := 0; i < len(all); i++ {
+		all[i].GroupID = ""
+		cli.CheckArguments(all[i])
+		all = append(all, all[i].Commands()...)
+	}
+	return root, all
+}
+
+// run runs "lockd LINE", checks its exit code, and matches pattern against its output and error.
+func (term *terminal) run(line string, code int, pattern string) {
+	term.t.Helper()
+	root, all := newRoot()
+	for _, command := range all {
+		if command.Flags().Lookup("endpoints") != nil {
+			require.NoError(term.t, command.Flags().Set("endpoints", term.endpoint))
+		}
+	}
+	var out strings.Builder
+	root.SetArgs(strings.Fields(line))
+	root.SetOut(&out)
+	root.SetErr(&out)
+	got := 0
+	if err := root.ExecuteContext(term.t.Context()); err != nil {
+		got = cli.ExitCode(err)
+		out.WriteString(err.Error())
+	}
+	if got != code || !regexp.MustCompile(pattern).MatchString(out.String()) {
+		term.t.Errorf("lockd %.80s: exit code %d, want %d and %q:\n%s", line, got, code, pattern, &out)
+	}
+}
+
+func (term *terminal) acquire(m *lockapi.Mutex) *lockapi.Grant {
+	term.t.Helper()
+	grant, err := m.TryAcquire(term.t.Context())
+	require.NoError(term.t, err)
+	return grant
+}
