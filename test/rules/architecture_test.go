@@ -39,6 +39,7 @@ var layers = []layer{
 	{43, "internal/loadgen", nil},
 	{44, "tools/bench/internal/harness", []string{"go.etcd.io/etcd/client/v3", "go.uber.org/zap"}},
 	{60, "examples", nil},
+	{60, "clients", nil},
 	{60, "tools", nil},
 
 	// The program, its mutually independent commands, and their shared code.
