@@ -128,7 +128,7 @@ var layers = []layer{
 	{40, "lockapi/remote", []string{"google.golang.org/grpc", "google.golang.org/protobuf"}},
 
 	{30, "transport", []string{"google.golang.org/grpc", "google.golang.org/protobuf", "golang.org/x/sys/unix"}},
-	{30, "transport/etcd", []string{"go.etcd.io/etcd/api/v3",
+	{31, "transport/etcd", []string{"go.etcd.io/etcd/api/v3",
 		"github.com/grpc-ecosystem/grpc-gateway/v2", "google.golang.org/grpc", "google.golang.org/protobuf"}},
 	// The Redis keyspace and scripts. Only a main package may import the worker, which contains the
 	// interpreter: see TestInterpreter.
