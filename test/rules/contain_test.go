@@ -41,7 +41,7 @@ func TestGoroutinesContainPanics(t *testing.T) {
 	contains := map[string]bool{} // functions that defer Contain, by directory and bare name
 	var all []*source
 	for _, f := range sources(t) {
-		if f.test || f.generated || !strings.HasPrefix(f.dir+"/", "transport/") {
+		if f.test || f.generated || !under(f.dir, servingFolders) {
 			continue
 		}
 		all = append(all, f)
@@ -108,3 +108,6 @@ func defersContain(body *ast.BlockStmt) bool {
 	}
 	return false
 }
+
+// servingFolders contain the code that handles clients' connections.
+var servingFolders = []string{"transport", "internal/serving", "internal/reload", "internal/wire", "lockapi/certs"}

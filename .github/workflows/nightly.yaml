@@ -1,0 +1,32 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  nightly:
+    runs-on: ubuntu-latest
+    timeout-minutes: 300
+    # The third-party clients and servers are Debian's packages. The tests create network namespaces
+    # and loop devices.
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --init --volume /dev:/dev
+    strategy:
+      fail-fast: false
+      matrix:
+        group: [platforms, clients, adapters, system, jepsen, faults, fuzz, bench, repeat]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - if: matrix.group == 'adapters' # kube-apiserver comes from conda-forge
+        uses: mamba-org/setup-micromamba@v2
+      - run: .ci/nightly ${{ matrix.group }}
