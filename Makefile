@@ -33,11 +33,12 @@ test-race: build ## all those tests at full size, with the race detector and the
 	.ci/race $(GOTESTSUM) -- $(ARGS)
 
 test-system: build ## real processes under kills, pauses and partitions (root; make deps)
-	$(GOTESTSUM) -- -tags=system -vet=off -count=1 -parallel=8 -timeout=40m ./test/system $(ARGS)
+	$(GOTESTSUM) -- -tags=system -vet=off -count=1 -parallel=8 -timeout=40m \
+		./test/system ./internal/netns ./jepsen/internal/volume ./jepsen/internal/blackbox $(ARGS)
 
 jepsen: build ## check histories under real faults (root; make deps): WORKLOAD=mixed ARGS=-duration=1m
-	go test -tags=jepsen -vet=off -count=1 -timeout=0 -v ./jepsen -run='Test(Suite|Pauses|Local)/$(WORKLOAD)' \
-		$(if $(WORKLOAD)$(ARGS),$(ARGS),-enough)
+	go test -tags=jepsen -vet=off -count=1 -timeout=0 -v ./jepsen/suite \
+		-run='Test(Suite|Pauses|Local)/$(WORKLOAD)' $(if $(WORKLOAD)$(ARGS),$(ARGS),-enough)
 
 faults: ## check that the tests detect each fault that is marked in the source
 	go run ./tools/mutate planted $(ARGS)
