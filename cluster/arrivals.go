@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/internal/wait"
 )
@@ -30,7 +30,7 @@ import (
 const (
 	// requestTTL is the longest time from a request's arrival to its execution, excluding
 	// elections.
-	requestTTL = fsm.Duration(caller.RetryAfter)
+	requestTTL = api.Duration(caller.RetryAfter)
 	// tokenSamplesMax samples cover more than the 10 s for which a request can wait.
 	tokenSamplesMax = 64
 	// settleTime is the longest a running node takes to read what has arrived.
@@ -40,26 +40,26 @@ const (
 	// pauseMin is the shortest gap between clock samples that counts as a process pause.
 	pauseMin = time.Second
 	// tooOld is the deadline for requests of unknown age. No machine time precedes it.
-	tooOld = fsm.Instant(1)
+	tooOld = api.Instant(1)
 )
 
 // arrivals tracks a lower bound, in machine time, on the arrival of any request that is read now.
 type arrivals struct {
 	mu      sync.Mutex    // guards the fields below
 	sampled time.Duration // when sample was last called
-	known   fsm.Instant   // the leader's machine time at that sample; 0 if unknown
-	settled fsm.Instant   // known, as of the previous sample
+	known   api.Instant   // the leader's machine time at that sample; 0 if unknown
+	settled api.Instant   // known, as of the previous sample
 	paused  time.Duration // until then, requests may have arrived before a pause
 	tokens  []tokenSample // oldest first
 }
 
 // A tokenSample says that a token had been issued by a certain time.
 type tokenSample struct {
-	token fsm.Token
+	token api.Token
 	at    time.Duration
 }
 
-func (a *arrivals) sampleToken(token fsm.Token, now time.Duration) {
+func (a *arrivals) sampleToken(token api.Token, now time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if len(a.tokens) == tokenSamplesMax {
@@ -68,7 +68,7 @@ func (a *arrivals) sampleToken(token fsm.Token, now time.Duration) {
 	a.tokens = append(a.tokens, tokenSample{token, now})
 }
 
-func (a *arrivals) lastTokenAt(at time.Duration) fsm.Token {
+func (a *arrivals) lastTokenAt(at time.Duration) api.Token {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, s := range slices.Backward(a.tokens) {
@@ -81,13 +81,13 @@ func (a *arrivals) lastTokenAt(at time.Duration) fsm.Token {
 
 // LastTokenAt returns the highest token or etcd revision that this node knows to have been issued
 // by t, or 0. t must be within the last 10 s.
-func (n internalNode) LastTokenAt(t time.Time) fsm.Token {
+func (n internalNode) LastTokenAt(t time.Time) api.Token {
 	return n.arrivals.lastTokenAt(t.Sub(n.startedAt))
 }
 
 // sample records the latest machine time reported by the leader. A single goroutine calls it,
 // sleeping for settleTime between calls.
-func (a *arrivals) sample(now time.Duration, reported fsm.Instant) {
+func (a *arrivals) sample(now time.Duration, reported api.Instant) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.sampled > 0 && now-a.sampled > pauseMin {
@@ -100,7 +100,7 @@ func (a *arrivals) sample(now time.Duration, reported fsm.Instant) {
 
 // expiry returns the deadline for a request that is read now, or 0 if this node has just started
 // and does not know the time.
-func (a *arrivals) expiry(now time.Duration) fsm.Instant {
+func (a *arrivals) expiry(now time.Duration) api.Instant {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch {
@@ -117,7 +117,7 @@ func (a *arrivals) expiry(now time.Duration) fsm.Instant {
 }
 
 // Expiry returns the Command.Expires for a request that a sessionless client has just sent.
-func (n internalNode) Expiry() fsm.Instant { return n.arrivals.expiry(n.now()) }
+func (n internalNode) Expiry() api.Instant { return n.arrivals.expiry(n.now()) }
 
 // watchArrivals keeps arrivals up to date until ctx ends.
 func (n *Node) watchArrivals(ctx context.Context) {
@@ -134,14 +134,14 @@ func (n *Node) watchArrivals(ctx context.Context) {
 // watchArrivals would take for a pause.
 func (n *Node) watchTokens(ctx context.Context) {
 	for ctx.Err() == nil {
-		token := fsm.Token(n.machine.KeyspaceRevision()) // before the clock is read
+		token := api.Token(n.machine.KeyspaceRevision()) // before the clock is read
 		n.arrivals.sampleToken(token, n.now())
 		wait.For(ctx, nil, settleTime)
 	}
 }
 
 // leadingTime returns this node's term and the machine time, or zeros if it is not the leader.
-func (n *Node) leadingTime() (fsm.Term, fsm.Instant) {
+func (n *Node) leadingTime() (api.Term, api.Instant) {
 	if p := n.leadership.Current().Proposer; p != nil {
 		r := p.Reading()
 		return r.Term, r.Time
@@ -150,7 +150,7 @@ func (n *Node) leadingTime() (fsm.Term, fsm.Instant) {
 }
 
 // recordLeaderTime records a machine time reported by the leader of term.
-func (n *Node) recordLeaderTime(term fsm.Term, now fsm.Instant) {
+func (n *Node) recordLeaderTime(term api.Term, now api.Instant) {
 	n.leaderTime.Store(&leader.Reading{Term: term, Time: now})
 }
 

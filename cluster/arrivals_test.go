@@ -5,22 +5,22 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A request's age is never underestimated, whatever the node learns before it has drained its
 // sockets.
 func TestArrivals(t *testing.T) {
-	const s = fsm.Instant(fsm.Second)
+	const s = api.Instant(api.Second)
 	var (
 		a    arrivals
-		told fsm.Instant
+		told api.Instant
 	)
 	for i, step := range []struct {
 		now    time.Duration
-		learns fsm.Instant // the machine time that the leader reports
+		learns api.Instant // the machine time that the leader reports
 		looks  bool
-		want   fsm.Instant
+		want   api.Instant
 	}{
 		{now: 0, want: 0}, // it has just started
 		{now: 1, looks: true, want: 0},
@@ -50,9 +50,9 @@ func TestArrivals(t *testing.T) {
 // The new leader has no reading from the previous one, and resumes from the last entry. By its
 // clock, a request must not stay valid for an hour.
 func TestArrivalsWhenTimeGoesBack(t *testing.T) {
-	const old, next = fsm.Instant(fsm.Hour), fsm.Instant(fsm.Second)
+	const old, next = api.Instant(api.Hour), api.Instant(api.Second)
 	var a arrivals
-	for i, told := range []fsm.Instant{old, old, next, next} {
+	for i, told := range []api.Instant{old, old, next, next} {
 		a.sample(time.Duration(i+1)*settleTime, told)
 		if got := a.expiry(time.Duration(i+1) * settleTime); got != told.Add(requestTTL) {
 			t.Errorf("look %d: %d, told %d", i, got, told)
@@ -65,9 +65,9 @@ func TestArrivalsWhenTimeGoesBack(t *testing.T) {
 func TestTimeAdvancesInAnIdleCluster(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader := w.leader()
-	heard := fsm.Instant(0)
+	heard := api.Instant(0)
 	w.until("both others to hear of a time after the last entry", func() bool {
-		heard = leader.machine.Facts().Now.Add(fsm.Second)
+		heard = leader.machine.Facts().Now.Add(api.Second)
 		return !slices.ContainsFunc(w.all(), func(n *testNode) bool { return n.lastLeaderTime().Time < heard })
 	})
 	w.kill(leader)

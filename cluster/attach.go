@@ -5,18 +5,18 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/mailbox"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // Attach implements backend.Backend.
-func (n *Node) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
+func (n *Node) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Outcome, error) {
 	events, ended := mailbox.New(new(sync.WaitGroup)), false // its goroutine ends with ctx at the latest
 	c := n.attachCommand(&a)
 	sub, err := n.subs.Add(&a, c.Key(), machine.Listener{
-		OnEvent: func(o *fsm.Outcome) bool {
-			ended = o.Kind == fsm.OutcomeEnded
+		OnEvent: func(o *api.Outcome) bool {
+			ended = o.Kind == api.OutcomeEnded
 			return events.Add(o)
 		},
 		OnReport: n.reattach(c),
@@ -52,7 +52,7 @@ func (n *Node) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Out
 // cancel means that the client's connection has ended. Unless the session has another one, its
 // waiters are then not granted until its next command.
 func (n internalNode) Subscribe(
-	a backend.Attachment, onEvent func(*fsm.Outcome) bool, respond func(error),
+	a backend.Attachment, onEvent func(*api.Outcome) bool, respond func(error),
 ) (cancel func()) {
 	c := n.attachCommand(&a)
 	sub, err := n.subs.Add(&a, c.Key(), machine.Listener{OnEvent: onEvent, OnReport: n.reattach(c)})
@@ -60,7 +60,7 @@ func (n internalNode) Subscribe(
 		respond(err)
 		return func() {}
 	}
-	n.Submit(c, func(_ fsm.Key, r fsm.Result, err error) { respond(n.attached(sub, r, err)) })
+	n.Submit(c, func(_ api.Key, r api.Result, err error) { respond(n.attached(sub, r, err)) })
 	session := a.Session
 	attach := c.Nonce.Lo
 	identity := a.Identity
@@ -74,20 +74,20 @@ func (n internalNode) Subscribe(
 // reattach returns a function that repeats an attach, to undo a wrong report. The leader can take
 // this node for dead. Or a client attaches at node A, gives up during an election, and attaches
 // here: if A's attach is applied last, A's report counts although the client is connected.
-func (n *Node) reattach(c fsm.Command) func() {
-	return func() { go internalNode{n}.Submit(c, func(fsm.Key, fsm.Result, error) {}) }
+func (n *Node) reattach(c api.Command) func() {
+	return func() { go internalNode{n}.Submit(c, func(api.Key, api.Result, error) {}) }
 }
 
 // reportDisconnect sends an OpDisconnect, at the expense of the client's identity. There is at most
 // one per successful attach. It is sent even if the session has no waits here, since this node
 // might lag. If it is lost, or the feature level is too low, the session just expires.
-func (n *Node) reportDisconnect(id fsm.SessionID, attach uint64, identity string) {
-	c := fsm.Command{Op: fsm.OpDisconnect, Nonce: backend.NewNonce(), For: id, Proof: attach, Identity: identity}
-	n.submitOrFail(&c, func(fsm.Key, fsm.Result, error) {})
+func (n *Node) reportDisconnect(id api.SessionID, attach uint64, identity string) {
+	c := api.Command{Op: api.OpDisconnect, Nonce: backend.NewNonce(), For: id, Proof: attach, Identity: identity}
+	n.submitOrFail(&c, func(api.Key, api.Result, error) {})
 }
 
 // attached removes sub if its attach command failed.
-func (n *Node) attached(sub *machine.Subscription, r fsm.Result, err error) error {
+func (n *Node) attached(sub *machine.Subscription, r api.Result, err error) error {
 	if err == nil {
 		err = backend.ErrorOf(r)
 	}
@@ -97,9 +97,9 @@ func (n *Node) attached(sub *machine.Subscription, r fsm.Result, err error) erro
 	return err
 }
 
-func (n *Node) attachCommand(a *backend.Attachment) fsm.Command {
-	return fsm.Command{
-		Op: fsm.OpAttach, Nonce: n.attachNonce(), Session: a.Session, Incarnation: a.Incarnation,
+func (n *Node) attachCommand(a *backend.Attachment) api.Command {
+	return api.Command{
+		Op: api.OpAttach, Nonce: n.attachNonce(), Session: a.Session, Incarnation: a.Incarnation,
 		Seq: a.Renewal, Seen: a.Seen, Observed: a.Observed, Secret: a.Secret, Identity: a.Identity,
 	}
 }

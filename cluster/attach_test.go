@@ -6,21 +6,21 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-func (p *testSession) attach(at *testNode, ctx context.Context, renewal fsm.Seq) <-chan fsm.Outcome {
+func (p *testSession) attach(at *testNode, ctx context.Context, renewal api.Seq) <-chan api.Outcome {
 	p.w.t.Helper()
 	events, err := at.Attach(ctx, p.attachment(renewal))
 	require.NoError(p.w.t, err)
 	return events
 }
 
-func (w *testCluster) next(events <-chan fsm.Outcome) fsm.Outcome {
+func (w *testCluster) next(events <-chan api.Outcome) api.Outcome {
 	w.t.Helper()
 	select {
 	case o, open := <-events:
@@ -31,10 +31,10 @@ func (w *testCluster) next(events <-chan fsm.Outcome) fsm.Outcome {
 	case <-time.After(testTimeout):
 		w.t.Fatal("no event")
 	}
-	return fsm.Outcome{}
+	return api.Outcome{}
 }
 
-func (w *testCluster) closed(events <-chan fsm.Outcome) {
+func (w *testCluster) closed(events <-chan api.Outcome) {
 	w.t.Helper()
 	select {
 	case o, open := <-events:
@@ -53,13 +53,13 @@ func TestGrantReachesItsNode(t *testing.T) {
 	holder, waiter := w.open(w.leader(), time.Minute), w.open(w.follower(), time.Minute)
 	events := waiter.attach(w.follower(), ctx, 1)
 	held := w.do(w.leader(), holder.acquire("n", 0))
-	acquire := waiter.acquire("n", fsm.Forever)
-	if r := w.do(w.follower(), acquire); r.Status != fsm.StatusQueued || r.Position != 1 {
+	acquire := waiter.acquire("n", api.Forever)
+	if r := w.do(w.follower(), acquire); r.Status != api.StatusQueued || r.Position != 1 {
 		t.Fatalf("%+v", r)
 	}
 	w.do(w.leader(), holder.release(held.Grant))
 	o := w.next(events)
-	if o.Kind != fsm.OutcomeGranted || o.Key != acquire.Key() || o.Event != 1 || o.Result.Token <= held.Token {
+	if o.Kind != api.OutcomeGranted || o.Key != acquire.Key() || o.Event != 1 || o.Result.Token <= held.Token {
 		t.Errorf("%+v", o)
 	}
 }
@@ -72,12 +72,12 @@ func TestGrantComesFromTheLeader(t *testing.T) {
 	holder, waiter := w.open(leader, time.Minute), w.open(leader, time.Minute)
 	events := waiter.attach(follower, ctx, 1)
 	held := w.do(leader, holder.acquire("n", 0))
-	w.do(follower, waiter.acquire("n", fsm.Forever))
+	w.do(follower, waiter.acquire("n", api.Forever))
 	follower.stateMachine.mu.Lock()
 	w.do(leader, holder.release(held.Grant))
 	o := w.next(events)
 	follower.stateMachine.mu.Unlock()
-	if o.Kind != fsm.OutcomeGranted {
+	if o.Kind != api.OutcomeGranted {
 		t.Errorf("%+v", o)
 	}
 }
@@ -89,20 +89,20 @@ func TestAttachRedeliversMissedEvents(t *testing.T) {
 	at := w.leader()
 	p := w.open(at, time.Minute)
 	c := p.acquire("n", 0)
-	c.MaxHold = fsm.Millisecond
-	w.want(at, c, fsm.StatusOK)
+	c.MaxHold = api.Millisecond
+	w.want(at, c, api.StatusOK)
 	w.until("the loss", func() bool {
 		ctx := w.ctx()
 		v, err := at.Inspect(ctx, backend.Query{Name: "n"})
 		return err == nil && len(v.Locks[0].Holders) == 0
 	})
 	first := p.attach(at, ctx, 1)
-	if o := w.next(first); o.Kind != fsm.OutcomeLoss || o.Event != 1 || o.Result.Status != fsm.StatusMaxHold {
+	if o := w.next(first); o.Kind != api.OutcomeLoss || o.Event != 1 || o.Result.Status != api.StatusMaxHold {
 		t.Errorf("%+v", o)
 	}
 	// The event is not acknowledged, so a later attach gets it too.
 	second := p.attach(at, ctx, 2)
-	if o := w.next(second); o.Kind != fsm.OutcomeLoss || o.Event != 1 {
+	if o := w.next(second); o.Kind != api.OutcomeLoss || o.Event != 1 {
 		t.Errorf("%+v", o)
 	}
 	// The event is acknowledged, so it is not redelivered.
@@ -110,8 +110,8 @@ func TestAttachRedeliversMissedEvents(t *testing.T) {
 	a.Seen = 1
 	third, err := at.Attach(ctx, a)
 	require.NoError(t, err)
-	w.want(at, p.next(fsm.Command{Op: fsm.OpClose, Seen: 1}), fsm.StatusOK)
-	if o := w.next(third); o.Kind != fsm.OutcomeEnded {
+	w.want(at, p.next(api.Command{Op: api.OpClose, Seen: 1}), api.StatusOK)
+	if o := w.next(third); o.Kind != api.OutcomeEnded {
 		t.Errorf("%+v", o)
 	}
 	w.closed(third)
@@ -130,8 +130,8 @@ func TestAttachNeedsTheSecret(t *testing.T) {
 	stranger.Secret[0]++
 	_, err := at.Attach(ctx, stranger)
 	assert.ErrorIs(t, err, lockapi.ErrDenied, "without the secret")
-	w.do(at, p.next(fsm.Command{Op: fsm.OpClose}))
-	if o := w.next(events); o.Kind != fsm.OutcomeEnded {
+	w.do(at, p.next(api.Command{Op: api.OpClose}))
+	if o := w.next(events); o.Kind != api.OutcomeEnded {
 		t.Errorf("%+v", o)
 	}
 }
@@ -158,7 +158,7 @@ func TestAttachEndsTheEarlierProcess(t *testing.T) {
 	ctx := w.ctx()
 	p := w.open(w.leader(), time.Minute)
 	earlier := p.attach(w.leader(), ctx, 1)
-	resumed := w.do(w.leader(), fsm.Command{Op: fsm.OpResume, Session: p.id, Secret: p.secret, Nonce: backend.NewNonce()})
+	resumed := w.do(w.leader(), api.Command{Op: api.OpResume, Session: p.id, Secret: p.secret, Nonce: backend.NewNonce()})
 	now := p.attachment(1)
 	now.Incarnation = resumed.Incarnation
 	events, err := w.leader().Attach(ctx, now)

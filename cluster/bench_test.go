@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // BenchmarkCycle acquires and releases locks on three nodes in this process, with fsync. Each
@@ -37,7 +37,7 @@ func BenchmarkCycle(b *testing.B) {
 						name := fmt.Sprintf("n/%d", i)
 						for left.Add(-1) >= 0 {
 							got := w.do(node, p.sliding(p.acquire(name, 0)))
-							if got.Status != fsm.StatusOK {
+							if got.Status != api.StatusOK {
 								b.Errorf("%+v", got)
 								return
 							}
@@ -52,7 +52,7 @@ func BenchmarkCycle(b *testing.B) {
 }
 
 // sliding returns c as sent by a client that has received all its responses.
-func (p *testSession) sliding(c fsm.Command) fsm.Command {
+func (p *testSession) sliding(c api.Command) api.Command {
 	c.Mark = c.Seq
 	return c
 }

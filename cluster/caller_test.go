@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -23,7 +23,7 @@ func (w *testCluster) agentAt(at *testNode) *agent.Agent {
 }
 
 func sessionless(name string, wait time.Duration) agent.Request {
-	return agent.Request{Specs: []fsm.LockSpec{backend.Exclusive(name)}, MaxHold: time.Hour, Wait: wait}
+	return agent.Request{Specs: []api.LockSpec{backend.Exclusive(name)}, MaxHold: time.Hour, Wait: wait}
 }
 
 // An acquire with an idempotency key continues without its client only if it reached a leader.
@@ -39,7 +39,7 @@ func TestKeyedAcquireEndsWithItsCaller(t *testing.T) {
 	defer cancel()
 	_, _ = a.Acquire(ctx, keyed)
 	w.blockStreams(transport.KindForward, false)
-	if r, err := a.Acquire(w.ctx(), sessionless("n", 0)); r.Status != fsm.StatusOK {
+	if r, err := a.Acquire(w.ctx(), sessionless("n", 0)); r.Status != api.StatusOK {
 		t.Errorf("the next acquire got %v, %v", r.Status, err)
 	}
 }
@@ -49,7 +49,7 @@ func TestLastTokenAt(t *testing.T) {
 	var a arrivals
 	a.sampleToken(10, time.Second)
 	a.sampleToken(20, 9*time.Second)
-	for at, want := range map[time.Duration]fsm.Token{0: 0, time.Second: 10, 8 * time.Second: 10, time.Minute: 20} {
+	for at, want := range map[time.Duration]api.Token{0: 0, time.Second: 10, 8 * time.Second: 10, time.Minute: 20} {
 		if got := a.lastTokenAt(at); got != want {
 			t.Errorf("at %v: %d, want %d", at, got, want)
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/lockapi"
@@ -47,7 +47,7 @@ func TestMoveOfARemovedMember(t *testing.T) {
 	at, _ := w.leader().members.Member(moved.id)
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.RemoveMember, ID: moved.id})
 	q := peers.Request{
-		Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{
+		Change: api.Nonce{Hi: 1}, Step: &planner.Step{
 			Action: planner.Move, ID: at.ID, Instance: at.Instance, Address: porttest.Address(t),
 		},
 	}
@@ -68,7 +68,7 @@ func TestNonVoterMoves(t *testing.T) {
 	before, _ := w.leader().members.Member(moved.id)
 	to := porttest.Address(t)
 	w.executeStep(peers.Request{
-		Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{
+		Change: api.Nonce{Hi: 1}, Step: &planner.Step{
 			Action: planner.Move, ID: moved.id, Instance: before.Instance, Address: to,
 		},
 	})
@@ -86,7 +86,7 @@ func TestStepWithUnknownOutcome(t *testing.T) {
 	ctx, cancel := w.context()
 	defer cancel()
 	q := peers.Request{
-		Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Demote, ID: asked.id},
+		Kind: peers.RequestChange, Change: api.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Demote, ID: asked.id},
 	}
 	err := asked.members.RequestStep(ctx, q, true, func(text string) {
 		if strings.Contains(text, "waiting for leader ") {
@@ -120,7 +120,7 @@ func TestRemovedWithoutAResponse(t *testing.T) {
 	gone := w.follower()
 	defer gone.members.DeferExit()()
 	q := peers.Request{
-		Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Remove, ID: gone.id},
+		Kind: peers.RequestChange, Change: api.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Remove, ID: gone.id},
 	}
 	w.executeStep(q)
 	assert.NoError(t, gone.members.RequestStep(w.ctx(), q, true, func(string) {}))
@@ -143,7 +143,7 @@ func (w *testCluster) executeStep(q peers.Request) {
 func TestReelectedLeaderTransfersAgain(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	leader := w.leader()
-	q := peers.Request{Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Remove, ID: leader.id}}
+	q := peers.Request{Change: api.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Remove, ID: leader.id}}
 	w.executeStep(q)
 	w.wantStoppedBecause(leader, "was removed")
 }
@@ -157,7 +157,7 @@ func TestHalfDoneChangeWaits(t *testing.T) {
 	w.until("the leader to miss it", func() bool { n, _ := leader.members.Nodes().Find(c.id); return !n.Alive })
 	rest := slices.DeleteFunc(w.all(), func(n *testNode) bool { return n == leader })[0]
 	q := peers.Request{
-		Kind: peers.RequestChange, Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Demote, ID: rest.id},
+		Kind: peers.RequestChange, Change: api.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Demote, ID: rest.id},
 	}
 	if err := leader.members.RequestStep(t.Context(), q, true, func(string) {}); !errors.Is(err, backend.ErrRefused) ||
 		!leader.isVoter(rest.id) {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -18,7 +18,7 @@ import (
 // another node, which must not change anything.
 type chaosClient struct {
 	*testSession
-	renewals fsm.Seq
+	renewals api.Seq
 	random   *rand.Rand
 	errs     []error
 }
@@ -37,11 +37,11 @@ func (s *chaosClient) anyNode() *testNode {
 
 // tryOnce submits c and waits for the response; false means that the outcome is unknown. Sometimes
 // it sends c through another node at the same time.
-func (s *chaosClient) tryOnce(c fsm.Command) (fsm.Result, bool) {
+func (s *chaosClient) tryOnce(c api.Command) (api.Result, bool) {
 	at := s.anyNode()
 	if at.Node == nil {
 		time.Sleep(time.Millisecond)
-		return fsm.Result{}, false
+		return api.Result{}, false
 	}
 	a := s.w.submit(at, c)
 	if second := s.anyNode(); s.random.IntN(3) == 0 && second.Node != nil {
@@ -50,7 +50,7 @@ func (s *chaosClient) tryOnce(c fsm.Command) (fsm.Result, bool) {
 	for deadline := time.Now().Add(testTimeout); len(a.responses()) == 0; time.Sleep(100 * time.Microsecond) {
 		if time.Now().After(deadline) {
 			s.errorf("no answer from %s to %+v", at.id, c)
-			return fsm.Result{}, false
+			return api.Result{}, false
 		}
 	}
 	s.w.t.Cleanup(func() {
@@ -66,11 +66,11 @@ func (s *chaosClient) tryOnce(c fsm.Command) (fsm.Result, bool) {
 		!errors.Is(got.err, lockapi.ErrClosed):
 		s.errorf("%s: %w", at.id, got.err)
 	}
-	return fsm.Result{}, false
+	return api.Result{}, false
 }
 
-func (s *chaosClient) retry(c fsm.Command) fsm.Result {
-	var first fsm.Result
+func (s *chaosClient) retry(c api.Command) api.Result {
+	var first api.Result
 	for known := false; !known && len(s.errs) == 0; {
 		first, known = s.tryOnce(c)
 	}
@@ -83,14 +83,14 @@ func (s *chaosClient) retry(c fsm.Command) fsm.Result {
 // A grantLog checks that a name's tokens increase in log order.
 type grantLog struct {
 	mu     sync.Mutex
-	tokens map[string]map[fsm.Index]fsm.Token
+	tokens map[string]map[api.Index]api.Token
 }
 
-func (l *grantLog) add(name string, r fsm.Result) {
+func (l *grantLog) add(name string, r api.Result) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.tokens[name] == nil {
-		l.tokens[name] = make(map[fsm.Index]fsm.Token)
+		l.tokens[name] = make(map[api.Index]api.Token)
 	}
 	l.tokens[name][r.Index] = r.Token
 }
@@ -99,25 +99,25 @@ func (s *chaosClient) run(operations int, log *grantLog) {
 	for range operations {
 		name := fmt.Sprintf("n%d", s.random.IntN(3))
 		s.renewals++
-		if r := s.retry(*clustertest.Renewal(s.id, s.renewals)); r.Status != fsm.StatusOK {
+		if r := s.retry(*clustertest.Renewal(s.id, s.renewals)); r.Status != api.StatusOK {
 			s.errorf("renewal: %+v", r)
 		}
-		wait := fsm.Duration(0)
+		wait := api.Duration(0)
 		if s.random.IntN(3) == 0 {
-			wait = fsm.Forever
+			wait = api.Forever
 		}
 		acquire := s.acquire(name, wait)
 		got := s.retry(acquire)
 		switch got.Status {
-		case fsm.StatusBusy:
-		case fsm.StatusQueued:
-			abandon := s.next(fsm.Command{Op: fsm.OpAbandon, Target: acquire.Seq})
-			if r := s.retry(abandon); r.Status != fsm.StatusOK && r.Status != fsm.StatusAbandoned {
+		case api.StatusBusy:
+		case api.StatusQueued:
+			abandon := s.next(api.Command{Op: api.OpAbandon, Target: acquire.Seq})
+			if r := s.retry(abandon); r.Status != api.StatusOK && r.Status != api.StatusAbandoned {
 				s.errorf("abandon: %+v", r)
 			}
-		case fsm.StatusOK:
+		case api.StatusOK:
 			log.add(name, got)
-			if r := s.retry(s.release(got.Grant)); r.Status != fsm.StatusOK && len(s.errs) == 0 {
+			if r := s.retry(s.release(got.Grant)); r.Status != api.StatusOK && len(s.errs) == 0 {
 				s.errorf("release of %+v: %+v", got, r)
 			}
 		default:
@@ -135,7 +135,7 @@ func TestChaos(t *testing.T) {
 	w := newTestCluster(t, 3, func(c *Config) { c.TrailingLogs = 8; c.SnapshotBytes = 16 << 10 })
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
-	log := &grantLog{tokens: make(map[string]map[fsm.Index]fsm.Token)}
+	log := &grantLog{tokens: make(map[string]map[api.Index]api.Token)}
 	var (
 		clients sync.WaitGroup
 		all     []*chaosClient
@@ -230,6 +230,6 @@ func (w *testCluster) wantSameState() {
 // mayDiffer reports whether a retry may get a different response. A renewal's result is always
 // fresh. An acquire may first be reported as queued, and later get its result. (A lagging node may
 // still give the first response after another node has given the second.)
-func mayDiffer(c *fsm.Command, first, again fsm.Result) bool {
-	return c.Op == fsm.OpRenew || first.Status == fsm.StatusQueued || again.Status == fsm.StatusQueued
+func mayDiffer(c *api.Command, first, again api.Result) bool {
+	return c.Op == api.OpRenew || first.Status == api.StatusQueued || again.Status == api.StatusQueued
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -60,11 +61,11 @@ func (n *Node) asOperator(ctx context.Context, do func(*agent.Agent) error) erro
 }
 
 // EndSession implements admin.ClientOperator.
-func (n internalNode) EndSession(ctx context.Context, id fsm.SessionID) (ended bool, err error) {
+func (n internalNode) EndSession(ctx context.Context, id api.SessionID) (ended bool, err error) {
 	err = n.asOperator(ctx, func(a *agent.Agent) error {
 		r, err := a.EndSession(ctx, id)
-		ended = r.Status == fsm.StatusOK
-		if ended || r.Status == fsm.StatusNotHeld {
+		ended = r.Status == api.StatusOK
+		if ended || r.Status == api.StatusNotHeld {
 			return err
 		}
 		return errors.Join(err, backend.ErrorOf(r))
@@ -85,15 +86,15 @@ func (n internalNode) EndIdentity(ctx context.Context, identity string) (int, er
 	all := terminator{slots: make(chan struct{}, terminationsMax)}
 	err = n.asOperator(ctx, func(a *agent.Agent) error {
 		view.SessionlessWaits(identity, func(w fsm.SessionlessWait) bool { // first, or they would inherit the locks
-			return all.end(func() (fsm.Status, error) {
+			return all.end(func() (api.Status, error) {
 				r, err := a.EndWait(ctx, w)
 				return r.Status, err
 			})
 		})
 		all.running.Wait()
-		view.Sessions(0, math.MaxInt, func(one fsm.SessionSummary) {
+		view.Sessions(0, math.MaxInt, func(one api.SessionSummary) {
 			if one.Identity == identity && ctx.Err() == nil {
-				all.end(func() (fsm.Status, error) {
+				all.end(func() (api.Status, error) {
 					r, err := a.EndSession(ctx, one.ID)
 					return r.Status, err
 				})
@@ -104,19 +105,19 @@ func (n internalNode) EndIdentity(ctx context.Context, identity string) (int, er
 			return errors.Join(all.failed, err)
 		}
 		view.SessionlessHolds(identity, func(h fsm.SessionlessHold) bool {
-			return all.end(func() (fsm.Status, error) {
-				r, err := a.Force(ctx, h.Name, fsm.ReservedSession, h.Token, 0)
+			return all.end(func() (api.Status, error) {
+				r, err := a.Force(ctx, h.Name, api.ReservedSession, h.Token, 0)
 				return r.Status, err
 			})
 		})
 		all.running.Wait()
 		for _, r := range view.Keyspace().RemovalsFor(identity) { // last: the holds above have their own keys
-			if !all.end(func() (fsm.Status, error) {
+			if !all.end(func() (api.Status, error) {
 				a, err := a.Keyspace(ctx, "", &r, 0)
 				if err != nil || a.Code != keyspace.OK || r.Kind == keyspace.Transact && !a.Succeeded {
 					return 0, err // deleted or modified concurrently
 				}
-				return fsm.StatusOK, nil
+				return api.StatusOK, nil
 			}) {
 				break
 			}
@@ -138,14 +139,14 @@ type terminator struct {
 }
 
 // end runs do in the background. It returns false once any call has failed.
-func (e *terminator) end(do func() (fsm.Status, error)) bool {
+func (e *terminator) end(do func() (api.Status, error)) bool {
 	e.slots <- struct{}{}
 	e.running.Go(func() {
 		defer func() { <-e.slots }()
 		status, err := do()
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		if err == nil && status == fsm.StatusOK {
+		if err == nil && status == api.StatusOK {
 			e.ended++
 		}
 		e.failed = errors.Join(e.failed, err)

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -20,9 +20,9 @@ func TestClients(t *testing.T) {
 	w := newTestCluster(t, 1, longHeartbeat)
 	n := w.leader()
 	ctx := w.ctx()
-	open := func() fsm.SessionID {
-		return w.do(n, fsm.Command{
-			Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Hour, Label: "batch on web-1",
+	open := func() api.SessionID {
+		return w.do(n, api.Command{
+			Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: api.Secret{1}, TTL: api.Hour, Label: "batch on web-1",
 			Identity: "mallory",
 		}).Session
 	}
@@ -32,14 +32,14 @@ func TestClients(t *testing.T) {
 	defer delegate.Close(ctx)
 	for _, identity := range []string{"mallory", "alice"} {
 		r, err := delegate.Acquire(ctx, agent.Request{
-			For: agent.Beneficiary{Identity: identity}, Specs: []fsm.LockSpec{backend.Exclusive("http " + identity)},
+			For: agent.Beneficiary{Identity: identity}, Specs: []api.LockSpec{backend.Exclusive("http " + identity)},
 			MaxHold: time.Hour,
 		})
-		if err != nil || r.Status != fsm.StatusOK {
+		if err != nil || r.Status != api.StatusOK {
 			t.Fatal(r.Status, err)
 		}
-		if r, err := delegate.Write(ctx, identity, []fsm.Write{{Name: "redis " + identity, Kind: fsm.WritePut, Value: "v"}},
-			0); err != nil || r.Status != fsm.StatusOK {
+		if r, err := delegate.Write(ctx, identity, []api.Write{{Name: "redis " + identity, Kind: api.WritePut, Value: "v"}},
+			0); err != nil || r.Status != api.StatusOK {
 			t.Fatal(r.Status, err)
 		}
 		lease, err := delegate.Keyspace(ctx, identity, &keyspace.Request{Kind: keyspace.Grant, TTL: 60}, 0)
@@ -54,18 +54,18 @@ func TestClients(t *testing.T) {
 			t.Fatal(a, err)
 		}
 	}
-	find := func(f fsm.ClientFilter) admin.Clients {
+	find := func(f api.ClientFilter) admin.Clients {
 		t.Helper()
 		all, err := n.Internal().Clients(ctx, admin.ClientQuery{ClientFilter: f})
 		require.NoError(t, err)
 		return all
 	}
-	for _, f := range []fsm.ClientFilter{{Identity: "mallory"}, {Label: "web-1"}, {Identity: "mallory", Label: "batch"}} {
+	for _, f := range []api.ClientFilter{{Identity: "mallory"}, {Label: "web-1"}, {Identity: "mallory", Label: "batch"}} {
 		if all := find(f); len(all.Sessions) != 1 || all.Sessions[0].ID != opened || len(all.Identities) != 2 {
 			t.Errorf("%+v finds %+v", f, all)
 		}
 	}
-	if all := find(fsm.ClientFilter{Identity: "mallory", Label: "web-2"}); len(all.Sessions) > 0 {
+	if all := find(api.ClientFilter{Identity: "mallory", Label: "web-2"}); len(all.Sessions) > 0 {
 		t.Errorf("another client: %+v", all.Sessions)
 	}
 	if ended, err := n.Internal().EndSession(ctx, opened); !ended || err != nil {
@@ -81,11 +81,11 @@ func TestClients(t *testing.T) {
 		}
 		return len(v.Locks[0].Waiters)
 	}
-	waits := make(chan fsm.Result, 2)
+	waits := make(chan api.Result, 2)
 	for _, identity := range []string{"mallory", "alice"} {
 		go func() {
 			r, _ := delegate.Acquire(ctx, agent.Request{
-				For: agent.Beneficiary{Identity: identity}, Specs: []fsm.LockSpec{backend.Exclusive("redis alice")},
+				For: agent.Beneficiary{Identity: identity}, Specs: []api.LockSpec{backend.Exclusive("redis alice")},
 				MaxHold: time.Hour, Wait: time.Hour,
 			})
 			waits <- r
@@ -94,7 +94,7 @@ func TestClients(t *testing.T) {
 	for waiting("redis alice") < 2 {
 		time.Sleep(time.Millisecond)
 	}
-	if names := find(fsm.ClientFilter{Identity: "mallory"}).HoldNames; !slices.Contains(names, "http mallory") {
+	if names := find(api.ClientFilter{Identity: "mallory"}).HoldNames; !slices.Contains(names, "http mallory") {
 		t.Errorf("held without a session: %q", names)
 	}
 	open()
@@ -104,13 +104,13 @@ func TestClients(t *testing.T) {
 	if ended, err := n.Internal().EndIdentity(ctx, "mallory"); ended < 6 || err != nil {
 		t.Errorf("%d, %v", ended, err)
 	}
-	if left := find(fsm.ClientFilter{Identity: "mallory"}); len(left.Sessions) > 0 {
+	if left := find(api.ClientFilter{Identity: "mallory"}); len(left.Sessions) > 0 {
 		t.Errorf("sessions that are left: %+v", left.Sessions)
 	}
-	if r := <-waits; r.Status != fsm.StatusForced || waiting("redis alice") != 1 {
+	if r := <-waits; r.Status != api.StatusForced || waiting("redis alice") != 1 {
 		t.Errorf("the wait of an HTTP client: %+v", r)
 	}
-	all := find(fsm.ClientFilter{})
+	all := find(api.ClientFilter{})
 	if len(all.Identities) != 1 || all.Identities[0].Name != "alice" || len(all.Identities[0].Quotas) != 6 {
 		t.Errorf("what is left: %+v", all.Identities)
 	}

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A session is opened at the leader, and a lock is acquired and released through a follower; then
@@ -14,17 +14,17 @@ func TestThreeNodes(t *testing.T) {
 	leader, follower := w.leaderAndFollower()
 	p := w.open(leader, time.Minute)
 	got := w.do(follower, p.acquire("n", 0))
-	if got.Status != fsm.StatusOK || got.Token == 0 {
+	if got.Status != api.StatusOK || got.Token == 0 {
 		t.Fatalf("acquire: %+v", got)
 	}
-	w.want(follower, p.acquire("n", 0), fsm.StatusBusy)
+	w.want(follower, p.acquire("n", 0), api.StatusBusy)
 	w.kill(leader)
-	w.want(follower, p.release(got.Grant), fsm.StatusOK)
+	w.want(follower, p.release(got.Grant), api.StatusOK)
 	again := w.do(follower, p.acquire("n", 0))
-	if again.Status != fsm.StatusOK || again.Token <= got.Token {
+	if again.Status != api.StatusOK || again.Token <= got.Token {
 		t.Fatalf("acquire after the leader died: %+v", again)
 	}
 	w.restart(leader)
 	w.ready(leader)
-	w.want(leader, p.release(again.Grant), fsm.StatusOK)
+	w.want(leader, p.release(again.Grant), api.StatusOK)
 }

@@ -13,17 +13,17 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // condition returns this node's report on itself. It is called often and must stay cheap.
 func (n *Node) condition() admin.Condition {
 	c := admin.Condition{
-		Build: build(), Latest: cmp.Or(n.hooks.knows, fsm.LevelLatest), Clock: n.now(),
+		Build: build(), Latest: cmp.Or(n.hooks.knows, api.LevelLatest), Clock: n.now(),
 		WriteTime: n.writeTime(), Stalled: n.storage.Stalled(),
 		Disk: diskProblem(n.storage.Space()), Size: sizeProblem(n.machine.Fullest()),
-		Floor: floorProblem(fsm.Token(n.machine.KeyspaceRevision()), n.peers.WallClock()),
+		Floor: floorProblem(api.Token(n.machine.KeyspaceRevision()), n.peers.WallClock()),
 		Files: fileProblem("certificate", n.port.Credentials().Failure()),
 	}
 	c.Certificate, _ = n.port.Credentials().Expiring(time.Now())

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/logqueue"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/transport"
@@ -228,7 +229,7 @@ func (c *Config) Validate() error {
 		fmt.Sprint(c.BootstrapExpect), "not in 0..%d", bootstrapExpectMax)
 	wrong = append(wrong, c.conflicts()...)
 	for _, prefix := range c.Guard {
-		refuse(!fsm.ValidName(prefix), "Guard", strconv.Quote(prefix), "must be a valid name prefix (%s)", fsm.LimitName)
+		refuse(!api.ValidName(prefix), "Guard", strconv.Quote(prefix), "must be a valid name prefix (%s)", api.LimitName)
 	}
 	key := len(c.ClusterKey)
 	refuse(key == 0 && !c.onLoopback(), "ClusterKey", "", "required for non-loopback addresses")

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -20,7 +20,7 @@ func TestDiskHasOnlyHashesOfCredentials(t *testing.T) {
 	p := w.open(follower, time.Minute)
 	c := p.acquire("deploy", 0)
 	c.HoldKey = holdKey
-	w.want(follower, c, fsm.StatusOK)
+	w.want(follower, c, api.StatusOK)
 	w.kill(leader)
 
 	dir, hashed := os.DirFS(filepath.Join(w.dir, leader.id)), false
@@ -32,7 +32,7 @@ func TestDiskHasOnlyHashesOfCredentials(t *testing.T) {
 		if bytes.Contains(data, []byte(holdKey)) || bytes.Contains(data, p.secret[:]) {
 			t.Errorf("%s contains a credential", path)
 		}
-		hashed = hashed || bytes.Contains(data, []byte(fsm.HashHoldKey(holdKey)))
+		hashed = hashed || bytes.Contains(data, []byte(api.HashHoldKey(holdKey)))
 		return err
 	}))
 	if !hashed {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -30,7 +31,7 @@ const streamChecksPerTimeout = 4
 func nodeTag(id string) uint64 { return uint64(crc32.ChecksumIEEE([]byte(id))) << 32 & nodeBits }
 
 // attachNonce returns a nonce for an attach through this run of the node.
-func (n *Node) attachNonce() fsm.Nonce {
+func (n *Node) attachNonce() api.Nonce {
 	nonce := backend.NewNonce()
 	nonce.Lo = nodeTag(n.cfg.ID) | n.boot&bootBits | nonce.Lo&^(nodeBits|bootBits)
 	return nonce

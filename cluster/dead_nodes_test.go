@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -14,7 +14,7 @@ func (w *testCluster) queueAt(at *testNode) *testSession {
 	p := w.open(at, time.Hour)
 	_, err := at.Attach(w.t.Context(), p.attachment(1))
 	require.NoError(w.t, err)
-	w.want(at, p.acquire("n", fsm.Forever), fsm.StatusQueued)
+	w.want(at, p.acquire("n", api.Forever), api.StatusQueued)
 	return p
 }
 
@@ -48,7 +48,7 @@ func TestDeadNodesWaitersAreSkipped(t *testing.T) {
 			next := w.queueAt(lives)
 			w.kill(dies)
 			w.awaitWaiters(lives, 1, 2)
-			w.want(lives, holder.release(held.Grant), fsm.StatusOK)
+			w.want(lives, holder.release(held.Grant), api.StatusOK)
 			w.until("the live waiter to get the lock", func() bool {
 				holders := lives.machine.View().Lock("n").Holders
 				return len(holders) == 1 && holders[0].Session == next.id
@@ -84,13 +84,13 @@ func TestUnreachableNodesWaitersReturn(t *testing.T) {
 }
 
 func TestWaiterFromBeforeAnUpgradeIsSkipped(t *testing.T) {
-	w := newTestClusterWith(t, 1, nil, func(w *testCluster) { w.knows = fsm.LevelFirst })
+	w := newTestClusterWith(t, 1, nil, func(w *testCluster) { w.knows = api.LevelFirst })
 	only := w.leader()
 	w.do(only, w.open(only, time.Hour).acquire("n", 0))
 	p := w.open(only, time.Hour)
 	disconnect := p.connect(only)
-	w.want(only, p.acquire("n", fsm.Forever), fsm.StatusQueued)
-	require.NoError(t, only.raise(w.ctx(), fsm.LevelSecond))
+	w.want(only, p.acquire("n", api.Forever), api.StatusQueued)
+	require.NoError(t, only.raise(w.ctx(), api.LevelSecond))
 	w.until("its connection to be on record", func() bool {
 		for range only.machine.View().WaitingAttachments {
 			return true

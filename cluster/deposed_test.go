@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -38,7 +38,7 @@ func TestRaftAcceptsNoEntry(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	c, wake := w.stopWriting()
 	defer wake()
-	w.submit(c, fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()})
+	w.submit(c, api.Command{Op: api.OpRead, Nonce: backend.NewNonce()})
 	w.until("the entry to be given up", func() bool { return c.Metrics().ProposalsRefused > 0 })
 }
 
@@ -53,7 +53,7 @@ func TestDeposedLeaderServesNoStaleRead(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	p, q := w.open(w.leader(), time.Minute), w.open(w.leader(), time.Minute)
 	before := w.do(w.leader(), p.acquire("n", 0))
-	wait := q.acquire("n", fsm.Forever)
+	wait := q.acquire("n", api.Forever)
 	w.do(w.leader(), wait)
 
 	old, wake := w.stopWriting()
@@ -62,7 +62,7 @@ func TestDeposedLeaderServesNoStaleRead(t *testing.T) {
 	next := w.successorOf(old)
 	w.do(next, p.release(before.Grant))
 	now := w.do(next, wait)
-	if now.Status != fsm.StatusOK || now.Token <= before.Token {
+	if now.Status != api.StatusOK || now.Token <= before.Token {
 		t.Fatalf("handed over: %+v, after %+v", now, before)
 	}
 	if old.raft.State() != raft.Leader || old.leadership.Current().Proposer == nil {

@@ -4,14 +4,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // connect attaches the session as a client's connection does, and returns what ends it.
 func (p *testSession) connect(at *testNode) (disconnect func()) {
 	attached := make(chan error, 1)
-	ignore := func(*fsm.Outcome) bool { return true }
+	ignore := func(*api.Outcome) bool { return true }
 	disconnect = at.Internal().Subscribe(p.attachment(1), ignore, func(err error) { attached <- err })
 	require.NoError(p.w.t, <-attached)
 	return disconnect
@@ -28,24 +28,24 @@ func TestDisconnectedWaiterIsSkipped(t *testing.T) {
 	kill, leave := killed.connect(follower), moved.connect(follower)
 	held := w.do(leader, holder.acquire("n", 0))
 	for _, p := range []*testSession{killed, moved, last} {
-		w.want(leader, p.acquire("n", fsm.Forever), fsm.StatusQueued)
+		w.want(leader, p.acquire("n", api.Forever), api.StatusQueued)
 	}
 	moved.connect(follower)
 	leave()
 	kill()
-	lock := func() fsm.LockView { return follower.machine.View().Lock("n") }
+	lock := func() api.LockView { return follower.machine.View().Lock("n") }
 	w.until("the waiter to be disconnected", func() bool {
 		return len(lock().Waiters) == 3 && lock().Waiters[0].Disconnected
 	})
 	w.kill(leader)
 
-	w.want(follower, holder.release(held.Grant), fsm.StatusOK)
+	w.want(follower, holder.release(held.Grant), api.StatusOK)
 	holds := func(p *testSession) func() bool {
 		return func() bool { return len(lock().Holders) == 1 && lock().Holders[0].Session == p.id }
 	}
 	w.until("the waiter that moved to get the lock", holds(moved))
 	killed.connect(follower)
-	w.want(follower, moved.next(fsm.Command{Op: fsm.OpClose}), fsm.StatusOK)
+	w.want(follower, moved.next(api.Command{Op: api.OpClose}), api.StatusOK)
 	w.until("the waiter that returned to get the lock", holds(killed))
 }
 
@@ -56,12 +56,12 @@ func TestDelayedAttachDoesNotDisconnect(t *testing.T) {
 	leader, follower := w.leaderAndFollower()
 	holder, waiter := w.open(leader, time.Hour), w.open(leader, time.Hour)
 	held := w.do(leader, holder.acquire("n", 0))
-	w.want(leader, waiter.acquire("n", fsm.Forever), fsm.StatusQueued)
+	w.want(leader, waiter.acquire("n", api.Forever), api.StatusQueued)
 	waiter.connect(leader)
 	leave := waiter.connect(follower)
-	before := w.do(leader, fsm.Command{Op: fsm.OpRead, Nonce: fsm.Nonce{Lo: 1}}).Index
+	before := w.do(leader, api.Command{Op: api.OpRead, Nonce: api.Nonce{Lo: 1}}).Index
 	leave()
 	w.until("the report", func() bool { return leader.machine.AppliedIndex() > before })
-	w.want(leader, holder.release(held.Grant), fsm.StatusOK)
+	w.want(leader, holder.release(held.Grant), api.StatusOK)
 	w.until("the waiter to get the lock", func() bool { return leader.machine.View().Lock("n").Holds == 1 })
 }

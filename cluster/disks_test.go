@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
@@ -80,7 +80,7 @@ func TestRemovedDiskHasNoVote(t *testing.T) {
 	w.wantStoppedBecause(c, "was replaced")
 	w.ready(a)
 	q := w.open(a, time.Minute)
-	if r := w.do(a, q.acquire("x", 0)); held.Status != fsm.StatusOK || r.Status == fsm.StatusOK {
+	if r := w.do(a, q.acquire("x", 0)); held.Status != api.StatusOK || r.Status == api.StatusOK {
 		t.Errorf("two holders: %+v and %+v", held, r)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -21,13 +22,13 @@ func (w *testCluster) alter(c *testNode, change func(*fsm.Entry)) {
 	alter := func(log *raft.Log) {
 		var e fsm.Entry
 		assert.NoError(w.t, fsm.DecodeEntry(log.Data, &e))
-		if e.Term != fsm.Term(log.Term) {
+		if e.Term != api.Term(log.Term) {
 			return
 		}
 		change(&e)
 		body := fsm.AppendEntryHeader(nil)
 		for i := range e.Commands {
-			body = fsm.AppendCommand(body, &e.Commands[i])
+			body = api.AppendCommand(body, &e.Commands[i])
 		}
 		log.Data = fsm.SealEntry(body, e.Term, e.Now, e.Check, len(e.Commands))
 	}
@@ -40,7 +41,7 @@ func (w *testCluster) diverge(c *testNode) {
 	var done atomic.Bool
 	w.alter(c, func(e *fsm.Entry) {
 		if !done.Swap(true) {
-			e.Now += fsm.Instant(fsm.Second)
+			e.Now += api.Instant(api.Second)
 		}
 	})
 }
@@ -64,21 +65,21 @@ func TestDivergedLeaderStops(t *testing.T) {
 	others := w.others(wrong)
 	p, q := w.open(others[0], time.Minute), w.open(others[1], time.Minute)
 	held := w.do(others[0], p.acquire("n", 0))
-	wait := q.acquire("n", fsm.Forever)
-	w.want(others[1], wait, fsm.StatusQueued)
+	wait := q.acquire("n", api.Forever)
+	w.want(others[1], wait, api.StatusQueued)
 	w.diverge(wrong)
 	w.do(others[0], p.acquire("m", 0))
 	w.do(others[0], p.acquire("o", 0))
 	w.wantStopped(wrong, failure.ErrDiverged)
-	w.want(others[1], q.acquire("m", 0), fsm.StatusBusy)
-	w.want(others[0], p.release(held.Grant), fsm.StatusOK)
-	if r := w.do(others[1], wait); r.Status != fsm.StatusOK || r.Token <= held.Token {
+	w.want(others[1], q.acquire("m", 0), api.StatusBusy)
+	w.want(others[0], p.release(held.Grant), api.StatusOK)
+	if r := w.do(others[1], wait); r.Status != api.StatusOK || r.Token <= held.Token {
 		t.Errorf("handed over: %+v", r)
 	}
 	w.kill(wrong)
 	w.restart(wrong)
 	w.ready(wrong)
-	w.want(wrong, q.acquire("m", 0), fsm.StatusBusy)
+	w.want(wrong, q.acquire("m", 0), api.StatusBusy)
 	for _, c := range w.all() {
 		if err := c.Err(); err != nil {
 			t.Errorf("%s: %v", c.id, err)
@@ -126,7 +127,7 @@ func TestMismatchWithoutQuorum(t *testing.T) {
 	}
 	w.restart(decides)
 	w.wantStopped(wrong, failure.ErrDiverged)
-	if got := asked[0].response(); got.err != nil || got.result.Status != fsm.StatusOK {
+	if got := asked[0].response(); got.err != nil || got.result.Status != api.StatusOK {
 		t.Errorf("after resolution: %+v", got)
 	}
 	w.ready(right)
@@ -183,7 +184,7 @@ func TestAllNodesReplayDifferently(t *testing.T) {
 	for _, c := range all {
 		w.ready(c)
 	}
-	w.want(all[0], p.acquire("n", 0), fsm.StatusBusy)
+	w.want(all[0], p.acquire("n", 0), api.StatusBusy)
 }
 
 // A node has a different label for a session. No outcome reveals that, but the state digest does.
@@ -193,7 +194,7 @@ func TestSilentDifference(t *testing.T) {
 	right := w.others(wrong)[0]
 	w.alter(wrong, func(e *fsm.Entry) {
 		for i := range e.Commands {
-			if e.Commands[i].Op == fsm.OpOpen {
+			if e.Commands[i].Op == api.OpOpen {
 				e.Commands[i].Label = "other"
 			}
 		}
@@ -202,11 +203,11 @@ func TestSilentDifference(t *testing.T) {
 	w.until("it to stop", func() bool {
 		ctx := w.ctx()
 		// an entry that advances time
-		if _, err := right.Do(ctx, fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()}); err != nil {
+		if _, err := right.Do(ctx, api.Command{Op: api.OpRead, Nonce: backend.NewNonce()}); err != nil {
 			t.Error(err)
 		}
 		return wrong.Err() != nil
 	})
 	w.wantStopped(wrong, failure.ErrDiverged)
-	w.want(right, p.acquire("n", 0), fsm.StatusOK)
+	w.want(right, p.acquire("n", 0), api.StatusOK)
 }

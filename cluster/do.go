@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -15,28 +16,28 @@ import (
 var errInternalCommand = fmt.Errorf("cluster: %w: command is internal to the cluster", backend.ErrInvalid)
 
 // isInternal reports whether only nodes may submit o.
-func isInternal(o fsm.Op) bool {
-	return o == fsm.OpTakeover || o == fsm.OpRecover || o == fsm.OpLevel || o == fsm.OpDisconnect
+func isInternal(o api.Op) bool {
+	return o == api.OpTakeover || o == api.OpRecover || o == api.OpLevel || o == api.OpDisconnect
 }
 
 // Do implements backend.Backend. It resends c to each new leader until there is a response. If ctx
 // ends first, the error wraps its cause, and ErrUnknown if c was sent or ErrUnavailable if not. If
 // the node has stopped or failed, the error is ErrClosed, along with ErrUnknown if this call sent
 // c. A malformed command is rejected locally, with a Result that has no Index.
-func (n *Node) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (n *Node) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	if isInternal(c.Op) {
-		return fsm.Result{}, errInternalCommand
+		return api.Result{}, errInternalCommand
 	}
 	return n.do(ctx, c)
 }
 
-func (n *Node) do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (n *Node) do(ctx context.Context, c api.Command) (api.Result, error) {
 	if err := ctx.Err(); err != nil {
-		return fsm.Result{}, forward.NeverSent(context.Cause(ctx))
+		return api.Result{}, forward.NeverSent(context.Cause(ctx))
 	}
 	if n.mayBeBehind(&c) {
 		if err := n.learnLevel(ctx); err != nil {
-			return fsm.Result{}, err
+			return api.Result{}, err
 		}
 	}
 	var client caller.Caller
@@ -57,17 +58,17 @@ func (n *Node) do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 
 // isSessionless reports whether c is for a client that does not number its requests. A node that
 // has not learned the machine time yet sets no Expires.
-func isSessionless(c *fsm.Command) bool {
-	return c.Expires != 0 || c.Behalf != fsm.BehalfSelf || c.Op == fsm.OpWrite || c.Op == fsm.OpKeyspace
+func isSessionless(c *api.Command) bool {
+	return c.Expires != 0 || c.Behalf != api.BehalfSelf || c.Op == api.OpWrite || c.Op == api.OpKeyspace
 }
 
 // Submit is Do without a blocked goroutine. It calls respond exactly once, possibly before it
 // returns, with c's key and what Do would return. respond runs on the goroutine that receives the
 // response, so it must not block or call the node. There is no timeout: the command waits while
 // there is no leader. c's slices must not be modified afterwards.
-func (n internalNode) Submit(c fsm.Command, respond func(fsm.Key, fsm.Result, error)) {
+func (n internalNode) Submit(c api.Command, respond func(api.Key, api.Result, error)) {
 	if isInternal(c.Op) {
-		respond(c.Key(), fsm.Result{}, errInternalCommand)
+		respond(c.Key(), api.Result{}, errInternalCommand)
 		return
 	}
 	if !n.mayBeBehind(&c) {
@@ -77,16 +78,16 @@ func (n internalNode) Submit(c fsm.Command, respond func(fsm.Key, fsm.Result, er
 	later := c // if the goroutine captured c, every call would move it to the heap
 	go func() {
 		if err := n.learnLevel(n.ctx); err != nil {
-			respond(later.Key(), fsm.Result{}, err)
+			respond(later.Key(), api.Result{}, err)
 			return
 		}
 		n.submitOrFail(&later, respond)
 	}()
 }
 
-func (n *Node) submitOrFail(c *fsm.Command, respond pending.Func) {
+func (n *Node) submitOrFail(c *api.Command, respond pending.Func) {
 	if _, err := n.submit(nil, c, nil, respond); err != nil {
-		respond(c.Key(), fsm.Result{}, err)
+		respond(c.Key(), api.Result{}, err)
 	}
 }
 
@@ -94,9 +95,9 @@ func (n *Node) submitOrFail(c *fsm.Command, respond pending.Func) {
 // immediately and the ticket is zero. If view is not nil, the response waits until this node has
 // applied c, and *view is set to the resulting state.
 func (n *Node) submit(
-	client caller.Caller, c *fsm.Command, view **fsm.View, respond pending.Func,
+	client caller.Caller, c *api.Command, view **fsm.View, respond pending.Func,
 ) (pending.Ticket, error) {
-	if c.Observed != 0 && n.machine.Level() < fsm.LevelSecond {
+	if c.Observed != 0 && n.machine.Level() < api.LevelSecond {
 		c.Observed = 0 // the attach works without it
 	}
 	if refusal := c.Validate(n.machine.Level()); refusal.Status != 0 {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -19,8 +19,8 @@ func TestDuplicatesThroughSeveralNodes(t *testing.T) {
 	w.do(others[0], holder.acquire("x", 0))
 	p := w.open(others[0], time.Minute)
 	w.kill(leader)
-	waits := p.acquire("x", fsm.Forever)
-	renews := fsm.Command{Op: fsm.OpRenew, Session: p.id, Incarnation: 1, Seq: 7}
+	waits := p.acquire("x", api.Forever)
+	renews := api.Command{Op: api.OpRenew, Session: p.id, Incarnation: 1, Seq: 7}
 	var asked []*submission
 	for _, n := range others {
 		asked = append(asked, w.submit(n, waits), w.submit(n, renews))

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -40,7 +40,7 @@ func TestDeadLeaderIsReplacedImmediately(t *testing.T) {
 			return slices.ContainsFunc(w.all(), func(c *testNode) bool { return c.raft.CurrentTerm() > term })
 		})
 		w.missAfter(normal) // on a busy host, the first candidate might not win
-		w.do(w.leader(), fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()})
+		w.do(w.leader(), api.Command{Op: api.OpRead, Nonce: backend.NewNonce()})
 	}
 }
 
@@ -53,7 +53,7 @@ func TestBrokenConnectionsKeepTheLeader(t *testing.T) {
 		for _, c := range w.all() {
 			c.gate.breakAll()
 		}
-		w.do(follower, fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()})
+		w.do(follower, api.Command{Op: api.OpRead, Nonce: backend.NewNonce()})
 	}
 	if now := leader.raft.CurrentTerm(); now != term {
 		t.Errorf("term %d after %d", now, term)

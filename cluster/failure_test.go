@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -67,7 +68,7 @@ func TestDivergedNodeStops(t *testing.T) {
 		w.do(w.leader(), p.acquire(name, 0))
 	}
 	w.wantStopped(follower, failure.ErrDiverged)
-	w.want(w.leader(), p.acquire("m", 0), fsm.StatusOK)
+	w.want(w.leader(), p.acquire("m", 0), api.StatusOK)
 }
 
 // An undecodable entry stops every node that learns that it is committed, because no node may apply
@@ -82,7 +83,7 @@ func TestCorruptEntryStopsTheNode(t *testing.T) {
 		corrupt = leader.raft.Apply([]byte("not an entry"), 0)
 		return corrupt.Error() == nil
 	})
-	applied := fsm.Index(corrupt.Index())
+	applied := api.Index(corrupt.Index())
 	unknown := w.submit(leader, p.acquire("n", 0))
 	stopped := 0
 	w.until("a majority to stop", func() bool {

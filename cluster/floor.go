@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // This file derives the token floor from the voters' wall clocks. Package fsm explains its purpose.
@@ -16,13 +17,13 @@ const leadTolerated = 10 * time.Second
 
 // tokenFloor returns the floor by the median of the voters' clocks, or 0 if none is plausible.
 // While a cluster forms, its initial members count as voters.
-func (n *Node) tokenFloor() fsm.Token {
+func (n *Node) tokenFloor() api.Token {
 	voters := append(n.voterIDs(), n.cfg.ID)
 	for _, m := range n.identity.Record().InitialMembers {
 		voters = append(voters, m.ID)
 	}
 	slices.Sort(voters)
-	var floors []fsm.Token
+	var floors []api.Token
 	for _, id := range slices.Compact(voters) {
 		clock, known := n.clockOf(id)
 		if floor := fsm.FloorAt(clock); floor > 0 {
@@ -40,7 +41,7 @@ func (n *Node) tokenFloor() fsm.Token {
 	return floors[len(floors)/2]
 }
 
-func (n *Node) clockOf(id string) (now fsm.WallTime, known bool) {
+func (n *Node) clockOf(id string) (now api.WallTime, known bool) {
 	if id == n.cfg.ID {
 		return n.peers.WallClock(), true
 	}
@@ -49,8 +50,8 @@ func (n *Node) clockOf(id string) (now fsm.WallTime, known bool) {
 
 // takeoverFloor is like tokenFloor, but returns 0 if the cluster might have members that cannot
 // decode a floor.
-func (n *Node) takeoverFloor() fsm.Token {
-	if n.machine.Level() < fsm.LevelSecond {
+func (n *Node) takeoverFloor() api.Token {
+	if n.machine.Level() < api.LevelSecond {
 		return 0
 	}
 	return n.tokenFloor()
@@ -58,17 +59,17 @@ func (n *Node) takeoverFloor() fsm.Token {
 
 // tokenLead returns how long the floor takes to reach the token last, or 0 if it is already there
 // or the clock is not plausible.
-func tokenLead(last fsm.Token, now fsm.WallTime) time.Duration {
+func tokenLead(last api.Token, now api.WallTime) time.Duration {
 	floor := fsm.FloorAt(now)
 	if floor == 0 || last <= floor {
 		return 0
 	}
-	return time.Duration(min(last-floor, fsm.TokenExact)) * time.Duration(fsm.FloorInterval)
+	return time.Duration(min(last-floor, api.TokenExact)) * time.Duration(fsm.FloorInterval)
 }
 
 // floorProblem explains why the floor would not keep tokens rising after the loss of all disks, or
 // returns "".
-func floorProblem(last fsm.Token, now fsm.WallTime) string {
+func floorProblem(last api.Token, now api.WallTime) string {
 	if fsm.FloorAt(now) == 0 {
 		return fmt.Sprintf("implausible clock: the token floor ignores this node, on which it is %s", formatClock(now))
 	}
@@ -77,9 +78,9 @@ func floorProblem(last fsm.Token, now fsm.WallTime) string {
 		return ""
 	}
 	return fmt.Sprintf("the token counter is ahead of the clock: tokens can repeat if all disks are lost before %s",
-		formatClock(now+fsm.WallTime(lead+time.Minute)))
+		formatClock(now+api.WallTime(lead+time.Minute)))
 }
 
-func formatClock(t fsm.WallTime) string {
+func formatClock(t api.WallTime) string {
 	return time.Unix(0, int64(t)).UTC().Format("2006-01-02 15:04 MST")
 }

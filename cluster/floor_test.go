@@ -9,23 +9,24 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-func startOf(year int) fsm.WallTime {
-	return fsm.WallTime(time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC).UnixNano())
+func startOf(year int) api.WallTime {
+	return api.WallTime(time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC).UnixNano())
 }
 
 // clockOf returns a node's wall clock, or nil for the system's.
-func (w *testCluster) clockOf(id string) func() fsm.WallTime {
+func (w *testCluster) clockOf(id string) func() api.WallTime {
 	if w.years == nil {
 		return nil
 	}
 	start, started := startOf(w.years[id[0]-'a']), time.Now()
-	return func() fsm.WallTime { return start + fsm.WallTime(time.Since(started)) }
+	return func() api.WallTime { return start + api.WallTime(time.Since(started)) }
 }
 
 func newClusterIn(t *testing.T, years ...int) *testCluster {
@@ -33,7 +34,7 @@ func newClusterIn(t *testing.T, years ...int) *testCluster {
 }
 
 // grant opens a session, and acquires a name with it.
-func (w *testCluster) grant(name string) fsm.Result {
+func (w *testCluster) grant(name string) api.Result {
 	w.t.Helper()
 	p := w.open(w.leader(), time.Hour)
 	r := w.do(w.leader(), p.acquire(name, 0))
@@ -42,7 +43,7 @@ func (w *testCluster) grant(name string) fsm.Result {
 	return r
 }
 
-func wantHigher(t *testing.T, before, after fsm.Result) {
+func wantHigher(t *testing.T, before, after api.Result) {
 	t.Helper()
 	if after.Token <= before.Token || after.Session <= before.Session || after.Grant <= before.Grant {
 		t.Errorf("token %v, session %v and grant %v follow %v, %v and %v",
@@ -137,7 +138,7 @@ func TestRestoreNeedsClockOrToken(t *testing.T) {
 
 // A new client's attach works before an upgrade, and the upgrade brings the floor.
 func TestFloorBeginsWithSecondLevel(t *testing.T) {
-	w := newTestClusterWith(t, 1, nil, func(w *testCluster) { w.knows = fsm.LevelFirst })
+	w := newTestClusterWith(t, 1, nil, func(w *testCluster) { w.knows = api.LevelFirst })
 	attachment := w.open(w.leader(), lockapi.DefaultTTL).attachment(1)
 	attachment.Observed = 1
 	_, err := w.leader().Attach(t.Context(), attachment)

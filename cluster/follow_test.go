@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -25,29 +25,29 @@ func TestFollow(t *testing.T) {
 		defer changes.Close()
 		view, err := c.Inspect(context.Background(), backend.Query{})
 		require.NoError(t, err)
-		holders := map[string]fsm.Token{}
+		holders := map[string]api.Token{}
 		for _, l := range view.Locks {
 			holders[l.Name] = l.Holders[0].Token
 		}
 		first := w.do(c, p.acquire("first", 0))
 		second := w.do(c, p.acquire("second", 0))
 		last := w.do(c, p.release(first.Grant))
-		for at := fsm.Index(0); at < last.Index; {
-			next, err := changes.Next(w.ctx(), make([]fsm.Change, 0, 10))
+		for at := api.Index(0); at < last.Index; {
+			next, err := changes.Next(w.ctx(), make([]api.Change, 0, 10))
 			require.NoError(t, err)
 			for _, n := range next {
 				at = n.Index
 				if at <= view.Index {
 					continue
 				}
-				if n.Kind == fsm.ChangeGranted {
+				if n.Kind == api.ChangeGranted {
 					holders[n.Name] = n.Token
 				} else {
 					delete(holders, n.Name)
 				}
 			}
 		}
-		if want := (map[string]fsm.Token{"before": before.Token, "second": second.Token}); !maps.Equal(holders, want) {
+		if want := (map[string]api.Token{"before": before.Token, "second": second.Token}); !maps.Equal(holders, want) {
 			t.Errorf("node %s: %v, want %v", c.id, holders, want)
 		}
 		w.do(c, p.release(second.Grant))
@@ -66,9 +66,9 @@ func TestWatchReplaysHistory(t *testing.T) {
 	second := w.do(w.leader(), p.acquire("y", 0))
 	w.restart(c)
 	w.ready(c)
-	var want []fsm.Change
+	var want []api.Change
 	for _, n := range []*testNode{w.leader(), c} {
-		var all []fsm.Change
+		var all []api.Change
 		for events, err := range n.Watch(t.Context(), "", first.Index-1) {
 			require.NoError(t, err)
 			all = append(all, events.All...)
@@ -89,7 +89,7 @@ func TestWatchReplaysHistory(t *testing.T) {
 // not mistake a recent index for one.
 func TestWatchOfAnotherLog(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
-	first := func(n *testNode, after fsm.Index) (backend.Events, error) {
+	first := func(n *testNode, after api.Index) (backend.Events, error) {
 		for events, err := range n.Watch(w.ctx(), "", after) {
 			return events, err
 		}

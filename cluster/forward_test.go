@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -33,7 +34,7 @@ func TestFollowerRespondsBeforeLocalApply(t *testing.T) {
 	got := w.do(follower, p.acquire("n", 0))
 	after := follower.Metrics().AppliedIndex
 	follower.stateMachine.mu.Unlock()
-	if got.Status != fsm.StatusOK || before != after || got.Index <= before {
+	if got.Status != api.StatusOK || before != after || got.Index <= before {
 		t.Fatalf("answered %+v; applied %d before and %d after", got, before, after)
 	}
 	// The follower's local apply comes later and is compared. Then nothing is pending.
@@ -58,15 +59,15 @@ func TestInstalledSnapshotCompletesCommands(t *testing.T) {
 	// The follower is partitioned. Its commands wait, and are executed through another node.
 	w.partition(follower)
 	w.until("the follower to miss its leader", func() bool { id, _ := follower.Leader(); return id == "" })
-	done := p.next(fsm.Command{Op: fsm.OpRelease, Grant: 1 << 40})
-	parked, unknown := p.acquire("held", fsm.Forever), p.acquire("later", 0)
+	done := p.next(api.Command{Op: api.OpRelease, Grant: 1 << 40})
+	parked, unknown := p.acquire("held", api.Forever), p.acquire("later", 0)
 	waiting := []*submission{w.submit(follower, done), w.submit(follower, parked), w.submit(follower, unknown)}
 	first := w.do(leader, done)
 	w.do(leader, parked)
 	w.do(leader, holder.release(held.Grant)) // an event for p
-	w.do(leader, gone.next(fsm.Command{Op: fsm.OpClose}))
+	w.do(leader, gone.next(api.Command{Op: api.OpClose}))
 	for range 20 {
-		w.do(leader, p.next(fsm.Command{Op: fsm.OpRelease, Grant: 1 << 40}))
+		w.do(leader, p.next(api.Command{Op: api.OpRelease, Grant: 1 << 40}))
 	}
 	require.NoError(t, leader.raft.Snapshot().Error())
 	w.blockStreams(transport.KindForward, true)
@@ -74,10 +75,10 @@ func TestInstalledSnapshotCompletesCommands(t *testing.T) {
 	if a := waiting[0].response(); a.err != nil || a.result != first {
 		t.Errorf("the executed one: %+v, want %+v", a, first)
 	}
-	if o := <-events; o.Kind != fsm.OutcomeGranted || o.Key != parked.Key() {
+	if o := <-events; o.Kind != api.OutcomeGranted || o.Key != parked.Key() {
 		t.Errorf("the event: %+v", o)
 	}
-	if o, open := <-ends; !open || o.Kind != fsm.OutcomeEnded {
+	if o, open := <-ends; !open || o.Kind != api.OutcomeEnded {
 		t.Errorf("the ended session: %+v, %v", o, open)
 	}
 	if _, open := <-ends; open {
@@ -89,10 +90,10 @@ func TestInstalledSnapshotCompletesCommands(t *testing.T) {
 		}
 	}
 	w.blockStreams(transport.KindForward, false)
-	if a := waiting[1].response(); a.err != nil || a.result.Status != fsm.StatusOK {
+	if a := waiting[1].response(); a.err != nil || a.result.Status != api.StatusOK {
 		t.Errorf("the one that was queued and granted: %+v", a)
 	}
-	if a := waiting[2].response(); a.err != nil || a.result.Status != fsm.StatusOK {
+	if a := waiting[2].response(); a.err != nil || a.result.Status != api.StatusOK {
 		t.Errorf("the unknown one, sent again: %+v", a)
 	}
 }
@@ -103,7 +104,7 @@ type lossySender struct {
 	left atomic.Int32
 }
 
-func (l *lossySender) Put(op fsm.Op, id fsm.SessionID, raw []byte) bool {
+func (l *lossySender) Put(op api.Op, id api.SessionID, raw []byte) bool {
 	if l.left.Add(-1) >= 0 {
 		return true
 	}
@@ -116,7 +117,7 @@ func TestLostFrameIsResent(t *testing.T) {
 	follower := w.follower()
 	p := w.open(follower, time.Minute)
 	w.loseNext(follower)
-	w.want(follower, p.acquire("n", 0), fsm.StatusOK)
+	w.want(follower, p.acquire("n", 0), api.StatusOK)
 }
 
 // A partitioned leader cannot acknowledge anything, although it still receives commands.
@@ -128,7 +129,7 @@ func TestDeposedLeaderAcknowledgesNothing(t *testing.T) {
 	lost := w.submit(old, p.acquire("n", 0))
 	next := w.successorOf(old)
 	won := w.do(next, q.acquire("n", 0))
-	if won.Status != fsm.StatusOK {
+	if won.Status != api.StatusOK {
 		t.Fatalf("at the new leader: %+v", won)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
@@ -145,7 +146,7 @@ func TestDeposedLeaderAcknowledgesNothing(t *testing.T) {
 		t.Errorf("the old leader read: %v", err)
 	}
 	w.partition()
-	if got := lost.response(); got.err != nil || got.result.Status != fsm.StatusBusy {
+	if got := lost.response(); got.err != nil || got.result.Status != api.StatusBusy {
 		t.Errorf("after the heal: %+v, want busy", got)
 	}
 }
@@ -156,21 +157,21 @@ func TestEntryOfAnOlderTermDoesNotAdvanceTime(t *testing.T) {
 	w := newTestCluster(t, 3, longHeartbeat)
 	leader := w.leader()
 	p := w.open(leader, time.Minute)
-	c := fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), TTL: 60 * fsm.Second}
-	term := fsm.Term(leader.raft.CurrentTerm())
+	c := api.Command{Op: api.OpOpen, Nonce: backend.NewNonce(), TTL: 60 * api.Second}
+	term := api.Term(leader.raft.CurrentTerm())
 	logged := c
 	logged.Secret = sha256.Sum256(c.Secret[:])
-	body := fsm.AppendCommand(fsm.AppendEntryHeader(nil), &logged)
-	entry := fsm.SealEntry(body, term-1, fsm.Instant(3*fsm.Hour), fsm.Check{}, 1)
+	body := api.AppendCommand(fsm.AppendEntryHeader(nil), &logged)
+	entry := fsm.SealEntry(body, term-1, api.Instant(3*api.Hour), fsm.Check{}, 1)
 	require.NoError(t, leader.raft.Apply(entry, 0).Error())
 	for _, node := range w.all() {
 		view, err := node.Inspect(w.ctx(), backend.Query{Name: "n"})
-		if err != nil || view.At >= fsm.Instant(fsm.Hour) {
+		if err != nil || view.At >= api.Instant(api.Hour) {
 			t.Errorf("%s: at %v, %v", node.id, time.Duration(view.At), err)
 		}
 	}
-	w.want(leader, p.acquire("n", 0), fsm.StatusOK)
-	if r := w.do(leader, c); r.Status != fsm.StatusOK || r.Session != p.id+1 {
+	w.want(leader, p.acquire("n", 0), api.StatusOK)
+	if r := w.do(leader, c); r.Status != api.StatusOK || r.Session != p.id+1 {
 		t.Errorf("its command did not run: %+v", r)
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -38,7 +38,7 @@ func TestFullDisk(t *testing.T) {
 	w.kill(c)
 	w.restart(c)
 	w.ready(c)
-	if again := w.do(c, p.acquire("n", 0)); again.Status != fsm.StatusBusy {
+	if again := w.do(c, p.acquire("n", 0)); again.Status != api.StatusBusy {
 		t.Errorf("%+v after token %d", again, held.Token)
 	}
 }
@@ -114,7 +114,7 @@ func TestFailedDiskStopsTheNode(t *testing.T) {
 	w.until("another leader", func() bool {
 		for _, c := range w.all() {
 			if c != leader && c.leadership.Current().Proposer != nil {
-				return w.do(c, p.acquire("m", 0)).Status == fsm.StatusOK
+				return w.do(c, p.acquire("m", 0)).Status == api.StatusOK
 			}
 		}
 		return false

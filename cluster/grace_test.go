@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/backup"
 	"github.com/lockd-io/lockd/internal/testing/assert"
@@ -33,11 +34,11 @@ func TestGracePeriodAfterRestart(t *testing.T) {
 	start := a.machine.Facts().Now
 	w.kill(a)
 	w.restart(a)
-	opened := w.submit(w.nodes["a"], fsm.Command{
-		Op: fsm.OpOpen, Nonce: backend.NewNonce(), TTL: fsm.Duration(lockapi.DefaultTTL),
+	opened := w.submit(w.nodes["a"], api.Command{
+		Op: api.OpOpen, Nonce: backend.NewNonce(), TTL: api.Duration(lockapi.DefaultTTL),
 	}).response()
-	if since := opened.result.At.Sub(start); opened.result.Status != fsm.StatusOK ||
-		since < fsm.Duration(done.Quiet)*9/10 {
+	if since := opened.result.At.Sub(start); opened.result.Status != api.StatusOK ||
+		since < api.Duration(done.Quiet)*9/10 {
 		t.Errorf("%v after %v, want after %v", opened.result.Status, since, done.Quiet)
 	}
 }
@@ -62,7 +63,7 @@ func TestReadyAfterGracePeriod(t *testing.T) {
 func (w *testCluster) keyspaceRequest(p *testSession, r keyspace.Request) {
 	w.t.Helper()
 	if r := w.do(w.leader(),
-		p.next(fsm.Command{Op: fsm.OpKeyspace, Body: string(fsm.AppendKeyspaceRequest(nil, &r))})); r.Status != fsm.StatusOK {
+		p.next(api.Command{Op: api.OpKeyspace, Body: string(fsm.AppendKeyspaceRequest(nil, &r))})); r.Status != api.StatusOK {
 		w.t.Fatalf("%+v", r)
 	}
 }
@@ -114,8 +115,8 @@ func TestBootstrapWithGuardedNames(t *testing.T) {
 	w := newTestCluster(t, 1, func(c *Config) { c.Guard = []string{"g/"} })
 	a := w.leader()
 	p := w.open(a, lockapi.DefaultTTL)
-	w.want(a, p.acquire("g/x", fsm.Forever), fsm.StatusQueued)
-	w.want(a, p.acquire("x", 0), fsm.StatusOK)
+	w.want(a, p.acquire("g/x", api.Forever), api.StatusQueued)
+	w.want(a, p.acquire("x", 0), api.StatusOK)
 	// An initial member is still missing when this node restarts with different flags from the
 	// leader's.
 	w.tune = func(c *Config) { c.Guard = []string{"before/"} }
@@ -133,7 +134,7 @@ func TestLongestTTL(t *testing.T) {
 	for _, longest := range []time.Duration{0, time.Second, 5 * time.Minute} {
 		want := max(longest, lockapi.DefaultTTL)
 		commands, done := recovery("", fsm.New(), admin.Restore{LongestTTL: longest})
-		if last := commands[len(commands)-1]; done.Quiet != want || last.MaxHold != fsm.Duration(want) {
+		if last := commands[len(commands)-1]; done.Quiet != want || last.MaxHold != api.Duration(want) {
 			t.Errorf("%v: quiet for %v, and %v in the log; want %v", longest, done.Quiet, last.MaxHold, want)
 		}
 	}

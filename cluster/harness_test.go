@@ -21,7 +21,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
@@ -43,7 +43,7 @@ type testCluster struct {
 	// inboxBytes is each node's inbox limit; 0 is the default.
 	inboxBytes int
 	awaiting   bool      // the cluster is bootstrapped with AwaitBackup
-	knows      fsm.Level // the level that new nodes advertise; 0 is the latest
+	knows      api.Level // the level that new nodes advertise; 0 is the latest
 	years      []int     // in which the nodes' wall clocks start; nil is the present
 
 	mu          sync.Mutex // guards the fields below
@@ -398,19 +398,19 @@ func (w *testCluster) until(what string, holds func() bool) {
 // A testSession is a session with its next sequence number.
 type testSession struct {
 	w      *testCluster
-	id     fsm.SessionID
-	secret fsm.Secret
-	seq    fsm.Seq
+	id     api.SessionID
+	secret api.Secret
+	seq    api.Seq
 }
 
 func (w *testCluster) open(at *testNode, ttl time.Duration) *testSession {
 	w.t.Helper()
 	p := &testSession{w: w}
 	rand.Read(p.secret[:])
-	r := w.do(at, fsm.Command{
-		Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: p.secret, TTL: fsm.Duration(ttl), Label: "test",
+	r := w.do(at, api.Command{
+		Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: p.secret, TTL: api.Duration(ttl), Label: "test",
 	})
-	if r.Status != fsm.StatusOK {
+	if r.Status != api.StatusOK {
 		w.t.Fatalf("open: %+v", r)
 	}
 	p.id = r.Session
@@ -418,7 +418,7 @@ func (w *testCluster) open(at *testNode, ttl time.Duration) *testSession {
 }
 
 // do sends a command to a node and waits for the response.
-func (w *testCluster) do(at *testNode, c fsm.Command) fsm.Result {
+func (w *testCluster) do(at *testNode, c api.Command) api.Result {
 	w.t.Helper()
 	ctx, cancel := w.context()
 	defer cancel()
@@ -430,7 +430,7 @@ func (w *testCluster) do(at *testNode, c fsm.Command) fsm.Result {
 }
 
 // want is like do, but stops the test unless the response has the given status.
-func (w *testCluster) want(at *testNode, c fsm.Command, status fsm.Status) {
+func (w *testCluster) want(at *testNode, c api.Command, status api.Status) {
 	w.t.Helper()
 	if r := w.do(at, c); r.Status != status {
 		w.t.Fatalf("%v at %s: %+v, want %v", c.Op, at.id, r, status)
@@ -439,7 +439,7 @@ func (w *testCluster) want(at *testNode, c fsm.Command, status fsm.Status) {
 
 // A response is the result of a Submit.
 type response struct {
-	result fsm.Result
+	result api.Result
 	err    error
 }
 
@@ -450,9 +450,9 @@ type submission struct {
 	received []response
 }
 
-func (w *testCluster) submit(at *testNode, c fsm.Command) *submission {
+func (w *testCluster) submit(at *testNode, c api.Command) *submission {
 	a := &submission{w: w}
-	at.Internal().Submit(c, func(_ fsm.Key, r fsm.Result, err error) {
+	at.Internal().Submit(c, func(_ api.Key, r api.Result, err error) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		a.received = append(a.received, response{r, err})
@@ -473,21 +473,21 @@ func (a *submission) response() response {
 	return a.responses()[0]
 }
 
-func (p *testSession) next(c fsm.Command) fsm.Command {
+func (p *testSession) next(c api.Command) api.Command {
 	p.seq++
 	c.Session, c.Incarnation, c.Seq, c.Mark = p.id, 1, p.seq, 1
 	return c
 }
 
-func (p *testSession) acquire(name string, wait fsm.Duration) fsm.Command {
-	return p.next(fsm.Command{Op: fsm.OpAcquire, Wait: wait, Owner: fmt.Sprintf("~1.%d", p.seq),
-		Specs: []fsm.LockSpec{{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}}})
+func (p *testSession) acquire(name string, wait api.Duration) api.Command {
+	return p.next(api.Command{Op: api.OpAcquire, Wait: wait, Owner: fmt.Sprintf("~1.%d", p.seq),
+		Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}}})
 }
 
-func (p *testSession) release(g fsm.GrantID) fsm.Command {
-	return p.next(fsm.Command{Op: fsm.OpRelease, Grant: g})
+func (p *testSession) release(g api.GrantID) api.Command {
+	return p.next(api.Command{Op: api.OpRelease, Grant: g})
 }
 
-func (p *testSession) attachment(renewal fsm.Seq) backend.Attachment {
+func (p *testSession) attachment(renewal api.Seq) backend.Attachment {
 	return backend.Attachment{Session: p.id, Incarnation: 1, Renewal: renewal, Secret: p.secret}
 }

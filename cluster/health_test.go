@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -50,7 +51,7 @@ func TestLook(t *testing.T) {
 	w.do(w.leader(), p.acquire("a", 0))
 	for _, c := range w.all() {
 		w.until("the lock to be held for a while", func() bool {
-			var held fsm.Duration
+			var held api.Duration
 			if err := c.Internal().Look(func(v fsm.BriefView) {
 				for _, h := range v.Summary("a", 1).Holders {
 					held = h.Held
@@ -58,7 +59,7 @@ func TestLook(t *testing.T) {
 			}); err != nil {
 				t.Fatal(err)
 			}
-			return held > 300*fsm.Millisecond
+			return held > 300*api.Millisecond
 		})
 	}
 }

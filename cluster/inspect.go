@@ -8,6 +8,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/query"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -251,9 +252,9 @@ func (r *reads) join(read func() (*fsm.View, error)) *round {
 }
 
 func (n *Node) sendRead() (view *fsm.View, err error) {
-	c := fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()}
+	c := api.Command{Op: api.OpRead, Nonce: backend.NewNonce()}
 	responded := make(chan error, 1)
-	respond := func(_ fsm.Key, _ fsm.Result, err error) { responded <- err }
+	respond := func(_ api.Key, _ api.Result, err error) { responded <- err }
 	if _, err := n.submit(nil, &c, &view, respond); err != nil {
 		return nil, err
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -54,7 +54,7 @@ func newLaggingCluster(t *testing.T) (w *testCluster, leader, behind *testNode, 
 	p = w.open(leader, time.Minute)
 	w.partition(behind)
 	for range 20 {
-		w.do(leader, p.next(fsm.Command{Op: fsm.OpRelease, Grant: 1 << 40}))
+		w.do(leader, p.next(api.Command{Op: api.OpRelease, Grant: 1 << 40}))
 	}
 	return w, leader, behind, p
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -46,7 +46,7 @@ func TestWipedNodeHasNoVote(t *testing.T) {
 	w.restart(a)
 	w.ready(late)
 	q := w.open(late, time.Minute)
-	if r := w.do(late, q.acquire("x", 0)); held.Status != fsm.StatusOK || r.Status == fsm.StatusOK {
+	if r := w.do(late, q.acquire("x", 0)); held.Status != api.StatusOK || r.Status == api.StatusOK {
 		t.Errorf("two holders: %+v and %+v", held, r)
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/logtest"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
@@ -229,7 +229,7 @@ func TestMemberThatIsNeededStays(t *testing.T) {
 			continue
 		}
 		for _, action := range []planner.Action{planner.Remove, planner.Demote} {
-			q := peers.Request{Change: fsm.Nonce{Hi: 1}, Step: &planner.Step{Action: action, ID: m.ID}}
+			q := peers.Request{Change: api.Nonce{Hi: 1}, Step: &planner.Step{Action: action, ID: m.ID}}
 			var refusal peers.Refusal
 			w.until("the change lock", func() bool {
 				refusal = leader.members.ExecuteStep(t.Context(), q)
@@ -294,7 +294,7 @@ func TestBackup(t *testing.T) {
 	restore := func(at *testNode, o admin.Restore) (admin.Restored, error) {
 		return at.RestoreSnapshot(t.Context(), bytes.NewReader(file.Bytes()), o)
 	}
-	if _, err := restore(w.leader(), admin.Restore{MinToken: fsm.FloorLimit + 1}); !errors.Is(err, lockapi.ErrInvalid) {
+	if _, err := restore(w.leader(), admin.Restore{MinToken: api.FloorLimit + 1}); !errors.Is(err, lockapi.ErrInvalid) {
 		t.Errorf("a minimum token that leaves too few: %v", err)
 	}
 	leader := w.leader()
@@ -309,7 +309,7 @@ func TestBackup(t *testing.T) {
 	})
 	q := w.open(leader, lockapi.DefaultTTL) // it does not wait until the cluster is ready
 	after := w.do(leader, q.acquire("x", 0))
-	if after.Status != fsm.StatusOK || after.Token <= before.Token || after.At.Sub(start) < fsm.Duration(done.Quiet) {
+	if after.Status != api.StatusOK || after.Token <= before.Token || after.At.Sub(start) < api.Duration(done.Quiet) {
 		t.Errorf("granted %v after %v, token %v after %v", after.Status, after.At.Sub(start), after.Token, before.Token)
 	}
 	if _, err := restore(w.leader(), admin.Restore{ClientsStopped: true}); !errors.Is(err, backend.ErrRefused) {
@@ -327,7 +327,7 @@ func TestInitialMemberAsNonVoter(t *testing.T) {
 	at := []string{porttest.Address(t), porttest.Address(t), porttest.Address(t)}
 	key := porttest.ClusterKey()
 	a := openGossiping(t, key, "a", at[0], 3)
-	if _, taken := a.members.Lock.Acquire(fsm.Nonce{Hi: 1}, "the operator's change", a.now()); !taken {
+	if _, taken := a.members.Lock.Acquire(api.Nonce{Hi: 1}, "the operator's change", a.now()); !taken {
 		t.Fatal("no turn")
 	}
 	b := openGossiping(t, key, "b", at[1], 3, at[0])

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/logqueue"
 )
 
@@ -18,13 +18,13 @@ import (
 type Metrics struct {
 	Leader        bool     `gauge:"lockd_leader" help:"1 if this node is the leader and has committed its takeover."`
 	Ready         bool     `gauge:"lockd_ready" help:"1 if this node is ready to serve."`
-	Term          fsm.Term `gauge:"lockd_raft_term" help:"Current Raft term."`
+	Term          api.Term `gauge:"lockd_raft_term" help:"Current Raft term."`
 	LeaderChanges uint64   `counter:"lockd_leader_changes_total" help:"Leader changes seen by this node."`
 	Voters        int      `gauge:"lockd_voters" help:"Voters in this node's cluster configuration."`
 	GossipMembers int      `gauge:"lockd_gossip_members" help:"Live gossip members, including this node."`
 
-	AppliedIndex fsm.Index     `gauge:"lockd_applied_index" help:"Index of the last entry applied by this node."`
-	CommitIndex  fsm.Index     `gauge:"lockd_commit_index" help:"Index of the last entry that this node knows to be committed."`
+	AppliedIndex api.Index     `gauge:"lockd_applied_index" help:"Index of the last entry applied by this node."`
+	CommitIndex  api.Index     `gauge:"lockd_commit_index" help:"Index of the last entry that this node knows to be committed."`
 	MachineTime  time.Duration `gauge:"lockd_machine_time_seconds" help:"Machine time: the leader's clock, as recorded in the log."`
 	Uncounted    time.Duration `counter:"lockd_machine_time_uncounted_seconds_total" help:"Time excluded from machine time while this node was the leader."`
 
@@ -91,8 +91,8 @@ type counters struct {
 func (n *Node) Metrics() Metrics {
 	current := n.leadership.Current()
 	m := Metrics{
-		Leader: current.Proposer != nil, Ready: n.Ready() == nil, Term: fsm.Term(n.raft.CurrentTerm()),
-		CommitIndex: fsm.Index(n.commitIndex()), Proposals: n.counters.proposals.read(),
+		Leader: current.Proposer != nil, Ready: n.Ready() == nil, Term: api.Term(n.raft.CurrentTerm()),
+		CommitIndex: api.Index(n.commitIndex()), Proposals: n.counters.proposals.read(),
 		LogWrites: n.counters.logWrites.read(), WriteTime: n.writeTime(),
 		InboxRefused: n.counters.inboxRefused.Load(), ProposalsRefused: n.counters.proposalsRetried.Load(),
 		Streams: n.server.Count(), Voters: len(n.members.Voters()),

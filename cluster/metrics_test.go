@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -42,13 +42,13 @@ func TestMetrics(t *testing.T) {
 	holder, waiter := w.open(leader, time.Minute), w.open(follower, time.Minute)
 	before, beside := leader.Metrics(), follower.Metrics()
 	w.open(leader, time.Second/2) // ends soon
-	if w.do(follower, holder.acquire("n", 0)).Status != fsm.StatusOK ||
-		w.do(leader, waiter.acquire("n", fsm.Forever)).Status != fsm.StatusQueued {
+	if w.do(follower, holder.acquire("n", 0)).Status != api.StatusOK ||
+		w.do(leader, waiter.acquire("n", api.Forever)).Status != api.StatusQueued {
 		t.Fatal("not held")
 	}
-	w.do(leader, waiter.acquire("n", fsm.Millisecond))
+	w.do(leader, waiter.acquire("n", api.Millisecond))
 	short := waiter.acquire("m", 0)
-	short.MaxHold = fsm.Millisecond
+	short.MaxHold = api.Millisecond
 	w.do(follower, short)
 	w.until("three ends", func() bool {
 		m := leader.Metrics()
@@ -62,10 +62,10 @@ func TestMetrics(t *testing.T) {
 	}
 	// A command that times out is resent, and the duplicate is counted too.
 	again := resent(leader.Metrics()) - resent(before) + resent(follower.Metrics()) - resent(beside)
-	if got := m.Commands[fsm.OpAcquire] - before.Commands[fsm.OpAcquire]; got < 4 || got > 4+again {
+	if got := m.Commands[api.OpAcquire] - before.Commands[api.OpAcquire]; got < 4 || got > 4+again {
 		t.Errorf("%d acquires, want 4, and %d commands were sent again", got, again)
 	}
-	if got := m.Responses[fsm.StatusQueued] - before.Responses[fsm.StatusQueued]; got < 2 || got > 2+again {
+	if got := m.Responses[api.StatusQueued] - before.Responses[api.StatusQueued]; got < 2 || got > 2+again {
 		t.Errorf("%d queued, want 2, and %d commands were sent again", got, again)
 	}
 	if m.Sessions != 2 || m.Grants != 1 || m.Waiters != 1 {
@@ -79,7 +79,7 @@ func TestMetrics(t *testing.T) {
 	w.until("the follower to apply it", func() bool { return follower.Metrics().AppliedIndex >= m.AppliedIndex })
 	f := follower.Metrics()
 	if f.Leader || f.Streams != 1 || f.Proposals.Count() != 0 || f.LogWrites.Count() <= beside.LogWrites.Count() ||
-		f.Commands[fsm.OpAcquire] < m.Commands[fsm.OpAcquire] || f.Sessions != 2 || f.CommitIndex < f.AppliedIndex {
+		f.Commands[api.OpAcquire] < m.Commands[api.OpAcquire] || f.Sessions != 2 || f.CommitIndex < f.AppliedIndex {
 		t.Errorf("the follower's: %+v", f)
 	}
 	require.NoError(t, leader.raft.Snapshot().Error())
@@ -93,13 +93,13 @@ func TestRecallMetrics(t *testing.T) {
 	w := newTestCluster(t, 1, longHeartbeat)
 	n := w.leader()
 	holder, waiter := w.open(n, time.Minute), w.open(n, time.Minute)
-	for name, cache := range map[string]uint32{"cached": fsm.BlockMin, "wanted": 0} {
+	for name, cache := range map[string]uint32{"cached": api.BlockMin, "wanted": 0} {
 		c := holder.acquire(name, 0)
 		c.Notify, c.Cache = true, cache
 		w.do(n, c)
 	}
-	w.do(n, waiter.acquire("wanted", fsm.Forever))
-	w.do(n, fsm.Command{Op: fsm.OpRenew, Session: holder.id, Incarnation: 1, Seq: 1})
+	w.do(n, waiter.acquire("wanted", api.Forever))
+	w.do(n, api.Command{Op: api.OpRenew, Session: holder.id, Incarnation: 1, Seq: 1})
 	m := n.Metrics()
 	if m.Cached != 1 || m.Recalls != 1 || m.RecallTimeouts != 0 || m.TokenLead > leadTolerated {
 		t.Errorf("%d cached, %d recalls, %d timeouts, %v ahead", m.Cached, m.Recalls, m.RecallTimeouts, m.TokenLead)

@@ -7,6 +7,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -54,7 +55,7 @@ func (n *Node) askVoter(ctx context.Context, id string, own fsm.Check) (machine.
 }
 
 // askDigest returns another voter's state digest at an index.
-func (n *Node) askDigest(ctx context.Context, id string, at fsm.Index) (uint64, error) {
+func (n *Node) askDigest(ctx context.Context, id string, at api.Index) (uint64, error) {
 	r, err := n.peers.Query(ctx, id, peers.RequestDigest, fsm.Check{Index: at})
 	return r.Check.Hash, err
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -45,7 +45,7 @@ func (w *testCluster) grants(c *testNode) {
 	w.t.Helper()
 	p := w.open(c, lockapi.DefaultTTL)
 	r := w.do(c, p.acquire("after a move", 0))
-	if r.Status != fsm.StatusOK {
+	if r.Status != api.StatusOK {
 		w.t.Fatalf("%+v", r)
 	}
 	w.do(c, p.release(r.Grant))

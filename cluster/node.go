@@ -21,7 +21,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/outage"
 	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/internal/serving"
@@ -114,10 +114,10 @@ type testHooks struct {
 	onLogWrite func()
 	// measuredWrite overrides writeTime.
 	measuredWrite func() time.Duration
-	// knows is the highest feature level that the node advertises. 0 is fsm.LevelLatest.
-	knows fsm.Level
+	// knows is the highest feature level that the node advertises. 0 is api.LevelLatest.
+	knows api.Level
 	// wallClock replaces the clock from which the token floor is derived.
-	wallClock func() fsm.WallTime
+	wallClock func() api.WallTime
 	// digestEvery is the machine time between state digests. 0 is the default.
 	digestEvery time.Duration
 	// inboxBytes limits the leader's inbox. 0 is the default.
@@ -170,7 +170,7 @@ func (n *Node) takeSnapshots(ctx context.Context) {
 func (n *Node) now() time.Duration { return time.Since(n.startedAt) }
 
 // Level implements backend.Leveled.
-func (n *Node) Level() fsm.Level { return n.machine.Level() }
+func (n *Node) Level() api.Level { return n.machine.Level() }
 
 // Capabilities implements backend.Backend.
 func (n *Node) Capabilities() backend.Capabilities {

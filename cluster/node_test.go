@@ -16,6 +16,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -96,7 +97,7 @@ func TestStatus(t *testing.T) {
 	for _, c := range w.all() {
 		w.until("all nodes to be alive at "+c.id, func() bool {
 			s, err := c.Status(context.Background())
-			if err != nil || s.Node != c.id || len(s.Nodes) != 3 || s.ClusterID == "" || s.Level != fsm.LevelLatest {
+			if err != nil || s.Node != c.id || len(s.Nodes) != 3 || s.ClusterID == "" || s.Level != api.LevelLatest {
 				return false
 			}
 			for _, n := range s.Nodes {
@@ -145,7 +146,7 @@ func TestTransferMovesTheLeadership(t *testing.T) {
 		return id != "" && address != "" && id != old.id
 	})
 	<-changes
-	w.want(old, p.acquire("n", 0), fsm.StatusOK)
+	w.want(old, p.acquire("n", 0), api.StatusOK)
 	// it may have been elected again
 	w.until("a transfer from who does not lead", func() bool { return old.Transfer(ctx) == nil })
 }
@@ -210,7 +211,7 @@ func TestRestartFromSnapshot(t *testing.T) {
 	w := newTestCluster(t, 1, func(c *Config) { c.SnapshotBytes = 4 << 10; c.TrailingLogs = 1 })
 	c := w.leader()
 	p := w.open(c, time.Minute)
-	var last fsm.Result
+	var last api.Result
 	w.until("a snapshot", func() bool {
 		last = w.do(c, p.acquire(fmt.Sprintf("n/%d", p.seq), 0))
 		return c.Metrics().SnapshotsTaken > 0
@@ -233,17 +234,17 @@ func TestMalformedCommandIsNotSent(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	c := w.leader()
 	before := c.machine.Facts().Applied
-	r := w.do(c, fsm.Command{Op: fsm.OpExtend, Session: 1, Incarnation: 1, Seq: 1})
-	if r.Status != fsm.StatusInvalid || r.Limit != fsm.LimitMaxHold || r.Index != 0 {
+	r := w.do(c, api.Command{Op: api.OpExtend, Session: 1, Incarnation: 1, Seq: 1})
+	if r.Status != api.StatusInvalid || r.Limit != api.LimitMaxHold || r.Index != 0 {
 		t.Errorf("%+v", r)
 	}
-	if got := w.submit(c, fsm.Command{}).response(); got.err != nil || got.result.Status != fsm.StatusLevel {
+	if got := w.submit(c, api.Command{}).response(); got.err != nil || got.result.Status != api.StatusLevel {
 		t.Errorf("%+v", got)
 	}
 	if now := c.machine.Facts().Applied; now != before {
 		t.Errorf("%d entries for nothing", now-before)
 	}
-	forged := fsm.Command{Op: fsm.OpLevel, Nonce: backend.NewNonce(), Level: fsm.LevelLatest}
+	forged := api.Command{Op: api.OpLevel, Nonce: backend.NewNonce(), Level: api.LevelLatest}
 	if got := w.submit(c, forged).response(); !errors.Is(got.err, lockapi.ErrInvalid) {
 		t.Errorf("%+v", got)
 	}

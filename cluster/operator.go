@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/storage"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/backup"
 	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -32,8 +33,8 @@ func (n *Node) ChangeMembers(ctx context.Context, c admin.MemberChange, progress
 func (n *Node) Transfer(ctx context.Context) error { return n.members.Transfer(ctx, "") }
 
 // ForceRelease implements admin.Operator.
-func (n *Node) ForceRelease(ctx context.Context, name string, of fsm.SessionID, token fsm.Token) (admin.Forced, error) {
-	expires, r := n.Internal().Expiry(), fsm.Result{}
+func (n *Node) ForceRelease(ctx context.Context, name string, of api.SessionID, token api.Token) (admin.Forced, error) {
+	expires, r := n.Internal().Expiry(), api.Result{}
 	err := n.asOperator(ctx, func(a *agent.Agent) (err error) {
 		r, err = a.Force(ctx, name, of, token, expires)
 		return err
@@ -41,7 +42,7 @@ func (n *Node) ForceRelease(ctx context.Context, name string, of fsm.SessionID, 
 	switch {
 	case err != nil:
 		return admin.Forced{}, err
-	case r.Status == fsm.StatusNotHeld:
+	case r.Status == api.StatusNotHeld:
 		return admin.Forced{}, nil
 	}
 	return admin.Forced{Grants: r.Forced(), Token: r.Token}, backend.ErrorOf(r)
@@ -99,8 +100,8 @@ func (n *Node) RestoreSnapshot(ctx context.Context, from io.Reader, o admin.Rest
 			return admin.Restored{}, fmt.Errorf("%w: %w", backend.ErrInvalid, err)
 		}
 	}
-	if o.MinToken > fsm.FloorLimit {
-		return admin.Restored{}, fmt.Errorf("%w: the minimum token must be at most %v", backend.ErrInvalid, fsm.FloorLimit)
+	if o.MinToken > api.FloorLimit {
+		return admin.Restored{}, fmt.Errorf("%w: the minimum token must be at most %v", backend.ErrInvalid, api.FloorLimit)
 	}
 	if o.LongestTTL < 0 || o.LongestTTL > graceMax {
 		return admin.Restored{}, fmt.Errorf("%w: the longest client TTL must be at most %v", backend.ErrInvalid, graceMax)
@@ -128,7 +129,7 @@ func (n *Node) RestoreSnapshot(ctx context.Context, from io.Reader, o admin.Rest
 		return admin.Restored{}, fmt.Errorf("%w: no node has a plausible clock, so tokens would repeat: "+
 			"set the clocks, or pass --min-token", backend.ErrRefused)
 	}
-	saved := fsm.FloorAt(fsm.WallTime(origin.SavedAt.UnixNano()))
+	saved := fsm.FloorAt(api.WallTime(origin.SavedAt.UnixNano()))
 	floor := max(old.FloorAfter(saved, now), o.MinToken)
 	for _, c := range commands {
 		c.Floor = floor // only the first attempt's has an effect
@@ -149,7 +150,7 @@ func (n *Node) RestoreSnapshot(ctx context.Context, from io.Reader, o admin.Rest
 const (
 	// graceMax is the longest grace period after a restore: the maximum session TTL. etcd leases
 	// can last centuries.
-	graceMax = time.Duration(fsm.TTLMax)
+	graceMax = time.Duration(api.TTLMax)
 	// lastingListed is how many locks an error lists.
 	lastingListed = 10
 )
@@ -159,10 +160,10 @@ const (
 func checkLasting(old *fsm.State, quiet time.Duration) error {
 	const remedy = "Stop all clients of the old cluster, then restore with --clients-stopped. A new cluster " +
 		"grants nothing until then"
-	if list, all := old.Lasting(fsm.Duration(graceMax), lastingListed); all > 0 {
+	if list, all := old.Lasting(api.Duration(graceMax), lastingListed); all > 0 {
 		names := make([]string, len(list))
 		for i, l := range list {
-			if n, ok := admin.NoteOf(&fsm.HolderView{Owner: l.Owner}); ok {
+			if n, ok := admin.NoteOf(&api.HolderView{Owner: l.Owner}); ok {
 				l.Owner = n.Holder()
 			}
 			names[i] = fmt.Sprintf("%q by %q", l.Name, l.Owner)
@@ -183,8 +184,8 @@ func checkLasting(old *fsm.State, quiet time.Duration) error {
 
 // recovery returns the commands that restore a cluster's state. They are deterministic, so retrying
 // an interrupted restore resumes it.
-func recovery(cluster string, old *fsm.State, o admin.Restore) (commands []fsm.Command, done admin.Restored) {
-	var past fsm.Past
+func recovery(cluster string, old *fsm.State, o admin.Restore) (commands []api.Command, done admin.Restored) {
+	var past api.Past
 	if !o.NoBackup {
 		past = old.Past(cluster)
 	}
@@ -200,12 +201,12 @@ func recovery(cluster string, old *fsm.State, o admin.Restore) (commands []fsm.C
 	fmt.Fprintln(content, past, old.LastToken(), o.MinToken, done.Quiet)
 	for _, body := range append(requests, "") {
 		fmt.Fprintln(content, len(body), body)
-		commands = append(commands, fsm.Command{Op: fsm.OpRecover, Past: &past, Body: body, MaxHold: fsm.Forever})
+		commands = append(commands, api.Command{Op: api.OpRecover, Past: &past, Body: body, MaxHold: api.Forever})
 	}
-	commands[len(requests)].MaxHold = fsm.Duration(done.Quiet)
+	commands[len(requests)].MaxHold = api.Duration(done.Quiet)
 	id := binary.BigEndian.Uint64(content.Sum(nil)) | 1
 	for i := range commands {
-		commands[i].Nonce = fsm.Nonce{Hi: id, Lo: uint64(i)}
+		commands[i].Nonce = api.Nonce{Hi: id, Lo: uint64(i)}
 	}
 	return commands, done
 }
@@ -213,13 +214,13 @@ func recovery(cluster string, old *fsm.State, o admin.Restore) (commands []fsm.C
 // awaitBackup stops the cluster from granting locks until a backup is restored. It returns
 // ErrRefused if the cluster is in use or was already restored. It is idempotent.
 func (n *Node) awaitBackup(ctx context.Context) error {
-	return n.recoverPart(ctx, fsm.Command{
-		Op: fsm.OpRecover, Nonce: fsm.Nonce{Hi: backend.NewNonce().Hi | 1}, Past: new(fsm.Past), MaxHold: fsm.Forever,
+	return n.recoverPart(ctx, api.Command{
+		Op: api.OpRecover, Nonce: api.Nonce{Hi: backend.NewNonce().Hi | 1}, Past: new(api.Past), MaxHold: api.Forever,
 	})
 }
 
 // recoverPart retries one recovery command until it gets a response.
-func (n *Node) recoverPart(ctx context.Context, c fsm.Command) error {
+func (n *Node) recoverPart(ctx context.Context, c api.Command) error {
 	for {
 		r, err := n.do(ctx, c)
 		switch {
@@ -227,7 +228,7 @@ func (n *Node) recoverPart(ctx context.Context, c fsm.Command) error {
 			continue // retries are deduplicated
 		case err != nil:
 			return err
-		case r.Status == fsm.StatusBusy:
+		case r.Status == api.StatusBusy:
 			return fmt.Errorf("%w: this cluster is in use or was already restored. A restore needs a new cluster: "+
 				"stop all nodes, empty their data directories, start them with --await-backup, and retry", backend.ErrRefused)
 		}

@@ -4,14 +4,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // inspect returns the result of a linearizable read of a name.
-func (w *testCluster) inspect(name string) fsm.LockView {
+func (w *testCluster) inspect(name string) api.LockView {
 	w.t.Helper()
 	v, err := w.leader().Inspect(w.ctx(), backend.Query{Name: name})
 	require.NoError(w.t, err)
@@ -19,7 +19,7 @@ func (w *testCluster) inspect(name string) fsm.LockView {
 }
 
 // wantStatus fails the test unless the response has the given status.
-func (a *submission) wantStatus(what string, status fsm.Status) fsm.Result {
+func (a *submission) wantStatus(what string, status api.Status) api.Result {
 	a.w.t.Helper()
 	got := a.response()
 	if got.err != nil || got.result.Status != status {
@@ -36,8 +36,8 @@ func TestDelayedCommandsOfAPartitionedNode(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, cutOff := w.leaderAndFollower()
 	p, q, taken := w.open(leader, time.Minute), w.open(leader, time.Minute), w.open(leader, time.Minute)
-	short := &testSession{w: w, secret: fsm.Secret{1}}
-	opening := fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: short.secret, TTL: fsm.TTLMin}
+	short := &testSession{w: w, secret: api.Secret{1}}
+	opening := api.Command{Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: short.secret, TTL: api.TTLMin}
 	short.id = w.do(leader, opening).Session
 	held := w.do(leader, q.acquire("refused", 0))
 	// Its next responses must not come from entries that it has yet to apply.
@@ -45,36 +45,36 @@ func TestDelayedCommandsOfAPartitionedNode(t *testing.T) {
 	w.partition(cutOff)
 	w.until("it to miss the others", func() bool { id, _ := cutOff.Leader(); return id == "" })
 
-	withdrawn, refused := p.acquire("withdrawn", fsm.Forever), p.acquire("refused", 0)
-	ended, fenced := short.acquire("ended", fsm.Forever), taken.acquire("fenced", fsm.Forever)
+	withdrawn, refused := p.acquire("withdrawn", api.Forever), p.acquire("refused", 0)
+	ended, fenced := short.acquire("ended", api.Forever), taken.acquire("fenced", api.Forever)
 	var late []*submission
-	for _, c := range []fsm.Command{withdrawn, refused, opening, ended, fenced} {
+	for _, c := range []api.Command{withdrawn, refused, opening, ended, fenced} {
 		late = append(late, w.submit(cutOff, c))
 	}
-	w.want(leader, p.next(fsm.Command{Op: fsm.OpAbandon, Target: withdrawn.Seq}), fsm.StatusOK)
-	w.want(leader, refused, fsm.StatusBusy)
+	w.want(leader, p.next(api.Command{Op: api.OpAbandon, Target: withdrawn.Seq}), api.StatusOK)
+	w.want(leader, refused, api.StatusBusy)
 	w.do(leader, q.release(held.Grant))
-	resume := fsm.Command{Op: fsm.OpResume, Session: taken.id, Secret: taken.secret, Nonce: backend.NewNonce()}
+	resume := api.Command{Op: api.OpResume, Session: taken.id, Secret: taken.secret, Nonce: backend.NewNonce()}
 	resumed := w.do(leader, resume)
 	heir := taken.acquire("heir", 0)
-	heir.Seq, heir.Incarnation, heir.Mark = fsm.Seq(resumed.Value), resumed.Incarnation, fsm.Seq(resumed.Value)
+	heir.Seq, heir.Incarnation, heir.Mark = api.Seq(resumed.Value), resumed.Incarnation, api.Seq(resumed.Value)
 	if heir.Seq != fenced.Seq {
 		t.Errorf("the heir's numbers begin at %d; %d would be another's as well", heir.Seq, fenced.Seq)
 	}
 	given := w.do(leader, heir)
 	w.until("the short session to end", func() bool {
-		r := w.do(leader, fsm.Command{Op: fsm.OpRenew, Session: short.id, Incarnation: 2, Seq: 1}) // has no effect
-		return r.Status == fsm.StatusSessionGone
+		r := w.do(leader, api.Command{Op: api.OpRenew, Session: short.id, Incarnation: 2, Seq: 1}) // has no effect
+		return r.Status == api.StatusSessionGone
 	})
 
 	w.partition()
-	late[0].wantStatus("withdrawn", fsm.StatusAbandoned)
-	late[1].wantStatus("refused", fsm.StatusBusy)
-	if another := late[2].wantStatus("an open", fsm.StatusOK).Session; another <= short.id {
+	late[0].wantStatus("withdrawn", api.StatusAbandoned)
+	late[1].wantStatus("refused", api.StatusBusy)
+	if another := late[2].wantStatus("an open", api.StatusOK).Session; another <= short.id {
 		t.Errorf("a late open gave session %d, after %d", another, short.id)
 	}
-	late[3].wantStatus("of an ended session", fsm.StatusSessionGone)
-	late[4].wantStatus("of the process before", fsm.StatusFenced)
+	late[3].wantStatus("of an ended session", api.StatusSessionGone)
+	late[4].wantStatus("of the process before", api.StatusFenced)
 	for _, name := range []string{"withdrawn", "refused", "ended", "fenced"} {
 		if v := w.inspect(name); len(v.Holders)+len(v.Waiters) != 0 {
 			t.Errorf("%q: %+v", name, v)
@@ -104,9 +104,9 @@ func TestLossIsReportedAfterAttach(t *testing.T) {
 	moves.attach(dies, ctx, 1)
 	heard := stays.attach(cutOff, ctx, 1)
 	first, second := w.do(leader, moves.acquire("a", 0)), w.do(leader, stays.acquire("b", 0))
-	waits := []fsm.Command{next.acquire("a", fsm.Forever), next.acquire("b", fsm.Forever)}
+	waits := []api.Command{next.acquire("a", api.Forever), next.acquire("b", api.Forever)}
 	for _, c := range waits {
-		w.want(leader, c, fsm.StatusQueued)
+		w.want(leader, c, api.StatusQueued)
 	}
 	w.partition(cutOff)
 	operator, err := agent.New(leader.Node, agent.Options{})
@@ -121,24 +121,24 @@ func TestLossIsReportedAfterAttach(t *testing.T) {
 	w.restart(dies) // no session is attached to it
 	w.ready(dies)
 	for range 20 {
-		w.do(leader, next.next(fsm.Command{Op: fsm.OpRelease, Grant: 1 << 40}))
+		w.do(leader, next.next(api.Command{Op: api.OpRelease, Grant: 1 << 40}))
 	}
 	for _, c := range []*testNode{leader, dies} { // one of them is the leader
 		require.NoError(t, c.raft.Snapshot().Error())
 	}
 	w.partition()
 	w.until("the snapshot to be installed", func() bool { return cutOff.Metrics().SnapshotsInstalled > 0 })
-	if o := w.next(heard); o.Kind != fsm.OutcomeLoss || o.Result.Token != second.Token || o.Event != 1 {
+	if o := w.next(heard); o.Kind != api.OutcomeLoss || o.Result.Token != second.Token || o.Event != 1 {
 		t.Errorf("through the snapshot: %+v", o)
 	}
-	if o := w.next(moves.attach(dies, ctx, 2)); o.Kind != fsm.OutcomeLoss || o.Result.Token != first.Token ||
+	if o := w.next(moves.attach(dies, ctx, 2)); o.Kind != api.OutcomeLoss || o.Result.Token != first.Token ||
 		o.Event != 1 {
 		t.Errorf("elsewhere: %+v", o)
 	}
 	for i, p := range []*testSession{moves, stays} {
-		w.want(leader, p.release([]fsm.Result{first, second}[i].Grant), fsm.StatusNotHeld)
+		w.want(leader, p.release([]api.Result{first, second}[i].Grant), api.StatusNotHeld)
 	}
-	for i, lost := range []fsm.Result{first, second} {
+	for i, lost := range []api.Result{first, second} {
 		v := w.inspect([]string{"a", "b"}[i])
 		if len(v.Holders) != 1 || v.Holders[0].Session != next.id || v.Holders[0].Token <= lost.Token {
 			t.Errorf("%+v, after %+v", v, lost)

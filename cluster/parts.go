@@ -21,6 +21,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -89,7 +90,7 @@ func (n *Node) createParts(writeTimeout time.Duration) {
 			m, known := table.Member(id)
 			return m.ServerAddress, known
 		}, Moved: n.cfg.Moved, WallClock: n.hooks.wallClock,
-		CloseStreams: func(of member.Ref, except fsm.Nonce) { n.raftTransport.CloseStreams(of, except) }, Fail: n.fail,
+		CloseStreams: func(of member.Ref, except api.Nonce) { n.raftTransport.CloseStreams(of, except) }, Fail: n.fail,
 		Logger: n.cfg.Logger,
 	})
 	n.raftTransport = rafttransport.New(rafttransport.Options{
@@ -300,7 +301,7 @@ func (n *Node) leadershipLost() { n.server.RefuseAll() }
 
 // announceCommitted notifies the other nodes of a committed entry that one of their clients is
 // waiting for.
-func (n *Node) announceCommitted(at fsm.Index, term fsm.Term) {
+func (n *Node) announceCommitted(at api.Index, term api.Term) {
 	n.server.Announce(forward.Committed{Index: at, Term: term})
 }
 

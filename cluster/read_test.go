@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -39,7 +39,7 @@ func TestReadWhileNothingIsCommitted(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, wake := w.stopWriting()
 	defer wake()
-	w.submit(leader, fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()})
+	w.submit(leader, api.Command{Op: api.OpRead, Nonce: backend.NewNonce()})
 	p := leader.leadership.Current().Proposer
 	w.until("the entry to be late", p.Stalled)
 	proposed, view := p.Proposed(), make(chan bool, 1)

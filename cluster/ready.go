@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -163,7 +163,7 @@ func (n internalNode) LeaderChanges() <-chan struct{} { return n.leadership.Curr
 func (n *Node) Status(context.Context) (admin.Status, error) {
 	current, facts := n.leadership.Current(), n.machine.Facts()
 	s := admin.Status{
-		Node: n.cfg.ID, Leader: current.ID, Term: fsm.Term(n.raft.CurrentTerm()),
+		Node: n.cfg.ID, Leader: current.ID, Term: api.Term(n.raft.CurrentTerm()),
 		AppliedIndex: facts.Applied, Level: facts.Level,
 		Predecessors: n.machine.Predecessors(), AwaitsBackup: facts.AwaitsBackup, Condition: n.condition(),
 	}

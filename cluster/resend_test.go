@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -27,11 +27,11 @@ func TestInstalledSnapshotCompletesAllCommands(t *testing.T) {
 	w.partition(follower)
 	w.until("the follower to miss its leader", func() bool { id, _ := follower.Leader(); return id == "" })
 
-	granted, parked := p.acquire("free", 0), p.acquire("held", fsm.Forever)
-	released := p.next(fsm.Command{Op: fsm.OpRelease, Grant: 1 << 40})
-	open := fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: p.secret, TTL: 10 * fsm.Second}
-	renew := fsm.Command{Op: fsm.OpRenew, Session: p.id, Incarnation: 1, Seq: 7}
-	all := []fsm.Command{granted, parked, released, open, renew}
+	granted, parked := p.acquire("free", 0), p.acquire("held", api.Forever)
+	released := p.next(api.Command{Op: api.OpRelease, Grant: 1 << 40})
+	open := api.Command{Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: p.secret, TTL: 10 * api.Second}
+	renew := api.Command{Op: api.OpRenew, Session: p.id, Incarnation: 1, Seq: 7}
+	all := []api.Command{granted, parked, released, open, renew}
 	var waiting []*submission
 	for _, c := range all {
 		waiting = append(waiting, w.submit(follower, c))
@@ -43,12 +43,12 @@ func TestInstalledSnapshotCompletesAllCommands(t *testing.T) {
 		assert.NoError(t, err)
 		read <- view
 	}()
-	var want []fsm.Result
+	var want []api.Result
 	for _, c := range all {
 		want = append(want, w.do(leader, c))
 	}
 	for range 20 {
-		w.do(leader, holder.next(fsm.Command{Op: fsm.OpRelease, Grant: 1 << 40}))
+		w.do(leader, holder.next(api.Command{Op: api.OpRelease, Grant: 1 << 40}))
 	}
 	require.NoError(t, leader.raft.Snapshot().Error())
 	installed := follower.Metrics().SnapshotsInstalled
@@ -57,12 +57,12 @@ func TestInstalledSnapshotCompletesAllCommands(t *testing.T) {
 		got := a.response()
 		same := got.result == want[i]
 		switch all[i].Op {
-		case fsm.OpAcquire:
+		case api.OpAcquire:
 			same = got.result.Status == want[i].Status && got.result.Grant == want[i].Grant && got.result.Token == want[i].Token
-		case fsm.OpOpen:
-			same = got.result.Status == fsm.StatusOK && got.result.Session == want[i].Session
-		case fsm.OpRenew:
-			same = got.result.Status == fsm.StatusOK
+		case api.OpOpen:
+			same = got.result.Status == api.StatusOK && got.result.Session == want[i].Session
+		case api.OpRenew:
+			same = got.result.Status == api.StatusOK
 		default: // compared above
 		}
 		if got.err != nil || !same {
@@ -93,7 +93,7 @@ func (w *testCluster) lose(at *testNode, commands int32) *lossySender {
 // wantOK waits for a response, which must be OK.
 func (a *submission) wantOK() {
 	a.w.t.Helper()
-	if got := a.response(); got.err != nil || got.result.Status != fsm.StatusOK {
+	if got := a.response(); got.err != nil || got.result.Status != api.StatusOK {
 		a.w.t.Errorf("%+v", got)
 	}
 }
@@ -135,9 +135,9 @@ func (w *testCluster) occupy(leader *testNode) (busy []*submission) {
 	w.t.Helper()
 	inbox := leader.leadership.Current().Proposer.Inbox
 	read := func() int {
-		c := fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()}
+		c := api.Command{Op: api.OpRead, Nonce: backend.NewNonce()}
 		busy = append(busy, w.submit(leader, c))
-		return len(fsm.AppendCommand(nil, &c))
+		return len(api.AppendCommand(nil, &c))
 	}
 	read()
 	w.until("an entry to be in flight", func() bool { return leader.stateMachine.waits.Load() && inbox.Size() == 0 })
@@ -161,15 +161,15 @@ func TestResendWhenTheInboxIsFull(t *testing.T) {
 	defer leaves()
 	inbox := leader.leadership.Current().Proposer.Inbox
 	w.occupy(leader)
-	crowd := fsm.Command{Op: fsm.OpAcquire, Session: 1 << 40, Incarnation: 1} // the session does not exist
-	for i := range fsm.SpecsMax {
-		crowd.Specs = append(crowd.Specs, fsm.LockSpec{
-			Name: fmt.Sprintf("%0*d", fsm.NameSizeMax, i), Kind: fsm.KindLock, Mode: fsm.Exclusive,
+	crowd := api.Command{Op: api.OpAcquire, Session: 1 << 40, Incarnation: 1} // the session does not exist
+	for i := range api.SpecsMax {
+		crowd.Specs = append(crowd.Specs, api.LockSpec{
+			Name: fmt.Sprintf("%0*d", api.NameSizeMax, i), Kind: api.KindLock, Mode: api.Exclusive,
 		})
 	}
 	// until there is no byte left
-	for _, c := range []fsm.Command{crowd, {Op: fsm.OpRelease, Session: 1 << 40, Incarnation: 1, Grant: 1}} {
-		for c.Seq++; inbox.Put(c.Op, c.Session, fsm.AppendCommand(nil, &c)); c.Seq++ {
+	for _, c := range []api.Command{crowd, {Op: api.OpRelease, Session: 1 << 40, Incarnation: 1, Grant: 1}} {
+		for c.Seq++; inbox.Put(c.Op, c.Session, api.AppendCommand(nil, &c)); c.Seq++ {
 		}
 	}
 	a, b := w.submit(follower, p.acquire("n", 0)), w.submit(leader, p.acquire("m", 0))

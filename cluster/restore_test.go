@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -40,8 +41,8 @@ func TestAwaitBackup(t *testing.T) {
 	storeValue(t, old.leader(), "checkpoint")
 	file := old.save(old.leader())
 	w := newAwaitingCluster(t, 3)
-	early := w.submit(w.all()[0], fsm.Command{
-		Op: fsm.OpOpen, Nonce: backend.NewNonce(), TTL: fsm.Duration(lockapi.DefaultTTL),
+	early := w.submit(w.all()[0], api.Command{
+		Op: api.OpOpen, Nonce: backend.NewNonce(), TTL: api.Duration(lockapi.DefaultTTL),
 	})
 	w.tune = nil
 	nodes := w.all()
@@ -59,7 +60,7 @@ func TestAwaitBackup(t *testing.T) {
 		admin.Restore{ClientsStopped: true}); err != nil {
 		t.Fatal(err)
 	}
-	if r := early.response().result; r.Status != fsm.StatusOK || r.Index <= restored {
+	if r := early.response().result; r.Status != api.StatusOK || r.Index <= restored {
 		t.Errorf("%v at %d, the backup came after %d", r.Status, r.Index, restored)
 	}
 	lost := old.leader().identity.ClusterID().String()
@@ -92,13 +93,13 @@ func storeValue(t *testing.T, b backend.Backend, value string) {
 func TestRestoreWithoutABackup(t *testing.T) {
 	w := newAwaitingCluster(t, 1)
 	a := w.all()[0]
-	const last = fsm.TokenExact
+	const last = api.TokenExact
 	done, err := a.RestoreSnapshot(t.Context(), nil, admin.Restore{NoBackup: true, MinToken: last, ClientsStopped: true})
 	if err != nil || done.Floor != last {
 		t.Fatalf("%+v, %v", done, err)
 	}
 	p := w.open(a, lockapi.DefaultTTL)
-	r := w.do(a, p.acquire("x", fsm.Forever))
+	r := w.do(a, p.acquire("x", api.Forever))
 	if r.Token != last+1 {
 		t.Errorf("token %v, session %v", r.Token, p.id)
 	}
@@ -112,8 +113,8 @@ func TestRestoreWithoutABackup(t *testing.T) {
 func TestRestoreRefusesLastingLocks(t *testing.T) {
 	old := newTestCluster(t, 1, nil)
 	p := old.open(old.leader(), lockapi.DefaultTTL)
-	lasting := p.next(fsm.Command{
-		Op: fsm.OpWrite, Writes: []fsm.Write{{Name: "job", Kind: fsm.WritePut, Value: "v", TTL: fsm.Hour}},
+	lasting := p.next(api.Command{
+		Op: api.OpWrite, Writes: []api.Write{{Name: "job", Kind: api.WritePut, Value: "v", TTL: api.Hour}},
 	})
 	lasting.Writes[0].TTL = 0
 	old.do(old.leader(), lasting)
@@ -133,8 +134,8 @@ func TestRestoreRefusesLastingLocks(t *testing.T) {
 
 	// The same command, sent to the wrong cluster while that happens to be idle, changes nothing.
 	a = old.leader()
-	deletion := fsm.Write{Name: "job", Kind: fsm.WriteDelete, Token: a.machine.View().Lock("job").Holders[0].Token}
-	old.do(a, p.next(fsm.Command{Op: fsm.OpWrite, Writes: []fsm.Write{deletion}}))
+	deletion := api.Write{Name: "job", Kind: api.WriteDelete, Token: a.machine.View().Lock("job").Holders[0].Token}
+	old.do(a, p.next(api.Command{Op: api.OpWrite, Writes: []api.Write{deletion}}))
 	_, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file), admin.Restore{})
 	_, held, _ := a.machine.View().Sizes()
 	if stopped := a.machine.View().Unrestored(); !errors.Is(err, backend.ErrRefused) || held != 0 || stopped {

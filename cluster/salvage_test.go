@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/backup"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
@@ -73,9 +74,9 @@ func TestSaveDataDir(t *testing.T) {
 		if i == 1 {
 			require.NoError(t, a.raft.Snapshot().Error())
 		}
-		w.do(a, p.acquire(name+" before", fsm.Forever))
+		w.do(a, p.acquire(name+" before", api.Forever))
 		a.disk.Lock()
-		last := w.submit(a, p.acquire(name, fsm.Forever))
+		last := w.submit(a, p.acquire(name, api.Forever))
 		w.until("the entry to be written", a.writing.Load)
 		dir := w.image(a)
 		a.disk.Unlock()
@@ -103,14 +104,14 @@ func TestSaveDamagedDataDir(t *testing.T) {
 	w := newTestCluster(t, 1, longHeartbeat)
 	a := w.leader()
 	p := w.open(a, 1000*testTimeout)
-	early := w.do(a, p.acquire("early", fsm.Forever)).Token
+	early := w.do(a, p.acquire("early", api.Forever)).Token
 	require.NoError(t, a.raft.Snapshot().Error())
-	late := w.do(a, p.acquire("late", fsm.Forever)).Token
+	late := w.do(a, p.acquire("late", api.Forever)).Token
 	w.kill(a)
 	for _, c := range []struct {
 		name    string
 		damaged []string
-		has     fsm.Token
+		has     api.Token
 		whole   bool
 	}{
 		{"nothing", nil, late, true},

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A leader's disk becomes slow while its followers' stay fast. Leadership moves to the fastest, but
@@ -17,7 +17,7 @@ func TestSlowDiskDoesNotLead(t *testing.T) {
 		c.writeTime.Store(int64(5 * time.Millisecond))
 	}
 	follower.writeTime.Store(int64(time.Millisecond))
-	if _, taken := slow.members.Lock.Acquire(fsm.Nonce{Hi: 1}, "a change", slow.now()); !taken {
+	if _, taken := slow.members.Lock.Acquire(api.Nonce{Hi: 1}, "a change", slow.now()); !taken {
 		t.Fatal("there is a change already")
 	}
 	slow.writeTime.Store(int64(time.Second))

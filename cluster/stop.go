@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/logqueue"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -134,7 +135,7 @@ var (
 	ErrCorrupt = failure.ErrCorrupt
 	// ErrLevel means that the log or a snapshot was written at a feature level that this build does
 	// not support. Nothing is damaged: a newer build can use the data directory.
-	ErrLevel = fsm.ErrLevel
+	ErrLevel = api.ErrLevel
 	// ErrFormat means that another build wrote the data directory in a format that this build
 	// cannot read. Open returns it without modifying the directory.
 	ErrFormat = fsm.ErrFormat

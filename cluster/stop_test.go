@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/assert"
@@ -123,7 +123,7 @@ func TestStopCompletesPendingCommands(t *testing.T) {
 	for _, c := range []*testNode{leader, stops} {
 		c.stateMachine.mu.Unlock()
 	}
-	if got := taken.response(); got.err != nil || got.result.Status != fsm.StatusOK {
+	if got := taken.response(); got.err != nil || got.result.Status != api.StatusOK {
 		t.Errorf("%+v", got)
 	}
 	assert.NoError(t, <-stopped)

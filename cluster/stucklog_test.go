@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A stuckLog is a log handler that blocks between stuck and free.
@@ -33,7 +33,7 @@ func TestStuckLog(t *testing.T) {
 	log.stuck.Store(true)
 	p := w.open(old, time.Minute)
 	w.until("a transfer", func() bool { return old.Transfer(w.ctx()) == nil && old.leadership.Current().Proposer == nil })
-	w.want(w.leader(), p.acquire("x", 0), fsm.StatusOK)
+	w.want(w.leader(), p.acquire("x", 0), api.StatusOK)
 	w.until("a full log", func() bool {
 		old.cfg.Logger.Info("x")
 		return old.Metrics().LogDropped > 0

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -13,7 +13,7 @@ func TestTokenSamplesWrapAround(t *testing.T) {
 	var a arrivals
 	const last = 3 * tokenSamplesMax
 	for i := range last + 1 {
-		a.sampleToken(fsm.Token(i), time.Duration(i)*settleTime)
+		a.sampleToken(api.Token(i), time.Duration(i)*settleTime)
 	}
 	const oldest = last - tokenSamplesMax + 1
 	require.True(t, len(a.tokens) == tokenSamplesMax, "the samples are not bounded")

@@ -10,7 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -74,21 +74,21 @@ func (n *Node) upgrade(ctx context.Context) admin.Upgrade {
 
 // raise raises the cluster's feature level, and then the token floor, which the leader's takeover
 // could not carry at a lower level. The caller must have checked that all members support it.
-func (n *Node) raise(ctx context.Context, to fsm.Level) error {
+func (n *Node) raise(ctx context.Context, to api.Level) error {
 	if n.machine.Level() < to {
 		if err := n.commitLevel(ctx, to, 0); err != nil {
 			return err
 		}
 		n.cfg.Logger.Info("raised the feature level", "level", to)
 	}
-	if to < fsm.LevelSecond {
+	if to < api.LevelSecond {
 		return nil
 	}
 	return n.commitLevel(ctx, to, n.tokenFloor())
 }
 
-func (n *Node) commitLevel(ctx context.Context, to fsm.Level, floor fsm.Token) error {
-	r, err := n.do(ctx, fsm.Command{Op: fsm.OpLevel, Nonce: backend.NewNonce(), Level: to, Floor: floor})
+func (n *Node) commitLevel(ctx context.Context, to api.Level, floor api.Token) error {
+	r, err := n.do(ctx, api.Command{Op: api.OpLevel, Nonce: backend.NewNonce(), Level: to, Floor: floor})
 	if err == nil {
 		err = backend.ErrorOf(r)
 	}
@@ -117,9 +117,9 @@ func (n *Node) begin(ctx context.Context, record datadir.Record) error {
 }
 
 func (n *Node) guard(ctx context.Context) error {
-	c := fsm.Command{Op: fsm.OpGuard, Nonce: backend.NewNonce()}
+	c := api.Command{Op: api.OpGuard, Nonce: backend.NewNonce()}
 	for _, prefix := range n.cfg.Guard {
-		c.Specs = append(c.Specs, fsm.LockSpec{Name: prefix})
+		c.Specs = append(c.Specs, api.LockSpec{Name: prefix})
 	}
 	r, err := n.do(ctx, c)
 	if err == nil {
@@ -142,7 +142,7 @@ func (n *Node) autoFinalize(ctx context.Context) {
 
 // mayBeBehind reports whether c needs a higher feature level than this node has applied. The
 // cluster may already be at that level.
-func (n *Node) mayBeBehind(c *fsm.Command) bool {
+func (n *Node) mayBeBehind(c *api.Command) bool {
 	return c.Needs() > n.machine.Level()
 }
 

@@ -8,27 +8,27 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // acquireAtLatest returns a command that requires LevelLatest.
-func (p *testSession) acquireAtLatest() fsm.Command {
+func (p *testSession) acquireAtLatest() api.Command {
 	c := p.acquire("nightly", 0)
-	c.Specs[0].Mode, c.Job = fsm.Shared, &fsm.JobReport{Name: "nightly"}
+	c.Specs[0].Mode, c.Job = api.Shared, &api.JobReport{Name: "nightly"}
 	return c
 }
 
 // newOlderCluster starts a cluster whose nodes announce only level 1.
 func newOlderCluster(t *testing.T, n int, tune func(*Config)) *testCluster {
-	return newTestClusterWith(t, n, tune, func(w *testCluster) { w.knows = fsm.LevelFirst })
+	return newTestClusterWith(t, n, tune, func(w *testCluster) { w.knows = api.LevelFirst })
 }
 
 // upgradeNodes restarts nodes with this build.
 func (w *testCluster) upgradeNodes(all ...*testNode) {
 	w.t.Helper()
-	w.knows = fsm.LevelLatest
+	w.knows = api.LevelLatest
 	for _, c := range all {
 		w.kill(c)
 		w.restart(c)
@@ -53,8 +53,8 @@ func (w *testCluster) finalize(at *testNode, dryRun bool) (u admin.Upgrade, err 
 func TestNewClusterHasLatestLevel(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	a := w.leader()
-	w.want(a, w.open(a, time.Minute).acquireAtLatest(), fsm.StatusOK)
-	if u, err := w.finalize(a, false); err != nil || u.Level != fsm.LevelLatest {
+	w.want(a, w.open(a, time.Minute).acquireAtLatest(), api.StatusOK)
+	if u, err := w.finalize(a, false); err != nil || u.Level != api.LevelLatest {
 		t.Errorf("%+v, %v", u, err)
 	}
 }
@@ -68,11 +68,11 @@ func TestFinalize(t *testing.T) {
 	refused := func(at *testNode, why string) {
 		t.Helper()
 		if u, err := w.finalize(at, false); !errors.Is(err, backend.ErrRefused) || !strings.Contains(err.Error(), why) ||
-			u.Level != fsm.LevelFirst {
+			u.Level != api.LevelFirst {
 			t.Errorf("%+v, %v, want %q", u, err, why)
 		}
 		r := w.do(at, w.open(at, time.Minute).acquireAtLatest())
-		if err := backend.ErrorOf(r); r.Status != fsm.StatusLevel ||
+		if err := backend.ErrorOf(r); r.Status != api.StatusLevel ||
 			!strings.Contains(err.Error(), "lockd upgrade finalize") {
 			t.Errorf("%+v, %v", r, err)
 		}
@@ -84,27 +84,27 @@ func TestFinalize(t *testing.T) {
 	refused(b, "c does not respond")
 	w.restart(c)
 	w.ready(c)
-	if u, err := w.finalize(b, true); err != nil || u.Level != fsm.LevelFirst || len(u.Missing()) != 0 {
+	if u, err := w.finalize(b, true); err != nil || u.Level != api.LevelFirst || len(u.Missing()) != 0 {
 		t.Errorf("dry run: %+v, %v", u, err)
 	}
-	if u, err := w.finalize(b, false); err != nil || u.Level != fsm.LevelLatest {
+	if u, err := w.finalize(b, false); err != nil || u.Level != api.LevelLatest {
 		t.Fatalf("%+v, %v", u, err)
 	}
 	for _, at := range w.all() {
-		w.want(at, w.open(at, time.Minute).acquireAtLatest(), fsm.StatusOK)
+		w.want(at, w.open(at, time.Minute).acquireAtLatest(), api.StatusOK)
 	}
 	w.kill(c)
-	w.knows = fsm.LevelFirst
+	w.knows = api.LevelFirst
 	w.restart(c)
 	w.wantStoppedBecause(c, fmt.Sprintf("feature level %d, and this build of lockd only supports level 1: install",
-		fsm.LevelLatest))
+		api.LevelLatest))
 }
 
 // AutoFinalize needs no operator.
 func TestAutoFinalize(t *testing.T) {
 	w := newOlderCluster(t, 2, func(c *Config) { c.AutoFinalize = true })
 	w.upgradeNodes(w.all()...)
-	w.until("the level to be raised", func() bool { return w.nodes["a"].machine.Level() == fsm.LevelLatest })
+	w.until("the level to be raised", func() bool { return w.nodes["a"].machine.Level() == api.LevelLatest })
 }
 
 // A follower that has not yet applied the new level does not reject a command that needs it,
@@ -117,20 +117,20 @@ func TestNodeAtStaleLevelDoesNotReject(t *testing.T) {
 	behind.stateMachine.mu.Lock()
 	_, err := w.finalize(leader, false)
 	submitted := w.submit(behind, one.acquireAtLatest())
-	done := make(chan fsm.Result, 1)
+	done := make(chan api.Result, 1)
 	go func() {
 		r, _ := behind.Do(t.Context(), two.acquireAtLatest())
 		done <- r
 	}()
 	level := behind.machine.Level()
 	behind.stateMachine.mu.Unlock()
-	if err != nil || level != fsm.LevelFirst {
+	if err != nil || level != api.LevelFirst {
 		t.Fatalf("%v; the follower is at level %d", err, level)
 	}
-	if got := submitted.response(); got.err != nil || got.result.Status != fsm.StatusOK {
+	if got := submitted.response(); got.err != nil || got.result.Status != api.StatusOK {
 		t.Errorf("Submit: %+v", got)
 	}
-	if r := <-done; r.Status != fsm.StatusOK {
+	if r := <-done; r.Status != api.StatusOK {
 		t.Errorf("Do: %+v", r)
 	}
 }

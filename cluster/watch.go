@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/feed"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -27,13 +27,13 @@ type Follower = feed.Follower
 //
 // To track all held locks, call Follow(0), then Inspect, and skip changes whose Index is at most
 // View.Index. The changes are local; other nodes may be ahead or behind.
-func (n *Node) Follow(after fsm.Index) (*Follower, error) {
+func (n *Node) Follow(after api.Index) (*Follower, error) {
 	return n.machine.Changes.Follow(after)
 }
 
 // Watch implements backend.Watcher. Like Follow, it reports local changes. An index beyond the end
 // of the cluster's log, such as one from before a restore, is a backend.TooLateError.
-func (n *Node) Watch(ctx context.Context, prefix string, after fsm.Index) iter.Seq2[backend.Events, error] {
+func (n *Node) Watch(ctx context.Context, prefix string, after api.Index) iter.Seq2[backend.Events, error] {
 	return func(yield func(backend.Events, error) bool) {
 		if err := n.checkWatchStart(ctx, after); err != nil {
 			yield(backend.Events{}, err)
@@ -51,7 +51,7 @@ func (n *Node) Watch(ctx context.Context, prefix string, after fsm.Index) iter.S
 
 // checkWatchStart returns an error unless this node has reached the entry after which a watch
 // starts. A linearizable read distinguishes a node that lags from an index of another log.
-func (n *Node) checkWatchStart(ctx context.Context, after fsm.Index) error {
+func (n *Node) checkWatchStart(ctx context.Context, after api.Index) error {
 	if after == 0 && n.caughtUp.Load() == nil { // still replaying old entries
 		return fmt.Errorf("%w: %w", backend.ErrUnavailable, n.Ready())
 	}

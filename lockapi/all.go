@@ -5,7 +5,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // An All is a set of locks that are acquired atomically. Like a Mutex, it is a stateless handle
@@ -23,7 +23,7 @@ type All struct{ q request }
 // validated, and the service contacted, only when the set is used.
 func (c *Client) All(specs ...LockSpec) *All {
 	a := &All{request{engine: c.engine}}
-	a.q.Specs = make([]fsm.LockSpec, len(specs)) // never nil, which would mean a single lock
+	a.q.Specs = make([]api.LockSpec, len(specs)) // never nil, which would mean a single lock
 	for i, s := range specs {
 		a.q.Specs[i] = s.internal()
 	}

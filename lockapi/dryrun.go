@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -39,7 +39,7 @@ func (a *All) DryRun(ctx context.Context) (DryRunResult, error) {
 			return DryRunResult{}, err
 		case v.Kind != 0 && v.Kind != s.Kind:
 			return DryRunResult{}, q.wrapError(&backend.ConflictError{Spec: s, Kind: v.Kind})
-		case v.Kind == fsm.KindSemaphore && v.Limit != s.Limit && !q.engine.Capabilities().Resizing:
+		case v.Kind == api.KindSemaphore && v.Limit != s.Limit && !q.engine.Capabilities().Resizing:
 			return DryRunResult{}, q.wrapError(&backend.ConflictError{Spec: s, Kind: v.Kind, Limit: v.Limit})
 		}
 		l, spec := publicLock(v), publicSpec(s)
@@ -69,15 +69,15 @@ func (a *All) DryRun(ctx context.Context) (DryRunResult, error) {
 
 // isOnlyCached reports whether nothing but cached grants holds l or, for a prefix lock, the names
 // below it, and neither a waiter nor a prefix lock above it is in the way.
-func (q *request) isOnlyCached(ctx context.Context, s fsm.LockSpec, l *fsm.LockView) (bool, error) {
-	returned := fsm.LockView{Name: l.Name, Waiters: l.Waiters, Overlaps: l.Overlaps}
+func (q *request) isOnlyCached(ctx context.Context, s api.LockSpec, l *api.LockView) (bool, error) {
+	returned := api.LockView{Name: l.Name, Waiters: l.Waiters, Overlaps: l.Overlaps}
 	if l.Holds > l.Cached || returned.Availability().Taken() {
 		return false, nil
 	}
-	if s.Kind != fsm.KindPrefix {
+	if s.Kind != api.KindPrefix {
 		return l.Cached > 0, nil
 	}
-	inUse := func(below fsm.LockView) bool { return below.Holds > below.Cached || below.Waits > 0 }
+	inUse := func(below api.LockView) bool { return below.Holds > below.Cached || below.Waits > 0 }
 	if len(l.Overlaps) == 0 || inUse(l.Overlaps[len(l.Overlaps)-1]) {
 		return false, nil
 	}
@@ -103,24 +103,24 @@ func (q *request) reenters(l *LockInfo, s LockSpec) bool {
 }
 
 // isOnlyGuest reports whether the lock's only holder is a manual hold with the request's key.
-func (q *request) isOnlyGuest(l *fsm.LockView) bool {
+func (q *request) isOnlyGuest(l *api.LockView) bool {
 	if q.HoldKey == "" || len(l.Holders) != 1 {
 		return false
 	}
 	n, _ := admin.NoteOf(&l.Holders[0])
-	return n.KeyHash == fsm.HashHoldKey(q.HoldKey)
+	return n.KeyHash == api.HashHoldKey(q.HoldKey)
 }
 
 // passOwnPrefixes removes from l.Overlaps the innermost prefix above it that the request's holder
 // holds, and the outer ones. It reports whether there was one. A listing shows no grants, so a
 // request counts as nested in a hold if it is nested in any grant of that session.
-func (q *request) passOwnPrefixes(ctx context.Context, l *fsm.LockView) bool {
+func (q *request) passOwnPrefixes(ctx context.Context, l *api.LockView) bool {
 	for i, other := range slices.Backward(l.Overlaps) {
-		if !fsm.IsBelow(l.Name, other.Name) || len(other.Holders) == 0 {
+		if !api.IsBelow(l.Name, other.Name) || len(other.Holders) == 0 {
 			continue
 		}
 		prefix := publicLock(other)
-		encloses := func(ref fsm.GrantRef) bool { return ref.Session == other.Holders[0].Session }
+		encloses := func(ref api.GrantRef) bool { return ref.Session == other.Holders[0].Session }
 		if q.reenters(&prefix, Prefix(other.Name)) || q.isOnlyGuest(&other) ||
 			slices.ContainsFunc(session.ChainOf(ctx), encloses) {
 			l.Overlaps = l.Overlaps[i+1:]

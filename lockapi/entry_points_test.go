@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
@@ -49,15 +49,15 @@ func acquireBy(ctx context.Context, handle any, method string) (*lockapi.Grant, 
 // optionEffects has an argument for each option, and how it shows in the command.
 var optionEffects = map[string]struct {
 	argument any
-	shows    func(*fsm.Command) bool
+	shows    func(*api.Command) bool
 }{
-	"WithOwner":      {"me", func(c *fsm.Command) bool { return c.Owner == "me" }},
-	"WithMaxHold":    {time.Hour, func(c *fsm.Command) bool { return c.MaxHold == fsm.Hour }},
-	"WithMinHold":    {time.Hour, func(c *fsm.Command) bool { return c.MinHold == fsm.Hour }},
-	"WithMaxWaiters": {3, func(c *fsm.Command) bool { return c.MaxWaiters == 3 || c.Wait == 0 }},
-	"WithHoldKey":    {"key", func(c *fsm.Command) bool { return c.HoldKey != "" }},
-	"WithJob":        {job.Spec{Name: "j"}, func(c *fsm.Command) bool { return c.Job != nil && c.Job.Name == "j" }},
-	"WithCache":      {time.Minute, func(c *fsm.Command) bool { return c.Cache > 0 }},
+	"WithOwner":      {"me", func(c *api.Command) bool { return c.Owner == "me" }},
+	"WithMaxHold":    {time.Hour, func(c *api.Command) bool { return c.MaxHold == api.Hour }},
+	"WithMinHold":    {time.Hour, func(c *api.Command) bool { return c.MinHold == api.Hour }},
+	"WithMaxWaiters": {3, func(c *api.Command) bool { return c.MaxWaiters == 3 || c.Wait == 0 }},
+	"WithHoldKey":    {"key", func(c *api.Command) bool { return c.HoldKey != "" }},
+	"WithJob":        {job.Spec{Name: "j"}, func(c *api.Command) bool { return c.Job != nil && c.Job.Name == "j" }},
+	"WithCache":      {time.Minute, func(c *api.Command) bool { return c.Cache > 0 }},
 }
 
 func TestEveryOptionReachesEveryAcquire(t *testing.T) {
@@ -74,10 +74,10 @@ func TestEveryOptionReachesEveryAcquire(t *testing.T) {
 					line.Forget()
 					grant, err := acquireBy(w.Ctx, handle, method)
 					require.NoError(t, err, name)
-					sent := line.Sent(fsm.OpAcquire)[0].Command
+					sent := line.Sent(api.OpAcquire)[0].Command
 					require.True(t, effect.shows(&sent), name+" drops the option")
 					require.True(t, (sent.Wait == 0) == strings.HasPrefix(method, "Try"), name+" has the wrong wait")
-					shared := sent.Specs[0].Mode == fsm.Shared
+					shared := sent.Specs[0].Mode == api.Shared
 					require.True(t, shared == strings.Contains(method, "RAcquire"), name+" has the wrong mode")
 					w.Release(grant)
 				}
@@ -89,7 +89,7 @@ func TestEveryOptionReachesEveryAcquire(t *testing.T) {
 func TestEveryAcquireValidatesItsName(t *testing.T) {
 	sessiontest.InWorld(t, func(t *testing.T, w *sessiontest.World) {
 		client, line := w.Client(lockapi.Options{})
-		longest := strings.Repeat("x", fsm.NameSizeMax)
+		longest := strings.Repeat("x", api.NameSizeMax)
 		for _, name := range []string{"", "a\x00", "a\xff", longest + "x"} {
 			for _, handle := range handlesOf(client, name) {
 				for _, method := range methodsOf(handle, "Acquire") {
@@ -105,7 +105,7 @@ func TestEveryAcquireValidatesItsName(t *testing.T) {
 			assert.ErrorIs(t, client.ExpectJob(w.Ctx, name, time.Hour), lockapi.ErrInvalid, "ExpectJob")
 			assert.ErrorIs(t, client.ForgetJob(w.Ctx, name), lockapi.ErrInvalid, "ForgetJob")
 		}
-		require.True(t, len(line.Sent(fsm.OpAcquire, fsm.OpStore, fsm.OpJob)) == 0, "an invalid request was sent")
+		require.True(t, len(line.Sent(api.OpAcquire, api.OpStore, api.OpJob)) == 0, "an invalid request was sent")
 		w.Release(w.Acquire(client.Mutex(longest)))
 	})
 }

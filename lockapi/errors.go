@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -161,7 +161,7 @@ func (e opError) As(target any) bool {
 	case **ConflictError:
 		c, ok := errors.AsType[*backend.ConflictError](e.err)
 		if ok {
-			semaphore := c.Kind == fsm.KindSemaphore
+			semaphore := c.Kind == api.KindSemaphore
 			*target = &ConflictError{publicSpec(c.Spec), semaphore, publicMode(c.Mode), int(c.Limit), detail{c}}
 		}
 		return ok

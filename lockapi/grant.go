@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -41,7 +41,7 @@ type HeldLock struct {
 }
 
 // newGrant allocates a grant and the engine's state for it in one piece.
-func newGrant(name string, token fsm.Token) *session.Grant {
+func newGrant(name string, token api.Token) *session.Grant {
 	both := new(struct {
 		public Grant
 		engine session.Grant

@@ -5,7 +5,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -95,13 +95,13 @@ func (c *Client) List(ctx context.Context, prefix string) iter.Seq2[LockInfo, er
 	}
 }
 
-func inspect(ctx context.Context, engine *session.Client, name string) (fsm.LockView, error) {
+func inspect(ctx context.Context, engine *session.Client, name string) (api.LockView, error) {
 	if err := session.CheckName(name); err != nil { // an empty name would query all locks
-		return fsm.LockView{}, wrapError("inspect", name, err)
+		return api.LockView{}, wrapError("inspect", name, err)
 	}
 	v, err := engine.Inspect(ctx, backend.Query{Name: name})
 	if err != nil || len(v.Locks) == 0 {
-		return fsm.LockView{}, wrapError("inspect", name, engine.Explain(err))
+		return api.LockView{}, wrapError("inspect", name, engine.Explain(err))
 	}
 	return v.Locks[0], nil
 }
@@ -118,9 +118,9 @@ func (q *request) holders(ctx context.Context) ([]Holder, error) {
 
 func (q *request) isTaken(ctx context.Context) (bool, error) {
 	v, err := inspect(ctx, q.engine, q.Spec.Name)
-	want := fsm.LockSpec{Kind: q.Spec.Kind, Mode: fsm.Exclusive}
-	if want.Kind == fsm.KindSemaphore {
-		want.Mode = fsm.Counted
+	want := api.LockSpec{Kind: q.Spec.Kind, Mode: api.Exclusive}
+	if want.Kind == api.KindSemaphore {
+		want.Mode = api.Counted
 		want.Permits = 1
 		want.Limit = v.Limit
 	}

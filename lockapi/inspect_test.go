@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
@@ -104,7 +104,7 @@ func TestEvents(t *testing.T) {
 				w.Release(g)
 				w.Take(sessiontest.PermitsOf(s, 3))
 				a, _ := w.Agent()
-				_, _ = a.Force(w.Ctx, "s", fsm.ReservedSession, 0, 0)
+				_, _ = a.Force(w.Ctx, "s", api.ReservedSession, 0, 0)
 			}
 			for _, e := range batch.All {
 				got = append(got, fmt.Sprint(e.Kind, " ", e.Permits, e.Token == g.Token, e.Reason != "", e.Party))
@@ -122,11 +122,11 @@ func TestLimitError(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
 		w.Acquire(c.Mutex("opens the session"))
-		cause := &backend.LimitError{Limit: fsm.LimitGrants, Value: 9, Identity: "anna", Allowed: 8}
-		l.Behave(func(context.Context, fsm.Command, sessiontest.Pass) (fsm.Result, error) { return cause.Result(), nil }, nil)
+		cause := &backend.LimitError{Limit: api.LimitGrants, Value: 9, Identity: "anna", Allowed: 8}
+		l.Behave(func(context.Context, api.Command, sessiontest.Pass) (api.Result, error) { return cause.Result(), nil }, nil)
 		_, err := c.Mutex("x").TryAcquire(w.Ctx)
 		e, ok := errors.AsType[*lockapi.LimitError](err)
-		if !ok || e.Limit != fsm.LimitGrants.String() || e.Value != 9 || e.Identity != "anna" || e.Allowed != 8 ||
+		if !ok || e.Limit != api.LimitGrants.String() || e.Value != 9 || e.Identity != "anna" || e.Allowed != 8 ||
 			e.Error() != cause.Error() || !errors.Is(e, lockapi.ErrLimit) {
 			t.Errorf("%#v from %v", e, err)
 		}

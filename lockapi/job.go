@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
@@ -39,7 +39,7 @@ func (q request) withJob(s job.Spec) request {
 	return q
 }
 
-func startOf(s job.Spec, lock string) *fsm.JobReport {
+func startOf(s job.Spec, lock string) *api.JobReport {
 	if s.Host == "" {
 		s.Host, _ = os.Hostname()
 	}
@@ -47,24 +47,24 @@ func startOf(s job.Spec, lock string) *fsm.JobReport {
 		text = strings.ReplaceAll(text, "\x00", "")
 		return strings.ToValidUTF8(text[:min(len(text), size)], "")
 	}
-	return &fsm.JobReport{
-		Name: cmp.Or(s.Name, lock), Every: fsm.Duration(s.Every), MaxRun: fsm.Duration(s.MaxRun),
-		Origin: fsm.Origin{
-			Host: fit(s.Host, fsm.LabelSizeMax), User: fit(s.User, fsm.LabelSizeMax), Why: fit(s.Why, fsm.RunWhySizeMax),
+	return &api.JobReport{
+		Name: cmp.Or(s.Name, lock), Every: api.Duration(s.Every), MaxRun: api.Duration(s.MaxRun),
+		Origin: api.Origin{
+			Host: fit(s.Host, api.LabelSizeMax), User: fit(s.User, api.LabelSizeMax), Why: fit(s.Why, api.RunWhySizeMax),
 			Manual: s.Manual,
 		},
 	}
 }
 
 // endOf never returns an invalid end, which would make the state machine reject the release.
-func endOf(e job.End) fsm.RunEnd {
+func endOf(e job.End) api.RunEnd {
 	if e.Result < job.OK || e.Result > job.Interrupted {
 		e.Result = job.Failed
 	}
 	if e.Result == job.OK {
 		e.Output = ""
 	}
-	return fsm.RunEnd{Result: e.Result, Code: uint8(e.Code), Output: e.Output[max(0, len(e.Output)-fsm.RunOutputSizeMax):]}
+	return api.RunEnd{Result: e.Result, Code: uint8(e.Code), Output: e.Output[max(0, len(e.Output)-api.RunOutputSizeMax):]}
 }
 
 // Finish is Release with the result of the job's run, in the same command. A run whose grant ends
@@ -114,7 +114,7 @@ func (c *Client) Job(ctx context.Context, name string) (*job.Job, error) {
 // ErrNotHeld if d is 0 and there is no such job, or ErrUnsupported. If ctx ends first, the change
 // might still take effect; repeating it is harmless.
 func (c *Client) ExpectJob(ctx context.Context, name string, d time.Duration) error {
-	report := &fsm.JobReport{Name: name, Action: fsm.JobExpect, Expect: fsm.Duration(d)}
+	report := &api.JobReport{Name: name, Action: api.JobExpect, Expect: api.Duration(d)}
 	return wrapError("expect job", name, c.engine.ChangeJob(ctx, report, 0))
 }
 
@@ -122,7 +122,7 @@ func (c *Client) ExpectJob(ctx context.Context, name string, d time.Duration) er
 // It releases no lock. The error is ErrNotHeld if there is no such job; otherwise it is like
 // ExpectJob.
 func (c *Client) ForgetJob(ctx context.Context, name string) error {
-	return wrapError("forget job", name, c.engine.ChangeJob(ctx, &fsm.JobReport{Name: name, Action: fsm.JobForget}, 0))
+	return wrapError("forget job", name, c.engine.ChangeJob(ctx, &api.JobReport{Name: name, Action: api.JobForget}, 0))
 }
 
 // ReportNotStarted records a run of the job s.Name that failed before it requested its lock, such
@@ -131,6 +131,6 @@ func (c *Client) ForgetJob(ctx context.Context, name string) error {
 // those of ExpectJob.
 func (c *Client) ReportNotStarted(ctx context.Context, s job.Spec, minHold time.Duration, cause error) error {
 	report := startOf(s, "")
-	report.Action, report.End = fsm.JobNotStarted, endOf(job.End{Result: job.NotStarted, Output: cause.Error()})
+	report.Action, report.End = api.JobNotStarted, endOf(job.End{Result: job.NotStarted, Output: cause.Error()})
 	return wrapError("report job", s.Name, c.engine.ChangeJob(ctx, report, minHold))
 }

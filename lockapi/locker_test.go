@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
@@ -85,10 +85,10 @@ func TestLockerReportsLoss(t *testing.T) {
 			}
 		}, lockapi.ErrClosed},
 		"only the service knows": {func(_ *world, _ *lockapi.Client, l *sessiontest.Line) {
-			l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+			l.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 				r, err := pass()
-				if c.Op == fsm.OpRelease {
-					r.Status = fsm.StatusNotHeld
+				if c.Op == api.OpRelease {
+					r.Status = api.StatusNotHeld
 				}
 				return r, err
 			}, nil)

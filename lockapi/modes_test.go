@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
@@ -172,7 +172,7 @@ func TestAll(t *testing.T) {
 		last := held.Token
 		for i, name := range []string{"a", "b", "c", "d"} {
 			if h := g.Held()[i]; h.Name != name || h.Token <= last || h.Token != g.TokenOf(name) ||
-				fsm.Token(h.Token) != w.tokenOf(name, fsm.SessionID(one.Session())) {
+				api.Token(h.Token) != w.tokenOf(name, api.SessionID(one.Session())) {
 				t.Errorf("%q: %+v, %d, after %d", name, h, g.TokenOf(name), last)
 			}
 			last = g.TokenOf(name)
@@ -189,7 +189,7 @@ func TestAll(t *testing.T) {
 }
 
 // tokenOf returns the state machine's token for a session's hold on a name.
-func (w *world) tokenOf(name string, id fsm.SessionID) fsm.Token {
+func (w *world) tokenOf(name string, id api.SessionID) api.Token {
 	for _, h := range w.Show(name).Holders {
 		if h.Session == id {
 			return h.Token
@@ -258,7 +258,7 @@ func TestAllConflict(t *testing.T) {
 func TestBadRequests(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
-		many := make([]lockapi.LockSpec, fsm.SpecsMax+1)
+		many := make([]lockapi.LockSpec, api.SpecsMax+1)
 		for i := range many {
 			many[i] = lockapi.Exclusive(fmt.Sprint(i))
 		}
@@ -300,9 +300,9 @@ func TestBadRequests(t *testing.T) {
 		if n := len(l.Sent()); n != 0 {
 			t.Errorf("%d commands were sent", n)
 		}
-		const year = time.Duration(fsm.MaxHoldMax)
+		const year = time.Duration(api.MaxHoldMax)
 		many[0] = lockapi.Permits(strings.Repeat("n", 512), math.MaxUint32, math.MaxUint32)
-		most := c.Some(fsm.SpecsMax, many[:fsm.SpecsMax]...).WithMaxWaiters(math.MaxUint32)
+		most := c.Some(api.SpecsMax, many[:api.SpecsMax]...).WithMaxWaiters(math.MaxUint32)
 		w.Take(most.WithMinHold(year).WithMaxHold(year).Acquire) // every limit is inclusive
 	})
 }
@@ -348,24 +348,24 @@ func TestCloseEndsEveryMode(t *testing.T) {
 
 // Each status with which the state machine rejects an acquire has an error kind.
 func TestRefusalKinds(t *testing.T) {
-	wants := []fsm.LockSpec{backend.Exclusive("a"), backend.Permits("s", 1, 2)}
+	wants := []api.LockSpec{backend.Exclusive("a"), backend.Permits("s", 1, 2)}
 	for _, c := range []struct {
-		r    fsm.Result
+		r    api.Result
 		kind error
 		text string
 	}{
-		{fsm.Result{Status: fsm.StatusBusy, Position: 2}, lockapi.ErrNotAcquired, `"s": `},
-		{fsm.Result{Status: fsm.StatusLimit, Limit: fsm.LimitNameWaiters, Value: 9, Position: 1}, lockapi.ErrLimit, `"a": `},
-		{fsm.Result{Status: fsm.StatusKindConflict, Position: 2}, lockapi.ErrConflict, `"s" is currently a lock`},
-		{fsm.Result{Status: fsm.StatusKindConflict}, lockapi.ErrConflict, ""},
-		{fsm.Result{Status: fsm.StatusLimitConflict, Position: 2, Value: 7}, lockapi.ErrConflict, "a limit of 7"},
-		{fsm.Result{Status: fsm.StatusLimitConflict, Position: 9, Value: 7}, lockapi.ErrConflict, "a limit of 7"},
-		{fsm.Result{Status: fsm.StatusBadBeneficiary}, lockapi.ErrDenied, ""},
-		{fsm.Result{Status: fsm.StatusTimeout}, lockapi.ErrNotAcquired, ""},
+		{api.Result{Status: api.StatusBusy, Position: 2}, lockapi.ErrNotAcquired, `"s": `},
+		{api.Result{Status: api.StatusLimit, Limit: api.LimitNameWaiters, Value: 9, Position: 1}, lockapi.ErrLimit, `"a": `},
+		{api.Result{Status: api.StatusKindConflict, Position: 2}, lockapi.ErrConflict, `"s" is currently a lock`},
+		{api.Result{Status: api.StatusKindConflict}, lockapi.ErrConflict, ""},
+		{api.Result{Status: api.StatusLimitConflict, Position: 2, Value: 7}, lockapi.ErrConflict, "a limit of 7"},
+		{api.Result{Status: api.StatusLimitConflict, Position: 9, Value: 7}, lockapi.ErrConflict, "a limit of 7"},
+		{api.Result{Status: api.StatusBadBeneficiary}, lockapi.ErrDenied, ""},
+		{api.Result{Status: api.StatusTimeout}, lockapi.ErrNotAcquired, ""},
 	} {
 		if err := backend.Refusal(wants, c.r); !errors.Is(err, c.kind) || !strings.Contains(err.Error(), c.text) {
 			t.Errorf("%+v: %v", c.r, err)
 		}
 	}
-	assert.NoError(t, backend.Refusal(wants, fsm.Result{Status: fsm.StatusQueued, Position: 2}))
+	assert.NoError(t, backend.Refusal(wants, api.Result{Status: api.StatusQueued, Position: 2}))
 }

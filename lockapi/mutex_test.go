@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -21,8 +21,8 @@ func TestHoldAndRelease(t *testing.T) {
 		if g.Token == 0 || g.Name != "jobs" || g.Count() != 1 {
 			t.Errorf("grant %+v", g)
 		}
-		if v := w.Show("jobs"); len(v.Holders) != 1 || v.Holders[0].Token != fsm.Token(g.Token) ||
-			v.Holders[0].Session != fsm.SessionID(c.Session()) {
+		if v := w.Show("jobs"); len(v.Holders) != 1 || v.Holders[0].Token != api.Token(g.Token) ||
+			v.Holders[0].Session != api.SessionID(c.Session()) {
 			t.Errorf("holders %+v", v.Holders)
 		}
 		time.Sleep(10 * time.Minute) // renewed all the time

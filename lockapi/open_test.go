@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
@@ -124,11 +124,11 @@ func TestEndEventBeforeCloseResponse(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{SessionFile: path, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		w.Acquire(c.Mutex("x"))
-		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+		l.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 			r, err := pass()
-			if c.Op == fsm.OpClose {
+			if c.Op == api.OpClose {
 				<-ctx.Done() // canceled when the session ends
-				return fsm.Result{}, sessiontest.ErrLine
+				return api.Result{}, sessiontest.ErrLine
 			}
 			return r, err
 		}, nil)
@@ -180,17 +180,17 @@ func (b *blind) Inspect(ctx context.Context, q backend.Query) (backend.View, err
 
 // ErrorOf has an error for every status.
 func TestErrorOf(t *testing.T) {
-	for status := fsm.StatusOK; status <= fsm.StatusLevel; status++ {
-		err := backend.ErrorOf(fsm.Result{Status: status, Limit: fsm.LimitName, Value: 7})
-		if fine := status == fsm.StatusOK || status == fsm.StatusQueued; (err == nil) != fine {
+	for status := api.StatusOK; status <= api.StatusLevel; status++ {
+		err := backend.ErrorOf(api.Result{Status: status, Limit: api.LimitName, Value: 7})
+		if fine := status == api.StatusOK || status == api.StatusQueued; (err == nil) != fine {
 			t.Errorf("status %d: %v", status, err)
 		}
 	}
-	err := backend.ErrorOf(fsm.Result{Status: fsm.StatusLimit, Limit: fsm.LimitReentry, Value: 1025})
+	err := backend.ErrorOf(api.Result{Status: api.StatusLimit, Limit: api.LimitReentry, Value: 1025})
 	var limit *backend.LimitError
 	if !errors.Is(err, lockapi.ErrLimit) || !errors.As(err, &limit) || limit.Value != 1025 ||
 		!strings.Contains(err.Error(), "1025") {
 		t.Errorf("limit: %v", err)
 	}
-	assert.ErrorIs(t, backend.ErrorOf(fsm.Result{Status: 200}), lockapi.ErrUnsupported, "a status from the future")
+	assert.ErrorIs(t, backend.ErrorOf(api.Result{Status: 200}), lockapi.ErrUnsupported, "a status from the future")
 }

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
@@ -80,7 +80,7 @@ func TestCancelInEveryState(t *testing.T) {
 		"granted, and the client does not know": func(w *world, l *sessiontest.Line, held *lockapi.Grant,
 			p *lockapi.Pending) {
 			w.wantPending(p)
-			l.Behave(nil, func(fsm.Outcome) bool { return false })
+			l.Behave(nil, func(api.Outcome) bool { return false })
 			w.Release(held)
 			w.wantPending(p)
 		},
@@ -118,7 +118,7 @@ func TestCancelInEveryState(t *testing.T) {
 					t.Errorf("%v, %v", g, err)
 				}
 				if v := w.Show("x"); len(v.Waiters) > 0 || len(v.Holders) > 0 &&
-					v.Holders[0].Session != fsm.SessionID(other.Session()) {
+					v.Holders[0].Session != api.SessionID(other.Session()) {
 					t.Errorf("when Result has returned: %+v", v)
 				}
 				w.Release(held)
@@ -177,9 +177,9 @@ func TestCancelBeforeResponse(t *testing.T) {
 		c, l := w.Client(lockapi.Options{})
 		w.Release(w.Acquire(c.Mutex("warm")))
 		canceled := make(chan struct{})
-		l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+		l.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 			r, err := pass()
-			if c.Op == fsm.OpAcquire {
+			if c.Op == api.OpAcquire {
 				<-canceled
 			}
 			return r, err
@@ -198,8 +198,8 @@ func TestPendingEndsWithCertainty(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{TTL: time.Hour})
 		w.Release(w.Acquire(c.Mutex("warm")))
-		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-			if c.Op == fsm.OpAcquire {
+		l.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+			if c.Op == api.OpAcquire {
 				_, _ = pass()
 			}
 			return sessiontest.Hang(ctx)
@@ -225,8 +225,8 @@ func TestPendingWithoutCertainty(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
 			c, l := w.Client(lockapi.Options{})
 			w.Release(w.Acquire(c.Mutex("warm")))
-			l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-				if c.Op == fsm.OpAcquire {
+			l.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+				if c.Op == api.OpAcquire {
 					_, _ = pass()
 				}
 				return sessiontest.Hang(ctx)

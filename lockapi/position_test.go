@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -19,7 +19,7 @@ func TestPosition(t *testing.T) {
 		c, l := w.Client(lockapi.Options{})
 		other, _ := w.Client(lockapi.Options{})
 		held := w.Acquire(c.Mutex("x"))
-		const before = fsm.ListedMax + 10
+		const before = api.ListedMax + 10
 		ctx, leave := context.WithCancel(w.Ctx)
 		var queue sync.WaitGroup
 		for range before {
@@ -43,7 +43,7 @@ func TestPosition(t *testing.T) {
 		w.Release(g)
 		w.Release(w.Granted(last))
 		w.WantPosition(last, 0)
-		if n := len(l.Executed(fsm.OpAbandon)); n != 0 {
+		if n := len(l.Executed(api.OpAbandon)); n != 0 {
 			t.Errorf("%d abandons", n)
 		}
 		w.WantSettled(c, l)
@@ -57,7 +57,7 @@ func TestPositionUnanswered(t *testing.T) {
 		c, l := w.Client(lockapi.Options{})
 		other, _ := w.Client(lockapi.Options{})
 		held := w.Acquire(other.Mutex("x"))
-		const n = fsm.WindowSize + 10
+		const n = api.WindowSize + 10
 		var all []*lockapi.Pending
 		for range n {
 			all = append(all, c.Mutex("x").AcquireAsync(w.Ctx))
@@ -76,13 +76,13 @@ func TestPositionUnanswered(t *testing.T) {
 			})
 		}
 		beside.Wait()
-		together := map[fsm.Seq]bool{}
-		for _, s := range l.Sent(fsm.OpAcquire) {
+		together := map[api.Seq]bool{}
+		for _, s := range l.Sent(api.OpAcquire) {
 			if s.At.Before(end) { // later, the first ones time out and free their sequence numbers
 				together[s.Seq] = true
 			}
 		}
-		if len(together) > fsm.WindowSize {
+		if len(together) > api.WindowSize {
 			t.Errorf("%d commands were in flight together", len(together))
 		}
 		l.Heal()

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -106,8 +106,8 @@ var resumedOptions = map[string]resumedOption{
 	},
 	"WithHoldKey": {
 		func(r *restart, m *lockapi.Mutex) *lockapi.Mutex {
-			hold := fsm.Write{Name: "x", Kind: fsm.WritePut, Value: `{"KeyHash":"` + fsm.HashHoldKey("k") + `"}`}
-			_, err := r.operator.Write(r.Context(), "", []fsm.Write{hold}, 0)
+			hold := api.Write{Name: "x", Kind: api.WritePut, Value: `{"KeyHash":"` + api.HashHoldKey("k") + `"}`}
+			_, err := r.operator.Write(r.Context(), "", []api.Write{hold}, 0)
 			require.NoError(r.T, err)
 			return m.WithHoldKey("k")
 		},
@@ -172,7 +172,7 @@ func TestOptionsAcrossAResume(t *testing.T) {
 		})
 		inRestart(t, name+"/not requested again without it", func(r *restart) {
 			wait, blocking := r.resumeWait(o.with(r, r.before.Mutex("x")))
-			_, err := r.operator.EndSession(r.Context(), fsm.SessionID(r.after.Session()))
+			_, err := r.operator.EndSession(r.Context(), api.SessionID(r.after.Session()))
 			require.NoError(r.T, err)
 			require.NoError(r.T, blocking.Release(r.Context()))
 			ctx, cancel := context.WithTimeout(r.Context(), time.Minute)
@@ -196,7 +196,7 @@ func TestResumedRunIsReportedWithoutARelease(t *testing.T) {
 	})
 	inRestart(t, "lost", func(r *restart) {
 		g := resume(r)
-		_, err := r.operator.EndSession(r.Context(), fsm.SessionID(r.after.Session()))
+		_, err := r.operator.EndSession(r.Context(), api.SessionID(r.after.Session()))
 		require.NoError(r.T, err)
 		require.ErrorIs(r.T, g.Finish(r.Context(), job.EndOf(nil)), lockapi.ErrLost)
 		r.try(r.other.Mutex("x").WithJob(everyDay), lockapi.ErrNotDue)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // An RWMutex is a lock that any number of readers, or one writer, can hold. Like a Mutex, it is a
@@ -42,7 +42,7 @@ func (m *RWMutex) RAcquireAsync(ctx context.Context) *Pending { return m.shared(
 
 func (m *RWMutex) shared() *request {
 	q := m.q
-	q.Spec.Mode = fsm.Shared
+	q.Spec.Mode = api.Shared
 	return &q
 }
 

@@ -1,7 +1,7 @@
 package lockapi
 
 import (
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -36,7 +36,7 @@ func Permits(name string, n, limit int) LockSpec { return LockSpec{name, ModePer
 // Prefix specifies a prefix lock as Client.Prefix describes it.
 func Prefix(prefix string) LockSpec { return LockSpec{Name: prefix, Mode: ModePrefix} }
 
-func (s LockSpec) internal() fsm.LockSpec {
+func (s LockSpec) internal() api.LockSpec {
 	switch s.Mode {
 	case ModeExclusive:
 		return backend.Exclusive(s.Name)
@@ -47,5 +47,5 @@ func (s LockSpec) internal() fsm.LockSpec {
 	case ModePermits:
 		return backend.Permits(s.Name, s.Permits, s.Limit)
 	}
-	return fsm.LockSpec{Name: s.Name} // rejected by validation
+	return api.LockSpec{Name: s.Name} // rejected by validation
 }

@@ -5,7 +5,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -63,7 +63,7 @@ type Events struct {
 // client has no right to read the whole prefix. Other errors are ErrClosed, ErrInvalid and ctx's.
 func (c *Client) Watch(ctx context.Context, prefix string, after uint64) iter.Seq2[Events, error] {
 	return func(yield func(Events, error) bool) {
-		err := c.engine.Watch(ctx, prefix, fsm.Index(after), func(batch backend.Events) bool {
+		err := c.engine.Watch(ctx, prefix, api.Index(after), func(batch backend.Events) bool {
 			return yield(Events{uint64(batch.Index), convertAll(batch.All, publicEvent)}, nil)
 		})
 		if err != nil {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
@@ -23,8 +24,8 @@ var (
 	otherKey = NewKey([]byte("sixteen other bs"))
 	cluster1 = [16]byte{1, 2, 3}
 	cluster2 = [16]byte{1, 2, 4}
-	nodeA    = Identity{Cluster: cluster1, ID: "a", Instance: fsm.Nonce{Hi: 1, Lo: 2}}
-	nodeB    = Identity{Cluster: cluster1, ID: "b", Instance: fsm.Nonce{Hi: 3, Lo: 4}}
+	nodeA    = Identity{Cluster: cluster1, ID: "a", Instance: api.Nonce{Hi: 1, Lo: 2}}
+	nodeB    = Identity{Cluster: cluster1, ID: "b", Instance: api.Nonce{Hi: 3, Lo: 4}}
 )
 
 func fixedIdentity(id Identity) func() Identity { return func() Identity { return id } }

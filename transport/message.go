@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Each handshake message is a little-endian u16 length followed by that many bytes;
@@ -173,7 +174,7 @@ func (d *decoder) text(size, limit int) string {
 		return ""
 	}
 	text := string(d.take(size))
-	if d.problem == "" && !fsm.ValidText(text, limit) {
+	if d.problem == "" && !api.ValidText(text, limit) {
 		d.fail("text is not UTF-8")
 	}
 	return text

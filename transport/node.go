@@ -9,7 +9,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
@@ -35,7 +35,7 @@ func (k Kind) String() string { return cmp.Or(kinds[k], fmt.Sprintf("kind %#x", 
 type Identity struct {
 	Cluster  [16]byte  // zero if the node is in no cluster yet
 	ID       string    // 1..255 bytes of UTF-8
-	Instance fsm.Nonce // identifies the data directory
+	Instance api.Nonce // identifies the data directory
 }
 
 // String formats the identity for logs.
@@ -52,7 +52,7 @@ type Conn struct {
 	Kind Kind
 	Peer Identity
 	// Boot identifies the peer's process. The caller of Dial or Accept sets it, if known.
-	Boot fsm.Nonce
+	Boot api.Nonce
 }
 
 // Dial opens a stream to the node at address. If verify is not nil, Dial calls it with the peer's
@@ -154,7 +154,7 @@ func withDeadline(ctx context.Context, nc net.Conn, run func() error) error {
 
 // validate returns an error for an identity that no peer could decode.
 func (id Identity) validate() error {
-	if id.ID == "" || !fsm.ValidText(id.ID, MemberSizeMax) {
+	if id.ID == "" || !api.ValidText(id.ID, MemberSizeMax) {
 		return fmt.Errorf("node id %q: not 1..%d bytes of UTF-8 without NUL", id.ID, MemberSizeMax)
 	}
 	return nil

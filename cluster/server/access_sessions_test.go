@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -26,18 +26,18 @@ func TestSessionsBelongToIdentities(t *testing.T) {
 	t.Parallel()
 	s := startGuarded(t)
 	owner, thief := s.backend(t, "acquire"), s.backend(t, "all")
-	secret := fsm.Secret{1, 2, 3}
-	r, err := owner.Do(t.Context(), fsm.Command{
-		Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: 1}, Secret: secret, TTL: fsm.Hour,
+	secret := api.Secret{1, 2, 3}
+	r, err := owner.Do(t.Context(), api.Command{
+		Op: api.OpOpen, Nonce: api.Nonce{Hi: 1, Lo: 1}, Secret: secret, TTL: api.Hour,
 	})
-	if err != nil || r.Status != fsm.StatusOK {
+	if err != nil || r.Status != api.StatusOK {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	attachment := backend.Attachment{Session: r.Session, Incarnation: 1, Renewal: 1, Secret: secret}
 	_, err = thief.Attach(t.Context(), attachment)
 	assert.ErrorIs(t, err, lockapi.ErrDenied, "attach")
-	resume := fsm.Command{Op: fsm.OpResume, Session: r.Session, Nonce: fsm.Nonce{Hi: 2, Lo: 2}, Secret: secret}
-	if r, err := thief.Do(t.Context(), resume); err != nil || r.Status != fsm.StatusBadSecret {
+	resume := api.Command{Op: api.OpResume, Session: r.Session, Nonce: api.Nonce{Hi: 2, Lo: 2}, Secret: secret}
+	if r, err := thief.Do(t.Context(), resume); err != nil || r.Status != api.StatusBadSecret {
 		t.Errorf("resume: %+v, %v", r, err)
 	}
 	if _, err := thief.Inspect(t.Context(), backend.Query{Session: r.Session, Secret: secret}); !errors.Is(err,
@@ -141,7 +141,7 @@ func (s *guardedServer) post(t *testing.T, token, path, secret, body string, wan
 	if err == nil {
 		err = json.Unmarshal(text, &response)
 	}
-	if err == nil && response["code"] == fsm.StatusLate.String() {
+	if err == nil && response["code"] == api.StatusLate.String() {
 		return s.post(t, token, path, secret, body, want)
 	}
 	if err != nil || got.StatusCode != want {

@@ -25,7 +25,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/dynamicpb"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/wire"
@@ -148,18 +148,18 @@ func (s *guardedServer) command(t *testing.T, n *access.Need, token, name string
 	stream, err := lockdv1.NewLockdClient(s.conn).Stream(ctx)
 	require.NoError(t, err)
 	// A node rejects an open without a secret before it checks rights.
-	c := fsm.Command{Secret: fsm.Secret{1}}
+	c := api.Command{Secret: api.Secret{1}}
 	for c.Op.String() != n.Action {
 		c.Op++
 	}
 	if n.Scope == access.Named {
-		c.Specs = []fsm.LockSpec{{Name: "mine/other"}, {Name: name}}
+		c.Specs = []api.LockSpec{{Name: "mine/other"}, {Name: name}}
 	}
-	if c.Op == fsm.OpJob {
-		c.Specs, c.Job = nil, &fsm.JobReport{Name: name, Action: fsm.JobForget}
+	if c.Op == api.OpJob {
+		c.Specs, c.Job = nil, &api.JobReport{Name: name, Action: api.JobForget}
 	}
 	out := wire.NewPacker()
-	out.Command(fsm.AppendCommand(nil, &c))
+	out.Command(api.AppendCommand(nil, &c))
 	require.NoError(t, stream.SendMsg(out.Take(nil)[0]))
 	for {
 		frame, err := stream.Recv()

@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/diagnose"
 	"github.com/lockd-io/lockd/internal/serving/service"
@@ -85,9 +85,9 @@ type series struct {
 func (s *series) element(array reflect.Value, i int) string {
 	switch s.label {
 	case "op":
-		return fsm.Op(i).String()
+		return api.Op(i).String()
 	case "status":
-		return fsm.Status(i).String()
+		return api.Status(i).String()
 	default:
 		return array.Interface().(interface{ Label(int) string }).Label(i)
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/diagnose"
 	"github.com/lockd-io/lockd/internal/serving/mirror"
 	"github.com/lockd-io/lockd/internal/serving/service"
@@ -27,7 +27,7 @@ import (
 // fullCounts has a value for each kind of metric.
 func fullCounts(t *testing.T) []any {
 	m := cluster.Metrics{Leader: true, Term: 3, MachineTime: 1500 * time.Millisecond, TokenLead: time.Second / 4}
-	m.Commands[fsm.OpAcquire], m.Responses[fsm.StatusOK] = 7, 5
+	m.Commands[api.OpAcquire], m.Responses[api.StatusOK] = 7, 5
 	m.Proposals.Buckets[0], m.Proposals.Buckets[2], m.Proposals.Sum = 2, 1, 3*time.Millisecond
 	m.LogWrites.Buckets[len(m.LogWrites.Buckets)-1] = 1
 	mirrored := mirror.Metrics{Up: true, Lost: 6}

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/serving/service"
@@ -43,7 +43,7 @@ func (p *toy) Serve(l net.Listener) error {
 			line, _ := bufio.NewReader(nc).ReadString('\n')
 			name := strings.TrimSpace(strings.TrimPrefix(line, "TOY "))
 			r, err := p.service.Agent.Acquire(context.Background(), agent.Request{
-				Specs: []fsm.LockSpec{backend.Exclusive(name)}, MaxHold: time.Minute,
+				Specs: []api.LockSpec{backend.Exclusive(name)}, MaxHold: time.Minute,
 			})
 			fmt.Fprintln(nc, r.Status, err)
 		})

@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/logqueue"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/advice"
@@ -120,7 +120,7 @@ func (s *Server) openHost(*Config) error {
 	s.host = host.Host{
 		Node: node, Service: svc, Logger: s.log, Metrics: metricsHandler(s.counts), Advice: advisor,
 		Overview: overview.Node{
-			Follow: func(after fsm.Index) (overview.Changes, error) { return node.Follow(after) },
+			Follow: func(after api.Index) (overview.Changes, error) { return node.Follow(after) },
 			Look:   node.Look,
 			Status: node.Status,
 			Survey: s.monitor.Survey,

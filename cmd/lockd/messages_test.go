@@ -15,7 +15,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/run"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/redis"
@@ -97,8 +97,8 @@ func TestEtcdBackendRejectsNode(t *testing.T) {
 // fails before it acquires anything.
 func TestLargestEnvironment(t *testing.T) {
 	names := func(of string) (names []string) {
-		for i := range fsm.SpecsMax {
-			names = append(names, strconv.Itoa(i)+strings.Repeat(of, fsm.NameSizeMax-2))
+		for i := range api.SpecsMax {
+			names = append(names, strconv.Itoa(i)+strings.Repeat(of, api.NameSizeMax-2))
 		}
 		return names
 	}

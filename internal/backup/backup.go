@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
@@ -54,19 +55,19 @@ func Write(to io.Writer, o Origin, state *fsm.View) error {
 	return err
 }
 
-// Read reads and verifies a whole backup. The error wraps fsm.ErrCorrupt if the file is corrupt,
+// Read reads and verifies a whole backup. The error wraps api.ErrCorrupt if the file is corrupt,
 // truncated or not a backup, and fsm.ErrFormat if it requires a different build of lockd.
 func Read(from io.Reader) (o Origin, state *fsm.State, err error) {
 	r := bufio.NewReaderSize(from, originSizeMax)
 	line, err := r.ReadSlice('\n')
 	if err != nil {
-		return o, nil, fmt.Errorf("not a lockd backup (%w)", fsm.ErrCorrupt)
+		return o, nil, fmt.Errorf("not a lockd backup (%w)", api.ErrCorrupt)
 	}
 	var format uint64
 	var sum uint32
 	text := string(line)
 	if n, _ := fmt.Sscanf(text, magic+" %d %x {", &format, &sum); n < 1 {
-		return o, nil, fmt.Errorf("not a lockd backup (%w)", fsm.ErrCorrupt)
+		return o, nil, fmt.Errorf("not a lockd backup (%w)", api.ErrCorrupt)
 	}
 	if err := fsm.CheckFormat(format); err != nil {
 		return o, nil, fmt.Errorf("backup: %w: restore it with the build that saved it", err)
@@ -74,7 +75,7 @@ func Read(from io.Reader) (o Origin, state *fsm.State, err error) {
 	content, exact := strings.CutPrefix(strings.TrimSuffix(text, "\n"), fmt.Sprintf("%s %d %08x ",
 		magic, fsm.FormatVersion, sum))
 	if !exact || crc32.Checksum([]byte(content), castagnoli) != sum || json.Unmarshal([]byte(content), &o) != nil {
-		return o, nil, fmt.Errorf("the first line of the backup is damaged (%w)", fsm.ErrCorrupt)
+		return o, nil, fmt.Errorf("the first line of the backup is damaged (%w)", api.ErrCorrupt)
 	}
 	if state, err = fsm.Restore(r); err != nil {
 		return o, nil, fmt.Errorf("backup of cluster %s: %w", o.ClusterID, err)
@@ -122,7 +123,7 @@ func Keys(state *fsm.State) (requests []string, keys int) {
 
 const (
 	// batchSizeMax is half the request size limit. A single pair can exceed it.
-	batchSizeMax = fsm.KeyspaceSizeMax / 2
+	batchSizeMax = api.KeyspaceSizeMax / 2
 	// pairOverhead is an upper bound on the encoding overhead of one operation.
 	pairOverhead = 64
 )

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
@@ -26,22 +27,22 @@ func sample(t testing.TB) *fsm.State {
 		}
 		return string(fsm.AppendKeyspaceRequest(nil, r))
 	}
-	entry := &fsm.Entry{Term: 1, Now: 1, Commands: []fsm.Command{
-		{Op: fsm.OpLevel, Nonce: fsm.Nonce{Lo: 1}, Level: fsm.LevelLatest},
-		{Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: 2}, Secret: fsm.Secret{1}, TTL: fsm.Hour},
+	entry := &fsm.Entry{Term: 1, Now: 1, Commands: []api.Command{
+		{Op: api.OpLevel, Nonce: api.Nonce{Lo: 1}, Level: api.LevelLatest},
+		{Op: api.OpOpen, Nonce: api.Nonce{Lo: 2}, Secret: api.Secret{1}, TTL: api.Hour},
 		{
-			Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Mark: 1,
-			Specs: []fsm.LockSpec{{Name: "x", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+			Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: 1, Mark: 1,
+			Specs: []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}},
 		},
 		{
-			Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: 2, Mark: 1,
+			Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: 2, Mark: 1,
 			Body: string(fsm.AppendKeyspaceRequest(nil, &keyspace.Request{Kind: keyspace.Grant, Lease: 7, TTL: 60})),
 		},
-		{Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: 3, Mark: 1, Body: put("config/a", 0)},
-		{Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: 4, Mark: 1, Body: put("config/b", 7)},
+		{Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: 3, Mark: 1, Body: put("config/a", 0)},
+		{Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: 4, Mark: 1, Body: put("config/b", 7)},
 	}}
 	for _, o := range s.Apply(1, 1, entry) {
-		if o.Result.Status != fsm.StatusOK {
+		if o.Result.Status != api.StatusOK {
 			t.Fatalf("%+v", o)
 		}
 	}
@@ -71,7 +72,7 @@ func TestRead(t *testing.T) {
 		if _, _, err := Read(bytes.NewReader(flipped)); err == nil {
 			t.Errorf("byte %d of %d was changed, but it went undetected", i, len(file))
 		}
-		if _, _, err := Read(bytes.NewReader(file[:i])); !errors.Is(err, fsm.ErrCorrupt) {
+		if _, _, err := Read(bytes.NewReader(file[:i])); !errors.Is(err, api.ErrCorrupt) {
 			t.Errorf("cut after %d of %d bytes: %v", i, len(file), err)
 		}
 	}
@@ -79,7 +80,7 @@ func TestRead(t *testing.T) {
 		other := bytes.Replace(file, fmt.Appendf(nil, "lockd-backup %d ", fsm.FormatVersion),
 			[]byte("lockd-backup "+version+" "), 1)
 		_, _, err := Read(bytes.NewReader(other))
-		if !errors.Is(err, fsm.ErrFormat) || errors.Is(err, fsm.ErrCorrupt) ||
+		if !errors.Is(err, fsm.ErrFormat) || errors.Is(err, api.ErrCorrupt) ||
 			!strings.Contains(err.Error(), "format version "+version+",") {
 			t.Errorf("format version %s: %v", version, err)
 		}
@@ -104,10 +105,10 @@ func TestKeysOfSeveralRequests(t *testing.T) {
 	for i := range keyspace.OpsMax {
 		put := keyspace.Op{Kind: keyspace.Put, Interval: keyspace.Interval{Key: "many/" + strconv.Itoa(i)}, Value: "v"}
 		r := &keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{put}}}
-		seq := fsm.Seq(i + 5)
-		s.Apply(s.Applied()+1, 1, &fsm.Entry{Term: 1, Commands: []fsm.Command{
+		seq := api.Seq(i + 5)
+		s.Apply(s.Applied()+1, 1, &fsm.Entry{Term: 1, Commands: []api.Command{
 			{
-				Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Mark: seq,
+				Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Mark: seq,
 				Body: string(fsm.AppendKeyspaceRequest(nil, r)),
 			},
 		}})
@@ -145,14 +146,14 @@ func TestLockWithoutALease(t *testing.T) {
 	for i, lease := range []keyspace.LeaseID{7, 0} {
 		put := keyspace.Op{Kind: keyspace.Put, Interval: keyspace.Interval{Key: "q/7"}, Value: "v", Lease: lease}
 		r := &keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{put}}}
-		seq := fsm.Seq(i + 5)
+		seq := api.Seq(i + 5)
 		s.Apply(s.Applied()+1, 1, &fsm.Entry{
-			Term: 1, Commands: []fsm.Command{{
-				Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Mark: seq,
+			Term: 1, Commands: []api.Command{{
+				Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Mark: seq,
 				Body: string(fsm.AppendKeyspaceRequest(nil, r)),
 			}},
 		})
-		if list, all := s.Lasting(fsm.Hour, 9); all != i || i > 0 && list[0].Name != "q" {
+		if list, all := s.Lasting(api.Hour, 9); all != i || i > 0 && list[0].Name != "q" {
 			t.Errorf("with lease %d, %v lasts", lease, list)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // RetryAfter is the age, in real time, from which a request might have been retried although its
@@ -36,7 +36,7 @@ const (
 type Caller interface {
 	// Wants reports whether the command may be sent now. It is called from any goroutine until the
 	// command's call returns, and must not block.
-	Wants(fsm.Op, Stage) bool
+	Wants(api.Op, Stage) bool
 }
 
 // Key is the context key of a Caller.
@@ -65,4 +65,4 @@ func (d *detached) Value(key any) any {
 	return d.parent.Value(key)
 }
 
-func (d *detached) Wants(_ fsm.Op, stage Stage) bool { return stage == Sent || d.parent.Err() == nil }
+func (d *detached) Wants(_ api.Op, stage Stage) bool { return stage == Sent || d.parent.Err() == nil }

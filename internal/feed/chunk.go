@@ -1,6 +1,6 @@
 package feed
 
-import "github.com/lockd-io/lockd/fsm"
+import "github.com/lockd-io/lockd/fsm/api"
 
 // A chunk is a reusable segment of a feed.
 type chunk struct {
@@ -10,36 +10,36 @@ type chunk struct {
 	text    int
 }
 
-// A record is the part of an fsm.Change that nearly every change uses.
+// A record is the part of an api.Change that nearly every change uses.
 type record struct {
-	index    fsm.Index
-	at       fsm.Instant
+	index    api.Index
+	at       api.Instant
 	name     string
 	owner    string
-	grant    fsm.GrantID
-	token    fsm.Token
-	until    fsm.Instant
-	permits  fsm.Permits
-	kind     fsm.ChangeKind
-	why      fsm.Status
-	mode     fsm.Mode
+	grant    api.GrantID
+	token    api.Token
+	until    api.Instant
+	permits  api.Permits
+	kind     api.ChangeKind
+	why      api.Status
+	mode     api.Mode
 	byValue  bool
 	optional bool
 	prefix   bool
 	unheld   bool
 }
 
-// A detail is the rest of an fsm.Change. It is zero unless a session or a wait is involved.
+// A detail is the rest of an api.Change. It is zero unless a session or a wait is involved.
 type detail struct {
-	session fsm.SessionID
+	session api.SessionID
 	label   string
-	turn    fsm.WaiterID
-	within  fsm.GrantRef
+	turn    api.WaiterID
+	within  api.GrantRef
 }
 
 // add appends a change. The chunk must not be full. It writes the fields in place, because a
 // composite literal would be built on the stack and copied, which takes longer.
-func (c *chunk) add(x *fsm.Change) {
+func (c *chunk) add(x *api.Change) {
 	r := &c.records[c.size]
 	r.index = x.Index
 	r.at = x.At
@@ -55,7 +55,7 @@ func (c *chunk) add(x *fsm.Change) {
 	r.byValue = x.ByValue
 	r.optional = x.Optional
 	r.prefix, r.unheld = x.Prefix, x.Unheld
-	if x.Session != 0 || x.Label != "" || x.Turn != 0 || x.Within != (fsm.GrantRef{}) {
+	if x.Session != 0 || x.Label != "" || x.Turn != 0 || x.Within != (api.GrantRef{}) {
 		if c.details == nil {
 			c.details = new([chunkSize]detail)
 		}
@@ -69,9 +69,9 @@ func (c *chunk) add(x *fsm.Change) {
 }
 
 // change returns the change at a position.
-func (c *chunk) change(i uint64) fsm.Change {
+func (c *chunk) change(i uint64) api.Change {
 	r := &c.records[i]
-	x := fsm.Change{
+	x := api.Change{
 		Index: r.index, At: r.at, Name: r.name, Owner: r.owner, Grant: r.grant, Token: r.token,
 		Until: r.until, Permits: r.permits, Kind: r.kind, Reason: r.why, Mode: r.mode,
 		ByValue: r.byValue, Optional: r.optional, Prefix: r.prefix, Unheld: r.unheld,

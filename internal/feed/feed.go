@@ -5,7 +5,7 @@ import (
 	"sort"
 	"sync"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A Feed holds a state machine's recent changes in log order. The zero value is ready to use. It is
@@ -14,15 +14,15 @@ type Feed struct {
 	mu      sync.Mutex    // guards the fields below; held for microseconds
 	chunks  []*chunk      // oldest first; only the last has room
 	first   uint64        // number of the oldest change, or of the next if there is none
-	after   fsm.Index     // every change after this entry is retained
-	applied fsm.Index     // the last entry
+	after   api.Index     // every change after this entry is retained
+	applied api.Index     // the last entry
 	text    int           // bytes of names, owners and labels
 	changed chan struct{} // closed at the next change; nil until a follower waits
 	closed  bool
 }
 
 // Add appends an entry's changes. Call it for every entry, even one without changes.
-func (f *Feed) Add(at fsm.Index, changes []fsm.Change) {
+func (f *Feed) Add(at api.Index, changes []api.Change) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.applied = at
@@ -44,7 +44,7 @@ func (f *Feed) Add(at fsm.Index, changes []fsm.Change) {
 }
 
 // Reset records that the state was replaced as of an entry. Every follower gets ErrTooLate.
-func (f *Feed) Reset(applied fsm.Index) {
+func (f *Feed) Reset(applied api.Index) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.first = f.next() + 1
@@ -80,19 +80,19 @@ func (f *Feed) next() uint64 {
 }
 
 // change returns a retained change.
-func (f *Feed) change(number uint64) fsm.Change {
+func (f *Feed) change(number uint64) api.Change {
 	at := number - f.first
 	return f.chunks[at/chunkSize].change(at % chunkSize)
 }
 
 // entry returns the log index of a retained change.
-func (f *Feed) entry(number uint64) fsm.Index {
+func (f *Feed) entry(number uint64) api.Index {
 	at := number - f.first
 	return f.chunks[at/chunkSize].records[at%chunkSize].index
 }
 
 // since returns the number of the first change after an entry.
-func (f *Feed) since(after fsm.Index) uint64 {
+func (f *Feed) since(after api.Index) uint64 {
 	n := sort.Search(int(f.next()-f.first), func(i int) bool {
 		return f.entry(f.first+uint64(i)) > after
 	})

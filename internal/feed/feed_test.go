@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/leaktest"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -23,12 +23,12 @@ func grow(f *Feed, n int) {
 	for range n {
 		at := f.applied + 1
 		name := fmt.Sprint("n", at)
-		f.Add(at, []fsm.Change{{Index: at, Kind: fsm.ChangeGranted, Name: name},
-			{Index: at, Kind: fsm.ChangeEnded, Name: name}})
+		f.Add(at, []api.Change{{Index: at, Kind: api.ChangeGranted, Name: name},
+			{Index: at, Kind: api.ChangeEnded, Name: name}})
 	}
 }
 
-func follow(t *testing.T, f *Feed, after fsm.Index) *Follower {
+func follow(t *testing.T, f *Feed, after api.Index) *Follower {
 	t.Helper()
 	r, err := f.Follow(after)
 	require.NoError(t, err)
@@ -36,11 +36,11 @@ func follow(t *testing.T, f *Feed, after fsm.Index) *Follower {
 }
 
 // read expects the next changes to be those of entries first to last.
-func read(t *testing.T, r *Follower, first, last fsm.Index) {
+func read(t *testing.T, r *Follower, first, last api.Index) {
 	t.Helper()
 	for at := first; at <= last; at++ {
 		got, err := r.Next(t.Context(), nil) // never a partial entry
-		if err != nil || len(got) != 2 || got[0].Kind != fsm.ChangeGranted || got[1].Kind != fsm.ChangeEnded {
+		if err != nil || len(got) != 2 || got[0].Kind != api.ChangeGranted || got[1].Kind != api.ChangeEnded {
 			t.Fatalf("entry %d: %+v, %v", at, got, err)
 		}
 		for _, c := range got {
@@ -63,7 +63,7 @@ func TestFollow(t *testing.T) {
 	assert.ErrorIs(t, err, lockapi.ErrClosed, "after Close")
 	read(t, follow(t, &f, 6), 7, 8)
 	read(t, follow(t, &f, 1), 2, 8)
-	if all, err := follow(t, &f, 5).Next(t.Context(), make([]fsm.Change, 0, 5)); err != nil || len(all) != 4 ||
+	if all, err := follow(t, &f, 5).Next(t.Context(), make([]api.Change, 0, 5)); err != nil || len(all) != 4 ||
 		all[3].Index != 7 {
 		t.Errorf("%+v, %v", all, err)
 	}
@@ -113,9 +113,9 @@ func TestTooLate(t *testing.T) {
 // Changes with long strings are discarded earlier, to bound memory.
 func TestLongTexts(t *testing.T) {
 	var f Feed
-	value := strings.Repeat("x", fsm.ValueSizeMax)
-	for i := range fsm.Index(Size) {
-		f.Add(i+1, []fsm.Change{{Index: i + 1, Kind: fsm.ChangeGranted, Name: "x", Owner: value}})
+	value := strings.Repeat("x", api.ValueSizeMax)
+	for i := range api.Index(Size) {
+		f.Add(i+1, []api.Change{{Index: i + 1, Kind: api.ChangeGranted, Name: "x", Owner: value}})
 		if kept := int(f.next() - f.first); kept*len(value) > textMax+chunkSize*len(value) {
 			t.Fatalf("%d values of %d bytes are kept", kept, len(value))
 		}
@@ -142,9 +142,9 @@ func TestWatch(t *testing.T) {
 				if err != nil || events.Index != 3 || len(events.All) != 0 {
 					t.Errorf("at first: %+v, %v", events, err)
 				}
-				f.Add(4, []fsm.Change{{Index: 4, Name: "a/x"}, {Index: 4, Name: "b"},
-					{Index: 4, Kind: fsm.ChangeMessage, Name: "a/channel"}})
-				f.Add(5, []fsm.Change{{Index: 5, Name: "b"}})
+				f.Add(4, []api.Change{{Index: 4, Name: "a/x"}, {Index: 4, Name: "b"},
+					{Index: 4, Kind: api.ChangeMessage, Name: "a/channel"}})
+				f.Add(5, []api.Change{{Index: 5, Name: "b"}})
 			case 2:
 				if err != nil || events.Index != 5 || len(events.All) != 1 || events.All[0].Name != "a/x" {
 					t.Errorf("%+v, %v", events, err)

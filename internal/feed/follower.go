@@ -3,7 +3,7 @@ package feed
 import (
 	"context"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -11,12 +11,12 @@ import (
 type Follower struct {
 	feed  *Feed
 	at    uint64    // number of the next change to read
-	after fsm.Index // changes up to and including this entry are skipped
+	after api.Index // changes up to and including this entry are skipped
 }
 
 // Follow returns a Follower for the changes after the given entry, or from now on if that is 0. The
 // error is backend.ErrTooLate if some of them have been discarded, or backend.ErrClosed.
-func (f *Feed) Follow(after fsm.Index) (*Follower, error) {
+func (f *Feed) Follow(after api.Index) (*Follower, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch {
@@ -31,7 +31,7 @@ func (f *Feed) Follow(after fsm.Index) (*Follower, error) {
 }
 
 // Oldest returns the lowest entry after which Follow can start. A log's first entry has no changes.
-func (f *Feed) Oldest() fsm.Index {
+func (f *Feed) Oldest() api.Index {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return max(f.after, 1)
@@ -41,7 +41,7 @@ func (f *Feed) Oldest() fsm.Index {
 // can continue after the last Index: at least one, and more as far as they fit into dst. The error
 // is backend.ErrTooLate if unread changes were discarded because the follower fell behind or the
 // state was replaced, backend.ErrClosed if the feed is closed, or ctx's cause.
-func (r *Follower) Next(ctx context.Context, dst []fsm.Change) ([]fsm.Change, error) {
+func (r *Follower) Next(ctx context.Context, dst []api.Change) ([]api.Change, error) {
 	for {
 		all, changed, err := r.read(dst)
 		if changed == nil {
@@ -57,7 +57,7 @@ func (r *Follower) Next(ctx context.Context, dst []fsm.Change) ([]fsm.Change, er
 
 // read appends the available changes. If there are none, it returns a channel that is closed when
 // there might be.
-func (r *Follower) read(dst []fsm.Change) ([]fsm.Change, <-chan struct{}, error) {
+func (r *Follower) read(dst []api.Change) ([]api.Change, <-chan struct{}, error) {
 	f := r.feed
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -5,12 +5,12 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // Watch implements backend.Watcher.Watch.
-func (f *Feed) Watch(ctx context.Context, prefix string, after fsm.Index) iter.Seq2[backend.Events, error] {
+func (f *Feed) Watch(ctx context.Context, prefix string, after api.Index) iter.Seq2[backend.Events, error] {
 	return func(yield func(backend.Events, error) bool) {
 		if err := f.watch(ctx, prefix, after, yield); err != nil {
 			yield(backend.Events{}, err)
@@ -20,13 +20,13 @@ func (f *Feed) Watch(ctx context.Context, prefix string, after fsm.Index) iter.S
 
 // watch returns nil if the consumer stopped, and otherwise the error that ended the watch.
 func (f *Feed) watch(
-	ctx context.Context, prefix string, after fsm.Index, yield func(backend.Events, error) bool,
+	ctx context.Context, prefix string, after api.Index, yield func(backend.Events, error) bool,
 ) error {
 	changes, err := f.Follow(after)
 	if err != nil {
 		return err
 	}
-	buffer := make([]fsm.Change, 0, readBatch)
+	buffer := make([]api.Change, 0, readBatch)
 	for told := (backend.Events{Index: changes.after}); yield(told, nil); told.Index = changes.after {
 		within, cancel := context.WithTimeout(ctx, heartbeat)
 		all, err := changes.Next(within, buffer[:0])
@@ -41,7 +41,7 @@ func (f *Feed) watch(
 		told.All = nil // the reader can keep the last batch
 		for i := range all {
 			c := &all[i]
-			if c.Kind.HasParty() && (strings.HasPrefix(c.Name, prefix) || c.Prefix && fsm.IsBelow(prefix, c.Name)) {
+			if c.Kind.HasParty() && (strings.HasPrefix(c.Name, prefix) || c.Prefix && api.IsBelow(prefix, c.Name)) {
 				told.All = append(told.All, *c)
 			}
 		}
@@ -51,7 +51,7 @@ func (f *Feed) watch(
 }
 
 // isBefore reports whether entry has not been added yet.
-func (f *Feed) isBefore(entry fsm.Index) bool {
+func (f *Feed) isBefore(entry api.Index) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.applied < entry

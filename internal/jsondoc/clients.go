@@ -1,7 +1,7 @@
 package jsondoc
 
 import (
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Clients is the response to GET /v1/sessions.
@@ -16,7 +16,7 @@ type Clients struct {
 
 // A ClientSession describes one session.
 type ClientSession struct {
-	Session       fsm.SessionID `json:"session,string"`
+	Session       api.SessionID `json:"session,string"`
 	Label         string        `json:"label"`
 	Identity      string        `json:"identity"` // "" for a node, an operator, or an embedding program
 	AgeMillis     int64         `json:"age_ms"`

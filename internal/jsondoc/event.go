@@ -1,40 +1,40 @@
 package jsondoc
 
 import (
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Event is the JSON of an fsm.Change, as in GET /v1/events and `lockd watch --json`.
+// Event is the JSON of an api.Change, as in GET /v1/events and `lockd watch --json`.
 type Event struct {
-	Index   fsm.Index     `json:"index"` // log index, the same on all nodes
+	Index   api.Index     `json:"index"` // log index, the same on all nodes
 	AtMS    int64         `json:"at_ms"` // machine time
 	What    string        `json:"what"`  // granted, extended, ended, queued, left
 	Why     string        `json:"why,omitempty"`
 	Name    string        `json:"name"`
-	Session fsm.SessionID `json:"session,string"` // 0 if it has none
+	Session api.SessionID `json:"session,string"` // 0 if it has none
 	Label   string        `json:"label,omitempty"`
 	Owner   string        `json:"owner,omitempty"`
 	Mode    string        `json:"mode"`
-	Permits fsm.Permits   `json:"permits,omitempty"`
-	Grant   fsm.GrantID   `json:"grant,omitempty,string"`
-	Token   fsm.Token     `json:"token,omitempty,string"`
+	Permits api.Permits   `json:"permits,omitempty"`
+	Grant   api.GrantID   `json:"grant,omitempty,string"`
+	Token   api.Token     `json:"token,omitempty,string"`
 }
 
 // NewEvent converts a change to its JSON form. Why is omitted for a normal release or a granted
 // wait.
-func NewEvent(e *fsm.Change) Event {
+func NewEvent(e *api.Change) Event {
 	d := Event{
-		Index: e.Index, AtMS: int64(e.At) / int64(fsm.Millisecond), What: e.Kind.String(), Name: e.Name, Session: e.Session,
+		Index: e.Index, AtMS: int64(e.At) / int64(api.Millisecond), What: e.Kind.String(), Name: e.Name, Session: e.Session,
 		Label: e.Label,
 		Owner: backend.GivenOwner(e.Owner), Mode: backend.ModeName(e.Mode), Permits: e.Permits, Grant: e.Grant,
 		Token: e.Token,
 	}
-	if by, ok := admin.NoteOf(&fsm.HolderView{Session: e.Session, Owner: e.Owner}); ok {
+	if by, ok := admin.NoteOf(&api.HolderView{Session: e.Session, Owner: e.Owner}); ok {
 		d.Owner = by.Holder()
 	}
-	if e.Reason != 0 && e.Reason != fsm.StatusOK {
+	if e.Reason != 0 && e.Reason != api.StatusOK {
 		d.Why = e.Reason.String()
 	}
 	return d

@@ -4,7 +4,7 @@ package jsondoc
 import (
 	"unicode/utf8"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -14,7 +14,7 @@ import (
 type Lock struct {
 	Name  string      `json:"name"`
 	Kind  string      `json:"kind"`  // lock, semaphore, prefix; empty if it is free
-	Limit fsm.Permits `json:"limit"` // 0 unless a semaphore
+	Limit api.Permits `json:"limit"` // 0 unless a semaphore
 	// HolderCount and WaiterCount are totals. Each list has at most 1,000 entries.
 	HolderCount uint32   `json:"holder_count"`
 	WaiterCount uint32   `json:"waiter_count"`
@@ -42,8 +42,8 @@ type Blocker struct {
 }
 
 // newBlocker returns Lock.Blocker.
-func newBlocker(a fsm.Availability) *Blocker {
-	if !a.Taken() || a.Reason == fsm.ReasonHeld {
+func newBlocker(a api.Availability) *Blocker {
+	if !a.Taken() || a.Reason == api.ReasonHeld {
 		return nil
 	}
 	b := &Blocker{Reason: a.Reason.String(), Lock: a.Name, Text: backend.ExplainTaken(a)}
@@ -58,12 +58,12 @@ func newBlocker(a fsm.Availability) *Blocker {
 type Stored struct {
 	Value  string    `json:"value,omitempty"`        // if it is UTF-8
 	Base64 []byte    `json:"value_base64,omitempty"` // otherwise
-	Token  fsm.Token `json:"token,string"`           // of the hold that stored it
+	Token  api.Token `json:"token,string"`           // of the hold that stored it
 	AgeMS  int64     `json:"age_ms"`
 }
 
 // NewStored converts a value to its JSON form.
-func NewStored(v fsm.Stored) Stored {
+func NewStored(v api.Stored) Stored {
 	d := Stored{Value: v.Value, Token: v.Token, AgeMS: millis(v.Age)}
 	if !utf8.ValidString(v.Value) {
 		d.Value, d.Base64 = "", []byte(v.Value)
@@ -73,14 +73,14 @@ func NewStored(v fsm.Stored) Stored {
 
 // Holder is one hold of a lock.
 type Holder struct {
-	Session     fsm.SessionID `json:"session,string"`
+	Session     api.SessionID `json:"session,string"`
 	Label       string        `json:"label"`
 	Identity    string        `json:"identity,omitempty"` // the client's policy name, or its address
 	Owner       string        `json:"owner"`              // "" unless the program gave one
 	Mode        string        `json:"mode"`               // exclusive, shared, permits
-	Permits     fsm.Permits   `json:"permits"`
+	Permits     api.Permits   `json:"permits"`
 	Count       uint32        `json:"count"` // grants of the hold
-	Token       fsm.Token     `json:"token,string"`
+	Token       api.Token     `json:"token,string"`
 	HeldMS      int64         `json:"held_ms"`
 	ExpiresInMS *int64        `json:"expires_in_ms"` // unless renewed; 0 if overdue, null if never
 	Who         string        `json:"who,omitempty"` // the person or Terraform run; see Note
@@ -101,7 +101,7 @@ type Asked struct {
 }
 
 // NewAsked converts a lock whose holders were asked to release it.
-func NewAsked(v fsm.LockView) Asked {
+func NewAsked(v api.LockView) Asked {
 	d := Asked{Name: v.Name, HolderCount: v.Holds, Asked: []Holder{}, NotListening: []Holder{}}
 	for _, h := range NewLock(v).Holders {
 		if h.Listens {
@@ -115,11 +115,11 @@ func NewAsked(v fsm.LockView) Asked {
 
 // Waiter is one entry in a lock's queue.
 type Waiter struct {
-	Session   fsm.SessionID `json:"session,string"`
+	Session   api.SessionID `json:"session,string"`
 	Label     string        `json:"label"`
 	Owner     string        `json:"owner"`
 	Mode      string        `json:"mode"`
-	Permits   fsm.Permits   `json:"permits"`
+	Permits   api.Permits   `json:"permits"`
 	Position  uint32        `json:"position"` // from 1
 	WaitingMS int64         `json:"waiting_ms"`
 
@@ -128,7 +128,7 @@ type Waiter struct {
 }
 
 // NewLock converts a lock to its JSON form.
-func NewLock(v fsm.LockView) Lock {
+func NewLock(v api.LockView) Lock {
 	d := Lock{
 		Name: v.Name, Kind: backend.KindName(v.Kind), Limit: v.Limit, HolderCount: v.Holds, WaiterCount: v.Waits,
 		Holders: make([]Holder, 0, len(v.Holders)),
@@ -142,7 +142,7 @@ func NewLock(v fsm.LockView) Lock {
 			Session: h.Session, Label: h.Label, Identity: h.Identity, Owner: backend.GivenOwner(h.Owner),
 			Mode:    backend.ModeName(h.Mode),
 			Permits: h.Permits,
-			Count:   h.Count, Token: h.Token, HeldMS: millis(h.Held + fsm.Duration(n.Before)), ExpiresInMS: expiry(h),
+			Count:   h.Count, Token: h.Token, HeldMS: millis(h.Held + api.Duration(n.Before)), ExpiresInMS: expiry(h),
 			Who: n.Holder(), Why: n.Why(), Cached: h.Cached, Listens: h.Listens, Wanted: h.Recalled,
 		})
 	}
@@ -168,7 +168,7 @@ func NewLock(v fsm.LockView) Lock {
 }
 
 // expiry returns the time until a hold expires, or nil if it never does.
-func expiry(h *fsm.HolderView) *int64 {
+func expiry(h *api.HolderView) *int64 {
 	if !h.Ends() {
 		return nil
 	}
@@ -177,4 +177,4 @@ func expiry(h *fsm.HolderView) *int64 {
 }
 
 // millis rounds down, and clamps a negative duration to 0.
-func millis(d fsm.Duration) int64 { return int64(max(d, 0) / fsm.Millisecond) }
+func millis(d api.Duration) int64 { return int64(max(d, 0) / api.Millisecond) }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/jsondoc"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
@@ -14,22 +14,22 @@ import (
 // TestLockJSON checks the JSON that users' scripts depend on.
 func TestLockJSON(t *testing.T) {
 	for _, c := range []struct {
-		view fsm.LockView
+		view api.LockView
 		want string
 	}{
 		{
-			fsm.LockView{Name: "idle"},
+			api.LockView{Name: "idle"},
 			`{"name":"idle","kind":"","limit":0,"holder_count":0,"waiter_count":0,"holders":[],"waiters":[]}`,
 		},
 		{
-			fsm.LockView{
-				Name: "a/b", Kind: fsm.KindLock, Holds: 1, Waits: 1,
-				Holders: []fsm.HolderView{{
-					Session: 1<<63 + 1, Label: "host/1/x", Owner: "~1.1", Mode: fsm.Exclusive, Count: 2,
-					Token: 32<<48 | 7, Held: 1999 * fsm.Millisecond, Expires: -fsm.Second,
+			api.LockView{
+				Name: "a/b", Kind: api.KindLock, Holds: 1, Waits: 1,
+				Holders: []api.HolderView{{
+					Session: 1<<63 + 1, Label: "host/1/x", Owner: "~1.1", Mode: api.Exclusive, Count: 2,
+					Token: 32<<48 | 7, Held: 1999 * api.Millisecond, Expires: -api.Second,
 				}},
-				Waiters: []fsm.WaiterView{{
-					Session: 9, Label: "host/2/x", Owner: "me", Mode: fsm.Shared, Position: 1, Waiting: fsm.Second + 1,
+				Waiters: []api.WaiterView{{
+					Session: 9, Label: "host/2/x", Owner: "me", Mode: api.Shared, Position: 1, Waiting: api.Second + 1,
 				}},
 			},
 			`{"name":"a/b","kind":"lock","limit":0,"holder_count":1,"waiter_count":1,"holders":[{"session":"9223372036854775809","label":"host/1/x",` +
@@ -37,12 +37,12 @@ func TestLockJSON(t *testing.T) {
 				`"waiters":[{"session":"9","label":"host/2/x","owner":"me","mode":"shared","permits":0,"position":1,"waiting_ms":1000}]}`,
 		},
 		{
-			fsm.LockView{
-				Name: "s", Kind: fsm.KindSemaphore, Limit: 5, Holds: 70000, Waits: 2,
-				Holders: []fsm.HolderView{{
-					Session: 1, Mode: fsm.Counted, Permits: 3, Count: 1, Token: 4, Expires: 2 * fsm.MaxHoldMax,
+			api.LockView{
+				Name: "s", Kind: api.KindSemaphore, Limit: 5, Holds: 70000, Waits: 2,
+				Holders: []api.HolderView{{
+					Session: 1, Mode: api.Counted, Permits: 3, Count: 1, Token: 4, Expires: 2 * api.MaxHoldMax,
 				}},
-				Waiters: []fsm.WaiterView{{Session: 2, Mode: 77, Position: 1, Disconnected: true, Skipped: true}},
+				Waiters: []api.WaiterView{{Session: 2, Mode: 77, Position: 1, Disconnected: true, Skipped: true}},
 			},
 			`{"name":"s","kind":"semaphore","limit":5,"holder_count":70000,"waiter_count":2,"holders":[{"session":"1","label":"","owner":"","mode":"permits","permits":3,` +
 				`"count":1,"token":"4","held_ms":0,"expires_in_ms":63072000000}],` +

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 const (
@@ -56,9 +56,9 @@ func (p *Plan) Check() error {
 	if p.Duration < time.Millisecond || p.Duration > durationMax {
 		errs = append(errs, fmt.Errorf("duration of %v: must be 1ms to %v", p.Duration, durationMax))
 	}
-	if len(p.Prefix) > fsm.NameSizeMax-indexSizeMax || !fsm.ValidName(p.Prefix+"0") {
+	if len(p.Prefix) > api.NameSizeMax-indexSizeMax || !api.ValidName(p.Prefix+"0") {
 		errs = append(errs, fmt.Errorf("prefix %q: must be at most %d bytes of UTF-8 without NUL",
-			p.Prefix, fsm.NameSizeMax-indexSizeMax))
+			p.Prefix, api.NameSizeMax-indexSizeMax))
 	}
 	return errors.Join(errs...)
 }

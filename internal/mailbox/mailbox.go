@@ -4,7 +4,7 @@ package mailbox
 import (
 	"sync"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 const (
@@ -18,11 +18,11 @@ const (
 // A Mailbox receives the events for one Attach. Adding an event never blocks. A goroutine runs only
 // while the channel is full.
 type Mailbox struct {
-	events chan fsm.Outcome
+	events chan api.Outcome
 	work   *sync.WaitGroup
 
 	mu      sync.Mutex // guards the fields below
-	queue   []fsm.Outcome
+	queue   []api.Outcome
 	running bool          // run is draining queue and will close events
 	last    bool          // no more events: close the channel once queue is drained
 	stop    chan struct{} // closed to close the channel immediately
@@ -31,21 +31,21 @@ type Mailbox struct {
 
 // New returns an empty mailbox. work counts its goroutine.
 func New(work *sync.WaitGroup) *Mailbox {
-	return &Mailbox{events: make(chan fsm.Outcome, buffered), work: work, stop: make(chan struct{})}
+	return &Mailbox{events: make(chan api.Outcome, buffered), work: work, stop: make(chan struct{})}
 }
 
 // Events returns the channel.
-func (m *Mailbox) Events() <-chan fsm.Outcome { return m.events }
+func (m *Mailbox) Events() <-chan api.Outcome { return m.events }
 
 // Add queues an event, and reports false if it has no room for it. There is always room for
 // OutcomeEnded, after which the channel is closed.
-func (m *Mailbox) Add(o *fsm.Outcome) bool {
+func (m *Mailbox) Add(o *api.Outcome) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.last {
 		return true
 	}
-	m.last = o.Kind == fsm.OutcomeEnded
+	m.last = o.Kind == api.OutcomeEnded
 	if !m.running {
 		select {
 		case m.events <- *o:

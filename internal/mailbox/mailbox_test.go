@@ -4,7 +4,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Events that overflow a slow reader are dropped, since a renewal redelivers them. OutcomeEnded is
@@ -13,15 +13,15 @@ func TestFullReaderGetsTheEnd(t *testing.T) {
 	var work sync.WaitGroup
 	f := New(&work)
 	for n := range buffered + queueMax + 10 {
-		f.Add(&fsm.Outcome{Kind: fsm.OutcomeLoss, Event: fsm.EventID(n + 1)})
+		f.Add(&api.Outcome{Kind: api.OutcomeLoss, Event: api.EventID(n + 1)})
 	}
-	f.Add(&fsm.Outcome{Kind: fsm.OutcomeEnded})
-	var last fsm.Outcome
+	f.Add(&api.Outcome{Kind: api.OutcomeEnded})
+	var last api.Outcome
 	received := 0
 	for last = range f.events {
 		received++
 	}
-	if last.Kind != fsm.OutcomeEnded || received < queueMax {
+	if last.Kind != api.OutcomeEnded || received < queueMax {
 		t.Errorf("%d events, the last one is %+v", received, last)
 	}
 	work.Wait()
@@ -30,18 +30,18 @@ func TestFullReaderGetsTheEnd(t *testing.T) {
 func TestReader(t *testing.T) {
 	var work sync.WaitGroup
 	defer work.Wait()
-	event := func(i int) *fsm.Outcome { return &fsm.Outcome{Kind: fsm.OutcomeGranted, Event: fsm.EventID(i)} }
+	event := func(i int) *api.Outcome { return &api.Outcome{Kind: api.OutcomeGranted, Event: api.EventID(i)} }
 
 	f := New(&work)
 	const n = buffered + 1000
 	for i := range n {
 		f.Add(event(i + 1))
 	}
-	f.Add(&fsm.Outcome{Kind: fsm.OutcomeEnded})
+	f.Add(&api.Outcome{Kind: api.OutcomeEnded})
 	f.Add(event(1)) // dropped: nothing follows the end
-	next := fsm.EventID(1)
+	next := api.EventID(1)
 	for o := range f.events {
-		if o.Kind == fsm.OutcomeEnded {
+		if o.Kind == api.OutcomeEnded {
 			break
 		}
 		if o.Event != next {
@@ -71,8 +71,8 @@ func TestReader(t *testing.T) {
 	}
 
 	f = New(&work)
-	f.Add(&fsm.Outcome{Kind: fsm.OutcomeEnded})
-	if o := <-f.events; o.Kind != fsm.OutcomeEnded {
+	f.Add(&api.Outcome{Kind: api.OutcomeEnded})
+	if o := <-f.events; o.Kind != api.OutcomeEnded {
 		t.Error(o)
 	}
 	if _, open := <-f.events; open {

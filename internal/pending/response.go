@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -14,15 +14,15 @@ type Responses struct{ all []response }
 
 type response struct {
 	respond Func
-	key     fsm.Key
-	result  fsm.Result
+	key     api.Key
+	result  api.Result
 	err     error
 }
 
 // Fail replaces every collected response with err.
 func (r *Responses) Fail(err error) {
 	for i := range r.all {
-		r.all[i].result, r.all[i].err = fsm.Result{}, err
+		r.all[i].result, r.all[i].err = api.Result{}, err
 	}
 }
 
@@ -41,14 +41,14 @@ type Waiters struct{ pool sync.Pool }
 
 type waiter struct {
 	ready   chan struct{} // capacity 1
-	result  fsm.Result
+	result  api.Result
 	err     error
 	respond Func
 }
 
 func newWaiter() *waiter {
 	w := &waiter{ready: make(chan struct{}, 1)}
-	w.respond = func(_ fsm.Key, r fsm.Result, err error) {
+	w.respond = func(_ api.Key, r api.Result, err error) {
 		w.result, w.err = r, err
 		w.ready <- struct{}{}
 	}
@@ -59,7 +59,7 @@ func newWaiter() *waiter {
 // the error for the caller, or nil if it is too late and the response is being delivered.
 func (p *Waiters) Do(
 	ctx context.Context, submit func(Func) (Ticket, error), withdraw func(Ticket) error,
-) (fsm.Result, error) {
+) (api.Result, error) {
 	w, _ := p.pool.Get().(*waiter)
 	if w == nil {
 		w = newWaiter()
@@ -69,7 +69,7 @@ func (p *Waiters) Do(
 		err = w.wait(ctx, ticket, withdraw)
 	}
 	r := w.result
-	w.result, w.err = fsm.Result{}, nil
+	w.result, w.err = api.Result{}, nil
 	p.pool.Put(w)
 	return r, err
 }

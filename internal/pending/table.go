@@ -11,7 +11,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -28,13 +28,13 @@ var ErrKeyReused = fmt.Errorf("%w: another command with the same number is in fl
 
 // A Func receives the response to a command. It is called once, from any goroutine, and must not
 // block.
-type Func = func(fsm.Key, fsm.Result, error)
+type Func = func(api.Key, api.Result, error)
 
 // A Command is an entry in a Table. It is reused after its removal, so it must only be accessed
 // while it is in the table, with the table's mutex held.
 type Command[S any] struct {
-	Key   fsm.Key
-	Op    fsm.Op
+	Key   api.Key
+	Op    api.Op
 	Raw   []byte // the encoded command
 	State S      // belongs to the table's owner; zero in a new command
 
@@ -60,7 +60,7 @@ func (c *Command[S]) Bytes() []byte {
 
 // A Ticket identifies one caller of a command. It remains safe to use after the response.
 type Ticket struct {
-	key fsm.Key
+	key api.Key
 	id  uint64
 }
 
@@ -70,7 +70,7 @@ type Ticket struct {
 // The zero value is an empty table. A Table is not safe for concurrent use: its owner's mutex must
 // guard it.
 type Table[S any] struct {
-	byKey       map[fsm.Key]*Command[S]
+	byKey       map[api.Key]*Command[S]
 	first, last *Command[S]
 	spares      []*Command[S]
 	lastID      uint64
@@ -80,7 +80,7 @@ type Table[S any] struct {
 func (t *Table[S]) Len() int { return len(t.byKey) }
 
 // Get returns the command with key k, or nil.
-func (t *Table[S]) Get(k fsm.Key) *Command[S] { return t.byKey[k] }
+func (t *Table[S]) Get(k api.Key) *Command[S] { return t.byKey[k] }
 
 // All yields the commands in order. The loop body may remove the current command, but no other.
 func (t *Table[S]) All() iter.Seq[*Command[S]] {
@@ -97,12 +97,12 @@ func (t *Table[S]) All() iter.Seq[*Command[S]] {
 
 // Add registers a caller for an encoded command, which it copies. If the command is already
 // pending, the caller joins it, and Callers is greater than 1. The error is ErrKeyReused.
-func (t *Table[S]) Add(k fsm.Key, op fsm.Op, raw []byte, respond Func) (*Command[S], Ticket, error) {
+func (t *Table[S]) Add(k api.Key, op api.Op, raw []byte, respond Func) (*Command[S], Ticket, error) {
 	c := t.byKey[k]
 	if c == nil {
 		c = t.insert(k)
 		c.Op, c.Raw = op, append(c.Raw, raw...)
-	} else if fsm.Sum(c.Raw) != fsm.Sum(raw) {
+	} else if api.Sum(c.Raw) != api.Sum(raw) {
 		return nil, Ticket{}, ErrKeyReused
 	}
 	t.lastID++ //mutant:equivalent -- IDs only need to be unique
@@ -110,14 +110,14 @@ func (t *Table[S]) Add(k fsm.Key, op fsm.Op, raw []byte, respond Func) (*Command
 	return c, Ticket{k, t.lastID}, nil
 }
 
-func (t *Table[S]) insert(k fsm.Key) (c *Command[S]) {
+func (t *Table[S]) insert(k api.Key) (c *Command[S]) {
 	if n := len(t.spares); n > 0 {
 		c, t.spares = t.spares[n-1], t.spares[:n-1]
 	} else {
 		c = &Command[S]{}
 	}
 	if t.byKey == nil {
-		t.byKey = make(map[fsm.Key]*Command[S])
+		t.byKey = make(map[api.Key]*Command[S])
 	}
 	c.Key, t.byKey[k] = k, c
 	t.link(c, t.last, nil)
@@ -145,7 +145,7 @@ func (t *Table[S]) Withdraw(c *Command[S], ticket Ticket) {
 }
 
 // Complete removes c and adds a response for each of its callers to out.
-func (t *Table[S]) Complete(c *Command[S], r *fsm.Result, err error, out *Responses) {
+func (t *Table[S]) Complete(c *Command[S], r *api.Result, err error, out *Responses) {
 	for _, caller := range c.callers {
 		out.all = append(out.all, response{caller.respond, c.Key, *r, err})
 	}

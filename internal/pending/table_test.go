@@ -6,22 +6,22 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
-func release(seq fsm.Seq) fsm.Command {
-	return fsm.Command{Op: fsm.OpRelease, Session: 7, Incarnation: 1, Seq: seq}
+func release(seq api.Seq) api.Command {
+	return api.Command{Op: api.OpRelease, Session: 7, Incarnation: 1, Seq: seq}
 }
 
-func add(t *Table[int], c fsm.Command, respond Func) (*Command[int], Ticket, error) {
-	return t.Add(c.Key(), c.Op, fsm.AppendCommand(nil, &c), respond)
+func add(t *Table[int], c api.Command, respond Func) (*Command[int], Ticket, error) {
+	return t.Add(c.Key(), c.Op, api.AppendCommand(nil, &c), respond)
 }
 
 // A retry may carry newer acknowledgements. Any other difference makes it a different command.
 func TestCallersShareACommand(t *testing.T) {
 	var table Table[int]
 	var got []int
-	respond := func(caller int) Func { return func(fsm.Key, fsm.Result, error) { got = append(got, caller) } }
+	respond := func(caller int) Func { return func(api.Key, api.Result, error) { got = append(got, caller) } }
 	c := release(3)
 	_, first, _ := add(&table, c, respond(1))
 	c.Mark, c.Seen = 2, 5
@@ -39,7 +39,7 @@ func TestCallersShareACommand(t *testing.T) {
 		t.Error("the wrong caller was withdrawn")
 	}
 	var out Responses
-	table.Complete(shared, &fsm.Result{}, nil, &out)
+	table.Complete(shared, &api.Result{}, nil, &out)
 	out.Deliver()
 	out.Deliver()
 	if !slices.Equal(got, []int{2, 3}) || table.Len() != 0 {
@@ -68,18 +68,18 @@ func TestOrder(t *testing.T) {
 	var table Table[int]
 	var all [5]*Command[int]
 	for i := range all {
-		all[i], _, _ = add(&table, release(fsm.Seq(i)), nil)
+		all[i], _, _ = add(&table, release(api.Seq(i)), nil)
 	}
 	table.MoveToBack(all[0])
 	table.MoveToBack(all[0])
 	table.MoveToFront(all[3])
 	table.MoveToFront(all[3])
-	var got []fsm.Seq
+	var got []api.Seq
 	for c := range table.All() {
 		got = append(got, c.Key.Seq)
-		table.Complete(c, &fsm.Result{}, nil, &Responses{})
+		table.Complete(c, &api.Result{}, nil, &Responses{})
 	}
-	if !slices.Equal(got, []fsm.Seq{3, 1, 2, 4, 0}) || table.first != nil || table.last != nil {
+	if !slices.Equal(got, []api.Seq{3, 1, 2, 4, 0}) || table.first != nil || table.last != nil {
 		t.Errorf("order %v", got)
 	}
 }
@@ -97,11 +97,11 @@ func TestWithdrawRacesWithResponse(t *testing.T) {
 			return Ticket{}, nil
 		}, func(Ticket) error {
 			if want == nil {
-				go respond(fsm.Key{}, fsm.Result{Status: fsm.StatusOK}, nil)
+				go respond(api.Key{}, api.Result{Status: api.StatusOK}, nil)
 			}
 			return want
 		})
-		if !errors.Is(err, want) || (r.Status == fsm.StatusOK) != (want == nil) {
+		if !errors.Is(err, want) || (r.Status == api.StatusOK) != (want == nil) {
 			t.Errorf("got %+v, %v; want %v", r, err, want)
 		}
 	}
@@ -111,14 +111,14 @@ func TestWithdrawRacesWithResponse(t *testing.T) {
 func TestSparesAreBounded(t *testing.T) {
 	for size, want := range map[int]int{spareSizeMax: sparesMax, spareSizeMax + 1: 0} {
 		var table Table[int]
-		for seq := range fsm.Seq(sparesMax + 1) {
-			c, _, _ := table.Add(fsm.Key{Seq: seq}, fsm.OpStore, make([]byte, size), nil)
+		for seq := range api.Seq(sparesMax + 1) {
+			c, _, _ := table.Add(api.Key{Seq: seq}, api.OpStore, make([]byte, size), nil)
 			if shared := &c.Bytes()[0] == &c.Raw[0]; shared != (want == 0) {
 				t.Fatalf("%d bytes are shared: %t", size, shared)
 			}
 		}
 		for c := range table.All() {
-			table.Complete(c, &fsm.Result{}, nil, &Responses{})
+			table.Complete(c, &api.Result{}, nil, &Responses{})
 		}
 		if len(table.spares) != want {
 			t.Errorf("%d spares of %d bytes, want %d", len(table.spares), size, want)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/feed"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -27,10 +28,10 @@ type Node interface {
 	Keyspace
 
 	// For package service.
-	Submit(c fsm.Command, respond func(fsm.Key, fsm.Result, error))
-	Subscribe(a backend.Attachment, onEvent func(*fsm.Outcome) bool, respond func(error)) (cancel func())
-	Expiry() fsm.Instant
-	LastTokenAt(time.Time) fsm.Token
+	Submit(c api.Command, respond func(api.Key, api.Result, error))
+	Subscribe(a backend.Attachment, onEvent func(*api.Outcome) bool, respond func(error)) (cancel func())
+	Expiry() api.Instant
+	LastTokenAt(time.Time) api.Token
 
 	// The node's view of the cluster.
 	Ready() error
@@ -41,7 +42,7 @@ type Node interface {
 	LeaderChanges() <-chan struct{}
 
 	// For diagnostics, notifications and the mirror.
-	Follow(after fsm.Index) (*feed.Follower, error)
+	Follow(after api.Index) (*feed.Follower, error)
 	Look(func(fsm.BriefView)) error
 	Health(context.Context) []admin.NodeHealth
 	CheckDataDir() error

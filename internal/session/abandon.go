@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -30,7 +30,7 @@ func (s *Session) withdraw(ctx context.Context, a *pendingAcquire, why error) er
 		return unsentError(ctx, why)
 	case !a.settled:
 		s.forget(a)
-	case a.grant == nil && a.result.Status != fsm.StatusOK:
+	case a.grant == nil && a.result.Status != api.StatusOK:
 		close(a.withdrawn)
 		s.unlock()
 		return rejection(a)
@@ -61,7 +61,7 @@ func (s *Session) withdraw(ctx context.Context, a *pendingAcquire, why error) er
 	case <-a.withdrawn:
 		return s.withdrawnError(a, cause)
 	case <-s.ctx.Done():
-		if errors.Is(s.cause(), backend.ErrSessionGone) && a.cmd.Behalf == fsm.BehalfSelf { // it ended with the session
+		if errors.Is(s.cause(), backend.ErrSessionGone) && a.cmd.Behalf == api.BehalfSelf { // it ended with the session
 			return s.withdrawnError(a, cause)
 		}
 		return fmt.Errorf("%w: %w", backend.ErrUnknown, cause)
@@ -84,7 +84,7 @@ func (s *Session) withdrawUnanswered(ctx context.Context) {
 	var all []*pendingAcquire
 	s.mu.Lock()
 	for _, a := range s.acquires {
-		if a.cmd.MinHold != 0 && a.cmd.Behalf == fsm.BehalfSelf && !a.abandoned {
+		if a.cmd.MinHold != 0 && a.cmd.Behalf == api.BehalfSelf && !a.abandoned {
 			// Withdraw a copy, because a caller is still using a.
 			duplicate := &pendingAcquire{cmd: a.cmd, resumed: a.resumed}
 			all = append(all, duplicate)
@@ -109,7 +109,7 @@ func (s *Session) withdrawnError(a *pendingAcquire, cause error) error {
 	s.mu.Lock()
 	defer s.unlock()
 	rejected := a.settled && a.grant == nil
-	if a.uncertain || rejected && a.result.Status == fsm.StatusUnconfirmed {
+	if a.uncertain || rejected && a.result.Status == api.StatusUnconfirmed {
 		return fmt.Errorf("%w: %w", backend.ErrUnconfirmed, cause)
 	}
 	if a.queued || rejected && errors.Is(backend.ErrorOf(*a.result), backend.ErrNotAcquired) {
@@ -143,7 +143,7 @@ func (s *Session) abandon(a *pendingAcquire) {
 		s.unlock()
 	}()
 	// Identity is used only for the window; it is not sent.
-	c := fsm.Command{Op: fsm.OpAbandon, Target: a.cmd.Seq, Identity: a.cmd.Identity}
+	c := api.Command{Op: api.OpAbandon, Target: a.cmd.Seq, Identity: a.cmd.Identity}
 	sent, ok := s.tryIssue(&c)
 	if !ok && !a.resumed {
 		// The window is full, possibly with acquires like this one. If they all waited for a slot,
@@ -151,7 +151,7 @@ func (s *Session) abandon(a *pendingAcquire) {
 		r, err := s.doHedged(s.ctx, &a.cmd)
 		if err == nil {
 			s.handleResponse(a, r)
-			if r.Status != fsm.StatusQueued {
+			if r.Status != api.StatusQueued {
 				return
 			}
 		} else {
@@ -165,7 +165,7 @@ func (s *Session) abandon(a *pendingAcquire) {
 		return // the acquire ends with the session
 	}
 	s.mu.Lock()
-	a.uncertain = r.Status == fsm.StatusUnconfirmed
+	a.uncertain = r.Status == api.StatusUnconfirmed
 	delete(s.acquires, a.cmd.Seq)
 	s.settleSeq(a.cmd.Seq)
 	s.unlock()

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
@@ -96,12 +96,12 @@ func TestAbandonContinuesInBackground(t *testing.T) {
 				if c.held {
 					held = w.Acquire(other.Mutex("x"))
 				}
-				l.Behave(func(_ context.Context, cmd fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-					if c.pass && cmd.Op == fsm.OpAcquire {
+				l.Behave(func(_ context.Context, cmd api.Command, pass sessiontest.Pass) (api.Result, error) {
+					if c.pass && cmd.Op == api.OpAcquire {
 						_, _ = pass()
 					}
-					return fsm.Result{}, sessiontest.ErrLine
-				}, func(fsm.Outcome) bool { return false })
+					return api.Result{}, sessiontest.ErrLine
+				}, func(api.Outcome) bool { return false })
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 				defer cancel()
 				start := time.Now()
@@ -136,8 +136,8 @@ func TestAbandonOvertakesItsAcquire(t *testing.T) {
 		c, l := w.Client(lockapi.Options{})
 		w.Release(w.Acquire(c.Mutex("warm")))
 		var late atomic.Pointer[sessiontest.Pass]
-		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-			if c.Op == fsm.OpAcquire && c.Specs[0].Name == "x" {
+		l.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+			if c.Op == api.OpAcquire && c.Specs[0].Name == "x" {
 				late.Store(&pass)
 				return sessiontest.Hang(ctx)
 			}
@@ -151,7 +151,7 @@ func TestAbandonOvertakesItsAcquire(t *testing.T) {
 			t.Errorf("error %v", err)
 		}
 		for range 3 {
-			if r, err := (*late.Load())(); err != nil || r.Status == fsm.StatusOK || r.Status == fsm.StatusQueued {
+			if r, err := (*late.Load())(); err != nil || r.Status == api.StatusOK || r.Status == api.StatusQueued {
 				t.Errorf("the late acquire: %+v, %v", r, err)
 			}
 			w.WantIdle("x")
@@ -175,8 +175,8 @@ func TestGrantThatCrossesItsAbandon(t *testing.T) {
 		}()
 		synctest.Wait()
 		open := make(chan struct{})
-		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-			if c.Op == fsm.OpAbandon {
+		l.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+			if c.Op == api.OpAbandon {
 				<-open
 			}
 			return pass()
@@ -202,10 +202,10 @@ func TestMinHoldOfALostSession(t *testing.T) {
 			c, l := w.Client(lockapi.Options{})
 			w.Release(w.Acquire(c.Mutex("warm")))
 			time.Sleep(time.Second)
-			l.Behave(func(_ context.Context, cmd fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-				if cmd.Op == fsm.OpAcquire && cmd.Session == 1 {
+			l.Behave(func(_ context.Context, cmd api.Command, pass sessiontest.Pass) (api.Result, error) {
+				if cmd.Op == api.OpAcquire && cmd.Session == 1 {
 					time.Sleep(after)
-					return fsm.Result{Status: fsm.StatusSessionGone}, nil
+					return api.Result{Status: api.StatusSessionGone}, nil
 				}
 				return pass()
 			}, nil)
@@ -223,11 +223,11 @@ func TestMinHoldOfAnUnansweredAcquire(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
 		w.Release(w.Acquire(c.Mutex("warm")))
-		l.Behave(func(ctx context.Context, cmd fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+		l.Behave(func(ctx context.Context, cmd api.Command, pass sessiontest.Pass) (api.Result, error) {
 			r, err := pass()
-			if cmd.Op == fsm.OpAcquire {
+			if cmd.Op == api.OpAcquire {
 				<-ctx.Done()
-				return fsm.Result{}, sessiontest.ErrLine
+				return api.Result{}, sessiontest.ErrLine
 			}
 			return r, err
 		}, nil)
@@ -250,8 +250,8 @@ func TestMinHoldOfAnUnansweredAcquire(t *testing.T) {
 func TestNeverSent(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
-		down := func(context.Context, fsm.Command, sessiontest.Pass) (fsm.Result, error) {
-			return fsm.Result{}, lockapi.ErrUnavailable
+		down := func(context.Context, api.Command, sessiontest.Pass) (api.Result, error) {
+			return api.Result{}, lockapi.ErrUnavailable
 		}
 		for _, what := range []string{"no session", "with a session"} {
 			l.Behave(down, nil)
@@ -266,12 +266,12 @@ func TestNeverSent(t *testing.T) {
 			w.Release(w.Acquire(c.Mutex("y")))
 			w.WantIdle("x")
 		}
-		if n := len(l.Sent(fsm.OpAbandon)); n != 0 {
+		if n := len(l.Sent(api.OpAbandon)); n != 0 {
 			t.Errorf("%d abandons of what was never sent", n)
 		}
 		// The client does not retry a permanent rejection.
 		refusal := errors.New("no such thing here")
-		l.Behave(func(context.Context, fsm.Command, sessiontest.Pass) (fsm.Result, error) { return fsm.Result{}, refusal },
+		l.Behave(func(context.Context, api.Command, sessiontest.Pass) (api.Result, error) { return api.Result{}, refusal },
 			nil)
 		if _, err := c.Mutex("x").Acquire(t.Context()); !errors.Is(err, refusal) {
 			t.Errorf("refused by the backend: %v", err)
@@ -322,7 +322,7 @@ func TestReleaseWithoutResponse(t *testing.T) {
 		l.Heal()
 		wg.Wait()
 		w.WantIdle("x")
-		if n := len(l.Executed(fsm.OpRelease)); n != 1 {
+		if n := len(l.Executed(api.OpRelease)); n != 1 {
 			t.Errorf("%d releases", n)
 		}
 		w.Release(g)
@@ -332,7 +332,7 @@ func TestReleaseWithoutResponse(t *testing.T) {
 // holdMany acquires many locks and returns a function that releases them. If acquires are waiting
 // for a sequence number by then, one of them goes before any further release or withdrawal.
 func (w *world) holdMany(c *lockapi.Client) (releaseAll func()) {
-	grants := make([]*lockapi.Grant, fsm.WindowSize/8)
+	grants := make([]*lockapi.Grant, api.WindowSize/8)
 	for i := range grants {
 		grants[i] = w.Acquire(c.Mutex(fmt.Sprint("many/", i)))
 	}
@@ -352,7 +352,7 @@ func TestAbandonBehindAWaitingAcquire(t *testing.T) {
 		l.LoseAcquireResponses()
 		ctx, cancel := context.WithCancel(w.Ctx)
 		var canceled, patient sync.WaitGroup
-		for range fsm.WindowSize {
+		for range api.WindowSize {
 			canceled.Go(func() { _, _ = c.Mutex("x").Acquire(ctx) })
 		}
 		synctest.Wait()
@@ -384,7 +384,7 @@ func TestAbandonWithAFullWindow(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		var wg sync.WaitGroup
-		for range 2 * fsm.WindowSize {
+		for range 2 * api.WindowSize {
 			wg.Go(func() {
 				if _, err := c.Mutex("x").Acquire(ctx); !errors.Is(err, context.DeadlineExceeded) {
 					t.Errorf("error %v", err)

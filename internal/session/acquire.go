@@ -7,14 +7,14 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A pendingAcquire tracks an acquire until its final result or its withdrawal. Session.mu guards
 // all fields except cmd and observer.
 type pendingAcquire struct {
-	cmd  fsm.Command
+	cmd  api.Command
 	sent time.Duration
 	// within are the grants in which the acquire is nested.
 	within chain
@@ -36,7 +36,7 @@ type pendingAcquire struct {
 
 	done   chan struct{} // closed when settled; nil until a caller waits
 	grant  *Grant        // set if granted to this session
-	result *fsm.Result   // set otherwise; a pointer because it is large
+	result *api.Result   // set otherwise; a pointer because it is large
 
 	jobs      int           // withdrawal commands in flight
 	withdrawn chan struct{} // closed when neither a hold nor a queue position remains
@@ -55,35 +55,35 @@ func newPendingAcquire(ctx context.Context, c *Client, q *Request, wait bool) *p
 	if a == nil {
 		a = new(pendingAcquire)
 	}
-	a.cmd.Op = fsm.OpAcquire
+	a.cmd.Op = api.OpAcquire
 	a.cmd.Specs = q.Specs
 	a.cmd.Owner = q.Owner
 	a.cmd.Wait = waitLimit(ctx, wait)
-	a.cmd.MaxHold, a.cmd.MinHold = fsm.Duration(q.MaxHold), fsm.Duration(q.MinHold)
+	a.cmd.MaxHold, a.cmd.MinHold = api.Duration(q.MaxHold), api.Duration(q.MinHold)
 	a.observer = q.Observer
 	a.cmd.HoldKey = q.HoldKey
 	a.cmd.Job = q.Job
 	a.nest(ctx, c, q.Owner != "")
 	a.cmd.MaxWaiters, a.cmd.Need = uint32(q.MaxWaiters), uint32(q.Need)
 	if q.Specs == nil {
-		a.cmd.Specs = []fsm.LockSpec{q.Spec} // not part of a, because a backend may retain it
+		a.cmd.Specs = []api.LockSpec{q.Spec} // not part of a, because a backend may retain it
 	}
 	return a
 }
 
 // waitLimit returns how long the state machine should keep an acquire queued.
-func waitLimit(ctx context.Context, wait bool) fsm.Duration {
+func waitLimit(ctx context.Context, wait bool) api.Duration {
 	if !wait {
 		return 0
 	}
 	if end, ok := ctx.Deadline(); ok {
 		// ctx ends first, because machine time is never ahead. The limit removes the waiter if the
 		// client dies before it can withdraw.
-		if left := max(fsm.Duration(time.Until(end)), 1); left <= fsm.WaitMax {
+		if left := max(api.Duration(time.Until(end)), 1); left <= api.WaitMax {
 			return left
 		}
 	}
-	return fsm.Forever
+	return api.Forever
 }
 
 // acquire runs one attempt in this session. After ErrSessionGone, retry in the next. It returns
@@ -146,7 +146,7 @@ func (s *Session) mayHaveLeftMinHold(a *pendingAcquire, err error) bool {
 // submit sends the acquire until there is a response. It returns neither a grant nor an error if
 // the acquire is queued or its grant is not valid yet: see awaitGrant.
 func (s *Session) submit(ctx context.Context, a *pendingAcquire, retry retryPolicy) (*Grant, error) {
-	salted := a.cmd.Behalf == fsm.BehalfSelf && s.client.saltsAcquires()
+	salted := a.cmd.Behalf == api.BehalfSelf && s.client.saltsAcquires()
 	a.awaitsResponse = salted
 	if _, err := s.issue(ctx, &a.cmd, a, Ordinary); err != nil {
 		if ended := ctx.Err(); ended != nil && errors.Is(err, ended) {
@@ -173,9 +173,9 @@ func (s *Session) submit(ctx context.Context, a *pendingAcquire, retry retryPoli
 
 // generatedOwner returns an owner that is unique among the session's acquires, including those of
 // other incarnations and of agents.
-func (s *Session) generatedOwner(c *fsm.Command) string {
+func (s *Session) generatedOwner(c *api.Command) string {
 	owner, by := append(make([]byte, 0, 48), backend.OwnerPrefix...), uint64(c.Incarnation)
-	if c.Behalf != fsm.BehalfSelf {
+	if c.Behalf != api.BehalfSelf {
 		owner, by = append(owner, 'a'), uint64(c.Session)
 	}
 	owner = append(strconv.AppendUint(owner, by, 10), '.')
@@ -183,7 +183,7 @@ func (s *Session) generatedOwner(c *fsm.Command) string {
 }
 
 // handleResponse processes the response to an acquire, and returns the grant if it is valid now.
-func (s *Session) handleResponse(a *pendingAcquire, r fsm.Result) *Grant {
+func (s *Session) handleResponse(a *pendingAcquire, r api.Result) *Grant {
 	s.mu.Lock()
 	now := s.now()
 	s.credit(a.sent, now, r)
@@ -200,17 +200,17 @@ func (s *Session) handleResponse(a *pendingAcquire, r fsm.Result) *Grant {
 
 // settle records a response or an event for the acquire, which is now queued or finished. Only the
 // first final result counts. mu must be held.
-func (s *Session) settle(a *pendingAcquire, r fsm.Result) {
+func (s *Session) settle(a *pendingAcquire, r api.Result) {
 	if a.settled {
 		return
 	}
-	if r.Status == fsm.StatusQueued {
+	if r.Status == api.StatusQueued {
 		a.queued = true
 		s.settleSeq(a.cmd.Seq)
 		return
 	}
 	a.settled = true
-	if r.Status == fsm.StatusOK {
+	if r.Status == api.StatusOK {
 		s.granted(a, r)
 	}
 	if a.grant == nil {
@@ -227,13 +227,13 @@ func (s *Session) settle(a *pendingAcquire, r fsm.Result) {
 }
 
 // granted adds the grant to the session before any event about it can be handled.
-func (s *Session) granted(a *pendingAcquire, r fsm.Result) {
+func (s *Session) granted(a *pendingAcquire, r api.Result) {
 	if a.abandoned {
 		a.jobs++
 		s.releaseLater(backgroundRelease{grant: r.Grant, withdraws: a})
 		return
 	}
-	if a.cmd.Behalf != fsm.BehalfSelf {
+	if a.cmd.Behalf != api.BehalfSelf {
 		return // the grant belongs to another session
 	}
 	g := newGrant(s, &a.cmd, r)
@@ -317,11 +317,11 @@ func (s *Session) awaitGrant(ctx context.Context, a *pendingAcquire) (*Grant, er
 
 // rejection returns the error of an acquire that ended without a grant.
 func rejection(a *pendingAcquire) error {
-	if r := a.result; a.cmd.Job != nil && r.Status == fsm.StatusBusy && r.Count > 0 {
+	if r := a.result; a.cmd.Job != nil && r.Status == api.StatusBusy && r.Count > 0 {
 		return &backend.OverlapError{Token: uint64(r.Token), Running: time.Duration(r.At.Sub(r.Since)), Skipped: int(r.Count)}
 	}
 	err := backend.Refusal(a.cmd.Specs, *a.result)
-	if a.result.Status == fsm.StatusTimeout || a.result.Status == fsm.StatusUnconfirmed && a.cmd.Wait != 0 {
+	if a.result.Status == api.StatusTimeout || a.result.Status == api.StatusUnconfirmed && a.cmd.Wait != 0 {
 		return fmt.Errorf("%w: %w", err, context.DeadlineExceeded)
 	}
 	if err == nil {

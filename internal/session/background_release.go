@@ -1,18 +1,18 @@
 package session
 
-import "github.com/lockd-io/lockd/fsm"
+import "github.com/lockd-io/lockd/fsm/api"
 
 const (
 	// backgroundReleasesMax limits how many background releases a session has in flight.
 	backgroundReleasesMax = 32
 	// awaitedReleasesMax is the limit if an acquire waits for them: a writer for a thousand cached
 	// readers, or any of the session's own after its whole cache has expired.
-	awaitedReleasesMax = fsm.WindowSize / 2
+	awaitedReleasesMax = api.WindowSize / 2
 )
 
 // A backgroundRelease is a grant that the session holds but the application does not.
 type backgroundRelease struct {
-	grant     fsm.GrantID
+	grant     api.GrantID
 	expired   bool
 	awaited   bool            // it was recalled, or has expired in the cache
 	used      bool            // the application held it, so its MinHold applies
@@ -20,9 +20,9 @@ type backgroundRelease struct {
 }
 
 // command returns the release, with the beneficiary and credentials of the original acquire.
-func (d *backgroundRelease) command() fsm.Command {
-	c := fsm.Command{Op: fsm.OpRelease, Grant: d.grant, Void: !d.used}
-	if d.withdraws != nil && d.withdraws.cmd.Behalf != fsm.BehalfSelf {
+func (d *backgroundRelease) command() api.Command {
+	c := api.Command{Op: api.OpRelease, Grant: d.grant, Void: !d.used}
+	if d.withdraws != nil && d.withdraws.cmd.Behalf != api.BehalfSelf {
 		of := &d.withdraws.cmd
 		c.Behalf = of.Behalf
 		c.For = of.For

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -29,7 +29,7 @@ import (
 const (
 	// cachedMax bounds a session's cached grants, and the names that it remembers. It is a quarter
 	// of the session's limit on grants.
-	cachedMax = fsm.SessionHoldsMax / 4
+	cachedMax = api.SessionHoldsMax / 4
 	// longHoldMin and longHoldMax: a hold that lasts about this long becomes an ordinary one. It
 	// then has the session's longer lease, and listings show it.
 	longHoldMin, longHoldMax = 2 * time.Second, 3 * time.Second
@@ -55,8 +55,8 @@ type cache struct {
 // A cachedGrant is the extra state of a grant that the service has granted as cached.
 type cachedGrant struct {
 	slot        *cacheSlot
-	first, last fsm.Token     // its block
-	granted     fsm.Instant   // machine time
+	first, last api.Token     // its block
+	granted     api.Instant   // machine time
 	keepFor     time.Duration // how long it may be idle
 
 	// Guarded by slot.mu. So are Grant.token, Grant.within and Grant.Public, until it is pinned.
@@ -99,7 +99,7 @@ func (s *Session) blockFor(name string) uint32 {
 	case len(s.cache.grants) >= cachedMax:
 		return 0
 	case slot == nil && s.cache.names < cachedMax:
-		return fsm.BlockMin
+		return api.BlockMin
 	case slot == nil || s.now() < slot.pausedUntil:
 		return 0
 	default:
@@ -115,17 +115,17 @@ func (c *cache) slot(name string) *cacheSlot {
 
 // newCachedGrant returns the extra state of a grant whose acquire got the result r. mu must be
 // held.
-func (s *Session) newCachedGrant(a *pendingAcquire, r *fsm.Result) *cachedGrant {
+func (s *Session) newCachedGrant(a *pendingAcquire, r *api.Result) *cachedGrant {
 	name := a.cmd.Specs[0].Name
 	slot := s.cache.slot(name)
 	if slot == nil {
-		slot = &cacheSlot{block: fsm.BlockMin}
+		slot = &cacheSlot{block: api.BlockMin}
 		s.cache.slots.Store(name, slot)
 		s.cache.names++
 	}
 	slot.grants++
 	return &cachedGrant{
-		slot: slot, first: r.Token, last: r.Token + fsm.Token(r.BlockSize()) - 1, granted: r.At,
+		slot: slot, first: r.Token, last: r.Token + api.Token(r.BlockSize()) - 1, granted: r.At,
 		keepFor: a.keepFor, index: -1,
 	}
 }
@@ -138,7 +138,7 @@ func (s *Session) admit(g *Grant, now time.Duration) {
 		return
 	}
 	if c.grants == nil {
-		c.grants, c.unanswered = make(map[*Grant]struct{}), make(map[*Grant]fsm.Instant)
+		c.grants, c.unanswered = make(map[*Grant]struct{}), make(map[*Grant]api.Instant)
 		s.client.caching.Store(s)
 	}
 	c.grants[g], g.cached.since = struct{}{}, now

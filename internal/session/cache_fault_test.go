@@ -8,13 +8,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-func noRecalls(o fsm.Outcome) bool { return o.Kind != fsm.OutcomeRecall && o.Kind != fsm.OutcomeLoss }
+func noRecalls(o api.Outcome) bool { return o.Kind != api.OutcomeRecall && o.Kind != api.OutcomeLoss }
 
 // wantHandoffAfterLoss checks that g ends before another client's acquire succeeds, and that this
 // takes until the recall's deadline.
@@ -34,8 +34,8 @@ func TestLostRecallEndsTheHoldBeforeItsDeadline(t *testing.T) {
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
 		ordinary := w.Acquire(w.client.Mutex("y"))
 		w.cycle(w.cached, 3)
-		w.line.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-			if c.Op == fsm.OpKeep || c.Op == fsm.OpRelease {
+		w.line.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+			if c.Op == api.OpKeep || c.Op == api.OpRelease {
 				return sessiontest.Hang(ctx)
 			}
 			return pass()
@@ -51,12 +51,12 @@ func TestLostRecallEndsTheHoldBeforeItsDeadline(t *testing.T) {
 func TestLostKeepEndsTheHoldBeforeItsDeadline(t *testing.T) {
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
 		g := w.Acquire(w.cached)
-		w.line.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-			if c.Op == fsm.OpKeep || c.Op == fsm.OpRelease {
-				return fsm.Result{}, sessiontest.ErrLine
+		w.line.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+			if c.Op == api.OpKeep || c.Op == api.OpRelease {
+				return api.Result{}, sessiontest.ErrLine
 			}
 			return pass()
-		}, func(o fsm.Outcome) bool { return o.Kind != fsm.OutcomeLoss })
+		}, func(o api.Outcome) bool { return o.Kind != api.OutcomeLoss })
 		w.wantHandoffAfterLoss(g, w.plain.Acquire)
 	})
 }
@@ -65,8 +65,8 @@ func TestLostKeepEndsTheHoldBeforeItsDeadline(t *testing.T) {
 func TestStuckKeepIsHedgedBeforeItsDeadline(t *testing.T) {
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
 		var stuck atomic.Bool
-		w.line.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-			if c.Op == fsm.OpKeep && !stuck.Swap(true) {
+		w.line.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+			if c.Op == api.OpKeep && !stuck.Swap(true) {
 				return sessiontest.Hang(ctx)
 			}
 			return pass()
@@ -84,8 +84,8 @@ func TestNothingIsSentBeforeTheKeep(t *testing.T) {
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
 		w.cycle(w.cached, 3)
 		g := w.Acquire(w.cached)
-		w.line.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-			if c.Op == fsm.OpKeep {
+		w.line.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+			if c.Op == api.OpKeep {
 				time.Sleep(500 * time.Millisecond)
 			}
 			return pass()
@@ -99,8 +99,8 @@ func TestNothingIsSentBeforeTheKeep(t *testing.T) {
 		_, err = g.Downgrade(ctx)
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		require.True(t, !g.Valid(), "the failed downgrade did not end the hold")
-		w.wantSent(fsm.OpStore, 0)
-		w.wantSent(fsm.OpAcquire, 1)
+		w.wantSent(api.OpStore, 0)
+		w.wantSent(api.OpAcquire, 1)
 		w.WantIdle("x")
 		time.Sleep(time.Second)
 	})
@@ -109,8 +109,8 @@ func TestNothingIsSentBeforeTheKeep(t *testing.T) {
 func TestDelayedAndDuplicatedRecall(t *testing.T) {
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
 		w.cycle(w.cached, 10)
-		var recall atomic.Pointer[fsm.Outcome]
-		w.line.Behave(nil, func(o fsm.Outcome) bool { return !recall.CompareAndSwap(nil, &o) })
+		var recall atomic.Pointer[api.Outcome]
+		w.line.Behave(nil, func(o api.Outcome) bool { return !recall.CompareAndSwap(nil, &o) })
 		began := time.Now()
 		w.Release(w.Acquire(w.plain)) // the next renewal redelivers it
 		require.True(t, time.Since(began) < 2*time.Second, "the recall timed out")
@@ -130,7 +130,7 @@ func TestLocalAcquireChecksTheLease(t *testing.T) {
 		synctest.Wait()
 		w.Stall(recallTimeout)
 		g := w.Acquire(w.cached)
-		w.wantSent(fsm.OpAcquire, 2)
+		w.wantSent(api.OpAcquire, 2)
 		require.True(t, g.Token > last, "the token has not increased")
 		w.Stall(recallTimeout)
 		require.ErrorIs(t, g.Release(w.Ctx), lockapi.ErrLost)
@@ -142,13 +142,13 @@ func TestRecallThatOvertakesItsGrant(t *testing.T) {
 	for _, delay := range []time.Duration{time.Second, 2 * recallTimeout} {
 		inCacheWorld(t, func(t *testing.T, w cacheWorld) {
 			var once sync.Once
-			w.line.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+			w.line.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 				r, err := pass()
-				if c.Op == fsm.OpAcquire {
+				if c.Op == api.OpAcquire {
 					once.Do(func() { time.Sleep(delay) })
 				}
 				return r, err
-			}, func(o fsm.Outcome) bool { return o.Kind != fsm.OutcomeLoss || delay < recallTimeout })
+			}, func(o api.Outcome) bool { return o.Kind != api.OutcomeLoss || delay < recallTimeout })
 			first := w.Taking(w.cached.Acquire)
 			second := w.Taking(w.plain.Acquire)
 			if delay > recallTimeout { // the grant has ended, and the acquire starts over
@@ -172,12 +172,12 @@ func TestRecallThatOvertakesItsGrant(t *testing.T) {
 // The grant is not secure before its keep has a response, and stays held until it is released.
 func TestAcquireIsCanceledWhileItsGrantIsKept(t *testing.T) {
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
-		w.line.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-			if c.Op == fsm.OpKeep || c.Op == fsm.OpRelease {
-				return fsm.Result{}, sessiontest.ErrLine
+		w.line.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+			if c.Op == api.OpKeep || c.Op == api.OpRelease {
+				return api.Result{}, sessiontest.ErrLine
 			}
 			r, err := pass()
-			if c.Op == fsm.OpAcquire {
+			if c.Op == api.OpAcquire {
 				time.Sleep(recallTimeout) // too late for the cache's lease
 			}
 			return r, err
@@ -196,9 +196,9 @@ func TestAcquireIsCanceledWhileItsGrantIsKept(t *testing.T) {
 func TestLossThatOvertakesItsCachedGrant(t *testing.T) {
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
 		var once sync.Once
-		w.line.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+		w.line.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 			r, err := pass()
-			if c.Op == fsm.OpAcquire {
+			if c.Op == api.OpAcquire {
 				once.Do(func() { time.Sleep(2 * recallTimeout) })
 			}
 			return r, err

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// The service ends a cached grant fsm.RecallTimeout after it has recalled it, even if the recall
+// The service ends a cached grant api.RecallTimeout after it has recalled it, even if the recall
 // never arrives and the session is renewed. So the client uses its cached grants only for that long
 // after a machine time before which none has an unanswered recall.
 //
@@ -17,17 +17,17 @@ import (
 // every other recall happens at A or later.
 
 // cacheRenewal is the longest interval between renewals while the cache is not empty.
-const cacheRenewal = time.Duration(fsm.RecallTimeout) / renewDivisor
+const cacheRenewal = time.Duration(api.RecallTimeout) / renewDivisor
 
 // A cacheLease tracks up to when the client knows of all recalls.
 type cacheLease struct {
-	basis fsm.Instant // no cached grant has an unanswered recall from before it
-	heard fsm.Instant // every event from before it has arrived
+	basis api.Instant // no cached grant has an unanswered recall from before it
+	heard api.Instant // every event from before it has arrived
 	// heard becomes heardNext when the event awaited has arrived, unless that is 0.
-	heardNext fsm.Instant
-	awaited   fsm.EventID
+	heardNext api.Instant
+	awaited   api.EventID
 	// unanswered has the time of each recall whose OpKeep has no response yet.
-	unanswered map[*Grant]fsm.Instant
+	unanswered map[*Grant]api.Instant
 	keepAt     time.Duration // when the OpKeeps that were put off are sent; 0 if there are none
 }
 
@@ -35,8 +35,8 @@ type cacheLease struct {
 func (c *cache) ends() time.Duration { return time.Duration(c.until.Load()) }
 
 // cachedUntil returns when a lease with this basis ends, apart from the session's.
-func (s *Session) cachedUntil(basis fsm.Instant) time.Duration {
-	return s.lease.earliest(basis.Add(fsm.RecallTimeout)) - marginOf(time.Duration(fsm.RecallTimeout))
+func (s *Session) cachedUntil(basis api.Instant) time.Duration {
+	return s.lease.earliest(basis.Add(api.RecallTimeout)) - marginOf(time.Duration(api.RecallTimeout))
 }
 
 // publishCacheLease updates cache.until. Expired grants must have been ended. mu must be held.
@@ -46,7 +46,7 @@ func (s *Session) publishCacheLease() {
 
 // leaseCache reports whether the cache's lease can cover a grant that was granted at this machine
 // time and has no known recall, and leaves time for a renewal. mu must be held.
-func (s *Session) leaseCache(granted fsm.Instant, now time.Duration) bool {
+func (s *Session) leaseCache(granted api.Instant, now time.Duration) bool {
 	c := &s.cache
 	own := max(c.heard, granted)
 	if len(c.grants) == 0 {
@@ -62,7 +62,7 @@ func (s *Session) renewCacheAt() time.Duration {
 }
 
 // renewedCache takes note of a successful renewal's response. mu must be held.
-func (s *Session) renewedCache(r *fsm.Result) {
+func (s *Session) renewedCache(r *api.Result) {
 	if last := r.LastEvent(); last <= s.seen {
 		s.hear(r.At)
 	} else if s.cache.awaited == 0 {
@@ -80,7 +80,7 @@ func (s *Session) handledEvents() {
 
 // hear records that every event from before a machine time has been handled, and extends the
 // cache's lease. mu must be held.
-func (s *Session) hear(at fsm.Instant) {
+func (s *Session) hear(at api.Instant) {
 	c := &s.cache
 	c.heard = max(c.heard, at)
 	if len(c.grants) == 0 {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 )
@@ -16,7 +16,7 @@ const (
 	roundTrip  = 20 * time.Millisecond
 )
 
-func overSlowLine(_ context.Context, _ fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+func overSlowLine(_ context.Context, _ api.Command, pass sessiontest.Pass) (api.Result, error) {
 	time.Sleep(roundTrip)
 	return pass()
 }

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 const (
@@ -159,9 +159,9 @@ func (slot *cacheSlot) recalled(now time.Duration) {
 func (slot *cacheSlot) ended(g *Grant, now time.Duration) {
 	next := 2 * (g.token - g.cached.first + 1)
 	if g.token == g.cached.last {
-		next = max(next/2*blockGrowth, fsm.Token(slot.block))
+		next = max(next/2*blockGrowth, api.Token(slot.block))
 	}
-	slot.block = uint32(min(max(next, fsm.BlockMin), fsm.BlockMax))
+	slot.block = uint32(min(max(next, api.BlockMin), api.BlockMax))
 	slot.grants--
 	slot.forgetAt = now + 2*slot.pause + pauseMin // so that the next pause can double
 }

@@ -8,13 +8,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-const recallTimeout = time.Duration(fsm.RecallTimeout)
+const recallTimeout = time.Duration(api.RecallTimeout)
 
 // A cacheWorld has a client that caches "x", and another that does not.
 type cacheWorld struct {
@@ -50,7 +50,7 @@ func (w cacheWorld) cycle(m *lockapi.Mutex, n int) (last lockapi.Token) {
 	return last
 }
 
-func (w cacheWorld) wantSent(op fsm.Op, want int) {
+func (w cacheWorld) wantSent(op api.Op, want int) {
 	w.T.Helper()
 	synctest.Wait()
 	if got := len(w.line.Sent(op)); got != want {
@@ -73,10 +73,10 @@ func isClosed(c <-chan struct{}) bool {
 func TestLocalHoldsHaveIncreasingTokens(t *testing.T) {
 	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
 		w.cycle(w.cached, 15)
-		w.wantSent(fsm.OpAcquire, 1)
-		w.wantSent(fsm.OpRelease, 0)
+		w.wantSent(api.OpAcquire, 1)
+		w.wantSent(api.OpRelease, 0)
 		last := w.cycle(w.cached, 1+64+256+1000)
-		w.wantSent(fsm.OpAcquire, 4) // blocks of 16, 64, 256 and 1,024
+		w.wantSent(api.OpAcquire, 4) // blocks of 16, 64, 256 and 1,024
 		if got := w.client.CacheStats(); got != (lockapi.CacheStats{Cached: 1, LocalAcquires: 15 + 63 + 255 + 999}) {
 			t.Errorf("%+v", got)
 		}
@@ -99,7 +99,7 @@ func TestUnusedLockIsReturnedWhenWanted(t *testing.T) {
 				t.Errorf("waited %v", waited)
 			}
 		}
-		w.wantSent(fsm.OpKeep, 0)
+		w.wantSent(api.OpKeep, 0)
 	})
 }
 
@@ -113,7 +113,7 @@ func TestLockInUseIsReturnedAtItsRelease(t *testing.T) {
 		require.ErrorIs(t, err, lockapi.ErrNotAcquired)
 		require.True(t, time.Since(began) == 0, "the response was put off")
 		require.True(t, isClosed(g.Wanted()), "not wanted after a try")
-		if h := w.Show("x").Holders[0]; h.Cached || h.Token != fsm.Token(g.Token) {
+		if h := w.Show("x").Holders[0]; h.Cached || h.Token != api.Token(g.Token) {
 			t.Errorf("the service shows %+v for token %d", h, g.Token)
 		}
 		next := w.Taking(w.plain.Acquire)
@@ -133,7 +133,7 @@ func TestOnlyALongerHoldRespondsToAWaiterWithAKeep(t *testing.T) {
 			g := w.Acquire(w.cached)
 			next := w.Taking(w.plain.Acquire)
 			time.Sleep(min(held, 101*time.Millisecond))
-			w.wantSent(fsm.OpKeep, keeps)
+			w.wantSent(api.OpKeep, keeps)
 			time.Sleep(held - min(held, 101*time.Millisecond))
 			w.Release(g)
 			w.Release(<-next)
@@ -162,7 +162,7 @@ func TestReadersEachCacheAGrant(t *testing.T) {
 			w.Release(first)
 			w.Release(second)
 		}
-		w.wantSent(fsm.OpAcquire, 2)
+		w.wantSent(api.OpAcquire, 2)
 		writer := w.Take(rw.TryAcquire) // recalls its own client's readers
 		require.True(t, w.Show("x").Holds == 1, "a writer next to readers")
 		w.Release(writer)
@@ -170,7 +170,7 @@ func TestReadersEachCacheAGrant(t *testing.T) {
 		w.Release(w.Take(rw.Acquire))
 		require.True(t, w.Show("x").Cached == 1, "the writer's grant is not cached")
 		w.Take(rw.RAcquire)
-		require.True(t, w.Show("x").Holders[0].Mode == fsm.Shared, "a reader reused the writer's grant")
+		require.True(t, w.Show("x").Holders[0].Mode == api.Shared, "a reader reused the writer's grant")
 	})
 }
 
@@ -191,7 +191,7 @@ func TestEarlierHoldCannotAffectTheNext(t *testing.T) {
 		require.True(t, !old.Valid() && old.ValidUntil().IsZero() && old.Context().Err() != nil && old.Chain() == "" &&
 			old.TokenOf("x") == token && old.Held()[0].Token == token, "the earlier hold has changed")
 		require.True(t, g.Valid() && g.Context().Err() == nil, "the current hold has ended")
-		w.wantSent(fsm.OpAcquire, 1)
+		w.wantSent(api.OpAcquire, 1)
 	})
 }
 
@@ -217,7 +217,7 @@ func TestStoreAndConversionsUseTheHoldsToken(t *testing.T) {
 		w.cycle(w.cached, 3)
 		g := w.Acquire(w.cached)
 		require.NoError(t, g.Store(w.Ctx, "v"))
-		require.True(t, w.Show("x").Stored.Token == fsm.Token(g.Token), "the value has another token")
+		require.True(t, w.Show("x").Stored.Token == api.Token(g.Token), "the value has another token")
 		w.Release(g)
 		w.WantIdle("x")
 
@@ -244,12 +244,12 @@ func TestIdleLockIsReturnedAfterItsCacheTime(t *testing.T) {
 			w.cycle(m, 1)
 			time.Sleep(6900 * time.Millisecond)
 		}
-		w.wantSent(fsm.OpAcquire, 1)
+		w.wantSent(api.OpAcquire, 1)
 		time.Sleep(1100 * time.Millisecond)
 		w.WantIdle("x")
 		w.line.Forget()
 		time.Sleep(15 * time.Second)
-		w.wantSent(fsm.OpRenew, 0) // the TTL's own schedule applies again
+		w.wantSent(api.OpRenew, 0) // the TTL's own schedule applies again
 	})
 }
 
@@ -278,7 +278,7 @@ func TestContendedNameIsNotCached(t *testing.T) {
 		time.Sleep(time.Minute)
 		w.line.Forget()
 		w.cycle(w.cached, 10)
-		w.wantSent(fsm.OpAcquire, 1)
+		w.wantSent(api.OpAcquire, 1)
 	})
 }
 
@@ -303,7 +303,7 @@ func TestCacheIsBounded(t *testing.T) {
 			w.cycle(w.client.Mutex(strconv.Itoa(i)).WithCache(time.Minute), 1)
 		}
 		require.True(t, w.client.CacheStats().Cached == most, "the cache is not full")
-		w.wantSent(fsm.OpRelease, 10)
+		w.wantSent(api.OpRelease, 10)
 		time.Sleep(time.Minute + 5*time.Second)
 		w.cycle(w.cached, 1)
 		require.True(t, w.client.CacheStats().Cached == 1, "the cache has not drained")

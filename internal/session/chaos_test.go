@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
@@ -111,7 +111,7 @@ func (c *chaos) client(o lockapi.Options) *lockapi.Client {
 		}
 		return bad
 	}
-	l.Behave(func(ctx context.Context, cmd fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+	l.Behave(func(ctx context.Context, cmd api.Command, pass sessiontest.Pass) (api.Result, error) {
 		if c.n(10) >= mood() {
 			return pass()
 		}
@@ -119,32 +119,32 @@ func (c *chaos) client(o lockapi.Options) *lockapi.Client {
 		switch c.n(5) {
 		case 0: // lost
 			wait()
-			return fsm.Result{}, sessiontest.ErrLine
+			return api.Result{}, sessiontest.ErrLine
 		case 1: // late, both ways
 			if !wait() {
-				return fsm.Result{}, sessiontest.ErrLine
+				return api.Result{}, sessiontest.ErrLine
 			}
 			r, err := pass()
 			if !wait() {
-				return fsm.Result{}, sessiontest.ErrLine
+				return api.Result{}, sessiontest.ErrLine
 			}
 			return r, err
 		case 2: // arrives, the response is lost
 			_, _ = pass()
 			wait()
-			return fsm.Result{}, sessiontest.ErrLine
+			return api.Result{}, sessiontest.ErrLine
 		case 3: // arrives long after the client gave up on it
 			go func() {
 				time.Sleep(c.some(ttl))
 				_, _ = pass()
 			}()
 			wait()
-			return fsm.Result{}, sessiontest.ErrLine
+			return api.Result{}, sessiontest.ErrLine
 		default: // never sent
 			wait()
-			return fsm.Result{}, lockapi.ErrUnavailable
+			return api.Result{}, lockapi.ErrUnavailable
 		}
-	}, func(fsm.Outcome) bool {
+	}, func(api.Outcome) bool {
 		if c.n(10) >= mood() {
 			return true
 		}

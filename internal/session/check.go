@@ -8,7 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -22,12 +22,12 @@ func (c *Client) Validate(q *Request) error {
 		return err
 	}
 	switch {
-	case !fsm.ValidText(q.Owner, fsm.OwnerSizeMax):
-		return fmt.Errorf("%w (%s)", backend.ErrInvalid, fsm.LimitOwner)
+	case !api.ValidText(q.Owner, api.OwnerSizeMax):
+		return fmt.Errorf("%w (%s)", backend.ErrInvalid, api.LimitOwner)
 	case strings.HasPrefix(q.Owner, backend.OwnerPrefix):
 		return fmt.Errorf("%w: an owner must not begin with %q", backend.ErrInvalid, backend.OwnerPrefix)
-	case len(q.HoldKey) > fsm.HoldKeySizeMax:
-		return fmt.Errorf("%w: a hold key has at most %d bytes", backend.ErrInvalid, fsm.HoldKeySizeMax)
+	case len(q.HoldKey) > api.HoldKeySizeMax:
+		return fmt.Errorf("%w: a hold key has at most %d bytes", backend.ErrInvalid, api.HoldKeySizeMax)
 	case q.Need < 0 || q.Need > len(q.Specs):
 		return fmt.Errorf("%w: %d of %d names", backend.ErrInvalid, q.Need, len(q.Specs))
 	case q.MaxWaiters < 0 || int64(q.MaxWaiters) > math.MaxUint32:
@@ -58,7 +58,7 @@ func (c *Client) Validate(q *Request) error {
 // or returns "".
 func (q *Request) cacheConflict() string {
 	switch {
-	case q.Spec.Kind != fsm.KindLock:
+	case q.Spec.Kind != api.KindLock:
 		return "names below it"
 	case q.Owner != "":
 		return "an owner"
@@ -76,7 +76,7 @@ func (q *Request) cacheConflict() string {
 
 func (c *Client) checkCache(q *Request) error {
 	switch {
-	case q.Cache < cacheTimeMin || fsm.Duration(q.Cache) > fsm.MaxHoldMax:
+	case q.Cache < cacheTimeMin || api.Duration(q.Cache) > api.MaxHoldMax:
 		return fmt.Errorf("%w: a cache time must be 0, or %v to a year; it is %v", backend.ErrInvalid, cacheTimeMin, q.Cache)
 	case q.cacheConflict() != "":
 		return fmt.Errorf("%w: a lock with %s cannot be cached, because the service must see each of its holds",
@@ -90,7 +90,7 @@ func (c *Client) checkCache(q *Request) error {
 	return nil
 }
 
-func isPrefix(w fsm.LockSpec) bool { return w.Kind == fsm.KindPrefix }
+func isPrefix(w api.LockSpec) bool { return w.Kind == api.KindPrefix }
 
 func (c *Client) checkMinHold(q *Request) error {
 	if q.MinHold == 0 {
@@ -98,20 +98,20 @@ func (c *Client) checkMinHold(q *Request) error {
 	}
 	switch {
 	//mutant:equivalent <= MinHold is not 0 here
-	case q.MinHold < 0 || fsm.Duration(q.MinHold) > fsm.MaxHoldMax || q.MaxHold != 0 && q.MinHold > q.MaxHold:
-		return fmt.Errorf("%w (%s)", backend.ErrInvalid, fsm.LimitMinHold)
+	case q.MinHold < 0 || api.Duration(q.MinHold) > api.MaxHoldMax || q.MaxHold != 0 && q.MinHold > q.MaxHold:
+		return fmt.Errorf("%w (%s)", backend.ErrInvalid, api.LimitMinHold)
 	case !c.capabilities.MinHold:
 		return c.unsupported("a min hold")
 	}
 	return nil
 }
 
-func checkSpecs(specs []fsm.LockSpec) error {
+func checkSpecs(specs []api.LockSpec) error {
 	switch n := len(specs); {
 	case n == 0:
-		return fmt.Errorf("%w: no names (%s)", backend.ErrInvalid, fsm.LimitSpecs)
-	case n > fsm.SpecsMax:
-		return fmt.Errorf("%w: %d names (%s)", backend.ErrInvalid, n, fsm.LimitSpecs)
+		return fmt.Errorf("%w: no names (%s)", backend.ErrInvalid, api.LimitSpecs)
+	case n > api.SpecsMax:
+		return fmt.Errorf("%w: %d names (%s)", backend.ErrInvalid, n, api.LimitSpecs)
 	}
 	for i := range specs {
 		if err := checkSpec(specs[i]); err != nil {
@@ -120,21 +120,21 @@ func checkSpecs(specs []fsm.LockSpec) error {
 		for k := range i {
 			if specs[k].Name == specs[i].Name {
 				return fmt.Errorf("%w: names %d and %d are both %q (%s)",
-					backend.ErrInvalid, k+1, i+1, specs[i].Name, fsm.LimitSpecs)
+					backend.ErrInvalid, k+1, i+1, specs[i].Name, api.LimitSpecs)
 			}
 		}
 	}
 	return nil
 }
 
-func checkSpec(w fsm.LockSpec) error {
+func checkSpec(w api.LockSpec) error {
 	if err := CheckName(w.Name); err != nil {
 		return err
 	}
-	if w.Kind == fsm.KindSemaphore {
+	if w.Kind == api.KindSemaphore {
 		return CheckPermits(int64(w.Permits), int64(w.Limit))
 	}
-	if w.Kind == fsm.KindPrefix {
+	if w.Kind == api.KindPrefix {
 		return backend.CheckPrefix(w.Name)
 	}
 	if w.Mode == 0 {
@@ -147,18 +147,18 @@ func checkSpec(w fsm.LockSpec) error {
 func CheckName(name string) error {
 	var why string
 	switch {
-	case fsm.ValidName(name):
+	case api.ValidName(name):
 		return nil
 	case name == "":
 		why = "the name is empty"
-	case len(name) > fsm.NameSizeMax:
+	case len(name) > api.NameSizeMax:
 		why = fmt.Sprintf("the name has %d bytes", len(name))
 	case !utf8.ValidString(name):
 		why = fmt.Sprintf("the name %q is not UTF-8", name)
 	default:
 		why = fmt.Sprintf("the name %q has a NUL byte", name)
 	}
-	return fmt.Errorf("%w: %s (%s)", backend.ErrInvalid, why, fsm.LimitName)
+	return fmt.Errorf("%w: %s (%s)", backend.ErrInvalid, why, api.LimitName)
 }
 
 // CheckPermits validates a number of permits and a semaphore's limit.
@@ -177,8 +177,8 @@ func CheckPermits(n, limit int64) error {
 // checkMaxHold validates a MaxHold for a session with the given TTL.
 func checkMaxHold(d, ttl time.Duration) error {
 	switch margin := marginOf(ttl); {
-	case d < 0 || fsm.Duration(d) > fsm.MaxHoldMax:
-		return fmt.Errorf("%w (%s)", backend.ErrInvalid, fsm.LimitMaxHold)
+	case d < 0 || api.Duration(d) > api.MaxHoldMax:
+		return fmt.Errorf("%w (%s)", backend.ErrInvalid, api.LimitMaxHold)
 	case d <= margin:
 		return fmt.Errorf("%w: a max hold must be longer than %v, the margin by which a holder stops early; it is %v",
 			backend.ErrInvalid, margin, d)

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/clock"
 	"github.com/lockd-io/lockd/internal/logqueue"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -36,7 +36,7 @@ type Client struct {
 	mu          sync.Mutex // guards the fields below; never held across a backend call
 	current     *Session   // nil before the first acquire
 	savedRecord record     // what this client last wrote to or read from its session file
-	resumeNonce fsm.Nonce  // the same for every attempt to resume
+	resumeNonce api.Nonce  // the same for every attempt to resume
 	closing     bool
 	closed      chan struct{} // closed when Close is done
 	err         error         // result of Close; read only after closed
@@ -79,7 +79,7 @@ func (c *Client) unsupported(feature string) error {
 }
 
 // SessionID returns the ID of the current session, or 0 if none is open.
-func (c *Client) SessionID() fsm.SessionID {
+func (c *Client) SessionID() api.SessionID {
 	c.mu.Lock()
 	s := c.current
 	c.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/logqueue"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -34,7 +34,7 @@ type Config struct {
 	// NewGrant allocates a zero Grant, apart from its Public field. It lets lockapi embed the Grant
 	// in its own type, which saves an allocation per acquire. It is called with a mutex held. A
 	// client that acquires only on behalf of others does not need it.
-	NewGrant func(name string, token fsm.Token) *Grant
+	NewGrant func(name string, token api.Token) *Grant
 	// NewHold returns Grant.Public for a cached grant's next hold. It is called with a mutex held.
 	NewHold func(name string, h Hold) any
 }
@@ -49,8 +49,8 @@ type Clocked struct {
 // Validate returns an error that lists every invalid field.
 func (o *Config) Validate() error {
 	var all []error
-	if ttl := fsm.Duration(o.TTL); o.TTL != 0 && (ttl < fsm.TTLMin || ttl > fsm.TTLMax) {
-		all = append(all, fmt.Errorf("%w (%s): TTL is %v", backend.ErrInvalid, fsm.LimitTTL, o.TTL))
+	if ttl := api.Duration(o.TTL); o.TTL != 0 && (ttl < api.TTLMin || ttl > api.TTLMax) {
+		all = append(all, fmt.Errorf("%w (%s): TTL is %v", backend.ErrInvalid, api.LimitTTL, o.TTL))
 	}
 	ttl := cmp.Or(o.TTL, backend.DefaultTTL)
 	if most := warnBeforeMax(ttl); o.WarnBefore < 0 || o.WarnBefore > max(most, 0) {
@@ -60,8 +60,8 @@ func (o *Config) Validate() error {
 	if o.WarnBefore != 0 && o.OnWarning == nil {
 		all = append(all, fmt.Errorf("%w: WarnBefore is set, but OnWarning is not", backend.ErrInvalid))
 	}
-	if !fsm.ValidText(o.Label, fsm.LabelSizeMax) {
-		all = append(all, fmt.Errorf("%w (%s)", backend.ErrInvalid, fsm.LimitLabel))
+	if !api.ValidText(o.Label, api.LabelSizeMax) {
+		all = append(all, fmt.Errorf("%w (%s)", backend.ErrInvalid, api.LimitLabel))
 	}
 	return errors.Join(all...)
 }
@@ -87,6 +87,6 @@ func LabelFor(program string) string {
 	}
 	label := host + "/" + strconv.Itoa(os.Getpid()) + "/" + filepath.Base(program)
 	label = strings.ReplaceAll(label, "\x00", "")
-	label = label[:min(len(label), fsm.LabelSizeMax)]
+	label = label[:min(len(label), api.LabelSizeMax)]
 	return strings.ToValidUTF8(label, "") // truncation can split a rune
 }

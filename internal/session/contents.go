@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -12,7 +12,7 @@ import (
 const afterAll = math.MaxUint64 - 1
 
 // readContents reads the session's waits and then its grants, page by page.
-func (s *Session) readContents(left *fsm.SessionView) error {
+func (s *Session) readContents(left *api.SessionView) error {
 	q := backend.Query{Session: s.id, Secret: s.secret, Limit: backend.PageMax, AfterGrant: afterAll}
 	for _, of := range [...]string{"waits", "grants"} {
 		for more := true; more; {
@@ -43,14 +43,14 @@ func (s *Session) readContents(left *fsm.SessionView) error {
 	return nil
 }
 
-func lastWait(page *fsm.SessionView, before fsm.Seq) fsm.Seq {
+func lastWait(page *api.SessionView, before api.Seq) api.Seq {
 	if n := len(page.Waits); n > 0 {
 		return page.Waits[n-1].Seq
 	}
 	return before
 }
 
-func lastGrant(page *fsm.SessionView, before fsm.GrantID) fsm.GrantID {
+func lastGrant(page *api.SessionView, before api.GrantID) api.GrantID {
 	if n := len(page.Grants); n > 0 {
 		return page.Grants[n-1].Grant
 	}

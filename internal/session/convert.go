@@ -5,21 +5,21 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // conversion returns the acquire that converts g's locks to another mode.
-func (g *Grant) conversion(to fsm.Mode) (*pendingAcquire, error) {
+func (g *Grant) conversion(to api.Mode) (*pendingAcquire, error) {
 	if c := g.session.client; !c.capabilities.Conversions {
 		return nil, c.unsupported("upgrades and downgrades")
 	}
-	a := &pendingAcquire{cmd: fsm.Command{Op: fsm.OpAcquire, Owner: g.owner, Converts: g.id}, within: g.within}
+	a := &pendingAcquire{cmd: api.Command{Op: api.OpAcquire, Owner: g.owner, Converts: g.id}, within: g.within}
 	for _, held := range g.specs() {
 		if isPrefix(held) {
 			return nil, fmt.Errorf("%w: %q is a prefix lock, which is always exclusive", backend.ErrInvalid, held.Name)
 		}
-		if held.Kind != fsm.KindLock {
+		if held.Kind != api.KindLock {
 			return nil, fmt.Errorf("%w: %q has permits, which are neither shared nor exclusive", backend.ErrInvalid, held.Name)
 		}
 		held.Mode = to
@@ -30,7 +30,7 @@ func (g *Grant) conversion(to fsm.Mode) (*pendingAcquire, error) {
 
 // Upgrade converts g to an exclusive grant. On error g is unaffected, unless it was lost.
 func (g *Grant) Upgrade(ctx context.Context, wait bool) (*Grant, error) {
-	a, err := g.conversion(fsm.Exclusive)
+	a, err := g.conversion(api.Exclusive)
 	if err == nil {
 		err = g.awaitDecided(ctx)
 	}
@@ -71,7 +71,7 @@ func (g *Grant) Upgrade(ctx context.Context, wait bool) (*Grant, error) {
 // it. Session.mu guards it.
 type upgradeState struct {
 	running   int             // upgrades in flight or not yet withdrawn
-	known     fsm.Seq         // responses to earlier commands do not show whether the grant exists
+	known     api.Seq         // responses to earlier commands do not show whether the grant exists
 	undecided <-chan struct{} // closed when the last abandoned upgrade is withdrawn, then nil
 }
 
@@ -82,8 +82,8 @@ func (g *Grant) upgraded() {
 }
 
 // provesLoss reports whether a response shows that the service no longer has g. mu must be held.
-func (g *Grant) provesLoss(c *fsm.Command, r fsm.Result) bool {
-	return r.Status == fsm.StatusNotHeld && g.upgrades.running == 0 && c.Seq >= g.upgrades.known
+func (g *Grant) provesLoss(c *api.Command, r api.Result) bool {
+	return r.Status == api.StatusNotHeld && g.upgrades.running == 0 && c.Seq >= g.upgrades.known
 }
 
 // upgradeAbandoned handles an upgrade of g whose caller gave up. It might have been granted, in
@@ -116,7 +116,7 @@ func (g *Grant) upgradeAbandoned(upgrade *pendingAcquire) {
 		}
 		s.unlock()
 		if !ended {
-			c := fsm.Command{Op: fsm.OpExtend, Grant: g.id, MaxHold: 1} // only probes whether the grant exists
+			c := api.Command{Op: api.OpExtend, Grant: g.id, MaxHold: 1} // only probes whether the grant exists
 			if r, err := s.complete(&c, 0); err == nil {
 				_ = g.extended(&c, 0, r)
 			}
@@ -144,7 +144,7 @@ func (g *Grant) awaitDecided(ctx context.Context) error {
 
 // Downgrade converts g to a shared grant. Unless the conversion is invalid, g ends even on error.
 func (g *Grant) Downgrade(ctx context.Context) (*Grant, error) {
-	a, err := g.conversion(fsm.Shared)
+	a, err := g.conversion(api.Shared)
 	if err != nil {
 		return nil, err
 	}

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -22,15 +22,15 @@ import (
 // returned function is called.
 func lateWithdrawal(l *sessiontest.Line) (arrives func()) {
 	open := make(chan struct{})
-	l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+	l.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 		switch {
 		case c.Converts != 0 && isOpen(open):
 			return pass()
 		case c.Converts != 0:
 			_, _ = pass()
 			<-ctx.Done()
-			return fsm.Result{}, sessiontest.ErrLine
-		case c.Op == fsm.OpAbandon:
+			return api.Result{}, sessiontest.ErrLine
+		case c.Op == api.OpAbandon:
 			<-open
 		}
 		return pass()
@@ -86,7 +86,7 @@ func TestUpgradeInDoubt(t *testing.T) {
 		},
 		"forced": func(t *testing.T, w *world, g *lockapi.Grant, arrives func()) {
 			a, _ := w.Agent()
-			if _, err := a.Force(w.Ctx, "x", fsm.ReservedSession, 0, 0); err != nil {
+			if _, err := a.Force(w.Ctx, "x", api.ReservedSession, 0, 0); err != nil {
 				t.Error(err)
 			}
 			arrives()
@@ -123,10 +123,10 @@ func TestUpgradeForcedBeforeResponse(t *testing.T) {
 		a, _ := w.Agent()
 		g, err := c.RWMutex("x").RAcquire(w.Ctx)
 		require.NoError(t, err)
-		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+		l.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 			r, err := pass()
 			if c.Converts != 0 {
-				if _, err := a.Force(w.Ctx, "x", fsm.ReservedSession, 0, 0); err != nil {
+				if _, err := a.Force(w.Ctx, "x", api.ReservedSession, 0, 0); err != nil {
 					t.Error(err)
 				}
 				time.Sleep(time.Second)
@@ -146,7 +146,7 @@ func TestExtendDuringUpgrade(t *testing.T) {
 		c, l := w.Client(lockapi.Options{})
 		g, err := c.RWMutex("x").WithMaxHold(time.Minute).RAcquire(w.Ctx)
 		require.NoError(t, err)
-		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+		l.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 			r, err := pass()
 			if c.Converts != 0 {
 				assert.ErrorIs(t, g.Extend(w.Ctx, time.Hour), lockapi.ErrNotHeld)
@@ -177,13 +177,13 @@ func TestResumeDuringUpgrade(t *testing.T) {
 		synctest.Wait()
 		l.Cut()
 		next, line := w.Client(saved)
-		line.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-			if c.Op == fsm.OpAbandon {
+		line.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+			if c.Op == api.OpAbandon {
 				w.Release(reads)
 				time.Sleep(time.Second)
 			}
 			return pass()
-		}, func(fsm.Outcome) bool { return false })
+		}, func(api.Outcome) bool { return false })
 		found, err := next.Resume(w.Ctx)
 		if err != nil || len(found.Grants) != 1 || len(found.Waits) != 0 {
 			t.Fatalf("%+v, %v", found, err)
@@ -200,14 +200,14 @@ func TestUpgradeWithDuplicateKey(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a, _ := w.Agent()
 		noSession := agent.Beneficiary{}
-		var reads [2]fsm.Result
+		var reads [2]api.Result
 		for i := range reads {
 			q := sessiontest.Request(noSession, "x", 0)
-			q.Specs = []fsm.LockSpec{backend.Shared("x")}
-			reads[i] = w.Gets(a, q, fsm.StatusOK)
+			q.Specs = []api.LockSpec{backend.Shared("x")}
+			reads[i] = w.Gets(a, q, api.StatusOK)
 		}
 		upgrade := sessiontest.Request(noSession, "x", time.Hour)
-		upgrade.MaxHold, upgrade.Key, upgrade.Converts = 0, fsm.Nonce{Lo: 1}, reads[0].Grant
+		upgrade.MaxHold, upgrade.Key, upgrade.Converts = 0, api.Nonce{Lo: 1}, reads[0].Grant
 		first := w.Asks(w.Ctx, a, upgrade)
 		synctest.Wait()
 		other := upgrade
@@ -217,10 +217,10 @@ func TestUpgradeWithDuplicateKey(t *testing.T) {
 		if _, err := a.Release(w.Ctx, noSession, "x", reads[1].Grant); err != nil {
 			t.Error(err)
 		}
-		if got := <-first; got.Status != fsm.StatusOK {
+		if got := <-first; got.Status != api.StatusOK {
 			t.Errorf("%+v", got)
 		}
-		if got := <-second; got.Status != fsm.StatusInvalid {
+		if got := <-second; got.Status != api.StatusInvalid {
 			t.Errorf("%+v", got)
 		}
 	})

@@ -3,7 +3,7 @@ package session
 import (
 	"fmt"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -20,8 +20,8 @@ func (c *Client) saltsAcquires() bool {
 
 // endIfCopied checks the response to a command whose seq this process has not settled. If the state
 // machine considers it settled, or has another command with it, there is a second sender.
-func (s *Session) endIfCopied(status fsm.Status) (ended bool) {
-	if status != fsm.StatusOldSeq && status != fsm.StatusSeqReused {
+func (s *Session) endIfCopied(status api.Status) (ended bool) {
+	if status != api.StatusOldSeq && status != api.StatusSeqReused {
 		return false
 	}
 	s.end(errCopied)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -22,8 +22,8 @@ func (b *copiedBackend) Capabilities() backend.Capabilities {
 	return has
 }
 
-func (b *copiedBackend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	if c.Op == fsm.OpAcquire && !b.copied {
+func (b *copiedBackend) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	if c.Op == api.OpAcquire && !b.copied {
 		b.copied = true
 		other := c
 		if other.MaxWaiters != 0 { // it has a salt
@@ -31,7 +31,7 @@ func (b *copiedBackend) Do(ctx context.Context, c fsm.Command) (fsm.Result, erro
 		}
 		_, _ = b.Backend.Do(ctx, other)
 		if b.ahead {
-			_, _ = b.Backend.Do(ctx, fsm.Command{Op: fsm.OpRenew, Session: c.Session, Incarnation: 1, Seq: 9, Mark: c.Seq + 1})
+			_, _ = b.Backend.Do(ctx, api.Command{Op: api.OpRenew, Session: c.Session, Incarnation: 1, Seq: 9, Mark: c.Seq + 1})
 		}
 	}
 	return b.Backend.Do(ctx, c)

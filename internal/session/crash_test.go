@@ -5,7 +5,7 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -55,7 +55,7 @@ func (m *mortal) lives() (acts, hears bool) {
 	return true, true
 }
 
-func (m *mortal) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (m *mortal) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	acts, hears := m.lives()
 	if acts {
 		r, err := m.Backend.Do(context.Background(), c)
@@ -66,7 +66,7 @@ func (m *mortal) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	return sessiontest.Hang(ctx)
 }
 
-func (m *mortal) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
+func (m *mortal) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Outcome, error) {
 	acts, hears := m.lives()
 	if acts {
 		in, err := m.Backend.Attach(ctx, a)

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -19,13 +19,13 @@ import (
 //
 // If ctx ends, the acquire is withdrawn, unless it is keyed. A keyed acquire carries its client's
 // idempotency key, and ctx limits only how long it is sent without a response.
-func (s *Session) AcquireFor(ctx context.Context, c fsm.Command, keyed bool) (fsm.Result, error) {
+func (s *Session) AcquireFor(ctx context.Context, c api.Command, keyed bool) (api.Result, error) {
 	a := &pendingAcquire{cmd: c, keyed: keyed}
 	if _, err := s.submit(ctx, a, failFast); err != nil {
 		if a.cmd.Seq == 0 { // never numbered, so never sent
-			return fsm.Result{}, err
+			return api.Result{}, err
 		}
-		return fsm.Result{}, unknownIfClosed(err)
+		return api.Result{}, unknownIfClosed(err)
 	}
 	if a.keyed {
 		ctx = context.WithoutCancel(ctx) // it stays queued, whatever happens to its caller
@@ -40,18 +40,18 @@ func (s *Session) AcquireFor(ctx context.Context, c fsm.Command, keyed bool) (fs
 		}
 		s.unlock()
 		switch {
-		case settled && r.Status == fsm.StatusOK && ctx.Err() != nil: // the caller might not release it
-			return fsm.Result{}, s.withdraw(ctx, a, backend.ErrUnknown)
+		case settled && r.Status == api.StatusOK && ctx.Err() != nil: // the caller might not release it
+			return api.Result{}, s.withdraw(ctx, a, backend.ErrUnknown)
 		case settled && !EndsSession(r.Status):
 			return *r, nil
 		case over != nil:
-			return fsm.Result{}, unknownIfClosed(over)
+			return api.Result{}, unknownIfClosed(over)
 		}
 		select {
 		case <-a.done:
 		case <-s.ctx.Done():
 		case <-ctx.Done():
-			return fsm.Result{}, s.withdraw(ctx, a, backend.ErrUnknown)
+			return api.Result{}, s.withdraw(ctx, a, backend.ErrUnknown)
 		}
 	}
 }
@@ -85,6 +85,6 @@ func (s *Session) giveUp(ctx context.Context, a *pendingAcquire, why error) erro
 // DoFor sends any other command on behalf of another party until it gets a response. If the session
 // has ended, the error or the status (see EndsSession) says so. uncertain reports whether c might
 // take effect despite the error, or might have done so before the session ended.
-func (s *Session) DoFor(ctx context.Context, c fsm.Command, p Priority) (r fsm.Result, uncertain bool, err error) {
+func (s *Session) DoFor(ctx context.Context, c api.Command, p Priority) (r api.Result, uncertain bool, err error) {
 	return s.command(ctx, &c, p, failFast, func() {})
 }

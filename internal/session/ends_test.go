@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -15,9 +15,9 @@ import (
 // of them.
 func TestAllGrantsExpireTogether(t *testing.T) {
 	s := &Session{over: backend.ErrClosed} // so it sends nothing
-	const seconds = fsm.Instant(fsm.Second)
+	const seconds = api.Instant(api.Second)
 	var held, guarded []*Grant
-	for _, ends := range []fsm.Instant{1, 2, 9} {
+	for _, ends := range []api.Instant{1, 2, 9} {
 		h, g := &Grant{session: s, until: ends * seconds}, &Grant{session: s, since: 1, ends: time.Duration(ends * seconds)}
 		heap.Push(&s.maxHolds, h)
 		heap.Push(&s.guards, g)
@@ -34,12 +34,12 @@ func TestAllGrantsExpireTogether(t *testing.T) {
 // A loss event has overtaken its grant, which can still arrive in a response or an event. Other
 // losses do not make the client forget it.
 func TestEarlyLossIsRemembered(t *testing.T) {
-	loss := func(g fsm.GrantID, e fsm.EventID) *fsm.Outcome {
-		return &fsm.Outcome{Kind: fsm.OutcomeLoss, Event: e, Result: fsm.Result{Grant: g, Status: fsm.StatusForced}}
+	loss := func(g api.GrantID, e api.EventID) *api.Outcome {
+		return &api.Outcome{Kind: api.OutcomeLoss, Event: e, Result: api.Result{Grant: g, Status: api.StatusForced}}
 	}
 	for _, c := range []struct {
 		what     string
-		seen     fsm.EventID // all events up to this one have arrived
+		seen     api.EventID // all events up to this one have arrived
 		answered bool        // the acquires that were sent before
 		kept     bool
 	}{
@@ -47,7 +47,7 @@ func TestEarlyLossIsRemembered(t *testing.T) {
 		{"an event is missing", 1, true, true},
 		{"nothing is missing", 3, true, false},
 	} {
-		s := &Session{window: newWindow(1), lostEarly: make(map[fsm.GrantID]earlyLoss)}
+		s := &Session{window: newWindow(1), lostEarly: make(map[api.GrantID]earlyLoss)}
 		acquire := s.window.take("")
 		s.handleLoss(loss(7, 3))
 		s.seen = c.seen
@@ -65,9 +65,9 @@ func TestEarlyLossIsRemembered(t *testing.T) {
 // later, so it says nothing about the key's deadline.
 func TestLeaseIgnoresSampleAtSameTime(t *testing.T) {
 	var b localLease
-	const since = fsm.Instant(5 * fsm.Second)
+	const since = api.Instant(5 * api.Second)
 	b.credit(time.Hour, since)
-	if until, known := b.guardedUntil(since, since.Add(30*fsm.Second)); known {
+	if until, known := b.guardedUntil(since, since.Add(30*api.Second)); known {
 		t.Errorf("the client believes until %v", until)
 	}
 }
@@ -111,7 +111,7 @@ func TestDeadlinePassed(t *testing.T) {
 // best one from before the key.
 func TestLeaseSamples(t *testing.T) {
 	var b localLease
-	var at fsm.Instant
+	var at api.Instant
 	for range 4 * samplesMax {
 		at = at.Add(sampleInterval / 2)
 		b.credit(2*time.Duration(at), at) // machine time runs at half speed, so later samples are better
@@ -119,8 +119,8 @@ func TestLeaseSamples(t *testing.T) {
 	if len(b.past) != samplesMax || b.past[1].at.Sub(b.past[0].at) != sampleInterval {
 		t.Errorf("%d samples, starting with %v", len(b.past), b.past[:2])
 	}
-	oldest, known := b.guardedUntil(at.Add(-fsm.GuardHoldMax), at)
-	better, _ := b.guardedUntil(at.Add(sampleInterval-fsm.GuardHoldMax), at)
+	oldest, known := b.guardedUntil(at.Add(-api.GuardHoldMax), at)
+	better, _ := b.guardedUntil(at.Add(sampleInterval-api.GuardHoldMax), at)
 	if !known || better-oldest < time.Duration(sampleInterval) {
 		t.Errorf("known: %t, until %v, and %v with one more sample", known, oldest, better)
 	}
@@ -129,7 +129,7 @@ func TestLeaseSamples(t *testing.T) {
 // The state machine ends a wait at the context's deadline, if that is within its limit.
 func TestWaitLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for left, want := range map[fsm.Duration]fsm.Duration{0: 1, fsm.WaitMax: fsm.WaitMax, fsm.WaitMax + 1: fsm.Forever} {
+		for left, want := range map[api.Duration]api.Duration{0: 1, api.WaitMax: api.WaitMax, api.WaitMax + 1: api.Forever} {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Duration(left))
 			if got := waitLimit(ctx, true); got != want {
 				t.Errorf("%d left: %d", left, got)
@@ -142,7 +142,7 @@ func TestWaitLimit(t *testing.T) {
 // A denied session ends when its lease has, and a full lifetime has passed since the first denial.
 func TestDeniedByPolicy(t *testing.T) {
 	for _, test := range []struct {
-		leaseEnds fsm.Instant
+		leaseEnds api.Instant
 		since     time.Duration
 		want      bool
 	}{{100, 90, true}, {101, 90, false}, {100, 91, false}} {
@@ -165,7 +165,7 @@ func TestWarningIsDue(t *testing.T) {
 		s.client.config.WarnBefore, s.client.config.OnWarning = before, func(Warning) {}
 		s.client.warnings.running = true // nothing is delivered
 		s.held, s.lease = 1, localLease{offset: end}
-		s.grants = map[fsm.GrantID]*Grant{0: {confirmed: true, heapIndex: -1}}
+		s.grants = map[api.GrantID]*Grant{0: {confirmed: true, heapIndex: -1}}
 		s.warnIfDue(now)
 		if s.warned != due {
 			t.Errorf("warned at %v: %t", now, s.warned)

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -14,12 +14,12 @@ import (
 // An earlyLoss is a loss event for a grant that the client has not received yet.
 type earlyLoss struct {
 	cause error
-	event fsm.EventID // the loss event
-	next  fsm.Seq     // acquires from this number on were sent after it
+	event api.EventID // the loss event
+	next  api.Seq     // acquires from this number on were sent after it
 }
 
 // attach subscribes to the session's events, retrying as necessary. An error is permanent.
-func (s *Session) attach() (<-chan fsm.Outcome, error) {
+func (s *Session) attach() (<-chan api.Outcome, error) {
 	for n := 0; ; n++ {
 		events, err := s.attachOnce()
 		switch {
@@ -37,7 +37,7 @@ func (s *Session) attach() (<-chan fsm.Outcome, error) {
 }
 
 // attachOnce gives up after a third of the TTL, because the node might be stuck.
-func (s *Session) attachOnce() (<-chan fsm.Outcome, error) {
+func (s *Session) attachOnce() (<-chan api.Outcome, error) {
 	s.mu.Lock()
 	s.renewals.last++
 	a := backend.Attachment{
@@ -70,7 +70,7 @@ func isPermanent(err error) bool {
 }
 
 // listen handles events until the session ends.
-func (s *Session) listen(events <-chan fsm.Outcome) {
+func (s *Session) listen(events <-chan api.Outcome) {
 	for n := 0; ; n++ {
 		for o := range events {
 			n = 0
@@ -91,11 +91,11 @@ func (s *Session) listen(events <-chan fsm.Outcome) {
 }
 
 // handleEvent handles an event exactly once, although events can be duplicated or reordered.
-func (s *Session) handleEvent(o *fsm.Outcome) {
+func (s *Session) handleEvent(o *api.Outcome) {
 	if o.Key.Session != s.currentID() || o.Key.Incarnation != s.incarnation {
 		return
 	}
-	if o.Kind == fsm.OutcomeEnded {
+	if o.Kind == api.OutcomeEnded {
 		err := backend.ErrorOf(o.Result)
 		if err == nil { // the session closed itself
 			err = backend.ErrSessionGone
@@ -107,13 +107,13 @@ func (s *Session) handleEvent(o *fsm.Outcome) {
 	fresh, gap := s.recordEvent(o.Event)
 	if fresh && s.over == nil {
 		switch o.Kind {
-		case fsm.OutcomeGranted:
+		case api.OutcomeGranted:
 			s.handleGranted(o)
-		case fsm.OutcomeLoss:
+		case api.OutcomeLoss:
 			s.handleLoss(o)
-		case fsm.OutcomeRecall:
+		case api.OutcomeRecall:
 			s.handleRecall(o)
-		case fsm.OutcomeEnded, fsm.OutcomeResponse:
+		case api.OutcomeEnded, api.OutcomeResponse:
 			// Not an event about a grant.
 		}
 		s.handledEvents()
@@ -125,7 +125,7 @@ func (s *Session) handleEvent(o *fsm.Outcome) {
 }
 
 // recordEvent reports whether the event is new, and whether an earlier one is missing.
-func (s *Session) recordEvent(e fsm.EventID) (fresh, gap bool) {
+func (s *Session) recordEvent(e api.EventID) (fresh, gap bool) {
 	if _, again := s.ahead[e]; again || e <= s.seen {
 		return false, false
 	}
@@ -150,7 +150,7 @@ func (s *Session) recordEvent(e fsm.EventID) (fresh, gap bool) {
 // There are three exceptions: a grant that a response has already delivered, a grant for another
 // party, and a grant from before the session was resumed, which was adopted then, has ended, or is
 // of a kind that this version does not know.
-func (s *Session) handleGranted(o *fsm.Outcome) {
+func (s *Session) handleGranted(o *api.Outcome) {
 	if a := s.acquires[o.Key.Seq]; a != nil {
 		s.settle(a, o.Result)
 		return
@@ -158,17 +158,17 @@ func (s *Session) handleGranted(o *fsm.Outcome) {
 	if o.Result.Index <= s.foundAt {
 		return
 	}
-	if o.Result.Status == fsm.StatusOK && s.grants[o.Result.Grant] == nil && !s.delegate {
+	if o.Result.Status == api.StatusOK && s.grants[o.Result.Grant] == nil && !s.delegate {
 		s.releaseLater(backgroundRelease{grant: o.Result.Grant})
 	}
 }
 
-func (s *Session) handleLoss(o *fsm.Outcome) {
+func (s *Session) handleLoss(o *api.Outcome) {
 	why := "an operator released it, or the service has lost it"
 	switch o.Result.Status {
-	case fsm.StatusMaxHold:
+	case api.StatusMaxHold:
 		why = "its max hold expired"
-	case fsm.StatusRecallTimeout:
+	case api.StatusRecallTimeout:
 		why = "it was cached, and this client did not respond to its recall in time"
 	default: // keep the general reason
 	}

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -12,7 +12,7 @@ import (
 func TestEventsOutOfOrder(t *testing.T) {
 	s := testSession(t, silent{})
 	for i, step := range []struct {
-		event, seen fsm.EventID
+		event, seen api.EventID
 		fresh, gap  bool
 	}{
 		{1, 1, true, false}, {3, 1, true, true}, {4, 1, true, true}, {3, 1, false, false}, {6, 1, true, true},
@@ -30,9 +30,9 @@ func TestFullEventChannelRequestsARenewal(t *testing.T) {
 		events, capacity int
 		want             bool
 	}{{1, 1, false}, {6, 8, false}, {7, 8, true}} {
-		s, events := testSession(t, silent{}), make(chan fsm.Outcome, test.capacity)
+		s, events := testSession(t, silent{}), make(chan api.Outcome, test.capacity)
 		for range test.events {
-			events <- fsm.Outcome{}
+			events <- api.Outcome{}
 		}
 		close(events)
 		s.cancel(nil)
@@ -46,9 +46,9 @@ func TestFullEventChannelRequestsARenewal(t *testing.T) {
 // An unknown grant is released, unless the session already had it when it was resumed.
 func TestGrantBeforeResume(t *testing.T) {
 	s := &Session{foundAt: 7, releasers: backgroundReleasesMax}
-	for index, want := range map[fsm.Index]int{7: 0, 8: 1} {
+	for index, want := range map[api.Index]int{7: 0, 8: 1} {
 		s.releases = nil
-		s.handleGranted(&fsm.Outcome{Result: fsm.Result{Status: fsm.StatusOK, Index: index}})
+		s.handleGranted(&api.Outcome{Result: api.Result{Status: api.StatusOK, Index: index}})
 		if len(s.releases) != want {
 			t.Errorf("index %d: %d releases", index, len(s.releases))
 		}
@@ -58,11 +58,11 @@ func TestGrantBeforeResume(t *testing.T) {
 // The cause of a loss says what happened. The grant lacks a token, as from a faulty backend.
 func TestCauseOfALoss(t *testing.T) {
 	s := testSession(t, silent{})
-	for status, want := range map[fsm.Status]string{fsm.StatusMaxHold: "max hold", fsm.StatusForced: "operator"} {
-		c := fsm.Command{Specs: []fsm.LockSpec{backend.Exclusive("a"), backend.Exclusive("b")}}
-		g := newGrant(s, &c, fsm.Result{Grant: 1})
+	for status, want := range map[api.Status]string{api.StatusMaxHold: "max hold", api.StatusForced: "operator"} {
+		c := api.Command{Specs: []api.LockSpec{backend.Exclusive("a"), backend.Exclusive("b")}}
+		g := newGrant(s, &c, api.Result{Grant: 1})
 		s.grants[1] = g
-		s.handleLoss(&fsm.Outcome{Result: fsm.Result{Status: status, Grant: 1}})
+		s.handleLoss(&api.Outcome{Result: api.Result{Status: status, Grant: 1}})
 		if !strings.Contains(g.cause.Error(), want) || FirstHold(g, g.token).TokenOf("b") != 0 {
 			t.Errorf("%v: %v, token %d", status, g.cause, FirstHold(g, g.token).TokenOf("b"))
 		}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -25,7 +25,7 @@ func (g *Grant) extend(ctx context.Context, d time.Duration) error {
 	if gone := g.endedError(); gone != nil {
 		return gone
 	}
-	c := fsm.Command{Op: fsm.OpExtend, Grant: g.id, MaxHold: fsm.Duration(d)}
+	c := api.Command{Op: api.OpExtend, Grant: g.id, MaxHold: api.Duration(d)}
 	sent, err := s.issue(ctx, &c, nil, Ordinary)
 	switch {
 	case err != nil && ctx.Err() == nil:
@@ -56,7 +56,7 @@ func (g *Grant) extend(ctx context.Context, d time.Duration) error {
 }
 
 // extended handles the response to an extension. mu must not be held.
-func (g *Grant) extended(c *fsm.Command, sent time.Duration, r fsm.Result) error {
+func (g *Grant) extended(c *api.Command, sent time.Duration, r api.Result) error {
 	s := g.session
 	s.finishCommand(c, sent, r)
 	s.mu.Lock()
@@ -64,7 +64,7 @@ func (g *Grant) extended(c *fsm.Command, sent time.Duration, r fsm.Result) error
 	case g.cause != nil:
 	case g.provesLoss(c, r):
 		s.finish(g, fmt.Errorf("%w: the service no longer has the grant", backend.ErrLost))
-	case r.Status == fsm.StatusOK:
+	case r.Status == api.StatusOK:
 		s.updateDeadline(g, r.Until, r.Since)
 	}
 	s.unlock()

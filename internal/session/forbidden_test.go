@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
@@ -18,13 +18,13 @@ import (
 )
 
 // forbid makes the access policy deny these ops, or all ops.
-func forbid(l *sessiontest.Line, only ...fsm.Op) {
-	l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+func forbid(l *sessiontest.Line, only ...api.Op) {
+	l.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 		if len(sessiontest.Ops([]sessiontest.Said{{Command: c}}, only...)) > 0 {
-			return fsm.Result{}, fmt.Errorf("%w: who are you?", lockapi.ErrForbidden)
+			return api.Result{}, fmt.Errorf("%w: who are you?", lockapi.ErrForbidden)
 		}
 		return pass()
-	}, func(fsm.Outcome) bool { return false })
+	}, func(api.Outcome) bool { return false })
 }
 
 // A new policy omits a client that holds one lock and waits for another. The client is never
@@ -94,10 +94,10 @@ func TestForbiddenAfterAnOutage(t *testing.T) {
 		refuseOne := func() {
 			refused := make(chan struct{})
 			once := sync.OnceFunc(func() { close(refused) })
-			l.Behave(func(context.Context, fsm.Command, sessiontest.Pass) (fsm.Result, error) {
+			l.Behave(func(context.Context, api.Command, sessiontest.Pass) (api.Result, error) {
 				l.Heal()
 				once()
-				return fsm.Result{}, lockapi.ErrForbidden
+				return api.Result{}, lockapi.ErrForbidden
 			}, nil)
 			<-refused
 		}
@@ -119,13 +119,13 @@ func TestForbiddenAfterItWasSent(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
 		w.Release(w.Acquire(c.Mutex("before")))
-		l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-			if c.Op != fsm.OpAcquire {
+		l.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+			if c.Op != api.OpAcquire {
 				return pass()
 			}
 			_, _ = pass()
-			forbid(l, fsm.OpAcquire)
-			return fsm.Result{}, sessiontest.ErrLine
+			forbid(l, api.OpAcquire)
+			return api.Result{}, sessiontest.ErrLine
 		}, nil)
 		if _, err := c.Mutex("x").Acquire(w.Ctx); !errors.Is(err, lockapi.ErrForbidden) ||
 			errors.Is(err, lockapi.ErrUnknown) {
@@ -146,7 +146,7 @@ func TestManyForbiddenAfterTheyWereSent(t *testing.T) {
 		ctx, cancel := context.WithTimeout(w.Ctx, time.Minute)
 		defer cancel()
 		var asked sync.WaitGroup
-		for range fsm.WindowSize {
+		for range api.WindowSize {
 			asked.Go(func() {
 				if _, err := c.RWMutex("x").RAcquire(ctx); !errors.Is(err, lockapi.ErrForbidden) {
 					t.Errorf("%v", err)
@@ -155,7 +155,7 @@ func TestManyForbiddenAfterTheyWereSent(t *testing.T) {
 		}
 		synctest.Wait()
 		releaseAll()
-		forbid(l, fsm.OpAcquire)
+		forbid(l, api.OpAcquire)
 		asked.Wait()
 		if err := held.Release(ctx); err != nil {
 			t.Error(err)
@@ -174,7 +174,7 @@ func TestForbiddenPosition(t *testing.T) {
 		c, l := w.Client(lockapi.Options{})
 		p := c.Mutex("x").AcquireAsync(w.Ctx)
 		w.WantPosition(p, 1)
-		forbid(l, fsm.OpAcquire)
+		forbid(l, api.OpAcquire)
 		ctx, cancel := context.WithTimeout(w.Ctx, time.Minute)
 		defer cancel()
 		if _, err := p.Position(ctx); !errors.Is(err, lockapi.ErrForbidden) {
@@ -203,7 +203,7 @@ func TestForbiddenAttach(t *testing.T) {
 
 type noAttach struct{ backend.Backend }
 
-func (noAttach) Attach(context.Context, backend.Attachment) (<-chan fsm.Outcome, error) {
+func (noAttach) Attach(context.Context, backend.Attachment) (<-chan api.Outcome, error) {
 	return nil, lockapi.ErrForbidden
 }
 
@@ -219,8 +219,8 @@ func TestForbiddenResume(t *testing.T) {
 		if _, err := c.Resume(w.Ctx); !errors.Is(err, lockapi.ErrForbidden) {
 			t.Errorf("%v", err)
 		}
-		l.Behave(func(context.Context, fsm.Command, sessiontest.Pass) (fsm.Result, error) {
-			return fsm.Result{Status: fsm.StatusBadSecret}, nil
+		l.Behave(func(context.Context, api.Command, sessiontest.Pass) (api.Result, error) {
+			return api.Result{Status: api.StatusBadSecret}, nil
 		}, nil)
 		if _, err := c.Resume(w.Timeout(time.Second)); !strings.Contains(fmt.Sprint(err), "belongs to another cluster") {
 			t.Errorf("with the wrong secret: %v", err)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -15,11 +15,11 @@ type Grant struct {
 	// Public is the application's value for the current hold: see Config.NewGrant.
 	Public any
 
-	token   fsm.Token // of the first lock
+	token   api.Token // of the first lock
 	session *Session
-	id      fsm.GrantID
-	spec    fsm.LockSpec   // the first lock
-	rest    []fsm.HeldView // the other locks
+	id      api.GrantID
+	spec    api.LockSpec   // the first lock
+	rest    []api.HeldView // the other locks
 	owner   string
 	within  chain // the grants in which it is nested
 	count   uint32
@@ -31,8 +31,8 @@ type Grant struct {
 	unused    bool          // discarded before the application saw it
 	wanted    bool          // it has been recalled
 	recall    *recallState  // nil until it is needed
-	until     fsm.Instant   // end of its MaxHold, or 0
-	since     fsm.Instant   // guarded names only: see fsm.Result
+	until     api.Instant   // end of its MaxHold, or 0
+	since     api.Instant   // guarded names only: see api.Result
 	ends      time.Duration // guarded names only: its end on the local clock
 	over      chan struct{} // guarded names only: closed when it has ended
 	heapIndex int           // index in Session.maxHolds or Session.guards, or -1
@@ -43,11 +43,11 @@ type Grant struct {
 	upgrades  upgradeState
 }
 
-func newGrant(s *Session, c *fsm.Command, r fsm.Result) *Grant {
+func newGrant(s *Session, c *api.Command, r api.Result) *Grant {
 	specs := c.Specs
 	if c.Need > 0 {
-		specs = slices.DeleteFunc(slices.Clone(specs), func(w fsm.LockSpec) bool {
-			place := slices.IndexFunc(c.Specs, func(o fsm.LockSpec) bool { return o.Name == w.Name })
+		specs = slices.DeleteFunc(slices.Clone(specs), func(w api.LockSpec) bool {
+			place := slices.IndexFunc(c.Specs, func(o api.LockSpec) bool { return o.Name == w.Name })
 			return !r.Includes(place)
 		})
 	}
@@ -55,7 +55,7 @@ func newGrant(s *Session, c *fsm.Command, r fsm.Result) *Grant {
 	g.owner, g.count = c.Owner, r.Count
 	if len(specs) > 1 { //mutant:equivalent >= rest would be empty instead of nil
 		tokens := r.Rest.All()
-		g.rest = make([]fsm.HeldView, len(specs)-1)
+		g.rest = make([]api.HeldView, len(specs)-1)
 		for i := range g.rest {
 			g.rest[i].LockSpec = specs[i+1]
 			if i < len(tokens) {
@@ -66,7 +66,7 @@ func newGrant(s *Session, c *fsm.Command, r fsm.Result) *Grant {
 	return g
 }
 
-func (s *Session) allocGrant(id fsm.GrantID, first fsm.LockSpec, token fsm.Token, since, until fsm.Instant) *Grant {
+func (s *Session) allocGrant(id api.GrantID, first api.LockSpec, token api.Token, since, until api.Instant) *Grant {
 	g := s.client.config.NewGrant(first.Name, token)
 	g.session = s
 	g.id = id

@@ -4,7 +4,7 @@ import (
 	"container/heap"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
@@ -48,7 +48,7 @@ func (s *Session) ownDeadline(g *Grant) (at time.Duration, ok bool) {
 }
 
 // updateDeadline applies a reported deadline, unless the report is stale. mu must be held.
-func (s *Session) updateDeadline(g *Grant, until, since fsm.Instant) {
+func (s *Session) updateDeadline(g *Grant, until, since api.Instant) {
 	ends, known := s.lease.guardedUntil(since, until)
 	switch {
 	case g.since == 0 && since == 0: // not guarded

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
@@ -31,9 +31,9 @@ type mirror struct {
 func (w *world) guard(names ...string) *mirror {
 	w.T.Helper()
 	m := &mirror{w: w, names: names}
-	c := fsm.Command{Op: fsm.OpGuard, Nonce: backend.NewNonce()}
+	c := api.Command{Op: api.OpGuard, Nonce: backend.NewNonce()}
 	for _, name := range names {
-		c.Specs = append(c.Specs, fsm.LockSpec{Name: name})
+		c.Specs = append(c.Specs, api.LockSpec{Name: name})
 	}
 	m.do(c)
 	ctx, stop := context.WithCancel(w.Ctx)
@@ -53,7 +53,7 @@ func (w *world) guard(names ...string) *mirror {
 	return m
 }
 
-func (m *mirror) do(c fsm.Command) fsm.Result {
+func (m *mirror) do(c api.Command) api.Result {
 	r, err := m.w.Machine.Do(context.Background(), c)
 	if err != nil {
 		m.w.T.Error(err)
@@ -65,7 +65,7 @@ func (m *mirror) do(c fsm.Command) fsm.Result {
 func (m *mirror) confirmAll() {
 	for _, name := range m.names {
 		l := m.w.Show(name)
-		turn := fsm.WaiterID(0)
+		turn := api.WaiterID(0)
 		if len(l.Holders) > 0 {
 			turn = l.Holders[0].Turn
 		} else if len(l.Waiters) > 0 {
@@ -77,11 +77,11 @@ func (m *mirror) confirmAll() {
 	}
 }
 
-func (m *mirror) confirm(name string, turn fsm.WaiterID, hold time.Duration) fsm.Status {
-	since := m.do(fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()}).At
-	return m.do(fsm.Command{
-		Op: fsm.OpConfirm, Nonce: backend.NewNonce(), Turn: turn, Since: since,
-		MaxHold: fsm.Duration(hold), Specs: []fsm.LockSpec{{Name: name}},
+func (m *mirror) confirm(name string, turn api.WaiterID, hold time.Duration) api.Status {
+	since := m.do(api.Command{Op: api.OpRead, Nonce: backend.NewNonce()}).At
+	return m.do(api.Command{
+		Op: api.OpConfirm, Nonce: backend.NewNonce(), Turn: turn, Since: since,
+		MaxHold: api.Duration(hold), Specs: []api.LockSpec{{Name: name}},
 	}).Status
 }
 
@@ -94,7 +94,7 @@ func TestGuardedGrantIsKept(t *testing.T) {
 		c, l := w.Client(lockapi.Options{})
 		g := w.Acquire(c.Mutex("x"))
 		time.Sleep(10 * time.Minute)
-		if polls := len(l.Sent(fsm.OpExtend)); !g.Valid() || polls > 100 {
+		if polls := len(l.Sent(api.OpExtend)); !g.Valid() || polls > 100 {
 			t.Fatalf("valid: %t, after %d polls", g.Valid(), polls)
 		}
 		m.off.Store(true)
@@ -121,8 +121,8 @@ func TestClockStopsBeforeGrantArrives(t *testing.T) {
 		m.off.Store(true)
 		c, l := w.Client(lockapi.Options{TTL: long})
 		other := w.Acquire(c.Mutex("other"))
-		news := make(chan fsm.Outcome, 1)
-		l.Behave(nil, func(o fsm.Outcome) bool { news <- o; return false })
+		news := make(chan api.Outcome, 1)
+		l.Behave(nil, func(o api.Outcome) bool { news <- o; return false })
 		got := make(chan error, 1)
 		go func() {
 			g, err := c.Mutex("x").Acquire(w.Ctx)
@@ -133,7 +133,7 @@ func TestClockStopsBeforeGrantArrives(t *testing.T) {
 			got <- err
 		}()
 		time.Sleep(time.Second)
-		if status := m.confirm("x", w.Show("x").Waiters[0].Turn, keyTTL); status != fsm.StatusOK {
+		if status := m.confirm("x", w.Show("x").Waiters[0].Turn, keyTTL); status != api.StatusOK {
 			t.Fatal(status)
 		}
 		w.Stall(time.Minute)
@@ -260,7 +260,7 @@ func TestNoLongerGuarded(t *testing.T) {
 		g := w.Acquire(c.Mutex("x").WithOwner("o"))
 		limited := w.Take(c.Mutex("x").WithOwner("o").WithMaxHold(time.Minute).TryAcquire)
 		m.stop()
-		m.do(fsm.Command{Op: fsm.OpGuard, Nonce: backend.NewNonce()})
+		m.do(api.Command{Op: api.OpGuard, Nonce: backend.NewNonce()})
 		time.Sleep(55 * time.Second)
 		if !limited.Valid() {
 			t.Error("lost before its MaxHold")

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -13,14 +13,14 @@ import (
 // behaves like a released grant, and cannot affect the current one.
 type Hold struct {
 	grant *Grant
-	token fsm.Token
+	token api.Token
 }
 
 // FirstHold returns the hold of a new grant with this token.
-func FirstHold(g *Grant, token fsm.Token) Hold { return Hold{g, token} }
+func FirstHold(g *Grant, token api.Token) Hold { return Hold{g, token} }
 
 // Token returns the token of the hold's first lock.
-func (h Hold) Token() fsm.Token { return h.token }
+func (h Hold) Token() api.Token { return h.token }
 
 // isCurrentLocked reports whether a cached grant's hold has not been released locally. The slot's
 // mutex must be held.
@@ -73,7 +73,7 @@ func (h Hold) Discard() {
 }
 
 // Finish is Grant.Finish.
-func (h Hold) Finish(ctx context.Context, end fsm.RunEnd) error {
+func (h Hold) Finish(ctx context.Context, end api.RunEnd) error {
 	if h.grant.run == nil {
 		return h.Release(ctx)
 	}
@@ -159,7 +159,7 @@ func (h Hold) Downgrade(ctx context.Context) (*Grant, error) {
 }
 
 // Chain is Grant.Chain. It is empty for a hold that was released locally.
-func (h Hold) Chain() []fsm.GrantRef {
+func (h Hold) Chain() []api.GrantRef {
 	if !h.pin() {
 		return nil
 	}
@@ -167,12 +167,12 @@ func (h Hold) Chain() []fsm.GrantRef {
 }
 
 // Held returns the hold's locks with their tokens.
-func (h Hold) Held() []fsm.HeldView {
-	return append([]fsm.HeldView{{LockSpec: h.grant.spec, Token: h.token}}, h.grant.rest...)
+func (h Hold) Held() []api.HeldView {
+	return append([]api.HeldView{{LockSpec: h.grant.spec, Token: h.token}}, h.grant.rest...)
 }
 
 // TokenOf returns the token for one of the hold's locks, or 0 for any other name.
-func (h Hold) TokenOf(name string) fsm.Token {
+func (h Hold) TokenOf(name string) api.Token {
 	if name == h.grant.spec.Name {
 		return h.token
 	}

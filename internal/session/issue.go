@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -28,14 +28,14 @@ const (
 type seqWaiter struct {
 	identity string
 	ready    chan struct{} // closed when seq is set
-	seq      fsm.Seq
+	seq      api.Seq
 }
 
 // issue assigns c the next sequence number, and returns a time before c is first sent. If c is the
 // command of a, its result can arrive from then on. issue waits while the window is full, and an
 // ordinary command also waits until expired grants are released. On error, which is ctx's or the
 // cause of the session's end, c has no number.
-func (s *Session) issue(ctx context.Context, c *fsm.Command, a *pendingAcquire, r Priority) (time.Duration, error) {
+func (s *Session) issue(ctx context.Context, c *api.Command, a *pendingAcquire, r Priority) (time.Duration, error) {
 	s.mu.Lock()
 	now := s.now()
 	s.expire(now)
@@ -64,7 +64,7 @@ func (s *Session) issue(ctx context.Context, c *fsm.Command, a *pendingAcquire, 
 			c.Salt(uint32(now)) // see Client.saltsAcquires
 		}
 		s.acquires[c.Seq] = a
-		s.delegate = s.delegate || c.Behalf != fsm.BehalfSelf
+		s.delegate = s.delegate || c.Behalf != api.BehalfSelf
 	}
 	s.unlock()
 	return now, nil
@@ -94,14 +94,14 @@ func (s *Session) awaitSeq(ctx context.Context, t *wait.Turn[seqWaiter], queue *
 }
 
 // tryIssue is issue for an urgent command, but returns false instead of waiting.
-func (s *Session) tryIssue(c *fsm.Command) (sent time.Duration, ok bool) {
+func (s *Session) tryIssue(c *api.Command) (sent time.Duration, ok bool) {
 	s.mu.Lock()
 	defer s.unlock()
 	return s.now(), s.stampUrgent(c)
 }
 
 // stampUrgent numbers an urgent command unless it would have to wait. mu must be held.
-func (s *Session) stampUrgent(c *fsm.Command) (ok bool) {
+func (s *Session) stampUrgent(c *api.Command) (ok bool) {
 	if s.over != nil || !s.canIssueTo(c.Identity, Urgent) {
 		return false
 	}
@@ -152,7 +152,7 @@ func (s *Session) allowed(r Priority) func(identity string) bool {
 }
 
 // take returns the next sequence number for a command of this priority and identity.
-func (s *Session) take(r Priority, identity string) fsm.Seq {
+func (s *Session) take(r Priority, identity string) api.Seq {
 	switch {
 	case !s.ordinary.HasAny(s.allowed(Ordinary)):
 		s.advance = reservedNumbers
@@ -182,7 +182,7 @@ func (s *Session) issueWaiting() {
 }
 
 // stamp sets c's header, which stays the same for every retry.
-func (s *Session) stamp(c *fsm.Command, seq fsm.Seq) {
+func (s *Session) stamp(c *api.Command, seq api.Seq) {
 	c.Session = s.id
 	c.Incarnation = s.incarnation
 	c.Seq = seq
@@ -190,14 +190,14 @@ func (s *Session) stamp(c *fsm.Command, seq fsm.Seq) {
 }
 
 // settleSeq records that the result of command seq is no longer needed.
-func (s *Session) settleSeq(seq fsm.Seq) {
+func (s *Session) settleSeq(seq api.Seq) {
 	s.window.settle(seq)
 	s.issueWaiting()
 }
 
 // settleCommand settles a numbered command that was not sent or has been given up. No duplicate of
 // it takes effect once the session's mark has passed it.
-func (s *Session) settleCommand(c *fsm.Command) {
+func (s *Session) settleCommand(c *api.Command) {
 	s.mu.Lock()
 	s.settleSeq(c.Seq)
 	s.unlock()

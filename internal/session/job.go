@@ -7,46 +7,46 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A jobRun is the run that a grant is for.
 type jobRun struct {
 	name  string
-	token fsm.Token      // not necessarily Grant.token after a resume, which sorts the names
+	token api.Token      // not necessarily Grant.token after a resume, which sorts the names
 	began time.Duration  // on the lease clock
-	end   *fsm.JobReport // for the release; nil until Finish. Session.mu guards it.
+	end   *api.JobReport // for the release; nil until Finish. Session.mu guards it.
 }
 
 // checkJob validates a report for a command.
-func (c *Client) checkJob(j *fsm.JobReport) error {
+func (c *Client) checkJob(j *api.JobReport) error {
 	if err := CheckName(j.Name); err != nil {
 		return fmt.Errorf("the job: %w", err)
 	}
 	switch {
 	case !c.capabilities.Jobs:
 		return c.unsupported("jobs")
-	case min(j.Every, j.MaxRun, j.Expect) < 0, max(j.Every, j.MaxRun, j.Expect) > fsm.JobIntervalMax:
-		return fmt.Errorf("%w (%s)", backend.ErrInvalid, fsm.LimitJobInterval)
+	case min(j.Every, j.MaxRun, j.Expect) < 0, max(j.Every, j.MaxRun, j.Expect) > api.JobIntervalMax:
+		return fmt.Errorf("%w (%s)", backend.ErrInvalid, api.LimitJobInterval)
 	}
 	return nil
 }
 
 // endRun sets the result of the grant's run, unless it has one, and returns its report.
-func (g *Grant) endRun(end fsm.RunEnd) *fsm.JobReport {
+func (g *Grant) endRun(end api.RunEnd) *api.JobReport {
 	s := g.session
 	s.mu.Lock()
 	defer s.unlock()
 	if g.run.end == nil {
-		end.Took = fsm.Duration(s.now() - g.run.began)
-		g.run.end = &fsm.JobReport{Name: g.run.name, Run: g.run.token, End: end}
+		end.Took = api.Duration(s.now() - g.run.began)
+		g.run.end = &api.JobReport{Name: g.run.name, Run: g.run.token, End: end}
 	}
 	return g.run.end
 }
 
 // Finish is Release with the result of the grant's run. See lockapi.Grant.Finish.
-func (g *Grant) Finish(ctx context.Context, end fsm.RunEnd) error {
+func (g *Grant) Finish(ctx context.Context, end api.RunEnd) error {
 	if g.run == nil {
 		return g.Release(ctx)
 	}
@@ -59,7 +59,7 @@ func (g *Grant) Finish(ctx context.Context, end fsm.RunEnd) error {
 }
 
 // FinishAndClose is Close with the result of a grant's run. See lockapi.Client.FinishAndClose.
-func (c *Client) FinishAndClose(ctx context.Context, h Hold, end fsm.RunEnd) error {
+func (c *Client) FinishAndClose(ctx context.Context, h Hold, end api.RunEnd) error {
 	g := h.grant
 	if g.run == nil {
 		return c.Close(ctx)
@@ -77,8 +77,8 @@ func (c *Client) FinishAndClose(ctx context.Context, h Hold, end fsm.RunEnd) err
 
 // reportLate reports a run whose grant was lost. It might have succeeded all the same, and must
 // then not be repeated.
-func (g *Grant) reportLate(ctx context.Context, report fsm.JobReport) error {
-	report.Action = fsm.JobEnded
+func (g *Grant) reportLate(ctx context.Context, report api.JobReport) error {
+	report.Action = api.JobEnded
 	report.Proof = g.ref().Proof
 	if err := g.session.client.ChangeJob(ctx, &report, 0); err != nil && !errors.Is(err, backend.ErrNotHeld) {
 		return fmt.Errorf("report the result: %w: %w", backend.ErrUnknown, err)
@@ -87,7 +87,7 @@ func (g *Grant) reportLate(ctx context.Context, report fsm.JobReport) error {
 }
 
 // ChangeJob sends an OpJob, opening sessions as needed. Executing one twice is harmless.
-func (c *Client) ChangeJob(ctx context.Context, report *fsm.JobReport, minHold time.Duration) error {
+func (c *Client) ChangeJob(ctx context.Context, report *api.JobReport, minHold time.Duration) error {
 	if err := c.checkJob(report); err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (c *Client) ChangeJob(ctx context.Context, report *fsm.JobReport, minHold t
 		if err != nil {
 			return err
 		}
-		command := fsm.Command{Op: fsm.OpJob, Job: report, MinHold: fsm.Duration(minHold)}
+		command := api.Command{Op: api.OpJob, Job: report, MinHold: api.Duration(minHold)}
 		r, _, err := s.command(ctx, &command, Ordinary, retryUnavailable, func() {})
 		if err == nil {
 			err = backend.ErrorOf(r)

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 const (
@@ -37,27 +37,27 @@ type localLease struct {
 	margin time.Duration
 	known  bool
 	offset time.Duration // the highest t - discount(A)
-	ends   fsm.Instant   // the session's acknowledged deadline
-	past   []sample      // covers at least the last fsm.GuardHoldMax; sorted by at
+	ends   api.Instant   // the session's acknowledged deadline
+	past   []sample      // covers at least the last api.GuardHoldMax; sorted by at
 }
 
 // A sample is an acknowledged command. It bounds durations that start at a later machine time, but
 // not those that started earlier.
 type sample struct {
-	at     fsm.Instant
+	at     api.Instant
 	offset time.Duration
 }
 
 const (
-	sampleInterval = 2 * fsm.Second // interval between retained samples
-	samplesMax     = int(fsm.GuardHoldMax/sampleInterval) + 2
+	sampleInterval = 2 * api.Second // interval between retained samples
+	samplesMax     = int(api.GuardHoldMax/sampleInterval) + 2
 )
 
 // discount returns the least time that the local clock can show for a span of machine time.
-func discount(i fsm.Instant) time.Duration { return time.Duration(i - i/driftDivisor) }
+func discount(i api.Instant) time.Duration { return time.Duration(i - i/driftDivisor) }
 
 // credit records an acknowledged command that was first sent at sent and applied at at.
-func (b *localLease) credit(sent time.Duration, at fsm.Instant) {
+func (b *localLease) credit(sent time.Duration, at api.Instant) {
 	//mutant:equivalent >= it would store the same offset
 	if offset := sent - discount(at); !b.known || offset > b.offset {
 		b.known, b.offset = true, offset
@@ -76,7 +76,7 @@ func (b *localLease) credit(sent time.Duration, at fsm.Instant) {
 // until alone is not enough: machine time stops while there is no leader, and later commands
 // reflect that pause. So only commands applied before since count. One applied at the same machine
 // time might have been sent much later.
-func (b *localLease) guardedUntil(since, until fsm.Instant) (local time.Duration, known bool) {
+func (b *localLease) guardedUntil(since, until api.Instant) (local time.Duration, known bool) {
 	margin := marginOf(time.Duration(until - since))
 	for _, p := range b.past {
 		//mutant:equivalent >= it would store the same end
@@ -88,15 +88,15 @@ func (b *localLease) guardedUntil(since, until fsm.Instant) (local time.Duration
 }
 
 // renewed records that the session was renewed for a full TTL at machine time at.
-func (b *localLease) renewed(at fsm.Instant, ttl time.Duration) {
-	b.ends = max(b.ends, at.Add(fsm.Duration(ttl)))
+func (b *localLease) renewed(at api.Instant, ttl time.Duration) {
+	b.ends = max(b.ends, at.Add(api.Duration(ttl)))
 }
 
 // earliest returns the earliest local time at which machine time can reach u.
-func (b *localLease) earliest(u fsm.Instant) time.Duration { return b.offset + discount(u) }
+func (b *localLease) earliest(u api.Instant) time.Duration { return b.offset + discount(u) }
 
 // until is earliest, less the margin.
-func (b *localLease) until(u fsm.Instant) time.Duration { return b.earliest(u) - b.margin }
+func (b *localLease) until(u api.Instant) time.Duration { return b.earliest(u) - b.margin }
 
 // sessionUntil returns the local time at which the lease on the session ends.
 func (b *localLease) sessionUntil() time.Duration { return b.until(b.ends) }

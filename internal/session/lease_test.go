@@ -10,7 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // This test simulates random histories of one session: renewals that are slow in either direction,
@@ -25,13 +25,13 @@ func TestLeaseNeverOutlivesTheSession(t *testing.T) {
 		}
 		b := localLease{margin: marginOf(ttl)}
 		var real time.Duration
-		var machine fsm.Instant // at real
-		var serviceEnds fsm.Instant
+		var machine api.Instant // at real
+		var serviceEnds api.Instant
 		step := func(label string, most time.Duration) {
 			d := time.Duration(rapid.Int64Range(0, int64(most)).Draw(t, label))
 			real += d
 			if !rapid.Bool().Draw(t, "is paused") {
-				machine += fsm.Instant(d)
+				machine += api.Instant(d)
 			}
 		}
 		believed := func() bool { return b.known && local(real) < b.sessionUntil() }
@@ -42,7 +42,7 @@ func TestLeaseNeverOutlivesTheSession(t *testing.T) {
 				return // the session has ended
 			}
 			at := machine
-			serviceEnds = max(serviceEnds, at.Add(fsm.Duration(ttl)))
+			serviceEnds = max(serviceEnds, at.Add(api.Duration(ttl)))
 			step("way back", ttl/2)
 			if rapid.IntRange(0, 4).Draw(t, "lost") > 0 {
 				b.credit(sent, at)
@@ -75,14 +75,14 @@ func TestLeaseEndsBeforeTheKey(t *testing.T) {
 		}
 		var b localLease
 		var real time.Duration
-		var machine fsm.Instant
+		var machine api.Instant
 		command := func() {
 			sent := local(real)
 			for _, step := range []string{"way there", "way back"} {
 				d := time.Duration(rapid.Int64Range(0, int64(10*time.Second)).Draw(t, step))
 				real += d
 				if !rapid.Bool().Draw(t, "is paused") {
-					machine += fsm.Instant(d)
+					machine += api.Instant(d)
 				}
 				if step == "way there" {
 					b.credit(sent, machine)
@@ -92,13 +92,13 @@ func TestLeaseEndsBeforeTheKey(t *testing.T) {
 		for range rapid.IntRange(0, 50).Draw(t, "before") {
 			command()
 		}
-		since, lives := machine, time.Duration(rapid.Int64Range(int64(time.Second), int64(fsm.GuardHoldMax)).Draw(t, "lives"))
+		since, lives := machine, time.Duration(rapid.Int64Range(int64(time.Second), int64(api.GuardHoldMax)).Draw(t, "lives"))
 		expires := real + lives
 		real += time.Duration(rapid.Int64Range(0, int64(time.Minute)).Draw(t, "no leader")) // nothing is applied
 		for range rapid.IntRange(0, 50).Draw(t, "after") {
 			command()
 		}
-		if until, known := b.guardedUntil(since, since.Add(fsm.Duration(lives))); known && until > local(expires) {
+		if until, known := b.guardedUntil(since, since.Add(api.Duration(lives))); known && until > local(expires) {
 			t.Fatalf("the key expires at %v of the client's clock, which believes until %v", local(expires), until)
 		}
 	})
@@ -110,7 +110,7 @@ func TestLeaseForgetsOldSamples(t *testing.T) {
 	b := localLease{margin: marginOf(ttl)}
 	// The client's clock runs 100 ppm slower than machine time.
 	for machine := time.Duration(0); machine < 7*24*time.Hour; machine += ttl / 3 {
-		at := fsm.Instant(machine)
+		at := api.Instant(machine)
 		b.credit(machine-machine/10_000, at)
 		b.renewed(at, ttl)
 		ends := time.Duration(b.ends)
@@ -122,18 +122,18 @@ func TestLeaseForgetsOldSamples(t *testing.T) {
 
 func TestLeaseUsesTheBestSample(t *testing.T) {
 	b := localLease{margin: time.Second}
-	const at = fsm.Instant(fsm.Second)
+	const at = api.Instant(api.Second)
 	b.credit(10*time.Second, at)
 	b.renewed(at, 10*time.Second)
 	want := b.sessionUntil()
 	// An acquire that waited was sent long before its grant was applied, so it is a worse sample.
-	b.credit(10*time.Second, fsm.Instant(60*fsm.Second))
+	b.credit(10*time.Second, api.Instant(60*api.Second))
 	if got := b.sessionUntil(); got != want {
 		t.Errorf("a bad pair moved the belief from %v to %v", want, got)
 	}
 	// What is due at 61 s is due 1 s after a command that was sent at 70 s and applied at 60 s.
-	b.credit(70*time.Second, fsm.Instant(60*fsm.Second))
-	got := b.until(fsm.Instant(61 * fsm.Second))
+	b.credit(70*time.Second, api.Instant(60*api.Second))
+	got := b.until(api.Instant(61 * api.Second))
 	if got > 70*time.Second || got < 70*time.Second-time.Millisecond {
 		t.Errorf("believes until %v, not just under 70s", got)
 	}
@@ -142,11 +142,11 @@ func TestLeaseUsesTheBestSample(t *testing.T) {
 // A delayed response moves neither the session's deadline nor the clock offset backward.
 func TestLeaseDoesNotMoveBack(t *testing.T) {
 	b := localLease{margin: marginOf(10 * time.Second)}
-	b.credit(5*time.Second, fsm.Instant(5*fsm.Second))
-	b.renewed(fsm.Instant(5*fsm.Second), 10*time.Second)
+	b.credit(5*time.Second, api.Instant(5*api.Second))
+	b.renewed(api.Instant(5*api.Second), 10*time.Second)
 	until := b.sessionUntil()
-	b.credit(time.Second, fsm.Instant(fsm.Second))
-	b.renewed(fsm.Instant(fsm.Second), 10*time.Second)
+	b.credit(time.Second, api.Instant(api.Second))
+	b.renewed(api.Instant(api.Second), 10*time.Second)
 	if now := b.sessionUntil(); now < until {
 		t.Errorf("believed until %v, and then until %v", until, now)
 	}
@@ -167,20 +167,20 @@ func TestMargin(t *testing.T) {
 func TestWindowIsFull(t *testing.T) {
 	w := newWindow(1)
 	n := 0
-	for ; w.free(0) > 0 && n < 2*fsm.WindowSize; n++ {
-		if reserved := w.free(reservedNumbers) == 0; reserved != (n >= fsm.WindowSize-reservedNumbers) {
+	for ; w.free(0) > 0 && n < 2*api.WindowSize; n++ {
+		if reserved := w.free(reservedNumbers) == 0; reserved != (n >= api.WindowSize-reservedNumbers) {
 			t.Fatalf("the reserve begins at %d", n)
 		}
 		w.take("")
 	}
-	if n != fsm.WindowSize {
+	if n != api.WindowSize {
 		t.Errorf("%d numbers were given out", n)
 	}
 	w.settle(2)
 	if w.mark != 1 || w.free(0) != 1 {
 		t.Errorf("mark %d, %d free", w.mark, w.free(0))
 	}
-	if seq := w.take(""); seq != fsm.WindowSize+2 {
+	if seq := w.take(""); seq != api.WindowSize+2 {
 		t.Errorf("number %d after all but the second are in use", seq)
 	}
 	w.settle(1)
@@ -193,20 +193,20 @@ func TestWindowIsFull(t *testing.T) {
 func TestWindow(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newWindow(1)
-		open := map[fsm.Seq]string{}
-		used := map[fsm.Seq]fsm.Seq{} // the last number of each slot
-		for range rapid.IntRange(1, 4*fsm.WindowSize).Draw(t, "steps") {
+		open := map[api.Seq]string{}
+		used := map[api.Seq]api.Seq{} // the last number of each slot
+		for range rapid.IntRange(1, 4*api.WindowSize).Draw(t, "steps") {
 			if rapid.Bool().Draw(t, "take") && w.free(0) > 0 {
 				identity := rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "identity")
 				next := w.next
 				seq := w.take(identity)
-				last := used[seq%fsm.WindowSize]
+				last := used[seq%api.WindowSize]
 				if _, taken := open[last]; taken || seq < next {
 					t.Fatalf("gave %d after %d, and %d is not settled", seq, next, last)
 				}
-				open[seq], used[seq%fsm.WindowSize] = identity, seq
+				open[seq], used[seq%api.WindowSize] = identity, seq
 			} else {
-				seq := fsm.Seq(rapid.Uint64Range(0, uint64(w.next)+2).Draw(t, "seq"))
+				seq := api.Seq(rapid.Uint64Range(0, uint64(w.next)+2).Draw(t, "seq"))
 				w.settle(seq)
 				delete(open, seq)
 			}
@@ -221,7 +221,7 @@ func TestWindow(t *testing.T) {
 		if w.mark != lowest {
 			t.Fatalf("mark %d, want %d", w.mark, lowest)
 		}
-		if w.free(0) != fsm.WindowSize-len(open) || !maps.Equal(has, w.has) {
+		if w.free(0) != api.WindowSize-len(open) || !maps.Equal(has, w.has) {
 			t.Fatalf("%d free with %d in use, %v of %v", w.free(0), len(open), w.has, has)
 		}
 	})
@@ -232,11 +232,11 @@ func TestLabelIsTruncated(t *testing.T) {
 	for range 100 {
 		long = append(long, "ä\x00"...)
 	}
-	if got := LabelFor(string(long)); !fsm.ValidText(got, fsm.LabelSizeMax) || len(got) < fsm.LabelSizeMax-1 {
+	if got := LabelFor(string(long)); !api.ValidText(got, api.LabelSizeMax) || len(got) < api.LabelSizeMax-1 {
 		t.Errorf("%d bytes: %q", len(got), got)
 	}
 	host, _ := os.Hostname()
-	if got := (Config{}).withDefaults().Label; !strings.HasPrefix(got, host) || !fsm.ValidText(got, fsm.LabelSizeMax) {
+	if got := (Config{}).withDefaults().Label; !strings.HasPrefix(got, host) || !api.ValidText(got, api.LabelSizeMax) {
 		t.Errorf("default label %q", got)
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -20,12 +20,12 @@ type chain []link
 
 // A link is one grant of a chain. hold is set if that is a grant of this process.
 type link struct {
-	ref  fsm.GrantRef
+	ref  api.GrantRef
 	hold Hold
 }
 
 // Within returns a context whose acquires are nested in these grants.
-func Within(ctx context.Context, refs []fsm.GrantRef) context.Context {
+func Within(ctx context.Context, refs []api.GrantRef) context.Context {
 	all := make(chain, len(refs))
 	for i, ref := range refs {
 		all[i].ref = ref
@@ -38,7 +38,7 @@ func (c chain) in(ctx context.Context) context.Context {
 	if len(c) == 0 {
 		return ctx
 	}
-	return context.WithValue(ctx, withinKey{}, c[max(0, len(c)-fsm.WithinMax):])
+	return context.WithValue(ctx, withinKey{}, c[max(0, len(c)-api.WithinMax):])
 }
 
 // and returns the chain followed by a hold.
@@ -47,7 +47,7 @@ func (c chain) and(h Hold) chain { return append(slices.Clip(c), link{h.grant.re
 // refs returns the chain for a client's service or, if that is nil, for another process. To them, a
 // cached grant's next hold would look like the one in the chain. So refs omits holds that have
 // ended, and pins the others.
-func (c chain) refs(to *Client) (all []fsm.GrantRef) {
+func (c chain) refs(to *Client) (all []api.GrantRef) {
 	for _, l := range c {
 		switch g := l.hold.grant; {
 		case g == nil:
@@ -69,17 +69,17 @@ func chainOf(ctx context.Context) chain {
 }
 
 // ChainOf returns the grants in which a context's acquires are nested.
-func ChainOf(ctx context.Context) []fsm.GrantRef { return chainOf(ctx).refs(nil) }
+func ChainOf(ctx context.Context) []api.GrantRef { return chainOf(ctx).refs(nil) }
 
 // Chain returns references to the grants in which g is nested, followed by one to g.
-func (g *Grant) Chain() []fsm.GrantRef { return append(g.within.refs(nil), g.export()) }
+func (g *Grant) Chain() []api.GrantRef { return append(g.within.refs(nil), g.export()) }
 
 // export returns a reference that proves only g.
-func (g *Grant) export() fsm.GrantRef {
+func (g *Grant) export() api.GrantRef {
 	return backend.Export(g.ref(), backend.LevelOf(g.session.client.backend))
 }
 
-func (g *Grant) ref() fsm.GrantRef { return backend.Ref(g.session.id, g.session.secret, g.id) }
+func (g *Grant) ref() api.GrantRef { return backend.Ref(g.session.id, g.session.secret, g.id) }
 
 // nest records in which grants the acquire is nested, and enables deadlock detection if its owner
 // might hold other locks. A backend without deadlock detection is not told, but the chain is kept,

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
@@ -47,7 +47,7 @@ func TestDeadlockDetectionIsRequested(t *testing.T) {
 		_, _ = c.Mutex("nested").Acquire(g.Context())
 		w.Acquire(waits.Mutex("disabled").WithOwner("me"))
 		var got []string
-		for _, s := range append(l.Sent(fsm.OpAcquire), other.Sent(fsm.OpAcquire)...) {
+		for _, s := range append(l.Sent(api.OpAcquire), other.Sent(api.OpAcquire)...) {
 			if s.Detect {
 				got = append(got, s.Specs[0].Name)
 			}

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -76,7 +76,7 @@ func fullAndCut(w *world, c *lockapi.Client, l *sessiontest.Line) (context.Conte
 	l.Cut()
 	ctx, cancel := context.WithCancel(w.Ctx)
 	var under sync.WaitGroup
-	for i := range fsm.WindowSize {
+	for i := range api.WindowSize {
 		under.Go(func() { _, _ = c.Mutex(fmt.Sprint("other ", i)).Acquire(ctx) })
 	}
 	synctest.Wait()
@@ -90,8 +90,8 @@ func fullAndCut(w *world, c *lockapi.Client, l *sessiontest.Line) (context.Conte
 // withdrawnUnanswered responds only to the abandon.
 func withdrawnUnanswered(w *world, c *lockapi.Client, l *sessiontest.Line) (context.Context, string) {
 	w.Release(w.Acquire(c.Mutex("warm")))
-	l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-		if c.Op == fsm.OpAcquire {
+	l.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+		if c.Op == api.OpAcquire {
 			return sessiontest.Hang(ctx)
 		}
 		return pass()
@@ -102,8 +102,8 @@ func withdrawnUnanswered(w *world, c *lockapi.Client, l *sessiontest.Line) (cont
 // grantedTooLate responds just as the context ends.
 func grantedTooLate(w *world, c *lockapi.Client, l *sessiontest.Line) (context.Context, string) {
 	w.Release(w.Acquire(c.Mutex("warm")))
-	l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-		if c.Op == fsm.OpAcquire {
+	l.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+		if c.Op == api.OpAcquire {
 			_, _ = pass()
 			return sessiontest.Hang(ctx)
 		}
@@ -116,12 +116,12 @@ func grantedTooLate(w *world, c *lockapi.Client, l *sessiontest.Line) (context.C
 // renewals.
 func grantedAndNeverValid(w *world, c *lockapi.Client, l *sessiontest.Line) (context.Context, string) {
 	w.Release(w.Acquire(c.Mutex("warm")))
-	l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-		if c.Op == fsm.OpRenew {
+	l.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+		if c.Op == api.OpRenew {
 			return sessiontest.Hang(ctx)
 		}
 		r, err := pass()
-		if c.Op == fsm.OpAcquire {
+		if c.Op == api.OpAcquire {
 			time.Sleep(leaseDuration + ttl/20)
 		}
 		return r, err
@@ -132,12 +132,12 @@ func grantedAndNeverValid(w *world, c *lockapi.Client, l *sessiontest.Line) (con
 // goneUnanswered ends the session when the context ends.
 func goneUnanswered(w *world, c *lockapi.Client, l *sessiontest.Line) (context.Context, string) {
 	w.Release(w.Acquire(c.Mutex("warm")))
-	l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+	l.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 		switch c.Op {
-		case fsm.OpAcquire:
+		case api.OpAcquire:
 			return sessiontest.Hang(ctx)
-		case fsm.OpAbandon:
-			return fsm.Result{Status: fsm.StatusSessionGone}, nil
+		case api.OpAbandon:
+			return api.Result{Status: api.StatusSessionGone}, nil
 		default:
 			return pass()
 		}
@@ -156,9 +156,9 @@ func busyInTheLastMoment(w *world, c *lockapi.Client, l *sessiontest.Line) (cont
 	other, _ := w.Client(lockapi.Options{})
 	w.Acquire(other.Mutex("x"))
 	w.Release(w.Acquire(c.Mutex("warm")))
-	l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+	l.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 		r, err := pass()
-		if c.Op == fsm.OpAcquire {
+		if c.Op == api.OpAcquire {
 			<-ctx.Done()
 		}
 		return r, err

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -55,28 +55,28 @@ func TestOverloadDelaysRetries(t *testing.T) {
 		w.Release(w.Acquire(c.Mutex("warm")))
 		l.Forget()
 		full := time.Now().Add(8 * time.Second)
-		l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-			if c.Op == fsm.OpAcquire && time.Now().Before(full) {
-				return fsm.Result{}, &lockapi.OverloadError{What: "a queue", RetryAfter: 3 * time.Second}
+		l.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+			if c.Op == api.OpAcquire && time.Now().Before(full) {
+				return api.Result{}, &lockapi.OverloadError{What: "a queue", RetryAfter: 3 * time.Second}
 			}
 			return pass()
 		}, nil)
 		w.Release(w.Acquire(c.Mutex("x")))
-		asked := l.Sent(fsm.OpAcquire)
+		asked := l.Sent(api.OpAcquire)
 		for i := range asked[1:] {
 			if apart := asked[i+1].At.Sub(asked[i].At); apart < 3*time.Second {
 				t.Errorf("asked again after %v", apart)
 			}
 		}
-		if len(l.Executed(fsm.OpAcquire)) != 1 {
-			t.Errorf("executed %d times", len(l.Executed(fsm.OpAcquire)))
+		if len(l.Executed(api.OpAcquire)) != 1 {
+			t.Errorf("executed %d times", len(l.Executed(api.OpAcquire)))
 		}
 		// A renewal does not wait until its session has expired.
 		g := w.Take(c.Mutex("x").Acquire)
 		full = time.Now().Add(ttl / 2)
-		l.Behave(func(_ context.Context, _ fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+		l.Behave(func(_ context.Context, _ api.Command, pass sessiontest.Pass) (api.Result, error) {
 			if time.Now().Before(full) {
-				return fsm.Result{}, &lockapi.OverloadError{What: "a queue", RetryAfter: time.Hour}
+				return api.Result{}, &lockapi.OverloadError{What: "a queue", RetryAfter: time.Hour}
 			}
 			return pass()
 		}, nil)

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -31,13 +31,13 @@ func (c *Client) Inspect(ctx context.Context, q backend.Query) (backend.View, er
 
 // Watch passes batches of changes to yield, and resumes the watch when a node fails. It returns nil
 // when yield returns false, and otherwise the error that ended the watch.
-func (c *Client) Watch(ctx context.Context, prefix string, after fsm.Index, yield func(backend.Events) bool) error {
+func (c *Client) Watch(ctx context.Context, prefix string, after api.Index, yield func(backend.Events) bool) error {
 	b, ok := c.backend.(backend.Watcher)
 	switch {
 	case !ok || !c.capabilities.Events:
 		return c.unsupported("watching")
-	case !fsm.ValidText(prefix, fsm.NameSizeMax):
-		return fmt.Errorf("%w (%s)", backend.ErrInvalid, fsm.LimitName)
+	case !api.ValidText(prefix, api.NameSizeMax):
+		return fmt.Errorf("%w (%s)", backend.ErrInvalid, api.LimitName)
 	}
 	cluster := ""
 	for n := 0; ; n++ {

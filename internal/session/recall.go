@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -48,7 +48,7 @@ func (g *Grant) Wanted() <-chan struct{} {
 
 // handleRecall handles a recall, which can overtake its grant. One for a grant that has ended has
 // crossed the release, or the release is still queued behind others of the same sweep.
-func (s *Session) handleRecall(o *fsm.Outcome) {
+func (s *Session) handleRecall(o *api.Outcome) {
 	//fault:recall-ignored false
 	if g := s.grants[o.Result.Grant]; g != nil {
 		s.recalled(g, o.Result.At)
@@ -65,7 +65,7 @@ func (s *Session) handleRecall(o *fsm.Outcome) {
 
 // recalled notifies a grant's holder of a recall at this machine time. It returns a cached grant
 // that is idle, and schedules the response for one in use. mu must be held.
-func (s *Session) recalled(g *Grant, at fsm.Instant) {
+func (s *Session) recalled(g *Grant, at api.Instant) {
 	if !g.wanted {
 		s.client.recalls.Add(1)
 		g.wanted = true
@@ -118,7 +118,7 @@ func (s *Session) keep(g *Grant) <-chan struct{} {
 	if g.cached != nil {
 		g.pin()
 	}
-	c, done := fsm.Command{Op: fsm.OpKeep, Grant: g.id, Token: g.token}, r.kept
+	c, done := api.Command{Op: api.OpKeep, Grant: g.id, Token: g.token}, r.kept
 	s.spawn(func() {
 		_ = g.awaitDecided(s.ctx)
 		if result, err := s.complete(&c, 0); err == nil {
@@ -130,11 +130,11 @@ func (s *Session) keep(g *Grant) <-chan struct{} {
 }
 
 // kept handles the response to an OpKeep.
-func (g *Grant) kept(r *fsm.Result) {
+func (g *Grant) kept(r *api.Result) {
 	s := g.session
 	s.mu.Lock()
 	switch {
-	case r.Status == fsm.StatusOK:
+	case r.Status == api.StatusOK:
 		s.leaveCache(g)
 		if r.WasRecalled() {
 			s.recalled(g, r.At)
@@ -143,7 +143,7 @@ func (g *Grant) kept(r *fsm.Result) {
 		s.expireGrant(g, fmt.Errorf("%w: the service no longer has the grant", backend.ErrLost))
 	}
 	s.unlock()
-	if r.Status == fsm.StatusLevel {
+	if r.Status == api.StatusLevel {
 		s.client.noRecalls.Do(func() {
 			s.client.config.Logger.Warn("holders are not notified when their locks are wanted", "cause", backend.ErrorOf(*r))
 		})

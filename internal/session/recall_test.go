@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
@@ -20,7 +20,7 @@ func TestOrdinaryHolderLearnsThatItIsWanted(t *testing.T) {
 		require.True(t, !isClosed(wanted), "a try counts as waiting")
 		next := w.Taking(w.plain.Acquire)
 		require.True(t, isClosed(wanted) && g.Wanted() == wanted, "not wanted")
-		w.wantSent(fsm.OpKeep, 1)
+		w.wantSent(api.OpKeep, 1)
 		time.Sleep(10 * recallTimeout)
 		require.True(t, g.Valid(), "an ordinary holder had to respond")
 		w.Release(g)
@@ -57,9 +57,9 @@ func TestGrantIsWantedAfterAnAbandonedUpgrade(t *testing.T) {
 		require.True(t, !isClosed(g.Wanted()), "wanted without a waiter")
 		var next <-chan *lockapi.Grant
 		upgrading, giveUp := context.WithCancel(w.Ctx)
-		w.line.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+		w.line.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 			r, err := pass()
-			if c.Op != fsm.OpAcquire {
+			if c.Op != api.OpAcquire {
 				return r, err
 			}
 			next = w.Taking(w.plain.Acquire)

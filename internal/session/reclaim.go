@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -32,7 +32,7 @@ func Reclaiming(ctx context.Context, ownerPrefix string) context.Context {
 
 // A reclaim says which resumed grants and waits an acquire may take over.
 type reclaim struct {
-	specs    []fsm.LockSpec
+	specs    []api.LockSpec
 	owner    string
 	isPrefix bool
 }
@@ -45,7 +45,7 @@ func reclaimOf(ctx context.Context, q *Request) *reclaim {
 	}
 	r := &reclaim{specs: q.Specs, owner: q.Owner}
 	if q.Specs == nil {
-		r.specs = []fsm.LockSpec{q.Spec}
+		r.specs = []api.LockSpec{q.Spec}
 	}
 	switch {
 	case q.Owner == "":
@@ -59,8 +59,8 @@ func reclaimOf(ctx context.Context, q *Request) *reclaim {
 // reclaimableOwner returns a generated owner that a later process recognizes.
 func reclaimableOwner() string { return reclaimable + rand.Text() }
 
-func (r *reclaim) matches(specs []fsm.LockSpec, owner string) bool {
-	other := func(w fsm.LockSpec) bool { return !slices.Contains(r.specs, w) }
+func (r *reclaim) matches(specs []api.LockSpec, owner string) bool {
+	other := func(w api.LockSpec) bool { return !slices.Contains(r.specs, w) }
 	return (owner == r.owner || r.isPrefix && strings.HasPrefix(owner, r.owner)) &&
 		len(specs) == len(r.specs) && !slices.ContainsFunc(specs, other)
 }
@@ -116,8 +116,8 @@ func (s *Session) takeResumed(r *reclaim, wait bool) (taken *Grant, queued *pend
 }
 
 // specs returns the grant's locks.
-func (g *Grant) specs() []fsm.LockSpec {
-	all := []fsm.LockSpec{g.spec}
+func (g *Grant) specs() []api.LockSpec {
+	all := []api.LockSpec{g.spec}
 	for i := range g.rest {
 		all = append(all, g.rest[i].LockSpec)
 	}

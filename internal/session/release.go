@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -26,7 +26,7 @@ func (g *Grant) Release(ctx context.Context) error {
 	now := s.now()
 	s.expire(now)
 	first, cause := g.cause == nil, g.cause
-	c := fsm.Command{Op: fsm.OpRelease, Grant: g.id, Void: g.unused}
+	c := api.Command{Op: api.OpRelease, Grant: g.id, Void: g.unused}
 	if g.run != nil {
 		c.Job = g.run.end
 	}
@@ -50,7 +50,7 @@ func (g *Grant) Release(ctx context.Context) error {
 
 // sendRelease sends the release from this goroutine until ctx ends, and then from a background
 // goroutine. If c already has a sequence number, sent is when it was assigned.
-func (g *Grant) sendRelease(ctx context.Context, c *fsm.Command, sent time.Duration) {
+func (g *Grant) sendRelease(ctx context.Context, c *api.Command, sent time.Duration) {
 	s := g.session
 	var err error
 	if c.Seq == 0 {
@@ -61,7 +61,7 @@ func (g *Grant) sendRelease(ctx context.Context, c *fsm.Command, sent time.Durat
 	}
 	if err == nil {
 		within, release := backend.Join(ctx, s.ctx)
-		var r fsm.Result
+		var r api.Result
 		r, err = s.do(within, c, retryAlways)
 		release()
 		if err == nil {
@@ -81,19 +81,19 @@ func (g *Grant) sendRelease(ctx context.Context, c *fsm.Command, sent time.Durat
 	}
 	s.unlock()
 	if over != nil {
-		g.released(fsm.Result{}, over)
+		g.released(api.Result{}, over)
 	}
 }
 
 // released records the result of the release: the response r, or the end of the session.
-func (g *Grant) released(r fsm.Result, over error) {
+func (g *Grant) released(r api.Result, over error) {
 	s := g.session
 	s.mu.Lock()
 	defer s.unlock()
 	switch {
 	case over != nil:
 		g.release.err = fmt.Errorf("%w: %w", backend.ErrLost, over)
-	case r.Status != fsm.StatusOK:
+	case r.Status != api.StatusOK:
 		g.release.err = fmt.Errorf("%w: %w", backend.ErrLost, backend.ErrorOf(r))
 	}
 	g.release.over = true

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 const (
@@ -25,13 +25,13 @@ const (
 
 // renewals tracks a session's renewals, including those that an attach performs.
 type renewals struct {
-	last     fsm.Seq       // sequence number of the last renewal
+	last     api.Seq       // sequence number of the last renewal
 	sent     time.Duration // when the last renewal was first sent
 	inFlight int
 	wanted   bool // send one soon
 	// lastEvent is the ID of the session's last event, according to a renewal's response. If the
 	// last events were lost, no gap would reveal it.
-	lastEvent fsm.EventID
+	lastEvent api.EventID
 
 	nextCheck time.Duration // when renewUntilEnd next checks for expired grants
 
@@ -123,8 +123,8 @@ func (s *Session) startRenewal(now time.Duration) {
 		s.renewals.ctx, s.renewals.stop = context.WithCancel(s.ctx)
 	}
 	ctx := s.renewals.ctx
-	c := fsm.Command{
-		Op: fsm.OpRenew, Session: s.id, Incarnation: s.incarnation,
+	c := api.Command{
+		Op: api.OpRenew, Session: s.id, Incarnation: s.incarnation,
 		Seq: s.renewals.last, Mark: s.window.mark, Seen: s.seen,
 	}
 	s.spawn(func() { s.renew(ctx, &c, now) })
@@ -132,7 +132,7 @@ func (s *Session) startRenewal(now time.Duration) {
 
 // renew retries one renewal until there is a response. The lease counts from the first attempt, so
 // a response after more than a TTL would be useless.
-func (s *Session) renew(ctx context.Context, c *fsm.Command, sent time.Duration) {
+func (s *Session) renew(ctx context.Context, c *api.Command, sent time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, s.ttl)
 	r, err := s.doHedged(ctx, c)
 	cancel()
@@ -141,7 +141,7 @@ func (s *Session) renew(ctx context.Context, c *fsm.Command, sent time.Duration)
 	if err == nil {
 		s.credit(sent, s.now(), r)
 		s.renewals.lastEvent = max(s.renewals.lastEvent, r.LastEvent())
-		if r.Status == fsm.StatusOK {
+		if r.Status == api.StatusOK {
 			s.renewedCache(&r)
 		}
 	}

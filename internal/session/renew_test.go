@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -21,7 +21,7 @@ func testSession(t *testing.T, b backend.Backend) *Session {
 	t.Helper()
 	start := time.Now().Add(-time.Hour)
 	c, err := NewClient(Clocked{b, func() time.Duration { return time.Since(start) }}, Config{
-		NewGrant: func(string, fsm.Token) *Grant { return new(Grant) },
+		NewGrant: func(string, api.Token) *Grant { return new(Grant) },
 	})
 	require.NoError(t, err)
 	s := newSession(c)
@@ -33,14 +33,14 @@ func testSession(t *testing.T, b backend.Backend) *Session {
 type renewing struct {
 	silent
 	delay     time.Duration
-	status    fsm.Status
+	status    api.Status
 	lastEvent uint64
 	start     time.Time
 	mu        sync.Mutex // guards sent
 	sent      []time.Duration
 }
 
-func (b *renewing) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (b *renewing) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	b.mu.Lock()
 	if int(c.Seq) > len(b.sent) {
 		b.sent = append(b.sent, time.Since(b.start))
@@ -48,9 +48,9 @@ func (b *renewing) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	b.mu.Unlock()
 	select {
 	case <-time.After(b.delay):
-		return fsm.Result{Status: b.status, Value: b.lastEvent}, nil
+		return api.Result{Status: b.status, Value: b.lastEvent}, nil
 	case <-ctx.Done():
-		return fsm.Result{}, backend.ErrUnknown
+		return api.Result{}, backend.ErrUnknown
 	}
 }
 
@@ -70,7 +70,7 @@ func TestRequestedRenewals(t *testing.T) {
 		{200 * ms, 1, []time.Duration{0}, []time.Duration{0, 200 * ms}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			b := &renewing{delay: test.delay, status: fsm.StatusOK, lastEvent: test.lastEvent, start: time.Now()}
+			b := &renewing{delay: test.delay, status: api.StatusOK, lastEvent: test.lastEvent, start: time.Now()}
 			s := testSession(t, b)
 			s.tasks.Go(s.renewUntilEnd)
 			for _, at := range test.requested {
@@ -93,10 +93,10 @@ func TestClockChecksWithoutExpiry(t *testing.T) {
 	for _, grants := range [][2]int{{0, 0}, {1, 0}, {0, 1}, {1, 1}} {
 		synctest.Test(t, func(t *testing.T) {
 			s := testSession(t, silent{})
-			s.life = time.Duration(fsm.TTLMax)
+			s.life = time.Duration(api.TTLMax)
 			for i, h := range []heap.Interface{&s.maxHolds, &s.guards} {
 				for range grants[i] {
-					heap.Push(h, &Grant{until: fsm.Instant(9 * fsm.Hour), ends: 9 * time.Hour})
+					heap.Push(h, &Grant{until: api.Instant(9 * api.Hour), ends: 9 * time.Hour})
 				}
 			}
 			s.tasks.Go(s.renewUntilEnd)
@@ -125,7 +125,7 @@ func TestRenewAt(t *testing.T) {
 // An overloaded node can delay any command, but not a renewal for long.
 func TestRetryDelay(t *testing.T) {
 	s, full := testSession(t, silent{}), &backend.OverloadError{RetryAfter: 5 * time.Second}
-	if d := s.retryDelay(&fsm.Command{Op: fsm.OpRenew}, full, 0); d != s.ttl/hedgeDivisor {
+	if d := s.retryDelay(&api.Command{Op: api.OpRenew}, full, 0); d != s.ttl/hedgeDivisor {
 		t.Errorf("a renewal waits for %v", d)
 	}
 }
@@ -133,7 +133,7 @@ func TestRetryDelay(t *testing.T) {
 // Resume renews a lease that has just ended, and stops if the session is gone.
 func TestRefresh(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := &renewing{status: fsm.StatusSessionGone}
+		b := &renewing{status: api.StatusSessionGone}
 		s := testSession(t, b)
 		s.lease = localLease{offset: s.now()}
 		if err := s.refresh(); !errors.Is(err, backend.ErrSessionGone) || len(b.sent) != 1 || s.renewals.last != 1 {

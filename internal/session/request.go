@@ -8,14 +8,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A Request holds the arguments of an acquire. The engine does not modify it.
 type Request struct {
-	Spec       fsm.LockSpec   // the lock, if Specs is nil
-	Specs      []fsm.LockSpec // several locks
+	Spec       api.LockSpec   // the lock, if Specs is nil
+	Specs      []api.LockSpec // several locks
 	Need       int            // how many of Specs suffice; 0 means all
 	Owner      string
 	MaxHold    time.Duration
@@ -24,7 +24,7 @@ type Request struct {
 	HoldKey    string
 	Cache      time.Duration // how long the lock is kept after its release; 0 means not at all
 	// Job, if not nil, makes each grant a run.
-	Job *fsm.JobReport
+	Job *api.JobReport
 	// Observer is set for an acquire that runs in the background. When such an acquire is canceled,
 	// it waits until the withdrawal is confirmed, however long that takes.
 	Observer Observer
@@ -62,7 +62,7 @@ func (c *Client) Acquire(ctx context.Context, q *Request, wait bool) (*Grant, er
 }
 
 // QuoteNames formats the first few names for an error message.
-func QuoteNames(specs []fsm.LockSpec) string {
+func QuoteNames(specs []api.LockSpec) string {
 	const shown = 3
 	var names []string
 	for i := range specs[:min(len(specs), shown)] {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -61,7 +61,7 @@ func (c *Client) startResume(ctx context.Context) (*Session, <-chan resumeResult
 		return nil, nil, backend.ErrFenced
 	case c.current != nil && (c.current.cause() == nil || c.current.currentID() != 0): // even if it is being fenced
 		return nil, nil, fmt.Errorf("%w: Resume must be called before the first acquire, and only once", backend.ErrInvalid)
-	case c.resumeNonce == (fsm.Nonce{}):
+	case c.resumeNonce == (api.Nonce{}):
 		c.resumeNonce = backend.NewNonce()
 	}
 	s := newSession(c)

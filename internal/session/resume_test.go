@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
@@ -67,7 +67,7 @@ func TestResume(t *testing.T) {
 		w.wantFile(path, true)
 		w.dying(old.Mutex("wanted").Acquire)
 		w.dying(old.Mutex("soon").Acquire)
-		l.Behave(sessiontest.LostAnswer(fsm.OpAcquire), func(fsm.Outcome) bool { return false })
+		l.Behave(sessiontest.LostAnswer(api.OpAcquire), func(api.Outcome) bool { return false })
 		w.dying(old.Mutex("unheard").Acquire)
 		l.Cut() // it is dead
 		w.Release(soon)
@@ -113,7 +113,7 @@ func TestResume(t *testing.T) {
 		w.Release(held)
 		w.Release(<-taken)
 		assert.ErrorIs(t, found.Waits[0].Abandon(w.Ctx), lockapi.ErrInvalid, "the wait is over")
-		for range 3 * fsm.WindowSize { // sequence numbers continue where they left off
+		for range 3 * api.WindowSize { // sequence numbers continue where they left off
 			w.Release(w.Take(c.Mutex("y").Acquire))
 		}
 		time.Sleep(3 * ttl)
@@ -253,7 +253,7 @@ func TestEventsWhileResuming(t *testing.T) {
 			}
 			time.Sleep(ttl / 2) // a missed event has been redelivered by now
 			for _, name := range []string{"kept", "wanted"} {
-				if g := held[name]; g == nil || !g.Valid() || w.Show(name).Holders[0].Token != fsm.Token(g.Token) {
+				if g := held[name]; g == nil || !g.Valid() || w.Show(name).Holders[0].Token != api.Token(g.Token) {
 					t.Errorf("step %d: %q: %+v", step, name, held)
 				}
 			}
@@ -263,7 +263,7 @@ func TestEventsWhileResuming(t *testing.T) {
 			if g := held["going"]; g != nil && !errors.Is(context.Cause(g.Context()), lockapi.ErrLost) {
 				t.Errorf("step %d: %v", step, context.Cause(g.Context()))
 			}
-			if all := l2.Executed(fsm.OpRenew); all[len(all)-1].Seen < 2 {
+			if all := l2.Executed(api.OpRenew); all[len(all)-1].Seen < 2 {
 				t.Errorf("step %d: events are not acknowledged: %+v", step, all[len(all)-1])
 			}
 		})
@@ -312,7 +312,7 @@ func TestUnknownGrantIsIgnored(t *testing.T) {
 			t.Errorf("%+v", found.Grants)
 		}
 		time.Sleep(3 * ttl)
-		if v := w.Show("x"); len(v.Holders) != 1 || v.Holders[0].Session != fsm.SessionID(c.Session()) {
+		if v := w.Show("x"); len(v.Holders) != 1 || v.Holders[0].Session != api.SessionID(c.Session()) {
 			t.Errorf("it was given up: %+v", v.Holders)
 		}
 	})
@@ -375,7 +375,7 @@ func TestCrashAtEveryStep(t *testing.T) {
 						}
 					}
 					holders := w.Show(name).Holders
-					if have := len(holders); have > 1 || have == 1 && (holders[0].Session != fsm.SessionID(c.Session()) ||
+					if have := len(holders); have > 1 || have == 1 && (holders[0].Session != api.SessionID(c.Session()) ||
 						int(holders[0].Count) != mine) || have == 0 && mine > 0 {
 						t.Errorf("step %d: %+v, and %d grants were resumed", step, holders, mine)
 					}
@@ -427,7 +427,7 @@ func TestResumeErrors(t *testing.T) {
 		if found := w.resume(second); len(found.Grants) != 1 {
 			t.Errorf("%+v", found)
 		}
-		resumes := l2.Sent(fsm.OpResume)
+		resumes := l2.Sent(api.OpResume)
 		for _, r := range resumes {
 			if r.Nonce != resumes[0].Nonce {
 				t.Error("a resume that was tried again is another one: a late copy would fence it")

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
@@ -39,19 +39,19 @@ func (o *outage) fail(ctx context.Context, call string) error {
 	return o.err
 }
 
-func (o *outage) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (o *outage) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	if err := o.fail(ctx, c.Op.String()); err != nil {
-		return fsm.Result{}, err
+		return api.Result{}, err
 	}
 	return o.Backend.Do(ctx, c)
 }
 
-func (o *outage) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
+func (o *outage) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Outcome, error) {
 	if err := o.fail(ctx, "attach"); err != nil {
 		return nil, err
 	}
 	if o.fail(ctx, "events") != nil {
-		broken := make(chan fsm.Outcome)
+		broken := make(chan api.Outcome)
 		close(broken)
 		return broken, nil
 	}
@@ -66,7 +66,7 @@ func (o *outage) Inspect(ctx context.Context, q backend.Query) (backend.View, er
 }
 
 // Watch also breaks after every batch that has changes.
-func (o *outage) Watch(ctx context.Context, prefix string, after fsm.Index) iter.Seq2[backend.Events, error] {
+func (o *outage) Watch(ctx context.Context, prefix string, after api.Index) iter.Seq2[backend.Events, error] {
 	return func(yield func(backend.Events, error) bool) {
 		if o.fail(ctx, "watch") == nil {
 			for batch, err := range o.Backend.Watch(ctx, prefix, after) {
@@ -175,12 +175,12 @@ func TestManyGrantsExpire(t *testing.T) {
 			l.Forget()
 			<-last.Context().Done()
 			time.Sleep(time.Millisecond)
-			if n := len(l.Sent(fsm.OpRelease)); n != concurrent {
+			if n := len(l.Sent(api.OpRelease)); n != concurrent {
 				t.Errorf("round %d: %d releases are in flight", round, n)
 			}
 			l.Heal()
 			w.Release(w.Acquire(c.Mutex("x")))
-			if n := len(l.Executed(fsm.OpRelease)); n != 2*concurrent+1 || c.Session() != 1 {
+			if n := len(l.Executed(api.OpRelease)); n != 2*concurrent+1 || c.Session() != 1 {
 				t.Errorf("round %d: %d releases in session %d", round, n, c.Session())
 			}
 		}

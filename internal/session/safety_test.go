@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
@@ -33,16 +33,16 @@ func TestLeaseCountsFromFirstAttempt(t *testing.T) {
 		g := w.Acquire(c.Mutex("x"))
 		var mu sync.Mutex
 		var first sessiontest.Said
-		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+		l.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
 			case first.Seq == 0:
 				first = sessiontest.Said{Command: c, At: time.Now()}
 				first.Result, _ = pass()
-				return fsm.Result{}, sessiontest.ErrLine
+				return api.Result{}, sessiontest.ErrLine
 			case c.Seq != first.Seq || time.Since(first.At) < 4*time.Second:
-				return fsm.Result{}, sessiontest.ErrLine // later renewals do not help
+				return api.Result{}, sessiontest.ErrLine // later renewals do not help
 			default:
 				return first.Result, nil
 			}
@@ -65,8 +65,8 @@ func TestRenewalRetryKeepsSeq(t *testing.T) {
 		c, l := w.Client(lockapi.Options{})
 		g := w.Acquire(c.Mutex("x"))
 		var mu sync.Mutex
-		calls := map[fsm.Seq][]time.Time{}
-		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+		calls := map[api.Seq][]time.Time{}
+		l.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 			mu.Lock()
 			calls[c.Seq] = append(calls[c.Seq], time.Now())
 			n := len(calls[c.Seq])
@@ -102,8 +102,8 @@ func TestContextOfALateGrant(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
 		w.Release(w.Acquire(c.Mutex("warm")))
-		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-			if c.Op != fsm.OpAcquire {
+		l.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+			if c.Op != api.OpAcquire {
 				return sessiontest.Hang(ctx)
 			}
 			r, err := pass()
@@ -143,17 +143,17 @@ func TestExpiredGrantIsReleasedFirstAndNeverRevived(t *testing.T) {
 		acquired := w.Begin(c.Mutex("y"))
 		synctest.Wait()
 		l.Forget()
-		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-			if c.Op == fsm.OpRelease { // anything that does not wait for the release overtakes it
+		l.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+			if c.Op == api.OpRelease { // anything that does not wait for the release overtakes it
 				time.Sleep(800 * time.Millisecond)
 			}
 			if ctx.Err() != nil {
-				return fsm.Result{}, sessiontest.ErrLine
+				return api.Result{}, sessiontest.ErrLine
 			}
 			return pass()
 		}, nil)
 		w.Release(<-acquired)
-		if first := l.Executed()[0]; first.Op != fsm.OpRelease || first.Result.Token != fsm.Token(g.Token) {
+		if first := l.Executed()[0]; first.Op != api.OpRelease || first.Result.Token != api.Token(g.Token) {
 			t.Errorf("after the contact came back: %+v", first)
 		}
 		if c.Session() != session {
@@ -164,7 +164,7 @@ func TestExpiredGrantIsReleasedFirstAndNeverRevived(t *testing.T) {
 		}
 		assert.ErrorIs(t, g.Release(t.Context()), lockapi.ErrLost, "release of a lapsed grant")
 		assert.ErrorIs(t, g.Extend(t.Context(), time.Hour), lockapi.ErrLost, "extend of a lapsed grant")
-		if _, err := g.Upgrade(t.Context()); !errors.Is(err, lockapi.ErrLost) || len(l.Sent(fsm.OpAcquire)) != 1 {
+		if _, err := g.Upgrade(t.Context()); !errors.Is(err, lockapi.ErrLost) || len(l.Sent(api.OpAcquire)) != 1 {
 			t.Errorf("upgrade of a lapsed grant: %v", err)
 		}
 		w.WantIdle("x")
@@ -209,8 +209,8 @@ func TestLateResponseDoesNotReviveGrant(t *testing.T) {
 		require.NoError(t, err)
 		w.Clients, w.Lines = append(w.Clients, c), append(w.Lines, l)
 		g := w.Acquire(c.Mutex("x"))
-		l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-			if c.Op == fsm.OpRenew {
+		l.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+			if c.Op == api.OpRenew {
 				slept.Store(int64(leaseDuration - ttl/5))
 			}
 			return pass()
@@ -231,10 +231,10 @@ func TestAcquireRenewsBeforeItSucceeds(t *testing.T) {
 		w.Release(w.Acquire(c.Mutex("warm")))
 		late := time.Now().Add(9500 * time.Millisecond)
 		open := late.Add(2 * time.Second)
-		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+		l.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 			r, err := pass() // the state machine keeps the session open
 			until := late
-			if c.Op == fsm.OpRenew {
+			if c.Op == api.OpRenew {
 				until = open
 			}
 			if time.Now().After(until) {
@@ -242,12 +242,12 @@ func TestAcquireRenewsBeforeItSucceeds(t *testing.T) {
 			}
 			select {
 			case <-time.After(time.Until(until)):
-				if c.Op == fsm.OpRenew {
-					return fsm.Result{}, sessiontest.ErrLine
+				if c.Op == api.OpRenew {
+					return api.Result{}, sessiontest.ErrLine
 				}
 				return r, err
 			case <-ctx.Done():
-				return fsm.Result{}, sessiontest.ErrLine
+				return api.Result{}, sessiontest.ErrLine
 			}
 		}, nil)
 		g := w.Acquire(c.Mutex("x"))
@@ -269,8 +269,8 @@ func TestMaxHoldAfterALongWait(t *testing.T) {
 		held := w.Acquire(other.Mutex("x"))
 		c, l := w.Client(lockapi.Options{})
 		const slow = 3 * time.Second
-		l.Behave(nil, func(o fsm.Outcome) bool {
-			if o.Kind == fsm.OutcomeGranted {
+		l.Behave(nil, func(o api.Outcome) bool {
+			if o.Kind == api.OutcomeGranted {
 				time.Sleep(slow)
 			}
 			return true
@@ -303,9 +303,9 @@ func TestMaxHoldExpiresBeforeResponse(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
 		w.Release(w.Acquire(c.Mutex("warm")))
-		l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+		l.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 			r, err := pass()
-			if c.Op == fsm.OpAcquire {
+			if c.Op == api.OpAcquire {
 				time.Sleep(2 * time.Second)
 			}
 			return r, err
@@ -334,8 +334,8 @@ func TestExtend(t *testing.T) {
 		// A response takes effect even if it arrives after ctx has ended.
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()
-		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-			if c.Op == fsm.OpExtend && ctx.Err() == nil && len(l.Sent(fsm.OpExtend)) == 3 {
+		l.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+			if c.Op == api.OpExtend && ctx.Err() == nil && len(l.Sent(api.OpExtend)) == 3 {
 				return sessiontest.Hang(ctx)
 			}
 			return pass()
@@ -372,9 +372,9 @@ func TestExtensionsOutOfOrder(t *testing.T) {
 		c, l := w.Client(lockapi.Options{})
 		g := w.Take(c.Mutex("x").WithMaxHold(3 * time.Second).Acquire)
 		open := make(chan struct{})
-		l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+		l.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 			r, err := pass()
-			if c.Op == fsm.OpExtend && c.MaxHold == fsm.Duration(5*time.Second) {
+			if c.Op == api.OpExtend && c.MaxHold == api.Duration(5*time.Second) {
 				<-open
 			}
 			return r, err
@@ -405,7 +405,7 @@ func TestRenewalLoopChecksTheClock(t *testing.T) {
 		require.NoError(t, err)
 		w.Clients, w.Lines = append(w.Clients, c), append(w.Lines, l)
 		ended := w.Acquire(c.Mutex("x")).Context()
-		for n := len(l.Executed(fsm.OpRenew)); len(l.Executed(fsm.OpRenew)) == n; { // so that the next renewal is far off
+		for n := len(l.Executed(api.OpRenew)); len(l.Executed(api.OpRenew)) == n; { // so that the next renewal is far off
 			time.Sleep(10 * time.Millisecond)
 		}
 		slept.Store(int64(leaseDuration + 10*time.Millisecond))

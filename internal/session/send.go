@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -37,7 +37,7 @@ func neverSent(err error) bool { return errors.As(err, new(neverSentError)) }
 // do sends c, unchanged, until there is a response or ctx ends. It is the client's only retry loop
 // for commands. It also returns on a rejection that retry does not cover, and always on an acquire
 // that the access policy denies.
-func (s *Session) do(ctx context.Context, c *fsm.Command, retry retryPolicy) (fsm.Result, error) {
+func (s *Session) do(ctx context.Context, c *api.Command, retry retryPolicy) (api.Result, error) {
 	sent := false
 	for n := 0; ; n++ {
 		r, err := s.backend.Do(ctx, *c)
@@ -48,10 +48,10 @@ func (s *Session) do(ctx context.Context, c *fsm.Command, retry retryPolicy) (fs
 		rejected := !unavailable && !errors.Is(err, backend.ErrUnknown) && ctx.Err() == nil
 		sent = sent || !unavailable && !rejected
 		switch {
-		case ctx.Err() == nil && (endsSessionError(err) || c.Op != fsm.OpAcquire && s.deniedByPolicy(err)):
+		case ctx.Err() == nil && (endsSessionError(err) || c.Op != api.OpAcquire && s.deniedByPolicy(err)):
 			s.end(err)
 			return r, s.cause()
-		case c.Op == fsm.OpAcquire && errors.Is(err, backend.ErrForbidden) && !errors.Is(err, backend.ErrUnknown):
+		case c.Op == api.OpAcquire && errors.Is(err, backend.ErrForbidden) && !errors.Is(err, backend.ErrUnknown):
 			// An earlier attempt might have taken effect before the policy changed: the caller
 			// withdraws it.
 		case errors.Is(err, caller.ErrGone):
@@ -100,9 +100,9 @@ func (s *Session) deniedByPolicy(err error) bool {
 // doHedged is do with retryAlways and a hedged request: if no response arrives in time, it sends
 // the command again concurrently, which a backend routes through another node if it can. The first
 // response wins.
-func (s *Session) doHedged(ctx context.Context, c *fsm.Command) (fsm.Result, error) {
+func (s *Session) doHedged(ctx context.Context, c *api.Command) (api.Result, error) {
 	type response struct {
-		r   fsm.Result
+		r   api.Result
 		err error
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -128,20 +128,20 @@ func (s *Session) doHedged(ctx context.Context, c *fsm.Command) (fsm.Result, err
 
 // hedgeDelay returns when to send c a second time. An OpKeep must beat the deadline of a recall,
 // however long the TTL is.
-func (s *Session) hedgeDelay(c *fsm.Command) time.Duration {
-	if c.Op == fsm.OpKeep {
-		return min(s.ttl, time.Duration(fsm.RecallTimeout)) / hedgeDivisor
+func (s *Session) hedgeDelay(c *api.Command) time.Duration {
+	if c.Op == api.OpKeep {
+		return min(s.ttl, time.Duration(api.RecallTimeout)) / hedgeDivisor
 	}
 	return s.ttl / hedgeDivisor
 }
 
 // complete numbers an urgent command if necessary, and sends it until there is a response. The
 // error is the cause of the session's end.
-func (s *Session) complete(c *fsm.Command, sent time.Duration) (fsm.Result, error) {
+func (s *Session) complete(c *api.Command, sent time.Duration) (api.Result, error) {
 	if c.Seq == 0 {
 		var err error
 		if sent, err = s.issue(s.ctx, c, nil, Urgent); err != nil {
-			return fsm.Result{}, s.cause()
+			return api.Result{}, s.cause()
 		}
 	}
 	r, err := s.doHedged(s.ctx, c)
@@ -153,7 +153,7 @@ func (s *Session) complete(c *fsm.Command, sent time.Duration) (fsm.Result, erro
 }
 
 // finishCommand handles the response to a numbered command that cannot be queued.
-func (s *Session) finishCommand(c *fsm.Command, sent time.Duration, r fsm.Result) {
+func (s *Session) finishCommand(c *api.Command, sent time.Duration, r api.Result) {
 	s.mu.Lock()
 	s.credit(sent, s.now(), r)
 	s.settleSeq(c.Seq)
@@ -163,16 +163,16 @@ func (s *Session) finishCommand(c *fsm.Command, sent time.Duration, r fsm.Result
 }
 
 // endIfGone ends the session if the response says that it has ended.
-func (s *Session) endIfGone(r fsm.Result) {
+func (s *Session) endIfGone(r api.Result) {
 	if EndsSession(r.Status) {
 		s.end(backend.ErrorOf(r))
 	}
 }
 
 // EndsSession reports whether status means that the session has ended, at least for this client.
-func EndsSession(status fsm.Status) bool {
+func EndsSession(status api.Status) bool {
 	switch status {
-	case fsm.StatusSessionGone, fsm.StatusSeqReused, fsm.StatusFenced, fsm.StatusBadSecret:
+	case api.StatusSessionGone, api.StatusSeqReused, api.StatusFenced, api.StatusBadSecret:
 		return true
 	default:
 		return false
@@ -182,9 +182,9 @@ func EndsSession(status fsm.Status) bool {
 // credit extends the local lease by a response that arrived at now. Its command was applied at
 // r.At, no earlier than sent, and renewed the session for a full TTL. Grants that expired before
 // the response arrived stay expired. mu must be held.
-func (s *Session) credit(sent, now time.Duration, r fsm.Result) {
+func (s *Session) credit(sent, now time.Duration, r api.Result) {
 	switch r.Status {
-	case fsm.StatusOK, fsm.StatusQueued, fsm.StatusBusy, fsm.StatusNotHeld, fsm.StatusUnconfirmed:
+	case api.StatusOK, api.StatusQueued, api.StatusBusy, api.StatusNotHeld, api.StatusUnconfirmed:
 	default:
 		return // the command might not have been applied
 	}
@@ -205,9 +205,9 @@ func (s *Session) credit(sent, now time.Duration, r fsm.Result) {
 
 // retryDelay is backend.PauseAfter, but capped for renewals: a session must not expire because an
 // overloaded node asked it to back off.
-func (s *Session) retryDelay(c *fsm.Command, err error, n int) time.Duration {
+func (s *Session) retryDelay(c *api.Command, err error, n int) time.Duration {
 	d := backend.PauseAfter(err, n)
-	if c.Op == fsm.OpRenew {
+	if c.Op == api.OpRenew {
 		d = min(d, s.ttl/hedgeDivisor)
 	}
 	return d
@@ -217,8 +217,8 @@ func (s *Session) retryDelay(c *fsm.Command, err error, n int) time.Duration {
 // effect despite the error, or might have done so before the session ended. over is called once c
 // is no longer in flight, which can be after command returns.
 func (s *Session) command(
-	ctx context.Context, c *fsm.Command, p Priority, retry retryPolicy, over func(),
-) (r fsm.Result, sent bool, err error) {
+	ctx context.Context, c *api.Command, p Priority, retry retryPolicy, over func(),
+) (r api.Result, sent bool, err error) {
 	continues := false
 	defer func() {
 		if !continues {

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -25,11 +25,11 @@ type Session struct {
 	backend backend.Backend
 	now     func() time.Duration
 	born    time.Duration
-	secret  fsm.Secret
+	secret  api.Secret
 	// ttl, life and incarnation are immutable once opened is closed.
 	ttl         time.Duration
 	life        time.Duration // how long the session lasts without a renewal
-	incarnation fsm.Incarnation
+	incarnation api.Incarnation
 	ctx         context.Context // ends with the session
 	cancel      context.CancelCauseFunc
 	opened      chan struct{} // closed once commands may be sent
@@ -40,7 +40,7 @@ type Session struct {
 	// never held across a call to a backend, a context or a logger; release it with unlock. Lock
 	// order: Client.mu, then mu.
 	mu       sync.Mutex
-	id       fsm.SessionID // 0 until opened
+	id       api.SessionID // 0 until opened
 	over     error         // why the session ended
 	closing  bool          // set by Client.Close
 	delegate bool          // has acquired for others, so a grant in an event need not be its own
@@ -52,8 +52,8 @@ type Session struct {
 	ordinary wait.Turns[seqWaiter] // all other commands
 	advance  int                   // urgent commands that may go before the next waiting ordinary one
 
-	acquires map[fsm.Seq]*pendingAcquire // in flight, queued, or being withdrawn
-	grants   map[fsm.GrantID]*Grant      // those that have not ended
+	acquires map[api.Seq]*pendingAcquire // in flight, queued, or being withdrawn
+	grants   map[api.GrantID]*Grant      // those that have not ended
 	resumed  Resumed                     // what Resume found, and no acquire has reclaimed
 	storing  map[string]chan struct{}    // names with a Store in flight; closed when it finishes
 	held     int                         // grants that the application holds, or has left in the cache
@@ -66,10 +66,10 @@ type Session struct {
 	releasers int                 // goroutines that release them
 	expired   int                 // releases of expired grants without a response yet
 
-	seen      fsm.EventID               // every event up to this one has arrived
-	ahead     map[fsm.EventID]struct{}  // later events that have arrived
-	lostEarly map[fsm.GrantID]earlyLoss // losses that overtook their grant
-	foundAt   fsm.Index                 // index of the state read on resume, or 0
+	seen      api.EventID               // every event up to this one has arrived
+	ahead     map[api.EventID]struct{}  // later events that have arrived
+	lostEarly map[api.GrantID]earlyLoss // losses that overtook their grant
+	foundAt   api.Index                 // index of the state read on resume, or 0
 	renewals  renewals
 	credited  chan struct{} // closed at the next credit; nil until a caller waits
 	// creditedSent is the latest first-send time of a credited command.
@@ -87,11 +87,11 @@ func newSession(c *Client) *Session {
 		life:      c.lifetime(c.config.TTL),
 		lease:     localLease{margin: marginOf(c.config.TTL)},
 		window:    newWindow(1),
-		acquires:  make(map[fsm.Seq]*pendingAcquire),
-		grants:    make(map[fsm.GrantID]*Grant),
+		acquires:  make(map[api.Seq]*pendingAcquire),
+		grants:    make(map[api.GrantID]*Grant),
 		storing:   make(map[string]chan struct{}),
-		ahead:     make(map[fsm.EventID]struct{}),
-		lostEarly: make(map[fsm.GrantID]earlyLoss),
+		ahead:     make(map[api.EventID]struct{}),
+		lostEarly: make(map[api.GrantID]earlyLoss),
 	}
 	_, _ = rand.Read(s.secret[:]) // never fails
 	return s
@@ -103,7 +103,7 @@ func (c *Client) lifetime(ttl time.Duration) time.Duration {
 	if c.capabilities.Expiry {
 		return ttl
 	}
-	return time.Duration(fsm.TTLMax)
+	return time.Duration(api.TTLMax)
 }
 
 // run opens the session, attaches to its events and renews it. It returns when the session and all
@@ -154,7 +154,7 @@ func (s *Session) closeUnused() {
 	ctx, cancel := context.WithTimeout(s.ctx, s.ttl)
 	defer cancel()
 	s.mu.Lock()
-	c := fsm.Command{Op: fsm.OpClose}
+	c := api.Command{Op: api.OpClose}
 	s.stamp(&c, s.window.take(""))
 	s.unlock()
 	_, _ = s.do(ctx, &c, retryUnavailable)
@@ -162,9 +162,9 @@ func (s *Session) closeUnused() {
 
 // open sends OpOpen until there is a response.
 func (s *Session) open() error {
-	c := fsm.Command{
-		Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: s.secret,
-		TTL: fsm.Duration(s.life), Label: s.client.config.Label,
+	c := api.Command{
+		Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: s.secret,
+		TTL: api.Duration(s.life), Label: s.client.config.Label,
 	}
 	sent := s.now()
 	r, err := s.doHedged(s.ctx, &c)
@@ -182,7 +182,7 @@ func (s *Session) open() error {
 }
 
 // currentID returns the session's ID, or 0 before it is open.
-func (s *Session) currentID() fsm.SessionID {
+func (s *Session) currentID() api.SessionID {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.id
@@ -256,7 +256,7 @@ func (s *Session) end(cause error) {
 // close closes the session. Its grants end first, because other clients can get the locks as soon
 // as the command is sent. It waits for the response for at most a TTL, after which the session
 // expires anyway. report, if not nil, ends a run; reported says whether that certainly took effect.
-func (s *Session) close(ctx context.Context, report *fsm.JobReport) (reported bool, err error) {
+func (s *Session) close(ctx context.Context, report *api.JobReport) (reported bool, err error) {
 	defer s.end(backend.ErrClosed)
 	ctx, cancel := context.WithTimeout(ctx, s.ttl)
 	defer cancel()
@@ -273,14 +273,14 @@ func (s *Session) close(ctx context.Context, report *fsm.JobReport) (reported bo
 		return false, nil // never used; it will expire
 	}
 	s.withdrawUnanswered(ctx)
-	c := fsm.Command{Op: fsm.OpClose, Job: report}
+	c := api.Command{Op: api.OpClose, Job: report}
 	sent, err := s.issue(ctx, &c, nil, Urgent)
 	if err == nil {
 		within, done := backend.Join(ctx, s.ctx)
-		var r fsm.Result
+		var r api.Result
 		if r, err = s.do(within, &c, retryAlways); err == nil {
 			s.finishCommand(&c, sent, r)
-			reported = r.Status == fsm.StatusOK
+			reported = r.Status == api.StatusOK
 		}
 		done()
 	}

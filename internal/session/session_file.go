@@ -10,7 +10,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/durable"
 )
 
@@ -27,15 +27,15 @@ const (
 
 // A record is the content of a session file. It suffices to act for the session.
 type record struct {
-	session fsm.SessionID
-	secret  fsm.Secret
+	session api.SessionID
+	secret  api.Secret
 }
 
 // recordText is the file's JSON format (docs/internals/formats.md).
 type recordText struct {
 	Format  string        `json:"format"`
 	Version int           `json:"version"`
-	Session fsm.SessionID `json:"session,string"`
+	Session api.SessionID `json:"session,string"`
 	Secret  string        `json:"secret"`
 }
 
@@ -75,7 +75,7 @@ func parseRecord(data []byte) (record, error) {
 		return record{}, fmt.Errorf("it is damaged, or not a session file: %w", err)
 	case t.Format != sessionFileFormat || t.Version != sessionFileVersion || d.More() || len(data) > sessionFileSizeMax:
 		return record{}, errors.New("it is not a session file")
-	case t.Session == 0 || len(secret) != len(fsm.Secret{}):
+	case t.Session == 0 || len(secret) != len(api.Secret{}):
 		return record{}, errors.New("it is damaged: the session or the secret is missing")
 	}
 	r := record{session: t.Session}

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -21,7 +21,7 @@ func TestConcurrentSessionFileWriters(t *testing.T) {
 		for i := range processes {
 			all.Go(func() {
 				<-begin
-				written[i] = record{session: fsm.SessionID(i + 1)}.write(path, record{})
+				written[i] = record{session: api.SessionID(i + 1)}.write(path, record{})
 			})
 		}
 		close(begin)
@@ -29,7 +29,7 @@ func TestConcurrentSessionFileWriters(t *testing.T) {
 		there, err := readRecord(path)
 		require.NoError(t, err)
 		for i, err := range written {
-			if mine := there.session == fsm.SessionID(i+1); mine != (err == nil) {
+			if mine := there.session == api.SessionID(i+1); mine != (err == nil) {
 				t.Errorf("process %d wrote with %v; the file is of %d", i+1, err, there.session)
 			}
 		}

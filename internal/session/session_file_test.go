@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -124,7 +124,7 @@ func TestFencedClientKeepsTheFile(t *testing.T) {
 		if err := os.WriteFile(path, fmt.Appendf(nil, "%-4096s", data), 0o600); err != nil { // the maximum size
 			t.Fatal(err)
 		}
-		l.Behave(nil, func(fsm.Outcome) bool { return false })
+		l.Behave(nil, func(api.Outcome) bool { return false })
 		c, _ := w.Client(filed(path))
 		w.resume(c)
 		assert.NoError(t, old.Close(w.Ctx))

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
@@ -24,11 +24,11 @@ import (
 func TestWindowIsNeverExceeded(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
-		l.Behave(func(_ context.Context, _ fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+		l.Behave(func(_ context.Context, _ api.Command, pass sessiontest.Pass) (api.Result, error) {
 			time.Sleep(time.Millisecond)
 			return pass()
 		}, nil)
-		goroutines := testsize.Pick[int32](5000, 3*fsm.WindowSize/2)
+		goroutines := testsize.Pick[int32](5000, 3*api.WindowSize/2)
 		var inside, count atomic.Int32
 		var wg sync.WaitGroup
 		for i := range goroutines {
@@ -69,11 +69,11 @@ func TestALongWaitDoesNotHoldUpTheWindow(t *testing.T) {
 				time.Sleep(7200 * time.Millisecond)
 			}
 		}
-		all := l.Executed(fsm.OpRelease)
+		all := l.Executed(api.OpRelease)
 		if last := all[len(all)-1]; last.Seq-last.Mark > 2 {
 			t.Errorf("the mark stayed at %d while seq came to %d", last.Mark, last.Seq)
 		}
-		if v := w.Show("x"); len(v.Waiters) != 1 || v.Waiters[0].Waiting < fsm.Hour {
+		if v := w.Show("x"); len(v.Waiters) != 1 || v.Waiters[0].Waiting < api.Hour {
 			t.Fatalf("waiters %+v", v.Waiters)
 		}
 		w.Release(held)
@@ -101,8 +101,8 @@ func TestSessionEnds(t *testing.T) {
 		w.WantIdle("x")
 		l.Heal()
 		time.Sleep(ttl)
-		if v := w.Show("wanted"); len(v.Waiters) != 1 || v.Waiters[0].Session == fsm.SessionID(first) ||
-			v.Waiters[0].Session != fsm.SessionID(c.Session()) {
+		if v := w.Show("wanted"); len(v.Waiters) != 1 || v.Waiters[0].Session == api.SessionID(first) ||
+			v.Waiters[0].Session != api.SessionID(c.Session()) {
 			t.Errorf("waiters %+v", v.Waiters)
 		}
 		if cause := context.Cause(g.Context()); !errors.Is(cause, lockapi.ErrLost) {
@@ -121,12 +121,12 @@ func TestSessionEndsUnderAnUnansweredAcquire(t *testing.T) {
 		w.Release(w.Acquire(c.Mutex("warm")))
 		first := c.Session()
 		var lost atomic.Bool
-		l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-			if c.Session == fsm.SessionID(first) && c.Op == fsm.OpAcquire && !lost.Swap(true) {
+		l.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+			if c.Session == api.SessionID(first) && c.Op == api.OpAcquire && !lost.Swap(true) {
 				_, _ = pass()
 			}
-			if c.Session == fsm.SessionID(first) && w.Now() < 2*ttl {
-				return fsm.Result{}, sessiontest.ErrLine
+			if c.Session == api.SessionID(first) && w.Now() < 2*ttl {
+				return api.Result{}, sessiontest.ErrLine
 			}
 			return pass()
 		}, nil)
@@ -134,7 +134,7 @@ func TestSessionEndsUnderAnUnansweredAcquire(t *testing.T) {
 		if c.Session() == first {
 			t.Error("the session should have ended")
 		}
-		if v := w.Show("x"); len(v.Holders) != 1 || v.Holders[0].Token != fsm.Token(g.Token) {
+		if v := w.Show("x"); len(v.Holders) != 1 || v.Holders[0].Token != api.Token(g.Token) {
 			t.Errorf("holders %+v", v.Holders)
 		}
 	})
@@ -145,10 +145,10 @@ func TestLossIsHandledOnce(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
 		g, other := w.Acquire(c.Mutex("x")), w.Acquire(c.Mutex("y"))
-		loss := fsm.Outcome{
-			Kind: fsm.OutcomeLoss, Pos: -1, Event: 1,
-			Key:    fsm.Key{Class: fsm.ClassSeq, Session: fsm.SessionID(c.Session()), Incarnation: 1},
-			Result: fsm.Result{Status: fsm.StatusForced, Grant: grantOf(l, g), Token: fsm.Token(g.Token)},
+		loss := api.Outcome{
+			Kind: api.OutcomeLoss, Pos: -1, Event: 1,
+			Key:    api.Key{Class: api.ClassSeq, Session: api.SessionID(c.Session()), Incarnation: 1},
+			Result: api.Result{Status: api.StatusForced, Grant: grantOf(l, g), Token: api.Token(g.Token)},
 		}
 		var heard atomic.Int32
 		context.AfterFunc(g.Context(), func() { heard.Add(1) })
@@ -170,7 +170,7 @@ func TestLossIsHandledOnce(t *testing.T) {
 		if !other.Valid() {
 			t.Error("an event counted twice")
 		}
-		all := l.Executed(fsm.OpAcquire)
+		all := l.Executed(api.OpAcquire)
 		if last := all[len(all)-1]; last.Seen != 1 {
 			t.Errorf("acknowledged up to %d", last.Seen)
 		}
@@ -180,20 +180,20 @@ func TestLossIsHandledOnce(t *testing.T) {
 		l.Inject(loss)
 		synctest.Wait()
 		w.Release(w.Acquire(c.Mutex("z")))
-		all = l.Executed(fsm.OpAcquire)
+		all = l.Executed(api.OpAcquire)
 		if last := all[len(all)-1]; last.Seen != 1 || other.Valid() {
 			t.Errorf("acknowledged up to %d, the other valid: %v", last.Seen, other.Valid())
 		}
-		if len(l.Sent(fsm.OpRenew)) == 0 {
+		if len(l.Sent(api.OpRenew)) == 0 {
 			t.Error("the missing event was not requested")
 		}
 	})
 }
 
 // grantOf returns the state machine's ID for a grant.
-func grantOf(l *sessiontest.Line, g *lockapi.Grant) fsm.GrantID {
-	for _, s := range l.Executed(fsm.OpAcquire) {
-		if s.Result.Token == fsm.Token(g.Token) {
+func grantOf(l *sessiontest.Line, g *lockapi.Grant) api.GrantID {
+	for _, s := range l.Executed(api.OpAcquire) {
+		if s.Result.Token == api.Token(g.Token) {
 			return s.Result.Grant
 		}
 	}
@@ -205,13 +205,13 @@ func TestLossBeforeItsGrant(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
 		w.Release(w.Acquire(c.Mutex("warm")))
-		l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+		l.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 			r, err := pass()
-			if c.Op == fsm.OpAcquire {
-				l.Inject(fsm.Outcome{
-					Kind: fsm.OutcomeLoss, Pos: -1, Event: 1,
-					Key:    fsm.Key{Class: fsm.ClassSeq, Session: c.Session, Incarnation: 1},
-					Result: fsm.Result{Status: fsm.StatusForced, Grant: r.Grant},
+			if c.Op == api.OpAcquire {
+				l.Inject(api.Outcome{
+					Kind: api.OutcomeLoss, Pos: -1, Event: 1,
+					Key:    api.Key{Class: api.ClassSeq, Session: c.Session, Incarnation: 1},
+					Result: api.Result{Status: api.StatusForced, Grant: r.Grant},
 				})
 				time.Sleep(time.Second)
 			}
@@ -230,7 +230,7 @@ func TestDroppedEventIsRedelivered(t *testing.T) {
 		held := w.Acquire(other.Mutex("x"))
 		c, l := w.Client(lockapi.Options{})
 		var dropped atomic.Int32
-		l.Behave(nil, func(o fsm.Outcome) bool { return dropped.Add(1) > 1 })
+		l.Behave(nil, func(o api.Outcome) bool { return dropped.Add(1) > 1 })
 		granted := w.Begin(c.Mutex("x"))
 		synctest.Wait()
 		w.Release(held)
@@ -274,15 +274,15 @@ type narrow struct {
 	dropped atomic.Int32
 }
 
-func (b *narrow) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
+func (b *narrow) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Outcome, error) {
 	in, err := b.Backend.Attach(ctx, a)
 	if err != nil {
 		return nil, err
 	}
-	out := make(chan fsm.Outcome, 4)
+	out := make(chan api.Outcome, 4)
 	go func() {
 		defer close(out)
-		var burst []fsm.Outcome
+		var burst []api.Outcome
 		for {
 			select {
 			case o, open := <-in:
@@ -313,17 +313,17 @@ func TestGrantBeforeResponse(t *testing.T) {
 		held := w.Acquire(other.Mutex("x"))
 		c, l := w.Client(lockapi.Options{})
 		w.Release(w.Acquire(c.Mutex("warm")))
-		l.Behave(func(_ context.Context, cmd fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+		l.Behave(func(_ context.Context, cmd api.Command, pass sessiontest.Pass) (api.Result, error) {
 			r, err := pass()
-			if cmd.Op == fsm.OpAcquire && r.Status == fsm.StatusQueued && held.Valid() {
+			if cmd.Op == api.OpAcquire && r.Status == api.StatusQueued && held.Valid() {
 				w.Release(held)
 				time.Sleep(time.Second)
-				return fsm.Result{}, sessiontest.ErrLine
+				return api.Result{}, sessiontest.ErrLine
 			}
 			return r, err
 		}, nil)
 		g := w.Acquire(c.Mutex("x"))
-		if v := w.Show("x"); len(v.Holders) != 1 || v.Holders[0].Token != fsm.Token(g.Token) {
+		if v := w.Show("x"); len(v.Holders) != 1 || v.Holders[0].Token != api.Token(g.Token) {
 			t.Errorf("holders %+v", v.Holders)
 		}
 		w.Release(g)
@@ -357,8 +357,8 @@ func TestCloseEndsEverything(t *testing.T) {
 			failed <- err
 		}()
 		synctest.Wait()
-		l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-			if c.Op == fsm.OpClose && g.Valid() {
+		l.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+			if c.Op == api.OpClose && g.Valid() {
 				t.Error("the grant was valid when the session was closed")
 			}
 			return pass()
@@ -473,8 +473,8 @@ func TestFenced(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
 		g := w.Acquire(c.Mutex("x"))
-		l.Behave(func(context.Context, fsm.Command, sessiontest.Pass) (fsm.Result, error) {
-			return fsm.Result{Status: fsm.StatusFenced}, nil
+		l.Behave(func(context.Context, api.Command, sessiontest.Pass) (api.Result, error) {
+			return api.Result{Status: api.StatusFenced}, nil
 		}, nil)
 		<-g.Context().Done()
 		if cause := context.Cause(g.Context()); !errors.Is(cause, lockapi.ErrFenced) || !errors.Is(cause, lockapi.ErrLost) {
@@ -501,10 +501,10 @@ func TestNoLockIsHeldOutside(t *testing.T) {
 		client.Store(c)
 		g := w.Acquire(c.Mutex("x"))
 		held.Store(g)
-		l.Behave(func(_ context.Context, _ fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+		l.Behave(func(_ context.Context, _ api.Command, pass sessiontest.Pass) (api.Result, error) {
 			back()
 			return pass()
-		}, func(fsm.Outcome) bool {
+		}, func(api.Outcome) bool {
 			back()
 			return true
 		})

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
@@ -17,8 +17,8 @@ import (
 
 // The sequence number of an unsent acquire or extension is settled.
 func TestNeverSentIsSettled(t *testing.T) {
-	down := func(context.Context, fsm.Command, sessiontest.Pass) (fsm.Result, error) {
-		return fsm.Result{}, lockapi.ErrUnavailable
+	down := func(context.Context, api.Command, sessiontest.Pass) (api.Result, error) {
+		return api.Result{}, lockapi.ErrUnavailable
 	}
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
@@ -44,7 +44,7 @@ func TestNeverSentIsSettled(t *testing.T) {
 	})
 	inWorld(t, func(t *testing.T, w *world) {
 		a, l := w.Agent()
-		held := w.Gets(a, sessiontest.Request(agent.Beneficiary{}, "x", 0), fsm.StatusOK)
+		held := w.Gets(a, sessiontest.Request(agent.Beneficiary{}, "x", 0), api.StatusOK)
 		l.Behave(down, nil)
 		for range 5 {
 			ctx, cancel := context.WithTimeout(w.Ctx, 100*time.Millisecond)
@@ -59,7 +59,7 @@ func TestNeverSentIsSettled(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		all := l.Executed(fsm.OpRelease)
+		all := l.Executed(api.OpRelease)
 		if last := all[len(all)-1]; last.Seq-last.Mark > 2 {
 			t.Errorf("the mark stayed at %d while seq came to %d", last.Mark, last.Seq)
 		}
@@ -74,15 +74,15 @@ func TestNumberThatCameTooLate(t *testing.T) {
 		w.Release(w.Acquire(c.Mutex("warm")))
 		for range 5 {
 			open := make(chan struct{})
-			l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-				if c.Op == fsm.OpAcquire {
+			l.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+				if c.Op == api.OpAcquire {
 					<-open
 				}
 				return pass()
 			}, nil)
 			ctx, cancel := context.WithCancel(w.Ctx)
 			ended := make(chan struct{})
-			const asked = 2 * fsm.WindowSize
+			const asked = 2 * api.WindowSize
 			for range asked {
 				go func() {
 					if g, err := c.RWMutex("x").RAcquire(ctx); err == nil {
@@ -111,18 +111,18 @@ func TestNumberThatCameTooLate(t *testing.T) {
 func TestAbandonedNumberStays(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a, l := w.Agent()
-		w.Gets(a, sessiontest.Request(agent.Beneficiary{}, "warm", 0), fsm.StatusOK)
+		w.Gets(a, sessiontest.Request(agent.Beneficiary{}, "warm", 0), api.StatusOK)
 		open := make(chan struct{})
-		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+		l.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 			switch {
-			case c.Op == fsm.OpAcquire && c.Specs[0].Name == "x":
+			case c.Op == api.OpAcquire && c.Specs[0].Name == "x":
 				_, _ = pass()
 				return sessiontest.Hang(ctx)
-			case c.Op == fsm.OpAbandon:
+			case c.Op == api.OpAbandon:
 				select {
 				case <-open:
 				case <-ctx.Done():
-					return fsm.Result{}, sessiontest.ErrLine
+					return api.Result{}, sessiontest.ErrLine
 				}
 			}
 			return pass()
@@ -136,7 +136,7 @@ func TestAbandonedNumberStays(t *testing.T) {
 			t.Fatalf("it was to be granted: %+v", v)
 		}
 		for range 3 { // the mark advances as far as it can
-			w.Gets(a, sessiontest.Request(agent.Beneficiary{}, "warm", 0), fsm.StatusBusy)
+			w.Gets(a, sessiontest.Request(agent.Beneficiary{}, "warm", 0), api.StatusBusy)
 		}
 		close(open)
 		w.WantIdle("x")
@@ -148,16 +148,16 @@ func TestUnwantedGrantIsReleased(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
 		w.Release(w.Acquire(c.Mutex("warm")))
-		r, err := w.Machine.Do(w.Ctx, fsm.Command{
-			Op: fsm.OpAcquire, Session: fsm.SessionID(c.Session()), Incarnation: 1, Seq: 900, Mark: 1, Owner: "o",
-			Specs: []fsm.LockSpec{backend.Exclusive("x")},
+		r, err := w.Machine.Do(w.Ctx, api.Command{
+			Op: api.OpAcquire, Session: api.SessionID(c.Session()), Incarnation: 1, Seq: 900, Mark: 1, Owner: "o",
+			Specs: []api.LockSpec{backend.Exclusive("x")},
 		})
-		if err != nil || r.Status != fsm.StatusOK {
+		if err != nil || r.Status != api.StatusOK {
 			t.Fatalf("%+v, %v", r, err)
 		}
-		l.Inject(fsm.Outcome{
-			Kind: fsm.OutcomeGranted, Pos: -1, Event: 1, Result: r,
-			Key: fsm.Key{Class: fsm.ClassSeq, Session: fsm.SessionID(c.Session()), Incarnation: 1, Seq: 900},
+		l.Inject(api.Outcome{
+			Kind: api.OutcomeGranted, Pos: -1, Event: 1, Result: r,
+			Key: api.Key{Class: api.ClassSeq, Session: api.SessionID(c.Session()), Incarnation: 1, Seq: 900},
 		})
 		w.WantIdle("x")
 	})
@@ -170,17 +170,17 @@ func TestGrantWhileClosing(t *testing.T) {
 		c, l := w.Client(lockapi.Options{})
 		w.Release(w.Acquire(c.Mutex("warm")))
 		granted, closed := make(chan struct{}), make(chan struct{})
-		l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+		l.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 			r, err := pass()
 			switch c.Op {
-			case fsm.OpAcquire:
+			case api.OpAcquire:
 				<-granted
-			case fsm.OpClose:
+			case api.OpClose:
 				<-closed
 			default: // other responses are not delayed
 			}
 			return r, err
-		}, func(fsm.Outcome) bool { return false })
+		}, func(api.Outcome) bool { return false })
 		got := make(chan error)
 		go func() {
 			g, err := c.Mutex("x").Acquire(w.Ctx)
@@ -217,11 +217,11 @@ func TestEventOfAnotherIncarnation(t *testing.T) {
 			got <- g
 		}()
 		synctest.Wait()
-		asked := l.Executed(fsm.OpAcquire)[0]
-		l.Inject(fsm.Outcome{
-			Kind: fsm.OutcomeGranted, Pos: -1, Event: 1,
-			Key:    fsm.Key{Class: fsm.ClassSeq, Session: fsm.SessionID(c.Session()), Incarnation: 2, Seq: asked.Seq},
-			Result: fsm.Result{Status: fsm.StatusOK, Grant: 77, Token: 1 << 50, Count: 1},
+		asked := l.Executed(api.OpAcquire)[0]
+		l.Inject(api.Outcome{
+			Kind: api.OutcomeGranted, Pos: -1, Event: 1,
+			Key:    api.Key{Class: api.ClassSeq, Session: api.SessionID(c.Session()), Incarnation: 2, Seq: asked.Seq},
+			Result: api.Result{Status: api.StatusOK, Grant: 77, Token: 1 << 50, Count: 1},
 		})
 		synctest.Wait()
 		cancel()

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -15,14 +15,14 @@ func (g *Grant) Store(ctx context.Context, value string) error {
 	if gone := g.endedError(); gone != nil {
 		return gone
 	}
-	if g.spec.Mode != fsm.Exclusive {
+	if g.spec.Mode != api.Exclusive {
 		return errNotExclusive
 	}
-	r, sent, err := s.store(ctx, g.spec.Name, value, []fsm.GrantRef{g.ref()})
-	if err == nil && r.Status == fsm.StatusOK {
+	r, sent, err := s.store(ctx, g.spec.Name, value, []api.GrantRef{g.ref()})
+	if err == nil && r.Status == api.StatusOK {
 		return nil
 	}
-	if err == nil && r.Status == fsm.StatusNotHeld {
+	if err == nil && r.Status == api.StatusNotHeld {
 		s.mu.Lock()
 		if g.cause == nil {
 			s.finish(g, fmt.Errorf("%w: the service no longer has the grant", backend.ErrLost))
@@ -39,7 +39,7 @@ func (g *Grant) Store(ctx context.Context, value string) error {
 func (c *Client) Store(ctx context.Context, name, value string) error {
 	within := ChainOf(ctx)
 	s, err := c.Session(ctx)
-	var r fsm.Result
+	var r api.Result
 	var sent bool
 	if err == nil {
 		r, sent, err = s.store(ctx, name, value, within)
@@ -57,8 +57,8 @@ func (c *Client) CheckValue(name, value string) error {
 	switch {
 	case !c.capabilities.Values:
 		return c.unsupported("lock values")
-	case len(value) > fsm.StoredSizeMax:
-		return fmt.Errorf("%w: the value has %d bytes (%s)", backend.ErrInvalid, len(value), fsm.LimitStored)
+	case len(value) > api.StoredSizeMax:
+		return fmt.Errorf("%w: the value has %d bytes (%s)", backend.ErrInvalid, len(value), api.LimitStored)
 	}
 	return nil
 }
@@ -66,8 +66,8 @@ func (c *Client) CheckValue(name, value string) error {
 // store sends the values for one name in order. sent reports whether the value might have been
 // stored despite an error.
 func (s *Session) store(
-	ctx context.Context, name, value string, within []fsm.GrantRef,
-) (r fsm.Result, sent bool, err error) {
+	ctx context.Context, name, value string, within []api.GrantRef,
+) (r api.Result, sent bool, err error) {
 	if err := s.client.CheckValue(name, value); err != nil {
 		return r, false, err
 	}
@@ -75,7 +75,7 @@ func (s *Session) store(
 	if err != nil {
 		return r, false, err
 	}
-	c := fsm.Command{Op: fsm.OpStore, Specs: []fsm.LockSpec{{Name: name}}, Body: value, Within: within}
+	c := api.Command{Op: api.OpStore, Specs: []api.LockSpec{{Name: name}}, Body: value, Within: within}
 	return s.command(ctx, &c, Ordinary, retryUnavailable, over)
 }
 
@@ -108,13 +108,13 @@ func (s *Session) awaitEarlierStore(ctx context.Context, name string) (over func
 
 // storeError returns the error of an OpStore, given its response or its failure. sent reports
 // whether it might have taken effect.
-func storeError(r fsm.Result, sent bool, err error) error {
+func storeError(r api.Result, sent bool, err error) error {
 	switch {
 	case err != nil && sent && !errors.Is(err, backend.ErrUnknown):
 		return fmt.Errorf("%w: %w", backend.ErrUnknown, err)
 	case err != nil:
 		return err
-	case r.Status == fsm.StatusModeConflict, r.Status == fsm.StatusKindConflict:
+	case r.Status == api.StatusModeConflict, r.Status == api.StatusKindConflict:
 		return errNotExclusive
 	}
 	return backend.ErrorOf(r)

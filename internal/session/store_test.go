@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
@@ -22,11 +22,11 @@ func TestStaleStoreCannotOverwrite(t *testing.T) {
 		c, l := w.Client(lockapi.Options{})
 		g := w.Acquire(c.Mutex("x"))
 		arrives := make(chan struct{})
-		l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+		l.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 			if c.Body != "first" {
 				return pass()
 			}
-			late := make(chan fsm.Result, 1)
+			late := make(chan api.Result, 1)
 			go func() { // it is in flight, whatever becomes of its sender
 				<-arrives
 				r, _ := pass()
@@ -36,7 +36,7 @@ func TestStaleStoreCannotOverwrite(t *testing.T) {
 			case r := <-late:
 				return r, nil
 			case <-ctx.Done():
-				return fsm.Result{}, errors.Join(sessiontest.ErrLine, ctx.Err())
+				return api.Result{}, errors.Join(sessiontest.ErrLine, ctx.Err())
 			}
 		}, nil)
 		ctx, cancel := context.WithTimeout(w.Ctx, time.Second)
@@ -75,15 +75,15 @@ func TestStoreOfALostGrant(t *testing.T) {
 
 		g = w.Acquire(c.Mutex("x"))
 		a, _ := w.Agent()
-		l.Behave(nil, func(fsm.Outcome) bool { return false }) // the loss event is dropped
-		if r, err := a.Force(w.Ctx, "x", fsm.ReservedSession, 0, 0); err != nil || r.Status != fsm.StatusOK {
+		l.Behave(nil, func(api.Outcome) bool { return false }) // the loss event is dropped
+		if r, err := a.Force(w.Ctx, "x", api.ReservedSession, 0, 0); err != nil || r.Status != api.StatusOK {
 			t.Fatal(r, err)
 		}
 		if err := g.Store(w.Ctx, "v"); !errors.Is(err, lockapi.ErrLost) || errors.Is(err, lockapi.ErrUnknown) || g.Valid() {
 			t.Errorf("the service no longer has it: %v, valid %v", err, g.Valid())
 		}
 		l.Heal()
-		if v := w.Show("x").Stored; v != (fsm.Stored{}) {
+		if v := w.Show("x").Stored; v != (api.Stored{}) {
 			t.Errorf("%+v", v)
 		}
 	})
@@ -96,15 +96,15 @@ func TestAgentStoresAtMostOnce(t *testing.T) {
 		a, l := w.Agent()
 		b, _ := w.Agent()
 		noSession := agent.Beneficiary{}
-		grant := w.Gets(a, sessiontest.Request(noSession, "x", 0), fsm.StatusOK).Grant
-		l.Behave(sessiontest.LostAnswer(fsm.OpStore), func(fsm.Outcome) bool { return false })
+		grant := w.Gets(a, sessiontest.Request(noSession, "x", 0), api.StatusOK).Grant
+		l.Behave(sessiontest.LostAnswer(api.OpStore), func(api.Outcome) bool { return false })
 		done := make(chan error, 1)
 		go func() {
 			_, err := a.Store(w.Ctx, noSession, "x", grant, "one", 0)
 			done <- err
 		}()
 		time.Sleep(time.Second)
-		if r, err := b.Store(w.Ctx, noSession, "x", grant, "two", 0); err != nil || r.Status != fsm.StatusOK {
+		if r, err := b.Store(w.Ctx, noSession, "x", grant, "two", 0); err != nil || r.Status != api.StatusOK {
 			t.Errorf("%+v, %v", r, err)
 		}
 		time.Sleep(2 * ttl)
@@ -113,7 +113,7 @@ func TestAgentStoresAtMostOnce(t *testing.T) {
 		if v := w.Show("x").Stored; v.Value != "two" {
 			t.Errorf("%+v", v)
 		}
-		if r, err := b.Store(w.Ctx, noSession, "x", grant, "late", 1); err != nil || r.Status != fsm.StatusLate {
+		if r, err := b.Store(w.Ctx, noSession, "x", grant, "late", 1); err != nil || r.Status != api.StatusLate {
 			t.Errorf("%+v, %v", r, err)
 		}
 	})
@@ -125,7 +125,7 @@ func TestStoreErrors(t *testing.T) {
 		c, _ := w.Client(lockapi.Options{})
 		g, reader := w.Acquire(c.Mutex("x")), w.Take(c.RWMutex("r").RAcquire)
 		permit := w.Take(c.All(lockapi.Permits("s", 1, 1)).Acquire)
-		most := strings.Repeat("v", fsm.StoredSizeMax)
+		most := strings.Repeat("v", api.StoredSizeMax)
 		for i, test := range []struct{ got, want error }{
 			{c.Store(g.Context(), "x", most), nil},
 			{g.Store(w.Ctx, most+"v"), lockapi.ErrInvalid},
@@ -154,8 +154,8 @@ func TestStoreRacesWithRelease(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
 		g := w.Acquire(c.Mutex("x"))
-		l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-			if c.Op == fsm.OpStore {
+		l.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+			if c.Op == api.OpStore {
 				defer w.Release(g)
 			}
 			return pass()

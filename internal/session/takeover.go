@@ -7,12 +7,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // runResumed is run for a resumed session.
-func (s *Session) runResumed(ctx context.Context, nonce fsm.Nonce, done chan<- resumeResult) {
+func (s *Session) runResumed(ctx context.Context, nonce api.Nonce, done chan<- resumeResult) {
 	defer s.tasks.Wait()
 	stop := context.AfterFunc(ctx, func() { s.end(errResumeCanceled) })
 	found, err := s.takeOver(nonce)
@@ -36,8 +36,8 @@ func (s *Session) runResumed(ctx context.Context, nonce fsm.Nonce, done chan<- r
 // It reads the waits before the grants. With the earlier process fenced, the only possible change
 // in between is that a wait is granted, and then it appears in both. A wait that is granted later
 // is known, and produces an event that is redelivered until it is acknowledged.
-func (s *Session) takeOver(nonce fsm.Nonce) (*Resumed, error) {
-	c := fsm.Command{Op: fsm.OpResume, Session: s.id, Secret: s.secret, Nonce: nonce}
+func (s *Session) takeOver(nonce api.Nonce) (*Resumed, error) {
+	c := api.Command{Op: api.OpResume, Session: s.id, Secret: s.secret, Nonce: nonce}
 	sent := s.now()
 	r, err := s.doHedged(s.ctx, &c)
 	if err == nil {
@@ -46,7 +46,7 @@ func (s *Session) takeOver(nonce fsm.Nonce) (*Resumed, error) {
 	if err != nil {
 		return nil, err
 	}
-	var left fsm.SessionView
+	var left api.SessionView
 	if err := s.readContents(&left); err != nil {
 		return nil, err
 	}
@@ -72,8 +72,8 @@ func (s *Session) takeOver(nonce fsm.Nonce) (*Resumed, error) {
 
 // adopt adds the grants and waits that were read to the session. Their options stay in force in the
 // state machine, and no acquire is ever sent from what is rebuilt here. mu must be held.
-func (s *Session) adopt(left *fsm.SessionView) (grants []*Grant, waits []*Waiting) {
-	granted := make(map[fsm.Seq]bool)
+func (s *Session) adopt(left *api.SessionView) (grants []*Grant, waits []*Waiting) {
+	granted := make(map[api.Seq]bool)
 	depth := make(map[holdKey]uint32)
 	for i := range left.Grants {
 		v := &left.Grants[i]
@@ -83,7 +83,7 @@ func (s *Session) adopt(left *fsm.SessionView) (grants []*Grant, waits []*Waitin
 		first := v.Names[0]
 		at := holdKey{first.Name, v.Owner}
 		depth[at]++
-		if first.Kind == fsm.KindSemaphore {
+		if first.Kind == api.KindSemaphore {
 			depth[at] = 1
 		}
 		g := s.allocGrant(v.Grant, first.LockSpec, first.Token, v.Since, v.Until)
@@ -101,12 +101,12 @@ func (s *Session) adopt(left *fsm.SessionView) (grants []*Grant, waits []*Waitin
 		if granted[v.Seq] {
 			continue
 		}
-		a := &pendingAcquire{resumed: true, queued: true, cmd: fsm.Command{
-			Op: fsm.OpAcquire, Session: s.id, Seq: v.Seq, Specs: v.Specs, Owner: v.Owner, MaxHold: v.MaxHold, MinHold: v.MinHold,
+		a := &pendingAcquire{resumed: true, queued: true, cmd: api.Command{
+			Op: api.OpAcquire, Session: s.id, Seq: v.Seq, Specs: v.Specs, Owner: v.Owner, MaxHold: v.MaxHold, MinHold: v.MinHold,
 			Need: v.Need, Converts: v.Converts,
 		}}
 		if v.Job != "" {
-			a.cmd.Job = &fsm.JobReport{Name: v.Job}
+			a.cmd.Job = &api.JobReport{Name: v.Job}
 		}
 		s.acquires[v.Seq] = a
 		waits = append(waits, &Waiting{session: s, acquire: a})
@@ -124,10 +124,10 @@ func (s *Session) refresh() error {
 		s.mu.Lock()
 		now := s.now()
 		enough := now < s.lease.sessionUntil()
-		var c fsm.Command
+		var c api.Command
 		if !enough {
 			s.renewals.last++
-			c = fsm.Command{Op: fsm.OpRenew, Session: s.id, Incarnation: s.incarnation, Seq: s.renewals.last, Seen: s.seen}
+			c = api.Command{Op: api.OpRenew, Session: s.id, Incarnation: s.incarnation, Seq: s.renewals.last, Seen: s.seen}
 		}
 		s.unlock()
 		if enough {

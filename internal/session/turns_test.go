@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -18,7 +18,7 @@ func TestIdentitiesTakeTurns(t *testing.T) {
 	for _, flood := range []Priority{Ordinary, Urgent} {
 		for _, modest := range []Priority{Ordinary, Urgent} {
 			s := &Session{window: newWindow(1)}
-			var sent []fsm.Seq
+			var sent []api.Seq
 			for s.canIssue(Urgent) {
 				sent = append(sent, s.take(Urgent, ""))
 			}
@@ -56,11 +56,11 @@ func TestUrgentCommandsGoFirst(t *testing.T) {
 	s.closing = true
 	ended, cancel := context.WithCancel(t.Context())
 	cancel() // so that issue does not wait
-	_, err := s.issue(ended, new(fsm.Command), nil, Ordinary)
+	_, err := s.issue(ended, new(api.Command), nil, Ordinary)
 	assert.ErrorIs(t, err, backend.ErrClosed, "an ordinary command while closing")
 	urgent := func() (n int) {
-		for c := new(fsm.Command); ; n++ {
-			if _, err := s.issue(ended, c, nil, Urgent); err != nil || n > fsm.WindowSize {
+		for c := new(api.Command); ; n++ {
+			if _, err := s.issue(ended, c, nil, Urgent); err != nil || n > api.WindowSize {
 				return n
 			}
 			s.settleSeq(c.Seq)
@@ -70,7 +70,7 @@ func TestUrgentCommandsGoFirst(t *testing.T) {
 		t.Errorf("%d urgent commands went first", n)
 	}
 	for i := range 3 {
-		s.settleSeq(fsm.Seq(i + 1))
+		s.settleSeq(api.Seq(i + 1))
 		if n := urgent(); n != 1 || ordinary[i].Value.seq == 0 || ordinary[i+1].Value.seq != 0 {
 			t.Errorf("%d urgent commands after ordinary command %d", n, i)
 		}
@@ -79,7 +79,7 @@ func TestUrgentCommandsGoFirst(t *testing.T) {
 
 // An identity may use reserved slots only for urgent commands, and they count toward its share.
 func TestShareOfAnIdentity(t *testing.T) {
-	for p, slots := range map[Priority]int{Ordinary: fsm.WindowSize - reservedNumbers, Urgent: fsm.WindowSize} {
+	for p, slots := range map[Priority]int{Ordinary: api.WindowSize - reservedNumbers, Urgent: api.WindowSize} {
 		s := &Session{window: newWindow(1)}
 		for s.canIssueTo("a", p) {
 			s.take(p, "a")

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -25,12 +25,12 @@ func TestRejectionAfterUnknownOutcome(t *testing.T) {
 				c, l := w.Client(lockapi.Options{})
 				w.Release(w.Acquire(c.Mutex("warm")))
 				var taken atomic.Bool
-				l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-					if c.Op != fsm.OpRenew && !taken.Swap(true) {
+				l.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+					if c.Op != api.OpRenew && !taken.Swap(true) {
 						_, _ = pass()
-						return fsm.Result{}, sessiontest.ErrLine
+						return api.Result{}, sessiontest.ErrLine
 					}
-					return fsm.Result{}, refusal
+					return api.Result{}, refusal
 				}, nil)
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 				defer cancel()

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -79,7 +79,7 @@ func (w *Waiting) begin() error {
 func (w *Waiting) Position(ctx context.Context) (int, error) {
 	s, a := w.session, w.acquire
 	// The duplicate counts as a command in flight, so it takes a slot, whose number goes unused.
-	var slot fsm.Command
+	var slot api.Command
 	if _, err := s.issue(ctx, &slot, nil, Ordinary); err != nil {
 		return 0, err
 	}
@@ -94,7 +94,7 @@ func (w *Waiting) Position(ctx context.Context) (int, error) {
 		return 0, err
 	case EndsSession(r.Status):
 		return 0, backend.ErrorOf(r)
-	case r.Status != fsm.StatusQueued:
+	case r.Status != api.StatusQueued:
 		return 0, nil
 	}
 	return int(r.Position), nil

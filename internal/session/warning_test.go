@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
@@ -123,8 +123,8 @@ func TestWarningEnds(t *testing.T) {
 		g = w.Take(c.Mutex("x").Acquire)
 		l.Cut()
 		w.awaitWarning(heard, lockapi.WarnEndangered, 1, 1)
-		l.Behave(func(context.Context, fsm.Command, sessiontest.Pass) (fsm.Result, error) {
-			return fsm.Result{Status: fsm.StatusSessionGone}, nil
+		l.Behave(func(context.Context, api.Command, sessiontest.Pass) (api.Result, error) {
+			return api.Result{Status: api.StatusSessionGone}, nil
 		}, nil)
 		if lost := w.awaitWarning(heard, lockapi.WarnLost, 1, 0); !errors.Is(lost.Cause, lockapi.ErrSessionGone) {
 			t.Errorf("cause %v", lost.Cause)
@@ -193,7 +193,7 @@ func TestWarningOptions(t *testing.T) {
 	}
 	for _, o := range []lockapi.Options{ // the limits are inclusive
 		{OnWarning: none, TTL: 12 * time.Second, WarnBefore: 5400 * time.Millisecond},
-		{TTL: time.Duration(fsm.TTLMin)}, {TTL: time.Duration(fsm.TTLMax)},
+		{TTL: time.Duration(api.TTLMin)}, {TTL: time.Duration(api.TTLMax)},
 	} {
 		if _, err := lockapi.New(&sessiontest.Limited{}, o); err != nil {
 			t.Error(err)

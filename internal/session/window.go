@@ -1,17 +1,17 @@
 package session
 
-import "github.com/lockd-io/lockd/fsm"
+import "github.com/lockd-io/lockd/fsm/api"
 
 // A window assigns a session's sequence numbers and maintains the mark: every command below the
 // mark is settled, that is, finished, queued or abandoned. The state machine keeps one result per
-// slot (the number modulo fsm.WindowSize), so a number is used only if the previous one in its slot
+// slot (the number modulo api.WindowSize), so a number is used only if the previous one in its slot
 // is settled. A command without a response thus occupies one slot, and later numbers skip it.
 //
 // An agent's commands belong to identities. Each identity gets only a share of the slots, so that a
 // client whose commands are slow, or are dropped as too expensive, leaves room for the others.
 type window struct {
-	next  fsm.Seq        // the next number, unless its slot is in use
-	mark  fsm.Seq        // the lowest unsettled number
+	next  api.Seq        // the next number, unless its slot is in use
+	mark  api.Seq        // the lowest unsettled number
 	inUse int            // occupied slots
 	ring  []slot         // indexed by seq modulo its size, a power of two that grows on demand
 	has   map[string]int // occupied slots per identity
@@ -19,15 +19,15 @@ type window struct {
 
 // A slot is an unsettled number and its identity. The zero value is a free slot.
 type slot struct {
-	seq      fsm.Seq
+	seq      api.Seq
 	identity string
 }
 
 // newWindow returns a window whose first number is first.
-func newWindow(first fsm.Seq) window { return window{next: first, mark: first} }
+func newWindow(first api.Seq) window { return window{next: first, mark: first} }
 
 // free returns how many slots are available if reserve slots must stay free.
-func (w *window) free(reserve int) int { return max(0, fsm.WindowSize-reserve-w.inUse) }
+func (w *window) free(reserve int) int { return max(0, api.WindowSize-reserve-w.inUse) }
 
 // allows reports whether an identity is within its share: three times the number of free slots. The
 // first identity that wants everything gets three quarters, the next three quarters of the rest,
@@ -38,7 +38,7 @@ func (w *window) allows(identity string, reserve int) bool {
 }
 
 // take returns the next number. A slot must be free.
-func (w *window) take(identity string) fsm.Seq {
+func (w *window) take(identity string) api.Seq {
 	for {
 		u := w.at(w.next)
 		switch {
@@ -53,7 +53,7 @@ func (w *window) take(identity string) fsm.Seq {
 			}
 			w.next++
 			return u.seq
-		case (w.next-u.seq)%fsm.WindowSize == 0: // u occupies this number's slot
+		case (w.next-u.seq)%api.WindowSize == 0: // u occupies this number's slot
 			w.next++
 		default:
 			w.grow()
@@ -62,11 +62,11 @@ func (w *window) take(identity string) fsm.Seq {
 }
 
 // at returns the ring entry for a number.
-func (w *window) at(seq fsm.Seq) *slot {
+func (w *window) at(seq api.Seq) *slot {
 	if len(w.ring) == 0 {
 		w.ring = make([]slot, 4)
 	}
-	return &w.ring[seq&fsm.Seq(len(w.ring)-1)]
+	return &w.ring[seq&api.Seq(len(w.ring)-1)]
 }
 
 func (w *window) grow() {
@@ -80,7 +80,7 @@ func (w *window) grow() {
 }
 
 // settle records that the result of command seq is no longer needed. It is idempotent.
-func (w *window) settle(seq fsm.Seq) {
+func (w *window) settle(seq api.Seq) {
 	u := w.at(seq)
 	if seq == 0 || u.seq != seq {
 		return

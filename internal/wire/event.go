@@ -4,7 +4,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -26,7 +26,7 @@ func EventsMessages(events backend.Events) iter.Seq[*lockdv1.Events] {
 	}
 }
 
-func eventMessage(e *fsm.Change) *lockdv1.Event {
+func eventMessage(e *api.Change) *lockdv1.Event {
 	m := &lockdv1.Event{
 		Index: uint64(e.Index), AtNanos: int64(e.At), Kind: lockdv1.EventKind(e.Kind), Why: lockdv1.Status(e.Reason),
 		Name:    e.Name,
@@ -41,18 +41,18 @@ func eventMessage(e *fsm.Change) *lockdv1.Event {
 
 // AppendEvents appends a message's events to events. The batch is complete unless the message has
 // More set.
-func AppendEvents(events []fsm.Change, m *lockdv1.Events) []fsm.Change {
+func AppendEvents(events []api.Change, m *lockdv1.Events) []api.Change {
 	events = slices.Grow(events, len(m.GetEvents()))
 	for _, e := range m.GetEvents() {
-		events = append(events, fsm.Change{
-			Index: fsm.Index(e.GetIndex()), At: fsm.Instant(e.GetAtNanos()), Kind: fsm.ChangeKind(e.GetKind()),
-			Reason: fsm.Status(e.GetWhy()), Name: e.GetName(),
-			Session: fsm.SessionID(e.GetSession()), Label: e.GetLabel(), Owner: e.GetOwner(), Mode: fsm.Mode(e.GetMode()),
-			Permits: fsm.Permits(e.GetPermits()),
-			Grant:   fsm.GrantID(e.GetGrant()), Token: fsm.Token(e.GetToken()), Until: fsm.Instant(e.GetUntilNanos()),
-			Turn:    fsm.WaiterID(e.GetTurn()),
-			ByValue: e.GetByValue(), Within: fsm.GrantRef{
-				Session: fsm.SessionID(e.GetWithin().GetSession()), Grant: fsm.GrantID(e.GetWithin().GetGrant()),
+		events = append(events, api.Change{
+			Index: api.Index(e.GetIndex()), At: api.Instant(e.GetAtNanos()), Kind: api.ChangeKind(e.GetKind()),
+			Reason: api.Status(e.GetWhy()), Name: e.GetName(),
+			Session: api.SessionID(e.GetSession()), Label: e.GetLabel(), Owner: e.GetOwner(), Mode: api.Mode(e.GetMode()),
+			Permits: api.Permits(e.GetPermits()),
+			Grant:   api.GrantID(e.GetGrant()), Token: api.Token(e.GetToken()), Until: api.Instant(e.GetUntilNanos()),
+			Turn:    api.WaiterID(e.GetTurn()),
+			ByValue: e.GetByValue(), Within: api.GrantRef{
+				Session: api.SessionID(e.GetWithin().GetSession()), Grant: api.GrantID(e.GetWithin().GetGrant()),
 			},
 		})
 	}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -24,8 +24,8 @@ var errMalformed = errors.New("malformed frame")
 // A CommandReader decodes the commands in the frames of one stream. The zero value is ready to use.
 type CommandReader struct {
 	rest    string
-	command fsm.Command
-	specs   []fsm.LockSpec // unused so far
+	command api.Command
+	specs   []api.LockSpec // unused so far
 }
 
 // Reset starts reading a frame. The strings in its commands share one copy of it.
@@ -41,9 +41,9 @@ func (r *CommandReader) More() bool {
 }
 
 // Next decodes the next command, which is untrusted and not validated. The next call overwrites the
-// Command, but not its slices. If the error is fsm.ErrLevel, the command comes from a later build
+// Command, but not its slices. If the error is api.ErrLevel, the command comes from a later build
 // and only its Key is valid. After any other error, the stream must be closed.
-func (r *CommandReader) Next() (*fsm.Command, error) {
+func (r *CommandReader) Next() (*api.Command, error) {
 	var prefix [binary.MaxVarintLen32]byte
 	size, n := binary.Uvarint(prefix[:copy(prefix[:], r.rest)])
 	if n <= 0 || size > uint64(len(r.rest)-n) {
@@ -52,11 +52,11 @@ func (r *CommandReader) Next() (*fsm.Command, error) {
 	raw := r.rest[n:][:size]
 	r.rest = r.rest[n+len(raw):]
 	if len(r.specs) == 0 {
-		r.specs = make([]fsm.LockSpec, min(specsPerAllocation, 1+len(r.rest)/acquireSizeMin))
+		r.specs = make([]api.LockSpec, min(specsPerAllocation, 1+len(r.rest)/acquireSizeMin))
 	}
 	c := &r.command
 	c.Specs = r.specs
-	err := fsm.DecodeClientCommand(raw, c)
+	err := api.DecodeClientCommand(raw, c)
 	c.Specs = slices.Clip(c.Specs)
 	r.specs = r.specs[min(len(c.Specs), len(r.specs)):]
 	return c, err
@@ -66,7 +66,7 @@ func (r *CommandReader) Next() (*fsm.Command, error) {
 // response from the state machine. Only Kind and Key are valid then, along with Overload for
 // REFUSAL_OVERLOADED and Reason for REFUSAL_FORBIDDEN.
 type Outcome struct {
-	fsm.Outcome
+	api.Outcome
 	Refusal  lockdv1.Refusal
 	Overload *backend.OverloadError
 	Reason   string
@@ -80,10 +80,10 @@ func AppendOutcomes(dst []Outcome, frame *lockdv1.ServerFrame) ([]Outcome, error
 			return dst, errMalformed
 		}
 		o := Outcome{Refusal: m.GetRefusal(), Reason: m.GetReason()}
-		o.Kind, o.Pos = fsm.OutcomeResponse, -1
-		o.Key = fsm.Key{
-			Class: fsm.Class(m.GetClass()), Incarnation: fsm.Incarnation(m.GetIncarnation()),
-			Session: fsm.SessionID(m.GetSession()), Seq: fsm.Seq(m.GetSeq()),
+		o.Kind, o.Pos = api.OutcomeResponse, -1
+		o.Key = api.Key{
+			Class: api.Class(m.GetClass()), Incarnation: api.Incarnation(m.GetIncarnation()),
+			Session: api.SessionID(m.GetSession()), Seq: api.Seq(m.GetSeq()),
 		}
 		if o.Refusal == lockdv1.Refusal_REFUSAL_OVERLOADED {
 			o.Overload = overloadOf(m.GetOverload())
@@ -92,7 +92,7 @@ func AppendOutcomes(dst []Outcome, frame *lockdv1.ServerFrame) ([]Outcome, error
 	}
 	for rest := frame.GetOutcomes(); len(rest) > 0; {
 		dst = append(dst, Outcome{})
-		n, err := fsm.DecodeOutcome(rest, &dst[len(dst)-1].Outcome)
+		n, err := api.DecodeOutcome(rest, &dst[len(dst)-1].Outcome)
 		if err != nil {
 			return dst, fmt.Errorf("%w: %w", errMalformed, err)
 		}

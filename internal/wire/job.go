@@ -3,7 +3,7 @@ package wire
 import (
 	"google.golang.org/protobuf/proto"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -27,7 +27,7 @@ func JobsResponse(q backend.Query, v backend.View) *lockdv1.InspectResponse {
 	return m
 }
 
-func jobMessage(j *fsm.JobView, withOutput bool) *lockdv1.Job {
+func jobMessage(j *api.JobView, withOutput bool) *lockdv1.Job {
 	m := &lockdv1.Job{
 		Name: j.Name, Lock: j.Lock, EveryNanos: int64(j.Every), ExpectNanos: int64(j.Expect), Since: stampMessage(j.Since),
 		Failures: j.Failures, LockNow: LockMessage(&j.LockNow),
@@ -46,30 +46,30 @@ func jobMessage(j *fsm.JobView, withOutput bool) *lockdv1.Job {
 	return m
 }
 
-func jobOf(m *lockdv1.Job) fsm.JobView {
-	j := &fsm.Job{
-		Name: m.GetName(), Lock: m.GetLock(), Every: fsm.Duration(m.GetEveryNanos()),
-		Expect: fsm.Duration(m.GetExpectNanos()), Since: stampOf(m.GetSince()), Failures: m.GetFailures(),
+func jobOf(m *lockdv1.Job) api.JobView {
+	j := &api.Job{
+		Name: m.GetName(), Lock: m.GetLock(), Every: api.Duration(m.GetEveryNanos()),
+		Expect: api.Duration(m.GetExpectNanos()), Since: stampOf(m.GetSince()), Failures: m.GetFailures(),
 	}
 	for _, r := range m.GetRuns() {
-		j.Runs = append(j.Runs, &fsm.Run{
-			Token:  fsm.Token(r.GetToken()),
-			Origin: fsm.Origin{Host: r.GetHost(), User: r.GetUser(), Why: r.GetWhy(), Manual: r.GetManual()},
-			RunEnd: fsm.RunEnd{
-				Result: fsm.RunResult(r.GetResult()), Code: uint8(r.GetCode()), Took: fsm.Duration(r.GetTookNanos()),
+		j.Runs = append(j.Runs, &api.Run{
+			Token:  api.Token(r.GetToken()),
+			Origin: api.Origin{Host: r.GetHost(), User: r.GetUser(), Why: r.GetWhy(), Manual: r.GetManual()},
+			RunEnd: api.RunEnd{
+				Result: api.RunResult(r.GetResult()), Code: uint8(r.GetCode()), Took: api.Duration(r.GetTookNanos()),
 				Output: string(r.GetOutput()),
 			},
-			Scheduled: r.GetScheduled(), MaxRun: fsm.Duration(r.GetMaxRunNanos()), Started: stampOf(r.GetStarted()),
+			Scheduled: r.GetScheduled(), MaxRun: api.Duration(r.GetMaxRunNanos()), Started: stampOf(r.GetStarted()),
 			Ended: stampOf(r.GetEnded()), Overlaps: r.GetOverlaps(),
 		})
 	}
-	return fsm.JobView{Job: j, LockNow: LockOf(m.GetLockNow())}
+	return api.JobView{Job: j, LockNow: LockOf(m.GetLockNow())}
 }
 
-func stampMessage(t fsm.Stamp) *lockdv1.Stamp {
+func stampMessage(t api.Stamp) *lockdv1.Stamp {
 	return &lockdv1.Stamp{UnixNanos: int64(t.Wall), AtNanos: int64(t.At)}
 }
 
-func stampOf(m *lockdv1.Stamp) fsm.Stamp {
-	return fsm.Stamp{Wall: fsm.WallTime(m.GetUnixNanos()), At: fsm.Instant(m.GetAtNanos())}
+func stampOf(m *lockdv1.Stamp) api.Stamp {
+	return api.Stamp{Wall: api.WallTime(m.GetUnixNanos()), At: api.Instant(m.GetAtNanos())}
 }

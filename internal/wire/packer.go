@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 )
@@ -34,22 +34,22 @@ func NewPacker() *Packer { return &Packer{wake: make(chan struct{}, 1)} }
 // Size returns roughly how many bytes are waiting to be sent.
 func (p *Packer) Size() int { return p.size }
 
-// Command adds a command that fsm.AppendCommand has encoded.
+// Command adds a command that api.AppendCommand has encoded.
 func (p *Packer) Command(raw []byte) {
 	p.commands = append(binary.AppendUvarint(p.commands, uint64(len(raw))), raw...)
 	p.added(len(raw))
 }
 
 // Outcome adds a response or an event.
-func (p *Packer) Outcome(o *fsm.Outcome) {
+func (p *Packer) Outcome(o *api.Outcome) {
 	before := len(p.outcomes)
-	p.outcomes = fsm.AppendOutcome(p.outcomes, o)
+	p.outcomes = api.AppendOutcome(p.outcomes, o)
 	p.added(len(p.outcomes) - before)
 }
 
 // Response adds the backend's response to the command with key k: a result, or an error.
-func (p *Packer) Response(k fsm.Key, r *fsm.Result, err error) {
-	o := fsm.Outcome{Kind: fsm.OutcomeResponse, Key: k, Pos: -1, Result: *r}
+func (p *Packer) Response(k api.Key, r *api.Result, err error) {
+	o := api.Outcome{Kind: api.OutcomeResponse, Key: k, Pos: -1, Result: *r}
 	if err != nil {
 		var refused *lockdv1.Refused
 		o.Result, refused = convertError(err)
@@ -62,7 +62,7 @@ func (p *Packer) Response(k fsm.Key, r *fsm.Result, err error) {
 }
 
 // Refused adds a refusal of the command with key k. It takes ownership of m.
-func (p *Packer) Refused(k fsm.Key, m *lockdv1.Refused) {
+func (p *Packer) Refused(k api.Key, m *lockdv1.Refused) {
 	m.Class, m.Incarnation = uint32(k.Class), uint32(k.Incarnation)
 	m.Session, m.Seq = uint64(k.Session), uint64(k.Seq)
 	p.refused = append(p.refused, m)

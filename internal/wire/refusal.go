@@ -9,14 +9,14 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // convertError converts the backend's error for a command to the equivalent result, or to a refusal
 // if there is none.
-func convertError(err error) (fsm.Result, *lockdv1.Refused) {
+func convertError(err error) (api.Result, *lockdv1.Refused) {
 	var limit *backend.LimitError
 	var overload *backend.OverloadError
 	m := &lockdv1.Refused{}
@@ -28,21 +28,21 @@ func convertError(err error) (fsm.Result, *lockdv1.Refused) {
 	case errors.Is(err, backend.ErrForbidden):
 		m.Refusal, m.Reason = lockdv1.Refusal_REFUSAL_FORBIDDEN, strings.ToValidUTF8(err.Error(), "?")
 	case errors.Is(err, backend.ErrDenied):
-		return fsm.Result{Status: fsm.StatusBadSecret}, nil
+		return api.Result{Status: api.StatusBadSecret}, nil
 	case errors.Is(err, backend.ErrSessionGone):
-		return fsm.Result{Status: fsm.StatusSessionGone}, nil
+		return api.Result{Status: api.StatusSessionGone}, nil
 	case errors.Is(err, backend.ErrFenced):
-		return fsm.Result{Status: fsm.StatusFenced}, nil
+		return api.Result{Status: api.StatusFenced}, nil
 	case errors.As(err, &limit):
 		return limit.Result(), nil
 	case errors.Is(err, backend.ErrInvalid):
-		return fsm.Result{Status: fsm.StatusInvalid}, nil
+		return api.Result{Status: api.StatusInvalid}, nil
 	case errors.Is(err, backend.ErrUnsupported):
-		return fsm.Result{Status: fsm.StatusLevel}, nil
+		return api.Result{Status: api.StatusLevel}, nil
 	default: // any error other than ErrUnknown means that the command was not executed
 		m.Refusal = lockdv1.Refusal_REFUSAL_UNAVAILABLE
 	}
-	return fsm.Result{}, m
+	return api.Result{}, m
 }
 
 func overloadMessage(overload *backend.OverloadError) *lockdv1.Overload {

@@ -3,13 +3,13 @@ package wire
 import (
 	"google.golang.org/protobuf/proto"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 )
 
 // sessionMessage converts v to a message. After pageSizeCutoff bytes it omits the rest and returns
 // true; otherwise it returns more.
-func sessionMessage(v *fsm.SessionView, more bool) (*lockdv1.Session, bool) {
+func sessionMessage(v *api.SessionView, more bool) (*lockdv1.Session, bool) {
 	m := &lockdv1.Session{
 		Session: uint64(v.Session), Incarnation: uint32(v.Incarnation), Seen: uint64(v.Seen), Label: v.Label,
 		TtlNanos: int64(v.TTL), ExpiresNanos: int64(v.Expires),
@@ -34,7 +34,7 @@ func sessionMessage(v *fsm.SessionView, more bool) (*lockdv1.Session, bool) {
 	return m, more
 }
 
-func sessionGrant(g *fsm.GrantView) *lockdv1.SessionGrant {
+func sessionGrant(g *api.GrantView) *lockdv1.SessionGrant {
 	m := &lockdv1.SessionGrant{
 		Grant: uint64(g.Grant), Seq: uint64(g.Seq), Owner: g.Owner, UntilNanos: int64(g.Until), SinceNanos: int64(g.Since),
 		Job: g.Run.Job, Run: uint64(g.Run.Token), RunningNanos: int64(g.Run.Running),
@@ -46,7 +46,7 @@ func sessionGrant(g *fsm.GrantView) *lockdv1.SessionGrant {
 	return m
 }
 
-func sessionWait(w *fsm.WaitView) *lockdv1.SessionWait {
+func sessionWait(w *api.WaitView) *lockdv1.SessionWait {
 	m := &lockdv1.SessionWait{
 		Seq: uint64(w.Seq), Owner: w.Owner, MaxHoldNanos: int64(w.MaxHold), MinHoldNanos: int64(w.MinHold),
 		WaitingNanos:  int64(w.Waiting),
@@ -58,37 +58,37 @@ func sessionWait(w *fsm.WaitView) *lockdv1.SessionWait {
 	return m
 }
 
-func wantMessage(w *fsm.LockSpec) *lockdv1.Want {
+func wantMessage(w *api.LockSpec) *lockdv1.Want {
 	return &lockdv1.Want{
 		Name: w.Name, Kind: lockdv1.Kind(w.Kind), Mode: lockdv1.Mode(w.Mode), Permits: uint32(w.Permits),
 		Limit: uint32(w.Limit),
 	}
 }
 
-func sessionOf(m *lockdv1.Session) *fsm.SessionView {
-	v := &fsm.SessionView{
-		Session: fsm.SessionID(m.GetSession()), Incarnation: fsm.Incarnation(m.GetIncarnation()),
-		Seen: fsm.EventID(m.GetSeen()), Label: m.GetLabel(),
-		TTL: fsm.Duration(m.GetTtlNanos()), Expires: fsm.Duration(m.GetExpiresNanos()),
+func sessionOf(m *lockdv1.Session) *api.SessionView {
+	v := &api.SessionView{
+		Session: api.SessionID(m.GetSession()), Incarnation: api.Incarnation(m.GetIncarnation()),
+		Seen: api.EventID(m.GetSeen()), Label: m.GetLabel(),
+		TTL: api.Duration(m.GetTtlNanos()), Expires: api.Duration(m.GetExpiresNanos()),
 	}
 	for _, g := range m.GetGrants() {
-		grant := fsm.GrantView{
-			Grant: fsm.GrantID(g.GetGrant()), Seq: fsm.Seq(g.GetSeq()), Owner: g.GetOwner(),
-			Until: fsm.Instant(g.GetUntilNanos()),
-			Since: fsm.Instant(g.GetSinceNanos()),
-			Run:   fsm.RunView{Job: g.GetJob(), Token: fsm.Token(g.GetRun()), Running: fsm.Duration(g.GetRunningNanos())},
+		grant := api.GrantView{
+			Grant: api.GrantID(g.GetGrant()), Seq: api.Seq(g.GetSeq()), Owner: g.GetOwner(),
+			Until: api.Instant(g.GetUntilNanos()),
+			Since: api.Instant(g.GetSinceNanos()),
+			Run:   api.RunView{Job: g.GetJob(), Token: api.Token(g.GetRun()), Running: api.Duration(g.GetRunningNanos())},
 		}
 		for _, h := range g.GetNames() {
-			grant.Names = append(grant.Names, fsm.HeldView{LockSpec: wantOf(h.GetWant()), Token: fsm.Token(h.GetToken())})
+			grant.Names = append(grant.Names, api.HeldView{LockSpec: wantOf(h.GetWant()), Token: api.Token(h.GetToken())})
 		}
 		v.Grants = append(v.Grants, grant)
 	}
 	for _, w := range m.GetWaits() {
-		wait := fsm.WaitView{
-			Seq: fsm.Seq(w.GetSeq()), Owner: w.GetOwner(), MaxHold: fsm.Duration(w.GetMaxHoldNanos()),
-			MinHold: fsm.Duration(w.GetMinHoldNanos()),
-			Waiting: fsm.Duration(w.GetWaitingNanos()), Deadline: fsm.Instant(w.GetDeadlineNanos()),
-			Need: w.GetNeed(), Converts: fsm.GrantID(w.GetConverts()), Job: w.GetJob(),
+		wait := api.WaitView{
+			Seq: api.Seq(w.GetSeq()), Owner: w.GetOwner(), MaxHold: api.Duration(w.GetMaxHoldNanos()),
+			MinHold: api.Duration(w.GetMinHoldNanos()),
+			Waiting: api.Duration(w.GetWaitingNanos()), Deadline: api.Instant(w.GetDeadlineNanos()),
+			Need: w.GetNeed(), Converts: api.GrantID(w.GetConverts()), Job: w.GetJob(),
 		}
 		for _, want := range w.GetWants() {
 			wait.Specs = append(wait.Specs, wantOf(want))
@@ -98,9 +98,9 @@ func sessionOf(m *lockdv1.Session) *fsm.SessionView {
 	return v
 }
 
-func wantOf(m *lockdv1.Want) fsm.LockSpec {
-	return fsm.LockSpec{
-		Name: m.GetName(), Kind: fsm.Kind(m.GetKind()), Mode: fsm.Mode(m.GetMode()),
-		Permits: fsm.Permits(m.GetPermits()), Limit: fsm.Permits(m.GetLimit()),
+func wantOf(m *lockdv1.Want) api.LockSpec {
+	return api.LockSpec{
+		Name: m.GetName(), Kind: api.Kind(m.GetKind()), Mode: api.Mode(m.GetMode()),
+		Permits: api.Permits(m.GetPermits()), Limit: api.Permits(m.GetLimit()),
 	}
 }

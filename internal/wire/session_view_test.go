@@ -5,13 +5,13 @@ import (
 	"testing"
 	"testing/quick"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A field that is not transmitted would be lost only when a cluster's client resumes.
 func TestSessionViewKeepsEveryField(t *testing.T) {
-	keeps := func(g fsm.GrantView, w fsm.WaitView) bool {
-		v := &fsm.SessionView{Grants: []fsm.GrantView{g}, Waits: []fsm.WaitView{w}}
+	keeps := func(g api.GrantView, w api.WaitView) bool {
+		v := &api.SessionView{Grants: []api.GrantView{g}, Waits: []api.WaitView{w}}
 		m, _ := sessionMessage(v, false)
 		return fmt.Sprint(sessionOf(m)) == fmt.Sprint(v)
 	}

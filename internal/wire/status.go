@@ -3,7 +3,7 @@ package wire
 import (
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
@@ -31,13 +31,13 @@ func StatusResponse(s admin.Status) *lockdv1.StatusResponse {
 // StatusOf converts a message to a status.
 func StatusOf(m *lockdv1.StatusResponse) admin.Status {
 	s := admin.Status{
-		ClusterID: m.GetClusterId(), Node: m.GetNode(), Leader: m.GetLeader(), Term: fsm.Term(m.GetTerm()),
-		AppliedIndex: fsm.Index(m.GetAppliedIndex()), Level: fsm.Level(m.GetLevel()), Waiting: m.GetWaiting(),
+		ClusterID: m.GetClusterId(), Node: m.GetNode(), Leader: m.GetLeader(), Term: api.Term(m.GetTerm()),
+		AppliedIndex: api.Index(m.GetAppliedIndex()), Level: api.Level(m.GetLevel()), Waiting: m.GetWaiting(),
 		Predecessors: m.GetPredecessors(), AwaitsBackup: m.GetAwaitsBackup(),
 	}
 	c := m.GetCondition()
 	s.Condition = admin.Condition{
-		Build: c.GetBuild(), Latest: fsm.Level(c.GetLatest()), Clock: time.Duration(c.GetClockNanos()), Disk: c.GetDisk(),
+		Build: c.GetBuild(), Latest: api.Level(c.GetLatest()), Clock: time.Duration(c.GetClockNanos()), Disk: c.GetDisk(),
 		Certificate: c.GetCertificate(),
 		Descriptors: int(c.GetDescriptors()), DescriptorsWanted: int(c.GetDescriptorsWanted()), Policy: c.GetPolicy(),
 		Size:      c.GetSize(),

@@ -3,7 +3,7 @@ package wire
 import (
 	"google.golang.org/protobuf/proto"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -26,8 +26,8 @@ func QueryOf(r *lockdv1.InspectRequest) backend.Query {
 	q := backend.Query{
 		Name: r.GetName(), Prefix: r.GetPrefix(), After: r.GetAfter(),
 		Limit: int(min(r.GetPageSize(), 1<<31-1)), Stale: r.GetStale(), Jobs: r.GetJobs(),
-		Session: fsm.SessionID(r.GetSession()), AfterGrant: fsm.GrantID(r.GetAfterGrant()),
-		AfterWait: fsm.Seq(r.GetAfterWait()),
+		Session: api.SessionID(r.GetSession()), AfterGrant: api.GrantID(r.GetAfterGrant()),
+		AfterWait: api.Seq(r.GetAfterWait()),
 	}
 	copy(q.Secret[:], r.GetSecret()) // a secret of the wrong length matches no session
 	return q
@@ -55,7 +55,7 @@ func ViewResponse(v backend.View) *lockdv1.InspectResponse {
 }
 
 // LockMessage converts l to a message.
-func LockMessage(l *fsm.LockView) *lockdv1.Lock {
+func LockMessage(l *api.LockView) *lockdv1.Lock {
 	m := &lockdv1.Lock{
 		Name: l.Name, Kind: lockdv1.Kind(l.Kind), Limit: uint32(l.Limit), Holds: l.Holds, Waits: l.Waits,
 		Cached: l.Cached,
@@ -91,11 +91,11 @@ func LockMessage(l *fsm.LockView) *lockdv1.Lock {
 
 // ViewOf converts a message to a view.
 func ViewOf(m *lockdv1.InspectResponse) backend.View {
-	v := backend.View{Index: fsm.Index(m.GetIndex()), At: fsm.Instant(m.GetAtNanos()), More: m.GetMore()}
+	v := backend.View{Index: api.Index(m.GetIndex()), At: api.Instant(m.GetAtNanos()), More: m.GetMore()}
 	for _, l := range m.GetLocks() {
 		v.Locks = append(v.Locks, LockOf(l))
 	}
-	v.Clock = fsm.WallTime(m.GetJobs().GetClockUnixNanos())
+	v.Clock = api.WallTime(m.GetJobs().GetClockUnixNanos())
 	for _, j := range m.GetJobs().GetJobs() {
 		v.Jobs = append(v.Jobs, jobOf(j))
 	}
@@ -106,23 +106,23 @@ func ViewOf(m *lockdv1.InspectResponse) backend.View {
 }
 
 // LockOf converts a message to a lock.
-func LockOf(m *lockdv1.Lock) fsm.LockView {
-	l := fsm.LockView{
-		Name: m.GetName(), Kind: fsm.Kind(m.GetKind()), Limit: fsm.Permits(m.GetLimit()),
+func LockOf(m *lockdv1.Lock) api.LockView {
+	l := api.LockView{
+		Name: m.GetName(), Kind: api.Kind(m.GetKind()), Limit: api.Permits(m.GetLimit()),
 		Holds: m.GetHolds(), Waits: m.GetWaits(), Cached: m.GetCached(),
 	}
 	for _, h := range m.GetHolders() {
-		l.Holders = append(l.Holders, fsm.HolderView{
-			Session: fsm.SessionID(h.GetSession()), Label: h.GetLabel(), Owner: h.GetOwner(), Mode: fsm.Mode(h.GetMode()),
-			Permits: fsm.Permits(h.GetPermits()), Count: h.GetCount(), Token: fsm.Token(h.GetToken()),
-			Held: fsm.Duration(h.GetHeldNanos()), Expires: fsm.Duration(h.GetExpiresNanos()), Identity: h.GetIdentity(),
+		l.Holders = append(l.Holders, api.HolderView{
+			Session: api.SessionID(h.GetSession()), Label: h.GetLabel(), Owner: h.GetOwner(), Mode: api.Mode(h.GetMode()),
+			Permits: api.Permits(h.GetPermits()), Count: h.GetCount(), Token: api.Token(h.GetToken()),
+			Held: api.Duration(h.GetHeldNanos()), Expires: api.Duration(h.GetExpiresNanos()), Identity: h.GetIdentity(),
 			Cached: h.GetCached(), Listens: h.GetListens(), Recalled: h.GetRecalled(),
 		})
 	}
 	for _, w := range m.GetWaiters() {
-		l.Waiters = append(l.Waiters, fsm.WaiterView{
-			Session: fsm.SessionID(w.GetSession()), Label: w.GetLabel(), Owner: w.GetOwner(), Mode: fsm.Mode(w.GetMode()),
-			Permits: fsm.Permits(w.GetPermits()), Position: w.GetPosition(), Waiting: fsm.Duration(w.GetWaitingNanos()),
+		l.Waiters = append(l.Waiters, api.WaiterView{
+			Session: api.SessionID(w.GetSession()), Label: w.GetLabel(), Owner: w.GetOwner(), Mode: api.Mode(w.GetMode()),
+			Permits: api.Permits(w.GetPermits()), Position: w.GetPosition(), Waiting: api.Duration(w.GetWaitingNanos()),
 			Disconnected: w.GetDisconnected(), Skipped: w.GetSkipped(),
 		})
 	}
@@ -133,7 +133,7 @@ func LockOf(m *lockdv1.Lock) fsm.LockView {
 		l.Overlaps = append(l.Overlaps, LockOf(o))
 	}
 	if v := m.GetStored(); v != nil {
-		l.Stored = fsm.Stored{Value: string(v.GetValue()), Token: fsm.Token(v.GetToken()), Age: fsm.Duration(v.GetAgeNanos())}
+		l.Stored = api.Stored{Value: string(v.GetValue()), Token: api.Token(v.GetToken()), Age: api.Duration(v.GetAgeNanos())}
 	}
 	return l
 }

@@ -13,16 +13,16 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-func acquire(seq fsm.Seq, names ...string) *fsm.Command {
-	c := &fsm.Command{Op: fsm.OpAcquire, Session: 7, Incarnation: 1, Seq: seq}
+func acquire(seq api.Seq, names ...string) *api.Command {
+	c := &api.Command{Op: api.OpAcquire, Session: 7, Incarnation: 1, Seq: seq}
 	for _, name := range names {
-		c.Specs = append(c.Specs, fsm.LockSpec{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive})
+		c.Specs = append(c.Specs, api.LockSpec{Name: name, Kind: api.KindLock, Mode: api.Exclusive})
 	}
 	return c
 }
@@ -46,15 +46,15 @@ func newReader(commands []byte) *CommandReader {
 // in an earlier one.
 func TestCommandsRoundTrip(t *testing.T) {
 	p := NewPacker()
-	var want, got []fsm.Command
+	var want, got []api.Command
 	var frames []proto.Message
 	for i := range 1000 {
 		names := []string{strings.Repeat("n", 500)}
 		for n := range i % (specsPerAllocation + 3) {
 			names = append(names, fmt.Sprint(i, n))
 		}
-		want = append(want, *acquire(fsm.Seq(i+1), names...))
-		p.Command(fsm.AppendCommand(nil, &want[i]))
+		want = append(want, *acquire(api.Seq(i+1), names...))
+		p.Command(api.AppendCommand(nil, &want[i]))
 		if i%300 == 0 {
 			frames = p.Take(frames)
 		}
@@ -80,10 +80,10 @@ func TestCommandsRoundTrip(t *testing.T) {
 }
 
 func TestOutcomesRoundTrip(t *testing.T) {
-	key := fsm.Key{Class: fsm.ClassSeq, Incarnation: 2, Session: 3, Seq: 4}
-	result := fsm.Result{Status: fsm.StatusOK, Grant: 5, Token: 6}
+	key := api.Key{Class: api.ClassSeq, Incarnation: 2, Session: 3, Seq: 4}
+	result := api.Result{Status: api.StatusOK, Grant: 5, Token: 6}
 	overload := &backend.OverloadError{What: "a queue: 1", RetryAfter: time.Second}
-	event := fsm.Outcome{Kind: fsm.OutcomeGranted, Key: key, Pos: -1, Event: 1, Result: result}
+	event := api.Outcome{Kind: api.OutcomeGranted, Key: key, Pos: -1, Event: 1, Result: result}
 	p := NewPacker()
 	p.Hello(&lockdv1.Hello{Node: "n1"})
 	p.Response(key, &result, overload)
@@ -95,11 +95,11 @@ func TestOutcomesRoundTrip(t *testing.T) {
 	if err := errors.Join(err, proto.Unmarshal(data, &frame)); err != nil || frame.GetHello().GetNode() != "n1" {
 		t.Fatal(&frame, err)
 	}
-	refused := fsm.Outcome{Kind: fsm.OutcomeResponse, Key: key, Pos: -1}
+	refused := api.Outcome{Kind: api.OutcomeResponse, Key: key, Pos: -1}
 	want := []Outcome{
 		{Outcome: refused, Refusal: lockdv1.Refusal_REFUSAL_OVERLOADED, Overload: overload},
 		{Outcome: refused, Refusal: lockdv1.Refusal_REFUSAL_OVERLOADED, Overload: &backend.OverloadError{What: "?"}},
-		{Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: key, Pos: -1, Result: result}},
+		{Outcome: api.Outcome{Kind: api.OutcomeResponse, Key: key, Pos: -1, Result: result}},
 		{Outcome: event},
 	}
 	if got, err := AppendOutcomes(nil, &frame); err != nil || !reflect.DeepEqual(got, want) {
@@ -110,11 +110,11 @@ func TestOutcomesRoundTrip(t *testing.T) {
 // A node must be able to reject a command from a later build without closing the stream, which
 // other sessions share.
 func TestCommandsFromLaterBuilds(t *testing.T) {
-	known := fsm.AppendCommand(nil, acquire(3, "x"))
+	known := api.AppendCommand(nil, acquire(3, "x"))
 	newOp := append([]byte{100}, known[1:]...)
 	newField := append(slices.Clone(known), 1)
 	r := newReader(pack(newOp, newField, known))
-	for _, want := range []error{fsm.ErrLevel, fsm.ErrLevel, nil} {
+	for _, want := range []error{api.ErrLevel, api.ErrLevel, nil} {
 		if c, err := r.Next(); !errors.Is(err, want) || c.Key() != acquire(3).Key() {
 			t.Errorf("got %+v, %v; want %v", c, err, want)
 		}
@@ -122,17 +122,17 @@ func TestCommandsFromLaterBuilds(t *testing.T) {
 }
 
 func TestMalformedFrames(t *testing.T) {
-	whole := fsm.AppendCommand(nil, acquire(1, "x"))
+	whole := api.AppendCommand(nil, acquire(1, "x"))
 	for name, data := range map[string][]byte{
 		"empty command":     {0},
 		"endless length":    bytes.Repeat([]byte{0xff}, 12),
 		"truncated frame":   pack(whole)[:len(whole)],
 		"truncated command": pack(whole[:len(whole)-1]),
 		"no key":            pack([]byte{100, 0, 1}),
-		"long name":         pack(fsm.AppendCommand(nil, acquire(1, strings.Repeat("n", fsm.NameSizeMax+1)))),
-		"too many names":    pack(fsm.AppendCommand(nil, acquire(1, make([]string, fsm.SpecsMax+1)...))),
+		"long name":         pack(api.AppendCommand(nil, acquire(1, strings.Repeat("n", api.NameSizeMax+1)))),
+		"too many names":    pack(api.AppendCommand(nil, acquire(1, make([]string, api.SpecsMax+1)...))),
 	} {
-		if c, err := newReader(data).Next(); err == nil || errors.Is(err, fsm.ErrLevel) {
+		if c, err := newReader(data).Next(); err == nil || errors.Is(err, api.ErrLevel) {
 			t.Errorf("%s: got %+v, %v", name, c, err)
 		}
 	}
@@ -145,27 +145,27 @@ func TestMalformedFrames(t *testing.T) {
 
 // The decoders must not panic, and must accept only the canonical encoding.
 func FuzzFrames(f *testing.F) {
-	open := &fsm.Command{Op: fsm.OpOpen, Label: "a", Secret: fsm.Secret{1}}
-	f.Add(pack(fsm.AppendCommand(nil, acquire(3, "x", "y")), fsm.AppendCommand(nil, open)))
-	f.Add(fsm.AppendOutcome(nil, &fsm.Outcome{
-		Kind: fsm.OutcomeResponse, Key: open.Key(), Result: fsm.Result{Status: fsm.StatusOK, Rest: "\x05\x06"},
+	open := &api.Command{Op: api.OpOpen, Label: "a", Secret: api.Secret{1}}
+	f.Add(pack(api.AppendCommand(nil, acquire(3, "x", "y")), api.AppendCommand(nil, open)))
+	f.Add(api.AppendOutcome(nil, &api.Outcome{
+		Kind: api.OutcomeResponse, Key: open.Key(), Result: api.Result{Status: api.StatusOK, Rest: "\x05\x06"},
 	}))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for r := newReader(data); r.More(); {
 			c, err := r.Next()
-			if errors.Is(err, fsm.ErrLevel) {
+			if errors.Is(err, api.ErrLevel) {
 				continue
 			} else if err != nil {
 				break
 			}
-			if !c.Op.ClientMaySend() || !bytes.Contains(data, fsm.AppendCommand(nil, c)) {
+			if !c.Op.ClientMaySend() || !bytes.Contains(data, api.AppendCommand(nil, c)) {
 				t.Fatalf("decoded %+v", c)
 			}
 		}
 		if outcomes, err := AppendOutcomes(nil, &lockdv1.ServerFrame{Outcomes: data}); err == nil {
 			var encoded []byte
 			for i := range outcomes {
-				encoded = fsm.AppendOutcome(encoded, &outcomes[i].Outcome)
+				encoded = api.AppendOutcome(encoded, &outcomes[i].Outcome)
 			}
 			if !bytes.Equal(encoded, data) {
 				t.Fatalf("decoded %+v", outcomes)
@@ -176,22 +176,22 @@ func FuzzFrames(f *testing.F) {
 
 // The enumerations in fsm and lockdv1 must have equal values, because the code casts between them.
 func TestEnumerationsAgree(t *testing.T) {
-	statuses := map[lockdv1.Status]fsm.Status{
-		lockdv1.Status_STATUS_GUARDED:        fsm.StatusGuarded,
-		lockdv1.Status_STATUS_DEADLOCK:       fsm.StatusDeadlock,
-		lockdv1.Status_STATUS_RECALL_TIMEOUT: fsm.StatusRecallTimeout,
-		lockdv1.Status_STATUS_UNCONFIRMED:    fsm.StatusUnconfirmed,
-		lockdv1.Status_STATUS_LIMIT_CONFLICT: fsm.StatusLimitConflict, lockdv1.Status_STATUS_NOBODY: fsm.StatusBadBeneficiary,
-		lockdv1.Status_STATUS_OK: fsm.StatusOK, lockdv1.Status_STATUS_QUEUED: fsm.StatusQueued,
-		lockdv1.Status_STATUS_BUSY:    fsm.StatusBusy,
-		lockdv1.Status_STATUS_TIMEOUT: fsm.StatusTimeout, lockdv1.Status_STATUS_ABANDONED: fsm.StatusAbandoned,
-		lockdv1.Status_STATUS_NOT_HELD: fsm.StatusNotHeld, lockdv1.Status_STATUS_MAX_HOLD: fsm.StatusMaxHold,
-		lockdv1.Status_STATUS_FORCED: fsm.StatusForced, lockdv1.Status_STATUS_SESSION_GONE: fsm.StatusSessionGone,
-		lockdv1.Status_STATUS_FENCED: fsm.StatusFenced, lockdv1.Status_STATUS_OLD_SEQ: fsm.StatusOldSeq,
-		lockdv1.Status_STATUS_SEQ_REUSED: fsm.StatusSeqReused,
-		lockdv1.Status_STATUS_BAD_SECRET: fsm.StatusBadSecret, lockdv1.Status_STATUS_LIMIT: fsm.StatusLimit,
-		lockdv1.Status_STATUS_INVALID: fsm.StatusInvalid, lockdv1.Status_STATUS_KIND_CONFLICT: fsm.StatusKindConflict,
-		lockdv1.Status_STATUS_MODE_CONFLICT: fsm.StatusModeConflict, lockdv1.Status_STATUS_LEVEL: fsm.StatusLevel,
+	statuses := map[lockdv1.Status]api.Status{
+		lockdv1.Status_STATUS_GUARDED:        api.StatusGuarded,
+		lockdv1.Status_STATUS_DEADLOCK:       api.StatusDeadlock,
+		lockdv1.Status_STATUS_RECALL_TIMEOUT: api.StatusRecallTimeout,
+		lockdv1.Status_STATUS_UNCONFIRMED:    api.StatusUnconfirmed,
+		lockdv1.Status_STATUS_LIMIT_CONFLICT: api.StatusLimitConflict, lockdv1.Status_STATUS_NOBODY: api.StatusBadBeneficiary,
+		lockdv1.Status_STATUS_OK: api.StatusOK, lockdv1.Status_STATUS_QUEUED: api.StatusQueued,
+		lockdv1.Status_STATUS_BUSY:    api.StatusBusy,
+		lockdv1.Status_STATUS_TIMEOUT: api.StatusTimeout, lockdv1.Status_STATUS_ABANDONED: api.StatusAbandoned,
+		lockdv1.Status_STATUS_NOT_HELD: api.StatusNotHeld, lockdv1.Status_STATUS_MAX_HOLD: api.StatusMaxHold,
+		lockdv1.Status_STATUS_FORCED: api.StatusForced, lockdv1.Status_STATUS_SESSION_GONE: api.StatusSessionGone,
+		lockdv1.Status_STATUS_FENCED: api.StatusFenced, lockdv1.Status_STATUS_OLD_SEQ: api.StatusOldSeq,
+		lockdv1.Status_STATUS_SEQ_REUSED: api.StatusSeqReused,
+		lockdv1.Status_STATUS_BAD_SECRET: api.StatusBadSecret, lockdv1.Status_STATUS_LIMIT: api.StatusLimit,
+		lockdv1.Status_STATUS_INVALID: api.StatusInvalid, lockdv1.Status_STATUS_KIND_CONFLICT: api.StatusKindConflict,
+		lockdv1.Status_STATUS_MODE_CONFLICT: api.StatusModeConflict, lockdv1.Status_STATUS_LEVEL: api.StatusLevel,
 	}
 	for theirs, ours := range statuses {
 		if int32(theirs) != int32(ours) {
@@ -202,14 +202,14 @@ func TestEnumerationsAgree(t *testing.T) {
 		t.Errorf("only %d statuses are compared", len(statuses))
 	}
 	for theirs, ours := range map[int32]int{
-		int32(lockdv1.Mode_MODE_EXCLUSIVE): int(fsm.Exclusive), int32(lockdv1.Mode_MODE_SHARED): int(fsm.Shared),
-		int32(lockdv1.Mode_MODE_COUNTED): int(fsm.Counted),
+		int32(lockdv1.Mode_MODE_EXCLUSIVE): int(api.Exclusive), int32(lockdv1.Mode_MODE_SHARED): int(api.Shared),
+		int32(lockdv1.Mode_MODE_COUNTED): int(api.Counted),
 	} {
 		if int(theirs) != ours {
 			t.Errorf("%v is %d here", lockdv1.Mode(theirs), ours)
 		}
 	}
-	if int(lockdv1.Kind_KIND_LOCK) != int(fsm.KindLock) || int(lockdv1.Kind_KIND_SEMAPHORE) != int(fsm.KindSemaphore) {
+	if int(lockdv1.Kind_KIND_LOCK) != int(api.KindLock) || int(lockdv1.Kind_KIND_SEMAPHORE) != int(api.KindSemaphore) {
 		t.Error("the kinds differ")
 	}
 }
@@ -223,13 +223,13 @@ func TestReaderReleasesFrames(t *testing.T) {
 		runtime.ReadMemStats(&m)
 		return int(m.HeapAlloc)
 	}
-	padding := append(fsm.AppendCommand(nil, &fsm.Command{Op: fsm.OpRenew}), make([]byte, FrameSizeMax-100)...)
-	commands := slices.Concat(pack(padding), pack(fsm.AppendCommand(nil, acquire(1, "x"))))
+	padding := append(api.AppendCommand(nil, &api.Command{Op: api.OpRenew}), make([]byte, FrameSizeMax-100)...)
+	commands := slices.Concat(pack(padding), pack(api.AppendCommand(nil, acquire(1, "x"))))
 	frame, r := &lockdv1.ClientFrame{Commands: commands}, &CommandReader{}
 	before := heap()
 	for range specsPerAllocation - 1 {
 		for r.Reset(frame); r.More(); {
-			if _, err := r.Next(); err != nil && !errors.Is(err, fsm.ErrLevel) {
+			if _, err := r.Next(); err != nil && !errors.Is(err, api.ErrLevel) {
 				t.Fatal(err)
 			}
 		}

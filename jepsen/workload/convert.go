@@ -1,19 +1,19 @@
 package workload
 
 import (
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
 // Package history has its own types, so that it can describe other services. These functions
 // convert the state machine's commands and results.
 
-var modes = map[fsm.Mode]history.Mode{
-	fsm.Exclusive: history.Exclusive, fsm.Shared: history.Shared, fsm.Counted: history.Permits,
+var modes = map[api.Mode]history.Mode{
+	api.Exclusive: history.Exclusive, api.Shared: history.Shared, api.Counted: history.Permits,
 }
 
 // LockSpecs converts the lock specs of an acquire.
-func LockSpecs(wants []fsm.LockSpec) (all []history.LockSpec) {
+func LockSpecs(wants []api.LockSpec) (all []history.LockSpec) {
 	for _, w := range wants {
 		all = append(all, history.LockSpec{
 			Name: w.Name, Mode: modes[w.Mode], Permits: uint32(w.Permits), Limit: uint32(w.Limit),
@@ -23,7 +23,7 @@ func LockSpecs(wants []fsm.LockSpec) (all []history.LockSpec) {
 }
 
 // Holders converts the holders that an inspection saw.
-func Holders(holders []fsm.HolderView) (all []history.Holder) {
+func Holders(holders []api.HolderView) (all []history.Holder) {
 	for _, h := range holders {
 		all = append(all, history.Holder{
 			Session: uint64(h.Session), Owner: h.Owner, Mode: modes[h.Mode], Permits: uint32(h.Permits), Token: uint64(h.Token)})
@@ -32,11 +32,11 @@ func Holders(holders []fsm.HolderView) (all []history.Holder) {
 }
 
 // Outcome converts a result's status.
-func Outcome(s fsm.Status) (status history.Status, code string) {
+func Outcome(s api.Status) (status history.Status, code string) {
 	switch s {
-	case fsm.StatusOK:
+	case api.StatusOK:
 		return history.OK, ""
-	case fsm.StatusSessionGone:
+	case api.StatusSessionGone:
 		return history.Fail, history.NoSession
 	default:
 		return history.Fail, s.String() // the other history codes match the state machine's names
@@ -44,7 +44,7 @@ func Outcome(s fsm.Status) (status history.Status, code string) {
 }
 
 // Position returns a result's position, or nil if it did not come from a log entry.
-func Position(r fsm.Result) *history.Position {
+func Position(r api.Result) *history.Position {
 	if r.Index == 0 {
 		return nil
 	}
@@ -52,7 +52,7 @@ func Position(r fsm.Result) *history.Position {
 }
 
 // SetGrant records an acquire's grant in o.
-func SetGrant(o *history.Op, r fsm.Result) {
+func SetGrant(o *history.Op, r api.Result) {
 	o.Grant, o.Count = uint64(r.Grant), r.Count
 	o.Tokens = []uint64{uint64(r.Token)}
 	for _, token := range r.Rest.All() {

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -21,15 +21,15 @@ func TestAwaitNoHolders(t *testing.T) {
 		load := Load{TTL: time.Second, Names: Names("mutex", "left/"), Backends: []backend.Backend{b}}
 		hold := func(ttl time.Duration) {
 			t.Helper()
-			r, err := b.Do(t.Context(), fsm.Command{
-				Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Duration(ttl),
+			r, err := b.Do(t.Context(), api.Command{
+				Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: api.Secret{1}, TTL: api.Duration(ttl),
 			})
-			if err != nil || r.Status != fsm.StatusOK {
+			if err != nil || r.Status != api.StatusOK {
 				t.Fatal(r, err)
 			}
-			r, err = b.Do(t.Context(), fsm.Command{Op: fsm.OpAcquire, Session: r.Session, Incarnation: 1, Seq: 1, Mark: 1,
-				Owner: "o", Specs: []fsm.LockSpec{backend.Exclusive("left/b/17")}})
-			if err != nil || r.Status != fsm.StatusOK {
+			r, err = b.Do(t.Context(), api.Command{Op: api.OpAcquire, Session: r.Session, Incarnation: 1, Seq: 1, Mark: 1,
+				Owner: "o", Specs: []api.LockSpec{backend.Exclusive("left/b/17")}})
+			if err != nil || r.Status != api.StatusOK {
 				t.Fatal(r, err)
 			}
 		}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/history"
@@ -56,7 +56,7 @@ func (s *session) run(ctx context.Context) {
 const burst = 16
 
 // randomWants picks one or two names to acquire.
-func (s *session) randomWants() (wants []fsm.LockSpec) {
+func (s *session) randomWants() (wants []api.LockSpec) {
 	l, rng := s.client.load, s.client.rng
 	round := ""
 	if l.RenameEvery > 0 {
@@ -84,10 +84,10 @@ func (s *session) randomWants() (wants []fsm.LockSpec) {
 func (s *session) acquire(ctx context.Context) (alive bool) {
 	c := s.client
 	wants := s.randomWants()
-	cmd := s.numbered(fsm.Command{Op: fsm.OpAcquire, Specs: wants, Owner: fmt.Sprintf("o%d", c.rng.IntN(2))})
+	cmd := s.numbered(api.Command{Op: api.OpAcquire, Specs: wants, Owner: fmt.Sprintf("o%d", c.rng.IntN(2))})
 	op := history.Op{Kind: history.Acquire, Session: uint64(s.id), Owner: cmd.Owner, Wants: LockSpecs(wants)}
 	if c.rng.IntN(2) == 0 {
-		cmd.Wait = fsm.Duration(c.load.Wait)
+		cmd.Wait = api.Duration(c.load.Wait)
 		op.Wait = int64(c.load.Wait)
 	}
 	recorded := c.call(op)
@@ -97,7 +97,7 @@ func (s *session) acquire(ctx context.Context) (alive bool) {
 	}
 	defer cancel()
 	r, err := c.sendWithRetry(waitCtx, s, cmd)
-	if err == nil && r.Status == fsm.StatusQueued {
+	if err == nil && r.Status == api.StatusQueued {
 		if r.Order > 0 { // a response to a duplicate has no queue position
 			recorded.Queued = Position(r)
 		}
@@ -106,19 +106,19 @@ func (s *session) acquire(ctx context.Context) (alive bool) {
 	if err != nil && waitCtx.Err() != nil && ctx.Err() == nil {
 		return s.abandon(ctx, recorded, cmd.Seq)
 	}
-	if err == nil && r.Status == fsm.StatusOK {
+	if err == nil && r.Status == api.StatusOK {
 		SetGrant(recorded, r)
 		s.held = append(s.held, held{r.Grant, op.Wants, recorded.Tokens})
 		c.load.lastGrant.Store(uint64(r.Grant))
 	}
-	return c.record(recorded, r, err) && r.Status != fsm.StatusSessionGone
+	return c.record(recorded, r, err) && r.Status != api.StatusSessionGone
 }
 
 // abandon withdraws the acquire with sequence number seq, which might not have arrived yet.
-func (s *session) abandon(ctx context.Context, acquire *history.Op, seq fsm.Seq) (alive bool) {
+func (s *session) abandon(ctx context.Context, acquire *history.Op, seq api.Seq) (alive bool) {
 	c := s.client
 	c.switchBackend()
-	cmd := s.numbered(fsm.Command{Op: fsm.OpAbandon, Target: seq})
+	cmd := s.numbered(api.Command{Op: api.OpAbandon, Target: seq})
 	cmd.Mark = seq // the acquire got no response
 	r, err := c.sendWithRetry(ctx, s, cmd)
 	acquire.Queued = nil // its position no longer matters
@@ -126,10 +126,10 @@ func (s *session) abandon(ctx context.Context, acquire *history.Op, seq fsm.Seq)
 		c.load.record.Return(acquire, history.Unknown, history.Abandoned)
 		return false
 	}
-	if r.Status == fsm.StatusOK {
-		r.Status = fsm.StatusAbandoned
+	if r.Status == api.StatusOK {
+		r.Status = api.StatusAbandoned
 	}
-	return c.record(acquire, r, err) && r.Status != fsm.StatusSessionGone
+	return c.record(acquire, r, err) && r.Status != api.StatusSessionGone
 }
 
 func (s *session) release(ctx context.Context) (alive bool) {
@@ -140,8 +140,8 @@ func (s *session) release(ctx context.Context) (alive bool) {
 		s.held = slices.Delete(s.held, at, at+1)
 	}
 	op := c.call(history.Op{Kind: history.Release, Session: uint64(s.id), Grant: uint64(h.grant), Wants: h.wants})
-	r, err := c.sendWithRetry(ctx, s, s.numbered(fsm.Command{Op: fsm.OpRelease, Grant: h.grant}))
-	return c.record(op, r, err) && r.Status != fsm.StatusSessionGone
+	r, err := c.sendWithRetry(ctx, s, s.numbered(api.Command{Op: api.OpRelease, Grant: h.grant}))
+	return c.record(op, r, err) && r.Status != api.StatusSessionGone
 }
 
 // store stores a unique value or clears the current one. The service must reject this for a
@@ -165,38 +165,38 @@ func (s *session) store(ctx context.Context) (alive bool) {
 		Kind: history.Store, Session: uint64(s.id), Grant: uint64(h.grant), Wants: h.wants[at : at+1],
 		Tokens: h.tokens[at : at+1], Value: value,
 	})
-	r, err := c.sendWithRetry(ctx, s, s.numbered(fsm.Command{
-		Op: fsm.OpStore, Specs: []fsm.LockSpec{{Name: h.wants[at].Name}}, Body: value,
-		Within: []fsm.GrantRef{(&agent.Beneficiary{Session: s.id, Secret: s.secret}).Ref(h.grant)},
+	r, err := c.sendWithRetry(ctx, s, s.numbered(api.Command{
+		Op: api.OpStore, Specs: []api.LockSpec{{Name: h.wants[at].Name}}, Body: value,
+		Within: []api.GrantRef{(&agent.Beneficiary{Session: s.id, Secret: s.secret}).Ref(h.grant)},
 	}))
-	return c.record(op, r, err) && r.Status != fsm.StatusSessionGone
+	return c.record(op, r, err) && r.Status != api.StatusSessionGone
 }
 
 // releaseForeign tries to release the most recent grant of any session. The service must reject
 // this unless the grant is this session's.
 func (s *session) releaseForeign(ctx context.Context) (alive bool) {
-	grant := fsm.GrantID(s.client.load.lastGrant.Load())
+	grant := api.GrantID(s.client.load.lastGrant.Load())
 	if grant == 0 || slices.ContainsFunc(s.held, func(h held) bool { return h.grant == grant }) {
 		return true
 	}
 	op := s.client.call(history.Op{Kind: history.Release, Session: uint64(s.id), Grant: uint64(grant)})
-	r, err := s.client.sendWithRetry(ctx, s, s.numbered(fsm.Command{Op: fsm.OpRelease, Grant: grant}))
-	return s.client.record(op, r, err) && r.Status != fsm.StatusSessionGone
+	r, err := s.client.sendWithRetry(ctx, s, s.numbered(api.Command{Op: api.OpRelease, Grant: grant}))
+	return s.client.record(op, r, err) && r.Status != api.StatusSessionGone
 }
 
 func (s *session) renew(ctx context.Context) (alive bool) {
 	s.renewal++
 	op := s.client.call(history.Op{Kind: history.Renew, Session: uint64(s.id)})
-	r, err := s.client.sendWithRetry(ctx, s, fsm.Command{
-		Op: fsm.OpRenew, Session: s.id, Incarnation: 1, Seq: s.renewal, Seen: s.seen,
+	r, err := s.client.sendWithRetry(ctx, s, api.Command{
+		Op: api.OpRenew, Session: s.id, Incarnation: 1, Seq: s.renewal, Seen: s.seen,
 	})
-	return s.client.record(op, r, err) && r.Status != fsm.StatusSessionGone
+	return s.client.record(op, r, err) && r.Status != api.StatusSessionGone
 }
 
 func (s *session) close(ctx context.Context) {
 	s.closed = true
 	op := s.client.call(history.Op{Kind: history.Close, Session: uint64(s.id)})
-	r, err := s.client.sendWithRetry(ctx, s, s.numbered(fsm.Command{Op: fsm.OpClose}))
+	r, err := s.client.sendWithRetry(ctx, s, s.numbered(api.Command{Op: api.OpClose}))
 	s.client.record(op, r, err)
 }
 

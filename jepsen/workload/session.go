@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -19,23 +19,23 @@ const retryAfter = 20 * time.Millisecond
 // A session uses a backend.Backend directly, bypassing lockapi.Client, which could mask bugs.
 type session struct {
 	client  *client
-	id      fsm.SessionID
-	secret  fsm.Secret
-	ttl     fsm.Duration
-	seq     fsm.Seq
-	renewal fsm.Seq
-	seen    fsm.EventID
+	id      api.SessionID
+	secret  api.Secret
+	ttl     api.Duration
+	seq     api.Seq
+	renewal api.Seq
+	seen    api.EventID
 	held    []held
 	closed  bool // a close was attempted
-	events  chan fsm.Outcome
+	events  chan api.Outcome
 	ctx     context.Context
 	stop    context.CancelFunc
-	attempt fsm.Seq // sequence number of the last attach
+	attempt api.Seq // sequence number of the last attach
 	detach  func()  // ends the current attachment
 }
 
 type held struct {
-	grant  fsm.GrantID
+	grant  api.GrantID
 	wants  []history.LockSpec
 	tokens []uint64 // parallel to wants
 }
@@ -43,14 +43,14 @@ type held struct {
 // sendWithRetry retries a command until it gets a response. Each attempt can use a different
 // backend, or two at the same time. The error is ErrUnknown if the timeout expired and the command
 // might have been executed. s is the sending session, or nil if it is not open yet.
-func (c *client) sendWithRetry(ctx context.Context, s *session, cmd fsm.Command) (fsm.Result, error) {
+func (c *client) sendWithRetry(ctx context.Context, s *session, cmd api.Command) (api.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.load.Timeout)
 	defer cancel()
 	sent := false
 	for {
 		r, err := c.send(ctx, cmd)
 		switch {
-		case err == nil && r.Status == fsm.StatusBadSecret && s != nil: // this node has not seen the secret
+		case err == nil && r.Status == api.StatusBadSecret && s != nil: // this node has not seen the secret
 			err = s.attach(ctx, c.index)
 		case err == nil:
 			return r, nil
@@ -64,21 +64,21 @@ func (c *client) sendWithRetry(ctx context.Context, s *session, cmd fsm.Command)
 		select {
 		case <-ctx.Done():
 			if sent {
-				return fsm.Result{}, fmt.Errorf("%w: %w", lockapi.ErrUnknown, err)
+				return api.Result{}, fmt.Errorf("%w: %w", lockapi.ErrUnknown, err)
 			}
-			return fsm.Result{}, err
+			return api.Result{}, err
 		case <-time.After(retryAfter):
 		}
 	}
 }
 
 // send sends a command to one backend, or to two concurrently, which must respond identically.
-func (c *client) send(ctx context.Context, cmd fsm.Command) (fsm.Result, error) {
+func (c *client) send(ctx context.Context, cmd api.Command) (api.Result, error) {
 	if !c.sendsTwice() {
 		return c.backend().Do(ctx, cmd)
 	}
 	type answer struct {
-		r   fsm.Result
+		r   api.Result
 		err error
 	}
 	other := make(chan answer, 1)
@@ -92,20 +92,20 @@ func (c *client) send(ctx context.Context, cmd fsm.Command) (fsm.Result, error) 
 	switch {
 	case err == nil && o.err == nil && r != o.r && isFinal(cmd.Op, r) && isFinal(cmd.Op, o.r):
 		c.fail("one command got two different responses: %+v and %+v to %+v", r, o.r, cmd)
-	case o.err == nil && o.r.Status != fsm.StatusBadSecret && (err != nil || !isFinal(cmd.Op, r)):
+	case o.err == nil && o.r.Status != api.StatusBadSecret && (err != nil || !isFinal(cmd.Op, r)):
 		return o.r, nil
-	case errors.Is(o.err, lockapi.ErrUnknown) && (err != nil || r.Status == fsm.StatusBadSecret):
-		return fsm.Result{}, o.err
+	case errors.Is(o.err, lockapi.ErrUnknown) && (err != nil || r.Status == api.StatusBadSecret):
+		return api.Result{}, o.err
 	}
 	return r, err
 }
 
 // isFinal reports whether every duplicate of the command must get this response. Opens, renewals
 // and acquires that are still waiting get a fresh response each time.
-func isFinal(op fsm.Op, r fsm.Result) bool {
+func isFinal(op api.Op, r api.Result) bool {
 	switch op {
-	case fsm.OpAcquire, fsm.OpRelease, fsm.OpStore:
-		return r.Status != fsm.StatusQueued && r.Status != fsm.StatusSessionGone && r.Status != fsm.StatusBadSecret
+	case api.OpAcquire, api.OpRelease, api.OpStore:
+		return r.Status != api.StatusQueued && r.Status != api.StatusSessionGone && r.Status != api.StatusBadSecret
 	default:
 		return false
 	}
@@ -114,10 +114,10 @@ func isFinal(op fsm.Op, r fsm.Result) bool {
 // open opens a session. It returns nil if that fails.
 func (c *client) open(ctx context.Context) *session {
 	ttl := c.load.TTL/2 + time.Duration(c.rng.Int64N(int64(c.load.TTL)*3/2+1))
-	s := &session{client: c, ttl: max(fsm.Duration(ttl), fsm.TTLMin), events: make(chan fsm.Outcome, 64)}
+	s := &session{client: c, ttl: max(api.Duration(ttl), api.TTLMin), events: make(chan api.Outcome, 64)}
 	_, _ = rand.Read(s.secret[:])
-	cmd := fsm.Command{
-		Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: s.secret, TTL: s.ttl, Label: fmt.Sprintf("client %d", c.number),
+	cmd := api.Command{
+		Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: s.secret, TTL: s.ttl, Label: fmt.Sprintf("client %d", c.number),
 	}
 	open := history.Op{Kind: history.Open}
 	if c.sessionsExpire() {
@@ -125,7 +125,7 @@ func (c *client) open(ctx context.Context) *session {
 	}
 	op := c.call(open)
 	r, err := c.sendWithRetry(ctx, nil, cmd)
-	if err != nil || r.Status != fsm.StatusOK {
+	if err != nil || r.Status != api.StatusOK {
 		c.record(op, r, err)
 		return nil
 	}
@@ -171,7 +171,7 @@ func (s *session) attach(ctx context.Context, index int) error {
 }
 
 // numbered assigns the session's next sequence number to a command.
-func (s *session) numbered(cmd fsm.Command) fsm.Command {
+func (s *session) numbered(cmd api.Command) api.Command {
 	s.seq++
 	cmd.Session = s.id
 	cmd.Incarnation = 1
@@ -182,7 +182,7 @@ func (s *session) numbered(cmd fsm.Command) fsm.Command {
 }
 
 // awaitGrant waits for the outcome of the acquire with sequence number seq.
-func (s *session) awaitGrant(ctx context.Context, seq fsm.Seq) (fsm.Result, error) {
+func (s *session) awaitGrant(ctx context.Context, seq api.Seq) (api.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.client.load.Wait+s.client.load.Timeout)
 	defer cancel()
 	renew := time.NewTicker(time.Duration(s.ttl) / 3)
@@ -197,18 +197,18 @@ func (s *session) awaitGrant(ctx context.Context, seq fsm.Seq) (fsm.Result, erro
 				s.seen = o.Event
 			}
 			switch {
-			case o.Kind == fsm.OutcomeEnded:
-				return fsm.Result{Status: fsm.StatusSessionGone}, nil
-			case o.Kind == fsm.OutcomeGranted && o.Key.Seq == seq:
+			case o.Kind == api.OutcomeEnded:
+				return api.Result{Status: api.StatusSessionGone}, nil
+			case o.Kind == api.OutcomeGranted && o.Key.Seq == seq:
 				return o.Result, nil
 			}
 		case <-renew.C: // renew the session, and move to a node that still responds
 			s.client.switchBackend()
 			if err := s.attach(ctx, s.client.index); errors.Is(err, lockapi.ErrSessionGone) {
-				return fsm.Result{Status: fsm.StatusSessionGone}, nil
+				return api.Result{Status: api.StatusSessionGone}, nil
 			}
 		case <-ctx.Done():
-			return fsm.Result{}, fmt.Errorf("%w: the wait did not end", lockapi.ErrUnknown)
+			return api.Result{}, fmt.Errorf("%w: the wait did not end", lockapi.ErrUnknown)
 		}
 	}
 }

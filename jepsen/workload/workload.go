@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -144,7 +144,7 @@ func (c *client) call(o history.Op) *history.Op {
 }
 
 // record records the outcome of an operation, and reports whether it is known.
-func (c *client) record(o *history.Op, r fsm.Result, err error) (known bool) {
+func (c *client) record(o *history.Op, r api.Result, err error) (known bool) {
 	switch {
 	case errors.Is(err, lockapi.ErrUnknown):
 		c.load.record.Return(o, history.Unknown, "")

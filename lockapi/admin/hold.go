@@ -3,7 +3,7 @@ package admin
 import (
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A Person holds locks manually, without a process.
@@ -22,9 +22,9 @@ type Hold struct {
 	Name string
 	By   Person
 	Why  string // "" keeps the previous reason, if any
-	// Life is the lock's TTL from now; 0 means until it is freed. fsm.KeepTTL keeps the expiry if
+	// Life is the lock's TTL from now; 0 means until it is freed. api.KeepTTL keeps the expiry if
 	// the person already holds the lock, and otherwise means 0.
-	Life fsm.Duration
+	Life api.Duration
 	Wait time.Duration // how long to wait for holders and earlier waiters; 0 does not wait
 	// Recursive makes the hold a prefix lock, which excludes all names that begin with Name. An
 	// existing hold stays what it is.

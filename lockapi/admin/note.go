@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // The Operations of a [Note], apart from Terraform's.
@@ -19,7 +19,7 @@ const (
 // JSON. Terraform describes its state locks in the same format, and shows the holder's note to a
 // user who is locked out. A session's note is its owner: see RunOwner.
 type Note struct {
-	// KeyHash is fsm.HashHoldKey of a manual hold's key. The state machine expects it first.
+	// KeyHash is api.HashHoldKey of a manual hold's key. The state machine expects it first.
 	KeyHash   string `json:",omitempty"`
 	ID        string // the Terraform run; empty for a manual hold
 	Operation string // NoteByHand, NoteRun, or the Terraform operation
@@ -37,13 +37,13 @@ const (
 )
 
 // RunOwner returns the owner that describes a process's hold, as in "for anna: release 4.2". Every
-// backend and every listing supports an owner. It is truncated to fsm.OwnerSizeMax bytes.
+// backend and every listing supports an owner. It is truncated to api.OwnerSizeMax bytes.
 func RunOwner(who, why string) string {
 	owner := runMark + truncate(strings.ReplaceAll(who, runSeparator, " "), runWhoMax)
 	if why != "" {
 		owner += runSeparator + why
 	}
-	return truncate(owner, fsm.OwnerSizeMax)
+	return truncate(owner, api.OwnerSizeMax)
 }
 
 // truncate returns at most size bytes of valid UTF-8.
@@ -56,7 +56,7 @@ func truncate(text string, size int) string {
 }
 
 // NoteOf returns the note of a hold, if it has one.
-func NoteOf(h *fsm.HolderView) (n Note, ok bool) {
+func NoteOf(h *api.HolderView) (n Note, ok bool) {
 	if text, isRun := strings.CutPrefix(h.Owner, runMark); isRun && h.Label != "" {
 		n.Operation = NoteRun
 		n.Who, n.Info, _ = strings.Cut(text, runSeparator)
@@ -73,7 +73,7 @@ func NoteOf(h *fsm.HolderView) (n Note, ok bool) {
 func (n *Note) String() string {
 	var text strings.Builder
 	encoder := json.NewEncoder(&text)
-	encoder.SetEscapeHTML(false) // a note that exceeds fsm.ShownSizeMax cannot be decoded from a listing
+	encoder.SetEscapeHTML(false) // a note that exceeds api.ShownSizeMax cannot be decoded from a listing
 	if err := encoder.Encode(n); err != nil {
 		panic("lockapi: " + err.Error()) // Created comes from a node's clock, so it is in range
 	}

@@ -12,7 +12,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // An Operator administers a cluster. Every node implements it, leader or not, and so does a client
@@ -30,7 +30,7 @@ type Operator interface {
 	// holds. Pass the token that you observed, so that no later hold is ended even if the lock has
 	// changed hands. The holders are notified of the loss, and the next waiter gets the lock.
 	// Forced.Grants is 0 if no hold matched.
-	ForceRelease(ctx context.Context, name string, of fsm.SessionID, token fsm.Token) (Forced, error)
+	ForceRelease(ctx context.Context, name string, of api.SessionID, token api.Token) (Forced, error)
 
 	// Finalize completes an upgrade by raising the cluster's feature level to the highest that any
 	// node supports. This is irreversible, and older versions can no longer join. Every node,
@@ -84,15 +84,15 @@ type MemberChange struct {
 
 // An Upgrade describes the progress of a cluster upgrade.
 type Upgrade struct {
-	Level  fsm.Level   `json:"level"`  // the cluster's current level
-	Latest fsm.Level   `json:"latest"` // the highest level that any node supports
+	Level  api.Level   `json:"level"`  // the cluster's current level
+	Latest api.Level   `json:"latest"` // the highest level that any node supports
 	Nodes  []NodeLevel `json:"nodes"`
 }
 
 // NodeLevel reports which feature levels a node supports.
 type NodeLevel struct {
 	ID     string    `json:"id"`
-	Latest fsm.Level `json:"latest"` // the highest level that its build supports; 0 if it is unreachable
+	Latest api.Level `json:"latest"` // the highest level that its build supports; 0 if it is unreachable
 }
 
 // Missing returns the nodes that block finalization, with the reasons.
@@ -111,15 +111,15 @@ func (u Upgrade) Missing() (all []string) {
 // Forced is the result of a forced release.
 type Forced struct {
 	Grants int       `json:"grants"`
-	Token  fsm.Token `json:"token,string"` // the highest token that was revoked
+	Token  api.Token `json:"token,string"` // the highest token that was revoked
 }
 
 // Restore holds the options for restoring a backup.
 type Restore struct {
-	// MinToken makes all new tokens higher than this one, which is at most fsm.FloorLimit. They
+	// MinToken makes all new tokens higher than this one, which is at most api.FloorLimit. They
 	// exceed the backup's and the clock's floor anyway, so it is needed only if the lost cluster's
 	// counter got ahead of the clock after the backup.
-	MinToken fsm.Token
+	MinToken api.Token
 	// ClientsStopped confirms that no client of the old cluster is still running, so locks can be
 	// granted immediately. With LongestTTL, it confirms that only for clients with longer leases.
 	ClientsStopped bool
@@ -134,7 +134,7 @@ type Restore struct {
 
 // Restored is the result of a restore.
 type Restored struct {
-	Floor fsm.Token     `json:"floor,string"` // all new tokens are higher
+	Floor api.Token     `json:"floor,string"` // all new tokens are higher
 	Quiet time.Duration `json:"-"`            // no locks are granted for this long
 	Keys  int           `json:"keys"`         // etcd keys without a lease
 }

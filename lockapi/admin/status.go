@@ -3,7 +3,7 @@ package admin
 import (
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Status is one node's view of its cluster.
@@ -11,9 +11,9 @@ type Status struct {
 	ClusterID    string       `json:"cluster_id"`
 	Node         string       `json:"node"`   // the responding node
 	Leader       string       `json:"leader"` // a node ID; empty while there is no leader
-	Term         fsm.Term     `json:"term"`
-	AppliedIndex fsm.Index    `json:"applied_index"`
-	Level        fsm.Level    `json:"level"`
+	Term         api.Term     `json:"term"`
+	AppliedIndex api.Index    `json:"applied_index"`
+	Level        api.Level    `json:"level"`
 	Nodes        []NodeStatus `json:"nodes"`
 
 	// Predecessors lists the clusters that this one has replaced by restoring their backups, newest
@@ -35,7 +35,7 @@ type Status struct {
 // Certificate, Size and Files each describe a problem, and are empty if there is none.
 type Condition struct {
 	Build     string        `json:"build"`         // the lockd version
-	Latest    fsm.Level     `json:"latest"`        // the highest feature level that the build supports
+	Latest    api.Level     `json:"latest"`        // the highest feature level that the build supports
 	Clock     time.Duration `json:"clock_ns"`      // a reading of the monotonic clock that times leases
 	WriteTime time.Duration `json:"write_time_ns"` // recent log write latency, including fsync; 0 if unknown
 	Stalled   bool          `json:"-"`             // a write is so slow that clients should use another node
@@ -64,8 +64,8 @@ type NodeStatus struct {
 type NodeHealth struct {
 	ID        string    `json:"id"`
 	Responded bool      `json:"-"` // if false, only ID is set
-	Term      fsm.Term  `json:"term"`
-	Applied   fsm.Index `json:"applied"`
+	Term      api.Term  `json:"term"`
+	Applied   api.Index `json:"applied"`
 	Behind    uint64    `json:"-"`                 // log entries that other nodes have applied and this one has not
 	DiskFree  int64     `json:"disk_free"`         // bytes free on the data disk
 	DiskSize  int64     `json:"disk_size"`         // bytes; 0 if unknown

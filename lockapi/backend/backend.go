@@ -7,14 +7,14 @@
 // (ErrorOf), queries (Query.Page), secrets (Admit) and backoff (PauseAfter).
 //
 // The client never calls a Backend while it holds a mutex, retries each command until there is a
-// response, and never has more commands in flight than fsm.WindowSize.
+// response, and never has more commands in flight than api.WindowSize.
 package backend
 
 import (
 	"context"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A Backend puts commands in order and returns their results. All methods must be safe for
@@ -31,7 +31,7 @@ type Backend interface {
 	//
 	// The backend calls Admit before it writes c to a log or sends it to another node. Waiting on
 	// Ends(ctx) is cheaper than on ctx.Done().
-	Do(ctx context.Context, c fsm.Command) (fsm.Result, error)
+	Do(ctx context.Context, c api.Command) (api.Result, error)
 
 	// Attach authenticates the caller with the session's secret and delivers the session's events:
 	// first the unacknowledged ones, then new ones. Events can be duplicated (Outcome.Event numbers
@@ -43,7 +43,7 @@ type Backend interface {
 	// to a later incarnation ends them all.
 	//
 	// If the state machine rejects the attach, the error is ErrorOf the result.
-	Attach(ctx context.Context, a Attachment) (<-chan fsm.Outcome, error)
+	Attach(ctx context.Context, a Attachment) (<-chan api.Outcome, error)
 
 	// Inspect reads locks or a session. Unless q.Stale is set, it is linearizable: it reflects
 	// every change acknowledged before the call.
@@ -58,16 +58,16 @@ type Backend interface {
 
 // An Attachment identifies and authenticates a session for Attach.
 type Attachment struct {
-	Session     fsm.SessionID
-	Incarnation fsm.Incarnation
+	Session     api.SessionID
+	Incarnation api.Incarnation
 	// Renewal is the attach's sequence number among the session's renewals.
-	Renewal fsm.Seq
+	Renewal api.Seq
 	// Seen is the event up to which the client has received everything.
-	Seen   fsm.EventID
-	Secret fsm.Secret
+	Seen   api.EventID
+	Secret api.Secret
 	// Observed is the attach's Command.Observed. Only a cluster needs it, and a connection to one
 	// keeps track of it by itself.
-	Observed fsm.Instant
+	Observed api.Instant
 	// Identity is the attach's Command.Identity.
 	Identity string
 }
@@ -86,10 +86,10 @@ type Query struct {
 	// ID, then its waits after AfterWait, up to Limit in total. Secret must be the session's, or
 	// the error is ErrDenied: holders are public, but grant IDs are not. The error is
 	// ErrSessionGone if there is no such session.
-	Session    fsm.SessionID
-	Secret     fsm.Secret
-	AfterGrant fsm.GrantID
-	AfterWait  fsm.Seq
+	Session    api.SessionID
+	Secret     api.Secret
+	AfterGrant api.GrantID
+	AfterWait  api.Seq
 	// Stale reads the responding node's state without asking the leader. It still reflects every
 	// earlier response from that node.
 	Stale bool
@@ -103,15 +103,15 @@ type Query struct {
 
 // A View is the result of a Query.
 type View struct {
-	Index fsm.Index   // the last applied entry
-	At    fsm.Instant // machine time
-	Locks []fsm.LockView
+	Index api.Index   // the last applied entry
+	At    api.Instant // machine time
+	Locks []api.LockView
 	More  bool // another page follows
 	// Session is set only for a query by session.
-	Session *fsm.SessionView
+	Session *api.SessionView
 	// Jobs and Clock, the responding node's wall-clock time, are set only for a query for jobs.
-	Jobs  []fsm.JobView
-	Clock fsm.WallTime
+	Jobs  []api.JobView
+	Clock api.WallTime
 }
 
 // DefaultTTL outlasts a leader election. A client renews after a third of it, so it survives two

@@ -3,16 +3,16 @@ package backend
 import (
 	"fmt"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A ConflictError describes how a name's current use conflicts with an acquire. It matches
 // ErrConflict.
 type ConflictError struct {
-	Spec  fsm.LockSpec // what was requested; zero if unknown
-	Kind  fsm.Kind     // the name's current kind; 0 if unknown
-	Mode  fsm.Mode     // how the owner holds it, if that is the conflict
-	Limit fsm.Permits  // the semaphore's limit, if that is the conflict
+	Spec  api.LockSpec // what was requested; zero if unknown
+	Kind  api.Kind     // the name's current kind; 0 if unknown
+	Mode  api.Mode     // how the owner holds it, if that is the conflict
+	Limit api.Permits  // the semaphore's limit, if that is the conflict
 }
 
 // Error implements error.
@@ -46,7 +46,7 @@ func (e *ConflictError) Is(target error) bool { return target == ErrConflict }
 
 // Refusal is ErrorOf for the result of an acquire of specs. It also names the rejected lock and
 // adds the details of a conflict.
-func Refusal(specs []fsm.LockSpec, r fsm.Result) error {
+func Refusal(specs []api.LockSpec, r api.Result) error {
 	err := ErrorOf(r)
 	position := max(int(r.Position), 1) // can be 0 for a single lock
 	if err == nil || r.Position == 0 && len(specs) != 1 || position > len(specs) {
@@ -54,22 +54,22 @@ func Refusal(specs []fsm.LockSpec, r fsm.Result) error {
 	}
 	w := specs[position-1]
 	switch r.Status {
-	case fsm.StatusKindConflict:
-		other := fsm.KindLock
+	case api.StatusKindConflict:
+		other := api.KindLock
 		switch {
-		case fsm.ValidPrefix(w.Name):
+		case api.ValidPrefix(w.Name):
 			other = 0 // either of the other two
-		case w.Kind == fsm.KindLock:
-			other = fsm.KindSemaphore
+		case w.Kind == api.KindLock:
+			other = api.KindSemaphore
 		}
 		return &ConflictError{Spec: w, Kind: other}
-	case fsm.StatusModeConflict:
-		other := fsm.Exclusive
-		if w.Mode == fsm.Exclusive {
-			other = fsm.Shared
+	case api.StatusModeConflict:
+		other := api.Exclusive
+		if w.Mode == api.Exclusive {
+			other = api.Shared
 		}
 		return &ConflictError{Spec: w, Kind: w.Kind, Mode: other}
-	case fsm.StatusLimitConflict:
+	case api.StatusLimitConflict:
 		return &ConflictError{Spec: w, Kind: w.Kind, Limit: r.SemaphoreLimit()}
 	default: // not a conflict
 	}

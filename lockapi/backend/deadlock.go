@@ -3,7 +3,7 @@ package backend
 import (
 	"slices"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -12,7 +12,7 @@ type DeadlockError struct {
 	// Cycle starts with the rejected acquire and ends with a lock that its owner holds or is nested
 	// in. It is empty if the service did not report it. Names that the client has no right to read
 	// are empty.
-	Cycle []fsm.Link
+	Cycle []api.Link
 }
 
 // Error lists the cycle, one link per line.
@@ -25,7 +25,7 @@ func (e *DeadlockError) Error() string {
 }
 
 // GivenOwners returns a copy of links with each party as ShownParty returns it.
-func GivenOwners(links []fsm.Link) []fsm.Link {
+func GivenOwners(links []api.Link) []api.Link {
 	all := slices.Clone(links)
 	for i := range all {
 		all[i].Waiter, all[i].Blocker = ShownParty(all[i].Waiter), ShownParty(all[i].Blocker)
@@ -35,8 +35,8 @@ func GivenOwners(links []fsm.Link) []fsm.Link {
 
 // ShownParty returns a party for use in a sentence: without a generated owner, and with the name
 // and the reason instead of a note in JSON.
-func ShownParty(p fsm.Party) fsm.Party {
-	if n, ok := admin.NoteOf(&fsm.HolderView{Session: p.Session, Owner: p.Owner}); ok {
+func ShownParty(p api.Party) api.Party {
+	if n, ok := admin.NoteOf(&api.HolderView{Session: p.Session, Owner: p.Owner}); ok {
 		p.Label, p.Owner = n.Holder(), n.Why()
 	} else {
 		p.Owner = GivenOwner(p.Owner)

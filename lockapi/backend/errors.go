@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // The errors of backends. lockapi exports the same values, and documents what an application should
@@ -54,7 +54,7 @@ var (
 
 // A LimitError names the limit that a request would exceed.
 type LimitError struct {
-	Limit fsm.LimitID
+	Limit api.LimitID
 	Value uint64 // the total that the request would have reached
 	// Identity is whose quota is exhausted: the client's name in the policy, or its address. It is
 	// empty if the limit is not per client, or if all clients together have reached it.
@@ -72,8 +72,8 @@ func (e *LimitError) Error() string {
 }
 
 // Result returns the result for which ErrorOf returns e.
-func (e *LimitError) Result() fsm.Result {
-	return fsm.Result{Status: fsm.StatusLimit, Limit: e.Limit, Value: e.Value, Count: uint32(e.Allowed), Body: e.Identity}
+func (e *LimitError) Result() api.Result {
+	return api.Result{Status: api.StatusLimit, Limit: e.Limit, Value: e.Value, Count: uint32(e.Allowed), Body: e.Identity}
 }
 
 // Is matches ErrLimit.
@@ -103,52 +103,52 @@ func (lateError) Error() string {
 func (lateError) Is(target error) bool { return target == ErrUnavailable }
 
 // ErrorOf returns the error for a result's status, or nil for StatusOK and StatusQueued.
-func ErrorOf(r fsm.Result) error {
+func ErrorOf(r api.Result) error {
 	switch r.Status {
-	case fsm.StatusOK, fsm.StatusQueued:
+	case api.StatusOK, api.StatusQueued:
 		return nil
-	case fsm.StatusBusy, fsm.StatusTimeout:
+	case api.StatusBusy, api.StatusTimeout:
 		return ErrNotAcquired
-	case fsm.StatusDeadlock:
-		links, _ := fsm.DecodeLinks(r.Body)
+	case api.StatusDeadlock:
+		links, _ := api.DecodeLinks(r.Body)
 		return &DeadlockError{Cycle: GivenOwners(links)}
-	case fsm.StatusNotDue:
+	case api.StatusNotDue:
 		return ErrNotDue
-	case fsm.StatusNotHeld:
+	case api.StatusNotHeld:
 		return ErrNotHeld
-	case fsm.StatusMaxHold, fsm.StatusForced, fsm.StatusRecallTimeout:
+	case api.StatusMaxHold, api.StatusForced, api.StatusRecallTimeout:
 		return ErrLost
-	case fsm.StatusSessionGone, fsm.StatusSeqReused:
+	case api.StatusSessionGone, api.StatusSeqReused:
 		return ErrSessionGone
-	case fsm.StatusFenced:
+	case api.StatusFenced:
 		return ErrFenced
-	case fsm.StatusBadSecret, fsm.StatusBadBeneficiary:
+	case api.StatusBadSecret, api.StatusBadBeneficiary:
 		return ErrDenied
-	case fsm.StatusLimit:
+	case api.StatusLimit:
 		return &LimitError{Limit: r.Limit, Value: r.Requested(), Identity: r.Body, Allowed: uint64(r.Count)}
-	case fsm.StatusInvalid:
+	case api.StatusInvalid:
 		if r.Limit != 0 {
 			return fmt.Errorf("%w (%s)", ErrInvalid, r.Limit)
 		}
 		return ErrInvalid
-	case fsm.StatusKindConflict, fsm.StatusModeConflict:
+	case api.StatusKindConflict, api.StatusModeConflict:
 		return &ConflictError{}
-	case fsm.StatusLimitConflict:
-		return &ConflictError{Kind: fsm.KindSemaphore, Limit: r.SemaphoreLimit()}
-	case fsm.StatusGuarded:
+	case api.StatusLimitConflict:
+		return &ConflictError{Kind: api.KindSemaphore, Limit: r.SemaphoreLimit()}
+	case api.StatusGuarded:
 		return fmt.Errorf("%w: this name also excludes Redis clients (--guard), so it can only be acquired exclusively, "+
 			"alone, and with lockapi or lockd run", ErrUnsupported)
-	case fsm.StatusUnconfirmed:
+	case api.StatusUnconfirmed:
 		return unconfirmedError{}
-	case fsm.StatusLate:
+	case api.StatusLate:
 		return lateError{}
-	case fsm.StatusLevel:
+	case api.StatusLevel:
 		if r.Level() > 0 {
 			return fmt.Errorf("%w: this needs feature level %d: %s", ErrUnsupported, r.Level(),
 				cmp.Or(r.Body, "run `lockd upgrade finalize` once all nodes run this version"))
 		}
 		return ErrUnsupported
-	case fsm.StatusAbandoned, fsm.StatusOldSeq:
+	case api.StatusAbandoned, api.StatusOldSeq:
 		return ErrUnknown
 	default:
 		return fmt.Errorf("%w: unknown status %d, probably from a newer version", ErrUnsupported, r.Status)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"log"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -14,8 +14,8 @@ import (
 // auditing is a Backend that prints each acquire that it passes to another Backend.
 type auditing struct{ backend.Backend }
 
-func (a auditing) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	if c.Op == fsm.OpAcquire {
+func (a auditing) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	if c.Op == api.OpAcquire {
 		for _, spec := range c.Specs {
 			fmt.Println("acquire", spec.Name)
 		}

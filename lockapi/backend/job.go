@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // An OverlapError is the ErrNotAcquired of a tick that finds the run of an earlier tick still
@@ -25,12 +25,12 @@ func (e *OverlapError) Is(target error) bool { return target == ErrNotAcquired }
 // Admit prepares a valid command for the log. It hashes the secret and the hold key, and stamps a
 // command about a job with this host's wall-clock time. A backend calls it once, before it orders
 // or forwards c.
-func Admit(c *fsm.Command) {
+func Admit(c *api.Command) {
 	if c.HasSecret() {
 		c.Secret = HashSecret(c.Secret)
 	}
-	c.HoldKey = fsm.HashHoldKey(c.HoldKey)
+	c.HoldKey = api.HashHoldKey(c.HoldKey)
 	if c.Job != nil {
-		c.Clock = fsm.WallTime(time.Now().UnixNano())
+		c.Clock = api.WallTime(time.Now().UnixNano())
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 const (
@@ -21,9 +21,9 @@ func (q Query) Validate() error {
 	switch {
 	case q.Limit < 0 || q.Limit > PageMax:
 		return fmt.Errorf("%w: a page has 1 to %d locks, not %d", ErrInvalid, PageMax, q.Limit)
-	case q.Name != "" && !fsm.ValidName(q.Name),
-		!fsm.ValidText(q.Prefix, fsm.NameSizeMax), !fsm.ValidText(q.After, fsm.NameSizeMax):
-		return fmt.Errorf("%w (%s)", ErrInvalid, fsm.LimitName)
+	case q.Name != "" && !api.ValidName(q.Name),
+		!api.ValidText(q.Prefix, api.NameSizeMax), !api.ValidText(q.After, api.NameSizeMax):
+		return fmt.Errorf("%w (%s)", ErrInvalid, api.LimitName)
 	case q.Session != 0 && (q.Name != "" || q.Prefix != "" || q.After != ""):
 		return fmt.Errorf("%w: query either names or a session, not both", ErrInvalid)
 	case q.Jobs && (q.Session != 0 || q.Brief):

@@ -4,14 +4,14 @@ import (
 	"crypto/sha256"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A bound secret is wrong for any other identity, and a thief cannot present the bound form. Its
 // proof remains the one that the client knows.
 func TestBoundSecrets(t *testing.T) {
-	secret := fsm.Secret{1, 2, 3}
+	secret := api.Secret{1, 2, 3}
 	plain := backend.HashSecret(secret)
 	if plain != sha256.Sum256(secret[:]) || backend.BindSecret(secret, "") != secret {
 		t.Error("the secret of a client that is not known is changed")

@@ -5,45 +5,45 @@ import (
 	"math"
 	"strings"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // PermitsMax is the largest number of permits that the state machine can store.
 const PermitsMax = math.MaxUint32
 
 // Exclusive returns the specification of an exclusive lock.
-func Exclusive(name string) fsm.LockSpec {
-	return fsm.LockSpec{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}
+func Exclusive(name string) api.LockSpec {
+	return api.LockSpec{Name: name, Kind: api.KindLock, Mode: api.Exclusive}
 }
 
 // Shared returns the specification of a read lock.
-func Shared(name string) fsm.LockSpec {
-	return fsm.LockSpec{Name: name, Kind: fsm.KindLock, Mode: fsm.Shared}
+func Shared(name string) api.LockSpec {
+	return api.LockSpec{Name: name, Kind: api.KindLock, Mode: api.Shared}
 }
 
 // Prefix returns the specification of a prefix lock.
-func Prefix(prefix string) fsm.LockSpec {
-	return fsm.LockSpec{Name: prefix, Kind: fsm.KindPrefix, Mode: fsm.Exclusive}
+func Prefix(prefix string) api.LockSpec {
+	return api.LockSpec{Name: prefix, Kind: api.KindPrefix, Mode: api.Exclusive}
 }
 
 // CheckPrefix returns an ErrInvalid that says why a name is not a valid prefix, or nil.
 func CheckPrefix(name string) error {
 	switch {
-	case fsm.ValidPrefix(name):
+	case api.ValidPrefix(name):
 		return nil
-	case fsm.ValidPrefix(name + "/"):
+	case api.ValidPrefix(name + "/"):
 		return fmt.Errorf("%w: a prefix must end with / or :, as in %q", ErrInvalid, name+"/")
 	}
-	return fmt.Errorf("%w: %q (%s)", ErrInvalid, name, fsm.LimitPrefix)
+	return fmt.Errorf("%w: %q (%s)", ErrInvalid, name, api.LimitPrefix)
 }
 
 // Permits returns the specification of n permits of a semaphore with the given limit.
-func Permits(name string, n, limit int) fsm.LockSpec {
-	return fsm.LockSpec{Name: name, Kind: fsm.KindSemaphore, Mode: fsm.Counted, Permits: permits(n), Limit: permits(limit)}
+func Permits(name string, n, limit int) api.LockSpec {
+	return api.LockSpec{Name: name, Kind: api.KindSemaphore, Mode: api.Counted, Permits: permits(n), Limit: permits(limit)}
 }
 
 // permits clamps n to the state machine's range. It rejects 0.
-func permits(n int) fsm.Permits { return fsm.Permits(max(0, min(int64(n), PermitsMax))) }
+func permits(n int) api.Permits { return api.Permits(max(0, min(int64(n), PermitsMax))) }
 
 // OwnerPrefix starts the owners that the client generates.
 const OwnerPrefix = "~"
@@ -57,26 +57,26 @@ func GivenOwner(owner string) string {
 }
 
 // KindName returns the name of a kind, or "" for a free name or an unknown kind.
-func KindName(k fsm.Kind) string {
+func KindName(k api.Kind) string {
 	switch k {
-	case fsm.KindLock:
+	case api.KindLock:
 		return "lock"
-	case fsm.KindSemaphore:
+	case api.KindSemaphore:
 		return "semaphore"
-	case fsm.KindPrefix:
+	case api.KindPrefix:
 		return "prefix"
 	}
 	return ""
 }
 
 // ModeName returns the name of a mode, or "" for an unknown mode.
-func ModeName(m fsm.Mode) string {
+func ModeName(m api.Mode) string {
 	switch m {
-	case fsm.Exclusive:
+	case api.Exclusive:
 		return "exclusive"
-	case fsm.Shared:
+	case api.Shared:
 		return "shared"
-	case fsm.Counted:
+	case api.Counted:
 		return "permits"
 	}
 	return ""

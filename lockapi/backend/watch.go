@@ -4,15 +4,15 @@ import (
 	"context"
 	"iter"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Events is a batch of changes, complete up to an entry of the service's log.
 type Events struct {
 	// Index is that entry. A watch that starts after it has neither gaps nor duplicates.
-	Index fsm.Index
+	Index api.Index
 	// All is in order. It is empty if nothing has happened to the watched names for a while.
-	All []fsm.Change
+	All []api.Change
 	// Cluster identifies the log that Index refers to, or is empty if the backend has only one. A
 	// cluster that is restored from a backup has a new log.
 	Cluster string
@@ -21,7 +21,7 @@ type Events struct {
 // A TooLateError is ErrTooLate from a node that says which events it does have.
 type TooLateError struct {
 	// Oldest is the lowest index after which a watch can start on that node, or 0 if unknown.
-	Oldest fsm.Index
+	Oldest api.Index
 }
 
 // Error implements error.
@@ -37,5 +37,5 @@ type Watcher interface {
 	// arrive at least every 10 seconds. The last pair carries an error: ErrUnavailable if a new
 	// watch can continue after the last Index, ErrTooLate, ErrClosed, or ctx's cause. The prefix
 	// locks above those names are included.
-	Watch(ctx context.Context, prefix string, after fsm.Index) iter.Seq2[Events, error]
+	Watch(ctx context.Context, prefix string, after api.Index) iter.Seq2[Events, error]
 }

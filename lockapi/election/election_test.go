@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/leaktest"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -33,16 +33,16 @@ func newClient(t *testing.T, machine *mem.Backend) *lockapi.Client {
 // endSession ends the client's session without its knowledge, as if it had expired.
 func endSession(t *testing.T, machine *mem.Backend, c *lockapi.Client) {
 	t.Helper()
-	r, err := machine.Do(t.Context(), fsm.Command{
-		Op: fsm.OpClose, Session: fsm.SessionID(c.Session()), Incarnation: 1, Seq: 100,
+	r, err := machine.Do(t.Context(), api.Command{
+		Op: api.OpClose, Session: api.SessionID(c.Session()), Incarnation: 1, Seq: 100,
 	})
-	if err != nil || r.Status != fsm.StatusOK {
+	if err != nil || r.Status != api.StatusOK {
 		t.Fatalf("%+v, %v", r, err)
 	}
 }
 
 // waitFor waits until the election's mutex satisfies a condition.
-func waitFor(t *testing.T, machine *mem.Backend, wanted func(fsm.LockView) bool) {
+func waitFor(t *testing.T, machine *mem.Backend, wanted func(api.LockView) bool) {
 	t.Helper()
 	for {
 		v, err := machine.Inspect(t.Context(), backend.Query{Name: "seat"})
@@ -102,7 +102,7 @@ func TestLoss(t *testing.T) {
 		assert.NoError(t, err)
 		next <- l
 	}()
-	waitFor(t, machine, func(l fsm.LockView) bool { return l.Waits == 1 && l.Waiters[0].Owner == "two" })
+	waitFor(t, machine, func(l api.LockView) bool { return l.Waits == 1 && l.Waiters[0].Owner == "two" })
 	endSession(t, machine, one)
 	<-first.Context().Done()
 	if cause := context.Cause(first.Context()); !errors.Is(cause, lockapi.ErrLost) || first.Valid() {
@@ -127,7 +127,7 @@ func TestCandidateLeadsOnce(t *testing.T) {
 		t.Error("the second campaign has ended the leadership")
 	}
 	assert.NoError(t, first.Resign(t.Context()))
-	waitFor(t, machine, func(l fsm.LockView) bool { return l.Holds == 0 })
+	waitFor(t, machine, func(l api.LockView) bool { return l.Holds == 0 })
 }
 
 // A campaign that ends without success leaves nothing in the queue.
@@ -143,10 +143,10 @@ func TestCampaignEnds(t *testing.T) {
 		_, err := seat.Campaign(ctx)
 		ended <- err
 	}()
-	waitFor(t, machine, func(l fsm.LockView) bool { return l.Waits == 1 })
+	waitFor(t, machine, func(l api.LockView) bool { return l.Waits == 1 })
 	cancel()
 	assert.ErrorIs(t, <-ended, context.Canceled)
-	waitFor(t, machine, func(l fsm.LockView) bool { return l.Waits == 0 })
+	waitFor(t, machine, func(l api.LockView) bool { return l.Waits == 0 })
 }
 
 func TestInvalidNames(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -61,8 +61,8 @@ func observe(
 	ctx context.Context, client *lockapi.Client, name string, interval time.Duration, yield func(Leader, error) bool,
 ) error {
 	switch {
-	case !fsm.ValidName(name): // an empty name would list all locks
-		return fmt.Errorf("%w (%s)", lockapi.ErrInvalid, fsm.LimitName)
+	case !api.ValidName(name): // an empty name would list all locks
+		return fmt.Errorf("%w (%s)", lockapi.ErrInvalid, api.LimitName)
 	case interval < 0:
 		return fmt.Errorf("%w: the interval is %v; it must be positive, or 0 for %v",
 			lockapi.ErrInvalid, interval, DefaultInterval)

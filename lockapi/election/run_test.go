@@ -5,7 +5,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -78,7 +78,7 @@ func TestRunResigns(t *testing.T) {
 		if !errors.Is(err, c.want) {
 			t.Errorf("%s: %v", c.how, err)
 		}
-		waitFor(t, machine, func(l fsm.LockView) bool { return l.Holds == 0 })
+		waitFor(t, machine, func(l api.LockView) bool { return l.Holds == 0 })
 	}
 	assert.ErrorIs(t, seat.Run(ctx, nil), context.Canceled, "with a context that has ended")
 }
@@ -86,10 +86,10 @@ func TestRunResigns(t *testing.T) {
 // A silent backend does not respond to releases.
 type silent struct{ backend.Backend }
 
-func (s silent) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	if c.Op == fsm.OpRelease {
+func (s silent) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	if c.Op == api.OpRelease {
 		<-ctx.Done()
-		return fsm.Result{}, lockapi.ErrUnknown
+		return api.Result{}, lockapi.ErrUnknown
 	}
 	return s.Backend.Do(ctx, c)
 }

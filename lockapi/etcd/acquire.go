@@ -5,11 +5,11 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // acquire executes an OpAcquire that may need queue keys: it creates them and applies the command.
-func (b *Backend) acquire(s *session, c *fsm.Command) (fsm.Result, error) {
+func (b *Backend) acquire(s *session, c *api.Command) (api.Result, error) {
 	b.mu.Lock()
 	t := b.enqueue(c)
 	b.mu.Unlock()
@@ -29,7 +29,7 @@ func (b *Backend) acquire(s *session, c *fsm.Command) (fsm.Result, error) {
 }
 
 // settle creates an acquire's queue keys, applies the command and ends the turn.
-func (b *Backend) settle(a *acquire, t *turn) (response fsm.Result, err error) {
+func (b *Backend) settle(a *acquire, t *turn) (response api.Result, err error) {
 	taken, err := b.takeFresh(a)
 	for err == nil && a.keys[0].created == 0 && b.machine.State.Admits(&a.command) { // the blocker left; create the key
 		b.mu.Unlock()
@@ -80,7 +80,7 @@ func (p *queueKey) before() int64 {
 // per name.
 type acquireReply struct {
 	queues []queueAt
-	tokens []fsm.Token
+	tokens []api.Token
 }
 
 // take creates an acquire's queue keys in one transaction. A non-waiting acquire creates them only

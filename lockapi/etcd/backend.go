@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/clock"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/internal/delivery"
@@ -32,20 +33,20 @@ type Backend struct {
 	mu       machine.Mutex // guards the fields below; never held during a request to etcd
 	machine  *machine.Machine
 	readers  delivery.Table
-	calls    map[fsm.Key]*call
-	opened   map[fsm.Nonce]fsm.SessionID
-	sessions map[fsm.SessionID]*session
-	fenced   map[fsm.SessionID]bool // resumed by other processes
+	calls    map[api.Key]*call
+	opened   map[api.Nonce]api.SessionID
+	sessions map[api.SessionID]*session
+	fenced   map[api.SessionID]bool // resumed by other processes
 	last     uint64                 // see unique
 	names    map[string]*name
 	keys     map[string]*queueKey // by key
 	acquires map[acquireID]*acquire
-	waits    map[fsm.WaiterID]*acquire
-	grants   map[fsm.GrantID]*acquire
+	waits    map[api.WaiterID]*acquire
+	grants   map[api.GrantID]*acquire
 	holds    map[holdID]*hold
-	issued   fsm.Token     // the highest token issued
-	reached  fsm.Token     // a revision that etcd has reached
-	late     []fsm.Outcome // events held back until reached catches up with issued
+	issued   api.Token     // the highest token issued
+	reached  api.Token     // a revision that etcd has reached
+	late     []api.Outcome // events held back until reached catches up with issued
 	caughtUp chan struct{} // closed when late is delivered; nil if late is empty
 	leaving  []*queueKey   // to be deleted by flush
 	ending   []*session    // to be ended by flush
@@ -58,11 +59,11 @@ func newBackend(client *clientv3.Client, prefix string) *Backend {
 	b := &Backend{
 		client: client, leases: clientv3.RetryLeaseClient(client), prefix: prefix, process: rand.Text(), now: clock.System(),
 		ctx: ctx, cancel: cancel,
-		calls: make(map[fsm.Key]*call), opened: make(map[fsm.Nonce]fsm.SessionID),
-		sessions: make(map[fsm.SessionID]*session), fenced: make(map[fsm.SessionID]bool), names: make(map[string]*name),
+		calls: make(map[api.Key]*call), opened: make(map[api.Nonce]api.SessionID),
+		sessions: make(map[api.SessionID]*session), fenced: make(map[api.SessionID]bool), names: make(map[string]*name),
 		keys:     make(map[string]*queueKey),
-		acquires: make(map[acquireID]*acquire), waits: make(map[fsm.WaiterID]*acquire),
-		grants: make(map[fsm.GrantID]*acquire), holds: make(map[holdID]*hold),
+		acquires: make(map[acquireID]*acquire), waits: make(map[api.WaiterID]*acquire),
+		grants: make(map[api.GrantID]*acquire), holds: make(map[holdID]*hold),
 	}
 	b.machine = machine.New(&b.mu, b.now, b.expire)
 	b.machine.OpenOwn()
@@ -74,25 +75,25 @@ func newBackend(client *clientv3.Client, prefix string) *Backend {
 // A call is a command in flight. It continues if its caller gives up, and a retry joins it.
 type call struct {
 	done   chan struct{} // closed when result or err is set
-	result fsm.Result
+	result api.Result
 	err    error
 }
 
 // Do implements backend.Backend.
-func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (b *Backend) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	if err := ctx.Err(); err != nil {
-		return fsm.Result{}, fmt.Errorf("etcd: %w: %w", backend.ErrUnavailable, err)
+		return api.Result{}, fmt.Errorf("etcd: %w: %w", backend.ErrUnavailable, err)
 	}
 	backend.Admit(&c)
 	if c.Session == b.machine.Own() {
-		return fsm.Result{Status: fsm.StatusSessionGone}, nil
+		return api.Result{Status: api.StatusSessionGone}, nil
 	}
-	if c.Behalf != fsm.BehalfSelf || c.MinHold != 0 || c.Op == fsm.OpStore {
-		return fsm.Result{Status: fsm.StatusLevel}, nil
+	if c.Behalf != api.BehalfSelf || c.MinHold != 0 || c.Op == api.OpStore {
+		return api.Result{Status: api.StatusLevel}, nil
 	}
 	for {
 		if err := b.lockFresh(ctx, c.Session); err != nil {
-			return fsm.Result{}, b.failure(err)
+			return api.Result{}, b.failure(err)
 		}
 		under := b.calls[c.Key()]
 		first := under == nil
@@ -106,7 +107,7 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 		select {
 		case <-under.done:
 		case <-ctx.Done():
-			return fsm.Result{}, b.unknown(ctx.Err())
+			return api.Result{}, b.unknown(ctx.Err())
 		}
 		if first || under.err != nil {
 			return under.result, under.err
@@ -115,7 +116,7 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 }
 
 // run executes a command.
-func (b *Backend) run(under *call, c *fsm.Command, work func() (fsm.Result, error)) {
+func (b *Backend) run(under *call, c *api.Command, work func() (api.Result, error)) {
 	response, err := work()
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -128,31 +129,31 @@ func (b *Backend) run(under *call, c *fsm.Command, work func() (fsm.Result, erro
 }
 
 // plan returns the function that executes a command, including any requests to etcd. b.mu is held.
-func (b *Backend) plan(c *fsm.Command) func() (fsm.Result, error) {
+func (b *Backend) plan(c *api.Command) func() (api.Result, error) {
 	valid, s := c.Validate(machine.Level).Status == 0, b.sessions[c.Session]
 	_, opened := b.opened[c.Nonce]
 	switch {
-	case valid && c.Op == fsm.OpOpen && !opened:
-		return func() (fsm.Result, error) { return b.open(c) }
-	case valid && c.Op == fsm.OpResume && (s == nil || s.over):
-		return func() (fsm.Result, error) { return b.adopt(c) }
+	case valid && c.Op == api.OpOpen && !opened:
+		return func() (api.Result, error) { return b.open(c) }
+	case valid && c.Op == api.OpResume && (s == nil || s.over):
+		return func() (api.Result, error) { return b.adopt(c) }
 	}
 	next := b.grantsAfter(c)
-	return func() (fsm.Result, error) { return b.decide(c, valid, next) }
+	return func() (api.Result, error) { return b.decide(c, valid, next) }
 }
 
 // decide applies a command that may start up to next holds. An acquire needs queue keys unless its
 // owner holds all the names.
-func (b *Backend) decide(c *fsm.Command, valid bool, next int) (response fsm.Result, err error) {
-	var tokens []fsm.Token
+func (b *Backend) decide(c *api.Command, valid bool, next int) (response api.Result, err error) {
+	var tokens []api.Token
 	if next > 0 {
 		tokens = b.draw(b.drawOne(), next)
 	}
 	if err := b.lockFresh(b.ctx, c.Session); err != nil {
-		return fsm.Result{}, err
+		return api.Result{}, err
 	}
 	var a *acquire
-	if s := b.sessions[c.Session]; valid && c.Op == fsm.OpAcquire && s != nil {
+	if s := b.sessions[c.Session]; valid && c.Op == api.OpAcquire && s != nil {
 		if _, lookup := b.machine.State.Lookup(c.Key()); lookup == fsm.NotFound && !b.reenters(c) {
 			b.mu.Unlock()
 			return b.acquire(s, c)
@@ -170,7 +171,7 @@ func (b *Backend) decide(c *fsm.Command, valid bool, next int) (response fsm.Res
 }
 
 // Attach implements backend.Backend.
-func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
+func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Outcome, error) {
 	return b.readers.Attach(ctx, a, b.Do)
 }
 

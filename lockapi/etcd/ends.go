@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -100,7 +100,7 @@ func (b *Backend) await(done <-chan struct{}) {
 // deliver the event. A client that closed its session may exit on the event, so the lease is
 // revoked first. A client that lost its session relies on its locks until the event, so the event
 // comes first. b.mu is held.
-func (b *Backend) retire(o *fsm.Outcome) bool {
+func (b *Backend) retire(o *api.Outcome) bool {
 	s := b.sessions[o.Key.Session]
 	if s == nil {
 		return false
@@ -180,10 +180,10 @@ func (b *Backend) fence(s *session) {
 		return
 	}
 	s.over = true
-	c.Incarnation = b.apply(nil, fsm.Command{
-		Op: fsm.OpResume, Session: s.id, Secret: s.secret, Nonce: backend.NewNonce(),
+	c.Incarnation = b.apply(nil, api.Command{
+		Op: api.OpResume, Session: s.id, Secret: s.secret, Nonce: backend.NewNonce(),
 	}).Incarnation
-	c.Op = fsm.OpAbandon
+	c.Op = api.OpAbandon
 	for of := range b.acquires {
 		if of.session == s.id {
 			c.Target = of.seq

@@ -3,34 +3,34 @@ package etcd
 import (
 	"slices"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // An acquire tracks a local OpAcquire until it no longer waits or holds anything.
 type acquire struct {
 	session  *session
-	command  fsm.Command
+	command  api.Command
 	keys     []*queueKey // one per spec; none if its owner already held all the names
 	accepted bool        // the state machine has granted or queued it
 }
 
 // An acquireID identifies an acquire.
 type acquireID struct {
-	session fsm.SessionID
-	seq     fsm.Seq
+	session api.SessionID
+	seq     api.Seq
 }
 
 // A holdID identifies a local hold. grant is set only for semaphores.
 type holdID struct {
-	session fsm.SessionID
+	session api.SessionID
 	owner   string
 	name    string
-	grant   fsm.GrantID
+	grant   api.GrantID
 }
 
 // A hold keeps its queue keys until its last grant ends.
 type hold struct {
-	mode   fsm.Mode
+	mode   api.Mode
 	grants int
 	keys   []*queueKey
 }
@@ -39,36 +39,36 @@ type hold struct {
 // in etcd. a is the entry's acquire, or nil. b.mu is held.
 func (b *Backend) follow(a *acquire) {
 	next, names := a, 0 // the acquire whose grants come next, and how many have come
-	var left []fsm.WaiterID
+	var left []api.WaiterID
 	for _, c := range b.machine.State.Changes() {
 		if c.Session == b.machine.Own() {
 			continue
 		}
 		switch c.Kind {
-		case fsm.ChangeQueued:
+		case api.ChangeQueued:
 			b.accept(a)
 			b.waits[c.Turn] = a
 			b.queue(a, c.Name)
-		case fsm.ChangeLeft:
+		case api.ChangeLeft:
 			w := b.waits[c.Turn]
 			left = append(left, c.Turn)
 			b.unqueue(w, c.Name)
-			if c.Reason == fsm.StatusOK {
+			if c.Reason == api.StatusOK {
 				next, names = w, 0
 				continue
 			}
 			b.abandon(w.keyFor(c.Name))
 			delete(b.acquires, w.id())
-		case fsm.ChangeGranted:
+		case api.ChangeGranted:
 			b.accept(next)
 			b.enter(next, &c)
 			names++
 			if names == len(next.command.Specs) {
 				next, names = a, 0
 			}
-		case fsm.ChangeEnded:
+		case api.ChangeEnded:
 			b.leave(&c)
-		case fsm.ChangeExtended, fsm.ChangeLine, fsm.ChangeMessage:
+		case api.ChangeExtended, api.ChangeLine, api.ChangeMessage:
 			// The holders and waiters stay the same.
 		}
 	}
@@ -88,16 +88,16 @@ func (a *acquire) keyFor(name string) *queueKey {
 	return a.keys[slices.IndexFunc(a.keys, func(p *queueKey) bool { return p.name == name })]
 }
 
-func changedHold(c *fsm.Change) holdID {
+func changedHold(c *api.Change) holdID {
 	h := holdID{session: c.Session, owner: c.Owner, name: c.Name}
-	if c.Mode == fsm.Counted {
+	if c.Mode == api.Counted {
 		h.grant = c.Grant
 	}
 	return h
 }
 
 // enter records a grant.
-func (b *Backend) enter(a *acquire, c *fsm.Change) {
+func (b *Backend) enter(a *acquire, c *api.Change) {
 	of := changedHold(c)
 	h := b.holds[of]
 	if h == nil {
@@ -118,7 +118,7 @@ func (b *Backend) enter(a *acquire, c *fsm.Change) {
 }
 
 // leave records the end of a grant.
-func (b *Backend) leave(c *fsm.Change) {
+func (b *Backend) leave(c *api.Change) {
 	if a := b.grants[c.Grant]; a != nil {
 		delete(b.acquires, a.id())
 		delete(b.grants, c.Grant)
@@ -139,8 +139,8 @@ func (b *Backend) leave(c *fsm.Change) {
 
 // reenters reports whether the owner already holds all of a command's names, so that etcd need not
 // be involved.
-func (b *Backend) reenters(c *fsm.Command) bool {
-	return !slices.ContainsFunc(c.Specs, func(w fsm.LockSpec) bool {
-		return w.Kind != fsm.KindLock || b.holds[holdID{session: c.Session, owner: c.Owner, name: w.Name}] == nil
+func (b *Backend) reenters(c *api.Command) bool {
+	return !slices.ContainsFunc(c.Specs, func(w api.LockSpec) bool {
+		return w.Kind != api.KindLock || b.holds[holdID{session: c.Session, owner: c.Owner, name: w.Name}] == nil
 	})
 }

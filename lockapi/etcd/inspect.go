@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/query"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -68,7 +69,7 @@ func (b *Backend) read(ctx context.Context) (*fsm.View, error) {
 		return nil, b.failure(err)
 	}
 	defer b.mu.Unlock()
-	b.apply(nil, fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()})
+	b.apply(nil, api.Command{Op: api.OpRead, Nonce: backend.NewNonce()})
 	b.flush()
 	return b.machine.State.View(), nil
 }
@@ -127,7 +128,7 @@ func (b *Backend) othersIn(q *queueAt) bool {
 
 // merge describes a queue that includes other processes. A scratch state machine determines the
 // holders; ours supplies the details of local holds.
-func (b *Backend) merge(ctx context.Context, q *queueAt, ours fsm.LockView) fsm.LockView {
+func (b *Backend) merge(ctx context.Context, q *queueAt, ours api.LockView) api.LockView {
 	other := newObserver()
 	for _, kv := range q.keys {
 		other.add(q.name, kv)
@@ -135,8 +136,8 @@ func (b *Backend) merge(ctx context.Context, q *queueAt, ours fsm.LockView) fsm.
 	l := other.state.View().Lock(q.name)
 	for i := range l.Holders {
 		h := &l.Holders[i]
-		known := slices.IndexFunc(ours.Holders, func(o fsm.HolderView) bool {
-			return o.Session == h.Session && o.Owner == h.Owner && (h.Mode != fsm.Counted || o.Token == h.Token)
+		known := slices.IndexFunc(ours.Holders, func(o api.HolderView) bool {
+			return o.Session == h.Session && o.Owner == h.Owner && (h.Mode != api.Counted || o.Token == h.Token)
 		})
 		if known >= 0 {
 			*h = ours.Holders[known]
@@ -156,12 +157,12 @@ func (b *Backend) merge(ctx context.Context, q *queueAt, ours fsm.LockView) fsm.
 }
 
 // remainingTTL returns the time until a lease expires, or 0 if that is unknown.
-func (b *Backend) remainingTTL(ctx context.Context, id fsm.SessionID) fsm.Duration {
+func (b *Backend) remainingTTL(ctx context.Context, id api.SessionID) api.Duration {
 	ctx, cancel := context.WithTimeout(ctx, tryTimeout)
 	defer cancel()
 	r, err := b.leases.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: int64(id)})
 	if err != nil {
 		return 0
 	}
-	return fsm.Duration(time.Duration(max(r.TTL, 0)) * time.Second)
+	return api.Duration(time.Duration(max(r.TTL, 0)) * time.Second)
 }

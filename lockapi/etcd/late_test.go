@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -86,10 +86,10 @@ func TestStaleResponse(t *testing.T) {
 // openSession opens a session and returns the backend's state for it.
 func openSession(t *testing.T, b *Backend) *session {
 	t.Helper()
-	r, err := b.Do(t.Context(), fsm.Command{
-		Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: 60 * fsm.Second,
+	r, err := b.Do(t.Context(), api.Command{
+		Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: api.Secret{1}, TTL: 60 * api.Second,
 	})
-	if err != nil || r.Status != fsm.StatusOK {
+	if err != nil || r.Status != api.StatusOK {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	b.mu.Lock()
@@ -123,7 +123,7 @@ func TestCloseAfterAnotherHasResumed(t *testing.T) {
 	b.mu.Lock()
 	own.over = true // disables the record's watch
 	b.mu.Unlock()
-	theirs := record{Process: "another", Secret: own.secret, TTL: 60 * fsm.Second}
+	theirs := record{Process: "another", Secret: own.secret, TTL: 60 * api.Second}
 	_, err := s.Put(t.Context(), b.recordOf(own.id), encodeValue(theirs))
 	require.NoError(t, err)
 	b.revoke(own)
@@ -140,11 +140,11 @@ func TestWaiterKeyDeleted(t *testing.T) {
 	require.NoError(t, err)
 	b := s.open(t)
 	own := openSession(t, b)
-	r, err := b.Do(t.Context(), fsm.Command{
-		Op: fsm.OpAcquire, Session: own.id, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o",
-		Specs: []fsm.LockSpec{backend.Exclusive("x")}, Wait: fsm.Forever,
+	r, err := b.Do(t.Context(), api.Command{
+		Op: api.OpAcquire, Session: own.id, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o",
+		Specs: []api.LockSpec{backend.Exclusive("x")}, Wait: api.Forever,
 	})
-	if err != nil || r.Status != fsm.StatusQueued {
+	if err != nil || r.Status != api.StatusQueued {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	queue, _ := s.Get(t.Context(), "x/", clientv3.WithPrefix())
@@ -188,7 +188,7 @@ func TestPauseBeforeResponse(t *testing.T) {
 	defer b.mu.Unlock()
 	checked := b.machine.Now()
 	time.Sleep(10 * time.Millisecond)
-	if r := b.apply(nil, fsm.Command{Op: fsm.OpRenew, Session: own.id, Incarnation: 1, Seq: 1}); r.At != checked {
+	if r := b.apply(nil, api.Command{Op: api.OpRenew, Session: own.id, Incarnation: 1, Seq: 1}); r.At != checked {
 		t.Errorf("%v, as of %v after the check", r.Status, r.At.Sub(checked))
 	}
 }

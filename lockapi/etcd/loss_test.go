@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/storetest"
@@ -91,7 +91,7 @@ func TestLeadersAreKilled(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	var holders, cycles atomic.Int64
-	var last fsm.Token
+	var last api.Token
 	stop := make(chan struct{})
 	var all sync.WaitGroup
 	for range 4 {
@@ -111,10 +111,10 @@ func TestLeadersAreKilled(t *testing.T) {
 				if holders.Add(1) != 1 && g.Valid() {
 					t.Error("two hold the lock")
 				}
-				if fsm.Token(g.Token) <= last {
+				if api.Token(g.Token) <= last {
 					t.Errorf("token %d after %d", g.Token, last)
 				}
-				last = fsm.Token(g.Token)
+				last = api.Token(g.Token)
 				cycles.Add(1)
 				holders.Add(-1)
 				if err := g.Release(ctx); err != nil && !errors.Is(err, lockapi.ErrLost) {

@@ -1,7 +1,7 @@
 package etcd
 
 import (
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // etcd stores the queues. Everything else that a Backend promises (exactly-once commands, events,
@@ -10,16 +10,16 @@ import (
 // queue. The state machine therefore grants by its usual rules, in etcd's order.
 
 // applyOwn applies a command of the state machine's own session.
-func (b *Backend) applyOwn(c fsm.Command) fsm.Result { return b.apply(nil, b.machine.Number(c)) }
+func (b *Backend) applyOwn(c api.Command) api.Result { return b.apply(nil, b.machine.Number(c)) }
 
 // apply applies an entry with at most one command and delivers its events. a is the command's
 // acquire, if any. b.mu is held.
-func (b *Backend) apply(a *acquire, command ...fsm.Command) fsm.Result {
+func (b *Backend) apply(a *acquire, command ...api.Command) api.Result {
 	response, events := b.machine.Apply(command...)
 	b.follow(a)
 	for i := range events {
 		o := &events[i]
-		if o.Kind != fsm.OutcomeEnded || !b.retire(o) {
+		if o.Kind != api.OutcomeEnded || !b.retire(o) {
 			b.publish(o)
 		}
 	}
@@ -35,10 +35,10 @@ func (b *Backend) expire() {
 		return
 	}
 	b.machine.Go(func() {
-		token := fsm.Token(b.drawOne())
+		token := api.Token(b.drawOne())
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		b.withTokens([]fsm.Token{token}, func() { b.apply(nil) })
+		b.withTokens([]api.Token{token}, func() { b.apply(nil) })
 		b.flush()
 	})
 }

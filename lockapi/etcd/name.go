@@ -8,7 +8,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -31,8 +31,8 @@ type remoteWaiter struct {
 	key     string
 	created int64
 	seen    int64 // the last revision at which it was seen
-	want    fsm.LockSpec
-	seq     fsm.Seq // of the own session's acquire
+	want    api.LockSpec
+	seq     api.Seq // of the own session's acquire
 }
 
 // nameOf returns the state of a name, creating it if needed. b.mu is held.
@@ -53,7 +53,7 @@ func (b *Backend) tidy(names ...string) {
 			continue
 		}
 		for _, s := range n.others {
-			b.applyOwn(fsm.Command{Op: fsm.OpAbandon, Target: s.seq})
+			b.applyOwn(api.Command{Op: api.OpAbandon, Target: s.seq})
 		}
 		delete(b.names, of)
 	}
@@ -111,7 +111,7 @@ func (b *Backend) compare(q *queueAt, before int64, release bool) error {
 		return true
 	})
 	for _, s := range gone {
-		b.applyOwn(fsm.Command{Op: fsm.OpAbandon, Target: s.seq})
+		b.applyOwn(api.Command{Op: api.OpAbandon, Target: s.seq})
 	}
 	for _, kv := range q.keys {
 		if there[string(kv.Key)] == kv.CreateRevision && kv.CreateRevision < before && !b.isOurs(kv) {
@@ -132,20 +132,20 @@ func (b *Backend) addOther(n *name, q *queueAt, kv *mvccpb.KeyValue) error {
 		owner = sha256.Sum256(kv.Key)
 	}
 	s := &remoteWaiter{key: string(kv.Key), created: kv.CreateRevision, seen: q.revision}
-	want, r := enterAs(c.want(q.name), ours, func(w fsm.LockSpec) fsm.Result {
-		c := b.machine.Number(fsm.Command{
-			Op: fsm.OpAcquire, Specs: []fsm.LockSpec{w}, Owner: fmt.Sprintf("%x", owner), Wait: fsm.Forever,
+	want, r := enterAs(c.want(q.name), ours, func(w api.LockSpec) api.Result {
+		c := b.machine.Number(api.Command{
+			Op: api.OpAcquire, Specs: []api.LockSpec{w}, Owner: fmt.Sprintf("%x", owner), Wait: api.Forever,
 		})
 		s.seq = c.Seq
 		return b.apply(nil, c)
 	})
 	switch r.Status {
-	case fsm.StatusOK, fsm.StatusQueued:
+	case api.StatusOK, api.StatusQueued:
 		s.want = want
 		at, _ := slices.BinarySearchFunc(n.others, s.created,
 			func(other *remoteWaiter, created int64) int { return cmp.Compare(other.created, created) })
 		n.others = slices.Insert(n.others, at, s)
-	case fsm.StatusKindConflict, fsm.StatusLimitConflict:
+	case api.StatusKindConflict, api.StatusLimitConflict:
 	default:
 		return backend.ErrorOf(r)
 	}

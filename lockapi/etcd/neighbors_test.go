@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -22,7 +22,7 @@ type neighbors struct {
 	*Backend
 	options lockapi.Options // the first client's, so that another process can resume its session
 	first   *lockapi.Client
-	session fsm.SessionID
+	session api.SessionID
 	held    *lockapi.Grant
 	waiting *lockapi.Pending
 }
@@ -153,7 +153,7 @@ func TestReleaseOfAFencedSession(t *testing.T) {
 		n.mu.Lock()
 		issued := n.issued
 		n.mu.Unlock()
-		theirs := record{Process: "another", TTL: 60 * fsm.Second}
+		theirs := record{Process: "another", TTL: 60 * api.Second}
 		if _, err := s.Put(t.Context(), n.recordOf(n.session), encodeValue(theirs)); err != nil {
 			t.Error(err)
 		}
@@ -185,7 +185,7 @@ func TestLeaseOfALostSession(t *testing.T) {
 	b := s.open(t)
 	own := openSession(t, b)
 	events, err := b.Attach(t.Context(),
-		backend.Attachment{Session: own.id, Incarnation: 1, Renewal: 1, Secret: fsm.Secret{1}})
+		backend.Attachment{Session: own.id, Incarnation: 1, Renewal: 1, Secret: api.Secret{1}})
 	require.NoError(t, err)
 	told := make(chan struct{})
 	s.mu.Lock()

@@ -7,7 +7,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A queueKey is a local holder's or waiter's key in a name's queue: PREFIX NAME/LEASE.NUMBER,
@@ -23,8 +23,8 @@ type queueKey struct {
 	content content
 	session *session
 	created int64     // create revision; 0 until etcd has responded
-	granted fsm.Index // the entry that granted it, or 0
-	ended   fsm.Index // the entry after which it is deleted, or 0
+	granted api.Index // the entry that granted it, or 0
+	ended   api.Index // the entry after which it is deleted, or 0
 }
 
 // passes reports whether p, which is behind q in the queue, was or may be granted because q has
@@ -36,30 +36,30 @@ func (p *queueKey) passes(q *queueKey) bool {
 // A content is the value of a queue key, which other processes read.
 type content struct {
 	Process string      `json:"process"`         // the process that uses the session
-	Seq     fsm.Seq     `json:"seq"`             // of the acquire
+	Seq     api.Seq     `json:"seq"`             // of the acquire
 	Number  int         `json:"number"`          // index of the name in the acquire
 	Names   int         `json:"names"`           // number of names in the acquire
 	Owner   string      `json:"owner,omitempty"` // within the session, whose ID is the key's lease
 	Label   string      `json:"label,omitempty"` // of the session
-	Mode    fsm.Mode    `json:"mode"`
-	Permits fsm.Permits `json:"permits,omitempty"`
-	Limit   fsm.Permits `json:"limit,omitempty"`
+	Mode    api.Mode    `json:"mode"`
+	Permits api.Permits `json:"permits,omitempty"`
+	Limit   api.Permits `json:"limit,omitempty"`
 
-	MaxHold fsm.Duration `json:"max_hold,omitempty"`
-	Token   fsm.Token    `json:"token,omitempty"` // if held, and different from the key's mod revision
+	MaxHold api.Duration `json:"max_hold,omitempty"`
+	Token   api.Token    `json:"token,omitempty"` // if held, and different from the key's mod revision
 }
 
 // want returns the spec that the key requests.
-func (c *content) want(name string) fsm.LockSpec {
-	w := fsm.LockSpec{Name: name, Kind: fsm.KindLock, Mode: c.Mode, Permits: c.Permits, Limit: c.Limit}
-	if c.Mode == fsm.Counted {
-		w.Kind = fsm.KindSemaphore
+func (c *content) want(name string) api.LockSpec {
+	w := api.LockSpec{Name: name, Kind: api.KindLock, Mode: c.Mode, Permits: c.Permits, Limit: c.Limit}
+	if c.Mode == api.Counted {
+		w.Kind = api.KindSemaphore
 	}
 	return w
 }
 
 // newQueueKeys returns a queue key for each of an acquire's names. b.mu is held.
-func (b *Backend) newQueueKeys(s *session, c *fsm.Command) []*queueKey {
+func (b *Backend) newQueueKeys(s *session, c *api.Command) []*queueKey {
 	all, number := make([]*queueKey, len(c.Specs)), b.unique()
 	for i, w := range c.Specs {
 		all[i] = &queueKey{
@@ -80,7 +80,7 @@ func (b *Backend) lockOf(key string) (string, bool) {
 		return "", false
 	}
 	name := key[len(b.prefix):end]
-	return name, fsm.ValidName(name)
+	return name, api.ValidName(name)
 }
 
 // queueRange returns the key range that contains a name's queue. It also contains the queues of
@@ -92,14 +92,14 @@ func (b *Backend) queueRange(name string) (from, to string) {
 // isOurs reports whether a key belongs to this process, or did when it was read. b.mu is held.
 func (b *Backend) isOurs(kv *mvccpb.KeyValue) bool {
 	c, _ := contentOf(kv)
-	return !b.fenced[fsm.SessionID(kv.Lease)] && (c.Process == b.process || b.keys[string(kv.Key)] != nil)
+	return !b.fenced[api.SessionID(kv.Lease)] && (c.Process == b.process || b.keys[string(kv.Key)] != nil)
 }
 
 // contentOf parses a key's value. Any other value comes from a plain etcd client, whose locks are
 // exclusive.
 func contentOf(kv *mvccpb.KeyValue) (c content, ours bool) {
 	if err := json.Unmarshal(kv.Value, &c); err != nil || c.Mode == 0 {
-		return content{Mode: fsm.Exclusive, Names: 1}, false
+		return content{Mode: api.Exclusive, Names: 1}, false
 	}
 	return c, true
 }

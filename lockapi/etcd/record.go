@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // recordKey starts session keys, after the prefix. They contain no slash, so they are in no queue.
@@ -15,12 +15,12 @@ const recordKey = "lockd:session:"
 // session has ended or been resumed by another process.
 type record struct {
 	Process string       `json:"process"` // the process that uses the session
-	Secret  fsm.Secret   `json:"secret"`  // hashed
+	Secret  api.Secret   `json:"secret"`  // hashed
 	Label   string       `json:"label,omitempty"`
-	TTL     fsm.Duration `json:"ttl"`
+	TTL     api.Duration `json:"ttl"`
 }
 
-func (b *Backend) recordOf(id fsm.SessionID) string {
+func (b *Backend) recordOf(id api.SessionID) string {
 	return fmt.Sprintf("%s%s%x", b.prefix, recordKey, uint64(id))
 }
 

@@ -13,13 +13,13 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // adopt executes an OpResume of another process's session. It writes this process into the record,
 // which fences the other one, and loads the session's holds and waits into the state machine.
-func (b *Backend) adopt(c *fsm.Command) (fsm.Result, error) {
+func (b *Backend) adopt(c *api.Command) (api.Result, error) {
 	s := &session{id: c.Session, secret: c.Secret}
 	_, err := try(b, func(ctx context.Context) (any, error) { return nil, b.takeRecord(ctx, s) })
 	if err == nil {
@@ -30,31 +30,31 @@ func (b *Backend) adopt(c *fsm.Command) (fsm.Result, error) {
 	}
 	switch {
 	case errors.Is(err, errSecret):
-		return fsm.Result{Status: fsm.StatusBadSecret}, nil
+		return api.Result{Status: api.StatusBadSecret}, nil
 	case errors.Is(err, errGone) || err == nil && s.life == 0:
-		return fsm.Result{Status: fsm.StatusSessionGone}, nil
+		return api.Result{Status: api.StatusSessionGone}, nil
 	case err != nil:
-		return fsm.Result{}, err
+		return api.Result{}, err
 	}
 	found, err := b.sessionAcquires(s)
 	if err != nil {
-		return fsm.Result{}, err
+		return api.Result{}, err
 	}
 	if err := b.lockFresh(b.ctx, 0); err != nil {
-		return fsm.Result{}, err
+		return api.Result{}, err
 	}
 	if err := b.recognize(found); err != nil {
 		b.mu.Unlock()
-		return fsm.Result{}, err
+		return api.Result{}, err
 	}
 	if old, left := b.machine.State.CloseCommand(s.id); left { // this process owned it earlier
 		b.apply(nil, old)
 	}
 	b.machine.State.NextSession(s.id)
-	opened := fsm.Command{
-		Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: s.secret, TTL: fsm.Duration(s.ttl), Label: s.label,
+	opened := api.Command{
+		Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: s.secret, TTL: api.Duration(s.ttl), Label: s.label,
 	}
-	if r := b.apply(nil, opened); r.Status != fsm.StatusOK {
+	if r := b.apply(nil, opened); r.Status != api.StatusOK {
 		b.mu.Unlock()
 		return r, nil
 	}
@@ -63,11 +63,11 @@ func (b *Backend) adopt(c *fsm.Command) (fsm.Result, error) {
 	b.mu.Unlock()
 	for _, a := range found {
 		if err := b.restore(a); err != nil {
-			return fsm.Result{}, err
+			return api.Result{}, err
 		}
 	}
 	if err := b.lockFresh(b.ctx, s.id); err != nil {
-		return fsm.Result{}, err
+		return api.Result{}, err
 	}
 	defer b.mu.Unlock()
 	return b.apply(nil, *c), nil
@@ -115,7 +115,7 @@ func (b *Backend) sessionAcquires(s *session) ([]*acquire, error) {
 	if err != nil {
 		return nil, err
 	}
-	all := make(map[fsm.Seq]*acquire)
+	all := make(map[api.Seq]*acquire)
 	for some := range slices.Chunk(lease.Keys, opsMax) {
 		var c change
 		for _, key := range some {
@@ -144,7 +144,7 @@ func (b *Backend) sessionAcquires(s *session) ([]*acquire, error) {
 }
 
 // collect adds a queue key to the acquire that created it.
-func (b *Backend) collect(all map[fsm.Seq]*acquire, s *session, kv *mvccpb.KeyValue) {
+func (b *Backend) collect(all map[api.Seq]*acquire, s *session, kv *mvccpb.KeyValue) {
 	name, queued := b.lockOf(string(kv.Key))
 	content, ours := contentOf(kv)
 	if !queued || !ours {
@@ -152,9 +152,9 @@ func (b *Backend) collect(all map[fsm.Seq]*acquire, s *session, kv *mvccpb.KeyVa
 	}
 	a := all[content.Seq]
 	if a == nil {
-		a = &acquire{session: s, command: fsm.Command{
-			Op: fsm.OpAcquire, Session: s.id, Incarnation: 1, Seq: content.Seq, Mark: content.Seq, Owner: content.Owner,
-			Wait: fsm.Forever, MaxHold: content.MaxHold,
+		a = &acquire{session: s, command: api.Command{
+			Op: api.OpAcquire, Session: s.id, Incarnation: 1, Seq: content.Seq, Mark: content.Seq, Owner: content.Owner,
+			Wait: api.Forever, MaxHold: content.MaxHold,
 		}}
 		all[content.Seq] = a
 	}
@@ -186,7 +186,7 @@ func (b *Backend) recognize(found []*acquire) error {
 			b.keys[p.key] = p
 			if at := known(p); at >= 0 {
 				n := b.names[p.name]
-				b.applyOwn(fsm.Command{Op: fsm.OpAbandon, Target: n.others[at].seq})
+				b.applyOwn(api.Command{Op: api.OpAbandon, Target: n.others[at].seq})
 				n.others = slices.Delete(n.others, at, at+1)
 			}
 		}

@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/internal/machine"
 )
@@ -21,10 +21,10 @@ import (
 // A command gets a response only if the lease will live for another TTL. A response extends the
 // client's local lease by one TTL, so the etcd lease outlives it.
 type session struct {
-	id     fsm.SessionID
-	secret fsm.Secret // hashed
+	id     api.SessionID
+	secret api.Secret // hashed
 	label  string
-	nonce  fsm.Nonce // of its OpOpen
+	nonce  api.Nonce // of its OpOpen
 	ttl    time.Duration
 
 	// b.mu guards the fields below.
@@ -33,7 +33,7 @@ type session struct {
 	lost    bool          // ended without the client's request
 	life    time.Duration // the lease's TTL
 	renewed time.Duration // a time just before the last renewal
-	end     *fsm.Outcome  // set if the lease must be revoked; delivered afterwards
+	end     *api.Outcome  // set if the lease must be revoked; delivered afterwards
 	left    []*queueKey   // keys that end with the lease
 }
 
@@ -45,9 +45,9 @@ func spare(ttl time.Duration) time.Duration { return max(ttl/4, time.Second) }
 func (s *session) Fresh(now time.Duration) bool { return s.over || now-s.renewed < s.life-s.ttl }
 
 // open opens a session: a lease with a record.
-func (b *Backend) open(c *fsm.Command) (fsm.Result, error) {
+func (b *Backend) open(c *api.Command) (api.Result, error) {
 	b.mu.Lock()
-	id := fsm.SessionID(b.unique())
+	id := api.SessionID(b.unique())
 	b.mu.Unlock()
 	s := &session{id: id, secret: c.Secret, label: c.Label, ttl: time.Duration(c.TTL)}
 	seconds := int64((s.ttl + spare(s.ttl) + time.Second - 1) / time.Second)
@@ -56,25 +56,25 @@ func (b *Backend) open(c *fsm.Command) (fsm.Result, error) {
 		return b.leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: int64(s.id), TTL: seconds})
 	})
 	if errors.Is(rpctypes.Error(err), rpctypes.ErrLeaseExist) { // a response was lost
-		return fsm.Result{}, backend.ErrUnavailable // the retry uses a new ID; this lease will expire
+		return api.Result{}, backend.ErrUnavailable // the retry uses a new ID; this lease will expire
 	}
 	if err != nil {
-		return fsm.Result{}, err
+		return api.Result{}, err
 	}
 	s.life = time.Duration(lease.TTL) * time.Second
 	written, err := try(b, func(ctx context.Context) (*clientv3.PutResponse, error) {
-		r := record{Process: b.process, Secret: s.secret, Label: s.label, TTL: fsm.Duration(s.ttl)}
+		r := record{Process: b.process, Secret: s.secret, Label: s.label, TTL: api.Duration(s.ttl)}
 		return b.client.Put(ctx, b.recordOf(s.id), encodeValue(r), clientv3.WithLease(clientv3.LeaseID(s.id)))
 	})
 	if err != nil {
-		return fsm.Result{}, err
+		return api.Result{}, err
 	}
 	s.seen = written.Header.Revision
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.machine.State.NextSession(s.id)
 	response := b.apply(nil, *c)
-	if response.Status != fsm.StatusOK {
+	if response.Status != api.StatusOK {
 		b.machine.Go(func() { b.revoke(s) })
 		return response, nil
 	}
@@ -83,7 +83,7 @@ func (b *Backend) open(c *fsm.Command) (fsm.Result, error) {
 }
 
 // keep adds a session that the state machine has opened for a nonce. b.mu is held.
-func (b *Backend) keep(s *session, nonce fsm.Nonce) {
+func (b *Backend) keep(s *session, nonce api.Nonce) {
 	s.nonce = nonce
 	b.sessions[s.id], b.opened[nonce] = s, s.id
 	b.machine.Go(func() { b.watchSession(s) })
@@ -99,7 +99,7 @@ func (b *Backend) unique() uint64 {
 
 // lockFresh locks b.mu once the session's lease will live for another TTL, so that the state
 // machine may renew the session now. On error, b.mu is not locked.
-func (b *Backend) lockFresh(ctx context.Context, id fsm.SessionID) error {
+func (b *Backend) lockFresh(ctx context.Context, id api.SessionID) error {
 	return machine.LockFresh(ctx, b.machine, b.sessions, id, b.renew)
 }
 
@@ -127,7 +127,7 @@ func (b *Backend) renew(s *session) error {
 // keepAlive renews a lease and returns its new TTL, or 0 if it does not exist. The renewal counts
 // only if a quorum read succeeds afterwards in the same term; otherwise another leader may have
 // started its countdown earlier.
-func (b *Backend) keepAlive(ctx context.Context, id fsm.SessionID) (time.Duration, error) {
+func (b *Backend) keepAlive(ctx context.Context, id api.SessionID) (time.Duration, error) {
 	stream, err := b.leases.LeaseKeepAlive(ctx)
 	if err != nil {
 		return 0, err

@@ -7,7 +7,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // tokenKey is the key that is written to draw a token, after the prefix. It is in no queue.
@@ -15,12 +15,12 @@ const tokenKey = "lockd:token"
 
 // draw returns n tokens, starting with revision. A token is the etcd revision of a write by this
 // process, so it is unique and higher than all earlier ones.
-func (b *Backend) draw(revision int64, n int) []fsm.Token {
-	tokens := make([]fsm.Token, max(n, 1))
-	tokens[0] = fsm.Token(revision)
+func (b *Backend) draw(revision int64, n int) []api.Token {
+	tokens := make([]api.Token, max(n, 1))
+	tokens[0] = api.Token(revision)
 	var all sync.WaitGroup
 	for i := range tokens[1:] {
-		all.Go(func() { tokens[i+1] = fsm.Token(b.drawOne()) })
+		all.Go(func() { tokens[i+1] = api.Token(b.drawOne()) })
 	}
 	all.Wait()
 	slices.Sort(tokens)
@@ -28,7 +28,7 @@ func (b *Backend) draw(revision int64, n int) []fsm.Token {
 }
 
 // withTokens has the state machine assign these tokens to the holds that start in do. b.mu is held.
-func (b *Backend) withTokens(tokens []fsm.Token, do func()) {
+func (b *Backend) withTokens(tokens []api.Token, do func()) {
 	for _, t := range tokens {
 		b.reached = max(b.reached, t)
 	}
@@ -40,7 +40,7 @@ func (b *Backend) withTokens(tokens []fsm.Token, do func()) {
 // publish delivers an event. If more holds started than there were tokens, the state machine kept
 // counting. Events are then held back until etcd reaches the last token, so that the next holder
 // gets a higher one. b.mu is held.
-func (b *Backend) publish(o *fsm.Outcome) {
+func (b *Backend) publish(o *api.Outcome) {
 	switch {
 	case b.caughtUp != nil:
 		b.late = append(b.late, *o)
@@ -55,7 +55,7 @@ func (b *Backend) publish(o *fsm.Outcome) {
 // catchUp writes to etcd until its revision reaches the last token.
 func (b *Backend) catchUp() {
 	for b.ctx.Err() == nil {
-		revision := fsm.Token(b.drawOne())
+		revision := api.Token(b.drawOne())
 		b.mu.Lock()
 		b.reached = max(b.reached, revision)
 		if b.reached >= b.issued {

@@ -1,6 +1,6 @@
 package etcd
 
-import "github.com/lockd-io/lockd/fsm"
+import "github.com/lockd-io/lockd/fsm/api"
 
 // A turn orders a command's etcd request after earlier ones for any of the same names, so that the
 // state machine sees local keys in the same order as etcd.
@@ -11,7 +11,7 @@ type turn struct {
 }
 
 // enqueue takes a turn for the names of a command. b.mu is held.
-func (b *Backend) enqueue(c *fsm.Command) *turn {
+func (b *Backend) enqueue(c *api.Command) *turn {
 	t := &turn{over: make(chan struct{})}
 	for _, w := range c.Specs {
 		n := b.nameOf(w.Name)

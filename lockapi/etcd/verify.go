@@ -5,7 +5,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // verify checks that all of a session's queue keys exist. If another client has deleted a holder's
@@ -58,8 +58,8 @@ func (b *Backend) miss(p *queueKey) {
 	}
 	for grant, a := range b.grants {
 		if a.session == p.session && a.command.Owner == p.content.Owner &&
-			slices.ContainsFunc(a.command.Specs, func(w fsm.LockSpec) bool { return w.Name == p.name }) &&
-			(p.content.Mode != fsm.Counted || slices.Contains(a.keys, p)) {
+			slices.ContainsFunc(a.command.Specs, func(w api.LockSpec) bool { return w.Name == p.name }) &&
+			(p.content.Mode != api.Counted || slices.Contains(a.keys, p)) {
 			b.machine.State.Lose(p.session.id, grant)
 		}
 	}

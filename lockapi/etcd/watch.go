@@ -6,7 +6,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
@@ -53,8 +53,8 @@ func (b *Backend) watch(of string, n *name) {
 // granted before it. b.mu is held.
 func (b *Backend) firstWaiter(n *name) *acquire {
 	for _, a := range n.waits {
-		if !b.reenters(&fsm.Command{
-			Session: a.session.id, Owner: a.command.Owner, Specs: []fsm.LockSpec{a.keyFor(n.of).content.want(n.of)},
+		if !b.reenters(&api.Command{
+			Session: a.session.id, Owner: a.command.Owner, Specs: []api.LockSpec{a.keyFor(n.of).content.want(n.of)},
 		}) {
 			return a
 		}
@@ -69,9 +69,9 @@ func (n *name) blockersOf(p *queueKey) (all []remoteWaiter) {
 	free := int64(p.content.Limit) - int64(p.content.Permits) - n.permits
 	for _, s := range slices.Backward(n.others) {
 		switch {
-		case s.created > p.created || p.content.Mode == fsm.Shared && s.want.Mode == fsm.Shared:
+		case s.created > p.created || p.content.Mode == api.Shared && s.want.Mode == api.Shared:
 			continue
-		case p.content.Mode != fsm.Counted:
+		case p.content.Mode != api.Counted:
 			return []remoteWaiter{*s}
 		case free < 0:
 			return all
@@ -126,7 +126,7 @@ func (b *Backend) handOver(a *acquire, of string) {
 	b.mu.Lock()
 	grants := b.nameOf(of).nextGrants()
 	b.mu.Unlock()
-	var tokens []fsm.Token
+	var tokens []api.Token
 	if r.Succeeded {
 		tokens = b.draw(r.Header.Revision, grants)
 	}

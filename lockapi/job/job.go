@@ -18,7 +18,7 @@ package job
 import (
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A Spec makes each grant of an acquire a run of a job. Texts that are too long are truncated.
@@ -40,19 +40,19 @@ type Spec struct {
 }
 
 // A Result is the state of a run. Its String is the name in JSON.
-type Result = fsm.RunResult
+type Result = api.RunResult
 
 // A client can report the results from OK to Interrupted.
 const (
-	OK          = fsm.RunOK
-	Failed      = fsm.RunFailed      // End.Code is the exit code
-	Signaled    = fsm.RunSignaled    // End.Code is the signal that killed it
-	TimedOut    = fsm.RunTimedOut    // its client ended it after Spec.MaxRun
-	NotStarted  = fsm.RunNotStarted  // its command could not be executed
-	Interrupted = fsm.RunInterrupted // its client ended it because the lock was lost
-	Forced      = fsm.RunForced      // an operator released its lock
-	Lost        = fsm.RunLost        // its grant ended without a report, so it might have succeeded
-	Running     = fsm.RunRunning
+	OK          = api.RunOK
+	Failed      = api.RunFailed      // End.Code is the exit code
+	Signaled    = api.RunSignaled    // End.Code is the signal that killed it
+	TimedOut    = api.RunTimedOut    // its client ended it after Spec.MaxRun
+	NotStarted  = api.RunNotStarted  // its command could not be executed
+	Interrupted = api.RunInterrupted // its client ended it because the lock was lost
+	Forced      = api.RunForced      // an operator released its lock
+	Lost        = api.RunLost        // its grant ended without a report, so it might have succeeded
+	Running     = api.RunRunning
 )
 
 // An End says how a run ended.

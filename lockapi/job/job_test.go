@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -55,11 +55,11 @@ type line struct {
 	commands atomic.Int32 // apart from renewals
 }
 
-func (l *line) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (l *line) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	if l.down.Load() {
-		return fsm.Result{}, backend.ErrUnavailable
+		return api.Result{}, backend.ErrUnavailable
 	}
-	if c.Op != fsm.OpRenew {
+	if c.Op != api.OpRenew {
 		l.commands.Add(1)
 	}
 	return l.Backend.Do(ctx, c)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -27,7 +27,7 @@ func List(
 			return nil, err
 		}
 		for _, v := range page.Jobs {
-			all, q.After = append(all, FromView(v, fsm.Stamp{Wall: page.Clock, At: page.At}, q.Name != "")), v.Name
+			all, q.After = append(all, FromView(v, api.Stamp{Wall: page.Clock, At: page.At}, q.Name != "")), v.Name
 		}
 		more = page.More && len(page.Jobs) > 0
 	}
@@ -36,10 +36,10 @@ func List(
 	return all, nil
 }
 
-func wallTime(t fsm.Stamp) time.Time { return time.Unix(0, int64(t.Wall)).UTC() }
+func wallTime(t api.Stamp) time.Time { return time.Unix(0, int64(t.Wall)).UTC() }
 
 // FromView returns a job's state at the moment when it was read. Like List, it is for servers.
-func FromView(v fsm.JobView, now fsm.Stamp, withOutput bool) Job {
+func FromView(v api.JobView, now api.Stamp, withOutput bool) Job {
 	j := Job{
 		Name: v.Name, Lock: v.Lock, Now: wallTime(now), Every: time.Duration(v.Every), Expect: time.Duration(v.Expect),
 		Failures: int(v.Failures), Runs: make([]Run, len(v.Runs)),
@@ -60,14 +60,14 @@ func FromView(v fsm.JobView, now fsm.Stamp, withOutput bool) Job {
 		j.Usually = took[len(took)/2]
 	}
 	if allowed, since := v.LateAfter(), v.Since; allowed > 0 {
-		if last := v.Last((*fsm.Run).Succeeded); last != nil {
+		if last := v.Last((*api.Run).Succeeded); last != nil {
 			since = last.Ended
 		}
 		j.Deadline = j.Now.Add(time.Duration(allowed - now.Sub(since)))
 	}
 	for i := range v.LockNow.Holders {
 		h := &v.LockNow.Holders[i]
-		if n, ok := admin.NoteOf(h); ok && h.Session == fsm.ReservedSession {
+		if n, ok := admin.NoteOf(h); ok && h.Session == api.ReservedSession {
 			j.Pause = (&Pause{By: n.Holder(), Why: n.Why()})
 			if h.Ends() {
 				j.Pause.Until = j.Now.Add(time.Duration(h.Expires))
@@ -79,7 +79,7 @@ func FromView(v fsm.JobView, now fsm.Stamp, withOutput bool) Job {
 	return j
 }
 
-func runOf(r *fsm.Run, now fsm.Stamp) Run {
+func runOf(r *api.Run, now api.Stamp) Run {
 	run := Run{
 		Token: uint64(r.Token), End: End{r.Result, int(r.Code), r.Output}, Started: wallTime(r.Started),
 		Ended: wallTime(r.Ended), Took: time.Duration(r.Took), Host: r.Host, User: r.User, Why: r.Why, Manual: r.Manual,

@@ -9,7 +9,7 @@ import (
 	"os"
 	"sync"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/query"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/internal/delivery"
@@ -37,18 +37,18 @@ type Backend struct {
 
 	mu      sync.Mutex // guards the fields below; taken after the order lock, never before
 	replica *replica
-	level   fsm.Level // of the directory; never changes
+	level   api.Level // of the directory; never changes
 	readers delivery.Table
 	calls   []*call             // the calls in the entry being applied, if it is ours
 	woken   map[uint32]struct{} // slots of the processes that an entry affects
 	err     error               // why the backend has stopped
 
-	planned fsm.Instant // when watch polls next
+	planned api.Instant // when watch polls next
 	polled  uint64      // log position at the last poll
 	waited  bool        // a local session was waiting at the last poll
 	holds   bool        // a local session held a lock at the last poll
-	checked fsm.Instant // when the directory was last found intact
-	old     fsm.Instant // when the file times next need refreshing
+	checked api.Instant // when the directory was last found intact
+	old     api.Instant // when the file times next need refreshing
 }
 
 var _ backend.Backend = (*Backend)(nil)
@@ -83,26 +83,26 @@ func Open(ctx context.Context, dir string) (*Backend, error) {
 
 // Do implements backend.Backend. If another process is paused in the middle of an append, Do waits
 // for it until ctx is done.
-func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (b *Backend) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	if err := ctx.Err(); err != nil {
-		return fsm.Result{}, fmt.Errorf("local: %w: %w", backend.ErrUnavailable, err)
+		return api.Result{}, fmt.Errorf("local: %w: %w", backend.ErrUnavailable, err)
 	}
 	if err := b.queue.enter(); err != nil {
-		return fsm.Result{}, err
+		return api.Result{}, err
 	}
 	defer b.queue.leave()
 	if refusal := c.Validate(b.level); refusal.Status != 0 {
-		if refusal.Status == fsm.StatusLevel && refusal.Level() > 0 {
+		if refusal.Status == api.StatusLevel && refusal.Level() > 0 {
 			refusal.Body = "upgrade all programs that use " + b.replica.dir + ", and delete it once none is running"
 		}
 		return refusal, nil // it could not be decoded from the log
 	}
-	if c.Op.Level() > fsm.LevelBasic && !c.Op.ClientMaySend() { // only nodes may send it
-		return fsm.Result{Status: fsm.StatusLevel}, nil
+	if c.Op.Level() > api.LevelBasic && !c.Op.ClientMaySend() { // only nodes may send it
+		return api.Result{Status: api.StatusLevel}, nil
 	}
 	backend.Admit(&c)
-	if c.Op == fsm.OpOpen {
-		c.TTL = fsm.TTLMax // the session ends with this process
+	if c.Op == api.OpOpen {
+		c.TTL = api.TTLMax // the session ends with this process
 	}
 	a := newCall(&c)
 	defer calls.Put(a)
@@ -122,14 +122,14 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	case <-second:
 	}
 	if b.queue.remove(a) {
-		return fsm.Result{}, fmt.Errorf("local: %w: %w", backend.ErrUnavailable, context.Cause(ctx))
+		return api.Result{}, fmt.Errorf("local: %w: %w", backend.ErrUnavailable, context.Cause(ctx))
 	}
 	<-a.done // already being appended
 	return a.result, a.err
 }
 
 // Attach implements backend.Backend.
-func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
+func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Outcome, error) {
 	return b.readers.Attach(ctx, a, b.Do)
 }
 
@@ -137,7 +137,7 @@ func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.
 func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if q.Stale {
 		b.refresh()
-	} else if _, err := b.Do(ctx, fsm.Command{Op: fsm.OpRead}); err != nil {
+	} else if _, err := b.Do(ctx, api.Command{Op: api.OpRead}); err != nil {
 		return backend.View{}, err
 	}
 	b.mu.Lock()
@@ -216,7 +216,7 @@ func (b *Backend) checkDeleted() {
 }
 
 // Level implements backend.Leveled.
-func (b *Backend) Level() fsm.Level { return b.level }
+func (b *Backend) Level() api.Level { return b.level }
 
 // Capabilities implements backend.Backend.
 func (b *Backend) Capabilities() backend.Capabilities {

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -25,23 +25,23 @@ func mustOpen(t *testing.T, dir string) *Backend {
 	return b
 }
 
-func newSession(t *testing.T, b *Backend, nonce uint64) fsm.SessionID {
+func newSession(t *testing.T, b *Backend, nonce uint64) api.SessionID {
 	t.Helper()
-	r, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: nonce}, TTL: fsm.Hour})
+	r, err := b.Do(t.Context(), api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: nonce}, TTL: api.Hour})
 	require.NoError(t, err)
 	return r.Session
 }
 
 // take has b acquire a lock in a new session.
-func take(t *testing.T, b *Backend, name string, nonce uint64) fsm.Result {
+func take(t *testing.T, b *Backend, name string, nonce uint64) api.Result {
 	t.Helper()
-	return ask(t, b, fsm.Command{
-		Op: fsm.OpAcquire, Session: newSession(t, b, nonce), Seq: 1, Specs: []fsm.LockSpec{backend.Exclusive(name)},
+	return ask(t, b, api.Command{
+		Op: api.OpAcquire, Session: newSession(t, b, nonce), Seq: 1, Specs: []api.LockSpec{backend.Exclusive(name)},
 	})
 }
 
 // ask sends a command of a new session.
-func ask(t *testing.T, b *Backend, c fsm.Command) fsm.Result {
+func ask(t *testing.T, b *Backend, c api.Command) api.Result {
 	t.Helper()
 	c.Incarnation, c.Mark = 1, 1
 	r, err := b.Do(t.Context(), c)
@@ -50,14 +50,14 @@ func ask(t *testing.T, b *Backend, c fsm.Command) fsm.Result {
 }
 
 // waitOften has a session wait for a lock many times.
-func waitOften(t *testing.T, b *Backend, id fsm.SessionID, want fsm.LockSpec, times int) {
+func waitOften(t *testing.T, b *Backend, id api.SessionID, want api.LockSpec, times int) {
 	t.Helper()
 	for i := range times {
-		r := ask(t, b, fsm.Command{
-			Op: fsm.OpAcquire, Session: id, Seq: fsm.Seq(i + 1), Owner: fmt.Sprint(i), Wait: fsm.Hour,
-			Specs: []fsm.LockSpec{want},
+		r := ask(t, b, api.Command{
+			Op: api.OpAcquire, Session: id, Seq: api.Seq(i + 1), Owner: fmt.Sprint(i), Wait: api.Hour,
+			Specs: []api.LockSpec{want},
 		})
-		if r.Status != fsm.StatusQueued {
+		if r.Status != api.StatusQueued {
 			t.Fatalf("%+v", r)
 		}
 	}
@@ -70,7 +70,7 @@ func TestNextBoot(t *testing.T) {
 	dir := t.TempDir()
 	b := mustOpen(t, dir)
 	held := take(t, b, "x", 1)
-	if held.Status != fsm.StatusOK {
+	if held.Status != api.StatusOK {
 		t.Fatalf("%+v", held)
 	}
 	b.control.lock()
@@ -85,7 +85,7 @@ func TestNextBoot(t *testing.T) {
 	b.control.order.Store(writerOf(7, 7).ticket())
 	require.NoError(t, b.Close())
 	next := mustOpen(t, dir)
-	if r := take(t, next, "x", 1); r.Status != fsm.StatusOK || r.Token <= ahead {
+	if r := take(t, next, "x", 1); r.Status != api.StatusOK || r.Token <= ahead {
 		t.Errorf("%+v", r)
 	}
 }
@@ -95,7 +95,7 @@ func TestNextBoot(t *testing.T) {
 func TestTokensOfALongBoot(t *testing.T) {
 	dir := t.TempDir()
 	const ahead = 1 << 60 // as if it had been the year 2100
-	var last fsm.Token
+	var last api.Token
 	for boot := range 3 {
 		b := mustOpen(t, dir)
 		if boot == 0 {
@@ -115,7 +115,7 @@ func TestTokensOfALongBoot(t *testing.T) {
 // Directories created in succession have different tokens, even within a second.
 func TestTokensOfNewDirectories(t *testing.T) {
 	dir := t.TempDir()
-	var last fsm.Token
+	var last api.Token
 	for i := range 5 {
 		b := mustOpen(t, dir+"/"+string(rune('a'+i)))
 		first := take(t, b, "x", 1).Token

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -30,7 +30,7 @@ func TestIdleProcessReturnsCachedLock(t *testing.T) {
 		g, err := x.Acquire(t.Context())
 		require.NoError(t, err)
 		require.NoError(t, g.Release(t.Context()))
-		time.Sleep(time.Duration(fsm.RecallTimeout)) // the idle time itself
+		time.Sleep(time.Duration(api.RecallTimeout)) // the idle time itself
 		g, err = x.Acquire(t.Context())
 		require.NoError(t, err)
 		require.NoError(t, g.Release(t.Context()))

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -89,7 +89,7 @@ func TestPartOfUnusedDirectory(t *testing.T) {
 		last := take(t, b, "x", 1).Token
 		require.NoError(t, b.Close())
 		removePart(t, dir, part)
-		if r := take(t, mustOpen(t, dir), "x", 1); r.Status != fsm.StatusOK || r.Token <= last {
+		if r := take(t, mustOpen(t, dir), "x", 1); r.Status != api.StatusOK || r.Token <= last {
 			t.Errorf("without %s: %+v after token %d", part, r, last)
 		}
 	}
@@ -127,7 +127,7 @@ func TestPartOfUsedDirectory(t *testing.T) {
 			}
 			if next := <-opened; next != nil {
 				defer next.Close()
-				if r := take(t, next, "x", 1); r.Status != fsm.StatusOK || r.Token <= fsm.Token(held.Token) {
+				if r := take(t, next, "x", 1); r.Status != api.StatusOK || r.Token <= api.Token(held.Token) {
 					t.Errorf("%+v after token %d", r, held.Token)
 				}
 			}
@@ -159,9 +159,9 @@ func TestOneProcessChecksForDeaths(t *testing.T) {
 	defer b.control.unlock()
 	require.NoError(t, dead.Close())
 	for _, c := range []struct {
-		looked fsm.Instant
+		looked api.Instant
 		finds  int
-	}{{machineTime().Add(fsm.Hour), 0}, {0, 1}} {
+	}{{machineTime().Add(api.Hour), 0}, {0, 1}} {
 		b.control.deaths.Store(uint64(c.looked))
 		if _, found := b.poll(); len(found) != c.finds {
 			t.Errorf("%d dead sessions, after a check at %v", len(found), c.looked)

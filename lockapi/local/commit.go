@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 const (
 	// deletedCheck bounds how long a process keeps using a deleted directory.
-	deletedCheck = fsm.Second
+	deletedCheck = api.Second
 	// closedMax bounds the dead processes' sessions that one entry closes.
 	closedMax = 1024
 )
@@ -66,9 +66,9 @@ func (b *Backend) deadUsers(batch []*call) []*call {
 	var names []string
 	for _, a := range batch {
 		switch {
-		case a.op == fsm.OpRead:
+		case a.op == api.OpRead:
 			return b.deadSessions(b.allSessions())
-		case a.op == fsm.OpAcquire && a.wait == 0:
+		case a.op == api.OpAcquire && a.wait == 0:
 			for _, w := range a.wants {
 				names = append(names, w.Name)
 			}
@@ -78,7 +78,7 @@ func (b *Backend) deadUsers(batch []*call) []*call {
 		return nil
 	}
 	slices.Sort(names)
-	var users []fsm.SessionID
+	var users []api.SessionID
 	for _, name := range slices.Compact(names) {
 		users = append(users, b.replica.state.Users(name)...)
 	}
@@ -89,7 +89,7 @@ func (b *Backend) deadUsers(batch []*call) []*call {
 	return b.deadSessions(slices.Compact(users))
 }
 
-func (b *Backend) allSessions() (all []fsm.SessionID) {
+func (b *Backend) allSessions() (all []api.SessionID) {
 	for id := range b.replica.owners {
 		all = append(all, id)
 	}
@@ -97,7 +97,7 @@ func (b *Backend) allSessions() (all []fsm.SessionID) {
 }
 
 // deadSessions returns calls that close the given sessions if their processes are dead.
-func (b *Backend) deadSessions(ids []fsm.SessionID) (all []*call) {
+func (b *Backend) deadSessions(ids []api.SessionID) (all []*call) {
 	dead := make(map[writer]bool)
 	for _, id := range ids {
 		owner, known := b.replica.owners[id]

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -23,7 +23,7 @@ func TestManyTriesAfterADeath(t *testing.T) {
 	require.NoError(t, dead.Close())
 	batch := make([]*call, batchMax)
 	for i := range batch {
-		batch[i] = newCall(&fsm.Command{Op: fsm.OpAcquire, Specs: []fsm.LockSpec{backend.Exclusive("x")}})
+		batch[i] = newCall(&api.Command{Op: api.OpAcquire, Specs: []api.LockSpec{backend.Exclusive("x")}})
 	}
 	b.control.lock()
 	b.mu.Lock()
@@ -54,21 +54,21 @@ func TestExpensiveCommands(t *testing.T) {
 	const readers = 300
 	dir := t.TempDir()
 	b, other := mustOpen(t, dir), mustOpen(t, dir)
-	releases := make([]fsm.Command, batchMax)
+	releases := make([]api.Command, batchMax)
 	for i := range releases {
 		name, id := fmt.Sprint("x", i), newSession(t, b, uint64(2*i+1))
-		held := ask(t, b, fsm.Command{Op: fsm.OpAcquire, Session: id, Seq: 1, Specs: []fsm.LockSpec{backend.Exclusive(name)}})
+		held := ask(t, b, api.Command{Op: api.OpAcquire, Session: id, Seq: 1, Specs: []api.LockSpec{backend.Exclusive(name)}})
 		waitOften(t, b, newSession(t, b, uint64(2*i+2)), backend.Shared(name), readers)
-		releases[i] = fsm.Command{Op: fsm.OpRelease, Session: id, Incarnation: 1, Seq: 2, Mark: 1, Grant: held.Grant}
+		releases[i] = api.Command{Op: api.OpRelease, Session: id, Incarnation: 1, Seq: 2, Mark: 1, Grant: held.Grant}
 	}
-	applied := func() fsm.Index {
+	applied := func() api.Index {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		return b.replica.state.Applied()
 	}
 	b.control.lock() // so that all are in the queue before the first is committed
 	before := applied()
-	answers := make(chan fsm.Result, batchMax)
+	answers := make(chan api.Result, batchMax)
 	for _, c := range releases {
 		go func() {
 			r, err := b.Do(t.Context(), c)
@@ -83,7 +83,7 @@ func TestExpensiveCommands(t *testing.T) {
 	}
 	b.control.unlock()
 	for range batchMax {
-		if r := <-answers; r.Status != fsm.StatusOK {
+		if r := <-answers; r.Status != api.StatusOK {
 			t.Errorf("%+v", r)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"runtime/debug"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -62,7 +63,7 @@ func nextPath(dir string, start uint64, by string) string {
 
 // liveOwners returns the owners of open sessions, and forgets the rest.
 func (r *replica) liveOwners() sessionOwners {
-	maps.DeleteFunc(r.owners, func(id fsm.SessionID, _ writer) bool { return r.state.Ended(id) })
+	maps.DeleteFunc(r.owners, func(id api.SessionID, _ writer) bool { return r.state.Ended(id) })
 	return maps.Clone(r.owners)
 }
 
@@ -118,7 +119,7 @@ func (r *replica) install(next *logFile, path string) (err error) {
 func createFirstLog(dir string) func(*control) error {
 	return func(c *control) error {
 		start := c.published.Load()
-		next, err := createLog(logPath(dir, start), start, fsm.NewAfter(fsm.Token(c.token.Load())).View(), nil)
+		next, err := createLog(logPath(dir, start), start, fsm.NewAfter(api.Token(c.token.Load())).View(), nil)
 		if err != nil {
 			return fmt.Errorf("%w: %w", backend.ErrUnavailable, noRoom(dir, err))
 		}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
@@ -28,7 +28,7 @@ func TestReplacedAfterDeletion(t *testing.T) {
 	old.mu.Unlock()
 	old.control.unlock()
 	assert.ErrorIs(t, err, errDeleted)
-	if r := take(t, mustOpen(t, dir), "x", 2); r.Status != fsm.StatusBusy {
+	if r := take(t, mustOpen(t, dir), "x", 2); r.Status != api.StatusBusy {
 		t.Errorf("%+v", r)
 	}
 }
@@ -38,7 +38,7 @@ func TestReplacedAfterDeletion(t *testing.T) {
 func TestFullBeforeTheNextLogIsMade(t *testing.T) {
 	b := mustOpen(t, t.TempDir())
 	r, do := b.replica, func() {
-		if _, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpRead}); err != nil {
+		if _, err := b.Do(t.Context(), api.Command{Op: api.OpRead}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -106,11 +106,11 @@ func TestCompactorWakesLate(t *testing.T) {
 		t.Error("an old log is the current one")
 	}
 	for i, b := range []*Backend{stopped, idle, others, mustOpen(t, dir)} {
-		if free := take(t, b, "free", uint64(100+i)); (free.Status == fsm.StatusOK) != (i == 0) {
+		if free := take(t, b, "free", uint64(100+i)); (free.Status == api.StatusOK) != (i == 0) {
 			t.Errorf("process %d: %+v", i, free)
 		}
 		for _, name := range held {
-			if r := take(t, b, name, uint64(200+10*i+slices.Index(held, name))); r.Status != fsm.StatusBusy {
+			if r := take(t, b, name, uint64(200+10*i+slices.Index(held, name))); r.Status != api.StatusBusy {
 				t.Errorf("process %d finds %s %v", i, name, r.Status)
 			}
 		}

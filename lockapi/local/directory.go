@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -27,7 +27,7 @@ const (
 	lossNoticed = 10 * time.Second
 	// touchInterval is how often an active process updates the file times. Other cleanup tools rely
 	// on them, and writes through a mapping might not update them.
-	touchInterval = fsm.Hour
+	touchInterval = api.Hour
 )
 
 // enter opens a directory and takes the shared lock once the control file exists. It creates that

@@ -8,13 +8,14 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // startedAt returns a directory as a build of another feature level leaves it.
-func startedAt(t *testing.T, level fsm.Level) (dir string) {
+func startedAt(t *testing.T, level api.Level) (dir string) {
 	dir = t.TempDir()
 	b := mustOpen(t, dir)
 	start := b.control.current.Load()
@@ -27,11 +28,11 @@ func startedAt(t *testing.T, level fsm.Level) (dir string) {
 
 // Older programs might still use the directory, so only a reboot raises its level.
 func TestDirectoryKeepsItsLevel(t *testing.T) {
-	dir := startedAt(t, fsm.LevelFirst)
+	dir := startedAt(t, api.LevelFirst)
 	startJob := func(b *Backend) error {
-		return backend.ErrorOf(ask(t, b, fsm.Command{
-			Op: fsm.OpAcquire, Session: newSession(t, b, 2), Seq: 1, Specs: []fsm.LockSpec{backend.Exclusive("job")},
-			Job: &fsm.JobReport{Name: "job"},
+		return backend.ErrorOf(ask(t, b, api.Command{
+			Op: api.OpAcquire, Session: newSession(t, b, 2), Seq: 1, Specs: []api.LockSpec{backend.Exclusive("job")},
+			Job: &api.JobReport{Name: "job"},
 		}))
 	}
 	b := mustOpen(t, dir)
@@ -47,15 +48,15 @@ func TestDirectoryKeepsItsLevel(t *testing.T) {
 
 // Reporting such a directory as damaged would invite deleting it while its locks are held.
 func TestDirectoryOfNewerBuild(t *testing.T) {
-	_, err := Open(t.Context(), startedAt(t, fsm.LevelLatest+1))
-	if !errors.Is(err, fsm.ErrLevel) || !errors.Is(err, backend.ErrInvalid) || errors.Is(err, errDamaged) {
+	_, err := Open(t.Context(), startedAt(t, api.LevelLatest+1))
+	if !errors.Is(err, api.ErrLevel) || !errors.Is(err, backend.ErrInvalid) || errors.Is(err, errDamaged) {
 		t.Errorf("%v", err)
 	}
 }
 
 // The first level knows only the proofs of whole sessions.
 func TestChainWorksAtEveryLevel(t *testing.T) {
-	for level := fsm.LevelFirst; level <= fsm.LevelLatest; level++ {
+	for level := api.LevelFirst; level <= api.LevelLatest; level++ {
 		c, err := lockapi.New(mustOpen(t, startedAt(t, level)), lockapi.Options{})
 		require.NoError(t, err)
 		g, err := c.Mutex("x").Acquire(t.Context())

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -41,7 +42,7 @@ const (
 )
 
 // sessionOwners maps each session to the process that uses it. It may include ended sessions.
-type sessionOwners map[fsm.SessionID]writer
+type sessionOwners map[api.SessionID]writer
 
 type logFile struct {
 	start   uint64 // position of the first record
@@ -159,16 +160,16 @@ func (l *logFile) ownerCount() uint64 { return l.long(24) & math.MaxUint32 }
 func (l *logFile) snapshot() (*fsm.State, sessionOwners, error) {
 	at := logHeader + l.long(16)
 	state, err := fsm.Restore(bytes.NewReader(l.data[logHeader:at]))
-	if errors.Is(err, fsm.ErrLevel) && isIntact(l.data[logHeader:at]) {
+	if errors.Is(err, api.ErrLevel) && isIntact(l.data[logHeader:at]) {
 		return nil, nil, fmt.Errorf("%w: a newer program has started %s: upgrade this one: %w",
-			backend.ErrInvalid, filepath.Dir(l.file.Name()), fsm.ErrLevel)
+			backend.ErrInvalid, filepath.Dir(l.file.Name()), api.ErrLevel)
 	}
 	if err != nil || crc32.Checksum(l.data[at:at+ownerSize*l.ownerCount()], castagnoli) != uint32(l.long(24)>>32) {
 		return nil, nil, errors.Join(fmt.Errorf("%w (%s)", errDamaged, l.file.Name()), err)
 	}
 	h := make(sessionOwners)
 	for range l.ownerCount() {
-		h[fsm.SessionID(l.long(at))] = writer(l.long(at + 8))
+		h[api.SessionID(l.long(at))] = writer(l.long(at + 8))
 		at += ownerSize
 	}
 	return state, h, nil

@@ -7,7 +7,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -16,20 +16,20 @@ import (
 )
 
 // cycle has b acquire and release a lock through a session, n times.
-func cycle(tb testing.TB, b *local.Backend, n int, nonce uint64) (last fsm.Token) {
+func cycle(tb testing.TB, b *local.Backend, n int, nonce uint64) (last api.Token) {
 	tb.Helper()
-	do := func(c fsm.Command) fsm.Result {
+	do := func(c api.Command) api.Result {
 		r, err := b.Do(tb.Context(), c)
-		if err != nil || r.Status != fsm.StatusOK {
+		if err != nil || r.Status != api.StatusOK {
 			tb.Fatalf("%+v, %v", r, err)
 		}
 		return r
 	}
-	id := do(fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: nonce}, TTL: fsm.Hour}).Session
-	wants := []fsm.LockSpec{backend.Exclusive("cycle")}
-	for seq := fsm.Seq(1); n > 0; n-- {
-		r := do(fsm.Command{Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: seq, Specs: wants})
-		do(fsm.Command{Op: fsm.OpRelease, Session: id, Incarnation: 1, Seq: seq + 1, Mark: seq + 1, Grant: r.Grant})
+	id := do(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: nonce}, TTL: api.Hour}).Session
+	wants := []api.LockSpec{backend.Exclusive("cycle")}
+	for seq := api.Seq(1); n > 0; n-- {
+		r := do(api.Command{Op: api.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: seq, Specs: wants})
+		do(api.Command{Op: api.OpRelease, Session: id, Incarnation: 1, Seq: seq + 1, Mark: seq + 1, Grant: r.Grant})
 		seq, last = seq+2, r.Token
 	}
 	return last

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -44,13 +44,13 @@ func TestStoppedWriter(t *testing.T) {
 	stopped.control.lock()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
-	if _, err := b.Do(ctx, fsm.Command{Op: fsm.OpRead}); !errors.Is(err, lockapi.ErrUnavailable) ||
+	if _, err := b.Do(ctx, api.Command{Op: api.OpRead}); !errors.Is(err, lockapi.ErrUnavailable) ||
 		!errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("%v", err)
 	}
 	left := make(chan error)
 	go func() {
-		_, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpRead})
+		_, err := b.Do(t.Context(), api.Command{Op: api.OpRead})
 		left <- err
 	}()
 	for waiting := 0; waiting == 0; {
@@ -74,7 +74,7 @@ func TestCatchesUpBefore(t *testing.T) {
 		idle.mu.Unlock()
 	}
 	for first := working.control.flushed.Load(); working.control.flushed.Load() == first; {
-		if _, err := working.Do(t.Context(), fsm.Command{Op: fsm.OpRead}); err != nil {
+		if _, err := working.Do(t.Context(), api.Command{Op: api.OpRead}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -84,7 +84,7 @@ func TestCatchesUpBefore(t *testing.T) {
 	defer cancel()
 	ended := make(chan error)
 	go func() {
-		_, err := idle.Do(ctx, fsm.Command{Op: fsm.OpRead})
+		_, err := idle.Do(ctx, api.Command{Op: api.OpRead})
 		ended <- err
 	}()
 	for began, caughtUp := time.Now(), false; !caughtUp; time.Sleep(time.Millisecond) {
@@ -115,7 +115,7 @@ func TestSlotOfADeadOwner(t *testing.T) {
 		t.Fatalf("slot %d after %d, with ticket %#x after %#x", next.control.slot, slot, next.control.me.ticket(), ticket)
 	}
 	take(t, next, "x", 1)
-	if r := take(t, keeper, "x", 2); r.Status != fsm.StatusBusy {
+	if r := take(t, keeper, "x", 2); r.Status != api.StatusBusy {
 		t.Errorf("%+v", r)
 	}
 }

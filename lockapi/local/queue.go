@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -17,29 +17,29 @@ const batchMax = 64
 // A call is a command that awaits its result.
 type call struct {
 	body   []byte // the command, encoded
-	result fsm.Result
+	result api.Result
 	err    error
 	done   chan struct{} // capacity 1: the result is ready
 
 	// The needed fields of the command. Copying all of it would cost as much as encoding it.
-	op            fsm.Op
-	session       fsm.SessionID
-	wants         []fsm.LockSpec
-	wait, maxHold fsm.Duration
+	op            api.Op
+	session       api.SessionID
+	wants         []api.LockSpec
+	wait, maxHold api.Duration
 }
 
 var calls = sync.Pool{New: func() any { return &call{done: make(chan struct{}, 1)} }}
 
 // newCall returns a pooled call. Return it to the pool only when it can no longer be completed.
-func newCall(c *fsm.Command) *call {
+func newCall(c *api.Command) *call {
 	a := calls.Get().(*call)
 	a.op = c.Op
 	a.session = c.Session
 	a.wants = c.Specs
 	a.wait = c.Wait
 	a.maxHold = c.MaxHold
-	a.result, a.err = fsm.Result{}, nil
-	a.body = fsm.AppendCommand(a.body[:0], c)
+	a.result, a.err = api.Result{}, nil
+	a.body = api.AppendCommand(a.body[:0], c)
 	return a
 }
 

@@ -9,10 +9,11 @@ import (
 	"runtime/debug"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // fixedTerm is the only term: there are no elections.
-const fixedTerm fsm.Term = 1
+const fixedTerm api.Term = 1
 
 var errDiverged = errors.New("state diverged from another process; check that all run the same version")
 
@@ -28,8 +29,8 @@ type replica struct {
 	body    []byte    // reused
 	// applied receives each entry's outcomes. resumed is called before a session changes owner, and
 	// restored after entries were skipped.
-	applied  func(by writer, outcomes []fsm.Outcome)
-	resumed  func(by writer, id fsm.SessionID, i fsm.Incarnation)
+	applied  func(by writer, outcomes []api.Outcome)
+	resumed  func(by writer, id api.SessionID, i api.Incarnation)
 	restored func()
 	// background runs a function asynchronously.
 	background func(func())
@@ -150,13 +151,13 @@ func (r *replica) apply(by writer, body []byte, size uint64) error {
 	r.at += size
 	for i := range outcomes {
 		o := &outcomes[i]
-		if o.Kind != fsm.OutcomeResponse || o.Result.Status != fsm.StatusOK {
+		if o.Kind != api.OutcomeResponse || o.Result.Status != api.StatusOK {
 			continue
 		}
 		switch c := &r.entry.Commands[o.Pos]; c.Op {
-		case fsm.OpOpen:
+		case api.OpOpen:
 			r.owners[o.Result.Session] = by
-		case fsm.OpResume:
+		case api.OpResume:
 			r.resumed(by, c.Session, o.Result.Incarnation)
 			r.owners[c.Session] = by
 		default: // the session's owner stays the same

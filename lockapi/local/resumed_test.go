@@ -7,21 +7,21 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // resumedElsewhere returns two processes; the second has resumed a session of the first.
-func resumedElsewhere(t *testing.T) (first, second *Backend, resume fsm.Command) {
+func resumedElsewhere(t *testing.T) (first, second *Backend, resume api.Command) {
 	t.Helper()
 	dir := t.TempDir()
 	first, second = mustOpen(t, dir), mustOpen(t, dir)
-	r, err := first.Do(t.Context(), fsm.Command{
-		Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Hour,
+	r, err := first.Do(t.Context(), api.Command{
+		Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: api.Secret{1}, TTL: api.Hour,
 	})
 	require.NoError(t, err)
-	resume = fsm.Command{Op: fsm.OpResume, Session: r.Session, Secret: fsm.Secret{1}, Nonce: backend.NewNonce()}
+	resume = api.Command{Op: api.OpResume, Session: r.Session, Secret: api.Secret{1}, Nonce: backend.NewNonce()}
 	if r, err := second.Do(t.Context(), resume); err != nil || r.Incarnation != 2 {
 		t.Fatalf("%+v, %v", r, err)
 	}
@@ -32,10 +32,10 @@ func resumedElsewhere(t *testing.T) (first, second *Backend, resume fsm.Command)
 // it restores the new log's snapshot.
 func TestResumeThatWasSkipped(t *testing.T) {
 	first, _, resume := resumedElsewhere(t)
-	if _, err := first.Do(t.Context(), fsm.Command{Op: fsm.OpRead}); err != nil { // it follows the log
+	if _, err := first.Do(t.Context(), api.Command{Op: api.OpRead}); err != nil { // it follows the log
 		t.Fatal(err)
 	}
-	unseen := func(context.Context, fsm.Command) (fsm.Result, error) { return fsm.Result{Status: fsm.StatusOK}, nil }
+	unseen := func(context.Context, api.Command) (api.Result, error) { return api.Result{Status: api.StatusOK}, nil }
 	events, err := first.readers.Attach(t.Context(), backend.Attachment{Session: resume.Session, Incarnation: 1}, unseen)
 	require.NoError(t, err)
 	first.mu.Lock()
@@ -52,24 +52,24 @@ func TestResumeThatWasSkipped(t *testing.T) {
 // append. The holder is therefore woken first.
 func TestLosersAreWokenFirst(t *testing.T) {
 	first, second, resume := resumedElsewhere(t)
-	if r := take(t, first, "x", 1); r.Status != fsm.StatusOK {
+	if r := take(t, first, "x", 1); r.Status != api.StatusOK {
 		t.Fatalf("%+v", r)
 	}
-	_, err := second.Do(t.Context(), fsm.Command{Op: fsm.OpRead})
+	_, err := second.Do(t.Context(), api.Command{Op: api.OpRead})
 	require.NoError(t, err)
-	again, err := second.Do(t.Context(), fsm.Command{
-		Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Hour,
+	again, err := second.Do(t.Context(), api.Command{
+		Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: api.Secret{1}, TTL: api.Hour,
 	})
 	require.NoError(t, err)
 	resume.Session = again.Session // of the second process
 	for _, c := range []struct {
 		by, loser *Backend
-		command   fsm.Command
+		command   api.Command
 	}{
-		{second, first, fsm.Command{Op: fsm.OpForce, Specs: []fsm.LockSpec{{Name: "x"}}}},
+		{second, first, api.Command{Op: api.OpForce, Specs: []api.LockSpec{{Name: "x"}}}},
 		{first, second, resume},
 	} {
-		if _, err := c.by.Do(t.Context(), fsm.Command{Op: fsm.OpRead}); err != nil {
+		if _, err := c.by.Do(t.Context(), api.Command{Op: api.OpRead}); err != nil {
 			t.Fatal(err)
 		}
 		signal := &c.loser.control.slots[c.loser.control.slot].signal

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -24,7 +24,7 @@ func TestCloseWithCopiedFiles(t *testing.T) {
 	require.NoError(t, err)
 	defer unix.Close(copied)
 	require.NoError(t, b.Close())
-	if r := take(t, other, "x", 2); r.Status != fsm.StatusOK {
+	if r := take(t, other, "x", 2); r.Status != api.StatusOK {
 		t.Errorf("the lock of a closed backend: %+v", r)
 	}
 }
@@ -45,14 +45,14 @@ func TestNoFileDescriptors(t *testing.T) {
 	b.replica.closeLog()
 	err = unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 0, Max: before.Max})
 	b.mu.Unlock()
-	_, failed := b.Do(t.Context(), fsm.Command{Op: fsm.OpRead})
+	_, failed := b.Do(t.Context(), api.Command{Op: api.OpRead})
 	require.NoError(t, errors.Join(err, unix.Setrlimit(unix.RLIMIT_NOFILE, &before)))
 	if !errors.Is(failed, lockapi.ErrUnavailable) || !errors.Is(failed, unix.EMFILE) {
 		t.Errorf("without file descriptors: %v", failed)
 	}
-	_, err = b.Do(t.Context(), fsm.Command{Op: fsm.OpRead})
+	_, err = b.Do(t.Context(), api.Command{Op: api.OpRead})
 	assert.NoError(t, err, "later")
-	if r := take(t, other, "x", 1); r.Status != fsm.StatusBusy || !held.Valid() {
+	if r := take(t, other, "x", 1); r.Status != api.StatusBusy || !held.Valid() {
 		t.Errorf("another process finds the lock %v; its holder has it: %v", r.Status, held.Valid())
 	}
 }
@@ -76,10 +76,10 @@ func TestStoppedBackend(t *testing.T) {
 		t.Errorf("the order lock belongs to %#x", owner)
 	}
 	other.control.unlock()
-	if r := take(t, other, "x", 2); r.Status != fsm.StatusOK {
+	if r := take(t, other, "x", 2); r.Status != api.StatusOK {
 		t.Errorf("%+v", r)
 	}
-	if _, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpRead}); !errors.Is(err, lockapi.ErrClosed) ||
+	if _, err := b.Do(t.Context(), api.Command{Op: api.OpRead}); !errors.Is(err, lockapi.ErrClosed) ||
 		!errors.Is(err, errDamaged) {
 		t.Errorf("%v", err)
 	}
@@ -99,7 +99,7 @@ func TestLocksOfADeletedDirectory(t *testing.T) {
 	b.mu.Lock()
 	b.stop(errDeleted)
 	b.mu.Unlock()
-	if r := take(t, other, "x", 2); r.Status != fsm.StatusBusy {
+	if r := take(t, other, "x", 2); r.Status != api.StatusBusy {
 		t.Errorf("%+v", r)
 	}
 }

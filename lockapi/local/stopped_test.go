@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -41,13 +41,13 @@ func stopWhileItCompacts(t *testing.T, c *exec.Cmd, b *local.Backend, dir string
 		require.NoError(t, c.Process.Signal(unix.SIGSTOP))
 		require.NoError(t, unix.Waitid(unix.P_PID, c.Process.Pid, nil, unix.WSTOPPED, nil))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		_, err := b.Do(ctx, fsm.Command{Op: fsm.OpRead}) // it may have stopped with the order lock
+		_, err := b.Do(ctx, api.Command{Op: api.OpRead}) // it may have stopped with the order lock
 		cancel()
 		if err == nil && len(nextLogs(t, dir)) == 1 {
 			return
 		}
 		require.NoError(t, c.Process.Signal(unix.SIGCONT))
-		if _, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpRead}); err != nil { // it resumes and releases that lock
+		if _, err := b.Do(t.Context(), api.Command{Op: api.OpRead}); err != nil { // it resumes and releases that lock
 			t.Fatal(err)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Darwin has no public futex and no public open file description locks. Processes therefore poll
@@ -72,10 +72,10 @@ func thisBoot() ([32]byte, error) {
 }
 
 // machineTime reads a monotonic clock that all processes share and that includes suspend.
-func machineTime() fsm.Instant {
+func machineTime() api.Instant {
 	var now unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &now) // always supported
-	return fsm.Instant(now.Nano())
+	return api.Instant(now.Nano())
 }
 
 // futexWait sleeps until the word changes, for at most d.

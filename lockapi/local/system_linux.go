@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/clock"
 )
 
@@ -65,7 +65,7 @@ func thisBoot() (id [32]byte, err error) {
 }
 
 // machineTime returns the time since boot, a monotonic clock that all processes share.
-func machineTime() fsm.Instant { return fsm.Instant(clock.System()()) }
+func machineTime() api.Instant { return api.Instant(clock.System()()) }
 
 const (
 	futexOpWait = 0

@@ -6,7 +6,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
@@ -16,14 +16,14 @@ import (
 func TestTruncatedWhileItIsRead(t *testing.T) {
 	b := mustOpen(t, t.TempDir())
 	reader := func() *replica {
-		r := &replica{dir: b.replica.dir, control: b.control, applied: func(writer, []fsm.Outcome) {}, restored: func() {}}
+		r := &replica{dir: b.replica.dir, control: b.control, applied: func(writer, []api.Outcome) {}, restored: func() {}}
 		require.NoError(t, r.catchUp())
 		return r
 	}
 	behind := reader()
 	defer behind.closeLog()
 	for flushed := b.control.flushed.Load(); b.control.flushed.Load() == flushed; {
-		if _, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpRead}); err != nil {
+		if _, err := b.Do(t.Context(), api.Command{Op: api.OpRead}); err != nil {
 			t.Fatal(err)
 		}
 	}

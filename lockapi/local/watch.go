@@ -7,7 +7,7 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 const (
@@ -22,11 +22,11 @@ const (
 
 // deliver routes an entry's outcomes to callers, to local readers and to the processes that own the
 // affected sessions. mu is held.
-func (b *Backend) deliver(by writer, outcomes []fsm.Outcome) {
+func (b *Backend) deliver(by writer, outcomes []api.Outcome) {
 	for i := range outcomes {
 		o := &outcomes[i]
 		switch {
-		case o.Kind != fsm.OutcomeResponse:
+		case o.Kind != api.OutcomeResponse:
 			b.readers.Deliver(o)
 			if owner := b.replica.owners[o.Key.Session]; by == b.control.me && owner != by {
 				b.woken[owner.slot()] = struct{}{}
@@ -39,7 +39,7 @@ func (b *Backend) deliver(by writer, outcomes []fsm.Outcome) {
 
 // fence ends the readers of a session's earlier incarnations, so that their clients learn that
 // another process has resumed it. mu is held.
-func (b *Backend) fence(by writer, id fsm.SessionID, i fsm.Incarnation) {
+func (b *Backend) fence(by writer, id api.SessionID, i api.Incarnation) {
 	b.readers.EndBefore(id, i)
 	if owner := b.replica.owners[id]; by == b.control.me && owner != by {
 		b.woken[owner.slot()] = struct{}{}
@@ -66,11 +66,11 @@ func (b *Backend) deliverMissed() {
 // after appending. They poll once they get the order lock, which is held.
 func (b *Backend) wakeLosers(batch []*call) {
 	for _, a := range batch {
-		var losers []fsm.SessionID
+		var losers []api.SessionID
 		switch a.op {
-		case fsm.OpResume:
+		case api.OpResume:
 			losers = append(losers, a.session)
-		case fsm.OpForce:
+		case api.OpForce:
 			for _, w := range a.wants {
 				losers = append(losers, b.replica.state.Users(w.Name)...)
 			}
@@ -98,8 +98,8 @@ func (b *Backend) replan(batch []*call) {
 	soon := b.planned == never // watch sleeps indefinitely, but must notice when this process goes idle again
 	for _, a := range batch {
 		switch {
-		case a.result.Status == fsm.StatusQueued:
-			soon = soon || b.planned.Sub(a.result.At) > fsm.Duration(deathCheck)
+		case a.result.Status == api.StatusQueued:
+			soon = soon || b.planned.Sub(a.result.At) > api.Duration(deathCheck)
 		case a.maxHold > 0:
 			soon = soon || a.result.At.Add(a.maxHold) < b.planned
 		}
@@ -114,7 +114,7 @@ func (b *Backend) replan(batch []*call) {
 const initialPIDNamespace = 0xEFFFFFFC
 
 // never is the next poll time of a process with nothing to wait for.
-const never = fsm.Instant(math.MaxInt64)
+const never = api.Instant(math.MaxInt64)
 
 func (c *control) wake(slot uint32) {
 	w := &c.slots[slot].signal
@@ -184,7 +184,7 @@ func (b *Backend) poll() (wait time.Duration, dead []*call) {
 		wait = deathCheck
 		// in a container, some dead processes appear alive
 		now, shared := machineTime(), b.control.namespace == initialPIDNamespace
-		if !shared || now.Sub(fsm.Instant(b.control.deaths.Load())) >= fsm.Duration(deathCheck) {
+		if !shared || now.Sub(api.Instant(b.control.deaths.Load())) >= api.Duration(deathCheck) {
 			dead = b.deadSessions(b.allSessions())
 			if shared {
 				b.control.deaths.Store(uint64(now))
@@ -203,12 +203,12 @@ func (b *Backend) poll() (wait time.Duration, dead []*call) {
 		return 0, dead
 	}
 	wait = min(wait, time.Duration(ends.Sub(now)))
-	b.planned = now.Add(fsm.Duration(wait))
+	b.planned = now.Add(api.Duration(wait))
 	return wait, nil
 }
 
 // activity reports whether this process holds or waits for anything, and its next deadline.
-func (b *Backend) activity() (holds, waits bool, ends fsm.Instant) {
+func (b *Backend) activity() (holds, waits bool, ends api.Instant) {
 	s := b.replica.state
 	ends = never
 	for id, owner := range b.replica.owners {

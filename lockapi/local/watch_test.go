@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -28,7 +29,7 @@ func TestSleepsWhileOthersWork(t *testing.T) {
 		if time.Since(began) > 20*idleAfter {
 			t.Fatal("it still follows the log")
 		}
-		if _, err := working.Do(t.Context(), fsm.Command{Op: fsm.OpRead}); err != nil {
+		if _, err := working.Do(t.Context(), api.Command{Op: api.OpRead}); err != nil {
 			t.Fatal(err)
 		}
 		idle.mu.Lock()
@@ -49,15 +50,15 @@ func TestManyMissedEvents(t *testing.T) {
 	const waits = fsm.EventsResentMax + 44
 	b := mustOpen(t, t.TempDir())
 	holder, waiter := newSession(t, b, 1), newSession(t, b, 2)
-	ask(t, b, fsm.Command{Op: fsm.OpAcquire, Session: holder, Seq: 1, Specs: []fsm.LockSpec{backend.Exclusive("x")}})
+	ask(t, b, api.Command{Op: api.OpAcquire, Session: holder, Seq: 1, Specs: []api.LockSpec{backend.Exclusive("x")}})
 	waitOften(t, b, waiter, backend.Shared("x"), waits)
-	ask(t, b, fsm.Command{Op: fsm.OpClose, Session: holder, Seq: 2})
+	ask(t, b, api.Command{Op: api.OpClose, Session: holder, Seq: 2})
 	events, err := b.Attach(t.Context(), backend.Attachment{Session: waiter, Incarnation: 1, Renewal: 1})
 	require.NoError(t, err)
 	b.mu.Lock()
 	b.deliverMissed()
 	b.mu.Unlock()
-	for last := fsm.EventID(0); last < waits; {
+	for last := api.EventID(0); last < waits; {
 		select {
 		case o := <-events:
 			last = max(last, o.Event)
@@ -75,7 +76,7 @@ func TestGrantThatWasSkipped(t *testing.T) {
 	paused, other := mustOpen(t, dir), mustOpen(t, dir)
 	holder, waiter := newSession(t, other, 1), newSession(t, paused, 2)
 	x := backend.Exclusive("x")
-	ask(t, other, fsm.Command{Op: fsm.OpAcquire, Session: holder, Seq: 1, Specs: []fsm.LockSpec{x}})
+	ask(t, other, api.Command{Op: api.OpAcquire, Session: holder, Seq: 1, Specs: []api.LockSpec{x}})
 	waitOften(t, paused, waiter, x, 1)
 	attachment := backend.Attachment{Session: waiter, Incarnation: 1, Renewal: 1}
 	events, err := paused.Attach(t.Context(), attachment)
@@ -84,10 +85,10 @@ func TestGrantThatWasSkipped(t *testing.T) {
 	other.control.lock()
 	other.mu.Lock()
 	paused.mu.Lock()
-	r, read := other.replica, fsm.Command{Op: fsm.OpRead}
+	r, read := other.replica, api.Command{Op: api.OpRead}
 	release, _ := r.state.CloseCommand(holder)
 	err = r.advance()
-	for _, c := range []fsm.Command{read, release, read} {
+	for _, c := range []api.Command{read, release, read} {
 		old := logPath(dir, r.log.start)
 		err = errors.Join(err, r.append([]*call{newCall(&c)}), r.applyOwn(), r.replaceLog())
 		_ = os.Remove(old) // unless that has happened in the background
@@ -100,7 +101,7 @@ func TestGrantThatWasSkipped(t *testing.T) {
 	ask(t, paused, read)
 	select {
 	case o := <-events:
-		if o.Kind != fsm.OutcomeGranted {
+		if o.Kind != api.OutcomeGranted {
 			t.Errorf("%+v", o)
 		}
 	case <-time.After(10 * time.Second):

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -122,8 +122,8 @@ func (m *Manager) plan(names []string) ([]*step, error) {
 		return nil, wrong
 	}
 	for _, s := range steps {
-		if len(s.wants) > fsm.SpecsMax {
-			return nil, fmt.Errorf("%w: %d locks of one service (%s)", lockapi.ErrInvalid, len(s.wants), fsm.LimitSpecs)
+		if len(s.wants) > api.SpecsMax {
+			return nil, fmt.Errorf("%w: %d locks of one service (%s)", lockapi.ErrInvalid, len(s.wants), api.LimitSpecs)
 		}
 	}
 	slices.SortFunc(steps, func(a, b *step) int { return strings.Compare(a.service.Name, b.service.Name) })

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -37,12 +37,12 @@ func TestAcquireAll(t *testing.T) {
 	for _, c := range []struct {
 		at         machine
 		name, lock string
-		mode       fsm.Mode
+		mode       api.Mode
 	}{
-		{east, "writer", "w", fsm.Exclusive}, {east, "reader", "r", fsm.Shared}, {west, "both", "p", fsm.Counted},
+		{east, "writer", "w", api.Exclusive}, {east, "reader", "r", api.Shared}, {west, "both", "p", api.Counted},
 	} {
 		holders := c.at.show(c.lock).Holders
-		if len(holders) != 1 || holders[0].Mode != c.mode || holders[0].Token != fsm.Token(h.Token(c.name)) {
+		if len(holders) != 1 || holders[0].Mode != c.mode || holders[0].Token != api.Token(h.Token(c.name)) {
 			t.Errorf("%s: %+v, and the token is %d", c.name, holders, h.Token(c.name))
 		}
 	}

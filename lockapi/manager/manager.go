@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -71,8 +71,8 @@ func (m *Manager) Register(name string, s Service, wants ...lockapi.LockSpec) er
 }
 
 func (m *Manager) register(name string, s Service, wants []lockapi.LockSpec) error {
-	if !fsm.ValidName(name) {
-		return fmt.Errorf("%w: the name must be 1 to %d bytes of UTF-8, without NUL", lockapi.ErrInvalid, fsm.NameSizeMax)
+	if !api.ValidName(name) {
+		return fmt.Errorf("%w: the name must be 1 to %d bytes of UTF-8, without NUL", lockapi.ErrInvalid, api.NameSizeMax)
 	}
 	if err := checkWants(s.Client, wants); err != nil {
 		return err

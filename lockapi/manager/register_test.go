@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/manager"
@@ -86,7 +86,7 @@ func TestTooManyLocks(t *testing.T) {
 	m := manager.New()
 	register(t, m, "other", first, lockapi.Exclusive("x"))
 	names := []string{"other"}
-	for i := range fsm.SpecsMax + 1 {
+	for i := range api.SpecsMax + 1 {
 		names = append(names, strings.Repeat("x", i+1))
 		register(t, m, names[i+1], second, lockapi.Exclusive(names[i+1]))
 	}

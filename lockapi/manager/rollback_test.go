@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -136,9 +136,9 @@ type slow struct {
 	between func()
 }
 
-func (s *slow) Do(_ context.Context, c fsm.Command) (fsm.Result, error) {
+func (s *slow) Do(_ context.Context, c api.Command) (api.Result, error) {
 	r, err := s.Backend.Do(context.Background(), c)
-	if c.Op == fsm.OpAcquire {
+	if c.Op == api.OpAcquire {
 		s.between()
 	}
 	return r, err

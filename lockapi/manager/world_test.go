@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/leaktest"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -47,7 +47,7 @@ func (m machine) serviceOver(b backend.Backend, name string) manager.Service {
 }
 
 // show is what the service knows of a lock.
-func (m machine) show(name string) fsm.LockView {
+func (m machine) show(name string) api.LockView {
 	m.t.Helper()
 	v, err := m.Inspect(context.Background(), backend.Query{Name: name})
 	require.NoError(m.t, err)
@@ -67,10 +67,10 @@ func (m machine) wantIdle() {
 // endSession ends a session, as if it had expired.
 func (m machine) endSession(c *lockapi.Client) {
 	m.t.Helper()
-	r, err := m.Do(context.Background(), fsm.Command{
-		Op: fsm.OpClose, Session: fsm.SessionID(c.Session()), Incarnation: 1, Seq: 1000, Mark: 1,
+	r, err := m.Do(context.Background(), api.Command{
+		Op: api.OpClose, Session: api.SessionID(c.Session()), Incarnation: 1, Seq: 1000, Mark: 1,
 	})
-	if err != nil || r.Status != fsm.StatusOK {
+	if err != nil || r.Status != api.StatusOK {
 		m.t.Fatalf("%+v, %v", r, err)
 	}
 }
@@ -105,13 +105,13 @@ type deaf struct {
 	silent atomic.Bool
 }
 
-func (d *deaf) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	if c.Op == fsm.OpRelease && d.silent.Load() {
+func (d *deaf) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	if c.Op == api.OpRelease && d.silent.Load() {
 		select {
 		case <-ctx.Done():
 		case <-time.After(time.Millisecond):
 		}
-		return fsm.Result{}, lockapi.ErrUnknown
+		return api.Result{}, lockapi.ErrUnknown
 	}
 	return d.Backend.Do(ctx, c)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/feed"
 	"github.com/lockd-io/lockd/internal/query"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -33,7 +34,7 @@ func newMachine() *machine {
 }
 
 // apply applies an entry with at most one command and delivers its events. mu is held.
-func (m *machine) apply(command ...fsm.Command) fsm.Result {
+func (m *machine) apply(command ...api.Command) api.Result {
 	response, events := m.inner.Apply(command...)
 	m.changes.Add(m.inner.State.Applied(), m.inner.State.Changes())
 	for i := range events {
@@ -72,29 +73,29 @@ func (m *machine) backend() *Backend {
 
 // Do implements backend.Backend. It never blocks and never returns ErrUnknown: after an error, the
 // command had no effect.
-func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (b *Backend) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	if err := ctx.Err(); err != nil {
-		return fsm.Result{}, fmt.Errorf("mem: %w: %w", backend.ErrUnavailable, err)
+		return api.Result{}, fmt.Errorf("mem: %w: %w", backend.ErrUnavailable, err)
 	}
 	return b.do(c)
 }
 
 // Submit is Do with a callback. It calls respond exactly once, before returning.
-func (b *Backend) Submit(c fsm.Command, respond func(fsm.Key, fsm.Result, error)) {
+func (b *Backend) Submit(c api.Command, respond func(api.Key, api.Result, error)) {
 	r, err := b.do(c)
 	respond(c.Key(), r, err)
 }
 
-func (b *Backend) do(c fsm.Command) (fsm.Result, error) {
+func (b *Backend) do(c api.Command) (api.Result, error) {
 	backend.Admit(&c)
 	m := b.machine
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if _, open := m.users[b]; !open {
-		return fsm.Result{}, fmt.Errorf("mem: %w", backend.ErrClosed)
+		return api.Result{}, fmt.Errorf("mem: %w", backend.ErrClosed)
 	}
 	response := m.apply(c)
-	if c.Op == fsm.OpAttach && response.Status == fsm.StatusOK {
+	if c.Op == api.OpAttach && response.Status == api.StatusOK {
 		for other := range m.users {
 			other.readers.EndBefore(c.Session, c.Incarnation)
 		}
@@ -103,13 +104,13 @@ func (b *Backend) do(c fsm.Command) (fsm.Result, error) {
 }
 
 // Attach implements backend.Backend.
-func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
+func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Outcome, error) {
 	return b.readers.Attach(ctx, a, b.Do)
 }
 
 // Inspect implements backend.Backend. It returns the latest state, even if q.Stale is set.
 func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
-	if _, err := b.Do(ctx, fsm.Command{Op: fsm.OpRead}); err != nil {
+	if _, err := b.Do(ctx, api.Command{Op: api.OpRead}); err != nil {
 		return backend.View{}, err
 	}
 	b.machine.mu.Lock()

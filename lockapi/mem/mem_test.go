@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/leaktest"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -35,9 +35,9 @@ func TestUsersShareAMachine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		first := mem.New()
 		one, two := first.Another(), first.Another()
-		open := func(b backend.Backend) fsm.SessionID {
-			r, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1}, TTL: fsm.Second})
-			if err != nil || r.Status != fsm.StatusOK {
+		open := func(b backend.Backend) api.SessionID {
+			r, err := b.Do(t.Context(), api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: api.Second})
+			if err != nil || r.Status != api.StatusOK {
 				t.Fatalf("%+v, %v", r, err)
 			}
 			return r.Session
@@ -53,7 +53,7 @@ func TestUsersShareAMachine(t *testing.T) {
 		}
 		start := time.Now()
 		o, more := <-events // the timer alone ends the session
-		if !more || o.Kind != fsm.OutcomeEnded || time.Since(start) != time.Second {
+		if !more || o.Kind != api.OutcomeEnded || time.Since(start) != time.Second {
 			t.Errorf("%+v after %v", o, time.Since(start))
 		}
 		if _, more := <-events; more {
@@ -69,21 +69,21 @@ func TestTimerAfterARenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := mem.New()
 		defer b.Close()
-		r, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1}, TTL: fsm.Second})
-		if err != nil || r.Status != fsm.StatusOK {
+		r, err := b.Do(t.Context(), api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: api.Second})
+		if err != nil || r.Status != api.StatusOK {
 			t.Fatalf("%+v, %v", r, err)
 		}
 		events, err := b.Attach(t.Context(), backend.Attachment{Session: r.Session, Incarnation: 1, Renewal: 1})
 		require.NoError(t, err)
 		time.Sleep(600 * time.Millisecond)
 		renewed := time.Now()
-		if r, err := b.Do(t.Context(), fsm.Command{Op: fsm.OpRenew, Session: r.Session, Incarnation: 1, Seq: 2}); err !=
-			nil || r.Status != fsm.StatusOK {
+		if r, err := b.Do(t.Context(), api.Command{Op: api.OpRenew, Session: r.Session, Incarnation: 1, Seq: 2}); err !=
+			nil || r.Status != api.StatusOK {
 			t.Fatalf("%+v, %v", r, err)
 		}
 		select {
 		case o := <-events:
-			if o.Kind != fsm.OutcomeEnded || time.Since(renewed) != time.Second {
+			if o.Kind != api.OutcomeEnded || time.Since(renewed) != time.Second {
 				t.Errorf("%+v after %v", o, time.Since(renewed))
 			}
 		case <-time.After(time.Minute):
@@ -100,15 +100,15 @@ func TestNamedMachinesStay(t *testing.T) {
 		require.NoError(t, err)
 		return c
 	}
-	var last fsm.Token
+	var last api.Token
 	for range 3 {
 		c := open()
 		g, err := c.Mutex("x").Acquire(ctx)
 		require.NoError(t, err)
-		if fsm.Token(g.Token) <= last {
+		if api.Token(g.Token) <= last {
 			t.Errorf("token %d after %d", g.Token, last)
 		}
-		last = fsm.Token(g.Token)
+		last = api.Token(g.Token)
 		require.NoError(t, c.Close(ctx))
 	}
 }
@@ -126,7 +126,7 @@ func TestURL(t *testing.T) {
 func TestSlowReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := mem.New()
-		c := fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1}, TTL: fsm.Second}
+		c := api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: api.Second}
 		for _, end := range []string{"expires", "context", "close"} {
 			c.Nonce.Lo++
 			r, err := b.Do(t.Context(), c)
@@ -134,9 +134,9 @@ func TestSlowReader(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			events, err := b.Attach(ctx, backend.Attachment{Session: r.Session, Incarnation: 1, Renewal: 1})
 			require.NoError(t, err)
-			_, err = b.Do(t.Context(), fsm.Command{
-				Op: fsm.OpAcquire, Session: r.Session, Incarnation: 1, Seq: 1, Mark: 1, MaxHold: 1,
-				Specs: []fsm.LockSpec{{Name: end, Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+			_, err = b.Do(t.Context(), api.Command{
+				Op: api.OpAcquire, Session: r.Session, Incarnation: 1, Seq: 1, Mark: 1, MaxHold: 1,
+				Specs: []api.LockSpec{{Name: end, Kind: api.KindLock, Mode: api.Exclusive}},
 			})
 			require.NoError(t, err)
 			time.Sleep(100 * time.Millisecond) // now the loss waits for the reader
@@ -144,10 +144,10 @@ func TestSlowReader(t *testing.T) {
 			switch end {
 			case "expires":
 				time.Sleep(2 * time.Second)
-				if o := <-events; o.Kind != fsm.OutcomeLoss {
+				if o := <-events; o.Kind != api.OutcomeLoss {
 					t.Errorf("first %+v", o)
 				}
-				if o := <-events; o.Kind != fsm.OutcomeEnded {
+				if o := <-events; o.Kind != api.OutcomeEnded {
 					t.Errorf("then %+v", o)
 				}
 			case "context":

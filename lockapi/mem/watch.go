@@ -4,7 +4,7 @@ import (
 	"context"
 	"iter"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/feed"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -12,9 +12,9 @@ import (
 var _ backend.Watcher = (*Backend)(nil)
 
 // Watch implements backend.Watcher.
-func (b *Backend) Watch(ctx context.Context, prefix string, after fsm.Index) iter.Seq2[backend.Events, error] {
+func (b *Backend) Watch(ctx context.Context, prefix string, after api.Index) iter.Seq2[backend.Events, error] {
 	return func(yield func(backend.Events, error) bool) {
-		if _, err := b.Do(ctx, fsm.Command{Op: fsm.OpRead}); err != nil { // also creates an entry to resume after
+		if _, err := b.Do(ctx, api.Command{Op: api.OpRead}); err != nil { // also creates an entry to resume after
 			yield(backend.Events{}, err)
 			return
 		}
@@ -30,6 +30,6 @@ func (b *Backend) Watch(ctx context.Context, prefix string, after fsm.Index) ite
 type Follower = feed.Follower
 
 // Follow returns all changes after an entry, unfiltered, as a node does for its protocols.
-func (b *Backend) Follow(after fsm.Index) (*Follower, error) {
+func (b *Backend) Follow(after api.Index) (*Follower, error) {
 	return b.machine.changes.Follow(after)
 }

@@ -8,75 +8,75 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // An acquire tracks an OpAcquire until its client has acknowledged all its responses and events.
 type acquire struct {
 	session *session
-	seq     fsm.Seq
+	seq     api.Seq
 	owner   string
-	wants   []fsm.LockSpec
-	gate    []fsm.LockSpec // what the state machine is asked for instead of wants
+	wants   []api.LockSpec
+	gate    []api.LockSpec // what the state machine is asked for instead of wants
 	minHold time.Duration
 	waits   bool // if Redis refuses it
 	queues  bool // it waits in the Redis queue
 
 	decided chan struct{} // closed when result or err is set
-	result  fsm.Result
+	result  api.Result
 	err     error
 	over    chan struct{} // closed when it no longer waits or holds anything
 	wake    chan struct{} // capacity 1: its names may be available
 
 	// b.mu guards the fields below.
 	accepted bool        // the state machine has granted or queued it
-	blocker  fsm.GrantID // this package's grant of the gate, while blocked
-	grant    fsm.GrantID
+	blocker  api.GrantID // this package's grant of the gate, while blocked
+	grant    api.GrantID
 	least    time.Duration  // when its MinHold expires
 	entered  []*hold        // the hold for each of wants; nil if it holds nothing
-	held     []fsm.HeldView // the holds it last entered
+	held     []api.HeldView // the holds it last entered
 	count    uint32         // reentry count of the first hold
 	position position
-	refusal  fsm.Result
+	refusal  api.Result
 	definite bool // the refusal is final: it does not wait
 	lost     bool // its keys were lost, and the grant with them
 	// Its latest response and event. The acquire is kept until the client acknowledges both.
-	last  fsm.Seq
-	event fsm.EventID
+	last  api.Seq
+	event api.EventID
 }
 
 // stamp records the holds of a, which has entered all its names.
 func (a *acquire) stamp() {
 	a.held = a.held[:0]
 	for _, h := range a.entered {
-		a.held = append(a.held, fsm.HeldView{LockSpec: h.want, Token: h.token})
+		a.held = append(a.held, api.HeldView{LockSpec: h.want, Token: h.token})
 	}
 	a.count = uint32(a.entered[0].count)
 }
 
 // refuse records which of a's names cannot be granted now, and why.
-func (a *acquire) refuse(want int, why fsm.Result) {
+func (a *acquire) refuse(want int, why api.Result) {
 	a.refusal = why
 	a.refusal.Position = uint32(want + 1)
 }
 
 // gateOf returns the state machine lock that stands in for the specs of a command.
-func gateOf(c *fsm.Command) []fsm.LockSpec {
+func gateOf(c *api.Command) []api.LockSpec {
 	content := binary.LittleEndian.AppendUint64(nil, uint64(c.Session))
 	content = binary.LittleEndian.AppendUint64(content, uint64(c.Seq))
 	for _, w := range c.Specs {
 		content = fmt.Appendf(content, "%q %d %d %d %d,", w.Name, w.Kind, w.Mode, w.Permits, w.Limit)
 	}
-	return []fsm.LockSpec{{Name: fmt.Sprintf("%x", sha256.Sum256(content)), Kind: fsm.KindLock, Mode: fsm.Exclusive}}
+	return []api.LockSpec{{Name: fmt.Sprintf("%x", sha256.Sum256(content)), Kind: api.KindLock, Mode: api.Exclusive}}
 }
 
 // acquire executes a valid OpAcquire. The Redis request continues even if ctx is done.
-func (b *Backend) acquire(ctx context.Context, c fsm.Command, minHold time.Duration) (fsm.Result, error) {
+func (b *Backend) acquire(ctx context.Context, c api.Command, minHold time.Duration) (api.Result, error) {
 	inner := c
 	inner.Specs = gateOf(&c)
 	if err := b.lockFresh(ctx, 0); err != nil {
-		return fsm.Result{}, b.failure(err)
+		return api.Result{}, b.failure(err)
 	}
 	var a *acquire
 	first := false
@@ -92,7 +92,7 @@ func (b *Backend) acquire(ctx context.Context, c fsm.Command, minHold time.Durat
 		select {
 		case <-a.decided:
 		case <-ctx.Done():
-			return fsm.Result{}, fmt.Errorf("redis: %w: %w", backend.ErrUnknown, ctx.Err())
+			return api.Result{}, fmt.Errorf("redis: %w: %w", backend.ErrUnknown, ctx.Err())
 		}
 		if first || a.err != nil {
 			return a.result, a.err
@@ -105,7 +105,7 @@ func (b *Backend) acquire(ctx context.Context, c fsm.Command, minHold time.Durat
 	return response, err
 }
 
-func (b *Backend) newAcquire(s *session, c *fsm.Command, gate []fsm.LockSpec, minHold time.Duration) *acquire {
+func (b *Backend) newAcquire(s *session, c *api.Command, gate []api.LockSpec, minHold time.Duration) *acquire {
 	a := &acquire{
 		session: s, seq: c.Seq, owner: c.Owner, wants: slices.Clone(c.Specs), gate: gate, minHold: minHold,
 		waits: c.Wait != 0, queues: b.queues(c),
@@ -116,7 +116,7 @@ func (b *Backend) newAcquire(s *session, c *fsm.Command, gate []fsm.LockSpec, mi
 }
 
 // decide sends the acquire to Redis and then applies it to the state machine.
-func (b *Backend) decide(a *acquire, c fsm.Command) {
+func (b *Backend) decide(a *acquire, c api.Command) {
 	defer close(a.decided)
 	err := b.take(a)
 	if err == nil {
@@ -126,7 +126,7 @@ func (b *Backend) decide(a *acquire, c fsm.Command) {
 		b.mu.Lock()
 	}
 	defer b.mu.Unlock()
-	if a.entered == nil && a.refusal.Status != fsm.StatusBusy {
+	if a.entered == nil && a.refusal.Status != api.StatusBusy {
 		a.definite, c.Wait = true, 0
 	}
 	switch {

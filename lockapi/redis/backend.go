@@ -14,7 +14,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/clock"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/internal/delivery"
@@ -35,14 +35,14 @@ type Backend struct {
 	mu        machine.Mutex // guards the fields below; never held during a request to Redis
 	machine   *machine.Machine
 	readers   delivery.Table
-	sessions  map[fsm.SessionID]*session
+	sessions  map[api.SessionID]*session
 	names     map[string]*name
 	gates     map[string]*acquire
 	positions map[string]*acquire // by ID, if it holds a name or can be handed one
-	grants    map[fsm.GrantID]*acquire
+	grants    map[api.GrantID]*acquire
 	returning []*hold // to be released in Redis by flush
 	returned  chan struct{}
-	ended     []fsm.Outcome // session ends, delivered after the release because the client may then exit
+	ended     []api.Outcome // session ends, delivered after the release because the client may then exit
 }
 
 var _ backend.Backend = (*Backend)(nil)
@@ -51,9 +51,9 @@ func newBackend(m masters) *Backend {
 	ctx, cancel := context.WithCancel(context.Background())
 	b := &Backend{
 		masters: m, process: rand.Text(), ctx: ctx, cancel: cancel, now: clock.System(),
-		sessions: make(map[fsm.SessionID]*session),
+		sessions: make(map[api.SessionID]*session),
 		names:    make(map[string]*name), gates: make(map[string]*acquire), positions: make(map[string]*acquire),
-		grants: make(map[fsm.GrantID]*acquire),
+		grants: make(map[api.GrantID]*acquire),
 	}
 	b.machine = machine.New(&b.mu, b.now, func() {
 		b.apply()
@@ -73,14 +73,14 @@ func newBackend(m masters) *Backend {
 }
 
 // Do implements backend.Backend.
-func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (b *Backend) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	if err := ctx.Err(); err != nil {
-		return fsm.Result{}, fmt.Errorf("redis: %w: %w", backend.ErrUnavailable, err)
+		return api.Result{}, fmt.Errorf("redis: %w: %w", backend.ErrUnavailable, err)
 	}
 	backend.Admit(&c)
 	minHold := time.Duration(c.MinHold)
 	if minHold != 0 { // enforced by Redis, not by the state machine
-		if refusal := c.Validate(fsm.LevelLatest); refusal.Status != 0 {
+		if refusal := c.Validate(api.LevelLatest); refusal.Status != 0 {
 			return refusal, nil
 		}
 		c.MinHold = 0
@@ -88,10 +88,10 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	valid := c.Validate(machine.Level).Status == 0
 	switch {
 	case c.Session == b.machine.Own():
-		return fsm.Result{Status: fsm.StatusSessionGone}, nil
-	case c.Op == fsm.OpStore, valid && !b.supports(&c):
-		return fsm.Result{Status: fsm.StatusLevel}, nil
-	case valid && c.Op == fsm.OpAcquire:
+		return api.Result{Status: api.StatusSessionGone}, nil
+	case c.Op == api.OpStore, valid && !b.supports(&c):
+		return api.Result{Status: api.StatusLevel}, nil
+	case valid && c.Op == api.OpAcquire:
 		return b.acquire(ctx, c, minHold)
 	}
 	response, released, err := b.execute(ctx, c.Session, c)
@@ -102,43 +102,43 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	case <-released:
 		return response, nil
 	case <-ctx.Done():
-		return fsm.Result{}, fmt.Errorf("redis: %w: %w", backend.ErrUnknown, ctx.Err())
+		return api.Result{}, fmt.Errorf("redis: %w: %w", backend.ErrUnknown, ctx.Err())
 	case <-b.ctx.Done():
-		return fsm.Result{}, fmt.Errorf("redis: %w", backend.ErrUnknown)
+		return api.Result{}, fmt.Errorf("redis: %w", backend.ErrUnknown)
 	}
 }
 
 // supports reports whether the servers can execute a valid command.
-func (b *Backend) supports(c *fsm.Command) bool {
+func (b *Backend) supports(c *api.Command) bool {
 	has := b.Capabilities()
 	for i := range c.Specs {
-		if c.Op != fsm.OpAcquire {
+		if c.Op != api.OpAcquire {
 			break
 		}
-		if c.Specs[i].Kind == fsm.KindSemaphore && !has.Semaphores {
+		if c.Specs[i].Kind == api.KindSemaphore && !has.Semaphores {
 			return false
 		}
 		if !has.Atomic && slotOf(b.masters[0].prefix+c.Specs[i].Name) != slotOf(b.masters[0].prefix+c.Specs[0].Name) {
 			return false
 		}
 	}
-	return c.Behalf == fsm.BehalfSelf
+	return c.Behalf == api.BehalfSelf
 }
 
 // execute applies a command to the state machine. released is closed when Redis has released the
 // holds that the command ended; it is nil if there are none.
 func (b *Backend) execute(
-	ctx context.Context, id fsm.SessionID, c fsm.Command,
-) (response fsm.Result, released <-chan struct{}, err error) {
-	if c.Op == fsm.OpClose {
+	ctx context.Context, id api.SessionID, c api.Command,
+) (response api.Result, released <-chan struct{}, err error) {
+	if c.Op == api.OpClose {
 		id = 0 // its keys need no renewal
 	}
 	if err := b.lockFresh(ctx, id); err != nil {
-		return fsm.Result{}, nil, b.failure(err)
+		return api.Result{}, nil, b.failure(err)
 	}
 	defer b.mu.Unlock()
 	response = b.apply(c)
-	if c.Op == fsm.OpOpen && response.Status == fsm.StatusOK && b.sessions[response.Session] == nil {
+	if c.Op == api.OpOpen && response.Status == api.StatusOK && b.sessions[response.Session] == nil {
 		b.sessions[response.Session] = newSession(response.Session, &c)
 	}
 	b.prune(&c)
@@ -146,7 +146,7 @@ func (b *Backend) execute(
 }
 
 // Attach implements backend.Backend.
-func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
+func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Outcome, error) {
 	return b.readers.Attach(ctx, a, b.Do)
 }
 

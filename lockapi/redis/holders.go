@@ -9,14 +9,14 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A holder is one hold of a name, as stored in Redis.
 type holder struct {
 	id    string // for a non-lockd key, its value
-	want  fsm.LockSpec
-	token fsm.Token // 0 for a non-lockd key
+	want  api.LockSpec
+	token api.Token // 0 for a non-lockd key
 	life  time.Duration
 }
 
@@ -80,7 +80,7 @@ func (s *server) readHolders(ctx context.Context, names []string) (map[string][]
 		case shared:
 			all[name] = parseHolders(name, limit, fields, clock.Val())
 		case values[i].Err() != redis.Nil: // a key of another type also counts as a lock, with no value
-			p := holder{id: values[i].Val(), life: life, want: fsm.LockSpec{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}}
+			p := holder{id: values[i].Val(), life: life, want: api.LockSpec{Name: name, Kind: api.KindLock, Mode: api.Exclusive}}
 			if at := strings.LastIndexByte(p.id, ':') + 1; strings.HasPrefix(p.id, mark) {
 				_, _ = fmt.Sscan(p.id[at:], &p.token)
 				p.id = p.id[:at]
@@ -103,20 +103,20 @@ func firstError(commands []redis.Cmder) error {
 
 // parseHolders parses the hash of a shared lock or a semaphore.
 func parseHolders(name, limit string, fields map[string]string, now time.Time) []holder {
-	want := fsm.LockSpec{Name: name, Kind: fsm.KindLock, Mode: fsm.Shared}
+	want := api.LockSpec{Name: name, Kind: api.KindLock, Mode: api.Shared}
 	if limit != "0" {
-		want.Kind, want.Mode = fsm.KindSemaphore, fsm.Counted
+		want.Kind, want.Mode = api.KindSemaphore, api.Counted
 		_, _ = fmt.Sscan(limit, &want.Limit)
 	}
 	var all []holder
 	for id, value := range fields {
 		p := holder{id: id, want: want}
 		var ends int64
-		var permits fsm.Permits
+		var permits api.Permits
 		if n, _ := fmt.Sscan(value, &ends, &permits, &p.token); n != 3 {
 			continue // the limit
 		}
-		if want.Kind == fsm.KindSemaphore {
+		if want.Kind == api.KindSemaphore {
 			p.want.Permits = permits
 		}
 		p.life = time.UnixMilli(ends).Sub(now)

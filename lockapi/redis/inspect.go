@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/query"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -40,7 +40,7 @@ func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 		return backend.View{}, b.failure(err)
 	}
 	defer b.mu.Unlock()
-	read := b.apply(fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()})
+	read := b.apply(api.Command{Op: api.OpRead, Nonce: backend.NewNonce()})
 	b.flush()
 	v := backend.View{Index: read.Index, At: read.At, More: more}
 	for _, of := range names {
@@ -86,16 +86,16 @@ func (b *Backend) page(ctx context.Context, q backend.Query) (names []string, mo
 }
 
 // view describes a name, given its holders in Redis. b.mu is held.
-func (b *Backend) view(of string, parts []holder) fsm.LockView {
-	l := fsm.LockView{Name: of}
+func (b *Backend) view(of string, parts []holder) api.LockView {
+	l := api.LockView{Name: of}
 	n := b.names[of]
 	if n == nil {
 		n = &name{}
 	}
 	for i := range parts {
 		p := &parts[i]
-		v := fsm.HolderView{
-			Mode: p.want.Mode, Permits: p.want.Permits, Count: 1, Token: p.token, Expires: fsm.Duration(p.life),
+		v := api.HolderView{
+			Mode: p.want.Mode, Permits: p.want.Permits, Count: 1, Token: p.token, Expires: api.Duration(p.life),
 		}
 		if fields := strings.SplitN(p.id, ":", 4); len(fields) == 4 && strings.HasPrefix(p.id, mark) {
 			v.Label = strings.TrimSuffix(fields[3], ":")
@@ -121,15 +121,15 @@ func (b *Backend) view(of string, parts []holder) fsm.LockView {
 		l.Holders = append(l.Holders, v)
 	}
 	for i, a := range n.waits {
-		w := a.wants[slices.IndexFunc(a.wants, func(w fsm.LockSpec) bool { return w.Name == of })]
+		w := a.wants[slices.IndexFunc(a.wants, func(w api.LockSpec) bool { return w.Name == of })]
 		l.Kind, l.Limit = w.Kind, w.Limit
-		l.Waiters = append(l.Waiters, fsm.WaiterView{
+		l.Waiters = append(l.Waiters, api.WaiterView{
 			Session: a.session.id, Label: a.session.label, Owner: a.owner, Mode: w.Mode, Permits: w.Permits,
 			Position: uint32(i + 1),
 		})
 	}
 	l.Holds, l.Waits = uint32(len(l.Holders)), uint32(len(l.Waiters))
-	slices.SortFunc(l.Holders, func(a, b fsm.HolderView) int { return cmp.Compare(a.Token, b.Token) })
-	l.Holders, l.Waiters = l.Holders[:min(len(l.Holders), fsm.ListedMax)], l.Waiters[:min(len(l.Waiters), fsm.ListedMax)]
+	slices.SortFunc(l.Holders, func(a, b api.HolderView) int { return cmp.Compare(a.Token, b.Token) })
+	l.Holders, l.Waiters = l.Holders[:min(len(l.Holders), api.ListedMax)], l.Waiters[:min(len(l.Waiters), api.ListedMax)]
 	return l
 }

@@ -1,7 +1,7 @@
 package redis
 
 import (
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Redis decides who holds a name. Everything else that a Backend promises (exactly-once commands,
@@ -11,12 +11,12 @@ import (
 // grants the acquire. Every hold that the state machine ends is released in Redis.
 
 // applyOwn applies a command of this package's own session.
-func (b *Backend) applyOwn(c fsm.Command) fsm.Result { return b.apply(b.machine.Number(c)) }
+func (b *Backend) applyOwn(c api.Command) api.Result { return b.apply(b.machine.Number(c)) }
 
 // block takes a's gate so that the state machine does not grant a, and reports whether it
 // succeeded.
 func (b *Backend) block(a *acquire) bool {
-	a.blocker = b.applyOwn(fsm.Command{Op: fsm.OpAcquire, Specs: a.gate}).Grant
+	a.blocker = b.applyOwn(api.Command{Op: api.OpAcquire, Specs: a.gate}).Grant
 	return a.blocker != 0
 }
 
@@ -24,12 +24,12 @@ func (b *Backend) block(a *acquire) bool {
 func (b *Backend) unblock(a *acquire) {
 	if shut := a.blocker; shut != 0 {
 		a.blocker = 0
-		b.applyOwn(fsm.Command{Op: fsm.OpRelease, Grant: shut})
+		b.applyOwn(api.Command{Op: api.OpRelease, Grant: shut})
 	}
 }
 
 // apply applies an entry with at most one command and delivers its events. b.mu is held.
-func (b *Backend) apply(command ...fsm.Command) fsm.Result {
+func (b *Backend) apply(command ...api.Command) api.Result {
 	response, events := b.machine.Apply(command...)
 	var left []*acquire
 	for _, change := range b.machine.State.Changes() {
@@ -41,7 +41,7 @@ func (b *Backend) apply(command ...fsm.Command) fsm.Result {
 	for i := range events {
 		o := &events[i]
 		b.translate(o)
-		if o.Kind == fsm.OutcomeEnded {
+		if o.Kind == api.OutcomeEnded {
 			b.forget(o.Key.Session)
 			if b.returned != nil {
 				b.ended = append(b.ended, *o)
@@ -58,30 +58,30 @@ func (b *Backend) apply(command ...fsm.Command) fsm.Result {
 
 // follow carries a state machine change of a over to Redis. It reports whether a left its queue
 // without a grant.
-func (b *Backend) follow(a *acquire, change *fsm.Change) (left bool) {
+func (b *Backend) follow(a *acquire, change *api.Change) (left bool) {
 	switch change.Kind {
-	case fsm.ChangeGranted:
+	case api.ChangeGranted:
 		a.accepted, a.grant = true, change.Grant
 		if a.minHold > 0 {
 			a.least = b.now() + a.minHold
 		}
 		b.grants[change.Grant] = a
-	case fsm.ChangeQueued:
+	case api.ChangeQueued:
 		a.accepted = true
 		b.queue(a)
-	case fsm.ChangeLeft:
+	case api.ChangeLeft:
 		b.unqueue(a)
-		if change.Reason != fsm.StatusOK {
+		if change.Reason != api.StatusOK {
 			b.finish(a)
 			return true
 		}
-	case fsm.ChangeEnded:
-		if change.Reason != fsm.StatusAbandoned { // otherwise the client never saw the grant
+	case api.ChangeEnded:
+		if change.Reason != api.StatusAbandoned { // otherwise the client never saw the grant
 			a.keep()
 		}
 		b.leave(a)
 		b.finish(a)
-	case fsm.ChangeExtended, fsm.ChangeLine, fsm.ChangeMessage:
+	case api.ChangeExtended, api.ChangeLine, api.ChangeMessage:
 		// The holders and waiters stay the same.
 	}
 	return false

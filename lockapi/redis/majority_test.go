@@ -9,7 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
@@ -54,23 +54,23 @@ func TestSessionEndsDuringAcquire(t *testing.T) {
 	})
 	b := newBackend(masters{s})
 	defer b.Close()
-	do := func(c fsm.Command) fsm.Result {
+	do := func(c api.Command) api.Result {
 		r, err := b.Do(context.Background(), c)
 		assert.NoError(t, err)
 		return r
 	}
-	id := do(fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: 1}, Secret: fsm.Secret{1}, TTL: fsm.Hour}).Session
-	acquired := make(chan fsm.Result)
+	id := do(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, Secret: api.Secret{1}, TTL: api.Hour}).Session
+	acquired := make(chan api.Result)
 	go func() {
-		acquired <- do(fsm.Command{
-			Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o",
-			Specs: []fsm.LockSpec{{Name: "x", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+		acquired <- do(api.Command{
+			Op: api.OpAcquire, Session: id, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o",
+			Specs: []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}},
 		})
 	}()
 	held := <-asked
-	do(fsm.Command{Op: fsm.OpClose, Session: id, Incarnation: 1, Seq: 2, Mark: 2})
+	do(api.Command{Op: api.OpClose, Session: id, Incarnation: 1, Seq: 2, Mark: 2})
 	close(answered)
-	if r := <-acquired; r.Status == fsm.StatusOK {
+	if r := <-acquired; r.Status == api.StatusOK {
 		t.Errorf("a session that has ended was granted a lock: %+v", r)
 	}
 	for late := time.After(time.Minute); ; {
@@ -111,15 +111,15 @@ func TestLateRelease(t *testing.T) {
 	}
 	b := newBackend(m)
 	defer b.Close()
-	own, err := b.Do(t.Context(), fsm.Command{
-		Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: 1}, Secret: fsm.Secret{1}, TTL: fsm.Hour,
+	own, err := b.Do(t.Context(), api.Command{
+		Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, Secret: api.Secret{1}, TTL: api.Hour,
 	})
 	require.NoError(t, err)
-	r, err := b.Do(t.Context(), fsm.Command{
-		Op: fsm.OpAcquire, Session: own.Session, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o",
-		Specs: []fsm.LockSpec{{Name: "x", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+	r, err := b.Do(t.Context(), api.Command{
+		Op: api.OpAcquire, Session: own.Session, Incarnation: 1, Seq: 1, Mark: 1, Owner: "o",
+		Specs: []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}},
 	})
-	if err != nil || r.Status != fsm.StatusOK {
+	if err != nil || r.Status != api.StatusOK {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	mu.Lock()

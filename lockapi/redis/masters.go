@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 const (
@@ -34,7 +34,7 @@ func (m masters) quorum() int { return len(m)/2 + 1 }
 // An id that Redlock has refused must not be reused: its release may reach one server late and
 // would delete the key of a later acquire.
 func (m masters) acquire(
-	ctx context.Context, id string, wants []fsm.LockSpec, life time.Duration, who string,
+	ctx context.Context, id string, wants []api.LockSpec, life time.Duration, who string,
 ) (t acquireReply, err error) {
 	if len(m) == 1 {
 		return m.take(ctx, id, wants, life, 0, who)
@@ -60,7 +60,7 @@ func (m masters) acquire(
 
 // take sends one request to every server and returns the highest tokens.
 func (m masters) take(
-	ctx context.Context, id string, wants []fsm.LockSpec, life time.Duration, first fsm.Token, who string,
+	ctx context.Context, id string, wants []api.LockSpec, life time.Duration, first api.Token, who string,
 ) (result acquireReply, err error) {
 	responses, err := broadcast(ctx, m, func(ctx context.Context, s *server) (acquireReply, error) {
 		return s.acquire(ctx, id, wants, life, first, who)
@@ -80,7 +80,7 @@ func (m masters) take(
 		given++
 	}
 	if given >= m.quorum() {
-		result.refusal = fsm.Result{}
+		result.refusal = api.Result{}
 	}
 	return result, nil
 }
@@ -117,7 +117,7 @@ func (m masters) restore(ctx context.Context, responses map[*server][]*hold, hol
 	_, _ = broadcast(ctx, m, func(ctx context.Context, s *server) (any, error) {
 		for _, h := range responses[s] {
 			if holds[h] > 0 {
-				if _, err := s.acquire(ctx, h.id, []fsm.LockSpec{h.want}, life, h.token, ""); err != nil {
+				if _, err := s.acquire(ctx, h.id, []api.LockSpec{h.want}, life, h.token, ""); err != nil {
 					return nil, err
 				}
 			}

@@ -5,20 +5,20 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A hold is a local owner's hold of a name in Redis. Each semaphore acquire has its own.
 type hold struct {
-	want    fsm.LockSpec
+	want    api.LockSpec
 	id      string // in Redis
 	session *session
 	owner   string
-	token   fsm.Token
+	token   api.Token
 	count   int // acquires that have entered it
-	since   fsm.Instant
+	since   api.Instant
 	renewed time.Duration // a time before the key was last set or renewed
 	least   time.Duration // when the last MinHold of its ended grants expires
 	left    time.Duration // MinHold remaining at the last release; the name stays locked that long
@@ -38,7 +38,7 @@ type name struct {
 
 // A refused is a spec that was busy at the last request to Redis.
 type refused struct {
-	want fsm.LockSpec
+	want api.LockSpec
 	at   time.Duration // a time before that request
 }
 
@@ -62,19 +62,19 @@ func (b *Backend) tidy(of string) {
 
 // admits checks one of a's specs against local state. It returns the owner's existing hold, or a
 // refusal. If both are zero, Redis must decide.
-func (n *name) admits(a *acquire, w *fsm.LockSpec, began time.Duration) (own *hold, refusal fsm.Result) {
+func (n *name) admits(a *acquire, w *api.LockSpec, began time.Duration) (own *hold, refusal api.Result) {
 	others := false
 	for _, h := range n.holds {
 		switch {
-		case h.want.Kind != fsm.KindLock || w.Kind != fsm.KindLock:
+		case h.want.Kind != api.KindLock || w.Kind != api.KindLock:
 		case h.session != a.session || h.owner != a.owner:
-			others = others || h.want.Mode == fsm.Exclusive || w.Mode == fsm.Exclusive
+			others = others || h.want.Mode == api.Exclusive || w.Mode == api.Exclusive
 		case h.want.Mode != w.Mode:
-			return nil, fsm.Result{Status: fsm.StatusModeConflict}
-		case h.count >= fsm.ReentryMax:
-			return nil, fsm.Result{Status: fsm.StatusLimit, Limit: fsm.LimitReentry, Value: uint64(h.count + 1)}
+			return nil, api.Result{Status: api.StatusModeConflict}
+		case h.count >= api.ReentryMax:
+			return nil, api.Result{Status: api.StatusLimit, Limit: api.LimitReentry, Value: uint64(h.count + 1)}
 		default:
-			return h, fsm.Result{}
+			return h, api.Result{}
 		}
 	}
 	busy := n.refused.want == *w && n.refused.at > began
@@ -82,9 +82,9 @@ func (n *name) admits(a *acquire, w *fsm.LockSpec, began time.Duration) (own *ho
 		busy = n.queued != nil && n.queued != a && !a.position.handedOff()
 	}
 	if others || busy {
-		return nil, fsm.Result{Status: fsm.StatusBusy}
+		return nil, api.Result{Status: api.StatusBusy}
 	}
-	return nil, fsm.Result{}
+	return nil, api.Result{}
 }
 
 // take enters all of a's names or none, acquiring in Redis those that its owner does not hold yet.
@@ -122,7 +122,7 @@ func (b *Backend) take(a *acquire) error {
 
 // enter enters the names that a's owner holds and reserves the missing ones for a request. It
 // changes nothing if a is refused or must wait for another request. b.mu is held.
-func (b *Backend) enter(a *acquire, began time.Duration) (missing []fsm.LockSpec, busy <-chan struct{}) {
+func (b *Backend) enter(a *acquire, began time.Duration) (missing []api.LockSpec, busy <-chan struct{}) {
 	if b.sessions[a.session.id] == nil {
 		return nil, nil // the state machine will report why
 	}
@@ -166,14 +166,14 @@ func (b *Backend) enter(a *acquire, began time.Duration) (missing []fsm.LockSpec
 // request acquires names in Redis, unless the only name was already handed off to a. It returns the
 // id and a time before the keys were set. Each attempt uses a new id.
 func (b *Backend) request(
-	a *acquire, missing []fsm.LockSpec,
+	a *acquire, missing []api.LockSpec,
 ) (id string, sent time.Duration, taken acquireReply, err error) {
 	for try := 1; ; try++ {
 		b.mu.Lock()
 		p := b.identify(a)
 		b.mu.Unlock()
 		if p.handedOff() {
-			return p.id, p.since, acquireReply{tokens: []fsm.Token{p.handed}}, nil
+			return p.id, p.since, acquireReply{tokens: []api.Token{p.handed}}, nil
 		}
 		who := ""
 		switch {
@@ -184,7 +184,7 @@ func (b *Backend) request(
 		}
 		sent = b.now()
 		taken, err = b.masters.acquire(b.ctx, p.id, missing, a.session.life, who)
-		if err != nil || taken.refusal.Status != fsm.StatusBusy || len(b.masters) == 1 || try == triesMax {
+		if err != nil || taken.refusal.Status != api.StatusBusy || len(b.masters) == 1 || try == triesMax {
 			return p.id, sent, taken, err
 		}
 		wait.For(b.ctx, nil, rand.N(triesPause))
@@ -192,7 +192,7 @@ func (b *Backend) request(
 }
 
 // acquireMissing acquires the missing names, which enter has reserved.
-func (b *Backend) acquireMissing(a *acquire, missing []fsm.LockSpec) error {
+func (b *Backend) acquireMissing(a *acquire, missing []api.LockSpec) error {
 	id, sent, taken, err := b.request(a, missing)
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A position is an acquire's entry in a name's queue in Redis. Only waiters for a single exclusive
@@ -31,8 +31,8 @@ import (
 type position struct {
 	id     string        // in Redis; "" means not queued
 	since  time.Duration // before the last refused request; a key handed off later counts as set then
-	last   fsm.Token     // the highest token issued as of that refusal
-	handed fsm.Token     // the token in the handoff message
+	last   api.Token     // the highest token issued as of that refusal
+	handed api.Token     // the token in the handoff message
 }
 
 // handedOff reports whether the name was handed off after the last refusal. An older message refers
@@ -41,7 +41,7 @@ func (p *position) handedOff() bool { return p.id != "" && p.handed > p.last }
 
 // queues reports whether an acquire can have a position. Redis can only hand off a single exclusive
 // lock.
-func (b *Backend) queues(c *fsm.Command) bool {
+func (b *Backend) queues(c *api.Command) bool {
 	return c.Wait != 0 && len(b.masters) == 1 && len(c.Specs) == 1 && limitOf(&c.Specs[0]) < 0
 }
 
@@ -120,12 +120,12 @@ func (b *Backend) accept(message string) {
 	id := value[:at]
 	a := b.positions[id]
 	if a == nil {
-		b.releaseLater([]*hold{{want: fsm.LockSpec{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}, id: id}})
+		b.releaseLater([]*hold{{want: api.LockSpec{Name: name, Kind: api.KindLock, Mode: api.Exclusive}, id: id}})
 		b.flush()
 		return
 	}
 	if a.position.id == id { // otherwise it already holds the name
-		a.position.handed = max(a.position.handed, fsm.Token(token))
+		a.position.handed = max(a.position.handed, api.Token(token))
 		a.wakeUp()
 	}
 }

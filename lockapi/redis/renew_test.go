@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/internal/machine"
@@ -21,7 +22,7 @@ func newUnconnected(t *testing.T, s *server, own *session) *Backend {
 	start := time.Now()
 	b := &Backend{
 		ctx: t.Context(), masters: masters{s}, now: func() time.Duration { return time.Since(start) },
-		sessions: map[fsm.SessionID]*session{own.id: own},
+		sessions: map[api.SessionID]*session{own.id: own},
 	}
 	b.machine = machine.New(&b.mu, b.now, func() {})
 	t.Cleanup(b.machine.Wait)
@@ -41,8 +42,8 @@ func TestSlowRenewal(t *testing.T) {
 			}
 			return []any{}
 		})
-		s := newSession(1, &fsm.Command{TTL: 4 * fsm.Second})
-		s.add(&hold{want: fsm.LockSpec{Name: "x"}, renewed: -time.Minute})
+		s := newSession(1, &api.Command{TTL: 4 * api.Second})
+		s.add(&hold{want: api.LockSpec{Name: "x"}, renewed: -time.Minute})
 		b := newUnconnected(t, slow, s)
 		require.NoError(t, b.lockFresh(t.Context(), 1))
 		b.mu.Unlock()
@@ -58,13 +59,13 @@ func TestKeySetDuringARenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b *Backend
 		renewals, old := 0, time.Duration(0)
-		s := newSession(1, &fsm.Command{TTL: 4 * fsm.Second})
-		s.add(&hold{want: fsm.LockSpec{Name: "x"}, renewed: old})
+		s := newSession(1, &api.Command{TTL: 4 * api.Second})
+		s.add(&hold{want: api.LockSpec{Name: "x"}, renewed: old})
 		b = newUnconnected(t, newScripted(t, func(*redis.Script, []any, []any) any {
 			renewals++
 			if renewals == 1 {
 				b.mu.Lock()
-				s.add(&hold{want: fsm.LockSpec{Name: "y"}, renewed: old})
+				s.add(&hold{want: api.LockSpec{Name: "y"}, renewed: old})
 				b.mu.Unlock()
 			}
 			return []any{}
@@ -82,7 +83,7 @@ func TestKeySetDuringARenewal(t *testing.T) {
 func TestFreshness(t *testing.T) {
 	old, now := &hold{renewed: 0}, &hold{renewed: time.Hour}
 	for _, all := range [][]*hold{{old, now}, {now, old}} {
-		s := newSession(1, &fsm.Command{TTL: 60 * fsm.Second})
+		s := newSession(1, &api.Command{TTL: 60 * api.Second})
 		for _, h := range all {
 			s.add(h)
 		}
@@ -97,15 +98,15 @@ func TestFreshness(t *testing.T) {
 func TestPauseBeforeResponse(t *testing.T) {
 	b := newBackend(masters{newScripted(t, func(*redis.Script, []any, []any) any { return []any{} })})
 	defer b.Close()
-	own, err := b.Do(t.Context(), fsm.Command{
-		Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: 1}, Secret: fsm.Secret{1}, TTL: fsm.Hour,
+	own, err := b.Do(t.Context(), api.Command{
+		Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, Secret: api.Secret{1}, TTL: api.Hour,
 	})
 	require.NoError(t, err)
 	require.NoError(t, b.lockFresh(t.Context(), own.Session))
 	defer b.mu.Unlock()
 	checked := b.machine.Now()
 	time.Sleep(10 * time.Millisecond)
-	if r := b.apply(fsm.Command{Op: fsm.OpRenew, Session: own.Session, Incarnation: 1, Seq: 1}); r.At != checked {
+	if r := b.apply(api.Command{Op: api.OpRenew, Session: own.Session, Incarnation: 1, Seq: 1}); r.At != checked {
 		t.Errorf("%v, as of %v after the check", r.Status, r.At.Sub(checked))
 	}
 }
@@ -131,15 +132,15 @@ func TestAllKeysLost(t *testing.T) {
 	})
 	b := newBackend(masters{server})
 	defer b.Close()
-	own, err := b.Do(t.Context(), fsm.Command{
-		Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: 1}, Secret: fsm.Secret{1}, TTL: fsm.Hour,
+	own, err := b.Do(t.Context(), api.Command{
+		Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, Secret: api.Secret{1}, TTL: api.Hour,
 	})
 	require.NoError(t, err)
-	for seq := fsm.Seq(1); seq < 3*fsm.SweepMax; seq++ {
-		wants := []fsm.LockSpec{backend.Exclusive(fmt.Sprint(seq))}
-		if r, err := b.Do(t.Context(), fsm.Command{
-			Op: fsm.OpAcquire, Session: own.Session, Incarnation: 1, Seq: seq, Mark: seq, Specs: wants,
-		}); err != nil || r.Status != fsm.StatusOK {
+	for seq := api.Seq(1); seq < 3*fsm.SweepMax; seq++ {
+		wants := []api.LockSpec{backend.Exclusive(fmt.Sprint(seq))}
+		if r, err := b.Do(t.Context(), api.Command{
+			Op: api.OpAcquire, Session: own.Session, Incarnation: 1, Seq: seq, Mark: seq, Specs: wants,
+		}); err != nil || r.Status != api.StatusOK {
 			t.Fatal(r, err)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 const (
@@ -60,11 +60,11 @@ func newServer(client redis.UniversalClient, prefix, label string, spread bool) 
 
 // limitOf encodes a spec's mode for the scripts: -1 for exclusive, 0 for shared, or a semaphore's
 // limit.
-func limitOf(w *fsm.LockSpec) int64 {
+func limitOf(w *api.LockSpec) int64 {
 	switch {
-	case w.Kind == fsm.KindSemaphore:
+	case w.Kind == api.KindSemaphore:
 		return int64(w.Limit)
-	case w.Mode == fsm.Shared:
+	case w.Mode == api.Shared:
 		return 0
 	}
 	return -1
@@ -72,28 +72,28 @@ func limitOf(w *fsm.LockSpec) int64 {
 
 // An acquireReply is a token for each name, or a refusal whose Position identifies the name.
 type acquireReply struct {
-	tokens  []fsm.Token
-	refusal fsm.Result
-	last    fsm.Token // the last token issued before the refusal
+	tokens  []api.Token
+	refusal api.Result
+	last    api.Token // the last token issued before the refusal
 }
 
 // refusals maps acquireScript's reasons to statuses.
-var refusals = map[any]fsm.Status{
-	"busy": fsm.StatusBusy, "kind": fsm.StatusKindConflict, "limit": fsm.StatusLimitConflict,
+var refusals = map[any]api.Status{
+	"busy": api.StatusBusy, "kind": api.StatusKindConflict, "limit": api.StatusLimitConflict,
 }
 
 // acquire takes all the names for the given TTL, or none. It may be retried with the same id.
 // Tokens start at first or, if that is 0, above all earlier tokens. If a name is busy, who is
 // enqueued: the id, someOthers, or "" for nothing.
 func (s *server) acquire(
-	ctx context.Context, id string, wants []fsm.LockSpec, life time.Duration, first fsm.Token, who string,
+	ctx context.Context, id string, wants []api.LockSpec, life time.Duration, first api.Token, who string,
 ) (acquireReply, error) {
 	c := call{arguments: []any{id, life.Milliseconds(), uint64(first), who, positionTTL.Milliseconds()}}
 	for i := range wants {
 		w := &wants[i]
 		if w.Name == counterKey || s.spread && strings.HasPrefix(w.Name, counterKey+"{") ||
 			strings.HasPrefix(w.Name, queueKey) {
-			return acquireReply{refusal: fsm.Result{Status: fsm.StatusBusy, Position: uint32(i + 1)}}, nil
+			return acquireReply{refusal: api.Result{Status: api.StatusBusy, Position: uint32(i + 1)}}, nil
 		}
 		c.keys, c.arguments = append(c.keys, s.prefix+w.Name), append(c.arguments, limitOf(w), uint32(max(1, w.Permits)))
 	}
@@ -108,8 +108,8 @@ func (s *server) acquire(
 	}
 	if place := reply[0].(int64); place > 0 {
 		last, err := strconv.ParseUint(fmt.Sprint(reply[3]), 10, 64)
-		why := fsm.Result{Status: refusals[reply[1]], Position: uint32(place), Value: uint64(reply[2].(int64))}
-		return acquireReply{refusal: why, last: fsm.Token(last)}, err
+		why := api.Result{Status: refusals[reply[1]], Position: uint32(place), Value: uint64(reply[2].(int64))}
+		return acquireReply{refusal: why, last: api.Token(last)}, err
 	}
 	var t acquireReply
 	for _, one := range reply[1:] {
@@ -117,7 +117,7 @@ func (s *server) acquire(
 		if err != nil {
 			return acquireReply{}, err
 		}
-		t.tokens = append(t.tokens, fsm.Token(token))
+		t.tokens = append(t.tokens, api.Token(token))
 	}
 	return t, nil
 }

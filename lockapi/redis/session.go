@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/internal/machine"
 )
 
@@ -16,23 +16,23 @@ import (
 // within that quarter. A response extends the client's local lease by one TTL, so the keys outlive
 // it.
 type session struct {
-	id    fsm.SessionID
+	id    api.SessionID
 	label string
 	life  time.Duration // TTL of its keys: the session's TTL plus spare
 	spare time.Duration
 
-	acquires map[fsm.Seq]*acquire
+	acquires map[api.Seq]*acquire
 	finished []*acquire // acquires that no longer wait or hold anything
 	holds    map[*hold]struct{}
 
 	renewed time.Duration // the earliest renewal among holds
 }
 
-func newSession(id fsm.SessionID, c *fsm.Command) *session {
+func newSession(id api.SessionID, c *api.Command) *session {
 	ttl := time.Duration(c.TTL)
 	return &session{
 		id: id, label: c.Label, life: ttl + ttl/4, spare: ttl / 4,
-		acquires: make(map[fsm.Seq]*acquire), holds: make(map[*hold]struct{}),
+		acquires: make(map[api.Seq]*acquire), holds: make(map[*hold]struct{}),
 	}
 }
 
@@ -49,7 +49,7 @@ func (s *session) Fresh(now time.Duration) bool { return len(s.holds) == 0 || no
 
 // lockFresh locks b.mu once the session's keys will live for another TTL, so that the state machine
 // may renew the session now. On error, b.mu is not locked.
-func (b *Backend) lockFresh(ctx context.Context, id fsm.SessionID) error {
+func (b *Backend) lockFresh(ctx context.Context, id api.SessionID) error {
 	return machine.LockFresh(ctx, b.machine, b.sessions, id, b.renew)
 }
 
@@ -94,7 +94,7 @@ func (b *Backend) lose(s *session, lost []*hold) {
 			a.lost = true
 			b.machine.State.Lose(s.id, a.grant)
 		default: // not yet granted by the state machine; it retries if it may wait
-			a.refuse(0, fsm.Result{Status: fsm.StatusBusy})
+			a.refuse(0, api.Result{Status: api.StatusBusy})
 			b.leave(a)
 		}
 	}
@@ -134,7 +134,7 @@ func (b *Backend) drop(a *acquire) {
 }
 
 // prune forgets the acquires that the client acknowledges with c.
-func (b *Backend) prune(c *fsm.Command) {
+func (b *Backend) prune(c *api.Command) {
 	s := b.sessions[c.Session]
 	if s == nil || len(s.finished) == 0 {
 		return
@@ -149,7 +149,7 @@ func (b *Backend) prune(c *fsm.Command) {
 }
 
 // forget forgets a session that has ended.
-func (b *Backend) forget(id fsm.SessionID) {
+func (b *Backend) forget(id api.SessionID) {
 	if s := b.sessions[id]; s != nil {
 		for _, a := range s.acquires {
 			b.drop(a)

@@ -5,32 +5,32 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // translate rewrites an outcome about a gate in terms of the names behind it.
-func (b *Backend) translate(o *fsm.Outcome) {
-	if o.Key.Class != fsm.ClassSeq || o.Kind == fsm.OutcomeEnded {
+func (b *Backend) translate(o *api.Outcome) {
+	if o.Key.Class != api.ClassSeq || o.Kind == api.OutcomeEnded {
 		return
 	}
 	r := &o.Result
 	a := b.grants[r.Grant]
-	if s := b.sessions[o.Key.Session]; a == nil && s != nil && r.Status == fsm.StatusBusy {
+	if s := b.sessions[o.Key.Session]; a == nil && s != nil && r.Status == api.StatusBusy {
 		a = s.acquires[o.Key.Seq]
 	}
 	if a == nil {
 		return
 	}
-	if o.Kind == fsm.OutcomeResponse {
+	if o.Kind == api.OutcomeResponse {
 		a.last = max(a.last, o.Key.Seq)
 	} else {
 		a.event = max(a.event, o.Event)
 	}
-	if o.Kind == fsm.OutcomeLoss && a.lost { // the state machine reports an expired MaxHold
-		r.Status = fsm.StatusForced
+	if o.Kind == api.OutcomeLoss && a.lost { // the state machine reports an expired MaxHold
+		r.Status = api.StatusForced
 	}
 	switch {
-	case r.Status == fsm.StatusBusy:
+	case r.Status == api.StatusBusy:
 		why := a.refusal
 		why.At = r.At
 		why.Index = r.Index
@@ -46,23 +46,23 @@ func (b *Backend) translate(o *fsm.Outcome) {
 }
 
 // restOf encodes all tokens but the first.
-func restOf(held []fsm.HeldView) fsm.Tokens {
+func restOf(held []api.HeldView) api.Tokens {
 	var rest []byte
 	for _, h := range held[1:] {
 		rest = binary.AppendUvarint(rest, uint64(h.Token))
 	}
-	return fsm.Tokens(rest)
+	return api.Tokens(rest)
 }
 
 // sorted returns a's current or last holds, sorted by name.
-func (a *acquire) sorted() []fsm.HeldView {
+func (a *acquire) sorted() []api.HeldView {
 	all := slices.Clone(a.held)
-	slices.SortFunc(all, func(a, b fsm.HeldView) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(all, func(a, b api.HeldView) int { return cmp.Compare(a.Name, b.Name) })
 	return all
 }
 
 // show replaces the gates in a session's grants and waits with the names behind them.
-func (b *Backend) show(v *fsm.SessionView) {
+func (b *Backend) show(v *api.SessionView) {
 	for i := range v.Grants {
 		if a := b.grants[v.Grants[i].Grant]; a != nil {
 			v.Grants[i].Names = a.sorted()

@@ -11,7 +11,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/logqueue"
 	"github.com/lockd-io/lockd/internal/outage"
 	"github.com/lockd-io/lockd/internal/pending"
@@ -49,11 +49,11 @@ type Backend struct {
 	closed      bool
 	pending     pending.Table[callState]
 	encoded     []byte // see encode
-	sessions    map[fsm.SessionID]*session
+	sessions    map[api.SessionID]*session
 	pruneAt     int           // session count at which unused sessions are removed
 	link        *link         // where commands are sent; nil while there is none
 	linkChanged chan struct{} // closed and replaced when link is set or clusters conflict
-	attachNonce fsm.Nonce     // used by the last attach
+	attachNonce api.Nonce     // used by the last attach
 }
 
 var _ backend.Backend = (*Backend)(nil)
@@ -86,7 +86,7 @@ func Open(endpoints []string, o Options) (*Backend, error) {
 func newBackend(known *addressBook, o Options) *Backend {
 	b := &Backend{
 		options: o, log: o.Logger, book: known,
-		sessions:    make(map[fsm.SessionID]*session),
+		sessions:    make(map[api.SessionID]*session),
 		openSlots:   make(chan struct{}, opensMax),
 		linkChanged: make(chan struct{}), pruneAt: sessionsKept,
 	}
@@ -103,10 +103,10 @@ func newBackend(known *addressBook, o Options) *Backend {
 }
 
 // Level implements backend.Leveled.
-func (b *Backend) Level() fsm.Level {
+func (b *Backend) Level() api.Level {
 	b.book.mu.Lock()
 	defer b.book.mu.Unlock()
-	return max(b.book.level, fsm.LevelFirst)
+	return max(b.book.level, api.LevelFirst)
 }
 
 // Capabilities implements backend.Backend.
@@ -158,7 +158,7 @@ func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 		return err
 	})
 	if err == nil && q.Jobs && v.Clock == 0 { // it has responded with locks
-		return backend.View{}, backend.ErrorOf(fsm.Result{Status: fsm.StatusLevel, Value: uint64(fsm.LevelSecond)})
+		return backend.View{}, backend.ErrorOf(api.Result{Status: api.StatusLevel, Value: uint64(api.LevelSecond)})
 	}
 	return v, err
 }

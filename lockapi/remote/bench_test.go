@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -41,25 +41,25 @@ func BenchmarkCycle(b *testing.B) {
 			b.ResetTimer()
 			for i := range callers {
 				wg.Go(func() {
-					r, err := backend.Do(ctx, fsm.Command{
-						Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 2, Lo: uint64(i)}, Secret: fsm.Secret{1}, TTL: fsm.Hour,
+					r, err := backend.Do(ctx, api.Command{
+						Op: api.OpOpen, Nonce: api.Nonce{Hi: 2, Lo: uint64(i)}, Secret: api.Secret{1}, TTL: api.Hour,
 					})
 					if err != nil {
 						b.Error(err)
 						return
 					}
-					wants := []fsm.LockSpec{{Name: fmt.Sprint(i), Kind: fsm.KindLock, Mode: fsm.Exclusive}}
-					c := fsm.Command{Session: r.Session, Incarnation: 1}
+					wants := []api.LockSpec{{Name: fmt.Sprint(i), Kind: api.KindLock, Mode: api.Exclusive}}
+					c := api.Command{Session: r.Session, Incarnation: 1}
 					for next.Add(1) <= int64(b.N) {
-						c.Op, c.Specs, c.Grant = fsm.OpAcquire, wants, 0
+						c.Op, c.Specs, c.Grant = api.OpAcquire, wants, 0
 						c.Seq++
 						c.Mark = c.Seq
 						r, err := backend.Do(ctx, c)
-						if err != nil || r.Status != fsm.StatusOK {
+						if err != nil || r.Status != api.StatusOK {
 							b.Errorf("%+v, %v", r, err)
 							return
 						}
-						c.Op, c.Specs, c.Grant = fsm.OpRelease, nil, r.Grant
+						c.Op, c.Specs, c.Grant = api.OpRelease, nil, r.Grant
 						c.Seq++
 						c.Mark = c.Seq
 						if _, err := backend.Do(ctx, c); err != nil {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/mailbox"
 	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -33,21 +33,21 @@ func (s *callState) mayHaveEffect() bool { return s.sentOn != nil || s.unknown }
 // ctx ends. In the latter case the error wraps ctx.Err(), and ErrUnknown if c may have taken effect
 // or ErrUnavailable if not. If the node is overloaded, Do returns immediately and the caller
 // decides when to retry. The error is ErrUnsupported if clients must not send c.
-func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (b *Backend) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	switch {
 	case !c.Op.ClientMaySend():
-		return fsm.Result{}, fmt.Errorf("%w: clients cannot send op %d", backend.ErrUnsupported, c.Op)
-	case c.Behalf != fsm.BehalfSelf:
-		return fsm.Result{}, fmt.Errorf("%w: a gRPC client cannot act on behalf of others", backend.ErrUnsupported)
+		return api.Result{}, fmt.Errorf("%w: clients cannot send op %d", backend.ErrUnsupported, c.Op)
+	case c.Behalf != api.BehalfSelf:
+		return api.Result{}, fmt.Errorf("%w: a gRPC client cannot act on behalf of others", backend.ErrUnsupported)
 	}
 	c.Identity = "" // the node sets it
-	if r := c.Validate(fsm.LevelLatest); r.Status != 0 {
+	if r := c.Validate(api.LevelLatest); r.Status != 0 {
 		return r, nil // it might have no valid encoding, and the node would close the stream
 	}
-	if c.Op == fsm.OpOpen {
+	if c.Op == api.OpOpen {
 		done, err := b.waitToOpen(ctx)
 		if err != nil {
-			return fsm.Result{}, err
+			return api.Result{}, err
 		}
 		defer done()
 	}
@@ -55,9 +55,9 @@ func (b *Backend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 }
 
 // do sends c and waits for the response. r is the reader for an attach, or nil.
-func (b *Backend) do(ctx context.Context, c *fsm.Command, r *mailbox.Mailbox) (fsm.Result, error) {
+func (b *Backend) do(ctx context.Context, c *api.Command, r *mailbox.Mailbox) (api.Result, error) {
 	if err := ctx.Err(); err != nil {
-		return fsm.Result{}, fmt.Errorf("%w: %w", backend.ErrUnavailable, err)
+		return api.Result{}, fmt.Errorf("%w: %w", backend.ErrUnavailable, err)
 	}
 	return b.waiters.Do(ctx,
 		func(respond pending.Func) (pending.Ticket, error) { return b.submit(c, r, respond) },
@@ -65,7 +65,7 @@ func (b *Backend) do(ctx context.Context, c *fsm.Command, r *mailbox.Mailbox) (f
 }
 
 // submit registers a caller for c and sends c, unless it is already pending for another caller.
-func (b *Backend) submit(c *fsm.Command, r *mailbox.Mailbox, respond pending.Func) (pending.Ticket, error) {
+func (b *Backend) submit(c *api.Command, r *mailbox.Mailbox, respond pending.Func) (pending.Ticket, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.closed {
@@ -86,7 +86,7 @@ func (b *Backend) submit(c *fsm.Command, r *mailbox.Mailbox, respond pending.Fun
 		return ticket, nil
 	}
 	state.reader = r
-	if c.Op != fsm.OpAttach && !opensOrResumes(c.Op) {
+	if c.Op != api.OpAttach && !opensOrResumes(c.Op) {
 		b.addCall(a)
 	}
 	b.send(a)
@@ -98,8 +98,8 @@ func (b *Backend) submit(c *fsm.Command, r *mailbox.Mailbox, respond pending.Fun
 }
 
 // encode returns the encoding of c, which is valid until the next call. mu is held.
-func (b *Backend) encode(c *fsm.Command) []byte {
-	b.encoded = fsm.AppendCommand(b.encoded[:0], c)
+func (b *Backend) encode(c *api.Command) []byte {
+	b.encoded = api.AppendCommand(b.encoded[:0], c)
 	return b.encoded
 }
 
@@ -116,9 +116,9 @@ func (b *Backend) send(a *call) {
 	}
 	state.unknown = state.mayHaveEffect()
 	state.sentOn, state.sentAt = l, l.now()
-	if a.Op == fsm.OpAttach {
-		var c fsm.Command
-		_ = fsm.DecodeClientCommand(string(a.Raw), &c) // this package encoded it
+	if a.Op == api.OpAttach {
+		var c api.Command
+		_ = api.DecodeClientCommand(string(a.Raw), &c) // this package encoded it
 		b.sendAttach(&c, l)
 		return
 	}
@@ -147,7 +147,7 @@ func (b *Backend) withdraw(ticket pending.Ticket, cause error) error {
 }
 
 // complete removes a and adds the responses for its callers to out.
-func (b *Backend) complete(a *call, r *fsm.Result, out *pending.Responses) {
+func (b *Backend) complete(a *call, r *api.Result, out *pending.Responses) {
 	b.removeCall(a)
 	b.pending.Complete(a, r, nil, out)
 }
@@ -163,5 +163,5 @@ func (b *Backend) fail(a *call, err error, out *pending.Responses) {
 		err = fmt.Errorf("%w: %w", backend.ErrUnknown, err)
 	}
 	b.removeCall(a)
-	b.pending.Complete(a, &fsm.Result{}, err, out)
+	b.pending.Complete(a, &api.Result{}, err, out)
 }

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/wire"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
@@ -50,22 +50,22 @@ func TestOpenDuringClusterConflict(t *testing.T) {
 // session is reattached before the command is resent.
 func TestAttachAfterRefusal(t *testing.T) {
 	b, l := idleBackend()
-	b.confirmSession(l, 7, 1, &fsm.Command{Op: fsm.OpAttach, Session: 7, Incarnation: 1, Secret: fsm.Secret{1}}, nil)
-	c := fsm.Command{Op: fsm.OpRelease, Session: 7, Incarnation: 1, Seq: 1}
+	b.confirmSession(l, 7, 1, &api.Command{Op: api.OpAttach, Session: 7, Incarnation: 1, Secret: api.Secret{1}}, nil)
+	c := api.Command{Op: api.OpRelease, Session: 7, Incarnation: 1, Seq: 1}
 	a, err := b.start(&c)
 	if err != nil || a.State.sentOn != l || len(l.attaches) != 0 {
 		t.Fatalf("%+v, %v", a, err)
 	}
 	refusal := wire.Outcome{
-		Refusal: lockdv1.Refusal_REFUSAL_NOT_ATTACHED, Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: c.Key()},
+		Refusal: lockdv1.Refusal_REFUSAL_NOT_ATTACHED, Outcome: api.Outcome{Kind: api.OutcomeResponse, Key: c.Key()},
 	}
 	b.deliver(l, refusal)
 	if a.State.sentOn != nil || len(l.attaches) != 1 {
 		t.Fatalf("refused: sent %t, %d attaches", a.State.sentOn != nil, len(l.attaches))
 	}
 	for key := range l.attaches {
-		attached := wire.Outcome{Outcome: fsm.Outcome{
-			Kind: fsm.OutcomeResponse, Key: key, Result: fsm.Result{Status: fsm.StatusOK},
+		attached := wire.Outcome{Outcome: api.Outcome{
+			Kind: api.OutcomeResponse, Key: key, Result: api.Result{Status: api.StatusOK},
 		}}
 		b.deliver(l, attached)
 		if a.State.sentOn != l {
@@ -86,7 +86,7 @@ func TestUnsupportedAfterUnknown(t *testing.T) {
 		}
 		a.State.unknown = unknown
 		refusal := wire.Outcome{
-			Refusal: lockdv1.Refusal_REFUSAL_NOT_ATTACHED, Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: c.Key()},
+			Refusal: lockdv1.Refusal_REFUSAL_NOT_ATTACHED, Outcome: api.Outcome{Kind: api.OutcomeResponse, Key: c.Key()},
 		}
 		b.deliver(l, refusal)
 		if !a.done || !is(a.err, lockapi.ErrUnsupported) || errors.Is(a.err, lockapi.ErrUnknown) != unknown {
@@ -115,9 +115,9 @@ func TestEarlyRetryIsUrgent(t *testing.T) {
 // If a session is reattached on the same link, its commands are not resent.
 func TestSentOncePerLink(t *testing.T) {
 	b, l := idleBackend()
-	attach := fsm.Command{Op: fsm.OpAttach, Session: 7, Incarnation: 1, Secret: fsm.Secret{1}}
+	attach := api.Command{Op: api.OpAttach, Session: 7, Incarnation: 1, Secret: api.Secret{1}}
 	b.confirmSession(l, 7, 1, &attach, nil)
-	c := fsm.Command{Op: fsm.OpRelease, Session: 7, Incarnation: 1, Seq: 1}
+	c := api.Command{Op: api.OpRelease, Session: 7, Incarnation: 1, Seq: 1}
 	a, err := b.start(&c)
 	sent := l.out.Size()
 	if err != nil || a.State.sentOn != l || sent == 0 {
@@ -132,7 +132,7 @@ func TestSentOncePerLink(t *testing.T) {
 // A session without a known secret is removed when the last caller of its commands gives up.
 func TestUnknownSessionIsRemoved(t *testing.T) {
 	b, _ := idleBackend()
-	c := fsm.Command{Op: fsm.OpRelease, Session: 7, Incarnation: 1, Seq: 1}
+	c := api.Command{Op: api.OpRelease, Session: 7, Incarnation: 1, Seq: 1}
 	var callers [2]*probe
 	for i := range callers {
 		var err error

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wire"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi"
@@ -21,7 +21,7 @@ func TestSecondCallerInheritsUnknown(t *testing.T) {
 	} {
 		b, l := idleBackend()
 		c := openCommand(1)
-		response := fsm.Outcome{Kind: fsm.OutcomeResponse, Key: c.Key()}
+		response := api.Outcome{Kind: api.OutcomeResponse, Key: c.Key()}
 		first, _ := b.start(&c)
 		b.deliver(l, wire.Outcome{Outcome: response, Refusal: refusal})
 		stays, _ := b.start(&c)
@@ -38,9 +38,9 @@ func TestSecondCallerInheritsUnknown(t *testing.T) {
 		if b.link.out.Size() == 0 {
 			t.Errorf("%v: the command was not resent", refusal)
 		}
-		response.Result.Status = fsm.StatusOK
+		response.Result.Status = api.StatusOK
 		b.deliver(b.link, wire.Outcome{Outcome: response})
-		if first.done || last.done || stays.err != nil || stays.result.Status != fsm.StatusOK {
+		if first.done || last.done || stays.err != nil || stays.result.Status != api.StatusOK {
 			t.Errorf("%v: the caller that stays: %+v", refusal, stays)
 		}
 	}
@@ -67,7 +67,7 @@ func TestEndedContext(t *testing.T) {
 }
 
 // isRefused reports whether c is pending and waiting to be resent.
-func (b *Backend) isRefused(c fsm.Command) bool {
+func (b *Backend) isRefused(c api.Command) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	a := b.pending.Get(c.Key())

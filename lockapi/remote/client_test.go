@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -22,7 +22,7 @@ func TestClientsUnderFaults(t *testing.T) {
 	w := newWorld(t, 3)
 	const clients, workers, names, rounds = 3, 4, 2, 25
 	var mu sync.Mutex
-	holders, tokens := make([]int, names), make([]fsm.Token, names)
+	holders, tokens := make([]int, names), make([]api.Token, names)
 	done := 0
 	var wg sync.WaitGroup
 	for range clients {
@@ -43,10 +43,10 @@ func TestClientsUnderFaults(t *testing.T) {
 					if holders[i] != 1 {
 						t.Errorf("%d holders", holders[i])
 					}
-					if fsm.Token(g.Token) <= tokens[i] {
+					if api.Token(g.Token) <= tokens[i] {
 						t.Errorf("token %v after %v", g.Token, tokens[i])
 					}
-					tokens[i] = fsm.Token(g.Token)
+					tokens[i] = api.Token(g.Token)
 					holders[i]--
 					done++
 					mu.Unlock()

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/internal/wire"
@@ -199,7 +199,7 @@ func (b *addressBook) clusterConflict() error {
 	return nil
 }
 
-func opensOrResumes(op fsm.Op) bool { return op == fsm.OpOpen || op == fsm.OpResume }
+func opensOrResumes(op api.Op) bool { return op == api.OpOpen || op == api.OpResume }
 
 // pollEndpoints polls, with backoff, the endpoints whose cluster is unknown or differs from the
 // client's.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/tcpproxy"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -33,8 +33,8 @@ func (w *world) otherCluster(t *testing.T) *world {
 var patient = Options{raceWait: time.Minute, helloTimeout: time.Minute}
 
 // openCommand opens session n of a test.
-func openCommand(n uint64) fsm.Command {
-	return fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 7, Lo: n}, Secret: fsm.Secret{byte(n), 9}, TTL: fsm.Hour}
+func openCommand(n uint64) api.Command {
+	return api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 7, Lo: n}, Secret: api.Secret{byte(n), 9}, TTL: api.Hour}
 }
 
 // If a client's endpoints belong to two clusters, opens and reads fail with both cluster IDs in the
@@ -102,7 +102,7 @@ func TestLateEndpointOfAnotherCluster(t *testing.T) {
 			t.Errorf("another session is opened: %v", err)
 		}
 	}
-	resume := fsm.Command{Op: fsm.OpResume, Session: u.id, Secret: u.secret, Nonce: fsm.Nonce{Lo: 1}}
+	resume := api.Command{Op: api.OpResume, Session: u.id, Secret: u.secret, Nonce: api.Nonce{Lo: 1}}
 	if _, err := b.Do(context.Background(), resume); !is(err, lockapi.ErrInvalid) {
 		t.Errorf("a session is resumed: %v", err)
 	}
@@ -110,7 +110,7 @@ func TestLateEndpointOfAnotherCluster(t *testing.T) {
 		t.Error("an open or a resume was sent")
 	}
 	for i := range 3 {
-		if r := u.do(u.acquire(fmt.Sprint(i))); r.Status != fsm.StatusOK {
+		if r := u.do(u.acquire(fmt.Sprint(i))); r.Status != api.StatusOK {
 			t.Errorf("%+v", r)
 		}
 		w.nodes[0].proxy.Reset()
@@ -186,7 +186,7 @@ func TestNameWithASilentAddress(t *testing.T) {
 	u := w.user(b, 1)
 	before := len(lookups)
 	w.nodes[0].proxy.Reset()
-	if r := u.do(u.acquire("x")); r.Status != fsm.StatusOK {
+	if r := u.do(u.acquire("x")); r.Status != api.StatusOK {
 		t.Errorf("%+v", r)
 	}
 	if len(lookups) == before {

@@ -4,15 +4,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // wantGrant waits for the grant of a queued acquire.
-func wantGrant(t *testing.T, events <-chan fsm.Outcome) {
+func wantGrant(t *testing.T, events <-chan api.Outcome) {
 	t.Helper()
 	select {
 	case o := <-events:
-		if o.Kind != fsm.OutcomeGranted {
+		if o.Kind != api.OutcomeGranted {
 			t.Errorf("%+v", o)
 		}
 	case <-time.After(time.Minute): // the session's next renewal is twenty minutes away
@@ -30,7 +30,7 @@ func TestGrantWhenNodeHangs(t *testing.T) {
 	until(t, "connected to the leader", func() bool { return at0.connectedTo() == "n0" })
 	held := holder.do(holder.acquire("x"))
 	events := waiter.attach()
-	if r := waiter.do(waiter.acquire("x")); r.Status != fsm.StatusQueued {
+	if r := waiter.do(waiter.acquire("x")); r.Status != api.StatusQueued {
 		t.Fatalf("%+v", r)
 	}
 	w.nodes[0].proxy.SetFrozen(true)

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/internal/wire"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
@@ -22,7 +22,7 @@ var errNoPrefixes = fmt.Errorf("%w: the node has no prefix locks: upgrade the cl
 // If the connection breaks, Hold retries, possibly at the back of the queue. After ErrUnknown the
 // caller might hold the lock, or get it later: call Hold again with the same key. After any other
 // failure, no attempt will get it.
-func (b *Backend) Hold(ctx context.Context, h admin.Hold) (held bool, lock fsm.LockView, err error) {
+func (b *Backend) Hold(ctx context.Context, h admin.Hold) (held bool, lock api.LockView, err error) {
 	if h.Request == 0 {
 		h.Request = backend.NewNonce().Lo
 	}
@@ -35,9 +35,9 @@ func (b *Backend) Hold(ctx context.Context, h admin.Hold) (held bool, lock fsm.L
 			held, lock = r.GetHeld(), wire.LockOf(r.GetLock())
 			return err
 		})
-		if held && h.Recursive && lock.Kind == fsm.KindLock { // an earlier version ignores the field
+		if held && h.Recursive && lock.Kind == api.KindLock { // an earlier version ignores the field
 			_, _, err = b.Free(ctx, admin.Free{Name: h.Name, By: h.By})
-			return false, fsm.LockView{}, errors.Join(errNoPrefixes, err)
+			return false, api.LockView{}, errors.Join(errNoPrefixes, err)
 		}
 		if n > 0 && !held && !errors.Is(err, backend.ErrUnknown) {
 			return false, lock, b.failedRetry(ctx, h.Name, err)
@@ -54,7 +54,7 @@ func (b *Backend) failedRetry(ctx context.Context, name string, err error) error
 	if err != nil {
 		return fmt.Errorf("%w: the retry failed: %w", backend.ErrUnknown, err)
 	}
-	if s, err := b.Status(ctx); err == nil && s.Level >= fsm.LevelSecond {
+	if s, err := b.Status(ctx); err == nil && s.Level >= api.LevelSecond {
 		return nil
 	}
 	return fmt.Errorf("hold %s: %w: an earlier attempt might still be waiting", name, backend.ErrUnknown)
@@ -63,7 +63,7 @@ func (b *Backend) failedRetry(ctx context.Context, name string, err error) error
 // Free releases a lock acquired with Hold. If freed is false, nothing changed: the lock is not held
 // manually, or another person holds it. lock is its state beforehand. Free never affects the next
 // holder. After ErrUnknown, inspect the lock.
-func (b *Backend) Free(ctx context.Context, f admin.Free) (freed bool, lock fsm.LockView, err error) {
+func (b *Backend) Free(ctx context.Context, f admin.Free) (freed bool, lock api.LockView, err error) {
 	err = b.operate(ctx, "free "+f.Name, func(node lockdv1.OperatorClient) error {
 		r, err := node.Free(ctx, &lockdv1.FreeRequest{Name: f.Name, By: personMessage(f.By), Force: f.Force})
 		freed, lock = r.GetFreed(), wire.LockOf(r.GetLock())
@@ -76,7 +76,7 @@ func (b *Backend) Free(ctx context.Context, f admin.Free) (freed bool, lock fsm.
 // as it was just before: the holders with Listens were asked, and the others cannot be. The error
 // is ErrUnsupported below feature level 2. Ask is safe to retry, because no grant is notified
 // twice.
-func (b *Backend) Ask(ctx context.Context, name string) (lock fsm.LockView, err error) {
+func (b *Backend) Ask(ctx context.Context, name string) (lock api.LockView, err error) {
 	err = b.operate(ctx, "ask "+name, func(node lockdv1.OperatorClient) error {
 		r, err := node.Ask(ctx, &lockdv1.AskRequest{Name: name})
 		lock = wire.LockOf(r.GetLock())

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -83,18 +83,18 @@ func TestTokenIsReplaced(t *testing.T) {
 	b := w.open(Options{TokenFile: file}, 0, 1)
 	u, idle := w.user(b, 1), w.user(b, 2)
 	events := u.attach()
-	renewals := fsm.Seq(0)
+	renewals := api.Seq(0)
 	renew := func() {
 		t.Helper()
 		renewals++
-		if r := u.do(fsm.Command{Op: fsm.OpRenew, Session: u.id, Incarnation: 1, Seq: renewals}); r.Status != fsm.StatusOK {
+		if r := u.do(api.Command{Op: api.OpRenew, Session: u.id, Incarnation: 1, Seq: renewals}); r.Status != api.StatusOK {
 			t.Errorf("renew: %+v", r)
 		}
 	}
 	for i, first := range []func(){
 		renew,
 		func() { // the session is not attached on the current link
-			if r := idle.do(idle.acquire("x")); r.Status != fsm.StatusOK {
+			if r := idle.do(idle.acquire("x")); r.Status != api.StatusOK {
 				t.Errorf("acquire: %+v", r)
 			}
 		},
@@ -152,7 +152,7 @@ func TestWrongTokenInFile(t *testing.T) {
 		if _, err := b.Inspect(t.Context(), backend.Query{Name: "x"}); !is(err, lockapi.ErrForbidden) {
 			t.Errorf("inspect: %v", err)
 		}
-		if r := u.do(u.acquire("mine/x")); r.Status != fsm.StatusOK {
+		if r := u.do(u.acquire("mine/x")); r.Status != api.StatusOK {
 			t.Errorf("acquire: %+v", r)
 		}
 	}
@@ -192,7 +192,7 @@ func TestNoLinkWithNewToken(t *testing.T) {
 		_, err := b.Inspect(t.Context(), backend.Query{Name: "x"})
 		return err == nil
 	})
-	if r := u.do(u.acquire("x")); r.Status != fsm.StatusOK {
+	if r := u.do(u.acquire("x")); r.Status != api.StatusOK {
 		t.Errorf("acquire: %+v", r)
 	}
 }

@@ -3,7 +3,7 @@ package remote
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/mailbox"
 	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/internal/wire"
@@ -12,8 +12,8 @@ import (
 
 // idleBackend returns a backend without goroutines, and its link, which sends nothing.
 func idleBackend() (*Backend, *link) {
-	b := &Backend{book: newAddressBook(nil), sessions: make(map[fsm.SessionID]*session), pruneAt: sessionsKept}
-	b.link = &link{out: wire.NewPacker(), changed: make(chan struct{}, 1), attaches: make(map[fsm.Key]pendingAttach)}
+	b := &Backend{book: newAddressBook(nil), sessions: make(map[api.SessionID]*session), pruneAt: sessionsKept}
+	b.link = &link{out: wire.NewPacker(), changed: make(chan struct{}, 1), attaches: make(map[api.Key]pendingAttach)}
 	return b, b.link
 }
 
@@ -22,14 +22,14 @@ type probe struct {
 	*call  // valid until done
 	ticket pending.Ticket
 	done   bool
-	result fsm.Result
+	result api.Result
 	err    error
 }
 
 // start submits c to an idle backend.
-func (b *Backend) start(c *fsm.Command) (p *probe, err error) {
+func (b *Backend) start(c *api.Command) (p *probe, err error) {
 	p = &probe{}
-	p.ticket, err = b.submit(c, nil, func(_ fsm.Key, r fsm.Result, err error) { p.done, p.result, p.err = true, r, err })
+	p.ticket, err = b.submit(c, nil, func(_ api.Key, r api.Result, err error) { p.done, p.result, p.err = true, r, err })
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	p.call = b.pending.Find(p.ticket)
@@ -48,9 +48,9 @@ func (b *Backend) deliver(l *link, outcomes ...wire.Outcome) {
 func TestEventsOfAnotherIncarnation(t *testing.T) {
 	b, l := idleBackend()
 	f := mailbox.New(&b.work)
-	b.confirmSession(l, 7, 2, &fsm.Command{Op: fsm.OpResume, Session: 7, Secret: fsm.Secret{1}}, f)
-	ended := func(i fsm.Incarnation) *fsm.Outcome {
-		return &fsm.Outcome{Kind: fsm.OutcomeEnded, Key: fsm.Key{Session: 7, Incarnation: i}}
+	b.confirmSession(l, 7, 2, &api.Command{Op: api.OpResume, Session: 7, Secret: api.Secret{1}}, f)
+	ended := func(i api.Incarnation) *api.Outcome {
+		return &api.Outcome{Kind: api.OutcomeEnded, Key: api.Key{Session: 7, Incarnation: i}}
 	}
 	b.handleEvent(ended(1))
 	if len(f.Events()) > 0 || b.sessions[7] == nil || b.sessions[7].ended {
@@ -66,8 +66,8 @@ func TestEventsOfAnotherIncarnation(t *testing.T) {
 // the last attach, and its reader ends.
 func TestLateResponseKeepsIncarnation(t *testing.T) {
 	b, l := idleBackend()
-	resume := fsm.Command{Op: fsm.OpResume, Session: 7, Secret: fsm.Secret{1}}
-	attach := fsm.Command{Op: fsm.OpAttach, Session: 7, Incarnation: 2, Seq: 5, Secret: fsm.Secret{1}}
+	resume := api.Command{Op: api.OpResume, Session: 7, Secret: api.Secret{1}}
+	attach := api.Command{Op: api.OpAttach, Session: 7, Incarnation: 2, Seq: 5, Secret: api.Secret{1}}
 	b.confirmSession(l, 7, 2, &resume, nil)
 	b.confirmSession(l, 7, 2, &attach, nil)
 	b.confirmSession(l, 7, 1, &resume, nil)
@@ -107,8 +107,8 @@ func TestAttachIsFencedByTheResume(t *testing.T) {
 	for name, before := range map[string]bool{"the new link knows the session": true, "only the old one does": false} {
 		t.Run(name, func(t *testing.T) {
 			b, old := idleBackend()
-			secret := fsm.Secret{1}
-			b.confirmSession(old, 7, 1, &fsm.Command{Op: fsm.OpAttach, Session: 7, Incarnation: 1, Secret: secret},
+			secret := api.Secret{1}
+			b.confirmSession(old, 7, 1, &api.Command{Op: api.OpAttach, Session: 7, Incarnation: 1, Secret: secret},
 				mailbox.New(&b.work))
 			_, l := idleBackend()
 			b.link = l
@@ -118,10 +118,10 @@ func TestAttachIsFencedByTheResume(t *testing.T) {
 				at = l
 			}
 			r := mailbox.New(&b.work)
-			b.confirmSession(at, 7, 2, &fsm.Command{Op: fsm.OpAttach, Session: 7, Incarnation: 2, Secret: secret}, r)
+			b.confirmSession(at, 7, 2, &api.Command{Op: api.OpAttach, Session: 7, Incarnation: 2, Secret: secret}, r)
 			for key := range l.attaches {
-				b.deliver(l, wire.Outcome{Outcome: fsm.Outcome{
-					Kind: fsm.OutcomeResponse, Key: key, Result: fsm.Result{Status: fsm.StatusFenced},
+				b.deliver(l, wire.Outcome{Outcome: api.Outcome{
+					Kind: api.OutcomeResponse, Key: key, Result: api.Result{Status: api.StatusFenced},
 				}})
 				break
 			}

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/internal/wire"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
@@ -46,7 +46,7 @@ type link struct {
 
 	// Backend.mu guards the fields below.
 	out      *wire.Packer
-	attaches map[fsm.Key]pendingAttach
+	attaches map[api.Key]pendingAttach
 	progress progress
 }
 
@@ -65,7 +65,7 @@ func (b *Backend) dial(ctx context.Context, endpoint, address string) (*link, er
 	l := &link{
 		endpoint: endpoint, address: address, identity: identity, conn: conn, node: lockdv1.NewLockdClient(conn),
 		changed: make(chan struct{}, 1), broken: make(chan struct{}),
-		out: wire.NewPacker(), attaches: make(map[fsm.Key]pendingAttach),
+		out: wire.NewPacker(), attaches: make(map[api.Key]pendingAttach),
 	}
 	l.ctx, l.cancel = context.WithCancel(b.ctx)
 	stop := context.AfterFunc(ctx, l.cancel)

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/wire"
 	"github.com/lockd-io/lockd/lockapi"
@@ -27,8 +27,8 @@ func TestOpensAreLimited(t *testing.T) {
 	const opens = 20
 	for i := range opens {
 		go func() {
-			_, err := b.Do(ctx, fsm.Command{
-				Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: uint64(i)}, Secret: fsm.Secret{1}, TTL: fsm.Hour,
+			_, err := b.Do(ctx, api.Command{
+				Op: api.OpOpen, Nonce: api.Nonce{Hi: uint64(i)}, Secret: api.Secret{1}, TTL: api.Hour,
 			})
 			if !errors.Is(err, context.Canceled) ||
 				errors.Is(err, lockapi.ErrUnknown) == errors.Is(err, lockapi.ErrUnavailable) {
@@ -68,8 +68,8 @@ func TestOpensWaitForOverdueCommands(t *testing.T) {
 		errors.Is(err, lockapi.ErrUnknown) {
 		t.Fatalf("open while a command is overdue: %v", err)
 	}
-	answer := fsm.Outcome{
-		Kind: fsm.OutcomeResponse, Key: first.Key(), Result: fsm.Result{Status: fsm.StatusOK, Session: 7},
+	answer := api.Outcome{
+		Kind: api.OutcomeResponse, Key: first.Key(), Result: api.Result{Status: api.StatusOK, Session: 7},
 	}
 	b.deliver(l, wire.Outcome{Outcome: answer})
 	done, err := b.waitToOpen(t.Context())

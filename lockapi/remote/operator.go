@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wire"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -124,11 +124,11 @@ func (b *Backend) ChangeMembers(ctx context.Context, c admin.MemberChange, progr
 
 // ForceRelease implements admin.Operator.
 func (b *Backend) ForceRelease(
-	ctx context.Context, name string, of fsm.SessionID, token fsm.Token,
+	ctx context.Context, name string, of api.SessionID, token api.Token,
 ) (ended admin.Forced, err error) {
 	err = b.operate(ctx, "release "+name, func(node lockdv1.OperatorClient) error {
 		r, err := node.ForceRelease(ctx, &lockdv1.ForceReleaseRequest{Name: name, Session: uint64(of), Token: uint64(token)})
-		ended = admin.Forced{Grants: int(r.GetGrants()), Token: fsm.Token(r.GetToken())}
+		ended = admin.Forced{Grants: int(r.GetGrants()), Token: api.Token(r.GetToken())}
 		return err
 	})
 	return ended, err
@@ -138,9 +138,9 @@ func (b *Backend) ForceRelease(
 func (b *Backend) Finalize(ctx context.Context, dryRun bool) (u admin.Upgrade, err error) {
 	err = b.operate(ctx, "upgrade", func(node lockdv1.OperatorClient) error {
 		r, err := node.Finalize(ctx, &lockdv1.FinalizeRequest{DryRun: dryRun})
-		u = admin.Upgrade{Level: fsm.Level(r.GetLevel()), Latest: fsm.Level(r.GetLatest())}
+		u = admin.Upgrade{Level: api.Level(r.GetLevel()), Latest: api.Level(r.GetLatest())}
 		for _, n := range r.GetNodes() {
-			u.Nodes = append(u.Nodes, admin.NodeLevel{ID: n.GetId(), Latest: fsm.Level(n.GetLatest())})
+			u.Nodes = append(u.Nodes, admin.NodeLevel{ID: n.GetId(), Latest: api.Level(n.GetLatest())})
 		}
 		return err
 	})
@@ -188,7 +188,7 @@ func (b *Backend) RestoreSnapshot(
 			return err
 		}
 		r, err := stream.CloseAndRecv()
-		done = admin.Restored{Floor: fsm.Token(r.GetFloor()), Quiet: time.Duration(r.GetQuietNanos()), Keys: int(r.GetKeys())}
+		done = admin.Restored{Floor: api.Token(r.GetFloor()), Quiet: time.Duration(r.GetQuietNanos()), Keys: int(r.GetKeys())}
 		return err
 	})
 	return done, err

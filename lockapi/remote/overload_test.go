@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -30,7 +30,7 @@ func TestOverloadIsReported(t *testing.T) {
 		t.Errorf("refused: %v", err)
 	}
 	w.nodes[0].setFault(healthy, nil)
-	if r := u.do(c); r.Status != fsm.StatusOK {
+	if r := u.do(c); r.Status != api.StatusOK {
 		t.Errorf("%+v", r)
 	}
 	if b.connectedTo() != linked {
@@ -82,11 +82,11 @@ func TestNoBehalf(t *testing.T) {
 	b := w.open(Options{}, 0)
 	u := w.user(b, 1)
 	c := u.acquire("x")
-	c.Behalf, c.MaxHold = fsm.BehalfNobody, fsm.Hour
+	c.Behalf, c.MaxHold = api.BehalfNobody, api.Hour
 	_, err := b.Do(context.Background(), c)
 	assert.ErrorIs(t, err, lockapi.ErrUnsupported)
-	for _, op := range []fsm.Op{fsm.OpRead, fsm.OpTakeover, fsm.OpLevel, fsm.OpResume + 1} {
-		if _, err := b.Do(context.Background(), fsm.Command{Op: op}); !errors.Is(err, lockapi.ErrUnsupported) {
+	for _, op := range []api.Op{api.OpRead, api.OpTakeover, api.OpLevel, api.OpResume + 1} {
+		if _, err := b.Do(context.Background(), api.Command{Op: op}); !errors.Is(err, lockapi.ErrUnsupported) {
 			t.Errorf("op %d: %v", op, err)
 		}
 	}
@@ -99,20 +99,20 @@ func TestResumedSessionIsReattached(t *testing.T) {
 	u := w.user(w.open(Options{}, 0), 1)
 	g := u.do(u.acquire("x"))
 	b := w.open(Options{}, 0)
-	r, err := b.Do(context.Background(), fsm.Command{
-		Op: fsm.OpResume, Session: u.id, Secret: u.secret, Nonce: fsm.Nonce{Hi: 3},
+	r, err := b.Do(context.Background(), api.Command{
+		Op: api.OpResume, Session: u.id, Secret: u.secret, Nonce: api.Nonce{Hi: 3},
 	})
 	if err != nil || r.Incarnation != 2 {
 		t.Fatalf("%+v, %v", r, err)
 	}
-	release := fsm.Command{
-		Op: fsm.OpRelease, Session: u.id, Incarnation: 2, Seq: fsm.Seq(r.Value), Mark: fsm.Seq(r.Value), Grant: g.Grant,
+	release := api.Command{
+		Op: api.OpRelease, Session: u.id, Incarnation: 2, Seq: api.Seq(r.Value), Mark: api.Seq(r.Value), Grant: g.Grant,
 	}
 	w.nodes[0].proxy.Reset()
-	if r, err := b.Do(context.Background(), release); err != nil || r.Status != fsm.StatusOK {
+	if r, err := b.Do(context.Background(), release); err != nil || r.Status != api.StatusOK {
 		t.Errorf("on the next link: %+v, %v", r, err)
 	}
-	if r := u.do(u.acquire("y")); r.Status != fsm.StatusFenced {
+	if r := u.do(u.acquire("y")); r.Status != api.StatusFenced {
 		t.Errorf("the earlier incarnation: %+v", r)
 	}
 }
@@ -149,7 +149,7 @@ func TestRefusalAfterUnknown(t *testing.T) {
 		}
 		cancel()
 		second.setFault(healthy, nil)
-		if r := u.do(c); r.Status != fsm.StatusOK {
+		if r := u.do(c); r.Status != api.StatusOK {
 			t.Errorf("repeated: %+v", r)
 		}
 	}

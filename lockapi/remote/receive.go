@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/internal/wire"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
@@ -18,7 +18,7 @@ func (b *Backend) receive(l *link, outcomes []wire.Outcome, out *pending.Respons
 	defer b.mu.Unlock()
 	for i := range outcomes {
 		o := &outcomes[i]
-		if o.Kind != fsm.OutcomeResponse {
+		if o.Kind != api.OutcomeResponse {
 			b.handleEvent(&o.Outcome)
 			continue
 		}
@@ -39,36 +39,36 @@ func (b *Backend) receive(l *link, outcomes []wire.Outcome, out *pending.Respons
 }
 
 // handleEvent delivers an event to its session's readers.
-func (b *Backend) handleEvent(o *fsm.Outcome) {
+func (b *Backend) handleEvent(o *api.Outcome) {
 	s := b.sessions[o.Key.Session]
 	if s == nil || s.incarnation != o.Key.Incarnation {
 		return
 	}
 	s.observed = max(s.observed, o.Result.At)
 	s.deliver(o)
-	if o.Kind == fsm.OutcomeEnded {
+	if o.Kind == api.OutcomeEnded {
 		b.removeIfDone(s) // not while it has pending commands, which still get responses
 	}
 }
 
 // handleResponse handles the state machine's response to a command.
-func (b *Backend) handleResponse(l *link, a *call, r *fsm.Result, out *pending.Responses) {
-	if s := a.State.session; s != nil && (r.Status == fsm.StatusOK || r.Status == fsm.StatusQueued) {
+func (b *Backend) handleResponse(l *link, a *call, r *api.Result, out *pending.Responses) {
+	if s := a.State.session; s != nil && (r.Status == api.StatusOK || r.Status == api.StatusQueued) {
 		s.observed = max(s.observed, r.At)
 	}
 	switch {
-	case r.Status == fsm.StatusLevel && r.Level() == 0 && a.Op == fsm.OpAcquire: // an older node cannot decode it
-		r.Value, r.Body = uint64(fsm.LevelLatest), "upgrade the nodes, and run `lockd upgrade finalize`"
-	case r.Status != fsm.StatusOK:
-	case a.Op == fsm.OpClose:
+	case r.Status == api.StatusLevel && r.Level() == 0 && a.Op == api.OpAcquire: // an older node cannot decode it
+		r.Value, r.Body = uint64(api.LevelLatest), "upgrade the nodes, and run `lockd upgrade finalize`"
+	case r.Status != api.StatusOK:
+	case a.Op == api.OpClose:
 		a.State.session.ended = true // the readers also get an event
 	case a.State.session == nil:
-		var c fsm.Command
-		_ = fsm.DecodeClientCommand(string(a.Raw), &c) // this package encoded it
+		var c api.Command
+		_ = api.DecodeClientCommand(string(a.Raw), &c) // this package encoded it
 		switch a.Op {
-		case fsm.OpOpen:
+		case api.OpOpen:
 			b.confirmSession(l, r.Session, 1, &c, nil)
-		case fsm.OpResume:
+		case api.OpResume:
 			b.confirmSession(l, r.Session, r.Incarnation, &c, nil)
 		default:
 			b.confirmSession(l, c.Session, c.Incarnation, &c, a.State.reader)
@@ -99,12 +99,12 @@ func (b *Backend) handleReattach(l *link, sent pendingAttach, o *wire.Outcome, o
 		l.markSuspect()
 	case sent.incarnation != s.incarnation: // resumed since; only the old incarnation is fenced
 		b.reattachIfNeeded(s, l)
-	case status == fsm.StatusOK:
+	case status == api.StatusOK:
 		l.responded.Store(true)
 		b.markAttached(s, l)
 	case sent.secret != s.secret: // attached with the right secret since
 		b.markAttached(s, s.attachedOn)
-	case status == fsm.StatusSessionGone, status == fsm.StatusFenced, status == fsm.StatusBadSecret:
+	case status == api.StatusSessionGone, status == api.StatusFenced, status == api.StatusBadSecret:
 		l.responded.Store(true)
 		b.endSession(s, &o.Result, out)
 	default: // perhaps a limit on this node

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -22,27 +22,27 @@ func TestAcquireAndRelease(t *testing.T) {
 	one, two := w.user(b, 1), w.user(b, 2)
 	events := two.attach()
 	held := one.do(one.acquire("x"))
-	if held.Status != fsm.StatusOK || held.Index == 0 || held.Order == 0 || held.Token == 0 {
+	if held.Status != api.StatusOK || held.Index == 0 || held.Order == 0 || held.Token == 0 {
 		t.Fatalf("%+v", held)
 	}
-	if r := two.do(two.acquire("x")); r.Status != fsm.StatusQueued {
+	if r := two.do(two.acquire("x")); r.Status != api.StatusQueued {
 		t.Fatalf("%+v", r)
 	}
 	released := one.do(one.release(held.Grant))
-	if granted := <-events; granted.Kind != fsm.OutcomeGranted || granted.Event != 1 ||
+	if granted := <-events; granted.Kind != api.OutcomeGranted || granted.Event != 1 ||
 		granted.Result.Index != released.Index {
 		t.Errorf("%+v", granted)
 	}
-	if r := two.do(two.number(fsm.Command{Op: fsm.OpClose})); r.Status != fsm.StatusOK {
+	if r := two.do(two.number(api.Command{Op: api.OpClose})); r.Status != api.StatusOK {
 		t.Errorf("close: %+v", r)
 	}
-	if o := <-events; o.Kind != fsm.OutcomeEnded {
+	if o := <-events; o.Kind != api.OutcomeEnded {
 		t.Errorf("%+v", o)
 	}
 	if o, open := <-events; open {
 		t.Errorf("after the end: %+v", o)
 	}
-	if r := two.do(two.acquire("x")); r.Status != fsm.StatusSessionGone {
+	if r := two.do(two.acquire("x")); r.Status != api.StatusSessionGone {
 		t.Errorf("after the end: %+v", r)
 	}
 	if c := b.Capabilities(); c.Survives != lockapi.SurvivesMinority || c.Backend != "lockd" {
@@ -62,7 +62,7 @@ func TestLostResponses(t *testing.T) {
 		n.setFault(notResponding, nil)
 		before := n.commands()
 		const many = 20
-		var results [many]fsm.Result
+		var results [many]api.Result
 		var wg sync.WaitGroup
 		for i := range many {
 			c := u.acquire(fmt.Sprintf("x%d/%d", round, i))
@@ -74,7 +74,7 @@ func TestLostResponses(t *testing.T) {
 		n.proxy.Reset()
 		wg.Wait()
 		for _, r := range results {
-			if r.Status != fsm.StatusOK || r.Count != 1 {
+			if r.Status != api.StatusOK || r.Count != 1 {
 				t.Errorf("%+v", r)
 			}
 		}
@@ -99,17 +99,17 @@ func TestRestarts(t *testing.T) {
 				default:
 				}
 				r := u.do(u.acquire(fmt.Sprintf("own/%d", u.id)))
-				if r.Status != fsm.StatusOK || r.Count != 1 {
+				if r.Status != api.StatusOK || r.Count != 1 {
 					t.Errorf("acquire: %+v", r)
 				}
-				if r := u.do(u.release(r.Grant)); r.Status != fsm.StatusOK {
+				if r := u.do(u.release(r.Grant)); r.Status != api.StatusOK {
 					t.Errorf("release: %+v", r)
 				}
 				u.mu.Lock()
 				last := u.seq
 				u.mu.Unlock()
 				if last > 900 {
-					u.do(fsm.Command{Op: fsm.OpRenew, Session: u.id, Incarnation: 1, Seq: 1})
+					u.do(api.Command{Op: api.OpRenew, Session: u.id, Incarnation: 1, Seq: 1})
 					return // the window of numbers ends soon, since Mark stays 1
 				}
 				mu.Lock()
@@ -151,7 +151,7 @@ func TestFollowsTheLeader(t *testing.T) {
 	w.nodes[0].proxy.SetDown(true)
 	w.setLeader(0)
 	for i := range 3 {
-		if r := u.do(u.acquire(fmt.Sprint(i))); r.Status != fsm.StatusOK {
+		if r := u.do(u.acquire(fmt.Sprint(i))); r.Status != api.StatusOK {
 			t.Errorf("%+v", r)
 		}
 	}
@@ -160,7 +160,7 @@ func TestFollowsTheLeader(t *testing.T) {
 	// Without a leader, any node is used.
 	w.setLeader(-1)
 	w.nodes[0].proxy.SetDown(true)
-	if r := u.do(u.acquire("y")); r.Status != fsm.StatusOK {
+	if r := u.do(u.acquire("y")); r.Status != api.StatusOK {
 		t.Errorf("%+v", r)
 	}
 }
@@ -199,13 +199,13 @@ func TestSilentServers(t *testing.T) {
 	// The leader keeps its connection, but does not respond: first the process, then the
 	// network. So each response is from the other node.
 	w.nodes[0].setFault(ignoring, nil)
-	if r := u.do(u.acquire("x")); r.Status != fsm.StatusOK {
+	if r := u.do(u.acquire("x")); r.Status != api.StatusOK {
 		t.Errorf("%+v", r)
 	}
 	w.nodes[0].setFault(healthy, nil)
 	w.setLeader(1)
 	w.nodes[1].proxy.SetFrozen(true)
-	if r := u.do(u.acquire("y")); r.Status != fsm.StatusOK {
+	if r := u.do(u.acquire("y")); r.Status != api.StatusOK {
 		t.Errorf("%+v", r)
 	}
 }
@@ -221,14 +221,14 @@ func TestRetriedCommand(t *testing.T) {
 	before := w.nodes[0].commands()
 	c := u.acquire("x")
 	var wg sync.WaitGroup
-	var first fsm.Result
+	var first api.Result
 	wg.Go(func() { first = u.do(c) })
 	until(t, "the command is sent", func() bool { return w.nodes[0].commands() > before })
-	if second := u.do(c); second.Status != fsm.StatusOK {
+	if second := u.do(c); second.Status != api.StatusOK {
 		t.Errorf("%+v", second)
 	}
 	wg.Wait()
-	if first.Status != fsm.StatusOK {
+	if first.Status != api.StatusOK {
 		t.Errorf("%+v", first)
 	}
 	// Another command with the same number is not sent.
@@ -278,7 +278,7 @@ func TestContextEnds(t *testing.T) {
 		}
 	}
 	n.setFault(healthy, nil)
-	if r := u.do(c); r.Status != fsm.StatusOK {
+	if r := u.do(c); r.Status != api.StatusOK {
 		t.Errorf("repeated: %+v", r)
 	}
 
@@ -312,7 +312,7 @@ func TestNeverSent(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	failed := make(chan error)
 	go func() {
-		_, err := b.Do(ctx, fsm.Command{Op: fsm.OpOpen, TTL: fsm.Hour})
+		_, err := b.Do(ctx, api.Command{Op: api.OpOpen, TTL: api.Hour})
 		failed <- err
 		_, err = b.Inspect(ctx, backend.Query{})
 		failed <- err
@@ -334,7 +334,7 @@ func TestNodeUnavailable(t *testing.T) {
 		u := w.user(b, 1)
 		until(t, "connected to the leader", func() bool { return b.connectedTo() == "n0" })
 		w.nodes[0].setFault(healthy, failure)
-		if r := u.do(u.acquire("x")); r.Status != fsm.StatusOK { // by n1
+		if r := u.do(u.acquire("x")); r.Status != api.StatusOK { // by n1
 			t.Errorf("%v: %+v", failure, r)
 		}
 	}
@@ -348,13 +348,13 @@ func TestDraining(t *testing.T) {
 	u.attach()
 	until(t, "connected to the leader", func() bool { return b.connectedTo() == "n0" })
 	assert.NoError(t, w.nodes[0].server.Shutdown(context.Background()))
-	if r := u.do(u.acquire("x")); r.Status != fsm.StatusOK || b.connectedTo() != "n1" {
+	if r := u.do(u.acquire("x")); r.Status != api.StatusOK || b.connectedTo() != "n1" {
 		t.Errorf("%+v, connected to %s", r, b.connectedTo())
 	}
 	// The last node stops, too, though its clients find no other.
 	assert.NoError(t, w.nodes[1].server.Shutdown(context.Background()))
 	w.nodes[0].start()
-	if r := u.do(u.acquire("y")); r.Status != fsm.StatusOK || b.connectedTo() != "n0" {
+	if r := u.do(u.acquire("y")); r.Status != api.StatusOK || b.connectedTo() != "n0" {
 		t.Errorf("%+v, connected to %s", r, b.connectedTo())
 	}
 }
@@ -365,23 +365,23 @@ func TestSessionOfAnotherClient(t *testing.T) {
 	mine, others := w.open(Options{}, 0), w.open(Options{}, 0)
 	u := w.user(mine, 1)
 	held := u.do(u.acquire("x"))
-	for id, status := range map[fsm.SessionID]fsm.Status{u.id: fsm.StatusBadSecret, 4711: fsm.StatusSessionGone} {
-		r, err := others.Do(context.Background(), fsm.Command{
-			Op: fsm.OpRelease, Session: id, Incarnation: 1, Seq: 2, Mark: 1, Grant: held.Grant,
+	for id, status := range map[api.SessionID]api.Status{u.id: api.StatusBadSecret, 4711: api.StatusSessionGone} {
+		r, err := others.Do(context.Background(), api.Command{
+			Op: api.OpRelease, Session: id, Incarnation: 1, Seq: 2, Mark: 1, Grant: held.Grant,
 		})
 		if err != nil || r.Status != status {
 			t.Errorf("session %v: %+v, %v", id, r, err)
 		}
 	}
-	r, err := others.Do(context.Background(), fsm.Command{Op: fsm.OpRenew, Session: u.id, Incarnation: 3, Seq: 1})
-	if err != nil || r.Status != fsm.StatusFenced {
+	r, err := others.Do(context.Background(), api.Command{Op: api.OpRenew, Session: u.id, Incarnation: 3, Seq: 1})
+	if err != nil || r.Status != api.StatusFenced {
 		t.Errorf("another incarnation: %+v, %v", r, err)
 	}
-	for secret, kind := range map[fsm.Secret]error{{1}: lockapi.ErrDenied, u.secret: nil} {
+	for secret, kind := range map[api.Secret]error{{1}: lockapi.ErrDenied, u.secret: nil} {
 		_, err := others.Attach(context.Background(), backend.Attachment{Session: u.id, Incarnation: 1, Secret: secret})
 		assert.ErrorIs(t, err, kind, "attach")
 	}
-	if r := u.do(u.release(held.Grant)); r.Status != fsm.StatusOK {
+	if r := u.do(u.release(held.Grant)); r.Status != api.StatusOK {
 		t.Errorf("%+v", r)
 	}
 }
@@ -391,22 +391,22 @@ func TestInvalidCommands(t *testing.T) {
 	w := newWorld(t, 1)
 	b := w.open(Options{}, 0)
 	ctx := context.Background()
-	for _, op := range []fsm.Op{0, fsm.OpRead, fsm.OpTakeover, fsm.OpLevel, 99} {
-		if _, err := b.Do(ctx, fsm.Command{Op: op}); !is(err, lockapi.ErrUnsupported) {
+	for _, op := range []api.Op{0, api.OpRead, api.OpTakeover, api.OpLevel, 99} {
+		if _, err := b.Do(ctx, api.Command{Op: op}); !is(err, lockapi.ErrUnsupported) {
 			t.Errorf("op %d: %v", op, err)
 		}
 	}
 	long := string(make([]byte, 70_000))
-	for _, c := range []fsm.Command{{Op: fsm.OpAcquire, Owner: long}, {Op: fsm.OpOpen, Label: long},
-		{Op: fsm.OpAcquire, Specs: []fsm.LockSpec{{Name: long}}}} {
-		c.Session, c.Incarnation, c.Seq, c.TTL = 1, 1, 1, fsm.Hour
-		if r, err := b.Do(ctx, c); err != nil || r.Status != fsm.StatusInvalid || w.nodes[0].commands() > 0 {
+	for _, c := range []api.Command{{Op: api.OpAcquire, Owner: long}, {Op: api.OpOpen, Label: long},
+		{Op: api.OpAcquire, Specs: []api.LockSpec{{Name: long}}}} {
+		c.Session, c.Incarnation, c.Seq, c.TTL = 1, 1, 1, api.Hour
+		if r, err := b.Do(ctx, c); err != nil || r.Status != api.StatusInvalid || w.nodes[0].commands() > 0 {
 			t.Errorf("%+v, %v", r, err)
 		}
 	}
 	// Commands that the state machine refuses do not end the stream either.
 	u := w.user(b, 1)
-	if r := u.do(u.acquire("\xff")); r.Status != fsm.StatusInvalid || r.Limit != fsm.LimitName {
+	if r := u.do(u.acquire("\xff")); r.Status != api.StatusInvalid || r.Limit != api.LimitName {
 		t.Errorf("%+v", r)
 	}
 	for _, q := range []backend.Query{{Name: "\xff"}, {Prefix: long}, {Limit: -1}, {Limit: 5000}} {
@@ -428,7 +428,7 @@ func TestManyCallers(t *testing.T) {
 		for range each {
 			c := u.acquire(fmt.Sprintf("%d/%d", u.id, u.seq))
 			wg.Go(func() {
-				if r := u.do(c); r.Status != fsm.StatusOK || r.Count != 1 {
+				if r := u.do(c); r.Status != api.StatusOK || r.Count != 1 {
 					t.Errorf("%+v", r)
 				}
 			})
@@ -502,7 +502,7 @@ func TestOtherCluster(t *testing.T) {
 	b.book.mu.Unlock()
 	for i := range 5 {
 		w.nodes[0].proxy.Reset()
-		if r := u.do(u.acquire(fmt.Sprint(i))); r.Status != fsm.StatusOK {
+		if r := u.do(u.acquire(fmt.Sprint(i))); r.Status != api.StatusOK {
 			t.Errorf("%+v", r)
 		}
 	}

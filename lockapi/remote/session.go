@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/mailbox"
 	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -13,11 +13,11 @@ import (
 // A session is the backend's record of one session: what it needs to reattach it on a new link, its
 // pending commands, and its event readers.
 type session struct {
-	id          fsm.SessionID
-	incarnation fsm.Incarnation
-	renewal     fsm.Seq     // used by the last attach
-	secret      fsm.Secret  // zero if unknown
-	observed    fsm.Instant // see fsm.Command.Observed
+	id          api.SessionID
+	incarnation api.Incarnation
+	renewal     api.Seq     // used by the last attach
+	secret      api.Secret  // zero if unknown
+	observed    api.Instant // see api.Command.Observed
 
 	attachedOn  *link              // commands may be sent on this link
 	attachingOn *link              // an attach is in flight on this link
@@ -64,7 +64,7 @@ func (b *Backend) removeCall(a *call) {
 
 // addSession adds a session. If there are many, it first removes the unused ones. That scans all
 // sessions, so it happens again only once their number has doubled.
-func (b *Backend) addSession(id fsm.SessionID, i fsm.Incarnation) *session {
+func (b *Backend) addSession(id api.SessionID, i api.Incarnation) *session {
 	if len(b.sessions) >= b.pruneAt {
 		for id, s := range b.sessions {
 			if !s.inUse() && (b.link == nil || s.attachedOn != b.link) {
@@ -80,7 +80,7 @@ func (b *Backend) addSession(id fsm.SessionID, i fsm.Incarnation) *session {
 
 // removeIfDone removes an unused session that has ended or whose secret is unknown.
 func (b *Backend) removeIfDone(s *session) {
-	if !s.inUse() && (s.ended || s.secret == fsm.Secret{}) && b.sessions[s.id] == s {
+	if !s.inUse() && (s.ended || s.secret == api.Secret{}) && b.sessions[s.id] == s {
 		delete(b.sessions, s.id)
 	}
 }
@@ -90,8 +90,8 @@ func (b *Backend) removeIfDone(s *session) {
 // response.
 type pendingAttach struct {
 	session     *session
-	incarnation fsm.Incarnation
-	secret      fsm.Secret
+	incarnation api.Incarnation
+	secret      api.Secret
 }
 
 // reattach attaches s on l, unless an attach is already in flight there.
@@ -109,7 +109,7 @@ func (b *Backend) reattach(s *session, l *link) {
 
 // sendAttach sends an attach with what the session has observed by now, so that the cluster notices
 // if its disks were rolled back.
-func (b *Backend) sendAttach(c *fsm.Command, l *link) {
+func (b *Backend) sendAttach(c *api.Command, l *link) {
 	if s := b.sessions[c.Session]; s != nil && l.hello.Load().GetDetectsRollback() {
 		c.Observed = s.observed
 	}
@@ -118,17 +118,17 @@ func (b *Backend) sendAttach(c *fsm.Command, l *link) {
 
 // attachCommand returns an attach with a fresh nonce that identifies its response. The node does
 // not forward the nonce.
-func (b *Backend) attachCommand(a backend.Attachment) fsm.Command {
+func (b *Backend) attachCommand(a backend.Attachment) api.Command {
 	b.attachNonce.Lo++
-	return fsm.Command{
-		Op: fsm.OpAttach, Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal,
+	return api.Command{
+		Op: api.OpAttach, Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal,
 		Seen: a.Seen, Secret: a.Secret, Nonce: b.attachNonce,
 	}
 }
 
 // Attach implements backend.Backend. The session is reattached automatically on each new link. If
 // it has ended by then, the channel receives OutcomeEnded and is closed.
-func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
+func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Outcome, error) {
 	b.mu.Lock()
 	c := b.attachCommand(a)
 	b.mu.Unlock()
@@ -146,7 +146,7 @@ func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.
 }
 
 // unsubscribe closes a reader and removes it from its session.
-func (b *Backend) unsubscribe(id fsm.SessionID, r *mailbox.Mailbox) {
+func (b *Backend) unsubscribe(id api.SessionID, r *mailbox.Mailbox) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	r.Close()
@@ -159,7 +159,7 @@ func (b *Backend) unsubscribe(id fsm.SessionID, r *mailbox.Mailbox) {
 
 // confirmSession records that c, which carries the session's secret, succeeded on l for incarnation
 // i. r is the reader for an attach, or nil.
-func (b *Backend) confirmSession(l *link, id fsm.SessionID, i fsm.Incarnation, c *fsm.Command, r *mailbox.Mailbox) {
+func (b *Backend) confirmSession(l *link, id api.SessionID, i api.Incarnation, c *api.Command, r *mailbox.Mailbox) {
 	s := b.sessions[id]
 	if s == nil {
 		s = b.addSession(id, 0)
@@ -170,12 +170,12 @@ func (b *Backend) confirmSession(l *link, id fsm.SessionID, i fsm.Incarnation, c
 			r.Close()
 		}
 		return
-	case i > s.incarnation, s.secret == fsm.Secret{}:
+	case i > s.incarnation, s.secret == api.Secret{}:
 		s.incarnation, s.renewal = i, 0 // each incarnation numbers its own renewals
 		s.closeReaders()
 	}
 	s.secret = c.Secret
-	if c.Op == fsm.OpAttach {
+	if c.Op == api.OpAttach {
 		s.renewal = c.Seq
 	}
 	if r != nil {
@@ -205,21 +205,21 @@ func (s *session) closeReaders() {
 }
 
 // deliver passes an event to all readers. OutcomeEnded is the last.
-func (s *session) deliver(o *fsm.Outcome) {
+func (s *session) deliver(o *api.Outcome) {
 	for _, r := range s.readers {
 		r.Add(o)
 	}
-	if o.Kind == fsm.OutcomeEnded {
+	if o.Kind == api.OutcomeEnded {
 		s.ended, s.readers = true, nil
 	}
 }
 
 // endSession handles a response saying that the session has ended: its readers receive
 // OutcomeEnded, and its pending commands get r.
-func (b *Backend) endSession(s *session, r *fsm.Result, out *pending.Responses) {
-	s.deliver(&fsm.Outcome{
-		Kind: fsm.OutcomeEnded, Pos: -1, Result: *r,
-		Key: fsm.Key{Class: fsm.ClassSeq, Session: s.id, Incarnation: s.incarnation},
+func (b *Backend) endSession(s *session, r *api.Result, out *pending.Responses) {
+	s.deliver(&api.Outcome{
+		Kind: api.OutcomeEnded, Pos: -1, Result: *r,
+		Key: api.Key{Class: api.ClassSeq, Session: s.id, Incarnation: s.incarnation},
 	})
 	for s.calls != nil {
 		b.complete(s.calls, r, out)

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/wire"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
@@ -26,13 +26,13 @@ func TestEventsOnNextLink(t *testing.T) {
 	for i := range 4 {
 		name := fmt.Sprint(i)
 		held := holder.do(holder.acquire(name))
-		if r := u.do(u.acquire(name)); r.Status != fsm.StatusQueued {
+		if r := u.do(u.acquire(name)); r.Status != api.StatusQueued {
 			t.Fatalf("%+v", r)
 		}
 		for _, n := range w.nodes {
 			n.proxy.SetDown(true)
 		}
-		if r, err := w.machine.Do(context.Background(), holder.release(held.Grant)); err != nil || r.Status != fsm.StatusOK {
+		if r, err := w.machine.Do(context.Background(), holder.release(held.Grant)); err != nil || r.Status != api.StatusOK {
 			t.Fatal(r, err)
 		}
 		for _, n := range w.nodes {
@@ -40,10 +40,10 @@ func TestEventsOnNextLink(t *testing.T) {
 		}
 		for {
 			o := <-events
-			if o.Kind == fsm.OutcomeGranted && o.Event == fsm.EventID(i+1) {
+			if o.Kind == api.OutcomeGranted && o.Event == api.EventID(i+1) {
 				break
 			}
-			if o.Event > fsm.EventID(i+1) {
+			if o.Event > api.EventID(i+1) {
 				t.Fatalf("%+v", o)
 			}
 		}
@@ -59,21 +59,21 @@ func TestSessionEndsWhileDisconnected(t *testing.T) {
 	events := u.attach()
 	w.nodes[0].setFault(ignoring, nil)
 	before := w.nodes[0].commands()
-	answer := make(chan fsm.Result)
+	answer := make(chan api.Result)
 	c := u.acquire("x")
 	go func() { answer <- u.do(c) }()
 	until(t, "the command is sent", func() bool { return w.nodes[0].commands() > before })
 	w.nodes[0].proxy.SetDown(true)
-	if r, err := w.machine.Do(context.Background(), u.number(fsm.Command{Op: fsm.OpClose})); err != nil ||
-		r.Status != fsm.StatusOK {
+	if r, err := w.machine.Do(context.Background(), u.number(api.Command{Op: api.OpClose})); err != nil ||
+		r.Status != api.StatusOK {
 		t.Fatal(r, err)
 	}
 	w.nodes[0].setFault(healthy, nil)
 	w.nodes[0].proxy.SetDown(false)
-	if r := <-answer; r.Status != fsm.StatusSessionGone {
+	if r := <-answer; r.Status != api.StatusSessionGone {
 		t.Errorf("%+v", r)
 	}
-	if o := <-events; o.Kind != fsm.OutcomeEnded || o.Result.Status != fsm.StatusSessionGone || o.Key.Session != u.id {
+	if o := <-events; o.Kind != api.OutcomeEnded || o.Result.Status != api.StatusSessionGone || o.Key.Session != u.id {
 		t.Errorf("%+v", o)
 	}
 	if o, open := <-events; open {
@@ -102,7 +102,7 @@ func TestSecondAttach(t *testing.T) {
 	}
 	// Commands of the session still work, also on the next link.
 	w.nodes[0].proxy.Reset()
-	if r := u.do(u.acquire("x")); r.Status != fsm.StatusOK {
+	if r := u.do(u.acquire("x")); r.Status != api.StatusOK {
 		t.Errorf("%+v", r)
 	}
 	// An attach's context ends while it is in flight.
@@ -135,7 +135,7 @@ func TestUnusedSessionsAreNotReattached(t *testing.T) {
 		t.Error("the session that is not in use is attached, too")
 	}
 	b.mu.Unlock()
-	if r := idle.do(idle.acquire("y")); r.Status != fsm.StatusOK {
+	if r := idle.do(idle.acquire("y")); r.Status != api.StatusOK {
 		t.Errorf("%+v", r)
 	}
 }
@@ -147,7 +147,7 @@ func TestUnusedSessionsAreRemoved(t *testing.T) {
 	u := w.user(b, 1)
 	b.mu.Lock()
 	for i := range sessionsKept {
-		b.sessions[fsm.SessionID(1000+i)] = &session{id: fsm.SessionID(1000 + i), secret: fsm.Secret{1}}
+		b.sessions[api.SessionID(1000+i)] = &session{id: api.SessionID(1000 + i), secret: api.Secret{1}}
 	}
 	b.mu.Unlock()
 	w.user(b, 2)
@@ -157,7 +157,7 @@ func TestUnusedSessionsAreRemoved(t *testing.T) {
 	if n > 2 {
 		t.Errorf("%d sessions", n)
 	}
-	if r := u.do(u.acquire("x")); r.Status != fsm.StatusOK {
+	if r := u.do(u.acquire("x")); r.Status != api.StatusOK {
 		t.Errorf("%+v", r)
 	}
 }
@@ -233,30 +233,30 @@ func TestEndpoints(t *testing.T) {
 // a caller attaches with the right secret. The refusal of the first attach must then be ignored.
 func TestSecretBecomesKnown(t *testing.T) {
 	b, l := idleBackend()
-	c := fsm.Command{Op: fsm.OpRelease, Session: 7, Incarnation: 1, Seq: 1}
+	c := api.Command{Op: api.OpRelease, Session: 7, Incarnation: 1, Seq: 1}
 	a, err := b.start(&c)
 	if err != nil || a.State.sentOn != nil || len(l.attaches) != 1 {
 		t.Fatalf("%+v, %v", a, err)
 	}
 	b.mu.Lock()
-	b.confirmSession(l, 7, 1, &fsm.Command{Op: fsm.OpAttach, Session: 7, Incarnation: 1, Secret: fsm.Secret{1}}, nil)
+	b.confirmSession(l, 7, 1, &api.Command{Op: api.OpAttach, Session: 7, Incarnation: 1, Secret: api.Secret{1}}, nil)
 	b.mu.Unlock()
 	for key := range l.attaches {
-		b.deliver(l, wire.Outcome{Outcome: fsm.Outcome{
-			Kind: fsm.OutcomeResponse, Key: key, Result: fsm.Result{Status: fsm.StatusBadSecret},
+		b.deliver(l, wire.Outcome{Outcome: api.Outcome{
+			Kind: api.OutcomeResponse, Key: key, Result: api.Result{Status: api.StatusBadSecret},
 		}})
 		if a.done || a.State.sentOn != l {
 			t.Errorf("%+v", a)
 		}
 	}
 	// After a link change, refusals on the old link are ignored, but responses are not.
-	b.link = &link{out: wire.NewPacker(), attaches: make(map[fsm.Key]pendingAttach)}
+	b.link = &link{out: wire.NewPacker(), attaches: make(map[api.Key]pendingAttach)}
 	b.mu.Lock()
 	b.reattach(a.State.session, b.link)
 	b.mu.Unlock()
-	answer := func(by *link, refusal lockdv1.Refusal, s fsm.Status) {
+	answer := func(by *link, refusal lockdv1.Refusal, s api.Status) {
 		b.deliver(by, wire.Outcome{
-			Refusal: refusal, Outcome: fsm.Outcome{Kind: fsm.OutcomeResponse, Key: c.Key(), Result: fsm.Result{Status: s}},
+			Refusal: refusal, Outcome: api.Outcome{Kind: api.OutcomeResponse, Key: c.Key(), Result: api.Result{Status: s}},
 		})
 	}
 	a.State.sentOn = b.link
@@ -264,8 +264,8 @@ func TestSecretBecomesKnown(t *testing.T) {
 	if a.done || a.State.sentOn != b.link {
 		t.Errorf("%+v", a)
 	}
-	answer(l, 0, fsm.StatusNotHeld)
-	if !a.done || a.result.Status != fsm.StatusNotHeld {
+	answer(l, 0, api.StatusNotHeld)
+	if !a.done || a.result.Status != api.StatusNotHeld {
 		t.Errorf("%+v", a)
 	}
 }

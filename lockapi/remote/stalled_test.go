@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -26,7 +26,7 @@ func TestLinkIsKeptDuringAStall(t *testing.T) {
 	}
 	w.nodes[0].stall(false)
 	until(t, "the stall is over", func() bool { return !before.hello.Load().GetDraining() || before.ctx.Err() != nil })
-	if r := u.do(u.acquire("x")); r.Status != fsm.StatusOK {
+	if r := u.do(u.acquire("x")); r.Status != api.StatusOK {
 		t.Errorf("%+v", r)
 	}
 }

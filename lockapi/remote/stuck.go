@@ -3,7 +3,7 @@ package remote
 import (
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A command that is retried within urgentWithin cannot wait for the link to be declared silent,
@@ -26,7 +26,7 @@ type progress struct {
 
 // An overdueCommand is a pending command that a caller has retried.
 type overdueCommand struct {
-	key    fsm.Key
+	key    api.Key
 	urgent bool // retried within urgentWithin
 }
 

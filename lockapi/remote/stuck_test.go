@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -22,7 +22,7 @@ func TestQueuedIsNotStuck(t *testing.T) {
 	require.NoError(t, err)
 	w.nodes[0].setFault(slow, nil)
 	var answered sync.WaitGroup
-	var all []fsm.Command
+	var all []api.Command
 	for range 80 {
 		c := u.acquire("x")
 		all = append(all, c)
@@ -98,7 +98,7 @@ func TestStuckCommandOnBusyLink(t *testing.T) {
 	c := u.acquire("x")
 	var answered sync.WaitGroup
 	ask := func() {
-		if r, err := b.Do(ctx, c); err != nil || r.Status != fsm.StatusOK {
+		if r, err := b.Do(ctx, c); err != nil || r.Status != api.StatusOK {
 			t.Errorf("%+v, %v", r, err)
 		}
 	}

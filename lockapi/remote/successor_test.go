@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -44,11 +44,11 @@ func TestSuccessor(t *testing.T) {
 	}
 	next.become("c2", false, "c1", "c0")
 	for o := range events {
-		if o.Kind == fsm.OutcomeEnded && o.Result.Status != fsm.StatusSessionGone {
+		if o.Kind == api.OutcomeEnded && o.Result.Status != api.StatusSessionGone {
 			t.Errorf("%+v", o)
 		}
 	}
-	if r, err := b.Do(t.Context(), openCommand(6)); err != nil || r.Status != fsm.StatusOK {
+	if r, err := b.Do(t.Context(), openCommand(6)); err != nil || r.Status != api.StatusOK {
 		t.Errorf("%+v, %v", r, err)
 	}
 	before := w.nodes[0].commands()
@@ -60,7 +60,7 @@ func TestSuccessor(t *testing.T) {
 		t.Errorf("the lost cluster answers: %+v", r)
 	}
 	next.nodes[0].proxy.SetDown(false)
-	if r, err := b.Do(t.Context(), openCommand(8)); err != nil || r.Status != fsm.StatusOK {
+	if r, err := b.Do(t.Context(), openCommand(8)); err != nil || r.Status != api.StatusOK {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
@@ -74,7 +74,7 @@ func TestSuccessorAlongsideLostCluster(t *testing.T) {
 	for n := range uint64(10) {
 		b, err := Open([]string{w.nodes[0].proxy.Address(), next.nodes[0].proxy.Address()}, patient)
 		require.NoError(t, err)
-		if r, err := b.Do(t.Context(), openCommand(n)); err != nil || r.Status != fsm.StatusOK {
+		if r, err := b.Do(t.Context(), openCommand(n)); err != nil || r.Status != api.StatusOK {
 			t.Errorf("%+v, %v", r, err)
 		}
 		b.Close()
@@ -132,7 +132,7 @@ func TestLeavesClusterThatAwaits(t *testing.T) {
 	w.nodes[0].proxy.SetDown(false)
 	for range events { // the session has ended
 	}
-	if r, err := b.Do(t.Context(), openCommand(2)); err != nil || r.Status != fsm.StatusOK || b.cluster() != "c1" {
+	if r, err := b.Do(t.Context(), openCommand(2)); err != nil || r.Status != api.StatusOK || b.cluster() != "c1" {
 		t.Errorf("%+v, %v, in %s", r, err, b.cluster())
 	}
 }

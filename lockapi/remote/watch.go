@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wire"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -22,7 +22,7 @@ var errNoEvents = fmt.Errorf("%w: the node has gone silent", backend.ErrUnavaila
 
 // Watch implements backend.Watcher on the current link. The error is ErrUnavailable when that link
 // is replaced.
-func (b *Backend) Watch(ctx context.Context, prefix string, after fsm.Index) iter.Seq2[backend.Events, error] {
+func (b *Backend) Watch(ctx context.Context, prefix string, after api.Index) iter.Seq2[backend.Events, error] {
 	return func(yield func(backend.Events, error) bool) {
 		if err := b.watch(ctx, prefix, after, yield); err != nil {
 			yield(backend.Events{}, err)
@@ -32,7 +32,7 @@ func (b *Backend) Watch(ctx context.Context, prefix string, after fsm.Index) ite
 
 // watch returns the error that ended the watch, or nil if the caller stopped iterating.
 func (b *Backend) watch(
-	ctx context.Context, prefix string, after fsm.Index, yield func(backend.Events, error) bool,
+	ctx context.Context, prefix string, after api.Index, yield func(backend.Events, error) bool,
 ) error {
 	l, err := b.currentLink(ctx)
 	if err != nil {
@@ -56,7 +56,7 @@ func (b *Backend) watch(
 		silence.Stop() // the reader may take its time
 		events.All = wire.AppendEvents(events.All, m)
 		if !m.GetMore() {
-			events.Index = fsm.Index(m.GetIndex())
+			events.Index = api.Index(m.GetIndex())
 			if !yield(events, nil) {
 				return nil
 			}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/feed"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/testing/accesstest"
@@ -37,13 +37,13 @@ func TestWatchSurvivesNodes(t *testing.T) {
 		}
 	}
 	var got []string
-	last, round := fsm.Index(0), 0
+	last, round := api.Index(0), 0
 	for events, err := range watches.Watch(t.Context(), "w/", 0) {
 		require.NoError(t, err)
-		if fsm.Index(events.Index) < last {
+		if api.Index(events.Index) < last {
 			t.Errorf("index %d after %d", events.Index, last)
 		}
-		last = fsm.Index(events.Index)
+		last = api.Index(events.Index)
 		for _, e := range events.All {
 			got = append(got, e.Name+" "+string(e.Kind))
 		}
@@ -77,7 +77,7 @@ func TestWatchIsRefused(t *testing.T) {
 		"]}]\nanyone: [{prefix: mine/, rights: [read]}]\n")
 	w.nodes[0].start()
 	b := w.open(Options{}, 0)
-	first := func(prefix string, after fsm.Index) error {
+	first := func(prefix string, after api.Index) error {
 		for _, err := range b.Watch(t.Context(), prefix, after) {
 			return err
 		}
@@ -90,14 +90,14 @@ func TestWatchIsRefused(t *testing.T) {
 		}
 	}
 	u := w.user(w.machine, 1)
-	for seq := fsm.Seq(1); seq <= 2*feed.Size; seq += 2 {
-		c := fsm.Command{
-			Op: fsm.OpAcquire, Session: u.id, Incarnation: 1, Seq: seq, Mark: seq,
-			Specs: []fsm.LockSpec{backend.Exclusive("mine/x")},
+	for seq := api.Seq(1); seq <= 2*feed.Size; seq += 2 {
+		c := api.Command{
+			Op: api.OpAcquire, Session: u.id, Incarnation: 1, Seq: seq, Mark: seq,
+			Specs: []api.LockSpec{backend.Exclusive("mine/x")},
 		}
 		r := u.do(c)
-		c.Op, c.Seq, c.Specs, c.Grant = fsm.OpRelease, seq+1, nil, r.Grant
-		if r := u.do(c); r.Status != fsm.StatusOK {
+		c.Op, c.Seq, c.Specs, c.Grant = api.OpRelease, seq+1, nil, r.Grant
+		if r := u.do(c); r.Status != api.StatusOK {
 			t.Fatalf("%+v", r)
 		}
 	}

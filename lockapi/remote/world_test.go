@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/serving/service"
@@ -143,16 +143,16 @@ func (n *node) nextFault() (fault, error) {
 	return n.fault, n.failure
 }
 
-func (n *node) Submit(c fsm.Command, answer func(fsm.Key, fsm.Result, error)) {
+func (n *node) Submit(c api.Command, answer func(api.Key, api.Result, error)) {
 	f, failure := n.nextFault()
 	switch {
-	case failure != nil && (f != refusingAcquires || c.Op == fsm.OpAcquire):
-		answer(c.Key(), fsm.Result{}, failure)
+	case failure != nil && (f != refusingAcquires || c.Op == api.OpAcquire):
+		answer(c.Key(), api.Result{}, failure)
 	case f == slow:
 		n.runSlowly(func() { n.Backend.Submit(c, answer) })
 	case f == notResponding:
-		n.Backend.Submit(c, func(fsm.Key, fsm.Result, error) {})
-	case f == healthy, f == refusingAcquires, f == ignoringAcquires && c.Op != fsm.OpAcquire:
+		n.Backend.Submit(c, func(api.Key, api.Result, error) {})
+	case f == healthy, f == refusingAcquires, f == ignoringAcquires && c.Op != api.OpAcquire:
 		n.Backend.Submit(c, answer)
 	}
 }
@@ -180,7 +180,7 @@ func (n *node) runSlowly(f func()) {
 	}()
 }
 
-func (n *node) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
+func (n *node) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Outcome, error) {
 	f, failure := n.nextFault()
 	if f == refusingAcquires || f == ignoringAcquires {
 		return n.Backend.Attach(ctx, a)
@@ -287,19 +287,19 @@ func (b *Backend) connectedTo() string {
 type user struct {
 	t      *testing.T
 	b      backend.Backend
-	id     fsm.SessionID
-	secret fsm.Secret
+	id     api.SessionID
+	secret api.Secret
 
 	mu  sync.Mutex
-	seq fsm.Seq
+	seq api.Seq
 }
 
 // user opens session n of a test.
 func (w *world) user(b backend.Backend, n byte) *user {
 	w.t.Helper()
-	u := &user{t: w.t, b: b, secret: fsm.Secret{n, 9}}
-	r := u.do(fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: uint64(n)}, Secret: u.secret, TTL: fsm.Hour})
-	if r.Status != fsm.StatusOK {
+	u := &user{t: w.t, b: b, secret: api.Secret{n, 9}}
+	r := u.do(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1, Lo: uint64(n)}, Secret: u.secret, TTL: api.Hour})
+	if r.Status != api.StatusOK {
 		w.t.Fatalf("open: %+v", r)
 	}
 	u.id = r.Session
@@ -307,7 +307,7 @@ func (w *world) user(b backend.Backend, n byte) *user {
 }
 
 // number sets a command's session and next sequence number.
-func (u *user) number(c fsm.Command) fsm.Command {
+func (u *user) number(c api.Command) api.Command {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.seq++
@@ -316,7 +316,7 @@ func (u *user) number(c fsm.Command) fsm.Command {
 }
 
 // do sends a command, and returns its response.
-func (u *user) do(c fsm.Command) fsm.Result {
+func (u *user) do(c api.Command) api.Result {
 	r, err := u.b.Do(context.Background(), c)
 	if err != nil {
 		u.t.Errorf("op %d: %v", c.Op, err)
@@ -324,17 +324,17 @@ func (u *user) do(c fsm.Command) fsm.Result {
 	return r
 }
 
-func (u *user) acquire(name string) fsm.Command {
-	return u.number(fsm.Command{
-		Op: fsm.OpAcquire, Wait: fsm.Forever, Specs: []fsm.LockSpec{{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+func (u *user) acquire(name string) api.Command {
+	return u.number(api.Command{
+		Op: api.OpAcquire, Wait: api.Forever, Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}},
 	})
 }
 
-func (u *user) release(g fsm.GrantID) fsm.Command {
-	return u.number(fsm.Command{Op: fsm.OpRelease, Grant: g})
+func (u *user) release(g api.GrantID) api.Command {
+	return u.number(api.Command{Op: api.OpRelease, Grant: g})
 }
 
-func (u *user) attach() <-chan fsm.Outcome {
+func (u *user) attach() <-chan api.Outcome {
 	u.t.Helper()
 	events, err := u.b.Attach(context.Background(), backend.Attachment{Session: u.id, Incarnation: 1, Secret: u.secret})
 	require.NoError(u.t, err)

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // script runs twice, so that the snapshot and the log each contain every kind of hold. $a and $b
@@ -41,7 +41,7 @@ $b#9 keyspace grant $lease ttl=86400
 $b#10 keyspace lock $p/etcd/$lease`
 
 func runScript(t *testing.T, n *cluster.Node, prefix string, session int) {
-	grant := fsm.GrantID(0)
+	grant := api.GrantID(0)
 	for line := range strings.Lines(script) {
 		r := do(t, n, strings.NewReplacer(
 			"$a", fmt.Sprint("s", session), "$b", fmt.Sprint("s", session+1), "$p", prefix,

@@ -22,6 +22,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/backup"
 	"github.com/lockd-io/lockd/internal/testing/story"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -66,12 +67,12 @@ func TestDataDirectory(t *testing.T) {
 		}
 	}
 
-	if level := stateOf(t, n).Level(); level != fsm.LevelFirst {
+	if level := stateOf(t, n).Level(); level != api.LevelFirst {
 		t.Errorf("feature level %d before the upgrade is finalized", level)
 	}
 	held := describe(stateOf(t, n))
 	must(n.Finalize(t.Context(), false))
-	if after := stateOf(t, n); after.Level() != fsm.LevelLatest || describe(after) != held {
+	if after := stateOf(t, n); after.Level() != api.LevelLatest || describe(after) != held {
 		t.Errorf("finalized at level %d, with:\n%s\ninstead of:\n%s", after.Level(), describe(after), held)
 	}
 }
@@ -93,7 +94,7 @@ func TestBackup(t *testing.T) {
 	if value := stateOf(t, n).Lock("log/mutex").Stored.Value; value != "checkpoint" {
 		t.Errorf("stored value %q", value)
 	}
-	if level := stateOf(t, n).Level(); level != fsm.LevelLatest {
+	if level := stateOf(t, n).Level(); level != api.LevelLatest {
 		t.Errorf("the new cluster is at feature level %d", level)
 	}
 }
@@ -114,7 +115,7 @@ func TestForwardStream(t *testing.T) {
 		t.Errorf("response to the hello: %x, %v", challenge, err)
 	}
 
-	state := fsm.NewAt(fsm.LevelFirst)
+	state := fsm.NewAt(api.LevelFirst)
 	frames := transport.NewFrameReader(bytes.NewReader(stream[skipMessage(skipMessage(afterHello)):])) // proof, note
 	for {
 		kind, payload, err := frames.Read()
@@ -169,15 +170,15 @@ func startNode(t *testing.T, cfg cluster.Config) (*cluster.Node, *recorder) {
 }
 
 // do executes a command in storybook syntax, which must succeed or be queued.
-func do(t *testing.T, n *cluster.Node, line string) fsm.Result {
+func do(t *testing.T, n *cluster.Node, line string) api.Result {
 	t.Helper()
 	c := story.Command(t, line)
 	for i := range c.Within { // a node keeps only the hash of a session's secret
 		secret := story.Command(t, "open holder").Secret
-		c.Within[i].Proof = fsm.Secret(sha256.Sum256(secret[:])).Proof()
+		c.Within[i].Proof = api.Secret(sha256.Sum256(secret[:])).Proof()
 	}
 	r, err := n.Do(t.Context(), c)
-	if err != nil || r.Status != fsm.StatusOK && r.Status != fsm.StatusQueued {
+	if err != nil || r.Status != api.StatusOK && r.Status != api.StatusQueued {
 		t.Fatalf("%s: %+v, %v", line, r, err)
 	}
 	return r

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/workload"
@@ -19,12 +19,12 @@ import (
 type client struct {
 	s       *scenario
 	number  int
-	id      fsm.SessionID
-	secret  fsm.Secret
+	id      api.SessionID
+	secret  api.Secret
 	ttl     time.Duration
-	seq     fsm.Seq
-	renewal fsm.Seq       // sequence number of the last renewal
-	sent    []fsm.Command // all commands, for resendAll
+	seq     api.Seq
+	renewal api.Seq       // sequence number of the last renewal
+	sent    []api.Command // all commands, for resendAll
 }
 
 // newClient opens a session.
@@ -33,8 +33,8 @@ func (s *scenario) newClient(at *node, ttl time.Duration) *client {
 	s.clients++
 	a := &client{s: s, number: s.clients, ttl: ttl}
 	_, _ = rand.Read(a.secret[:])
-	c := fsm.Command{
-		Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: a.secret, TTL: fsm.Duration(ttl),
+	c := api.Command{
+		Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: a.secret, TTL: api.Duration(ttl),
 		Label: fmt.Sprint("client ", a.number),
 	}
 	op := s.record.Call(history.Op{Client: a.number, Node: at.cfg.ID, Kind: history.Open, TTL: int64(ttl)})
@@ -46,14 +46,14 @@ func (s *scenario) newClient(at *node, ttl time.Duration) *client {
 }
 
 // send retries a command until it gets a response.
-func (a *client) send(at *node, c fsm.Command) fsm.Result {
+func (a *client) send(at *node, c api.Command) api.Result {
 	a.s.t.Helper()
 	a.sent = append(a.sent, c)
 	return a.s.send(at, c)
 }
 
 // send retries a command until it gets a response, without keeping it for resendAll.
-func (s *scenario) send(at *node, c fsm.Command) fsm.Result {
+func (s *scenario) send(at *node, c api.Command) api.Result {
 	s.t.Helper()
 	for {
 		r, err := at.Do(s.ctx, c)
@@ -71,7 +71,7 @@ func (a *client) call(at *node, o history.Op) *history.Op {
 	return a.s.record.Call(o)
 }
 
-func (a *client) returned(o *history.Op, r fsm.Result) {
+func (a *client) returned(o *history.Op, r api.Result) {
 	a.s.t.Helper()
 	o.At = workload.Position(r)
 	status, code := workload.Outcome(r.Status)
@@ -82,19 +82,19 @@ func (a *client) returned(o *history.Op, r fsm.Result) {
 	a.s.record.Return(o, status, code)
 }
 
-func (a *client) numbered(c fsm.Command) fsm.Command {
+func (a *client) numbered(c api.Command) api.Command {
 	a.seq++
 	c.Session, c.Incarnation, c.Seq, c.Mark = a.id, 1, a.seq, a.seq
 	return c
 }
 
-func (a *client) acquireCommand(name string, wait fsm.Duration) fsm.Command {
-	return a.numbered(fsm.Command{
-		Op: fsm.OpAcquire, Wait: wait, Owner: "o", Specs: []fsm.LockSpec{backend.Exclusive(name)},
+func (a *client) acquireCommand(name string, wait api.Duration) api.Command {
+	return a.numbered(api.Command{
+		Op: api.OpAcquire, Wait: wait, Owner: "o", Specs: []api.LockSpec{backend.Exclusive(name)},
 	})
 }
 
-func acquireOp(name string, wait fsm.Duration) history.Op {
+func acquireOp(name string, wait api.Duration) history.Op {
 	return history.Op{
 		Kind: history.Acquire, Owner: "o", Wait: int64(wait),
 		Wants: []history.LockSpec{{Name: name, Mode: history.Exclusive}},
@@ -102,15 +102,15 @@ func acquireOp(name string, wait fsm.Duration) history.Op {
 }
 
 // try acquires without waiting.
-func (a *client) try(at *node, name string) fsm.Result {
+func (a *client) try(at *node, name string) api.Result {
 	a.s.t.Helper()
 	op := a.call(at, acquireOp(name, 0))
 	return a.granted(op, a.send(at, a.acquireCommand(name, 0)))
 }
 
-func (a *client) granted(op *history.Op, r fsm.Result) fsm.Result {
+func (a *client) granted(op *history.Op, r api.Result) api.Result {
 	a.s.t.Helper()
-	if r.Status == fsm.StatusOK {
+	if r.Status == api.StatusOK {
 		workload.SetGrant(op, r)
 	}
 	a.returned(op, r)
@@ -121,17 +121,17 @@ func (a *client) granted(op *history.Op, r fsm.Result) fsm.Result {
 type queuedAcquire struct {
 	a   *client
 	op  *history.Op
-	seq fsm.Seq
+	seq api.Seq
 }
 
 // wait queues for a lock that another client holds.
 func (a *client) wait(at *node, name string) *queuedAcquire {
 	a.s.t.Helper()
-	w := &queuedAcquire{a: a, op: a.call(at, acquireOp(name, fsm.Forever))}
-	c := a.acquireCommand(name, fsm.Forever)
+	w := &queuedAcquire{a: a, op: a.call(at, acquireOp(name, api.Forever))}
+	c := a.acquireCommand(name, api.Forever)
 	w.seq = c.Seq
 	r := a.send(at, c)
-	if r.Status != fsm.StatusQueued {
+	if r.Status != api.StatusQueued {
 		a.s.t.Fatalf("%q: %+v; the name is not held", name, r)
 	}
 	w.op.Queued = workload.Position(r)
@@ -139,7 +139,7 @@ func (a *client) wait(at *node, name string) *queuedAcquire {
 }
 
 // awaitGrant attaches at a node and waits until the acquire is granted.
-func (w *queuedAcquire) awaitGrant(at *node) fsm.Result {
+func (w *queuedAcquire) awaitGrant(at *node) api.Result {
 	w.a.s.t.Helper()
 	ctx, cancel := context.WithCancel(w.a.s.ctx)
 	defer cancel()
@@ -149,42 +149,42 @@ func (w *queuedAcquire) awaitGrant(at *node) fsm.Result {
 	})
 	require.NoError(w.a.s.t, err)
 	for o := range events {
-		if o.Kind == fsm.OutcomeGranted && o.Key.Seq == w.seq {
+		if o.Kind == api.OutcomeGranted && o.Key.Seq == w.seq {
 			return w.a.granted(w.op, o.Result)
 		}
 	}
 	w.a.s.t.Fatal("the session ended, or the test's time is up")
-	return fsm.Result{}
+	return api.Result{}
 }
 
 // abandon withdraws the acquire, and records that as the acquire's outcome.
 func (w *queuedAcquire) abandon(at *node) {
 	w.a.s.t.Helper()
-	c := w.a.numbered(fsm.Command{Op: fsm.OpAbandon, Target: w.seq})
+	c := w.a.numbered(api.Command{Op: api.OpAbandon, Target: w.seq})
 	c.Mark = w.seq
 	r := w.a.send(at, c)
-	if r.Status != fsm.StatusOK {
+	if r.Status != api.StatusOK {
 		w.a.s.t.Fatalf("%+v", r)
 	}
-	r.Status, w.op.Queued = fsm.StatusAbandoned, nil
+	r.Status, w.op.Queued = api.StatusAbandoned, nil
 	w.a.returned(w.op, r)
 }
 
-func (a *client) release(at *node, name string, g fsm.GrantID) fsm.Result {
+func (a *client) release(at *node, name string, g api.GrantID) api.Result {
 	a.s.t.Helper()
 	op := a.call(at, history.Op{
 		Kind: history.Release, Grant: uint64(g), Wants: []history.LockSpec{{Name: name, Mode: history.Exclusive}},
 	})
-	r := a.send(at, a.numbered(fsm.Command{Op: fsm.OpRelease, Grant: g}))
+	r := a.send(at, a.numbered(api.Command{Op: api.OpRelease, Grant: g}))
 	a.returned(op, r)
 	return r
 }
 
-func (a *client) renew(at *node) fsm.Result {
+func (a *client) renew(at *node) api.Result {
 	a.s.t.Helper()
 	a.renewal++
 	op := a.call(at, history.Op{Kind: history.Renew})
-	r := a.send(at, fsm.Command{Op: fsm.OpRenew, Session: a.id, Incarnation: 1, Seq: a.renewal})
+	r := a.send(at, api.Command{Op: api.OpRenew, Session: a.id, Incarnation: 1, Seq: a.renewal})
 	a.returned(op, r)
 	return r
 }
@@ -192,11 +192,11 @@ func (a *client) renew(at *node) fsm.Result {
 func (a *client) closeSession(at *node) {
 	a.s.t.Helper()
 	op := a.call(at, history.Op{Kind: history.Close})
-	a.returned(op, a.send(at, a.numbered(fsm.Command{Op: fsm.OpClose})))
+	a.returned(op, a.send(at, a.numbered(api.Command{Op: api.OpClose})))
 }
 
 // inspect records the holders of a lock.
-func (a *client) inspect(at *node, name string) fsm.LockView {
+func (a *client) inspect(at *node, name string) api.LockView {
 	a.s.t.Helper()
 	op := a.call(at, history.Op{Kind: history.Inspect, Name: name})
 	v, err := at.Inspect(a.s.ctx, backend.Query{Name: name})

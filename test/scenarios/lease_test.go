@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/jepsen"
@@ -22,10 +22,10 @@ type faultyBackend struct {
 	backend.Backend // the current node
 
 	mu        sync.Mutex
-	intercept func(c fsm.Command) (fsm.Result, error, bool) // false passes the command to the node
+	intercept func(c api.Command) (api.Result, error, bool) // false passes the command to the node
 }
 
-func (w *faultyBackend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (w *faultyBackend) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	w.mu.Lock()
 	intercept, node := w.intercept, w.Backend
 	w.mu.Unlock()
@@ -37,7 +37,7 @@ func (w *faultyBackend) Do(ctx context.Context, c fsm.Command) (fsm.Result, erro
 	return node.Do(ctx, c)
 }
 
-func (w *faultyBackend) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
+func (w *faultyBackend) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Outcome, error) {
 	w.mu.Lock()
 	intercept, node := w.intercept, w.Backend
 	w.mu.Unlock()
@@ -48,7 +48,7 @@ func (w *faultyBackend) Attach(ctx context.Context, a backend.Attachment) (<-cha
 	if err != nil {
 		return nil, err
 	}
-	out := make(chan fsm.Outcome, 16) // more than any scenario has
+	out := make(chan api.Outcome, 16) // more than any scenario has
 	go func() {
 		defer close(out)
 		for o := range events {
@@ -63,7 +63,7 @@ func (w *faultyBackend) Attach(ctx context.Context, a backend.Attachment) (<-cha
 }
 
 // route sets the client's node and its command interceptor.
-func (w *faultyBackend) route(node backend.Backend, intercept func(fsm.Command) (fsm.Result, error, bool)) {
+func (w *faultyBackend) route(node backend.Backend, intercept func(api.Command) (api.Result, error, bool)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.Backend, w.intercept = node, intercept
@@ -129,23 +129,23 @@ func (s *scenario) delayedRenewalResponse() bool {
 	require.NoError(t, err)
 	var mu sync.Mutex
 	var first struct {
-		fsm.Command
-		answer fsm.Result
+		api.Command
+		answer api.Result
 		at     time.Time
 	}
 	given := 0
-	backend.route(s.nodes[0].Node, func(c fsm.Command) (fsm.Result, error, bool) {
+	backend.route(s.nodes[0].Node, func(c api.Command) (api.Result, error, bool) {
 		mu.Lock()
 		defer mu.Unlock()
 		switch {
-		case c.Op == fsm.OpRenew && first.Seq == 0:
+		case c.Op == api.OpRenew && first.Seq == 0:
 			first.Command, first.at = c, time.Now()
 			first.answer = s.send(s.nodes[0], c)
-		case c.Op == fsm.OpRenew && c.Seq == first.Seq && time.Since(first.at) > ttl/3:
+		case c.Op == api.OpRenew && c.Seq == first.Seq && time.Since(first.at) > ttl/3:
 			given++
 			return first.answer, nil, true
 		}
-		return fsm.Result{}, errNoResponse, true
+		return api.Result{}, errNoResponse, true
 	})
 	theirs := make(chan history.LocalLease, 1)
 	go func() {
@@ -181,7 +181,7 @@ func TestOutageLongerThanLocalLease(t *testing.T) {
 	observed := make(chan history.LocalLease, 1)
 	go func() { observed <- s.observe(1, g, waitTimeout) }() // start now, because stopping the nodes can be slow
 	w := b.wait(s.nodes[2], "x")
-	backend.route(nil, func(fsm.Command) (fsm.Result, error, bool) { return fsm.Result{}, errNoResponse, true })
+	backend.route(nil, func(api.Command) (api.Result, error, bool) { return api.Result{}, errNoResponse, true })
 	for _, n := range s.nodes {
 		s.close(n)
 	}
@@ -198,7 +198,7 @@ func TestOutageLongerThanLocalLease(t *testing.T) {
 	s.ready()
 	at := s.record.Now()
 	granted := w.awaitGrant(s.nodes[0])
-	if granted.Status != fsm.StatusOK || uint64(granted.Token) <= uint64(g.Token) {
+	if granted.Status != api.StatusOK || uint64(granted.Token) <= uint64(g.Token) {
 		t.Errorf("%+v, after token %d", granted, g.Token)
 	}
 	if g.Valid() {

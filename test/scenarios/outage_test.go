@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -20,15 +20,15 @@ func TestLongWaitSurvivesRestarts(t *testing.T) {
 	held := holder.try(at(0), "x")
 	waits := first.wait(at(1), "x")
 	then := second.wait(at(2), "x")
-	const atOnce = fsm.WindowSize / 8
+	const atOnce = api.WindowSize / 8
 	for round := range 10 {
 		mark := first.seq + 1
 		var all sync.WaitGroup
 		for range atOnce { // no-ops that each use a sequence number
-			c := first.numbered(fsm.Command{Op: fsm.OpRelease, Grant: 1 << 40})
+			c := first.numbered(api.Command{Op: api.OpRelease, Grant: 1 << 40})
 			c.Mark = mark
 			all.Go(func() {
-				if r, err := at(round).Do(s.ctx, c); err != nil || r.Status != fsm.StatusNotHeld {
+				if r, err := at(round).Do(s.ctx, c); err != nil || r.Status != api.StatusNotHeld {
 					t.Errorf("%+v, %v", r, err)
 				}
 			})
@@ -38,7 +38,7 @@ func TestLongWaitSurvivesRestarts(t *testing.T) {
 			s.transferLeadership()
 		}
 	}
-	if first.seq < fsm.WindowSize+waits.seq {
+	if first.seq < api.WindowSize+waits.seq {
 		t.Fatalf("only %d commands", first.seq)
 	}
 	for _, n := range s.nodes {
@@ -50,7 +50,7 @@ func TestLongWaitSurvivesRestarts(t *testing.T) {
 	s.ready()
 	holder.release(at(1), "x", held.Grant)
 	g := waits.awaitGrant(at(0))
-	if g.Status != fsm.StatusOK || g.Token <= held.Token {
+	if g.Status != api.StatusOK || g.Token <= held.Token {
 		t.Errorf("%+v, after %+v", g, held)
 	}
 	first.release(at(2), "x", g.Grant)
@@ -66,7 +66,7 @@ func TestLeaderWithoutQuorumCountsNoTime(t *testing.T) {
 	s := newScenario(t)
 	const ttl = 5 * time.Second // longer than it takes to close the followers
 	var all []*client
-	var held []fsm.GrantID
+	var held []api.GrantID
 	leads, again := s.leader(), false
 	for i := range 4 {
 		a := s.newClient(leads, ttl)
@@ -89,7 +89,7 @@ func TestLeaderWithoutQuorumCountsNoTime(t *testing.T) {
 			}
 		}
 		for _, a := range all { // the renewals wait at the node until there is a leader
-			if r := a.renew(leads); r.Status != fsm.StatusOK {
+			if r := a.renew(leads); r.Status != api.StatusOK {
 				t.Fatalf("session %v, in round %d: %+v", a.id, round, r)
 			}
 		}
@@ -97,7 +97,7 @@ func TestLeaderWithoutQuorumCountsNoTime(t *testing.T) {
 		leads, again = now, now == leads
 	}
 	for i, a := range all {
-		if r := a.release(leads, fmt.Sprint(i), held[i]); r.Status != fsm.StatusOK {
+		if r := a.release(leads, fmt.Sprint(i), held[i]); r.Status != api.StatusOK {
 			t.Errorf("%+v", r)
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
@@ -36,13 +36,13 @@ func TestResentCommandsHaveNoEffect(t *testing.T) {
 	held := b.try(at(1), "y")
 	first := a.try(at(0), "x")
 	a.resendAll()
-	if r := a.try(at(1), "y"); r.Status != fsm.StatusBusy {
+	if r := a.try(at(1), "y"); r.Status != api.StatusBusy {
 		t.Errorf("a try of what is held: %+v", r)
 	}
 	b.release(at(2), "y", held.Grant)
 	a.resendAll() // including the try, now that the lock is free
 	look("x", "y")
-	if r := b.try(at(2), "y"); r.Status != fsm.StatusOK {
+	if r := b.try(at(2), "y"); r.Status != api.StatusOK {
 		t.Errorf("a name that was released: %+v", r)
 	}
 	s.transferLeadership()
@@ -50,7 +50,7 @@ func TestResentCommandsHaveNoEffect(t *testing.T) {
 	second := a.try(at(0), "x")
 	a.resendAll() // including the release
 	look("x", "y")
-	if second.Status != fsm.StatusOK || second.Token <= first.Token {
+	if second.Status != api.StatusOK || second.Token <= first.Token {
 		t.Errorf("%+v, after %+v", second, first)
 	}
 	w := a.wait(at(1), "y")
@@ -65,7 +65,7 @@ func TestResentCommandsHaveNoEffect(t *testing.T) {
 	a.resendAll() // its Open creates a new, unused session
 	look("x", "y")
 	for i, name := range []string{"x", "z"} {
-		if r := b.try(at(i), name); r.Status != fsm.StatusOK {
+		if r := b.try(at(i), name); r.Status != api.StatusOK {
 			t.Errorf("%q, after the other session was closed: %+v", name, r)
 		}
 	}
@@ -77,17 +77,17 @@ func TestAbandonOvertakesAcquire(t *testing.T) {
 	s := newScenario(t)
 	a, b := s.newClient(s.nodes[0], waitTimeout), s.newClient(s.nodes[1], waitTimeout)
 	for i, from := range s.nodes {
-		c := a.acquireCommand("x", fsm.Forever) // it is not sent yet
-		w := &queuedAcquire{a: a, op: a.call(from, acquireOp("x", fsm.Forever)), seq: c.Seq}
+		c := a.acquireCommand("x", api.Forever) // it is not sent yet
+		w := &queuedAcquire{a: a, op: a.call(from, acquireOp("x", api.Forever)), seq: c.Seq}
 		w.abandon(s.nodes[(i+1)%3])
 		if i == 1 {
 			s.transferLeadership()
 		}
-		if r := s.send(from, c); r.Status != fsm.StatusAbandoned && r.Status != fsm.StatusOldSeq {
+		if r := s.send(from, c); r.Status != api.StatusAbandoned && r.Status != api.StatusOldSeq {
 			t.Errorf("the late acquire: %+v", r)
 		}
 		g := b.try(s.nodes[2], "x")
-		if g.Status != fsm.StatusOK {
+		if g.Status != api.StatusOK {
 			t.Errorf("an abandoned acquire holds the name: %+v", g)
 		}
 		b.release(s.nodes[2], "x", g.Grant)
@@ -100,22 +100,22 @@ func TestAbandonOvertakesAcquire(t *testing.T) {
 func TestLateCommandsOfAnExpiredSession(t *testing.T) {
 	s := newScenario(t)
 	b, a := s.newClient(s.nodes[1], waitTimeout), s.newClient(s.nodes[0], 5*time.Second) // until b waits
-	if r := a.try(s.nodes[0], "x"); r.Status != fsm.StatusOK {
+	if r := a.try(s.nodes[0], "x"); r.Status != api.StatusOK {
 		t.Fatalf("%+v", r)
 	}
-	last := a.acquireCommand("y", fsm.Forever)
+	last := a.acquireCommand("y", api.Forever)
 	a.sent = append(a.sent, last)
 	w := b.wait(s.nodes[1], "x")
 	b.release(s.nodes[2], "x", w.awaitGrant(s.nodes[2]).Grant)
-	lost := a.call(s.nodes[0], acquireOp("y", fsm.Forever))
+	lost := a.call(s.nodes[0], acquireOp("y", api.Forever))
 	a.granted(lost, s.send(s.nodes[2], last))
 	a.resendAll() // its Open last
 	a.resendAll()
-	if r := s.send(s.nodes[1], a.sent[0]); r.Status != fsm.StatusOK || r.Session <= a.id {
+	if r := s.send(s.nodes[1], a.sent[0]); r.Status != api.StatusOK || r.Session <= a.id {
 		t.Errorf("its Open, again: %+v; session %d was there", r, a.id)
 	}
 	for _, name := range []string{"x", "y"} {
-		if r := b.try(s.nodes[0], name); r.Status != fsm.StatusOK {
+		if r := b.try(s.nodes[0], name); r.Status != api.StatusOK {
 			t.Errorf("%q: %+v", name, r)
 		}
 	}

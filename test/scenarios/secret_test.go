@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/logtest"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -32,7 +32,7 @@ func TestSecretsAreNotExposed(t *testing.T) {
 	holder, waiter := s.newClient(s.nodes[0], waitTimeout), s.newClient(s.nodes[1], waitTimeout)
 	g := holder.try(s.nodes[0], "x")
 	waiter.wait(s.nodes[1], "x")
-	secrets := []fsm.Secret{holder.secret, waiter.secret}
+	secrets := []api.Secret{holder.secret, waiter.secret}
 	shown := new(bytes.Buffer)
 	show := func(what any, err error) {
 		t.Helper()
@@ -45,7 +45,7 @@ func TestSecretsAreNotExposed(t *testing.T) {
 		fmt.Fprintf(shown, "%s %+v\n", text, what)
 	}
 	require.Eventually(s.t, "snapshots", func() bool {
-		s.send(s.nodes[0], holder.numbered(fsm.Command{Op: fsm.OpRelease, Grant: 1 << 40}))
+		s.send(s.nodes[0], holder.numbered(api.Command{Op: api.OpRelease, Grant: 1 << 40}))
 		for _, n := range s.nodes {
 			if n.Metrics().SnapshotsTaken == 0 {
 				return false
@@ -88,7 +88,7 @@ func TestSecretsAreNotExposed(t *testing.T) {
 }
 
 // checkAbsent searches text for the secrets, raw and in common encodings.
-func checkAbsent(t *testing.T, where string, text []byte, secrets []fsm.Secret) {
+func checkAbsent(t *testing.T, where string, text []byte, secrets []api.Secret) {
 	t.Helper()
 	for _, secret := range secrets {
 		for _, form := range []string{

@@ -19,7 +19,7 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/dynamicpb"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
@@ -27,8 +27,8 @@ import (
 
 // badGRPC returns malformed gRPC requests, and well-formed ones that must be rejected.
 func badGRPC(c *cluster) []refusal {
-	acquire := func(wants ...fsm.LockSpec) func(*testing.T) (string, string) {
-		return c.raw(fsm.Command{Op: fsm.OpAcquire, Owner: "o", Specs: wants})
+	acquire := func(wants ...api.LockSpec) func(*testing.T) (string, string) {
+		return c.raw(api.Command{Op: api.OpAcquire, Owner: "o", Specs: wants})
 	}
 	const inspect = "/lockd.v1.Lockd/Inspect"
 	return []refusal{
@@ -39,9 +39,9 @@ func badGRPC(c *cluster) []refusal {
 		{"a semaphore as a lock", acquire(backend.Exclusive("rooms")), "kind_conflict", "is currently a semaphore"},
 		{"a lock as a semaphore", acquire(backend.Permits("before", 1, 4)), "kind_conflict", "use another name"},
 		{"no permits", acquire(backend.Permits("rooms", 0, 3)), "invalid", "permits"},
-		{"releasing what is not held", c.raw(fsm.Command{Op: fsm.OpRelease, Grant: 1}), "not_held", "nothing was changed"},
-		{"a TTL out of range", c.do(fsm.Command{
-			Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: 3}, Secret: fsm.Secret{1}, TTL: 1,
+		{"releasing what is not held", c.raw(api.Command{Op: api.OpRelease, Grant: 1}), "not_held", "nothing was changed"},
+		{"a TTL out of range", c.do(api.Command{
+			Op: api.OpOpen, Nonce: api.Nonce{Hi: 1, Lo: 3}, Secret: api.Secret{1}, TTL: 1,
 		}), "invalid", "500ms..24h"},
 		{"speaking for another session", c.closeHolder, "bad_secret", "wrong secret"},
 		{"an unknown session", c.attach(999999), "refused", "session gone"},
@@ -66,50 +66,50 @@ func (c *cluster) dial(t *testing.T) *remote.Backend {
 }
 
 // do sends one command and returns the state machine's status.
-func (c *cluster) do(command fsm.Command) func(*testing.T) (string, string) {
+func (c *cluster) do(command api.Command) func(*testing.T) (string, string) {
 	return func(t *testing.T) (string, string) { return answered(t, c.dial(t), command) }
 }
 
 // closeHolder tries to close another client's session.
 func (c *cluster) closeHolder(t *testing.T) (string, string) {
-	id := fsm.SessionID(number(t, c.show("before").Holders[0].Session))
-	return c.do(fsm.Command{Op: fsm.OpClose, Session: id, Incarnation: 1, Seq: 1})(t)
+	id := api.SessionID(number(t, c.show("before").Holders[0].Session))
+	return c.do(api.Command{Op: api.OpClose, Session: id, Incarnation: 1, Seq: 1})(t)
 }
 
 // raw is like do, but in a new session.
-func (c *cluster) raw(command fsm.Command) func(*testing.T) (string, string) {
+func (c *cluster) raw(command api.Command) func(*testing.T) (string, string) {
 	return func(t *testing.T) (string, string) {
 		b := c.dial(t)
-		opened, err := b.Do(t.Context(), fsm.Command{
-			Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: 60 * fsm.Second,
+		opened, err := b.Do(t.Context(), api.Command{
+			Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: api.Secret{1}, TTL: 60 * api.Second,
 		})
-		if err != nil || opened.Status != fsm.StatusOK {
+		if err != nil || opened.Status != api.StatusOK {
 			t.Fatalf("open: %+v, %v", opened, err)
 		}
 		command.Session, command.Incarnation, command.Seq = opened.Session, 1, 1
 		outcome, message := answered(t, b, command)
-		closing := fsm.Command{Op: fsm.OpClose, Session: opened.Session, Incarnation: 1, Seq: 2}
-		if r, err := b.Do(t.Context(), closing); err != nil || r.Status != fsm.StatusOK {
+		closing := api.Command{Op: api.OpClose, Session: opened.Session, Incarnation: 1, Seq: 2}
+		if r, err := b.Do(t.Context(), closing); err != nil || r.Status != api.StatusOK {
 			t.Errorf("close: %+v, %v", r, err)
 		}
 		return outcome, message
 	}
 }
 
-func answered(t *testing.T, b *remote.Backend, command fsm.Command) (string, string) {
+func answered(t *testing.T, b *remote.Backend, command api.Command) (string, string) {
 	t.Helper()
 	r, err := b.Do(t.Context(), command)
 	if err != nil {
 		return "refused", err.Error()
 	}
 	why := backend.ErrorOf(r)
-	if command.Op == fsm.OpAcquire {
+	if command.Op == api.OpAcquire {
 		why = backend.Refusal(command.Specs, r)
 	}
 	return r.Status.String(), fmt.Sprint(why)
 }
 
-func (c *cluster) attach(id fsm.SessionID) func(*testing.T) (string, string) {
+func (c *cluster) attach(id api.SessionID) func(*testing.T) (string, string) {
 	return func(t *testing.T) (string, string) {
 		_, err := c.dial(t).Attach(t.Context(), backend.Attachment{Session: id, Incarnation: 1, Renewal: 1})
 		return "refused", fmt.Sprint(err)

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/launcher"
 	"github.com/lockd-io/lockd/internal/testing/logtest"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -200,9 +200,9 @@ func (c *cluster) run(args ...string) *process {
 
 // longNames returns the maximum number of names for an acquire, each of maximum length.
 func longNames(prefix string) (names []lockapi.LockSpec) {
-	for i := range fsm.SpecsMax {
+	for i := range api.SpecsMax {
 		name := fmt.Sprint(prefix, i)
-		names = append(names, lockapi.Exclusive(name+strings.Repeat(".", fsm.NameSizeMax-len(name))))
+		names = append(names, lockapi.Exclusive(name+strings.Repeat(".", api.NameSizeMax-len(name))))
 	}
 	return names
 }

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/logtest"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -180,9 +180,9 @@ func (k *crowd) end() {
 	k.t.Helper()
 	k.stop()
 	k.done.Wait()
-	sessions := map[fsm.SessionID]bool{}
+	sessions := map[api.SessionID]bool{}
 	for _, client := range k.clients {
-		sessions[fsm.SessionID(client.Session())] = true
+		sessions[api.SessionID(client.Session())] = true
 		assert.NoError(k.t, client.Close(k.calls), "close")
 	}
 	if len(sessions) != len(k.clients) || sessions[0] {

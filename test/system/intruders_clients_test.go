@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/remote"
@@ -156,23 +156,23 @@ func (i *intruder) redis(at string) string {
 // openSession opens a session and returns a function with which another client tries to resume it.
 func (i *intruder) openSession(t *testing.T, at string) (resume func(by *intruder) string) {
 	t.Helper()
-	secret := fsm.Secret{1, 2, 3}
-	opened, err := i.command(at, fsm.Command{
-		Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: 1}, Secret: secret, TTL: fsm.Hour,
+	secret := api.Secret{1, 2, 3}
+	opened, err := i.command(at, api.Command{
+		Op: api.OpOpen, Nonce: api.Nonce{Hi: 1, Lo: 1}, Secret: secret, TTL: api.Hour,
 	})
-	if err != nil || opened.Status != fsm.StatusOK {
+	if err != nil || opened.Status != api.StatusOK {
 		t.Fatalf("%+v %v", opened, err)
 	}
 	return func(by *intruder) string {
-		r, err := by.command(at, fsm.Command{
-			Op: fsm.OpResume, Session: opened.Session, Nonce: fsm.Nonce{Hi: 2, Lo: 2}, Secret: secret,
+		r, err := by.command(at, api.Command{
+			Op: api.OpResume, Session: opened.Session, Nonce: api.Nonce{Hi: 2, Lo: 2}, Secret: secret,
 		})
 		switch {
 		case err != nil:
 			return err.Error()
-		case r.Status == fsm.StatusBadSecret:
+		case r.Status == api.StatusBadSecret:
 			return "wrong secret"
-		case r.Status != fsm.StatusOK:
+		case r.Status != api.StatusOK:
 			return fmt.Sprint(r.Status)
 		}
 		return ""
@@ -180,10 +180,10 @@ func (i *intruder) openSession(t *testing.T, at string) (resume func(by *intrude
 }
 
 // command sends a command of a session.
-func (i *intruder) command(at string, c fsm.Command) (fsm.Result, error) {
+func (i *intruder) command(at string, c api.Command) (api.Result, error) {
 	b, err := remote.Open([]string{at}, remote.Options{TLS: i.files})
 	if err != nil {
-		return fsm.Result{}, err
+		return api.Result{}, err
 	}
 	defer b.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)

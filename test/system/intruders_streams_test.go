@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/transport"
@@ -30,13 +31,13 @@ type report struct {
 	Instance string    `json:"instance"`
 	Boot     string    `json:"boot_id"`
 	Address  string    `json:"address"`
-	Level    fsm.Level `json:"level"`
+	Level    api.Level `json:"level"`
 	Cluster  string    `json:"cluster_id"`
 }
 
 func (i *intruder) report() report {
 	id := i.identity
-	return report{id.ID, fmt.Sprintf("%016x%016x", id.Instance.Hi, id.Instance.Lo), i.boot, i.address, fsm.LevelLatest,
+	return report{id.ID, fmt.Sprintf("%016x%016x", id.Instance.Hi, id.Instance.Lo), i.boot, i.address, api.LevelLatest,
 		fmt.Sprintf("%x", id.Cluster)}
 }
 

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/transport"
@@ -141,13 +141,13 @@ func intrudersOf(t *testing.T, c *secureCluster, target, third *node) []intruder
 		with("the certificate of another node", func(i *intruder) { i.files = fourth }),
 		with("a certificate of another authority", func(i *intruder) { i.files, i.client = foreign, false }),
 		with("a node of another cluster, with the same authority and key", func(i *intruder) {
-			i.files, i.identity = fourth, transport.Identity{ID: "n4", Cluster: [16]byte{1}, Instance: fsm.Nonce{Hi: 1}}
+			i.files, i.identity = fourth, transport.Identity{ID: "n4", Cluster: [16]byte{1}, Instance: api.Nonce{Hi: 1}}
 		}),
 		with("a copy of a member's disk, elsewhere", func(i *intruder) {
 			i.address, i.boot, i.notClient = "127.0.0.1:1", strings.Repeat("1", 32), true
 		}),
 		with("a member whose disk was wiped", func(i *intruder) {
-			i.identity.Instance, i.notClient = fsm.Nonce{Hi: 1}, true
+			i.identity.Instance, i.notClient = api.Nonce{Hi: 1}, true
 		}),
 		with("another cluster key", func(i *intruder) { i.key, i.notClient = "another key of enough bytes 0123", true }),
 		with("plain text", func(i *intruder) { i.files, i.client = certs.Files{}, false }),

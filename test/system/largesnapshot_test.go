@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -81,7 +81,7 @@ func installWhileANodeIsDown(t *testing.T) bool {
 // holdMany acquires and holds locks whose names total the given size.
 func holdMany(t *testing.T, c *cluster, bytes int) {
 	t.Helper()
-	const perAcquire, perSession = fsm.SpecsMax * fsm.NameSizeMax, fsm.SessionHoldsMax / 2 / fsm.SpecsMax
+	const perAcquire, perSession = api.SpecsMax * api.NameSizeMax, api.SessionHoldsMax / 2 / api.SpecsMax
 	acquires := bytes / perAcquire
 	var clients sync.WaitGroup
 	defer clients.Wait()

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/oldbuild"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
@@ -63,18 +63,18 @@ func workers(t *testing.T, url string, programs ...string) (runs func() int, sto
 	}
 }
 
-// useSecondLevel runs a command that needs fsm.LevelSecond, and returns the rejection or nil.
+// useSecondLevel runs a command that needs api.LevelSecond, and returns the rejection or nil.
 func useSecondLevel(t *testing.T, url string) error {
 	b, err := backend.Open(t.Context(), url)
 	require.NoError(t, err)
 	defer b.Close()
-	opened, err := b.Do(t.Context(), fsm.Command{
-		Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Hour,
+	opened, err := b.Do(t.Context(), api.Command{
+		Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: api.Secret{1}, TTL: api.Hour,
 	})
 	require.NoError(t, err)
-	r, err := b.Do(t.Context(), fsm.Command{
-		Op: fsm.OpAcquire, Session: opened.Session, Incarnation: 1, Seq: 1,
-		Specs: []fsm.LockSpec{backend.Exclusive("nightly")}, Job: &fsm.JobReport{Name: "nightly"},
+	r, err := b.Do(t.Context(), api.Command{
+		Op: api.OpAcquire, Session: opened.Session, Incarnation: 1, Seq: 1,
+		Specs: []api.LockSpec{backend.Exclusive("nightly")}, Job: &api.JobReport{Name: "nightly"},
 	})
 	require.NoError(t, err)
 	return backend.ErrorOf(r)
@@ -108,7 +108,7 @@ func TestRollingUpgrade(t *testing.T) {
 	last := c.nodes[2]
 	last.change(first)
 	if out, err := lockd(t.Context(), "upgrade", "finalize", "--endpoints", c.nodes[0].Address); err == nil ||
-		!strings.Contains(err.Error(), fmt.Sprintf("n3 runs a build that only supports level %d", fsm.LevelFirst)) {
+		!strings.Contains(err.Error(), fmt.Sprintf("n3 runs a build that only supports level %d", api.LevelFirst)) {
 		t.Errorf("finalize with an older node: %v\n%s", err, out)
 	}
 	if out, _ := lockd(t.Context(), "doctor", "--endpoints", c.endpoints()); !strings.Contains(out,
@@ -121,7 +121,7 @@ func TestRollingUpgrade(t *testing.T) {
 		t.Errorf("the doctor does not say that the upgrade is not finished:\n%s", out)
 	}
 	out, err := lockd(t.Context(), "upgrade", "finalize", "--endpoints", c.endpoints())
-	if err != nil || !strings.Contains(out, fmt.Sprintf("at feature level %d", fsm.LevelLatest)) {
+	if err != nil || !strings.Contains(out, fmt.Sprintf("at feature level %d", api.LevelLatest)) {
 		t.Fatalf("finalize: %v\n%s", err, out)
 	}
 	if err := useSecondLevel(t, url); err != nil {
@@ -140,7 +140,7 @@ func TestRollingUpgrade(t *testing.T) {
 	empty.Program = first
 	empty.boot()
 	if code := empty.wait(t); code != 70 || !strings.Contains(empty.Stderr.String(),
-		fmt.Sprintf("this build of lockd only supports level %d: install", fsm.LevelFirst)) {
+		fmt.Sprintf("this build of lockd only supports level %d: install", api.LevelFirst)) {
 		t.Errorf("a new node of the first build exits %d:\n%s", code, tail(empty.Stderr.String(), 30))
 	}
 	stop()
@@ -193,7 +193,7 @@ func TestLocalDirectoryOfTwoBuilds(t *testing.T) {
 	url = "local://" + t.TempDir()
 	mustLockd(t, "run", "--backend", url, "x", "--", "true")
 	out, err := exec.Command(first, "run", "--backend", url, "x", "--", "true").CombinedOutput()
-	if err == nil || !strings.Contains(string(out), fsm.ErrLevel.Error()) {
+	if err == nil || !strings.Contains(string(out), api.ErrLevel.Error()) {
 		t.Errorf("the frozen build: %v\n%s", err, out)
 	}
 	require.NoError(t, useSecondLevel(t, url))

@@ -3,7 +3,7 @@ package etcd
 import (
 	"context"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
@@ -14,7 +14,7 @@ func (s *server) recallFor(ctx context.Context, t *keyspace.Txn) error {
 	var room [1]string
 	names, who := room[:0], s.caller(ctx)
 	for name := range t.Locks {
-		if fsm.ValidName(name) && (who == nil || who.MayDo(actionPut, name)) && s.service.IsCached(ctx, name) {
+		if api.ValidName(name) && (who == nil || who.MayDo(actionPut, name)) && s.service.IsCached(ctx, name) {
 			names = append(names, name)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
@@ -116,7 +116,7 @@ func (s *server) one(ctx context.Context, op keyspace.Op) (*keyspace.Response, e
 // do runs a request with the rights of ctx's client, and returns gRPC errors. A write expires if it
 // is delayed, because the client might have given up and reused its lease for the next lock.
 func (s *server) do(ctx context.Context, r *keyspace.Request) (*keyspace.Response, error) {
-	who, expires := s.caller(ctx), fsm.Instant(0)
+	who, expires := s.caller(ctx), api.Instant(0)
 	restrict(who, r)
 	if !r.Idempotent() {
 		expires = s.service.Expiry(ctx)
@@ -137,7 +137,7 @@ func (s *server) do(ctx context.Context, r *keyspace.Request) (*keyspace.Respons
 // request. The request has no effect after machine time expires, unless that is 0. If there is no
 // response, run returns a gRPC error.
 func (s *server) run(
-	ctx context.Context, identity string, r *keyspace.Request, expires fsm.Instant,
+	ctx context.Context, identity string, r *keyspace.Request, expires api.Instant,
 ) (*keyspace.Response, error) {
 	if !s.currentOrigin().hasLeader && needsLeader(ctx) {
 		return nil, rpctypes.ErrGRPCNoLeader
@@ -150,7 +150,7 @@ func (s *server) run(
 
 // propose runs a request through the log.
 func (s *server) propose(
-	ctx context.Context, identity string, r *keyspace.Request, expires fsm.Instant,
+	ctx context.Context, identity string, r *keyspace.Request, expires api.Instant,
 ) (*keyspace.Response, error) {
 	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

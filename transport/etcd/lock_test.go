@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -119,10 +119,10 @@ func TestLockIsOneQueue(t *testing.T) {
 	n.lease(t, 1)
 	n.lease(t, 2)
 	first := n.lock(t, "a", 1).held()
-	native := make(chan fsm.Result, 1)
+	native := make(chan api.Result, 1)
 	go func() {
 		r, err := n.service.Agent.Acquire(t.Context(), agent.Request{
-			Specs: []fsm.LockSpec{backend.Exclusive("a")}, Wait: time.Minute, MaxHold: time.Minute,
+			Specs: []api.LockSpec{backend.Exclusive("a")}, Wait: time.Minute, MaxHold: time.Minute,
 		})
 		assert.NoError(t, err)
 		native <- r

@@ -12,7 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/serving/service"
@@ -68,7 +68,7 @@ func startNodes(t testing.TB, n int) []*testNode {
 // would fail on a busy host. TestRequestsExpire covers that rule.
 type noExpiry struct{ serving.Node }
 
-func (noExpiry) Expiry() fsm.Instant { return 0 }
+func (noExpiry) Expiry() api.Instant { return 0 }
 
 func startNode(t testing.TB, port *transport.Port, c cluster.Config) *testNode {
 	t.Helper()

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/internal/serving/service"
@@ -17,7 +17,7 @@ import (
 // might have retried it and locked the same key again, it is withdrawn. A transaction is then sent
 // again, on the condition that its keys are older than any such retry (S28).
 func (s *server) send(
-	ctx context.Context, identity string, r *keyspace.Request, expires fsm.Instant,
+	ctx context.Context, identity string, r *keyspace.Request, expires api.Instant,
 ) (*keyspace.Response, error) {
 	arrived := service.SetEndsHolds(ctx, canEndNewerHold(r))
 	a, err := s.service.Agent.Keyspace(ctx, identity, r, expires)

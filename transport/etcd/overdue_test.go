@@ -8,7 +8,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -21,12 +21,12 @@ type leaderless struct {
 	outage func()
 }
 
-func (n *leaderless) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	if c.Op == fsm.OpKeyspace && n.outage != nil {
+func (n *leaderless) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	if c.Op == api.OpKeyspace && n.outage != nil {
 		n.outage()
 		n.outage = nil
 		if client := caller.Of(ctx); client != nil && !client.Wants(c.Op, caller.Unsent) {
-			return fsm.Result{}, errors.Join(backend.ErrUnavailable, caller.ErrGone)
+			return api.Result{}, errors.Join(backend.ErrUnavailable, caller.ErrGone)
 		}
 	}
 	return n.Node.Do(ctx, c)
@@ -48,7 +48,7 @@ func TestOverdueDeleteSparesTheNextHold(t *testing.T) {
 		put, err := c.Put(contextOf(t), "k", "me")
 		require.NoError(t, err)
 		require.Eventually(t, "a sample", func() bool {
-			return n.Internal().LastTokenAt(time.Now()) >= fsm.Token(put.Header.Revision)
+			return n.Internal().LastTokenAt(time.Now()) >= api.Token(put.Header.Revision)
 		})
 		s := serveAfter(t, n, func() {
 			time.Sleep(caller.RetryAfter)

@@ -8,7 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -21,7 +21,7 @@ func TestReadsAreNotInTheLog(t *testing.T) {
 	c := dial(t, nodes...)
 	_, err := c.Put(ctx, "a", "1")
 	require.NoError(t, err)
-	applied := func() (last fsm.Index) {
+	applied := func() (last api.Index) {
 		for _, n := range nodes {
 			last = max(last, appliedBy(t, n.Node))
 		}
@@ -49,10 +49,10 @@ func TestReadsAreNotInTheLog(t *testing.T) {
 	}
 }
 
-func appliedBy(t testing.TB, n *cluster.Node) fsm.Index {
+func appliedBy(t testing.TB, n *cluster.Node) api.Index {
 	s, err := n.Status(contextOf(t))
 	require.NoError(t, err)
-	return fsm.Index(s.AppliedIndex)
+	return api.Index(s.AppliedIndex)
 }
 
 // A read-only client also sees holders from other protocols.

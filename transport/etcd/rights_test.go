@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/service"
@@ -184,20 +184,20 @@ func (r *renewing) Recv() (*pb.LeaseKeepAliveRequest, error) {
 // An expiring backend has a fixed request expiry and records its commands.
 type expiring struct {
 	*mem.Backend
-	expires []fsm.Instant
+	expires []api.Instant
 }
 
-func (*expiring) Expiry() fsm.Instant { return 4711 }
+func (*expiring) Expiry() api.Instant { return 4711 }
 
-func (e *expiring) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	if c.Op == fsm.OpKeyspace {
+func (e *expiring) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	if c.Op == api.OpKeyspace {
 		e.expires = append(e.expires, c.Expires)
-		return fsm.Result{Status: fsm.StatusLimit}, nil // the result does not matter
+		return api.Result{Status: api.StatusLimit}, nil // the result does not matter
 	}
 	return e.Backend.Do(ctx, c)
 }
 
-func (e *expiring) Submit(c fsm.Command, respond func(fsm.Key, fsm.Result, error)) {
+func (e *expiring) Submit(c api.Command, respond func(api.Key, api.Result, error)) {
 	r, err := e.Do(context.Background(), c)
 	respond(c.Key(), r, err)
 }
@@ -215,7 +215,7 @@ func TestRequestsExpire(t *testing.T) {
 	one := func(kind keyspace.OpKind) []keyspace.Op { return []keyspace.Op{{Kind: kind, Interval: key}} }
 	for _, c := range []struct {
 		request keyspace.Request
-		expires fsm.Instant
+		expires api.Instant
 	}{
 		{keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: one(keyspace.Put)}}, 4711},
 		{keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Else: one(keyspace.Delete)}}, 4711},
@@ -225,7 +225,7 @@ func TestRequestsExpire(t *testing.T) {
 	} {
 		b.expires = nil
 		_, _ = s.do(t.Context(), &c.request)
-		if !slices.Equal(b.expires, []fsm.Instant{c.expires}) {
+		if !slices.Equal(b.expires, []api.Instant{c.expires}) {
 			t.Errorf("%+v expires at %v", c.request, b.expires)
 		}
 	}

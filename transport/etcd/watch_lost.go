@@ -3,7 +3,7 @@ package etcd
 import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
@@ -16,7 +16,7 @@ import (
 // can start at a revision that its client has seen, or at the next one.
 func (w *watchStream) lostUntil(c *clientWatch) keyspace.Revision {
 	gaps, _ := w.node.KeyspaceGaps()
-	start := fsm.Token(c.start)
+	start := api.Token(c.start)
 	for _, gap := range gaps {
 		if start < gap.To && (start > gap.From+1 || gap.From == 0) {
 			return keyspace.Revision(gap.To)

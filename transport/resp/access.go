@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/serving/usage"
@@ -158,7 +158,7 @@ func (a *attempt) mentions(text string) bool {
 // owns reports whether the client has proven that it owns a key. It never owns a manually held
 // lock.
 func (a *attempt) owns(k *seenKey) bool {
-	n, _ := admin.NoteOf(&fsm.HolderView{Owner: k.Value})
+	n, _ := admin.NoteOf(&api.HolderView{Owner: k.Value})
 	if n.Operation == admin.NoteByHand {
 		return false
 	}

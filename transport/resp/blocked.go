@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
@@ -37,9 +37,9 @@ const (
 // A blockage says why a name is blocked.
 type blockage struct {
 	shown  data.Key  // what clients see
-	index  fsm.Index // of the state that was read
+	index  api.Index // of the state that was read
 	prefix string    // the gate, if a release can pass it
-	pass   fsm.Pass  // and what that takes
+	pass   api.Pass  // and what that takes
 }
 
 // blockedTTLMax caps the TTL of a blocked name. Its end can come early, and clients that wait on a
@@ -47,14 +47,14 @@ type blockage struct {
 const blockedTTLMax = time.Second
 
 // anyKey is the request that a Redis key amounts to.
-func anyKey() fsm.LockSpec { return fsm.LockSpec{Kind: fsm.KindLock, Mode: fsm.Exclusive} }
+func anyKey() api.LockSpec { return api.LockSpec{Kind: api.KindLock, Mode: api.Exclusive} }
 
 // keyIn returns a lock as a key. A lock held through another protocol is read-only.
 func keyIn(v *backend.View) (k seenKey) {
 	l := &v.Locks[0]
 	k.name = l.Name
 	a := l.AvailabilityFor(anyKey())
-	if a.Reason != fsm.ReasonHeld {
+	if a.Reason != api.ReasonHeld {
 		if a.Taken() {
 			k.blocked = newBlockage(v, a)
 		}
@@ -73,29 +73,29 @@ func keyIn(v *backend.View) (k seenKey) {
 	if k.Foreign { // a process runs under a manual hold
 		k.Value = fmt.Sprintf("lockd session=%d token=%d", h.Session, h.Token)
 	}
-	above := l.Obstacle(fsm.KindLock)
+	above := l.Obstacle(api.KindLock)
 	//fault:token-popped-below-held-prefix false
-	if above.Reason == fsm.ReasonPrefixHeld && data.IsList(k.Value) {
+	if above.Reason == api.ReasonPrefixHeld && data.IsList(k.Value) {
 		k.blocked = newBlockage(v, above)
 	}
 	return k
 }
 
-func newBlockage(v *backend.View, a fsm.Availability) *blockage {
+func newBlockage(v *backend.View, a api.Availability) *blockage {
 	b := &blockage{index: v.Index, shown: data.Key{Held: true, Foreign: true, Value: "lockd waits", Left: blockedTTLMax}}
 	if left, ends := a.Expires(); ends {
 		b.shown.Left = min(time.Duration(max(left, 1)), blockedTTLMax)
 	}
-	if a.Reason == fsm.ReasonAwaited {
+	if a.Reason == api.ReasonAwaited {
 		return b
 	}
 	b.shown.Value = "lockd prefix=" + a.Name
 	switch l := &v.Locks[0]; {
 	case l.Holds == 0 && l.Waits > 0: // no Pass overtakes them
-	case a.Reason == fsm.ReasonPrefixHeld:
-		b.prefix, b.pass = a.Name, fsm.PassHeld
+	case a.Reason == api.ReasonPrefixHeld:
+		b.prefix, b.pass = a.Name, api.PassHeld
 	default:
-		b.prefix, b.pass = a.Name, fsm.PassAwaited
+		b.prefix, b.pass = a.Name, api.PassAwaited
 	}
 	return b
 }
@@ -111,9 +111,9 @@ func (a *attempt) throughGates(k seenKey) *seenKey {
 	b := k.blocked
 	a.metGate = a.metGate || b.pass != 0
 	switch {
-	case b.pass == fsm.PassAwaited && a.mode != asNewcomer:
+	case b.pass == api.PassAwaited && a.mode != asNewcomer:
 		a.passedGate = true
-	case b.pass == fsm.PassHeld && a.mode == asReturner:
+	case b.pass == api.PassHeld && a.mode == asReturner:
 		k.Frozen = true
 	default:
 		k.Key = b.shown
@@ -171,7 +171,7 @@ func (a *attempt) isNested() bool {
 			return false
 		}
 		at, _ := slices.BinarySearch(held, k.blocked.prefix)
-		return at == len(held) || !fsm.IsBelow(held[at], k.blocked.prefix)
+		return at == len(held) || !api.IsBelow(held[at], k.blocked.prefix)
 	})
 }
 

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -43,10 +43,10 @@ func withTwoNodes(t *testing.T, test func(n *twoNodes)) {
 	})
 }
 
-func (n *twoNodes) do(c fsm.Command) fsm.Result {
+func (n *twoNodes) do(c api.Command) api.Result {
 	n.t.Helper()
 	r, err := n.state.Do(n.t.Context(), c)
-	if err != nil || r.Status != fsm.StatusOK && r.Status != fsm.StatusQueued {
+	if err != nil || r.Status != api.StatusOK && r.Status != api.StatusQueued {
 		n.t.Fatalf("%v: %v, %v", c.Op, r.Status, err)
 	}
 	synctest.Wait()
@@ -56,36 +56,36 @@ func (n *twoNodes) do(c fsm.Command) fsm.Result {
 // A nativeRequest is a session with one acquire.
 type nativeRequest struct {
 	n  *twoNodes
-	id fsm.SessionID
+	id api.SessionID
 }
 
-func (n *twoNodes) request(c fsm.Command, specs ...fsm.LockSpec) nativeRequest {
-	id := n.do(fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), TTL: fsm.Hour}).Session
-	c.Op, c.Session, c.Incarnation, c.Seq, c.Mark, c.Wait, c.Specs = fsm.OpAcquire, id, 1, 1, 1, fsm.Forever, specs
+func (n *twoNodes) request(c api.Command, specs ...api.LockSpec) nativeRequest {
+	id := n.do(api.Command{Op: api.OpOpen, Nonce: backend.NewNonce(), TTL: api.Hour}).Session
+	c.Op, c.Session, c.Incarnation, c.Seq, c.Mark, c.Wait, c.Specs = api.OpAcquire, id, 1, 1, 1, api.Forever, specs
 	n.do(c)
 	return nativeRequest{n, id}
 }
 
 func (n *twoNodes) acquire(names ...string) nativeRequest {
-	var specs []fsm.LockSpec
+	var specs []api.LockSpec
 	for _, name := range names {
 		spec := backend.Exclusive(name)
-		if fsm.ValidPrefix(name) {
-			spec.Kind = fsm.KindPrefix
+		if api.ValidPrefix(name) {
+			spec.Kind = api.KindPrefix
 		}
 		specs = append(specs, spec)
 	}
-	return n.request(fsm.Command{}, specs...)
+	return n.request(api.Command{}, specs...)
 }
 
 func (r nativeRequest) close() {
-	r.n.do(fsm.Command{Op: fsm.OpClose, Session: r.id, Incarnation: 1, Seq: 2, Mark: 1})
+	r.n.do(api.Command{Op: api.OpClose, Session: r.id, Incarnation: 1, Seq: 2, Mark: 1})
 }
 
 func (r nativeRequest) disconnect() {
-	attach := fsm.Command{Op: fsm.OpAttach, Session: r.id, Incarnation: 1, Nonce: backend.NewNonce()}
+	attach := api.Command{Op: api.OpAttach, Session: r.id, Incarnation: 1, Nonce: backend.NewNonce()}
 	r.n.do(attach)
-	r.n.do(fsm.Command{Op: fsm.OpDisconnect, Nonce: backend.NewNonce(), For: r.id, Proof: attach.Nonce.Lo})
+	r.n.do(api.Command{Op: api.OpDisconnect, Nonce: backend.NewNonce(), For: r.id, Proof: attach.Nonce.Lo})
 }
 
 // reasons are the ways to take the name lock:a:k. Each returns what makes it available, at the
@@ -99,8 +99,8 @@ var reasons = map[string]func(n *twoNodes) (end func()){
 		return outer.close
 	},
 	"expiring prefix": func(n *twoNodes) func() {
-		prefix := fsm.LockSpec{Name: "lock:", Kind: fsm.KindPrefix, Mode: fsm.Exclusive}
-		n.request(fsm.Command{MaxHold: 5 * fsm.Second}, prefix)
+		prefix := api.LockSpec{Name: "lock:", Kind: api.KindPrefix, Mode: api.Exclusive}
+		n.request(api.Command{MaxHold: 5 * api.Second}, prefix)
 		return func() {}
 	},
 	"waiting prefix": func(n *twoNodes) func() {
@@ -117,7 +117,7 @@ var reasons = map[string]func(n *twoNodes) (end func()){
 	},
 	"waiter that gets other names": func(n *twoNodes) func() {
 		others := n.acquire("x", "y")
-		n.request(fsm.Command{Need: 2}, backend.Exclusive("x"), backend.Exclusive("y"), backend.Exclusive("lock:a:k"))
+		n.request(api.Command{Need: 2}, backend.Exclusive("x"), backend.Exclusive("y"), backend.Exclusive("lock:a:k"))
 		return others.close
 	},
 	"disconnected waiter": func(n *twoNodes) func() {
@@ -133,7 +133,7 @@ var reasons = map[string]func(n *twoNodes) (end func()){
 		return n.acquire("lock:a:k", "other").close
 	},
 	"min hold": func(n *twoNodes) func() {
-		n.request(fsm.Command{MinHold: 5 * fsm.Second}, backend.Exclusive("lock:a:k")).close()
+		n.request(api.Command{MinHold: 5 * api.Second}, backend.Exclusive("lock:a:k")).close()
 		return func() {}
 	},
 	"cached grant in use": func(n *twoNodes) func() {

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/accesstest"
@@ -35,14 +35,14 @@ func cachingClient(t *testing.T, b backend.Backend, names ...string) *lockapi.Cl
 // cacheAndDie leaves these locks cached by a session that never responds.
 func cacheAndDie(t *testing.T, b backend.Backend, names ...string) {
 	t.Helper()
-	opened, err := b.Do(t.Context(), fsm.Command{
-		Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Hour,
+	opened, err := b.Do(t.Context(), api.Command{
+		Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: api.Secret{1}, TTL: api.Hour,
 	})
 	require.NoError(t, err)
 	for i, name := range names {
-		r, err := b.Do(t.Context(), fsm.Command{
-			Op: fsm.OpAcquire, Session: opened.Session, Incarnation: 1, Seq: fsm.Seq(i + 1), Owner: "dead",
-			Specs: []fsm.LockSpec{backend.Exclusive(name)}, Cache: fsm.BlockMin,
+		r, err := b.Do(t.Context(), api.Command{
+			Op: api.OpAcquire, Session: opened.Session, Incarnation: 1, Seq: api.Seq(i + 1), Owner: "dead",
+			Specs: []api.LockSpec{backend.Exclusive(name)}, Cache: api.BlockMin,
 		})
 		if err != nil || r.Value == 0 {
 			t.Fatal(r, err)
@@ -111,7 +111,7 @@ func TestCachedLockOfDeadHolder(t *testing.T) {
 		other.want("GET free", `"v"`)
 		require.True(t, time.Since(began) == 0, "another key has waited")
 		all.Wait()
-		require.True(t, time.Since(began) < 2*time.Duration(fsm.RecallTimeout), "the keys were recalled in turn")
+		require.True(t, time.Since(began) < 2*time.Duration(api.RecallTimeout), "the keys were recalled in turn")
 	})
 }
 

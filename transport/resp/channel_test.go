@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Clients have no way to publish on channels reserved for nodes.
@@ -37,7 +37,7 @@ func TestNodeChannels(t *testing.T) {
 	c.ask("PSUBSCRIBE *")
 	c.ask("PSUBSCRIBE __key*")
 	for _, channel := range append(channels, "last") {
-		f.send(fsm.Change{Kind: fsm.ChangeMessage, Name: channel, Owner: "text"})
+		f.send(api.Change{Kind: api.ChangeMessage, Name: channel, Owner: "text"})
 	}
 	c.wantReplies(`*["pmessage" "*" "last" "text"]`)
 }

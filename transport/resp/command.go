@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
@@ -47,12 +47,12 @@ type call struct {
 	firstSource [1]string // backing array for the first script
 	names       []string  // lock names: the keys with their database prefix
 	arrived     time.Time
-	expires     fsm.Instant     // the command has no effect after this machine time
-	postponed   fsm.Duration    // how far resume has moved expires
+	expires     api.Instant     // the command has no effect after this machine time
+	postponed   api.Duration    // how far resume has moved expires
 	ctx         context.Context // bounds the wait for a leader
 	reply
-	at               fsm.Index // the log entry that the reply reflects
-	validAt          fsm.Index // replaces at for key tracking, unless it is 0: see validUntil
+	at               api.Index // the log entry that the reply reflects
+	validAt          api.Index // replaces at for key tracking, unless it is 0: see validUntil
 	didRead, changed bool      // it has read, or changed, its keys
 	quiet            bool      // the outcome is unknown: close the connection without a reply
 

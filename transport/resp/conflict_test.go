@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -21,9 +21,9 @@ import (
 // A conflicting backend rejects some writes, as if other nodes had changed the keys.
 type conflicting struct{ backend.Backend }
 
-func (b conflicting) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	if c.Op == fsm.OpWrite && rand.IntN(3) > 0 {
-		return fsm.Result{Status: fsm.StatusBusy}, nil
+func (b conflicting) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	if c.Op == api.OpWrite && rand.IntN(3) > 0 {
+		return api.Result{Status: api.StatusBusy}, nil
 	}
 	return b.Backend.Do(ctx, c)
 }

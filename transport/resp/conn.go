@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/transport/resp/internal/script"
@@ -189,7 +189,7 @@ func (a *readWindow) has(now time.Time) bool {
 // have given up on them and reacquired a lock that they would release.
 type backlog struct {
 	waited  time.Duration // how long the current command waited for room
-	expires fsm.Instant   // expiry of the command at which reading stopped
+	expires api.Instant   // expiry of the command at which reading stopped
 	arrived time.Time     // its arrival
 	until   time.Time     // when the whole backlog will have been read
 }
@@ -203,7 +203,7 @@ const (
 
 // arrival returns when a command that was read at now has arrived, and the machine time after which
 // it must not execute.
-func (c *conn) arrival(now time.Time) (time.Time, fsm.Instant) {
+func (c *conn) arrival(now time.Time) (time.Time, api.Instant) {
 	expires := c.server.service.Expiry(c.ctx)
 	if now.Before(c.unread.until) {
 		return c.unread.arrived, min(expires, c.unread.expires)
@@ -212,7 +212,7 @@ func (c *conn) arrival(now time.Time) (time.Time, fsm.Instant) {
 }
 
 // add is called once there is room for a command with the given arrival and expiry.
-func (b *backlog) add(arrived time.Time, expires fsm.Instant) {
+func (b *backlog) add(arrived time.Time, expires api.Instant) {
 	// never extend a backlog, or it would last as long as the load
 	if now := time.Now(); b.waited > backlogMin && now.After(b.until) {
 		b.arrived = arrived

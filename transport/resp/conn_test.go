@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -33,13 +33,13 @@ func newStalling() *stalling {
 	}
 }
 
-func (b *stalling) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	if c.Op == fsm.OpWrite {
+func (b *stalling) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	if c.Op == api.OpWrite {
 		b.arrived <- c.Writes[0].Name
 		select {
 		case <-b.release:
 		case <-ctx.Done():
-			return fsm.Result{}, fmt.Errorf("%w: %w", lockapi.ErrUnknown, context.Canceled)
+			return api.Result{}, fmt.Errorf("%w: %w", lockapi.ErrUnknown, context.Canceled)
 		}
 	}
 	return b.Backend.Do(ctx, c)
@@ -96,7 +96,7 @@ func TestBacklog(t *testing.T) {
 		c := &conn{ctx: t.Context(), server: &server{service: svc}}
 		for _, step := range []struct {
 			waited, later time.Duration
-			expiry, want  fsm.Instant
+			expiry, want  api.Instant
 		}{
 			{backlogMin, 0, 20, 20},     // reading resumed immediately
 			{backlogMin + 1, 0, 30, 20}, // it had stopped at the previous command
@@ -117,10 +117,10 @@ func TestBacklog(t *testing.T) {
 
 type clockBackend struct {
 	backend.Backend
-	expiry fsm.Instant
+	expiry api.Instant
 }
 
-func (b *clockBackend) Expiry() fsm.Instant { return b.expiry }
+func (b *clockBackend) Expiry() api.Instant { return b.expiry }
 
 // A command with an unknown outcome gets no reply: null would mean "not acquired" to most clients,
 // and "acquired" to some.
@@ -155,14 +155,14 @@ func TestSlowReader(t *testing.T) {
 	quick.ask("SUBSCRIBE redisson_lock__channel:{last}")
 	name := "jobs:" + strings.Repeat("x", 500)
 	// It reads one message now, because the flood can end the connection before its first write.
-	feed.send(fsm.Change{Kind: fsm.ChangeEnded, Name: name})
+	feed.send(api.Change{Kind: api.ChangeEnded, Name: name})
 	if got := slow.readReply(); !strings.Contains(got, "jobs-release") {
 		t.Fatalf("its first message is %.100s", got)
 	}
 	for range 200 {
-		feed.send(slices.Repeat([]fsm.Change{{Kind: fsm.ChangeEnded, Name: name}}, 256)...)
+		feed.send(slices.Repeat([]api.Change{{Kind: api.ChangeEnded, Name: name}}, 256)...)
 	}
-	feed.send(fsm.Change{Kind: fsm.ChangeEnded, Name: "last"})
+	feed.send(api.Change{Kind: api.ChangeEnded, Name: "last"})
 	if got := quick.readReply(); !strings.Contains(got, "last") {
 		t.Error(got)
 	}

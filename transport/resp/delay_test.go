@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/accesstest"
@@ -23,19 +23,19 @@ type contended struct {
 	before           atomic.Pointer[func()] // if set, called before the next key listing
 }
 
-func (b *contended) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	if c.Op != fsm.OpWrite {
+func (b *contended) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	if c.Op != api.OpWrite {
 		return b.Backend.Do(ctx, c)
 	}
 	n := b.writes.Add(1)
 	if c.Reserve {
 		b.reserved.Add(1)
 	}
-	switch own := slices.ContainsFunc(c.Writes, func(w fsm.Write) bool { return w.Name == "own" }); {
+	switch own := slices.ContainsFunc(c.Writes, func(w api.Write) bool { return w.Name == "own" }); {
 	case !own:
 		return b.Backend.Do(ctx, c)
 	case n == 1:
-		return fsm.Result{Status: fsm.StatusBusy}, nil
+		return api.Result{Status: api.StatusBusy}, nil
 	}
 	return b.stalling.Do(ctx, c)
 }
@@ -48,7 +48,7 @@ func (b *contended) Inspect(ctx context.Context, q backend.Query) (backend.View,
 		b.before.Store(before)
 	}
 	v, err := b.Backend.Inspect(ctx, q)
-	v.Index = fsm.Index(1 + b.writes.Load())
+	v.Index = api.Index(1 + b.writes.Load())
 	return v, err
 }
 

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -26,8 +26,8 @@ func newWithholding() *withholding {
 	return &withholding{Backend: mem.New(), gate: make(chan struct{})}
 }
 
-func (b *withholding) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	withheld := c.Op == fsm.OpWrite && b.write.Swap(false)
+func (b *withholding) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	withheld := c.Op == api.OpWrite && b.write.Swap(false)
 	r, err := b.Backend.Do(ctx, c)
 	if withheld {
 		<-b.gate
@@ -44,9 +44,9 @@ func (b *withholding) Inspect(ctx context.Context, q backend.Query) (backend.Vie
 	return v, err
 }
 
-func (b *withholding) Expiry() fsm.Instant {
+func (b *withholding) Expiry() api.Instant {
 	view, _ := b.Backend.Inspect(context.Background(), backend.Query{Name: "time"})
-	return view.At.Add(fsm.Duration(2500 * time.Millisecond))
+	return view.At.Add(api.Duration(2500 * time.Millisecond))
 }
 
 // A client disconnects before it has the reply to its SET NX. It finds its value in the key through

@@ -20,7 +20,7 @@ package resp
 //
 // A node does not need to understand the intent of a command or script. It runs it optimistically
 // on its local copy of the keys, using package data, and package script for Lua. The resulting
-// changes become one state machine command (fsm.Write), which takes effect only if the keys are
+// changes become one state machine command (api.Write), which takes effect only if the keys are
 // unchanged. Otherwise the node retries with the latest keys.
 //
 // # Life of a command

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/contain"
 	"github.com/lockd-io/lockd/internal/serving/service"
@@ -48,8 +48,8 @@ func TestSubscriptionsOfOneIdentity(t *testing.T) {
 					reply = client.ask(strings.Replace(c.command, "%s", stars, 1))
 				}
 			}
-			acquire := fsm.Change{Kind: fsm.ChangeGranted, Name: "victim", Until: 5}
-			s.hub.deliver(t.Context(), []fsm.Change{acquire})
+			acquire := api.Change{Kind: api.ChangeGranted, Name: "victim", Until: 5}
+			s.hub.deliver(t.Context(), []api.Change{acquire})
 			if got, want := s.hub.steps, c.limit*c.messages; got != want {
 				t.Errorf("an acquire takes %d steps, not %d", got, want)
 			}
@@ -93,7 +93,7 @@ func TestWakeLeavesOtherKeys(t *testing.T) {
 	h := newHub(nil, newFeed().follow, contain.New(nil))
 	defer h.close()
 	changed, forget := h.wait([]string{"a", "b", "c"})
-	h.deliver(t.Context(), []fsm.Change{{Kind: fsm.ChangeGranted, Name: "a"}})
+	h.deliver(t.Context(), []api.Change{{Kind: api.ChangeGranted, Name: "a"}})
 	<-changed
 	if len(h.awaited["b"])+len(h.awaited["c"]) != 2 {
 		t.Error("a change of one key has visited the command's other keys")

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/contain"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
@@ -18,7 +18,7 @@ import (
 // blocking until there are some. An error other than ctx's means that changes were missed or the
 // node has stopped.
 type changeStream interface {
-	Next(ctx context.Context, dst []fsm.Change) ([]fsm.Change, error)
+	Next(ctx context.Context, dst []api.Change) ([]api.Change, error)
 	Close()
 }
 
@@ -147,7 +147,7 @@ func (h *hub) close() {
 
 // read delivers changes until ctx is done.
 func (h *hub) read(ctx context.Context, changes changeStream) {
-	buffer := make([]fsm.Change, 0, changeBatchSize)
+	buffer := make([]api.Change, 0, changeBatchSize)
 	for {
 		all, err := changes.Next(ctx, buffer)
 		if err == nil && ctx.Err() == nil {
@@ -166,7 +166,7 @@ func (h *hub) read(ctx context.Context, changes changeStream) {
 }
 
 // deliver delivers a batch of changes, stopping early if ctx is done.
-func (h *hub) deliver(ctx context.Context, all []fsm.Change) {
+func (h *hub) deliver(ctx context.Context, all []api.Change) {
 	defer h.panics.Contain(protocolName, h.missed)
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -177,8 +177,8 @@ func (h *hub) deliver(ctx context.Context, all []fsm.Change) {
 			flipped.add(change.Name, change.Prefix, change.Index)
 		}
 		switch change.Kind {
-		case fsm.ChangeGranted, fsm.ChangeEnded, fsm.ChangeExtended:
-		case fsm.ChangeMessage:
+		case api.ChangeGranted, api.ChangeEnded, api.ChangeExtended:
+		case api.ChangeMessage:
 			if !data.IsNodeChannel(change.Name) {
 				h.publish(change.Name, change.Owner, "")
 			} else if strings.HasPrefix(change.Name, unblockedChannel) && change.Name != h.ownChannel {
@@ -188,17 +188,17 @@ func (h *hub) deliver(ctx context.Context, all []fsm.Change) {
 		default:
 			continue
 		}
-		if change.Kind == fsm.ChangeGranted && h.refused[change.Name] { // to the waiter that blocked it
+		if change.Kind == api.ChangeGranted && h.refused[change.Name] { // to the waiter that blocked it
 			flipped.add(change.Name, false, change.Index)
 		}
 		h.notifyReaders(change.Name, change.Index)
-		next := (*fsm.Change)(nil)
+		next := (*api.Change)(nil)
 		if i+1 < len(all) {
 			next = &all[i+1]
 		}
 		h.notifyKeyspace(change, next)
 		// otherwise the client publishes it
-		if change.Kind == fsm.ChangeEnded && (change.Reason != fsm.StatusOK || !change.ByValue) {
+		if change.Kind == api.ChangeEnded && (change.Reason != api.StatusOK || !change.ByValue) {
 			h.publishRelease(change.Name, change.Owner)
 		}
 	}
@@ -208,7 +208,7 @@ func (h *hub) deliver(ctx context.Context, all []fsm.Change) {
 }
 
 // notifyReaders notifies the connections that block on a lock or track it. mu must be held.
-func (h *hub) notifyReaders(name string, changed fsm.Index) {
+func (h *hub) notifyReaders(name string, changed api.Index) {
 	for w := range h.awaited[name] {
 		h.wake(w)
 		h.yield()

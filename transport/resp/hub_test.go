@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/contain"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -17,16 +17,16 @@ import (
 )
 
 // A feed delivers the changes that a test sends.
-type feed struct{ changes chan []fsm.Change }
+type feed struct{ changes chan []api.Change }
 
-func newFeed() *feed { return &feed{changes: make(chan []fsm.Change, 300)} }
+func newFeed() *feed { return &feed{changes: make(chan []api.Change, 300)} }
 
 func (f *feed) follow() (changeStream, error) { return f, nil }
-func (f *feed) send(all ...fsm.Change)        { f.changes <- all }
+func (f *feed) send(all ...api.Change)        { f.changes <- all }
 func (f *feed) Close()                        {}
 
 // Next turns an empty batch into an error, which simulates missed changes.
-func (f *feed) Next(ctx context.Context, dst []fsm.Change) ([]fsm.Change, error) {
+func (f *feed) Next(ctx context.Context, dst []api.Change) ([]api.Change, error) {
 	select {
 	case all := <-f.changes:
 		if len(all) == 0 {
@@ -46,11 +46,11 @@ func TestReleaseChannels(t *testing.T) {
 		"redisson_rwlock:{rw}", "jobs-release", mutexReleases} {
 		c.ask("SUBSCRIBE '" + channel + "'")
 	}
-	f.send(fsm.Change{Kind: fsm.ChangeGranted, Name: "a"}, fsm.Change{Kind: fsm.ChangeEnded, Name: "a"})
-	f.send(fsm.Change{Kind: fsm.ChangeEnded, Name: "said by its client", Reason: fsm.StatusOK, ByValue: true})
-	f.send(fsm.Change{Kind: fsm.ChangeEnded, Name: "rw", Reason: fsm.StatusOK}) // by an HTTP client without a session
-	f.send(fsm.Change{Kind: fsm.ChangeEnded, Name: "jobs:1"})
-	f.send(fsm.Change{Kind: fsm.ChangeEnded, Name: "@simple-redis-mutex:lock-" + "x", Owner: "me"})
+	f.send(api.Change{Kind: api.ChangeGranted, Name: "a"}, api.Change{Kind: api.ChangeEnded, Name: "a"})
+	f.send(api.Change{Kind: api.ChangeEnded, Name: "said by its client", Reason: api.StatusOK, ByValue: true})
+	f.send(api.Change{Kind: api.ChangeEnded, Name: "rw", Reason: api.StatusOK}) // by an HTTP client without a session
+	f.send(api.Change{Kind: api.ChangeEnded, Name: "jobs:1"})
+	f.send(api.Change{Kind: api.ChangeEnded, Name: "@simple-redis-mutex:lock-" + "x", Owner: "me"})
 	for _, want := range []string{
 		`*["message" "redisson_lock__channel:{a}" "0"]`,
 		`*["message" "redisson_rwlock:{rw}" "1"]`, // wakes all readers of a client
@@ -70,9 +70,9 @@ func TestTracking(t *testing.T) {
 	c.ask("CLIENT TRACKING ON OPTOUT")
 	c.ask("SET a v NX")
 	c.ask("GET b")
-	f.send(fsm.Change{Kind: fsm.ChangeGranted, Name: "a", Index: 1})
-	f.send(fsm.Change{Kind: fsm.ChangeEnded, Name: "b", Index: 100},
-		fsm.Change{Kind: fsm.ChangeEnded, Name: "b", Index: 101})
+	f.send(api.Change{Kind: api.ChangeGranted, Name: "a", Index: 1})
+	f.send(api.Change{Kind: api.ChangeEnded, Name: "b", Index: 100},
+		api.Change{Kind: api.ChangeEnded, Name: "b", Index: 101})
 	c.wantReplies(`>["invalidate" *["b"]]`)
 	f.send()
 	c.wantReplies(`>["invalidate" *["a"]]`)
@@ -106,8 +106,8 @@ func TestTrackingOwnChanges(t *testing.T) {
 			defer s.hub.mu.Unlock()
 			return s.hub.tracked["k"][by].running == 0
 		})
-		f.send(fsm.Change{Kind: fsm.ChangeEnded, Name: "k", Index: now.Index - 1},
-			fsm.Change{Kind: fsm.ChangeEnded, Name: "other", Index: lastIndex - 1})
+		f.send(api.Change{Kind: api.ChangeEnded, Name: "k", Index: now.Index - 1},
+			api.Change{Kind: api.ChangeEnded, Name: "other", Index: lastIndex - 1})
 		if got := c.readReply(); got != fmt.Sprintf(`>["invalidate" *[%q]]`, want) {
 			t.Errorf("%q: %s", flags, got)
 		}

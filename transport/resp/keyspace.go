@@ -3,7 +3,7 @@ package resp
 import (
 	"strings"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Some lock clients wait for keyspace events: a message on __keyspace@0__:KEY that names the event,
@@ -19,9 +19,9 @@ const keyChannels = "__key"
 
 // keyEvents returns the Redis event names for a change. next is the following change, or nil; it
 // matters because overwriting a value first ends the old hold.
-func keyEvents(change, next *fsm.Change) []string {
+func keyEvents(change, next *api.Change) []string {
 	switch change.Kind {
-	case fsm.ChangeGranted:
+	case api.ChangeGranted:
 		kind := "set"
 		if change.ByValue {
 			kind = eventOf(change.Owner)
@@ -30,18 +30,18 @@ func keyEvents(change, next *fsm.Change) []string {
 			return []string{kind, "expire"}
 		}
 		return []string{kind}
-	case fsm.ChangeExtended:
+	case api.ChangeExtended:
 		if change.Until == 0 {
 			return []string{"persist"}
 		}
 		return []string{"expire"}
 	default: // handled below
 	}
-	replaced := next != nil && next.Kind == fsm.ChangeGranted && next.Name == change.Name && next.Index == change.Index
+	replaced := next != nil && next.Kind == api.ChangeGranted && next.Name == change.Name && next.Index == change.Index
 	switch {
 	case replaced && change.ByValue && next.ByValue:
 		return nil
-	case change.Reason == fsm.StatusOK || change.Reason == fsm.StatusForced:
+	case change.Reason == api.StatusOK || change.Reason == api.StatusForced:
 		return []string{"del"}
 	}
 	return []string{"expired"}
@@ -64,7 +64,7 @@ func eventOf(value string) string {
 }
 
 // notifyKeyspace publishes a change's keyspace events. mu must be held.
-func (h *hub) notifyKeyspace(change, next *fsm.Change) {
+func (h *hub) notifyKeyspace(change, next *api.Change) {
 	if h.eventChannels+len(h.keyspace.all) > 0 {
 		h.publishKeyEvents(change.Name, keyEvents(change, next)...)
 	}

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
@@ -19,32 +19,32 @@ func TestKeyspaceEvents(t *testing.T) {
 	byKey.ask("SUBSCRIBE __keyspace@0__:k")
 	byEvent.ask("SUBSCRIBE __keyevent@0__:expired")
 	byPattern.ask("PSUBSCRIBE __keyspace*:k")
-	key := fsm.Change{Index: 1, Name: "k", ByValue: true, Kind: fsm.ChangeGranted, Owner: "v"}
-	with := func(c fsm.Change, change func(*fsm.Change)) fsm.Change { change(&c); return c }
-	ended := func(why fsm.Status) fsm.Change {
-		return with(key, func(c *fsm.Change) { c.Kind, c.Reason = fsm.ChangeEnded, why })
+	key := api.Change{Index: 1, Name: "k", ByValue: true, Kind: api.ChangeGranted, Owner: "v"}
+	with := func(c api.Change, change func(*api.Change)) api.Change { change(&c); return c }
+	ended := func(why api.Status) api.Change {
+		return with(key, func(c *api.Change) { c.Kind, c.Reason = api.ChangeEnded, why })
 	}
 	for _, step := range []struct {
 		what    string
-		changes []fsm.Change
+		changes []api.Change
 		want    []string
 	}{
-		{"SET", []fsm.Change{key}, []string{"set"}},
-		{"SET again, with an end", []fsm.Change{ended(fsm.StatusOK), with(key, func(c *fsm.Change) { c.Until = 1 })},
+		{"SET", []api.Change{key}, []string{"set"}},
+		{"SET again, with an end", []api.Change{ended(api.StatusOK), with(key, func(c *api.Change) { c.Until = 1 })},
 			[]string{"set", "expire"}},
-		{"PEXPIRE", []fsm.Change{with(key, func(c *fsm.Change) { c.Kind, c.Until = fsm.ChangeExtended, 2 })},
+		{"PEXPIRE", []api.Change{with(key, func(c *api.Change) { c.Kind, c.Until = api.ChangeExtended, 2 })},
 			[]string{"expire"}},
-		{"PERSIST", []fsm.Change{with(key, func(c *fsm.Change) { c.Kind = fsm.ChangeExtended })}, []string{"persist"}},
-		{"DEL", []fsm.Change{ended(fsm.StatusOK)}, []string{"del"}},
-		{"the end of its time", []fsm.Change{ended(fsm.StatusMaxHold)}, []string{"expired"}},
-		{"HSET", []fsm.Change{with(key, func(c *fsm.Change) { c.Owner = `hash "a" "1"` })}, []string{"hset"}},
-		{"an acquire by a client of lockd", []fsm.Change{{Index: 2, Name: "k", Kind: fsm.ChangeGranted, Session: 1}},
+		{"PERSIST", []api.Change{with(key, func(c *api.Change) { c.Kind = api.ChangeExtended })}, []string{"persist"}},
+		{"DEL", []api.Change{ended(api.StatusOK)}, []string{"del"}},
+		{"the end of its time", []api.Change{ended(api.StatusMaxHold)}, []string{"expired"}},
+		{"HSET", []api.Change{with(key, func(c *api.Change) { c.Owner = `hash "a" "1"` })}, []string{"hset"}},
+		{"an acquire by a client of lockd", []api.Change{{Index: 2, Name: "k", Kind: api.ChangeGranted, Session: 1}},
 			[]string{"set"}},
-		{"its release", []fsm.Change{{
-			Index: 3, Name: "k", Kind: fsm.ChangeEnded, Session: 1, Reason: fsm.StatusOK,
+		{"its release", []api.Change{{
+			Index: 3, Name: "k", Kind: api.ChangeEnded, Session: 1, Reason: api.StatusOK,
 		}}, []string{"del"}},
-		{"the end of its session", []fsm.Change{{
-			Index: 3, Name: "k", Kind: fsm.ChangeEnded, Session: 1, Reason: fsm.StatusSessionGone,
+		{"the end of its session", []api.Change{{
+			Index: 3, Name: "k", Kind: api.ChangeEnded, Session: 1, Reason: api.StatusSessionGone,
 		}}, []string{"expired"}},
 		{"missed changes", nil, []string{"del"}},
 	} {
@@ -73,8 +73,8 @@ func TestKeyspacePatterns(t *testing.T) {
 		"__key*", "__keyevent@?__:set", "*", "__keyspace@0__:job:[12]"} {
 		c.ask("PSUBSCRIBE " + pattern)
 	}
-	f.send(fsm.Change{Name: "job:1", Kind: fsm.ChangeGranted},
-		fsm.Change{Name: "redis/2/job:2", Kind: fsm.ChangeEnded, Reason: fsm.StatusOK})
+	f.send(api.Change{Name: "job:1", Kind: api.ChangeGranted},
+		api.Change{Name: "redis/2/job:2", Kind: api.ChangeEnded, Reason: api.StatusOK})
 	got := make(map[string]int)
 	for range 9 {
 		got[c.readReply()]++
@@ -164,8 +164,8 @@ func TestPatternsWithManyColons(t *testing.T) {
 	f := newFeed()
 	c := dial(t, startServer(t, options{Follow: f.follow}))
 	c.ask("PSUBSCRIBE __keyspace*:a:b:c:d:e:f")
-	f.send(fsm.Change{Name: "x:b:c:d:e:f", Kind: fsm.ChangeGranted},
-		fsm.Change{Name: "a:b:c:d:e:f", Kind: fsm.ChangeGranted})
+	f.send(api.Change{Name: "x:b:c:d:e:f", Kind: api.ChangeGranted},
+		api.Change{Name: "a:b:c:d:e:f", Kind: api.ChangeGranted})
 	f.send() // changes were missed
 	for _, want := range []string{"set", "del"} {
 		if got := c.readReply(); got != `*["pmessage" "__keyspace*:a:b:c:d:e:f" "__keyspace@0__:a:b:c:d:e:f" "`+want+`"]` {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -60,7 +60,7 @@ func TestLateWritesStayBounded(t *testing.T) {
 	var late lateWrites
 	now := time.Now()
 	const last = lateWritesMax + 1
-	for token := range fsm.Token(last + 1) {
+	for token := range api.Token(last + 1) {
 		late.add(token, now)
 	}
 	require.True(t, len(late.arrived) <= lateWritesMax, "the table exceeds its limit")

@@ -3,7 +3,7 @@ package resp
 import (
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 )
 
@@ -47,8 +47,8 @@ const (
 	// keyOverhead is the memory overhead of a watched key or a subscription.
 	keyOverhead = 256
 	// transactionKeysMax limits the keys in a transaction, counting duplicates. At most
-	// fsm.WritesMax distinct keys can be committed.
-	transactionKeysMax = 4 * fsm.WritesMax
+	// api.WritesMax distinct keys can be committed.
+	transactionKeysMax = 4 * api.WritesMax
 	// roundMax limits the commands in a round. The first one has to wait for the last.
 	roundMax = 128
 	// roundTime is the CPU time after which a round admits no more commands.
@@ -62,7 +62,7 @@ const (
 	queuedMax = 32
 	// roundSizeMax limits the size of a round's writes. Even with one more command, they must fit
 	// in one state machine command.
-	roundSizeMax = fsm.KeyspaceSizeMax / 2
+	roundSizeMax = api.KeyspaceSizeMax / 2
 	// writeOverhead is the approximate size of a write, excluding its name and value.
 	writeOverhead = 40
 	// busyPauseMax is the longest backoff after repeated conflicts with other nodes' clients.
@@ -70,7 +70,7 @@ const (
 	// channelsMax limits a connection's subscriptions, and channelSizeMax the length of a channel
 	// name.
 	channelsMax    = 1 << 10
-	channelSizeMax = fsm.ChannelSizeMax
+	channelSizeMax = api.ChannelSizeMax
 	// similarPatternsMax limits the total cost of distinct patterns with the same suffix (or none),
 	// which are all matched against the same messages. Identities share it like a resource in
 	// package usage.
@@ -111,7 +111,7 @@ const (
 	// postponeMax limits how far all waits for recalls and for earlier commands of the same
 	// connection can postpone a command's expiry. Together with the 2.5 s that a cluster allows
 	// each command, it equals commandMax (S28).
-	postponeMax = fsm.Duration(commandMax - 2500*time.Millisecond)
+	postponeMax = api.Duration(commandMax - 2500*time.Millisecond)
 	// Commands that arrive within deadlineWindow share one deadline.
 	deadlineWindow = 100 * time.Millisecond
 	// idleMax limits the idle worker goroutines.

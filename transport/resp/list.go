@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
@@ -17,7 +17,7 @@ func (a *attempt) list(prefix string) ([]string, error) {
 	if a.lists > listsMax {
 		return nil, data.Error(fmt.Sprintf("LOCKD one command can call KEYS at most %d times", listsMax))
 	}
-	if prefix != "" && !fsm.ValidName(prefix) {
+	if prefix != "" && !api.ValidName(prefix) {
 		return nil, errNoName
 	}
 	if err := a.who.CheckPrefix(actionRead, prefix); err != nil {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
@@ -75,7 +75,7 @@ func TestCounter(t *testing.T) {
 // A lateBackend simulates a paused node: every command that it reads has expired.
 type lateBackend struct{ *mem.Backend }
 
-func (lateBackend) Expiry() fsm.Instant { return 1 }
+func (lateBackend) Expiry() api.Instant { return 1 }
 
 // An expired command does not execute, and the client gets an error.
 func TestLateCommand(t *testing.T) {

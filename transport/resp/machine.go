@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
@@ -14,8 +14,8 @@ import (
 // overloaded, because most clients would lose a lock on an error or a closed connection. again
 // means that the previous attempt hit a conflict.
 func (s *server) write(
-	ctx context.Context, identity string, writes []fsm.Write, expires fsm.Instant, again bool,
-) (fsm.Result, error) {
+	ctx context.Context, identity string, writes []api.Write, expires api.Instant, again bool,
+) (api.Result, error) {
 	write := s.service.Agent.Write
 	if again {
 		write = s.service.Agent.WriteAgain
@@ -30,8 +30,8 @@ func (s *server) write(
 }
 
 // refused replies with the error for a command that the state machine has definitively rejected.
-func (x *call) refused(r fsm.Result) {
-	if r.Status == fsm.StatusLate {
+func (x *call) refused(r api.Result) {
+	if r.Status == api.StatusLate {
 		x.fail("TRYAGAIN " + backend.ErrorOf(r).Error())
 		return
 	}

@@ -3,7 +3,7 @@ package resp
 import (
 	"cmp"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
@@ -58,20 +58,20 @@ func (r *round) add(m *entry) {
 	}
 	for _, message := range a.tx.Messages {
 		r.changes = true
-		r.append(fsm.Write{Name: message.Channel, Kind: fsm.WriteMessage, Value: message.Text}, origin{})
+		r.append(api.Write{Name: message.Channel, Kind: api.WriteMessage, Value: message.Text}, origin{})
 	}
 }
 
 // write appends a key's change to the writes. The first write to each key carries its precondition.
 func (r *round) write(m *entry, k *roundKey, c *data.Change) {
-	w := fsm.Write{Name: k.name, Token: cmp.Or(k.token, k.claim)}
+	w := api.Write{Name: k.name, Token: cmp.Or(k.token, k.claim)}
 	from := origin{entry: m, created: !k.Held}
 	switch c.Effect {
 	case data.Puts:
 		if by := m.identity(); by != r.identity {
 			w.Identity = by
 		}
-		w.Kind = fsm.WritePut
+		w.Kind = api.WritePut
 		w.Value = c.Value
 		w.TTL = ttlOf(c.TTL)
 		if k.blocked != nil {
@@ -79,14 +79,14 @@ func (r *round) write(m *entry, k *roundKey, c *data.Change) {
 		}
 		from.fresh = !k.Held || k.Value != c.Value
 	case data.Deletes:
-		w.Kind = fsm.WriteDelete
+		w.Kind = api.WriteDelete
 	case data.Ends:
-		w.Kind, w.TTL = fsm.WriteEnd, ttlOf(c.TTL)
+		w.Kind, w.TTL = api.WriteEnd, ttlOf(c.TTL)
 	case data.Keeps:
 		// Nothing to write.
 	}
 	if c.Effect == data.Puts && !c.NewExpiry && k.Held {
-		w.TTL = fsm.KeepTTL
+		w.TTL = api.KeepTTL
 	}
 	switch {
 	case k.write == 0:
@@ -104,7 +104,7 @@ func (r *round) write(m *entry, k *roundKey, c *data.Change) {
 	}
 }
 
-func (r *round) append(w fsm.Write, from origin) {
+func (r *round) append(w api.Write, from origin) {
 	r.writes, r.origins = append(r.writes, w), append(r.origins, from)
 	r.size += len(w.Name) + len(w.Value) + writeOverhead
 }

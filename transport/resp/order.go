@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A connection's commands on the same key take effect in order. Commands on different keys run
@@ -57,7 +57,7 @@ func (c *conn) begin(x *call) {
 }
 
 // tooLate is the expiry of a command that must not write. No machine time precedes it.
-const tooLate = fsm.Instant(1)
+const tooLate = api.Instant(1)
 
 // resume is called after a command has waited for earlier commands of its connection, or for a
 // recall. It reports whether the command can run.

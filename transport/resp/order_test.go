@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
@@ -103,7 +103,7 @@ type paused struct {
 	stopped atomic.Bool
 }
 
-func (b *paused) Expiry() fsm.Instant {
+func (b *paused) Expiry() api.Instant {
 	if b.stopped.Load() {
 		return tooLate
 	}
@@ -234,8 +234,8 @@ func TestReadWindow(t *testing.T) {
 
 // A command expires at most 10 s after its arrival, however often it has waited (S28).
 func TestResumedCommandExpires(t *testing.T) {
-	at := func(ms fsm.Duration) fsm.Instant { return fsm.Instant(1).Add(ms * fsm.Millisecond) }
-	for resumed, want := range map[fsm.Duration]fsm.Duration{5000: 7500, 9900: 10000} {
+	at := func(ms api.Duration) api.Instant { return api.Instant(1).Add(ms * api.Millisecond) }
+	for resumed, want := range map[api.Duration]api.Duration{5000: 7500, 9900: 10000} {
 		s, _ := serveBackend(t, &clockBackend{mem.New(), at(resumed + 2500)}, options{})
 		here, _ := net.Pipe()
 		c := newConn(s, here, 1)

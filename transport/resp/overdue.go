@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
@@ -67,7 +67,7 @@ func (c *commit) Value(key any) any {
 
 // Wants implements caller.Caller. Writes that were never sent are withdrawn if any client has left,
 // and the other members rerun. After that, the remaining clients need to learn the outcome.
-func (c *commit) Wants(_ fsm.Op, stage caller.Stage) bool {
+func (c *commit) Wants(_ api.Op, stage caller.Stage) bool {
 	if stage == caller.Sent {
 		return slices.ContainsFunc(c.members, func(m *entry) bool { return !m.isWithdrawn(true) })
 	}
@@ -106,20 +106,20 @@ func (a *attempt) isNewer(k *roundKey) bool {
 // lateWrites remembers the tokens that delayed commands got, and when those commands had arrived.
 type lateWrites struct {
 	mu      sync.Mutex
-	arrived map[fsm.Token]time.Time
+	arrived map[api.Token]time.Time
 }
 
-func (l *lateWrites) add(token fsm.Token, arrived time.Time) {
+func (l *lateWrites) add(token api.Token, arrived time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.arrived == nil || len(l.arrived) == lateWritesMax {
-		l.arrived = make(map[fsm.Token]time.Time)
+		l.arrived = make(map[api.Token]time.Time)
 	}
 	l.arrived[token] = arrived
 }
 
 // precedes reports whether the command that got a token is known to have arrived by t.
-func (l *lateWrites) precedes(token fsm.Token, t time.Time) bool {
+func (l *lateWrites) precedes(token api.Token, t time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	arrived, known := l.arrived[token]

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -18,20 +18,20 @@ import (
 type leaderless struct {
 	*mem.Backend
 	elected   chan struct{}
-	lastToken fsm.Token // before the outage
+	lastToken api.Token // before the outage
 }
 
-func (b *leaderless) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	if c.Op == fsm.OpWrite {
+func (b *leaderless) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	if c.Op == api.OpWrite {
 		<-b.elected
 		if !caller.Of(ctx).Wants(c.Op, caller.Unsent) {
-			return fsm.Result{}, errors.Join(backend.ErrUnavailable, caller.ErrGone)
+			return api.Result{}, errors.Join(backend.ErrUnavailable, caller.ErrGone)
 		}
 	}
 	return b.Backend.Do(ctx, c)
 }
 
-func (b *leaderless) LastTokenAt(time.Time) fsm.Token { return b.lastToken }
+func (b *leaderless) LastTokenAt(time.Time) api.Token { return b.lastToken }
 
 // inOutage runs f with a node that has no leader until elect is called, and a client of another
 // node, which holds k with the value "me".

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
@@ -20,9 +20,9 @@ type refusing struct {
 	busy atomic.Bool
 }
 
-func (b *refusing) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	if c.Op == fsm.OpWrite && b.busy.Load() {
-		return fsm.Result{Status: fsm.StatusBusy}, nil
+func (b *refusing) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	if c.Op == api.OpWrite && b.busy.Load() {
+		return api.Result{Status: api.StatusBusy}, nil
 	}
 	return b.Backend.Do(ctx, c)
 }
@@ -195,13 +195,13 @@ func (b *counting) Inspect(ctx context.Context, q backend.Query) (backend.View, 
 // A limiting backend rejects some writes for exceeding a quota, and others as expired.
 type limiting struct{ gated }
 
-func (b *limiting) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	if c.Op == fsm.OpWrite {
-		if i := slices.IndexFunc(c.Writes, func(w fsm.Write) bool {
-			return w.Name == "own" && w.Kind == fsm.WritePut
+func (b *limiting) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	if c.Op == api.OpWrite {
+		if i := slices.IndexFunc(c.Writes, func(w api.Write) bool {
+			return w.Name == "own" && w.Kind == api.WritePut
 		}); i >= 0 {
 			b.written.Add(1)
-			return fsm.Result{Status: fsm.StatusLimit, Limit: fsm.LimitGrants, Position: uint32(i + 1)}, nil
+			return api.Result{Status: api.StatusLimit, Limit: api.LimitGrants, Position: uint32(i + 1)}, nil
 		}
 	}
 	return b.gated.Do(ctx, c)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
@@ -31,15 +31,15 @@ type round struct {
 	firstFrom [2]origin
 
 	commit      commit
-	writes      []fsm.Write
+	writes      []api.Write
 	origins     []origin // one per write
 	size        int      // total bytes in writes
 	changes     bool
 	needsLatest bool          // a reply is valid only if the keys are the latest
 	took        time.Duration // CPU time of all members
 	synced      bool          // the node has read the latest state since the last member joined
-	now         fsm.Instant   // the machine time of that read
-	at          fsm.Index     // index of the state read last
+	now         api.Instant   // the machine time of that read
+	at          api.Index     // index of the state read last
 	moved       bool          // the reads span more than one state
 }
 
@@ -52,7 +52,7 @@ type roundKey struct {
 	// awaited is set if native lockd clients wait for the lock. Deleting the key grants it to them,
 	// so its state after a change is unknown.
 	awaited bool
-	claim   fsm.Token // of the hold that keeps the key free for the round's only member, or 0
+	claim   api.Token // of the hold that keeps the key free for the round's only member, or 0
 }
 
 // An origin records where a write came from.
@@ -127,7 +127,7 @@ func (s *server) dismiss(members []*entry) (rest []*entry) {
 
 // run runs a member's command. It returns false if the member must wait for the next round.
 func (r *round) run(m *entry) bool {
-	if r.size > roundSizeMax || len(r.writes) > fsm.WritesMax/2 || m.conn.behind(m.call) != nil {
+	if r.size > roundSizeMax || len(r.writes) > api.WritesMax/2 || m.conn.behind(m.call) != nil {
 		return false
 	}
 	a, reply, err := r.attempt(m, workMax)
@@ -240,9 +240,9 @@ func (s *server) settle(r *round, members []*entry) {
 	switch {
 	case err != nil:
 		withdraw(members, func(m *entry) bool { return m.unwritten(err) })
-	case result.Status == fsm.StatusOK:
+	case result.Status == api.StatusOK:
 		r.committed(result, members)
-	case result.Status == fsm.StatusBusy:
+	case result.Status == api.StatusBusy:
 		for _, m := range members {
 			m.latest = true
 			m.tries++
@@ -269,7 +269,7 @@ func mayReserve(members []*entry) bool {
 }
 
 // separate makes the members that caused a rejection run alone.
-func (r *round) separate(refusal fsm.Result, members []*entry) {
+func (r *round) separate(refusal api.Result, members []*entry) {
 	if at := int(refusal.Position) - 1; at >= 0 && at < len(r.origins) && r.origins[at].entry != nil {
 		reason := r.origins[at]
 		for _, o := range r.origins { // the same quota can reject them all
@@ -281,7 +281,7 @@ func (r *round) separate(refusal fsm.Result, members []*entry) {
 	}
 	late := max(earliestExpiry(members), refusal.At)
 	for _, m := range members {
-		m.alone = refusal.Status != fsm.StatusLate || m.expires != 0 && m.expires <= late
+		m.alone = refusal.Status != api.StatusLate || m.expires != 0 && m.expires <= late
 	}
 }
 
@@ -304,7 +304,7 @@ func (e *entry) void() {
 }
 
 // earliestExpiry returns the earliest expiry among the members.
-func earliestExpiry(members []*entry) (first fsm.Instant) {
+func earliestExpiry(members []*entry) (first api.Instant) {
 	for _, m := range members {
 		if m.expires != 0 && (first == 0 || m.expires < first) {
 			first = m.expires
@@ -356,7 +356,7 @@ func (e *entry) unwritten(err error) (over bool) {
 }
 
 // committed records the result of the committed command in its members.
-func (r *round) committed(result fsm.Result, members []*entry) {
+func (r *round) committed(result api.Result, members []*entry) {
 	for _, m := range members {
 		m.finished = true
 		m.at = result.Index

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -25,11 +25,11 @@ type gated struct {
 	backend.Backend
 	gate    chan struct{}
 	written atomic.Int64
-	last    atomic.Pointer[[]fsm.Write] // the last command's writes
+	last    atomic.Pointer[[]api.Write] // the last command's writes
 }
 
-func (b *gated) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	if c.Op == fsm.OpWrite {
+func (b *gated) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	if c.Op == api.OpWrite {
 		b.written.Add(1)
 		<-b.gate
 		b.last.Store(&c.Writes)

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -22,7 +22,7 @@ func TestPatterns(t *testing.T) {
 			t.Errorf("%s: %s, not %s", talk[0], got, talk[1])
 		}
 	}
-	f.send(fsm.Change{Kind: fsm.ChangeEnded, Name: "a"})
+	f.send(api.Change{Kind: api.ChangeEnded, Name: "a"})
 	c.wantReplies(`*["pmessage" "redisson_lock__*" "redisson_lock__channel:{a}" "0"]`)
 	if got, want := c.ask("PUNSUBSCRIBE"), `*["punsubscribe" "redisson_lock__*" :0]`; got != want {
 		t.Errorf("%s, not %s", got, want)
@@ -43,11 +43,11 @@ func TestMessageBeforeSubscribed(t *testing.T) {
 		defer s.hub.mu.Unlock()
 		return s.hub.channels["c"] != nil
 	})
-	f.send(fsm.Change{Kind: fsm.ChangeMessage, Name: "c", Owner: "early"},
-		fsm.Change{Kind: fsm.ChangeMessage, Name: "last"})
+	f.send(api.Change{Kind: api.ChangeMessage, Name: "c", Owner: "early"},
+		api.Change{Kind: api.ChangeMessage, Name: "last"})
 	witness.readReply()
 	dial(t, address).ask("RPUSH q job")
-	f.send(fsm.Change{Kind: fsm.ChangeGranted, Name: "q"})
+	f.send(api.Change{Kind: api.ChangeGranted, Name: "q"})
 	c.wantReplies(`*["q" "job"]`, `*["subscribe" "c" :1]`, `*["message" "c" "early"]`)
 }
 

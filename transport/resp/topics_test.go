@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/contain"
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
@@ -119,5 +119,5 @@ func TestHubLetsOthersIn(t *testing.T) {
 	for range many {
 		h.wait([]string{"k"})
 	}
-	steps("a change", many, many, func() { h.deliver(t.Context(), []fsm.Change{{Kind: fsm.ChangeGranted, Name: "k"}}) })
+	steps("a change", many, many, func() { h.deliver(t.Context(), []api.Change{{Kind: api.ChangeGranted, Name: "k"}}) })
 }

@@ -3,15 +3,15 @@ package resp
 import (
 	"strings"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A track records that a connection tracks a lock. As in Redis, it ends with the first
 // invalidation.
 type track struct {
 	running int       // the connection's running commands on this name
-	done    fsm.Index // log index of the last of them
-	changed fsm.Index // log index of the last change meanwhile
+	done    api.Index // log index of the last of them
+	changed api.Index // log index of the last change meanwhile
 	didRead bool      // the connection has read the lock since the last invalidation
 }
 
@@ -22,7 +22,7 @@ type tracker struct {
 }
 
 // lastIndex is higher than any log index, and so forces an invalidation.
-const lastIndex = fsm.Index(1<<64 - 1)
+const lastIndex = api.Index(1<<64 - 1)
 
 // track implements CLIENT TRACKING on|off. OPTIN tracks nothing, because it applies only to reads
 // after CLIENT CACHING, which is not supported.
@@ -115,7 +115,7 @@ func (h *hub) begin(c *conn, names []string) {
 	}
 }
 
-func (h *hub) end(c *conn, names []string, at fsm.Index, didRead, changed bool) {
+func (h *hub) end(c *conn, names []string, at api.Index, didRead, changed bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	noloop := h.trackers[c] != nil && h.trackers[c].noloop
@@ -137,7 +137,7 @@ func (h *hub) end(c *conn, names []string, at fsm.Index, didRead, changed bool) 
 
 // validUntil records that the reply reflects a key only up to a log index, whatever else the call
 // reads or writes. Later changes then cause an invalidation.
-func (x *call) validUntil(index fsm.Index) {
+func (x *call) validUntil(index api.Index) {
 	if x.validAt == 0 || index < x.validAt {
 		x.validAt = index
 	}

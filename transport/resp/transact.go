@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
@@ -19,8 +19,8 @@ import (
 type seenKey struct {
 	data.Key
 	name     string
-	token    fsm.Token   // 0 if there is none
-	until    fsm.Instant // 0 if it never expires
+	token    api.Token   // 0 if there is none
+	until    api.Instant // 0 if it never expires
 	identity string      // the writer, or "" if unknown
 	blocked  *blockage   // nil unless a prefix lock or a waiter has taken the name
 	watched  bool        // its expiry must also be unchanged
@@ -95,14 +95,14 @@ func (x *call) transact(latest bool, f step) (reply any, ok bool) {
 	return e.result, e.ok
 }
 
-var errNoName = data.Error(fmt.Sprintf("LOCKD this key cannot be a lock: %s", fsm.LimitName))
+var errNoName = data.Error(fmt.Sprintf("LOCKD this key cannot be a lock: %s", api.LimitName))
 
 // errTooMany is not a data.Error, which a script could catch and ignore.
-var errTooMany = fmt.Errorf("one command can use at most %d keys", fsm.WritesMax)
+var errTooMany = fmt.Errorf("one command can use at most %d keys", api.WritesMax)
 
 // read reads a key for the transaction.
 func (a *attempt) read(name string) (data.Key, error) {
-	if len(a.keys) == fsm.WritesMax {
+	if len(a.keys) == api.WritesMax {
 		return data.Key{}, errTooMany
 	}
 	k, err := a.find(name)
@@ -127,13 +127,13 @@ func (a *attempt) peek(name string) (data.Key, error) {
 
 // find returns a key with the round's changes so far applied.
 func (a *attempt) find(name string) (*seenKey, error) {
-	if !fsm.ValidName(name) {
+	if !api.ValidName(name) {
 		return nil, errNoName
 	}
 	k := a.round.find(name)
 	if k == nil {
 		a.reads++
-		if a.reads > fsm.WritesMax {
+		if a.reads > api.WritesMax {
 			return nil, errTooMany
 		}
 		v, err := a.round.readKey(a.call, name)
@@ -187,7 +187,7 @@ func (r *round) readKey(x *call, name string) (backend.View, error) {
 }
 
 // readAt records the index of a state that the round has read.
-func (r *round) readAt(index fsm.Index) {
+func (r *round) readAt(index api.Index) {
 	r.moved = r.moved || r.at != 0 && index != r.at
 	r.at = index
 }
@@ -201,9 +201,9 @@ func (a *attempt) seen(name string) *seenKey {
 }
 
 // ttlOf converts d to a key's TTL. A TTL of centuries means no expiry.
-func ttlOf(d time.Duration) fsm.Duration {
-	if fsm.Duration(d) > fsm.KeyTTLMax {
+func ttlOf(d time.Duration) api.Duration {
+	if api.Duration(d) > api.KeyTTLMax {
 		return 0
 	}
-	return fsm.Duration(d)
+	return api.Duration(d)
 }

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -184,7 +184,7 @@ func TestRepliesAreNotOlderThanEarlierOnes(t *testing.T) {
 		if got := c.ask(step.line); got != step.want {
 			t.Errorf("%s: %s, not %s", step.line, got, step.want)
 		}
-		b.old = backend.View{Locks: []fsm.LockView{{}}}
+		b.old = backend.View{Locks: []api.LockView{{}}}
 		c.ask("DEL x")
 	}
 }

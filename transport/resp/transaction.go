@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
@@ -94,7 +94,7 @@ func watch(x *call) ([]string, step) {
 	var keys []*seenKey
 	for _, key := range x.args[1:] {
 		name := x.prefix() + key
-		if len(t.watched) >= fsm.WritesMax/2 || !fsm.ValidName(name) {
+		if len(t.watched) >= api.WritesMax/2 || !api.ValidName(name) {
 			x.fail("LOCKD this key cannot be watched")
 			return nil, nil
 		}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
@@ -27,10 +27,10 @@ const unblockedChannel = "__redis__:unblocked:"
 // flips collects the names whose availability a batch of changes might have flipped.
 type flips struct {
 	names map[string]bool // true for a prefix lock
-	index fsm.Index       // of the last such change
+	index api.Index       // of the last such change
 }
 
-func (f *flips) add(name string, prefix bool, at fsm.Index) {
+func (f *flips) add(name string, prefix bool, at api.Index) {
 	if f.names == nil {
 		f.names = make(map[string]bool)
 	}
@@ -39,7 +39,7 @@ func (f *flips) add(name string, prefix bool, at fsm.Index) {
 
 // covers reports whether a name is below one of the prefixes.
 func (f *flips) covers(name string) bool {
-	for prefix := range fsm.Prefixes(name) {
+	for prefix := range api.Prefixes(name) {
 		if f.names[prefix] {
 			return true
 		}
@@ -85,7 +85,7 @@ func (h *hub) reviewFlips(f *flips) {
 	}
 	if databases := f.databases(); len(databases) > 0 {
 		h.visitFollowed(databases, func(name string) {
-			if (f.names[name] || f.covers(name)) && fsm.ValidName(name) {
+			if (f.names[name] || f.covers(name)) && api.ValidName(name) {
 				names = append(names, name)
 			}
 		})
@@ -122,7 +122,7 @@ func (h *hub) visitFollowed(databases []string, visit func(name string)) {
 
 // review announces the current availability of names, which might have flipped at the given index.
 // mu must be held.
-func (h *hub) review(names []string, at fsm.Index) {
+func (h *hub) review(names []string, at api.Index) {
 	var unblocked []string
 	for _, name := range names {
 		k, refused := h.server.localKey(name), h.refused[name]
@@ -170,9 +170,9 @@ func (s *server) localKey(name string) seenKey {
 // passOn makes the other nodes review names. It waits while there is no leader.
 func (s *server) passOn(channel string, names []string) {
 	for part := range slices.Chunk(names, unblockedBatchSize) {
-		var writes []fsm.Write
+		var writes []api.Write
 		for _, name := range part {
-			writes = append(writes, fsm.Write{Name: channel, Kind: fsm.WriteMessage, Value: name})
+			writes = append(writes, api.Write{Name: channel, Kind: api.WriteMessage, Value: name})
 		}
 		_, _ = s.write(s.ctx, "", writes, 0, false)
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wire"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -15,7 +15,7 @@ func (s *operatorServer) Hold(ctx context.Context, r *lockdv1.HoldRequest) (*loc
 	ctx, cancel := withMargin(ctx)
 	defer cancel()
 	held, lock, err := s.service.Hold(ctx, s.service.Guard.CallerOf(ctx), admin.Hold{
-		Name: r.GetName(), By: personOf(r.GetBy()), Why: r.GetWhy(), Life: fsm.Duration(r.GetLifeNanos()),
+		Name: r.GetName(), By: personOf(r.GetBy()), Why: r.GetWhy(), Life: api.Duration(r.GetLifeNanos()),
 		Wait: time.Duration(r.GetWaitNanos()), Recursive: r.GetRecursive(), Request: r.GetRequest(),
 	})
 	if err != nil {

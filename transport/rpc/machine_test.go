@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/leaktest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -20,44 +21,44 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 type machine struct {
 	mu          sync.Mutex
 	state       *fsm.State
-	index       fsm.Index
+	index       api.Index
 	start       time.Time
-	subscribers map[fsm.SessionID][]chan fsm.Outcome
-	fault       func(c *fsm.Command) error // if not nil, returns the error of a command, or nil to run it
+	subscribers map[api.SessionID][]chan api.Outcome
+	fault       func(c *api.Command) error // if not nil, returns the error of a command, or nil to run it
 	held        []func()                   // delayed responses
 	holding     bool
-	seen        []fsm.Op // commands that reached the machine
+	seen        []api.Op // commands that reached the machine
 }
 
 func newMachine() *machine {
-	return &machine{state: fsm.New(), start: time.Now(), subscribers: make(map[fsm.SessionID][]chan fsm.Outcome)}
+	return &machine{state: fsm.New(), start: time.Now(), subscribers: make(map[api.SessionID][]chan api.Outcome)}
 }
 
 // run applies c and returns its response.
-func (m *machine) run(c fsm.Command) (fsm.Result, error) {
+func (m *machine) run(c api.Command) (api.Result, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.seen = append(m.seen, c.Op)
 	if m.fault != nil {
 		if err := m.fault(&c); err != nil {
-			return fsm.Result{}, err
+			return api.Result{}, err
 		}
 	}
 	if c.HasSecret() {
 		c.Secret = backend.HashSecret(c.Secret)
 	}
 	m.index++
-	var answer fsm.Result
+	var answer api.Result
 	for _, o := range m.state.Apply(m.index, 1, &fsm.Entry{
-		Term: 1, Now: fsm.Instant(time.Since(m.start)), Commands: []fsm.Command{c},
+		Term: 1, Now: api.Instant(time.Since(m.start)), Commands: []api.Command{c},
 	}) {
-		if o.Kind == fsm.OutcomeResponse {
+		if o.Kind == api.OutcomeResponse {
 			answer = o.Result
 			continue
 		}
 		for _, feed := range slices.Clone(m.subscribers[o.Key.Session]) {
 			feed <- o
-			if o.Kind == fsm.OutcomeEnded {
+			if o.Kind == api.OutcomeEnded {
 				m.unsubscribe(o.Key.Session, feed)
 			}
 		}
@@ -65,20 +66,20 @@ func (m *machine) run(c fsm.Command) (fsm.Result, error) {
 	return answer, nil
 }
 
-func (m *machine) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (m *machine) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	answer := make(chan struct{})
-	var r fsm.Result
+	var r api.Result
 	var err error
-	m.submit(c, func(got fsm.Result, failed error) { r, err = got, failed; close(answer) })
+	m.submit(c, func(got api.Result, failed error) { r, err = got, failed; close(answer) })
 	select {
 	case <-answer:
 		return r, err
 	case <-ctx.Done():
-		return fsm.Result{}, lockapi.ErrUnknown
+		return api.Result{}, lockapi.ErrUnknown
 	}
 }
 
-func (m *machine) submit(c fsm.Command, answer func(fsm.Result, error)) {
+func (m *machine) submit(c api.Command, answer func(api.Result, error)) {
 	r, err := m.run(c)
 	m.mu.Lock()
 	if m.holding {
@@ -103,8 +104,8 @@ func (m *machine) release() {
 	}
 }
 
-func (m *machine) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
-	feed := make(chan fsm.Outcome, 1000)
+func (m *machine) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Outcome, error) {
+	feed := make(chan api.Outcome, 1000)
 	m.mu.Lock()
 	m.subscribers[a.Session] = append(m.subscribers[a.Session], feed)
 	m.mu.Unlock()
@@ -113,8 +114,8 @@ func (m *machine) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.
 		defer m.mu.Unlock()
 		m.unsubscribe(a.Session, feed)
 	}
-	r, err := m.run(fsm.Command{
-		Op: fsm.OpAttach, Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal, Seen: a.Seen, Secret: a.Secret,
+	r, err := m.run(api.Command{
+		Op: api.OpAttach, Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal, Seen: a.Seen, Secret: a.Secret,
 	})
 	if err == nil {
 		err = backend.ErrorOf(r)
@@ -128,7 +129,7 @@ func (m *machine) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.
 }
 
 // unsubscribe closes feed, unless it is closed already. mu must be held.
-func (m *machine) unsubscribe(id fsm.SessionID, feed chan fsm.Outcome) {
+func (m *machine) unsubscribe(id api.SessionID, feed chan api.Outcome) {
 	if i := slices.Index(m.subscribers[id], feed); i >= 0 {
 		m.subscribers[id] = slices.Delete(m.subscribers[id], i, i+1)
 		close(feed)
@@ -136,7 +137,7 @@ func (m *machine) unsubscribe(id fsm.SessionID, feed chan fsm.Outcome) {
 }
 
 // subscriptions returns how many subscriptions receive the events of a session.
-func (m *machine) subscriptions(id fsm.SessionID) int {
+func (m *machine) subscriptions(id api.SessionID) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return len(m.subscribers[id])
@@ -146,14 +147,14 @@ func (m *machine) Inspect(_ context.Context, q backend.Query) (backend.View, err
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.fault != nil {
-		if err := m.fault(&fsm.Command{Op: fsm.OpRead}); err != nil {
+		if err := m.fault(&api.Command{Op: api.OpRead}); err != nil {
 			return backend.View{}, err
 		}
 	}
 	v := m.state.View()
 	found := backend.View{Index: v.Applied(), At: v.Now()}
 	if q.Name != "" {
-		found.Locks = []fsm.LockView{v.Lock(q.Name)}
+		found.Locks = []api.LockView{v.Lock(q.Name)}
 	} else {
 		found.Locks, found.More = v.Locks(q.Prefix, q.After, max(q.Limit, 1))
 	}
@@ -169,7 +170,7 @@ func (m *machine) Capabilities() lockapi.Capabilities {
 func (m *machine) Close() error { return nil }
 
 // reached returns how many commands of one kind have reached the state machine.
-func (m *machine) reached(op fsm.Op) (n int) {
+func (m *machine) reached(op api.Op) (n int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, o := range m.seen {
@@ -183,6 +184,6 @@ func (m *machine) reached(op fsm.Op) (n int) {
 // asyncMachine is a machine that has the optional Submit method.
 type asyncMachine struct{ *machine }
 
-func (f asyncMachine) Submit(c fsm.Command, respond func(fsm.Key, fsm.Result, error)) {
-	f.submit(c, func(r fsm.Result, err error) { respond(c.Key(), r, err) })
+func (f asyncMachine) Submit(c api.Command, respond func(api.Key, api.Result, error)) {
+	f.submit(c, func(r api.Result, err error) { respond(c.Key(), r, err) })
 }

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/wire"
@@ -62,7 +62,7 @@ func (s *operatorServer) ForceRelease(
 	if err != nil {
 		return nil, operatorError(err)
 	}
-	session, token := fsm.SessionID(r.GetSession()), fsm.Token(r.GetToken())
+	session, token := api.SessionID(r.GetSession()), api.Token(r.GetToken())
 	ended, err := o.ForceRelease(ctx, r.GetName(), session, token)
 	if err != nil {
 		return nil, operatorError(err)
@@ -139,9 +139,9 @@ func (s *operatorServer) RestoreSnapshot(
 	if err != nil {
 		return err
 	}
-	epoch := fsm.Epoch(min(first.GetEpoch(), 1<<16-1))
+	epoch := api.Epoch(min(first.GetEpoch(), 1<<16-1))
 	done, err := o.RestoreSnapshot(from.Context(), &partReader{from: from, rest: first.GetData()}, admin.Restore{
-		MinToken: max(fsm.Token(first.GetMinToken()), epoch.Token(0)), ClientsStopped: first.GetClientsStopped(),
+		MinToken: max(api.Token(first.GetMinToken()), epoch.Token(0)), ClientsStopped: first.GetClientsStopped(),
 		NoBackup: first.GetNoBackup(), LongestTTL: time.Duration(first.GetLongestTtlNanos()),
 	})
 	if err != nil {

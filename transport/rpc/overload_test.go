@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/wire"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
@@ -25,9 +25,9 @@ func TestBackendOverload(t *testing.T) {
 	id := c.open(1)
 	want := lockapi.OverloadError{What: "a queue: 7", RetryAfter: 2 * time.Second}
 	m.mu.Lock()
-	m.fault = func(*fsm.Command) error { return &want }
+	m.fault = func(*api.Command) error { return &want }
 	m.mu.Unlock()
-	for _, command := range []fsm.Command{acquire(id, 1, "x"), attach(id, 3, secretOf(1))} {
+	for _, command := range []api.Command{acquire(id, 1, "x"), attach(id, 3, secretOf(1))} {
 		if o := c.do(command); o.Refusal != lockdv1.Refusal_REFUSAL_OVERLOADED || o.Overload == nil || *o.Overload != want {
 			t.Errorf("%+v", o)
 		}
@@ -48,35 +48,35 @@ func TestResume(t *testing.T) {
 		id := old.open(1)
 		old.do(acquire(id, 1, "x"))
 		c := dial(t, conn)
-		resume := fsm.Command{Op: fsm.OpResume, Session: id, Secret: secretOf(2), Nonce: fsm.Nonce{Hi: 5}}
-		if o := c.do(resume); o.Result.Status != fsm.StatusBadSecret {
+		resume := api.Command{Op: api.OpResume, Session: id, Secret: secretOf(2), Nonce: api.Nonce{Hi: 5}}
+		if o := c.do(resume); o.Result.Status != api.StatusBadSecret {
 			t.Errorf("the wrong secret: %+v", o)
 		}
-		next := fsm.Command{Op: fsm.OpRenew, Session: id, Incarnation: 2, Seq: 1}
+		next := api.Command{Op: api.OpRenew, Session: id, Incarnation: 2, Seq: 1}
 		if o := c.do(next); o.Refusal != lockdv1.Refusal_REFUSAL_NOT_ATTACHED {
 			t.Errorf("accepted without the secret: %+v", o)
 		}
 		resume.Secret = secretOf(1)
 		o := c.do(resume)
-		if r := o.Result; r.Status != fsm.StatusOK || r.Session != id || r.Incarnation != 2 || r.Value != 2 {
+		if r := o.Result; r.Status != api.StatusOK || r.Session != id || r.Incarnation != 2 || r.Value != 2 {
 			t.Errorf("%+v", o)
 		}
-		if o := c.do(next); o.Result.Status != fsm.StatusOK {
+		if o := c.do(next); o.Result.Status != api.StatusOK {
 			t.Errorf("after the resume: %+v", o)
 		}
-		if o := old.do(acquire(id, 2, "y")); o.Result.Status != fsm.StatusFenced {
+		if o := old.do(acquire(id, 2, "y")); o.Result.Status != api.StatusFenced {
 			t.Errorf("the previous incarnation: %+v", o)
 		}
 		next = acquire(id, 2, "z")
-		next.Incarnation, next.MaxHold = 2, fsm.Hour
+		next.Incarnation, next.MaxHold = 2, api.Hour
 		sessionless, another := next, next
-		sessionless.Behalf = fsm.BehalfNobody
-		another.Behalf, another.For = fsm.BehalfAnother, id+1
-		own := fsm.Command{Op: fsm.OpRelease, Session: id, Incarnation: 2, Seq: 2, Own: true}
-		expiring := fsm.Command{Op: fsm.OpStore, Session: id, Incarnation: 2, Seq: 2, Specs: next.Specs, Expires: 1}
-		for _, command := range []fsm.Command{sessionless, another, own, expiring} {
+		sessionless.Behalf = api.BehalfNobody
+		another.Behalf, another.For = api.BehalfAnother, id+1
+		own := api.Command{Op: api.OpRelease, Session: id, Incarnation: 2, Seq: 2, Own: true}
+		expiring := api.Command{Op: api.OpStore, Session: id, Incarnation: 2, Seq: 2, Specs: next.Specs, Expires: 1}
+		for _, command := range []api.Command{sessionless, another, own, expiring} {
 			before := m.reached(command.Op)
-			if o := c.do(command); o.Result.Status != fsm.StatusLevel || m.reached(command.Op) != before {
+			if o := c.do(command); o.Result.Status != api.StatusLevel || m.reached(command.Op) != before {
 				t.Errorf("%+v reached the backend: %+v", command, o)
 			}
 		}

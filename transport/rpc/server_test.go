@@ -23,7 +23,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/test/bufconn"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/testing/assert"
@@ -93,11 +93,11 @@ func dial(t *testing.T, conn *grpc.ClientConn) *client {
 	return c
 }
 
-func (c *client) send(commands ...fsm.Command) {
+func (c *client) send(commands ...api.Command) {
 	c.t.Helper()
 	p := wire.NewPacker()
 	for i := range commands {
-		p.Command(fsm.AppendCommand(nil, &commands[i]))
+		p.Command(api.AppendCommand(nil, &commands[i]))
 	}
 	frames := p.Take(nil)
 	for i := range frames {
@@ -129,36 +129,36 @@ func (c *client) next() wire.Outcome {
 }
 
 // do sends one command and returns its response. The test fails if another outcome comes first.
-func (c *client) do(command fsm.Command) wire.Outcome {
+func (c *client) do(command api.Command) wire.Outcome {
 	c.t.Helper()
 	c.send(command)
 	o := c.next()
-	if o.Kind != fsm.OutcomeResponse || o.Key != command.Key() {
+	if o.Kind != api.OutcomeResponse || o.Key != command.Key() {
 		c.t.Fatalf("expected the answer to %v, got %+v", command.Key(), o)
 	}
 	return o
 }
 
-func secretOf(n byte) fsm.Secret { return fsm.Secret{n, 1, 2, 3} }
+func secretOf(n byte) api.Secret { return api.Secret{n, 1, 2, 3} }
 
-func (c *client) open(n byte) fsm.SessionID {
+func (c *client) open(n byte) api.SessionID {
 	c.t.Helper()
-	o := c.do(fsm.Command{
-		Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 77, Lo: uint64(n)}, Secret: secretOf(n), TTL: fsm.Hour, Label: "test",
+	o := c.do(api.Command{
+		Op: api.OpOpen, Nonce: api.Nonce{Hi: 77, Lo: uint64(n)}, Secret: secretOf(n), TTL: api.Hour, Label: "test",
 	})
-	if o.Result.Status != fsm.StatusOK || o.Result.Session == 0 {
+	if o.Result.Status != api.StatusOK || o.Result.Session == 0 {
 		c.t.Fatalf("open: %+v", o)
 	}
 	return o.Result.Session
 }
 
-func acquire(id fsm.SessionID, seq fsm.Seq, name string) fsm.Command {
-	return fsm.Command{Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: 1, Wait: fsm.Forever,
-		Specs: []fsm.LockSpec{{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}}}
+func acquire(id api.SessionID, seq api.Seq, name string) api.Command {
+	return api.Command{Op: api.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: 1, Wait: api.Forever,
+		Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}}}
 }
 
-func attach(id fsm.SessionID, nonce uint64, secret fsm.Secret) fsm.Command {
-	return fsm.Command{Op: fsm.OpAttach, Session: id, Incarnation: 1, Nonce: fsm.Nonce{Hi: 5, Lo: nonce}, Secret: secret}
+func attach(id api.SessionID, nonce uint64, secret api.Secret) api.Command {
+	return api.Command{Op: api.OpAttach, Session: id, Incarnation: 1, Nonce: api.Nonce{Hi: 5, Lo: nonce}, Secret: secret}
 }
 
 // withBothBackends runs a test against backends with and without Submit.
@@ -172,50 +172,50 @@ func TestLockCycle(t *testing.T) {
 		_, conn := serve(t, b, service.Options{})
 		one, two := dial(t, conn), dial(t, conn)
 		s1, s2 := one.open(1), two.open(2)
-		if o := two.do(attach(s2, 1, secretOf(2))); o.Result.Status != fsm.StatusOK || o.Refusal != 0 {
+		if o := two.do(attach(s2, 1, secretOf(2))); o.Result.Status != api.StatusOK || o.Refusal != 0 {
 			t.Fatalf("attach: %+v", o)
 		}
 		held := one.do(acquire(s1, 1, "x")).Result
-		if held.Status != fsm.StatusOK || held.Token == 0 || held.Index == 0 || held.Order != 1 || held.Count != 1 ||
+		if held.Status != api.StatusOK || held.Token == 0 || held.Index == 0 || held.Order != 1 || held.Count != 1 ||
 			held.At == 0 {
 			t.Fatalf("acquire: %+v", held)
 		}
 		second := acquire(s2, 1, "x")
-		second.MaxHold = fsm.Hour
-		if o := two.do(second); o.Result.Status != fsm.StatusQueued || o.Result.Position != 1 {
+		second.MaxHold = api.Hour
+		if o := two.do(second); o.Result.Status != api.StatusQueued || o.Result.Position != 1 {
 			t.Fatalf("second acquire: %+v", o)
 		}
-		released := one.do(fsm.Command{Op: fsm.OpRelease, Session: s1, Incarnation: 1, Seq: 2, Mark: 1, Grant: held.Grant})
-		if released.Result.Status != fsm.StatusOK {
+		released := one.do(api.Command{Op: api.OpRelease, Session: s1, Incarnation: 1, Seq: 2, Mark: 1, Grant: held.Grant})
+		if released.Result.Status != api.StatusOK {
 			t.Fatalf("release: %+v", released)
 		}
 		granted := two.next()
-		if granted.Kind != fsm.OutcomeGranted || granted.Event != 1 || granted.Key.Seq != 1 ||
+		if granted.Kind != api.OutcomeGranted || granted.Event != 1 || granted.Key.Seq != 1 ||
 			granted.Result.Token <= held.Token ||
 			granted.Result.Index != released.Result.Index || granted.Result.Order != 2 {
 			t.Fatalf("hand-over: %+v", granted)
 		}
-		if o := two.do(fsm.Command{
-			Op: fsm.OpExtend, Session: s2, Incarnation: 1, Seq: 2, Mark: 1, Grant: granted.Result.Grant, MaxHold: 2 * fsm.Hour,
+		if o := two.do(api.Command{
+			Op: api.OpExtend, Session: s2, Incarnation: 1, Seq: 2, Mark: 1, Grant: granted.Result.Grant, MaxHold: 2 * api.Hour,
 		}); o.Result.Until <= granted.Result.Until {
 			t.Fatalf("extend: %+v", o)
 		}
-		two.send(fsm.Command{Op: fsm.OpRenew, Session: s2, Incarnation: 1, Seq: 1})
+		two.send(api.Command{Op: api.OpRenew, Session: s2, Incarnation: 1, Seq: 1})
 		answers, repeated := 0, 0
 		for answers == 0 || repeated == 0 {
 			switch o := two.next(); {
-			case o.Kind == fsm.OutcomeResponse && o.Key.Class == fsm.ClassRenewal && o.Key.Seq == 1:
+			case o.Kind == api.OutcomeResponse && o.Key.Class == api.ClassRenewal && o.Key.Seq == 1:
 				answers++
-			case o.Kind == fsm.OutcomeGranted && o.Event == 1:
+			case o.Kind == api.OutcomeGranted && o.Event == 1:
 				repeated++
 			default:
 				t.Fatalf("after a renewal: %+v", o)
 			}
 		}
-		two.send(fsm.Command{Op: fsm.OpClose, Session: s2, Incarnation: 1, Seq: 3, Mark: 1, Seen: 1})
-		kinds := []fsm.OutcomeKind{two.next().Kind, two.next().Kind}
+		two.send(api.Command{Op: api.OpClose, Session: s2, Incarnation: 1, Seq: 3, Mark: 1, Seen: 1})
+		kinds := []api.OutcomeKind{two.next().Kind, two.next().Kind}
 		slices.Sort(kinds)
-		if !slices.Equal(kinds, []fsm.OutcomeKind{fsm.OutcomeResponse, fsm.OutcomeEnded}) {
+		if !slices.Equal(kinds, []api.OutcomeKind{api.OutcomeResponse, api.OutcomeEnded}) {
 			t.Errorf("a close gave %v", kinds)
 		}
 		if o := two.do(acquire(s2, 4, "x")); o.Refusal != lockdv1.Refusal_REFUSAL_NOT_ATTACHED {
@@ -231,42 +231,42 @@ func TestCommandsWithoutSecret(t *testing.T) {
 		one, two := dial(t, conn), dial(t, conn)
 		id := one.open(1)
 		held := one.do(acquire(id, 1, "x")).Result
-		for _, c := range []fsm.Command{
+		for _, c := range []api.Command{
 			acquire(id, 2, "y"),
-			{Op: fsm.OpRelease, Session: id, Incarnation: 1, Seq: 2, Grant: held.Grant},
-			{Op: fsm.OpExtend, Session: id, Incarnation: 1, Seq: 2, Grant: held.Grant, MaxHold: 1},
-			{Op: fsm.OpAbandon, Session: id, Incarnation: 1, Seq: 2, Target: 1},
-			{Op: fsm.OpRenew, Session: id, Incarnation: 1, Seq: 1},
-			{Op: fsm.OpClose, Session: id, Incarnation: 1, Seq: 2},
+			{Op: api.OpRelease, Session: id, Incarnation: 1, Seq: 2, Grant: held.Grant},
+			{Op: api.OpExtend, Session: id, Incarnation: 1, Seq: 2, Grant: held.Grant, MaxHold: 1},
+			{Op: api.OpAbandon, Session: id, Incarnation: 1, Seq: 2, Target: 1},
+			{Op: api.OpRenew, Session: id, Incarnation: 1, Seq: 1},
+			{Op: api.OpClose, Session: id, Incarnation: 1, Seq: 2},
 		} {
-			if o := two.do(c); o.Refusal != lockdv1.Refusal_REFUSAL_NOT_ATTACHED || o.Result != (fsm.Result{}) {
+			if o := two.do(c); o.Refusal != lockdv1.Refusal_REFUSAL_NOT_ATTACHED || o.Result != (api.Result{}) {
 				t.Errorf("op %d: %+v", c.Op, o)
 			}
-			if n := m.reached(c.Op); c.Op != fsm.OpAcquire && n != 0 || n > 1 {
+			if n := m.reached(c.Op); c.Op != api.OpAcquire && n != 0 || n > 1 {
 				t.Errorf("op %d reached the machine", c.Op)
 			}
 		}
-		if o := two.do(attach(id, 1, secretOf(9))); o.Result.Status != fsm.StatusBadSecret {
+		if o := two.do(attach(id, 1, secretOf(9))); o.Result.Status != api.StatusBadSecret {
 			t.Errorf("a wrong secret: %+v", o)
 		}
 		if o := two.do(acquire(id, 2, "y")); o.Refusal != lockdv1.Refusal_REFUSAL_NOT_ATTACHED {
 			t.Errorf("after a wrong secret: %+v", o)
 		}
-		if o := two.do(attach(id+5, 2, secretOf(1))); o.Result.Status != fsm.StatusSessionGone {
+		if o := two.do(attach(id+5, 2, secretOf(1))); o.Result.Status != api.StatusSessionGone {
 			t.Errorf("a session that does not exist: %+v", o)
 		}
 		// Commands that are reserved for nodes, and one of a later version.
-		for _, op := range []fsm.Op{fsm.OpRead, fsm.OpTakeover, fsm.OpLevel, fsm.OpWrite, 200} {
-			if o := two.do(fsm.Command{Op: op, Session: id, Incarnation: 1}); o.Result.Status != fsm.StatusLevel ||
+		for _, op := range []api.Op{api.OpRead, api.OpTakeover, api.OpLevel, api.OpWrite, 200} {
+			if o := two.do(api.Command{Op: op, Session: id, Incarnation: 1}); o.Result.Status != api.StatusLevel ||
 				m.reached(op) != 0 {
 				t.Errorf("op %d: %+v", op, o)
 			}
 		}
 		// With the right secret the session can be used.
-		if o := two.do(attach(id, 3, secretOf(1))); o.Result.Status != fsm.StatusOK {
+		if o := two.do(attach(id, 3, secretOf(1))); o.Result.Status != api.StatusOK {
 			t.Fatalf("attach: %+v", o)
 		}
-		if o := two.do(acquire(id, 2, "y")); o.Result.Status != fsm.StatusOK {
+		if o := two.do(acquire(id, 2, "y")); o.Result.Status != api.StatusOK {
 			t.Errorf("after an attach: %+v", o)
 		}
 		// The same holds after the open is resent with the same secret.
@@ -274,9 +274,9 @@ func TestCommandsWithoutSecret(t *testing.T) {
 		if again := three.open(1); again != id {
 			t.Errorf("opened session %v, not %v", again, id)
 		}
-		if o := three.do(fsm.Command{
-			Op: fsm.OpRelease, Session: id, Incarnation: 1, Seq: 3, Mark: 1, Grant: held.Grant,
-		}); o.Result.Status != fsm.StatusOK {
+		if o := three.do(api.Command{
+			Op: api.OpRelease, Session: id, Incarnation: 1, Seq: 3, Mark: 1, Grant: held.Grant,
+		}); o.Result.Status != api.StatusOK {
 			t.Errorf("after an open that was sent again: %+v", o)
 		}
 	})
@@ -292,21 +292,21 @@ func TestReattach(t *testing.T) {
 		id, holder := c.open(1), other.open(2)
 		held := other.do(acquire(holder, 1, "x")).Result
 		for n := range uint64(3) {
-			if o := c.do(attach(id, n, secretOf(1))); o.Result.Status != fsm.StatusOK {
+			if o := c.do(attach(id, n, secretOf(1))); o.Result.Status != api.StatusOK {
 				t.Fatalf("attach: %+v", o)
 			}
 		}
 		for m.subscriptions(id) != 1 {
 			runtime.Gosched()
 		}
-		if o := c.do(acquire(id, 1, "x")); o.Result.Status != fsm.StatusQueued {
+		if o := c.do(acquire(id, 1, "x")); o.Result.Status != api.StatusQueued {
 			t.Fatalf("%+v", o)
 		}
-		other.do(fsm.Command{Op: fsm.OpRelease, Session: holder, Incarnation: 1, Seq: 2, Mark: 1, Grant: held.Grant})
-		if o := c.next(); o.Kind != fsm.OutcomeGranted {
+		other.do(api.Command{Op: api.OpRelease, Session: holder, Incarnation: 1, Seq: 2, Mark: 1, Grant: held.Grant})
+		if o := c.next(); o.Kind != api.OutcomeGranted {
 			t.Errorf("%+v", o)
 		}
-		if o := c.do(acquire(id, 2, "z")); o.Result.Status != fsm.StatusOK {
+		if o := c.do(acquire(id, 2, "z")); o.Result.Status != api.StatusOK {
 			t.Errorf("%+v", o)
 		}
 	})
@@ -318,7 +318,7 @@ type delayedAttach struct {
 	proceed chan struct{}
 }
 
-func (s delayedAttach) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
+func (s delayedAttach) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Outcome, error) {
 	events, err := s.machine.Attach(ctx, a)
 	if a.Renewal == 1 {
 		<-s.proceed
@@ -338,19 +338,19 @@ func TestAttachResponsesOutOfOrder(t *testing.T) {
 	first, second := attach(id, 1, secretOf(1)), attach(id, 2, secretOf(1))
 	first.Seq, second.Seq = 1, 2
 	c.send(first)
-	for m.reached(fsm.OpAttach) == 0 {
+	for m.reached(api.OpAttach) == 0 {
 		runtime.Gosched()
 	}
 	c.do(second)
 	close(b.proceed)
-	if o := c.next(); o.Key != first.Key() || o.Result.Status != fsm.StatusOK {
+	if o := c.next(); o.Key != first.Key() || o.Result.Status != api.StatusOK {
 		t.Fatalf("%+v", o)
 	}
-	if o := c.do(acquire(id, 1, "x")); o.Result.Status != fsm.StatusQueued {
+	if o := c.do(acquire(id, 1, "x")); o.Result.Status != api.StatusQueued {
 		t.Fatalf("%+v", o)
 	}
-	other.do(fsm.Command{Op: fsm.OpRelease, Session: holder, Incarnation: 1, Seq: 2, Mark: 1, Grant: held.Grant})
-	if o := c.next(); o.Kind != fsm.OutcomeGranted {
+	other.do(api.Command{Op: api.OpRelease, Session: holder, Incarnation: 1, Seq: 2, Mark: 1, Grant: held.Grant})
+	if o := c.next(); o.Kind != api.OutcomeGranted {
 		t.Errorf("%+v", o)
 	}
 }
@@ -360,28 +360,28 @@ func TestRefusals(t *testing.T) {
 		_, conn := serve(t, b, service.Options{})
 		c := dial(t, conn)
 		id := c.open(1)
-		seq := fsm.Seq(0)
+		seq := api.Seq(0)
 		for _, tc := range []struct {
 			err     error
 			refusal lockdv1.Refusal
-			result  fsm.Result
+			result  api.Result
 		}{
-			{fmt.Errorf("x: %w: %w", lockapi.ErrUnknown, context.Canceled), lockdv1.Refusal_REFUSAL_UNKNOWN, fsm.Result{}},
-			{lockapi.ErrUnavailable, lockdv1.Refusal_REFUSAL_UNAVAILABLE, fsm.Result{}},
-			{lockapi.ErrClosed, lockdv1.Refusal_REFUSAL_UNAVAILABLE, fsm.Result{}},
-			{lockapi.ErrSessionGone, 0, fsm.Result{Status: fsm.StatusSessionGone}},
-			{lockapi.ErrFenced, 0, fsm.Result{Status: fsm.StatusFenced}},
-			{lockapi.ErrDenied, 0, fsm.Result{Status: fsm.StatusBadSecret}},
-			{lockapi.ErrInvalid, 0, fsm.Result{Status: fsm.StatusInvalid}},
-			{lockapi.ErrUnsupported, 0, fsm.Result{Status: fsm.StatusLevel}},
-			{&backend.LimitError{Limit: fsm.LimitGrants, Value: 9}, 0,
-				fsm.Result{Status: fsm.StatusLimit, Limit: fsm.LimitGrants, Value: 9}},
+			{fmt.Errorf("x: %w: %w", lockapi.ErrUnknown, context.Canceled), lockdv1.Refusal_REFUSAL_UNKNOWN, api.Result{}},
+			{lockapi.ErrUnavailable, lockdv1.Refusal_REFUSAL_UNAVAILABLE, api.Result{}},
+			{lockapi.ErrClosed, lockdv1.Refusal_REFUSAL_UNAVAILABLE, api.Result{}},
+			{lockapi.ErrSessionGone, 0, api.Result{Status: api.StatusSessionGone}},
+			{lockapi.ErrFenced, 0, api.Result{Status: api.StatusFenced}},
+			{lockapi.ErrDenied, 0, api.Result{Status: api.StatusBadSecret}},
+			{lockapi.ErrInvalid, 0, api.Result{Status: api.StatusInvalid}},
+			{lockapi.ErrUnsupported, 0, api.Result{Status: api.StatusLevel}},
+			{&backend.LimitError{Limit: api.LimitGrants, Value: 9}, 0,
+				api.Result{Status: api.StatusLimit, Limit: api.LimitGrants, Value: 9}},
 		} {
 			seq++
 			m.mu.Lock()
-			m.fault = func(*fsm.Command) error { return tc.err }
+			m.fault = func(*api.Command) error { return tc.err }
 			m.mu.Unlock()
-			for _, command := range []fsm.Command{acquire(id, seq, "x"), attach(id, uint64(seq), secretOf(1))} {
+			for _, command := range []api.Command{acquire(id, seq, "x"), attach(id, uint64(seq), secretOf(1))} {
 				if o := c.do(command); o.Refusal != tc.refusal || o.Result != tc.result {
 					t.Errorf("%v: %+v", tc.err, o)
 				}
@@ -404,23 +404,23 @@ func TestBackpressure(t *testing.T) {
 			defer close(sent)
 			p := wire.NewPacker()
 			for i := range commands {
-				p.Command(fsm.AppendCommand(nil, &fsm.Command{Op: fsm.OpRenew, Session: id, Incarnation: 1, Seq: fsm.Seq(i + 1)}))
+				p.Command(api.AppendCommand(nil, &api.Command{Op: api.OpRenew, Session: id, Incarnation: 1, Seq: api.Seq(i + 1)}))
 			}
 			frames := p.Take(nil)
 			for i := range frames {
 				assert.NoError(t, c.stream.SendMsg(frames[i]))
 			}
 		}()
-		for m.reached(fsm.OpRenew) < InFlightMax {
+		for m.reached(api.OpRenew) < InFlightMax {
 			runtime.Gosched() // until the node stops reading
 		}
-		if n := m.reached(fsm.OpRenew); n > InFlightMax {
+		if n := m.reached(api.OpRenew); n > InFlightMax {
 			t.Errorf("%d commands in flight", n)
 		}
 		m.release()
-		answered := map[fsm.Seq]bool{}
+		answered := map[api.Seq]bool{}
 		for len(answered) < commands {
-			if o := c.next(); o.Kind == fsm.OutcomeResponse {
+			if o := c.next(); o.Kind == api.OutcomeResponse {
 				answered[o.Key.Seq] = true
 			}
 		}
@@ -444,7 +444,7 @@ func TestBacklogIsBounded(t *testing.T) {
 	command := acquire(1, 1, "x")
 	st.mu.Lock()
 	for st.out.Size() <= backlogSizeMax {
-		st.out.Response(command.Key(), &fsm.Result{Status: fsm.StatusOK}, nil)
+		st.out.Response(command.Key(), &api.Result{Status: api.StatusOK}, nil)
 	}
 	st.mu.Unlock()
 	admitted := make(chan error, 1)
@@ -480,7 +480,7 @@ func TestMalformedStreams(t *testing.T) {
 	m := newMachine()
 	_, conn := serve(t, asyncMachine{m}, service.Options{Logger: slog.New(slog.DiscardHandler)})
 	good := dial(t, conn)
-	for _, data := range [][]byte{{0xff}, {1<<3 | 2, 2, 1, byte(fsm.OpClose)}, make([]byte, wire.FrameSizeMax+1)} {
+	for _, data := range [][]byte{{0xff}, {1<<3 | 2, 2, 1, byte(api.OpClose)}, make([]byte, wire.FrameSizeMax+1)} {
 		bad, err := lockdv1.NewLockdClient(conn).Stream(t.Context(), grpc.ForceCodecV2(rawCodec{wire.Codec()}))
 		require.NoError(t, err)
 		require.NoError(t, bad.SendMsg(data))
@@ -510,14 +510,14 @@ func TestInspectAndStatus(t *testing.T) {
 	}
 	s1 := c.open(1)
 	for i, name := range []string{"a/1", "a/2", "b"} {
-		c.do(acquire(s1, fsm.Seq(i+1), name))
+		c.do(acquire(s1, api.Seq(i+1), name))
 	}
 	ctx := context.Background()
-	api := lockdv1.NewLockdClient(conn)
+	stub := lockdv1.NewLockdClient(conn)
 	for _, q := range []backend.Query{{Name: "a/1"}, {Prefix: "a/", Limit: 1},
 		{Prefix: "a/", After: "a/1", Limit: 5, Stale: true}, {Name: "idle"}} {
 		want, _ := m.Inspect(ctx, q)
-		reply, err := api.Inspect(ctx, wire.QueryRequest(q))
+		reply, err := stub.Inspect(ctx, wire.QueryRequest(q))
 		require.NoError(t, err)
 		got := wire.ViewOf(reply)
 		got.At, want.At = 0, 0
@@ -525,7 +525,7 @@ func TestInspectAndStatus(t *testing.T) {
 			t.Errorf("%+v: got %+v, want %+v", q, got, want)
 		}
 	}
-	reply, err := api.Status(ctx, &lockdv1.StatusRequest{})
+	reply, err := stub.Status(ctx, &lockdv1.StatusRequest{})
 	if got := wire.StatusOf(reply); err != nil || fmt.Sprint(got) != fmt.Sprint(now) {
 		t.Errorf("status %+v, %v", got, err)
 	}
@@ -536,9 +536,9 @@ func TestInspectAndStatus(t *testing.T) {
 		context.Canceled: lockapi.ErrUnavailable,
 	} {
 		m.mu.Lock()
-		m.fault = func(*fsm.Command) error { return fmt.Errorf("node n1: %w", failure) }
+		m.fault = func(*api.Command) error { return fmt.Errorf("node n1: %w", failure) }
 		m.mu.Unlock()
-		_, err := api.Inspect(ctx, wire.QueryRequest(backend.Query{}))
+		_, err := stub.Inspect(ctx, wire.QueryRequest(backend.Query{}))
 		if err := wire.ErrorOf(err); !errors.Is(err, kind) || !strings.Contains(err.Error(), "node n1") {
 			t.Errorf("%v arrived as %v", failure, err)
 		}
@@ -551,11 +551,11 @@ func TestInspectAndStatus(t *testing.T) {
 // A page of locks is truncated at a maximum size.
 func TestLongPages(t *testing.T) {
 	label := strings.Repeat("l", 128)
-	big := fsm.LockView{Name: "big", Waiters: make([]fsm.WaiterView, 30000)}
+	big := api.LockView{Name: "big", Waiters: make([]api.WaiterView, 30000)}
 	for i := range big.Waiters {
-		big.Waiters[i] = fsm.WaiterView{Label: label, Owner: label}
+		big.Waiters[i] = api.WaiterView{Label: label, Owner: label}
 	}
-	m := wire.ViewResponse(backend.View{Locks: []fsm.LockView{big, {Name: "next"}}})
+	m := wire.ViewResponse(backend.View{Locks: []api.LockView{big, {Name: "next"}}})
 	if len(m.GetLocks()) != 1 || !m.GetMore() {
 		t.Errorf("%d locks, more: %v", len(m.GetLocks()), m.GetMore())
 	}
@@ -694,8 +694,8 @@ func TestReflection(t *testing.T) {
 func TestOpenNeedsASecret(t *testing.T) {
 	_, conn := serve(t, newMachine(), service.Options{})
 	c := dial(t, conn)
-	o := c.do(fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 9}, TTL: fsm.Hour})
-	if o.Result.Status != fsm.StatusInvalid || o.Result.Limit != fsm.LimitSecret {
+	o := c.do(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 9}, TTL: api.Hour})
+	if o.Result.Status != api.StatusInvalid || o.Result.Limit != api.LimitSecret {
 		t.Errorf("%+v", o)
 	}
 }
@@ -707,14 +707,14 @@ func TestFailedOpenGivesNoAccess(t *testing.T) {
 		_, conn := serve(t, b, service.Options{})
 		owner, c := dial(t, conn), dial(t, conn)
 		id := owner.open(1)
-		for _, command := range []fsm.Command{
-			{Op: fsm.OpResume, Session: id, Nonce: fsm.Nonce{Hi: 3, Lo: 3}, Secret: secretOf(9)},
-			{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 3, Lo: 4}, Secret: secretOf(9), TTL: 1},
+		for _, command := range []api.Command{
+			{Op: api.OpResume, Session: id, Nonce: api.Nonce{Hi: 3, Lo: 3}, Secret: secretOf(9)},
+			{Op: api.OpOpen, Nonce: api.Nonce{Hi: 3, Lo: 4}, Secret: secretOf(9), TTL: 1},
 		} {
-			if o := c.do(command); o.Result.Status == fsm.StatusOK {
+			if o := c.do(command); o.Result.Status == api.StatusOK {
 				t.Fatalf("%+v", o)
 			}
-			for _, of := range []fsm.SessionID{id, fsm.ReservedSession} {
+			for _, of := range []api.SessionID{id, api.ReservedSession} {
 				if o := c.do(acquire(of, 1, "x")); o.Refusal != lockdv1.Refusal_REFUSAL_NOT_ATTACHED {
 					t.Errorf("a command for session %v: %+v", of, o)
 				}

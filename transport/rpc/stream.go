@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/contain/calls"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/wire"
@@ -89,8 +89,8 @@ func (s *stream) submit(commands *wire.CommandReader) error {
 		switch c, err := commands.Next(); {
 		case err == nil:
 			s.conn.Submit(c)
-		case errors.Is(err, fsm.ErrLevel):
-			s.Respond(c.Key(), fsm.Result{Status: fsm.StatusLevel}, nil)
+		case errors.Is(err, api.ErrLevel):
+			s.Respond(c.Key(), api.Result{Status: api.StatusLevel}, nil)
 		default:
 			return status.Error(codes.InvalidArgument, err.Error())
 		}
@@ -121,7 +121,7 @@ func (s *stream) waitForCapacity() (int, error) {
 }
 
 // Respond implements service.Receiver.
-func (s *stream) Respond(k fsm.Key, r fsm.Result, err error) {
+func (s *stream) Respond(k api.Key, r api.Result, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.responded++
@@ -136,10 +136,10 @@ func (s *stream) Respond(k fsm.Key, r fsm.Result, err error) {
 }
 
 // Event implements service.Receiver.
-func (s *stream) Event(o *fsm.Outcome) bool {
+func (s *stream) Event(o *api.Outcome) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.out.Size() > backlogSizeMax && o.Kind != fsm.OutcomeEnded {
+	if s.out.Size() > backlogSizeMax && o.Kind != api.OutcomeEnded {
 		return false
 	}
 	if !s.closed {

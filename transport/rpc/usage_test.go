@@ -13,7 +13,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/testing/assert"
@@ -133,7 +133,7 @@ type slowReader struct {
 func (b slowReader) Inspect(context.Context, backend.Query) (backend.View, error) {
 	b.reads.Add(1)
 	<-b.release
-	return backend.View{Locks: []fsm.LockView{{Name: strings.Repeat("n", 50<<10)}}}, nil
+	return backend.View{Locks: []api.LockView{{Name: strings.Repeat("n", 50<<10)}}}, nil
 }
 
 // Calls that start while no response is unread cannot exceed the quota when they all complete
@@ -171,10 +171,10 @@ func TestSimultaneousReplies(t *testing.T) {
 // A dated backend returns a different time on each call.
 type dated struct {
 	*machine
-	now fsm.Instant
+	now api.Instant
 }
 
-func (d *dated) Expiry() fsm.Instant { d.now++; return d.now }
+func (d *dated) Expiry() api.Instant { d.now++; return d.now }
 
 // A call that queues behind earlier ones keeps its arrival time, because its client might have
 // given up and sent another.

@@ -3,7 +3,7 @@ package rpc
 import (
 	"google.golang.org/grpc"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wire"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 )
@@ -14,7 +14,7 @@ func (s *lockdServer) Watch(r *lockdv1.WatchRequest, to grpc.ServerStreamingServ
 	ctx := to.Context()
 	who := s.service.Guard.CallerOf(ctx)
 	for events, err := range s.service.Watch(ctx, who, lockdv1.Lockd_Watch_FullMethodName, r.GetPrefix(),
-		fsm.Index(r.GetAfter())) {
+		api.Index(r.GetAfter())) {
 		if err != nil {
 			return wire.StatusError(err)
 		}

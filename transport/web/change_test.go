@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/jsondoc"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/logtest"
@@ -255,7 +255,7 @@ func TestDeepWithin(t *testing.T) {
 	ts := newTestServer(t, newBackend(t))
 	opened := ts.expect(200, "", "POST", "/v1/sessions", `{"ttl_ms":60000}`)
 	var within any = ""
-	for i := range fsm.WithinMax + 2 {
+	for i := range api.WithinMax + 2 {
 		body := fmt.Sprintf(`{"session":%q,"within":%q}`, opened["session"], within)
 		within = ts.expect(200, "", "POST", fmt.Sprintf("/v1/locks/%d/acquire", i), body,
 			"Lockd-Session-Secret: "+opened["secret"].(string))["within"]
@@ -355,7 +355,7 @@ func TestInvalidChanges(t *testing.T) {
 		{"bytes that are no base64", 400, "invalid", "POST", "/v1/locks/x/store", `{"grant":"1","value_base64":"%"}`, ""},
 		{"a value for a release", 400, "invalid", "POST", "/v1/locks/x/release", `{"grant":"1","value":"a"}`, ""},
 		{"a long value", 400, "invalid", "POST", "/v1/locks/x/store",
-			`{"grant":"1","value":"` + strings.Repeat("v", fsm.StoredSizeMax+1) + `"}`, ""},
+			`{"grant":"1","value":"` + strings.Repeat("v", api.StoredSizeMax+1) + `"}`, ""},
 		{"a short TTL", 400, "invalid", "POST", "/v1/sessions", `{"ttl_ms":1}`, ""},
 		{"a long label", 400, "invalid", "POST", "/v1/sessions", `{"label":"` + strings.Repeat("l", 129) + `"}`, ""},
 		{"an unknown session", 404, "no_session", "POST", "/v1/sessions/7/renew", "",
@@ -396,29 +396,29 @@ func TestTwoOriginsAreRefused(t *testing.T) {
 // Each loss is reported once and in order. If one is missing, the following ones are left to the
 // next renewal.
 func TestLossesInOrder(t *testing.T) {
-	loss := func(n fsm.EventID) fsm.Outcome {
-		return fsm.Outcome{
-			Kind: fsm.OutcomeLoss, Event: n, Result: fsm.Result{Status: fsm.StatusForced, Grant: fsm.GrantID(10 + n)},
+	loss := func(n api.EventID) api.Outcome {
+		return api.Outcome{
+			Kind: api.OutcomeLoss, Event: n, Result: api.Result{Status: api.StatusForced, Grant: api.GrantID(10 + n)},
 		}
 	}
 	for _, c := range []struct {
-		arrived []fsm.EventID
+		arrived []api.EventID
 		seen    uint64
-		want    []fsm.GrantID
+		want    []api.GrantID
 	}{
-		{[]fsm.EventID{1, 2, 3}, 3, []fsm.GrantID{11, 12, 13}},
-		{[]fsm.EventID{1, 1, 2, 1, 3}, 3, []fsm.GrantID{11, 12, 13}},
-		{[]fsm.EventID{1, 3}, 1, []fsm.GrantID{11}},
-		{[]fsm.EventID{2, 3}, 0, nil},
+		{[]api.EventID{1, 2, 3}, 3, []api.GrantID{11, 12, 13}},
+		{[]api.EventID{1, 1, 2, 1, 3}, 3, []api.GrantID{11, 12, 13}},
+		{[]api.EventID{1, 3}, 1, []api.GrantID{11}},
+		{[]api.EventID{2, 3}, 0, nil},
 	} {
-		events := make(chan fsm.Outcome, len(c.arrived))
+		events := make(chan api.Outcome, len(c.arrived))
 		for _, n := range c.arrived {
 			events <- loss(n)
 		}
 		close(events)
 		var a renewResponse
 		a.collect(events, 3)
-		var reported []fsm.GrantID
+		var reported []api.GrantID
 		for _, l := range a.Lost {
 			reported = append(reported, l.Grant)
 		}
@@ -492,10 +492,10 @@ func TestMetricsHandler(t *testing.T) {
 // A datedNode returns a different time on each call.
 type datedNode struct {
 	fakeNode
-	now fsm.Instant
+	now api.Instant
 }
 
-func (d *datedNode) Expiry() fsm.Instant { d.now++; return d.now }
+func (d *datedNode) Expiry() api.Instant { d.now++; return d.now }
 
 // A request's age counts from its arrival, including the time spent behind earlier requests. Its
 // client may have timed out and sent another.

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/jsondoc"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -37,11 +37,11 @@ func (s *Server) clients(w http.ResponseWriter, r *http.Request, _ string) error
 		return err
 	}
 	all, err := operator.Clients(r.Context(), admin.ClientQuery{
-		ClientFilter: fsm.ClientFilter{Identity: p.identity, Label: p.client}, After: fsm.SessionID(after),
+		ClientFilter: api.ClientFilter{Identity: p.identity, Label: p.client}, After: api.SessionID(after),
 		AfterIdentity: p.afterIdentity, Limit: p.limit,
 	})
 	if err != nil {
-		return outcome(nil, fsm.Result{}, err)
+		return outcome(nil, api.Result{}, err)
 	}
 	shown := jsondoc.Clients{
 		Sessions: []jsondoc.ClientSession{}, Identities: []jsondoc.ClientIdentity{}, HoldNames: all.HoldNames,
@@ -66,7 +66,7 @@ func (s *Server) clients(w http.ResponseWriter, r *http.Request, _ string) error
 	return respond(w, shown)
 }
 
-func millis(d fsm.Duration) int64 { return int64(d / fsm.Millisecond) }
+func millis(d api.Duration) int64 { return int64(d / api.Millisecond) }
 
 // endSession ends any client's session.
 func (s *Server) endSession(w http.ResponseWriter, r *http.Request, id string) error {
@@ -78,7 +78,7 @@ func (s *Server) endSession(w http.ResponseWriter, r *http.Request, id string) e
 	if err != nil {
 		return err
 	}
-	ended, err := operator.EndSession(r.Context(), fsm.SessionID(number))
+	ended, err := operator.EndSession(r.Context(), api.SessionID(number))
 	switch {
 	case err != nil:
 		return operatorError(err)

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/testing/accesstest"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -88,7 +88,7 @@ func namedRequests(t *testing.T) (*Server, map[string]namedRequest) {
 }
 
 func TestEveryEntryPointChecksItsName(t *testing.T) {
-	longest := "mine/" + strings.Repeat("x", fsm.NameSizeMax-len("mine/"))
+	longest := "mine/" + strings.Repeat("x", api.NameSizeMax-len("mine/"))
 	rejections := map[string]string{"forbidden": "denied", "unauthenticated": "denied", "invalid": "invalid"}
 	s, requests := namedRequests(t)
 	for entry, send := range requests {
@@ -133,7 +133,7 @@ func TestEveryEntryPointChecksTheQuota(t *testing.T) {
 func TestFieldNearMisses(t *testing.T) {
 	ts := newTestServer(t, newBackend(t))
 	grant := ts.expect(200, "", "POST", "/v1/locks/a/acquire", `{"max_hold_ms":600000,"min_hold_ms":600000}`)["grant"]
-	fill := strings.NewReplacer("GRANT", grant.(string), "LONGEST", strings.Repeat("v", fsm.StoredSizeMax)).Replace
+	fill := strings.NewReplacer("GRANT", grant.(string), "LONGEST", strings.Repeat("v", api.StoredSizeMax)).Replace
 	for _, request := range []string{
 		`acquire {"max_hold_ms":60000,"min_hold_ms":60001}`,
 		`acquire {"converts":"GRANT","max_hold_ms":60000}`,

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/jsondoc"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -29,9 +29,9 @@ func (s *Server) followEvents(w http.ResponseWriter, r *http.Request) error {
 	}
 	to := newStream(w, access.From(r.Context()).Usage())
 	defer to.extend()
-	began, last := false, fsm.Index(0)
+	began, last := false, api.Index(0)
 	for events, err := range s.service.Watch(r.Context(), access.From(r.Context()), followEvents, p.prefix,
-		fsm.Index(after)) {
+		api.Index(after)) {
 		message := []byte(": still here\n\n")
 		switch {
 		case err != nil && !began:

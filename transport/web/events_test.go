@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -18,16 +18,16 @@ import (
 func TestEvents(t *testing.T) {
 	n := &fakeNode{}
 	n.changes.Reset(20)
-	n.changes.Add(27, []fsm.Change{
+	n.changes.Add(27, []api.Change{
 		{
-			Index: 27, Kind: fsm.ChangeGranted, Name: "a/x", Session: 3, Label: "ci", Owner: "~1.1", Mode: fsm.Exclusive,
-			Grant: 4, Token: 5, Reason: fsm.StatusOK,
+			Index: 27, Kind: api.ChangeGranted, Name: "a/x", Session: 3, Label: "ci", Owner: "~1.1", Mode: api.Exclusive,
+			Grant: 4, Token: 5, Reason: api.StatusOK,
 		},
-		{Index: 27, Kind: fsm.ChangeMessage, Name: "a/channel"},
-		{Index: 27, Kind: fsm.ChangeEnded, Name: "b", Reason: fsm.StatusForced},
+		{Index: 27, Kind: api.ChangeMessage, Name: "a/channel"},
+		{Index: 27, Kind: api.ChangeEnded, Name: "b", Reason: api.StatusForced},
 	})
-	n.changes.Add(29, []fsm.Change{{
-		Index: 29, Kind: fsm.ChangeEnded, Name: "a/y", Mode: fsm.Shared, Reason: fsm.StatusForced,
+	n.changes.Add(29, []api.Change{{
+		Index: 29, Kind: api.ChangeEnded, Name: "a/y", Mode: api.Shared, Reason: api.StatusForced,
 	}})
 	s := serverFor(t, n, fixture{})
 	h := httptest.NewServer(s.Handler())

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/internal/serving/usage"
@@ -16,9 +16,9 @@ import (
 
 type grantResponse struct {
 	Name    string         `json:"name"`
-	Session *fsm.SessionID `json:"session,omitempty,string"`
+	Session *api.SessionID `json:"session,omitempty,string"`
 	Grant   string         `json:"grant"` // see formatHandle
-	Token   fsm.Token      `json:"token,string"`
+	Token   api.Token      `json:"token,string"`
 	Mode    string         `json:"mode,omitempty"`
 	Permits uint32         `json:"permits,omitempty"`
 	// ExpiresMillis is the time until max_hold_ms ends the grant. It counts from the moment of the
@@ -28,13 +28,13 @@ type grantResponse struct {
 	Within string `json:"within,omitempty"`
 }
 
-func newGrantResponse(name string, to agent.Beneficiary, r fsm.Result) grantResponse {
+func newGrantResponse(name string, to agent.Beneficiary, r api.Result) grantResponse {
 	a := grantResponse{Name: name, Grant: formatHandle(to, r.Grant), Token: r.Token}
-	if to.Session != fsm.ReservedSession {
+	if to.Session != api.ReservedSession {
 		a.Session = &to.Session
 	}
 	if r.Until != 0 {
-		a.ExpiresMillis = int64(max(0, r.Until.Sub(r.At)) / fsm.Millisecond)
+		a.ExpiresMillis = int64(max(0, r.Until.Sub(r.At)) / api.Millisecond)
 	}
 	return a
 }
@@ -50,7 +50,7 @@ type grantRequest struct {
 // parseGrantRequest parses a release, extend or store request.
 func parseGrantRequest(
 	r *http.Request, name, verb string,
-) (q grantRequest, to agent.Beneficiary, g fsm.GrantID, err error) {
+) (q grantRequest, to agent.Beneficiary, g api.GrantID, err error) {
 	if err = decode(r, &q); err == nil {
 		to, err = beneficiary(r, q.Session)
 	}
@@ -59,8 +59,8 @@ func parseGrantRequest(
 	}
 	g, err = parseHandle(q.Grant, "grant", &to)
 	switch {
-	case !fsm.ValidName(name):
-		err = invalid(fsm.LimitName.String())
+	case !api.ValidName(name):
+		err = invalid(api.LimitName.String())
 	case err != nil:
 	case verb != "extend" && q.MaxHoldMillis != 0:
 		err = invalid("max_hold_ms is not allowed: it is for acquire and extend")
@@ -76,9 +76,9 @@ func (s *Server) release(w http.ResponseWriter, r *http.Request, name string) er
 		return err
 	}
 	who := access.From(r.Context())
-	to.Own = to.Session == fsm.ReservedSession && !who.MayDo(acquireLock, name)
+	to.Own = to.Session == api.ReservedSession && !who.MayDo(acquireLock, name)
 	result, err := s.service.Agent.Release(r.Context(), to, name, g)
-	if to.Own && err == nil && result.Status == fsm.StatusNotHeld {
+	if to.Own && err == nil && result.Status == api.StatusNotHeld {
 		return who.CheckAs(releaseLock, acquireLock, name) // the lock may be another client's
 	}
 	if err := outcome(nil, result, err); err != nil {
@@ -94,7 +94,7 @@ func (s *Server) extend(w http.ResponseWriter, r *http.Request, name string) err
 		return err
 	}
 	const must = "max_hold_ms is required: the time from now for which the lock may be held"
-	hold, err := milliseconds(q.MaxHoldMillis, time.Duration(fsm.MaxHoldMax), must)
+	hold, err := milliseconds(q.MaxHoldMillis, time.Duration(api.MaxHoldMax), must)
 	if err != nil || hold == 0 {
 		return invalid(must)
 	}
@@ -125,15 +125,15 @@ type modeRequest struct {
 }
 
 // lockSpec returns the lock that the request asks for, or a human-readable error.
-func (q *modeRequest) lockSpec(name string) (fsm.LockSpec, error) {
+func (q *modeRequest) lockSpec(name string) (api.LockSpec, error) {
 	if q.Mode == "" && q.Permits > 0 {
 		q.Mode = "permits"
 	}
 	switch {
-	case !fsm.ValidName(name):
-		return fsm.LockSpec{}, invalid(fsm.LimitName.String())
+	case !api.ValidName(name):
+		return api.LockSpec{}, invalid(api.LimitName.String())
 	case q.Mode != "permits" && (q.Permits > 0 || q.Limit > 0):
-		return fsm.LockSpec{}, invalid("permits and limit are for semaphores: mode must be permits")
+		return api.LockSpec{}, invalid("permits and limit are for semaphores: mode must be permits")
 	}
 	switch q.Mode {
 	case "", "exclusive":
@@ -145,27 +145,27 @@ func (q *modeRequest) lockSpec(name string) (fsm.LockSpec, error) {
 		return backend.Prefix(name), backend.CheckPrefix(name)
 	case "permits":
 		if q.Permits < 1 || q.Permits > q.Limit {
-			return fsm.LockSpec{}, invalid(fsm.LimitPermits.String())
+			return api.LockSpec{}, invalid(api.LimitPermits.String())
 		}
 		return backend.Permits(name, int(q.Permits), int(q.Limit)), nil
 	}
-	return fsm.LockSpec{}, invalid("mode must be exclusive, shared, permits or prefix")
+	return api.LockSpec{}, invalid("mode must be exclusive, shared, permits or prefix")
 }
 
 // agentRequest converts the request for the agent, or returns a human-readable error.
 func (q *acquireRequest) agentRequest(to agent.Beneficiary, name string) (agent.Request, error) {
 	want, err := q.lockSpec(name)
 	wait, waitErr := parseWait(q.WaitMillis)
-	hold, holdErr := milliseconds(q.MaxHoldMillis, time.Duration(fsm.MaxHoldMax), fsm.LimitMaxHold.String())
-	least, leastErr := milliseconds(q.MinHoldMillis, time.Duration(fsm.MaxHoldMax), fsm.LimitMinHold.String())
-	converts := fsm.GrantID(0)
+	hold, holdErr := milliseconds(q.MaxHoldMillis, time.Duration(api.MaxHoldMax), api.LimitMaxHold.String())
+	least, leastErr := milliseconds(q.MinHoldMillis, time.Duration(api.MaxHoldMax), api.LimitMinHold.String())
+	converts := api.GrantID(0)
 	valid := q.Converts != ""
 	convertsErr := error(nil)
 	if valid {
 		converts, convertsErr = parseHandle(q.Converts, "converts", &to)
 	}
 	ask := agent.Request{
-		For: to, Specs: []fsm.LockSpec{want}, Wait: wait, MaxHold: hold, MinHold: least, Within: backend.ParseChain(q.Within),
+		For: to, Specs: []api.LockSpec{want}, Wait: wait, MaxHold: hold, MinHold: least, Within: backend.ParseChain(q.Within),
 		MaxWaiters: q.MaxWaiters,
 		Converts:   converts, Notify: q.Notify,
 	}
@@ -174,17 +174,17 @@ func (q *acquireRequest) agentRequest(to agent.Beneficiary, name string) (agent.
 		return ask, err
 	case q.Within != "" && len(ask.Within) == 0: // such as jq's "null": deadlocks would go undetected
 		return ask, invalid("within must be a value that an acquire with a session returned; otherwise omit it")
-	case valid && (hold > 0 || least > 0 || want.Kind != fsm.KindLock):
+	case valid && (hold > 0 || least > 0 || want.Kind != api.KindLock):
 		return ask, invalid("converts only changes the mode to exclusive or shared: omit max_hold_ms, " +
 			"min_hold_ms and permits")
-	case q.Notify && to.Session == fsm.ReservedSession:
+	case q.Notify && to.Session == api.ReservedSession:
 		return ask, invalid("notify needs a session, whose renewals report that the lock is wanted")
 	case q.Notify && valid:
 		return ask, invalid("a converted grant keeps the notify of the original: omit it")
-	case !valid && hold == 0 && to.Session == fsm.ReservedSession:
+	case !valid && hold == 0 && to.Session == api.ReservedSession:
 		return ask, invalid("max_hold_ms is required without a session, because nothing else would release the lock")
 	case hold > 0 && least > hold:
-		return ask, invalid(fsm.LimitMinHold.String())
+		return ask, invalid(api.LimitMinHold.String())
 	}
 	return ask, nil
 }
@@ -197,7 +197,7 @@ func (s *Server) acquire(w http.ResponseWriter, r *http.Request, name string) er
 		return err
 	}
 	to, err := beneficiary(r, q.Session)
-	if err == nil && to.Session == fsm.ReservedSession {
+	if err == nil && to.Session == api.ReservedSession {
 		to.Proof, err = newProof(r, name)
 	}
 	if err != nil {
@@ -230,13 +230,13 @@ func (s *Server) acquire(w http.ResponseWriter, r *http.Request, name string) er
 	result, err := s.service.Agent.Acquire(ctx, request)
 	result = access.From(r.Context()).Redact(result)
 	switch {
-	case key != fsm.Nonce{} && err == nil && result.Status == fsm.StatusInvalid && result.Limit == 0:
+	case key != api.Nonce{} && err == nil && result.Status == api.StatusInvalid && result.Limit == 0:
 		return invalid("the " + headerKey +
 			" was used for a request with another mode, permits, max_hold_ms, min_hold_ms or notify: " +
 			"retry that request unchanged, or use another key")
-	case err == nil && result.Status == fsm.StatusForced:
+	case err == nil && result.Status == api.StatusForced:
 		return &httpError{http.StatusConflict, result.Status.String(), "an operator has ended this wait (lockd sessions end)"}
-	case err == nil && result.Status == fsm.StatusNotHeld && key != fsm.Nonce{}:
+	case err == nil && result.Status == api.StatusNotHeld && key != api.Nonce{}:
 		return &httpError{http.StatusConflict, "ended",
 			"this " + headerKey + " is used up: its lock was released, expired or was busy, " +
 				"or the grant that it converts has ended: use a new key for each acquire"}
@@ -246,7 +246,7 @@ func (s *Server) acquire(w http.ResponseWriter, r *http.Request, name string) er
 	}
 	a := newGrantResponse(name, request.For, result)
 	a.Mode, a.Permits = q.Mode, q.Permits
-	if to.Session != fsm.ReservedSession {
+	if to.Session != api.ReservedSession {
 		own := backend.Export(to.Ref(result.Grant), s.service.Level())
 		a.Within = backend.FormatChain(append(request.Within, own))
 	}

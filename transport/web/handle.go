@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -16,17 +16,17 @@ import (
 
 const proofDigits = 20 // enough for any uint64
 
-func formatHandle(to agent.Beneficiary, g fsm.GrantID) string {
-	if to.Session != fsm.ReservedSession {
+func formatHandle(to agent.Beneficiary, g api.GrantID) string {
+	if to.Session != api.ReservedSession {
 		return g.String()
 	}
 	return fmt.Sprintf("%s%0*d", g, proofDigits, to.Proof)
 }
 
 // parseHandle parses a handle and stores its proof in to. field names the handle in errors.
-func parseHandle(text, field string, to *agent.Beneficiary) (fsm.GrantID, error) {
+func parseHandle(text, field string, to *agent.Beneficiary) (api.GrantID, error) {
 	number := text
-	if to.Session == fsm.ReservedSession {
+	if to.Session == api.ReservedSession {
 		at := len(text) - proofDigits
 		if _, known := parseID(text); at < 1 && known {
 			return 0, invalid(field + " must be the full handle that acquire returned: without a session, the grant ID from " +
@@ -45,14 +45,14 @@ func parseHandle(text, field string, to *agent.Beneficiary) (fsm.GrantID, error)
 	if !valid {
 		return 0, invalid(field + " must be what acquire returned as grant: a decimal number, as a string")
 	}
-	return fsm.GrantID(id), nil
+	return api.GrantID(id), nil
 }
 
 // newProof returns the proof for a new grant without a session. It is derived from the
 // Idempotency-Key, if there is one, so that a retry gets the same handle from any node.
 func newProof(r *http.Request, name string) (uint64, error) {
 	n, err := idempotencyNonce(r, "proof", name)
-	if err == nil && n == (fsm.Nonce{}) {
+	if err == nil && n == (api.Nonce{}) {
 		n = backend.NewNonce()
 	}
 	return max(n.Lo, 1), err

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -38,7 +38,7 @@ func TestStreamEndsForACopyInFlight(t *testing.T) {
 	b := &alteredBackend{Backend: newBackend(t)}
 	_, address := serveStreams(t, b)
 	c, _ := openStreamAs(t, address, 1, "")
-	collide := func(*fsm.Result) error { return pending.ErrKeyReused }
+	collide := func(*api.Result) error { return pending.ErrKeyReused }
 	b.alter.Store(&collide)
 	c.send(`{"id":1,"mark":1,` + waitForA + `}`)
 	first := c.expect(`{}`)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/jsondoc"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -22,8 +22,8 @@ func (s *Server) job(w http.ResponseWriter, r *http.Request, name string) error 
 		return invalid(err.Error())
 	case name == "":
 		return newHTTPError(http.StatusNotFound, "the job name is missing")
-	case !fsm.ValidName(name):
-		return invalid(fsm.LimitName.String())
+	case !api.ValidName(name):
+		return invalid(api.LimitName.String())
 	}
 	view, err := s.service.Inspect(r.Context(), backend.Query{Jobs: true, Name: name, Stale: p.stale})
 	if err != nil {
@@ -33,7 +33,7 @@ func (s *Server) job(w http.ResponseWriter, r *http.Request, name string) error 
 		return errNoJob
 	}
 	access.From(r.Context()).RedactJobs(view.Jobs)
-	found := job.FromView(view.Jobs[0], fsm.Stamp{Wall: view.Clock, At: view.At}, true)
+	found := job.FromView(view.Jobs[0], api.Stamp{Wall: view.Clock, At: view.At}, true)
 	setAsOfHeaders(w, &view)
 	return respond(w, jsondoc.NewJobWithRuns(&found))
 }

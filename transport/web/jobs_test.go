@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/jsondoc"
 	"github.com/lockd-io/lockd/internal/query"
 	"github.com/lockd-io/lockd/internal/serving/access"
@@ -125,7 +126,7 @@ func TestJobsAreUnavailable(t *testing.T) {
 	s, err := newServer(n, fixture{})
 	require.NoError(t, err)
 	for _, path := range []string{"/v1/jobs", "/v1/jobs/x"} {
-		n.inspect = func(q backend.Query) (backend.View, error) { return query.Run(q, fsm.NewAt(fsm.LevelFirst).View()) }
+		n.inspect = func(q backend.Query) (backend.View, error) { return query.Run(q, fsm.NewAt(api.LevelFirst).View()) }
 		w := get(s.Handler(), path)
 		if w.Code != http.StatusNotImplemented || !strings.Contains(w.Body.String(), "lockd upgrade finalize") {
 			t.Errorf("%s at feature level 1: %d %s", path, w.Code, w.Body)
@@ -134,7 +135,7 @@ func TestJobsAreUnavailable(t *testing.T) {
 			if !q.Stale {
 				return backend.View{}, backend.ErrUnavailable
 			}
-			return backend.View{Jobs: []fsm.JobView{{Job: &fsm.Job{Name: "x"}}}}, nil
+			return backend.View{Jobs: []api.JobView{{Job: &api.Job{Name: "x"}}}}, nil
 		}
 		for query, want := range map[string]int{"": http.StatusServiceUnavailable, "?stale=true": http.StatusOK} {
 			if w := get(s.Handler(), path+query); w.Code != want {

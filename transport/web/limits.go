@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Limits on what clients can use.
@@ -51,7 +52,7 @@ const (
 	// streamLineSizeMax fits an acquire of 64 names in which every byte is escaped.
 	streamLineSizeMax = 256 << 10
 	// streamInFlightMax exceeds a session's window, so that renewals and retries still fit.
-	streamInFlightMax = 2 * fsm.WindowSize
+	streamInFlightMax = 2 * api.WindowSize
 	// streamEventsMax is how many events can wait for a stream's writer. Renewals resend the rest.
 	streamEventsMax = 4096
 	// streamReadsMax is how many locks a stream reads at a time. Each is charged pageMemory.

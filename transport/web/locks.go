@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"strconv"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/jsondoc"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -23,8 +23,8 @@ func (s *Server) lock(w http.ResponseWriter, r *http.Request, name string) error
 		return invalid(err.Error())
 	case name == "":
 		return newHTTPError(http.StatusNotFound, "the lock name is missing")
-	case !fsm.ValidName(name):
-		return invalid(fsm.LimitName.String())
+	case !api.ValidName(name):
+		return invalid(api.LimitName.String())
 	}
 	found, view, err := s.findLock(r.Context(), backend.Query{Name: name, Stale: parameters.stale})
 	if err != nil {
@@ -35,10 +35,10 @@ func (s *Server) lock(w http.ResponseWriter, r *http.Request, name string) error
 }
 
 // findLock reads the lock q.Name, as ctx's caller may see it.
-func (s *Server) findLock(ctx context.Context, q backend.Query) (fsm.LockView, backend.View, error) {
+func (s *Server) findLock(ctx context.Context, q backend.Query) (api.LockView, backend.View, error) {
 	view, err := s.service.Inspect(ctx, q)
 	access.From(ctx).RedactLocks(view.Locks)
-	found := fsm.LockView{Name: q.Name} // a lock that the view omits is unused
+	found := api.LockView{Name: q.Name} // a lock that the view omits is unused
 	for _, l := range view.Locks {
 		if l.Name == q.Name {
 			found = l
@@ -85,7 +85,7 @@ func writePage(out *bufio.Writer, view *backend.View) {
 // setAsOfHeaders reports how recent the response is.
 func setAsOfHeaders(w http.ResponseWriter, view *backend.View) {
 	w.Header().Set("Lockd-Applied-Index", strconv.FormatUint(uint64(view.Index), 10))
-	w.Header().Set("Lockd-Machine-Time-Ms", strconv.FormatInt(int64(view.At)/int64(fsm.Millisecond), 10))
+	w.Header().Set("Lockd-Machine-Time-Ms", strconv.FormatInt(int64(view.At)/int64(api.Millisecond), 10))
 }
 
 // parameters are a request's validated query parameters.
@@ -113,8 +113,8 @@ func parse(r *http.Request, known ...string) (p parameters, err error) {
 		"after_identity": func(v string) error { p.afterIdentity = v; return checkNamePart(v) },
 		"lock": func(v string) error {
 			p.lock = v
-			if !fsm.ValidName(v) {
-				return errors.New(fsm.LimitName.String())
+			if !api.ValidName(v) {
+				return errors.New(api.LimitName.String())
 			}
 			return nil
 		},
@@ -158,8 +158,8 @@ func parse(r *http.Request, known ...string) (p parameters, err error) {
 }
 
 func checkNamePart(v string) error {
-	if !fsm.ValidText(v, fsm.NameSizeMax) {
-		return fmt.Errorf("at most %d bytes of UTF-8 without NUL", fsm.NameSizeMax)
+	if !api.ValidText(v, api.NameSizeMax) {
+		return fmt.Errorf("at most %d bytes of UTF-8 without NUL", api.NameSizeMax)
 	}
 	return nil
 }

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/jsondoc"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -30,18 +30,18 @@ func (s *Server) forceRelease(w http.ResponseWriter, r *http.Request, name strin
 	if body.Token != "" && !known {
 		return invalid("token must be a fencing token")
 	}
-	if !fsm.ValidName(name) {
-		return invalid(fsm.LimitName.String())
+	if !api.ValidName(name) {
+		return invalid(api.LimitName.String())
 	}
 	operator, err := s.service.Operator()
 	if err != nil {
 		return err
 	}
-	ended, err := operator.ForceRelease(r.Context(), name, fsm.SessionID(session), fsm.Token(token))
+	ended, err := operator.ForceRelease(r.Context(), name, api.SessionID(session), api.Token(token))
 	if err != nil {
 		return operatorError(err)
 	}
-	effect := access.ForcedEffect(fsm.SessionID(session), fsm.Token(token), ended.Grants)
+	effect := access.ForcedEffect(api.SessionID(session), api.Token(token), ended.Grants)
 	access.SetEffect(r.Context(), effect)
 	return respond(w, ended)
 }
@@ -84,7 +84,7 @@ func operatorError(err error) error {
 	case errors.Is(err, backend.ErrRefused): // first: nothing changed, even if the deadline has passed too
 		return &httpError{http.StatusConflict, "refused", err.Error()}
 	case errors.Is(err, backend.ErrUnavailable) && !errors.Is(err, backend.ErrUnknown):
-		return outcome(nil, fsm.Result{}, err)
+		return outcome(nil, api.Result{}, err)
 	case errors.Is(err, backend.ErrUnknown), errors.Is(err, context.DeadlineExceeded):
 		return newHTTPError(http.StatusGatewayTimeout, "outcome unknown: check the cluster before retrying: "+err.Error())
 	}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/advice"
 	"github.com/lockd-io/lockd/internal/serving/diagnose"
 	"github.com/lockd-io/lockd/internal/serving/overview"
@@ -38,7 +39,7 @@ type operated struct {
 }
 
 func (n *operated) ForceRelease(
-	_ context.Context, name string, of fsm.SessionID, token fsm.Token,
+	_ context.Context, name string, of api.SessionID, token api.Token,
 ) (admin.Forced, error) {
 	did := fmt.Sprintf("release %s of %d", name, of)
 	if token != 0 {
@@ -57,12 +58,12 @@ func (n *operated) ChangeMembers(_ context.Context, c admin.MemberChange, progre
 // quiet is a change feed without changes.
 type quiet struct{}
 
-func (quiet) Next(ctx context.Context, dst []fsm.Change) ([]fsm.Change, error) { return dst, ctx.Err() }
+func (quiet) Next(ctx context.Context, dst []api.Change) ([]api.Change, error) { return dst, ctx.Err() }
 func (quiet) Close()                                                           {}
 
 func (n *operated) options() fixture {
 	return fixture{Overview: overview.Node{
-		Follow: func(fsm.Index) (overview.Changes, error) { return quiet{}, nil },
+		Follow: func(api.Index) (overview.Changes, error) { return quiet{}, nil },
 		Look: func(f func(fsm.BriefView)) error {
 			n.mu.Lock()
 			defer n.mu.Unlock()
@@ -134,7 +135,7 @@ func TestPageHeaders(t *testing.T) {
 
 func TestOperatorsOverHTTP(t *testing.T) {
 	n, s := newOperated(t)
-	n.view.Locks = []fsm.LockView{{Name: "a", Holders: []fsm.HolderView{{Token: 5}}}}
+	n.view.Locks = []api.LockView{{Name: "a", Holders: []api.HolderView{{Token: 5}}}}
 	for _, c := range []struct {
 		path, body, origin string
 		fails              error
@@ -244,7 +245,7 @@ func TestOverviewStream(t *testing.T) {
 			t.Errorf("eight heartbeats in %v", d)
 		}
 		n.mu.Lock()
-		n.state.Apply(1, 1, &fsm.Entry{Commands: []fsm.Command{{Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: 1}, TTL: fsm.TTLMax}}})
+		n.state.Apply(1, 1, &fsm.Entry{Commands: []api.Command{{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, TTL: api.TTLMax}}})
 		n.mu.Unlock()
 		if changed := line(); !strings.Contains(changed, `"sessions":1`) {
 			t.Errorf("after a change: %q", changed)

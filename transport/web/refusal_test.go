@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/testing/accesstest"
@@ -32,24 +32,24 @@ type failingBackend struct {
 // clientSession is a session of a client, which does not exist. clientLabel is the label of
 // sessions that clients open.
 const (
-	clientSession fsm.SessionID = 31
+	clientSession api.SessionID = 31
 	clientLabel                 = "script"
 )
 
-func (b failingBackend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	if c.Behalf != fsm.BehalfSelf || c.Session == clientSession || c.Op == fsm.OpOpen && c.Label == clientLabel {
+func (b failingBackend) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	if c.Behalf != api.BehalfSelf || c.Session == clientSession || c.Op == api.OpOpen && c.Label == clientLabel {
 		if b.refused != nil {
 			select {
 			case b.refused <- struct{}{}:
 			case <-ctx.Done():
 			}
 		}
-		return fsm.Result{}, b.err
+		return api.Result{}, b.err
 	}
 	return b.Backend.Do(ctx, c)
 }
 
-func (b failingBackend) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
+func (b failingBackend) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Outcome, error) {
 	if a.Session == clientSession {
 		return nil, b.err
 	}
@@ -141,7 +141,7 @@ func TestKeyOfAnotherClient(t *testing.T) {
 			name, access.HashToken(name))
 	}
 	guard := accesstest.Open(t, text)
-	nonceOf := func(token string) fsm.Nonce {
+	nonceOf := func(token string) api.Nonce {
 		r := httptest.NewRequest("POST", "/v1/locks/x/acquire", nil)
 		r.Header.Set(headerKey, "k")
 		n, err := idempotencyNonce(r.WithContext(guard.Caller(protocolName, nil, nil).With(token).Context(r.Context())),
@@ -281,7 +281,7 @@ func FuzzName(f *testing.F) {
 			return
 		}
 		status, got := ts.send("POST", path+"/acquire", `{"max_hold_ms":60000,"mode":"shared"}`)
-		if valid := fsm.ValidName(name); valid != (status == 200) || !valid && status != 400 {
+		if valid := api.ValidName(name); valid != (status == 200) || !valid && status != 400 {
 			t.Fatalf("%q: %d %v", name, status, got)
 		}
 		if status != 200 {

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 )
@@ -17,7 +17,7 @@ type renewRequest struct {
 }
 
 type renewResponse struct {
-	Session fsm.SessionID    `json:"session,string"`
+	Session api.SessionID    `json:"session,string"`
 	Seen    uint64           `json:"seen,string"` // to be sent with the next renewal
 	Stamp   stamp            `json:"stamp"`       // likewise
 	Lost    []lossResponse   `json:"lost"`
@@ -26,15 +26,15 @@ type renewResponse struct {
 
 // A lossResponse is a grant that ended without a release by its holder.
 type lossResponse struct {
-	Grant fsm.GrantID `json:"grant,string"`
-	Token fsm.Token   `json:"token,string"`
+	Grant api.GrantID `json:"grant,string"`
+	Token api.Token   `json:"token,string"`
 	Why   string      `json:"why"`
 }
 
 // A wantedResponse is a grant that was acquired with notify, and has been recalled.
 type wantedResponse struct {
-	Grant fsm.GrantID `json:"grant,string"`
-	Token fsm.Token   `json:"token,string"`
+	Grant api.GrantID `json:"grant,string"`
+	Token api.Token   `json:"token,string"`
 }
 
 // renewSession renews a session for a full TTL, and reports the losses and recalls that the client
@@ -61,8 +61,8 @@ func (s *Server) renewSession(w http.ResponseWriter, r *http.Request, id string)
 	if err != nil {
 		return err
 	}
-	result, err := s.service.Do(ctx, fsm.Command{
-		Op: fsm.OpRenew, Session: b.Session, Incarnation: firstIncarnation, Seq: randomSeq(), Seen: fsm.EventID(q.Seen),
+	result, err := s.service.Do(ctx, api.Command{
+		Op: api.OpRenew, Session: b.Session, Incarnation: firstIncarnation, Seq: randomSeq(), Seen: api.EventID(q.Seen),
 		Identity: b.Identity,
 	})
 	if err := outcome(nil, result, err); err != nil {
@@ -85,7 +85,7 @@ func (s *Server) renewSession(w http.ResponseWriter, r *http.Request, id string)
 }
 
 // collect reads events until last, or until eventsMax or eventTimeout is reached.
-func (a *renewResponse) collect(events <-chan fsm.Outcome, last fsm.EventID) {
+func (a *renewResponse) collect(events <-chan api.Outcome, last api.EventID) {
 	timeout := time.NewTimer(eventTimeout)
 	defer timeout.Stop()
 	for a.Seen < uint64(last) && a.size() < eventsMax {
@@ -103,14 +103,14 @@ func (a *renewResponse) collect(events <-chan fsm.Outcome, last fsm.EventID) {
 
 // await reads events until the response has one, the time is up or the server stops. It reports
 // false if the session has ended.
-func (a *renewResponse) await(events <-chan fsm.Outcome, waited <-chan time.Time, stopping <-chan struct{}) bool {
+func (a *renewResponse) await(events <-chan api.Outcome, waited <-chan time.Time, stopping <-chan struct{}) bool {
 	for a.size() == 0 {
 		select {
 		case o, open := <-events:
-			if o.Kind == fsm.OutcomeEnded {
+			if o.Kind == api.OutcomeEnded {
 				return false
 			}
-			if !open || o.Event > fsm.EventID(a.Seen+1) { // the next renewal fills the gap
+			if !open || o.Event > api.EventID(a.Seen+1) { // the next renewal fills the gap
 				return true
 			}
 			a.add(&o)
@@ -125,17 +125,17 @@ func (a *renewResponse) await(events <-chan fsm.Outcome, waited <-chan time.Time
 
 // add adds the next event. It ignores a duplicate, and one after a gap, which the next renewal
 // fills.
-func (a *renewResponse) add(o *fsm.Outcome) {
-	if o.Event != fsm.EventID(a.Seen+1) {
+func (a *renewResponse) add(o *api.Outcome) {
+	if o.Event != api.EventID(a.Seen+1) {
 		return
 	}
 	a.Seen++
 	switch o.Kind {
-	case fsm.OutcomeLoss:
+	case api.OutcomeLoss:
 		a.Lost = append(a.Lost, lossResponse{o.Result.Grant, o.Result.Token, o.Result.Status.String()})
-	case fsm.OutcomeRecall:
+	case api.OutcomeRecall:
 		a.Wanted = append(a.Wanted, wantedResponse{o.Result.Grant, o.Result.Token})
-	case fsm.OutcomeEnded, fsm.OutcomeGranted, fsm.OutcomeResponse:
+	case api.OutcomeEnded, api.OutcomeGranted, api.OutcomeResponse:
 		// A renewal reports only losses and recalls.
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -139,7 +139,7 @@ func parseID(text string) (uint64, bool) {
 }
 
 // readSecret reads the session secret from its header. given is false if the header is absent.
-func readSecret(r *http.Request) (secret fsm.Secret, given bool, err error) {
+func readSecret(r *http.Request) (secret api.Secret, given bool, err error) {
 	text := r.Header.Get(headerSecret)
 	if text == "" {
 		return secret, false, nil
@@ -148,18 +148,18 @@ func readSecret(r *http.Request) (secret fsm.Secret, given bool, err error) {
 	if err != nil || len(raw) != len(secret) { // never echo text: it may be a secret
 		return secret, true, invalid(fmt.Sprintf("%s must be %d bytes in hexadecimal", headerSecret, len(secret)))
 	}
-	return fsm.Secret(raw), true, nil
+	return api.Secret(raw), true, nil
 }
 
 // idempotencyNonce derives a nonce from the Idempotency-Key, its use and the client's identity, so
 // that keys do not collide across uses or clients. It returns zero if the request has no key.
-func idempotencyNonce(r *http.Request, use ...string) (fsm.Nonce, error) {
+func idempotencyNonce(r *http.Request, use ...string) (api.Nonce, error) {
 	key := r.Header.Get(headerKey)
 	switch {
 	case key == "":
-		return fsm.Nonce{}, nil
+		return api.Nonce{}, nil
 	case len(key) > keySizeMax:
-		return fsm.Nonce{}, invalid(fmt.Sprintf("%s: at most %d bytes", headerKey, keySizeMax))
+		return api.Nonce{}, invalid(fmt.Sprintf("%s: at most %d bytes", headerKey, keySizeMax))
 	}
 	if who := access.From(r.Context()).Identity(); who != "" {
 		use = append(use, who)
@@ -168,11 +168,11 @@ func idempotencyNonce(r *http.Request, use ...string) (fsm.Nonce, error) {
 }
 
 // hashNonce derives a nonce from a list of strings.
-func hashNonce(parts ...string) fsm.Nonce {
+func hashNonce(parts ...string) api.Nonce {
 	h := sha256.New()
 	for _, part := range parts {
 		fmt.Fprintf(h, "%d:%s", len(part), part)
 	}
 	sum := h.Sum(nil)
-	return fsm.Nonce{Hi: binary.LittleEndian.Uint64(sum), Lo: binary.LittleEndian.Uint64(sum[8:])}
+	return api.Nonce{Hi: binary.LittleEndian.Uint64(sum), Lo: binary.LittleEndian.Uint64(sum[8:])}
 }

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/serving/usage"
@@ -107,7 +107,7 @@ func (s *Server) toHTTPError(h http.Header, path string, err error) *httpError {
 	case isOverload:
 		h.Set("Retry-After", retryAfter(overload.RetryAfter))
 		if _, own := errors.AsType[*usage.Excess](err); own {
-			return &httpError{http.StatusTooManyRequests, fsm.StatusLimit.String(), err.Error()}
+			return &httpError{http.StatusTooManyRequests, api.StatusLimit.String(), err.Error()}
 		}
 		return &httpError{http.StatusServiceUnavailable, codeOverloaded, err.Error()}
 	case errors.Is(err, service.ErrWrongCluster):
@@ -153,7 +153,7 @@ func respond(w http.ResponseWriter, document any) error {
 // outcome returns nil if a command succeeded, and otherwise the error for the client. It
 // distinguishes commands that were not executed from those with an unknown outcome. wants is nil
 // unless the command is an acquire.
-func outcome(wants []fsm.LockSpec, result fsm.Result, err error) error {
+func outcome(wants []api.LockSpec, result api.Result, err error) error {
 	switch {
 	case errors.Is(err, backend.ErrUnknown): // first: err may also wrap the rejection of a retry
 		return newHTTPError(http.StatusGatewayTimeout,
@@ -161,13 +161,13 @@ func outcome(wants []fsm.LockSpec, result fsm.Result, err error) error {
 	case errors.Is(err, backend.ErrOverloaded):
 		return err
 	case errors.Is(err, backend.ErrNotAcquired):
-		return &httpError{http.StatusConflict, fsm.StatusTimeout.String(), err.Error()}
+		return &httpError{http.StatusConflict, api.StatusTimeout.String(), err.Error()}
 	case errors.Is(err, backend.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
 		return newHTTPError(http.StatusServiceUnavailable, "not executed: no node with a leader responded in time: "+
 			err.Error())
-	case err != nil || result.Status == fsm.StatusOK:
+	case err != nil || result.Status == api.StatusOK:
 		return err
-	case result.Status == fsm.StatusBadBeneficiary:
+	case result.Status == api.StatusBadBeneficiary:
 		return errNoSession
 	}
 	return &httpError{httpStatus(result.Status), result.Status.String(), backend.Refusal(wants, result).Error()}
@@ -178,17 +178,17 @@ var errNoSession = &httpError{http.StatusNotFound, codeNoSession,
 	"unknown or expired session, or wrong secret: open a new one"}
 
 // httpStatus maps a state machine status to an HTTP status.
-func httpStatus(status fsm.Status) int {
+func httpStatus(status api.Status) int {
 	switch status {
-	case fsm.StatusInvalid:
+	case api.StatusInvalid:
 		return http.StatusBadRequest
-	case fsm.StatusBadBeneficiary, fsm.StatusNotHeld, fsm.StatusSessionGone:
+	case api.StatusBadBeneficiary, api.StatusNotHeld, api.StatusSessionGone:
 		return http.StatusNotFound
-	case fsm.StatusLimit:
+	case api.StatusLimit:
 		return http.StatusTooManyRequests
-	case fsm.StatusLevel:
+	case api.StatusLevel:
 		return http.StatusNotImplemented
-	case fsm.StatusUnconfirmed, fsm.StatusLate:
+	case api.StatusUnconfirmed, api.StatusLate:
 		return http.StatusServiceUnavailable
 	default: // busy, timeout and conflicts
 		return http.StatusConflict

@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -17,7 +17,7 @@ import (
 
 // firstIncarnation is the incarnation of every HTTP session, because they are never resumed. Any
 // client with the secret can use the session through any node.
-const firstIncarnation fsm.Incarnation = 1
+const firstIncarnation api.Incarnation = 1
 
 type sessionRequest struct {
 	TTLMillis int64  `json:"ttl_ms"`
@@ -26,18 +26,18 @@ type sessionRequest struct {
 
 // validate returns the TTL, or a human-readable error.
 func (q *sessionRequest) validate() (time.Duration, error) {
-	ttl, err := milliseconds(q.TTLMillis, time.Duration(fsm.TTLMax), fsm.LimitTTL.String())
+	ttl, err := milliseconds(q.TTLMillis, time.Duration(api.TTLMax), api.LimitTTL.String())
 	switch {
-	case err != nil || ttl < time.Duration(fsm.TTLMin):
-		return 0, invalid(fsm.LimitTTL.String())
-	case !fsm.ValidText(q.Label, fsm.LabelSizeMax):
-		return 0, invalid(fsm.LimitLabel.String())
+	case err != nil || ttl < time.Duration(api.TTLMin):
+		return 0, invalid(api.LimitTTL.String())
+	case !api.ValidText(q.Label, api.LabelSizeMax):
+		return 0, invalid(api.LimitLabel.String())
 	}
 	return ttl, nil
 }
 
 type sessionResponse struct {
-	Session   fsm.SessionID `json:"session,string"`
+	Session   api.SessionID `json:"session,string"`
 	Secret    string        `json:"secret,omitempty"`
 	TTLMillis int64         `json:"ttl_ms"`
 }
@@ -55,18 +55,18 @@ func (s *Server) openSession(w http.ResponseWriter, r *http.Request, _ string) e
 	switch err := cmp.Or(err, secretErr, keyErr); {
 	case err != nil:
 		return err
-	case key != fsm.Nonce{} && !given:
+	case key != api.Nonce{} && !given:
 		return invalid("with " + headerKey + ", choose the secret yourself and send it in " + headerSecret)
 	}
 	if !given {
 		_, _ = rand.Read(secret[:]) // never fails
 	}
-	result, err := s.service.Do(r.Context(), fsm.Command{
-		Op: fsm.OpOpen, Nonce: cmp.Or(key, backend.NewNonce()), Secret: access.From(r.Context()).Secret(secret),
-		TTL: fsm.Duration(ttl), Label: cmp.Or(q.Label, "http"),
+	result, err := s.service.Do(r.Context(), api.Command{
+		Op: api.OpOpen, Nonce: cmp.Or(key, backend.NewNonce()), Secret: access.From(r.Context()).Secret(secret),
+		TTL: api.Duration(ttl), Label: cmp.Or(q.Label, "http"),
 		Identity: access.From(r.Context()).IdentityOrAddress(),
 	})
-	if err == nil && result.Status == fsm.StatusSessionGone { // the session with this key has ended
+	if err == nil && result.Status == api.StatusSessionGone { // the session with this key has ended
 		return errNoSession
 	}
 	if err := outcome(nil, result, err); err != nil {
@@ -80,7 +80,7 @@ func (s *Server) openSession(w http.ResponseWriter, r *http.Request, _ string) e
 }
 
 // randomSeq returns a unique sequence number for a renewal.
-func randomSeq() fsm.Seq { return fsm.Seq(backend.NewNonce().Lo>>2 | 1) }
+func randomSeq() api.Seq { return api.Seq(backend.NewNonce().Lo>>2 | 1) }
 
 // sessionWithSecret combines a session ID with the secret from the request header.
 func sessionWithSecret(r *http.Request, id string) (b agent.Beneficiary, err error) {
@@ -97,21 +97,21 @@ func sessionWithSecret(r *http.Request, id string) (b agent.Beneficiary, err err
 	}
 	who := access.From(r.Context())
 	return agent.Beneficiary{
-		Session: fsm.SessionID(number), Secret: who.Secret(secret), Identity: who.IdentityOrAddress(),
+		Session: api.SessionID(number), Secret: who.Secret(secret), Identity: who.IdentityOrAddress(),
 	}, nil
 }
 
 // attach checks the secret and renews the session. The error does not distinguish an unknown
 // session from a wrong secret.
-func (s *Server) attach(ctx context.Context, b agent.Beneficiary, q renewRequest) (<-chan fsm.Outcome, error) {
+func (s *Server) attach(ctx context.Context, b agent.Beneficiary, q renewRequest) (<-chan api.Outcome, error) {
 	events, err := s.service.Attach(ctx, backend.Attachment{
 		Session: b.Session, Incarnation: firstIncarnation, Renewal: randomSeq(), Secret: b.Secret, Identity: b.Identity,
-		Seen: fsm.EventID(q.Seen), Observed: fsm.Instant(q.Stamp),
+		Seen: api.EventID(q.Seen), Observed: api.Instant(q.Stamp),
 	})
 	if errors.Is(err, backend.ErrSessionGone) || errors.Is(err, backend.ErrDenied) || errors.Is(err, backend.ErrFenced) {
 		return nil, errNoSession
 	}
-	return events, outcome(nil, fsm.Result{Status: fsm.StatusOK}, err)
+	return events, outcome(nil, api.Result{Status: api.StatusOK}, err)
 }
 
 // closeSession closes the session, which releases all its locks.
@@ -127,16 +127,16 @@ func (s *Server) closeSession(w http.ResponseWriter, r *http.Request, id string)
 		return err
 	}
 	// No other HTTP request uses the session's own sequence numbers, so 1 is free.
-	result, err := s.service.Do(r.Context(), fsm.Command{
-		Op: fsm.OpClose, Session: b.Session, Incarnation: firstIncarnation, Seq: 1, Mark: 1, Identity: b.Identity,
+	result, err := s.service.Do(r.Context(), api.Command{
+		Op: api.OpClose, Session: b.Session, Incarnation: firstIncarnation, Seq: 1, Mark: 1, Identity: b.Identity,
 	})
-	if err == nil && result.Status == fsm.StatusSessionGone { // already closed or expired
-		result.Status = fsm.StatusOK
+	if err == nil && result.Status == api.StatusSessionGone { // already closed or expired
+		result.Status = api.StatusOK
 	}
 	if err := outcome(nil, result, err); err != nil {
 		return err
 	}
 	return respond(w, struct {
-		Session fsm.SessionID `json:"session,string"`
+		Session api.SessionID `json:"session,string"`
 	}{b.Session})
 }

@@ -3,7 +3,7 @@ package web
 import (
 	"net/http"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // value returns the value to store. ok is false unless the request has exactly one.
@@ -28,8 +28,8 @@ func (s *Server) store(w http.ResponseWriter, r *http.Request, name string) erro
 	switch {
 	case !ok:
 		return invalid("value (a string) or value_base64 (any bytes) is required; an empty value deletes the stored one")
-	case len(text) > fsm.StoredSizeMax:
-		return invalid(fsm.LimitStored.String())
+	case len(text) > api.StoredSizeMax:
+		return invalid(api.LimitStored.String())
 	}
 	result, err := s.service.Agent.Store(r.Context(), to, name, g, text, expires)
 	if err := outcome(nil, result, err); err != nil {

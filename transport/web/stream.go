@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/jsondoc"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/service"
@@ -39,11 +39,11 @@ type sessionStream struct {
 	end    context.CancelFunc
 	work   sync.WaitGroup
 
-	session fsm.SessionID // set before the first request
+	session api.SessionID // set before the first request
 	cluster string        // in which the session is
 	proof   uint64        // of the session's grants
 
-	opening  chan fsm.Result // the response to the open or the attach
+	opening  chan api.Result // the response to the open or the attach
 	inFlight chan struct{}   // a slot for each request whose response the writer has not taken yet
 	reads    chan struct{}   // a slot for each read of a lock in progress
 	wake     chan struct{}   // for the writer
@@ -52,8 +52,8 @@ type sessionStream struct {
 	mu     sync.Mutex // guards the fields below; never held during I/O or calls to the service
 	out    []streamMessage
 	events int         // in out
-	seen   fsm.EventID // the last event that was queued for the client
-	latest fsm.EventID // the last event that is known to exist
+	seen   api.EventID // the last event that was queued for the client
+	latest api.EventID // the last event that is known to exist
 	closed bool        // the last message is queued
 }
 
@@ -76,7 +76,7 @@ func (s *Server) openStream(w http.ResponseWriter, r *http.Request) error {
 		return nil // the client has disconnected
 	}
 	st := &sessionStream{
-		server: s, who: access.From(r.Context()), socket: socket, opening: make(chan fsm.Result, 1),
+		server: s, who: access.From(r.Context()), socket: socket, opening: make(chan api.Result, 1),
 		inFlight: make(chan struct{}, streamInFlightMax), reads: make(chan struct{}, streamReadsMax),
 		wake: make(chan struct{}, 1), written: make(chan struct{}),
 	}
@@ -161,15 +161,15 @@ func (st *sessionStream) open(line []byte) error {
 		}
 	}
 	st.cluster, _ = st.server.clusterID() // only now, because a new node might not have had one
-	_, err = st.call(&fsm.Command{
-		Op: fsm.OpAttach, Nonce: backend.NewNonce(), Session: st.session, Incarnation: firstIncarnation, Seq: randomSeq(),
+	_, err = st.call(&api.Command{
+		Op: api.OpAttach, Nonce: backend.NewNonce(), Session: st.session, Incarnation: firstIncarnation, Seq: randomSeq(),
 		Seen: c.Seen, Observed: c.Observed, Secret: c.Secret,
 	})
 	return err
 }
 
 // call submits an open or an attach, and waits for its success. Respond reports a failure.
-func (st *sessionStream) call(c *fsm.Command) (fsm.SessionID, error) {
+func (st *sessionStream) call(c *api.Command) (api.SessionID, error) {
 	st.conn.Submit(c)
 	timeout := time.NewTimer(changeTimeout)
 	defer timeout.Stop()
@@ -196,7 +196,7 @@ func (st *sessionStream) submit(line []byte) error {
 	case <-st.written:
 		return backend.ErrClosed
 	}
-	var c fsm.Command
+	var c api.Command
 	switch {
 	case err != nil:
 	case q.Op == "inspect":
@@ -213,9 +213,9 @@ func (st *sessionStream) submit(line []byte) error {
 }
 
 // inspect starts to read a lock. Reads must not delay the renewals behind them.
-func (st *sessionStream) inspect(id fsm.Seq, name string) error {
-	if !fsm.ValidName(name) {
-		return invalid(fsm.LimitName.String())
+func (st *sessionStream) inspect(id api.Seq, name string) error {
+	if !api.ValidName(name) {
+		return invalid(api.LimitName.String())
 	}
 	if err := st.who.Check(showLock, name); err != nil {
 		return err
@@ -234,7 +234,7 @@ func (st *sessionStream) inspect(id fsm.Seq, name string) error {
 			st.reject(id, err)
 			return
 		}
-		st.send(streamMessage{ID: id, Status: fsm.StatusOK.String(), Lock: lock})
+		st.send(streamMessage{ID: id, Status: api.StatusOK.String(), Lock: lock})
 	})
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -64,7 +64,7 @@ type attachRecorder struct {
 	latest atomic.Pointer[backend.Attachment]
 }
 
-func (b *attachRecorder) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
+func (b *attachRecorder) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Outcome, error) {
 	b.latest.Store(&a)
 	return b.Backend.Attach(ctx, a)
 }

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/serving/usage"
@@ -24,25 +24,25 @@ const statusRetry = "retry"
 // A streamMessage is a line for the client: a response, or an event.
 type streamMessage struct {
 	Event   string          `json:"event,omitempty"`
-	Seen    fsm.EventID     `json:"seen,omitempty"`
-	ID      fsm.Seq         `json:"id,omitempty"`
+	Seen    api.EventID     `json:"seen,omitempty"`
+	ID      api.Seq         `json:"id,omitempty"`
 	Status  string          `json:"status,omitempty"`
 	Error   string          `json:"error,omitempty"`
 	Retry   int64           `json:"retry_ms,omitempty"`
-	Session fsm.SessionID   `json:"session,omitempty,string"`
+	Session api.SessionID   `json:"session,omitempty,string"`
 	Cluster string          `json:"cluster,omitempty"`
 	At      int64           `json:"at_ms,omitempty"`
 	Stamp   stamp           `json:"stamp,omitempty"`
 	Until   int64           `json:"until_ms,omitempty"`
-	Grant   fsm.GrantID     `json:"grant,omitempty,string"`
+	Grant   api.GrantID     `json:"grant,omitempty,string"`
 	Tokens  []string        `json:"tokens,omitempty"`
 	Count   uint32          `json:"count,omitempty"`
 	Lock    json.RawMessage `json:"lock,omitempty"`
 }
 
-// A stamp is the exact machine time of a result, for fsm.Command.Observed. It has a fixed width,
+// A stamp is the exact machine time of a result, for api.Command.Observed. It has a fixed width,
 // so that clients can compare stamps as strings.
-type stamp fsm.Instant
+type stamp api.Instant
 
 func (s stamp) MarshalText() ([]byte, error) {
 	var raw [8]byte // nearly every message has a stamp, and fmt would allocate twice
@@ -63,25 +63,25 @@ func (s *stamp) UnmarshalText(text []byte) error {
 func (m *streamMessage) size() int { return 256 + len(m.Error) + len(m.Lock) + 32*len(m.Tokens) }
 
 // newResultMessage describes the result of request id.
-func newResultMessage(id fsm.Seq, r *fsm.Result) streamMessage {
+func newResultMessage(id api.Seq, r *api.Result) streamMessage {
 	status := r.Status
-	if status == fsm.StatusOK && r.Since != 0 {
+	if status == api.StatusOK && r.Since != 0 {
 		// Such a grant expires unless its client polls for confirmations. The client abandons it.
-		status = fsm.StatusGuarded
+		status = api.StatusGuarded
 	}
 	m := streamMessage{ID: id, Status: status.String()}
 	switch status {
-	case fsm.StatusQueued:
-	case fsm.StatusOK:
-		m.Until = int64(r.Until) / int64(fsm.Millisecond)
+	case api.StatusQueued:
+	case api.StatusOK:
+		m.Until = int64(r.Until) / int64(api.Millisecond)
 		if r.Count > 0 { // an acquire
 			m.Grant, m.Count = r.Grant, r.Count
-			for _, token := range append([]fsm.Token{r.Token}, r.Rest.All()...) {
+			for _, token := range append([]api.Token{r.Token}, r.Rest.All()...) {
 				m.Tokens = append(m.Tokens, strconv.FormatUint(uint64(token), 10))
 			}
 		}
-	case fsm.StatusGuarded:
-		m.Error = backend.ErrorOf(fsm.Result{Status: status}).Error()
+	case api.StatusGuarded:
+		m.Error = backend.ErrorOf(api.Result{Status: status}).Error()
 	default:
 		m.Error = backend.ErrorOf(*r).Error()
 	}
@@ -89,7 +89,7 @@ func newResultMessage(id fsm.Seq, r *fsm.Result) streamMessage {
 }
 
 // rejection describes an error of the node, as opposed to a result of the state machine.
-func (st *sessionStream) rejection(id fsm.Seq, err error) streamMessage {
+func (st *sessionStream) rejection(id api.Seq, err error) streamMessage {
 	e := st.server.toHTTPError(http.Header{}, sessionStreamPath, err)
 	m := streamMessage{ID: id, Status: e.code, Error: e.text}
 	if e.status == http.StatusTooManyRequests || e.status == http.StatusServiceUnavailable ||
@@ -101,7 +101,7 @@ func (st *sessionStream) rejection(id fsm.Seq, err error) streamMessage {
 
 // reject responds to a request with an error of the node. If the stream's token has been revoked,
 // the stream ends instead, and the client retries the request with its current token.
-func (st *sessionStream) reject(id fsm.Seq, err error) {
+func (st *sessionStream) reject(id api.Seq, err error) {
 	if denied, ok := errors.AsType[*access.Denied](err); ok && denied.BadToken {
 		st.fail(err)
 		return
@@ -110,13 +110,13 @@ func (st *sessionStream) reject(id fsm.Seq, err error) {
 }
 
 // Respond implements service.Receiver.
-func (st *sessionStream) Respond(k fsm.Key, r fsm.Result, err error) {
-	opening, why := k.Class == fsm.ClassNonce, err
+func (st *sessionStream) Respond(k api.Key, r api.Result, err error) {
+	opening, why := k.Class == api.ClassNonce, err
 	if why == nil {
 		why = backend.ErrorOf(r)
 	}
 	switch {
-	case r.Status == fsm.StatusSeqReused:
+	case r.Status == api.StatusSeqReused:
 		st.send(streamMessage{Event: "ended", Status: r.Status.String(),
 			Error: "two requests had the same id: a copy of this process uses the same session"})
 	case errors.Is(why, backend.ErrSessionGone), errors.Is(why, backend.ErrFenced), errors.Is(why, backend.ErrDenied):
@@ -131,7 +131,7 @@ func (st *sessionStream) Respond(k fsm.Key, r fsm.Result, err error) {
 			st.send(streamMessage{Event: "opened", Session: st.session, Cluster: st.cluster})
 		}
 		st.opening <- r
-	case k.Class == fsm.ClassRenewal && errors.Is(err, backend.ErrForbidden):
+	case k.Class == api.ClassRenewal && errors.Is(err, backend.ErrForbidden):
 		st.fail(err) // on a new connection, the client presents its current credentials
 	case err != nil:
 		st.reject(k.Seq, err)
@@ -140,19 +140,19 @@ func (st *sessionStream) Respond(k fsm.Key, r fsm.Result, err error) {
 	}
 }
 
-func (st *sessionStream) respond(k fsm.Key, r *fsm.Result) {
+func (st *sessionStream) respond(k api.Key, r *api.Result) {
 	m := newResultMessage(k.Seq, r)
 	switch r.Status {
-	case fsm.StatusOK, fsm.StatusQueued, fsm.StatusBusy, fsm.StatusNotHeld:
+	case api.StatusOK, api.StatusQueued, api.StatusBusy, api.StatusNotHeld:
 		// Rounded up, so that the client underestimates the time until a max hold ends.
-		m.At = int64(r.At)/int64(fsm.Millisecond) + 1
+		m.At = int64(r.At)/int64(api.Millisecond) + 1
 		m.Stamp = stamp(r.At)
 	default: // other statuses might come from the node, without a machine time
 	}
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	st.queue(m)
-	if k.Class == fsm.ClassRenewal {
+	if k.Class == api.ClassRenewal {
 		st.latest = max(st.latest, r.LastEvent())
 		if st.latest > st.seen {
 			st.queue(streamMessage{Event: "behind"})
@@ -162,13 +162,13 @@ func (st *sessionStream) respond(k fsm.Key, r *fsm.Result) {
 
 // Event implements service.Receiver. The state machine's events can be duplicated, reordered or
 // dropped, and the client gets them in order: after a gap, its next renewal resends them.
-func (st *sessionStream) Event(o *fsm.Outcome) bool {
+func (st *sessionStream) Event(o *api.Outcome) bool {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	switch {
-	case o.Kind == fsm.OutcomeEnded && o.Result.Status == fsm.StatusOK:
+	case o.Kind == api.OutcomeEnded && o.Result.Status == api.StatusOK:
 		st.queue(streamMessage{Event: "ended", Status: "closed", Error: "the session was closed"})
-	case o.Kind == fsm.OutcomeEnded:
+	case o.Kind == api.OutcomeEnded:
 		st.queue(streamMessage{Event: "ended", Status: codeNoSession, Error: backend.ErrSessionGone.Error()})
 	case o.Event == st.seen+1 && st.events < streamEventsMax:
 		st.seen++
@@ -183,16 +183,16 @@ func (st *sessionStream) Event(o *fsm.Outcome) bool {
 	return true
 }
 
-func newEventMessage(o *fsm.Outcome) streamMessage {
+func newEventMessage(o *api.Outcome) streamMessage {
 	m := streamMessage{Event: "other"}
 	switch o.Kind {
-	case fsm.OutcomeGranted:
+	case api.OutcomeGranted:
 		m = newResultMessage(o.Key.Seq, &o.Result)
 		m.Event = "done"
-	case fsm.OutcomeLoss:
+	case api.OutcomeLoss:
 		m = streamMessage{Event: "lost", Grant: o.Result.Grant, Status: o.Result.Status.String(),
 			Error: "an operator released it"}
-		if o.Result.Status == fsm.StatusMaxHold {
+		if o.Result.Status == api.StatusMaxHold {
 			m.Error = "its max hold expired"
 		}
 	default: // reported as "other"

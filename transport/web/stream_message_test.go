@@ -8,7 +8,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
@@ -28,18 +28,18 @@ func newMeteredStream(t *testing.T) (*sessionStream, *streamClient, *usage.Table
 	return st, &streamClient{t: t, socket: far, in: bufio.NewReader(far)}, table
 }
 
-func lossEvent(id fsm.EventID) *fsm.Outcome {
-	return &fsm.Outcome{Kind: fsm.OutcomeLoss, Event: id, Result: fsm.Result{Status: fsm.StatusForced, Grant: 1}}
+func lossEvent(id api.EventID) *api.Outcome {
+	return &api.Outcome{Kind: api.OutcomeLoss, Event: id, Result: api.Result{Status: api.StatusForced, Grant: 1}}
 }
 
 // A client acknowledges all events up to the last one that it got. If it got event 3 before event
 // 2, it could acknowledge a loss that it has never seen.
 func TestStreamOrdersEvents(t *testing.T) {
 	st, c, table := newMeteredStream(t)
-	for _, id := range []fsm.EventID{1, 1, 3, 4, 2, 3} {
+	for _, id := range []api.EventID{1, 1, 3, 4, 2, 3} {
 		st.Event(lossEvent(id))
 	}
-	st.Event(&fsm.Outcome{Kind: fsm.OutcomeEnded})
+	st.Event(&api.Outcome{Kind: api.OutcomeEnded})
 	go st.write()
 	for _, want := range []document{
 		{"event": "lost", "seen": 1.0}, {"event": "behind"}, {"event": "lost", "seen": 2.0},
@@ -54,7 +54,7 @@ func TestStreamOrdersEvents(t *testing.T) {
 
 func TestStreamEndsWhenTooMuchIsUnread(t *testing.T) {
 	st, c, table := newMeteredStream(t)
-	for id := range fsm.EventID(streamEventsMax) { // together, they exceed the quota
+	for id := range api.EventID(streamEventsMax) { // together, they exceed the quota
 		st.Event(lossEvent(id + 1))
 	}
 	c.check(st.ctx.Err() != nil, "the stream continues with %d bytes unread", table.Total(usage.UnreadBytes))

@@ -11,7 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -21,40 +21,40 @@ type openRequest struct {
 	sessionRequest
 	Cluster string        `json:"cluster"`
 	Secret  string        `json:"secret"`
-	Session fsm.SessionID `json:"session,string"`
-	Seen    fsm.EventID   `json:"seen"`
+	Session api.SessionID `json:"session,string"`
+	Seen    api.EventID   `json:"seen"`
 	Stamp   stamp         `json:"stamp"`
 }
 
 // parseOpen returns the OpOpen for the first line, without its nonce, and the client's cluster. If
 // Session is set, the session exists.
-func parseOpen(line []byte) (c fsm.Command, cluster string, err error) {
+func parseOpen(line []byte) (c api.Command, cluster string, err error) {
 	q := openRequest{sessionRequest: sessionRequest{TTLMillis: backend.DefaultTTL.Milliseconds()}}
 	err = decodeLine(line, &q)
 	ttl, ttlErr := q.validate()
 	secret, secretErr := hex.DecodeString(q.Secret)
 	switch err := cmp.Or(err, ttlErr); {
 	case q.Op != "open":
-		return fsm.Command{}, "", invalid(`the first line must have "op":"open"`)
+		return api.Command{}, "", invalid(`the first line must have "op":"open"`)
 	case err != nil:
-		return fsm.Command{}, "", err
-	case secretErr != nil || len(secret) != len(fsm.Secret{}):
-		return fsm.Command{}, "", invalid(fsm.LimitSecret.String() + ", in hexadecimal")
+		return api.Command{}, "", err
+	case secretErr != nil || len(secret) != len(api.Secret{}):
+		return api.Command{}, "", invalid(api.LimitSecret.String() + ", in hexadecimal")
 	case q.Session == 0 && (q.Seen != 0 || q.Stamp != 0):
-		return fsm.Command{}, "", invalid("stamp or seen needs a session")
+		return api.Command{}, "", invalid("stamp or seen needs a session")
 	}
-	return fsm.Command{
-		Op: fsm.OpOpen, Secret: fsm.Secret(secret), TTL: fsm.Duration(ttl), Label: cmp.Or(q.Label, "http"),
-		Session: q.Session, Seen: q.Seen, Observed: fsm.Instant(q.Stamp),
+	return api.Command{
+		Op: api.OpOpen, Secret: api.Secret(secret), TTL: api.Duration(ttl), Label: cmp.Or(q.Label, "http"),
+		Session: q.Session, Seen: q.Seen, Observed: api.Instant(q.Stamp),
 	}, q.Cluster, nil
 }
 
 // A streamRequest is any later line.
 type streamRequest struct {
 	Op   string      `json:"op"`
-	ID   fsm.Seq     `json:"id"`
-	Mark fsm.Seq     `json:"mark"`
-	Seen fsm.EventID `json:"seen"`
+	ID   api.Seq     `json:"id"`
+	Mark api.Seq     `json:"mark"`
+	Seen api.EventID `json:"seen"`
 
 	Locks []struct {
 		Name string `json:"name"`
@@ -65,8 +65,8 @@ type streamRequest struct {
 	Owner         string      `json:"owner"`
 	Salt          uint32      `json:"salt"`
 	Within        []string    `json:"within"`
-	Target        fsm.Seq     `json:"target"`
-	Grant         fsm.GrantID `json:"grant,string"`
+	Target        api.Seq     `json:"target"`
+	Grant         api.GrantID `json:"grant,string"`
 	Name          string      `json:"name"`
 }
 
@@ -85,28 +85,28 @@ func decodeLine(line []byte, to any) error {
 
 // command translates a request. Every node must derive the same command from the same line, because
 // a retry with other content ends the session.
-func (q *streamRequest) command(session fsm.SessionID, proof uint64) (fsm.Command, error) {
-	c := fsm.Command{Session: session, Incarnation: firstIncarnation, Seq: q.ID, Mark: q.Mark, Seen: q.Seen}
-	hold, err := milliseconds(q.MaxHoldMillis, time.Duration(fsm.MaxHoldMax), fsm.LimitMaxHold.String())
+func (q *streamRequest) command(session api.SessionID, proof uint64) (api.Command, error) {
+	c := api.Command{Session: session, Incarnation: firstIncarnation, Seq: q.ID, Mark: q.Mark, Seen: q.Seen}
+	hold, err := milliseconds(q.MaxHoldMillis, time.Duration(api.MaxHoldMax), api.LimitMaxHold.String())
 	switch q.Op {
 	case "acquire":
-		c.Op, c.MaxHold = fsm.OpAcquire, fsm.Duration(hold)
+		c.Op, c.MaxHold = api.OpAcquire, api.Duration(hold)
 		err = cmp.Or(err, q.addLocks(&c), q.addWait(&c, proof))
 		if q.Salt != 0 {
 			c.Salt(q.Salt)
 		}
 	case "release":
-		c.Op, c.Grant = fsm.OpRelease, q.Grant
+		c.Op, c.Grant = api.OpRelease, q.Grant
 	case "extend":
-		c.Op = fsm.OpExtend
+		c.Op = api.OpExtend
 		c.Grant = q.Grant
-		c.MaxHold = fsm.Duration(hold)
+		c.MaxHold = api.Duration(hold)
 	case "abandon":
-		c.Op, c.Target = fsm.OpAbandon, q.Target
+		c.Op, c.Target = api.OpAbandon, q.Target
 	case "renew":
-		c.Op = fsm.OpRenew
+		c.Op = api.OpRenew
 	case "close":
-		c.Op = fsm.OpClose
+		c.Op = api.OpClose
 	default:
 		err = invalid("op must be acquire, abandon, release, extend, inspect, renew or close")
 	}
@@ -114,16 +114,16 @@ func (q *streamRequest) command(session fsm.SessionID, proof uint64) (fsm.Comman
 }
 
 // addLocks adds an acquire's locks and owner.
-func (q *streamRequest) addLocks(c *fsm.Command) (err error) {
+func (q *streamRequest) addLocks(c *api.Command) (err error) {
 	switch {
-	case len(q.Locks) == 0 || len(q.Locks) > fsm.SpecsMax:
-		return invalid(fsm.LimitSpecs.String())
+	case len(q.Locks) == 0 || len(q.Locks) > api.SpecsMax:
+		return invalid(api.LimitSpecs.String())
 	case strings.HasPrefix(q.Owner, backend.OwnerPrefix):
 		return invalid(fmt.Sprintf("an owner must not begin with %q", backend.OwnerPrefix))
 	}
 	// Without a unique owner, the session's acquires would re-enter each other's locks.
 	c.Owner = cmp.Or(q.Owner, backend.OwnerPrefix+"1."+strconv.FormatUint(uint64(q.ID), 10))
-	c.Specs = make([]fsm.LockSpec, len(q.Locks))
+	c.Specs = make([]api.LockSpec, len(q.Locks))
 	for i := 0; i < len(q.Locks) && err == nil; i++ {
 		c.Specs[i], err = q.Locks[i].lockSpec(q.Locks[i].Name)
 	}
@@ -131,24 +131,24 @@ func (q *streamRequest) addLocks(c *fsm.Command) (err error) {
 }
 
 // addWait adds how long an acquire waits, and the grants that stay held meanwhile.
-func (q *streamRequest) addWait(c *fsm.Command, proof uint64) error {
-	c.Wait = fsm.Forever
+func (q *streamRequest) addWait(c *api.Command, proof uint64) error {
+	c.Wait = api.Forever
 	if q.WaitMillis != -1 {
-		wait, err := milliseconds(q.WaitMillis, time.Duration(fsm.WaitMax), "wait_ms must be -1, or 0 to a year")
+		wait, err := milliseconds(q.WaitMillis, time.Duration(api.WaitMax), "wait_ms must be -1, or 0 to a year")
 		if err != nil {
 			return err
 		}
-		c.Wait = fsm.Duration(wait)
+		c.Wait = api.Duration(wait)
 	}
-	if len(q.Within) > fsm.WithinMax {
-		return invalid(fsm.LimitWithin.String())
+	if len(q.Within) > api.WithinMax {
+		return invalid(api.LimitWithin.String())
 	}
 	for _, text := range q.Within {
 		id, valid := parseID(text)
 		if !valid {
 			return invalid("within must list grants")
 		}
-		c.Within = append(c.Within, fsm.GrantRef{Session: c.Session, Grant: fsm.GrantID(id), Proof: proof})
+		c.Within = append(c.Within, api.GrantRef{Session: c.Session, Grant: api.GrantID(id), Proof: proof})
 	}
 	c.Detect = len(c.Within) > 0 && c.Wait != 0
 	return nil

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -257,10 +258,10 @@ func TestStreamEndsOnBadLines(t *testing.T) {
 // An alteredBackend lets a test replace results.
 type alteredBackend struct {
 	backend.Backend
-	alter atomic.Pointer[func(*fsm.Result) error]
+	alter atomic.Pointer[func(*api.Result) error]
 }
 
-func (b *alteredBackend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (b *alteredBackend) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	r, err := b.Backend.Do(ctx, c)
 	if alter := b.alter.Swap(nil); alter != nil {
 		err = (*alter)(&r)
@@ -272,16 +273,16 @@ func TestStreamTranslatesFailures(t *testing.T) {
 	b := &alteredBackend{Backend: newBackend(t)}
 	_, address := serveStreams(t, b)
 	c, _ := openStreamAs(t, address, 1, "")
-	next := func(alter func(*fsm.Result) error) { b.alter.Store(&alter) }
+	next := func(alter func(*api.Result) error) { b.alter.Store(&alter) }
 	for _, err := range []error{backend.ErrUnknown, backend.ErrUnavailable, backend.Overloaded("commands", 1)} {
-		next(func(*fsm.Result) error { return err })
+		next(func(*api.Result) error { return err })
 		m := c.call(1, waitForA, "retry")
 		c.check(m["retry_ms"] != nil && m["at_ms"] == nil, "after %v: %v", err, m)
 	}
 	// The client would hold a guarded lock without knowing when its key expires.
-	next(func(r *fsm.Result) error { r.Since = 1; return nil })
+	next(func(r *api.Result) error { r.Since = 1; return nil })
 	c.check(c.call(1, waitForA, "guarded")["grant"] == nil, "a guarded grant was delivered")
-	next(func(r *fsm.Result) error { r.Status = fsm.StatusLimit; return nil })
+	next(func(r *api.Result) error { r.Status = api.StatusLimit; return nil })
 	c.check(c.call(2, `"op":"renew"`, "limit")["at_ms"] == nil, "a rejection extends the lease")
 }
 
@@ -292,7 +293,7 @@ func TestStreamEndsWhenItsTokenIsRevoked(t *testing.T) {
 	_, address := serveStreams(t, b)
 	c, _ := openStreamAs(t, address, 1, "")
 	deny := func(d access.Denied) {
-		alter := func(*fsm.Result) error { return &d }
+		alter := func(*api.Result) error { return &d }
 		b.alter.Store(&alter)
 	}
 	deny(access.Denied{Identity: "app"})
@@ -315,7 +316,7 @@ func TestStreamReadsOnAfterSlowOpen(t *testing.T) {
 		}
 	})
 	c := dialStream(t, address)
-	expire := func(*fsm.Result) error { return (<-sockets).SetReadDeadline(time.Unix(1, 0)) }
+	expire := func(*api.Result) error { return (<-sockets).SetReadDeadline(time.Unix(1, 0)) }
 	b.alter.Store(&expire)
 	_, err := io.WriteString(c.socket, openLine(1, "")+"\n"+`{"id":1,`)
 	require.NoError(t, err)
@@ -333,7 +334,7 @@ func FuzzStreamRequest(f *testing.F) {
 		if decodeLine(line, &q) != nil {
 			return
 		}
-		if c, err := q.command(7, 1); err == nil && (!c.Op.ClientMaySend() || c.Session != 7 || len(c.Specs) > fsm.SpecsMax) {
+		if c, err := q.command(7, 1); err == nil && (!c.Op.ClientMaySend() || c.Session != 7 || len(c.Specs) > api.SpecsMax) {
 			t.Errorf("%q became %+v", line, c)
 		}
 	})

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/service"
 	"github.com/lockd-io/lockd/internal/wait"
@@ -41,18 +41,18 @@ func (s *Server) lockState(w http.ResponseWriter, r *http.Request, name string) 
 	if err := json.Unmarshal(body, &by); err != nil || by.ID == "" {
 		return invalid("the body must be a JSON object with the ID of the lock, as Terraform sends it")
 	}
-	write := fsm.Write{Name: name, Kind: fsm.WritePut, Value: string(body)}
+	write := api.Write{Name: name, Kind: api.WritePut, Value: string(body)}
 	identity, recalled := access.From(r.Context()).IdentityOrAddress(), false
 	for expires := s.service.Expiry(r.Context()); ; {
-		result, err := s.service.Agent.Write(r.Context(), identity, []fsm.Write{write}, expires)
-		if err != nil || result.Status != fsm.StatusBusy {
-			return outcome([]fsm.LockSpec{backend.Exclusive(write.Name)}, result, err)
+		result, err := s.service.Agent.Write(r.Context(), identity, []api.Write{write}, expires)
+		if err != nil || result.Status != api.StatusBusy {
+			return outcome([]api.LockSpec{backend.Exclusive(write.Name)}, result, err)
 		}
 		k, err := s.stateKey(r, write.Name)
 		if err == nil && k.cached && !recalled {
 			result, err = s.service.ReplaceCached(r.Context(), identity, name, write.Value, expires)
-			if err != nil || result.Status != fsm.StatusBusy {
-				return outcome([]fsm.LockSpec{backend.Exclusive(name)}, result, err)
+			if err != nil || result.Status != api.StatusBusy {
+				return outcome([]api.LockSpec{backend.Exclusive(name)}, result, err)
 			}
 			recalled, expires = true, s.service.Expiry(r.Context())
 			k, err = s.stateKey(r, write.Name)
@@ -86,7 +86,7 @@ func (s *Server) unlockState(w http.ResponseWriter, r *http.Request, name string
 	} else if err := json.Unmarshal(body, &by); err != nil || by.ID == "" { // a Redis value can be JSON without an ID
 		return invalid("the body must be a JSON object with the ID of the lock, or empty")
 	}
-	var first fsm.Token
+	var first api.Token
 	for expires := s.service.Expiry(r.Context()); ; {
 		k, err := s.stateKey(r, name)
 		if first == 0 {
@@ -109,9 +109,9 @@ func (s *Server) unlockState(w http.ResponseWriter, r *http.Request, name string
 			}
 		}
 		result, err := s.service.Agent.Write(r.Context(), access.From(r.Context()).IdentityOrAddress(),
-			[]fsm.Write{{Name: name, Token: k.token, Kind: fsm.WriteDelete}}, expires)
-		if err != nil || result.Status != fsm.StatusBusy {
-			return outcome([]fsm.LockSpec{backend.Exclusive(name)}, result, err)
+			[]api.Write{{Name: name, Token: k.token, Kind: api.WriteDelete}}, expires)
+		if err != nil || result.Status != api.StatusBusy {
+			return outcome([]api.LockSpec{backend.Exclusive(name)}, result, err)
 		}
 	}
 }
@@ -120,12 +120,12 @@ func (s *Server) unlockState(w http.ResponseWriter, r *http.Request, name string
 type stateKey struct {
 	held   bool
 	cached bool      // its holders might not be using it
-	token  fsm.Token // 0 if the holder uses another protocol
+	token  api.Token // 0 if the holder uses another protocol
 	info   string    // the holder's lock info, as JSON
 	by     stateLock
 	// identity is the holder's identity, or "" if it is unknown.
 	identity string
-	blocker  fsm.Availability // a prefix lock or a waiter, if the state is not held
+	blocker  api.Availability // a prefix lock or a waiter, if the state is not held
 }
 
 // isOwn reports whether the lock can belong to this client and ID. The ID alone proves nothing,
@@ -140,7 +140,7 @@ func (s *Server) stateKey(r *http.Request, name string) (k stateKey, err error) 
 		return k, err
 	}
 	a := view.Locks[0].AvailabilityFor(backend.Exclusive(name))
-	if a.Reason != fsm.ReasonHeld {
+	if a.Reason != api.ReasonHeld {
 		return stateKey{blocker: a}, nil
 	}
 	h := a.Holder
@@ -160,7 +160,7 @@ func (s *Server) stateKey(r *http.Request, name string) (k stateKey, err error) 
 }
 
 // blockerInfo describes a prefix lock or a waiter as the lock info of a state that it blocks.
-func blockerInfo(a fsm.Availability) string {
+func blockerInfo(a api.Availability) string {
 	n, hasNote := admin.Note{}, false
 	if a.Holder != nil {
 		n, hasNote = admin.NoteOf(a.Holder)
@@ -169,7 +169,7 @@ func blockerInfo(a fsm.Availability) string {
 		n.Who, _ = backend.BlockerOf(a)
 	}
 	n.ID, n.Operation = "lockd-prefix", "a lock on all of "+a.Name
-	if a.Reason == fsm.ReasonAwaited {
+	if a.Reason == api.ReasonAwaited {
 		n.ID, n.Operation = "lockd-waiter", "an earlier request for "+a.Name
 	}
 	return n.String()

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/serving/service"
@@ -26,9 +26,9 @@ func TestTerraform(t *testing.T) {
 	s, err := newServer(b, fixture{})
 	require.NoError(t, err)
 	defer closeServer(t.Context(), s)
-	keys := []fsm.Write{{Name: "other", Kind: fsm.WritePut, Value: "a key of Redis"},
-		{Name: "json", Kind: fsm.WritePut, Value: "{}"}}
-	if r, err := s.service.Agent.Write(t.Context(), "", keys, 0); err != nil || r.Status != fsm.StatusOK {
+	keys := []api.Write{{Name: "other", Kind: api.WritePut, Value: "a key of Redis"},
+		{Name: "json", Kind: api.WritePut, Value: "{}"}}
+	if r, err := s.service.Agent.Write(t.Context(), "", keys, 0); err != nil || r.Status != api.StatusOK {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	session, err := lockapi.New(b.Another(), lockapi.Options{Label: "me"})
@@ -81,8 +81,8 @@ type interrupting struct {
 	before func()
 }
 
-func (b *interrupting) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	if before := b.before; before != nil && c.Op == fsm.OpWrite && c.Writes[0].Kind == fsm.WriteDelete {
+func (b *interrupting) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	if before := b.before; before != nil && c.Op == api.OpWrite && c.Writes[0].Kind == api.WriteDelete {
 		b.before = nil
 		before()
 	}

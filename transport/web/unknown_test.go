@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -25,29 +25,29 @@ import (
 // A lossyBackend executes commands with the given op but loses the response.
 type lossyBackend struct {
 	backend.Backend
-	op fsm.Op
+	op api.Op
 }
 
-func (b *lossyBackend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (b *lossyBackend) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	if c.Op != b.op || c.Label == "node" { // the server's own session
 		return b.Backend.Do(ctx, c)
 	}
 	if _, err := b.Backend.Do(ctx, c); err != nil {
-		return fsm.Result{}, err
+		return api.Result{}, err
 	}
-	return fsm.Result{}, lockapi.ErrUnknown
+	return api.Result{}, lockapi.ErrUnknown
 }
 
 // If the outcome of a command is unknown, the response says so. A client that was told that nothing
 // happened could go on using a closed session.
 func TestUnknownOutcome(t *testing.T) {
-	for op, name := range map[fsm.Op]string{fsm.OpOpen: "open", fsm.OpClose: "close"} {
+	for op, name := range map[api.Op]string{api.OpOpen: "open", api.OpClose: "close"} {
 		t.Run(name, func(t *testing.T) {
 			b := newBackend(t)
 			open := newTestServer(t, b).expect(200, "", "POST", "/v1/sessions", `{"label":"script"}`)
 			lossy := &lossyBackend{Backend: b, op: op}
 			ts := newTestServerWith(t, b, lossy)
-			if op == fsm.OpOpen {
+			if op == api.OpOpen {
 				ts.expect(504, "unknown", "POST", "/v1/sessions", `{"label":"script"}`)
 				return
 			}
@@ -70,12 +70,12 @@ func TestUnknownIsNotOverloaded(t *testing.T) {
 // acquire is known to be withdrawn.
 type silentBackend struct{ backend.Backend }
 
-func (b silentBackend) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	if c.Op != fsm.OpAcquire {
+func (b silentBackend) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	if c.Op != api.OpAcquire {
 		return b.Backend.Do(ctx, c)
 	}
 	<-ctx.Done()
-	return fsm.Result{}, lockapi.ErrUnknown
+	return api.Result{}, lockapi.ErrUnknown
 }
 
 // A missing response is not a 409, which means that another client holds the lock: a script would
@@ -249,9 +249,9 @@ func TestCodesAreDocumented(t *testing.T) {
 		codes[defaultCode(status)] = status
 	}
 	codes["internal"] = 500
-	for _, status := range []fsm.Status{
-		fsm.StatusInvalid, fsm.StatusNotHeld, fsm.StatusBusy, fsm.StatusTimeout, fsm.StatusLimit, fsm.StatusLevel,
-		fsm.StatusKindConflict, fsm.StatusLimitConflict, fsm.StatusModeConflict, fsm.StatusGuarded, fsm.StatusUnconfirmed,
+	for _, status := range []api.Status{
+		api.StatusInvalid, api.StatusNotHeld, api.StatusBusy, api.StatusTimeout, api.StatusLimit, api.StatusLevel,
+		api.StatusKindConflict, api.StatusLimitConflict, api.StatusModeConflict, api.StatusGuarded, api.StatusUnconfirmed,
 	} {
 		codes[status.String()] = httpStatus(status)
 	}

@@ -19,7 +19,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/quota"
 	"github.com/lockd-io/lockd/internal/feed"
 	"github.com/lockd-io/lockd/internal/jsondoc"
@@ -77,7 +77,7 @@ func (n *fakeNode) Inspect(ctx context.Context, q backend.Query) (backend.View, 
 	return n.view, n.err
 }
 
-func (n *fakeNode) Watch(ctx context.Context, prefix string, after fsm.Index) iter.Seq2[backend.Events, error] {
+func (n *fakeNode) Watch(ctx context.Context, prefix string, after api.Index) iter.Seq2[backend.Events, error] {
 	return n.changes.Watch(ctx, prefix, after)
 }
 
@@ -139,17 +139,17 @@ func get(h http.Handler, target string) *httptest.ResponseRecorder {
 	return w
 }
 
-var heldLock = fsm.LockView{
-	Name: "a/b", Kind: fsm.KindLock,
-	Holders: []fsm.HolderView{{Session: 5, Label: "host/1/x", Owner: "~1.1", Mode: fsm.Exclusive, Count: 1, Token: 7,
-		Held: fsm.Second, Expires: 2 * fsm.Second}},
+var heldLock = api.LockView{
+	Name: "a/b", Kind: api.KindLock,
+	Holders: []api.HolderView{{Session: 5, Label: "host/1/x", Owner: "~1.1", Mode: api.Exclusive, Count: 1, Token: 7,
+		Held: api.Second, Expires: 2 * api.Second}},
 }
 
 const heldJSON = `{"name":"a/b","kind":"lock","limit":0,"holder_count":0,"waiter_count":0,"holders":[{"session":"5","label":"host/1/x","owner":"",` +
 	`"mode":"exclusive","permits":0,"count":1,"token":"7","held_ms":1000,"expires_in_ms":2000}],"waiters":[]}`
 
 func TestLock(t *testing.T) {
-	n := &fakeNode{view: backend.View{Index: 12, At: 3_999_999, Locks: []fsm.LockView{heldLock}}}
+	n := &fakeNode{view: backend.View{Index: 12, At: 3_999_999, Locks: []api.LockView{heldLock}}}
 	w := get(serverFor(t, n, fixture{}).Handler(), "/v1/locks/a%2Fb?stale=true")
 	if w.Code != http.StatusOK || w.Body.String() != heldJSON+"\n" {
 		t.Errorf("%d %s", w.Code, w.Body)
@@ -194,7 +194,7 @@ func TestLockNames(t *testing.T) {
 }
 
 func TestLocks(t *testing.T) {
-	n := &fakeNode{view: backend.View{Index: 1, Locks: []fsm.LockView{heldLock, {Name: "b"}}, More: true}}
+	n := &fakeNode{view: backend.View{Index: 1, Locks: []api.LockView{heldLock, {Name: "b"}}, More: true}}
 	h := serverFor(t, n, fixture{}).Handler()
 	w := get(h, "/v1/locks?prefix=a&after=a%2Fa&limit=2&stale=1")
 	want := `{"locks":[` + heldJSON +
@@ -306,7 +306,7 @@ func TestErrors(t *testing.T) {
 		says string
 	}{
 		{fmt.Errorf("inspect: %w", lockapi.ErrInvalid), 400, "invalid"},
-		{&backend.LimitError{Limit: fsm.LimitName, Value: 3}, 400, "name"},
+		{&backend.LimitError{Limit: api.LimitName, Value: 3}, 400, "name"},
 		{lockapi.ErrUnsupported, 501, "not supported"},
 		{lockapi.ErrUnavailable, 503, "unavailable"},
 		{errors.Join(lockapi.ErrUnknown, context.DeadlineExceeded), 503, "leader"},
@@ -431,7 +431,7 @@ func TestReadLimits(t *testing.T) {
 func TestOverPort(t *testing.T) {
 	p, err := transport.Listen("127.0.0.1:0", transport.Options{})
 	require.NoError(t, err)
-	s := serverFor(t, &fakeNode{view: backend.View{Locks: []fsm.LockView{heldLock}}}, fixture{})
+	s := serverFor(t, &fakeNode{view: backend.View{Locks: []api.LockView{heldLock}}}, fixture{})
 	listener := p.Listener(transport.HTTP) // from here on the port serves HTTP
 	served := make(chan error)
 	go func() { served <- s.Serve(listener) }()

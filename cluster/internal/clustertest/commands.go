@@ -3,17 +3,17 @@ package clustertest
 import (
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Release returns a command that the leader proposes immediately.
-func Release(session fsm.SessionID, seq fsm.Seq) *fsm.Command {
-	return &fsm.Command{Op: fsm.OpRelease, Session: session, Incarnation: 1, Seq: seq, Grant: fsm.GrantID(seq)}
+func Release(session api.SessionID, seq api.Seq) *api.Command {
+	return &api.Command{Op: api.OpRelease, Session: session, Incarnation: 1, Seq: seq, Grant: api.GrantID(seq)}
 }
 
 // Renewal returns a command that the leader delays in order to batch it.
-func Renewal(session fsm.SessionID, seq fsm.Seq) *fsm.Command {
-	return &fsm.Command{Op: fsm.OpRenew, Session: session, Incarnation: 1, Seq: seq}
+func Renewal(session api.SessionID, seq api.Seq) *api.Command {
+	return &api.Command{Op: api.OpRenew, Session: session, Incarnation: 1, Seq: seq}
 }
 
 // Clock returns a clock that starts at zero now. In a synctest bubble it uses the bubble's time.

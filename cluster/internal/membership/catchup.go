@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // catchUpStatus returns a zero Refusal if the member is caught up, and its progress otherwise.
@@ -39,12 +39,12 @@ type catchUpRounds struct {
 }
 
 type catchUpRound struct {
-	target fsm.Index // the last entry at the start of the round
+	target api.Index // the last entry at the start of the round
 	at     time.Duration
 }
 
 // caughtUp reports whether a member that has applied the log up to applied is caught up with last.
-func (r *catchUpRounds) caughtUp(id string, applied, last fsm.Index, now, short time.Duration) bool {
+func (r *catchUpRounds) caughtUp(id string, applied, last api.Index, now, short time.Duration) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	current, runs := r.began[id]

@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
@@ -88,7 +89,7 @@ func (m *Manager) ShouldCampaign(ctx context.Context, gone *leader.Leader) bool 
 	}
 	asking, cancel := context.WithTimeout(ctx, m.HeartbeatTimeout)
 	defer cancel()
-	slot, own := m.HeartbeatTimeout/slotsPerTimeout, fsm.Index(m.Raft().LastIndex())
+	slot, own := m.HeartbeatTimeout/slotsPerTimeout, api.Index(m.Raft().LastIndex())
 	voters := m.Voters()
 	var mu sync.Mutex // guards the variables below
 	agree := 1
@@ -150,5 +151,5 @@ func (m *Manager) ConfirmLeaderExit() peers.Reply {
 	if !m.hasExited(m.ctx, m.Leadership.Current()) {
 		return peers.Reply{Refusal: peers.Refusal{Code: peers.RefusedUnavailable, Reason: "has not seen its leader exit"}}
 	}
-	return peers.Reply{Check: fsm.Check{Index: fsm.Index(m.Raft().LastIndex())}}
+	return peers.Reply{Check: fsm.Check{Index: api.Index(m.Raft().LastIndex())}}
 }

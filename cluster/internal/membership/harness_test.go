@@ -19,7 +19,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -64,7 +64,7 @@ func newTestManager(t *testing.T, members string) *testManager {
 		ID: "c", Address: own.Address, HeartbeatTimeout: heartbeat, Identity: own.Identity, Peers: own, Now: now,
 		Table: Table{Raft: func() *raft.Raft { return r }}, Logger: slog.New(slog.DiscardHandler),
 		Link: forward.NewLink(forward.Options{}), Server: forward.NewServer(forward.ServerOptions{Now: now}),
-		Hints: func() []string { return nil }, Applied: func() fsm.Index { return 1 },
+		Hints: func() []string { return nil }, Applied: func() api.Index { return 1 },
 		Barrier: func(context.Context) error { return nil },
 		Leadership: leader.NewLeadership(t.Context(), "c", own.Address, func() (id, address string) {
 			at, _ := m.Member(m.leaderID)

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // lockRetention is how long a change can keep the lock between two steps. Its node requests the
@@ -17,7 +17,7 @@ const lockRetention = 3 * time.Second
 // it, so that the replacement finishes first.
 type ChangeLock struct {
 	mu    sync.Mutex // guards the fields below
-	id    fsm.Nonce
+	id    api.Nonce
 	what  string
 	steps int // in progress; more than one if a step was retried
 	until time.Duration
@@ -25,7 +25,7 @@ type ChangeLock struct {
 
 // Acquire takes the lock for one step of a change; the caller must call Release. If another change
 // holds the lock, Acquire returns false and that change's description.
-func (l *ChangeLock) Acquire(change fsm.Nonce, what string, now time.Duration) (other string, ok bool) {
+func (l *ChangeLock) Acquire(change api.Nonce, what string, now time.Duration) (other string, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.id != change && (l.steps > 0 || now < l.until) {

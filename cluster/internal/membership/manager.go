@@ -17,7 +17,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Options connect a Manager to its node.
@@ -38,7 +38,7 @@ type Options struct {
 	Link       *forward.Link   // on a follower, has the liveness that the leader reported
 
 	Hints   func() []string  // addresses learned by gossip
-	Applied func() fsm.Index // the last entry that this node has applied
+	Applied func() api.Index // the last entry that this node has applied
 	// Barrier commits an entry and waits until this node has applied it. After it succeeds, every
 	// earlier configuration change is committed and in the Table.
 	Barrier func(context.Context) error

@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -25,14 +26,14 @@ func TestCampaignSlot(t *testing.T) {
 	m := newTestManager(t, "A B C D -E f")
 	gone := m.follow("e")
 	for _, test := range []struct {
-		confirm map[string]fsm.Index
+		confirm map[string]api.Index
 		slots   time.Duration
 	}{
-		{map[string]fsm.Index{"a": 0, "f": 0}, never},
-		{map[string]fsm.Index{"a": 0, "d": 1}, 1},
-		{map[string]fsm.Index{"a": 1, "d": 0}, 5 + 1},
-		{map[string]fsm.Index{"a": 0, "b": 0, "d": 2}, 5 + 2},
-		{map[string]fsm.Index{"a": 2, "b": 1, "d": 2}, 3*5 + 2},
+		{map[string]api.Index{"a": 0, "f": 0}, never},
+		{map[string]api.Index{"a": 0, "d": 1}, 1},
+		{map[string]api.Index{"a": 1, "d": 0}, 5 + 1},
+		{map[string]api.Index{"a": 0, "b": 0, "d": 2}, 5 + 2},
+		{map[string]api.Index{"a": 2, "b": 1, "d": 2}, 3*5 + 2},
 	} {
 		m.script(func(id string, _ peers.Request) peers.Reply {
 			if index, ok := test.confirm[id]; ok {

@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -23,7 +23,7 @@ func TestCaughtUp(t *testing.T) {
 	const short = time.Second
 	var r catchUpRounds
 	for i, look := range []struct {
-		applied, last fsm.Index
+		applied, last api.Index
 		at            time.Duration
 		want          bool
 	}{
@@ -49,7 +49,7 @@ func TestChangeLock(t *testing.T) {
 	var c ChangeLock
 	take := func(change uint64, now time.Duration, want bool) {
 		t.Helper()
-		if other, taken := c.Acquire(fsm.Nonce{Hi: change}, map[uint64]string{1: "one", 2: "two"}[change],
+		if other, taken := c.Acquire(api.Nonce{Hi: change}, map[uint64]string{1: "one", 2: "two"}[change],
 			now); taken != want || !want && other != "one" {
 			t.Errorf("at %v: %q, %t", now, other, taken)
 		}
@@ -113,7 +113,7 @@ func TestSuccessors(t *testing.T) {
 	for _, id := range []string{"a", "b", "c", "d"} {
 		voters = append(voters, member.Member{ServerAddress: member.ServerAddress{Ref: member.Ref{ID: id}}})
 	}
-	for first, applied := range map[string]map[string]fsm.Index{
+	for first, applied := range map[string]map[string]api.Index{
 		"b": {"a": 9, "b": 7, "c": 3, "stranger": 1 << 40}, "c": {"b": 3, "c": 7},
 	} {
 		got := rankSuccessors("a", slices.Clone(voters), applied)

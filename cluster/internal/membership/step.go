@@ -13,7 +13,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -192,7 +192,7 @@ func (m *Manager) removeMember(ctx context.Context, node member.Member) error {
 	if err := m.await(m.Raft().RemoveServer(node.Server(), 0, enqueueTimeout)); err != nil {
 		return err
 	}
-	m.Transport.CloseStreams(node.Ref, fsm.Nonce{})
+	m.Transport.CloseStreams(node.Ref, api.Nonce{})
 	if alive { // otherwise its clients' locks stay held for a heartbeat timeout
 		_, _ = m.Peers.Ask(ctx, at.Address, peers.Request{Kind: peers.RequestRemoved})
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
@@ -66,7 +66,7 @@ func (m *Manager) Successors() []member.Member {
 }
 
 // rankSuccessors returns the voters in applied other than the leader, highest applied index first.
-func rankSuccessors(leader string, voters []member.Member, applied map[string]fsm.Index) []member.Member {
+func rankSuccessors(leader string, voters []member.Member, applied map[string]api.Index) []member.Member {
 	successors := slices.DeleteFunc(voters, func(node member.Member) bool {
 		_, alive := applied[node.ID]
 		return !alive || node.ID == leader

@@ -1,13 +1,13 @@
 package access
 
-import "github.com/lockd-io/lockd/fsm"
+import "github.com/lockd-io/lockd/fsm/api"
 
 // IdentityOrAddress returns the identity that the client's requests are charged to and that owns
-// its locks (fsm.Command.Identity): its name from the policy or its certificate or, for an
+// its locks (api.Command.Identity): its name from the policy or its certificate or, for an
 // anonymous client, its IP address. It is never "", which denotes nodes and operators.
 func (c *Caller) IdentityOrAddress() string {
 	if name := c.decide().identity.Name; name != "" {
-		return name[:min(len(name), fsm.IdentitySizeMax)]
+		return name[:min(len(name), api.IdentitySizeMax)]
 	}
 	return c.address
 }

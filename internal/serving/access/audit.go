@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 const (
@@ -103,7 +103,7 @@ func SetEffect(ctx context.Context, text string) {
 }
 
 // ForcedEffect describes a forced release. A session or token of 0 means unspecified.
-func ForcedEffect(session fsm.SessionID, token fsm.Token, ended int) string {
+func ForcedEffect(session api.SessionID, token api.Token, ended int) string {
 	text := fmt.Sprintf("holds ended: %d", ended)
 	if session != 0 {
 		text += fmt.Sprintf(", only of session %d", session)

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -204,9 +204,9 @@ func (c *Caller) CheckRange(action, from, to string) error {
 }
 
 // CheckPrefixes is CheckPrefix for each prefix lock among specs.
-func (c *Caller) CheckPrefixes(action string, specs []fsm.LockSpec) error {
+func (c *Caller) CheckPrefixes(action string, specs []api.LockSpec) error {
 	for i := range specs {
-		if specs[i].Kind != fsm.KindPrefix {
+		if specs[i].Kind != api.KindPrefix {
 			continue
 		}
 		if err := c.CheckPrefix(action, specs[i].Name); err != nil {
@@ -217,10 +217,10 @@ func (c *Caller) CheckPrefixes(action string, specs []fsm.LockSpec) error {
 }
 
 // CheckCommand is like Check for a session command.
-func (c *Caller) CheckCommand(command *fsm.Command) error {
+func (c *Caller) CheckCommand(command *api.Command) error {
 	action := command.Op.String()
-	if j := command.Job; j != nil && (command.Op == fsm.OpAcquire || command.Op == fsm.OpJob) { // others end their own run
-		if err := c.Check(action, j.Name); err != nil || command.Op == fsm.OpJob {
+	if j := command.Job; j != nil && (command.Op == api.OpAcquire || command.Op == api.OpJob) { // others end their own run
+		if err := c.Check(action, j.Name); err != nil || command.Op == api.OpJob {
 			return err
 		}
 	}
@@ -297,7 +297,7 @@ func (c *Caller) Number() uint64 {
 
 // Secret binds a session secret to the client's identity for use in the state machine; see
 // backend.BindSecret.
-func (c *Caller) Secret(secret fsm.Secret) fsm.Secret {
+func (c *Caller) Secret(secret api.Secret) api.Secret {
 	return backend.BindSecret(secret, c.Identity())
 }
 

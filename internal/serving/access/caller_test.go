@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -18,15 +18,15 @@ func sampleCallers(t *testing.T) (app, ops, anyone, stranger *Caller) {
 	return anyone.With("new"), anyone.With("ops"), anyone, anyone.With("wrong")
 }
 
-func forJob(op fsm.Op, job, lock string) *fsm.Command {
-	return &fsm.Command{Op: op, Job: &fsm.JobReport{Name: job}, Specs: []fsm.LockSpec{{Name: lock}}}
+func forJob(op api.Op, job, lock string) *api.Command {
+	return &api.Command{Op: op, Job: &api.JobReport{Name: job}, Specs: []api.LockSpec{{Name: lock}}}
 }
 
 // The right to read a job reveals nothing about a lock of another name.
 func TestRedactJobs(t *testing.T) {
 	app, _, _, _ := sampleCallers(t)
-	shared := &fsm.Job{Name: "app/job", Lock: "secret"}
-	all := []fsm.JobView{{Job: shared, LockNow: fsm.LockView{Holds: 1}}, {Job: &fsm.Job{Name: "app/b", Lock: "app/b"}}}
+	shared := &api.Job{Name: "app/job", Lock: "secret"}
+	all := []api.JobView{{Job: shared, LockNow: api.LockView{Holds: 1}}, {Job: &api.Job{Name: "app/b", Lock: "app/b"}}}
 	app.RedactJobs(all)
 	if all[0].Lock != "" || all[0].LockNow.Holds != 0 || all[1].Lock == "" || shared.Lock == "" {
 		t.Errorf("%+v", all)
@@ -46,15 +46,15 @@ func TestChecks(t *testing.T) {
 		{app.Check("open"), ""},
 		{ops.Check("open"), "ops needs the right to acquire names"},
 		{ops.Check("acquire"), "ops needs the right to acquire names"},
-		{ops.CheckCommand(&fsm.Command{Op: fsm.OpAcquire}), "ops needs the right to acquire names"},
-		{app.CheckCommand(&fsm.Command{Op: fsm.OpAcquire, Specs: []fsm.LockSpec{backend.Prefix("app/")}}), ""},
-		{app.CheckCommand(&fsm.Command{Op: fsm.OpAcquire, Specs: []fsm.LockSpec{backend.Prefix("other/")}}),
+		{ops.CheckCommand(&api.Command{Op: api.OpAcquire}), "ops needs the right to acquire names"},
+		{app.CheckCommand(&api.Command{Op: api.OpAcquire, Specs: []api.LockSpec{backend.Prefix("app/")}}), ""},
+		{app.CheckCommand(&api.Command{Op: api.OpAcquire, Specs: []api.LockSpec{backend.Prefix("other/")}}),
 			`app needs the right to acquire all names that begin with "other/"`},
-		{app.CheckCommand(forJob(fsm.OpAcquire, "app/job", "app/lock")), ""},
-		{app.CheckCommand(forJob(fsm.OpAcquire, "job", "app/lock")), `app needs the right to acquire "job"`},
-		{app.CheckCommand(forJob(fsm.OpAcquire, "app/job", "lock")), `app needs the right to acquire "lock"`},
-		{app.CheckCommand(forJob(fsm.OpJob, "app/job", "")), ""},
-		{app.CheckCommand(forJob(fsm.OpJob, "job", "app/lock")), `app needs the right to acquire "job"`},
+		{app.CheckCommand(forJob(api.OpAcquire, "app/job", "app/lock")), ""},
+		{app.CheckCommand(forJob(api.OpAcquire, "job", "app/lock")), `app needs the right to acquire "job"`},
+		{app.CheckCommand(forJob(api.OpAcquire, "app/job", "lock")), `app needs the right to acquire "lock"`},
+		{app.CheckCommand(forJob(api.OpJob, "app/job", "")), ""},
+		{app.CheckCommand(forJob(api.OpJob, "job", "app/lock")), `app needs the right to acquire "job"`},
 		{ops.Check(leases), ""},
 		{app.Check(leases), "app needs the right to read all names"},
 		{ops.Check("POST /v1/leader"), ""},
@@ -76,7 +76,7 @@ func TestChecks(t *testing.T) {
 	}
 	for i, err := range []error{
 		ops.Check("new"), ops.CheckAs("login", "new"), ops.CheckPrefix("new", ""),
-		ops.CheckCommand(&fsm.Command{Op: fsm.OpTakeover}),
+		ops.CheckCommand(&api.Command{Op: api.OpTakeover}),
 	} {
 		if !errors.Is(err, backend.ErrUnsupported) {
 			t.Errorf("unlisted action %d: %v", i, err)
@@ -107,7 +107,7 @@ func TestPredicates(t *testing.T) {
 // Every acquire is checked, so an allowed one must not allocate, however many names it has.
 func TestCheckCommandDoesNotAllocate(t *testing.T) {
 	app, _, _, _ := sampleCallers(t)
-	c := fsm.Command{Op: fsm.OpAcquire, Specs: slices.Repeat([]fsm.LockSpec{{Name: "app/x"}}, 8)}
+	c := api.Command{Op: api.OpAcquire, Specs: slices.Repeat([]api.LockSpec{{Name: "app/x"}}, 8)}
 	if n := testing.AllocsPerRun(10, func() { _ = app.CheckCommand(&c) }); n > 0 {
 		t.Errorf("%v allocations", n)
 	}
@@ -116,16 +116,16 @@ func TestCheckCommandDoesNotAllocate(t *testing.T) {
 // Deadlock cycles and wait chains reveal only the locks that the client may read.
 func TestRedact(t *testing.T) {
 	app, _, _, _ := sampleCallers(t)
-	links := []fsm.Link{{Name: "app/x", Since: 1}, {Name: "secret", Blocker: fsm.Party{Owner: "o"}, Waits: true}}
-	want := []fsm.Link{links[0], {Waits: true}}
-	body := fsm.EncodeLinks(links)
-	if got := app.Redact(fsm.Result{Status: fsm.StatusDeadlock, Body: body}); got.Body != fsm.EncodeLinks(want) {
+	links := []api.Link{{Name: "app/x", Since: 1}, {Name: "secret", Blocker: api.Party{Owner: "o"}, Waits: true}}
+	want := []api.Link{links[0], {Waits: true}}
+	body := api.EncodeLinks(links)
+	if got := app.Redact(api.Result{Status: api.StatusDeadlock, Body: body}); got.Body != api.EncodeLinks(want) {
 		t.Errorf("cycle: %q", got.Body)
 	}
-	if got := app.Redact(fsm.Result{Status: fsm.StatusOK, Body: body}); got.Body != body {
+	if got := app.Redact(api.Result{Status: api.StatusOK, Body: body}); got.Body != body {
 		t.Errorf("another result was changed to %q", got.Body)
 	}
-	app.RedactLocks([]fsm.LockView{{WaitChain: links}})
+	app.RedactLocks([]api.LockView{{WaitChain: links}})
 	if !reflect.DeepEqual(links, want) {
 		t.Errorf("wait chain: %+v", links)
 	}

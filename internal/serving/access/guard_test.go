@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/testing/logtest"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -169,7 +169,7 @@ func BenchmarkCheckCommand(b *testing.B) {
 	}
 	who := openGuard(b, "identities:\n  - name: a\n    tokens: ["+HashToken("t")+"]\n    rules:\n"+
 		rules.String()).Caller("", nil, nil).With("t")
-	c := fsm.Command{Op: fsm.OpAcquire, Specs: []fsm.LockSpec{{Name: "service-19/x"}}}
+	c := api.Command{Op: api.OpAcquire, Specs: []api.LockSpec{{Name: "service-19/x"}}}
 	b.ReportAllocs()
 	for b.Loop() {
 		require.NoError(b, who.CheckCommand(&c))

@@ -90,7 +90,7 @@ type row struct {
 // table lists all actions. Any other action is rejected.
 func table() []row {
 	return []row{
-		// Session commands, named as in fsm.Op. A client with a session's secret may always
+		// Session commands, named as in api.Op. A client with a session's secret may always
 		// release.
 		{"lockd", Acquire, Somewhere, []string{"open"}},
 		{"lockd", 0, Known, []string{"resume", "attach", "renew", "extend", "keep"}},

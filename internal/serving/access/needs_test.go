@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -76,7 +76,7 @@ func TestNeeds(t *testing.T) {
 		}
 		seen[n.Action] = true
 	}
-	for op := range fsm.Op(255) {
+	for op := range api.Op(255) {
 		if op.ClientMaySend() && !seen[op.String()] {
 			t.Errorf("%v is missing", op)
 		}

@@ -12,7 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Policy limits, which keep decisions fast and catch the wrong file.
@@ -91,9 +91,9 @@ type text struct {
 
 // UnmarshalYAML implements yaml.Unmarshaler.
 func (t *text) UnmarshalYAML(n *yaml.Node) error {
-	if n.Kind != yaml.ScalarNode || !fsm.ValidText(n.Value, fsm.NameSizeMax) {
+	if n.Kind != yaml.ScalarNode || !api.ValidText(n.Value, api.NameSizeMax) {
 		return &yaml.TypeError{Errors: []string{fmt.Sprintf("line %d: expected a string of at most %d bytes",
-			n.Line, fsm.NameSizeMax)}}
+			n.Line, api.NameSizeMax)}}
 	}
 	t.value, t.line = n.Value, n.Line
 	return nil
@@ -147,8 +147,8 @@ func (c *checker) check(f *policyFile) {
 			c.fail(t.Name, "%q has neither certificates nor tokens, so no client can authenticate as it", i.Name)
 		case i.Name == "":
 			c.fail(known[0], "an identity needs a name")
-		case len(i.Name) > fsm.IdentitySizeMax:
-			c.fail(t.Name, "an identity name is limited to %d bytes", fsm.IdentitySizeMax)
+		case len(i.Name) > api.IdentitySizeMax:
+			c.fail(t.Name, "an identity name is limited to %d bytes", api.IdentitySizeMax)
 		case names[i.Name]:
 			c.fail(t.Name, "duplicate identity name %q", i.Name)
 		case len(t.Rules) > rulesMax:

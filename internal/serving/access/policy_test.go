@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -131,7 +131,7 @@ func TestPolicyLimits(t *testing.T) {
 		want  string
 	}{
 		{rulesMax, func(n int) string { return identity("a", n) }, "at most 256"},
-		{fsm.IdentitySizeMax, func(n int) string { return identity(strings.Repeat("a", n), 1) }, "is limited to"},
+		{api.IdentitySizeMax, func(n int) string { return identity(strings.Repeat("a", n), 1) }, "is limited to"},
 		{policySizeMax, func(n int) string { return strings.Repeat("#", n) }, "exceeds"},
 	} {
 		for _, n := range []int{c.limit, c.limit + 1} {
@@ -183,7 +183,7 @@ func TestCallers(t *testing.T) {
 			`ops needs the right to acquire "app/x"`},
 		{"so does a wrong one", some.Caller("", nil, app).With("x"), "", "token is not in the node"},
 	} {
-		command := fsm.Command{Op: fsm.OpAcquire, Specs: []fsm.LockSpec{{Name: "app/y"}, {Name: "app/x"}}}
+		command := api.Command{Op: api.OpAcquire, Specs: []api.LockSpec{{Name: "app/y"}, {Name: "app/x"}}}
 		for _, err := range []error{c.who.Check("POST /v1/locks/{name}/acquire", "app/x"), c.who.CheckCommand(&command)} {
 			if c.who.Identity() != c.identity || (err == nil) != (c.acquires == "") ||
 				err != nil && !strings.Contains(strings.ReplaceAll(err.Error(), "app/y", "app/x"), c.acquires) {
@@ -193,12 +193,12 @@ func TestCallers(t *testing.T) {
 	}
 	// An acquire of several names needs the right to each of them.
 	for _, names := range [][2]string{{"app/x", "other"}, {"other", "app/x"}} {
-		command := fsm.Command{Op: fsm.OpAcquire, Specs: []fsm.LockSpec{{Name: names[0]}, {Name: names[1]}}}
+		command := api.Command{Op: api.OpAcquire, Specs: []api.LockSpec{{Name: names[0]}, {Name: names[1]}}}
 		if err := some.Caller("", nil, app).CheckCommand(&command); err == nil || !strings.Contains(err.Error(), `"other"`) {
 			t.Errorf("%q together: %v", names, err)
 		}
 	}
-	secret := fsm.Secret{1}
+	secret := api.Secret{1}
 	a, b, c := some.Caller("", nil, nil).With("old").Secret(secret), some.Caller("", nil, nil).With("new").Secret(secret),
 		some.Caller("", nil, nil).With("ops").Secret(secret)
 	if a != b || a == c || a == secret || some.Caller("", nil, nil).Secret(secret) != secret {

@@ -3,46 +3,46 @@ package access
 import (
 	"slices"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Redact returns r without the names that the client cannot read, or their holders. A deadlock
 // cycle can include other clients' locks.
-func (c *Caller) Redact(r fsm.Result) fsm.Result {
-	if r.Status == fsm.StatusDeadlock {
-		links, _ := fsm.DecodeLinks(r.Body)
+func (c *Caller) Redact(r api.Result) api.Result {
+	if r.Status == api.StatusDeadlock {
+		links, _ := api.DecodeLinks(r.Body)
 		c.hide(links)
-		r.Body = fsm.EncodeLinks(links)
+		r.Body = api.EncodeLinks(links)
 	}
 	return r
 }
 
 // RedactLocks redacts the wait chains of locks whose own names the client may read. The prefix
 // locks above them remain: a client that is locked out needs to know who to ask.
-func (c *Caller) RedactLocks(all []fsm.LockView) {
+func (c *Caller) RedactLocks(all []api.LockView) {
 	for i := range all {
 		l := &all[i]
 		c.hide(l.WaitChain)
-		l.Overlaps = slices.DeleteFunc(l.Overlaps, func(o fsm.LockView) bool {
-			return fsm.IsBelow(o.Name, l.Name) && !c.May(Read, o.Name)
+		l.Overlaps = slices.DeleteFunc(l.Overlaps, func(o api.LockView) bool {
+			return api.IsBelow(o.Name, l.Name) && !c.May(Read, o.Name)
 		})
 	}
 }
 
 // RedactJobs removes the locks that the client cannot read from jobs that it can.
-func (c *Caller) RedactJobs(all []fsm.JobView) {
+func (c *Caller) RedactJobs(all []api.JobView) {
 	for i := range all {
 		if j := *all[i].Job; j.Lock != "" && !c.May(Read, j.Lock) {
 			j.Lock = ""
-			all[i] = fsm.JobView{Job: &j}
+			all[i] = api.JobView{Job: &j}
 		}
 	}
 }
 
-func (c *Caller) hide(links []fsm.Link) {
+func (c *Caller) hide(links []api.Link) {
 	for i := range links {
 		if l := &links[i]; !c.May(Read, l.Name) {
-			*l = fsm.Link{Waits: l.Waits}
+			*l = api.Link{Waits: l.Waits}
 		}
 	}
 }

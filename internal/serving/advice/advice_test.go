@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/feed"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/testing/accesstest"
@@ -28,14 +29,14 @@ type machine struct {
 
 	mu    sync.Mutex // guards the fields below
 	state *fsm.State
-	seqs  map[fsm.SessionID]fsm.Seq
+	seqs  map[api.SessionID]api.Seq
 }
 
 // inBubble runs a test with a machine and its advisor, in virtual time.
 func inBubble(t *testing.T, run func(m *machine, a *Advisor)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		m := &machine{t: t, state: fsm.New(), seqs: make(map[fsm.SessionID]fsm.Seq)}
+		m := &machine{t: t, state: fsm.New(), seqs: make(map[api.SessionID]api.Seq)}
 		m.state.Watch(true)
 		a := New(Node{Follow: m.changes.Follow, Look: m.look})
 		defer a.Close()
@@ -44,8 +45,8 @@ func inBubble(t *testing.T, run func(m *machine, a *Advisor)) {
 	})
 }
 
-func now() fsm.Instant {
-	return fsm.Instant(time.Since(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)))
+func now() api.Instant {
+	return api.Instant(time.Since(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)))
 }
 
 func (m *machine) look(f func(fsm.BriefView)) error {
@@ -55,44 +56,44 @@ func (m *machine) look(f func(fsm.BriefView)) error {
 	return nil
 }
 
-func (m *machine) apply(c fsm.Command) fsm.Result {
+func (m *machine) apply(c api.Command) api.Result {
 	m.t.Helper()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if c.Session != 0 && c.Op != fsm.OpRenew {
+	if c.Session != 0 && c.Op != api.OpRenew {
 		m.seqs[c.Session]++
 		c.Seq = m.seqs[c.Session]
 		c.Mark = c.Seq
 	}
 	c.Incarnation = 1
-	out := m.state.Apply(m.state.Applied()+1, 1, &fsm.Entry{Term: 1, Now: now(), Commands: []fsm.Command{c}})
+	out := m.state.Apply(m.state.Applied()+1, 1, &fsm.Entry{Term: 1, Now: now(), Commands: []api.Command{c}})
 	m.changes.Add(m.state.Applied(), m.state.Changes())
 	for i := range out {
-		if out[i].Kind == fsm.OutcomeResponse {
-			if s := out[i].Result.Status; s != fsm.StatusOK && s != fsm.StatusQueued {
+		if out[i].Kind == api.OutcomeResponse {
+			if s := out[i].Result.Status; s != api.StatusOK && s != api.StatusQueued {
 				m.t.Fatalf("%v: %v", c.Op, s)
 			}
 			return out[i].Result
 		}
 	}
 	m.t.Fatal("no answer")
-	return fsm.Result{}
+	return api.Result{}
 }
 
-func (m *machine) open(label string, ttl fsm.Duration) fsm.SessionID {
+func (m *machine) open(label string, ttl api.Duration) api.SessionID {
 	m.t.Helper()
-	return m.apply(fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), TTL: ttl, Label: label}).Session
+	return m.apply(api.Command{Op: api.OpOpen, Nonce: backend.NewNonce(), TTL: ttl, Label: label}).Session
 }
 
 // acquire acquires names for an owner. The prefix "r:" requests shared mode.
-func (m *machine) acquire(id fsm.SessionID, owner string, names ...string) fsm.GrantID {
+func (m *machine) acquire(id api.SessionID, owner string, names ...string) api.GrantID {
 	m.t.Helper()
-	return m.acquireWithin(id, owner, fsm.GrantRef{}, names...)
+	return m.acquireWithin(id, owner, api.GrantRef{}, names...)
 }
 
-func (m *machine) acquireWithin(id fsm.SessionID, owner string, outer fsm.GrantRef, names ...string) fsm.GrantID {
+func (m *machine) acquireWithin(id api.SessionID, owner string, outer api.GrantRef, names ...string) api.GrantID {
 	m.t.Helper()
-	c := fsm.Command{Op: fsm.OpAcquire, Session: id, Owner: owner, Wait: fsm.Forever}
+	c := api.Command{Op: api.OpAcquire, Session: id, Owner: owner, Wait: api.Forever}
 	for _, name := range names {
 		if shared, reads := strings.CutPrefix(name, "r:"); reads {
 			c.Specs = append(c.Specs, backend.Shared(shared))
@@ -101,23 +102,23 @@ func (m *machine) acquireWithin(id fsm.SessionID, owner string, outer fsm.GrantR
 		}
 	}
 	if outer.Grant != 0 {
-		outer.Proof = fsm.Secret{}.Proof()
-		c.Within = []fsm.GrantRef{outer}
+		outer.Proof = api.Secret{}.Proof()
+		c.Within = []api.GrantRef{outer}
 	}
 	return m.apply(c).Grant
 }
 
-func (m *machine) release(id fsm.SessionID, grants ...fsm.GrantID) {
+func (m *machine) release(id api.SessionID, grants ...api.GrantID) {
 	m.t.Helper()
 	for _, g := range slices.Backward(grants) {
-		m.apply(fsm.Command{Op: fsm.OpRelease, Session: id, Grant: g})
+		m.apply(api.Command{Op: api.OpRelease, Session: id, Grant: g})
 	}
 }
 
 // inTurn makes an owner acquire each set of names in turn, and then release them all.
-func (m *machine) inTurn(id fsm.SessionID, owner string, sets ...string) {
+func (m *machine) inTurn(id api.SessionID, owner string, sets ...string) {
 	m.t.Helper()
-	var grants []fsm.GrantID
+	var grants []api.GrantID
 	for _, names := range sets {
 		grants = append(grants, m.acquire(id, owner, strings.Fields(names)...))
 	}
@@ -163,8 +164,8 @@ func TestOrders(t *testing.T) {
 	} {
 		t.Run(c.what, func(t *testing.T) {
 			inBubble(t, func(m *machine, a *Advisor) {
-				m.inTurn(m.open("one", fsm.Hour), "o", c.one...)
-				m.inTurn(m.open("two", fsm.Hour), "o", c.two...)
+				m.inTurn(m.open("one", api.Hour), "o", c.one...)
+				m.inTurn(m.open("two", api.Hour), "o", c.two...)
 				if got := found(a, who); !slices.Equal(got, c.want) {
 					t.Errorf("%q, not %q", got, c.want)
 				}
@@ -177,11 +178,11 @@ func TestOrders(t *testing.T) {
 func TestOrdersWithinGrants(t *testing.T) {
 	who := unrestricted(t)
 	inBubble(t, func(m *machine, a *Advisor) {
-		one, two, child := m.open("one", fsm.Hour), m.open("two", fsm.Hour), m.open("child", fsm.Hour)
+		one, two, child := m.open("one", api.Hour), m.open("two", api.Hour), m.open("child", api.Hour)
 		m.inTurn(one, "~1", "a") // alone
 		g := m.acquire(one, "~2", "a")
-		inner := m.acquireWithin(one, "~3", fsm.GrantRef{Session: one, Grant: g}, "b")
-		last := m.acquireWithin(child, "~4", fsm.GrantRef{Session: one, Grant: inner}, "c")
+		inner := m.acquireWithin(one, "~3", api.GrantRef{Session: one, Grant: g}, "b")
+		last := m.acquireWithin(child, "~4", api.GrantRef{Session: one, Grant: inner}, "c")
 		m.release(child, last)
 		m.release(one, g, inner)
 		m.inTurn(two, "~5", "c", "a") // two unrelated handles
@@ -189,7 +190,7 @@ func TestOrdersWithinGrants(t *testing.T) {
 			t.Errorf("too early: %q", got)
 		}
 		g = m.acquire(two, "~6", "c")
-		m.acquireWithin(two, "~7", fsm.GrantRef{Session: two, Grant: g}, "a")
+		m.acquireWithin(two, "~7", api.GrantRef{Session: two, Grant: g}, "a")
 		if got := found(a, who); !slices.Equal(got, []string{"a c"}) {
 			t.Errorf("%q", got)
 		}
@@ -200,13 +201,13 @@ func TestOrdersWithinGrants(t *testing.T) {
 func TestOrdersOfAConvertedGrant(t *testing.T) {
 	who := unrestricted(t)
 	inBubble(t, func(m *machine, a *Advisor) {
-		one, two := m.open("one", fsm.Hour), m.open("two", fsm.Hour)
+		one, two := m.open("one", api.Hour), m.open("two", api.Hour)
 		outer := m.acquire(one, "~1", "a")
-		reads := m.acquireWithin(one, "~2", fsm.GrantRef{Session: one, Grant: outer}, "r:b")
-		writes := m.apply(fsm.Command{
-			Op: fsm.OpAcquire, Session: one, Owner: "~2", Converts: reads, Specs: []fsm.LockSpec{backend.Exclusive("b")},
+		reads := m.acquireWithin(one, "~2", api.GrantRef{Session: one, Grant: outer}, "r:b")
+		writes := m.apply(api.Command{
+			Op: api.OpAcquire, Session: one, Owner: "~2", Converts: reads, Specs: []api.LockSpec{backend.Exclusive("b")},
 		}).Grant
-		last := m.acquireWithin(one, "~3", fsm.GrantRef{Session: one, Grant: writes}, "c")
+		last := m.acquireWithin(one, "~3", api.GrantRef{Session: one, Grant: writes}, "c")
 		m.release(one, outer, writes, last)
 		m.inTurn(two, "o", "d", "r:e")
 		if got := found(a, who); got != nil {
@@ -227,7 +228,7 @@ func TestLongCycle(t *testing.T) {
 		"], rules: [{prefix: a, rights: [read]}, {prefix: b, rights: [read]}]}]\n").
 		Caller("test", nil, nil).With("me")
 	inBubble(t, func(m *machine, a *Advisor) {
-		one, two, three := m.open("one", fsm.Hour), m.open("two", fsm.Hour), m.open("three", fsm.Hour)
+		one, two, three := m.open("one", api.Hour), m.open("two", api.Hour), m.open("three", api.Hour)
 		m.inTurn(one, "o", "a", "b")
 		m.inTurn(two, "o", "b", "c")
 		m.inTurn(two, "p", "b", "a")
@@ -255,13 +256,13 @@ func TestLongCycle(t *testing.T) {
 func TestWaits(t *testing.T) {
 	who := unrestricted(t)
 	inBubble(t, func(m *machine, a *Advisor) {
-		one, two, three := m.open("one", fsm.Hour), m.open("two", fsm.Hour), m.open("three", fsm.Hour)
+		one, two, three := m.open("one", api.Hour), m.open("two", api.Hour), m.open("three", api.Hour)
 		m.acquire(one, "o", "stuck")
 		m.acquire(two, "o", "stuck")
-		busy := []fsm.GrantID{m.acquire(one, "0", "busy")}
+		busy := []api.GrantID{m.acquire(one, "0", "busy")}
 		for i := 1; i <= 3; i++ {
 			m.acquire(one, fmt.Sprint(i), "busy")
-			busy = append(busy, busy[0]+fsm.GrantID(i)) // its future grant ID
+			busy = append(busy, busy[0]+api.GrantID(i)) // its future grant ID
 		}
 		m.acquire(three, "o", "busy")
 		time.Sleep(50 * time.Second)
@@ -287,13 +288,13 @@ func TestWaits(t *testing.T) {
 func TestRenewals(t *testing.T) {
 	who := unrestricted(t)
 	inBubble(t, func(m *machine, a *Advisor) {
-		late, well := m.open("late", 30*fsm.Second), m.open("well", 30*fsm.Second)
-		m.open("dead", 60*fsm.Second)
+		late, well := m.open("late", 30*api.Second), m.open("well", 30*api.Second)
+		m.open("dead", 60*api.Second)
 		for i := range 12 {
 			time.Sleep(9 * time.Second)
-			m.apply(fsm.Command{Op: fsm.OpRenew, Session: well, Seq: fsm.Seq(i + 1)})
+			m.apply(api.Command{Op: api.OpRenew, Session: well, Seq: api.Seq(i + 1)})
 			if i%3 == 2 {
-				m.apply(fsm.Command{Op: fsm.OpRenew, Session: late, Seq: fsm.Seq(i + 1)})
+				m.apply(api.Command{Op: api.OpRenew, Session: late, Seq: api.Seq(i + 1)})
 			}
 		}
 		synctest.Wait()
@@ -302,7 +303,7 @@ func TestRenewals(t *testing.T) {
 			t.Errorf("%+v", all)
 		}
 		time.Sleep(time.Minute) // all have ended
-		m.acquire(m.open("new", fsm.Hour), "o", "x")
+		m.acquire(m.open("new", api.Hour), "o", "x")
 		time.Sleep(scanInterval)
 		synctest.Wait()
 		if all := a.Advice(who).Renewals; len(all) != 0 {
@@ -330,9 +331,9 @@ func TestMemory(t *testing.T) {
 	}
 	h, o := newHolds(), newOrders()
 	for i := range 4 * holdsMax {
-		c := fsm.Change{
-			Kind: fsm.ChangeGranted, Name: fmt.Sprint(i), Session: 1, Owner: "o", Grant: fsm.GrantID(i + 1), Mode: fsm.Exclusive,
-			At: fsm.Instant(i),
+		c := api.Change{
+			Kind: api.ChangeGranted, Name: fmt.Sprint(i), Session: 1, Owner: "o", Grant: api.GrantID(i + 1), Mode: api.Exclusive,
+			At: api.Instant(i),
 		}
 		before := h.add(&c)
 		if len(before) > heldMax {
@@ -351,8 +352,8 @@ func TestMemory(t *testing.T) {
 // An owner that takes many locks in ever-changing orders cannot exceed the work budget.
 func TestWork(t *testing.T) {
 	inBubble(t, func(m *machine, a *Advisor) {
-		many := m.open("many", fsm.Hour)
-		held := make(map[int]fsm.GrantID)
+		many := m.open("many", api.Hour)
+		held := make(map[int]api.GrantID)
 		for i := range 1000 {
 			name := i * (i + 1) / 2 % 64
 			if grant, has := held[name]; has {
@@ -370,8 +371,8 @@ func TestWork(t *testing.T) {
 		}
 		for i := range 3 { // later changes are still noticed
 			time.Sleep(2 * pollInterval)
-			m.inTurn(m.open(fmt.Sprint("client", i), fsm.Hour), "p", "a", "b")
-			m.inTurn(m.open(fmt.Sprint("other", i), fsm.Hour), "p", "b", "a")
+			m.inTurn(m.open(fmt.Sprint("client", i), api.Hour), "p", "a", "b")
+			m.inTurn(m.open(fmt.Sprint("other", i), api.Hour), "p", "b", "a")
 		}
 		time.Sleep(2 * pollInterval)
 		if all := found(a, unrestricted(t)); !slices.ContainsFunc(all,
@@ -388,8 +389,8 @@ func TestKeysHaveNoOrder(t *testing.T) {
 		if i == 2 {
 			a.holds = newHolds()
 		}
-		a.add([]fsm.Change{{
-			Kind: fsm.ChangeGranted, Name: name, Owner: "v", ByValue: true, Grant: fsm.GrantID(i + 1), Mode: fsm.Exclusive,
+		a.add([]api.Change{{
+			Kind: api.ChangeGranted, Name: name, Owner: "v", ByValue: true, Grant: api.GrantID(i + 1), Mode: api.Exclusive,
 		}}, workPerPoll)
 	}
 	if n := len(a.orders.from.young); n > 0 {
@@ -403,17 +404,17 @@ func BenchmarkAdd(b *testing.B) {
 	for _, owner := range []string{"~1", "o"} {
 		b.Run("owner="+owner, func(b *testing.B) {
 			a := &Advisor{holds: newHolds(), orders: newOrders(), queues: newQueues()}
-			a.add([]fsm.Change{{
-				Kind: fsm.ChangeGranted, Name: "outer", Session: 1, Owner: "o", Grant: 1, Mode: fsm.Exclusive,
+			a.add([]api.Change{{
+				Kind: api.ChangeGranted, Name: "outer", Session: 1, Owner: "o", Grant: 1, Mode: api.Exclusive,
 			}}, workPerPoll)
-			changes := make([]fsm.Change, 0, 512)
+			changes := make([]api.Change, 0, 512)
 			for i := range 256 {
-				c := fsm.Change{
-					Kind: fsm.ChangeGranted, Name: fmt.Sprint("n", i%20), Session: 1, Owner: owner, Grant: fsm.GrantID(i + 2),
-					Mode: fsm.Exclusive,
+				c := api.Change{
+					Kind: api.ChangeGranted, Name: fmt.Sprint("n", i%20), Session: 1, Owner: owner, Grant: api.GrantID(i + 2),
+					Mode: api.Exclusive,
 				}
 				changes = append(changes, c)
-				c.Kind = fsm.ChangeEnded
+				c.Kind = api.ChangeEnded
 				changes = append(changes, c)
 			}
 			b.ReportAllocs()

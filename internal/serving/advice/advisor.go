@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/feed"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -14,7 +15,7 @@ import (
 
 // Node is the part of a serving.Node that an Advisor needs.
 type Node struct {
-	Follow func(after fsm.Index) (*feed.Follower, error)
+	Follow func(after api.Index) (*feed.Follower, error)
 	Look   func(func(fsm.BriefView)) error
 }
 
@@ -38,7 +39,7 @@ func New(n Node) *Advisor {
 	ctx, stop := context.WithCancel(context.Background())
 	a := &Advisor{
 		node: n, stop: stop, holds: newHolds(), orders: newOrders(), queues: newQueues(),
-		renewals: renewals{late: make(map[fsm.SessionID]*lateness)}, recalls: make(recalls),
+		renewals: renewals{late: make(map[api.SessionID]*lateness)}, recalls: make(recalls),
 	}
 	a.done.Go(func() { a.run(ctx) })
 	return a
@@ -69,7 +70,7 @@ func (a *Advisor) run(ctx context.Context) {
 // follow reads changes until it misses some, the feed ends, or it exceeds its work budget. next is
 // when the next scan is due.
 func (a *Advisor) follow(ctx context.Context, changes *feed.Follower, next *time.Time) error {
-	buffer := make([]fsm.Change, 0, changeBatchSize)
+	buffer := make([]api.Change, 0, changeBatchSize)
 	for work := 0; ; {
 		waits, cancel := context.WithDeadline(ctx, *next)
 		all, err := changes.Next(waits, buffer[:0])
@@ -98,7 +99,7 @@ func (a *Advisor) follow(ctx context.Context, changes *feed.Follower, next *time
 }
 
 // add records changes until the work reaches limit, and returns the work done.
-func (a *Advisor) add(all []fsm.Change, limit int) (work int) {
+func (a *Advisor) add(all []api.Change, limit int) (work int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	before := a.orders.work

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // findCycle searches for a chain of orders from a new order's second lock back to its first, which
@@ -37,7 +37,7 @@ func (o *orders) findCycle(one *order) {
 }
 
 // conflict reports whether a holder in one mode blocks a request in the other.
-func conflict(a, b fsm.Mode) bool { return a != fsm.Shared || b != fsm.Shared }
+func conflict(a, b api.Mode) bool { return a != api.Shared || b != api.Shared }
 
 // exclude reports whether two orders are mutually exclusive, or start at the same lock.
 func (o *orders) exclude(a, b *order) bool {
@@ -64,6 +64,6 @@ func (o *orders) keep(cycle []*order) {
 
 // isCurrent reports whether every order in a cycle was seen recently. If not, the program may have
 // been fixed.
-func isCurrent(cycle []*order, now fsm.Instant) bool {
+func isCurrent(cycle []*order, now api.Instant) bool {
 	return !slices.ContainsFunc(cycle, func(one *order) bool { return now.Sub(one.last) > orderAge })
 }

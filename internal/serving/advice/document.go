@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -44,7 +45,7 @@ type Cycle struct {
 type Order struct {
 	First   string        `json:"first"`
 	Second  string        `json:"second"`
-	Session fsm.SessionID `json:"session,string"` // the most recent client's session, if any
+	Session api.SessionID `json:"session,string"` // the most recent client's session, if any
 	Label   string        `json:"label"`
 	Owner   string        `json:"owner"`
 	AgoMS   int64         `json:"ago_ms"`
@@ -56,7 +57,7 @@ type Wait struct {
 	Name      string `json:"name"`
 	Waiter    string `json:"waiter"`
 	WaitingMS int64  `json:"waiting_ms"`
-	Reason    string `json:"reason"` // see fsm.Reason; "" if the lock is available to the waiter
+	Reason    string `json:"reason"` // see api.Reason; "" if the lock is available to the waiter
 	Holder    string `json:"holder"` // of the lock or of a prefix above it, or ""
 	HeldMS    int64  `json:"held_ms"`
 	Granted   uint64 `json:"granted"` // grants to other clients since the wait began
@@ -65,7 +66,7 @@ type Wait struct {
 
 // A Renewal is a session that was renewed late more than once.
 type Renewal struct {
-	Session fsm.SessionID `json:"session,string"`
+	Session api.SessionID `json:"session,string"`
 	Label   string        `json:"label"`
 	TTLMS   int64         `json:"ttl_ms"`
 	LeftMS  int64         `json:"left_ms"` // the least TTL that was left
@@ -76,7 +77,7 @@ type Renewal struct {
 // A Recall is a session that has let recalls of its cached locks time out within the last hour,
 // although its client is alive.
 type Recall struct {
-	Session  fsm.SessionID `json:"session,string"`
+	Session  api.SessionID `json:"session,string"`
 	Label    string        `json:"label"`
 	Timeouts int           `json:"timeouts"`
 	Explanation
@@ -91,7 +92,7 @@ func (a *Advisor) Advice(who *access.Caller) Advice {
 }
 
 func (a *Advisor) advice(may func(name string) bool, everything bool) Advice {
-	var now fsm.Instant
+	var now api.Instant
 	_ = a.node.Look(func(v fsm.BriefView) { now = v.Now() }) // on failure, every order counts as recent
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -122,7 +123,7 @@ func (a *Advisor) advice(may func(name string) bool, everything bool) Advice {
 	return all
 }
 
-func cycleDocument(cycle []*order, now fsm.Instant) Cycle {
+func cycleDocument(cycle []*order, now api.Instant) Cycle {
 	var d Cycle
 	var says []string
 	for _, one := range cycle {
@@ -133,7 +134,7 @@ func cycleDocument(cycle []*order, now fsm.Instant) Cycle {
 		}
 		d.Locks, d.Orders = append(d.Locks, o.First), append(d.Orders, o)
 		says = append(says, fmt.Sprintf("%s held %q when it requested %q",
-			fsm.Party{Session: o.Session, Label: o.Label, Owner: o.Owner}, o.First, o.Second))
+			api.Party{Session: o.Session, Label: o.Label, Owner: o.Owner}, o.First, o.Second))
 	}
 	d.Explanation = explain(
 		strings.Join(says, "; ")+". If that happens concurrently, it is a deadlock on "+strings.Join(d.Locks, ", "),
@@ -143,25 +144,25 @@ func cycleDocument(cycle []*order, now fsm.Instant) Cycle {
 
 func (w *longWait) document() Wait {
 	d := Wait{Name: w.name, WaitingMS: millis(w.waits), Granted: w.granted}
-	d.Waiter = fsm.Party{
+	d.Waiter = api.Party{
 		Session: w.Waiter.Session, Label: w.Waiter.Label, Owner: backend.GivenOwner(w.Waiter.Owner),
 	}.String()
 	a := w.Availability
 	d.Reason = a.Reason.String()
-	if a.Holder != nil && a.Reason != fsm.ReasonUsedBelow { // the reader might have no right to that name
-		d.Holder = backend.ShownParty(fsm.Party{
+	if a.Holder != nil && a.Reason != api.ReasonUsedBelow { // the reader might have no right to that name
+		d.Holder = backend.ShownParty(api.Party{
 			Session: a.Holder.Session, Label: a.Holder.Label, Owner: a.Holder.Owner,
 		}).String()
 		d.HeldMS = millis(a.Holder.Held)
 	}
 	waited := fmt.Sprintf("%s has waited for %q for %s", d.Waiter, w.name, duration(w.waits))
 	switch {
-	case a.Reason == fsm.ReasonPrefixHeld:
+	case a.Reason == api.ReasonPrefixHeld:
 		d.Explanation = explain(waited+"; it is "+backend.ExplainTaken(a), "ask that holder when the prefix will be released")
-	case a.Reason == fsm.ReasonPrefixAwaited:
+	case a.Reason == api.ReasonPrefixAwaited:
 		d.Explanation = explain(waited+"; it is "+backend.ExplainTaken(a),
 			"run lockd show on that prefix to see what it waits for, or give its wait a timeout")
-	case a.Reason == fsm.ReasonUsedBelow:
+	case a.Reason == api.ReasonUsedBelow:
 		d.Explanation = explain(waited+"; a name below that prefix is still in use",
 			"run lockd show on the prefix to see which: new requests below it wait meanwhile")
 	case w.Waiter.Disconnected:
@@ -169,7 +170,7 @@ func (w *longWait) document() Wait {
 	case w.granted > 1:
 		d.Explanation = explain(fmt.Sprintf("%s, behind %d other clients", waited, w.granted),
 			"hold the lock for less time, or spread the work over several locks")
-	case a.Reason == fsm.ReasonHeld:
+	case a.Reason == api.ReasonHeld:
 		d.Explanation = explain(fmt.Sprintf("%s, and %s has held it for %s", waited, d.Holder, duration(a.Holder.Held)),
 			"unless this is a leader election, check that the holder is making progress")
 	case w.Guarded:
@@ -182,30 +183,30 @@ func (w *longWait) document() Wait {
 	return d
 }
 
-func (l *lateness) document(id fsm.SessionID) Renewal {
+func (l *lateness) document(id api.SessionID) Renewal {
 	d := Renewal{Session: id, Label: l.label, TTLMS: millis(l.ttl), LeftMS: millis(l.least), Times: l.times}
 	d.Explanation = explain(
 		fmt.Sprintf("%s was renewed late %d times, once with only %s of %s left, and risks losing its locks",
-			fsm.Party{Session: id, Label: l.label}, l.times, duration(l.least), duration(l.ttl)),
+			api.Party{Session: id, Label: l.label}, l.times, duration(l.least), duration(l.ttl)),
 		"look for process or network pauses, or use a longer TTL")
 	return d
 }
 
-func (t *timeouts) document(id fsm.SessionID) Recall {
+func (t *timeouts) document(id api.SessionID) Recall {
 	d := Recall{Session: id, Label: t.label, Timeouts: t.times}
 	d.Explanation = explain(
 		fmt.Sprintf("%s did not respond to the recall of a cached lock, which delayed another client for %s (%d so far)",
-			fsm.Party{Session: id, Label: t.label}, duration(fsm.RecallTimeout), t.times),
+			api.Party{Session: id, Label: t.label}, duration(api.RecallTimeout), t.times),
 		"look for process or network pauses, or do not cache locks in that client")
 	return d
 }
 
-func millis(d fsm.Duration) int64 { return int64(max(d, 0) / fsm.Millisecond) }
+func millis(d api.Duration) int64 { return int64(max(d, 0) / api.Millisecond) }
 
 // duration formats d in whole seconds, or in tenths if it is short.
-func duration(d fsm.Duration) string {
+func duration(d api.Duration) string {
 	precision := time.Second
-	if d < 10*fsm.Second {
+	if d < 10*api.Second {
 		precision = 100 * time.Millisecond
 	}
 	return time.Duration(max(d, 0)).Round(precision).String()

@@ -3,63 +3,63 @@ package advice
 import (
 	"slices"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // An owner identifies grants that belong together, as in the state machine.
 type owner struct {
-	session fsm.SessionID
+	session api.SessionID
 	id      string
 }
 
 // A held is a lock and the mode in which it is held.
 type held struct {
 	name string
-	mode fsm.Mode
+	mode api.Mode
 }
 
 // A hold is a grant with all its locks.
 type hold struct {
 	names  []held
 	first  [1]held // backs names while there is only one
-	within fsm.GrantRef
+	within api.GrantRef
 }
 
 // holds tracks the most recent grants.
 type holds struct {
-	grants   recent[fsm.GrantRef, *hold]
-	owners   recent[owner, []fsm.GrantRef] // only owners that can have several grants
+	grants   recent[api.GrantRef, *hold]
+	owners   recent[owner, []api.GrantRef] // only owners that can have several grants
 	followUp followUp
 	ended    *hold // the last hold to end; a conversion inherits its nesting
 }
 
 // A followUp identifies a grant that is not a new request: it completes a wait or a conversion.
 type followUp struct {
-	at   fsm.Index
+	at   api.Index
 	by   owner
 	name string // "" after a wait
 }
 
 func newHolds() holds {
-	return holds{grants: newRecent[fsm.GrantRef, *hold](holdsMax), owners: newRecent[owner, []fsm.GrantRef](holdsMax)}
+	return holds{grants: newRecent[api.GrantRef, *hold](holdsMax), owners: newRecent[owner, []api.GrantRef](holdsMax)}
 }
 
 // add records a change. If the change is a lock request, add returns the locks that the client
 // already held.
-func (h *holds) add(c *fsm.Change) (before []held) {
-	by, ref := owner{c.Session, c.Owner}, fsm.GrantRef{Session: c.Session, Grant: c.Grant}
+func (h *holds) add(c *api.Change) (before []held) {
+	by, ref := owner{c.Session, c.Owner}, api.GrantRef{Session: c.Session, Grant: c.Grant}
 	switch c.Kind {
-	case fsm.ChangeQueued:
+	case api.ChangeQueued:
 		return h.before(c, by, ref)
-	case fsm.ChangeLeft:
-		if c.Reason == fsm.StatusOK {
+	case api.ChangeLeft:
+		if c.Reason == api.StatusOK {
 			h.followUp, h.ended = followUp{c.Index, by, ""}, nil
 		}
-	case fsm.ChangeEnded:
+	case api.ChangeEnded:
 		h.followUp = followUp{c.Index, by, c.Name}
 		h.end(c, by, ref)
-	case fsm.ChangeGranted:
+	case api.ChangeGranted:
 		switch h.followUp {
 		case followUp{c.Index, by, ""}:
 		case followUp{c.Index, by, c.Name}:
@@ -70,7 +70,7 @@ func (h *holds) add(c *fsm.Change) (before []held) {
 			before = h.before(c, by, ref)
 		}
 		h.begin(c, by, ref)
-	case fsm.ChangeExtended, fsm.ChangeLine, fsm.ChangeMessage:
+	case api.ChangeExtended, api.ChangeLine, api.ChangeMessage:
 		// No hold begins or ends.
 	}
 	return before
@@ -81,7 +81,7 @@ func canHoldSeveral(by owner) bool {
 	return backend.GivenOwner(by.id) == by.id && by != owner{}
 }
 
-func (h *holds) begin(c *fsm.Change, by owner, ref fsm.GrantRef) {
+func (h *holds) begin(c *api.Change, by owner, ref api.GrantRef) {
 	grant, known := h.grants.get(ref)
 	if !known {
 		grant = &hold{within: c.Within}
@@ -98,7 +98,7 @@ func (h *holds) begin(c *fsm.Change, by owner, ref fsm.GrantRef) {
 	grant.names = append(grant.names, held{c.Name, c.Mode})
 }
 
-func (h *holds) end(c *fsm.Change, by owner, ref fsm.GrantRef) {
+func (h *holds) end(c *api.Change, by owner, ref api.GrantRef) {
 	grant, known := h.grants.get(ref)
 	h.ended = grant
 	if !known {
@@ -113,7 +113,7 @@ func (h *holds) end(c *fsm.Change, by owner, ref fsm.GrantRef) {
 		return
 	}
 	all, _ := h.owners.get(by)
-	all = slices.DeleteFunc(all, func(other fsm.GrantRef) bool { return other == ref })
+	all = slices.DeleteFunc(all, func(other api.GrantRef) bool { return other == ref })
 	if len(all) > 0 {
 		h.owners.put(by, all)
 	} else {
@@ -123,8 +123,8 @@ func (h *holds) end(c *fsm.Change, by owner, ref fsm.GrantRef) {
 
 // before returns the locks that a requester already holds, through the same owner or through
 // enclosing grants. It returns nil if they include the requested lock.
-func (h *holds) before(c *fsm.Change, by owner, ref fsm.GrantRef) (all []held) {
-	add := func(other fsm.GrantRef) *hold {
+func (h *holds) before(c *api.Change, by owner, ref api.GrantRef) (all []held) {
+	add := func(other api.GrantRef) *hold {
 		grant, known := h.grants.get(other)
 		if !known || other == ref {
 			return nil

@@ -3,7 +3,7 @@ package advice
 import (
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 const (
@@ -43,12 +43,12 @@ const (
 	cycleLengthMax = 4
 	searchMax      = 1 << 14
 	// orderAge is how long an order counts after it was last seen.
-	orderAge = 24 * fsm.Hour
+	orderAge = 24 * api.Hour
 
 	// waitMin is the shortest wait that is reported.
-	waitMin = 60 * fsm.Second
+	waitMin = 60 * api.Second
 	// timeoutAge is how long a session is reported after its last recall timeout.
-	timeoutAge = fsm.Hour
+	timeoutAge = api.Hour
 	// listMax limits the length of each list.
 	listMax = 100
 )

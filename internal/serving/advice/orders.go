@@ -3,14 +3,14 @@ package advice
 import (
 	"slices"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // An order records that a client held first when it requested second.
 type order struct {
 	first, second held
-	who           fsm.Party // the most recent client
-	last          fsm.Instant
+	who           api.Party // the most recent client
+	last          api.Instant
 	times         uint64
 	// guards lists the locks that were held exclusively every time this order was seen. Two orders
 	// that share such a lock cannot run concurrently.
@@ -29,11 +29,11 @@ func newOrders() orders {
 }
 
 // add records that a client requested a lock while it held others.
-func (o *orders) add(c *fsm.Change, before []held) {
+func (o *orders) add(c *api.Change, before []held) {
 	for _, first := range before {
 		var guards []string
 		for _, other := range before {
-			if other.mode == fsm.Exclusive && other.name != first.name {
+			if other.mode == api.Exclusive && other.name != first.name {
 				guards = append(guards, other.name)
 			}
 		}
@@ -46,7 +46,7 @@ func (o *orders) add(c *fsm.Change, before []held) {
 		case len(less) < len(one.guards):
 			one.guards, fresh = less, true
 		}
-		one.who, one.last = fsm.Party{Session: c.Session, Label: c.Label, Owner: c.Owner}, c.At
+		one.who, one.last = api.Party{Session: c.Session, Label: c.Label, Owner: c.Owner}, c.At
 		one.times++
 		if fresh {
 			o.findCycle(one)

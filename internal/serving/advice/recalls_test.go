@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -13,21 +13,21 @@ import (
 // that stays cached causes no advice.
 func TestRecallTimeouts(t *testing.T) {
 	inBubble(t, func(m *machine, a *Advisor) {
-		m.apply(fsm.Command{Op: fsm.OpLevel, Nonce: backend.NewNonce(), Level: fsm.LevelSecond})
-		cache := func(name string) fsm.SessionID {
-			id := m.open(name, 24*fsm.Hour)
-			m.apply(fsm.Command{
-				Op: fsm.OpAcquire, Session: id, Specs: []fsm.LockSpec{backend.Exclusive(name)}, Cache: fsm.BlockMin,
+		m.apply(api.Command{Op: api.OpLevel, Nonce: backend.NewNonce(), Level: api.LevelSecond})
+		cache := func(name string) api.SessionID {
+			id := m.open(name, 24*api.Hour)
+			m.apply(api.Command{
+				Op: api.OpAcquire, Session: id, Specs: []api.LockSpec{backend.Exclusive(name)}, Cache: api.BlockMin,
 			})
 			return id
 		}
-		paused, waiter := cache("paused"), m.open("waiter", 24*fsm.Hour)
+		paused, waiter := cache("paused"), m.open("waiter", 24*api.Hour)
 		cache("dead")
 		cache("idle")
 		m.acquire(waiter, "", "paused", "dead")
-		for _, renewed := range []fsm.SessionID{waiter, paused} { // the first renewal applies the timeouts
+		for _, renewed := range []api.SessionID{waiter, paused} { // the first renewal applies the timeouts
 			time.Sleep(time.Minute)
-			m.apply(fsm.Command{Op: fsm.OpRenew, Session: renewed, Seq: 1})
+			m.apply(api.Command{Op: api.OpRenew, Session: renewed, Seq: 1})
 		}
 		time.Sleep(2 * scanInterval)
 		synctest.Wait()

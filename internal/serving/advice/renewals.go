@@ -5,27 +5,28 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // renewals tracks sessions that are renewed late. A client renews after a third of its TTL, so with
 // less than a third left it has missed two renewals.
 type renewals struct {
-	late  map[fsm.SessionID]*lateness
+	late  map[api.SessionID]*lateness
 	scans int // counts scans
 }
 
 // A lateness is one session's record of late renewals.
 type lateness struct {
 	label    string
-	ttl      fsm.Duration
-	least    fsm.Duration // the least TTL that was left
+	ttl      api.Duration
+	least    api.Duration // the least TTL that was left
 	times    int          // distinct late renewals
-	deadline fsm.Instant  // at the last late renewal
+	deadline api.Instant  // at the last late renewal
 	seen     int          // the last scan that saw the session
 }
 
 // add records a session during a scan.
-func (r *renewals) add(now fsm.Instant, ss *fsm.SessionSummary) {
+func (r *renewals) add(now api.Instant, ss *api.SessionSummary) {
 	l := r.late[ss.ID]
 	if l != nil {
 		l.seen = r.scans
@@ -47,19 +48,19 @@ func (r *renewals) add(now fsm.Instant, ss *fsm.SessionSummary) {
 // scan scans all sessions, and forgets those that have ended.
 func (r *renewals) scan(node *Node) error {
 	r.scans++
-	for after, more := fsm.SessionID(0), true; more; more = after != 0 {
+	for after, more := api.SessionID(0), true; more; more = after != 0 {
 		if err := node.Look(func(v fsm.BriefView) {
-			after = v.Sessions(after, scanBatchSize, func(ss fsm.SessionSummary) { r.add(v.Now(), &ss) })
+			after = v.Sessions(after, scanBatchSize, func(ss api.SessionSummary) { r.add(v.Now(), &ss) })
 		}); err != nil {
 			return err
 		}
 	}
-	maps.DeleteFunc(r.late, func(_ fsm.SessionID, l *lateness) bool { return l.seen != r.scans })
+	maps.DeleteFunc(r.late, func(_ api.SessionID, l *lateness) bool { return l.seen != r.scans })
 	return nil
 }
 
 // repeated lists the sessions that were late more than once. Every crashed client is late once.
-func (r *renewals) repeated() []fsm.SessionID {
+func (r *renewals) repeated() []api.SessionID {
 	all := slices.Sorted(maps.Keys(r.late))
-	return slices.DeleteFunc(all, func(id fsm.SessionID) bool { return r.late[id].times < 2 })
+	return slices.DeleteFunc(all, func(id api.SessionID) bool { return r.late[id].times < 2 })
 }

@@ -5,11 +5,12 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A position identifies a waiter in one lock's queue.
 type position struct {
-	turn fsm.WaiterID
+	turn api.WaiterID
 	name string
 }
 
@@ -23,7 +24,7 @@ type queues struct {
 // A longWait is a lock's longest wait.
 type longWait struct {
 	name  string
-	waits fsm.Duration
+	waits api.Duration
 	fsm.Delay
 	granted uint64 // grants to other clients since the wait began
 }
@@ -32,21 +33,21 @@ func newQueues() queues {
 	return queues{granted: newRecent[string, uint64](queuesMax), begun: newRecent[position, uint64](queuesMax)}
 }
 
-func (q *queues) add(c *fsm.Change) {
+func (q *queues) add(c *api.Change) {
 	switch c.Kind {
-	case fsm.ChangeQueued:
+	case api.ChangeQueued:
 		granted, known := q.granted.get(c.Name)
 		if !known {
 			q.granted.put(c.Name, 0)
 		}
 		q.begun.put(position{c.Turn, c.Name}, granted)
-	case fsm.ChangeLeft:
+	case api.ChangeLeft:
 		q.begun.remove(position{c.Turn, c.Name})
-	case fsm.ChangeGranted:
+	case api.ChangeGranted:
 		if granted, known := q.granted.get(c.Name); known {
 			q.granted.put(c.Name, granted+1)
 		}
-	case fsm.ChangeEnded, fsm.ChangeExtended, fsm.ChangeLine, fsm.ChangeMessage:
+	case api.ChangeEnded, api.ChangeExtended, api.ChangeLine, api.ChangeMessage:
 		// No wait begins, ends or is overtaken.
 	}
 }
@@ -56,7 +57,7 @@ func (q *queues) scan(node *Node) error {
 	var long []longWait
 	for after, more := "", true; more; more = after != "" {
 		if err := node.Look(func(v fsm.BriefView) {
-			after = v.Queues(after, scanBatchSize, func(name string, waits fsm.Duration) {
+			after = v.Queues(after, scanBatchSize, func(name string, waits api.Duration) {
 				if waits >= waitMin {
 					long = append(long, longWait{name: name, waits: waits})
 				}

@@ -6,20 +6,20 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A wait for a name without a holder gets its own reason.
 func TestReasonsForWaits(t *testing.T) {
 	inBubble(t, func(m *machine, a *Advisor) {
-		anna, ben := m.open("anna", fsm.Hour), m.open("ben", fsm.Hour)
-		m.apply(fsm.Command{Op: fsm.OpGuard, Nonce: backend.NewNonce(), Specs: []fsm.LockSpec{{Name: "guarded"}}})
+		anna, ben := m.open("anna", api.Hour), m.open("ben", api.Hour)
+		m.apply(api.Command{Op: api.OpGuard, Nonce: backend.NewNonce(), Specs: []api.LockSpec{{Name: "guarded"}}})
 		m.acquire(ben, "1", "other")
 		m.acquire(ben, "2", "awaited/earlier", "other")
 		for _, name := range []string{"held/", "awaited/"} {
-			prefix := []fsm.LockSpec{{Name: name, Kind: fsm.KindPrefix, Mode: fsm.Exclusive}}
-			m.apply(fsm.Command{Op: fsm.OpAcquire, Session: anna, Wait: fsm.Forever, Specs: prefix})
+			prefix := []api.LockSpec{{Name: name, Kind: api.KindPrefix, Mode: api.Exclusive}}
+			m.apply(api.Command{Op: api.OpAcquire, Session: anna, Wait: api.Forever, Specs: prefix})
 			m.acquire(ben, name, name+"x")
 		}
 		m.acquire(ben, "3", "guarded")

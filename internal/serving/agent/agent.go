@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -38,24 +38,24 @@ type Agent struct {
 // A Beneficiary is the party that a command is for: a session with its secret, or no session, which
 // is the zero value. Grants without a session end with their MaxHold.
 type Beneficiary struct {
-	Session fsm.SessionID
-	Secret  fsm.Secret
+	Session api.SessionID
+	Secret  api.Secret
 	// Identity is whose quota the command counts against, and who owns a grant without a session:
-	// see fsm.Command.
+	// see api.Command.
 	Identity string
 	// Proof protects a grant without a session: only a Beneficiary with the acquire's Proof can
 	// change it. It is a random number that the client keeps secret, and it survives upgrades and
 	// downgrades.
 	Proof uint64
 	// Own restricts the release of a grant without a session to grants acquired for Identity. See
-	// fsm.Command.
+	// api.Command.
 	Own bool
 }
 
 // A Request describes an acquire.
 type Request struct {
 	For     Beneficiary
-	Specs   []fsm.LockSpec
+	Specs   []api.LockSpec
 	Owner   string        // empty generates a unique owner
 	Wait    time.Duration // 0 does not wait; negative waits until ctx ends
 	MaxHold time.Duration // 0 means no limit, which requires a session
@@ -64,17 +64,17 @@ type Request struct {
 	MaxWaiters uint32
 	// Converts is a grant of the beneficiary that the new one replaces: see lockapi.Grant.Upgrade.
 	// MaxHold and MinHold must be 0, and carry over.
-	Converts fsm.GrantID
+	Converts api.GrantID
 	// Within are grants that stay held until this request ends. If it would wait forever because of
 	// them, the status is StatusDeadlock.
-	Within []fsm.GrantRef
+	Within []api.GrantRef
 	// HoldKey lets the request through a prefix that is held manually with this key.
 	HoldKey string
 	// Manual makes the grant a key, and requires a ManualKey. Unlike other keyed requests, it
 	// leaves the queue when ctx ends. The error is then ErrUnknown.
-	Manual *fsm.ManualHold
+	Manual *api.ManualHold
 	// Notify makes the grant accept recalls, which go to the beneficiary's session. It requires
-	// one, and fsm.LevelSecond. Converts must be 0.
+	// one, and api.LevelSecond. Converts must be 0.
 	Notify bool
 	// Key, if set, is the beneficiary's idempotency key. A request with the same key, even through
 	// another agent, gets the first request's grant while that is held. A keyed request therefore
@@ -82,10 +82,10 @@ type Request struct {
 	// Without a response from the state machine, it is given up soon after Wait. Unless the key is
 	// transient, it is used up once the grant has ended or the lock was found busy: for
 	// fsm.TombstoneTTL, a retry then gets StatusNotHeld.
-	Key fsm.Nonce
+	Key api.Nonce
 	// Expires, if set, is the machine time at which the client gives up. A request that reaches the
 	// state machine later has no effect (StatusLate).
-	Expires fsm.Instant
+	Expires api.Instant
 }
 
 // Options configure an Agent's own session. The zero value is ready to use.
@@ -118,11 +118,11 @@ func New(b backend.Backend, o Options) (*Agent, error) {
 //
 // An acquire without a Key whose ctx has ended is withdrawn in the background, for as long as the
 // agent's session is open.
-func (a *Agent) Acquire(ctx context.Context, r Request) (fsm.Result, error) {
+func (a *Agent) Acquire(ctx context.Context, r Request) (api.Result, error) {
 	if r.Manual != nil {
 		return a.holdManually(ctx, r)
 	}
-	if r.Key != (fsm.Nonce{}) {
+	if r.Key != (api.Nonce{}) {
 		return a.join(ctx, r)
 	}
 	r.Key = backend.NewNonce().Transient() // lets it be repeated in another session
@@ -131,24 +131,24 @@ func (a *Agent) Acquire(ctx context.Context, r Request) (fsm.Result, error) {
 
 // acquire implements Acquire. If keyed, the request carries its client's key, and ctx limits only
 // how long it is sent without a response.
-func (a *Agent) acquire(ctx context.Context, q *Request, keyed bool) (fsm.Result, error) {
+func (a *Agent) acquire(ctx context.Context, q *Request, keyed bool) (api.Result, error) {
 	c := a.client
 	began := c.Now()
 	for uncertain := false; ; uncertain = true { // an earlier session might have been granted the lock
 		s, err := c.Session(ctx)
-		var r fsm.Result
+		var r api.Result
 		if err == nil {
-			wait := fsm.Forever
+			wait := api.Forever
 			if q.Wait >= 0 { // only the remainder: opening the session can take a while
-				wait = fsm.Duration(max(0, q.Wait-(c.Now()-began)))
+				wait = api.Duration(max(0, q.Wait-(c.Now()-began)))
 			}
 			r, err = s.AcquireFor(ctx, q.command(wait), keyed)
 		}
 		switch {
-		case err == nil && r.Status == fsm.StatusBusy && q.Wait > 0: // it waited in an earlier session
-			r.Status = fsm.StatusTimeout
+		case err == nil && r.Status == api.StatusBusy && q.Wait > 0: // it waited in an earlier session
+			r.Status = api.StatusTimeout
 			return r, nil
-		case err == nil && r.Status == fsm.StatusLate && uncertain:
+		case err == nil && r.Status == api.StatusLate && uncertain:
 			return r, wrapAcquireError(q.Specs, backend.ErrUnknown)
 		case err != nil && uncertain && !errors.Is(err, backend.ErrSessionGone) && !errors.Is(err, backend.ErrUnknown):
 			return r, wrapAcquireError(q.Specs, fmt.Errorf("%w: %w", backend.ErrUnknown, err))
@@ -158,7 +158,7 @@ func (a *Agent) acquire(ctx context.Context, q *Request, keyed bool) (fsm.Result
 	}
 }
 
-func wrapAcquireError(specs []fsm.LockSpec, err error) error {
+func wrapAcquireError(specs []api.LockSpec, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -172,10 +172,10 @@ func wrapError(op, name string, err error) error {
 	return fmt.Errorf("%s %q: %w", op, name, err)
 }
 
-func (q *Request) command(wait fsm.Duration) fsm.Command {
-	c := fsm.Command{
-		Op: fsm.OpAcquire, Specs: q.Specs, Owner: q.Owner, Wait: wait, MaxHold: fsm.Duration(q.MaxHold),
-		MinHold: fsm.Duration(q.MinHold), Nonce: q.Key, Expires: q.Expires,
+func (q *Request) command(wait api.Duration) api.Command {
+	c := api.Command{
+		Op: api.OpAcquire, Specs: q.Specs, Owner: q.Owner, Wait: wait, MaxHold: api.Duration(q.MaxHold),
+		MinHold: api.Duration(q.MinHold), Nonce: q.Key, Expires: q.Expires,
 		Within: q.Within, Detect: q.Within != nil || q.Converts != 0 && wait != 0, MaxWaiters: q.MaxWaiters,
 		Converts: q.Converts, HoldKey: q.HoldKey, Notify: q.Notify, Manual: q.Manual,
 	}
@@ -184,24 +184,24 @@ func (q *Request) command(wait fsm.Duration) fsm.Command {
 }
 
 // Ref returns a reference to one of the beneficiary's grants, for Request.Within.
-func (b *Beneficiary) Ref(g fsm.GrantID) fsm.GrantRef {
-	if b.Session == fsm.ReservedSession {
-		return fsm.GrantRef{Grant: g, Proof: b.Proof}
+func (b *Beneficiary) Ref(g api.GrantID) api.GrantRef {
+	if b.Session == api.ReservedSession {
+		return api.GrantRef{Grant: g, Proof: b.Proof}
 	}
 	return backend.Ref(b.Session, b.Secret, g)
 }
 
 // apply makes c a command on the beneficiary's behalf.
-func (b *Beneficiary) apply(c *fsm.Command) {
-	c.Behalf = fsm.BehalfNobody
+func (b *Beneficiary) apply(c *api.Command) {
+	c.Behalf = api.BehalfNobody
 	c.Identity = b.Identity
 	c.Proof = b.Proof
-	if b.Session != fsm.ReservedSession {
-		c.Behalf = fsm.BehalfAnother
+	if b.Session != api.ReservedSession {
+		c.Behalf = api.BehalfAnother
 		c.For = b.Session
 		c.Secret = b.Secret
 		c.Proof = 0
-	} else if c.Op == fsm.OpRelease {
+	} else if c.Op == api.OpRelease {
 		c.Own = b.Own
 	}
 }
@@ -209,8 +209,8 @@ func (b *Beneficiary) apply(c *fsm.Command) {
 // Release releases a grant of the beneficiary; name must be one of its locks. The status is
 // StatusNotHeld if the grant had already ended. If ctx ends first, the error matches ctx's and
 // either ErrUnknown (the agent keeps trying) or ErrUnavailable (nothing was done).
-func (a *Agent) Release(ctx context.Context, to Beneficiary, name string, g fsm.GrantID) (fsm.Result, error) {
-	c := fsm.Command{Op: fsm.OpRelease, Grant: g, Specs: []fsm.LockSpec{{Name: name}}}
+func (a *Agent) Release(ctx context.Context, to Beneficiary, name string, g api.GrantID) (api.Result, error) {
+	c := api.Command{Op: api.OpRelease, Grant: g, Specs: []api.LockSpec{{Name: name}}}
 	to.apply(&c)
 	r, err := a.do(ctx, c, session.Urgent)
 	return r, wrapError("release", name, err)
@@ -219,19 +219,19 @@ func (a *Agent) Release(ctx context.Context, to Beneficiary, name string, g fsm.
 // Extend moves the end of a grant's MaxHold to d from now, but never earlier. Its arguments, status
 // and errors are as for Release.
 func (a *Agent) Extend(
-	ctx context.Context, to Beneficiary, name string, g fsm.GrantID, d time.Duration,
-) (fsm.Result, error) {
-	c := fsm.Command{Op: fsm.OpExtend, Grant: g, Specs: []fsm.LockSpec{{Name: name}}, MaxHold: fsm.Duration(d)}
+	ctx context.Context, to Beneficiary, name string, g api.GrantID, d time.Duration,
+) (api.Result, error) {
+	c := api.Command{Op: api.OpExtend, Grant: g, Specs: []api.LockSpec{{Name: name}}, MaxHold: api.Duration(d)}
 	to.apply(&c)
 	r, err := a.do(ctx, c, session.Ordinary)
 	return r, wrapError("extend", name, err)
 }
 
 // do sends a command until there is a response, across sessions if necessary.
-func (a *Agent) do(ctx context.Context, c fsm.Command, priority session.Priority) (fsm.Result, error) {
+func (a *Agent) do(ctx context.Context, c api.Command, priority session.Priority) (api.Result, error) {
 	for uncertain := false; ; {
 		s, err := a.client.Session(ctx)
-		var r fsm.Result
+		var r api.Result
 		if err == nil {
 			var sent bool
 			r, sent, err = s.DoFor(ctx, c, priority)
@@ -241,13 +241,13 @@ func (a *Agent) do(ctx context.Context, c fsm.Command, priority session.Priority
 		switch {
 		case gone && uncertain && !isRepeatable(&c):
 			return r, fmt.Errorf("%w: the node's own session ended", backend.ErrUnknown)
-		case err == nil && c.Op == fsm.OpRecall && !gone: // an earlier attempt has ended no grant
+		case err == nil && c.Op == api.OpRecall && !gone: // an earlier attempt has ended no grant
 			return r, nil
-		case err == nil && uncertain && (r.Status == fsm.StatusNotHeld || r.Status == fsm.StatusBusy):
+		case err == nil && uncertain && (r.Status == api.StatusNotHeld || r.Status == api.StatusBusy):
 			// The same command might have released the grant, or written the key, in an earlier
 			// session.
 			return r, fmt.Errorf("%w: an earlier attempt might have changed it", backend.ErrUnknown)
-		case err == nil && uncertain && r.Status == fsm.StatusLate:
+		case err == nil && uncertain && r.Status == api.StatusLate:
 			return r, fmt.Errorf("%w: it could not be retried in time", backend.ErrUnknown)
 		case gone: // repeat it in the next session
 		case err == nil:
@@ -256,7 +256,7 @@ func (a *Agent) do(ctx context.Context, c fsm.Command, priority session.Priority
 			if uncertain && !errors.Is(err, backend.ErrUnknown) {
 				err = fmt.Errorf("%w: %w", backend.ErrUnknown, err)
 			}
-			return fsm.Result{}, err
+			return api.Result{}, err
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -25,27 +25,27 @@ func TestAgentActsForOthers(t *testing.T) {
 		a, _ := w.Agent()
 		someone := w.Beneficiary(1)
 		for _, to := range []agent.Beneficiary{sessiontest.NoSession, someone} {
-			g := w.Gets(a, sessiontest.Request(to, "x", 0), fsm.StatusOK)
+			g := w.Gets(a, sessiontest.Request(to, "x", 0), api.StatusOK)
 			if v := w.Show("x"); len(v.Holders) != 1 || v.Holders[0].Session != to.Session || v.Holders[0].Token != g.Token {
 				t.Errorf("%+v", v)
 			}
-			w.Gets(a, sessiontest.Request(to, "x", 0), fsm.StatusBusy) // each request is an owner of its own
-			w.Gets(a, sessiontest.Request(to, "x", time.Second), fsm.StatusTimeout)
-			if r, err := a.Extend(w.Ctx, to, "x", g.Grant, 2*time.Hour); err != nil || r.Status != fsm.StatusOK {
+			w.Gets(a, sessiontest.Request(to, "x", 0), api.StatusBusy) // each request is an owner of its own
+			w.Gets(a, sessiontest.Request(to, "x", time.Second), api.StatusTimeout)
+			if r, err := a.Extend(w.Ctx, to, "x", g.Grant, 2*time.Hour); err != nil || r.Status != api.StatusOK {
 				t.Errorf("extend: %+v, %v", r, err)
 			}
-			if r, err := a.Release(w.Ctx, to, "y", g.Grant); err != nil || r.Status != fsm.StatusNotHeld {
+			if r, err := a.Release(w.Ctx, to, "y", g.Grant); err != nil || r.Status != api.StatusNotHeld {
 				t.Errorf("release by another name: %+v, %v", r, err)
 			}
-			if r, err := a.Release(w.Ctx, to, "x", g.Grant); err != nil || r.Status != fsm.StatusOK {
+			if r, err := a.Release(w.Ctx, to, "x", g.Grant); err != nil || r.Status != api.StatusOK {
 				t.Errorf("release: %+v, %v", r, err)
 			}
 			w.WantIdle("x")
 		}
 		short := sessiontest.Request(sessiontest.NoSession, "x", 0)
 		short.MaxHold = time.Second
-		w.Gets(a, short, fsm.StatusOK)
-		w.Gets(a, sessiontest.Request(someone, "x", time.Minute), fsm.StatusOK) // after it expires
+		w.Gets(a, short, api.StatusOK)
+		w.Gets(a, sessiontest.Request(someone, "x", time.Minute), api.StatusOK) // after it expires
 		require.NoError(t, a.Close(w.Ctx))
 		if v := w.Show("x"); len(v.Holders) != 1 || v.Holders[0].Session != someone.Session {
 			t.Errorf("the grant went with the agent: %+v", v)
@@ -64,15 +64,15 @@ func TestAgentIsRefused(t *testing.T) {
 		someone := w.Beneficiary(1)
 		stranger := someone
 		stranger.Secret[0]++
-		w.Gets(a, sessiontest.Request(stranger, "x", 0), fsm.StatusBadBeneficiary)
-		w.Gets(a, sessiontest.Request(sessiontest.NoSession, "", 0), fsm.StatusInvalid)
-		g := w.Gets(a, sessiontest.Request(someone, "x", 0), fsm.StatusOK)
-		if r, err := a.Release(w.Ctx, stranger, "x", g.Grant); err != nil || r.Status != fsm.StatusBadBeneficiary {
+		w.Gets(a, sessiontest.Request(stranger, "x", 0), api.StatusBadBeneficiary)
+		w.Gets(a, sessiontest.Request(sessiontest.NoSession, "", 0), api.StatusInvalid)
+		g := w.Gets(a, sessiontest.Request(someone, "x", 0), api.StatusOK)
+		if r, err := a.Release(w.Ctx, stranger, "x", g.Grant); err != nil || r.Status != api.StatusBadBeneficiary {
 			t.Errorf("%+v, %v", r, err)
 		}
 		unbounded := sessiontest.Request(sessiontest.NoSession, "y", 0)
 		unbounded.MaxHold = 0
-		if r := w.Gets(a, unbounded, fsm.StatusInvalid); r.Limit != fsm.LimitMaxHold {
+		if r := w.Gets(a, unbounded, api.StatusInvalid); r.Limit != api.LimitMaxHold {
 			t.Errorf("%+v", r)
 		}
 		if _, err := agent.New(w.Machine, agent.Options{TTL: 1}); !errors.Is(err, lockapi.ErrInvalid) {
@@ -87,8 +87,8 @@ func TestAgentsAreDifferentOwners(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		one, _ := w.Agent()
 		two, _ := w.Agent()
-		w.Gets(one, sessiontest.Request(sessiontest.NoSession, "x", 0), fsm.StatusOK)
-		w.Gets(two, sessiontest.Request(sessiontest.NoSession, "x", 0), fsm.StatusBusy)
+		w.Gets(one, sessiontest.Request(sessiontest.NoSession, "x", 0), api.StatusOK)
+		w.Gets(two, sessiontest.Request(sessiontest.NoSession, "x", 0), api.StatusBusy)
 	})
 }
 
@@ -99,13 +99,13 @@ func TestAgentWithdraws(t *testing.T) {
 		t.Run(fmt.Sprint(crossing), func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				a, l := w.Agent()
-				held := w.Gets(a, sessiontest.Request(sessiontest.NoSession, "x", 0), fsm.StatusOK)
+				held := w.Gets(a, sessiontest.Request(sessiontest.NoSession, "x", 0), api.StatusOK)
 				ctx, cancel := context.WithCancel(w.Ctx)
 				waiting := w.Asks(ctx, a, sessiontest.Request(sessiontest.NoSession, "x", -1))
 				open := make(chan struct{})
 				if crossing {
-					l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-						if c.Op == fsm.OpAbandon {
+					l.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+						if c.Op == api.OpAbandon {
 							<-open
 						}
 						return pass()
@@ -116,10 +116,10 @@ func TestAgentWithdraws(t *testing.T) {
 				if !errors.Is(got.Err, context.Canceled) || errors.Is(got.Err, lockapi.ErrUnknown) != crossing {
 					t.Errorf("%v", got.Err)
 				}
-				if r, err := a.Release(w.Ctx, sessiontest.NoSession, "x", held.Grant); err != nil || r.Status != fsm.StatusOK {
+				if r, err := a.Release(w.Ctx, sessiontest.NoSession, "x", held.Grant); err != nil || r.Status != api.StatusOK {
 					t.Errorf("%+v, %v", r, err)
 				}
-				w.Gets(a, sessiontest.Request(sessiontest.NoSession, "other", 0), fsm.StatusOK) // acknowledges
+				w.Gets(a, sessiontest.Request(sessiontest.NoSession, "other", 0), api.StatusOK) // acknowledges
 				close(open)
 				w.WantIdle("x")
 			})
@@ -131,13 +131,13 @@ func TestAgentWithdraws(t *testing.T) {
 func TestAgentWithdrawsLateGrant(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a, l := w.Agent()
-		w.Gets(a, sessiontest.Request(sessiontest.NoSession, "other", 0), fsm.StatusOK) // opens the agent's session
+		w.Gets(a, sessiontest.Request(sessiontest.NoSession, "other", 0), api.StatusOK) // opens the agent's session
 
 		for range 20 { // the end and the grant are noticed in any order
 			ctx, cancel := context.WithCancel(w.Ctx)
-			l.Behave(func(_ context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+			l.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 				r, err := pass()
-				if c.Op == fsm.OpAcquire {
+				if c.Op == api.OpAcquire {
 					cancel()
 				}
 				return r, err
@@ -155,13 +155,13 @@ func TestAgentWithdrawsLateGrant(t *testing.T) {
 func TestAgentWithdrawsFromAFullWindow(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a, l := w.Agent()
-		w.Gets(a, sessiontest.Request(sessiontest.NoSession, "warm", 0), fsm.StatusOK)
+		w.Gets(a, sessiontest.Request(sessiontest.NoSession, "warm", 0), api.StatusOK)
 		l.Cut()
 		ctx, cancel := context.WithTimeout(w.Ctx, time.Second)
 		defer cancel()
 		var wg sync.WaitGroup
 		name := func(i int) string { return fmt.Sprint("full/", i) }
-		for i := range fsm.WindowSize {
+		for i := range api.WindowSize {
 			wg.Go(func() {
 				if _, err := a.Acquire(ctx, sessiontest.Request(sessiontest.NoSession, name(i), -1)); !errors.Is(err,
 					context.DeadlineExceeded) {
@@ -172,7 +172,7 @@ func TestAgentWithdrawsFromAFullWindow(t *testing.T) {
 		wg.Wait()
 		l.Heal()
 		time.Sleep(2 * time.Second)
-		for i := range fsm.WindowSize {
+		for i := range api.WindowSize {
 			w.WantIdle(name(i))
 		}
 		w.WantWindowKept(l)
@@ -185,29 +185,29 @@ func TestAgentOutlivesItsSession(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a, l := w.Agent()
 		other, _ := w.Agent()
-		held := w.Gets(other, sessiontest.Request(sessiontest.NoSession, "wanted", 0), fsm.StatusOK)
+		held := w.Gets(other, sessiontest.Request(sessiontest.NoSession, "wanted", 0), api.StatusOK)
 		waiting := w.Asks(w.Ctx, a, sessiontest.Request(sessiontest.NoSession, "wanted", time.Hour))
 		tried := w.Asks(w.Ctx, a, sessiontest.Request(sessiontest.NoSession, "wanted", 3*ttl/2))
-		l.Behave(sessiontest.LostAnswer(fsm.OpAcquire), func(fsm.Outcome) bool { return false })
+		l.Behave(sessiontest.LostAnswer(api.OpAcquire), func(api.Outcome) bool { return false })
 		granted := w.Asks(w.Ctx, a, sessiontest.Request(sessiontest.NoSession, "x", 0))
 		token := w.Show("x").Holders[0].Token
 		time.Sleep(2 * ttl)
 		l.Heal()
-		if got := <-granted; got.Err != nil || got.Status != fsm.StatusOK || got.Token != token {
+		if got := <-granted; got.Err != nil || got.Status != api.StatusOK || got.Token != token {
 			t.Errorf("%+v, %v, want token %d", got.Result, got.Err, token)
 		}
-		if got := <-tried; got.Err != nil || got.Status != fsm.StatusTimeout {
+		if got := <-tried; got.Err != nil || got.Status != api.StatusTimeout {
 			t.Errorf("whose time was up meanwhile: %+v, %v", got.Result, got.Err)
 		}
 		if r, err := other.Release(w.Ctx, sessiontest.NoSession, "wanted", held.Grant); err != nil ||
-			r.Status != fsm.StatusOK {
+			r.Status != api.StatusOK {
 			t.Errorf("%+v, %v", r, err)
 		}
-		if got := <-waiting; got.Err != nil || got.Status != fsm.StatusOK {
+		if got := <-waiting; got.Err != nil || got.Status != api.StatusOK {
 			t.Errorf("%+v, %v", got.Result, got.Err)
 		}
 		// If the response to a release and its session are lost, its result is unknown.
-		l.Behave(sessiontest.LostAnswer(fsm.OpRelease), nil)
+		l.Behave(sessiontest.LostAnswer(api.OpRelease), nil)
 		released := make(chan error, 1)
 		go func() {
 			_, err := a.Release(w.Ctx, sessiontest.NoSession, "x", w.grantID("x"))
@@ -227,7 +227,7 @@ func TestAgentKeepsTheDeadline(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				a, l := w.Agent()
 				other, _ := w.Agent()
-				w.Gets(other, sessiontest.Request(sessiontest.NoSession, "x", 0), fsm.StatusOK)
+				w.Gets(other, sessiontest.Request(sessiontest.NoSession, "x", 0), api.StatusOK)
 				began := time.Now()
 				waiting := w.Asks(w.Ctx, a, sessiontest.Request(sessiontest.NoSession, "x", 3*ttl))
 				time.Sleep(cut)
@@ -235,7 +235,7 @@ func TestAgentKeepsTheDeadline(t *testing.T) {
 				time.Sleep(lasts)
 				l.Heal()
 				got, ends := <-waiting, max(3*ttl, cut+lasts)
-				if took := time.Since(began); got.Err != nil || got.Status != fsm.StatusTimeout || took < 3*ttl ||
+				if took := time.Since(began); got.Err != nil || got.Status != api.StatusTimeout || took < 3*ttl ||
 					took > ends+ttl/10 {
 					t.Errorf("without a node from %v for %v, it waited %v, want %v: %+v, %v",
 						cut, lasts, took, ends, got.Result, got.Err)
@@ -250,8 +250,8 @@ func TestAgentKeepsTheDeadline(t *testing.T) {
 func TestAgentReportsUnknownOutcome(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a, l := w.Agent()
-		w.Gets(a, sessiontest.Request(sessiontest.NoSession, "warm", 0), fsm.StatusOK)
-		l.Behave(sessiontest.LostAnswer(fsm.OpAcquire), func(fsm.Outcome) bool { return false })
+		w.Gets(a, sessiontest.Request(sessiontest.NoSession, "warm", 0), api.StatusOK)
+		l.Behave(sessiontest.LostAnswer(api.OpAcquire), func(api.Outcome) bool { return false })
 		ctx, cancel := context.WithTimeout(w.Ctx, 3*ttl)
 		defer cancel()
 		got := <-w.Asks(ctx, a, sessiontest.Request(sessiontest.NoSession, "x", 0))
@@ -266,9 +266,9 @@ func TestAgentReportsUnknownOutcome(t *testing.T) {
 }
 
 // grantID returns the ID of a name's grant, from the logs of all lines.
-func (w *world) grantID(name string) fsm.GrantID {
+func (w *world) grantID(name string) api.GrantID {
 	for _, l := range w.Lines {
-		for _, s := range l.Executed(fsm.OpAcquire) {
+		for _, s := range l.Executed(api.OpAcquire) {
 			if s.Specs[0].Name == name && s.Result.Grant != 0 {
 				return s.Result.Grant
 			}
@@ -283,9 +283,9 @@ func TestAgentKeys(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		one, l := w.Agent()
 		two, _ := w.Agent()
-		held := w.Gets(one, sessiontest.Request(sessiontest.NoSession, "x", 0), fsm.StatusOK)
+		held := w.Gets(one, sessiontest.Request(sessiontest.NoSession, "x", 0), api.StatusOK)
 		r := sessiontest.Request(sessiontest.NoSession, "x", time.Hour)
-		r.Key = fsm.Nonce{Hi: 5, Lo: 6}
+		r.Key = api.Nonce{Hi: 5, Lo: 6}
 		ctx, cancel := context.WithCancel(w.Ctx)
 		gone := w.Asks(ctx, one, r)
 		cancel()
@@ -297,17 +297,17 @@ func TestAgentKeys(t *testing.T) {
 			t.Errorf("a request with a key waits %d times", len(v.Waiters))
 		}
 		other := r
-		other.Specs = []fsm.LockSpec{backend.Shared("x")}
-		w.Gets(one, other, fsm.StatusInvalid)
+		other.Specs = []api.LockSpec{backend.Shared("x")}
+		w.Gets(one, other, api.StatusInvalid)
 		if _, err := one.Release(w.Ctx, sessiontest.NoSession, "x", held.Grant); err != nil {
 			t.Fatal(err)
 		}
 		got := <-again
-		if got.Err != nil || got.Status != fsm.StatusOK {
+		if got.Err != nil || got.Status != api.StatusOK {
 			t.Fatalf("%+v, %v", got.Result, got.Err)
 		}
 		for _, a := range []*agent.Agent{one, two} {
-			if r := w.Gets(a, r, fsm.StatusOK); r.Grant != got.Grant || r.Token != got.Token {
+			if r := w.Gets(a, r, api.StatusOK); r.Grant != got.Grant || r.Token != got.Token {
 				t.Errorf("%+v, want grant %d", r, got.Grant)
 			}
 		}
@@ -316,7 +316,7 @@ func TestAgentKeys(t *testing.T) {
 			!strings.Contains(err.Error(), "must have a limit") {
 			t.Errorf("%v", err)
 		}
-		if n := len(l.Executed(fsm.OpAbandon)); n != 0 {
+		if n := len(l.Executed(api.OpAbandon)); n != 0 {
 			t.Errorf("a request with a key was withdrawn %d times", n)
 		}
 	})
@@ -327,9 +327,9 @@ func TestAgentKeys(t *testing.T) {
 func TestAgentErrors(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a, l := w.Agent()
-		held := w.Gets(a, sessiontest.Request(sessiontest.NoSession, "warm", 0), fsm.StatusOK)
-		l.Behave(func(context.Context, fsm.Command, sessiontest.Pass) (fsm.Result, error) {
-			return fsm.Result{}, &lockapi.OverloadError{What: "a queue", RetryAfter: time.Second}
+		held := w.Gets(a, sessiontest.Request(sessiontest.NoSession, "warm", 0), api.StatusOK)
+		l.Behave(func(context.Context, api.Command, sessiontest.Pass) (api.Result, error) {
+			return api.Result{}, &lockapi.OverloadError{What: "a queue", RetryAfter: time.Second}
 		}, nil)
 		began := time.Now()
 		_, err := a.Acquire(w.Ctx, sessiontest.Request(sessiontest.NoSession, "x", 0))
@@ -349,9 +349,9 @@ func TestAgentErrors(t *testing.T) {
 		l.Heal()
 		time.Sleep(time.Second)
 		w.WantIdle("warm") // it continued
-		held = w.Gets(a, sessiontest.Request(sessiontest.NoSession, "x", 0), fsm.StatusOK)
+		held = w.Gets(a, sessiontest.Request(sessiontest.NoSession, "x", 0), api.StatusOK)
 		keyed := sessiontest.Request(sessiontest.NoSession, "x", time.Hour)
-		keyed.Key = fsm.Nonce{Hi: 1}
+		keyed.Key = api.Nonce{Hi: 1}
 		waits := []<-chan sessiontest.Result{w.Asks(w.Ctx, a, sessiontest.Request(sessiontest.NoSession, "x", time.Hour)),
 			w.Asks(w.Ctx, a, keyed)}
 		require.NoError(t, a.Close(w.Ctx))
@@ -375,11 +375,11 @@ func TestAgentErrors(t *testing.T) {
 func TestAgentClosesDuringAnAcquire(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a, l := w.Agent()
-		w.Gets(a, sessiontest.Request(sessiontest.NoSession, "warm", 0), fsm.StatusOK)
+		w.Gets(a, sessiontest.Request(sessiontest.NoSession, "warm", 0), api.StatusOK)
 		granted := make(chan struct{})
-		l.Behave(func(_ context.Context, cmd fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+		l.Behave(func(_ context.Context, cmd api.Command, pass sessiontest.Pass) (api.Result, error) {
 			r, err := pass()
-			if cmd.Op == fsm.OpAcquire {
+			if cmd.Op == api.OpAcquire {
 				close(granted)
 				time.Sleep(50 * time.Millisecond)
 			}
@@ -390,10 +390,10 @@ func TestAgentClosesDuringAnAcquire(t *testing.T) {
 		answered := w.Asks(t.Context(), a, q)
 		<-granted
 		assert.NoError(t, a.Close(t.Context()))
-		if r := <-answered; r.Err == nil && r.Status == fsm.StatusOK && len(w.Show("x").Holders) == 0 {
+		if r := <-answered; r.Err == nil && r.Status == api.StatusOK && len(w.Show("x").Holders) == 0 {
 			t.Error("its client has the lock, but the lock is free")
 		}
-		if n := len(l.Sent(fsm.OpAbandon)); n != 0 {
+		if n := len(l.Sent(api.OpAbandon)); n != 0 {
 			t.Errorf("%d acquires were withdrawn", n)
 		}
 	})

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/quota"
 	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -24,8 +24,8 @@ const keyedRequestTimeout = 9 * time.Second
 
 // A requestKey is an idempotency key within a beneficiary's session.
 type requestKey struct {
-	session fsm.SessionID
-	key     fsm.Nonce
+	session api.SessionID
+	key     api.Nonce
 }
 
 // A keyedRequest is an acquire with an idempotency key. Once it is sent, it continues when its
@@ -37,7 +37,7 @@ type keyedRequest struct {
 	callers         atomic.Int64
 	request         Request
 	done            chan struct{} // closed when result and err are set
-	result          fsm.Result
+	result          api.Result
 	err             error
 }
 
@@ -50,30 +50,30 @@ func (f *keyedRequest) Value(key any) any {
 }
 
 // Wants implements caller.Caller. Without a caller the acquire is not sent, or not again.
-func (f *keyedRequest) Wants(fsm.Op, caller.Stage) bool { return f.callers.Load() > 0 }
+func (f *keyedRequest) Wants(api.Op, caller.Stage) bool { return f.callers.Load() > 0 }
 
 // join waits for the acquire with r's key, starting it if necessary.
-func (a *Agent) join(ctx context.Context, r Request) (fsm.Result, error) {
+func (a *Agent) join(ctx context.Context, r Request) (api.Result, error) {
 	if r.Wait < 0 {
-		return fsm.Result{},
+		return api.Result{},
 			wrapAcquireError(r.Specs,
 				fmt.Errorf("%w: an acquire with a key continues without its caller, so its wait must have a limit",
 					backend.ErrInvalid))
 	}
 	f, err := a.startKeyed(r)
 	if err != nil {
-		return fsm.Result{}, wrapAcquireError(r.Specs, err)
+		return api.Result{}, wrapAcquireError(r.Specs, err)
 	}
 	defer f.callers.Add(-1)
 	if !f.request.same(&r) {
 		// another request has this key; the state machine would say the same
-		return fsm.Result{Status: fsm.StatusInvalid}, nil
+		return api.Result{Status: api.StatusInvalid}, nil
 	}
 	select {
 	case <-f.done:
 		return f.result, f.err
 	case <-ctx.Done():
-		return fsm.Result{}, wrapAcquireError(r.Specs, fmt.Errorf("%w: %w (it continues; repeat it with the same key)",
+		return api.Result{}, wrapAcquireError(r.Specs, fmt.Errorf("%w: %w (it continues; repeat it with the same key)",
 			backend.ErrUnknown, ctx.Err()))
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -15,10 +15,10 @@ import (
 func TestAbandonedKeysHaveAQuota(t *testing.T) {
 	a := &Agent{keyed: make(map[requestKey]*keyedRequest), perIdentity: make(map[string]int)}
 	for i := range uint64(keyedRequestsMax / 2) {
-		a.keyed[requestKey{key: fsm.Nonce{Lo: i + 1}}] = nil
+		a.keyed[requestKey{key: api.Nonce{Lo: i + 1}}] = nil
 		a.perIdentity["mallory"]++
 	}
-	_, err := a.startKeyed(Request{For: Beneficiary{Identity: "mallory"}, Key: fsm.Nonce{Hi: 1}})
+	_, err := a.startKeyed(Request{For: Beneficiary{Identity: "mallory"}, Key: api.Nonce{Hi: 1}})
 	if !errors.Is(err, backend.ErrOverloaded) || !strings.Contains(err.Error(), "mallory has reached its quota") {
 		t.Errorf("%v", err)
 	}
@@ -28,13 +28,13 @@ func TestAbandonedKeysHaveAQuota(t *testing.T) {
 // and the session ID, but not the secret, does not get the result.
 func TestSameRequest(t *testing.T) {
 	one := Request{
-		For: Beneficiary{Session: 7, Secret: fsm.Secret{1}}, Specs: []fsm.LockSpec{backend.Exclusive("x")}, Owner: "o",
+		For: Beneficiary{Session: 7, Secret: api.Secret{1}}, Specs: []api.LockSpec{backend.Exclusive("x")}, Owner: "o",
 		MaxHold: time.Minute,
 	}
 	for what, change := range map[string]func(*Request){
 		"session": func(r *Request) { r.For.Session++ },
 		"secret":  func(r *Request) { r.For.Secret[0]++ },
-		"lock":    func(r *Request) { r.Specs = []fsm.LockSpec{backend.Shared("x")} },
+		"lock":    func(r *Request) { r.Specs = []api.LockSpec{backend.Shared("x")} },
 		"owner":   func(r *Request) { r.Owner = "" },
 		"time":    func(r *Request) { r.MaxHold++ },
 	} {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -19,17 +20,17 @@ import (
 // If ctx ends first, the error matches ctx's and either ErrUnknown (the agent keeps trying, unless
 // expires is set) or ErrUnavailable (nothing was done).
 func (a *Agent) Keyspace(
-	ctx context.Context, identity string, r *keyspace.Request, expires fsm.Instant,
+	ctx context.Context, identity string, r *keyspace.Request, expires api.Instant,
 ) (*keyspace.Response, error) {
-	c := fsm.Command{
-		Op: fsm.OpKeyspace, Body: string(fsm.AppendKeyspaceRequest(nil, r)), Expires: expires, Identity: identity,
+	c := api.Command{
+		Op: api.OpKeyspace, Body: string(fsm.AppendKeyspaceRequest(nil, r)), Expires: expires, Identity: identity,
 	}
 	priority := session.Ordinary
 	if r.Keeps() {
 		priority = session.Urgent
 	}
 	result, err := a.do(ctx, c, priority)
-	if err == nil && result.Status != fsm.StatusOK {
+	if err == nil && result.Status != api.StatusOK {
 		err = backend.ErrorOf(result)
 	}
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -18,22 +18,22 @@ import (
 func TestAgentAbandonsExpiringCommand(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a, l := w.Agent()
-		acquire := []fsm.Write{{Name: "x", Kind: fsm.WritePut, Value: "program"}}
-		write := func(one fsm.Write) {
+		acquire := []api.Write{{Name: "x", Kind: api.WritePut, Value: "program"}}
+		write := func(one api.Write) {
 			t.Helper()
-			if r, err := a.Write(w.Ctx, "", []fsm.Write{one}, fsm.Instant(fsm.Hour)); err != nil || r.Status != fsm.StatusOK {
+			if r, err := a.Write(w.Ctx, "", []api.Write{one}, api.Instant(api.Hour)); err != nil || r.Status != api.StatusOK {
 				t.Fatalf("%+v, %v", r, err)
 			}
 		}
-		release := func() fsm.Write {
-			return fsm.Write{Name: "x", Kind: fsm.WriteDelete, Token: w.Show("x").Holders[0].Token}
+		release := func() api.Write {
+			return api.Write{Name: "x", Kind: api.WriteDelete, Token: w.Show("x").Holders[0].Token}
 		}
 		write(acquire[0])
 		write(release())
 		l.Cut()
 		ctx, cancel := context.WithTimeout(w.Ctx, time.Second)
 		defer cancel()
-		if r, err := a.Write(ctx, "", acquire, fsm.Instant(fsm.Hour)); !errors.Is(err, context.DeadlineExceeded) {
+		if r, err := a.Write(ctx, "", acquire, api.Instant(api.Hour)); !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatalf("%+v, %v", r, err)
 		}
 		l.Heal()
@@ -53,10 +53,10 @@ func TestAgentGivesUpAKeyInAnOutage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				a, l := w.Agent()
-				w.Gets(a, sessiontest.Request(sessiontest.NoSession, "another", 0), fsm.StatusOK) // it has a session
+				w.Gets(a, sessiontest.Request(sessiontest.NoSession, "another", 0), api.StatusOK) // it has a session
 				l.Cut()
 				r := sessiontest.Request(sessiontest.NoSession, "x", wait)
-				r.Key = fsm.Nonce{Hi: 5, Lo: 6}
+				r.Key = api.Nonce{Hi: 5, Lo: 6}
 				ctx, cancel := context.WithTimeout(w.Ctx, wait+10*time.Second)
 				defer cancel()
 				if got, err := a.Acquire(ctx, r); !errors.Is(err, lockapi.ErrUnknown) {
@@ -66,7 +66,7 @@ func TestAgentGivesUpAKeyInAnOutage(t *testing.T) {
 				l.Heal()
 				time.Sleep(ttl)
 				w.WantIdle("x")
-				w.Gets(a, r, fsm.StatusOK)
+				w.Gets(a, r, api.StatusOK)
 			})
 		})
 	}
@@ -76,9 +76,9 @@ func TestAgentGivesUpAKeyInAnOutage(t *testing.T) {
 func TestLateForce(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a, _ := w.Agent()
-		w.Gets(a, sessiontest.Request(sessiontest.NoSession, "x", 0), fsm.StatusOK)
+		w.Gets(a, sessiontest.Request(sessiontest.NoSession, "x", 0), api.StatusOK)
 		time.Sleep(time.Second)
-		if r, err := a.Force(w.Ctx, "x", 0, 0, fsm.Instant(1)); err != nil || r.Status != fsm.StatusLate {
+		if r, err := a.Force(w.Ctx, "x", 0, 0, api.Instant(1)); err != nil || r.Status != api.StatusLate {
 			t.Errorf("%+v, %v", r, err)
 		}
 		if v := w.Show("x"); len(v.Holders) != 1 {
@@ -94,8 +94,8 @@ func TestForceSparesTheNextHolder(t *testing.T) {
 		const readers = 200 // two commands end as many
 		for range readers {
 			r := sessiontest.Request(sessiontest.NoSession, "x", 0)
-			r.Specs = []fsm.LockSpec{backend.Shared("x")}
-			w.Gets(a, r, fsm.StatusOK)
+			r.Specs = []api.LockSpec{backend.Shared("x")}
+			w.Gets(a, r, api.StatusOK)
 		}
 		writer := w.Asks(w.Ctx, a, sessiontest.Request(sessiontest.NoSession, "x", time.Minute))
 		synctest.Wait()

@@ -7,24 +7,24 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // ManualKey returns the Key of a Request with a ManualHold. holder lists everything that tells the
 // lock's holders apart. request is the same for all attempts of one request, or 0 if the client
 // does not identify its requests.
-func ManualKey(name string, request uint64, holder ...string) fsm.Nonce {
+func ManualKey(name string, request uint64, holder ...string) api.Nonce {
 	sum := sha256.Sum256(fmt.Appendf(nil, "manual hold of %q by %q", name, holder))
 	if request == 0 {
 		request = backend.NewNonce().Lo
 	}
-	return fsm.Nonce{Hi: binary.LittleEndian.Uint64(sum[:]), Lo: request}.Remembered()
+	return api.Nonce{Hi: binary.LittleEndian.Uint64(sum[:]), Lo: request}.Remembered()
 }
 
 // holdManually is Acquire for a manual hold. If ctx ends, the request leaves the queue, but a hold
 // that it got just before remains.
-func (a *Agent) holdManually(ctx context.Context, q Request) (fsm.Result, error) {
+func (a *Agent) holdManually(ctx context.Context, q Request) (api.Result, error) {
 	r, err := a.acquire(ctx, &q, false)
 	if err != nil && ctx.Err() != nil && !errors.Is(err, backend.ErrUnavailable) {
 		return r, wrapAcquireError(q.Specs, fmt.Errorf("%w: %w", backend.ErrUnknown, ctx.Err()))

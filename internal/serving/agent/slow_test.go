@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
 )
@@ -22,8 +22,8 @@ func TestUnansweredCommandsDelayOnlyTheirClient(t *testing.T) {
 		t.Run(fmt.Sprint("arrive=", arrive), func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				a, l := w.Agent()
-				w.Gets(a, sessiontest.Request(agent.Beneficiary{Identity: "alice", Proof: 7}, "warm", 0), fsm.StatusOK)
-				l.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+				w.Gets(a, sessiontest.Request(agent.Beneficiary{Identity: "alice", Proof: 7}, "warm", 0), api.StatusOK)
+				l.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 					if c.Identity == "" || c.Identity == "alice" {
 						return pass()
 					}
@@ -34,31 +34,31 @@ func TestUnansweredCommandsDelayOnlyTheirClient(t *testing.T) {
 					case <-ctx.Done():
 					case <-time.After(time.Second):
 					}
-					return fsm.Result{}, sessiontest.ErrLine
+					return api.Result{}, sessiontest.ErrLine
 				}, nil)
 				var slow sync.WaitGroup
 				const greedy = 3
-				for i := range greedy * fsm.WindowSize {
+				for i := range greedy * api.WindowSize {
 					slow.Go(func() {
 						by := fmt.Sprint("mallory", i%greedy)
-						w.Gets(a, sessiontest.Request(agent.Beneficiary{Identity: by, Proof: 7}, fmt.Sprint("slow/", i), 0), fsm.StatusOK)
+						w.Gets(a, sessiontest.Request(agent.Beneficiary{Identity: by, Proof: 7}, fmt.Sprint("slow/", i), 0), api.StatusOK)
 					})
 				}
 				synctest.Wait()
-				for range 2 * fsm.WindowSize {
+				for range 2 * api.WindowSize {
 					alice := agent.Beneficiary{Identity: "alice", Proof: 7}
 					g, err := a.Acquire(w.Timeout(ttl), sessiontest.Request(alice, "x", 0))
 					if err == nil {
 						g, err = a.Release(w.Timeout(ttl), alice, "x", g.Grant)
 					}
-					if err != nil || g.Status != fsm.StatusOK {
+					if err != nil || g.Status != api.StatusOK {
 						t.Errorf("%+v, %v", g, err)
 						break
 					}
 				}
 				l.Heal()
 				slow.Wait()
-				for i := range greedy * fsm.WindowSize {
+				for i := range greedy * api.WindowSize {
 					if v := w.Show(fmt.Sprint("slow/", i)); len(v.Holders) != 1 || v.Holders[0].Count != 1 {
 						t.Fatalf("command %d did not take effect once: %+v", i, v)
 					}

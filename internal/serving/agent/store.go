@@ -3,7 +3,7 @@ package agent
 import (
 	"context"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/session"
 )
 
@@ -12,10 +12,10 @@ import (
 // value cannot reappear. The status is StatusNotHeld if the grant has ended. The error is
 // ErrUnknown if the outcome is open.
 func (a *Agent) Store(
-	ctx context.Context, to Beneficiary, name string, g fsm.GrantID, value string, expires fsm.Instant,
-) (fsm.Result, error) {
-	c := fsm.Command{
-		Op: fsm.OpStore, Specs: []fsm.LockSpec{{Name: name}}, Body: value, Within: []fsm.GrantRef{to.Ref(g)},
+	ctx context.Context, to Beneficiary, name string, g api.GrantID, value string, expires api.Instant,
+) (api.Result, error) {
+	c := api.Command{
+		Op: api.OpStore, Specs: []api.LockSpec{{Name: name}}, Body: value, Within: []api.GrantRef{to.Ref(g)},
 		Expires: expires, Identity: to.Identity,
 	}
 	r, err := a.do(ctx, c, session.Ordinary)

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/internal/testing/assert"
@@ -19,38 +19,38 @@ import (
 // refusal in the next session is definite, and a command that could hit the next holder is not
 // sent again.
 func TestRefusalAfterALostSessionIsUnknown(t *testing.T) {
-	write := func(ctx context.Context, a *agent.Agent) (fsm.Result, error) {
-		return a.Write(ctx, "", []fsm.Write{{Name: "x", Kind: fsm.WritePut, Value: "v"}}, 0)
+	write := func(ctx context.Context, a *agent.Agent) (api.Result, error) {
+		return a.Write(ctx, "", []api.Write{{Name: "x", Kind: api.WritePut, Value: "v"}}, 0)
 	}
-	force := func(ctx context.Context, a *agent.Agent) (fsm.Result, error) { return a.Force(ctx, "x", 0, 0, 0) }
-	acquire := func(ctx context.Context, a *agent.Agent) (fsm.Result, error) {
+	force := func(ctx context.Context, a *agent.Agent) (api.Result, error) { return a.Force(ctx, "x", 0, 0, 0) }
+	acquire := func(ctx context.Context, a *agent.Agent) (api.Result, error) {
 		return a.Acquire(ctx, sessiontest.Request(sessiontest.NoSession, "x", 0))
 	}
 	for _, c := range []struct {
-		op    fsm.Op
-		send  func(context.Context, *agent.Agent) (fsm.Result, error)
-		retry fsm.Status // in the next session
+		op    api.Op
+		send  func(context.Context, *agent.Agent) (api.Result, error)
+		retry api.Status // in the next session
 		want  error
 	}{
-		{fsm.OpWrite, write, fsm.StatusOK, nil},
-		{fsm.OpWrite, write, fsm.StatusBusy, backend.ErrUnknown},
-		{fsm.OpWrite, write, fsm.StatusLate, backend.ErrUnknown},
-		{fsm.OpAcquire, acquire, fsm.StatusLate, backend.ErrUnknown},
-		{fsm.OpForce, force, fsm.StatusOK, backend.ErrUnknown},
+		{api.OpWrite, write, api.StatusOK, nil},
+		{api.OpWrite, write, api.StatusBusy, backend.ErrUnknown},
+		{api.OpWrite, write, api.StatusLate, backend.ErrUnknown},
+		{api.OpAcquire, acquire, api.StatusLate, backend.ErrUnknown},
+		{api.OpForce, force, api.StatusOK, backend.ErrUnknown},
 	} {
 		sessiontest.InWorld(t, func(t *testing.T, w *sessiontest.World) {
 			a, line := w.Agent()
-			line.Behave(func(_ context.Context, sent fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
+			line.Behave(func(_ context.Context, sent api.Command, pass sessiontest.Pass) (api.Result, error) {
 				if sent.Op != c.op {
 					return pass()
 				}
 				switch len(line.Sent(c.op)) {
 				case 1:
-					return fsm.Result{}, sessiontest.ErrLine
+					return api.Result{}, sessiontest.ErrLine
 				case 2:
-					return fsm.Result{Status: fsm.StatusSessionGone}, nil
+					return api.Result{Status: api.StatusSessionGone}, nil
 				default:
-					return fsm.Result{Status: c.retry}, nil
+					return api.Result{Status: c.retry}, nil
 				}
 			}, nil)
 			_, err := c.send(w.Ctx, a)
@@ -64,8 +64,8 @@ func TestKeyedAcquireCountsItsCallers(t *testing.T) {
 	sessiontest.InWorld(t, func(t *testing.T, w *sessiontest.World) {
 		a, line := w.Agent()
 		wanted := make(chan bool, 3)
-		line.Behave(func(ctx context.Context, c fsm.Command, pass sessiontest.Pass) (fsm.Result, error) {
-			for c.Op == fsm.OpAcquire && len(wanted) < cap(wanted) {
+		line.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+			for c.Op == api.OpAcquire && len(wanted) < cap(wanted) {
 				wanted <- caller.Of(ctx).Wants(c.Op, caller.Unsent)
 				time.Sleep(100 * time.Millisecond)
 			}
@@ -85,7 +85,7 @@ func TestKeyedAcquireCountsItsCallers(t *testing.T) {
 func TestManualKeyNearMisses(t *testing.T) {
 	key := agent.ManualKey("x", 1, "key", "k")
 	require.True(t, key == agent.ManualKey("x", 1, "key", "k"), "a retry has another key")
-	for i, other := range []fsm.Nonce{
+	for i, other := range []api.Nonce{
 		agent.ManualKey("y", 1, "key", "k"), agent.ManualKey("x", 2, "key", "k"), agent.ManualKey("x", 1, "key k"),
 	} {
 		require.True(t, key != other, fmt.Sprint("request ", i, " counts as a retry"))

@@ -5,33 +5,34 @@ import (
 	"fmt"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/session"
 )
 
-// Write writes keys for the Redis client with the given identity: see fsm.Write. If a key does not
+// Write writes keys for the Redis client with the given identity: see api.Write. If a key does not
 // match what the writes expect, the status is StatusBusy and nothing is written. The writes take
 // effect at most once, and not after machine time expires, if nonzero (StatusLate). The errors are
 // as for Keyspace.
 func (a *Agent) Write(
-	ctx context.Context, identity string, writes []fsm.Write, expires fsm.Instant,
-) (fsm.Result, error) {
-	return a.write(ctx, fsm.Command{Op: fsm.OpWrite, Writes: writes, Expires: expires, Identity: identity})
+	ctx context.Context, identity string, writes []api.Write, expires api.Instant,
+) (api.Result, error) {
+	return a.write(ctx, api.Command{Op: api.OpWrite, Writes: writes, Expires: expires, Identity: identity})
 }
 
 // WriteAgain retries a Write that got StatusBusy. If it gets StatusBusy again, the next call for
 // these keys has priority over other agents' writes. That call must follow soon; if nothing is left
 // to change, send a no-op write.
 func (a *Agent) WriteAgain(
-	ctx context.Context, identity string, writes []fsm.Write, expires fsm.Instant,
-) (fsm.Result, error) {
-	return a.write(ctx, fsm.Command{Op: fsm.OpWrite, Writes: writes, Expires: expires, Identity: identity, Reserve: true})
+	ctx context.Context, identity string, writes []api.Write, expires api.Instant,
+) (api.Result, error) {
+	return a.write(ctx, api.Command{Op: api.OpWrite, Writes: writes, Expires: expires, Identity: identity, Reserve: true})
 }
 
-func (a *Agent) write(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (a *Agent) write(ctx context.Context, c api.Command) (api.Result, error) {
 	writes := c.Writes
 	priority := session.Urgent
 	for i := range writes {
-		if writes[i].Kind == fsm.WritePut && writes[i].Token == 0 {
+		if writes[i].Kind == api.WritePut && writes[i].Token == 0 {
 			priority = session.Ordinary
 		}
 	}
@@ -44,12 +45,12 @@ func (a *Agent) write(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 
 // isRepeatable reports whether a command can safely be executed again in another session. A write
 // can, because its precondition no longer holds once it has succeeded.
-func isRepeatable(c *fsm.Command) bool {
+func isRepeatable(c *api.Command) bool {
 	switch c.Op {
-	case fsm.OpKeyspace:
+	case api.OpKeyspace:
 		r, _ := fsm.DecodeKeyspaceRequest(c.Body)
 		return r.Idempotent()
-	case fsm.OpForce, fsm.OpStore:
+	case api.OpForce, api.OpStore:
 		return false // by then, another client might hold the lock or have stored a value
 	default:
 		return true

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/sessiontest"
@@ -14,27 +14,27 @@ import (
 // The response to a write or a forced release is lost, and then so is the agent's session. The
 // command is neither executed again nor reported as failed: its outcome is unknown.
 func TestAgentWritesAtMostOnce(t *testing.T) {
-	for _, op := range []fsm.Op{fsm.OpWrite, fsm.OpForce} {
+	for _, op := range []api.Op{api.OpWrite, api.OpForce} {
 		t.Run(op.String(), func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				a, l := w.Agent()
 				b, _ := w.Agent()
-				put := func(by *agent.Agent, value string) fsm.Token {
-					r, err := by.Write(w.Ctx, "", []fsm.Write{{Name: "x", Kind: fsm.WritePut, Value: value}}, 0)
-					if err != nil || r.Status != fsm.StatusOK {
+				put := func(by *agent.Agent, value string) api.Token {
+					r, err := by.Write(w.Ctx, "", []api.Write{{Name: "x", Kind: api.WritePut, Value: value}}, 0)
+					if err != nil || r.Status != api.StatusOK {
 						t.Fatalf("%+v, %v", r, err)
 					}
 					return r.Token
 				}
 				token := put(a, "one")
-				l.Behave(sessiontest.LostAnswer(op), func(fsm.Outcome) bool { return false })
+				l.Behave(sessiontest.LostAnswer(op), func(api.Outcome) bool { return false })
 				done := make(chan error, 1)
 				go func() {
 					var err error
-					if op == fsm.OpForce {
-						_, err = a.Force(w.Ctx, "x", fsm.ReservedSession, 0, 0)
+					if op == api.OpForce {
+						_, err = a.Force(w.Ctx, "x", api.ReservedSession, 0, 0)
 					} else {
-						_, err = a.Write(w.Ctx, "", []fsm.Write{{Name: "x", Token: token, Kind: fsm.WriteDelete}}, 0)
+						_, err = a.Write(w.Ctx, "", []api.Write{{Name: "x", Token: token, Kind: api.WriteDelete}}, 0)
 					}
 					done <- err
 				}()

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/serving/host"
 	"github.com/lockd-io/lockd/internal/serving/service"
@@ -40,7 +40,7 @@ func (b faulty) Inspect(ctx context.Context, q backend.Query) (backend.View, err
 	return b.Backend.Inspect(ctx, q)
 }
 
-func (faulty) Watch(context.Context, string, fsm.Index) iter.Seq2[backend.Events, error] {
+func (faulty) Watch(context.Context, string, api.Index) iter.Seq2[backend.Events, error] {
 	panic("a bug that this test has planted")
 }
 

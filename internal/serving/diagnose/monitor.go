@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/advice"
 	"github.com/lockd-io/lockd/internal/serving/contain"
@@ -104,7 +104,7 @@ type Survey struct {
 
 	status         admin.Status
 	members        []Member
-	earlierApplied fsm.Index // the leader's applied index at the previous poll
+	earlierApplied api.Index // the leader's applied index at the previous poll
 	advice         advice.Advice
 }
 

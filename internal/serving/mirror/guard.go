@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -28,7 +28,7 @@ type task struct {
 	key
 	held       bool
 	confirm    bool           // the state machine must be notified
-	unnotified []fsm.WaiterID // waiters to notify if a Redis client holds the key
+	unnotified []api.WaiterID // waiters to notify if a Redis client holds the key
 }
 
 // reconcile takes the next step for each name. After an error it can be retried with the same
@@ -69,10 +69,10 @@ func (g *guard) reconcile(ctx context.Context, names map[string]mark) error {
 
 // next returns the next step for a name, if any: a key to set, or the highest turn whose key is to
 // be deleted.
-func (g *guard) next(name string, m mark, v *backend.View) (set *task, ended fsm.WaiterID) {
+func (g *guard) next(name string, m mark, v *backend.View) (set *task, ended api.WaiterID) {
 	l := &v.Locks[0]
 	// A waiter behind a prefix lock needs no key yet. It rejoins the queue with a new turn.
-	if len(l.Holders) == 0 && l.NextTurn == 0 || l.Kind == fsm.KindPrefix {
+	if len(l.Holders) == 0 && l.NextTurn == 0 || l.Kind == api.KindPrefix {
 		g.set(name, Free)
 		g.gaps.forget(name)
 		return nil, m.turn
@@ -99,7 +99,7 @@ func (g *guard) next(name string, m mark, v *backend.View) (set *task, ended fsm
 }
 
 // taskOf returns the task for a name that is in use.
-func taskOf(l *fsm.LockView) task {
+func taskOf(l *api.LockView) task {
 	if len(l.Holders) > 0 {
 		return task{key: key{l.Name, l.Holders[0].Turn}, held: true}
 	}
@@ -124,7 +124,7 @@ func (g *guard) take(ctx context.Context, tasks []task) error {
 	// The client counts from a command that it sent before this machine time, so read it before
 	// setting the keys. Use the time of a log entry: the next leader resumes from there, and
 	// deadlines are seen even when the cluster is idle.
-	before, err := g.node.Do(ctx, fsm.Command{Op: fsm.OpRead, Nonce: backend.NewNonce()})
+	before, err := g.node.Do(ctx, api.Command{Op: api.OpRead, Nonce: backend.NewNonce()})
 	if err != nil {
 		return err
 	}
@@ -169,11 +169,11 @@ func (g *guard) recordTaken(t *task, response int64) {
 
 // confirm notifies the state machine that a key was set. If the turn has since ended, that change
 // has marked the name.
-func (g *guard) confirm(ctx context.Context, t *task, since fsm.Instant) {
+func (g *guard) confirm(ctx context.Context, t *task, since api.Instant) {
 	r, err := g.commit(ctx, t.name, t.turn, since, g.options.Hold)
 	switch {
 	case err != nil: // lost leadership, or shutting down
-	case r.Status == fsm.StatusOK:
+	case r.Status == api.StatusOK:
 		g.set(t.name, Held)
 	default:
 		g.guarded.addLater(t.name, mark{turn: t.turn}, between(pollMin, pollMax))
@@ -182,7 +182,7 @@ func (g *guard) confirm(ctx context.Context, t *task, since fsm.Instant) {
 
 // refuse reports that another client holds the key. The holder loses the lock, and non-waiting
 // acquires fail. Waiters keep waiting and, if they time out, learn that the lock was busy.
-func (g *guard) refuse(ctx context.Context, t *task, since fsm.Instant, told *sync.WaitGroup) {
+func (g *guard) refuse(ctx context.Context, t *task, since api.Instant, told *sync.WaitGroup) {
 	g.set(t.name, Foreign)
 	if t.held {
 		g.counters.evicted.Add(1)
@@ -198,10 +198,10 @@ func (g *guard) refuse(ctx context.Context, t *task, since fsm.Instant, told *sy
 // commit commits that a turn's key was set after the machine time since and lasts for hold from
 // then. A zero hold means that another client has the key.
 func (g *guard) commit(
-	ctx context.Context, name string, turn fsm.WaiterID, since fsm.Instant, hold time.Duration,
-) (fsm.Result, error) {
-	return g.node.Do(ctx, fsm.Command{
-		Op: fsm.OpConfirm, Nonce: backend.NewNonce(), Specs: []fsm.LockSpec{{Name: name}}, Turn: turn, Since: since,
-		MaxHold: fsm.Duration(hold),
+	ctx context.Context, name string, turn api.WaiterID, since api.Instant, hold time.Duration,
+) (api.Result, error) {
+	return g.node.Do(ctx, api.Command{
+		Op: api.OpConfirm, Nonce: backend.NewNonce(), Specs: []api.LockSpec{{Name: name}}, Turn: turn, Since: since,
+		MaxHold: api.Duration(hold),
 	})
 }

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -184,7 +184,7 @@ func TestRedisStops(t *testing.T) {
 // A wait that times out reports a busy lock only if Redis has said that it is busy.
 func TestWaitEnds(t *testing.T) {
 	w := newWorld(t)
-	wait := func(until string, met func(*fsm.WaiterView) bool) error {
+	wait := func(until string, met func(*api.WaiterView) bool) error {
 		ctx, stop := context.WithCancel(w.ctx)
 		defer stop()
 		pending := w.client.Mutex("lock:a").AcquireAsync(ctx)
@@ -199,10 +199,10 @@ func TestWaitEnds(t *testing.T) {
 	if !w.setNX("lock:a") {
 		t.Fatal("the key is not free")
 	}
-	err := wait("the waiter is notified", func(v *fsm.WaiterView) bool { return v.Denied })
+	err := wait("the waiter is notified", func(v *api.WaiterView) bool { return v.Denied })
 	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "a client of Redis has the key")
 	w.delayWrites()
-	err = wait("it waits", func(*fsm.WaiterView) bool { return true })
+	err = wait("it waits", func(*api.WaiterView) bool { return true })
 	if !errors.Is(err, lockapi.ErrUnavailable) || errors.Is(err, lockapi.ErrNotAcquired) {
 		t.Errorf("Redis does not answer: %v", err)
 	}
@@ -225,7 +225,7 @@ func TestSinceIsBeforeTheWrite(t *testing.T) {
 
 // confirmedLate acquires a lock while Redis delays writes. It returns the time reported to the
 // state machine, and a time at which the key had not been written yet.
-func (w *world) confirmedLate() (since, unwritten fsm.Instant) {
+func (w *world) confirmedLate() (since, unwritten api.Instant) {
 	w.t.Helper()
 	w.delayWrites()
 	pending := w.acquireLater("lock:a")
@@ -286,8 +286,8 @@ func TestGuardEnds(t *testing.T) {
 	}
 	pending := w.acquireLater("lock:b")
 	require.Eventually(t, "a client waits", func() bool { return w.mirror.Metrics().Names[Foreign] == 1 })
-	r, err := w.node.Do(w.ctx, fsm.Command{Op: fsm.OpGuard, Nonce: backend.NewNonce()})
-	if err != nil || r.Status != fsm.StatusOK {
+	r, err := w.node.Do(w.ctx, api.Command{Op: api.OpGuard, Nonce: backend.NewNonce()})
+	if err != nil || r.Status != api.StatusOK {
 		t.Fatalf("%v, %v", r.Status, err)
 	}
 	w.release(pending())

@@ -3,7 +3,7 @@ package mirror
 import (
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 const (
@@ -13,7 +13,7 @@ const (
 	// holdMin leaves time for several checks, and for the client to fetch its new deadline.
 	holdMin = 3 * time.Second
 	// holdMax is how long clients remember when they sent their commands.
-	holdMax = time.Duration(fsm.GuardHoldMax)
+	holdMax = time.Duration(api.GuardHoldMax)
 	// checkPeriod bounds the time to detect a lost key, as after a restart without persistence.
 	checkPeriod = time.Second
 	// callTimeout bounds one script. It is far below holdMin to allow several attempts.

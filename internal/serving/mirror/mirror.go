@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/logqueue"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -18,7 +18,7 @@ import (
 
 // A Node is the part of serving.Node that the mirror uses.
 type Node interface {
-	Do(context.Context, fsm.Command) (fsm.Result, error)
+	Do(context.Context, api.Command) (api.Result, error)
 	Inspect(context.Context, backend.Query) (backend.View, error)
 	Status(context.Context) (admin.Status, error)
 	Leader() (id, address string)
@@ -32,7 +32,7 @@ type Node interface {
 // until there are some. An error other than ctx's means that changes were missed or the node has
 // stopped.
 type Changes interface {
-	Next(ctx context.Context, dst []fsm.Change) ([]fsm.Change, error)
+	Next(ctx context.Context, dst []api.Change) ([]api.Change, error)
 	Close()
 }
 
@@ -67,8 +67,8 @@ func (o *Options) Check() error {
 			wrong = append(wrong, fmt.Errorf("%d prefixes, more than %d", len(prefixes), prefixesMax))
 		}
 		for _, prefix := range prefixes {
-			if !fsm.ValidName(prefix) {
-				wrong = append(wrong, fmt.Errorf("prefix %q: must be a valid name prefix (%s)", prefix, fsm.LimitName))
+			if !api.ValidName(prefix) {
+				wrong = append(wrong, fmt.Errorf("prefix %q: must be a valid name prefix (%s)", prefix, api.LimitName))
 			}
 		}
 	}
@@ -175,9 +175,9 @@ func (m *Mirror) lead(ctx context.Context, changed <-chan struct{}) {
 func (m *Mirror) prepare(ctx context.Context) (cluster string, complete bool, err error) {
 	for said := false; ; said = true {
 		r, err := m.guardNames(ctx)
-		if err == nil && (r.Status == fsm.StatusOK || r.Status == fsm.StatusBusy) {
+		if err == nil && (r.Status == api.StatusOK || r.Status == api.StatusBusy) {
 			status, err := m.node.Status(ctx)
-			return status.ClusterID, r.Status == fsm.StatusOK, err
+			return status.ClusterID, r.Status == api.StatusOK, err
 		}
 		if !said && ctx.Err() == nil {
 			m.log.Error("cannot set the guarded prefixes; not mirroring to Redis yet", "status", r.Status, "error", err)
@@ -188,10 +188,10 @@ func (m *Mirror) prepare(ctx context.Context) (cluster string, complete bool, er
 	}
 }
 
-func (m *Mirror) guardNames(ctx context.Context) (fsm.Result, error) {
-	c := fsm.Command{Op: fsm.OpGuard, Nonce: backend.NewNonce()}
+func (m *Mirror) guardNames(ctx context.Context) (api.Result, error) {
+	c := api.Command{Op: api.OpGuard, Nonce: backend.NewNonce()}
 	for _, prefix := range m.options.Guard {
-		c.Specs = append(c.Specs, fsm.LockSpec{Name: prefix})
+		c.Specs = append(c.Specs, api.LockSpec{Name: prefix})
 	}
 	return m.node.Do(ctx, c)
 }
@@ -207,7 +207,7 @@ func (m *Mirror) complete(ctx context.Context, done bool) {
 			return
 		}
 		r, err := m.guardNames(ctx)
-		done = err == nil && r.Status == fsm.StatusOK
+		done = err == nil && r.Status == api.StatusOK
 	}
 	m.log.Info("mirroring locks to Redis", "redis", m.server.client.Options().Addr, "publish", m.options.Publish, "guard",
 		m.options.Guard)

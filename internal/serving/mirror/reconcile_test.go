@@ -12,7 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -21,7 +21,7 @@ import (
 // second.
 type stage struct {
 	Node // the rest is not used
-	lock fsm.LockView
+	lock api.LockView
 	// guarded are the prefixes that the state machine guards.
 	guarded []string
 
@@ -29,34 +29,34 @@ type stage struct {
 	asked  string // which keys Redis had to set or delete
 
 	mu   sync.Mutex // guards the fields below
-	now  fsm.Instant
+	now  api.Instant
 	told []told
 }
 
 // A told is an OpConfirm that the state machine received. A zero hold means that a Redis client has
 // the key.
 type told struct {
-	turn  fsm.WaiterID
-	since fsm.Instant
-	hold  fsm.Duration
+	turn  api.WaiterID
+	since api.Instant
+	hold  api.Duration
 }
 
 func (s *stage) Inspect(context.Context, backend.Query) (backend.View, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return backend.View{At: s.now, Locks: []fsm.LockView{s.lock}}, nil
+	return backend.View{At: s.now, Locks: []api.LockView{s.lock}}, nil
 }
 
 func (s *stage) Guarded() []string { return s.guarded }
 
-func (s *stage) Do(_ context.Context, c fsm.Command) (fsm.Result, error) {
+func (s *stage) Do(_ context.Context, c api.Command) (api.Result, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c.Op == fsm.OpRead {
-		return fsm.Result{Status: fsm.StatusOK, At: s.now}, nil
+	if c.Op == api.OpRead {
+		return api.Result{Status: api.StatusOK, At: s.now}, nil
 	}
 	s.told = append(s.told, told{c.Turn, c.Since, c.MaxHold})
-	return fsm.Result{Status: fsm.StatusOK}, nil
+	return api.Result{Status: api.StatusOK}, nil
 }
 
 func (*stage) DialHook(next redis.DialHook) redis.DialHook { return next }
@@ -69,7 +69,7 @@ func (s *stage) ProcessHook(redis.ProcessHook) redis.ProcessHook {
 	return func(_ context.Context, c redis.Cmder) error {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.now += fsm.Instant(fsm.Second)
+		s.now += api.Instant(api.Second)
 		if a := c.Args(); len(a) == 7 {
 			s.asked = fmt.Sprint("set ", a[6])
 			c.(*redis.Cmd).SetVal([]any{s.answer})
@@ -83,37 +83,37 @@ func (s *stage) ProcessHook(redis.ProcessHook) redis.ProcessHook {
 
 // TestReconcile checks what the mirror sends to Redis for a name, and what it then commits.
 func TestReconcile(t *testing.T) {
-	const hold, now = 30 * time.Second, fsm.Instant(fsm.Hour)
-	held := func(turn fsm.WaiterID, since time.Duration) fsm.LockView {
-		return fsm.LockView{
-			Holders: []fsm.HolderView{{Turn: turn, Since: now - fsm.Instant(since)}},
-			Waiters: []fsm.WaiterView{{Turn: turn + 1}},
+	const hold, now = 30 * time.Second, api.Instant(api.Hour)
+	held := func(turn api.WaiterID, since time.Duration) api.LockView {
+		return api.LockView{
+			Holders: []api.HolderView{{Turn: turn, Since: now - api.Instant(since)}},
+			Waiters: []api.WaiterView{{Turn: turn + 1}},
 		}
 	}
-	waiting := fsm.LockView{Waiters: []fsm.WaiterView{{Turn: 7}, {Turn: 8, Denied: true}, {Turn: 9}}, NextTurn: 7}
-	stopped := []fsm.WaiterView{{Turn: 6}, {Turn: 7}}
+	waiting := api.LockView{Waiters: []api.WaiterView{{Turn: 7}, {Turn: 8, Denied: true}, {Turn: 9}}, NextTurn: 7}
+	stopped := []api.WaiterView{{Turn: 6}, {Turn: 7}}
 	const others, later = "the cluster has had the key for long, and its clients wait", "its prefix is not guarded yet"
 	for name, c := range map[string]struct {
-		lock   fsm.LockView
+		lock   api.LockView
 		answer int64
 		asked  string
 		told   []told
 	}{
 		"the first who waits gets the key": {waiting, keyTaken, "set 7",
-			[]told{{7, now, fsm.Duration(hold)}}},
+			[]told{{7, now, api.Duration(hold)}}},
 		"a client of Redis has the key that others wait for": {waiting, keyInUse, "set 7",
 			[]told{{7, now, 0}, {9, now, 0}}},
 		"a client of Redis has the key of a lock that is held": {held(7, 0), keyInUse, "set 7", []told{{7, now, 0}}},
 		"the key of a holder is there":                         {held(7, hold/3-1), keyKept, "set 7", nil},
 		"the holder has to know that it still is": {held(7, hold/3), keyKept, "set 7",
-			[]told{{7, now, fsm.Duration(hold)}}},
-		"all waiters are behind a prefix lock": {fsm.LockView{Waiters: stopped[:1]}, 0, "delete 6", nil},
-		"the prefix's holder overtakes them": {fsm.LockView{Waiters: stopped, NextTurn: 7}, keyTaken, "set 7",
-			[]told{{7, now, fsm.Duration(hold)}}},
+			[]told{{7, now, api.Duration(hold)}}},
+		"all waiters are behind a prefix lock": {api.LockView{Waiters: stopped[:1]}, 0, "delete 6", nil},
+		"the prefix's holder overtakes them": {api.LockView{Waiters: stopped, NextTurn: 7}, keyTaken, "set 7",
+			[]told{{7, now, api.Duration(hold)}}},
 		"a holder from before the name was guarded": {held(0, 0), keyTaken, "", nil},
 		others:                         {waiting, keyTaken, "delete 6", nil},
 		later:                          {waiting, keyTaken, "", nil},
-		"the name is no longer wanted": {fsm.LockView{}, 0, "delete 6", nil},
+		"the name is no longer wanted": {api.LockView{}, 0, "delete 6", nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.lock.Name = "lock:a"
@@ -144,7 +144,7 @@ func TestReconcile(t *testing.T) {
 // A name is marked several times before it is reconciled, including while this node is a follower.
 // The highest turn wins in any order, because all keys up to it may be deleted.
 func TestMarks(t *testing.T) {
-	for _, turns := range [][]fsm.WaiterID{{5, 7}, {7, 5}} {
+	for _, turns := range [][]api.WaiterID{{5, 7}, {7, 5}} {
 		w := newWorklist([]string{"lock:"})
 		w.add("lock:a", mark{turn: turns[0], check: true})
 		w.age()

@@ -11,7 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/urlquery"
 	"github.com/lockd-io/lockd/internal/wait"
 )
@@ -76,7 +76,7 @@ func (s *server) watch(ctx context.Context) {
 // A key is a guarded name and a turn.
 type key struct {
 	name string
-	turn fsm.WaiterID
+	turn api.WaiterID
 }
 
 // take sets one or more keys for their turns and returns takeScript's results. own is the prefix of
@@ -107,11 +107,11 @@ func arguments(keys []key, first ...any) (names []string, all []any) {
 // A notice is what is published about a name.
 type notice struct {
 	name    string
-	index   fsm.Index // of the state that it describes
+	index   api.Index // of the state that it describes
 	holders uint32
 	label   string    // of the latest holder's session
 	owner   string    // the latest holder's owner
-	token   fsm.Token // 0 if the name is free
+	token   api.Token // 0 if the name is free
 }
 
 // publish writes notices, skipping those that are outdated.

@@ -5,21 +5,21 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // follow marks the names that change, on every node.
 func (m *Mirror) follow(ctx context.Context) {
-	buffer := make([]fsm.Change, 0, batchMax)
+	buffer := make([]api.Change, 0, batchMax)
 	for {
 		changes, err := m.options.Follow()
 		if err != nil {
 			return // the node is stopping
 		}
 		for err == nil {
-			var all []fsm.Change
+			var all []api.Change
 			all, err = changes.Next(ctx, buffer)
 			for i := range all {
 				m.note(&all[i])
@@ -32,11 +32,11 @@ func (m *Mirror) follow(ctx context.Context) {
 	}
 }
 
-func (m *Mirror) note(c *fsm.Change) {
+func (m *Mirror) note(c *api.Change) {
 	if m.guarded.covers(c.Name) {
 		m.guarded.add(c.Name, mark{turn: c.Turn})
 	}
-	if (c.Kind == fsm.ChangeGranted || c.Kind == fsm.ChangeEnded) && m.published.covers(c.Name) {
+	if (c.Kind == api.ChangeGranted || c.Kind == api.ChangeEnded) && m.published.covers(c.Name) {
 		m.published.add(c.Name, mark{})
 	}
 }

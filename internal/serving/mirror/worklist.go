@@ -6,13 +6,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // A mark is what is known about a name that needs reconciling.
 type mark struct {
-	turn  fsm.WaiterID // the highest seen; it is waiting, holding or ended
+	turn  api.WaiterID // the highest seen; it is waiting, holding or ended
 	check bool         // check even if nothing seems to have changed
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/lockd-io/lockd/cluster"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/leaktest"
@@ -43,17 +43,17 @@ type recorder struct {
 	serving.Node
 	busy      atomic.Bool // an etcd client is waiting for a name that is to be guarded
 	mu        sync.Mutex
-	confirmed []fsm.Command
+	confirmed []api.Command
 }
 
-func (r *recorder) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	if c.Op == fsm.OpConfirm {
+func (r *recorder) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	if c.Op == api.OpConfirm {
 		r.mu.Lock()
 		r.confirmed = append(r.confirmed, c)
 		r.mu.Unlock()
 	}
-	if c.Op == fsm.OpGuard && r.busy.Load() {
-		return fsm.Result{Status: fsm.StatusBusy}, nil
+	if c.Op == api.OpGuard && r.busy.Load() {
+		return api.Result{Status: api.StatusBusy}, nil
 	}
 	return r.Node.Do(ctx, c)
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/contain"
 )
 
@@ -13,11 +13,11 @@ import (
 // locks changing hands.
 func BenchmarkSecond(b *testing.B) {
 	m := newMachine(b)
-	sessions := make([]fsm.SessionID, 20)
+	sessions := make([]api.SessionID, 20)
 	for i := range sessions {
 		sessions[i] = m.open(fmt.Sprint("client-", i))
 	}
-	grants := make([]fsm.GrantID, 10_000)
+	grants := make([]api.GrantID, 10_000)
 	name := func(i int) string { return fmt.Sprintf("lock/%05d", i) }
 	for i := range grants {
 		grants[i] = m.acquire(sessions[i%len(sessions)], name(i)).Grant

@@ -3,16 +3,16 @@ package overview
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A name shows the prefix that blocks it, and the prefix shows the waiters that it keeps out.
 func TestPageHasBlockers(t *testing.T) {
 	all, restricted := unrestricted(t), only(t, "deploy/web")
 	bubble(t, func(t *testing.T, m *machine, b *Board) {
-		m.apply(fsm.Command{Op: fsm.OpLevel, Level: fsm.LevelLatest})
-		prefix := []fsm.LockSpec{{Name: "deploy/", Kind: fsm.KindPrefix, Mode: fsm.Exclusive}}
-		m.apply(m.numbered(m.open("anna"), fsm.Command{Op: fsm.OpAcquire, Specs: prefix}))
+		m.apply(api.Command{Op: api.OpLevel, Level: api.LevelLatest})
+		prefix := []api.LockSpec{{Name: "deploy/", Kind: api.KindPrefix, Mode: api.Exclusive}}
+		m.apply(m.numbered(m.open("anna"), api.Command{Op: api.OpAcquire, Specs: prefix}))
 		m.acquire(m.open("ben"), "deploy/web")
 		for _, name := range []string{"deploy/web", "deploy/web/idle"} {
 			v := watch(t, b, restricted, name)

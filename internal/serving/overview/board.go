@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/contain"
 	"github.com/lockd-io/lockd/internal/serving/diagnose"
@@ -18,7 +19,7 @@ import (
 // Node is the part of a serving.Node that a Board needs.
 type Node struct {
 	// Follow returns the changes after a log index, or from now on if the index is 0.
-	Follow func(after fsm.Index) (Changes, error)
+	Follow func(after api.Index) (Changes, error)
 	Look   func(func(fsm.BriefView)) error
 	Status func(context.Context) (admin.Status, error)
 	// Survey is diagnose.Monitor.Survey.
@@ -29,7 +30,7 @@ type Node struct {
 // if there are none. Any error other than ctx's means that changes were missed, or that the node
 // has stopped.
 type Changes interface {
-	Next(ctx context.Context, dst []fsm.Change) ([]fsm.Change, error)
+	Next(ctx context.Context, dst []api.Change) ([]api.Change, error)
 	Close()
 }
 

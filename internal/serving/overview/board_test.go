@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/contain"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -347,12 +347,12 @@ func TestNextEnds(t *testing.T) {
 func TestTallyIsBounded(t *testing.T) {
 	c := newTally()
 	for i := range 6 * countedMax {
-		c.add(&fsm.Change{Index: 1, Kind: fsm.ChangeGranted, Name: fmt.Sprint(i), Session: fsm.SessionID(i + 10)})
+		c.add(&api.Change{Index: 1, Kind: api.ChangeGranted, Name: fmt.Sprint(i), Session: api.SessionID(i + 10)})
 		if i%100 == 0 {
-			c.add(&fsm.Change{Index: 1, Kind: fsm.ChangeGranted, Name: "busy", Session: 1})
+			c.add(&api.Change{Index: 1, Kind: api.ChangeGranted, Name: "busy", Session: 1})
 		}
 		if i < 5 {
-			c.add(&fsm.Change{Index: 1, Kind: fsm.ChangeQueued, Name: "queue", Session: 2})
+			c.add(&api.Change{Index: 1, Kind: api.ChangeQueued, Name: "queue", Session: 2})
 		}
 		if len(c.names) > countedMax || len(c.sessions) > countedMax {
 			t.Fatalf("%d names, %d sessions", len(c.names), len(c.sessions))
@@ -370,15 +370,15 @@ func TestTallyIsBounded(t *testing.T) {
 func TestPageHasNotes(t *testing.T) {
 	note := admin.Note{Operation: admin.NoteByHand, Who: "anna", Info: "release freeze", Before: time.Minute}
 	row := lockRow{
-		at: fsm.Instant(2 * time.Minute), LockView: fsm.LockView{
-			Name: "x", Kind: fsm.KindLock, Holds: 1, Holders: []fsm.HolderView{{Owner: note.String(), Held: fsm.Second}},
+		at: api.Instant(2 * time.Minute), LockView: api.LockView{
+			Name: "x", Kind: api.KindLock, Holds: 1, Holders: []api.HolderView{{Owner: note.String(), Held: api.Second}},
 		},
 	}
 	if h := row.document(1, nil).Holders[0]; h.Label != "anna" || h.Owner != "release freeze" || h.Since != 59_000 {
 		t.Errorf("%+v", h)
 	}
 	var n nameCount
-	n.note(&fsm.Change{Kind: fsm.ChangeGranted, Name: "x", Owner: note.String()})
+	n.note(&api.Change{Kind: api.ChangeGranted, Name: "x", Owner: note.String()})
 	if n.recent[0].owner != "anna" {
 		t.Errorf("%+v", n.recent)
 	}

@@ -1,7 +1,7 @@
 package overview
 
 import (
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/diagnose"
 )
 
@@ -28,7 +28,7 @@ type Cluster struct {
 	ID      string   `json:"id"`
 	Node    string   `json:"node"`   // the responding node
 	Leader  string   `json:"leader"` // "" while there is none
-	Term    fsm.Term `json:"term"`
+	Term    api.Term `json:"term"`
 	Waiting string   `json:"waiting,omitempty"` // as in GET /v1/status
 }
 
@@ -39,7 +39,7 @@ type Member struct {
 	Voter    bool     `json:"voter"`
 	Alive    bool     `json:"alive"`
 	Known    bool     `json:"known"` // the node has reported the fields below
-	Term     fsm.Term `json:"term"`
+	Term     api.Term `json:"term"`
 	Behind   uint64   `json:"behind"` // log entries that other nodes have applied and this one has not
 	DiskFree int64    `json:"disk_free"`
 	DiskSize int64    `json:"disk_size"`
@@ -56,11 +56,11 @@ type Totals struct {
 
 // A Who is a holder or a waiter.
 type Who struct {
-	Session fsm.SessionID `json:"session,string"` // 0 if it has none
+	Session api.SessionID `json:"session,string"` // 0 if it has none
 	Label   string        `json:"label"`
 	Owner   string        `json:"owner"`
 	Mode    string        `json:"mode"`
-	Permits fsm.Permits   `json:"permits"`
+	Permits api.Permits   `json:"permits"`
 	Since   int64         `json:"since_ms"`
 	Within  []string      `json:"within,omitempty"` // sessions blocked by this wait, such as an outer lockd run
 }
@@ -68,7 +68,7 @@ type Who struct {
 // A Holder describes one hold of a lock.
 type Holder struct {
 	Who
-	Token fsm.Token `json:"token,string"`
+	Token api.Token `json:"token,string"`
 	Ends  *int64    `json:"ends_ms"` // only in a Detail, and only if the hold expires
 
 	Cached bool `json:"cached,omitempty"` // its client keeps it for reuse, and might not be using it
@@ -79,7 +79,7 @@ type Holder struct {
 type Lock struct {
 	Name        string      `json:"name"`
 	Kind        string      `json:"kind"` // "" if it is free
-	Limit       fsm.Permits `json:"limit"`
+	Limit       api.Permits `json:"limit"`
 	Grants      float64     `json:"grants_per_s"`
 	HolderCount uint32      `json:"holder_count"`
 	WaiterCount uint32      `json:"waiter_count"`
@@ -91,7 +91,7 @@ type Lock struct {
 // A Blocker is the holder or waiter that a new request for a lock would wait for.
 type Blocker struct {
 	Who
-	Reason string `json:"reason"`  // see fsm.Reason
+	Reason string `json:"reason"`  // see api.Reason
 	Lock   string `json:"lock"`    // the name that it holds or waits for
 	Text   string `json:"text"`    // completes the sentence "NAME is ..."
 	Ends   *int64 `json:"ends_ms"` // only if it is a hold that expires and has no session
@@ -117,15 +117,15 @@ type Event struct {
 	At      int64         `json:"at_ms"`
 	What    string        `json:"what"` // granted, ended, extended, queued, left
 	Why     string        `json:"why"`  // for ended and left: a status, as in errors
-	Session fsm.SessionID `json:"session,string"`
+	Session api.SessionID `json:"session,string"`
 	Label   string        `json:"label"`
 	Owner   string        `json:"owner"`
-	Token   fsm.Token     `json:"token,string"`
+	Token   api.Token     `json:"token,string"`
 }
 
 // A Session lists the first locks that a session holds and waits for, with their total counts.
 type Session struct {
-	Session   fsm.SessionID `json:"session,string"`
+	Session   api.SessionID `json:"session,string"`
 	Label     string        `json:"label"`
 	HoldCount int           `json:"hold_count"`
 	WaitCount int           `json:"wait_count"`

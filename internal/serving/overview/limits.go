@@ -3,7 +3,7 @@ package overview
 import (
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 const (
@@ -26,7 +26,7 @@ const (
 	// sessionsMax limits the session list, which also includes sessions that block others.
 	sessionsMax = 150
 	// sessionAgeMin is how long a session must hold or wait for a lock to be listed.
-	sessionAgeMin = fsm.Second
+	sessionAgeMin = api.Second
 	// listedMax limits the holders and waiters of a listed lock.
 	listedMax = 8
 	// detailMax limits the holders and waiters of a chosen lock.
@@ -42,7 +42,7 @@ const (
 	// recentChosenMax is how many are kept for a chosen lock.
 	recentChosenMax = 40
 	// ownerShownMax truncates long values and reasons. An owner, which can end in a URL, fits.
-	ownerShownMax = fsm.OwnerSizeMax
+	ownerShownMax = api.OwnerSizeMax
 	// readBatchSize is how many locks or sessions are read while blocking the state machine, for
 	// about 20 µs.
 	readBatchSize = 8

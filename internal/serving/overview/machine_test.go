@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/contain"
 	"github.com/lockd-io/lockd/internal/serving/diagnose"
@@ -27,13 +28,13 @@ type machine struct {
 
 	mu        sync.Mutex // guards the fields below
 	state     *fsm.State
-	seqs      map[fsm.SessionID]fsm.Seq
+	seqs      map[api.SessionID]api.Seq
 	followers map[*follower]struct{}
 	looks     int // calls of Look
 }
 
 func newMachine(t testing.TB) *machine {
-	return &machine{t: t, state: fsm.New(), seqs: make(map[fsm.SessionID]fsm.Seq), followers: make(map[*follower]struct{})}
+	return &machine{t: t, state: fsm.New(), seqs: make(map[api.SessionID]api.Seq), followers: make(map[*follower]struct{})}
 }
 
 func (m *machine) node() Node {
@@ -69,12 +70,12 @@ func (m *machine) looked() int {
 }
 
 // machineTime counts from the start of the bubble.
-func machineTime() fsm.Instant {
-	return fsm.Instant(time.Since(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)))
+func machineTime() api.Instant {
+	return api.Instant(time.Since(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)))
 }
 
 // apply applies commands as one entry, and returns the last one's result.
-func (m *machine) apply(commands ...fsm.Command) fsm.Result {
+func (m *machine) apply(commands ...api.Command) api.Result {
 	m.t.Helper()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -84,37 +85,37 @@ func (m *machine) apply(commands ...fsm.Command) fsm.Result {
 		f.changes = append(f.changes, m.state.Changes()...)
 	}
 	for _, o := range slices.Backward(outcomes) {
-		if o.Kind == fsm.OutcomeResponse {
+		if o.Kind == api.OutcomeResponse {
 			return o.Result
 		}
 	}
 	m.t.Fatalf("no answer to %+v", commands)
-	return fsm.Result{}
+	return api.Result{}
 }
 
 // open opens a session.
-func (m *machine) open(label string) fsm.SessionID {
+func (m *machine) open(label string) api.SessionID {
 	m.t.Helper()
-	return m.apply(fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), TTL: fsm.TTLMax, Label: label}).Session
+	return m.apply(api.Command{Op: api.OpOpen, Nonce: backend.NewNonce(), TTL: api.TTLMax, Label: label}).Session
 }
 
-func (m *machine) numbered(id fsm.SessionID, c fsm.Command) fsm.Command {
+func (m *machine) numbered(id api.SessionID, c api.Command) api.Command {
 	m.seqs[id]++
 	c.Session, c.Incarnation, c.Seq, c.Mark = id, 1, m.seqs[id], m.seqs[id]
 	return c
 }
 
 // acquire requests a lock, and queues if necessary.
-func (m *machine) acquire(id fsm.SessionID, name string) fsm.Result {
+func (m *machine) acquire(id api.SessionID, name string) api.Result {
 	m.t.Helper()
-	return m.apply(m.numbered(id, fsm.Command{
-		Op: fsm.OpAcquire, Wait: fsm.Forever, Specs: []fsm.LockSpec{{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+	return m.apply(m.numbered(id, api.Command{
+		Op: api.OpAcquire, Wait: api.Forever, Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}},
 	}))
 }
 
-func (m *machine) release(id fsm.SessionID, grant fsm.GrantID) {
+func (m *machine) release(id api.SessionID, grant api.GrantID) {
 	m.t.Helper()
-	if r := m.apply(m.numbered(id, fsm.Command{Op: fsm.OpRelease, Grant: grant})); r.Status != fsm.StatusOK {
+	if r := m.apply(m.numbered(id, api.Command{Op: api.OpRelease, Grant: grant})); r.Status != api.StatusOK {
 		m.t.Fatalf("release: %v", r.Status)
 	}
 }
@@ -122,11 +123,11 @@ func (m *machine) release(id fsm.SessionID, grant fsm.GrantID) {
 // A follower buffers unread changes.
 type follower struct {
 	machine *machine
-	changes []fsm.Change
+	changes []api.Change
 	lost    bool
 }
 
-func (m *machine) follow(fsm.Index) (Changes, error) {
+func (m *machine) follow(api.Index) (Changes, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	f := &follower{machine: m}
@@ -149,7 +150,7 @@ func (m *machine) following() int {
 	return len(m.followers)
 }
 
-func (f *follower) Next(ctx context.Context, dst []fsm.Change) ([]fsm.Change, error) {
+func (f *follower) Next(ctx context.Context, dst []api.Change) ([]api.Change, error) {
 	f.machine.mu.Lock()
 	defer f.machine.mu.Unlock()
 	if f.lost {

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/diagnose"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -141,12 +141,12 @@ func (row *lockRow) document(listed int, may func(string) bool) Lock {
 	return l
 }
 
-func (row *lockRow) holder(h *fsm.HolderView) Holder {
+func (row *lockRow) holder(h *api.HolderView) Holder {
 	held := h.Held
 	label := h.Label
 	owner := backend.GivenOwner(h.Owner)
 	if n, ok := admin.NoteOf(h); ok && n.Operation != admin.NoteRun {
-		held = held + fsm.Duration(n.Before)
+		held = held + api.Duration(n.Before)
 		label = n.Holder()
 		owner = n.Why()
 	}
@@ -155,15 +155,15 @@ func (row *lockRow) holder(h *fsm.HolderView) Holder {
 	}
 	who := Who{
 		Session: h.Session, Label: label, Owner: truncateOwner(owner), Mode: backend.ModeName(h.Mode),
-		Permits: h.Permits, Since: millis(row.at - fsm.Instant(held)),
+		Permits: h.Permits, Since: millis(row.at - api.Instant(held)),
 	}
 	return Holder{Who: who, Token: h.Token, Cached: h.Cached, Wanted: h.Recalled}
 }
 
-func (row *lockRow) waiter(w *fsm.WaiterView) Who {
+func (row *lockRow) waiter(w *api.WaiterView) Who {
 	who := Who{
 		Session: w.Session, Label: w.Label, Owner: truncateOwner(backend.GivenOwner(w.Owner)),
-		Mode: backend.ModeName(w.Mode), Permits: w.Permits, Since: millis(row.at - fsm.Instant(w.Waiting)),
+		Mode: backend.ModeName(w.Mode), Permits: w.Permits, Since: millis(row.at - api.Instant(w.Waiting)),
 	}
 	for _, outer := range w.Within {
 		who.Within = append(who.Within, outer.String())
@@ -175,7 +175,7 @@ func (row *lockRow) waiter(w *fsm.WaiterView) Who {
 // not necessarily the names below.
 func (row *lockRow) blocker(may func(string) bool) *Blocker {
 	a := row.Availability()
-	if !a.Taken() || a.Reason == fsm.ReasonHeld || a.Reason == fsm.ReasonUsedBelow && !may(a.Name) {
+	if !a.Taken() || a.Reason == api.ReasonHeld || a.Reason == api.ReasonUsedBelow && !may(a.Name) {
 		return nil
 	}
 	b := &Blocker{Reason: a.Reason.String(), Lock: a.Name, Text: backend.ExplainTaken(a)}
@@ -184,8 +184,8 @@ func (row *lockRow) blocker(may func(string) bool) *Blocker {
 		return b
 	}
 	b.Who = row.holder(a.Holder).Who
-	if left, ends := a.Expires(); ends && b.Session == fsm.ReservedSession {
-		at := millis(row.at + fsm.Instant(left))
+	if left, ends := a.Expires(); ends && b.Session == api.ReservedSession {
+		at := millis(row.at + api.Instant(left))
 		b.Ends = &at
 	}
 	return b
@@ -201,13 +201,13 @@ func (row *lockRow) detail(may func(string) bool) *Detail {
 	}
 	for i := range d.Holders {
 		if h := &row.Holders[i]; h.Ends() {
-			ends := millis(row.at + fsm.Instant(h.Expires))
+			ends := millis(row.at + api.Instant(h.Expires))
 			d.Holders[i].Ends = &ends
 		}
 	}
 	for _, e := range slices.Backward(row.recent) {
 		why := ""
-		if e.kind == fsm.ChangeEnded || e.kind == fsm.ChangeLeft {
+		if e.kind == api.ChangeEnded || e.kind == api.ChangeLeft {
 			why = e.why.String()
 		}
 		d.Recent = append(d.Recent,
@@ -216,7 +216,7 @@ func (row *lockRow) detail(may func(string) bool) *Detail {
 	return d
 }
 
-func millis(at fsm.Instant) int64 { return int64(at) / int64(fsm.Millisecond) }
+func millis(at api.Instant) int64 { return int64(at) / int64(api.Millisecond) }
 
 // round keeps two significant digits, so that a steady rate does not change the page.
 func round(rate float64) float64 {

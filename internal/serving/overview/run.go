@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -47,11 +48,11 @@ type summarizer struct {
 	board   *Board
 	tally   *tally
 	changes Changes // nil if the feed is unavailable
-	buffer  []fsm.Change
+	buffer  []api.Change
 }
 
 func newSummarizer(b *Board) *summarizer {
-	return &summarizer{board: b, tally: newTally(), buffer: make([]fsm.Change, 0, changeBatchSize)}
+	return &summarizer{board: b, tally: newTally(), buffer: make([]api.Change, 0, changeBatchSize)}
 }
 
 // fetch counts the changes since the last call. Missed changes make the rates too low for a while.
@@ -73,7 +74,7 @@ func (w *summarizer) fetch() {
 var errMissed = errors.New("changes were missed")
 
 // drain counts the available changes without blocking.
-func drain(changes Changes, t *tally, buffer []fsm.Change) error {
+func drain(changes Changes, t *tally, buffer []api.Change) error {
 	now, cancel := context.WithCancel(context.Background())
 	cancel()
 	for {
@@ -119,10 +120,10 @@ func (w *summarizer) seed(ctx context.Context) {
 		}
 	}
 	var sessions []load
-	for after, more := fsm.SessionID(0), true; more && ctx.Err() == nil; more = after != 0 {
+	for after, more := api.SessionID(0), true; more && ctx.Err() == nil; more = after != 0 {
 		sessions = sessions[:0]
 		if w.board.node.Look(func(v fsm.BriefView) {
-			after = v.Sessions(after, seedBatchSize, func(ss fsm.SessionSummary) {
+			after = v.Sessions(after, seedBatchSize, func(ss api.SessionSummary) {
 				sessions = append(sessions, load{ss.ID, int(ss.Holds), int(ss.Waits), v.Applied()})
 			})
 		}) != nil {

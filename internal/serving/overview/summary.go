@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/diagnose"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -14,7 +15,7 @@ import (
 
 // A summary is the immutable data from which all viewers' pages are derived.
 type summary struct {
-	at       fsm.Instant
+	at       api.Instant
 	seconds  int // how long rates have been measured, up to about ten
 	status   admin.Status
 	survey   *diagnose.Survey
@@ -31,9 +32,9 @@ type summary struct {
 
 // A lockRow is a snapshot of one lock.
 type lockRow struct {
-	fsm.LockView
-	at      fsm.Instant // when it was read
-	index   fsm.Index   // the applied index at that time
+	api.LockView
+	at      api.Instant // when it was read
+	index   api.Index   // the applied index at that time
 	rate    float64     // grants per second
 	recent  []event
 	stopped []fsm.StoppedWaiter // if it is chosen
@@ -41,7 +42,7 @@ type lockRow struct {
 
 // A sessionRow is a snapshot of one session.
 type sessionRow struct {
-	fsm.SessionView // its first holds and waits
+	api.SessionView // its first holds and waits
 	load
 }
 
@@ -149,7 +150,7 @@ func (w *summarizer) readLocks(s *summary, names []string) {
 
 // readSessions reads the heaviest sessions, and those that block other clients.
 func (w *summarizer) readSessions(s *summary, viewers []*Viewer) {
-	var ids []fsm.SessionID
+	var ids []api.SessionID
 	for _, ss := range topN(rowsMax, maps.Values(w.tally.sessions), byLoad, (*load).shown) {
 		ids = append(ids, ss.id)
 	}
@@ -182,12 +183,12 @@ func (w *summarizer) readSessions(s *summary, viewers []*Viewer) {
 
 // readSession reads a session. The row is empty if the session does not exist or is the reserved
 // one.
-func readSession(v fsm.BriefView, id fsm.SessionID) *sessionRow {
+func readSession(v fsm.BriefView, id api.SessionID) *sessionRow {
 	row := &sessionRow{load: load{id: id, read: v.Applied()}}
-	if id == fsm.ReservedSession {
+	if id == api.ReservedSession {
 		return row
 	}
-	v.Sessions(id-1, 1, func(ss fsm.SessionSummary) {
+	v.Sessions(id-1, 1, func(ss api.SessionSummary) {
 		if ss.ID == id {
 			row.holds, row.waits = int(ss.Holds), int(ss.Waits)
 		}
@@ -203,7 +204,7 @@ func (row *sessionRow) lasts(v fsm.BriefView) bool {
 		return true
 	}
 	return len(row.Grants) > 0 &&
-		slices.ContainsFunc(v.Summary(row.Grants[0].Names[0].Name, listedMax).Holders, func(h fsm.HolderView) bool {
+		slices.ContainsFunc(v.Summary(row.Grants[0].Names[0].Name, listedMax).Holders, func(h api.HolderView) bool {
 			return h.Session == row.id && h.Held >= sessionAgeMin
 		})
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -13,7 +13,7 @@ import (
 // the busiest locks and the longest queues.
 type tally struct {
 	names    map[string]*nameCount
-	sessions map[fsm.SessionID]*load
+	sessions map[api.SessionID]*load
 	grants   float64 // over all locks; decays
 	seconds  float64 // decayed elapsed time, so that rates are correct from the first second
 }
@@ -24,16 +24,16 @@ type nameCount struct {
 	grants float64 // decays
 	held   int     // grants at the last read, plus changes since
 	waits  int     // likewise for waiters
-	read   fsm.Index
+	read   api.Index
 	chosen bool    // by a viewer, so never evicted
 	recent []event // oldest first
 }
 
 // A load counts a session's holds and waits.
 type load struct {
-	id           fsm.SessionID
+	id           api.SessionID
 	holds, waits int // at the last read, plus changes since
-	read         fsm.Index
+	read         api.Index
 }
 
 // shown reports whether the session holds or waits for a lock.
@@ -41,34 +41,34 @@ func (s *load) shown() bool { return s.holds+s.waits > 0 }
 
 // An event is one change of a lock.
 type event struct {
-	at      fsm.Instant
-	kind    fsm.ChangeKind
-	why     fsm.Status
-	session fsm.SessionID
-	token   fsm.Token
+	at      api.Instant
+	kind    api.ChangeKind
+	why     api.Status
+	session api.SessionID
+	token   api.Token
 	label   string
 	owner   string
 }
 
 func newTally() *tally {
-	return &tally{names: make(map[string]*nameCount), sessions: make(map[fsm.SessionID]*load)}
+	return &tally{names: make(map[string]*nameCount), sessions: make(map[api.SessionID]*load)}
 }
 
-func (t *tally) add(c *fsm.Change) {
+func (t *tally) add(c *api.Change) {
 	if !c.Kind.HasParty() {
 		return
 	}
 	held, waits := 0, 0
 	switch c.Kind {
-	case fsm.ChangeGranted:
+	case api.ChangeGranted:
 		held = 1
-	case fsm.ChangeEnded:
+	case api.ChangeEnded:
 		held = -1
-	case fsm.ChangeQueued:
+	case api.ChangeQueued:
 		waits = 1
-	case fsm.ChangeLeft:
+	case api.ChangeLeft:
 		waits = -1
-	case fsm.ChangeExtended, fsm.ChangeLine, fsm.ChangeMessage:
+	case api.ChangeExtended, api.ChangeLine, api.ChangeMessage:
 		// The counts stay the same.
 	}
 	n, s := t.name(c.Name), t.session(c.Session)
@@ -82,7 +82,7 @@ func (t *tally) add(c *fsm.Change) {
 		t.grants++
 		n.grants++
 	}
-	if c.Kind != fsm.ChangeLeft || c.Reason != fsm.StatusOK { // a successful wait is shown as its grant
+	if c.Kind != api.ChangeLeft || c.Reason != api.StatusOK { // a successful wait is shown as its grant
 		n.note(c)
 	}
 }
@@ -91,7 +91,7 @@ func (t *tally) add(c *fsm.Change) {
 func (n *nameCount) shown() bool { return n.held > 0 || n.waits > 0 || n.grants > idleThreshold }
 
 // note records an event, evicting the oldest if necessary.
-func (n *nameCount) note(c *fsm.Change) {
+func (n *nameCount) note(c *api.Change) {
 	most := recentMax
 	if n.chosen {
 		most = recentChosenMax
@@ -100,7 +100,7 @@ func (n *nameCount) note(c *fsm.Change) {
 		n.recent = slices.Delete(n.recent, 0, len(n.recent)-most+1)
 	}
 	owner := c.Owner
-	if by, ok := admin.NoteOf(&fsm.HolderView{Session: c.Session, Owner: owner}); ok {
+	if by, ok := admin.NoteOf(&api.HolderView{Session: c.Session, Owner: owner}); ok {
 		owner = by.Holder()
 	}
 	n.recent = append(n.recent, event{c.At, c.Kind, c.Reason, c.Session, c.Token, c.Label, truncateOwner(owner)})
@@ -158,7 +158,7 @@ func byQueue(a, b *nameCount) int {
 	return cmp.Or(cmp.Compare(b.waits, a.waits), cmp.Compare(a.name, b.name))
 }
 
-func (t *tally) session(id fsm.SessionID) *load {
+func (t *tally) session(id api.SessionID) *load {
 	if s := t.sessions[id]; s != nil {
 		return s
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A nested lockd run has its own session, so the page must link it to the outer one for the chain
@@ -12,16 +12,16 @@ import (
 func TestPageHasWhatIsNested(t *testing.T) {
 	who := unrestricted(t)
 	bubble(t, func(t *testing.T, m *machine, b *Board) {
-		m.apply(fsm.Command{Op: fsm.OpLevel, Level: fsm.LevelLatest})
+		m.apply(api.Command{Op: api.OpLevel, Level: api.LevelLatest})
 		outer, inner, other := m.open("outer"), m.open("inner"), m.open("other")
 		grant := m.acquire(outer, "a")
 		m.acquire(other, "b")
-		want := []fsm.LockSpec{{Name: "b", Kind: fsm.KindLock, Mode: fsm.Exclusive}}
-		m.apply(m.numbered(inner, fsm.Command{
-			Op: fsm.OpAcquire, Wait: fsm.Forever, Specs: want, Within: []fsm.GrantRef{{Session: outer, Grant: grant.Grant}},
+		want := []api.LockSpec{{Name: "b", Kind: api.KindLock, Mode: api.Exclusive}}
+		m.apply(m.numbered(inner, api.Command{
+			Op: api.OpAcquire, Wait: api.Forever, Specs: want, Within: []api.GrantRef{{Session: outer, Grant: grant.Grant}},
 		}))
-		brief := []fsm.LockSpec{{Name: "c", Kind: fsm.KindLock, Mode: fsm.Exclusive}}
-		m.release(other, m.apply(m.numbered(other, fsm.Command{Op: fsm.OpAcquire, Specs: brief, MinHold: fsm.Hour})).Grant)
+		brief := []api.LockSpec{{Name: "c", Kind: api.KindLock, Mode: api.Exclusive}}
+		m.release(other, m.apply(m.numbered(other, api.Command{Op: api.OpAcquire, Specs: brief, MinHold: api.Hour})).Grant)
 		v := watch(t, b, who, "")
 		defer v.Close()
 		p := next(t, v)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -13,9 +13,9 @@ import (
 // as it was just before, because a cached one is returned within a round trip. The holders that
 // listen have then been asked. The caller must have checked the client's right. Ask is safe to
 // retry.
-func (s *Service) Ask(ctx context.Context, who *access.Caller, name string) (fsm.LockView, error) {
-	if !fsm.ValidName(name) {
-		return fsm.LockView{}, fmt.Errorf("%w: %s", backend.ErrInvalid, fsm.LimitName)
+func (s *Service) Ask(ctx context.Context, who *access.Caller, name string) (api.LockView, error) {
+	if !api.ValidName(name) {
+		return api.LockView{}, fmt.Errorf("%w: %s", backend.ErrInvalid, api.LimitName)
 	}
 	for {
 		lock, err := s.lock(ctx, who, name)
@@ -26,11 +26,11 @@ func (s *Service) Ask(ctx context.Context, who *access.Caller, name string) (fsm
 		switch {
 		case err != nil:
 			return lock, err
-		case r.Status == fsm.StatusNotHeld:
+		case r.Status == api.StatusNotHeld:
 			lock.Holders = nil
 			lock.Holds = 0
 			lock.Cached = 0
-		case r.Status != fsm.StatusOK:
+		case r.Status != api.StatusOK:
 			return lock, backend.ErrorOf(r)
 		case lock.Holds == 0: // it was acquired in between
 			continue
@@ -40,7 +40,7 @@ func (s *Service) Ask(ctx context.Context, who *access.Caller, name string) (fsm
 	}
 }
 
-func listeners(lock *fsm.LockView) (n int) {
+func listeners(lock *api.LockView) (n int) {
 	for i := range lock.Holders {
 		if lock.Holders[i].Listens {
 			n++

@@ -3,20 +3,20 @@ package service
 import (
 	"context"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // attach sends an attach to the backend. If it succeeds, the connection may use the session and
 // receives its events until the session or the connection ends.
-func (conn *Conn) attach(c *fsm.Command, addsSession bool) {
+func (conn *Conn) attach(c *api.Command, addsSession bool) {
 	k := c.Key()
 	id := c.Session
 	s := &attachedSession{}
 	cancel := conn.service.subscribe(backend.Attachment{
 		Session: c.Session, Incarnation: c.Incarnation, Renewal: c.Seq, Seen: c.Seen, Secret: c.Secret, Identity: c.Identity,
 		Observed: c.Observed,
-	}, func(o *fsm.Outcome) bool { return conn.event(o, s) }, func(err error) {
+	}, func(o *api.Outcome) bool { return conn.event(o, s) }, func(err error) {
 		conn.handleAttachResponse(k, id, addsSession, s, err)
 	})
 
@@ -30,7 +30,7 @@ func (conn *Conn) attach(c *fsm.Command, addsSession bool) {
 }
 
 // handleAttachResponse handles the backend's response to the attach of s.
-func (conn *Conn) handleAttachResponse(k fsm.Key, id fsm.SessionID, addsSession bool, s *attachedSession, err error) {
+func (conn *Conn) handleAttachResponse(k api.Key, id api.SessionID, addsSession bool, s *attachedSession, err error) {
 	defer conn.service.Panics.Contain(protocol, conn.end)
 	conn.mu.Lock()
 	conn.doneLocked(addsSession)
@@ -45,7 +45,7 @@ func (conn *Conn) handleAttachResponse(k fsm.Key, id fsm.SessionID, addsSession 
 		callCancel(cancel)
 		return
 	}
-	conn.receiver.Respond(k, fsm.Result{Status: fsm.StatusOK}, err)
+	conn.receiver.Respond(k, api.Result{Status: api.StatusOK}, err)
 	if err != nil {
 		conn.mu.Unlock()
 		return
@@ -75,7 +75,7 @@ func callCancel(cancel func()) {
 }
 
 // event passes one of s's events to the receiver, or buffers it until the attach completes.
-func (conn *Conn) event(o *fsm.Outcome, s *attachedSession) bool {
+func (conn *Conn) event(o *api.Outcome, s *attachedSession) bool {
 	defer conn.service.Panics.Contain(protocol, conn.end)
 	conn.mu.Lock()
 	defer conn.mu.Unlock()
@@ -84,18 +84,18 @@ func (conn *Conn) event(o *fsm.Outcome, s *attachedSession) bool {
 		return true
 	case s.completed:
 		return conn.deliverLocked(o, s)
-	case len(s.earlyEvents) >= earlyEventsMax && o.Kind != fsm.OutcomeEnded:
+	case len(s.earlyEvents) >= earlyEventsMax && o.Kind != api.OutcomeEnded:
 		return false
 	}
 	s.earlyEvents = append(s.earlyEvents, *o)
 	return true
 }
 
-func (conn *Conn) deliverLocked(o *fsm.Outcome, s *attachedSession) bool {
-	if o.Kind == fsm.OutcomeEnded && conn.sessions[o.Key.Session] == s {
+func (conn *Conn) deliverLocked(o *api.Outcome, s *attachedSession) bool {
+	if o.Kind == api.OutcomeEnded && conn.sessions[o.Key.Session] == s {
 		delete(conn.sessions, o.Key.Session)
 	}
-	if o.Result.Status == fsm.StatusDeadlock {
+	if o.Result.Status == api.StatusDeadlock {
 		redacted := *o // other subscribers share o
 		redacted.Result = conn.who.Redact(o.Result)
 		return conn.receiver.Event(&redacted)
@@ -104,7 +104,7 @@ func (conn *Conn) deliverLocked(o *fsm.Outcome, s *attachedSession) bool {
 }
 
 // submitBlocking calls Do in a goroutine, for a backend without Submit.
-func (s *Service) submitBlocking(c fsm.Command, respond func(fsm.Key, fsm.Result, error)) {
+func (s *Service) submitBlocking(c api.Command, respond func(api.Key, api.Result, error)) {
 	s.work.Go(func() {
 		r, err := s.backend.Do(s.ctx, c)
 		respond(c.Key(), r, err)
@@ -113,7 +113,7 @@ func (s *Service) submitBlocking(c fsm.Command, respond func(fsm.Key, fsm.Result
 
 // subscribeBlocking calls Attach in a goroutine, for a backend without Subscribe.
 func (s *Service) subscribeBlocking(
-	a backend.Attachment, onEvent func(*fsm.Outcome) bool, respond func(error),
+	a backend.Attachment, onEvent func(*api.Outcome) bool, respond func(error),
 ) (cancel func()) {
 	ctx, cancel := context.WithCancel(s.ctx)
 	s.work.Go(func() {

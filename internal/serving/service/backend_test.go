@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/contain"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/testing/assert"
@@ -28,7 +28,7 @@ func (nodeBackend) Status(context.Context) (admin.Status, error) {
 }
 func (nodeBackend) LeaderChanges() <-chan struct{} { return make(chan struct{}) }
 func (nodeBackend) Ready() error                   { return backend.ErrUnavailable }
-func (nodeBackend) Expiry() fsm.Instant            { return 7 }
+func (nodeBackend) Expiry() api.Instant            { return 7 }
 
 // serve returns a service that is closed with its backend when the test ends.
 func serve(t *testing.T, b backend.Backend, o Options) *Service {
@@ -54,7 +54,7 @@ func TestOptionalMethods(t *testing.T) {
 		node             string
 		statusErr, ready error
 		leaderChanges    bool
-		expiry           fsm.Instant
+		expiry           api.Instant
 	}
 	for s, want := range map[*Service]observed{
 		serve(t, plainBackend{mem.New()}, Options{}):              {"", backend.ErrUnsupported, nil, false, 0},
@@ -74,7 +74,7 @@ func TestOptionalMethods(t *testing.T) {
 func TestAgentLabel(t *testing.T) {
 	b := &labelRecorder{nodeBackend: nodeBackend{plainBackend{mem.New()}}}
 	s := serve(t, b, Options{})
-	_, _ = s.Agent.Write(t.Context(), "i", []fsm.Write{{Name: "x", Kind: fsm.WriteDelete}}, 0)
+	_, _ = s.Agent.Write(t.Context(), "i", []api.Write{{Name: "x", Kind: api.WriteDelete}}, 0)
 	if b.label != "node n1" {
 		t.Errorf("the label is %q", b.label)
 	}
@@ -85,8 +85,8 @@ type labelRecorder struct {
 	label string
 }
 
-func (b *labelRecorder) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	if c.Op == fsm.OpOpen {
+func (b *labelRecorder) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	if c.Op == api.OpOpen {
 		b.label = c.Label
 	}
 	return b.nodeBackend.Do(ctx, c)
@@ -99,7 +99,7 @@ func TestBlockingBackend(t *testing.T) {
 		s, l := serve(t, plainBackend{mem.New()}, Options{}), &recorder{}
 		conn := s.NewConn(anyone(s), l, 1)
 		defer conn.Close()
-		submit := func(c *fsm.Command) { conn.Submit(c); synctest.Wait() }
+		submit := func(c *api.Command) { conn.Submit(c); synctest.Wait() }
 		submit(attachCommand(99, 1))
 		submit(openCommand(1))
 		submit(attachCommand(l.lastResult.Session, 1))

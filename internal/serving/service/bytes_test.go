@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -19,12 +19,12 @@ func TestCommandBytesCountUntilTheResponse(t *testing.T) {
 	conn.Submit(openCommand(1))
 	id := l.lastResult.Session
 	b.delaying = true
-	for seq := range fsm.Seq(3) {
+	for seq := range api.Seq(3) {
 		c := acquireCommand(id, seq+1)
-		c.Specs[0].Name = strings.Repeat("n", fsm.NameSizeMax)
+		c.Specs[0].Name = strings.Repeat("n", api.NameSizeMax)
 		conn.Submit(c)
 	}
-	conn.Submit(&fsm.Command{Op: fsm.OpRenew, Session: id, Incarnation: 1, Seq: 1})
+	conn.Submit(&api.Command{Op: api.OpRenew, Session: id, Incarnation: 1, Seq: 1})
 	conn.Submit(acquireCommand(id, 4))
 	if len(b.delayed) != 4 || len(l.errs) != 1 || !errors.Is(l.errs[0], backend.ErrOverloaded) {
 		t.Fatalf("%d commands were sent, with the errors %v", len(b.delayed), l.errs)

@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/caller"
 )
 
@@ -20,8 +20,8 @@ func (r *request) Value(key any) any {
 
 // Wants implements caller.Caller. A command that could undo what its client did after a retry is
 // not sent once the client might have retried. A client that leaves cancels the context instead.
-func (r *request) Wants(op fsm.Op, _ caller.Stage) bool {
-	undoes := op == fsm.OpForce || op == fsm.OpStore || r.endsHolds.Load()
+func (r *request) Wants(op api.Op, _ caller.Stage) bool {
+	undoes := op == api.OpForce || op == api.OpStore || r.endsHolds.Load()
 	return !undoes || time.Since(r.arrived) <= caller.RetryAfter
 }
 
@@ -39,7 +39,7 @@ func SetEndsHolds(ctx context.Context, ends bool) (arrived time.Time) {
 // LastTokenBeforeRetry returns a token, or etcd revision, that was issued before the client of a
 // request could retry it. The request must not change anything newer, which might be that client's
 // next hold.
-func (s *Service) LastTokenBeforeRetry(arrived time.Time) fsm.Token {
+func (s *Service) LastTokenBeforeRetry(arrived time.Time) api.Token {
 	if s.lastTokenAt == nil { // without a cluster, there is no other node to retry through
 		return math.MaxInt64
 	}

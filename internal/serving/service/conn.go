@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/usage"
@@ -21,12 +21,12 @@ var ErrNotAttached = errors.New("service: this connection has not presented the 
 type Receiver interface {
 	// Respond is called once per command, with the result of the backend's Do, ErrNotAttached, an
 	// *access.Denied or an *OverloadError.
-	Respond(k fsm.Key, r fsm.Result, err error)
+	Respond(k api.Key, r api.Result, err error)
 	// Event is called for each event of an attached session, after the response to the attach. It
 	// may be called twice for an event while the session is being reattached. It returns false if
 	// it has no room, and the event is then redelivered with the next renewal. The end of a session
 	// is not redelivered, so Event must accept it.
-	Event(o *fsm.Outcome) bool
+	Event(o *api.Outcome) bool
 	// End closes the connection. It is called if one of the other methods panics.
 	End()
 }
@@ -42,14 +42,14 @@ type Conn struct {
 	who      *access.Caller
 	receiver Receiver
 	end      func()                           // receiver.End
-	respond  func(fsm.Key, fsm.Result, error) // for commands that do not add or remove a session
+	respond  func(api.Key, api.Result, error) // for commands that do not add or remove a session
 	account  *usage.Account                   // for the client's identity
 
 	mu              sync.Mutex // guards the fields below; held while the receiver is called, never while the backend is
-	sessions        map[fsm.SessionID]*attachedSession
+	sessions        map[api.SessionID]*attachedSession
 	sessionsPending int                   // commands in flight that may add a session
 	sessionsMax     int                   // maximum of len(sessions) + sessionsPending
-	attaching       map[fsm.SessionID]int // attaches in flight, at most attachesMax for each session
+	attaching       map[api.SessionID]int // attaches in flight, at most attachesMax for each session
 	closed          bool
 }
 
@@ -59,7 +59,7 @@ type attachedSession struct {
 	// and never attached.
 	cancel      func()
 	completed   bool          // the attach has completed
-	earlyEvents []fsm.Outcome // buffered until then
+	earlyEvents []api.Outcome // buffered until then
 }
 
 // NewConn returns a Conn for a new client connection, which may use at most sessionsMax sessions at
@@ -67,10 +67,10 @@ type attachedSession struct {
 func (s *Service) NewConn(who *access.Caller, r Receiver, sessionsMax int) *Conn {
 	conn := &Conn{
 		service: s, who: who, receiver: r, end: r.End, sessionsMax: sessionsMax,
-		sessions: make(map[fsm.SessionID]*attachedSession), attaching: make(map[fsm.SessionID]int),
+		sessions: make(map[api.SessionID]*attachedSession), attaching: make(map[api.SessionID]int),
 		account: s.Usage.Of(who.IdentityOrAddress()),
 	}
-	conn.respond = func(k fsm.Key, r fsm.Result, err error) { conn.handleResponse(0, false, k, &r, err) }
+	conn.respond = func(k api.Key, r api.Result, err error) { conn.handleResponse(0, false, k, &r, err) }
 	return conn
 }
 
@@ -93,7 +93,7 @@ func (conn *Conn) Close() {
 
 // Submit sends an untrusted command to the backend, or rejects it. It does not retain c, but may
 // retain c's slices. The receiver gets the response, possibly before Submit returns.
-func (conn *Conn) Submit(c *fsm.Command) {
+func (conn *Conn) Submit(c *api.Command) {
 	addsSession, ok := conn.accept(c)
 	if !ok {
 		return
@@ -105,10 +105,10 @@ func (conn *Conn) Submit(c *fsm.Command) {
 	}
 	c = &own
 	switch op := c.Op; op {
-	case fsm.OpAttach:
+	case api.OpAttach:
 		conn.attach(c, addsSession)
-	case fsm.OpOpen, fsm.OpResume, fsm.OpClose:
-		conn.submit(c, func(k fsm.Key, r fsm.Result, err error) { conn.handleResponse(op, addsSession, k, &r, err) })
+	case api.OpOpen, api.OpResume, api.OpClose:
+		conn.submit(c, func(k api.Key, r api.Result, err error) { conn.handleResponse(op, addsSession, k, &r, err) })
 	default:
 		conn.submit(c, conn.respond)
 	}
@@ -116,7 +116,7 @@ func (conn *Conn) Submit(c *fsm.Command) {
 
 // submit charges a large command's bytes until its response. Beyond the quota, the client learns
 // when to retry. If the node stopped reading instead, the renewals behind the command would wait.
-func (conn *Conn) submit(c *fsm.Command, respond func(fsm.Key, fsm.Result, error)) {
+func (conn *Conn) submit(c *api.Command, respond func(api.Key, api.Result, error)) {
 	size := sizeOf(c)
 	//fault:command-bytes-are-not-counted true
 	if size <= smallCommand {
@@ -124,10 +124,10 @@ func (conn *Conn) submit(c *fsm.Command, respond func(fsm.Key, fsm.Result, error
 		return
 	}
 	if err := conn.account.Take(usage.RequestBytes, size, rankOf(c.Op)); err != nil {
-		respond(c.Key(), fsm.Result{}, err)
+		respond(c.Key(), api.Result{}, err)
 		return
 	}
-	conn.service.submit(*c, func(k fsm.Key, r fsm.Result, err error) {
+	conn.service.submit(*c, func(k api.Key, r api.Result, err error) {
 		conn.account.Free(usage.RequestBytes, size)
 		respond(k, r, err)
 	})
@@ -135,7 +135,7 @@ func (conn *Conn) submit(c *fsm.Command, respond func(fsm.Key, fsm.Result, error
 
 // accept counts c as in flight, or rejects it and returns ok == false. If c may add a session to
 // the connection, accept reserves a slot for it and sets addsSession.
-func (conn *Conn) accept(c *fsm.Command) (addsSession, ok bool) {
+func (conn *Conn) accept(c *api.Command) (addsSession, ok bool) {
 	conn.mu.Lock()
 	defer conn.mu.Unlock()
 	r, err := conn.check(c)
@@ -149,7 +149,7 @@ func (conn *Conn) accept(c *fsm.Command) (addsSession, ok bool) {
 		conn.receiver.Respond(c.Key(), r, err)
 		return false, false
 	}
-	if c.Op == fsm.OpAttach {
+	if c.Op == api.OpAttach {
 		conn.attaching[c.Session]++
 	}
 	addsSession = showsSecret(c.Op) && conn.sessions[c.Session] == nil
@@ -160,32 +160,32 @@ func (conn *Conn) accept(c *fsm.Command) (addsSession, ok bool) {
 }
 
 // check returns the result or error with which the node rejects c, or zero values if c may be sent.
-func (conn *Conn) check(c *fsm.Command) (fsm.Result, error) {
+func (conn *Conn) check(c *api.Command) (api.Result, error) {
 	switch {
-	case !c.Op.ClientMaySend(), c.Behalf != fsm.BehalfSelf, c.Own, c.Expires != 0:
+	case !c.Op.ClientMaySend(), c.Behalf != api.BehalfSelf, c.Own, c.Expires != 0:
 		// Only nodes may send these. The encoding is the log's, so a client can express them.
-		return fsm.Result{Status: fsm.StatusLevel}, nil
-	case c.Op == fsm.OpOpen && c.Secret == fsm.Secret{}:
+		return api.Result{Status: api.StatusLevel}, nil
+	case c.Op == api.OpOpen && c.Secret == api.Secret{}:
 		// Without a secret, any client that saw the session ID could use the session.
-		return fsm.Result{Status: fsm.StatusInvalid, Limit: fsm.LimitSecret}, nil
+		return api.Result{Status: api.StatusInvalid, Limit: api.LimitSecret}, nil
 	}
 	if err := conn.who.CheckCommand(c); err != nil {
-		return fsm.Result{}, err
+		return api.Result{}, err
 	}
 	switch known := conn.sessions[c.Session] != nil; {
-	case c.Op == fsm.OpAttach && conn.attaching[c.Session] >= attachesMax:
-		return fsm.Result{}, backend.Overloaded("attaches of one session in flight on one stream", attachesMax)
+	case c.Op == api.OpAttach && conn.attaching[c.Session] >= attachesMax:
+		return api.Result{}, backend.Overloaded("attaches of one session in flight on one stream", attachesMax)
 	case known:
 	case !showsSecret(c.Op):
-		return fsm.Result{}, fmt.Errorf("%w: %w", backend.ErrDenied, ErrNotAttached)
+		return api.Result{}, fmt.Errorf("%w: %w", backend.ErrDenied, ErrNotAttached)
 	case len(conn.sessions)+conn.sessionsPending >= conn.sessionsMax:
-		return fsm.Result{}, backend.Overloaded("sessions of one stream", conn.sessionsMax)
+		return api.Result{}, backend.Overloaded("sessions of one stream", conn.sessionsMax)
 	}
-	return fsm.Result{}, nil
+	return api.Result{}, nil
 }
 
 // handleResponse handles the backend's response to a command. op is 0 if it does not matter.
-func (conn *Conn) handleResponse(op fsm.Op, addsSession bool, k fsm.Key, r *fsm.Result, err error) {
+func (conn *Conn) handleResponse(op api.Op, addsSession bool, k api.Key, r *api.Result, err error) {
 	defer conn.service.Panics.Contain(protocol, conn.end) // runs on one of the node's goroutines
 	conn.mu.Lock()
 	defer conn.mu.Unlock()
@@ -193,19 +193,19 @@ func (conn *Conn) handleResponse(op fsm.Op, addsSession bool, k fsm.Key, r *fsm.
 	if conn.closed {
 		return
 	}
-	if err != nil && k.Class == fsm.ClassSeq && errors.Is(err, pending.ErrKeyReused) {
+	if err != nil && k.Class == api.ClassSeq && errors.Is(err, pending.ErrKeyReused) {
 		// A copy of the client has this seq in flight. After any other error, the client would
 		// abandon that acquire, and so release the copy's lock. Now it leaves the session.
-		conn.receiver.Respond(k, fsm.Result{Status: fsm.StatusSeqReused}, nil)
+		conn.receiver.Respond(k, api.Result{Status: api.StatusSeqReused}, nil)
 		return
 	}
-	if r.Status == fsm.StatusOK && err == nil {
+	if r.Status == api.StatusOK && err == nil {
 		switch op {
-		case fsm.OpOpen, fsm.OpResume:
+		case api.OpOpen, api.OpResume:
 			if conn.sessions[r.Session] == nil {
 				conn.sessions[r.Session] = &attachedSession{}
 			}
-		case fsm.OpClose:
+		case api.OpClose:
 			if s := conn.sessions[k.Session]; s != nil && s.cancel == nil {
 				delete(conn.sessions, k.Session) // without a subscription no event reports its end
 			}

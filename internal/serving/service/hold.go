@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -21,16 +21,16 @@ const (
 	// noteTextMax keeps a note short enough for a listing.
 	noteTextMax = 1024
 	// personSizeMax limits a person's name, which is part of the owner while the request waits.
-	personSizeMax = fsm.OwnerSizeMax - 32
+	personSizeMax = api.OwnerSizeMax - 32
 )
 
 // Hold acquires a lock manually, without a session. The lock is a key with a note, like a Terraform
 // lock. held is false if another client holds the lock or is waiting for it. lock is its state
 // afterwards. With the key of the current hold, it only updates the note and the expiry. All calls
-// with one h.Request have one outcome: see fsm.ManualHold.
+// with one h.Request have one outcome: see api.ManualHold.
 func (s *Service) Hold(
 	ctx context.Context, who *access.Caller, h admin.Hold,
-) (held bool, lock fsm.LockView, err error) {
+) (held bool, lock api.LockView, err error) {
 	by, err := noteOf(who, h.By)
 	if err == nil {
 		err = checkHold(who, &h)
@@ -60,39 +60,39 @@ func (s *Service) Hold(
 		}
 		_, token := ownHold(who, &by, &lock)
 		switch {
-		case status == fsm.StatusOK && token != 0:
+		case status == api.StatusOK && token != 0:
 			err = checkScope(&h, &lock) // another request with this key might have taken it
 			return err == nil, lock, err
-		case status == fsm.StatusBusy && (q.Manual.Replaces != 0 || time.Now().Before(end)):
+		case status == api.StatusBusy && (q.Manual.Replaces != 0 || time.Now().Before(end)):
 			// the key or the claim has changed in the meantime
-		case status == fsm.StatusNotHeld, token == 0:
-			return status == fsm.StatusOK, lock, nil
+		case status == api.StatusNotHeld, token == 0:
+			return status == api.StatusOK, lock, nil
 		}
 	}
 }
 
 // sendHold returns StatusOK, a status that means that the lock was not acquired, or an error.
-func (s *Service) sendHold(ctx context.Context, q agent.Request) (fsm.Status, error) {
+func (s *Service) sendHold(ctx context.Context, q agent.Request) (api.Status, error) {
 	r, err := s.Agent.Acquire(ctx, q)
-	if err == nil && r.Status == fsm.StatusLevel {
+	if err == nil && r.Status == api.StatusLevel {
 		r, err = s.holdAtFirstLevel(ctx, q)
 	}
-	if err != nil || r.Status == fsm.StatusBusy || r.Status == fsm.StatusTimeout || r.Status == fsm.StatusNotHeld {
+	if err != nil || r.Status == api.StatusBusy || r.Status == api.StatusTimeout || r.Status == api.StatusNotHeld {
 		return r.Status, err
 	}
 	return r.Status, backend.Refusal(q.Specs, r)
 }
 
 // checkScope rejects a recursive request for the caller's hold of only the name itself.
-func checkScope(h *admin.Hold, held *fsm.LockView) error {
-	if h.Recursive && held.Kind != fsm.KindPrefix {
+func checkScope(h *admin.Hold, held *api.LockView) error {
+	if h.Recursive && held.Kind != api.KindPrefix {
 		return &backend.ConflictError{Spec: backend.Prefix(h.Name), Kind: held.Kind}
 	}
 	return nil
 }
 
 // ownHold is byHand for a hold that is the caller's.
-func ownHold(who *access.Caller, by *admin.Note, lock *fsm.LockView) (admin.Note, fsm.Token) {
+func ownHold(who *access.Caller, by *admin.Note, lock *api.LockView) (admin.Note, api.Token) {
 	if has, token := byHand(lock); token != 0 && has.SameHolder(by) && who.Owns(lock.Holders[0].Identity) {
 		return has, token
 	}
@@ -101,9 +101,9 @@ func ownHold(who *access.Caller, by *admin.Note, lock *fsm.LockView) (admin.Note
 
 // checkHold validates a request, and checks the rights to the names below a prefix.
 func checkHold(who *access.Caller, h *admin.Hold) error {
-	if !fsm.ValidText(h.Why, noteTextMax) || !fsm.ValidName(h.Name) {
+	if !api.ValidText(h.Why, noteTextMax) || !api.ValidName(h.Name) {
 		return fmt.Errorf("%w: a name has 1 to %d bytes, and a reason at most %d",
-			backend.ErrInvalid, fsm.NameSizeMax, noteTextMax)
+			backend.ErrInvalid, api.NameSizeMax, noteTextMax)
 	}
 	if !h.Recursive {
 		return nil
@@ -115,7 +115,7 @@ func checkHold(who *access.Caller, h *admin.Hold) error {
 }
 
 // holdRequest returns the request that takes a lock, or changes the caller's hold of it.
-func holdRequest(who *access.Caller, h *admin.Hold, by admin.Note, lock *fsm.LockView) agent.Request {
+func holdRequest(who *access.Caller, h *admin.Hold, by admin.Note, lock *api.LockView) agent.Request {
 	note, token := ownHold(who, &by, lock)
 	switch {
 	case token == 0:
@@ -134,11 +134,11 @@ func holdRequest(who *access.Caller, h *admin.Hold, by admin.Note, lock *fsm.Loc
 	}
 	q := agent.Request{
 		For:     agent.Beneficiary{Identity: who.IdentityOrAddress()},
-		Specs:   []fsm.LockSpec{backend.Exclusive(h.Name)},
+		Specs:   []api.LockSpec{backend.Exclusive(h.Name)},
 		Owner:   fmt.Sprintf("%s, by hand ~%x", by.Who, uint32(backend.NewNonce().Lo)), // unique, or a claim would re-enter
 		Key:     agent.ManualKey(h.Name, h.Request, holder...),
 		HoldKey: h.By.Key,
-		Manual:  &fsm.ManualHold{Value: note.String(), TTL: h.Life, Replaces: token},
+		Manual:  &api.ManualHold{Value: note.String(), TTL: h.Life, Replaces: token},
 	}
 	if h.Recursive {
 		q.Specs[0] = backend.Prefix(h.Name)
@@ -151,7 +151,7 @@ func holdRequest(who *access.Caller, h *admin.Hold, by admin.Note, lock *fsm.Loc
 // request is delayed.
 func (s *Service) Free(
 	ctx context.Context, who *access.Caller, f admin.Free,
-) (freed bool, lock fsm.LockView, err error) {
+) (freed bool, lock api.LockView, err error) {
 	by, err := noteOf(who, f.By)
 	forced := false
 	for expires := s.Expiry(ctx); err == nil; {
@@ -166,7 +166,7 @@ func (s *Service) Free(
 				action = freeAnother // so that the error names all the rights that are missing
 			}
 			if err := who.Check(action, f.Name); err != nil {
-				return false, fsm.LockView{Name: f.Name}, err
+				return false, api.LockView{Name: f.Name}, err
 			}
 		}
 		switch meant := has.SameHolder(&by) && (own || forced); {
@@ -183,14 +183,14 @@ func (s *Service) Free(
 			f.Force = false
 			forced = true
 		}
-		var r fsm.Result
-		r, err = s.Agent.Write(ctx, who.IdentityOrAddress(), []fsm.Write{{Name: f.Name, Token: token, Kind: fsm.WriteDelete}},
+		var r api.Result
+		r, err = s.Agent.Write(ctx, who.IdentityOrAddress(), []api.Write{{Name: f.Name, Token: token, Kind: api.WriteDelete}},
 			expires)
 		switch {
 		case err != nil:
-		case r.Status == fsm.StatusOK:
+		case r.Status == api.StatusOK:
 			return true, lock, nil
-		case r.Status != fsm.StatusBusy: // busy: it changed in the meantime
+		case r.Status != api.StatusBusy: // busy: it changed in the meantime
 			err = backend.ErrorOf(r)
 		}
 	}
@@ -200,28 +200,28 @@ func (s *Service) Free(
 // noteOf returns the note for a person's hold.
 func noteOf(who *access.Caller, p admin.Person) (admin.Note, error) {
 	n := admin.Note{
-		KeyHash: fsm.HashHoldKey(p.Key), Operation: admin.NoteByHand, Created: time.Now().UTC().Truncate(time.Second),
+		KeyHash: api.HashHoldKey(p.Key), Operation: admin.NoteByHand, Created: time.Now().UTC().Truncate(time.Second),
 	}
-	if len(p.Key) > fsm.HoldKeySizeMax {
-		return n, fmt.Errorf("%w: a hold key has at most %d bytes", backend.ErrInvalid, fsm.HoldKeySizeMax)
+	if len(p.Key) > api.HoldKeySizeMax {
+		return n, fmt.Errorf("%w: a hold key has at most %d bytes", backend.ErrInvalid, api.HoldKeySizeMax)
 	}
 	if who.HasPolicy() {
 		n.Identity = who.Identity()
 	}
 	n.Who = cmp.Or(p.As, n.Identity, p.User)
-	if n.Who == "" || !fsm.ValidText(n.Who, personSizeMax) {
+	if n.Who == "" || !api.ValidText(n.Who, personSizeMax) {
 		return n, fmt.Errorf("%w: the holder needs a name of at most %d bytes", backend.ErrInvalid, personSizeMax)
 	}
 	return n, nil
 }
 
 // byHand returns the note and token of a manually held lock. The token is 0 for any other lock.
-func byHand(lock *fsm.LockView) (admin.Note, fsm.Token) {
+func byHand(lock *api.LockView) (admin.Note, api.Token) {
 	if len(lock.Holders) == 0 || !lock.Holders[0].ByValue { // its guest, if any, comes second
 		return admin.Note{}, 0
 	}
 	h := &lock.Holders[0]
-	note := fsm.HolderView{Owner: h.Value} // h.Owner may be truncated
+	note := api.HolderView{Owner: h.Value} // h.Owner may be truncated
 	if n, ok := admin.NoteOf(&note); ok && n.Operation == admin.NoteByHand {
 		return n, h.Token
 	}
@@ -229,10 +229,10 @@ func byHand(lock *fsm.LockView) (admin.Note, fsm.Token) {
 }
 
 // lock returns a lock's state, omitting other lock names that the client must not read.
-func (s *Service) lock(ctx context.Context, who *access.Caller, name string) (fsm.LockView, error) {
+func (s *Service) lock(ctx context.Context, who *access.Caller, name string) (api.LockView, error) {
 	view, err := s.Inspect(ctx, backend.Query{Name: name})
 	if err != nil || len(view.Locks) == 0 {
-		return fsm.LockView{Name: name}, err
+		return api.LockView{Name: name}, err
 	}
 	who.RedactLocks(view.Locks)
 	return view.Locks[0], nil

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/testing/accesstest"
 	"github.com/lockd-io/lockd/internal/testing/assert"
@@ -25,13 +25,13 @@ import (
 type interrupting struct {
 	*mem.Backend
 	before  atomic.Pointer[func()]
-	timeout fsm.Duration // request timeout; 0 means none
-	reject  fsm.Status   // if not 0, the status of every write
-	first   bool         // it has no fsm.ManualHold, like a cluster at the first feature level
+	timeout api.Duration // request timeout; 0 means none
+	reject  api.Status   // if not 0, the status of every write
+	first   bool         // it has no api.ManualHold, like a cluster at the first feature level
 }
 
 // Expiry behaves like a node's.
-func (b *interrupting) Expiry() fsm.Instant {
+func (b *interrupting) Expiry() api.Instant {
 	if b.timeout == 0 {
 		return 0
 	}
@@ -41,16 +41,16 @@ func (b *interrupting) Expiry() fsm.Instant {
 
 func (b *interrupting) interrupt(f func()) { b.before.Store(&f) }
 
-func (b *interrupting) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (b *interrupting) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	if c.Manual != nil && b.first {
-		return fsm.Result{Status: fsm.StatusLevel}, nil
+		return api.Result{Status: api.StatusLevel}, nil
 	}
-	if c.Op == fsm.OpWrite || c.Manual != nil {
+	if c.Op == api.OpWrite || c.Manual != nil {
 		if before := b.before.Swap(nil); before != nil {
 			(*before)()
 		}
 		if b.reject != 0 {
-			return fsm.Result{Status: b.reject}, nil
+			return api.Result{Status: b.reject}, nil
 		}
 	}
 	return b.Backend.Do(ctx, c)
@@ -76,7 +76,7 @@ func newPeople(t *testing.T, guard *access.Guard) *people {
 func (p *people) as(token string) *access.Caller { return p.guard.Caller("gRPC", nil, nil).With(token) }
 
 // hold returns the holder of x afterward.
-func (p *people) hold(who, why string, life fsm.Duration, wait time.Duration) string {
+func (p *people) hold(who, why string, life api.Duration, wait time.Duration) string {
 	_, lock, err := p.Hold(p.Context(), p.as(who), admin.Hold{
 		Name: "x", By: admin.Person{User: who}, Why: why, Life: life, Wait: wait,
 	})
@@ -88,7 +88,7 @@ func (p *people) free(who string, force bool) string {
 	return fmt.Sprint(freed, " ", p.say(&lock, err))
 }
 
-func (p *people) say(lock *fsm.LockView, err error) string {
+func (p *people) say(lock *api.LockView, err error) string {
 	if err != nil {
 		return err.Error()
 	}
@@ -101,7 +101,7 @@ func (p *people) say(lock *fsm.LockView, err error) string {
 		return h.Label + h.Owner
 	}
 	left := ""
-	if h.Expires < fsm.MaxHoldMax {
+	if h.Expires < api.MaxHoldMax {
 		left = fmt.Sprint(" for ", time.Duration(h.Expires).Round(time.Minute))
 	}
 	return fmt.Sprintf("%s%s: %s, since %v",
@@ -121,16 +121,16 @@ func TestHold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPeople(t, nil)
 		p.want(p.free("anna", false), "false no holder")
-		p.want(p.hold("anna", "freeze", fsm.Duration(2*time.Hour), 0), "anna for 2h0m0s: freeze")
+		p.want(p.hold("anna", "freeze", api.Duration(2*time.Hour), 0), "anna for 2h0m0s: freeze")
 		time.Sleep(time.Hour)
 		p.want(p.hold("ben", "", 0, 0), "anna for 1h0m0s: freeze, since 1h0m0s")
 		p.want(p.free("ben", false), "false anna")
-		p.want(p.hold("anna", "release", fsm.KeepTTL, 0), "anna for 1h0m0s: release, since 1h0m0s")
-		p.want(p.hold("anna", "", fsm.Duration(3*time.Hour), 0), "anna for 3h0m0s: release, since 1h0m0s")
+		p.want(p.hold("anna", "release", api.KeepTTL, 0), "anna for 1h0m0s: release, since 1h0m0s")
+		p.want(p.hold("anna", "", api.Duration(3*time.Hour), 0), "anna for 3h0m0s: release, since 1h0m0s")
 		p.want(p.hold("anna", "", 0, 0), "anna: release, since 1h0m0s")
 		time.Sleep(4 * time.Hour) // past the previous expiry
 		p.want(p.free("anna", false), "true anna: release")
-		p.want(p.hold("ben", "", fsm.KeepTTL, 0), "ben: , since 0s")
+		p.want(p.hold("ben", "", api.KeepTTL, 0), "ben: , since 0s")
 		p.want(p.free("anna", true), "true ben")
 		p.want(p.free("anna", true), "false no holder")
 		p.want(p.hold("", "", 0, 0), "needs a name")
@@ -157,7 +157,7 @@ func TestHoldKey(t *testing.T) {
 	if !holds("ci", "one") || !holds("anna", "one") {
 		t.Fatal("the key does not identify its hold")
 	}
-	for _, key := range []string{"two", "", fsm.HashHoldKey("one")} {
+	for _, key := range []string{"two", "", api.HashHoldKey("one")} {
 		if holds("ci", key) || frees("ci", key) {
 			t.Errorf("the key %q is accepted", key)
 		}
@@ -204,7 +204,7 @@ func TestLateFree(t *testing.T) {
 	for _, force := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			p := newPeople(t, nil)
-			p.want(p.hold("anna", "", fsm.Duration(time.Minute), 0), "anna")
+			p.want(p.hold("anna", "", api.Duration(time.Minute), 0), "anna")
 			p.backend.interrupt(func() {
 				time.Sleep(2 * time.Minute)
 				p.want(p.hold("ben", "", 0, 0), "ben")
@@ -220,13 +220,13 @@ func TestLateFree(t *testing.T) {
 func TestLateHold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPeople(t, nil)
-		p.backend.timeout = fsm.Duration(time.Minute)
-		p.want(p.hold("anna", "", fsm.Duration(time.Hour), 0), "anna for 1h0m0s")
+		p.backend.timeout = api.Duration(time.Minute)
+		p.want(p.hold("anna", "", api.Duration(time.Hour), 0), "anna for 1h0m0s")
 		p.backend.interrupt(func() {
 			time.Sleep(2 * time.Minute)
-			p.want(p.hold("anna", "", fsm.Duration(10*time.Minute), 0), "anna for 10m0s")
+			p.want(p.hold("anna", "", api.Duration(10*time.Minute), 0), "anna for 10m0s")
 		})
-		p.want(p.hold("anna", "", fsm.Duration(4*time.Hour), 0), "expired before it was executed")
+		p.want(p.hold("anna", "", api.Duration(4*time.Hour), 0), "expired before it was executed")
 		p.want(p.hold("ben", "", 0, 0), "anna for 10m0s")
 	})
 }
@@ -297,8 +297,8 @@ func TestHoldIsRefused(t *testing.T) {
 // A name that is also locked in Redis needs a process to renew the key there.
 func TestHoldOfAGuardedName(t *testing.T) {
 	p := newPeople(t, nil)
-	guard := fsm.Command{Op: fsm.OpGuard, Nonce: backend.NewNonce(), Specs: []fsm.LockSpec{{Name: "x"}}}
-	if r, err := p.backend.Do(t.Context(), guard); err != nil || r.Status != fsm.StatusOK {
+	guard := api.Command{Op: api.OpGuard, Nonce: backend.NewNonce(), Specs: []api.LockSpec{{Name: "x"}}}
+	if r, err := p.backend.Do(t.Context(), guard); err != nil || r.Status != api.StatusOK {
 		t.Fatalf("%v, %v", r.Status, err)
 	}
 	p.want(p.hold("anna", "", 0, 0), "lockd run")
@@ -327,7 +327,7 @@ func TestHoldShowsNoOtherNames(t *testing.T) {
 		first.Mutex("secret").AcquireAsync(has.Context())
 		synctest.Wait()
 		_, lock, err := p.Hold(t.Context(), p.as("ben"),
-			admin.Hold{Name: "x", By: admin.Person{User: "ben"}, Life: fsm.KeepTTL})
+			admin.Hold{Name: "x", By: admin.Person{User: "ben"}, Life: api.KeepTTL})
 		if err != nil || len(lock.WaitChain) == 0 || strings.Contains(fmt.Sprint(lock.WaitChain), "secret") {
 			t.Errorf("%+v, %v", lock.WaitChain, err)
 		}
@@ -339,11 +339,11 @@ func TestRejectedWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPeople(t, nil)
 		p.backend.first = true
-		p.backend.reject = fsm.StatusInvalid
+		p.backend.reject = api.StatusInvalid
 		p.want(p.hold("anna", "", 0, 0), "invalid")
 		p.backend.reject = 0
 		p.want(p.hold("ben", "first", 0, 0), "ben: first")
-		p.backend.reject = fsm.StatusInvalid
+		p.backend.reject = api.StatusInvalid
 		p.want(p.hold("ben", "second", 0, 0), "invalid")
 		p.want(p.free("ben", false), "invalid")
 		p.want(p.hold("anna", "", 0, 0), "ben: first")

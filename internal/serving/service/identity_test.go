@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/testing/accesstest"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -30,7 +30,7 @@ func TestSessionBelongsToAnIdentity(t *testing.T) {
 	require.NoError(t, err)
 	defer s.Close(context.Background())
 	// send sends a command over a new connection.
-	send := func(token string, c *fsm.Command) (fsm.Result, error) {
+	send := func(token string, c *api.Command) (api.Result, error) {
 		l := &recorder{}
 		conn := s.NewConn(guard.Caller("test", nil, nil).With(token), l, 9)
 		defer conn.Close()
@@ -41,8 +41,8 @@ func TestSessionBelongsToAnIdentity(t *testing.T) {
 	open.Identity = "thief" // the client cannot choose this
 	opened, err := send("owner", open)
 	require.NoError(t, err)
-	if _, err := b.Do(t.Context(), fsm.Command{
-		Op: fsm.OpAcquire, Session: opened.Session, Incarnation: 1, Seq: 1, Specs: []fsm.LockSpec{backend.Exclusive("x")},
+	if _, err := b.Do(t.Context(), api.Command{
+		Op: api.OpAcquire, Session: opened.Session, Incarnation: 1, Seq: 1, Specs: []api.LockSpec{backend.Exclusive("x")},
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -51,8 +51,8 @@ func TestSessionBelongsToAnIdentity(t *testing.T) {
 		t.Errorf("what the session holds belongs to another identity: %+v, %v", v.Locks, err)
 	}
 	attach := attachCommand(opened.Session, 1)
-	resume := &fsm.Command{Op: fsm.OpResume, Session: opened.Session, Secret: secret, Nonce: fsm.Nonce{Hi: 1, Lo: 2}}
-	for _, c := range []*fsm.Command{attach, resume} {
+	resume := &api.Command{Op: api.OpResume, Session: opened.Session, Secret: secret, Nonce: api.Nonce{Hi: 1, Lo: 2}}
+	for _, c := range []*api.Command{attach, resume} {
 		if _, err := send("thief", c); !errors.Is(err, lockapi.ErrDenied) {
 			t.Errorf("%v by another identity: %v", c.Op, err)
 		}
@@ -70,8 +70,8 @@ func TestClosedSessionsDoNotCount(t *testing.T) {
 	for n := range uint64(3) {
 		conn.Submit(openCommand(n + 1))
 		id := l.lastResult.Session
-		conn.Submit(&fsm.Command{Op: fsm.OpClose, Session: id, Incarnation: 1, Seq: 1, Mark: 1})
-		if len(l.errs) > 0 || l.lastResult.Status != fsm.StatusOK {
+		conn.Submit(&api.Command{Op: api.OpClose, Session: id, Incarnation: 1, Seq: 1, Mark: 1})
+		if len(l.errs) > 0 || l.lastResult.Status != api.StatusOK {
 			t.Fatalf("session %d: %+v, %v", n+1, l.lastResult, l.errs)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
@@ -33,8 +33,8 @@ type jobScan struct {
 }
 
 type scannedJob struct {
-	fsm.JobView
-	at fsm.Stamp // when it was read
+	api.JobView
+	at api.Stamp // when it was read
 }
 
 type jobScanner struct {
@@ -57,7 +57,7 @@ func (s *Service) scanJobs(ctx context.Context) (*jobScan, error) {
 			return nil, err
 		}
 		for _, v := range page.Jobs {
-			scan.add(scannedJob{v, fsm.Stamp{Wall: page.Clock, At: page.At}})
+			scan.add(scannedJob{v, api.Stamp{Wall: page.Clock, At: page.At}})
 			q.After, items = v.Name, items+1+len(v.Runs)
 		}
 		more = page.More
@@ -118,7 +118,7 @@ func (s *Service) Jobs(ctx context.Context, who *access.Caller, prefix string, o
 	choose(scan.others)
 	page.Jobs = func(yield func(job.Job) bool) {
 		for _, j := range chosen {
-			own := []fsm.JobView{j.JobView} // a copy, because other clients share the scan
+			own := []api.JobView{j.JobView} // a copy, because other clients share the scan
 			who.RedactJobs(own)
 			if !yield(job.FromView(own[0], j.at, false)) {
 				return

@@ -2,6 +2,7 @@ package service
 
 import (
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 )
 
@@ -15,9 +16,9 @@ const attachesMax = 8
 
 // rankOf returns Urgent for a command that keeps or releases what a client holds. If renewals were
 // rejected like acquires, new clients could make existing sessions expire.
-func rankOf(op fsm.Op) usage.Rank {
+func rankOf(op api.Op) usage.Rank {
 	switch op {
-	case fsm.OpRenew, fsm.OpAttach, fsm.OpResume, fsm.OpClose, fsm.OpRelease, fsm.OpExtend, fsm.OpAbandon:
+	case api.OpRenew, api.OpAttach, api.OpResume, api.OpClose, api.OpRelease, api.OpExtend, api.OpAbandon:
 		return usage.Urgent
 	default:
 		return usage.Ordinary
@@ -26,7 +27,7 @@ func rankOf(op fsm.Op) usage.Rank {
 
 // showsSecret reports whether a command carries a session's secret, so that the connection may use
 // the session if it succeeds.
-func showsSecret(op fsm.Op) bool { return op == fsm.OpOpen || op == fsm.OpAttach || op == fsm.OpResume }
+func showsSecret(op api.Op) bool { return op == api.OpOpen || op == api.OpAttach || op == api.OpResume }
 
 const (
 	// smallCommand is the size up to which a command counts only by number. Its entry in the node's
@@ -37,7 +38,7 @@ const (
 )
 
 // sizeOf estimates the bytes in those fields of a client's command that can be large.
-func sizeOf(c *fsm.Command) int {
+func sizeOf(c *api.Command) int {
 	size := len(c.Owner) + len(c.Body) + len(c.HoldKey) + refSize*len(c.Within)
 	for i := range c.Specs {
 		size += specSize + len(c.Specs[i].Name)

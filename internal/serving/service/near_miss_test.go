@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/internal/testing/accesstest"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -18,11 +18,11 @@ func TestWhichOverdueCommandsAreWanted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &request{Context: t.Context(), arrived: time.Now()}
 		time.Sleep(caller.RetryAfter)
-		require.True(t, caller.Of(r).Wants(fsm.OpForce, caller.Unsent), "a command is withdrawn too early")
+		require.True(t, caller.Of(r).Wants(api.OpForce, caller.Unsent), "a command is withdrawn too early")
 		time.Sleep(time.Nanosecond)
 		for _, endsHolds := range []bool{true, false} {
 			SetEndsHolds(r, endsHolds)
-			for op, want := range map[fsm.Op]bool{fsm.OpForce: false, fsm.OpStore: false, fsm.OpKeyspace: !endsHolds} {
+			for op, want := range map[api.Op]bool{api.OpForce: false, api.OpStore: false, api.OpKeyspace: !endsHolds} {
 				if caller.Of(r).Wants(op, caller.Unsent) != want {
 					t.Errorf("%v (ends holds: %t): want %t", op, endsHolds, want)
 				}
@@ -33,10 +33,10 @@ func TestWhichOverdueCommandsAreWanted(t *testing.T) {
 
 func TestEveryLargeFieldIsCharged(t *testing.T) {
 	large := strings.Repeat("x", smallCommand+1)
-	for i, c := range []fsm.Command{
-		{Owner: large}, {Body: large}, {HoldKey: large}, {Within: make([]fsm.GrantRef, fsm.WithinMax)},
-		{Specs: []fsm.LockSpec{{}, {Name: large}, {}}}, {Job: &fsm.JobReport{Name: large}},
-		{Job: &fsm.JobReport{Origin: fsm.Origin{Why: large}}}, {Job: &fsm.JobReport{End: fsm.RunEnd{Output: large}}},
+	for i, c := range []api.Command{
+		{Owner: large}, {Body: large}, {HoldKey: large}, {Within: make([]api.GrantRef, api.WithinMax)},
+		{Specs: []api.LockSpec{{}, {Name: large}, {}}}, {Job: &api.JobReport{Name: large}},
+		{Job: &api.JobReport{Origin: api.Origin{Why: large}}}, {Job: &api.JobReport{End: api.RunEnd{Output: large}}},
 	} {
 		if sizeOf(&c) <= smallCommand {
 			t.Errorf("command %d counts as small", i)
@@ -47,7 +47,7 @@ func TestEveryLargeFieldIsCharged(t *testing.T) {
 // A client learns which prefix blocks it, but no name below a prefix that it must not read.
 func TestOverlapsAreRedacted(t *testing.T) {
 	who := accesstest.Open(t, "identities: []\nanyone: [{prefix: a/b/mine, rights: [read]}]\n").Anonymous("test")
-	locks := []fsm.LockView{{Name: "a/b/", Overlaps: []fsm.LockView{{Name: "a/"}, {Name: "a/b/min"}, {Name: "a/b/mine"}}}}
+	locks := []api.LockView{{Name: "a/b/", Overlaps: []api.LockView{{Name: "a/"}, {Name: "a/b/min"}, {Name: "a/b/mine"}}}}
 	who.RedactLocks(locks)
 	if got := locks[0].Overlaps; len(got) != 2 || got[0].Name != "a/" || got[1].Name != "a/b/mine" {
 		t.Errorf("the client sees %+v", got)

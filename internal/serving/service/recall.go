@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -25,20 +25,20 @@ const (
 	claimTime = 5 * time.Second
 	// recallPostponeMax limits how far recalls postpone a request's expiry. The total stays below
 	// the 10 s that clients must allow for an election (S28).
-	recallPostponeMax = fsm.RecallTimeout + 2*fsm.Second
+	recallPostponeMax = api.RecallTimeout + 2*api.Second
 )
 
 // OnlyCached reports whether a lock has holders and all of them are cached, so that it might not be
 // in use.
-func OnlyCached(l *fsm.LockView) bool { return l.Cached > 0 && l.Cached == l.Holds }
+func OnlyCached(l *api.LockView) bool { return l.Cached > 0 && l.Cached == l.Holds }
 
 // Recall recalls each named lock that is OnlyCached in this node's state, and waits until it has
 // been returned, has turned out to be in use, or has timed out. That takes a round trip to the
-// holders, or fsm.RecallTimeout if one does not respond. If none is cached, Recall sends nothing.
+// holders, or api.RecallTimeout if one does not respond. If none is cached, Recall sends nothing.
 //
 // ctx's request yields before it waits, and its expiry is postponed, since its client still waits.
 func (s *Service) Recall(ctx context.Context, names ...string) error {
-	var recalls map[string]fsm.Result
+	var recalls map[string]api.Result
 	for _, name := range names { // all deadlines run concurrently
 		v, err := s.localLock(ctx, name)
 		if err != nil {
@@ -49,7 +49,7 @@ func (s *Service) Recall(ctx context.Context, names ...string) error {
 		}
 		if recalls == nil {
 			Yield(ctx)
-			recalls = make(map[string]fsm.Result)
+			recalls = make(map[string]api.Result)
 		}
 		if recalls[name], err = s.Agent.Recall(ctx, name, false); err != nil {
 			return err
@@ -87,7 +87,7 @@ func (s *Service) YieldIfCached(ctx context.Context, name string) {
 }
 
 // awaitReturn waits until this node's state shows the outcome of a recall.
-func (s *Service) awaitReturn(ctx context.Context, name string, recall *fsm.Result) error {
+func (s *Service) awaitReturn(ctx context.Context, name string, recall *api.Result) error {
 	for n := 0; ; n++ {
 		v, err := s.localLock(ctx, name)
 		if err != nil {
@@ -111,21 +111,21 @@ func (s *Service) localLock(ctx context.Context, name string) (backend.View, err
 // ReplaceCached recalls a cached lock and, in the same command, makes it a key without an expiry.
 // The status is StatusBusy if the lock is in use or goes to an earlier waiter.
 func (s *Service) ReplaceCached(
-	ctx context.Context, identity, name, value string, expires fsm.Instant,
-) (fsm.Result, error) {
+	ctx context.Context, identity, name, value string, expires api.Instant,
+) (api.Result, error) {
 	Yield(ctx)
 	defer s.postpone(ctx)
 	return s.Agent.Acquire(ctx, agent.Request{
-		For: agent.Beneficiary{Identity: identity}, Specs: []fsm.LockSpec{backend.Exclusive(name)}, Expires: expires,
-		Key: agent.ManualKey(name, 0, "value", value, identity), Manual: &fsm.ManualHold{Value: value},
+		For: agent.Beneficiary{Identity: identity}, Specs: []api.LockSpec{backend.Exclusive(name)}, Expires: expires,
+		Key: agent.ManualKey(name, 0, "value", value, identity), Manual: &api.ManualHold{Value: value},
 	})
 }
 
-// A Claim is a brief hold without a session, which an fsm.WritePut with its Token replaces.
+// A Claim is a brief hold without a session, which an api.WritePut with its Token replaces.
 type Claim struct {
 	Name  string
-	Token fsm.Token // 0 if there is no claim
-	grant fsm.GrantID
+	Token api.Token // 0 if there is no claim
+	grant api.GrantID
 	owner agent.Beneficiary
 }
 
@@ -133,19 +133,19 @@ type Claim struct {
 // queue, so that a holder that constantly reacquires the lock cannot get it back first. There is no
 // claim if the lock is in use or goes to an earlier waiter. The caller must replace the claim, or
 // call Unclaim.
-func (s *Service) ClaimCached(ctx context.Context, identity, name string, expires fsm.Instant) (Claim, error) {
+func (s *Service) ClaimCached(ctx context.Context, identity, name string, expires api.Instant) (Claim, error) {
 	Yield(ctx)
 	defer s.postpone(ctx)
 	owner := agent.Beneficiary{Identity: identity, Proof: backend.NewNonce().Lo}
 	r, err := s.Agent.Acquire(ctx, agent.Request{
-		For: owner, Specs: []fsm.LockSpec{backend.Exclusive(name)}, MaxHold: claimTime, Expires: expires,
+		For: owner, Specs: []api.LockSpec{backend.Exclusive(name)}, MaxHold: claimTime, Expires: expires,
 	})
 	switch {
 	case err != nil:
 		return Claim{}, err
-	case r.Status == fsm.StatusOK:
+	case r.Status == api.StatusOK:
 		return Claim{Name: name, Token: r.Token, grant: r.Grant, owner: owner}, nil
-	case r.Status == fsm.StatusBusy:
+	case r.Status == api.StatusBusy:
 		return Claim{}, nil
 	}
 	return Claim{}, s.Recall(ctx, name) // rejected, for example by a quota, so nothing was recalled

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -17,14 +17,14 @@ import (
 // cacheAndDie leaves these locks cached by a session that never responds.
 func cacheAndDie(t *testing.T, b backend.Backend, names ...string) {
 	t.Helper()
-	opened, err := b.Do(t.Context(), fsm.Command{
-		Op: fsm.OpOpen, Nonce: backend.NewNonce(), Secret: fsm.Secret{1}, TTL: fsm.Hour,
+	opened, err := b.Do(t.Context(), api.Command{
+		Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: api.Secret{1}, TTL: api.Hour,
 	})
 	require.NoError(t, err)
 	for i, name := range names {
-		r, err := b.Do(t.Context(), fsm.Command{
-			Op: fsm.OpAcquire, Session: opened.Session, Incarnation: 1, Seq: fsm.Seq(i + 1), Owner: "dead",
-			Specs: []fsm.LockSpec{backend.Exclusive(name)}, Cache: fsm.BlockMin,
+		r, err := b.Do(t.Context(), api.Command{
+			Op: api.OpAcquire, Session: opened.Session, Incarnation: 1, Seq: api.Seq(i + 1), Owner: "dead",
+			Specs: []api.LockSpec{backend.Exclusive(name)}, Cache: api.BlockMin,
 		})
 		require.True(t, err == nil && r.Value > 0, fmt.Sprint(r, err))
 	}
@@ -62,12 +62,12 @@ func TestRecallsPostponeExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, began := mem.New(), time.Now()
 		s := serve(t, b, Options{})
-		s.expiry = func() fsm.Instant { return fsm.Instant(1).Add(fsm.Duration(time.Since(began))) }
+		s.expiry = func() api.Instant { return api.Instant(1).Add(api.Duration(time.Since(began))) }
 		cacheAndDie(t, b, "x", "y")
 		ctx, _ := s.Arrived(t.Context())
 		first := s.Expiry(ctx)
 		require.NoError(t, s.Recall(ctx, "x"))
-		require.True(t, s.Expiry(ctx).Sub(first) >= fsm.RecallTimeout, "the first wait counts")
+		require.True(t, s.Expiry(ctx).Sub(first) >= api.RecallTimeout, "the first wait counts")
 		require.NoError(t, s.Recall(ctx, "y"))
 		require.True(t, s.Expiry(ctx).Sub(first) == recallPostponeMax, "the waits exceed the limit")
 	})

@@ -17,7 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/agent"
@@ -59,13 +59,13 @@ type Service struct {
 	Usage *usage.Table
 
 	backend       backend.Backend
-	submit        func(fsm.Command, func(fsm.Key, fsm.Result, error))
-	subscribe     func(backend.Attachment, func(*fsm.Outcome) bool, func(error)) (cancel func())
+	submit        func(api.Command, func(api.Key, api.Result, error))
+	subscribe     func(backend.Attachment, func(*api.Outcome) bool, func(error)) (cancel func())
 	status        func(context.Context) (admin.Status, error)
 	leaderChanges func() <-chan struct{}
 	ready         func() error
-	expiry        func() fsm.Instant
-	lastTokenAt   func(time.Time) fsm.Token
+	expiry        func() api.Instant
+	lastTokenAt   func(time.Time) api.Token
 	jobs          jobScanner
 	clusterID     atomic.Pointer[string] // cached by CheckCluster; a node never changes its cluster
 
@@ -79,13 +79,13 @@ type (
 	// A submitter runs a command without blocking a goroutine. It calls the callback once, from any
 	// goroutine, possibly before Submit returns.
 	submitter interface {
-		Submit(c fsm.Command, respond func(fsm.Key, fsm.Result, error))
+		Submit(c api.Command, respond func(api.Key, api.Result, error))
 	}
 	// A subscriber attaches to a session without blocking a goroutine. It calls respond once. If
 	// the attach succeeds, it calls onEvent for each event, one at a time, until cancel is called
 	// or the session ends.
 	subscriber interface {
-		Subscribe(a backend.Attachment, onEvent func(*fsm.Outcome) bool, respond func(error)) (cancel func())
+		Subscribe(a backend.Attachment, onEvent func(*api.Outcome) bool, respond func(error)) (cancel func())
 	}
 	statuser interface {
 		Status(context.Context) (admin.Status, error)
@@ -95,9 +95,9 @@ type (
 	leaderWatcher interface{ LeaderChanges() <-chan struct{} }
 	readier       interface{ Ready() error }
 	// An expirer knows when a request that has just arrived becomes stale; see serving.Node.
-	expirer interface{ Expiry() fsm.Instant }
+	expirer interface{ Expiry() api.Instant }
 	// A tokenHistory knows which tokens had been issued at a recent time; see serving.Node.
-	tokenHistory interface{ LastTokenAt(time.Time) fsm.Token }
+	tokenHistory interface{ LastTokenAt(time.Time) api.Token }
 )
 
 // agentLabel precedes the node ID in the label of the session that a node uses for sessionless
@@ -124,7 +124,7 @@ func New(b backend.Backend, o Options) (*Service, error) {
 	if own, ok := b.(statuser); ok {
 		if now, err := own.Status(context.Background()); err == nil {
 			label += " " + now.Node
-			label = label[:min(len(label), fsm.LabelSizeMax)]
+			label = label[:min(len(label), api.LabelSizeMax)]
 		}
 	}
 	delegate, err := agent.New(b, agent.Options{Label: label, Logger: o.Logger})
@@ -169,7 +169,7 @@ func (s *Service) Close(ctx context.Context) error {
 }
 
 // Level returns the backend's feature level.
-func (s *Service) Level() fsm.Level { return backend.LevelOf(s.backend) }
+func (s *Service) Level() api.Level { return backend.LevelOf(s.backend) }
 
 // Inspect calls the backend's Inspect.
 func (s *Service) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
@@ -218,8 +218,8 @@ type request struct {
 	context.Context
 	arrived   time.Time
 	endsHolds atomic.Bool // see SetEndsHolds
-	expires   fsm.Instant
-	postponed fsm.Duration // how far recalls have moved expires
+	expires   api.Instant
+	postponed api.Duration // how far recalls have moved expires
 
 	mu      sync.Mutex  // guards the fields below; a gateway's request can outlive its client
 	gate    *usage.Gate // that Run has entered; nil after Yield
@@ -277,7 +277,7 @@ func UntilReplied(ctx context.Context, free func()) {
 // Expiry returns Command.Expires for a sessionless client's request, which arrived at the time
 // recorded in ctx, or just now. A duplicate that is delayed because this node was paused or
 // partitioned then has no effect. The result is 0 (never) if the backend is not a cluster.
-func (s *Service) Expiry(ctx context.Context) fsm.Instant {
+func (s *Service) Expiry(ctx context.Context) api.Instant {
 	if r := requestOf(ctx); r != nil {
 		return r.expires
 	}
@@ -289,11 +289,11 @@ func (s *Service) Expiry(ctx context.Context) fsm.Instant {
 
 // Do calls the backend's Do. It does not retry: a node resends the command to each new leader until
 // ctx ends.
-func (s *Service) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (s *Service) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	return s.backend.Do(ctx, c)
 }
 
 // Attach calls the backend's Attach.
-func (s *Service) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
+func (s *Service) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Outcome, error) {
 	return s.backend.Attach(ctx, a)
 }

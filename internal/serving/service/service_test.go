@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/testing/assert"
@@ -27,11 +27,11 @@ type delayingBackend struct {
 	delayed         []func()
 	subs            []*subscription
 	duringSubscribe func()            // called by Subscribe, if not nil
-	identities      map[fsm.Op]string // of the last command with each op
+	identities      map[api.Op]string // of the last command with each op
 }
 
 type subscription struct {
-	onEvent  func(*fsm.Outcome) bool
+	onEvent  func(*api.Outcome) bool
 	canceled bool
 }
 
@@ -51,22 +51,22 @@ func (b *delayingBackend) release() {
 	}
 }
 
-func (b *delayingBackend) Submit(c fsm.Command, answer func(fsm.Key, fsm.Result, error)) {
+func (b *delayingBackend) Submit(c api.Command, answer func(api.Key, api.Result, error)) {
 	if b.identities == nil {
-		b.identities = make(map[fsm.Op]string)
+		b.identities = make(map[api.Op]string)
 	}
 	b.identities[c.Op] = c.Identity
-	b.Backend.Submit(c, func(k fsm.Key, r fsm.Result, err error) { b.deliver(func() { answer(k, r, err) }) })
+	b.Backend.Submit(c, func(k api.Key, r api.Result, err error) { b.deliver(func() { answer(k, r, err) }) })
 }
 
-func (b *delayingBackend) Subscribe(a backend.Attachment, onEvent func(*fsm.Outcome) bool, answer func(error)) func() {
+func (b *delayingBackend) Subscribe(a backend.Attachment, onEvent func(*api.Outcome) bool, answer func(error)) func() {
 	sub := &subscription{onEvent: onEvent}
 	b.subs = append(b.subs, sub)
-	b.Submit(fsm.Command{
-		Op: fsm.OpAttach, Nonce: backend.NewNonce(), Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal,
+	b.Submit(api.Command{
+		Op: api.OpAttach, Nonce: backend.NewNonce(), Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal,
 		Secret:   a.Secret,
 		Identity: a.Identity,
-	}, func(_ fsm.Key, r fsm.Result, _ error) { answer(backend.ErrorOf(r)) })
+	}, func(_ api.Key, r api.Result, _ error) { answer(backend.ErrorOf(r)) })
 	if b.duringSubscribe != nil {
 		b.duringSubscribe()
 	}
@@ -76,7 +76,7 @@ func (b *delayingBackend) Subscribe(a backend.Attachment, onEvent func(*fsm.Outc
 // A recorder is a Receiver that records its calls.
 type recorder struct {
 	log        []string
-	lastResult fsm.Result
+	lastResult api.Result
 	errs       []error
 	full       bool
 	fails      bool // Respond panics
@@ -85,7 +85,7 @@ type recorder struct {
 
 func (l *recorder) End() { l.ended = true }
 
-func (l *recorder) Respond(k fsm.Key, r fsm.Result, err error) {
+func (l *recorder) Respond(k api.Key, r api.Result, err error) {
 	if l.fails {
 		panic("a bug that this test has planted")
 	}
@@ -95,7 +95,7 @@ func (l *recorder) Respond(k fsm.Key, r fsm.Result, err error) {
 	}
 }
 
-func (l *recorder) Event(o *fsm.Outcome) bool {
+func (l *recorder) Event(o *api.Outcome) bool {
 	l.log = append(l.log, fmt.Sprintf("event %d", o.Event))
 	return !l.full
 }
@@ -106,21 +106,21 @@ func newService(t *testing.T) (*Service, *delayingBackend) {
 	return serve(t, b, Options{}), b
 }
 
-var secret = fsm.Secret{1}
+var secret = api.Secret{1}
 
-func openCommand(n uint64) *fsm.Command {
-	return &fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: n}, Secret: secret, TTL: fsm.Hour}
+func openCommand(n uint64) *api.Command {
+	return &api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1, Lo: n}, Secret: secret, TTL: api.Hour}
 }
 
-func acquireCommand(id fsm.SessionID, seq fsm.Seq) *fsm.Command {
-	return &fsm.Command{
-		Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: 1,
-		Specs: []fsm.LockSpec{backend.Exclusive(fmt.Sprint("n", seq))},
+func acquireCommand(id api.SessionID, seq api.Seq) *api.Command {
+	return &api.Command{
+		Op: api.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: 1,
+		Specs: []api.LockSpec{backend.Exclusive(fmt.Sprint("n", seq))},
 	}
 }
 
-func attachCommand(id fsm.SessionID, n fsm.Seq) *fsm.Command {
-	return &fsm.Command{Op: fsm.OpAttach, Session: id, Incarnation: 1, Seq: n, Secret: secret}
+func attachCommand(id api.SessionID, n api.Seq) *api.Command {
+	return &api.Command{Op: api.OpAttach, Session: id, Incarnation: 1, Seq: n, Secret: secret}
 }
 
 // A panic while delivering a response closes the connection. It does not crash the node, whose
@@ -150,7 +150,7 @@ func TestOverload(t *testing.T) {
 	b.delaying = true
 	a.Submit(acquireCommand(id, 1))
 	other.Submit(acquireCommand(id, 2))
-	for _, c := range []*fsm.Command{acquireCommand(id, 3), openCommand(2)} {
+	for _, c := range []*api.Command{acquireCommand(id, 3), openCommand(2)} {
 		a.Submit(c)
 		full := new(lockapi.OverloadError)
 		if n := len(one.errs); n == 0 || !errors.As(one.errs[n-1], &full) || full.RetryAfter <= 0 ||
@@ -158,7 +158,7 @@ func TestOverload(t *testing.T) {
 			t.Fatalf("%v", one.errs)
 		}
 	}
-	renew := &fsm.Command{Op: fsm.OpRenew, Session: id, Incarnation: 1, Seq: 1}
+	renew := &api.Command{Op: api.OpRenew, Session: id, Incarnation: 1, Seq: 1}
 	for range 3 {
 		a.Submit(renew)
 		renew.Seq++
@@ -169,7 +169,7 @@ func TestOverload(t *testing.T) {
 	assert.NoError(t, s.Usage.Of("another").Take(usage.Commands, 1, usage.Ordinary), "another client is refused")
 	b.release()
 	a.Submit(acquireCommand(id, 3))
-	if one.lastResult.Status != fsm.StatusOK || s.Usage.Total(usage.Commands) != 1 {
+	if one.lastResult.Status != api.StatusOK || s.Usage.Total(usage.Commands) != 1 {
 		t.Errorf("after the overload: %+v, %d in flight", one.lastResult, s.Usage.Total(usage.Commands))
 	}
 	a.Close()
@@ -194,12 +194,12 @@ func TestSessionLimit(t *testing.T) {
 	}
 	b.release()
 	sp.Submit(attachCommand(id, 1))
-	if len(l.errs) != 2 || l.lastResult.Status != fsm.StatusOK {
+	if len(l.errs) != 2 || l.lastResult.Status != api.StatusOK {
 		t.Errorf("a session that is attached already: %v", l.errs)
 	}
-	sp.Submit(&fsm.Command{Op: fsm.OpClose, Session: id, Incarnation: 1, Seq: 1, Mark: 1})
+	sp.Submit(&api.Command{Op: api.OpClose, Session: id, Incarnation: 1, Seq: 1, Mark: 1})
 	if l.lastResult.Status !=
-		fsm.StatusOK {
+		api.StatusOK {
 		t.Fatalf("%+v", l.lastResult)
 	}
 }
@@ -214,23 +214,23 @@ func TestCommandsNeedTheSecret(t *testing.T) {
 	sp := s.NewConn(anyone(s), l, 9)
 	wrong := attachCommand(id, 1)
 	wrong.Secret[0]++
-	for i, c := range []*fsm.Command{acquireCommand(id, 1), wrong, acquireCommand(id, 1)} {
+	for i, c := range []*api.Command{acquireCommand(id, 1), wrong, acquireCommand(id, 1)} {
 		sp.Submit(c)
 		if len(l.errs) != i+1 || errors.Is(l.errs[i], ErrNotAttached) != (i != 1) ||
 			!errors.Is(l.errs[i], lockapi.ErrDenied) {
 			t.Fatalf("%d: %v", i, l.errs)
 		}
 	}
-	for _, c := range []*fsm.Command{{Op: fsm.OpTakeover}, {Op: fsm.OpLevel}, {Op: fsm.OpRead},
-		{Op: fsm.OpOpen, TTL: fsm.Hour}} {
+	for _, c := range []*api.Command{{Op: api.OpTakeover}, {Op: api.OpLevel}, {Op: api.OpRead},
+		{Op: api.OpOpen, TTL: api.Hour}} {
 		sp.Submit(c)
-		if l.lastResult.Status != fsm.StatusLevel && l.lastResult.Status != fsm.StatusInvalid {
+		if l.lastResult.Status != api.StatusLevel && l.lastResult.Status != api.StatusInvalid {
 			t.Errorf("%+v: %+v", c, l.lastResult)
 		}
 	}
 	sp.Submit(attachCommand(id, 2))
 	sp.Submit(acquireCommand(id, 1))
-	if l.lastResult.Status != fsm.StatusOK {
+	if l.lastResult.Status != api.StatusOK {
 		t.Errorf("%+v", l.lastResult)
 	}
 }
@@ -243,12 +243,12 @@ func TestEventsFollowTheResponse(t *testing.T) {
 	sp := s.NewConn(anyone(s), l, 9)
 	sp.Submit(openCommand(1))
 	id := l.lastResult.Session
-	event := func(n fsm.EventID) *fsm.Outcome {
-		return &fsm.Outcome{Kind: fsm.OutcomeLoss, Event: n, Key: fsm.Key{Session: id, Incarnation: 1}}
+	event := func(n api.EventID) *api.Outcome {
+		return &api.Outcome{Kind: api.OutcomeLoss, Event: n, Key: api.Key{Session: id, Incarnation: 1}}
 	}
 	b.delaying, l.log = true, nil
 	sp.Submit(attachCommand(id, 5))
-	for n := range fsm.EventID(earlyEventsMax + 1) {
+	for n := range api.EventID(earlyEventsMax + 1) {
 		if accepted := b.subs[0].onEvent(event(n + 1)); accepted != (n < earlyEventsMax) {
 			t.Fatalf("event %d: accepted %v", n+1, accepted)
 		}
@@ -306,7 +306,7 @@ func TestAttachesAreLimited(t *testing.T) {
 	conn.Submit(openCommand(1))
 	id := l.lastResult.Session
 	b.delaying = true
-	for n := range fsm.Seq(attachesMax + 1) {
+	for n := range api.Seq(attachesMax + 1) {
 		conn.Submit(attachCommand(id, n+1))
 	}
 	if full := new(lockapi.OverloadError); len(b.delayed) != attachesMax || len(l.errs) != 1 ||
@@ -330,11 +330,11 @@ func TestCommandsHaveTheirSender(t *testing.T) {
 	conn.Submit(openCommand(1))
 	id := l.lastResult.Session
 	conn.Submit(attachCommand(id, 1))
-	for i, op := range []fsm.Op{fsm.OpResume, fsm.OpRenew, fsm.OpAcquire, fsm.OpRelease, fsm.OpExtend, fsm.OpAbandon,
-		fsm.OpStore, fsm.OpClose} {
-		conn.Submit(&fsm.Command{Op: op, Session: id, Incarnation: 1, Seq: fsm.Seq(i + 1), Identity: "another"})
+	for i, op := range []api.Op{api.OpResume, api.OpRenew, api.OpAcquire, api.OpRelease, api.OpExtend, api.OpAbandon,
+		api.OpStore, api.OpClose} {
+		conn.Submit(&api.Command{Op: op, Session: id, Incarnation: 1, Seq: api.Seq(i + 1), Identity: "another"})
 	}
-	for op := fsm.OpOpen; op <= fsm.OpStore; op++ {
+	for op := api.OpOpen; op <= api.OpStore; op++ {
 		if op.ClientMaySend() && b.identities[op] != "10.0.0.7" {
 			t.Errorf("%v of %q", op, b.identities[op])
 		}

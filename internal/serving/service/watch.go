@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -16,7 +16,7 @@ import (
 // has too many watches, and backend.ErrUnavailable when the node is stopping, in which case the
 // client can resume on another node.
 func (s *Service) Watch(
-	ctx context.Context, who *access.Caller, action, prefix string, after fsm.Index,
+	ctx context.Context, who *access.Caller, action, prefix string, after api.Index,
 ) iter.Seq2[backend.Events, error] {
 	return func(yield func(backend.Events, error) bool) {
 		if err := s.watch(ctx, who, action, prefix, after, yield); err != nil {
@@ -27,7 +27,7 @@ func (s *Service) Watch(
 
 // watch returns the error that ended the watch, or nil if the caller stopped iterating.
 func (s *Service) watch(
-	ctx context.Context, who *access.Caller, action, prefix string, after fsm.Index,
+	ctx context.Context, who *access.Caller, action, prefix string, after api.Index,
 	yield func(backend.Events, error) bool,
 ) error {
 	if err := who.CheckPrefix(action, prefix); err != nil {
@@ -37,8 +37,8 @@ func (s *Service) watch(
 	switch {
 	case !ok:
 		return fmt.Errorf("%w: this backend does not support watches", backend.ErrUnsupported)
-	case !fsm.ValidText(prefix, fsm.NameSizeMax):
-		return fmt.Errorf("%w (%s)", backend.ErrInvalid, fsm.LimitName)
+	case !api.ValidText(prefix, api.NameSizeMax):
+		return fmt.Errorf("%w (%s)", backend.ErrInvalid, api.LimitName)
 	}
 	free, err := s.Take(who, usage.Followers, 1, usage.Urgent)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 
 const (
 	// runningMax limits one identity's concurrent short requests. More would not be faster, since a
-	// node has only that many commands in flight for sessionless clients (fsm.WindowSize), but they
+	// node has only that many commands in flight for sessionless clients (api.WindowSize), but they
 	// would compete for the CPU and delay other identities by seconds.
 	runningMax = 1 << 10
 	// deliveringMax limits concurrent stream deliveries, which are CPU-bound. If thousands of

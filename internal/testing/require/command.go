@@ -16,9 +16,6 @@ func Command(t testing.TB, args ...string) {
 	}
 }
 
-// Lockd is the package of the lockd program.
-const Lockd = "github.com/lockd-io/lockd/cmd/lockd"
-
 // Build compiles a main package with the given flags of go build, and returns the program's path.
 func Build(t testing.TB, pkg string, flags ...string) (program string) {
 	t.Helper()

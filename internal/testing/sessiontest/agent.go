@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -26,11 +26,11 @@ func (w *World) Agent() (*agent.Agent, *Line) {
 // Beneficiary is a session that sends no commands itself.
 func (w *World) Beneficiary(n byte) agent.Beneficiary {
 	w.T.Helper()
-	b := agent.Beneficiary{Secret: fsm.Secret{n, 1}}
-	r, err := w.Machine.Do(w.Ctx, fsm.Command{
-		Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 77, Lo: uint64(n)}, Secret: b.Secret, TTL: fsm.Hour,
+	b := agent.Beneficiary{Secret: api.Secret{n, 1}}
+	r, err := w.Machine.Do(w.Ctx, api.Command{
+		Op: api.OpOpen, Nonce: api.Nonce{Hi: 77, Lo: uint64(n)}, Secret: b.Secret, TTL: api.Hour,
 	})
-	if err != nil || r.Status != fsm.StatusOK {
+	if err != nil || r.Status != api.StatusOK {
 		w.T.Fatalf("%+v, %v", r, err)
 	}
 	b.Session = r.Session
@@ -39,7 +39,7 @@ func (w *World) Beneficiary(n byte) agent.Beneficiary {
 
 // Request returns an exclusive request for one name.
 func Request(to agent.Beneficiary, name string, wait time.Duration) agent.Request {
-	r := agent.Request{For: to, Specs: []fsm.LockSpec{backend.Exclusive(name)}, Wait: wait}
+	r := agent.Request{For: to, Specs: []api.LockSpec{backend.Exclusive(name)}, Wait: wait}
 	if to.Session == 0 {
 		r.MaxHold = time.Hour
 	}
@@ -47,7 +47,7 @@ func Request(to agent.Beneficiary, name string, wait time.Duration) agent.Reques
 }
 
 type Result struct {
-	fsm.Result
+	api.Result
 	Err error
 }
 
@@ -66,7 +66,7 @@ func (w *World) Asks(ctx context.Context, a *agent.Agent, r agent.Request) <-cha
 var NoSession = agent.Beneficiary{Proof: 7}
 
 // Gets calls Agent.Acquire and checks its status.
-func (w *World) Gets(a *agent.Agent, r agent.Request, status fsm.Status) fsm.Result {
+func (w *World) Gets(a *agent.Agent, r agent.Request, status api.Status) api.Result {
 	w.T.Helper()
 	got, err := a.Acquire(w.Ctx, r)
 	if err != nil || got.Status != status {
@@ -76,16 +76,16 @@ func (w *World) Gets(a *agent.Agent, r agent.Request, status fsm.Status) fsm.Res
 }
 
 // LostAnswer executes only the first command with the given op, and drops its response.
-func LostAnswer(op fsm.Op) Doing {
+func LostAnswer(op api.Op) Doing {
 	var mu sync.Mutex
 	done := false
-	return func(_ context.Context, c fsm.Command, pass Pass) (fsm.Result, error) {
+	return func(_ context.Context, c api.Command, pass Pass) (api.Result, error) {
 		mu.Lock()
 		defer mu.Unlock()
 		if c.Op == op && !done {
 			done = true
 			_, _ = pass()
 		}
-		return fsm.Result{}, ErrLine
+		return api.Result{}, ErrLine
 	}
 }

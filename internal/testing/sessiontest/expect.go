@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -40,7 +40,7 @@ func (w *World) WantSettled(c *lockapi.Client, l *Line) {
 	for range 2 {
 		w.Release(w.Acquire(c.Mutex("settled")))
 	}
-	all := l.Executed(fsm.OpRelease)
+	all := l.Executed(api.OpRelease)
 	if last := all[len(all)-1]; last.Seq-last.Mark > 2 {
 		w.T.Errorf("the mark stayed at %d while seq came to %d", last.Mark, last.Seq)
 	}
@@ -59,15 +59,15 @@ func (w *World) WantNoWaiters(name string) {
 func (w *World) WantWindowKept(l *Line) {
 	w.T.Helper()
 	for _, s := range l.Executed() {
-		if s.Result.Status == fsm.StatusSeqReused || s.Result.Status == fsm.StatusInvalid {
+		if s.Result.Status == api.StatusSeqReused || s.Result.Status == api.StatusInvalid {
 			w.T.Fatalf("command %+v: %+v", s.Command, s.Result)
 		}
 	}
 }
 
-func Hang(ctx context.Context) (fsm.Result, error) {
+func Hang(ctx context.Context) (api.Result, error) {
 	<-ctx.Done()
-	return fsm.Result{}, errors.Join(ErrLine, ctx.Err())
+	return api.Result{}, errors.Join(ErrLine, ctx.Err())
 }
 
 // Granted returns the grant of a pending acquire, which must succeed.

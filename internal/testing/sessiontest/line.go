@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -19,23 +19,23 @@ type Line struct {
 
 	mu     sync.Mutex // guards the fields below
 	do     Doing      // nil passes commands through
-	events func(o fsm.Outcome) bool
+	events func(o api.Outcome) bool
 	asked  []Said
 	done   []Said
-	extra  chan fsm.Outcome // injected into the event stream
+	extra  chan api.Outcome // injected into the event stream
 	first  func()           // called before each step of any kind; may be nil
 	end    func()           // ends the event stream
 }
 
-type Doing func(ctx context.Context, c fsm.Command, pass Pass) (fsm.Result, error)
+type Doing func(ctx context.Context, c api.Command, pass Pass) (api.Result, error)
 
 // A Pass executes the command at the state machine.
-type Pass func() (fsm.Result, error)
+type Pass func() (api.Result, error)
 
 type Said struct {
-	fsm.Command
+	api.Command
 	At     time.Time
-	Result fsm.Result
+	Result api.Result
 }
 
 // ErrLine is the error of a command that was sent while the line was down.
@@ -63,13 +63,13 @@ func (l *Line) Inspect(ctx context.Context, q backend.Query) (backend.View, erro
 	return l.Backend.Inspect(ctx, q)
 }
 
-func (l *Line) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (l *Line) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	l.step()
 	l.mu.Lock()
 	l.asked = append(l.asked, Said{Command: c, At: time.Now()})
 	do := l.do
 	l.mu.Unlock()
-	pass := func() (fsm.Result, error) {
+	pass := func() (api.Result, error) {
 		r, err := l.Backend.Do(context.Background(), c)
 		l.mu.Lock()
 		l.done = append(l.done, Said{Command: c, At: time.Now(), Result: r})
@@ -78,7 +78,7 @@ func (l *Line) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	}
 	if do == nil {
 		if ctx.Err() != nil {
-			return fsm.Result{}, errors.Join(lockapi.ErrUnavailable, ctx.Err())
+			return api.Result{}, errors.Join(lockapi.ErrUnavailable, ctx.Err())
 		}
 		return pass()
 	}
@@ -86,7 +86,7 @@ func (l *Line) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 }
 
 // Attach filters and injects events.
-func (l *Line) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
+func (l *Line) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Outcome, error) {
 	l.step()
 	ctx, end := context.WithCancel(ctx)
 	in, err := l.Backend.Attach(ctx, a)
@@ -96,14 +96,14 @@ func (l *Line) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Out
 	}
 	l.mu.Lock()
 	l.end = end
-	l.extra = make(chan fsm.Outcome)
+	l.extra = make(chan api.Outcome)
 	extra := l.extra
 	l.mu.Unlock()
-	out := make(chan fsm.Outcome)
+	out := make(chan api.Outcome)
 	go func() {
 		defer close(out)
 		for {
-			var o fsm.Outcome
+			var o api.Outcome
 			var open bool
 			select {
 			case o, open = <-in:
@@ -131,7 +131,7 @@ func (l *Line) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Out
 }
 
 // Behave sets what happens to commands and events from now on.
-func (l *Line) Behave(do Doing, events func(fsm.Outcome) bool) {
+func (l *Line) Behave(do Doing, events func(api.Outcome) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.do, l.events = do, events
@@ -139,22 +139,22 @@ func (l *Line) Behave(do Doing, events func(fsm.Outcome) bool) {
 
 // Cut drops all traffic in both directions. Calls hang for a while and then fail.
 func (l *Line) Cut() {
-	l.Behave(func(ctx context.Context, _ fsm.Command, _ Pass) (fsm.Result, error) {
+	l.Behave(func(ctx context.Context, _ api.Command, _ Pass) (api.Result, error) {
 		select {
 		case <-ctx.Done():
-			return fsm.Result{}, errors.Join(ErrLine, ctx.Err())
+			return api.Result{}, errors.Join(ErrLine, ctx.Err())
 		case <-time.After(50 * time.Millisecond): // like a backend that retries internally
-			return fsm.Result{}, ErrLine
+			return api.Result{}, ErrLine
 		}
-	}, func(fsm.Outcome) bool { return false })
+	}, func(api.Outcome) bool { return false })
 }
 
 // LoseAcquireResponses has every command executed, but no acquire gets its response.
 func (l *Line) LoseAcquireResponses() {
-	l.Behave(func(_ context.Context, c fsm.Command, pass Pass) (fsm.Result, error) {
+	l.Behave(func(_ context.Context, c api.Command, pass Pass) (api.Result, error) {
 		r, err := pass()
-		if c.Op == fsm.OpAcquire {
-			return fsm.Result{}, ErrLine
+		if c.Op == api.OpAcquire {
+			return api.Result{}, ErrLine
 		}
 		return r, err
 	}, nil)
@@ -163,7 +163,7 @@ func (l *Line) LoseAcquireResponses() {
 func (l *Line) Heal() { l.Behave(nil, nil) }
 
 // Inject adds an event to the client's stream.
-func (l *Line) Inject(o fsm.Outcome) {
+func (l *Line) Inject(o api.Outcome) {
 	l.mu.Lock()
 	extra := l.extra
 	l.mu.Unlock()
@@ -178,7 +178,7 @@ func (l *Line) Forget() {
 }
 
 // Ops returns the commands with one of the given ops, or all commands if no op is given.
-func Ops(all []Said, ops ...fsm.Op) []Said {
+func Ops(all []Said, ops ...api.Op) []Said {
 	var some []Said
 	for _, s := range all {
 		if len(ops) == 0 || slices.Contains(ops, s.Op) {
@@ -189,14 +189,14 @@ func Ops(all []Said, ops ...fsm.Op) []Said {
 }
 
 // Executed lists the commands that the state machine received, optionally filtered by op.
-func (l *Line) Executed(only ...fsm.Op) []Said {
+func (l *Line) Executed(only ...api.Op) []Said {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return Ops(l.done, only...)
 }
 
 // Sent lists the commands that the client sent, optionally filtered by op.
-func (l *Line) Sent(only ...fsm.Op) []Said {
+func (l *Line) Sent(only ...api.Op) []Said {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return Ops(l.asked, only...)

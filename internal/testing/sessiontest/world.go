@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/agent"
 	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/internal/testing/assert"
@@ -133,7 +133,7 @@ func (w *World) Release(g *lockapi.Grant) {
 }
 
 // Show returns the state of a lock.
-func (w *World) Show(name string) fsm.LockView {
+func (w *World) Show(name string) api.LockView {
 	w.T.Helper()
 	v, err := w.Machine.Inspect(context.Background(), backend.Query{Name: name})
 	if err != nil {

@@ -3,13 +3,13 @@ package story
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // parseJobOption parses the options that concern a job.
-func parseJobOption(t testing.TB, c *fsm.Command, key, value string) {
+func parseJobOption(t testing.TB, c *api.Command, key, value string) {
 	if c.Job == nil {
-		c.Job = new(fsm.JobReport)
+		c.Job = new(api.JobReport)
 	}
 	switch j := c.Job; key {
 	case "job":
@@ -17,19 +17,19 @@ func parseJobOption(t testing.TB, c *fsm.Command, key, value string) {
 	case "every":
 		j.Every = parseDuration(t, value)
 	case "clock":
-		c.Clock = fsm.WallTime(parseDuration(t, value))
+		c.Clock = api.WallTime(parseDuration(t, value))
 	case "host":
 		j.Host = parseText(t, value)
 	case "manual":
 		j.Manual = true
 	case "result":
-		for j.End.Result = fsm.RunOK; j.End.Result.String() != value; j.End.Result++ {
-			if j.End.Result == fsm.RunRunning {
+		for j.End.Result = api.RunOK; j.End.Result.String() != value; j.End.Result++ {
+			if j.End.Result == api.RunRunning {
 				t.Fatalf("no result %q", value)
 			}
 		}
-		if c.Op == fsm.OpJob && j.End.Result == fsm.RunNotStarted {
-			j.Action = fsm.JobNotStarted
+		if c.Op == api.OpJob && j.End.Result == api.RunNotStarted {
+			j.Action = api.JobNotStarted
 		}
 	case "code":
 		j.End.Code = uint8(Number(t, value, ""))
@@ -38,16 +38,16 @@ func parseJobOption(t testing.TB, c *fsm.Command, key, value string) {
 	case "output":
 		j.End.Output = parseText(t, value)
 	case "run":
-		j.Run = fsm.Token(1<<48 + Number(t, value, "t")) // of the first epoch
-		if c.Op == fsm.OpJob {
-			j.Action = fsm.JobEnded
+		j.Run = api.Token(1<<48 + Number(t, value, "t")) // of the first epoch
+		if c.Op == api.OpJob {
+			j.Action = api.JobEnded
 		}
 	case "reporter":
 		j.Proof = secret(value).Proof()
 	case "expect":
-		j.Action, j.Expect = fsm.JobExpect, parseDuration(t, value)
+		j.Action, j.Expect = api.JobExpect, parseDuration(t, value)
 	case "forget":
-		j.Action = fsm.JobForget
+		j.Action = api.JobForget
 	default:
 		t.Fatalf("no option %q", key)
 	}

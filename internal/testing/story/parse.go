@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // lines splits the input into lines without comments, and repeats those with {a..b}.
@@ -34,34 +34,34 @@ func lines(t testing.TB, input string) []string {
 }
 
 // opNamed indexes the ops by name, since a storybook can have a hundred thousand commands.
-var opNamed = func() map[string]fsm.Op {
-	all := make(map[string]fsm.Op)
-	for op := range fsm.Op(math.MaxUint8) {
+var opNamed = func() map[string]api.Op {
+	all := make(map[string]api.Op)
+	for op := range api.Op(math.MaxUint8) {
 		all[op.String()] = op
 	}
 	return all
 }()
 
 // Command parses a line with a command.
-func Command(t testing.TB, line string) fsm.Command {
+func Command(t testing.TB, line string) api.Command {
 	words := strings.Fields(line)
-	c := fsm.Command{}
+	c := api.Command{}
 	if sender, seq, found := strings.Cut(words[0], "#"); found {
-		c.Session, c.Seq = fsm.SessionID(Number(t, sender, "s")), fsm.Seq(Number(t, seq, ""))
+		c.Session, c.Seq = api.SessionID(Number(t, sender, "s")), api.Seq(Number(t, seq, ""))
 		words = words[1:]
 	} else if id, ok := strings.CutPrefix(words[0], "s"); ok && len(words) > 1 {
-		c.Session = fsm.SessionID(Number(t, id, ""))
+		c.Session = api.SessionID(Number(t, id, ""))
 		words = words[1:]
 	}
 	if c.Session != 0 {
 		c.Incarnation = 1
 	}
 	c.Op, words = opNamed[words[0]], words[1:]
-	if c.Op == fsm.OpWrite {
+	if c.Op == api.OpWrite {
 		parseWrites(t, &c, words)
 		return c
 	}
-	if c.Op == fsm.OpKeyspace {
+	if c.Op == api.OpKeyspace {
 		if key, value, _ := strings.Cut(words[0], "="); key == "expires" || key == "identity" {
 			parseOption(t, &c, key, value)
 			words = words[1:]
@@ -83,7 +83,7 @@ func Command(t testing.TB, line string) fsm.Command {
 
 // parseWrites parses keys, each with its condition and its change: "x token=t3 put=v life=10s y
 // token=t4 delete". "x chained put=w" changes x again.
-func parseWrites(t testing.TB, c *fsm.Command, words []string) {
+func parseWrites(t testing.TB, c *api.Command, words []string) {
 	for _, word := range words {
 		key, value, option := strings.Cut(word, "=")
 		if word == "chained" {
@@ -91,11 +91,11 @@ func parseWrites(t testing.TB, c *fsm.Command, words []string) {
 			continue
 		}
 		if !option && word != "delete" {
-			c.Writes = append(c.Writes, fsm.Write{Name: parseText(t, word)})
+			c.Writes = append(c.Writes, api.Write{Name: parseText(t, word)})
 			continue
 		}
 		if key == "expires" {
-			c.Expires = fsm.Instant(parseDuration(t, value))
+			c.Expires = api.Instant(parseDuration(t, value))
 			continue
 		}
 		if word == "reserve=yes" {
@@ -105,22 +105,22 @@ func parseWrites(t testing.TB, c *fsm.Command, words []string) {
 		w := &c.Writes[len(c.Writes)-1]
 		switch key {
 		case "token":
-			w.Token = fsm.Token(1<<48 + Number(t, value, "t")) // of the first epoch
+			w.Token = api.Token(1<<48 + Number(t, value, "t")) // of the first epoch
 		case "until":
-			w.Timed, w.Until = true, fsm.Instant(parseDuration(t, value))
+			w.Timed, w.Until = true, api.Instant(parseDuration(t, value))
 		case "put":
-			w.Kind, w.Value = fsm.WritePut, parseText(t, value)
+			w.Kind, w.Value = api.WritePut, parseText(t, value)
 		case "freeze": // a manual hold with this hold key, and optionally a reason after a colon
 			holdKey, why, _ := strings.Cut(value, ":")
-			w.Kind, w.Value = fsm.WritePut, `{"KeyHash":"`+fsm.HashHoldKey(holdKey)+why
+			w.Kind, w.Value = api.WritePut, `{"KeyHash":"`+api.HashHoldKey(holdKey)+why
 		case "say":
-			w.Kind, w.Value = fsm.WriteMessage, parseText(t, value)
+			w.Kind, w.Value = api.WriteMessage, parseText(t, value)
 		case "delete":
-			w.Kind = fsm.WriteDelete
+			w.Kind = api.WriteDelete
 		case "end":
-			w.Kind, w.TTL = fsm.WriteEnd, parseDuration(t, value)
+			w.Kind, w.TTL = api.WriteEnd, parseDuration(t, value)
 		case "life":
-			w.TTL = fsm.KeepTTL
+			w.TTL = api.KeepTTL
 			if value != "same" {
 				w.TTL = parseDuration(t, value)
 			}
@@ -130,68 +130,68 @@ func parseWrites(t testing.TB, c *fsm.Command, words []string) {
 	}
 }
 
-func parseSubject(t testing.TB, c *fsm.Command, subject string) {
+func parseSubject(t testing.TB, c *api.Command, subject string) {
 	switch c.Op {
-	case fsm.OpOpen:
+	case api.OpOpen:
 		c.Nonce = nonce(subject)
 		c.Secret = secret(subject)
-		c.TTL = 10 * fsm.Second
-	case fsm.OpAttach:
+		c.TTL = 10 * api.Second
+	case api.OpAttach:
 		c.Nonce = nonce(subject)
-	case fsm.OpDisconnect:
+	case api.OpDisconnect:
 		c.For = c.Session
 		c.Proof = nonce(subject).Lo
 		c.Session = 0
 		c.Incarnation = 0
-	case fsm.OpResume:
+	case api.OpResume:
 		c.Nonce, c.Incarnation = nonce(subject), 0
-	case fsm.OpRead, fsm.OpTakeover:
+	case api.OpRead, api.OpTakeover:
 		c.Nonce = nonce(subject)
-	case fsm.OpRecover:
+	case api.OpRecover:
 		subject, lost, _ := strings.Cut(subject, "/") // the clusters that it replaces
-		c.Nonce = fsm.Nonce{Hi: nonce(subject).Lo}
-		c.MaxHold = fsm.Forever
-		c.Past = new(fsm.Past)
+		c.Nonce = api.Nonce{Hi: nonce(subject).Lo}
+		c.MaxHold = api.Forever
+		c.Past = new(api.Past)
 		if lost != "" {
 			c.Past.Clusters = strings.Split(lost, ",")
 		}
-	case fsm.OpForce, fsm.OpStore, fsm.OpRecall:
-		c.Specs = []fsm.LockSpec{{Name: parseText(t, subject)}}
-	case fsm.OpGuard:
+	case api.OpForce, api.OpStore, api.OpRecall:
+		c.Specs = []api.LockSpec{{Name: parseText(t, subject)}}
+	case api.OpGuard:
 		if subject == "nothing" {
 			return
 		}
 		for prefix := range strings.SplitSeq(subject, ",") {
-			c.Specs = append(c.Specs, fsm.LockSpec{Name: parseText(t, prefix)})
+			c.Specs = append(c.Specs, api.LockSpec{Name: parseText(t, prefix)})
 		}
-	case fsm.OpConfirm:
-		c.Specs = []fsm.LockSpec{{Name: parseText(t, subject)}}
-	case fsm.OpRenew:
-		c.Seq = fsm.Seq(Number(t, subject, ""))
-	case fsm.OpAcquire:
+	case api.OpConfirm:
+		c.Specs = []api.LockSpec{{Name: parseText(t, subject)}}
+	case api.OpRenew:
+		c.Seq = api.Seq(Number(t, subject, ""))
+	case api.OpAcquire:
 		for name := range strings.SplitSeq(subject, ",") {
-			c.Specs = append(c.Specs, fsm.LockSpec{Name: parseText(t, name), Kind: fsm.KindLock, Mode: fsm.Exclusive})
+			c.Specs = append(c.Specs, api.LockSpec{Name: parseText(t, name), Kind: api.KindLock, Mode: api.Exclusive})
 		}
-	case fsm.OpRelease, fsm.OpExtend, fsm.OpKeep:
-		c.Grant = fsm.GrantID(Number(t, subject, "g"))
-	case fsm.OpAbandon:
-		c.Target = fsm.Seq(Number(t, subject, "#"))
-	case fsm.OpJob:
-		c.Job = &fsm.JobReport{Name: parseText(t, subject)}
-	case fsm.OpClose:
+	case api.OpRelease, api.OpExtend, api.OpKeep:
+		c.Grant = api.GrantID(Number(t, subject, "g"))
+	case api.OpAbandon:
+		c.Target = api.Seq(Number(t, subject, "#"))
+	case api.OpJob:
+		c.Job = &api.JobReport{Name: parseText(t, subject)}
+	case api.OpClose:
 	default:
 		t.Fatalf("no command %v %q", c.Op, subject)
 	}
 }
 
-func parseOption(t testing.TB, c *fsm.Command, key, value string) {
+func parseOption(t testing.TB, c *api.Command, key, value string) {
 	switch key {
 	case "mark":
-		c.Mark = fsm.Seq(Number(t, value, ""))
+		c.Mark = api.Seq(Number(t, value, ""))
 	case "seen":
-		c.Seen = fsm.EventID(Number(t, value, ""))
+		c.Seen = api.EventID(Number(t, value, ""))
 	case "inc":
-		c.Incarnation = fsm.Incarnation(Number(t, value, ""))
+		c.Incarnation = api.Incarnation(Number(t, value, ""))
 	case "secret":
 		c.Secret = secret(value)
 	case "ttl":
@@ -211,93 +211,93 @@ func parseOption(t testing.TB, c *fsm.Command, key, value string) {
 	case "owner":
 		c.Owner = parseText(t, value)
 	case "grant":
-		c.Grant = fsm.GrantID(Number(t, value, "g"))
+		c.Grant = api.GrantID(Number(t, value, "g"))
 	case "turn":
-		c.Turn = fsm.WaiterID(Number(t, value, ""))
+		c.Turn = api.WaiterID(Number(t, value, ""))
 	case "since":
-		c.Since = fsm.Instant(parseDuration(t, value))
+		c.Since = api.Instant(parseDuration(t, value))
 	case "kind":
-		c.Specs[0].Kind = fsm.Kind(Number(t, value, ""))
+		c.Specs[0].Kind = api.Kind(Number(t, value, ""))
 	case "mode":
-		setEach(c, value, func(w *fsm.LockSpec, v string) {
+		setEach(c, value, func(w *api.LockSpec, v string) {
 			if v == "shared" {
-				w.Mode = fsm.Shared
+				w.Mode = api.Shared
 			} else if v != "exclusive" {
-				w.Mode = fsm.Mode(Number(t, v, ""))
+				w.Mode = api.Mode(Number(t, v, ""))
 			}
 		})
 	case "permits":
-		setEach(c, value, func(w *fsm.LockSpec, v string) {
-			w.Permits = fsm.Permits(Number(t, v, ""))
+		setEach(c, value, func(w *api.LockSpec, v string) {
+			w.Permits = api.Permits(Number(t, v, ""))
 			if w.Permits > 0 {
-				w.Kind, w.Mode = fsm.KindSemaphore, fsm.Counted
+				w.Kind, w.Mode = api.KindSemaphore, api.Counted
 			}
 		})
 	case "limit":
-		setEach(c, value, func(w *fsm.LockSpec, v string) { w.Limit = fsm.Permits(Number(t, v, "")) })
+		setEach(c, value, func(w *api.LockSpec, v string) { w.Limit = api.Permits(Number(t, v, "")) })
 	case "for":
-		c.Behalf = fsm.BehalfNobody
+		c.Behalf = api.BehalfNobody
 		if value != "none" {
-			c.Behalf, c.For = fsm.BehalfAnother, fsm.SessionID(Number(t, value, "s"))
+			c.Behalf, c.For = api.BehalfAnother, api.SessionID(Number(t, value, "s"))
 		}
 	case "key":
 		c.Nonce = nonce(value)
 	case "name":
-		c.Specs = []fsm.LockSpec{{Name: parseText(t, value)}}
+		c.Specs = []api.LockSpec{{Name: parseText(t, value)}}
 	case "and":
 		if value == "nothing" {
 			c.Specs = nil
 			return
 		}
-		c.Specs = append(c.Specs, fsm.LockSpec{Name: value, Kind: fsm.KindLock, Mode: fsm.Exclusive})
+		c.Specs = append(c.Specs, api.LockSpec{Name: value, Kind: api.KindLock, Mode: api.Exclusive})
 	default:
 		parseRareOption(t, c, key, value)
 	}
 }
 
 // parseRareOption parses the options for OpForce, OpRecover, delayed duplicates and deadlocks.
-func parseRareOption(t testing.TB, c *fsm.Command, key, value string) {
+func parseRareOption(t testing.TB, c *api.Command, key, value string) {
 	switch key {
 	case "of":
-		c.For = fsm.SessionID(Number(t, value, "s"))
+		c.For = api.SessionID(Number(t, value, "s"))
 	case "target":
-		c.Target = fsm.Seq(Number(t, value, "#"))
+		c.Target = api.Seq(Number(t, value, "#"))
 	case "own":
 		c.Own = true
 	case "proof":
 		c.Proof = Number(t, value, "")
 	case "token":
-		c.Token = fsm.Token(1<<48 + Number(t, value, "t")) // of the first epoch
+		c.Token = api.Token(1<<48 + Number(t, value, "t")) // of the first epoch
 	case "last":
-		c.LastToken = fsm.Token(1<<48 + Number(t, value, "t"))
+		c.LastToken = api.Token(1<<48 + Number(t, value, "t"))
 	case "part":
 		c.Nonce.Lo = Number(t, value, "")
 	case "floor":
-		c.Floor = fsm.Token(1<<48 + Number(t, value, "t"))
+		c.Floor = api.Token(1<<48 + Number(t, value, "t"))
 	case "observed":
-		c.Observed = fsm.Instant(parseDuration(t, value))
+		c.Observed = api.Instant(parseDuration(t, value))
 	case "epoch":
-		c.Past.Epoch = fsm.Epoch(Number(t, value, ""))
+		c.Past.Epoch = api.Epoch(Number(t, value, ""))
 	case "sessions":
-		c.Past.Session = fsm.SessionID(Number(t, value, ""))
+		c.Past.Session = api.SessionID(Number(t, value, ""))
 	case "expires":
-		c.Expires = fsm.Instant(parseDuration(t, value))
+		c.Expires = api.Instant(parseDuration(t, value))
 	case "kept":
 		c.Nonce = nonce(value).Remembered()
 	case "waiters":
 		c.MaxWaiters = uint32(Number(t, value, ""))
 	case "converts":
-		c.Converts = fsm.GrantID(Number(t, value, "g"))
+		c.Converts = api.GrantID(Number(t, value, "g"))
 	case "prefix":
 		for i := range c.Specs {
 			if strings.HasSuffix(c.Specs[i].Name, "/") || len(c.Specs) == 1 {
-				c.Specs[i].Kind = fsm.KindPrefix
+				c.Specs[i].Kind = api.KindPrefix
 			}
 		}
 	case "need":
 		c.Need = uint32(Number(t, value, ""))
 	case "holdkey":
-		c.HoldKey = fsm.HashHoldKey(parseText(t, value))
+		c.HoldKey = api.HashHoldKey(parseText(t, value))
 	case "rawkey": // a hold key that no backend has hashed
 		c.HoldKey = parseText(t, value)
 	case "notify":
@@ -309,8 +309,8 @@ func parseRareOption(t testing.TB, c *fsm.Command, key, value string) {
 	case "within":
 		for ref := range strings.SplitSeq(value, ",") {
 			parts := strings.SplitN(ref+"//", "/", 4)
-			c.Within = append(c.Within, fsm.GrantRef{
-				Session: fsm.SessionID(Number(t, parts[0], "s")), Grant: fsm.GrantID(Number(t, parts[1], "g")),
+			c.Within = append(c.Within, api.GrantRef{
+				Session: api.SessionID(Number(t, parts[0], "s")), Grant: api.GrantID(Number(t, parts[1], "g")),
 				Proof: secret(parts[2]).Proof(),
 			})
 		}
@@ -324,22 +324,22 @@ func parseRareOption(t testing.TB, c *fsm.Command, key, value string) {
 }
 
 // setEach calls set for each name of an acquire, with its value from a list.
-func setEach(c *fsm.Command, values string, set func(*fsm.LockSpec, string)) {
+func setEach(c *api.Command, values string, set func(*api.LockSpec, string)) {
 	for i, v := range strings.Split(values, ",") {
 		set(&c.Specs[i], v)
 	}
 }
 
 // nonce makes a nonce that is the same for the same word.
-func nonce(word string) fsm.Nonce {
+func nonce(word string) api.Nonce {
 	h := uint64(0)
 	for i := range len(word) {
 		h = h<<8 | uint64(word[i])
 	}
-	return fsm.Nonce{Hi: 1, Lo: h}
+	return api.Nonce{Hi: 1, Lo: h}
 }
 
-func secret(word string) (s fsm.Secret) {
+func secret(word string) (s api.Secret) {
 	copy(s[:], word)
 	return s
 }
@@ -368,13 +368,13 @@ func Number(t testing.TB, word, prefix string) uint64 {
 	return n
 }
 
-func parseDuration(t testing.TB, word string) fsm.Duration {
+func parseDuration(t testing.TB, word string) api.Duration {
 	if word == "forever" {
-		return fsm.Forever
+		return api.Forever
 	}
 	d, err := time.ParseDuration(word)
 	if err != nil {
 		t.Fatalf("no duration: %q", word)
 	}
-	return fsm.Duration(d)
+	return api.Duration(d)
 }

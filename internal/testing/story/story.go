@@ -90,6 +90,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 //go:embed *.txt
@@ -109,8 +110,8 @@ func Books() map[string]string {
 // Entry parses the directive "entry". now is machine time, and term is the previous entry's. It
 // returns the entry, its term in the log, and the output mode: "", "terse" or "quiet".
 func Entry(
-	t testing.TB, d *datadriven.TestData, now fsm.Instant, term fsm.Term,
-) (e fsm.Entry, in fsm.Term, print string) {
+	t testing.TB, d *datadriven.TestData, now api.Instant, term api.Term,
+) (e fsm.Entry, in api.Term, print string) {
 	t.Helper()
 	e.Now = now
 	for _, arg := range d.CmdArgs {
@@ -118,11 +119,11 @@ func Entry(
 		case "after":
 			e.Now = now.Add(parseDuration(t, value))
 		case "at":
-			e.Now = fsm.Instant(parseDuration(t, value))
+			e.Now = api.Instant(parseDuration(t, value))
 		case "term":
-			term = fsm.Term(Number(t, value, ""))
+			term = api.Term(Number(t, value, ""))
 		case "stamp":
-			e.Term = fsm.Term(Number(t, value, ""))
+			e.Term = api.Term(Number(t, value, ""))
 		case "terse", "quiet":
 			print = arg.Key
 		default:

@@ -3,7 +3,7 @@
 // Stream carries commands and their outcomes in the encoding of the replicated log, which
 // docs/internals/formats.md specifies. All other methods use ordinary messages. The package comment of
 // github.com/lockd-io/lockd/transport/rpc describes the protocol. The package comment of
-// github.com/lockd-io/lockd/fsm describes the commands.
+// github.com/lockd-io/lockd/fsm/api describes the commands.
 //
 // Times are nanoseconds of machine time, which is unrelated to wall-clock time. In JSON, 64-bit
 // numbers are decimal strings, as usual for protobuf.

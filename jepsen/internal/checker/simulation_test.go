@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/workload"
@@ -18,7 +19,7 @@ import (
 type simulation struct {
 	rng     *rand.Rand
 	state   *fsm.State
-	index   fsm.Index
+	index   api.Index
 	now     int64 // shared by the state machine and the clients
 	clients []*client
 	number  int  // clients created so far
@@ -30,19 +31,19 @@ type simulation struct {
 type client struct {
 	w           *simulation
 	number      int
-	session     fsm.SessionID
-	ttl         fsm.Duration
-	seq         fsm.Seq
-	renewal     fsm.Seq
-	grants      []fsm.GrantID
+	session     api.SessionID
+	ttl         api.Duration
+	seq         api.Seq
+	renewal     api.Seq
+	grants      []api.GrantID
 	got         *history.Op // the last granted acquire, or nil
 	ended       bool
 	pausedUntil int64
 
 	op        *history.Op // in flight
-	command   fsm.Command
+	command   api.Command
 	executed  bool
-	answer    *fsm.Result
+	answer    *api.Result
 	abandoned bool // it is withdrawing the acquire in flight
 }
 
@@ -59,12 +60,12 @@ func (w *simulation) tick() int64 {
 	return w.now
 }
 
-func (w *simulation) apply(c fsm.Command) fsm.Result {
+func (w *simulation) apply(c api.Command) api.Result {
 	w.index++
-	entry := fsm.Entry{Term: 1, Now: fsm.Instant(w.tick()), Commands: []fsm.Command{c}}
-	var answer fsm.Result
+	entry := fsm.Entry{Term: 1, Now: api.Instant(w.tick()), Commands: []api.Command{c}}
+	var answer api.Result
 	for _, o := range w.state.Apply(w.index, 1, &entry) {
-		if o.Kind == fsm.OutcomeResponse {
+		if o.Kind == api.OutcomeResponse {
 			answer = o.Result
 			continue
 		}
@@ -79,12 +80,12 @@ func (w *simulation) apply(c fsm.Command) fsm.Result {
 
 func (w *simulation) newClient() *client {
 	w.number++
-	c := &client{w: w, number: w.number, ttl: fsm.TTLMin + fsm.Duration(w.rng.Int64N(int64(fsm.TTLMin)))}
+	c := &client{w: w, number: w.number, ttl: api.TTLMin + api.Duration(w.rng.Int64N(int64(api.TTLMin)))}
 	call := w.tick()
-	r := w.apply(fsm.Command{
-		Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: uint64(w.number)}, Secret: fsm.Secret{1}, TTL: c.ttl,
+	r := w.apply(api.Command{
+		Op: api.OpOpen, Nonce: api.Nonce{Hi: 1, Lo: uint64(w.number)}, Secret: api.Secret{1}, TTL: c.ttl,
 	})
-	if r.Status != fsm.StatusOK {
+	if r.Status != api.StatusOK {
 		panic(fmt.Sprintf("open: %+v", r))
 	}
 	c.session = r.Session
@@ -104,11 +105,11 @@ func (w *simulation) record(o *history.Op, status history.Status, code string) {
 }
 
 // onEvent handles the end of a wait or of the session.
-func (c *client) onEvent(o fsm.Outcome) {
+func (c *client) onEvent(o api.Outcome) {
 	switch o.Kind {
-	case fsm.OutcomeEnded:
+	case api.OutcomeEnded:
 		c.ended = true
-	case fsm.OutcomeGranted:
+	case api.OutcomeGranted:
 		if c.op != nil && c.executed && o.Key.Seq == c.command.Seq {
 			c.answer = &o.Result
 		}
@@ -116,36 +117,36 @@ func (c *client) onEvent(o fsm.Outcome) {
 	}
 }
 
-var machineWants = [][]fsm.LockSpec{
-	{{Name: "a", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
-	{{Name: "a", Kind: fsm.KindLock, Mode: fsm.Shared}},
-	{{Name: "b", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
-	{{Name: "a", Kind: fsm.KindLock, Mode: fsm.Exclusive}, {Name: "b", Kind: fsm.KindLock, Mode: fsm.Shared}},
-	{{Name: "s", Kind: fsm.KindSemaphore, Mode: fsm.Counted, Permits: 1, Limit: 3}},
-	{{Name: "s", Kind: fsm.KindSemaphore, Mode: fsm.Counted, Permits: 2, Limit: 3}},
+var machineWants = [][]api.LockSpec{
+	{{Name: "a", Kind: api.KindLock, Mode: api.Exclusive}},
+	{{Name: "a", Kind: api.KindLock, Mode: api.Shared}},
+	{{Name: "b", Kind: api.KindLock, Mode: api.Exclusive}},
+	{{Name: "a", Kind: api.KindLock, Mode: api.Exclusive}, {Name: "b", Kind: api.KindLock, Mode: api.Shared}},
+	{{Name: "s", Kind: api.KindSemaphore, Mode: api.Counted, Permits: 1, Limit: 3}},
+	{{Name: "s", Kind: api.KindSemaphore, Mode: api.Counted, Permits: 2, Limit: 3}},
 }
 
 // call starts an operation.
 func (c *client) call() {
 	rng := c.w.rng
-	c.command = fsm.Command{Session: c.session, Incarnation: 1}
+	c.command = api.Command{Session: c.session, Incarnation: 1}
 	c.op = &history.Op{Client: c.number, Session: uint64(c.session)}
 	c.executed, c.answer, c.abandoned = false, nil, false
 	numbered := true
 	switch n := rng.IntN(10); {
 	case n < 4 || len(c.grants) == 0 && n < 7:
 		wants := machineWants[rng.IntN(len(machineWants))]
-		c.op.Kind, c.command.Op, c.command.Specs = history.Acquire, fsm.OpAcquire, wants
+		c.op.Kind, c.command.Op, c.command.Specs = history.Acquire, api.OpAcquire, wants
 		c.op.Owner = []string{"o", "p"}[rng.IntN(2)]
 		c.command.Owner = c.op.Owner
 		if rng.IntN(3) > 0 {
-			c.command.Wait = fsm.Duration(1 + rng.Int64N(int64(100*time.Millisecond)))
+			c.command.Wait = api.Duration(1 + rng.Int64N(int64(100*time.Millisecond)))
 			c.op.Wait = int64(c.command.Wait)
 		}
 		c.op.Wants = workload.LockSpecs(wants)
 	case n < 7:
 		at := rng.IntN(len(c.grants))
-		c.op.Kind, c.command.Op, c.command.Grant = history.Release, fsm.OpRelease, c.grants[at]
+		c.op.Kind, c.command.Op, c.command.Grant = history.Release, api.OpRelease, c.grants[at]
 		if rng.IntN(5) > 0 { // otherwise it is released again later
 			c.grants = append(c.grants[:at:at], c.grants[at+1:]...)
 		}
@@ -154,13 +155,13 @@ func (c *client) call() {
 		name := c.got.Wants[0].Name
 		c.op.Kind, c.op.Grant, c.op.Wants, c.op.Tokens = history.Store, c.got.Grant, c.got.Wants[:1], c.got.Tokens[:1]
 		c.op.Value = []string{"", fmt.Sprintf("%d#%d", c.session, c.seq)}[rng.IntN(2)]
-		c.command.Op, c.command.Specs, c.command.Body = fsm.OpStore, []fsm.LockSpec{{Name: name}}, c.op.Value
-		c.command.Within = []fsm.GrantRef{{Session: c.session, Grant: fsm.GrantID(c.got.Grant), Proof: fsm.Secret{1}.Proof()}}
+		c.command.Op, c.command.Specs, c.command.Body = api.OpStore, []api.LockSpec{{Name: name}}, c.op.Value
+		c.command.Within = []api.GrantRef{{Session: c.session, Grant: api.GrantID(c.got.Grant), Proof: api.Secret{1}.Proof()}}
 	case n < 8:
 		c.op.Kind, c.op.Name, numbered = history.Inspect, []string{"a", "b", "s"}[rng.IntN(3)], false
 	default:
 		c.renewal++
-		c.op.Kind, c.command.Op, c.command.Seq, numbered = history.Renew, fsm.OpRenew, c.renewal, false
+		c.op.Kind, c.command.Op, c.command.Seq, numbered = history.Renew, api.OpRenew, c.renewal, false
 	}
 	if numbered {
 		c.seq++
@@ -175,10 +176,10 @@ func (c *client) execute() {
 	if c.op.Kind == history.Inspect {
 		l := c.w.state.View().Lock(c.op.Name)
 		c.op.Holders, c.op.Value = workload.Holders(l.Holders), l.Stored.Value
-		c.answer = &fsm.Result{Status: fsm.StatusOK, Index: c.w.index}
+		c.answer = &api.Result{Status: api.StatusOK, Index: c.w.index}
 		return
 	}
-	if r := c.w.apply(c.command); r.Status != fsm.StatusQueued {
+	if r := c.w.apply(c.command); r.Status != api.StatusQueued {
 		c.answer = &r
 	} else {
 		c.op.Queued = workload.Position(r)
@@ -189,14 +190,14 @@ func (c *client) execute() {
 func (c *client) abandon() {
 	late := c.command
 	c.seq++
-	c.command = fsm.Command{
-		Session: c.session, Incarnation: 1, Op: fsm.OpAbandon, Target: late.Seq, Seq: c.seq, Mark: late.Seq,
+	c.command = api.Command{
+		Session: c.session, Incarnation: 1, Op: api.OpAbandon, Target: late.Seq, Seq: c.seq, Mark: late.Seq,
 	}
 	came := c.executed
 	c.abandoned, c.answer, c.op.Queued = true, nil, nil
 	c.execute()
-	if c.answer != nil && c.answer.Status == fsm.StatusOK {
-		c.answer.Status = fsm.StatusAbandoned
+	if c.answer != nil && c.answer.Status == api.StatusOK {
+		c.answer.Status = api.StatusAbandoned
 	}
 	if !came && c.w.rng.IntN(2) == 0 {
 		c.w.apply(late)
@@ -217,7 +218,7 @@ func (c *client) endAnswered() {
 	r, o := c.answer, c.op
 	c.op = nil
 	o.At = workload.Position(*r)
-	if o.Kind == history.Acquire && r.Status == fsm.StatusOK {
+	if o.Kind == history.Acquire && r.Status == api.StatusOK {
 		workload.SetGrant(o, *r)
 		c.grants, c.got = append(c.grants, r.Grant), o
 	}
@@ -260,7 +261,7 @@ func (w *simulation) step() {
 
 // passTime advances the time.
 func (w *simulation) passTime() {
-	w.apply(fsm.Command{Op: fsm.OpRead, Nonce: fsm.Nonce{Hi: 2, Lo: uint64(w.index)}})
+	w.apply(api.Command{Op: api.OpRead, Nonce: api.Nonce{Hi: 2, Lo: uint64(w.index)}})
 }
 
 // finish ends the operations in flight and returns the history.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/clientdriver"
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -163,7 +163,7 @@ func names(t *trial) {
 	c := t.client()
 	for _, name := range []string{
 		"a/b", "a%2Fb", "100%", "../a", "a//", " two words ", `"quoted" \ 'too'`, "a?b#c&d+e", "line\nbreak\u2028",
-		"caf\u00e9", "cafe\u0301", "锁🔒", strings.Repeat("n", fsm.NameSizeMax-len(t.prefix)),
+		"caf\u00e9", "cafe\u0301", "锁🔒", strings.Repeat("n", api.NameSizeMax-len(t.prefix)),
 	} {
 		t.requireToken(c.granted(c.try(name)), 0, name)
 	}
@@ -173,8 +173,8 @@ func invalidNames(t *trial) {
 	c := t.client()
 	g := c.acquire("a")
 	for _, name := range []string{
-		"", t.prefix + "a\x00b", t.prefix + strings.Repeat("n", fsm.NameSizeMax+1-len(t.prefix)),
-		t.prefix + strings.Repeat("é", fsm.NameSizeMax/2), // too many bytes, but not too many characters
+		"", t.prefix + "a\x00b", t.prefix + strings.Repeat("n", api.NameSizeMax+1-len(t.prefix)),
+		t.prefix + strings.Repeat("é", api.NameSizeMax/2), // too many bytes, but not too many characters
 	} {
 		request := clientdriver.Request{Op: "acquire", Locks: []clientdriver.Lock{{Name: name}}}
 		_, code := c.result(c.process.Send(request), "invalid")

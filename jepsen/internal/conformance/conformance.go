@@ -18,7 +18,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/clientdriver"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -38,7 +38,7 @@ const (
 // A Cluster is the suite's own connection to the cluster.
 type Cluster interface {
 	backend.Backend
-	ForceRelease(ctx context.Context, name string, session fsm.SessionID, token fsm.Token) (admin.Forced, error)
+	ForceRelease(ctx context.Context, name string, session api.SessionID, token api.Token) (admin.Forced, error)
 }
 
 // A Suite tests one client program against one cluster.

@@ -6,13 +6,13 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 func closeBackend(t *testing.T, b backend.Backend) {
-	s := openSession(t, b, fsm.Hour)
+	s := openSession(t, b, api.Hour)
 	events := s.attach(s.ctx)
 	for range 2 {
 		if err := b.Close(); err != nil {
@@ -50,7 +50,7 @@ func closeInFlight(t *testing.T, b backend.Backend) {
 		})
 	}
 	for range 5 {
-		s, n := openSession(t, b, fsm.Hour), name("closing")
+		s, n := openSession(t, b, api.Hour), name("closing")
 		untilClosed(func() error {
 			_, err := b.Do(ctx, s.acquire(n, 0, 0))
 			return err

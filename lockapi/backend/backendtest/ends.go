@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -25,7 +25,7 @@ func endClauses() []clause {
 }
 
 func endedContext(t *testing.T, b backend.Backend) {
-	s := openSession(t, b, fsm.Hour)
+	s := openSession(t, b, api.Hour)
 	ctx, cancel := context.WithCancel(s.ctx)
 	cancel()
 	c := s.acquire(name("ended"), 0, 0)
@@ -36,7 +36,7 @@ func endedContext(t *testing.T, b backend.Backend) {
 	if err != nil && !errors.Is(err, context.Canceled) {
 		t.Errorf("the context's error is missing: %v", err)
 	}
-	s.want(s.do(c), fsm.StatusOK) // the same command still works
+	s.want(s.do(c), api.StatusOK) // the same command still works
 	if _, err := b.Attach(ctx, s.attachment()); err == nil {
 		t.Error("attached under a context that has ended")
 	}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -23,13 +23,13 @@ func eventClauses() []clause {
 }
 
 func eventsRepeat(t *testing.T, b backend.Backend) {
-	s := openSession(t, b, fsm.Hour)
-	g := s.want(s.do(s.acquire(name("again"), 0, fsm.Millisecond)), fsm.StatusOK)
-	var first fsm.Outcome
+	s := openSession(t, b, api.Hour)
+	g := s.want(s.do(s.acquire(name("again"), 0, api.Millisecond)), api.StatusOK)
+	var first api.Outcome
 	for i := range 3 { // without an acknowledgement
 		ctx, cancel := context.WithCancel(s.ctx)
 		events := s.attach(ctx)
-		o := s.nextIs(events, fsm.OutcomeLoss, fsm.StatusMaxHold)
+		o := s.nextIs(events, api.OutcomeLoss, api.StatusMaxHold)
 		if i == 0 {
 			first = o
 		}
@@ -37,7 +37,7 @@ func eventsRepeat(t *testing.T, b backend.Backend) {
 			t.Fatalf("%+v, then %+v", first, o)
 		}
 		if i == 2 { // a renewal redelivers it on the same channel
-			s.want(s.do(s.renew()), fsm.StatusOK)
+			s.want(s.do(s.renew()), api.StatusOK)
 			if o := s.next(events); o != first {
 				t.Fatalf("%+v, with a renewal %+v", first, o)
 			}
@@ -47,7 +47,7 @@ func eventsRepeat(t *testing.T, b backend.Backend) {
 	}
 	s.seen = first.Event
 	events := s.attach(s.ctx)
-	s.want(s.do(s.acquire(name("again"), 0, fsm.Millisecond)), fsm.StatusOK)
+	s.want(s.do(s.acquire(name("again"), 0, api.Millisecond)), api.StatusOK)
 	o := s.next(events)
 	for o == first { // a duplicate might have been in flight
 		o = s.next(events)
@@ -58,7 +58,7 @@ func eventsRepeat(t *testing.T, b backend.Backend) {
 }
 
 func attachSecret(t *testing.T, b backend.Backend) {
-	s := openSession(t, b, fsm.Hour)
+	s := openSession(t, b, api.Hour)
 	events := s.attach(s.ctx)
 	a := s.attachment()
 	a.Secret[31]++
@@ -76,24 +76,24 @@ func attachSecret(t *testing.T, b backend.Backend) {
 		t.Errorf("attach as another incarnation: %v", err)
 	}
 	// The rejected attaches did not end the first reader.
-	s.want(s.do(s.acquire(name("secret"), 0, fsm.Millisecond)), fsm.StatusOK)
-	s.nextIs(events, fsm.OutcomeLoss, fsm.StatusMaxHold)
+	s.want(s.do(s.acquire(name("secret"), 0, api.Millisecond)), api.StatusOK)
+	s.nextIs(events, api.OutcomeLoss, api.StatusMaxHold)
 }
 
 func attachTwice(t *testing.T, b backend.Backend) {
-	s := openSession(t, b, fsm.Hour)
+	s := openSession(t, b, api.Hour)
 	ctx, cancel := context.WithCancel(s.ctx)
 	first := s.attach(s.ctx)
 	second := s.attach(ctx)
 	third := s.attach(s.ctx)
 	cancel()
 	s.wantEnd(second)
-	s.want(s.do(s.acquire(name("twice"), 0, fsm.Millisecond)), fsm.StatusOK)
-	s.nextIs(first, fsm.OutcomeLoss, fsm.StatusMaxHold)
-	s.nextIs(third, fsm.OutcomeLoss, fsm.StatusMaxHold)
+	s.want(s.do(s.acquire(name("twice"), 0, api.Millisecond)), api.StatusOK)
+	s.nextIs(first, api.OutcomeLoss, api.StatusMaxHold)
+	s.nextIs(third, api.OutcomeLoss, api.StatusMaxHold)
 
 	// An attach of a later incarnation ends the readers of the earlier one.
-	r := s.want(s.do(fsm.Command{Op: fsm.OpResume, Session: s.id, Secret: s.secret, Nonce: nonce()}), fsm.StatusOK)
+	r := s.want(s.do(api.Command{Op: api.OpResume, Session: s.id, Secret: s.secret, Nonce: nonce()}), api.StatusOK)
 	next := s.resumed(r)
 	next.attach(next.ctx)
 	s.wantEnd(first)
@@ -101,20 +101,20 @@ func attachTwice(t *testing.T, b backend.Backend) {
 }
 
 func attachContext(t *testing.T, b backend.Backend) {
-	s := openSession(t, b, fsm.Hour)
+	s := openSession(t, b, api.Hour)
 	ctx, cancel := context.WithCancel(s.ctx)
 	events := s.attach(ctx)
 	cancel()
 	s.wantEnd(events)
-	s.want(s.do(s.renew()), fsm.StatusOK) // the session stays open
+	s.want(s.do(s.renew()), api.StatusOK) // the session stays open
 }
 
 func eventsInOrder(t *testing.T, b backend.Backend) {
-	s := openSession(t, b, fsm.Hour)
+	s := openSession(t, b, api.Hour)
 	events := s.attach(s.ctx)
 	for range 20 {
-		g := s.want(s.do(s.acquire(name("order"), 0, fsm.Millisecond)), fsm.StatusOK)
-		o := s.nextIs(events, fsm.OutcomeLoss, fsm.StatusMaxHold)
+		g := s.want(s.do(s.acquire(name("order"), 0, api.Millisecond)), api.StatusOK)
+		o := s.nextIs(events, api.OutcomeLoss, api.StatusMaxHold)
 		if o.Result.Grant != g.Grant {
 			t.Fatalf("lost %+v, want grant %d", o, g.Grant)
 		}
@@ -123,26 +123,26 @@ func eventsInOrder(t *testing.T, b backend.Backend) {
 }
 
 func missedEvent(t *testing.T, b backend.Backend) {
-	holder, s := openSession(t, b, fsm.Hour), openSession(t, b, fsm.Hour)
+	holder, s := openSession(t, b, api.Hour), openSession(t, b, api.Hour)
 	n := name("missed")
 	held := holder.hold(n)
-	c := s.acquire(n, fsm.Forever, 0)
-	s.want(s.do(c), fsm.StatusQueued)
-	holder.want(holder.do(holder.release(held.Grant)), fsm.StatusOK)
-	if o := s.nextIs(s.attach(s.ctx), fsm.OutcomeGranted, fsm.StatusOK); o.Key.Seq != c.Seq {
+	c := s.acquire(n, api.Forever, 0)
+	s.want(s.do(c), api.StatusQueued)
+	holder.want(holder.do(holder.release(held.Grant)), api.StatusOK)
+	if o := s.nextIs(s.attach(s.ctx), api.OutcomeGranted, api.StatusOK); o.Key.Seq != c.Seq {
 		t.Errorf("%+v, want the grant of %d", o, c.Seq)
 	}
 }
 
 func ownEventsOnly(t *testing.T, b backend.Backend) {
-	s, other := openSession(t, b, fsm.Hour), openSession(t, b, fsm.Hour)
+	s, other := openSession(t, b, api.Hour), openSession(t, b, api.Hour)
 	events, others := s.attach(s.ctx), other.attach(other.ctx)
 	for range 3 {
-		other.want(other.do(other.acquire(name("other"), 0, fsm.Millisecond)), fsm.StatusOK)
-		other.seen = other.nextIs(others, fsm.OutcomeLoss, fsm.StatusMaxHold).Event
+		other.want(other.do(other.acquire(name("other"), 0, api.Millisecond)), api.StatusOK)
+		other.seen = other.nextIs(others, api.OutcomeLoss, api.StatusMaxHold).Event
 	}
-	g := s.want(s.do(s.acquire(name("own"), 0, fsm.Millisecond)), fsm.StatusOK)
-	if o := s.nextIs(events, fsm.OutcomeLoss, fsm.StatusMaxHold); o.Result.Grant != g.Grant {
+	g := s.want(s.do(s.acquire(name("own"), 0, api.Millisecond)), api.StatusOK)
+	if o := s.nextIs(events, api.OutcomeLoss, api.StatusMaxHold); o.Result.Grant != g.Grant {
 		t.Errorf("%+v, want grant %d", o, g.Grant)
 	}
 }

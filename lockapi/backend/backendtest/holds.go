@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -36,14 +36,14 @@ func minHold(t *testing.T, b backend.Backend) {
 	if err := g.Release(u.ctx); err != nil {
 		t.Error(err)
 	}
-	s := openSession(t, b, fsm.Hour)
+	s := openSession(t, b, api.Hour)
 	c := s.acquire(dead, 0, 0)
-	c.MinHold = fsm.Hour
-	s.want(s.do(c), fsm.StatusOK)
-	s.want(s.do(s.numbered(fsm.Command{Op: fsm.OpClose})), fsm.StatusOK)
+	c.MinHold = api.Hour
+	s.want(s.do(c), api.StatusOK)
+	s.want(s.do(s.numbered(api.Command{Op: api.OpClose})), api.StatusOK)
 	for _, n := range []string{released, dead} {
 		u.refused(u.Mutex(n), lockapi.ErrNotAcquired)
-		if v := s.inspect(n); len(v.Holders) != 1 || v.Holders[0].Session != 0 || v.Holders[0].Token <= fsm.Token(g.Token) {
+		if v := s.inspect(n); len(v.Holders) != 1 || v.Holders[0].Session != 0 || v.Holders[0].Token <= api.Token(g.Token) {
 			t.Errorf("%+v", v)
 		}
 	}
@@ -64,43 +64,43 @@ func minHoldLetsNextIn(t *testing.T, b backend.Backend) {
 }
 
 func maxHold(t *testing.T, b backend.Backend) {
-	s := openSession(t, b, fsm.Hour)
+	s := openSession(t, b, api.Hour)
 	events := s.attach(s.ctx)
 	n := name("maxhold")
-	g := s.want(s.do(s.acquire(n, 0, 50*fsm.Millisecond)), fsm.StatusOK)
-	if g.Until != g.At.Add(50*fsm.Millisecond) {
+	g := s.want(s.do(s.acquire(n, 0, 50*api.Millisecond)), api.StatusOK)
+	if g.Until != g.At.Add(50*api.Millisecond) {
 		t.Errorf("until %d, granted at %d", g.Until, g.At)
 	}
-	o := s.nextIs(events, fsm.OutcomeLoss, fsm.StatusMaxHold)
+	o := s.nextIs(events, api.OutcomeLoss, api.StatusMaxHold)
 	if o.Result.Grant != g.Grant || o.Result.At < g.Until {
 		t.Errorf("loss %+v of %+v", o, g)
 	}
 	s.seen = o.Event
-	s.want(s.do(s.release(g.Grant)), fsm.StatusNotHeld)
-	g = s.want(s.do(s.acquire(n, 0, 50*fsm.Millisecond)), fsm.StatusOK)
-	r := s.do(s.extend(g.Grant, fsm.Hour))
+	s.want(s.do(s.release(g.Grant)), api.StatusNotHeld)
+	g = s.want(s.do(s.acquire(n, 0, 50*api.Millisecond)), api.StatusOK)
+	r := s.do(s.extend(g.Grant, api.Hour))
 	switch r.Status {
-	case fsm.StatusOK:
+	case api.StatusOK:
 		if r.Until < g.Until {
 			t.Errorf("extended from %d to %d", g.Until, r.Until)
 		}
-		s.want(s.do(s.release(g.Grant)), fsm.StatusOK)
-	case fsm.StatusNotHeld: // the grant ended before the extension arrived
+		s.want(s.do(s.release(g.Grant)), api.StatusOK)
+	case api.StatusNotHeld: // the grant ended before the extension arrived
 	default:
 		t.Errorf("extend: %+v", r)
 	}
 }
 
 func maxHoldLetsNextIn(t *testing.T, b backend.Backend) {
-	s, next := openSession(t, b, fsm.Hour), openSession(t, b, fsm.Hour)
+	s, next := openSession(t, b, api.Hour), openSession(t, b, api.Hour)
 	n := name("next")
 	events := next.attach(next.ctx)
-	g := s.want(s.do(s.acquire(n, 0, 50*fsm.Millisecond)), fsm.StatusOK)
-	r := next.do(next.acquire(n, fsm.Forever, 0))
-	if r.Status == fsm.StatusQueued { // otherwise it had already expired
-		r = next.nextIs(events, fsm.OutcomeGranted, fsm.StatusOK).Result
+	g := s.want(s.do(s.acquire(n, 0, 50*api.Millisecond)), api.StatusOK)
+	r := next.do(next.acquire(n, api.Forever, 0))
+	if r.Status == api.StatusQueued { // otherwise it had already expired
+		r = next.nextIs(events, api.OutcomeGranted, api.StatusOK).Result
 	}
-	next.want(r, fsm.StatusOK)
+	next.want(r, api.StatusOK)
 	if r.At < g.Until {
 		t.Errorf("granted at %d, but held until %d", r.At, g.Until)
 	}
@@ -110,24 +110,24 @@ func maxHoldLetsNextIn(t *testing.T, b backend.Backend) {
 }
 
 func maxHoldCountsFromGrant(t *testing.T, b backend.Backend) {
-	holder, s := openSession(t, b, fsm.Hour), openSession(t, b, fsm.Hour)
+	holder, s := openSession(t, b, api.Hour), openSession(t, b, api.Hour)
 	n := name("count")
 	events := s.attach(s.ctx)
 	held := holder.hold(n)
-	s.want(s.do(s.acquire(n, fsm.Forever, fsm.Hour)), fsm.StatusQueued)
-	holder.want(holder.do(holder.release(held.Grant)), fsm.StatusOK)
-	if r := s.nextIs(events, fsm.OutcomeGranted, fsm.StatusOK).Result; r.Until != r.At.Add(fsm.Hour) {
+	s.want(s.do(s.acquire(n, api.Forever, api.Hour)), api.StatusQueued)
+	holder.want(holder.do(holder.release(held.Grant)), api.StatusOK)
+	if r := s.nextIs(events, api.OutcomeGranted, api.StatusOK).Result; r.Until != r.At.Add(api.Hour) {
 		t.Errorf("granted at %d until %d", r.At, r.Until)
 	}
 }
 
 func maxHoldEndsOneGrant(t *testing.T, b backend.Backend) {
-	s := openSession(t, b, fsm.Hour)
+	s := openSession(t, b, api.Hour)
 	n := name("one")
 	events := s.attach(s.ctx)
 	s.hold(n)
-	short := s.want(s.do(s.acquire(n, 0, fsm.Millisecond)), fsm.StatusOK)
-	if o := s.nextIs(events, fsm.OutcomeLoss, fsm.StatusMaxHold); o.Result.Grant != short.Grant {
+	short := s.want(s.do(s.acquire(n, 0, api.Millisecond)), api.StatusOK)
+	if o := s.nextIs(events, api.OutcomeLoss, api.StatusMaxHold); o.Result.Grant != short.Grant {
 		t.Errorf("lost %+v, want grant %d", o, short.Grant)
 	}
 	if v := s.inspect(n); len(v.Holders) != 1 || v.Holders[0].Count != 1 {
@@ -161,61 +161,61 @@ func maxHoldReachesApplication(t *testing.T, b backend.Backend) {
 }
 
 // deadline returns the end of a grant that is acquired for before and then extended by more.
-func deadline(t *testing.T, b backend.Backend, before, more fsm.Duration) (acquired, extended fsm.Result) {
+func deadline(t *testing.T, b backend.Backend, before, more api.Duration) (acquired, extended api.Result) {
 	t.Helper()
-	s := openSession(t, b, fsm.Hour)
-	acquired = s.want(s.do(s.acquire(name("extend"), 0, before)), fsm.StatusOK)
-	return acquired, s.want(s.do(s.extend(acquired.Grant, more)), fsm.StatusOK)
+	s := openSession(t, b, api.Hour)
+	acquired = s.want(s.do(s.acquire(name("extend"), 0, before)), api.StatusOK)
+	return acquired, s.want(s.do(s.extend(acquired.Grant, more)), api.StatusOK)
 }
 
 func extends(t *testing.T, b backend.Backend) {
-	if _, r := deadline(t, b, fsm.Hour, 3*fsm.Hour); r.Until != r.At.Add(3*fsm.Hour) {
+	if _, r := deadline(t, b, api.Hour, 3*api.Hour); r.Until != r.At.Add(3*api.Hour) {
 		t.Errorf("at %d until %d", r.At, r.Until)
 	}
 }
 
 func extendsNeverCloser(t *testing.T, b backend.Backend) {
-	if g, r := deadline(t, b, 3*fsm.Hour, fsm.Hour); r.Until != g.Until {
+	if g, r := deadline(t, b, 3*api.Hour, api.Hour); r.Until != g.Until {
 		t.Errorf("until %d, then until %d", g.Until, r.Until)
 	}
 }
 
 func extendsNothing(t *testing.T, b backend.Backend) {
-	if _, r := deadline(t, b, 0, fsm.Hour); r.Until != 0 {
+	if _, r := deadline(t, b, 0, api.Hour); r.Until != 0 {
 		t.Errorf("until %d", r.Until)
 	}
 }
 
 func extendsOwnOnly(t *testing.T, b backend.Backend) {
-	s, other := openSession(t, b, fsm.Hour), openSession(t, b, fsm.Hour)
+	s, other := openSession(t, b, api.Hour), openSession(t, b, api.Hour)
 	n := name("extend")
-	g := s.want(s.do(s.acquire(n, 0, fsm.Hour)), fsm.StatusOK)
-	other.want(other.do(other.extend(g.Grant, 5*fsm.Hour)), fsm.StatusNotHeld)
-	other.want(other.do(other.extend(1<<60, fsm.Hour)), fsm.StatusNotHeld)
+	g := s.want(s.do(s.acquire(n, 0, api.Hour)), api.StatusOK)
+	other.want(other.do(other.extend(g.Grant, 5*api.Hour)), api.StatusNotHeld)
+	other.want(other.do(other.extend(1<<60, api.Hour)), api.StatusNotHeld)
 	if r := s.do(s.extend(g.Grant, 1)); r.Until != g.Until {
 		t.Errorf("until %d, then until %d", g.Until, r.Until)
 	}
 }
 
 func extendsNoReleased(t *testing.T, b backend.Backend) {
-	s := openSession(t, b, fsm.Hour)
+	s := openSession(t, b, api.Hour)
 	n := name("released")
-	g := s.want(s.do(s.acquire(n, 0, fsm.Hour)), fsm.StatusOK)
-	s.want(s.do(s.release(g.Grant)), fsm.StatusOK)
-	s.want(s.do(s.extend(g.Grant, fsm.Hour)), fsm.StatusNotHeld)
+	g := s.want(s.do(s.acquire(n, 0, api.Hour)), api.StatusOK)
+	s.want(s.do(s.release(g.Grant)), api.StatusOK)
+	s.want(s.do(s.extend(g.Grant, api.Hour)), api.StatusNotHeld)
 	if v := s.inspect(n); v.Kind != 0 {
 		t.Errorf("held again: %+v", v)
 	}
 }
 
 func releasesOwnOnly(t *testing.T, b backend.Backend) {
-	s, other := openSession(t, b, fsm.Hour), openSession(t, b, fsm.Hour)
+	s, other := openSession(t, b, api.Hour), openSession(t, b, api.Hour)
 	n := name("own")
 	g := s.hold(n)
-	for _, grant := range []fsm.GrantID{g.Grant, 0, 1 << 60} {
-		other.want(other.do(other.release(grant)), fsm.StatusNotHeld)
+	for _, grant := range []api.GrantID{g.Grant, 0, 1 << 60} {
+		other.want(other.do(other.release(grant)), api.StatusNotHeld)
 	}
-	other.want(other.do(other.acquire(n, 0, 0)), fsm.StatusBusy)
-	s.want(s.do(s.release(g.Grant)), fsm.StatusOK)
+	other.want(other.do(other.acquire(n, 0, 0)), api.StatusBusy)
+	s.want(s.do(s.release(g.Grant)), api.StatusOK)
 	other.hold(n)
 }

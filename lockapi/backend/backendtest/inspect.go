@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -22,7 +22,7 @@ func inspectClauses() []clause {
 }
 
 func inspectOne(t *testing.T, b backend.Backend) {
-	s, waiting := openSession(t, b, fsm.Hour), openSession(t, b, fsm.Hour)
+	s, waiting := openSession(t, b, api.Hour), openSession(t, b, api.Hour)
 	n := name("inspect")
 	if v := s.inspect(n); v.Kind != 0 || len(v.Holders)+len(v.Waiters) != 0 {
 		t.Errorf("idle: %+v", v)
@@ -30,20 +30,20 @@ func inspectOne(t *testing.T, b backend.Backend) {
 	for range 20 {
 		g := s.hold(n)
 		v := s.inspect(n)
-		if v.Kind != fsm.KindLock || len(v.Holders) != 1 {
+		if v.Kind != api.KindLock || len(v.Holders) != 1 {
 			t.Fatalf("after an acknowledged acquire: %+v", v)
 		}
 		if h := v.Holders[0]; h.Session != s.id || h.Owner != "o" || h.Label != "backendtest" ||
-			h.Mode != fsm.Exclusive || h.Count != 1 {
+			h.Mode != api.Exclusive || h.Count != 1 {
 			t.Fatalf("holder %+v", h)
 		}
-		c := waiting.acquire(n, fsm.Forever, 0)
-		waiting.want(waiting.do(c), fsm.StatusQueued)
+		c := waiting.acquire(n, api.Forever, 0)
+		waiting.want(waiting.do(c), api.StatusQueued)
 		if v := s.inspect(n); len(v.Waiters) != 1 || v.Waiters[0].Session != waiting.id || v.Waiters[0].Position != 1 {
 			t.Fatalf("after an acknowledged wait: %+v", v)
 		}
-		waiting.want(waiting.do(waiting.abandon(c.Seq)), fsm.StatusOK)
-		s.want(s.do(s.release(g.Grant)), fsm.StatusOK)
+		waiting.want(waiting.do(waiting.abandon(c.Seq)), api.StatusOK)
+		s.want(s.do(s.release(g.Grant)), api.StatusOK)
 		if v := s.inspect(n); v.Kind != 0 {
 			t.Fatalf("after an acknowledged release: %+v", v)
 		}
@@ -56,7 +56,7 @@ func inspectOne(t *testing.T, b backend.Backend) {
 }
 
 func inspectPages(t *testing.T, b backend.Backend) {
-	s := openSession(t, b, fsm.Hour)
+	s := openSession(t, b, api.Hour)
 	prefix := name("pages")
 	want := []string{prefix + "/a", prefix + "/b", prefix + "/c", prefix + "/d", prefix + "/e"}
 	for _, n := range want {
@@ -98,7 +98,7 @@ func inspectPages(t *testing.T, b backend.Backend) {
 }
 
 // page returns a page of what the session holds and waits for.
-func (s *session) page(q backend.Query) fsm.SessionView {
+func (s *session) page(q backend.Query) api.SessionView {
 	s.t.Helper()
 	q.Session, q.Secret = s.id, s.secret
 	v, err := s.b.Inspect(s.ctx, q)
@@ -109,20 +109,20 @@ func (s *session) page(q backend.Query) fsm.SessionView {
 }
 
 func inspectSession(t *testing.T, b backend.Backend) {
-	s, other := openSession(t, b, fsm.Hour), openSession(t, b, fsm.Hour)
+	s, other := openSession(t, b, api.Hour), openSession(t, b, api.Hour)
 	prefix := name("session")
-	var grants []fsm.GrantID
+	var grants []api.GrantID
 	for _, n := range []string{"/a", "/b", "/c"} {
 		grants = append(grants, s.hold(prefix+n).Grant)
 	}
 	both := s.want(s.do(s.acquireAs("two", 0, backend.Permits(prefix+"/p", 2, 3), backend.Shared(prefix+"/d"))),
-		fsm.StatusOK)
+		api.StatusOK)
 	grants = append(grants, both.Grant)
 	other.hold(prefix + "/e")
-	wait := s.acquire(prefix+"/e", fsm.Hour, fsm.Hour)
-	s.want(s.do(wait), fsm.StatusQueued)
+	wait := s.acquire(prefix+"/e", api.Hour, api.Hour)
+	s.want(s.do(wait), api.StatusQueued)
 
-	var shown fsm.SessionView
+	var shown api.SessionView
 	q := backend.Query{Session: s.id, Secret: s.secret, Limit: 2}
 	for more := true; more; {
 		v, err := s.b.Inspect(s.ctx, q)
@@ -146,15 +146,15 @@ func inspectSession(t *testing.T, b backend.Backend) {
 			t.Errorf("grant %d is %d, want %d", i, g.Grant, grants[i])
 		}
 	}
-	want := fsm.HeldView{LockSpec: backend.Permits(prefix+"/p", 2, 3), Token: both.Token}
+	want := api.HeldView{LockSpec: backend.Permits(prefix+"/p", 2, 3), Token: both.Token}
 	if last := shown.Grants[3]; last.Owner != "two" || len(last.Names) != 2 || last.Names[1] != want {
 		t.Errorf("%+v, want %+v", last, want)
 	}
-	if w := shown.Waits[0]; w.Seq != wait.Seq || w.Owner != "o" || w.MaxHold != fsm.Hour || w.Deadline == 0 ||
+	if w := shown.Waits[0]; w.Seq != wait.Seq || w.Owner != "o" || w.MaxHold != api.Hour || w.Deadline == 0 ||
 		w.Specs[0] != wait.Specs[0] {
 		t.Errorf("%+v", w)
 	}
-	if page := s.page(backend.Query{}); page.Label != "backendtest" || page.TTL < fsm.Hour || page.Incarnation != 1 ||
+	if page := s.page(backend.Query{}); page.Label != "backendtest" || page.TTL < api.Hour || page.Incarnation != 1 ||
 		page.Session != s.id || page.Expires <= 0 {
 		t.Errorf("%+v", page)
 	}
@@ -173,11 +173,11 @@ func inspectSession(t *testing.T, b backend.Backend) {
 
 func inspectWaiters(t *testing.T, b backend.Backend) {
 	n := name("waiters")
-	first, _, _, _ := startWaiting(t, b, n, fsm.Forever)
-	want := []fsm.SessionID{first.id}
+	first, _, _, _ := startWaiting(t, b, n, api.Forever)
+	want := []api.SessionID{first.id}
 	for range 4 {
-		s := openSession(t, b, fsm.Hour)
-		s.want(s.do(s.acquire(n, fsm.Hour, 0)), fsm.StatusQueued)
+		s := openSession(t, b, api.Hour)
+		s.want(s.do(s.acquire(n, api.Hour, 0)), api.StatusQueued)
 		want = append(want, s.id)
 	}
 	v := first.inspect(n)
@@ -185,19 +185,19 @@ func inspectWaiters(t *testing.T, b backend.Backend) {
 		t.Fatalf("%+v, want %d waiters", v, len(want))
 	}
 	for i, w := range v.Waiters {
-		if w.Session != want[i] || int(w.Position) != i+1 || w.Mode != fsm.Exclusive || w.Label != "backendtest" {
+		if w.Session != want[i] || int(w.Position) != i+1 || w.Mode != api.Exclusive || w.Label != "backendtest" {
 			t.Errorf("waiter %d is %+v, want session %d", i+1, w, want[i])
 		}
 	}
 }
 
 func idleNames(t *testing.T, b backend.Backend) {
-	s := openSession(t, b, fsm.Hour)
+	s := openSession(t, b, api.Hour)
 	prefix := name("idle")
 	g := s.hold(prefix + "/a")
 	s.hold(prefix + "/b")
 	s.inspect(prefix + "/c")
-	s.want(s.do(s.release(g.Grant)), fsm.StatusOK)
+	s.want(s.do(s.release(g.Grant)), api.StatusOK)
 	v, err := s.b.Inspect(s.ctx, backend.Query{Prefix: prefix})
 	if err != nil || len(v.Locks) != 1 || v.Locks[0].Name != prefix+"/b" || v.More {
 		t.Errorf("%+v, %v", v, err)
@@ -205,7 +205,7 @@ func idleNames(t *testing.T, b backend.Backend) {
 }
 
 func inspectEnd(t *testing.T, b backend.Backend) {
-	s := openSession(t, b, fsm.Hour)
+	s := openSession(t, b, api.Hour)
 	n := name("end")
 	s.hold(n)
 	for _, q := range []backend.Query{{Prefix: n, After: n}, {Prefix: n + "/none"}, {Prefix: n, After: n, Limit: 1}} {
@@ -216,7 +216,7 @@ func inspectEnd(t *testing.T, b backend.Backend) {
 }
 
 func inspectTime(t *testing.T, b backend.Backend) {
-	s := openSession(t, b, fsm.Hour)
+	s := openSession(t, b, api.Hour)
 	for range 20 {
 		g := s.hold(name("time"))
 		v, err := s.b.Inspect(s.ctx, backend.Query{Limit: 1})

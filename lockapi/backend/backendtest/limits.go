@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -26,14 +26,14 @@ func limitClauses() []clause {
 
 // withinLimit expects the acquire that edit builds to be accepted or rejected. A rejection changes
 // nothing.
-func withinLimit[T any](t *testing.T, b backend.Backend, limit fsm.LimitID, edit func(*fsm.Command, T), good, bad []T) {
+func withinLimit[T any](t *testing.T, b backend.Backend, limit api.LimitID, edit func(*api.Command, T), good, bad []T) {
 	t.Helper()
-	s := openSession(t, b, fsm.Hour)
+	s := openSession(t, b, api.Hour)
 	n := name("limit")
 	for _, value := range bad {
 		c := s.acquire(n, 0, 0)
 		edit(&c, value)
-		if r := s.want(s.do(c), fsm.StatusInvalid); r.Limit != limit {
+		if r := s.want(s.do(c), api.StatusInvalid); r.Limit != limit {
 			t.Errorf("%v: refused because of %v, not %v", value, r.Limit, limit)
 		}
 	}
@@ -43,79 +43,79 @@ func withinLimit[T any](t *testing.T, b backend.Backend, limit fsm.LimitID, edit
 	for _, value := range good {
 		c := s.acquire(n, 0, 0)
 		edit(&c, value)
-		s.want(s.do(s.release(s.want(s.do(c), fsm.StatusOK).Grant)), fsm.StatusOK)
+		s.want(s.do(s.release(s.want(s.do(c), api.StatusOK).Grant)), api.StatusOK)
 	}
 }
 
 func limitOfNames(t *testing.T, b backend.Backend) {
 	prefix := name("limit")
-	withinLimit(t, b, fsm.LimitName, func(c *fsm.Command, n string) { c.Specs[0].Name = n },
-		[]string{prefix + strings.Repeat("x", fsm.NameSizeMax-len(prefix))},
-		[]string{"", strings.Repeat("x", fsm.NameSizeMax+1), "a\x00b", "\xff"})
+	withinLimit(t, b, api.LimitName, func(c *api.Command, n string) { c.Specs[0].Name = n },
+		[]string{prefix + strings.Repeat("x", api.NameSizeMax-len(prefix))},
+		[]string{"", strings.Repeat("x", api.NameSizeMax+1), "a\x00b", "\xff"})
 }
 
 func limitOfOwners(t *testing.T, b backend.Backend) {
-	withinLimit(t, b, fsm.LimitOwner, func(c *fsm.Command, owner string) { c.Owner = owner },
-		[]string{"", strings.Repeat("x", fsm.OwnerSizeMax)},
-		[]string{strings.Repeat("x", fsm.OwnerSizeMax+1), "a\x00b", "\xff"})
+	withinLimit(t, b, api.LimitOwner, func(c *api.Command, owner string) { c.Owner = owner },
+		[]string{"", strings.Repeat("x", api.OwnerSizeMax)},
+		[]string{strings.Repeat("x", api.OwnerSizeMax+1), "a\x00b", "\xff"})
 }
 
 func limitOfWait(t *testing.T, b backend.Backend) {
-	withinLimit(t, b, fsm.LimitWait, func(c *fsm.Command, d fsm.Duration) { c.Wait = d },
-		[]fsm.Duration{0, 1, fsm.WaitMax, fsm.Forever}, []fsm.Duration{fsm.WaitMax + 1, fsm.Forever - 1})
+	withinLimit(t, b, api.LimitWait, func(c *api.Command, d api.Duration) { c.Wait = d },
+		[]api.Duration{0, 1, api.WaitMax, api.Forever}, []api.Duration{api.WaitMax + 1, api.Forever - 1})
 }
 
 func limitOfMaxHold(t *testing.T, b backend.Backend) {
-	withinLimit(t, b, fsm.LimitMaxHold, func(c *fsm.Command, d fsm.Duration) { c.MaxHold = d },
-		[]fsm.Duration{0, fsm.MaxHoldMax}, []fsm.Duration{fsm.MaxHoldMax + 1, -1})
+	withinLimit(t, b, api.LimitMaxHold, func(c *api.Command, d api.Duration) { c.MaxHold = d },
+		[]api.Duration{0, api.MaxHoldMax}, []api.Duration{api.MaxHoldMax + 1, -1})
 }
 
 func limitOfPermits(t *testing.T, b backend.Backend) {
-	type part struct{ of, all fsm.Permits }
-	withinLimit(t, b, fsm.LimitPermits, func(c *fsm.Command, p part) {
-		c.Specs = []fsm.LockSpec{{
-			Name: c.Specs[0].Name, Kind: fsm.KindSemaphore, Mode: fsm.Counted, Permits: p.of, Limit: p.all,
+	type part struct{ of, all api.Permits }
+	withinLimit(t, b, api.LimitPermits, func(c *api.Command, p part) {
+		c.Specs = []api.LockSpec{{
+			Name: c.Specs[0].Name, Kind: api.KindSemaphore, Mode: api.Counted, Permits: p.of, Limit: p.all,
 		}}
 	}, []part{{1, 1}, {1<<32 - 1, 1<<32 - 1}, {1, 1<<32 - 1}}, []part{{0, 1}, {2, 1}, {0, 0}, {1, 0}})
 }
 
 // opens expects a session with this label and TTL to be opened, or rejected because of a limit.
-func opens(t *testing.T, b backend.Backend, label string, ttl fsm.Duration, refusal fsm.LimitID) {
+func opens(t *testing.T, b backend.Backend, label string, ttl api.Duration, refusal api.LimitID) {
 	t.Helper()
-	c := fsm.Command{Op: fsm.OpOpen, Nonce: nonce(), Secret: fsm.Secret{1}, TTL: ttl, Label: label}
+	c := api.Command{Op: api.OpOpen, Nonce: nonce(), Secret: api.Secret{1}, TTL: ttl, Label: label}
 	r, err := retrying{b}.Do(testContext(t), c)
-	if err != nil || r.Limit != refusal || (r.Status == fsm.StatusOK) != (refusal == 0) {
+	if err != nil || r.Limit != refusal || (r.Status == api.StatusOK) != (refusal == 0) {
 		t.Errorf("label %q, TTL %d: %+v, %v", label, ttl, r, err)
 	}
 }
 
 func limitOfLabels(t *testing.T, b backend.Backend) {
-	for _, label := range []string{"", strings.Repeat("x", fsm.LabelSizeMax)} {
-		opens(t, b, label, fsm.Hour, 0)
+	for _, label := range []string{"", strings.Repeat("x", api.LabelSizeMax)} {
+		opens(t, b, label, api.Hour, 0)
 	}
-	for _, label := range []string{strings.Repeat("x", fsm.LabelSizeMax+1), "a\x00b", "\xff"} {
-		opens(t, b, label, fsm.Hour, fsm.LimitLabel)
+	for _, label := range []string{strings.Repeat("x", api.LabelSizeMax+1), "a\x00b", "\xff"} {
+		opens(t, b, label, api.Hour, api.LimitLabel)
 	}
 }
 
 func limitOfTTL(t *testing.T, b backend.Backend) {
-	for _, ttl := range []fsm.Duration{fsm.TTLMin, fsm.TTLMax} {
+	for _, ttl := range []api.Duration{api.TTLMin, api.TTLMax} {
 		opens(t, b, "", ttl, 0)
 	}
-	for _, ttl := range []fsm.Duration{0, -1, fsm.TTLMin - 1, fsm.TTLMax + 1} {
-		opens(t, b, "", ttl, fsm.LimitTTL)
+	for _, ttl := range []api.Duration{0, -1, api.TTLMin - 1, api.TTLMax + 1} {
+		opens(t, b, "", ttl, api.LimitTTL)
 	}
 }
 
 // concurrently sends all commands in parallel and returns how many got StatusOK.
-func (s *session) concurrently(commands []fsm.Command) int {
+func (s *session) concurrently(commands []api.Command) int {
 	var done atomic.Int32
 	var wg sync.WaitGroup
 	for _, c := range commands {
 		wg.Go(func() {
 			if r, err := s.b.Do(s.ctx, c); err != nil {
 				s.t.Errorf("do: %v", err)
-			} else if r.Status == fsm.StatusOK {
+			} else if r.Status == api.StatusOK {
 				done.Add(1)
 			}
 		})
@@ -125,20 +125,20 @@ func (s *session) concurrently(commands []fsm.Command) int {
 }
 
 func limitOfReentry(t *testing.T, b backend.Backend) {
-	s := openSession(t, b, fsm.Hour)
+	s := openSession(t, b, api.Hour)
 	n := name("reentry")
-	var commands []fsm.Command
-	for range fsm.ReentryMax {
+	var commands []api.Command
+	for range api.ReentryMax {
 		commands = append(commands, s.acquire(n, 0, 0))
 		commands[len(commands)-1].Mark = 1
 	}
-	if done := s.concurrently(commands); done != fsm.ReentryMax {
-		t.Fatalf("%d of %d acquires were granted", done, fsm.ReentryMax)
+	if done := s.concurrently(commands); done != api.ReentryMax {
+		t.Fatalf("%d of %d acquires were granted", done, api.ReentryMax)
 	}
-	if r := s.want(s.do(s.acquire(n, 0, 0)), fsm.StatusLimit); r.Limit != fsm.LimitReentry {
+	if r := s.want(s.do(s.acquire(n, 0, 0)), api.StatusLimit); r.Limit != api.LimitReentry {
 		t.Errorf("%+v", r)
 	}
-	if v := s.inspect(n); v.Holders[0].Count != fsm.ReentryMax {
+	if v := s.inspect(n); v.Holders[0].Count != api.ReentryMax {
 		t.Errorf("%+v", v)
 	}
 }
@@ -146,20 +146,20 @@ func limitOfReentry(t *testing.T, b backend.Backend) {
 // limitOfWindow fills the window and reuses a slot. The slot's earlier command then has no effect,
 // and the other commands keep their results.
 func limitOfWindow(t *testing.T, b backend.Backend) {
-	s := openSession(t, b, fsm.Hour)
-	var commands []fsm.Command
-	for range fsm.WindowSize {
+	s := openSession(t, b, api.Hour)
+	var commands []api.Command
+	for range api.WindowSize {
 		commands = append(commands, s.acquire(name("window"), 0, 0))
 		commands[len(commands)-1].Mark = 1
 	}
 	for range 2 { // the second round is all duplicates
-		if done := s.concurrently(commands); done != fsm.WindowSize {
-			t.Fatalf("%d of %d acquires were granted", done, fsm.WindowSize)
+		if done := s.concurrently(commands); done != api.WindowSize {
+			t.Fatalf("%d of %d acquires were granted", done, api.WindowSize)
 		}
 	}
 	beyond := s.acquire(name("window"), 0, 0)
 	beyond.Mark = 1
-	s.want(s.do(beyond), fsm.StatusOK)
-	s.want(s.do(commands[0]), fsm.StatusOldSeq)
-	s.want(s.do(commands[1]), fsm.StatusOK)
+	s.want(s.do(beyond), api.StatusOK)
+	s.want(s.do(commands[0]), api.StatusOldSeq)
+	s.want(s.do(commands[1]), api.StatusOK)
 }

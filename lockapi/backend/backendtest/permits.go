@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -25,24 +25,24 @@ func permitClauses() []clause {
 }
 
 func permits(t *testing.T, b backend.Backend) {
-	s := openSession(t, b, fsm.Hour)
+	s := openSession(t, b, api.Hour)
 	events := s.attach(s.ctx)
 	n := name("permits")
-	one := s.want(s.do(s.acquireAs("o", 0, backend.Permits(n, 2, 5))), fsm.StatusOK)
-	two := s.want(s.do(s.acquireAs("o", 0, backend.Permits(n, 3, 5))), fsm.StatusOK)
+	one := s.want(s.do(s.acquireAs("o", 0, backend.Permits(n, 2, 5))), api.StatusOK)
+	two := s.want(s.do(s.acquireAs("o", 0, backend.Permits(n, 3, 5))), api.StatusOK)
 	if one.Token == two.Token || two.Count != 1 {
 		t.Errorf("permits were re-entered: %+v", two)
 	}
-	s.want(s.do(s.acquireAs("o", 0, backend.Permits(n, 1, 5))), fsm.StatusBusy)
-	waiting := s.acquireAs("o", fsm.Forever, backend.Permits(n, 4, 5))
-	s.want(s.do(waiting), fsm.StatusQueued)
-	s.want(s.do(s.release(one.Grant)), fsm.StatusOK)
-	if v := s.inspect(n); v.Kind != fsm.KindSemaphore || v.Limit != 5 || len(v.Holders) != 1 ||
+	s.want(s.do(s.acquireAs("o", 0, backend.Permits(n, 1, 5))), api.StatusBusy)
+	waiting := s.acquireAs("o", api.Forever, backend.Permits(n, 4, 5))
+	s.want(s.do(waiting), api.StatusQueued)
+	s.want(s.do(s.release(one.Grant)), api.StatusOK)
+	if v := s.inspect(n); v.Kind != api.KindSemaphore || v.Limit != 5 || len(v.Holders) != 1 ||
 		v.Holders[0].Permits != 3 || v.Waiters[0].Permits != 4 {
 		t.Errorf("%+v", v)
 	}
-	s.want(s.do(s.release(two.Grant)), fsm.StatusOK)
-	if o := s.nextIs(events, fsm.OutcomeGranted, fsm.StatusOK); o.Key.Seq != waiting.Seq {
+	s.want(s.do(s.release(two.Grant)), api.StatusOK)
+	if o := s.nextIs(events, api.OutcomeGranted, api.StatusOK); o.Key.Seq != waiting.Seq {
 		t.Errorf("the grant of the waiting acquire: %+v", o)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -30,25 +30,25 @@ func queueClauses() []clause {
 }
 
 func queue(t *testing.T, b backend.Backend) {
-	first := openSession(t, b, fsm.Hour)
+	first := openSession(t, b, api.Hour)
 	n := name("queue")
 	held := first.hold(n)
 	var waiting []*session
-	var events []<-chan fsm.Outcome
-	var seqs []fsm.Seq
+	var events []<-chan api.Outcome
+	var seqs []api.Seq
 	for i := range 5 {
-		s := openSession(t, b, fsm.Hour)
+		s := openSession(t, b, api.Hour)
 		waiting, events = append(waiting, s), append(events, s.attach(s.ctx))
-		c := s.acquire(n, fsm.Forever, 0)
-		if r := s.want(s.do(c), fsm.StatusQueued); r.Position != uint32(i+1) {
+		c := s.acquire(n, api.Forever, 0)
+		if r := s.want(s.do(c), api.StatusQueued); r.Position != uint32(i+1) {
 			t.Fatalf("place %d, want %d", r.Position, i+1)
 		}
 		seqs = append(seqs, c.Seq)
 	}
-	first.want(first.do(first.release(held.Grant)), fsm.StatusOK)
+	first.want(first.do(first.release(held.Grant)), api.StatusOK)
 	last := held.Token
 	for i, s := range waiting {
-		o := s.nextIs(events[i], fsm.OutcomeGranted, fsm.StatusOK)
+		o := s.nextIs(events[i], api.OutcomeGranted, api.StatusOK)
 		if o.Key.Seq != seqs[i] || o.Result.Token <= last || o.Result.Grant == 0 {
 			t.Fatalf("granted %+v after token %d", o, last)
 		}
@@ -56,7 +56,7 @@ func queue(t *testing.T, b backend.Backend) {
 			t.Fatalf("after the grant of waiter %d: %+v", i, v)
 		}
 		last, s.seen = o.Result.Token, o.Event
-		s.want(s.do(s.release(o.Result.Grant)), fsm.StatusOK)
+		s.want(s.do(s.release(o.Result.Grant)), api.StatusOK)
 	}
 	if v := first.inspect(n); v.Kind != 0 {
 		t.Errorf("after the last release: %+v", v)
@@ -66,25 +66,25 @@ func queue(t *testing.T, b backend.Backend) {
 // startWaiting returns a session that waits for a lock held by another session. free releases the
 // lock.
 func startWaiting(
-	t *testing.T, b backend.Backend, n string, wait fsm.Duration,
-) (s *session, events <-chan fsm.Outcome, c fsm.Command, free func()) {
+	t *testing.T, b backend.Backend, n string, wait api.Duration,
+) (s *session, events <-chan api.Outcome, c api.Command, free func()) {
 	t.Helper()
-	holder := openSession(t, b, fsm.Hour)
+	holder := openSession(t, b, api.Hour)
 	held := holder.hold(n)
-	s = openSession(t, b, fsm.Hour)
+	s = openSession(t, b, api.Hour)
 	events = s.attach(s.ctx)
 	c = s.acquire(n, wait, 0)
 	// the response can arrive after a short wait has ended
-	if r := s.do(c); r.Status != fsm.StatusTimeout || wait == fsm.Forever {
-		s.want(r, fsm.StatusQueued)
+	if r := s.do(c); r.Status != api.StatusTimeout || wait == api.Forever {
+		s.want(r, api.StatusQueued)
 	}
-	return s, events, c, func() { holder.want(holder.do(holder.release(held.Grant)), fsm.StatusOK) }
+	return s, events, c, func() { holder.want(holder.do(holder.release(held.Grant)), api.StatusOK) }
 }
 
 func waitTimesOut(t *testing.T, b backend.Backend) {
 	n := name("timeout")
-	s, events, c, free := startWaiting(t, b, n, 50*fsm.Millisecond)
-	if o := s.nextIs(events, fsm.OutcomeGranted, fsm.StatusTimeout); o.Key.Seq != c.Seq {
+	s, events, c, free := startWaiting(t, b, n, 50*api.Millisecond)
+	if o := s.nextIs(events, api.OutcomeGranted, api.StatusTimeout); o.Key.Seq != c.Seq {
 		t.Errorf("%+v", o)
 	}
 	free()
@@ -95,8 +95,8 @@ func waitTimesOut(t *testing.T, b backend.Backend) {
 
 func abandonWaiting(t *testing.T, b backend.Backend) {
 	n := name("abandon")
-	s, _, c, free := startWaiting(t, b, n, fsm.Forever)
-	s.want(s.do(s.abandon(c.Seq)), fsm.StatusOK)
+	s, _, c, free := startWaiting(t, b, n, api.Forever)
+	s.want(s.do(s.abandon(c.Seq)), api.StatusOK)
 	if v := s.inspect(n); len(v.Waiters) != 0 {
 		t.Errorf("still waiting: %+v", v)
 	}
@@ -108,31 +108,31 @@ func abandonWaiting(t *testing.T, b backend.Backend) {
 
 func abandonGranted(t *testing.T, b backend.Backend) {
 	n := name("abandon")
-	s, events, c, free := startWaiting(t, b, n, fsm.Forever)
+	s, events, c, free := startWaiting(t, b, n, api.Forever)
 	free()
-	s.nextIs(events, fsm.OutcomeGranted, fsm.StatusOK)
-	s.want(s.do(s.abandon(c.Seq)), fsm.StatusOK) // the event was not acknowledged
+	s.nextIs(events, api.OutcomeGranted, api.StatusOK)
+	s.want(s.do(s.abandon(c.Seq)), api.StatusOK) // the event was not acknowledged
 	if v := s.inspect(n); v.Kind != 0 {
 		t.Errorf("still held after the abandon of an event: %+v", v)
 	}
 	c = s.acquire(n, 0, 0)
-	s.want(s.do(c), fsm.StatusOK)
+	s.want(s.do(c), api.StatusOK)
 	a := s.abandon(c.Seq)
 	a.Mark = c.Seq // keeps the result
-	s.want(s.do(a), fsm.StatusOK)
+	s.want(s.do(a), api.StatusOK)
 	if v := s.inspect(n); v.Kind != 0 {
 		t.Errorf("still held after abandoning a response: %+v", v)
 	}
 }
 
 func abandonBeforeArrival(t *testing.T, b backend.Backend) {
-	s := openSession(t, b, fsm.Hour)
+	s := openSession(t, b, api.Hour)
 	n := name("abandon")
-	c := s.acquire(n, fsm.Forever, 0)
+	c := s.acquire(n, api.Forever, 0)
 	a := s.abandon(c.Seq)
 	a.Mark = c.Seq
-	s.want(s.do(a), fsm.StatusOK)
-	s.want(s.do(c), fsm.StatusAbandoned)
+	s.want(s.do(a), api.StatusOK)
+	s.want(s.do(c), api.StatusAbandoned)
 	if v := s.inspect(n); v.Kind != 0 {
 		t.Errorf("an acquire took effect after its abandon: %+v", v)
 	}
@@ -203,34 +203,34 @@ func queuesAreIndependent(t *testing.T, b backend.Backend) {
 
 func timeoutMovesQueue(t *testing.T, b backend.Backend) {
 	n := name("timeout")
-	s, events, _, free := startWaiting(t, b, n, 50*fsm.Millisecond)
-	next := openSession(t, b, fsm.Hour)
+	s, events, _, free := startWaiting(t, b, n, 50*api.Millisecond)
+	next := openSession(t, b, api.Hour)
 	granted := next.attach(next.ctx)
-	next.want(next.do(next.acquire(n, fsm.Forever, 0)), fsm.StatusQueued)
-	s.nextIs(events, fsm.OutcomeGranted, fsm.StatusTimeout)
+	next.want(next.do(next.acquire(n, api.Forever, 0)), api.StatusQueued)
+	s.nextIs(events, api.OutcomeGranted, api.StatusTimeout)
 	if v := s.inspect(n); len(v.Waiters) != 1 || v.Waiters[0].Session != next.id || v.Waiters[0].Position != 1 {
 		t.Errorf("after the timeout: %+v", v)
 	}
 	free()
-	next.nextIs(granted, fsm.OutcomeGranted, fsm.StatusOK)
+	next.nextIs(granted, api.OutcomeGranted, api.StatusOK)
 }
 
 func currentPosition(t *testing.T, b backend.Backend) {
 	n := name("place")
-	first, _, ahead, free := startWaiting(t, b, n, fsm.Forever)
-	s := openSession(t, b, fsm.Hour)
-	c := s.acquire(n, fsm.Forever, 0)
+	first, _, ahead, free := startWaiting(t, b, n, api.Forever)
+	s := openSession(t, b, api.Hour)
+	c := s.acquire(n, api.Forever, 0)
 	for range 2 {
-		if r := s.want(s.do(c), fsm.StatusQueued); r.Position != 2 {
+		if r := s.want(s.do(c), api.StatusQueued); r.Position != 2 {
 			t.Errorf("place %d, want 2", r.Position)
 		}
 	}
-	first.want(first.do(first.abandon(ahead.Seq)), fsm.StatusOK)
-	if r := s.want(s.do(c), fsm.StatusQueued); r.Position != 1 {
+	first.want(first.do(first.abandon(ahead.Seq)), api.StatusOK)
+	if r := s.want(s.do(c), api.StatusQueued); r.Position != 1 {
 		t.Errorf("place %d, want 1", r.Position)
 	}
 	free()
-	s.want(s.do(c), fsm.StatusOK)
+	s.want(s.do(c), api.StatusOK)
 }
 
 func clientsHandOver(t *testing.T, b backend.Backend) {

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -22,31 +22,31 @@ func readerClauses() []clause {
 }
 
 func sharedMode(t *testing.T, b backend.Backend) {
-	s, other := openSession(t, b, fsm.Hour), openSession(t, b, fsm.Hour)
+	s, other := openSession(t, b, api.Hour), openSession(t, b, api.Hour)
 	n := name("shared")
-	one := s.want(s.do(s.acquireAs("a", 0, backend.Shared(n))), fsm.StatusOK)
-	two := s.want(s.do(s.acquireAs("b", 0, backend.Shared(n))), fsm.StatusOK)
+	one := s.want(s.do(s.acquireAs("a", 0, backend.Shared(n))), api.StatusOK)
+	two := s.want(s.do(s.acquireAs("b", 0, backend.Shared(n))), api.StatusOK)
 	if one.Token == two.Token {
 		t.Errorf("two readers have the same token: %+v", two)
 	}
 	events := other.attach(other.ctx)
-	writer := other.acquire(n, fsm.Forever, 0)
-	other.want(other.do(writer), fsm.StatusQueued)
-	busy := s.want(s.do(s.acquireAs("c", 0, backend.Shared(n))), fsm.StatusBusy)
+	writer := other.acquire(n, api.Forever, 0)
+	other.want(other.do(writer), api.StatusQueued)
+	busy := s.want(s.do(s.acquireAs("c", 0, backend.Shared(n))), api.StatusBusy)
 	if busy.Position != 1 {
 		t.Errorf("a reader behind a writer: %+v", busy)
 	}
-	again := s.want(s.do(s.acquireAs("a", 0, backend.Shared(n))), fsm.StatusOK)
+	again := s.want(s.do(s.acquireAs("a", 0, backend.Shared(n))), api.StatusOK)
 	if again.Token != one.Token || again.Count != 2 {
 		t.Errorf("re-entry of a reader: %+v", again)
 	}
-	if v := s.inspect(n); len(v.Holders) != 2 || v.Holds != 2 || v.Waits != 1 || v.Holders[0].Mode != fsm.Shared {
+	if v := s.inspect(n); len(v.Holders) != 2 || v.Holds != 2 || v.Waits != 1 || v.Holders[0].Mode != api.Shared {
 		t.Errorf("%+v", v)
 	}
-	for _, g := range []fsm.GrantID{one.Grant, two.Grant, again.Grant} {
-		s.want(s.do(s.release(g)), fsm.StatusOK)
+	for _, g := range []api.GrantID{one.Grant, two.Grant, again.Grant} {
+		s.want(s.do(s.release(g)), api.StatusOK)
 	}
-	if o := other.nextIs(events, fsm.OutcomeGranted, fsm.StatusOK); o.Key.Seq != writer.Seq ||
+	if o := other.nextIs(events, api.OutcomeGranted, api.StatusOK); o.Key.Seq != writer.Seq ||
 		o.Result.Token <= two.Token {
 		t.Errorf("the writer: %+v", o)
 	}

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -20,19 +20,19 @@ func recallClauses() []clause {
 }
 
 // cache acquires a free name as a cached grant.
-func (s *session) cache(name string) fsm.Result {
+func (s *session) cache(name string) api.Result {
 	s.t.Helper()
 	c := s.acquire(name, 0, 0)
-	c.Cache = fsm.BlockMin
-	r := s.want(s.do(c), fsm.StatusOK)
-	if r.BlockSize() != fsm.BlockMin {
+	c.Cache = api.BlockMin
+	r := s.want(s.do(c), api.StatusOK)
+	if r.BlockSize() != api.BlockMin {
 		s.t.Fatalf("not cached: %+v", r)
 	}
 	return r
 }
 
 // acknowledge is like nextIs, and marks the event as seen.
-func (s *session) acknowledge(events <-chan fsm.Outcome, kind fsm.OutcomeKind, status fsm.Status) fsm.Result {
+func (s *session) acknowledge(events <-chan api.Outcome, kind api.OutcomeKind, status api.Status) api.Result {
 	s.t.Helper()
 	o := s.nextIs(events, kind, status)
 	s.seen = o.Event
@@ -61,24 +61,24 @@ func wantedHolder(t *testing.T, b backend.Backend) {
 }
 
 func tryAwaitsRecall(t *testing.T, b backend.Backend) {
-	holder, other := openSession(t, b, fsm.Hour), openSession(t, b, fsm.Hour)
+	holder, other := openSession(t, b, api.Hour), openSession(t, b, api.Hour)
 	recalled, decided := holder.attach(holder.ctx), other.attach(other.ctx)
-	for op, want := range map[fsm.Op]fsm.Status{fsm.OpRelease: fsm.StatusOK, fsm.OpKeep: fsm.StatusBusy} {
+	for op, want := range map[api.Op]api.Status{api.OpRelease: api.StatusOK, api.OpKeep: api.StatusBusy} {
 		n := name("recall")
 		g := holder.cache(n)
-		other.want(other.do(other.acquire(n, 0, 0)), fsm.StatusQueued)
-		if r := holder.acknowledge(recalled, fsm.OutcomeRecall, fsm.StatusOK); r.Grant != g.Grant {
+		other.want(other.do(other.acquire(n, 0, 0)), api.StatusQueued)
+		if r := holder.acknowledge(recalled, api.OutcomeRecall, api.StatusOK); r.Grant != g.Grant {
 			t.Fatalf("%+v recalls %+v", r, g)
 		}
-		response := fsm.Command{Op: op, Grant: g.Grant}
-		if op == fsm.OpKeep {
+		response := api.Command{Op: op, Grant: g.Grant}
+		if op == api.OpKeep {
 			response.Token = g.Token + 1
 		}
-		if holder.do(holder.numbered(response)).Status == fsm.StatusNotHeld { // a busy host has missed the deadline
-			holder.acknowledge(recalled, fsm.OutcomeLoss, fsm.StatusRecallTimeout)
-			want = fsm.StatusOK
+		if holder.do(holder.numbered(response)).Status == api.StatusNotHeld { // a busy host has missed the deadline
+			holder.acknowledge(recalled, api.OutcomeLoss, api.StatusRecallTimeout)
+			want = api.StatusOK
 		}
-		other.acknowledge(decided, fsm.OutcomeGranted, want)
+		other.acknowledge(decided, api.OutcomeGranted, want)
 		if l := other.inspect(n); l.Holds != 1 || l.Cached != 0 || l.Holders[0].Token <= g.Token {
 			t.Errorf("%+v after %+v", l, g)
 		}
@@ -86,17 +86,17 @@ func tryAwaitsRecall(t *testing.T, b backend.Backend) {
 }
 
 func recallDeadline(t *testing.T, b backend.Backend) {
-	holder, other := openSession(t, b, fsm.Hour), newUser(t, b)
+	holder, other := openSession(t, b, api.Hour), newUser(t, b)
 	events := holder.attach(holder.ctx)
 	n, m := name("deadline"), name("unwanted")
 	g := holder.cache(n)
 	holder.cache(m)
-	if next := other.take(other.Mutex(n)); fsm.Token(next.Token) < g.Token+fsm.BlockMin {
+	if next := other.take(other.Mutex(n)); api.Token(next.Token) < g.Token+api.BlockMin {
 		t.Errorf("token %d is in the block from %d", next.Token, g.Token)
 	}
-	recall := holder.acknowledge(events, fsm.OutcomeRecall, fsm.StatusOK)
-	loss := holder.acknowledge(events, fsm.OutcomeLoss, fsm.StatusRecallTimeout)
-	if loss.Grant != g.Grant || loss.At.Sub(recall.At) < fsm.RecallTimeout {
+	recall := holder.acknowledge(events, api.OutcomeRecall, api.StatusOK)
+	loss := holder.acknowledge(events, api.OutcomeLoss, api.StatusRecallTimeout)
+	if loss.Grant != g.Grant || loss.At.Sub(recall.At) < api.RecallTimeout {
 		t.Errorf("recall %+v, loss %+v", recall, loss)
 	}
 	if l := holder.inspect(m); l.Cached != 1 {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -20,23 +21,23 @@ type replay struct {
 
 	prefix   string // of all names here
 	nonces   uint64 // the first half of all nonces here
-	sessions numbers[fsm.SessionID]
-	grants   numbers[fsm.GrantID]
-	tokens   numbers[fsm.Token]
-	actors   map[fsm.SessionID]*actor
-	results  map[fsm.Key]fsm.Result // the latest result for each key
+	sessions numbers[api.SessionID]
+	grants   numbers[api.GrantID]
+	tokens   numbers[api.Token]
+	actors   map[api.SessionID]*actor
+	results  map[api.Key]api.Result // the latest result for each key
 }
 
 func newReplay(t *testing.T, b backend.Backend) *replay {
-	level := fsm.LevelLatest
+	level := api.LevelLatest
 	if !b.Capabilities().Resizing {
-		level = fsm.LevelBasic // rejects a different limit
+		level = api.LevelBasic // rejects a different limit
 	}
 	return &replay{
 		session: &session{t: t, b: retrying{b}, ctx: testContext(t)}, machine: fsm.NewAt(level),
-		prefix: name("story") + "/", nonces: nonce().Hi, actors: make(map[fsm.SessionID]*actor),
-		results:  make(map[fsm.Key]fsm.Result),
-		sessions: numbers[fsm.SessionID]{0: 0}, grants: numbers[fsm.GrantID]{0: 0}, tokens: numbers[fsm.Token]{0: 0},
+		prefix: name("story") + "/", nonces: nonce().Hi, actors: make(map[api.SessionID]*actor),
+		results:  make(map[api.Key]api.Result),
+		sessions: numbers[api.SessionID]{0: 0}, grants: numbers[api.GrantID]{0: 0}, tokens: numbers[api.Token]{0: 0},
 	}
 }
 
@@ -64,14 +65,14 @@ func (m numbers[N]) match(book, n N) bool {
 }
 
 // entry replays an entry, given the state machine's outcomes.
-func (r *replay) entry(e *fsm.Entry, outcomes []fsm.Outcome) {
-	first := slices.IndexFunc(outcomes, func(o fsm.Outcome) bool { return o.Kind == fsm.OutcomeResponse })
+func (r *replay) entry(e *fsm.Entry, outcomes []api.Outcome) {
+	first := slices.IndexFunc(outcomes, func(o api.Outcome) bool { return o.Kind == api.OutcomeResponse })
 	if first < 0 {
 		first = len(outcomes)
 	}
 	r.expire(outcomes[:first]) // time passes before the commands
 	for _, o := range outcomes[first:] {
-		if o.Kind != fsm.OutcomeResponse {
+		if o.Kind != api.OutcomeResponse {
 			r.receive(&o)
 		} else if c := &e.Commands[o.Pos]; c.Op.ClientMaySend() { // the other commands do not affect clients
 			r.send(c, o.Result)
@@ -81,19 +82,19 @@ func (r *replay) entry(e *fsm.Entry, outcomes []fsm.Outcome) {
 
 // expire replays the effects of time: it closes expired sessions, releases grants whose max hold
 // has expired, and abandons waits that have timed out.
-func (r *replay) expire(outcomes []fsm.Outcome) {
-	var consequences []fsm.Outcome
+func (r *replay) expire(outcomes []api.Outcome) {
+	var consequences []api.Outcome
 	for _, o := range outcomes {
 		a := r.actors[o.Key.Session]
-		c := fsm.Command{Session: r.sessions.here(o.Key.Session), Incarnation: a.incarnation, Seq: a.seqHere(a.last + 1)}
+		c := api.Command{Session: r.sessions.here(o.Key.Session), Incarnation: a.incarnation, Seq: a.seqHere(a.last + 1)}
 		switch {
-		case o.Kind == fsm.OutcomeEnded:
-			c.Op = fsm.OpClose
+		case o.Kind == api.OutcomeEnded:
+			c.Op = api.OpClose
 			consequences = append(consequences, o)
-		case o.Kind == fsm.OutcomeLoss:
-			c.Op, c.Grant = fsm.OpRelease, r.grants.here(o.Result.Grant)
-		case o.Result.Status == fsm.StatusTimeout:
-			c.Op, c.Target = fsm.OpAbandon, a.seqHere(o.Key.Seq)
+		case o.Kind == api.OutcomeLoss:
+			c.Op, c.Grant = api.OpRelease, r.grants.here(o.Result.Grant)
+		case o.Result.Status == api.StatusTimeout:
+			c.Op, c.Target = api.OpAbandon, a.seqHere(o.Key.Seq)
 		default:
 			consequences = append(consequences, o)
 			continue
@@ -102,7 +103,7 @@ func (r *replay) expire(outcomes []fsm.Outcome) {
 		if o.Event != 0 {
 			a.silent = append(a.silent, o.Event)
 		}
-		if got := r.do(c); got.Status != fsm.StatusOK {
+		if got := r.do(c); got.Status != api.StatusOK {
 			r.t.Fatalf("%s: %v instead of an expiry: %+v", r.at, c.Op, got)
 		}
 	}
@@ -112,9 +113,9 @@ func (r *replay) expire(outcomes []fsm.Outcome) {
 }
 
 // send sends a command from the book and compares the response.
-func (r *replay) send(c *fsm.Command, want fsm.Result) {
+func (r *replay) send(c *api.Command, want api.Result) {
 	here := r.commandHere(c)
-	if c.Op == fsm.OpAttach {
+	if c.Op == api.OpAttach {
 		ctx, cancel := context.WithCancel(r.ctx)
 		defer cancel()
 		_, err := r.b.Attach(ctx, backend.Attachment{
@@ -128,7 +129,7 @@ func (r *replay) send(c *fsm.Command, want fsm.Result) {
 	got := r.do(here)
 	// A backend can reject a malformed command before the state machine sees it, possibly for
 	// another reason.
-	malformed := got.Status == fsm.StatusInvalid && c.Validate(fsm.LevelLatest).Status == fsm.StatusInvalid
+	malformed := got.Status == api.StatusInvalid && c.Validate(api.LevelLatest).Status == api.StatusInvalid
 	// A delayed response to the first attempt can be taken for the response to the duplicate.
 	before, sent := r.results[here.Key()]
 	again := sent && got.Index > 0 && got.Index == before.Index && got.Order == before.Order
@@ -136,24 +137,24 @@ func (r *replay) send(c *fsm.Command, want fsm.Result) {
 	if !malformed && !again && !r.sameResult(c, want, got) {
 		r.t.Fatalf("%s: %v\ngets %+v\nin the book %+v", r.at, c.Op, got, want)
 	}
-	if a := r.actors[c.Session]; a != nil && c.Key().Class == fsm.ClassSeq && got.Status != fsm.StatusFenced {
+	if a := r.actors[c.Session]; a != nil && c.Key().Class == api.ClassSeq && got.Status != api.StatusFenced {
 		a.last = max(a.last, c.Seq)
 	}
-	if (c.Op == fsm.OpOpen || c.Op == fsm.OpResume) && want.Status == fsm.StatusOK {
+	if (c.Op == api.OpOpen || c.Op == api.OpResume) && want.Status == api.StatusOK {
 		r.listen(want.Session, max(want.Incarnation, 1), c.Secret)
 	}
 }
 
 // sameResult compares two responses to c, or two events for a queued acquire, ignoring times and
 // log indexes.
-func (r *replay) sameResult(c *fsm.Command, want, got fsm.Result) bool {
-	if want.Status == fsm.StatusTimeout {
-		want.Status = fsm.StatusAbandoned // see expire
+func (r *replay) sameResult(c *api.Command, want, got api.Result) bool {
+	if want.Status == api.StatusTimeout {
+		want.Status = api.StatusAbandoned // see expire
 	}
 	switch a := r.actors[c.Session]; {
-	case a != nil && c.Op == fsm.OpRenew:
+	case a != nil && c.Op == api.OpRenew:
 		want.Value = uint64(a.eventHere(want.LastEvent()))
-	case a != nil && c.Op == fsm.OpResume:
+	case a != nil && c.Op == api.OpResume:
 		want.Value = uint64(a.seqHere(want.NextSeq()))
 	}
 	rest, restHere := want.Rest.All(), got.Rest.All()
@@ -206,7 +207,7 @@ func (r *replay) compareLocks() {
 		if here.Name != r.nameHere(l.Name) || here.Kind != l.Kind || here.Limit != l.Limit || here.Holds != l.Holds ||
 			here.Waits != l.Waits ||
 			!slices.Equal(here.Holders, l.Holders) ||
-			!slices.EqualFunc(here.Waiters, l.Waiters, func(a, b fsm.WaiterView) bool { return reflect.DeepEqual(a, b) }) {
+			!slices.EqualFunc(here.Waiters, l.Waiters, func(a, b api.WaiterView) bool { return reflect.DeepEqual(a, b) }) {
 			r.t.Fatalf("%s: the lock is %+v\nin the book %+v", r.at, here, l)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -27,12 +27,12 @@ func testContext(t *testing.T) context.Context {
 // election at any time, especially on a busy host.
 type retrying struct{ backend.Backend }
 
-func (p retrying) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	return untilResponse(ctx, func() (fsm.Result, error) { return p.Backend.Do(ctx, c) })
+func (p retrying) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	return untilResponse(ctx, func() (api.Result, error) { return p.Backend.Do(ctx, c) })
 }
 
-func (p retrying) Attach(ctx context.Context, a backend.Attachment) (<-chan fsm.Outcome, error) {
-	return untilResponse(ctx, func() (<-chan fsm.Outcome, error) { return p.Backend.Attach(ctx, a) })
+func (p retrying) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Outcome, error) {
+	return untilResponse(ctx, func() (<-chan api.Outcome, error) { return p.Backend.Attach(ctx, a) })
 }
 
 func (p retrying) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
@@ -55,41 +55,41 @@ type session struct {
 	t           *testing.T
 	b           retrying
 	ctx         context.Context
-	open        fsm.Command
-	opened      fsm.Instant
-	id          fsm.SessionID
-	incarnation fsm.Incarnation
-	secret      fsm.Secret
-	seq         fsm.Seq
-	renewal     fsm.Seq
-	seen        fsm.EventID
+	open        api.Command
+	opened      api.Instant
+	id          api.SessionID
+	incarnation api.Incarnation
+	secret      api.Secret
+	seq         api.Seq
+	renewal     api.Seq
+	seen        api.EventID
 }
 
 // openSession opens a session.
-func openSession(t *testing.T, b backend.Backend, ttl fsm.Duration) *session {
+func openSession(t *testing.T, b backend.Backend, ttl api.Duration) *session {
 	t.Helper()
 	s := &session{t: t, b: retrying{b}, ctx: testContext(t), incarnation: 1}
 	_, _ = rand.Read(s.secret[:])
-	s.open = fsm.Command{Op: fsm.OpOpen, Nonce: nonce(), Secret: s.secret, TTL: ttl, Label: "backendtest"}
+	s.open = api.Command{Op: api.OpOpen, Nonce: nonce(), Secret: s.secret, TTL: ttl, Label: "backendtest"}
 	r := s.do(s.open)
-	if r.Status != fsm.StatusOK || r.Session == 0 {
+	if r.Status != api.StatusOK || r.Session == 0 {
 		t.Fatalf("open: %+v", r)
 	}
 	s.id, s.opened = r.Session, r.At
 	return s
 }
 
-func nonce() fsm.Nonce {
+func nonce() api.Nonce {
 	var b [16]byte
 	_, _ = rand.Read(b[:])
-	return fsm.Nonce{Hi: binary.LittleEndian.Uint64(b[:8]), Lo: binary.LittleEndian.Uint64(b[8:])}
+	return api.Nonce{Hi: binary.LittleEndian.Uint64(b[:8]), Lo: binary.LittleEndian.Uint64(b[8:])}
 }
 
 // name returns a name that no other test uses.
 func name(prefix string) string { return prefix + "/" + rand.Text() }
 
 // do returns the response to c.
-func (s *session) do(c fsm.Command) fsm.Result {
+func (s *session) do(c api.Command) api.Result {
 	s.t.Helper()
 	r, err := s.b.Do(s.ctx, c)
 	if err != nil {
@@ -99,7 +99,7 @@ func (s *session) do(c fsm.Command) fsm.Result {
 }
 
 // numbered fills in c's session and next sequence number.
-func (s *session) numbered(c fsm.Command) fsm.Command {
+func (s *session) numbered(c api.Command) api.Command {
 	s.seq++
 	c.Session = s.id
 	c.Incarnation = s.incarnation
@@ -109,41 +109,41 @@ func (s *session) numbered(c fsm.Command) fsm.Command {
 	return c
 }
 
-func (s *session) acquire(name string, wait, maxHold fsm.Duration) fsm.Command {
+func (s *session) acquire(name string, wait, maxHold api.Duration) api.Command {
 	c := s.acquireAs("o", wait, backend.Exclusive(name))
 	c.MaxHold = maxHold
 	return c
 }
 
-func (s *session) acquireAs(owner string, wait fsm.Duration, wants ...fsm.LockSpec) fsm.Command {
-	return s.numbered(fsm.Command{Op: fsm.OpAcquire, Specs: wants, Owner: owner, Wait: wait})
+func (s *session) acquireAs(owner string, wait api.Duration, wants ...api.LockSpec) api.Command {
+	return s.numbered(api.Command{Op: api.OpAcquire, Specs: wants, Owner: owner, Wait: wait})
 }
 
-func (s *session) release(g fsm.GrantID) fsm.Command {
-	return s.numbered(fsm.Command{Op: fsm.OpRelease, Grant: g})
+func (s *session) release(g api.GrantID) api.Command {
+	return s.numbered(api.Command{Op: api.OpRelease, Grant: g})
 }
 
-func (s *session) extend(g fsm.GrantID, maxHold fsm.Duration) fsm.Command {
-	return s.numbered(fsm.Command{Op: fsm.OpExtend, Grant: g, MaxHold: maxHold})
+func (s *session) extend(g api.GrantID, maxHold api.Duration) api.Command {
+	return s.numbered(api.Command{Op: api.OpExtend, Grant: g, MaxHold: maxHold})
 }
 
-func (s *session) abandon(target fsm.Seq) fsm.Command {
-	return s.numbered(fsm.Command{Op: fsm.OpAbandon, Target: target})
+func (s *session) abandon(target api.Seq) api.Command {
+	return s.numbered(api.Command{Op: api.OpAbandon, Target: target})
 }
 
-func (s *session) renew() fsm.Command {
+func (s *session) renew() api.Command {
 	s.renewal++
-	return fsm.Command{Op: fsm.OpRenew, Session: s.id, Incarnation: s.incarnation, Seq: s.renewal, Seen: s.seen}
+	return api.Command{Op: api.OpRenew, Session: s.id, Incarnation: s.incarnation, Seq: s.renewal, Seen: s.seen}
 }
 
 // hold acquires a free name.
-func (s *session) hold(name string) fsm.Result {
+func (s *session) hold(name string) api.Result {
 	s.t.Helper()
-	return s.want(s.do(s.acquire(name, 0, 0)), fsm.StatusOK)
+	return s.want(s.do(s.acquire(name, 0, 0)), api.StatusOK)
 }
 
 // want fails the test unless the response has the status.
-func (s *session) want(r fsm.Result, status fsm.Status) fsm.Result {
+func (s *session) want(r api.Result, status api.Status) api.Result {
 	s.t.Helper()
 	if r.Status != status {
 		s.t.Fatalf("status %d, want %d: %+v", r.Status, status, r)
@@ -159,7 +159,7 @@ func (s *session) attachment() backend.Attachment {
 }
 
 // attach returns the session's events.
-func (s *session) attach(ctx context.Context) <-chan fsm.Outcome {
+func (s *session) attach(ctx context.Context) <-chan api.Outcome {
 	s.t.Helper()
 	events, err := s.b.Attach(ctx, s.attachment())
 	if err != nil {
@@ -169,7 +169,7 @@ func (s *session) attach(ctx context.Context) <-chan fsm.Outcome {
 }
 
 // next returns the next event, skipping duplicates of acknowledged ones.
-func (s *session) next(events <-chan fsm.Outcome) fsm.Outcome {
+func (s *session) next(events <-chan api.Outcome) api.Outcome {
 	s.t.Helper()
 	for {
 		select {
@@ -187,7 +187,7 @@ func (s *session) next(events <-chan fsm.Outcome) fsm.Outcome {
 }
 
 // nextIs returns the next event, which must have this kind and status.
-func (s *session) nextIs(events <-chan fsm.Outcome, kind fsm.OutcomeKind, status fsm.Status) fsm.Outcome {
+func (s *session) nextIs(events <-chan api.Outcome, kind api.OutcomeKind, status api.Status) api.Outcome {
 	s.t.Helper()
 	o := s.next(events)
 	if o.Kind != kind || o.Result.Status != status || o.Key.Session != s.id {
@@ -200,7 +200,7 @@ func (s *session) nextIs(events <-chan fsm.Outcome, kind fsm.OutcomeKind, status
 }
 
 // wantEnd reads the events until the channel is closed.
-func (s *session) wantEnd(events <-chan fsm.Outcome) {
+func (s *session) wantEnd(events <-chan api.Outcome) {
 	s.t.Helper()
 	for {
 		select {
@@ -215,7 +215,7 @@ func (s *session) wantEnd(events <-chan fsm.Outcome) {
 }
 
 // inspect returns the state of one name.
-func (s *session) inspect(name string) fsm.LockView {
+func (s *session) inspect(name string) api.LockView {
 	s.t.Helper()
 	v, err := s.b.Inspect(s.ctx, backend.Query{Name: name})
 	if err != nil {

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -24,25 +24,25 @@ func severalClauses() []clause {
 }
 
 func severalNames(t *testing.T, b backend.Backend) {
-	s, other := openSession(t, b, fsm.Hour), openSession(t, b, fsm.Hour)
+	s, other := openSession(t, b, api.Hour), openSession(t, b, api.Hour)
 	prefix := name("several")
-	wants := []fsm.LockSpec{
+	wants := []api.LockSpec{
 		backend.Exclusive(prefix + "/b"), backend.Shared(prefix + "/c"), backend.Permits(prefix+"/a", 1, 2),
 		backend.Exclusive(prefix + "/d"),
 	}
 	held := other.hold(prefix + "/d")
-	if busy := s.want(s.do(s.acquireAs("o", 0, wants...)), fsm.StatusBusy); busy.Position != 4 {
+	if busy := s.want(s.do(s.acquireAs("o", 0, wants...)), api.StatusBusy); busy.Position != 4 {
 		t.Errorf("%+v", busy)
 	}
 	events := s.attach(s.ctx)
-	c := s.acquireAs("o", fsm.Forever, wants...)
-	s.want(s.do(c), fsm.StatusQueued)
+	c := s.acquireAs("o", api.Forever, wants...)
+	s.want(s.do(c), api.StatusQueued)
 	if v := s.inspect(wants[0].Name); len(v.Holders) != 0 || len(v.Waiters) != 1 {
 		t.Errorf("one name is held before all are free: %+v", v)
 	}
-	other.want(other.do(other.release(held.Grant)), fsm.StatusOK)
-	o := s.nextIs(events, fsm.OutcomeGranted, fsm.StatusOK)
-	all := append([]fsm.Token{o.Result.Token}, o.Result.Rest.All()...)
+	other.want(other.do(other.release(held.Grant)), api.StatusOK)
+	o := s.nextIs(events, api.OutcomeGranted, api.StatusOK)
+	all := append([]api.Token{o.Result.Token}, o.Result.Rest.All()...)
 	if o.Key.Seq != c.Seq || len(all) != len(wants) {
 		t.Fatalf("%+v, tokens %v", o, all)
 	}
@@ -52,40 +52,40 @@ func severalNames(t *testing.T, b backend.Backend) {
 		}
 	}
 	s.seen = o.Event
-	s.want(s.do(s.release(o.Result.Grant)), fsm.StatusOK)
+	s.want(s.do(s.release(o.Result.Grant)), api.StatusOK)
 	for i := range wants {
 		if v := s.inspect(wants[i].Name); v.Kind != 0 {
 			t.Errorf("after the release: %+v", v)
 		}
 	}
 	// An acquire that need not wait gets its tokens in the same form.
-	r := s.want(s.do(s.acquireAs("o", 0, wants...)), fsm.StatusOK)
+	r := s.want(s.do(s.acquireAs("o", 0, wants...)), api.StatusOK)
 	if len(r.Rest.All()) != len(wants)-1 {
 		t.Errorf("%+v", r)
 	}
-	many := make([]fsm.LockSpec, fsm.SpecsMax+1)
+	many := make([]api.LockSpec, api.SpecsMax+1)
 	for i := range many {
 		many[i] = backend.Exclusive(prefix + string(rune('A'+i)))
 	}
-	if r := s.want(s.do(s.acquireAs("o", 0, many...)), fsm.StatusInvalid); r.Limit != fsm.LimitSpecs {
+	if r := s.want(s.do(s.acquireAs("o", 0, many...)), api.StatusInvalid); r.Limit != api.LimitSpecs {
 		t.Errorf("too many names: %+v", r)
 	}
-	s.want(s.do(s.acquireAs("o", 0, many[:fsm.SpecsMax]...)), fsm.StatusOK)
-	if r := s.want(s.do(s.acquireAs("o", 0, many[0], many[1], many[0])), fsm.StatusInvalid); r.Limit != fsm.LimitSpecs {
+	s.want(s.do(s.acquireAs("o", 0, many[:api.SpecsMax]...)), api.StatusOK)
+	if r := s.want(s.do(s.acquireAs("o", 0, many[0], many[1], many[0])), api.StatusInvalid); r.Limit != api.LimitSpecs {
 		t.Errorf("a name twice: %+v", r)
 	}
 }
 
 func conflicts(t *testing.T, b backend.Backend) {
-	s := openSession(t, b, fsm.Hour)
+	s := openSession(t, b, api.Hour)
 	lock, pool := name("lock"), name("pool")
-	s.want(s.do(s.acquireAs("o", 0, backend.Shared(lock))), fsm.StatusOK)
-	s.want(s.do(s.acquireAs("o", 0, backend.Permits(pool, 1, 8))), fsm.StatusOK)
+	s.want(s.do(s.acquireAs("o", 0, backend.Shared(lock))), api.StatusOK)
+	s.want(s.do(s.acquireAs("o", 0, backend.Permits(pool, 1, 8))), api.StatusOK)
 	if r := s.want(s.do(s.acquireAs("p", 0, backend.Shared(lock), backend.Exclusive(pool))),
-		fsm.StatusKindConflict); r.Position != 2 {
+		api.StatusKindConflict); r.Position != 2 {
 		t.Errorf("%+v", r)
 	}
-	s.want(s.do(s.acquireAs("o", 0, backend.Exclusive(lock))), fsm.StatusModeConflict)
+	s.want(s.do(s.acquireAs("o", 0, backend.Exclusive(lock))), api.StatusModeConflict)
 }
 
 func oneBusyName(t *testing.T, b backend.Backend) {
@@ -168,14 +168,14 @@ func releasesAllNames(t *testing.T, b backend.Backend) {
 func tokenOfEachName(t *testing.T, b backend.Backend) {
 	u := newUser(t, b)
 	x, y := name("x"), name("y")
-	last := fsm.Token(0)
+	last := api.Token(0)
 	for range 3 {
 		g := u.take(u.All(lockapi.Exclusive(y), lockapi.Exclusive(x)))
 		least, greatest := min(g.TokenOf(x), g.TokenOf(y)), max(g.TokenOf(x), g.TokenOf(y))
-		if fsm.Token(least) <= last || least == greatest || g.TokenOf("other") != 0 {
+		if api.Token(least) <= last || least == greatest || g.TokenOf("other") != 0 {
 			t.Errorf("tokens %d and %d after %d", g.TokenOf(x), g.TokenOf(y), last)
 		}
-		last = fsm.Token(greatest)
+		last = api.Token(greatest)
 		u.release(g)
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/backend/backendtest"
@@ -19,12 +19,12 @@ func (simple) Capabilities() lockapi.Capabilities {
 	return lockapi.Capabilities{Backend: "simple", Survives: lockapi.SurvivesClient}
 }
 
-func (b simple) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	switch valid := c.Validate(fsm.LevelLatest).Status == 0; {
-	case valid && c.Op == fsm.OpOpen:
-		c.TTL = fsm.TTLMax
-	case valid && c.Op == fsm.OpAcquire && (len(c.Specs) > 1 || c.Specs[0].Mode != fsm.Exclusive || c.MaxWaiters > 0):
-		return fsm.Result{Status: fsm.StatusLevel}, nil
+func (b simple) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	switch valid := c.Validate(api.LevelLatest).Status == 0; {
+	case valid && c.Op == api.OpOpen:
+		c.TTL = api.TTLMax
+	case valid && c.Op == api.OpAcquire && (len(c.Specs) > 1 || c.Specs[0].Mode != api.Exclusive || c.MaxWaiters > 0):
+		return api.Result{Status: api.StatusLevel}, nil
 	}
 	r, err := b.Backend.Do(ctx, c)
 	r.Token = 0

@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/story"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -30,17 +31,17 @@ const entryMax = 100
 // whyEnds returns why a replay stops before an entry, or "" if it continues.
 func whyEnds(e *fsm.Entry) string {
 	switch {
-	case slices.ContainsFunc(e.Commands, func(c fsm.Command) bool { return c.Behalf != fsm.BehalfSelf }):
+	case slices.ContainsFunc(e.Commands, func(c api.Command) bool { return c.Behalf != api.BehalfSelf }):
 		return "a command on behalf of another, which only nodes send"
-	case slices.ContainsFunc(e.Commands, func(c fsm.Command) bool { return c.Op == fsm.OpGuard }):
+	case slices.ContainsFunc(e.Commands, func(c api.Command) bool { return c.Op == api.OpGuard }):
 		return "names are guarded, which only nodes do"
-	case slices.ContainsFunc(e.Commands, func(c fsm.Command) bool { return c.Op == fsm.OpForce || c.Op == fsm.OpRecover }):
+	case slices.ContainsFunc(e.Commands, func(c api.Command) bool { return c.Op == api.OpForce || c.Op == api.OpRecover }):
 		return "a command of an operator, which only nodes send"
-	case slices.ContainsFunc(e.Commands, func(c fsm.Command) bool { return c.Op == fsm.OpWrite }):
+	case slices.ContainsFunc(e.Commands, func(c api.Command) bool { return c.Op == api.OpWrite }):
 		return "a write of a client of Redis, which only nodes send"
-	case slices.ContainsFunc(e.Commands, func(c fsm.Command) bool { return c.Op == fsm.OpKeyspace }):
+	case slices.ContainsFunc(e.Commands, func(c api.Command) bool { return c.Op == api.OpKeyspace }):
 		return "a request of a client of etcd, which only nodes send"
-	case slices.ContainsFunc(e.Commands, func(c fsm.Command) bool { return c.MinHold != 0 }):
+	case slices.ContainsFunc(e.Commands, func(c api.Command) bool { return c.MinHold != 0 }):
 		return "a hold that nothing but its time ends"
 	case len(e.Commands) > entryMax:
 		return "an entry with more than a hundred commands"
@@ -80,8 +81,8 @@ func storyClauses() []clause {
 func replayBook(text string) func(t *testing.T, b backend.Backend) {
 	return func(t *testing.T, b backend.Backend) {
 		r := newReplay(t, b)
-		index := fsm.Index(0)
-		term := fsm.Term(1)
+		index := api.Index(0)
+		term := api.Term(1)
 		ended := false
 		datadriven.RunTestFromString(t, text, func(t *testing.T, d *datadriven.TestData) string {
 			switch {

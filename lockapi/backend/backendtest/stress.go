@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -63,13 +63,13 @@ func goroutinesCount(t *testing.T, b backend.Backend) {
 }
 
 func goroutinesRise(t *testing.T, b backend.Backend) {
-	n, last := name("rise"), fsm.Token(0)
+	n, last := name("rise"), api.Token(0)
 	each(t, b, 100, func(u *user, _ int) {
 		u.under(u.Mutex(n), func(g *lockapi.Grant) {
-			if fsm.Token(g.Token) <= last {
+			if api.Token(g.Token) <= last {
 				t.Errorf("token %d after %d", g.Token, last)
 			}
-			last = fsm.Token(g.Token)
+			last = api.Token(g.Token)
 		})
 	})
 }
@@ -163,7 +163,7 @@ func goroutinesGiveUp(t *testing.T, b backend.Backend) {
 			t.Errorf("acquire: %v", err)
 		}
 	})
-	if v := openSession(t, b, fsm.Hour).inspect(n); v.Kind != 0 {
+	if v := openSession(t, b, api.Hour).inspect(n); v.Kind != 0 {
 		t.Errorf("still in use: %+v", v)
 	}
 }

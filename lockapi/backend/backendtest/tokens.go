@@ -3,7 +3,7 @@ package backendtest
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -22,15 +22,15 @@ func tokenClauses() []clause {
 }
 
 func tokens(t *testing.T, b backend.Backend) {
-	s := openSession(t, b, fsm.Hour)
-	last := fsm.Token(0)
+	s := openSession(t, b, api.Hour)
+	last := api.Token(0)
 	for range 20 {
 		r := s.hold(name("tokens"))
 		if r.Token <= last {
 			t.Fatalf("token %d after %d", r.Token, last)
 		}
 		last = r.Token
-		s.want(s.do(s.release(r.Grant)), fsm.StatusOK)
+		s.want(s.do(s.release(r.Grant)), api.StatusOK)
 	}
 	n := name("reentry")
 	outer, inner := s.hold(n), s.hold(n)
@@ -99,7 +99,7 @@ func tokenOfReentry(t *testing.T, b backend.Backend) {
 }
 
 func tokenIsShown(t *testing.T, b backend.Backend) {
-	s := openSession(t, b, fsm.Hour)
+	s := openSession(t, b, api.Hour)
 	n := name("shown")
 	g := s.hold(n)
 	if v := s.inspect(n); v.Holders[0].Token != g.Token {

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -100,9 +100,9 @@ func valuesInOrder(t *testing.T, b backend.Backend) {
 	u := newUser(t, b)
 	n := name("order")
 	g := u.take(u.Mutex(n))
-	u.store(g, strings.Repeat("\xff", fsm.StoredSizeMax+1), lockapi.ErrInvalid)
-	u.store(g, strings.Repeat("\xff", fsm.StoredSizeMax), nil)
-	u.load(n, strings.Repeat("\xff", fsm.StoredSizeMax), g.Token)
+	u.store(g, strings.Repeat("\xff", api.StoredSizeMax+1), lockapi.ErrInvalid)
+	u.store(g, strings.Repeat("\xff", api.StoredSizeMax), nil)
+	u.load(n, strings.Repeat("\xff", api.StoredSizeMax), g.Token)
 	for i := range 20 {
 		u.store(g, fmt.Sprint(i), nil)
 		u.load(n, fmt.Sprint(i), g.Token)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -20,7 +20,7 @@ func watchClauses() []clause {
 }
 
 // watched returns the next n events under a prefix, and the index of each non-empty batch.
-func (u *user) watched(prefix string, after fsm.Index, n int, begun func()) (all []string, indexes []fsm.Index) {
+func (u *user) watched(prefix string, after api.Index, n int, begun func()) (all []string, indexes []api.Index) {
 	u.t.Helper()
 	for events, err := range u.Watch(u.ctx, prefix, uint64(after)) {
 		if err != nil {
@@ -32,7 +32,7 @@ func (u *user) watched(prefix string, after fsm.Index, n int, begun func()) (all
 		}
 		for _, e := range events.All {
 			all = append(all, fmt.Sprintf("%s %v %s", e.Name[len(prefix):], e.Kind, e.Label))
-			indexes = append(indexes, fsm.Index(events.Index))
+			indexes = append(indexes, api.Index(events.Index))
 		}
 		if len(all) >= n {
 			return all, indexes

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -22,16 +22,16 @@ type Table struct {
 	running sync.WaitGroup // readers
 
 	mu      sync.Mutex // guards the fields below and reader.events; never held while waiting for a reader
-	readers map[fsm.SessionID][]*reader
+	readers map[api.SessionID][]*reader
 	closed  bool
 }
 
 // A reader receives the events of one Attach.
 type reader struct {
-	incarnation fsm.Incarnation
+	incarnation api.Incarnation
 	ctx         context.Context // canceled when the reader ends
 	end         func()
-	events      []fsm.Outcome // not yet received
+	events      []api.Outcome // not yet received
 	more        chan struct{} // capacity 1: there may be events
 }
 
@@ -39,11 +39,11 @@ type reader struct {
 // registered first, because the command redelivers unacknowledged events. The channel is closed
 // after the last event, when ctx is done, or by End.
 func (t *Table) Attach(
-	ctx context.Context, a backend.Attachment, do func(context.Context, fsm.Command) (fsm.Result, error),
-) (<-chan fsm.Outcome, error) {
+	ctx context.Context, a backend.Attachment, do func(context.Context, api.Command) (api.Result, error),
+) (<-chan api.Outcome, error) {
 	r, events := t.add(ctx, &a)
-	response, err := do(ctx, fsm.Command{
-		Op: fsm.OpAttach, Nonce: backend.NewNonce(), Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal,
+	response, err := do(ctx, api.Command{
+		Op: api.OpAttach, Nonce: backend.NewNonce(), Session: a.Session, Incarnation: a.Incarnation, Seq: a.Renewal,
 		Seen: a.Seen, Secret: a.Secret,
 		Identity: a.Identity,
 	})
@@ -58,8 +58,8 @@ func (t *Table) Attach(
 	return events, nil
 }
 
-func (t *Table) add(ctx context.Context, a *backend.Attachment) (*reader, <-chan fsm.Outcome) {
-	r, events := &reader{incarnation: a.Incarnation, more: make(chan struct{}, 1)}, make(chan fsm.Outcome)
+func (t *Table) add(ctx context.Context, a *backend.Attachment) (*reader, <-chan api.Outcome) {
+	r, events := &reader{incarnation: a.Incarnation, more: make(chan struct{}, 1)}, make(chan api.Outcome)
 	r.ctx, r.end = context.WithCancel(ctx)
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -68,7 +68,7 @@ func (t *Table) add(ctx context.Context, a *backend.Attachment) (*reader, <-chan
 		return r, events
 	}
 	if t.readers == nil {
-		t.readers = make(map[fsm.SessionID][]*reader)
+		t.readers = make(map[api.SessionID][]*reader)
 	}
 	t.readers[a.Session] = append(t.readers[a.Session], r)
 	t.running.Go(func() {
@@ -80,7 +80,7 @@ func (t *Table) add(ctx context.Context, a *backend.Attachment) (*reader, <-chan
 }
 
 // send sends events until the last one, or until r ends.
-func (t *Table) send(r *reader, to chan<- fsm.Outcome) {
+func (t *Table) send(r *reader, to chan<- api.Outcome) {
 	defer r.end()
 	for {
 		select {
@@ -98,14 +98,14 @@ func (t *Table) send(r *reader, to chan<- fsm.Outcome) {
 			case <-r.ctx.Done():
 				return
 			}
-			if events[i].Kind == fsm.OutcomeEnded {
+			if events[i].Kind == api.OutcomeEnded {
 				return
 			}
 		}
 	}
 }
 
-func (t *Table) remove(id fsm.SessionID, r *reader) {
+func (t *Table) remove(id api.SessionID, r *reader) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	left := slices.DeleteFunc(t.readers[id], func(other *reader) bool { return other == r })
@@ -116,18 +116,18 @@ func (t *Table) remove(id fsm.SessionID, r *reader) {
 }
 
 // Sessions lists the sessions that have readers.
-func (t *Table) Sessions() []fsm.SessionID {
+func (t *Table) Sessions() []api.SessionID {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Collect(maps.Keys(t.readers))
 }
 
 // Deliver passes an event to all readers of its session. It does not block.
-func (t *Table) Deliver(o *fsm.Outcome) {
+func (t *Table) Deliver(o *api.Outcome) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, r := range t.readers[o.Key.Session] {
-		if o.Kind == fsm.OutcomeEnded || len(r.events) < eventsKept {
+		if o.Kind == api.OutcomeEnded || len(r.events) < eventsKept {
 			r.events = append(r.events, *o)
 		}
 		wait.Wake(r.more)
@@ -136,7 +136,7 @@ func (t *Table) Deliver(o *fsm.Outcome) {
 
 // EndBefore ends the readers of incarnations before i. They get StatusFenced when they attach
 // again.
-func (t *Table) EndBefore(id fsm.SessionID, i fsm.Incarnation) {
+func (t *Table) EndBefore(id api.SessionID, i api.Incarnation) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, r := range t.readers[id] {
@@ -147,7 +147,7 @@ func (t *Table) EndBefore(id fsm.SessionID, i fsm.Incarnation) {
 }
 
 // Await waits until a session's current readers have received its last event or have ended.
-func (t *Table) Await(id fsm.SessionID) {
+func (t *Table) Await(id api.SessionID) {
 	t.mu.Lock()
 	present := slices.Clone(t.readers[id])
 	t.mu.Unlock()

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -18,7 +18,7 @@ type renewal struct {
 // live for another TTL, so that the state machine may renew the session now. Until then it calls
 // renew, without the mutex. On error the mutex is not locked.
 func LockFresh[S interface{ Fresh(now time.Duration) bool }](
-	ctx context.Context, m *Machine, sessions map[fsm.SessionID]S, id fsm.SessionID, renew func(S) error,
+	ctx context.Context, m *Machine, sessions map[api.SessionID]S, id api.SessionID, renew func(S) error,
 ) error {
 	for {
 		m.mu.Lock()

@@ -6,12 +6,13 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // fixedTerm is the only term: there are no elections.
-const fixedTerm fsm.Term = 1
+const fixedTerm api.Term = 1
 
 // A Machine is a state machine with a clock and a timer for its next deadline.
 type Machine struct {
@@ -22,56 +23,56 @@ type Machine struct {
 	now    func() time.Duration
 	due    func()
 	entry  fsm.Entry     // reused
-	events []fsm.Outcome // reused
+	events []api.Outcome // reused
 	own    own
 
 	running bool
 	timer   *time.Timer
-	at      fsm.Instant // when the timer fires; 0 if it is not set
+	at      api.Instant // when the timer fires; 0 if it is not set
 
-	renewals map[fsm.SessionID]*renewal // see LockFresh
+	renewals map[api.SessionID]*renewal // see LockFresh
 }
 
 // own is the backend's own session.
 type own struct {
-	id      fsm.SessionID
-	seq     fsm.Seq
-	renewal fsm.Seq
-	seen    fsm.EventID
+	id      api.SessionID
+	seq     api.Seq
+	renewal api.Seq
+	seen    api.EventID
 }
 
 // Level is the state's feature level. The external stores support no more, so the state must reject
 // everything else; otherwise it would grant locks that other processes cannot see.
-const Level = fsm.LevelBasic
+const Level = api.LevelBasic
 
 // New returns a Machine that is guarded by the backend's mutex mu. now is its clock, which may go
 // back by a millisecond; the state keeps the latest time. due is called with mu held when a
 // deadline has passed, and must apply an entry soon.
 func New(mu *Mutex, now func() time.Duration, due func()) *Machine {
 	m := &Machine{
-		State: fsm.NewAt(Level), mu: mu, now: now, due: due, running: true, renewals: make(map[fsm.SessionID]*renewal),
+		State: fsm.NewAt(Level), mu: mu, now: now, due: due, running: true, renewals: make(map[api.SessionID]*renewal),
 	}
 	m.entry.Term = fixedTerm
 	return m
 }
 
 // Now returns the machine time.
-func (m *Machine) Now() fsm.Instant {
+func (m *Machine) Now() api.Instant {
 	if m.mu.frozen != 0 {
 		return m.mu.frozen
 	}
-	return fsm.Instant(m.now())
+	return api.Instant(m.now())
 }
 
 // Apply applies an entry with at most one command. It reads the clock itself, so that the entry is
 // never stamped earlier than the command was sent. The events are valid until the next Apply, and
 // exclude the backend's own session.
-func (m *Machine) Apply(command ...fsm.Command) (response fsm.Outcome, events []fsm.Outcome) {
+func (m *Machine) Apply(command ...api.Command) (response api.Outcome, events []api.Outcome) {
 	m.entry.Commands = append(m.entry.Commands[:0], command...)
 	if o := &m.own; o.id != 0 { // every entry renews it, before expiry is checked
 		o.renewal++
-		m.entry.Commands = append(m.entry.Commands, fsm.Command{
-			Op: fsm.OpRenew, Session: o.id, Incarnation: 1, Seq: o.renewal, Seen: o.seen,
+		m.entry.Commands = append(m.entry.Commands, api.Command{
+			Op: api.OpRenew, Session: o.id, Incarnation: 1, Seq: o.renewal, Seen: o.seen,
 		})
 	}
 	m.entry.Now = m.Now()
@@ -79,9 +80,9 @@ func (m *Machine) Apply(command ...fsm.Command) (response fsm.Outcome, events []
 	m.events = m.events[:0]
 	for i := range outcomes {
 		switch o := &outcomes[i]; {
-		case o.Kind == fsm.OutcomeResponse && o.Pos < len(command):
+		case o.Kind == api.OutcomeResponse && o.Pos < len(command):
 			response = *o
-		case o.Kind == fsm.OutcomeResponse: // to the renewal
+		case o.Kind == api.OutcomeResponse: // to the renewal
 			m.own.seen = o.Result.LastEvent()
 		case o.Key.Session != m.own.id:
 			m.events = append(m.events, *o)
@@ -93,17 +94,17 @@ func (m *Machine) Apply(command ...fsm.Command) (response fsm.Outcome, events []
 
 // OpenOwn opens the backend's own session, which never expires. Its secret is discarded.
 func (m *Machine) OpenOwn() {
-	c := fsm.Command{Op: fsm.OpOpen, TTL: fsm.TTLMax, Nonce: backend.NewNonce()}
+	c := api.Command{Op: api.OpOpen, TTL: api.TTLMax, Nonce: backend.NewNonce()}
 	_, _ = rand.Read(c.Secret[:])
 	response, _ := m.Apply(c)
 	m.own.id = response.Result.Session
 }
 
 // Own returns the ID of the backend's own session.
-func (m *Machine) Own() fsm.SessionID { return m.own.id }
+func (m *Machine) Own() api.SessionID { return m.own.id }
 
 // Number makes c the next command of the backend's own session.
-func (m *Machine) Number(c fsm.Command) fsm.Command {
+func (m *Machine) Number(c api.Command) api.Command {
 	m.own.seq++
 	c.Session = m.own.id
 	c.Incarnation = 1

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -18,28 +18,28 @@ func commands(ctx context.Context, c *client) error {
 		return err
 	}
 	defer func() { _ = b.Close() }()
-	nonce := func() fsm.Nonce { return fsm.Nonce{Hi: c.Uint64() | 1, Lo: c.Uint64()} }
-	secret := fsm.Secret{1}
+	nonce := func() api.Nonce { return api.Nonce{Hi: c.Uint64() | 1, Lo: c.Uint64()} }
+	secret := api.Secret{1}
 	for range 20 {
-		ttl := pick(c, fsm.TTLMin, 10*fsm.Second, fsm.TTLMax)
-		opened, err := b.Do(ctx, fsm.Command{Op: fsm.OpOpen, Nonce: nonce(), Secret: secret, TTL: ttl})
+		ttl := pick(c, api.TTLMin, 10*api.Second, api.TTLMax)
+		opened, err := b.Do(ctx, api.Command{Op: api.OpOpen, Nonce: nonce(), Secret: secret, TTL: ttl})
 		c.sent.Add(1)
-		if err != nil || opened.Status != fsm.StatusOK {
+		if err != nil || opened.Status != api.StatusOK {
 			return err
 		}
-		seqs := []fsm.Seq{1, 2, 3, 1 + fsm.WindowSize/2, fsm.WindowSize, 1 << 32, fsm.SeqMax, math.MaxUint64}
+		seqs := []api.Seq{1, 2, 3, 1 + api.WindowSize/2, api.WindowSize, 1 << 32, api.SeqMax, math.MaxUint64}
 		var all sync.WaitGroup
 		for range c.count(500) {
-			seq := pick(c, seqs...) + fsm.Seq(c.IntN(8))
-			command := fsm.Command{
-				Op: pick(c, fsm.OpAcquire, fsm.OpAcquire, fsm.OpRelease, fsm.OpExtend, fsm.OpAbandon, fsm.OpAttach,
-					fsm.OpRenew, fsm.OpClose),
+			seq := pick(c, seqs...) + api.Seq(c.IntN(8))
+			command := api.Command{
+				Op: pick(c, api.OpAcquire, api.OpAcquire, api.OpRelease, api.OpExtend, api.OpAbandon, api.OpAttach,
+					api.OpRenew, api.OpClose),
 				Session: opened.Session, Incarnation: 1, Seq: seq, Mark: pick(c, 1, seq), Secret: secret, Nonce: nonce(),
-				Grant: fsm.GrantID(c.IntN(1000)), Target: pick(c, seqs...),
+				Grant: api.GrantID(c.IntN(1000)), Target: pick(c, seqs...),
 			}
-			if command.Op == fsm.OpAcquire {
-				command.Specs = []fsm.LockSpec{backend.Exclusive(c.key())}
-				command.Wait = pick(c, 0, fsm.Second, fsm.Forever)
+			if command.Op == api.OpAcquire {
+				command.Specs = []api.LockSpec{backend.Exclusive(c.key())}
+				command.Wait = pick(c, 0, api.Second, api.Forever)
 			}
 			all.Go(func() {
 				limited, cancel := context.WithTimeout(ctx, time.Second)

@@ -20,6 +20,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -40,7 +41,7 @@ const (
 type InitialMember struct {
 	member.Ref
 	Address string    `json:"address"`
-	Level   fsm.Level `json:"level"`           // the highest feature level that it supports
+	Level   api.Level `json:"level"`           // the highest feature level that it supports
 	Added   bool      `json:"added,omitempty"` // it has been a voter, and is never added again
 }
 
@@ -68,14 +69,14 @@ type Sighting struct {
 
 // InitialLevel returns the cluster's initial feature level: the highest that all initial members
 // support. It returns the first level unless this node is bootstrapping a cluster.
-func (s Record) InitialLevel() fsm.Level {
-	level := fsm.LevelFirst
+func (s Record) InitialLevel() api.Level {
+	level := api.LevelFirst
 	for i, p := range s.InitialMembers {
 		if i == 0 || p.Level < level {
 			level = p.Level
 		}
 	}
-	return min(level, fsm.LevelLatest)
+	return min(level, api.LevelLatest)
 }
 
 // Formed reports whether a majority of the initial members have been added, or this node is not
@@ -191,7 +192,7 @@ func (i *Identity) ClusterID() member.ClusterID { return i.Record().Cluster }
 // Transport returns the identity for handshakes.
 func (i *Identity) Transport() transport.Identity {
 	s := i.Record()
-	return transport.Identity{Cluster: s.Cluster, ID: s.ID, Instance: fsm.Nonce(s.Instance)}
+	return transport.Identity{Cluster: s.Cluster, ID: s.ID, Instance: api.Nonce(s.Instance)}
 }
 
 // Save writes a record to disk. On success the record is durable. After an error the disk has

@@ -12,6 +12,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -37,7 +38,7 @@ func TestIdentitySurvivesARestart(t *testing.T) {
 		{member.Ref{ID: "n2", Instance: member.Instance{Hi: 3, Lo: 4}}, "10.0.0.2:1", 0, false}}
 	require.NoError(t, me.Save(next))
 	if id := me.Transport(); id.ID != "n1" || id.Cluster != [16]byte(next.Cluster) ||
-		id.Instance != fsm.Nonce(first.Instance) {
+		id.Instance != api.Nonce(first.Instance) {
 		t.Fatalf("%+v", id)
 	}
 	_, err := Open(dir, "n1")
@@ -233,13 +234,13 @@ func TestEveryFieldOfARecordCounts(t *testing.T) {
 // neither first nor last.
 func TestRecordInitialLevel(t *testing.T) {
 	for _, c := range []struct {
-		known []fsm.Level
-		want  fsm.Level
+		known []api.Level
+		want  api.Level
 	}{
-		{nil, fsm.LevelFirst},
-		{[]fsm.Level{fsm.LevelLatest, fsm.LevelLatest, fsm.LevelLatest}, fsm.LevelLatest},
-		{[]fsm.Level{fsm.LevelLatest, fsm.LevelFirst, fsm.LevelLatest}, fsm.LevelFirst},
-		{[]fsm.Level{fsm.LevelLatest + 1}, fsm.LevelLatest},
+		{nil, api.LevelFirst},
+		{[]api.Level{api.LevelLatest, api.LevelLatest, api.LevelLatest}, api.LevelLatest},
+		{[]api.Level{api.LevelLatest, api.LevelFirst, api.LevelLatest}, api.LevelFirst},
+		{[]api.Level{api.LevelLatest + 1}, api.LevelLatest},
 	} {
 		var r Record
 		for _, known := range c.known {

@@ -12,6 +12,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Salvage returns the latest state in a stopped node's data directory: its newest snapshot plus all
@@ -30,7 +31,7 @@ func Salvage(dir string, identity datadir.Record) (*fsm.State, error) {
 	log, damage := raftlog.Read(filepath.Join(dir, datadir.LogDir), logOwner(identity.Instance))
 	defer func() { _ = log.Close() }() // even if it is corrupt
 	list, unreadable := namedSnapshots(filepath.Join(dir, datadir.SnapshotDir))
-	s := salvage{state: fsm.NewAt(fsm.LevelFirst)}
+	s := salvage{state: fsm.NewAt(api.LevelFirst)}
 	for _, name := range list {
 		state, err := readSnapshot(filepath.Join(dir, datadir.SnapshotDir, name.id))
 		if err == nil {
@@ -43,7 +44,7 @@ func Salvage(dir string, identity datadir.Record) (*fsm.State, error) {
 	if len(list) == 0 || s.last.index < list[0].index { // otherwise the log replaces a corrupt snapshot
 		damage = errors.Join(unreadable, damage)
 	}
-	if s.last.index == 0 || errors.Is(damage, fsm.ErrLevel) || errors.Is(damage, fsm.ErrFormat) {
+	if s.last.index == 0 || errors.Is(damage, api.ErrLevel) || errors.Is(damage, fsm.ErrFormat) {
 		return nil, cmp.Or(damage, errors.New("it has no entries"))
 	}
 	return s.state, damage
@@ -78,11 +79,11 @@ func (s *salvage) replay(log *raftlog.Log) error {
 		if err := log.GetLog(i, &entry); err != nil {
 			return err
 		}
-		if entry.Type == raft.LogCommand && fsm.Index(i) > s.state.Applied() {
+		if entry.Type == raft.LogCommand && api.Index(i) > s.state.Applied() {
 			if err := fsm.DecodeEntry(entry.Data, &decoded); err != nil {
 				return fmt.Errorf("entry %d: %w", i, err)
 			}
-			s.state.Apply(fsm.Index(i), fsm.Term(entry.Term), &decoded)
+			s.state.Apply(api.Index(i), api.Term(entry.Term), &decoded)
 		}
 		s.last.index = i
 	}

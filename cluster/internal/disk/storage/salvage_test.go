@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -20,7 +21,7 @@ func TestSalvage(t *testing.T) {
 	for name, c := range map[string]struct {
 		first, last, corrupt uint64 // entries, all of term 1
 		snapshots            []snapshot
-		applied              fsm.Index // 0 if there is no state
+		applied              api.Index // 0 if there is no state
 		err                  string
 	}{
 		"empty":                    {1, 0, 0, nil, 0, "it has no entries"},
@@ -48,7 +49,7 @@ func TestSalvage(t *testing.T) {
 			require.NoError(t, s.failStop.StoreLogs(entries))
 			for _, snap := range c.snapshots {
 				state := fsm.New()
-				state.Apply(fsm.Index(snap.index), fsm.Term(snap.term), &fsm.Entry{})
+				state.Apply(api.Index(snap.index), api.Term(snap.term), &fsm.Entry{})
 				id := saveSnapshot(t, s, snap.index, snap.term, state.View())
 				if snap.corrupt {
 					damageFile(t, filepath.Join(dir, datadir.SnapshotDir, id, contentFile), 0)

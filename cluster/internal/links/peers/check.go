@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -19,7 +19,7 @@ type announcement struct {
 type welcome struct {
 	stamp
 	Refusal
-	Level fsm.Level       `json:"level"`
+	Level api.Level       `json:"level"`
 	Boot  member.Instance `json:"boot_id"`
 }
 
@@ -43,7 +43,7 @@ func (p *Peers) announce(ctx context.Context, c *transport.Conn) error {
 	if older := p.CheckLevel(got.Level); older != (Refusal{}) {
 		return fmt.Errorf("rejected node %s, which runs an older build: this node %s", c.Peer.ID, older.Reason)
 	}
-	c.Boot = fsm.Nonce(got.Boot)
+	c.Boot = api.Nonce(got.Boot)
 	return p.checkStamp(c.Peer.ID, got.Level, got.stamp)
 }
 
@@ -75,7 +75,7 @@ func (p *Peers) checkAnnouncement(ctx context.Context, c *transport.Conn) error 
 			return err
 		}
 		announced.Ref = member.RefOf(c.Peer)
-		c.Boot = fsm.Nonce(announced.Boot)
+		c.Boot = api.Nonce(announced.Boot)
 		if err := p.checkStamp(c.Peer.ID, announced.Level, announced.stamp); err != nil {
 			return err
 		}
@@ -174,7 +174,7 @@ func (p *Peers) LogOtherCluster(address string, who transport.Identity) {
 
 // CheckLevel refuses a node that does not support the cluster's feature level, since it could not
 // read the log. The refusal is final, so the node stops and reports why.
-func (p *Peers) CheckLevel(known fsm.Level) Refusal {
+func (p *Peers) CheckLevel(known api.Level) Refusal {
 	if p.Level == nil || known >= p.Level() {
 		return Refusal{}
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -41,7 +41,7 @@ func TestCheckMove(t *testing.T) {
 		t.Errorf("%+v", verdict)
 	}
 	cut := ""
-	a.CloseStreams = func(of member.Ref, _ fsm.Nonce) { cut += of.ID }
+	a.CloseStreams = func(of member.Ref, _ api.Nonce) { cut += of.ID }
 	for _, s := range []MoveState{{Moved: true}, {Move: 5}} {
 		if verdict := a.Check(t.Context(), announce(s)); verdict != (Refusal{}) || cut != "b" {
 			t.Errorf("%+v: %+v, cut %q", s, verdict, cut)
@@ -84,8 +84,8 @@ func TestNameOfAnotherProcess(t *testing.T) {
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
 	known.set(b.serverAddress())
-	var kept []fsm.Nonce
-	a.CloseStreams = func(of member.Ref, except fsm.Nonce) {
+	var kept []api.Nonce
+	a.CloseStreams = func(of member.Ref, except api.Nonce) {
 		if of == b.serverAddress().Ref {
 			kept = append(kept, except)
 		}
@@ -98,10 +98,10 @@ func TestNameOfAnotherProcess(t *testing.T) {
 	}
 	check()
 	check()
-	first := fsm.Nonce(b.Boot)
+	first := api.Nonce(b.Boot)
 	b.Boot.Hi++
 	check()
-	if want := []fsm.Nonce{first, fsm.Nonce(b.Boot)}; !slices.Equal(kept, want) {
+	if want := []api.Nonce{first, api.Nonce(b.Boot)}; !slices.Equal(kept, want) {
 		t.Errorf("only streams with %v are left, in turn, not with %v", kept, want)
 	}
 }

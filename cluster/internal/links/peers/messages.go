@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -43,7 +44,7 @@ type Request struct {
 	// Step is part of the membership change identified by Change. MoreSteps blocks other changes
 	// until this change's next step.
 	Step      *planner.Step `json:"step,omitempty"`
-	Change    fsm.Nonce     `json:"change,omitzero"`
+	Change    api.Nonce     `json:"change,omitzero"`
 	MoreSteps bool          `json:"more_steps,omitempty"`
 	Check     fsm.Check     `json:"check,omitzero"` // see Reply.Check
 }
@@ -214,7 +215,7 @@ type Report struct {
 	Boot    member.Instance `json:"boot_id"` // random per process; distinguishes copies of a data directory
 	Address string          `json:"address"`
 	Expect  int             `json:"bootstrap_expect"`
-	Level   fsm.Level       `json:"level"` // the highest feature level that the node's build supports
+	Level   api.Level       `json:"level"` // the highest feature level that the node's build supports
 	MoveState
 
 	AwaitBackup bool `json:"await_backup,omitempty"` // the cluster being formed replaces a lost one

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -150,7 +150,7 @@ func (p *Peers) checkMove(ctx context.Context, at member.ServerAddress, announce
 // closeOthers closes the streams to all of a member's processes except the accepted one.
 func (p *Peers) closeOthers(accepted Report) {
 	if p.CloseStreams != nil {
-		p.CloseStreams(accepted.Ref, fsm.Nonce(accepted.Boot))
+		p.CloseStreams(accepted.Ref, api.Nonce(accepted.Boot))
 	}
 }
 

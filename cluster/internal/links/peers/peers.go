@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/transport"
@@ -67,16 +68,16 @@ type Options struct {
 	OldAddressTimeout time.Duration
 	// CloseStreams closes the Raft streams to a member, except those to the process with the given
 	// boot ID. It may be nil.
-	CloseStreams func(of member.Ref, except fsm.Nonce)
+	CloseStreams func(of member.Ref, except api.Nonce)
 	// Fail is called once if the cluster permanently refuses this node. It must not block.
 	Fail func(error)
 	// MaxLevel is the highest feature level that this node advertises. The default is
-	// fsm.LevelLatest.
-	MaxLevel fsm.Level
+	// api.LevelLatest.
+	MaxLevel api.Level
 	// Level returns the cluster's feature level as of the last applied entry. Nil means level 1.
-	Level func() fsm.Level
+	Level func() api.Level
 	// WallClock returns this node's wall clock. Nil means the system's.
-	WallClock func() fsm.WallTime
+	WallClock func() api.WallTime
 	// Logger logs refused peers. Nil disables logging.
 	Logger *slog.Logger
 }
@@ -86,9 +87,9 @@ func New(o Options) *Peers {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	if o.WallClock == nil {
-		o.WallClock = func() fsm.WallTime { return fsm.WallTime(time.Now().UnixNano()) }
+		o.WallClock = func() api.WallTime { return api.WallTime(time.Now().UnixNano()) }
 	}
-	o.MaxLevel, o.OldAddressTimeout = cmp.Or(o.MaxLevel, fsm.LevelLatest), cmp.Or(o.OldAddressTimeout, oldAddressTimeout)
+	o.MaxLevel, o.OldAddressTimeout = cmp.Or(o.MaxLevel, api.LevelLatest), cmp.Or(o.OldAddressTimeout, oldAddressTimeout)
 	return &Peers{
 		Options: o, Boot: member.Instance(backend.NewNonce()), key: transport.NewKey(o.Key), names: newDNSCache(),
 		verified: make(map[string]process), moves: make(map[string]move), lastRefusals: make(map[string]string),

@@ -17,7 +17,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -319,10 +319,10 @@ func TestAnnouncementIsBoundToHandshake(t *testing.T) {
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
 	for _, c := range []struct {
 		what     string
-		instance fsm.Nonce
+		instance api.Nonce
 		taken    bool
 	}{
-		{"itself", b.Identity.Transport().Instance, true}, {"another of its name", fsm.Nonce{Hi: 1, Lo: 2}, false},
+		{"itself", b.Identity.Transport().Instance, true}, {"another of its name", api.Nonce{Hi: 1, Lo: 2}, false},
 	} {
 		me := b.Identity.Transport()
 		me.Instance = c.instance

@@ -5,17 +5,18 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A stamp is part of the first message in each direction of every stream. Older builds omit it.
 type stamp struct {
-	Clock fsm.WallTime `json:"clock,omitempty"`
+	Clock api.WallTime `json:"clock,omitempty"`
 	Draft int          `json:"draft,omitempty"` // see fsm.Draft
 }
 
 // A clockReading is a peer's wall clock, and when this node received it.
 type clockReading struct {
-	clock    fsm.WallTime
+	clock    api.WallTime
 	received time.Time // only its monotonic part is used
 }
 
@@ -24,8 +25,8 @@ func (p *Peers) stamp() stamp { return stamp{Clock: p.WallClock(), Draft: fsm.Dr
 // checkStamp records a peer's clock. It returns an error if the peer's build, which supports
 // feature levels up to level, would apply the log differently. Neither node stops, since neither
 // knows which build the operator wants.
-func (p *Peers) checkStamp(id string, level fsm.Level, s stamp) error {
-	if level == fsm.LevelLatest && s.Draft != fsm.Draft {
+func (p *Peers) checkStamp(id string, level api.Level, s stamp) error {
+	if level == api.LevelLatest && s.Draft != fsm.Draft {
 		err := fmt.Errorf("node %s has draft %d of feature level %d, and this node has draft %d: "+
 			"run the same build on all nodes", id, s.Draft, level, fsm.Draft)
 		p.LogRefusal(id, err)
@@ -45,12 +46,12 @@ func (p *Peers) checkStamp(id string, level fsm.Level, s stamp) error {
 
 // Clock returns a peer's wall clock, extrapolated from the latest stream that either node opened.
 // A new leader therefore has the clocks of those who voted for it, without another round trip.
-func (p *Peers) Clock(id string) (now fsm.WallTime, known bool) {
+func (p *Peers) Clock(id string) (now api.WallTime, known bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	reading, known := p.clocks[id]
 	if !known {
 		return 0, false
 	}
-	return reading.clock + fsm.WallTime(time.Since(reading.received)), true
+	return reading.clock + api.WallTime(time.Since(reading.received)), true
 }

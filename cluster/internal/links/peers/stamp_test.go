@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -14,7 +14,7 @@ import (
 func TestOtherDraftIsRefused(t *testing.T) {
 	cluster, known := member.ClusterID{1}, newMemberList()
 	a, b := startPeer(t, t.TempDir(), "a", cluster, known), startPeer(t, t.TempDir(), "b", cluster, known)
-	for level, accepted := range map[fsm.Level]bool{fsm.LevelFirst: true, fsm.LevelLatest: false} {
+	for level, accepted := range map[api.Level]bool{api.LevelFirst: true, api.LevelLatest: false} {
 		report := b.SelfReport()
 		report.Level = level
 		dial := func(kind transport.Kind) *transport.Conn {

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/transport"
@@ -79,7 +79,7 @@ func TestMemberComesBack(t *testing.T) {
 		var last atomic.Uint64
 		a.layer.LastIndex = last.Load
 		a.layer.Options.Dial = unreachable
-		a.CloseStreams(testAddress("b").Ref, fsm.Nonce{})
+		a.CloseStreams(testAddress("b").Ref, api.Nonce{})
 		if err := send(entries); err == nil {
 			t.Fatal("an answer on a closed stream")
 		}

@@ -18,7 +18,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/links/hashilog"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -152,9 +152,9 @@ func (t *Transport) Offer(c *transport.Conn) { t.layer.offer(c) }
 
 // CloseStreams closes the streams to and from a member. If except is not zero, it keeps those of
 // the process with that boot ID.
-func (t *Transport) CloseStreams(of member.Ref, except fsm.Nonce) {
+func (t *Transport) CloseStreams(of member.Ref, except api.Nonce) {
 	t.layer.closeStreams(func(s *raftStream) bool {
-		return s.peer == of.Server() && (except == fsm.Nonce{} || s.boot != except)
+		return s.peer == of.Server() && (except == api.Nonce{} || s.boot != except)
 	})
 }
 
@@ -295,7 +295,7 @@ func (a advertisedAddr) String() string { return string(a) }
 type raftStream struct {
 	net.Conn
 	peer  raft.ServerID
-	boot  fsm.Nonce // the peer's boot ID
+	boot  api.Nonce // the peer's boot ID
 	layer *streamLayer
 }
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -156,13 +156,13 @@ func TestAllStreamsOfAMemberClose(t *testing.T) {
 		t.Fatal(open)
 	}
 	for s := range a.layer.open {
-		s.boot = fsm.Nonce{Hi: 1}
+		s.boot = api.Nonce{Hi: 1}
 	}
-	a.CloseStreams(moved, fsm.Nonce{Hi: 1})
+	a.CloseStreams(moved, api.Nonce{Hi: 1})
 	for _, s := range open[moved.Server()] {
 		require.NoError(t, s.SetDeadline(time.Time{}), "a stream with the process that goes on")
 	}
-	a.CloseStreams(moved, fsm.Nonce{Hi: 2})
+	a.CloseStreams(moved, api.Nonce{Hi: 2})
 	for peer, streams := range open {
 		for _, s := range streams {
 			// A closed stream refuses a deadline.

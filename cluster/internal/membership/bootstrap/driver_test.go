@@ -26,7 +26,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/links/rafttransport"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/transport"
@@ -61,7 +61,7 @@ type nodeTweaks struct {
 	member    func(id string) bool // true for nodes that look like members because of an uncommitted entry
 	bootstrap func(n *testNode) error
 	hints     func() []string
-	knows     fsm.Level // the highest feature level of its build; 0 is the latest
+	knows     api.Level // the highest feature level of its build; 0 is the latest
 }
 
 // A nodeConfig is the configuration of a testNode.
@@ -338,11 +338,11 @@ func untilStatus(t *testing.T, n *testNode, text string) {
 
 // A cluster starts at the highest feature level that all initial members support.
 func TestInitialLevel(t *testing.T) {
-	for _, older := range []fsm.Level{fsm.LevelFirst, fsm.LevelLatest} {
+	for _, older := range []api.Level{api.LevelFirst, api.LevelLatest} {
 		configs := testConfigs(t, 2)
 		nodes := []*testNode{startNode(t, configs[0], nodeTweaks{}), startNode(t, configs[1], nodeTweaks{knows: older})}
 		wantFormed(t, nodes...)
-		if level := fsm.Level(nodes[0].level.Load() + nodes[1].level.Load()); level != older { // one of them bootstrapped it
+		if level := api.Level(nodes[0].level.Load() + nodes[1].level.Load()); level != older { // one of them bootstrapped it
 			t.Errorf("with a node that knows %d: level %d", older, level)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A formation is the protocol by which nodes with empty disks form one cluster, and never two.
@@ -79,7 +79,7 @@ type formation struct {
 type formationOptions struct {
 	boot         member.Instance
 	address      string
-	level        fsm.Level // the highest level that this build supports
+	level        api.Level // the highest level that this build supports
 	expect       int
 	newClusterID member.ClusterID // random; used if this node bootstraps a cluster
 	join         []string

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -134,7 +134,7 @@ func (c *ClusterID) UnmarshalText(text []byte) error {
 
 // An Instance is a data directory's random ID. It distinguishes directories that have the same node
 // ID. A copy of a directory has the same Instance.
-type Instance fsm.Nonce
+type Instance api.Nonce
 
 // String returns 32 hexadecimal digits.
 func (i Instance) String() string { return fmt.Sprintf("%016x%016x", i.Hi, i.Lo) }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // The leader tracks which nodes are alive, meaning that they pinged it within one heartbeat
@@ -21,7 +21,7 @@ const forgetAfter = 1000
 // A contact records the last contact with another node.
 type contact struct {
 	at      time.Duration
-	applied fsm.Index
+	applied api.Index
 	write   time.Duration // its log write latency; 0 if unknown
 }
 
@@ -38,15 +38,15 @@ func (f *Server) noteContact(who member.Ref) {
 const writeTimeMax = uint64(time.Hour / time.Microsecond)
 
 // notePing records a node's applied index and write latency.
-func (f *Server) notePing(who member.Ref, applied fsm.Index, write time.Duration) {
+func (f *Server) notePing(who member.Ref, applied api.Index, write time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.contacts[who] = contact{f.Now(), applied, write}
 }
 
 // Applied returns each live node's applied index, by ID.
-func (f *Server) Applied() map[string]fsm.Index {
-	all := make(map[string]fsm.Index)
+func (f *Server) Applied() map[string]api.Index {
+	all := make(map[string]api.Index)
 	f.eachAlive(func(id string, c contact) { all[id] = c.applied })
 	return all
 }
@@ -78,7 +78,7 @@ var errPong = errors.New("malformed pong")
 
 // appendPong encodes a pong's body: the sender's term and machine time (zeros if it is not the
 // leader), and the IDs of the live nodes.
-func appendPong(dst []byte, term fsm.Term, now fsm.Instant, ids []string) []byte {
+func appendPong(dst []byte, term api.Term, now api.Instant, ids []string) []byte {
 	dst = appendNumbers(dst, uint64(term), uint64(now))
 	for _, id := range ids {
 		dst = append(dst, byte(len(id))) // at most transport.MemberSizeMax
@@ -88,7 +88,7 @@ func appendPong(dst []byte, term fsm.Term, now fsm.Instant, ids []string) []byte
 }
 
 // decodePong decodes the body of a pong.
-func decodePong(body []byte) (term fsm.Term, now fsm.Instant, ids []string, err error) {
+func decodePong(body []byte) (term api.Term, now api.Instant, ids []string, err error) {
 	var of, at uint64
 	body, ok := takeNumbers(body, &of, &at)
 	if !ok || at > math.MaxInt64 {
@@ -102,5 +102,5 @@ func decodePong(body []byte) (term fsm.Term, now fsm.Instant, ids []string, err 
 		ids = append(ids, string(body[1:1+n]))
 		body = body[1+n:]
 	}
-	return fsm.Term(of), fsm.Instant(at), ids, nil
+	return api.Term(of), api.Instant(at), ids, nil
 }

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -13,7 +13,7 @@ import (
 // An impatientCaller wants no command that has waited.
 type impatientCaller struct{}
 
-func (impatientCaller) Wants(_ fsm.Op, stage caller.Stage) bool { return stage == caller.New }
+func (impatientCaller) Wants(_ api.Op, stage caller.Stage) bool { return stage == caller.New }
 
 // A new leader does not get a command whose caller has left. The error says whether an earlier
 // leader did.
@@ -23,7 +23,7 @@ func TestCommandDoesNotOutliveItsCaller(t *testing.T) {
 	for want, first := range map[error]Sender{backend.ErrUnavailable: nil, backend.ErrUnknown: new(recordingSender)} {
 		p, l, next := newTestPending(t), new(listener), new(recordingSender)
 		p.SetRoute(first)
-		c := fsm.Command{Op: fsm.OpRelease, Session: 1, Incarnation: 1, Seq: 1, Grant: 1}
+		c := api.Command{Op: api.OpRelease, Session: 1, Incarnation: 1, Seq: 1, Grant: 1}
 		_, err := p.Submit(impatientCaller{}, &c, nil, l.respond)
 		require.NoError(t, err)
 		p.at += 10 * resendAfter

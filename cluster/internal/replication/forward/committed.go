@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
@@ -18,9 +18,9 @@ import (
 // A Committed identifies a committed entry. A node that has this entry also has every committed
 // entry before it.
 type Committed struct {
-	Index fsm.Index   // 0 means none
-	Term  fsm.Term    // the entry's term
-	Now   fsm.Instant // for a read: the leader's machine time
+	Index api.Index   // 0 means none
+	Term  api.Term    // the entry's term
+	Now   api.Instant // for a read: the leader's machine time
 }
 
 var errCommitted = errors.New("malformed commit notice")
@@ -36,7 +36,7 @@ func decodeCommitted(body []byte) (_ Committed, read uint64, err error) {
 	if rest, ok := takeNumbers(body, &index, &term, &now, &read); !ok || len(rest) > 0 || now > math.MaxInt64 {
 		return Committed{}, 0, errCommitted
 	}
-	return Committed{fsm.Index(index), fsm.Term(term), fsm.Instant(now)}, read, nil
+	return Committed{api.Index(index), api.Term(term), api.Instant(now)}, read, nil
 }
 
 // Announce notifies the other nodes that an entry is committed. It skips silent nodes, for which

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -49,11 +50,11 @@ func TestReadIndex(t *testing.T) {
 				t.Errorf("%+v, want %+v", got, want)
 			}
 		}
-		var known []fsm.Index
+		var known []api.Index
 		for _, c := range f.known {
 			known = append(known, c.Index)
 		}
-		if !slices.Equal(known, []fsm.Index{7, 7, 8, 7, 7}) {
+		if !slices.Equal(known, []api.Index{7, 7, 8, 7, 7}) {
 			t.Errorf("raft was told of %v", known)
 		}
 	})

@@ -3,7 +3,7 @@ package forward
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -12,12 +12,12 @@ import (
 // A goneCaller has left before its command was submitted.
 type goneCaller struct{}
 
-func (goneCaller) Wants(fsm.Op, caller.Stage) bool { return false }
+func (goneCaller) Wants(api.Op, caller.Stage) bool { return false }
 
 func TestCommandWithoutCallerIsNeverSent(t *testing.T) {
 	p, route := newTestPending(t), new(recordingSender)
 	p.SetRoute(route)
-	c := fsm.Command{Op: fsm.OpRelease, Session: 1, Incarnation: 1, Seq: 1, Grant: 1}
+	c := api.Command{Op: api.OpRelease, Session: 1, Incarnation: 1, Seq: 1, Grant: 1}
 	_, err := p.Submit(goneCaller{}, &c, nil, new(listener).respond)
 	require.ErrorIs(t, err, caller.ErrGone)
 	require.ErrorIs(t, err, backend.ErrUnavailable)

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/transport"
@@ -38,7 +38,7 @@ type Link struct {
 	read readRequest
 
 	// Reused by the one goroutine that reads the stream.
-	outcomes  []fsm.Outcome
+	outcomes  []api.Outcome
 	tags      []tag
 	responses pending.Responses
 }
@@ -47,16 +47,16 @@ type Link struct {
 type Options struct {
 	Pending *PendingCommands
 	// OnEvents receives the outcomes that the leader returns, before responses are delivered.
-	OnEvents func([]fsm.Outcome)
+	OnEvents func([]api.Outcome)
 	// OnTime receives the leader's term and machine time, at least once per heartbeat timeout.
-	OnTime func(fsm.Term, fsm.Instant)
+	OnTime func(api.Term, api.Instant)
 	// OnCommitted receives the leader's commit notices. It must not block.
 	OnCommitted func(Committed)
 	// Mute reports whether this node must withhold responses. The leader's outcomes are then
 	// dropped, and their commands stay pending.
 	Mute             func() bool
 	Dial             func(ctx context.Context, address string) (*transport.Conn, error)
-	Applied          func() fsm.Index     // the last entry that this node has applied
+	Applied          func() api.Index     // the last entry that this node has applied
 	WriteTime        func() time.Duration // current log write latency; 0 if unknown
 	Now              func() time.Duration
 	HeartbeatTimeout time.Duration
@@ -147,7 +147,7 @@ func (l *Link) handleFrame(kind transport.FrameType, body []byte) error {
 		l.outcomes, l.tags = l.outcomes[:0], l.tags[:0]
 		for len(body) > 0 {
 			var (
-				o   fsm.Outcome
+				o   api.Outcome
 				t   tag
 				err error
 			)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -30,14 +31,14 @@ type testLeader struct {
 
 	mute   bool
 	known  []Committed // commit notices that the link received
-	events []fsm.Outcome
-	term   fsm.Term
-	time   fsm.Instant
+	events []api.Outcome
+	term   api.Term
+	time   api.Instant
 }
 
 type acceptedStream struct {
 	conn     net.Conn
-	commands []fsm.Command
+	commands []api.Command
 	pings    int
 }
 
@@ -46,11 +47,11 @@ func newTestLeader(heartbeatTimeout time.Duration) *testLeader {
 	f.elect("l")
 	now := clustertest.Clock()
 	f.Link = NewLink(Options{
-		Pending: New(now), OnEvents: func(all []fsm.Outcome) { f.events = append(f.events, all...) },
-		OnTime: func(term fsm.Term, now fsm.Instant) { f.term, f.time = term, now }, Dial: f.respond,
+		Pending: New(now), OnEvents: func(all []api.Outcome) { f.events = append(f.events, all...) },
+		OnTime: func(term api.Term, now api.Instant) { f.term, f.time = term, now }, Dial: f.respond,
 		OnCommitted: func(c Committed) { f.known = append(f.known, c) },
 		Log:         func(string, ...any) {}, Now: now, HeartbeatTimeout: heartbeatTimeout,
-		Applied: func() fsm.Index { return 7 }, WriteTime: func() time.Duration { return 0 },
+		Applied: func() api.Index { return 7 }, WriteTime: func() time.Duration { return 0 },
 		Mute: func() bool { return f.mute },
 	})
 	return f
@@ -136,7 +137,7 @@ func (f *testLeader) start() func() {
 	}
 }
 
-func (f *testLeader) submitted(c *fsm.Command) *listener {
+func (f *testLeader) submitted(c *api.Command) *listener {
 	l := &listener{}
 	if _, err := f.Pending.Submit(nil, c, nil, l.respond); err != nil {
 		panic(err)
@@ -205,14 +206,14 @@ func TestLinkFollowsTheLeader(t *testing.T) {
 func TestLinkSendsMoreThanAStreamHolds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newTestLeader(time.Second)
-		n, body := streamBytesMax/fsm.KeyspaceSizeMax+4, strings.Repeat("b", fsm.KeyspaceSizeMax)
+		n, body := streamBytesMax/api.KeyspaceSizeMax+4, strings.Repeat("b", api.KeyspaceSizeMax)
 		for i := range n {
-			f.submitted(&fsm.Command{Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: fsm.Seq(i + 1), Body: body})
+			f.submitted(&api.Command{Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: api.Seq(i + 1), Body: body})
 		}
 		defer f.start()()
 		time.Sleep(2 * resendAfter)
 		streams, _ := f.last()
-		arrived := make(map[fsm.Seq]bool)
+		arrived := make(map[api.Seq]bool)
 		for _, end := range f.ends {
 			for i := range end.commands {
 				arrived[end.commands[i].Seq] = true
@@ -306,7 +307,7 @@ func TestLinkClosesAnInvalidStream(t *testing.T) {
 	}
 }
 
-func outcomeBytes(o *fsm.Outcome, sum uint32) []byte {
+func outcomeBytes(o *api.Outcome, sum uint32) []byte {
 	s := &Stream{}
 	s.Return(o, sum, o.Result.Index)
 	return s.queue[0].body
@@ -319,14 +320,14 @@ func TestLinkTakesOutcomes(t *testing.T) {
 		c := clustertest.Release(1, 1)
 		l := f.submitted(c)
 		_, end := f.last()
-		answer := responseTo(c, fsm.Result{Status: fsm.StatusOK, Index: 3, Order: 1})
-		event := fsm.Outcome{
-			Kind: fsm.OutcomeLoss, Pos: -1, Event: 1, Key: fsm.Key{Class: fsm.ClassSeq, Session: 1, Incarnation: 1},
-			Result: fsm.Result{Status: fsm.StatusMaxHold, Index: 3, Order: 2},
+		answer := responseTo(c, api.Result{Status: api.StatusOK, Index: 3, Order: 1})
+		event := api.Outcome{
+			Kind: api.OutcomeLoss, Pos: -1, Event: 1, Key: api.Key{Class: api.ClassSeq, Session: 1, Incarnation: 1},
+			Result: api.Result{Status: api.StatusMaxHold, Index: 3, Order: 2},
 		}
 		other := answer
-		other.Result.Status = fsm.StatusNotHeld // the result of another command
-		body := slices.Concat(outcomeBytes(&other, 1), outcomeBytes(&answer, fsm.Sum(fsm.AppendCommand(nil, c))),
+		other.Result.Status = api.StatusNotHeld // the result of another command
+		body := slices.Concat(outcomeBytes(&other, 1), outcomeBytes(&answer, api.Sum(api.AppendCommand(nil, c))),
 			outcomeBytes(&event, 0))
 		transport.NewFrameWriter(end.conn).Write(frameOutcomes, body)
 		synctest.Wait()
@@ -348,8 +349,8 @@ func TestMuteLink(t *testing.T) {
 		c := clustertest.Release(1, 1)
 		l := f.submitted(c)
 		_, end := f.last()
-		answer := responseTo(c, fsm.Result{Status: fsm.StatusOK, Index: 3, Order: 1})
-		transport.NewFrameWriter(end.conn).Write(frameOutcomes, outcomeBytes(&answer, fsm.Sum(fsm.AppendCommand(nil, c))))
+		answer := responseTo(c, api.Result{Status: api.StatusOK, Index: 3, Order: 1})
+		transport.NewFrameWriter(end.conn).Write(frameOutcomes, outcomeBytes(&answer, api.Sum(api.AppendCommand(nil, c))))
 		synctest.Wait()
 		if len(l.all) != 0 || len(f.events) != 0 || f.Pending.outstanding() != 1 {
 			t.Errorf("answers %+v, events %+v, %d pending", l.all, f.events, f.Pending.outstanding())

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -28,16 +29,16 @@ const pendingMax = 1 << 20
 // false if the command was definitely dropped. It can still be lost after true, so callers resend
 // it if there is no response.
 type Sender interface {
-	Put(op fsm.Op, session fsm.SessionID, raw []byte) bool
+	Put(op api.Op, session api.SessionID, raw []byte) bool
 }
 
 type command = pending.Command[commandState]
 
 type commandState struct {
-	session fsm.SessionID // or 0
+	session api.SessionID // or 0
 	caller  caller.Caller // or nil
 	sentAt  time.Duration
-	sum     uint32 // fsm.Sum
+	sum     uint32 // api.Sum
 	sent    bool   // a Sender has seen it, so its outcome is unknown until there is a response
 	resends uint8  // at most resendDoublings
 	refused bool   // this node is the leader and dropped it; resend it soon
@@ -52,7 +53,7 @@ type commandState struct {
 	// applied yet. Only a later entry responds to this attempt, possibly with a different result: a
 	// queued acquire gets its current position, and an open no longer gets its session if that has
 	// ended.
-	after fsm.Index
+	after api.Index
 }
 
 // PendingCommands holds this node's commands that are waiting for a response.
@@ -63,11 +64,11 @@ type PendingCommands struct {
 
 	mu           sync.Mutex                  // guards the fields below; never held while sending or responding
 	table        pending.Table[commandState] // in the order in which commands were last sent
-	unverified   map[fsm.Key]leaderResponse
+	unverified   map[api.Key]leaderResponse
 	lastResponse time.Duration // when the last response arrived
 	lastLatency  time.Duration // how long its command was in flight
-	respondedAt  fsm.Index     // the latest entry for which the leader has returned an outcome
-	applied      fsm.Index     // the last entry applied locally
+	respondedAt  api.Index     // the latest entry for which the leader has returned an outcome
+	applied      api.Index     // the last entry applied locally
 	closed       error         // if not nil, new commands fail with it
 	refused      uint64        // commands rejected because there were too many
 	resent       [resendReasons]uint64
@@ -76,7 +77,7 @@ type PendingCommands struct {
 
 // New returns an empty PendingCommands without a route.
 func New(now func() time.Duration) *PendingCommands {
-	p := &PendingCommands{now: now, unverified: make(map[fsm.Key]leaderResponse)}
+	p := &PendingCommands{now: now, unverified: make(map[api.Key]leaderResponse)}
 	p.buffers.New = func() any { return new([]byte) }
 	return p
 }
@@ -88,14 +89,14 @@ func New(now func() time.Duration) *PendingCommands {
 //
 // c is sent only while client, if not nil, wants it. Otherwise it fails with caller.ErrGone.
 func (p *PendingCommands) Submit(
-	client caller.Caller, c *fsm.Command, view **fsm.View, respond pending.Func,
+	client caller.Caller, c *api.Command, view **fsm.View, respond pending.Func,
 ) (pending.Ticket, error) {
 	if client != nil && !client.Wants(c.Op, caller.New) {
 		return pending.Ticket{}, NeverSent(caller.ErrGone)
 	}
 	buffer := p.buffers.Get().(*[]byte)
 	defer p.buffers.Put(buffer)
-	*buffer = fsm.AppendCommand((*buffer)[:0], c)
+	*buffer = api.AppendCommand((*buffer)[:0], c)
 	ticket, to, err := p.add(client, c, *buffer, view, respond)
 	if err != nil {
 		return ticket, err
@@ -115,9 +116,9 @@ func (p *PendingCommands) Submit(
 // add registers a caller and returns where to send the command. SetRoute stores the new route
 // before it collects the commands to resend, so every command reaches the new route.
 func (p *PendingCommands) add(
-	client caller.Caller, c *fsm.Command, raw []byte, view **fsm.View, respond pending.Func,
+	client caller.Caller, c *api.Command, raw []byte, view **fsm.View, respond pending.Func,
 ) (pending.Ticket, Sender, error) {
-	key, sum := c.Key(), fsm.Sum(raw)
+	key, sum := c.Key(), api.Sum(raw)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed != nil {

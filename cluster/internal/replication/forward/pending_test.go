@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -15,24 +16,24 @@ import (
 
 // A receivedResponse is a response that a caller got.
 type receivedResponse struct {
-	result fsm.Result
+	result api.Result
 	err    error
 }
 
 // A listener records its responses.
 type listener struct{ all []receivedResponse }
 
-func (l *listener) respond(_ fsm.Key, r fsm.Result, err error) {
+func (l *listener) respond(_ api.Key, r api.Result, err error) {
 	l.all = append(l.all, receivedResponse{r, err})
 }
 
 // A recordingSender keeps the commands that it gets.
 type recordingSender struct {
-	sent []fsm.Key
+	sent []api.Key
 	deaf bool
 }
 
-func (s *recordingSender) Put(_ fsm.Op, _ fsm.SessionID, raw []byte) bool {
+func (s *recordingSender) Put(_ api.Op, _ api.SessionID, raw []byte) bool {
 	commands, _, err := fsm.DecodeCommands(raw, nil, nil)
 	if err != nil {
 		panic(err)
@@ -41,8 +42,8 @@ func (s *recordingSender) Put(_ fsm.Op, _ fsm.SessionID, raw []byte) bool {
 	return !s.deaf
 }
 
-func responseTo(c *fsm.Command, r fsm.Result) fsm.Outcome {
-	return fsm.Outcome{Kind: fsm.OutcomeResponse, Key: c.Key(), Result: r}
+func responseTo(c *api.Command, r api.Result) api.Outcome {
+	return api.Outcome{Kind: api.OutcomeResponse, Key: c.Key(), Result: r}
 }
 
 // A testPending is a PendingCommands with its own clock.
@@ -59,7 +60,7 @@ func newTestPending(t *testing.T) *testPending {
 	return b
 }
 
-func (b *testPending) ask(c *fsm.Command) (*listener, pending.Ticket) {
+func (b *testPending) ask(c *api.Command) (*listener, pending.Ticket) {
 	b.t.Helper()
 	l := &listener{}
 	at, err := b.Submit(nil, c, nil, l.respond)
@@ -69,32 +70,32 @@ func (b *testPending) ask(c *fsm.Command) (*listener, pending.Ticket) {
 
 // leader and apply deliver a command's result from the leader and from the local apply. The command
 // is the first in the entry that the result names.
-func (b *testPending) leader(c *fsm.Command, r fsm.Result) { b.leaderAt(r.Index, 0, c, r) }
+func (b *testPending) leader(c *api.Command, r api.Result) { b.leaderAt(r.Index, 0, c, r) }
 
-func (b *testPending) apply(c *fsm.Command, r fsm.Result) error { return b.applyAt(r.Index, 0, c, r) }
+func (b *testPending) apply(c *api.Command, r api.Result) error { return b.applyAt(r.Index, 0, c, r) }
 
-func (b *testPending) leaderAt(at fsm.Index, pos int, c *fsm.Command, r fsm.Result) {
+func (b *testPending) leaderAt(at api.Index, pos int, c *api.Command, r api.Result) {
 	o := responseTo(c, r)
 	o.Pos = pos
-	b.fromLeader([]fsm.Outcome{o}, []tag{{fsm.Sum(fsm.AppendCommand(nil, c)), at}}, &b.to)
+	b.fromLeader([]api.Outcome{o}, []tag{{api.Sum(api.AppendCommand(nil, c)), at}}, &b.to)
 	b.to.Deliver()
 }
 
-func (b *testPending) applyAt(at fsm.Index, pos int, c *fsm.Command, r fsm.Result) error {
+func (b *testPending) applyAt(at api.Index, pos int, c *api.Command, r api.Result) error {
 	o := responseTo(c, r)
 	o.Pos = pos
 	sum := func(at int) uint32 {
 		if at != pos {
 			return 0
 		}
-		return fsm.Sum(fsm.AppendCommand(nil, c))
+		return api.Sum(api.AppendCommand(nil, c))
 	}
-	err := b.Applied(at, []fsm.Outcome{o}, sum, func() *fsm.View { return fsm.New().View() })
+	err := b.Applied(at, []api.Outcome{o}, sum, func() *fsm.View { return fsm.New().View() })
 	b.Respond(nil)
 	return err
 }
 
-func (b *testPending) want(l *listener, results ...fsm.Result) {
+func (b *testPending) want(l *listener, results ...api.Result) {
 	b.t.Helper()
 	if len(l.all) != len(results) {
 		b.t.Fatalf("%d answers, want %d: %+v", len(l.all), len(results), l.all)
@@ -109,7 +110,7 @@ func (b *testPending) want(l *listener, results ...fsm.Result) {
 // The leader's outcome is delivered without waiting for the local apply, which must agree with it.
 func TestLeaderRespondsFirst(t *testing.T) {
 	b, c := newTestPending(t), clustertest.Release(1, 1)
-	ok := fsm.Result{Status: fsm.StatusOK, Index: 7, Order: 1}
+	ok := api.Result{Status: api.StatusOK, Index: 7, Order: 1}
 	l, _ := b.ask(c)
 	b.leader(c, ok)
 	b.want(l, ok)
@@ -126,18 +127,18 @@ func TestLeaderRespondsFirst(t *testing.T) {
 func TestRetryIgnoresEarlierAttempt(t *testing.T) {
 	for _, test := range []struct {
 		says        string
-		c           fsm.Command
-		first, then fsm.Result
+		c           api.Command
+		first, then api.Result
 	}{
 		{
-			"another has left the queue", fsm.Command{Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: 1},
-			fsm.Result{Status: fsm.StatusQueued, Index: 7, Order: 1, Position: 2},
-			fsm.Result{Status: fsm.StatusQueued, Index: 9, Order: 1, Position: 1},
+			"another has left the queue", api.Command{Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: 1},
+			api.Result{Status: api.StatusQueued, Index: 7, Order: 1, Position: 2},
+			api.Result{Status: api.StatusQueued, Index: 9, Order: 1, Position: 1},
 		},
 		{
-			"the session has ended", fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Lo: 1}, TTL: fsm.Second},
-			fsm.Result{Status: fsm.StatusOK, Index: 7, Order: 1, Session: 1},
-			fsm.Result{Status: fsm.StatusOK, Index: 9, Order: 1, Session: 2},
+			"the session has ended", api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, TTL: api.Second},
+			api.Result{Status: api.StatusOK, Index: 7, Order: 1, Session: 1},
+			api.Result{Status: api.StatusOK, Index: 9, Order: 1, Session: 2},
 		},
 	} {
 		t.Run(test.says, func(t *testing.T) {
@@ -158,7 +159,7 @@ func TestRetryIgnoresEarlierAttempt(t *testing.T) {
 
 func TestLocalApplyRespondsFirst(t *testing.T) {
 	b, c := newTestPending(t), clustertest.Release(1, 1)
-	ok := fsm.Result{Status: fsm.StatusOK, Index: 7, Order: 1}
+	ok := api.Result{Status: api.StatusOK, Index: 7, Order: 1}
 	l, _ := b.ask(c)
 	require.NoError(t, b.apply(c, ok))
 	b.leader(c, ok)
@@ -168,8 +169,8 @@ func TestLocalApplyRespondsFirst(t *testing.T) {
 func TestLeaderAndLocalApplyDiffer(t *testing.T) {
 	b, c := newTestPending(t), clustertest.Release(1, 1)
 	b.ask(c)
-	b.leader(c, fsm.Result{Status: fsm.StatusOK, Index: 7, Order: 1})
-	err := b.apply(c, fsm.Result{Status: fsm.StatusNotHeld, Index: 7, Order: 1})
+	b.leader(c, api.Result{Status: api.StatusOK, Index: 7, Order: 1})
+	err := b.apply(c, api.Result{Status: api.StatusNotHeld, Index: 7, Order: 1})
 	if err == nil {
 		t.Fatal("the difference was not noticed")
 	}
@@ -180,9 +181,9 @@ func TestResultsOfDifferentEntriesAreNotCompared(t *testing.T) {
 	b := newTestPending(t)
 	c := clustertest.Renewal(1, 4)
 	l, _ := b.ask(c)
-	second := fsm.Result{Status: fsm.StatusOK, Index: 9, At: 90, Order: 1}
+	second := api.Result{Status: api.StatusOK, Index: 9, At: 90, Order: 1}
 	b.leader(c, second)
-	require.NoError(t, b.apply(c, fsm.Result{Status: fsm.StatusOK, Index: 8, At: 80, Order: 1}))
+	require.NoError(t, b.apply(c, api.Result{Status: api.StatusOK, Index: 8, At: 80, Order: 1}))
 	b.want(l, second)
 	if b.size() != 1 {
 		t.Fatal("forgotten before the entry that the leader spoke of was applied")
@@ -196,11 +197,11 @@ func TestResultsOfDifferentEntriesAreNotCompared(t *testing.T) {
 // result names the first response's entry, but differs slightly from it.
 func TestDuplicatesAreNotDivergence(t *testing.T) {
 	c := clustertest.Release(1, 1)
-	first := fsm.Result{Status: fsm.StatusQueued, Index: 25, Order: 1, Position: 2}
+	first := api.Result{Status: api.StatusQueued, Index: 25, Order: 1, Position: 2}
 	repeat := first
 	repeat.Order, repeat.Position = 0, 1
 	for name, leader := range map[string]struct {
-		at  fsm.Index
+		at  api.Index
 		pos int
 	}{"in one entry": {25, 7}, "in two entries": {26, 0}} {
 		b := newTestPending(t)
@@ -220,8 +221,8 @@ func TestDuplicatesAreNotDivergence(t *testing.T) {
 // response to the first attempt arrive. It would give a queued acquire its earlier position.
 func TestLeaderResponseAfterLocalApply(t *testing.T) {
 	b, c := newTestPending(t), clustertest.Release(1, 1)
-	first, then := fsm.Result{Status: fsm.StatusQueued, Index: 7, Order: 1, Position: 2},
-		fsm.Result{Status: fsm.StatusQueued, Index: 9, Order: 1, Position: 1}
+	first, then := api.Result{Status: api.StatusQueued, Index: 7, Order: 1, Position: 2},
+		api.Result{Status: api.StatusQueued, Index: 9, Order: 1, Position: 1}
 	l, _ := b.ask(c)
 	require.NoError(t, b.apply(c, first))
 	b.want(l, first)
@@ -238,7 +239,7 @@ func TestLeaderResponseAfterLocalApply(t *testing.T) {
 // The leader refuses a malformed command, which never enters the log.
 func TestLeaderRefuses(t *testing.T) {
 	b, c := newTestPending(t), clustertest.Release(1, 1)
-	refusal := fsm.Result{Status: fsm.StatusInvalid}
+	refusal := api.Result{Status: api.StatusInvalid}
 	l, _ := b.ask(c)
 	b.leader(c, refusal)
 	b.want(l, refusal)
@@ -259,7 +260,7 @@ func TestSeveralCallersOfOneCommand(t *testing.T) {
 	if sent, withdrawn := b.Withdraw(at); !sent || !withdrawn {
 		t.Error("the second caller could not leave")
 	}
-	ok := fsm.Result{Status: fsm.StatusOK, Index: 2}
+	ok := api.Result{Status: api.StatusOK, Index: 2}
 	b.leader(c, ok)
 	b.want(first, ok)
 	b.want(second)
@@ -307,7 +308,7 @@ func TestNewRouteResendsEverything(t *testing.T) {
 	b.ask(clustertest.Release(1, 2))
 	answered := clustertest.Release(1, 3)
 	b.ask(answered)
-	b.leader(answered, fsm.Result{Status: fsm.StatusOK, Index: 1})
+	b.leader(answered, api.Result{Status: api.StatusOK, Index: 1})
 	b.SetRoute(nil)
 	b.ask(clustertest.Release(1, 4))
 	b.SetRoute(second)
@@ -347,11 +348,11 @@ func TestResendWhileOthersComplete(t *testing.T) {
 	b, s := newTestPending(t), &recordingSender{}
 	b.SetRoute(s)
 	b.ask(clustertest.Release(1, 1))
-	seq := fsm.Seq(2)
+	seq := api.Seq(2)
 	for ; b.at < 10*time.Second && len(s.sent) < int(seq); b.at += 250 * time.Millisecond {
 		c := clustertest.Release(1, seq)
 		b.ask(c)
-		b.leader(c, fsm.Result{Status: fsm.StatusOK, Index: 1})
+		b.leader(c, api.Result{Status: api.StatusOK, Index: 1})
 		seq++
 		b.resend(responseOverdue)
 	}
@@ -367,7 +368,7 @@ func TestResendOnSlowDisks(t *testing.T) {
 	slow := clustertest.Release(1, 1)
 	b.ask(slow)
 	b.at += 3 * time.Second
-	b.leader(slow, fsm.Result{Status: fsm.StatusOK, Index: 1})
+	b.leader(slow, api.Result{Status: api.StatusOK, Index: 1})
 	b.ask(clustertest.Release(1, 2))
 	b.at += 5900 * time.Millisecond
 	if n := b.resend(responseOverdue); n != 0 {
@@ -382,7 +383,7 @@ func TestResendOnSlowDisks(t *testing.T) {
 func TestRefusalBeforeTheLogIsFinal(t *testing.T) {
 	b, c := newTestPending(t), clustertest.Release(1, 1)
 	l, _ := b.ask(c)
-	no := fsm.Result{Status: fsm.StatusLevel}
+	no := api.Result{Status: api.StatusLevel}
 	b.leader(c, no)
 	b.want(l, no)
 	if b.size() != 0 {
@@ -394,12 +395,12 @@ func TestRefusalBeforeTheLogIsFinal(t *testing.T) {
 func TestReadWaitsForLocalApply(t *testing.T) {
 	b, s := newTestPending(t), &recordingSender{}
 	b.SetRoute(s)
-	c := &fsm.Command{Op: fsm.OpRead, Nonce: fsm.Nonce{Hi: 1, Lo: 2}}
+	c := &api.Command{Op: api.OpRead, Nonce: api.Nonce{Hi: 1, Lo: 2}}
 	var view *fsm.View
 	l := &listener{}
 	_, err := b.Submit(nil, c, &view, l.respond)
 	require.NoError(t, err)
-	ok := fsm.Result{Status: fsm.StatusOK, Index: 3}
+	ok := api.Result{Status: api.StatusOK, Index: 3}
 	b.leader(c, ok)
 	b.want(l)
 	b.at = time.Minute
@@ -420,19 +421,19 @@ func TestResponsesFromSnapshot(t *testing.T) {
 	lk, _ := b.ask(known)
 	lu, _ := b.ask(unknown)
 	b.ask(kept)
-	b.leader(kept, fsm.Result{Status: fsm.StatusOK, Index: 5})
-	read := &fsm.Command{Op: fsm.OpRead, Nonce: fsm.Nonce{Hi: 1, Lo: 2}}
+	b.leader(kept, api.Result{Status: api.StatusOK, Index: 5})
+	read := &api.Command{Op: api.OpRead, Nonce: api.Nonce{Hi: 1, Lo: 2}}
 	var view *fsm.View
 	lr := &listener{}
 	_, err := b.Submit(nil, read, &view, lr.respond)
 	require.NoError(t, err)
-	b.leader(read, fsm.Result{Status: fsm.StatusOK, Index: 6})
-	ok := fsm.Result{Status: fsm.StatusOK, Index: 4}
-	b.Restored(9, func(k fsm.Key) (fsm.Outcome, fsm.Found) {
+	b.leader(read, api.Result{Status: api.StatusOK, Index: 6})
+	ok := api.Result{Status: api.StatusOK, Index: 4}
+	b.Restored(9, func(k api.Key) (api.Outcome, fsm.Found) {
 		if k == known.Key() {
 			return responseTo(known, ok), fsm.Completed
 		}
-		return fsm.Outcome{}, fsm.NotFound
+		return api.Outcome{}, fsm.NotFound
 	})
 	b.Respond(nil)
 	b.want(lk, ok)
@@ -470,11 +471,11 @@ func TestCloseFailsPendingCommands(t *testing.T) {
 func TestTooManyPendingCommands(t *testing.T) {
 	b := newTestPending(t)
 	b.ask(clustertest.Release(1, 2))
-	b.unverified = make(map[fsm.Key]leaderResponse, pendingMax)
+	b.unverified = make(map[api.Key]leaderResponse, pendingMax)
 	for i := range pendingMax - 1 {
-		b.unverified[fsm.Key{Seq: fsm.Seq(i)}] = leaderResponse{}
+		b.unverified[api.Key{Seq: api.Seq(i)}] = leaderResponse{}
 	}
-	_, err := b.Submit(nil, clustertest.Release(1, 1), nil, func(fsm.Key, fsm.Result, error) {})
+	_, err := b.Submit(nil, clustertest.Release(1, 1), nil, func(api.Key, api.Result, error) {})
 	if !errors.Is(err, lockapi.ErrOverloaded) || errors.Is(err, lockapi.ErrUnknown) {
 		t.Errorf("got %v", err)
 	}
@@ -484,7 +485,7 @@ func TestTooManyPendingCommands(t *testing.T) {
 // and however late.
 func TestResponsesWithTheSameSequenceNumber(t *testing.T) {
 	b, first := newTestPending(t), clustertest.Release(1, 1)
-	ok := fsm.Result{Status: fsm.StatusOK, Index: 7, Order: 1}
+	ok := api.Result{Status: api.StatusOK, Index: 7, Order: 1}
 	l, _ := b.ask(first)
 	b.leader(first, ok)
 	b.want(l, ok)
@@ -499,7 +500,7 @@ func TestResponsesWithTheSameSequenceNumber(t *testing.T) {
 	}
 	b.leader(first, ok)
 	b.want(l)
-	reused := fsm.Result{Status: fsm.StatusSeqReused, Index: 9, Order: 1}
+	reused := api.Result{Status: api.StatusSeqReused, Index: 9, Order: 1}
 	b.leader(other, reused)
 	b.want(l, reused)
 	if err := b.apply(other, reused); err != nil || b.size() != 0 {
@@ -562,20 +563,20 @@ func TestSentCommandIsUnknown(t *testing.T) {
 // If the node fails at an entry, none of that entry's commands is reported as successful.
 func TestFailedEntryHasUnknownOutcomes(t *testing.T) {
 	b, good, bad := newTestPending(t), clustertest.Release(1, 1), clustertest.Release(1, 2)
-	ok, no := fsm.Result{Status: fsm.StatusOK, Index: 7}, fsm.Result{Status: fsm.StatusNotHeld, Index: 7}
+	ok, no := api.Result{Status: api.StatusOK, Index: 7}, api.Result{Status: api.StatusNotHeld, Index: 7}
 	waits, _ := b.ask(good)
 	was, _ := b.ask(bad)
 	b.leaderAt(7, 1, bad, ok)
 	b.want(was, ok)
-	outcomes, commands := []fsm.Outcome{responseTo(good, ok), responseTo(bad, no)}, []*fsm.Command{good, bad}
+	outcomes, commands := []api.Outcome{responseTo(good, ok), responseTo(bad, no)}, []*api.Command{good, bad}
 	outcomes[1].Pos = 1
-	sum := func(at int) uint32 { return fsm.Sum(fsm.AppendCommand(nil, commands[at])) }
+	sum := func(at int) uint32 { return api.Sum(api.AppendCommand(nil, commands[at])) }
 	err := b.Applied(7, outcomes, sum, nil)
 	if err == nil {
 		t.Fatal("the difference was not noticed")
 	}
 	b.Respond(err)
-	if len(waits.all) != 1 || !errors.Is(waits.all[0].err, lockapi.ErrUnknown) || waits.all[0].result != (fsm.Result{}) {
+	if len(waits.all) != 1 || !errors.Is(waits.all[0].err, lockapi.ErrUnknown) || waits.all[0].result != (api.Result{}) {
 		t.Errorf("%+v", waits.all)
 	}
 	b.want(was, ok)

@@ -3,7 +3,7 @@ package forward
 import (
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/internal/pending"
 )
@@ -63,7 +63,7 @@ func (p *PendingCommands) resend(why resendReason) int {
 }
 
 // noteRefused moves a command to the front, so that the next check resends it.
-func (p *PendingCommands) noteRefused(k fsm.Key) {
+func (p *PendingCommands) noteRefused(k api.Key) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if w := p.table.Get(k); w != nil {
@@ -79,9 +79,9 @@ func (p *PendingCommands) noteResponse(to *command, now time.Duration) {
 
 // A dueCommand is a copy of a command, to be resent without holding mu.
 type dueCommand struct {
-	key     fsm.Key
-	op      fsm.Op
-	session fsm.SessionID
+	key     api.Key
+	op      api.Op
+	session api.SessionID
 	raw     []byte
 }
 
@@ -140,9 +140,9 @@ func isWanted(w *command) bool {
 func (p *PendingCommands) giveUp(w *command, why resendReason, out *pending.Responses) {
 	switch {
 	case !w.State.sent:
-		p.table.Complete(w, &fsm.Result{}, NeverSent(caller.ErrGone), out)
+		p.table.Complete(w, &api.Result{}, NeverSent(caller.ErrGone), out)
 	case why != responseOverdue || w.State.refused:
-		p.table.Complete(w, &fsm.Result{}, OutcomeUnknown(caller.ErrGone), out)
+		p.table.Complete(w, &api.Result{}, OutcomeUnknown(caller.ErrGone), out)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"maps"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/pending"
 )
 
@@ -15,22 +16,22 @@ import (
 // A leaderResponse is a response from the leader that has been delivered. It is kept until this
 // node applies the entry and compares the results.
 type leaderResponse struct {
-	result fsm.Result
-	at     fsm.Index // the entry with the command
+	result api.Result
+	at     api.Index // the entry with the command
 	pos    int       // the command's position in it
 	sum    uint32
 }
 
 // fromLeader handles outcomes that the leader returned. tags identify each outcome's command and
 // entry. Without this path, a follower's slow disk would delay its clients.
-func (p *PendingCommands) fromLeader(outcomes []fsm.Outcome, tags []tag, out *pending.Responses) {
+func (p *PendingCommands) fromLeader(outcomes []api.Outcome, tags []tag, out *pending.Responses) {
 	now := p.now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i := range outcomes {
 		o, at := &outcomes[i], tags[i].at
 		w := p.table.Get(o.Key)
-		if o.Kind != fsm.OutcomeResponse || w == nil || w.State.sum != tags[i].sum {
+		if o.Kind != api.OutcomeResponse || w == nil || w.State.sum != tags[i].sum {
 			continue
 		}
 		if at > 0 && at <= max(w.State.after, p.applied) {
@@ -51,7 +52,7 @@ func (p *PendingCommands) fromLeader(outcomes []fsm.Outcome, tags []tag, out *pe
 
 // RespondedAt returns the latest entry whose outcome may have been delivered before this node
 // applied it, or 0.
-func (p *PendingCommands) RespondedAt() fsm.Index {
+func (p *PendingCommands) RespondedAt() api.Index {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.respondedAt
@@ -65,7 +66,7 @@ func (p *PendingCommands) RespondedAt() fsm.Index {
 // those can be compared: duplicates of a command may be in several entries, or several times in
 // one, with different results.
 func (p *PendingCommands) Applied(
-	at fsm.Index, outcomes []fsm.Outcome, sum func(int) uint32, view func() *fsm.View,
+	at api.Index, outcomes []api.Outcome, sum func(int) uint32, view func() *fsm.View,
 ) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -77,7 +78,7 @@ func (p *PendingCommands) Applied(
 	var frozen *fsm.View
 	for i := range outcomes {
 		o := &outcomes[i]
-		if o.Kind != fsm.OutcomeResponse {
+		if o.Kind != api.OutcomeResponse {
 			continue
 		}
 		w := p.table.Get(o.Key)
@@ -103,7 +104,7 @@ func (p *PendingCommands) Applied(
 }
 
 // verify compares a local outcome with the leader's response, if there was one.
-func (p *PendingCommands) verify(at fsm.Index, o *fsm.Outcome, sum func(int) uint32) error {
+func (p *PendingCommands) verify(at api.Index, o *api.Outcome, sum func(int) uint32) error {
 	leader, ok := p.unverified[o.Key]
 	if !ok || leader.at != at || leader.pos != o.Pos || leader.sum != sum(o.Pos) {
 		return nil
@@ -124,21 +125,21 @@ func (p *PendingCommands) verify(at fsm.Index, o *fsm.Outcome, sum func(int) uin
 // its session, even a duplicate. It does not hold for a response from the state: the wait may have
 // ended long after the last renewal. (Acquires by value never wait, but are not distinguished
 // here.)
-func (p *PendingCommands) Restored(at fsm.Index, lookup func(fsm.Key) (fsm.Outcome, fsm.Found)) {
+func (p *PendingCommands) Restored(at api.Index, lookup func(api.Key) (api.Outcome, fsm.Found)) {
 	p.fromSnapshot(at, lookup)
 	p.resend(snapshotInstalled)
 }
 
-func (p *PendingCommands) fromSnapshot(at fsm.Index, lookup func(fsm.Key) (fsm.Outcome, fsm.Found)) {
+func (p *PendingCommands) fromSnapshot(at api.Index, lookup func(api.Key) (api.Outcome, fsm.Found)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.applied = at
-	maps.DeleteFunc(p.unverified, func(_ fsm.Key, r leaderResponse) bool { return r.at <= at })
+	maps.DeleteFunc(p.unverified, func(_ api.Key, r leaderResponse) bool { return r.at <= at })
 	for w := range p.table.All() {
 		switch {
 		case w.State.view != nil:
 			w.State.inLog = false // the snapshot may have replaced its entry, so read again
-		case w.Op == fsm.OpAcquire:
+		case w.Op == api.OpAcquire:
 		default:
 			if o, found := lookup(w.Key); found != fsm.NotFound {
 				p.table.Complete(w, &o.Result, nil, &p.found)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/caller"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -23,8 +24,8 @@ type ServerOptions struct {
 	// Propose passes one frame's commands to the proposer atomically. It returns false if they will
 	// not be proposed.
 	Propose func(from *Stream, commands []fsm.Encoded) bool
-	Level   func() fsm.Level               // commands of a higher feature level are refused
-	Time    func() (fsm.Term, fsm.Instant) // term and machine time; zeros if this node is not the leader
+	Level   func() api.Level               // commands of a higher feature level are refused
+	Time    func() (api.Term, api.Instant) // term and machine time; zeros if this node is not the leader
 	// Read returns an entry that covers everything acknowledged before the call, or zero if this
 	// node is not the leader.
 	Read func() Committed
@@ -84,7 +85,7 @@ func (f *Server) Serve(ctx context.Context, conn *transport.Conn) error {
 		}
 		switch kind {
 		case framePing:
-			f.notePing(peer, fsm.Index(number), time.Duration(min(write, writeTimeMax))*time.Microsecond)
+			f.notePing(peer, api.Index(number), time.Duration(min(write, writeTimeMax))*time.Microsecond)
 			term, now := f.Time()
 			s.sendFrame(framePong, appendPong(nil, term, now, append(f.Alive(), f.Self)))
 			return nil
@@ -107,7 +108,7 @@ func (f *Server) Serve(ctx context.Context, conn *transport.Conn) error {
 // is reused across frames.
 type incoming struct {
 	body     []byte
-	commands []fsm.Command
+	commands []api.Command
 	ends     []int
 	encoded  []fsm.Encoded
 }
@@ -135,17 +136,17 @@ func (f *Server) handleCommands(s *Stream, in *incoming) {
 		c, raw := &in.commands[i], in.body[start:in.ends[i]]
 		start = in.ends[i]
 		refusal := c.Validate(level)
-		if refusal.Status == fsm.StatusLevel {
+		if refusal.Status == api.StatusLevel {
 			// The sender has applied the entry that raises the level, and this node has not yet.
 			behind = true
 			continue
 		}
 		if refusal.Status != 0 {
-			s.Return(&fsm.Outcome{Kind: fsm.OutcomeResponse, Key: c.Key(), Result: refusal}, fsm.Sum(raw), 0)
+			s.Return(&api.Outcome{Kind: api.OutcomeResponse, Key: c.Key(), Result: refusal}, api.Sum(raw), 0)
 			s.Flush()
 			continue
 		}
-		in.encoded = append(in.encoded, fsm.Encoded{Raw: raw, Op: c.Op, Session: c.Session, Sum: fsm.Sum(raw)})
+		in.encoded = append(in.encoded, fsm.Encoded{Raw: raw, Op: c.Op, Session: c.Session, Sum: api.Sum(raw)})
 	}
 	if !f.Propose(s, in.encoded) || behind {
 		s.sendFrame(frameRefused, nil)

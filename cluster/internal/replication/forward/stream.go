@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -89,7 +90,7 @@ func newStream(conn *transport.Conn, now func() time.Duration) *Stream {
 }
 
 // Put implements Sender: it sends a command to the leader at the other end.
-func (s *Stream) Put(_ fsm.Op, _ fsm.SessionID, raw []byte) bool {
+func (s *Stream) Put(_ api.Op, _ api.SessionID, raw []byte) bool {
 	ok := s.append(frameCommands, func(b []byte) []byte { return append(b, raw...) })
 	s.Flush()
 	return ok
@@ -98,19 +99,19 @@ func (s *Stream) Put(_ fsm.Op, _ fsm.SessionID, raw []byte) bool {
 // A tag identifies an outcome's command and entry.
 type tag struct {
 	sum uint32    // checksum of the command; 0 for an event
-	at  fsm.Index // 0 if the command was rejected and is in no entry
+	at  api.Index // 0 if the command was rejected and is in no entry
 }
 
 // Return queues an outcome with its tag; Flush sends it. It returns false if the stream is closed.
-func (s *Stream) Return(o *fsm.Outcome, sum uint32, at fsm.Index) bool {
+func (s *Stream) Return(o *api.Outcome, sum uint32, at api.Index) bool {
 	return s.append(frameOutcomes, func(b []byte) []byte {
 		b = binary.LittleEndian.AppendUint32(b, sum)
-		return fsm.AppendOutcome(binary.AppendUvarint(b, uint64(at)), o)
+		return api.AppendOutcome(binary.AppendUvarint(b, uint64(at)), o)
 	})
 }
 
 // takeOutcome decodes the first outcome in body, as Return encodes it, and returns the rest.
-func takeOutcome(body []byte, o *fsm.Outcome) (rest []byte, t tag, err error) {
+func takeOutcome(body []byte, o *api.Outcome) (rest []byte, t tag, err error) {
 	if len(body) < 4 {
 		return nil, tag{}, io.ErrUnexpectedEOF
 	}
@@ -119,8 +120,8 @@ func takeOutcome(body []byte, o *fsm.Outcome) (rest []byte, t tag, err error) {
 	if n <= 0 {
 		return nil, tag{}, io.ErrUnexpectedEOF
 	}
-	t.at, rest = fsm.Index(at), rest[n:]
-	n, err = fsm.DecodeOutcome(rest, o)
+	t.at, rest = api.Index(at), rest[n:]
+	n, err = api.DecodeOutcome(rest, o)
 	return rest[n:], t, err
 }
 

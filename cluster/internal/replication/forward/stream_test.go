@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -28,14 +29,14 @@ func TestFramesRespectTheirLimits(t *testing.T) {
 		s := newStream(&transport.Conn{Conn: here}, clustertest.Clock())
 		n := fsm.CommandsMax + 100
 		for i := range n {
-			c := clustertest.Renewal(1, fsm.Seq(i+1))
-			s.Put(c.Op, c.Session, fsm.AppendCommand(nil, c))
+			c := clustertest.Renewal(1, api.Seq(i+1))
+			s.Put(c.Op, c.Session, api.AppendCommand(nil, c))
 		}
 		s.sendFrame(framePing, appendNumbers(nil, 7, 20_000))
 		s.sendFrame(framePing, appendNumbers(nil, 7, 20_000))
 		r := transport.NewFrameReader(there)
-		next := fsm.Seq(1)
-		for next <= fsm.Seq(n) {
+		next := api.Seq(1)
+		for next <= api.Seq(n) {
 			kind, body, err := r.Read()
 			if err != nil || kind != frameCommands {
 				t.Fatalf("kind %d, %v", kind, err)
@@ -55,7 +56,7 @@ func TestFramesRespectTheirLimits(t *testing.T) {
 			}
 		}
 		s.close()
-		if s.Put(fsm.OpRenew, 1, nil) {
+		if s.Put(api.OpRenew, 1, nil) {
 			t.Error("a closed stream took a command")
 		}
 		if _, _, err := r.Read(); !errors.Is(err, io.EOF) {
@@ -71,7 +72,7 @@ func TestStreamToAStalledReader(t *testing.T) {
 		defer there.Close()
 		s := newStream(&transport.Conn{Conn: here}, clustertest.Clock())
 		raw := make([]byte, 64<<10)
-		for i := 0; s.Put(fsm.OpRelease, 1, raw); i++ {
+		for i := 0; s.Put(api.OpRelease, 1, raw); i++ {
 			if i > 3*streamBytesMax/len(raw) {
 				t.Fatal("takes without end")
 			}
@@ -87,7 +88,7 @@ func serving(
 	f = NewServer(ServerOptions{
 		Self: "self", Now: clustertest.Clock(), HeartbeatTimeout: time.Second, IsMember: func(string) bool { return true },
 		Propose: propose,
-		Level:   func() fsm.Level { return 1 }, Time: func() (fsm.Term, fsm.Instant) { return 3, 7 },
+		Level:   func() api.Level { return 1 }, Time: func() (api.Term, api.Instant) { return 3, 7 },
 		Read: func() Committed { return Committed{Index: 9, Term: 3, Now: 7} },
 	})
 	here, there := net.Pipe()
@@ -129,7 +130,7 @@ func TestOnlyMembersAreServed(t *testing.T) {
 func TestServerRefusesWithoutLeadership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, send, receive, end := serving(t, func(*Stream, []fsm.Encoded) bool { return false })
-		_ = send.Write(frameCommands, fsm.AppendCommand(nil, clustertest.Release(1, 1)))
+		_ = send.Write(frameCommands, api.AppendCommand(nil, clustertest.Release(1, 1)))
 		if kind, _, err := receive.Read(); err != nil || kind != frameRefused {
 			t.Errorf("kind %d, %v", kind, err)
 		}
@@ -203,8 +204,8 @@ func TestServerClosesInvalidStreams(t *testing.T) {
 func TestOnlyTheLeaderRejectsMalformedCommands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, send, receive, end := serving(t, func(*Stream, []fsm.Encoded) bool { return false })
-		malformed := &fsm.Command{Op: fsm.OpExtend, Session: 1, Incarnation: 1, Seq: 1}
-		_ = send.Write(frameCommands, fsm.AppendCommand(nil, malformed))
+		malformed := &api.Command{Op: api.OpExtend, Session: 1, Incarnation: 1, Seq: 1}
+		_ = send.Write(frameCommands, api.AppendCommand(nil, malformed))
 		if kind, _, err := receive.Read(); err != nil || kind != frameRefused {
 			t.Errorf("kind %d, %v", kind, err)
 		}
@@ -221,24 +222,24 @@ func TestServerChecksWhatItProposes(t *testing.T) {
 			proposed = append(proposed, commands...)
 			return leads
 		})
-		bad := &fsm.Command{Op: fsm.OpExtend, Session: 1, Incarnation: 1, Seq: 1}
-		_ = send.Write(frameCommands, fsm.AppendCommand(fsm.AppendCommand(nil, bad), clustertest.Release(1, 2)))
+		bad := &api.Command{Op: api.OpExtend, Session: 1, Incarnation: 1, Seq: 1}
+		_ = send.Write(frameCommands, api.AppendCommand(api.AppendCommand(nil, bad), clustertest.Release(1, 2)))
 		kind, body, err := receive.Read()
 		if err != nil || kind != frameOutcomes {
 			t.Fatalf("kind %d, %v", kind, err)
 		}
-		var o fsm.Outcome
+		var o api.Outcome
 		if rest, at, err := takeOutcome(body, &o); err != nil || len(rest) != 0 ||
-			at != (tag{sum: fsm.Sum(fsm.AppendCommand(nil, bad))}) || o.Key != bad.Key() ||
-			o.Result.Status != fsm.StatusInvalid {
+			at != (tag{sum: api.Sum(api.AppendCommand(nil, bad))}) || o.Key != bad.Key() ||
+			o.Result.Status != api.StatusInvalid {
 			t.Errorf("%+v, %v", o, err)
 		}
 		synctest.Wait() // the response is sent before the other commands arrive
-		if len(proposed) != 1 || !bytes.Equal(proposed[0].Raw, fsm.AppendCommand(nil, clustertest.Release(1, 2))) {
+		if len(proposed) != 1 || !bytes.Equal(proposed[0].Raw, api.AppendCommand(nil, clustertest.Release(1, 2))) {
 			t.Errorf("proposed %+v, want one command", proposed)
 		}
 		leads = false
-		_ = send.Write(frameCommands, fsm.AppendCommand(nil, clustertest.Release(1, 3)))
+		_ = send.Write(frameCommands, api.AppendCommand(nil, clustertest.Release(1, 3)))
 		if kind, _, err := receive.Read(); err != nil || kind != frameRefused {
 			t.Errorf("kind %d, %v", kind, err)
 		}
@@ -255,12 +256,12 @@ func TestANewerCommandIsNotProposed(t *testing.T) {
 			t.Errorf("proposed %+v", commands)
 			return true
 		})
-		newer := fsm.Command{Op: math.MaxUint8, Session: 1, Incarnation: 1, Seq: 1, Mark: 1}
-		_ = send.Write(frameCommands, fsm.AppendCommand(fsm.AppendCommand(nil, clustertest.Release(1, 2)), &newer))
+		newer := api.Command{Op: math.MaxUint8, Session: 1, Incarnation: 1, Seq: 1, Mark: 1}
+		_ = send.Write(frameCommands, api.AppendCommand(api.AppendCommand(nil, clustertest.Release(1, 2)), &newer))
 		if kind, _, err := receive.Read(); !errors.Is(err, io.EOF) {
 			t.Errorf("answered with a frame of kind %d, %v", kind, err)
 		}
-		if err := end(); !errors.Is(err, fsm.ErrCorrupt) {
+		if err := end(); !errors.Is(err, api.ErrCorrupt) {
 			t.Errorf("the stream ended with %v", err)
 		}
 	})
@@ -291,7 +292,7 @@ func TestCommandsAfterSilenceAreDropped(t *testing.T) {
 		})
 		for _, silence := range []time.Duration{2 * time.Second, 2 * time.Second, 3 * time.Second} {
 			time.Sleep(silence)
-			_ = send.Write(frameCommands, fsm.AppendCommand(nil, clustertest.Release(1, 1)))
+			_ = send.Write(frameCommands, api.AppendCommand(nil, clustertest.Release(1, 1)))
 		}
 		if err := end(); proposed != 2 {
 			t.Errorf("%d commands were proposed, and the stream ended with %v", proposed, err)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/pending"
 	"github.com/lockd-io/lockd/internal/wait"
 )
@@ -79,7 +79,7 @@ func (p *PendingCommands) Close(why error) {
 		if w.State.sent {
 			err = unknown
 		}
-		p.table.Complete(w, &fsm.Result{}, err, &out)
+		p.table.Complete(w, &api.Result{}, err, &out)
 	}
 	clear(p.unverified)
 	p.mu.Unlock()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
@@ -16,14 +17,14 @@ func TestEndOfWaitIsAwaited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
 		r.start()
-		r.Inbox.PutAll(new(remoteNode), encoded(fsm.Command{Op: fsm.OpLevel, Level: fsm.LevelLatest}))
-		r.openSessions(1, 10*fsm.Second)
-		seq := fsm.Seq(0)
+		r.Inbox.PutAll(new(remoteNode), encoded(api.Command{Op: api.OpLevel, Level: api.LevelLatest}))
+		r.openSessions(1, 10*api.Second)
+		seq := api.Seq(0)
 		awaitedAfter := func(q keyspace.Request) int {
 			before := len(r.awaited)
 			seq++
-			r.Inbox.PutAll(new(remoteNode), encoded(fsm.Command{
-				Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Body: string(fsm.AppendKeyspaceRequest(nil, &q)),
+			r.Inbox.PutAll(new(remoteNode), encoded(api.Command{
+				Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Body: string(fsm.AppendKeyspaceRequest(nil, &q)),
 			}))
 			synctest.Wait()
 			return len(r.awaited) - before

@@ -3,7 +3,7 @@ package leader
 import (
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 const (
@@ -26,7 +26,7 @@ const (
 //   - any time after the entry in flight is older than heartbeatTimeout. The disk or the quorum has
 //     stalled, and renewals are queued behind the entry (T4).
 type clock struct {
-	time             fsm.Instant   // machine time at the last advance
+	time             api.Instant   // machine time at the last advance
 	last             time.Duration // monotonic time of the last advance
 	heartbeatTimeout time.Duration
 	proposedAt       time.Duration // when the entry in flight was proposed
@@ -41,18 +41,18 @@ type clock struct {
 // A Reading is valid only if no other leader has since committed anything but its takeover. Such a
 // leader started from an earlier time, so the sessions it renewed would expire too early (T3).
 type Reading struct {
-	Term fsm.Term // the leader's term
-	Time fsm.Instant
+	Term api.Term // the leader's term
+	Time api.Instant
 }
 
 // newClock returns a clock that starts at base. now must be read after the takeover was applied.
-func newClock(base fsm.Instant, now, heartbeatTimeout time.Duration) clock {
+func newClock(base api.Instant, now, heartbeatTimeout time.Duration) clock {
 	return clock{time: base, last: now, heartbeatTimeout: heartbeatTimeout}
 }
 
 // advance counts the time since the last advance and returns the machine time. It has no effect if
 // now precedes the last advance.
-func (c *clock) advance(now time.Duration) fsm.Instant {
+func (c *clock) advance(now time.Duration) api.Instant {
 	now = max(now, c.last)
 	passed := now - c.last
 	counted := passed
@@ -63,7 +63,7 @@ func (c *clock) advance(now time.Duration) fsm.Instant {
 	//fault:outage-counts-as-time skip
 	counted = min(counted, countedMax)
 	//fault:fast-clock twice
-	c.time = c.time.Add(fsm.Duration(counted))
+	c.time = c.time.Add(api.Duration(counted))
 	c.uncounted += passed - counted
 	c.last = now
 	return c.time
@@ -72,7 +72,7 @@ func (c *clock) advance(now time.Duration) fsm.Instant {
 // stamp advances the clock and returns the timestamp for an entry proposed now. The entry must not
 // grow afterwards (T2): a renewal sent after the timestamp was read would get less than its TTL. An
 // entry that is retried after Raft refused it still counts as proposed at the first attempt.
-func (c *clock) stamp(now time.Duration) fsm.Instant {
+func (c *clock) stamp(now time.Duration) api.Instant {
 	stamp := c.advance(now)
 	if !c.inFlight {
 		c.proposedAt, c.inFlight = now, true

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 func TestClock(t *testing.T) {
@@ -61,7 +61,7 @@ func TestClock(t *testing.T) {
 			join(ticks(50*ms, 1*s), []step{{"stamp", 1040 * ms}}, ticks(1050*ms, 3*s)), 1740 * ms, 1260 * ms},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			const base, origin = fsm.Instant(5 * fsm.Hour), 77 * time.Hour
+			const base, origin = api.Instant(5 * api.Hour), 77 * time.Hour
 			c := newClock(base, origin, 700*ms)
 			for _, st := range tt.steps {
 				before := c.time

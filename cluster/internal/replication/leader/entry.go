@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 const (
@@ -54,8 +55,8 @@ func (p *Proposer) gather() (wait time.Duration, idle bool) {
 // are already queued.
 func (p *Proposer) compose(e *proposal) {
 	size := entryHeader + entryTail + len(p.arrived.raw)
-	e.raw = fsm.AppendEntryHeader(make([]byte, 0, min(size, fsm.EntrySizeMax)))
-	if p.queues.waiting == 0 && size <= fsm.EntrySizeMax && len(p.arrived.items) <= entrySteps/fsm.CommandSteps {
+	e.raw = fsm.AppendEntryHeader(make([]byte, 0, min(size, api.EntrySizeMax)))
+	if p.queues.waiting == 0 && size <= api.EntrySizeMax && len(p.arrived.items) <= entrySteps/fsm.CommandSteps {
 		e.add(&p.arrived)
 	} else {
 		p.queues.add(&p.arrived)

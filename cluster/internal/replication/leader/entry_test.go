@@ -4,12 +4,13 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Commands bypass the queues only if none is queued and all fit into the entry's size and steps.
 func TestCompose(t *testing.T) {
 	const (
-		room  = fsm.EntrySizeMax - entryTail
+		room  = api.EntrySizeMax - entryTail
 		cheap = entrySteps / fsm.CommandSteps
 	)
 	header := len(fsm.AppendEntryHeader(nil))

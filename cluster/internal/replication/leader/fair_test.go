@@ -7,17 +7,17 @@ import (
 	"testing/synctest"
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A clientNode is another node, whose clients react to each response.
 type clientNode struct {
 	*testProposer
-	react func(o *fsm.Outcome, at fsm.Index)
+	react func(o *api.Outcome, at api.Index)
 }
 
-func (n *clientNode) Return(o *fsm.Outcome, _ uint32, at fsm.Index) bool {
-	if o.Kind == fsm.OutcomeResponse {
+func (n *clientNode) Return(o *api.Outcome, _ uint32, at api.Index) bool {
+	if o.Kind == api.OutcomeResponse {
 		n.react(o, at)
 	}
 	return true
@@ -25,16 +25,16 @@ func (n *clientNode) Return(o *fsm.Outcome, _ uint32, at fsm.Index) bool {
 
 func (n *clientNode) Flush() {}
 
-func (n *clientNode) send(c *fsm.Command) { n.Inbox.PutAll(n, encoded(*c)) }
+func (n *clientNode) send(c *api.Command) { n.Inbox.PutAll(n, encoded(*c)) }
 
 // openFor opens n sessions of an identity, and waits until that is applied. It returns the first
 // one.
-func (r *testProposer) openFor(identity string, n int) (first fsm.SessionID) {
+func (r *testProposer) openFor(identity string, n int) (first api.SessionID) {
 	r.t.Helper()
-	first = fsm.SessionID(r.machine.Counts().Sessions) + 1
+	first = api.SessionID(r.machine.Counts().Sessions) + 1
 	for i := range n {
-		r.Inbox.putCommand(&fsm.Command{
-			Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: uint64(first), Lo: uint64(i)}, TTL: fsm.Hour, Identity: identity,
+		r.Inbox.putCommand(&api.Command{
+			Op: api.OpOpen, Nonce: api.Nonce{Hi: uint64(first), Lo: uint64(i)}, TTL: api.Hour, Identity: identity,
 		})
 	}
 	synctest.Wait()
@@ -51,29 +51,29 @@ func TestClientsWithManySessionsDoNotDelayRenewals(t *testing.T) {
 		r.start()
 		busy := r.openFor("busy", sessions)
 		other := r.openFor("other", 1)
-		ask := func(id fsm.SessionID) *fsm.Command {
-			return &fsm.Command{
-				Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: 1, Mark: 1, Wait: fsm.Forever, Identity: "busy",
-				Specs: []fsm.LockSpec{{Name: "n", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+		ask := func(id api.SessionID) *api.Command {
+			return &api.Command{
+				Op: api.OpAcquire, Session: id, Incarnation: 1, Seq: 1, Mark: 1, Wait: api.Forever, Identity: "busy",
+				Specs: []api.LockSpec{{Name: "n", Kind: api.KindLock, Mode: api.Exclusive}},
 			}
 		}
-		var took []fsm.Index // entries until each renewal's response
-		var sent fsm.Index
+		var took []api.Index // entries until each renewal's response
+		var sent api.Index
 		n := &clientNode{testProposer: r}
-		n.react = func(o *fsm.Outcome, at fsm.Index) {
+		n.react = func(o *api.Outcome, at api.Index) {
 			switch {
 			case len(took) == renewals:
 			case o.Key.Session == other:
 				took, sent = append(took, at-sent), at
-				n.send(clustertest.Renewal(other, fsm.Seq(len(took)+1)))
+				n.send(clustertest.Renewal(other, api.Seq(len(took)+1)))
 			default:
 				n.send(ask(o.Key.Session))
 			}
 		}
 		blocked := make(chan struct{})
 		r.setGate(func() error { <-blocked; return nil })
-		sent = fsm.Index(r.index)
-		for i := range fsm.SessionID(sessions) {
+		sent = api.Index(r.index)
+		for i := range api.SessionID(sessions) {
 			n.send(ask(busy + i))
 		}
 		n.send(clustertest.Renewal(other, 1))
@@ -93,38 +93,38 @@ func TestClientsWithManySessionsDoNotDelayRenewals(t *testing.T) {
 // arrives, it does not wait for all of these.
 func TestOverfullEntriesDoNotDelayOthers(t *testing.T) {
 	const sessions, copies, entriesMax = 300, 10_000, 4
-	for after := range fsm.Index(4) { // entries before the release is sent
+	for after := range api.Index(4) { // entries before the release is sent
 		synctest.Test(t, func(t *testing.T) {
 			r := newTestProposer(t, clustertest.Clock())
 			r.start()
 			busy := r.openFor("busy", sessions)
 			other := r.openFor("other", 1)
-			ask := func(id fsm.SessionID) *fsm.Command {
-				return &fsm.Command{
-					Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: 1, Mark: 1, Wait: fsm.Forever,
-					Identity: "busy", Specs: []fsm.LockSpec{{Name: "n", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+			ask := func(id api.SessionID) *api.Command {
+				return &api.Command{
+					Op: api.OpAcquire, Session: id, Incarnation: 1, Seq: 1, Mark: 1, Wait: api.Forever,
+					Identity: "busy", Specs: []api.LockSpec{{Name: "n", Kind: api.KindLock, Mode: api.Exclusive}},
 				}
 			}
-			for i := range fsm.SessionID(sessions) {
+			for i := range api.SessionID(sessions) {
 				r.Inbox.putCommand(ask(busy + i))
 			}
 			synctest.Wait()
 			blocked := make(chan struct{})
 			r.setGate(func() error { <-blocked; return nil })
-			var first, sent, answered fsm.Index
+			var first, sent, answered api.Index
 			n := &clientNode{testProposer: r}
-			n.react = func(o *fsm.Outcome, at fsm.Index) {
+			n.react = func(o *api.Outcome, at api.Index) {
 				first = cmp.Or(first, at)
 				if o.Key.Session == other {
 					answered = at
 				} else if sent == 0 && at >= first+after {
 					sent = at
-					n.send(&fsm.Command{
-						Op: fsm.OpRelease, Session: other, Incarnation: 1, Seq: 1, Grant: 1, Identity: "other",
+					n.send(&api.Command{
+						Op: api.OpRelease, Session: other, Incarnation: 1, Seq: 1, Grant: 1, Identity: "other",
 					})
 				}
 			}
-			flood := slices.Repeat([]fsm.Command{*ask(busy + sessions - 1)}, copies)
+			flood := slices.Repeat([]api.Command{*ask(busy + sessions - 1)}, copies)
 			r.Inbox.PutAll(n, encoded(flood...))
 			close(blocked)
 			synctest.Wait()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -27,8 +28,8 @@ const (
 type item struct {
 	end     int    // end offset in the buffer
 	origin  origin // the sending node; nil for this node
-	session fsm.SessionID
-	sum     uint32 // fsm.Sum; 0 for local commands
+	session api.SessionID
+	sum     uint32 // api.Sum; 0 for local commands
 	read    bool
 }
 
@@ -37,7 +38,7 @@ type origin interface {
 	// Return queues an outcome for the node, and Flush sends the queue. sum is the command's
 	// checksum (0 for an event) and at is the entry's index. Return reports whether the stream is
 	// still open.
-	Return(o *fsm.Outcome, sum uint32, at fsm.Index) bool
+	Return(o *api.Outcome, sum uint32, at api.Index) bool
 	Flush()
 }
 
@@ -87,7 +88,7 @@ func newInbox(o Options) *inbox {
 }
 
 // Put implements forward.Sender for local commands.
-func (b *inbox) Put(op fsm.Op, session fsm.SessionID, raw []byte) bool {
+func (b *inbox) Put(op api.Op, session api.SessionID, raw []byte) bool {
 	return b.PutAll(nil, []fsm.Encoded{{Raw: raw, Op: op, Session: session}})
 }
 
@@ -106,7 +107,7 @@ func (b *inbox) PutAll(from origin, commands []fsm.Encoded) bool {
 	for i := range accepted {
 		c := &accepted[i]
 		size += len(c.Raw)
-		if c.Op != fsm.OpRenew {
+		if c.Op != api.OpRenew {
 			delay = 0
 		} else if delay > 0 {
 			delay = min(delay, b.Machine.TTL(c.Session)/batchDelayParts)
@@ -125,7 +126,7 @@ func (b *inbox) PutAll(from origin, commands []fsm.Encoded) bool {
 		c := &accepted[i]
 		b.batch.raw = append(b.batch.raw, c.Raw...)
 		b.batch.items = append(b.batch.items, item{
-			end: len(b.batch.raw), origin: from, session: c.Session, sum: c.Sum, read: c.Op == fsm.OpRead,
+			end: len(b.batch.raw), origin: from, session: c.Session, sum: c.Sum, read: c.Op == api.OpRead,
 		})
 	}
 	wake := len(b.batch.items) >= b.least && (sooner || before < b.least)
@@ -175,7 +176,7 @@ func (b *inbox) take(to *batch, least int) (taken bool, again time.Duration) {
 func (b *inbox) Full() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.closed || len(b.batch.raw) <= b.InboxBytes-fsm.EntrySizeMax {
+	if b.closed || len(b.batch.raw) <= b.InboxBytes-api.EntrySizeMax {
 		return nil
 	}
 	return backend.Overloaded("bytes waiting to be proposed", b.InboxBytes)

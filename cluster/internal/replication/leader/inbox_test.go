@@ -6,17 +6,18 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // ttlOfAll is a machine whose sessions all have one TTL.
 type ttlOfAll time.Duration
 
-func (t ttlOfAll) TTL(fsm.SessionID) time.Duration { return time.Duration(t) }
+func (t ttlOfAll) TTL(api.SessionID) time.Duration { return time.Duration(t) }
 func (ttlOfAll) SetProposing(bool)                 {}
 
 func formed() bool { return false }
 
-func testInbox(ttl fsm.Duration) (*inbox, *time.Duration) {
+func testInbox(ttl api.Duration) (*inbox, *time.Duration) {
 	at := new(time.Duration)
 	return newInbox(Options{
 		Now: func() time.Duration { return *at }, Machine: ttlOfAll(ttl), Forming: formed, OnFull: func() {},
@@ -32,22 +33,22 @@ func woken(b *inbox) bool {
 	}
 }
 
-func (b *inbox) putCommand(c *fsm.Command) bool {
-	return b.Put(c.Op, c.Session, fsm.AppendCommand(nil, c))
+func (b *inbox) putCommand(c *api.Command) bool {
+	return b.Put(c.Op, c.Session, api.AppendCommand(nil, c))
 }
 
 // encoded returns commands as another node sends them.
-func encoded(commands ...fsm.Command) (all []fsm.Encoded) {
+func encoded(commands ...api.Command) (all []fsm.Encoded) {
 	for i := range commands {
 		c := &commands[i]
-		raw := fsm.AppendCommand(nil, c)
-		all = append(all, fsm.Encoded{Raw: raw, Op: c.Op, Session: c.Session, Sum: fsm.Sum(raw)})
+		raw := api.AppendCommand(nil, c)
+		all = append(all, fsm.Encoded{Raw: raw, Op: c.Op, Session: c.Session, Sum: api.Sum(raw)})
 	}
 	return all
 }
 
 func TestRenewalsWaitToBeBatched(t *testing.T) {
-	b, at := testInbox(4 * fsm.Second) // a twentieth is 200 ms
+	b, at := testInbox(4 * api.Second) // a twentieth is 200 ms
 	var got batch
 	b.putCommand(clustertest.Renewal(1, 1))
 	if !woken(b) {
@@ -71,7 +72,7 @@ func TestRenewalsWaitToBeBatched(t *testing.T) {
 }
 
 func TestRenewalsLeaveWithOtherCommands(t *testing.T) {
-	b, _ := testInbox(fsm.Hour)
+	b, _ := testInbox(api.Hour)
 	b.putCommand(clustertest.Renewal(1, 1))
 	woken(b)
 	b.putCommand(clustertest.Release(2, 1))
@@ -86,7 +87,7 @@ func TestRenewalsLeaveWithOtherCommands(t *testing.T) {
 }
 
 func TestInboxWaitsForTheShortestTTL(t *testing.T) {
-	b, _ := testInbox(fsm.Hour)
+	b, _ := testInbox(api.Hour)
 	b.putCommand(clustertest.Renewal(1, 1))
 	if _, again := b.take(&batch{}, 0); again != batchDelayMax {
 		t.Errorf("a long TTL waits %v, want %v", again, batchDelayMax)
@@ -103,16 +104,16 @@ func TestInboxWaitsForTheShortestTTL(t *testing.T) {
 }
 
 func TestInboxRefusesWhenFullOrClosed(t *testing.T) {
-	b, _ := testInbox(fsm.Hour)
+	b, _ := testInbox(api.Hour)
 	big := make([]byte, 1<<20)
 	n := 0
-	for b.Put(fsm.OpRelease, 1, big) {
+	for b.Put(api.OpRelease, 1, big) {
 		n++
 	}
 	if n != inboxBytesMax>>20 {
 		t.Errorf("took %d MiB", n)
 	}
-	b, _ = testInbox(fsm.Hour)
+	b, _ = testInbox(api.Hour)
 	b.putCommand(clustertest.Release(1, 1))
 	b.close()
 	if b.putCommand(clustertest.Release(1, 2)) {
@@ -129,15 +130,15 @@ func TestInboxOfAFormingCluster(t *testing.T) {
 	forming := true
 	b, _ := testInbox(0)
 	b.Forming = func() bool { return forming }
-	acquire, read := acquireOf(1), fsm.Command{Op: fsm.OpRead, Nonce: fsm.Nonce{Lo: 1}}
-	if b.Put(acquire.Op, 1, fsm.AppendCommand(nil, &acquire)) || b.PutAll(nil, encoded(read, acquire)) {
+	acquire, read := acquireOf(1), api.Command{Op: api.OpRead, Nonce: api.Nonce{Lo: 1}}
+	if b.Put(acquire.Op, 1, api.AppendCommand(nil, &acquire)) || b.PutAll(nil, encoded(read, acquire)) {
 		t.Error("a client's command was taken")
 	}
-	if !b.PutAll(nil, encoded(read)) || !b.Put(fsm.OpLevel, 0, nil) {
+	if !b.PutAll(nil, encoded(read)) || !b.Put(api.OpLevel, 0, nil) {
 		t.Error("a read or a feature level was not taken")
 	}
 	forming = false
-	if !b.Put(acquire.Op, 1, fsm.AppendCommand(nil, &acquire)) || !b.PutAll(nil, encoded(acquire)) {
+	if !b.Put(acquire.Op, 1, api.AppendCommand(nil, &acquire)) || !b.PutAll(nil, encoded(acquire)) {
 		t.Error("a client's command was not taken by a cluster that has formed")
 	}
 }
@@ -157,10 +158,10 @@ func TestInboxAfterARefusal(t *testing.T) {
 	}
 }
 
-func acquireOf(seq fsm.Seq) fsm.Command {
-	return fsm.Command{
-		Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: seq, Mark: 1,
-		Specs: []fsm.LockSpec{{Name: "x", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+func acquireOf(seq api.Seq) api.Command {
+	return api.Command{
+		Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: seq, Mark: 1,
+		Specs: []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}},
 	}
 }
 
@@ -168,12 +169,12 @@ func acquireOf(seq fsm.Seq) fsm.Command {
 func TestInboxLimit(t *testing.T) {
 	b, _ := testInbox(0)
 	refusals := 0
-	b.InboxBytes, b.OnFull = fsm.EntrySizeMax+1, func() { refusals++ }
+	b.InboxBytes, b.OnFull = api.EntrySizeMax+1, func() { refusals++ }
 	for i, c := range []struct {
 		size           int
 		accepted, full bool
-	}{{1, true, false}, {1, true, true}, {fsm.EntrySizeMax, false, true}, {fsm.EntrySizeMax - 1, true, true}} {
-		if got := b.Put(fsm.OpRelease, 1, make([]byte, c.size)); got != c.accepted || (b.Full() != nil) != c.full {
+	}{{1, true, false}, {1, true, true}, {api.EntrySizeMax, false, true}, {api.EntrySizeMax - 1, true, true}} {
+		if got := b.Put(api.OpRelease, 1, make([]byte, c.size)); got != c.accepted || (b.Full() != nil) != c.full {
 			t.Errorf("command %d: accepted: %t, %v", i, got, b.Full())
 		}
 	}
@@ -184,8 +185,8 @@ func TestInboxLimit(t *testing.T) {
 
 // The proposer is woken only when a batch reaches its minimum size or becomes due sooner.
 func TestInboxWakesOncePerBatch(t *testing.T) {
-	for _, command := range []*fsm.Command{clustertest.Release(1, 1), clustertest.Renewal(1, 1)} {
-		b, _ := testInbox(fsm.Hour)
+	for _, command := range []*api.Command{clustertest.Release(1, 1), clustertest.Renewal(1, 1)} {
+		b, _ := testInbox(api.Hour)
 		b.take(new(batch), 2)
 		for n := 1; n <= 4; n++ {
 			b.putCommand(command)

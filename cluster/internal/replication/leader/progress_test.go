@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Reads confirm leadership by waiting for an entry, so none may count as applied too early.
@@ -57,7 +57,7 @@ func TestReadingAndStall(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if r.Reading() != (Reading{Term: 3, Time: fsm.Instant(time.Second)}) {
+		if r.Reading() != (Reading{Term: 3, Time: api.Instant(time.Second)}) {
 			t.Errorf("after one second: %+v", r.Reading())
 		}
 		hold := make(chan struct{})

@@ -9,13 +9,14 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // putReleases adds n commands for session 1 atomically.
 func (r *testProposer) putReleases(from, n int) {
-	commands := make([]fsm.Command, n)
+	commands := make([]api.Command, n)
 	for i := range commands {
-		commands[i] = *clustertest.Release(1, fsm.Seq(from+i))
+		commands[i] = *clustertest.Release(1, api.Seq(from+i))
 	}
 	r.Inbox.PutAll(nil, encoded(commands...))
 	synctest.Wait()
@@ -35,7 +36,7 @@ func TestNextEntryIsSentMeanwhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
 		r.start()
-		r.openSessions(1, fsm.Hour)
+		r.openSessions(1, api.Hour)
 		hold := make(chan struct{})
 		r.putReleases(1, 10)
 		r.setGate(func() error { <-hold; return nil })
@@ -58,7 +59,7 @@ func TestStallOfTheNextEntry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
 		r.start()
-		r.openSessions(1, fsm.Hour)
+		r.openSessions(1, api.Hour)
 		first, second := make(chan struct{}), make(chan struct{})
 		gates := []chan struct{}{first, second}
 		r.setGate(func() error {
@@ -90,7 +91,7 @@ func TestRefusedBeforeTheNextEntry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
 		r.start()
-		r.openSessions(1, fsm.Hour)
+		r.openSessions(1, api.Hour)
 		r.putReleases(1, 1)
 		before, calls, hold := len(r.committed()), 0, make(chan struct{})
 		r.setGate(func() error {
@@ -102,20 +103,20 @@ func TestRefusedBeforeTheNextEntry(t *testing.T) {
 			return ErrRefused
 		})
 		s := new(remoteNode)
-		for seq := range fsm.Seq(2) {
+		for seq := range api.Seq(2) {
 			r.Inbox.PutAll(s, encoded(*clustertest.Release(1, seq+2)))
 			synctest.Wait()
 		}
 		close(hold)
 		time.Sleep(2 * retryAfter)
 		synctest.Wait()
-		var seqs []fsm.Seq
+		var seqs []api.Seq
 		for _, e := range r.committed()[before:] {
 			for i := range e.Commands {
 				seqs = append(seqs, e.Commands[i].Seq)
 			}
 		}
-		if !slices.Equal(seqs, []fsm.Seq{3, 2}) || len(s.received()) != 2 {
+		if !slices.Equal(seqs, []api.Seq{3, 2}) || len(s.received()) != 2 {
 			t.Errorf("committed %v; %d answers", seqs, len(s.received()))
 		}
 		if r.last.Applied != r.machine.Facts().Applied {
@@ -131,7 +132,7 @@ func TestRefusedDuringAStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
 		r.start()
-		r.openSessions(1, fsm.Hour)
+		r.openSessions(1, api.Hour)
 		calls, hold := 0, make(chan struct{})
 		r.setGate(func() error {
 			calls++
@@ -162,7 +163,7 @@ func TestDeposedWithTwoEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
 		r.start()
-		r.openSessions(1, fsm.Hour)
+		r.openSessions(1, api.Hour)
 		r.putReleases(1, 1)
 		calls, hold := 0, make(chan struct{})
 		r.setGate(func() error {
@@ -174,7 +175,7 @@ func TestDeposedWithTwoEntries(t *testing.T) {
 			return errDeposed
 		})
 		s := new(remoteNode)
-		for seq := range fsm.Seq(2) {
+		for seq := range api.Seq(2) {
 			r.Inbox.PutAll(s, encoded(*clustertest.Release(1, seq+2)))
 			synctest.Wait()
 		}
@@ -214,7 +215,7 @@ func TestEntriesInFlight(t *testing.T) {
 		r.start()
 		synctest.Wait()
 		r.setGate(func() error { <-hold; return nil })
-		large := fsm.Encoded{Raw: write("a", 1, 100_000), Op: fsm.OpKeyspace} // two fit into an entry
+		large := fsm.Encoded{Raw: write("a", 1, 100_000), Op: api.OpKeyspace} // two fit into an entry
 		r.Inbox.PutAll(s, slices.Repeat([]fsm.Encoded{large}, 6))
 		synctest.Wait()
 		r.stop()
@@ -231,8 +232,8 @@ func TestEntriesInFlight(t *testing.T) {
 func TestDisconnectedOrigin(t *testing.T) {
 	p, gone := NewProposer(Options{}), &remoteNode{gone: true}
 	p.noteOrigin(1, gone)
-	for i, kind := range []fsm.OutcomeKind{fsm.OutcomeResponse, fsm.OutcomeGranted} {
-		p.returnOutcomes(1, []fsm.Outcome{{Kind: kind, Key: fsm.Key{Session: 1}}}, []item{{origin: gone}})
+	for i, kind := range []api.OutcomeKind{api.OutcomeResponse, api.OutcomeGranted} {
+		p.returnOutcomes(1, []api.Outcome{{Kind: kind, Key: api.Key{Session: 1}}}, []item{{origin: gone}})
 		if len(p.sessionOrigins) != 1-i {
 			t.Errorf("after outcome %d: %v", i, p.sessionOrigins)
 		}

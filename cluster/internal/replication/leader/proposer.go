@@ -29,6 +29,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -47,7 +48,7 @@ type Proposer struct {
 	stop  context.CancelFunc
 
 	clockMu sync.Mutex // guards clock, which the ticker also advances, and writes to term
-	term    fsm.Term   // the takeover's term, stamped into every entry
+	term    api.Term   // the takeover's term, stamped into every entry
 	clock   clock
 
 	progress progress
@@ -60,14 +61,14 @@ type Proposer struct {
 	arrived        batch           // commands taken from the inbox for the next entry
 	queues         queues          // commands that exceeded an entry's size or step budget
 	lastSweep      time.Duration   // when an entry was last proposed only to process expiries
-	sessionOrigins map[fsm.SessionID]origin
+	sessionOrigins map[api.SessionID]origin
 }
 
 // Options configure a Proposer.
 type Options struct {
 	// Machine provides session TTLs, and is notified when this node starts and stops proposing.
 	Machine interface {
-		TTL(fsm.SessionID) time.Duration
+		TTL(api.SessionID) time.Duration
 		SetProposing(on bool)
 	}
 	// Propose submits an entry to Raft, preserving order. The returned function waits until the
@@ -81,7 +82,7 @@ type Options struct {
 	Fail             func(error) // stops the node permanently
 	// OnAwaited is called with the index and term of an entry that a client is waiting for another
 	// node to apply.
-	OnAwaited func(fsm.Index, fsm.Term)
+	OnAwaited func(api.Index, api.Term)
 	// LastReading returns the latest Reading that this node has from any leader.
 	LastReading func() Reading
 	// Forming reports whether the cluster is still forming, so that a committed entry may be on too
@@ -89,7 +90,7 @@ type Options struct {
 	Forming func() bool
 	// Floor returns the token floor for a takeover, or 0 if there is none at the feature level that
 	// this node has applied. Nil means always 0.
-	Floor func() fsm.Token
+	Floor func() api.Token
 	// InboxBytes limits the bytes of commands in the inbox. The default is 64 MiB.
 	InboxBytes int
 	// OnFull is called for each command or frame that is refused for lack of room.
@@ -103,9 +104,9 @@ var ErrRefused = errors.New("cluster: the entry was refused")
 
 func NewProposer(o Options) *Proposer {
 	if o.Floor == nil {
-		o.Floor = func() fsm.Token { return 0 }
+		o.Floor = func() api.Token { return 0 }
 	}
-	p := &Proposer{Options: o, Inbox: newInbox(o), sessionOrigins: make(map[fsm.SessionID]origin)}
+	p := &Proposer{Options: o, Inbox: newInbox(o), sessionOrigins: make(map[api.SessionID]origin)}
 	p.queues = newQueues(o.OnFull)
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	return p
@@ -155,7 +156,7 @@ func (p *Proposer) run() error {
 // time. The monotonic clock is read, and entries are stamped, only after that. The takeover entry
 // carries no term, so it does not advance machine time, whichever leader commits it (T3).
 func (p *Proposer) takeover() error {
-	command := fsm.Command{Op: fsm.OpTakeover, Nonce: backend.NewNonce(), Floor: p.Floor()}
+	command := api.Command{Op: api.OpTakeover, Nonce: backend.NewNonce(), Floor: p.Floor()}
 	p.progress.begin()
 	done, err := p.commitTakeover(&command)
 	if err == nil && command.Floor == 0 {
@@ -186,8 +187,8 @@ func (p *Proposer) takeover() error {
 	return errors.New("cluster: takeover was applied without a response")
 }
 
-func (p *Proposer) commitTakeover(command *fsm.Command) (machine.Applied, error) {
-	body := fsm.AppendCommand(fsm.AppendEntryHeader(nil), command)
+func (p *Proposer) commitTakeover(command *api.Command) (machine.Applied, error) {
+	body := api.AppendCommand(fsm.AppendEntryHeader(nil), command)
 	seal := func() []byte { return fsm.SealEntry(body, 0, 0, fsm.Check{}, 1) }
 	done, err := p.Propose(seal())()
 	if err != nil {
@@ -214,7 +215,7 @@ func (p *Proposer) Stalled() bool {
 	return p.clock.inFlight && p.Now()-p.clock.proposedAt > p.HeartbeatTimeout
 }
 
-func (p *Proposer) machineTime() fsm.Instant {
+func (p *Proposer) machineTime() api.Instant {
 	p.clockMu.Lock()
 	defer p.clockMu.Unlock()
 	return p.clock.advance(p.Now())

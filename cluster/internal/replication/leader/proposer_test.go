@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 )
 
@@ -29,7 +30,7 @@ type testProposer struct {
 	failure error
 	writing atomic.Bool // a write to the log is in progress
 	heard   Reading
-	awaited []fsm.Index // what OnAwaited was called with
+	awaited []api.Index // what OnAwaited was called with
 
 	mu      sync.Mutex
 	before  chan struct{} // closed when the last proposal completes, to preserve order
@@ -43,10 +44,10 @@ type testProposer struct {
 // noCallers implements Callers for a machine without callers.
 type noCallers struct{}
 
-func (noCallers) Applied(fsm.Index, []fsm.Outcome, func(int) uint32, func() *fsm.View) error {
+func (noCallers) Applied(api.Index, []api.Outcome, func(int) uint32, func() *fsm.View) error {
 	return nil
 }
-func (noCallers) Restored(fsm.Index, func(fsm.Key) (fsm.Outcome, fsm.Found)) {}
+func (noCallers) Restored(api.Index, func(api.Key) (api.Outcome, fsm.Found)) {}
 func (noCallers) Respond(error)                                              {}
 
 // A watchedMachine records whether the proposer has called SetProposing.
@@ -70,8 +71,8 @@ func newTestProposer(t *testing.T, now func() time.Duration) *testProposer {
 	})}
 	r.Proposer = NewProposer(Options{
 		Machine: r.machine, Propose: r.propose, Writing: r.writing.Load, Now: now, HeartbeatTimeout: 700 * time.Millisecond,
-		Fail: fail, OnAwaited: func(at fsm.Index, term fsm.Term) {
-			r.awaited = append(r.awaited, at+1000*fsm.Index(term))
+		Fail: fail, OnAwaited: func(at api.Index, term api.Term) {
+			r.awaited = append(r.awaited, at+1000*api.Index(term))
 		}, LastReading: func() Reading { return r.heard }, Forming: formed, OnFull: func() {},
 		Logger: slog.New(slog.DiscardHandler),
 	})
@@ -136,15 +137,15 @@ func (r *testProposer) committed() []fsm.Entry {
 }
 
 // openSessions opens n sessions and waits until that is applied.
-func (r *testProposer) openSessions(n int, ttl fsm.Duration) {
+func (r *testProposer) openSessions(n int, ttl api.Duration) {
 	r.t.Helper()
 	for i := range n {
-		r.Inbox.putCommand(&fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: uint64(i)}, TTL: ttl})
+		r.Inbox.putCommand(&api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1, Lo: uint64(i)}, TTL: ttl})
 	}
 	synctest.Wait()
 }
 
-func (r *testProposer) sessionExists(id fsm.SessionID) bool {
+func (r *testProposer) sessionExists(id api.SessionID) bool {
 	return r.machine.TTL(id) != 0
 }
 
@@ -156,10 +157,10 @@ func TestTakeoverComesBeforeStamps(t *testing.T) {
 		synctest.Wait()
 		assert.ErrorIs(t, r.end(), errDeposed)
 		got := r.committed()
-		if len(got) != 2 || got[0].Commands[0].Op != fsm.OpTakeover || got[0].Term != 0 || got[0].Now != 0 {
+		if len(got) != 2 || got[0].Commands[0].Op != api.OpTakeover || got[0].Term != 0 || got[0].Now != 0 {
 			t.Fatalf("entries %+v; want a takeover without a stamp first", got)
 		}
-		if got[1].Term != 3 || got[1].Commands[0].Op != fsm.OpRelease || got[1].Check.Index != 1 {
+		if got[1].Term != 3 || got[1].Commands[0].Op != api.OpRelease || got[1].Check.Index != 1 {
 			t.Errorf("then %+v; want the release, of term 3, with the chain at 1", got[1])
 		}
 	})
@@ -168,16 +169,16 @@ func TestTakeoverComesBeforeStamps(t *testing.T) {
 func TestEntriesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
-		name := strings.Repeat("n", fsm.NameSizeMax)
-		n := 2 * fsm.EntrySizeMax / fsm.NameSizeMax
+		name := strings.Repeat("n", api.NameSizeMax)
+		n := 2 * api.EntrySizeMax / api.NameSizeMax
 		for i := range n {
-			r.Inbox.putCommand(&fsm.Command{
-				Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: fsm.Seq(i + 1),
-				Specs: []fsm.LockSpec{{Name: name, Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+			r.Inbox.putCommand(&api.Command{
+				Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: api.Seq(i + 1),
+				Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}},
 			})
 		}
 		for i := range fsm.CommandsMax + 1 {
-			r.Inbox.putCommand(clustertest.Renewal(1, fsm.Seq(i)))
+			r.Inbox.putCommand(clustertest.Renewal(1, api.Seq(i)))
 		}
 		r.start()
 		synctest.Wait()
@@ -186,9 +187,9 @@ func TestEntriesAreBounded(t *testing.T) {
 		for _, e := range r.committed()[1:] {
 			size := 0
 			for i := range e.Commands {
-				size += len(fsm.AppendCommand(nil, &e.Commands[i]))
+				size += len(api.AppendCommand(nil, &e.Commands[i]))
 			}
-			if size > fsm.EntrySizeMax || len(e.Commands) > fsm.CommandsMax {
+			if size > api.EntrySizeMax || len(e.Commands) > fsm.CommandsMax {
 				t.Errorf("an entry of %d bytes, %d commands", size, len(e.Commands))
 			}
 			seen += len(e.Commands)
@@ -205,7 +206,7 @@ func TestStampIsReadLast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
 		r.start()
-		r.openSessions(1, 10*fsm.Second)
+		r.openSessions(1, 10*api.Second)
 		origin := r.machine.Facts().Now
 		begun := time.Now()
 		time.Sleep(time.Second + clockInterval/2) // so that the ticker does not advance the clock when the entry leaves
@@ -226,11 +227,11 @@ func TestEntryOfAnOlderTermDoesNotAdvanceTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
 		r.start()
-		r.openSessions(1, 10*fsm.Second)
+		r.openSessions(1, 10*api.Second)
 		hold := make(chan struct{})
 		r.setGate(func() error { <-hold; return nil })
 		time.Sleep(3 * time.Hour / 100)
-		r.Inbox.putCommand(&fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 9}, TTL: fsm.Second})
+		r.Inbox.putCommand(&api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 9}, TTL: api.Second})
 		synctest.Wait() // it is stamped, but raft does not have it yet
 		r.mu.Lock()
 		r.term = 5 // after another leader, this node leads again
@@ -256,7 +257,7 @@ func TestSessionsSurviveAStalledLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
 		r.start()
-		r.openSessions(100, 5*fsm.Second)
+		r.openSessions(100, 5*api.Second)
 		before := r.machine.Facts().Now
 		hold := make(chan struct{})
 		r.setGate(func() error { <-hold; return nil })
@@ -264,13 +265,13 @@ func TestSessionsSurviveAStalledLog(t *testing.T) {
 		synctest.Wait()
 		time.Sleep(6 * time.Second)
 		for i := range 50 {
-			r.Inbox.putCommand(clustertest.Renewal(fsm.SessionID(i+1), 1))
+			r.Inbox.putCommand(clustertest.Renewal(api.SessionID(i+1), 1))
 		}
 		close(hold)
 		time.Sleep(time.Second)
 		synctest.Wait()
 		for i := range 100 {
-			if !r.sessionExists(fsm.SessionID(i + 1)) {
+			if !r.sessionExists(api.SessionID(i + 1)) {
 				t.Fatalf("session %d died of the stall", i+1)
 			}
 		}
@@ -294,14 +295,14 @@ func TestSessionsSurviveAStoppedLeader(t *testing.T) {
 		born := time.Now()
 		r := newTestProposer(t, func() time.Duration { return time.Since(born) + stopped })
 		r.start()
-		r.openSessions(10, fsm.Second)
+		r.openSessions(10, api.Second)
 		r.clockMu.Lock() // keeps the clock from advancing
 		stopped = 9 * time.Second
 		r.clockMu.Unlock()
 		r.Inbox.putCommand(clustertest.Release(1, 1))
 		synctest.Wait()
 		for i := range 10 {
-			if !r.sessionExists(fsm.SessionID(i + 1)) {
+			if !r.sessionExists(api.SessionID(i + 1)) {
 				t.Fatalf("session %d died of the pause", i+1)
 			}
 		}
@@ -315,8 +316,8 @@ func TestProposerExpiresWhatIsDue(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
 		r.start()
 		for i := range 40 {
-			r.Inbox.putCommand(&fsm.Command{
-				Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: uint64(i)}, TTL: fsm.Second + fsm.Duration(i)*fsm.Millisecond,
+			r.Inbox.putCommand(&api.Command{
+				Op: api.OpOpen, Nonce: api.Nonce{Hi: 1, Lo: uint64(i)}, TTL: api.Second + api.Duration(i)*api.Millisecond,
 			})
 		}
 		synctest.Wait()
@@ -329,7 +330,7 @@ func TestProposerExpiresWhatIsDue(t *testing.T) {
 		time.Sleep(200 * time.Millisecond)
 		synctest.Wait()
 		for i := range 40 {
-			if r.sessionExists(fsm.SessionID(i + 1)) {
+			if r.sessionExists(api.SessionID(i + 1)) {
 				t.Fatalf("session %d outlived its TTL", i+1)
 			}
 		}
@@ -366,7 +367,7 @@ func TestRefusedEntryGetsANewStamp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
 		r.start()
-		r.openSessions(1, 10*fsm.Second)
+		r.openSessions(1, 10*api.Second)
 		before := r.machine.Facts().Now
 		left := 5
 		r.setGate(func() error {
@@ -445,31 +446,31 @@ func TestOutcomesReachTheirNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
 		r.start()
-		r.openSessions(2, 10*fsm.Second)
+		r.openSessions(2, 10*api.Second)
 		a, b := new(remoteNode), new(remoteNode)
-		acquire := func(id fsm.SessionID, seq fsm.Seq) fsm.Command {
-			return fsm.Command{
-				Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Wait: fsm.Forever,
-				Specs: []fsm.LockSpec{{Name: "n", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+		acquire := func(id api.SessionID, seq api.Seq) api.Command {
+			return api.Command{
+				Op: api.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Wait: api.Forever,
+				Specs: []api.LockSpec{{Name: "n", Kind: api.KindLock, Mode: api.Exclusive}},
 			}
 		}
 		r.Inbox.PutAll(a, encoded(acquire(1, 1)))
 		r.Inbox.PutAll(b, encoded(acquire(2, 1)))
 		synctest.Wait()
 		first := a.received()
-		if len(first) != 1 || first[0].Result.Status != fsm.StatusOK {
+		if len(first) != 1 || first[0].Result.Status != api.StatusOK {
 			t.Fatalf("a got %+v", first)
 		}
-		if got := b.received(); len(got) != 1 || got[0].Result.Status != fsm.StatusQueued {
+		if got := b.received(); len(got) != 1 || got[0].Result.Status != api.StatusQueued {
 			t.Fatalf("b got %+v", got)
 		}
-		release := fsm.Command{Op: fsm.OpRelease, Session: 1, Incarnation: 1, Seq: 2, Grant: first[0].Result.Grant}
+		release := api.Command{Op: api.OpRelease, Session: 1, Incarnation: 1, Seq: 2, Grant: first[0].Result.Grant}
 		r.Inbox.PutAll(a, encoded(release))
 		synctest.Wait()
 		if got := a.received(); len(got) != 2 || got[1].Key != release.Key() {
 			t.Errorf("a got %+v", got)
 		}
-		if got := b.received(); len(got) != 2 || got[1].Kind != fsm.OutcomeGranted || got[1].Event != 1 {
+		if got := b.received(); len(got) != 2 || got[1].Kind != api.OutcomeGranted || got[1].Event != 1 {
 			t.Errorf("b got %+v; want its grant", got)
 		}
 		// Session 2 moves to a, and b disconnects.
@@ -484,7 +485,7 @@ func TestOutcomesReachTheirNode(t *testing.T) {
 		r.Inbox.putCommand(clustertest.Renewal(1, 1))
 		time.Sleep(11 * time.Second)
 		synctest.Wait()
-		if got := a.received(); len(got) != 5 || got[4].Kind != fsm.OutcomeEnded || got[4].Key.Session != 2 {
+		if got := a.received(); len(got) != 5 || got[4].Kind != api.OutcomeEnded || got[4].Key.Session != 2 {
 			t.Errorf("a got %+v; want the end of session 2", got)
 		}
 		r.end()
@@ -497,12 +498,12 @@ func TestOutcomesReachTheirNode(t *testing.T) {
 // A remoteNode records the outcomes that are returned to it.
 type remoteNode struct {
 	mu     sync.Mutex
-	queued []fsm.Outcome
-	all    []fsm.Outcome
+	queued []api.Outcome
+	all    []api.Outcome
 	gone   bool
 }
 
-func (f *remoteNode) Return(o *fsm.Outcome, _ uint32, _ fsm.Index) bool {
+func (f *remoteNode) Return(o *api.Outcome, _ uint32, _ api.Index) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.queued = append(f.queued, *o)
@@ -515,7 +516,7 @@ func (f *remoteNode) Flush() {
 	f.all, f.queued = append(f.all, f.queued...), nil
 }
 
-func (f *remoteNode) received() []fsm.Outcome {
+func (f *remoteNode) received() []api.Outcome {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Clone(f.all)
@@ -534,13 +535,13 @@ func TestReadOfAnotherNodeIsAwaited(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
 		r.start()
 		synctest.Wait()
-		read := fsm.Command{Op: fsm.OpRead, Nonce: fsm.Nonce{Hi: 1}}
+		read := api.Command{Op: api.OpRead, Nonce: api.Nonce{Hi: 1}}
 		r.Inbox.putCommand(&read)
 		synctest.Wait()
 		r.Inbox.PutAll(new(remoteNode), encoded(read))
 		synctest.Wait()
 		r.end()
-		if n := len(r.committed()); n != 3 || !slices.Equal(r.awaited, []fsm.Index{3003}) {
+		if n := len(r.committed()); n != 3 || !slices.Equal(r.awaited, []api.Index{3003}) {
 			t.Errorf("%d entries; awaited %v", n, r.awaited)
 		}
 	})
@@ -552,7 +553,7 @@ func TestRefusedByRaft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
 		r.start()
-		r.openSessions(1, 10*fsm.Second)
+		r.openSessions(1, 10*api.Second)
 		left := 3
 		r.setGate(func() error {
 			left--
@@ -563,11 +564,11 @@ func TestRefusedByRaft(t *testing.T) {
 		})
 		before := len(r.committed())
 		s := new(remoteNode)
-		r.Inbox.PutAll(s, encoded(fsm.Command{Op: fsm.OpAcquire, Session: 1, Incarnation: 1, Seq: 1,
-			Specs: []fsm.LockSpec{{Name: "n", Kind: fsm.KindLock, Mode: fsm.Exclusive}}}))
+		r.Inbox.PutAll(s, encoded(api.Command{Op: api.OpAcquire, Session: 1, Incarnation: 1, Seq: 1,
+			Specs: []api.LockSpec{{Name: "n", Kind: api.KindLock, Mode: api.Exclusive}}}))
 		time.Sleep(4 * retryAfter)
 		synctest.Wait()
-		if got := s.received(); len(got) != 1 || got[0].Result.Status != fsm.StatusOK {
+		if got := s.received(); len(got) != 1 || got[0].Result.Status != api.StatusOK {
 			t.Errorf("got %+v", got)
 		}
 		if n := len(r.committed()) - before; n != 1 {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Applying an entry blocks all clients, so an entry stops running commands when its step budget is
@@ -34,7 +35,7 @@ const (
 // not wait behind the same identity's expensive commands.
 type source struct {
 	identity string
-	op       fsm.Op
+	op       api.Op
 	request  byte // the kind of an OpKeyspace
 }
 
@@ -94,7 +95,7 @@ type queues struct {
 	waiting  int // commands
 	bytes    int
 	begin    int // initial cost of a previously empty queue: the lowest, so idling earns no credit
-	scratch  []fsm.Command
+	scratch  []api.Command
 }
 
 func newQueues(onFull func()) queues {
@@ -106,7 +107,7 @@ func (l *queues) of(raw []byte) *queue {
 	l.scratch, _, _ = fsm.DecodeCommands(raw, l.scratch[:0], nil) // the inbox holds only valid commands
 	c := &l.scratch[0]
 	s := source{identity: c.Identity, op: c.Op}
-	if c.Op == fsm.OpKeyspace && c.Body != "" {
+	if c.Op == api.OpKeyspace && c.Body != "" {
 		s.request = c.Body[0]
 	}
 	q := l.bySource[s]
@@ -166,7 +167,7 @@ func (l *queues) fill(e *proposal) {
 	for cost := 0; len(next) > 0 && cost < entrySteps && len(e.items) < fsm.CommandsMax; {
 		q := next[0]
 		c := q.next()
-		if len(e.raw)+len(c.raw) > fsm.EntrySizeMax-entryTail {
+		if len(e.raw)+len(c.raw) > api.EntrySizeMax-entryTail {
 			return // it goes first in the next entry
 		}
 		cost += max(q.expected(), sizeCost(len(c.raw)))
@@ -186,7 +187,7 @@ func (l *queues) fill(e *proposal) {
 
 // sizeCost returns a command's minimum cost: the same share of an entry's step budget as it takes
 // of the entry's size.
-func sizeCost(size int) int { return size * entrySteps / fsm.EntrySizeMax }
+func sizeCost(size int) int { return size * entrySteps / api.EntrySizeMax }
 
 // settle charges each source for its commands in an entry, and requeues those that did not run.
 func (l *queues) settle(e *proposal) {

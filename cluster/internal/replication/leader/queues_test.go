@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
@@ -19,8 +20,8 @@ func TestCostlyCommandsDoNotDelayOthers(t *testing.T) {
 		const costly, cheap = 500, 50
 		r := newTestProposer(t, clustertest.Clock())
 		r.start()
-		r.Inbox.putCommand(&fsm.Command{Op: fsm.OpLevel, Nonce: fsm.Nonce{Hi: 2}, Level: fsm.LevelLatest})
-		r.openSessions(2, fsm.Hour)
+		r.Inbox.putCommand(&api.Command{Op: api.OpLevel, Nonce: api.Nonce{Hi: 2}, Level: api.LevelLatest})
+		r.openSessions(2, api.Hour)
 		first := r.machine.View().LastToken()
 		before := len(r.committed())
 		blocked := make(chan struct{})
@@ -35,21 +36,21 @@ func TestCostlyCommandsDoNotDelayOthers(t *testing.T) {
 		}
 		body := fsm.AppendKeyspaceRequest(nil, &keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: puts}})
 		for i := range costly {
-			r.Inbox.putCommand(&fsm.Command{
-				Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: fsm.Seq(i + 1), Mark: 1, Body: string(body),
+			r.Inbox.putCommand(&api.Command{
+				Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: api.Seq(i + 1), Mark: 1, Body: string(body),
 			})
 		}
 		for i := range cheap {
-			r.Inbox.putCommand(&fsm.Command{
-				Op: fsm.OpAcquire, Session: 2, Incarnation: 1, Seq: fsm.Seq(i + 1), Mark: 1,
-				Specs: []fsm.LockSpec{{Name: "n" + strconv.Itoa(i), Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+			r.Inbox.putCommand(&api.Command{
+				Op: api.OpAcquire, Session: 2, Incarnation: 1, Seq: api.Seq(i + 1), Mark: 1,
+				Specs: []api.LockSpec{{Name: "n" + strconv.Itoa(i), Kind: api.KindLock, Mode: api.Exclusive}},
 			})
 		}
 		synctest.Wait()
 		held, entries := []uint32{}, 0
 		r.setGate(func() error {
 			r.machine.Look(0, func(v fsm.BriefView) {
-				v.Sessions(1, 1, func(g fsm.SessionSummary) { held = append(held, g.Holds) })
+				v.Sessions(1, 1, func(g api.SessionSummary) { held = append(held, g.Holds) })
 			})
 			entries++
 			return nil
@@ -85,14 +86,14 @@ func TestHighLoadIsWrittenOnce(t *testing.T) {
 		const sessions, each = 40, 1000
 		r := newTestProposer(t, clustertest.Clock())
 		r.start()
-		r.openSessions(sessions, fsm.Hour)
+		r.openSessions(sessions, api.Hour)
 		before := len(r.committed())
 		blocked := make(chan struct{})
 		r.setGate(func() error { <-blocked; return nil })
 		for i := range sessions * each {
-			r.Inbox.putCommand(&fsm.Command{
-				Op: fsm.OpAcquire, Session: fsm.SessionID(i%sessions + 1), Incarnation: 1, Seq: fsm.Seq(i/sessions + 1), Mark: 1,
-				Specs: []fsm.LockSpec{{Name: strconv.Itoa(i), Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+			r.Inbox.putCommand(&api.Command{
+				Op: api.OpAcquire, Session: api.SessionID(i%sessions + 1), Incarnation: 1, Seq: api.Seq(i/sessions + 1), Mark: 1,
+				Specs: []api.LockSpec{{Name: strconv.Itoa(i), Kind: api.KindLock, Mode: api.Exclusive}},
 			})
 			if i < sessions {
 				synctest.Wait() // fills the pipeline, so that no entry's size depends on scheduling
@@ -119,8 +120,8 @@ func TestHighLoadIsWrittenOnce(t *testing.T) {
 
 // write returns an etcd client's command.
 func write(identity string, seq, size int) []byte {
-	return fsm.AppendCommand(nil, &fsm.Command{
-		Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: fsm.Seq(seq), Mark: 1, Identity: identity,
+	return api.AppendCommand(nil, &api.Command{
+		Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: api.Seq(seq), Mark: 1, Identity: identity,
 		Body: strings.Repeat("x", size+1),
 	})
 }
@@ -138,9 +139,9 @@ func testQueues() queues {
 // flood of them does not delay the session's owner.
 func TestCommandsAreChargedToTheirSender(t *testing.T) {
 	l := testQueues()
-	for _, op := range []fsm.Op{fsm.OpAttach, fsm.OpResume, fsm.OpRenew, fsm.OpAcquire, fsm.OpRelease, fsm.OpClose} {
-		from := func(identity string, id fsm.SessionID) *queue {
-			return l.of(fsm.AppendCommand(nil, &fsm.Command{Op: op, Session: id, Incarnation: 1, Seq: 1, Identity: identity}))
+	for _, op := range []api.Op{api.OpAttach, api.OpResume, api.OpRenew, api.OpAcquire, api.OpRelease, api.OpClose} {
+		from := func(identity string, id api.SessionID) *queue {
+			return l.of(api.AppendCommand(nil, &api.Command{Op: op, Session: id, Incarnation: 1, Seq: 1, Identity: identity}))
 		}
 		if from("owner", 1) == from("stranger", 1) || from("owner", 1) == from("", 1) ||
 			from("owner", 1) != from("owner", 2) {
@@ -151,7 +152,7 @@ func TestCommandsAreChargedToTheirSender(t *testing.T) {
 
 // runNext composes the next entry and runs as many commands as its step budget allows. It returns
 // the commands that ran.
-func (l *queues) runNext(t *testing.T, cost func(*fsm.Command) int) (ran []fsm.Command) {
+func (l *queues) runNext(t *testing.T, cost func(*api.Command) int) (ran []api.Command) {
 	e := &proposal{batch: batch{raw: fsm.AppendEntryHeader(nil)}}
 	start := len(e.raw)
 	l.fill(e)
@@ -192,7 +193,7 @@ func TestIdentitiesShareEntries(t *testing.T) {
 		var one batch
 		one.addRaw(write("little", n+1, 0))
 		l.add(&one)
-		for _, c := range l.runNext(t, func(c *fsm.Command) int { return costs[c.Identity] }) {
+		for _, c := range l.runNext(t, func(c *api.Command) int { return costs[c.Identity] }) {
 			used[c.Identity] += max(costs[c.Identity], sizeCost(len(c.Body)))
 		}
 		if n > 1 && used["little"] < n*costs["little"] {
@@ -227,7 +228,7 @@ func TestFullQueuesDropTheirOwnCommands(t *testing.T) {
 		}
 		ran := ""
 		for dropped = 0; l.waiting > 0; {
-			for _, c := range l.runNext(t, func(*fsm.Command) int { return 1 }) {
+			for _, c := range l.runNext(t, func(*api.Command) int { return 1 }) {
 				ran += c.Identity
 			}
 		}
@@ -246,9 +247,9 @@ func TestCommandsKeepTheirOrder(t *testing.T) {
 		all.addRaw(write("a", i+1, 0))
 	}
 	l.add(&all)
-	var order []fsm.Seq
+	var order []api.Seq
 	for l.waiting > 0 {
-		for _, c := range l.runNext(t, func(c *fsm.Command) int { return 1000 * int(c.Seq) }) {
+		for _, c := range l.runNext(t, func(c *api.Command) int { return 1000 * int(c.Seq) }) {
 			order = append(order, c.Seq)
 		}
 	}
@@ -324,10 +325,10 @@ func TestQueueLimit(t *testing.T) {
 // Etcd requests of different kinds have different costs, so they do not share a queue.
 func TestRequestKindsHaveTheirOwnQueues(t *testing.T) {
 	l := testQueues()
-	of := func(op fsm.Op, body string) *queue {
-		return l.of(fsm.AppendCommand(nil, &fsm.Command{Op: op, Session: 1, Incarnation: 1, Seq: 1, Body: body}))
+	of := func(op api.Op, body string) *queue {
+		return l.of(api.AppendCommand(nil, &api.Command{Op: op, Session: 1, Incarnation: 1, Seq: 1, Body: body}))
 	}
-	if of(fsm.OpKeyspace, "a1") == of(fsm.OpKeyspace, "b1") || of(fsm.OpKeyspace, "a1") != of(fsm.OpKeyspace, "a2") {
+	if of(api.OpKeyspace, "a1") == of(api.OpKeyspace, "b1") || of(api.OpKeyspace, "a1") != of(api.OpKeyspace, "a2") {
 		t.Error("the queue does not depend on the kind alone")
 	}
 }
@@ -341,7 +342,7 @@ func TestCommandsThatDidNotRun(t *testing.T) {
 	p.compose(e)
 	e.done.Costs = []int{entrySteps}
 	p.queues.settle(e)
-	ran := p.queues.runNext(t, func(*fsm.Command) int { return 1 })
+	ran := p.queues.runNext(t, func(*api.Command) int { return 1 })
 	if len(ran) != 2 || ran[0].Seq != 2 || ran[1].Seq != 3 || len(p.queues.bySource)+p.queues.bytes != 0 {
 		t.Errorf("ran %+v, with %d queues and %d bytes left", ran, len(p.queues.bySource), p.queues.bytes)
 	}
@@ -351,7 +352,7 @@ func TestCommandsThatDidNotRun(t *testing.T) {
 func TestFillStops(t *testing.T) {
 	for expected, want := range map[int]int{entrySteps / 2: 2, 0: fsm.CommandsMax} {
 		l, e := testQueues(), new(proposal)
-		raw := fsm.AppendCommand(nil, clustertest.Renewal(1, 1))
+		raw := api.AppendCommand(nil, clustertest.Renewal(1, 1))
 		q := l.of(raw)
 		q.recent = expected * recentCommands
 		q.deferred = slices.Repeat([]command{{raw: raw}}, want)

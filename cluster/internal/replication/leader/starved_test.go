@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A leader that gets the CPU for only a tenth of each second stays the leader, because its pauses
@@ -20,7 +20,7 @@ func TestSessionsSurviveAStarvedLeader(t *testing.T) {
 		born := time.Now()
 		r := newTestProposer(t, func() time.Duration { return time.Since(born) + paused })
 		r.start()
-		r.openSessions(n, fsm.TTLMin)
+		r.openSessions(n, api.TTLMin)
 		for second := range seconds {
 			time.Sleep(2 * clockInterval)
 			synctest.Wait()
@@ -31,11 +31,11 @@ func TestSessionsSurviveAStarvedLeader(t *testing.T) {
 				time.Sleep(clockInterval) // the clock advances before the renewals are read
 			}
 			for i := range n {
-				r.Inbox.putCommand(clustertest.Renewal(fsm.SessionID(i+1), fsm.Seq(second+1)))
+				r.Inbox.putCommand(clustertest.Renewal(api.SessionID(i+1), api.Seq(second+1)))
 			}
 			synctest.Wait()
 			for i := range n {
-				if !r.sessionExists(fsm.SessionID(i + 1)) {
+				if !r.sessionExists(api.SessionID(i + 1)) {
 					t.Fatalf("session %d died in second %d", i+1, second)
 				}
 			}

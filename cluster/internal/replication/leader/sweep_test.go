@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Five thousand sessions expire at the same moment. Each entry ends a thousand of them, and the
@@ -17,7 +18,7 @@ func TestManySessionsExpireTogether(t *testing.T) {
 		const n = 5*fsm.SweepMax + 1
 		r := newTestProposer(t, clustertest.Clock())
 		r.start()
-		r.openSessions(n, fsm.Second)
+		r.openSessions(n, api.Second)
 		before := len(r.committed())
 		var ended []int
 		var at []time.Duration
@@ -56,17 +57,17 @@ func TestManyDeadlinesOneByOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
 		r.start()
-		r.openSessions(2, 60*fsm.Second)
-		ask := func(id fsm.SessionID, seq fsm.Seq, wait fsm.Duration) {
-			r.Inbox.putCommand(&fsm.Command{
-				Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: 1, Wait: wait, Owner: strconv.Itoa(int(seq)),
-				Specs: []fsm.LockSpec{{Name: "n", Kind: fsm.KindLock, Mode: fsm.Exclusive}},
+		r.openSessions(2, 60*api.Second)
+		ask := func(id api.SessionID, seq api.Seq, wait api.Duration) {
+			r.Inbox.putCommand(&api.Command{
+				Op: api.OpAcquire, Session: id, Incarnation: 1, Seq: seq, Mark: 1, Wait: wait, Owner: strconv.Itoa(int(seq)),
+				Specs: []api.LockSpec{{Name: "n", Kind: api.KindLock, Mode: api.Exclusive}},
 			})
 		}
 		ask(1, 1, 0)
 		synctest.Wait()
 		for i := range 1000 {
-			ask(2, fsm.Seq(i+1), fsm.Second+fsm.Duration(i)*fsm.Millisecond)
+			ask(2, api.Seq(i+1), api.Second+api.Duration(i)*api.Millisecond)
 		}
 		synctest.Wait()
 		if waits := r.machine.Counts().Waiters; waits != 1000 {
@@ -92,8 +93,8 @@ func TestDeadlinesExpireWithOtherEntries(t *testing.T) {
 		r := newTestProposer(t, clustertest.Clock())
 		r.start()
 		for i := range 10 {
-			r.Inbox.putCommand(&fsm.Command{
-				Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1, Lo: uint64(i)}, TTL: fsm.Second + fsm.Duration(i)*fsm.Millisecond,
+			r.Inbox.putCommand(&api.Command{
+				Op: api.OpOpen, Nonce: api.Nonce{Hi: 1, Lo: uint64(i)}, TTL: api.Second + api.Duration(i)*api.Millisecond,
 			})
 		}
 		synctest.Wait()
@@ -101,13 +102,13 @@ func TestDeadlinesExpireWithOtherEntries(t *testing.T) {
 		synctest.Wait()
 		before := len(r.committed())
 		time.Sleep(5 * time.Millisecond)
-		r.Inbox.putCommand(&fsm.Command{Op: fsm.OpRead, Nonce: fsm.Nonce{Hi: 2}})
+		r.Inbox.putCommand(&api.Command{Op: api.OpRead, Nonce: api.Nonce{Hi: 2}})
 		synctest.Wait()
 		if n := len(r.committed()) - before; n != 1 {
 			t.Errorf("%d entries, want the read's", n)
 		}
 		for i := range 10 {
-			if dead := i <= 5; r.sessionExists(fsm.SessionID(i+1)) == dead {
+			if dead := i <= 5; r.sessionExists(api.SessionID(i+1)) == dead {
 				t.Errorf("session %d is dead: %v", i+1, !dead)
 			}
 		}
@@ -121,11 +122,11 @@ func TestRenewalsShareEntries(t *testing.T) {
 		const n = 10_000
 		r := newTestProposer(t, clustertest.Clock())
 		r.start()
-		r.openSessions(n, 10*fsm.Second)
+		r.openSessions(n, 10*api.Second)
 		before, begun := len(r.committed()), time.Now()
 		for round := range 3 {
 			for i := range n {
-				r.Inbox.putCommand(clustertest.Renewal(fsm.SessionID(i+1), fsm.Seq(round+1)))
+				r.Inbox.putCommand(clustertest.Renewal(api.SessionID(i+1), api.Seq(round+1)))
 				if i%10 == 9 {
 					time.Sleep(3333 * time.Microsecond) // 3.3 s for all
 				}
@@ -138,7 +139,7 @@ func TestRenewalsShareEntries(t *testing.T) {
 			t.Errorf("%d entries for %d renewals, at most %d wanted", got, 3*n, most)
 		}
 		for i := range n {
-			if !r.sessionExists(fsm.SessionID(i + 1)) {
+			if !r.sessionExists(api.SessionID(i + 1)) {
 				t.Fatalf("session %d died", i+1)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A takeover takes a while to commit. It is preceded in the log by entries that the previous leader
@@ -14,7 +15,7 @@ import (
 // be counted twice.
 func TestNothingCountsBeforeTakeover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const theirs = fsm.Instant(40 * fsm.Second)
+		const theirs = api.Instant(40 * api.Second)
 		r := newTestProposer(t, clustertest.Clock())
 		hold := make(chan struct{})
 		first := true
@@ -38,7 +39,7 @@ func TestNothingCountsBeforeTakeover(t *testing.T) {
 		})
 		r.start()
 		time.Sleep(countedMax / 2) // short enough to be counted completely
-		r.Inbox.putCommand(&fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1}, TTL: fsm.Second})
+		r.Inbox.putCommand(&api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: api.Second})
 		close(hold)
 		synctest.Wait()
 		r.end()
@@ -53,11 +54,11 @@ func TestNothingCountsBeforeTakeover(t *testing.T) {
 // must not gain an hour because the leader fails. But if another node has led since, the sessions
 // that it renewed must not lose that hour.
 func TestTakeoverContinuesTheClock(t *testing.T) {
-	const last, heard = fsm.Instant(60 * fsm.Second), fsm.Instant(3660 * fsm.Second)
+	const last, heard = api.Instant(60 * api.Second), api.Instant(3660 * api.Second)
 	for _, c := range []struct {
 		what string
-		of   fsm.Term // the reading's term
-		want fsm.Instant
+		of   api.Term // the reading's term
+		want api.Instant
 	}{
 		{"the leader before", 2, heard},
 		{"an earlier leader", 1, last},
@@ -72,7 +73,7 @@ func TestTakeoverContinuesTheClock(t *testing.T) {
 				}
 				r.term = 3
 				r.start()
-				r.Inbox.putCommand(&fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 1}, TTL: fsm.Second})
+				r.Inbox.putCommand(&api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: api.Second})
 				synctest.Wait()
 				r.end()
 				if got := r.committed(); len(got) != 3 || got[2].Now != c.want {

@@ -11,13 +11,14 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // An Applied is what Apply returns to the proposer of an entry.
 type Applied struct {
 	Facts
-	Outcomes []fsm.Outcome
-	Before   fsm.Term // term of the previous entry, ignoring takeovers; 0 if a snapshot replaced it
+	Outcomes []api.Outcome
+	Before   api.Term // term of the previous entry, ignoring takeovers; 0 if a snapshot replaced it
 
 	Costs []int // see fsm.State.Costs
 
@@ -35,8 +36,8 @@ func (a *Applied) Recycle() {
 
 // copyOutcomes copies outcomes, if possible into recycled memory. They are the largest allocation
 // for an entry.
-func (m *Machine) copyOutcomes(outcomes []fsm.Outcome) []fsm.Outcome {
-	if buffer, ok := m.outcomeBuffers.Get().(*[]fsm.Outcome); ok {
+func (m *Machine) copyOutcomes(outcomes []api.Outcome) []api.Outcome {
+	if buffer, ok := m.outcomeBuffers.Get().(*[]api.Outcome); ok {
 		return append((*buffer)[:0], outcomes...)
 	}
 	return slices.Clone(outcomes)
@@ -57,15 +58,15 @@ func (m *Machine) Apply(log *raft.Log) any {
 		return err
 	}
 	before := m.term
-	if c := m.entry.Commands; len(c) != 1 || c[0].Op != fsm.OpTakeover { // a bare takeover renews nothing
-		m.term = fsm.Term(log.Term)
+	if c := m.entry.Commands; len(c) != 1 || c[0].Op != api.OpTakeover { // a bare takeover renews nothing
+		m.term = api.Term(log.Term)
 	}
 	m.Journal(facts.Chain)
 	if d := m.Mismatch(); d != nil {
 		return d.Why
 	}
-	if err := m.Callers.Applied(fsm.Index(log.Index), outcomes, m.entry.Sum, m.View); err != nil {
-		err = m.responseMismatch(fsm.Index(log.Index), err)
+	if err := m.Callers.Applied(api.Index(log.Index), outcomes, m.entry.Sum, m.View); err != nil {
+		err = m.responseMismatch(api.Index(log.Index), err)
 		m.Callers.Respond(err)
 		return err
 	}
@@ -83,7 +84,7 @@ func (m *Machine) Apply(log *raft.Log) any {
 }
 
 // applyEntry applies an entry to the state. The outcomes are valid until the next call.
-func (m *Machine) applyEntry(log *raft.Log) (_ []fsm.Outcome, _ Facts, err error) {
+func (m *Machine) applyEntry(log *raft.Log) (_ []api.Outcome, _ Facts, err error) {
 	if err := fsm.DecodeEntry(log.Data, &m.entry); err != nil {
 		return nil, Facts{}, unreadable(fmt.Sprintf("entry %d", log.Index), err)
 	}
@@ -96,9 +97,9 @@ func (m *Machine) applyEntry(log *raft.Log) (_ []fsm.Outcome, _ Facts, err error
 			err = fmt.Errorf("%w: applying entry %d panicked: %v\n%s", failure.ErrCorrupt, log.Index, p, debug.Stack())
 		}
 	}()
-	m.verifyLocked(fsm.Index(log.Index), m.entry.Check)
+	m.verifyLocked(api.Index(log.Index), m.entry.Check)
 	first := m.state.Keyspace().First()
-	outcomes := m.state.Apply(fsm.Index(log.Index), fsm.Term(log.Term), &m.entry)
+	outcomes := m.state.Apply(api.Index(log.Index), api.Term(log.Term), &m.entry)
 	if m.Mismatch() == nil {
 		m.Changes.Add(m.state.Applied(), m.state.Changes())
 	}
@@ -107,7 +108,7 @@ func (m *Machine) applyEntry(log *raft.Log) (_ []fsm.Outcome, _ Facts, err error
 	}
 	m.freezeLocked(m.facts.Now)
 	m.publishLocked()
-	m.counts.count(fsm.Index(log.Index), len(log.Data), m.entry.Commands, outcomes)
+	m.counts.count(api.Index(log.Index), len(log.Data), m.entry.Commands, outcomes)
 	m.counts.Unchecked += m.state.Unchecked()
 	m.counts.StepsMax = max(m.counts.StepsMax, m.state.Steps())
 	m.installs = 0
@@ -117,7 +118,7 @@ func (m *Machine) applyEntry(log *raft.Log) (_ []fsm.Outcome, _ Facts, err error
 // unreadable returns the fatal error for an entry or snapshot that cannot be decoded. Data from
 // another build is not reported as corrupt.
 func unreadable(what string, err error) error {
-	if errors.Is(err, fsm.ErrLevel) || errors.Is(err, fsm.ErrFormat) {
+	if errors.Is(err, api.ErrLevel) || errors.Is(err, fsm.ErrFormat) {
 		return fmt.Errorf("%s: %w", what, err)
 	}
 	return fmt.Errorf("%w: %s: %w", failure.ErrCorrupt, what, err)

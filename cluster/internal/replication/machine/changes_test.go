@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -15,10 +16,10 @@ import (
 // acquireAndRelease acquires and releases one name in each of n entries.
 func (m *testMachine) acquireAndRelease(n int) {
 	for range n {
-		c := fsm.Command{Session: 1, Incarnation: 1, Seq: fsm.Seq(2 * m.index), Mark: fsm.Seq(2 * m.index)}
+		c := api.Command{Session: 1, Incarnation: 1, Seq: api.Seq(2 * m.index), Mark: api.Seq(2 * m.index)}
 		take, leave := c, c
-		take.Op, take.Specs = fsm.OpAcquire, []fsm.LockSpec{backend.Exclusive(fmt.Sprint("n", m.index+1))}
-		leave.Op, leave.Seq, leave.Target = fsm.OpAbandon, c.Seq+1, c.Seq
+		take.Op, take.Specs = api.OpAcquire, []api.LockSpec{backend.Exclusive(fmt.Sprint("n", m.index+1))}
+		leave.Op, leave.Seq, leave.Target = api.OpAbandon, c.Seq+1, c.Seq
 		m.run(fsm.Check{}, take, leave)
 	}
 }
@@ -31,7 +32,7 @@ func TestChangesOfAnInstalledState(t *testing.T) {
 	m.acquireAndRelease(3)
 	early, err := m.Changes.Follow(1)
 	require.NoError(t, err)
-	if all, err := early.Next(t.Context(), make([]fsm.Change, 0, 10)); err != nil || len(all) != 6 ||
+	if all, err := early.Next(t.Context(), make([]api.Change, 0, 10)); err != nil || len(all) != 6 ||
 		all[0].Name != "n2" || all[5].Index != 4 {
 		t.Errorf("%+v, %v", all, err)
 	}
@@ -65,21 +66,21 @@ func BenchmarkChanges(b *testing.B) {
 				names[i] = fmt.Sprintf("lock/%04d", i)
 			}
 			m.state.Watch(keeps)
-			seq, commands := fsm.Seq(0), make([]fsm.Command, batch)
-			next := func() fsm.Command {
+			seq, commands := api.Seq(0), make([]api.Command, batch)
+			next := func() api.Command {
 				seq++
-				return fsm.Command{Session: 1, Incarnation: 1, Seq: seq, Mark: seq}
+				return api.Command{Session: 1, Incarnation: 1, Seq: seq, Mark: seq}
 			}
 			b.ReportAllocs()
 			for n := 0; n < b.N; n += batch {
 				for i := range commands {
 					commands[i] = next()
-					commands[i].Op, commands[i].Specs = fsm.OpAcquire, []fsm.LockSpec{backend.Exclusive(names[i])}
+					commands[i].Op, commands[i].Specs = api.OpAcquire, []api.LockSpec{backend.Exclusive(names[i])}
 				}
 				m.run(fsm.Check{}, commands...)
 				for i := range commands {
 					commands[i] = next()
-					commands[i].Op, commands[i].Grant = fsm.OpRelease, m.outcomes[i].Result.Grant
+					commands[i].Op, commands[i].Grant = api.OpRelease, m.outcomes[i].Result.Grant
 				}
 				m.run(fsm.Check{}, commands...)
 			}

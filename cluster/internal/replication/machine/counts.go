@@ -3,7 +3,7 @@ package machine
 import (
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Sizes of the arrays in Counts. They have headroom so that a new op or status does not change the
@@ -28,11 +28,11 @@ type Counts struct {
 
 	Sessions, Grants, Waiters int
 	Cached                    int // grants
-	LastToken                 fsm.Token
+	LastToken                 api.Token
 	Keys, Leases              int // in the etcd keyspace
 }
 
-func (t *Counts) count(index fsm.Index, bytes int, commands []fsm.Command, outcomes []fsm.Outcome) {
+func (t *Counts) count(index api.Index, bytes int, commands []api.Command, outcomes []api.Outcome) {
 	t.Entries++
 	t.EntryBytes += uint64(bytes)
 	for i := range commands {
@@ -44,24 +44,24 @@ func (t *Counts) count(index fsm.Index, bytes int, commands []fsm.Command, outco
 			continue // a renewal has resent it
 		}
 		switch o.Kind {
-		case fsm.OutcomeResponse:
+		case api.OutcomeResponse:
 			t.Responses[min(int(o.Result.Status), StatusesCounted-1)]++
-		case fsm.OutcomeGranted:
-			if o.Result.Status == fsm.StatusTimeout {
+		case api.OutcomeGranted:
+			if o.Result.Status == api.StatusTimeout {
 				t.ExpiredWaits++
 			}
-		case fsm.OutcomeLoss:
+		case api.OutcomeLoss:
 			switch o.Result.Status {
-			case fsm.StatusMaxHold:
+			case api.StatusMaxHold:
 				t.ExpiredGrants++
-			case fsm.StatusRecallTimeout:
+			case api.StatusRecallTimeout:
 				t.RecallTimeouts++
 			default: // other losses have no counter here
 			}
-		case fsm.OutcomeRecall:
+		case api.OutcomeRecall:
 			t.Recalls++
-		case fsm.OutcomeEnded:
-			if o.Result.Status == fsm.StatusSessionGone {
+		case api.OutcomeEnded:
+			if o.Result.Status == api.StatusSessionGone {
 				t.ExpiredSessions++
 			}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
@@ -35,8 +36,8 @@ var digestTable = crc64.MakeTable(crc64.ECMA)
 
 // freezeLocked captures the state if a digest is due. before is the machine time before the last
 // entry. The choice depends only on the log, so all nodes pick the same entries.
-func (m *Machine) freezeLocked(before fsm.Instant) {
-	every := fsm.Instant(m.DigestEvery)
+func (m *Machine) freezeLocked(before api.Instant) {
+	every := api.Instant(m.DigestEvery)
 	if m.state.Now()/every == before/every {
 		return
 	}
@@ -47,7 +48,7 @@ func (m *Machine) freezeLocked(before fsm.Instant) {
 }
 
 // DigestAt returns the state digest at index i, if this node has one.
-func (m *Machine) DigestAt(i fsm.Index) (digest uint64, known bool) {
+func (m *Machine) DigestAt(i api.Index) (digest uint64, known bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	at := slices.IndexFunc(m.digests, func(c fsm.Check) bool { return c.Index == i })

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // labeled opens a session with a different label on each node, which no outcome reveals, and
@@ -32,7 +33,7 @@ func labeled(t *testing.T, labels map[string]string) *voterGroup {
 	for _, id := range ids {
 		j.nodes[id].audit(context.Background(), Voters{
 			Self: id, IDs: func() []string { return ids },
-			Digest: func(_ context.Context, voter string, at fsm.Index) (uint64, error) {
+			Digest: func(_ context.Context, voter string, at api.Index) (uint64, error) {
 				if digest, known := j.nodes[voter].DigestAt(at); known {
 					return digest, nil
 				}
@@ -74,14 +75,14 @@ func TestDigestsAreKept(t *testing.T) {
 			m.DigestEvery = 3
 			go m.Audit(t.Context(), Voters{
 				Self: "a", IDs: func() []string { return ids },
-				Digest: func(context.Context, string, fsm.Index) (uint64, error) { return 0, io.EOF },
+				Digest: func(context.Context, string, api.Index) (uint64, error) { return 0, io.EOF },
 			})
 			const entries = 3 * (digestsKept + 1)
 			for range entries {
 				m.run(fsm.Check{})
 				synctest.Wait()
 			}
-			for i := range fsm.Index(entries + 1) {
+			for i := range api.Index(entries + 1) {
 				if _, known := m.DigestAt(i); known != (len(ids) > 1 && i%3 == 0 && i > 3) {
 					t.Errorf("voters %v: has a digest at %d: %t", ids, i, known)
 				}
@@ -98,7 +99,7 @@ func TestAuditWithoutQuorum(t *testing.T) {
 			m.Logger = slog.New(slog.NewTextHandler(log, nil))
 			m.audit(t.Context(), Voters{
 				Self: "a", IDs: func() []string { return []string{"a", "b", "c", "d"} },
-				Digest: func(_ context.Context, voter string, _ fsm.Index) (uint64, error) {
+				Digest: func(_ context.Context, voter string, _ api.Index) (uint64, error) {
 					asked[voter]++
 					if voter != "b" {
 						return 0, io.EOF

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -15,12 +16,12 @@ import (
 // report that if it has not applied the revision in question, or if it knows an older key.
 func TestNoneCreatedUntil(t *testing.T) {
 	m, queue := newTestMachine(t), keyspace.Interval{Key: "n/", End: "n0"}
-	m.run(fsm.Check{}, fsm.Command{Op: fsm.OpLevel, Level: fsm.LevelLatest}, openCommand(1))
+	m.run(fsm.Check{}, api.Command{Op: api.OpLevel, Level: api.LevelLatest}, openCommand(1))
 	change := func(o keyspace.Op) keyspace.Revision {
 		r := keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{o}}}
-		seq := fsm.Seq(m.index)
-		m.run(fsm.Check{}, fsm.Command{
-			Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Mark: seq,
+		seq := api.Seq(m.index)
+		m.run(fsm.Check{}, api.Command{
+			Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Mark: seq,
 			Body: string(fsm.AppendKeyspaceRequest(nil, &r)),
 		})
 		return m.KeyspaceRevision()
@@ -55,15 +56,15 @@ func TestNoneCreatedUntil(t *testing.T) {
 // not split a transaction.
 func TestKeyspaceEventsOfOneRevision(t *testing.T) {
 	m := newTestMachine(t)
-	m.run(fsm.Check{}, fsm.Command{Op: fsm.OpLevel, Level: fsm.LevelLatest}, openCommand(1))
+	m.run(fsm.Check{}, api.Command{Op: api.OpLevel, Level: api.LevelLatest}, openCommand(1))
 	put := func(keys ...string) {
 		r := keyspace.Request{Kind: keyspace.Transact}
 		for _, key := range keys {
 			r.Txn.Then = append(r.Txn.Then, keyspace.Op{Kind: keyspace.Put, Interval: keyspace.Interval{Key: key}})
 		}
-		seq := fsm.Seq(m.index)
-		m.run(fsm.Check{}, fsm.Command{
-			Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Mark: seq,
+		seq := api.Seq(m.index)
+		m.run(fsm.Check{}, api.Command{
+			Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: seq, Mark: seq,
 			Body: string(fsm.AppendKeyspaceRequest(nil, &r)),
 		})
 	}
@@ -86,15 +87,15 @@ func TestKeyspaceWatcherWakes(t *testing.T) {
 	put := keyspace.Request{Kind: keyspace.Transact}
 	put.Txn.Then = []keyspace.Op{{Kind: keyspace.Put, Interval: keyspace.Interval{Key: "k"}}}
 	for _, c := range []struct {
-		command fsm.Command
+		command api.Command
 		events  int
 		err     error
 	}{
-		{fsm.Command{
-			Op: fsm.OpKeyspace, Session: 1, Incarnation: 1, Seq: 1, Mark: 1,
+		{api.Command{
+			Op: api.OpKeyspace, Session: 1, Incarnation: 1, Seq: 1, Mark: 1,
 			Body: string(fsm.AppendKeyspaceRequest(nil, &put)),
 		}, 1, nil},
-		{fsm.Command{Op: fsm.OpRecover, Nonce: fsm.Nonce{Hi: 1}, Past: &fsm.Past{Epoch: 9}}, 0, keyspace.ErrCompacted},
+		{api.Command{Op: api.OpRecover, Nonce: api.Nonce{Hi: 1}, Past: &api.Past{Epoch: 9}}, 0, keyspace.ErrCompacted},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			m := newTestMachine(t)
@@ -119,7 +120,7 @@ func TestKeyspaceWatcherWakes(t *testing.T) {
 // While a lost cluster's clients might still hold locks, no etcd client is first in its queue.
 func TestGracePeriod(t *testing.T) {
 	m := newTestMachine(t)
-	m.run(fsm.Check{}, fsm.Command{Op: fsm.OpRecover, Nonce: fsm.Nonce{Hi: 1}, Past: &fsm.Past{Epoch: 9}, MaxHold: 2})
+	m.run(fsm.Check{}, api.Command{Op: api.OpRecover, Nonce: api.Nonce{Hi: 1}, Past: &api.Past{Epoch: 9}, MaxHold: 2})
 	for _, want := range []bool{true, true, false} { // each entry takes one unit of time
 		_, _, none := m.NoneCreatedUntil(m.KeyspaceRevision(), keyspace.Interval{Key: "n/", End: "n0"})
 		if m.InGracePeriod() != want || none == want {

@@ -42,6 +42,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/feed"
 )
 
@@ -75,7 +76,7 @@ type Machine struct {
 
 	// Guarded by applyMu:
 	entry              fsm.Entry // reused by Apply
-	term               fsm.Term  // of the last entry; 0 after a snapshot
+	term               api.Term  // of the last entry; 0 after a snapshot
 	installs           int       // snapshots installed since the last entry was applied
 	lastRestore        time.Duration
 	bytesSinceSnapshot int64 // bytes of log applied since the last snapshot
@@ -85,7 +86,7 @@ type Machine struct {
 	gracePeriod    atomic.Bool   // see Quiet
 	gaps           atomic.Pointer[publishedGaps]
 	proposing      atomic.Bool   // this node is the leader, so Apply returns outcomes
-	outcomeBuffers sync.Pool     // of *[]fsm.Outcome; see Applied.Recycle
+	outcomeBuffers sync.Pool     // of *[]api.Outcome; see Applied.Recycle
 	SnapshotDue    chan struct{} // capacity 1; signals that a snapshot should be taken
 
 	Options
@@ -110,9 +111,9 @@ type Options struct {
 type Callers interface {
 	// Applied collects the responses from an entry. sum is fsm.Entry.Sum; view returns the state,
 	// for callers that need it. An error means that the leader's response was different.
-	Applied(at fsm.Index, outcomes []fsm.Outcome, sum func(command int) uint32, view func() *fsm.View) error
+	Applied(at api.Index, outcomes []api.Outcome, sum func(command int) uint32, view func() *fsm.View) error
 	// Restored collects responses from a state that replaced entries.
-	Restored(at fsm.Index, lookup func(fsm.Key) (fsm.Outcome, fsm.Found))
+	Restored(at api.Index, lookup func(api.Key) (api.Outcome, fsm.Found))
 	// Respond delivers the collected responses. If failed is not nil, the node has failed and the
 	// outcomes are unknown.
 	Respond(failed error)
@@ -120,12 +121,12 @@ type Callers interface {
 
 // Facts describe the state after the last entry or snapshot, for readers outside Apply.
 type Facts struct {
-	Applied fsm.Index
-	Term    fsm.Term // of that entry
-	Now     fsm.Instant
-	Level   fsm.Level
+	Applied api.Index
+	Term    api.Term // of that entry
+	Now     api.Instant
+	Level   api.Level
 	Chain   fsm.Check
-	Due     fsm.Instant // machine time at which the next deadline expires; valid if HasDue
+	Due     api.Instant // machine time at which the next deadline expires; valid if HasDue
 	HasDue  bool
 	Awaited bool // a client on some node awaits the last entry; see fsm.State.Awaited
 
@@ -137,7 +138,7 @@ var ErrFailed = errors.New("cluster: the node has failed")
 
 func New(o Options) *Machine {
 	m := &Machine{
-		state: fsm.NewAt(fsm.LevelFirst), Options: o, SnapshotDue: make(chan struct{}, 1), mismatched: make(chan struct{}, 1),
+		state: fsm.NewAt(api.LevelFirst), Options: o, SnapshotDue: make(chan struct{}, 1), mismatched: make(chan struct{}, 1),
 		frozen: make(chan *fsm.View, 1),
 	}
 	m.DigestEvery = cmp.Or(m.DigestEvery, digestEvery)
@@ -164,16 +165,16 @@ func (m *Machine) publishLocked() {
 }
 
 // Level returns the feature level. It does not block.
-func (m *Machine) Level() fsm.Level { return fsm.Level(m.level.Load()) }
+func (m *Machine) Level() api.Level { return api.Level(m.level.Load()) }
 
 // AppliedIndex returns the index of the last applied entry. It does not block.
-func (m *Machine) AppliedIndex() fsm.Index { return fsm.Index(m.index.Load()) }
+func (m *Machine) AppliedIndex() api.Index { return api.Index(m.index.Load()) }
 
 // InGracePeriod reports whether grants are suspended because a backup was recently restored.
 func (m *Machine) InGracePeriod() bool { return m.gracePeriod.Load() }
 
 // AwaitApplied waits until entry i is applied. It returns false if ctx ends first.
-func (m *Machine) AwaitApplied(ctx context.Context, i fsm.Index) bool {
+func (m *Machine) AwaitApplied(ctx context.Context, i api.Index) bool {
 	for {
 		m.mu.Lock()
 		if m.facts.Applied >= i {
@@ -214,7 +215,7 @@ func (m *Machine) View() *fsm.View {
 
 // Look calls f with the state as of the last entry, with times as of now or of that entry,
 // whichever is later. It blocks Apply. f must not retain the view.
-func (m *Machine) Look(now fsm.Instant, f func(fsm.BriefView)) {
+func (m *Machine) Look(now api.Instant, f func(fsm.BriefView)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	f(m.state.PeekAt(now))
@@ -223,7 +224,7 @@ func (m *Machine) Look(now fsm.Instant, f func(fsm.BriefView)) {
 // ViewAt returns a view of the state as of the last entry, at a later machine time. It returns nil
 // if an expiry is due by then, which only an entry can apply, or if this node has failed or has a
 // mismatch.
-func (m *Machine) ViewAt(now fsm.Instant) *fsm.View {
+func (m *Machine) ViewAt(now api.Instant) *fsm.View {
 	m.applyMu.Lock() // let an Apply in progress report any divergence
 	defer m.applyMu.Unlock()
 	m.mu.Lock()
@@ -235,7 +236,7 @@ func (m *Machine) ViewAt(now fsm.Instant) *fsm.View {
 }
 
 // TTL returns a session's TTL, or 0 if the session does not exist.
-func (m *Machine) TTL(id fsm.SessionID) time.Duration {
+func (m *Machine) TTL(id api.SessionID) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return time.Duration(m.state.TTL(id))
@@ -272,7 +273,7 @@ func (m *Machine) Close() {
 }
 
 // lookup finds the outcome of a command other than an acquire, as of the last entry.
-func (m *Machine) lookup(k fsm.Key) (fsm.Outcome, fsm.Found) {
+func (m *Machine) lookup(k api.Key) (api.Outcome, fsm.Found) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.state.Lookup(k)
@@ -280,7 +281,7 @@ func (m *Machine) lookup(k fsm.Key) (fsm.Outcome, fsm.Found) {
 
 // undelivered returns the session's unacknowledged events, up to the number that a renewal
 // redelivers, and whether the session has ended.
-func (m *Machine) undelivered(id fsm.SessionID) (events []fsm.Outcome, ended bool) {
+func (m *Machine) undelivered(id api.SessionID) (events []api.Outcome, ended bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	events, _ = m.state.Undelivered(id, fsm.EventsResentMax)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -26,7 +27,7 @@ type testMachine struct {
 	failure error
 	index   uint64
 
-	outcomes   []fsm.Outcome // of the last entry
+	outcomes   []api.Outcome // of the last entry
 	appliedErr error         // returned by Applied for the next entry
 	responded  []error       // arguments of Respond
 	restored   int           // calls of Restored
@@ -42,28 +43,28 @@ func newTestMachine(t *testing.T) *testMachine {
 	return m
 }
 
-func (m *testMachine) Applied(_ fsm.Index, outcomes []fsm.Outcome, _ func(int) uint32, _ func() *fsm.View) error {
+func (m *testMachine) Applied(_ api.Index, outcomes []api.Outcome, _ func(int) uint32, _ func() *fsm.View) error {
 	m.outcomes = slices.Clone(outcomes)
 	return m.appliedErr
 }
 
-func (m *testMachine) Restored(fsm.Index, func(fsm.Key) (fsm.Outcome, fsm.Found)) { m.restored++ }
+func (m *testMachine) Restored(api.Index, func(api.Key) (api.Outcome, fsm.Found)) { m.restored++ }
 
 func (m *testMachine) Respond(failed error) { m.responded = append(m.responded, failed) }
 
-func (m *testMachine) run(check fsm.Check, commands ...fsm.Command) any {
+func (m *testMachine) run(check fsm.Check, commands ...api.Command) any {
 	body := fsm.AppendEntryHeader(nil)
 	for i := range commands {
-		body = fsm.AppendCommand(body, &commands[i])
+		body = api.AppendCommand(body, &commands[i])
 	}
 	m.index++
 	return m.Apply(&raft.Log{
-		Index: m.index, Term: 1, Data: fsm.SealEntry(body, 1, fsm.Instant(m.index), check, len(commands)),
+		Index: m.index, Term: 1, Data: fsm.SealEntry(body, 1, api.Instant(m.index), check, len(commands)),
 	})
 }
 
-func openCommand(n uint64) fsm.Command {
-	return fsm.Command{Op: fsm.OpOpen, Nonce: fsm.Nonce{Hi: 7, Lo: n}, TTL: 10 * fsm.Second}
+func openCommand(n uint64) api.Command {
+	return api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 7, Lo: n}, TTL: 10 * api.Second}
 }
 
 func TestMachineRespondsToCallers(t *testing.T) {
@@ -240,16 +241,16 @@ func TestViewAt(t *testing.T) {
 func TestTermBeforeATakeover(t *testing.T) {
 	m := newTestMachine(t)
 	m.SetProposing(true)
-	apply := func(term uint64, c fsm.Command) fsm.Term {
+	apply := func(term uint64, c api.Command) api.Term {
 		m.index++
-		body := fsm.AppendCommand(fsm.AppendEntryHeader(nil), &c)
+		body := api.AppendCommand(fsm.AppendEntryHeader(nil), &c)
 		out, ok := m.Apply(&raft.Log{Index: m.index, Term: term, Data: fsm.SealEntry(body, 0, 0, fsm.Check{}, 1)}).(*Applied)
 		if !ok {
 			t.Fatal("not applied")
 		}
 		return out.Before
 	}
-	takeover := func(n uint64) fsm.Command { return fsm.Command{Op: fsm.OpTakeover, Nonce: fsm.Nonce{Hi: 8, Lo: n}} }
+	takeover := func(n uint64) api.Command { return api.Command{Op: api.OpTakeover, Nonce: api.Nonce{Hi: 8, Lo: n}} }
 	apply(1, openCommand(1))
 	for term := uint64(2); term < 4; term++ {
 		if before := apply(term, takeover(term)); before != 1 {
@@ -269,7 +270,7 @@ func TestRecycle(t *testing.T) {
 	buffer := out.Outcomes
 	out.Recycle()
 	out.Recycle()
-	if out.Outcomes != nil || buffer[0] != (fsm.Outcome{}) {
+	if out.Outcomes != nil || buffer[0] != (api.Outcome{}) {
 		t.Errorf("the outcomes are still referenced: %+v", buffer)
 	}
 }
@@ -310,19 +311,19 @@ func TestSnapshotIsDueBySize(t *testing.T) {
 // slot.
 func TestCounts(t *testing.T) {
 	var got Counts
-	for kind, expired := range map[fsm.OutcomeKind]fsm.Status{
-		fsm.OutcomeGranted: fsm.StatusTimeout, fsm.OutcomeLoss: fsm.StatusMaxHold,
-		fsm.OutcomeEnded: fsm.StatusSessionGone, fsm.OutcomeResponse: 255,
+	for kind, expired := range map[api.OutcomeKind]api.Status{
+		api.OutcomeGranted: api.StatusTimeout, api.OutcomeLoss: api.StatusMaxHold,
+		api.OutcomeEnded: api.StatusSessionGone, api.OutcomeResponse: 255,
 	} {
-		ok := fsm.Outcome{Kind: kind, Result: fsm.Result{Status: fsm.StatusOK}}
-		got.count(1, 10, []fsm.Command{{Op: 255}}, []fsm.Outcome{ok, ok, {Kind: kind, Result: fsm.Result{Status: expired}}})
+		ok := api.Outcome{Kind: kind, Result: api.Result{Status: api.StatusOK}}
+		got.count(1, 10, []api.Command{{Op: 255}}, []api.Outcome{ok, ok, {Kind: kind, Result: api.Result{Status: expired}}})
 	}
-	timeout := fsm.Result{Status: fsm.StatusRecallTimeout, Index: 2, Order: 1}
-	loss := fsm.Outcome{Kind: fsm.OutcomeLoss, Event: 1, Result: timeout}
-	got.count(2, 0, nil, []fsm.Outcome{loss, loss}) // resent in the same entry
-	got.count(3, 0, nil, []fsm.Outcome{loss})
+	timeout := api.Result{Status: api.StatusRecallTimeout, Index: 2, Order: 1}
+	loss := api.Outcome{Kind: api.OutcomeLoss, Event: 1, Result: timeout}
+	got.count(2, 0, nil, []api.Outcome{loss, loss}) // resent in the same entry
+	got.count(3, 0, nil, []api.Outcome{loss})
 	want := Counts{Entries: 6, EntryBytes: 40, ExpiredSessions: 1, ExpiredGrants: 1, ExpiredWaits: 1, RecallTimeouts: 1}
-	want.Commands[OpsCounted-1], want.Responses[fsm.StatusOK], want.Responses[StatusesCounted-1] = 4, 2, 1
+	want.Commands[OpsCounted-1], want.Responses[api.StatusOK], want.Responses[StatusesCounted-1] = 4, 2, 1
 	if got != want {
 		t.Errorf("got %+v\nwant %+v", got, want)
 	}

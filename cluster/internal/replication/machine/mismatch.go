@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
@@ -17,7 +18,7 @@ type Mismatch struct {
 	Why      error
 	Resolved chan struct{} // closed when a quorum has agreed with this node
 	// from is the first index at which another node's agreement counts.
-	from fsm.Index
+	from api.Index
 	// witness is false if the only evidence against this node is an entry that it replayed from its
 	// log at startup. Another node must then attest to the responses given when that entry was
 	// committed.
@@ -38,7 +39,7 @@ func (m *Machine) Mismatch() *Mismatch { return m.mismatch.Load() }
 func (m *Machine) SetLogged(last uint64) { m.logged.Store(last) }
 
 // mismatchLocked records a mismatch, or extends the current one.
-func (m *Machine) mismatchLocked(from fsm.Index, witness bool, why error) {
+func (m *Machine) mismatchLocked(from api.Index, witness bool, why error) {
 	d := &Mismatch{Why: why, Resolved: make(chan struct{}), from: from, witness: witness}
 	if earlier := m.mismatch.Load(); earlier != nil {
 		d.Why, d.Resolved = earlier.Why, earlier.Resolved
@@ -49,7 +50,7 @@ func (m *Machine) mismatchLocked(from fsm.Index, witness bool, why error) {
 }
 
 // responseMismatch records that the leader's response to a local command differs from this node's.
-func (m *Machine) responseMismatch(at fsm.Index, why error) error {
+func (m *Machine) responseMismatch(at api.Index, why error) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.mismatchLocked(at, true, fmt.Errorf("a node has diverged: %w", why))
@@ -57,7 +58,7 @@ func (m *Machine) responseMismatch(at fsm.Index, why error) error {
 }
 
 // verifyLocked compares the leader's outcome hash c, from the entry at index at, with this node's.
-func (m *Machine) verifyLocked(at fsm.Index, c fsm.Check) {
+func (m *Machine) verifyLocked(at api.Index, c fsm.Check) {
 	own, known := m.hashLocked(c.Index)
 	switch d := m.mismatch.Load(); {
 	case !known:
@@ -76,7 +77,7 @@ func (m *Machine) verifyLocked(at fsm.Index, c fsm.Check) {
 
 // hashLocked returns the outcome hash at index i, or false if that entry is not applied yet or is
 // too old.
-func (m *Machine) hashLocked(i fsm.Index) (uint64, bool) {
+func (m *Machine) hashLocked(i api.Index) (uint64, bool) {
 	if c := m.checks[i%checksKept]; c.Index == i && i > 0 {
 		return c.Hash, true
 	}
@@ -113,7 +114,7 @@ func (m *Machine) agrees(other fsm.Check) (same, known bool) {
 // resolve clears the mismatch, unless it concerns an entry after agreed, the index up to which a
 // quorum agrees. To callers and listeners it looks as if a snapshot had replaced the entries
 // applied in the meantime.
-func (m *Machine) resolve(agreed fsm.Index) bool {
+func (m *Machine) resolve(agreed api.Index) bool {
 	m.applyMu.Lock()
 	defer m.applyMu.Unlock()
 	m.mu.Lock()

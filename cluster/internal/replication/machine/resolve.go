@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
@@ -27,7 +28,7 @@ type Voters struct {
 	// Ask sends this node's hash to a voter and returns the voter's.
 	Ask func(ctx context.Context, voter string, own fsm.Check) (Statement, error)
 	// Digest returns a voter's state digest at an index, or an error if the voter has none.
-	Digest func(ctx context.Context, voter string, at fsm.Index) (uint64, error)
+	Digest func(ctx context.Context, voter string, at api.Index) (uint64, error)
 }
 
 // ResolveMismatches polls the other voters during each mismatch until a quorum agrees or disagrees
@@ -65,7 +66,7 @@ type tally struct {
 	voters    int
 	agree     []string
 	disagree  []string
-	agreed    fsm.Index // the lowest index at which one of them agreed
+	agreed    api.Index // the lowest index at which one of them agreed
 	witnessed bool      // one of them applied the disputed entries when they were committed
 }
 

@@ -3,7 +3,7 @@ package machine
 import (
 	"sync"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -16,7 +16,7 @@ type Listener struct {
 	// OnEvent returns false if it has no room for the event. The event is then redelivered with the
 	// next renewal, whose response tells the client that it missed some. OnEvent must accept the
 	// event that ends the session.
-	OnEvent func(*fsm.Outcome) bool
+	OnEvent func(*api.Outcome) bool
 	// OnEnd, if not nil, is called after the last event.
 	OnEnd func()
 	// OnReport, if not nil, is called when the state has no connection of the session on record,
@@ -27,11 +27,11 @@ type Listener struct {
 // A Subscription delivers the events of one incarnation of a session to a Listener.
 type Subscription struct {
 	Listener
-	session      fsm.SessionID
-	incarnation  fsm.Incarnation
-	acknowledged fsm.EventID     // last event acknowledged before attaching; late entries may have older ones
+	session      api.SessionID
+	incarnation  api.Incarnation
+	acknowledged api.EventID     // last event acknowledged before attaching; late entries may have older ones
 	deliveries   []eventDelivery // recent events, at event%eventsRemembered; allocated lazily
-	attach       fsm.Key         // key of the attach command
+	attach       api.Key         // key of the attach command
 	closed       bool            // no more events are delivered
 }
 
@@ -40,7 +40,7 @@ type Subscription struct {
 // apply, and must be delivered once, on first arrival. A renewal that resends an event is a
 // separate entry, so the event is delivered again.
 type eventDelivery struct {
-	event     fsm.EventID
+	event     api.EventID
 	received  [2]uint16
 	delivered uint16
 }
@@ -63,8 +63,8 @@ const (
 // has applied older entries.
 type Subscriptions struct {
 	mu        sync.Mutex // guards the fields below and all subscriptions
-	bySession map[fsm.SessionID]*audience
-	attaching map[fsm.Key]*Subscription // awaiting the response to their attach command
+	bySession map[api.SessionID]*audience
+	attaching map[api.Key]*Subscription // awaiting the response to their attach command
 	dropped   uint64                    // events for which a listener had no room
 	closed    bool
 }
@@ -72,18 +72,18 @@ type Subscriptions struct {
 // An audience holds the subscriptions to a session's latest subscribed incarnation. Adding and
 // removing take constant time, because they block Apply.
 type audience struct {
-	incarnation fsm.Incarnation
+	incarnation api.Incarnation
 	subs        map[*Subscription]struct{}
 }
 
 func NewSubscriptions() *Subscriptions {
 	return &Subscriptions{
-		bySession: make(map[fsm.SessionID]*audience), attaching: make(map[fsm.Key]*Subscription),
+		bySession: make(map[api.SessionID]*audience), attaching: make(map[api.Key]*Subscription),
 	}
 }
 
 // Add adds a subscription that starts when the attach command with the given key succeeds.
-func (s *Subscriptions) Add(a *backend.Attachment, attach fsm.Key, l Listener) (*Subscription, error) {
+func (s *Subscriptions) Add(a *backend.Attachment, attach api.Key, l Listener) (*Subscription, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
@@ -143,7 +143,7 @@ func (s *Subscriptions) removeLocked(sub *Subscription) {
 	}
 }
 
-func (s *Subscriptions) removeAllLocked(id fsm.SessionID) {
+func (s *Subscriptions) removeAllLocked(id api.SessionID) {
 	if all := s.bySession[id]; all != nil {
 		for sub := range all.subs {
 			s.removeLocked(sub)
@@ -152,10 +152,10 @@ func (s *Subscriptions) removeAllLocked(id fsm.SessionID) {
 }
 
 // FromLeader delivers events that the leader returned.
-func (s *Subscriptions) FromLeader(outcomes []fsm.Outcome) { s.deliver(outcomes, fromLeader) }
+func (s *Subscriptions) FromLeader(outcomes []api.Outcome) { s.deliver(outcomes, fromLeader) }
 
 // deliver passes events to their listeners. It ignores responses, except to attach commands.
-func (s *Subscriptions) deliver(outcomes []fsm.Outcome, from source) {
+func (s *Subscriptions) deliver(outcomes []api.Outcome, from source) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.bySession)+len(s.attaching) == 0 {
@@ -163,18 +163,18 @@ func (s *Subscriptions) deliver(outcomes []fsm.Outcome, from source) {
 	}
 	for i := range outcomes {
 		o := &outcomes[i]
-		if o.Kind != fsm.OutcomeResponse {
+		if o.Kind != api.OutcomeResponse {
 			s.deliverLocked(o, from)
 		} else if sub := s.attaching[o.Key]; sub != nil {
 			delete(s.attaching, o.Key)
-			if o.Result.Status == fsm.StatusOK {
+			if o.Result.Status == api.StatusOK {
 				s.beginLocked(sub)
 			}
 		}
 	}
 }
 
-func (s *Subscriptions) deliverLocked(o *fsm.Outcome, from source) {
+func (s *Subscriptions) deliverLocked(o *api.Outcome, from source) {
 	all := s.bySession[o.Key.Session]
 	if all == nil {
 		return
@@ -186,20 +186,20 @@ func (s *Subscriptions) deliverLocked(o *fsm.Outcome, from source) {
 			}
 		}
 	}
-	if o.Kind == fsm.OutcomeEnded {
+	if o.Kind == api.OutcomeEnded {
 		s.removeAllLocked(o.Key.Session)
 	}
 }
 
 // reported notifies the sessions that the commands have left without a connection on record.
-func (s *Subscriptions) reported(m *Machine, commands []fsm.Command) {
+func (s *Subscriptions) reported(m *Machine, commands []api.Command) {
 	for i := range commands {
 		switch c := &commands[i]; c.Op {
-		case fsm.OpDisconnect:
+		case api.OpDisconnect:
 			s.mu.Lock()
 			s.bySession[c.For].reportIfDetached(m, c.For)
 			s.mu.Unlock()
-		case fsm.OpLevel:
+		case api.OpLevel:
 			s.mu.Lock()
 			for id, all := range s.bySession {
 				all.reportIfDetached(m, id)
@@ -211,7 +211,7 @@ func (s *Subscriptions) reported(m *Machine, commands []fsm.Command) {
 }
 
 // reportIfDetached notifies one listener, if any, unless the session has a connection on record.
-func (a *audience) reportIfDetached(m *Machine, id fsm.SessionID) {
+func (a *audience) reportIfDetached(m *Machine, id api.SessionID) {
 	if a == nil || !m.needsAttach(id) {
 		return
 	}
@@ -223,7 +223,7 @@ func (a *audience) reportIfDetached(m *Machine, id fsm.SessionID) {
 	}
 }
 
-func (m *Machine) needsAttach(id fsm.SessionID) bool {
+func (m *Machine) needsAttach(id api.SessionID) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.state.NeedsAttach(id)
@@ -231,8 +231,8 @@ func (m *Machine) needsAttach(id fsm.SessionID) bool {
 
 // deliver never blocks. It returns false if the event was dropped because the listener had no room.
 // The state machine keeps the event until it is acknowledged, and resends it with the next renewal.
-func (sub *Subscription) deliver(o *fsm.Outcome, from source) bool {
-	if o.Kind == fsm.OutcomeEnded {
+func (sub *Subscription) deliver(o *api.Outcome, from source) bool {
+	if o.Kind == api.OutcomeEnded {
 		return sub.OnEvent(o)
 	}
 	if o.Event <= sub.acknowledged {
@@ -273,10 +273,10 @@ func (s *Subscriptions) restored(m *Machine) {
 		all.reportIfDetached(m, id)
 		if ended {
 			facts := m.Facts()
-			s.deliverLocked(&fsm.Outcome{
-				Kind: fsm.OutcomeEnded, Pos: -1,
-				Key:    fsm.Key{Class: fsm.ClassSeq, Session: id, Incarnation: all.incarnation},
-				Result: fsm.Result{Status: fsm.StatusSessionGone, Session: id, At: facts.Now, Index: facts.Applied},
+			s.deliverLocked(&api.Outcome{
+				Kind: api.OutcomeEnded, Pos: -1,
+				Key:    api.Key{Class: api.ClassSeq, Session: id, Incarnation: all.incarnation},
+				Result: api.Result{Status: api.StatusSessionGone, Session: id, At: facts.Now, Index: facts.Applied},
 			}, fromApply)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -15,14 +16,14 @@ const eventsBuffered = 64
 // A listener is a Subscription with the events that it got.
 type listener struct {
 	*Subscription
-	Events chan fsm.Outcome
+	Events chan api.Outcome
 }
 
-func listen(s *Subscriptions, seen fsm.EventID) listener {
-	events := make(chan fsm.Outcome, eventsBuffered+1)
+func listen(s *Subscriptions, seen api.EventID) listener {
+	events := make(chan api.Outcome, eventsBuffered+1)
 	sub, err := s.Add(&backend.Attachment{Session: 1, Incarnation: 1, Seen: seen}, attachKey, Listener{
-		OnEvent: func(o *fsm.Outcome) bool {
-			if len(events) == eventsBuffered && o.Kind != fsm.OutcomeEnded {
+		OnEvent: func(o *api.Outcome) bool {
+			if len(events) == eventsBuffered && o.Kind != api.OutcomeEnded {
 				return false
 			}
 			events <- *o
@@ -37,16 +38,16 @@ func listen(s *Subscriptions, seen fsm.EventID) listener {
 }
 
 var (
-	attachKey    = fsm.Key{Class: fsm.ClassNonce, Session: 5, Seq: 6}
-	attachAnswer = []fsm.Outcome{{Kind: fsm.OutcomeResponse, Key: attachKey, Result: fsm.Result{Status: fsm.StatusOK}}}
+	attachKey    = api.Key{Class: api.ClassNonce, Session: 5, Seq: 6}
+	attachAnswer = []api.Outcome{{Kind: api.OutcomeResponse, Key: attachKey, Result: api.Result{Status: api.StatusOK}}}
 )
 
 // Missed events come first, in order. This node may apply an entry from before the attach after, or
 // while, the leader responds to the attach.
 func TestAttachGetsEventsInOrder(t *testing.T) {
-	events := func(ids ...fsm.EventID) (all []fsm.Outcome) {
+	events := func(ids ...api.EventID) (all []api.Outcome) {
 		for _, id := range ids {
-			all = append(all, fsm.Outcome{Kind: fsm.OutcomeLoss, Event: id, Key: fsm.Key{Session: 1, Incarnation: 1}})
+			all = append(all, api.Outcome{Kind: api.OutcomeLoss, Event: id, Key: api.Key{Session: 1, Incarnation: 1}})
 		}
 		return all
 	}
@@ -59,7 +60,7 @@ func TestAttachGetsEventsInOrder(t *testing.T) {
 		}
 		s.deliver(append(slices.Clone(attachAnswer), events(1, 2)...), first)
 		s.deliver(events(3), fromApply)
-		for id := range fsm.EventID(3) {
+		for id := range api.EventID(3) {
 			if o := <-sub.Events; o.Event != id+1 {
 				t.Errorf("event %d in place %d", o.Event, id+1)
 			}
@@ -83,10 +84,10 @@ func TestSlowReaderGetsEveryEvent(t *testing.T) {
 	sub := listen(s, 0)
 	s.deliver(attachAnswer, fromLeader)
 	const n = eventsBuffered + 5
-	var events []fsm.Outcome
+	var events []api.Outcome
 	for i := range n {
-		events = append(events, fsm.Outcome{
-			Kind: fsm.OutcomeLoss, Event: fsm.EventID(i + 1), Key: fsm.Key{Session: 1, Incarnation: 1},
+		events = append(events, api.Outcome{
+			Kind: api.OutcomeLoss, Event: api.EventID(i + 1), Key: api.Key{Session: 1, Incarnation: 1},
 		})
 	}
 	s.deliver(events, fromLeader)
@@ -96,22 +97,22 @@ func TestSlowReaderGetsEveryEvent(t *testing.T) {
 		t.Fatalf("%d in the channel, %d dropped", len(sub.Events), dropped)
 	}
 	for i := range eventsBuffered {
-		if o := <-sub.Events; o.Event != fsm.EventID(i+1) {
+		if o := <-sub.Events; o.Event != api.EventID(i+1) {
 			t.Fatalf("event %d in place %d", o.Event, i+1)
 		}
 	}
 	s.deliver(events[eventsBuffered:], fromApply) // resent by a renewal
 	s.deliver(events[eventsBuffered:], fromLeader)
-	other := fsm.Outcome{Kind: fsm.OutcomeLoss, Event: 99, Key: fsm.Key{Session: 1, Incarnation: 2}}
-	s.deliver([]fsm.Outcome{other, {Kind: fsm.OutcomeResponse, Key: fsm.Key{Session: 1, Incarnation: 1}}}, fromApply)
-	ended := fsm.Outcome{Kind: fsm.OutcomeEnded, Key: fsm.Key{Session: 1, Incarnation: 1}}
-	s.deliver([]fsm.Outcome{ended, ended}, fromLeader)
+	other := api.Outcome{Kind: api.OutcomeLoss, Event: 99, Key: api.Key{Session: 1, Incarnation: 2}}
+	s.deliver([]api.Outcome{other, {Kind: api.OutcomeResponse, Key: api.Key{Session: 1, Incarnation: 1}}}, fromApply)
+	ended := api.Outcome{Kind: api.OutcomeEnded, Key: api.Key{Session: 1, Incarnation: 1}}
+	s.deliver([]api.Outcome{ended, ended}, fromLeader)
 	for i := eventsBuffered; i < n; i++ {
-		if o := <-sub.Events; o.Event != fsm.EventID(i+1) {
+		if o := <-sub.Events; o.Event != api.EventID(i+1) {
 			t.Fatalf("event %d in place %d", o.Event, i+1)
 		}
 	}
-	if o := <-sub.Events; o.Kind != fsm.OutcomeEnded {
+	if o := <-sub.Events; o.Kind != api.OutcomeEnded {
 		t.Errorf("%+v", o)
 	}
 	if _, open := <-sub.Events; open {
@@ -125,7 +126,7 @@ func TestEventsFromTwoSources(t *testing.T) {
 	s := NewSubscriptions()
 	sub := listen(s, 0)
 	s.deliver(attachAnswer, fromApply)
-	event := []fsm.Outcome{{Kind: fsm.OutcomeLoss, Event: 7, Key: fsm.Key{Session: 1, Incarnation: 1}}}
+	event := []api.Outcome{{Kind: api.OutcomeLoss, Event: 7, Key: api.Key{Session: 1, Incarnation: 1}}}
 	for i, step := range []struct {
 		from source
 		want int
@@ -142,7 +143,7 @@ func TestEventsFromTwoSources(t *testing.T) {
 			<-sub.Events
 		}
 	}
-	next := []fsm.Outcome{{Kind: fsm.OutcomeLoss, Event: 7 + eventsRemembered, Key: event[0].Key}}
+	next := []api.Outcome{{Kind: api.OutcomeLoss, Event: 7 + eventsRemembered, Key: event[0].Key}}
 	s.deliver(next, fromLeader)
 	if len(sub.Events) != 1 {
 		t.Error("a new event was mistaken for the one that it replaces in memory")
@@ -160,7 +161,7 @@ func TestEventsFromTwoSources(t *testing.T) {
 func TestResumeEndsEarlierIncarnations(t *testing.T) {
 	s := NewSubscriptions()
 	ended := make(map[string]bool)
-	attach := func(name string, id fsm.SessionID, n fsm.Incarnation) {
+	attach := func(name string, id api.SessionID, n api.Incarnation) {
 		addListener(t, s, id, n, Listener{OnEnd: func() { ended[name] = true }})
 	}
 	attach("first", 1, 1)
@@ -175,12 +176,12 @@ func TestResumeEndsEarlierIncarnations(t *testing.T) {
 }
 
 // addListener adds a subscription whose attach command succeeds.
-func addListener(t *testing.T, s *Subscriptions, id fsm.SessionID, n fsm.Incarnation, l Listener) *Subscription {
+func addListener(t *testing.T, s *Subscriptions, id api.SessionID, n api.Incarnation, l Listener) *Subscription {
 	t.Helper()
-	key := fsm.Key{Class: fsm.ClassNonce, Seq: 1}
+	key := api.Key{Class: api.ClassNonce, Seq: 1}
 	sub, err := s.Add(&backend.Attachment{Session: id, Incarnation: n}, key, l)
 	require.NoError(t, err)
-	s.deliver([]fsm.Outcome{{Kind: fsm.OutcomeResponse, Key: key, Result: fsm.Result{Status: fsm.StatusOK}}}, fromApply)
+	s.deliver([]api.Outcome{{Kind: api.OutcomeResponse, Key: key, Result: api.Result{Status: api.StatusOK}}}, fromApply)
 	return sub
 }
 
@@ -189,15 +190,15 @@ func addListener(t *testing.T, s *Subscriptions, id fsm.SessionID, n fsm.Incarna
 func TestManyListenersOfOneSession(t *testing.T) {
 	s, notified := NewSubscriptions(), 0
 	const many = 1 << 10
-	onEvent := func(*fsm.Outcome) bool { notified++; return true }
-	for i := range fsm.Seq(many) {
-		key := fsm.Key{Class: fsm.ClassNonce, Session: 1, Seq: i}
+	onEvent := func(*api.Outcome) bool { notified++; return true }
+	for i := range api.Seq(many) {
+		key := api.Key{Class: api.ClassNonce, Session: 1, Seq: i}
 		if _, err := s.Add(&backend.Attachment{Session: 1, Incarnation: 1}, key, Listener{OnEvent: onEvent}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	require.True(t, len(s.bySession) == 0, "events would visit clients that have not attached")
-	ended := []fsm.Outcome{{Kind: fsm.OutcomeEnded, Key: fsm.Key{Session: 1, Incarnation: 1}}}
+	ended := []api.Outcome{{Kind: api.OutcomeEnded, Key: api.Key{Session: 1, Incarnation: 1}}}
 	s.deliver(ended, fromApply)
 	if notified != 0 {
 		t.Errorf("%d clients that had not attached were notified", notified)
@@ -216,20 +217,20 @@ func TestEventsFromASnapshot(t *testing.T) {
 	m, leader := newTestMachine(t), newTestMachine(t)
 	sub := listen(m.Subs, 0)
 	m.Subs.deliver(attachAnswer, fromApply)
-	acquire := func(id fsm.SessionID) fsm.Command {
-		return fsm.Command{
-			Op: fsm.OpAcquire, Session: id, Incarnation: 1, Seq: 1, Mark: 1, Wait: fsm.Forever,
-			Specs: []fsm.LockSpec{backend.Exclusive("n")},
+	acquire := func(id api.SessionID) api.Command {
+		return api.Command{
+			Op: api.OpAcquire, Session: id, Incarnation: 1, Seq: 1, Mark: 1, Wait: api.Forever,
+			Specs: []api.LockSpec{backend.Exclusive("n")},
 		}
 	}
 	leader.run(fsm.Check{}, openCommand(1), openCommand(2), acquire(2), acquire(1))
-	for i, want := range []fsm.OutcomeKind{fsm.OutcomeGranted, fsm.OutcomeEnded} {
-		leader.run(fsm.Check{}, fsm.Command{Op: fsm.OpClose, Session: fsm.SessionID(2 - i), Incarnation: 1, Seq: 2, Mark: 1})
+	for i, want := range []api.OutcomeKind{api.OutcomeGranted, api.OutcomeEnded} {
+		leader.run(fsm.Check{}, api.Command{Op: api.OpClose, Session: api.SessionID(2 - i), Incarnation: 1, Seq: 2, Mark: 1})
 		m.installSnapshotOf(leader)
 		if len(sub.Events) != 1 {
 			t.Fatalf("snapshot %d: %d events", i, len(sub.Events))
 		}
-		if got := <-sub.Events; got.Kind != want || want == fsm.OutcomeEnded && got.Pos != -1 {
+		if got := <-sub.Events; got.Kind != want || want == api.OutcomeEnded && got.Pos != -1 {
 			t.Errorf("snapshot %d: %+v", i, got)
 		}
 	}

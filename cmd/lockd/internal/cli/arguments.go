@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // CheckArguments makes a command validate its arguments against its usage line (Use), unless it has
@@ -68,8 +68,8 @@ func checkArguments(command *cobra.Command, args []string) error {
 
 // checkArgument validates an argument according to its name in the usage line.
 func checkArgument(word, given string) error {
-	if word == "NAME" && !fsm.ValidName(given) || word == "PREFIX" && !fsm.ValidText(given, fsm.NameSizeMax) {
-		return Usagef("%s %q is not valid (%s)", word, given, fsm.LimitName)
+	if word == "NAME" && !api.ValidName(given) || word == "PREFIX" && !api.ValidText(given, api.NameSizeMax) {
+		return Usagef("%s %q is not valid (%s)", word, given, api.LimitName)
 	}
 	return nil
 }

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -14,7 +14,7 @@ const whyInListMax = 60
 // Holder names a lock's holder: the session's label, the person or Terraform run in its note, or
 // both. A lock acquired by a Redis command or a single HTTP request has neither, so the client's
 // identity is used.
-func Holder(h *fsm.HolderView) string {
+func Holder(h *api.HolderView) string {
 	if n, ok := admin.NoteOf(h); n.Operation == admin.NoteRun {
 		return Printable(h.Label + " for " + n.Who)
 	} else if ok {
@@ -27,14 +27,14 @@ func Holder(h *fsm.HolderView) string {
 }
 
 // HeldFor returns how long a holder has held a lock.
-func HeldFor(h *fsm.HolderView) fsm.Duration {
+func HeldFor(h *api.HolderView) api.Duration {
 	n, _ := admin.NoteOf(h)
-	return h.Held + fsm.Duration(n.Before)
+	return h.Held + api.Duration(n.Before)
 }
 
 // Holding describes who holds a lock, since when, until when (if known) and why: "anna since 14:02
 // until 16:02: release freeze". Times are computed from now.
-func Holding(h *fsm.HolderView, now time.Time) string {
+func Holding(h *api.HolderView, now time.Time) string {
 	since := clock(now.Add(-time.Duration(HeldFor(h))), now)
 	return Holder(h) + RecallMark(h.Cached, false) + " since " + since + untilAndWhy(h, now, -1)
 }
@@ -56,16 +56,16 @@ func RecallMark(cached, wanted bool) string {
 // that would admit the request is not the reason: a reader is blocked by a waiting writer, and not
 // by the other readers. key is the request's hold key, if any. The result is "" if nothing blocks
 // the request.
-func Blocker(lock *fsm.LockView, want fsm.LockSpec, key string, now time.Time) string {
+func Blocker(lock *api.LockView, want api.LockSpec, key string, now time.Time) string {
 	lock = withoutOwnHolds(*lock, want, key)
 	switch a, other := lock.AvailabilityFor(want), lock.Obstacle(want.Kind); {
 	case !a.Taken():
 		return ""
-	case a.Reason == fsm.ReasonAwaited && want.Mode == fsm.Shared && a.Waiter.Mode == fsm.Exclusive:
+	case a.Reason == api.ReasonAwaited && want.Mode == api.Shared && a.Waiter.Mode == api.Exclusive:
 		return "a writer is ahead in the queue: " + waiting(a, now)
-	case a.Reason == fsm.ReasonAwaited:
+	case a.Reason == api.ReasonAwaited:
 		return "another client is ahead in the queue: " + waiting(a, now)
-	case a.Reason == fsm.ReasonHeld && other.Taken():
+	case a.Reason == api.ReasonHeld && other.Taken():
 		return Taken(a, now) + "; also " + Taken(other, now)
 	default:
 		return Taken(a, now)
@@ -73,12 +73,12 @@ func Blocker(lock *fsm.LockView, want fsm.LockSpec, key string, now time.Time) s
 }
 
 // HolderInList is like Holding, for a list that shows the duration in its own column.
-func HolderInList(h *fsm.HolderView, now time.Time) string {
+func HolderInList(h *api.HolderView, now time.Time) string {
 	return Holder(h) + RecallMark(h.Cached, h.Recalled) + untilAndWhy(h, now, whyInListMax)
 }
 
 // untilAndWhy omits the end of a session's hold, which moves with every renewal.
-func untilAndWhy(h *fsm.HolderView, now time.Time, whyMax int) (text string) {
+func untilAndWhy(h *api.HolderView, now time.Time, whyMax int) (text string) {
 	n, ok := admin.NoteOf(h)
 	if !ok && !h.IsMinHold() {
 		return ""

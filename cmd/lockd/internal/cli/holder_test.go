@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -13,34 +13,34 @@ import (
 // holder's note contains.
 func TestHolding(t *testing.T) {
 	now := time.Date(2026, 12, 31, 14, 2, 0, 0, time.UTC)
-	hour := fsm.Duration(time.Hour)
+	hour := api.Duration(time.Hour)
 	note := func(n admin.Note) string { return n.String() }
 	for _, c := range []struct {
-		holder fsm.HolderView
+		holder api.HolderView
 		want   string
 	}{
-		{fsm.HolderView{
+		{api.HolderView{
 			Owner: note(admin.Note{Operation: admin.NoteByHand, Who: "anna", Info: "freeze"}), Held: hour, Expires: 2 * hour,
 		}, "anna since 13:02 until 16:02: freeze"},
-		{fsm.HolderView{
+		{api.HolderView{
 			Owner: note(admin.Note{
 				Operation: admin.NoteByHand, Who: "anna", Identity: "ops", Before: 24 * time.Hour,
-			}), Held: hour, Expires: fsm.KeyTTLMax,
+			}), Held: hour, Expires: api.KeyTTLMax,
 		}, "anna (ops) since 30 December 13:02"},
-		{fsm.HolderView{
+		{api.HolderView{
 			Owner: note(admin.Note{Operation: admin.NoteByHand, Who: "a\x1b[2J", Info: "b\nc"}), Expires: 24 * hour,
 		}, "a�[2J since 14:02 until 1 January 2027 14:02: b�c"},
-		{fsm.HolderView{
-			Owner: `{"ID":"1","Operation":"OperationTypeApply","Info":"","Who":"ben@host","Path":""}`, Expires: fsm.KeyTTLMax,
+		{api.HolderView{
+			Owner: `{"ID":"1","Operation":"OperationTypeApply","Info":"","Who":"ben@host","Path":""}`, Expires: api.KeyTTLMax,
 		}, "ben@host since 14:02: terraform Apply"},
-		{fsm.HolderView{Owner: note(admin.Note{Who: "anna"}), Expires: 400 * 24 * hour},
+		{api.HolderView{Owner: note(admin.Note{Who: "anna"}), Expires: 400 * 24 * hour},
 			"anna since 14:02 until 4 February 2028 14:02"},
-		{fsm.HolderView{Owner: `{"no":"note"}`, Expires: hour}, "(no session) since 14:02"},
-		{fsm.HolderView{Identity: "10.0.0.7", Owner: "5f0c", Expires: hour}, "10.0.0.7 (no session) since 14:02"},
-		{fsm.HolderView{
+		{api.HolderView{Owner: `{"no":"note"}`, Expires: hour}, "(no session) since 14:02"},
+		{api.HolderView{Identity: "10.0.0.7", Owner: "5f0c", Expires: hour}, "10.0.0.7 (no session) since 14:02"},
+		{api.HolderView{
 			Label: "an ended job", Owner: "min hold of grant 3", Held: hour, Expires: hour,
 		}, "an ended job since 13:02 until 15:02"},
-		{fsm.HolderView{
+		{api.HolderView{
 			Session: 7, Label: "host/1/job", Owner: note(admin.Note{Who: "anna"}), Expires: hour,
 		}, "host/1/job since 14:02"},
 	} {
@@ -48,7 +48,7 @@ func TestHolding(t *testing.T) {
 			t.Errorf("%q, not %q", got, c.want)
 		}
 	}
-	long := fsm.HolderView{Owner: note(admin.Note{Who: "anna", Info: strings.Repeat("é", 200)}), Expires: fsm.KeyTTLMax}
+	long := api.HolderView{Owner: note(admin.Note{Who: "anna", Info: strings.Repeat("é", 200)}), Expires: api.KeyTTLMax}
 	if got := HolderInList(&long, now); got != "anna: "+strings.Repeat("é", whyInListMax-1)+"…" {
 		t.Error(got)
 	}

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // savedKeysMax bounds the saved hold keys, since a hold that expires leaves its key behind.
@@ -30,11 +30,11 @@ func keyringDir() (string, error) {
 // used as a file name directly.
 func (k keyring) path(hash string) (string, error) {
 	dir, err := keyringDir()
-	return filepath.Join(dir, fsm.HashHoldKey(k.scope+"\x00"+hash)), err
+	return filepath.Join(dir, api.HashHoldKey(k.scope+"\x00"+hash)), err
 }
 
 func (k keyring) save(key string) error {
-	path, err := k.path(fsm.HashHoldKey(key))
+	path, err := k.path(api.HashHoldKey(key))
 	if err != nil {
 		return err
 	}
@@ -52,14 +52,14 @@ func (k keyring) find(hash string) string {
 		return ""
 	}
 	key, err := os.ReadFile(path)
-	if err != nil || fsm.HashHoldKey(string(key)) != hash {
+	if err != nil || api.HashHoldKey(string(key)) != hash {
 		return ""
 	}
 	return string(key)
 }
 
 func (k keyring) remove(key string) {
-	if path, err := k.path(fsm.HashHoldKey(key)); err == nil {
+	if path, err := k.path(api.HashHoldKey(key)); err == nil {
 		_ = os.Remove(path) // a key without its hold is harmless
 	}
 }

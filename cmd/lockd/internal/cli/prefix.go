@@ -3,14 +3,14 @@ package cli
 import (
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // Taken completes the sentence "NAME is ..." for a taken name: `below "deploy/", which is held by
 // anna since 14:02`.
-func Taken(a fsm.Availability, now time.Time) string {
+func Taken(a api.Availability, now time.Time) string {
 	if a.Holder != nil {
 		return a.Describe(Holding(a.Holder, now))
 	}
@@ -18,27 +18,27 @@ func Taken(a fsm.Availability, now time.Time) string {
 }
 
 // waiting describes the waiter that has taken a name.
-func waiting(a fsm.Availability, now time.Time) string {
+func waiting(a api.Availability, now time.Time) string {
 	who, _ := backend.BlockerOf(a)
 	return Printable(who) + ", waiting since " + clock(now.Add(-time.Duration(a.Waiter.Waiting)), now)
 }
 
 // withoutOwnHolds returns a lock without the manual holds that a request's hold key opens.
-func withoutOwnHolds(lock fsm.LockView, want fsm.LockSpec, key string) *fsm.LockView {
-	isOwn := func(l *fsm.LockView) bool {
+func withoutOwnHolds(lock api.LockView, want api.LockSpec, key string) *api.LockView {
+	isOwn := func(l *api.LockView) bool {
 		if key == "" || len(l.Holders) == 0 {
 			return false
 		}
 		n, _ := admin.NoteOf(&l.Holders[0])
-		return n.KeyHash == fsm.HashHoldKey(key)
+		return n.KeyHash == api.HashHoldKey(key)
 	}
 	all := lock.Overlaps
 	for i := range all {
-		if fsm.IsBelow(lock.Name, all[i].Name) && isOwn(&all[i]) {
+		if api.IsBelow(lock.Name, all[i].Name) && isOwn(&all[i]) {
 			lock.Overlaps = all[i+1:] // the key opens this gate, and the outer ones
 		}
 	}
-	if want.Kind != fsm.KindPrefix && want.Mode == fsm.Exclusive && isOwn(&lock) {
+	if want.Kind != api.KindPrefix && want.Mode == api.Exclusive && isOwn(&lock) {
 		lock.Holders, lock.Waiters = lock.Holders[1:], nil // the others wait for that hold
 	}
 	return &lock

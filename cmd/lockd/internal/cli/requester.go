@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -48,8 +48,8 @@ func (r *Requester) Check() error {
 	switch {
 	case !utf8.ValidString(r.why + r.as):
 		return Usagef("--why and --as must be UTF-8")
-	case !fsm.ValidText(r.Key, fsm.HoldKeySizeMax):
-		return Usagef("--hold-key must be at most %d bytes of UTF-8", fsm.HoldKeySizeMax)
+	case !api.ValidText(r.Key, api.HoldKeySizeMax):
+		return Usagef("--hold-key must be at most %d bytes of UTF-8", api.HoldKeySizeMax)
 	}
 	return nil
 }
@@ -92,18 +92,18 @@ func (r *Requester) RemoveKey(key string) { r.keyring().remove(key) }
 
 // KeyOf returns the key of a lock's manual hold, or else of the innermost prefix above it, if the
 // requester has it, and otherwise "". With --hold-key, saved keys do not count.
-func (r *Requester) KeyOf(lock *fsm.LockView) string {
+func (r *Requester) KeyOf(lock *api.LockView) string {
 	for i := range lock.Holders {
 		n, _ := admin.NoteOf(&lock.Holders[i])
 		if n.KeyHash == "" {
 			continue
 		}
-		if key := cmp.Or(r.Key, r.keyring().find(n.KeyHash)); fsm.HashHoldKey(key) == n.KeyHash {
+		if key := cmp.Or(r.Key, r.keyring().find(n.KeyHash)); api.HashHoldKey(key) == n.KeyHash {
 			return key
 		}
 	}
 	for _, other := range slices.Backward(lock.Overlaps) {
-		if key := r.KeyOf(&other); key != "" && fsm.IsBelow(lock.Name, other.Name) {
+		if key := r.KeyOf(&other); key != "" && api.IsBelow(lock.Name, other.Name) {
 			return key
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
@@ -37,7 +37,7 @@ func TestCurrentPipeline(t *testing.T) {
 // A saved key is found only in its own scope, and old ones do not pile up.
 func TestKeyring(t *testing.T) {
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
-	mine, hash := keyring{"pipeline 1"}, fsm.HashHoldKey("k")
+	mine, hash := keyring{"pipeline 1"}, api.HashHoldKey("k")
 	require.NoError(t, mine.save("k"))
 	if mine.find(hash) != "k" || (keyring{"pipeline 2"}).find(hash) != "" || mine.find("../x") != "" {
 		t.Error("the key is not found, or is found by another pipeline or hash")
@@ -52,7 +52,7 @@ func TestKeyring(t *testing.T) {
 	dir, err := keyringDir()
 	require.NoError(t, err)
 	removeOldest(dir, 1)
-	if mine.find(hash) != "" || mine.find(fsm.HashHoldKey("newer")) == "" {
+	if mine.find(hash) != "" || mine.find(api.HashHoldKey("newer")) == "" {
 		t.Error("the wrong key was removed")
 	}
 }
@@ -79,28 +79,28 @@ func TestParseUntil(t *testing.T) {
 // A request hears about the client that is in its way, and not about one that would admit it.
 func TestBlocker(t *testing.T) {
 	now := time.Date(2026, 12, 31, 14, 2, 0, 0, time.UTC)
-	note := admin.Note{KeyHash: fsm.HashHoldKey("k"), Operation: admin.NoteByHand, Who: "anna"}
-	freeze := fsm.HolderView{Owner: note.String(), Mode: fsm.Exclusive, Expires: fsm.KeyTTLMax}
-	guest := fsm.HolderView{Session: 1, Label: "h/1/deploy", Owner: admin.RunOwner("anna", "fix"), Mode: fsm.Exclusive}
-	reader := fsm.HolderView{Session: 1, Label: "reader", Mode: fsm.Shared}
-	permit := fsm.HolderView{Session: 1, Label: "worker", Mode: fsm.Counted, Permits: 1}
-	waiters := []fsm.WaiterView{{Session: 2, Label: "next", Owner: "~1.1", Mode: fsm.Exclusive}}
-	exclusive, shared := fsm.LockSpec{Mode: fsm.Exclusive}, fsm.LockSpec{Mode: fsm.Shared}
-	permits := func(n fsm.Permits) fsm.LockSpec { return fsm.LockSpec{Mode: fsm.Counted, Permits: n, Limit: 2} }
+	note := admin.Note{KeyHash: api.HashHoldKey("k"), Operation: admin.NoteByHand, Who: "anna"}
+	freeze := api.HolderView{Owner: note.String(), Mode: api.Exclusive, Expires: api.KeyTTLMax}
+	guest := api.HolderView{Session: 1, Label: "h/1/deploy", Owner: admin.RunOwner("anna", "fix"), Mode: api.Exclusive}
+	reader := api.HolderView{Session: 1, Label: "reader", Mode: api.Shared}
+	permit := api.HolderView{Session: 1, Label: "worker", Mode: api.Counted, Permits: 1}
+	waiters := []api.WaiterView{{Session: 2, Label: "next", Owner: "~1.1", Mode: api.Exclusive}}
+	exclusive, shared := api.LockSpec{Mode: api.Exclusive}, api.LockSpec{Mode: api.Shared}
+	permits := func(n api.Permits) api.LockSpec { return api.LockSpec{Mode: api.Counted, Permits: n, Limit: 2} }
 	for _, c := range []struct {
-		holders   []fsm.HolderView
-		spec      fsm.LockSpec
+		holders   []api.HolderView
+		spec      api.LockSpec
 		key, want string
 	}{
-		{[]fsm.HolderView{reader}, shared, "", "a writer is ahead in the queue: next, waiting since 14:02"},
-		{[]fsm.HolderView{reader}, exclusive, "", "held by reader since 14:02"},
-		{[]fsm.HolderView{permit}, permits(1), "", "another client is ahead in the queue: next, waiting since 14:02"},
-		{[]fsm.HolderView{permit}, permits(2), "", "held by worker since 14:02"},
-		{[]fsm.HolderView{freeze, guest}, exclusive, "other", "held by anna since 14:02"},
-		{[]fsm.HolderView{freeze, guest}, exclusive, "k", "held by h/1/deploy for anna since 14:02: fix"},
-		{[]fsm.HolderView{freeze}, exclusive, "k", ""},
+		{[]api.HolderView{reader}, shared, "", "a writer is ahead in the queue: next, waiting since 14:02"},
+		{[]api.HolderView{reader}, exclusive, "", "held by reader since 14:02"},
+		{[]api.HolderView{permit}, permits(1), "", "another client is ahead in the queue: next, waiting since 14:02"},
+		{[]api.HolderView{permit}, permits(2), "", "held by worker since 14:02"},
+		{[]api.HolderView{freeze, guest}, exclusive, "other", "held by anna since 14:02"},
+		{[]api.HolderView{freeze, guest}, exclusive, "k", "held by h/1/deploy for anna since 14:02: fix"},
+		{[]api.HolderView{freeze}, exclusive, "k", ""},
 	} {
-		if got := Blocker(&fsm.LockView{Limit: 2, Holders: c.holders, Waiters: waiters}, c.spec, c.key, now); got != c.want {
+		if got := Blocker(&api.LockView{Limit: 2, Holders: c.holders, Waiters: waiters}, c.spec, c.key, now); got != c.want {
 			t.Errorf("got %q, want %q", got, c.want)
 		}
 	}
@@ -110,8 +110,8 @@ func TestBlocker(t *testing.T) {
 func TestRunOwner(t *testing.T) {
 	for _, who := range []string{"anna", "a: b", strings.Repeat("é", 100)} {
 		owner := admin.RunOwner(who, "https://ci/7: "+strings.Repeat("é", 100))
-		n, _ := admin.NoteOf(&fsm.HolderView{Label: "h/1/x", Owner: owner})
-		if !fsm.ValidText(owner, fsm.OwnerSizeMax) || !strings.HasPrefix(n.Why(), "https://ci/7: é") {
+		n, _ := admin.NoteOf(&api.HolderView{Label: "h/1/x", Owner: owner})
+		if !api.ValidText(owner, api.OwnerSizeMax) || !strings.HasPrefix(n.Why(), "https://ci/7: é") {
 			t.Errorf("%q: %+v", owner, n)
 		}
 	}

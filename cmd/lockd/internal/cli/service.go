@@ -18,7 +18,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/clientconfig"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -245,8 +245,8 @@ func (s *Service) String() string {
 
 // CheckTTL checks --ttl against the session limits.
 func CheckTTL(ttl time.Duration) error {
-	if t := fsm.Duration(ttl); t < fsm.TTLMin || t > fsm.TTLMax {
-		return Usagef("--ttl %v: %s", ttl, fsm.LimitTTL)
+	if t := api.Duration(ttl); t < api.TTLMin || t > api.TTLMax {
+		return Usagef("--ttl %v: %s", ttl, api.LimitTTL)
 	}
 	return nil
 }

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/diagnose"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -62,7 +62,7 @@ func examine(ctx context.Context, c cluster, fetch fetcher) (*report, error) {
 	}
 	var reachable, unchecked []string
 	for _, p := range probes {
-		if p.Err == nil && p.Second.Condition.Latest < fsm.LevelSecond {
+		if p.Err == nil && p.Second.Condition.Latest < api.LevelSecond {
 			unchecked = append(unchecked, p.ID)
 		}
 		switch {

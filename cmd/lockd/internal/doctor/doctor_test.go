@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/contain"
 	"github.com/lockd-io/lockd/internal/serving/diagnose"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -64,7 +64,7 @@ func (w *fakeCluster) statusOf(id string) admin.Status {
 	if applied == 0 {
 		applied = 1000
 	}
-	s.Node, s.AppliedIndex = id, fsm.Index(lived.Seconds()*float64(applied))
+	s.Node, s.AppliedIndex = id, api.Index(lived.Seconds()*float64(applied))
 	s.Condition = admin.Condition{
 		Build: "v1", Latest: 2, Clock: time.Duration(float64(lived) * rate), Descriptors: 20000, DescriptorsWanted: 16960,
 	}

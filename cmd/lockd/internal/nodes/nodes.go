@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -161,7 +161,7 @@ func responseError(response *http.Response) error {
 		return lockapi.ErrSessionGone
 	case response.StatusCode == http.StatusGone:
 		oldest, _ := strconv.ParseUint(response.Header.Get("Lockd-Oldest-Index"), 10, 64) // 0 if absent
-		return &backend.TooLateError{Oldest: fsm.Index(oldest)}
+		return &backend.TooLateError{Oldest: api.Index(oldest)}
 	case response.StatusCode == http.StatusUnauthorized, response.StatusCode == http.StatusForbidden:
 		return fmt.Errorf("%w: %s", lockapi.ErrForbidden, body.Error)
 	case response.StatusCode == http.StatusBadRequest: // the request is valid, so the node must require TLS

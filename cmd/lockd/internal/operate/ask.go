@@ -10,14 +10,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/jsondoc"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // An asker is a cluster that can ask a lock's holders to release it.
 type asker interface {
-	Ask(ctx context.Context, name string) (fsm.LockView, error)
+	Ask(ctx context.Context, name string) (api.LockView, error)
 }
 
 func newAsk() *cobra.Command {
@@ -62,7 +62,7 @@ NAME. It is recorded in the audit log.`,
 }
 
 // reportAsked prints who was asked. It returns an error unless that is every holder.
-func reportAsked(out io.Writer, lock *fsm.LockView, asJSON bool) (err error) {
+func reportAsked(out io.Writer, lock *api.LockView, asJSON bool) (err error) {
 	d := jsondoc.NewAsked(*lock)
 	if asJSON {
 		err = cli.PrintJSON(out, d)
@@ -82,7 +82,7 @@ func reportAsked(out io.Writer, lock *fsm.LockView, asJSON bool) (err error) {
 }
 
 // describeAsked returns one line per holder.
-func describeAsked(lock *fsm.LockView, now time.Time) string {
+func describeAsked(lock *api.LockView, now time.Time) string {
 	var text strings.Builder
 	for i := range lock.Holders {
 		h, what := &lock.Holders[i], "asked"

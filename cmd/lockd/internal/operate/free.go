@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/jsondoc"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -80,16 +80,16 @@ func (f *holdFlags) free(ctx context.Context, cluster manualHolder, q admin.Free
 	return err
 }
 
-func notHeld(lock *fsm.LockView) error {
+func notHeld(lock *api.LockView) error {
 	but := ""
-	if above := lock.Obstacle(fsm.KindLock); above.Taken() {
+	if above := lock.Obstacle(api.KindLock); above.Taken() {
 		but = ". It is " + cli.Taken(above, time.Now())
 	}
 	return cli.Error(cli.ExitNotHeld, fmt.Errorf("%q is not held, so nothing was changed%s", lock.Name, but))
 }
 
 // instead suggests how to free another holder's lock.
-func instead(lock *fsm.LockView) string {
+func instead(lock *api.LockView) string {
 	if n, ok := admin.NoteOf(&lock.Holders[0]); ok && n.Operation == admin.NoteByHand {
 		return "; you do not have its key: use --force to free it anyway"
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/jsondoc"
 	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi"
@@ -36,8 +36,8 @@ func (f *holdFlags) add(command *cobra.Command) {
 // manualHolder is a backend that supports manual holds. Only a cluster does.
 type manualHolder interface {
 	backend.Backend
-	Hold(context.Context, admin.Hold) (held bool, lock fsm.LockView, err error)
-	Free(context.Context, admin.Free) (freed bool, lock fsm.LockView, err error)
+	Hold(context.Context, admin.Hold) (held bool, lock api.LockView, err error)
+	Free(context.Context, admin.Free) (freed bool, lock api.LockView, err error)
 }
 
 // use calls do with a backend that supports manual holds, and a timeout that outlasts an election.
@@ -141,9 +141,9 @@ func (h *holdCommand) setExpiry(hasLife bool) (err error) {
 	case hasLife && h.until != "":
 		return cli.Usagef("--for and --until both set the expiry: use one or the other")
 	case hasLife:
-		h.Life = fsm.Duration(h.life)
+		h.Life = api.Duration(h.life)
 	case h.until == "":
-		h.Life = fsm.KeepTTL
+		h.Life = api.KeepTTL
 	default:
 		if h.end, err = cli.ParseUntil(h.until, time.Now()); err != nil {
 			return cli.Usagef("--until %s: %w", h.until, err)
@@ -153,7 +153,7 @@ func (h *holdCommand) setExpiry(hasLife bool) (err error) {
 	return nil
 }
 
-func (h *holdCommand) lifeLeft() fsm.Duration { return fsm.Duration(max(time.Until(h.end), holdMin)) }
+func (h *holdCommand) lifeLeft() api.Duration { return api.Duration(max(time.Until(h.end), holdMin)) }
 
 func (h *holdCommand) hold(ctx context.Context, cluster manualHolder, out, stderr io.Writer) error {
 	generated, err := h.chooseKey(ctx, cluster)
@@ -165,7 +165,7 @@ func (h *holdCommand) hold(ctx context.Context, cluster manualHolder, out, stder
 		unsaved = h.by.SaveKey(h.By.Key)
 	}
 	held, lock, err := cluster.Hold(ctx, h.Hold)
-	if held && err == nil && !h.end.IsZero() && h.Life-h.lifeLeft() > fsm.Duration(holdMin) {
+	if held && err == nil && !h.end.IsZero() && h.Life-h.lifeLeft() > api.Duration(holdMin) {
 		h.Life, h.Wait = h.lifeLeft(), 0 // the life counts from the grant, so the wait has moved the expiry
 		if still, updated, failed := cluster.Hold(ctx, h.Hold); failed == nil {
 			held, lock = still, updated
@@ -187,7 +187,7 @@ func (h *holdCommand) hold(ctx context.Context, cluster manualHolder, out, stder
 		fmt.Fprintf(stderr, "lockd: warning: cannot save the hold's key (%v): pass --hold-key %s to hold, run and free\n",
 			unsaved, h.By.Key)
 	}
-	if lock.Kind == fsm.KindLock && fsm.ValidPrefix(h.Name) {
+	if lock.Kind == api.KindLock && api.ValidPrefix(h.Name) {
 		fmt.Fprintf(stderr,
 			"lockd: warning: this holds only %q itself: for the names below it, free it and use --recursive\n", h.Name)
 	}
@@ -220,7 +220,7 @@ func (h *holdCommand) chooseKey(ctx context.Context, cluster manualHolder) (gene
 	return false, nil
 }
 
-func (h *holdCommand) spec() fsm.LockSpec {
+func (h *holdCommand) spec() api.LockSpec {
 	if h.Recursive {
 		return backend.Prefix(h.Name)
 	}
@@ -228,7 +228,7 @@ func (h *holdCommand) spec() fsm.LockSpec {
 }
 
 // hint says what to do about a lock that is held by another holder.
-func (h *holdCommand) hint(lock *fsm.LockView) string {
+func (h *holdCommand) hint(lock *api.LockView) string {
 	switch {
 	case h.by.Key == "" && h.by.KeyOf(lock) != "" && len(lock.Holders) > 0:
 		return "; if that is your hold, use --mine to change it"
@@ -241,12 +241,12 @@ func (h *holdCommand) hint(lock *fsm.LockView) string {
 }
 
 // notMine returns the error for a lock that is not the caller's manual hold.
-func notMine(lock *fsm.LockView, want fsm.LockSpec, hint string) error {
+func notMine(lock *api.LockView, want api.LockSpec, hint string) error {
 	who := cmp.Or(cli.Blocker(lock, want, "", time.Now()), "other clients are waiting for it")
 	return cli.Error(cli.ExitNotAcquired, fmt.Errorf("%s: %s%s", cli.Printable(lock.Name), who, hint))
 }
 
-func printHeld(out io.Writer, lock *fsm.LockView) error {
+func printHeld(out io.Writer, lock *api.LockView) error {
 	if len(lock.Holders) == 0 { // freed immediately
 		return cli.Error(cli.ExitFailure, fmt.Errorf("%s was acquired but is already free again: "+
 			"another user freed it, or --for has elapsed", cli.Printable(lock.Name)))

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
@@ -85,7 +85,7 @@ func TestFlagNearMisses(t *testing.T) {
 	for _, command := range all {
 		if strings.Contains(command.Use, "NAME") && command.Flags().Lookup("backend") != nil {
 			path := strings.TrimPrefix(command.CommandPath(), "lockd ")
-			term.run(path+" "+strings.Repeat("x", fsm.NameSizeMax+1), cli.ExitUsage, "is not valid")
+			term.run(path+" "+strings.Repeat("x", api.NameSizeMax+1), cli.ExitUsage, "is not valid")
 		}
 	}
 }
@@ -99,7 +99,7 @@ func TestValueNeedsTheEnclosingGrant(t *testing.T) {
 	term.run("value x --set 2", 0, "^$")
 	term.run("value y --set 3", cli.ExitNotHeld, "nothing was stored")
 	file := filepath.Join(t.TempDir(), "value")
-	require.NoError(t, os.WriteFile(file, make([]byte, fsm.StoredSizeMax+1), 0o600))
+	require.NoError(t, os.WriteFile(file, make([]byte, api.StoredSizeMax+1), 0o600))
 	term.run("value x --from "+file, cli.ExitUsage, "bytes")
 	term.run("value x", 0, "^2$")
 	term.run("value x --set=", 0, "^$")
@@ -145,7 +145,7 @@ func TestAsk(t *testing.T) {
 type failingReads struct {
 	backend.Backend
 	failures chan error
-	requests chan fsm.Nonce
+	requests chan api.Nonce
 }
 
 func (b *failingReads) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
@@ -155,7 +155,7 @@ func (b *failingReads) Inspect(ctx context.Context, q backend.Query) (backend.Vi
 	return b.Backend.Inspect(ctx, q)
 }
 
-func (b *failingReads) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (b *failingReads) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	if c.Manual != nil {
 		b.requests <- c.Nonce
 	}
@@ -166,7 +166,7 @@ func (b *failingReads) Do(ctx context.Context, c fsm.Command) (fsm.Result, error
 // too, the user learns that the outcome is unknown, and still has the key.
 func TestHoldAfterUnknownOutcome(t *testing.T) {
 	for _, retryFailure := range []error{nil, backend.ErrUnsupported} {
-		b := &failingReads{mem.New(), make(chan error, 3), make(chan fsm.Nonce, 10)}
+		b := &failingReads{mem.New(), make(chan error, 3), make(chan api.Nonce, 10)}
 		b.failures <- nil // a node reads before and after each attempt
 		b.failures <- backend.ErrUnsupported
 		b.failures <- retryFailure
@@ -176,7 +176,7 @@ func TestHoldAfterUnknownOutcome(t *testing.T) {
 			term.run("hold x", 0, "^x is held")
 			require.True(t, len(b.requests) == 2, "the hold was not retried once")
 			first := <-b.requests
-			require.True(t, first == <-b.requests && first != fsm.Nonce{}, "the retry is another request")
+			require.True(t, first == <-b.requests && first != api.Nonce{}, "the retry is another request")
 		} else {
 			term.run("hold x", cli.ExitCode(cli.WithExitCode(retryFailure)), "You might hold the lock")
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -80,7 +80,7 @@ job. With 0, the job is never late, until it runs with --every again.`,
 		ValidArgsFunction: f.CompleteJobs,
 		RunE: func(command *cobra.Command, args []string) error {
 			d, err := cli.ParseDuration(args[1])
-			if err != nil || d < 0 || fsm.Duration(d) > fsm.JobIntervalMax {
+			if err != nil || d < 0 || api.Duration(d) > api.JobIntervalMax {
 				return cli.Usagef("DURATION %s: must be 0 to 400d, such as 26h or 8d", args[1])
 			}
 			done := "is late after " + job.FormatDuration(d) + " without a success"

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/jsondoc"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -81,7 +81,7 @@ func listAbove(ctx context.Context, b backend.Backend, prefix string, w io.Write
 	view, _ := b.Inspect(ctx, backend.Query{Name: prefix})
 	for _, lock := range view.Locks {
 		for _, other := range lock.Overlaps {
-			if fsm.IsBelow(prefix, other.Name) {
+			if api.IsBelow(prefix, other.Name) {
 				printLock(w, other)
 			}
 		}
@@ -89,8 +89,8 @@ func listAbove(ctx context.Context, b backend.Backend, prefix string, w io.Write
 }
 
 // printLock prints a lock's first holder and the number of other holders. Holds and Waits are
-// totals; the lists are capped at fsm.ListedMax.
-func printLock(w io.Writer, lock fsm.LockView) {
+// totals; the lists are capped at api.ListedMax.
+func printLock(w io.Writer, lock api.LockView) {
 	holder := "-"
 	token := "-"
 	held := "-"
@@ -100,7 +100,7 @@ func printLock(w io.Writer, lock fsm.LockView) {
 		token = h.Token.String()
 		held = formatDuration(cli.HeldFor(&h))
 	}
-	if lock.Kind == fsm.KindPrefix {
+	if lock.Kind == api.KindPrefix {
 		holder = "(recursive) " + holder
 	}
 	if lock.Holds > 1 {
@@ -136,7 +136,7 @@ A free lock is not an error: the exit code is 0, and its JSON kind is "".` + rea
 				if err != nil {
 					return err
 				}
-				lock := fsm.LockView{Name: args[0]}
+				lock := api.LockView{Name: args[0]}
 				if len(view.Locks) > 0 {
 					lock = view.Locks[0]
 				}
@@ -157,12 +157,12 @@ A free lock is not an error: the exit code is 0, and its JSON kind is "".` + rea
 }
 
 // showWhy prints the holder and what it is waiting for.
-func showWhy(out io.Writer, lock *fsm.LockView) error {
+func showWhy(out io.Writer, lock *api.LockView) error {
 	state := "free"
 	switch a := lock.Availability(); {
 	case len(lock.Holders) > 0:
 		state = "held by " + cli.Holding(&lock.Holders[0], time.Now())
-	case a.Reason == fsm.ReasonAwaited:
+	case a.Reason == api.ReasonAwaited:
 		state = cli.Taken(a, time.Now())
 	case a.Taken():
 		return printOverlaps(out, lock)
@@ -174,9 +174,9 @@ func showWhy(out io.Writer, lock *fsm.LockView) error {
 }
 
 // printOverlaps prints how prefix locks tie a lock to other names.
-func printOverlaps(out io.Writer, lock *fsm.LockView) error {
+func printOverlaps(out io.Writer, lock *api.LockView) error {
 	name, text := cli.Printable(lock.Name), ""
-	if lock.Kind == fsm.KindPrefix {
+	if lock.Kind == api.KindPrefix {
 		text = name + " is a prefix lock: it excludes every name that begins with it\n"
 	}
 	for i := range lock.Overlaps {
@@ -189,7 +189,7 @@ func printOverlaps(out io.Writer, lock *fsm.LockView) error {
 }
 
 // printBlocked prints what a lock's holders are waiting for.
-func printBlocked(out io.Writer, lock *fsm.LockView) error {
+func printBlocked(out io.Writer, lock *api.LockView) error {
 	for _, sentence := range jsondoc.NewLock(*lock).Blocked {
 		if _, err := fmt.Fprintln(out, cli.Printable(sentence)); err != nil {
 			return err
@@ -198,7 +198,7 @@ func printBlocked(out io.Writer, lock *fsm.LockView) error {
 	return nil
 }
 
-func show(out io.Writer, lock fsm.LockView) error {
+func show(out io.Writer, lock api.LockView) error {
 	w := table(out)
 	if len(lock.Holders)+len(lock.Waiters) == 0 {
 		if !lock.Availability().Taken() {
@@ -239,7 +239,7 @@ func show(out io.Writer, lock fsm.LockView) error {
 }
 
 // waitState says whether a waiter takes its turn, or why not.
-func waitState(w *fsm.WaiterView) string {
+func waitState(w *api.WaiterView) string {
 	switch {
 	case w.Disconnected:
 		return "disconnected"
@@ -250,7 +250,7 @@ func waitState(w *fsm.WaiterView) string {
 }
 
 // printStored mentions a lock's value without printing it, since it can span many lines.
-func printStored(out io.Writer, lock *fsm.LockView) error {
+func printStored(out io.Writer, lock *api.LockView) error {
 	v := &lock.Stored
 	if v.Value == "" {
 		return nil
@@ -261,7 +261,7 @@ func printStored(out io.Writer, lock *fsm.LockView) error {
 }
 
 // expiry formats the time until a hold expires. A Redis lock might never expire.
-func expiry(h *fsm.HolderView) string {
+func expiry(h *api.HolderView) string {
 	if !h.Ends() {
 		return "-"
 	}
@@ -269,13 +269,13 @@ func expiry(h *fsm.HolderView) string {
 }
 
 // mode formats the mode of a hold or wait.
-func mode(m fsm.Mode, permits, limit fsm.Permits) string {
+func mode(m api.Mode, permits, limit api.Permits) string {
 	switch m {
-	case fsm.Exclusive:
+	case api.Exclusive:
 		return "exclusive"
-	case fsm.Shared:
+	case api.Shared:
 		return "shared"
-	case fsm.Counted:
+	case api.Counted:
 		return fmt.Sprintf("%d of %d", permits, limit)
 	}
 	return "" // a mode of a newer version
@@ -289,6 +289,6 @@ func unlisted(w io.Writer, what string, all uint32, listed int) {
 }
 
 // formatDuration rounds a duration to the precision of machine time.
-func formatDuration(d fsm.Duration) string {
+func formatDuration(d api.Duration) string {
 	return time.Duration(d).Round(100 * time.Millisecond).String()
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/backup"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -14,10 +14,10 @@ import (
 
 // ls and show count unlisted holders and waiters, and show prints the modes.
 func TestShowCountsUnlisted(t *testing.T) {
-	lock := fsm.LockView{
-		Name: "a", Kind: fsm.KindSemaphore, Limit: 3, Holds: 1500, Waits: 2500,
-		Holders: []fsm.HolderView{{Label: "h", Mode: fsm.Counted, Permits: 1, Token: 7}},
-		Waiters: []fsm.WaiterView{{Label: "w", Mode: fsm.Counted, Permits: 2, Position: 1}},
+	lock := api.LockView{
+		Name: "a", Kind: api.KindSemaphore, Limit: 3, Holds: 1500, Waits: 2500,
+		Holders: []api.HolderView{{Label: "h", Mode: api.Counted, Permits: 1, Token: 7}},
+		Waiters: []api.WaiterView{{Label: "w", Mode: api.Counted, Permits: 2, Position: 1}},
 	}
 	var shown, listed bytes.Buffer
 	require.NoError(t, show(&shown, lock))
@@ -32,9 +32,9 @@ func TestShowCountsUnlisted(t *testing.T) {
 			t.Errorf("ls has no %q: %s", want, &listed)
 		}
 	}
-	for mode, want := range map[fsm.Mode]string{fsm.Exclusive: " exclusive ", fsm.Shared: " shared "} {
+	for mode, want := range map[api.Mode]string{api.Exclusive: " exclusive ", api.Shared: " shared "} {
 		shown.Reset()
-		require.NoError(t, show(&shown, fsm.LockView{Name: "a", Holds: 1, Holders: []fsm.HolderView{{Mode: mode}}}))
+		require.NoError(t, show(&shown, api.LockView{Name: "a", Holds: 1, Holders: []api.HolderView{{Mode: mode}}}))
 		if !strings.Contains(shown.String(), want) {
 			t.Errorf("show has no %q:\n%s", want, &shown)
 		}
@@ -45,15 +45,15 @@ func TestShowCountsUnlisted(t *testing.T) {
 // waiting for.
 func TestShowOwnersAndWaiting(t *testing.T) {
 	var out bytes.Buffer
-	lock := fsm.LockView{
-		Name: "a", Holds: 2, Holders: []fsm.HolderView{{Owner: "~1.7", Mode: fsm.Shared}, {Owner: "cron", Mode: fsm.Shared}},
+	lock := api.LockView{
+		Name: "a", Holds: 2, Holders: []api.HolderView{{Owner: "~1.7", Mode: api.Shared}, {Owner: "cron", Mode: api.Shared}},
 	}
 	if err := show(&out, lock); err != nil || strings.Contains(out.String(), "~") ||
 		!strings.Contains(out.String(), " cron ") {
 		t.Errorf("%v\n%s", err, &out)
 	}
 	out.Reset()
-	lock.Holders = []fsm.HolderView{{Mode: fsm.Exclusive, Expires: fsm.KeyTTLMax}} // a Redis client
+	lock.Holders = []api.HolderView{{Mode: api.Exclusive, Expires: api.KeyTTLMax}} // a Redis client
 	if err := show(&out, lock); err != nil || !strings.Contains(out.String(), " -\n") {
 		t.Errorf("%v\n%s", err, &out)
 	}
@@ -73,7 +73,7 @@ func TestShowOwnersAndWaiting(t *testing.T) {
 // restore warns when the floor is so high that tokens collide in programs that read them as
 // floating-point numbers.
 func TestRestoreWarnsOfHighTokens(t *testing.T) {
-	for floor, warns := range map[fsm.Token]bool{1<<53 - 1: false, 1 << 53: true} {
+	for floor, warns := range map[api.Token]bool{1<<53 - 1: false, 1 << 53: true} {
 		var out strings.Builder
 		printRestored(&out, backup.Origin{}, admin.Restored{Floor: floor})
 		first := uint64(floor)
@@ -96,7 +96,7 @@ func TestHoldNeedsUTF8(t *testing.T) {
 
 func TestShowMarksSkippedWaiters(t *testing.T) {
 	var shown bytes.Buffer
-	require.NoError(t, show(&shown, fsm.LockView{Name: "a", Waits: 3, Waiters: []fsm.WaiterView{
+	require.NoError(t, show(&shown, api.LockView{Name: "a", Waits: 3, Waiters: []api.WaiterView{
 		{Position: 1, Disconnected: true, Skipped: true}, {Position: 2, Skipped: true}, {Position: 3},
 	}}))
 	for _, want := range []string{"1. disconnected", "2. yields (lower limit)", "3. waits"} {

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
@@ -60,7 +60,7 @@ func newRelease() *cobra.Command {
 				return cli.Usagef("--token 0: not a valid token (see lockd show)")
 			}
 			return f.operate(command.Context(), func(ctx context.Context, cluster admin.Operator) error {
-				ended, err := cluster.ForceRelease(ctx, name, fsm.SessionID(session), fsm.Token(token))
+				ended, err := cluster.ForceRelease(ctx, name, api.SessionID(session), api.Token(token))
 				if err == nil && asJSON {
 					err = cli.PrintJSON(command.OutOrStdout(), ended)
 				}

@@ -16,6 +16,7 @@ import (
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/backup"
 	"github.com/lockd-io/lockd/internal/durable"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -161,9 +162,9 @@ func readBackup(path string) (backup.Origin, *fsm.State, error) {
 // contents summarizes a backup. Scripts read its JSON.
 type contents struct {
 	backup.Origin
-	Index    fsm.Index     `json:"index"`
-	Level    fsm.Level     `json:"level"`
-	Token    fsm.Token     `json:"token,string"`
+	Index    api.Index     `json:"index"`
+	Level    api.Level     `json:"level"`
+	Token    api.Token     `json:"token,string"`
 	Sessions int           `json:"sessions"`
 	Held     int           `json:"held"`
 	Waiting  int           `json:"waiting"`
@@ -207,7 +208,7 @@ func contentsOf(origin backup.Origin, state *fsm.State) contents {
 	c.Names = []prefixCount{}
 	view, after := state.View(), ""
 	for more := true; more; {
-		var page []fsm.LockView
+		var page []api.LockView
 		page, more = view.Locks("", after, pageSize)
 		for _, lock := range page {
 			prefix, _, found := strings.Cut(lock.Name, "/")
@@ -331,7 +332,7 @@ note: if clients hold locks that are not in the backup and last longer than that
 `, done.Quiet)
 	}
 	fmt.Fprintf(out, "tokens continue above %d\n", done.Floor)
-	if done.Floor >= fsm.TokenExact {
+	if done.Floor >= api.TokenExact {
 		fmt.Fprintln(out, "warning: tokens are above 2^53: programs that read them as floating-point numbers, "+
 			"as JavaScript does, cannot tell them apart")
 	}

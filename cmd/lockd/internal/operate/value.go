@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/jsondoc"
 	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi"
@@ -90,7 +90,7 @@ func readValue(stdin io.Reader, file string) (string, error) {
 		defer f.Close()
 		stdin = f
 	}
-	text, err := io.ReadAll(io.LimitReader(stdin, fsm.StoredSizeMax+1))
+	text, err := io.ReadAll(io.LimitReader(stdin, api.StoredSizeMax+1))
 	return string(text), err
 }
 
@@ -101,7 +101,7 @@ func printValue(ctx context.Context, client *lockapi.Client, name string, asJSON
 		return err
 	case asJSON:
 		return cli.PrintJSON(out,
-			jsondoc.NewStored(fsm.Stored{Value: v.Value, Token: fsm.Token(v.Token), Age: fsm.Duration(v.Age)}))
+			jsondoc.NewStored(api.Stored{Value: v.Value, Token: api.Token(v.Token), Age: api.Duration(v.Age)}))
 	case cli.IsTerminal(out) && v.Value != "":
 		_, err = fmt.Fprintln(out, cli.PrintableLines(v.Value))
 	default:

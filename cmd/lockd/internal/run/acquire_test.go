@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -25,9 +25,9 @@ import (
 type fault struct {
 	downFor    time.Duration // reads get no response for this long
 	readErr    error         // the result of every read
-	silentFrom fsm.Op        // this op and the later ones get no response
+	silentFrom api.Op        // this op and the later ones get no response
 	caveat     string
-	before     func(fsm.Command) error // if it fails, the command is rejected
+	before     func(api.Command) error // if it fails, the command is rejected
 }
 
 // A fakeService is an in-memory service in which the client "other" holds the lock "held". A second
@@ -61,14 +61,14 @@ func newClient(t *testing.T, b backend.Backend) *lockapi.Client {
 	return client
 }
 
-func (s *fakeService) Do(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (s *fakeService) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	if s.silentFrom != 0 && c.Op >= s.silentFrom {
 		<-ctx.Done()
-		return fsm.Result{}, lockapi.ErrUnknown
+		return api.Result{}, lockapi.ErrUnknown
 	}
 	if s.before != nil {
 		if err := s.before(c); err != nil {
-			return fsm.Result{}, err
+			return api.Result{}, err
 		}
 	}
 	return s.Backend.Do(ctx, c)
@@ -119,10 +119,10 @@ func TestAcquireGivesUp(t *testing.T) {
 		{"no leader, long wait", "a", fault{downFor: down}, 60 * s, 30 * s, unavailable, `within 30s`},
 		{"no leader, try", "a", fault{downFor: down}, 0, 30 * s, unavailable, `within 30s`},
 		{"a tick during an election", "a", fault{downFor: 29 * s}, 0, 29 * s, 0, `^$`},
-		{"no session", "a", fault{silentFrom: fsm.OpOpen}, 60 * s, 60 * s, unavailable, `^"a": `},
-		{"no session, try", "a", fault{silentFrom: fsm.OpOpen}, 0, 30 * s, unavailable, `^"a": `},
-		{"no response", "a", fault{silentFrom: fsm.OpAcquire}, 60 * s, 60 * s, unavailable, `1m0s, so the holder is unknown`},
-		{"no response, try", "a", fault{silentFrom: fsm.OpAcquire}, 0, 30 * s, unavailable, `30s, so the holder is unknown`},
+		{"no session", "a", fault{silentFrom: api.OpOpen}, 60 * s, 60 * s, unavailable, `^"a": `},
+		{"no session, try", "a", fault{silentFrom: api.OpOpen}, 0, 30 * s, unavailable, `^"a": `},
+		{"no response", "a", fault{silentFrom: api.OpAcquire}, 60 * s, 60 * s, unavailable, `1m0s, so the holder is unknown`},
+		{"no response, try", "a", fault{silentFrom: api.OpAcquire}, 0, 30 * s, unavailable, `30s, so the holder is unknown`},
 		{"held, try", "held", fault{}, 0, 0, held, `\(--wait 0s\): other since `},
 		{"an election is not waiting", "held", fault{downFor: 7 * s}, 10 * s, 17 * s, held, `10s\): other since `},
 		{"only a queue", "queued", fault{}, 10 * s, 10 * s, held, `^"queued": not acquired: .* 10s\)$`},

@@ -15,7 +15,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
@@ -59,7 +59,7 @@ func execute(t *testing.T, b backend.Backend, line, script string) (output strin
 
 func TestCommandLines(t *testing.T) {
 	const grants, usage, held = `printf %s "$LOCKD_GRANTS"`, cli.ExitUsage, cli.ExitNotAcquired
-	longest := time.Duration(fsm.MaxHoldMax)
+	longest := time.Duration(api.MaxHoldMax)
 	for _, c := range []struct {
 		line, script string
 		code         int
@@ -106,23 +106,23 @@ func TestCommandLines(t *testing.T) {
 
 // The flags reach the service, and the lock is released even if the command fails.
 func TestCommandsSent(t *testing.T) {
-	sent := make(chan fsm.Command, 100)
-	b := newFakeService(t, fault{before: func(c fsm.Command) error { sent <- c; return nil }})
+	sent := make(chan api.Command, 100)
+	b := newFakeService(t, fault{before: func(c api.Command) error { sent <- c; return nil }})
 	output, err := execute(t, b, "--ttl 1h --at-least 5m a", "exit 1")
 	wantExit(t, err, output, 1, `^exit code 1$`)
-	byOp := map[fsm.Op]fsm.Command{}
+	byOp := map[api.Op]api.Command{}
 	for len(sent) > 0 {
 		c := <-sent
 		byOp[c.Op] = c
 	}
-	open, acquire := byOp[fsm.OpOpen], byOp[fsm.OpAcquire]
-	if open.TTL != fsm.Duration(time.Hour) || open.Label != session.LabelFor("sh") {
+	open, acquire := byOp[api.OpOpen], byOp[api.OpAcquire]
+	if open.TTL != api.Duration(time.Hour) || open.Label != session.LabelFor("sh") {
 		t.Errorf("session with TTL %v and label %q", open.TTL, open.Label)
 	}
-	if acquire.MinHold != fsm.Duration(5*time.Minute) {
+	if acquire.MinHold != api.Duration(5*time.Minute) {
 		t.Errorf("acquire with MinHold %v", acquire.MinHold)
 	}
-	if _, closed := byOp[fsm.OpClose]; !closed {
+	if _, closed := byOp[api.OpClose]; !closed {
 		t.Error("the session was not closed")
 	}
 }
@@ -134,8 +134,8 @@ func TestOnDeadlock(t *testing.T) {
 		outer, err := newClient(t, b.Backend).Mutex("outer").Acquire(t.Context())
 		require.NoError(t, err)
 		t.Setenv(cli.WithinVariable, outer.Chain())
-		b.before = func(c fsm.Command) error {
-			if c.Op == fsm.OpAcquire && c.Detect != detect {
+		b.before = func(c api.Command) error {
+			if c.Op == api.OpAcquire && c.Detect != detect {
 				t.Errorf("--on-deadlock %s: Detect is %t", choice, c.Detect)
 			}
 			return nil
@@ -165,8 +165,8 @@ func TestCompletion(t *testing.T) {
 // but do not change the exit code.
 func TestWarnings(t *testing.T) {
 	interrupt := sync.OnceFunc(func() { _ = unix.Kill(os.Getpid(), unix.SIGTERM) })
-	b := newFakeService(t, fault{caveat: "unsafe", before: func(c fsm.Command) error {
-		if c.Op == fsm.OpClose {
+	b := newFakeService(t, fault{caveat: "unsafe", before: func(c api.Command) error {
+		if c.Op == api.OpClose {
 			interrupt()
 			return lockapi.ErrUnavailable
 		}
@@ -178,9 +178,9 @@ func TestWarnings(t *testing.T) {
 
 // If the session ends while the command runs, the command is killed.
 func TestLockLost(t *testing.T) {
-	acquires := make(chan fsm.Command, 100)
-	b := newFakeService(t, fault{before: func(c fsm.Command) error {
-		if c.Op == fsm.OpAcquire {
+	acquires := make(chan api.Command, 100)
+	b := newFakeService(t, fault{before: func(c api.Command) error {
+		if c.Op == api.OpAcquire {
 			acquires <- c
 		}
 		return nil
@@ -191,7 +191,7 @@ func TestLockLost(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 		c := <-acquires
-		_, _ = b.Do(t.Context(), fsm.Command{Op: fsm.OpClose, Session: c.Session, Incarnation: c.Incarnation, Seq: c.Seq + 1})
+		_, _ = b.Do(t.Context(), api.Command{Op: api.OpClose, Session: c.Session, Incarnation: c.Incarnation, Seq: c.Seq + 1})
 	}()
 	output, err := execute(t, b, "--ttl 1h a", "touch "+started+"; exec sleep 60")
 	wantExit(t, err, output, cli.ExitLost, `^"a": lock lost \(session.*\); sh was ended$`)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -152,8 +152,8 @@ func (f *runFlags) validate(given func(flag string) bool) error {
 	if err := cli.CheckTTL(f.ttl); err != nil {
 		return err
 	}
-	if f.minHold < 0 || fsm.Duration(f.minHold) > fsm.MaxHoldMax {
-		return cli.Usagef("--at-least %v: must be 0 to %v", f.minHold, time.Duration(fsm.MaxHoldMax))
+	if f.minHold < 0 || api.Duration(f.minHold) > api.MaxHoldMax {
+		return cli.Usagef("--at-least %v: must be 0 to %v", f.minHold, time.Duration(api.MaxHoldMax))
 	}
 	if err := f.job.check(f.minHold); err != nil {
 		return err

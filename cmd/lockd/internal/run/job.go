@@ -13,7 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"
 )
@@ -38,11 +38,11 @@ func (j *jobFlags) add(command *cobra.Command) {
 
 func (j *jobFlags) check(minHold time.Duration) error {
 	switch {
-	case j.name != "" && !fsm.ValidName(j.name):
-		return cli.Usagef("--job %q is not a valid name (%s)", j.name, fsm.LimitName)
-	case j.every < 0 || fsm.Duration(j.every) > fsm.JobIntervalMax:
+	case j.name != "" && !api.ValidName(j.name):
+		return cli.Usagef("--job %q is not a valid name (%s)", j.name, api.LimitName)
+	case j.every < 0 || api.Duration(j.every) > api.JobIntervalMax:
 		return cli.Usagef("--every %v: must be 0 to 400d", j.every)
-	case j.maxRun < 0 || fsm.Duration(j.maxRun) > fsm.JobIntervalMax:
+	case j.maxRun < 0 || api.Duration(j.maxRun) > api.JobIntervalMax:
 		return cli.Usagef("--max-run %v: must be 0 to 400d", j.maxRun)
 	case j.every > 0 && minHold > j.every:
 		return cli.Usagef("--at-least %v would block the next run of --every %v: make it shorter than a tick",

@@ -16,7 +16,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -43,7 +43,7 @@ func TestDryRunChangesNothing(t *testing.T) {
 	for _, flags := range dryRunFlags {
 		for program, code := range map[string]int{"false": 0, "/no/such": cli.ExitNoCommand, "/": cli.ExitNoExecute} {
 			line := "--dry-run " + flags + " a/ -- " + program
-			b := newFakeService(t, fault{before: func(c fsm.Command) error {
+			b := newFakeService(t, fault{before: func(c api.Command) error {
 				t.Errorf("%s sends %v", line, c.Op)
 				return nil
 			}})

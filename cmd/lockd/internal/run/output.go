@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 const (
@@ -93,7 +93,7 @@ func (t *tee) keep(more []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.tail = append(t.tail, more...)
-	t.tail = t.tail[:copy(t.tail, t.tail[max(0, len(t.tail)-fsm.RunOutputSizeMax):])]
+	t.tail = t.tail[:copy(t.tail, t.tail[max(0, len(t.tail)-api.RunOutputSizeMax):])]
 }
 
 // end returns the end of the output of a command that has ended.

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -36,7 +36,7 @@ func TestTee(t *testing.T) {
 	output.end()
 	output.flush(nil)
 	require.NoError(t, w.Close())
-	if got := string(<-passed); got != want || output.end() != want[len(want)-fsm.RunOutputSizeMax:] {
+	if got := string(<-passed); got != want || output.end() != want[len(want)-api.RunOutputSizeMax:] {
 		t.Errorf("%d of %d bytes were passed on, and %d kept", len(got), len(want), len(output.end()))
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -41,16 +41,16 @@ func (r *lockRequest) check(permits, limit bool) error {
 		return cli.Usagef("--permits %d exceeds --limit %d: the permits could never be held", r.permits, r.limit)
 	case int(r.need) > len(r.names):
 		return cli.Usagef("--need %d: there are only %d names", r.need, len(r.names))
-	case len(r.names) > fsm.SpecsMax:
-		return cli.Usagef("%d names: %s", len(r.names), fsm.LimitSpecs)
+	case len(r.names) > api.SpecsMax:
+		return cli.Usagef("%d names: %s", len(r.names), api.LimitSpecs)
 	}
 	for i, name := range r.names {
 		switch {
-		case !fsm.ValidName(name):
-			return cli.Usagef("%q is not a valid name (%s)", name, fsm.LimitName)
+		case !api.ValidName(name):
+			return cli.Usagef("%q is not a valid name (%s)", name, api.LimitName)
 		case slices.Contains(r.names[:i], name):
 			return cli.Usagef("%q is given twice", name)
-		case r.recursive && !fsm.ValidPrefix(name):
+		case r.recursive && !api.ValidPrefix(name):
 			return cli.CheckPrefix(name)
 		}
 	}
@@ -85,15 +85,15 @@ func (r *lockRequest) lock(client *lockapi.Client) *lockapi.All {
 }
 
 // blocker says what keeps the request from one of its locks, or returns "".
-func (r *lockRequest) blocker(lock *fsm.LockView) string {
-	want := fsm.LockSpec{Kind: fsm.KindLock, Mode: fsm.Exclusive}
+func (r *lockRequest) blocker(lock *api.LockView) string {
+	want := api.LockSpec{Kind: api.KindLock, Mode: api.Exclusive}
 	switch {
 	case r.permits > 0:
-		want = fsm.LockSpec{Mode: fsm.Counted, Permits: fsm.Permits(r.permits), Limit: fsm.Permits(r.limit)}
+		want = api.LockSpec{Mode: api.Counted, Permits: api.Permits(r.permits), Limit: api.Permits(r.limit)}
 	case r.shared:
-		want.Mode = fsm.Shared
+		want.Mode = api.Shared
 	case r.recursive:
-		want.Kind = fsm.KindPrefix
+		want.Kind = api.KindPrefix
 	}
 	return cli.Blocker(lock, want, r.holdKey, time.Now())
 }
@@ -138,7 +138,7 @@ func (r *lockRequest) held(tokenOf func(name string) lockapi.Token) []heldName {
 }
 
 // chainSizeMax is an upper bound on the length of cli.WithinVariable's value.
-const chainSizeMax = fsm.WithinMax * len("18446744073709551615:18446744073709551615:0123456789abcdef ")
+const chainSizeMax = api.WithinMax * len("18446744073709551615:18446744073709551615:0123456789abcdef ")
 
 // Variables returns the names of the variables that run sets for its command.
 func Variables() []string {

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
@@ -19,7 +19,7 @@ import (
 // Contradictory flags are errors: --permits and --limit always mean a semaphore.
 func TestLockRequestCheck(t *testing.T) {
 	var many []string
-	for i := range fsm.SpecsMax + 1 {
+	for i := range api.SpecsMax + 1 {
 		many = append(many, strconv.Itoa(i))
 	}
 	for _, test := range []struct {
@@ -33,16 +33,16 @@ func TestLockRequestCheck(t *testing.T) {
 		{lockRequest{names: []string{"a"}, limit: 2}, true, true, "at least 1"},
 		{lockRequest{names: []string{"a"}, permits: 3, limit: 2}, true, true, "could never be held"},
 		{lockRequest{names: []string{"a"}, need: 2}, false, false, "only 1 names"},
-		{lockRequest{names: many}, false, false, fsm.LimitSpecs.String()},
+		{lockRequest{names: many}, false, false, api.LimitSpecs.String()},
 		{lockRequest{names: []string{"a", "b", "a"}}, false, false, "twice"},
-		{lockRequest{names: []string{"a", ""}}, false, false, fsm.LimitName.String()},
+		{lockRequest{names: []string{"a", ""}}, false, false, api.LimitName.String()},
 	} {
 		err := test.request.check(test.permits, test.limit)
 		if err == nil || cli.ExitCode(err) != cli.ExitUsage || !strings.Contains(err.Error(), test.says) {
 			t.Errorf("%+v: %v, not %q", test.request, err, test.says)
 		}
 	}
-	atLimits := lockRequest{names: many[1:], need: fsm.SpecsMax, permits: 2, limit: 2}
+	atLimits := lockRequest{names: many[1:], need: api.SpecsMax, permits: 2, limit: 2}
 	assert.NoError(t, atLimits.check(true, true))
 }
 

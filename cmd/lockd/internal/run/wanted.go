@@ -6,7 +6,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -45,9 +45,9 @@ func (f *runFlags) checkRecalls(ctx context.Context, b backend.Backend) error {
 	ctx, cancel := context.WithTimeout(ctx, f.contactLimit())
 	defer cancel()
 	// If the node has just failed, the acquire can still succeed through another.
-	if s, err := cluster.Status(ctx); err == nil && s.Level > 0 && s.Level < fsm.LevelSecond {
+	if s, err := cluster.Status(ctx); err == nil && s.Level > 0 && s.Level < api.LevelSecond {
 		return cli.Usagef("--on-wanted needs feature level %d, and the cluster is at %d: "+
-			"run lockd upgrade finalize once all nodes run this version", fsm.LevelSecond, s.Level)
+			"run lockd upgrade finalize once all nodes run this version", api.LevelSecond, s.Level)
 	}
 	return nil
 }

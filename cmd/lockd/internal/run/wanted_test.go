@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -15,7 +15,7 @@ import (
 type leveled struct {
 	backend.Backend
 	recalls bool
-	level   fsm.Level
+	level   api.Level
 }
 
 func (b leveled) Capabilities() backend.Capabilities { return backend.Capabilities{Recalls: b.recalls} }
@@ -28,8 +28,8 @@ func (b leveled) Status(context.Context) (admin.Status, error) {
 func TestOnWantedNeedsRecalls(t *testing.T) {
 	f := runFlags{onWanted: signalFlag{signal: 1}}
 	for b, want := range map[leveled]string{
-		{level: fsm.LevelSecond}:               "does not notify holders",
-		{recalls: true, level: fsm.LevelFirst}: "lockd upgrade finalize",
+		{level: api.LevelSecond}:               "does not notify holders",
+		{recalls: true, level: api.LevelFirst}: "lockd upgrade finalize",
 	} {
 		err := f.checkRecalls(t.Context(), b)
 		if err == nil || cli.ExitCode(err) != cli.ExitUsage || !strings.Contains(err.Error(), want) {

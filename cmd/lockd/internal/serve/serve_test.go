@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/statelog"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
@@ -54,7 +55,7 @@ func TestStuckJournal(t *testing.T) {
 		go j.run()
 		start := time.Now()
 		for i := range 3 * journalQueue {
-			j.add(fsm.Check{Index: fsm.Index(i)})
+			j.add(fsm.Check{Index: api.Index(i)})
 		}
 		j.close()
 		if took := time.Since(start); took > time.Minute || !j.ended.Load() {

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/overview"
 )
 
@@ -131,21 +131,21 @@ func what(e overview.Event) string {
 // reason describes why a hold or a wait ended.
 func reason(why string) string {
 	switch why {
-	case "", fsm.StatusOK.String():
+	case "", api.StatusOK.String():
 		return "released"
-	case fsm.StatusMaxHold.String():
+	case api.StatusMaxHold.String():
 		return "expired"
-	case fsm.StatusForced.String():
+	case api.StatusForced.String():
 		return "released by force"
-	case fsm.StatusRecallTimeout.String():
+	case api.StatusRecallTimeout.String():
 		return "recall timed out"
-	case fsm.StatusSessionGone.String():
+	case api.StatusSessionGone.String():
 		return "session ended"
-	case fsm.StatusTimeout.String():
+	case api.StatusTimeout.String():
 		return "timed out"
-	case fsm.StatusAbandoned.String():
+	case api.StatusAbandoned.String():
 		return "canceled"
-	case fsm.StatusFenced.String():
+	case api.StatusFenced.String():
 		return "taken over by another process"
 	}
 	return cli.Printable(why)

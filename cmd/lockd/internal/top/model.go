@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/overview"
 )
 
@@ -128,7 +128,7 @@ func (m *model) selectRow(rows []overview.Lock, at int) {
 
 // open shows a lock's details, if the name is valid.
 func (m *model) open(name string) {
-	if fsm.ValidName(name) {
+	if api.ValidName(name) {
 		m.opened = name
 	}
 }

@@ -17,7 +17,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/nodes"
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/jsondoc"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/remote"
@@ -188,7 +188,7 @@ func formatTime(at time.Time) string {
 
 // describe returns an event as a sentence, or "" if another event already covers it.
 func describe(d *jsondoc.Event) string {
-	who := (fsm.Party{Session: d.Session, Label: d.Label, Owner: d.Owner}).String()
+	who := (api.Party{Session: d.Session, Label: d.Label, Owner: d.Owner}).String()
 	how := map[string]string{"shared": " (shared)", "permits": fmt.Sprintf(" (%d permits)", d.Permits)}[d.Mode]
 	switch d.What {
 	case "granted":

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -28,7 +28,7 @@ const (
 func manually(life time.Duration) locker {
 	return func(ctx context.Context, c *client, name string) (*hold, error) {
 		request := admin.Hold{
-			Name: name, Recursive: isPrefix(name), Life: fsm.Duration(life), Request: c.rng.Uint64(),
+			Name: name, Recursive: isPrefix(name), Life: api.Duration(life), Request: c.rng.Uint64(),
 			By:   admin.Person{As: fmt.Sprintf("person-%x", c.rng.Uint64()), Key: rand.Text()},
 			Wait: time.Duration(c.rng.Int64N(int64(manualWaitMax))),
 		}
@@ -61,7 +61,7 @@ func manually(life time.Duration) locker {
 }
 
 // tokenOf returns the token of a person's manual hold, or 0 if that has already ended.
-func tokenOf(lock *fsm.LockView, person string) uint64 {
+func tokenOf(lock *api.LockView, person string) uint64 {
 	for i := range lock.Holders {
 		if note, ok := admin.NoteOf(&lock.Holders[i]); ok && note.Who == person {
 			return uint64(lock.Holders[i].Token)

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/loadgen"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/local"
@@ -32,18 +32,18 @@ func bareCommands(dir string) loadgen.Dial {
 		if err != nil {
 			return loadgen.Conn{}, err
 		}
-		var last fsm.Result
-		do := func(c fsm.Command) (err error) {
+		var last api.Result
+		do := func(c api.Command) (err error) {
 			if last, err = b.Do(ctx, c); err != nil {
 				return err
 			}
 			return backend.ErrorOf(last)
 		}
-		err = do(fsm.Command{Op: fsm.OpOpen, Nonce: backend.NewNonce(), TTL: fsm.Hour})
+		err = do(api.Command{Op: api.OpOpen, Nonce: backend.NewNonce(), TTL: api.Hour})
 		session := last.Session
-		seq := fsm.Seq(0)
-		specs := []fsm.LockSpec{backend.Exclusive("x")}
-		next := func(c fsm.Command) error {
+		seq := api.Seq(0)
+		specs := []api.LockSpec{backend.Exclusive("x")}
+		next := func(c api.Command) error {
 			seq++
 			c.Session = session
 			c.Incarnation = 1
@@ -51,8 +51,8 @@ func bareCommands(dir string) loadgen.Dial {
 			c.Mark = seq
 			return do(c)
 		}
-		acquire := func(context.Context) error { return next(fsm.Command{Op: fsm.OpAcquire, Specs: specs, Owner: "o"}) }
-		release := func(context.Context) error { return next(fsm.Command{Op: fsm.OpRelease, Grant: last.Grant}) }
+		acquire := func(context.Context) error { return next(api.Command{Op: api.OpAcquire, Specs: specs, Owner: "o"}) }
+		release := func(context.Context) error { return next(api.Command{Op: api.OpRelease, Grant: last.Grant}) }
 		return singleLock(acquire, release, b.Close), err
 	}
 }
