@@ -34,7 +34,7 @@ test-race: build ## all those tests at full size, with the race detector and the
 
 test-system: build ## real processes under kills, pauses and partitions (root; make deps)
 	$(GOTESTSUM) -- -tags=system -vet=off -count=1 -parallel=8 -timeout=40m \
-		./test/system ./internal/netns ./jepsen/internal/volume ./jepsen/internal/blackbox $(ARGS)
+		./test/system ./internal/harness/netns ./jepsen/internal/volume ./jepsen/internal/blackbox $(ARGS)
 
 jepsen: build ## check histories under real faults (root; make deps): WORKLOAD=mixed ARGS=-duration=1m
 	go test -tags=jepsen -vet=off -count=1 -timeout=0 -v ./jepsen/suite \

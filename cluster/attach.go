@@ -6,7 +6,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/mailbox"
+	"github.com/lockd-io/lockd/internal/session/mailbox"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 

@@ -7,8 +7,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/caller"
-	"github.com/lockd-io/lockd/internal/pending"
+	"github.com/lockd-io/lockd/internal/session/caller"
+	"github.com/lockd-io/lockd/internal/session/pending"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 

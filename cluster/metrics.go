@@ -8,7 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/internal/logging/logqueue"
 )
 
 // Metrics holds a node's counters and gauges. Counters start at zero when the node is opened and

@@ -6,7 +6,7 @@ import (
 	"iter"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/feed"
+	"github.com/lockd-io/lockd/internal/views/feed"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/clientdriver"
-	"github.com/lockd-io/lockd/internal/netns"
+	"github.com/lockd-io/lockd/internal/harness/clientdriver"
+	"github.com/lockd-io/lockd/internal/harness/netns"
 	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
 )
 

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/clientdriver"
+	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 	"github.com/lockd-io/lockd/jepsen/internal/conformance"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/internal/logging/logqueue"
 )
 
 // Stop shuts the server down gracefully: it transfers leadership, asks clients to move to other

@@ -37,7 +37,7 @@ import (
 	"github.com/lockd-io/lockd/cmd/lockd/internal/serve"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/top"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/watch"
-	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/transport/resp/worker"
 )
 

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/mailbox"
-	"github.com/lockd-io/lockd/internal/pending"
+	"github.com/lockd-io/lockd/internal/session/mailbox"
+	"github.com/lockd-io/lockd/internal/session/pending"
 	"github.com/lockd-io/lockd/internal/wire"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 )

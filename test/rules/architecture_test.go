@@ -36,7 +36,7 @@ var layers = []layer{
 	{60, "jepsen/internal/clients", nil},
 	{60, "tools/mutate", nil},
 	{60, "tools/bench", []string{"go.etcd.io/etcd/client/v3"}},
-	{43, "internal/loadgen", nil},
+	{43, "internal/harness/loadgen", nil},
 	{44, "tools/bench/internal/harness", []string{"go.etcd.io/etcd/client/v3", "go.uber.org/zap"}},
 	{60, "examples", nil},
 	{60, "clients", nil},
@@ -79,11 +79,11 @@ var layers = []layer{
 	{10, "jepsen/history", []string{"golang.org/x/sys/unix"}},
 	{20, "jepsen/internal/nemesis", nil},
 	{10, "jepsen/internal/volume", []string{"golang.org/x/sys/unix"}},
-	{10, "internal/overlap", nil},
-	{10, "internal/statelog", nil},
+	{10, "internal/harness/overlap", nil},
+	{10, "internal/harness/statelog", nil},
 	{10, "internal/testing/etcdclient", []string{"go.etcd.io/etcd/client/v3", "go.uber.org/zap"}},
-	{10, "internal/clientdriver", nil},
-	{10, "internal/netns", []string{"golang.org/x/sys/unix"}},
+	{10, "internal/harness/clientdriver", nil},
+	{10, "internal/harness/netns", []string{"golang.org/x/sys/unix"}},
 
 	// A node and its parts. Parts at the same level do not import each other: the node connects
 	// them.
@@ -117,8 +117,8 @@ var layers = []layer{
 	{40, "lockapi/etcd", []string{"go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap",
 		"google.golang.org/grpc"}},
 	// For backends with an in-process state machine.
-	{12, "internal/feed", nil},
-	{12, "internal/query", nil},
+	{12, "internal/views/feed", nil},
+	{12, "internal/views/query", nil},
 	{15, "lockapi/internal/delivery", nil},
 	{15, "lockapi/internal/machine", nil},
 	{0, "lockapi/internal/tlsfile", nil},
@@ -164,7 +164,7 @@ var layers = []layer{
 	// Shared by the gRPC client and server.
 	{20, "internal/wire", []string{"google.golang.org/grpc", "google.golang.org/protobuf"}},
 
-	{10, "internal/jsondoc", nil},
+	{10, "internal/views/jsondoc", nil},
 	{10, "lockapi", nil},
 
 	{9, "lockapi/job", nil},
@@ -174,7 +174,7 @@ var layers = []layer{
 	{0, "internal/clock", []string{"golang.org/x/sys/unix"}},
 	{0, "internal/durable", nil},
 	{0, "internal/urlquery", nil},
-	{0, "internal/tcpproxy", nil},
+	{0, "internal/harness/tcpproxy", nil},
 
 	// Only for tests.
 	{3, "internal/testing/assert", nil},
@@ -189,11 +189,11 @@ var layers = []layer{
 	// For cluster operators.
 	{5, "lockapi/admin", nil},
 	// For any package that takes a logger.
-	{2, "internal/logqueue", nil},
-	{9, "internal/mailbox", nil},
-	{9, "internal/pending", nil},
-	{8, "internal/caller", nil},
-	{3, "internal/outage", nil},
+	{2, "internal/logging/logqueue", nil},
+	{9, "internal/session/mailbox", nil},
+	{9, "internal/session/pending", nil},
+	{8, "internal/session/caller", nil},
+	{3, "internal/logging/outage", nil},
 	// Above lockapi, whose users must not link a YAML parser.
 	{39, "internal/clientconfig", []string{"go.yaml.in/yaml/v3"}},
 	{0, "internal/wait", nil},

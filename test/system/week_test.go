@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/jsondoc"
 	"github.com/lockd-io/lockd/internal/testing/oldbuild"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/views/jsondoc"
 )
 
 var weekLasts = flag.Duration("week", time.Hour, "how long TestWeek takes; under 30m, elections outlast its ticks")

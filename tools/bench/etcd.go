@@ -7,7 +7,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/lockd-io/lockd/internal/loadgen"
+	"github.com/lockd-io/lockd/internal/harness/loadgen"
 	"github.com/lockd-io/lockd/internal/testing/etcdclient"
 	_ "github.com/lockd-io/lockd/lockapi/etcd" // etcd://
 	"github.com/lockd-io/lockd/tools/bench/internal/harness"

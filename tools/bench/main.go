@@ -18,7 +18,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/loadgen"
+	"github.com/lockd-io/lockd/internal/harness/loadgen"
 	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
 

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/internal/caller"
+	"github.com/lockd-io/lockd/internal/session/caller"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 

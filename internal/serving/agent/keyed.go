@@ -9,7 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/quota"
-	"github.com/lockd-io/lockd/internal/caller"
+	"github.com/lockd-io/lockd/internal/session/caller"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 

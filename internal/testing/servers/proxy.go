@@ -3,7 +3,7 @@ package servers
 import (
 	"testing"
 
-	"github.com/lockd-io/lockd/internal/tcpproxy"
+	"github.com/lockd-io/lockd/internal/harness/tcpproxy"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 

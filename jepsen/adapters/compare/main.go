@@ -20,7 +20,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/netns"
+	"github.com/lockd-io/lockd/internal/harness/netns"
 	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
 )
 

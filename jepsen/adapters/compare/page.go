@@ -9,7 +9,7 @@ import (
 	"strings"
 	"text/template"
 
-	"github.com/lockd-io/lockd/internal/clientdriver"
+	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
 )
 

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/clientdriver"
-	"github.com/lockd-io/lockd/internal/netns"
+	"github.com/lockd-io/lockd/internal/harness/clientdriver"
+	"github.com/lockd-io/lockd/internal/harness/netns"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/workload"
 )

@@ -16,8 +16,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/clientdriver"
-	"github.com/lockd-io/lockd/internal/netns"
+	"github.com/lockd-io/lockd/internal/harness/clientdriver"
+	"github.com/lockd-io/lockd/internal/harness/netns"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/workload"
 )

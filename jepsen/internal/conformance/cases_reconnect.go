@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/clientdriver"
+	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 )
 
 // lateTimeout is how long to wait for a node's reaction to a late request, which it may ignore.

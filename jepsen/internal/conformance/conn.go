@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/lockd-io/lockd/internal/tcpproxy"
+	"github.com/lockd-io/lockd/internal/harness/tcpproxy"
 )
 
 // lineSizeMax bounds a line of the protocol. An inspect of a crowded lock is the longest.

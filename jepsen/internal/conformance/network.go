@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/lockd-io/lockd/internal/tcpproxy"
+	"github.com/lockd-io/lockd/internal/harness/tcpproxy"
 )
 
 // endpointCount is the number of endpoints that a client gets, however many nodes there are.

@@ -14,7 +14,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/clientdriver"
+	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 )
 
 type fields = map[string]any

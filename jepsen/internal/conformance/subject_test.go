@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/clientdriver"
+	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 )
 
 // A subject is a client for the suite to test, written from docs/reference/client-protocol.md, with

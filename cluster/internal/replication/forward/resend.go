@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/caller"
-	"github.com/lockd-io/lockd/internal/pending"
+	"github.com/lockd-io/lockd/internal/session/caller"
+	"github.com/lockd-io/lockd/internal/session/pending"
 )
 
 const (

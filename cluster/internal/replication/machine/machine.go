@@ -43,7 +43,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/feed"
+	"github.com/lockd-io/lockd/internal/views/feed"
 )
 
 // A Machine implements raft.FSM on an fsm.State. Raft calls Apply, Snapshot and Restore from one

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
-	"github.com/lockd-io/lockd/internal/loadgen"
+	"github.com/lockd-io/lockd/internal/harness/loadgen"
 )
 
 // progress shows a progress line on a terminal until stop is called.

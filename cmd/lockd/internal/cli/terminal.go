@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/internal/logging/logqueue"
 )
 
 // Printable replaces control characters in untrusted strings (names, labels, owners, node

@@ -12,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/internal/statelog"
+	"github.com/lockd-io/lockd/internal/harness/statelog"
 )
 
 // insideDir reports whether file is inside dir. Neither has to exist.

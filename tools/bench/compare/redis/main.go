@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/loadgen"
+	"github.com/lockd-io/lockd/internal/harness/loadgen"
 	_ "github.com/lockd-io/lockd/lockapi/redis" // redis://
 	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/loadgen"
+	"github.com/lockd-io/lockd/internal/harness/loadgen"
 )
 
 // replyTimeout bounds the wait for a stalled server.

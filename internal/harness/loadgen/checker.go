@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/lockd-io/lockd/internal/overlap"
+	"github.com/lockd-io/lockd/internal/harness/overlap"
 )
 
 // A grantChecker checks the grants of one name.

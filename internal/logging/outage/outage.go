@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/logqueue"
+	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
