@@ -11,6 +11,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -132,6 +133,7 @@ func (s *chaosClient) run(operations int, log *grantLog) {
 // Whatever happens to nodes and connections, every Submit gets one response, every command takes
 // effect once, and all nodes have the same state.
 func TestChaos(t *testing.T) {
+	testsize.Large(t)
 	w := newTestCluster(t, 3, func(c *Config) { c.TrailingLogs = 8; c.SnapshotBytes = 16 << 10 })
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)

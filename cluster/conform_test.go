@@ -3,12 +3,14 @@ package cluster
 import (
 	"testing"
 
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/backend/backendtest"
 )
 
 // The backend contract, on a cluster of one node.
 func TestBackend(t *testing.T) {
+	testsize.Large(t)
 	backendtest.Run(t, func(t *testing.T) backend.Backend {
 		return newTestCluster(t, 1, nil).leader().Internal()
 	})
@@ -16,6 +18,7 @@ func TestBackend(t *testing.T) {
 
 // The backend contract, on a follower.
 func TestBackendAtAFollower(t *testing.T) {
+	testsize.Large(t)
 	backendtest.Run(t, func(t *testing.T) backend.Backend {
 		return newTestCluster(t, 3, longHeartbeat).follower().Internal()
 	})

@@ -20,6 +20,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/logtest"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -66,6 +67,7 @@ func (w *testCluster) mustChange(at *testNode, c admin.MemberChange) {
 // All three nodes are replaced in turn, each through a different node, while locks are being
 // acquired.
 func TestReplaceAllMembers(t *testing.T) {
+	testsize.Large(t)
 	w := newTestCluster(t, 3, longHeartbeat)
 	for _, c := range []struct{ old, id string }{{"a", "d"}, {"b", "e"}, {"c", "f"}} {
 		added := w.add(c.id)

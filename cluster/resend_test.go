@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -20,6 +21,7 @@ import (
 // X7, with real Raft and all kinds of commands: every duplicate gets the same or an equivalent
 // response.
 func TestInstalledSnapshotCompletesAllCommands(t *testing.T) {
+	testsize.Large(t)
 	w := newTestCluster(t, 3, func(c *Config) { longHeartbeat(c); c.TrailingLogs = 1 })
 	leader, follower := w.leaderAndFollower()
 	holder, p := w.open(leader, time.Minute), w.open(leader, time.Minute)

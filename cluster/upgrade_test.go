@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -110,6 +111,7 @@ func TestAutoFinalize(t *testing.T) {
 // A follower that has not yet applied the new level does not reject a command that needs it,
 // because its client would treat that as final.
 func TestNodeAtStaleLevelDoesNotReject(t *testing.T) {
+	testsize.Large(t)
 	w := newOlderCluster(t, 3, longHeartbeat) // nothing would commit if the lagging node led
 	w.upgradeNodes(w.all()...)
 	leader, behind := w.leaderAndFollower()

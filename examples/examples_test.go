@@ -20,6 +20,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/local"
 	_ "github.com/lockd-io/lockd/lockapi/remote"
@@ -34,6 +35,10 @@ var binaries string
 func TestMain(m *testing.M) { os.Exit(buildAndRun(m)) }
 
 func buildAndRun(m *testing.M) int {
+	flag.Parse()
+	if testing.Short() {
+		return m.Run() // every test is large, so none needs the programs
+	}
 	dir, err := os.MkdirTemp("", "examples")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -193,6 +198,7 @@ func wantFile(t *testing.T, path, want string) {
 
 // README.md lists every example, with a command that also appears in the program's comment.
 func TestReadme(t *testing.T) {
+	testsize.Large(t)
 	readme, err := os.ReadFile("README.md")
 	require.NoError(t, err)
 	programs, err := filepath.Glob("*/main.go")
@@ -221,6 +227,7 @@ func TestReadme(t *testing.T) {
 
 // Three processes start together. One writes the report, and the other two find it.
 func TestNightly(t *testing.T) {
+	testsize.Large(t)
 	everywhere(t, func(t *testing.T, url string) {
 		file, client := filepath.Join(t.TempDir(), "report"), open(t, url)
 		held := hold(t, client, "nightly-report")
@@ -243,6 +250,7 @@ func TestNightly(t *testing.T) {
 // Another client can lock a worker's cached customers, and a second worker takes over its
 // partition.
 func TestPartitions(t *testing.T) {
+	testsize.Large(t)
 	everywhere(t, func(t *testing.T, url string) {
 		first := start(t, "partitions", url, "3")
 		for strings.Contains(first.await("events: "), "locally: 0,") {
@@ -259,6 +267,7 @@ func TestPartitions(t *testing.T) {
 
 // The same program works alone, in memory.
 func TestNightlyAlone(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "report")
 	start(t, "nightly", "mem://demo", file).success()
@@ -267,6 +276,7 @@ func TestNightlyAlone(t *testing.T) {
 
 // A process waits for both printers, takes the one that becomes free, and leaves the other's queue.
 func TestPrinter(t *testing.T) {
+	testsize.Large(t)
 	everywhere(t, func(t *testing.T, url string) {
 		client := open(t, url)
 		hold(t, client, "printer/left")
@@ -286,6 +296,7 @@ func TestPrinter(t *testing.T) {
 
 // A process that loses its lock stops.
 func TestPrinterLost(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	node, url := serve(t)
 	p := start(t, "printer", url, "1000")
@@ -298,6 +309,7 @@ func TestPrinterLost(t *testing.T) {
 
 // Two hosts back up concurrently, one of them twice. Each backup gets its own number.
 func TestBackup(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	_, cluster := serve(t)
 	here, there := "local://"+t.TempDir(), "local://"+t.TempDir()
@@ -319,6 +331,7 @@ func TestBackup(t *testing.T) {
 
 // One process leads; when it exits, the next takes over.
 func TestScheduler(t *testing.T) {
+	testsize.Large(t)
 	everywhere(t, func(t *testing.T, url string) {
 		anna := start(t, "scheduler", url, "anna")
 		first := anna.await("leading with token ")
@@ -340,6 +353,7 @@ func TestScheduler(t *testing.T) {
 
 // A node that serves clients exits on a signal.
 func TestServe(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	node, _ := serve(t)
 	node.signal(syscall.SIGINT)

@@ -22,6 +22,7 @@ func (c *costs) cache(n int, specs func(i int) []api.LockSpec) {
 
 // Recalling many grants, and ending them, takes bounded entries and linear work.
 func TestRecallsScale(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	holders := testsize.Pick(100_000, 10_000)
 	reader := func(int) []api.LockSpec { return names(1, api.Shared) }

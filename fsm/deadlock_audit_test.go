@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // In random programs that declare every wait, with prefixes, any-of requests and disconnects, no
@@ -16,6 +17,7 @@ import (
 //
 //fault:late-cycle-ignored
 func TestDeclaredDeadlocksEnd(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	late := 0
 	for i := range uint64(*programsOfLocks) {

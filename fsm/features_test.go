@@ -72,7 +72,7 @@ func (b *blend) crossingCommand(n *native) api.Command {
 	return c
 }
 
-var blendSeeds = flag.Int("blends", 48, "the number of seeds for TestFeaturesTogether")
+var blendSeeds = flag.Int("blends", 0, "the number of seeds for mixes of features; TestMain sets the default")
 
 // A blend generates commands from a seed.
 type blend struct {

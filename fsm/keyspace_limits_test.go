@@ -8,6 +8,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // keyspaceCommand is a request of session 4 of the example state.
@@ -51,6 +52,7 @@ func TestManyDeletesRestore(t *testing.T) {
 
 // TestLargeResponsesRestore fills the window of a session with the largest responses.
 func TestLargeResponsesRestore(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	s := keyspaceState(t)
 	ops := []keyspace.Op{}

@@ -38,6 +38,7 @@ func (c *costs) holdBelow(n int) (releases []api.Command) {
 //
 //fault:prefix-ignores-holders
 func TestPrefixIsGrantedWithTheLastRelease(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	const held, cheap = 100_000, 10 * CommandSteps
 	c := newCosts()

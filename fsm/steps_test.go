@@ -10,6 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // nodeSteps are the limits of nodes: TestMain sets others for most tests.
@@ -444,6 +445,7 @@ func (c *costs) large(n int) {
 // the end, everything expires immediately. No entry may cost much more than StepsMax: what its last
 // command does itself comes on top.
 func TestEntriesAreBounded(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	tested := map[api.Op]bool{}
 	for _, row := range costly {
@@ -557,6 +559,7 @@ func TestReadsDoNotCount(t *testing.T) {
 // TestOldAcquiresCount: three sessions each retry an acquire whose response is gone, which scans
 // all their grants and events.
 func TestOldAcquiresCount(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := newCosts()
 	var all []api.Command

@@ -8,10 +8,12 @@ import (
 
 	"github.com/lockd-io/lockd/internal/testing/console"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // Without a terminal, SIGHUP comes from logrotate or a reload, and does not stop a node.
 func TestHangupWithoutTerminal(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	for began, args := range map[string][]string{
 		"ready node=a listen=": {"serve", "--node-id", "a", "--data-dir", t.TempDir(), "--bootstrap-expect", "1"},
@@ -29,6 +31,7 @@ func TestHangupWithoutTerminal(t *testing.T) {
 
 // A node that was started from a terminal stops gracefully when that terminal hangs up.
 func TestHangupOfTerminal(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := console.New(t, "dash")
 	c.Type("lockd serve --node-id a --data-dir " + t.TempDir() + " --listen 127.0.0.1:0 --bootstrap-expect 1 &\n")

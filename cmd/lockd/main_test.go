@@ -21,6 +21,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	_ "github.com/lockd-io/lockd/lockapi/mem" // for --backend mem://
 )
 
@@ -96,6 +97,7 @@ func stopProgram(t *testing.T, cmd *exec.Cmd, sig syscall.Signal) {
 
 // TestScripts runs testdata/*.txtar against one shared cluster.
 func TestScripts(t *testing.T) {
+	testsize.Large(t)
 	t.Setenv("TMPDIR", t.TempDir())
 	dev, lines := lockd(t, "dev", "--listen", "127.0.0.1:0", "--log-level", "error")
 	endpoints := awaitLine(t, lines, "ready endpoints=")
@@ -118,26 +120,20 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// code N COMMAND...: asserts that the command exits with N. On a busy host, a run might get no
-// response within a short --wait; code then retries.
+// code N COMMAND...: asserts that the command exits with N.
 func code(ts *testscript.TestScript, _ bool, args []string) {
 	want, err := strconv.Atoi(args[0])
 	ts.Check(err)
-	got := cli.ExitUnavailable
-	for deadline := time.Now().Add(time.Minute); got == cli.ExitUnavailable && time.Now().Before(deadline); {
-		var exit *exec.ExitError
-		if err := ts.Exec(args[1], args[2:]...); errors.As(err, &exit) {
-			got = exit.ExitCode()
-		} else if err != nil {
-			ts.Fatalf("%v", err)
-		} else {
-			got = 0
-		}
-		if got == want {
-			return
-		}
+	got := 0
+	err = ts.Exec(args[1], args[2:]...)
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		got = exit.ExitCode()
+	} else {
+		ts.Check(err)
 	}
-	ts.Fatalf("exit code %d, want %d", got, want)
+	if got != want {
+		ts.Fatalf("exit code %d, want %d", got, want)
+	}
 }
 
 // await TEXT COMMAND...: runs the command until it prints the text.

@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/cmd/lockd/internal/run"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/redis"
 )
@@ -77,6 +78,7 @@ func TestRedisBackendRejectsNode(t *testing.T) {
 // Locks that the etcd:// backend builds from keys would not exclude a node's other clients. The
 // backend therefore fails against a node, and the error names the right URL.
 func TestEtcdBackendRejectsNode(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	node, lines := lockd(t, "serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0",
 		"--bootstrap-expect", "1")

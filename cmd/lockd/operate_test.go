@@ -6,10 +6,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // When an operator command fails, the error says what to do next.
 func TestOperatorErrorHints(t *testing.T) {
+	testsize.Large(t)
 	data := t.TempDir()
 	_, lines := lockd(t, "serve", "--node-id", "a", "--data-dir", data, "--listen", "127.0.0.1:0",
 		"--bootstrap-expect", "1")

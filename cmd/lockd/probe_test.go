@@ -11,11 +11,13 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // Given a node's settings, --probe reports whether the node is ready, with or without TLS. It dials
 // the listen address, not the advertised one, and touches no data.
 func TestProbe(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	dir := t.TempDir()
 	ca, own := filepath.Join(dir, "ca"), filepath.Join(dir, "own")

@@ -9,11 +9,13 @@ import (
 
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // Signals that were ignored at the start, as under nohup, do not stop long-running
 // commands.
 func TestIgnoredSignalsStayIgnored(t *testing.T) {
+	testsize.Large(t)
 	for name, c := range map[string]struct {
 		began string
 		args  []string

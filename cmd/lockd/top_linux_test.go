@@ -6,11 +6,13 @@ import (
 
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/console"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // On a terminal, lockd top shows a newly acquired lock, opens its details, and restores the
 // terminal on exit.
 func TestTopOnATerminal(t *testing.T) {
+	testsize.Large(t)
 	t.Setenv("TMPDIR", t.TempDir())
 	dev, lines := lockd(t, "dev", "--listen", "127.0.0.1:0", "--log-level", "error")
 	endpoints := awaitLine(t, lines, "ready endpoints=")

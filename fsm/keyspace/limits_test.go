@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/quota"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 func put(key, value string, lease LeaseID) Op {
@@ -115,6 +116,7 @@ func TestLongestLease(t *testing.T) {
 
 // TestNumbers fills the keyspace with the highest number of keys and leases.
 func TestNumbers(t *testing.T) {
+	testsize.Large(t)
 	s, c := New(), new(counter)
 	*c = 1
 	key := func(i int) string { return strconv.Itoa(10_000_000 + i) } // in order, which loads fastest

@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/jepsen/workload"
@@ -84,6 +85,7 @@ func keep(t *testing.T, h history.History, l *checker.Linear) {
 }
 
 func TestMemory(t *testing.T) {
+	testsize.Large(t)
 	b := mem.New()
 	defer b.Close()
 	other := b.Another()
@@ -93,6 +95,7 @@ func TestMemory(t *testing.T) {
 
 // Applications rely on the local leases of the Go client.
 func TestEngine(t *testing.T) {
+	testsize.Large(t)
 	machine := mem.New()
 	defer machine.Close()
 	resource := new(workload.Resource)
@@ -118,6 +121,7 @@ func TestEngine(t *testing.T) {
 
 // Three nodes run in this process, on loopback.
 func TestCluster(t *testing.T) {
+	testsize.Large(t)
 	addresses, key := porttest.Addresses(t, 3), porttest.ClusterKey()
 	var nodes []backend.Backend
 	for i, address := range addresses {

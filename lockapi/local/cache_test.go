@@ -8,12 +8,14 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
 // A holder does not follow the log. Its cache must nevertheless outlast the recall timeout, and a
 // recall must wake it after other processes have replaced the log.
 func TestIdleProcessReturnsCachedLock(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel() // it mostly waits
 	dir := t.TempDir()
 	idle, err := lockapi.New(open(t, dir), lockapi.Options{})

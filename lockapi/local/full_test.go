@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // TestNoRoomForTheNextLog: see fillLog.
 func TestNoRoomForTheNextLog(t *testing.T) {
+	testsize.Large(t)
 	c, out := startChild(t, "full", t.TempDir())
 	if line, _ := out.ReadString('\n'); !strings.Contains(line, "MiB of free space") {
 		t.Errorf("a full disk: %s", line)

@@ -74,6 +74,7 @@ const cldStopped = 5
 // other locks are not, and tokens keep increasing. While it is paused, other processes' calls still
 // return. Without -thorough, the test tries one step in 32, or in 64 with -short.
 func TestKilledAtEachStep(t *testing.T) {
+	testsize.Large(t)
 	binary, steps := buildSteps(t)
 	stride := testsize.Pick(32, 64)
 	if *thorough {

@@ -2,7 +2,6 @@ package rules
 
 import (
 	"go/ast"
-	"strings"
 	"testing"
 )
 

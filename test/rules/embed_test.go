@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // embedded lists the third-party modules that a program with an embedded node may link or require.
@@ -45,6 +46,7 @@ var embedded = []string{
 
 // TestReadme compiles the programs in README.md and docs/guide/go.md, outside this tree.
 func TestReadme(t *testing.T) {
+	testsize.Large(t)
 	for _, page := range []string{"README.md", "docs/guide/go.md"} {
 		programs := programsOf(t, page)
 		if len(programs) == 0 {
@@ -59,6 +61,7 @@ func TestReadme(t *testing.T) {
 // TestEmbedding checks that the program in docs/guide/embedding.md matches examples/embed, and what
 // it depends on in a module of its own.
 func TestEmbedding(t *testing.T) {
+	testsize.Large(t)
 	const page = "docs/guide/embedding.md"
 	example, err := os.ReadFile("examples/embed/main.go")
 	require.NoError(t, err)

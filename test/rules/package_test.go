@@ -9,11 +9,13 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // make package wraps the given program in every format that this host can build, with the same
 // files as a release.
 func TestPackage(t *testing.T) {
+	testsize.Large(t)
 	program := filepath.Join(writeFiles(t, map[string]string{
 		"lockd": "#!/bin/sh\necho 'lockd version v1.2.3-rc-1 (go1.26.0 linux/amd64)'\n",
 	}), "lockd")

@@ -10,6 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/lockapi"
@@ -111,6 +112,7 @@ var errNoResponse = errors.Join(errors.New("response lost"), lockapi.ErrUnknown)
 // finally gets the original response. It must count its lease from the first attempt, and give up
 // before the next client gets the lock.
 func TestDelayedRenewalResponse(t *testing.T) {
+	testsize.Large(t)
 	s := newScenario(t)
 	for !s.delayedRenewalResponse() { // on a busy host, the client can give up before it has retried enough
 	}
@@ -172,6 +174,7 @@ func (s *scenario) delayedRenewalResponse() bool {
 // it. The client must release it first thing, so that the next waiter does not have to wait for the
 // session to end.
 func TestOutageLongerThanLocalLease(t *testing.T) {
+	testsize.Large(t)
 	s := newScenario(t)
 	const ttl = 5 * time.Second
 	a, backend := s.newLockClient(s.nodes[0], ttl)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // An acquire keeps its queue position, and its session survives, while the session sends more
@@ -63,6 +64,7 @@ func TestLongWaitSurvivesRestarts(t *testing.T) {
 // their locks survive. If a leader counted from its previous term or from its start, they would
 // expire in its first entry.
 func TestLeaderWithoutQuorumCountsNoTime(t *testing.T) {
+	testsize.Large(t)
 	s := newScenario(t)
 	const ttl = 5 * time.Second // longer than it takes to close the followers
 	var all []*client

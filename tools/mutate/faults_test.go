@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 const sample = `package p
@@ -98,6 +99,7 @@ func wantFailure(t *testing.T, err error, out string, patterns ...string) {
 
 // A test detects a fault only if it passes without the fault and fails with it.
 func TestPlanted(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	r, out := sampleRunner(t)
 	err := r.planted(t.Context())
@@ -111,6 +113,7 @@ func TestPlanted(t *testing.T) {
 // Failures and endless loops kill a mutant. Compiler errors and tests that always fail do not. A
 // test runs only against the mutants that it reaches.
 func TestScore(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	r, out := sampleRunner(t)
 	mutants, err := parseReport([]byte(`{"files": [{"file_name": "testdata/p/p.go", "mutations": [

@@ -10,11 +10,13 @@ import (
 
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // Without a leader, requests fail so that clients can fail over, and streams that require a leader
 // end. Other watches stay open.
 func TestWithoutLeader(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	nodes := startNodes(t, 3)
 	last := nodes[2]

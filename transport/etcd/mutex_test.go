@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -133,6 +134,7 @@ func waiters(t testing.TB, n *testNode) int {
 
 // A waiter survives its node stopping, and gets the lock once the vanished holder's lease expires.
 func TestMutexThroughFailures(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	nodes := startNodes(t, 3)
 	ctx := contextOf(t)

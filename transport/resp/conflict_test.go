@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -151,6 +152,7 @@ func TestConflictingMultiKeyRounds(t *testing.T) {
 
 // A client whose scripts exceed a limit cannot block a key, however many it sends.
 func TestSlowScriptsStepAside(t *testing.T) {
+	testsize.Large(t)
 	address := startServer(t, options{StartWorker: script.Self}) // in-process workers cannot stop a script
 	slow, other := dial(t, address), dial(t, address)
 	const endless = `EVAL "while true do end" 1 k` + "\r\n"

@@ -19,6 +19,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/leaktest"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // subjectVariable makes the test binary run a subject with the bug that it names.
@@ -61,6 +62,7 @@ func describe(r Result) string {
 }
 
 func TestCorrectClientPasses(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	for _, r := range run(t, startNode(t), "none", "") {
 		if r.Outcome != Pass {
@@ -70,6 +72,7 @@ func TestCorrectClientPasses(t *testing.T) {
 }
 
 func TestPlantedBugsAreCaught(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	s := startNode(t)
 	var running sync.WaitGroup

@@ -29,6 +29,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -413,6 +414,7 @@ func TestDriverLeavesExtraNodesOut(t *testing.T) {
 // A node crashes at any step of writing its identity, and starts again. In each case one cluster is
 // formed.
 func TestDriverCrashesAtEveryStep(t *testing.T) {
+	testsize.Large(t)
 	type point struct {
 		node, save int
 		step       string

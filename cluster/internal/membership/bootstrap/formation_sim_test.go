@@ -332,6 +332,7 @@ func TestFormationNeverSplitsAndTerminates(t *testing.T) {
 // thousands, so the search begins shortly before such a seed. If a change alters what the seeds do,
 // the search continues from there.
 func TestFormationSimulationFindsFaults(t *testing.T) {
+	testsize.Large(t)
 	for _, c := range []struct {
 		fault simFault
 		from  uint64

@@ -58,6 +58,7 @@ func wantNoWritesAfterLoss(t *testing.T, program string) {
 
 // A process whose main thread has exited is a zombie in /proc, but is still running.
 func TestZombieLeaderWithThreadsIsKilled(t *testing.T) {
+	testsize.Large(t)
 	wantNoWritesAfterLoss(t, compileC(t, `
 #include <pthread.h>
 #include <stdio.h>
@@ -76,6 +77,7 @@ int main(int n, char **v) {
 
 // Each process forks the next and exits, so a single scan of /proc can miss the last one.
 func TestForkChainIsKilled(t *testing.T) {
+	testsize.Large(t)
 	program := compileC(t, `
 #include <stdio.h>
 #include <unistd.h>

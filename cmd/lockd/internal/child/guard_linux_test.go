@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // guardOf returns a runner's guard. This process also adopts the guards of killed runners until
@@ -59,6 +60,7 @@ func TestRunnerKilled(t *testing.T) {
 // A runner stopped by SIGSTOP does not renew the grant, so its command is killed when the grant
 // expires. The runner reports the loss when it resumes.
 func TestRunnerStopped(t *testing.T) {
+	testsize.Large(t)
 	const valid = 5 * time.Second // longer than any pause on a busy host
 	t.Setenv(validVar, valid.String())
 	t.Setenv(renewedVar, "yes")

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // runGuarded runs a command in this process, keeps renewing its grant by valid, and
@@ -58,6 +59,7 @@ func untilSeen(t *testing.T) (c Command, seen func()) {
 
 // A guard that resumes first reads the updates that arrived while it was stopped.
 func TestGuardStopped(t *testing.T) {
+	testsize.Large(t)
 	const valid = 6 * time.Second // longer than any pause on a busy host
 	c, seen := untilSeen(t)
 	guard, done := runGuarded(t, valid, c)
@@ -145,6 +147,7 @@ func TestGuardWithoutDevNull(t *testing.T) {
 
 // A process with neither the mark nor the group is found through its parent.
 func TestGuardFindsDescendantsWithoutMark(t *testing.T) {
+	testsize.Large(t)
 	t.Setenv(validVar, "5s") // longer than any pause on a busy host
 	t.Setenv(renewedVar, "yes")
 	runner, out := startRunner(t, `env -i /usr/bin/timeout 60 /bin/sleep 60 >&- 2>&- & echo $!; wait`)

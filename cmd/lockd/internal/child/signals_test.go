@@ -18,6 +18,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // startRunner starts a runner in a process of its own, without a terminal, and reads the
@@ -55,6 +56,7 @@ var commandShapes = []struct{ name, script string }{
 // Every terminating signal reaches the command, and all of the command's processes are dead when
 // the runner exits. Under -short, only the first five signals meet every shape, and the rest one.
 func TestSignalsEndAllProcesses(t *testing.T) {
+	testsize.Large(t)
 	for s, shape := range commandShapes {
 		t.Run(shape.name, func(t *testing.T) {
 			t.Parallel() // each runner is a separate process
