@@ -5,10 +5,15 @@
 export GOFLAGS := $(shell go env GOFLAGS) -trimpath -gcflags=all=-dwarf=false
 
 GOLANGCI_LINT ?= go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.12.2
-GOTESTSUM ?= go tool -modfile=.ci/gotestsum/go.mod gotestsum --format-hide-empty-pkg
+GOTESTSUM ?= go tool -modfile=.ci/gotestsum/go.mod gotestsum --format-hide-empty-pkg --hide-summary=skipped
 FUZZTIME ?= 1m
 
-.PHONY: build run install test test-race test-system jepsen faults fuzz bench nightly
+# Most tests wait, so more of them run at a time than there are CPUs. make lint runs go vet.
+TESTFLAGS := -vet=off -p=6 -parallel=12
+CORE := ./cluster ./internal/session ./lockapi
+CONCURRENT := ./cluster/... ./cmd/... ./internal/... ./lockapi/... ./transport/... ./test/scenarios ./jepsen/workload
+
+.PHONY: build run install test test-full test-race test-system jepsen faults fuzz bench nightly
 .PHONY: lint fmt proto deps package release clean help
 
 build: ## build bin/lockd
@@ -20,17 +25,25 @@ run: build ## run a three-node cluster in this terminal until Ctrl-C
 install: ## install lockd in Go's bin directory
 	go install ./cmd/lockd
 
-test test-race test-system jepsen: export TEST_LOCKD = $(CURDIR)/bin/lockd
-test test-race lint: export GOGC ?= 400
+test test-full test-race test-system jepsen: export TEST_LOCKD = $(CURDIR)/bin/lockd
+test test-full test-race lint: export GOGC ?= 400
 
-# Most tests wait, so more of them run at a time than there are CPUs. make lint runs go vet.
 test: build ## unit and in-process tests; needs no root and no other servers
-	$(GOTESTSUM) --hide-summary=skipped -- -short -vet=off -p=8 -parallel=12 ./... $(ARGS)
+	$(GOTESTSUM) -- -short $(TESTFLAGS) ./... $(ARGS)
 	@command -v python3 >/dev/null || echo 'WARNING: THE PYTHON CLIENT WAS NOT TESTED: install python3'
 	@command -v node >/dev/null || echo 'WARNING: THE JAVASCRIPT CLIENT WAS NOT TESTED: install node'
 
-test-race: build ## all those tests at full size, with the race detector and the coverage gate
-	.ci/race $(GOTESTSUM) -- $(ARGS)
+test-full: build ## those tests at full size and the large ones, with the coverage gate
+	$(GOTESTSUM) -- $(TESTFLAGS) -coverprofile=bin/fsm.out -coverpkg=./fsm,./fsm/api ./fsm ./fsm/api $(ARGS)
+	$(GOTESTSUM) -- $(TESTFLAGS) -coverprofile=bin/core.out $(CORE) $(ARGS)
+	$(GOTESTSUM) -- $(TESTFLAGS) $$(go list ./... | grep -vxF "$$(go list ./fsm ./fsm/api $(CORE))") $(ARGS)
+	.ci/coverage bin/fsm.out bin/core.out
+
+# By default, the race detector sleeps for a second whenever a process exits.
+test-race: export GORACE = atexit_sleep_ms=10 suppressions=$(CURDIR)/.ci/races
+test-race: build ## the concurrent packages under the race detector; needs a C compiler
+	$(GOTESTSUM) -- -race -vet=off -run=Beside ./fsm $(ARGS)
+	$(GOTESTSUM) -- -race -vet=off -p=3 -parallel=6 -timeout=30m $(CONCURRENT) $(ARGS)
 
 test-system: build ## real processes under kills, pauses and partitions (root; make deps)
 	$(GOTESTSUM) -- -tags=system -vet=off -count=1 -parallel=8 -timeout=40m \

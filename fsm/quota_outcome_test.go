@@ -10,6 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/quota"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // TestKeptEventsCount: a client lets waits time out, and acknowledges none of these events. They
@@ -102,6 +103,7 @@ func TestKeptDeadlocksAreSmall(t *testing.T) {
 // the quota is fenced, but keeps its locks until its TTL expires, since its client still relies on
 // them.
 func TestKeptResponsesCount(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	s := New()
 	apply := func(c api.Command) api.Status {

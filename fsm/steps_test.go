@@ -578,6 +578,7 @@ func TestOldAcquiresCount(t *testing.T) {
 // TestLeasesExpireInPieces: a client has left many leases with as many keys as possible, which are
 // all due at the same time.
 func TestLeasesExpireInPieces(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := newCosts()
 	const leases = 12

@@ -40,7 +40,7 @@ func TestGoroutinesContainPanics(t *testing.T) {
 	contains := map[string]bool{} // functions that defer Contain, by directory and bare name
 	var all []*source
 	for _, f := range sources(t) {
-		if f.test || f.generated || !under(f.dir, servingFolders) {
+		if f.test || f.generated || !under(f.dir, servingFolders) || f.dir == "internal/serving/mirror" {
 			continue
 		}
 		all = append(all, f)
@@ -108,5 +108,5 @@ func defersContain(body *ast.BlockStmt) bool {
 	return false
 }
 
-// servingFolders contain the code that handles clients' connections.
+// servingFolders contain the code that handles clients' connections. The mirror handles none.
 var servingFolders = []string{"transport", "internal/serving", "internal/reload", "internal/wire", "lockapi/certs"}
