@@ -9,7 +9,7 @@ linters:
     exhaustive:
       default-signifies-exhaustive: true
       # A constant such as opEnd marks the end of its enumeration and is never a value.
-      ignore-enum-members: '\.[a-z]\w*End$'
+      ignore-enum-members: '\.([a-z]\w*|Behalf)End$'
     # lll limits code. revive limits comments (see the exclusions), and counts a tab as four columns.
     lll:
       line-length: 120
@@ -35,7 +35,7 @@ linters:
       # A test's defer and go statements have no caller to return an error to.
       - linters: [errcheck]
         path: _test\.go$
-        source: '^\s*(defer|go) [\w.]+\(.*\)( //.*)?$'
+        source: '^\s*(defer|go) [\w.]+\(.*[),]( //.*)?$'
       # Code, and the examples and directives in comments, may exceed 100 columns.
       - linters: [revive]
         text: line-length-limit

@@ -26,7 +26,8 @@ install: ## install lockd in Go's bin directory
 	go install ./cmd/lockd
 
 test test-full test-race test-system jepsen: export TEST_LOCKD = $(CURDIR)/bin/lockd
-test test-full test-race lint: export GOGC ?= 400
+# The compiler, the linter and the tests are faster with more memory.
+test test-full test-race lint deps: export GOGC ?= 400
 
 test: build ## unit and in-process tests; needs no root and no other servers
 	$(GOTESTSUM) -- -short $(TESTFLAGS) ./... $(ARGS)
@@ -63,7 +64,7 @@ bench: build ## compare this tree's speed with that of .ci/baseline, or ARGS=-be
 	go run ./tools/bench before $(ARGS)
 
 nightly: ## all suites that are too slow for .ci/run (root; hours)
-	.ci/nightly $(ARGS)
+	.ci/nightly
 
 lint: ## run golangci-lint, and check the terminology
 	.ci/phrases

@@ -121,7 +121,7 @@ func TestReplaceWipedMember(t *testing.T) {
 		go func() {
 			err := backend.ErrRefused
 			for errors.Is(err, backend.ErrRefused) && ctx.Err() == nil { // as in mustChange
-				err = at.ChangeMembers(ctx, replaceByItself(c), func(text string) { said.Write([]byte(text + "\n")) })
+				err = at.ChangeMembers(ctx, replaceByItself(c), func(text string) { _, _ = said.Write([]byte(text + "\n")) })
 			}
 			done <- err
 		}()

@@ -46,15 +46,15 @@ func WriteEDN(w io.Writer, h History) error {
 		return cmp.Compare(btoi(a.kind != "invoke"), btoi(b.kind != "invoke"))
 	})
 	out := bufio.NewWriter(w)
-	out.WriteString("[")
+	fmt.Fprint(out, "[")
 	for i, e := range events {
 		if i > 0 {
-			out.WriteString("\n ")
+			fmt.Fprint(out, "\n ")
 		}
 		fmt.Fprintf(out, "{:index %d, :time %d, :process %s, :type :%s, :f :%s, :value %s}",
 			i, e.time, e.op.process(), e.kind, e.op.Kind, e.op.value(e.kind))
 	}
-	out.WriteString("]\n")
+	fmt.Fprint(out, "]\n")
 	return out.Flush()
 }
 

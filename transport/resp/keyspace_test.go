@@ -153,7 +153,7 @@ func TestPatternsWithManyColons(t *testing.T) {
 	k := newTopics()
 	for n := range 30 {
 		for i := range similarPatternsMax {
-			k.add(nil, fmt.Sprint("client ", i), "__key"+strings.Repeat("?", i)+"*"+strings.Repeat(":", n))
+			_ = k.add(nil, fmt.Sprint("client ", i), "__key"+strings.Repeat("?", i)+"*"+strings.Repeat(":", n))
 		}
 	}
 	matching := len(k.candidates("__keyspace@0__" + strings.Repeat(":", 100)))

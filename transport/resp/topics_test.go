@@ -64,7 +64,7 @@ func TestSharedPatterns(t *testing.T) {
 // The hub stays usable while it works through many subscriptions.
 func TestHubLetsOthersIn(t *testing.T) {
 	h := newHub(nil, nil, contain.New(nil))
-	h.patterns.add(nil, "client", "a*")
+	_ = h.patterns.add(nil, "client", "a*")
 	for name, work := range map[string]func(){"match": func() { h.match(&h.patterns, "abc") }, "pause": h.yield} {
 		entered := make(chan struct{})
 		h.mu.Lock()

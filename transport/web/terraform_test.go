@@ -159,7 +159,7 @@ func TestReleaseWithoutTheRight(t *testing.T) {
 		require.NoError(t, err)
 		s, err := New(&host.Host{Service: svc}, Options{})
 		require.NoError(t, err)
-		t.Cleanup(func() { closeServer(t.Context(), s) })
+		t.Cleanup(func() { _ = closeServer(t.Context(), s) })
 		return s.Handler()
 	}
 	before, after := node("x"), node("other")

@@ -287,7 +287,7 @@ func TestPeersThatDoNotAnnounce(t *testing.T) {
 		if _, err := io.WriteString(c, nonsense); err != nil {
 			t.Fatal(err)
 		}
-		c.Conn.(*net.TCPConn).CloseWrite()
+		_ = c.Conn.(*net.TCPConn).CloseWrite()
 		clustertest.WantError(t, <-a.errs, "forward stream from node b")
 		c.Close()
 	}

@@ -112,7 +112,7 @@ func startRafts(t *testing.T, ids ...string) *testRafts {
 		require.NoError(t, err)
 		n.Raft = r
 		n.started.Store(r)
-		t.Cleanup(func() { r.Shutdown().Error() })
+		t.Cleanup(func() { _ = r.Shutdown().Error() })
 	}
 	return w
 }

@@ -234,7 +234,7 @@ func (n *testNode) stop() {
 		n.transport.Close()
 		n.port.Close()
 		n.parts.Wait()
-		n.raft.Load().Shutdown().Error()
+		_ = n.raft.Load().Shutdown().Error()
 		n.storage.Close()
 		n.me.Close()
 	})

@@ -81,7 +81,7 @@ func TestServerAnnouncesCommits(t *testing.T) {
 		f.Announce(Committed{Index: 12, Term: 4}) // a node that does not ping is not notified
 		_ = send.Write(frameRead, []byte{6})
 		want(Committed{9, 3, 7}, 6)
-		end()
+		_ = end()
 	})
 }
 

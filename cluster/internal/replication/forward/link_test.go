@@ -155,7 +155,7 @@ func TestLinkResendsRefusedCommands(t *testing.T) {
 		if len(end.commands) != 1 {
 			t.Fatalf("%d commands sent", len(end.commands))
 		}
-		transport.NewFrameWriter(end.conn).Write(frameRefused)
+		_ = transport.NewFrameWriter(end.conn).Write(frameRefused)
 		time.Sleep(resendAfter / 8)
 		_, end = f.last()
 		if len(end.commands) != 2 {
@@ -236,7 +236,7 @@ func TestLinkGivesUpASilentLeader(t *testing.T) {
 			t.Fatalf("%d streams, %d pings", n, end.pings)
 		}
 		pong := appendPong(nil, 3, 5, []string{"x"})
-		transport.NewFrameWriter(end.conn).Write(framePong, pong)
+		_ = transport.NewFrameWriter(end.conn).Write(framePong, pong)
 		synctest.Wait()
 		if alive := f.alive.Load(); alive == nil || len(*alive) != 1 || f.term != 3 || f.time != 5 {
 			t.Errorf("alive: %v, machine time %d", alive, f.time)
@@ -297,7 +297,7 @@ func TestLinkClosesAnInvalidStream(t *testing.T) {
 				f := newTestLeader(time.Second)
 				defer f.start()()
 				n, end := f.last()
-				transport.NewFrameWriter(end.conn).Write(frame.kind, frame.body)
+				_ = transport.NewFrameWriter(end.conn).Write(frame.kind, frame.body)
 				time.Sleep(redialMin)
 				if m, _ := f.last(); m != n+1 {
 					t.Errorf("%d streams, want a new one", m)
@@ -329,7 +329,7 @@ func TestLinkTakesOutcomes(t *testing.T) {
 		other.Result.Status = api.StatusNotHeld // the result of another command
 		body := slices.Concat(outcomeBytes(&other, 1), outcomeBytes(&answer, api.Sum(api.AppendCommand(nil, c))),
 			outcomeBytes(&event, 0))
-		transport.NewFrameWriter(end.conn).Write(frameOutcomes, body)
+		_ = transport.NewFrameWriter(end.conn).Write(frameOutcomes, body)
 		synctest.Wait()
 		if len(l.all) != 1 || l.all[0].result != answer.Result {
 			t.Errorf("%+v", l.all)
@@ -350,7 +350,7 @@ func TestMuteLink(t *testing.T) {
 		l := f.submitted(c)
 		_, end := f.last()
 		answer := responseTo(c, api.Result{Status: api.StatusOK, Index: 3, Order: 1})
-		transport.NewFrameWriter(end.conn).Write(frameOutcomes, outcomeBytes(&answer, api.Sum(api.AppendCommand(nil, c))))
+		_ = transport.NewFrameWriter(end.conn).Write(frameOutcomes, outcomeBytes(&answer, api.Sum(api.AppendCommand(nil, c))))
 		synctest.Wait()
 		if len(l.all) != 0 || len(f.events) != 0 || f.Pending.outstanding() != 1 {
 			t.Errorf("answers %+v, events %+v, %d pending", l.all, f.events, f.Pending.outstanding())

@@ -164,7 +164,7 @@ func TestServerRefusesWithoutLeadership(t *testing.T) {
 		if len(f.contacts) != 0 {
 			t.Error("remembered forever")
 		}
-		end()
+		_ = end()
 		over, stop := context.WithCancel(t.Context())
 		stop()
 		if err := f.Serve(over, &transport.Conn{Conn: func() net.Conn { c, _ := net.Pipe(); return c }()}); err == nil {
@@ -243,7 +243,7 @@ func TestServerChecksWhatItProposes(t *testing.T) {
 		if kind, _, err := receive.Read(); err != nil || kind != frameRefused {
 			t.Errorf("kind %d, %v", kind, err)
 		}
-		end()
+		_ = end()
 	})
 }
 

@@ -45,6 +45,6 @@ func TestEndOfWaitIsAwaited(t *testing.T) {
 				t.Errorf("client %d releases: %d awaited, want %d", i+1, n, want)
 			}
 		}
-		r.end()
+		_ = r.end()
 	})
 }

@@ -79,7 +79,7 @@ func TestClientsWithManySessionsDoNotDelayRenewals(t *testing.T) {
 		n.send(clustertest.Renewal(other, 1))
 		close(blocked)
 		synctest.Wait()
-		r.end()
+		_ = r.end()
 		for _, entries := range took {
 			if len(took) < renewals || entries > entriesMax {
 				t.Fatalf("entries until each renewal was answered: %d; want at most %d", took, entriesMax)
@@ -128,7 +128,7 @@ func TestOverfullEntriesDoNotDelayOthers(t *testing.T) {
 			r.Inbox.PutAll(n, encoded(flood...))
 			close(blocked)
 			synctest.Wait()
-			r.end()
+			_ = r.end()
 			if answered == 0 || answered > sent+entriesMax {
 				t.Errorf("the release was sent after entry %d, and answered in entry %d", sent, answered)
 			}

@@ -42,7 +42,7 @@ func TestProgress(t *testing.T) {
 				t.Errorf("step %d: %d proposed, in flight: %t, %d reads", i, r.Proposed(), r.InFlight(), reads.Load())
 			}
 		}
-		r.end()
+		_ = r.end()
 	})
 }
 
@@ -70,6 +70,6 @@ func TestReadingAndStall(t *testing.T) {
 			t.Errorf("stalled at the timeout: %t, after it: %t", early, r.Stalled())
 		}
 		close(hold)
-		r.end()
+		_ = r.end()
 	})
 }

@@ -49,7 +49,7 @@ func TestNextEntryIsSentMeanwhile(t *testing.T) {
 		if got := r.sizesFrom(before); !slices.Equal(got, []int{10, 10, 200}) {
 			t.Errorf("entries of %v commands", got)
 		}
-		r.end()
+		_ = r.end()
 	})
 }
 
@@ -82,7 +82,7 @@ func TestStallOfTheNextEntry(t *testing.T) {
 		}
 		close(second)
 		synctest.Wait()
-		r.end()
+		_ = r.end()
 	})
 }
 
@@ -122,7 +122,7 @@ func TestRefusedBeforeTheNextEntry(t *testing.T) {
 		if r.last.Applied != r.machine.Facts().Applied {
 			t.Errorf("the last entry is %d, not %d", r.last.Applied, r.machine.Facts().Applied)
 		}
-		r.end()
+		_ = r.end()
 	})
 }
 
@@ -153,7 +153,7 @@ func TestRefusedDuringAStall(t *testing.T) {
 		if n := len(r.committed()) - before; n != 2 || r.failure != nil {
 			t.Errorf("%d entries, and the node has failed: %v", n, r.failure)
 		}
-		r.end()
+		_ = r.end()
 	})
 }
 

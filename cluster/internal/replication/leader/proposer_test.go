@@ -182,7 +182,7 @@ func TestEntriesAreBounded(t *testing.T) {
 		}
 		r.start()
 		synctest.Wait()
-		r.end()
+		_ = r.end()
 		seen := 0
 		for _, e := range r.committed()[1:] {
 			size := 0
@@ -214,7 +214,7 @@ func TestStampIsReadLast(t *testing.T) {
 		r.Inbox.putCommand(clustertest.Renewal(1, 1))
 		time.Sleep(batchDelayMax)
 		synctest.Wait()
-		r.end()
+		_ = r.end()
 		if at := time.Duration(r.machine.Facts().Now.Sub(origin)); at < sent+batchDelayMax {
 			t.Errorf("renewed at %v, though the entry left at %v", at, sent+batchDelayMax)
 		}
@@ -245,7 +245,7 @@ func TestEntryOfAnOlderTermDoesNotAdvanceTime(t *testing.T) {
 		if !r.sessionExists(1) || !r.sessionExists(2) {
 			t.Error("the command did not run, or a session expired")
 		}
-		r.end()
+		_ = r.end()
 	})
 }
 
@@ -281,7 +281,7 @@ func TestSessionsSurviveAStalledLog(t *testing.T) {
 		if r.uncounted() < 5*time.Second {
 			t.Errorf("only %v uncounted", r.uncounted())
 		}
-		r.end()
+		_ = r.end()
 	})
 }
 
@@ -306,7 +306,7 @@ func TestSessionsSurviveAStoppedLeader(t *testing.T) {
 				t.Fatalf("session %d died of the pause", i+1)
 			}
 		}
-		r.end()
+		_ = r.end()
 	})
 }
 
@@ -337,7 +337,7 @@ func TestProposerExpiresWhatIsDue(t *testing.T) {
 		if n := len(r.committed()) - before; n == 0 || n > 4 {
 			t.Errorf("%d entries for 40 deadlines within 40 ms, want 2 to 4", n)
 		}
-		r.end()
+		_ = r.end()
 	})
 }
 
@@ -383,7 +383,7 @@ func TestRefusedEntryGetsANewStamp(t *testing.T) {
 		if passed := time.Duration(r.machine.Facts().Now.Sub(before)); passed < 5*retryAfter {
 			t.Errorf("stamped %v after the last entry; it left after 5 refusals", passed)
 		}
-		r.end()
+		_ = r.end()
 	})
 }
 
@@ -421,7 +421,7 @@ func TestRefusedDuringAWrite(t *testing.T) {
 		if n := len(r.committed()); n != 1 || r.failure != nil {
 			t.Errorf("%d entries, and the node has failed: %v", n, r.failure)
 		}
-		r.end()
+		_ = r.end()
 	})
 }
 
@@ -488,7 +488,7 @@ func TestOutcomesReachTheirNode(t *testing.T) {
 		if got := a.received(); len(got) != 5 || got[4].Kind != api.OutcomeEnded || got[4].Key.Session != 2 {
 			t.Errorf("a got %+v; want the end of session 2", got)
 		}
-		r.end()
+		_ = r.end()
 		if len(r.sessionOrigins) != 0 {
 			t.Errorf("%d sessions remembered", len(r.sessionOrigins))
 		}
@@ -540,7 +540,7 @@ func TestReadOfAnotherNodeIsAwaited(t *testing.T) {
 		synctest.Wait()
 		r.Inbox.PutAll(new(remoteNode), encoded(read))
 		synctest.Wait()
-		r.end()
+		_ = r.end()
 		if n := len(r.committed()); n != 3 || !slices.Equal(r.awaited, []api.Index{3003}) {
 			t.Errorf("%d entries; awaited %v", n, r.awaited)
 		}
@@ -574,6 +574,6 @@ func TestRefusedByRaft(t *testing.T) {
 		if n := len(r.committed()) - before; n != 1 {
 			t.Errorf("%d entries", n)
 		}
-		r.end()
+		_ = r.end()
 	})
 }

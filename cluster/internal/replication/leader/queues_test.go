@@ -101,7 +101,7 @@ func TestHighLoadIsWrittenOnce(t *testing.T) {
 		}
 		close(blocked)
 		synctest.Wait()
-		r.end()
+		_ = r.end()
 		if got := r.machine.Counts().Grants; got != sessions*each {
 			t.Errorf("%d locks are held, want %d", got, sessions*each)
 		}

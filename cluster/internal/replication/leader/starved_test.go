@@ -43,6 +43,6 @@ func TestSessionsSurviveAStarvedLeader(t *testing.T) {
 		if got, least := r.uncounted(), time.Duration(seconds)*16*clockInterval; got < least {
 			t.Errorf("%v uncounted, want at least %v", got, least)
 		}
-		r.end()
+		_ = r.end()
 	})
 }

@@ -48,7 +48,7 @@ func TestManySessionsExpireTogether(t *testing.T) {
 		if sessions := r.machine.Counts().Sessions; sessions != 0 {
 			t.Errorf("%d sessions live", sessions)
 		}
-		r.end()
+		_ = r.end()
 	})
 }
 
@@ -82,7 +82,7 @@ func TestManyDeadlinesOneByOne(t *testing.T) {
 		if waits := r.machine.Counts().Waiters; waits != 0 {
 			t.Errorf("%d waits left", waits)
 		}
-		r.end()
+		_ = r.end()
 	})
 }
 
@@ -112,7 +112,7 @@ func TestDeadlinesExpireWithOtherEntries(t *testing.T) {
 				t.Errorf("session %d is dead: %v", i+1, !dead)
 			}
 		}
-		r.end()
+		_ = r.end()
 	})
 }
 
@@ -143,6 +143,6 @@ func TestRenewalsShareEntries(t *testing.T) {
 				t.Fatalf("session %d died", i+1)
 			}
 		}
-		r.end()
+		_ = r.end()
 	})
 }

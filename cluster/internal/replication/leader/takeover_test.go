@@ -42,7 +42,7 @@ func TestNothingCountsBeforeTakeover(t *testing.T) {
 		r.Inbox.putCommand(&api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: api.Second})
 		close(hold)
 		synctest.Wait()
-		r.end()
+		_ = r.end()
 		got := r.committed()
 		if len(got) != 3 || got[2].Term != 3 || got[2].Now != theirs {
 			t.Errorf("entries %+v; want the first of this term stamped %d, where the other left off", got, theirs)
@@ -75,7 +75,7 @@ func TestTakeoverContinuesTheClock(t *testing.T) {
 				r.start()
 				r.Inbox.putCommand(&api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: api.Second})
 				synctest.Wait()
-				r.end()
+				_ = r.end()
 				if got := r.committed(); len(got) != 3 || got[2].Now != c.want {
 					t.Errorf("entries %+v; want the first of this term stamped %d", got, c.want)
 				}

@@ -54,7 +54,7 @@ func run(ctx context.Context, f *runFlags, stderr io.Writer) error {
 	}
 	grant, err := f.acquire(ctx, b, client, signals, stderr)
 	if err != nil {
-		closeClient(client, closeTimeoutLost, signals)
+		_ = closeClient(client, closeTimeoutLost, signals) // the acquire's error is the one to report
 		return err
 	}
 	return f.execute(client, grant, signals, stderr)
