@@ -134,11 +134,7 @@ func (e *experiment) startClients(t *testing.T, lasts time.Duration, more ...str
 	if e.timeout > 0 {
 		timeout = e.timeout
 	}
-	service := "--endpoints=" + e.nodes.Endpoints()
-	if e.spread {
-		service = "--backend=lockd://" + e.nodes.Endpoints() + "?spread=true"
-	}
-	args := append([]string{e.clients, "jepsen", service, "--workload", e.workload,
+	args := append([]string{e.clients, "jepsen", "--endpoints", e.nodes.Endpoints(), "--workload", e.workload,
 		"--seed", fmt.Sprint(e.seed*100 + e.runs), "--time", lasts.String(), "--clients", "12", "--ttl", sessionTTL.String(),
 		"--timeout", timeout.String(), "--search-time", searchMax, "--json"}, more...)
 	if p := protocolOf(e.workload); p != nil {

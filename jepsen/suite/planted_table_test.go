@@ -26,7 +26,6 @@ type plantedFault struct {
 	language string        // plant it in this language's package, which then contends with Go clients
 	only     string        // regexp of the clients of "together"; "" for the caching ones
 	paused   bool          // run two client processes and occasionally pause one
-	spread   bool          // connect to any node; otherwise all clients move to the leader
 
 	mutant overlay.Mutant
 }
@@ -52,7 +51,7 @@ func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 		{name: "snapshot-drops-waiters", workload: "mixed", faults: restarts},
 		{name: "snapshot-drops-grants", workload: "mixed", faults: restarts},
 		{name: "ack-before-fsync", workload: "mixed", faults: "power-failure"},
-		{name: "stale-read", workload: "mutex", faults: "leader-partition|server-partition", spread: true},
+		{name: "stale-read", workload: "mutex", faults: "leader-partition|server-partition"},
 		{name: "unknown-reported-as-failure", workload: "mutex", clients: true, timeout: 5 * time.Millisecond},
 		{name: "local-lease-never-expires", workload: "engine", clients: true, paused: true},
 		{name: "recall-ignored", workload: together, clients: true},

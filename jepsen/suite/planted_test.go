@@ -53,9 +53,6 @@ func (p *plantedFault) command() string {
 		text += fmt.Sprintf(" --timeout %v", p.timeout)
 	}
 	text = "`" + text + "`"
-	if p.spread {
-		text += ", with clients spread over the nodes"
-	}
 	if p.paused {
 		text += " twice, with `--resource`; one is paused occasionally"
 	}

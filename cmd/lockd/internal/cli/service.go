@@ -95,7 +95,7 @@ func (s *Service) Check() error {
 			return Usagef("--endpoints %s: a URL belongs in --backend", urlUserinfo.ReplaceAllString(e, "$1"))
 		}
 	}
-	b, err := s.dial(s.endpoints) // does not connect
+	b, err := s.dial(nil) // does not connect
 	if err != nil {
 		return err
 	}
@@ -103,15 +103,13 @@ func (s *Service) Check() error {
 }
 
 // Open opens the lock service without waiting for a response. Each call returns a new backend,
-// which the caller must close. For a cluster, at overrides the endpoints.
+// which the caller must close. For a cluster, at overrides the endpoints, and the backend stays on
+// such a node while it works, instead of moving to the leader.
 func (s *Service) Open(ctx context.Context, at ...string) (backend.Backend, error) {
 	if err := s.Check(); err != nil {
 		return nil, err
 	}
 	if s.backend == "" {
-		if at == nil {
-			at = s.endpoints
-		}
 		return s.dial(at)
 	}
 	b, err := backend.Open(ctx, s.url())
@@ -129,9 +127,13 @@ func (s *Service) url() string {
 	return (&clientconfig.Settings{Backend: s.backend, TokenFile: s.tokenFile}).URL()
 }
 
-// dial opens a cluster. It does not connect yet.
-func (s *Service) dial(endpoints []string) (backend.Backend, error) {
-	b, err := remote.Open(endpoints, remote.Options{TLS: s.tls, TokenFile: s.tokenFile})
+// dial opens a cluster, at the given nodes or else at the endpoints. It does not connect yet.
+func (s *Service) dial(at []string) (backend.Backend, error) {
+	o := remote.Options{TLS: s.tls, TokenFile: s.tokenFile, Spread: at != nil}
+	if at == nil {
+		at = s.endpoints
+	}
+	b, err := remote.Open(at, o)
 	if err != nil {
 		return nil, Usagef("%w", s.file.resolved.Blame(err)) // a nil interface, not a nil *remote.Backend
 	}
