@@ -76,7 +76,7 @@ func (c *Conn) Relay(hook Hook) {
 	<-c.ctx.Done() // the hook might have withheld both ends
 }
 
-func (c *Conn) copy(to io.Writer, from io.Reader, fromClient bool, hook Hook) {
+func (c *Conn) copy(to io.WriteCloser, from io.Reader, fromClient bool, hook Hook) {
 	buffer := make([]byte, chunkSizeMax)
 	for ended := false; !ended; {
 		n, err := from.Read(buffer) // TCP returns either data or an error
@@ -85,11 +85,10 @@ func (c *Conn) copy(to io.Writer, from io.Reader, fromClient bool, hook Hook) {
 		if hook != nil && !hook(Chunk{Data: buffer[:n], FromClient: fromClient, End: ended}) {
 			continue
 		}
-		if !ended {
-			_, err = to.Write(buffer[:n])
-		}
-		if err != nil {
+		if ended {
 			c.Close()
+		} else if _, err := to.Write(buffer[:n]); err != nil {
+			_ = to.Close() // the other direction ends once it has delivered what it holds back
 		}
 	}
 }

@@ -19,7 +19,8 @@ func MutualExclusion(leases []history.LocalLease) (found []Finding) {
 	for i := 0; i < len(sorted) && len(found) < findingsMax; i++ {
 		after := &sorted[i]
 		// A lease includes the instant of its last check.
-		hold := overlap.Hold[history.LocalLease]{Record: after, From: after.From, To: after.To + 1, Token: after.Token}
+		end := min(after.To, overlap.Open-1) + 1
+		hold := overlap.Hold[history.LocalLease]{Record: after, From: after.From, To: end, Token: after.Token}
 		overlapping, outranking := holds.Check(hold)
 		holds.Add(hold)
 		longest, before := overlapping.Record, outranking.Record

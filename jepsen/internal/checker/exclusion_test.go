@@ -1,6 +1,7 @@
 package checker
 
 import (
+	"math"
 	"strings"
 	"testing"
 
@@ -18,6 +19,7 @@ func TestMutualExclusion(t *testing.T) {
 		"sequential":                     {[]history.LocalLease{b(2, 2, 20, 30), b(1, 1, 1, 10)}, ""},
 		"overlapping":                    {[]history.LocalLease{b(1, 1, 1, 10), b(2, 2, 9, 30)}, "was sure"},
 		"within another":                 {[]history.LocalLease{b(1, 1, 1, 40), b(2, 2, 9, 30)}, "was sure"},
+		"within an endless one":          {[]history.LocalLease{b(1, 1, 1, math.MaxInt64), b(2, 2, 9, 30)}, "was sure"},
 		"one that outlives two":          {[]history.LocalLease{b(1, 1, 1, 40), b(1, 1, 2, 3), b(2, 2, 9, 30)}, "was sure"},
 		"the later with a lesser token":  {[]history.LocalLease{b(1, 5, 1, 10), b(2, 4, 20, 30)}, "client 2 later"},
 		"two with one token":             {[]history.LocalLease{b(1, 5, 1, 10), b(2, 5, 20, 30)}, "client 2 later"},
