@@ -18,6 +18,9 @@ type Config struct {
 	// Node configures the node. Its address, Credentials and Logger also apply to every protocol.
 	// If it has a Port, the caller must close that after the server. Its Policy must be nil.
 	Node cluster.Config
+	// Insecure allows an address other than loopback without TLS. Traffic is then unencrypted, and
+	// without a policy, every host that reaches the port can release any lock.
+	Insecure bool
 
 	// Protocols lists what the port serves in addition to gRPC and HTTP, each at most once.
 	Protocols []Protocol
@@ -74,7 +77,7 @@ func (c *Config) validate() error {
 // auditToWriter is the path with which access.OpenAudit uses its writer.
 const auditToWriter = "-"
 
-// fieldError reports that the file in a field of Config cannot be used.
+// fieldError reports that the value of a field of Config cannot be used.
 func fieldError(field string, err error) error {
 	return &cluster.ConfigError{Fields: []cluster.FieldError{{Field: field, Problem: err.Error()}}}
 }
@@ -96,4 +99,10 @@ func hosts(c cluster.Config) []string {
 		}
 	}
 	return names
+}
+
+// isExposed reports whether other hosts can reach the port without TLS.
+func isExposed(port *transport.Port) bool {
+	address, isTCP := port.Addr().(*net.TCPAddr)
+	return isTCP && !address.IP.IsLoopback() && port.Credentials() == nil
 }

@@ -19,9 +19,10 @@
 // # Security
 //
 // The cluster key authenticates nodes, not clients. Without TLS or a policy, every client that
-// reaches the port may do everything, even release other clients' locks. With TLS
-// ([cluster.Config.Credentials], from package lockapi/certs), a client needs a certificate from the
-// same CA. With [Config.PolicyFile], it has the rights that the policy gives it.
+// reaches the port may do everything, even release other clients' locks. So an address other than
+// loopback requires TLS ([cluster.Config.Credentials], from package lockapi/certs) or
+// [Config.Insecure]. With TLS, a client needs a certificate from the same CA, or the Redis password
+// if there is one. With [Config.PolicyFile], it has the rights that the policy gives it.
 //
 // # Stopping
 //

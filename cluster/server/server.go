@@ -98,6 +98,9 @@ func (s *Server) openNode(c *Config) (err error) {
 		s.ownsPort = true
 	}
 	s.port = c.Node.Port
+	if isExposed(s.port) && !c.Insecure {
+		return fieldError("Credentials", errors.New("required off loopback: or set Insecure to accept plaintext"))
+	}
 	if c.Node.Logger != nil {
 		c.Node.Logger = s.log // one queue keeps the lines in order
 	}

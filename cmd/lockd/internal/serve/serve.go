@@ -50,7 +50,11 @@ func serve(command *cobra.Command, f *serveFlags) error {
 	if err != nil {
 		return err
 	}
-	c := server.Config{Protocols: protocols(password, &f.mirror), HTTP: web.Options{ExternalURLs: f.externalURLs}}
+	c := server.Config{
+		Insecure:  f.insecure,
+		Protocols: protocols(password, &f.mirror),
+		HTTP:      web.Options{ExternalURLs: f.externalURLs},
+	}
 	if err := f.access.apply(&c, cli.Direct(command.ErrOrStderr())); err != nil {
 		return err
 	}
