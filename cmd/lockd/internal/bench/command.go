@@ -1,4 +1,4 @@
-// Package bench implements "lockd bench", the command line of package load.
+// Package bench implements "lockd bench", the command line of package loadgen.
 package bench
 
 import (

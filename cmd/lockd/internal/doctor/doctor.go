@@ -1,5 +1,5 @@
 // Package doctor implements lockd doctor and lockd advise, which print a node's findings. The
-// checks are in package findings.
+// checks are in package diagnose.
 package doctor
 
 import (
