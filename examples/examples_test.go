@@ -46,7 +46,7 @@ func buildAndRun(m *testing.M) int {
 	}
 	defer os.RemoveAll(dir)
 	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", dir, // links faster without symbols
-		"./backup", "./nightly", "./partitions", "./printer", "./scheduler", "./serve")
+		"./twobackends", "./nightly", "./caching", "./printer", "./scheduler", "./serve")
 	if out, err := build.CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "%v\n%s", err, out)
 		return 1
@@ -249,16 +249,16 @@ func TestNightly(t *testing.T) {
 
 // Another client can lock a worker's cached customers, and a second worker takes over its
 // partition.
-func TestPartitions(t *testing.T) {
+func TestCaching(t *testing.T) {
 	testsize.Large(t)
 	everywhere(t, func(t *testing.T, url string) {
-		first := start(t, "partitions", url, "3")
+		first := start(t, "caching", url, "3")
 		for strings.Contains(first.await("events: "), "locally: 0,") {
 		}
 		freeze, err := open(t, url).Prefix("customers/3/").Acquire(t.Context())
 		require.NoError(t, err)
 		release(t, freeze)
-		second := start(t, "partitions", url, "3")
+		second := start(t, "caching", url, "3")
 		first.await("handing over partition 3")
 		first.success()
 		second.await("consuming partition 3")
@@ -308,7 +308,7 @@ func TestPrinterLost(t *testing.T) {
 }
 
 // Two hosts back up concurrently, one of them twice. Each backup gets its own number.
-func TestBackup(t *testing.T) {
+func TestTwoBackends(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()
 	_, cluster := serve(t)
@@ -317,8 +317,8 @@ func TestBackup(t *testing.T) {
 	machine, all := open(t, here), open(t, cluster)
 	held := hold(t, all, "archive")
 	processes := []*process{
-		start(t, "backup", here, cluster, archive), start(t, "backup", here, cluster, archive),
-		start(t, "backup", there, cluster, archive),
+		start(t, "twobackends", here, cluster, archive), start(t, "twobackends", here, cluster, archive),
+		start(t, "twobackends", there, cluster, archive),
 	}
 	awaitWaits(t, machine, "data", 1)
 	awaitWaits(t, all, "archive", 2)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/clock"
+	"github.com/lockd-io/lockd/internal/bootclock"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -56,7 +56,7 @@ func NewClient(b backend.Backend, o Config) (*Client, error) {
 	if clocked, ok := b.(Clocked); ok {
 		c.backend, c.now = clocked.Backend, clocked.Now
 	} else {
-		c.now = clock.System()
+		c.now = bootclock.System()
 	}
 	c.config, c.warnings.call = o.withDefaults(), o.OnWarning
 	if d, ok := c.backend.(backend.Diagnoser); ok && o.OutageLogger != nil {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/clock"
+	"github.com/lockd-io/lockd/internal/bootclock"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/internal/delivery"
 	"github.com/lockd-io/lockd/lockapi/internal/machine"
@@ -57,7 +57,7 @@ var _ backend.Backend = (*Backend)(nil)
 func newBackend(client *clientv3.Client, prefix string) *Backend {
 	ctx, cancel := context.WithCancel(context.Background())
 	b := &Backend{
-		client: client, leases: clientv3.RetryLeaseClient(client), prefix: prefix, process: rand.Text(), now: clock.System(),
+		client: client, leases: clientv3.RetryLeaseClient(client), prefix: prefix, process: rand.Text(), now: bootclock.System(),
 		ctx: ctx, cancel: cancel,
 		calls: make(map[api.Key]*call), opened: make(map[api.Nonce]api.SessionID),
 		sessions: make(map[api.SessionID]*session), fenced: make(map[api.SessionID]bool), names: make(map[string]*name),

@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/clock"
+	"github.com/lockd-io/lockd/internal/bootclock"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
@@ -71,7 +71,7 @@ func countOnce(client *lockapi.Client, file *os.File, to uint64) (more bool, err
 	}
 	line := make([]byte, incrementSize)
 	binary.LittleEndian.PutUint64(line, number+1)
-	binary.LittleEndian.PutUint64(line[8:], uint64(clock.System()()))
+	binary.LittleEndian.PutUint64(line[8:], uint64(bootclock.System()()))
 	binary.LittleEndian.PutUint64(line[16:], uint64(os.Getpid()))
 	_, err = file.Write(line)
 	return true, err
@@ -123,7 +123,7 @@ func TestProcessesExcludeEachOther(t *testing.T) {
 			}
 			next += rand.N(killedAfter)
 			victim := rand.N(counters)
-			kills = append(kills, increment{at: uint64(clock.System()()), process: uint64(running[victim].Process.Pid)})
+			kills = append(kills, increment{at: uint64(bootclock.System()()), process: uint64(running[victim].Process.Pid)})
 			if running[victim].Process.Kill() == nil {
 				running[victim] = start()
 				left++

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/clock"
+	"github.com/lockd-io/lockd/internal/bootclock"
 )
 
 // Kernel locks cover bytes beyond the end of the control file: one for opening or resetting the
@@ -65,7 +65,7 @@ func thisBoot() (id [32]byte, err error) {
 }
 
 // machineTime returns the time since boot, a monotonic clock that all processes share.
-func machineTime() api.Instant { return api.Instant(clock.System()()) }
+func machineTime() api.Instant { return api.Instant(bootclock.System()()) }
 
 const (
 	futexOpWait = 0

@@ -15,7 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/clock"
+	"github.com/lockd-io/lockd/internal/bootclock"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/internal/delivery"
 	"github.com/lockd-io/lockd/lockapi/internal/machine"
@@ -50,7 +50,7 @@ var _ backend.Backend = (*Backend)(nil)
 func newBackend(m masters) *Backend {
 	ctx, cancel := context.WithCancel(context.Background())
 	b := &Backend{
-		masters: m, process: rand.Text(), ctx: ctx, cancel: cancel, now: clock.System(),
+		masters: m, process: rand.Text(), ctx: ctx, cancel: cancel, now: bootclock.System(),
 		sessions: make(map[api.SessionID]*session),
 		names:    make(map[string]*name), gates: make(map[string]*acquire), positions: make(map[string]*acquire),
 		grants: make(map[api.GrantID]*acquire),

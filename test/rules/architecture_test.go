@@ -171,7 +171,7 @@ var layers = []layer{
 	{9, "internal/session", nil},
 	{10, "internal/serving/agent", nil},
 	{8, "lockapi/backend", nil},
-	{0, "internal/clock", []string{"golang.org/x/sys/unix"}},
+	{0, "internal/bootclock", []string{"golang.org/x/sys/unix"}},
 	{0, "internal/durable", nil},
 	{0, "internal/urlquery", nil},
 	{0, "internal/harness/tcpproxy", nil},

@@ -1,8 +1,8 @@
-// Command backup adds this host's data to an archive that several hosts share. It needs two locks,
+// Command twobackends adds this host's data to an archive that several hosts share. It needs two locks,
 // or neither: one excludes local programs that would change the data, and one excludes other hosts
 // that would write the archive. They live in different lock services:
 //
-//	go run ./examples/backup local:///run/locks lockd://127.0.0.1:7600 /tmp/archive
+//	go run ./examples/twobackends local:///run/locks lockd://127.0.0.1:7600 /tmp/archive
 //
 // Run it in two terminals, using a different local directory to simulate another host ("make run"
 // starts a cluster).
@@ -26,7 +26,7 @@ import (
 
 func main() {
 	if len(os.Args) != 4 {
-		log.Fatal("usage: backup URL-OF-MACHINE URL-OF-CLUSTER ARCHIVE")
+		log.Fatal("usage: twobackends URL-OF-MACHINE URL-OF-CLUSTER ARCHIVE")
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()

@@ -1,9 +1,9 @@
-// Command partitions is a worker that owns one partition of an event stream, and locks each
+// Command caching is a worker that owns one partition of an event stream, and locks each
 // customer while it applies that customer's event. The customer locks are cached, so they cost no
 // round trip.
 //
-//	go run ./examples/partitions local:///run/locks 3        # this host (Linux)
-//	go run ./examples/partitions lockd://127.0.0.1:7600 3    # all clients of a cluster
+//	go run ./examples/caching local:///run/locks 3        # this host (Linux)
+//	go run ./examples/caching lockd://127.0.0.1:7600 3    # all clients of a cluster
 //
 // Other programs can still lock a customer at the same URL, and the worker waits for them:
 //
@@ -32,7 +32,7 @@ const customers = 100
 
 func main() {
 	if len(os.Args) != 3 {
-		log.Fatal("usage: partitions URL PARTITION")
+		log.Fatal("usage: caching URL PARTITION")
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

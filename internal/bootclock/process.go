@@ -1,6 +1,6 @@
-// Package clock reads the time since boot, so that a process whose host was suspended notices that
+// Package bootclock reads the time since boot, so that a process whose host was suspended notices that
 // its leases have expired.
-package clock
+package bootclock
 
 import "time"
 
