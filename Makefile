@@ -31,8 +31,10 @@ test test-full test-race lint deps: export GOGC ?= 400
 
 test: build ## unit and in-process tests; needs no root and no other servers
 	$(GOTESTSUM) -- -short $(TESTFLAGS) ./... $(ARGS)
-	@command -v python3 >/dev/null || echo 'WARNING: THE PYTHON CLIENT WAS NOT TESTED: install python3'
-	@command -v node >/dev/null || echo 'WARNING: THE JAVASCRIPT CLIENT WAS NOT TESTED: install node'
+	@python3 -c 'import sys; sys.exit(sys.version_info < (3, 9))' 2>/dev/null || \
+		echo 'WARNING: THE PYTHON CLIENT WAS NOT TESTED: install Python 3.9 or later'
+	@node -e 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)' 2>/dev/null || \
+		echo 'WARNING: THE JAVASCRIPT CLIENT WAS NOT TESTED: install Node.js 20 or later'
 
 test-full: build ## those tests at full size and the large ones, with the coverage gate
 	$(GOTESTSUM) -- $(TESTFLAGS) -coverprofile=bin/fsm.out -coverpkg=./fsm,./fsm/api ./fsm ./fsm/api $(ARGS)
@@ -52,7 +54,8 @@ test-system: build ## real processes under kills, pauses and partitions (root; m
 
 jepsen: build ## check histories under real faults (root; make deps): WORKLOAD=mixed ARGS=-duration=1m
 	go test -tags=jepsen -vet=off -count=1 -timeout=0 -v ./jepsen/suite \
-		-run='Test(Suite|Pauses|Local)/$(WORKLOAD)' $(if $(WORKLOAD)$(ARGS),$(ARGS),-enough)
+		-run='Test(Suite|Pauses|Local)/$(WORKLOAD)' \
+		$(if $(WORKLOAD)$(filter -only% -duration%,$(ARGS)),,-enough) $(ARGS)
 
 faults: ## check that the tests detect each fault that is marked in the source
 	go run ./tools/mutate planted $(ARGS)

@@ -83,7 +83,7 @@ type Config struct {
 	// BootstrapExpect. A node that is already a member logs a warning.
 	AwaitBackup bool
 
-	// Guard is the mirror's Options.Guard (package internal/serving/mirror), for nodes that
+	// Guard selects the names that the Redis mirror of "lockd serve" guards, for nodes that
 	// bootstrap a mirrored cluster. Without it, until the first mirror runs, clients could acquire
 	// guarded names that a Redis client holds. Set it on all of them: a node logs a warning if its
 	// cluster does not guard these names.

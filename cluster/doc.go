@@ -27,7 +27,7 @@
 //   - To monitor the cluster: Status, Leader, Metrics and Follow.
 //   - To operate it, as the lockd command does: ChangeMembers, Transfer, ForceRelease,
 //     SaveSnapshot, RestoreSnapshot and Finalize.
-//   - The rest are for package lockapi, whose backend a node is.
+//   - The rest are for packages lockapi, whose backend a node is, and cluster/server.
 //
 // # Security
 //

@@ -29,7 +29,7 @@ jobs:
 
   modules:
     runs-on: ubuntu-latest
-    timeout-minutes: 15
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@v5
         with:
@@ -42,6 +42,11 @@ jobs:
         run: |
           for file in $(git ls-files '*go.mod'); do
             go -C "$(dirname "$file")" mod tidy -diff
+          done
+      - name: Check that the nested modules compile
+        run: |
+          for file in $(git ls-files '*/go.mod' ':!.ci'); do
+            go -C "$(dirname "$file")" vet -tags=browser ./...
           done
       - run: go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./...
       - run: go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12

@@ -26,6 +26,9 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
+      - uses: actions/setup-node@v5 # Debian 12 has Node.js 18
+        with:
+          node-version: 22
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - if: matrix.group == 'adapters' # kube-apiserver comes from conda-forge
         uses: mamba-org/setup-micromamba@v2

@@ -11,6 +11,7 @@ import (
 	"log"
 	"os"
 	"os/signal"
+	"syscall"
 	"time"
 
 	"github.com/lockd-io/lockd/cluster"
@@ -21,7 +22,7 @@ func main() {
 	if len(os.Args) != 4 {
 		log.Fatal("usage: serve ID DIRECTORY LISTEN")
 	}
-	interrupt, _ := signal.NotifyContext(context.Background(), os.Interrupt)
+	interrupt, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	s, err := server.Open(server.Config{
 		Node: cluster.Config{ID: os.Args[1], DataDir: os.Args[2], Listen: os.Args[3], BootstrapExpect: 1},
 	})

@@ -1,6 +1,6 @@
-// Command twobackends adds this host's data to an archive that several hosts share. It needs two locks,
-// or neither: one excludes local programs that would change the data, and one excludes other hosts
-// that would write the archive. They live in different lock services:
+// Command twobackends adds this host's data to an archive that several hosts share. It needs two
+// locks, or neither: one excludes local programs that would change the data, and one excludes other
+// hosts that would write the archive. They live in different lock services:
 //
 //	go run ./examples/twobackends local:///run/locks lockd://127.0.0.1:7600 /tmp/archive
 //

@@ -10,6 +10,8 @@ import (
 	"os/signal"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -51,6 +53,7 @@ func TestSuite(t *testing.T) {
 	for _, s := range settings {
 		workloads = append(workloads, s.name)
 	}
+	checkSelection(t, append([]string{"pauses", "local"}, workloads...))
 	var all figures
 	began := time.Now()
 	for round := 0; ctx.Err() == nil; round++ {
@@ -78,6 +81,14 @@ func TestSuite(t *testing.T) {
 	}
 	if *enough && ctx.Err() == nil {
 		all.checkEnough(t)
+	}
+}
+
+// checkSelection fails if -run selects no workload, which go test would report as a success.
+func checkSelection(t *testing.T, workloads []string) {
+	levels := strings.Split(flag.Lookup("test.run").Value.String(), "/")
+	if len(levels) > 1 && !slices.ContainsFunc(workloads, regexp.MustCompile(levels[1]).MatchString) {
+		t.Fatalf("no workload matches %q: choose from %v", levels[1], workloads)
 	}
 }
 

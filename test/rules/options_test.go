@@ -15,7 +15,7 @@ var reviewedOptions = map[string]string{
 	"cluster.Config": "ID DataDir Listen Advertise Join Moved AutoFinalize NoGossip BootstrapExpect BootstrapAlone " +
 		"AwaitBackup Guard ReplaceDeadAfter ClusterKey Credentials Port Logger Policy NextStart HeartbeatTimeout " +
 		"SnapshotBytes SnapshotInterval TrailingLogs Journal",
-	"cluster/server.Config":                  "Node Protocols GRPC HTTP PolicyFile AuditFile AuditWriter",
+	"cluster/server.Config":                  "Node Insecure Protocols GRPC HTTP PolicyFile AuditFile AuditWriter",
 	"lockapi.Options":                        "TTL Label Require SessionFile WaitInDeadlocks OnWarning WarnBefore Logger",
 	"internal/serving/mirror.Options":        "URL Publish Guard Hold Follow Logger",
 	"lockapi/remote.Options":                 "Spread Cluster TokenFile Logger TLS Dial",
@@ -36,7 +36,8 @@ func TestNoOptionIsIgnored(t *testing.T) {
 	ignored := regexp.MustCompile(`(?i)\bignored\b`)
 	used, declared := make(map[string]bool), make(map[string]string)
 	for _, f := range sources(t) {
-		if f.test || !under(f.dir, []string{"cluster", "lockapi", "transport"}) || strings.Contains(f.dir, "internal") {
+		public := under(f.dir, []string{"cluster", "lockapi", "transport"}) && !strings.Contains(f.dir, "internal")
+		if f.test || !public && reviewedOptions[f.dir+".Options"] == "" {
 			continue
 		}
 		for n := range ast.Preorder(f.ast) {

@@ -231,15 +231,11 @@ func triesOf(t *testing.T, n *node, tokenFile, token string) map[string]func(nam
 				"SET", name, "v", "NX"), "OK")
 		},
 		"etcd": func(name string) (acquired bool) {
-			for range 20 {
-				err := concurrency.NewMutex(lease, name).TryLock(t.Context())
-				if err == nil || errors.Is(err, concurrency.ErrLocked) {
-					return err == nil
-				}
-				t.Log(err)
-				time.Sleep(250 * time.Millisecond) // between attempts
+			err := concurrency.NewMutex(lease, name).TryLock(t.Context())
+			if err != nil && !errors.Is(err, concurrency.ErrLocked) {
+				t.Errorf("try %s: %v", name, err)
 			}
-			return false
+			return err == nil
 		},
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/harness/loadgen"
 	"github.com/lockd-io/lockd/internal/testing/etcdclient"
+	"github.com/lockd-io/lockd/internal/testing/installed"
 	_ "github.com/lockd-io/lockd/lockapi/etcd" // etcd://
 	"github.com/lockd-io/lockd/tools/bench/internal/harness"
 )
@@ -28,7 +29,7 @@ func etcdMutex(c harness.Cluster) loadgen.Dial {
 // lockapi/etcd with that client on etcd servers.
 func etcd(ctx context.Context, e *harness.Env) error {
 	e.BenchFlags(2 * time.Second)
-	binary := e.Flags.String("etcd", "etcd", "`path` of the etcd binary; make deps builds one")
+	binary := e.Flags.String("etcd", installed.Etcd("etcd"), "`path` of the etcd binary; make deps builds one")
 	items := e.Flags.Int("items", 20_000, "number of held keys and of idle leases in the memory table")
 	if err := e.Parse("tables: speed, memory, library"); err != nil {
 		return err
