@@ -37,6 +37,10 @@ func TestSameRequest(t *testing.T) {
 		"lock":    func(r *Request) { r.Specs = []api.LockSpec{backend.Shared("x")} },
 		"owner":   func(r *Request) { r.Owner = "" },
 		"time":    func(r *Request) { r.MaxHold++ },
+		"proof":   func(r *Request) { r.For.Proof++ },
+		"minimum": func(r *Request) { r.MinHold++ },
+		"grant":   func(r *Request) { r.Converts++ },
+		"notify":  func(r *Request) { r.Notify = true },
 	} {
 		if other := one; func() bool { change(&other); return one.same(&other) }() {
 			t.Errorf("a request with another %s is the same", what)

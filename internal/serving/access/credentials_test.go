@@ -1,0 +1,88 @@
+package access
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"google.golang.org/grpc/peer"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+func TestEveryKindOfCertificateNameIdentifies(t *testing.T) {
+	g := openGuard(t, `identities:
+- {name: app, certificates: [a@example.com, 10.0.0.7, "spiffe://example/app"]}
+- {name: later, certificates: [later@example.com]}
+`)
+	for i, c := range []*x509.Certificate{
+		{EmailAddresses: []string{"a@example.com", "later@example.com"}},
+		{IPAddresses: []net.IP{net.IPv4(10, 0, 0, 7)}},
+		{URIs: []*url.URL{{Scheme: "spiffe", Host: "example", Path: "/app"}}},
+	} {
+		require.True(t, g.Caller("test", nil, fakeConn{c}).Identity() == "app", fmt.Sprint("certificate ", i))
+	}
+}
+
+func TestCredentialsWithoutAPolicy(t *testing.T) {
+	g := openGuard(t, "")
+	require.True(t, !g.Anonymous("test").Known(), "a client without credentials has rights")
+	long := fakeConn{&x509.Certificate{DNSNames: []string{strings.Repeat("a", api.IdentitySizeMax+1)}}}
+	require.True(t, len(g.Caller("", nil, long).IdentityOrAddress()) == api.IdentitySizeMax, "the name is not truncated")
+}
+
+func TestImpliedRights(t *testing.T) {
+	for right, want := range map[string]Rights{"acquire": Read, "release": Read, "script": Script} {
+		who := openGuard(t, "identities: []\nanyone: [{prefix: x, rights: ["+right+"]}]\n").Anonymous("test")
+		require.True(t, who.May(want, "x"), right+" lacks "+want.String())
+	}
+}
+
+func (fakeConn) AuthType() string { return "tls" }
+
+// The log of an earlier process is kept, and each line says who did what, from where and when.
+func TestAuditLinesAreComplete(t *testing.T) {
+	g := openGuard(t, sample)
+	synctest.Test(t, func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "audit")
+		require.NoError(t, os.WriteFile(file, []byte("{}\n"), 0o600))
+		var err error
+		g.audit, err = OpenAudit(file, nil, slog.New(slog.DiscardHandler))
+		require.NoError(t, err)
+		who := g.CallerOf(peer.NewContext(t.Context(), &peer.Peer{
+			Addr:     &net.TCPAddr{IP: net.IPv4(10, 0, 0, 7), Port: 1},
+			AuthInfo: fakeConn{&x509.Certificate{DNSNames: []string{"app.example"}}},
+		}))
+		want := []auditLine{{}}
+		expect := func(action, name, outcome, reason string) {
+			want = append(want, auditLine{time.Now(), "app", "10.0.0.7:1", "gRPC", action, []string{name}, outcome, reason})
+		}
+		for _, action := range []string{"POST /v1/locks/{name}/force-release", "POST /v1/locks/{name}/ask"} {
+			done, err := who.Begin(action, "app/x")
+			require.NoError(t, err)
+			done("effect", nil)
+			expect(action, "app/x", "done", "effect")
+			done("effect", errors.New("no leader"))
+			expect(action, "app/x", "failed", "no leader")
+		}
+		expect("login", "x", "denied", who.CheckAs("login", "acquire", "x").Error())
+		expect("acquire", "all names", "denied", who.CheckPrefix("acquire", "").Error())
+		g.audit.Close()
+		text, err := os.ReadFile(file)
+		require.NoError(t, err)
+		if diff := cmp.Diff(want, auditLines(t, text)); diff != "" {
+			t.Error(diff)
+		}
+	})
+}

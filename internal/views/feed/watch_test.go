@@ -1,0 +1,29 @@
+package feed
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// A watch includes the prefix locks above its names, and its reader can keep every batch.
+func TestWatchBatches(t *testing.T) {
+	var f Feed
+	var batches [][]api.Change
+	for events, err := range f.Watch(t.Context(), "a/b", 0) {
+		require.NoError(t, err)
+		batches = append(batches, events.All)
+		if len(batches) == 3 {
+			break
+		}
+		at := events.Index + 1
+		f.Add(at, []api.Change{
+			{Index: at, Name: "a/", Prefix: true}, {Index: at, Name: "a/"}, {Index: at, Name: "b/", Prefix: true},
+		})
+	}
+	want := []api.Change{{Index: 1, Name: "a/", Prefix: true}, {Index: 2, Name: "a/", Prefix: true}}
+	require.True(t, slices.Equal(slices.Concat(batches...), want), fmt.Sprint(batches))
+}
