@@ -32,7 +32,10 @@ func (conn *Conn) attach(c *api.Command, addsSession bool) {
 // handleAttachResponse handles the backend's response to the attach of s.
 func (conn *Conn) handleAttachResponse(k api.Key, id api.SessionID, addsSession bool, s *attachedSession, err error) {
 	defer conn.service.Panics.Contain(protocol, conn.end)
+	var cancel func()
+	defer func() { callCancel(cancel) }()
 	conn.mu.Lock()
+	defer conn.mu.Unlock() // even if the receiver panics
 	conn.doneLocked(addsSession)
 	conn.attaching[id]--
 	if conn.attaching[id] == 0 {
@@ -40,29 +43,24 @@ func (conn *Conn) handleAttachResponse(k api.Key, id api.SessionID, addsSession 
 	}
 	s.completed = true
 	if conn.closed {
-		cancel := s.cancel
-		conn.mu.Unlock()
-		callCancel(cancel)
+		cancel = s.cancel
 		return
 	}
-	conn.receiver.Respond(k, api.Result{Status: api.StatusOK}, err)
 	if err != nil {
-		conn.mu.Unlock()
+		conn.receiver.Respond(k, api.Result{Status: api.StatusOK}, err)
 		return
 	}
-	var cancelOld func()
 	if old := conn.sessions[id]; old != nil {
 		// One subscription is enough: each receives all events, regardless of the order in which
 		// the backend handled the attaches.
-		cancelOld = old.cancel
+		cancel = old.cancel
 	}
-	conn.sessions[id] = s
+	conn.sessions[id] = s // first, so that Close ends the subscription after a panic
+	conn.receiver.Respond(k, api.Result{Status: api.StatusOK}, nil)
 	for i := range s.earlyEvents {
 		conn.deliverLocked(&s.earlyEvents[i], s)
 	}
 	s.earlyEvents = nil
-	conn.mu.Unlock()
-	callCancel(cancelOld)
 }
 
 // callCancel ends a subscription. cancel is nil if there is none, or if the backend has not
