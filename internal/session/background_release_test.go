@@ -1,0 +1,71 @@
+package session_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/sessiontest"
+	"github.com/lockd-io/lockd/lockapi"
+)
+
+// A min hold applies exactly if the application has had the grant, however the grant ends.
+func TestMinHoldAfterABackgroundRelease(t *testing.T) {
+	for name, c := range map[string]struct {
+		end  func(*world, *sessiontest.Line, *lockapi.Pending)
+		want error
+	}{
+		"canceled before use": {func(_ *world, _ *sessiontest.Line, p *lockapi.Pending) { p.Cancel() }, nil},
+		"expired": {func(w *world, _ *sessiontest.Line, p *lockapi.Pending) {
+			w.Granted(p)
+			w.Stall(ttl)
+		}, lockapi.ErrNotAcquired},
+		"failed downgrade": {func(w *world, l *sessiontest.Line, p *lockapi.Pending) {
+			respondOnce(l, 0, lockapi.ErrUnsupported)
+			_, _ = w.Granted(p).Downgrade(w.Ctx)
+		}, lockapi.ErrNotAcquired},
+	} {
+		inWorld(t, func(t *testing.T, w *world) {
+			client, l := w.Client(lockapi.Options{})
+			p := client.Mutex("x").WithMinHold(time.Hour).AcquireAsync(w.Ctx)
+			<-p.Done()
+			c.end(w, l, p)
+			time.Sleep(ttl)
+			require.True(t, len(l.Executed(api.OpRelease)) == 1, name+": not released")
+			assert.ErrorIs(t, errorOf(client.Mutex("x").TryAcquire(w.Ctx)), c.want, name)
+		})
+	}
+}
+
+// Within the margin, the service still has a grant that the client must not use.
+func TestResumeReleasesAGrantWithinItsMargin(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		path := sessionFile(t)
+		old, l := w.Client(filed(path))
+		w.Acquire(old.Mutex("x").WithMaxHold(3 * time.Second))
+		l.Cut()
+		time.Sleep(2500 * time.Millisecond)
+		c, l := w.Client(filed(path))
+		require.True(t, len(w.resume(c).Grants) == 0, "the grant was resumed")
+		w.WantIdle("x")
+		require.True(t, !l.Sent(api.OpRelease)[0].Void, "a used grant was voided")
+	})
+}
+
+func TestAcquireReleasesAGrantWithinItsMargin(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, l := w.Client(lockapi.Options{})
+		l.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+			if c.Op == api.OpAcquire {
+				defer time.Sleep(2500 * time.Millisecond)
+			}
+			return pass()
+		}, nil)
+		_, err := c.Mutex("x").WithMinHold(3 * time.Second).WithMaxHold(3 * time.Second).Acquire(w.Ctx)
+		require.ErrorIs(t, err, lockapi.ErrLost)
+		w.WantIdle("x")
+	})
+}

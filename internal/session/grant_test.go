@@ -1,0 +1,123 @@
+package session_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/job"
+)
+
+func TestGrantKeepsItsEnclosingGrants(t *testing.T) {
+	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
+		outer := w.Acquire(w.client.Mutex("outer"))
+		w.cycle(w.cached, 2)
+		g, err := w.cached.Acquire(outer.Context())
+		require.NoError(t, err)
+		wantNested := func(what string) {
+			assert.NoError(t, w.client.Store(g.Context(), "outer", "v"), "the context after "+what)
+			assert.NoError(t, w.other.Store(lockapi.Within(w.Ctx, g.Chain()), "outer", "v"), "the chain after "+what)
+		}
+		wantNested("a local acquire")
+		g = w.Take(g.Downgrade)
+		wantNested("a downgrade")
+		g = w.Take(g.Upgrade)
+		wantNested("an upgrade")
+	})
+}
+
+func TestDeepNestingKeepsTheInnermostGrants(t *testing.T) {
+	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
+		ctx := w.Ctx
+		for i := range api.WithinMax + 2 {
+			g, err := w.client.Mutex(fmt.Sprint(i)).Acquire(ctx)
+			require.NoError(t, err)
+			ctx = g.Context()
+			require.NoError(t, w.client.Store(ctx, g.Name, "v"))
+		}
+	})
+}
+
+func TestConversionReplacesTheWholeGrant(t *testing.T) {
+	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
+		reader := w.Take(w.client.All(lockapi.Shared("x"), lockapi.Shared("y")).WithOwner("me").Acquire)
+		other := w.Take(w.other.RWMutex("y").RAcquire)
+		began := w.Now()
+		require.ErrorIs(t, errorOf(reader.TryUpgrade(w.Timeout(time.Second))), lockapi.ErrNotAcquired)
+		require.True(t, w.Now() == began, "TryUpgrade has waited")
+		upgraded := w.Taking(reader.Upgrade)
+		w.Release(other)
+		writer := <-upgraded
+		require.True(t, !reader.Valid() && writer.Owner() == "me", "the grant was not replaced")
+		w.Release(reader)
+		w.wantSent(api.OpRelease, 0)
+		require.True(t, w.Show("y").Holders[0].Mode == api.Exclusive, "the second lock was not upgraded")
+	})
+}
+
+func TestRefusedKeepEndsACachedHold(t *testing.T) {
+	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
+		g := w.Acquire(w.cached)
+		synctest.Wait()
+		respondOnce(w.line, api.StatusNotHeld, nil)
+		require.ErrorIs(t, g.Store(w.Ctx, "v"), lockapi.ErrLost)
+		w.wantSent(api.OpStore, 0)
+	})
+}
+
+func TestCacheRejectsWhatTheServiceWould(t *testing.T) {
+	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
+		w.cycle(w.cached, 2)
+		assert.ErrorIs(t, errorOf(w.cached.Acquire(w.Timeout(0))), context.DeadlineExceeded)
+		assert.ErrorIs(t, errorOf(w.cached.WithMaxWaiters(-1).Acquire(w.Ctx)), lockapi.ErrInvalid)
+		assert.ErrorIs(t, errorOf(w.plain.WithCache(9000*time.Hour).Acquire(w.Ctx)), lockapi.ErrInvalid)
+	})
+}
+
+// A hold's length counts from its acquire, and the idle time from its release.
+func TestCacheTimesRestart(t *testing.T) {
+	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
+		m := w.client.Mutex("x").WithCache(4 * time.Second)
+		for range 10 {
+			g := w.Acquire(m)
+			time.Sleep(1900 * time.Millisecond)
+			w.Release(g)
+			time.Sleep(3 * time.Second)
+		}
+		w.wantSent(api.OpAcquire, 1)
+	})
+}
+
+func TestResumedRunCountsItsWholeDuration(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, found := w.restart(func(old *lockapi.Client) {
+			w.Acquire(old.Mutex("x").WithJob(job.Spec{}))
+			time.Sleep(5 * time.Second)
+		})
+		time.Sleep(2 * time.Second)
+		require.NoError(t, found.Grants[0].Finish(w.Ctx, job.EndOf(nil)))
+		j, err := c.Job(w.Ctx, "x")
+		require.NoError(t, err)
+		require.True(t, near(j.Runs[0].Took, 7*time.Second), "it took "+j.Runs[0].Took.String())
+	})
+}
+
+func TestResumedPermitsAreNotReentries(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		_, found := w.restart(func(old *lockapi.Client) {
+			for _, owner := range []string{"a", "b"} {
+				w.Take(old.All(lockapi.Permits("s", 1, 2)).WithOwner("me").Acquire)
+				w.Take(old.RWMutex("x").WithOwner(owner).RAcquire)
+			}
+		})
+		for i := range 4 {
+			require.True(t, found.Grants[i].Count() == 1, found.Grants[i].Name+" counts as reentered")
+		}
+	})
+}

@@ -1,0 +1,64 @@
+package lockapi_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+func TestDryRunReadsEveryPageBelowAPrefix(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		pages := 0
+		c := w.clientOf(&canned{Backend: w.Machine, view: func(q backend.Query) backend.View {
+			pages++
+			require.True(t, pages < 20, "the listing does not advance")
+			q.Limit = 1
+			v, err := w.Machine.Inspect(w.Ctx, q)
+			require.NoError(t, err)
+			return v
+		}}, lockapi.Options{})
+		w.Release(w.Acquire(c.Mutex("p/a").WithCache(time.Hour)))
+		w.Release(w.Acquire(c.Mutex("p/b").WithCache(time.Hour)))
+		for _, held := range []string{"elsewhere", "p/c"} {
+			w.Acquire(c.Mutex(held))
+			got, err := c.All(lockapi.Prefix("p/")).DryRun(w.Ctx)
+			require.NoError(t, err)
+			wantEqual(t, got.Free, held == "elsewhere")
+		}
+	})
+}
+
+func TestDryRunPassesOnlyItsOwnHolds(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, _ := w.Client(lockapi.Options{})
+		operator, _ := w.Agent()
+		note := admin.Note{KeyHash: api.HashHoldKey("key"), Who: "anna"}
+		_, err := operator.Write(w.Ctx, "", []api.Write{{Name: "manual", Kind: api.WritePut, Value: note.String()}}, 0)
+		require.NoError(t, err)
+		w.Acquire(c.Prefix("p/").WithOwner("me"))
+		permit := c.All(lockapi.Permits("s", 1, 1)).WithOwner("me")
+		w.Take(permit.Acquire)
+		w.Take(c.RWMutex("read").WithOwner("me").RAcquire)
+		for i, test := range []struct {
+			locks *lockapi.All
+			free  bool
+		}{
+			{c.All(lockapi.Exclusive("p/a")).WithOwner("me"), true},
+			{c.All(lockapi.Exclusive("p/a")).WithOwner("you"), false},
+			{c.All(lockapi.Exclusive("manual")).WithHoldKey("key"), true},
+			{c.All(lockapi.Exclusive("manual")).WithHoldKey("other"), false},
+			{c.All(lockapi.Shared("manual")).WithHoldKey("key"), false},
+			{c.All(lockapi.Exclusive("read")).WithOwner("me"), false},
+			{permit, false},
+		} {
+			if got, err := test.locks.DryRun(w.Ctx); err != nil || got.Free != test.free {
+				t.Errorf("%d: %+v, %v", i, got, err)
+			}
+		}
+	})
+}

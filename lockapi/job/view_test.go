@@ -1,0 +1,87 @@
+package job
+
+import (
+	"errors"
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/admin"
+)
+
+func wantEqual[T any](t *testing.T, got, want T) {
+	t.Helper()
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got  %+v\nwant %+v", got, want)
+	}
+}
+
+func stampAt(second int64) api.Stamp {
+	return api.Stamp{Wall: api.WallTime(second * int64(time.Second))}
+}
+
+func timeAt(second int64) time.Time { return time.Unix(second, 0).UTC() }
+
+func TestViewIsTranslated(t *testing.T) {
+	note := admin.Note{Operation: admin.NoteByHand, Who: "anna", Identity: "ops", Info: "freeze"}
+	view := api.JobView{
+		Job: &api.Job{
+			Name: "j", Lock: "x", Every: api.Hour, Expect: 200 * api.Second, Failures: 1, Since: stampAt(5),
+			Runs: []*api.Run{{
+				Token: 1, Origin: api.Origin{Host: "h", User: "u", Why: "w", Manual: true}, MaxRun: 4, Overlaps: 5,
+				RunEnd:  api.RunEnd{Result: Failed, Code: 2, Took: 3, Output: "o"},
+				Started: stampAt(10), Ended: stampAt(20),
+			}, {Token: 6, RunEnd: api.RunEnd{Result: Running}, Scheduled: true, Started: stampAt(40)}},
+		},
+		LockNow: api.LockView{Holders: []api.HolderView{
+			{Owner: note.String(), Expires: 50 * api.Second},
+			{Session: 1, Label: "a run is no pause", Owner: admin.RunOwner("ben", "")},
+		}},
+	}
+	wantEqual(t, FromView(view, stampAt(100), true), Job{
+		Name: "j", Lock: "x", State: StateFailed, NeedsAttention: true, Now: timeAt(100),
+		Every: time.Hour, Expect: 200 * time.Second, Deadline: timeAt(205), Failures: 1,
+		Runs: []Run{{Token: 6, End: End{Result: Running}, Scheduled: true, Started: timeAt(40), Took: time.Minute}, {
+			Token: 1, Host: "h", User: "u", Why: "w", Manual: true, MaxRun: 4, Overlaps: 5,
+			End: End{Failed, 2, "o"}, Took: 3, Started: timeAt(10), Ended: timeAt(20),
+		}},
+		Pause: &Pause{By: "anna (ops)", Why: "freeze", Until: timeAt(150)},
+	})
+	view.LockNow.Holders[0].Expires = api.KeyTTLMax
+	wantEqual(t, FromView(view, stampAt(100), true).Pause.Until, time.Time{})
+}
+
+func TestViewSummarizesTheHistory(t *testing.T) {
+	view := api.JobView{Job: &api.Job{Failures: 1}}
+	for i, end := range []api.RunEnd{
+		{Result: Failed}, {Result: OK, Took: 5}, {Result: OK, Took: 9}, {Result: OK, Took: 1}, {Result: Failed},
+	} {
+		view.Runs = append(view.Runs, &api.Run{RunEnd: end, Ended: stampAt(int64(i))})
+	}
+	view.Runs[4].Manual = true
+	j := FromView(view, stampAt(100), false)
+	wantEqual(t, j.Usually, 5)
+	wantEqual(t, j.LastSuccess.Ended, timeAt(3))
+	wantEqual(t, j.LastFailure().Ended, timeAt(4))
+	wantEqual(t, j.NeedsAttention, false) // only a manual run has failed since the last success
+	view.Expect = api.Hour
+	wantEqual(t, FromView(view, stampAt(100), false).NeedsAttention, true)
+}
+
+func TestSummaryPicksItsRunAndZone(t *testing.T) {
+	j := Job{Now: timeAt(0), Pause: &Pause{By: "anna", Until: timeAt(60)}, Runs: []Run{
+		{End: End{Result: Running}, Host: "new"}, {End: End{Result: Running}, Host: "old"},
+	}}
+	wantEqual(t, j.Summary(time.FixedZone("", 3600)), "paused by anna until 01:01; running for 0s on old")
+	j.Runs[0].Overlaps = 1
+	j.State, j.Pause = StateHung, nil
+	wantEqual(t, j.Summary(time.UTC), "hung: running for 0s on new, 1 tick skipped")
+	for result, want := range map[Result]string{
+		NotStarted: "cannot be executed", Interrupted: "interrupted, lock lost",
+		Forced: "released by an operator", OK: "ok",
+	} {
+		wantEqual(t, (&Run{End: End{Result: result}}).Outcome(), want)
+	}
+	wantEqual(t, EndOf(errors.New("no disk")), End{Failed, 1, "no disk"})
+}

@@ -1,0 +1,79 @@
+package lockapi_test
+
+import (
+	"errors"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/job"
+)
+
+func TestJobReportsCarryEveryField(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, l := w.Client(lockapi.Options{})
+		host, _ := os.Hostname()
+		spec := job.Spec{
+			Name: "j", Every: 2 * time.Hour, MaxRun: time.Hour, User: "an\x00na", Why: "fix\xff", Manual: true,
+		}
+		want := api.JobReport{
+			Name: "j", Every: 2 * api.Hour, MaxRun: api.Hour,
+			Origin: api.Origin{Host: host, User: "anna", Why: "fix", Manual: true},
+		}
+		time.Sleep(time.Second)
+		g := w.Acquire(c.Mutex("x").WithJob(spec))
+		wantEqual(t, *l.Sent(api.OpAcquire)[0].Job, want)
+
+		time.Sleep(time.Second)
+		require.NoError(t, g.Finish(w.Ctx, job.End{Result: job.OK, Output: "kept only for a failure"}))
+		wantEqual(t, l.Sent(api.OpRelease)[0].Job.End, api.RunEnd{Result: job.OK, Took: api.Second})
+
+		require.NoError(t, c.ReportNotStarted(w.Ctx, spec, time.Hour, errors.New("not found")))
+		want.Action, want.End = api.JobNotStarted, api.RunEnd{Result: job.NotStarted, Output: "not found"}
+		wantEqual(t, *l.Sent(api.OpJob)[0].Job, want)
+		wantEqual(t, l.Sent(api.OpJob)[0].MinHold, api.Hour)
+
+		for prefix, n := range map[string]int{"j": 1, "k": 0} {
+			all, err := c.Jobs(w.Ctx, prefix)
+			require.NoError(t, err)
+			wantEqual(t, len(all), n)
+		}
+	})
+}
+
+func TestFinishAndCloseClosesTheClient(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		plain, _ := w.Client(lockapi.Options{})
+		runner, _ := w.Client(lockapi.Options{})
+		for c, m := range map[*lockapi.Client]*lockapi.Mutex{
+			plain: plain.Mutex("x"), runner: runner.Mutex("x").WithJob(job.Spec{}),
+		} {
+			require.NoError(t, c.FinishAndClose(w.Ctx, w.Acquire(m), job.EndOf(nil)))
+			w.WantIdle("x")
+			require.ErrorIs(t, errorOf(m.Acquire(w.Ctx)), lockapi.ErrClosed)
+		}
+	})
+}
+
+func TestLateReportCanBeRepeated(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, l := w.Client(lockapi.Options{})
+		g := w.Acquire(c.Mutex("x").WithJob(job.Spec{}))
+		l.Cut()
+		time.Sleep(2 * ttl)
+		err := g.Finish(w.Timeout(time.Second), job.EndOf(nil))
+		require.ErrorIs(t, err, lockapi.ErrLost)
+		require.ErrorIs(t, err, lockapi.ErrUnknown)
+		l.Heal()
+		for range 2 {
+			err = g.Finish(w.Ctx, job.End{Result: job.Failed})
+			require.True(t, !errors.Is(err, lockapi.ErrUnknown), "the report is still in doubt")
+		}
+		j, err := c.Job(w.Ctx, "x")
+		require.NoError(t, err)
+		wantEqual(t, j.Runs[0].Result, job.OK) // the first result counts
+	})
+}
