@@ -39,6 +39,12 @@ func TestPrecedence(t *testing.T) {
 		{"another token, without the file's certificate", cluster, Settings{TokenFile: "t", CA: "ca"},
 			Settings{Endpoints: file, CA: "ca", TokenFile: "t"}},
 		{"another backend gets no credentials", cluster, Settings{Backend: "lockd://c:1"}, Settings{Backend: "lockd://c:1"}},
+		{"only the CA is missing", cluster, Settings{Endpoints: given, Cert: "c"},
+			Settings{Endpoints: given, CA: in("ca.pem"), Cert: "c"}},
+		{"only the endpoints are missing", cluster, Settings{CA: "ca", Key: "k"},
+			Settings{Endpoints: file, CA: "ca", Key: "k"}},
+		{"only the identity is missing", cluster, Settings{Endpoints: given, CA: "ca"},
+			Settings{given, "", "ca", in("my/cert.pem"), in("key.pem"), in("token")}},
 		{"the file's backend", "backend: local:///a", Settings{}, Settings{Backend: "local:///a"}},
 		{"endpoints replace it", "backend: local:///a", Settings{Endpoints: given}, Settings{Endpoints: given}},
 		{"the file is not needed", "invalid", Settings{Endpoints: given, CA: "ca", TokenFile: "t"},
@@ -94,6 +100,14 @@ func TestInvalidFiles(t *testing.T) {
 		secret + ": a":                         ":1: unknown key",
 		"token-file: " + secret:                ":1: token-file must be the name of a file",
 		"key: |\n  -----BEGIN\n  " + secret:    ":1: key must be the name of a file",
+		"backend: local:///a\nca: a":           ": backend cannot be used with",
+		"backend: local:///a\ncert: a":         ": backend cannot be used with",
+		"backend: local:///a\nkey: a":          ": backend cannot be used with",
+		"node-id: a":                           ": this is a node's configuration",
+		"data-dir: a":                          ": this is a node's configuration",
+		"listen: a":                            ": this is a node's configuration",
+		"key: -----BEGIN SECRET":               ":1: key must be the name of a file",
+		"ca: null":                             ":1: ca must be the name of a file",
 		"ca:":                                  ":1: ca must be the name of a file",
 		"ca: [a]":                              ":1: ca must be the name of a file",
 		"ca: a\nca: b":                         ":2: ca is set twice",
@@ -117,7 +131,7 @@ func TestInvalidFiles(t *testing.T) {
 }
 
 func TestFormat(t *testing.T) {
-	want := Settings{Endpoints: []string{"[::1]:7600", "a:1"}, CA: "a: b", Cert: "#c", Key: "null"}
+	want := Settings{Endpoints: []string{"[::1]:7600", "a:1"}, CA: "a: b", Cert: "#c", Key: "null", TokenFile: "t"}
 	text, err := want.Format()
 	require.NoError(t, err)
 	if got, err := parse(FileName, text); err != nil || !reflect.DeepEqual(got, want) {
@@ -125,5 +139,47 @@ func TestFormat(t *testing.T) {
 	}
 	if _, err := (&Settings{Endpoints: []string{"a"}}).Format(); err == nil {
 		t.Error("an endpoint without a port was accepted")
+	}
+}
+
+func TestEveryVariableReachesItsField(t *testing.T) {
+	for _, name := range []string{"BACKEND", "CA", "CERT", "KEY", "TOKEN_FILE"} {
+		t.Setenv("LOCKD_"+name, name)
+	}
+	t.Setenv("LOCKD_ENDPOINTS", "a:1,b:1")
+	want := Settings{[]string{"a:1", "b:1"}, "BACKEND", "CA", "CERT", "KEY", "TOKEN_FILE"}
+	if got := FromEnvironment(); !reflect.DeepEqual(got, want) {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestURLAddsTokenFile(t *testing.T) {
+	for given, added := range map[string]string{
+		"lockd://a:1": "?token-file=a%26b", "lockd://a:1?ca=c": "&token-file=a%26b",
+		"lockd://a:1?token-file=own": "", "local:///a": "",
+	} {
+		if got := (&Settings{Backend: given, TokenFile: "a&b"}).URL(); got != given+added {
+			t.Errorf("%s became %s", given, got)
+		}
+	}
+}
+
+func TestErrorsNameTheSource(t *testing.T) {
+	for text, want := range map[string]string{"": "No address is configured", "endpoints: a:1": FileName} {
+		path := write(t, t.TempDir(), FileName, text)
+		c, err := Resolve(Settings{}, path)
+		require.NoError(t, c.Blame(err))
+		require.True(t, strings.Contains(c.Source(), want), c.Source())
+		err = c.Blame(os.ErrInvalid)
+		require.ErrorIs(t, err, os.ErrInvalid)
+		require.True(t, strings.Contains(err.Error(), path), err.Error())
+	}
+}
+
+// They must stay valid if the program changes its directory.
+func TestFileNamesBecomeAbsolute(t *testing.T) {
+	t.Chdir(filepath.Dir(write(t, t.TempDir(), FileName, "key: key.pem")))
+	if c, err := Resolve(Settings{}, "."); err != nil || !filepath.IsAbs(c.Key) || !filepath.IsAbs(c.File) {
+		t.Errorf("%+v, %v", c, err)
 	}
 }

@@ -116,3 +116,73 @@ func TestCompactorWakesLate(t *testing.T) {
 		}
 	}
 }
+
+// A process that knows a session only from a snapshot still notices when its owner dies.
+func TestNewLogKeepsOwners(t *testing.T) {
+	for name, replace := range map[string]func(*Backend, *testing.T){
+		"when full": (*Backend).replace,
+		"in the background": func(b *Backend, _ *testing.T) {
+			b.mu.Lock()
+			log := b.replica.log
+			whole := log.data
+			log.data = whole[:log.records+b.replica.at-log.start] // so that the midpoint has passed
+			b.compactIfDue(log.start)
+			log.data = whole
+			b.mu.Unlock()
+			b.work.Wait()
+		},
+	} {
+		dir := t.TempDir()
+		holder := openUnwatched(t, dir)
+		first := holder.control.current.Load()
+		take(t, holder, "x", 1)
+		ask(t, holder, api.Command{Op: api.OpClose, Session: newSession(t, holder, 2), Seq: 1})
+		replace(holder, t)
+		next := openUnwatched(t, dir)
+		require.True(t, next.replica.log.start > first, name+": no new log")
+		require.True(t, take(t, next, "x", 3).Status == api.StatusBusy, name+": a live holder lost its lock")
+		require.NoError(t, holder.Close())
+		require.True(t, take(t, next, "x", 4).Status == api.StatusOK, name+": a dead holder keeps its lock")
+		require.True(t, next.replica.log.ownerCount() == 1, name+": an ended session keeps its owner")
+	}
+}
+
+func wantFiles(t *testing.T, dir string, want ...string) {
+	t.Helper()
+	if got, err := filepath.Glob(filepath.Join(dir, "*")); err != nil || !slices.Equal(got, want) {
+		t.Errorf("files %q, %v; want %q", got, err, want)
+	}
+}
+
+func TestUnusedLogsAreRemoved(t *testing.T) {
+	dir := t.TempDir()
+	b := openUnwatched(t, dir)
+	r := b.replica
+	b.compact(r.at, r.state.View(), nil) // no newer than the current log
+	assert.ErrorIs(t, r.replaceLog(), errOldState)
+	wantFiles(t, dir, controlPath(dir), logPath(dir, r.at))
+
+	take(t, b, "x", 1)
+	for _, leftover := range []string{nextPath(dir, r.at, "order"), nextPath(dir, r.log.start, "7")} {
+		require.NoError(t, os.WriteFile(leftover, nil, 0o600))
+	}
+	old := r.log.file
+	b.replace(t)
+	wantFiles(t, dir, controlPath(dir), logPath(dir, r.at))
+	assert.ErrorIs(t, old.Close(), os.ErrClosed)
+
+	b.control.boot[0]++
+	require.NoError(t, b.Close())
+	wantFiles(t, dir, controlPath(dir), logPath(dir, mustOpen(t, dir).control.current.Load()))
+}
+
+func TestNewLogKeepsRecordsAfterItsSnapshot(t *testing.T) {
+	dir := t.TempDir()
+	b, other := openUnwatched(t, dir), openUnwatched(t, dir)
+	newSession(t, b, 1)
+	start, view := b.replica.at, b.replica.state.View()
+	take(t, other, "x", 2)
+	b.compact(start, view, nil)
+	require.True(t, b.control.current.Load() == start, "no new log")
+	require.True(t, take(t, mustOpen(t, dir), "x", 3).Status == api.StatusBusy, "the lock was lost")
+}

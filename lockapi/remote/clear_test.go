@@ -1,9 +1,13 @@
 package remote
 
 import (
+	"context"
 	"net"
+	"path/filepath"
 	"testing"
 
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
@@ -23,4 +27,28 @@ func TestTokenInClear(t *testing.T) {
 			t.Errorf("%s with TLS: %v", address, err)
 		}
 	}
+}
+
+// A distantConn appears to lead to another host.
+type distantConn struct{ net.Conn }
+
+func (distantConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)} }
+
+// Where a host name leads is known only after dialing it.
+func TestTokenIsNotSentToDistantName(t *testing.T) {
+	o := Options{TokenFile: filepath.Join(t.TempDir(), "token"), Dial: func(context.Context, string) (net.Conn, error) {
+		near, far := net.Pipe()
+		return distantConn{near}, far.Close()
+	}}
+	replaceFile(t, o.TokenFile, "secret")
+	_, err := (&Backend{options: o}).StatusAt(t.Context(), "a:1")
+	assert.ErrorIs(t, err, errClear, "gRPC")
+	w, err := OpenWeb([]string{"a:1"}, o)
+	require.NoError(t, err)
+	defer w.Close()
+	response, err := w.Post(t.Context(), "a:1", "/")
+	if err == nil {
+		_ = response.Body.Close()
+	}
+	assert.ErrorIs(t, err, errClear, "HTTP")
 }

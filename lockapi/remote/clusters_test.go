@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"strings"
 	"testing"
@@ -227,4 +228,56 @@ func TestConfiguredCluster(t *testing.T) {
 		}
 		b.Close()
 	}
+}
+
+func TestConflictEndsWithItsCause(t *testing.T) {
+	resolveTo := func(hosts ...string) func(*Backend) {
+		return func(b *Backend) {
+			b.options.lookup = func(context.Context, string) ([]string, error) { return hosts, nil }
+			b.resolve(t.Context(), "b:1")
+		}
+	}
+	ours := &lockdv1.Hello{Node: "n", ClusterId: "c1"}
+	for name, end := range map[string]func(*Backend){
+		"the node joins":      func(b *Backend) { b.book.learnCluster("b:1", "x:1", ours) },
+		"one other address":   resolveTo("y"),
+		"two other addresses": resolveTo("y", "z"),
+		"a restore": func(b *Backend) {
+			b.book.learn("y:1", &lockdv1.Hello{ClusterId: "c2", Predecessors: []string{"c1"}})
+		},
+	} {
+		b, _ := idleBackend()
+		b.book = newAddressBook([]string{"a:1", "b:1", "c:1"})
+		b.log, b.linkChanged = slog.New(slog.DiscardHandler), make(chan struct{})
+		b.book.learnCluster("a:1", "a:1", ours)
+		b.book.learnCluster("b:1", "x:1", &lockdv1.Hello{Node: "n", ClusterId: "c2"})
+		b.book.learnCluster("c:1", "c:1", &lockdv1.Hello{Node: "n"})
+		b.book.learnCluster("advertised:1", "advertised:1", &lockdv1.Hello{Node: "n", ClusterId: "c3"})
+		resolveTo("x", "y")(b)
+		wantEqual[error](t, b.checkClusters(), &ClustersError{map[string]string{"a:1": "c1", "x:1": "c2"}})
+		wantEqual(t, b.book.endpointsToPoll(), []string{"b:1", "c:1"})
+		end(b)
+		assert.NoError(t, errors.Join(b.checkClusters(), b.Reach(t.Context())), name)
+		wantEqual(t, b.book.endpointsToPoll(), []string{"c:1"})
+	}
+}
+
+func TestConfiguredClusterOutlastsRetries(t *testing.T) {
+	scripted(t, func(t *testing.T, _ *script, first *Backend) {
+		b, err := Open([]string{"a:1"}, Options{Cluster: "c2", Dial: first.options.Dial, TokenFile: first.options.TokenFile})
+		require.NoError(t, err)
+		defer b.Close()
+		pass(time.Second)
+		assert.ErrorIs(t, b.Reach(t.Context()), backend.ErrInvalid)
+	})
+}
+
+func TestStaleAddressesAreForgotten(t *testing.T) {
+	b := newAddressBook([]string{"a:1"})
+	b.learn("a:1", &lockdv1.Hello{Node: "n1", Addresses: []string{"old:1"}})
+	b.learn("a:1", &lockdv1.Hello{Node: "n2", Addresses: []string{"new:1"}})
+	wantEqual(t, b.candidates(time.Now()), []string{"a:1", "new:1"})
+	wantEqual(t, b.leader(&lockdv1.Hello{Leader: "n1", LeaderAddress: "new:1"}), "new:1")
+	b.follow("c2")
+	wantEqual(t, b.leader(&lockdv1.Hello{Leader: "n2", LeaderAddress: "new:1"}), "new:1")
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // wantGrant waits for the grant of a queued acquire.
@@ -69,4 +70,54 @@ func TestNodeWithoutLeaderIsReplaced(t *testing.T) {
 		}
 		return b.connectedTo() != "" && b.connectedTo() != before
 	})
+}
+
+// A node that responds to health checks gets longer. Each further link gets twice as long.
+func TestUnresponsiveLinksAreReplaced(t *testing.T) {
+	for hung, checks := range map[bool]time.Duration{true: silentChecks, false: responseChecks} {
+		scripted(t, func(t *testing.T, s *script, b *Backend) {
+			s.hung.Store(hung)
+			go func() { _, _ = b.Do(t.Context(), openCommand(1)) }()
+			for doublings := range 3 {
+				l, err := b.currentLink(t.Context())
+				require.NoError(t, err)
+				pass(time.Until(l.established.Add(checks*checkInterval<<doublings - 1)))
+				require.NoError(t, l.ctx.Err(), "replaced too early")
+				wantEqual(t, b.Diagnose() != nil, hung)
+				pass(2 * checkInterval)
+				require.True(t, l.ctx.Err() != nil, "not replaced")
+			}
+		})
+	}
+}
+
+func TestOnlyLinksWithSessionsArePinged(t *testing.T) {
+	scripted(t, func(t *testing.T, s *script, b *Backend) {
+		pass(time.Minute)
+		wantEqual(t, s.pings.Load(), 0)
+		b.mu.Lock()
+		b.addSession(7, 1)
+		b.mu.Unlock()
+		pass(10 * (idleChecks + 1) * checkInterval)
+		wantEqual(t, s.pings.Load(), 10)
+		wantEqual(t, s.links.Load(), 1)
+	})
+}
+
+func TestResponseResetsHealth(t *testing.T) {
+	b, l := idleBackend()
+	h := linkHealth{silent: 3, idle: 4, waited: 5, leaderless: 6}
+	l.silent.Store(true)
+	l.received.Store(2)
+	l.pongs.Store(1)
+	b.check(l, &h)
+	wantEqual(t, h, linkHealth{received: 2, pongs: 1, took: 5})
+	wantEqual(t, l.silent.Load(), false)
+}
+
+func TestManySessionsAllowLongerSilence(t *testing.T) {
+	for sessions, extra := range map[int]int{1: 0, sessionsPerCheck: 1, 1 << 20: extraChecksMax} {
+		wantEqual(t, new(link).giveUpReason(&linkHealth{silent: silentChecks + extra - 1}, 0, sessions), "")
+		wantEqual(t, new(link).giveUpReason(&linkHealth{silent: silentChecks + extra}, 0, sessions), "the node is silent")
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -51,28 +52,30 @@ func TestOverloadIsReported(t *testing.T) {
 
 // A Client retries an acquire that an overloaded node has refused. If it gives up first, the error
 // says why, and that the acquire has no effect.
-func TestClientRetriesAfterOverload(t *testing.T) {
-	w := newWorld(t, 1)
-	client, err := lockapi.New(w.open(Options{}, 0), lockapi.Options{})
+func TestClientRetriesAfterOverload(t *testing.T) { synctest.Test(t, testClientRetriesAfterOverload) }
+
+func testClientRetriesAfterOverload(t *testing.T) {
+	n, b := standaloneNode(t)
+	client, err := lockapi.New(b, lockapi.Options{})
 	require.NoError(t, err)
 	defer client.Close(t.Context())
 	_, err = client.Mutex("first").Acquire(t.Context())
 	require.NoError(t, err)
-	w.nodes[0].setFault(refusingAcquires, &backend.OverloadError{What: "a queue: 1", RetryAfter: time.Minute})
+	n.setFault(refusingAcquires, &backend.OverloadError{What: "a queue: 1", RetryAfter: time.Minute})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	_, err = client.Mutex("x").Acquire(ctx)
 	if !is(err, backend.ErrOverloaded, context.DeadlineExceeded) || errors.Is(err, backend.ErrUnknown) {
 		t.Errorf("gave up: %v", err)
 	}
-	w.nodes[0].setFault(refusingAcquires, &backend.OverloadError{What: "a queue: 1", RetryAfter: time.Millisecond})
-	before, acquired := w.nodes[0].commands(), make(chan error)
+	n.setFault(refusingAcquires, &backend.OverloadError{What: "a queue: 1", RetryAfter: time.Millisecond})
+	before, acquired := n.commands(), make(chan error)
 	go func() {
 		_, err := client.Mutex("x").Acquire(t.Context())
 		acquired <- err
 	}()
-	until(t, "the acquire is retried", func() bool { return w.nodes[0].commands() > before+1 })
-	w.nodes[0].setFault(healthy, nil)
+	until(t, "the acquire is retried", func() bool { return n.commands() > before+1 })
+	n.setFault(healthy, nil)
 	assert.NoError(t, <-acquired)
 }
 

@@ -5,6 +5,10 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
@@ -12,6 +16,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/views/feed"
+	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -121,4 +126,75 @@ func TestWatchEndsWithItsCluster(t *testing.T) {
 		w.become("c2", false, "c1")
 		replaced = true
 	}
+}
+
+// Silence ends a watch and its link, before or after a message. The reader's own time is excluded.
+func TestSilentWatchFails(t *testing.T) {
+	for messages := range 3 {
+		scripted(t, func(t *testing.T, s *script, b *Backend) {
+			s.steps <- func(stream grpc.ServerStream) error {
+				for range messages {
+					assert.NoError(t, stream.SendMsg(&lockdv1.Events{}))
+				}
+				return hang(stream)
+			}
+			began := time.Now()
+			var last error
+			for _, last = range b.Watch(t.Context(), "", 0) {
+				if last == nil {
+					pass(time.Minute)
+				}
+			}
+			assert.ErrorIs(t, last, errNoEvents)
+			wantEqual(t, time.Since(began), time.Duration(messages)*time.Minute+watchSilence)
+			pass(time.Second)
+			wantEqual(t, s.links.Load(), 2)
+		})
+	}
+}
+
+func TestWatchJoinsMessagesIntoBatches(t *testing.T) {
+	scripted(t, func(t *testing.T, s *script, b *Backend) {
+		s.expect(&lockdv1.WatchRequest{Prefix: "p", After: 3},
+			&lockdv1.Events{Index: 4, Events: []*lockdv1.Event{{Name: "a"}}, More: true},
+			&lockdv1.Events{Index: 4, Events: []*lockdv1.Event{{Name: "b"}}},
+			&lockdv1.Events{Index: 5, Events: []*lockdv1.Event{{Name: "c"}}})
+		var got []backend.Events
+		for events, err := range b.Watch(t.Context(), "p", 3) {
+			if err == nil {
+				got = append(got, events)
+			}
+		}
+		wantEqual(t, got, []backend.Events{
+			{Index: 4, Cluster: "c1", All: []api.Change{{Name: "a"}, {Name: "b"}}},
+			{Index: 5, Cluster: "c1", All: []api.Change{{Name: "c"}}},
+		})
+		pass(2 * watchSilence)
+		require.True(t, s.links.Load() == 1, "the timer of a finished watch replaced the link")
+	})
+}
+
+func TestCloseEndsWatch(t *testing.T) {
+	scripted(t, func(t *testing.T, s *script, b *Backend) {
+		s.steps <- hang
+		time.AfterFunc(time.Second, func() { _ = b.Close() })
+		var last error
+		for _, last = range b.Watch(t.Context(), "", 0) {
+		}
+		assert.ErrorIs(t, last, backend.ErrClosed)
+	})
+}
+
+// The caller retries after ErrUnavailable, on a link with the new token.
+func TestWatchWithOutdatedToken(t *testing.T) {
+	scripted(t, func(t *testing.T, s *script, b *Backend) {
+		l, err := b.currentLink(t.Context())
+		require.NoError(t, err)
+		synctest.Wait()
+		l.outdated.Store(true)
+		s.fail(backend.ErrForbidden)
+		for _, err = range b.Watch(t.Context(), "", 0) {
+		}
+		assert.ErrorIs(t, err, backend.ErrUnavailable)
+	})
 }

@@ -1,15 +1,20 @@
 package remote
 
 import (
+	"context"
 	"crypto/tls"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
@@ -54,4 +59,32 @@ func TestWebUsesClientCredentials(t *testing.T) {
 	if got, err := io.ReadAll(answer.Body); err != nil || string(got) != "/v1/x?a=b ops Bearer secret text/plain" {
 		t.Errorf("%q, %v", got, err)
 	}
+}
+
+func TestWebWaitsLongerForMutations(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		requests := make(chan []byte)
+		w, err := OpenWeb([]string{"a:1"}, Options{Dial: func(context.Context, string) (net.Conn, error) {
+			near, far := net.Pipe()
+			go func() {
+				request, _ := io.ReadAll(far)
+				requests <- request
+			}()
+			return near, nil
+		}})
+		require.NoError(t, err)
+		defer w.Close()
+		began := time.Now()
+		_, err = w.Post(t.Context(), "a:1", "/x")
+		assert.ErrorIs(t, err, errSilent)
+		wantEqual(t, time.Since(began), changeTimeout)
+		request := string(<-requests)
+		for _, want := range []string{"POST /x ", "Content-Type: application/json", "Connection: close"} {
+			require.True(t, strings.Contains(request, want), request)
+		}
+		_, err = w.Get(t.Context(), "a:1", "/x", http.Header{})
+		assert.ErrorIs(t, err, errSilent)
+		wantEqual(t, time.Since(began), changeTimeout+webTimeout)
+		<-requests
+	})
 }

@@ -1,0 +1,89 @@
+package remote
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/wire"
+	"github.com/lockd-io/lockd/internal/wire/lockdv1"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+func TestCapabilities(t *testing.T) {
+	all := fmt.Sprintf("%+v", new(Backend).Capabilities())
+	require.True(t, !strings.Contains(all, "false"), all)
+}
+
+func TestInspectRetriesWithLongerTimeouts(t *testing.T) {
+	scripted(t, func(t *testing.T, s *script, b *Backend) {
+		for _, factor := range []time.Duration{1, 2, 4, 4} {
+			s.steps <- func(stream grpc.ServerStream) error {
+				deadline, _ := stream.Context().Deadline()
+				wantEqual(t, time.Until(deadline), factor*inspectTimeout)
+				return wire.StatusError(&backend.OverloadError{RetryAfter: time.Second})
+			}
+		}
+		s.expect(&lockdv1.InspectRequest{Jobs: true}, &lockdv1.InspectResponse{})
+		began := time.Now()
+		_, err := b.Inspect(t.Context(), backend.Query{Jobs: true})
+		assert.ErrorIs(t, err, backend.ErrUnsupported, "a node that knows no jobs")
+		require.True(t, time.Since(began) >= 4*time.Second, "the node's delay was ignored")
+		wantEqual(t, s.links.Load(), 1)
+	})
+}
+
+func TestRepliesExceedDefaultSizeOfGRPC(t *testing.T) {
+	scripted(t, func(t *testing.T, s *script, b *Backend) {
+		long := strings.Repeat("x", 4<<20)
+		s.expect(&lockdv1.InspectRequest{}, &lockdv1.InspectResponse{Locks: []*lockdv1.Lock{{Name: long}}})
+		_, err := b.Inspect(t.Context(), backend.Query{})
+		require.NoError(t, err)
+		s.expect(&lockdv1.WatchRequest{}, &lockdv1.Events{Events: []*lockdv1.Event{{Name: long}}})
+		for _, err = range b.Watch(t.Context(), "", 0) {
+			break
+		}
+		require.NoError(t, err)
+	})
+}
+
+func TestLaterHellosUpdateLevelAndDiagnosis(t *testing.T) {
+	scripted(t, func(t *testing.T, s *script, b *Backend) {
+		require.NoError(t, b.Diagnose())
+		wantEqual(t, b.Level(), api.LevelFirst)
+		s.hellos <- &lockdv1.Hello{ClusterId: "c1", Node: "n1", Level: uint32(api.LevelSecond)}
+		pass(time.Minute)
+		require.True(t, strings.Contains(s.log.String(), "run lockd status --endpoints a:1"), s.log.String())
+		require.True(t, s.links.Load() == 1, "a link without sessions needs no leader")
+		s.hellos <- &lockdv1.Hello{ClusterId: "c1", Node: "n1", AwaitsBackup: true}
+		synctest.Wait()
+		assert.ErrorIs(t, b.Diagnose(), errAwaitsBackup)
+		wantEqual(t, b.Level(), api.LevelSecond)
+		s.hellos <- &lockdv1.Hello{ClusterId: "c2", Node: "n1", Predecessors: []string{"c1"}}
+		synctest.Wait()
+		wantEqual(t, b.Level(), api.LevelFirst)
+		require.NoError(t, b.Close())
+		assert.NoError(t, b.Diagnose())
+	})
+}
+
+// The link is closed, and its address is tried last until the next link has proved stable.
+func TestConnectedNodeJoinsAnotherCluster(t *testing.T) {
+	scripted(t, func(t *testing.T, s *script, b *Backend) {
+		for links := int32(2); links < 4; links++ {
+			s.hellos <- &lockdv1.Hello{ClusterId: "c2", Node: "n1"}
+			pass(avoidMin / 2)
+			wantEqual(t, s.links.Load(), links)
+			wantEqual(t, b.book.avoids("a:1", time.Now()), true)
+			wantEqual(t, b.book.avoids("a:1", time.Now().Add(avoidMin)), false)
+			pass(2 * stableAfter)
+		}
+	})
+}

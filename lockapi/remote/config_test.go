@@ -1,0 +1,36 @@
+package remote
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/certs"
+)
+
+func TestConfiguredCredentialsAreUsed(t *testing.T) {
+	authority, err := certs.NewCA(certs.Days(2))
+	require.NoError(t, err)
+	pair, err := authority.Client("ops", certs.Days(1))
+	require.NoError(t, err)
+	files, err := pair.Save(t.TempDir(), authority)
+	require.NoError(t, err)
+	token := filepath.Join(t.TempDir(), "token")
+	replaceFile(t, token, "secret")
+	for name, value := range map[string]string{
+		"ENDPOINTS": "127.0.0.1:1", "BACKEND": "", "CA": files.CA, "CERT": files.Cert, "KEY": files.Key, "TOKEN_FILE": token,
+	} {
+		t.Setenv("LOCKD_"+name, value)
+	}
+	options := func() []any {
+		b, err := openConfigured(t.Context())
+		require.NoError(t, err)
+		require.NoError(t, b.Close())
+		o := b.(*Backend).options
+		return []any{o.TLS, o.TokenFile, o.Spread}
+	}
+	wantEqual(t, options(), []any{files, token, false})
+	t.Setenv("LOCKD_ENDPOINTS", "")
+	t.Setenv("LOCKD_BACKEND", "lockd://127.0.0.1:1?spread=1")
+	wantEqual(t, options(), []any{certs.Files{}, token, true})
+}

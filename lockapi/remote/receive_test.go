@@ -1,0 +1,153 @@
+package remote
+
+import (
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/session/mailbox"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/wire"
+	"github.com/lockd-io/lockd/internal/wire/lockdv1"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// takeSent returns the commands that an idle backend has sent since the last call.
+func (b *Backend) takeSent(t *testing.T) (all []api.Command) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	var r wire.CommandReader
+	for _, frame := range b.link.out.Take(nil) {
+		for r.Reset(frame.(*lockdv1.ClientFrame)); r.More(); {
+			c, err := r.Next()
+			require.NoError(t, err)
+			all = append(all, *c)
+		}
+	}
+	return all
+}
+
+// exchange submits c to an idle backend, and responds with r.
+func (b *Backend) exchange(t *testing.T, c api.Command, r api.Result) api.Result {
+	p, err := b.start(&c)
+	require.NoError(t, err)
+	b.deliver(b.link, wire.Outcome{Outcome: api.Outcome{Kind: api.OutcomeResponse, Key: c.Key(), Result: r}})
+	return p.result
+}
+
+// An attach reports the latest time of any response or event, if the node can decode that.
+func TestAttachesReportObservedTime(t *testing.T) {
+	for _, c := range []struct {
+		detects               bool
+		status                api.Status
+		event, response, want api.Instant
+	}{
+		{true, api.StatusOK, 10, 20, 20},
+		{true, api.StatusQueued, 10, 20, 20},
+		{true, api.StatusOK, 30, 20, 30},
+		{true, api.StatusBusy, 10, 20, 10},
+		{false, api.StatusOK, 10, 20, 0},
+	} {
+		b, _ := idleBackend()
+		attach := b.attachCommand(backend.Attachment{Session: 7, Incarnation: 2, Renewal: 3, Seen: 4, Secret: api.Secret{5}})
+		b.exchange(t, attach, api.Result{Status: api.StatusOK})
+		release := api.Command{Op: api.OpRelease, Session: 7, Incarnation: 2, Seq: 1}
+		b.handleEvent(&api.Outcome{Kind: api.OutcomeGranted, Key: release.Key(), Result: api.Result{At: c.event}})
+		b.exchange(t, release, api.Result{Status: c.status, At: c.response})
+
+		_, b.link = idleBackend()
+		b.link.hello.Store(&lockdv1.Hello{DetectsRollback: c.detects})
+		b.reattach(b.sessions[7], b.link)
+		b.exchange(t, attach, api.Result{Status: api.StatusOK})
+		sent := b.takeSent(t)
+		require.True(t, len(sent) == 2 && sent[0].Key() != sent[1].Key(), "want two distinct attaches")
+		for i, seen := range []api.EventID{0, 4} {
+			wantEqual(t, fmt.Sprint(sent[i]), fmt.Sprint(api.Command{
+				Op: api.OpAttach, Session: 7, Incarnation: 2, Seq: 3, Seen: seen, Secret: api.Secret{5},
+				Nonce: sent[i].Nonce, Observed: c.want,
+			}))
+		}
+	}
+}
+
+func TestFailedReattach(t *testing.T) {
+	type effect struct{ retried, suspect, failed bool }
+	for o, want := range map[*wire.Outcome]effect{
+		{Refusal: lockdv1.Refusal_REFUSAL_OVERLOADED, Overload: &backend.OverloadError{RetryAfter: time.Second}}: {
+			retried: true,
+		},
+		{Refusal: lockdv1.Refusal_REFUSAL_UNAVAILABLE}:                      {suspect: true},
+		{Refusal: lockdv1.Refusal_REFUSAL_FORBIDDEN, Reason: "no right"}:    {failed: true},
+		{Outcome: api.Outcome{Result: api.Result{Status: api.StatusLimit}}}: {suspect: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b, l := idleBackend()
+			b.log = slog.New(slog.DiscardHandler)
+			first, _ := b.start(&api.Command{Op: api.OpRelease, Session: 7, Incarnation: 1, Seq: 1})
+			_, _ = b.start(&api.Command{Op: api.OpRelease, Session: 7, Incarnation: 1, Seq: 2})
+			sent := b.takeSent(t)
+			require.True(t, len(sent) == 1, "want one attach for both commands")
+			o.Kind, o.Key = api.OutcomeResponse, sent[0].Key()
+			b.deliver(l, *o)
+			pass(time.Second - 1)
+			require.True(t, b.takeSent(t) == nil, "retried too early")
+			pass(time.Second)
+			failed := strings.Contains(fmt.Sprint(first.err), "no right")
+			wantEqual(t, effect{b.takeSent(t) != nil, l.suspect.Load(), failed}, want)
+		})
+	}
+}
+
+func TestRefusalsThatReplaceTheLink(t *testing.T) {
+	for refusal, want := range map[lockdv1.Refusal]bool{
+		lockdv1.Refusal_REFUSAL_UNKNOWN: true, lockdv1.Refusal_REFUSAL_UNAVAILABLE: true,
+		lockdv1.Refusal_REFUSAL_OVERLOADED: false, lockdv1.Refusal_REFUSAL_FORBIDDEN: false,
+	} {
+		b, l := idleBackend()
+		c := openCommand(1)
+		_, _ = b.start(&c)
+		b.deliver(l, wire.Outcome{Refusal: refusal, Outcome: api.Outcome{Kind: api.OutcomeResponse, Key: c.Key()}})
+		wantEqual(t, l.suspect.Load() && len(l.changed) == 1, want)
+	}
+}
+
+func TestEndedSessionsAreForgotten(t *testing.T) {
+	closing := api.Command{Op: api.OpClose, Session: 7, Incarnation: 1, Seq: 1}
+	ok := api.Result{Status: api.StatusOK, Session: 7}
+	for name, end := range map[string]func(*Backend){
+		"close":    func(b *Backend) { b.exchange(t, closing, ok) },
+		"event":    func(b *Backend) { b.handleEvent(&api.Outcome{Kind: api.OutcomeEnded, Key: closing.Key()}) },
+		"reattach": func(b *Backend) { b.endSession(b.sessions[7], &api.Result{Status: api.StatusSessionGone}, nil) },
+		"last reader": func(b *Backend) {
+			r := mailbox.New(&b.work)
+			b.confirmSession(b.link, 7, 1, &api.Command{Secret: api.Secret{1}}, r)
+			b.exchange(t, closing, ok)
+			b.unsubscribe(7, r)
+		},
+	} {
+		b, l := idleBackend()
+		b.exchange(t, openCommand(1), ok)
+		wantEqual(t, l.responded.Load(), true)
+		end(b)
+		require.True(t, len(b.sessions) == 0, name)
+	}
+}
+
+func TestResumeEndsEarlierReaders(t *testing.T) {
+	b, l := idleBackend()
+	r, resume := mailbox.New(&b.work), api.Command{Op: api.OpResume, Session: 7, Secret: api.Secret{1}}
+	b.confirmSession(l, 7, 1, &resume, r)
+	b.exchange(t, resume, api.Result{Status: api.StatusOK, Session: 7, Incarnation: 2})
+	require.True(t, isClosed(r) && !b.sessions[7].inUse(), "the fenced incarnation still has a reader")
+}
+
+func TestAcquireThatOlderNodeCannotDecode(t *testing.T) {
+	b, _ := idleBackend()
+	r := b.exchange(t, (&user{id: 7}).acquire("x"), api.Result{Status: api.StatusLevel})
+	wantEqual(t, r.Level(), api.LevelLatest)
+	require.True(t, strings.Contains(r.Body, "upgrade finalize"), "no advice")
+}

@@ -1,0 +1,170 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"path/filepath"
+	"reflect"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/grpc/test/bufconn"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/lockd-io/lockd/internal/serving/host"
+	"github.com/lockd-io/lockd/internal/serving/service"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/logtest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/wire"
+	"github.com/lockd-io/lockd/internal/wire/lockdv1"
+	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/transport/rpc"
+)
+
+// openInMemory returns a backend that reaches l at every address, so that it works in virtual time.
+func openInMemory(t *testing.T, l *bufconn.Listener, o Options) *Backend {
+	o.Dial = func(ctx context.Context, _ string) (net.Conn, error) { return l.DialContext(ctx) }
+	b, err := Open([]string{"a:1"}, o)
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = b.Close() })
+	require.NoError(t, b.Reach(t.Context()))
+	return b
+}
+
+// standaloneNode returns a real server and its client, for virtual time.
+func standaloneNode(t *testing.T) (*node, *Backend) {
+	n := &node{w: &world{}, Backend: mem.New()}
+	t.Cleanup(func() { _ = n.Close() })
+	var err error
+	n.service, err = service.New(n, service.Options{})
+	require.NoError(t, err)
+	n.server = rpc.New(&host.Host{Service: n.service}, rpc.Options{})
+	l := bufconn.Listen(1 << 16)
+	n.serving.Go(func() { assert.NoError(t, n.server.Serve(l)) })
+	t.Cleanup(n.stop)
+	return n, openInMemory(t, l, Options{})
+}
+
+// A step handles one call to a scripted node.
+type step func(grpc.ServerStream) error
+
+// A script is a node that never responds to commands, and handles each other call with the next
+// step. Its client has the token "secret".
+type script struct {
+	t      *testing.T
+	steps  chan step
+	hellos chan *lockdv1.Hello // sent on the link
+	links  atomic.Int32        // how many there have been
+	pings  atomic.Int32
+	hung   atomic.Bool // health checks get no response
+	log    logtest.Buffer
+}
+
+// scripted runs a test in virtual time, with a connected backend.
+func scripted(t *testing.T, test func(*testing.T, *script, *Backend)) {
+	token := filepath.Join(t.TempDir(), "token")
+	replaceFile(t, token, "secret")
+	synctest.Test(t, func(t *testing.T) {
+		s := &script{t: t, steps: make(chan step, 8), hellos: make(chan *lockdv1.Hello)}
+		l, server := bufconn.Listen(1<<16), grpc.NewServer(grpc.UnknownServiceHandler(s.serve))
+		go func() { _ = server.Serve(l) }()
+		t.Cleanup(server.Stop)
+		test(t, s, openInMemory(t, l, Options{TokenFile: token, Logger: slog.New(slog.NewTextHandler(&s.log, nil))}))
+		require.True(t, len(s.steps) == 0, "an expected call was not made")
+	})
+}
+
+func (s *script) serve(_ any, stream grpc.ServerStream) error {
+	ctx := stream.Context()
+	method, _ := grpc.Method(ctx)
+	wantEqual(s.t, metadata.ValueFromIncomingContext(ctx, "authorization"), []string{"Bearer secret"})
+	switch method {
+	case lockdv1.Lockd_Stream_FullMethodName:
+		return s.greet(stream)
+	case "/grpc.health.v1.Health/Check":
+		s.pings.Add(1)
+		if s.hung.Load() {
+			return hang(stream)
+		}
+		return status.Error(codes.Unimplemented, "even an error is a sign of life")
+	case lockdv1.Lockd_Status_FullMethodName: // StatusAt works for any cluster's node
+	default:
+		wantEqual(s.t, metadata.ValueFromIncomingContext(ctx, wire.ClusterKey), []string{"c1"})
+	}
+	select {
+	case next := <-s.steps:
+		return next(stream)
+	default:
+		s.t.Errorf("unexpected call of %s", method)
+		return status.Error(codes.InvalidArgument, "unexpected")
+	}
+}
+
+func (s *script) greet(stream grpc.ServerStream) error {
+	s.links.Add(1)
+	hello := &lockdv1.Hello{ClusterId: "c1", Node: "n1", Leader: "n1"}
+	for stream.SendMsg(&lockdv1.ServerFrame{Hello: hello}) == nil {
+		select {
+		case hello = <-s.hellos:
+		case <-stream.Context().Done():
+			return nil
+		}
+	}
+	return nil
+}
+
+// receive checks the next message from the client.
+func (s *script) receive(stream grpc.ServerStream, want proto.Message) {
+	got := want.ProtoReflect().New().Interface()
+	if err := stream.RecvMsg(got); err != nil || !proto.Equal(got, want) {
+		s.t.Errorf("received %.300v, %v; want %.300v", got, err, want)
+	}
+}
+
+// expect adds a step that checks the request and sends the replies.
+func (s *script) expect(request proto.Message, replies ...proto.Message) {
+	s.steps <- func(stream grpc.ServerStream) (err error) {
+		s.receive(stream, request)
+		for _, reply := range replies {
+			err = errors.Join(err, stream.SendMsg(reply))
+		}
+		return err
+	}
+}
+
+// fail adds a step that fails.
+func (s *script) fail(err error) {
+	s.steps <- func(grpc.ServerStream) error { return wire.StatusError(err) }
+}
+
+// hang is a step that outlasts all of the client's timeouts.
+func hang(stream grpc.ServerStream) error {
+	select {
+	case <-stream.Context().Done():
+		return status.Error(codes.Unavailable, "canceled")
+	case <-time.After(time.Hour):
+		return status.Error(codes.InvalidArgument, "the client never gave up")
+	}
+}
+
+// pass advances virtual time.
+func pass(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
+func wantEqual[T any](t *testing.T, got, want T) {
+	t.Helper()
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
