@@ -70,8 +70,9 @@ func Open(endpoints []string, o Options) (*Backend, error) {
 	if err := o.prepare(endpoints); err != nil {
 		return nil, err
 	}
-	b := newBackend(newAddressBook(endpoints), o)
-	b.book.forgetClusters(o.Cluster)
+	book := newAddressBook(endpoints)
+	book.forgetClusters(o.Cluster) // first, because newBackend starts to connect
+	b := newBackend(book, o)
 	if logger != nil {
 		b.work.Go(func() {
 			defer b.ReportOutages(logger)()
