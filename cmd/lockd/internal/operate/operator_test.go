@@ -57,6 +57,11 @@ func TestRequestsReachTheCluster(t *testing.T) {
 			t.Errorf("%s sends %s, want %s", line, got, want)
 		}
 	}
+	for flag, want := range map[string]string{"": "^a step\ndone\n$", "--dry-run": "^a step\n$"} {
+		term.run("members remove n4 "+flag, 0, want)
+		require.True(t, len(r.calls) == 1, "members remove sends no request")
+		<-r.calls
+	}
 	type change = admin.MemberChange
 	root, all := newRoot()
 	untested := slices.DeleteFunc(all, func(c *cobra.Command) bool { return c.Flags().Lookup("dry-run") == nil })
@@ -108,6 +113,7 @@ func TestRevocationNearMisses(t *testing.T) {
 	term.run("show y", 0, "worker")
 	term.run("sessions end --client worker --yes", 0, "")
 	term.run("release y --force", cli.ExitFailure, "not held")
+	term.run("release y --force --json", cli.ExitFailure, "^{")
 }
 
 func TestBackupRoundTrip(t *testing.T) {
@@ -125,6 +131,13 @@ func TestBackupRoundTrip(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, len(files) == 2, "a failed save leaves a file behind")
 	lost.run("snapshot inspect "+file, 0, `\na/ +1\n`)
+	lost.run("snapshot inspect --json "+file, 0, `(?s)"token": "[1-9].*"held": 1,\s+"waiting": 0`)
+	lost.run("snapshot inspect "+file+".txt", cli.ExitFailure, "")
+	lost.run("snapshot save "+filepath.Dir(file), cli.ExitUsage, "not a regular file")
+	lost.run("snapshot save -", 0, "page 7")
+	lost.run("status --json", 0, `"node": "n1"`)
+	lost.run("members --json", 0, `^{"id":"n1"`)
+	lost.run("members", 0, `\nn1 `)
 	lost.run("snapshot restore "+file, cli.ExitFailure, "")
 	successor.run("snapshot restore "+file, 0, "locks are granted again in 1h")
 	successor.run("value a/x", 0, "^page 7$")

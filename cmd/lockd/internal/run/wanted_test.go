@@ -3,6 +3,7 @@ package run
 import (
 	"context"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
@@ -39,4 +40,30 @@ func TestOnWantedNeedsRecalls(t *testing.T) {
 			t.Errorf("%+v, without the flag: %v", b, err)
 		}
 	}
+}
+
+// A lock with a queue is wanted from the start.
+func TestOnWantedReachesCommand(t *testing.T) {
+	s := newJobService(t)
+	waiter := newClient(t, s.Backend)
+	var waiting sync.WaitGroup
+	t.Cleanup(waiting.Wait)
+	b := afterAcquire{s.Another(), func() {
+		waiting.Go(func() { _, _ = waiter.Mutex("a").Acquire(t.Context()) })
+	}}
+	output, err := execute(t, b, "--ttl 1h --on-wanted TERM a", "exec sleep 60")
+	wantExit(t, err, output, 143, "")
+}
+
+// An afterAcquire backend calls then after each acquire.
+type afterAcquire struct {
+	backend.Backend
+	then func()
+}
+
+func (b afterAcquire) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	if c.Op == api.OpAcquire {
+		defer b.then()
+	}
+	return b.Backend.Do(ctx, c)
 }

@@ -1,0 +1,30 @@
+package child
+
+import (
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// Only the command is asked, once, after it has had time to start. What it leaves behind is ended.
+func TestWantedSignal(t *testing.T) {
+	simulate(t, time.Hour, "plain, plain", func(t *testing.T, h *host, s *supervisor) {
+		wanted, asked := make(chan struct{}), 0
+		close(wanted)
+		s.wanted, s.onWanted = wanted, unix.SIGUSR1
+		s.process.ended = make(chan struct{})
+		s.process.send = func(pid int, sig unix.Signal) error {
+			if sig == unix.SIGUSR1 {
+				asked++
+				require.True(t, asked == 1, "the command is asked again")
+			}
+			return h.send(pid, sig)
+		}
+		time.AfterFunc(2*time.Second, func() { close(s.process.ended) })
+		require.True(t, s.supervise() == Result{}, "the command did not end normally")
+		h.want(t, time.Since(h.start), "0 TERM@2s, 0 USR1@1s, 1 TERM@2s")
+	})
+}

@@ -1,0 +1,67 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/certs"
+)
+
+func TestSettingsComeFromFlagsOrFile(t *testing.T) {
+	t.Setenv("LOCKD_CONFIG", os.DevNull)
+	file := filepath.Join(t.TempDir(), "client.yaml")
+	require.NoError(t, os.WriteFile(file, []byte("endpoints: [a:1]\nca: /a\ncert: /c\nkey: /k\ntoken-file: /t\n"), 0o600))
+	for _, line := range []string{"--config " + file, "--endpoints a:1 --ca /a --cert /c --key /k --token-file /t"} {
+		s := configured(t, line)
+		if s.String() != "lockd://a:1" || s.tls != (certs.Files{CA: "/a", Cert: "/c", Key: "/k"}) || s.tokenFile != "/t" {
+			t.Errorf("%s: %+v", line, *s)
+		}
+	}
+	require.NoError(t, os.WriteFile(file, []byte("backend: local:///a\n"), 0o600))
+	require.True(t, configured(t, "--config "+file).String() == "local:///a", "the file's backend is ignored")
+}
+
+func TestServicesThatCannotBeRead(t *testing.T) {
+	t.Setenv("LOCKD_CONFIG", os.DevNull)
+	for line, want := range map[string]string{
+		"--endpoints redis://u:secret@h:1":             "--endpoints redis://h:1: a URL belongs",
+		"--endpoints https://h:1":                      "without http://",
+		"--backend lockd://h:1 --ca a":                 "are for --endpoints",
+		"--backend local://" + t.TempDir():             "no process has used",
+		"--token-file /no/such":                        "/no/such",
+		"--ca /no/such --cert /no/such --key /no/such": "/no/such",
+		"--backend lockd://h:1 --token-file /no/such":  "/no/such",
+	} {
+		err := configured(t, line).Read(t.Context(), func(context.Context, backend.Backend) error { return nil })
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: %v, want %q", line, err, want)
+		}
+	}
+}
+
+func TestWebSendsToken(t *testing.T) {
+	t.Setenv("LOCKD_CONFIG", os.DevNull)
+	file := filepath.Join(t.TempDir(), "token")
+	require.NoError(t, os.WriteFile(file, []byte("secret"), 0o600))
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Received", r.Header.Get("Authorization"))
+	}))
+	defer node.Close()
+	for _, flag := range []string{"--endpoints ", "--backend lockd://"} {
+		web, err := configured(t, flag+node.Listener.Addr().String()+" --token-file "+file).Web()
+		require.NoError(t, err)
+		response, err := web.Get(t.Context(), web.Endpoints()[0], "/", http.Header{})
+		require.NoError(t, err)
+		require.NoError(t, response.Body.Close())
+		web.Close()
+		require.True(t, response.Header.Get("Received") == "Bearer secret", flag+" sends no token")
+	}
+}

@@ -1,0 +1,87 @@
+package cli
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/admin"
+)
+
+// configured returns the service that a command line and the environment select.
+func configured(t *testing.T, line string) *Service {
+	t.Helper()
+	s, command := new(Service), new(cobra.Command)
+	s.AddFlags(command)
+	require.NoError(t, command.ParseFlags(strings.Fields(line)))
+	require.NoError(t, Configure(command.Flags()))
+	return s
+}
+
+// A nested command uses the same service and credentials, from any directory.
+func TestInherit(t *testing.T) {
+	t.Chdir("/")
+	for _, c := range []struct{ line, config, before, want string }{
+		{"", "", "LOCKD_BACKEND=b X=1", "LOCKD_BACKEND=b X=1"},
+		{"--backend n", "", "LOCKD_BACKEND=b LOCKD_ENDPOINTS=e X=1", "X=1 LOCKD_BACKEND=n"},
+		{"--endpoints a:1,b:1", "", "LOCKD_BACKEND=b LOCKD_ENDPOINTS=e", "LOCKD_ENDPOINTS=a:1,b:1"},
+		{"--ca a --cert c --key k", "", "LOCKD_CAT=1", "LOCKD_CAT=1 LOCKD_CA=/a LOCKD_CERT=/c LOCKD_KEY=/k"},
+		{"--token-file t", "", "", "LOCKD_TOKEN_FILE=/t"},
+		{"--token-file=", "", "LOCKD_TOKEN_FILE=t", ""},
+		{"", "f", "LOCKD_CONFIG=f", "LOCKD_CONFIG=/f"},
+		{"--config g", "f", "LOCKD_CONFIG=f", "LOCKD_CONFIG=/g"},
+	} {
+		t.Setenv("LOCKD_CONFIG", c.config)
+		s, command := new(Service), new(cobra.Command)
+		s.AddFlags(command)
+		require.NoError(t, command.ParseFlags(strings.Fields(c.line)))
+		before := strings.Fields(c.before)
+		if got := strings.Join(s.Inherit(before), " "); got != c.want || strings.Join(before, " ") != c.before {
+			t.Errorf("%+v: %s, and the original is now %s", c, got, before)
+		}
+	}
+}
+
+func TestVariablesThatDoNotApply(t *testing.T) {
+	t.Setenv("LOCKD_CONFIG", os.DevNull)
+	t.Setenv("LOCKD_CA", "ca.pem")
+	require.NoError(t, configured(t, "--backend local:///a").Check())
+	t.Setenv("LOCKD_MINE", "true")
+	t.Setenv("LOCKD_HOLD_KEY", "k")
+	t.Setenv("LOCKD_AS", "ben")
+	r, command := new(Requester), new(cobra.Command)
+	r.AddFlags(command)
+	r.AddAcquireFlags(command, "")
+	require.NoError(t, command.ParseFlags([]string{"--as=anna"}))
+	require.NoError(t, Configure(command.Flags()))
+	if *r != (Requester{as: "anna", Key: "k"}) {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestRequesterInPipeline(t *testing.T) {
+	for name, value := range map[string]string{
+		"XDG_STATE_HOME": t.TempDir(), "GITHUB_RUN_ID": "7", "GITHUB_TRIGGERING_ACTOR": "anna", "GITHUB_ACTOR": "ben",
+		"SUDO_USER": "carl",
+	} {
+		t.Setenv(name, value)
+	}
+	var r Requester
+	p := r.Person("k")
+	if r.Who() != "anna" || p.As != "anna" || !strings.HasPrefix(p.User, "carl@") ||
+		!strings.HasSuffix(r.Why(), "/runs/7") || r.GivenWhy() != "" {
+		t.Errorf("%q, %q, %+v", r.Who(), r.Why(), p)
+	}
+	require.NoError(t, r.SaveKey("k"))
+	note := admin.Note{KeyHash: api.HashHoldKey("k"), Operation: admin.NoteByHand, Who: "anna"}
+	lock := api.LockView{Name: "a/x", Holders: []api.HolderView{{Owner: note.String()}}}
+	require.True(t, r.KeyOf(&lock) == "k", "the saved key is not found")
+	above := api.LockView{Name: "a/", Overlaps: []api.LockView{lock}}
+	require.True(t, r.KeyOf(&above) == "", "a hold's key applies to the prefix above it")
+	t.Setenv("GITHUB_RUN_ID", "8")
+	require.True(t, r.KeyOf(&lock) == "", "another pipeline finds the key")
+}

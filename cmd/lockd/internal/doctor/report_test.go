@@ -1,0 +1,52 @@
+package doctor
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/internal/serving/diagnose"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// The doctor asks the node whose status it has first, skips silent ones, and omits advice.
+func TestReportSources(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newFakeCluster()
+		slices.Reverse(w.Nodes)
+		w.die("n2")
+		asked := make(chan []string, 2)
+		r, err := examine(t.Context(), fakeBackend{w}, func(preferred ...string) ([]diagnose.Finding, error) {
+			asked <- preferred
+			return []diagnose.Finding{{Severity: diagnose.Advice}}, nil
+		})
+		require.NoError(t, err)
+		got := fmt.Sprintln(<-asked, <-asked, r.Nodes, r.leader, filter(r.Findings, true))
+		require.True(t, got == "[n1:7600] [n1:7600 n3:7600] 2 n1 []\n", got)
+		_, err = examine(t.Context(), fakeBackend{w}, func(...string) ([]diagnose.Finding, error) { return nil, io.EOF })
+		require.ErrorIs(t, err, io.EOF)
+	})
+}
+
+func TestAdvisePrintsOnlyAdvice(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		_ = cli.PrintJSON(w, diagnose.Report{Findings: []diagnose.Finding{
+			{Severity: diagnose.Checks()[0].Severity}, {Severity: diagnose.Advice, Problem: "P\x1b", Remedy: "R\x1b"},
+		}})
+	}))
+	defer node.Close()
+	var out strings.Builder
+	command := Advise()
+	command.SetArgs([]string{"--endpoints", node.Listener.Addr().String()})
+	command.SetOut(&out)
+	require.NoError(t, command.Execute())
+	require.True(t, regexp.MustCompile("^1. P\ufffd.*\n +R\ufffd\n$").MatchString(out.String()), out.String())
+}

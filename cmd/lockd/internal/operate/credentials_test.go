@@ -1,0 +1,67 @@
+package operate
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/certs"
+)
+
+func TestIssuedCertificatesWork(t *testing.T) {
+	t.Chdir(t.TempDir())
+	term := &terminal{t: t, endpoint: "h:1"}
+	term.run("cert ca --out ca --days 0", cli.ExitUsage, "--days")
+	term.run("cert ca --out ca", 0, "^ca/ca.pem\n")
+	term.run("cert ca --out ca", cli.ExitUsage, "--out")
+	term.run("cert node --ca ca --id n1 --host a,b --out n1 --days 2", 0, "valid until")
+	files := certs.Files{CA: "n1/ca.pem", Cert: "n1/cert.pem", Key: "n1/key.pem"}
+	node, err := certs.OpenNode(cli.NoLog(), files, "n1", "b")
+	require.NoError(t, err)
+	defer node.Close()
+	require.True(t, time.Until(node.Until()).Round(24*time.Hour) == 48*time.Hour, "--days has no effect")
+	for _, c := range []struct{ flags, file, want string }{
+		{"--out a", "a/client.yaml", `(?s)h:1.*ca: ca.pem.*cert: cert.pem.*key: key.pem`},
+		{"--out b --config etc/c.yaml", "etc/c.yaml", `key: /.*/b/key.pem`},
+	} {
+		term.run("cert client --ca ca --name anna "+c.flags, 0, c.file)
+		term.run("cert client --ca ca --name ben --out other --config "+c.file, cli.ExitUsage, "not be overwritten")
+		text, err := os.ReadFile(c.file)
+		require.NoError(t, err)
+		require.True(t, regexp.MustCompile(c.want).Match(text), string(text))
+	}
+}
+
+func TestTokenFileIsPrivateAndKept(t *testing.T) {
+	t.Chdir(t.TempDir())
+	term := &terminal{t: t}
+	term.run("token file", 0, `^sha256  \w+\n$`)
+	text, err := os.ReadFile("file")
+	require.NoError(t, err)
+	term.run("token file", 0, fmt.Sprint(access.HashToken(strings.TrimSpace(string(text)))))
+	info, err := os.Stat("file")
+	require.NoError(t, err)
+	require.True(t, info.Mode().Perm() == 0o600, "other users can read the token")
+	require.NoError(t, os.Truncate("file", 0))
+	term.run("token file", cli.ExitUsage, "is empty")
+}
+
+// These variables are meant for other commands, such as LOCKD_TOKEN inside lockd run.
+func TestFlagsThatIgnoreVariables(t *testing.T) {
+	t.Setenv("LOCKD_CONFIG", os.DevNull)
+	for flag, command := range map[string]*cobra.Command{
+		"token": newRelease(), "why": newShow(), "set": newValue(), "from": newValue(), "data-dir": newSnapshotSave(),
+	} {
+		t.Setenv(cli.Variable(flag), "1")
+		require.NoError(t, cli.Configure(command.Flags()))
+		require.True(t, !command.Flags().Changed(flag), command.Name()+" reads "+cli.Variable(flag))
+	}
+}

@@ -1,0 +1,51 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/admin"
+)
+
+// A slowHolder grants a hold after ten minutes. A change of that hold ends with err.
+type slowHolder struct {
+	manualHolder
+	requests []string // the life and the wait of each
+	err      error
+}
+
+func (s *slowHolder) Hold(_ context.Context, h admin.Hold) (bool, api.LockView, error) {
+	s.requests = append(s.requests, fmt.Sprint(time.Duration(h.Life), h.Wait))
+	if len(s.requests) == 1 {
+		time.Sleep(10 * time.Minute)
+	} else if s.err != nil {
+		return false, api.LockView{}, s.err
+	}
+	return true, api.LockView{Name: "x", Holders: []api.HolderView{{}}}, nil
+}
+
+// The time in the queue does not move --until. What fails after the grant only causes a warning.
+func TestHoldUntilAfterWaiting(t *testing.T) {
+	t.Setenv("XDG_STATE_HOME", os.DevNull)
+	for failure, want := range map[error]string{nil: "x is held", io.EOF: "might outlast --until"} {
+		synctest.Test(t, func(t *testing.T) {
+			h := holdCommand{Hold: admin.Hold{Wait: 2 * time.Hour}, until: time.Now().Add(time.Hour).Format(time.RFC3339)}
+			require.NoError(t, h.setExpiry(false))
+			s, out := &slowHolder{err: failure}, new(strings.Builder)
+			err := h.hold(t.Context(), s, out, out)
+			wantPrinted(t, out, err, want, "pass --hold-key "+h.By.Key)
+			if !slices.Equal(s.requests, []string{"1h0m0s 1h0m0s", "50m0s 0s"}) {
+				t.Errorf("requests: %q", s.requests)
+			}
+		})
+	}
+}
