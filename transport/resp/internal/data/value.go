@@ -179,7 +179,7 @@ func score(f float64) string {
 	if f == float64(int64(f)) && f > -1e17 && f < 1e17 {
 		return strconv.FormatInt(int64(f), 10)
 	}
-	return strings.Replace(strconv.FormatFloat(f, 'g', 17, 64), "+Inf", "inf", 1)
+	return strings.TrimPrefix(strings.ToLower(strconv.FormatFloat(f, 'g', 17, 64)), "+") // inf and -inf
 }
 
 func (h hash) find(name string) int {
