@@ -10,6 +10,7 @@ import (
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/testing/accesstest"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/transport/etcd/internal/lockpb"
 )
 
 // callerWith returns a client with the given policy rules.
@@ -117,4 +118,27 @@ func TestDisconnectedCaller(t *testing.T) {
 	if guard.CallerOf(callers.TagRPC(ctx, nil)).May(access.Acquire, "x") {
 		t.Error("an unidentified caller may lock")
 	}
+}
+
+func TestEveryRequestIsCheckedByItsKey(t *testing.T) {
+	who := callerWith(t, "{prefix: mine, rights: [acquire]}")
+	for name, allowed := range map[string]bool{"mine": true, "other": false} {
+		key := []byte(name)
+		for method, request := range map[string]any{
+			"/v3lockpb.Lock/Lock":             &lockpb.LockRequest{Name: key},
+			"/v3lockpb.Lock/Unlock":           &lockpb.UnlockRequest{Key: key},
+			"/v3electionpb.Election/Campaign": &lockpb.CampaignRequest{Name: key},
+			"/v3electionpb.Election/Leader":   &lockpb.LeaderRequest{Name: key},
+			"/v3electionpb.Election/Proclaim": &lockpb.ProclaimRequest{Leader: &lockpb.LeaderKey{Key: key}},
+			"/v3electionpb.Election/Resign":   &lockpb.ResignRequest{Leader: &lockpb.LeaderKey{Key: key}},
+		} {
+			if err := check(who, method, request); (err == nil) != allowed {
+				t.Errorf("%s of %s: %v", method, name, err)
+			}
+		}
+	}
+	key, end := []byte("mine"), []byte("z")
+	require.True(t, check(who, actionRange, &pb.RangeRequest{Key: key, RangeEnd: end}) != nil, "other keys are read")
+	compare := &pb.TxnRequest{Compare: []*pb.Compare{{Key: key, RangeEnd: end}}}
+	require.True(t, check(who, "/etcdserverpb.KV/Txn", compare) != nil, "other keys are compared")
 }

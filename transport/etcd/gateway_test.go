@@ -196,3 +196,12 @@ func FuzzGateway(f *testing.F) {
 		}
 	})
 }
+
+func TestWhichPathsWait(t *testing.T) {
+	for _, path := range []string{
+		"/v3/watch", "/v3beta/lock/lock", "/v3alpha/election/campaign", "/v3/election/observe",
+	} {
+		require.True(t, new(gateway).Waits(path), path+" would time out")
+	}
+	require.True(t, !new(gateway).Waits("/v3/lock/unlock"), "an unlock counts as a waiter")
+}

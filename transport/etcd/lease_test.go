@@ -1,11 +1,16 @@
 package etcd
 
 import (
+	"context"
 	"io"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
@@ -70,4 +75,41 @@ func TestLeases(t *testing.T) {
 	if r, err := api.LeaseLeases(ctx, &pb.LeaseLeasesRequest{}); err != nil || len(r.Leases) != 1 || r.Leases[0].ID != 7 {
 		t.Errorf("%v, %v", r, err)
 	}
+}
+
+func TestLeaseBelongsToItsIdentity(t *testing.T) {
+	withFakeNode(t, func(t *testing.T, _ *fakeNode, s *server) {
+		const rule = "{prefix: a, rights: [acquire]}"
+		s.service.Guard, _ = guardOf(t, rule, rule)
+		anonymous := s.service.Guard.Caller("etcd", nil, nil)
+		me, other := anonymous.With("me").Context(t.Context()), anonymous.Context(t.Context())
+		require.NoError(t, errOf(s.LeaseGrant(me, &pb.LeaseGrantRequest{ID: 7, TTL: 60})))
+		renewal, revoke := &pb.LeaseKeepAliveRequest{ID: 7}, &pb.LeaseRevokeRequest{ID: 7}
+		wantEqual(t, openKeepAlive(other, s).ask(renewal).GetTTL(), 0)
+		assert.ErrorIs(t, errOf(s.LeaseRevoke(other, revoke)), rpctypes.ErrGRPCLeaseNotFound)
+		own := openKeepAlive(me, s)
+		for range 3 {
+			time.Sleep(40 * time.Second)
+			wantEqual(t, own.ask(renewal).GetTTL(), 60)
+		}
+		assert.NoError(t, errOf(s.LeaseRevoke(me, revoke)))
+	})
+}
+
+func TestFullBatchOfRenewalsIsSentOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sizes := make(chan int, 3)
+		r := renewals{run: func(_ context.Context, batch *keyspace.Request) (*keyspace.Response, error) {
+			sizes <- len(batch.Renewals)
+			return &keyspace.Response{}, nil
+		}}
+		var last *part
+		for range keyspace.RenewalsMax + 1 {
+			last = r.add(keyspace.Renewal{Lease: 1}, last)
+		}
+		wantEqual(t, last.at, []int{0})
+		for _, want := range []int{keyspace.RenewalsMax, 1, 0} {
+			wantEqual(t, nextOrZero(sizes), want)
+		}
+	})
 }

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // Patroni uses only the addresses in this list, verbatim.
@@ -20,4 +22,33 @@ func TestMemberList(t *testing.T) {
 			t.Errorf("%v, %v", r, err)
 		}
 	}
+}
+
+func TestMembersAndStatusOfALearner(t *testing.T) {
+	withFakeNode(t, func(t *testing.T, n *fakeNode, s *server) {
+		ctx := s.service.Guard.Caller("etcd", nil, nil).Context(t.Context())
+		h := &pb.ResponseHeader{ClusterId: numericID("cluster"), MemberId: numericID("a"), RaftTerm: 3, Revision: 1}
+		a, b := []string{"http://a:1"}, []string{"http://b:2"}
+		list, err := s.MemberList(ctx, &pb.MemberListRequest{})
+		require.NoError(t, err)
+		wantMessage(t, list, &pb.MemberListResponse{Header: h, Members: []*pb.Member{
+			{ID: numericID("a"), Name: "a", PeerURLs: a, ClientURLs: a, IsLearner: true},
+			{ID: numericID("b"), Name: "b", PeerURLs: b, ClientURLs: b},
+		}})
+		require.True(t, numericID("a") != numericID("b"), "the members have the same ID")
+
+		want := &pb.StatusResponse{
+			Header: h, Version: apiVersion, RaftIndex: 9, RaftAppliedIndex: 9, RaftTerm: 3,
+			Leader: numericID("b"), IsLearner: true,
+		}
+		got, err := s.Status(ctx, nil)
+		require.NoError(t, err)
+		wantMessage(t, got, want)
+
+		n.elect("")
+		want.Leader, want.Errors = 0, []string{"etcdserver: no leader"}
+		got, err = s.Status(ctx, nil)
+		require.NoError(t, err)
+		wantMessage(t, got, want)
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
@@ -81,4 +82,20 @@ func TestNestedTransactionIsOneStep(t *testing.T) {
 	if r, err := c.Get(ctx, "leader"); err != nil || string(r.Kvs[0].Value) != "b" {
 		t.Errorf("%v, %v", r, err)
 	}
+}
+
+func TestNestedResponses(t *testing.T) {
+	withFakeNode(t, func(t *testing.T, _ *fakeNode, s *server) {
+		get := &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte("k")}}}
+		bothAbsent := []*pb.Compare{{Key: []byte("k")}, {Key: []byte("absent")}}
+		inner := &pb.TxnRequest{Compare: bothAbsent, Failure: []*pb.RequestOp{get}}
+		r, err := s.Txn(t.Context(), &pb.TxnRequest{
+			Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestTxn{RequestTxn: inner}}, get},
+		})
+		require.NoError(t, err)
+		wantMessage(t, r.Header, s.header(1))
+		wantEqual(t, r.Responses[1].GetResponseRange().GetCount(), 1)
+		wantMessage(t, r.Responses[0].GetResponseTxn(),
+			&pb.TxnResponse{Header: &pb.ResponseHeader{}, Responses: r.Responses[1:]})
+	})
 }

@@ -31,3 +31,14 @@ func TestWhichRequestsCanEndANewerHold(t *testing.T) {
 	}
 	require.True(t, canEndNewerHold(&keyspace.Request{Kind: keyspace.Revoke}), "a revoke counts as harmless")
 }
+
+// The second attempt keeps the client's identity and conditions, and never takes the other branch.
+func TestGuardOfAnOverdueTransaction(t *testing.T) {
+	key := keyspace.Interval{Key: "a", End: "b"}
+	mine := keyspace.Compare{Interval: key, Field: keyspace.FieldValue, Value: "me"}
+	unchanged := keyspace.Compare{Interval: key, Field: keyspace.FieldModified, Relation: keyspace.Less, Number: 8}
+	ops := []keyspace.Op{{Kind: keyspace.Get}, {Kind: keyspace.Delete, Interval: key}}
+	r := &keyspace.Request{By: 3, Txn: keyspace.Txn{If: []keyspace.Compare{mine}, Then: ops, Else: ops}}
+	wantEqual(t, ifUnchangedSince(r, 7),
+		&keyspace.Request{By: 3, Txn: keyspace.Txn{If: []keyspace.Compare{mine, unchanged}, Then: ops}})
+}

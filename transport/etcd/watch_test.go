@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -14,6 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -291,4 +293,45 @@ func TestWatchProgress(t *testing.T) {
 			t.Errorf("%v, %v, not %+v", r, err, want)
 		}
 	}
+}
+
+// Periodic notifications repeat, only for the watches that want them, until those are canceled.
+func TestPeriodicProgress(t *testing.T) {
+	withFakeNode(t, func(t *testing.T, _ *fakeNode, s *server) {
+		w := openWatch(t.Context(), s)
+		wantEqual(t, w.ask(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{}}).GetWatchId(), noWatch)
+		w.ask(create(&pb.WatchCreateRequest{Key: []byte("k")}))
+		w.ask(create(&pb.WatchCreateRequest{Key: []byte("k"), WatchId: 7, ProgressNotify: true}))
+		for range 3 {
+			began := time.Now()
+			wantMessage(t, nextOrZero(w.responses), &pb.WatchResponse{Header: s.header(1), WatchId: 7})
+			wantEqual(t, time.Since(began), progressInterval)
+		}
+		w.ask(&pb.WatchRequest{
+			RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: 7}},
+		})
+		wantEqual(t, nextOrZero(w.responses), nil)
+		wantEqual(t, s.Watches(), 1)
+		wantEqual(t, s.service.Usage.Total(usage.Watches), 1)
+	})
+}
+
+func TestWatchNeedsItsRightsThroughout(t *testing.T) {
+	withFakeNode(t, func(t *testing.T, n *fakeNode, s *server) {
+		guard, change := guardOf(t, "{prefix: a, rights: [read]}", "")
+		s.service.Guard = guard
+		w := openWatch(guard.Caller("etcd", nil, nil).With("me").Context(t.Context()), s)
+		reason := rpctypes.ErrPermissionDenied.Error()
+		tooWide := w.ask(create(&pb.WatchCreateRequest{Key: []byte("a"), RangeEnd: []byte("z")}))
+		wantEqual(t, tooWide.GetCancelReason(), reason)
+		w.ask(create(&pb.WatchCreateRequest{Key: []byte("a"), WatchId: 7}))
+		change("", "")
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		n.keys.put("a")
+		s.feed.advance()
+		wantMessage(t, nextOrZero(w.responses),
+			&pb.WatchResponse{Header: s.header(2), WatchId: 7, Canceled: true, CancelReason: reason})
+		wantEqual(t, s.Watches(), 0)
+	})
 }

@@ -272,3 +272,17 @@ func TestIdentityOfEarlierCommands(t *testing.T) {
 	close(b.release)
 	c.wantReplies("+OK", "+OK", `*["v" null]`, "+RESET")
 }
+
+// A transaction proves ownership with the arguments and the scripts of its commands.
+func TestReleaseInTransaction(t *testing.T) {
+	_, address := serveWith(t, newBackend(t), service.Options{Guard: annaBenAndRoot(t)}, options{})
+	c := dial(t, address)
+	c.want("AUTH anna", "+OK")
+	sum := c.ask(`SCRIPT LOAD "return redis.call('delifeq', 'k', 'secret')"`)
+	for _, release := range []string{"DELIFEQ k secret", "EVALSHA " + sum + " 0"} {
+		c.want("SET k secret NX", "+OK")
+		c.want("MULTI", "+OK")
+		c.want(release, "+QUEUED")
+		c.want("EXEC", "*[:1]")
+	}
+}

@@ -7,10 +7,15 @@ import (
 	"io"
 	"net"
 	"strconv"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/contain"
+	"github.com/lockd-io/lockd/internal/serving/service"
+	"github.com/lockd-io/lockd/internal/testing/accesstest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -163,4 +168,49 @@ func TestTrackingEnds(t *testing.T) {
 	if len(s.hub.tracked) > 0 {
 		t.Errorf("%d keys are tracked", len(s.hub.tracked))
 	}
+}
+
+func TestMissedChangesWakeWaiters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFeed()
+		_, connect, stop := serveInBubble(t, newBackend(t), options{Follow: f.follow})
+		defer stop()
+		popping := listen(connect(), "BLPOP q 60")
+		subscribed := listen(connect(), "SUBSCRIBE redisson_lock__channel:{k}")
+		_ = subscribed.SetDeadline(time.Now().Add(time.Hour))
+		connect().want("RPUSH q item", ":1")
+		f.send()
+		popping.wantReplies(`*["q" "item"]`)
+		subscribed.wantReplies(`*["message" "redisson_lock__channel:{k}" "0"]`)
+	})
+}
+
+func TestMessagesNeedTheRightToRead(t *testing.T) {
+	f := newFeed()
+	guard := accesstest.Open(t, "identities: []\nanyone: [{prefix: 'a:seen', rights: [read]}]\n")
+	_, address := serveWith(t, newBackend(t), service.Options{Guard: guard}, options{Follow: f.follow})
+	subscribers := make(map[string]*testClient)
+	for _, line := range []string{
+		"SUBSCRIBE a-release", "PSUBSCRIBE redisson*", "SUBSCRIBE __keyevent@0__:expired", "PSUBSCRIBE __keyspace*",
+	} {
+		subscribers[line] = dial(t, address)
+		subscribers[line].ask(line)
+	}
+	for _, name := range []string{"a:hidden", "a:seen"} {
+		f.send(api.Change{Kind: api.ChangeEnded, Name: name, Reason: api.StatusMaxHold})
+	}
+	for line, c := range subscribers {
+		if got := c.readReply(); !strings.Contains(got, "a:seen") {
+			t.Errorf("%s: %s", line, got)
+		}
+	}
+}
+
+// A script's read counts like GET: the connection is then notified of its own change.
+func TestTrackingOfScripts(t *testing.T) {
+	withTwoNodes(t, func(n *twoNodes) {
+		c := listen(n.here(), `HELLO 3; CLIENT TRACKING ON; EVAL "return redis.call('get', KEYS[1])" 1 k`)
+		c.want("SET k v", "+OK")
+		c.wantReplies(`>["invalidate" *["k"]]`)
+	})
 }

@@ -2,9 +2,12 @@ package resp
 
 import (
 	"context"
+	"crypto/sha1"
+	"fmt"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -138,4 +141,40 @@ func TestSwitchMaster(t *testing.T) {
 	c.ask("subscribe " + switchMaster)
 	b.set("a", "b")
 	c.wantReplies(`*["message" "+switch-master" "mymaster 10.0.0.1 7600 10.0.0.2 7601"]`)
+}
+
+func TestTopologyOfThreeVoters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &clustered{Backend: newBackend(t), changed: make(chan struct{})}
+		var ids []string
+		for i, id := range []string{"a", "b", "c"} {
+			b.status.Nodes = append(b.status.Nodes,
+				admin.NodeStatus{ID: id, Address: fmt.Sprint(id, ":", i+1), Voter: true})
+			ids = append(ids, fmt.Sprintf("%x", sha1.Sum([]byte(id))))
+		}
+		b.set("a", "b")
+		_, connect, stop := serveInBubble(t, b, options{})
+		defer stop()
+		c := connect()
+		_ = c.SetDeadline(time.Now().Add(time.Hour))
+		for _, ask := range []struct{ line, want string }{
+			{"WAIT 1 0", ":1"},
+			{"CLUSTER MYID", ids[0]},
+			{"CLUSTER INFO", "cluster_known_nodes:3"},
+			{"CLUSTER NODES", ids[0] + " a:1@1 myself,slave " + ids[1]},
+			{"CLUSTER SHARDS", `"port" :2 "ip" "b" "endpoint" "b" "role" "master"`},
+			{"SENTINEL MASTER mymaster", `"name" "mymaster" "ip" "b" "port" "2"`},
+			{"SENTINEL MASTER mymaster", `"num-slaves" "2" "num-other-sentinels" "2" "quorum" "2"`},
+			{"SENTINEL SENTINELS mymaster", `"name" "c:3" "ip" "c" "port" "3"`},
+		} {
+			if got := c.ask(ask.line); !strings.Contains(got, ask.want) {
+				t.Errorf("%s: got %s, want %s", ask.line, got, ask.want)
+			}
+		}
+		c.ask("PSUBSCRIBE +*")
+		b.set("a", "c")
+		c.wantReplies(`*["pmessage" "+*" "+switch-master" "mymaster b 2 c 3"]`)
+		b.set("a", "b")
+		c.wantReplies(`*["pmessage" "+*" "+switch-master" "mymaster c 3 b 2"]`)
+	})
 }

@@ -3,7 +3,10 @@ package script
 import (
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // When two scripts extend a deadline concurrently, the later one wins.
@@ -25,4 +28,42 @@ func TestExtendConcurrently(t *testing.T) {
 	}
 	enough.Store(true)
 	<-done
+}
+
+// Each kind of script exhausts its own budgets, which refill within a minute.
+func TestBudgetsOfAnAccount(t *testing.T) {
+	type penalties struct{ isolated, unqueued, long bool }
+	for _, c := range []struct {
+		queued, alone bool
+		want          penalties
+	}{
+		{want: penalties{isolated: true}},
+		{queued: true, want: penalties{isolated: true, unqueued: true}},
+		{alone: true, want: penalties{long: true}},
+		{queued: true, alone: true, want: penalties{unqueued: true, long: true}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var a account
+			a.charge(&Call{Queued: c.queued}, time.Hour, c.alone)
+			for _, want := range []penalties{c.want, {}} {
+				got := penalties{isBefore(&a.isolatedUntil), isBefore(&a.unqueuedUntil), isBefore(&a.longUntil)}
+				if got != want {
+					t.Errorf("queued %t, alone %t: got %+v, want %+v", c.queued, c.alone, got, want)
+				}
+				time.Sleep(time.Minute + time.Second)
+				a.charge(&Call{Queued: c.queued}, 0, c.alone)
+			}
+		})
+	}
+}
+
+func TestWarningsAreRateLimited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var a account
+		for range 2 {
+			require.True(t, a.mayWarn(), "the first warning is suppressed")
+			require.True(t, !a.mayWarn(), "the second warning is logged")
+			time.Sleep(warnInterval)
+		}
+	})
 }
