@@ -55,3 +55,11 @@ func TestLastTokenAt(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeSamplesTokens(t *testing.T) {
+	w := newTestCluster(t, 1, longHeartbeat)
+	n, before := w.leader().Internal(), time.Now()
+	token := w.grant("x").Token
+	w.until("the token to be sampled", func() bool { return n.LastTokenAt(time.Now()) == token })
+	require.True(t, n.LastTokenAt(before) < token, "the token counts as issued before its grant")
+}

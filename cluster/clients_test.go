@@ -4,11 +4,13 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/serving/agent"
+	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -114,4 +116,46 @@ func TestClients(t *testing.T) {
 	if len(all.Identities) != 1 || all.Identities[0].Name != "alice" || len(all.Identities[0].Quotas) != 6 {
 		t.Errorf("what is left: %+v", all.Identities)
 	}
+}
+
+// Clients are listed in pages, and ending one identity spares the others' sessions.
+func TestSeveralIdentities(t *testing.T) {
+	w := newTestCluster(t, 1, longHeartbeat)
+	n := w.leader()
+	names := []string{"alice", "bob", "carol"}
+	for _, name := range names {
+		open := api.Command{
+			Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: api.Secret{1}, TTL: api.Hour, Identity: name,
+		}
+		w.want(n, open, api.StatusOK)
+	}
+	q := admin.ClientQuery{Limit: 1}
+	for _, name := range names {
+		page, err := n.Internal().Clients(w.ctx(), q)
+		require.NoError(t, err)
+		if len(page.Sessions) != 1 || page.Sessions[0].Identity != name ||
+			len(page.Identities) != 1 || page.Identities[0].Name != name {
+			t.Fatalf("the page of %s: %+v", name, page)
+		}
+		q.After, q.AfterIdentity = page.More, name
+	}
+	ended, err := n.Internal().EndIdentity(w.ctx(), "bob")
+	require.NoError(t, err)
+	wantEqual(t, "ended", ended, 1)
+	left, err := n.Internal().Clients(w.ctx(), admin.ClientQuery{Limit: -1})
+	require.NoError(t, err)
+	wantEqual(t, "sessions, after the operator's has closed", len(left.Sessions), 2)
+}
+
+// Only successes count, each call frees its slot, and a later success does not hide a failure.
+func TestTerminator(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := terminator{slots: make(chan struct{}, 1)}
+		e.end(func() (api.Status, error) { return api.StatusNotHeld, nil })
+		e.end(func() (api.Status, error) { return 0, backend.ErrUnknown })
+		wantEqual(t, "continues", e.end(func() (api.Status, error) { return api.StatusOK, nil }), false)
+		e.running.Wait()
+		wantEqual(t, "ended", e.ended, 1)
+		assert.ErrorIs(t, e.failed, backend.ErrUnknown)
+	})
 }

@@ -1,10 +1,12 @@
 package cluster
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // Operators are warned about a limit before clients are rejected.
@@ -16,4 +18,19 @@ func TestSizeProblem(t *testing.T) {
 	if !strings.Contains(p, "80% of a limit is in use (sessions: 1048576)") {
 		t.Error(p)
 	}
+}
+
+// An invalid policy file is reported before a problem that only the next start would have.
+func TestPolicyIsReported(t *testing.T) {
+	n := openEmpty(t, Config{
+		Policy:    func() (string, error) { return "hash", errors.New("one\ntwo\xff") },
+		NextStart: func() error { return errors.New("later") },
+	})
+	h := n.ownHealth()
+	wantEqual(t, "policy", h.Condition.Policy, "hash")
+	wantEqual(t, "files", h.Condition.Files, "invalid policy file; the previous version remains in use: one; two?")
+	wantEqual(t, "latest level", h.Condition.Latest, api.LevelLatest)
+	limit, wanted := n.port.Descriptors()
+	wantEqual(t, "descriptors", [2]int{h.Condition.Descriptors, h.Condition.DescriptorsWanted}, [2]int{limit, wanted})
+	require.True(t, h.Condition.Clock > 0, "no clock reading")
 }

@@ -65,6 +65,14 @@ func TestConfigFields(t *testing.T) {
 		{"long address", func(c *Config) { c.Join = []string{long + ":1"} }, "bytes, at most"},
 		{"negative expect", func(c *Config) { c.BootstrapExpect = -1 }, "BootstrapExpect -1"},
 		{"heartbeat", func(c *Config) { c.HeartbeatTimeout = heartbeatTimeoutMin }, ""},
+		{"short heartbeat", func(c *Config) { c.HeartbeatTimeout = time.Millisecond }, "HeartbeatTimeout 1ms"},
+		{"guard", func(c *Config) { c.Guard = []string{"a/", "\x00"} }, "valid name prefix"},
+		{"alone among three", func(c *Config) { c.BootstrapAlone, c.BootstrapExpect = true, 3 }, "BootstrapAlone"},
+		{"replacement", func(c *Config) { c.ReplaceDeadAfter = 7 * time.Second }, ""},
+		{"early replacement", func(c *Config) { c.ReplaceDeadAfter = 6 * time.Second }, "ReplaceDeadAfter 6s"},
+		{"replacement within an election", func(c *Config) {
+			c.ReplaceDeadAfter, c.HeartbeatTimeout = time.Minute, time.Minute
+		}, "ReplaceDeadAfter"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c := testConfig()

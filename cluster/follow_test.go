@@ -116,3 +116,17 @@ func TestWatchOfAnotherLog(t *testing.T) {
 	_, err := first(behind, recent)
 	require.ErrorIs(t, err, backend.ErrUnavailable)
 }
+
+func TestWatchHasOnlyItsPrefix(t *testing.T) {
+	w := newTestCluster(t, 1, longHeartbeat)
+	first := w.grant("other/x")
+	w.grant("mine/x")
+	for events, err := range w.leader().Watch(w.ctx(), "mine/", first.Index-1) {
+		require.NoError(t, err)
+		if len(events.All) > 0 {
+			wantEqual(t, "the first change", events.All[0].Name, "mine/x")
+			return
+		}
+	}
+	t.Error("no change")
+}

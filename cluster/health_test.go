@@ -2,11 +2,13 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -62,4 +64,15 @@ func TestLook(t *testing.T) {
 			return held > 300*api.Millisecond
 		})
 	}
+}
+
+// A node that serves clients still reports a problem as its reason to wait.
+func TestHealthHasTheNodesProblem(t *testing.T) {
+	w := newTestCluster(t, 1, func(c *Config) { c.NextStart = func() error { return errors.New("bad file") } })
+	n := w.leader()
+	_, err := n.storage.CheckSpace()
+	require.NoError(t, err)
+	w.until("the problem to be reported", func() bool { return n.ownHealth().Waiting == "bad file" })
+	wantAllSet(t, n.Internal().Health(w.ctx())[0], "Behind", "DiskLow")
+	require.True(t, n.Metrics().DiskFree > 0, "the metrics lack the free space")
 }

@@ -1,10 +1,13 @@
 package cluster
 
 import (
+	"reflect"
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -103,5 +106,45 @@ func TestRecallMetrics(t *testing.T) {
 	m := n.Metrics()
 	if m.Cached != 1 || m.Recalls != 1 || m.RecallTimeouts != 0 || m.TokenLead > leadTolerated {
 		t.Errorf("%d cached, %d recalls, %d timeouts, %v ahead", m.Cached, m.Recalls, m.RecallTimeouts, m.TokenLead)
+	}
+}
+
+// Each count of the state machine appears in the metric of the same name.
+func TestMetricsHaveTheMachinesCounts(t *testing.T) {
+	w := newTestCluster(t, 1, longHeartbeat)
+	n := w.leader()
+	a := w.agentAt(n)
+	put := keyspace.Op{Kind: keyspace.Put, Interval: keyspace.Interval{Key: "k"}}
+	for _, r := range []*keyspace.Request{
+		{Kind: keyspace.Grant, TTL: 3600}, {Kind: keyspace.Grant, TTL: 3600},
+		{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{put}}},
+	} {
+		_, err := a.Keyspace(w.ctx(), "", r, 0)
+		require.NoError(t, err)
+	}
+	require.NoError(t, a.Close(w.ctx()))
+	require.NoError(t, n.Close()) // so that the counts do not change
+	metrics, counts := n.Metrics(), n.machine.Counts()
+	for field, want := range reflect.ValueOf(counts).Fields() {
+		if got := reflect.ValueOf(metrics).FieldByName(field.Name); got.IsValid() {
+			wantEqual(t, field.Name, got.Interface(), want.Interface())
+		}
+	}
+	wantEqual(t, "keys and leases", [2]int{metrics.Keys, metrics.Leases}, [2]int{1, 2})
+	require.True(t, metrics.EntryStepsMax > 0, "no entry has a cost")
+}
+
+func TestAttachedSessionsAreCounted(t *testing.T) {
+	w := newTestCluster(t, 1, longHeartbeat)
+	n := w.leader()
+	w.open(n, time.Hour).attach(n, w.ctx(), 1)
+	wantEqual(t, "attached", n.Metrics().Attached, 1)
+}
+
+func TestPendingCommandsAreCounted(t *testing.T) {
+	n := openEmpty(t, Config{})
+	n.Internal().Submit(*clustertest.Release(1, 1), func(api.Key, api.Result, error) {})
+	if m := n.Metrics(); m.Pending != 1 || m.Ready || m.Leader {
+		t.Errorf("%+v", m)
 	}
 }

@@ -111,3 +111,23 @@ func TestWriteTimes(t *testing.T) {
 		t.Errorf("half a minute later: %d, %d", recent, later)
 	}
 }
+
+// The pause between a node's transfers doubles up to a limit, and starts over after a quiet period.
+func TestSlowDiskBackoff(t *testing.T) {
+	var disk slowDisk
+	var now time.Duration
+	untilTransfer := func() time.Duration {
+		start := now
+		for now-start < time.Hour && disk.successor(now, time.Second, map[string]time.Duration{"b": 1}) == "" {
+			now += time.Second
+		}
+		return now - start
+	}
+	for _, seconds := range []time.Duration{1, 30, 60, 120, 240, 480, 960, 1800, 1800} {
+		wantEqual(t, "pause", untilTransfer(), seconds*time.Second)
+	}
+	now += 2 * time.Hour
+	for _, seconds := range []time.Duration{1, 30} {
+		wantEqual(t, "pause after a quiet period", untilTransfer(), seconds*time.Second)
+	}
+}

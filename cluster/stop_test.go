@@ -19,6 +19,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/rpc"
@@ -280,4 +281,19 @@ func oneRound(m *lockapi.Mutex) error {
 		return err
 	}
 	return g.Release(ctx)
+}
+
+func TestCloseEndsReadersOfChanges(t *testing.T) {
+	n := openEmpty(t, Config{})
+	changes, err := n.Follow(0)
+	require.NoError(t, err)
+	defer changes.Close()
+	require.NoError(t, n.Close())
+	now, cancel := context.WithCancel(t.Context())
+	cancel() // so that no read blocks
+	_, err = changes.Next(now, nil)
+	assert.ErrorIs(t, err, backend.ErrClosed, "locks")
+	_, err = n.Internal().KeyspaceEvents(now, 1<<40, nil)
+	assert.ErrorIs(t, err, backend.ErrClosed, "keys")
+	assert.NoError(t, n.Diagnose(), "a closed node has no outage")
 }

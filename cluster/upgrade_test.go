@@ -8,7 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -135,4 +138,45 @@ func TestNodeAtStaleLevelDoesNotReject(t *testing.T) {
 	if r := <-done; r.Status != api.StatusOK {
 		t.Errorf("Do: %+v", r)
 	}
+}
+
+// A node that responds at an absent member's address says nothing about that member's build.
+func TestAnotherNodeDoesNotRespondForAMember(t *testing.T) {
+	w := newTestCluster(t, 1, longHeartbeat)
+	a, other := w.leader(), openEmpty(t, Config{ClusterKey: w.key})
+	absent := member.ServerAddress{
+		Ref: member.Ref{ID: "absent", Instance: member.Instance{Hi: 1}}, Address: other.address,
+	}
+	require.NoError(t, a.raft.AddNonvoter(absent.Server(), absent.Raft(), 0, 0).Error())
+	u, err := a.Finalize(w.ctx(), false)
+	assert.ErrorIs(t, err, backend.ErrRefused)
+	wantEqual(t, "levels", u.Nodes, []admin.NodeLevel{{ID: "a", Latest: api.LevelLatest}, {ID: "absent"}})
+	wantEqual(t, "health", a.Internal().Health(w.ctx())[1], admin.NodeHealth{ID: "absent"})
+	wantEqual(t, "voters", a.Metrics().Voters, 1)
+	wantEqual(t, "who decides a mismatch", a.voterIDs(), []string{"a"})
+}
+
+// A node that has not caught up with a leader cannot know that the cluster lacks a feature.
+func TestLevelIsLearnedBeforeARejection(t *testing.T) {
+	n := openEmpty(t, Config{})
+	require.NoError(t, n.Close())
+	c := (&testSession{id: 1}).acquireAtLatest()
+	_, err := n.Do(t.Context(), c)
+	assert.ErrorIs(t, err, backend.ErrUnavailable, "Do")
+	submitted := make(chan error, 1)
+	n.Internal().Submit(c, func(key api.Key, _ api.Result, err error) {
+		wantEqual(t, "key", key, c.Key())
+		submitted <- err
+	})
+	assert.ErrorIs(t, <-submitted, backend.ErrUnavailable, "Submit")
+	_, err = n.Finalize(t.Context(), true)
+	assert.ErrorIs(t, err, backend.ErrClosed, "Finalize")
+}
+
+func TestNewerClientAttachesBeforeAnUpgrade(t *testing.T) {
+	w := newOlderCluster(t, 1, longHeartbeat)
+	a := w.open(w.leader(), time.Hour).attachment(1)
+	a.Observed = 1
+	_, err := w.leader().Attach(w.ctx(), a)
+	require.NoError(t, err)
 }

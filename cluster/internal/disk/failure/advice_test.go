@@ -22,6 +22,7 @@ func TestAdvice(t *testing.T) {
 		{syscall.EACCES, "must own"},
 		{fs.ErrPermission, "must own"},
 		{syscall.EIO, "copy the whole directory"},
+		{syscall.EMFILE, "ulimit -n"},
 		{errors.New("else"), ""},
 	} {
 		wrapped := fmt.Errorf("writing: %w", &os.PathError{Op: "write", Path: "raft.db", Err: c.err})

@@ -2,12 +2,15 @@ package peers
 
 import (
 	"context"
+	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
@@ -194,6 +197,46 @@ func TestFinalRefusals(t *testing.T) {
 		p := New(Options{Fail: func(error) { stopped = true }})
 		if err := p.HandleRefusal("a", Refusal{Code: code}); err == nil || stopped != final {
 			t.Errorf("%q: %v, stopped %t", code, err, stopped)
+		}
+	}
+}
+
+// A refusal is logged again only with another reason, or after the peer was accepted.
+func TestRepeatedRefusalsAreLoggedOnce(t *testing.T) {
+	var log strings.Builder
+	p := New(Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	for _, why := range []error{transport.ErrKey, transport.ErrKey, transport.ErrCluster, nil, transport.ErrCluster} {
+		p.LogRefusal("b", why)
+	}
+	if strings.Count(log.String(), "\n") != 3 {
+		t.Error(log.String())
+	}
+}
+
+func TestStateAboutPeersIsBounded(t *testing.T) {
+	p := New(Options{})
+	for i := range rememberedMax + 1 {
+		id := fmt.Sprint(i)
+		p.Changed(id, transport.ErrKey)
+		p.rememberPeer(Report{Ref: member.Ref{ID: id}})
+		require.NoError(t, p.checkStamp(id, api.LevelFirst, stamp{Clock: 1}))
+	}
+	if max(len(p.lastRefusals), len(p.verified), len(p.clocks)) > rememberedMax {
+		t.Errorf("%d refusals, %d processes, %d clocks", len(p.lastRefusals), len(p.verified), len(p.clocks))
+	}
+}
+
+// Only the member itself, in this cluster, can vouch for a state.
+func TestQueryChecksWhoResponds(t *testing.T) {
+	known := newMemberList()
+	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
+	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
+	known.set(b.serverAddress())
+	known.set(member.ServerAddress{Ref: member.Ref{ID: "absent"}, Address: b.Address})
+	known.set(startPeer(t, t.TempDir(), "wiped", member.ClusterID{}, known).serverAddress())
+	for id, want := range map[string]bool{"b": true, "absent": false, "wiped": false} {
+		if _, err := a.Query(t.Context(), id, RequestIdentify, fsm.Check{}); (err == nil) != want {
+			t.Errorf("%s: %v", id, err)
 		}
 	}
 }

@@ -2,6 +2,8 @@ package peers
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm/api"
@@ -35,4 +37,17 @@ func TestOtherDraftIsRefused(t *testing.T) {
 			t.Errorf("a Raft stream of level %d: %v", level, err)
 		}
 	}
+}
+
+// A peer's clock advances after it was read, and a stream without a stamp does not erase it.
+func TestPeersClockAdvances(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := New(Options{})
+		require.NoError(t, p.checkStamp("b", api.LevelFirst, stamp{Clock: 5}))
+		time.Sleep(time.Hour)
+		require.NoError(t, p.checkStamp("b", api.LevelFirst, stamp{}))
+		if now, known := p.Clock("b"); !known || now != 5+api.WallTime(time.Hour) {
+			t.Errorf("%d, %t", now, known)
+		}
+	})
 }

@@ -1,14 +1,17 @@
 package gossip
 
 import (
+	"errors"
 	"log/slog"
 	"net"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/lockd-io/lockd/cluster/internal/links/hashilog"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
@@ -43,5 +46,19 @@ func TestNodeReturnsAtNewAddress(t *testing.T) {
 		})
 		require.NoError(t, b.Close())
 		require.Eventually(t, "the node to be declared dead", func() bool { return len(a.Addresses()) == 0 })
+	}
+}
+
+// A wrong key is logged once per host, whatever its port. Traffic that is not gossip is not logged.
+func TestRefusedGossipIsLogged(t *testing.T) {
+	var lines strings.Builder
+	l := &libraryLog{slog.New(slog.NewTextHandler(&lines, nil)), hashilog.NewRepeats()}
+	for port, host := range []byte{1, 1, 2} {
+		from := &net.UDPAddr{IP: net.IPv4(127, 0, 0, host), Port: port}
+		l.refused(from, errors.New("wrong key"))
+		l.refused(from, errNoLabel)
+	}
+	if strings.Count(lines.String(), "\n") != 2 {
+		t.Error(lines.String())
 	}
 }

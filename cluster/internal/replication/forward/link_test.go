@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -356,4 +357,15 @@ func TestMuteLink(t *testing.T) {
 			t.Errorf("answers %+v, events %+v, %d pending", l.all, f.events, f.Pending.outstanding())
 		}
 	})
+}
+
+func TestLinkDeliversEachFrameOnce(t *testing.T) {
+	f := newTestLeader(time.Hour)
+	o := responseTo(clustertest.Release(1, 1), api.Result{Status: api.StatusOK, Index: 3, Order: 1})
+	for range 2 {
+		require.NoError(t, f.handleFrame(frameOutcomes, outcomeBytes(&o, 1)))
+	}
+	if len(f.events) != 2 {
+		t.Errorf("%d outcomes from two frames", len(f.events))
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"math"
 	"net"
+	"reflect"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -297,5 +298,63 @@ func TestCommandsAfterSilenceAreDropped(t *testing.T) {
 		if err := end(); proposed != 2 {
 			t.Errorf("%d commands were proposed, and the stream ended with %v", proposed, err)
 		}
+	})
+}
+
+// The limit applies to the backlog, not to everything that a stream has ever carried.
+func TestWrittenFramesLeaveTheBacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		here, there := net.Pipe()
+		s := newStream(&transport.Conn{Conn: here}, clustertest.Clock())
+		defer s.close()
+		s.size = streamBytesMax
+		frames := transport.NewFrameReader(there)
+		for range 2 {
+			require.True(t, s.Put(api.OpRelease, 1, []byte{1}), "the stream is closed, although its reader keeps up")
+			_, _, err := frames.Read()
+			require.NoError(t, err)
+		}
+	})
+}
+
+// The leader learns of both silent and ended streams, so that it can skip their nodes' waiters.
+func TestConnectedNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, _, _, end := serving(t, nil)
+		want := func(connected string, open int, ended uint64) {
+			t.Helper()
+			synctest.Wait()
+			if ids, n := f.Connected(); strings.Join(ids, " ") != connected || f.Count() != open || n != ended {
+				t.Errorf("%q are connected, with %d open streams and %d ended ones", ids, f.Count(), n)
+			}
+		}
+		want("peer", 1, 0)
+		time.Sleep(silenceMax*f.HeartbeatTimeout + 1)
+		want("", 1, 0)
+		_ = end()
+		want("", 0, 1)
+	})
+}
+
+// A command above the leader's level is refused, so that it is resent. The others are proposed with
+// their details, and show that their node is alive.
+func TestLeaderAtALowerLevel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var proposed []fsm.Encoded
+		f, send, receive, end := serving(t, func(_ *Stream, commands []fsm.Encoded) bool {
+			proposed = append(proposed, commands...)
+			return true
+		})
+		newer := &api.Command{Op: api.OpDisconnect, Nonce: api.Nonce{Hi: 1}, For: 1, Proof: 1}
+		raw := api.AppendCommand(nil, clustertest.Release(4, 1))
+		require.NoError(t, send.Write(frameCommands, append(api.AppendCommand(nil, newer), raw...)))
+		if kind, _, err := receive.Read(); err != nil || kind != frameRefused {
+			t.Errorf("kind %d, %v", kind, err)
+		}
+		want := []fsm.Encoded{{Raw: raw, Op: api.OpRelease, Session: 4, Sum: api.Sum(raw)}}
+		if !reflect.DeepEqual(proposed, want) || len(f.Alive()) != 1 {
+			t.Errorf("proposed %+v, alive: %q", proposed, f.Alive())
+		}
+		_ = end()
 	})
 }

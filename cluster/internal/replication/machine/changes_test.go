@@ -27,20 +27,20 @@ func (m *testMachine) acquireAndRelease(n int) {
 // Changes are retained from the first entry on. An installed snapshot has none, even for a reader
 // that is already waiting.
 func TestChangesOfAnInstalledState(t *testing.T) {
+	now, cancel := context.WithCancel(t.Context())
+	cancel() // so that no read blocks
 	m, other := newTestMachine(t), newTestMachine(t)
 	m.run(fsm.Check{}, openCommand(1))
 	m.acquireAndRelease(3)
 	early, err := m.Changes.Follow(1)
 	require.NoError(t, err)
-	if all, err := early.Next(t.Context(), make([]api.Change, 0, 10)); err != nil || len(all) != 6 ||
+	if all, err := early.Next(now, make([]api.Change, 0, 10)); err != nil || len(all) != 6 ||
 		all[0].Name != "n2" || all[5].Index != 4 {
 		t.Errorf("%+v, %v", all, err)
 	}
 	late, err := other.Changes.Follow(0)
 	require.NoError(t, err)
 	other.installSnapshotOf(m)
-	now, cancel := context.WithCancel(t.Context())
-	cancel() // so that it does not block
 	_, err = late.Next(now, nil)
 	assert.ErrorIs(t, err, lockapi.ErrTooLate)
 	_, err = other.Changes.Follow(3)
@@ -48,8 +48,8 @@ func TestChangesOfAnInstalledState(t *testing.T) {
 	next, err := other.Changes.Follow(4)
 	require.NoError(t, err)
 	other.acquireAndRelease(2)
-	if all, err := next.Next(t.Context(), nil); err != nil || len(all) != 2 || all[0].Index != 5 {
-		t.Errorf("%+v, %v", all, err)
+	if all, err := next.Next(now, nil); err != nil || len(all) != 2 || all[0].Index != 5 {
+		t.Errorf("the changes after the snapshot: %+v, %v", all, err)
 	}
 }
 

@@ -1,0 +1,30 @@
+package cluster
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/lockd-io/lockd/cluster/internal/disk/storage"
+	"github.com/lockd-io/lockd/internal/testing/logtest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// A node keeps fewer log entries only while its disk is nearly full, and logs each change.
+func TestDiskSpaceChanges(t *testing.T) {
+	log := new(logtest.Buffer)
+	n := openEmpty(t, Config{TrailingLogs: 500, Logger: slog.New(slog.NewTextHandler(log, nil))})
+	for _, c := range []struct {
+		space    storage.Space
+		trailing uint64
+		logged   string
+	}{
+		{storage.Space{Free: 5 << 20, Low: true}, lowTrailingLogs, "nearly full (5 MiB free)"},
+		{storage.Space{Low: true, Full: true}, lowTrailingLogs, "the disk is full"},
+		{storage.Space{Free: 1 << 30}, 500, "disk space has recovered"},
+	} {
+		n.diskChanged(c.space)
+		wantEqual(t, c.logged, n.raft.ReloadableConfig().TrailingLogs, c.trailing)
+		require.Eventually(t, c.logged, func() bool { return strings.Contains(log.String(), c.logged) })
+	}
+}

@@ -1,0 +1,41 @@
+package cluster
+
+import (
+	"testing"
+
+	"github.com/lockd-io/lockd/cluster/internal/clustertest"
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+func TestClientsCannotSendInternalCommands(t *testing.T) {
+	n := openEmpty(t, Config{})
+	require.NoError(t, n.Close()) // so that no command waits for a leader
+	for _, op := range []api.Op{api.OpTakeover, api.OpRecover, api.OpLevel, api.OpDisconnect} {
+		_, err := n.Do(t.Context(), api.Command{Op: op, Nonce: backend.NewNonce()})
+		assert.ErrorIs(t, err, errInternalCommand, op.String())
+	}
+}
+
+func TestSubmitToAStoppedNodeResponds(t *testing.T) {
+	n := openEmpty(t, Config{})
+	require.NoError(t, n.Close())
+	var got error
+	n.Internal().Submit(*clustertest.Release(1, 1), func(_ api.Key, _ api.Result, err error) { got = err })
+	assert.ErrorIs(t, got, backend.ErrClosed)
+}
+
+// These commands must not be resent after their client has left.
+func TestSessionlessCommands(t *testing.T) {
+	for c, want := range map[*api.Command]bool{
+		{Op: api.OpAcquire}:                            false,
+		{Op: api.OpAcquire, Expires: 1}:                true,
+		{Op: api.OpAcquire, Behalf: api.BehalfAnother}: true,
+		{Op: api.OpWrite}:                              true,
+		{Op: api.OpKeyspace}:                           true,
+	} {
+		wantEqual(t, c.Op.String(), isSessionless(c), want)
+	}
+}

@@ -1,0 +1,102 @@
+package machine
+
+import (
+	"errors"
+	"io"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// Otherwise every later entry would request another snapshot.
+func TestSnapshotRestartsTheByteCount(t *testing.T) {
+	taker, installer := newTestMachine(t), newTestMachine(t)
+	both := map[string]*testMachine{"taking": taker, "installing": installer}
+	for _, m := range both {
+		m.addLogBytes(int(m.SnapshotBytes) - 1)
+	}
+	installer.installSnapshotOf(taker)
+	for what, m := range both {
+		m.run(fsm.Check{}, openCommand(1))
+		require.True(t, len(m.SnapshotDue) == 0, "a snapshot is due right after "+what+" one")
+	}
+	if taken, installed := taker.Counts().SnapshotsTaken, installer.Counts().SnapshotsInstalled; taken != 1 ||
+		installed != 1 {
+		t.Errorf("%d taken, %d installed", taken, installed)
+	}
+}
+
+// A snapshot completes waiting commands, and the term of the entry before it no longer counts.
+func TestEntryAfterASnapshot(t *testing.T) {
+	m, ahead := newTestMachine(t), newTestMachine(t)
+	m.run(fsm.Check{}, openCommand(1))
+	ahead.run(fsm.Check{}, openCommand(1))
+	m.installSnapshotOf(ahead)
+	if m.restored != 1 || len(m.responded) != 2 {
+		t.Errorf("responses were collected %d times, and delivered %d times", m.restored, len(m.responded))
+	}
+	m.SetProposing(true)
+	if out := m.run(fsm.Check{}, openCommand(2)).(*Applied); out.Before != 0 || len(out.Costs) != 1 {
+		t.Errorf("%+v", out)
+	}
+}
+
+func TestFailedMachineDoesNotShareItsState(t *testing.T) {
+	m := newTestMachine(t)
+	m.Fail(failure.ErrStorage)
+	_, err := m.Snapshot()
+	assert.ErrorIs(t, err, ErrFailed, "Snapshot")
+	assert.ErrorIs(t, m.Restore(io.NopCloser(strings.NewReader(""))), ErrFailed, "Restore")
+	require.True(t, m.ViewAt(0) == nil, "it serves reads")
+}
+
+// A slowFile takes a minute to deliver its first byte.
+type slowFile struct {
+	discard
+	started, closed bool
+}
+
+func (f *slowFile) Read(b []byte) (int, error) {
+	if !f.started {
+		f.started = true
+		time.Sleep(time.Minute)
+	}
+	return f.discard.Read(b)
+}
+
+func (f *slowFile) Close() error {
+	f.closed = true
+	return nil
+}
+
+func TestSlowRestoreIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, file := newTestMachine(t), new(slowFile)
+		_, err := m.View().WriteTo(file)
+		require.NoError(t, err)
+		require.NoError(t, m.Restore(struct{ io.ReadCloser }{file}))
+		require.True(t, file.closed, "the file is still open")
+		_, err = m.Snapshot() // a shorter pause
+		require.NoError(t, err)
+		if pause := m.Counts().ApplyPauseMax; pause != time.Minute || !strings.Contains(m.stuck().Error(), "1m0s") {
+			t.Errorf("the longest pause is %v; an install loop would say: %v", pause, m.stuck())
+		}
+	})
+}
+
+// An operator would wipe a directory that is reported as corrupt.
+func TestDataOfAnotherBuildIsNotCorrupt(t *testing.T) {
+	for cause, corrupt := range map[error]bool{api.ErrLevel: false, fsm.ErrFormat: false, io.ErrUnexpectedEOF: true} {
+		err := unreadable("snapshot", cause)
+		if !errors.Is(err, cause) || errors.Is(err, failure.ErrCorrupt) != corrupt {
+			t.Error(err)
+		}
+	}
+}

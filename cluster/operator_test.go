@@ -1,0 +1,76 @@
+package cluster
+
+import (
+	"bytes"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/backup"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// A forced release that names a session or a token spares any other holder.
+func TestForceReleaseIsConditional(t *testing.T) {
+	w := newTestCluster(t, 1, longHeartbeat)
+	other, held := w.grant("other"), w.grant("x")
+	force := func(of api.SessionID, token api.Token) (forced admin.Forced) {
+		w.until("a response", func() bool { // requests expire after the process was paused
+			var err error
+			forced, err = w.leader().ForceRelease(w.ctx(), "x", of, token)
+			return err == nil
+		})
+		return forced
+	}
+	wantEqual(t, "another session", force(other.Session, 0), admin.Forced{})
+	wantEqual(t, "another token", force(0, other.Token), admin.Forced{})
+	wantEqual(t, "the holder", force(held.Session, held.Token), admin.Forced{Grants: 1, Token: held.Token})
+}
+
+func TestBackupsNameTheirOrigin(t *testing.T) {
+	w := newTestCluster(t, 1, longHeartbeat)
+	n := w.leader()
+	online, offline := bytes.NewBuffer(w.save(n)), new(bytes.Buffer)
+	require.NoError(t, n.Close())
+	require.NoError(t, errors.Join(SaveDataDir(n.cfg.DataDir, offline)))
+	for _, file := range []*bytes.Buffer{online, offline} {
+		origin, _, err := backup.Read(file)
+		require.NoError(t, err)
+		if origin.ClusterID != n.identity.ClusterID().String() || origin.Node != "a" || origin.SavedAt.IsZero() {
+			t.Errorf("%+v", origin)
+		}
+	}
+}
+
+func TestInvalidRestoresAreNotSent(t *testing.T) {
+	n := openEmpty(t, Config{})
+	require.NoError(t, n.Close())
+	for what, o := range map[string]admin.Restore{
+		"not a backup": {},
+		"high token":   {NoBackup: true, MinToken: api.FloorLimit + 1},
+		"negative TTL": {NoBackup: true, LongestTTL: -1},
+		"long TTL":     {NoBackup: true, LongestTTL: graceMax + 1},
+	} {
+		_, err := n.RestoreSnapshot(t.Context(), strings.NewReader("text"), o)
+		assert.ErrorIs(t, err, backend.ErrInvalid, what)
+	}
+}
+
+// A restore with other arguments must not be deduplicated as a retry of an earlier one.
+func TestOnlyTheSameRestoreIsARetry(t *testing.T) {
+	nonce := func(cluster string, o admin.Restore) api.Nonce {
+		commands, _ := recovery(cluster, fsm.New(), o)
+		return commands[0].Nonce
+	}
+	first := nonce("old", admin.Restore{})
+	wantEqual(t, "a retry", nonce("old", admin.Restore{}), first)
+	require.True(t, nonce("other", admin.Restore{}) != first, "the cluster is ignored")
+	require.True(t, nonce("old", admin.Restore{MinToken: 9}) != first, "the token is ignored")
+	require.True(t, nonce("old", admin.Restore{LongestTTL: time.Hour}) != first, "the TTL is ignored")
+}

@@ -1,0 +1,47 @@
+package server
+
+import (
+	"net/http/httptest"
+	"slices"
+	"testing"
+
+	"google.golang.org/grpc"
+
+	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// Browsers can use the configured host names and the node's own, and no others.
+func TestBrowserHosts(t *testing.T) {
+	t.Parallel()
+	c := Config{Node: cluster.Config{Credentials: credentials(t)}}
+	c.HTTP.Hosts = []string{"proxy.example.com"}
+	s := start(t, c)
+	for name, want := range map[string]bool{"proxy": true, "locks": true, "other": false} {
+		r := httptest.NewRequest("GET", "https://"+name+".example.com/ui", nil)
+		r.Header.Set("Sec-Fetch-Site", "none")
+		w := httptest.NewRecorder()
+		s.Handler().ServeHTTP(w, r)
+		if (w.Code == 200) != want {
+			t.Errorf("%s: status %d", r.Host, w.Code)
+		}
+	}
+	got := hosts(cluster.Config{Advertise: "a.example.com:1", Listen: "b.example.com:1", Port: s.port})
+	if !slices.Contains(got, "a.example.com") || !slices.Contains(got, "b.example.com") {
+		t.Errorf("the names in the node's addresses are missing from %q", got)
+	}
+}
+
+func TestOptionsReachTheNodeAndProtocols(t *testing.T) {
+	t.Parallel()
+	c := Config{Node: cluster.Config{Credentials: credentials(t)}, PolicyFile: readerPolicy(t)}
+	registered := false
+	c.GRPC.Register = func(grpc.ServiceRegistrar) { registered = true }
+	s := start(t, c)
+	require.True(t, registered, "the program's gRPC services are not registered")
+	status, err := s.Node().Status(t.Context())
+	require.NoError(t, err)
+	require.True(t, status.Condition.Policy != "", "the status lacks the policy's hash")
+	until := s.counts(t.Context())[0].(counts).Until
+	require.True(t, until.Equal(c.Node.Credentials.Until()), "the metrics lack the certificate's expiry")
+}
