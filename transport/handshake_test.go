@@ -644,3 +644,16 @@ func TestAdmittedByAnotherCluster(t *testing.T) {
 	_, err := Connect(context.Background(), x, KindRaft, nodeA, someKey, nil)
 	assert.ErrorIs(t, err, ErrCluster)
 }
+
+// A recording of an acceptor does not convince the next dialer.
+func TestReplayToDialer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, y := net.Pipe()
+		record := &recorder{Conn: y}
+		e := handshakeOver(x, record, participant{id: nodeA, key: someKey}, participant{id: nodeB, key: someKey})
+		e.close()
+		require.NoError(t, e.dialErr)
+		_, err := dialHandshake(&scriptedConn{in: bytes.NewReader(record.written)}, KindForward, nodeA, someKey)
+		assert.ErrorIs(t, err, ErrKey)
+	})
+}

@@ -21,7 +21,7 @@ func (s *Server) ReadOnly(secure bool) http.Handler {
 			s.fail(w, r, newHTTPError(http.StatusServiceUnavailable, "the node has stopped"))
 			return
 		}
-		if r.Method != http.MethodGet && r.Method != http.MethodHead || r.URL.Path == sessionStreamPath {
+		if !isRead(r.Method, r.URL.Path) {
 			s.fail(w, r, &httpError{http.StatusForbidden, "forbidden", "this address is read-only: use the node's own port"})
 			return
 		}
@@ -31,6 +31,14 @@ func (s *Server) ReadOnly(secure bool) http.Handler {
 		s.handle(w, r.WithContext(ctx))
 	})
 }
+
+// isRead reports whether ReadOnly serves a method and a path.
+func isRead(method, path string) bool {
+	return (method == http.MethodGet || method == http.MethodHead) && path != sessionStreamPath
+}
+
+// isMounted reports whether a request came through ReadOnly.
+func isMounted(ctx context.Context) bool { return ctx.Value(mountedKey{}) != nil }
 
 // A mountedConn gives a client the rights that it would have at the node's port without a
 // certificate. Its real connection must not decide: plaintext would bypass the node's TLS, and a
@@ -43,7 +51,7 @@ func (mountedConn) PeerCertificate() *x509.Certificate { return nil }
 
 // isEncrypted reports whether a request arrived over TLS.
 func isEncrypted(r *http.Request) bool {
-	if r.Context().Value(mountedKey{}) != nil {
+	if isMounted(r.Context()) {
 		return r.TLS != nil
 	}
 	return access.From(r.Context()).Secure()

@@ -39,11 +39,14 @@ func (s *Server) check(w http.ResponseWriter, r *http.Request, method string) er
 	return nil
 }
 
+// externalURLsOption names Options.ExternalURLs for both lockd serve and an embedding program.
+const externalURLsOption = "the node's --external-url (in Go, HTTP.ExternalURLs)"
+
 var (
 	errOrigin = newHTTPError(http.StatusForbidden,
-		"cross-origin requests are not allowed; behind a proxy, add the page's URL to the node's --external-url")
+		"cross-origin requests are not allowed; behind a proxy, add the page's URL to "+externalURLsOption)
 	errHost = newHTTPError(http.StatusMisdirectedRequest,
-		"unrecognized host name: use the node's IP address, or add this URL to the node's --external-url")
+		"unrecognized host name: use the node's IP address, or add this URL to "+externalURLsOption)
 )
 
 // sameOrigin reports whether a request comes from this server's own page, or has no Origin header

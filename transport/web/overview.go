@@ -43,6 +43,18 @@ func (s *Server) watch(r *http.Request) (viewer *overview.Viewer, end func(), er
 	return viewer, func() { viewer.Close(); free() }, nil
 }
 
+// nextPage waits for the viewer's next page. At a read-only address, the page offers no actions.
+func nextPage(ctx context.Context, viewer *overview.Viewer) (*overview.Page, error) {
+	page, err := viewer.Next(ctx)
+	if err == nil && isMounted(ctx) {
+		page.May.Transfer = false
+		if page.Chosen != nil {
+			page.Chosen.MayRelease = false
+		}
+	}
+	return page, err
+}
+
 // showOverview responds with one page. Without other viewers, it first measures rates for a second.
 func (s *Server) showOverview(w http.ResponseWriter, r *http.Request, _ string) error {
 	viewer, end, err := s.watch(r)
@@ -51,7 +63,7 @@ func (s *Server) showOverview(w http.ResponseWriter, r *http.Request, _ string) 
 	}
 	defer end()
 	for {
-		page, err := viewer.Next(r.Context())
+		page, err := nextPage(r.Context(), viewer)
 		if err != nil {
 			return err
 		}
@@ -91,7 +103,7 @@ func (s *Server) streamOverview(w http.ResponseWriter, r *http.Request) error {
 	var last []byte
 	for heard := time.Now(); access.From(r.Context()).Known(); {
 		ctx, cancel := context.WithDeadline(r.Context(), heard.Add(heartbeatInterval))
-		page, err := viewer.Next(ctx)
+		page, err := nextPage(ctx, viewer)
 		silent := ctx.Err() != nil && r.Context().Err() == nil // a heartbeat is due
 		cancel()
 		if err != nil && !silent {

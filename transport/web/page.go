@@ -26,7 +26,9 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, file string) error
 			"the dashboard needs TLS, or a browser on this machine: start the nodes with certificates, or use an SSH tunnel"}
 	}
 	if strings.HasSuffix(r.URL.Path, "/") { // the page's relative URLs resolve against /ui, not /ui/
-		http.Redirect(w, r, "../ui", http.StatusPermanentRedirect)
+		// http.Redirect would make this absolute, without the prefix that a proxy or mux stripped.
+		w.Header().Set("Location", "../ui")
+		w.WriteHeader(http.StatusPermanentRedirect)
 		return nil
 	}
 	body, kind, found := ui.File(file)

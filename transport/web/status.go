@@ -55,6 +55,9 @@ func (s *Server) root(w http.ResponseWriter, r *http.Request, _ string) error {
 	}
 	table, reads := tabwriter.NewWriter(&page, 0, 0, 3, ' ', 0), false
 	for _, to := range s.routes[1:] { // all but this page
+		if method, path, _ := strings.Cut(to.action, " "); isMounted(r.Context()) && !isRead(method, path) {
+			continue
+		}
 		if read := strings.HasPrefix(to.action, "GET "); read != reads {
 			reads = read
 			fmt.Fprintln(table)

@@ -1,0 +1,108 @@
+package transport
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/logtest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// A connection that has ended leaves nothing behind that could evict another.
+func TestEndedConnectionsAreNotPending(t *testing.T) {
+	withPipePort(t, Options{pendingMax: 1}, func(t *testing.T, p *Port, l *pipeListener) {
+		for _, first := range []string{"\x00", "*", nodeMagic} { // no client reads its refusal
+			_, _ = io.WriteString(l.dial(), first)
+			time.Sleep(2 * lingerTimeout)
+		}
+		synctest.Wait()
+		if got := p.Stats(); got != (Stats{Accepted: 3, Unknown: 1, Refused: 2}) || len(p.pending.perAddress) > 0 {
+			t.Errorf("%+v, pending: %v", got, p.pending.perAddress)
+		}
+	})
+}
+
+// Each outage is logged, and its pauses grow from the shortest one.
+func TestAcceptBacksOffPerOutage(t *testing.T) {
+	var log logtest.Buffer
+	logger := slog.New(slog.NewTextHandler(&log, nil))
+	withPipePort(t, Options{Logger: logger}, func(t *testing.T, _ *Port, l *pipeListener) {
+		for range 2 {
+			began := time.Now()
+			for range 6 {
+				l.failures <- errors.New("outage")
+			}
+			_ = l.dial().Close()
+			if d := time.Since(began); d < 12*acceptPauseMin || d > acceptPauseMax {
+				t.Errorf("paused for %v", d)
+			}
+		}
+	})
+	require.True(t, strings.Count(log.String(), "outage") == 2, log.String())
+}
+
+type panickingConn struct{ net.Conn }
+
+func (panickingConn) Read([]byte) (int, error) { panic("a bug") }
+
+func TestPanicClosesOnlyItsConnection(t *testing.T) {
+	withPipePort(t, Options{}, func(t *testing.T, p *Port, l *pipeListener) {
+		client, server := net.Pipe()
+		l.incoming <- panickingConn{server}
+		synctest.Wait()
+		require.True(t, timeUntilClosed(client) == 0 && p.Stats().Panics == 1, "the panic was not contained")
+	})
+}
+
+// A peer that has sent its TLS hello outlives a silent newer connection, but not the timeout.
+func TestStalledTLSHandshakes(t *testing.T) {
+	var log logtest.Buffer
+	own := nodeCredentials(t, newCA(t), "a")
+	o := Options{Credentials: own, pendingMax: 2, Logger: slog.New(slog.NewTextHandler(&log, nil))}
+	withPipePort(t, o, func(t *testing.T, p *Port, l *pipeListener) {
+		for _, config := range []*tls.Config{own.CallNode(), own.CallNode(), own.Call("127.0.0.1")} {
+			stalled, silent := l.dial(), l.dial()
+			synctest.Wait()
+			require.ErrorIs(t, tls.Client(&onlyWrites{stalled}, config).Handshake(), io.EOF)
+			synctest.Wait()
+			l.dial()
+			require.True(t, timeUntilClosed(silent) == 0, "the silent connection was not evicted")
+			time.Sleep(SniffTimeout)
+			synctest.Wait()
+			require.True(t, timeUntilClosed(stalled) == 0, "the handshake has no timeout")
+		}
+		require.True(t, p.Stats().Refused == 3, "failed handshakes are not counted")
+		require.True(t, len(p.handshakes) == 0, "a failed handshake keeps its slot")
+	})
+	require.True(t, strings.Count(log.String(), "refused a node") == 1, log.String())
+}
+
+func TestClosedPortAcceptsNothing(t *testing.T) {
+	withPipePort(t, Options{}, func(t *testing.T, p *Port, _ *pipeListener) {
+		require.NoError(t, p.Close())
+		_, err := p.Listener(Protocol{Name: "toy", Prefixes: []string{"TOY "}}).Accept()
+		require.ErrorIs(t, err, net.ErrClosed)
+		client, server := net.Pipe() // accepted just before Close
+		require.True(t, !p.addPending(p.newConn(server)) && timeUntilClosed(client) == 0, "a connection stays open")
+	})
+}
+
+func TestTakenPorts(t *testing.T) {
+	taken := openPort(t, Options{}).Addr().(*net.TCPAddr)
+	_, err := Listen(taken.String(), Options{})
+	require.True(t, strings.Contains(fmt.Sprint(err), "listen on another port"), fmt.Sprint(err))
+	udp, err := net.ListenPacket("udp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer udp.Close()
+	for _, port := range []int{taken.Port, udp.LocalAddr().(*net.UDPAddr).Port} {
+		require.True(t, !nextPortIsFree(&net.TCPAddr{IP: taken.IP, Port: port - 1}), "gossip would get a taken port")
+	}
+}

@@ -1,0 +1,73 @@
+package rpc
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+
+	"google.golang.org/grpc/health/grpc_health_v1"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/serving/service"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/wire/lockdv1"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// An upgradingNode reports leader changes, and its level can rise.
+type upgradingNode struct {
+	*machine
+	level   api.Level
+	changed chan struct{}
+	now     admin.Status
+	err     error
+}
+
+func (n *upgradingNode) Level() api.Level                             { return n.level }
+func (n *upgradingNode) LeaderChanges() <-chan struct{}               { return n.changed }
+func (n *upgradingNode) Status(context.Context) (admin.Status, error) { return n.now, n.err }
+
+// A new stream's hello does not wait for the next poll, and always identifies the cluster.
+func TestHelloIsCurrent(t *testing.T) {
+	n := &upgradingNode{machine: newMachine(), level: 1, changed: make(chan struct{}), now: admin.Status{
+		ClusterID: "c", Node: "a", Leader: "b", Predecessors: []string{"lost"}, AwaitsBackup: true,
+	}}
+	s := newServer(t, n, service.Options{})
+	defer s.Close()
+	want := &lockdv1.Hello{
+		ClusterId: "c", Node: "a", Leader: "b", Predecessors: []string{"lost"}, AwaitsBackup: true, DetectsRollback: true,
+		Level: 1,
+	}
+	check := func(serving bool) {
+		t.Helper()
+		s.refreshForStream(t.Context())
+		wantEqual(t, s.hello, want)
+		r, err := s.health.Check(t.Context(), &grpc_health_v1.HealthCheckRequest{})
+		require.NoError(t, err)
+		wantEqual(t, r.GetStatus() == grpc_health_v1.HealthCheckResponse_SERVING, serving)
+	}
+	check(true)
+	n.level, want.Level = 2, 2
+	check(true)
+	close(n.changed)
+	n.err, want.Leader = backend.ErrUnavailable, ""
+	check(false)
+	n.err, want.Leader = nil, "b"
+	check(true)
+	require.NoError(t, s.Shutdown(t.Context()))
+	want.Draining = true
+	check(false)
+}
+
+func TestDrainingNodeIsUnhealthy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, conn := serve(t, newMachine(), service.Options{})
+		dial(t, conn)
+		go func() { _ = s.Shutdown(t.Context()) }()
+		synctest.Wait()
+		r, err := grpc_health_v1.NewHealthClient(conn).Check(t.Context(), &grpc_health_v1.HealthCheckRequest{})
+		require.NoError(t, err)
+		wantEqual(t, r.GetStatus(), grpc_health_v1.HealthCheckResponse_NOT_SERVING)
+	})
+}

@@ -1,0 +1,65 @@
+package rpc
+
+import (
+	"context"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/serving/service"
+	"github.com/lockd-io/lockd/internal/serving/usage"
+	"github.com/lockd-io/lockd/internal/testing/accesstest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/wire"
+	"github.com/lockd-io/lockd/internal/wire/lockdv1"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// A linkedMachine has a lock and a job that both refer to the lock "hidden".
+type linkedMachine struct{ *machine }
+
+func (linkedMachine) Inspect(context.Context, backend.Query) (backend.View, error) {
+	return backend.View{
+		Locks: []api.LockView{{Name: "mine/a", WaitChain: []api.Link{{Name: "hidden"}}}},
+		Jobs:  []api.JobView{{Job: &api.Job{Name: "mine/a", Lock: "hidden"}}},
+	}, nil
+}
+
+func TestInspectHidesUnreadableNames(t *testing.T) {
+	for prefix, want := range map[string]bool{"''": true, "mine/": false} {
+		guard := accesstest.Open(t, "identities: []\nanyone: [{prefix: "+prefix+", rights: [read]}]\n")
+		_, conn := serve(t, linkedMachine{newMachine()}, service.Options{Guard: guard})
+		for _, q := range []backend.Query{{Name: "mine/a"}, {Name: "mine/a", Jobs: true}} {
+			reply, err := lockdv1.NewLockdClient(conn).Inspect(t.Context(), wire.QueryRequest(q))
+			require.NoError(t, err)
+			wantEqual(t, strings.Contains(reply.String(), "hidden"), want)
+		}
+	}
+}
+
+func TestInspectIsChargedAndRefunded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := usage.New()
+		_, conn := serveOn(t, newMachine(), service.Options{Usage: table},
+			func(l net.Listener) net.Listener { return countedListener{l, table, new(sync.Mutex)} })
+		inspect := func(size int) codes.Code {
+			_, err := lockdv1.NewLockdClient(conn).Inspect(t.Context(), &lockdv1.InspectRequest{Name: strings.Repeat("n", size)})
+			return status.Code(err)
+		}
+		wantEqual(t, inspect(1), codes.OK)
+		wantEqual(t, inspect(2*usage.SmallRequest), codes.OK)
+		synctest.Wait()
+		for _, r := range []usage.Resource{usage.Requests, usage.RequestBytes, usage.UnreadBytes} {
+			wantEqual(t, table.Total(r), 0)
+		}
+		table.Of("bufconn").Add(usage.RequestBytes, usage.RequestBytesMax)
+		wantEqual(t, inspect(1), codes.OK)
+		wantEqual(t, inspect(2*usage.SmallRequest), codes.ResourceExhausted)
+	})
+}

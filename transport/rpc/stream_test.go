@@ -1,0 +1,39 @@
+package rpc
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/serving/service"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+func TestEndedStreamUnsubscribes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMachine()
+		_, conn := serve(t, m, service.Options{})
+		c := dial(t, conn)
+		id := c.open(1)
+		c.do(attach(id, 1, secretOf(1)))
+		wantEqual(t, m.subscriptions(id), 1)
+		c.cancel()
+		synctest.Wait()
+		wantEqual(t, m.subscriptions(id), 0)
+	})
+}
+
+// A renewal resends a dropped event, but nothing resends the end of a session.
+func TestFullStreamDropsEvents(t *testing.T) {
+	s := newServer(t, newMachine(), service.Options{})
+	defer s.Close()
+	st := newStream(s, idleStream{ctx: t.Context()})
+	loss := &api.Outcome{Kind: api.OutcomeLoss, Event: 1}
+	for st.Event(loss) {
+		require.True(t, st.out.Size() > 0 && st.out.Size() < 2*backlogSizeMax, "the backlog is empty or unbounded")
+	}
+	require.True(t, st.Event(&api.Outcome{Kind: api.OutcomeEnded}), "the end of a session was dropped")
+	st.End()
+	require.ErrorIs(t, st.ctx.Err(), context.Canceled)
+}

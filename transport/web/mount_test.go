@@ -1,0 +1,79 @@
+package web
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/serving/overview"
+	"github.com/lockd-io/lockd/internal/serving/usage"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// getMounted sends a GET request from this machine to the read-only handler, below a prefix.
+func getMounted(s *Server, path string) *httptest.ResponseRecorder {
+	w, r := httptest.NewRecorder(), httptest.NewRequest("GET", "http://localhost/debug/lockd"+path, nil)
+	r.RemoteAddr = "127.0.0.1:5"
+	http.StripPrefix("/debug/lockd", s.ReadOnly(false)).ServeHTTP(w, r)
+	return w
+}
+
+func TestMountedRedirectKeepsThePrefix(t *testing.T) {
+	_, s := newOperated(t)
+	response := getMounted(s, "/ui/").Result()
+	defer response.Body.Close()
+	response.Request = httptest.NewRequest("GET", "/debug/lockd/ui/", nil)
+	to, err := response.Location()
+	require.NoError(t, err)
+	wantEqual(t, to.Path, "/debug/lockd/ui")
+}
+
+func TestMountedIndexListsOnlyReads(t *testing.T) {
+	s := serverFor(t, &fakeNode{}, fixture{})
+	own, mounted := get(s.Handler(), "/").Body.String(), getMounted(s, "/").Body.String()
+	for _, to := range routes() {
+		want := strings.HasPrefix(to.action, "GET ") && to.action != openStream
+		if !strings.Contains(own, to.action) || strings.Contains(mounted, to.action) != want {
+			t.Errorf("%s: the port lists\n%s\nand the handler lists\n%s", to.action, own, mounted)
+		}
+	}
+}
+
+func TestMountedOverviewOffersNoActions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, s := newOperated(t)
+		for mayAct, h := range map[bool]http.Handler{true: s.Handler(), false: s.ReadOnly(false)} {
+			for _, accept := range []string{typeJSON, typeEvents} {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "GET", "/v1/overview?lock=x", nil)
+				r.Header.Set("Accept", accept)
+				h.ServeHTTP(w, r)
+				cancel()
+				var page overview.Page
+				require.NoError(t, json.NewDecoder(strings.NewReader(strings.TrimPrefix(w.Body.String(), "data: "))).Decode(&page))
+				wantEqual(t, page.May, overview.Rights{Transfer: mayAct, All: true})
+				wantEqual(t, page.Chosen.MayRelease, mayAct)
+			}
+		}
+		assert.NoError(t, closeServer(t.Context(), s))
+		wantEqual(t, get(s.Handler(), "/v1/overview").Code, http.StatusServiceUnavailable)
+		wantEqual(t, s.service.Usage.Total(usage.Followers), 0)
+	})
+}
+
+func TestMountedClientsHaveTheirOwnQuotas(t *testing.T) {
+	s := serverFor(t, &fakeNode{}, fixture{})
+	s.service.Usage.Of("127.0.0.1").Add(usage.Requests, usage.RequestsMax)
+	w := getMounted(s, "/v1/locks")
+	require.True(t, strings.Contains(w.Body.String(), "127.0.0.1"), w.Body.String())
+	wantEqual(t, w.Header().Get("Connection"), "close")
+	w = httptest.NewRecorder()
+	s.ReadOnly(false).ServeHTTP(w, httptest.NewRequest("HEAD", "/healthz", nil))
+	wantEqual(t, w.Code, http.StatusOK)
+}

@@ -1,0 +1,142 @@
+package web
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"net/http"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/serving/usage"
+	"github.com/lockd-io/lockd/internal/testing/accesstest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+func wantEqual[T any](t *testing.T, got, want T) {
+	t.Helper()
+	if diff := cmp.Diff(want, got, cmp.Exporter(func(reflect.Type) bool { return true })); diff != "" {
+		t.Errorf("-want +got:\n%s", diff)
+	}
+}
+
+func TestResponseHeaders(t *testing.T) {
+	n, _ := newOperated(t)
+	n.view = backend.View{Index: 12, Jobs: []api.JobView{{Job: &api.Job{Name: "x"}}}}
+	o := n.options()
+	o.SubHandler = fakeSubHandler{}
+	s := serverFor(t, &n.fakeNode, o)
+	for _, c := range []struct{ request, header, want string }{
+		{"GET /v1/status", "", "Content-Security-Policy: default-src 'none'"},
+		{"GET /v1/status", "", "Cross-Origin-Resource-Policy: same-origin"},
+		{"GET /ui", "X-Forwarded-Proto: https", "X-Frame-Options: DENY"},
+		{"GET /ui", "X-Forwarded-Proto: https", "Referrer-Policy: no-referrer"},
+		{"GET /ui", "X-Forwarded-Proto: https", "Cross-Origin-Opener-Policy: same-origin"},
+		{"GET /v1/locks", "", "Content-Type: " + typeJSON},
+		{"GET /v1/locks", "", "Lockd-Applied-Index: 12"},
+		{"GET /v1/jobs", "", "Content-Type: " + typeJSON},
+		{"GET /v1/jobs/x", "", "Lockd-Applied-Index: 12"},
+		{"GET /v1/stream", "", "Upgrade: lockd"},
+		{"GET /v1/leader", "", "Allow: POST"},
+		{"POST /v1/leader", "", "Connection: close"},
+		{"GET /v1/status", "User-Agent: Mozilla/5.0", "Connection: close"},
+		{"GET /healthz", "User-Agent: Mozilla/5.0", "Content-Type: " + typeText},
+		{"GET http://localhost/guest/x", "Origin: null", "Connection: close"},
+	} {
+		method, url, _ := strings.Cut(c.request, " ")
+		name, want, _ := strings.Cut(c.want, ": ")
+		if w := served(t.Context(), s, method, url, c.header); w.Header().Get(name) != want {
+			t.Errorf("%+v: %d %v", c, w.Code, w.Header())
+		}
+	}
+	s.service.Guard = accesstest.Open(t, "identities: []\n")
+	wantEqual(t, get(s.Handler(), "/v1/status").Header().Get("WWW-Authenticate"), `Bearer realm="lockd"`)
+}
+
+func TestForeignPagesLearnWhichOptionAllowsThem(t *testing.T) {
+	_, s := newOperated(t)
+	gone, cancel := context.WithCancel(t.Context())
+	cancel() // ends a stream that is wrongly served
+	for _, url := range []string{"http://localhost/v1/events", "http://localhost/v1/overview", "http://other.example/"} {
+		for _, header := range []string{"Origin: http://other.example", "Sec-Fetch-Site: cross-site"} {
+			body := served(gone, s, "GET", url, header).Body.String()
+			if !strings.Contains(body, "--external-url") || !strings.Contains(body, "HTTP.ExternalURLs") {
+				t.Errorf("%s with %s: %s", url, header, body)
+			}
+		}
+	}
+}
+
+func TestOutcomesHaveHTTPStatuses(t *testing.T) {
+	s := serverFor(t, &fakeNode{}, fixture{})
+	for err, want := range map[error]int{
+		outcome(nil, api.Result{Status: api.StatusLate}, nil):                    503,
+		outcome(nil, api.Result{Status: api.StatusSessionGone}, nil):             404,
+		outcome(nil, api.Result{}, backend.ErrNotAcquired):                       409,
+		operatorError(context.DeadlineExceeded):                                  504,
+		operatorError(errors.Join(backend.ErrRefused, context.DeadlineExceeded)): 409,
+		context.Canceled: 503,
+	} {
+		if got := s.toHTTPError(http.Header{}, "/", err).status; got != want {
+			t.Errorf("%v: %d, want %d", err, got, want)
+		}
+	}
+}
+
+func TestHandlerPanicIsCounted(t *testing.T) {
+	s := serverFor(t, &fakeNode{}, fixture{SubHandler: fakeSubHandler{func(http.ResponseWriter, *http.Request) {
+		panic("a bug")
+	}}})
+	defer func() {
+		wantEqual[any](t, recover(), http.ErrAbortHandler)
+		wantEqual(t, s.service.Panics.Total(), 1)
+		wantEqual(t, s.service.Usage.Total(usage.Requests), 0)
+	}()
+	get(s.Handler(), "/guest/x")
+}
+
+// An idleLog has no events after index 7.
+type idleLog struct{ fakeNode }
+
+func (*idleLog) Watch(context.Context, string, api.Index) iter.Seq2[backend.Events, error] {
+	return func(yield func(backend.Events, error) bool) {
+		idle := backend.Events{Index: 7, Cluster: "c1"}
+		for range 2 {
+			if !yield(idle, nil) {
+				return
+			}
+		}
+		yield(backend.Events{}, backend.ErrUnavailable)
+	}
+}
+
+func TestIdleEventStream(t *testing.T) {
+	s, err := newServer(new(idleLog), fixture{})
+	require.NoError(t, err)
+	w := get(s.Handler(), "/v1/events")
+	wantEqual(t, w.Body.String(), ": events\nid: 7\n\n: still here\n\n")
+	wantEqual(t, w.Header().Get("Content-Type"), typeEvents)
+	wantEqual(t, w.Header().Get("Lockd-Cluster-Id"), "c1")
+}
+
+func TestUpgradeNamesOnlyASettledCluster(t *testing.T) {
+	for _, awaits := range []bool{false, true} {
+		s := serverFor(t, &fakeNode{status: admin.Status{ClusterID: "c1", AwaitsBackup: awaits}}, fixture{})
+		wantEqual(t, strings.Contains(s.upgradeResponse(), "\r\nLockd-Cluster: c1\r\n"), !awaits)
+	}
+}
+
+func TestLockHidesUnreadableNames(t *testing.T) {
+	n := &fakeNode{view: backend.View{Locks: []api.LockView{{Name: "mine/a", WaitChain: []api.Link{{Name: "hidden"}}}}}}
+	s := serverFor(t, n, fixture{})
+	require.True(t, strings.Contains(get(s.Handler(), "/v1/locks/mine%2Fa").Body.String(), "hidden"), "no chain")
+	s.service.Guard = accesstest.Open(t, "identities: []\nanyone: [{prefix: mine/, rights: [read]}]\n")
+	w := get(s.Handler(), "/v1/locks/mine%2Fa")
+	require.True(t, w.Code == http.StatusOK && !strings.Contains(w.Body.String(), "hidden"), w.Body.String())
+}

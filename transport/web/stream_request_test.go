@@ -1,0 +1,112 @@
+package web
+
+import (
+	"bufio"
+	"io"
+	"net"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/internal/serving/usage"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+func TestStreamLinesBecomeCommands(t *testing.T) {
+	for fields, want := range map[string]api.Command{
+		`"op":"renew"`:                                 {Op: api.OpRenew},
+		`"op":"abandon","target":6`:                    {Op: api.OpAbandon, Target: 6},
+		`"op":"extend","grant":"6","max_hold_ms":1000`: {Op: api.OpExtend, Grant: 6, MaxHold: api.Second},
+		`"op":"acquire","locks":[{"name":"a","mode":"shared"}],"owner":"o","wait_ms":1000,"within":["6"]`: {
+			Op: api.OpAcquire, Specs: []api.LockSpec{backend.Shared("a")}, Owner: "o", Wait: api.Second,
+			Within: []api.GrantRef{{Session: 7, Grant: 6, Proof: 8}}, Detect: true,
+		},
+	} {
+		var q streamRequest
+		require.NoError(t, decodeLine([]byte(`{"id":5,"mark":4,"seen":3,`+fields+`}`), &q))
+		got, err := q.command(7, 8)
+		require.NoError(t, err)
+		want.Session, want.Incarnation = 7, firstIncarnation
+		want.Seq, want.Mark = 5, 4
+		want.Seen = 3
+		wantEqual(t, got, want)
+	}
+}
+
+func TestEventsBecomeStreamLines(t *testing.T) {
+	for want, o := range map[string]api.Outcome{
+		`{"event":"other","seen":2,"stamp":"0000000000000010"}`: {Kind: api.OutcomeRecall},
+		`{"event":"lost","seen":2,"status":"max_hold","error":"its max hold expired","stamp":"0000000000000010"}`: {
+			Kind: api.OutcomeLoss, Result: api.Result{Status: api.StatusMaxHold},
+		},
+		`{"event":"lost","seen":2,"status":"forced","error":"an operator released it","stamp":"0000000000000010"}`: {
+			Kind: api.OutcomeLoss, Result: api.Result{Status: api.StatusForced},
+		},
+	} {
+		o.Event, o.Result.At = 2, 0x10
+		wantEqual(t, string(encode(newEventMessage(&o))), want)
+	}
+}
+
+func TestStreamSaysWhyItEnds(t *testing.T) {
+	opening, renewal := api.Key{Class: api.ClassNonce}, api.Key{Class: api.ClassRenewal, Seq: 1}
+	for want, end := range map[string]func(*sessionStream){
+		"error retry":      func(st *sessionStream) { st.Respond(opening, api.Result{}, backend.ErrUnavailable) },
+		"error forbidden":  func(st *sessionStream) { st.Respond(renewal, api.Result{}, &access.Denied{Identity: "app"}) },
+		"ended no_session": func(st *sessionStream) { st.Respond(renewal, api.Result{Status: api.StatusFenced}, nil) },
+		"ended closed": func(st *sessionStream) {
+			st.Event(&api.Outcome{Kind: api.OutcomeEnded, Result: api.Result{Status: api.StatusOK}})
+		},
+	} {
+		st, _, _ := newMeteredStream(t)
+		end(st)
+		st.Event(lossEvent(1)) // nothing follows the last message
+		last := st.out[len(st.out)-1]
+		wantEqual(t, last.Event+" "+last.Status, want)
+	}
+}
+
+func TestLongStreamLinesAreCharged(t *testing.T) {
+	st, _, table := newMeteredStream(t)
+	line := strings.Repeat("x", 10_000) + "\n"
+	in := bufio.NewReader(strings.NewReader(line + line))
+	got, err := st.readLine(in)
+	require.NoError(t, err)
+	wantEqual(t, string(got), line)
+	wantEqual(t, table.Total(usage.UnreadBytes), 0)
+	st.who.Usage().Add(usage.UnreadBytes, 1<<20)
+	_, err = st.readLine(in)
+	require.True(t, err != nil, "a long line was read beyond the quota")
+}
+
+func TestStalledConnectionsEnd(t *testing.T) {
+	const upgrade = "GET /v1/stream HTTP/1.1\r\nHost: node\r\nConnection: Upgrade\r\nUpgrade: lockd\r\n\r\n"
+	for sent, want := range map[string]time.Duration{
+		"GET /healthz HTTP/1.1\r\nHost: node\r\n\r\n": idleTimeout,
+		"POST /v1/sessions HTTP/1.1\r\nHost: node\r\nContent-Type: application/json\r\n" +
+			"Content-Length: 2\r\n\r\n{": headerTimeout,
+		upgrade:                               headerTimeout,
+		upgrade + strings.Repeat(" ", 10_000): writeTimeout,
+		upgrade + openLine(1, "") + "\n":      idleTimeout,
+		upgrade + "{}\n":                      streamLinger,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ts := newTestServer(t, newBackend(t))
+			l := &pipes{conns: make(chan net.Conn), closed: make(chan struct{})}
+			go func() { _ = ts.Serve(l) }()
+			client, _ := l.dial(t.Context(), "", "")
+			defer client.Close()
+			began := time.Now()
+			require.NoError(t, client.SetDeadline(began.Add(time.Hour)))
+			go func() { _, _ = io.WriteString(client, sent) }()
+			_, _ = io.Copy(io.Discard, client)
+			if got := time.Since(began).Truncate(time.Second); got != want {
+				t.Errorf("%.120q: closed after %v, want %v", sent, got, want)
+			}
+		})
+	}
+}
