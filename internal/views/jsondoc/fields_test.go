@@ -20,7 +20,8 @@ func wantJSON(t *testing.T, document any, want string) {
 	t.Helper()
 	text, err := json.Marshal(document)
 	require.NoError(t, err)
-	if want = strings.NewReplacer("\n", "", "\t", "").Replace(want); string(text) != want {
+	want = strings.NewReplacer("\n", "", "\t", "").Replace(want)
+	if string(text) != want {
 		t.Errorf("got\n%s, want\n%s", text, want)
 	}
 }

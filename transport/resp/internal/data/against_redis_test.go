@@ -71,7 +71,11 @@ func TestAgainstRedis(t *testing.T) {
 		if all, is := got.([]any); is && name == "smembers" { // in any order
 			got, want = sortedWords(all), sortedWords(want.([]any))
 		}
-		if name == "incrbyfloat" { // Redis prints excess digits
+		if name == "incrbyfloat" { // Redis adds long doubles, so the last digits can differ
+			if !reflect.DeepEqual(got, want) { // later commands, such as STRLEN, would see them
+				client.Del(context.Background(), command[1])
+				w.Run(t, "del", command[1])
+			}
 			got, want = rounded(got), rounded(want)
 		}
 		if !reflect.DeepEqual(got, want) && !(strings.Contains(name, "ttl")) {
