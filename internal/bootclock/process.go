@@ -1,5 +1,5 @@
-// Package bootclock reads the time since boot, so that a process whose host was suspended notices that
-// its leases have expired.
+// Package bootclock reads the time since boot, so that a process whose host was suspended notices
+// that its leases have expired.
 package bootclock
 
 import "time"

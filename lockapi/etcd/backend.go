@@ -57,7 +57,8 @@ var _ backend.Backend = (*Backend)(nil)
 func newBackend(client *clientv3.Client, prefix string) *Backend {
 	ctx, cancel := context.WithCancel(context.Background())
 	b := &Backend{
-		client: client, leases: clientv3.RetryLeaseClient(client), prefix: prefix, process: rand.Text(), now: bootclock.System(),
+		client: client, leases: clientv3.RetryLeaseClient(client), prefix: prefix, process: rand.Text(),
+		now: bootclock.System(),
 		ctx: ctx, cancel: cancel,
 		calls: make(map[api.Key]*call), opened: make(map[api.Nonce]api.SessionID),
 		sessions: make(map[api.SessionID]*session), fenced: make(map[api.SessionID]bool), names: make(map[string]*name),
