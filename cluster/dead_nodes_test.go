@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -99,4 +100,11 @@ func TestWaiterFromBeforeAnUpgradeIsSkipped(t *testing.T) {
 	})
 	disconnect()
 	w.awaitWaiters(only, 0, 1)
+}
+
+// A leader has no stream to itself, but must not report its own waiters.
+func TestLeaderCountsItselfAsLive(t *testing.T) {
+	only := newTestCluster(t, 1, nil).leader()
+	live, _ := only.liveTags()
+	require.True(t, slices.Contains(live, only.attachNonce().Lo&nodeBits), "the leader's own sessions count as dead")
 }

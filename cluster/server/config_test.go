@@ -2,8 +2,12 @@ package server
 
 import (
 	"net/http/httptest"
+	"os"
 	"slices"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -44,4 +48,24 @@ func TestOptionsReachTheNodeAndProtocols(t *testing.T) {
 	require.True(t, status.Condition.Policy != "", "the status lacks the policy's hash")
 	until := s.counts(t.Context())[0].(counts).Until
 	require.True(t, until.Equal(c.Node.Credentials.Until()), "the metrics lack the certificate's expiry")
+}
+
+func TestStatusReportsAPolicyThatFailsToReload(t *testing.T) {
+	t.Parallel()
+	c := alone(t, Config{PolicyFile: readerPolicy(t)})
+	s := new(Server)
+	synctest.Test(t, func(t *testing.T) { // the guard polls its file
+		require.NoError(t, s.openGuard(&c))
+		defer s.guard.Close()
+		require.NoError(t, os.Remove(c.PolicyFile))
+		time.Sleep(time.Minute)
+	})
+	require.NoError(t, s.openNode(&c))
+	t.Cleanup(func() {
+		_ = s.node.Close()
+		_ = s.port.Close()
+	})
+	status, err := s.node.Status(t.Context())
+	require.NoError(t, err)
+	require.True(t, strings.Contains(status.Condition.Files, "policy"), "the status lacks the policy's failure")
 }

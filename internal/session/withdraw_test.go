@@ -63,3 +63,33 @@ func TestWithdrawalLeavesNoState(t *testing.T) {
 		})
 	}
 }
+
+// releaseRecorder records the releases that a session sends.
+type releaseRecorder struct {
+	backend.Backend
+	releases []api.Command
+}
+
+func (b *releaseRecorder) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	if c.Op == api.OpRelease {
+		b.releases = append(b.releases, c)
+	}
+	return b.Backend.Do(ctx, c)
+}
+
+// The application never got the grant, so its MinHold must not block others.
+func TestCancelJustAfterTheGrantVoidsIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &releaseRecorder{Backend: &renewing{status: api.StatusOK}}
+		s := testSession(t, b)
+		a := newPendingAcquire(t.Context(), s.client, &Request{Spec: backend.Exclusive("x")}, true)
+		_, err := s.issue(t.Context(), &a.cmd, a, Ordinary)
+		require.NoError(t, err)
+		s.settle(a, api.Result{Status: api.StatusOK, Grant: 9})
+		_ = s.withdraw(t.Context(), a, context.Canceled)
+		s.tasks.Wait()
+		if len(b.releases) != 1 || b.releases[0].Grant != 9 || !b.releases[0].Void {
+			t.Errorf("got %+v, want one void release of grant 9", b.releases)
+		}
+	})
+}

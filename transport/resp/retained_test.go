@@ -2,12 +2,13 @@ package resp
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/testing/require"
-	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
 // State that idle connections retain is charged to their identity for exactly as long as they
@@ -23,30 +24,33 @@ func TestRetainedStateIsCharged(t *testing.T) {
 		{"anything, and a reset", "HELLO 3", "SUBSCRIBE c" + strings.Repeat("x", 500) + "%d", "RESET"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s, address := serveBackend(t, mem.New(), options{})
-			table := s.service.Usage.WithLimit(usage.UnreadBytes, limit)
-			refused := false
-			for conns := 0; !refused; conns++ {
-				client := dial(t, address)
-				client.ask(c.before)
-				for i := range 100 {
-					if got := client.ask(fmt.Sprintf(c.line, i)); strings.Contains(got, "quota") {
-						refused = true
-						break
+			withTwoNodes(t, func(n *twoNodes) {
+				t := n.t
+				table := n.server.service.Usage.WithLimit(usage.UnreadBytes, limit)
+				refused := false
+				for conns := 0; !refused; conns++ {
+					client := n.here()
+					client.ask(c.before)
+					for i := range 100 {
+						if got := client.ask(fmt.Sprintf(c.line, i)); strings.Contains(got, "quota") {
+							refused = true
+							break
+						}
+					}
+					if conns > limit/(50<<10) {
+						t.Fatalf("%d connections have 50 KiB each, and %d bytes are counted", conns, table.Total(usage.UnreadBytes))
+					}
+					if refused || conns == 0 {
+						synctest.Wait()
+						before := table.Total(usage.UnreadBytes)
+						client.ask(c.after)
+						// Its replies also count until the node has written them.
+						go func() { _, _ = io.Copy(io.Discard, client.Conn) }()
+						synctest.Wait()
+						require.True(t, table.Total(usage.UnreadBytes) < before, c.after+" returns no quota")
 					}
 				}
-				if conns > limit/(50<<10) {
-					t.Fatalf("%d connections have 50 KiB each, and %d bytes are counted", conns, table.Total(usage.UnreadBytes))
-				}
-				if refused || conns == 0 {
-					before := table.Total(usage.UnreadBytes)
-					client.ask(c.after)
-					// Its replies also count until the node has written them.
-					require.Eventually(t, "fewer bytes to be counted after "+c.after, func() bool {
-						return table.Total(usage.UnreadBytes) < before
-					})
-				}
-			}
+			})
 		})
 	}
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { ForbiddenError, LockLostError, NotAcquiredError } from '../src/index.js';
+import { ForbiddenError, LockLostError, LockManager, NotAcquiredError } from '../src/index.js';
 import { Script, track } from './script.js';
 
 const WINDOW = 1024;
@@ -193,4 +193,10 @@ scripted('a name without holders is locked if something else blocks it', async n
   const locked = track(node.client.lock('a').isLocked());
   await node.respond(await node.next('inspect'), { lock: { holders: [], blocker: {} } });
   assert.equal(locked.value, true);
+});
+
+scripted('several locks together have their shortest max hold', async node => {
+  const locks = [10_000, undefined, 5000, 7000].map((maxHold, i) => node.client.lock(`l${i}`, { maxHold }));
+  track(new LockManager(node.client).acquireAll(locks));
+  assert.equal((await node.next('acquire')).max_hold_ms, 5000);
 });

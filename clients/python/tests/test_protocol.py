@@ -79,6 +79,19 @@ class ProtocolTest(unittest.TestCase):
         self.receive(event="opened", session="7")
         self.assertEqual(self.sent(), [])
 
+    def test_message_split_across_reads(self):
+        request = self.request()
+        response = dict(id=request.id, status="ok", at_ms=self.ms(), grant="9", tokens=["5"], count=1)
+        for byte in json.dumps(response).encode() + b"\n":
+            self.engine.receive(bytes([byte]))
+        self.assertEqual(request.value.id, "9")
+
+    def test_all_rejects_a_part_with_a_max_hold(self):
+        client = lockd.Client("127.0.0.1:1")
+        self.addCleanup(client.close)
+        with self.assertRaisesRegex(lockd.Invalid, "without a max_hold"):
+            client.all(["a", client.lock("b", max_hold=5)], max_hold=10)
+
     def test_lease_counts_from_the_first_attempt(self):
         request = self.request()
         self.time += 1
