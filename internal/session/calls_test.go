@@ -95,6 +95,7 @@ func TestOnlyReleasesOutlastARejection(t *testing.T) {
 		respondOnce(h.line, 0, lockapi.ErrUnsupported)
 		require.ErrorIs(t, call(), lockapi.ErrUnsupported)
 		require.NoError(t, call(), "the second call")
+		synctest.Wait() // a rejected upgrade probes its grant in the background
 		h.WantSettled(h.client, h.line)
 	})
 	forCalls(t, "Downgrade", func(t *testing.T, h holder, call func() error) {
