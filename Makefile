@@ -14,7 +14,7 @@ CORE := ./cluster ./internal/session ./lockapi
 CONCURRENT := ./cluster/... ./cmd/... ./internal/... ./lockapi/... ./transport/... ./test/scenarios ./jepsen/workload
 
 .PHONY: build run install test test-full test-race test-system jepsen faults fuzz bench nightly
-.PHONY: lint fmt proto deps package release clean help
+.PHONY: compile-race lint fmt proto deps package release clean help
 
 build: ## build bin/lockd
 	@.ci/build bin/lockd ./cmd/lockd
@@ -27,7 +27,7 @@ install: ## install lockd in Go's bin directory
 
 test test-full test-race test-system jepsen: export TEST_LOCKD = $(CURDIR)/bin/lockd
 # The compiler, the linter and the tests are faster with more memory.
-test test-full test-race lint deps: export GOGC ?= 400
+test test-full test-race compile-race lint deps: export GOGC ?= 400
 
 test: build ## unit and in-process tests; needs no root and no other servers
 	$(GOTESTSUM) -- -short $(TESTFLAGS) ./... $(ARGS)
@@ -47,6 +47,10 @@ test-race: export GORACE = atexit_sleep_ms=10 suppressions=$(CURDIR)/.ci/races
 test-race: build ## the concurrent packages under the race detector; needs a C compiler
 	$(GOTESTSUM) -- -race -vet=off -run=Beside ./fsm $(ARGS)
 	$(GOTESTSUM) -- -race -vet=off -p=3 -parallel=6 -timeout=30m $(CONCURRENT) $(ARGS)
+
+# Only compiles, so that CI can do that while other tests wait.
+compile-race:
+	go list -race -test -deps -export ./fsm $(CONCURRENT) >/dev/null
 
 test-system: build ## real processes under kills, pauses and partitions (root; make deps)
 	$(GOTESTSUM) -- -tags=system -vet=off -count=1 -parallel=8 -timeout=40m \
