@@ -54,7 +54,7 @@ export function startNodes(addresses, ...flags) {
     for await (const line of createInterface({ input: child.stdout })) {
       if (!line.startsWith('ready ')) continue;
       [child, child.stdout, child.stderr].forEach(handle => handle.unref());
-      return { address, kill: signal => child.kill(signal) };
+      return { address, pid: child.pid, kill: signal => child.kill(signal) };
     }
     assert.fail(`the node exited:\n${log}`);
   }));
