@@ -55,10 +55,7 @@ func TestPolicyChangesUnderClients(t *testing.T) {
 			return (err == nil) == (right == "acquire")
 		})
 		want := map[string]string{"acquire": "+OK", "read": "-NOPERM"}[right]
-		got := "-TRYAGAIN"
-		for strings.HasPrefix(got, "-TRYAGAIN") { // the node was paused and did not execute it
-			got = redis(fmt.Sprintf("SET app/r%d v NX PX 60000", round))
-		}
+		got := retryLate(t, func() string { return redis(fmt.Sprintf("SET app/r%d v NX PX 60000", round)) })
 		if !strings.HasPrefix(got, want) {
 			t.Errorf("round %d: Redis replies %q, want %s", round, got, want)
 		}

@@ -11,7 +11,6 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -188,19 +187,13 @@ func TestCachedLockInEveryProtocol(t *testing.T) {
 // waiting. They retry requests that a node on a busy host has rejected as late.
 func triesOf(t *testing.T, n *node, tokenFile, token string) map[string]func(name string) bool {
 	bearer := "Authorization: Bearer " + token
-	output := func(args ...string) (out string) {
-		for range 20 {
+	output := func(args ...string) string {
+		return retryLate(t, func() string {
 			cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
 			cmd.Env = append(os.Environ(), "LOCKD_ENDPOINTS="+n.Address, "LOCKD_TOKEN_FILE="+tokenFile)
 			text, _ := cmd.CombinedOutput()
-			out = fmt.Sprintf("%s#exit %d", text, cmd.ProcessState.ExitCode())
-			if !regexp.MustCompile(`"late"|TRYAGAIN`).MatchString(out) {
-				break
-			}
-			t.Log(out)
-			time.Sleep(250 * time.Millisecond) // between attempts
-		}
-		return out
+			return fmt.Sprintf("%s#exit %d", text, cmd.ProcessState.ExitCode())
+		})
 	}
 	http := func(path, body string, headers ...string) bool {
 		args := curlArgs(n, path, body, append([]string{bearer}, headers...)...)

@@ -13,12 +13,12 @@ import (
 )
 
 // curl posts JSON and returns the HTTP status and the response. "-X" and a method can follow the
-// headers. It retries a request that a paused node rejected as late.
+// headers. It retries a request that a stalled node rejected as late, as clients must.
 func curl(t *testing.T, n *node, path, body string, headers ...string) (status string, answer map[string]any) {
 	t.Helper()
-	require.Eventually(t, path+" is not too late", func() bool {
+	retryLate(t, func() string {
 		status, answer = curlOnce(t, n, path, body, headers...)
-		return answer["code"] != "late"
+		return fmt.Sprint(answer)
 	})
 	return status, answer
 }

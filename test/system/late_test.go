@@ -18,6 +18,27 @@ import (
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 )
 
+// isLate reports whether a response rejects a request as late. TRYAGAIN or status 503 alone would
+// also match an outage.
+func isLate(response string) bool {
+	return strings.Contains(response, "expired before it was executed")
+}
+
+// retryLate sends a request until it is not rejected as late, and returns the last response.
+// Clients must do the same: a node that has stalled, as on a busy host, rejects requests for a
+// second, and they have no effect.
+func retryLate(t *testing.T, send func() string) string {
+	t.Helper()
+	const retriesMax = 5 // more stalls in a row are an outage
+	response := send()
+	for retries := 0; isLate(response) && retries < retriesMax; retries++ {
+		t.Logf("retrying after %s", response)
+		time.Sleep(time.Second) // an earlier retry would be rejected for the same stall
+		response = send()
+	}
+	return response
+}
+
 // redisClientTimeout is how long Redis clients wait for a reply before they retry.
 const redisClientTimeout = 3 * time.Second
 
@@ -101,7 +122,7 @@ func TestStoppedNodeExecutesNothingLate(t *testing.T) {
 			slow.Signal(syscall.SIGCONT)
 			for what, answer := range late {
 				if a := answer(); !strings.HasPrefix(a, "-TRYAGAIN ") && !strings.HasPrefix(a, "HTTP/1.1 503 ") &&
-					!strings.Contains(a, "expired before it was executed") {
+					!isLate(a) {
 					t.Errorf("the late %s got %q", what, a)
 				}
 			}
