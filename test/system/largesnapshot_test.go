@@ -22,21 +22,13 @@ var largeState = flag.Int("state", 16, "MiB of state in TestSnapshotWhileANodeIs
 
 // One node is down, and another is so far behind that it needs a full snapshot. The leader keeps
 // its leadership during the install, although only the installing node can confirm it, and locking
-// then resumes. A busy host can also cause an election, but not every time.
+// then resumes.
 func TestSnapshotWhileANodeIsDown(t *testing.T) {
-	for range 3 {
-		if installWhileANodeIsDown(t) {
-			return
-		}
-	}
-	t.Error("each time there was an election")
-}
-
-// installWhileANodeIsDown reports whether the leader kept its leadership.
-func installWhileANodeIsDown(t *testing.T) bool {
-	t.Helper()
+	// A stall of a busy host must not cause an election. Only a large -state then takes longer to
+	// install; TestLeaderStaysWhileAFollowerInstallsASnapshot in package cluster forces that case.
+	const heartbeatTimeout = "3s"
 	c := startCluster(t, "--log-level", "info", "--snapshot-bytes", fmt.Sprint(*largeState<<20/4*3),
-		"--trailing-logs", "1")
+		"--trailing-logs", "1", "--heartbeat-timeout", heartbeatTimeout)
 	leader, others := c.leader(), c.followers()
 	behind, down := others[0], others[1]
 	behind.Kill()
@@ -69,13 +61,11 @@ func installWhileANodeIsDown(t *testing.T) bool {
 	t.Logf("installed %v after the start of the node; most memory: leader %s, installing node %s",
 		took.Round(10*time.Millisecond), peak(t, leader), peak(t, behind))
 	if after.Leader != before.Leader || after.Term != before.Term {
-		t.Logf("%s led in term %d before, %s in term %d after", before.Leader, before.Term, after.Leader, after.Term)
-		return false
+		t.Errorf("%s led in term %d before, %s in term %d after", before.Leader, before.Term, after.Leader, after.Term)
 	}
 	if n := behind.logged("snapshot restored"); n != 1 {
 		t.Errorf("it was installed %d times", n)
 	}
-	return true
 }
 
 // holdMany acquires and holds locks whose names total the given size.
