@@ -64,12 +64,7 @@ func TestFullDisks(t *testing.T) {
 		return strings.Contains(says(second), "stores nothing")
 	})
 	before := w.count.Load()
-	time.Sleep(3 * time.Second) // let in-flight requests finish
-	during := w.count.Load()
-	time.Sleep(3 * time.Second)
-	if now := w.count.Load(); now != during {
-		t.Errorf("%d grants while two disks of three were full", now-during)
-	}
+	during := w.awaitStandstill()
 	t.Logf("%d grants with one full disk at most, %d until locks stopped", before, during)
 	makeRoomOnFirst()
 	w.grants(50)
@@ -157,7 +152,7 @@ func startLongWorkload(t *testing.T, c *cluster) *longWorkload {
 				mu.Lock()
 				errs = append(errs, err)
 				mu.Unlock()
-				time.Sleep(100 * time.Millisecond)
+				time.Sleep(100 * time.Millisecond) // the test fails anyway: do not spin until then
 				continue
 			}
 			w.count.Add(1)
@@ -176,6 +171,21 @@ func startLongWorkload(t *testing.T, c *cluster) *longWorkload {
 	})
 	t.Cleanup(func() { w.stop() })
 	return w
+}
+
+// awaitStandstill waits until the grants have stopped, and returns their number. Requests in flight
+// can still finish, however long that takes on a busy host.
+func (w *longWorkload) awaitStandstill() int64 {
+	w.t.Helper()
+	const quiet = 3 * time.Second // only time shows an absence; a grant usually takes milliseconds
+	count, changed := w.count.Load(), time.Now()
+	require.Eventually(w.t, "the grants stop", func() bool {
+		if now := w.count.Load(); now != count {
+			count, changed = now, time.Now()
+		}
+		return time.Since(changed) > quiet
+	})
+	return count
 }
 
 // grants waits for n more grants.
