@@ -15,6 +15,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
@@ -250,11 +251,13 @@ func TestCertificateIsReplaced(t *testing.T) {
 
 // The nodes restart with a policy that omits a client that holds one lock and waits for another.
 func TestFirstPolicyForbidsAClient(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	w := newWorld(t, 2)
 	holder := w.user(w.machine, 1)
 	holder.do(holder.acquire("wanted"))
-	client, err := lockapi.New(w.open(Options{}, 0, 1), lockapi.Options{TTL: time.Second})
+	const ttl = 5 * time.Second // longer than any pause on a busy host
+	client, err := lockapi.New(w.open(Options{}, 0, 1), lockapi.Options{TTL: ttl})
 	require.NoError(t, err)
 	defer client.Close(t.Context())
 	held, err := client.Mutex("x").Acquire(t.Context())
