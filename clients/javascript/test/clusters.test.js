@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync } from 'node:fs';
 import test from 'node:test';
 import { InvalidError, NotAcquiredError, UnavailableError } from '../src/index.js';
 import { clientFor, freeAddress, startNodes, until } from './world.js';
@@ -20,13 +19,6 @@ test('clients with endpoints of two clusters choose the same one, and stay there
     return warning.mock.callCount() > 0 && candidate;
   });
   await assert.rejects(lock.acquire({ timeout: 0 }), NotAcquiredError);
-  node.kill('SIGSTOP');
-  await until(() => isStopped(node.pid)); // otherwise the node can still queue the next acquire
+  await node.pause(); // otherwise the node can still queue the next acquire
   await assert.rejects(lock.acquire({ timeout: 3000 }), UnavailableError).finally(() => node.kill('SIGCONT'));
 });
-
-/** Reports whether every thread of a process has stopped. */
-function isStopped(pid) {
-  const threads = `/proc/${pid}/task`;
-  return readdirSync(threads).every(id => /^State:\s+T/m.test(readFileSync(`${threads}/${id}/status`, 'utf8')));
-}

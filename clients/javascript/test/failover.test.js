@@ -88,7 +88,7 @@ for (const signal of ['SIGSTOP', 'SIGKILL']) {
     await untilWaiters(address, signal, 1);
     const second = clientFor(t, address).lock(signal).run(() => order.push('second'));
     await untilWaiters(address, signal, 2);
-    nodes[0].kill(signal);
+    await (signal === 'SIGSTOP' ? nodes[0].pause() : nodes[0].kill(signal));
     // The waiter reconnects first, because one that is still away could be skipped. Without these
     // requests, the clients would detect a paused node only at their next renewal.
     await Promise.all([lock.isLocked(), holding.isLocked()]);

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import http from 'node:http';
 import net from 'node:net';
 import { tmpdir } from 'node:os';
@@ -54,10 +54,18 @@ export function startNodes(addresses, ...flags) {
     for await (const line of createInterface({ input: child.stdout })) {
       if (!line.startsWith('ready ')) continue;
       [child, child.stdout, child.stderr].forEach(handle => handle.unref());
-      return { address, pid: child.pid, kill: signal => child.kill(signal) };
+      return { address, kill: signal => child.kill(signal), pause: () => pause(child) };
     }
     assert.fail(`the node exited:\n${log}`);
   }));
+}
+
+/** Stops a process and waits for all its threads, which can still respond after kill has returned. */
+async function pause(child) {
+  const threads = `/proc/${child.pid}/task`;
+  const isStopped = id => /^State:\s+T/m.test(readFileSync(`${threads}/${id}/status`, 'utf8'));
+  child.kill('SIGSTOP');
+  await until(() => readdirSync(threads).every(isStopped));
 }
 
 /** Returns a client for one test. */
