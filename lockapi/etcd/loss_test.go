@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/pause"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/storetest"
 	"github.com/lockd-io/lockd/lockapi"
@@ -57,7 +58,7 @@ func TestServersPaused(t *testing.T) {
 	require.NoError(t, err)
 	waiting := storetest.Queue(t, other.Mutex("x"))
 	for _, m := range s.members {
-		_ = m.process.Process.Signal(syscall.SIGSTOP)
+		require.NoError(t, pause.Processes(m.process.Process))
 	}
 	storetest.AwaitLost(t, g)
 	if isOver(waiting) {

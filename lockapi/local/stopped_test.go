@@ -17,6 +17,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/pause"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/local"
@@ -38,8 +39,7 @@ func stopWhileItCompacts(t *testing.T, c *exec.Cmd, b *local.Backend, dir string
 		if len(nextLogs(t, dir)) == 0 {
 			continue
 		}
-		require.NoError(t, c.Process.Signal(unix.SIGSTOP))
-		require.NoError(t, unix.Waitid(unix.P_PID, c.Process.Pid, nil, unix.WSTOPPED, nil))
+		require.NoError(t, pause.Processes(c.Process))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		_, err := b.Do(ctx, api.Command{Op: api.OpRead}) // it may have stopped with the order lock
 		cancel()

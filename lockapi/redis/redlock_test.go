@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/pause"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/storetest"
 	"github.com/lockd-io/lockd/lockapi"
@@ -44,7 +45,7 @@ func TestRedlockFailures(t *testing.T) {
 	kept, err := u.Mutex("kept").Acquire(ctx)
 	require.NoError(t, err)
 	all[0].stop()
-	all[1].signal(syscall.SIGSTOP) // it hangs
+	require.NoError(t, pause.Processes(all[1].process.Process)) // it hangs
 	other := storetest.User(t, urlOf(all), lockapi.Options{})
 	_, err = other.Mutex("kept").TryAcquire(ctx)
 	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "another client")
@@ -61,7 +62,7 @@ func TestRedlockFailures(t *testing.T) {
 		t.Errorf("without a majority: %v", err)
 	}
 	storetest.AwaitLost(t, kept) // by the client's clock
-	all[1].signal(syscall.SIGCONT)
+	require.NoError(t, all[1].process.Process.Signal(syscall.SIGCONT))
 	_, err = other.Mutex("kept").Acquire(ctx)
 	assert.NoError(t, err, "with a majority again")
 }

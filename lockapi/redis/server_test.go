@@ -4,7 +4,6 @@ package redis_test
 
 import (
 	"context"
-	"os"
 	"os/exec"
 	"strconv"
 	"strings"
@@ -14,7 +13,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/lockd-io/lockd/internal/testing/porttest"
-	"github.com/lockd-io/lockd/internal/testing/require"
 	_ "github.com/lockd-io/lockd/lockapi/redis"
 )
 
@@ -68,11 +66,6 @@ func (s *server) start() {
 func (s *server) stop() {
 	_ = s.process.Process.Kill()
 	_ = s.process.Wait()
-}
-
-func (s *server) signal(what os.Signal) {
-	s.t.Helper()
-	require.NoError(s.t, s.process.Process.Signal(what))
 }
 
 func (s *server) url() string { return "redis://" + s.address }

@@ -48,7 +48,7 @@ func TestHistoryUnderFaults(t *testing.T) {
 			time.Sleep(pause / 4)
 			servers.Boot(t, m)
 		} else {
-			m.Signal(syscall.SIGSTOP)
+			require.NoError(t, m.Pause())
 			time.Sleep(pause)
 			m.Signal(syscall.SIGCONT)
 		}

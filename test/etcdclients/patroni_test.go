@@ -43,7 +43,7 @@ func testPatroni(t *testing.T, s target) {
 		w.goOn(t)
 	}
 	_, leader := s.Roles(t)
-	leader.Signal(syscall.SIGSTOP)
+	require.NoError(t, leader.Pause())
 	s.Roles(t)
 	w.goOn(t)
 	leader.Signal(syscall.SIGCONT)

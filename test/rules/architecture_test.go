@@ -182,6 +182,7 @@ var layers = []layer{
 	{5, "internal/testing/logtest", nil},
 	{5, "internal/testing/testsize", nil},
 	{5, "internal/testing/porttest", nil},
+	{5, "internal/testing/pause", nil},
 	{45, "internal/testing/sessiontest", nil},
 	{45, "internal/testing/storetest", nil},
 	{5, "internal/testing/leaktest", []string{"go.uber.org/goleak"}},

@@ -85,7 +85,7 @@ func TestStoppedLeaderCostsNoSession(t *testing.T) {
 	k := holdLocks(c, testsize.Pick(6, 2))
 	leader := c.leader()
 	others := c.without(leader).nodes
-	leader.Signal(syscall.SIGSTOP)
+	leader.stop(t)
 	stopped := time.Now()
 	worked := 0
 	for ; time.Since(stopped) < electionTTL*3/2; worked++ {
@@ -111,7 +111,7 @@ func TestTTLAcrossElection(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "granted")
 		next := c.run(name, "--", "sh", "-c", "date +%s%N > "+file)
 		c.awaitWaiters(name, 1)
-		holder.Signal(syscall.SIGSTOP)
+		holder.stop(t)
 		var asked time.Time
 		var left time.Duration
 		require.Eventually(t, "a quarter of the TTL is left", func() bool {

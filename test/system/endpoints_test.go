@@ -79,7 +79,7 @@ func TestNameWithAnUnresponsiveAddress(t *testing.T) {
 	}
 	c.start()
 	first := token(t, "several.lk:7600", w.in(5)...)
-	c.nodes[0].Signal(syscall.SIGSTOP) // the second address, and perhaps the leader
+	c.nodes[0].stop(t) // the second address, and perhaps the leader
 	second := token(t, "several.lk:7600", w.in(5)...)
 	p := startIn(t, w.in(5), "status", "--endpoints", "several.lk:7600")
 	p.assertExit(t, 0)

@@ -183,7 +183,7 @@ func TestEtcdRightsAtANodeThatIsBehind(t *testing.T) {
 		}
 	}
 	lease := etcdLease(t, leads, alice)
-	behind.Signal(syscall.SIGSTOP)
+	behind.stop(t)
 	if status, answer := curl(t, leads, "/v3/lock/lock", fmt.Sprintf(`{"name":%q,"lease":%q}`, key("jobs"), lease),
 		alice); status != "200" {
 		t.Fatalf("alice does not get the lock: %s %v", status, answer)

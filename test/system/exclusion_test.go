@@ -214,7 +214,7 @@ func TestRunnerExclusion(t *testing.T) {
 		r.await("the next one waits", func() bool { return len(r.c.show(r.name()).Waiters) == 1 })
 		stopped := r.n%2 == 0
 		if stopped {
-			holder.Signal(unix.SIGSTOP)
+			holder.stop(r.T)
 		} else {
 			holder.Signal(unix.SIGKILL)
 		}

@@ -20,7 +20,7 @@ func TestWaiterBehindANodeThatHangs(t *testing.T) {
 	waiter := c.run("--ttl", "30m", "x", "--", "echo", "granted")
 	c.awaitWaiters("x", 1)
 	leader := c.leader() // both clients are attached to it
-	leader.Signal(syscall.SIGSTOP)
+	leader.stop(t)
 	defer leader.Signal(syscall.SIGCONT)
 	writeFile(t, done, "")
 	begun := time.Now()

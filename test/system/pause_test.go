@@ -70,7 +70,7 @@ func TestStoppedProgram(t *testing.T) {
 	renewed := lastLeaseEnd(t, holder).Add(testsize.Pick(2*pauseTTL, pauseTTL/2))
 	holder.Await(t, "several renewals", func() bool { return lastLeaseEnd(t, holder).After(renewed) })
 
-	holder.Signal(syscall.SIGSTOP)
+	holder.stop(t)
 	stopped := time.Now()
 	granted := grantedAfter(t, next, file)
 	leaseEnd := lastLeaseEnd(t, holder) // all of its output has arrived by now
@@ -122,7 +122,7 @@ func TestStoppedRun(t *testing.T) {
 
 	asked := time.Now()
 	earliest := asked.Add(c.expiresIn("stopped")) // or later, after another renewal
-	holder.Signal(syscall.SIGSTOP)
+	holder.stop(t)
 	stopped := time.Now()
 	granted := grantedAfter(t, next, file)
 	if granted.Before(earliest) {
@@ -143,7 +143,7 @@ func TestStaleLeaderShowsNothingOld(t *testing.T) {
 		_, _, release := c.holdingRun(name, "10s")
 		old := c.leader()
 		oldSession := c.show(name).Holders[0].Session
-		old.Signal(syscall.SIGSTOP)
+		old.stop(t)
 		reach := c.without(old).endpoints()
 		release()
 		poll(t, "the old hold is released", func() bool {

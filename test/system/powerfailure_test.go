@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -87,7 +86,7 @@ func TestPowerFailure(t *testing.T) {
 		})
 	}
 	require.Eventually(t, "enough grants", func() bool { return given.Load() >= testsize.Pick[int64](2000, 500) })
-	c.all().Signal(syscall.SIGSTOP)
+	require.NoError(t, c.all().Pause())
 	for _, d := range disks {
 		d.copy()
 	}

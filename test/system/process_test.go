@@ -3,7 +3,6 @@
 package system
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,7 +11,6 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -93,18 +91,10 @@ func start(t *testing.T, cmd *exec.Cmd) *process {
 	return &process{servers.LaunchCmd(t, cmd)}
 }
 
-// stop sends SIGSTOP and waits until every thread has stopped, which can take a while on a busy
-// host.
+// stop pauses the process until it gets SIGCONT.
 func (p *process) stop(t *testing.T) {
 	t.Helper()
-	p.Signal(syscall.SIGSTOP)
-	require.Eventually(t, "the process is stopped", func() bool {
-		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", p.PID()))
-		return err == nil && !slices.ContainsFunc(threads, func(path string) bool {
-			stat, _ := os.ReadFile(path)
-			return !bytes.Contains(stat, []byte(") T ")) // after the name
-		})
-	})
+	require.NoError(t, p.Pause())
 }
 
 // wait returns the exit code, or 128+n after signal n.

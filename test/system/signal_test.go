@@ -81,7 +81,7 @@ func TestSetUIDLoss(t *testing.T) {
 		holder := r.runAs(unprivileged, shortTTL)
 		command := r.command()
 		defer unix.Kill(-command, unix.SIGKILL)
-		r.c.all().Signal(unix.SIGSTOP)
+		require.NoError(r.T, r.c.all().Pause())
 		code := holder.wait(r.T)
 		r.c.all().Signal(unix.SIGCONT)
 		if text := holder.Stderr.String(); code != 74 || !strings.Contains(text, "MAY STILL RUN") {

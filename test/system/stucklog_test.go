@@ -97,10 +97,8 @@ func TestRunnerWithAStuckLog(t *testing.T) {
 			}
 		}
 	}
-	for _, n := range c.nodes {
-		n.Signal(syscall.SIGSTOP)
-		defer n.Signal(syscall.SIGCONT)
-	}
+	require.NoError(t, c.all().Pause())
+	defer c.all().Signal(syscall.SIGCONT)
 	runner.assertExit(t, 74)
 	assert.ErrorIs(t, unix.Kill(command, 0), unix.ESRCH, "the command still runs")
 }

@@ -33,7 +33,7 @@ func TestUnavailableIsNotHeld(t *testing.T) {
 	waits := c.run("--wait", "20s", "held", "--", "true")
 	c.awaitWaiters("held", 1)
 
-	c.all().Signal(syscall.SIGSTOP)
+	require.NoError(t, c.all().Pause())
 	<-held.Context().Done()
 	for _, name := range []string{"job", "held"} {
 		for call, acquire := range map[string]func(context.Context) (*lockapi.Grant, error){

@@ -26,7 +26,7 @@ func TestLeader(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 
-	c[0].Signal(syscall.SIGSTOP)
+	require.NoError(t, c[0].Pause())
 	_, err := c.AwaitLeader(ended)
 	require.ErrorIs(t, err, context.Canceled, "a paused leader")
 	c[0].Signal(syscall.SIGCONT)

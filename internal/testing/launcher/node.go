@@ -89,7 +89,7 @@ func (n *Node) Latest() *Process { return n.latest.Load() }
 // Running reports whether the node has a process, paused or not.
 func (n *Node) Running() bool { return n.Latest() != nil && n.Latest().Running() }
 
-// Paused reports whether Signal has paused the latest process.
+// Paused reports whether Pause or Signal has paused the latest process.
 func (n *Node) Paused() bool { return n.Latest() != nil && n.Latest().Paused() }
 
 // Up reports whether the node is running and not paused.

@@ -67,13 +67,14 @@ func (p *Process) Running() bool {
 	}
 }
 
-// Signal sends a signal, unless the process has exited. SIGSTOP pauses it, and SIGCONT resumes it.
+// Signal sends a signal, unless the process has exited. It does not wait for the effect, so a
+// caller that needs the process to be stopped must use Pause instead of SIGSTOP.
 func (p *Process) Signal(s os.Signal) {
 	p.trackPause(s)
 	_ = p.Cmd.Process.Signal(s)
 }
 
-// Paused reports whether Signal has paused the process.
+// Paused reports whether Pause or Signal has paused the process.
 func (p *Process) Paused() bool { return p.paused.Load() }
 
 // Kill sends SIGKILL and waits for the process to exit.

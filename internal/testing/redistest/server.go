@@ -15,7 +15,9 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
+	"github.com/lockd-io/lockd/internal/testing/pause"
 	"github.com/lockd-io/lockd/internal/testing/porttest"
+	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
 // startTimeout bounds the wait for a server to start.
@@ -79,8 +81,12 @@ func (s *Server) Kill() {
 	_ = s.process.Wait() // it was killed
 }
 
-// Pause suspends the process until Continue. To clients this looks like a network partition.
-func (s *Server) Pause() { _ = s.process.Process.Signal(syscall.SIGSTOP) }
+// Pause suspends the process until Continue, and waits until it has stopped. To clients this looks
+// like a network partition.
+func (s *Server) Pause() {
+	s.t.Helper()
+	require.NoError(s.t, pause.Processes(s.process.Process))
+}
 
 // Continue resumes the process after Pause.
 func (s *Server) Continue() { _ = s.process.Process.Signal(syscall.SIGCONT) }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/pause"
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
@@ -46,14 +47,10 @@ func TestPausedProcessIsNotAHungDisk(t *testing.T) {
 			t.Errorf("it says %q, want %q", lines.Text(), want)
 		}
 	}
-	signal := func(s syscall.Signal) {
-		t.Helper()
-		assert.NoError(t, child.Process.Signal(s))
-	}
 	says("writing")
-	signal(syscall.SIGSTOP)
+	assert.NoError(t, pause.Processes(child.Process))
 	time.Sleep(timeout + timeout/watchdogTicks) // this pause is what the test is about
-	signal(syscall.SIGCONT)
+	assert.NoError(t, child.Process.Signal(syscall.SIGCONT))
 	time.Sleep(timeout / watchdogTicks) // the watchdog would expire now
 	fmt.Fprintln(in, "go on")
 	says("written <nil>")

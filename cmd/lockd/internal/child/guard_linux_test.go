@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/lockd-io/lockd/internal/testing/pause"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
@@ -69,7 +70,7 @@ func TestRunnerStopped(t *testing.T) {
 			t.Parallel() // each runner is a separate process
 			runner, out := startRunner(t, shape.script)
 			pids := strings.Fields(readLine(t, out))
-			_ = runner.Process.Signal(unix.SIGSTOP)
+			require.NoError(t, pause.Processes(runner.Process))
 			expired := time.Now().Add(valid)
 			for _, pid := range pids {
 				awaitDeath(t, pid)

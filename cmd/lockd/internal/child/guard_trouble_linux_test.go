@@ -13,6 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/pause"
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
@@ -57,13 +59,21 @@ func untilSeen(t *testing.T) (c Command, seen func()) {
 	return shell("until [ -e " + file + " ]; do sleep 0.1; done"), func() { _ = os.WriteFile(file, nil, 0o600) }
 }
 
+func pauseGuard(t *testing.T, pid int) {
+	t.Helper()
+	guard, err := os.FindProcess(pid)
+	require.NoError(t, err)
+	defer guard.Release()
+	require.NoError(t, pause.Processes(guard))
+}
+
 // A guard that resumes first reads the updates that arrived while it was stopped.
 func TestGuardStopped(t *testing.T) {
 	testsize.Large(t)
 	const valid = 6 * time.Second // longer than any pause on a busy host
 	c, seen := untilSeen(t)
 	guard, done := runGuarded(t, valid, c)
-	_ = unix.Kill(guard, unix.SIGSTOP)
+	pauseGuard(t, guard)
 	time.Sleep(valid + 500*time.Millisecond)
 	_ = unix.Kill(guard, unix.SIGCONT)
 	eventually(t, "the guard has read its updates", func() bool {
@@ -86,9 +96,8 @@ func TestFullGuardPipeDoesNotBlock(t *testing.T) {
 	c, seen := untilSeen(t)
 	c.Warn = func(string) { seen() }
 	guard, done := runGuarded(t, time.Minute, c)
-	_ = unix.Kill(guard, unix.SIGSTOP)
 	defer func() { _ = unix.Kill(guard, unix.SIGKILL) }()
-	awaitState(t, strconv.Itoa(guard), 'T') // it has stopped reading
+	pauseGuard(t, guard)
 	pipe, _ := os.Readlink(fmt.Sprintf("/proc/%d/fd/0", guard))
 	own, _ := os.ReadDir("/proc/self/fd")
 	for _, f := range own {
@@ -153,6 +162,6 @@ func TestGuardFindsDescendantsWithoutMark(t *testing.T) {
 	runner, out := startRunner(t, `env -i /usr/bin/timeout 60 /bin/sleep 60 >&- 2>&- & echo $!; wait`)
 	pid := readLine(t, out)
 	awaitOwnGroup(t, pid)
-	_ = runner.Process.Signal(unix.SIGSTOP)
+	require.NoError(t, pause.Processes(runner.Process))
 	awaitDeath(t, pid)
 }
