@@ -66,7 +66,7 @@ func TestGrantReachesItsNode(t *testing.T) {
 
 // The event returned by the leader suffices: the waiter's node applies nothing in this test.
 func TestGrantComesFromTheLeader(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat) // a new leader would not know the waiter's node
+	w := newTestCluster(t, 3, nil)
 	ctx := w.ctx()
 	leader, follower := w.leaderAndFollower()
 	holder, waiter := w.open(leader, time.Minute), w.open(leader, time.Minute)

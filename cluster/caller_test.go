@@ -28,7 +28,7 @@ func sessionless(name string, wait time.Duration) agent.Request {
 
 // An acquire with an idempotency key continues without its client only if it reached a leader.
 func TestKeyedAcquireEndsWithItsCaller(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	follower := w.follower()
 	a := w.agentAt(follower)
 	w.blockStreams(transport.KindForward, true)
@@ -57,7 +57,7 @@ func TestLastTokenAt(t *testing.T) {
 }
 
 func TestNodeSamplesTokens(t *testing.T) {
-	w := newTestCluster(t, 1, longHeartbeat)
+	w := newTestCluster(t, 1, nil)
 	n, before := w.leader().Internal(), time.Now()
 	token := w.grant("x").Token
 	w.until("the token to be sampled", func() bool { return n.LastTokenAt(time.Now()) == token })

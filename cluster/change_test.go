@@ -22,7 +22,7 @@ import (
 
 // A change that waits for a node that has not been started does not block other membership changes.
 func TestWaitingChangeDoesNotBlockOthers(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	waits, done := make(chan string, 9), make(chan error, 1)
 	go func() {
@@ -42,7 +42,7 @@ func TestWaitingChangeDoesNotBlockOthers(t *testing.T) {
 
 // A member that has moved is removed while its new address is about to be committed.
 func TestMoveOfARemovedMember(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	moved := w.follower()
 	at, _ := w.leader().members.Member(moved.id)
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.RemoveMember, ID: moved.id})
@@ -62,7 +62,7 @@ func TestMoveOfARemovedMember(t *testing.T) {
 
 // A non-voter moves. It remains a non-voter, with a new server address.
 func TestNonVoterMoves(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	moved := w.follower()
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.DemoteMember, ID: moved.id})
 	before, _ := w.leader().members.Member(moved.id)
@@ -80,7 +80,7 @@ func TestNonVoterMoves(t *testing.T) {
 // The leader's responses to the first step of a change are lost. The outcome is unknown, so the
 // error must not claim that nothing was changed.
 func TestStepWithUnknownOutcome(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	asked := w.follower()
 	w.blockStreams(transport.KindControl, true)
 	ctx, cancel := w.context()
@@ -99,7 +99,7 @@ func TestStepWithUnknownOutcome(t *testing.T) {
 // A leader that was deposed without knowing it has a stale configuration. It must not report a new
 // member as removed, which would stop that member permanently.
 func TestDeposedLeaderReportsNoRemoval(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	stranger := member.Ref{ID: "new"}
 	w.until("a leader with a majority says so", func() bool {
 		return w.leader().members.ConfirmMember(t.Context(), stranger).Final()
@@ -116,7 +116,7 @@ func TestDeposedLeaderReportsNoRemoval(t *testing.T) {
 // A node removes itself and the leader's response is lost. From then on the leader talks only to
 // members.
 func TestRemovedWithoutAResponse(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	gone := w.follower()
 	defer gone.members.DeferExit()()
 	q := peers.Request{
@@ -141,7 +141,7 @@ func (w *testCluster) executeStep(q peers.Request) {
 
 // A node is reelected between the steps of its removal.
 func TestReelectedLeaderTransfersAgain(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	leader := w.leader()
 	q := peers.Request{Change: api.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Remove, ID: leader.id}}
 	w.executeStep(q)

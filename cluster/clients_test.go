@@ -19,7 +19,7 @@ import (
 // An operator can see each client's usage, and end everything that one client holds, however it was
 // created.
 func TestClients(t *testing.T) {
-	w := newTestCluster(t, 1, longHeartbeat)
+	w := newTestCluster(t, 1, nil)
 	n := w.leader()
 	ctx := w.ctx()
 	open := func() api.SessionID {
@@ -120,7 +120,7 @@ func TestClients(t *testing.T) {
 
 // Clients are listed in pages, and ending one identity spares the others' sessions.
 func TestSeveralIdentities(t *testing.T) {
-	w := newTestCluster(t, 1, longHeartbeat)
+	w := newTestCluster(t, 1, nil)
 	n := w.leader()
 	names := []string{"alice", "bob", "carol"}
 	for _, name := range names {

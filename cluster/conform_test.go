@@ -20,6 +20,6 @@ func TestBackend(t *testing.T) {
 func TestBackendAtAFollower(t *testing.T) {
 	testsize.Large(t)
 	backendtest.Run(t, func(t *testing.T) backend.Backend {
-		return newTestCluster(t, 3, longHeartbeat).follower().Internal()
+		return newTestCluster(t, 3, nil).follower().Internal()
 	})
 }

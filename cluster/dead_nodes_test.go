@@ -72,7 +72,7 @@ func TestRestartedNodeReportsItsOldWaiters(t *testing.T) {
 
 // The waiter sends nothing: its node undoes each report.
 func TestUnreachableNodesWaitersReturn(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	leader, follower := w.leaderAndFollower()
 	w.do(leader, w.open(leader, time.Hour).acquire("n", 0))
 	w.queueAt(follower)

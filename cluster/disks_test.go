@@ -57,7 +57,7 @@ func (w *testCluster) replacedTwice(a, b, c *testNode) (taken string) {
 // granted again, with the same token.
 func TestRemovedDiskHasNoVote(t *testing.T) {
 	testsize.Large(t)
-	w := newTestCluster(t, 3, nil)
+	w := newTestCluster(t, 3, shortHeartbeat)
 	a, b, c := w.nodes["a"], w.nodes["b"], w.nodes["c"]
 	taken := w.replacedTwice(a, b, c)
 	w.until("a to know its members", func() bool { return a.members.IsMember(c.members.Self()) })

@@ -6,10 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport"
 )
 
 // missAfter makes followers campaign after this long without a heartbeat.
@@ -24,15 +27,18 @@ func (w *testCluster) missAfter(d time.Duration) {
 
 // The leader's process exits. Another node campaigns before any heartbeat is missed.
 func TestDeadLeaderIsReplacedImmediately(t *testing.T) {
-	w := newTestCluster(t, 5, longHeartbeat) // also determines the length of a campaign slot
+	w := newTestCluster(t, 5, nil)
 	for range 2 {
-		w.missAfter(time.Hour)
-		dead := w.leader()
-		// Only a node that knows the leader confirms its exit. The second round needs all three.
-		w.until("all nodes to know the leader", func() bool {
-			id := dead.leadership.Current().ID
-			return !slices.ContainsFunc(w.all(), func(c *testNode) bool { return c.leadership.Current().ID != id })
+		// The second round needs all three followers. A candidate that has lost the first round
+		// cannot campaign again until its election times out.
+		var dead *testNode
+		w.until("all nodes to follow the leader", func() bool {
+			dead = w.leader()
+			return !slices.ContainsFunc(w.all(), func(c *testNode) bool {
+				return c.leadership.Current().ID != dead.id || c.raft.State() == raft.Candidate
+			})
 		})
+		w.missAfter(time.Hour)
 		term, normal := dead.raft.CurrentTerm(), dead.cfg.HeartbeatTimeout
 		dead.port.Close() // an exiting process closes all connections together
 		w.kill(dead)
@@ -44,9 +50,30 @@ func TestDeadLeaderIsReplacedImmediately(t *testing.T) {
 	}
 }
 
+// The first candidate's vote requests are delayed. The next node must still count it, and leave it
+// its slot. In hashicorp/raft 1.7.3, a node that loses such a race remains a candidate until its
+// election times out, and cannot campaign if the new leader exits too.
+func TestCandidateKeepsItsSlot(t *testing.T) {
+	w := newTestCluster(t, 3, nil)
+	dead := w.leader()
+	others := w.others(dead)
+	w.missAfter(time.Hour)
+	w.blockStreams(transport.KindRaft, true)
+	w.kill(dead)
+	candidate := others[0]
+	w.until("it to campaign", func() bool {
+		candidate.raftTransport.Campaign() // does nothing while Raft is busy
+		return candidate.raft.State() == raft.Candidate && candidate.leadership.Current().ID == ""
+	})
+	reply := candidate.members.ConfirmLeaderExit()
+	if reply.Refusal.Reason != "" || reply.Check.Index == 0 {
+		t.Errorf("the candidate responds %+v, want a confirmation with its last index", reply)
+	}
+}
+
 // A live leader keeps its leadership while connections break repeatedly.
 func TestBrokenConnectionsKeepTheLeader(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	leader, follower := w.leaderAndFollower()
 	term := leader.raft.CurrentTerm()
 	for range 20 {
@@ -63,7 +90,7 @@ func TestBrokenConnectionsKeepTheLeader(t *testing.T) {
 // A firewall refuses one follower's connections to the leader. The other follower still reaches the
 // leader, so this one does not campaign.
 func TestRefusedByAFirewall(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	l, follower := w.leaderAndFollower()
 	if follower.members.ShouldCampaign(t.Context(), follower.leadership.Current()) {
 		t.Error("a follower campaigns although another voter reaches the leader")

@@ -51,7 +51,7 @@ func (w *testCluster) wantStopped(c *testNode, why error) {
 
 // A follower whose state differs from the leader's stops; the other nodes continue.
 func TestDivergedNodeStops(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat) // the altered node must stay a follower
+	w := newTestCluster(t, 3, nil)
 	follower := w.follower()
 	p := w.open(w.leader(), time.Minute)
 	w.until("the follower to catch up", func() bool {

@@ -93,7 +93,7 @@ func TestFloorFollowsMedianClock(t *testing.T) {
 		"two clocks were never set": {1971, 2031, 1971},
 	} {
 		t.Run(name, func(t *testing.T) {
-			token := newTestClusterWith(t, 3, longHeartbeat, func(w *testCluster) { w.years = years }).grant("x").Token
+			token := newTestClusterWith(t, 3, nil, func(w *testCluster) { w.years = years }).grant("x").Token
 			if token <= fsm.FloorAt(startOf(2031)) || token >= fsm.FloorAt(startOf(2032)) {
 				t.Errorf("token %v is not of 2031", token)
 			}

@@ -16,7 +16,7 @@ import (
 // A client that follows the changes and inspects the state once always knows every lock's holders.
 // The result is the same on each node.
 func TestFollow(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	p := w.open(w.leader(), time.Minute)
 	before := w.do(w.leader(), p.acquire("before", 0))
 	for _, c := range w.all() {
@@ -57,7 +57,7 @@ func TestFollow(t *testing.T) {
 // A node retains changes even without watchers, and after a restart still has those since its last
 // snapshot. All nodes report the same changes.
 func TestWatchReplaysHistory(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	p := w.open(w.leader(), time.Minute)
 	first := w.do(w.leader(), p.acquire("x", 0))
 	w.do(w.leader(), p.release(first.Grant))
@@ -118,7 +118,7 @@ func TestWatchOfAnotherLog(t *testing.T) {
 }
 
 func TestWatchHasOnlyItsPrefix(t *testing.T) {
-	w := newTestCluster(t, 1, longHeartbeat)
+	w := newTestCluster(t, 1, nil)
 	first := w.grant("other/x")
 	w.grant("mine/x")
 	for events, err := range w.leader().Watch(w.ctx(), "mine/", first.Index-1) {

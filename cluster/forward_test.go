@@ -24,7 +24,7 @@ func (c *testNode) noPending() bool { return c.Metrics().Pending == 0 }
 // A follower responds with the outcome that the leader returns. In this test it cannot apply
 // anything until it has responded.
 func TestFollowerRespondsBeforeLocalApply(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	follower := w.follower()
 	p := w.open(follower, time.Minute)
 	w.until("the follower to apply the open", follower.noPending)
@@ -46,7 +46,7 @@ func TestFollowerRespondsBeforeLocalApply(t *testing.T) {
 // responses without a message from the leader. Acquires are the exception: only a response from the
 // log proves that the session was renewed at that time.
 func TestInstalledSnapshotCompletesCommands(t *testing.T) {
-	w := newTestCluster(t, 3, func(c *Config) { longHeartbeat(c); c.TrailingLogs = 1 })
+	w := newTestCluster(t, 3, func(c *Config) { c.TrailingLogs = 1 })
 	leader, follower := w.leaderAndFollower()
 	holder, p, gone := w.open(leader, time.Minute), w.open(leader, time.Minute), w.open(leader, time.Minute)
 	held := w.do(leader, holder.acquire("held", 0))
@@ -113,7 +113,7 @@ func (l *lossySender) Put(op api.Op, id api.SessionID, raw []byte) bool {
 
 // A frame is lost, while the stream and the leader stay the same.
 func TestLostFrameIsResent(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	follower := w.follower()
 	p := w.open(follower, time.Minute)
 	w.loseNext(follower)
@@ -154,7 +154,7 @@ func TestDeposedLeaderAcknowledgesNothing(t *testing.T) {
 // T3, with real Raft: an entry stamped in an older term commits in this one. Its commands are
 // applied, but it does not advance machine time.
 func TestEntryOfAnOlderTermDoesNotAdvanceTime(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	leader := w.leader()
 	p := w.open(leader, time.Minute)
 	c := api.Command{Op: api.OpOpen, Nonce: backend.NewNonce(), TTL: 60 * api.Second}

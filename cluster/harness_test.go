@@ -30,6 +30,10 @@ import (
 // testTimeout bounds every wait in a test. It is normally much longer than needed.
 const testTimeout = clustertest.Timeout
 
+// testHeartbeatTimeout is so long that the leader changes only if a test causes that, even on a busy
+// host. Killing the leader does not wait for it.
+const testHeartbeatTimeout = 4 * time.Second
+
 // A testCluster is a few nodes in this process, over real sockets on loopback.
 type testCluster struct {
 	t      testing.TB
@@ -196,8 +200,9 @@ func (w *testCluster) elect() {
 	})
 }
 
-// longHeartbeat is for tests that must have no election, even on a busy host.
-func longHeartbeat(c *Config) { c.HeartbeatTimeout = 4 * time.Second }
+// shortHeartbeat is for tests that wait for many heartbeat timeouts. They must tolerate an election
+// at any time.
+func shortHeartbeat(c *Config) { c.HeartbeatTimeout = 500 * time.Millisecond }
 
 func (w *testCluster) all() []*testNode {
 	w.mu.Lock()
@@ -236,7 +241,7 @@ func (w *testCluster) start(id string) {
 	c := w.nodes[id]
 	cfg := Config{
 		ID: id, DataDir: filepath.Join(w.dir, id), Port: c.port, ClusterKey: w.key,
-		BootstrapExpect: w.expect, HeartbeatTimeout: 300 * time.Millisecond, NoGossip: true,
+		BootstrapExpect: w.expect, HeartbeatTimeout: testHeartbeatTimeout, NoGossip: true,
 	}
 	if os.Getenv("LOCKD_TEST_LOG") != "" {
 		cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("at", id)

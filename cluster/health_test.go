@@ -15,7 +15,7 @@ import (
 // Any node can report the health of all. A node that is down is reported as such, and the rest
 // still respond.
 func TestHealth(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	leader, follower := w.leaderAndFollower()
 	down := 0
 	for _, c := range w.all() {
@@ -48,7 +48,7 @@ func TestHealth(t *testing.T) {
 
 // Look uses the current time, even when no entries arrive.
 func TestLook(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	p := w.open(w.leader(), time.Hour)
 	w.do(w.leader(), p.acquire("a", 0))
 	for _, c := range w.all() {

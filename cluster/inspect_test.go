@@ -17,7 +17,7 @@ import (
 
 // No kind of local read returns a state that is disputed, or that belongs to a failed node.
 func TestUntrustedStateIsNotRead(t *testing.T) {
-	w := newTestCluster(t, 1, longHeartbeat)
+	w := newTestCluster(t, 1, nil)
 	n := w.leader()
 	require.NoError(t, n.Close()) // so that the mismatch is not resolved
 	wantReads := func(want error) {

@@ -51,7 +51,7 @@ func TestLeaderStaysWhileAFollowerInstallsASnapshot(t *testing.T) {
 // newLaggingCluster returns a cluster with a partitioned follower, which is so far behind that it
 // needs the leader's next snapshot, and a session.
 func newLaggingCluster(t *testing.T) (w *testCluster, leader, behind *testNode, p *testSession) {
-	w = newTestCluster(t, 3, func(c *Config) { longHeartbeat(c); c.TrailingLogs = 1 })
+	w = newTestCluster(t, 3, func(c *Config) { c.TrailingLogs = 1 })
 	leader, behind = w.leaderAndFollower()
 	p = w.open(leader, time.Minute)
 	w.partition(behind)

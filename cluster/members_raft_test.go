@@ -23,7 +23,7 @@ import (
 // An entry is on two of three nodes. One of them loses its disk, the other stops, and the third,
 // which lacks the entry, returns. Raft would elect it with the wiped node's vote.
 func TestWipedNodeHasNoVote(t *testing.T) {
-	w := newTestCluster(t, 3, nil)
+	w := newTestCluster(t, 3, shortHeartbeat)
 	a := w.leader()
 	others := slices.DeleteFunc(w.all(), func(n *testNode) bool { return n == a })
 	b, late := others[0], others[1]

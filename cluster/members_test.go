@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -68,7 +69,7 @@ func (w *testCluster) mustChange(at *testNode, c admin.MemberChange) {
 // acquired.
 func TestReplaceAllMembers(t *testing.T) {
 	testsize.Large(t)
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	for _, c := range []struct{ old, id string }{{"a", "d"}, {"b", "e"}, {"c", "f"}} {
 		added := w.add(c.id)
 		at := w.follower()
@@ -142,7 +143,7 @@ func TestReplaceWipedMember(t *testing.T) {
 
 // A leader that is asked to remove itself responds before it stops.
 func TestLeaderRemovesItself(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	leader := w.leader()
 	w.mustChange(leader, admin.MemberChange{Action: admin.RemoveMember, ID: leader.id})
 	w.wantStoppedBecause(leader, "was removed")
@@ -171,7 +172,7 @@ func TestLeaderIsNewToANodeThatWasDown(t *testing.T) {
 
 // A non-voter serves clients, and can be promoted and demoted.
 func TestNonVoter(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	d := w.add("d")
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.AddMember, ID: "d", Address: d.address, NonVoter: true})
 	w.ready(d)
@@ -197,6 +198,8 @@ func TestRefusedChanges(t *testing.T) {
 	leader := w.leader()
 	w.until("the leader to miss it", func() bool { n, _ := leader.members.Nodes().Find(b.id); return !n.Alive })
 	rest := slices.DeleteFunc(w.all(), func(n *testNode) bool { return n == leader })[0]
+	before := leader.members.Members()
+	var changes sync.WaitGroup // a transient refusal takes several heartbeat timeouts
 	for _, c := range []struct {
 		change admin.MemberChange
 		why    string
@@ -209,22 +212,24 @@ func TestRefusedChanges(t *testing.T) {
 		{admin.MemberChange{Action: admin.AddMember, ID: "d", Address: other.leader().address}, "another cluster"},
 		{admin.MemberChange{Action: admin.AddMember, ID: "d", Address: rest.address}, "cannot share an address"},
 	} {
-		before := leader.members.Members()
-		_, err := w.change(rest, c.change)
-		if err == nil || !strings.Contains(err.Error(), c.why) || !errors.Is(err, backend.ErrRefused) &&
-			!errors.Is(err, lockapi.ErrInvalid) {
-			t.Errorf("%+v: %v, want %q", c.change, err, c.why)
-		}
-		if !slices.Equal(leader.members.Members(), before) {
-			t.Errorf("%+v changed the members", c.change)
-		}
+		changes.Go(func() {
+			_, err := w.change(rest, c.change)
+			refused := errors.Is(err, backend.ErrRefused) || errors.Is(err, lockapi.ErrInvalid)
+			if !refused || !strings.Contains(err.Error(), c.why) {
+				t.Errorf("%+v: %v, want %q", c.change, err, c.why)
+			}
+		})
+	}
+	changes.Wait()
+	if after := leader.members.Members(); !slices.Equal(after, before) {
+		t.Errorf("the members changed from %+v to %+v", before, after)
 	}
 }
 
 // A member responds, but its disk is hung. Without the third node nothing could be committed, not
 // even that node's return.
 func TestMemberThatIsNeededStays(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	leader, slow := w.withStuckDisk()
 	for _, m := range leader.members.Nodes() {
 		if m.ID == leader.id || m.ID == slow.id {
@@ -246,7 +251,10 @@ func TestMemberThatIsNeededStays(t *testing.T) {
 
 // A dead voter is replaced by a spare, and not removed if there is none.
 func TestAutopilot(t *testing.T) {
-	w := newTestCluster(t, 3, func(c *Config) { c.ReplaceDeadAfter = replaceDeadMin * c.HeartbeatTimeout })
+	w := newTestCluster(t, 3, func(c *Config) {
+		shortHeartbeat(c)
+		c.ReplaceDeadAfter = replaceDeadMin * c.HeartbeatTimeout
+	})
 	d := w.add("d")
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.AddMember, ID: "d", Address: d.address, NonVoter: true})
 	dead := w.follower()
@@ -265,7 +273,7 @@ func TestAutopilot(t *testing.T) {
 
 // A voter that recovers before its removal remains a member.
 func TestAutopilotKeepsARecoveredVoter(t *testing.T) {
-	w := newTestCluster(t, 3, func(c *Config) { longHeartbeat(c); c.ReplaceDeadAfter = time.Minute })
+	w := newTestCluster(t, 3, func(c *Config) { c.ReplaceDeadAfter = time.Minute })
 	d := w.add("d")
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.AddMember, ID: "d", Address: d.address, NonVoter: true})
 	leader, back := w.leader(), w.nodes["a"]

@@ -40,7 +40,7 @@ func resent(m Metrics) uint64 {
 }
 
 func TestMetrics(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	leader, follower := w.leaderAndFollower()
 	holder, waiter := w.open(leader, time.Minute), w.open(follower, time.Minute)
 	before, beside := leader.Metrics(), follower.Metrics()
@@ -93,7 +93,7 @@ func TestMetrics(t *testing.T) {
 
 // A recall counts once, however often a renewal resends it.
 func TestRecallMetrics(t *testing.T) {
-	w := newTestCluster(t, 1, longHeartbeat)
+	w := newTestCluster(t, 1, nil)
 	n := w.leader()
 	holder, waiter := w.open(n, time.Minute), w.open(n, time.Minute)
 	for name, cache := range map[string]uint32{"cached": api.BlockMin, "wanted": 0} {
@@ -111,7 +111,7 @@ func TestRecallMetrics(t *testing.T) {
 
 // Each count of the state machine appears in the metric of the same name.
 func TestMetricsHaveTheMachinesCounts(t *testing.T) {
-	w := newTestCluster(t, 1, longHeartbeat)
+	w := newTestCluster(t, 1, nil)
 	n := w.leader()
 	a := w.agentAt(n)
 	put := keyspace.Op{Kind: keyspace.Put, Interval: keyspace.Interval{Key: "k"}}
@@ -135,7 +135,7 @@ func TestMetricsHaveTheMachinesCounts(t *testing.T) {
 }
 
 func TestAttachedSessionsAreCounted(t *testing.T) {
-	w := newTestCluster(t, 1, longHeartbeat)
+	w := newTestCluster(t, 1, nil)
 	n := w.leader()
 	w.open(n, time.Hour).attach(n, w.ctx(), 1)
 	wantEqual(t, "attached", n.Metrics().Attached, 1)

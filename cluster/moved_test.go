@@ -199,7 +199,7 @@ func (w *testCluster) startCopy(c *testNode, confirmed bool) *testNode {
 
 // The confirmation is false: the original process still runs, and is found at its address.
 func TestMoveWithFalseConfirmation(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	c := w.follower()
 	w.wantStoppedBecause(w.startCopy(c, false), "--moved")
 	w.wantStoppedBecause(w.startCopy(c, true), "Stop one of them")

@@ -27,7 +27,7 @@ import (
 
 // A read at any node shows everything that was acknowledged before the read began.
 func TestInspectIsLinearizable(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	ctx := w.ctx()
 	p := w.open(w.leader(), time.Minute)
 	for i := range 5 {

@@ -18,7 +18,7 @@ import (
 
 // A forced release that names a session or a token spares any other holder.
 func TestForceReleaseIsConditional(t *testing.T) {
-	w := newTestCluster(t, 1, longHeartbeat)
+	w := newTestCluster(t, 1, nil)
 	other, held := w.grant("other"), w.grant("x")
 	force := func(of api.SessionID, token api.Token) (forced admin.Forced) {
 		w.until("a response", func() bool { // requests expire after the process was paused
@@ -34,7 +34,7 @@ func TestForceReleaseIsConditional(t *testing.T) {
 }
 
 func TestBackupsNameTheirOrigin(t *testing.T) {
-	w := newTestCluster(t, 1, longHeartbeat)
+	w := newTestCluster(t, 1, nil)
 	n := w.leader()
 	online, offline := bytes.NewBuffer(w.save(n)), new(bytes.Buffer)
 	require.NoError(t, n.Close())

@@ -91,7 +91,7 @@ func TestDelayedCommandsOfAPartitionedNode(t *testing.T) {
 // snapshot and so skips the entry with the event. In both cases the session must be notified of the
 // loss, so that two sessions never consider themselves the holder.
 func TestLossIsReportedAfterAttach(t *testing.T) {
-	w := newTestCluster(t, 3, func(c *Config) { longHeartbeat(c); c.TrailingLogs = 1 })
+	w := newTestCluster(t, 3, func(c *Config) { c.TrailingLogs = 1 })
 	leader, cutOff := w.leaderAndFollower()
 	var dies *testNode
 	for _, c := range w.all() {

@@ -12,7 +12,7 @@ import (
 // A follower has applied an entry and responded to its client before the leader has applied it. A
 // read on the leader still reflects it.
 func TestReadShowsWhatOthersHaveApplied(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	leader, follower := w.leaderAndFollower()
 	p := w.open(follower, time.Minute)
 	w.until("all to be applied", func() bool { return uint64(leader.machine.AppliedIndex()) == leader.commitIndex() })
@@ -56,7 +56,7 @@ func TestReadWhileNothingIsCommitted(t *testing.T) {
 // everything acknowledged before it, although Raft would take seconds here to notify the follower
 // of the commit.
 func TestReadAtAFollower(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	follower := w.follower()
 	p := w.open(follower, time.Minute)
 	for range 5 {
@@ -76,7 +76,7 @@ func TestReadAtAFollower(t *testing.T) {
 // A stale read reflects at least its node's earlier responses, even those that the leader returned
 // and the node has not applied yet.
 func TestStaleReadsAreNotOlderThanReplies(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	follower := w.follower()
 	p := w.open(follower, time.Minute)
 	for _, q := range []backend.Query{{Prefix: "n", Limit: 1, Stale: true}, {Name: "n", Stale: true}} {

@@ -22,7 +22,7 @@ import (
 // response.
 func TestInstalledSnapshotCompletesAllCommands(t *testing.T) {
 	testsize.Large(t)
-	w := newTestCluster(t, 3, func(c *Config) { longHeartbeat(c); c.TrailingLogs = 1 })
+	w := newTestCluster(t, 3, func(c *Config) { c.TrailingLogs = 1 })
 	leader, follower := w.leaderAndFollower()
 	holder, p := w.open(leader, time.Minute), w.open(leader, time.Minute)
 	held := w.do(leader, holder.acquire("held", 0))
@@ -102,7 +102,7 @@ func (a *submission) wantOK() {
 
 // X8: each reason for resending occurs in isolation, except that a busy host can add a timeout.
 func TestResendOnANewStream(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	follower := w.follower()
 	p := w.open(follower, time.Minute)
 	before := follower.Metrics()
@@ -118,7 +118,7 @@ func TestResendOnANewStream(t *testing.T) {
 }
 
 func TestResendAfterTimeout(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	follower := w.follower()
 	p := w.open(follower, time.Minute)
 	before := follower.Metrics()
@@ -154,7 +154,7 @@ func (w *testCluster) occupy(leader *testNode) (busy []*submission) {
 // The leader's inbox is full.
 func TestResendWhenTheInboxIsFull(t *testing.T) {
 	const room = 1 << 20
-	w := newTestClusterWith(t, 3, longHeartbeat, func(w *testCluster) { w.inboxBytes = room })
+	w := newTestClusterWith(t, 3, nil, func(w *testCluster) { w.inboxBytes = room })
 	leader, follower := w.leaderAndFollower()
 	p := w.open(follower, time.Minute)
 	before := follower.Metrics()
@@ -200,7 +200,7 @@ func TestResendWhenTheInboxIsFull(t *testing.T) {
 // The same node becomes the leader again in a new term, with no other leader in between. Raft
 // reports the gain without the loss. Commands in the old inbox are discarded.
 func TestResendInANewTermOfTheSameLeader(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	leader, follower := w.leaderAndFollower()
 	p, q := w.open(follower, time.Minute), w.open(leader, time.Minute)
 	w.until("both to know it", func() bool { return follower.noPending() && leader.noPending() })
@@ -231,7 +231,7 @@ func TestResendInANewTermOfTheSameLeader(t *testing.T) {
 
 // A node that is notified once that its commands are lost resends them once.
 func TestResendAfterARefusal(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	leader, follower := w.leaderAndFollower()
 	p := w.open(follower, time.Minute)
 	before := follower.Metrics()

@@ -67,7 +67,7 @@ func bytesOf(t *testing.T, state *fsm.View) []byte {
 // everything that the node had, plus that entry's lock, which may have been granted because the
 // other nodes may have stored it too.
 func TestSaveDataDir(t *testing.T) {
-	w := newTestCluster(t, 1, longHeartbeat)
+	w := newTestCluster(t, 1, nil)
 	a := w.leader()
 	p := w.open(a, 1000*testTimeout)
 	for i, name := range []string{"first", "second", "third"} {
@@ -101,7 +101,7 @@ func TestSaveDataDirOfARunningNode(t *testing.T) {
 // Everything that does not depend on a directory's damaged part is saved, and the damage is
 // reported.
 func TestSaveDamagedDataDir(t *testing.T) {
-	w := newTestCluster(t, 1, longHeartbeat)
+	w := newTestCluster(t, 1, nil)
 	a := w.leader()
 	p := w.open(a, 1000*testTimeout)
 	early := w.do(a, p.acquire("early", api.Forever)).Token

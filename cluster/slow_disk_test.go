@@ -11,7 +11,7 @@ import (
 // A leader's disk becomes slow while its followers' stay fast. Leadership moves to the fastest, but
 // not during a membership change.
 func TestSlowDiskDoesNotLead(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat)
+	w := newTestCluster(t, 3, nil)
 	slow, follower := w.leaderAndFollower()
 	for _, c := range w.all() {
 		c.writeTime.Store(int64(5 * time.Millisecond))

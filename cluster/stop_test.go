@@ -100,7 +100,7 @@ func TestTransferWithoutASuccessor(t *testing.T) {
 
 // A stopping node completes its pending commands, rejects new ones, and remains a member.
 func TestStopCompletesPendingCommands(t *testing.T) {
-	w := newTestCluster(t, 3, longHeartbeat) // a new leader would respond
+	w := newTestCluster(t, 3, nil)
 	leader, stops := w.leaderAndFollower()
 	p := w.open(leader, time.Minute)
 	for _, c := range []*testNode{leader, stops} { // either could respond

@@ -115,7 +115,7 @@ func TestAutoFinalize(t *testing.T) {
 // because its client would treat that as final.
 func TestNodeAtStaleLevelDoesNotReject(t *testing.T) {
 	testsize.Large(t)
-	w := newOlderCluster(t, 3, longHeartbeat) // nothing would commit if the lagging node led
+	w := newOlderCluster(t, 3, nil)
 	w.upgradeNodes(w.all()...)
 	leader, behind := w.leaderAndFollower()
 	one, two := w.open(leader, time.Minute), w.open(leader, time.Minute)
@@ -142,7 +142,7 @@ func TestNodeAtStaleLevelDoesNotReject(t *testing.T) {
 
 // A node that responds at an absent member's address says nothing about that member's build.
 func TestAnotherNodeDoesNotRespondForAMember(t *testing.T) {
-	w := newTestCluster(t, 1, longHeartbeat)
+	w := newTestCluster(t, 1, nil)
 	a, other := w.leader(), openEmpty(t, Config{ClusterKey: w.key})
 	absent := member.ServerAddress{
 		Ref: member.Ref{ID: "absent", Instance: member.Instance{Hi: 1}}, Address: other.address,
@@ -174,7 +174,7 @@ func TestLevelIsLearnedBeforeARejection(t *testing.T) {
 }
 
 func TestNewerClientAttachesBeforeAnUpgrade(t *testing.T) {
-	w := newOlderCluster(t, 1, longHeartbeat)
+	w := newOlderCluster(t, 1, nil)
 	a := w.open(w.leader(), time.Hour).attachment(1)
 	a.Observed = 1
 	_, err := w.leader().Attach(w.ctx(), a)

@@ -47,13 +47,17 @@ func (m *Manager) StreamLost(with raft.ServerID) {
 
 // CampaignOnLeaderExit campaigns whenever the leader's process has exited, until ctx ends.
 func (m *Manager) CampaignOnLeaderExit(ctx context.Context) {
+	// Several streams end with the leader. A second campaign could depose this node if it has just won.
+	var contested *leader.Leader
 	for {
 		select {
 		case <-m.leaderExited:
 		case <-ctx.Done():
 			return
 		}
-		if current := m.Leadership.Current(); m.hasExited(ctx, current) && m.ShouldCampaign(ctx, current) {
+		current := m.Leadership.Current()
+		if current != contested && m.hasExited(ctx, current) && m.ShouldCampaign(ctx, current) {
+			contested = current
 			m.Logger.Info("leader's process has exited; starting an election", "leader", current.ID)
 			m.Transport.Campaign()
 		}
@@ -147,8 +151,13 @@ func (m *Manager) staysLeaderless(ctx context.Context, gone *leader.Leader, d ti
 
 // ConfirmLeaderExit responds to ShouldCampaign: with this node's last log index if it also finds
 // that its leader has exited, and with a refusal otherwise.
+//
+// A candidate has forgotten its leader, but confirms too. Suppose that b campaigns, and c polls
+// before b's vote requests arrive. If b refused, c would find itself first, and split the vote.
 func (m *Manager) ConfirmLeaderExit() peers.Reply {
-	if !m.hasExited(m.ctx, m.Leadership.Current()) {
+	current := m.Leadership.Current()
+	campaigning := current.ID == "" && m.Raft().State() == raft.Candidate
+	if !campaigning && !m.hasExited(m.ctx, current) {
 		return peers.Reply{Refusal: peers.Refusal{Code: peers.RefusedUnavailable, Reason: "has not seen its leader exit"}}
 	}
 	return peers.Reply{Check: fsm.Check{Index: api.Index(m.Raft().LastIndex())}}
