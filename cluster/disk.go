@@ -32,9 +32,7 @@ func (n *Node) watchDisk(ctx context.Context) {
 		if err != nil {
 			n.cfg.Logger.Warn("cannot reserve disk space", "error", err)
 		}
-		if now.Low != before.Low || now.Full != before.Full {
-			n.diskChanged(now)
-		}
+		n.adaptToSpace(before, now)
 		if now.Low && n.raft.State() == raft.Leader && !n.members.OnlyVoter() && time.Since(transferred) > transferInterval {
 			transferred = time.Now()
 			if err := n.Transfer(ctx); err != nil {
@@ -48,7 +46,11 @@ func (n *Node) watchDisk(ctx context.Context) {
 	}
 }
 
-func (n *Node) diskChanged(now storage.Space) {
+// adaptToSpace sets how much of the log is kept, and logs it, if a shortage has begun or ended.
+func (n *Node) adaptToSpace(before, now storage.Space) {
+	if now.Low == before.Low && now.Full == before.Full {
+		return
+	}
 	trailing := n.cfg.TrailingLogs
 	if now.Low {
 		trailing = min(trailing, lowTrailingLogs)

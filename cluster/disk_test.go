@@ -14,6 +14,7 @@ import (
 func TestDiskSpaceChanges(t *testing.T) {
 	log := new(logtest.Buffer)
 	n := openEmpty(t, Config{TrailingLogs: 500, Logger: slog.New(slog.NewTextHandler(log, nil))})
+	var before storage.Space
 	for _, c := range []struct {
 		space    storage.Space
 		trailing uint64
@@ -21,9 +22,11 @@ func TestDiskSpaceChanges(t *testing.T) {
 	}{
 		{storage.Space{Free: 5 << 20, Low: true}, lowTrailingLogs, "nearly full (5 MiB free)"},
 		{storage.Space{Low: true, Full: true}, lowTrailingLogs, "the disk is full"},
+		{storage.Space{Free: 6 << 20, Low: true}, lowTrailingLogs, "nearly full (6 MiB free)"},
 		{storage.Space{Free: 1 << 30}, 500, "disk space has recovered"},
 	} {
-		n.diskChanged(c.space)
+		n.adaptToSpace(before, c.space)
+		before = c.space
 		wantEqual(t, c.logged, n.raft.ReloadableConfig().TrailingLogs, c.trailing)
 		require.Eventually(t, c.logged, func() bool { return strings.Contains(log.String(), c.logged) })
 	}

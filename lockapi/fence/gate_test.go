@@ -12,7 +12,7 @@ func TestLateRequest(t *testing.T) {
 	g.raise(7)
 	g.raise(6)
 	if err := g.enter(6); err == nil {
-		t.Error("a request with token 6 comes after one with 7")
+		t.Fatal("a request with token 6 comes after one with 7") // the next request would wait for it
 	}
 	assert.NoError(t, g.enter(7))
 }

@@ -80,3 +80,17 @@ func TestTryAcquireAfterADeath(t *testing.T) {
 	_, err = client.Mutex("x").TryAcquire(t.Context())
 	assert.NoError(t, err)
 }
+
+// A live process has taken the dead holder's slot, and has not asked for the lock.
+func TestDeadHolderWhoseSlotIsReused(t *testing.T) {
+	dir := t.TempDir()
+	holder := startHolder(t, "hold", dir)
+	client, err := lockapi.New(open(t, dir), lockapi.Options{TTL: time.Hour})
+	require.NoError(t, err)
+	defer client.Close(t.Context())
+	_ = holder.Process.Kill()
+	_ = holder.Wait()
+	open(t, dir)
+	_, err = client.Mutex("x").TryAcquire(t.Context())
+	assert.NoError(t, err)
+}
