@@ -1,6 +1,9 @@
 package fsm
 
-import "github.com/lockd-io/lockd/fsm/api"
+import (
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
+)
 
 // A request holds the parameters of a new or waiting acquire, apart from its names.
 type request struct {
@@ -264,7 +267,7 @@ func (s *State) firstInLine(l *lock) (first *waiter) {
 	p.waiter.turn = 0
 	p.waiter.converts = 1
 	p.entry = queueEntry{waiter: &p.waiter, spec: &p.spec}
-	s.lines.AscendGreaterOrEqual(&p.entry, func(e *queueEntry) bool {
+	ordered.AscendFrom(s.lines, &p.entry, func(e *queueEntry) bool {
 		if e.spec.Name != l.name {
 			return false
 		}

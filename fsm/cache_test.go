@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
 	"github.com/lockd-io/lockd/fsm/quota"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
@@ -113,13 +114,13 @@ func TestCheckRecalls(t *testing.T) {
 		"no grant": {"I16", func(s *State) {
 			s.listeners.ReplaceOrInsert(&listener{GrantRef: api.GrantRef{Grant: 9}})
 		}},
-		"no index":       {"I16", func(s *State) { s.unrecalled.Clear(false) }},
+		"no index":       {"I16", func(s *State) { s.unrecalled = ordered.New(heldNameLess) }},
 		"stale index":    {"I16", func(s *State) { s.cached.ReplaceOrInsert(heldName{name: "q"}) }},
 		"no recall":      {"I16", func(s *State) { s.lock("idle").named = true }},
 		"no deadline":    {"I17", func(s *State) { of(s, "x").deadline = 0 }},
 		"large block":    {"I17", func(s *State) { of(s, "x").tokens = api.BlockMax + 1 }},
 		"unissued block": {"I3", func(s *State) { of(s, "idle").tokens++ }},
-		"unknown try":    {"I5", func(s *State) { s.tries.Clear(false) }},
+		"unknown try":    {"I5", func(s *State) { s.tries = ordered.New(queueLess) }},
 	} {
 		s := New()
 		play(t, s, "open a", "open b", "s1#1 acquire x cache=16", "s2#1 acquire x", "s1#2 acquire idle cache=16")

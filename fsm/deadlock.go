@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
 )
 
 // Deadlock detection. A request deadlocks if it waits, directly or through other waiters, for its
@@ -203,7 +204,7 @@ func (s *State) waitsOf(h *holder, visit func(*waiter) bool) {
 	p.waiter.holder = *h
 	p.waiter.turn = 0
 	p.entry = queueEntry{waiter: &p.waiter, spec: &p.spec}
-	s.ownerQueues.AscendGreaterOrEqual(&p.entry, func(e *queueEntry) bool {
+	ordered.AscendFrom(s.ownerQueues, &p.entry, func(e *queueEntry) bool {
 		return e.waiter.holder == *h && visit(e.waiter)
 	})
 }
@@ -218,7 +219,7 @@ func (s *State) nest(w *waiter) {
 // waitsWithin visits the waits nested in a grant, until visit returns false.
 func (s *State) waitsWithin(ref api.GrantRef, visit func(*waiter) bool) {
 	if s.nested.Len() > 0 { //mutant:equivalent >= only a shortcut
-		s.nested.AscendGreaterOrEqual(nestedWait{ref, &waiter{}}, func(n nestedWait) bool {
+		ordered.AscendFrom(s.nested, nestedWait{ref, &waiter{}}, func(n nestedWait) bool {
 			return n.GrantRef == ref && visit(n.waiter)
 		})
 	}

@@ -3,6 +3,7 @@ package fsm
 import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/codec"
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
 )
 
 // A cycle can also close long after its requests have arrived: a disconnected waiter returns, a
@@ -71,7 +72,7 @@ func (s *State) auditWaiters() {
 func (s *State) auditFrom(graph *waitGraph, turn api.WaiterID) (next api.WaiterID, valid bool) {
 	var w *waiter
 	s.probe.waiter.turn = turn
-	s.audited.DescendLessOrEqual(&s.probe.waiter, func(latest *waiter) bool {
+	ordered.DescendFrom(s.audited, &s.probe.waiter, func(latest *waiter) bool {
 		w = latest
 		return false
 	})

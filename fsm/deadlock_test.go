@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
@@ -148,7 +149,7 @@ func (p *lockers) grants() (all []*grant) {
 // held.
 func (p *lockers) ends(c api.Command, free bool) bool {
 	s := restored(p.t, p.s)
-	s.audited.Clear(false) // no other request may fail either
+	s.audited = ordered.New(turnLess) // no other request may fail either
 	c.Detect = false
 	switch apply(s, c).Status {
 	case api.StatusQueued:

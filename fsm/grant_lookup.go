@@ -1,6 +1,9 @@
 package fsm
 
-import "github.com/lockd-io/lockd/fsm/api"
+import (
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
+)
 
 // namesOf returns the rows of a grant. The slice is valid until the next call.
 func (s *State) namesOf(id api.SessionID, g api.GrantID) []*grant {
@@ -14,7 +17,7 @@ func (s *State) namesOf(id api.SessionID, g api.GrantID) []*grant {
 	p.id = g
 	p.name = ""
 	s.rows = s.rows[:0]
-	s.grants.AscendGreaterOrEqual(p, func(row *grant) bool {
+	ordered.AscendFrom(s.grants, p, func(row *grant) bool {
 		if row.session != id || row.id != g {
 			return false
 		}

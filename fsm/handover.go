@@ -1,6 +1,9 @@
 package fsm
 
-import "github.com/lockd-io/lockd/fsm/api"
+import (
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
+)
 
 // A wakeup identifies waiters that might now be grantable: a changed name's queue or, if entered is
 // set, the waits of an owner that now holds the name and can re-enter it.
@@ -125,7 +128,7 @@ func (s *State) ownersQueue(h holder, name string, after api.WaiterID, visit fun
 	p.waiter.holder = h
 	p.waiter.turn = after + 1
 	p.entry = queueEntry{waiter: &p.waiter, spec: &p.spec}
-	s.ownerQueues.AscendGreaterOrEqual(&p.entry, func(e *queueEntry) bool {
+	ordered.AscendFrom(s.ownerQueues, &p.entry, func(e *queueEntry) bool {
 		return e.spec.Name == name && e.waiter.holder == h && visit(e)
 	})
 }

@@ -1,12 +1,12 @@
 package fsm
 
-import "github.com/google/btree"
+import "github.com/lockd-io/lockd/fsm/internal/ordered"
 
 // holders is a lock's set of grants, ordered by holder and ID. Nearly every lock has one grant,
 // which needs no tree. Only a lock of the current era may change its holders.
 type holders struct {
-	one  *grant                // if there is exactly one
-	many *btree.BTreeG[*grant] // if there are more
+	one  *grant               // if there is exactly one
+	many ordered.Tree[*grant] // if there are more
 }
 
 // holdLess orders one lock's grants by holder and ID.
@@ -31,7 +31,7 @@ func (h *holders) put(g *grant) {
 	case h.one == nil || h.one.id == g.id:
 		h.one = g
 	default:
-		h.many = btree.NewG(treeDegree, holdLess)
+		h.many = ordered.New(holdLess)
 		h.many.ReplaceOrInsert(h.one)
 		h.many.ReplaceOrInsert(g)
 		h.one = nil
@@ -53,7 +53,7 @@ func (h *holders) remove(g *grant) {
 // clone returns an independent copy.
 func (h *holders) clone() holders {
 	if h.many != nil {
-		return holders{many: h.many.Clone()}
+		return holders{many: ordered.Clone(h.many)}
 	}
 	return *h
 }
@@ -62,9 +62,9 @@ func (h *holders) clone() holders {
 func (h *holders) each(from *grant, visit func(*grant) bool) {
 	switch {
 	case h.many != nil && from == nil:
-		h.many.Ascend(visit)
+		ordered.Ascend(h.many, visit)
 	case h.many != nil:
-		h.many.AscendGreaterOrEqual(from, visit)
+		ordered.AscendFrom(h.many, from, visit)
 	case h.one != nil && (from == nil || !holdLess(h.one, from)):
 		visit(h.one)
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
@@ -128,7 +129,7 @@ func TestCheck(t *testing.T) {
 			s.lock("y").waiting--
 		}},
 		{"a waiter that is not parked", "I5", func(s *State) { s.parked.Delete(s.waiter(2, 1)) }},
-		{"a waiter that is missing in onBehalf", "I5", func(s *State) { s.onBehalf.Clear(false) }},
+		{"a waiter that is missing in onBehalf", "I5", func(s *State) { s.onBehalf = ordered.New(onBehalfLess) }},
 		{"a waiter whose key is granted", "I5", func(s *State) { s.waiter(4, 4).key = parseCommand(t, "open k").Nonce }},
 		{"a wrong count of waiters", "I5", func(s *State) { s.lock("x").waiting-- }},
 		{"a wrong count of waits", "I5", func(s *State) { s.session(2).waiting++ }},

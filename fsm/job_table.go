@@ -4,9 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/google/btree"
-
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
@@ -21,11 +20,11 @@ const jobOverhead, runOverhead = 300, 200
 // jobIndex is derived from the table of jobs.
 type jobIndex struct {
 	jobBytes    int
-	jobBytesMax int                       // JobBytesMax, except in tests
-	running     map[api.GrantID]string    // the job of each running run
-	evictable   *btree.BTreeG[*jobRecord] // in the order of eviction, for each owner
-	spareOf     map[string]int            // evictable bytes by owner
-	bySpare     *btree.BTreeG[ownerSpare]
+	jobBytesMax int                      // JobBytesMax, except in tests
+	running     map[api.GrantID]string   // the job of each running run
+	evictable   ordered.Tree[*jobRecord] // in the order of eviction, for each owner
+	spareOf     map[string]int           // evictable bytes by owner
+	bySpare     ordered.Tree[ownerSpare]
 }
 
 type ownerSpare struct {
@@ -38,13 +37,13 @@ func jobLess(a, b *jobRecord) bool { return a.Name < b.Name }
 func newJobIndex() jobIndex {
 	return jobIndex{
 		jobBytesMax: JobBytesMax, running: make(map[api.GrantID]string), spareOf: make(map[string]int),
-		evictable: btree.NewG(treeDegree, func(a, b *jobRecord) bool {
+		evictable: ordered.New(func(a, b *jobRecord) bool {
 			if a.owner == b.owner && a.isMonitored() != b.isMonitored() {
 				return b.isMonitored()
 			}
 			return cmp.Or(cmp.Compare(a.owner, b.owner), cmp.Compare(a.used, b.used), cmp.Compare(a.Name, b.Name)) < 0
 		}),
-		bySpare: btree.NewG(treeDegree, func(a, b ownerSpare) bool {
+		bySpare: ordered.New(func(a, b ownerSpare) bool {
 			return cmp.Or(cmp.Compare(a.bytes, b.bytes), cmp.Compare(a.owner, b.owner)) < 0
 		}),
 	}

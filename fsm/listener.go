@@ -4,10 +4,9 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/google/btree"
-
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/codec"
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
@@ -44,21 +43,21 @@ func heldNameLess(a, b heldName) bool {
 
 // A recallIndex is derived from the listeners and the waiters.
 type recallIndex struct {
-	unrecalled *btree.BTreeG[heldName]    // the names of the listeners that were not recalled
-	cached     *btree.BTreeG[heldName]    // the names of the cached grants
-	tries      *btree.BTreeG[*queueEntry] // the entries of the waiters with awaitsRecall
+	unrecalled ordered.Tree[heldName]    // the names of the listeners that were not recalled
+	cached     ordered.Tree[heldName]    // the names of the cached grants
+	tries      ordered.Tree[*queueEntry] // the entries of the waiters with awaitsRecall
 }
 
 func newRecallIndex() recallIndex {
 	return recallIndex{
-		unrecalled: btree.NewG(treeDegree, heldNameLess),
-		cached:     btree.NewG(treeDegree, heldNameLess),
-		tries:      btree.NewG(treeDegree, queueLess),
+		unrecalled: ordered.New(heldNameLess),
+		cached:     ordered.New(heldNameLess),
+		tries:      ordered.New(queueLess),
 	}
 }
 
 // firstFrom returns the first element of a table that is not less than least.
-func firstFrom[T any](table *btree.BTreeG[T], least T) (first T, found bool) {
+func firstFrom[T any](table ordered.Tree[T], least T) (first T, found bool) {
 	for first = range from(table, least) {
 		return first, true
 	}

@@ -3,9 +3,8 @@ package fsm
 import (
 	"iter"
 
-	"github.com/google/btree"
-
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
 )
 
 // A lockTable holds the locks, by name. A lock is dormant if it has no holders and all its waiters
@@ -14,20 +13,22 @@ import (
 //
 // A lock becomes active immediately. It becomes dormant, as an idle one is deleted, by a wakeup.
 type lockTable struct {
-	active, dormant *btree.BTreeG[*lock]
+	active, dormant ordered.Tree[*lock]
 }
 
 func newLockTable() lockTable {
 	less := func(a, b *lock) bool { return a.name < b.name }
-	return lockTable{btree.NewG(treeDegree, less), btree.NewG(treeDegree, less)}
+	return lockTable{ordered.New(less), ordered.New(less)}
 }
 
-func (t *lockTable) clone() lockTable { return lockTable{t.active.Clone(), t.dormant.Clone()} }
+func (t *lockTable) clone() lockTable {
+	return lockTable{ordered.Clone(t.active), ordered.Clone(t.dormant)}
+}
 
 func (t *lockTable) len() int { return t.active.Len() + t.dormant.Len() }
 
 // treeOf returns the tree in which a lock belongs.
-func (t *lockTable) treeOf(l *lock) *btree.BTreeG[*lock] {
+func (t *lockTable) treeOf(l *lock) ordered.Tree[*lock] {
 	if l.dormant {
 		return t.dormant
 	}
@@ -52,13 +53,13 @@ func (t *lockTable) from(first string) iter.Seq[*lock] {
 			more = yield(l)
 			return more
 		}
-		t.active.AscendGreaterOrEqual(last, func(l *lock) bool {
-			t.dormant.AscendRange(last, l, visit)
+		ordered.AscendFrom(t.active, last, func(l *lock) bool {
+			ordered.AscendRange(t.dormant, last, l, visit)
 			last = l
 			return more && visit(l)
 		})
 		if more {
-			t.dormant.AscendGreaterOrEqual(last, yield)
+			ordered.AscendFrom(t.dormant, last, yield)
 		}
 	}
 }

@@ -4,10 +4,9 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/google/btree"
-
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/codec"
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
@@ -93,7 +92,7 @@ func (s *State) firstGrant(id api.SessionID) (first *grant) {
 	p.session = id
 	p.id = 0
 	p.name = ""
-	s.grants.AscendGreaterOrEqual(p, func(g *grant) bool {
+	ordered.AscendFrom(s.grants, p, func(g *grant) bool {
 		if g.session == id {
 			first = g
 		}
@@ -105,7 +104,7 @@ func (s *State) firstGrant(id api.SessionID) (first *grant) {
 // someWaits returns one batch of consecutive wanted waiters, starting at first. more reports
 // whether another batch follows.
 func (s *State) someWaits(
-	table *btree.BTreeG[*waiter], first *waiter, wanted func(*waiter) bool,
+	table ordered.Tree[*waiter], first *waiter, wanted func(*waiter) bool,
 ) (all []*waiter, more bool) {
 	places := 0
 	for w := range from(table, first) {

@@ -3,9 +3,8 @@ package fsm
 import (
 	"iter"
 
-	"github.com/google/btree"
-
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/fsm/quota"
 )
@@ -29,9 +28,9 @@ type State struct {
 	opens       map[api.Nonce]api.SessionID    // nonces of open sessions
 	keys        map[idempotencyKey]api.GrantID // idempotency keys of grants
 	tombstones  map[idempotencyKey]*tombstone  // index of tombstonesByEnd
-	onBehalf    *btree.BTreeG[*waiter]         // waiters on behalf of others, by session, key, turn
-	guests      *btree.BTreeG[*queueEntry]     // waiters with a hold key, by name, key, turn
-	audited     *btree.BTreeG[*waiter]         // waiters with Command.Detect, by turn
+	onBehalf    ordered.Tree[*waiter]          // waiters on behalf of others, by session, key, turn
+	guests      ordered.Tree[*queueEntry]      // waiters with a hold key, by name, key, turn
+	audited     ordered.Tree[*waiter]          // waiters with Command.Detect, by turn
 	spareLocks  spares[lock]
 	spareGrants spares[grant]
 	spareEvents spares[event]
@@ -89,23 +88,23 @@ type content struct {
 	// reservations of contended keys, earliest first; replaced, never modified
 	reservations []reservation
 
-	sessions        *btree.BTreeG[*session]     // by id
-	locks           lockTable                   // by name
-	grants          *btree.BTreeG[*grant]       // by session, id, name
-	parked          *btree.BTreeG[*waiter]      // by sender (the session that sent the acquire), seq
-	queues          *btree.BTreeG[*queueEntry]  // by name, turn
-	ownerQueues     *btree.BTreeG[*queueEntry]  // derived: queues by owner, name, turn
-	lines           *btree.BTreeG[*queueEntry]  // derived: queues without re-entering, stopped and skipped waiters
-	stops           *btree.BTreeG[stop]         // by prefix, turn, name
-	nested          *btree.BTreeG[nestedWait]   // derived: nested waits by grant, turn
-	placeholders    *btree.BTreeG[*placeholder] // by name, owner, turn
-	tombstonesByEnd *btree.BTreeG[*tombstone]   // by expiry
-	stored          *btree.BTreeG[*stored]      // stored values, by name
-	jobs            *btree.BTreeG[*jobRecord]   // by name
-	ended           *btree.BTreeG[*endedSession]
-	disconnections  *btree.BTreeG[*disconnection] // by session
-	listeners       *btree.BTreeG[*listener]      // by session, grant
-	backlog         *btree.BTreeG[*postponed]
+	sessions        ordered.Tree[*session]     // by id
+	locks           lockTable                  // by name
+	grants          ordered.Tree[*grant]       // by session, id, name
+	parked          ordered.Tree[*waiter]      // by sender (the session that sent the acquire), seq
+	queues          ordered.Tree[*queueEntry]  // by name, turn
+	ownerQueues     ordered.Tree[*queueEntry]  // derived: queues by owner, name, turn
+	lines           ordered.Tree[*queueEntry]  // derived: queues without re-entering, stopped and skipped waiters
+	stops           ordered.Tree[stop]         // by prefix, turn, name
+	nested          ordered.Tree[nestedWait]   // derived: nested waits by grant, turn
+	placeholders    ordered.Tree[*placeholder] // by name, owner, turn
+	tombstonesByEnd ordered.Tree[*tombstone]   // by expiry
+	stored          ordered.Tree[*stored]      // stored values, by name
+	jobs            ordered.Tree[*jobRecord]   // by name
+	ended           ordered.Tree[*endedSession]
+	disconnections  ordered.Tree[*disconnection] // by session
+	listeners       ordered.Tree[*listener]      // by session, grant
+	backlog         ordered.Tree[*postponed]
 }
 
 // probes are reusable search keys, so that a lookup does not allocate. A nested walk needs its own.
@@ -124,18 +123,15 @@ type queueProbe struct {
 	spec   api.LockSpec
 }
 
-const (
-	treeDegree   = 32
-	recentChecks = 64
-)
+const recentChecks = 64
 
 // from visits the elements of a table that are not less than first.
-func from[T any](table *btree.BTreeG[T], first T) iter.Seq[T] {
-	return func(yield func(T) bool) { table.AscendGreaterOrEqual(first, yield) }
+func from[T any](table ordered.Tree[T], first T) iter.Seq[T] {
+	return func(yield func(T) bool) { ordered.AscendFrom(table, first, yield) }
 }
 
 // while returns the consecutive wanted elements of a table, starting at first.
-func while[T any](table *btree.BTreeG[T], first T, wanted func(T) bool) (all []T) {
+func while[T any](table ordered.Tree[T], first T, wanted func(T) bool) (all []T) {
 	for e := range from(table, first) {
 		if !wanted(e) {
 			break
@@ -154,23 +150,23 @@ func NewAt(level api.Level) *State {
 		content: content{
 			level:           level,
 			lastToken:       tokenStart,
-			sessions:        btree.NewG(treeDegree, func(a, b *session) bool { return a.id < b.id }),
+			sessions:        ordered.New(func(a, b *session) bool { return a.id < b.id }),
 			locks:           newLockTable(),
-			grants:          btree.NewG(treeDegree, grantLess),
-			parked:          btree.NewG(treeDegree, parkedLess),
-			queues:          btree.NewG(treeDegree, queueLess),
-			ownerQueues:     btree.NewG(treeDegree, ownerQueueLess),
-			lines:           btree.NewG(treeDegree, queueLess),
-			stops:           btree.NewG(treeDegree, stopLess),
-			nested:          btree.NewG(treeDegree, nestedLess),
-			placeholders:    btree.NewG(treeDegree, placeholderLess),
-			tombstonesByEnd: btree.NewG(treeDegree, tombstoneLess),
-			stored:          btree.NewG(treeDegree, storedLess),
-			jobs:            btree.NewG(treeDegree, jobLess),
-			ended:           btree.NewG(treeDegree, endedLess),
-			disconnections:  btree.NewG(treeDegree, disconnectionLess),
-			listeners:       btree.NewG(treeDegree, listenerLess),
-			backlog:         btree.NewG(treeDegree, postponedLess),
+			grants:          ordered.New(grantLess),
+			parked:          ordered.New(parkedLess),
+			queues:          ordered.New(queueLess),
+			ownerQueues:     ordered.New(ownerQueueLess),
+			lines:           ordered.New(queueLess),
+			stops:           ordered.New(stopLess),
+			nested:          ordered.New(nestedLess),
+			placeholders:    ordered.New(placeholderLess),
+			tombstonesByEnd: ordered.New(tombstoneLess),
+			stored:          ordered.New(storedLess),
+			jobs:            ordered.New(jobLess),
+			ended:           ordered.New(endedLess),
+			disconnections:  ordered.New(disconnectionLess),
+			listeners:       ordered.New(listenerLess),
+			backlog:         ordered.New(postponedLess),
 		},
 		jobIndex:    newJobIndex(),
 		recallIndex: newRecallIndex(),
@@ -180,9 +176,9 @@ func NewAt(level api.Level) *State {
 		postponed:   make(map[wakeup]bool),
 		opens:       make(map[api.Nonce]api.SessionID),
 		keys:        make(map[idempotencyKey]api.GrantID),
-		onBehalf:    btree.NewG(treeDegree, onBehalfLess),
-		guests:      btree.NewG(treeDegree, guestLess),
-		audited:     btree.NewG(treeDegree, turnLess),
+		onBehalf:    ordered.New(onBehalfLess),
+		guests:      ordered.New(guestLess),
+		audited:     ordered.New(turnLess),
 	}
 	s.space = keyspace.NewWith(s.quotas)
 	s.configureKeyspace()

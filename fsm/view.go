@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/codec"
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/fsm/quota"
 )
@@ -15,9 +16,9 @@ import (
 // while Apply runs.
 type View struct {
 	content
-	accounts *quota.Accounts // usage per identity
-	total    quota.Use       // usage of all identities
-	space    *keyspace.View  // nil if it is unused
+	accounts quota.Accounts // usage per identity
+	total    quota.Use      // usage of all identities
+	space    *keyspace.View // nil if it is unused
 }
 
 // View returns a view of the current state in O(1). Later entries copy the objects that they
@@ -29,19 +30,19 @@ func (s *State) ViewAt(now api.Instant) *View {
 	s.era++ // from now on, any existing object might be in a View
 	v := &View{content: s.content}
 	v.now = max(now, s.now)
-	v.sessions = s.sessions.Clone()
+	v.sessions = ordered.Clone(s.sessions)
 	v.locks = s.locks.clone()
-	v.grants = s.grants.Clone()
-	v.parked, v.queues = s.parked.Clone(), s.queues.Clone()
-	v.ownerQueues, v.nested = s.ownerQueues.Clone(), s.nested.Clone()
-	v.placeholders = s.placeholders.Clone()
-	v.tombstonesByEnd = s.tombstonesByEnd.Clone()
-	v.stored = s.stored.Clone()
-	v.lines, v.stops = s.lines.Clone(), s.stops.Clone()
-	v.ended = s.ended.Clone()
-	v.backlog = s.backlog.Clone()
-	v.jobs = s.jobs.Clone()
-	v.disconnections, v.listeners = s.disconnections.Clone(), s.listeners.Clone()
+	v.grants = ordered.Clone(s.grants)
+	v.parked, v.queues = ordered.Clone(s.parked), ordered.Clone(s.queues)
+	v.ownerQueues, v.nested = ordered.Clone(s.ownerQueues), ordered.Clone(s.nested)
+	v.placeholders = ordered.Clone(s.placeholders)
+	v.tombstonesByEnd = ordered.Clone(s.tombstonesByEnd)
+	v.stored = ordered.Clone(s.stored)
+	v.lines, v.stops = ordered.Clone(s.lines), ordered.Clone(s.stops)
+	v.ended = ordered.Clone(s.ended)
+	v.backlog = ordered.Clone(s.backlog)
+	v.jobs = ordered.Clone(s.jobs)
+	v.disconnections, v.listeners = ordered.Clone(s.disconnections), ordered.Clone(s.listeners)
 	v.accounts, v.total = s.quotas.Accounts(), s.quotas.Totals()
 	s.addSpace(v)
 	return v

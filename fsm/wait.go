@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
@@ -236,7 +237,7 @@ func (s *State) walkQueue(p *queueProbe, name string, visit func(*queueEntry) bo
 	p.waiter.turn = 0
 	p.waiter.converts = 1
 	p.entry = queueEntry{waiter: &p.waiter, spec: &p.spec}
-	s.queues.AscendGreaterOrEqual(&p.entry, func(e *queueEntry) bool {
+	ordered.AscendFrom(s.queues, &p.entry, func(e *queueEntry) bool {
 		return e.spec.Name == name && visit(e)
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
 )
 
 // WaitChain explains what keeps a lock held: what one of its holders waits for, who holds that, and
@@ -35,14 +36,14 @@ func (v *View) WaitChain(name string) (links []api.Link) {
 func (c *content) waitOf(g *grant) (blocked *waiter) {
 	h := g.holder()
 	first := queueEntry{waiter: &waiter{request: request{holder: h}}, spec: &api.LockSpec{}}
-	c.ownerQueues.AscendGreaterOrEqual(&first, func(e *queueEntry) bool {
+	ordered.AscendFrom(c.ownerQueues, &first, func(e *queueEntry) bool {
 		if e.waiter.holder == h {
 			blocked = e.waiter
 		}
 		return false
 	})
 	if blocked == nil {
-		c.nested.AscendGreaterOrEqual(nestedWait{g.ref(), &waiter{}}, func(n nestedWait) bool {
+		ordered.AscendFrom(c.nested, nestedWait{g.ref(), &waiter{}}, func(n nestedWait) bool {
 			if n.GrantRef == g.ref() {
 				blocked = n.waiter
 			}

@@ -1,6 +1,9 @@
 package fsm
 
-import "github.com/lockd-io/lockd/fsm/api"
+import (
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
+)
 
 // A waitGraph finds waiters that block each other now. Unlike a deadlockSearch, it predicts no
 // grants: its edges are the reasons for which State.checkSpec does not admit a waiter.
@@ -241,7 +244,7 @@ func (g *waitGraph) isKeptByRecent(spec *api.LockSpec, except api.GrantID) (kept
 		}
 	}
 	enough := g.s.steps + auditScanMax*changeSteps
-	g.s.audited.Descend(func(w *waiter) bool {
+	ordered.Descend(g.s.audited, func(w *waiter) bool {
 		check(g.s.ownHold(g.s.lock(spec.Name), &w.holder))
 		for _, ref := range w.within {
 			hold, _ := firstFrom(g.s.grants, &grant{session: ref.Session, id: ref.Grant, name: spec.Name})

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 	"strings"
+
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
 )
 
 // A waiting client asks for the first key in its queue, or for the last one created before its own.
@@ -40,7 +42,7 @@ func (s *State) noteCreation(p *Pair, change int32) {
 		s.created.Delete(c)
 	}
 	keys, head := int32(0), creation{}
-	s.created.AscendGreaterOrEqual(creation{key: p.Key[:c.folder], folder: c.folder}, func(b creation) bool {
+	ordered.AscendFrom(s.created, creation{key: p.Key[:c.folder], folder: c.folder}, func(b creation) bool {
 		if !b.sameFolder(c) {
 			return false
 		}
@@ -114,7 +116,7 @@ func (d *data) readQueue(i Interval, r *Range, visits int) *queueRead {
 	q := &queueRead{data: d, Range: r, left: visits}
 	for from := (creation{key: i.Key, folder: int32(len(i.Key))}); from.key != ""; {
 		next := creation{}
-		d.created.AscendGreaterOrEqual(from, func(c creation) bool {
+		ordered.AscendFrom(d.created, from, func(c creation) bool {
 			switch {
 			case !strings.HasPrefix(c.key[:c.folder], i.Key):
 				return false
@@ -155,10 +157,10 @@ func (q *queueRead) search(folder creation) bool {
 		if q.CreatedMax > 0 {
 			folder.at = min(q.CreatedMax, math.MaxInt64-1) + 1
 		}
-		q.created.DescendLessOrEqual(folder, func(c creation) bool { return c.at == folder.at || visit(c) })
+		ordered.DescendFrom(q.created, folder, func(c creation) bool { return c.at == folder.at || visit(c) })
 	} else {
 		folder.at = max(1, q.CreatedMin)
-		q.created.AscendGreaterOrEqual(folder, visit)
+		ordered.AscendFrom(q.created, folder, visit)
 	}
 	return more
 }

@@ -1,6 +1,10 @@
 package keyspace
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
+)
 
 // ErrCompacted means that the history no longer reaches the requested revision. Read the keyspace
 // again, and watch from there.
@@ -62,5 +66,5 @@ func (d *data) First() Revision { return d.Dropped + 1 }
 
 // Events calls visit for each event at or after a revision, in order, until visit returns false.
 func (d *data) Events(from Revision, visit func(*Event) bool) {
-	d.events.AscendGreaterOrEqual(&Event{Revision: from}, func(e *Event) bool { return visit(e) })
+	ordered.AscendFrom(d.events, &Event{Revision: from}, func(e *Event) bool { return visit(e) })
 }

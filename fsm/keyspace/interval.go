@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"slices"
+
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
 )
 
 // Has reports whether a key is in the interval.
@@ -31,11 +33,11 @@ func (d *data) walk(i Interval, visit func(*Pair) bool) {
 		}
 	case ToTheEnd:
 		p.from.Key = i.Key
-		d.pairs.AscendGreaterOrEqual(&p.from, func(e *Pair) bool { return p.step() && visit(e) })
+		ordered.AscendFrom(d.pairs, &p.from, func(e *Pair) bool { return p.step() && visit(e) })
 	default:
 		if i.Key < i.End {
 			p.from.Key, p.to.Key = i.Key, i.End
-			d.pairs.AscendRange(&p.from, &p.to, func(e *Pair) bool { return p.step() && visit(e) })
+			ordered.AscendRange(d.pairs, &p.from, &p.to, func(e *Pair) bool { return p.step() && visit(e) })
 		}
 	}
 }
@@ -50,7 +52,7 @@ func (p *probes) step() bool {
 func (d *data) walkAt(i Interval, at Revision, visit func(*Pair) bool) {
 	then := map[string]*Pair{} // the old value of each key changed since; nil if it did not exist
 	p := d.own()
-	d.events.DescendGreaterThan(&Event{Revision: at + 1, Order: -1}, func(e *Event) bool {
+	ordered.DescendAbove(d.events, &Event{Revision: at + 1, Order: -1}, func(e *Event) bool {
 		if i.Has(e.Key()) {
 			then[e.Key()] = e.Before
 		}

@@ -3,6 +3,7 @@ package keyspace
 import (
 	"math"
 
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
@@ -158,7 +159,7 @@ func (s *State) revoke(by Identity, id LeaseID, locks Locks) Response {
 func (d *data) walkLease(id LeaseID, visit func(*Pair) bool) {
 	from := &d.own().from
 	from.Lease, from.Key = id, ""
-	d.attached.AscendGreaterOrEqual(from, func(p *Pair) bool { return p.Lease == id && visit(p) })
+	ordered.AscendFrom(d.attached, from, func(p *Pair) bool { return p.Lease == id && visit(p) })
 }
 
 // NextEnd returns when the first lease expires, or an earlier time if it was renewed (see

@@ -1,8 +1,7 @@
 package keyspace
 
 import (
-	"github.com/google/btree"
-
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
 	"github.com/lockd-io/lockd/fsm/quota"
 )
 
@@ -31,8 +30,8 @@ type Locks interface {
 // State is the keyspace. It is not safe for concurrent use; other goroutines read a View.
 type State struct {
 	data
-	due   *btree.BTreeG[deadline] // derived
-	large map[LeaseID]int         // derived: the key count of each lease with more than a few
+	due   ordered.Tree[deadline] // derived
+	large map[LeaseID]int        // derived: the key count of each lease with more than a few
 
 	quotas *quota.Table
 	// Asking is the identity charged for the next request; nil is the reserved one.
@@ -45,11 +44,11 @@ type State struct {
 
 // data is the part of a State that a View shares. All elements are immutable.
 type data struct {
-	pairs    *btree.BTreeG[*Pair]  // by key
-	attached *btree.BTreeG[*Pair]  // those with a lease, by lease and key
-	leases   *btree.BTreeG[*Lease] // by ID
-	events   *btree.BTreeG[*Event] // by revision and order
-	created  *btree.BTreeG[creation]
+	pairs    ordered.Tree[*Pair]  // by key
+	attached ordered.Tree[*Pair]  // those with a lease, by lease and key
+	leases   ordered.Tree[*Lease] // by ID
+	events   ordered.Tree[*Event] // by revision and order
+	created  ordered.Tree[creation]
 
 	Header
 	eventBytes int
@@ -77,8 +76,6 @@ func (d *data) own() *probes {
 	return d.probes
 }
 
-const treeDegree = 32
-
 // New returns an empty keyspace.
 func New() *State { return NewWith(quota.New(nil)) }
 
@@ -87,19 +84,19 @@ func NewWith(quotas *quota.Table) *State {
 	return &State{
 		quotas: quotas,
 		data: data{
-			pairs: btree.NewG(treeDegree, func(a, b *Pair) bool { return a.Key < b.Key }),
-			attached: btree.NewG(treeDegree, func(a, b *Pair) bool {
+			pairs: ordered.New(func(a, b *Pair) bool { return a.Key < b.Key }),
+			attached: ordered.New(func(a, b *Pair) bool {
 				return a.Lease < b.Lease || a.Lease == b.Lease && a.Key < b.Key
 			}),
-			leases: btree.NewG(treeDegree, func(a, b *Lease) bool { return a.ID < b.ID }),
-			events: btree.NewG(treeDegree, func(a, b *Event) bool {
+			leases: ordered.New(func(a, b *Lease) bool { return a.ID < b.ID }),
+			events: ordered.New(func(a, b *Event) bool {
 				return a.Revision < b.Revision || a.Revision == b.Revision && a.Order < b.Order
 			}),
-			created: btree.NewG(treeDegree, creation.before),
+			created: ordered.New(creation.before),
 			Grace:   LeaseGrace,
 			probes:  new(probes),
 		},
-		due: btree.NewG(treeDegree, deadline.before), large: make(map[LeaseID]int),
+		due: ordered.New(deadline.before), large: make(map[LeaseID]int),
 	}
 }
 

@@ -1,6 +1,10 @@
 package keyspace
 
-import "math"
+import (
+	"math"
+
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
+)
 
 // A View is an immutable snapshot of the keyspace after one entry. Any goroutine may read it.
 type View struct {
@@ -20,11 +24,11 @@ type View struct {
 func (s *State) View(latest Revision, now int64) *View {
 	v := &View{data: s.data, Revision: latest, now: now}
 	v.probes = nil
-	v.pairs = s.pairs.Clone()
-	v.attached = s.attached.Clone()
-	v.leases = s.leases.Clone()
-	v.events = s.events.Clone()
-	v.created = s.created.Clone()
+	v.pairs = ordered.Clone(s.pairs)
+	v.attached = ordered.Clone(s.attached)
+	v.leases = ordered.Clone(s.leases)
+	v.events = ordered.Clone(s.events)
+	v.created = ordered.Clone(s.created)
 	return v
 }
 

@@ -21,7 +21,7 @@ package quota
 import (
 	"fmt"
 
-	"github.com/google/btree"
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
 )
 
 // A Resource is something that clients can exhaust.
@@ -71,7 +71,7 @@ type Account struct {
 }
 
 // Accounts is the set of non-empty accounts, ordered by name.
-type Accounts = btree.BTreeG[*Account]
+type Accounts = ordered.Tree[*Account]
 
 // idleMax is how many identities with empty accounts are cached, so that a client that only locks
 // and unlocks does not allocate a new one each time.
@@ -80,7 +80,7 @@ const idleMax = 256
 // A Table holds the accounts of all identities.
 type Table struct {
 	total    Use // including the reserved identity
-	accounts *Accounts
+	accounts Accounts
 	era      uint64
 	share    func(*Identity) any
 
@@ -92,7 +92,7 @@ type Table struct {
 // New returns an empty table. share, if not nil, creates each identity's Shared.
 func New(share func(*Identity) any) *Table {
 	return &Table{
-		accounts: btree.NewG(32, func(a, b *Account) bool { return a.Identity.Name < b.Identity.Name }),
+		accounts: ordered.New(func(a, b *Account) bool { return a.Identity.Name < b.Identity.Name }),
 		byName:   make(map[string]*Identity), share: share,
 	}
 }
@@ -230,12 +230,12 @@ func (t *Table) Fullest() (percent int, limit string) {
 }
 
 // Peek returns the accounts, valid until the next change.
-func (t *Table) Peek() *Accounts { return t.accounts }
+func (t *Table) Peek() Accounts { return t.accounts }
 
 // Accounts returns an immutable snapshot of the accounts.
-func (t *Table) Accounts() *Accounts {
+func (t *Table) Accounts() Accounts {
 	t.era++
-	return t.accounts.Clone()
+	return ordered.Clone(t.accounts)
 }
 
 // Wrong returns the first account that differs from used, the usage found by walking the whole

@@ -198,11 +198,12 @@ var layers = []layer{
 	// Above lockapi, whose users must not link a YAML parser.
 	{39, "internal/clientconfig", []string{"go.yaml.in/yaml/v3"}},
 	{0, "internal/wait", nil},
-	{2, "fsm", []string{"github.com/google/btree"}},
-	{1, "fsm/keyspace", []string{"github.com/google/btree"}},
+	{2, "fsm", nil},
+	{1, "fsm/keyspace", nil},
 	{1, "fsm/api", nil},
 	{0, "fsm/internal/codec", nil},
-	{0, "fsm/quota", []string{"github.com/google/btree"}},
+	{0, "fsm/quota", nil},
+	{-1, "fsm/internal/ordered", []string{"github.com/google/btree"}},
 }
 
 // clusterOnly lists the modules that only cluster may import, even in tests.
