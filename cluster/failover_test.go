@@ -53,21 +53,40 @@ func TestDeadLeaderIsReplacedImmediately(t *testing.T) {
 // The first candidate's vote requests are delayed. The next node must still count it, and leave it
 // its slot. In hashicorp/raft 1.7.3, a node that loses such a race remains a candidate until its
 // election times out, and cannot campaign if the new leader exits too.
-func TestCandidateKeepsItsSlot(t *testing.T) {
+func TestCandidateConfirmsLeaderExit(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	dead := w.leader()
-	others := w.others(dead)
+	others, server := w.others(dead), dead.members.Self().Server()
 	w.missAfter(time.Hour)
 	w.blockStreams(transport.KindRaft, true)
 	w.kill(dead)
-	candidate := others[0]
-	w.until("it to campaign", func() bool {
-		candidate.raftTransport.Campaign() // does nothing while Raft is busy
-		return candidate.raft.State() == raft.Candidate && candidate.leadership.Current().ID == ""
+	var candidate *testNode
+	w.until("a candidate", func() bool {
+		for _, candidate = range others {
+			if candidate.leadership.Current().ID == "" {
+				return true
+			}
+			candidate.members.StreamLost(server) // its streams ended before the exit
+		}
+		return false
 	})
 	reply := candidate.members.ConfirmLeaderExit()
 	if reply.Refusal.Reason != "" || reply.Check.Index == 0 {
 		t.Errorf("the candidate responds %+v, want a confirmation with its last index", reply)
+	}
+}
+
+// A partitioned node times out and becomes a candidate. If it confirmed an exit, one follower behind
+// a firewall could depose a leader that still has a quorum.
+func TestPartitionedCandidateConfirmsNoExit(t *testing.T) {
+	w := newTestCluster(t, 3, shortHeartbeat)
+	follower := w.follower()
+	w.partition(follower)
+	w.until("it to time out", func() bool {
+		return follower.raft.State() == raft.Candidate && follower.leadership.Current().ID == ""
+	})
+	if reply := follower.members.ConfirmLeaderExit(); reply.Refusal.Reason == "" {
+		t.Errorf("it responds %+v, want a refusal", reply)
 	}
 }
 

@@ -57,9 +57,11 @@ func (m *Manager) CampaignOnLeaderExit(ctx context.Context) {
 		}
 		current := m.Leadership.Current()
 		if current != contested && m.hasExited(ctx, current) && m.ShouldCampaign(ctx, current) {
-			contested = current
 			m.Logger.Info("leader's process has exited; starting an election", "leader", current.ID)
-			m.Transport.Campaign()
+			m.campaignEnd.Store(int64(m.Now() + m.HeartbeatTimeout))
+			if m.Transport.Campaign() {
+				contested = current
+			}
 		}
 	}
 }
@@ -149,14 +151,15 @@ func (m *Manager) staysLeaderless(ctx context.Context, gone *leader.Leader, d ti
 	return false
 }
 
-// ConfirmLeaderExit responds to ShouldCampaign: with this node's last log index if it also finds
+// ConfirmLeaderExit responds to ShouldCampaign: with this node's last log index if it has also found
 // that its leader has exited, and with a refusal otherwise.
 //
-// A candidate has forgotten its leader, but confirms too. Suppose that b campaigns, and c polls
-// before b's vote requests arrive. If b refused, c would find itself first, and split the vote.
+// A node that has just campaigned because of that exit has forgotten its leader, but confirms too.
+// Suppose that b campaigns, and c polls before b's vote requests arrive. If b refused, c would find
+// itself first, and split the vote. A candidate that has merely timed out knows of no exit.
 func (m *Manager) ConfirmLeaderExit() peers.Reply {
 	current := m.Leadership.Current()
-	campaigning := current.ID == "" && m.Raft().State() == raft.Candidate
+	campaigning := current.ID == "" && m.Now() < time.Duration(m.campaignEnd.Load())
 	if !campaigning && !m.hasExited(m.ctx, current) {
 		return peers.Reply{Refusal: peers.Refusal{Code: peers.RefusedUnavailable, Reason: "has not seen its leader exit"}}
 	}

@@ -55,6 +55,7 @@ type Manager struct {
 	ctx          context.Context // the node's
 	rounds       catchUpRounds
 	leaderExited chan struct{}              // capacity 1; see StreamLost
+	campaignEnd  atomic.Int64               // a value of Now; see ConfirmLeaderExit
 	lastPoll     atomic.Pointer[memberPoll] // see quorumLoss
 	mismatch     atomic.Pointer[string]     // non-nil while this node's address differs from the cluster configuration
 	leaving      atomic.Bool                // see DeferExit

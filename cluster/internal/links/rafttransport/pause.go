@@ -62,12 +62,12 @@ var errStaleTakeover = errors.New("this node was paused: the leadership transfer
 //
 // It does nothing if another node has requested this node's vote, or might have while Raft is
 // blocked on a slow disk. This node would vote for itself first, and both candidates would lose, at
-// the cost of one fsync each.
-func (t *Transport) Campaign() {
+// the cost of one fsync each. It reports whether Raft has received the request.
+func (t *Transport) Campaign() bool {
 	if t.asked.Load() {
-		return
+		return false
 	}
-	t.takeOver(t.pauses.threshold/campaignDivisor, raft.RPC{
+	return t.takeOver(t.pauses.threshold/campaignDivisor, raft.RPC{
 		Command:  &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}},
 		RespChan: make(chan raft.RPCResponse, 1),
 	})
@@ -75,8 +75,8 @@ func (t *Transport) Campaign() {
 
 // takeOver forwards a TimeoutNow request, unless this node should not lead or the request might be
 // stale: the process was paused, or Raft's main loop does not accept the request in time because
-// its disk is hung.
-func (t *Transport) takeOver(within time.Duration, rpc raft.RPC) {
+// its disk is hung. It reports whether it has forwarded the request.
+func (t *Transport) takeOver(within time.Duration, rpc raft.RPC) bool {
 	why := errStaleTakeover
 	switch {
 	case t.layer.DiskLow():
@@ -88,10 +88,11 @@ func (t *Transport) takeOver(within time.Duration, rpc raft.RPC) {
 		defer late.Stop()
 		select {
 		case t.requests <- rpc:
-			return
+			return true
 		case <-late.C:
 		case <-t.layer.ctx.Done():
 		}
 	}
 	rpc.Respond(&raft.TimeoutNowResponse{}, why)
+	return false
 }
