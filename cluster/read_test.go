@@ -42,11 +42,12 @@ func TestReadWhileNothingIsCommitted(t *testing.T) {
 	w.submit(leader, api.Command{Op: api.OpRead, Nonce: backend.NewNonce()})
 	p := leader.leadership.Current().Proposer
 	w.until("the entry to be late", p.Stalled)
-	proposed, view := p.Proposed(), make(chan bool, 1)
+	view := make(chan bool, 1)
 	go func() { view <- leader.confirmedView(leader.leadership.Current()) != nil }()
 	time.Sleep(2 * leader.cfg.HeartbeatTimeout)
-	if len(view) > 0 || p.Proposed() != proposed {
-		t.Errorf("answered: %d; %d entries more", len(view), p.Proposed()-proposed)
+	// Counting entries would prove nothing, because the node resends the stalled command.
+	if len(view) > 0 {
+		t.Fatalf("the read did not wait; served from the state rather than through another entry: %t", <-view)
 	}
 	wake()
 	<-view

@@ -5,6 +5,7 @@ package etcd_test
 import (
 	"context"
 	"errors"
+	"os"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -57,9 +58,11 @@ func TestServersPaused(t *testing.T) {
 	g, err := u.Mutex("x").Acquire(ctx)
 	require.NoError(t, err)
 	waiting := storetest.Queue(t, other.Mutex("x"))
+	var processes []*os.Process
 	for _, m := range s.members {
-		require.NoError(t, pause.Processes(m.process.Process))
+		processes = append(processes, m.process.Process)
 	}
+	require.NoError(t, pause.Processes(processes...))
 	storetest.AwaitLost(t, g)
 	if isOver(waiting) {
 		t.Error("two hold the lock")

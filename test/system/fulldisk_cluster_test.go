@@ -65,6 +65,9 @@ func TestFullDisks(t *testing.T) {
 	})
 	before := w.count.Load()
 	during := w.awaitStandstill()
+	if during-before >= 50 { // far more than can have been in flight
+		t.Errorf("%d grants while two disks of three were full", during-before)
+	}
 	t.Logf("%d grants with one full disk at most, %d until locks stopped", before, during)
 	makeRoomOnFirst()
 	w.grants(50)

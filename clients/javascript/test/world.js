@@ -63,7 +63,14 @@ export function startNodes(addresses, ...flags) {
 /** Stops a process and waits for all its threads, which can still respond after kill has returned. */
 async function pause(child) {
   const threads = `/proc/${child.pid}/task`;
-  const isStopped = id => /^State:\s+T/m.test(readFileSync(`${threads}/${id}/status`, 'utf8'));
+  const isStopped = id => {
+    try {
+      return /^State:\s+T/m.test(readFileSync(`${threads}/${id}/status`, 'utf8'));
+    } catch (error) {
+      if (error.code === 'ENOENT' || error.code === 'ESRCH') return true; // the thread has exited
+      throw error;
+    }
+  };
   child.kill('SIGSTOP');
   await until(() => readdirSync(threads).every(isStopped));
 }
