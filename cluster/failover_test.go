@@ -76,8 +76,8 @@ func TestCandidateConfirmsLeaderExit(t *testing.T) {
 	}
 }
 
-// A partitioned node times out and becomes a candidate. If it confirmed an exit, one follower behind
-// a firewall could depose a leader that still has a quorum.
+// A partitioned node times out and becomes a candidate. If it confirmed an exit, one follower
+// behind a firewall could depose a leader that still has a quorum.
 func TestPartitionedCandidateConfirmsNoExit(t *testing.T) {
 	w := newTestCluster(t, 3, shortHeartbeat)
 	follower := w.follower()

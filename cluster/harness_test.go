@@ -30,8 +30,8 @@ import (
 // testTimeout bounds every wait in a test. It is normally much longer than needed.
 const testTimeout = clustertest.Timeout
 
-// testHeartbeatTimeout is so long that the leader changes only if a test causes that, even on a busy
-// host. Killing the leader does not wait for it.
+// testHeartbeatTimeout is so long that the leader changes only if a test causes that, even on a
+// busy host. Killing the leader does not wait for it.
 const testHeartbeatTimeout = 4 * time.Second
 
 // A testCluster is a few nodes in this process, over real sockets on loopback.

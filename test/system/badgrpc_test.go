@@ -89,7 +89,10 @@ func (c *cluster) raw(command api.Command) func(*testing.T) (string, string) {
 		command.Session, command.Incarnation, command.Seq = opened.Session, 1, 1
 		outcome, message := answered(t, b, command)
 		closing := api.Command{Op: api.OpClose, Session: opened.Session, Incarnation: 1, Seq: 2}
-		if r, err := b.Do(t.Context(), closing); err != nil || r.Status != api.StatusOK {
+		// A new client resends its commands when it moves to the leader, and a duplicate close
+		// finds no session.
+		r, err := b.Do(t.Context(), closing)
+		if err != nil || r.Status != api.StatusOK && r.Status != api.StatusSessionGone {
 			t.Errorf("close: %+v, %v", r, err)
 		}
 		return outcome, message

@@ -26,7 +26,8 @@ var largeState = flag.Int("state", 16, "MiB of state in TestSnapshotWhileANodeIs
 func TestSnapshotWhileANodeIsDown(t *testing.T) {
 	// A stall of a busy host must not cause an election, so the timeout is long. Only the nightly
 	// -state=200 takes longer than that to install; at the default size, this tests the install
-	// itself. TestLeaderStaysWhileAFollowerInstallsASnapshot in package cluster forces the long case.
+	// itself. TestLeaderStaysWhileAFollowerInstallsASnapshot in package cluster forces the long
+	// case.
 	const heartbeatTimeout = "3s"
 	c := startCluster(t, "--log-level", "info", "--snapshot-bytes", fmt.Sprint(*largeState<<20/4*3),
 		"--trailing-logs", "1", "--heartbeat-timeout", heartbeatTimeout)

@@ -47,7 +47,8 @@ func (m *Manager) StreamLost(with raft.ServerID) {
 
 // CampaignOnLeaderExit campaigns whenever the leader's process has exited, until ctx ends.
 func (m *Manager) CampaignOnLeaderExit(ctx context.Context) {
-	// Several streams end with the leader. A second campaign could depose this node if it has just won.
+	// Several streams end with the leader. A second campaign could depose this node if it has
+	// just won.
 	var contested *leader.Leader
 	for {
 		select {
@@ -151,8 +152,8 @@ func (m *Manager) staysLeaderless(ctx context.Context, gone *leader.Leader, d ti
 	return false
 }
 
-// ConfirmLeaderExit responds to ShouldCampaign: with this node's last log index if it has also found
-// that its leader has exited, and with a refusal otherwise.
+// ConfirmLeaderExit responds to ShouldCampaign: with this node's last log index if it has also
+// found that its leader has exited, and with a refusal otherwise.
 //
 // A node that has just campaigned because of that exit has forgotten its leader, but confirms too.
 // Suppose that b campaigns, and c polls before b's vote requests arrive. If b refused, c would find

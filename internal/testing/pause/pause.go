@@ -21,13 +21,13 @@ const (
 	timeout = 2 * time.Minute
 	// pollInterval is short, because callers measure leases from the moment of the pause.
 	pollInterval = time.Millisecond
-	// inactiveStates are the states of a thread that runs no code: stopped, traced, zombie and dead.
+	// inactiveStates are those of a thread that runs no code: stopped, traced, zombie and dead.
 	inactiveStates = "TtZX"
 )
 
 // Processes sends SIGSTOP to all processes, and then waits until each of their threads has stopped.
-// SIGCONT resumes them. It returns an error if a process has ended and been reaped, or does not stop
-// in time; the others might then be stopped.
+// SIGCONT resumes them. It returns an error if a process has ended and been reaped, or does not
+// stop in time; the others might then be stopped.
 func Processes(all ...*os.Process) error {
 	for _, p := range all { // all first, so that none has time to react to another's pause
 		if err := p.Signal(syscall.SIGSTOP); err != nil {
