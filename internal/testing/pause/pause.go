@@ -21,7 +21,7 @@ const (
 	timeout = 2 * time.Minute
 	// pollInterval is short, because callers measure leases from the moment of the pause.
 	pollInterval = time.Millisecond
-	// inactiveStates are those of a thread that runs no code: stopped, traced, zombie and dead.
+	// inactiveStates mean that a thread runs no code: stopped, traced, zombie and dead.
 	inactiveStates = "TtZX"
 )
 
