@@ -1,8 +1,8 @@
 // Package clientconfig decides which lock service a client uses, and with which credentials. The
 // lockd command and lockapi.Open("") share it, so that they always agree.
 //
-// Flags take precedence over LOCKD_* variables, and those over the client configuration file. This
-// package parses YAML, so lockapi and cluster must not import it: see docs/guide/embedding.md.
+// Flags take precedence over LOCKD_* variables, and those over the client configuration file.
+// docs/reference/client-configuration.md specifies both that order and the file.
 package clientconfig
 
 import (

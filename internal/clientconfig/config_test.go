@@ -97,7 +97,7 @@ func TestInvalidFiles(t *testing.T) {
 	for text, want := range map[string]string{
 		"ca: a\nendpoint: a:1":                 `:2: unknown key "endpoint"`,
 		"token: " + secret:                     `:1: unknown key "token"`,
-		secret + ": a":                         ":1: unknown key",
+		secret + ": a":                         ":1: expected KEY: VALUE",
 		"token-file: " + secret:                ":1: token-file must be the name of a file",
 		"key: |\n  -----BEGIN\n  " + secret:    ":1: key must be the name of a file",
 		"backend: local:///a\nca: a":           ": backend cannot be used with",
@@ -118,27 +118,15 @@ func TestInvalidFiles(t *testing.T) {
 		"backend: " + secret:                   ":1: backend must be a URL",
 		"backend: local:///a\nendpoints: a:1":  ": backend cannot be used with endpoints",
 		"endpoints: a:1\nlisten: a:1":          `:2: unknown key "listen"`,
-		secret:                                 ": must be one YAML document",
-		"endpoints: a:1\n---\nendpoints: b:1 ": ": must be one YAML document",
-		"ca: a\n\tkey: " + secret:              ": yaml: line 2",
+		secret:                                 ":1: expected KEY: VALUE",
+		"endpoints: a:1\n---\nendpoints: b:1 ": ":2: expected KEY: VALUE",
+		"ca: a\n\tkey: " + secret:              ":2: tabs and",
 	} {
 		path := write(t, t.TempDir(), FileName, text)
 		if _, err := Resolve(Settings{}, path); err == nil || !strings.Contains(err.Error(), path+want) ||
 			strings.Contains(err.Error(), "SECRET") {
 			t.Errorf("%q: %v", text, err)
 		}
-	}
-}
-
-func TestFormat(t *testing.T) {
-	want := Settings{Endpoints: []string{"[::1]:7600", "a:1"}, CA: "a: b", Cert: "#c", Key: "null", TokenFile: "t"}
-	text, err := want.Format()
-	require.NoError(t, err)
-	if got, err := parse(FileName, text); err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("%+v, %v:\n%s", got, err, text)
-	}
-	if _, err := (&Settings{Endpoints: []string{"a"}}).Format(); err == nil {
-		t.Error("an endpoint without a port was accepted")
 	}
 }
 

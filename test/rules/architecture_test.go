@@ -195,8 +195,8 @@ var layers = []layer{
 	{9, "internal/session/pending", nil},
 	{8, "internal/session/caller", nil},
 	{3, "internal/logging/outage", nil},
-	// Above lockapi, whose users must not link a YAML parser.
-	{39, "internal/clientconfig", []string{"go.yaml.in/yaml/v3"}},
+	// Above lockapi: only the command and lockapi/remote read a configuration file.
+	{39, "internal/clientconfig", nil},
 	{0, "internal/wait", nil},
 	{2, "fsm", nil},
 	{1, "fsm/keyspace", nil},

@@ -1,0 +1,4 @@
+ca: ca.pem
+endpoints:
+- a:1
+- 'b:2'

@@ -1,0 +1,6 @@
+endpoints: # the nodes
+  - a:1 # first
+
+# - c:3
+  -   "[::1]:2"
+ca: ca.pem

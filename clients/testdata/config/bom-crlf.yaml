@@ -1,0 +1,6 @@
+﻿---
+# comment
+endpoints:
+  - a:1
+  - b:2
+ca: ca.pem

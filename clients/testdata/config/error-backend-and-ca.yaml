@@ -1,0 +1,2 @@
+ca: a
+backend: local:///a

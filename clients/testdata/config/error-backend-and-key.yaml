@@ -1,0 +1,2 @@
+backend: local:///a
+key: a

@@ -1,0 +1,2 @@
+endpoints:
+  - a:1,b:2

@@ -1,0 +1,3 @@
+endpoints:
+  - a:1
+    - b:2

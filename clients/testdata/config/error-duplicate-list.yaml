@@ -1,0 +1,4 @@
+endpoints:
+  - a:1
+endpoints:
+  - b:2

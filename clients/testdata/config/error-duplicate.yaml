@@ -1,0 +1,3 @@
+ca: a
+cert: b
+ca: a

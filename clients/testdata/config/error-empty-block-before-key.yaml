@@ -1,0 +1,2 @@
+endpoints:
+ca: a

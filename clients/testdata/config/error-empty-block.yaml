@@ -1,0 +1,3 @@
+ca: a
+endpoints:
+# - a:1

@@ -1,0 +1,3 @@
+cert: a
+ca:
+key: b

@@ -1,0 +1,1 @@
+endpoints: http://a:1

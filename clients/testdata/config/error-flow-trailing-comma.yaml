@@ -1,0 +1,1 @@
+endpoints: [a:1,]

@@ -1,0 +1,1 @@
+endpoints: é:1

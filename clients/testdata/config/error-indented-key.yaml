@@ -1,0 +1,2 @@
+# comment
+  ca: a

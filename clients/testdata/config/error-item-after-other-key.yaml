@@ -1,0 +1,4 @@
+endpoints:
+  - a:1
+ca: a
+  - b:2

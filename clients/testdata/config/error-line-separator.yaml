@@ -1,0 +1,2 @@
+ca: a
+# comment endpoints: a:1

@@ -1,0 +1,1 @@
+# commentendpoints: a:1

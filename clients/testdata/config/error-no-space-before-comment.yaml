@@ -1,0 +1,2 @@
+endpoints:# nodes
+  - a:1

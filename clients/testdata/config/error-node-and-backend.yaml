@@ -1,0 +1,2 @@
+listen: a:1
+backend: local:///a

@@ -1,0 +1,1 @@
+endpoints: me:lockd_SECRETSECRETSECRETSECRET22@a:1

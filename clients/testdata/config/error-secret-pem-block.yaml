@@ -1,0 +1,3 @@
+key: |
+  -----BEGIN PRIVATE KEY-----
+  SECRET

@@ -1,0 +1,1 @@
+key: "-----BEGIN PRIVATE KEY----- SECRET"

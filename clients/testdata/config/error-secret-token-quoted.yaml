@@ -1,0 +1,1 @@
+token-file: "lockd_SECRETSECRETSECRETSECRET22"

@@ -1,0 +1,2 @@
+ca: a
+cert:	b

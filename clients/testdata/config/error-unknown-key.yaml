@@ -1,0 +1,2 @@
+ca: a
+endpoint: a:1

@@ -1,0 +1,2 @@
+  join: a:1
+  'data-dir' : /data

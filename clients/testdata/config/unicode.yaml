@@ -1,0 +1,2 @@
+ca: clé/证书🔑.pem
+cert:  c 
