@@ -83,6 +83,25 @@ func (s *guardedServer) openStream(t *testing.T, token, session, secret string) 
 	return first.Event
 }
 
+// A store needs the right to its name, and the proof of a grant whose secret is bound to an identity.
+func TestStreamStoresAndWatchesUnderAPolicy(t *testing.T) {
+	t.Parallel()
+	s := startGuarded(t)
+	call := s.newStreamSession(t)
+	grant := call("grant", `{"op":"acquire","id":1,"locks":[{"name":"mine/x"}]}`)
+	for _, c := range []struct{ fields, want string }{
+		{`"id":2,"op":"store","name":"mine/x","value":"v"`, "ok"},
+		{`"id":3,"op":"store","name":"others/x","value":"v"`, "forbidden"},
+		{`"id":4,"op":"watch"`, "ok"},
+	} {
+		if got := call("status", `{%s,"grant":%q}`, c.fields, grant); got != c.want {
+			t.Errorf("%s: %v, want %s", c.fields, got, c.want)
+		}
+	}
+	s.post(t, "acquire", "/v1/locks/mine%2Fx/ask", "", "{}", http.StatusOK)
+	require.True(t, call("event", `{"op":"renew","id":5}`) == "wanted", "the holder was not asked")
+}
+
 // An acquire that the policy denies fails immediately, and the client remains usable.
 func TestForbiddenAcquire(t *testing.T) {
 	t.Parallel()

@@ -85,7 +85,9 @@ func nestOverHTTP(t *testing.T, s *guardedServer) func() string {
 	return func() string { return fmt.Sprint(acquire("inner", within, http.StatusConflict)["error"]) }
 }
 
-func nestOverStream(t *testing.T, s *guardedServer) func() string {
+// newStreamSession opens a session as the identity "acquire". The returned function sends a line, and
+// returns a field of the first message that has it.
+func (s *guardedServer) newStreamSession(t *testing.T) func(field, format string, args ...any) any {
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+s.address()+"/v1/stream", nil)
 	require.NoError(t, err)
 	r.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {"lockd"}, "Authorization": {"Bearer acquire"}}
@@ -93,7 +95,6 @@ func nestOverStream(t *testing.T, s *guardedServer) func() string {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = response.Body.Close() })
 	in := json.NewDecoder(bufio.NewReader(response.Body))
-	// call sends a line, and returns a field of the first message that has it.
 	call := func(field, format string, args ...any) any {
 		_, err := fmt.Fprintf(response.Body.(io.Writer), format+"\n", args...)
 		require.NoError(t, err)
@@ -104,6 +105,11 @@ func nestOverStream(t *testing.T, s *guardedServer) func() string {
 		return message[field]
 	}
 	call("session", `{"op":"open","secret":%q,"ttl_ms":600000}`, strings.Repeat("1", 64))
+	return call
+}
+
+func nestOverStream(t *testing.T, s *guardedServer) func() string {
+	call := s.newStreamSession(t)
 	const acquire = `{"op":"acquire","mark":1,"wait_ms":60000,`
 	outer := call("grant", acquire+`"id":1,"locks":[{"name":"mine/outer"}]}`)
 	return func() string {

@@ -17,7 +17,7 @@ const (
 
 // A Note says who holds a lock, and why. A lock without a session is a key whose value is a Note in
 // JSON. Terraform describes its state locks in the same format, and shows the holder's note to a
-// user who is locked out. A session's note is its owner: see RunOwner.
+// user who is locked out. A session's note is its owner: see RunOwner and NotedOwner.
 type Note struct {
 	// KeyHash is api.HashHoldKey of a manual hold's key. The state machine expects it first.
 	KeyHash   string `json:",omitempty"`
@@ -32,6 +32,8 @@ type Note struct {
 
 const (
 	runMark, runSeparator = "for ", ": "
+	// generatedMark is backend.OwnerPrefix, which this package cannot import.
+	generatedMark = "~"
 	// runWhoMax leaves most of an owner for the reason, which is often a URL.
 	runWhoMax = 48
 )
@@ -46,6 +48,32 @@ func RunOwner(who, why string) string {
 	return truncate(owner, api.OwnerSizeMax)
 }
 
+// NotedOwner appends a RunOwner to a generated owner, as in "~1.7 for anna: release 4.2". The result
+// is as unique as generated, so acquires with equal notes do not re-enter each other's locks. It is
+// truncated to api.OwnerSizeMax bytes.
+func NotedOwner(generated, who, why string) string {
+	return truncate(generated+" "+RunOwner(who, why), api.OwnerSizeMax)
+}
+
+// ShownOwner returns an owner without the part that a client generated. That leaves the note of a
+// NotedOwner, and nothing of another generated owner.
+func ShownOwner(owner string) string {
+	if !strings.HasPrefix(owner, generatedMark) {
+		return owner
+	}
+	return strings.TrimPrefix(withoutGenerated(owner), runMark+runSeparator) // a reason without a name
+}
+
+func withoutGenerated(owner string) string {
+	if !strings.HasPrefix(owner, generatedMark) {
+		return owner
+	}
+	if _, note, _ := strings.Cut(owner, " "); strings.HasPrefix(note, runMark) {
+		return note
+	}
+	return ""
+}
+
 // truncate returns at most size bytes of valid UTF-8.
 func truncate(text string, size int) string {
 	const mark = "…"
@@ -57,7 +85,7 @@ func truncate(text string, size int) string {
 
 // NoteOf returns the note of a hold, if it has one.
 func NoteOf(h *api.HolderView) (n Note, ok bool) {
-	if text, isRun := strings.CutPrefix(h.Owner, runMark); isRun && h.Label != "" {
+	if text, isRun := strings.CutPrefix(withoutGenerated(h.Owner), runMark); isRun && h.Label != "" {
 		n.Operation = NoteRun
 		n.Who, n.Info, _ = strings.Cut(text, runSeparator)
 		return n, true

@@ -1,6 +1,8 @@
 package backend
 
 import (
+	"cmp"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
@@ -12,7 +14,7 @@ func BlockerOf(a api.Availability) (who, why string) {
 	}
 	h := a.Holder
 	if n, ok := admin.NoteOf(h); ok {
-		return n.Holder(), n.Why()
+		return cmp.Or(n.Holder(), h.Label), n.Why()
 	}
 	return ShownParty(api.Party{Session: h.Session, Label: h.Label, Owner: h.Owner}).String(), ""
 }

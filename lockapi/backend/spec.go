@@ -3,9 +3,9 @@ package backend
 import (
 	"fmt"
 	"math"
-	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // PermitsMax is the largest number of permits that the state machine can store.
@@ -48,13 +48,9 @@ func permits(n int) api.Permits { return api.Permits(max(0, min(int64(n), Permit
 // OwnerPrefix starts the owners that the client generates.
 const OwnerPrefix = "~"
 
-// GivenOwner returns owner if the application set it, and "" if the client generated it.
-func GivenOwner(owner string) string {
-	if strings.HasPrefix(owner, OwnerPrefix) {
-		return ""
-	}
-	return owner
-}
+// GivenOwner returns owner if the application set it. If the client generated it, GivenOwner returns
+// its note (see admin.NotedOwner), or "".
+func GivenOwner(owner string) string { return admin.ShownOwner(owner) }
 
 // KindName returns the name of a kind, or "" for a free name or an unknown kind.
 func KindName(k api.Kind) string {

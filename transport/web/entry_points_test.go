@@ -37,7 +37,8 @@ var routeBodies = map[string]string{
 var streamFields = map[string][]string{
 	"acquire": {`"locks":[{"name":NAME}]`, `"locks":[{"name":"mine/first"},{"name":NAME}]`},
 	"inspect": {`"name":NAME`},
-	"abandon": nil, "release": nil, "extend": nil, "renew": nil, "close": nil,
+	"store":   {`"grant":"1","name":NAME,"value":"v"`},
+	"abandon": nil, "release": nil, "extend": nil, "watch": nil, "renew": nil, "close": nil,
 }
 
 // namedRequests returns every entry point that takes a name, for a client that has its rights only

@@ -195,6 +195,8 @@ func newEventMessage(o *api.Outcome) streamMessage {
 		if o.Result.Status == api.StatusMaxHold {
 			m.Error = "its max hold expired"
 		}
+	case api.OutcomeRecall:
+		m = streamMessage{Event: "wanted", Grant: o.Result.Grant}
 	default: // reported as "other"
 	}
 	m.Seen, m.Stamp = o.Event, stamp(o.Result.At)

@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -56,18 +57,26 @@ type streamRequest struct {
 	Mark api.Seq     `json:"mark"`
 	Seen api.EventID `json:"seen"`
 
-	Locks []struct {
-		Name string `json:"name"`
-		modeRequest
-	} `json:"locks"`
-	WaitMillis    int64       `json:"wait_ms"`
-	MaxHoldMillis int64       `json:"max_hold_ms"`
-	Owner         string      `json:"owner"`
-	Salt          uint32      `json:"salt"`
-	Within        []string    `json:"within"`
-	Target        api.Seq     `json:"target"`
-	Grant         api.GrantID `json:"grant,string"`
-	Name          string      `json:"name"`
+	Locks         []streamLock `json:"locks"`
+	WaitMillis    int64        `json:"wait_ms"`
+	MaxHoldMillis int64        `json:"max_hold_ms"`
+	MinHoldMillis int64        `json:"min_hold_ms"`
+	Owner         string       `json:"owner"`
+	Who           string       `json:"who"`
+	Why           string       `json:"why"`
+	Salt          uint32       `json:"salt"`
+	Within        []string     `json:"within"`
+	Target        api.Seq      `json:"target"`
+	Grant         api.GrantID  `json:"grant,string"`
+	Void          bool         `json:"void"`
+	Name          string       `json:"name"`
+	Value         string       `json:"value"`
+	Base64        []byte       `json:"value_base64"`
+}
+
+type streamLock struct {
+	Name string `json:"name"`
+	modeRequest
 }
 
 // decodeLine decodes a line into the struct to. After an unknown field, to still has the others.
@@ -90,13 +99,21 @@ func (q *streamRequest) command(session api.SessionID, proof uint64) (api.Comman
 	hold, err := milliseconds(q.MaxHoldMillis, time.Duration(api.MaxHoldMax), api.LimitMaxHold.String())
 	switch q.Op {
 	case "acquire":
-		c.Op, c.MaxHold = api.OpAcquire, api.Duration(hold)
-		err = cmp.Or(err, q.addLocks(&c), q.addWait(&c, proof))
+		least, leastErr := milliseconds(q.MinHoldMillis, time.Duration(api.MaxHoldMax), api.LimitMinHold.String())
+		c.Op = api.OpAcquire
+		c.MaxHold, c.MinHold = api.Duration(hold), api.Duration(least)
+		err = cmp.Or(err, leastErr, q.addLocks(&c), q.addOwner(&c), q.addWait(&c, proof))
 		if q.Salt != 0 {
 			c.Salt(q.Salt)
 		}
 	case "release":
 		c.Op, c.Grant = api.OpRelease, q.Grant
+		c.Void = q.Void
+	case "watch":
+		c.Op, c.Grant = api.OpKeep, q.Grant
+	case "store":
+		c.Op = api.OpStore
+		err = cmp.Or(err, q.addValue(&c, proof))
 	case "extend":
 		c.Op = api.OpExtend
 		c.Grant = q.Grant
@@ -108,26 +125,56 @@ func (q *streamRequest) command(session api.SessionID, proof uint64) (api.Comman
 	case "close":
 		c.Op = api.OpClose
 	default:
-		err = invalid("op must be acquire, abandon, release, extend, inspect, renew or close")
+		err = invalid("op must be acquire, abandon, release, extend, watch, store, inspect, renew or close")
 	}
 	return c, err
 }
 
-// addLocks adds an acquire's locks and owner.
+// addLocks adds an acquire's locks.
 func (q *streamRequest) addLocks(c *api.Command) (err error) {
-	switch {
-	case len(q.Locks) == 0 || len(q.Locks) > api.SpecsMax:
+	if len(q.Locks) == 0 || len(q.Locks) > api.SpecsMax {
 		return invalid(api.LimitSpecs.String())
-	case strings.HasPrefix(q.Owner, backend.OwnerPrefix):
-		return invalid(fmt.Sprintf("an owner must not begin with %q", backend.OwnerPrefix))
 	}
-	// Without a unique owner, the session's acquires would re-enter each other's locks.
-	c.Owner = cmp.Or(q.Owner, backend.OwnerPrefix+"1."+strconv.FormatUint(uint64(q.ID), 10))
 	c.Specs = make([]api.LockSpec, len(q.Locks))
 	for i := 0; i < len(q.Locks) && err == nil; i++ {
 		c.Specs[i], err = q.Locks[i].lockSpec(q.Locks[i].Name)
 	}
 	return err
+}
+
+// addOwner adds an acquire's owner. Unless the client names one, it is unique, even with a note:
+// otherwise the session's acquires would re-enter each other's locks.
+func (q *streamRequest) addOwner(c *api.Command) error {
+	hasNote := q.Who != "" || q.Why != ""
+	switch {
+	case strings.HasPrefix(q.Owner, backend.OwnerPrefix):
+		return invalid(fmt.Sprintf("an owner must not begin with %q", backend.OwnerPrefix))
+	case hasNote && q.Owner != "":
+		return invalid("who and why cannot be used with owner")
+	case strings.Contains(q.Who, "\x00") || strings.Contains(q.Why, "\x00"):
+		return invalid("who and why must not contain NUL")
+	}
+	c.Owner = cmp.Or(q.Owner, backend.OwnerPrefix+"1."+strconv.FormatUint(uint64(q.ID), 10))
+	if hasNote {
+		c.Owner = admin.NotedOwner(c.Owner, q.Who, q.Why)
+	}
+	return nil
+}
+
+// addValue adds a store's lock and value, and the grant that holds the lock.
+func (q *streamRequest) addValue(c *api.Command, proof uint64) error {
+	c.Body = cmp.Or(q.Value, string(q.Base64))
+	switch {
+	case !api.ValidName(q.Name):
+		return invalid(api.LimitName.String())
+	case q.Value != "" && len(q.Base64) > 0:
+		return invalid("use either value or value_base64, not both")
+	case len(c.Body) > api.StoredSizeMax:
+		return invalid(api.LimitStored.String())
+	}
+	c.Specs = []api.LockSpec{{Name: q.Name}}
+	c.Within = []api.GrantRef{{Session: c.Session, Grant: q.Grant, Proof: proof}}
+	return nil
 }
 
 // addWait adds how long an acquire waits, and the grants that stay held meanwhile.

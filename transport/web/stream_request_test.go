@@ -18,8 +18,19 @@ import (
 
 func TestStreamLinesBecomeCommands(t *testing.T) {
 	for fields, want := range map[string]api.Command{
-		`"op":"renew"`:                                 {Op: api.OpRenew},
-		`"op":"abandon","target":6`:                    {Op: api.OpAbandon, Target: 6},
+		`"op":"renew"`:                           {Op: api.OpRenew},
+		`"op":"abandon","target":6`:              {Op: api.OpAbandon, Target: 6},
+		`"op":"release","grant":"6","void":true`: {Op: api.OpRelease, Grant: 6, Void: true},
+		`"op":"watch","grant":"6"`:               {Op: api.OpKeep, Grant: 6},
+		`"op":"store","grant":"6","name":"a","value_base64":"/w=="`: {
+			Op: api.OpStore, Specs: []api.LockSpec{{Name: "a"}}, Body: "\xff",
+			Within: []api.GrantRef{{Session: 7, Grant: 6, Proof: 8}},
+		},
+		// Nodes of different versions must derive this same owner, or a retry would end the session.
+		`"op":"acquire","locks":[{"name":"a"}],"who":"anna","why":"fix","min_hold_ms":1000`: {
+			Op: api.OpAcquire, Specs: []api.LockSpec{backend.Exclusive("a")}, Owner: "~1.5 for anna: fix",
+			MinHold: api.Second,
+		},
 		`"op":"extend","grant":"6","max_hold_ms":1000`: {Op: api.OpExtend, Grant: 6, MaxHold: api.Second},
 		`"op":"acquire","locks":[{"name":"a","mode":"shared"}],"owner":"o","wait_ms":1000,"within":["6"]`: {
 			Op: api.OpAcquire, Specs: []api.LockSpec{backend.Shared("a")}, Owner: "o", Wait: api.Second,
@@ -39,7 +50,10 @@ func TestStreamLinesBecomeCommands(t *testing.T) {
 
 func TestEventsBecomeStreamLines(t *testing.T) {
 	for want, o := range map[string]api.Outcome{
-		`{"event":"other","seen":2,"stamp":"0000000000000010"}`: {Kind: api.OutcomeRecall},
+		`{"event":"other","seen":2,"stamp":"0000000000000010"}`: {},
+		`{"event":"wanted","seen":2,"stamp":"0000000000000010","grant":"6"}`: {
+			Kind: api.OutcomeRecall, Result: api.Result{Status: api.StatusOK, Grant: 6, Token: 9},
+		},
 		`{"event":"lost","seen":2,"status":"max_hold","error":"its max hold expired","stamp":"0000000000000010"}`: {
 			Kind: api.OutcomeLoss, Result: api.Result{Status: api.StatusMaxHold},
 		},

@@ -227,6 +227,17 @@ func TestStreamRejectsRequests(t *testing.T) {
 		{acquire + `"wait_ms":-2`, "wait_ms"},
 		{acquire + `"max_hold_ms":-1`, "max hold"},
 		{acquire + `"owner":"~1.1"`, "must not begin"},
+		{acquire + `"min_hold_ms":-1`, "min hold"},
+		{acquire + `"min_hold_ms":2,"max_hold_ms":1`, "min hold"},
+		{acquire + `"owner":"o","who":"anna"`, "with owner"},
+		{acquire + `"owner":"o","why":"fix"`, "with owner"},
+		{acquire + `"who":"\u0000"`, "NUL"},
+		{acquire + `"why":"\u0000"`, "NUL"},
+		{`"op":"release","grant":"1","void":1`, "true or false"},
+		{`"op":"store","grant":"1","value":"v"`, "512"},
+		{`"op":"store","grant":"1","name":"a","value":"v","value_base64":"dg=="`, "not both"},
+		{`"op":"store","grant":"1","name":"a","value_base64":"?"`, "base64"},
+		{`"op":"store","grant":"1","name":"a","value":"` + strings.Repeat("v", api.StoredSizeMax+1) + `"`, "value"},
 		{acquire + `"within":["x"]`, "within"},
 		{acquire + `"notify":true`, "unknown field"},
 		{`"op":"release","grant":7`, "session and grant must be decimal strings"},
@@ -327,6 +338,11 @@ func TestStreamReadsOnAfterSlowOpen(t *testing.T) {
 
 func FuzzStreamRequest(f *testing.F) {
 	f.Add([]byte(`{"id":1,` + waitForA + `,"within":["1"]}`))
+	f.Add([]byte(`{"id":1,` + waitForA + `,"min_hold_ms":5,"who":"a: b","why":"é"}`))
+	f.Add([]byte(`{"id":2,"op":"release","grant":"1","void":true}`))
+	f.Add([]byte(`{"id":2,"op":"watch","grant":"1"}`))
+	f.Add([]byte(`{"id":2,"op":"store","grant":"1","name":"a","value":"v"}`))
+	f.Add([]byte(`{"id":2,"op":"store","grant":"1","name":"a","value_base64":"/w=="}`))
 	f.Add([]byte(openLine(1, `,"session":"4","seen":2`)))
 	f.Fuzz(func(t *testing.T, line []byte) {
 		_, _, _ = parseOpen(line)

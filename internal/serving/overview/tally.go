@@ -99,8 +99,8 @@ func (n *nameCount) note(c *api.Change) {
 	if len(n.recent) >= most {
 		n.recent = slices.Delete(n.recent, 0, len(n.recent)-most+1)
 	}
-	owner := c.Owner
-	if by, ok := admin.NoteOf(&api.HolderView{Session: c.Session, Owner: owner}); ok {
+	owner := admin.ShownOwner(c.Owner)
+	if by, ok := admin.NoteOf(&api.HolderView{Session: c.Session, Owner: c.Owner}); ok {
 		owner = by.Holder()
 	}
 	n.recent = append(n.recent, event{c.At, c.Kind, c.Reason, c.Session, c.Token, c.Label, truncateOwner(owner)})

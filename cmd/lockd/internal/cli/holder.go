@@ -15,9 +15,9 @@ const whyInListMax = 60
 // both. A lock acquired by a Redis command or a single HTTP request has neither, so the client's
 // identity is used.
 func Holder(h *api.HolderView) string {
-	if n, ok := admin.NoteOf(h); n.Operation == admin.NoteRun {
+	if n, ok := admin.NoteOf(h); n.Operation == admin.NoteRun && n.Who != "" {
 		return Printable(h.Label + " for " + n.Who)
-	} else if ok {
+	} else if ok && n.Who != "" {
 		return Printable(n.Holder())
 	}
 	if h.Label == "" {

@@ -82,6 +82,10 @@ func TestBlocker(t *testing.T) {
 	note := admin.Note{KeyHash: api.HashHoldKey("k"), Operation: admin.NoteByHand, Who: "anna"}
 	freeze := api.HolderView{Owner: note.String(), Mode: api.Exclusive, Expires: api.KeyTTLMax}
 	guest := api.HolderView{Session: 1, Label: "h/1/deploy", Owner: admin.RunOwner("anna", "fix"), Mode: api.Exclusive}
+	noted := func(who string) []api.HolderView {
+		owner := admin.NotedOwner("~1.7", who, "fix")
+		return []api.HolderView{{Session: 1, Label: "app", Owner: owner, Mode: api.Exclusive}}
+	}
 	reader := api.HolderView{Session: 1, Label: "reader", Mode: api.Shared}
 	permit := api.HolderView{Session: 1, Label: "worker", Mode: api.Counted, Permits: 1}
 	waiters := []api.WaiterView{{Session: 2, Label: "next", Owner: "~1.1", Mode: api.Exclusive}}
@@ -99,6 +103,8 @@ func TestBlocker(t *testing.T) {
 		{[]api.HolderView{freeze, guest}, exclusive, "other", "held by anna since 14:02"},
 		{[]api.HolderView{freeze, guest}, exclusive, "k", "held by h/1/deploy for anna since 14:02: fix"},
 		{[]api.HolderView{freeze}, exclusive, "k", ""},
+		{noted("anna"), exclusive, "", "held by app for anna since 14:02: fix"},
+		{noted(""), exclusive, "", "held by app since 14:02: fix"},
 	} {
 		if got := Blocker(&api.LockView{Limit: 2, Holders: c.holders, Waiters: waiters}, c.spec, c.key, now); got != c.want {
 			t.Errorf("got %q, want %q", got, c.want)
