@@ -13,6 +13,9 @@ import (
 // Unsupported is the outcome of a Case that needs a feature which the client does not declare.
 const Unsupported Verdict = "not supported"
 
+// NotApplicable is the outcome of a Case that needs a network, when Conformance tests a fake.
+const NotApplicable Verdict = "not applicable"
+
 // Conformance tests whether a lockd client follows docs/reference/client-protocol.md. Each case
 // starts the client behind proxies that inject faults, while a rival competes for its locks.
 type Conformance struct {
@@ -21,6 +24,7 @@ type Conformance struct {
 	Cluster   Cluster  // the rival's connection
 	Endpoints []string // the cluster's addresses; the proxies cannot use TLS
 	Prefix    string   // of every lock name
+	Fake      bool     // test the client library's in-memory fake, without Cluster and Endpoints
 
 	Only *regexp.Regexp // selects cases by name; nil selects all
 	Seed uint64         // for the case "random"
@@ -66,7 +70,7 @@ func Cases(only *regexp.Regexp) []string { return conformance.Cases(only) }
 func (c *Conformance) Run(ctx context.Context, progress func(Case)) (ConformanceResult, error) {
 	suite := conformance.Suite{
 		Program: clientdriver.Options{Command: c.Command, Env: c.Env}, Cluster: c.Cluster, Endpoints: c.Endpoints,
-		Prefix: c.Prefix, Only: c.Only, Seed: c.Seed, Time: c.Time,
+		Prefix: c.Prefix, Fake: c.Fake, Only: c.Only, Seed: c.Seed, Time: c.Time,
 	}
 	if progress != nil {
 		suite.Progress = func(r conformance.Result) { progress(caseOf(r)) }

@@ -28,6 +28,9 @@ func TestLanguages(t *testing.T) {
 		{"Python conforms", "python/tests", conformance + "'" + debianPython + "driver.py'"},
 		{"asyncio conforms", "python/tests", conformance + "'" + debianPython + "driver.py --asyncio'"},
 		{"JavaScript conforms", "javascript", conformance + "'node test/driver.js'"},
+		{"Python's fake conforms", "python/tests", conformance + "'" + debianPython + "driver.py' --fake"},
+		{"asyncio's fake conforms", "python/tests", conformance + "'" + debianPython + "driver.py --asyncio' --fake"},
+		{"JavaScript's fake conforms", "javascript", conformance + "'node test/driver.js' --fake"},
 	} {
 		t.Run(run.name, func(t *testing.T) {
 			if testing.Short() {

@@ -12,9 +12,15 @@ type Call struct {
 
 	process  *Process
 	request  Request
-	lost     chan struct{} // only for an acquire
+	signals  *signals // only for an acquire
 	done     chan struct{}
 	response Response // set before done is closed
+}
+
+// signals are the channels of a grant's notifications.
+type signals struct {
+	lost, wanted chan struct{}
+	isWanted     bool // guarded by Process.mu
 }
 
 // Send assigns r the next ID and sends it. It never blocks, even if the program is paused.
@@ -26,12 +32,12 @@ func (p *Process) Send(r Request) *Call {
 	c.ID, c.request = r.ID, r
 	p.calls[r.ID] = c
 	if r.Op == "acquire" {
-		c.lost = make(chan struct{})
-		p.losses[r.ID] = c.lost
+		c.signals = &signals{lost: make(chan struct{}), wanted: make(chan struct{})}
+		p.signals[r.ID] = c.signals
 	}
 	p.mu.Unlock()
 
-	line, _ := json.Marshal(r) // only strings and integers
+	line, _ := json.Marshal(r) // its types cannot fail
 	p.trace(">", line)
 	p.mu.Lock()
 	p.unsent = append(append(p.unsent, line...), '\n')
@@ -71,7 +77,7 @@ func (c *Call) Grant(ctx context.Context) (*Grant, error) {
 	if !r.OK {
 		return nil, err
 	}
-	return &Grant{ID: c.ID, Tokens: r.Tokens, Lost: c.lost, process: c.process}, nil
+	return &Grant{ID: c.ID, Tokens: r.Tokens, Lost: c.signals.lost, Wanted: c.signals.wanted, process: c.process}, nil
 }
 
 // Cancel cancels an acquire. Unless that has finished, it then fails with the code "canceled".
@@ -130,6 +136,7 @@ type Grant struct {
 	ID     ID
 	Tokens []Token         // one for each lock, or none if the service has no fencing tokens
 	Lost   <-chan struct{} // closed when the client notifies the loss, unless a release has succeeded
+	Wanted <-chan struct{} // closed when the client notifies that another request waits, after a watch
 
 	process *Process
 }

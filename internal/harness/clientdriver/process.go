@@ -45,8 +45,8 @@ type Process struct {
 	mu      sync.Mutex // guards the fields below; never held across I/O
 	lastID  ID
 	calls   map[ID]*Call
-	losses  map[ID]chan struct{} // of the acquires that were not refused, released or lost
-	unsent  []byte               // a paused program does not read, and Send must not block
+	signals map[ID]*signals // of the acquires that were not refused, released or lost
+	unsent  []byte          // a paused program does not read, and Send must not block
 	closing bool
 }
 
@@ -58,7 +58,7 @@ func Start(o Options) (*Process, error) {
 	p := &Process{
 		cmd: exec.Command(o.Command[0], o.Command[1:]...), trace: o.Trace,
 		wake: make(chan struct{}, 1), done: make(chan struct{}),
-		calls: map[ID]*Call{}, losses: map[ID]chan struct{}{},
+		calls: map[ID]*Call{}, signals: map[ID]*signals{},
 	}
 	if p.trace == nil {
 		p.trace = func(string, []byte) {}
@@ -113,7 +113,7 @@ func (p *Process) read(stdout io.Reader) error {
 		if err != nil {
 			return fmt.Errorf("it wrote %.200q, which is not a response (log to stderr): %w", lines.Bytes(), err)
 		}
-		if r.ID == 0 && r.Lost == 0 {
+		if r.ID == 0 && r.Lost == 0 && r.Wanted == 0 {
 			return fmt.Errorf(`it wrote %.200q, which does not repeat the request's "id"`, lines.Bytes())
 		}
 		if !p.deliver(r) {
@@ -131,9 +131,16 @@ func (p *Process) deliver(r Response) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if r.Lost != 0 {
-		if lost := p.losses[r.Lost]; lost != nil {
-			close(lost)
-			delete(p.losses, r.Lost)
+		if s := p.signals[r.Lost]; s != nil {
+			close(s.lost)
+			delete(p.signals, r.Lost)
+		}
+		return true
+	}
+	if r.Wanted != 0 {
+		if s := p.signals[r.Wanted]; s != nil && !s.isWanted {
+			s.isWanted = true
+			close(s.wanted)
 		}
 		return true
 	}
@@ -143,9 +150,9 @@ func (p *Process) deliver(r Response) bool {
 	}
 	delete(p.calls, r.ID)
 	if !r.OK {
-		delete(p.losses, r.ID)
+		delete(p.signals, r.ID)
 	} else if c.request.Op == "release" {
-		delete(p.losses, c.request.Grant)
+		delete(p.signals, c.request.Grant)
 	}
 	c.response = r
 	close(c.done)

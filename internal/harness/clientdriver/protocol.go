@@ -31,10 +31,17 @@ type Request struct {
 	Locks         []Lock   `json:"locks,omitempty"`
 	WaitMillis    int64    `json:"wait_ms,omitempty"` // 0 tries
 	MaxHoldMillis int64    `json:"max_hold_ms,omitempty"`
+	MinHoldMillis int64    `json:"min_hold_ms,omitempty"`
+	Who           string   `json:"who,omitempty"`
+	Why           string   `json:"why,omitempty"`
 	Within        []ID     `json:"within,omitempty"`
 	Candidate     string   `json:"candidate,omitempty"` // makes an acquire a campaign
 	Grant         ID       `json:"grant,omitempty"`
 	Name          string   `json:"name,omitempty"`
+	Value         string   `json:"value,omitempty"`
+
+	Fake   bool `json:"fake,omitempty"`   // makes connect create a client of the program's in-memory fake
+	Client int  `json:"client,omitempty"` // which client of the fake
 }
 
 // A Lock is one of the locks of an acquire.
@@ -52,10 +59,15 @@ type Response struct {
 	Features  []string `json:"features,omitempty"`
 	Tokens    []Token  `json:"tokens,omitempty"`
 	Candidate string   `json:"candidate,omitempty"`
+	Value     string   `json:"value,omitempty"`
+	Token     string   `json:"token,omitempty"`   // of the hold that stored Value, in decimal
+	Holders   int      `json:"holders,omitempty"` // only from a fake, like Waiters
+	Waiters   int      `json:"waiters,omitempty"`
 	Service   *Service `json:"service,omitempty"`
 	Error     string   `json:"error,omitempty"`
 	Message   string   `json:"message,omitempty"`
-	Lost      ID       `json:"lost,omitempty"` // a loss notification, which has no other field
+	Lost      ID       `json:"lost,omitempty"`   // a loss notification, which has no other field
+	Wanted    ID       `json:"wanted,omitempty"` // likewise, that another request waits for a watched grant
 }
 
 // A Service is an adapter's description of its lock service. docs/reference/jepsen-adapters.md

@@ -24,11 +24,11 @@ func leaseCases() []testCase {
 			rule: lease + "an expired grant never becomes valid again, and the client releases it"},
 		{name: "stale-grant", run: staleGrant, ttl: time.Second,
 			rule: lease + "only valid grants are delivered"},
-		{name: "max-hold", run: maxHoldEnds, ttl: time.Second, needs: maxHold,
+		{name: "max-hold", run: maxHoldEnds, ttl: time.Second, needs: maxHold, fake: true,
 			rule: lease + "a grant ends at its until_ms, even if the lost event does not arrive"},
-		{name: "max-hold-after-wait", run: maxHoldAfterWait, ttl: time.Second, needs: maxHold,
+		{name: "max-hold-after-wait", run: maxHoldAfterWait, ttl: time.Second, needs: maxHold, fake: true,
 			rule: lease + "until_ms is machine time, so a max hold counts from the grant and not from the request"},
-		{name: "extend", run: extend, ttl: time.Second, needs: maxHold,
+		{name: "extend", run: extend, ttl: time.Second, needs: maxHold, fake: true,
 			rule: "Requests: extend moves a grant's until_ms, and fails for a grant that has ended"},
 	}
 }
@@ -91,7 +91,7 @@ func pause(t *trial) {
 	t.note("suite", "pauses the client")
 	c.net.setAll(hung) // only its own clock can tell it
 	t.rivalAcquires("a")
-	check := c.process.Send(clientdriver.Request{Op: "check", Grant: g.ID}) // races with its timers
+	check := c.send(clientdriver.Request{Op: "check", Grant: g.ID}) // races with its timers
 	t.note("suite", "resumes the client")
 	t.must(c.process.Resume())
 	r, _ := c.result(check)
@@ -99,15 +99,17 @@ func pause(t *trial) {
 	c.awaitLoss(g)
 }
 
-// noRevival gives the session a long TTL behind the client's back, so that it outlives the lease.
-func noRevival(t *trial) {
-	lengthen := func(m *message) bool {
-		if m.Op == "open" {
-			m.set("ttl_ms", fmt.Sprint(longTTL.Milliseconds()))
-		}
-		return true
+// lengthenSession is a filter that gives the session a long TTL behind the client's back, so that it
+// outlives the lease.
+func lengthenSession(m *message) bool {
+	if m.Op == "open" {
+		m.set("ttl_ms", fmt.Sprint(longTTL.Milliseconds()))
 	}
-	c := t.client(func(n *network) { n.intercept(lengthen) })
+	return true
+}
+
+func noRevival(t *trial) {
+	c := t.client(func(n *network) { n.intercept(lengthenSession) })
 	g := c.acquire("a")
 	c.net.setAll(hung)
 	t.sleep(t.ttl)
@@ -132,7 +134,7 @@ func staleGrant(t *trial) {
 	c.net.heal()
 	t.rivalReleases(rival)
 	if r, code := c.result(call, "lost"); code == "" {
-		t.require(len(r.Tokens) == 1 && uint64(r.Tokens[0]) > uint64(rival.Token),
+		t.require(len(r.Tokens) == 1 && r.Tokens[0] > rival.Token,
 			"the client delivered a grant that had expired before the rival got the lock")
 	}
 }

@@ -12,9 +12,9 @@ func lifecycleCases() []testCase {
 	return []testCase{
 		{name: "exit", run: exit, ttl: time.Second,
 			rule: "The local lease: renewals do not keep a program alive, and its locks expire after it exits"},
-		{name: "close", run: closeReleases,
+		{name: "close", run: closeReleases, fake: true,
 			rule: "Requests: close ends the session, with its grants and waits"},
-		{name: "cancel-wait", run: cancelWait, needs: cancel, rule: abandon + "which leaves the queue"},
+		{name: "cancel-wait", run: cancelWait, needs: cancel, fake: true, rule: abandon + "which leaves the queue"},
 		{name: "cancel-granted", run: cancelGranted, needs: cancel, rule: abandon + "which releases a grant in transit"},
 		{name: "cancel-delayed", run: cancelDelayed, needs: cancel, rule: abandon + "which stops an acquire in transit"},
 	}
@@ -66,13 +66,7 @@ func cancelWait(t *trial) {
 
 func cancelGranted(t *trial) {
 	c := t.client()
-	grant := newTrap()
-	c.net.intercept(func(m *message) bool {
-		if m.isGrant() {
-			grant.catch(m)
-		}
-		return !m.isGrant()
-	})
+	grant := c.net.withholdGrants()
 	call := c.wait("a")
 	t.await(grant.sprung, "the acquire")
 	c.cancel(call)
@@ -82,7 +76,7 @@ func cancelGranted(t *trial) {
 
 func cancelDelayed(t *trial) {
 	c := t.client()
-	first, forward := c.delayAcquire(true)
+	first, forward := c.delay("acquire", true)
 	call := c.wait("a")
 	t.await(first.sprung, "the acquire")
 	c.cancel(call)

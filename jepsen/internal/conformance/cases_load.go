@@ -60,7 +60,7 @@ func manyLocks(t *trial) {
 		for batch := range slices.Chunk(grants, batchSize) {
 			var calls []*clientdriver.Call
 			for _, g := range batch {
-				calls = append(calls, c.process.Send(clientdriver.Request{Op: op, Grant: g.ID}))
+				calls = append(calls, c.send(clientdriver.Request{Op: op, Grant: g.ID}))
 			}
 			for i, call := range calls {
 				r, _ := c.result(call)
@@ -69,7 +69,7 @@ func manyLocks(t *trial) {
 		}
 	}
 	t.poll("every lock to be free", func() bool {
-		for _, err := range t.rival.List(t.ctx, t.prefix) {
+		for _, err := range t.rival.(*goRival).client.List(t.ctx, t.prefix) {
 			t.must(err)
 			return false
 		}
@@ -151,7 +151,7 @@ func (x *contest) work(c *client, worker int, r *rand.Rand) {
 			x.leases[name], x.holds = append(x.leases[name], lease), x.holds+1
 			x.mu.Unlock()
 		}
-		c.result(c.process.Send(clientdriver.Request{Op: "release", Grant: g.ID}), "unavailable")
+		c.result(c.send(clientdriver.Request{Op: "release", Grant: g.ID}), "unavailable")
 	}
 }
 

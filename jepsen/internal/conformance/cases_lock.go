@@ -12,29 +12,29 @@ import (
 
 func lockCases() []testCase {
 	return []testCase{
-		{name: "exclusion", run: exclusion,
+		{name: "exclusion", run: exclusion, fake: true,
 			rule: "Requests: a lock has one holder, even within one client, and a try does not wait"},
-		{name: "tokens", run: tokens,
+		{name: "tokens", run: tokens, fake: true,
 			rule: "Requests: a grant has the cluster's token, which is higher than all earlier ones"},
-		{name: "timeout", run: timeout,
+		{name: "timeout", run: timeout, fake: true,
 			rule: "Requests: an acquire waits for wait_ms, and then leaves the queue"},
-		{name: "fifo", run: fifo,
+		{name: "fifo", run: fifo, fake: true,
 			rule: "Responses: a queued acquire keeps its position until its done event"},
-		{name: "shared", run: shared, needs: []string{"shared"},
+		{name: "shared", run: shared, needs: []string{"shared"}, fake: true,
 			rule: "Requests: shared holders admit each other, and exclude a writer"},
-		{name: "semaphore", run: semaphore, needs: []string{"permits"},
+		{name: "semaphore", run: semaphore, needs: []string{"permits"}, fake: true,
 			rule: "Requests: a semaphore's holders have at most limit permits"},
-		{name: "all-or-nothing", run: allOrNothing, needs: []string{"all"},
+		{name: "all-or-nothing", run: allOrNothing, needs: []string{"all"}, fake: true,
 			rule: "Requests: the locks of one acquire are granted together or not at all, with a token for each"},
-		{name: "names", run: names,
+		{name: "names", run: names, fake: true,
 			rule: "Requests: a name is any 1 to 512 bytes of UTF-8 without NUL"},
-		{name: "invalid-names", run: invalidNames,
+		{name: "invalid-names", run: invalidNames, fake: true,
 			rule: "Responses: invalid fails one request, and leaves the session intact"},
-		{name: "inspect", run: inspect, needs: []string{"inspect"},
+		{name: "inspect", run: inspect, needs: []string{"inspect"}, fake: true,
 			rule: "Requests: inspect reports the cluster's state, not the client's"},
-		{name: "election", run: election, needs: []string{"election"},
+		{name: "election", run: election, needs: []string{"election"}, fake: true,
 			rule: "Requests: a leader holds the lock with its candidate as the owner"},
-		{name: "deadlock", run: deadlock, needs: []string{"within"},
+		{name: "deadlock", run: deadlock, needs: []string{"within"}, fake: true,
 			rule: "Requests: with within, the acquire that completes a cycle fails with deadlock"},
 	}
 }
@@ -53,21 +53,27 @@ func exclusion(t *trial) {
 	t.awaitLock("a", 1, 0)
 }
 
-// requireToken checks that a grant's i-th token is the token of the lock's only holder.
+// requireToken checks that a grant's i-th token is the token of the lock's only holder. A fake
+// lists no holders, so it only has to count one.
 func (t *trial) requireToken(g *clientdriver.Grant, i int, name string) {
-	holders := t.inspect(name).Holders
-	t.require(len(holders) == 1 && i < len(g.Tokens) && uint64(holders[0].Token) == uint64(g.Tokens[i]),
-		"grant %d has the tokens %v, but the cluster's holders of %q are %+v", g.ID, g.Tokens, name, holders)
+	info := t.inspect(name)
+	t.require(info.HolderCount == 1 && i < len(g.Tokens),
+		"grant %d has the tokens %v, and %q has %d holders", g.ID, g.Tokens, name, info.HolderCount)
+	t.require(t.fake != nil || uint64(info.Holders[0].Token) == uint64(g.Tokens[i]),
+		"grant %d has the tokens %v, but the cluster's holders of %q are %+v", g.ID, g.Tokens, name, info.Holders)
 }
 
 func tokens(t *trial) {
 	c := t.client()
+	var last clientdriver.Token
 	for range 3 {
 		earlier := t.rivalAcquires("a")
+		t.require(earlier.Token > last, "the rival's token %d follows %d", earlier.Token, last)
 		t.rivalReleases(earlier)
 		g := c.acquire("a")
 		t.requireToken(g, 0, "a")
-		t.require(uint64(g.Tokens[0]) > uint64(earlier.Token), "token %d follows %d", g.Tokens[0], earlier.Token)
+		t.require(g.Tokens[0] > earlier.Token, "token %d follows %d", g.Tokens[0], earlier.Token)
+		last = g.Tokens[0]
 		c.release(g)
 	}
 }
@@ -135,9 +141,12 @@ func semaphore(t *trial) {
 	t.awaitLock("a", 2, 1)
 	c.release(two)
 	c.granted(waiting)
-	info := t.inspect("a")
-	t.require(info.Limit == 3 && len(info.Holders) == 2 && info.Holders[0].Permits+info.Holders[1].Permits == 3,
-		"the cluster has %+v", info)
+	c.refused(take(1, 0))
+	if t.fake == nil {
+		info := t.inspect("a")
+		t.require(info.Limit == 3 && len(info.Holders) == 2 && info.Holders[0].Permits+info.Holders[1].Permits == 3,
+			"the cluster has %+v", info)
+	}
 }
 
 func allOrNothing(t *trial) {
@@ -177,7 +186,7 @@ func invalidNames(t *trial) {
 		t.prefix + strings.Repeat("é", api.NameSizeMax/2), // too many bytes, but not too many characters
 	} {
 		request := clientdriver.Request{Op: "acquire", Locks: []clientdriver.Lock{{Name: name}}}
-		_, code := c.result(c.process.Send(request), "invalid")
+		_, code := c.result(c.send(request), "invalid")
 		t.require(code != "", "the name %.40q, of %d bytes, caused no error", name, len(name))
 	}
 	t.require(c.valid(g), "an invalid request ended grant %d", g.ID)
@@ -208,8 +217,8 @@ func election(t *trial) {
 	next := campaign(second, "two")
 	t.awaitLock("a", 1, 1)
 	t.require(leader() == "one", `the leader is not reported as "one"`)
-	t.require(slices.ContainsFunc(t.inspect("a").Holders, func(h lockapi.Holder) bool { return h.Owner == "one" }),
-		"the Go client does not see the candidate")
+	isOne := func(h lockapi.Holder) bool { return h.Owner == "one" }
+	t.require(t.fake != nil || slices.ContainsFunc(t.inspect("a").Holders, isOne), "the Go client does not see the candidate")
 	first.release(g)
 	second.granted(next)
 	t.require(leader() == "two", `the leader is not reported as "two"`)

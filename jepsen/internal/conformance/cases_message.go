@@ -15,7 +15,7 @@ func messageCases() []testCase {
 			rule: "Responses: after the status retry, the client sends the same request again"},
 		{name: "done-overtakes", run: doneOvertakes,
 			rule: "Events: done can overtake queued, and the first final result counts"},
-		{name: "forced-release", run: forcedRelease,
+		{name: "forced-release", run: forcedRelease, fake: true,
 			rule: "Events: lost ends a grant, and no other"},
 		{name: "loss-overtakes", run: lossOvertakes,
 			rule: "Events: lost can overtake the response that delivers the grant"},

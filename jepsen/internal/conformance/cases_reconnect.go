@@ -122,19 +122,19 @@ func lostEvent(t *trial) {
 	}
 }
 
-// delayAcquire withholds the next acquire and keeps its connection to the node open. The returned
-// function forwards it, and gives the node time to execute it.
-func (c *client) delayAcquire(retriesToo bool) (first *trap, forward func()) {
+// delay withholds the next request with this op, and keeps its connection to the node open. The
+// returned function forwards it, and gives the node time to execute it.
+func (c *client) delay(op string, retriesToo bool) (first *trap, forward func()) {
 	first = newTrap()
 	c.net.intercept(func(m *message) bool {
-		if m.Op != "acquire" {
+		if m.Op != op {
 			return true
 		}
 		if first.catch(m) {
 			m.conn.lingers.Store(true)
 			return false
 		}
-		return !retriesToo
+		return !retriesToo || m.ID != first.message.ID
 	})
 	return first, func() {
 		first.message.forward()
@@ -144,7 +144,7 @@ func (c *client) delayAcquire(retriesToo bool) (first *trap, forward func()) {
 
 func lateDuplicate(t *trial) {
 	c := t.client()
-	first, forward := c.delayAcquire(false)
+	first, forward := c.delay("acquire", false)
 	call := c.wait("a")
 	t.await(first.sprung, "the acquire")
 	first.message.conn.Client.Close()

@@ -13,21 +13,18 @@ type client struct {
 	t       *trial
 	process *clientdriver.Process
 	net     *network
+	number  int // among the clients of a fake, which share a process
 }
 
 // client starts a process. prepare sets up the network first, because a client may connect at once.
 func (t *trial) client(prepare ...func(*network)) *client {
+	if t.fake != nil {
+		return t.fakeClient()
+	}
 	t.mu.Lock()
 	number := len(t.clients) + 1
 	t.mu.Unlock()
-	c := &client{t: t, net: newNetwork(t, number)}
-	program := t.suite.Program
-	program.Trace = func(direction string, line []byte) {
-		t.note(fmt.Sprint("client ", number), "%s %s", direction, line)
-	}
-	var err error
-	c.process, err = clientdriver.Start(program)
-	t.must(err)
+	c := &client{t: t, process: t.start(fmt.Sprint("client ", number)), net: newNetwork(t, number)}
 	t.mu.Lock()
 	t.clients = append(t.clients, c)
 	t.mu.Unlock()
@@ -39,6 +36,15 @@ func (t *trial) client(prepare ...func(*network)) *client {
 	return c
 }
 
+// start starts the program, whose lines appear in the exchange under name.
+func (t *trial) start(name string) *clientdriver.Process {
+	program := t.suite.Program
+	program.Trace = func(direction string, line []byte) { t.note(name, "%s %s", direction, line) }
+	process, err := clientdriver.Start(program)
+	t.must(err)
+	return process
+}
+
 // stop closes the client, so that its locks do not stay in the cluster, and ends the process.
 func (c *client) stop(ctx context.Context) {
 	c.net.heal()
@@ -46,6 +52,11 @@ func (c *client) stop(ctx context.Context) {
 	_ = c.process.Close(ctx)
 	c.process.Kill()
 	c.net.close()
+}
+
+func (c *client) send(r clientdriver.Request) *clientdriver.Call {
+	r.Client = c.number
+	return c.process.Send(r)
 }
 
 // result waits for a response. It returns the code of an error that is among the allowed ones.
@@ -65,7 +76,7 @@ func (c *client) result(call *clientdriver.Call, allowed ...string) (r clientdri
 }
 
 func (c *client) ask(r clientdriver.Request) clientdriver.Response {
-	response, _ := c.result(c.process.Send(r))
+	response, _ := c.result(c.send(r))
 	return response
 }
 
@@ -84,7 +95,7 @@ func (c *client) begin(r clientdriver.Request) *clientdriver.Call {
 	for i := range r.Locks {
 		r.Locks[i].Name = c.t.prefix + r.Locks[i].Name
 	}
-	return c.process.Send(r)
+	return c.send(r)
 }
 
 // outcome returns an acquire's grant, or nil if the client reports that the lock is held.

@@ -3,6 +3,9 @@
 // which reaches the cluster only through proxies that inject faults. The Go client is the rival for
 // the locks, and reports what the cluster really holds.
 //
+// The suite can also test a library's in-memory fake. The rival is then another client of that fake,
+// and only the cases that need no network apply.
+//
 // A slow machine must not fail a correct client. So the cases assert order: once the rival has the
 // lock, a check must fail. An outcome that slowness can also explain, such as a lease that expires
 // early, repeats the case with twice the TTL, and counts only if it happens in every attempt.
@@ -41,18 +44,21 @@ type Cluster interface {
 	ForceRelease(ctx context.Context, name string, session api.SessionID, token api.Token) (admin.Forced, error)
 }
 
-// A Suite tests one client program against one cluster.
+// A Suite tests one client program against one cluster, or tests its fake.
 type Suite struct {
 	Program   clientdriver.Options
 	Cluster   Cluster
 	Endpoints []string // the cluster's; the proxies read the protocol, so they cannot use TLS
 	Prefix    string   // of every lock name
+	Fake      bool     // test the program's fake, without Cluster and Endpoints
 
 	Only     *regexp.Regexp // selects cases by name; nil selects all
 	Seed     uint64         // for the case "random"
 	Time     time.Duration  // of the case "random"; 0 means 4 s
 	Locks    int            // of the case "many-locks"; 0 means 10,000
 	Progress func(Result)   // if set, is called as each case ends, one call at a time
+
+	patience time.Duration // 0 means the constant; tests of bugs that hang shorten it
 }
 
 // An Outcome is the verdict on one case.
@@ -60,10 +66,11 @@ type Outcome string
 
 // Outcomes.
 const (
-	Pass        Outcome = "pass"
-	Violated    Outcome = "violated"
-	Undecided   Outcome = "undecided"     // the cluster failed, or the machine was too slow
-	Unsupported Outcome = "not supported" // the program does not declare a feature that the case needs
+	Pass          Outcome = "pass"
+	Violated      Outcome = "violated"
+	Undecided     Outcome = "undecided"      // the cluster failed, or the machine was too slow
+	Unsupported   Outcome = "not supported"  // the program does not declare a feature that the case needs
+	NotApplicable Outcome = "not applicable" // the case needs a network, and a fake has none
 )
 
 // A Result describes how one case ended.
@@ -85,6 +92,7 @@ type testCase struct {
 	needs []string      // features of the program
 	ttl   time.Duration // of the first attempt; 0 means longTTL
 	heavy bool          // it loads the machine, so it starts after the cases with short TTLs
+	fake  bool          // it applies to a fake too
 }
 
 // Cases returns the names of the cases that only selects, or all names if it is nil.
@@ -96,8 +104,8 @@ func Cases(only *regexp.Regexp) (names []string) {
 }
 
 func selectCases(only *regexp.Regexp) []testCase {
-	all := slices.Concat(leaseCases(), reconnectCases(), identityCases(), messageCases(), lockCases(),
-		lifecycleCases(), loadCases())
+	all := slices.Concat(leaseCases(), reconnectCases(), identityCases(), holdCases(), messageCases(),
+		lockCases(), lifecycleCases(), loadCases())
 	return slices.DeleteFunc(all, func(c testCase) bool { return only != nil && !only.MatchString(c.name) })
 }
 
@@ -153,15 +161,20 @@ func (s *Suite) features(ctx context.Context) ([]string, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, patience,
 		fmt.Errorf("no response in %v: does the program flush stdout after each line?", patience))
 	defer cancel()
-	features, err := p.Connect(ctx, s.Endpoints, longTTL)
+	connect := clientdriver.Request{Op: "connect", Endpoints: s.Endpoints, TTLMillis: longTTL.Milliseconds(), Fake: s.Fake}
+	r, err := p.Send(connect).Wait(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("connect: %w", err)
 	}
-	return features, nil
+	return r.Features, nil
 }
 
 func (s *Suite) runCase(ctx context.Context, c testCase, features []string) Result {
 	r := Result{Case: c.name, Rule: c.rule}
+	if s.Fake && !c.fake {
+		r.Outcome = NotApplicable
+		return r
+	}
 	for _, feature := range c.needs {
 		if !slices.Contains(features, feature) {
 			r.Outcome, r.Detail = Unsupported, fmt.Sprintf("needs the feature %q", feature)

@@ -25,6 +25,9 @@ import (
 // subjectVariable makes the test binary run a subject with the bug that it names.
 const subjectVariable = "CONFORMANCE_SUBJECT"
 
+// fakeVariable has the address of the node that stands in for the subject's fake.
+const fakeVariable = "CONFORMANCE_FAKE"
+
 func TestMain(m *testing.M) {
 	if bug, ok := os.LookupEnv(subjectVariable); ok {
 		runSubject(bug)
@@ -49,6 +52,13 @@ func startNode(t *testing.T) Suite {
 // run runs some cases against a subject with a bug, and returns their results.
 func run(t *testing.T, s Suite, bug, only string) []Result {
 	s.Program = clientdriver.Options{Command: os.Args[:1], Env: []string{subjectVariable + "=" + bug}}
+	if s.Fake {
+		s.Program.Env = append(s.Program.Env, fakeVariable+"="+s.Endpoints[0])
+		s.Cluster, s.Endpoints = nil, nil
+	}
+	if bug == "sends a watch once" || bug == "revokes nothing" { // only a timeout reveals them
+		s.patience = 3 * time.Second
+	}
 	s.Prefix, s.Only = s.Prefix+bug+"/", regexp.MustCompile(only)
 	results, err := s.Run(t.Context())
 	if err != nil || len(results) == 0 || len(results) != len(Cases(s.Only)) {
@@ -71,12 +81,40 @@ func TestCorrectClientPasses(t *testing.T) {
 	}
 }
 
-func TestPlantedBugsAreCaught(t *testing.T) {
+func TestCorrectFakePasses(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()
 	s := startNode(t)
-	var running sync.WaitGroup
-	for _, c := range []struct{ bug, only, want string }{
+	s.Fake = true
+	cases := selectCases(nil)
+	for i, r := range run(t, s, "none", "") {
+		if r.Outcome != map[bool]Outcome{true: Pass, false: NotApplicable}[cases[i].fake] {
+			t.Error(describe(r))
+		}
+	}
+}
+
+// A plantedBug is a subject's bug, the cases that must catch it, and a part of what they report.
+type plantedBug struct{ bug, only, want string }
+
+func TestPlantedBugsOfAFakeAreCaught(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	s := startNode(t)
+	s.Fake = true
+	wantCaught(t, s, []plantedBug{
+		{"locks are shared", "^exclusion$", "TWO HOLDERS"},
+		{"revokes nothing", "^forced-release$", "is lost"},
+		{"drops min holds", "^min-hold$", "into a min hold"},
+		{"sends notes as owners", "^note$", "although the lock was held"},
+		{"deletes no value", "^values$", "the client loaded"},
+	})
+}
+
+func TestPlantedBugsAreCaught(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	wantCaught(t, startNode(t), []plantedBug{
 		{"counts from the response", "^delayed-response$", "a full TTL after its last renewal"},
 		{"counts from the retry", "^delayed-response$", "a full TTL after its last renewal"},
 		{"never expires", "^(partition|pause)$", "TWO HOLDERS"},
@@ -92,7 +130,23 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		{"tokens are floats", "^large-token$", "became"},
 		{"ignores the window", "^many-locks$", "the client sent"},
 		{"locks are shared", "^random$", "seed 1: client"},
-	} {
+		{"drops min holds", "^min-hold$", "into a min hold"},
+		{"releases instead of abandoning", "^min-hold-canceled$", "left a min hold"},
+		{"closes without abandoning", "^min-hold-closed$", "left a min hold"},
+		{"voids nothing", "^min-hold-stale$", "left a min hold"},
+		{"drops reasons", "^note$", "do not show"},
+		{"sends notes as owners", "^note$", "although the lock was held"},
+		{"wants every grant", "^wanted$", "no request waits"},
+		{"sends a watch once", "^wanted-reconnect$", "is wanted"},
+		{"deletes no value", "^values$", "the client loaded"},
+		{"stores concurrently", "^values-order$", `loaded "first"`},
+		{"stores after a loss", "^values-lost$", "stored a value"},
+	})
+}
+
+func wantCaught(t *testing.T, s Suite, bugs []plantedBug) {
+	var running sync.WaitGroup
+	for _, c := range bugs {
 		missed := func(r Result) bool {
 			return r.Outcome != Violated || !strings.Contains(r.Detail, c.want) || r.Rule == "" || len(r.Exchange) == 0
 		}
@@ -126,9 +180,13 @@ func TestUndeclaredFeatures(t *testing.T) {
 func TestDocumentListsEveryCase(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/reference/client-protocol.md")
 	require.NoError(t, err)
-	for _, name := range Cases(nil) {
-		if !strings.Contains(string(page), "`"+name+"`") {
-			t.Errorf("docs/reference/client-protocol.md does not list %s", name)
+	cases, fakeCases, _ := strings.Cut(string(page), "These cases apply")
+	for _, c := range selectCases(nil) {
+		if !strings.Contains(cases, "`"+c.name+"`") {
+			t.Errorf("docs/reference/client-protocol.md does not list %s", c.name)
+		}
+		if strings.Contains(fakeCases, "`"+c.name+"`") != c.fake {
+			t.Errorf("docs/reference/client-protocol.md is wrong about whether %s applies to a fake", c.name)
 		}
 	}
 }

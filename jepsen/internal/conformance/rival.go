@@ -1,23 +1,43 @@
 package conformance
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 
+	"github.com/lockd-io/lockd/internal/harness/clientdriver"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// The methods here act through the Go client, which no fault affects. Like the client's methods,
-// they add the trial's prefix to names.
-
-// inspect returns a lock as the cluster has it.
-func (t *trial) inspect(name string) lockapi.LockInfo {
-	ctx, cancel := t.step()
-	defer cancel()
-	info, err := t.rival.Inspect(ctx, t.prefix+name)
-	t.must(err)
-	return info
+// A rival competes with the client under test, and reports what is really held. No fault affects
+// it. Its methods add the trial's prefix to names, and end the trial if they fail.
+type rival interface {
+	// inspect returns a lock. A fake reports only HolderCount and WaiterCount.
+	inspect(name string) lockapi.LockInfo
+	// try returns nil if the lock is held.
+	try(name string) *rivalGrant
+	wait(name string) *rivalWait
+	// revoke ends the holds of a lock, as an operator would.
+	revoke(name string)
+	close(ctx context.Context)
 }
+
+type rivalGrant struct {
+	Name    string
+	Token   clientdriver.Token
+	release func()
+}
+
+// A rivalWait is an acquire that waits indefinitely.
+type rivalWait struct {
+	done   <-chan struct{}
+	result func() *rivalGrant // only after done is closed
+}
+
+func (w *rivalWait) Done() <-chan struct{} { return w.done }
+
+func (t *trial) inspect(name string) lockapi.LockInfo { return t.rival.inspect(name) }
 
 // awaitLock waits until a lock has that many holders and waiters.
 func (t *trial) awaitLock(name string, holders, waiters int) {
@@ -28,46 +48,90 @@ func (t *trial) awaitLock(name string, holders, waiters int) {
 }
 
 // rivalTries returns nil if the lock is held.
-func (t *trial) rivalTries(name string) *lockapi.Grant {
-	ctx, cancel := t.step()
-	defer cancel()
-	g, err := t.rival.Mutex(t.prefix + name).TryAcquire(ctx)
-	if errors.Is(err, lockapi.ErrNotAcquired) {
+func (t *trial) rivalTries(name string) *rivalGrant {
+	g := t.rival.try(name)
+	if g == nil {
 		t.note("rival", "finds %q held", name)
-		return nil
+	} else {
+		t.note("rival", "holds %q with token %d", name, g.Token)
 	}
-	t.must(err)
-	t.note("rival", "holds %q with token %d", name, g.Token)
 	return g
 }
 
-func (t *trial) rivalWaits(name string) *lockapi.Pending {
+func (t *trial) rivalWaits(name string) *rivalWait {
 	t.note("rival", "requests %q", name)
-	return t.rival.Mutex(t.prefix + name).AcquireAsync(t.ctx)
+	return t.rival.wait(name)
 }
 
-func (t *trial) rivalGets(p *lockapi.Pending) *lockapi.Grant {
-	t.await(p.Done(), "the rival to get the lock")
-	g, err := p.Result()
-	t.must(err)
+func (t *trial) rivalGets(w *rivalWait) *rivalGrant {
+	t.await(w.done, "the rival to get the lock")
+	g := w.result()
 	t.note("rival", "holds %q with token %d", g.Name, g.Token)
 	return g
 }
 
-func (t *trial) rivalAcquires(name string) *lockapi.Grant { return t.rivalGets(t.rivalWaits(name)) }
+func (t *trial) rivalAcquires(name string) *rivalGrant { return t.rivalGets(t.rivalWaits(name)) }
 
-func (t *trial) rivalReleases(g *lockapi.Grant) {
-	ctx, cancel := t.step()
-	defer cancel()
+func (t *trial) rivalReleases(g *rivalGrant) {
 	t.note("rival", "releases %q", g.Name)
-	t.must(g.Release(ctx))
+	g.release()
 }
 
-// forceRelease revokes a lock, as an operator would.
 func (t *trial) forceRelease(name string) {
-	ctx, cancel := t.step()
-	defer cancel()
 	t.note("operator", "revokes %q", name)
-	_, err := t.suite.Cluster.ForceRelease(ctx, t.prefix+name, 0, 0)
-	t.must(err)
+	t.rival.revoke(name)
 }
+
+// A goRival is the Go client of the suite's cluster.
+type goRival struct {
+	t      *trial
+	client *lockapi.Client
+}
+
+func newGoRival(t *trial) *goRival {
+	client, err := lockapi.New(t.suite.Cluster,
+		lockapi.Options{TTL: longTTL, Label: "conformance rival", Logger: slog.New(slog.DiscardHandler)})
+	t.must(err)
+	return &goRival{t, client}
+}
+
+func (r *goRival) inspect(name string) lockapi.LockInfo {
+	ctx, cancel := r.t.step()
+	defer cancel()
+	info, err := r.client.Inspect(ctx, r.t.prefix+name)
+	r.t.must(err)
+	return info
+}
+
+func (r *goRival) try(name string) *rivalGrant {
+	ctx, cancel := r.t.step()
+	defer cancel()
+	g, err := r.client.Mutex(r.t.prefix + name).TryAcquire(ctx)
+	if errors.Is(err, lockapi.ErrNotAcquired) {
+		return nil
+	}
+	return r.granted(g, err)
+}
+
+func (r *goRival) wait(name string) *rivalWait {
+	p := r.client.Mutex(r.t.prefix + name).AcquireAsync(r.t.ctx)
+	return &rivalWait{p.Done(), func() *rivalGrant { return r.granted(p.Result()) }}
+}
+
+func (r *goRival) granted(g *lockapi.Grant, err error) *rivalGrant {
+	r.t.must(err)
+	return &rivalGrant{g.Name, clientdriver.Token(g.Token), func() {
+		ctx, cancel := r.t.step()
+		defer cancel()
+		r.t.must(g.Release(ctx))
+	}}
+}
+
+func (r *goRival) revoke(name string) {
+	ctx, cancel := r.t.step()
+	defer cancel()
+	_, err := r.t.suite.Cluster.ForceRelease(ctx, r.t.prefix+name, 0, 0)
+	r.t.must(err)
+}
+
+func (r *goRival) close(ctx context.Context) { _ = r.client.Close(ctx) }

@@ -113,3 +113,15 @@ func (n *network) cutAt(matches func(*message) bool) *trap {
 	})
 	return p
 }
+
+// withholdGrants drops every response that delivers a grant, and catches the first.
+func (n *network) withholdGrants() *trap {
+	grant := newTrap()
+	n.intercept(func(m *message) bool {
+		if m.isGrant() {
+			grant.catch(m)
+		}
+		return !m.isGrant()
+	})
+	return grant
+}

@@ -28,7 +28,10 @@ type line struct {
 	Tokens                        []clientdriver.Token
 	AtMillis                      int64 `json:"at_ms"`
 	UntilMillis                   int64 `json:"until_ms"`
-	Lock                          struct{ Holders []struct{ Owner string } }
+	Lock                          struct {
+		Holders, Waiters []struct{ Owner string }
+		Stored           struct{ Value, Token string }
+	}
 }
 
 // A session is the subject's state that ends with its session.
@@ -173,6 +176,9 @@ func (s *subject) disconnect() {
 	s.failures++
 	for id, p := range maps.Clone(s.pending) {
 		p.last = (time.Time{})
+		if s.bug == "sends a watch once" && p.request["op"] == "watch" {
+			delete(s.pending, id)
+		}
 		if s.bug == "retries with a new id" && p.request["op"] == "acquire" {
 			delete(s.pending, id)
 			s.send(p.request, p.then)
@@ -212,6 +218,8 @@ func (s *subject) receive(l line) {
 		}
 	case "lost":
 		s.revoked = append(s.revoked, l.Grant)
+	case "wanted":
+		s.notifyWanted(l.Grant)
 	case "behind":
 		s.renew()
 	case "ended":

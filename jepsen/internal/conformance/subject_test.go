@@ -6,12 +6,16 @@ import (
 	"bufio"
 	"encoding/json"
 	"math/rand/v2"
+	"net/http"
+	"net/url"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/lockd-io/lockd/internal/harness/clientdriver"
+	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // A subject is a client for the suite to test, written from docs/reference/client-protocol.md, with
@@ -25,6 +29,7 @@ type subject struct {
 	ttl       time.Duration
 	closed    bool
 	holds     map[clientdriver.ID]*hold
+	stores    map[string][]clientdriver.Request // for each name; the first is in flight
 	session
 	link
 }
@@ -39,19 +44,34 @@ type hold struct {
 }
 
 func runSubject(bug string) {
-	s := &subject{bug: bug, out: json.NewEncoder(os.Stdout), holds: map[clientdriver.ID]*hold{}}
-	go func() {
-		for range time.Tick(10 * time.Millisecond) {
-			s.locked(s.tick)
-		}
-	}()
+	clients := map[int]*subject{}
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		var r clientdriver.Request
 		if err := json.Unmarshal(lines.Bytes(), &r); err != nil {
 			panic(err)
 		}
+		if r.Op == "connect" {
+			clients[r.Client] = newSubject(bug)
+		}
+		if r.Fake {
+			r.Endpoints = []string{os.Getenv(fakeVariable)}
+		}
+		s := clients[r.Client]
 		s.locked(func() { s.execute(r) })
 	}
+}
+
+func newSubject(bug string) *subject {
+	s := &subject{
+		bug: bug, out: json.NewEncoder(os.Stdout), holds: map[clientdriver.ID]*hold{},
+		stores: map[string][]clientdriver.Request{},
+	}
+	go func() {
+		for range time.Tick(10 * time.Millisecond) {
+			s.locked(s.tick)
+		}
+	}()
+	return s
 }
 
 func (s *subject) locked(f func()) {
@@ -68,7 +88,10 @@ func (s *subject) execute(r clientdriver.Request) {
 	switch r.Op {
 	case "connect":
 		s.endpoints, s.ttl = r.Endpoints, time.Duration(r.TTLMillis)*time.Millisecond
-		features := []string{"shared", "permits", "all", "max_hold", "cancel", "lost", "inspect", "election", "within"}
+		features := []string{
+			"shared", "permits", "all", "max_hold", "cancel", "lost", "inspect", "election", "within",
+			"min_hold", "note", "wanted", "values",
+		}
 		if s.bug == "no features" {
 			features = nil
 		}
@@ -83,25 +106,99 @@ func (s *subject) execute(r clientdriver.Request) {
 	case "cancel":
 		s.fail(h, "canceled")
 		answer(true)
-	case "inspect", "leader":
-		s.send(fields{"op": "inspect", "name": r.Name}, func(l line) {
-			response := clientdriver.Response{ID: r.ID}
-			for _, holder := range l.Lock.Holders {
-				response.OK, response.Candidate = true, holder.Owner
-			}
-			s.respond(response)
-		})
+	case "watch":
+		s.send(fields{"op": "watch", "grant": h.result.Grant}, nil)
+		answer(true)
+	case "store":
+		s.store(r)
+	case "inspect", "leader", "load":
+		s.inspect(r)
+	case "revoke":
+		answer(s.bug == "revokes nothing" || s.revoke(r.Name))
 	case "close":
 		s.closed = true
 		for _, h := range s.holds {
+			if s.bug == "closes without abandoning" {
+				h.call = 0
+			}
 			s.fail(h, "closed")
 			h.ended = true
 		}
-		if s.secret == "" {
-			answer(true)
+		s.closeSession(func() { answer(true) })
+	}
+}
+
+// closeSession sends close once every abandon has its response.
+func (s *subject) closeSession(then func()) {
+	if s.secret == "" {
+		then()
+		return
+	}
+	for _, p := range s.pending {
+		if p.request["op"] == "abandon" {
+			p.then = func(line) { s.closeSession(then) }
 			return
 		}
-		s.send(fields{"op": "close"}, func(line) { answer(true) })
+	}
+	s.send(fields{"op": "close"}, func(line) { then() })
+}
+
+func (s *subject) inspect(r clientdriver.Request) {
+	s.send(fields{"op": "inspect", "name": r.Name}, func(l line) {
+		response := clientdriver.Response{ID: r.ID, Holders: len(l.Lock.Holders), Waiters: len(l.Lock.Waiters)}
+		for _, holder := range l.Lock.Holders {
+			response.OK, response.Candidate = true, holder.Owner
+		}
+		if stored := l.Lock.Stored; r.Op == "load" {
+			response = clientdriver.Response{ID: r.ID, OK: stored.Value != "", Value: stored.Value, Token: stored.Token}
+		}
+		s.respond(response)
+	})
+}
+
+func (s *subject) revoke(name string) bool {
+	path := "/v1/locks/" + url.PathEscape(name) + "/force-release"
+	response, err := http.Post("http://"+s.endpoints[0]+path, "application/json", strings.NewReader("{}"))
+	return err == nil && response.Body.Close() == nil
+}
+
+func (s *subject) store(r clientdriver.Request) {
+	name := s.holds[r.Grant].Locks[0].Name
+	if s.bug == "stores concurrently" {
+		name = r.Value
+	}
+	s.stores[name] = append(s.stores[name], r)
+	if len(s.stores[name]) == 1 {
+		s.storeNext(name)
+	}
+}
+
+func (s *subject) storeNext(name string) {
+	if len(s.stores[name]) == 0 {
+		return
+	}
+	r := s.stores[name][0]
+	h := s.holds[r.Grant]
+	finish := func(l line) {
+		s.respond(clientdriver.Response{ID: r.ID, OK: l.Status == "ok"})
+		s.stores[name] = s.stores[name][1:]
+		s.storeNext(name)
+	}
+	switch {
+	case r.Value == "" && s.bug == "deletes no value":
+		finish(line{Status: "ok"})
+	case s.check(h) || s.bug == "stores after a loss":
+		s.send(fields{"op": "store", "grant": h.result.Grant, "name": h.Locks[0].Name, "value": r.Value}, finish)
+	default:
+		finish(line{})
+	}
+}
+
+func (s *subject) notifyWanted(grant string) {
+	for _, h := range s.holds {
+		if h.result.Grant == grant || s.bug == "wants every grant" {
+			s.respond(clientdriver.Response{Wanted: h.ID})
+		}
 	}
 }
 
@@ -139,14 +236,27 @@ func (s *subject) acquire(h *hold) {
 	if s.bug != "has no salt" {
 		salt = rand.Uint32()
 	}
-	h.call = s.send(fields{
+	request := fields{
 		"op": "acquire", "locks": h.Locks, "wait_ms": h.WaitMillis, "max_hold_ms": h.MaxHoldMillis,
-		"owner": h.Candidate, "within": within, "salt": salt,
-	}, func(l line) { s.finish(h, l) })
+		"owner": h.Candidate, "within": within, "salt": salt, "min_hold_ms": h.MinHoldMillis, "who": h.Who, "why": h.Why,
+	}
+	switch s.bug {
+	case "drops min holds":
+		delete(request, "min_hold_ms")
+	case "drops reasons":
+		delete(request, "why")
+	case "sends notes as owners":
+		request["owner"] = admin.RunOwner(h.Who, h.Why)
+		request["who"], request["why"] = "", ""
+	}
+	h.call = s.send(request, func(l line) { s.finish(h, l) })
 }
 
 // finish handles an acquire's response or done event.
 func (s *subject) finish(h *hold, l line) {
+	if h.ended && h.call != 0 && l.Status == "ok" && s.bug == "releases instead of abandoning" {
+		s.send(fields{"op": "release", "grant": l.Grant}, nil)
+	}
 	if h.ended || h.call == 0 || l.Status == "queued" || l.Status == "ended" {
 		return
 	}
@@ -189,10 +299,10 @@ func (s *subject) fail(h *hold, code string) {
 		return
 	}
 	h.ended = true
-	if h.call != 0 {
+	if h.call != 0 && s.bug != "releases instead of abandoning" {
 		s.send(fields{"op": "abandon", "target": h.call}, nil)
 	} else if h.result.Grant != "" {
-		s.send(fields{"op": "release", "grant": h.result.Grant}, nil)
+		s.send(fields{"op": "release", "grant": h.result.Grant, "void": s.bug != "voids nothing"}, nil)
 	}
 	s.respond(clientdriver.Response{ID: h.ID, Error: code})
 }

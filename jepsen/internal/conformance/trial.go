@@ -1,16 +1,14 @@
 package conformance
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"log/slog"
 	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/lockd-io/lockd/lockapi"
 )
 
 const (
@@ -32,7 +30,10 @@ type trial struct {
 	ctx    context.Context // its cause is the first ending
 	cancel context.CancelCauseFunc
 	began  time.Time
-	rival  *lockapi.Client
+	rival  rival
+
+	fake        *fakeRival // the rival, if the suite tests a fake
+	fakeClients int        // apart from the rival
 
 	mu       sync.Mutex // guards the fields below
 	exchange []string
@@ -56,10 +57,13 @@ func (t *trial) run(ctx context.Context, steps func(*trial)) error {
 	t.began = time.Now()
 	var running sync.WaitGroup
 	running.Go(func() {
-		var err error
-		t.rival, err = lockapi.New(t.suite.Cluster,
-			lockapi.Options{TTL: longTTL, Label: "conformance rival", Logger: slog.New(slog.DiscardHandler)})
-		t.must(err)
+		if t.suite.Fake {
+			t.fake = newFakeRival(t)
+			t.rival = t.fake
+			t.fake.connectToFake()
+		} else {
+			t.rival = newGoRival(t)
+		}
 		steps(t)
 	})
 	running.Wait()
@@ -68,7 +72,7 @@ func (t *trial) run(ctx context.Context, steps func(*trial)) error {
 	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
 	if t.rival != nil {
-		_ = t.rival.Close(cleanup)
+		t.rival.close(cleanup)
 	}
 	for _, c := range t.clients {
 		c.stop(cleanup)
@@ -115,7 +119,7 @@ func (t *trial) must(err error) { t.assume(err == nil, "the suite failed: %v", e
 
 // step returns the context for one step.
 func (t *trial) step() (context.Context, context.CancelFunc) {
-	limit := patience
+	limit := cmp.Or(t.suite.patience, patience)
 	if t.ttl < longTTL {
 		limit += 2 * t.ttl
 	}

@@ -51,10 +51,12 @@ func (f *jepsenFlags) runClient(ctx context.Context, flags *pflag.FlagSet, stdou
 	ctx, received := cli.Interruptible(ctx)
 	switch adapter, failed := jepsen.NewAdapter(ctx, command...); {
 	case errors.Is(failed, jepsen.ErrNotAdapter):
-		suite := &jepsen.Conformance{Command: command, Prefix: f.prefix, Only: only, Seed: f.load.Seed}
+		suite := &jepsen.Conformance{Command: command, Prefix: f.prefix, Fake: f.fake, Only: only, Seed: f.load.Seed}
 		err = f.runConformance(ctx, flags, suite, stdout, stderr)
 	case failed != nil:
 		err = cli.Error(cli.ExitFailure, fmt.Errorf("--client: %w", failed))
+	case f.fake:
+		err = cli.Usagef("--fake does not apply to an adapter")
 	default:
 		adapter.Only = only
 		err = f.runAdapter(ctx, flags, adapter, stdout)
@@ -87,9 +89,14 @@ func (f *jepsenFlags) runConformance(ctx context.Context, flags *pflag.FlagSet, 
 		suite.Time = f.load.Time
 	}
 	var stop func()
-	if flags.Changed("endpoints") {
+	switch {
+	case f.fake:
+		stop, err = func() {}, rejectFlags(flags, "--fake", "endpoints", "time", "seed")
+		// A driver that does not know about fakes must not reach this host's cluster.
+		suite.Env = append(withoutHostSettings(), "LOCKD_ENDPOINTS=127.0.0.1:1")
+	case flags.Changed("endpoints"):
 		stop, err = f.openGiven(ctx, suite, flags)
-	} else {
+	default:
 		stop, err = openPrivate(ctx, suite, stderr)
 	}
 	if err != nil {
@@ -168,12 +175,17 @@ func openPrivate(ctx context.Context, s *jepsen.Conformance, stderr io.Writer) (
 		return nil, cli.Error(cli.ExitUnavailable, errors.New("the private cluster did not start"))
 	}
 	s.Cluster = b
-	s.Env = []string{"LOCKD_CONFIG=" + os.DevNull, "LOCKD_CA=", "LOCKD_CERT=", "LOCKD_KEY=", "LOCKD_TOKEN_FILE="}
+	s.Env = withoutHostSettings()
 	return func() { b.Close(); stopNodes() }, nil
 }
 
+// withoutHostSettings returns the variables that hide this host's client configuration.
+func withoutHostSettings() []string {
+	return []string{"LOCKD_CONFIG=" + os.DevNull, "LOCKD_CA=", "LOCKD_CERT=", "LOCKD_KEY=", "LOCKD_TOKEN_FILE="}
+}
+
 func printCase(w io.Writer, r jepsen.Case) {
-	line := fmt.Sprintf("%-13s  %-19s %5.1f s", r.Outcome, r.Case, r.Seconds)
+	line := fmt.Sprintf("%-14s  %-19s %5.1f s", r.Outcome, r.Case, r.Seconds)
 	if r.Attempts > 1 {
 		line += fmt.Sprintf("  attempt %d", r.Attempts)
 	}
@@ -193,9 +205,13 @@ func (f *jepsenFlags) report(w io.Writer, result jepsen.ConformanceResult) error
 	if f.asJSON {
 		err = json.NewEncoder(w).Encode(result)
 	} else {
-		_, err = fmt.Fprintf(w, "\n%s: %d passed, %d violated, %d undecided, %d not supported\n", result.Verdict,
+		summary := fmt.Sprintf("%s: %d passed, %d violated, %d undecided, %d not supported", result.Verdict,
 			result.Count(jepsen.Pass), result.Count(jepsen.Violated), result.Count(jepsen.Undecided),
 			result.Count(jepsen.Unsupported))
+		if f.fake {
+			summary += fmt.Sprintf(", %d not applicable", result.Count(jepsen.NotApplicable))
+		}
+		_, err = fmt.Fprintf(w, "\n%s\n", summary)
 	}
 	if err == nil && result.Verdict != jepsen.Pass {
 		return cli.Error(cli.ExitFailure, fmt.Errorf("the client did not pass: %s", result.Verdict))

@@ -40,6 +40,7 @@ type jepsenFlags struct {
 	first      int
 	client     string // the command line of a client's driver
 	only       string
+	fake       bool
 }
 
 const jepsenHelp = `jepsen tests a running cluster or, with --client, a client library or your own
@@ -82,7 +83,11 @@ Otherwise PROGRAM drives a lockd client, which jepsen tests against
 docs/reference/client-protocol.md. Each case starts it behind proxies that delay responses, break
 connections and partition it, while a rival competes for its locks. A failure
 names the rule and shows the exchange, and the exit code is 1. Unless --endpoints
-is given, the suite starts a private cluster. docs/reference/client-protocol.md lists the cases.`
+is given, the suite starts a private cluster. docs/reference/client-protocol.md lists the cases.
+
+With --fake, PROGRAM drives its library's in-memory fake instead. No cluster is
+used, the rival is a second client of the fake, and the cases that need a
+network are reported as not applicable.`
 
 // Command returns the jepsen subcommand.
 func Command() *cobra.Command {
@@ -95,7 +100,8 @@ func Command() *cobra.Command {
   lockd jepsen --endpoints 10.0.0.1:7600,10.0.0.2:7600 --workload rwlock --time 5m --out /tmp/history
   lockd jepsen --json | jq .verdict
   sudo lockd jepsen --client 'python3 adapter.py'
-  lockd jepsen --client 'ruby driver.rb' --only 'partition|pause'`,
+  lockd jepsen --client 'ruby driver.rb' --only 'partition|pause'
+  lockd jepsen --client 'ruby driver.rb' --fake`,
 		RunE: func(command *cobra.Command, _ []string) error {
 			ctx := command.Context()
 			stdout := command.OutOrStdout()
@@ -105,6 +111,9 @@ func Command() *cobra.Command {
 			}
 			if f.only != "" {
 				return cli.Usagef("--only needs --client")
+			}
+			if f.fake {
+				return cli.Usagef("--fake needs --client")
 			}
 			return cli.WithExitCode(f.run(ctx, stdout, stderr))
 		},
@@ -127,7 +136,8 @@ func Command() *cobra.Command {
 		"number of the first client; processes that share a resource need different numbers")
 	flags.StringVar(&f.client, "client", "", "test the lock service or the lockd client that `PROGRAM` wraps")
 	flags.StringVar(&f.only, "only", "", "with --client, run only the faults or cases whose names match `REGEX`")
-	for _, name := range []string{"client", "only"} {
+	flags.BoolVar(&f.fake, "fake", false, "with --client, test the library's in-memory fake, without a cluster")
+	for _, name := range []string{"client", "only", "fake"} {
 		flags.Lookup(name).Annotations = map[string][]string{cli.TypedOnly: {}}
 	}
 	f.AddFlags(command)
