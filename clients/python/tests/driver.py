@@ -1,8 +1,9 @@
-"""Lets `lockd jepsen --client` drive this package through JSON lines: see docs/reference/client-protocol.md.
+"""Lets `lockd jepsen --client` drive this package: see docs/reference/client-protocol.md.
 
-With --asyncio, each request is a task. Otherwise it gets a thread, which runs the same coroutine
+With --asyncio, each request is a task. Otherwise each gets a thread, which runs the same coroutine
 without ever suspending it.
 """
+
 import asyncio
 import inspect
 import json
@@ -12,156 +13,229 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "src"))
-import lockd  # noqa: E402
 
-ASYNC = "--asyncio" in sys.argv
-FEATURES = ["shared", "permits", "all", "max_hold", "lost", "inspect", "election", "within"] + ["cancel"] * ASYNC
-ERRORS = {lockd.Deadlock: "deadlock", lockd.Invalid: "invalid", lockd.Forbidden: "forbidden", lockd.LockLost: "lost",
-          lockd.Unavailable: "unavailable", lockd.Unsupported: "unsupported"}
-grants, tasks, printing = {}, {}, threading.Lock()
-requests, idle = queue.SimpleQueue(), threading.Semaphore(0)
-client = None
+import lockd
+import lockd.asyncio
+import lockd.testing
+from lockd._core.owner import Claim, current_owner
+from lockd._protocol.requests import Acquire
+
+FEATURES = [
+    "all",
+    "election",
+    "inspect",
+    "lost",
+    "max_hold",
+    "min_hold",
+    "note",
+    "permits",
+    "shared",
+    "values",
+    "wanted",
+    "within",
+]
+
+ERROR_CODES = {
+    lockd.Deadlock: "deadlock",
+    lockd.Forbidden: "forbidden",
+    lockd.Invalid: "invalid",
+    lockd.LockLost: "lost",
+    lockd.Unavailable: "unavailable",
+    lockd.Unsupported: "unsupported",
+}
+
+output_mutex = threading.Lock()
 
 
 def emit(**message):
     data = json.dumps(message).encode() + b"\n"
-    with printing:  # not through sys.stdout, which a daemon thread must not hold at exit
+    with output_mutex:  # not through sys.stdout, which a daemon thread must not hold at exit
         while data:
-            data = data[os.write(1, data):]
+            data = data[os.write(1, data) :]
 
 
 async def result(value):
     return await value if inspect.isawaitable(value) else value
 
 
-def lock_of(spec, max_hold=None):
-    if spec.get("mode") == "permits":
-        return client.semaphore(spec.get("name", ""), spec.get("limit", 0), spec.get("permits", 0), max_hold=max_hold)
-    both = client.rwlock(spec.get("name", ""), max_hold=max_hold)
-    return both.read if spec.get("mode") == "shared" else both.write
+def seconds(milliseconds):
+    return milliseconds / 1000 if milliseconds else None
 
 
-async def connect(endpoints, ttl_ms=0, **_):
-    global client
-    client = (lockd.asyncio if ASYNC else lockd).Client(endpoints, ttl=ttl_ms / 1000 or 10)
-    return {"ok": True, "features": FEATURES}
+class Listener:
+    """Calls a function once a promise is done. The suite has too many grants for a thread each."""
 
+    def __init__(self, promise, function):
+        self._functions = [function]
+        promise.waiters.append(self)
+        if promise.done:
+            self.wake()
 
-async def acquire(id, locks=(), wait_ms=0, max_hold_ms=0, within=(), candidate="", **_):
-    max_hold = max_hold_ms / 1000 or None
-    if candidate:
-        lock = client.election(locks[0]["name"], candidate)
-    elif len(locks) == 1:
-        lock = lock_of(locks[0], max_hold)
-    else:
-        lock = client.all([lock_of(spec) for spec in locks], max_hold=max_hold)
-    # Pose as the inside of these grants' `with` blocks.
-    lockd.asyncio._nested.set(tuple(grants[outer] for outer in within if outer in grants))
-    for outer in lockd.asyncio._nested.get():
-        outer._caller = client._caller()
-    if not await result(lock.acquire(None if wait_ms < 0 else wait_ms / 1000)):
-        return {"ok": False}
-    grant = grants[id] = lock.grant
-    return {"ok": True, "tokens": [str(token) for token in grant.tokens.values()]}
-
-
-def watch(id, grant):
-    """Reports a loss through the callback that wakes `grant.lost.wait()`, to save a thread per grant."""
-    once = iter([True])
-
-    def notify(_):
-        if next(once, False):
-            emit(lost=id)
-
-    grant._hold.callbacks.append(notify)
-    if grant._hold.value:
-        notify(None)
-
-
-async def while_held(grant, action):
-    try:
-        return {"ok": grant is not None and await result(action(grant)) is not None}
-    except (lockd.LockLost, lockd.NotHeld):
-        return {"ok": False}
-
-
-async def check(grant, **_):
-    return await while_held(grants.get(grant), lambda held: held.check())
-
-
-async def extend(grant, max_hold_ms=0, **_):
-    return await while_held(grants.get(grant), lambda held: held.extend(max_hold_ms / 1000))
-
-
-async def release(grant, **_):
-    async def confirmed(held):
-        if not await result(held.release()):
-            raise lockd.Unavailable("the release continues in the background")
+    def wake(self):
+        try:
+            function = self._functions.pop()
+        except IndexError:
+            return True
+        function()
         return True
 
-    return await while_held(grants.pop(grant, None), confirmed)
+
+def pose_as_inside(grants):
+    """Makes the next acquire look nested in these grants' blocks, which other requests opened."""
+    owner = current_owner()
+    owner.blocks.clear()
+    for grant in grants:
+        request = Acquire(grant._spec, deadline=None)
+        request.hold = grant._hold
+        owner.blocks[Claim(owner, grant._engine, request)] = None
 
 
-async def cancel(grant, **_):
-    if grant in tasks:
-        tasks[grant].cancel()
-    return {"ok": True}
+class Driver:
+    """Each method named op_* serves one op, and returns the response's fields."""
+
+    def __init__(self, uses_asyncio):
+        self.uses_asyncio = uses_asyncio
+        self.clients = {}
+        self.grants = {}
+        self.tasks = {}
+        self.fake = None
+
+    async def serve(self, request):
+        request_id = request["id"]
+        operation = getattr(self, "op_" + request["op"], None)
+        try:
+            if operation is None:
+                emit(id=request_id, error="unsupported")
+                return
+            response = await operation(request)
+            grant = self.grants.get(request_id)
+            emit(id=request_id, **response)
+            if grant is not None:
+                Listener(grant._hold, lambda: grant.lost and emit(lost=request_id))
+        except asyncio.CancelledError:
+            emit(id=request_id, error="canceled")
+        except lockd.Error as error:
+            code = ERROR_CODES.get(type(error), "other")
+            if "client was closed" in str(error):
+                code = "closed"
+            emit(id=request_id, error=code, message=str(error))
+        finally:
+            self.tasks.pop(request_id, None)
+
+    def client(self, request):
+        return self.clients[request.get("client", 0)]
+
+    def lock(self, request):
+        client = self.client(request)
+        specs = request.get("locks", [])
+        if "candidate" in request:
+            return client.election(specs[0]["name"], request["candidate"])
+        locks = []
+        for spec in specs:
+            name = spec.get("name", "")
+            if spec.get("mode") == "permits":
+                locks.append(client.semaphore(name, spec.get("limit", 0), spec.get("permits", 0)))
+            elif spec.get("mode") == "shared":
+                locks.append(client.rwlock(name).read)
+            else:
+                locks.append(client.lock(name))
+        return client.all(
+            locks,
+            max_hold=seconds(request.get("max_hold_ms")),
+            min_hold=seconds(request.get("min_hold_ms")),
+            who=request.get("who"),
+            why=request.get("why"),
+        )
+
+    async def while_held(self, grant, action):
+        if grant is None:
+            return {"ok": False}
+        try:
+            await result(action(grant))
+        except (lockd.LockLost, lockd.NotHeld):
+            return {"ok": False}
+        return {"ok": True}
+
+    async def op_connect(self, request):
+        ttl = seconds(request.get("ttl_ms")) or 10
+        if request.get("fake"):
+            self.fake = self.fake or lockd.testing.FakeCluster()
+            create = self.fake.async_client if self.uses_asyncio else self.fake.client
+            client = create(ttl=ttl)
+        else:
+            package = lockd.asyncio if self.uses_asyncio else lockd
+            client = package.Client(request["endpoints"], ttl=ttl)
+        self.clients[request.get("client", 0)] = client
+        return {"ok": True, "features": [*FEATURES, "cancel"] if self.uses_asyncio else FEATURES}
+
+    async def op_acquire(self, request):
+        lock = self.lock(request)
+        wait_ms = request.get("wait_ms", 0)
+        pose_as_inside(self.grants[i] for i in request.get("within", []) if i in self.grants)
+        if not await result(lock.acquire(None if wait_ms < 0 else wait_ms / 1000)):
+            return {"ok": False}
+        self.grants[request["id"]] = lock.grant
+        return {"ok": True, "tokens": [str(token) for token in lock.grant.tokens.values()]}
+
+    async def op_check(self, request):
+        return await self.while_held(self.grants.get(request["grant"]), lambda g: g.check())
+
+    async def op_extend(self, request):
+        ttl = request.get("max_hold_ms", 0) / 1000
+        return await self.while_held(self.grants.get(request["grant"]), lambda g: g.extend(ttl))
+
+    async def op_store(self, request):
+        value = request.get("value", "")
+        return await self.while_held(self.grants.get(request["grant"]), lambda g: g.store(value))
+
+    async def op_release(self, request):
+        return await self.while_held(self.grants.pop(request["grant"], None), lambda g: g.release())
+
+    async def op_watch(self, request):
+        def watch(grant):
+            wanted = grant.wanted
+            Listener(grant._hold.wanted, lambda: wanted and emit(wanted=request["grant"]))
+
+        return await self.while_held(self.grants.get(request["grant"]), watch)
+
+    async def op_cancel(self, request):
+        if task := self.tasks.get(request["grant"]):
+            task.cancel()
+        return {"ok": True}
+
+    async def op_inspect(self, request):
+        name = request["name"]
+        response = {"ok": await result(self.client(request).lock(name).is_locked())}
+        if self.fake:
+            response.update(holders=self.fake.holders(name), waiters=self.fake.waiters(name))
+        return response
+
+    async def op_load(self, request):
+        stored = await result(self.client(request).lock(request["name"]).load())
+        if stored is None:
+            return {"ok": False}
+        return {"ok": True, "value": stored.text, "token": str(stored.token)}
+
+    async def op_leader(self, request):
+        leader = await result(self.client(request).election(request["name"], "observer").leader())
+        return {"ok": leader is not None, "candidate": leader or ""}
+
+    async def op_revoke(self, request):
+        self.fake.revoke(request["name"])
+        return {"ok": True}
+
+    async def op_close(self, request):
+        await result(self.client(request).close())
+        return {"ok": True}
 
 
-async def is_locked(name, **_):
-    return {"ok": await result(client.lock(name).is_locked())}
+async def serve_with_tasks():
+    driver = Driver(uses_asyncio=True)
+    loop = asyncio.get_running_loop()
+    ended = asyncio.Event()
 
-
-async def leader(name, **_):
-    candidate = await result(client.election(name, "observer").leader())
-    return {"ok": candidate is not None, "candidate": candidate or ""}
-
-
-async def close(**_):
-    await result(client.close())
-    return {"ok": True}
-
-
-OPERATIONS = {"connect": connect, "acquire": acquire, "check": check, "extend": extend, "release": release,
-              "cancel": cancel, "inspect": is_locked, "leader": leader, "close": close}
-
-
-async def serve(request):
-    id = request["id"]
-    try:
-        if request["op"] not in OPERATIONS:
-            return emit(id=id, error="unsupported")
-        response = await OPERATIONS[request["op"]](**request)
-        grant = grants.get(id)
-        emit(id=id, **response)
-        if grant:
-            watch(id, grant)
-    except asyncio.CancelledError:
-        emit(id=id, error="canceled")
-    except lockd.Error as error:
-        closed = "client was closed" in str(error)
-        emit(id=id, error="closed" if closed else ERRORS.get(type(error), "other"), message=str(error))
-    finally:
-        tasks.pop(id, None)
-
-
-def run(coroutine):
-    next(coroutine.__await__(), None)
-
-
-def work():
-    """Serves one request after another, because starting a thread for each is slow."""
-    while True:
-        run(serve(requests.get()))
-        idle.release()
-
-
-def start(request):
-    tasks[request["id"]] = asyncio.ensure_future(serve(request))
-
-
-async def main():
-    loop, ended = asyncio.get_running_loop(), asyncio.Event()
+    def start(request):
+        driver.tasks[request["id"]] = asyncio.create_task(driver.serve(request))
 
     def read():
         for line in sys.stdin.buffer:
@@ -172,14 +246,31 @@ async def main():
     await ended.wait()
 
 
-if ASYNC:
-    asyncio.run(main())
-else:
+def serve_with_threads():
+    driver = Driver(uses_asyncio=False)
+    requests = queue.SimpleQueue()
+    idle = threading.Semaphore(0)
+
+    def serve(request):
+        next(driver.serve(request).__await__(), None)
+
+    def work():
+        """Serves one request after another, because starting a thread for each is slow."""
+        while True:
+            serve(requests.get())
+            idle.release()
+
     threading.stack_size(512 << 10)
     for request in map(json.loads, sys.stdin.buffer):
-        if request["op"] == "check":  # never blocks
-            run(serve(request))
+        if request["op"] == "check":  # it never blocks
+            serve(request)
             continue
         if not idle.acquire(blocking=False):
             threading.Thread(target=work, daemon=True).start()
         requests.put(request)
+
+
+if "--asyncio" in sys.argv:
+    asyncio.run(serve_with_tasks())
+else:
+    serve_with_threads()

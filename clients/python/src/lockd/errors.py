@@ -1,33 +1,51 @@
+"""The exceptions of lockd. All of them extend `Error`."""
+
+
 class Error(Exception):
     """The base of this package's exceptions."""
 
+
 class NotAcquired(Error, TimeoutError):
-    """A `with` block timed out because another client holds the lock."""
+    """A `with` block did not start, because another holder had the lock until the timeout."""
+
 
 class LockLost(Error):
-    """The grant ended before it was released, so another client might hold the lock."""
+    """The grant ended before it was released.
+
+    Another client might hold the lock, and recent work might have overlapped with its work.
+    """
+
 
 class NotHeld(Error, RuntimeError):
-    """The lock was not acquired, or was already released."""
+    """The caller has not acquired the lock, or has already released it."""
+
+
+class Ambiguous(Error, RuntimeError):
+    """The call could refer to a grant that is not the caller's. Nothing was changed.
+
+    Call the `Grant`'s methods instead of the lock's.
+    """
+
 
 class Deadlock(Error):
     """The acquire would wait forever. Release your locks and start over."""
 
+
 class Unavailable(Error, ConnectionError):
-    """No node responded in time, or the client is closed. After an acquire, the lock is not held."""
+    """No node responded in time, or the client is closed.
+
+    After an acquire, the caller does not hold the lock, and it is unknown who does. A release, an
+    extension or a store continues in the background, and might still take effect.
+    """
+
 
 class Forbidden(Error, PermissionError):
     """The cluster's policy denies the request, or a node's certificate is not trusted."""
 
+
 class Invalid(Error, ValueError):
     """An argument or the configuration is wrong. Nothing was changed."""
 
+
 class Unsupported(Error):
     """The nodes are too old for this client, or do not support the request."""
-
-
-def error_for(status: str, message: str) -> Error:
-    kinds = {"deadlock": Deadlock, "not_held": LockLost, "retry": Unavailable, "invalid": Invalid,
-             "forbidden": Forbidden, "unauthenticated": Forbidden, "level": Unsupported, "guarded": Unsupported,
-             "wrong_cluster": Invalid}
-    return kinds.get(status, Error)(message)

@@ -1,0 +1,1 @@
+"""The classes of `lockd.asyncio`. `_sync` has the same ones for threads."""

@@ -1,0 +1,111 @@
+"""Finds the nodes and credentials, as docs/reference/client-configuration.md specifies."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Union
+
+from ._config_file import FILE_KEYS, NodeFile, Settings, is_endpoint, parse
+from .errors import Invalid, Unsupported
+
+FileName = Union[str, "os.PathLike[str]"]
+
+_DEFAULT_ENDPOINT = "127.0.0.1:7600"
+_FILE_NAME = "client.yaml"
+_SYSTEM_DIRECTORY = "/etc/lockd"
+_IDENTITY_KEYS = {"cert", "key", "token-file"}
+
+
+def resolve(
+    endpoints: str | Sequence[str] | None,
+    files: dict[str, FileName | None],
+    config: FileName | None,
+) -> Settings:
+    """Completes a client's arguments from the variables, and then from a file."""
+    settings = _from_variables()
+    if endpoints is not None:
+        settings.endpoints = _split(endpoints)
+        settings.backend = ""
+    for key, name in files.items():
+        if name:
+            settings.files[key] = os.fspath(name)
+
+    has_identity = bool(settings.files.keys() & _IDENTITY_KEYS)
+    is_complete = bool(settings.endpoints) and "ca" in settings.files and has_identity
+    if not settings.backend and not is_complete:
+        _complete(settings, _find_file(config))
+
+    if settings.backend:
+        raise Unsupported(
+            "a backend URL is configured, but this client needs a cluster: give it endpoints"
+        )
+    settings.endpoints = settings.endpoints or [_DEFAULT_ENDPOINT]
+    if not all(map(is_endpoint, settings.endpoints)):
+        raise Invalid("endpoints must be a list of HOST:PORT, such as 10.0.0.1:7600")
+    for key, name in settings.files.items():
+        if not os.path.isfile(name):
+            raise Invalid(f"{key} must be the name of an existing file")  # it might be a secret
+        settings.files[key] = os.path.abspath(name)
+    return settings
+
+
+def _from_variables() -> Settings:
+    settings = Settings(backend=os.getenv("LOCKD_BACKEND", ""))
+    if endpoints := os.getenv("LOCKD_ENDPOINTS"):
+        settings.endpoints = [endpoint.strip() for endpoint in endpoints.split(",")]
+    for key in FILE_KEYS:
+        if name := os.getenv("LOCKD_" + key.upper().replace("-", "_")):
+            settings.files[key] = name
+    return settings
+
+
+def _split(endpoints: str | Sequence[str]) -> list[str]:
+    if isinstance(endpoints, str):
+        endpoints = endpoints.split(",")
+    if not endpoints:
+        raise Invalid("endpoints must not be empty: pass None to use the configuration")
+    return [str(endpoint).strip() for endpoint in endpoints]
+
+
+def _complete(settings: Settings, file: Settings) -> None:
+    if not settings.endpoints:
+        settings.endpoints = file.endpoints
+        settings.backend = file.backend
+    # An identity is taken as a whole, or the file's token would override the given certificate.
+    has_identity = bool(settings.files.keys() & _IDENTITY_KEYS)
+    for key, name in file.files.items():
+        if key == "ca" or not has_identity:
+            settings.files.setdefault(key, name)
+
+
+def _find_file(config: FileName | None) -> Settings:
+    if config:
+        return _read(config)
+    if variable := os.getenv("LOCKD_CONFIG"):
+        try:
+            return _read(variable)
+        except NodeFile:
+            pass  # `lockd serve` uses the same variable
+    home = os.getenv("XDG_CONFIG_HOME", "")
+    if not os.path.isabs(home):
+        home = os.path.expanduser("~/.config")
+    for directory in os.path.join(home, "lockd"), _SYSTEM_DIRECTORY:
+        if os.path.exists(os.path.join(directory, _FILE_NAME)):
+            return _read(directory)
+    return Settings()
+
+
+def _read(name: FileName) -> Settings:
+    path = Path(os.path.abspath(name))
+    if os.path.isdir(path):
+        path /= _FILE_NAME
+    try:
+        content = path.read_bytes()
+    except OSError as error:
+        raise Invalid(f"cannot read the client configuration: {error}") from error
+    settings = parse(str(path), content)
+    for key, file in settings.files.items():
+        settings.files[key] = str(path.parent / file)
+    return settings

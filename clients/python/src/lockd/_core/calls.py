@@ -1,0 +1,62 @@
+"""Waits for the engine on behalf of a caller."""
+
+from __future__ import annotations
+
+import copy
+import logging
+from typing import NoReturn
+
+from .._native import now, on_own_thread
+from .._protocol.engine import SLEEP_MAX, Engine
+from .._protocol.promise import Promise
+from .._protocol.requests import Request
+from .._waiting import Steps, Wait
+from ..errors import Unavailable
+
+logger = logging.getLogger("lockd")
+
+
+def wait_for(engine: Engine, promise: Promise, timeout: float) -> Steps[None]:
+    """Waits until a promise is done, for up to `timeout` seconds."""
+    if on_own_thread():
+        return  # this is a finalizer, and the engine must not wait for itself
+    deadline = now() + timeout
+    left = timeout
+    while not promise.done and left > 0:
+        yield Wait(promise, min(left, SLEEP_MAX))
+        if engine.notices:
+            _log_notices(engine)
+        left = deadline - now()
+
+
+def call(engine: Engine, request: Request, timeout: float) -> Steps[None]:
+    """Submits a request, and returns once it has succeeded."""
+    engine.submit(request)
+    if engine.closed:  # checked second, because the engine can stop at any time
+        raise Unavailable("the client was closed")
+    yield from wait_for(engine, request, timeout)
+    if not request.done:
+        raise Unavailable(engine.failover.describe())
+    if request.error:
+        raise copy.copy(request.error)  # threads can share an error, but not its traceback
+
+
+def close(engine: Engine) -> Steps[None]:
+    engine.close(engine.options.timeout)
+    yield from wait_for(engine, engine.stopped, engine.options.timeout + SLEEP_MAX)
+
+
+def refuse_pickling(what: object) -> NoReturn:
+    raise TypeError(
+        f"cannot pickle or copy a lockd {type(what).__name__}, which belongs to one process: "
+        "create the client at module level, and pass a lock's name or grant.token instead"
+    )
+
+
+def _log_notices(engine: Engine) -> None:
+    while True:
+        try:
+            notice = engine.notices.popleft()
+        except IndexError:
+            return
+        logger.log(notice.level, "%s", notice.text)

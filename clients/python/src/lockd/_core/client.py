@@ -1,0 +1,165 @@
+"""A client's configuration, and the specs of the locks that it creates."""
+
+from __future__ import annotations
+
+import os
+import socket
+import sys
+from collections.abc import Callable, Iterable, Sequence
+from operator import index
+from typing import Any, NoReturn, TypeVar
+
+from .._config import FileName, resolve
+from .._protocol.dialer import Dialer, NetworkDialer
+from .._protocol.engine import Engine, EngineOptions
+from .._protocol.lease import safety_margin
+from .._protocol.process import ProcessEngine
+from .._protocol.session import SessionOptions
+from .._protocol.spec import YEAR, Part, Spec, Terms, check_text, to_milliseconds
+from .._records import AcquireEvent
+from ..errors import Invalid
+from .calls import logger, refuse_pickling
+from .lock import BaseLock
+
+Self = TypeVar("Self", bound="BaseClient")
+Hook = Callable[[AcquireEvent], object]
+
+_TTL_MIN = 0.5
+_TTL_MAX = 86400
+_LABEL_SIZE_MAX = 128
+_NOTE_SIZE_MAX = 4096  # the node truncates it further
+
+
+class BaseClient:
+    def __init__(
+        self,
+        endpoints: str | Sequence[str] | None = None,
+        *,
+        ttl: float = 10,
+        timeout: float = 10,
+        label: str | None = None,
+        cluster: str | None = None,
+        ca: FileName | None = None,
+        cert: FileName | None = None,
+        key: FileName | None = None,
+        token_file: FileName | None = None,
+        config: FileName | None = None,
+        on_acquire: Hook | None = None,
+    ) -> None:
+        """Creates a client, which connects on first use.
+
+        Arguments override the `LOCKD_*` variables, which override the configuration file.
+
+        Args:
+            endpoints: The nodes, each as HOST:PORT. The default is 127.0.0.1:7600.
+            ttl: The seconds for which locks outlive a crashed process, from 0.5 to a day.
+            timeout: The seconds to wait for the first connection, and for the response to a try or
+                to any call other than an acquire. Once connected, acquires wait through outages.
+            label: The client's name in listings. The default is host/pid/program.
+            cluster: The ID of the only cluster that may serve this client.
+            ca: The PEM file with the cluster's CA. It enables TLS.
+            cert: The PEM file with the client's certificate.
+            key: The PEM file with the certificate's key.
+            token_file: The file with the client's token. It needs TLS, except on loopback.
+            config: The configuration file, or its directory.
+            on_acquire: A function that each acquire's caller runs just before it returns or
+                raises. Its exceptions are logged, and do not affect the acquire.
+
+        Raises:
+            Invalid: An argument or the configuration is wrong.
+            Unsupported: The configuration names a backend instead of a cluster.
+        """
+        files = {"ca": ca, "cert": cert, "key": key, "token-file": token_file}
+        dialer = NetworkDialer(resolve(endpoints, files, config))
+        self._configure(dialer, ttl, timeout, label, cluster, on_acquire)
+
+    def __reduce__(self) -> NoReturn:
+        refuse_pickling(self)
+
+    @classmethod
+    def _with_dialer(cls: type[Self], dialer: Dialer, ttl: float, on_acquire: Hook | None) -> Self:
+        """Creates a client that reads no configuration."""
+        client = cls.__new__(cls)
+        client._configure(dialer, ttl, YEAR, None, None, on_acquire)
+        return client
+
+    def _configure(
+        self,
+        dialer: Dialer,
+        ttl: float,
+        timeout: float,
+        label: str | None,
+        cluster: str | None,
+        on_acquire: Hook | None,
+    ) -> None:
+        if not _TTL_MIN <= ttl <= _TTL_MAX:
+            raise Invalid(f"ttl must be {_TTL_MIN} seconds to a day")
+        if not 0 < timeout <= YEAR:
+            raise Invalid("timeout must be positive, and at most a year")
+        if label:
+            check_text("label", label, _LABEL_SIZE_MAX)
+        session = SessionOptions(float(ttl), lambda: label or _default_label())
+        options = EngineOptions(dialer, session, float(timeout))
+        self._process_engine = ProcessEngine(options, str(cluster or ""))
+        self._ttl = ttl
+        self._on_acquire = on_acquire
+
+    @property
+    def _engine(self) -> Engine:
+        return self._process_engine.get()
+
+    def _terms(
+        self, max_hold: float | None, min_hold: float | None, who: str | None, why: str | None
+    ) -> Terms:
+        max_hold_ms = 0
+        if max_hold is not None:
+            max_hold_ms = to_milliseconds("max_hold", max_hold, above=safety_margin(self._ttl))
+        min_hold_ms = to_milliseconds("min_hold", min_hold) if min_hold else 0
+        if 0 < max_hold_ms < min_hold_ms:
+            raise Invalid("min_hold must not exceed max_hold")
+        return Terms(
+            max_hold_ms,
+            min_hold_ms,
+            who=check_text("who", who, _NOTE_SIZE_MAX) if who else "",
+            why=check_text("why", why, _NOTE_SIZE_MAX) if why else "",
+        )
+
+    def _semaphore_spec(self, name: str, limit: int, permits: int, terms: Terms) -> Spec:
+        if not 0 < index(permits) <= index(limit):
+            raise Invalid("permits must be at least 1, and at most the limit")
+        return Spec([Part(name, "permits", index(permits), index(limit))], terms)
+
+    def _election_spec(self, name: str, candidate: str) -> Spec:
+        return Spec([Part(name)], Terms(owner=check_text("candidate", candidate, _LABEL_SIZE_MAX)))
+
+    def _combined_spec(self, locks: Iterable[str | BaseLock[Any]], terms: Terms) -> Spec:
+        if isinstance(locks, str):
+            raise Invalid("pass a list of names, not one string")
+        parts: list[Part] = []
+        for lock in locks:
+            if not isinstance(lock, BaseLock):
+                parts.append(Part(lock))
+            elif lock._client is not self:
+                raise Invalid(f"{lock.name!r} belongs to another client")
+            elif lock._spec.terms not in (Terms(), terms):
+                raise Invalid(
+                    f"{lock.name!r} is an election or has its own options, but locks that are "
+                    "acquired together share one max_hold, min_hold, who and why"
+                )
+            else:
+                parts += lock._spec.parts
+        return Spec(parts, terms)
+
+    def _report(self, event: AcquireEvent) -> None:
+        try:
+            if self._on_acquire is not None:
+                self._on_acquire(event)
+        except Exception:
+            logger.exception("the on_acquire hook failed")
+
+
+def _default_label() -> str:
+    """Is called for each session, because a forked child has another PID."""
+    program = os.path.basename(sys.argv[0]) if sys.argv else ""
+    label = f"{socket.gethostname()[:64]}/{os.getpid()}/{program[:50]}"
+    return label.encode("ascii", "replace").decode()

@@ -1,0 +1,84 @@
+"""Makes a function run under a lock."""
+
+from __future__ import annotations
+
+import functools
+import inspect
+import sys
+from collections.abc import Awaitable, Callable
+from contextlib import AbstractContextManager
+from typing import Any, Generic, TypeVar, cast
+
+from .._waiting import run_async
+from .block import Block, exit_method
+from .grant import BaseGrant
+from .lock import BaseLock
+
+F = TypeVar("F", bound=Callable[..., Any])
+G = TypeVar("G", bound=BaseGrant)
+
+
+def exit_async(
+    lock: BaseLock[Any], block: Block, error_type: type[BaseException] | None
+) -> Awaitable[None]:
+    """Starts to release a block's grant now, and returns what `__aexit__` returns."""
+    steps = lock._exit(block, error_type)
+    if error_type is GeneratorExit:
+        steps.close()  # a coroutine that is being closed must not suspend
+    return run_async(steps)
+
+
+class _AsyncBlock(Generic[G]):
+    """Lets an `async` function wait for a synchronous lock without blocking its event loop."""
+
+    def __init__(self, lock: BaseLock[G]) -> None:
+        self._lock = lock
+
+    async def __aenter__(self) -> G:
+        return await run_async(self._lock._enter(sys._getframe().f_back))
+
+    @exit_method
+    def __aexit__(self, block: Block, error_type: type[BaseException] | None) -> Awaitable[None]:
+        return exit_async(self._lock, block, error_type)
+
+
+def decorate(lock: BaseLock[Any], function: F) -> F:
+    """Returns a function that holds the lock for the whole of each call, or raises TypeError."""
+    if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+        raise TypeError("a generator runs after its call has returned: put `with lock:` inside it")
+    if inspect.isclass(function) or isinstance(function, (staticmethod, classmethod)):
+        raise TypeError("a lock decorates a function: put it directly above the `def`")
+    if inspect.iscoroutinefunction(function):
+        return cast(F, _decorate_async(lock, function))
+    if not isinstance(lock, AbstractContextManager):
+        raise TypeError("a lock of lockd.asyncio decorates only `async def`: use lockd.Client")
+    return cast(F, _decorate_plain(lock, function))
+
+
+def _decorate_async(
+    lock: BaseLock[Any], function: Callable[..., Awaitable[object]]
+) -> Callable[..., Awaitable[object]]:
+    @functools.wraps(function)
+    async def locked(*args: object, **kwargs: object) -> object:
+        async with _AsyncBlock(lock):
+            return await function(*args, **kwargs)
+
+    return locked
+
+
+def _decorate_plain(
+    lock: AbstractContextManager[object], function: Callable[..., object]
+) -> Callable[..., object]:
+    @functools.wraps(function)
+    def locked(*args: object, **kwargs: object) -> object:
+        with lock:
+            result = function(*args, **kwargs)
+            if inspect.iscoroutine(result):  # another decorator has hidden an `async def`
+                result.close()
+                raise TypeError(
+                    "the function returned a coroutine, which would run without the lock: "
+                    "put the lock directly above the `async def`"
+                )
+            return result
+
+    return locked

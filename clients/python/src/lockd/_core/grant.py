@@ -1,0 +1,168 @@
+"""A successful acquire, and the events that concern it."""
+
+from __future__ import annotations
+
+from math import inf
+from typing import NoReturn
+
+from .._protocol.engine import Engine
+from .._protocol.lease import Hold, Wanted
+from .._protocol.requests import Extend, Release, Store, Watch
+from .._protocol.spec import to_milliseconds
+from .._waiting import Steps
+from ..errors import Error, Invalid, LockLost, NotHeld, Unavailable
+from .calls import call, refuse_pickling, wait_for
+
+_VALUE_SIZE_MAX = 4096
+
+
+class BaseGrant:
+    def __init__(self, engine: Engine, hold: Hold) -> None:
+        self._engine = engine
+        self._spec = hold.spec
+        self._hold = hold
+        self._release_began = False  # even if the grant was lost by then
+
+    def __repr__(self) -> str:
+        return f"<Grant {self.tokens}, {self._hold.remaining():.1f} s left>"
+
+    def __reduce__(self) -> NoReturn:
+        refuse_pickling(self)
+
+    @property
+    def token(self) -> int:
+        """The fencing token, which is higher than any earlier holder's.
+
+        Send it with each write, so that the resource can reject a lower one. If the grant has
+        several locks, this is the first one's.
+        """
+        return int(self._hold.tokens[0])
+
+    @property
+    def tokens(self) -> dict[str, int]:
+        """The fencing token of each of the grant's locks, by name."""
+        return {part.name: int(token) for part, token in zip(self._spec.parts, self._hold.tokens)}
+
+    def check(self) -> float:
+        """Returns the seconds for which the lock is certainly still held.
+
+        It reads the clock and does not use the network, so call it before each step.
+
+        Raises:
+            LockLost: The grant has ended, and another client might hold the lock.
+            NotHeld: The grant was released.
+        """
+        left = self._hold.remaining()
+        if left:
+            return left
+        if self._hold.error:
+            raise self._loss(self._hold.error)
+        raise NotHeld(f"{self._spec.name!r} is no longer held: it was released")
+
+    def _loss(self, reason: Error) -> LockLost:
+        return LockLost(f"{self._spec.name!r} is no longer held: {reason}")
+
+    def _extend(self, ttl: float) -> Steps[None]:
+        request = Extend(self._hold, to_milliseconds("ttl", ttl))
+        yield from self._call(request)
+        self.check()
+
+    def _store(self, value: str | bytes, name: str | None) -> Steps[None]:
+        if name is None and len(self._spec.parts) == 1:
+            name = self._spec.name
+        if name not in self.tokens:
+            raise Invalid(f"name must be one of the grant's locks: {self._spec.name}")
+        data = value.encode() if isinstance(value, str) else memoryview(value).tobytes()
+        if len(data) > _VALUE_SIZE_MAX:
+            raise Invalid(f"a value has at most {_VALUE_SIZE_MAX} bytes")
+        yield from self._call(Store(self._hold, name, data))
+
+    def _call(self, request: Extend | Store) -> Steps[None]:
+        self.check()
+        try:
+            yield from call(self._engine, request, self._engine.options.timeout)
+        except LockLost:
+            self.check()  # its error names the lock
+            raise
+
+    def _release(self) -> Steps[None]:
+        """Starts the release now, so that it proceeds even if the steps are never run."""
+        hold = self._hold
+        was_valid = hold.remaining() > 0
+        request = Release(hold)
+        self._engine.submit(request)
+        # Only now, so that a release that KeyboardInterrupt has cut short can be repeated.
+        self._release_began = True
+        if was_valid:
+            hold.released = True
+        return self._confirm_release(request, was_valid)
+
+    def _confirm_release(self, request: Release, was_valid: bool) -> Steps[None]:
+        engine = self._engine
+        if not was_valid:
+            if self._hold.error:
+                raise self._loss(self._hold.error)
+            return  # it was released before
+        if engine.closed:
+            return
+        yield from wait_for(engine, request, engine.options.timeout)
+        if not request.done:
+            raise Unavailable(
+                f"the release of {self._spec.name!r} is not confirmed, and continues in the "
+                f"background: {engine.failover.describe()}"
+            )
+        if request.error:
+            self._hold.error = request.error
+            raise self._loss(request.error)
+
+    def _watch(self) -> Wanted:
+        hold = self._hold
+        if not hold.wanted.is_requested:  # the node ignores a second request
+            self._engine.submit(Watch(hold))
+            hold.wanted.is_requested = True
+        return hold.wanted
+
+
+class BaseLost:
+    def __init__(self, grant: BaseGrant) -> None:
+        self._grant = grant
+
+    def __bool__(self) -> bool:
+        return self.is_set()
+
+    def is_set(self) -> bool:
+        """Reads the clock, and returns whether the grant was lost. A release is not a loss."""
+        hold = self._grant._hold
+        return not hold.remaining() and hold.error is not None
+
+    def _wait(self, timeout: float | None) -> Steps[bool]:
+        hold = self._grant._hold
+        if hold.remaining():  # in a forked child, nothing else would notice the loss
+            yield from wait_for(self._grant._engine, hold, inf if timeout is None else timeout)
+        return self.is_set()
+
+
+class BaseWanted:
+    def __init__(self, grant: BaseGrant) -> None:
+        self._grant = grant
+        self._wanted = grant._watch()
+
+    def __bool__(self) -> bool:
+        return self.is_set()
+
+    def is_set(self) -> bool:
+        """Returns whether the lock is wanted, without using the network. It then stays set.
+
+        Raises:
+            Unsupported: The cluster cannot report that.
+        """
+        error = self._wanted.error
+        if error and not isinstance(error, LockLost):
+            raise type(error)(*error.args)
+        return self._wanted.is_set
+
+    def _wait(self, timeout: float | None) -> Steps[bool]:
+        self._grant.check()
+        yield from wait_for(self._grant._engine, self._wanted, inf if timeout is None else timeout)
+        self._grant.check()
+        return self.is_set()

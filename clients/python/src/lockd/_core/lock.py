@@ -1,0 +1,277 @@
+"""A handle on a lock: its acquires, and the grants that each caller has through it."""
+
+from __future__ import annotations
+
+import weakref
+from base64 import b64decode
+from collections.abc import Callable
+from math import inf
+from types import FrameType
+from typing import TYPE_CHECKING, Any, Generic, NoReturn, TypeVar
+
+from .._native import now
+from .._protocol.engine import Engine
+from .._protocol.lease import Hold
+from .._protocol.messages import LockView
+from .._protocol.requests import Acquire, Inspect
+from .._protocol.spec import YEAR, Spec
+from .._records import AcquireEvent, Outcome, Stored
+from .._waiting import Steps
+from ..errors import Ambiguous, Error, Invalid, LockLost, NotAcquired, NotHeld, Unavailable
+from .block import Block, pair
+from .calls import call, logger, refuse_pickling
+from .grant import BaseGrant
+from .owner import Claim, Owner, Scope, current_owner
+
+if TYPE_CHECKING:
+    from .client import BaseClient
+
+G = TypeVar("G", bound=BaseGrant)
+Self = TypeVar("Self", bound="BaseLock[Any]")
+
+_WITHIN_MAX = 64
+# The cluster ends a wait. The client allows it this many seconds more to say so.
+_RESPONSE_ALLOWANCE = 1
+
+
+class BaseLock(Generic[G]):
+    def __init__(self, client: BaseClient, spec: Spec) -> None:
+        self._client = client
+        self._spec = spec
+        self._block_timeout = inf
+        # What `acquire` has granted. Only an owner changes its list, so no mutex is needed.
+        self._acquired: weakref.WeakKeyDictionary[Owner, list[Claim[G]]]
+        self._acquired = weakref.WeakKeyDictionary()
+        # The one block that was entered by a call of `__enter__`, rather than by a statement.
+        # It is a dict for the sake of the atomic `setdefault`.
+        self._unpaired: dict[None, Claim[G]] = {}
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__name__} {self.name!r}>"
+
+    def __reduce__(self) -> NoReturn:
+        refuse_pickling(self)
+
+    @property
+    def name(self) -> str:
+        """The lock's name, or its names with commas between them."""
+        return self._spec.name
+
+    @property
+    def grant(self) -> G:
+        """The caller's grant: from its `acquire`, or from the `with` block that it is inside.
+
+        The caller is the thread, greenlet or task. If it has acquired several times, this is its
+        latest grant. To act for it elsewhere, pass the grant there.
+
+        Raises:
+            NotHeld: The caller has none, whoever else has.
+            Ambiguous: The caller has a block in a suspended generator or an `ExitStack`, which
+                might serve other code, or has a block and another grant.
+        """
+        owner = current_owner()
+        acquired = self._open_claims(owner)
+        blocks = [c for c in owner.blocks.copy() if c.handle is self._acquired and c.is_open]
+        grant: G | None = None
+        if not blocks:
+            grant = acquired[-1].grant if acquired else None
+        elif acquired or len(blocks) > 1 or not (blocks[0].scope and blocks[0].scope.is_running()):
+            raise Ambiguous(
+                f"cannot tell which grant of {self.name!r} is meant: "
+                "use the one from `with lock as grant`"
+            )
+        else:
+            grant = blocks[0].grant
+        if grant is None:
+            raise NotHeld(
+                f"this thread or task has not acquired {self.name!r}: "
+                "to act for the one that has, pass its lock.grant"
+            )
+        return grant
+
+    def owned(self) -> bool:
+        """Returns whether the caller certainly holds the lock, without using the network.
+
+        Raises:
+            Ambiguous: As for `grant`.
+        """
+        try:
+            return self.grant.check() > 0
+        except (NotHeld, LockLost):
+            return False
+
+    def _new_grant(self, engine: Engine, hold: Hold) -> G:
+        raise NotImplementedError
+
+    def _with_timeout(self: Self, timeout: float | None) -> Self:
+        """Returns a handle with the same grants, whose blocks wait for `timeout` seconds."""
+        handle = type(self)(self._client, self._spec)
+        handle._acquired = self._acquired
+        handle._block_timeout = to_wait(timeout, blocking=True)
+        return handle
+
+    def _open_claims(self, owner: Owner) -> list[Claim[G]]:
+        return [claim for claim in self._acquired.get(owner, ()) if claim.is_open]
+
+    def _claim(self, owner: Owner, wait: float) -> Claim[G]:
+        engine = self._client._engine
+        # The enclosing blocks cannot end during the wait, which is how a node finds a deadlock.
+        within = [
+            claim.request.hold
+            for claim in owner.blocks.copy()
+            if claim.engine is engine and claim.request.hold is not None
+        ]
+        deadline = now() + wait if wait else None
+        request = Acquire(self._spec, deadline, within[-_WITHIN_MAX:])
+        return Claim(owner, engine, request)
+
+    def _take(self, claim: Claim[G], register: Callable[[Claim[G]], None]) -> Steps[G | None]:
+        """Runs an acquire. After any exception, neither a grant nor a queue position remains."""
+        request = claim.request
+        start = now()
+        if request.deadline is None:
+            timeout = claim.engine.options.timeout
+        else:
+            timeout = request.deadline - start + _RESPONSE_ALLOWANCE
+        outcome: Outcome = "failed"
+        try:
+            try:
+                yield from call(claim.engine, request, timeout)
+                if request.hold is not None:
+                    claim.grant = self._new_grant(claim.engine, request.hold)
+                    register(claim)
+                outcome = "not_acquired" if request.hold is None else "acquired"
+            finally:
+                if self._client._on_acquire is not None:
+                    names = tuple(part.name for part in self._spec.parts)
+                    self._client._report(
+                        AcquireEvent(names, now() - start, outcome, request.queued)
+                    )
+            claim.is_delivered = True
+            return claim.grant
+        except BaseException:
+            claim.withdraw()
+            raise
+
+    def _acquire(self, timeout: float | None, blocking: bool) -> Steps[bool]:
+        """Identifies the caller now, because another task might run the steps."""
+        return self._acquire_for(current_owner(), to_wait(timeout, blocking))
+
+    def _acquire_for(self, owner: Owner, wait: float) -> Steps[bool]:
+        def register(claim: Claim[G]) -> None:
+            self._acquired[owner] = [*self._open_claims(owner), claim]
+
+        grant = yield from self._take(self._claim(owner, wait), register)
+        return grant is not None
+
+    def _enter(self, frame: FrameType | None) -> Steps[G]:
+        claim = self._claim(current_owner(), self._block_timeout)
+        claim.handle = self._acquired
+        claim.scope = Scope.of(frame)
+        register = self._register_block if pair(claim, frame) else self._register_unpaired
+        grant = yield from self._take(claim, register)
+        if grant is None:
+            raise NotAcquired(f"{self.name!r} was still held after {self._block_timeout:g} s")
+        return grant
+
+    def _register_block(self, claim: Claim[G]) -> None:
+        claim.blocks[claim] = None
+
+    def _register_unpaired(self, claim: Claim[G]) -> None:
+        earlier = self._unpaired.get(None)
+        if earlier is not None and earlier.grant is None:  # its `__enter__` was interrupted
+            self._unpaired.pop(None, None)
+        if self._unpaired.setdefault(None, claim) is not claim:
+            raise Ambiguous(
+                f"__enter__ was called by hand while another such block on {self.name!r} is open, "
+                "so __exit__ could not tell them apart: call both on a new `lock()` for each block"
+            )
+        self._register_block(claim)
+
+    def _exit(self, block: Block, error_type: type[BaseException] | None) -> Steps[None]:
+        """Starts to release the block's grant now, and returns the steps that await the result."""
+        claim = block.claim or self._unpaired.pop(None, None)
+        if claim is None or claim.grant is None:
+            raise NotHeld(f"__exit__ was called without an open block on {self.name!r}")
+        release = claim.grant._release()
+        claim.blocks.pop(claim, None)
+        block.finish()
+        return _end_block(release, has_failed=error_type is not None)
+
+    def _extend(self, grant: G, ttl: float) -> Steps[bool]:
+        try:
+            yield from grant._extend(ttl)
+        except LockLost:
+            if (yield from self._is_taken_over(grant)):
+                return False
+            raise
+        return True
+
+    def _is_taken_over(self, lost: G) -> Steps[bool]:
+        """Returns whether the cluster confirms that a lost grant's lock has another holder."""
+        for name, token in lost.tokens.items():
+            try:
+                lock = yield from self._inspect(name)
+            except Error:
+                return False
+            if any(int(holder["token"]) > token for holder in lock["holders"]):
+                return True
+        return False
+
+    def _is_locked(self) -> Steps[bool]:
+        for part in self._spec.parts:
+            lock = yield from self._inspect(part.name)
+            permits = sum(holder["permits"] for holder in lock["holders"])
+            if "blocker" in lock or (lock["holders"] and permits >= lock["limit"]):
+                return True
+        return False
+
+    def _leads(self) -> bool:
+        """A candidate has at most one valid grant, so any caller means the same one."""
+        return self._client._engine.holds_as(self._spec)
+
+    def _leader(self) -> Steps[str | None]:
+        lock = yield from self._inspect(self.name)
+        return lock["holders"][0]["owner"] if lock["holders"] else None
+
+    def _load(self) -> Steps[Stored | None]:
+        if len(self._spec.parts) > 1:
+            raise Invalid("each name has its own value: use client.lock(name).load()")
+        stored = (yield from self._inspect(self.name)).get("stored")
+        if stored is None:
+            return None
+        value = stored.get("value", "").encode() or b64decode(stored["value_base64"])
+        return Stored(value, int(stored["token"]), stored["age_ms"] / 1000)
+
+    def _inspect(self, name: str) -> Steps[LockView]:
+        engine = self._client._engine
+        request = Inspect(name)
+        yield from call(engine, request, engine.options.timeout)
+        return request.response["lock"]
+
+
+def to_wait(timeout: float | None, blocking: bool) -> float:
+    """Returns how many seconds an acquire waits in the queue."""
+    if isinstance(timeout, bool):
+        raise Invalid("the first argument is a timeout in seconds: to try, pass blocking=False")
+    if not blocking:
+        if timeout:
+            raise Invalid("a non-blocking acquire cannot have a timeout")
+        return 0
+    if timeout is None or timeout >= YEAR:
+        return inf
+    if not timeout >= 0:  # or is NaN
+        raise Invalid("timeout must be None to wait indefinitely, 0 to try, or a number of seconds")
+    return timeout
+
+
+def _end_block(release: Steps[None], *, has_failed: bool) -> Steps[None]:
+    try:
+        yield from release
+    except Unavailable as error:
+        # The block ran under a valid lease, so its work has not failed.
+        logger.warning("%s", error)
+    except LockLost as error:
+        if not has_failed:
+            raise
+        logger.warning("%s", error)  # do not hide the block's own exception

@@ -1,0 +1,173 @@
+"""Named locks that are acquired in sets."""
+
+from __future__ import annotations
+
+import threading
+import weakref
+from collections import Counter
+from collections.abc import Iterable
+from typing import Any, Generic, NamedTuple, TypeVar
+
+from .._protocol.lease import Hold
+from .._protocol.spec import Spec, Terms
+from .._records import Stats
+from .._waiting import Steps
+from ..errors import Error, Invalid, LockLost, NotHeld
+from .client import BaseClient
+from .grant import BaseGrant
+from .lock import BaseLock, to_wait
+from .owner import Claim, Owner, current_owner
+
+G = TypeVar("G", bound=BaseGrant)
+
+
+class _Set(NamedTuple):
+    """The result of one `acquire_all`."""
+
+    names: frozenset[str]
+    claim: Claim[Any]
+
+
+class BaseLockManager(Generic[G]):
+    def __init__(self, client: BaseClient | None) -> None:
+        self._client = client
+        self._registers_on_use = client is not None
+        self._locks: dict[str, BaseLock[G]] = {}
+        # Only an owner changes its list.
+        self._sets: weakref.WeakKeyDictionary[Owner, list[_Set]] = weakref.WeakKeyDictionary()
+        self._mutex = threading.RLock()  # guards the fields below; a signal handler can re-enter
+        self._counts: Counter[str] = Counter()
+        self._holds: set[Hold] = set()  # not yet counted as released or lost
+        self._holds_at_last_count = 0
+
+    @property
+    def stats(self) -> Stats:
+        """All callers' grants and acquires now, and the totals since the manager's creation."""
+        with self._mutex:
+            self._count_ended_holds()
+            return Stats(
+                held=len(self._holds),
+                waiting=self._counts["waiting"],
+                acquisitions=self._counts["acquisitions"],
+                timeouts=self._counts["timeouts"],
+                failures=self._counts["failures"],
+                releases=self._counts["releases"],
+                lost=self._counts["lost"],
+            )
+
+    def grant(self, name: str) -> G:
+        """Returns the caller's latest grant that includes the lock with this registered name.
+
+        Raises:
+            NotHeld: This thread or task has not acquired it through this manager.
+        """
+        for acquired in reversed(self._open_sets(current_owner())):
+            grant: G | None = acquired.claim.grant
+            if name in acquired.names and grant is not None:
+                return grant
+        raise NotHeld(f"this thread or task has not acquired {name!r}")
+
+    def _new_lock(self, client: BaseClient, spec: Spec) -> BaseLock[G]:
+        raise NotImplementedError
+
+    def _register(self, name: str, lock: BaseLock[G]) -> None:
+        if not isinstance(lock, BaseLock):
+            raise TypeError("expected a lock or a semaphore, or an RWLock's `read` or `write`")
+        if lock._spec.terms.owner:
+            raise Invalid("an election cannot be registered")
+        with self._mutex:
+            self._client = self._client or lock._client
+            if lock._client is not self._client:
+                raise Invalid("a manager's locks must have one client, to be acquired in one step")
+            if self._locks.setdefault(name, lock) is not lock:
+                raise Invalid(f"{name!r} is already registered")
+
+    def _open_sets(self, owner: Owner) -> list[_Set]:
+        return [acquired for acquired in self._sets.get(owner, []) if acquired.claim.is_open]
+
+    def _combine(self, names: list[str]) -> BaseLock[G]:
+        unknown = [name for name in names if name not in self._locks]
+        if self._client is None or (unknown and not self._registers_on_use):
+            raise Invalid(f"not registered: {unknown}; call register_lock first")
+        locks = [self._locks.get(name, name) for name in names]
+        options = (lock._spec.terms for lock in locks if isinstance(lock, BaseLock))
+        terms = next((terms for terms in options if terms != Terms()), Terms())
+        return self._new_lock(self._client, self._client._combined_spec(locks, terms))
+
+    def _acquire_all(self, names: Iterable[str], timeout: float | None) -> Steps[bool]:
+        """Identifies the caller now, because another task might run the steps."""
+        listed = _to_list(names)
+        lock = self._combine(listed)
+        owner = current_owner()
+        claim = lock._claim(owner, to_wait(timeout, blocking=True))
+        return self._take(lock, owner, _Set(frozenset(listed), claim))
+
+    def _take(self, lock: BaseLock[G], owner: Owner, acquired: _Set) -> Steps[bool]:
+        def register(claim: Claim[G]) -> None:
+            self._sets[owner] = [*self._open_sets(owner), acquired]
+
+        with self._mutex:
+            self._counts["waiting"] += 1
+        outcome = "failures"
+        grant = None
+        try:
+            grant = yield from lock._take(acquired.claim, register)
+            outcome = "timeouts" if grant is None else "acquisitions"
+            return grant is not None
+        finally:
+            with self._mutex:
+                self._counts.update({"waiting": -1, outcome: 1})
+                if grant is not None:
+                    self._holds.add(grant._hold)
+                if len(self._holds) > 2 * self._holds_at_last_count:  # in amortized constant time
+                    self._count_ended_holds()
+
+    def _count_ended_holds(self) -> None:
+        for hold in [hold for hold in self._holds if not hold.remaining()]:
+            self._holds.discard(hold)
+            self._counts["lost" if hold.error else "releases"] += 1
+        self._holds_at_last_count = len(self._holds)
+
+    def _release_all(self, names: Iterable[str] | None) -> Steps[None]:
+        """Starts all releases now, and returns the steps that await them."""
+        sets = self._open_sets(current_owner())
+        if names is not None:
+            sets = _select(sets, set(_to_list(names)))
+        grants: list[G | None] = [acquired.claim.grant for acquired in sets]
+        return _await_all([grant._release() for grant in grants if grant is not None])
+
+
+def _to_list(names: Iterable[str]) -> list[str]:
+    listed = list(names)
+    if isinstance(names, str) or not all(isinstance(name, str) for name in listed):
+        raise Invalid("pass a list of names; register_lock gives a lock its name")
+    return listed
+
+
+def _select(sets: list[_Set], names: set[str]) -> list[_Set]:
+    """Returns the latest sets that together have exactly these names."""
+    selected = []
+    missing = names.copy()
+    for acquired in reversed(sets):
+        if acquired.names <= missing:
+            selected.append(acquired)
+            missing -= acquired.names
+    for acquired in sets:
+        if acquired.names & missing:
+            together = sorted(acquired.names)
+            raise Invalid(f"{together} were acquired together, and must be released together")
+    if missing:
+        raise NotHeld(f"this thread or task has not acquired {sorted(missing)}")
+    return selected
+
+
+def _await_all(releases: list[Steps[None]]) -> Steps[None]:
+    errors = []
+    for release in releases:
+        try:
+            yield from release
+        except Error as error:
+            errors.append(error)
+    losses = [error for error in errors if isinstance(error, LockLost)]
+    if errors:
+        raise (losses or errors)[0]

@@ -1,0 +1,118 @@
+"""Who is calling, and which grants are certainly that caller's."""
+
+from __future__ import annotations
+
+import sys
+import threading
+import weakref
+from contextvars import ContextVar
+from types import CodeType, FrameType
+from typing import Any, Generic, NamedTuple, TypeVar
+
+from .._protocol.engine import Engine
+from .._protocol.requests import Acquire
+from .grant import BaseGrant
+
+G = TypeVar("G", bound=BaseGrant)
+
+
+class Scope(NamedTuple):
+    """Identifies a live frame, without keeping it or its variables alive."""
+
+    frame_id: int
+    code: CodeType
+
+    @classmethod
+    def of(cls, frame: FrameType | None) -> Scope | None:
+        return None if frame is None else cls(id(frame), frame.f_code)
+
+    def is_running(self) -> bool:
+        """Returns whether the frame is on the caller's stack, unlike a suspended generator's."""
+        frame: FrameType | None = sys._getframe()
+        while frame is not None:
+            if id(frame) == self.frame_id and frame.f_code is self.code:
+                return True
+            frame = frame.f_back
+        return False
+
+
+class Owner:
+    """One thread, greenlet or task, in one `contextvars` context.
+
+    The context matters for a thread pool that gives each job its own, as web frameworks do.
+    """
+
+    __slots__ = ("__weakref__", "blocks", "caller")
+
+    def __init__(self, caller: _Caller) -> None:
+        self.caller = caller
+        self.blocks: dict[Claim[Any], None] = {}  # its open `with` blocks, in order
+
+
+class Claim(Generic[G]):
+    """One acquire, from before it is submitted until its grant is released."""
+
+    __slots__ = ("blocks", "engine", "grant", "handle", "is_delivered", "request", "scope")
+
+    def __init__(self, owner: Owner, engine: Engine, request: Acquire) -> None:
+        self.blocks = owner.blocks  # not the owner, which is the weak key of its claims
+        self.engine = engine
+        self.request = request
+        self.scope: Scope | None = None  # of its `with` block
+        self.handle: object = None  # of its `with` block; the same for all copies of a handle
+        self.grant: G | None = None
+        self.is_delivered = False  # the caller might have used the grant
+
+    @property
+    def is_open(self) -> bool:
+        """Whether it has a grant that still has to be released, even a lost one."""
+        return self.grant is not None and not self.grant._release_began
+
+    def withdraw(self) -> None:
+        """Leaves the queue or releases the grant, without waiting. Any thread can call it."""
+        self.engine.withdraw(self.request, void=not self.is_delivered)
+        self.grant = None
+        self.blocks.pop(self, None)
+
+
+class _Caller(NamedTuple):
+    """Weak references are equal only while their referent lives, so no identity is reused."""
+
+    thread: object
+    greenlet: weakref.ref[object] | None
+    task: weakref.ref[object] | None
+
+
+class _Thread(threading.local):
+    def __init__(self) -> None:
+        self.identity = object()
+
+
+_thread = _Thread()
+_owner: ContextVar[Owner | None] = ContextVar("lockd.owner", default=None)
+
+
+def current_owner() -> Owner:
+    caller = _Caller(_thread.identity, _current_greenlet(), _current_task())
+    owner = _owner.get()
+    if owner is None or owner.caller != caller:  # a new task inherits its creator's context
+        owner = Owner(caller)
+        _owner.set(owner)
+    return owner
+
+
+def _current_greenlet() -> weakref.ref[object] | None:
+    getcurrent = getattr(sys.modules.get("greenlet"), "getcurrent", None)
+    if getcurrent is None:
+        return None
+    greenlet = getcurrent()
+    # A thread's main greenlet is the thread, as it was before greenlet was imported.
+    return None if greenlet.parent is None else weakref.ref(greenlet)
+
+
+def _current_task() -> weakref.ref[object] | None:
+    running_loop = getattr(sys.modules.get("asyncio"), "_get_running_loop", None)
+    if running_loop is None or running_loop() is None:
+        return None
+    task = sys.modules["asyncio"].current_task()
+    return None if task is None else weakref.ref(task)

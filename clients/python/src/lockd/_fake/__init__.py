@@ -1,0 +1,1 @@
+"""The node beneath `lockd.testing`."""

@@ -1,0 +1,195 @@
+"""Serves docs/reference/client-protocol.md from a table in memory. It does no I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from math import inf
+from typing import Any
+
+from .._native import now
+from .._protocol.messages import Holder, LockView, Message, StoredValue
+from .._protocol.spec import Part
+from .table import Entry, Table
+
+Line = dict[str, Any]
+Session = Callable[[Message], None]
+"""A session is the function that sends it a message. It lasts as long as its connection."""
+
+CLUSTER_ID = "fake"
+
+_NOT_HELD = Message(status="not_held", error="the grant has ended")
+
+
+def _time() -> int:
+    return int(now() * 1000) + 1
+
+
+class Node:
+    def __init__(self) -> None:
+        self.table = Table()
+        self._values: dict[str, tuple[StoredValue, int]] = {}  # with the time of the store
+
+    def handle(self, session: Session, line: Line) -> None:
+        if line["op"] == "open":
+            session(Message(event="opened", session="1", cluster=CLUSTER_ID))
+            return
+        self.advance()
+        response = self._execute(session, line)
+        response["id"] = line["id"]
+        response["at_ms"] = _time()
+        session(response)
+        self.advance()
+
+    def end_session(self, session: Session) -> None:
+        self.table.queue = [entry for entry in self.table.queue if entry.session is not session]
+        for entry in list(self.table.grants.values()):
+            if entry.session is session:
+                self._release(entry)
+
+    def revoke(self, name: str) -> int:
+        holders = self.table.holders(name).copy()
+        for entry in holders:
+            self._lose(entry, "forced", "an operator released it")
+        self.advance()
+        return len(holders)
+
+    def advance(self) -> None:
+        """Ends the holds and waits that are due, and grants what has become free."""
+        time = _time()
+        for entry in [entry for entry in self.table.grants.values() if entry.ends_at <= time]:
+            self._lose(entry, "max_hold", "its max hold expired")
+        for entry in [entry for entry in self.table.queue if entry.timeout_at <= time]:
+            self.table.queue.remove(entry)
+            _notify(entry, Message(event="done", id=entry.request_id, status="timeout"))
+        for entry in self.table.grant_waiters(time):
+            result = _granted(entry)
+            result["event"] = "done"
+            result["id"] = entry.request_id
+            _notify(entry, result)
+        for name in {part.name for waiter in self.table.queue for part in waiter.parts}:
+            for entry in self.table.holders(name):
+                if entry.is_watched and not entry.was_wanted:
+                    entry.was_wanted = True
+                    _notify(entry, Message(event="wanted", grant=entry.grant))
+
+    def _execute(self, session: Session, line: Line) -> Message:
+        op = line["op"]
+        if op == "acquire":
+            return self._acquire(session, line)
+        if op == "inspect":
+            return Message(status="ok", lock=self._inspect(line["name"]))
+        if "grant" in line:
+            entry = self.table.grants.get(line["grant"])
+            if entry is None or entry.session is not session:
+                return _NOT_HELD.copy()
+            return self._execute_for_grant(entry, line)
+        if op == "abandon":
+            self._abandon(session, line["target"])
+        elif op == "close":
+            self.end_session(session)
+        return Message(status="ok")
+
+    def _execute_for_grant(self, entry: Entry, line: Line) -> Message:
+        op = line["op"]
+        if op == "store":
+            return self._store(entry, line["name"], line["value_base64"])
+        if op == "extend" and entry.max_hold:
+            entry.ends_at = max(entry.ends_at, _time() + line["max_hold_ms"])
+            return Message(status="ok", until_ms=int(entry.ends_at))
+        if op == "watch":
+            entry.is_watched = True
+        elif op == "release" and line.get("void"):
+            self.table.remove(entry)
+        elif op == "release":
+            self._release(entry)
+        return Message(status="ok")
+
+    def _acquire(self, session: Session, line: Line) -> Message:
+        wait_ms = line["wait_ms"]
+        entry = Entry(
+            session,
+            line["id"],
+            [Part(**lock) for lock in line["locks"]],
+            owner=line.get("owner", ""),
+            within=line.get("within", []),
+            timeout_at=inf if wait_ms < 0 else _time() + wait_ms,
+            max_hold=line.get("max_hold_ms", 0),
+            min_hold=line.get("min_hold_ms", 0),
+        )
+        names = [part.name for part in entry.parts]
+        if len(set(names)) < len(names) or any("\0" in name for name in names):
+            return Message(status="invalid", error="names must be distinct, and contain no NUL")
+        if self.table.conflicts(entry):
+            return Message(status="kind_conflict", error="the name is in use with another limit")
+        for holder in self.table.holders(names[0]):
+            if entry.owner and holder.owner == entry.owner and holder.session is session:
+                return Message(status="invalid", error="this candidate already leads: resign first")
+        if self.table.admits(entry):
+            self.table.grant(entry, _time())
+            return _granted(entry)
+        if wait_ms == 0:
+            return Message(status="busy")
+        if entry.within and self.table.would_deadlock(entry):
+            return Message(status="deadlock", error="deadlock: the acquire would wait forever")
+        self.table.queue.append(entry)
+        return Message(status="queued")
+
+    def _abandon(self, session: Session, request_id: int) -> None:
+        for entry in [*self.table.queue, *self.table.grants.values()]:
+            if entry.session is not session or entry.request_id != request_id:
+                continue
+            if entry.grant:
+                self.table.remove(entry)
+            else:
+                self.table.queue.remove(entry)
+
+    def _release(self, entry: Entry) -> None:
+        if entry.min_hold and entry.kept_until > _time():
+            entry.session = None
+            entry.ends_at = entry.kept_until
+        else:
+            self.table.remove(entry)
+
+    def _lose(self, entry: Entry, status: str, reason: str) -> None:
+        self.table.remove(entry)
+        _notify(entry, Message(event="lost", grant=entry.grant, status=status, error=reason))
+
+    def _store(self, entry: Entry, name: str, value_base64: str) -> Message:
+        part = entry.part(name)
+        if part.mode != "exclusive":
+            return Message(status="mode_conflict", error="only an exclusive holder can store")
+        if value_base64:
+            token = entry.tokens[entry.parts.index(part)]
+            self._values[name] = StoredValue(value_base64=value_base64, token=str(token)), _time()
+        else:
+            self._values.pop(name, None)
+        return Message(status="ok")
+
+    def _inspect(self, name: str) -> LockView:
+        view = LockView(holders=[], limit=0)
+        for entry in self.table.holders(name):
+            part = entry.part(name)
+            token = entry.tokens[entry.parts.index(part)]
+            view["holders"].append(
+                Holder(owner=entry.owner, permits=part.permits, token=str(token))
+            )
+            view["limit"] = part.limit
+        if self.table.waiters(name) and not view["holders"]:
+            view["blocker"] = "an earlier waiter"
+        if name in self._values:
+            value, stored_at = self._values[name]
+            view["stored"] = value.copy()
+            view["stored"]["age_ms"] = _time() - stored_at
+        return view
+
+
+def _granted(entry: Entry) -> Message:
+    result = Message(status="ok", grant=entry.grant, tokens=list(map(str, entry.tokens)), count=1)
+    if entry.max_hold:
+        result["until_ms"] = int(entry.ends_at)
+    return result
+
+
+def _notify(entry: Entry, message: Message) -> None:
+    if entry.session is not None:
+        entry.session(message)

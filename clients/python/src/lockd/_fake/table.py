@@ -1,0 +1,124 @@
+"""The fake's locks: who holds them, who waits, and who is next. It does no I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+from math import inf
+
+from .._protocol.messages import Message
+from .._protocol.spec import Part
+
+
+@dataclass(eq=False)
+class Entry:
+    """An acquire, first as a waiter and then as a grant. Times are in milliseconds."""
+
+    session: Callable[[Message], None] | None  # None once only its min hold keeps the locks
+    request_id: int
+    parts: list[Part]
+    owner: str = ""
+    within: list[str] = field(default_factory=list)
+    timeout_at: float = inf
+    max_hold: int = 0
+    min_hold: int = 0
+    grant: str = ""
+    tokens: list[int] = field(default_factory=list)
+    ends_at: float = inf
+    kept_until: int = 0
+    is_watched: bool = False
+    was_wanted: bool = False
+
+    def part(self, name: str) -> Part:
+        return next(part for part in self.parts if part.name == name)
+
+
+class Table:
+    def __init__(self) -> None:
+        self.grants: dict[str, Entry] = {}
+        self.queue: list[Entry] = []  # one for all names, in the order of arrival
+        self._holders: dict[str, list[Entry]] = {}
+        self._last_token = 0
+
+    def holders(self, name: str) -> list[Entry]:
+        return self._holders.get(name, [])
+
+    def waiters(self, name: str) -> list[Entry]:
+        return _with_name(self.queue, name)
+
+    def conflicts(self, entry: Entry) -> bool:
+        """Returns whether a name is in use with another limit, or as another kind of lock."""
+        return any(
+            other.part(part.name).limit != part.limit
+            for part in entry.parts
+            for other in self.holders(part.name)[:1] + self.waiters(part.name)[:1]
+        )
+
+    def admits(self, entry: Entry) -> bool:
+        """Returns whether a new acquire can be granted without overtaking a waiter."""
+        return all(
+            _fits(part, self.holders(part.name)) and not self.waiters(part.name)
+            for part in entry.parts
+        )
+
+    def grant(self, entry: Entry, time: int) -> None:
+        for part in entry.parts:
+            self._last_token += 1
+            entry.tokens.append(self._last_token)
+            self._holders.setdefault(part.name, []).append(entry)
+        entry.grant = str(self._last_token)
+        entry.ends_at = time + entry.max_hold if entry.max_hold else inf
+        entry.kept_until = time + entry.min_hold
+        self.grants[entry.grant] = entry
+
+    def remove(self, entry: Entry) -> None:
+        del self.grants[entry.grant]
+        for part in entry.parts:
+            self._holders[part.name].remove(entry)
+            if not self._holders[part.name]:
+                del self._holders[part.name]
+
+    def grant_waiters(self, time: int) -> list[Entry]:
+        """Grants and returns the waiters that are first for all their names, and fit."""
+        granted = []
+        blocked: set[str] = set()
+        for entry in self.queue.copy():
+            names = {part.name for part in entry.parts}
+            if names & blocked or not all(_fits(p, self.holders(p.name)) for p in entry.parts):
+                blocked |= names
+            else:
+                self.queue.remove(entry)
+                self.grant(entry, time)
+                granted.append(entry)
+        return granted
+
+    def would_deadlock(self, entry: Entry) -> bool:
+        """Returns whether an acquire would still wait after all that can finish have finished."""
+        waiting = [*self.queue, entry]
+        while entry in waiting:
+            pinned = {grant for waiter in waiting for grant in waiter.within}
+            kept = [self.grants[grant] for grant in pinned if grant in self.grants]
+            stuck: list[Entry] = []
+            for waiter in waiting:
+                if any(
+                    _with_name(stuck, part.name) or not _fits(part, _with_name(kept, part.name))
+                    for part in waiter.parts
+                ):
+                    stuck.append(waiter)
+            if len(stuck) == len(waiting):
+                return True
+            waiting = stuck
+        return False
+
+
+def _with_name(entries: Iterable[Entry], name: str) -> list[Entry]:
+    return [entry for entry in entries if any(part.name == name for part in entry.parts)]
+
+
+def _fits(part: Part, holders: list[Entry]) -> bool:
+    held = [holder.part(part.name) for holder in holders]
+    if part.mode == "permits":
+        return part.permits + sum(other.permits for other in held) <= part.limit
+    if part.mode == "shared":
+        return all(other.mode == "shared" for other in held)
+    return not held

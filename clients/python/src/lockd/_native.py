@@ -1,0 +1,124 @@
+"""The operating system's threads, locks and sockets, even if gevent or eventlet replaces them.
+
+Renewals must continue while the application computes, so they cannot run on a green thread. The
+library can be patched before or after this module is imported.
+"""
+
+from __future__ import annotations
+
+import _socket
+import _thread
+import importlib
+import socket
+import sys
+import threading
+import time
+from collections.abc import Callable
+from typing import Any, Literal
+
+Socket = _socket.socket
+"""The C class beneath `socket.socket`, which neither library patches."""
+
+Mutex = _thread.LockType
+
+
+def green_library() -> Literal["gevent", "eventlet"] | None:
+    """Returns the library that has patched the standard library, if any."""
+    gevent = sys.modules.get("gevent.monkey")
+    if gevent is not None and gevent.is_anything_patched():
+        return "gevent"
+    eventlet = sys.modules.get("eventlet.patcher")
+    if eventlet is not None and eventlet.already_patched:
+        return "eventlet"
+    return None
+
+
+def _original(module: str, name: str) -> Any:
+    """Returns a module's attribute as it was before any patch, or None if it has none."""
+    library = green_library()
+    if library == "gevent" and sys.modules["gevent.monkey"].is_object_patched(module, name):
+        return sys.modules["gevent.monkey"].get_original(module, name)
+    if library == "eventlet":
+        return getattr(sys.modules["eventlet.patcher"].original(module), name, None)
+    return getattr(importlib.import_module(module), name, None)
+
+
+new_mutex: Callable[[], Mutex] = _original("_thread", "allocate_lock")
+_start_new_thread = _original("_thread", "start_new_thread")
+_get_ident = _original("_thread", "get_ident")
+_poll = _original("select", "poll")
+_select = _original("select", "select")
+_POLLIN = 1
+_POLLOUT = 4
+
+# On Linux and macOS, time.monotonic stops while the system sleeps.
+if sys.platform == "linux":
+    _CLOCK = time.CLOCK_BOOTTIME
+elif sys.platform == "darwin":
+    _CLOCK = time.CLOCK_MONOTONIC
+else:
+    _CLOCK = None
+
+_own_threads: set[int] = set()
+
+
+def now() -> float:
+    """Returns seconds on a monotonic clock that counts system sleep, where there is one."""
+    if _CLOCK is None:
+        return time.monotonic()
+    return time.clock_gettime(_CLOCK)
+
+
+def allows_daemon_threads() -> bool:
+    """Returns False in a subinterpreter."""
+    allowed = getattr(_thread, "daemon_threads_allowed", None)
+    return allowed is None or bool(allowed())
+
+
+def start_thread(function: Callable[[], object]) -> None:
+    """Calls a function on a new thread, which does not keep the program from exiting."""
+
+    def run() -> None:
+        _own_threads.add(_get_ident())
+        try:
+            function()
+        finally:
+            _own_threads.discard(_get_ident())
+
+    if green_library():
+        _start_new_thread(run, ())
+    else:
+        threading.Thread(target=run, name="lockd", daemon=allows_daemon_threads()).start()
+
+
+def on_own_thread() -> bool:
+    """Returns whether `start_thread` started the current thread."""
+    return _get_ident() in _own_threads
+
+
+def forget_threads() -> None:
+    """Forgets the parent's threads after a fork, because the child reuses their identifiers."""
+    _own_threads.clear()
+
+
+def socket_pair() -> tuple[Socket, Socket]:
+    """Returns two non-blocking sockets that are connected to each other."""
+    create = getattr(_socket, "socketpair", socket.socketpair)  # Windows only has the emulation
+    first, second = create()
+    first.setblocking(False)
+    second.setblocking(False)
+    return first, second
+
+
+def wait_for_io(reading: list[int], writing: list[int], timeout: float) -> list[int]:
+    """Waits up to `timeout` seconds, and returns the descriptors that are ready or have failed."""
+    if _poll is None:
+        readable, writable, _ = _select(reading, writing, [], timeout)
+        return [*readable, *writable]
+    poller = _poll()  # not epoll, which a forked child would share
+    for descriptor in {*reading, *writing}:
+        events = _POLLIN if descriptor in reading else 0
+        if descriptor in writing:
+            events |= _POLLOUT
+        poller.register(descriptor, events)
+    return [descriptor for descriptor, _ in poller.poll(timeout * 1000)]

@@ -1,0 +1,5 @@
+"""The client's side of docs/reference/client-protocol.md.
+
+One thread, the `Engine`, owns the session and the connection. Other threads pass it requests, and
+read the promises that it settles.
+"""

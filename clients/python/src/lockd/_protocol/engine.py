@@ -1,0 +1,319 @@
+"""The thread that owns a client's session and its connection."""
+
+from __future__ import annotations
+
+import json
+import logging
+import os
+from collections import deque
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from math import inf
+from typing import NamedTuple
+
+from .._native import Socket, new_mutex, now, socket_pair, start_thread, wait_for_io
+from ..errors import Error, LockLost, Unavailable
+from .connection import Connection
+from .dialer import Dialer, TimedOut, survey
+from .failover import Failover
+from .messages import Message, error_for
+from .promise import Promise
+from .requests import Acquire, Request
+from .session import Session, SessionOptions
+from .spec import Spec
+
+SLEEP_MAX = 1.0
+"""Every wait is split into steps of this many seconds, because timers stop in system sleep."""
+
+_ROUNDS_BEFORE_WARNING = 10
+
+
+@dataclass(frozen=True)
+class EngineOptions:
+    dialer: Dialer
+    session: SessionOptions
+    timeout: float  # for the first connection, and for a response
+
+
+class Notice(NamedTuple):
+    """A log record. Callers emit it, because a handler can block, or need a green thread."""
+
+    level: int
+    text: str
+
+
+class Engine:
+    """Other threads call only the public methods.
+
+    Those append to the inbox and take no mutex, so they are safe in a signal handler, in a
+    finalizer and after a KeyboardInterrupt at any point.
+    """
+
+    def __init__(self, options: EngineOptions, cluster: str) -> None:
+        self.options = options
+        self.pid = os.getpid()  # the only process that can use it
+        self.cluster = cluster  # its ID, once known; it outlives sessions
+        self.closed = False
+        self.unreferenced = False  # the application has dropped the client
+        self.has_connected = False
+        self.stopped = Promise()
+        self.notices: deque[Notice] = deque(maxlen=10)
+        self.failover = Failover(options.dialer.endpoints, options.session.ttl)
+        self._session = Session(options.session)
+        self._inbox: deque[Request | Callable[[], None]] = deque()
+        self._started = new_mutex()  # locked by the thread that runs the engine
+        self._wakeup: tuple[Socket, Socket] | None = None
+        self._asleep = False
+        self._connection: Connection | None = None
+        self._connected_at = 0.0
+        self._dialing = False
+        self._partial_line = b""
+        self._stop_at = inf
+
+    @property
+    def is_running(self) -> bool:
+        return self._started.locked() and not self.stopped.done
+
+    def holds_as(self, spec: Spec) -> bool:
+        """Returns whether the session has a valid grant that was acquired with this spec."""
+        holds = self._session.holds.copy().values()
+        return any(hold.spec.fields == spec.fields and hold.remaining() for hold in holds)
+
+    def submit(self, request: Request) -> None:
+        self._post(request)
+
+    def withdraw(self, acquire: Acquire, *, void: bool) -> None:
+        """Undoes an acquire, even one that has been granted or was never submitted."""
+        self._post(lambda: self._session.withdraw(acquire, void=void))
+
+    def close(self, timeout: float) -> None:
+        """Ends the session, and settles `stopped` within `timeout` seconds."""
+        self.closed = True
+        if self._started.acquire(blocking=False):  # no thread has started, and now none can
+            self._shut_down(0)
+            self._stop()
+        else:
+            self._post(partial(self._shut_down, timeout))
+
+    def disown(self) -> None:
+        """In a forked child, closes the parent's sockets, so that nodes see the parent exit."""
+        self.pid = 0  # in a new PID namespace, the child can have its parent's PID
+        self._session.lease.pid = 0
+        self._close_sockets()
+
+    def _post(self, item: Request | Callable[[], None]) -> None:
+        if self.stopped.done or self.pid != os.getpid():
+            return
+        self._inbox.append(item)
+        if not self._started.locked():
+            start_thread(partial(self._run, socket_pair()))
+        elif self._asleep and self._wakeup is not None:
+            self._asleep = False
+            with suppress(OSError):  # a full buffer wakes the thread too
+                self._wakeup[1].send(b"!")
+
+    def _run(self, wakeup: tuple[Socket, Socket]) -> None:
+        # The caller does not take this mutex, because a signal could interrupt it afterward.
+        if not self._started.acquire(blocking=False):
+            for socket in wakeup:
+                socket.close()
+            return
+        self._wakeup = wakeup
+        while now() < self._stop_at:
+            try:
+                self._drain_inbox()
+                due = min(self._session.advance(), self._maintain_connection(), self._stop_at)
+                self._exchange(wakeup[0], due)
+            except Exception as error:  # whatever the peer has sent, renewals must continue
+                self._disconnect(Unavailable(str(error) or repr(error)))
+        self._stop()
+
+    def _stop(self) -> None:
+        self._close_sockets()
+        self.stopped.settle()
+        self._drain_inbox()
+
+    def _drain_inbox(self) -> None:
+        while self._inbox:
+            item = self._inbox.popleft()
+            if isinstance(item, Request):
+                self._session.submit(item)
+            else:
+                item()
+        if self.unreferenced and not self._session.holds:
+            self.closed = True
+            self._shut_down(self.options.timeout)
+
+    def _exchange(self, wakeup: Socket, due: float) -> None:
+        """Writes, waits until there is something to do, and reads."""
+        connection = self._connection
+        reading = [wakeup.fileno()]
+        writing = []
+        if connection is not None:
+            output = self._session.window.output
+            if output:
+                connection.write(output)
+                output.clear()
+            connection.flush()
+            reading.append(connection.socket.fileno())
+            if connection.unsent:
+                writing.append(connection.socket.fileno())
+
+        self._asleep = True  # before the inbox is checked, so that no wakeup is missed
+        timeout = 0.0 if self._inbox else min(max(due - now(), 0), SLEEP_MAX)
+        ready = wait_for_io(reading, writing, timeout)
+        self._asleep = False
+        if wakeup.fileno() in ready:
+            wakeup.recv(4096)
+        if connection is not None and connection.socket.fileno() in ready:
+            self._receive(connection.read())
+
+    def _receive(self, data: bytes) -> None:
+        *lines, self._partial_line = (self._partial_line + data).split(b"\n")
+        for line in lines:
+            if not self._handle(json.loads(line.decode())):
+                break
+        if self._session.closing is not None and self._session.closing.done:
+            self._stop_at = 0
+
+    def _handle(self, message: Message) -> bool:
+        """Handles a message, and returns whether the connection is still in use."""
+        event = message.get("event")
+        status = message.get("status")
+        request = self._session.window.unanswered.get(message.get("id", 0))
+        if event == "error":
+            self._disconnect(error_for(message["status"], message["error"]))
+            return False
+        if status == "seq_reused" or (status == "old_seq" and request is not None):
+            # Send nothing more, because that could release the other copy's locks.
+            self._replace_session(LockLost("a copy of this process uses the same session"))
+            return False
+        if event == "ended":
+            self._replace_session(LockLost("its session expired, or an operator ended it"))
+            return False
+        if event == "opened":
+            self.has_connected = True
+            self.cluster = message.get("cluster", self.cluster)
+            self._connected_at = now()  # that took a commit, and the requests need another
+        elif request is not None and status != "retry":
+            self.failover.record_response(request.sent)
+        self._session.receive(message)
+        return True
+
+    def _maintain_connection(self) -> float:
+        """Replaces a missing or silent connection, and returns when to call it again."""
+        window = self._session.window
+        if self._connection is not None:
+            if not window.unanswered or not self.options.dialer.can_hang:
+                return inf
+            oldest = window.unanswered[window.mark]
+            deadline = max(oldest.sent, self._connected_at) + self.failover.timeout
+            if now() < deadline:
+                return deadline
+            self._disconnect(TimedOut("timed out"))
+
+        needs_node = self._session.id or (self._session.window.unanswered and not self.closed)
+        if self._dialing or not needs_node:
+            return inf
+        if now() < self.failover.dial_at:
+            return self.failover.dial_at
+        self.failover.failing_since = min(self.failover.failing_since, now())
+        # On another thread, so that grants expire on time meanwhile.
+        start_thread(partial(self._dial, self.failover.endpoint, self.failover.timeout))
+        self._dialing = True
+        return inf
+
+    def _dial(self, endpoint: str, timeout: float) -> None:
+        connection = None
+        try:
+            connection = self.options.dialer.dial(endpoint, timeout)
+            if not self.cluster:
+                self.cluster = self._choose_cluster(endpoint, connection.cluster)
+        except Exception as error:  # the engine waits for an outcome
+            if connection is not None:
+                connection.close()
+            failure = error if isinstance(error, Error) else Unavailable(str(error))
+            self._post(partial(self._dial_failed, failure))
+        else:
+            self._post(partial(self._connect, connection))
+            if self.stopped.done:
+                connection.close()
+
+    def _choose_cluster(self, endpoint: str, cluster: str) -> str:
+        """Returns the lowest endpoint's cluster, which all clients with these endpoints choose."""
+        clusters = survey(self.options.dialer, set(self.options.dialer.endpoints) - {endpoint})
+        if cluster:
+            clusters[endpoint] = cluster
+        if len(set(clusters.values())) > 1:
+            text = (
+                "the endpoints belong to different clusters, which would grant the same locks: "
+                f"{dict(sorted(clusters.items()))}. Using only the first; remove the others"
+            )
+            self.notices.append(Notice(logging.ERROR, text))
+        return clusters[min(clusters)] if clusters else ""
+
+    def _connect(self, connection: Connection) -> None:
+        self._dialing = False
+        if self.stopped.done:
+            connection.close()
+            return
+        self._connection = connection
+        self._connected_at = now()
+        self._partial_line = b""
+        self._session.connected(self.cluster)
+
+    def _dial_failed(self, error: Error) -> None:
+        self._dialing = False
+        self._disconnect(error)
+
+    def _disconnect(self, error: Error) -> None:
+        self._close_connection()
+        failover = self.failover
+        if not failover.record_failure(error):
+            return
+        if failover.failed_rounds == _ROUNDS_BEFORE_WARNING:
+            text = f"lockd is unavailable; retrying: {failover.describe()}"
+            self.notices.append(Notice(logging.WARNING, text))
+        if failover.is_rejected() and now() >= self._session.lease.deadline():
+            self._give_up(type(error)(failover.describe()))
+        elif not self.has_connected and now() - failover.failing_since >= self.options.timeout:
+            self._give_up(Unavailable(failover.describe()))
+
+    def _give_up(self, error: Error) -> None:
+        for request in self._end_session(LockLost(str(error))):
+            request.fail(error)
+
+    def _replace_session(self, loss: Error) -> None:
+        """Continues the unfinished acquires and reads in a new session."""
+        for request in self._end_session(loss):
+            self._session.submit(request)
+
+    def _end_session(self, loss: Error) -> list[Request]:
+        unfinished = self._session.end(loss)
+        if self._session.closing is None:
+            self._session = Session(self.options.session)
+        else:
+            self._stop_at = 0
+        self._close_connection()
+        self.failover.dial_at = 0
+        self.failover.failing_since = inf
+        return unfinished
+
+    def _shut_down(self, timeout: float) -> None:
+        if self._session.closing is None:
+            self._session.close()
+        if not self._session.id and self._connection is None:
+            timeout = 0
+        self._stop_at = min(self._stop_at, now() + timeout)
+
+    def _close_connection(self) -> None:
+        if self._connection is not None:
+            self._connection.close()
+            self._connection = None
+
+    def _close_sockets(self) -> None:
+        self._close_connection()
+        for socket in self._wakeup or ():
+            socket.close()

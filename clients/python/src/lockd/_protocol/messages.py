@@ -1,0 +1,70 @@
+"""The JSON objects that a node sends."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+from ..errors import Deadlock, Error, Forbidden, Invalid, LockLost, Unavailable, Unsupported
+
+
+class Holder(TypedDict):
+    owner: str
+    permits: int
+    token: str
+
+
+class StoredValue(TypedDict, total=False):
+    value: str
+    value_base64: str
+    token: str
+    age_ms: int
+
+
+class LockView(TypedDict, total=False):
+    """The result of `inspect`."""
+
+    holders: list[Holder]
+    limit: int
+    blocker: object
+    stored: StoredValue
+
+
+class Message(TypedDict, total=False):
+    """A response, or an event."""
+
+    event: str
+    seen: int
+    id: int
+    status: str
+    error: str
+    retry_ms: int
+    session: str
+    cluster: str
+    stamp: str
+    at_ms: int
+    until_ms: int
+    grant: str
+    tokens: list[str]
+    count: int
+    lock: LockView
+
+
+_ERRORS: dict[str, type[Error]] = {
+    "deadlock": Deadlock,
+    "forbidden": Forbidden,
+    "guarded": Unsupported,
+    "invalid": Invalid,
+    "kind_conflict": Invalid,
+    "level": Unsupported,
+    "mode_conflict": Invalid,
+    "not_held": LockLost,
+    "retry": Unavailable,
+    "unauthenticated": Forbidden,
+    "unsupported": Unsupported,
+    "wrong_cluster": Invalid,
+}
+
+
+def error_for(status: str, text: str) -> Error:
+    """Returns the exception for a node's status."""
+    return _ERRORS.get(status, Error)(text)

@@ -1,0 +1,68 @@
+"""Gives each process its own engine, and closes the engines when the program exits."""
+
+from __future__ import annotations
+
+import atexit
+import os
+import threading
+import weakref
+
+from .._native import allows_daemon_threads, forget_threads
+from .._waiting import ThreadWaiter
+from .engine import Engine, EngineOptions
+
+_EXIT_TIMEOUT = 1.0
+
+_engines: weakref.WeakSet[Engine] = weakref.WeakSet()
+
+
+class ProcessEngine:
+    """A client's engine, which closes once this object is unreferenced and nothing is held."""
+
+    def __init__(self, options: EngineOptions, cluster: str) -> None:
+        self._engine = self._adopt(Engine(options, cluster))
+        self._successors: dict[tuple[Engine, int], Engine] = {}  # by parent and PID
+
+    def get(self) -> Engine:
+        """Returns this process's engine. It compares PIDs, because uWSGI runs no fork hooks."""
+        parent = self._engine
+        if parent.pid == os.getpid():
+            return parent
+        parent.disown()
+        engine = self._adopt(Engine(parent.options, parent.cluster))
+        engine.has_connected = parent.has_connected
+        if parent.closed:
+            engine.close(0)
+        # Threads that race to get here all end up with the same engine.
+        self._engine = self._successors.setdefault((parent, engine.pid), engine)
+        return self._engine
+
+    def _adopt(self, engine: Engine) -> Engine:
+        _engines.add(engine)
+        weakref.finalize(self, setattr, engine, "unreferenced", True)
+        return engine
+
+
+def _close_all() -> None:
+    running = [e for e in list(_engines) if e.pid == os.getpid() and e.is_running]
+    for engine in running:
+        engine.close(_EXIT_TIMEOUT)
+    for engine in running:
+        ThreadWaiter().wait(engine.stopped, 2 * _EXIT_TIMEOUT)
+
+
+def _after_fork() -> None:
+    """Disowns the engines immediately, because the child might never use a client."""
+    forget_threads()
+    for engine in list(_engines):
+        engine.disown()
+
+
+if allows_daemon_threads():
+    atexit.register(_close_all)
+else:
+    # A subinterpreter joins its threads before it calls the functions of atexit. This earlier hook
+    # is private, but concurrent.futures relies on it for the same reason.
+    vars(threading)["_register_atexit"](_close_all)
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_after_fork)

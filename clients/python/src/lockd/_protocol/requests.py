@@ -1,0 +1,164 @@
+"""The requests of a session. Each is a promise of its response."""
+
+from __future__ import annotations
+
+import json
+from base64 import b64encode
+from collections.abc import Sequence
+from math import ceil, inf
+from typing import ClassVar
+
+from ..errors import Error
+from .lease import Hold
+from .messages import Message
+from .promise import Promise
+from .spec import Spec
+
+
+class Request(Promise):
+    """Once it is done, `error` is set unless it succeeded."""
+
+    __slots__ = ("error", "id", "line", "response", "sent")
+    op: ClassVar[str]
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.id = 0  # assigned when it is first sent
+        self.sent = 0.0
+        self.line = b""  # every retry repeats it unchanged
+        self.response: Message = {}
+        self.error: Error | None = None
+
+    def fields(self) -> str:
+        """Returns the JSON members that are specific to the op, each with a leading comma."""
+        return ""
+
+    def fail(self, error: Error) -> None:
+        if not self.done:
+            self.error = error
+            self.settle()
+
+
+class Acquire(Request):
+    """If it succeeds without a `hold`, another holder has the lock."""
+
+    __slots__ = ("deadline", "early_result", "hold", "queued", "salt", "spec", "within")
+    op = "acquire"
+
+    def __init__(self, spec: Spec, deadline: float | None, within: Sequence[Hold] = ()) -> None:
+        """Without a deadline, the acquire only tries."""
+        super().__init__()
+        self.spec = spec
+        self.deadline = deadline
+        self.within = within
+        self.salt = 0
+        self.queued = False  # at any time
+        self.early_result: Message | None = None  # a `done` event that overtook the response
+        self.hold: Hold | None = None
+
+    def fields(self) -> str:
+        if self.deadline is None:
+            wait_ms = 0
+        elif self.deadline == inf:
+            wait_ms = -1
+        else:
+            wait_ms = max(1, ceil((self.deadline - self.sent) * 1000))
+        fields = f'{self.spec.fields},"wait_ms":{wait_ms},"salt":{self.salt}'
+        # An earlier session's grants have ended, so they are left out too.
+        if within := [hold.id for hold in self.within if hold.remaining()]:
+            fields += f',"within":{json.dumps(within)}'
+        return fields
+
+
+class Abandon(Request):
+    __slots__ = ("_target_id", "target")
+    op = "abandon"
+
+    def __init__(self, target: Request) -> None:
+        super().__init__()
+        self.target = target
+        self._target_id = target.id  # an acquire that starts over gets a new one
+
+    def fields(self) -> str:
+        return f',"target":{self._target_id}'
+
+
+class HoldRequest(Request):
+    """A request about one grant. It means nothing in a later session."""
+
+    __slots__ = ("hold",)
+
+    def __init__(self, hold: Hold) -> None:
+        super().__init__()
+        self.hold = hold
+
+    def fields(self) -> str:
+        return f',"grant":{json.dumps(self.hold.id)}'
+
+
+class Release(HoldRequest):
+    __slots__ = ("void",)
+    op = "release"
+
+    def __init__(self, hold: Hold, *, void: bool = False) -> None:
+        """A void release is for a grant that no caller has received. It cancels the min hold."""
+        super().__init__(hold)
+        self.void = void
+
+    def fields(self) -> str:
+        if self.void:
+            return super().fields() + ',"void":true'
+        return super().fields()
+
+
+class Extend(HoldRequest):
+    __slots__ = ("_max_hold_ms",)
+    op = "extend"
+
+    def __init__(self, hold: Hold, max_hold_ms: int) -> None:
+        super().__init__(hold)
+        self._max_hold_ms = max_hold_ms
+
+    def fields(self) -> str:
+        return super().fields() + f',"max_hold_ms":{self._max_hold_ms}'
+
+
+class Watch(HoldRequest):
+    __slots__ = ()
+    op = "watch"
+
+
+class Store(HoldRequest):
+    __slots__ = ("_value", "name")
+    op = "store"
+
+    def __init__(self, hold: Hold, name: str, value: bytes) -> None:
+        super().__init__(hold)
+        self.name = name
+        self._value = value
+
+    def fields(self) -> str:
+        value = b64encode(self._value).decode()
+        return super().fields() + f',"name":{json.dumps(self.name)},"value_base64":"{value}"'
+
+
+class Inspect(Request):
+    __slots__ = ("_name",)
+    op = "inspect"
+
+    def __init__(self, name: str) -> None:
+        super().__init__()
+        self._name = name
+
+    def fields(self) -> str:
+        return f',"name":{json.dumps(self._name)}'
+
+
+class Renew(Request):
+    __slots__ = ()
+    op = "renew"
+
+
+class Close(Request):
+    __slots__ = ()
+    op = "close"

@@ -1,0 +1,365 @@
+"""One session: its grants, its waiting acquires and its renewals. It does no I/O."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass
+from math import inf
+from typing import NamedTuple
+
+from .._native import now
+from ..errors import Error, Invalid, LockLost, Unavailable
+from .lease import Hold, Lease
+from .messages import Message, error_for
+from .requests import (
+    Abandon,
+    Acquire,
+    Close,
+    Extend,
+    HoldRequest,
+    Release,
+    Renew,
+    Request,
+    Store,
+    Watch,
+)
+from .window import Window
+
+_RENEWAL_INTERVAL_MAX = 10
+
+
+@dataclass(frozen=True)
+class SessionOptions:
+    ttl: float
+    label: Callable[[], str]
+
+
+class _Unconfirmed(NamedTuple):
+    """A grant that was not valid when it arrived."""
+
+    hold: Hold
+    next_id: int  # a renewal with at least this id decides whether it can still be used
+
+
+class _EarlyLoss(NamedTuple):
+    """A `lost` event that might have overtaken its grant."""
+
+    error: Error
+    next_id: int  # the grant belongs to a request with a lower id
+
+
+class Session:
+    """Only the engine's thread calls its methods."""
+
+    def __init__(self, options: SessionOptions) -> None:
+        self.id = ""  # until it is opened
+        self.lease = Lease(options.ttl)
+        self.window = Window()
+        self.holds: dict[str, Hold] = {}
+        self.closing: Close | None = None
+        self._label = options.label()
+        self._secret = ""
+        self._stamp = ""  # the highest so far, by which a cluster notices that it was rolled back
+        self._acquires: dict[int, Acquire] = {}  # sent, and not yet finished
+        self._unconfirmed: dict[int, _Unconfirmed] = {}  # by the id of the acquire
+        self._early_losses: dict[str, _EarlyLoss] = {}  # by grant
+        self._stores: dict[str, deque[Store]] = {}  # by name; only the first of each is sent
+        self._renewal: Renew | None = None  # in flight
+        self._renewal_interval = min(options.ttl / 3, _RENEWAL_INTERVAL_MAX)
+        self._renew_at = inf
+
+    def connected(self, cluster: str) -> None:
+        """Starts the output for a new connection."""
+        # The secret is chosen only now, so that copies of an unused client differ.
+        self._secret = self._secret or os.urandom(32).hex()
+        line: dict[str, object] = {
+            "op": "open",
+            "secret": self._secret,
+            "ttl_ms": self.lease.ttl_ms,
+            "label": self._label,
+            "cluster": cluster,
+        }
+        if self.id:
+            line.update(session=self.id, seen=self.window.seen)
+        if self._stamp:
+            line.update(stamp=self._stamp)
+        self.window.output = bytearray(json.dumps(line).encode() + b"\n")
+        if self.id:
+            self.window.open()
+            self._renew_at = 0
+        else:
+            self._renew_at = now() + self._renewal_interval
+
+    def submit(self, request: Request) -> None:
+        if isinstance(request, HoldRequest):
+            self._submit_for_hold(request)
+        elif self.closing is None:
+            self.window.backlog.append(request)
+        else:
+            request.fail(Unavailable("the client was closed"))
+
+    def _submit_for_hold(self, request: HoldRequest) -> None:
+        hold = request.hold
+        if self.holds.get(hold.id) is not hold:
+            # It was released or lost. Its ID could belong to another grant by now.
+            _finish_without_hold(request, hold.error or LockLost("it was released"))
+            return
+        if isinstance(request, Release):
+            del self.holds[hold.id]
+            hold.end(None)
+        elif isinstance(request, Store):
+            # Requests in flight execute in any order, but the last store must win.
+            stores = self._stores.setdefault(request.name, deque())
+            stores.append(request)
+            if len(stores) > 1:
+                return
+        self.window.backlog.append(request)
+
+    def withdraw(self, request: Acquire, *, void: bool) -> None:
+        """Undoes an acquire whose caller has given up, whatever its state."""
+        if request.hold is not None:
+            self.submit(Release(request.hold, void=void and request.spec.has_min_hold))
+            return
+        if self._acquires.get(request.id) is request:
+            self._abandon(request)
+        request.fail(Error("the acquire was withdrawn"))
+
+    def advance(self) -> float:
+        """Does what is due, and returns when to call it again."""
+        time = now()
+        self._expire(time)
+        if self._renewal is None and time >= self._renew_at:
+            self._renewal = Renew()
+            self._renew_at = time + self._renewal_interval
+            self.window.send(self._renewal)
+        if time >= self.window.retry_at:
+            self.window.send_retries()
+        if self.window.backlog:
+            for acquire in self.window.send_backlog():
+                self._acquires[acquire.id] = acquire
+        elif self.closing is not None and not self.closing.id and not self.window.unanswered:
+            self.window.send(self.closing)
+
+        due = self.window.retry_at
+        if self._renewal is None:
+            due = min(due, self._renew_at)
+        if self.holds:
+            due = min(due, self.lease.deadline(self.lease.next_max_hold_ms))
+        return due
+
+    def receive(self, message: Message) -> None:
+        if "stamp" in message:
+            self._stamp = max(self._stamp, message["stamp"])
+        if "event" in message:
+            self._handle_event(message)
+        elif request := self.window.unanswered.get(message["id"]):
+            self._handle_response(request, message)
+
+    def close(self) -> None:
+        """Ends all grants and fails all requests. `closing` is done once the session has ended."""
+        # Closing counts every grant as delivered, so first withdraw those with a min hold.
+        for acquire in list(self._acquires.values()):
+            if acquire.spec.has_min_hold:
+                self._fail(acquire, Unavailable("the client was closed"))
+        sent = [r for r in self.window.unanswered.values() if _cancels_min_hold(r)]
+        unsent = [r for r in self.window.backlog if _cancels_min_hold(r)]
+        for request in self.end(LockLost("the client was closed")):
+            request.fail(Unavailable("the client was closed"))
+        for request in sent:
+            self.window.unanswered[request.id] = request
+        for request in unsent:
+            self.window.send(request)
+        self._renewal = None
+        self._renew_at = inf
+        self.closing = Close()
+
+    def end(self, loss: Error) -> list[Request]:
+        """Ends all grants, and returns the unfinished requests that another session can serve."""
+        for hold in self.holds.values():
+            hold.end(loss)
+        sent: dict[int, Request] = {**self.window.unanswered, **self._acquires}
+        requests = [sent[request_id] for request_id in sorted(sent)]
+        requests += self.window.backlog
+        for stores in self._stores.values():
+            requests += stores
+        self.holds.clear()
+        self.window.unanswered.clear()
+        self.window.backlog.clear()
+        self._acquires.clear()
+        self._unconfirmed.clear()
+        self._stores.clear()
+
+        unfinished = []
+        for request in requests:
+            if isinstance(request, HoldRequest):
+                _finish_without_hold(request, loss)
+            elif not isinstance(request, (Renew, Abandon, Close)) and not request.done:
+                unfinished.append(request)
+        return unfinished
+
+    def _expire(self, time: float) -> None:
+        """Releases the grants that are no longer valid, because the session might still be open."""
+        if not self.holds or time < self.lease.deadline(self.lease.next_max_hold_ms):
+            return
+        # This comes first, because Hold.remaining can lower it again on another thread.
+        self.lease.next_max_hold_ms = inf
+        next_max_hold_ms = inf
+        for hold in list(self.holds.values()):
+            if hold.remaining():
+                next_max_hold_ms = min(next_max_hold_ms, hold.until_ms)
+            elif not hold.released:  # otherwise its holder's release is on its way
+                self.submit(Release(hold))
+        self.lease.next_max_hold_ms = min(self.lease.next_max_hold_ms, next_max_hold_ms)
+
+    def _handle_event(self, message: Message) -> None:
+        self.window.seen = message.get("seen", self.window.seen)
+        event = message["event"]
+        if event == "opened" and not self.id:
+            self.id = message["session"]
+            self.window.open()
+        elif event == "done" and (acquire := self._acquires.get(message["id"])):
+            if acquire.id in self.window.unanswered:
+                # Only the response shows that the result is not for a copy of this process.
+                acquire.early_result = message
+            else:
+                self._handle_result(acquire, message)
+        elif event == "lost":
+            error = LockLost(message["error"])
+            if hold := self.holds.pop(message["grant"], None):
+                hold.end(error)
+            else:
+                self._early_losses[message["grant"]] = _EarlyLoss(error, self.window.next_id)
+        elif event == "wanted" and (hold := self.holds.get(message["grant"])):
+            hold.wanted.is_set = True
+            hold.wanted.settle()
+        elif event == "behind":
+            self._renew_at = 0
+
+    def _handle_response(self, request: Request, response: Message) -> None:
+        status = response["status"]
+        if status == "retry":
+            self.window.retry_later(request, response["retry_ms"] / 1000)
+            return
+        del self.window.unanswered[request.id]
+        if "at_ms" in response:
+            self._expire(now())  # first, so that an expired grant never becomes valid again
+            # fault:python-lease-from-response request.sent -> now()
+            self.lease.renew(request.sent, response["at_ms"])
+
+        if isinstance(request, Acquire):
+            if status != "queued":
+                self._handle_result(request, response)
+                return
+            request.queued = True
+            if request.early_result is not None:
+                self._handle_result(request, request.early_result)
+            return
+        request.response = response
+        if status != "ok":
+            request.error = error_for(status, response["error"])
+        if isinstance(request, Renew):
+            self._handle_renewal(request)
+        elif isinstance(request, HoldRequest):
+            self._update_hold(request)
+        elif isinstance(request, Abandon) and isinstance(request.target, Store):
+            self._send_next_store(request.target.name)
+        request.settle()
+
+    def _handle_renewal(self, renewal: Renew) -> None:
+        self._renewal = None
+        for acquire_id, grant in list(self._unconfirmed.items()):
+            self._deliver(self._acquires[acquire_id], grant, renewal.id)
+        mark = self.window.mark
+        for grant_id, loss in list(self._early_losses.items()):
+            if loss.next_id <= mark:
+                del self._early_losses[grant_id]
+
+    def _update_hold(self, request: HoldRequest) -> None:
+        hold = request.hold
+        if isinstance(request.error, LockLost) and self.holds.get(hold.id) is hold:
+            del self.holds[hold.id]  # the response has overtaken the `lost` event
+            hold.end(request.error)
+        if isinstance(request, Extend) and "until_ms" in request.response:
+            hold.until_ms = max(hold.until_ms, request.response["until_ms"])
+        elif isinstance(request, Watch) and request.error:
+            hold.wanted.error = request.error
+            hold.wanted.settle()
+        elif isinstance(request, Store) and request.error:
+            self.window.backlog.append(Abandon(request))  # another node might still have a copy
+        elif isinstance(request, Store):
+            self._send_next_store(request.name)
+
+    def _send_next_store(self, name: str) -> None:
+        stores = self._stores.get(name)
+        if stores:
+            stores.popleft()
+        if stores:
+            self.window.backlog.append(stores[0])
+        else:
+            self._stores.pop(name, None)
+
+    def _handle_result(self, acquire: Acquire, result: Message) -> None:
+        status = result["status"]
+        if status in ("busy", "timeout"):
+            self._forget(acquire)
+            acquire.settle()
+        elif status != "ok":
+            self._fail(acquire, error_for(status, result["error"]))
+        elif result["count"] == 1:
+            hold = Hold(self.lease, acquire.spec, result)
+            self._deliver(acquire, _Unconfirmed(hold, self.window.next_id))
+        elif any(h.tokens == result["tokens"] and h.remaining() for h in self.holds.values()):
+            self._fail(acquire, Invalid("this candidate already leads: resign first"))
+        else:  # a campaign has overtaken its own resignation, so it starts over
+            self._abandon(acquire)
+            self.window.backlog.append(acquire)
+
+    def _deliver(self, acquire: Acquire, grant: _Unconfirmed, renewal_id: int = 0) -> None:
+        """Passes a grant to its caller if it is valid now, and otherwise awaits a later renewal."""
+        hold = grant.hold
+        time = now()
+        if loss := self._early_losses.get(hold.id):
+            self._fail(acquire, loss.error)
+        elif time < self.lease.deadline(hold.until_ms):
+            self._forget(acquire)
+            self.holds[hold.id] = hold
+            if hold.until_ms < self.lease.next_max_hold_ms:
+                self.lease.next_max_hold_ms = hold.until_ms
+            acquire.hold = hold
+            if not acquire.settle():
+                self.withdraw(acquire, void=True)
+        elif renewal_id >= grant.next_id and time < self.lease.deadline():
+            self._fail(acquire, LockLost("its max hold expired before the grant arrived"))
+        else:
+            self._unconfirmed[acquire.id] = grant
+            self._renew_at = 0
+
+    def _fail(self, acquire: Acquire, error: Error) -> None:
+        self._abandon(acquire)  # an earlier attempt might have been granted
+        acquire.fail(error)
+
+    def _abandon(self, acquire: Acquire) -> None:
+        self._forget(acquire)
+        self.window.unanswered.pop(acquire.id, None)
+        self.window.backlog.append(Abandon(acquire))
+
+    def _forget(self, acquire: Acquire) -> None:
+        del self._acquires[acquire.id]
+        self._unconfirmed.pop(acquire.id, None)
+
+
+def _cancels_min_hold(request: Request) -> bool:
+    if isinstance(request, Abandon):
+        return isinstance(request.target, Acquire) and request.target.spec.has_min_hold
+    return isinstance(request, Release) and request.void
+
+
+def _finish_without_hold(request: HoldRequest, loss: Error) -> None:
+    """Finishes a request whose grant has ended. For a release, that is a success."""
+    if isinstance(request, Release):
+        request.settle()
+    else:
+        request.fail(loss)

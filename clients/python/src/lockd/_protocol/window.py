@@ -1,0 +1,80 @@
+"""Numbers a session's requests, and sends each until it has a response."""
+
+from __future__ import annotations
+
+import os
+from collections import OrderedDict, deque
+from math import inf
+
+from .._native import now
+from .requests import Acquire, Request
+
+WINDOW_SIZE = 1024
+
+
+class Window:
+    """The requests in flight. It does no I/O: the engine writes `output` to the connection."""
+
+    def __init__(self) -> None:
+        self.backlog: deque[Request] = deque()  # not yet numbered
+        self.unanswered: OrderedDict[int, Request] = OrderedDict()
+        self.output = bytearray()
+        self.next_id = 1
+        self.seen = 0  # the last event that was handled
+        self.retry_at = inf
+        self._retries: list[Request] = []
+        # Behind a delayed `open`, a request could execute in another session. So nothing is written
+        # until the session is known.
+        self._is_open = False
+
+    @property
+    def mark(self) -> int:
+        """The lowest id that has no response."""
+        return next(iter(self.unanswered), self.next_id)
+
+    def open(self) -> None:
+        """Writes all unanswered requests, and from now on each new one."""
+        self._is_open = True
+        for request in self.unanswered.values():
+            self.output += request.line
+
+    def send(self, request: Request) -> None:
+        """Numbers and writes a request, even if the window is full."""
+        request.id = self.next_id
+        request.sent = now()
+        header = f'"op":"{request.op}","id":{request.id},"mark":{self.mark},"seen":{self.seen}'
+        request.line = f"{{{header}{request.fields()}}}\n".encode()
+        self.unanswered[request.id] = request
+        self.next_id += 1
+        if self._is_open:
+            self.output += request.line
+
+    def send_backlog(self) -> list[Acquire]:
+        """Sends as much of the backlog as the window admits, and returns the acquires among it."""
+        acquires: list[Acquire] = []
+        salt = 0
+        limit = self.mark + WINDOW_SIZE
+        while self.backlog and self.next_id < limit:
+            request = self.backlog.popleft()
+            if request.done:  # its caller has given up
+                continue
+            if isinstance(request, Acquire):
+                # From the kernel, because a copy of this process would have the same state in any
+                # other generator. The call releases the GIL, so a batch makes only one.
+                salt = salt or int.from_bytes(os.urandom(4), "big")
+                request.salt = (salt + self.next_id) % 2**32
+                request.early_result = None
+                acquires.append(request)
+            self.send(request)
+        return acquires
+
+    def retry_later(self, request: Request, pause: float) -> None:
+        self._retries.append(request)
+        self.retry_at = min(self.retry_at, now() + pause)
+
+    def send_retries(self) -> None:
+        for request in self._retries:
+            if self.unanswered.get(request.id) is request:
+                self.output += request.line
+        self._retries.clear()
+        self.retry_at = inf

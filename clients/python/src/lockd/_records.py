@@ -1,0 +1,69 @@
+"""The plain values that the API returns."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Literal, TypedDict
+
+Outcome = Literal["acquired", "not_acquired", "failed"]
+
+
+@dataclass(frozen=True)
+class AcquireEvent:
+    """How one acquire ended. A client passes it to its `on_acquire` hook."""
+
+    names: tuple[str, ...]
+    """The locks that were requested."""
+
+    wait: float
+    """The seconds from the call until its outcome."""
+
+    outcome: Outcome
+    """It is `not_acquired` if another holder had the lock, and `failed` after any exception."""
+
+    queued: bool
+    """Whether the acquire waited in the queue. Otherwise `wait` was spent reaching the cluster."""
+
+
+@dataclass(frozen=True)
+class Stored:
+    """The value that a lock's holder has stored."""
+
+    value: bytes
+    """What was passed to `Grant.store`. A string was encoded in UTF-8."""
+
+    token: int
+    """The fencing token of the grant that stored it."""
+
+    age: float
+    """The seconds since it was stored."""
+
+    @property
+    def text(self) -> str:
+        """The value as a string. Raises UnicodeDecodeError unless it is UTF-8."""
+        return self.value.decode()
+
+
+class Stats(TypedDict):
+    """A manager's statistics. Each call of `acquire_all` counts once, whatever its locks."""
+
+    held: int
+    """Grants that are valid now."""
+
+    waiting: int
+    """Acquires in progress now."""
+
+    acquisitions: int
+    """Acquires that succeeded."""
+
+    timeouts: int
+    """Acquires that returned False."""
+
+    failures: int
+    """Acquires that raised an exception."""
+
+    releases: int
+    """Grants that were released."""
+
+    lost: int
+    """Grants that ended before they were released."""

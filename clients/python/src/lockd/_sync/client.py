@@ -1,0 +1,110 @@
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from .._core.calls import close
+from .._core.client import BaseClient
+from .._protocol.spec import Part, Spec
+from .._waiting import run
+from .lock import Election, Lock, RWLock, Semaphore
+
+
+class Client(BaseClient):
+    """A session with a cluster. Create one per process, and share it among threads and tasks.
+
+    The client's own thread renews its locks and fails over between nodes. After a fork, the child
+    can keep using the client, which opens a session of its own.
+    """
+
+    def lock(
+        self,
+        name: str,
+        *,
+        max_hold: float | None = None,
+        min_hold: float | None = None,
+        who: str | None = None,
+        why: str | None = None,
+    ) -> Lock:
+        """Returns a handle on an exclusive lock, without using the network.
+
+        Args:
+            name: 1 to 512 bytes in UTF-8.
+            max_hold: The seconds after which a grant is lost unless it is extended, even though the
+                client keeps renewing. It must exceed a tenth of the TTL.
+            min_hold: The seconds after a grant for which the lock stays taken, even if its holder
+                releases it or dies.
+            who: The requester that listings show.
+            why: The reason that listings show.
+
+        Raises:
+            Invalid: An argument is out of range.
+        """
+        return Lock(self, Spec([Part(name)], self._terms(max_hold, min_hold, who, why)))
+
+    def rwlock(
+        self,
+        name: str,
+        *,
+        max_hold: float | None = None,
+        min_hold: float | None = None,
+        who: str | None = None,
+        why: str | None = None,
+    ) -> RWLock:
+        """Returns a handle on a read-write lock. The arguments are as for `lock`."""
+        terms = self._terms(max_hold, min_hold, who, why)
+        return RWLock(
+            read=Lock(self, Spec([Part(name, "shared")], terms)),
+            write=Lock(self, Spec([Part(name)], terms)),
+        )
+
+    def semaphore(
+        self,
+        name: str,
+        limit: int,
+        permits: int = 1,
+        *,
+        max_hold: float | None = None,
+        min_hold: float | None = None,
+        who: str | None = None,
+        why: str | None = None,
+    ) -> Semaphore:
+        """Returns a handle that acquires `permits` of a semaphore's `limit` permits.
+
+        All users of a name must agree on its limit. The other arguments are as for `lock`.
+        """
+        terms = self._terms(max_hold, min_hold, who, why)
+        return Semaphore(self, self._semaphore_spec(name, limit, permits, terms))
+
+    def all(
+        self,
+        locks: Iterable[str | Lock],
+        *,
+        max_hold: float | None = None,
+        min_hold: float | None = None,
+        who: str | None = None,
+        why: str | None = None,
+    ) -> Lock:
+        """Returns a handle that acquires up to 64 locks together, and holds none while it waits.
+
+        Each item is the name of an exclusive lock, or one of this client's locks or semaphores. The
+        other arguments are as for `lock`, and apply to all items.
+        """
+        return Lock(self, self._combined_spec(locks, self._terms(max_hold, min_hold, who, why)))
+
+    def election(self, name: str, candidate: str) -> Election:
+        """Returns a handle on an election, for a candidate whose name has 1 to 128 bytes."""
+        return Election(self, self._election_spec(name, candidate))
+
+    def close(self) -> None:
+        """Ends all grants, and fails all pending and later calls. A second call is harmless.
+
+        It waits for up to the client's `timeout`. If no node responds, the locks expire after the
+        TTL.
+        """
+        run(close(self._engine))
+
+    def __enter__(self) -> Client:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()

@@ -1,0 +1,98 @@
+from __future__ import annotations
+
+from .._core.grant import BaseGrant, BaseLost, BaseWanted
+from .._waiting import run
+
+
+class Lost(BaseLost):
+    """An event that is set once a grant is lost. The object is also true from then on."""
+
+    def wait(self, timeout: float | None = None) -> bool:
+        """Waits until the grant has ended, and returns whether it was lost.
+
+        Args:
+            timeout: The seconds after which to return False, or None for no limit.
+        """
+        return run(self._wait(timeout))
+
+
+class Wanted(BaseWanted):
+    """An event that is set once a holder is asked to yield. The object is also true from then on.
+
+    That happens when another acquire waits for the lock, or an operator runs `lockd ask`. The
+    holder can release at a convenient point, but need not.
+    """
+
+    def wait(self, timeout: float | None = None) -> bool:
+        """Waits until the lock is wanted, and returns whether it is.
+
+        Args:
+            timeout: The seconds after which to return False, or None for no limit.
+
+        Raises:
+            LockLost: The grant was lost.
+            NotHeld: The grant was released.
+            Unsupported: The cluster cannot report that a lock is wanted.
+        """
+        return run(self._wait(timeout))
+
+
+class Grant(BaseGrant):
+    """One successful acquire. Any thread or task can use it.
+
+    A grant ends when it is released, or it is lost: its lease or its max hold expires, an operator
+    releases it, or the client is closed. A grant that has ended never becomes valid again.
+    """
+
+    @property
+    def lost(self) -> Lost:
+        """An event that is set once the grant is lost."""
+        return Lost(self)
+
+    @property
+    def wanted(self) -> Wanted:
+        """An event that is set once the lock is wanted.
+
+        The first use subscribes in the background, so a request that already waits shows a moment
+        later.
+        """
+        return Wanted(self)
+
+    def extend(self, ttl: float) -> None:
+        """Moves the end of `max_hold` to `ttl` seconds from now, but never earlier.
+
+        A grant without `max_hold` needs no extension, because the client renews it.
+
+        Raises:
+            LockLost: The grant was lost.
+            NotHeld: The grant was released.
+            Unavailable: No node responded. It is unknown whether the cluster has extended it.
+        """
+        run(self._extend(ttl))
+
+    def store(self, value: str | bytes, *, name: str | None = None) -> None:
+        """Replaces the lock's value, which outlives the grant: see `Lock.load`.
+
+        Only an exclusive holder can store, so a delayed store never overwrites a later holder's
+        value. Stores take effect in the order of the calls.
+
+        Args:
+            value: At most 4,096 bytes. An empty value deletes it. Other clients can read it.
+            name: Which lock's value to replace, if the grant has several.
+
+        Raises:
+            LockLost: The grant was lost. If that happened during the call, either value remains.
+            NotHeld: The grant was released.
+            Invalid: The value is too large, or the lock is not held exclusively.
+            Unavailable: No node responded. The lock has either the old value or the new one.
+        """
+        run(self._store(value, name))
+
+    def release(self) -> None:
+        """Releases the grant, which is no longer valid whatever happens. A second call is harmless.
+
+        Raises:
+            LockLost: The grant had already been lost, so another holder might have overlapped.
+            Unavailable: No node has confirmed the release, which continues in the background.
+        """
+        run(self._release())

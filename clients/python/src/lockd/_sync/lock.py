@@ -1,0 +1,188 @@
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable
+from typing import Any, TypeVar, overload
+
+from .._core.block import Block, exit_method
+from .._core.decorator import decorate
+from .._core.lock import BaseLock
+from .._protocol.engine import Engine
+from .._protocol.lease import Hold
+from .._records import Stored
+from .._waiting import run
+from .grant import Grant
+
+F = TypeVar("F", bound=Callable[..., Any])
+Self = TypeVar("Self", bound="Lock")
+
+
+class Lock(BaseLock[Grant]):
+    """A handle on a lock, from `Client.lock` or `Client.all`.
+
+    Threads and tasks can share a handle. Each acquire is a separate holder, so they exclude each
+    other, and the lock is not reentrant.
+
+    `with lock as grant:` waits for the lock, and releases exactly that grant at the end, wherever
+    the block ends. It then raises LockLost if the grant was lost, unless the block itself raised.
+    """
+
+    def acquire(self, timeout: float | None = None, *, blocking: bool = True) -> bool:
+        """Waits in the lock's FIFO queue, and returns whether the caller now holds the lock.
+
+        False always means that another holder has the lock, or is ahead in the queue. After False
+        or any exception, there is nothing to release.
+
+        Args:
+            timeout: The seconds to wait. 0 only tries, and None waits indefinitely.
+            blocking: False is the same as a timeout of 0.
+
+        Raises:
+            Unavailable: No node responded in time, so it is unknown whether the lock is free.
+            Deadlock: The wait would never end, because of the `with` blocks that enclose it.
+            Forbidden: The cluster's policy denies the acquire.
+            Invalid: The timeout is wrong, or the name is in use as another kind of lock.
+        """
+        return run(self._acquire(timeout, blocking))
+
+    def release(self) -> None:
+        """Releases the caller's `grant`, and never another thread's or task's.
+
+        Raises:
+            NotHeld: The caller has no grant.
+            Ambiguous: As for `grant`.
+            LockLost: The grant had already been lost, so another holder might have overlapped.
+            Unavailable: No node has confirmed the release, which continues in the background.
+        """
+        run(self.grant._release())
+
+    def extend(self, ttl: float) -> bool:
+        """Moves the end of the caller's `max_hold` to `ttl` seconds from now, but never earlier.
+
+        Returns True if the caller still holds the lock, and False if it was lost and has been
+        granted to another holder. A lock without `max_hold` needs no extension.
+
+        Raises:
+            NotHeld: The caller has no grant.
+            Ambiguous: As for `grant`.
+            LockLost: The grant was lost, but no other holder is known.
+            Unavailable: No node responded. It is unknown whether the cluster has extended it.
+        """
+        return run(self._extend(self.grant, ttl))
+
+    def is_locked(self) -> bool:
+        """Asks the cluster whether any client, including this one, holds or blocks the lock.
+
+        The result can be stale when it arrives. `owned` says whether the caller holds the lock.
+
+        Raises:
+            Unavailable: No node responded in time.
+            Forbidden: The cluster's policy does not let this client read the lock.
+        """
+        return run(self._is_locked())
+
+    def load(self) -> Stored | None:
+        """Returns what a holder has stored with `Grant.store`, or None. The lock can be free.
+
+        It reflects every store that returned before the call. The errors are as for `is_locked`.
+        """
+        return run(self._load())
+
+    @overload
+    def __call__(self, function: F, /) -> F: ...
+
+    @overload
+    def __call__(self: Self, timeout: float | None = None) -> Self: ...
+
+    def __call__(self, timeout: Callable[..., Any] | float | None = None) -> Callable[..., Any]:
+        """Decorates a function, or limits the wait of a block.
+
+        With `@lock`, each call of the function holds the lock. `with lock(timeout=5):` and
+        `@lock(timeout=5)` raise NotAcquired instead of waiting for more than 5 seconds.
+
+        Raises:
+            TypeError: The lock could not cover the function's work, as with a generator.
+        """
+        if callable(timeout):
+            return decorate(self, timeout)
+        return self._with_timeout(timeout)
+
+    def __enter__(self) -> Grant:
+        return run(self._enter(sys._getframe().f_back))
+
+    @exit_method
+    def __exit__(self, block: Block, error_type: type[BaseException] | None) -> None:
+        run(self._exit(block, error_type))
+
+    def _new_grant(self, engine: Engine, hold: Hold) -> Grant:
+        return Grant(engine, hold)
+
+
+class Semaphore(Lock):
+    """A handle that acquires some of a semaphore's permits, from `Client.semaphore`.
+
+    `is_locked` returns whether all permits are taken.
+    """
+
+    @property
+    def limit(self) -> int:
+        """How many permits the semaphore has."""
+        return self._spec.parts[0].limit
+
+    @property
+    def permits(self) -> int:
+        """How many permits each acquire takes."""
+        return self._spec.parts[0].permits
+
+
+class Election(Lock):
+    """A candidate's handle on an election, from `Client.election`. The leader holds the lock."""
+
+    def campaign(self, timeout: float | None = None) -> bool:
+        """Waits to be elected, like `acquire`. Raises Invalid if this candidate already leads."""
+        return self.acquire(timeout)
+
+    def resign(self) -> None:
+        """Ends the caller's term, like `release`. Raises LockLost if it had already ended."""
+        return self.release()
+
+    def is_leader(self) -> bool:
+        """Returns whether this candidate certainly leads. Any thread or task can ask."""
+        return self._leads()
+
+    def leader(self) -> str | None:
+        """Asks the cluster which candidate leads, if any. The errors are as for `is_locked`."""
+        return run(self._leader())
+
+
+class RWLock:
+    """A lock that many readers or one writer can hold, from `Client.rwlock`.
+
+    Readers and writers wait in one FIFO queue, so neither starves.
+    """
+
+    def __init__(self, read: Lock, write: Lock) -> None:
+        self.read = read
+        """The shared side, as in `with rwlock.read:`."""
+        self.write = write
+        """The exclusive side, as in `with rwlock.write:`."""
+
+    def acquire_read(self, timeout: float | None = None, *, blocking: bool = True) -> bool:
+        """Acquires the lock for reading. See `Lock.acquire`."""
+        return self.read.acquire(timeout, blocking=blocking)
+
+    def release_read(self) -> None:
+        """Releases the caller's read lock. See `Lock.release`."""
+        return self.read.release()
+
+    def acquire_write(self, timeout: float | None = None, *, blocking: bool = True) -> bool:
+        """Acquires the lock for writing. See `Lock.acquire`."""
+        return self.write.acquire(timeout, blocking=blocking)
+
+    def release_write(self) -> None:
+        """Releases the caller's write lock. See `Lock.release`."""
+        return self.write.release()
+
+    def is_locked(self) -> bool:
+        """Asks the cluster whether the lock has a reader or a writer. See `Lock.is_locked`."""
+        return self.write.is_locked()

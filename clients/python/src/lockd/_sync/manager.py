@@ -1,0 +1,52 @@
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from .._core.client import BaseClient
+from .._core.manager import BaseLockManager
+from .._protocol.spec import Spec
+from .._waiting import run
+from .client import Client
+from .grant import Grant
+from .lock import Lock
+
+
+class LockManager(BaseLockManager[Grant]):
+    """Acquires sets of locks by name, and counts the outcomes. Threads and tasks can share it."""
+
+    def __init__(self, client: Client | None = None) -> None:
+        """Creates a manager. With a client, any unregistered name is an exclusive lock of it."""
+        super().__init__(client)
+
+    def register_lock(self, name: str, lock: Lock) -> None:
+        """Gives a lock, a semaphore or one side of a read-write lock a name in this manager.
+
+        Raises:
+            Invalid: The name is taken, or the lock has another client than the manager's others.
+        """
+        self._register(name, lock)
+
+    def acquire_all(self, names: Iterable[str], timeout: float | None = None) -> bool:
+        """Acquires up to 64 locks in one step, and holds none while it waits.
+
+        The order of the names therefore cannot cause a deadlock. If a lock has options such as
+        `max_hold`, they apply to all. The timeout, result and errors are as for `Lock.acquire`.
+
+        Raises:
+            Invalid: A name is not registered, or two of the locks have different options.
+        """
+        return run(self._acquire_all(names, timeout))
+
+    def release_all(self, names: Iterable[str] | None = None) -> None:
+        """Releases these locks of the caller, or all that the caller has acquired here.
+
+        Raises:
+            NotHeld: This thread or task has not acquired one of the names. Nothing is released.
+            Invalid: The names are only part of one `acquire_all`. Nothing is released.
+            LockLost: A grant had already been lost. The others are released too.
+            Unavailable: No node has confirmed a release, which continues in the background.
+        """
+        run(self._release_all(names))
+
+    def _new_lock(self, client: BaseClient, spec: Spec) -> Lock:
+        return Lock(client, spec)

@@ -1,0 +1,87 @@
+"""A cluster in memory, for testing code that takes locks.
+
+    cluster = lockd.testing.FakeCluster()
+    with pytest.raises(lockd.LockLost), cluster.client().lock("nightly"):
+        cluster.revoke("nightly")
+
+Its clients are the real classes, with the real leases. Only the nodes are replaced.
+"""
+
+from __future__ import annotations
+
+import weakref
+from contextlib import suppress
+
+from ._async.client import Client as AsyncClient
+from ._core.calls import call, close
+from ._core.client import Hook
+from ._fake.dialer import FakeDialer
+from ._protocol.engine import Engine
+from ._protocol.requests import Inspect
+from ._sync.client import Client
+from ._waiting import run
+from .errors import Unavailable
+
+__all__ = ["FakeCluster"]
+
+_TTL = 10
+
+
+class FakeCluster:
+    """Locks for the clients of one process. It needs no server, and reads no configuration.
+
+    It has FIFO queues, increasing tokens, max and min holds, deadlock detection, `wanted` and
+    stored values. It has no access policy and no outages. As a context manager, it closes its
+    clients at the end.
+    """
+
+    def __init__(self) -> None:
+        self._dialer = FakeDialer()
+        # Not the clients, because a grant can outlive its client.
+        self._engines: weakref.WeakSet[Engine] = weakref.WeakSet()
+
+    def client(self, *, ttl: float = _TTL, on_acquire: Hook | None = None) -> Client:
+        """Returns a new `lockd.Client` of this cluster. The arguments are as for that class."""
+        client = Client._with_dialer(self._dialer, ttl, on_acquire)
+        self._engines.add(client._engine)
+        return client
+
+    def async_client(self, *, ttl: float = _TTL, on_acquire: Hook | None = None) -> AsyncClient:
+        """Returns a new `lockd.asyncio.Client` of this cluster."""
+        client = AsyncClient._with_dialer(self._dialer, ttl, on_acquire)
+        self._engines.add(client._engine)
+        return client
+
+    def revoke(self, name: str) -> int:
+        """Makes all holders of a lock lose it, and returns how many there were.
+
+        When it returns, their `check` raises LockLost, and the next waiter has been granted.
+        """
+        with self._dialer.mutex:
+            count = self._dialer.node.revoke(name)
+        for engine in [engine for engine in list(self._engines) if engine.is_running]:
+            # The response follows the loss on the same connection.
+            with suppress(Unavailable):  # the client has just been closed
+                run(call(engine, Inspect(name), engine.options.timeout))
+        return count
+
+    def holders(self, name: str) -> int:
+        """Returns how many grants hold a lock. A min hold that outlasts its grant counts as one."""
+        with self._dialer.mutex:
+            return len(self._dialer.node.table.holders(name))
+
+    def waiters(self, name: str) -> int:
+        """Returns how many acquires wait for a lock."""
+        with self._dialer.mutex:
+            return len(self._dialer.node.table.waiters(name))
+
+    def close(self) -> None:
+        """Closes all of the cluster's clients."""
+        for engine in list(self._engines):
+            run(close(engine))
+
+    def __enter__(self) -> FakeCluster:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
