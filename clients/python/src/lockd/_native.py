@@ -53,7 +53,7 @@ _POLLOUT = 4
 
 # On Linux and macOS, time.monotonic stops while the system sleeps.
 if sys.platform == "linux":
-    _CLOCK = time.CLOCK_BOOTTIME
+    _CLOCK = getattr(time, "CLOCK_BOOTTIME", 7)  # PyPy lacks the name
 elif sys.platform == "darwin":
     _CLOCK = time.CLOCK_MONOTONIC
 else:

@@ -196,7 +196,7 @@ class BaseLock(Generic[G]):
         release = claim.grant._release()
         claim.blocks.pop(claim, None)
         block.finish()
-        return _end_block(release, has_failed=error_type is not None)
+        return _end_block(release, error_type)
 
     def _extend(self, grant: G, ttl: float) -> Steps[bool]:
         try:
@@ -265,13 +265,14 @@ def to_wait(timeout: float | None, blocking: bool) -> float:
     return timeout
 
 
-def _end_block(release: Steps[None], *, has_failed: bool) -> Steps[None]:
+def _end_block(release: Steps[None], error_type: type[BaseException] | None) -> Steps[None]:
     try:
         yield from release
     except Unavailable as error:
         # The block ran under a valid lease, so its work has not failed.
         logger.warning("%s", error)
     except LockLost as error:
-        if not has_failed:
+        if error_type is None:
             raise
-        logger.warning("%s", error)  # do not hide the block's own exception
+        if issubclass(error_type, Exception) and error_type is not LockLost:
+            logger.warning("%s", error)  # raising would hide the block's own exception
