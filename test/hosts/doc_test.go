@@ -1,0 +1,28 @@
+// Package hosts runs the Python and JavaScript clients inside real servers, runtimes and build
+// tools. Install those and run all rows, or some, with:
+//
+//	.ci/deps hosts
+//	go test -tags clients -timeout 0 -parallel 4 ./test/hosts
+//	go test -tags clients ./test/hosts -run TestHosts/Gunicorn/gevent
+//
+// Every row is the same trial. Several processes of an application contend for one lock on a real
+// cluster. The test orders one of them to hang while it holds the lock, kills it, and waits until
+// the others continue. Holds must never overlap, tokens must increase, and no call may fail.
+//
+// The applications are in python and javascript. They run in a temporary directory, and append
+// lines of the form EVENT PID DETAIL to the file "journal" there:
+//
+//	wait       The process is about to acquire the lock.
+//	enter      It holds the lock. DETAIL is the token.
+//	leave      It has checked its grant, and is about to release it. DETAIL is the token.
+//	error      A call failed. DETAIL is the exception.
+//	computed   It has followed the order "compute", and still holds the lock.
+//	hang       It follows the order "hang".
+//
+// An order is an empty file in that directory. The next holder deletes "compute" and computes for
+// longer than the TTL without yielding, or deletes "hang" and sleeps until it is killed. Programs
+// that are not servers exit after "stop".
+//
+// To add a host, pin it in environments.txt or package.json, add its rows to python_test.go or
+// javascript_test.go, and run TestGuides with -update.
+package hosts
