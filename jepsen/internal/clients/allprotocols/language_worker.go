@@ -58,6 +58,9 @@ func (c *worker) request() (q clientdriver.Request, cancelAfter time.Duration) {
 	if len(q.Locks) == 1 && q.Locks[0].Mode == "" && c.rng.IntN(4) == 0 {
 		q.MaxHoldMillis = (c.process.sessionTTL()/6 + c.upTo(ttl)).Milliseconds()
 	}
+	if slices.Contains(c.process.features, "note") && c.rng.IntN(2) == 0 {
+		q.Who, q.Why = "jepsen", "workers with equal notes must exclude each other"
+	}
 	return q, cancelAfter
 }
 
