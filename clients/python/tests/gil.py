@@ -1,8 +1,9 @@
-"""Measures what the GIL does to renewals, against the configured cluster: python3 gil.py
+"""Measures what the GIL does to renewals, against the configured cluster.
 
 Each row holds a lock with the default TTL of 10 s, and prints the least that was left of its lease.
 Undisturbed, that is about 5.4 s, just before a renewal's response.
 """
+
 import ctypes
 import os
 import sys
@@ -10,14 +11,16 @@ import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "src"))
-import lockd  # noqa: E402
+
+import lockd
 
 SECONDS = 30
 
 
 def measure(threads, blocked=0):
-    """Every thread checks in a loop, or else one calls C code that keeps the GIL for `blocked` seconds."""
-    least, start = [10.0], threading.Barrier(threads)
+    """Each thread checks in a loop. With `blocked`, C code keeps the GIL for that many seconds."""
+    least = [10.0]
+    start = threading.Barrier(threads)
 
     def work(grant, end):
         start.wait()
@@ -34,7 +37,10 @@ def measure(threads, blocked=0):
     with lockd.Client() as client:
         lock = client.lock(f"gil/{os.getpid()}")
         lock.acquire()
-        workers = [threading.Thread(target=work, args=(lock.grant, time.monotonic() + SECONDS)) for _ in range(threads)]
+        workers = [
+            threading.Thread(target=work, args=(lock.grant, time.monotonic() + SECONDS))
+            for _ in range(threads)
+        ]
         for worker in workers:
             worker.start()
         for worker in workers:

@@ -1,5 +1,7 @@
 """What is specific to asyncio."""
+
 import asyncio
+import inspect
 import time
 
 from world import PATIENCE, SHORT, Case, lockd
@@ -14,15 +16,30 @@ class AsyncioTest(Case):
     def test_contract(self):
         async def main():
             self.assertTrue(await asyncio.wait_for(self.lock.acquire(timeout=PATIENCE), PATIENCE))
-            self.assertEqual([await self.lock.is_locked(), await self.lock.acquire(0)], [True, False])
-            self.assertGreater(await self.lock.extend(5), 0)
-            self.assertTrue(await self.lock.release())
+            self.assertEqual(
+                [await self.lock.is_locked(), await self.lock.acquire(0)], [True, False]
+            )
+            self.assertTrue(await self.lock.extend(5))
+            await self.lock.grant.store("value")
+            self.assertEqual((await self.lock.load()).text, "value")
+            await asyncio.shield(self.lock.release())
+
+            both = self.async_client.rwlock(self.name)
+            self.assertTrue(await both.acquire_read())
+            self.assertFalse(await both.acquire_write(blocking=False))
+            await both.release_read()
+            self.assertTrue(await both.acquire_write(0) and await both.is_locked())
+            await both.release_write()
+
             manager = lockd.asyncio.LockManager(self.async_client)
-            self.assertTrue(await manager.acquire_all([self.lock, self.name + "2"]))
-            await manager.release_all()
+            manager.register_lock("mine", self.lock)
+            self.assertTrue(await manager.acquire_all(["mine", self.name + "2"]))
+            await manager.release_all(["mine", self.name + "2"])
+
             async with self.async_client as client, client.election(self.name, "anna") as grant:
                 self.assertEqual(await client.election(self.name, "ben").leader(), "anna")
                 self.assertFalse(await grant.lost.wait(0.01))
+                self.assertFalse(await grant.wanted.wait(0.01))
 
         asyncio.run(main())
 
@@ -33,14 +50,16 @@ class AsyncioTest(Case):
             async with self.lock as grant:
                 inside.append(grant)
                 await asyncio.sleep(0)
-                self.assertEqual([inside.pop()], [grant] + inside)
+                self.assertEqual(inside, [grant])
+                inside.clear()
 
         async def main():
             async with self.lock:
                 with self.assertRaises(lockd.Deadlock):
                     await self.lock.acquire()
                 count = 20 if SHORT else 1500
-                tasks = [asyncio.ensure_future(work()) for _ in range(count)]  # not nested: they outlive the block
+                # They are not nested, because they outlive the block.
+                tasks = [asyncio.ensure_future(work()) for _ in range(count)]
                 await asyncio.sleep(0)
             await asyncio.gather(*tasks)
 
@@ -48,8 +67,9 @@ class AsyncioTest(Case):
 
     def test_release_spares_another_tasks_block(self):
         async def borrow(slots):
+            self.assertRaises(lockd.NotHeld, slots.release)
             await asyncio.ensure_future(slots.acquire())  # as wait_for does before Python 3.12
-            self.assertTrue(await asyncio.to_thread(slots.owned))
+            self.assertFalse(await asyncio.to_thread(slots.owned))
             await slots.release()
 
         async def main():
@@ -60,10 +80,43 @@ class AsyncioTest(Case):
         asyncio.run(main())
         self.assertEqual(self.http(self.name)["holders"], [])
 
+    def test_blocks_in_generators_end_in_any_task(self):
+        slots = self.async_client.semaphore(self.name, 2)
+
+        async def dependency():
+            async with slots as grant:
+                yield grant
+
+        async def main():
+            first = dependency()
+            second = dependency()
+            ended = await asyncio.ensure_future(first.__anext__())
+            kept = await asyncio.ensure_future(second.__anext__())
+            await asyncio.ensure_future(first.aclose())
+            self.assertRaises(lockd.NotHeld, ended.check)
+            kept.check()
+
+        asyncio.run(main())
+        self.until_lock_has(holders=0, waiters=0)
+
+    def test_classes_mirror_the_synchronous_ones(self):
+        def methods(cls):
+            public = (name for name in dir(cls) if not name.startswith("_"))
+            members = {name: getattr(cls, name) for name in public}
+            for name, member in members.items():
+                self.assertTrue(inspect.getdoc(member), f"{cls.__name__}.{name} has no docstring")
+            return {
+                name: callable(member) and inspect.signature(member).parameters
+                for name, member in members.items()
+            }
+
+        for name in lockd.asyncio.__all__:
+            self.assertEqual(methods(getattr(lockd.asyncio, name)), methods(getattr(lockd, name)))
+
     def test_loss_wakes_a_task(self):
         async def main():
             async with self.lock as grant:
-                asyncio.get_running_loop().call_soon(self.http, self.name, "/force-release")
+                asyncio.get_running_loop().call_soon(self.revoke)
                 self.assertTrue(await grant.lost.wait())
 
         self.assertRaises(lockd.LockLost, asyncio.run, main())

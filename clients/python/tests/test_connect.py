@@ -1,75 +1,122 @@
 """Configuration, TLS and tokens."""
+
+import json
 import os
 import pathlib
 import re
-import socket
 import unittest
 from unittest import mock
 
-from world import Case, command, directory, free_address, lockd, start_nodes
+from world import ROOT, Case, command, directory, free_address, lockd, start_nodes
 
-from lockd import _connect
+from lockd import _config_file
 
 
-class ConfigTest(unittest.TestCase):
+class ConfigFileTest(unittest.TestCase):
+    def parse(self, file):
+        """Returns the result in the form of the shared test files."""
+        try:
+            settings = _config_file.parse("FILE", file.read_bytes())
+        except _config_file.NodeFile:
+            return {"node": True}
+        except lockd.Invalid as error:
+            self.assertNotIn("SECRET", str(error))
+            return {"error": int(re.match(r"FILE:(\d*)", str(error))[1] or 0)}
+        result = {"endpoints": settings.endpoints, "backend": settings.backend, **settings.files}
+        return {key: value for key, value in result.items() if value}
+
+    def test_shared_files(self):
+        files = sorted(pathlib.Path(ROOT, "../testdata/config").glob("*.yaml"))
+        self.assertGreater(len(files), 0)
+        for file in files:
+            with self.subTest(file.name):
+                self.assertEqual(
+                    self.parse(file), json.loads(file.with_suffix(".json").read_bytes())
+                )
+
+
+class PrecedenceTest(unittest.TestCase):
     def setUp(self):
         self.dir = pathlib.Path(directory())
-        for name in "ca.pem", "cert.pem", "my token":
-            (self.dir / name).touch()
+        self.ca = str(self.dir / "ca.pem")
+        self.cert = str(self.dir / "cert.pem")
+        self.token = str(self.dir / "my token")
+        for name in self.ca, self.cert, self.token:
+            pathlib.Path(name).touch()
 
-    def configure(self, text, env=(), **given):
+    def configure(self, text, variables=(), **arguments):
         (self.dir / "client.yaml").write_text(text)
-        with mock.patch.dict(os.environ, {"LOCKD_CONFIG": str(self.dir), **dict(env)}):
-            return lockd.Client(**given)._engine.settings
+        with mock.patch.dict(os.environ, {"LOCKD_CONFIG": str(self.dir), **dict(variables)}):
+            dialer = lockd.Client(**arguments)._engine.options.dialer
+        return {"endpoints": dialer.endpoints, **dialer._files}
 
-    def test_lists(self):
-        for text in ("endpoints: [a:1, '[::1]:2'] # two", "---\nendpoints:\n  - a:1\n\n  # two\n  - \"[::1]:2\"\n",
-                     "endpoints:\n- a:1\n- '[::1]:2'", "endpoints: a:1,[::1]:2",
-                     "endpoints: [\n  a:1,\n  '[::1]:2'\n]"):
-            self.assertEqual(self.configure(text), {"endpoints": ["a:1", "[::1]:2"]}, text)
+    def test_arguments_override_variables_override_the_file(self):
+        text = "endpoints: a:1\nca: ca.pem\ntoken-file: 'my token'"
+        expected = {"endpoints": ["a:1"], "ca": self.ca, "token-file": self.token}
+        self.assertEqual(self.configure(text), expected)
 
-    def test_precedence(self):
-        text, cert = "endpoints: a:1\nca: ca.pem\ntoken-file: 'my token'", str(self.dir / "cert.pem")
-        ca = {"ca": str(self.dir / "ca.pem")}
-        self.assertEqual(self.configure(text), {**ca, "endpoints": ["a:1"], "token-file": str(self.dir / "my token")})
-        self.assertEqual(self.configure(text, {"LOCKD_ENDPOINTS": "b:1, c:1", "LOCKD_CERT": cert}),
-                         {**ca, "endpoints": ["b:1", "c:1"], "cert": cert})  # the identity is replaced as a whole
-        self.assertEqual(self.configure(text, {"LOCKD_ENDPOINTS": "b:1"}, endpoints=["d:1"])["endpoints"], ["d:1"])
+        # The identity is replaced as a whole.
+        variables = {"LOCKD_ENDPOINTS": "b:1, c:1", "LOCKD_CERT": self.cert}
+        expected = {"endpoints": ["b:1", "c:1"], "ca": self.ca, "cert": self.cert}
+        self.assertEqual(self.configure(text, variables), expected)
+        self.assertEqual(self.configure(text, variables, endpoints="d:1")["endpoints"], ["d:1"])
+
+    def test_file_that_could_add_nothing_is_not_read(self):
+        self.configure("nonsense", endpoints="a:1", ca=self.ca, token_file=self.token)
+        self.assertRaises(lockd.Invalid, self.configure, "nonsense", endpoints="a:1", ca=self.ca)
 
     def test_another_backend_is_not_ignored(self):
+        variables = {"LOCKD_BACKEND": "redis://a"}
         self.assertRaises(lockd.Unsupported, self.configure, "backend: local:///run/locks")
-        self.assertRaises(lockd.Unsupported, self.configure, "endpoints: a:1", {"LOCKD_BACKEND": "redis://a"})
-        self.assertEqual(self.configure("backend: redis://a", endpoints=["a:1"])["endpoints"], ["a:1"])
+        self.assertRaises(lockd.Unsupported, self.configure, "endpoints: a:1", variables)
+        settings = self.configure("backend: redis://a", variables, endpoints=["a:1"])
+        self.assertEqual(settings, {"endpoints": ["a:1"]})
 
     def test_file_of_a_node_is_skipped(self):
         with mock.patch("os.path.exists", lambda _: False):
-            self.assertEqual(self.configure("node-id: n1\njoin: [a:1]"), {"endpoints": ["127.0.0.1:7600"]})
+            settings = self.configure("node-id: n1\njoin: [a:1]")
+        self.assertEqual(settings, {"endpoints": ["127.0.0.1:7600"]})
 
-    def test_errors_quote_no_value(self):
-        for text in ("token: SECRET", "SECRET", "token-file: SECRET", "ca: ca.pem\nca: SECRET", "endpoints: [SECRET]",
-                     "endpoints:", "endpoints: []", "ca: |\n  SECRET", "ca:"):
-            with self.assertRaises(lockd.Invalid, msg=text) as raised:
-                self.configure(text)
-            self.assertNotIn("SECRET", str(raised.exception))
+    def test_missing_file_is_not_quoted(self):
+        with self.assertRaises(lockd.Invalid) as raised:
+            self.configure("token-file: SECRET")
+        self.assertNotIn("SECRET", str(raised.exception))
 
 
 class SecurityTest(Case):
     @classmethod
     def setUpClass(cls):
-        cls.dir, cls.node = pathlib.Path(directory()), free_address()
-        cls.ca, at = cls.dir / "ca/ca.pem", cls.dir.joinpath
-        for name in "ca", "other":
-            command("cert", "ca", "--out", at(name))
-        command("cert", "node", "--ca", at("ca"), "--id", "n0", "--host", cls.node.split(":")[0], "--out", at("n0"))
-        command("cert", "client", "--ca", at("ca"), "--name", "app", "--endpoints", cls.node, "--out", at("app"))
-        digest = re.search("[0-9a-f]{64}", command("token", at("token")))[0]
-        at("policy.yaml").write_text(f"identities:\n  - {{name: app, certificates: [app], tokens: ['{digest}'],"
-                                     " rules: [{prefix: app/, rights: [acquire]}]}\n")
-        start_nodes([cls.node], "--policy", at("policy.yaml"),
-                    "--tls-ca", cls.ca, "--tls-cert", at("n0/cert.pem"), "--tls-key", at("n0/key.pem"))
+        cls.dir = pathlib.Path(directory())
+        cls.node = free_address()
+        cls.ca = cls.dir / "ca/ca.pem"
+
+        def create(kind, out, *flags):
+            command("cert", kind, "--out", cls.dir / out, *flags)
+
+        create("ca", "ca")
+        create("ca", "other")
+        create("node", "n0", "--ca", cls.ca.parent, "--id=n0", "--host", cls.node.split(":")[0])
+        create("client", "app", "--ca", cls.ca.parent, "--name=app", "--endpoints", cls.node)
+        identity = {
+            "name": "app",
+            "certificates": ["app"],
+            "tokens": re.findall("[0-9a-f]{64}", command("token", cls.dir / "token"))[:1],
+            "rules": [{"prefix": "app/", "rights": ["acquire"]}],
+        }
+        (cls.dir / "policy.yaml").write_text(json.dumps({"identities": [identity]}) + "\n")
+        start_nodes(
+            [cls.node],
+            f"--policy={cls.dir}/policy.yaml",
+            f"--tls-ca={cls.ca}",
+            f"--tls-cert={cls.dir}/n0/cert.pem",
+            f"--tls-key={cls.dir}/n0/key.pem",
+        )
 
     def test_configuration_from_lockd_cert(self):
-        with lockd.Client(config=self.dir / "app", ttl=120, timeout=120) as client, client.lock("app/a"):
+        with (
+            lockd.Client(config=self.dir / "app", ttl=120, timeout=120) as client,
+            client.lock("app/a"),
+        ):
             self.assertRaisesRegex(lockd.Forbidden, "acquire", client.lock("other").acquire)
             self.assertRaisesRegex(lockd.Forbidden, "read", client.lock("other").is_locked)
             self.assertRaises(lockd.Deadlock, client.lock("app/a").acquire)
@@ -77,7 +124,8 @@ class SecurityTest(Case):
                 self.assertEqual(len(grant.tokens), 64)
 
     def test_token_is_read_for_each_connection(self):
-        file, token = self.dir / "rotated", (self.dir / "token").read_text()
+        file = self.dir / "rotated"
+        token = (self.dir / "token").read_text()
         file.write_text("lockd_WRONG")
         lock = self.client([self.node], ca=self.ca, token_file=file).lock("app/b")
         self.assertRaises(lockd.Forbidden, lock.acquire)
@@ -89,15 +137,26 @@ class SecurityTest(Case):
         self.assertTrue(lock.acquire())
 
     def test_rejection_needs_no_timeout(self):
-        self.assertRaisesRegex(lockd.Forbidden, "token", self.client([self.node], ca=self.ca).lock("app/c").acquire)
-        distrustful = self.client([self.node], ca=self.dir / "other/ca.pem", token_file=self.dir / "token")
+        self.assertRaisesRegex(
+            lockd.Forbidden, "token", self.client([self.node], ca=self.ca).lock("app/c").acquire
+        )
+        distrustful = self.client(
+            [self.node], ca=self.dir / "other/ca.pem", token_file=self.dir / "token"
+        )
         self.assertRaisesRegex(lockd.Forbidden, "not trusted", distrustful.lock("app/c").acquire)
 
     def test_token_needs_tls_off_loopback(self):
-        with mock.patch.object(socket.socket, "getpeername", lambda _: ("192.0.2.1", 7600)):
-            self.assertRegex(str(_connect.dial(self.address, {"token-file": self.dir / "token"}, 120)), "unencrypted")
+        class Remote(lockd._native.Socket):
+            def getpeername(self):
+                return "192.0.2.1", 7600
+
+        lock = self.client(token_file=self.dir / "token").lock(self.name)
+        with mock.patch("lockd._protocol.dialer.Socket", Remote):
+            self.assertRaisesRegex(lockd.Invalid, "unencrypted", lock.acquire)
 
     def test_unreachable_cluster(self):
         nodes = [free_address(), free_address()]
         lock = self.client(nodes, timeout=0.1).lock(self.name)
-        self.assertRaisesRegex(lockd.Unavailable, f"{nodes[0]}: .*refused.*{nodes[1]}", lock.acquire)
+        self.assertRaisesRegex(
+            lockd.Unavailable, f"{nodes[0]}: .*refused.*{nodes[1]}", lock.acquire
+        )

@@ -1,4 +1,5 @@
 """Copies of a process that Python's fork hooks do not see, and endpoints of two clusters."""
+
 from unittest import mock
 
 from world import PATIENCE, Case, free_address, lockd, start_nodes
@@ -6,41 +7,48 @@ from world import PATIENCE, Case, free_address, lockd, start_nodes
 
 class CopyTest(Case):
     def test_workers_of_an_unused_client_exclude_each_other(self):
-        self.finish(self.program("""
+        program = self.program("""
             import ctypes
             for _ in range(3):
                 if ctypes.PyDLL(None).fork() == 0:  # as in uWSGI
                     print(client.lock(name).acquire(timeout=0))
                     os._exit(0)
                 os.wait()
-        """), "True\nFalse\nFalse\n")
+        """)
+        self.finish(program, "True\nFalse\nFalse\n")
 
     def test_worker_of_a_used_client_has_its_own_session(self):
-        self.finish(self.program("""
-            lockd._engine._after_fork.__code__ = (lambda: None).__code__  # a hook cannot be unregistered
+        program = self.program("""
+            # A hook cannot be unregistered.
+            lockd._protocol.process._after_fork.__code__ = (lambda: None).__code__
             with client.lock(name) as grant:
                 if os.fork() == 0:
-                    print(grant.lost.wait(), client.lock(name).acquire(timeout=0), client.lock(name + "2").acquire())
+                    print(grant.lost.wait(), client.lock(name).acquire(timeout=0), end=" ")
+                    print(client.lock(name + "2").acquire())
                     sys.exit()  # leaves the block, and runs the exit handlers
                 os.wait()
                 print(client.lock(name).is_locked(), bool(grant.lost))
-        """), "True False True\nTrue False\n")
+        """)
+        self.finish(program, "True False True\nTrue False\n")
 
     def copies(self):
-        """Returns two clients with one session, as after restoring a snapshot of a process twice."""
-        first, second = self.client(), self.client()
+        """Returns two clients with one session, as if a process's snapshot were restored twice."""
+        first = self.client()
+        second = self.client()
         first.lock(self.name).is_locked()
-        original, copy = first._engine.session, second._engine.session
-        copy.hello = dict(original.hello)
+        original = first._engine._session
+        copy = second._engine._session
+        copy._secret = original._secret
         copy.id = original.id
-        copy.next_id = original.next_id
+        copy.window.next_id = original.window.next_id
         return first, second
 
     def test_copy_does_not_get_the_same_grant(self):
         first, second = self.copies()
         self.assertTrue(first.election(self.name, "web").campaign(timeout=0))
         self.assertFalse(second.election(self.name, "web").campaign(timeout=0))
-        self.assertFalse(self.client().lock(self.name).acquire(timeout=0))  # the first copy's lease is still valid
+        # The first copy's lease is still valid.
+        self.assertFalse(self.client().lock(self.name).acquire(timeout=0))
 
     def test_copy_that_lags_leaves_the_session(self):
         first, second = self.copies()
@@ -54,8 +62,12 @@ class ClustersTest(Case):
         low, high = sorted([free_address(), free_address()])
         [node] = start_nodes([low])
         start_nodes([high])
-        first, second = self.client([low, high]), self.client([high, low])
-        with self.assertLogs("lockd", "ERROR"), mock.patch("lockd._connect._SURVEY_SECONDS", PATIENCE):
+        first = self.client([low, high])
+        second = self.client([high, low])
+        with (
+            self.assertLogs("lockd", "ERROR"),
+            mock.patch("lockd._protocol.dialer._SURVEY_SECONDS", PATIENCE),
+        ):
             self.assertTrue(first.lock(self.name).acquire(timeout=0))
             self.assertFalse(second.lock(self.name).acquire(timeout=0))
         node.kill()

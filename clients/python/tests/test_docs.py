@@ -1,4 +1,5 @@
 """The samples in the documentation run."""
+
 import pathlib
 import re
 

@@ -1,50 +1,50 @@
-"""The synchronous API. The conformance suite tests the protocol beneath it."""
+"""The synchronous API, on a node and on the fake. The conformance suite tests the protocol."""
+
+import pickle
 import threading
+import time
 
 from world import PATIENCE, Case, in_thread, lockd, until
 
 
-class LockTest(Case):
+class LockTests:
     def test_contract(self):
-        lock, other = self.client().lock(self.name), self.client().lock(self.name)
+        lock = self.client().lock(self.name)
+        other = self.client().lock(self.name)
         self.assertFalse(lock.is_locked())
         self.assertRaises(lockd.NotHeld, lock.release)
+
         self.assertIs(lock.acquire(timeout=PATIENCE), True)
-        self.assertEqual([lock.is_locked(), lock.owned(), other.is_locked(), other.owned()], [True, True, True, False])
+        self.assertTrue(lock.is_locked() and lock.owned())
+        self.assertTrue(other.is_locked() and not other.owned())
         self.assertIs(other.acquire(timeout=0), False)
-        self.assertGreater(lock.extend(5), 0)
+        self.assertIs(other.acquire(timeout=0.01), False)
+        self.assertIs(other.acquire(blocking=False), False)
+        self.assertIs(lock.extend(5), True)
+
         grant = lock.grant
-        self.assertIs(lock.release(), True)
-        self.assertEqual([lock.is_locked(), lock.owned(), bool(grant.lost)], [False, False, False])
+        lock.release()
+        self.assertFalse(lock.is_locked() or lock.owned() or grant.lost)
+        self.assertFalse(grant.lost.wait())
         self.assertRaises(lockd.NotHeld, grant.check)
         self.assertRaises(lockd.NotHeld, lock.release)
+        grant.release()
         with other as later:
             self.assertGreater(later.token, grant.token)
 
     def test_with(self):
         lock = self.client().lock(self.name)
+        rival = self.client().lock(self.name)
         with self.assertRaises(KeyError), lock:
-            with self.assertRaises(lockd.NotAcquired), self.client().lock(self.name)(timeout=0):
+            with self.assertRaises(lockd.NotAcquired), rival(timeout=0):
                 self.fail("two holders")
             raise KeyError
         self.assertFalse(lock.is_locked())
 
-    def test_release_inside_with_spares_the_next_holder(self):
-        lock = self.client().lock(self.name)
-        with lock as grant:
-            grant.release()
-            self.assertTrue(in_thread(lock.acquire)())
-        self.assertTrue(lock.is_locked())
-        lock.release()  # on another thread than the acquire
-
-    def test_block_can_end_on_another_thread(self):
-        lock = self.client().lock(self.name)
-        in_thread(lock.__enter__)()  # as a web framework runs a dependency
-        lock.__exit__(None, None, None)
-        self.assertFalse(lock.is_locked())
-
     def test_threads_share_a_handle(self):
-        lock, tokens, inside = self.client().lock(self.name), [], threading.Lock()
+        lock = self.client().lock(self.name)
+        inside = threading.Lock()
+        tokens = []
 
         def work():
             for _ in range(20):
@@ -61,27 +61,35 @@ class LockTest(Case):
     def test_lost_holder_does_not_release_its_successor(self):
         lock = self.client().lock(self.name)
         lock.acquire()
-        grant = lock.grant
-        self.http(self.name, "/force-release")
-        self.assertTrue(grant.lost.wait(PATIENCE) and grant.lost)
+        self.revoke()
+        self.assertTrue(lock.grant.lost.wait(PATIENCE))
         self.assertTrue(in_thread(lock.acquire)())
-        for action in grant.check, lambda: lock.extend(PATIENCE), lock.release:
-            self.assertRaisesRegex(lockd.LockLost, "operator", action)
+        self.assertRaisesRegex(lockd.LockLost, "operator", lock.grant.check)
+        self.assertRaisesRegex(lockd.LockLost, "operator", lock.release)
+        self.assertRaises(lockd.NotHeld, lock.release)
         self.assertTrue(lock.is_locked())
 
     def test_loss_does_not_hide_an_exception(self):
         lock = self.client().lock(self.name)
-        for raised, expected in (None, lockd.LockLost), (KeyError, KeyError):
-            with self.assertRaises(expected), lock as grant:
-                self.http(self.name, "/force-release")
-                grant.lost.wait(PATIENCE)
-                if raised:
-                    raise raised
+        with self.assertRaises(lockd.LockLost), lock:
+            self.revoke()
+        with self.assertLogs("lockd", "WARNING"), self.assertRaises(KeyError), lock:
+            self.revoke()
+            raise KeyError
 
     def test_extend(self):
         with self.client().lock(self.name, max_hold=60) as grant:
             self.assertLess(grant.check(), 60)
-            self.assertGreater(grant.extend(3600), 60)
+            grant.extend(3600)
+            self.assertGreater(grant.check(), 60)
+
+    def test_extend_is_false_only_for_another_holder(self):
+        lock = self.client().lock(self.name, max_hold=60)
+        lock.acquire()
+        self.revoke()
+        self.assertRaises(lockd.LockLost, lock.extend, 60)
+        with self.client().lock(self.name):
+            self.assertIs(lock.extend(60), False)
 
     def test_nested_blocks_detect_a_deadlock(self):
         client = self.client()
@@ -95,18 +103,30 @@ class LockTest(Case):
     def test_rwlock(self):
         both = self.client().rwlock(self.name)
         with both.read, both.read:
-            self.assertFalse(both.write.acquire(timeout=0))
-        with both.write:
-            self.assertFalse(both.read.acquire(timeout=0))
+            self.assertFalse(both.acquire_write(timeout=0))
+        self.assertTrue(both.acquire_read() and both.acquire_read(blocking=False))
+        self.assertRaises(lockd.NotHeld, both.release_write)
+        both.release_read()
+        self.assertTrue(both.is_locked())
+        both.release_read()
+        self.assertTrue(both.acquire_write(timeout=0))
+        self.assertFalse(both.acquire_read(timeout=0))
+        self.assertRaises(lockd.NotHeld, both.release_read)
+        both.release_write()
+        self.assertFalse(both.is_locked())
 
     def test_semaphore(self):
         client = self.client()
-        one, two = client.semaphore(self.name, 3), client.semaphore(self.name, limit=3, permits=2)
+        one = client.semaphore(self.name, 3)
+        two = client.semaphore(self.name, limit=3, permits=2)
+        self.assertEqual((two.limit, two.permits), (3, 2))
         with two:
-            self.assertEqual([two.acquire(timeout=0), two.is_locked()], [False, False])
+            self.assertFalse(two.acquire(timeout=0))
+            self.assertFalse(two.is_locked())
+            self.assertRaises(lockd.Invalid, client.lock(self.name).acquire)
+            self.assertFalse(client.semaphore(self.name, 10, permits=2).acquire(timeout=0))
             with one:
                 self.assertTrue(one.is_locked())
-        self.assertRaises(lockd.Invalid, client.semaphore(self.name, 3, permits=4).acquire)
 
     def test_name_that_a_waiter_blocks_is_locked(self):
         client = self.client()
@@ -118,42 +138,129 @@ class LockTest(Case):
 
     def test_election(self):
         client = self.client()
-        anna, ben = client.election(self.name, "anna"), client.election(self.name, "ben")
+        anna = client.election(self.name, "anna")
+        ben = client.election(self.name, "ben")
         self.assertIsNone(ben.leader())
         self.assertTrue(anna.campaign())
-        self.assertRaisesRegex(lockd.Invalid, "already leads", client.election(self.name, "anna").campaign)
+        with self.assertRaisesRegex(lockd.Invalid, "already leads"):
+            client.election(self.name, "anna").campaign()
         elected = in_thread(ben.campaign)
-        self.assertEqual([ben.leader(), anna.is_leader(), ben.is_leader()], ["anna", True, False])
+        self.assertEqual(ben.leader(), "anna")
+        self.assertTrue(in_thread(anna.is_leader)())
+        self.assertFalse(ben.is_leader())
         anna.resign()
-        self.assertEqual([elected(), anna.leader(), anna.is_leader()], [True, "ben", False])
+        self.assertTrue(elected())
+        self.assertEqual(anna.leader(), "ben")
+        self.assertFalse(anna.is_leader())
 
-    def test_manager(self):
+    def test_min_hold_outlasts_a_release(self):
         client = self.client()
-        manager, a, b, c = lockd.LockManager(client), *(f"{self.name}/{part}" for part in "abc")
-        self.assertTrue(manager.acquire_all([a, client.rwlock(b).read]))
-        self.assertEqual(list(manager.grants[0].tokens), [a, b])
-        self.assertFalse(manager.acquire_all([c, a], timeout=0))
-        self.assertTrue(manager.acquire_all([c], timeout=0))
-        self.assertRaises(lockd.Invalid, manager.acquire_all, "abc")
-        self.http(c, "/force-release")
-        manager.grants[1].lost.wait(PATIENCE)
-        totals = {"waiting": 0, "acquisitions": 2, "timeouts": 1, "failures": 1, "lost": 1}
-        self.assertEqual(manager.stats(), {**totals, "held": 1, "releases": 0})
-        self.assertRaises(lockd.LockLost, manager.release_all)
-        self.assertEqual(manager.stats(), {**totals, "held": 0, "releases": 1})
-        self.assertFalse(client.all([a, b, c]).is_locked())
+        with client.lock(self.name, min_hold=3600):
+            pass
+        self.assertFalse(client.lock(self.name).acquire(timeout=0))
+
+    def test_equal_notes_still_exclude(self):
+        lock = self.client().lock(self.name, who="anna", why="release 4.2")
+        with lock:
+            self.assertFalse(lock.acquire(timeout=0))
+
+    def test_wanted(self):
+        lock = self.client().lock(self.name)
+        with lock as grant:
+            self.assertFalse(grant.wanted.wait(0.01))
+            self.assertFalse(in_thread(lock.acquire, 0)())  # a try does not count
+            self.assertFalse(grant.wanted)
+            waiter = in_thread(lock.acquire)
+            self.assertTrue(grant.wanted.wait(PATIENCE) and grant.wanted)
+        self.assertTrue(waiter())
+
+    def test_loss_ends_the_wait_for_wanted(self):
+        lock = self.client().lock(self.name)
+        lock.acquire()
+        waiting = in_thread(lock.grant.wanted.wait)
+        self.revoke()
+        self.assertRaises(lockd.LockLost, waiting)
+
+    def test_stored_value(self):
+        client = self.client()
+        lock = client.lock(self.name)
+        self.assertIsNone(lock.load())
+        with lock as grant:
+            grant.store(b"\xff\0")
+            self.assertEqual(lock.load().value, b"\xff\0")
+            grant.store("page 18")
+            self.assertRaises(lockd.Invalid, grant.store, "x" * 4097)
+            self.assertRaises(TypeError, grant.store, 18)
+        self.assertRaises(lockd.NotHeld, grant.store, "page 19")
+        self.assertEqual((lock.load().text, lock.load().token), ("page 18", grant.token))
+        with client.rwlock(self.name).read as reader:
+            self.assertRaises(lockd.Invalid, reader.store, "page 19")
+            self.assertRaises(lockd.Invalid, reader.store, "page 20")
+        with client.all([self.name + "2", self.name]) as both:
+            self.assertRaises(lockd.Invalid, both.store, "")
+            both.store("", name=self.name)
+        self.assertIsNone(lock.load())
+
+    def test_hook_reports_each_acquire(self):
+        events = []
+        lock = self.client(on_acquire=events.append).lock(self.name)
+        start = time.monotonic()
+        with lock:
+            lock.acquire(timeout=0)
+            in_thread(lock.acquire, 0.05)()
+            self.assertRaises(lockd.Deadlock, lock.acquire)
+        self.assertEqual(
+            [(event.outcome, event.queued) for event in events],
+            [
+                ("acquired", False),
+                ("not_acquired", False),
+                ("not_acquired", True),
+                ("failed", False),
+            ],
+        )
+        self.assertEqual(events[0].names, (self.name,))
+        self.assertTrue(0.04 < events[2].wait <= time.monotonic() - start)
+
+    def test_failing_hook_does_not_affect_the_acquire(self):
+        lock = self.client(on_acquire=lambda event: 1 / 0).lock(self.name)
+        with self.assertLogs("lockd", "ERROR"), lock as grant:
+            grant.check()
+        self.assertFalse(lock.is_locked())
+
+    def test_pickling_names_the_remedy(self):
+        client = self.client()
+        with client.lock(self.name) as grant:
+            for value in client, client.lock("a"), client.rwlock("a"), grant:
+                self.assertRaisesRegex(TypeError, "module level", pickle.dumps, value)
 
     def test_bad_arguments_harm_no_grant(self):
         client = self.client()
+        lock = client.lock("a")
         with client.lock(self.name) as grant:
-            for action in (lambda: client.lock(""), lambda: client.lock("é" * 257), lambda: client.lock("\ud800"),
-                           lambda: client.lock("a", max_hold=0), lambda: client.all(map(str, range(65))),
-                           lambda: client.election("a", ""), client.lock("a\0").acquire, client.all(["a", "a"]).acquire,
-                           lambda: client.lock("a").acquire(-1), lambda: client.lock("a").acquire(False),
-                           lambda: client.lock("a").acquire(float("nan")), lambda: grant.extend(float("inf"))):
-                self.assertRaises(ValueError, action)
-            for action in lambda: client.lock(b"a"), lambda: client.semaphore("a", 2.5):
-                self.assertRaises(TypeError, action)
+            for action in (
+                lambda: client.lock(""),
+                lambda: client.lock("é" * 257),
+                lambda: client.lock("\ud800"),
+                lambda: client.lock("a", max_hold=0),
+                lambda: client.lock("a", max_hold=20, min_hold=30),
+                lambda: client.lock("a", why="\ud800"),
+                lambda: client.semaphore("a", 3, permits=4),
+                lambda: client.all(map(str, range(65))),
+                lambda: client.all("abc"),
+                lambda: client.all(["a", client.lock("b", max_hold=20)], max_hold=30),
+                lambda: client.all([self.client().lock("b")]),
+                lambda: client.election("a", ""),
+                lambda: client.lock("a\0").acquire(),
+                lambda: client.all(["a", "a"]).acquire(),
+                lambda: lock.acquire(-1),
+                lambda: lock.acquire(False),
+                lambda: lock.acquire(float("nan")),
+                lambda: lock.acquire(5, blocking=False),
+                lambda: grant.extend(float("inf")),
+            ):
+                self.assertRaises(lockd.Invalid, action)
+            self.assertRaises(TypeError, client.lock, b"a")
+            self.assertRaises(TypeError, client.semaphore, "a", 2.5)
 
     def test_close(self):
         with self.client() as client:
@@ -161,9 +268,84 @@ class LockTest(Case):
             lock.acquire()
             waiter = in_thread(client.lock(self.name).acquire)
             self.until_lock_has(holders=1, waiters=1)
-        self.assertEqual(self.http(self.name)["holders"], [])
+        self.assertFalse(self.client().lock(self.name).is_locked())
         self.assertRaisesRegex(lockd.Unavailable, "closed", waiter)
         self.assertRaisesRegex(lockd.LockLost, "closed", lock.release)
         self.assertRaisesRegex(lockd.Unavailable, "closed", lock.acquire)
         client.close()
-        until(lambda: not client._engine.thread.is_alive())
+        self.assertFalse(client._engine.is_running)
+
+    def test_close_leaves_no_min_hold_for_a_waiter(self):
+        client = self.client()
+        client.lock(self.name).acquire()
+        waiter = in_thread(client.lock(self.name, min_hold=3600).acquire)
+        self.until_lock_has(holders=1, waiters=1)
+        client.close()
+        self.assertRaises(lockd.Unavailable, waiter)
+        self.assertFalse(self.client().lock(self.name).is_locked())
+
+    def test_manager(self):
+        client = self.client()
+        manager = lockd.LockManager()
+        manager.register_lock("shelf", client.lock(self.name))
+        manager.register_lock("prices", client.rwlock(self.name + "/prices").read)
+        manager.register_lock("slots", client.semaphore(self.name + "/slots", 1))
+        self.assertRaisesRegex(lockd.Invalid, "not registered", manager.acquire_all, ["shelves"])
+        self.assertRaises(lockd.Invalid, manager.register_lock, "shelf", client.lock("a"))
+        self.assertRaises(lockd.Invalid, manager.register_lock, "a", self.client().lock("a"))
+
+        self.assertIs(manager.acquire_all(["shelf", "prices"]), True)
+        self.assertEqual(manager.grant("prices").token, manager.grant("shelf").tokens[self.name])
+        self.assertIs(manager.acquire_all(["slots", "shelf"], timeout=0), False)
+        self.assertIs(manager.acquire_all(["slots"], timeout=0), True)
+        self.assertRaises(lockd.NotHeld, in_thread(manager.release_all, ["slots"]))
+        in_thread(manager.release_all)()
+        self.assertRaisesRegex(lockd.Invalid, "together", manager.release_all, ["slots", "shelf"])
+        self.assertEqual(manager.stats["held"], 2)
+
+        self.revoke(self.name + "/slots")
+        manager.grant("slots").lost.wait(PATIENCE)
+        totals = {"waiting": 0, "acquisitions": 2, "timeouts": 1, "failures": 0, "lost": 1}
+        self.assertEqual(manager.stats, {**totals, "held": 1, "releases": 0})
+        self.assertRaises(lockd.LockLost, manager.release_all, ["prices", "slots", "shelf"])
+        self.assertEqual(manager.stats, {**totals, "held": 0, "releases": 1})
+        self.assertFalse(client.lock(self.name).is_locked())
+
+    def test_manager_with_a_client_needs_no_registration(self):
+        manager = lockd.LockManager(self.client())
+        self.assertTrue(manager.acquire_all([self.name, self.name + "2"]))
+        self.assertRaises(lockd.Invalid, manager.acquire_all, ["a", "a"])
+        self.assertEqual(manager.stats["failures"], 1)
+        manager.release_all()
+        self.until_lock_has(holders=0, waiters=0)
+
+
+class NodeTest(LockTests, Case):
+    def test_listings_show_the_note(self):
+        with self.client().lock(self.name, who="anna", why="release 4.2"):
+            [holder] = self.http(self.name)["holders"]
+        self.assertEqual((holder["who"], holder["why"]), ("anna", "release 4.2"))
+
+
+class FakeTest(LockTests, Case):
+    def setUp(self):
+        self.name = self.id()
+        self.cluster = lockd.testing.FakeCluster()
+        self.addCleanup(self.cluster.close)
+
+    def client(self, **options):
+        return self.cluster.client(ttl=PATIENCE, **options)
+
+    def revoke(self, name=None):
+        self.cluster.revoke(name or self.name)
+
+    def until_lock_has(self, holders, waiters):
+        until(lambda: self.cluster.holders(self.name) == holders)
+        until(lambda: self.cluster.waiters(self.name) == waiters)
+
+    def test_loss_is_visible_immediately(self):
+        lock = self.client().lock(self.name)
+        for _ in range(50):
+            lock.acquire()
+            self.assertEqual(self.cluster.revoke(self.name), 1)
+            self.assertFalse(lock.owned())

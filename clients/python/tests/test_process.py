@@ -1,4 +1,6 @@
 """What a Python process can do to its client: fork, exit, signals, the GIL and sleep."""
+
+import contextlib
 import gc
 import signal
 import time
@@ -6,23 +8,28 @@ from unittest import mock
 
 from world import PATIENCE, Case, free_address, in_thread, large, lockd, start_nodes, until
 
+CLOCK_BOOTTIME = 7
+
 
 class ProcessTest(Case):
     def test_child_has_its_own_session(self):
-        self.finish(self.program("""
+        program = self.program("""
             with client.lock(name) as grant:
-                session = client._engine.session.id
+                session = client._engine._session.id
                 if os.fork() == 0:
-                    print(bool(grant.lost), client.lock(name).acquire(timeout=0), client.lock(name + "2").acquire())
+                    print(bool(grant.lost), client.lock(name).acquire(timeout=0))
+                    client.lock(name + "2").acquire()
                     sys.exit()  # leaves the block, and runs the exit handlers
                 os.wait()
                 print(client.lock(name + "2").acquire(timeout=60))  # sooner than the child's TTL
-                print(client.lock(name).is_locked(), bool(grant.lost), client._engine.session.id == session)
-        """), "True False True\nTrue\nTrue False True\n")
+                print(client.lock(name).is_locked(), bool(grant.lost))
+                print(client._engine._session.id == session)
+        """)
+        self.finish(program, "True False\nTrue\nTrue False\nTrue\n")
 
     @large
     def test_fork_while_threads_lock(self):
-        self.finish(self.program("""
+        program = self.program("""
             import multiprocessing, threading
 
             def cycle(times):
@@ -31,21 +38,24 @@ class ProcessTest(Case):
                         pass
 
             threads = [threading.Thread(target=cycle, args=(100,)) for _ in range(4)]
-            children = [multiprocessing.get_context("fork").Process(target=cycle, args=(5,)) for _ in range(6)]
+            context = multiprocessing.get_context("fork")
+            children = [context.Process(target=cycle, args=(5,)) for _ in range(6)]
             for worker in threads + children:
                 worker.start()
             for worker in threads + children:
                 worker.join()
             print({child.exitcode for child in children})
-        """), "{0}\n")
+        """)
+        self.finish(program, "{0}\n")
 
     def test_connecting_imports_nothing(self):
         """A fork during an import leaves that module locked in the child."""
-        self.finish(self.program("""
+        program = self.program("""
             before = set(sys.modules)
             client.lock(name).is_locked()
             print(set(sys.modules) - before)
-        """), "set()\n")
+        """)
+        self.finish(program, "set()\n")
 
     def test_interrupted_start(self):
         lock = self.client().lock(self.name)
@@ -74,11 +84,15 @@ class ProcessTest(Case):
             """)
             self.until_lock_has(holders=1, waiters=1)
             # Python misses a signal that arrives just as a thread begins to block.
-            until(lambda: waiter.send_signal(signal.SIGINT) or not self.http(self.name)["waiter_count"])
+            until(
+                lambda: (
+                    waiter.send_signal(signal.SIGINT) or not self.http(self.name)["waiter_count"]
+                )
+            )
         self.finish(waiter, "")
 
     def test_signal_handler_can_lock(self):
-        self.finish(self.program("""
+        program = self.program("""
             import signal
             handled = []
 
@@ -92,44 +106,66 @@ class ProcessTest(Case):
             while len(handled) < 50:
                 with client.lock(name):
                     pass
-        """), "")
+        """)
+        self.finish(program, "")
 
     def test_unreferenced_client_closes_unless_it_holds_a_lock(self):
-        idle, holding = (lockd.Client([self.address], ttl=PATIENCE, timeout=PATIENCE) for _ in range(2))
-        idle.lock(self.name).is_locked()
-        holding.lock(self.name).acquire()
-        idle, holding = idle._engine, holding._engine
+        def engine_after(method):
+            client = lockd.Client([self.address], ttl=PATIENCE, timeout=PATIENCE)
+            method(client.lock(self.name))
+            return client._engine
+
+        holding = engine_after(lockd.Lock.acquire)
+        idle = engine_after(lockd.Lock.is_locked)
         gc.collect()
-        until(lambda: not idle.thread.is_alive())
-        holding.post(lambda session: None)
-        self.assertTrue(self.client().lock(self.name).is_locked())
-        self.assertFalse(holding.closed)
-        holding.close(1)
+        until(lambda: not idle.is_running)
+        self.assertTrue(holding.unreferenced and not holding.closed)
+        self.revoke()
+        until(lambda: not holding.is_running)
+
+    def test_finalizer_on_the_engines_thread_does_not_stall_it(self):
+        client = self.client()
+        lock = client.lock(self.name)
+        lock.acquire()
+        grant = lock.grant
+
+        def finalize():
+            with contextlib.suppress(lockd.Unavailable):
+                grant.release()
+
+        client._engine._post(finalize)
+        self.assertTrue(lock.acquire(timeout=PATIENCE / 2))
 
     def test_client_survives_a_lack_of_descriptors(self):
         lock = self.client().lock(self.name)
-        with mock.patch("socket.socketpair", side_effect=OSError("too many open files")):
+        with mock.patch("_socket.socketpair", side_effect=OSError("too many open files")):
             self.assertRaises(OSError, lock.acquire)
         self.assertTrue(lock.acquire(timeout=PATIENCE))
 
     @large
     def test_check_fails_after_the_gil_was_held(self):
-        holder = self.program("""
+        holder = self.program(
+            """
             import ctypes
             lock = client.lock(name)
             lock.acquire()
             print("held")
             ctypes.PyDLL(None).getchar()  # C code that keeps the GIL
             print(lock.owned(), bool(lock.grant.lost))
-        """, prelude="client = lockd.Client(ttl=1, timeout=120)\n")
+        """,
+            prelude="client = lockd.Client(ttl=1, timeout=120)\n",
+        )
         self.assertEqual(holder.stdout.readline(), "held\n")
         with self.client().lock(self.name):
             self.finish(holder, "False True\n")
 
     def test_clock_counts_system_sleep(self):
-        lock, real = self.client().lock(self.name), time.clock_gettime
+        def after_sleep(clock, read=time.clock_gettime):
+            return read(clock) + (PATIENCE if clock == CLOCK_BOOTTIME else 0)
+
+        lock = self.client().lock(self.name)
         lock.acquire()
-        with mock.patch("time.clock_gettime", lambda clock: real(clock) + PATIENCE * (clock == time.CLOCK_BOOTTIME)):
+        with mock.patch("time.clock_gettime", after_sleep):
             self.assertRaises(lockd.LockLost, lock.grant.check)
         self.assertRaises(lockd.LockLost, lock.grant.check)  # it is never revived
         self.until_lock_has(holders=0, waiters=0)
@@ -138,7 +174,8 @@ class ProcessTest(Case):
     def test_wait_outlives_its_node(self):
         addresses = [free_address() for _ in range(3)]
         nodes = start_nodes(addresses)
-        self.address, lock = addresses[2], self.client(addresses[1:]).lock(self.name)
+        self.address = addresses[2]
+        lock = self.client(addresses[1:]).lock(self.name)
         with lock as grant:
             waiter = self.client(addresses).lock(self.name)
             first = in_thread(waiter.acquire)
@@ -146,5 +183,6 @@ class ProcessTest(Case):
             in_thread(lock.acquire)
             self.until_lock_has(holders=1, waiters=2)
             nodes[0].kill()
-            self.assertTrue(waiter.is_locked() and grant.check())  # a waiter that is still away could be skipped
+            self.assertTrue(waiter.is_locked())  # a waiter that is still away could be skipped
+            grant.check()
         self.assertTrue(first())

@@ -1,14 +1,24 @@
 """The engine without its thread, against a scripted node in virtual time."""
+
 import json
 import unittest
+from collections import deque
+from math import inf
 from unittest import mock
 
 from world import lockd
 
-from lockd._engine import Engine
-from lockd._session import Hold, Request, Session
+from lockd._protocol.engine import Engine, EngineOptions
+from lockd._protocol.requests import Acquire, Extend, Inspect, Release, Store, Watch
+from lockd._protocol.session import SessionOptions
+from lockd._protocol.spec import Part, Spec, Terms
+from lockd._protocol.window import WINDOW_SIZE
 
-WINDOW = 1024
+ENDPOINTS = ["a:1", "b:1"]
+
+
+def acquire(deadline=inf, within=(), **terms):
+    return Acquire(Spec([Part("a")], Terms(**terms)), deadline, within)
 
 
 class ProtocolTest(unittest.TestCase):
@@ -19,36 +29,39 @@ class ProtocolTest(unittest.TestCase):
         clock = mock.patch("time.clock_gettime", lambda _: self.time)
         clock.start()
         self.addCleanup(clock.stop)
-        self.engine = Engine({"endpoints": ["a:1", "b:1"]}, "", 10, lambda: Session(10, "test"))
+        dialer = mock.Mock(endpoints=ENDPOINTS, can_hang=True)
+        self.engine = Engine(EngineOptions(dialer, SessionOptions(10, lambda: "test"), 10), "")
         [self.hello] = self.connect()
         self.receive(event="opened", session="7", cluster="c1")
+
+    @property
+    def session(self):
+        return self.engine._session
 
     def ms(self, ahead=0):
         return round((self.time + ahead) * 1000)
 
     def connect(self):
-        self.engine.connect(mock.Mock(close=lambda: None))
+        self.engine._connect(mock.Mock())
         return self.sent()
 
     def sent(self, op=None):
         """Returns the lines that the client has written since the last call."""
-        session = self.engine.session
-        session.advance()
-        lines = [json.loads(line) for line in session.out.splitlines()]
-        session.out.clear()
+        self.session.advance()
+        lines = [json.loads(line) for line in self.session.window.output.splitlines()]
+        self.session.window.output.clear()
         return [line for line in lines if op in (None, line["op"])]
 
     def receive(self, **message):
-        self.engine.receive(json.dumps(message).encode() + b"\n")
+        self.engine._receive(json.dumps(message).encode() + b"\n")
 
-    def submit(self, op, **fields):
-        request = Request(op, **fields)
-        self.engine.session.backlog.append(request)
+    def submit(self, request):
+        self.session.submit(request)
         return request
 
-    def request(self, op="acquire", **fields):
-        request = self.submit(op, **fields)
-        [self.line] = self.sent(op)
+    def request(self, request=None):
+        request = self.submit(request or acquire())
+        [self.line] = self.sent(request.op)
         return request
 
     def respond(self, request, status="ok", **fields):
@@ -56,24 +69,28 @@ class ProtocolTest(unittest.TestCase):
 
     def grant(self, request, **fields):
         self.respond(request, grant=str(request.id), tokens=["5"], count=1, **fields)
-        return request.value
+        return request.hold
 
     def hand_over(self, request, seen=1, **fields):
-        self.receive(event="done", seen=seen, id=request.id, status="ok", grant="9", tokens=["5"], count=1, **fields)
+        result = {"status": "ok", "grant": "9", "tokens": ["5"], "count": 1, **fields}
+        self.receive(event="done", seen=seen, id=request.id, **result)
 
-    def renew(self):
-        [line] = self.sent("renew")
+    def answer(self, op):
+        [line] = self.sent(op)
         self.receive(id=line["id"], status="ok", at_ms=self.ms())
+        return line
 
     def test_reconnect_resumes_the_session(self):
-        self.respond(self.request("inspect"), stamp="02")
+        self.respond(self.request(Inspect("a")), stamp="02")
         self.receive(event="other", seen=3, stamp="01")
         self.request()
         self.assertEqual(self.line["seen"], 3)
-        self.engine.receive(b'{"half a li')
+        self.engine._receive(b'{"half a li')
         self.time += 1
         hello, retry, renewal = self.connect()
-        self.assertEqual(hello, {**self.hello, "session": "7", "seen": 3, "stamp": "02", "cluster": "c1"})
+        self.assertEqual(
+            hello, {**self.hello, "session": "7", "seen": 3, "stamp": "02", "cluster": "c1"}
+        )
         self.assertEqual(retry, self.line)
         self.assertEqual(renewal["op"], "renew")
         self.receive(event="opened", session="7")
@@ -81,16 +98,12 @@ class ProtocolTest(unittest.TestCase):
 
     def test_message_split_across_reads(self):
         request = self.request()
-        response = dict(id=request.id, status="ok", at_ms=self.ms(), grant="9", tokens=["5"], count=1)
+        response = dict(
+            id=request.id, status="ok", at_ms=self.ms(), grant="9", tokens=["5"], count=1
+        )
         for byte in json.dumps(response).encode() + b"\n":
-            self.engine.receive(bytes([byte]))
-        self.assertEqual(request.value.id, "9")
-
-    def test_all_rejects_a_part_with_a_max_hold(self):
-        client = lockd.Client("127.0.0.1:1")
-        self.addCleanup(client.close)
-        with self.assertRaisesRegex(lockd.Invalid, "without a max_hold"):
-            client.all(["a", client.lock("b", max_hold=5)], max_hold=10)
+            self.engine._receive(bytes([byte]))
+        self.assertEqual(request.hold.id, "9")
 
     def test_lease_counts_from_the_first_attempt(self):
         request = self.request()
@@ -100,7 +113,7 @@ class ProtocolTest(unittest.TestCase):
         self.assertAlmostEqual(self.grant(request).remaining(), 10 - 10 / 1024 - 1 - 2)
 
     def test_late_response_does_not_shorten_the_lease(self):
-        slow = self.request("inspect")
+        slow = self.request(Inspect("a"))
         self.time += 2
         hold = self.grant(self.request())
         left = hold.remaining()
@@ -110,17 +123,16 @@ class ProtocolTest(unittest.TestCase):
     def test_each_max_hold_ends_early_without_a_check(self):
         holds = [self.grant(self.request(), until_ms=self.ms(seconds)) for seconds in (3, 2, 4)]
         for hold in holds[1], holds[0], holds[2]:
-            woken = []
-            hold.callbacks.append(woken.append)
-            self.assertLess(self.engine.session.advance(), self.time + 1)
+            self.assertLess(self.session.advance(), self.time + 1)
             self.time += 1
             self.assertEqual([line["grant"] for line in self.sent("release")], [hold.id])
-            self.assertRegex(str(woken), "max hold")
+            self.assertTrue(hold.done)
+            self.assertRegex(str(hold.error), "max hold")
 
     def test_extend_never_shortens(self):
         hold = self.grant(self.request(), until_ms=self.ms(2))
         for seconds in 5, 3:
-            self.respond(self.request("extend", grant=hold.id), until_ms=self.ms(seconds))
+            self.respond(self.request(Extend(hold, 1)), until_ms=self.ms(seconds))
             self.assertAlmostEqual(hold.remaining(), 4, places=1)
 
     def test_late_renewal_revives_nothing(self):
@@ -137,32 +149,35 @@ class ProtocolTest(unittest.TestCase):
         self.assertEqual(len(self.sent("release")), 1)
 
     def test_stale_grant_needs_a_renewal(self):
-        for max_hold, expected in (60, Hold), (0.5, lockd.LockLost):
+        for max_hold, expected in (60, True), (0.5, False):
             request = self.request()
             self.respond(request, "queued")
             self.time += 9.5
             self.hand_over(request, until_ms=self.ms(max_hold))
-            self.assertIsNone(request.value)
-            self.renew()
-            self.assertIsInstance(request.value, expected)
+            self.assertFalse(request.done)
+            self.answer("renew")
+            self.assertTrue(request.done)
+            self.assertEqual(request.hold is not None, expected)
+        self.assertIsInstance(request.error, lockd.LockLost)
 
     def test_event_that_overtakes_the_response(self):
         request = self.request()
         self.hand_over(request)
-        self.assertIsNone(request.value)
+        self.assertFalse(request.done)
         self.respond(request, "queued")
-        self.assertIsInstance(request.value, Hold)
+        self.assertIsNotNone(request.hold)
 
     def test_loss_that_overtakes_the_grant(self):
         request = self.request()
         self.receive(event="lost", seen=1, grant=str(request.id), error="an operator released it")
         self.receive(event="behind")
-        self.renew()
-        self.assertIsInstance(self.grant(request), lockd.LockLost)
+        self.answer("renew")
+        self.assertIsNone(self.grant(request))
+        self.assertIsInstance(request.error, lockd.LockLost)
         self.assertEqual([line["target"] for line in self.sent("abandon")], [request.id])
 
     def test_retry_repeats_the_line_once_after_the_pause(self):
-        request = self.request(deadline=self.time + 5)
+        request = self.request(acquire(deadline=self.time + 5))
         self.assertEqual(self.line["wait_ms"], 5000)
         for _ in range(2):
             self.receive(id=request.id, status="retry", retry_ms=500)
@@ -170,82 +185,122 @@ class ProtocolTest(unittest.TestCase):
             self.time += 0.5
             self.assertEqual(self.sent(), [self.line])
 
-    def test_cancel_at_every_stage(self):
-        cancel = self.engine.session.cancel
-        cancel(self.submit("acquire"))
+    def test_withdrawal_at_every_stage(self):
+        self.session.withdraw(self.submit(acquire()), void=True)
         self.assertEqual(self.sent(), [])
-        stages = [(lambda _: None, "abandon"), (lambda r: self.respond(r, "queued"), "abandon"),
-                  (self.grant, "release")]
-        for advance, op in stages:
-            request = self.request()
+        for advance, op in [
+            (lambda request: None, "abandon"),
+            (lambda request: self.respond(request, "queued"), "abandon"),
+            (self.grant, "release"),
+        ]:
+            request = self.request(acquire(min_hold_ms=60_000))
             advance(request)
-            cancel(request)
-            self.assertEqual([line["op"] for line in self.sent()], [op])
+            self.session.withdraw(request, void=True)
+            [line] = self.sent()
+            self.assertEqual((line["op"], line.get("void", False)), (op, op == "release"))
+
+    def test_close_first_withdraws_a_min_hold(self):
+        self.request()
+        waiting = self.request(acquire(min_hold_ms=60_000))
+        self.session.close()
+        self.assertIsInstance(waiting.error, lockd.Unavailable)
+        [abandon] = self.sent()
+        self.assertEqual((abandon["op"], abandon["target"]), ("abandon", waiting.id))
+        self.assertEqual(self.sent(), [])
+        self.receive(id=abandon["id"], status="ok")
+        self.assertEqual([line["op"] for line in self.sent()], ["close"])
+
+    def test_stores_of_a_name_go_one_at_a_time(self):
+        hold = self.grant(self.request())
+        first, second, third = (self.submit(Store(hold, "a", b"%d" % i)) for i in range(3))
+        self.assertEqual([line["id"] for line in self.sent()], [first.id])
+        self.receive(id=first.id, status="retry", retry_ms=0)
+        self.assertEqual([line["id"] for line in self.sent()], [first.id])
+        self.respond(first)
+        self.assertEqual([line["id"] for line in self.sent()], [second.id])
+        self.respond(second, "limit", error="no space")
+        self.assertEqual(self.answer("abandon")["target"], second.id)
+        self.assertEqual(third.id, 0)
+        self.assertEqual([line["id"] for line in self.sent()], [third.id])
+
+    def test_request_for_an_ended_grant_is_not_sent(self):
+        """A restored cluster might give its ID to another grant."""
+        old = self.grant(self.request())
+        self.receive(event="ended")
+        self.connect()
+        self.receive(event="opened", session="8")
+        new = self.grant(self.request())
+        self.assertEqual(new.id, old.id)
+        for request in Release(old), Extend(old, 5000), Store(old, "a", b""), Watch(old):
+            self.assertTrue(self.submit(request).done)
+        self.assertEqual(self.sent(), [])
+        self.assertGreater(new.remaining(), 0)
 
     def test_window_waits_for_its_oldest_request(self):
-        requests = [self.submit("inspect") for _ in range(WINDOW + 1)]
-        self.assertEqual(len(self.sent()), WINDOW)
+        requests = [self.submit(Inspect("a")) for _ in range(WINDOW_SIZE + 1)]
+        self.assertEqual(len(self.sent()), WINDOW_SIZE)
         self.respond(requests[1])
         self.assertEqual(self.sent(), [])
         self.respond(requests[0])
         self.assertEqual([line["mark"] for line in self.sent()], [3])
 
     def test_long_session_retains_nothing(self):
-        session = self.engine.session
-        for seen in range(1, WINDOW + 10):
+        for seen in range(1, WINDOW_SIZE + 10):
             request = self.request()
             self.respond(request, "queued")
             self.hand_over(request, seen=2 * seen - 1)
-            release = Request("release", grant="9")
-            session.release(request.value, release)
-            self.sent()
+            store = self.request(Store(request.hold, "a", b""))
+            self.respond(store)
+            release = self.request(Release(request.hold))
             self.receive(event="lost", seen=2 * seen, grant="9", error="it crossed the release")
             self.respond(release)
             self.time += 4
-            self.renew()
-        for table in "backlog", "unanswered", "acquires", "retries", "holds", "unconfirmed", "lost_early":
-            self.assertEqual(len(getattr(session, table)), 0, table)
+            self.answer("renew")
+        for name, value in {**vars(self.session), **vars(self.session.window)}.items():
+            if isinstance(value, (dict, list, deque)):
+                self.assertEqual(len(value), 0, name)
 
     def test_wait_continues_in_a_new_session(self):
         for end in {"event": "ended"}, {"status": "old_seq"}, {"status": "seq_reused"}:
             hold = self.grant(self.request())
-            waiting = self.request(within=[hold.id])
+            waiting = self.request(acquire(within=[hold]))
+            self.assertEqual(self.line["within"], [hold.id])
             self.receive(id=waiting.id, **end)
-            self.assertIsInstance(hold.value, lockd.LockLost)
+            self.assertIsInstance(hold.error, lockd.LockLost)
             [hello] = self.connect()  # and nothing else until the session is known
             self.assertEqual((hello.get("session"), hello["cluster"]), (None, "c1"))
             self.assertNotEqual(hello["secret"], self.hello["secret"])
             self.receive(event="opened", session="8")
-            self.assertEqual([line["within"] for line in self.sent()], [[]])
+            self.assertEqual([line.get("within") for line in self.sent()], [None])
             self.grant(waiting)
 
     def test_rejection_by_all_nodes_spares_a_valid_lease(self):
         hold = self.grant(self.request())
         waiting = self.request()
-        for _ in self.engine.settings["endpoints"]:
+        for _ in ENDPOINTS:
             self.receive(event="error", status="forbidden", error="revoked")
         self.assertGreater(hold.remaining(), 0)
         self.time += 10
-        for _ in self.engine.settings["endpoints"]:
-            self.assertIsNone(waiting.value)
+        for _ in ENDPOINTS:
+            self.assertFalse(waiting.done)
             self.receive(event="error", status="forbidden", error="revoked")
-        self.assertIsInstance(waiting.value, lockd.Forbidden)
+        self.assertIsInstance(waiting.error, lockd.Forbidden)
 
     def test_timeout_grows_with_each_silent_round_and_resets(self):
         def times_out_after(seconds, next_node):
-            self.assertAlmostEqual(self.engine.maintain(), self.time + seconds)
+            self.assertAlmostEqual(self.engine._maintain_connection(), self.time + seconds)
             self.time += seconds + 0.01
             with mock.patch("threading.Thread"):
-                self.engine.maintain()
-            self.assertEqual(self.engine.nodes[0], next_node)
+                self.engine._maintain_connection()
+            self.assertEqual(self.engine.failover.endpoint, next_node)
             self.connect()
 
-        self.request("inspect")
+        self.request(Inspect("a"))
         times_out_after(10 / 6, "b:1")
         times_out_after(10 / 6, "a:1")
         times_out_after(10 / 3, "b:1")
-        for request in list(self.engine.session.unanswered.values()):
+        for request in list(self.session.window.unanswered.values()):
             self.respond(request)
-        self.respond(self.request("inspect"))
-        self.request("inspect")
+        self.respond(self.request(Inspect("a")))
+        self.request(Inspect("a"))
         times_out_after(10 / 6, "a:1")

@@ -1,4 +1,5 @@
 """Real nodes from the binary in $LOCKD, and the helpers that all tests share."""
+
 import atexit
 import json
 import os
@@ -18,7 +19,10 @@ from concurrent.futures import Future
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path.insert(0, os.path.join(ROOT, "src"))
+
 import lockd  # noqa: E402
+import lockd.asyncio  # noqa: E402
+import lockd.testing  # noqa: E402
 
 BINARY = os.environ.get("LOCKD") or sys.exit("set LOCKD to the path of the lockd binary")
 PATIENCE = 120  # seconds; it outlasts any stall of the host
@@ -45,18 +49,32 @@ def command(*args):
 
 def free_address():
     """All of 127/8 is loopback on Linux."""
-    return f"127.{random.randrange(1, 255)}.{random.randrange(256)}.{random.randrange(1, 255)}:17610"
+    host = ".".join(str(random.randrange(1, 255)) for _ in range(3))
+    return f"127.{host}:17610"
+
+
+def start_node(node_id, address, cluster, flags):
+    options = {
+        "node-id": node_id,
+        "data-dir": directory(),
+        "listen": address,
+        "join": ",".join(cluster),
+        "bootstrap-expect": len(cluster),
+        "log-level": "error",
+        "audit-log": os.devnull,
+    }
+    arguments = [f"--{name}={value}" for name, value in options.items()]
+    node = subprocess.Popen(
+        [BINARY, "serve", "--no-gossip", *arguments, *flags], stdout=subprocess.PIPE
+    )
+    atexit.register(node.communicate)
+    atexit.register(node.kill)
+    return node
 
 
 def start_nodes(addresses, *flags):
     """Starts a cluster, which runs until the tests end."""
-    nodes = [subprocess.Popen([BINARY, "serve", "--node-id", f"n{i}", "--data-dir", directory(), "--listen", address,
-                               "--join", ",".join(addresses), "--bootstrap-expect", str(len(addresses)),
-                               "--no-gossip", "--log-level", "error", "--audit-log", os.devnull, *flags],
-                              stdout=subprocess.PIPE)
-             for i, address in enumerate(addresses)]
-    for node in nodes:
-        atexit.register(lambda node=node: (node.kill(), node.communicate()))
+    nodes = [start_node(f"n{i}", address, addresses, flags) for i, address in enumerate(addresses)]
     for node in nodes:
         assert node.stdout.readline().startswith(b"ready "), "a node has exited"
     return nodes
@@ -91,20 +109,27 @@ class Case(unittest.TestCase):
         if not _shared:
             _shared.append(free_address())
             start_nodes(_shared)
-        self.address, self.name = _shared[0], self.id()
+        self.address = _shared[0]
+        self.name = self.id()
 
     def client(self, endpoints=None, kind=lockd.Client, **options):
-        client = kind(endpoints or [self.address], **{"ttl": PATIENCE, "timeout": PATIENCE, **options})
+        client = kind(
+            endpoints or [self.address], **{"ttl": PATIENCE, "timeout": PATIENCE, **options}
+        )
         self.addCleanup(client._engine.close, 1)
         return client
 
     def http(self, name, action=""):
         url = f"http://{self.address}/v1/locks/{urllib.parse.quote(name, safe='')}{action}"
-        request = urllib.request.Request(url, b"{}" if action else None, {"Content-Type": "application/json"})
+        request = urllib.request.Request(
+            url, b"{}" if action else None, {"Content-Type": "application/json"}
+        )
+
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
         def attempt():
             try:
-                with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request) as response:
+                with opener.open(request) as response:
                     return response.read()
             except urllib.error.HTTPError as error:
                 if error.code != 503:  # a stall of the host can cause an election
@@ -112,19 +137,34 @@ class Case(unittest.TestCase):
 
         return json.loads(until(attempt))
 
-    def until_lock_has(self, holders, waiters):
+    def revoke(self, name=None):
+        self.http(name or self.name, "/force-release")
+
+    def until_lock_has(self, holders, waiters, name=None):
         def matches():
-            lock = self.http(self.name)
+            lock = self.http(name or self.name)
             return (lock["holder_count"], lock["waiter_count"]) == (holders, waiters)
+
         until(matches)
 
     def program(self, source, prelude="client = lockd.Client(ttl=120, timeout=120)\n"):
         """Starts a program. It has a `client`, and this test's `name`."""
-        env = {**os.environ, "LOCKD_ENDPOINTS": self.address, "PYTHONPATH": os.path.join(ROOT, "src")}
+        env = {
+            **os.environ,
+            "LOCKD_ENDPOINTS": self.address,
+            "PYTHONPATH": os.path.join(ROOT, "src"),
+        }
         source = f"import os, sys, lockd\nname = {self.name!r}\n{prelude}{textwrap.dedent(source)}"
-        process = subprocess.Popen([sys.executable, "-Bu", "-W", "ignore::DeprecationWarning", "-c", source], env=env,
-                                   text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-        self.addCleanup(lambda: (process.kill(), process.wait()))
+        process = subprocess.Popen(
+            [sys.executable, "-Bu", "-W", "ignore::DeprecationWarning", "-c", source],
+            env=env,
+            text=True,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+        )
+        self.addCleanup(process.wait)
+        self.addCleanup(process.kill)
         return process
 
     def finish(self, process, output=None):

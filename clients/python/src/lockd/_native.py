@@ -16,6 +16,8 @@ import time
 from collections.abc import Callable
 from typing import Any, Literal
 
+from .errors import Unsupported
+
 Socket = _socket.socket
 """The C class beneath `socket.socket`, which neither library patches."""
 
@@ -45,7 +47,7 @@ def _original(module: str, name: str) -> Any:
 
 new_mutex: Callable[[], Mutex] = _original("_thread", "allocate_lock")
 _start_new_thread = _original("_thread", "start_new_thread")
-_get_ident = _original("_thread", "get_ident")
+_this_thread = _original("_thread", "_local")()
 _poll = _original("select", "poll")
 _select = _original("select", "select")
 _POLLIN = 1
@@ -58,8 +60,6 @@ elif sys.platform == "darwin":
     _CLOCK = time.CLOCK_MONOTONIC
 else:
     _CLOCK = None
-
-_own_threads: set[int] = set()
 
 
 def now() -> float:
@@ -79,12 +79,11 @@ def start_thread(function: Callable[[], object]) -> None:
     """Calls a function on a new thread, which does not keep the program from exiting."""
 
     def run() -> None:
-        _own_threads.add(_get_ident())
-        try:
-            function()
-        finally:
-            _own_threads.discard(_get_ident())
+        _this_thread.is_own = True
+        function()
 
+    if not getattr(sys.modules.get("uwsgi"), "has_threads", True):  # it would stop between requests
+        raise Unsupported("lockd renews its locks on a thread: start uWSGI with --enable-threads")
     if green_library():
         _start_new_thread(run, ())
     else:
@@ -93,12 +92,7 @@ def start_thread(function: Callable[[], object]) -> None:
 
 def on_own_thread() -> bool:
     """Returns whether `start_thread` started the current thread."""
-    return _get_ident() in _own_threads
-
-
-def forget_threads() -> None:
-    """Forgets the parent's threads after a fork, because the child reuses their identifiers."""
-    _own_threads.clear()
+    return hasattr(_this_thread, "is_own")
 
 
 def socket_pair() -> tuple[Socket, Socket]:

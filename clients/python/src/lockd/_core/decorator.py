@@ -73,12 +73,14 @@ def _decorate_plain(
     def locked(*args: object, **kwargs: object) -> object:
         with lock:
             result = function(*args, **kwargs)
-            if inspect.iscoroutine(result):  # another decorator has hidden an `async def`
-                result.close()
-                raise TypeError(
-                    "the function returned a coroutine, which would run without the lock: "
-                    "put the lock directly above the `async def`"
-                )
+        if inspect.iscoroutine(result):
+            result.close()
+        elif not inspect.isgenerator(result) and not inspect.isasyncgen(result):
             return result
+        # Another decorator has hidden what kind of function it is.
+        raise TypeError(
+            f"the function returned a {type(result).__name__}, which would run without the lock: "
+            "put the lock directly above the `def`, or `with lock:` inside it"
+        )
 
     return locked

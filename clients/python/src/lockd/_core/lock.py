@@ -21,7 +21,7 @@ from ..errors import Ambiguous, Error, Invalid, LockLost, NotAcquired, NotHeld, 
 from .block import Block, pair
 from .calls import call, logger, refuse_pickling
 from .grant import BaseGrant
-from .owner import Claim, Owner, Scope, current_owner
+from .owner import Claim, Owner, Scope, current_owner, innermost
 
 if TYPE_CHECKING:
     from .client import BaseClient
@@ -66,22 +66,22 @@ class BaseLock(Generic[G]):
 
         Raises:
             NotHeld: The caller has none, whoever else has.
-            Ambiguous: The caller has a block in a suspended generator or an `ExitStack`, which
-                might serve other code, or has a block and another grant.
+            Ambiguous: Its only grant belongs to a block in a suspended generator or an
+                `ExitStack`, which might serve other code.
         """
         owner = current_owner()
-        acquired = self._open_claims(owner)
+        claims = self._open_claims(owner)
         blocks = [c for c in owner.blocks.copy() if c.handle is self._acquired and c.is_open]
-        grant: G | None = None
-        if not blocks:
-            grant = acquired[-1].grant if acquired else None
-        elif acquired or len(blocks) > 1 or not (blocks[0].scope and blocks[0].scope.is_running()):
-            raise Ambiguous(
-                f"cannot tell which grant of {self.name!r} is meant: "
-                "use the one from `with lock as grant`"
-            )
-        else:
-            grant = blocks[0].grant
+        if blocks:
+            block = innermost(blocks)
+            if block is not None and (not claims or claims[-1].start <= block.start):
+                claims.append(block)
+            elif not claims:
+                raise Ambiguous(
+                    f"cannot tell whether the open block on {self.name!r} is the caller's: "
+                    "use the grant from `with lock as grant`"
+                )
+        grant = claims[-1].grant if claims else None
         if grant is None:
             raise NotHeld(
                 f"this thread or task has not acquired {self.name!r}: "
@@ -128,7 +128,7 @@ class BaseLock(Generic[G]):
     def _take(self, claim: Claim[G], register: Callable[[Claim[G]], None]) -> Steps[G | None]:
         """Runs an acquire. After any exception, neither a grant nor a queue position remains."""
         request = claim.request
-        start = now()
+        start = claim.start
         if request.deadline is None:
             timeout = claim.engine.options.timeout
         else:

@@ -9,6 +9,7 @@ from contextvars import ContextVar
 from types import CodeType, FrameType
 from typing import Any, Generic, NamedTuple, TypeVar
 
+from .._native import now
 from .._protocol.engine import Engine
 from .._protocol.requests import Acquire
 from .grant import BaseGrant
@@ -25,15 +26,6 @@ class Scope(NamedTuple):
     @classmethod
     def of(cls, frame: FrameType | None) -> Scope | None:
         return None if frame is None else cls(id(frame), frame.f_code)
-
-    def is_running(self) -> bool:
-        """Returns whether the frame is on the caller's stack, unlike a suspended generator's."""
-        frame: FrameType | None = sys._getframe()
-        while frame is not None:
-            if id(frame) == self.frame_id and frame.f_code is self.code:
-                return True
-            frame = frame.f_back
-        return False
 
 
 class Owner:
@@ -52,12 +44,13 @@ class Owner:
 class Claim(Generic[G]):
     """One acquire, from before it is submitted until its grant is released."""
 
-    __slots__ = ("blocks", "engine", "grant", "handle", "is_delivered", "request", "scope")
+    __slots__ = ("blocks", "engine", "grant", "handle", "is_delivered", "request", "scope", "start")
 
     def __init__(self, owner: Owner, engine: Engine, request: Acquire) -> None:
         self.blocks = owner.blocks  # not the owner, which is the weak key of its claims
         self.engine = engine
         self.request = request
+        self.start = now()
         self.scope: Scope | None = None  # of its `with` block
         self.handle: object = None  # of its `with` block; the same for all copies of a handle
         self.grant: G | None = None
@@ -73,6 +66,17 @@ class Claim(Generic[G]):
         self.engine.withdraw(self.request, void=not self.is_delivered)
         self.grant = None
         self.blocks.pop(self, None)
+
+
+def innermost(blocks: list[Claim[G]]) -> Claim[G] | None:
+    """Returns the block that the caller is inside. A suspended generator is not on the stack."""
+    by_scope = {block.scope: block for block in blocks}  # the latest of each
+    frame: FrameType | None = sys._getframe()
+    while frame is not None:
+        if block := by_scope.get(Scope.of(frame)):
+            return block
+        frame = frame.f_back
+    return None
 
 
 class _Caller(NamedTuple):

@@ -120,7 +120,7 @@ class Node:
         if len(set(names)) < len(names) or any("\0" in name for name in names):
             return Message(status="invalid", error="names must be distinct, and contain no NUL")
         if self.table.conflicts(entry):
-            return Message(status="kind_conflict", error="the name is in use with another limit")
+            return Message(status="kind_conflict", error="the name is in use as another kind")
         for holder in self.table.holders(names[0]):
             if entry.owner and holder.owner == entry.owner and holder.session is session:
                 return Message(status="invalid", error="this candidate already leads: resign first")
@@ -173,7 +173,7 @@ class Node:
             view["holders"].append(
                 Holder(owner=entry.owner, permits=part.permits, token=str(token))
             )
-            view["limit"] = part.limit
+            view["limit"] = min(view["limit"] or part.limit, part.limit)
         if self.table.waiters(name) and not view["holders"]:
             view["blocker"] = "an earlier waiter"
         if name in self._values:

@@ -47,9 +47,9 @@ class Table:
         return _with_name(self.queue, name)
 
     def conflicts(self, entry: Entry) -> bool:
-        """Returns whether a name is in use with another limit, or as another kind of lock."""
+        """Returns whether a name is in use as a semaphore instead of a lock, or the reverse."""
         return any(
-            other.part(part.name).limit != part.limit
+            (other.part(part.name).mode == "permits") != (part.mode == "permits")
             for part in entry.parts
             for other in self.holders(part.name)[:1] + self.waiters(part.name)[:1]
         )
@@ -118,7 +118,8 @@ def _with_name(entries: Iterable[Entry], name: str) -> list[Entry]:
 def _fits(part: Part, holders: list[Entry]) -> bool:
     held = [holder.part(part.name) for holder in holders]
     if part.mode == "permits":
-        return part.permits + sum(other.permits for other in held) <= part.limit
+        parts = [*held, part]
+        return sum(p.permits for p in parts) <= min(p.limit for p in parts)
     if part.mode == "shared":
         return all(other.mode == "shared" for other in held)
     return not held

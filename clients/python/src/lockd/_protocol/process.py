@@ -7,7 +7,7 @@ import os
 import threading
 import weakref
 
-from .._native import allows_daemon_threads, forget_threads
+from .._native import allows_daemon_threads
 from .._waiting import ThreadWaiter
 from .engine import Engine, EngineOptions
 
@@ -53,7 +53,6 @@ def _close_all() -> None:
 
 def _after_fork() -> None:
     """Disowns the engines immediately, because the child might never use a client."""
-    forget_threads()
     for engine in list(_engines):
         engine.disown()
 

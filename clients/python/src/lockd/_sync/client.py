@@ -70,7 +70,7 @@ class Client(BaseClient):
     ) -> Semaphore:
         """Returns a handle that acquires `permits` of a semaphore's `limit` permits.
 
-        All users of a name must agree on its limit. The other arguments are as for `lock`.
+        If holders disagree on the limit, the lowest applies. Other arguments are as for `lock`.
         """
         terms = self._terms(max_hold, min_hold, who, why)
         return Semaphore(self, self._semaphore_spec(name, limit, permits, terms))
