@@ -51,6 +51,8 @@ const (
 	eventTimeout = time.Second
 	// streamLineSizeMax fits an acquire of 64 names in which every byte is escaped.
 	streamLineSizeMax = 256 << 10
+	// streamLineSizeUsual fits the response that delivers a grant of one lock.
+	streamLineSizeUsual = 144
 	// streamInFlightMax exceeds a session's window, so that renewals and retries still fit.
 	streamInFlightMax = 2 * api.WindowSize
 	// streamEventsMax is how many events can wait for a stream's writer. Renewals resend the rest.

@@ -187,7 +187,7 @@ func (st *sessionStream) call(c *api.Command) (api.SessionID, error) {
 // flow control slows the client down. An error ends the stream.
 func (st *sessionStream) submit(line []byte) error {
 	var q streamRequest
-	err := decodeLine(line, &q)
+	err := decodeRequest(line, &q)
 	if q.ID == 0 {
 		return cmp.Or(err, invalid("every request needs an id above 0"))
 	}

@@ -251,6 +251,7 @@ func (st *sessionStream) write() (closed bool) {
 		closed = st.closed
 		st.mu.Unlock()
 		var lines bytes.Buffer
+		lines.Grow(len(batch) * streamLineSizeUsual)
 		encoder, size := json.NewEncoder(&lines), 0
 		for i := range batch {
 			_ = encoder.Encode(&batch[i]) // its types cannot fail
