@@ -33,7 +33,8 @@ func TestPython(t *testing.T) {
 func TestJavaScript(t *testing.T) {
 	t.Parallel()
 	needInterpreter(t, "Node.js 20", "node", "-e", "process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)")
-	dependOn(t, "javascript", "../docs/guide/javascript.md")
+	dependOn(t, "javascript/src", "javascript/test", "javascript/package.json", "javascript/README.md",
+		"testdata", "../docs/guide/javascript.md")
 	runFiles(t, "javascript/test/*.test.js", "node", "--test-reporter=spec")
 }
 

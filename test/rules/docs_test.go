@@ -12,11 +12,12 @@ import (
 )
 
 // eachFile visits the repository's files that have one of the suffixes. It skips .git, which
-// changes concurrently, and bin, where `make release` leaves notes with links for another location.
+// changes concurrently, node_modules, and bin, where `make release` leaves notes with links for
+// another location.
 func eachFile(t *testing.T, visit func(path string, text []byte), suffixes ...string) {
 	t.Helper()
 	err := filepath.WalkDir(".", func(path string, entry os.DirEntry, err error) error {
-		if err == nil && entry.IsDir() && (entry.Name() == ".git" || path == "bin") {
+		if err == nil && entry.IsDir() && (entry.Name() == ".git" || entry.Name() == "node_modules" || path == "bin") {
 			return filepath.SkipDir
 		}
 		wanted := func(suffix string) bool { return strings.HasSuffix(path, suffix) }
@@ -70,7 +71,7 @@ func TestDocumentsNameTests(t *testing.T) {
 func TestDocumentsNameFiles(t *testing.T) {
 	var there []string
 	err := filepath.WalkDir(".", func(path string, entry os.DirEntry, err error) error {
-		if err == nil && entry.IsDir() && entry.Name() == ".git" {
+		if err == nil && entry.IsDir() && (entry.Name() == ".git" || entry.Name() == "node_modules") {
 			return filepath.SkipDir
 		}
 		there = append(there, "/"+path)

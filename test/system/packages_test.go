@@ -34,7 +34,7 @@ print(m.version("lockd"), lockd.Client.__name__)'`
 			`dpkg-deb -x "$1" .; cd usr/lib/python3/dist-packages` + checkPython, wantPython},
 		{"lockd-" + version + ".tgz", `echo {} >package.json
 			npm install --offline --no-audit --no-update-notifier --cache cache "$1" >&2
-			ls node_modules/lockd/LICENSE node_modules/lockd/src/index.d.ts >&2
+			ls node_modules/lockd/LICENSE node_modules/lockd/types/index.d.ts >&2
 			node -e 'import("lockd").then(({ Client }) =>
 				console.log(require("./node_modules/lockd/package.json").version, Client.name))'`,
 			version + " Client\n"},

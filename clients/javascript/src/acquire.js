@@ -1,43 +1,233 @@
-import { checkNumber, checkOptions, errorOf, lost } from './check.js';
-import { Grant, RELEASED } from './grant.js';
-import { now } from './lease.js';
-import { newSalt } from './unique.js';
+// An acquire ends with a valid grant, or leaves neither a hold nor a queue position behind.
+'use strict';
 
-const BACKSTOP = 1000; // how long after its timeout an acquire still waits for the node's response
-const WAIT_MAX = 86_400_000; // longer waits rely on the backstop alone
-const LEADING = { status: 'leading', error: 'this candidate already leads through this client' };
+const { now } = require('./clock.js');
+const { InvalidError } = require('./errors.js');
+const { Grant } = require('./grant.js');
+const { DAY, LIMITS } = require('./protocol.js');
+const { RELEASED, errorOf, isBusy, lost } = require('./results.js');
+const { messageOf, timers, warn } = require('./runtime.js');
+const { newSalt } = require('./unique.js');
+const { validateNumber, validateOptions } = require('./validate.js');
 
-/** Resolves to a valid grant, or rejects and leaves neither a hold nor a queue position. */
-export async function acquire({ config, currentSession }, fields, options) {
-  const { timeout = Infinity, signal, within = [] } = checkOptions(options, 'timeout', 'signal', 'within');
-  const due = now() + checkNumber('timeout', timeout, 0);
-  const limits = timeout ? { signal, due, limit: BACKSTOP } : { signal };
-  const candidacy = fields.owner && `${fields.owner}\0${fields.locks[0].name}`;
-  while (!signal?.aborted) {
-    const session = currentSession(), { holds } = session, left = timeout && Math.max(Math.ceil(due - now()), 1);
-    const outer = [within].flat().flatMap(grant => Grant.idIn(session, grant)).slice(0, 64);
-    const request = { op: 'acquire', ...fields, wait_ms: left > WAIT_MAX ? -1 : left, within: outer, salt: newSalt() };
-    let result = await session.call(request, limits);
-    if (result.count > 1) { // the lock is reentrant, but leadership is not
-      const leads = holds.leads(candidacy); // otherwise this acquire overtook the last term's release
-      await session.call({ op: 'release', grant: result.grant });
-      if (leads) throw errorOf(LEADING);
-      continue;
+/** @import { Core } from './core.js' */
+/** @import { Hold } from './holds.js' */
+/** @import { AcquireCommand, LockSpec, Result } from './protocol.js' */
+/** @import { CallOptions, Session } from './session.js' */
+/** @import { AcquireReport } from './settings.js' */
+
+/**
+ * @typedef {object} AcquireOptions
+ * @property {number} [timeout] How long to wait for the lock, in milliseconds. 0 does not wait.
+ * @property {AbortSignal} [signal] Makes the call reject with its reason, within about 50 ms.
+ * @property {Grant | readonly Grant[]} [within] The grants that you keep until this acquire ends.
+ *   With them, a deadlock rejects with DeadlockError instead of waiting forever.
+ */
+
+/**
+ * What a Lock acquires.
+ * @typedef {object} Target
+ * @property {LockSpec[]} locks
+ * @property {number} [maxHold]
+ * @property {number} [minHold]
+ * @property {string} [who]
+ * @property {string} [why]
+ * @property {string} [candidate] Makes the acquire a campaign.
+ */
+
+const OPTIONS = ['timeout', 'signal', 'within'];
+
+/** How long after its timeout an acquire still waits for the node's response, in ms. */
+const RESPONSE_GRACE = 1000;
+
+/** @type {Result} */
+const ALREADY_LEADING = {
+  status: 'leading',
+  error: 'this candidate already leads through this client',
+};
+
+/** One call of `acquire`, `tryAcquire` or `run`. It can take several requests and sessions. */
+class Acquisition {
+  #core;
+  #target;
+  #timeout;
+  #signal;
+  /** @type {readonly Grant[]} */
+  #within;
+  /** @type {CallOptions} */
+  #callOptions;
+  #began = now();
+  #wasQueued = false;
+
+  /**
+   * @param {Core} core
+   * @param {Target} target
+   * @param {AcquireOptions} options
+   * @param {number} defaultTimeout
+   */
+  constructor(core, target, options, defaultTimeout) {
+    const { timeout = defaultTimeout, signal, within } = validateOptions(options, OPTIONS);
+    if (signal && typeof signal.aborted !== 'boolean') {
+      throw new InvalidError('signal must be an AbortSignal');
     }
-    if (result.status === 'ok') {
-      const tokens = result.tokens.map((token, i) => [fields.locks[i].name, BigInt(token)]);
-      const hold = holds.add(result, candidacy);
-      // A grant that is not valid on arrival needs a renewal first.
-      for (let renewed = false; result.status === 'ok' && !signal?.aborted; renewed = true) {
-        hold.delivered = !hold.ended && holds.lease.covers(hold.until);
-        if (hold.delivered) return new Grant(session, hold, config.ttl, tokens);
-        if (renewed && holds.lease.covers()) holds.drop(hold, lost('its max hold expired before the response arrived'));
-        result = hold.ended ?? await session.call({ op: 'renew' }, limits);
-      }
-      holds.drop(hold, RELEASED);
+    this.#core = core;
+    this.#target = target;
+    this.#timeout = validateNumber('timeout', timeout, 0);
+    this.#signal = signal;
+    this.#within = within === undefined ? [] : [within].flat();
+    if (!this.#within.every(grant => grant instanceof Grant)) {
+      throw new InvalidError('within must be a grant or an array of grants');
     }
-    const hasExpired = result === session.ended && result.status === 'lost'; // so continue in a new session
-    if (!hasExpired && !signal?.aborted) throw errorOf(result);
+    // A try has no deadline of its own: it waits for a response as long as any other call.
+    const waits = this.#timeout > 0;
+    this.#callOptions = {
+      deadline: waits ? this.#began + this.#timeout : undefined,
+      grace: waits ? RESPONSE_GRACE : undefined,
+      signal,
+      onQueued: () => {
+        this.#wasQueued = true;
+      },
+    };
   }
-  throw signal.reason;
+
+  /**
+   * Resolves to the grant, or to a result that says that another holder has the lock. Every other
+   * failure rejects.
+   * @returns {Promise<Grant | Result>}
+   */
+  async run() {
+    /** @type {AcquireReport['outcome']} */
+    let outcome = 'failed';
+    try {
+      while (!this.#signal?.aborted) {
+        const session = this.#core.session();
+        const response = await session.call(this.#command(session), this.#callOptions);
+        const result = response.hold ? await this.#accept(session, response.hold) : response;
+        if (result instanceof Grant) {
+          outcome = 'acquired';
+          return result;
+        }
+        const hasSessionExpired = result === session.ended && result?.status === 'lost';
+        if (!result || hasSessionExpired || this.#signal?.aborted) {
+          continue;
+        }
+        if (!isBusy(result)) {
+          throw errorOf(result);
+        }
+        outcome = 'not_acquired';
+        return result;
+      }
+      throw this.#signal.reason;
+    } finally {
+      this.#report(outcome);
+    }
+  }
+
+  /**
+   * @param {Session} session
+   * @returns {AcquireCommand}
+   */
+  #command(session) {
+    const { locks, maxHold, minHold, who, why, candidate } = this.#target;
+    const within = this.#within.flatMap(grant => Grant.idIn(session, grant) ?? []);
+    return {
+      op: 'acquire',
+      locks,
+      wait_ms: this.#remainingWait(),
+      salt: newSalt(),
+      max_hold_ms: maxHold,
+      min_hold_ms: minHold,
+      owner: candidate,
+      who,
+      why,
+      within: within.length > 0 ? within.slice(0, LIMITS.within) : undefined,
+    };
+  }
+
+  /** Returns `wait_ms`. Only this client times a wait that is longer than a day. */
+  #remainingWait() {
+    if (this.#timeout === 0) {
+      return 0;
+    }
+    const remaining = Math.ceil(this.#timeout - (now() - this.#began));
+    return remaining > DAY ? -1 : Math.max(remaining, 1);
+  }
+
+  /**
+   * Delivers what the node has granted, or releases it.
+   * @param {Session} session
+   * @param {Hold} hold
+   * @returns {Promise<Grant | Result | undefined>} Undefined to send a new request.
+   */
+  async #accept(session, hold) {
+    if (hold.isReentry) {
+      return this.#undoReentry(session, hold);
+    }
+    let failure = hold.ended;
+    let isValid = session.holds.lease.covers(hold.until);
+    while (!failure && !isValid && !this.#signal?.aborted) {
+      failure = await this.#renewFor(session, hold);
+      failure ??= hold.ended;
+      isValid = session.holds.lease.covers(hold.until);
+    }
+    if (failure || this.#signal?.aborted) {
+      session.holds.drop(hold, failure ?? RELEASED);
+      return failure;
+    }
+    hold.isDelivered = true;
+    return new Grant(session, hold, this.#target.locks);
+  }
+
+  /**
+   * Renews the session for a grant that is not valid on arrival, as after a long pause.
+   * @param {Session} session
+   * @param {Hold} hold
+   * @returns {Promise<Result | undefined>} Why the grant cannot become valid, if it cannot.
+   */
+  async #renewFor(session, hold) {
+    const renewal = await session.call({ op: 'renew' }, this.#callOptions);
+    if (renewal.status !== 'ok') {
+      return renewal;
+    }
+    const { lease } = session.holds;
+    if (!lease.covers(hold.until) && lease.covers()) {
+      return lost('its max hold expired before the response arrived');
+    }
+    return undefined;
+  }
+
+  /**
+   * Releases a second grant for the same owner: the node's locks are reentrant, but leadership is
+   * not. If the candidate does not lead, this acquire has overtaken its last term's release.
+   * @param {Session} session
+   * @param {Hold} hold
+   */
+  async #undoReentry(session, hold) {
+    const leads = session.holds.leads(hold);
+    session.holds.end(hold, RELEASED);
+    await session.call(hold.releaseCommand());
+    return leads ? ALREADY_LEADING : undefined;
+  }
+
+  /**
+   * Calls `onAcquire` in a later turn, where it cannot come between the caller and the grant.
+   * @param {AcquireReport['outcome']} outcome
+   */
+  #report(outcome) {
+    const { onAcquire } = this.#core.settings;
+    if (!onAcquire) {
+      return;
+    }
+    const names = this.#target.locks.map(({ name }) => name);
+    const report = { names, wait: now() - this.#began, outcome, queued: this.#wasQueued };
+    timers.setImmediate(async () => {
+      try {
+        await onAcquire(report);
+      } catch (error) {
+        warn(`onAcquire failed: ${messageOf(error)}`);
+      }
+    });
+  }
 }
+
+module.exports = { Acquisition };

@@ -1,42 +1,154 @@
-import { checkNumber, checkOptions, checkText, errorOf } from './check.js';
-import { configure } from './config.js';
-import { checkMaxHold } from './grant.js';
-import { Lock } from './lock.js';
-import { Session } from './session.js';
+'use strict';
 
-const CLOSED = { status: 'closed', error: 'the client was closed' };
+const { resolveConfig } = require('./config.js');
+const { socketNetwork } = require('./connection.js');
+const { Core, kNetwork } = require('./core.js');
+const { Election, Lock, ReadWriteLock } = require('./lock.js');
+const { LIMITS } = require('./protocol.js');
+const { settingsOf } = require('./settings.js');
+const { validateMaxHold, validateNumber, validateOptions, validateText } = require('./validate.js');
 
-export class Client {
-  #core; #session; #closed = false; #closing;
-  constructor(endpoints, options) {
-    checkOptions(options, 'ttl', 'timeout', 'label', 'ca', 'cert', 'key', 'tokenFile', 'config', 'cluster');
-    this.#core = { config: configure(endpoints, options), currentSession: () => this.#currentSession() };
+/** @import { Target } from './acquire.js' */
+/** @import { LockSpec } from './protocol.js' */
+/** @import { ClientOptions } from './settings.js' */
+
+/**
+ * @typedef {object} LockOptions
+ * @property {number} [maxHold] A grant is lost this many milliseconds after it was granted, unless
+ *   you extend it. It must exceed a tenth of the TTL, and 200.
+ * @property {number} [minHold] The lock stays unavailable for this many milliseconds after it was
+ *   granted, even if the holder releases it or dies. It must not exceed `maxHold`.
+ * @property {string} [who] The person or pipeline for which the lock is held, for listings.
+ * @property {string} [why] The reason for the hold, for listings.
+ */
+
+const ELECTION_OPTIONS = ['maxHold', 'minHold'];
+const LOCK_OPTIONS = [...ELECTION_OPTIONS, 'who', 'why'];
+const SEMAPHORE_OPTIONS = [...LOCK_OPTIONS, 'permits'];
+
+/**
+ * A connection to a lockd cluster. Create one per process: it connects on first use, renews its
+ * locks and fails over between nodes.
+ *
+ * A lock's name has 1 to 512 bytes. A wrong argument to any method throws InvalidError.
+ *
+ * @example
+ * const client = new Client('127.0.0.1:7600');
+ * await client.lock('nightly').run(grant => report(grant.token));
+ * await client.close();
+ */
+class Client {
+  #core;
+
+  /**
+   * Arguments override the `LOCKD_*` variables, which override the client configuration file.
+   * @param {string | readonly string[]} [endpoints] The nodes, as HOST:PORT.
+   * @param {ClientOptions} [options]
+   * @throws {InvalidError} An argument or the configuration is wrong.
+   */
+  constructor(endpoints, options = {}) {
+    const settings = settingsOf(options);
+    const network =
+      Reflect.get(options, kNetwork) ?? socketNetwork(resolveConfig(endpoints, options));
+    this.#core = new Core(settings, network);
   }
 
-  lock(name, options) { return this.#lock(name, {}, options); }
-  rwlock(name, opts) { return { read: this.#lock(name, { mode: 'shared' }, opts), write: this.lock(name, opts) }; }
-  election(name, candidate, options) { return this.#lock(name, {}, options, checkText('candidate', candidate, 128)); }
-  semaphore(name, limit, { permits = 1, ...options } = {}) {
-    [limit, permits] = [checkNumber('limit', limit, 1, 2 ** 32 - 1), checkNumber('permits', permits, 1, limit)];
-    return this.#lock(name, { mode: 'permits', limit, permits }, options);
+  /**
+   * Returns a lock that one holder has at a time.
+   * @param {string} name
+   * @param {LockOptions} [options]
+   * @returns {Lock}
+   */
+  lock(name, options = {}) {
+    validateOptions(options, LOCK_OPTIONS);
+    return new Lock(this.#core, this.#target({ name }, options));
   }
 
-  async close() {
-    this.#closed = true;
-    await (this.#closing ??= this.#session?.close(CLOSED.error));
+  /**
+   * Returns a read-write lock. Its writers and `lock(name)` are the same.
+   * @param {string} name
+   * @param {LockOptions} [options]
+   * @returns {ReadWriteLock}
+   */
+  rwlock(name, options = {}) {
+    const write = this.lock(name, options);
+    const read = new Lock(this.#core, this.#target({ name, mode: 'shared' }, options));
+    return new ReadWriteLock(read, write);
   }
 
-  [Symbol.asyncDispose]() { return this.close(); }
-
-  #lock(name, spec, options, owner) {
-    const { maxHold } = checkOptions(options, 'maxHold');
-    const max_hold_ms = maxHold === undefined ? undefined : checkMaxHold(maxHold, this.#core.config.ttl);
-    return new Lock(this.#core, { locks: [{ name: checkText('a name', name, 512), ...spec }], max_hold_ms, owner });
+  /**
+   * Returns a lock whose acquires each take `permits` of a semaphore, or one by default.
+   * @param {string} name
+   * @param {number} limit How many permits there are. The lowest limit among the holders applies.
+   * @param {LockOptions & { permits?: number }} [options]
+   * @returns {Lock}
+   */
+  semaphore(name, limit, options = {}) {
+    const { permits = 1 } = validateOptions(options, SEMAPHORE_OPTIONS);
+    /** @type {LockSpec} */
+    const spec = {
+      name,
+      mode: 'permits',
+      limit: validateNumber('limit', limit, 1, LIMITS.permits),
+      permits: validateNumber('permits', permits, 1, limit),
+    };
+    return new Lock(this.#core, this.#target(spec, options));
   }
 
-  #currentSession() {
-    if (this.#closed) throw errorOf(CLOSED);
-    if (!this.#session || this.#session.ended) this.#session = new Session(this.#core.config);
-    return this.#session;
+  /**
+   * Returns an election, in which candidates lead in the order of their campaigns.
+   * @param {string} name
+   * @param {string} candidate What `leader` reports while this one leads: at most 128 bytes.
+   * @param {Pick<LockOptions, 'maxHold' | 'minHold'>} [options]
+   * @returns {Election}
+   */
+  election(name, candidate, options = {}) {
+    validateOptions(options, ELECTION_OPTIONS);
+    const target = this.#target({ name }, options);
+    target.candidate = validateText('candidate', candidate, LIMITS.ownerSize);
+    return new Election(this.#core, target);
+  }
+
+  /**
+   * Ends all grants, and rejects pending and later calls with ClosedError. It never rejects itself:
+   * if no node responds within the client's timeout, the locks stay held for up to the TTL.
+   * @returns {Promise<void>}
+   */
+  close() {
+    return this.#core.close();
+  }
+
+  /**
+   * Closes the client at the end of an `await using` block.
+   * @returns {Promise<void>}
+   */
+  [Symbol.asyncDispose]() {
+    return this.close();
+  }
+
+  /**
+   * @param {LockSpec} spec
+   * @param {LockOptions} options
+   * @returns {Target}
+   */
+  #target(spec, { maxHold, minHold, who, why }) {
+    validateText('a name', spec.name, LIMITS.nameSize);
+    /** @type {Target} */
+    const target = { locks: [spec] };
+    if (maxHold !== undefined) {
+      target.maxHold = validateMaxHold(maxHold, this.#core.settings.ttl);
+    }
+    if (minHold !== undefined && minHold !== 0) {
+      target.minHold = validateNumber('minHold', minHold, 0, target.maxHold ?? LIMITS.hold);
+    }
+    if (who !== undefined && who !== '') {
+      target.who = validateText('who', who, LIMITS.noteSize);
+    }
+    if (why !== undefined && why !== '') {
+      target.why = validateText('why', why, LIMITS.noteSize);
+    }
+    return target;
   }
 }
+
+module.exports = { Client };

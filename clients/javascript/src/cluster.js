@@ -1,31 +1,107 @@
-import { connect } from './connection.js';
+// Two clusters would grant the same lock, so a client stays with one.
+'use strict';
 
-const SURVEY_TIMEOUT = 500; // how long a new client waits for its other endpoints to name their cluster
+const { timers, warn } = require('./runtime.js');
 
-/** Resolves to the ID of a node's cluster, or to undefined if it does not name one in time. */
-function ask(config, node) {
-  return new Promise(resolve => {
-    const finish = cluster => {
-      clearTimeout(timer);
-      connection.destroy();
-      resolve(cluster);
-    };
-    const timer = setTimeout(finish, SURVEY_TIMEOUT).unref();
-    const connection = connect(config, node, finish, () => finish());
-  });
-}
+/** @import { Message } from './protocol.js' */
 
 /**
- * Resolves to the cluster of the lowest endpoint that responds, given that the node reached is in cluster.
- * If the endpoints name several clusters, all clients then choose the same one, in whatever order they list them.
+ * @typedef {object} Endpoint
+ * @property {string} address HOST:PORT, as it was configured.
+ * @property {string} host
+ * @property {number} port
  */
-export async function chooseCluster(config, reached, cluster) {
-  const nodes = [...config.nodes].sort((a, b) => (a.address < b.address ? -1 : 1));
-  const clusters = await Promise.all(nodes.map(node => (node === reached ? cluster : ask(config, node))));
-  if (new Set(clusters.filter(Boolean)).size > 1) {
-    const list = nodes.flatMap(({ address }, i) => (clusters[i] ? [`${address} to ${clusters[i]}`] : [])).join(', ');
-    process.emitWarning(`the endpoints belong to different clusters, which would grant the same locks: ${list}. `
-      + 'Using only the first; remove the others', 'LockdWarning');
+
+/**
+ * How a client reaches its nodes: through sockets, or in memory.
+ * @typedef {object} Network
+ * @property {Endpoint[]} endpoints
+ * @property {(endpoint: Endpoint, handler: ConnectionHandler) => Connection} connect
+ */
+
+/**
+ * @typedef {object} Connection
+ * @property {(line: string) => void} write Call it only after `upgraded`.
+ * @property {() => void} destroy
+ */
+
+/**
+ * A connection never calls its handler from within `connect`, `write` or `destroy`.
+ * @typedef {object} ConnectionHandler
+ * @property {(cluster: string | undefined) => void} upgraded The node is ready for `open`.
+ * @property {(message: Message) => void} receive A broken connection is an `error` event too.
+ */
+
+/** How long a new client waits for its other endpoints to name their cluster, in ms. */
+const SURVEY_TIMEOUT = 500;
+
+/** What a client knows about its cluster. It outlives the client's sessions. */
+class Cluster {
+  /** @readonly */
+  network;
+  /** Every `open` names this ID, once it is known. */
+  id;
+  /** Whether a node has ever served this client. Until then, the endpoints might be wrong. */
+  wasReached = false;
+
+  /**
+   * @param {Network} network
+   * @param {string | undefined} id
+   */
+  constructor(network, id) {
+    this.network = network;
+    this.id = id;
   }
-  return clusters.find(Boolean);
+
+  /** Whether `survey` must precede the next `open`. */
+  get needsSurvey() {
+    return !this.id && this.network.endpoints.length > 1;
+  }
+
+  /**
+   * Chooses the cluster of the lowest endpoint that responds. If the endpoints name several
+   * clusters, all clients then choose the same one, in whatever order they list them.
+   * @param {Endpoint} reached An endpoint that has already responded.
+   * @param {string | undefined} reachedId The cluster that it named.
+   */
+  async survey(reached, reachedId) {
+    const endpoints = [...this.network.endpoints].sort((a, b) => (a.address < b.address ? -1 : 1));
+    const responses = await Promise.all(
+      endpoints.map(async endpoint => ({
+        address: endpoint.address,
+        id: endpoint === reached ? reachedId : await this.#ask(endpoint),
+      })),
+    );
+    const members = responses.filter(({ id }) => id);
+    if (members.some(({ id }) => id !== members[0].id)) {
+      const list = members.map(({ address, id }) => `${address} to ${id}`).join(', ');
+      warn(
+        `the endpoints belong to different clusters, which would grant the same locks: ${list}. ` +
+          'Using only the first; remove the others',
+      );
+    }
+    this.id ??= members[0]?.id;
+  }
+
+  /**
+   * @param {Endpoint} endpoint
+   * @returns {Promise<string | undefined>} The node's cluster, if it names one in time.
+   */
+  #ask(endpoint) {
+    return new Promise(resolve => {
+      /** @param {string} [id] */
+      const finish = id => {
+        timers.clearTimeout(timer);
+        connection.destroy();
+        resolve(id);
+      };
+      const timer = timers.setTimeout(() => finish(), SURVEY_TIMEOUT).unref();
+      const connection = this.network.connect(endpoint, {
+        upgraded: finish,
+        receive: () => finish(),
+      });
+    });
+  }
 }
+
+module.exports = { Cluster };

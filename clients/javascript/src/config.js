@@ -1,73 +1,194 @@
-// As in the lockd command, options override LOCKD_* variables, and those override client.yaml.
-import { existsSync, readFileSync, statSync } from 'node:fs';
-import { hostname } from 'node:os';
-import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
-import { checkNumber, checkText, invalid } from './check.js';
+// Where a client connects, and as whom. Arguments override LOCKD_* variables, which override
+// client.yaml: see docs/reference/client-configuration.md.
+'use strict';
 
-const FILES = Object.entries({ ca: 'ca', cert: 'cert', key: 'key', tokenFile: 'token-file' }); // option: YAML key
-const SECRET = /^lockd_[A-Z2-7]{26,}$|-----BEGIN|\n/; // pasted instead of a file name, which errors would show
-// A line is `key:` or `-`, then an optional [list] or quoted or plain scalar, then a comment.
-const SCALAR = String.raw`"[^"\\]*"|'(?:[^']|'')*'|[^\s"'[\]{}&*!|>%@#](?:(?!:\s|\s#).)*?`;
-const LINE = new RegExp(String.raw`^(?:([\w-]+):|\s*-)(?:\s+(?:\[((?:(?!\s#).)*)\]|(${SCALAR})))?(?:\s+#.*|\s*)$`);
-const env = key => process.env[`LOCKD_${key.toUpperCase().replace('-', '_')}`] || undefined;
+const { isSecret, parseConfigFile, parseEndpoint } = require('./config-file.js');
+const { InvalidError } = require('./errors.js');
+const { describeReadError, fs, isDenied, net, path } = require('./runtime.js');
 
-export function configure(endpoints, { ttl = 10_000, timeout = 10_000, label, config, cluster, ...options } = {}) {
-  if (!endpoints && env('backend')) invalid('LOCKD_BACKEND is not supported: set LOCKD_ENDPOINTS instead');
-  endpoints ??= env('endpoints');
-  const files = Object.fromEntries(FILES.map(([name, key]) => [name, options[name] || env(key)]));
-  const hasIdentity = files.cert || files.key || files.tokenFile; // it is never mixed with the file's
-  const file = endpoints && files.ca && hasIdentity ? {} : find(config);
-  if (!endpoints && file.backend) invalid(`${file.path}: backend is not supported: use endpoints`);
-  for (const [name, key] of FILES) {
-    const value = files[name] ?? (name === 'ca' || !hasIdentity ? file[key] : undefined);
-    if (value !== undefined && (!value.length || SECRET.test(value))) invalid(`${name} must be the name of a file`);
-    files[name] = value && resolve(files[name] ? '.' : dirname(file.path), String(value));
+/** @import { Endpoint } from './cluster.js' */
+/** @import { FileSettings } from './config-file.js' */
+/** @import { ClientOptions } from './settings.js' */
+
+/**
+ * The absolute names of the files with the credentials.
+ * @typedef {object} Credentials
+ * @property {string} [ca]
+ * @property {string} [cert]
+ * @property {string} [key]
+ * @property {string} [tokenFile]
+ */
+
+/** @typedef {Credentials & { endpoints: Endpoint[], usesTls: boolean }} Config */
+/** @typedef {{ name: string, settings: FileSettings }} ConfigFile */
+
+const DEFAULT_ENDPOINT = '127.0.0.1:7600';
+
+/** @type {ConfigFile} */
+const NO_FILE = { name: '', settings: {} };
+
+/**
+ * @param {string | readonly string[] | undefined} givenEndpoints
+ * @param {ClientOptions} options
+ * @returns {Config}
+ */
+function resolveConfig(givenEndpoints, options) {
+  const { env } = process;
+  if (!givenEndpoints && env.LOCKD_BACKEND) {
+    throw new InvalidError('LOCKD_BACKEND is not supported: set LOCKD_ENDPOINTS instead');
   }
-  if (!files.cert !== !files.key) invalid('cert and key must be given together');
-  const nodes = [endpoints ?? file.endpoints ?? '127.0.0.1:7600'].flat().join().split(',').map(parseEndpoint);
-  const tls = Boolean(files.ca || files.cert);
-  if (files.tokenFile && !tls && nodes.some(node => node.remote)) invalid('a token for another host needs TLS: set ca');
-  label ??= `${hostname()}/${process.pid}/${basename(process.argv[1] ?? 'node')}`.replace(/[^ -~]/g, '?').slice(0, 128);
-  if (cluster !== undefined) checkText('cluster', cluster, 64);
-  return { ...files, nodes, tls, cluster, label: checkText('label', label, 128),
-    ttl: checkNumber('ttl', ttl, 500, 86_400_000), timeout: checkNumber('timeout', timeout, 1) };
+  const addresses = givenEndpoints ?? (env.LOCKD_ENDPOINTS || undefined);
+  const given = {
+    ca: resolveFile('ca', options.ca || env.LOCKD_CA),
+    cert: resolveFile('cert', options.cert || env.LOCKD_CERT),
+    key: resolveFile('key', options.key || env.LOCKD_KEY),
+    tokenFile: resolveFile('tokenFile', options.tokenFile || env.LOCKD_TOKEN_FILE),
+  };
+
+  const isComplete = addresses && given.ca && hasIdentity(given);
+  const file = isComplete ? NO_FILE : findFile(options.config);
+  if (!addresses && file.settings.backend) {
+    throw new InvalidError(`${file.name}: backend is not supported: use endpoints`);
+  }
+
+  // Identities are never mixed: the file's token would override a given certificate.
+  const fromFile = credentialsIn(file);
+  const { cert, key, tokenFile } = hasIdentity(given) ? given : fromFile;
+  const ca = given.ca ?? fromFile.ca;
+  const endpoints = parseEndpoints(addresses ?? file.settings.endpoints ?? DEFAULT_ENDPOINT);
+  const usesTls = Boolean(ca || cert);
+  if (Boolean(cert) !== Boolean(key)) {
+    throw new InvalidError('cert and key must be given together');
+  }
+  if (tokenFile && !usesTls && !endpoints.every(isLoopback)) {
+    throw new InvalidError('a token for another host needs TLS: set ca');
+  }
+  return { endpoints, usesTls, ca, cert, key, tokenFile };
 }
 
-function parseEndpoint(text) {
-  const [address, v6, host = v6, port] = /^(?:\[([\w:.%]+)\]|([\w.-]+)):(\d+)$/.exec(text.trim()) ?? [];
-  if (!(port > 0 && port < 65536)) invalid('endpoints must be a list of HOST:PORT');
-  return { address, host, port, remote: !/^(localhost|::1|127(\.(25[0-5]|(2[0-4]|1\d|[1-9])?\d)){3})$/.test(host) };
+/** @param {Credentials} credentials */
+function hasIdentity({ cert, key, tokenFile }) {
+  return Boolean(cert || key || tokenFile);
 }
 
-function find(given) {
+/** @param {Endpoint} endpoint */
+function isLoopback({ host }) {
+  return host === 'localhost' || host === '::1' || (net.isIPv4(host) && host.startsWith('127.'));
+}
+
+/** @param {string | readonly string[]} addresses Each can be a list with commas. */
+function parseEndpoints(addresses) {
+  const list = [addresses].flat().join(',');
+  return list.split(',').map(address => {
+    const endpoint = parseEndpoint(address.trim());
+    if (!endpoint) {
+      throw new InvalidError('endpoints must be a list of HOST:PORT');
+    }
+    return endpoint;
+  });
+}
+
+/**
+ * @param {string} option
+ * @param {string | undefined} name
+ */
+function resolveFile(option, name, directory = '.') {
+  if (!name) {
+    return undefined;
+  }
+  if (typeof name !== 'string' || isSecret(name) || name.includes('\n')) {
+    throw new InvalidError(`${option} must be the name of a file`);
+  }
+  return path.resolve(directory, name);
+}
+
+/**
+ * @param {ConfigFile} file
+ * @returns {Credentials}
+ */
+function credentialsIn({ name, settings }) {
+  const directory = path.dirname(name);
+  return {
+    ca: resolveFile('ca', settings.ca, directory),
+    cert: resolveFile('cert', settings.cert, directory),
+    key: resolveFile('key', settings.key, directory),
+    tokenFile: resolveFile('token-file', settings['token-file'], directory),
+  };
+}
+
+/**
+ * Touches no file after the one that it uses, because a permission model might deny that.
+ * @param {string | undefined} given
+ * @returns {ConfigFile}
+ */
+function findFile(given) {
+  if (given) {
+    return readFile(given) ?? rejectNodeFile(given);
+  }
+  // `lockd serve` reads this variable too.
+  const named = process.env.LOCKD_CONFIG && readFile(process.env.LOCKD_CONFIG);
+  if (named) {
+    return named;
+  }
+  const standard = standardFiles().find(exists);
+  if (!standard) {
+    return NO_FILE;
+  }
+  return readFile(standard) ?? rejectNodeFile(standard);
+}
+
+function standardFiles() {
   const { XDG_CONFIG_HOME: xdg = '', HOME: home = process.env.USERPROFILE } = process.env;
-  const dirs = [isAbsolute(xdg) ? xdg : home && join(home, '.config'), '/etc'].filter(Boolean);
-  const standard = dirs.map(dir => join(dir, 'lockd', 'client.yaml')).find(existsSync);
-  return (given ? read(given) : read(env('config'), true) ?? read(standard)) ?? {};
+  const userDirectory = path.isAbsolute(xdg) ? xdg : home && path.join(home, '.config');
+  const directories = userDirectory ? [userDirectory, '/etc'] : ['/etc'];
+  return directories.map(directory => path.join(directory, 'lockd', 'client.yaml'));
 }
 
-function read(path, skipNodeFile) {
+/**
+ * Fails if a permission model hides the file, which might name another cluster.
+ * @param {string} name
+ */
+function exists(name) {
   try {
-    if (path && statSync(path).isDirectory()) path = join(path, 'client.yaml');
-    const text = path && readFileSync(path, 'utf8').replace(/^\uFEFF/, '');
-    const isNodeFile = /^(node-id|data-dir|listen):/m.test(text) && !/^(endpoints|backend):/m.test(text);
-    return !path || (skipNodeFile && isNodeFile) ? null : { ...parse(text), path }; // nodes use LOCKD_CONFIG too
-  } catch (error) { invalid(`client configuration ${path}: ${error.message}`); }
+    fs.statSync(name);
+    return true;
+  } catch (cause) {
+    if (isDenied(cause)) {
+      const problem = describeReadError(name, cause);
+      const message = `${name}: ${problem}, or set LOCKD_CONFIG=/dev/null to read no file`;
+      throw new InvalidError(message, 'invalid', { cause });
+    }
+    return false;
+  }
 }
 
-/** Parses flat YAML with strings and lists. Errors never quote it: it might hold a secret. */
-function parse(text) {
-  const unquote = item => item.trim().replace(/^"(.*)"$|^'(.*)'$/, (_, a, b) => a ?? b.replaceAll("''", "'"));
-  let file = {}, block; // block is the list that "- item" lines continue
-  for (const [i, line] of text.split(/\r?\n/).entries()) {
-    if (/^\s*(#.*)?$/.test(line) || (line === '---' && !Object.keys(file).length)) continue;
-    const [, key, list, scalar] = LINE.exec(line) ?? [];
-    const fresh = /^(endpoints|backend|ca|cert|key|token-file)$/.test(key) && !(key in file);
-    if (!key && scalar && block) block.push(unquote(scalar));
-    else if (fresh && scalar) file[key] = unquote(scalar);
-    else if (fresh && key === 'endpoints') file[key] = list?.replace(/,\s*$/, '').split(',').map(unquote) ?? [];
-    else invalid(`line ${i + 1}: expected endpoints, ca, cert, key or token-file, each once, in flat YAML`);
-    if (key) block = scalar || list !== undefined ? null : file[key];
+/**
+ * @param {string} name A file, or its directory.
+ * @returns {ConfigFile | undefined} Undefined if the file configures a node.
+ */
+function readFile(name) {
+  if (name === '/dev/null') {
+    return NO_FILE; // even on Windows, and without a permission
   }
-  return file;
+  let bytes;
+  try {
+    if (fs.statSync(name).isDirectory()) {
+      name = path.join(name, 'client.yaml');
+    }
+    bytes = fs.readFileSync(name);
+  } catch (cause) {
+    throw new InvalidError(`${name}: ${describeReadError(name, cause)}`, 'invalid', { cause });
+  }
+  const settings = parseConfigFile(name, bytes);
+  return settings && { name, settings };
 }
+
+/**
+ * @param {string} name
+ * @returns {never}
+ */
+function rejectNodeFile(name) {
+  throw new InvalidError(`${name}: this file configures a node, not a client`);
+}
+
+module.exports = { resolveConfig };

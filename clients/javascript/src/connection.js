@@ -1,36 +1,198 @@
-import { readFileSync } from 'node:fs';
-import http from 'node:http';
-import https from 'node:https';
+// JSON lines to and from one node, over TCP or TLS.
+'use strict';
 
-const parse = text => { try { return JSON.parse(text); } catch { return null; } };
+const { describeReadError, fs, isDenied, messageOf, net, timers, tls } = require('./runtime.js');
+const { MALFORMED, parseObject, parseUpgradeResponse, upgradeRequest } = require('./upgrade.js');
 
-// connect calls upgraded with the ID of the node's cluster, if any, and then receive with each
-// message. Every failure becomes an "error" event, whose status is "retry" unless the node would
-// fail again.
-export function connect(config, { host, port }, upgraded, receive) {
-  let stream, rest = '';
-  const fail = (status, error) => receive({ event: 'error', status, error });
-  const broken = ({ code, message }) =>
-    fail(stream.socket?.authorizationError || /^ERR_(SSL|TLS)_|^EPROTO$/.test(code) ? 'tls' : 'retry', message || code);
-  const refused = (code, body) => (code === 404 ? fail('unsupported', 'the node is too old for this client: upgrade it')
-    : fail(code === 429 || code >= 500 ? 'retry' : body?.code ?? 'forbidden', body?.error ?? `HTTP status ${code}`));
-  const read = chunk => {
-    const lines = (rest + chunk).split('\n');
-    rest = lines.pop();
-    for (const line of lines) receive(parse(line) ?? { event: 'error', status: 'retry', error: 'malformed response' });
+/** @import { Connection, ConnectionHandler, Endpoint, Network } from './cluster.js' */
+/** @import { Config } from './config.js' */
+/** @import { Result } from './protocol.js' */
+
+const TLS_ERROR_CODE = /^ERR_(SSL|TLS)_|^EPROTO$/;
+
+/**
+ * Returns the network of real nodes.
+ * @param {Config} config
+ * @returns {Network}
+ */
+function socketNetwork(config) {
+  return {
+    endpoints: config.endpoints,
+    connect: (endpoint, handler) => new SocketConnection(config, endpoint, handler),
   };
-  try { // credentials are read for each connection, so that they can be rotated
-    const [ca, cert, key, token] = ['ca', 'cert', 'key', 'tokenFile'].map(f => config[f] && readFileSync(config[f]));
-    const headers = { Connection: 'Upgrade', Upgrade: 'lockd' }, tls = { ca, cert, key, rejectUnauthorized: true };
-    if (token) headers.Authorization = `Bearer ${token.toString().trim()}`;
-    stream = (config.tls ? https : http).get({ host, port, path: '/v1/stream', headers, agent: false, ...tls });
-  } catch (error) { queueMicrotask(() => fail('invalid', error.message)); }
-  stream?.on('socket', socket => socket.unref()).on('error', broken).on('response', response => {
-    response.take(16).toArray().then(chunks => refused(response.statusCode, parse(chunks.join(''))), broken);
-  }).on('upgrade', (response, socket) => { // the node sends nothing before open
-    stream = socket.on('error', broken).on('close', () => fail('retry', 'connection closed'));
-    socket.setNoDelay().setEncoding('utf8').on('data', read);
-    upgraded(response.headers['lockd-cluster']);
-  });
-  return { write: text => stream.write(text), destroy: () => stream?.destroy() };
 }
+
+/** @implements {Connection} */
+class SocketConnection {
+  #handler;
+  /** @type {import('node:net').Socket | undefined} */
+  #socket;
+  #isUpgraded = false;
+  /** The incomplete response or line that has arrived. */
+  #input = '';
+  /** The lines of this turn of the event loop. */
+  #output = '';
+
+  /**
+   * @param {Config} config
+   * @param {Endpoint} endpoint
+   * @param {ConnectionHandler} handler
+   */
+  constructor(config, endpoint, handler) {
+    this.#handler = handler;
+    try {
+      this.#dial(config, endpoint);
+    } catch (cause) {
+      const failure = isDenied(cause)
+        ? networkDenied(cause)
+        : { status: 'invalid', error: messageOf(cause), cause };
+      timers.setImmediate(() => this.#fail(failure));
+    }
+  }
+
+  /**
+   * Sends a line. All lines of one turn of the event loop share a system call, and usually a
+   * Raft entry.
+   * @param {string} line
+   */
+  write(line) {
+    if (this.#output === '') {
+      timers.setImmediate(this.#flush);
+    }
+    this.#output += line;
+  }
+
+  destroy() {
+    this.#socket?.destroy();
+  }
+
+  #flush = () => {
+    this.#socket?.write(this.#output);
+    this.#output = '';
+  };
+
+  /**
+   * Reads the credentials for each connection, so that they can be rotated.
+   * @param {Config} config
+   * @param {Endpoint} endpoint
+   */
+  #dial(config, { address, host, port }) {
+    const request = upgradeRequest(address, readToken(config.tokenFile));
+    const socket = config.usesTls ? connectTls(config, host, port) : net.connect({ host, port });
+    this.#socket = socket;
+    socket.unref(); // only a pending call keeps the process alive
+    socket.setEncoding('utf8');
+    // The request has the token, so it waits until the node's certificate is verified.
+    socket.once(config.usesTls ? 'secureConnect' : 'connect', () => {
+      socket.setNoDelay(true);
+      socket.write(request);
+    });
+    socket.on('data', text => this.#read(String(text)));
+    socket.on('error', error => this.#fail(failureOf(socket, error)));
+    socket.on('close', () => this.#fail({ status: 'retry', error: 'connection closed' }));
+  }
+
+  /** @param {string} text */
+  #read(text) {
+    this.#input += text;
+    if (this.#isUpgraded) {
+      this.#readLines();
+    } else {
+      this.#readUpgrade();
+    }
+  }
+
+  #readUpgrade() {
+    const response = parseUpgradeResponse(this.#input);
+    if (response?.refusal) {
+      this.#fail(response.refusal);
+    } else if (response) {
+      this.#input = '';
+      this.#isUpgraded = true;
+      this.#handler.upgraded(response.cluster);
+    }
+  }
+
+  #readLines() {
+    const lines = this.#input.split('\n');
+    this.#input = lines.pop() ?? '';
+    for (const line of lines) {
+      const message = parseObject(line);
+      if (message) {
+        this.#handler.receive(message);
+      } else {
+        this.#fail(MALFORMED);
+      }
+    }
+  }
+
+  /** @param {Result} failure */
+  #fail(failure) {
+    this.#handler.receive({ event: 'error', ...failure });
+  }
+}
+
+/**
+ * @param {Config} config
+ * @param {string} host
+ * @param {number} port
+ */
+function connectTls(config, host, port) {
+  return tls.connect({
+    host,
+    port,
+    servername: net.isIP(host) ? undefined : host,
+    ALPNProtocols: ['http/1.1'],
+    ca: readCredential(config.ca),
+    cert: readCredential(config.cert),
+    key: readCredential(config.key),
+    rejectUnauthorized: true, // whatever NODE_TLS_REJECT_UNAUTHORIZED says
+  });
+}
+
+/** @param {string | undefined} file */
+function readCredential(file) {
+  if (file === undefined) {
+    return undefined;
+  }
+  try {
+    return fs.readFileSync(file, 'utf8');
+  } catch (cause) {
+    throw new Error(`${file}: ${describeReadError(file, cause)}`, { cause });
+  }
+}
+
+/** @param {string | undefined} file */
+function readToken(file) {
+  const token = readCredential(file)?.trim();
+  if (token !== undefined && !/^[!-~]+$/.test(token)) {
+    throw new Error(`${file} must contain one token`);
+  }
+  return token;
+}
+
+/**
+ * Classifies a socket's error. Its status is `retry` unless another attempt would fail too.
+ * @param {import('node:net').Socket} socket
+ * @param {NodeJS.ErrnoException} cause
+ * @returns {Result}
+ */
+function failureOf(socket, cause) {
+  if (isDenied(cause)) {
+    return networkDenied(cause);
+  }
+  const isUnverified = 'authorizationError' in socket && Boolean(socket.authorizationError);
+  const isTlsFailure = isUnverified || TLS_ERROR_CODE.test(cause.code ?? '');
+  return { status: isTlsFailure ? 'tls' : 'retry', error: messageOf(cause), cause };
+}
+
+/**
+ * @param {unknown} cause
+ * @returns {Result}
+ */
+function networkDenied(cause) {
+  const error = 'the permission model denies the connection: pass --allow-net';
+  return { status: 'invalid', error, cause };
+}
+
+module.exports = { socketNetwork };

@@ -1,13 +1,174 @@
-export class LockdError extends Error {
-  name = this.constructor.name;
-  constructor(message, code = new.target.codes?.[0]) { super(message); this.code = code; }
+'use strict';
+
+/** The base class of every error that this package creates. */
+class LockdError extends Error {
+  name = 'LockdError';
+
+  /**
+   * What went wrong, for programs. Unlike the message, it is stable.
+   * @readonly
+   * @type {string}
+   */
+  code;
+
+  /**
+   * @param {string} message
+   * @param {string} code
+   * @param {{ cause?: unknown }} [options]
+   */
+  constructor(message, code, options) {
+    super(message, options);
+    this.code = code;
+  }
 }
-export class ClosedError extends LockdError { static codes = ['closed']; }
-export class DeadlockError extends LockdError { static codes = ['deadlock']; }
-export class ForbiddenError extends LockdError { static codes = ['forbidden', 'unauthenticated', 'tls']; }
-export class InvalidError extends LockdError { static codes = ['invalid', 'wrong_cluster']; }
-export class LockLostError extends LockdError { static codes = ['lost']; }
-export class NotAcquiredError extends LockdError { static codes = ['timeout', 'busy']; }
-export class NotHeldError extends LockdError { static codes = ['not_held']; }
-export class UnavailableError extends LockdError { static codes = ['unavailable']; }
-export class UnsupportedError extends LockdError { static codes = ['unsupported', 'level']; }
+
+/** The client was closed, or the event loop has ended. */
+class ClosedError extends LockdError {
+  name = 'ClosedError';
+
+  /**
+   * @param {string} message
+   * @param {string} [code]
+   * @param {{ cause?: unknown }} [options]
+   */
+  constructor(message, code = 'closed', options) {
+    super(message, code, options);
+  }
+}
+
+/** The wait would never end. Release the outer locks and start over. */
+class DeadlockError extends LockdError {
+  name = 'DeadlockError';
+
+  /**
+   * @param {string} message
+   * @param {string} [code]
+   * @param {{ cause?: unknown }} [options]
+   */
+  constructor(message, code = 'deadlock', options) {
+    super(message, code, options);
+  }
+}
+
+/**
+ * The request is denied (`forbidden`), or every node has rejected the credentials
+ * (`unauthenticated`) or failed TLS verification (`tls`).
+ */
+class ForbiddenError extends LockdError {
+  name = 'ForbiddenError';
+
+  /**
+   * @param {string} message
+   * @param {string} [code]
+   * @param {{ cause?: unknown }} [options]
+   */
+  constructor(message, code = 'forbidden', options) {
+    super(message, code, options);
+  }
+}
+
+/**
+ * An argument or the configuration is wrong (`invalid`), or the nodes belong to another cluster
+ * (`wrong_cluster`). The call had no effect.
+ */
+class InvalidError extends LockdError {
+  name = 'InvalidError';
+
+  /**
+   * @param {string} message
+   * @param {string} [code]
+   * @param {{ cause?: unknown }} [options]
+   */
+  constructor(message, code = 'invalid', options) {
+    super(message, code, options);
+  }
+}
+
+/**
+ * The lease or the max hold has expired, or an operator has released the lock. Recent work might
+ * have overlapped with the next holder's.
+ */
+class LockLostError extends LockdError {
+  name = 'LockLostError';
+
+  /**
+   * @param {string} message
+   * @param {string} [code]
+   * @param {{ cause?: unknown }} [options]
+   */
+  constructor(message, code = 'lost', options) {
+    super(message, code, options);
+  }
+}
+
+/** Another holder has the lock, and the acquire did not wait (`busy`) or timed out (`timeout`). */
+class NotAcquiredError extends LockdError {
+  name = 'NotAcquiredError';
+
+  /**
+   * @param {string} message
+   * @param {string} [code]
+   * @param {{ cause?: unknown }} [options]
+   */
+  constructor(message, code = 'busy', options) {
+    super(message, code, options);
+  }
+}
+
+/** You have already released the grant. */
+class NotHeldError extends LockdError {
+  name = 'NotHeldError';
+
+  /**
+   * @param {string} message
+   * @param {string} [code]
+   * @param {{ cause?: unknown }} [options]
+   */
+  constructor(message, code = 'not_held', options) {
+    super(message, code, options);
+  }
+}
+
+/**
+ * No node responded in time, so the outcome is unknown: the lock might be free. The message has
+ * each node's error.
+ */
+class UnavailableError extends LockdError {
+  name = 'UnavailableError';
+
+  /**
+   * @param {string} message
+   * @param {string} [code]
+   * @param {{ cause?: unknown }} [options]
+   */
+  constructor(message, code = 'unavailable', options) {
+    super(message, code, options);
+  }
+}
+
+/** The nodes are too old (`unsupported`), or their upgrade is not finalized (`level`). */
+class UnsupportedError extends LockdError {
+  name = 'UnsupportedError';
+
+  /**
+   * @param {string} message
+   * @param {string} [code]
+   * @param {{ cause?: unknown }} [options]
+   */
+  constructor(message, code = 'unsupported', options) {
+    super(message, code, options);
+  }
+}
+
+module.exports = {
+  LockdError,
+  ClosedError,
+  DeadlockError,
+  ForbiddenError,
+  InvalidError,
+  LockLostError,
+  NotAcquiredError,
+  NotHeldError,
+  UnavailableError,
+  UnsupportedError,
+};

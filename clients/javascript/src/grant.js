@@ -1,45 +1,257 @@
-import { checkNumber, errorOf, lost } from './check.js';
-import { marginOf } from './lease.js';
+'use strict';
 
-Symbol.asyncDispose ??= Symbol.for('nodejs.asyncDispose'); // as Node 20.4 and later define it
-export const RELEASED = { status: 'not_held', error: 'the lock was released' };
-export const checkMaxHold = (value, ttl) => checkNumber('maxHold', value, marginOf(ttl) + 1, 365 * 86_400_000);
+const { InvalidError } = require('./errors.js');
+const { RELEASED, errorOf, isFromNode, lost } = require('./results.js');
+const { warn } = require('./runtime.js');
+const { StoreQueue } = require('./stores.js');
+const { validateMaxHold, validateValue } = require('./validate.js');
+
+/** @import { Hold } from './holds.js' */
+/** @import { LockSpec, Result } from './protocol.js' */
+/** @import { Session } from './session.js' */
+
 const GONE = lost('the cluster no longer has the grant');
 
-export class Grant {
-  #session; #hold; #ttl; #released = false;
-  constructor(session, hold, ttl, tokens) {
-    [this.#session, this.#hold, this.#ttl] = [session, hold, ttl];
-    [this.token, this.tokens] = [tokens[0][1], Object.fromEntries(tokens)];
+/**
+ * The result of one successful acquire. It ends when you release it, or it is lost. A grant that
+ * has ended never becomes valid again.
+ */
+class Grant {
+  /**
+   * The fencing token of the first lock, which is higher than any earlier holder's. Send it with
+   * every write, so that the resource can reject an older one.
+   * @readonly
+   * @type {bigint}
+   */
+  token;
+
+  #session;
+  #hold;
+  #locks;
+  /** @type {StoreQueue | undefined} */
+  #stores;
+  #isReleased = false;
+  /** @type {(() => void) | undefined} */
+  #onRelease;
+
+  /**
+   * Not public: acquire a lock to get a grant.
+   * @param {Session} session
+   * @param {Hold} hold
+   * @param {LockSpec[]} locks
+   */
+  constructor(session, hold, locks) {
+    this.token = BigInt(hold.tokens[0]);
+    this.#session = session;
+    this.#hold = hold;
+    this.#locks = locks;
   }
 
-  /** Returns the grant's ID in a list, which is empty unless the session holds it. */
-  static idIn(session, grant) { return grant.#session === session && !grant.#ended ? [grant.#hold.id] : []; }
-  get #ended() { return this.#session.holds.check(this.#hold); }
-  check() { if (this.#ended) throw errorOf(this.#ended); }
-  async [Symbol.asyncDispose]() { await this.release(); }
+  /**
+   * The fencing token of each lock, by name.
+   * @returns {Readonly<Record<string, bigint>>}
+   */
+  get tokens() {
+    const { tokens } = this.#hold;
+    return Object.fromEntries(this.#locks.map(({ name }, i) => [name, BigInt(tokens[i])]));
+  }
 
+  /**
+   * Aborts when the grant ends, with the error that `check` then throws. Reading it consults the
+   * clock, but a signal that you stored earlier cannot abort while the event loop is blocked.
+   * @returns {AbortSignal}
+   */
   get signal() {
-    const controller = this.#hold.controller ??= new AbortController();
-    if (this.#ended) controller.abort(errorOf(this.#ended));
+    const ended = this.#ended();
+    const controller = (this.#hold.endController ??= new AbortController());
+    if (ended && !controller.signal.aborted) {
+      controller.abort(errorOf(ended));
+    }
     return controller.signal;
   }
 
-  async extend(maxHold) {
-    const hold = this.#hold, fields = { op: 'extend', grant: hold.id, max_hold_ms: checkMaxHold(maxHold, this.#ttl) };
-    const result = this.#ended ?? await this.#session.call(fields);
-    if (result.status === 'not_held') this.#session.holds.end(hold, GONE);
-    if (this.#ended || result.status !== 'ok') throw errorOf(this.#ended ?? result);
-    hold.until = Math.max(hold.until, result.until_ms ?? 0);
+  /**
+   * Aborts once another request waits for one of the locks, or an operator asks for it. You can
+   * then release at a convenient point, but need not. It does not abort when the grant ends.
+   *
+   * The first read subscribes in the background, and also reports a request that already waits.
+   * @returns {AbortSignal}
+   */
+  get wanted() {
+    if (!this.#hold.wantedController) {
+      this.#hold.wantedController = new AbortController();
+      if (!this.#ended()) {
+        this.#session.send({ op: 'watch', grant: this.#hold.id }, warnIfWatchFailed);
+      }
+    }
+    return this.#hold.wantedController.signal;
   }
 
-  async release() {
-    if (this.#released || this.#ended?.status === 'closed') return true;
-    this.#released = true;
+  /**
+   * Reads the clock, and throws unless the lock is certainly still held. It needs no network, so
+   * call it before each step of your work.
+   * @returns {void}
+   * @throws {LockLostError} Another client might hold the lock.
+   * @throws {NotHeldError | ClosedError} You have released the grant, or closed the client.
+   */
+  check() {
+    const ended = this.#ended();
+    if (ended) {
+      throw errorOf(ended);
+    }
+  }
+
+  /**
+   * Moves the end of the max hold, but never to an earlier time. Without a max hold, it has no
+   * effect. On success the grant is valid.
+   * @param {number} maxHold Milliseconds from now.
+   * @returns {Promise<void>}
+   * @throws {LockLostError | NotHeldError | ClosedError} The grant has ended.
+   * @throws {UnavailableError} The outcome is unknown. The client keeps the earlier end.
+   */
+  async extend(maxHold) {
+    const duration = validateMaxHold(maxHold, this.#session.settings.ttl);
     this.check();
+    const result = await this.#session.call({
+      op: 'extend',
+      grant: this.#hold.id,
+      max_hold_ms: duration,
+    });
+    this.#throwIfFailed(result);
+    this.check();
+    this.#hold.until = Math.max(this.#hold.until, result.until_ms ?? 0);
+  }
+
+  /**
+   * Replaces the lock's value, such as a checkpoint, which later holders read with `lock.load`.
+   * Only an exclusive holder can store, so a delayed call never overwrites a later holder's value.
+   * Values take effect in the order of the calls. Any client that can read the lock can read them.
+   * @param {string | Uint8Array} value At most 4,096 bytes. An empty one deletes the value.
+   * @param {string} [name] Which lock. A grant of several locks needs it.
+   * @returns {Promise<void>}
+   * @throws {LockLostError | NotHeldError | ClosedError} The grant has ended. If it ended during
+   *   the call, the value might have been stored before that.
+   * @throws {UnavailableError} The outcome is unknown. The client keeps trying in the background.
+   * @throws {LockdError} With the code `mode_conflict` or `kind_conflict` if the grant is not
+   *   exclusive, and `limit` if the cluster has no room for the value.
+   */
+  async store(value, name) {
+    if (name === undefined && this.#locks.length === 1) {
+      name = this.#locks[0].name;
+    }
+    if (name === undefined || !this.#locks.some(lock => lock.name === name)) {
+      throw new InvalidError("store needs the name of one of the grant's locks");
+    }
+    const fields = validateValue(value);
+    this.#stores ??= new StoreQueue(this.#session, this.#hold);
+    this.#throwIfFailed(
+      await this.#stores.add({ op: 'store', grant: this.#hold.id, name, ...fields }),
+    );
+  }
+
+  /**
+   * Ends the grant, and resolves once the cluster has confirmed it. Whatever the outcome, the
+   * grant is no longer valid. A second call does nothing, and neither does one after
+   * `client.close()`.
+   * @returns {Promise<void>}
+   * @throws {LockLostError} The grant had been lost, so another holder might have run concurrently.
+   * @throws {UnavailableError} The outcome is unknown. The client keeps trying in the background.
+   */
+  async release() {
+    const failure = await this.#release();
+    if (failure) {
+      throw errorOf(failure);
+    }
+  }
+
+  /**
+   * Releases the grant at the end of an `await using` block, with the errors of `lock.run`.
+   * @returns {Promise<void>}
+   */
+  [Symbol.asyncDispose]() {
+    return Grant.releaseAfterWork(this);
+  }
+
+  /**
+   * Not public. Releases a grant whose work has ended. A release that continues in the background
+   * is no failure here: the work ran under the lock, and an error would make callers repeat it.
+   * @param {Grant} grant
+   * @param {{ cause: unknown }} [errorOptions] Has the work's exception, if any.
+   */
+  static async releaseAfterWork(grant, errorOptions) {
+    const failure = await grant.#release();
+    if (failure && failure.status !== 'unavailable') {
+      throw errorOf(failure, errorOptions);
+    }
+  }
+
+  /**
+   * Not public. Returns the grant's ID if it is valid and belongs to the session.
+   * @param {Session} session
+   * @param {Grant} grant
+   */
+  static idIn(session, grant) {
+    return grant.#session === session && !grant.#ended() ? grant.#hold.id : undefined;
+  }
+
+  /**
+   * Not public. Returns why the grant has ended, if it has.
+   * @param {Grant} grant
+   */
+  static endOf(grant) {
+    return grant.#ended();
+  }
+
+  /**
+   * Not public. Sets the function to call when the holder first releases the grant, even a lost one.
+   * @param {Grant} grant
+   * @param {() => void} listener
+   */
+  static onRelease(grant, listener) {
+    grant.#onRelease = listener;
+  }
+
+  #ended() {
+    return this.#session.holds.check(this.#hold);
+  }
+
+  /** @param {Result} result Of a command that needs the grant. */
+  #throwIfFailed(result) {
+    if (result.status === 'ok') {
+      return;
+    }
+    if (result.status === 'not_held') {
+      this.#session.holds.end(this.#hold, GONE);
+    }
+    throw errorOf(this.#ended() ?? result);
+  }
+
+  /** @returns {Promise<Result | undefined>} Why the release has failed, if it has. */
+  async #release() {
+    if (this.#isReleased) {
+      return undefined;
+    }
+    this.#isReleased = true;
+    const ended = this.#ended();
     this.#session.holds.end(this.#hold, RELEASED);
-    const result = await this.#session.call({ op: 'release', grant: this.#hold.id });
-    if (result.id && result.status !== 'ok') throw errorOf(result.status === 'not_held' ? GONE : result);
-    return result.status === 'ok' || result.status === 'lost'; // an ended session holds nothing
+    this.#onRelease?.();
+    if (ended) {
+      return ended.status === 'closed' ? undefined : ended;
+    }
+    const result = await this.#session.call(this.#hold.releaseCommand());
+    // The grant was valid until now, and a session that has since ended holds nothing.
+    if (result.status === 'ok' || result === this.#session.ended) {
+      return undefined;
+    }
+    return result.status === 'not_held' ? GONE : result;
   }
 }
+
+/** @param {Result} result */
+function warnIfWatchFailed(result) {
+  if (isFromNode(result) && result.status !== 'ok' && result.status !== 'not_held') {
+    warn(`grant.wanted will not abort: ${result.error}`);
+  }
+}
+
+module.exports = { Grant };

@@ -1,55 +1,245 @@
-import { errorOf, lost } from './check.js';
-import { Lease } from './lease.js';
+// The client's own view of which grants are valid.
+'use strict';
 
-/** Holds tracks a session's grants until they end. A hold is a grant's private state. */
-export class Holds {
-  #session; #all = new Map(); #lostEarly = new Map(); #soonest = Infinity; // no max hold ends earlier
-  constructor(session, ttl) { [this.#session, this.lease] = [session, new Lease(ttl)]; }
+const { Lease } = require('./lease.js');
+const { errorOf, lost } = require('./results.js');
 
-  add({ grant: id, until_ms: until = Infinity }, candidacy) {
-    const hold = { id, until, candidacy, delivered: false, ended: this.#session.ended ?? this.#lostEarly.get(id) };
-    if (!hold.ended) this.#all.set(id, hold);
-    this.#soonest = Math.min(this.#soonest, until);
+/** @import { AcquireCommand, Command, Granted, Result } from './protocol.js' */
+
+const MAX_HOLD_EXPIRED = lost('its max hold expired');
+const LEASE_EXPIRED = lost('the session was not renewed in time');
+const FORCED = lost('an operator released it');
+
+/** The state behind a Grant. It exists from the node's response on, before the Grant does. */
+class Hold {
+  /** @readonly */
+  id;
+  /** @readonly */
+  tokens;
+  /** The machine time at which the max hold ends, or Infinity. */
+  until;
+  /** Whether the caller has received the grant. */
+  isDelivered = false;
+  /**
+   * Whether the same owner already held the lock.
+   * @readonly
+   */
+  isReentry;
+  /** @readonly */
+  hasMinHold;
+  /**
+   * Identifies the election and the candidate, if the hold is a term.
+   * @readonly
+   */
+  candidacy;
+  /**
+   * Why the hold has ended. Once set, it never changes.
+   * @type {Result | undefined}
+   */
+  ended;
+  /**
+   * Behind `grant.signal`, from its first use.
+   * @type {AbortController | undefined}
+   */
+  endController;
+  /**
+   * Behind `grant.wanted`, from its first use.
+   * @type {AbortController | undefined}
+   */
+  wantedController;
+
+  /**
+   * @param {AcquireCommand} command
+   * @param {Granted} granted
+   */
+  constructor(command, granted) {
+    this.id = granted.grant;
+    this.tokens = granted.tokens;
+    this.until = granted.until_ms ?? Infinity;
+    this.isReentry = granted.count > 1;
+    this.hasMinHold = command.min_hold_ms !== undefined;
+    this.candidacy = command.owner && `${command.owner}\0${command.locks[0].name}`;
+  }
+
+  /** Whether the release must cancel a min hold, because no work has run under the grant. */
+  get isVoid() {
+    return this.hasMinHold && !this.isDelivered;
+  }
+
+  /** @returns {Command} */
+  releaseCommand() {
+    return { op: 'release', grant: this.id, void: this.isVoid || undefined };
+  }
+}
+
+/** Tracks a session's holds until they end. */
+class Holds {
+  /** @readonly */
+  lease;
+
+  #send;
+  /** @type {Map<string, Hold>} */
+  #active = new Map();
+  /**
+   * Losses of unknown grants. A loss can overtake the response to any request below `nextId`.
+   * @type {Map<string, { reason: Result, nextId: number }>}
+   */
+  #earlyLosses = new Map();
+  /** No max hold ends before this machine time. */
+  #earliestUntil = Infinity;
+
+  /**
+   * @param {number} ttl
+   * @param {(command: Command) => void} send Sends a command in the background.
+   */
+  constructor(ttl, send) {
+    this.lease = new Lease(ttl);
+    this.#send = send;
+  }
+
+  /**
+   * Returns the hold for a response. It might already have ended.
+   * @param {AcquireCommand} command
+   * @param {Granted} granted
+   */
+  add(command, granted) {
+    const hold = new Hold(command, granted);
+    hold.ended = this.#earlyLosses.get(hold.id)?.reason;
+    if (!hold.ended) {
+      this.#active.set(hold.id, hold);
+      this.#earliestUntil = Math.min(this.#earliestUntil, hold.until);
+    }
     return hold;
   }
 
-  /** Reads the clock, and returns why the hold has ended, if it has. */
+  /**
+   * Reads the clock, and drops a delivered hold that has expired.
+   * @param {Hold} hold
+   * @returns {Result | undefined} Why the hold has ended, if it has.
+   */
   check(hold) {
-    if (hold.ended || !hold.delivered || this.lease.covers(hold.until)) return hold.ended;
-    return this.drop(hold, lost(this.lease.covers() ? 'its max hold expired' : 'the session was not renewed in time'));
-  }
-
-  expire() {
-    if (this.lease.covers(this.#soonest)) return;
-    this.#soonest = Infinity;
-    for (const hold of this.#all.values()) if (!this.check(hold)) this.#soonest = Math.min(this.#soonest, hold.until);
-  }
-
-  /** Handles a loss event. It can overtake the response to any request below next. */
-  lose({ grant, status }, next) {
-    const result = { ...lost(status === 'max_hold' ? 'its max hold expired' : 'an operator released it'), next };
-    if (this.#all.has(grant)) this.end(this.#all.get(grant), result); else this.#lostEarly.set(grant, result);
-  }
-
-  /** Ends a hold and releases it in the background, because the session might still be open. */
-  drop(hold, result) {
-    if (!hold.ended && !this.#session.ended) this.#session.send({ fields: { op: 'release', grant: hold.id } });
-    return this.end(hold, result);
-  }
-
-  end(hold, result) {
-    this.#all.delete(hold.id);
-    hold.ended ??= result;
-    hold.controller?.abort(errorOf(hold.ended));
+    if (!hold.ended && hold.isDelivered && !this.lease.covers(hold.until)) {
+      this.drop(hold, this.lease.covers() ? MAX_HOLD_EXPIRED : LEASE_EXPIRED);
+    }
     return hold.ended;
   }
 
+  /** Checks every hold, unless none can have expired. */
+  checkAll() {
+    if (this.lease.covers(this.#earliestUntil)) {
+      return;
+    }
+    this.#earliestUntil = Infinity;
+    for (const hold of this.#active.values()) {
+      if (!this.check(hold)) {
+        this.#earliestUntil = Math.min(this.#earliestUntil, hold.until);
+      }
+    }
+  }
+
+  /**
+   * Extends the lease: see Lease.credit.
+   * @param {number} sent
+   * @param {number} at
+   */
   credit(sent, at) {
-    this.expire(); // an expired grant never becomes valid again
+    this.checkAll(); // an expired grant must never become valid again
     this.lease.credit(sent, at);
   }
 
-  endAll(result) { this.#all.forEach(hold => this.check(hold) ?? this.end(hold, result)); }
-  prune(mark) { this.#lostEarly.forEach(({ next }, grant) => mark >= next && this.#lostEarly.delete(grant)); }
-  leads(candidacy) { return [...this.#all.values()].some(hold => hold.candidacy === candidacy && !this.check(hold)); }
+  /**
+   * Ends a hold, and notifies its holder.
+   * @param {Hold} hold
+   * @param {Result} reason
+   */
+  end(hold, reason) {
+    if (hold.ended) {
+      return;
+    }
+    hold.ended = reason;
+    this.#active.delete(hold.id);
+    hold.endController?.abort(errorOf(reason));
+  }
+
+  /**
+   * Ends a hold, and releases it in the background, because the session might still be open.
+   * @param {Hold} hold
+   * @param {Result} reason
+   */
+  drop(hold, reason) {
+    if (hold.ended) {
+      return;
+    }
+    this.end(hold, reason);
+    this.#send(hold.releaseCommand());
+  }
+
+  /**
+   * Ends all holds with the session. One that had already expired is still reported as lost.
+   * @param {Result} reason
+   */
+  endAll(reason) {
+    for (const hold of this.#active.values()) {
+      this.check(hold);
+      this.end(hold, reason);
+    }
+  }
+
+  /** Returns the releases that would cancel the min holds of undelivered grants. */
+  voidReleases() {
+    return [...this.#active.values()]
+      .filter(hold => hold.isVoid)
+      .map(hold => hold.releaseCommand());
+  }
+
+  /**
+   * Handles the event `lost`.
+   * @param {{ grant: string, status: string }} event
+   * @param {number} nextId The ID of the session's next request.
+   */
+  lose({ grant, status }, nextId) {
+    const reason = status === 'max_hold' ? MAX_HOLD_EXPIRED : FORCED;
+    const hold = this.#active.get(grant);
+    if (hold) {
+      this.end(hold, reason);
+    } else {
+      this.#earlyLosses.set(grant, { reason, nextId });
+    }
+  }
+
+  /**
+   * Forgets the losses whose grants can no longer arrive.
+   * @param {number} mark The lowest ID without a response.
+   */
+  forgetLosses(mark) {
+    for (const [grant, { nextId }] of this.#earlyLosses) {
+      if (mark >= nextId) {
+        this.#earlyLosses.delete(grant);
+      }
+    }
+  }
+
+  /**
+   * Handles the event `wanted`.
+   * @param {{ grant: string }} event
+   */
+  want({ grant }) {
+    const reason = { status: 'wanted', error: 'another request waits for the lock' };
+    this.#active.get(grant)?.wantedController?.abort(errorOf(reason));
+  }
+
+  /**
+   * Reports whether the candidate of a reentrant grant already leads through this session.
+   * @param {Hold} reentry
+   */
+  leads({ candidacy }) {
+    for (const hold of this.#active.values()) {
+      if (candidacy && hold.candidacy === candidacy && !hold.isReentry && !this.check(hold)) {
+        return true;
+      }
+    }
+    return false;
+  }
 }
+
+module.exports = { Hold, Holds };

@@ -1,3 +1,60 @@
-export { Client } from './client.js';
-export { LockManager } from './manager.js';
-export * from './errors.js';
+// Distributed locks, semaphores and leader election with leases and fencing tokens.
+//
+// A call passes through these modules, from the API down to the socket:
+//
+//   client, lock, grant, manager   the public classes, which validate arguments
+//   acquire                        turns one acquire into requests, and delivers only valid grants
+//   session                        sends requests until they have a result, and renews itself
+//   holds, lease, clock            decide locally whether a grant is still valid
+//   requests                       numbers requests, so that a retry executes only once
+//   link, cluster                  fail over between the nodes of one cluster
+//   connection, upgrade            JSON lines over TCP or TLS
+//
+// The manual is docs/guide/javascript.md, and the protocol is docs/reference/client-protocol.md.
+
+/// <reference lib="esnext.disposable" preserve="true" />
+'use strict';
+
+const { Client } = require('./client.js');
+const {
+  LockdError,
+  ClosedError,
+  DeadlockError,
+  ForbiddenError,
+  InvalidError,
+  LockLostError,
+  NotAcquiredError,
+  NotHeldError,
+  UnavailableError,
+  UnsupportedError,
+} = require('./errors.js');
+const { LockManager } = require('./manager.js');
+
+/** @typedef {import('./acquire.js').AcquireOptions} AcquireOptions */
+/** @typedef {import('./settings.js').AcquireReport} AcquireReport */
+/** @typedef {import('./settings.js').ClientOptions} ClientOptions */
+/** @typedef {import('./lock.js').Election} Election */
+/** @typedef {import('./grant.js').Grant} Grant */
+/** @typedef {import('./lock.js').Lock} Lock */
+/** @typedef {import('./client.js').LockOptions} LockOptions */
+/** @typedef {import('./manager.js').ManagerStats} ManagerStats */
+/** @typedef {import('./lock.js').ReadWriteLock} ReadWriteLock */
+/**
+ * @template [Value=string]
+ * @typedef {import('./lock.js').Stored<Value>} Stored
+ */
+
+module.exports = {
+  Client,
+  LockManager,
+  LockdError,
+  ClosedError,
+  DeadlockError,
+  ForbiddenError,
+  InvalidError,
+  LockLostError,
+  NotAcquiredError,
+  NotHeldError,
+  UnavailableError,
+  UnsupportedError,
+};

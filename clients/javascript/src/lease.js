@@ -1,35 +1,57 @@
-import os from 'node:os';
+// The local lease, as docs/reference/client-protocol.md defines it. Times are in milliseconds.
+'use strict';
 
-let ahead = 0, lastRead = { running: -Infinity, wall: 0 }; // the uptime's lead over performance.now()
+const { now } = require('./clock.js');
 
-// now returns monotonic milliseconds that include system sleep, which performance.now() omits on
-// Linux. The uptime includes it, but costs a file read: the wall clock hints when to read it again.
-export function now() {
-  const running = performance.now(), wall = Date.now();
-  if (process.platform === 'linux' && Math.max(running - lastRead.running, Math.abs(wall - lastRead.wall)) >= 10) {
-    ahead = Math.max(ahead, os.uptime() * 1000 - performance.now());
-    lastRead = { running, wall };
-  }
-  return performance.now() + ahead;
+/**
+ * Returns how long before the cluster the client gives up a lock: the time to act after a check.
+ * @param {number} ttl
+ */
+function marginOf(ttl) {
+  return Math.max(ttl / 10, 200);
 }
 
-export const marginOf = ttl => Math.max(ttl / 10, 200); // time to act after a check
-const discount = machineTime => machineTime - machineTime / 1024; // clocks drift
+/**
+ * Allows for clocks that drift apart.
+ * @param {number} machineTime
+ */
+function discount(machineTime) {
+  return machineTime - machineTime / 1024;
+}
 
-/** A Lease bounds the cluster's machine time by the local clock: see docs/reference/client-protocol.md. */
-export class Lease {
-  #ttl; #offset = -Infinity; #ends = 0;
-  constructor(ttl) { this.#ttl = ttl; }
+/** Bounds the cluster's machine time by the local clock, without asking a node. */
+class Lease {
+  #ttl;
+  /** Machine time t is certainly in the future until the local time #offset + discount(t). */
+  #offset = -Infinity;
+  /** The machine time until which the session is certainly open. */
+  #ends = 0;
 
-  /** Records that a request first sent at local time sent was applied at machine time at. */
+  /** @param {number} ttl */
+  constructor(ttl) {
+    this.#ttl = ttl;
+  }
+
+  /**
+   * Records that a request has renewed the session. The lease counts from the request's first
+   * attempt, because a response can be delayed for longer than the TTL.
+   * @param {number} sent The local time of the first attempt.
+   * @param {number} at The machine time at which the request was applied.
+   */
   credit(sent, at) {
     // fault:javascript-lease-from-response sent -> now()
     this.#offset = Math.max(this.#offset, sent - discount(at));
     this.#ends = Math.max(this.#ends, at + this.#ttl);
   }
 
-  /** Reports whether the session is certainly open, and machine time certainly before until. */
+  /**
+   * Reads the clock, and reports whether the session is certainly open.
+   * @param {number} [until] A machine time that must also be certainly in the future.
+   */
   covers(until = Infinity) {
-    return now() < this.#offset + discount(Math.min(this.#ends, until)) - marginOf(this.#ttl);
+    const end = this.#offset + discount(Math.min(this.#ends, until));
+    return now() < end - marginOf(this.#ttl);
   }
 }
+
+module.exports = { Lease, marginOf };

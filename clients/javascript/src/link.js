@@ -1,71 +1,199 @@
-import { chooseCluster } from './cluster.js';
-import { connect } from './connection.js';
+// Failover between nodes. Times are in milliseconds, on the session's awake clock.
+'use strict';
 
-const PAUSE = 100; // after every node has failed
-// Opening takes two commits, which slow disks stretch. A node that hangs delays recovery this long.
-const patienceMax = ttl => Math.min(Math.max(ttl / 3, 4000), 16_000);
+const { timers } = require('./runtime.js');
 
-/** A Link keeps a session connected, to each node in turn. It uses the session's awake clock. */
-export class Link {
-  ready = false; // the node serves the session
-  #config; #session; #connection; #timer; #dialed; #patience; #patienceMin; #turn = 0;
-  #round = []; #errors = new Map(); // failures in this round of all nodes, and since the last response
-  constructor(config, session) {
-    this.#config = config;
-    this.#session = session;
-    this.#patience = this.#patienceMin = Math.min(Math.max(config.ttl / 6, 250), 2000);
+/** @import { Cluster, Connection, Endpoint } from './cluster.js' */
+/** @import { Message, Result } from './protocol.js' */
+
+/**
+ * What a link needs from its session.
+ * @typedef {object} LinkOwner
+ * @property {number} awake A clock that stops while the event loop is blocked.
+ * @property {() => string} openLine Returns the first line for a connection.
+ * @property {(message: Message) => void} receive
+ * @property {(failure: Result) => void} rejected Every node has refused the session for good.
+ */
+
+/** The mean pause after every node has failed. */
+const ROUND_PAUSE = 100;
+
+/** @type {Result} */
+const NO_RESPONSE = { status: 'retry', error: 'no response' };
+
+/** Keeps a session connected, to each node in turn. */
+class Link {
+  /** Whether the current node serves the session, so that requests can be written. */
+  isReady = false;
+
+  #cluster;
+  #owner;
+  /** @type {Connection | undefined} */
+  #connection;
+  /** @type {NodeJS.Timeout | undefined} */
+  #redialTimer;
+  #dialed = 0;
+  #endpointIndex = 0;
+
+  /** How long a node may take to respond. It grows while every node is slow. */
+  #timeout;
+  #timeoutMin;
+  #timeoutMax;
+
+  /**
+   * The failures in the current round through all nodes.
+   * @type {Result[]}
+   */
+  #round = [];
+  /**
+   * Each address's latest failure since the last response.
+   * @type {Map<string, Result>}
+   */
+  #failures = new Map();
+
+  /**
+   * Starts to connect.
+   * @param {Cluster} cluster
+   * @param {number} ttl
+   * @param {LinkOwner} owner
+   */
+  constructor(cluster, ttl, owner) {
+    this.#cluster = cluster;
+    this.#owner = owner;
+    this.#timeoutMin = clamp(ttl / 6, 250, 2000);
+    // Opening takes two commits, which slow disks stretch. A hung node delays recovery this long.
+    this.#timeoutMax = clamp(ttl / 3, 4000, 16_000);
+    this.#timeout = this.#timeoutMin;
     this.#dial();
   }
 
-  get problems() { return [...this.#errors.values()].join('; ') || 'no response'; }
-  write(text) { if (this.ready && text) this.#connection.write(text); }
+  /**
+   * Sends a line, or drops it if no node is ready. The session resends after the next `opened`.
+   * @param {string} line
+   */
+  write(line) {
+    if (this.isReady) {
+      this.#connection?.write(line);
+    }
+  }
 
-  /** Records a response. Only a fast one resets the patience, because the cluster might be slow. */
+  /**
+   * Records a response. Only a fast one resets the timeout, because the cluster might be slow.
+   * @param {number} written When its request was written to this connection.
+   */
   responded(written) {
-    if (this.#errors.size) [this.#round, this.#errors] = [[], new Map()];
-    if (this.#session.awake - written < this.#patienceMin / 2) this.#patience = this.#patienceMin;
+    if (this.#failures.size > 0) {
+      this.#failures.clear();
+      this.#round = [];
+    }
+    if (this.#owner.awake - written < this.#timeoutMin / 2) {
+      this.#timeout = this.#timeoutMin;
+    }
   }
 
-  /** Moves on if the node is slow to connect, or to respond to the request written at oldest. */
-  watch(oldest) {
-    const waited = this.#session.awake - (this.ready ? oldest : this.#dialed);
-    if (this.#connection && waited > this.#patience) this.fail({ status: 'retry', error: 'no response', slow: true });
+  /**
+   * Moves on if the node is slow to connect or to respond.
+   * @param {number} oldest When the oldest request without a response was written, or Infinity.
+   */
+  checkTimeout(oldest) {
+    const waited = this.#owner.awake - (this.isReady ? oldest : this.#dialed);
+    if (this.#connection && waited > this.#timeout) {
+      this.fail(NO_RESPONSE);
+    }
   }
 
-  /** Connects to the next node. A round of only permanent failures is reported to the session. */
-  fail(result) {
-    const { nodes, ttl } = this.#config, { address } = nodes[this.#turn++ % nodes.length];
-    const round = this.#round.push(result) === nodes.length ? this.#round.splice(0) : null;
-    this.#errors.set(address, `${address}: ${result.error.trim()}`);
+  /**
+   * Gives up the current node, and connects to the next.
+   * @param {Result} failure
+   */
+  fail(failure) {
+    const { endpoints } = this.#cluster.network;
+    this.#failures.set(endpoints[this.#endpointIndex].address, failure);
+    this.#endpointIndex = (this.#endpointIndex + 1) % endpoints.length;
+    this.#round.push(failure);
     this.close();
-    this.#timer = setTimeout(() => this.#dial(), round ? PAUSE * (0.5 + Math.random()) : 0).unref();
-    if (round?.some(failure => failure.slow)) this.#patience = Math.min(2 * this.#patience, patienceMax(ttl));
-    if (!round || round.some(failure => failure.status === 'retry')) return;
-    const { status } = round.find(failure => failure.status !== 'unsupported') ?? result;
-    this.#session.rejected({ status, error: this.problems });
+
+    const isRoundComplete = this.#round.length === endpoints.length;
+    const pause = isRoundComplete ? ROUND_PAUSE * (0.5 + Math.random()) : 0;
+    this.#redialTimer = timers.setTimeout(() => this.#dial(), pause).unref();
+    if (isRoundComplete) {
+      this.#endRound();
+    }
+  }
+
+  /**
+   * Describes each node's latest failure.
+   * @returns {{ error: string, cause: unknown }}
+   */
+  describeFailures() {
+    const failures = [...this.#failures];
+    const errors = failures.map(([address, { error }]) => `${address}: ${error?.trim()}`);
+    return {
+      error: errors.join('; ') || 'no response',
+      cause: failures.map(([, { cause }]) => cause).find(Boolean),
+    };
   }
 
   close() {
-    clearTimeout(this.#timer);
+    timers.clearTimeout(this.#redialTimer);
     this.#connection?.destroy();
-    [this.#connection, this.ready] = [null, false];
+    this.#connection = undefined;
+    this.isReady = false;
+  }
+
+  #endRound() {
+    const round = this.#round;
+    this.#round = [];
+    if (round.includes(NO_RESPONSE)) {
+      this.#timeout = Math.min(2 * this.#timeout, this.#timeoutMax);
+    }
+    if (round.every(({ status }) => status !== 'retry')) {
+      // During an upgrade, a new node's reason is more useful than an old node's.
+      const { status } = round.find(failure => failure.status !== 'unsupported') ?? round[0];
+      this.#owner.rejected({ status, ...this.describeFailures() });
+    }
   }
 
   #dial() {
-    const node = this.#config.nodes[this.#turn % this.#config.nodes.length];
-    const receive = message => connection === this.#connection && this.#session.receive(message);
-    const connection = connect(this.#config, node, cluster => this.#open(connection, node, cluster), receive);
-    [this.#connection, this.#dialed] = [connection, this.#session.awake];
+    const { network } = this.#cluster;
+    const endpoint = network.endpoints[this.#endpointIndex];
+    const connection = network.connect(endpoint, {
+      upgraded: clusterId => this.#open(connection, endpoint, clusterId),
+      receive: message => {
+        if (connection === this.#connection) {
+          this.#owner.receive(message);
+        }
+      },
+    });
+    this.#connection = connection;
+    this.#dialed = this.#owner.awake;
   }
 
-  async #open(connection, node, cluster) {
-    if (!this.#config.cluster && this.#config.nodes.length > 1) {
-      this.#dialed = Infinity; // the wait for other nodes is not this one's fault
-      const chosen = await chooseCluster(this.#config, node, cluster);
-      this.#config.cluster ??= chosen;
-      if (connection !== this.#connection) return;
-      this.#dialed = this.#session.awake;
+  /**
+   * @param {Connection} connection
+   * @param {Endpoint} endpoint
+   * @param {string | undefined} clusterId
+   */
+  async #open(connection, endpoint, clusterId) {
+    if (this.#cluster.needsSurvey) {
+      this.#dialed = Infinity; // the wait for the other nodes is not this one's fault
+      await this.#cluster.survey(endpoint, clusterId);
+      if (connection !== this.#connection) {
+        return;
+      }
+      this.#dialed = this.#owner.awake;
     }
-    connection.write(this.#session.openLine());
+    connection.write(this.#owner.openLine());
   }
 }
+
+/**
+ * @param {number} value
+ * @param {number} min
+ * @param {number} max
+ */
+function clamp(value, min, max) {
+  return Math.min(Math.max(value, min), max);
+}
+
+module.exports = { Link };

@@ -1,42 +1,271 @@
-import { acquire } from './acquire.js';
-import { errorOf, invalid } from './check.js';
-import { NotAcquiredError } from './errors.js';
+'use strict';
 
-/** A Lock describes what to acquire, also for a semaphore or an election. It has no state. */
-export class Lock {
-  #core; #fields;
-  constructor(core, fields) { [this.#core, this.#fields] = [core, fields]; }
+const { Acquisition } = require('./acquire.js');
+const { InvalidError } = require('./errors.js');
+const { Grant } = require('./grant.js');
+const { LIMITS } = require('./protocol.js');
+const { errorOf } = require('./results.js');
 
-  /** Returns a Lock for all the locks together, with their shortest max hold. */
-  static all(locks) {
-    const isMixed = locks.some(lock => lock.#core !== locks[0].#core || lock.#fields.owner);
-    if (isMixed || !locks.length || locks.length > 64) invalid('give 1 to 64 locks of one client, and no election');
-    const [max_hold_ms] = locks.flatMap(lock => lock.#fields.max_hold_ms ?? []).sort((a, b) => a - b);
-    return new Lock(locks[0].#core, { locks: locks.flatMap(lock => lock.#fields.locks), max_hold_ms });
+/** @import { AcquireOptions, Target } from './acquire.js' */
+/** @import { Core } from './core.js' */
+
+/**
+ * A value that a holder has stored with a lock.
+ * @template [Value=string]
+ * @typedef {object} Stored
+ * @property {Value} value
+ * @property {bigint} token The fencing token of the grant that stored it.
+ * @property {number} age Milliseconds since it was stored.
+ */
+
+/**
+ * A mutex, one side of a read-write lock, or some permits of a semaphore. It has no state: every
+ * acquire is a separate owner with its own grant, so tasks can share a Lock, and exclude each
+ * other. It is not reentrant.
+ */
+class Lock {
+  #core;
+  #target;
+
+  /**
+   * Not public: get a lock from a client.
+   * @param {Core} core
+   * @param {Target} target
+   */
+  constructor(core, target) {
+    this.#core = core;
+    this.#target = target;
   }
 
-  acquire(options) { return acquire(this.#core, this.#fields, options); }
-  campaign(options) { return this.acquire(options); }
-  tryAcquire(options = {}) {
-    return this.acquire(options === Object(options) ? { ...options, timeout: options.timeout ?? 0 } : options)
-      .catch(error => (error instanceof NotAcquiredError ? null : Promise.reject(error)));
-  }
-
-  async run(work, options) {
-    const grant = await this.acquire(options);
-    try { return await work(grant); } finally { await grant.release(); }
-  }
-
-  async isLocked() {
-    const { blocker, holders, limit } = await this.#read();
-    return Boolean(blocker) || holders.reduce((n, h) => n + (h.permits || 1), 0) >= (limit || 1);
-  }
-
-  async leader() { return (await this.#read()).holders.find(holder => holder.mode === 'exclusive')?.owner || null; }
-  async #read() {
-    const result = await this.#core.currentSession().call({ op: 'inspect', name: this.#fields.locks[0].name });
-    if (result.status === 'ok') return result.lock;
-    if (result.status === 'lost') return this.#read(); // in a new session
+  /**
+   * Waits in the lock's FIFO queue, indefinitely by default, and resolves to a valid grant. If it
+   * rejects, the client withdraws the request, so you have nothing to release.
+   * @param {AcquireOptions} [options]
+   * @returns {Promise<Grant>}
+   * @throws {NotAcquiredError} Another holder has the lock, and the timeout has passed.
+   * @throws {UnavailableError} No node responded in time, so the lock might be free.
+   * @throws {DeadlockError} The wait would never end: see the option `within`.
+   * @throws {LockLostError} The grant ended before it could be used.
+   */
+  async acquire(options = {}) {
+    const result = await new Acquisition(this.#core, this.#target, options, Infinity).run();
+    if (result instanceof Grant) {
+      return result;
+    }
     throw errorOf(result);
   }
+
+  /**
+   * Is like `acquire`, but does not wait by default, and resolves to null instead of rejecting with
+   * NotAcquiredError. Null always means that another holder has the lock.
+   * @param {AcquireOptions} [options]
+   * @returns {Promise<Grant | null>}
+   * @throws {UnavailableError} No node responded in time, so the lock might be free.
+   */
+  async tryAcquire(options = {}) {
+    const result = await new Acquisition(this.#core, this.#target, options, 0).run();
+    return result instanceof Grant ? result : null;
+  }
+
+  /**
+   * Acquires the lock, calls `work`, releases the lock, and settles as `work` did. It also has the
+   * errors of `acquire`. If no node confirms the release in time, that continues in the background.
+   * @template Value
+   * @param {(grant: Grant) => Value} work
+   * @param {AcquireOptions} [options]
+   * @returns {Promise<Awaited<Value>>}
+   * @throws {LockLostError} The lock was lost during the work. If `work` threw, `cause` has that.
+   */
+  async run(work, options) {
+    if (typeof work !== 'function') {
+      throw new InvalidError('run needs a function');
+    }
+    const grant = await this.acquire(options);
+    let value;
+    try {
+      value = await work(grant);
+    } catch (cause) {
+      await Grant.releaseAfterWork(grant, { cause });
+      throw cause;
+    }
+    await Grant.releaseAfterWork(grant);
+    return value;
+  }
+
+  /**
+   * Reports whether any client, including this one, holds or blocks the lock, or all permits of a
+   * semaphore. The result can be stale when it arrives: to take a free lock, use `tryAcquire`.
+   * @returns {Promise<boolean>}
+   * @throws {UnavailableError} No node responded in time.
+   */
+  async isLocked() {
+    const { blocker, holders, limit } = await this.#inspect();
+    const used = holders.reduce((sum, { permits }) => sum + (permits || 1), 0);
+    return Boolean(blocker) || used >= (limit || 1);
+  }
+
+  /**
+   * Reads the string that a holder has stored with `grant.store`, whoever holds the lock now.
+   * @returns {Promise<Stored | null>} Null if there is no value.
+   * @throws {InvalidError} The value is not UTF-8: use `loadBytes`.
+   * @throws {UnavailableError} No node responded in time.
+   */
+  async load() {
+    const { stored } = await this.#inspect();
+    if (stored?.value_base64) {
+      throw new InvalidError('the stored value is not UTF-8: use loadBytes');
+    }
+    if (!stored?.value) {
+      return null;
+    }
+    return { value: stored.value, token: BigInt(stored.token), age: stored.age_ms };
+  }
+
+  /**
+   * Is like `load`, for a value of arbitrary bytes.
+   * @returns {Promise<Stored<Uint8Array> | null>} Null if there is no value.
+   * @throws {UnavailableError} No node responded in time.
+   */
+  async loadBytes() {
+    const { stored } = await this.#inspect();
+    const bytes = stored?.value_base64
+      ? Buffer.from(stored.value_base64, 'base64')
+      : Buffer.from(stored?.value ?? '');
+    if (!stored || bytes.length === 0) {
+      return null;
+    }
+    return { value: new Uint8Array(bytes), token: BigInt(stored.token), age: stored.age_ms };
+  }
+
+  /**
+   * Not public. Returns a Lock for all the locks together, with their shortest max hold and their
+   * longest min hold.
+   * @param {Lock[]} locks
+   */
+  static combine(locks) {
+    const isMixed = locks.some(lock => lock.#core !== locks[0].#core || lock instanceof Election);
+    if (isMixed || locks.length === 0 || locks.length > LIMITS.locks) {
+      throw new InvalidError(`give 1 to ${LIMITS.locks} locks of one client, and no election`);
+    }
+    const targets = locks.map(lock => lock.#target);
+    /** @param {'who' | 'why'} option */
+    const common = option => {
+      const [value, ...others] = new Set(targets.flatMap(target => target[option] ?? []));
+      if (others.length > 0) {
+        throw new InvalidError(`locks that are acquired together must agree on ${option}`);
+      }
+      return value;
+    };
+    const maxHolds = targets.flatMap(({ maxHold }) => maxHold ?? []);
+    const minHolds = targets.flatMap(({ minHold }) => minHold ?? []);
+    return new Lock(locks[0].#core, {
+      locks: targets.flatMap(target => target.locks),
+      maxHold: maxHolds.length > 0 ? Math.min(...maxHolds) : undefined,
+      minHold: minHolds.length > 0 ? Math.max(...minHolds) : undefined,
+      who: common('who'),
+      why: common('why'),
+    });
+  }
+
+  /**
+   * Not public. Returns the lock's name.
+   * @param {Lock} lock
+   */
+  static nameOf(lock) {
+    return lock.#target.locks[0].name;
+  }
+
+  #inspect() {
+    return this.#core.inspect(Lock.nameOf(this));
+  }
 }
+
+/** A lock that readers share, and that a writer holds alone. Both wait in one FIFO queue. */
+class ReadWriteLock {
+  /**
+   * The lock for readers.
+   * @readonly
+   * @type {Lock}
+   */
+  read;
+
+  /**
+   * The lock for a writer.
+   * @readonly
+   * @type {Lock}
+   */
+  write;
+
+  /**
+   * Not public: use `client.rwlock`.
+   * @param {Lock} read
+   * @param {Lock} write
+   */
+  constructor(read, write) {
+    this.read = read;
+    this.write = write;
+  }
+
+  /**
+   * Is short for `read.acquire`. Release the grant to stop reading.
+   * @param {AcquireOptions} [options]
+   * @returns {Promise<Grant>}
+   */
+  acquireRead(options) {
+    return this.read.acquire(options);
+  }
+
+  /**
+   * Is short for `write.acquire`. Release the grant to stop writing.
+   * @param {AcquireOptions} [options]
+   * @returns {Promise<Grant>}
+   */
+  acquireWrite(options) {
+    return this.write.acquire(options);
+  }
+
+  /**
+   * Reports whether any reader or writer holds the lock: see `Lock.isLocked`.
+   * @returns {Promise<boolean>}
+   */
+  isLocked() {
+    return this.write.isLocked();
+  }
+}
+
+/** One candidate's view of an election: a lock whose holder is the leader. */
+class Election extends Lock {
+  #core;
+
+  /**
+   * Not public: use `client.election`.
+   * @param {Core} core
+   * @param {Target} target
+   */
+  constructor(core, target) {
+    super(core, target);
+    this.#core = core;
+  }
+
+  /**
+   * Waits until this candidate leads, like `acquire`. Release the grant to resign.
+   * @param {AcquireOptions} [options]
+   * @returns {Promise<Grant>}
+   * @throws {LockdError} With the code `leading` if the candidate already leads through this client.
+   */
+  campaign(options) {
+    return this.acquire(options);
+  }
+
+  /**
+   * Resolves to the leading candidate, or to null. The result can be stale when it arrives.
+   * @returns {Promise<string | null>}
+   * @throws {UnavailableError} No node responded in time.
+   */
+  async leader() {
+    const { holders } = await this.#core.inspect(Lock.nameOf(this));
+    return holders.find(({ mode }) => mode === 'exclusive')?.owner || null;
+  }
+}
+
+module.exports = { Election, Lock, ReadWriteLock };

@@ -1,175 +1,382 @@
-import { lost } from './check.js';
-import { Holds } from './holds.js';
-import { now } from './lease.js';
-import { Link } from './link.js';
-import { newSecret } from './unique.js';
+// A session owns a client's locks, and ends unless it is renewed. Times are in milliseconds.
+'use strict';
 
-const WINDOW = 1024, EXIT_TIMEOUT = 2000;
-const TICK = 50; // one timer serves all deadlines and abort signals, well within the safety margin
-const sessions = new Set();
-process.on('beforeExit', () => sessions.forEach(session => session.close('the event loop has ended', EXIT_TIMEOUT)));
+const { now } = require('./clock.js');
+const { cancelCloseAtExit, closeAtExit } = require('./exit.js');
+const { Holds } = require('./holds.js');
+const { Link } = require('./link.js');
+const { Request, RequestWindow } = require('./requests.js');
+const { isBusy, isFromNode, lost } = require('./results.js');
+const { timers } = require('./runtime.js');
+const { newSecret } = require('./unique.js');
 
-/** A Session sends requests until they have a result, and renews itself: see docs/reference/client-protocol.md. */
-export class Session {
-  holds; ended; // ended is the result of every further call
-  awake = 0; // a clock that stops while the event loop is blocked, which is no node's fault
-  #config; #link; #timer; #id; #secret = newSecret(); #next = 1; #mark = 1; #seen = 0;
-  #stamp; // the highest so far, by which the cluster notices that its disks were rolled back
-  #backlog = new Set(); #pending = new Map(); #queued = new Map(); // the stages of a request
-  #calls = new Set(); #renewal; #renewed = now(); #ticked = now(); #flushing = false;
-  constructor(config) {
-    this.#config = config;
-    this.holds = new Holds(this, config.ttl);
-    this.#link = new Link(config, this);
-    this.#timer = setInterval(() => this.#tick(), TICK).unref();
-    sessions.add(this);
+/** @import { Cluster } from './cluster.js' */
+/** @import { Command, Granted, Message, OpenCommand, Result } from './protocol.js' */
+/** @import { Settings } from './settings.js' */
+
+/**
+ * How long a caller waits: until the deadline, and then for the grace period.
+ * @typedef {object} CallOptions
+ * @property {number} [deadline] A local time. By default, the grace period starts immediately.
+ * @property {number} [grace] On the awake clock. The default is the client's timeout.
+ * @property {AbortSignal} [signal] Ends the wait early.
+ * @property {() => void} [onQueued] Called if an acquire has to wait in the lock's queue.
+ */
+
+/**
+ * A caller that waits for a request.
+ * @typedef {object} Call
+ * @property {CallOptions} options
+ * @property {number} began On the awake clock.
+ * @property {number} graceLeft
+ */
+
+/** One timer serves all deadlines and abort signals. It fires well within the safety margin. */
+const TICK = 50;
+const RENEWAL_INTERVAL_MAX = 10_000;
+
+/** @type {Result} */
+const TIMED_OUT = { status: 'timeout', error: 'another client holds the lock' };
+
+/** Sends requests until they have a result, and renews itself. */
+class Session {
+  /** @readonly */
+  settings;
+  /** @readonly */
+  holds;
+  /**
+   * Why the session has ended. It is the result of every further call.
+   * @type {Result | undefined}
+   */
+  ended;
+  /** A clock that stops while the event loop is blocked, which is no node's fault. */
+  awake = 0;
+
+  #cluster;
+  #link;
+  #window;
+  #timer;
+  #secret = newSecret();
+  /** @type {string | undefined} */
+  #id;
+  /** The highest stamp so far, by which the cluster notices that its disks were rolled back. */
+  #stamp = '';
+  /** @type {Map<Request, Call>} */
+  #calls = new Map();
+  /**
+   * The acquires that wait for a `done` event, by ID.
+   * @type {Map<number, Request>}
+   */
+  #queued = new Map();
+  #isDisconnected = false;
+  #renewalId = 0;
+  #renewed = now();
+  #ticked = now();
+
+  /**
+   * Starts to connect. Make the first call in the same turn of the event loop.
+   * @param {Settings} settings
+   * @param {Cluster} cluster
+   */
+  constructor(settings, cluster) {
+    this.settings = settings;
+    this.#cluster = cluster;
+    this.holds = new Holds(settings.ttl, command => this.send(command));
+    this.#link = new Link(cluster, settings.ttl, this);
+    this.#window = new RequestWindow(this.#link, this);
+    this.#timer = timers.setInterval(() => this.#tick(), TICK).unref();
+    closeAtExit(this);
   }
 
-  send(request) { this.#backlog.add(request); this.#flush(); }
-
-  /** Resolves to a request's final result, or to a failure limit after the local time due. */
-  call(fields, { due = 0, limit = this.#config.timeout, signal } = {}) {
-    return this.ended && fields.op !== 'close' ? Promise.resolve(this.ended) : new Promise(resolve => {
-      const request = { fields, resolve, due, limit, signal, began: this.awake };
-      this.#calls.add(request);
-      this.#timer.ref(); // nothing else keeps the process alive
-      this.send(request);
-    });
+  /**
+   * Sends a command, and resolves to its result or to a local failure. It never rejects.
+   * @param {Command} command
+   * @param {CallOptions} [options]
+   * @returns {Promise<Result>}
+   */
+  call(command, options = {}) {
+    return this.ended ? Promise.resolve(this.ended) : this.#call(command, options);
   }
 
-  async close(error, limit) {
-    if (this.ended) return;
-    this.#stop({ status: 'closed', error });
-    if (this.#id) await this.call({ op: 'close' }, { limit });
-    this.#end();
-  }
-
-  /** Handles a rejection by every node, which might be corrected before the lease expires. */
-  rejected(result) { if (!this.holds.lease.covers()) this.#end(result); }
-
-  openLine() {
-    const { ttl, label, cluster } = this.#config;
-    const known = this.#id && { session: this.#id, seen: this.#seen, stamp: this.#stamp };
-    return `${JSON.stringify({ op: 'open', secret: this.#secret, ttl_ms: ttl, label, cluster, ...known })}\n`;
-  }
-
-  receive(message) {
-    const request = this.#pending.get(message.id);
-    this.#seen = message.seen ?? this.#seen;
-    if (message.stamp > (this.#stamp ?? '')) this.#stamp = message.stamp;
-    switch (message.event) {
-      case undefined: return request && this.#response(request, message);
-      case 'done':
-        if (request) request.early = message; // only the response shows that it is not for a copy of this process
-        return this.#finish(this.#queued.get(message.id), message);
-      case 'lost': return this.holds.lose(message, this.#next);
-      case 'behind': this.#renewed = -Infinity; return this.#renew();
-      case 'ended': return this.#end(lost(message.error));
-      case 'error': return this.#link.fail(message);
-      case 'opened':
-        [this.#id, this.#link.ready, this.#config.reached] = [message.session, true, true];
-        this.#config.cluster = message.cluster ?? this.#config.cluster; // it outlives this session
-        this.#pending.forEach(pending => Object.assign(pending, { written: this.awake, retryAt: Infinity }));
-        this.#link.write([...this.#pending.values()].map(pending => pending.line).join(''));
-        this.#flush();
+  /**
+   * Sends a command until it has a response, without keeping the process alive.
+   * @param {Command} command
+   * @param {(result: Result, request: Request) => void} [onResult]
+   */
+  send(command, onResult) {
+    const request = new Request(command);
+    request.resolve = onResult && (result => onResult(result, request));
+    if (this.ended) {
+      request.resolve?.(this.ended);
+    } else {
+      this.#window.add(request);
     }
   }
 
-  #response(request, response) {
-    // This does not restart the node's timeout, because a partitioned node would say it forever.
+  /**
+   * Ends all grants and calls, and then the session in the cluster.
+   * @param {string} why
+   * @param {number} [timeout]
+   */
+  async close(why, timeout) {
+    if (this.ended) {
+      return;
+    }
+    const reason = { status: 'closed', error: why };
+    // `close` treats every grant as delivered, and would leave the others' min holds in place.
+    const withdrawals = [
+      ...this.#unfinished().flatMap(request => request.withdrawal() ?? []),
+      ...this.holds.voidReleases(),
+    ];
+    this.#failAll(reason);
+    if (this.#id) {
+      const options = { grace: timeout };
+      const results = await Promise.all(withdrawals.map(command => this.#call(command, options)));
+      if (results.every(isFromNode) && !this.#isDisconnected) {
+        await this.#call({ op: 'close' }, options);
+      }
+    }
+    this.#end(reason);
+  }
+
+  /** Returns the first line for a connection. */
+  openLine() {
+    const { ttl, label } = this.settings;
+    /** @type {OpenCommand} */
+    const open = {
+      op: 'open',
+      secret: this.#secret,
+      ttl_ms: ttl,
+      label,
+      cluster: this.#cluster.id,
+    };
+    if (this.#id) {
+      open.session = this.#id;
+      open.seen = this.#window.seen;
+      open.stamp = this.#stamp || undefined;
+    }
+    return `${JSON.stringify(open)}\n`;
+  }
+
+  /**
+   * Returns the result of a call to which no node has responded in time.
+   * @returns {Result}
+   */
+  unavailable() {
+    const { error, cause } = this.#link.describeFailures();
+    return { status: 'unavailable', error: `the cluster is unavailable: ${error}`, cause };
+  }
+
+  /**
+   * Handles a rejection by every node. An operator might correct that before the lease expires.
+   * @param {Result} failure
+   */
+  rejected(failure) {
+    if (!this.holds.lease.covers()) {
+      this.#end(failure);
+    }
+  }
+
+  /**
+   * Handles a line from the current node, and ignores unknown events.
+   * @param {Message} message
+   */
+  receive(message) {
+    this.#window.seen = message.seen ?? this.#window.seen;
+    if (message.stamp && message.stamp > this.#stamp) {
+      this.#stamp = message.stamp;
+    }
+    switch (message.event) {
+      case undefined:
+        return this.#onResponse(message.id, message);
+      case 'done':
+        return this.#onDone(message.id, message);
+      case 'opened':
+        return this.#onOpened(message);
+      case 'lost':
+        return this.holds.lose(message, this.#window.nextId);
+      case 'wanted':
+        return this.holds.want(message);
+      case 'behind':
+        this.#renewed = -Infinity;
+        return this.#renewIfDue();
+      case 'ended':
+        return this.#end(lost(message.error));
+      case 'error':
+        return this.#link.fail(message);
+    }
+  }
+
+  /** @param {{ session: string, cluster?: string }} event */
+  #onOpened({ session, cluster }) {
+    this.#id = session;
+    this.#cluster.id = cluster ?? this.#cluster.id;
+    this.#cluster.wasReached = true;
+    this.#link.isReady = true;
+    this.#window.resendAll();
+  }
+
+  /**
+   * @param {number} id
+   * @param {Result} response
+   */
+  #onResponse(id, response) {
+    const request = this.#window.get(id);
+    if (!request) {
+      return;
+    }
     if (response.status === 'retry') {
       request.retryAt = now() + (response.retry_ms ?? 0);
       return;
     }
-    // Another sender has used this id. Any further request could release that one's locks.
-    if (response.status === 'old_seq') return this.#end(lost('a copy of this process uses the same session'));
+    if (response.status === 'old_seq') {
+      // Another sender has used this ID. Any further request could release that sender's locks.
+      this.#end(lost('a copy of this process uses the same session'));
+      return;
+    }
     this.#link.responded(request.written);
-    // The lease counts from the first attempt, because the response might have been delayed. The
-    // planted fault that measures it from the response passes now() instead.
-    if (response.at_ms !== undefined) this.holds.credit(request.sent, response.at_ms);
-    if (response.status !== 'queued') return this.#finish(request, response);
-    if (request.early) return this.#finish(request, request.early);
-    this.#queued.set(request.id, request);
-    this.#settle(request);
+    if (response.at_ms !== undefined) {
+      this.holds.credit(request.sent, response.at_ms);
+    }
+    if (response.status !== 'queued') {
+      this.#finish(request, response);
+      return;
+    }
+    this.#calls.get(request)?.options.onQueued?.();
+    this.#window.remove(request);
+    this.#queued.set(id, request);
+    if (request.earlyResult) {
+      this.#finish(request, request.earlyResult);
+    }
   }
 
-  #finish(request, result) {
-    if (!request) return;
-    const { fields: { op }, id } = request;
-    const definite = result.id && ['ok', 'busy', 'timeout'].includes(result.status); // local results have no id
-    if (op === 'acquire' && id && !definite && !this.ended) this.send({ fields: { op: 'abandon', target: id } });
-    if (op !== 'release' || result.id || this.ended) this.#settle(request); // a release outlives its call
-    if (this.#calls.delete(request) && !this.#calls.size) this.#timer.unref();
-    this.#queued.delete(id);
-    request.resolve?.(result);
+  /**
+   * @param {number} id
+   * @param {Result} result
+   */
+  #onDone(id, result) {
+    const unanswered = this.#window.get(id);
+    if (unanswered) {
+      // Only the response shows that the result is not for a copy of this process.
+      unanswered.earlyResult = result;
+    }
+    const queued = this.#queued.get(id);
+    if (queued) {
+      this.#finish(queued, result);
+    }
   }
 
-  #settle(request) {
-    if (!this.#pending.delete(request.id)) this.#backlog.delete(request);
-    while (this.#mark < this.#next && !this.#pending.has(this.#mark)) this.#mark++;
-    this.#flush();
-  }
-
-  /** Numbers a request and returns its line, which every retry repeats. */
-  #issue(request) {
-    const id = this.#next++;
-    const line = `${JSON.stringify({ ...request.fields, id, mark: this.#mark, seen: this.#seen })}\n`;
-    this.#pending.set(id, Object.assign(request, { id, line, sent: now(), written: this.awake, retryAt: Infinity }));
-    this.#backlog.delete(request);
-    return line;
-  }
-
-  /** Sends as much of the backlog as the window allows, in one write per turn of the event loop. */
-  #flush() {
-    if (this.#flushing || !this.#backlog.size) return;
-    this.#flushing = true;
-    process.nextTick(() => {
-      let lines = '';
-      for (const request of this.#backlog) {
-        if (!this.#link.ready || this.#next >= this.#mark + WINDOW) break;
-        lines += this.#issue(request);
-      }
-      this.#flushing = false;
-      this.#link.write(lines);
+  /**
+   * @param {Command} command
+   * @param {CallOptions} options
+   * @returns {Promise<Result>}
+   */
+  #call(command, options) {
+    return new Promise(resolve => {
+      const request = new Request(command);
+      request.resolve = resolve;
+      const graceLeft = options.grace ?? this.settings.timeout;
+      this.#calls.set(request, { options, began: this.awake, graceLeft });
+      this.#timer.ref(); // nothing else keeps the process alive
+      this.#window.add(request);
     });
   }
 
-  #renew() {
-    const isDue = now() + TICK >= this.#renewed + Math.min(this.#config.ttl / 3, 10_000);
-    if (!isDue || !this.#link.ready || this.ended || this.#pending.has(this.#renewal?.id)) return;
-    [this.#renewal, this.#renewed] = [{ fields: { op: 'renew' } }, now()];
-    this.#link.write(this.#issue(this.#renewal));
+  /**
+   * Gives a request its result.
+   * @param {Request} request
+   * @param {Result} result
+   */
+  #finish(request, result) {
+    const { command } = request;
+    if (command.op === 'acquire') {
+      if (result.status === 'ok') {
+        result.hold = this.holds.add(command, /** @type {Granted} */ (result));
+      } else if (request.id !== 0 && !(isFromNode(result) && isBusy(result))) {
+        this.send({ op: 'abandon', target: request.id }); // an attempt might have been granted
+      }
+    }
+    // A release must free the lock even if its caller has given up.
+    if (command.op !== 'release' || isFromNode(result)) {
+      this.#window.remove(request);
+    }
+    this.#queued.delete(request.id);
+    if (this.#calls.delete(request) && this.#calls.size === 0) {
+      this.#timer.unref();
+    }
+    request.resolve?.(result);
   }
 
   #tick() {
-    const time = now(), step = Math.min(time - this.#ticked, 2 * TICK), pending = [...this.#pending.values()];
-    [this.#ticked, this.awake] = [time, this.awake + step];
-    this.holds.expire();
-    this.holds.prune(this.#mark);
-    for (const request of pending.filter(({ retryAt }) => time >= retryAt)) {
-      request.retryAt = Infinity;
-      this.#link.write(request.line);
+    const time = now();
+    const step = Math.min(time - this.#ticked, 2 * TICK);
+    this.#ticked = time;
+    this.awake += step;
+
+    this.holds.checkAll();
+    this.holds.forgetLosses(this.#window.mark);
+    this.#window.retry(time);
+    this.#link.checkTimeout(this.#window.oldestWritten());
+    this.#expireCalls(time, step);
+    if (this.#id || this.#calls.size > 0) {
+      this.#renewIfDue();
+    } else {
+      this.#end(lost('no node was reachable'));
     }
-    this.#link.watch(Math.min(...pending.map(request => request.written)));
-    for (const call of this.#calls) { // acquire replaces the result of an aborted call
-      const unreached = !this.#config.reached && this.awake - call.began > this.#config.timeout;
-      if (!call.signal?.aborted && !unreached && (time < call.due || (call.limit -= step) >= 0)) continue;
-      this.#finish(call, this.#queued.has(call.id) ? { status: 'timeout', error: 'another client holds the lock' }
-        : { status: 'unavailable', error: `the cluster is unavailable: ${this.#link.problems}` });
-    }
-    if (this.#id || this.#calls.size) this.#renew(); else this.#end(lost('no node was reachable'));
   }
 
-  #stop(result) {
-    this.ended ??= result;
-    [...this.#calls, ...this.#backlog, ...this.#pending.values()].forEach(request => this.#finish(request, this.ended));
+  /**
+   * @param {number} time The local time.
+   * @param {number} step How far the awake clock has advanced since the last tick.
+   */
+  #expireCalls(time, step) {
+    for (const [request, call] of this.#calls) {
+      const { deadline = -Infinity, signal } = call.options;
+      if (time >= deadline) {
+        call.graceLeft -= step;
+      }
+      const isUnreachable =
+        !this.#cluster.wasReached && this.awake - call.began > this.settings.timeout;
+      if (call.graceLeft < 0 || isUnreachable || signal?.aborted) {
+        this.#finish(request, this.#queued.has(request.id) ? TIMED_OUT : this.unavailable());
+      }
+    }
+  }
+
+  #renewIfDue() {
+    const interval = Math.min(this.settings.ttl / 3, RENEWAL_INTERVAL_MAX);
+    const isDue = now() + TICK >= this.#renewed + interval;
+    if (isDue && this.#link.isReady && !this.ended && !this.#window.get(this.#renewalId)) {
+      const renewal = new Request({ op: 'renew' });
+      this.#window.issue(renewal);
+      this.#renewalId = renewal.id;
+      this.#renewed = renewal.sent;
+    }
+  }
+
+  #unfinished() {
+    return [...this.#window.requests(), ...this.#queued.values()];
+  }
+
+  /** @param {Result} reason */
+  #failAll(reason) {
+    this.ended ??= reason;
+    const unfinished = this.#unfinished();
+    this.#window.clear();
+    for (const request of unfinished) {
+      this.#finish(request, this.ended);
+    }
     this.holds.endAll(this.ended);
   }
 
-  #end(result) {
+  /** @param {Result} reason */
+  #end(reason) {
+    this.#isDisconnected = true;
     this.#link.close();
-    clearInterval(this.#timer);
-    sessions.delete(this);
-    this.#stop(result);
+    timers.clearInterval(this.#timer);
+    cancelCloseAtExit(this);
+    this.#failAll(reason);
   }
 }
+
+module.exports = { Session };

@@ -1,34 +1,98 @@
-// Lets `lockd jepsen --client` drive this package through JSON lines: see docs/reference/client-protocol.md.
+// Lets `lockd jepsen --client` drive this package through JSON lines: see "Write a driver" in
+// docs/reference/client-protocol.md.
 import { createInterface } from 'node:readline';
-import { Client, LockLostError, LockManager, LockdError, NotAcquiredError, UnavailableError } from '../src/index.js';
+import {
+  Client,
+  ClosedError,
+  InvalidError,
+  LockLostError,
+  LockManager,
+  LockdError,
+  NotAcquiredError,
+  NotHeldError,
+  UnsupportedError,
+} from '../src/index.mjs';
+import { FakeCluster } from '../src/testing.mjs';
 
-const features = ['shared', 'permits', 'all', 'max_hold', 'cancel', 'lost', 'inspect', 'election', 'within'];
-const grants = new Map(), cancels = new Map(); // by the ID of the acquire
-let client;
+const FEATURES = [
+  'all',
+  'cancel',
+  'election',
+  'inspect',
+  'lost',
+  'max_hold',
+  'min_hold',
+  'note',
+  'permits',
+  'shared',
+  'values',
+  'wanted',
+  'within',
+];
 
-const print = message => process.stdout.write(`${JSON.stringify(message)}\n`);
+/** Clients by their number. */
+const clients = new Map();
+/** Grants, and the AbortControllers of unfinished acquires, by the ID of the acquire. */
+const grants = new Map();
+const cancels = new Map();
+let fakeCluster;
 
-function lockOf({ name, mode, permits, limit }, { candidate, max_hold_ms }) {
-  const options = { maxHold: max_hold_ms || undefined };
-  if (candidate) return client.election(name, candidate, options);
-  if (mode === 'permits') return client.semaphore(name, limit, { ...options, permits });
-  return mode === 'shared' ? client.rwlock(name, options).read : client.lock(name, options);
+function print(message) {
+  process.stdout.write(`${JSON.stringify(message)}\n`);
 }
 
-async function acquire(request) {
+/** Prints a notification when the signal aborts, but not before the current response. */
+function onAbort(signal, notify) {
+  if (signal.aborted) {
+    setImmediate(notify);
+  } else {
+    signal.addEventListener('abort', notify);
+  }
+}
+
+function lockOf(client, { name, mode, permits, limit }, request) {
+  const holds = { maxHold: request.max_hold_ms || undefined, minHold: request.min_hold_ms };
+  if (request.candidate) {
+    return client.election(name, request.candidate, holds);
+  }
+  const options = { ...holds, who: request.who, why: request.why };
+  switch (mode) {
+    case 'permits':
+      return client.semaphore(name, limit, { ...options, permits });
+    case 'shared':
+      return client.rwlock(name, options).read;
+    default:
+      return client.lock(name, options);
+  }
+}
+
+async function acquire(request, client) {
   const { id, locks: specs = [], wait_ms: wait = 0, within = [] } = request;
-  const locks = specs.map(spec => lockOf(spec, request));
-  const { signal } = cancels.set(id, new AbortController()).get(id);
-  const options = { timeout: wait < 0 ? undefined : wait, signal, within: within.flatMap(n => grants.get(n) ?? []) };
+  const locks = specs.map(spec => lockOf(client, spec, request));
+  const controller = new AbortController();
+  const options = {
+    timeout: wait < 0 ? undefined : wait,
+    signal: controller.signal,
+    within: within.flatMap(outer => grants.get(outer) ?? []),
+  };
+  cancels.set(id, controller);
   try {
-    const grant = locks.length === 1 ? await locks[0].acquire(options)
-      : await new LockManager(client).acquireAll(locks, options);
+    const grant =
+      locks.length === 1
+        ? await locks[0].acquire(options)
+        : await new LockManager(client).acquireAll(locks, options);
     grants.set(id, grant);
-    const ended = grant.signal, notify = () => ended.reason instanceof LockLostError && print({ lost: id });
-    if (ended.aborted) setImmediate(notify); else ended.addEventListener('abort', notify);
-    return { ok: true, tokens: specs.map(({ name }) => String(grant.tokens[name])) };
+    const { signal, tokens } = grant;
+    onAbort(signal, () => {
+      if (signal.reason instanceof LockLostError) {
+        print({ lost: id });
+      }
+    });
+    return { ok: true, tokens: specs.map(({ name }) => String(tokens[name])) };
   } catch (error) {
-    if (error instanceof NotAcquiredError) return { ok: false };
+    if (error instanceof NotAcquiredError) {
+      return { ok: false };
+    }
     throw error;
   } finally {
     cancels.delete(id);
@@ -37,50 +101,116 @@ async function acquire(request) {
 
 /** Responds with whether the grant was still held for the action. */
 async function whileHeld(id, action) {
-  if (!grants.has(id)) return { ok: false };
+  if (!grants.has(id)) {
+    return { ok: false };
+  }
   try {
     await action(grants.get(id));
     return { ok: true };
   } catch (error) {
-    if (['lost', 'not_held', 'closed'].includes(error.code)) return { ok: false };
+    if ([LockLostError, NotHeldError, ClosedError].some(kind => error instanceof kind)) {
+      return { ok: false };
+    }
     throw error;
   }
 }
 
+function cancel(controller) {
+  controller?.abort(new LockdError('the acquire was canceled', 'canceled'));
+}
+
 const operations = {
   acquire,
-  connect({ endpoints, ttl_ms }) {
-    client = new Client(endpoints, { ttl: ttl_ms || undefined });
-    return { ok: true, features };
+
+  connect({ client = 0, endpoints, ttl_ms: ttl, fake }) {
+    const options = { ttl: ttl || undefined };
+    if (fake) {
+      fakeCluster ??= new FakeCluster();
+    }
+    clients.set(client, fake ? fakeCluster.client(options) : new Client(endpoints, options));
+    return { ok: true, features: FEATURES };
   },
-  check: ({ grant }) => whileHeld(grant, held => held.check()),
-  extend: ({ grant, max_hold_ms }) => whileHeld(grant, held => held.extend(max_hold_ms)),
-  release: ({ grant }) => whileHeld(grant, async held => {
-    grants.delete(grant);
-    if (!await held.release()) throw new UnavailableError('the release continues in the background');
-  }),
+
+  check({ grant }) {
+    return whileHeld(grant, held => held.check());
+  },
+
+  extend({ grant, max_hold_ms: maxHold }) {
+    return whileHeld(grant, held => held.extend(maxHold));
+  },
+
+  release({ grant }) {
+    return whileHeld(grant, held => {
+      grants.delete(grant);
+      return held.release();
+    });
+  },
+
+  watch({ grant }) {
+    return whileHeld(grant, held => onAbort(held.wanted, () => print({ wanted: grant })));
+  },
+
+  store({ grant, value = '' }) {
+    return whileHeld(grant, held => held.store(value, Object.keys(held.tokens)[0]));
+  },
+
+  async load({ name }, client) {
+    const stored = await client.lock(name).load();
+    return stored ? { ok: true, value: stored.value, token: String(stored.token) } : { ok: false };
+  },
+
   cancel({ grant }) {
-    cancels.get(grant)?.abort(new LockdError('the acquire was canceled', 'canceled'));
+    cancel(cancels.get(grant));
     return { ok: true };
   },
-  inspect: async ({ name }) => ({ ok: await client.lock(name).isLocked() }),
-  async leader({ name }) {
+
+  async inspect({ name }, client) {
+    const ok = await client.lock(name).isLocked();
+    return { ok, holders: fakeCluster?.holders(name), waiters: fakeCluster?.waiters(name) };
+  },
+
+  async leader({ name }, client) {
     const candidate = await client.election(name, 'observer').leader();
     return candidate === null ? { ok: false } : { ok: true, candidate };
   },
-  close: () => client.close().then(() => ({ ok: true })),
+
+  revoke({ name }) {
+    fakeCluster.revoke(name);
+    return { ok: true };
+  },
+
+  async close(_request, client) {
+    await client.close();
+    return { ok: true };
+  },
 };
 
-createInterface({ input: process.stdin }).on('line', async line => {
-  const request = JSON.parse(line);
-  if (!operations[request.op]) return print({ id: request.id, error: 'unsupported' });
-  try {
-    print({ id: request.id, ...await operations[request.op](request) });
-  } catch (error) {
-    if (!(error instanceof LockdError)) throw error;
-    print({ id: request.id, error: error.constructor.codes?.[0] ?? error.code, message: error.message });
+/** Returns the suite's name for an error, which does not distinguish all codes. */
+function codeOf(error) {
+  if (error instanceof InvalidError) {
+    return 'invalid';
   }
-}).on('close', () => {
-  // The process ends by itself, as a program does that never closes its client.
-  for (const controller of cancels.values()) controller.abort(new LockdError('end of input', 'canceled'));
+  return error instanceof UnsupportedError ? 'unsupported' : error.code;
+}
+
+async function respond(request) {
+  if (!Object.hasOwn(operations, request.op)) {
+    return { error: 'unsupported' };
+  }
+  try {
+    return await operations[request.op](request, clients.get(request.client ?? 0));
+  } catch (error) {
+    if (!(error instanceof LockdError)) {
+      throw error;
+    }
+    return { error: codeOf(error), message: error.message };
+  }
+}
+
+const input = createInterface({ input: process.stdin });
+input.on('line', async line => {
+  const request = JSON.parse(line);
+  print({ id: request.id, ...(await respond(request)) });
 });
+// The process then ends by itself, as a program does that never closes its client.
+input.on('close', () => cancels.forEach(cancel));

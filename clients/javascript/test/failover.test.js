@@ -1,14 +1,26 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { UnavailableError, UnsupportedError } from '../src/index.js';
-import { configure } from '../src/config.js';
+import { UnavailableError, UnsupportedError } from '../src/index.mjs';
+import { Cluster } from '../src/cluster.js';
+import { resolveConfig } from '../src/config.js';
+import { socketNetwork } from '../src/connection.js';
 import { Link } from '../src/link.js';
 import {
-  clientFor, freeAddress, large, post, short, show, startNodes, startProxy, until, untilWaiters,
+  clientFor,
+  freeAddress,
+  large,
+  post,
+  short,
+  show,
+  startNodes,
+  startProxy,
+  until,
+  untilWaiters,
 } from './world.js';
 
 const nodes = await startNodes(Array.from({ length: short ? 1 : 3 }, freeAddress));
-const endpoints = nodes.map(node => node.address), { address } = nodes.at(-1);
+const endpoints = nodes.map(node => node.address);
+const { address } = nodes.at(-1);
 
 test('a waiter continues in a new session when its own ends', async t => {
   const holder = await clientFor(t, address).lock('expiry').acquire();
@@ -16,13 +28,14 @@ test('a waiter continues in a new session when its own ends', async t => {
   const session = async () => (await show(address, 'expiry')).waiters[0]?.session;
   const first = await until(session);
   await post(address, `sessions/${first}/end`);
-  await until(async () => (await session() ?? first) !== first);
+  await until(async () => ((await session()) ?? first) !== first);
   await holder.release();
   await waiting;
 });
 
 test('a request whose response is lost executes once', async t => {
-  const proxy = await startProxy(address), semaphore = clientFor(t, proxy.address).semaphore('once', 5);
+  const proxy = await startProxy(address);
+  const semaphore = clientFor(t, proxy.address).semaphore('once', 5);
   await semaphore.isLocked();
   proxy.muted = true;
   const acquire = semaphore.acquire();
@@ -34,7 +47,8 @@ test('a request whose response is lost executes once', async t => {
 });
 
 test('a timeout without a response is not NotAcquired, and the acquire is abandoned', async t => {
-  const proxy = await startProxy(address), lock = clientFor(t, proxy.address).lock('unknown');
+  const proxy = await startProxy(address);
+  const lock = clientFor(t, proxy.address).lock('unknown');
   await lock.isLocked();
   proxy.muted = true;
   await assert.rejects(lock.tryAcquire({ timeout: 1 }), UnavailableError);
@@ -46,11 +60,12 @@ test('a timeout without a response is not NotAcquired, and the acquire is abando
 test('after the timeout, a release continues in the background and an acquire keeps waiting', async t => {
   let down = false;
   const proxy = await startProxy(address, text => (down ? '' : text));
-  const client = clientFor(t, proxy.address, { timeout: 300 }), lock = client.lock('background');
+  const client = clientFor(t, proxy.address, { timeout: 300 });
+  const lock = client.lock('background');
   const grant = await until(() => lock.acquire().catch(() => null)); // connecting can take longer
   down = true;
   const waiting = lock.acquire();
-  assert.equal(await grant.release(), false);
+  await assert.rejects(grant.release(), UnavailableError);
   await assert.rejects(lock.isLocked(), UnavailableError);
   down = false;
   proxy.cut();
@@ -58,35 +73,52 @@ test('after the timeout, a release continues in the background and an acquire ke
 });
 
 test('if no node was ever reachable, the error names each', async t => {
-  const dead = [freeAddress(), freeAddress()], lock = clientFor(t, dead, { timeout: 500 }).lock('x');
-  await assert.rejects(lock.acquire(), error =>
-    error instanceof UnavailableError && dead.every(node => error.message.includes(`${node}: connect ECONNREFUSED`)));
+  const dead = [freeAddress(), freeAddress()];
+  const lock = clientFor(t, dead, { timeout: 500 }).lock('x');
+  const error = await lock.acquire().then(assert.fail, rejection => rejection);
+  assert.ok(error instanceof UnavailableError);
+  assert.equal(error.cause.code, 'ECONNREFUSED');
+  for (const node of dead) {
+    assert.ok(error.message.includes(`${node}: connect ECONNREFUSED`), error.message);
+  }
 });
 
 test('a node without the protocol is skipped', async t => {
   const old = await startProxy(address, text => text.replace('/v1/stream', '/v1/absent'));
-  await assert.rejects(clientFor(t, [old.address, old.address]).lock('old').acquire(), UnsupportedError);
+  await assert.rejects(
+    clientFor(t, [old.address, old.address]).lock('old').acquire(),
+    UnsupportedError,
+  );
   await clientFor(t, [old.address, address]).lock('old').acquire();
 });
 
 test('with a long TTL, the timeout grows until a cluster with slow disks can open a session', async t => {
-  const proxy = await startProxy(address, () => ''), session = { awake: 0, openLine: () => '', receive() {} };
-  const link = new Link(configure(proxy.address, { ttl: 60_000 }), session), fail = t.mock.method(link, 'fail');
+  const proxy = await startProxy(address, () => '');
+  const session = { awake: 0, openLine: () => '', receive() {}, rejected() {} };
+  const cluster = new Cluster(socketNetwork(resolveConfig(proxy.address, {})), undefined);
+  const link = new Link(cluster, 60_000, session);
+  const fail = t.mock.method(link, 'fail');
   t.after(() => link.close());
-  for (let attempt = 1; attempt <= 4; attempt++) { // they are allowed 2, 4, 8 and 16 s
+  // The attempts are allowed 2, 4, 8 and 16 s.
+  for (let attempt = 1; attempt <= 4; attempt++) {
     await until(() => proxy.connections === attempt);
     session.awake += 12_000;
-    link.watch();
+    link.checkTimeout(Infinity);
     assert.equal(fail.mock.callCount(), Math.min(attempt, 3));
   }
 });
 
 for (const signal of ['SIGSTOP', 'SIGKILL']) {
   test(`a waiter keeps its position when its node gets ${signal}`, large, async t => {
-    const holding = clientFor(t, endpoints).lock(signal), holder = await holding.acquire(), order = [];
-    const lock = clientFor(t, endpoints).lock(signal), first = lock.run(() => order.push('first'));
+    const holding = clientFor(t, endpoints).lock(signal);
+    const holder = await holding.acquire();
+    const order = [];
+    const lock = clientFor(t, endpoints).lock(signal);
+    const first = lock.run(() => order.push('first'));
     await untilWaiters(address, signal, 1);
-    const second = clientFor(t, address).lock(signal).run(() => order.push('second'));
+    const second = clientFor(t, address)
+      .lock(signal)
+      .run(() => order.push('second'));
     await untilWaiters(address, signal, 2);
     await (signal === 'SIGSTOP' ? nodes[0].pause() : nodes[0].kill(signal));
     // The waiter reconnects first, because one that is still away could be skipped. Without these

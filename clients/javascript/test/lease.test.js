@@ -1,16 +1,26 @@
 import assert from 'node:assert/strict';
 import os from 'node:os';
 import test from 'node:test';
-import { LockLostError } from '../src/index.js';
-import { Lease, now } from '../src/lease.js';
+import { LockLostError } from '../src/index.mjs';
+import { BootClock, now } from '../src/clock.js';
+import { Lease } from '../src/lease.js';
 import {
-  blockEventLoop, clientFor, freeAddress, large, runProgram, show, startNodes, startProxy, until,
+  blockEventLoop,
+  clientFor,
+  freeAddress,
+  large,
+  runProgram,
+  show,
+  startNodes,
+  startProxy,
+  until,
 } from './world.js';
 
 const [{ address }] = await startNodes([freeAddress()]);
 
 test('a lease counts from when the request was sent, less the margin', () => {
-  const hour = 3_600_000, lease = new Lease(hour);
+  const hour = 3_600_000;
+  const lease = new Lease(hour);
   assert.equal(lease.covers(), false);
   lease.credit(now() - 0.9 * hour, 5000);
   assert.equal(lease.covers(), false);
@@ -21,7 +31,9 @@ test('a lease counts from when the request was sent, less the margin', () => {
 
 test('after a blocked event loop, check and signal report the loss before any timer runs', async t => {
   const client = clientFor(t, address, { ttl: 1000 });
-  const [a, b, c] = await Promise.all(['a', 'b', 'c'].map(name => client.lock(`blocked/${name}`).acquire()));
+  const [a, b, c] = await Promise.all(
+    ['a', 'b', 'c'].map(name => client.lock(`blocked/${name}`).acquire()),
+  );
   blockEventLoop(1000);
   assert.throws(() => a.check(), LockLostError);
   assert.equal(b.signal.aborted, true);
@@ -30,8 +42,10 @@ test('after a blocked event loop, check and signal report the loss before any ti
 });
 
 test('a holder without responses stops before another client gets the lock', large, async t => {
-  const proxy = await startProxy(address), lock = clientFor(t, proxy.address, { ttl: 1000 }).lock('muted');
-  const grant = await lock.acquire(), { signal } = grant;
+  const proxy = await startProxy(address);
+  const lock = clientFor(t, proxy.address, { ttl: 1000 }).lock('muted');
+  const grant = await lock.acquire();
+  const { signal } = grant;
   proxy.muted = true;
   const next = await clientFor(t, address).lock('muted').acquire();
   assert.throws(() => grant.check(), LockLostError);
@@ -50,10 +64,13 @@ test('the signal aborts without a check and without a node', async t => {
 });
 
 test('a blocked event loop causes no reconnect', large, async t => {
-  const proxy = await startProxy(address), lock = clientFor(t, proxy.address).lock('late');
-  await until(async () => { // a stall of the host can cause one, but not every time
+  const proxy = await startProxy(address);
+  const lock = clientFor(t, proxy.address).lock('late');
+  // A stall of the host can cause one, but not every time.
+  await until(async () => {
     await lock.isLocked();
-    const before = proxy.connections, response = lock.isLocked();
+    const before = proxy.connections;
+    const response = lock.isLocked();
     await new Promise(resolve => setImmediate(resolve));
     blockEventLoop(2100);
     await response;
@@ -63,7 +80,8 @@ test('a blocked event loop causes no reconnect', large, async t => {
 
 test('extend moves the end of a max hold', large, async t => {
   const client = clientFor(t, address, { ttl: 2000 });
-  await until(async () => { // a stall of the host can end either grant early
+  // A stall of the host can end either grant early.
+  await until(async () => {
     try {
       const long = await client.lock(`long/${now()}`, { maxHold: 700 }).acquire();
       await long.extend(600_000);
@@ -77,31 +95,93 @@ test('extend moves the end of a max hold', large, async t => {
 });
 
 test('a program that never closes its client waits for its request, then exits and releases', async () => {
-  const { stdout } = await runProgram(`
+  const { stdout } = await runProgram(
+    `
     import { Client } from 'lockd';
     const lock = new Client(undefined, { ttl: 600_000, timeout: 600_000 }).lock('forgotten');
     const first = await lock.acquire();
     setTimeout(() => first.release(), 100).unref();
-    (await lock.acquire()).signal.onabort = event => console.log(event.target.reason.name);`, address);
+    (await lock.acquire()).signal.onabort = event => console.log(event.target.reason.name);`,
+    address,
+  );
   assert.equal(stdout, 'ClosedError\n');
   await until(async () => (await show(address, 'forgotten')).holders.length === 0);
 });
 
-// A test cannot suspend its host, so these two replace the system's clocks.
+// A test cannot suspend its host, so the remaining ones replace the system's clocks.
 
 test('a step of the wall clock does not move the clock', t => {
   const wall = Date.now;
   for (const step of [-1e9, 1e9]) {
-    const before = now(), mock = t.mock.method(Date, 'now', () => wall() + step), after = now();
+    const before = now();
+    const mock = t.mock.method(Date, 'now', () => wall() + step);
+    const after = now();
     mock.mock.restore();
     assert.ok(after >= before && after < before + 1e8);
   }
 });
 
 test('system sleep ends a lease', async t => {
-  const grant = await clientFor(t, address).lock('sleep').acquire(), [wall, uptime] = [Date.now, os.uptime];
+  const grant = await clientFor(t, address).lock('sleep').acquire();
+  const wall = Date.now;
+  const { uptime } = os;
   t.mock.method(Date, 'now', () => wall() + 3_600_000);
   t.mock.method(os, 'uptime', () => uptime() + 3600);
   assert.throws(() => grant.check(), LockLostError);
   await clientFor(t, address).lock('sleep').acquire();
+});
+
+/** Returns a clock on a simulated host whose uptime is rounded down to a resolution, in ms. */
+function simulatedClock(resolution, bootedBefore) {
+  const host = { running: 0, slept: 0, wallSet: 0 };
+  const clock = new BootClock({
+    running: () => host.running,
+    wall: () => host.running + host.slept + host.wallSet,
+    uptime: () => {
+      const uptime = bootedBefore + host.running + host.slept;
+      return (uptime - (uptime % resolution)) / 1000;
+    },
+  });
+  return { host, clock };
+}
+
+for (const resolution of [10, 1000]) {
+  test(`an uptime in steps of ${resolution} ms is not mistaken for sleep`, () => {
+    for (const bootedBefore of [5000, 5500, 5999]) {
+      const { host, clock } = simulatedClock(resolution, bootedBefore);
+      for (; host.running < 3000; host.running += 7) {
+        assert.equal(clock.now(), host.running);
+      }
+    }
+  });
+
+  test(`an uptime in steps of ${resolution} ms hides no more than 20 ms of a sleep`, () => {
+    for (const bootedBefore of [5000, 5500, 5999]) {
+      const { host, clock } = simulatedClock(resolution, bootedBefore);
+      clock.now();
+      for (const sleep of [300, 50, 60_000, 999]) {
+        host.running += 130;
+        const before = clock.now();
+        host.slept += sleep;
+        const counted = clock.now() - before;
+        assert.ok(counted >= sleep - 20 && counted <= sleep, `${counted} of ${sleep} ms`);
+      }
+    }
+  });
+}
+
+test('sleep counts even if the wall clock is set back meanwhile', () => {
+  const { host, clock } = simulatedClock(10, 5500);
+  clock.now();
+  host.slept = 60_000;
+  host.wallSet = -120_000;
+  assert.ok(clock.now() >= 60_000 - 20);
+});
+
+test('steps of the wall clock do not add up, as when a test advances fake timers', () => {
+  const { host, clock } = simulatedClock(10, 5500);
+  for (; host.running < 1000; host.running++) {
+    host.wallSet += 1000;
+    assert.equal(clock.now(), host.running);
+  }
 });

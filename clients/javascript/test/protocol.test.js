@@ -1,29 +1,46 @@
 import assert from 'node:assert/strict';
-import test from 'node:test';
-import { ForbiddenError, LockLostError, LockManager, NotAcquiredError } from '../src/index.js';
-import { Script, track } from './script.js';
+import { ForbiddenError, LockLostError, LockManager, NotAcquiredError } from '../src/index.mjs';
+import { scripted, track } from './script.js';
 
 const WINDOW = 1024;
-const scripted = (name, run) => test(name, async t => run(await Script.start(t)));
 
 scripted('a reconnect resumes the session, and repeats its requests unchanged', async node => {
   await node.hold({ stamp: '02' });
   await node.send({ event: 'other', seen: 3, stamp: '01' });
   const [line] = await node.acquire({ timeout: 5000 });
   assert.deepEqual([line.seen, line.wait_ms], [3, 5000]);
-  assert.deepEqual(await node.reconnect(), { ...node.hello, session: '7', seen: 3, stamp: '02', cluster: 'c1' });
+  assert.deepEqual(await node.reconnect(), {
+    ...node.hello,
+    session: '7',
+    seen: 3,
+    stamp: '02',
+    cluster: 'c1',
+  });
   assert.deepEqual(await node.sent(), [line]);
 });
 
-scripted('each max hold aborts its signal before it ends, without a check or an event', async node => {
-  const signals = [];
-  for (const ms of [3000, 2000, 4000]) signals.push((await node.hold({ until_ms: node.time + ms })).signal);
-  for (const aborted of [[false, true, false], [true, true, false], [true, true, true]]) {
-    await node.pass(1000);
-    assert.deepEqual(signals.map(signal => signal.aborted), aborted);
-    await node.respond(await node.next('release'));
-  }
-});
+scripted(
+  'each max hold aborts its signal before it ends, without a check or an event',
+  async node => {
+    const signals = [];
+    for (const ms of [3000, 2000, 4000]) {
+      const grant = await node.hold({ until_ms: node.time + ms });
+      signals.push(grant.signal);
+    }
+    for (const aborted of [
+      [false, true, false],
+      [true, true, false],
+      [true, true, true],
+    ]) {
+      await node.pass(1000);
+      assert.deepEqual(
+        signals.map(signal => signal.aborted),
+        aborted,
+      );
+      await node.respond(await node.next('release'));
+    }
+  },
+);
 
 scripted('a lease counts from the first attempt, less the margin and the drift', async node => {
   const [line, outcome] = await node.acquire();
@@ -78,7 +95,10 @@ scripted('a release reports a loss that the client had not noticed', async node 
   assert.ok(released.error instanceof LockLostError);
 });
 
-for (const [maxHold, result] of [[60_000, 'value'], [500, 'error']]) {
+for (const [maxHold, result] of [
+  [60_000, 'value'],
+  [500, 'error'],
+]) {
   scripted(`a stale grant with ${maxHold} ms left needs a renewal`, async node => {
     const [line, outcome] = await node.acquire();
     await node.respond(line, { status: 'queued' });
@@ -131,31 +151,39 @@ scripted('a wait that the node does not end is abandoned', async node => {
   assert.equal((await node.next('abandon')).target, line.id);
 });
 
-scripted('the window waits for its oldest request, and acquires have different salts', async node => {
-  for (let i = 0; i <= WINDOW; i++) track(node.client.lock('a').acquire());
-  const lines = await node.sent();
-  assert.equal(lines.length, WINDOW);
-  assert.ok(lines.some(line => line.salt !== lines[0].salt));
-  await node.respond(lines[1], { status: 'queued' });
-  assert.deepEqual(await node.sent(), []);
-  await node.grant(lines[0]);
-  assert.equal((await node.next('acquire')).mark, lines[2].id);
-});
+scripted(
+  'the window waits for its oldest request, and acquires have different salts',
+  async node => {
+    for (let i = 0; i <= WINDOW; i++) {
+      track(node.client.lock('a').acquire());
+    }
+    const lines = await node.sent();
+    assert.equal(lines.length, WINDOW);
+    assert.ok(lines.some(line => line.salt !== lines[0].salt));
+    await node.respond(lines[1], { status: 'queued' });
+    assert.deepEqual(await node.sent(), []);
+    await node.grant(lines[0]);
+    assert.equal((await node.next('acquire')).mark, lines[2].id);
+  },
+);
 
 for (const end of [{ event: 'ended', error: 'expired' }, { status: 'old_seq' }]) {
-  scripted(`after ${end.event ?? end.status}, grants are lost and a wait continues in a new session`, async node => {
-    const grant = await node.hold();
-    const { signal } = grant;
-    const [line] = await node.acquire({ within: grant, timeout: 5000 });
-    await node.pass(1000);
-    await node.send({ id: line.id, ...end });
-    assert.ok(signal.reason instanceof LockLostError);
-    const hello = await node.accept();
-    assert.deepEqual([hello.session, hello.cluster], [undefined, 'c1']);
-    assert.notEqual(hello.secret, node.hello.secret);
-    const again = await node.next('acquire');
-    assert.deepEqual([again.within, again.wait_ms], [[], 4000]);
-  });
+  scripted(
+    `after ${end.event ?? end.status}, grants are lost and a wait continues in a new session`,
+    async node => {
+      const grant = await node.hold();
+      const { signal } = grant;
+      const [line] = await node.acquire({ within: grant, timeout: 5000 });
+      await node.pass(1000);
+      await node.send({ id: line.id, ...end });
+      assert.ok(signal.reason instanceof LockLostError);
+      const hello = await node.accept();
+      assert.deepEqual([hello.session, hello.cluster], [undefined, 'c1']);
+      assert.notEqual(hello.secret, node.hello.secret);
+      const again = await node.next('acquire');
+      assert.deepEqual([again.within, again.wait_ms], [undefined, 4000]);
+    },
+  );
 }
 
 scripted('a rejection by every node spares a valid lease', async node => {
@@ -178,7 +206,9 @@ scripted('a silent node is replaced, and a fast response resets the timeout', as
     await node.pass(300);
     await node.accept();
     await node.pass(50);
-    for (const line of await node.sent()) await node.grant(line);
+    for (const line of await node.sent()) {
+      await node.grant(line);
+    }
   }
 });
 
@@ -196,7 +226,46 @@ scripted('a name without holders is locked if something else blocks it', async n
 });
 
 scripted('several locks together have their shortest max hold', async node => {
-  const locks = [10_000, undefined, 5000, 7000].map((maxHold, i) => node.client.lock(`l${i}`, { maxHold }));
+  const locks = [10_000, undefined, 5000, 7000].map((maxHold, i) =>
+    node.client.lock(`l${i}`, { maxHold }),
+  );
   track(new LockManager(node.client).acquireAll(locks));
   assert.equal((await node.next('acquire')).max_hold_ms, 5000);
+});
+
+scripted(
+  'an acquire sends no field that it does not use, which an older node would reject',
+  async node => {
+    const [line, outcome] = await node.acquire();
+    assert.deepEqual(Object.keys(line), ['id', 'mark', 'seen', 'op', 'locks', 'wait_ms', 'salt']);
+    await node.grant(line);
+    track(outcome.value.release());
+    assert.deepEqual(Object.keys(await node.next('release')), [
+      'id',
+      'mark',
+      'seen',
+      'op',
+      'grant',
+    ]);
+  },
+);
+
+scripted('run returns its result even if no node confirms the release', async node => {
+  const outcome = track(node.client.lock('a').run(() => 7));
+  await node.grant(await node.next('acquire'));
+  await node.next('release');
+  await node.pass(9900);
+  assert.deepEqual(outcome, {});
+  await node.pass(200);
+  assert.deepEqual(outcome, { value: 7 });
+});
+
+scripted('only the first read of wanted subscribes', async node => {
+  const grant = await node.hold();
+  assert.deepEqual(await node.sent(), []);
+  assert.equal(grant.wanted, grant.wanted);
+  const watch = await node.next('watch');
+  await node.send({ event: 'wanted', seen: 1, grant: watch.grant });
+  assert.ok(grant.wanted.aborted);
+  grant.check();
 });

@@ -1,39 +1,67 @@
-// A scripted node in virtual time. It replaces the clocks, the timers and http.get.
+// A scripted node in virtual time. It replaces the clocks, the timers and net.connect.
 import assert from 'node:assert/strict';
 import { EventEmitter } from 'node:events';
-import http from 'node:http';
+import net from 'node:net';
 import os from 'node:os';
-import { setImmediate as turn } from 'node:timers/promises';
-import { Client } from '../src/index.js';
+import test from 'node:test';
+import { setImmediate } from 'node:timers/promises';
+import { Client } from '../src/index.mjs';
+import { timers } from '../src/runtime.js';
 import './world.js';
 
 const STEP = 10;
 
-class Socket extends EventEmitter {
-  lines = [];
-  setNoDelay() { return this; }
-  setEncoding() { return this; }
-  destroy() {}
-  write(text) { this.lines.push(...text.trim().split('\n').map(line => JSON.parse(line))); }
+/** Lets the client react, and write in the following turn of the event loop. */
+async function settle() {
+  await setImmediate();
+  await setImmediate();
 }
 
-/** Returns an object that gets a promise's value or error. */
+class Socket extends EventEmitter {
+  lines = [];
+
+  unref() {}
+  setNoDelay() {}
+  setEncoding() {}
+  destroy() {}
+
+  write(text) {
+    if (text.startsWith('GET ')) {
+      queueMicrotask(() => this.emit('data', 'HTTP/1.1 101 Switching Protocols\r\n\r\n'));
+      return;
+    }
+    for (const line of text.trim().split('\n')) {
+      this.lines.push(JSON.parse(line));
+    }
+  }
+}
+
+/** Returns an object that gets a promise's `value` or `error`. */
 export function track(promise) {
   const outcome = {};
-  promise.then(value => { outcome.value = value; }, error => { outcome.error = error; });
+  promise.then(
+    value => Object.assign(outcome, { value }),
+    error => Object.assign(outcome, { error }),
+  );
   return outcome;
 }
 
+/** Defines a test that gets a Script whose client has an open session. */
+export function scripted(name, run) {
+  test(name, async t => run(await Script.start(t)));
+}
+
 /** The client's TTL is 10 s, so its safety margin is 1 s. Machine time equals the local time. */
-export class Script {
+class Script {
   time = 1_000_000;
   client = new Client('node:1', { ttl: 10_000 });
   connections = 0;
-  hello; // the first open
+  /** The client's first `open`. */
+  hello;
+
   #socket;
   #timers = new Set();
 
-  /** Returns a script whose client has an open session. */
   static async start(t) {
     const script = new Script();
     script.#install(t);
@@ -43,37 +71,6 @@ export class Script {
     return script;
   }
 
-  #install(t) {
-    const originals = [];
-    const replace = (object, name, value) => { // t.mock would record a stack for each call
-      originals.push([object, name, object[name]]);
-      object[name] = value;
-    };
-    replace(performance, 'now', () => this.time);
-    replace(os, 'uptime', () => 0);
-    replace(globalThis, 'setTimeout', (run, ms) => this.#addTimer(run, ms, Infinity));
-    replace(globalThis, 'setInterval', (run, ms) => this.#addTimer(run, ms, ms));
-    replace(globalThis, 'clearTimeout', timer => this.#timers.delete(timer));
-    replace(globalThis, 'clearInterval', timer => this.#timers.delete(timer));
-    replace(http, 'get', () => {
-      const socket = new Socket();
-      this.#socket = socket;
-      this.connections++;
-      queueMicrotask(() => socket.emit('upgrade', { headers: {} }, socket));
-      return socket;
-    });
-    t.after(() => {
-      track(this.client.close());
-      for (const [object, name, value] of originals) object[name] = value;
-    });
-  }
-
-  #addTimer(run, ms, interval) {
-    const timer = { run, due: this.time + ms, interval, ref: () => timer, unref: () => timer };
-    this.#timers.add(timer);
-    return timer;
-  }
-
   /** Advances the time, and runs the timers. */
   async pass(ms) {
     for (let left = ms; left > 0; left -= STEP) {
@@ -81,21 +78,22 @@ export class Script {
       for (const timer of [...this.#timers].filter(({ due }) => due <= this.time)) {
         timer.due = this.time + timer.interval;
         timer.run();
-        await turn();
+        await settle();
       }
     }
   }
 
   /** Resolves to the lines that the client has written since the last call. */
   async sent() {
-    await turn();
+    await settle();
     return this.#socket.lines.splice(0);
   }
 
   /** Resolves to the only new line, which must have the given op. */
   async next(op) {
     const lines = await this.sent();
-    assert.deepEqual(lines.map(line => line.op), [op]);
+    const ops = lines.map(line => line.op);
+    assert.deepEqual(ops, [op]);
     return lines[0];
   }
 
@@ -104,10 +102,10 @@ export class Script {
     const line = `${JSON.stringify(message)}\n`;
     this.#socket.emit('data', line.slice(0, 5));
     this.#socket.emit('data', line.slice(5));
-    await turn();
+    await settle();
   }
 
-  /** Confirms the client's open, and resolves to it. */
+  /** Confirms the client's `open`, and resolves to it. */
   async accept() {
     const hello = await this.next('open');
     await this.send({ event: 'opened', session: '7', cluster: 'c1' });
@@ -120,13 +118,22 @@ export class Script {
     return this.accept();
   }
 
-  respond({ id }, fields) { return this.send({ id, status: 'ok', at_ms: this.time, ...fields }); }
-  grant(line, fields) { return this.respond(line, { grant: String(line.id), tokens: ['5'], count: 1, ...fields }); }
-  handOver(line, fields) { return this.grant(line, { event: 'done', seen: 1, at_ms: undefined, ...fields }); }
+  respond({ id }, fields) {
+    return this.send({ id, status: 'ok', at_ms: this.time, ...fields });
+  }
+
+  grant(line, fields) {
+    return this.respond(line, { grant: String(line.id), tokens: ['5'], count: 1, ...fields });
+  }
+
+  /** Grants a queued acquire. */
+  handOver(line, fields) {
+    return this.grant(line, { event: 'done', seen: 1, at_ms: undefined, ...fields });
+  }
 
   /** Starts an acquire, and resolves to its line and its tracked outcome. */
-  async acquire(options) {
-    const outcome = track(this.client.lock('a').acquire(options));
+  async acquire(options, lockOptions) {
+    const outcome = track(this.client.lock('a', lockOptions).acquire(options));
     return [await this.next('acquire'), outcome];
   }
 
@@ -135,5 +142,42 @@ export class Script {
     const [line, outcome] = await this.acquire();
     await this.grant(line, fields);
     return outcome.value;
+  }
+
+  #install(t) {
+    const originals = [];
+    // t.mock would record a stack for each call.
+    const replace = (object, name, value) => {
+      originals.push({ object, name, value: object[name] });
+      object[name] = value;
+    };
+    replace(performance, 'now', () => this.time);
+    replace(Date, 'now', () => this.time);
+    replace(os, 'uptime', () => Math.floor(this.time / 10) / 100);
+    replace(timers, 'setTimeout', (run, ms) => this.#addTimer(run, ms, Infinity));
+    replace(timers, 'setInterval', (run, ms) => this.#addTimer(run, ms, ms));
+    replace(timers, 'clearTimeout', timer => this.#timers.delete(timer));
+    replace(timers, 'clearInterval', timer => this.#timers.delete(timer));
+    replace(net, 'connect', () => this.#connect());
+    t.after(() => {
+      track(this.client.close());
+      for (const { object, name, value } of originals) {
+        object[name] = value;
+      }
+    });
+  }
+
+  #connect() {
+    const socket = new Socket();
+    this.#socket = socket;
+    this.connections++;
+    queueMicrotask(() => socket.emit('connect'));
+    return socket;
+  }
+
+  #addTimer(run, ms, interval) {
+    const timer = { run, due: this.time + ms, interval, ref: () => timer, unref: () => timer };
+    this.#timers.add(timer);
+    return timer;
   }
 }

@@ -36,7 +36,7 @@ const markerPrefix = "//fault:"
 // its statement, or if a test names a fault that does not exist.
 func Faults(root string) (map[string]*Fault, error) {
 	faults := map[string]*Fault{}
-	tree := os.DirFS(root)
+	tree := sourceFS{os.DirFS(root)}
 	var errs []error
 	err := fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
 		if err == nil && isScript(name) && entry.Type().IsRegular() {

@@ -2,6 +2,7 @@ package overlay
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -15,6 +16,17 @@ import (
 const scriptMarker = `(?m)^[ \t]*(?:#|//) ?fault:(\S+) ?(.*)\n(.*)`
 
 func isScript(file string) bool { return path.Ext(file) == ".py" || path.Ext(file) == ".js" }
+
+// isInstalled reports whether the entry is a directory of npm packages, which are not our sources.
+func isInstalled(entry fs.DirEntry) bool { return entry.IsDir() && entry.Name() == "node_modules" }
+
+// sourceFS omits installed packages from its directories.
+type sourceFS struct{ fs.FS }
+
+func (s sourceFS) ReadDir(name string) ([]fs.DirEntry, error) {
+	entries, err := fs.ReadDir(s.FS, name)
+	return slices.DeleteFunc(entries, isInstalled), err
+}
 
 // InScript reports whether the mutant edits Python or JavaScript instead of Go.
 func (m Mutant) InScript() bool { return len(m) > 0 && isScript(m[0].File) }
@@ -41,7 +53,7 @@ func addScriptMarkers(faults map[string]*Fault, file, text string) error {
 // CopyScripts copies the directory dir of the module at root to the same path under to, and applies
 // the mutant there. The mutant must come from Faults, and edit only files in dir.
 func (m Mutant) CopyScripts(root, dir, to string) error {
-	if err := os.CopyFS(filepath.Join(to, dir), os.DirFS(filepath.Join(root, dir))); err != nil {
+	if err := os.CopyFS(filepath.Join(to, dir), sourceFS{os.DirFS(filepath.Join(root, dir))}); err != nil {
 		return err
 	}
 	for _, e := range slices.Backward(m) { // so that earlier offsets stay valid

@@ -33,3 +33,14 @@ func TestScriptMarkers(t *testing.T) {
 		}
 	}
 }
+
+func TestInstalledPackagesAreSkipped(t *testing.T) {
+	root := t.TempDir()
+	require.NoError(t, os.CopyFS(root, fstest.MapFS{"src/node_modules/a.js": {Data: []byte("// fault:x\nx\n")}}))
+	_, err := Faults(root)
+	require.NoError(t, err)
+	to := t.TempDir()
+	require.NoError(t, Mutant{}.CopyScripts(root, "src", to))
+	_, err = os.Stat(filepath.Join(to, "src", "node_modules"))
+	require.True(t, os.IsNotExist(err), "node_modules was copied")
+}

@@ -1,0 +1,72 @@
+'use strict';
+
+const { Cluster } = require('./cluster.js');
+const { ClosedError } = require('./errors.js');
+const { errorOf } = require('./results.js');
+const { Session } = require('./session.js');
+
+/** @import { Network } from './cluster.js' */
+/** @import { LockState } from './protocol.js' */
+/** @import { Settings } from './settings.js' */
+
+/** The key of an internal client option: the Network to use instead of sockets. */
+const kNetwork = Symbol('network');
+
+const CLOSED = 'the client was closed';
+
+/** The part of a client that its locks share: one session after another. */
+class Core {
+  /** @readonly */
+  settings;
+
+  #cluster;
+  /** @type {Session | undefined} */
+  #session;
+  #isClosed = false;
+  /** @type {Promise<void> | undefined} */
+  #closing;
+
+  /**
+   * @param {Settings} settings
+   * @param {Network} network
+   */
+  constructor(settings, network) {
+    this.settings = settings;
+    this.#cluster = new Cluster(network, settings.cluster);
+  }
+
+  /** Returns the current session, which is a new one if the last has ended. */
+  session() {
+    if (this.#isClosed) {
+      throw new ClosedError(CLOSED);
+    }
+    if (!this.#session || this.#session.ended) {
+      this.#session = new Session(this.settings, this.#cluster);
+    }
+    return this.#session;
+  }
+
+  /**
+   * @param {string} name
+   * @returns {Promise<LockState>}
+   */
+  async inspect(name) {
+    while (true) {
+      const result = await this.session().call({ op: 'inspect', name });
+      if (result.lock) {
+        return result.lock;
+      }
+      if (result.status !== 'lost') {
+        throw errorOf(result);
+      }
+    }
+  }
+
+  async close() {
+    this.#isClosed = true;
+    this.#closing ??= this.#session?.close(CLOSED);
+    await this.#closing;
+  }
+}
+
+module.exports = { Core, kNetwork };

@@ -1,0 +1,142 @@
+// The fake's rules for who must wait for whom.
+'use strict';
+
+const { TimerGroup } = require('./timers.js');
+
+/** @import { AcquireCommand, LockSpec, Message } from '../protocol.js' */
+
+/**
+ * The session behind a claim.
+ * @typedef {object} Claimant
+ * @property {number} ttl
+ * @property {(event: Message) => void} notify
+ * @property {(claim: Claim) => void} forget Called when a claim is no longer the session's.
+ */
+
+/** One acquire, from its request until it neither waits nor holds. */
+class Claim {
+  /**
+   * A claim `lingers` after its release, until its min hold ends.
+   * @type {'waits' | 'holds' | 'lingers' | 'ended'}
+   */
+  state = 'waits';
+  /** @type {string[]} */
+  tokens = [];
+  /** @type {'unwatched' | 'watched' | 'notified'} */
+  watch = 'unwatched';
+  timeout = new TimerGroup();
+  /** One timer for the acquire and one for each extension. The last one ends the grant. */
+  maxHold = new TimerGroup();
+  minHold = new TimerGroup();
+
+  claimant;
+  /** The ID of the request, which is also that of the grant. */
+  id;
+  command;
+  /** The claims that stay held until this one stops waiting. */
+  within;
+
+  /**
+   * @param {Claimant} claimant
+   * @param {number} id
+   * @param {AcquireCommand} command
+   * @param {Claim[]} within
+   */
+  constructor(claimant, id, command, within) {
+    this.claimant = claimant;
+    this.id = id;
+    this.command = command;
+    this.within = within;
+  }
+
+  get names() {
+    return this.command.locks.map(({ name }) => name);
+  }
+}
+
+/** Holders and waiters of one name, in the order of their arrival. */
+class FakeLock {
+  /** @type {Map<Claim, LockSpec>} */
+  holders = new Map();
+  /** @type {Map<Claim, LockSpec>} */
+  waiters = new Map();
+
+  get isUnused() {
+    return this.holders.size === 0 && this.waiters.size === 0;
+  }
+
+  /** A semaphore's limit: the lowest among its holders. */
+  get limit() {
+    const limits = [...this.holders.values()].flatMap(({ limit }) => limit ?? []);
+    return limits.length > 0 ? Math.min(...limits) : undefined;
+  }
+
+  /**
+   * Reports whether the name is in use as a semaphore and the spec is for a lock, or the reverse.
+   * @param {LockSpec} spec
+   */
+  isOtherKind(spec) {
+    const [holder] = this.holders.values();
+    const [waiter] = this.waiters.values();
+    const current = holder ?? waiter ?? spec;
+    return (current.mode === 'permits') !== (spec.mode === 'permits');
+  }
+
+  /**
+   * Returns the holders whose lock a claim re-enters, because they have the same owner.
+   * @param {Claim} claim
+   */
+  reenteredBy({ claimant, command: { owner } }) {
+    if (!owner) {
+      return [];
+    }
+    return [...this.holders.keys()].filter(
+      holder =>
+        holder.state === 'holds' && holder.claimant === claimant && holder.command.owner === owner,
+    );
+  }
+
+  /**
+   * Reports whether a waiter must keep waiting.
+   * @param {Claim} claim
+   * @param {(other: Claim) => boolean} [counts] Selects the holders and waiters to consider.
+   */
+  blocks(claim, counts = () => true) {
+    if (this.reenteredBy(claim).length > 0) {
+      return false;
+    }
+    for (const [waiter, spec] of this.waiters) {
+      if (waiter === claim) {
+        const held = [...this.holders].filter(([holder]) => counts(holder));
+        return !fits(
+          spec,
+          held.map(([, heldSpec]) => heldSpec),
+        );
+      }
+      if (counts(waiter)) {
+        return true; // no overtaking
+      }
+    }
+    return false;
+  }
+}
+
+/**
+ * @param {LockSpec} spec
+ * @param {LockSpec[]} held
+ */
+function fits(spec, held) {
+  switch (spec.mode) {
+    case 'shared':
+      return held.every(({ mode }) => mode === 'shared');
+    case 'permits': {
+      const specs = [spec, ...held];
+      const used = specs.reduce((sum, { permits = 1 }) => sum + permits, 0);
+      return specs.every(({ limit = 1 }) => used <= limit);
+    }
+    default:
+      return held.length === 0;
+  }
+}
+
+module.exports = { Claim, FakeLock };

@@ -1,0 +1,231 @@
+// The fake's side of the protocol. Its connections never break, so it needs no retries or resumption.
+'use strict';
+
+const { now } = require('../clock.js');
+const { Claim } = require('./claim.js');
+const { Values } = require('./values.js');
+
+/** @import { Connection, ConnectionHandler, Endpoint } from '../cluster.js' */
+/** @import { AcquireCommand, Command, LockState, Message } from '../protocol.js' */
+/** @import { OpenCommand, Result, StoreCommand } from '../protocol.js' */
+/** @import { Claimant } from './claim.js' */
+/** @import { LockTable } from './table.js' */
+
+/** @type {Result} */
+const OK = { status: 'ok' };
+/** @type {Result} */
+const NOT_HELD = { status: 'not_held', error: 'the grant is not held' };
+
+/** The Network of a fake cluster's clients. */
+class FakeNode {
+  /** @type {Endpoint[]} */
+  endpoints = [{ address: 'fake:7600', host: 'fake', port: 7600 }];
+
+  #table;
+  #values = new Values();
+  /** @type {(() => void)[]} */
+  #deliveries = [];
+
+  /** @param {LockTable} table */
+  constructor(table) {
+    this.#table = table;
+  }
+
+  /**
+   * @param {Endpoint} _endpoint
+   * @param {ConnectionHandler} handler
+   * @returns {Connection}
+   */
+  connect(_endpoint, handler) {
+    this.#post(() => handler.upgraded(undefined));
+    return new FakeSession(this.#table, this.#values, message => {
+      this.#post(() => handler.receive(message));
+    });
+  }
+
+  /** Gives the clients all messages that are on their way, in order. */
+  deliver() {
+    while (this.#deliveries.length > 0) {
+      this.#deliveries.shift()?.();
+    }
+  }
+
+  /** @param {() => void} delivery */
+  #post(delivery) {
+    if (this.#deliveries.push(delivery) === 1) {
+      Promise.resolve().then(() => this.deliver()); // fake timers can replace queueMicrotask
+    }
+  }
+}
+
+/**
+ * A session, which lasts as long as its only connection.
+ * @implements {Connection}
+ * @implements {Claimant}
+ */
+class FakeSession {
+  ttl = 0;
+  notify;
+
+  #table;
+  #values;
+  /**
+   * Waiting and granted acquires, by request ID.
+   * @type {Map<number, Claim>}
+   */
+  #claims = new Map();
+
+  /**
+   * @param {LockTable} table
+   * @param {Values} values
+   * @param {(message: Message) => void} notify
+   */
+  constructor(table, values, notify) {
+    this.#table = table;
+    this.#values = values;
+    this.notify = notify;
+  }
+
+  /** @param {string} line */
+  write(line) {
+    /** @type {OpenCommand | (Command & { id: number })} */
+    const request = JSON.parse(line);
+    if (request.op === 'open') {
+      this.ttl = request.ttl_ms;
+      this.notify({ event: 'opened', session: '1' });
+      return;
+    }
+    const result = this.#execute(request.id, request);
+    this.notify({ ...result, id: request.id, at_ms: now() });
+  }
+
+  destroy() {
+    // The latest first, so that no waiter of this session is granted one of its earlier locks.
+    for (const claim of [...this.#claims.values()].reverse()) {
+      this.#table.release(claim);
+    }
+  }
+
+  /** @param {Claim} claim */
+  forget(claim) {
+    this.#claims.delete(claim.id);
+  }
+
+  /**
+   * @param {number} id
+   * @param {Command} command
+   * @returns {Result}
+   */
+  #execute(id, command) {
+    switch (command.op) {
+      case 'acquire':
+        return this.#acquire(id, command);
+      case 'abandon':
+        return this.#withClaim(command.target, claim => this.#table.end(claim));
+      case 'release':
+        return this.#withClaim(command.grant, claim =>
+          command.void ? this.#table.end(claim) : this.#table.release(claim),
+        );
+      case 'extend':
+        return this.#withClaim(command.grant, claim => {
+          if (claim.command.max_hold_ms) {
+            this.#table.extend(claim, command.max_hold_ms);
+          }
+        });
+      case 'watch':
+        return this.#withClaim(command.grant, claim => this.#table.watch(claim));
+      case 'store':
+        return this.#store(command);
+      case 'inspect':
+        return { ...OK, lock: this.#inspect(command.name) };
+      case 'renew':
+        return OK;
+      case 'close':
+        this.destroy();
+        return OK;
+    }
+  }
+
+  /**
+   * @param {string | number} id Of a grant or its request.
+   * @param {(claim: Claim) => void} action
+   */
+  #withClaim(id, action) {
+    const claim = this.#claims.get(Number(id));
+    if (!claim) {
+      return NOT_HELD;
+    }
+    action(claim);
+    return OK;
+  }
+
+  /**
+   * @param {number} id
+   * @param {AcquireCommand} command
+   * @returns {Result}
+   */
+  #acquire(id, command) {
+    const problem = problemOf(command);
+    if (problem) {
+      return { status: 'invalid', error: problem };
+    }
+    const within = (command.within ?? []).flatMap(grant => this.#claims.get(Number(grant)) ?? []);
+    const claim = new Claim(this, id, command, within);
+    this.#claims.set(id, claim);
+    return this.#table.acquire(claim);
+  }
+
+  /**
+   * @param {StoreCommand} command
+   * @returns {Result}
+   */
+  #store(command) {
+    const claim = this.#claims.get(Number(command.grant));
+    if (!claim) {
+      return NOT_HELD;
+    }
+    const index = claim.names.indexOf(command.name);
+    const { mode } = claim.command.locks[index];
+    if (mode) {
+      const status = mode === 'shared' ? 'mode_conflict' : 'kind_conflict';
+      return { status, error: 'only an exclusive holder can store a value' };
+    }
+    this.#values.store(command, claim.tokens[index]);
+    return OK;
+  }
+
+  /**
+   * @param {string} name
+   * @returns {LockState}
+   */
+  #inspect(name) {
+    const lock = this.#table.lock(name);
+    const holders = [...lock.holders].map(([claim, { mode = 'exclusive', permits }]) => ({
+      mode,
+      permits,
+      owner: claim.command.owner,
+    }));
+    return {
+      holders,
+      limit: lock.limit,
+      blocker: lock.waiters.size > 0 ? { reason: 'awaited' } : undefined,
+      stored: this.#values.load(name),
+    };
+  }
+}
+
+/**
+ * Applies the node's rules that the client does not check itself.
+ * @param {AcquireCommand} command
+ */
+function problemOf({ locks, owner, min_hold_ms: minHold = 0, max_hold_ms: maxHold = Infinity }) {
+  if (new Set(locks.map(({ name }) => name)).size < locks.length) {
+    return 'an acquire must not name a lock twice';
+  }
+  if (owner?.startsWith('~')) {
+    return 'a candidate must not start with "~"';
+  }
+  return minHold > maxHold ? 'the min hold must not exceed the max hold' : undefined;
+}
+
+module.exports = { FakeNode };

@@ -1,0 +1,245 @@
+// The fake's locks: who holds them, who waits, and when that changes.
+'use strict';
+
+const { marginOf } = require('../lease.js');
+const { FakeLock } = require('./claim.js');
+
+/** @import { Result } from '../protocol.js' */
+/** @import { Claim } from './claim.js' */
+
+const BUSY = 'another client holds the lock';
+
+/** @type {Result} */
+const DEADLOCK = {
+  status: 'deadlock',
+  error: 'deadlock: this acquire would wait forever; release your locks and start over',
+};
+
+class LockTable {
+  /** @type {Map<string, FakeLock>} */
+  #locks = new Map();
+  #lastToken = 0;
+
+  /**
+   * Returns a name's state, for reading.
+   * @param {string} name
+   */
+  lock(name) {
+    return this.#locks.get(name) ?? new FakeLock();
+  }
+
+  /**
+   * Grants, queues or rejects a new claim.
+   * @param {Claim} claim
+   * @returns {Result}
+   */
+  acquire(claim) {
+    const { locks, wait_ms: wait } = claim.command;
+    if (locks.some(spec => this.lock(spec.name).isOtherKind(spec))) {
+      this.end(claim);
+      return { status: 'kind_conflict', error: 'the name is in use as another kind of lock' };
+    }
+    for (const spec of locks) {
+      const lock = this.lock(spec.name);
+      lock.waiters.set(claim, spec);
+      this.#locks.set(spec.name, lock);
+    }
+    if (!this.#isBlocked(claim)) {
+      return this.#grant(claim);
+    }
+    const refusal = this.#refusalToQueue(claim);
+    if (refusal) {
+      this.end(claim);
+      return refusal;
+    }
+    if (wait > 0) {
+      claim.timeout.start(wait, () => this.#timeOut(claim));
+    }
+    this.#notifyWatchers(claim.names);
+    return { status: 'queued' };
+  }
+
+  /**
+   * Ends a claim, except for the rest of its min hold.
+   * @param {Claim} claim
+   */
+  release(claim) {
+    if (!claim.minHold.isRunning) {
+      this.end(claim);
+      return;
+    }
+    claim.state = 'lingers';
+    claim.maxHold.cancel();
+    claim.claimant.forget(claim);
+  }
+
+  /**
+   * Ends a claim and its min hold, and serves the waiters behind it.
+   * @param {Claim} claim
+   */
+  end(claim) {
+    this.#remove(claim);
+    this.#serveWaiters(claim.names);
+  }
+
+  /**
+   * Makes a grant last at least this long. A real client gives up a safety margin early.
+   * @param {Claim} claim
+   * @param {number} maxHold In milliseconds.
+   */
+  extend(claim, maxHold) {
+    claim.maxHold.start(maxHold - marginOf(claim.claimant.ttl), () => {
+      if (!claim.maxHold.isRunning) {
+        this.#notifyLoss(claim, 'max_hold');
+        this.release(claim);
+      }
+    });
+  }
+
+  /** @param {Claim} claim */
+  watch(claim) {
+    if (claim.watch === 'unwatched') {
+      claim.watch = 'watched';
+      this.#notifyWatchers(claim.names);
+    }
+  }
+
+  /** @param {string} name */
+  revoke(name) {
+    const holders = [...this.lock(name).holders.keys()];
+    for (const holder of holders) {
+      this.#notifyLoss(holder, 'forced');
+      this.#remove(holder);
+    }
+    this.#serveWaiters(holders.flatMap(holder => holder.names));
+  }
+
+  /**
+   * @param {Claim} claim
+   * @param {(other: Claim) => boolean} [counts]
+   */
+  #isBlocked(claim, counts) {
+    return claim.names.some(name => this.lock(name).blocks(claim, counts));
+  }
+
+  /**
+   * @param {Claim} claim It is blocked.
+   * @returns {Result | undefined}
+   */
+  #refusalToQueue(claim) {
+    if (claim.command.wait_ms === 0) {
+      return { status: 'busy', error: BUSY };
+    }
+    return this.#waitsForever(claim) ? DEADLOCK : undefined;
+  }
+
+  /**
+   * Plays the future through: every holder releases unless a waiter is nested in it, and every
+   * waiter that is then granted releases too. The waiters that remain are deadlocked.
+   * @param {Claim} claim
+   */
+  #waitsForever(claim) {
+    if (claim.within.length === 0) {
+      return false; // nothing waits for this claim
+    }
+    const waiting = new Set([...this.#locks.values()].flatMap(lock => [...lock.waiters.keys()]));
+    while (waiting.has(claim)) {
+      const enclosing = new Set([...waiting].flatMap(waiter => waiter.within));
+      const remains = (/** @type {Claim} */ other) => waiting.has(other) || enclosing.has(other);
+      const granted = [...waiting].filter(waiter => !this.#isBlocked(waiter, remains));
+      if (granted.length === 0) {
+        return true;
+      }
+      granted.forEach(waiter => waiting.delete(waiter));
+    }
+    return false;
+  }
+
+  /**
+   * @param {Claim} claim
+   * @returns {Result}
+   */
+  #grant(claim) {
+    const { locks, max_hold_ms: maxHold, min_hold_ms: minHold } = claim.command;
+    const reentered = this.lock(locks[0].name).reenteredBy(claim);
+    claim.state = 'holds';
+    claim.tokens = reentered[0]?.tokens ?? locks.map(() => String(++this.#lastToken));
+    claim.timeout.cancel();
+    for (const spec of locks) {
+      const lock = this.lock(spec.name);
+      lock.waiters.delete(claim);
+      lock.holders.set(claim, spec);
+    }
+    if (maxHold) {
+      this.extend(claim, maxHold);
+    }
+    if (minHold) {
+      claim.minHold.start(minHold, () => {
+        if (claim.state === 'lingers') {
+          this.end(claim);
+        }
+      });
+    }
+    const count = reentered.length + 1;
+    return { status: 'ok', grant: String(claim.id), tokens: claim.tokens, count };
+  }
+
+  /** @param {Claim} claim */
+  #remove(claim) {
+    claim.state = 'ended';
+    claim.timeout.cancel();
+    claim.maxHold.cancel();
+    claim.minHold.cancel();
+    claim.claimant.forget(claim);
+    for (const name of claim.names) {
+      const lock = this.lock(name);
+      lock.holders.delete(claim);
+      lock.waiters.delete(claim);
+      if (lock.isUnused) {
+        this.#locks.delete(name);
+      }
+    }
+  }
+
+  /** @param {string[]} names Locks whose holders or waiters have changed. */
+  #serveWaiters(names) {
+    const changed = [...names];
+    for (const name of changed) {
+      for (const waiter of this.lock(name).waiters.keys()) {
+        if (!this.#isBlocked(waiter)) {
+          waiter.claimant.notify({ event: 'done', ...this.#grant(waiter), id: waiter.id });
+          changed.push(...waiter.names.filter(other => other !== name)); // it has left those queues
+        }
+      }
+    }
+  }
+
+  /** @param {Claim} claim */
+  #timeOut(claim) {
+    claim.claimant.notify({ event: 'done', id: claim.id, status: 'timeout', error: BUSY });
+    this.end(claim);
+  }
+
+  /**
+   * @param {Claim} claim
+   * @param {'forced' | 'max_hold'} status
+   */
+  #notifyLoss(claim, status) {
+    if (claim.state === 'holds') {
+      claim.claimant.notify({ event: 'lost', grant: String(claim.id), status });
+    }
+  }
+
+  /** @param {string[]} names */
+  #notifyWatchers(names) {
+    const awaited = names.map(name => this.lock(name)).filter(lock => lock.waiters.size > 0);
+    for (const holder of awaited.flatMap(lock => [...lock.holders.keys()])) {
+      if (holder.state === 'holds' && holder.watch === 'watched') {
+        holder.watch = 'notified';
+        holder.claimant.notify({ event: 'wanted', grant: String(holder.id) });
+      }
+    }
+  }
+}
+
+module.exports = { LockTable };

@@ -1,0 +1,210 @@
+// A request has one ID and one line, which every retry repeats, so the cluster executes it once.
+'use strict';
+
+const { now } = require('./clock.js');
+const { LIMITS } = require('./protocol.js');
+
+/** @import { Link } from './link.js' */
+/** @import { Command, Result } from './protocol.js' */
+
+/** One command, from its first attempt to its result. */
+class Request {
+  /** @readonly */
+  command;
+  /** 0 until the request is first sent. */
+  id = 0;
+  line = '';
+  attempts = 0;
+  /** The local time of the first attempt. */
+  sent = 0;
+  /** When the line was first written to the current connection, on the session's awake clock. */
+  written = 0;
+  /** The local time at which to send the line again, if the node has asked for that. */
+  retryAt = Infinity;
+  /**
+   * A `done` event that has overtaken the response.
+   * @type {Result | undefined}
+   */
+  earlyResult;
+  /**
+   * Receives the result. A request in the background has none.
+   * @type {((result: Result) => void) | undefined}
+   */
+  resolve;
+
+  /** @param {Command} command */
+  constructor(command) {
+    this.command = command;
+  }
+
+  /**
+   * Returns what must execute before the session closes, if this unfinished request could
+   * otherwise leave the min hold of a grant that no caller has received.
+   * @returns {Command | undefined}
+   */
+  withdrawal() {
+    const { command, id } = this;
+    switch (command.op) {
+      case 'acquire':
+        return command.min_hold_ms && id !== 0 ? { op: 'abandon', target: id } : undefined;
+      case 'release':
+        return command.void ? command : undefined;
+      case 'abandon':
+        return command;
+      default:
+        return undefined;
+    }
+  }
+}
+
+/** The requests of a session that have no response yet. */
+class RequestWindow {
+  /** The last event that the session has handled. */
+  seen = 0;
+
+  #link;
+  #clock;
+  #nextId = 1;
+  #mark = 1;
+  /**
+   * Requests that wait for a connection or for room in the window, in order.
+   * @type {Set<Request>}
+   */
+  #backlog = new Set();
+  /** @type {Map<number, Request>} */
+  #inFlight = new Map();
+
+  /**
+   * @param {Link} link
+   * @param {{ awake: number }} clock
+   */
+  constructor(link, clock) {
+    this.#link = link;
+    this.#clock = clock;
+  }
+
+  /** The ID that the next request gets. */
+  get nextId() {
+    return this.#nextId;
+  }
+
+  /** The lowest ID without a response. */
+  get mark() {
+    return this.#mark;
+  }
+
+  /**
+   * Returns the request in flight with this ID, if any.
+   * @param {number} id
+   */
+  get(id) {
+    return this.#inFlight.get(id);
+  }
+
+  /**
+   * Sends a request as soon as possible.
+   * @param {Request} request
+   */
+  add(request) {
+    if (this.#backlog.size === 0 && this.#hasRoom()) {
+      this.issue(request);
+    } else {
+      this.#backlog.add(request);
+    }
+  }
+
+  /**
+   * Numbers a request and sends it, even if the window is full. Only a renewal may exceed it.
+   * @param {Request} request
+   */
+  issue(request) {
+    const id = this.#nextId++;
+    const fields = JSON.stringify(request.command).slice(1);
+    request.id = id;
+    request.line = `{"id":${id},"mark":${this.#mark},"seen":${this.seen},${fields}\n`;
+    request.sent = now();
+    this.#inFlight.set(id, request);
+    this.#write(request);
+  }
+
+  /**
+   * Stops sending a request, which makes room for others.
+   * @param {Request} request
+   */
+  remove(request) {
+    if (!this.#inFlight.delete(request.id) && !this.#backlog.delete(request)) {
+      return;
+    }
+    while (this.#mark < this.#nextId && !this.#inFlight.has(this.#mark)) {
+      this.#mark++;
+    }
+    this.#issueBacklog();
+  }
+
+  requests() {
+    return [...this.#inFlight.values(), ...this.#backlog];
+  }
+
+  /** Stops sending all requests. */
+  clear() {
+    this.#inFlight.clear();
+    this.#backlog.clear();
+    this.#mark = this.#nextId;
+  }
+
+  /** Sends everything to a new connection. */
+  resendAll() {
+    for (const request of this.#inFlight.values()) {
+      this.#write(request);
+    }
+    this.#issueBacklog();
+  }
+
+  /**
+   * Resends the requests whose pause has ended. That does not restart the node's timeout, because
+   * a partitioned node would respond with `retry` forever.
+   * @param {number} time The local time.
+   */
+  retry(time) {
+    for (const request of this.#inFlight.values()) {
+      if (time >= request.retryAt) {
+        this.#attempt(request);
+      }
+    }
+  }
+
+  /** Returns when the oldest request in flight was written, or Infinity. */
+  oldestWritten() {
+    const [oldest] = this.#inFlight.values();
+    return oldest?.written ?? Infinity;
+  }
+
+  #hasRoom() {
+    return this.#link.isReady && this.#nextId < this.#mark + LIMITS.window;
+  }
+
+  #issueBacklog() {
+    for (const request of this.#backlog) {
+      if (!this.#hasRoom()) {
+        return;
+      }
+      this.#backlog.delete(request);
+      this.issue(request);
+    }
+  }
+
+  /** @param {Request} request */
+  #write(request) {
+    request.written = this.#clock.awake;
+    this.#attempt(request);
+  }
+
+  /** @param {Request} request */
+  #attempt(request) {
+    request.attempts++;
+    request.retryAt = Infinity;
+    this.#link.write(request.line);
+  }
+}
+
+module.exports = { Request, RequestWindow };

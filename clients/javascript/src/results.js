@@ -1,0 +1,64 @@
+// Inside the package, failures are values: an Error costs a stack trace, and belongs to one caller.
+'use strict';
+
+const errors = require('./errors.js');
+
+/** @import { Result } from './protocol.js' */
+
+const ERROR_CLASSES = new Map([
+  ['busy', errors.NotAcquiredError],
+  ['closed', errors.ClosedError],
+  ['deadlock', errors.DeadlockError],
+  ['forbidden', errors.ForbiddenError],
+  ['invalid', errors.InvalidError],
+  ['level', errors.UnsupportedError],
+  ['lost', errors.LockLostError],
+  ['not_held', errors.NotHeldError],
+  ['timeout', errors.NotAcquiredError],
+  ['tls', errors.ForbiddenError],
+  ['unauthenticated', errors.ForbiddenError],
+  ['unavailable', errors.UnavailableError],
+  ['unsupported', errors.UnsupportedError],
+  ['wrong_cluster', errors.InvalidError],
+]);
+
+/** @type {Result} */
+const RELEASED = { status: 'not_held', error: 'the lock was released' };
+
+/**
+ * Returns the result that says why a lock was lost.
+ * @param {string} why
+ * @returns {Result}
+ */
+function lost(why) {
+  return { status: 'lost', error: `the lock was lost: ${why}` };
+}
+
+/**
+ * Reports whether a result is a node's, and not a local failure.
+ * @param {Result} result
+ */
+function isFromNode(result) {
+  return result.id !== undefined;
+}
+
+/**
+ * Reports whether an acquire failed because another holder has the lock.
+ * @param {Result} result
+ */
+function isBusy(result) {
+  return result.status === 'busy' || result.status === 'timeout';
+}
+
+/**
+ * Returns a new error for a failed result.
+ * @param {Result} result
+ * @param {{ cause?: unknown }} [options] Replaces the result's own cause.
+ * @returns {errors.LockdError}
+ */
+function errorOf({ status, error = status, cause }, options = cause ? { cause } : undefined) {
+  const ErrorClass = ERROR_CLASSES.get(status) ?? errors.LockdError;
+  return new ErrorClass(error, status, options);
+}
+
+module.exports = { RELEASED, errorOf, isBusy, isFromNode, lost };

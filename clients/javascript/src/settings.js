@@ -1,0 +1,88 @@
+// A client's options, apart from where it connects: see config.js for that.
+'use strict';
+
+const { InvalidError } = require('./errors.js');
+const { LIMITS } = require('./protocol.js');
+const { os, path } = require('./runtime.js');
+const { validateNumber, validateOptions, validateText } = require('./validate.js');
+
+/**
+ * @typedef {object} ClientOptions
+ * @property {number} [ttl] How long locks outlive a crashed process, in milliseconds: from 500 to a
+ *   day. The default is 10,000.
+ * @property {number} [timeout] How long to wait for the first connection, and for the response to
+ *   any call but a waiting acquire, in milliseconds. The default is 10,000.
+ * @property {string} [label] The client's name in listings. The default is host/pid/program.
+ * @property {string} [cluster] The ID of the only cluster that may serve this client.
+ * @property {string} [ca] A PEM file with the cluster's CA certificate. It enables TLS.
+ * @property {string} [cert] A PEM file with the client's certificate. It enables TLS.
+ * @property {string} [key] A PEM file with the key for `cert`.
+ * @property {string} [tokenFile] A file with an access token. It needs TLS, except on loopback.
+ * @property {string} [config] The client configuration file, or its directory.
+ * @property {(report: AcquireReport) => unknown} [onAcquire] Called after each acquire has settled,
+ *   in a later turn of the event loop. Nothing waits for a promise that it returns, and its
+ *   exceptions become process warnings.
+ */
+
+/**
+ * What `onAcquire` learns about one acquire.
+ * @typedef {object} AcquireReport
+ * @property {string[]} names The locks that were requested.
+ * @property {number} wait How long the call took, in milliseconds.
+ * @property {'acquired' | 'not_acquired' | 'failed'} outcome `not_acquired` means that another
+ *   holder had the lock. An aborted acquire has `failed`.
+ * @property {boolean} queued Whether the acquire had to wait in the lock's queue.
+ */
+
+/**
+ * Validated options, with their defaults.
+ * @typedef {object} Settings
+ * @property {number} ttl
+ * @property {number} timeout
+ * @property {string} label
+ * @property {string | undefined} cluster
+ * @property {ClientOptions['onAcquire']} onAcquire
+ */
+
+const OPTIONS = [
+  'ttl',
+  'timeout',
+  'label',
+  'cluster',
+  'ca',
+  'cert',
+  'key',
+  'tokenFile',
+  'config',
+  'onAcquire',
+];
+
+/**
+ * @param {ClientOptions} options
+ * @returns {Settings}
+ */
+function settingsOf(options) {
+  validateOptions(options, OPTIONS);
+  const { ttl = 10_000, timeout = 10_000, label, cluster, onAcquire } = options;
+  if (onAcquire !== undefined && typeof onAcquire !== 'function') {
+    throw new InvalidError('onAcquire must be a function');
+  }
+  if (cluster !== undefined) {
+    validateText('cluster', cluster, LIMITS.clusterSize);
+  }
+  return {
+    ttl: validateNumber('ttl', ttl, LIMITS.ttlMin, LIMITS.ttlMax),
+    timeout: validateNumber('timeout', timeout, 1),
+    label: validateText('label', label ?? defaultLabel(), LIMITS.labelSize),
+    cluster,
+    onAcquire,
+  };
+}
+
+function defaultLabel() {
+  const program = path.basename(process.argv[1] ?? 'node');
+  const label = `${os.hostname()}/${process.pid}/${program}`;
+  return label.replace(/[^ -~]/g, '?').slice(0, LIMITS.labelSize);
+}
+
+module.exports = { settingsOf };

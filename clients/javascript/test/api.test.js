@@ -1,0 +1,217 @@
+// What must be the same with a real cluster and with the fake.
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import test from 'node:test';
+import {
+  DeadlockError,
+  InvalidError,
+  LockLostError,
+  LockManager,
+  NotHeldError,
+} from '../src/index.mjs';
+import { FakeCluster } from '../src/testing.mjs';
+import { clientFor, freeAddress, post, show, startNodes, until } from './world.js';
+
+const [{ address }] = await startNodes([freeAddress()]);
+
+function realCluster(t) {
+  return {
+    client: options => clientFor(t, address, options),
+    revoke: name => post(address, `locks/${encodeURIComponent(name)}/force-release`),
+    waiters: async name => (await show(address, name)).waiters.length,
+  };
+}
+
+/** Defines a test for each kind of cluster. */
+function both(name, run) {
+  test(`real: ${name}`, t => run(realCluster(t), t));
+  test(`fake: ${name}`, t => run(new FakeCluster(), t));
+}
+
+function untilWaiters(cluster, name, count) {
+  return until(async () => (await cluster.waiters(name)) === count);
+}
+
+async function revoke(cluster, name, grant) {
+  await cluster.revoke(name);
+  await until(() => grant.signal.aborted);
+}
+
+both("a loss keeps the work's exception as its cause", async cluster => {
+  const failure = new RangeError('the work failed');
+  const running = cluster
+    .client()
+    .lock('cause')
+    .run(async grant => {
+      await revoke(cluster, 'cause', grant);
+      throw failure;
+    });
+  await assert.rejects(running, { name: 'LockLostError', cause: failure });
+});
+
+both('a new reader queues behind a waiting writer', async cluster => {
+  const lock = cluster.client().rwlock('fair');
+  const reader = await lock.acquireRead();
+  const writing = lock.acquireWrite();
+  await untilWaiters(cluster, 'fair', 1);
+  assert.equal(await lock.read.tryAcquire(), null);
+  await reader.release();
+  await (await writing).release();
+  assert.equal(await lock.isLocked(), false);
+});
+
+both('a name has one kind at a time, and the lowest limit of its holders', async cluster => {
+  const client = cluster.client();
+  await client.semaphore('kind', 2).acquire();
+  await assert.rejects(client.lock('kind').tryAcquire(), { code: 'kind_conflict' });
+  assert.ok(await client.semaphore('kind', 3).tryAcquire());
+  assert.equal(await client.semaphore('kind', 3).tryAcquire(), null);
+});
+
+both('a waiter for several locks keeps its position in each queue', async cluster => {
+  const client = cluster.client();
+  const holder = await client.lock('several/a').acquire();
+  const waiting = new LockManager(client).acquireAll(['several/a', 'several/b']);
+  await untilWaiters(cluster, 'several/b', 1);
+  assert.equal(await client.lock('several/b').tryAcquire(), null);
+  assert.equal(await client.lock('several/b').isLocked(), true);
+  await holder.release();
+  await waiting;
+  await assert.rejects(new LockManager(client).acquireAll(['twice', 'twice']), InvalidError);
+});
+
+both('a nested acquire is a deadlock only if no other holder can free the lock', async cluster => {
+  const client = cluster.client();
+  const mutex = client.lock('nested');
+  await assert.rejects(mutex.acquire({ within: await mutex.acquire() }), DeadlockError);
+
+  const pool = client.semaphore('nested/pool', 2);
+  const first = await pool.acquire();
+  const second = await pool.acquire();
+  const waiting = pool.acquire({ within: first });
+  await untilWaiters(cluster, 'nested/pool', 1);
+  await assert.rejects(pool.acquire({ within: second }), DeadlockError);
+  await second.release();
+  await waiting;
+});
+
+both('a min hold outlasts the release and the client, but not an operator', async cluster => {
+  const client = cluster.client();
+  await client.lock('min', { minHold: 600_000 }).run(() => {});
+  await client.close();
+  const rival = cluster.client().lock('min');
+  assert.equal(await rival.tryAcquire(), null);
+  await cluster.revoke('min');
+  assert.ok(await rival.tryAcquire());
+});
+
+both('wanted aborts for a waiter, even an earlier one', async cluster => {
+  const lock = cluster.client().lock('wanted');
+  const grant = await lock.acquire();
+  const waiting = lock.acquire();
+  await untilWaiters(cluster, 'wanted', 1);
+  await until(() => grant.wanted.aborted);
+  await grant.release();
+  assert.equal((await waiting).wanted.aborted, false);
+});
+
+both('values outlive their grant, and an empty one deletes', async cluster => {
+  const lock = cluster.client().lock('value');
+  assert.equal(await lock.load(), null);
+  const grant = await lock.acquire();
+  await Promise.all(['one', 'two', '\ufeffü\0'].map(value => grant.store(value)));
+  await grant.release();
+  await assert.rejects(grant.store('late'), NotHeldError);
+  const { value, token, age } = await lock.load();
+  assert.deepEqual([value, token, typeof age], ['\ufeffü\0', grant.token, 'number']);
+  await lock.run(next => next.store(''));
+  assert.equal(await lock.load(), null);
+  assert.equal(await lock.loadBytes(), null);
+});
+
+both('values can be bytes, which load does not mangle', async cluster => {
+  const lock = cluster.client().lock('bytes');
+  const grant = await lock.acquire();
+  for (const bytes of [Uint8Array.of(0x61), Uint8Array.of(0, 0xff, 1).subarray(1)]) {
+    await grant.store(bytes);
+    assert.deepEqual((await lock.loadBytes()).value, bytes);
+  }
+  await assert.rejects(lock.load(), /loadBytes/);
+  for (const value of [7, undefined, '\ud800', 'x'.repeat(4097), new Uint8Array(4097)]) {
+    await assert.rejects(grant.store(value), InvalidError);
+  }
+});
+
+both('a store needs an exclusive lock, and does not guess which', async cluster => {
+  const client = cluster.client();
+  const { read } = client.rwlock('which/read');
+  const grant = await new LockManager(client).acquireAll(['which/a', 'which/b', read]);
+  await assert.rejects(grant.store('x'), InvalidError);
+  await assert.rejects(grant.store('x', 'other'), InvalidError);
+  await assert.rejects(grant.store('x', 'which/read'), { code: 'mode_conflict' });
+  await grant.store('x', 'which/b');
+  assert.equal((await client.lock('which/b').load()).token, grant.tokens['which/b']);
+});
+
+both('a manager acquires and releases registered locks by name', async cluster => {
+  const client = cluster.client();
+  const manager = new LockManager(client);
+  manager.registerLock('pool', client.semaphore('named/pool', 1));
+  assert.throws(() => manager.registerLock('pool', client.lock('other')), InvalidError);
+  await manager.acquireAll(['pool', 'named/a']);
+  const kept = await manager.acquireAll(['named/b']);
+  assert.equal(await client.semaphore('named/pool', 1).isLocked(), true);
+
+  await assert.rejects(manager.releaseAll(['pool']), InvalidError);
+  await assert.rejects(manager.releaseAll(['named/b', 'unknown']), NotHeldError);
+  assert.equal(manager.stats.held, 2);
+  await manager.releaseAll(['named/a', 'pool']);
+  assert.equal(await client.lock('named/a').isLocked(), false);
+  await kept.release();
+  assert.deepEqual([manager.stats.held, manager.stats.releases], [0, 2]);
+});
+
+both("a task that has lost its grant cannot release its successor's by name", async cluster => {
+  const manager = new LockManager(cluster.client());
+  const first = await manager.acquireAll(['successor']);
+  await revoke(cluster, 'successor', first);
+  const second = await manager.acquireAll(['successor']);
+  await assert.rejects(manager.releaseAll(['successor']), InvalidError);
+  await second.release();
+  await assert.rejects(manager.releaseAll(['successor']), LockLostError);
+});
+
+both('onAcquire reports every outcome', async cluster => {
+  const reports = [];
+  const lock = cluster.client({ onAcquire: report => reports.push(report) }).lock('hook');
+  const grant = await lock.acquire();
+  await lock.tryAcquire();
+  await assert.rejects(lock.acquire({ within: grant }), DeadlockError);
+  const waiting = lock.acquire();
+  await untilWaiters(cluster, 'hook', 1);
+  await grant.release();
+  await waiting;
+  await until(() => reports.length === 4);
+  assert.ok(reports.every(({ names, wait }) => names.join() === 'hook' && wait >= 0));
+  assert.deepEqual(
+    reports.map(({ outcome, queued }) => `${outcome} ${queued}`),
+    ['acquired false', 'not_acquired false', 'failed false', 'acquired true'],
+  );
+});
+
+both('an onAcquire that throws, rejects or hangs does not affect the lock', async cluster => {
+  const hooks = {
+    throws: () => assert.fail('broken hook'),
+    rejects: () => Promise.reject(new Error('broken hook')),
+    hangs: () => new Promise(() => {}),
+  };
+  for (const [name, onAcquire] of Object.entries(hooks)) {
+    const warned = name === 'hangs' ? undefined : once(process, 'warning');
+    const lock = cluster.client({ onAcquire }).lock(name);
+    await lock.run(async grant => {
+      await warned;
+      grant.check();
+    });
+    assert.equal(await lock.isLocked(), false);
+  }
+});

@@ -1,0 +1,88 @@
+export type LockOptions = {
+    /**
+     * A grant is lost this many milliseconds after it was granted, unless
+     * you extend it. It must exceed a tenth of the TTL, and 200.
+     */
+    maxHold?: number | undefined;
+    /**
+     * The lock stays unavailable for this many milliseconds after it was
+     * granted, even if the holder releases it or dies. It must not exceed `maxHold`.
+     */
+    minHold?: number | undefined;
+    /**
+     * The person or pipeline for which the lock is held, for listings.
+     */
+    who?: string | undefined;
+    /**
+     * The reason for the hold, for listings.
+     */
+    why?: string | undefined;
+};
+/**
+ * A connection to a lockd cluster. Create one per process: it connects on first use, renews its
+ * locks and fails over between nodes.
+ *
+ * A lock's name has 1 to 512 bytes. A wrong argument to any method throws InvalidError.
+ *
+ * @example
+ * const client = new Client('127.0.0.1:7600');
+ * await client.lock('nightly').run(grant => report(grant.token));
+ * await client.close();
+ */
+export class Client {
+    /**
+     * Arguments override the `LOCKD_*` variables, which override the client configuration file.
+     * @param {string | readonly string[]} [endpoints] The nodes, as HOST:PORT.
+     * @param {ClientOptions} [options]
+     * @throws {InvalidError} An argument or the configuration is wrong.
+     */
+    constructor(endpoints?: string | readonly string[], options?: ClientOptions);
+    /**
+     * Returns a lock that one holder has at a time.
+     * @param {string} name
+     * @param {LockOptions} [options]
+     * @returns {Lock}
+     */
+    lock(name: string, options?: LockOptions): Lock;
+    /**
+     * Returns a read-write lock. Its writers and `lock(name)` are the same.
+     * @param {string} name
+     * @param {LockOptions} [options]
+     * @returns {ReadWriteLock}
+     */
+    rwlock(name: string, options?: LockOptions): ReadWriteLock;
+    /**
+     * Returns a lock whose acquires each take `permits` of a semaphore, or one by default.
+     * @param {string} name
+     * @param {number} limit How many permits there are. The lowest limit among the holders applies.
+     * @param {LockOptions & { permits?: number }} [options]
+     * @returns {Lock}
+     */
+    semaphore(name: string, limit: number, options?: LockOptions & {
+        permits?: number;
+    }): Lock;
+    /**
+     * Returns an election, in which candidates lead in the order of their campaigns.
+     * @param {string} name
+     * @param {string} candidate What `leader` reports while this one leads: at most 128 bytes.
+     * @param {Pick<LockOptions, 'maxHold' | 'minHold'>} [options]
+     * @returns {Election}
+     */
+    election(name: string, candidate: string, options?: Pick<LockOptions, "maxHold" | "minHold">): Election;
+    /**
+     * Ends all grants, and rejects pending and later calls with ClosedError. It never rejects itself:
+     * if no node responds within the client's timeout, the locks stay held for up to the TTL.
+     * @returns {Promise<void>}
+     */
+    close(): Promise<void>;
+    /**
+     * Closes the client at the end of an `await using` block.
+     * @returns {Promise<void>}
+     */
+    [Symbol.asyncDispose](): Promise<void>;
+    #private;
+}
+import { Lock } from "./lock.js";
+import { ReadWriteLock } from "./lock.js";
+import { Election } from "./lock.js";
+import type { ClientOptions } from './settings.js';

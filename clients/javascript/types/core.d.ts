@@ -1,0 +1,28 @@
+/** The part of a client that its locks share: one session after another. */
+export class Core {
+    /**
+     * @param {Settings} settings
+     * @param {Network} network
+     */
+    constructor(settings: Settings, network: Network);
+    /** @readonly */
+    readonly settings: Settings;
+    /** Returns the current session, which is a new one if the last has ended. */
+    session(): Session;
+    /**
+     * @param {string} name
+     * @returns {Promise<LockState>}
+     */
+    inspect(name: string): Promise<LockState>;
+    close(): Promise<void>;
+    #private;
+}
+/** @import { Network } from './cluster.js' */
+/** @import { LockState } from './protocol.js' */
+/** @import { Settings } from './settings.js' */
+/** The key of an internal client option: the Network to use instead of sockets. */
+export const kNetwork: unique symbol;
+import type { Settings } from './settings.js';
+import { Session } from "./session.js";
+import type { LockState } from './protocol.js';
+import type { Network } from './cluster.js';

@@ -1,0 +1,24 @@
+/// <reference lib="esnext.disposable" preserve="true" />
+export type AcquireOptions = import("./acquire.js").AcquireOptions;
+export type AcquireReport = import("./settings.js").AcquireReport;
+export type ClientOptions = import("./settings.js").ClientOptions;
+export type Election = import("./lock.js").Election;
+export type Grant = import("./grant.js").Grant;
+export type Lock = import("./lock.js").Lock;
+export type LockOptions = import("./client.js").LockOptions;
+export type ManagerStats = import("./manager.js").ManagerStats;
+export type ReadWriteLock = import("./lock.js").ReadWriteLock;
+export type Stored<Value = string> = import("./lock.js").Stored<Value>;
+import { Client } from "./client.js";
+import { LockManager } from "./manager.js";
+import { LockdError } from "./errors.js";
+import { ClosedError } from "./errors.js";
+import { DeadlockError } from "./errors.js";
+import { ForbiddenError } from "./errors.js";
+import { InvalidError } from "./errors.js";
+import { LockLostError } from "./errors.js";
+import { NotAcquiredError } from "./errors.js";
+import { NotHeldError } from "./errors.js";
+import { UnavailableError } from "./errors.js";
+import { UnsupportedError } from "./errors.js";
+export { Client, LockManager, LockdError, ClosedError, DeadlockError, ForbiddenError, InvalidError, LockLostError, NotAcquiredError, NotHeldError, UnavailableError, UnsupportedError };

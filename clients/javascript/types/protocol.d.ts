@@ -1,0 +1,272 @@
+/**
+ * One lock of an acquire.
+ */
+export type LockSpec = {
+    name: string;
+    /**
+     * Exclusive if absent.
+     */
+    mode?: "shared" | "permits" | undefined;
+    permits?: number | undefined;
+    limit?: number | undefined;
+};
+export type AcquireCommand = {
+    op: "acquire";
+    locks: LockSpec[];
+    wait_ms: number;
+    salt: number;
+    max_hold_ms?: number | undefined;
+    min_hold_ms?: number | undefined;
+    owner?: string | undefined;
+    who?: string | undefined;
+    why?: string | undefined;
+    within?: string[] | undefined;
+};
+export type StoreCommand = {
+    op: "store";
+    grant: string;
+    name: string;
+    value?: string | undefined;
+    value_base64?: string | undefined;
+};
+/**
+ * A request without its `id`, `mark` and `seen`.
+ */
+export type Command = AcquireCommand | StoreCommand | {
+    op: "abandon";
+    target: number;
+} | {
+    op: "release";
+    grant: string;
+    void?: true;
+} | {
+    op: "extend";
+    grant: string;
+    max_hold_ms: number;
+} | {
+    op: "watch";
+    grant: string;
+} | {
+    op: "inspect";
+    name: string;
+} | {
+    op: "renew";
+} | {
+    op: "close";
+};
+/**
+ * The first line of a connection.
+ */
+export type OpenCommand = {
+    op: "open";
+    secret: string;
+    ttl_ms: number;
+    label: string;
+    cluster?: string | undefined;
+    session?: string | undefined;
+    seen?: number | undefined;
+    stamp?: string | undefined;
+};
+/**
+ * How a request ended: a node's response, or a local failure of the same shape.
+ */
+export type Result = {
+    status: string;
+    /**
+     * Absent in a local failure.
+     */
+    id?: number | undefined;
+    error?: string | undefined;
+    /**
+     * The exception behind a local failure.
+     */
+    cause?: unknown;
+    at_ms?: number | undefined;
+    retry_ms?: number | undefined;
+    until_ms?: number | undefined;
+    grant?: string | undefined;
+    tokens?: string[] | undefined;
+    count?: number | undefined;
+    lock?: LockState | undefined;
+    /**
+     * The session adds it to a granted acquire's result.
+     */
+    hold?: import("./holds.js").Hold | undefined;
+};
+/**
+ * The result of an acquire whose status is `ok`.
+ */
+export type Granted = Result & {
+    grant: string;
+    tokens: string[];
+    count: number;
+};
+/**
+ * What `inspect` reports.
+ */
+export type LockState = {
+    holders: {
+        mode: string;
+        owner?: string;
+        permits?: number;
+    }[];
+    limit?: number | undefined;
+    blocker?: object | undefined;
+    stored?: StoredValue | undefined;
+};
+export type StoredValue = {
+    value?: string | undefined;
+    value_base64?: string | undefined;
+    token: string;
+    age_ms: number;
+};
+/**
+ * A line from the node.
+ */
+export type Message = {
+    seen?: number;
+    stamp?: string;
+} & (({
+    event?: undefined;
+    id: number;
+} & Result) | ({
+    event: "done";
+    id: number;
+} & Result) | ({
+    event: "error";
+} & Result) | {
+    event: "opened";
+    session: string;
+    cluster?: string;
+} | {
+    event: "lost";
+    grant: string;
+    status: string;
+} | {
+    event: "wanted";
+    grant: string;
+} | {
+    event: "behind";
+} | {
+    event: "ended";
+    status: string;
+    error: string;
+});
+/**
+ * One lock of an acquire.
+ * @typedef {object} LockSpec
+ * @property {string} name
+ * @property {'shared' | 'permits'} [mode] Exclusive if absent.
+ * @property {number} [permits]
+ * @property {number} [limit]
+ */
+/**
+ * @typedef {object} AcquireCommand
+ * @property {'acquire'} op
+ * @property {LockSpec[]} locks
+ * @property {number} wait_ms
+ * @property {number} salt
+ * @property {number} [max_hold_ms]
+ * @property {number} [min_hold_ms]
+ * @property {string} [owner]
+ * @property {string} [who]
+ * @property {string} [why]
+ * @property {string[]} [within]
+ */
+/**
+ * @typedef {object} StoreCommand
+ * @property {'store'} op
+ * @property {string} grant
+ * @property {string} name
+ * @property {string} [value]
+ * @property {string} [value_base64]
+ */
+/**
+ * A request without its `id`, `mark` and `seen`.
+ * @typedef {AcquireCommand
+ *   | StoreCommand
+ *   | { op: 'abandon', target: number }
+ *   | { op: 'release', grant: string, void?: true }
+ *   | { op: 'extend', grant: string, max_hold_ms: number }
+ *   | { op: 'watch', grant: string }
+ *   | { op: 'inspect', name: string }
+ *   | { op: 'renew' }
+ *   | { op: 'close' }} Command
+ */
+/**
+ * The first line of a connection.
+ * @typedef {object} OpenCommand
+ * @property {'open'} op
+ * @property {string} secret
+ * @property {number} ttl_ms
+ * @property {string} label
+ * @property {string} [cluster]
+ * @property {string} [session]
+ * @property {number} [seen]
+ * @property {string} [stamp]
+ */
+/**
+ * How a request ended: a node's response, or a local failure of the same shape.
+ * @typedef {object} Result
+ * @property {string} status
+ * @property {number} [id] Absent in a local failure.
+ * @property {string} [error]
+ * @property {unknown} [cause] The exception behind a local failure.
+ * @property {number} [at_ms]
+ * @property {number} [retry_ms]
+ * @property {number} [until_ms]
+ * @property {string} [grant]
+ * @property {string[]} [tokens]
+ * @property {number} [count]
+ * @property {LockState} [lock]
+ * @property {import('./holds.js').Hold} [hold] The session adds it to a granted acquire's result.
+ */
+/**
+ * The result of an acquire whose status is `ok`.
+ * @typedef {Result & { grant: string, tokens: string[], count: number }} Granted
+ */
+/**
+ * What `inspect` reports.
+ * @typedef {object} LockState
+ * @property {{ mode: string, owner?: string, permits?: number }[]} holders
+ * @property {number} [limit]
+ * @property {object} [blocker]
+ * @property {StoredValue} [stored]
+ */
+/**
+ * @typedef {object} StoredValue
+ * @property {string} [value]
+ * @property {string} [value_base64]
+ * @property {string} token
+ * @property {number} age_ms
+ */
+/**
+ * A line from the node.
+ * @typedef {{ seen?: number, stamp?: string } & (
+ *   | ({ event?: undefined, id: number } & Result)
+ *   | ({ event: 'done', id: number } & Result)
+ *   | ({ event: 'error' } & Result)
+ *   | { event: 'opened', session: string, cluster?: string }
+ *   | { event: 'lost', grant: string, status: string }
+ *   | { event: 'wanted', grant: string }
+ *   | { event: 'behind' }
+ *   | { event: 'ended', status: string, error: string }
+ * )} Message
+ */
+export const DAY: 86400000;
+/** The node's limits. Sizes are in bytes, and times in milliseconds. */
+export const LIMITS: Readonly<{
+    nameSize: 512;
+    labelSize: 128;
+    ownerSize: 128;
+    noteSize: 1024;
+    clusterSize: 64;
+    valueSize: 4096;
+    locks: 64;
+    within: 64;
+    permits: number;
+    window: 1024;
+    ttlMin: 500;
+    ttlMax: 86400000;
+    hold: number;
+}>;

@@ -1,0 +1,37 @@
+/**
+ * Rejects a max hold within the safety margin, whose grant would never be valid.
+ * @param {unknown} maxHold
+ * @param {number} ttl
+ */
+export function validateMaxHold(maxHold: unknown, ttl: number): number;
+/**
+ * Returns the number, rounded up.
+ * @param {string} what
+ * @param {unknown} value
+ * @param {number} min
+ * @param {number} [max]
+ */
+export function validateNumber(what: string, value: unknown, min: number, max?: number): number;
+/**
+ * Rejects unknown options, because a misspelled one would silently have no effect.
+ * @template {object} Options
+ * @param {Options} options
+ * @param {readonly string[]} known
+ */
+export function validateOptions<Options extends object>(options: Options, known: readonly string[]): Options;
+/**
+ * @param {string} what
+ * @param {unknown} value
+ * @param {number} sizeMax In bytes.
+ */
+export function validateText(what: string, value: unknown, sizeMax: number): string;
+/**
+ * Returns a value to store, as the fields of the request.
+ * @param {unknown} value
+ * @returns {{ value: string } | { value_base64: string }}
+ */
+export function validateValue(value: unknown): {
+    value: string;
+} | {
+    value_base64: string;
+};

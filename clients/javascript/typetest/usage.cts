@@ -1,0 +1,8 @@
+// Compiled, not run: a CommonJS module uses the declarations.
+import lockd = require('lockd');
+import testing = require('lockd/testing');
+
+const client: lockd.Client = new testing.FakeCluster().client();
+const grant: Promise<lockd.Grant> = client.rwlock('a').acquireRead();
+
+export = grant;

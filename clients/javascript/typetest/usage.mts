@@ -1,0 +1,28 @@
+// Compiled, not run: an ES module uses the declarations, without the types of Node.js.
+import { Client, LockLostError, LockManager } from 'lockd';
+import type { AcquireReport, Grant, Lock, Stored } from 'lockd';
+import { FakeCluster } from 'lockd/testing';
+
+const waits: number[] = [];
+const client: Client = new FakeCluster().client({
+  onAcquire: (report: AcquireReport) => waits.push(report.wait),
+});
+const lock: Lock = client.election('a', 'ann', { minHold: 1000 });
+
+export const token: bigint = await lock.run(async (grant: Grant) => grant.token);
+export const stored: Stored | null = await lock.load();
+export const held: number = new LockManager(client).stats.held;
+
+try {
+  await using grant = await lock.acquire({ timeout: 5000 });
+  await fetch('http://storage', { signal: grant.signal });
+  // @ts-expect-error: a token cannot be changed.
+  grant.token = 1n;
+} catch (error) {
+  console.log(error instanceof LockLostError && error.code);
+}
+
+// @ts-expect-error: the result can be null.
+(await lock.tryAcquire()).check();
+// @ts-expect-error: there is no such option.
+client.lock('a', { ttl: 5000 });
