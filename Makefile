@@ -73,12 +73,14 @@ bench: build ## compare this tree's speed with that of .ci/baseline, or ARGS=-be
 nightly: ## all suites that are too slow for .ci/run (root; hours)
 	.ci/nightly
 
-lint: ## run golangci-lint, and check the terminology
+lint: ## run the linters for Go, Python and JavaScript, and check the terminology
 	.ci/phrases
+	.ci/clients lint
 	$(GOLANGCI_LINT) run
 
-fmt: ## format the Go source
+fmt: ## format the Go, Python and JavaScript source
 	gofmt -w .
+	.ci/clients format
 
 proto: ## regenerate the protobuf code
 	go generate ./...

@@ -2,10 +2,11 @@
 
 from unittest import mock
 
-from world import PATIENCE, Case, free_address, lockd, start_nodes
+from world import PATIENCE, Case, cpython_only, free_address, lockd, start_nodes
 
 
 class CopyTest(Case):
+    @cpython_only
     def test_workers_of_an_unused_client_exclude_each_other(self):
         program = self.program("""
             import ctypes

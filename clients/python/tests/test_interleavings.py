@@ -17,7 +17,7 @@ from collections import Counter, deque
 from contextvars import copy_context
 from unittest import mock
 
-from world import SHORT, Case, in_thread, lockd
+from world import IS_CPYTHON, SHORT, Case, in_thread, lockd
 
 STEPS = int(os.environ.get("STEPS", 1000 if SHORT else 5000))
 THREADS = 4
@@ -190,7 +190,7 @@ class InterleavingTest(Case):
         signal.signal(signal.SIGALRM, self.interrupt)
         while self.has_steps():
             try:
-                self.is_interruptible = True
+                self.is_interruptible = IS_CPYTHON  # see "Ctrl-C" in the guide
                 signal.setitimer(signal.ITIMER_REAL, random.expovariate(300) + 1e-6)
                 threads.step()
                 self.is_interruptible = False
@@ -223,4 +223,5 @@ class InterleavingTest(Case):
             self.until_lock_has(holders=0, waiters=0, name=lock.name)
         self.counts.update(event.outcome for event in events)
         print(f"{STEPS} steps: {dict(self.counts)}", file=sys.stderr)
-        self.assertEqual(set(self.counts), {"interrupts", "acquired", "not_acquired", "failed"})
+        self.assertEqual(self.counts.pop("interrupts", 0) > 0, IS_CPYTHON)
+        self.assertEqual(set(self.counts), {"acquired", "not_acquired", "failed"})

@@ -9,7 +9,7 @@ import weakref
 from concurrent.futures import ThreadPoolExecutor
 from contextvars import copy_context
 
-from world import Case, in_thread, lockd
+from world import Case, cpython_only, in_thread, lockd, until
 
 
 def block(lock):
@@ -174,9 +174,14 @@ class OwnershipTest(Case):
             return grant
 
         grants = [in_thread(work)() for _ in range(10)]
-        gc.collect()
-        self.assertIsNone(grants[0]())
 
+        def is_collected():
+            gc.collect()
+            return grants[0]() is None
+
+        until(is_collected)
+
+    @cpython_only
     def test_interrupt_at_every_line_leaves_nothing(self):
         lock = self.client().lock(self.name)
         rival = self.client().lock(self.name)

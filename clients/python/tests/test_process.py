@@ -3,10 +3,12 @@
 import contextlib
 import gc
 import signal
+import sysconfig
 import time
+import unittest
 from unittest import mock
 
-from world import PATIENCE, Case, free_address, in_thread, large, lockd, start_nodes, until
+from world import PATIENCE, Case, cpython_only, free_address, in_thread, large, lockd, start_nodes, until
 
 CLOCK_BOOTTIME = 7
 
@@ -143,6 +145,8 @@ class ProcessTest(Case):
         self.assertTrue(lock.acquire(timeout=PATIENCE))
 
     @large
+    @cpython_only
+    @unittest.skipIf(sysconfig.get_config_var("Py_GIL_DISABLED"), "there is no GIL")
     def test_check_fails_after_the_gil_was_held(self):
         holder = self.program(
             """

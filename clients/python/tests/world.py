@@ -28,6 +28,8 @@ BINARY = os.environ.get("LOCKD") or sys.exit("set LOCKD to the path of the lockd
 PATIENCE = 120  # seconds; it outlasts any stall of the host
 SHORT = bool(os.environ.get("TEST_SHORT"))  # as go test -short
 large = unittest.skipIf(SHORT, "large test: run without TEST_SHORT")
+IS_CPYTHON = sys.implementation.name == "cpython"
+cpython_only = unittest.skipUnless(IS_CPYTHON, "needs reference counting or ctypes.PyDLL")
 
 # The user's own configuration must not reach the tests.
 for variable in [name for name in os.environ if name.startswith("LOCKD_")]:

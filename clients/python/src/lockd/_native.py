@@ -14,6 +14,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable
+from contextvars import Context
 from typing import Any, Literal
 
 from .errors import Unsupported
@@ -82,12 +83,14 @@ def start_thread(function: Callable[[], object]) -> None:
         _this_thread.is_own = True
         function()
 
-    if not getattr(sys.modules.get("uwsgi"), "has_threads", True):  # it would stop between requests
+    # Without that option, the thread would stop between requests.
+    if "uwsgi" in sys.builtin_module_names and not importlib.import_module("uwsgi").has_threads:
         raise Unsupported("lockd renews its locks on a thread: start uWSGI with --enable-threads")
     if green_library():
         _start_new_thread(run, ())
     else:
-        threading.Thread(target=run, name="lockd", daemon=allows_daemon_threads()).start()
+        thread = threading.Thread(target=run, name="lockd", daemon=allows_daemon_threads())
+        Context().run(thread.start)  # or it could inherit, and keep alive, the caller's context
 
 
 def on_own_thread() -> bool:
