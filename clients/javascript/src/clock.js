@@ -3,8 +3,10 @@
 
 const { os, performance } = require('./runtime.js');
 
-/** The uptime costs a file read, so it is read only after a clock has moved this far, in ms. */
-const SAMPLE_INTERVAL = 10;
+// The uptime costs a file read. It is sampled at this interval, and as soon as the wall clock has
+// stepped, which hints at sleep. Both are in milliseconds.
+const SAMPLE_INTERVAL = 100;
+const STEP_MIN = 10;
 
 /**
  * The system's clocks.
@@ -41,8 +43,9 @@ class BootClock {
   now() {
     const wall = this.#sources.wall();
     const running = this.#sources.running();
-    const moved = Math.max(running - this.#sampledRunning, Math.abs(wall - this.#sampledWall));
-    if (moved < SAMPLE_INTERVAL) {
+    const elapsed = running - this.#sampledRunning;
+    const wallStep = wall - this.#sampledWall - elapsed;
+    if (elapsed < SAMPLE_INTERVAL && Math.abs(wallStep) < STEP_MIN) {
       return running + this.#slept;
     }
     this.#sample();
@@ -61,7 +64,7 @@ class BootClock {
     const leadMax = uptime * 1000 + resolution - before;
 
     const wallStep = wall - this.#sampledWall - (after - this.#sampledRunning);
-    const claimed = this.#hasWholeSeconds && wallStep >= SAMPLE_INTERVAL ? wallStep : 0;
+    const claimed = this.#hasWholeSeconds && wallStep >= STEP_MIN ? wallStep : 0;
     const certain = leadMin - this.#leadMax;
     const possible = leadMax - this.#leadMin;
     const slept = Math.max(0, certain, Math.min(claimed, possible));

@@ -46,7 +46,7 @@ function resolveConfig(givenEndpoints, options) {
   };
 
   const isComplete = addresses && given.ca && hasIdentity(given);
-  const file = isComplete ? NO_FILE : findFile(options.config);
+  const file = isComplete ? NO_FILE : findFile(options.config, !addresses);
   if (!addresses && file.settings.backend) {
     throw new InvalidError(`${file.name}: backend is not supported: use endpoints`);
   }
@@ -119,9 +119,10 @@ function credentialsIn({ name, settings }) {
 /**
  * Touches no file after the one that it uses, because a permission model might deny that.
  * @param {string | undefined} given
+ * @param {boolean} needsEndpoints
  * @returns {ConfigFile}
  */
-function findFile(given) {
+function findFile(given, needsEndpoints) {
   if (given) {
     return readFile(given) ?? rejectNodeFile(given);
   }
@@ -130,7 +131,7 @@ function findFile(given) {
   if (named) {
     return named;
   }
-  const standard = standardFiles().find(exists);
+  const standard = standardFiles().find(name => exists(name, needsEndpoints));
   if (!standard) {
     return NO_FILE;
   }
@@ -145,17 +146,19 @@ function standardFiles() {
 }
 
 /**
- * Fails if a permission model hides the file, which might name another cluster.
+ * A file that a permission model hides counts as missing, unless it would choose the cluster: the
+ * default endpoint might then have other locks than the host's other programs use.
  * @param {string} name
+ * @param {boolean} needsEndpoints
  */
-function exists(name) {
+function exists(name, needsEndpoints) {
   try {
     fs.statSync(name);
     return true;
   } catch (cause) {
-    if (isDenied(cause)) {
+    if (needsEndpoints && isDenied(cause)) {
       const problem = describeReadError(name, cause);
-      const message = `${name}: ${problem}, or set LOCKD_CONFIG=/dev/null to read no file`;
+      const message = `${name}: ${problem}, or give the endpoints`;
       throw new InvalidError(message, 'invalid', { cause });
     }
     return false;

@@ -46,11 +46,14 @@ test('under the permission model, a client needs only the file that it is given'
   assert.equal(await runRestricted(`new Client(undefined, { config: '${dir}' })`, dir), '');
 });
 
+test('under the permission model, a client with endpoints needs no file', async () => {
+  assert.equal(await runRestricted("new Client('a:1')", directory()), '');
+});
+
 test('under the permission model, an error names the flag', async () => {
   const dir = directory();
   const search = await runRestricted('new Client()', dir);
   assert.match(search, /^true .*--allow-fs-read=\/hidden\/lockd\/client\.yaml/);
-  const code =
-    "await new Client('a:1', { config: '/dev/null', ca: '/ca.pem' }).lock('a').acquire()";
+  const code = "await new Client('a:1', { ca: '/ca.pem' }).lock('a').acquire()";
   assert.match(await runRestricted(code, dir), /^true .*--allow-fs-read=\/ca\.pem/);
 });
