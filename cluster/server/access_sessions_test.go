@@ -83,7 +83,7 @@ func (s *guardedServer) openStream(t *testing.T, token, session, secret string) 
 	return first.Event
 }
 
-// A store needs the right to its name, and the proof of a grant whose secret is bound to an identity.
+// A store needs the right to its name, and works with a secret that is bound to an identity.
 func TestStreamStoresAndWatchesUnderAPolicy(t *testing.T) {
 	t.Parallel()
 	s := startGuarded(t)

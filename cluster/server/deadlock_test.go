@@ -85,8 +85,8 @@ func nestOverHTTP(t *testing.T, s *guardedServer) func() string {
 	return func() string { return fmt.Sprint(acquire("inner", within, http.StatusConflict)["error"]) }
 }
 
-// newStreamSession opens a session as the identity "acquire". The returned function sends a line, and
-// returns a field of the first message that has it.
+// newStreamSession opens a session as the identity "acquire". The returned function sends a line,
+// and returns a field of the first message that has it.
 func (s *guardedServer) newStreamSession(t *testing.T) func(field, format string, args ...any) any {
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+s.address()+"/v1/stream", nil)
 	require.NoError(t, err)

@@ -48,9 +48,9 @@ func RunOwner(who, why string) string {
 	return truncate(owner, api.OwnerSizeMax)
 }
 
-// NotedOwner appends a RunOwner to a generated owner, as in "~1.7 for anna: release 4.2". The result
-// is as unique as generated, so acquires with equal notes do not re-enter each other's locks. It is
-// truncated to api.OwnerSizeMax bytes.
+// NotedOwner appends a RunOwner to a generated owner, as in "~1.7 for anna: release 4.2". The
+// result is as unique as generated, so acquires with equal notes do not re-enter each other's
+// locks. It is truncated to api.OwnerSizeMax bytes.
 func NotedOwner(generated, who, why string) string {
 	return truncate(generated+" "+RunOwner(who, why), api.OwnerSizeMax)
 }

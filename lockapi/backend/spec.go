@@ -48,8 +48,8 @@ func permits(n int) api.Permits { return api.Permits(max(0, min(int64(n), Permit
 // OwnerPrefix starts the owners that the client generates.
 const OwnerPrefix = "~"
 
-// GivenOwner returns owner if the application set it. If the client generated it, GivenOwner returns
-// its note (see admin.NotedOwner), or "".
+// GivenOwner returns owner if the application set it. If the client generated it, GivenOwner
+// returns its note (see admin.NotedOwner), or "".
 func GivenOwner(owner string) string { return admin.ShownOwner(owner) }
 
 // KindName returns the name of a kind, or "" for a free name or an unknown kind.

@@ -26,7 +26,7 @@ func TestStreamLinesBecomeCommands(t *testing.T) {
 			Op: api.OpStore, Specs: []api.LockSpec{{Name: "a"}}, Body: "\xff",
 			Within: []api.GrantRef{{Session: 7, Grant: 6, Proof: 8}},
 		},
-		// Nodes of different versions must derive this same owner, or a retry would end the session.
+		// Nodes of different versions must derive this owner, or a retry would end the session.
 		`"op":"acquire","locks":[{"name":"a"}],"who":"anna","why":"fix","min_hold_ms":1000`: {
 			Op: api.OpAcquire, Specs: []api.LockSpec{backend.Exclusive("a")}, Owner: "~1.5 for anna: fix",
 			MinHold: api.Second,

@@ -129,7 +129,8 @@ func note(t *trial) {
 		c.refused(c.begin(r))
 		if t.fake == nil {
 			holders := t.inspect(name).Holders
-			t.require(len(holders) == 1 && holders[0].Owner == n.shown, "the holders %+v do not show %q", holders, n.shown)
+			t.require(len(holders) == 1 && holders[0].Owner == n.shown,
+				"the holders %+v do not show %q", holders, n.shown)
 		}
 	}
 }
@@ -229,7 +230,7 @@ func valuesOrder(t *trial) {
 	c.requireValue("a", "second", g)
 }
 
-// valuesLost keeps a grant in the cluster after its lease has expired, so that a store would succeed.
+// valuesLost keeps a grant in the cluster after its lease has expired, so a store would succeed.
 func valuesLost(t *trial) {
 	c := t.client(func(n *network) {
 		n.intercept(func(m *message) bool { return lengthenSession(m) && m.Op != "release" })

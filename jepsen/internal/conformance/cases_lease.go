@@ -99,8 +99,8 @@ func pause(t *trial) {
 	c.awaitLoss(g)
 }
 
-// lengthenSession is a filter that gives the session a long TTL behind the client's back, so that it
-// outlives the lease.
+// lengthenSession is a filter that gives the session a long TTL behind the client's back, so that
+// it outlives the lease.
 func lengthenSession(m *message) bool {
 	if m.Op == "open" {
 		m.set("ttl_ms", fmt.Sprint(longTTL.Milliseconds()))

@@ -218,7 +218,8 @@ func election(t *trial) {
 	t.awaitLock("a", 1, 1)
 	t.require(leader() == "one", `the leader is not reported as "one"`)
 	isOne := func(h lockapi.Holder) bool { return h.Owner == "one" }
-	t.require(t.fake != nil || slices.ContainsFunc(t.inspect("a").Holders, isOne), "the Go client does not see the candidate")
+	t.require(t.fake != nil || slices.ContainsFunc(t.inspect("a").Holders, isOne),
+		"the Go client does not see the candidate")
 	first.release(g)
 	second.granted(next)
 	t.require(leader() == "two", `the leader is not reported as "two"`)

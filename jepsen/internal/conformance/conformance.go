@@ -3,8 +3,8 @@
 // which reaches the cluster only through proxies that inject faults. The Go client is the rival for
 // the locks, and reports what the cluster really holds.
 //
-// The suite can also test a library's in-memory fake. The rival is then another client of that fake,
-// and only the cases that need no network apply.
+// The suite can also test a library's in-memory fake. The rival is then another client of that
+// fake, and only the cases that need no network apply.
 //
 // A slow machine must not fail a correct client. So the cases assert order: once the rival has the
 // lock, a check must fail. An outcome that slowness can also explain, such as a lease that expires
@@ -161,7 +161,9 @@ func (s *Suite) features(ctx context.Context) ([]string, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, patience,
 		fmt.Errorf("no response in %v: does the program flush stdout after each line?", patience))
 	defer cancel()
-	connect := clientdriver.Request{Op: "connect", Endpoints: s.Endpoints, TTLMillis: longTTL.Milliseconds(), Fake: s.Fake}
+	connect := clientdriver.Request{
+		Op: "connect", Endpoints: s.Endpoints, TTLMillis: longTTL.Milliseconds(), Fake: s.Fake,
+	}
 	r, err := p.Send(connect).Wait(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("connect: %w", err)
