@@ -11,6 +11,9 @@ func program(name, environment, command string) row {
 
 func javascriptRuntimes() []host {
 	const files = ` --allow-fs-read="$PWD" --allow-fs-write="$PWD" app.mjs`
+	refused := func(name, command, remedy string) row {
+		return row{name: name, environment: "node-newest", command: command, refusal: remedy}
+	}
 	return []host{{
 		name: "Node", title: "Node.js: `import`, `require`, worker threads and `cluster`",
 		packages: []string{"nodejs"},
@@ -26,11 +29,12 @@ func javascriptRuntimes() []host {
 	}, {
 		name: "permission", title: "`node --permission`",
 		packages: []string{"nodejs"},
-		setting:  "`--allow-net` from Node.js 25, and `--allow-fs-read` for any configuration and TLS files",
+		setting:  "`--allow-net` from Node.js 25, and `--allow-fs-read` for any configuration or credential file",
 		rows: []row{
 			program("oldest", "node-oldest", "node --experimental-permission"+files),
 			program("newest", "node-newest", "node --permission --allow-net"+files),
-			{name: "no-network", environment: "node-newest", command: "node --permission" + files, refusal: "--allow-net"},
+			refused("no-network", "node --permission"+files, "--allow-net"),
+			refused("no-endpoints", "env -u LOCKD_ENDPOINTS node --permission --allow-net"+files, "give the endpoints"),
 		},
 	}, {
 		name: "Bun", title: "Bun",
@@ -39,9 +43,9 @@ func javascriptRuntimes() []host {
 	}, {
 		name: "Deno", title: "Deno",
 		packages: []string{"deno"},
-		setting:  "`--allow-net --allow-env --allow-read --allow-sys`",
+		setting:  "`--allow-net --allow-env --allow-sys`, and `--allow-read` for any configuration or credential file",
 		rows: []row{
-			program("import", "deno", "deno run --allow-net --allow-env --allow-read --allow-sys --allow-write=. app.mjs"),
+			program("import", "deno", "deno run --allow-net --allow-env --allow-sys --allow-read=. --allow-write=. app.mjs"),
 		},
 	}}
 }

@@ -271,15 +271,23 @@ func (tr *trial) awaitExit() {
 	require.NoError(tr.t, tr.read())
 }
 
-// awaitRefusal checks that the first call fails, and that its error names the remedy.
+// awaitRefusal checks that the first call fails, and that its error names the remedy. If that call
+// creates the client, the error ends the program before it writes to the journal.
 func (tr *trial) awaitRefusal() {
-	var err error
-	tr.processes[0].Await(tr.t, "the first call fails", func() bool {
-		err = tr.read()
+	p := tr.processes[0]
+	var failure string
+	require.Eventually(tr.t, "the first call fails", func() bool {
+		running := p.Running()
+		err := tr.read()
 		require.True(tr.t, tr.journal.holder == nil, "the first call succeeded, instead of naming "+tr.refusal)
-		return err != nil
+		if err != nil {
+			require.ErrorIs(tr.t, err, errCallFailed)
+			failure = err.Error()
+			return true
+		}
+		failure = p.Output()
+		return !running
 	})
-	require.ErrorIs(tr.t, err, errCallFailed)
-	require.True(tr.t, strings.Contains(err.Error(), tr.refusal), fmt.Sprintf("%v: want %s in it", err, tr.refusal))
-	tr.t.Log(err)
+	require.True(tr.t, strings.Contains(failure, tr.refusal), "the error does not name "+tr.refusal+": "+failure)
+	tr.t.Log(failure)
 }
