@@ -8,7 +8,17 @@ import time
 import unittest
 from unittest import mock
 
-from world import PATIENCE, Case, cpython_only, free_address, in_thread, large, lockd, start_nodes, until
+from world import (
+    PATIENCE,
+    Case,
+    cpython_only,
+    free_address,
+    in_thread,
+    large,
+    lockd,
+    start_nodes,
+    until,
+)
 
 CLOCK_BOOTTIME = 7
 
