@@ -8,7 +8,8 @@ const { MALFORMED, parseObject, parseUpgradeResponse, upgradeRequest } = require
 /** @import { Config } from './config.js' */
 /** @import { Result } from './protocol.js' */
 
-const TLS_ERROR_CODE = /^ERR_(SSL|TLS)_|^EPROTO$/;
+// Deno sets no authorizationError, so this includes OpenSSL's codes for certificates.
+const TLS_ERROR_CODE = /^ERR_(SSL|TLS)_|^EPROTO$|^UNABLE_TO_|CERT/;
 
 /**
  * Returns the network of real nodes.

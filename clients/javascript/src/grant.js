@@ -203,7 +203,7 @@ class Grant {
   }
 
   /**
-   * Not public. Sets the function to call when the holder first releases the grant, even a lost one.
+   * Not public. Sets the function to call at the first release, even of a lost grant.
    * @param {Grant} grant
    * @param {() => void} listener
    */
@@ -239,11 +239,16 @@ class Grant {
       return ended.status === 'closed' ? undefined : ended;
     }
     const result = await this.#session.call(this.#hold.releaseCommand());
-    // The grant was valid until now, and a session that has since ended holds nothing.
-    if (result.status === 'ok' || result === this.#session.ended) {
-      return undefined;
+    switch (result.status) {
+      case 'ok':
+      case 'lost': // the grant was valid until now, and a session that has ended holds nothing
+      case 'closed':
+        return undefined;
+      case 'not_held':
+        return GONE;
+      default:
+        return isFromNode(result) ? result : { ...result, status: 'unavailable' };
     }
-    return result.status === 'not_held' ? GONE : result;
   }
 }
 

@@ -251,7 +251,7 @@ class Election extends Lock {
    * Waits until this candidate leads, like `acquire`. Release the grant to resign.
    * @param {AcquireOptions} [options]
    * @returns {Promise<Grant>}
-   * @throws {LockdError} With the code `leading` if the candidate already leads through this client.
+   * @throws {LockdError} With the code `leading` if it already leads through this client.
    */
   campaign(options) {
     return this.acquire(options);

@@ -39,7 +39,7 @@ class FakeCluster {
 
   /**
    * Makes the lock's holders lose it, as when an operator forces its release, and ends a min hold.
-   * When it returns, their `check` throws and their signals have aborted. Waiters get the lock next.
+   * When it returns, their `check` throws and their signals have aborted. Waiters are next.
    * @param {string} name
    * @returns {void}
    */

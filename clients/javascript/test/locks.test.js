@@ -72,7 +72,8 @@ test('a timeout or an abort leaves the queue', async t => {
   await lock.acquire();
   await until(() =>
     lock.acquire({ timeout: 50 }).then(assert.fail, error => {
-      assert.ok(error instanceof NotAcquiredError || error instanceof UnavailableError); // the host can stall
+      // The host can stall.
+      assert.ok(error instanceof NotAcquiredError || error instanceof UnavailableError);
       return error instanceof NotAcquiredError;
     }),
   );

@@ -1,5 +1,11 @@
 import assert from 'node:assert/strict';
-import { ForbiddenError, LockLostError, LockManager, NotAcquiredError } from '../src/index.mjs';
+import {
+  ForbiddenError,
+  LockLostError,
+  LockManager,
+  NotAcquiredError,
+  UnavailableError,
+} from '../src/index.mjs';
 import { scripted, track } from './script.js';
 
 const WINDOW = 1024;
@@ -268,4 +274,11 @@ scripted('only the first read of wanted subscribes', async node => {
   await node.send({ event: 'wanted', seen: 1, grant: watch.grant });
   assert.ok(grant.wanted.aborted);
   grant.check();
+});
+
+scripted('a release that every node rejects is unconfirmed', async node => {
+  const released = track((await node.hold()).release());
+  node.time += 10_000;
+  await node.send({ event: 'error', status: 'forbidden', error: 'revoked' });
+  assert.ok(released.error instanceof UnavailableError);
 });

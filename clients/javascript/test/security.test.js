@@ -9,31 +9,16 @@ import { clientFor, directory, freeAddress, lockd, startNodes } from './world.js
 const dir = directory();
 const file = name => join(dir, name);
 const address = freeAddress();
-await Promise.all(['ca', 'other'].map(name => lockd('cert', 'ca', '--out', file(name))));
-await lockd(
-  'cert',
-  'node',
-  '--ca',
-  file('ca'),
-  '--id',
-  'n0',
-  '--host',
-  address.split(':')[0],
-  '--out',
-  file('n0'),
-);
-await lockd(
-  'cert',
-  'client',
-  '--ca',
-  file('ca'),
-  '--name',
-  'app',
-  '--endpoints',
-  address,
-  '--out',
-  file('app'),
-);
+const [host] = address.split(':');
+
+function issue(kind, name, ...flags) {
+  return lockd('cert', kind, '--out', file(name), ...flags);
+}
+
+await issue('ca', 'ca');
+await issue('ca', 'other');
+await issue('node', 'n0', '--ca', file('ca'), '--id', 'n0', '--host', host);
+await issue('client', 'app', '--ca', file('ca'), '--name', 'app', '--endpoints', address);
 const [hash] = /[0-9a-f]{64}/.exec(await lockd('token', file('token')));
 const token = readFileSync(file('token'), 'utf8').trim();
 const ca = file('ca/ca.pem');

@@ -24,7 +24,7 @@ export class Grant {
      */
     static endOf(grant: Grant): Result | undefined;
     /**
-     * Not public. Sets the function to call when the holder first releases the grant, even a lost one.
+     * Not public. Sets the function to call at the first release, even of a lost grant.
      * @param {Grant} grant
      * @param {() => void} listener
      */

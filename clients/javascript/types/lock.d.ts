@@ -18,7 +18,7 @@ export class Election extends Lock {
      * Waits until this candidate leads, like `acquire`. Release the grant to resign.
      * @param {AcquireOptions} [options]
      * @returns {Promise<Grant>}
-     * @throws {LockdError} With the code `leading` if the candidate already leads through this client.
+     * @throws {LockdError} With the code `leading` if it already leads through this client.
      */
     campaign(options?: AcquireOptions): Promise<Grant>;
     /**

@@ -21,7 +21,7 @@ export class FakeCluster {
     client(options?: ClientOptions): Client;
     /**
      * Makes the lock's holders lose it, as when an operator forces its release, and ends a min hold.
-     * When it returns, their `check` throws and their signals have aborted. Waiters get the lock next.
+     * When it returns, their `check` throws and their signals have aborted. Waiters are next.
      * @param {string} name
      * @returns {void}
      */

@@ -1,4 +1,4 @@
-// The fake's side of the protocol. Its connections never break, so it needs no retries or resumption.
+// The fake's side of the protocol. Its connections never break, so it never sees a retry.
 'use strict';
 
 const { now } = require('../clock.js');
