@@ -95,7 +95,7 @@ def start_thread(function: Callable[[], object]) -> None:
 
 def on_own_thread() -> bool:
     """Returns whether `start_thread` started the current thread."""
-    return hasattr(_this_thread, "is_own")
+    return "is_own" in vars(_this_thread)
 
 
 def socket_pair() -> tuple[Socket, Socket]:

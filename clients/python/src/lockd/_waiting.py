@@ -9,10 +9,11 @@ from __future__ import annotations
 import sys
 from collections.abc import Generator
 from contextlib import suppress
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from ._native import green_library, new_mutex, socket_pair
 from ._protocol.promise import Promise
+from ._protocol.relay import Relay
 
 if TYPE_CHECKING:
     import asyncio
@@ -20,12 +21,8 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-class Wait(NamedTuple):
-    """Asks to be resumed once the promise is done, or after `timeout` seconds."""
-
-    promise: Promise
-    timeout: float
-
+Wait = tuple[Promise, float, Relay]
+"""Asks to be resumed once the promise is done, or after some seconds. The relay is its engine's."""
 
 Steps = Generator[Wait, None, T]
 
@@ -34,8 +31,10 @@ def run(steps: Steps[T]) -> T:
     """Runs an operation, and blocks the calling thread or green thread while it waits."""
     try:
         while True:
-            promise, timeout = next(steps)
-            _BLOCKING_WAITERS[green_library()]().wait(promise, timeout)
+            promise, timeout, relay = next(steps)
+            library = green_library()
+            waiter = ThreadWaiter(relay) if library is None else _GREEN_WAITERS[library]()
+            waiter.wait(promise, timeout)
     except StopIteration as finished:
         result: T = finished.value
         return result
@@ -48,7 +47,7 @@ async def run_async(steps: Steps[T]) -> T:
     """Runs an operation, and suspends the calling task while it waits."""
     try:
         while True:
-            promise, timeout = next(steps)
+            promise, timeout, _ = next(steps)
             await TaskWaiter().wait(promise, timeout)
     except StopIteration as finished:
         result: T = finished.value
@@ -79,18 +78,20 @@ class BlockingWaiter:
 
 
 class ThreadWaiter(BlockingWaiter):
-    __slots__ = ("_mutex",)
+    __slots__ = ("_mutex", "_relay")
 
-    def __init__(self) -> None:
+    def __init__(self, relay: Relay) -> None:
+        self._relay = relay
         self._mutex = new_mutex()
         self._mutex.acquire()
 
     def wake(self) -> bool:
-        self._mutex.release()
+        self._relay.add(self._mutex)
         return True
 
     def _block(self, timeout: float) -> None:
-        self._mutex.acquire(True, timeout)
+        if self._mutex.acquire(True, timeout):
+            self._relay.pass_on()
 
 
 class GeventWaiter(BlockingWaiter):
@@ -139,8 +140,7 @@ class _StepEnded(Exception):
     """Distinguishes a waiter's own timeout from the application's."""
 
 
-_BLOCKING_WAITERS: dict[str | None, type[BlockingWaiter]] = {
-    None: ThreadWaiter,
+_GREEN_WAITERS: dict[str, type[BlockingWaiter]] = {
     "gevent": GeventWaiter,
     "eventlet": EventletWaiter,
 }

@@ -10,7 +10,7 @@ from .._native import now, on_own_thread
 from .._protocol.engine import SLEEP_MAX, Engine
 from .._protocol.promise import Promise
 from .._protocol.requests import Request
-from .._waiting import Steps, Wait
+from .._waiting import Steps
 from ..errors import Unavailable
 
 logger = logging.getLogger("lockd")
@@ -23,10 +23,11 @@ def wait_for(engine: Engine, promise: Promise, timeout: float) -> Steps[None]:
     deadline = now() + timeout
     left = timeout
     while not promise.done and left > 0:
-        yield Wait(promise, min(left, SLEEP_MAX))
+        yield promise, min(left, SLEEP_MAX), engine.relay
         if engine.notices:
             _log_notices(engine)
-        left = deadline - now()
+        if not promise.done:
+            left = deadline - now()
 
 
 def call(engine: Engine, request: Request, timeout: float) -> Steps[None]:

@@ -71,8 +71,7 @@ class BaseLock(Generic[G]):
         """
         owner = current_owner()
         claims = self._open_claims(owner)
-        blocks = [c for c in owner.blocks.copy() if c.handle is self._acquired and c.is_open]
-        if blocks:
+        if owner.blocks and (blocks := self._open_blocks(owner)):
             block = innermost(blocks)
             if block is not None and (not claims or claims[-1].start <= block.start):
                 claims.append(block)
@@ -112,6 +111,10 @@ class BaseLock(Generic[G]):
 
     def _open_claims(self, owner: Owner) -> list[Claim[G]]:
         return [claim for claim in self._acquired.get(owner, ()) if claim.is_open]
+
+    def _open_blocks(self, owner: Owner) -> list[Claim[G]]:
+        blocks = owner.blocks.copy()  # another thread can end one
+        return [claim for claim in blocks if claim.handle is self._acquired and claim.is_open]
 
     def _claim(self, owner: Owner, wait: float) -> Claim[G]:
         engine = self._client._engine

@@ -36,7 +36,7 @@ class Owner:
 
     __slots__ = ("__weakref__", "blocks", "caller")
 
-    def __init__(self, caller: _Caller) -> None:
+    def __init__(self, caller: object) -> None:
         self.caller = caller
         self.blocks: dict[Claim[Any], None] = {}  # its open `with` blocks, in order
 
@@ -79,14 +79,6 @@ def innermost(blocks: list[Claim[G]]) -> Claim[G] | None:
     return None
 
 
-class _Caller(NamedTuple):
-    """Weak references are equal only while their referent lives, so no identity is reused."""
-
-    thread: object
-    greenlet: weakref.ref[object] | None
-    task: weakref.ref[object] | None
-
-
 class _Thread(threading.local):
     def __init__(self) -> None:
         self.identity = object()
@@ -97,7 +89,8 @@ _owner: ContextVar[Owner | None] = ContextVar("lockd.owner", default=None)
 
 
 def current_owner() -> Owner:
-    caller = _Caller(_thread.identity, _current_greenlet(), _current_task())
+    # Weak references are equal only while their referent lives, so no identity is reused.
+    caller = (_thread.identity, _current_greenlet(), _current_task())
     owner = _owner.get()
     if owner is None or owner.caller != caller:  # a new task inherits its creator's context
         owner = Owner(caller)

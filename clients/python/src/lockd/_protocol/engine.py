@@ -20,6 +20,7 @@ from .dialer import Dialer, TimedOut, survey
 from .failover import Failover
 from .messages import Message, error_for
 from .promise import Promise
+from .relay import Relay
 from .requests import Acquire, Request
 from .session import Session, SessionOptions
 from .spec import Spec
@@ -59,6 +60,7 @@ class Engine:
         self.unreferenced = False  # the application has dropped the client
         self.has_connected = False
         self.stopped = Promise()
+        self.relay = Relay()
         self.notices: deque[Notice] = deque(maxlen=10)
         self.failover = Failover(options.dialer.endpoints, options.session.ttl)
         self._session = Session(options.session)
@@ -125,7 +127,9 @@ class Engine:
             try:
                 self._drain_inbox()
                 due = min(self._session.advance(), self._maintain_connection(), self._stop_at)
-                self._exchange(wakeup[0], due)
+                self._write()
+                if not self.relay.run():
+                    self._wait_and_read(wakeup[0], due)
             except Exception as error:  # whatever the peer has sent, renewals must continue
                 self._disconnect(Unavailable(str(error) or repr(error)))
         self._stop()
@@ -134,6 +138,7 @@ class Engine:
         self._close_sockets()
         self.stopped.settle()
         self._drain_inbox()
+        self.relay.run()
 
     def _drain_inbox(self) -> None:
         while self._inbox:
@@ -146,17 +151,20 @@ class Engine:
             self.closed = True
             self._shut_down(self.options.timeout)
 
-    def _exchange(self, wakeup: Socket, due: float) -> None:
-        """Writes, waits until there is something to do, and reads."""
+    def _write(self) -> None:
+        if self._connection is None:
+            return
+        output = self._session.window.output
+        if output:
+            self._connection.write(output)
+            output.clear()
+        self._connection.flush()
+
+    def _wait_and_read(self, wakeup: Socket, due: float) -> None:
         connection = self._connection
         reading = [wakeup.fileno()]
         writing = []
         if connection is not None:
-            output = self._session.window.output
-            if output:
-                connection.write(output)
-                output.clear()
-            connection.flush()
             reading.append(connection.socket.fileno())
             if connection.unsent:
                 writing.append(connection.socket.fileno())
@@ -171,9 +179,10 @@ class Engine:
             self._receive(connection.read())
 
     def _receive(self, data: bytes) -> None:
-        *lines, self._partial_line = (self._partial_line + data).split(b"\n")
-        for line in lines:
-            if not self._handle(json.loads(line.decode())):
+        lines, _, self._partial_line = (self._partial_line + data).rpartition(b"\n")
+        # Decoding them as one array halves the cost of a line.
+        for message in json.loads("[" + lines.decode().replace("\n", ",") + "]"):
+            if not self._handle(message):
                 break
         if self._session.closing is not None and self._session.closing.done:
             self._stop_at = 0

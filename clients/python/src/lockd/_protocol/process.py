@@ -48,7 +48,7 @@ def _close_all() -> None:
     for engine in running:
         engine.close(_EXIT_TIMEOUT)
     for engine in running:
-        ThreadWaiter().wait(engine.stopped, 2 * _EXIT_TIMEOUT)
+        ThreadWaiter(engine.relay).wait(engine.stopped, 2 * _EXIT_TIMEOUT)
 
 
 def _after_fork() -> None:

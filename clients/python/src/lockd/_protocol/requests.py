@@ -65,7 +65,7 @@ class Acquire(Request):
             wait_ms = max(1, ceil((self.deadline - self.sent) * 1000))
         fields = f'{self.spec.fields},"wait_ms":{wait_ms},"salt":{self.salt}'
         # An earlier session's grants have ended, so they are left out too.
-        if within := [hold.id for hold in self.within if hold.remaining()]:
+        if self.within and (within := [hold.id for hold in self.within if hold.remaining()]):
             fields += f',"within":{json.dumps(within)}'
         return fields
 
@@ -93,7 +93,7 @@ class HoldRequest(Request):
         self.hold = hold
 
     def fields(self) -> str:
-        return f',"grant":{json.dumps(self.hold.id)}'
+        return f',"grant":"{self.hold.id}"'
 
 
 class Release(HoldRequest):

@@ -271,7 +271,8 @@ class Session:
     def _handle_renewal(self, renewal: Renew) -> None:
         self._renewal = None
         for acquire_id, grant in list(self._unconfirmed.items()):
-            self._deliver(self._acquires[acquire_id], grant, renewal.id)
+            is_confirmed = renewal.id >= grant.next_id
+            self._deliver(self._acquires[acquire_id], grant.hold, is_confirmed=is_confirmed)
         mark = self.window.mark
         for grant_id, loss in list(self._early_losses.items()):
             if loss.next_id <= mark:
@@ -310,16 +311,15 @@ class Session:
             self._fail(acquire, error_for(status, result["error"]))
         elif result["count"] == 1:
             hold = Hold(self.lease, acquire.spec, result)
-            self._deliver(acquire, _Unconfirmed(hold, self.window.next_id))
+            self._deliver(acquire, hold, is_confirmed=False)
         elif any(h.tokens == result["tokens"] and h.remaining() for h in self.holds.values()):
             self._fail(acquire, Invalid("this candidate already leads: resign first"))
         else:  # a campaign has overtaken its own resignation, so it starts over
             self._abandon(acquire)
             self.window.backlog.append(acquire)
 
-    def _deliver(self, acquire: Acquire, grant: _Unconfirmed, renewal_id: int = 0) -> None:
+    def _deliver(self, acquire: Acquire, hold: Hold, *, is_confirmed: bool) -> None:
         """Passes a grant to its caller if it is valid now, and otherwise awaits a later renewal."""
-        hold = grant.hold
         time = now()
         if loss := self._early_losses.get(hold.id):
             self._fail(acquire, loss.error)
@@ -331,10 +331,10 @@ class Session:
             acquire.hold = hold
             if not acquire.settle():
                 self.withdraw(acquire, void=True)
-        elif renewal_id >= grant.next_id and time < self.lease.deadline():
+        elif is_confirmed and time < self.lease.deadline():
             self._fail(acquire, LockLost("its max hold expired before the grant arrived"))
         else:
-            self._unconfirmed[acquire.id] = grant
+            self._unconfirmed.setdefault(acquire.id, _Unconfirmed(hold, self.window.next_id))
             self._renew_at = 0
 
     def _fail(self, acquire: Acquire, error: Error) -> None:
