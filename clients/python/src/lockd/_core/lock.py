@@ -65,7 +65,7 @@ class BaseLock(Generic[G]):
         latest grant. To act for it elsewhere, pass the grant there.
 
         Raises:
-            NotHeld: The caller has none, whoever else has.
+            NotHeld: The caller has none, even if another thread or task has.
             Ambiguous: Its only grant belongs to a block in a suspended generator or an
                 `ExitStack`, which might serve other code.
         """
@@ -77,7 +77,7 @@ class BaseLock(Generic[G]):
                 claims.append(block)
             elif not claims:
                 raise Ambiguous(
-                    f"cannot tell whether the open block on {self.name!r} is the caller's: "
+                    f"the open block on {self.name!r} might not be the caller's: "
                     "use the grant from `with lock as grant`"
                 )
         grant = claims[-1].grant if claims else None
