@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -32,7 +33,7 @@ func publicSpec(s api.LockSpec) LockSpec {
 func publicHeld(h api.HeldView) HeldLock { return HeldLock{publicSpec(h.LockSpec), Token(h.Token)} }
 
 func publicParty(id api.SessionID, label, owner string, m api.Mode) Party {
-	return Party{uint64(id), label, backend.GivenOwner(owner), publicMode(m)}
+	return Party{uint64(id), label, admin.ShownOwner(owner), publicMode(m)}
 }
 
 func publicDependency(l api.Link) Dependency {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -174,7 +175,7 @@ func (s *Session) submit(ctx context.Context, a *pendingAcquire, retry retryPoli
 // generatedOwner returns an owner that is unique among the session's acquires, including those of
 // other incarnations and of agents.
 func (s *Session) generatedOwner(c *api.Command) string {
-	owner, by := append(make([]byte, 0, 48), backend.OwnerPrefix...), uint64(c.Incarnation)
+	owner, by := append(make([]byte, 0, 48), admin.OwnerPrefix...), uint64(c.Incarnation)
 	if c.Behalf != api.BehalfSelf {
 		owner, by = append(owner, 'a'), uint64(c.Session)
 	}

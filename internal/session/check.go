@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -24,8 +25,8 @@ func (c *Client) Validate(q *Request) error {
 	switch {
 	case !api.ValidText(q.Owner, api.OwnerSizeMax):
 		return fmt.Errorf("%w (%s)", backend.ErrInvalid, api.LimitOwner)
-	case strings.HasPrefix(q.Owner, backend.OwnerPrefix):
-		return fmt.Errorf("%w: an owner must not begin with %q", backend.ErrInvalid, backend.OwnerPrefix)
+	case strings.HasPrefix(q.Owner, admin.OwnerPrefix):
+		return fmt.Errorf("%w: an owner must not begin with %q", backend.ErrInvalid, admin.OwnerPrefix)
 	case len(q.HoldKey) > api.HoldKeySizeMax:
 		return fmt.Errorf("%w: a hold key has at most %d bytes", backend.ErrInvalid, api.HoldKeySizeMax)
 	case q.Need < 0 || q.Need > len(q.Specs):

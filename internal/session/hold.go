@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -185,7 +186,7 @@ func (h Hold) TokenOf(name string) api.Token {
 }
 
 // Owner returns the explicit owner, if any.
-func (h Hold) Owner() string { return backend.GivenOwner(h.grant.owner) }
+func (h Hold) Owner() string { return admin.ShownOwner(h.grant.owner) }
 
 // Count returns how many grants the owner had for the first lock when this one was acquired.
 func (h Hold) Count() int { return int(h.grant.count) }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -19,7 +20,7 @@ import (
 
 // reclaimable begins the generated owner of a reclaiming acquire. Other acquires' grants are not
 // reclaimed, because the application resumes those itself.
-const reclaimable = backend.OwnerPrefix + "r"
+const reclaimable = admin.OwnerPrefix + "r"
 
 type reclaimKey struct{}
 

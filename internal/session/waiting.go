@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -23,7 +24,7 @@ type Waiting struct {
 func (w *Waiting) Request() Request {
 	c := &w.acquire.cmd
 	return Request{
-		Specs: slices.Clone(c.Specs), Need: int(c.Need), Owner: backend.GivenOwner(c.Owner),
+		Specs: slices.Clone(c.Specs), Need: int(c.Need), Owner: admin.ShownOwner(c.Owner),
 		MaxHold: time.Duration(c.MaxHold), MinHold: time.Duration(c.MinHold),
 	}
 }

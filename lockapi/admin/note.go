@@ -30,10 +30,11 @@ type Note struct {
 	Before    time.Duration `json:",omitempty"` // how long Who held the lock under earlier notes
 }
 
+// OwnerPrefix starts the owners that a client generates. An application's owner cannot have it.
+const OwnerPrefix = "~"
+
 const (
 	runMark, runSeparator = "for ", ": "
-	// generatedMark is backend.OwnerPrefix, which this package cannot import.
-	generatedMark = "~"
 	// runWhoMax leaves most of an owner for the reason, which is often a URL.
 	runWhoMax = 48
 )
@@ -58,14 +59,14 @@ func NotedOwner(generated, who, why string) string {
 // ShownOwner returns an owner without the part that a client generated. That leaves the note of a
 // NotedOwner, and nothing of another generated owner.
 func ShownOwner(owner string) string {
-	if !strings.HasPrefix(owner, generatedMark) {
+	if !strings.HasPrefix(owner, OwnerPrefix) {
 		return owner
 	}
 	return strings.TrimPrefix(withoutGenerated(owner), runMark+runSeparator) // a reason without a name
 }
 
 func withoutGenerated(owner string) string {
-	if !strings.HasPrefix(owner, generatedMark) {
+	if !strings.HasPrefix(owner, OwnerPrefix) {
 		return owner
 	}
 	if _, note, _ := strings.Cut(owner, " "); strings.HasPrefix(note, runMark) {

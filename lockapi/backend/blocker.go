@@ -10,7 +10,7 @@ import (
 // BlockerOf names the client that has taken a name, and returns the reason in its note, if any.
 func BlockerOf(a api.Availability) (who, why string) {
 	if w := a.Waiter; w != nil {
-		return api.Party{Session: w.Session, Label: w.Label, Owner: GivenOwner(w.Owner)}.String(), ""
+		return api.Party{Session: w.Session, Label: w.Label, Owner: admin.ShownOwner(w.Owner)}.String(), ""
 	}
 	h := a.Holder
 	if n, ok := admin.NoteOf(h); ok {

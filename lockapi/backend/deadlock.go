@@ -24,8 +24,8 @@ func (e *DeadlockError) Error() string {
 	return text
 }
 
-// GivenOwners returns a copy of links with each party as ShownParty returns it.
-func GivenOwners(links []api.Link) []api.Link {
+// ShownLinks returns a copy of links with each party as ShownParty returns it.
+func ShownLinks(links []api.Link) []api.Link {
 	all := slices.Clone(links)
 	for i := range all {
 		all[i].Waiter, all[i].Blocker = ShownParty(all[i].Waiter), ShownParty(all[i].Blocker)
@@ -39,7 +39,7 @@ func ShownParty(p api.Party) api.Party {
 	if n, ok := admin.NoteOf(&api.HolderView{Session: p.Session, Owner: p.Owner}); ok {
 		p.Label, p.Owner = n.Holder(), n.Why()
 	} else {
-		p.Owner = GivenOwner(p.Owner)
+		p.Owner = admin.ShownOwner(p.Owner)
 	}
 	return p
 }

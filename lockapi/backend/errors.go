@@ -111,7 +111,7 @@ func ErrorOf(r api.Result) error {
 		return ErrNotAcquired
 	case api.StatusDeadlock:
 		links, _ := api.DecodeLinks(r.Body)
-		return &DeadlockError{Cycle: GivenOwners(links)}
+		return &DeadlockError{Cycle: ShownLinks(links)}
 	case api.StatusNotDue:
 		return ErrNotDue
 	case api.StatusNotHeld:

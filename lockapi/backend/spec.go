@@ -5,7 +5,6 @@ import (
 	"math"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // PermitsMax is the largest number of permits that the state machine can store.
@@ -44,13 +43,6 @@ func Permits(name string, n, limit int) api.LockSpec {
 
 // permits clamps n to the state machine's range. It rejects 0.
 func permits(n int) api.Permits { return api.Permits(max(0, min(int64(n), PermitsMax))) }
-
-// OwnerPrefix starts the owners that the client generates.
-const OwnerPrefix = "~"
-
-// GivenOwner returns owner if the application set it. If the client generated it, GivenOwner
-// returns its note (see admin.NotedOwner), or "".
-func GivenOwner(owner string) string { return admin.ShownOwner(owner) }
 
 // KindName returns the name of a kind, or "" for a free name or an unknown kind.
 func KindName(k api.Kind) string {

@@ -147,14 +147,14 @@ func (q *streamRequest) addLocks(c *api.Command) (err error) {
 func (q *streamRequest) addOwner(c *api.Command) error {
 	hasNote := q.Who != "" || q.Why != ""
 	switch {
-	case strings.HasPrefix(q.Owner, backend.OwnerPrefix):
-		return invalid(fmt.Sprintf("an owner must not begin with %q", backend.OwnerPrefix))
+	case strings.HasPrefix(q.Owner, admin.OwnerPrefix):
+		return invalid(fmt.Sprintf("an owner must not begin with %q", admin.OwnerPrefix))
 	case hasNote && q.Owner != "":
 		return invalid("who and why cannot be used with owner")
 	case strings.Contains(q.Who, "\x00") || strings.Contains(q.Why, "\x00"):
 		return invalid("who and why must not contain NUL")
 	}
-	c.Owner = cmp.Or(q.Owner, backend.OwnerPrefix+"1."+strconv.FormatUint(uint64(q.ID), 10))
+	c.Owner = cmp.Or(q.Owner, admin.OwnerPrefix+"1."+strconv.FormatUint(uint64(q.ID), 10))
 	if hasNote {
 		c.Owner = admin.NotedOwner(c.Owner, q.Who, q.Why)
 	}

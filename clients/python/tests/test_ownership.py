@@ -65,6 +65,15 @@ class OwnershipTest(Case):
             pool.submit(copy_context().run, self.assert_caller_has_nothing).result()
         grant.check()
 
+    def test_shared_context_keeps_each_callers_grants(self):
+        """Django's asgiref copies a thread's variables back to the task that awaits it."""
+        self.slots.acquire()
+        context = copy_context()
+        in_thread(context.run, self.assert_caller_has_nothing)()
+        for variable, value in context.items():
+            variable.set(value)
+        self.slots.release()
+
     def test_grant_can_be_passed_on(self):
         self.slots.acquire()
         in_thread(self.slots.grant.release)()

@@ -223,6 +223,15 @@ class ProtocolTest(unittest.TestCase):
         self.assertEqual(third.id, 0)
         self.assertEqual([line["id"] for line in self.sent()], [third.id])
 
+    def test_store_that_waits_is_not_sent_after_the_loss(self):
+        hold = self.grant(self.request())
+        first = self.request(Store(hold, "a", b"1"))
+        second = self.submit(Store(hold, "a", b"2"))
+        self.time += 9.5
+        self.respond(first)
+        self.assertEqual(self.sent("store"), [])
+        self.assertIsInstance(second.error, lockd.LockLost)
+
     def test_request_for_an_ended_grant_is_not_sent(self):
         """A restored cluster might give its ID to another grant."""
         old = self.grant(self.request())

@@ -10,6 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -129,7 +130,7 @@ func cycleDocument(cycle []*order, now api.Instant) Cycle {
 	for _, one := range cycle {
 		o := Order{
 			First: one.first.name, Second: one.second.name, Session: one.who.Session, Label: one.who.Label,
-			Owner: backend.GivenOwner(one.who.Owner),
+			Owner: admin.ShownOwner(one.who.Owner),
 			AgoMS: millis(now.Sub(one.last)), Times: one.times,
 		}
 		d.Locks, d.Orders = append(d.Locks, o.First), append(d.Orders, o)
@@ -145,7 +146,7 @@ func cycleDocument(cycle []*order, now api.Instant) Cycle {
 func (w *longWait) document() Wait {
 	d := Wait{Name: w.name, WaitingMS: millis(w.waits), Granted: w.granted}
 	d.Waiter = api.Party{
-		Session: w.Waiter.Session, Label: w.Waiter.Label, Owner: backend.GivenOwner(w.Waiter.Owner),
+		Session: w.Waiter.Session, Label: w.Waiter.Label, Owner: admin.ShownOwner(w.Waiter.Owner),
 	}.String()
 	a := w.Availability
 	d.Reason = a.Reason.String()

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // An owner identifies grants that belong together, as in the state machine.
@@ -78,7 +78,7 @@ func (h *holds) add(c *api.Change) (before []held) {
 
 // canHoldSeveral reports whether an owner can have several grants. A generated owner has only one.
 func canHoldSeveral(by owner) bool {
-	return backend.GivenOwner(by.id) == by.id && by != owner{}
+	return admin.ShownOwner(by.id) == by.id && by != owner{}
 }
 
 func (h *holds) begin(c *api.Change, by owner, ref api.GrantRef) {

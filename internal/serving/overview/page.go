@@ -144,7 +144,7 @@ func (row *lockRow) document(listed int, may func(string) bool) Lock {
 func (row *lockRow) holder(h *api.HolderView) Holder {
 	held := h.Held
 	label := h.Label
-	owner := backend.GivenOwner(h.Owner)
+	owner := admin.ShownOwner(h.Owner)
 	if n, ok := admin.NoteOf(h); ok && n.Operation != admin.NoteRun {
 		held = held + api.Duration(n.Before)
 		label = n.Holder()
@@ -162,7 +162,7 @@ func (row *lockRow) holder(h *api.HolderView) Holder {
 
 func (row *lockRow) waiter(w *api.WaiterView) Who {
 	who := Who{
-		Session: w.Session, Label: w.Label, Owner: truncateOwner(backend.GivenOwner(w.Owner)),
+		Session: w.Session, Label: w.Label, Owner: truncateOwner(admin.ShownOwner(w.Owner)),
 		Mode: backend.ModeName(w.Mode), Permits: w.Permits, Since: millis(row.at - api.Instant(w.Waiting)),
 	}
 	for _, outer := range w.Within {
@@ -211,7 +211,7 @@ func (row *lockRow) detail(may func(string) bool) *Detail {
 			why = e.why.String()
 		}
 		d.Recent = append(d.Recent,
-			Event{millis(e.at), e.kind.String(), why, e.session, e.label, backend.GivenOwner(e.owner), e.token})
+			Event{millis(e.at), e.kind.String(), why, e.session, e.label, e.owner, e.token})
 	}
 	return d
 }

@@ -28,7 +28,7 @@ func NewEvent(e *api.Change) Event {
 	d := Event{
 		Index: e.Index, AtMS: int64(e.At) / int64(api.Millisecond), What: e.Kind.String(), Name: e.Name, Session: e.Session,
 		Label: e.Label,
-		Owner: backend.GivenOwner(e.Owner), Mode: backend.ModeName(e.Mode), Permits: e.Permits, Grant: e.Grant,
+		Owner: admin.ShownOwner(e.Owner), Mode: backend.ModeName(e.Mode), Permits: e.Permits, Grant: e.Grant,
 		Token: e.Token,
 	}
 	if by, ok := admin.NoteOf(&api.HolderView{Session: e.Session, Owner: e.Owner}); ok {

@@ -139,7 +139,7 @@ func NewLock(v api.LockView) Lock {
 		h := &v.Holders[i]
 		n, _ := admin.NoteOf(h)
 		d.Holders = append(d.Holders, Holder{
-			Session: h.Session, Label: h.Label, Identity: h.Identity, Owner: backend.GivenOwner(h.Owner),
+			Session: h.Session, Label: h.Label, Identity: h.Identity, Owner: admin.ShownOwner(h.Owner),
 			Mode:    backend.ModeName(h.Mode),
 			Permits: h.Permits,
 			Count:   h.Count, Token: h.Token, HeldMS: millis(h.Held + api.Duration(n.Before)), ExpiresInMS: expiry(h),
@@ -149,12 +149,12 @@ func NewLock(v api.LockView) Lock {
 	for i := range v.Waiters {
 		w := &v.Waiters[i]
 		d.Waiters = append(d.Waiters, Waiter{
-			Session: w.Session, Label: w.Label, Owner: backend.GivenOwner(w.Owner), Mode: backend.ModeName(w.Mode),
+			Session: w.Session, Label: w.Label, Owner: admin.ShownOwner(w.Owner), Mode: backend.ModeName(w.Mode),
 			Permits:  w.Permits,
 			Position: w.Position, WaitingMS: millis(w.Waiting), Disconnected: w.Disconnected, Skipped: w.Skipped,
 		})
 	}
-	for _, link := range backend.GivenOwners(v.WaitChain) {
+	for _, link := range backend.ShownLinks(v.WaitChain) {
 		d.Blocked = append(d.Blocked, link.String())
 	}
 	for _, o := range v.Overlaps {

@@ -44,6 +44,8 @@ def resolve(
     settings.endpoints = settings.endpoints or [_DEFAULT_ENDPOINT]
     if not all(map(is_endpoint, settings.endpoints)):
         raise Invalid("endpoints must be a list of HOST:PORT, such as 10.0.0.1:7600")
+    if "key" in settings.files and "cert" not in settings.files:
+        raise Invalid("key needs cert, the certificate that it belongs to")
     for key, name in settings.files.items():
         if not os.path.isfile(name):
             raise Invalid(f"{key} must be the name of an existing file")  # it might be a secret

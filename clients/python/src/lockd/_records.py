@@ -45,7 +45,7 @@ class Stored:
 
 
 class Stats(TypedDict):
-    """A manager's statistics. Each call of `acquire_all` counts once, whatever its locks."""
+    """A manager's statistics. Each `acquire_all` counts once, however many locks it takes."""
 
     held: int
     """Grants that are valid now."""

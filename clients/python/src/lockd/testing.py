@@ -53,7 +53,7 @@ class FakeCluster:
         return client
 
     def revoke(self, name: str) -> int:
-        """Makes all holders of a lock lose it, and returns how many there were.
+        """Revokes the grants of all of a lock's holders, and returns how many there were.
 
         When it returns, their `check` raises LockLost, and the next waiter has been granted.
         """

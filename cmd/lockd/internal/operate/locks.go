@@ -209,7 +209,7 @@ func show(out io.Writer, lock api.LockView) error {
 	fmt.Fprintln(w, "\tLABEL\tOWNER\tSESSION\tMODE\tTOKEN\tFOR\tEXPIRES IN")
 	note := ""
 	for _, h := range lock.Holders {
-		label, owner := cli.Holder(&h), backend.GivenOwner(h.Owner)
+		label, owner := cli.Holder(&h), admin.ShownOwner(h.Owner)
 		if n, ok := admin.NoteOf(&h); n.Operation == admin.NoteRun {
 			label = cli.Printable(h.Label) // the owner has the rest
 		} else if ok {
@@ -222,7 +222,7 @@ func show(out io.Writer, lock api.LockView) error {
 	unlisted(w, "held by", lock.Holds, len(lock.Holders))
 	for _, p := range lock.Waiters {
 		fmt.Fprintf(w, "%d. %s\t%s\t%s\t%s\t%s\t\t%s\t\n",
-			p.Position, waitState(&p), cli.Printable(p.Label), cli.Printable(backend.GivenOwner(p.Owner)), p.Session,
+			p.Position, waitState(&p), cli.Printable(p.Label), cli.Printable(admin.ShownOwner(p.Owner)), p.Session,
 			mode(p.Mode, p.Permits, lock.Limit), formatDuration(p.Waiting))
 	}
 	unlisted(w, "wait", lock.Waits, len(lock.Waiters))

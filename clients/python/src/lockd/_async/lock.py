@@ -2,7 +2,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Awaitable, Callable, Coroutine
-from typing import Any, TypeVar, overload
+from typing import Any, NoReturn, TypeVar, overload
 
 from .._core.block import Block, exit_method
 from .._core.decorator import decorate, exit_async
@@ -45,6 +45,7 @@ class Lock(BaseLock[Grant]):
         Raises:
             Unavailable: No node responded in time, so it is unknown whether the lock is free.
             Deadlock: The wait would never end, because of the `with` blocks that enclose it.
+            LockLost: The grant ended before it arrived.
             Forbidden: The cluster's policy denies the acquire.
             Invalid: The timeout is wrong, or the name is in use as another kind of lock.
         """
@@ -97,9 +98,18 @@ class Lock(BaseLock[Grant]):
     def __call__(self, function: F, /) -> F: ...
 
     @overload
-    def __call__(self: Self, timeout: float | None = None) -> Self: ...
+    def __call__(self: Self, timeout: float | None, /) -> Self: ...
 
-    def __call__(self, timeout: Callable[..., Any] | float | None = None) -> Callable[..., Any]:
+    @overload
+    def __call__(self: Self, *, timeout: float | None = None) -> Self: ...
+
+    def __call__(
+        self,
+        function_or_timeout: Callable[..., Any] | float | None = None,
+        /,
+        *,
+        timeout: float | None = None,
+    ) -> Callable[..., Any]:
         """Decorates an `async` function, or limits the wait of a block.
 
         With `@lock`, each call of the function holds the lock. `async with lock(timeout=5):` and
@@ -108,9 +118,9 @@ class Lock(BaseLock[Grant]):
         Raises:
             TypeError: The lock could not cover the function's work, as with a generator.
         """
-        if callable(timeout):
-            return decorate(self, timeout)
-        return self._with_timeout(timeout)
+        if callable(function_or_timeout):
+            return decorate(self, function_or_timeout)
+        return self._with_timeout(timeout if function_or_timeout is None else function_or_timeout)
 
     async def __aenter__(self) -> Grant:
         return await run_async(self._enter(sys._getframe().f_back))
@@ -171,6 +181,12 @@ class RWLock:
         """The shared side, as in `async with rwlock.read:`."""
         self.write = write
         """The exclusive side, as in `async with rwlock.write:`."""
+
+    def __repr__(self) -> str:
+        return f"<RWLock {self.write.name!r}>"
+
+    def __call__(self, *args: object, **kwargs: object) -> NoReturn:
+        raise TypeError("a read-write lock has two sides: use its `read` or its `write`")
 
     def acquire_read(
         self, timeout: float | None = None, *, blocking: bool = True

@@ -16,14 +16,14 @@ class LockManager(BaseLockManager[Grant]):
     """Acquires sets of locks by name, and counts the outcomes. Threads and tasks can share it."""
 
     def __init__(self, client: Client | None = None) -> None:
-        """Creates a manager. With a client, any unregistered name is an exclusive lock of it."""
+        """With a client, each unregistered name is that client's exclusive lock."""
         super().__init__(client)
 
     def register_lock(self, name: str, lock: Lock) -> None:
         """Gives a lock, a semaphore or one side of a read-write lock a name in this manager.
 
         Raises:
-            Invalid: The name is taken, or the lock has another client than the manager's others.
+            Invalid: The name is taken, or the lock belongs to a different client from the others.
         """
         self._register(name, lock)
 

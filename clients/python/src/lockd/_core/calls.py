@@ -60,4 +60,4 @@ def _log_notices(engine: Engine) -> None:
             notice = engine.notices.popleft()
         except IndexError:
             return
-        logger.log(notice.level, "%s", notice.text)
+        logger.log(notice.level, "%s", notice.text, exc_info=notice.error)

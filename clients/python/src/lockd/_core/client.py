@@ -18,7 +18,7 @@ from .._protocol.session import SessionOptions
 from .._protocol.spec import YEAR, Part, Spec, Terms, check_text, to_milliseconds
 from .._records import AcquireEvent
 from ..errors import Invalid
-from .calls import logger, refuse_pickling
+from .calls import refuse_pickling
 from .lock import BaseLock
 
 Self = TypeVar("Self", bound="BaseClient")
@@ -27,7 +27,7 @@ Hook = Callable[[AcquireEvent], object]
 _TTL_MIN = 0.5
 _TTL_MAX = 86400
 _LABEL_SIZE_MAX = 128
-_NOTE_SIZE_MAX = 4096  # the node truncates it further
+_NOTE_SIZE_MAX = 1024  # the node truncates it further
 
 
 class BaseClient:
@@ -72,6 +72,9 @@ class BaseClient:
         files = {"ca": ca, "cert": cert, "key": key, "token-file": token_file}
         dialer = NetworkDialer(resolve(endpoints, files, config))
         self._configure(dialer, ttl, timeout, label, cluster, on_acquire)
+
+    def __repr__(self) -> str:
+        return f"<Client {','.join(self._engine.options.dialer.endpoints)}>"
 
     def __reduce__(self) -> NoReturn:
         refuse_pickling(self)
@@ -149,13 +152,6 @@ class BaseClient:
             else:
                 parts += lock._spec.parts
         return Spec(parts, terms)
-
-    def _report(self, event: AcquireEvent) -> None:
-        try:
-            if self._on_acquire is not None:
-                self._on_acquire(event)
-        except Exception:
-            logger.exception("the on_acquire hook failed")
 
 
 def _default_label() -> str:

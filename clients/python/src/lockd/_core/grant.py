@@ -111,9 +111,11 @@ class BaseGrant:
                 f"the release of {self._spec.name!r} is not confirmed, and continues in the "
                 f"background: {engine.failover.describe()}"
             )
-        if request.error:
+        if isinstance(request.error, LockLost):
             self._hold.error = request.error
             raise self._loss(request.error)
+        if request.error:
+            raise request.error
 
     def _watch(self) -> Wanted:
         hold = self._hold

@@ -35,11 +35,14 @@ _RESPONSE_ALLOWANCE = 1
 
 
 class BaseLock(Generic[G]):
+    """What the synchronous and the asynchronous `Lock` share. G is their class of grant."""
+
     def __init__(self, client: BaseClient, spec: Spec) -> None:
         self._client = client
         self._spec = spec
         self._block_timeout = inf
-        # What `acquire` has granted. Only an owner changes its list, so no mutex is needed.
+        self._identity = object()  # shared with the handles from `_with_timeout`
+        # Each owner's claims from `acquire`. Only an owner changes its list, so no mutex is needed.
         self._acquired: weakref.WeakKeyDictionary[Owner, list[Claim[G]]]
         self._acquired = weakref.WeakKeyDictionary()
         # The one block that was entered by a call of `__enter__`, rather than by a statement.
@@ -69,18 +72,8 @@ class BaseLock(Generic[G]):
             Ambiguous: Its only grant belongs to a block in a suspended generator or an
                 `ExitStack`, which might serve other code.
         """
-        owner = current_owner()
-        claims = self._open_claims(owner)
-        if owner.blocks and (blocks := self._open_blocks(owner)):
-            block = innermost(blocks)
-            if block is not None and (not claims or claims[-1].start <= block.start):
-                claims.append(block)
-            elif not claims:
-                raise Ambiguous(
-                    f"the open block on {self.name!r} might not be the caller's: "
-                    "use the grant from `with lock as grant`"
-                )
-        grant = claims[-1].grant if claims else None
+        claim = self._current_claim(current_owner())
+        grant = None if claim is None else claim.grant
         if grant is None:
             raise NotHeld(
                 f"this thread or task has not acquired {self.name!r}: "
@@ -105,20 +98,39 @@ class BaseLock(Generic[G]):
     def _with_timeout(self: Self, timeout: float | None) -> Self:
         """Returns a handle with the same grants, whose blocks wait for `timeout` seconds."""
         handle = type(self)(self._client, self._spec)
+        handle._identity = self._identity
         handle._acquired = self._acquired
-        handle._block_timeout = to_wait(timeout, blocking=True)
+        handle._block_timeout = wait_seconds(timeout, blocking=True)
         return handle
+
+    def _current_claim(self, owner: Owner) -> Claim[G] | None:
+        """Returns the later of the owner's last `acquire` and the block that it is inside."""
+        claims = self._open_claims(owner)
+        acquired = claims[-1] if claims else None
+        blocks = self._open_blocks(owner) if owner.blocks else None
+        if not blocks:
+            return acquired
+        block = innermost(blocks)
+        if block is None and acquired is None:
+            raise Ambiguous(
+                f"the open block on {self.name!r} might not be the caller's: "
+                "use the grant from `with lock as grant`"
+            )
+        if block is None or (acquired is not None and acquired.start > block.start):
+            return acquired
+        return block
 
     def _open_claims(self, owner: Owner) -> list[Claim[G]]:
         return [claim for claim in self._acquired.get(owner, ()) if claim.is_open]
 
     def _open_blocks(self, owner: Owner) -> list[Claim[G]]:
         blocks = owner.blocks.copy()  # another thread can end one
-        return [claim for claim in blocks if claim.handle is self._acquired and claim.is_open]
+        return [claim for claim in blocks if claim.handle is self._identity and claim.is_open]
 
     def _claim(self, owner: Owner, wait: float) -> Claim[G]:
         engine = self._client._engine
-        # The enclosing blocks cannot end during the wait, which is how a node finds a deadlock.
+        # A node finds deadlocks by assuming that these blocks stay open during the wait. That
+        # includes suspended generators, because `contextlib.contextmanager` is built on them.
         within = [
             claim.request.hold
             for claim in owner.blocks.copy()
@@ -131,11 +143,10 @@ class BaseLock(Generic[G]):
     def _take(self, claim: Claim[G], register: Callable[[Claim[G]], None]) -> Steps[G | None]:
         """Runs an acquire. After any exception, neither a grant nor a queue position remains."""
         request = claim.request
-        start = claim.start
         if request.deadline is None:
             timeout = claim.engine.options.timeout
         else:
-            timeout = request.deadline - start + _RESPONSE_ALLOWANCE
+            timeout = request.deadline - claim.start + _RESPONSE_ALLOWANCE
         outcome: Outcome = "failed"
         try:
             try:
@@ -145,20 +156,26 @@ class BaseLock(Generic[G]):
                     register(claim)
                 outcome = "not_acquired" if request.hold is None else "acquired"
             finally:
-                if self._client._on_acquire is not None:
-                    names = tuple(part.name for part in self._spec.parts)
-                    self._client._report(
-                        AcquireEvent(names, now() - start, outcome, request.queued)
-                    )
+                self._report(claim, outcome)
             claim.is_delivered = True
             return claim.grant
         except BaseException:
             claim.withdraw()
             raise
 
+    def _report(self, claim: Claim[G], outcome: Outcome) -> None:
+        hook = self._client._on_acquire
+        if hook is None:
+            return
+        names = tuple(part.name for part in self._spec.parts)
+        try:
+            hook(AcquireEvent(names, now() - claim.start, outcome, claim.request.queued))
+        except Exception:
+            logger.exception("the on_acquire hook failed")
+
     def _acquire(self, timeout: float | None, blocking: bool) -> Steps[bool]:
-        """Identifies the caller now, because another task might run the steps."""
-        return self._acquire_for(current_owner(), to_wait(timeout, blocking))
+        # The caller is identified now, because another task might run the steps.
+        return self._acquire_for(current_owner(), wait_seconds(timeout, blocking))
 
     def _acquire_for(self, owner: Owner, wait: float) -> Steps[bool]:
         def register(claim: Claim[G]) -> None:
@@ -169,7 +186,7 @@ class BaseLock(Generic[G]):
 
     def _enter(self, frame: FrameType | None) -> Steps[G]:
         claim = self._claim(current_owner(), self._block_timeout)
-        claim.handle = self._acquired
+        claim.handle = self._identity
         claim.scope = Scope.of(frame)
         register = self._register_block if pair(claim, frame) else self._register_unpaired
         grant = yield from self._take(claim, register)
@@ -230,7 +247,7 @@ class BaseLock(Generic[G]):
         return False
 
     def _leads(self) -> bool:
-        """A candidate has at most one valid grant, so any caller means the same one."""
+        # A candidate has at most one valid grant, so every caller means the same one.
         return self._client._engine.holds_as(self._spec)
 
     def _leader(self) -> Steps[str | None]:
@@ -253,7 +270,7 @@ class BaseLock(Generic[G]):
         return request.response["lock"]
 
 
-def to_wait(timeout: float | None, blocking: bool) -> float:
+def wait_seconds(timeout: float | None, blocking: bool) -> float:
     """Returns how many seconds an acquire waits in the queue."""
     if isinstance(timeout, bool):
         raise Invalid("the first argument is a timeout in seconds: to try, pass blocking=False")

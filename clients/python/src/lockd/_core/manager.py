@@ -15,7 +15,7 @@ from .._waiting import Steps
 from ..errors import Error, Invalid, LockLost, NotHeld
 from .client import BaseClient
 from .grant import BaseGrant
-from .lock import BaseLock, to_wait
+from .lock import BaseLock, wait_seconds
 from .owner import Claim, Owner, current_owner
 
 G = TypeVar("G", bound=BaseGrant)
@@ -95,11 +95,11 @@ class BaseLockManager(Generic[G]):
         return self._new_lock(self._client, self._client._combined_spec(locks, terms))
 
     def _acquire_all(self, names: Iterable[str], timeout: float | None) -> Steps[bool]:
-        """Identifies the caller now, because another task might run the steps."""
+        # The caller is identified now, because another task might run the steps.
         listed = _to_list(names)
         lock = self._combine(listed)
         owner = current_owner()
-        claim = lock._claim(owner, to_wait(timeout, blocking=True))
+        claim = lock._claim(owner, wait_seconds(timeout, blocking=True))
         return self._take(lock, owner, _Set(frozenset(listed), claim))
 
     def _take(self, lock: BaseLock[G], owner: Owner, acquired: _Set) -> Steps[bool]:

@@ -7,7 +7,7 @@ import threading
 import weakref
 from contextvars import ContextVar
 from types import CodeType, FrameType
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, Generic, NamedTuple, Optional, TypeVar
 
 from .._native import now
 from .._protocol.engine import Engine
@@ -34,10 +34,9 @@ class Owner:
     The context matters for a thread pool that gives each job its own, as web frameworks do.
     """
 
-    __slots__ = ("__weakref__", "blocks", "caller")
+    __slots__ = ("__weakref__", "blocks")
 
-    def __init__(self, caller: object) -> None:
-        self.caller = caller
+    def __init__(self) -> None:
         self.blocks: dict[Claim[Any], None] = {}  # its open `with` blocks, in order
 
 
@@ -79,23 +78,39 @@ def innermost(blocks: list[Claim[G]]) -> Claim[G] | None:
     return None
 
 
+# References to a thread's marker, its greenlet and its task. They are equal only while their
+# referents live, so a new thread or task never has the identity of an old one.
+_Caller = tuple[Optional["weakref.ref[object]"], ...]
+
+
+class _Marker:
+    """Lives as long as its thread."""
+
+
 class _Thread(threading.local):
     def __init__(self) -> None:
-        self.identity = object()
+        self.marker = _Marker()
 
 
 _thread = _Thread()
-_owner: ContextVar[Owner | None] = ContextVar("lockd.owner", default=None)
+# A context can serve several callers: a task inherits its creator's, and asgiref copies a thread's
+# variables back to the task that awaits it. So each has its own entry. The dict is never changed.
+_owners: ContextVar[dict[_Caller, Owner]] = ContextVar("lockd.owners")
 
 
 def current_owner() -> Owner:
-    # Weak references are equal only while their referent lives, so no identity is reused.
-    caller = (_thread.identity, _current_greenlet(), _current_task())
-    owner = _owner.get()
-    if owner is None or owner.caller != caller:  # a new task inherits its creator's context
-        owner = Owner(caller)
-        _owner.set(owner)
+    caller = (weakref.ref(_thread.marker), _current_greenlet(), _current_task())
+    owners = _owners.get({})
+    owner = owners.get(caller)
+    if owner is None:
+        owner = Owner()
+        living = {other: owners[other] for other in owners if _is_alive(other)}
+        _owners.set({**living, caller: owner})
     return owner
+
+
+def _is_alive(caller: _Caller) -> bool:
+    return all(reference is None or reference() is not None for reference in caller)
 
 
 def _current_greenlet() -> weakref.ref[object] | None:

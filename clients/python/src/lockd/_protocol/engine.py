@@ -29,6 +29,8 @@ SLEEP_MAX = 1.0
 """Every wait is split into steps of this many seconds, because timers stop in system sleep."""
 
 _ROUNDS_BEFORE_WARNING = 10
+_NOTICES_MAX = 10
+_WAKEUP_READ_SIZE = 4096
 
 
 @dataclass(frozen=True)
@@ -43,13 +45,14 @@ class Notice(NamedTuple):
 
     level: int
     text: str
+    error: Exception | None = None
 
 
 class Engine:
-    """Other threads call only the public methods.
+    """Runs a session on its own thread, and dials on short-lived helper threads.
 
-    Those append to the inbox and take no mutex, so they are safe in a signal handler, in a
-    finalizer and after a KeyboardInterrupt at any point.
+    Callers and helpers pass it work through the inbox. That takes no mutex, so the public methods
+    are safe in a signal handler, in a finalizer and after a KeyboardInterrupt at any point.
     """
 
     def __init__(self, options: EngineOptions, cluster: str) -> None:
@@ -61,13 +64,15 @@ class Engine:
         self.has_connected = False
         self.stopped = Promise()
         self.relay = Relay()
-        self.notices: deque[Notice] = deque(maxlen=10)
-        self.failover = Failover(options.dialer.endpoints, options.session.ttl)
-        self._session = Session(options.session)
+        self.notices: deque[Notice] = deque(maxlen=_NOTICES_MAX)
         self._inbox: deque[Request | Callable[[], None]] = deque()
         self._started = new_mutex()  # locked by the thread that runs the engine
         self._wakeup: tuple[Socket, Socket] | None = None
         self._asleep = False
+
+        # Only the engine's thread changes the fields below.
+        self.failover = Failover(options.dialer.endpoints, options.session.ttl)
+        self._session = Session(options.session)
         self._connection: Connection | None = None
         self._connected_at = 0.0
         self._dialing = False
@@ -130,8 +135,11 @@ class Engine:
                 self._write()
                 if not self.relay.run():
                     self._wait_and_read(wakeup[0], due)
-            except Exception as error:  # whatever the peer has sent, renewals must continue
-                self._disconnect(Unavailable(str(error) or repr(error)))
+            except (OSError, ValueError) as error:
+                self._disconnect(Unavailable(str(error)))
+            except Exception as error:  # a bug or a malformed message, but renewals must continue
+                self.notices.append(Notice(logging.ERROR, "unexpected error; reconnecting", error))
+                self._disconnect(Unavailable(repr(error)))
         self._stop()
 
     def _stop(self) -> None:
@@ -174,7 +182,7 @@ class Engine:
         ready = wait_for_io(reading, writing, timeout)
         self._asleep = False
         if wakeup.fileno() in ready:
-            wakeup.recv(4096)
+            wakeup.recv(_WAKEUP_READ_SIZE)
         if connection is not None and connection.socket.fileno() in ready:
             self._receive(connection.read())
 
@@ -185,7 +193,7 @@ class Engine:
             if not self._handle(message):
                 break
         if self._session.closing is not None and self._session.closing.done:
-            self._stop_at = 0
+            self._stop_at = now()
 
     def _handle(self, message: Message) -> bool:
         """Handles a message, and returns whether the connection is still in use."""
@@ -196,7 +204,8 @@ class Engine:
             self._disconnect(error_for(message["status"], message["error"]))
             return False
         if status == "seq_reused" or (status == "old_seq" and request is not None):
-            # Send nothing more, because that could release the other copy's locks.
+            # This precedes `ended`, which carries seq_reused. Send nothing more, because that could
+            # release the other copy's locks.
             self._replace_session(LockLost("a copy of this process uses the same session"))
             return False
         if event == "ended":
@@ -205,7 +214,7 @@ class Engine:
         if event == "opened":
             self.has_connected = True
             self.cluster = message.get("cluster", self.cluster)
-            self._connected_at = now()  # that took a commit, and the requests need another
+            self._connected_at = now()  # restart the timeout: opening has used one commit
         elif request is not None and status != "retry":
             self.failover.record_response(request.sent)
         self._session.receive(message)
@@ -223,7 +232,7 @@ class Engine:
                 return deadline
             self._disconnect(TimedOut("timed out"))
 
-        needs_node = self._session.id or (self._session.window.unanswered and not self.closed)
+        needs_node = self._session.id or (window.unanswered and not self.closed)
         if self._dialing or not needs_node:
             return inf
         if now() < self.failover.dial_at:
@@ -304,7 +313,7 @@ class Engine:
         if self._session.closing is None:
             self._session = Session(self.options.session)
         else:
-            self._stop_at = 0
+            self._stop_at = now()
         self._close_connection()
         self.failover.dial_at = 0
         self.failover.failing_since = inf

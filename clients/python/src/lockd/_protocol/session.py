@@ -294,13 +294,15 @@ class Session:
             self._send_next_store(request.name)
 
     def _send_next_store(self, name: str) -> None:
-        stores = self._stores.get(name)
-        if stores:
-            stores.popleft()
+        stores = self._stores[name]
+        stores.popleft()
+        while stores and not stores[0].hold.remaining():
+            store = stores.popleft()
+            store.fail(store.hold.error or LockLost("it was released"))
         if stores:
             self.window.backlog.append(stores[0])
         else:
-            self._stores.pop(name, None)
+            del self._stores[name]
 
     def _handle_result(self, acquire: Acquire, result: Message) -> None:
         status = result["status"]

@@ -2,7 +2,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable
-from typing import Any, TypeVar, overload
+from typing import Any, NoReturn, TypeVar, overload
 
 from .._core.block import Block, exit_method
 from .._core.decorator import decorate
@@ -40,6 +40,7 @@ class Lock(BaseLock[Grant]):
         Raises:
             Unavailable: No node responded in time, so it is unknown whether the lock is free.
             Deadlock: The wait would never end, because of the `with` blocks that enclose it.
+            LockLost: The grant ended before it arrived.
             Forbidden: The cluster's policy denies the acquire.
             Invalid: The timeout is wrong, or the name is in use as another kind of lock.
         """
@@ -92,9 +93,18 @@ class Lock(BaseLock[Grant]):
     def __call__(self, function: F, /) -> F: ...
 
     @overload
-    def __call__(self: Self, timeout: float | None = None) -> Self: ...
+    def __call__(self: Self, timeout: float | None, /) -> Self: ...
 
-    def __call__(self, timeout: Callable[..., Any] | float | None = None) -> Callable[..., Any]:
+    @overload
+    def __call__(self: Self, *, timeout: float | None = None) -> Self: ...
+
+    def __call__(
+        self,
+        function_or_timeout: Callable[..., Any] | float | None = None,
+        /,
+        *,
+        timeout: float | None = None,
+    ) -> Callable[..., Any]:
         """Decorates a function, or limits the wait of a block.
 
         With `@lock`, each call of the function holds the lock. `with lock(timeout=5):` and
@@ -103,9 +113,9 @@ class Lock(BaseLock[Grant]):
         Raises:
             TypeError: The lock could not cover the function's work, as with a generator.
         """
-        if callable(timeout):
-            return decorate(self, timeout)
-        return self._with_timeout(timeout)
+        if callable(function_or_timeout):
+            return decorate(self, function_or_timeout)
+        return self._with_timeout(timeout if function_or_timeout is None else function_or_timeout)
 
     def __enter__(self) -> Grant:
         return run(self._enter(sys._getframe().f_back))
@@ -144,7 +154,7 @@ class Election(Lock):
 
     def resign(self) -> None:
         """Ends the caller's term, like `release`. Raises LockLost if it had already ended."""
-        return self.release()
+        self.release()
 
     def is_leader(self) -> bool:
         """Returns whether this candidate certainly leads. Any thread or task can ask."""
@@ -167,13 +177,19 @@ class RWLock:
         self.write = write
         """The exclusive side, as in `with rwlock.write:`."""
 
+    def __repr__(self) -> str:
+        return f"<RWLock {self.write.name!r}>"
+
+    def __call__(self, *args: object, **kwargs: object) -> NoReturn:
+        raise TypeError("a read-write lock has two sides: use its `read` or its `write`")
+
     def acquire_read(self, timeout: float | None = None, *, blocking: bool = True) -> bool:
         """Acquires the lock for reading. See `Lock.acquire`."""
         return self.read.acquire(timeout, blocking=blocking)
 
     def release_read(self) -> None:
         """Releases the caller's read lock. See `Lock.release`."""
-        return self.read.release()
+        self.read.release()
 
     def acquire_write(self, timeout: float | None = None, *, blocking: bool = True) -> bool:
         """Acquires the lock for writing. See `Lock.acquire`."""
@@ -181,7 +197,7 @@ class RWLock:
 
     def release_write(self) -> None:
         """Releases the caller's write lock. See `Lock.release`."""
-        return self.write.release()
+        self.write.release()
 
     def is_locked(self) -> bool:
         """Asks the cluster whether the lock has a reader or a writer. See `Lock.is_locked`."""
