@@ -4,11 +4,11 @@
 const { now } = require('./clock.js');
 const { InvalidError } = require('./errors.js');
 const { Grant } = require('./grant.js');
-const { DAY, LIMITS } = require('./protocol.js');
+const { LIMITS } = require('./protocol.js');
 const { RELEASED, errorOf, isBusy, lost } = require('./results.js');
 const { messageOf, timers, warn } = require('./runtime.js');
 const { newSalt } = require('./unique.js');
-const { validateNumber, validateOptions } = require('./validate.js');
+const { validateDuration, validateOptions } = require('./validate.js');
 
 /** @import { Core } from './core.js' */
 /** @import { Hold } from './holds.js' */
@@ -72,7 +72,7 @@ class Acquisition {
     }
     this.#core = core;
     this.#target = target;
-    this.#timeout = validateNumber('timeout', timeout, 0);
+    this.#timeout = validateDuration('timeout', timeout, 0);
     this.#signal = signal;
     this.#within = within === undefined ? [] : [within].flat();
     if (!this.#within.every(grant => grant instanceof Grant)) {
@@ -144,13 +144,13 @@ class Acquisition {
     };
   }
 
-  /** Returns `wait_ms`. Only this client times a wait that is longer than a day. */
+  /** Returns `wait_ms`. A node accepts a timeout of up to a year. */
   #remainingWait() {
     if (this.#timeout === 0) {
       return 0;
     }
     const remaining = Math.ceil(this.#timeout - (now() - this.#began));
-    return remaining > DAY ? -1 : Math.max(remaining, 1);
+    return remaining > LIMITS.hold ? -1 : Math.max(remaining, 1);
   }
 
   /**

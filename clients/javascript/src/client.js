@@ -6,7 +6,13 @@ const { Core, kNetwork } = require('./core.js');
 const { Election, Lock, ReadWriteLock } = require('./lock.js');
 const { LIMITS } = require('./protocol.js');
 const { settingsOf } = require('./settings.js');
-const { validateMaxHold, validateNumber, validateOptions, validateText } = require('./validate.js');
+const {
+  validateDuration,
+  validateMaxHold,
+  validateNumber,
+  validateOptions,
+  validateText,
+} = require('./validate.js');
 
 /** @import { Target } from './acquire.js' */
 /** @import { LockSpec } from './protocol.js' */
@@ -139,7 +145,7 @@ class Client {
       target.maxHold = validateMaxHold(maxHold, this.#core.settings.ttl);
     }
     if (minHold !== undefined && minHold !== 0) {
-      target.minHold = validateNumber('minHold', minHold, 0, target.maxHold ?? LIMITS.hold);
+      target.minHold = validateDuration('minHold', minHold, 0, target.maxHold ?? LIMITS.hold);
     }
     if (who !== undefined && who !== '') {
       target.who = validateText('who', who, LIMITS.noteSize);

@@ -82,7 +82,7 @@ function parseEndpoints(addresses) {
   return list.split(',').map(address => {
     const endpoint = parseEndpoint(address.trim());
     if (!endpoint) {
-      throw new InvalidError('endpoints must be a list of HOST:PORT');
+      throw new InvalidError('endpoints must be a list of HOST:PORT, and options come second');
     }
     return endpoint;
   });

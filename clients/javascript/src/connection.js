@@ -119,11 +119,11 @@ class SocketConnection {
     this.#input = lines.pop() ?? '';
     for (const line of lines) {
       const message = parseObject(line);
-      if (message) {
-        this.#handler.receive(message);
-      } else {
+      if (!message) {
         this.#fail(MALFORMED);
+        return;
       }
+      this.#handler.receive(message);
     }
   }
 

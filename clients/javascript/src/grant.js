@@ -176,10 +176,11 @@ class Grant {
    * Not public. Releases a grant whose work has ended. A release that continues in the background
    * is no failure here: the work ran under the lock, and an error would make callers repeat it.
    * @param {Grant} grant
-   * @param {{ cause: unknown }} [errorOptions] Has the work's exception, if any.
+   * @param {{ cause: unknown }} [errorOptions] Carries the work's exception, if any.
    */
   static async releaseAfterWork(grant, errorOptions) {
-    const failure = await grant.#release();
+    const ended = grant.#isReleased ? undefined : grant.#ended();
+    const failure = (await grant.#release()) ?? ended; // closing the client ends the lock too
     if (failure && failure.status !== 'unavailable') {
       throw errorOf(failure, errorOptions);
     }

@@ -9,7 +9,7 @@ const { timers } = require('./runtime.js');
 /**
  * What a link needs from its session.
  * @typedef {object} LinkOwner
- * @property {number} awake A clock that stops while the event loop is blocked.
+ * @property {number} awakeTime A clock that stops while the event loop is blocked.
  * @property {() => string} openLine Returns the first line for a connection.
  * @property {(message: Message) => void} receive
  * @property {(failure: Result) => void} rejected Every node has refused the session for good.
@@ -17,6 +17,8 @@ const { timers } = require('./runtime.js');
 
 /** The mean pause after every node has failed. */
 const ROUND_PAUSE = 100;
+const FIRST_TIMEOUT = { min: 250, max: 2000 };
+const LONGEST_TIMEOUT = { min: 4000, max: 16_000 };
 
 /** @type {Result} */
 const NO_RESPONSE = { status: 'retry', error: 'no response' };
@@ -60,9 +62,9 @@ class Link {
   constructor(cluster, ttl, owner) {
     this.#cluster = cluster;
     this.#owner = owner;
-    this.#timeoutMin = clamp(ttl / 6, 250, 2000);
+    this.#timeoutMin = clamp(ttl / 6, FIRST_TIMEOUT);
     // Opening takes two commits, which slow disks stretch. A hung node delays recovery this long.
-    this.#timeoutMax = clamp(ttl / 3, 4000, 16_000);
+    this.#timeoutMax = clamp(ttl / 3, LONGEST_TIMEOUT);
     this.#timeout = this.#timeoutMin;
     this.#dial();
   }
@@ -86,7 +88,7 @@ class Link {
       this.#failures.clear();
       this.#round = [];
     }
-    if (this.#owner.awake - written < this.#timeoutMin / 2) {
+    if (this.#owner.awakeTime - written < this.#timeoutMin / 2) {
       this.#timeout = this.#timeoutMin;
     }
   }
@@ -96,14 +98,14 @@ class Link {
    * @param {number} oldest When the oldest request without a response was written, or Infinity.
    */
   checkTimeout(oldest) {
-    const waited = this.#owner.awake - (this.isReady ? oldest : this.#dialed);
+    const waited = this.#owner.awakeTime - (this.isReady ? oldest : this.#dialed);
     if (this.#connection && waited > this.#timeout) {
       this.fail(NO_RESPONSE);
     }
   }
 
   /**
-   * Gives up the current node, and connects to the next.
+   * Disconnects from the current node, and connects to the next.
    * @param {Result} failure
    */
   fail(failure) {
@@ -147,7 +149,7 @@ class Link {
     if (round.includes(NO_RESPONSE)) {
       this.#timeout = Math.min(2 * this.#timeout, this.#timeoutMax);
     }
-    if (round.every(({ status }) => status !== 'retry')) {
+    if (!round.some(isTemporary)) {
       // During an upgrade, a new node's reason is more useful than an old node's.
       const { status } = round.find(failure => failure.status !== 'unsupported') ?? round[0];
       this.#owner.rejected({ status, ...this.describeFailures() });
@@ -166,7 +168,7 @@ class Link {
       },
     });
     this.#connection = connection;
-    this.#dialed = this.#owner.awake;
+    this.#dialed = this.#owner.awakeTime;
   }
 
   /**
@@ -181,18 +183,25 @@ class Link {
       if (connection !== this.#connection) {
         return;
       }
-      this.#dialed = this.#owner.awake;
+      this.#dialed = this.#owner.awakeTime;
     }
     connection.write(this.#owner.openLine());
   }
 }
 
 /**
- * @param {number} value
- * @param {number} min
- * @param {number} max
+ * Reports whether a node, or the connection to it, might recover by itself.
+ * @param {Result} failure
  */
-function clamp(value, min, max) {
+function isTemporary(failure) {
+  return failure.status === 'retry';
+}
+
+/**
+ * @param {number} value
+ * @param {{ min: number, max: number }} range
+ */
+function clamp(value, { min, max }) {
   return Math.min(Math.max(value, min), max);
 }
 

@@ -18,6 +18,8 @@ const { errorOf } = require('./results.js');
  * @property {number} age Milliseconds since it was stored.
  */
 
+const GENERATOR = /^\[object (Async)?Generator\]$/;
+
 /**
  * A mutex, one side of a read-write lock, or some permits of a semaphore. It has no state: every
  * acquire is a separate owner with its own grant, so tasks can share a Lock, and exclude each
@@ -52,11 +54,12 @@ class Lock {
     if (result instanceof Grant) {
       return result;
     }
-    throw errorOf(result);
+    const names = this.#target.locks.map(({ name }) => JSON.stringify(name)).join(', ');
+    throw errorOf({ ...result, error: `${names}: ${result.error}` });
   }
 
   /**
-   * Is like `acquire`, but does not wait by default, and resolves to null instead of rejecting with
+   * Like `acquire`, but does not wait by default, and resolves to null instead of rejecting with
    * NotAcquiredError. Null always means that another holder has the lock.
    * @param {AcquireOptions} [options]
    * @returns {Promise<Grant | null>}
@@ -75,6 +78,7 @@ class Lock {
    * @param {AcquireOptions} [options]
    * @returns {Promise<Awaited<Value>>}
    * @throws {LockLostError} The lock was lost during the work. If `work` threw, `cause` has that.
+   * @throws {ClosedError} The client was closed during the work, which released the lock.
    */
   async run(work, options) {
     if (typeof work !== 'function') {
@@ -84,6 +88,11 @@ class Lock {
     let value;
     try {
       value = await work(grant);
+      if (GENERATOR.test(Object.prototype.toString.call(value))) {
+        throw new InvalidError(
+          'a generator would run after the release: acquire the lock inside it',
+        );
+      }
     } catch (cause) {
       await Grant.releaseAfterWork(grant, { cause });
       throw cause;
@@ -105,7 +114,7 @@ class Lock {
   }
 
   /**
-   * Reads the string that a holder has stored with `grant.store`, whoever holds the lock now.
+   * Reads the string that a holder has stored with `grant.store`, even if the lock is free.
    * @returns {Promise<Stored | null>} Null if there is no value.
    * @throws {InvalidError} The value is not UTF-8: use `loadBytes`.
    * @throws {UnavailableError} No node responded in time.
@@ -122,7 +131,7 @@ class Lock {
   }
 
   /**
-   * Is like `load`, for a value of arbitrary bytes.
+   * Like `load`, for a value of arbitrary bytes.
    * @returns {Promise<Stored<Uint8Array> | null>} Null if there is no value.
    * @throws {UnavailableError} No node responded in time.
    */
@@ -145,7 +154,9 @@ class Lock {
   static combine(locks) {
     const isMixed = locks.some(lock => lock.#core !== locks[0].#core || lock instanceof Election);
     if (isMixed || locks.length === 0 || locks.length > LIMITS.locks) {
-      throw new InvalidError(`give 1 to ${LIMITS.locks} locks of one client, and no election`);
+      throw new InvalidError(
+        `acquireAll needs 1 to ${LIMITS.locks} locks from one client, and no elections`,
+      );
     }
     const targets = locks.map(lock => lock.#target);
     /** @param {'who' | 'why'} option */
@@ -207,7 +218,7 @@ class ReadWriteLock {
   }
 
   /**
-   * Is short for `read.acquire`. Release the grant to stop reading.
+   * Shorthand for `read.acquire`. Release the grant to stop reading.
    * @param {AcquireOptions} [options]
    * @returns {Promise<Grant>}
    */
@@ -216,7 +227,7 @@ class ReadWriteLock {
   }
 
   /**
-   * Is short for `write.acquire`. Release the grant to stop writing.
+   * Shorthand for `write.acquire`. Release the grant to stop writing.
    * @param {AcquireOptions} [options]
    * @returns {Promise<Grant>}
    */

@@ -1,6 +1,6 @@
 'use strict';
 
-const { InvalidError, NotAcquiredError, NotHeldError } = require('./errors.js');
+const { InvalidError, NotAcquiredError } = require('./errors.js');
 const { Grant } = require('./grant.js');
 const { Lock } = require('./lock.js');
 
@@ -22,19 +22,15 @@ const { Lock } = require('./lock.js');
 /**
  * Acquires several locks together or not at all, and keeps statistics.
  *
- * `releaseAll` treats the manager as one owner. Tasks that share a manager should each release
- * the grant that `acquireAll` gave them.
+ * Tasks can share a manager. Each releases the grant that `acquireAll` gave it, because a name would
+ * not say whose grant is meant.
  */
 class LockManager {
   #client;
   /** @type {Map<string, Lock>} */
   #registered = new Map();
-  /**
-   * The names of each grant that its holder has not released. A lost grant stays here, so that
-   * its holder's `releaseAll(names)` cannot release a later grant of the same names.
-   * @type {Map<Grant, string[]>}
-   */
-  #unreleased = new Map();
+  /** @type {Set<Grant>} */
+  #unreleased = new Set();
   /** @type {ManagerStats} */
   #counts = {
     held: 0,
@@ -48,6 +44,9 @@ class LockManager {
 
   /** @param {Client} client */
   constructor(client) {
+    if (typeof client?.lock !== 'function') {
+      throw new InvalidError('LockManager needs a client');
+    }
     this.#client = client;
   }
 
@@ -57,14 +56,14 @@ class LockManager {
    */
   get stats() {
     const stats = { ...this.#counts };
-    for (const grant of this.#unreleased.keys()) {
+    for (const grant of this.#unreleased) {
       stats[stateOf(grant)]++;
     }
     return stats;
   }
 
   /**
-   * Makes a name in `acquireAll` and `releaseAll` stand for a lock, such as a semaphore or the
+   * Makes a name in `acquireAll` stand for a lock, such as a semaphore or the
    * read side of a read-write lock. Any other name stands for `client.lock(name)`.
    * @param {string} name
    * @param {Lock} lock
@@ -93,11 +92,10 @@ class LockManager {
       throw new InvalidError('acquireAll needs an array of names or locks');
     }
     const combined = Lock.combine(locks.map(lock => this.#resolve(lock)));
-    const names = locks.map(lock => (lock instanceof Lock ? Lock.nameOf(lock) : lock));
     this.#counts.waiting++;
     try {
       const grant = await combined.acquire(options);
-      this.#track(grant, names);
+      this.#track(grant);
       return grant;
     } catch (error) {
       this.#counts[error instanceof NotAcquiredError ? 'timeouts' : 'failures']++;
@@ -108,17 +106,16 @@ class LockManager {
   }
 
   /**
-   * Releases the grants for these names, with the errors of `grant.release`. Without names, it
-   * releases all of the manager's valid grants, and forgets the lost ones.
-   * @param {readonly string[]} [names] As given to `acquireAll`, in any order.
+   * Releases every grant of this manager, whichever task has acquired it, as at shutdown. It has
+   * the errors of `grant.release`.
+   * @param {never[]} names It takes none.
    * @returns {Promise<void>}
-   * @throws {NotHeldError} The manager has no grant for a name. Nothing was released.
-   * @throws {InvalidError} A name has several grants, or the names are only a part of a grant's.
-   *   Nothing was released.
    */
-  async releaseAll(names) {
-    const grants = names === undefined ? this.#validGrants() : this.#grantsFor(names);
-    const outcomes = await Promise.allSettled(grants.map(grant => grant.release()));
+  async releaseAll(...names) {
+    if (names.length > 0) {
+      throw new InvalidError("a name could mean another task's grant: use grant.release()");
+    }
+    const outcomes = await Promise.allSettled([...this.#unreleased].map(grant => grant.release()));
     for (const outcome of outcomes) {
       if (outcome.status === 'rejected') {
         throw outcome.reason;
@@ -131,55 +128,13 @@ class LockManager {
     return lock instanceof Lock ? lock : (this.#registered.get(lock) ?? this.#client.lock(lock));
   }
 
-  /**
-   * @param {Grant} grant
-   * @param {string[]} names
-   */
-  #track(grant, names) {
+  /** @param {Grant} grant */
+  #track(grant) {
     this.#counts.acquisitions++;
-    this.#unreleased.set(grant, names);
-    Grant.onRelease(grant, () => this.#forget(grant));
-  }
-
-  /** @param {Grant} grant It has ended. */
-  #forget(grant) {
-    if (this.#unreleased.delete(grant)) {
+    this.#unreleased.add(grant);
+    Grant.onRelease(grant, () => {
+      this.#unreleased.delete(grant);
       this.#counts[stateOf(grant)]++;
-    }
-  }
-
-  /** Forgets the grants that have ended, and returns the others. */
-  #validGrants() {
-    for (const grant of this.#unreleased.keys()) {
-      if (Grant.endOf(grant)) {
-        this.#forget(grant);
-      }
-    }
-    return [...this.#unreleased.keys()];
-  }
-
-  /** @param {readonly string[]} names */
-  #grantsFor(names) {
-    if (!Array.isArray(names)) {
-      throw new InvalidError('releaseAll needs an array of names');
-    }
-    const unreleased = [...this.#unreleased];
-    return names.map(name => {
-      const quoted = JSON.stringify(name);
-      const matches = unreleased.filter(([, held]) => held.includes(name));
-      if (matches.length === 0) {
-        throw new NotHeldError(`this manager has no grant for ${quoted}`);
-      }
-      if (matches.length > 1) {
-        throw new InvalidError(
-          `this manager has several grants for ${quoted}: use grant.release()`,
-        );
-      }
-      const [[grant, held]] = matches;
-      if (!held.every(other => names.includes(other))) {
-        throw new InvalidError(`${JSON.stringify(held)} are one grant: release them together`);
-      }
-      return grant;
     });
   }
 }

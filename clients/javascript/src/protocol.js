@@ -131,4 +131,4 @@ const LIMITS = Object.freeze({
   hold: 365 * DAY,
 });
 
-module.exports = { DAY, LIMITS };
+module.exports = { LIMITS };

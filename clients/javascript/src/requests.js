@@ -76,7 +76,7 @@ class RequestWindow {
 
   /**
    * @param {Link} link
-   * @param {{ awake: number }} clock
+   * @param {{ awakeTime: number }} clock
    */
   constructor(link, clock) {
     this.#link = link;
@@ -195,7 +195,7 @@ class RequestWindow {
 
   /** @param {Request} request */
   #write(request) {
-    request.written = this.#clock.awake;
+    request.written = this.#clock.awakeTime;
     this.#attempt(request);
   }
 

@@ -31,12 +31,12 @@ const { newSecret } = require('./unique.js');
  * @property {number} graceLeft
  */
 
-/** One timer serves all deadlines and abort signals. It fires well within the safety margin. */
+/**
+ * One timer serves all deadlines, and fires well within the safety margin. It polls abort signals
+ * too, because a listener for each call would make a widely shared signal warn of a leak.
+ */
 const TICK = 50;
 const RENEWAL_INTERVAL_MAX = 10_000;
-
-/** @type {Result} */
-const TIMED_OUT = { status: 'timeout', error: 'another client holds the lock' };
 
 /** Sends requests until they have a result, and renews itself. */
 class Session {
@@ -50,7 +50,7 @@ class Session {
    */
   ended;
   /** A clock that stops while the event loop is blocked, which is no node's fault. */
-  awake = 0;
+  awakeTime = 0;
 
   #cluster;
   #link;
@@ -276,7 +276,7 @@ class Session {
       const request = new Request(command);
       request.resolve = resolve;
       const graceLeft = options.grace ?? this.settings.timeout;
-      this.#calls.set(request, { options, began: this.awake, graceLeft });
+      this.#calls.set(request, { options, began: this.awakeTime, graceLeft });
       this.#timer.ref(); // nothing else keeps the process alive
       this.#window.add(request);
     });
@@ -290,10 +290,11 @@ class Session {
   #finish(request, result) {
     const { command } = request;
     if (command.op === 'acquire') {
+      const mightBeGranted = request.id !== 0 && !isBusy(result);
       if (result.status === 'ok') {
         result.hold = this.holds.add(command, /** @type {Granted} */ (result));
-      } else if (request.id !== 0 && !(isFromNode(result) && isBusy(result))) {
-        this.send({ op: 'abandon', target: request.id }); // an attempt might have been granted
+      } else if (mightBeGranted) {
+        this.send({ op: 'abandon', target: request.id });
       }
     }
     // A release must free the lock even if its caller has given up.
@@ -311,7 +312,7 @@ class Session {
     const time = now();
     const step = Math.min(time - this.#ticked, 2 * TICK);
     this.#ticked = time;
-    this.awake += step;
+    this.awakeTime += step;
 
     this.holds.checkAll();
     this.holds.forgetLosses(this.#window.mark);
@@ -336,9 +337,9 @@ class Session {
         call.graceLeft -= step;
       }
       const isUnreachable =
-        !this.#cluster.wasReached && this.awake - call.began > this.settings.timeout;
+        !this.#cluster.wasReached && this.awakeTime - call.began > this.settings.timeout;
       if (call.graceLeft < 0 || isUnreachable || signal?.aborted) {
-        this.#finish(request, this.#queued.has(request.id) ? TIMED_OUT : this.unavailable());
+        this.#finish(request, this.unavailable());
       }
     }
   }

@@ -4,7 +4,7 @@
 const { InvalidError } = require('./errors.js');
 const { LIMITS } = require('./protocol.js');
 const { os, path } = require('./runtime.js');
-const { validateNumber, validateOptions, validateText } = require('./validate.js');
+const { validateDuration, validateOptions, validateText } = require('./validate.js');
 
 /**
  * @typedef {object} ClientOptions
@@ -71,8 +71,8 @@ function settingsOf(options) {
     validateText('cluster', cluster, LIMITS.clusterSize);
   }
   return {
-    ttl: validateNumber('ttl', ttl, LIMITS.ttlMin, LIMITS.ttlMax),
-    timeout: validateNumber('timeout', timeout, 1),
+    ttl: validateDuration('ttl', ttl, LIMITS.ttlMin, LIMITS.ttlMax),
+    timeout: validateDuration('timeout', timeout, 1),
     label: validateText('label', label ?? defaultLabel(), LIMITS.labelSize),
     cluster,
     onAcquire,

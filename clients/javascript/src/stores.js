@@ -14,7 +14,7 @@ class StoreQueue {
   #session;
   #hold;
   /**
-   * Resolves once no copy of an earlier store can execute any more.
+   * Resolves once copies of earlier stores can no longer execute.
    * @type {Promise<unknown>}
    */
   #idle = Promise.resolve();

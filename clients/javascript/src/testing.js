@@ -24,6 +24,8 @@ const { LockTable } = require('./fake/table.js');
 class FakeCluster {
   #table = new LockTable();
   #node = new FakeNode(this.#table);
+  /** @type {Client[]} */
+  #clients = [];
 
   /**
    * Returns a new client, which stands for another process.
@@ -34,7 +36,17 @@ class FakeCluster {
     /** @type {Network} */
     const network = this.#node;
     const withNetwork = { ...options, [kNetwork]: network };
-    return new Client(undefined, withNetwork);
+    const client = new Client(undefined, withNetwork);
+    this.#clients.push(client);
+    return client;
+  }
+
+  /**
+   * Closes all of the cluster's clients, so that their timers do not outlive the test.
+   * @returns {Promise<void>}
+   */
+  async close() {
+    await Promise.all(this.#clients.splice(0).map(client => client.close()));
   }
 
   /**

@@ -78,7 +78,8 @@ function refusalOf(code, body) {
   if (code === 404) {
     return { status: 'unsupported', error: 'the node is too old for this client: upgrade it' };
   }
-  const isTemporary = code === 429 || code >= 500;
+  // A proxy or another program can respond with anything while a node restarts.
+  const isTemporary = code !== 401 && code !== 403;
   return {
     status: isTemporary ? 'retry' : (body?.code ?? 'forbidden'),
     error: String(body?.error ?? `HTTP status ${code}`),

@@ -23,6 +23,17 @@ function validateNumber(what, value, min, max = Infinity) {
 }
 
 /**
+ * Returns the milliseconds, rounded up.
+ * @param {string} what
+ * @param {unknown} value
+ * @param {number} min
+ * @param {number} [max]
+ */
+function validateDuration(what, value, min, max) {
+  return validateNumber(`${what}, in milliseconds,`, value, min, max);
+}
+
+/**
  * @param {string} what
  * @param {unknown} value
  * @param {number} sizeMax In bytes.
@@ -54,7 +65,7 @@ function validateOptions(options, known) {
  * @param {number} ttl
  */
 function validateMaxHold(maxHold, ttl) {
-  return validateNumber('maxHold', maxHold, marginOf(ttl) + 1, LIMITS.hold);
+  return validateDuration('maxHold', maxHold, marginOf(ttl) + 1, LIMITS.hold);
 }
 
 /**
@@ -84,4 +95,11 @@ function isUnicode(value) {
   return typeof value === 'string' && !LONE_SURROGATE.test(value);
 }
 
-module.exports = { validateMaxHold, validateNumber, validateOptions, validateText, validateValue };
+module.exports = {
+  validateDuration,
+  validateMaxHold,
+  validateNumber,
+  validateOptions,
+  validateText,
+  validateValue,
+};

@@ -153,32 +153,38 @@ both('a store needs an exclusive lock, and does not guess which', async cluster 
   assert.equal((await client.lock('which/b').load()).token, grant.tokens['which/b']);
 });
 
-both('a manager acquires and releases registered locks by name', async cluster => {
+both('a manager acquires registered locks by name', async cluster => {
   const client = cluster.client();
   const manager = new LockManager(client);
   manager.registerLock('pool', client.semaphore('named/pool', 1));
   assert.throws(() => manager.registerLock('pool', client.lock('other')), InvalidError);
-  await manager.acquireAll(['pool', 'named/a']);
-  const kept = await manager.acquireAll(['named/b']);
+  const grant = await manager.acquireAll(['pool', 'named/a']);
+  await manager.acquireAll(['named/b']);
   assert.equal(await client.semaphore('named/pool', 1).isLocked(), true);
 
-  await assert.rejects(manager.releaseAll(['pool']), InvalidError);
-  await assert.rejects(manager.releaseAll(['named/b', 'unknown']), NotHeldError);
+  await assert.rejects(manager.releaseAll(['named/b']), InvalidError);
   assert.equal(manager.stats.held, 2);
-  await manager.releaseAll(['named/a', 'pool']);
+  await grant.release();
   assert.equal(await client.lock('named/a').isLocked(), false);
-  await kept.release();
+  await manager.releaseAll();
   assert.deepEqual([manager.stats.held, manager.stats.releases], [0, 2]);
 });
 
-both("a task that has lost its grant cannot release its successor's by name", async cluster => {
-  const manager = new LockManager(cluster.client());
-  const first = await manager.acquireAll(['successor']);
-  await revoke(cluster, 'successor', first);
-  const second = await manager.acquireAll(['successor']);
-  await assert.rejects(manager.releaseAll(['successor']), InvalidError);
-  await second.release();
-  await assert.rejects(manager.releaseAll(['successor']), LockLostError);
+both('work that outlasts its client fails', async cluster => {
+  const client = cluster.client();
+  await assert.rejects(
+    client.lock('outlasts').run(() => client.close()),
+    { code: 'closed' },
+  );
+});
+
+both('work that would run after the release is refused', async cluster => {
+  const lock = cluster.client().lock('generator');
+  await assert.rejects(
+    lock.run(async function* () {}),
+    InvalidError,
+  );
+  assert.equal(await lock.isLocked(), false);
 });
 
 both('onAcquire reports every outcome', async cluster => {

@@ -94,7 +94,7 @@ test('a node without the protocol is skipped', async t => {
 
 test('with a long TTL, the timeout grows until a cluster with slow disks can open a session', async t => {
   const proxy = await startProxy(address, () => '');
-  const session = { awake: 0, openLine: () => '', receive() {}, rejected() {} };
+  const session = { awakeTime: 0, openLine: () => '', receive() {}, rejected() {} };
   const cluster = new Cluster(socketNetwork(resolveConfig(proxy.address, {})), undefined);
   const link = new Link(cluster, 60_000, session);
   const fail = t.mock.method(link, 'fail');
@@ -102,7 +102,7 @@ test('with a long TTL, the timeout grows until a cluster with slow disks can ope
   // The attempts are allowed 2, 4, 8 and 16 s.
   for (let attempt = 1; attempt <= 4; attempt++) {
     await until(() => proxy.connections === attempt);
-    session.awake += 12_000;
+    session.awakeTime += 12_000;
     link.checkTimeout(Infinity);
     assert.equal(fail.mock.callCount(), Math.min(attempt, 3));
   }

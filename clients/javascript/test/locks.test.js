@@ -179,7 +179,7 @@ test('a manager acquires all or nothing, and counts', async t => {
   await manager.acquireAll(['m/c']);
   await post(address, 'locks/m%2Fc/force-release');
   await until(() => manager.stats.lost);
-  await manager.releaseAll();
+  await assert.rejects(manager.releaseAll(), LockLostError);
   assert.deepEqual(manager.stats, {
     held: 0,
     waiting: 0,

@@ -1,11 +1,5 @@
 import assert from 'node:assert/strict';
-import {
-  ForbiddenError,
-  LockLostError,
-  LockManager,
-  NotAcquiredError,
-  UnavailableError,
-} from '../src/index.mjs';
+import { ForbiddenError, LockLostError, LockManager, UnavailableError } from '../src/index.mjs';
 import { scripted, track } from './script.js';
 
 const WINDOW = 1024;
@@ -153,7 +147,7 @@ scripted('a wait that the node does not end is abandoned', async node => {
   await node.pass(1400);
   assert.deepEqual(outcome, {});
   await node.pass(200);
-  assert.ok(outcome.error instanceof NotAcquiredError);
+  assert.ok(outcome.error instanceof UnavailableError); // the lock might be free by now
   assert.equal((await node.next('abandon')).target, line.id);
 });
 

@@ -7,7 +7,7 @@ export class Grant {
      * Not public. Releases a grant whose work has ended. A release that continues in the background
      * is no failure here: the work ran under the lock, and an error would make callers repeat it.
      * @param {Grant} grant
-     * @param {{ cause: unknown }} [errorOptions] Has the work's exception, if any.
+     * @param {{ cause: unknown }} [errorOptions] Carries the work's exception, if any.
      */
     static releaseAfterWork(grant: Grant, errorOptions?: {
         cause: unknown;

@@ -5,7 +5,7 @@ export type LinkOwner = {
     /**
      * A clock that stops while the event loop is blocked.
      */
-    awake: number;
+    awakeTime: number;
     /**
      * Returns the first line for a connection.
      */
@@ -43,7 +43,7 @@ export class Link {
      */
     checkTimeout(oldest: number): void;
     /**
-     * Gives up the current node, and connects to the next.
+     * Disconnects from the current node, and connects to the next.
      * @param {Result} failure
      */
     fail(failure: Result): void;

@@ -29,16 +29,6 @@ export class Election extends Lock {
     leader(): Promise<string | null>;
     #private;
 }
-/** @import { AcquireOptions, Target } from './acquire.js' */
-/** @import { Core } from './core.js' */
-/**
- * A value that a holder has stored with a lock.
- * @template [Value=string]
- * @typedef {object} Stored
- * @property {Value} value
- * @property {bigint} token The fencing token of the grant that stored it.
- * @property {number} age Milliseconds since it was stored.
- */
 /**
  * A mutex, one side of a read-write lock, or some permits of a semaphore. It has no state: every
  * acquire is a separate owner with its own grant, so tasks can share a Lock, and exclude each
@@ -74,7 +64,7 @@ export class Lock {
      */
     acquire(options?: AcquireOptions): Promise<Grant>;
     /**
-     * Is like `acquire`, but does not wait by default, and resolves to null instead of rejecting with
+     * Like `acquire`, but does not wait by default, and resolves to null instead of rejecting with
      * NotAcquiredError. Null always means that another holder has the lock.
      * @param {AcquireOptions} [options]
      * @returns {Promise<Grant | null>}
@@ -89,6 +79,7 @@ export class Lock {
      * @param {AcquireOptions} [options]
      * @returns {Promise<Awaited<Value>>}
      * @throws {LockLostError} The lock was lost during the work. If `work` threw, `cause` has that.
+     * @throws {ClosedError} The client was closed during the work, which released the lock.
      */
     run<Value>(work: (grant: Grant) => Value, options?: AcquireOptions): Promise<Awaited<Value>>;
     /**
@@ -99,14 +90,14 @@ export class Lock {
      */
     isLocked(): Promise<boolean>;
     /**
-     * Reads the string that a holder has stored with `grant.store`, whoever holds the lock now.
+     * Reads the string that a holder has stored with `grant.store`, even if the lock is free.
      * @returns {Promise<Stored | null>} Null if there is no value.
      * @throws {InvalidError} The value is not UTF-8: use `loadBytes`.
      * @throws {UnavailableError} No node responded in time.
      */
     load(): Promise<Stored | null>;
     /**
-     * Is like `load`, for a value of arbitrary bytes.
+     * Like `load`, for a value of arbitrary bytes.
      * @returns {Promise<Stored<Uint8Array> | null>} Null if there is no value.
      * @throws {UnavailableError} No node responded in time.
      */
@@ -134,13 +125,13 @@ export class ReadWriteLock {
      */
     readonly write: Lock;
     /**
-     * Is short for `read.acquire`. Release the grant to stop reading.
+     * Shorthand for `read.acquire`. Release the grant to stop reading.
      * @param {AcquireOptions} [options]
      * @returns {Promise<Grant>}
      */
     acquireRead(options?: AcquireOptions): Promise<Grant>;
     /**
-     * Is short for `write.acquire`. Release the grant to stop writing.
+     * Shorthand for `write.acquire`. Release the grant to stop writing.
      * @param {AcquireOptions} [options]
      * @returns {Promise<Grant>}
      */

@@ -47,8 +47,8 @@ export type ManagerStats = {
 /**
  * Acquires several locks together or not at all, and keeps statistics.
  *
- * `releaseAll` treats the manager as one owner. Tasks that share a manager should each release
- * the grant that `acquireAll` gave them.
+ * Tasks can share a manager. Each releases the grant that `acquireAll` gave it, because a name would
+ * not say whose grant is meant.
  */
 export class LockManager {
     /** @param {Client} client */
@@ -59,7 +59,7 @@ export class LockManager {
      */
     get stats(): ManagerStats;
     /**
-     * Makes a name in `acquireAll` and `releaseAll` stand for a lock, such as a semaphore or the
+     * Makes a name in `acquireAll` stand for a lock, such as a semaphore or the
      * read side of a read-write lock. Any other name stands for `client.lock(name)`.
      * @param {string} name
      * @param {Lock} lock
@@ -76,15 +76,12 @@ export class LockManager {
      */
     acquireAll(locks: readonly (string | Lock)[], options?: AcquireOptions): Promise<Grant>;
     /**
-     * Releases the grants for these names, with the errors of `grant.release`. Without names, it
-     * releases all of the manager's valid grants, and forgets the lost ones.
-     * @param {readonly string[]} [names] As given to `acquireAll`, in any order.
+     * Releases every grant of this manager, whichever task has acquired it, as at shutdown. It has
+     * the errors of `grant.release`.
+     * @param {never[]} names It takes none.
      * @returns {Promise<void>}
-     * @throws {NotHeldError} The manager has no grant for a name. Nothing was released.
-     * @throws {InvalidError} A name has several grants, or the names are only a part of a grant's.
-     *   Nothing was released.
      */
-    releaseAll(names?: readonly string[]): Promise<void>;
+    releaseAll(...names: never[]): Promise<void>;
     #private;
 }
 import { Lock } from "./lock.js";

@@ -37,10 +37,10 @@ export class Request {
 export class RequestWindow {
     /**
      * @param {Link} link
-     * @param {{ awake: number }} clock
+     * @param {{ awakeTime: number }} clock
      */
     constructor(link: Link, clock: {
-        awake: number;
+        awakeTime: number;
     });
     /** The last event that the session has handled. */
     seen: number;

@@ -48,7 +48,7 @@ export class Session {
      */
     ended: Result | undefined;
     /** A clock that stops while the event loop is blocked, which is no node's fault. */
-    awake: number;
+    awakeTime: number;
     /**
      * Sends a command, and resolves to its result or to a local failure. It never rejects.
      * @param {Command} command

@@ -20,6 +20,11 @@ export class FakeCluster {
      */
     client(options?: ClientOptions): Client;
     /**
+     * Closes all of the cluster's clients, so that their timers do not outlive the test.
+     * @returns {Promise<void>}
+     */
+    close(): Promise<void>;
+    /**
      * Makes the lock's holders lose it, as when an operator forces its release, and ends a min hold.
      * When it returns, their `check` throws and their signals have aborted. Waiters are next.
      * @param {string} name

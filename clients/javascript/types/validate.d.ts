@@ -1,4 +1,12 @@
 /**
+ * Returns the milliseconds, rounded up.
+ * @param {string} what
+ * @param {unknown} value
+ * @param {number} min
+ * @param {number} [max]
+ */
+export function validateDuration(what: string, value: unknown, min: number, max?: number): number;
+/**
  * Rejects a max hold within the safety margin, whose grant would never be valid.
  * @param {unknown} maxHold
  * @param {number} ttl

@@ -4,7 +4,7 @@ import asyncio
 import inspect
 import time
 
-from world import PATIENCE, SHORT, Case, lockd
+from world import PATIENCE, SHORT, Case, lockd, until
 
 
 class AsyncioTest(Case):
@@ -112,6 +112,47 @@ class AsyncioTest(Case):
 
         for name in lockd.asyncio.__all__:
             self.assertEqual(methods(getattr(lockd.asyncio, name)), methods(getattr(lockd, name)))
+
+    def test_missing_await_is_not_true(self):
+        with self.assertRaisesRegex(TypeError, "await"):
+            bool(self.lock.acquire(0))
+
+    def test_block_does_not_start_with_a_grant_that_has_ended(self):
+        async def work():
+            async with self.lock:
+                self.fail("it runs without the lock")
+
+        async def main():
+            task = asyncio.ensure_future(work())
+            with self.client().lock(self.name):
+                await asyncio.to_thread(self.until_lock_has, holders=1, waiters=1)
+            until(lambda: self.async_client._engine._session.holds)  # this blocks the task
+            self.revoke()
+            until(lambda: not self.async_client._engine._session.holds)
+            await task
+
+        self.assertRaises(lockd.LockLost, asyncio.run, main())
+
+    def test_acquire_in_a_new_task_can_outlive_the_block(self):
+        async def main():
+            async with self.lock:
+                later = asyncio.ensure_future(self.lock.acquire())
+                await asyncio.to_thread(self.until_lock_has, holders=1, waiters=1)
+            return await later
+
+        self.assertTrue(asyncio.run(main()))
+
+    def test_synchronous_wait_for_another_task_is_a_deadlock(self):
+        lock = self.client().lock(self.name)
+
+        async def request():
+            with lock(timeout=PATIENCE / 2):
+                await asyncio.sleep(0)
+
+        async def main():
+            await asyncio.gather(request(), request())
+
+        self.assertRaises(lockd.Deadlock, asyncio.run, main())
 
     def test_loss_wakes_a_task(self):
         async def main():

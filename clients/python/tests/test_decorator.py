@@ -3,6 +3,7 @@
 import asyncio
 import functools
 import inspect
+from contextlib import asynccontextmanager, contextmanager
 
 from world import Case, lockd
 
@@ -57,6 +58,8 @@ class DecoratorTest(Case):
 
         for lock in self.lock, self.async_lock:
             for function in generator, async_generator, dict, staticmethod(len), classmethod(len):
+                self.assertRaises(TypeError, lock, function)
+            for function in contextmanager(generator), asynccontextmanager(async_generator):
                 self.assertRaises(TypeError, lock, function)
         self.assertRaises(TypeError, self.async_lock, lambda: None)
         self.assertRaises(TypeError, self.lock(functools.wraps(coroutine)(lambda: coroutine())))

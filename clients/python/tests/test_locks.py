@@ -91,6 +91,14 @@ class LockTests:
         with self.client().lock(self.name):
             self.assertIs(lock.extend(60), False)
 
+    def test_extend_is_not_false_while_there_is_room(self):
+        client = self.client()
+        for lock in client.semaphore(self.name, 2), client.rwlock(self.name).read:
+            lock.acquire()
+            self.revoke()
+            with client.all([lock]):
+                self.assertRaises(lockd.LockLost, lock.extend, 60)
+
     def test_nested_blocks_detect_a_deadlock(self):
         client = self.client()
         with client.lock(self.name):

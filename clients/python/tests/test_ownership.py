@@ -74,6 +74,21 @@ class OwnershipTest(Case):
             variable.set(value)
         self.slots.release()
 
+    def test_sibling_jobs_do_not_share_their_parents_owner(self):
+        self.assert_caller_has_nothing()
+        first = copy_context()
+        second = copy_context()
+        first.run(self.slots.acquire)
+        second.run(self.assert_caller_has_nothing)
+        first.run(self.slots.release)
+
+    def test_grant_of_an_ended_caller_can_be_recovered(self):
+        in_thread(self.slots.acquire)()
+        [grant] = self.slots.grants
+        grant.release()
+        self.assertEqual(self.slots.grants, [])
+        self.until_lock_has(holders=0, waiters=0)
+
     def test_grant_can_be_passed_on(self):
         self.slots.acquire()
         in_thread(self.slots.grant.release)()
@@ -158,13 +173,14 @@ class OwnershipTest(Case):
 
     def test_early_release_spares_the_next_holder(self):
         lock = self.client().lock(self.name)
-        with lock:
-            lock.release()
+        with lock as grant:
+            self.assertRaises(lockd.Ambiguous, lock.release)
+            grant.release()
             self.assertTrue(in_thread(lock.acquire)())
         self.assertTrue(lock.is_locked())
 
     def test_calls_by_hand_are_exact_or_refused(self):
-        first = in_thread(self.slots.__enter__)()
+        first = self.slots.__enter__()
         with self.slots:
             self.assertRaisesRegex(lockd.Ambiguous, r"lock\(\)", self.slots.__enter__)
             separate = self.slots()
@@ -172,8 +188,36 @@ class OwnershipTest(Case):
         self.slots.__exit__(None, None, None)
         self.assertEqual([is_held(first), is_held(second)], [False, True])
         self.assertRaises(lockd.NotHeld, self.slots.__exit__, None, None, None)
-        separate.__exit__(None, None, None)
+        in_thread(separate.__exit__, None, None, None)()
         self.until_lock_has(holders=0, waiters=0)
+
+    def test_call_by_hand_is_not_paired_with_an_earlier_lookup(self):
+        other = self.client().lock(self.name + "2")
+        first = self.slots.__enter__()
+        end_first = self.slots.__exit__
+        second = other.__enter__()
+        end_first(None, None, None)
+        self.assertEqual([is_held(first), is_held(second)], [False, True])
+
+    def test_cleanup_of_a_failed_call_by_hand_releases_nothing(self):
+        def fail_and_clean_up():
+            self.assertRaises(lockd.Ambiguous, self.slots.__enter__)
+            self.assertRaises(lockd.Ambiguous, self.slots.__exit__, None, None, None)
+
+        grant = self.slots.__enter__()
+        in_thread(fail_and_clean_up)()
+        grant.check()
+        self.slots.__exit__(None, None, None)
+
+    def test_statement_with_a_long_body_is_paired(self):
+        """Its first instruction needs a prefix."""
+        source = "def block(lock):\n with lock as grant:\n  yield grant" + "\n  lock.name" * 500
+        scope = {}
+        exec(source, scope)
+        blocks = [scope["block"](self.slots) for _ in range(2)]
+        grants = [next(generator) for generator in blocks]
+        next(blocks[0], None)
+        self.assertEqual([is_held(grant) for grant in grants], [False, True])
 
     def test_handle_does_not_retain_its_past_callers(self):
         def work():

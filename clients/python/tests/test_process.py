@@ -79,6 +79,11 @@ class ProcessTest(Case):
         self.finish(self.program("client.lock(name).acquire()"), "")
         self.until_lock_has(holders=0, waiters=0)  # the TTL is too long to explain that
 
+    def test_exit_handler_can_lock(self):
+        prelude = "import atexit\natexit.register(lambda: print(client.lock(name).acquire()))\n"
+        program = self.program("client = lockd.Client(ttl=120, timeout=120)", prelude)
+        self.finish(program, "True\n")
+
     def test_interrupt_leaves_the_queue(self):
         with self.client().lock(self.name):
             waiter = self.program("""

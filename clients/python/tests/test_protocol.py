@@ -186,7 +186,7 @@ class ProtocolTest(unittest.TestCase):
             self.assertEqual(self.sent(), [self.line])
 
     def test_withdrawal_at_every_stage(self):
-        self.session.withdraw(self.submit(acquire()), void=True)
+        self.session.withdraw(self.submit(acquire()))
         self.assertEqual(self.sent(), [])
         for advance, op in [
             (lambda request: None, "abandon"),
@@ -195,7 +195,7 @@ class ProtocolTest(unittest.TestCase):
         ]:
             request = self.request(acquire(min_hold_ms=60_000))
             advance(request)
-            self.session.withdraw(request, void=True)
+            self.session.withdraw(request)
             [line] = self.sent()
             self.assertEqual((line["op"], line.get("void", False)), (op, op == "release"))
 
@@ -209,6 +209,20 @@ class ProtocolTest(unittest.TestCase):
         self.assertEqual(self.sent(), [])
         self.receive(id=abandon["id"], status="ok")
         self.assertEqual([line["op"] for line in self.sent()], ["close"])
+
+    def test_grant_that_its_caller_has_not_received_leaves_no_min_hold(self):
+        expiring = self.grant(self.request(acquire(min_hold_ms=1000)), until_ms=self.ms(2))
+        waiting = self.grant(self.request(acquire(min_hold_ms=1000)))
+        self.grant(self.request(acquire(min_hold_ms=1000))).is_delivered = True
+        self.time += 1.5
+        self.assertEqual(
+            [(line["grant"], line["void"]) for line in self.sent()], [(expiring.id, True)]
+        )
+        self.session.close()
+        self.assertEqual(
+            [(line["grant"], line["void"]) for line in self.sent()], [(waiting.id, True)]
+        )
+        self.assertIsInstance(waiting.error, lockd.LockLost)
 
     def test_stores_of_a_name_go_one_at_a_time(self):
         hold = self.grant(self.request())

@@ -30,7 +30,7 @@ class Claim {
   minHold = new TimerGroup();
 
   claimant;
-  /** The ID of the request, which is also that of the grant. */
+  /** The request's ID, which is also the grant's. */
   id;
   command;
   /** The claims that stay held until this one stops waiting. */

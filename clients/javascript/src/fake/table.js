@@ -134,7 +134,7 @@ class LockTable {
   }
 
   /**
-   * Plays the future through: every holder releases unless a waiter is nested in it, and every
+   * Simulates the queue: every holder releases unless a waiter is nested in it, and every
    * waiter that is then granted releases too. The waiters that remain are deadlocked.
    * @param {Claim} claim
    */

@@ -40,7 +40,7 @@ export class Claim {
     maxHold: TimerGroup;
     minHold: TimerGroup;
     claimant: Claimant;
-    /** The ID of the request, which is also that of the grant. */
+    /** The request's ID, which is also the grant's. */
     id: number;
     command: AcquireCommand;
     /** The claims that stay held until this one stops waiting. */

@@ -1,7 +1,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Callable, Coroutine
 from typing import Any, NoReturn, TypeVar, overload
 
 from .._core.block import Block, exit_method
@@ -12,6 +12,7 @@ from .._protocol.lease import Hold
 from .._records import Stored
 from .._waiting import run_async
 from .grant import Grant
+from .must_await import MustAwait
 
 F = TypeVar("F", bound=Callable[..., Any])
 Self = TypeVar("Self", bound="Lock")
@@ -29,6 +30,8 @@ class Lock(BaseLock[Grant]):
     `async with lock as grant:` waits for the lock, and releases exactly that grant at the end, even
     if the task is canceled. It then raises LockLost if the grant was lost, unless the block raised.
     """
+
+    _is_synchronous = False
 
     def acquire(
         self, timeout: float | None = None, *, blocking: bool = True
@@ -49,24 +52,24 @@ class Lock(BaseLock[Grant]):
             Forbidden: The cluster's policy denies the acquire.
             Invalid: The timeout is wrong, or the name is in use as another kind of lock.
         """
-        return run_async(self._acquire(timeout, blocking))
+        return MustAwait(run_async(self._acquire(timeout, blocking)))
 
     def release(self) -> Coroutine[Any, Any, None]:
         """Releases the caller's `grant`, and never another thread's or task's.
 
         Raises:
             NotHeld: The caller has no grant.
-            Ambiguous: As for `grant`.
+            Ambiguous: The caller's grant is a `with` block's, which releases it itself.
             LockLost: The grant had already been lost, so another holder might have overlapped.
             Unavailable: No node has confirmed the release, which continues in the background.
         """
-        return run_async(self.grant._release())
+        return run_async(self._release())
 
     def extend(self, ttl: float) -> Coroutine[Any, Any, bool]:
         """Moves the end of the caller's `max_hold` to `ttl` seconds from now, but never earlier.
 
-        Returns True if the caller still holds the lock, and False if it was lost and has been
-        granted to another holder. A lock without `max_hold` needs no extension.
+        Returns True if the caller still holds the lock, and False if it was lost and a later holder
+        now excludes the caller. A lock without `max_hold` needs no extension.
 
         Raises:
             NotHeld: The caller has no grant.
@@ -123,10 +126,12 @@ class Lock(BaseLock[Grant]):
         return self._with_timeout(timeout if function_or_timeout is None else function_or_timeout)
 
     async def __aenter__(self) -> Grant:
-        return await run_async(self._enter(sys._getframe().f_back))
+        return await run_async(self._enter(sys._getframe().f_back, blocks_thread=False))
 
     @exit_method
-    def __aexit__(self, block: Block, error_type: type[BaseException] | None) -> Awaitable[None]:
+    def __aexit__(
+        self, block: Block, error_type: type[BaseException] | None
+    ) -> Coroutine[Any, Any, None]:
         return exit_async(self, block, error_type)
 
     def _new_grant(self, engine: Engine, hold: Hold) -> Grant:

@@ -10,6 +10,7 @@ from .._waiting import run_async
 from .client import Client
 from .grant import Grant
 from .lock import Lock
+from .must_await import MustAwait
 
 
 class LockManager(BaseLockManager[Grant]):
@@ -17,6 +18,8 @@ class LockManager(BaseLockManager[Grant]):
 
     def __init__(self, client: Client | None = None) -> None:
         """With a client, each unregistered name is that client's exclusive lock."""
+        if client is not None and not isinstance(client, Client):
+            raise TypeError("this client needs lockd.LockManager")
         super().__init__(client)
 
     def register_lock(self, name: str, lock: Lock) -> None:
@@ -38,7 +41,7 @@ class LockManager(BaseLockManager[Grant]):
         Raises:
             Invalid: A name is not registered, or two of the locks have different options.
         """
-        return run_async(self._acquire_all(names, timeout))
+        return MustAwait(run_async(self._acquire_all(names, timeout)))
 
     def release_all(self, names: Iterable[str] | None = None) -> Coroutine[Any, Any, None]:
         """Releases these locks of the caller, or all that the caller has acquired here.

@@ -6,11 +6,13 @@ order. So neither the caller nor the order says which grant to release.
 
 But a `with` statement looks up `__exit__` before it calls `__enter__`, and keeps the result until
 the block ends. `contextlib.ExitStack` does the same. So each lookup returns a new function with its
-own `Block`, which the `__enter__` that follows fills in.
+own `Block`, which the `__enter__` that follows fills in. Other code can look up the two methods in
+any order, so its calls are never paired.
 """
 
 from __future__ import annotations
 
+import dis
 import sys
 import threading
 import weakref
@@ -27,6 +29,12 @@ R = TypeVar("R")
 ExitMethod = Callable[
     [L, Optional[type[BaseException]], Optional[BaseException], Optional[TracebackType]], R
 ]
+
+_WITH_OPCODES = {
+    dis.opmap.get(name)
+    for name in ("SETUP_WITH", "BEFORE_WITH", "BEFORE_ASYNC_WITH", "LOAD_SPECIAL")  # by version
+}
+_EXIT_STACK_MODULES = ("contextlib", "unittest.case")
 
 
 class Block:
@@ -55,7 +63,7 @@ class Block:
 class _Lookup(NamedTuple):
     function: weakref.ref[object]
     block: Block
-    scope: Scope | None
+    statement: Scope | None  # the frame, if its `with` statement made the lookup
 
 
 class _Thread(threading.local):
@@ -75,7 +83,7 @@ class _ExitDescriptor:
         function = partial(_call_exit, self._method, block)
         if handle is not None:
             function = partial(function, handle)
-        _thread.lookup = _Lookup(weakref.ref(function), block, Scope.of(sys._getframe().f_back))
+        _thread.lookup = _Lookup(weakref.ref(function), block, _statement(sys._getframe().f_back))
         return function
 
 
@@ -97,24 +105,29 @@ def exit_method(method: Callable[[L, Block, type[BaseException] | None], R]) -> 
 def pair(claim: Claim[Any], frame: FrameType | None) -> bool:
     """Gives a claim to the exit function that `frame`, the caller of `__enter__`, has looked up.
 
-    Returns False if there is none, because the caller invokes the two methods by hand.
+    Returns False if the caller invokes the two methods by hand.
     """
     lookup = _thread.lookup
     _thread.lookup = None
-    if lookup is None or frame is None:
+    function = None if lookup is None else lookup.function()
+    if lookup is None or function is None or frame is None:
         return False
-    function = lookup.function()
-    if function is None:
-        return False
-    if frame.f_globals.get("__name__") == "contextlib":  # it might look up through a helper
-        lookup.block.claim = claim
-        return True
-    if lookup.scope != claim.scope:
-        return False
-    lookup.block.claim = claim
-    # Only a statement is over when it drops the function. Other code can do that on purpose, to
-    # keep the lock, as `ExitStack.pop_all` does.
-    names = frame.f_code.co_names
-    if "__exit__" not in names and "__aexit__" not in names:
+    if lookup.statement == Scope.of(frame):
+        claim.scope = lookup.statement
         lookup.block.guard(function, claim)
+    elif frame.f_globals.get("__name__") not in _EXIT_STACK_MODULES:
+        return False
+    # An ExitStack gets no guard, because `pop_all` drops the function in order to keep the lock.
+    lookup.block.claim = claim
     return True
+
+
+def _statement(frame: FrameType | None) -> Scope | None:
+    """Returns a frame's scope if it is executing the start of a `with` statement."""
+    if frame is None:
+        return None
+    code = frame.f_code.co_code
+    offset = frame.f_lasti
+    while code[offset] == dis.EXTENDED_ARG:
+        offset += 2
+    return Scope.of(frame) if code[offset] in _WITH_OPCODES else None

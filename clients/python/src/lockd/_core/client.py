@@ -140,8 +140,10 @@ class BaseClient:
             raise Invalid("pass a list of names, not one string")
         parts: list[Part] = []
         for lock in locks:
-            if not isinstance(lock, BaseLock):
+            if isinstance(lock, str):
                 parts.append(Part(lock))
+            elif not isinstance(lock, BaseLock):
+                raise TypeError("expected a name, a lock, or an RWLock's `read` or `write`")
             elif lock._client is not self:
                 raise Invalid(f"{lock.name!r} belongs to another client")
             elif lock._spec.terms not in (Terms(), terms):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import inspect
 import sys
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import AbstractContextManager
 from typing import Any, Generic, TypeVar, cast
 
@@ -20,7 +20,7 @@ G = TypeVar("G", bound=BaseGrant)
 
 def exit_async(
     lock: BaseLock[Any], block: Block, error_type: type[BaseException] | None
-) -> Awaitable[None]:
+) -> Coroutine[Any, Any, None]:
     """Starts to release a block's grant now, and returns what `__aexit__` returns."""
     steps = lock._exit(block, error_type)
     if error_type is GeneratorExit:
@@ -35,7 +35,7 @@ class _AsyncBlock(Generic[G]):
         self._lock = lock
 
     async def __aenter__(self) -> G:
-        return await run_async(self._lock._enter(sys._getframe().f_back))
+        return await run_async(self._lock._enter(sys._getframe().f_back, blocks_thread=False))
 
     @exit_method
     def __aexit__(self, block: Block, error_type: type[BaseException] | None) -> Awaitable[None]:
@@ -44,7 +44,8 @@ class _AsyncBlock(Generic[G]):
 
 def decorate(lock: BaseLock[Any], function: F) -> F:
     """Returns a function that holds the lock for the whole of each call, or raises TypeError."""
-    if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+    original = inspect.unwrap(function)  # such as the generator beneath `contextmanager`
+    if inspect.isgeneratorfunction(original) or inspect.isasyncgenfunction(original):
         raise TypeError("a generator runs after its call has returned: put `with lock:` inside it")
     if inspect.isclass(function) or isinstance(function, (staticmethod, classmethod)):
         raise TypeError("a lock decorates a function: put it directly above the `def`")

@@ -72,7 +72,9 @@ class BaseGrant:
             name = self._spec.name
         if name not in self.tokens:
             raise Invalid(f"name must be one of the grant's locks: {self._spec.name}")
-        data = value.encode() if isinstance(value, str) else memoryview(value).tobytes()
+        if not isinstance(value, (str, bytes)):
+            raise TypeError(f"a value must be str or bytes, not {type(value).__name__}")
+        data = value.encode() if isinstance(value, str) else value
         if len(data) > _VALUE_SIZE_MAX:
             raise Invalid(f"a value has at most {_VALUE_SIZE_MAX} bytes")
         yield from self._call(Store(self._hold, name, data))

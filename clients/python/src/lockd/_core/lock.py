@@ -7,21 +7,21 @@ from base64 import b64decode
 from collections.abc import Callable
 from math import inf
 from types import FrameType
-from typing import TYPE_CHECKING, Any, Generic, NoReturn, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Generic, NoReturn, TypeVar
 
-from .._native import now
+from .._native import green_library, now
 from .._protocol.engine import Engine
 from .._protocol.lease import Hold
 from .._protocol.messages import LockView
 from .._protocol.requests import Acquire, Inspect
-from .._protocol.spec import YEAR, Spec
+from .._protocol.spec import YEAR, Part, Spec
 from .._records import AcquireEvent, Outcome, Stored
 from .._waiting import Steps
 from ..errors import Ambiguous, Error, Invalid, LockLost, NotAcquired, NotHeld, Unavailable
 from .block import Block, pair
 from .calls import call, logger, refuse_pickling
 from .grant import BaseGrant
-from .owner import Claim, Owner, Scope, current_owner, innermost
+from .owner import Claim, Owner, current_owner, innermost
 
 if TYPE_CHECKING:
     from .client import BaseClient
@@ -37,6 +37,8 @@ _RESPONSE_ALLOWANCE = 1
 class BaseLock(Generic[G]):
     """What the synchronous and the asynchronous `Lock` share. G is their class of grant."""
 
+    _is_synchronous: ClassVar[bool]
+
     def __init__(self, client: BaseClient, spec: Spec) -> None:
         self._client = client
         self._spec = spec
@@ -48,6 +50,7 @@ class BaseLock(Generic[G]):
         # The one block that was entered by a call of `__enter__`, rather than by a statement.
         # It is a dict for the sake of the atomic `setdefault`.
         self._unpaired: dict[None, Claim[G]] = {}
+        self._unpaired_has_failed = False
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.name!r}>"
@@ -72,14 +75,16 @@ class BaseLock(Generic[G]):
             Ambiguous: Its only grant belongs to a block in a suspended generator or an
                 `ExitStack`, which might serve other code.
         """
-        claim = self._current_claim(current_owner())
-        grant = None if claim is None else claim.grant
-        if grant is None:
-            raise NotHeld(
-                f"this thread or task has not acquired {self.name!r}: "
-                "to act for the one that has, pass its lock.grant"
-            )
-        return grant
+        return self._grant_of(self._current_claim(current_owner()))
+
+    @property
+    def grants(self) -> list[G]:
+        """The valid grants that this client has for this lock, whichever callers acquired them.
+
+        Use it to recover a grant whose caller has ended, such as an earlier notebook cell.
+        """
+        engine = self._client._engine
+        return [self._new_grant(engine, hold) for hold in engine.holds(self._spec)]
 
     def owned(self) -> bool:
         """Returns whether the caller certainly holds the lock, without using the network.
@@ -102,6 +107,15 @@ class BaseLock(Generic[G]):
         handle._acquired = self._acquired
         handle._block_timeout = wait_seconds(timeout, blocking=True)
         return handle
+
+    def _grant_of(self, claim: Claim[G] | None) -> G:
+        grant = None if claim is None else claim.grant
+        if grant is None:
+            raise NotHeld(
+                f"this thread or task has not acquired {self.name!r} through this handle: "
+                "keep lock.grant where you acquire, and use that. lock.grants has all callers'"
+            )
+        return grant
 
     def _current_claim(self, owner: Owner) -> Claim[G] | None:
         """Returns the later of the owner's last `acquire` and the block that it is inside."""
@@ -127,18 +141,22 @@ class BaseLock(Generic[G]):
         blocks = owner.blocks.copy()  # another thread can end one
         return [claim for claim in blocks if claim.handle is self._identity and claim.is_open]
 
-    def _claim(self, owner: Owner, wait: float) -> Claim[G]:
+    def _claim(self, owner: Owner, wait: float, blocks_thread: bool) -> Claim[G]:
         engine = self._client._engine
         # A node finds deadlocks by assuming that these blocks stay open during the wait. That
         # includes suspended generators, because `contextlib.contextmanager` is built on them.
+        enclosing = owner.blocks
+        if blocks_thread and owner.loop_blocks and not green_library():
+            enclosing = owner.loop_blocks  # no other task can run either
+        elif enclosing and current_owner() is not owner:
+            enclosing = {}  # another task waits, while the owner continues
         within = [
             claim.request.hold
-            for claim in owner.blocks.copy()
+            for claim in enclosing.copy()
             if claim.engine is engine and claim.request.hold is not None
         ]
         deadline = now() + wait if wait else None
-        request = Acquire(self._spec, deadline, within[-_WITHIN_MAX:])
-        return Claim(owner, engine, request)
+        return Claim(owner, engine, Acquire(self._spec, deadline, within[-_WITHIN_MAX:]))
 
     def _take(self, claim: Claim[G], register: Callable[[Claim[G]], None]) -> Steps[G | None]:
         """Runs an acquire. After any exception, neither a grant nor a queue position remains."""
@@ -153,11 +171,13 @@ class BaseLock(Generic[G]):
                 yield from call(claim.engine, request, timeout)
                 if request.hold is not None:
                     claim.grant = self._new_grant(claim.engine, request.hold)
+                    claim.grant.check()  # the caller can resume long after the grant has arrived
                     register(claim)
                 outcome = "not_acquired" if request.hold is None else "acquired"
             finally:
                 self._report(claim, outcome)
-            claim.is_delivered = True
+            if request.hold is not None:
+                request.hold.is_delivered = True
             return claim.grant
         except BaseException:
             claim.withdraw()
@@ -181,21 +201,33 @@ class BaseLock(Generic[G]):
         def register(claim: Claim[G]) -> None:
             self._acquired[owner] = [*self._open_claims(owner), claim]
 
-        grant = yield from self._take(self._claim(owner, wait), register)
+        grant = yield from self._take(self._claim(owner, wait, self._is_synchronous), register)
         return grant is not None
 
-    def _enter(self, frame: FrameType | None) -> Steps[G]:
-        claim = self._claim(current_owner(), self._block_timeout)
+    def _release(self) -> Steps[None]:
+        claim = self._current_claim(current_owner())
+        if claim is not None and claim.scope is not None:
+            # With threading.Lock, the block would go on to release the caller's next acquire.
+            raise Ambiguous(
+                f"the `with` block releases {self.name!r} itself: to end it early, use "
+                "grant.release()"
+            )
+        return self._grant_of(claim)._release()
+
+    def _enter(self, frame: FrameType | None, *, blocks_thread: bool) -> Steps[G]:
+        claim = self._claim(current_owner(), self._block_timeout, blocks_thread)
         claim.handle = self._identity
-        claim.scope = Scope.of(frame)
-        register = self._register_block if pair(claim, frame) else self._register_unpaired
-        grant = yield from self._take(claim, register)
+        is_paired = pair(claim, frame)
+        grant = None
+        try:
+            register = Claim.begin_block if is_paired else self._register_unpaired
+            grant = yield from self._take(claim, register)
+        finally:
+            if grant is None and not is_paired:
+                self._unpaired_has_failed = True
         if grant is None:
             raise NotAcquired(f"{self.name!r} was still held after {self._block_timeout:g} s")
         return grant
-
-    def _register_block(self, claim: Claim[G]) -> None:
-        claim.blocks[claim] = None
 
     def _register_unpaired(self, claim: Claim[G]) -> None:
         earlier = self._unpaired.get(None)
@@ -206,15 +238,24 @@ class BaseLock(Generic[G]):
                 f"__enter__ was called by hand while another such block on {self.name!r} is open, "
                 "so __exit__ could not tell them apart: call both on a new `lock()` for each block"
             )
-        self._register_block(claim)
+        claim.begin_block()
+
+    def _end_unpaired(self) -> Claim[G] | None:
+        claim = self._unpaired.get(None)
+        if claim and self._unpaired_has_failed and claim.blocks is not current_owner().blocks:
+            raise Ambiguous(
+                f"__exit__ might be the cleanup of an __enter__ that failed to acquire "
+                f"{self.name!r}: call both on a new `lock()` for each block"
+            )
+        return self._unpaired.pop(None, None)
 
     def _exit(self, block: Block, error_type: type[BaseException] | None) -> Steps[None]:
         """Starts to release the block's grant now, and returns the steps that await the result."""
-        claim = block.claim or self._unpaired.pop(None, None)
+        claim = block.claim or self._end_unpaired()
         if claim is None or claim.grant is None:
             raise NotHeld(f"__exit__ was called without an open block on {self.name!r}")
         release = claim.grant._release()
-        claim.blocks.pop(claim, None)
+        claim.end_block()
         block.finish()
         return _end_block(release, error_type)
 
@@ -228,13 +269,14 @@ class BaseLock(Generic[G]):
         return True
 
     def _is_taken_over(self, lost: G) -> Steps[bool]:
-        """Returns whether the cluster confirms that a lost grant's lock has another holder."""
-        for name, token in lost.tokens.items():
+        """Returns whether the cluster confirms that a later holder excludes a lost grant."""
+        for part in self._spec.parts:
             try:
-                lock = yield from self._inspect(name)
+                lock = yield from self._inspect(part.name)
             except Error:
                 return False
-            if any(int(holder["token"]) > token for holder in lock["holders"]):
+            token = lost.tokens[part.name]
+            if any(int(h["token"]) > token for h in lock["holders"]) and _excludes(lock, part):
                 return True
         return False
 
@@ -248,7 +290,7 @@ class BaseLock(Generic[G]):
 
     def _leads(self) -> bool:
         # A candidate has at most one valid grant, so every caller means the same one.
-        return self._client._engine.holds_as(self._spec)
+        return bool(self.grants)
 
     def _leader(self) -> Steps[str | None]:
         lock = yield from self._inspect(self.name)
@@ -274,6 +316,8 @@ def wait_seconds(timeout: float | None, blocking: bool) -> float:
     """Returns how many seconds an acquire waits in the queue."""
     if isinstance(timeout, bool):
         raise Invalid("the first argument is a timeout in seconds: to try, pass blocking=False")
+    if not isinstance(timeout, (type(None), int, float)):
+        raise TypeError(f"timeout must be a number of seconds, not {type(timeout).__name__}")
     if not blocking:
         if timeout:
             raise Invalid("a non-blocking acquire cannot have a timeout")
@@ -283,6 +327,13 @@ def wait_seconds(timeout: float | None, blocking: bool) -> float:
     if not timeout >= 0:  # or is NaN
         raise Invalid("timeout must be None to wait indefinitely, 0 to try, or a number of seconds")
     return timeout
+
+
+def _excludes(lock: LockView, part: Part) -> bool:
+    """Returns whether a lock's holders leave no room for a request."""
+    if part.mode == "permits":
+        return part.permits + sum(holder["permits"] for holder in lock["holders"]) > lock["limit"]
+    return any(part.mode != "shared" or holder["mode"] != "shared" for holder in lock["holders"])
 
 
 def _end_block(release: Steps[None], error_type: type[BaseException] | None) -> Steps[None]:

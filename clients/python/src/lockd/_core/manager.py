@@ -98,20 +98,21 @@ class BaseLockManager(Generic[G]):
         # The caller is identified now, because another task might run the steps.
         listed = _to_list(names)
         lock = self._combine(listed)
-        owner = current_owner()
-        claim = lock._claim(owner, wait_seconds(timeout, blocking=True))
-        return self._take(lock, owner, _Set(frozenset(listed), claim))
+        wait = wait_seconds(timeout, blocking=True)
+        return self._take(lock, frozenset(listed), current_owner(), wait)
 
-    def _take(self, lock: BaseLock[G], owner: Owner, acquired: _Set) -> Steps[bool]:
+    def _take(
+        self, lock: BaseLock[G], names: frozenset[str], owner: Owner, wait: float
+    ) -> Steps[bool]:
         def register(claim: Claim[G]) -> None:
-            self._sets[owner] = [*self._open_sets(owner), acquired]
+            self._sets[owner] = [*self._open_sets(owner), _Set(names, claim)]
 
         with self._mutex:
             self._counts["waiting"] += 1
         outcome = "failures"
         grant = None
         try:
-            grant = yield from lock._take(acquired.claim, register)
+            grant = yield from lock._take(lock._claim(owner, wait, lock._is_synchronous), register)
             outcome = "timeouts" if grant is None else "acquisitions"
             return grant is not None
         finally:

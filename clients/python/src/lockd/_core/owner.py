@@ -16,6 +16,11 @@ from .grant import BaseGrant
 
 G = TypeVar("G", bound=BaseGrant)
 
+_Blocks = dict["Claim[Any]", None]
+"""Open `with` blocks, in order. Unlike a list's, a dict's removal is fast and atomic."""
+
+_probe: ContextVar[None] = ContextVar("lockd.probe")
+
 
 class Scope(NamedTuple):
     """Identifies a live frame, without keeping it or its variables alive."""
@@ -34,26 +39,40 @@ class Owner:
     The context matters for a thread pool that gives each job its own, as web frameworks do.
     """
 
-    __slots__ = ("__weakref__", "blocks")
+    __slots__ = ("__weakref__", "_token", "blocks", "loop_blocks")
 
-    def __init__(self) -> None:
-        self.blocks: dict[Claim[Any], None] = {}  # its open `with` blocks, in order
+    def __init__(self, loop_blocks: _Blocks | None) -> None:
+        self.blocks: _Blocks = {}
+        self.loop_blocks = loop_blocks  # for a task, the blocks of all tasks on its thread
+        self._token = _probe.set(None)
+
+    def is_in_its_context(self) -> bool:
+        """Returns False in a copy of its context, which sibling jobs on one thread can inherit."""
+        token = _probe.set(None)
+        try:
+            _probe.reset(self._token)
+        except ValueError:  # a token is valid only in the context that created it
+            return False
+        except RuntimeError:  # KeyboardInterrupt has cut the last call short
+            pass
+        self._token = token
+        return True
 
 
 class Claim(Generic[G]):
     """One acquire, from before it is submitted until its grant is released."""
 
-    __slots__ = ("blocks", "engine", "grant", "handle", "is_delivered", "request", "scope", "start")
+    __slots__ = ("blocks", "engine", "grant", "handle", "loop_blocks", "request", "scope", "start")
 
     def __init__(self, owner: Owner, engine: Engine, request: Acquire) -> None:
         self.blocks = owner.blocks  # not the owner, which is the weak key of its claims
+        self.loop_blocks = owner.loop_blocks
         self.engine = engine
         self.request = request
         self.start = now()
-        self.scope: Scope | None = None  # of its `with` block
+        self.scope: Scope | None = None  # of its `with` statement
         self.handle: object = None  # of its `with` block; the same for all copies of a handle
         self.grant: G | None = None
-        self.is_delivered = False  # the caller might have used the grant
 
     @property
     def is_open(self) -> bool:
@@ -62,9 +81,19 @@ class Claim(Generic[G]):
 
     def withdraw(self) -> None:
         """Leaves the queue or releases the grant, without waiting. Any thread can call it."""
-        self.engine.withdraw(self.request, void=not self.is_delivered)
+        self.engine.withdraw(self.request)
         self.grant = None
+        self.end_block()
+
+    def begin_block(self) -> None:
+        self.blocks[self] = None
+        if self.loop_blocks is not None:
+            self.loop_blocks[self] = None
+
+    def end_block(self) -> None:
         self.blocks.pop(self, None)
+        if self.loop_blocks is not None:
+            self.loop_blocks.pop(self, None)
 
 
 def innermost(blocks: list[Claim[G]]) -> Claim[G] | None:
@@ -90,6 +119,7 @@ class _Marker:
 class _Thread(threading.local):
     def __init__(self) -> None:
         self.marker = _Marker()
+        self.loop_blocks: _Blocks = {}
 
 
 _thread = _Thread()
@@ -99,11 +129,12 @@ _owners: ContextVar[dict[_Caller, Owner]] = ContextVar("lockd.owners")
 
 
 def current_owner() -> Owner:
-    caller = (weakref.ref(_thread.marker), _current_greenlet(), _current_task())
+    task = _current_task()
+    caller = (weakref.ref(_thread.marker), _current_greenlet(), task)
     owners = _owners.get({})
     owner = owners.get(caller)
-    if owner is None:
-        owner = Owner()
+    if owner is None or not owner.is_in_its_context():
+        owner = Owner(None if task is None else _thread.loop_blocks)
         living = {other: owners[other] for other in owners if _is_alive(other)}
         _owners.set({**living, caller: owner})
     return owner

@@ -170,9 +170,10 @@ class Node:
         for entry in self.table.holders(name):
             part = entry.part(name)
             token = entry.tokens[entry.parts.index(part)]
-            view["holders"].append(
-                Holder(owner=entry.owner, permits=part.permits, token=str(token))
+            holder = Holder(
+                owner=entry.owner, mode=part.mode, permits=part.permits, token=str(token)
             )
+            view["holders"].append(holder)
             view["limit"] = min(view["limit"] or part.limit, part.limit)
         if self.table.waiters(name) and not view["holders"]:
             view["blocker"] = "an earlier waiter"

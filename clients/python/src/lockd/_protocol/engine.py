@@ -18,6 +18,7 @@ from ..errors import Error, LockLost, Unavailable
 from .connection import Connection
 from .dialer import Dialer, TimedOut, survey
 from .failover import Failover
+from .lease import Hold
 from .messages import Message, error_for
 from .promise import Promise
 from .relay import Relay
@@ -83,17 +84,20 @@ class Engine:
     def is_running(self) -> bool:
         return self._started.locked() and not self.stopped.done
 
-    def holds_as(self, spec: Spec) -> bool:
-        """Returns whether the session has a valid grant that was acquired with this spec."""
-        holds = self._session.holds.copy().values()
-        return any(hold.spec.fields == spec.fields and hold.remaining() for hold in holds)
+    def holds(self, spec: Spec) -> list[Hold]:
+        """Returns the valid grants that callers have acquired with an equal spec."""
+        return [
+            hold
+            for hold in self._session.holds.copy().values()
+            if hold.spec.fields == spec.fields and hold.is_delivered and hold.remaining()
+        ]
 
     def submit(self, request: Request) -> None:
         self._post(request)
 
-    def withdraw(self, acquire: Acquire, *, void: bool) -> None:
+    def withdraw(self, acquire: Acquire) -> None:
         """Undoes an acquire, even one that has been granted or was never submitted."""
-        self._post(lambda: self._session.withdraw(acquire, void=void))
+        self._post(lambda: self._session.withdraw(acquire))
 
     def close(self, timeout: float) -> None:
         """Ends the session, and settles `stopped` within `timeout` seconds."""

@@ -50,7 +50,17 @@ class Hold(Promise):
     Any thread can set `released` or `error`, and neither is ever reset.
     """
 
-    __slots__ = ("error", "id", "lease", "released", "spec", "tokens", "until_ms", "wanted")
+    __slots__ = (
+        "error",
+        "id",
+        "is_delivered",
+        "lease",
+        "released",
+        "spec",
+        "tokens",
+        "until_ms",
+        "wanted",
+    )
 
     def __init__(self, lease: Lease, spec: Spec, result: Message) -> None:
         super().__init__()
@@ -59,6 +69,7 @@ class Hold(Promise):
         self.id = result["grant"]
         self.tokens = result["tokens"]
         self.until_ms: float = result.get("until_ms", inf)
+        self.is_delivered = False  # its caller has received it
         self.released = False
         self.error: Error | None = None  # why it was lost
         self.wanted = Wanted()

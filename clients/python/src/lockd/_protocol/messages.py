@@ -9,6 +9,7 @@ from ..errors import Deadlock, Error, Forbidden, Invalid, LockLost, Unavailable,
 
 class Holder(TypedDict):
     owner: str
+    mode: str
     permits: int
     token: str
 

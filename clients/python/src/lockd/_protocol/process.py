@@ -39,7 +39,8 @@ class ProcessEngine:
 
     def _adopt(self, engine: Engine) -> Engine:
         _engines.add(engine)
-        weakref.finalize(self, setattr, engine, "unreferenced", True)
+        # Not at exit, when an earlier atexit handler might still need the client.
+        weakref.finalize(self, setattr, engine, "unreferenced", True).atexit = False
         return engine
 
 

@@ -100,10 +100,10 @@ class Release(HoldRequest):
     __slots__ = ("void",)
     op = "release"
 
-    def __init__(self, hold: Hold, *, void: bool = False) -> None:
-        """A void release is for a grant that no caller has received. It cancels the min hold."""
+    def __init__(self, hold: Hold) -> None:
         super().__init__(hold)
-        self.void = void
+        # A grant that no caller has received must not leave its min hold behind.
+        self.void = hold.spec.has_min_hold and not hold.is_delivered
 
     def fields(self) -> str:
         if self.void:

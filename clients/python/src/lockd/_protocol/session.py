@@ -118,10 +118,10 @@ class Session:
                 return
         self.window.backlog.append(request)
 
-    def withdraw(self, request: Acquire, *, void: bool) -> None:
+    def withdraw(self, request: Acquire) -> None:
         """Undoes an acquire whose caller has given up, whatever its state."""
         if request.hold is not None:
-            self.submit(Release(request.hold, void=void and request.spec.has_min_hold))
+            self.submit(Release(request.hold))
             return
         if self._acquires.get(request.id) is request:
             self._abandon(request)
@@ -160,18 +160,24 @@ class Session:
 
     def close(self) -> None:
         """Ends all grants and fails all requests. `closing` is done once the session has ended."""
-        # Closing counts every grant as delivered, so first withdraw those with a min hold.
+        window = self.window
+        loss = LockLost("the client was closed")
+        # Closing counts every grant as delivered, so first withdraw the others' min holds.
         for acquire in list(self._acquires.values()):
             if acquire.spec.has_min_hold:
                 self._fail(acquire, Unavailable("the client was closed"))
-        sent = [r for r in self.window.unanswered.values() if _cancels_min_hold(r)]
-        unsent = [r for r in self.window.backlog if _cancels_min_hold(r)]
-        for request in self.end(LockLost("the client was closed")):
+        for hold in list(self.holds.values()):
+            if Release(hold).void:
+                hold.end(loss)
+                self.submit(Release(hold))
+        sent = {r.id: r for r in window.unanswered.values() if _cancels_min_hold(r)}
+        unsent = [r for r in window.backlog if _cancels_min_hold(r)]
+        window.backlog = deque(r for r in window.backlog if not _cancels_min_hold(r))
+
+        for request in self.end(loss):
             request.fail(Unavailable("the client was closed"))
-        for request in sent:
-            self.window.unanswered[request.id] = request
-        for request in unsent:
-            self.window.send(request)
+        window.unanswered.update(sent)
+        window.backlog.extend(unsent)
         self._renewal = None
         self._renew_at = inf
         self.closing = Close()
@@ -310,7 +316,7 @@ class Session:
             self._forget(acquire)
             acquire.settle()
         elif status != "ok":
-            self._fail(acquire, error_for(status, result["error"]))
+            self._fail(acquire, error_for(status, f"{acquire.spec.name!r}: {result['error']}"))
         elif result["count"] == 1:
             hold = Hold(self.lease, acquire.spec, result)
             self._deliver(acquire, hold, is_confirmed=False)
@@ -332,7 +338,7 @@ class Session:
                 self.lease.next_max_hold_ms = hold.until_ms
             acquire.hold = hold
             if not acquire.settle():
-                self.withdraw(acquire, void=True)
+                self.withdraw(acquire)
         elif is_confirmed and time < self.lease.deadline():
             self._fail(acquire, LockLost("its max hold expired before the grant arrived"))
         else:

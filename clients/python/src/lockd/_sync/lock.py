@@ -27,6 +27,8 @@ class Lock(BaseLock[Grant]):
     the block ends. It then raises LockLost if the grant was lost, unless the block itself raised.
     """
 
+    _is_synchronous = True
+
     def acquire(self, timeout: float | None = None, *, blocking: bool = True) -> bool:
         """Waits in the lock's FIFO queue, and returns whether the caller now holds the lock.
 
@@ -51,17 +53,17 @@ class Lock(BaseLock[Grant]):
 
         Raises:
             NotHeld: The caller has no grant.
-            Ambiguous: As for `grant`.
+            Ambiguous: The caller's grant is a `with` block's, which releases it itself.
             LockLost: The grant had already been lost, so another holder might have overlapped.
             Unavailable: No node has confirmed the release, which continues in the background.
         """
-        run(self.grant._release())
+        run(self._release())
 
     def extend(self, ttl: float) -> bool:
         """Moves the end of the caller's `max_hold` to `ttl` seconds from now, but never earlier.
 
-        Returns True if the caller still holds the lock, and False if it was lost and has been
-        granted to another holder. A lock without `max_hold` needs no extension.
+        Returns True if the caller still holds the lock, and False if it was lost and a later holder
+        now excludes the caller. A lock without `max_hold` needs no extension.
 
         Raises:
             NotHeld: The caller has no grant.
@@ -118,7 +120,7 @@ class Lock(BaseLock[Grant]):
         return self._with_timeout(timeout if function_or_timeout is None else function_or_timeout)
 
     def __enter__(self) -> Grant:
-        return run(self._enter(sys._getframe().f_back))
+        return run(self._enter(sys._getframe().f_back, blocks_thread=True))
 
     @exit_method
     def __exit__(self, block: Block, error_type: type[BaseException] | None) -> None:

@@ -16,6 +16,8 @@ class LockManager(BaseLockManager[Grant]):
 
     def __init__(self, client: Client | None = None) -> None:
         """With a client, each unregistered name is that client's exclusive lock."""
+        if client is not None and not isinstance(client, Client):
+            raise TypeError("this client needs lockd.asyncio.LockManager")
         super().__init__(client)
 
     def register_lock(self, name: str, lock: Lock) -> None:
