@@ -109,7 +109,7 @@ def innermost(blocks: list[Claim[G]]) -> Claim[G] | None:
 
 # References to a thread's marker, its greenlet and its task. They are equal only while their
 # referents live, so a new thread or task never has the identity of an old one.
-_Caller = tuple[Optional["weakref.ref[object]"], ...]
+_Caller = tuple[Optional["weakref.ref[Any]"], ...]
 
 
 class _Marker:

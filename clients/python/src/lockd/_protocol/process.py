@@ -20,7 +20,7 @@ class ProcessEngine:
     """A client's engine, which closes once this object is unreferenced and nothing is held."""
 
     def __init__(self, options: EngineOptions, cluster: str) -> None:
-        self._engine = self._adopt(Engine(options, cluster))
+        self._engine = _new_engine(options, cluster)
         self._successors: dict[tuple[Engine, int], Engine] = {}  # by parent and PID
 
     def get(self) -> Engine:
@@ -29,7 +29,7 @@ class ProcessEngine:
         if parent.pid == os.getpid():
             return parent
         parent.disown()
-        engine = self._adopt(Engine(parent.options, parent.cluster))
+        engine = _new_engine(parent.options, parent.cluster)
         engine.has_connected = parent.has_connected
         if parent.closed:
             engine.close(0)
@@ -37,11 +37,14 @@ class ProcessEngine:
         self._engine = self._successors.setdefault((parent, engine.pid), engine)
         return self._engine
 
-    def _adopt(self, engine: Engine) -> Engine:
-        _engines.add(engine)
-        # Not at exit, when an earlier atexit handler might still need the client.
-        weakref.finalize(self, setattr, engine, "unreferenced", True).atexit = False
-        return engine
+    def __del__(self) -> None:
+        self._engine.unreferenced = True
+
+
+def _new_engine(options: EngineOptions, cluster: str) -> Engine:
+    engine = Engine(options, cluster)
+    _engines.add(engine)
+    return engine
 
 
 def _close_all() -> None:
