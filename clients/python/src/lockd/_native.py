@@ -84,7 +84,7 @@ def start_thread(function: Callable[[], object]) -> None:
         function()
 
     # Without that option, the thread would stop between requests.
-    if "uwsgi" in sys.builtin_module_names and not importlib.import_module("uwsgi").has_threads:
+    if not getattr(sys.modules.get("uwsgi"), "has_threads", True):
         raise Unsupported("lockd renews its locks on a thread: start uWSGI with --enable-threads")
     if green_library():
         _start_new_thread(run, ())
