@@ -176,6 +176,12 @@ class ProtocolTest(unittest.TestCase):
         self.assertIsInstance(request.error, lockd.LockLost)
         self.assertEqual([line["target"] for line in self.sent("abandon")], [request.id])
 
+    def test_loss_that_overtakes_the_release(self):
+        hold = self.grant(self.request())
+        hold.released = True  # by the caller's thread, whose request is still on its way
+        self.receive(event="lost", grant=hold.id, error="revoked")
+        self.assertIsInstance(self.submit(Release(hold)).error, lockd.LockLost)
+
     def test_retry_repeats_the_line_once_after_the_pause(self):
         request = self.request(acquire(deadline=self.time + 5))
         self.assertEqual(self.line["wait_ms"], 5000)

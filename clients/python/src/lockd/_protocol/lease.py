@@ -99,6 +99,11 @@ class Hold(Promise):
         self.settle()
         self.wanted.settle()
 
+    def revoke(self, error: Error) -> None:
+        """Ends a grant that the cluster has taken away, even if its release has just begun."""
+        self.error = self.error or error
+        self.end(error)
+
 
 class Wanted(Promise):
     """Settled once another request waits for a grant, or once that can no longer be reported."""

@@ -235,7 +235,7 @@ class Session:
         elif event == "lost":
             error = LockLost(message["error"])
             if hold := self.holds.pop(message["grant"], None):
-                hold.end(error)
+                hold.revoke(error)
             else:
                 self._early_losses[message["grant"]] = _EarlyLoss(error, self.window.next_id)
         elif event == "wanted" and (hold := self.holds.get(message["grant"])):
@@ -288,7 +288,7 @@ class Session:
         hold = request.hold
         if isinstance(request.error, LockLost) and self.holds.get(hold.id) is hold:
             del self.holds[hold.id]  # the response has overtaken the `lost` event
-            hold.end(request.error)
+            hold.revoke(request.error)
         if isinstance(request, Extend) and "until_ms" in request.response:
             hold.until_ms = max(hold.until_ms, request.response["until_ms"])
         elif isinstance(request, Watch) and request.error:
@@ -366,8 +366,8 @@ def _cancels_min_hold(request: Request) -> bool:
 
 
 def _finish_without_hold(request: HoldRequest, loss: Error) -> None:
-    """Finishes a request whose grant has ended. For a release, that is a success."""
-    if isinstance(request, Release):
+    """Finishes a request whose grant has ended. A release succeeds unless the grant was lost."""
+    if isinstance(request, Release) and not request.hold.error:
         request.settle()
     else:
         request.fail(loss)
