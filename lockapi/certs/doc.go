@@ -6,6 +6,9 @@
 // verify each other's chain, role and ID but not the host name, because a node can move. Clients
 // verify the host name as usual.
 //
+// A [Fleet] needs no files: it derives the CA from a shared key, and each process issues its own
+// certificate.
+//
 // A client's name is its certificate's subject common name.
 //
 //	ca, err := certs.NewCA(certs.Days(3650))

@@ -19,13 +19,22 @@ func (p *Problem) Error() string { return strings.TrimSuffix(p.Err.Error()+": "+
 // Unwrap returns the cause.
 func (p *Problem) Unwrap() error { return p.Err }
 
+// ErrFleetKey is the cause of a Problem if two sides do not share a Fleet's key and name.
+var ErrFleetKey = errors.New("the fleet's key or name differs")
+
+// The alerts with which a peer rejects a certificate's issuer.
+const (
+	alertUnknownCA      = "tls: unknown certificate authority"
+	alertBadCertificate = "tls: bad certificate"
+)
+
 // alerts maps the peer's TLS alerts, which carry only a code, to advice.
 var alerts = []struct{ alert, advice string }{
 	{"tls: certificate required", "give this side a certificate and its key"},
-	{"tls: unknown certificate authority", "the other side does not trust the CA of this side's certificate"},
+	{alertUnknownCA, "the other side does not trust the CA of this side's certificate"},
 	{"tls: expired certificate",
 		"this side's certificate has expired, or is not valid yet by the clock of the other side"},
-	{"tls: bad certificate", "the other side refuses this side's certificate, and says why in its log"},
+	{alertBadCertificate, "the other side refuses this side's certificate, and says why in its log"},
 	{"tls: protocol version not supported", "the other side does not use TLS, or not version 1.3"},
 }
 
@@ -37,6 +46,8 @@ func Explain(err error) error {
 	switch {
 	case err == nil, errors.As(err, new(*Problem)):
 		return err
+	case isFromFleet(rejected(err)):
+		return &Problem{ErrFleetKey, "the other side uses a fleet key, and this side has none"}
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return &Problem{err, "use the ca.pem of this cluster"}
 	case errors.As(err, &name):
@@ -52,4 +63,33 @@ func Explain(err error) error {
 		}
 	}
 	return err
+}
+
+// Explain is like the function Explain, for an error on a connection that used c, which may be nil.
+// The peer's alerts say more about a Fleet's certificate, because only its issuer can be wrong.
+func (c *Credentials) Explain(err error) error {
+	if c == nil || c.fleet == nil || err == nil || errors.As(err, new(*Problem)) {
+		return Explain(err)
+	}
+	peer := rejected(err)
+	unknown := errors.As(err, new(x509.UnknownAuthorityError))
+	switch {
+	case unknown && isFromFleet(peer):
+		return &Problem{ErrFleetKey, "give both sides the same key and name"}
+	case unknown:
+		return &Problem{ErrFleetKey, "this side uses a fleet key, and the other side has certificate files"}
+	case strings.Contains(err.Error(), alertUnknownCA), strings.Contains(err.Error(), alertBadCertificate):
+		return &Problem{ErrFleetKey, "the other side does not trust this side's key"}
+	case peer != nil:
+		return &Problem{Err: err} // the right fleet, but not a node
+	}
+	return Explain(err)
+}
+
+// rejected returns the peer's certificate if err says that it failed verification, or nil.
+func rejected(err error) *x509.Certificate {
+	if failed, is := errors.AsType[*tls.CertificateVerificationError](err); is && len(failed.UnverifiedCertificates) > 0 {
+		return failed.UnverifiedCertificates[0]
+	}
+	return nil
 }

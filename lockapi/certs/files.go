@@ -21,11 +21,15 @@ type Files struct{ CA, Cert, Key string }
 // Given reports whether any file is set.
 func (f Files) Given() bool { return f != Files{} }
 
-// Credentials holds a process's certificate and trusted CAs, and reloads them when their files
-// change. All methods are safe for concurrent use.
-type Credentials struct{ files *reload.Value[*material] }
+// Credentials holds a process's certificate and trusted CAs. If they come from files, it reloads
+// them when the files change. All methods are safe for concurrent use.
+type Credentials struct {
+	// Exactly one is set.
+	files *reload.Value[*material]
+	fleet *material
+}
 
-// material is one loaded version of the files.
+// material is one loaded version of the files, or what a Fleet has issued.
 type material struct {
 	roots   *x509.CertPool   // nil means the system roots
 	pair    *tls.Certificate // nil if there is none
@@ -73,26 +77,37 @@ func open(logger *slog.Logger, f Files, check func(*material) error) (*Credentia
 	if err != nil {
 		return nil, err
 	}
-	return &Credentials{value}, nil
+	return &Credentials{files: value}, nil
+}
+
+func (c *Credentials) current() *material {
+	if c.fleet != nil {
+		return c.fleet
+	}
+	return c.files.Get()
 }
 
 // Until returns when a node's certificate, or any certificate in its chain, expires. It returns the
 // zero time for a client.
-func (c *Credentials) Until() time.Time { return c.files.Get().until }
+func (c *Credentials) Until() time.Time { return c.current().until }
 
 // Certificate returns the process's own certificate, or nil. The pointer changes on every reload.
-func (c *Credentials) Certificate() *tls.Certificate { return c.files.Get().pair }
+func (c *Credentials) Certificate() *tls.Certificate { return c.current().pair }
 
 // Failure returns an error if the files are currently invalid and earlier versions are in use.
 func (c *Credentials) Failure() error {
-	if c == nil {
+	if c == nil || c.files == nil {
 		return nil
 	}
 	return c.files.Failure()
 }
 
 // Close stops watching the files. The credentials remain usable.
-func (c *Credentials) Close() { c.files.Close() }
+func (c *Credentials) Close() {
+	if c.files != nil {
+		c.files.Close()
+	}
+}
 
 // read loads the files and checks that the key matches the certificate.
 func (f Files) read() (*material, error) {
@@ -159,9 +174,9 @@ const (
 // present a node certificate. For clients, a certificate is optional.
 func (c *Credentials) Accept(hello *tls.ClientHelloInfo) *tls.Config {
 	if IsNode(hello) {
-		return c.files.Get().nodes
+		return c.current().nodes
 	}
-	return c.files.Get().clients
+	return c.current().clients
 }
 
 // IsNode reports whether the peer claims to be a node.
@@ -195,9 +210,15 @@ func (m *material) acceptNodes() *tls.Config {
 // CallNode returns the configuration for dialing another node. The ID in the peer's certificate is
 // checked later, once the peer has claimed one; see NodeID.
 func (c *Credentials) CallNode() *tls.Config {
-	m := c.files.Get()
+	config := c.current().callAnyNode()
+	config.NextProtos = []string{ProtocolNode}
+	return config
+}
+
+// callAnyNode returns a configuration that accepts every node certificate of a trusted CA.
+func (m *material) callAnyNode() *tls.Config {
 	return &tls.Config{
-		MinVersion: tls.VersionTLS13, GetClientCertificate: m.present, NextProtos: []string{ProtocolNode},
+		MinVersion: tls.VersionTLS13, GetClientCertificate: m.present,
 		InsecureSkipVerify: true, // skips the host name, since nodes move; see VerifyConnection
 		VerifyConnection: func(s tls.ConnectionState) error {
 			if _, err := m.verify(s.PeerCertificates, x509.ExtKeyUsageServerAuth); err != nil {
@@ -209,9 +230,15 @@ func (c *Credentials) CallNode() *tls.Config {
 	}
 }
 
-// Call returns a client's configuration for dialing the node at host.
+// Call returns a client's configuration for dialing the node at host. The node's certificate must
+// name that host, except in a Fleet.
 func (c *Credentials) Call(host string) *tls.Config {
-	m := c.files.Get()
+	m := c.current()
+	if c.fleet != nil {
+		config := m.callAnyNode()
+		config.ServerName = host // for proxies that route by it
+		return config
+	}
 	return &tls.Config{MinVersion: tls.VersionTLS13, GetClientCertificate: m.present, RootCAs: m.roots, ServerName: host}
 }
 

@@ -55,9 +55,14 @@ func NewCA(valid Period) (*CA, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The random suffix distinguishes two CAs during a rotation.
+	return selfSign(pkix.Name{CommonName: "lockd CA " + strings.ToLower(rand.Text()[:6])}, key, valid)
+}
+
+// selfSign returns the CA with the given subject and key.
+func selfSign(subject pkix.Name, key *ecdsa.PrivateKey, valid Period) (*CA, error) {
 	template := &x509.Certificate{
-		// The random suffix distinguishes two CAs during a rotation.
-		Subject:   pkix.Name{CommonName: "lockd CA " + strings.ToLower(rand.Text()[:6])},
+		Subject:   subject,
 		NotBefore: valid.From, NotAfter: valid.Until,
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}

@@ -1,0 +1,139 @@
+package certs
+
+import (
+	"bytes"
+	"crypto/tls"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+func keyOf(letter string) []byte { return []byte(strings.Repeat(letter, fleetKeySizeMin)) }
+
+func nodeOf(t *testing.T, f Fleet) *Credentials {
+	t.Helper()
+	c, err := f.Node("n1")
+	require.NoError(t, err)
+	return c
+}
+
+func clientOf(t *testing.T, f Fleet) *Credentials {
+	t.Helper()
+	c, err := f.Client("lockd:node:n1")
+	require.NoError(t, err)
+	return c
+}
+
+func accepting(node *Credentials) *tls.Config {
+	return &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		return node.Accept(hello), nil
+	}}
+}
+
+// Each side checks the other by itself, so the peers here verify nothing.
+func TestFleetRoles(t *testing.T) {
+	f := Fleet{Name: "prod", Key: keyOf("a")}
+	node, client := nodeOf(t, f), clientOf(t, f)
+	const unknown = "unknown authority"
+	for who, c := range map[string]struct {
+		*Credentials
+		asNode, asClient, asServer string // the error, or ""
+	}{
+		"a node":            {Credentials: nodeOf(t, f)},
+		"a final newline":   {Credentials: nodeOf(t, Fleet{Name: "prod", Key: append(keyOf("a"), "\r\n"...)})},
+		"a client":          {clientOf(t, f), "not for a node", "", "incompatible key usage"},
+		"another key":       {nodeOf(t, Fleet{Name: "prod", Key: keyOf("b")}), unknown, unknown, unknown},
+		"a longer key":      {nodeOf(t, Fleet{Name: "prod", Key: append(keyOf("a"), 'a')}), unknown, unknown, unknown},
+		"another name":      {nodeOf(t, Fleet{Name: "staging", Key: keyOf("a")}), unknown, unknown, unknown},
+		"a secondary trust": {nodeOf(t, Fleet{"prod", keyOf("b"), [][]byte{f.Key}}), unknown, unknown, unknown},
+	} {
+		pretend := func(protocols ...string) *tls.Config {
+			return &tls.Config{
+				Certificates: []tls.Certificate{*c.Certificate()}, GetClientCertificate: c.current().present,
+				InsecureSkipVerify: true, NextProtos: protocols,
+			}
+		}
+		for what, is := range map[string]struct {
+			server, client *tls.Config
+			wrong          string
+		}{
+			"dials as a node":         {accepting(node), pretend(ProtocolNode), c.asNode},
+			"dials as a client":       {accepting(node), pretend(), c.asClient},
+			"serves a node":           {pretend(ProtocolNode), node.CallNode(), c.asServer},
+			"serves a client by name": {pretend(), client.Call("any.example"), c.asServer},
+			"serves a client by IP":   {pretend(), client.Call("192.0.2.1"), c.asServer},
+		} {
+			_, wrong := handshake(t, is.server, is.client)
+			if (wrong == "") != (is.wrong == "") || !strings.Contains(wrong, is.wrong) {
+				t.Errorf("%s %s: %q, not %q", who, what, wrong, is.wrong)
+			}
+		}
+	}
+}
+
+// Two versions of lockd must derive the same CA. The fingerprint was computed independently.
+func TestFleetCAIsFrozen(t *testing.T) {
+	got := nodeOf(t, Fleet{Name: "prod", Key: keyOf("a")}).Certificate().Leaf.Issuer.String()
+	require.True(t, got == "SERIALNUMBER=296ee41e84adba51,CN=lockd fleet CA", got)
+}
+
+func TestFleetIgnoresTheClock(t *testing.T) {
+	f := Fleet{Key: keyOf("a")}
+	node, client := nodeOf(t, f), clientOf(t, f)
+	for _, year := range []int{1969, 2038, 3000} {
+		now := time.Date(year, 6, 1, 0, 0, 0, 0, time.UTC)
+		server := node.current().acceptClients()
+		server.Time = func() time.Time { return now }
+		if _, wrong := handshake(t, server, client.Call("n1")); wrong != "" {
+			t.Errorf("in %d: %s", year, wrong)
+		}
+		own := node.Certificate().Leaf
+		require.True(t, own.NotBefore.Before(now) && node.Until().After(now), fmt.Sprint("invalid in ", year))
+		warning, _ := node.Expiring(now)
+		require.True(t, warning == "", warning)
+	}
+	require.NoError(t, node.Failure())
+	node.Close()
+}
+
+func TestFleetValidation(t *testing.T) {
+	short := []byte(" " + strings.Repeat("s", fleetKeySizeMin-1) + "\n")
+	for want, f := range map[string]Fleet{
+		"key has 0 bytes":          {},
+		"key has 31 bytes":         {Key: short},
+		"other key 2 has 31 bytes": {Key: keyOf("s"), OtherKeys: [][]byte{keyOf("s"), short}},
+	} {
+		_, node := f.Node("n1")
+		_, client := f.Client("me")
+		for _, err := range []error{f.Validate(), node, client} {
+			text := fmt.Sprint(err)
+			require.True(t, strings.Contains(text, want) && !strings.Contains(text, "sss"), text)
+		}
+	}
+	f := Fleet{Key: keyOf("a")}
+	_, err := f.Node("")
+	require.True(t, err != nil, "a node without an ID got a certificate")
+	_, err = f.Client("")
+	require.True(t, err != nil, "a client without a name got a certificate")
+}
+
+func TestFleetPrintsNoKey(t *testing.T) {
+	f := Fleet{Name: "prod", Key: keyOf("s"), OtherKeys: [][]byte{keyOf("s")}}
+	var out bytes.Buffer
+	for _, v := range []any{f, &f, []Fleet{f}, struct{ Fleet Fleet }{f}} {
+		for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%q", "%x", "%d"} {
+			fmt.Fprintf(&out, verb, v)
+		}
+		slog.New(slog.NewTextHandler(&out, nil)).Info("", "fleet", v)
+		slog.New(slog.NewJSONHandler(&out, nil)).Info("", "fleet", v)
+		require.NoError(t, json.NewEncoder(&out).Encode(v))
+	}
+	for _, form := range []string{"sss", "115 115", "0x73", "737373737373", "c3Nz"} {
+		require.True(t, !strings.Contains(out.String(), form), out.String())
+	}
+}
