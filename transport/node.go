@@ -78,13 +78,21 @@ func Dial(
 	if credentials != nil {
 		nc = tls.Client(nc, credentials.CallNode()) // the first write performs the TLS handshake
 	}
-	return Connect(ctx, nc, kind, me, key, verify)
+	return connect(ctx, nc, kind, me, key, credentials, verify)
 }
 
 // Connect performs Dial's handshake on an existing connection. It takes ownership of nc: on error
 // nc is closed, on success it belongs to the Conn.
 func Connect(
 	ctx context.Context, nc net.Conn, kind Kind, me Identity, key Key, verify func(peer Identity) error,
+) (*Conn, error) {
+	return connect(ctx, nc, kind, me, key, nil, verify)
+}
+
+// connect implements Connect. credentials are those that nc uses, if known, and only explain errors.
+func connect(
+	ctx context.Context, nc net.Conn, kind Kind, me Identity, key Key, credentials *certs.Credentials,
+	verify func(peer Identity) error,
 ) (*Conn, error) {
 	var peer Identity
 	err := withDeadline(ctx, nc, func() (err error) {
@@ -97,7 +105,7 @@ func Connect(
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("transport: %s stream to %s: %w", kind, nc.RemoteAddr(), certs.Explain(err))
+		return nil, fmt.Errorf("transport: %s stream to %s: %w", kind, nc.RemoteAddr(), credentials.Explain(err))
 	}
 	return &Conn{Conn: nc, Kind: kind, Peer: peer}, nil
 }

@@ -43,13 +43,14 @@ func (p *Port) secure(c *conn) (alpn string, err error) {
 // logFailedHandshake logs why a peer was rejected, since the peer itself often learns less. Client
 // failures are logged at debug level, because they might be port scans.
 func (p *Port) logFailedHandshake(c *conn, node bool, err error) {
+	err = p.options.Credentials.Explain(err)
 	if !node {
 		p.options.Logger.Debug("refused a client: TLS handshake failed", "peer", c.RemoteAddr(), "error", err)
 		return
 	}
 	if now := time.Now().UnixNano(); now-p.lastNodeWarning.Load() > int64(nodeWarningInterval) {
 		p.lastNodeWarning.Store(now)
-		p.options.Logger.Warn("refused a node: TLS handshake failed", "peer", c.RemoteAddr(), "error", certs.Explain(err))
+		p.options.Logger.Warn("refused a node: TLS handshake failed", "peer", c.RemoteAddr(), "error", err)
 	}
 }
 
