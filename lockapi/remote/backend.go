@@ -138,8 +138,8 @@ func (b *Backend) Close() error {
 	out.Deliver()
 	b.cancel()
 	b.work.Wait()
-	if first && b.options.credentials != nil {
-		b.options.credentials.Close()
+	if first {
+		b.options.closeFiles()
 	}
 	logqueue.Flush(b.log)
 	return nil

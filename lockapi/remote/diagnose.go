@@ -91,7 +91,11 @@ func (e *UnreachedError) likelyCause() (problem, remedy string) {
 	case !e.Failed():
 		return "no node with a leader was found", "run lockd status --endpoints " + e.responder()
 	case some(needsTLS), some(is(errClear)):
-		return insecure, "specify the cluster's CA: --ca FILE, ?ca=FILE in a URL, or ca in client.yaml"
+		return insecure, "specify the cluster's CA: --ca FILE, ?ca=FILE in a URL, or ca in client.yaml. " +
+			"For a fleet, set LOCKD_FLEET_KEY or --fleet-key-file instead"
+	case some(is(certs.ErrFleetKey)):
+		return insecure, "use the nodes' fleet key and name: LOCKD_FLEET_KEY or --fleet-key-file, " +
+			"and LOCKD_FLEET_NAME or --fleet-name"
 	case some(func(err error) bool { return errors.As(err, new(*certs.Problem)) }):
 		return insecure, "check --ca, --cert and --key, or ca, cert and key in the URL or in client.yaml"
 	case otherService >= 0:

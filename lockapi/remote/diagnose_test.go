@@ -27,12 +27,14 @@ import (
 
 // The most specific cause wins, even if another node is merely down.
 func TestLikelyCause(t *testing.T) {
+	plaintext := new(Backend).refusalOf(status.Error(codes.FailedPrecondition, transport.GRPC.PlaintextRefusal))
 	for _, c := range []struct {
 		err  error
 		want string
 	}{
 		{syscall.ECONNREFUSED, "is it running?"},
-		{refusalOf(status.Error(codes.FailedPrecondition, transport.GRPC.PlaintextRefusal)), "?ca=FILE in a URL"},
+		{plaintext, "?ca=FILE in a URL"},
+		{plaintext, "LOCKD_FLEET_KEY"},
 		{errClear, "?ca=FILE in a URL"},
 		{certs.Explain(errors.New("remote error: tls: expired certificate")), "check --ca, --cert and --key"},
 		{status.Error(codes.Unimplemented, "unknown service lockd.v1.Lockd"), "etcd://b:1"},

@@ -20,10 +20,10 @@ type identity struct {
 // identity returns the credentials to present on a new connection.
 func (o *Options) identity() (identity, error) {
 	token, err := o.readToken()
-	if err != nil || o.credentials == nil {
+	if err != nil || o.Credentials == nil {
 		return identity{token: token}, err
 	}
-	return identity{token, o.credentials.Certificate()}, nil
+	return identity{token, o.Credentials.Certificate()}, nil
 }
 
 // isOutdated reports whether a refusal on l is due to a rotated token or certificate: the client

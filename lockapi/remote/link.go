@@ -77,7 +77,7 @@ func (b *Backend) dial(ctx context.Context, endpoint, address string) (*link, er
 		if cause := failed.Load(); cause != nil {
 			return nil, *cause
 		}
-		return nil, refusalOf(err)
+		return nil, b.refusalOf(err)
 	}
 	return l, nil
 }
@@ -107,7 +107,7 @@ func (b *Backend) newConn(
 }
 
 // refusalOf extracts the reason why a node rejected the first call.
-func refusalOf(err error) error {
+func (b *Backend) refusalOf(err error) error {
 	overload := new(backend.OverloadError)
 	switch {
 	case errors.As(wire.ErrorOf(err), &overload):
@@ -115,7 +115,7 @@ func refusalOf(err error) error {
 	case status.Code(err) == codes.FailedPrecondition:
 		return &certs.Problem{Err: errors.New(status.Convert(err).Message())} // the port requires TLS
 	}
-	return certs.Explain(err) // the node may have rejected the client's certificate
+	return b.options.Credentials.Explain(err) // the node may have rejected the client's certificate
 }
 
 // handshake opens the stream and receives the node's first frame, which must contain a Hello.

@@ -95,7 +95,7 @@ func (b *Backend) StatusAt(ctx context.Context, address string) (s admin.Status,
 	case err != nil && why != nil:
 		return s, *why
 	case err != nil:
-		return s, refusalOf(err)
+		return s, b.refusalOf(err)
 	}
 	return wire.StatusOf(reply), nil
 }

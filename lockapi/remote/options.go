@@ -35,9 +35,12 @@ type Options struct {
 	// only the backend's clients log that. It may block; see lockapi.Options.
 	Logger *slog.Logger
 	// TLS names the files with the CA that signed the nodes' certificates and, optionally, the
-	// client's certificate and key. They are reloaded when they change. Without any, connections
-	// are unencrypted, and nodes that use TLS refuse them.
+	// client's certificate and key. They are reloaded when they change. Without any, and without
+	// Credentials, connections are unencrypted, and nodes that use TLS refuse them.
 	TLS certs.Files
+	// Credentials are an alternative to the TLS files, such as those from certs.Fleet.Client. The
+	// caller retains ownership.
+	Credentials *certs.Credentials
 	// Dial connects to HOST:PORT, where HOST may be a name. If nil, TCP is used and all of a name's
 	// addresses are tried.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
@@ -50,8 +53,6 @@ type Options struct {
 	raceWait time.Duration
 	// helloTimeout overrides the constant of the same name, unless it is 0.
 	helloTimeout time.Duration
-	// credentials are loaded from the TLS files; nil without TLS.
-	credentials *certs.Credentials
 }
 
 func openURL(ctx context.Context, u *url.URL) (backend.Backend, error) {
@@ -98,10 +99,14 @@ func ParseURL(u *url.URL) (endpoints []string, o Options, err error) {
 	return strings.Split(u.Host, ","), o, nil
 }
 
-// prepare validates the endpoints and options, and loads the TLS files. The error is ErrInvalid.
+// prepare validates the endpoints and options, and loads the TLS files into Credentials. The error
+// is ErrInvalid.
 func (o *Options) prepare(endpoints []string) error {
 	if err := checkEndpoints(endpoints); err != nil {
 		return err
+	}
+	if o.TLS.Given() && o.Credentials != nil {
+		return fmt.Errorf("%w: set either TLS or Credentials, not both", backend.ErrInvalid)
 	}
 	if err := o.checkToken(endpoints); err != nil {
 		return err
@@ -109,11 +114,18 @@ func (o *Options) prepare(endpoints []string) error {
 	o.Logger = logqueue.New(o.Logger)
 	if o.TLS.Given() {
 		var err error
-		if o.credentials, err = certs.OpenClient(o.Logger, o.TLS); err != nil {
+		if o.Credentials, err = certs.OpenClient(o.Logger, o.TLS); err != nil {
 			return fmt.Errorf("%w: TLS: %w", backend.ErrInvalid, err)
 		}
 	}
 	return nil
+}
+
+// closeFiles stops watching the TLS files. It leaves the caller's Credentials open.
+func (o *Options) closeFiles() {
+	if o.TLS.Given() {
+		o.Credentials.Close()
+	}
 }
 
 // dialClear connects to an address. It fails if the token would be sent unencrypted to another

@@ -11,20 +11,21 @@ import (
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
-// security returns the transport credentials for endpoint. The node's certificate must name the
-// endpoint's host, even if that host has several addresses.
+// security returns the transport credentials for endpoint. Except in a fleet, the node's
+// certificate must name the endpoint's host, even if that host has several addresses.
 func (b *Backend) security(endpoint string, failed *atomic.Pointer[error]) credentials.TransportCredentials {
-	if b.options.credentials == nil {
+	if b.options.Credentials == nil {
 		return insecure.NewCredentials()
 	}
 	host, _, _ := net.SplitHostPort(endpoint)
-	return &secured{credentials.NewTLS(b.options.credentials.Call(host)), failed}
+	return &secured{credentials.NewTLS(b.options.Credentials.Call(host)), b.options.Credentials, failed}
 }
 
 // secured wraps TLS credentials to capture the handshake error, which gRPC would flatten to a
 // string.
 type secured struct {
 	credentials.TransportCredentials
+	own    *certs.Credentials
 	failed *atomic.Pointer[error]
 }
 
@@ -34,7 +35,7 @@ func (s *secured) ClientHandshake(
 ) (net.Conn, credentials.AuthInfo, error) {
 	over, info, err := s.TransportCredentials.ClientHandshake(ctx, authority, c)
 	if err != nil && ctx.Err() == nil {
-		err = certs.Explain(err)
+		err = s.own.Explain(err)
 		s.failed.Store(&err)
 	}
 	return over, info, err
@@ -42,5 +43,5 @@ func (s *secured) ClientHandshake(
 
 // Clone implements credentials.TransportCredentials.
 func (s *secured) Clone() credentials.TransportCredentials {
-	return &secured{s.TransportCredentials.Clone(), s.failed}
+	return &secured{s.TransportCredentials.Clone(), s.own, s.failed}
 }

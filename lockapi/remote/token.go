@@ -61,7 +61,7 @@ func (o *Options) checkClear(to net.IP) error {
 }
 
 // encrypted reports whether connections use TLS.
-func (o *Options) encrypted() bool { return o.TLS.Given() }
+func (o *Options) encrypted() bool { return o.TLS.Given() || o.Credentials != nil }
 
 // checkToken fails if the token cannot be read or could not be sent to an endpoint. Host names are
 // checked later, once they are resolved.

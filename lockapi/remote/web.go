@@ -81,17 +81,13 @@ func (w *Web) send(ctx context.Context, method, endpoint, path string, header ht
 	}
 	response, err := transport.RoundTrip(r)
 	if err != nil {
-		return nil, reason(certs.Explain(err))
+		return nil, reason(w.options.Credentials.Explain(err))
 	}
 	return response, nil
 }
 
 // Close stops watching the TLS files.
-func (w *Web) Close() {
-	if w.options.credentials != nil {
-		w.options.credentials.Close()
-	}
-}
+func (w *Web) Close() { w.options.closeFiles() }
 
 func (w *Web) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, webTimeout)
@@ -107,7 +103,7 @@ func (w *Web) dialTLS(ctx context.Context, network, address string) (net.Conn, e
 		return nil, err
 	}
 	host, _, _ := net.SplitHostPort(address)
-	config := w.options.credentials.Call(host)
+	config := w.options.Credentials.Call(host)
 	config.NextProtos = []string{certs.ProtocolHTTP}
 	secure := tls.Client(c, config)
 	if err := secure.HandshakeContext(ctx); err != nil {

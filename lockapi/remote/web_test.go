@@ -3,6 +3,7 @@ package remote
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -87,4 +88,11 @@ func TestWebWaitsLongerForMutations(t *testing.T) {
 		wantEqual(t, time.Since(began), changeTimeout+webTimeout)
 		<-requests
 	})
+}
+
+func TestFilesAndCredentialsConflict(t *testing.T) {
+	own, err := certs.Fleet{Key: []byte(strings.Repeat("a", 32))}.Client("me")
+	require.NoError(t, err)
+	_, err = Open([]string{"127.0.0.1:1"}, Options{TLS: certs.Files{CA: "ca.pem"}, Credentials: own})
+	require.True(t, err != nil && strings.Contains(err.Error(), "either TLS or Credentials"), fmt.Sprint(err))
 }

@@ -18,7 +18,7 @@ var reviewedOptions = map[string]string{
 	"cluster/server.Config":                  "Node Insecure Protocols GRPC HTTP PolicyFile AuditFile AuditWriter",
 	"lockapi.Options":                        "TTL Label Require SessionFile WaitInDeadlocks OnWarning WarnBefore Logger",
 	"internal/serving/mirror.Options":        "URL Publish Guard Hold Follow Logger",
-	"lockapi/remote.Options":                 "Spread Cluster TokenFile Logger TLS Dial",
+	"lockapi/remote.Options":                 "Spread Cluster TokenFile Logger TLS Credentials Dial",
 	"transport.Options":                      "Logger Credentials",
 	"internal/serving/access.Options":        "Policy Audit Logger",
 	"internal/serving/agent.Options":         "TTL Label Logger",
