@@ -6,11 +6,11 @@
 //	if err != nil { ... }
 //	defer client.Close(ctx)
 //
-//	grant, err := client.Mutex("invoices/2024").Acquire(ctx)
-//	if err != nil { ... }
-//	defer grant.Release(ctx)
+//	err = client.Mutex("invoices/2024").Do(ctx, func(ctx context.Context, token lockapi.Token) error {
+//		return work(ctx, token) // ctx is canceled if the lock is lost
+//	})
 //
-//	work(grant.Context(), grant.Token)
+// To hold a lock beyond one function, call [Mutex.Acquire] and [Grant.Release] instead.
 //
 // The URL selects the backend, whose package you import: remote (lockd://, a cluster), local (the
 // processes of one host), redis, etcd, or mem (for tests). To embed a node, pass it to [New].

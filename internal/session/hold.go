@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -103,6 +104,37 @@ func (h Hold) Context() context.Context {
 	}
 	return g.ctx
 }
+
+// ContextUnder is Context for a context that also derives from parent. If the hold has ended, it
+// returns the cause, or ErrNotHeld after a release.
+//
+// Both contexts are canceled in the same step. With context.AfterFunc, the work could still see a
+// live context after another goroutine has seen the loss.
+func (h Hold) ContextUnder(parent context.Context) (context.Context, error) {
+	g, own := h.grant, h.Context()
+	ctx, cancel := context.WithCancelCause(chainOf(own).in(parent))
+	s := g.session
+	s.mu.Lock()
+	s.expire(s.now())
+	err := g.cause
+	switch cancelOwn := g.cancel; {
+	case g.ctx != own, errors.Is(err, context.Canceled): // a cached grant's next hold has another context
+		err = backend.ErrNotHeld
+	case err == nil:
+		g.cancel = func(cause error) {
+			cancel(cause)
+			cancelOwn(cause)
+		}
+	}
+	s.unlock()
+	if err != nil {
+		cancel(err)
+	}
+	return ctx, err
+}
+
+// TTL returns the TTL of the hold's session.
+func (h Hold) TTL() time.Duration { return h.grant.session.ttl }
 
 // Valid is Grant.Valid.
 func (h Hold) Valid() bool { return h.grant.Valid() && h.ifCurrent(nil) }

@@ -9,7 +9,7 @@ import (
 
 // Run campaigns and calls lead once this candidate is elected. lead's context is canceled when ctx
 // is done or the leadership is lost; lead must then return promptly. When it returns, Run resigns
-// and returns its result.
+// and returns its result. As with lockapi.Mutex.Do, lead's acquires are nested in the leadership.
 //
 // If the leadership was lost before lead returned, another candidate may have led in the meantime,
 // so Run discards the result and campaigns again. Calls to lead never overlap. If a campaign fails,
@@ -20,22 +20,13 @@ func (e *Election) Run(ctx context.Context, lead func(ctx context.Context, token
 		if err != nil {
 			return err
 		}
-		kept, err := leadership.run(ctx, lead)
-		if kept {
-			return err
+		var result error // kept apart, because it can match ErrLost for another lock
+		err = leadership.grant.Do(ctx, func(ctx context.Context, token lockapi.Token) error {
+			result = lead(ctx, token)
+			return nil
+		})
+		if err == nil || errors.Is(err, lockapi.ErrUnknown) { // an unconfirmed resignation is no loss
+			return result
 		}
 	}
-}
-
-// run calls lead and resigns. It reports whether the candidate led throughout.
-func (l *Leadership) run(ctx context.Context, lead func(context.Context, lockapi.Token) error) (kept bool, err error) {
-	leading, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	term := l.Context()
-	defer context.AfterFunc(term, func() { cancel(context.Cause(term)) })()
-	defer func() { // even if lead panics
-		resigned := l.Resign(ctx)
-		kept = resigned == nil || errors.Is(resigned, lockapi.ErrUnknown)
-	}()
-	return false, lead(leading, l.Token)
 }

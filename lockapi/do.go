@@ -1,0 +1,100 @@
+package lockapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/lockd-io/lockd/lockapi/job"
+)
+
+// errNoReturn is the result of a job's run whose function did not return.
+var errNoReturn = errors.New("the function panicked or ended its goroutine")
+
+// Do acquires the lock, calls f with the fencing token, and releases the lock, even if f panics or
+// ctx has ended. If the acquire fails, f is not called, and the error is Acquire's.
+//
+// f's context derives from ctx, and is canceled when the lock is lost; its cause is then ErrLost,
+// and f must return promptly. An acquire under that context is nested in the grant: see Within.
+//
+// Do returns f's result unchanged if the lock was held throughout. Otherwise the error is never
+// nil, and matches both f's error and one of these:
+//
+//   - ErrLost: another holder might have worked concurrently. Check the token at the resource.
+//   - ErrClosed: the client was closed, with the same consequence.
+//   - ErrUnknown: the service did not confirm the release within a TTL, or 100 ms after ctx ended.
+//     The lease was valid throughout, but an operator might have forced a release. The client
+//     continues to release in the background.
+//
+// With WithJob, f's result is recorded as the run's: see Grant.Finish and job.EndOf. To skip the
+// work if the lock is held, call TryAcquire and then Grant.Do.
+func (m *Mutex) Do(ctx context.Context, f func(ctx context.Context, token Token) error) error {
+	return m.q.do(ctx, f)
+}
+
+// Do calls f under the write lock: see Mutex.Do.
+func (m *RWMutex) Do(ctx context.Context, f func(ctx context.Context, token Token) error) error {
+	return m.q.do(ctx, f)
+}
+
+// RDo calls f under the read lock: see Mutex.Do.
+func (m *RWMutex) RDo(ctx context.Context, f func(ctx context.Context, token Token) error) error {
+	return m.shared().do(ctx, f)
+}
+
+// Do calls f while it holds n permits: see Mutex.Do.
+func (s *Semaphore) Do(ctx context.Context, n int, f func(ctx context.Context, token Token) error) error {
+	g, err := s.Acquire(ctx, n)
+	if err != nil {
+		return err
+	}
+	return g.Do(ctx, f)
+}
+
+// Do calls f under the locks, which it lists with their tokens: see Mutex.Do and Grant.Held.
+func (a *All) Do(ctx context.Context, f func(ctx context.Context, held []HeldLock) error) error {
+	g, err := a.Acquire(ctx)
+	if err != nil {
+		return err
+	}
+	return g.Do(ctx, func(ctx context.Context, _ Token) error { return f(ctx, g.Held()) })
+}
+
+func (q *request) do(ctx context.Context, f func(context.Context, Token) error) error {
+	g, err := q.acquire(ctx, true)
+	if err != nil {
+		return err
+	}
+	return g.Do(ctx, f)
+}
+
+// Do calls f under the grant and then releases it: see Mutex.Do. If the grant has already ended, f
+// is not called, and the error is ErrLost, ErrClosed, or ErrNotHeld if it was released.
+//
+// f must not release, upgrade or downgrade g. Do does not count that as a loss, and does not
+// release the grant that replaces g.
+func (g *Grant) Do(ctx context.Context, f func(ctx context.Context, token Token) error) (err error) {
+	work, err := g.state.ContextUnder(ctx)
+	if err != nil {
+		return g.wrapError("use", err)
+	}
+	result := errNoReturn
+	defer func() { err = g.conclude(ctx, result) }()
+	result = f(work, g.Token)
+	return result
+}
+
+// conclude releases the grant after work that had the given result, and returns the result of Do.
+func (g *Grant) conclude(ctx context.Context, result error) error {
+	// Without a limit, an outage would block the caller, or its panic, indefinitely.
+	ctx, cancel := context.WithTimeout(ctx, g.state.TTL())
+	defer cancel()
+	err := g.wrapError("release", g.state.Finish(ctx, endOf(job.EndOf(result))))
+	switch {
+	case err == nil:
+		return result
+	case result == nil:
+		return err
+	}
+	return fmt.Errorf("%w; the function returned: %w", err, result)
+}

@@ -1,0 +1,218 @@
+package lockapi_test
+
+import (
+	"context"
+	"errors"
+	"runtime"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/assert"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/sessiontest"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/job"
+)
+
+var errWork = errors.New("the work failed")
+
+// forceRelease releases a lock as an operator would.
+func (w *world) forceRelease(name string) {
+	w.T.Helper()
+	operator, _ := w.Agent()
+	r, err := operator.Force(w.Ctx, name, 0, 0, 0)
+	require.NoError(w.T, err)
+	require.True(w.T, r.Status == api.StatusOK, "force release: "+r.Status.String())
+}
+
+// uncalled returns a function that Do must not call.
+func uncalled(t *testing.T) func(context.Context, lockapi.Token) error {
+	return func(context.Context, lockapi.Token) error {
+		t.Error("the function ran without the lock")
+		return nil
+	}
+}
+
+func TestDoHoldsWhatEachHandleNames(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, _ := w.Client(lockapi.Options{})
+		holds := func(mode lockapi.Mode) func(context.Context, lockapi.Token) error {
+			return func(ctx context.Context, token lockapi.Token) error {
+				holders, err := c.Mutex("a").Holders(ctx)
+				require.NoError(t, err)
+				require.True(t, len(holders) == 1 && holders[0].Token == token, "the token is not the holder's")
+				require.True(t, holders[0].Mode == mode, "the lock is not held as "+string(mode))
+				return nil
+			}
+		}
+		require.NoError(t, c.Mutex("a").Do(w.Ctx, holds(lockapi.ModeExclusive)))
+		require.NoError(t, c.RWMutex("a").Do(w.Ctx, holds(lockapi.ModeExclusive)))
+		require.NoError(t, c.RWMutex("a").RDo(w.Ctx, holds(lockapi.ModeShared)))
+		require.NoError(t, c.Semaphore("a", 3).Do(w.Ctx, 2, holds(lockapi.ModePermits)))
+		both := c.All(lockapi.Exclusive("b"), lockapi.Shared("a"))
+		require.NoError(t, both.Do(w.Ctx, func(ctx context.Context, held []lockapi.HeldLock) error {
+			return holds(lockapi.ModeShared)(ctx, held[1].Token)
+		}))
+		w.WantIdle("a")
+
+		assert.ErrorIs(t, c.Mutex("").Do(w.Ctx, uncalled(t)), lockapi.ErrInvalid)
+		assert.ErrorIs(t, c.Semaphore("a", 3).Do(w.Ctx, 4, uncalled(t)), lockapi.ErrInvalid)
+		assert.ErrorIs(t, c.All().Do(w.Ctx, nil), lockapi.ErrInvalid)
+	})
+}
+
+func TestDoReleasesAndReportsTheRunHoweverItEnds(t *testing.T) {
+	for name, c := range map[string]struct {
+		work     func(cancel func()) error
+		want     error
+		recorded job.Result
+	}{
+		"success":       {func(func()) error { return nil }, nil, job.OK},
+		"error":         {func(func()) error { return errWork }, errWork, job.Failed},
+		"panic":         {func(func()) error { panic(errWork) }, errWork, job.Failed},
+		"Goexit":        {goexit, nil, job.Failed},
+		"ended context": {cancelAndSucceed, nil, job.OK},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				client, _ := w.Client(lockapi.Options{})
+				ctx, cancel := context.WithCancel(w.Ctx)
+				defer cancel()
+				var got any
+				var work context.Context
+				go func() {
+					defer func() {
+						if p := recover(); p != nil {
+							got = p
+						}
+					}()
+					got = client.Mutex("a").WithJob(job.Spec{}).Do(ctx, func(ctx context.Context, _ lockapi.Token) error {
+						work = ctx
+						return c.work(cancel)
+					})
+				}()
+				w.WantIdle("a")
+				require.True(t, got == any(c.want), "the result was changed")
+				require.True(t, work.Err() != nil, "the context outlives the grant")
+				recorded, err := client.Job(w.Ctx, "a")
+				require.NoError(t, err)
+				require.True(t, recorded.Runs[0].Result == c.recorded, "recorded as "+recorded.Runs[0].Result.String())
+			})
+		})
+	}
+}
+
+func goexit(func()) error {
+	runtime.Goexit()
+	return nil
+}
+
+func cancelAndSucceed(cancel func()) error {
+	cancel()
+	return nil
+}
+
+func TestDoReportsALoss(t *testing.T) {
+	for _, cache := range []time.Duration{0, time.Minute} {
+		for _, result := range []error{nil, errWork} {
+			inWorld(t, func(t *testing.T, w *world) {
+				c, line := w.Client(lockapi.Options{})
+				m := c.Mutex("a").WithCache(cache)
+				require.NoError(t, m.Do(w.Ctx, func(context.Context, lockapi.Token) error { return nil }))
+				err := m.Do(w.Ctx, func(ctx context.Context, _ lockapi.Token) error {
+					line.Cut()
+					<-ctx.Done()
+					assert.ErrorIs(t, context.Cause(ctx), lockapi.ErrLost, "the context's cause")
+					return result
+				})
+				assert.ErrorIs(t, err, lockapi.ErrLost)
+				require.True(t, errors.Is(err, errWork) == (result != nil), "the function's error is not inspectable")
+			})
+		}
+	}
+}
+
+// Only the response to the release, or its absence, can show that an operator ended the grant.
+func TestDoReportsALossThatTheClientMissed(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, line := w.Client(lockapi.Options{})
+		err := c.Mutex("a").Do(w.Ctx, func(context.Context, lockapi.Token) error {
+			line.Behave(nil, func(api.Outcome) bool { return false })
+			w.forceRelease("a")
+			return nil
+		})
+		assert.ErrorIs(t, err, lockapi.ErrLost)
+
+		err = c.Mutex("a").Do(context.Background(), func(context.Context, lockapi.Token) error {
+			line.Behave(hangReleases, func(api.Outcome) bool { return false })
+			w.forceRelease("a")
+			return nil
+		})
+		assert.ErrorIs(t, err, lockapi.ErrUnknown)
+	})
+}
+
+func hangReleases(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+	if c.Op == api.OpRelease {
+		return sessiontest.Hang(ctx)
+	}
+	return pass()
+}
+
+func TestDoReportsAClosedClient(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, _ := w.Client(lockapi.Options{})
+		err := c.Mutex("a").Do(w.Ctx, func(ctx context.Context, _ lockapi.Token) error {
+			require.NoError(t, c.Close(w.Ctx))
+			assert.ErrorIs(t, context.Cause(ctx), lockapi.ErrClosed)
+			return nil
+		})
+		assert.ErrorIs(t, err, lockapi.ErrClosed)
+	})
+}
+
+func TestDoDerivesANestedContext(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, _ := w.Client(lockapi.Options{})
+		type key struct{}
+		caller, cancel := context.WithCancelCause(context.WithValue(w.Ctx, key{}, "value"))
+		defer cancel(nil)
+		require.NoError(t, c.Mutex("outer").Do(caller, func(ctx context.Context, _ lockapi.Token) error {
+			return c.Mutex("inner").Do(ctx, func(ctx context.Context, _ lockapi.Token) error {
+				require.True(t, ctx.Value(key{}) == "value", "the caller's values are missing")
+				assert.ErrorIs(t, c.Mutex("outer").Do(ctx, uncalled(t)), lockapi.ErrDeadlock)
+				assert.ErrorIs(t, c.Mutex("inner").Do(ctx, uncalled(t)), lockapi.ErrDeadlock)
+				cancel(errWork)
+				assert.ErrorIs(t, context.Cause(ctx), errWork)
+				return nil
+			})
+		}))
+	})
+}
+
+func TestDoRejectsAnEndedGrant(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, _ := w.Client(lockapi.Options{})
+		released := w.Acquire(c.Mutex("a"))
+		w.Release(released)
+		assert.ErrorIs(t, released.Do(w.Ctx, uncalled(t)), lockapi.ErrNotHeld)
+
+		cached := c.Mutex("cached").WithCache(time.Minute)
+		earlier := w.Acquire(cached)
+		w.Release(earlier)
+		current := w.Acquire(cached)
+		assert.ErrorIs(t, earlier.Do(w.Ctx, uncalled(t)), lockapi.ErrNotHeld)
+		require.True(t, current.Valid(), "an earlier hold ended the current one")
+
+		forced := w.Acquire(c.Mutex("a"))
+		w.forceRelease("a")
+		synctest.Wait()
+		assert.ErrorIs(t, forced.Do(w.Ctx, uncalled(t)), lockapi.ErrLost)
+
+		expired := w.Acquire(c.Mutex("a"))
+		w.Stall(ttl) // no timer has fired
+		assert.ErrorIs(t, expired.Do(w.Ctx, uncalled(t)), lockapi.ErrLost)
+	})
+}
