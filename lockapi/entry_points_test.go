@@ -58,6 +58,7 @@ var optionEffects = map[string]struct {
 	"WithHoldKey":    {"key", func(c *api.Command) bool { return c.HoldKey != "" }},
 	"WithJob":        {job.Spec{Name: "j"}, func(c *api.Command) bool { return c.Job != nil && c.Job.Name == "j" }},
 	"WithCache":      {time.Minute, func(c *api.Command) bool { return c.Cache > 0 }},
+	"WithReport":     {func(context.Context, lockapi.Report) {}, func(*api.Command) bool { return true }}, // sends nothing
 }
 
 func TestEveryOptionReachesEveryAcquire(t *testing.T) {

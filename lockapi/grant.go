@@ -132,6 +132,7 @@ func (g *Grant) Count() int { return g.state.Count() }
 // ended, and ErrConflict if the owner holds one of the locks more than once.
 func (g *Grant) Downgrade(ctx context.Context) (*Grant, error) {
 	next, err := g.state.Downgrade(ctx)
+	next.ReportLoss(ctx)
 	return publicGrant(next), g.wrapError("downgrade", err)
 }
 
@@ -144,6 +145,7 @@ func (g *Grant) Downgrade(ctx context.Context) (*Grant, error) {
 // those of Downgrade.
 func (g *Grant) Upgrade(ctx context.Context) (*Grant, error) {
 	next, err := g.state.Upgrade(ctx, true)
+	next.ReportLoss(ctx)
 	return publicGrant(next), g.wrapError("upgrade", err)
 }
 
@@ -151,6 +153,7 @@ func (g *Grant) Upgrade(ctx context.Context) (*Grant, error) {
 // ErrNotAcquired.
 func (g *Grant) TryUpgrade(ctx context.Context) (*Grant, error) {
 	next, err := g.state.Upgrade(ctx, false)
+	next.ReportLoss(ctx)
 	return publicGrant(next), g.wrapError("upgrade", err)
 }
 

@@ -41,6 +41,9 @@ func (c *Client) Resume(ctx context.Context) (*Resumed, error) {
 	if err != nil {
 		return nil, c.wrapError("resume", "", err)
 	}
+	for _, g := range found.Grants {
+		g.ReportLoss(ctx)
+	}
 	resumed := &Resumed{Grants: publicGrants(found.Grants)}
 	for _, w := range found.Waits {
 		resumed.Waits = append(resumed.Waits, &Waiting{request{c.engine, w.Request()}, w})
@@ -72,6 +75,7 @@ func (w *Waiting) MinHold() time.Duration { return w.q.MinHold }
 // session ends, they end with it, and the error is ErrSessionGone: acquire as usual.
 func (w *Waiting) Acquire(ctx context.Context) (*Grant, error) {
 	g, err := w.queued.Acquire(ctx)
+	g.ReportLoss(ctx)
 	return publicGrant(g), w.q.wrapError(err)
 }
 

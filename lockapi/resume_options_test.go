@@ -124,6 +124,10 @@ var resumedOptions = map[string]resumedOption{
 			r.try(r.other.Mutex("x").WithJob(everyDay), lockapi.ErrNotDue)
 		},
 	},
+	"WithReport": { // the function ends with its process: see TestTheLossOfAResumedGrantIsReported
+		func(_ *restart, m *lockapi.Mutex) *lockapi.Mutex { return m },
+		func(r *restart, g *lockapi.Grant) { require.NoError(r.T, g.Release(r.Context())) },
+	},
 	"WithCache": {with: func(_ *restart, m *lockapi.Mutex) *lockapi.Mutex { return m.WithCache(time.Minute) }},
 }
 

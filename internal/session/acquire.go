@@ -30,6 +30,7 @@ type pendingAcquire struct {
 	settled bool // has its final result
 
 	awaitsResponse bool // is salted, and its first response is outstanding
+	endedByEvent   bool // so it was queued, even if the event overtook the response that says so
 
 	recalled  bool // a recall has overtaken its grant
 	abandoned bool
@@ -89,7 +90,7 @@ func waitLimit(ctx context.Context, wait bool) api.Duration {
 
 // acquire runs one attempt in this session. After ErrSessionGone, retry in the next. It returns
 // neither a grant nor an error if a cached grant was recalled and ended before it arrived.
-func (s *Session) acquire(ctx context.Context, q *Request, wait bool) (*Grant, error) {
+func (s *Session) acquire(ctx context.Context, q *Request, wait bool, queued *bool) (*Grant, error) {
 	if q.MaxHold != 0 {
 		if err := checkMaxHold(q.MaxHold, s.ttl); err != nil {
 			return nil, err
@@ -109,6 +110,11 @@ func (s *Session) acquire(ctx context.Context, q *Request, wait bool) (*Grant, e
 		a.cmd.Cache, a.keepFor = s.blockFor(q.Spec.Name), q.Cache
 	}
 	g, err := s.send(ctx, a)
+	if queued != nil {
+		s.mu.Lock()
+		*queued = *queued || a.queued || a.endedByEvent
+		s.unlock()
+	}
 	if err == nil && g.cached != nil {
 		g, err = s.secure(ctx, g)
 	} else if err != nil && a.cmd.Cache > 0 && errors.Is(err, backend.ErrLost) {

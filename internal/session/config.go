@@ -25,6 +25,7 @@ type Config struct {
 	WaitInDeadlocks bool
 	OnWarning       func(Warning)
 	WarnBefore      time.Duration
+	OnReport        Hook
 	Logger          *slog.Logger
 
 	// OutageLogger, if set, gets the diagnoses of a backend.Diagnoser, and enables Client.Explain.

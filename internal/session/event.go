@@ -152,6 +152,7 @@ func (s *Session) recordEvent(e api.EventID) (fresh, gap bool) {
 // of a kind that this version does not know.
 func (s *Session) handleGranted(o *api.Outcome) {
 	if a := s.acquires[o.Key.Seq]; a != nil {
+		a.endedByEvent = true
 		s.settle(a, o.Result)
 		return
 	}

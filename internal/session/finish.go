@@ -31,7 +31,11 @@ func (s *Session) finish(g *Grant, cause error) {
 	if g.over != nil {
 		close(g.over)
 	}
-	if g.cancel != nil || g.confirmed && errors.Is(cause, backend.ErrLost) {
+	lost := g.confirmed && errors.Is(cause, backend.ErrLost)
+	if lost {
+		g.lost(cause)
+	}
+	if g.cancel != nil || lost {
 		s.ended = append(s.ended, ending{g, g.cancel})
 	}
 }

@@ -21,10 +21,10 @@ type Grant struct {
 	spec    api.LockSpec   // the first lock
 	rest    []api.HeldView // the other locks
 	owner   string
-	within  chain // the grants in which it is nested
-	count   uint32
+	within  chain        // the grants in which it is nested
 	run     *jobRun      // nil unless it is for a job
 	cached  *cachedGrant // nil unless it was granted as cached
+	count   uint32       // next to the booleans, which keeps the allocation in its size class
 
 	// Guarded by Session.mu.
 	confirmed bool          // handed to the application
@@ -39,6 +39,7 @@ type Grant struct {
 	cause     error         // why it ended; context.Canceled after Release
 	ctx       context.Context
 	cancel    context.CancelCauseFunc // nil until Context is called
+	watch     *lossWatch              // nil without a hook
 	release   releaseState
 	upgrades  upgradeState
 }

@@ -96,6 +96,9 @@ func (g *Grant) released(r api.Result, over error) {
 	case r.Status != api.StatusOK:
 		g.release.err = fmt.Errorf("%w: %w", backend.ErrLost, backend.ErrorOf(r))
 	}
+	if g.release.err != nil && !s.closing { // Close ends a release that has no response yet
+		g.lost(g.release.err)
+	}
 	g.release.over = true
 	if g.release.done != nil {
 		close(g.release.done)

@@ -28,6 +28,8 @@ type Request struct {
 	// Observer is set for an acquire that runs in the background. When such an acquire is canceled,
 	// it waits until the withdrawal is confirmed, however long that takes.
 	Observer Observer
+	// OnReport, if set, is called after Config.OnReport.
+	OnReport Hook
 }
 
 // An Observer is notified each time that an acquire joins a queue: once per session.
@@ -35,6 +37,14 @@ type Observer interface{ Queued(*Waiting) }
 
 // Acquire acquires what q asks for, opening sessions as needed.
 func (c *Client) Acquire(ctx context.Context, q *Request, wait bool) (*Grant, error) {
+	if c.config.OnReport != nil || q.OnReport != nil {
+		return c.acquireAndReport(ctx, q, wait, c.config.OnReport.And(q.OnReport))
+	}
+	return c.acquire(ctx, q, wait, nil)
+}
+
+// acquire sets *queued, unless that is nil, if the request joins a queue.
+func (c *Client) acquire(ctx context.Context, q *Request, wait bool, queued *bool) (*Grant, error) {
 	if q.Cache > 0 {
 		if g := c.acquireLocally(ctx, q); g != nil {
 			return g, nil
@@ -50,7 +60,7 @@ func (c *Client) Acquire(ctx context.Context, q *Request, wait bool) (*Grant, er
 		s, err := c.Session(ctx)
 		if err == nil {
 			var g *Grant
-			if g, err = s.acquire(ctx, q, wait); g != nil {
+			if g, err = s.acquire(ctx, q, wait, queued); g != nil {
 				return g, nil
 			}
 		}

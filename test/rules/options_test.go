@@ -15,8 +15,9 @@ var reviewedOptions = map[string]string{
 	"cluster.Config": "ID DataDir Listen Advertise Join Moved AutoFinalize NoGossip BootstrapExpect BootstrapAlone " +
 		"AwaitBackup Guard ReplaceDeadAfter ClusterKey Credentials Port Logger Policy NextStart HeartbeatTimeout " +
 		"SnapshotBytes SnapshotInterval TrailingLogs Journal",
+	"lockapi.Options": "TTL Label Require SessionFile WaitInDeadlocks OnWarning WarnBefore " +
+		"OnReport Logger",
 	"cluster/server.Config":                  "Node Insecure Protocols GRPC HTTP PolicyFile AuditFile AuditWriter",
-	"lockapi.Options":                        "TTL Label Require SessionFile WaitInDeadlocks OnWarning WarnBefore Logger",
 	"internal/serving/mirror.Options":        "URL Publish Guard Hold Follow Logger",
 	"lockapi/remote.Options":                 "Spread Cluster TokenFile Logger TLS Credentials Dial",
 	"transport.Options":                      "Logger Credentials",
