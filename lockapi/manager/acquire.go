@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/session"
@@ -162,33 +161,24 @@ func addOnce(names []string, name string) []string {
 
 // take acquires the locks of one service and adds their grant to h.
 func (m *Manager) take(ctx context.Context, h *Hold, s *step, wait bool) error {
-	began := time.Now()
-	m.count(s.locks, func(c *LockStats) { c.Waiting++ })
-	err := m.checkOthers(ctx, h, s.service)
-	var granted *lockapi.Grant
-	if err == nil {
-		granted, err = m.request(ctx, h, s, wait)
+	record := func(ctx context.Context, r lockapi.Report) {
+		m.count(s.locks, func(c *LockStats) { c.record(r, ctx.Err()) })
 	}
-	if err != nil {
-		late := timedOut(err, ctx.Err())
-		m.count(s.locks, func(c *LockStats) { c.failed(late) })
+	m.count(s.locks, func(c *LockStats) { c.Waiting++ })
+	if err := m.checkOthers(ctx, h, s.service); err != nil {
+		record(ctx, lockapi.Report{Outcome: lockapi.OutcomeFailed, Err: err})
 		return err
 	}
-	h.grants = append(h.grants, m.watch(granted, s.locks, began))
-	return nil
-}
-
-// request sends the acquire. It first tries without waiting, to detect contention. That attempt
-// does not overtake waiters.
-func (m *Manager) request(ctx context.Context, h *Hold, s *step, wait bool) (*lockapi.Grant, error) {
-	all := s.service.Client.All(s.wants...).WithOwner(h.owner)
-	ctx = session.Reclaiming(ctx, ownerPrefix)
-	g, err := all.TryAcquire(ctx)
-	if !wait || !errors.Is(err, lockapi.ErrNotAcquired) {
-		return g, err
+	all := s.service.Client.All(s.wants...).WithOwner(h.owner).WithReport(record)
+	acquire := all.TryAcquire
+	if wait {
+		acquire = all.Acquire
 	}
-	m.count(s.locks, func(c *LockStats) { c.Contentions++ })
-	return all.Acquire(ctx)
+	granted, err := acquire(session.Reclaiming(ctx, ownerPrefix))
+	if err == nil {
+		h.grants = append(h.grants, m.watch(granted, s.locks))
+	}
+	return err
 }
 
 // checkOthers inspects, on the next service, the locks that h holds on other services. If it shows

@@ -43,6 +43,6 @@
 // # Statistics
 //
 // Manager.Stats counts each lock's activity on its service. If AcquireAll fails on its second
-// service, the first service's locks count as acquired and released. Package manager/prometheus
-// exports the statistics.
+// service, the first service's locks count as acquired and released. An acquire is counted when it
+// ends, from its lockapi.Report. Package manager/prometheus exports the statistics.
 package manager

@@ -1,7 +1,6 @@
 package manager
 
 import (
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -77,11 +76,6 @@ func (e *AcquireError) Unwrap() []error {
 		return []error{e.Err, lockapi.ErrUnknown}
 	}
 	return []error{e.Err}
-}
-
-// timedOut reports whether an acquire failed because the lock was busy or ctx was done.
-func timedOut(err, ended error) bool {
-	return errors.Is(err, lockapi.ErrNotAcquired) || ended != nil && errors.Is(err, ended)
 }
 
 func quoted(names []string) string {

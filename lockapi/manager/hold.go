@@ -117,17 +117,14 @@ type grant struct {
 	unwatch func() bool // stops waiting for the end
 }
 
-// watch counts the locks as acquired and records when the grant ends, even if it is never released
-// or checked. It needs no goroutine.
-func (m *Manager) watch(of *lockapi.Grant, locks []*lock, began time.Time) *grant {
+// watch records when the grant ends, even if it is never released or checked. It needs no
+// goroutine.
+func (m *Manager) watch(of *lockapi.Grant, locks []*lock) *grant {
 	g := &grant{Grant: of, manager: m, locks: locks, since: time.Now()}
 	ctx := of.Context()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.grants[g] = struct{}{}
-	for _, l := range locks {
-		l.counts.acquired(g.since.Sub(began))
-	}
 	g.unwatch = context.AfterFunc(ctx, func() { g.ended(time.Now(), context.Cause(ctx)) })
 	return g
 }

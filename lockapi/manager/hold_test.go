@@ -38,7 +38,7 @@ func TestTotalOfOneLockHasEveryCounter(t *testing.T) {
 		synctest.Wait()
 
 		want := manager.LockStats{
-			Held: 1, Waiting: 1, Acquisitions: 3, Contentions: 2, Timeouts: 2, Failures: 1, Releases: 2,
+			Held: 1, Waiting: 1, Acquisitions: 3, Contentions: 1, Timeouts: 2, Failures: 1, Releases: 2,
 		}
 		for _, waited := range []time.Duration{0, 2 * time.Second, 0} {
 			want.WaitTime.Observe(waited)

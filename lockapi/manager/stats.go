@@ -1,8 +1,11 @@
 package manager
 
 import (
+	"errors"
 	"math/bits"
 	"time"
+
+	"github.com/lockd-io/lockd/lockapi"
 )
 
 // Stats are a manager's statistics since its creation.
@@ -51,19 +54,23 @@ func (m *Manager) count(locks []*lock, change func(*LockStats)) {
 	}
 }
 
-func (c *LockStats) acquired(after time.Duration) {
-	c.Waiting--
-	c.Held++
-	c.Acquisitions++
-	c.WaitTime.observe(after)
-}
-
-func (c *LockStats) failed(late bool) {
-	c.Waiting--
-	if late {
+// record counts an acquire whose context has the error ended.
+func (c *LockStats) record(r lockapi.Report, ended error) {
+	switch {
+	case r.Outcome == lockapi.OutcomeLost:
+		return // counted with the releases, so that each grant ends exactly once
+	case r.Outcome == lockapi.OutcomeAcquired:
+		c.Held++
+		c.Acquisitions++
+		c.WaitTime.observe(r.Wait)
+	case r.Outcome == lockapi.OutcomeNotAcquired, errors.Is(r.Err, ended):
 		c.Timeouts++
-	} else {
+	default:
 		c.Failures++
+	}
+	c.Waiting--
+	if r.Queued {
+		c.Contentions++
 	}
 }
 

@@ -30,7 +30,7 @@ func TestStats(t *testing.T) {
 		next <- h
 	}()
 	require.Eventually(t, "it waits", func() bool { return len(machine.show("a").Waiters) == 1 })
-	if a := m.Stats().Locks["a"]; a.Held != 1 || a.Waiting != 1 || a.Contentions != 1 || a.Timeouts != 1 {
+	if a := m.Stats().Locks["a"]; a.Held != 1 || a.Waiting != 1 || a.Timeouts != 1 {
 		t.Errorf("%+v", a)
 	}
 	release(t, first)
