@@ -112,6 +112,7 @@ var layers = []layer{
 	{31, "cluster/internal/disk/raftlog", []string{"github.com/hashicorp/raft", "golang.org/x/sys/unix"}},
 	{40, "lockapi/local", []string{"golang.org/x/sys/unix"}},
 	{40, "lockapi/mem", nil},
+	{41, "lockapi/locktest", nil},
 	{40, "internal/serving/mirror", []string{"github.com/redis/go-redis/v9"}},
 	{40, "lockapi/redis", []string{"github.com/redis/go-redis/v9"}},
 	{40, "lockapi/etcd", []string{"go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap",
