@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -239,7 +240,9 @@ func TestMemberThatIsNeededStays(t *testing.T) {
 			q := peers.Request{Change: api.Nonce{Hi: 1}, Step: &planner.Step{Action: action, ID: m.ID}}
 			var refusal peers.Refusal
 			w.until("the change lock", func() bool {
-				refusal = leader.members.ExecuteStep(t.Context(), q)
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second) // it waits for the disk
+				defer cancel()
+				refusal = leader.members.ExecuteStep(ctx, q)
 				return refusal.Code != peers.RefusedUnavailable
 			})
 			if refusal.Code != peers.RefusedUnreachable || !strings.Contains(refusal.Reason, "1 of 2 voters") {

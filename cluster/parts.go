@@ -112,7 +112,7 @@ func (n *Node) createParts(writeTimeout time.Duration) {
 	n.leadership = leader.NewLeadership(n.ctx, n.cfg.ID, n.address, n.raftLeader)
 	n.server = forward.NewServer(forward.ServerOptions{
 		Self: n.cfg.ID, Now: n.now, HeartbeatTimeout: n.cfg.HeartbeatTimeout, IsMember: table.IsServer, Propose: n.proposeFor,
-		Level: n.machine.Level, Time: n.leadingTime, Read: n.readIndex,
+		Level: n.machine.Level, Time: n.leadingTime, Read: n.readIndex, OwnApplied: n.machine.AppliedIndex,
 	})
 	n.leadership.NewProposer, n.leadership.OnEnd = n.newProposer, n.leadershipLost
 	n.link = forward.NewLink(forward.Options{

@@ -23,7 +23,6 @@ func badMembers(t *testing.T, c *cluster, key string) []refusal {
 		{"promoting an unknown id", members("promote", "n9"), "exit 1", `no member is named "n9"`},
 		{"replacing an unknown id", members("replace", "n9", "n4", others[2]), "exit 1", `no member is named "n9"`},
 		{"transferring leadership to an unknown id", members("transfer", "--to", "n9"), "exit 1", `no member is named "n9"`},
-		{"promoting a voter", members("promote", "n1"), "exit 1", "is already a voter"},
 		{"adding a member", members("add", "n1", others[2]), "exit 1", "is already a member"},
 		{"adding a member's address", members("add", "n4", follower.Address), "exit 1", "cannot share an address"},
 		{"replacing a node by itself while it lives", members("replace", "n1", "n1", c.nodes[0].Address), "exit 1",

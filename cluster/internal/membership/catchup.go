@@ -2,62 +2,44 @@ package membership
 
 import (
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
+// The leader has two measures of a member's progress, and reading either changes nothing. CaughtUp
+// is steady, and suits decisions about roles. But it stays true for about a heartbeat timeout after
+// a member's disk has hung. So a step that is about to depend on a voter also waits until that
+// voter has stored the entries that were applied when the step began.
+
+// storePause is how often a step or a transfer checks whether voters have stored those entries,
+// which normally takes one fsync.
+const storePause = 2 * time.Millisecond
+
+// CaughtUp reports whether a member is in contact with this leader and at most about one heartbeat
+// timeout behind it. The leader itself is caught up. The result is meaningful only on the leader,
+// and can be false during the first moments of its term.
+func (m *Manager) CaughtUp(id string) bool { return id == m.ID || m.Server.CaughtUp(id) }
+
 // catchUpStatus returns a zero Refusal if the member is caught up, and its progress otherwise.
 func (m *Manager) catchUpStatus(id string) peers.Refusal {
-	applied, alive := m.Server.Applied()[id]
-	switch {
-	case !alive:
-		return peers.Refusal{Code: peers.RefusedUnavailable, Reason: fmt.Sprintf("waiting for node %s", id)}
-	case !m.isCaughtUp(id):
-		return peers.Refusal{
-			Code: peers.RefusedUnavailable, Reason: fmt.Sprintf("node %s has %d of %d entries", id, applied, m.Applied()),
-		}
+	if m.CaughtUp(id) {
+		return peers.Refusal{}
 	}
-	return peers.Refusal{}
+	reason := fmt.Sprintf("waiting for node %s", id)
+	if applied, alive := m.Server.Applied()[id]; alive {
+		reason = fmt.Sprintf("node %s has %d of %d entries", id, applied, m.Applied())
+	}
+	return peers.Refusal{Code: peers.RefusedUnavailable, Reason: reason}
 }
 
-// isCaughtUp reports whether a member is in contact with this leader and has caught up with its
-// log.
-func (m *Manager) isCaughtUp(id string) bool {
-	applied, alive := m.Server.Applied()[id]
-	return alive && m.rounds.caughtUp(id, applied, m.Applied(), m.Now(), m.HeartbeatTimeout+stepInterval)
-}
-
-// catchUpRounds decides when a member has caught up, so that commits will not wait for it once it
-// votes. A round ends when the member has applied every entry that existed at its start; the member
-// is caught up after a short round (Ongaro's thesis, 4.2.1).
-type catchUpRounds struct {
-	mu    sync.Mutex              // guards began
-	began map[string]catchUpRound // the current round, by member ID
-}
-
-type catchUpRound struct {
-	target api.Index // the last entry at the start of the round
-	at     time.Duration
-}
-
-// caughtUp reports whether a member that has applied the log up to applied is caught up with last.
-func (r *catchUpRounds) caughtUp(id string, applied, last api.Index, now, short time.Duration) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	current, runs := r.began[id]
-	over := runs && applied >= current.target
-	if applied >= last || over && now-current.at <= short {
-		delete(r.began, id)
+// hasStored reports whether a live member has the log up to index on its disk.
+func (m *Manager) hasStored(who member.Ref, index api.Index) bool {
+	if who.ID == m.ID {
 		return true
 	}
-	if over || !runs {
-		if r.began == nil {
-			r.began = make(map[string]catchUpRound)
-		}
-		r.began[id] = catchUpRound{last, now}
-	}
-	return false
+	applied, alive := m.Server.Applied()[who.ID]
+	return alive && (applied >= index || m.Transport.Stored(who.Server()) >= uint64(index))
 }

@@ -21,8 +21,18 @@ import (
 // the change resumes it. The exception is a replacement that has already removed the old node,
 // which is completed by adding the new one.
 
-// stepInterval is the delay before retrying a step that has to wait.
-const stepInterval = 250 * time.Millisecond
+const (
+	// stepInterval is the longest delay before retrying a step that has to wait.
+	stepInterval = 250 * time.Millisecond
+	// retryDivisor makes a retry's delay a fraction of the time waited so far. Most waits are for
+	// one fsync or one election, and a long one needs no haste.
+	retryDivisor = 4
+)
+
+// retryPause returns the delay before the next attempt of something that began waited ago.
+func retryPause(waited time.Duration) time.Duration {
+	return min(max(waited/retryDivisor, storePause), stepInterval)
+}
 
 // Change implements admin.Operator.ChangeMembers. It works on any node, leader or not.
 func (m *Manager) Change(ctx context.Context, c admin.MemberChange, progress func(string)) error {
@@ -103,7 +113,7 @@ func (m *Manager) RequestStep(ctx context.Context, q peers.Request, first bool, 
 		outcome = backend.ErrUnknown
 	}
 	leaves := q.Step.Action == planner.Remove && q.Step.ID == m.ID // a retry might get no response
-	for start := m.Now(); ; {
+	for start, waited := m.Now(), time.Duration(0); ; waited += retryPause(waited) {
 		refusal := m.AskLeader(ctx, q)
 		if refusal.Code == peers.RefusedUnknown {
 			outcome = backend.ErrUnknown
@@ -115,8 +125,8 @@ func (m *Manager) RequestStep(ctx context.Context, q peers.Request, first bool, 
 			refusal.Code == peers.RefusedUnreachable && first && m.Now()-start > livenessTimeouts*m.HeartbeatTimeout:
 			return fmt.Errorf("%w: %s", backend.ErrRefused, refusal.Reason)
 		case ctx.Err() != nil:
-		case refusal.Code == peers.RefusedUnreachable && m.Now()-start < m.HeartbeatTimeout:
-			reason = refusal.Reason // not reported: the first check only starts a catch-up round
+		case waited < stepInterval, refusal.Code == peers.RefusedUnreachable && m.Now()-start < m.HeartbeatTimeout:
+			reason = refusal.Reason // not reported: short waits are normal, and a new leader lacks contacts
 		default:
 			reason = refusal.Reason
 			if reason != reported {
@@ -124,7 +134,7 @@ func (m *Manager) RequestStep(ctx context.Context, q peers.Request, first bool, 
 				progress("  " + reason)
 			}
 		}
-		wait.For(ctx, m.ctx.Done(), stepInterval)
+		wait.For(ctx, m.ctx.Done(), retryPause(waited))
 		if ctx.Err() != nil {
 			return fmt.Errorf("%w: %w: %s", outcome, context.Cause(ctx), reason)
 		}
@@ -145,7 +155,8 @@ func (m *Manager) AskLeader(ctx context.Context, q peers.Request) peers.Refusal 
 		return m.ExecuteStep(ctx, q)
 	}
 	r, err := m.Peers.Ask(ctx, current.Address, q)
-	if err != nil { // even if ctx has ended: the outcome is unknown
+	// Even if ctx has ended, the outcome is unknown. A new node might have a dead leader's address.
+	if err != nil || r.From.ID != current.ID {
 		return peers.Refusal{Code: peers.RefusedUnknown, Reason: fmt.Sprintf("waiting for leader %s to respond", current.ID)}
 	}
 	return r.Refusal

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
+	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -84,10 +85,14 @@ func TestUnsuitableNodeIsNotAdded(t *testing.T) {
 	}
 }
 
-// A node that was caught up once must complete another round before it counts again.
-func TestFinishedRoundIsNotReused(t *testing.T) {
-	var r catchUpRounds
-	r.caughtUp("a", 0, 10, 0, time.Second)
-	require.True(t, r.caughtUp("a", 10, 20, 0, time.Second), "a short round does not count")
-	require.True(t, !r.caughtUp("a", 10, 30, 0, time.Second), "a round counts twice")
+// A new node at a dead leader's address does not speak for that leader.
+func TestStepReachesAnotherNode(t *testing.T) {
+	m := newTestManager(t, "A C")
+	d := m.startPeer(t, "d", true)
+	m.Leadership = leader.NewLeadership(t.Context(), "c", m.Address, func() (id, address string) { return "a", d.Address })
+	m.Leadership.Publish()
+	m.script(func(string, peers.Request) peers.Reply { return peers.Reply{Refusal: refusedStep("is in no cluster")} })
+	if got := m.AskLeader(t.Context(), peers.Request{}); got.Code != peers.RefusedUnknown {
+		t.Errorf("got %+v", got)
+	}
 }

@@ -52,8 +52,7 @@ type Manager struct {
 	Options
 	Lock ChangeLock // used while this node leads
 
-	ctx          context.Context // the node's
-	rounds       catchUpRounds
+	ctx          context.Context            // the node's
 	leaderExited chan struct{}              // capacity 1; see StreamLost
 	campaignEnd  atomic.Int64               // a value of Now; see ConfirmLeaderExit
 	lastPoll     atomic.Pointer[memberPoll] // see quorumLoss

@@ -18,31 +18,6 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
-// A member gets the entries in rounds. It is caught up after a short one, or when it lacks nothing.
-func TestCaughtUp(t *testing.T) {
-	const short = time.Second
-	var r catchUpRounds
-	for i, look := range []struct {
-		applied, last api.Index
-		at            time.Duration
-		want          bool
-	}{
-		{0, 5000, 0, false},
-		{4999, 6000, time.Second, false}, // 1,001 are missing, and one of the first round
-		{5000, 7000, 5 * time.Second, false},
-		{6999, 7100, 5*time.Second + short, false},
-		{7000, 7200, 6*time.Second + 1, false}, // that round was too long
-		{7200, 7300, 6*time.Second + short, true},
-		{7300, 7300, time.Hour, true},
-		{7300, 7400, time.Hour, false},
-		{7400, 7500, time.Hour + short, true},
-	} {
-		if got := r.caughtUp("a", look.applied, look.last, look.at, short); got != look.want {
-			t.Errorf("look %d: %t", i, got)
-		}
-	}
-}
-
 // A step excludes other changes however long it takes. So does a half-done change, for a while
 // between steps.
 func TestChangeLock(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -68,11 +70,7 @@ func (m *Manager) checkStep(ctx context.Context, s planner.Step) peers.Refusal {
 		}
 		return peers.Refusal{Code: peers.RefusedNotLeader, Reason: "has transferred leadership again"}
 	}
-	now := m.Nodes()
-	if s.Address == "" { // only these steps need it, and checking starts a catch-up round
-		now = m.writableNodes()
-	}
-	err := s.Check(now)
+	err := m.checkWritable(ctx, s)
 	if err == nil {
 		return peers.Refusal{}
 	}
@@ -84,16 +82,29 @@ func (m *Manager) checkStep(ctx context.Context, s planner.Step) peers.Refusal {
 	return refusal
 }
 
-// writableNodes is Nodes, but a voter counts as alive only if it is storing entries. A voter with a
-// full disk still responds, yet a quorum that depends on it cannot commit anything, not even
-// another configuration change.
-func (m *Manager) writableNodes() planner.Nodes {
-	all := m.Nodes()
-	for i := range all {
-		node := &all[i]
-		node.Alive = node.Alive && (!node.Voter || node.ID == m.ID || m.isCaughtUp(node.ID))
+// checkWritable checks a step, but counts a voter as alive only if it is storing entries. A voter
+// with a full disk still responds, yet a quorum that depends on it cannot commit anything, not even
+// another configuration change. It waits up to a heartbeat timeout for voters that are caught up.
+func (m *Manager) checkWritable(ctx context.Context, s planner.Step) error {
+	ctx, cancel := context.WithTimeout(ctx, m.HeartbeatTimeout)
+	defer cancel()
+	for last := m.Applied(); ; {
+		stored := m.Nodes()
+		if s.Address != "" || s.Action == planner.CatchUp { // these steps need only contact
+			return s.Check(stored)
+		}
+		expected := slices.Clone(stored)
+		for i, node := range stored {
+			if node.Alive && node.Voter && !m.hasStored(node.Ref, last) {
+				stored[i].Alive = false
+				expected[i].Alive = m.CaughtUp(node.ID)
+			}
+		}
+		err := s.Check(stored)
+		if err == nil || s.Check(expected) != nil || !wait.For(ctx, nil, storePause) {
+			return err
+		}
 	}
-	return all
 }
 
 func refusedStep(format string, args ...any) peers.Refusal {

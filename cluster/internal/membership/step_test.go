@@ -62,7 +62,7 @@ func TestTransferTimesOut(t *testing.T) {
 	m.HeartbeatTimeout = time.Second
 	m.inBubble(t, time.Minute, func(ctx context.Context, m *Manager) {
 		start := m.Now()
-		if err := m.Transfer(ctx, ""); !errors.Is(err, ErrNoSuccessor) || m.Now()-start != 3020*time.Millisecond {
+		if err := m.Transfer(ctx, ""); !errors.Is(err, ErrNoSuccessor) || (m.Now()-start-1)/stepInterval != 12 {
 			t.Errorf("%v after %v", err, m.Now()-start)
 		}
 	})
@@ -77,7 +77,7 @@ func TestPollingRates(t *testing.T) {
 	m.inBubble(t, time.Second, func(_ context.Context, m *Manager) {
 		q := peers.Request{Step: &planner.Step{Action: planner.Remove, ID: "z"}}
 		err := m.RequestStep(context.Background(), q, true, func(string) {})
-		if polls != 4 || !errors.Is(err, backend.ErrRefused) || !strings.Contains(err.Error(), "shutting down") {
+		if polls < 4 || polls > 40 || !errors.Is(err, backend.ErrRefused) || !strings.Contains(err.Error(), "shutting down") {
 			t.Errorf("%d requests in a second: %v", polls, err)
 		}
 	})

@@ -19,9 +19,6 @@ import (
 // for the successor to win its election.
 const successorTimeouts = 3
 
-// transferPause is the time between two searches for a successor.
-const transferPause = 20 * time.Millisecond
-
 // ErrNoSuccessor means that no other voter is both reachable and caught up.
 var ErrNoSuccessor = errors.New("no other voter is reachable and caught up")
 
@@ -33,8 +30,10 @@ var ErrNoSuccessor = errors.New("no other voter is reachable and caught up")
 // only voter. After an error this node might still be the leader.
 func (m *Manager) Transfer(ctx context.Context, to string) error {
 	var last error = ErrNoSuccessor
-	for start := m.Now(); ctx.Err() == nil; {
-		successors := slices.DeleteFunc(m.Successors(), func(node member.Member) bool { return to != "" && node.ID != to })
+	for start, applied := m.Now(), m.Applied(); ctx.Err() == nil; {
+		successors := slices.DeleteFunc(m.Successors(), func(node member.Member) bool {
+			return to != "" && node.ID != to || !m.hasStored(node.Ref, applied)
+		})
 		for _, successor := range successors {
 			if m.Raft().State() != raft.Leader || m.OnlyVoter() {
 				return nil
@@ -52,7 +51,7 @@ func (m *Manager) Transfer(ctx context.Context, to string) error {
 		if len(successors) > 0 || m.Now()-start > successorTimeouts*m.HeartbeatTimeout {
 			return fmt.Errorf("cluster: transfer leadership: %w", last)
 		}
-		wait.For(ctx, nil, transferPause)
+		wait.For(ctx, nil, retryPause(m.Now()-start))
 	}
 	return fmt.Errorf("cluster: transfer leadership: %w: %w", context.Cause(ctx), last)
 }
@@ -62,7 +61,7 @@ func (m *Manager) Transfer(ctx context.Context, to string) error {
 // Raft, which then refuses every entry (raft#696).
 func (m *Manager) Successors() []member.Member {
 	return slices.DeleteFunc(rankSuccessors(m.ID, m.Voters(), m.Server.Applied()),
-		func(node member.Member) bool { return !m.isCaughtUp(node.ID) })
+		func(node member.Member) bool { return !m.CaughtUp(node.ID) })
 }
 
 // rankSuccessors returns the voters in applied other than the leader, highest applied index first.

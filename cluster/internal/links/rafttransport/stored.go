@@ -47,6 +47,19 @@ func (t *Transport) recordStored(id raft.ServerID, q *raft.AppendEntriesRequest)
 	}
 }
 
+// Stored returns the last entry that a member has acknowledged to this node in the current term, or
+// 0.
+func (t *Transport) Stored(id raft.ServerID) uint64 {
+	term, _, _ := t.layer.Leader()
+	s := &t.stored
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.term != term {
+		return 0
+	}
+	return s.last[id]
+}
+
 // byOthers returns the last entry that a quorum of voters has without self, or 0.
 func (s *storedEntries) byOthers(among raft.Configuration, self raft.ServerID) uint64 {
 	var last []uint64

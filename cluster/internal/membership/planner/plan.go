@@ -95,8 +95,8 @@ func planSteps(now Nodes, c admin.MemberChange) ([]Step, error) {
 		}
 		return away(c.ID, Step{Action: Demote, ID: c.ID}), nil
 	case admin.PromoteMember:
-		if known && n.Voter {
-			return nil, refuse("node %s is already a voter", c.ID)
+		if n.Voter { // another caller was faster; the step confirms that its change is committed
+			return []Step{{Action: Promote, ID: c.ID}}, nil
 		}
 		return []Step{{Action: CatchUp, ID: c.ID}, {Action: Promote, ID: c.ID}}, nil
 	case admin.TransferLeadership:
@@ -159,8 +159,11 @@ func (s Step) Check(now Nodes) error {
 			return refuse("a cluster has at most %d members", member.Max)
 		}
 		for _, other := range now {
-			if other.Address == s.Address {
-				return refuse("node %s is a member at %s: two members cannot share an address", other.ID, s.Address)
+			// A dead member's address can be reused, since streams, votes and liveness belong to a
+			// Ref. Initial members are not alive yet.
+			if other.Address == s.Address && (other.Alive || s.Action == Bootstrap) {
+				return refuseTransient("node %s is a member at %s: two live members cannot share an address",
+					other.ID, s.Address)
 			}
 		}
 		return nil

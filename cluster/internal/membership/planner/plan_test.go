@@ -41,7 +41,11 @@ func TestPlan(t *testing.T) {
 		{"n1* n2 n3", admin.MemberChange{Action: admin.AddMember, ID: "n4", Address: "n4:1", NonVoter: true}, "join n4"},
 		{"n1* n2 n3", change(admin.AddMember, "n2"), "already a member"},
 		{"n1* n2 n3", admin.MemberChange{Action: admin.AddMember, ID: "n4", Address: "n2:1"}, "cannot share an address"},
-		{"n1* n2 n3!-", admin.MemberChange{Action: admin.AddMember, ID: "n4", Address: "n3:1"}, "cannot share an address"},
+		{"n1* n2 n3!-", admin.MemberChange{Action: admin.AddMember, ID: "n4", Address: "n3:1", NonVoter: true}, "join n4"},
+		{
+			"n1* n2 n3!", admin.MemberChange{Action: admin.ReplaceMember, Old: "n3", ID: "n4", Address: "n3:1"},
+			"join n4, catch_up n4, remove n3, promote n4",
+		},
 		{"n1* n2! n3", change(admin.AddMember, "n4"), "join n4, catch_up n4, promote n4"},
 
 		{"n1* n2 n3", change(admin.RemoveMember, "n3"), "remove n3"},
@@ -57,7 +61,7 @@ func TestPlan(t *testing.T) {
 		{"n1* n2 n3-", change(admin.DemoteMember, "n3"), "is not a voter"},
 		{"n1* n2! n3", change(admin.DemoteMember, "n3"), "only 1 of 2 voters"},
 		{"n1* n2 n3-", change(admin.PromoteMember, "n3"), "catch_up n3, promote n3"},
-		{"n1* n2 n3", change(admin.PromoteMember, "n3"), "is already a voter"},
+		{"n1* n2 n3", change(admin.PromoteMember, "n3"), "promote n3"},
 		{"n1* n2 n3!-", change(admin.PromoteMember, "n3"), "not alive"},
 
 		{"n1* n2 n3", change(admin.TransferLeadership, ""), "transfer "},

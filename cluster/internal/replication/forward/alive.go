@@ -23,6 +23,8 @@ type contact struct {
 	at      time.Duration
 	applied api.Index
 	write   time.Duration // its log write latency; 0 if unknown
+
+	progress progress
 }
 
 // noteContact records that a node is alive.
@@ -39,9 +41,13 @@ const writeTimeMax = uint64(time.Hour / time.Microsecond)
 
 // notePing records a node's applied index and write latency.
 func (f *Server) notePing(who member.Ref, applied api.Index, write time.Duration) {
+	own := f.OwnApplied()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.contacts[who] = contact{f.Now(), applied, write}
+	c := f.contacts[who]
+	c.at, c.applied, c.write = f.Now(), applied, write
+	c.progress.note(applied, mark{own, c.at}, f.HeartbeatTimeout+pingMax)
+	f.contacts[who] = c
 }
 
 // Applied returns each live node's applied index, by ID.

@@ -29,6 +29,8 @@ type ServerOptions struct {
 	// Read returns an entry that covers everything acknowledged before the call, or zero if this
 	// node is not the leader.
 	Read func() Committed
+	// OwnApplied returns the last entry that this node has applied.
+	OwnApplied func() api.Index
 }
 
 // A Server accepts commands from other nodes while this node is the leader. Otherwise their streams

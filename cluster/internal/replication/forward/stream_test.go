@@ -91,6 +91,8 @@ func serving(
 		Propose: propose,
 		Level:   func() api.Level { return 1 }, Time: func() (api.Term, api.Instant) { return 3, 7 },
 		Read: func() Committed { return Committed{Index: 9, Term: 3, Now: 7} },
+
+		OwnApplied: func() api.Index { return 7 },
 	})
 	here, there := net.Pipe()
 	over := make(chan error, 1)
@@ -114,8 +116,11 @@ func TestOnlyMembersAreServed(t *testing.T) {
 			f.WriteTimes()["peer"] != 20*time.Millisecond || len(f.Alive()) != 1 {
 			t.Errorf("a member: %v, %v", f.Applied(), err)
 		}
+		if !f.CaughtUp("peer") || f.CaughtUp("other") {
+			t.Error("the wrong node is caught up")
+		}
 		removed.Store(true)
-		if len(f.Applied())+len(f.Alive()) > 0 {
+		if len(f.Applied())+len(f.Alive()) > 0 || f.CaughtUp("peer") {
 			t.Error("it counts as alive")
 		}
 		_ = send.Write(framePing, appendNumbers(nil, 7, 20_000))
