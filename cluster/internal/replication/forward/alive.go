@@ -45,7 +45,8 @@ func (f *Server) notePing(who member.Ref, applied api.Index, write time.Duration
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	c := f.contacts[who]
-	c.at, c.applied, c.write = f.Now(), applied, write
+	c.at = f.Now()
+	c.applied, c.write = applied, write
 	c.progress.note(applied, mark{own, c.at}, f.HeartbeatTimeout+pingMax)
 	f.contacts[who] = c
 }
