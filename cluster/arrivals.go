@@ -35,6 +35,9 @@ const (
 	tokenSamplesMax = 64
 	// settleTime is the longest a running node takes to read what has arrived.
 	settleTime = 200 * time.Millisecond
+	// sampleInterval is the usual time between samples. wait.Tick shortens it to settleTime at
+	// most, even after a pause, which a ticker would not guarantee.
+	sampleInterval = settleTime * 5 / 4
 	// backlogTime is the longest it takes to read the backlog after a pause.
 	backlogTime = time.Second
 	// pauseMin is the shortest gap between clock samples that counts as a process pause.
@@ -86,7 +89,7 @@ func (n internalNode) LastTokenAt(t time.Time) api.Token {
 }
 
 // sample records the latest machine time reported by the leader. A single goroutine calls it,
-// sleeping for settleTime between calls.
+// sleeping for at least settleTime between calls.
 func (a *arrivals) sample(now time.Duration, reported api.Instant) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -126,7 +129,7 @@ func (n *Node) watchArrivals(ctx context.Context) {
 			n.recordLeaderTime(term, now)
 		}
 		n.arrivals.sample(n.now(), n.lastLeaderTime().Time)
-		wait.For(ctx, nil, settleTime) // a ticker would shorten the interval after a pause
+		wait.For(ctx, nil, wait.Tick(sampleInterval))
 	}
 }
 
@@ -136,7 +139,7 @@ func (n *Node) watchTokens(ctx context.Context) {
 	for ctx.Err() == nil {
 		token := api.Token(n.machine.KeyspaceRevision()) // before the clock is read
 		n.arrivals.sampleToken(token, n.now())
-		wait.For(ctx, nil, settleTime)
+		wait.For(ctx, nil, wait.Tick(sampleInterval))
 	}
 }
 

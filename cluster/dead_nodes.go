@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"hash/crc32"
 	"slices"
@@ -42,7 +43,9 @@ func (n *Node) attachNonce() api.Nonce {
 func (n *Node) reportDeadNodes(ctx context.Context, current *leader.Leader) {
 	var before []uint64
 	var endedBefore uint64 // a stream can begin and end between two checks
-	for current.Proposer != nil && wait.For(ctx, nil, n.cfg.HeartbeatTimeout/streamChecksPerTimeout) {
+	interval := n.cfg.HeartbeatTimeout / streamChecksPerTimeout
+	shared := cmp.Or(interval.Truncate(leader.ClockInterval), interval) // with the clock's wakeups
+	for delay := interval; current.Proposer != nil && wait.For(ctx, nil, delay); delay = wait.Tick(shared) {
 		live, ended := n.liveTags()
 		isDead := func(attach uint64) bool { return !slices.Contains(live, attach&nodeBits) }
 		if before == nil || ended != endedBefore || slices.ContainsFunc(before, isDead) {
@@ -78,8 +81,9 @@ func (n *Node) reportEarlierRuns(ctx context.Context) {
 
 // awaitCaughtUp waits until this node has caught up with a leader. It returns false if ctx ends.
 func (n *Node) awaitCaughtUp(ctx context.Context) bool {
-	for n.caughtUp.Load() == nil && ctx.Err() == nil {
-		wait.For(ctx, nil, readyMax)
+	select {
+	case <-n.firstCaughtUp:
+	case <-ctx.Done():
 	}
 	return ctx.Err() == nil
 }

@@ -27,7 +27,7 @@ const (
 func (n *Node) watchDisk(ctx context.Context) {
 	var before storage.Space
 	var transferred time.Time
-	for wait.For(ctx, nil, diskInterval) {
+	for wait.For(ctx, nil, wait.Tick(diskInterval)) {
 		now, err := n.storage.CheckSpace()
 		if err != nil {
 			n.cfg.Logger.Warn("cannot reserve disk space", "error", err)

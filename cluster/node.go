@@ -64,6 +64,7 @@ type Node struct {
 	leaderTime           atomic.Pointer[leader.Reading] // see recordLeaderTime
 	logReads, stateReads reads                          // through the log; from confirmed local state
 	caughtUp             atomic.Pointer[leader.Leader]  // the leader this node has caught up with
+	firstCaughtUp        chan struct{}                  // closed once caughtUp is set
 	stopping             atomic.Bool                    // see Stop
 	boot                 uint64                         // random; see attachNonce
 	counters             counters
@@ -132,7 +133,7 @@ func openNode(cfg Config, hooks testHooks) (*Node, error) {
 	n := &Node{
 		cfg: cfg, hooks: hooks, startedAt: time.Now(), port: cfg.Port,
 		leadershipChanges: make(chan bool), opened: make(chan struct{}), raftStopped: make(chan struct{}),
-		done: make(chan struct{}), boot: backend.NewNonce().Hi,
+		done: make(chan struct{}), firstCaughtUp: make(chan struct{}), boot: backend.NewNonce().Hi,
 	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	err := n.open()

@@ -68,6 +68,7 @@ func (n *Node) openDisk(writeTimeout time.Duration) (err error) {
 	n.closers = append(n.closers, n.identity.Close)
 	n.storage, err = storage.Open(n.cfg.DataDir, storage.Options{
 		WriteTimeout: writeTimeout, Fail: n.fail, OnWrite: n.observeWrite, OnStored: n.hooks.onLogWrite, Logger: n.cfg.Logger,
+		OnAppend: func(last uint64) { n.raftTransport.Appending(last) },
 	})
 	if err == nil {
 		n.closers = append(n.closers, n.storage.Close)

@@ -45,7 +45,9 @@ func (n *Node) catchUp(ctx context.Context, current *leader.Leader) {
 		if _, err := n.readState(ctx, false); err != nil {
 			wait.For(ctx, nil, time.Second)
 		} else if n.awaitFormed(ctx) {
-			n.caughtUp.Store(current)
+			if n.caughtUp.Swap(current) == nil {
+				close(n.firstCaughtUp)
+			}
 			return
 		}
 	}

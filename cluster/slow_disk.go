@@ -113,7 +113,7 @@ func (n *Node) writeTime() time.Duration {
 // runs until ctx ends.
 func (n *Node) avoidSlowLeader(ctx context.Context) {
 	var disk slowDisk
-	for wait.For(ctx, nil, slowDiskInterval) {
+	for wait.For(ctx, nil, wait.Tick(slowDiskInterval)) {
 		if n.leadership.Current().Proposer == nil || n.stopping.Load() || n.members.Lock.Held(n.now()) {
 			disk.slow = false
 			continue

@@ -55,7 +55,7 @@ func Open[T any](logger *slog.Logger, load func() (T, error), files ...string) (
 	ctx, stop := context.WithCancel(context.Background())
 	v.stop = stop
 	v.watching.Go(func() {
-		for wait.For(ctx, nil, interval) {
+		for wait.For(ctx, nil, wait.Tick(interval)) {
 			v.check()
 		}
 	})

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 )
 
@@ -74,8 +75,8 @@ func (b *Backend) maintain(l *link, giveUps *int) (better *link) {
 	}
 	ctx, cancel := context.WithCancel(b.ctx)
 	defer cancel() // closes a link to the leader that arrives late
-	ticker := time.NewTicker(checkInterval)
-	defer ticker.Stop()
+	timer := time.NewTimer(wait.Tick(checkInterval))
+	defer timer.Stop()
 	s := leaderSearch{b: b, ctx: ctx, link: l, results: make(chan dialResult)}
 	health, sessions := linkHealth{received: l.received.Load()}, 0
 	for {
@@ -91,7 +92,8 @@ func (b *Backend) maintain(l *link, giveUps *int) (better *link) {
 				return got.link
 			}
 		case <-l.changed:
-		case <-ticker.C:
+		case <-timer.C:
+			timer.Reset(wait.Tick(checkInterval))
 			sessions = b.check(l, &health)
 			if l.responded.Load() && health.leaderless == 0 {
 				*giveUps = health.giveUps()

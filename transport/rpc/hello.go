@@ -3,11 +3,11 @@ package rpc
 import (
 	"context"
 	"errors"
-	"time"
 
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/internal/wire/lockdv1"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -23,16 +23,11 @@ func (s *Server) watchLeader() {
 	}
 	s.watching = true
 	s.work.Go(func() {
-		ticker := time.NewTicker(statusInterval)
-		defer ticker.Stop()
 		for {
 			changed := s.service.LeaderChanges()
 			s.refreshStatus(s.ctx)
-			select {
-			case <-s.ctx.Done():
+			if !wait.For(s.ctx, changed, wait.Tick(statusInterval)) {
 				return
-			case <-changed:
-			case <-ticker.C:
 			}
 		}
 	})

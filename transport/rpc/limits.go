@@ -36,5 +36,5 @@ const (
 	// often is disconnected.
 	pingIntervalMin = 5 * time.Second
 	// statusInterval is how often the node polls the cluster status for its streams.
-	statusInterval = 200 * time.Millisecond
+	statusInterval = 250 * time.Millisecond
 )

@@ -82,7 +82,7 @@ func (r *Reporter) Run(ctx context.Context, diagnose func() error) {
 		case now.Sub(since) >= reportAfter:
 			r.report(why, now)
 		}
-		wait.For(ctx, nil, pollInterval)
+		wait.For(ctx, nil, wait.Tick(pollInterval))
 	}
 }
 

@@ -33,6 +33,7 @@ type failStop struct {
 	writeTimeout time.Duration             // a leader's write that takes longer is a stall
 	onFail       func(error)               // may be nil
 	onWrite      func(time.Duration)       // receives each log write's duration, fsync included; may be nil
+	onAppend     func(last uint64)         // may be nil
 	onStored     func(error)               // receives the result of each append; may be nil
 
 	latest   latestEntries
@@ -227,6 +228,9 @@ func (f *failStop) StoreLog(entry *raft.Log) error { return f.StoreLogs([]*raft.
 
 func (f *failStop) StoreLogs(entries []*raft.Log) (err error) {
 	if n := len(entries); n > 0 {
+		if f.onAppend != nil {
+			f.onAppend(entries[n-1].Index)
+		}
 		if err := f.saveTerm(entries[n-1].Term); err != nil {
 			return err
 		}

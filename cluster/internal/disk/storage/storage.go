@@ -64,6 +64,9 @@ type Options struct {
 	Fail func(error)
 	// OnWrite is called with the duration of each log write, including the fsync. It may be nil.
 	OnWrite func(time.Duration)
+	// OnAppend is called by Raft's main loop before each log write, with the index of its last
+	// entry. It may be nil, and must not block.
+	OnAppend func(last uint64)
 	// OnStored is called by Raft's main loop after each log write, which might not be fsynced yet.
 	// It may be nil.
 	OnStored func()
@@ -88,6 +91,7 @@ func Open(dir string, o Options) (*Storage, error) {
 	}
 	s := &Storage{space: &space{dir: dir}}
 	s.failStop = &failStop{role: s.role, writeTimeout: o.WriteTimeout, onFail: o.Fail, onWrite: o.OnWrite,
+		onAppend: o.OnAppend,
 		onStored: func(err error) {
 			s.space.stored(err)
 			if o.OnStored != nil {

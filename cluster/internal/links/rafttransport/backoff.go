@@ -50,6 +50,7 @@ func (t *Transport) Hurry(id raft.ServerID) (ended func()) {
 		c.hurried, c.term = math.MaxUint64, term
 		c.release()
 	})
+	t.layer.endRest(id)
 	return func() {
 		next := t.layer.LastIndex() + 1
 		t.layer.update(id, func(c *followerState) { c.hurried = next })

@@ -160,6 +160,7 @@ func (t *Transport) AppendEntries(
 	t.layer.elections.settle()
 	err := t.sender.AppendEntries(id, at, q, a)
 	if err != nil {
+		t.layer.endRest(id)
 		return err
 	}
 	t.layer.update(id, func(c *followerState) {

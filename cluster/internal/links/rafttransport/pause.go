@@ -27,8 +27,9 @@ type pauseDetector struct {
 // Raft must accept a request to campaign within 1/campaignDivisor of a heartbeat timeout.
 const campaignDivisor = 16
 
-// checksPerThreshold is the number of checks per pause threshold.
-const checksPerThreshold = 8
+// checksPerThreshold is the least number of checks per pause threshold. However few they are, a
+// pause beyond the threshold is detected. With few, a shorter one can count too.
+const checksPerThreshold = 2.5
 
 func newPauseDetector(threshold time.Duration) *pauseDetector {
 	return &pauseDetector{threshold: threshold, start: time.Now()}
@@ -36,7 +37,8 @@ func newPauseDetector(threshold time.Duration) *pauseDetector {
 
 // watch checks for pauses until ctx is done.
 func (s *pauseDetector) watch(ctx context.Context) {
-	for wait.For(ctx, nil, s.threshold/checksPerThreshold) {
+	interval := min(time.Duration(float64(s.threshold)/checksPerThreshold), wait.Beat)
+	for wait.For(ctx, nil, wait.Tick(interval)) {
 		s.check()
 	}
 }

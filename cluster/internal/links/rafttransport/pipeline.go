@@ -51,7 +51,11 @@ func (p *pipeline) AppendEntries(
 	if p.t.withholds(p.to, q) {
 		return nil, errWithheld
 	}
-	return p.AppendPipeline.AppendEntries(q, a)
+	future, err := p.AppendPipeline.AppendEntries(q, a)
+	if err == nil {
+		p.rest(q)
+	}
+	return future, err
 }
 
 // Consumer implements raft.AppendPipeline.

@@ -182,6 +182,8 @@ type streamLayer struct {
 	mu        sync.Mutex // guards the fields below
 	open      map[*raftStream]struct{}
 	followers map[raft.ServerID]followerState
+	resting   map[raft.ServerID]chan struct{} // closed to end a pipeline's rest; see rest.go
+	appending uint64                          // the last entry that this node has begun to append
 }
 
 var _ raft.StreamLayer = (*streamLayer)(nil)
@@ -189,7 +191,7 @@ var _ raft.StreamLayer = (*streamLayer)(nil)
 func newStreamLayer(o Options) *streamLayer {
 	l := &streamLayer{
 		Options: o, start: time.Now(), incoming: make(chan net.Conn, raftBacklog), open: make(map[*raftStream]struct{}),
-		followers: make(map[raft.ServerID]followerState),
+		followers: make(map[raft.ServerID]followerState), resting: make(map[raft.ServerID]chan struct{}),
 	}
 	l.elections = newElections(o.HeartbeatTimeout, o.VoteTimeout, o.SetElectionTimeout)
 	l.ctx, l.cancel = context.WithCancel(context.Background())

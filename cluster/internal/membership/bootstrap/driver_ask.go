@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -36,6 +37,9 @@ func (d *Driver) probeAll(ctx context.Context, calls *sync.WaitGroup, ask []stri
 			q.Kind = peers.RequestPromise
 		}
 		calls.Go(func() { d.call(ctx, address, q) })
+	}
+	if len(addresses) == 0 { // no calls to spread
+		return wait.Tick(probeInterval)
 	}
 	interval := probeInterval
 	if _, found := d.formation.cluster(d.now()); found {

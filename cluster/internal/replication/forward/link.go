@@ -16,11 +16,11 @@ const (
 	// redialMin and redialMax bound the backoff before redialing the leader.
 	redialMin = 20 * time.Millisecond
 	redialMax = time.Second
-	// pingsPerTimeout is how many pings are sent in one heartbeat timeout.
-	pingsPerTimeout = 3
+	// pingsPerTimeout is how many pings are sent in one heartbeat timeout, at least.
+	pingsPerTimeout = 2.8
 	// pingMax is the longest interval between pings. Pongs carry the machine time, from which a
 	// node computes request deadlines.
-	pingMax = 250 * time.Millisecond
+	pingMax = wait.Beat
 	// silenceMax is how many heartbeat timeouts the leader may be silent before its stream is
 	// closed.
 	silenceMax = 3
@@ -183,7 +183,8 @@ func (l *Link) handleFrame(kind transport.FrameType, body []byte) error {
 // Maintain pings the leader, closes a silent stream, and resends refused or overdue commands until
 // ctx ends.
 func (l *Link) Maintain(ctx context.Context) {
-	for wait.For(ctx, nil, min(l.HeartbeatTimeout/pingsPerTimeout, pingMax)) {
+	interval := min(time.Duration(float64(l.HeartbeatTimeout)/pingsPerTimeout), pingMax)
+	for wait.For(ctx, nil, wait.Tick(interval)) {
 		if s := l.stream.Load(); s != nil {
 			if s.sinceLastRead() > silenceMax*l.HeartbeatTimeout {
 				s.close()

@@ -233,7 +233,7 @@ func TestLinkGivesUpASilentLeader(t *testing.T) {
 		defer f.start()()
 		time.Sleep(silenceMax*f.HeartbeatTimeout - time.Millisecond)
 		n, end := f.last()
-		if n != 1 || end.pings < silenceMax*pingsPerTimeout-1 {
+		if n != 1 || float64(end.pings) < silenceMax*pingsPerTimeout-1 {
 			t.Fatalf("%d streams, %d pings", n, end.pings)
 		}
 		pong := appendPong(nil, 3, 5, []string{"x"})

@@ -7,9 +7,9 @@ import (
 )
 
 const (
-	// clockInterval is the longest time between two advances of the clock.
-	clockInterval = 50 * time.Millisecond
-	// countedMax caps the time counted between two advances. It is twice clockInterval, so that a
+	// ClockInterval is the longest time between two advances of the clock.
+	ClockInterval = 50 * time.Millisecond
+	// countedMax caps the time counted between two advances. It is twice ClockInterval, so that a
 	// late tick loses nothing and a paused process adds little.
 	countedMax = 100 * time.Millisecond
 )

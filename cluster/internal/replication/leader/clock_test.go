@@ -15,7 +15,7 @@ func TestClock(t *testing.T) {
 	}
 	ticks := func(from, to time.Duration) []step {
 		var all []step
-		for at := from; at <= to; at += clockInterval {
+		for at := from; at <= to; at += ClockInterval {
 			all = append(all, step{"advance", at})
 		}
 		return all
@@ -92,7 +92,7 @@ func TestClock(t *testing.T) {
 // T3: a new clock does not count the time since an earlier term.
 func TestNewClockStartsAtItsTakeover(t *testing.T) {
 	first := newClock(100, time.Second, time.Second)
-	first.advance(time.Second + clockInterval)
+	first.advance(time.Second + ClockInterval)
 	// Another leader was in charge for three hours and advanced machine time to 900.
 	second := newClock(900, 3*time.Hour, time.Second)
 	if got := second.advance(3 * time.Hour); got != 900 {

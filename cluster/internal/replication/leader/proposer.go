@@ -128,7 +128,7 @@ func (p *Proposer) run() error {
 	ctx, done := context.WithCancel(context.Background())
 	defer done()
 	ticker.Go(func() { // a process pause appears as one long interval, which is excluded (T5)
-		for wait.For(ctx, nil, clockInterval) {
+		for wait.For(ctx, nil, wait.Tick(ClockInterval)) {
 			p.machineTime()
 		}
 	})

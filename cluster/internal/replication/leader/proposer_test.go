@@ -209,7 +209,7 @@ func TestStampIsReadLast(t *testing.T) {
 		r.openSessions(1, 10*api.Second)
 		origin := r.machine.Facts().Now
 		begun := time.Now()
-		time.Sleep(time.Second + clockInterval/2) // so that the ticker does not advance the clock when the entry leaves
+		time.Sleep(time.Second + ClockInterval/2) // so that the ticker does not advance the clock when the entry leaves
 		sent := time.Since(begun)
 		r.Inbox.putCommand(clustertest.Renewal(1, 1))
 		time.Sleep(batchDelayMax)

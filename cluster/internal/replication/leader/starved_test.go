@@ -22,13 +22,13 @@ func TestSessionsSurviveAStarvedLeader(t *testing.T) {
 		r.start()
 		r.openSessions(n, api.TTLMin)
 		for second := range seconds {
-			time.Sleep(2 * clockInterval)
+			time.Sleep(2 * ClockInterval)
 			synctest.Wait()
 			r.clockMu.Lock() // keeps the clock from advancing
-			paused += 18 * clockInterval
+			paused += 18 * ClockInterval
 			r.clockMu.Unlock()
 			if second%2 == 0 {
-				time.Sleep(clockInterval) // the clock advances before the renewals are read
+				time.Sleep(ClockInterval) // the clock advances before the renewals are read
 			}
 			for i := range n {
 				r.Inbox.putCommand(clustertest.Renewal(api.SessionID(i+1), api.Seq(second+1)))
@@ -40,7 +40,7 @@ func TestSessionsSurviveAStarvedLeader(t *testing.T) {
 				}
 			}
 		}
-		if got, least := r.uncounted(), time.Duration(seconds)*16*clockInterval; got < least {
+		if got, least := r.uncounted(), time.Duration(seconds)*16*ClockInterval; got < least {
 			t.Errorf("%v uncounted, want at least %v", got, least)
 		}
 		_ = r.end()

@@ -1,0 +1,126 @@
+// Command idle measures the CPU time and the wakeups of idle replicas. A replica is a process that
+// serves a node with TLS, and holds one lock through a remote client.
+//
+//	go run ./tools/bench/idle [-before PROGRAM]
+//
+// PROGRAM is this command, built in another source tree. Both builds then run at the same time, so
+// that other load on the host affects them equally.
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/tools/bench/internal/harness"
+)
+
+// settleTime passes before the first measurement, so that it excludes the work of starting.
+const settleTime = 10 * time.Second
+
+func main() {
+	if len(os.Args) > 1 && os.Args[1] == "replica" {
+		harness.Main(replica, os.Args[2:])
+		return
+	}
+	harness.Main(compare, os.Args[1:])
+}
+
+// A subject is one process, and its measurements per second.
+type subject struct {
+	name             string
+	process          harness.Processes
+	cpuTime, wakeups []float64
+}
+
+func compare(ctx context.Context, e *harness.Env) error {
+	before := e.Flags.String("before", "", "this `program`, built in another source tree")
+	duration := e.Flags.Duration("time", 10*time.Second, "duration of each measurement")
+	rounds := e.Flags.Int("rounds", 3, "number of measurements")
+	if err := e.Parse("nothing"); err != nil {
+		return err
+	}
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	var subjects []*subject
+	for _, build := range [][2]string{{"before", *before}, {"now", self}} {
+		if build[1] == "" {
+			continue
+		}
+		for _, roles := range [][]string{{voter, voter, voter}, {voter, voter, voter, nonVoter, nonVoter, empty}} {
+			started, err := start(ctx, e, build[0], build[1], roles)
+			if err != nil {
+				return err
+			}
+			subjects = append(subjects, started...)
+		}
+	}
+	time.Sleep(settleTime)
+	for range *rounds {
+		measure(subjects, *duration)
+	}
+	slices.SortFunc(subjects, func(a, b *subject) int { return strings.Compare(a.name, b.name) })
+	fmt.Fprintf(e.Out, "%-36s %11s %10s\n", "", "% OF A CORE", "WAKEUPS/S")
+	for _, s := range subjects {
+		fmt.Fprintf(e.Out, "%-36s %11.2f %10.0f\n", s.name, 100*harness.Median(s.cpuTime), harness.Median(s.wakeups))
+	}
+	return ctx.Err()
+}
+
+// measure adds one measurement to every subject.
+func measure(subjects []*subject, d time.Duration) {
+	var cpuTime, wakeups []float64
+	for _, s := range subjects {
+		cpuTime = append(cpuTime, s.process.CPUTime())
+		wakeups = append(wakeups, s.process.Wakeups())
+	}
+	time.Sleep(d)
+	for i, s := range subjects {
+		s.cpuTime = append(s.cpuTime, (s.process.CPUTime()-cpuTime[i])/d.Seconds())
+		s.wakeups = append(s.wakeups, (s.process.Wakeups()-wakeups[i])/d.Seconds())
+	}
+}
+
+// start starts one replica per role, and returns once each holds its lock.
+func start(ctx context.Context, e *harness.Env, build, program string, roles []string) (all []*subject, err error) {
+	ca, err := certs.NewCA(certs.Days(3650))
+	if err != nil {
+		return nil, err
+	}
+	configure := func(s *harness.Server, servers harness.Cluster) error {
+		pair, err := ca.Node(s.ID, []string{"127.0.0.1"}, certs.Days(365))
+		if err != nil {
+			return err
+		}
+		files, err := pair.Save(filepath.Join(s.Dir, "tls"), ca)
+		s.Program = program
+		s.Args = []string{
+			"replica", "-role", roles[slices.Index(servers, s)], "-id", s.ID, "-data", s.Dir, "-listen", s.Address,
+			"-voters", servers[:voters].Endpoints(), "-ca", files.CA, "-cert", files.Cert, "-key", files.Key,
+		}
+		return err
+	}
+	servers, err := e.Launch(harness.Service{Servers: len(roles), Configure: configure})
+	if err != nil {
+		return nil, err
+	}
+	for i, s := range servers {
+		var role []byte
+		if err := harness.Retry(ctx, func(context.Context) (err error) {
+			role, err = os.ReadFile(filepath.Join(s.Dir, readyFile))
+			return err
+		}); err != nil {
+			return nil, err
+		}
+		name := fmt.Sprintf("%d replicas, %s, %s", len(roles), role, build)
+		all = append(all, &subject{name: name, process: servers.Processes()[i : i+1]})
+	}
+	return all, nil
+}
