@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -118,4 +119,18 @@ func withPort(hosts []string, port string) (all []string) {
 		all = append(all, net.JoinHostPort(host, port))
 	}
 	return all
+}
+
+// ResolveAll resolves each HOST:PORT to all its addresses, however many. If a name does not resolve,
+// it returns the addresses of the others with the error.
+func ResolveAll(ctx context.Context, names []string) (all []string, failure error) {
+	for _, name := range names {
+		host, port, _ := net.SplitHostPort(name) // already validated
+		hosts, err := net.DefaultResolver.LookupHost(ctx, host)
+		failure = cmp.Or(failure, err)
+		for _, host := range hosts {
+			all = append(all, net.JoinHostPort(host, port))
+		}
+	}
+	return all, failure
 }

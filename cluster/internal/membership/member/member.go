@@ -3,11 +3,13 @@
 package member
 
 import (
+	"crypto/rand"
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -109,6 +111,14 @@ func Members(c raft.Configuration) []Member {
 // A ClusterID is a random number chosen by the bootstrap node. Zero means that a node has not
 // joined a cluster.
 type ClusterID [16]byte
+
+// NewClusterID returns an ID that begins with the time, so that older clusters sort first. A wrong
+// clock only changes which of two clusters yields to the other.
+func NewClusterID(now time.Time) (id ClusterID) {
+	binary.BigEndian.PutUint32(id[:], uint32(now.Unix()))
+	rand.Read(id[4:]) // never fails
+	return id
+}
 
 func (c ClusterID) Known() bool { return c != ClusterID{} }
 

@@ -1,0 +1,136 @@
+package autopilot
+
+import (
+	"slices"
+	"time"
+)
+
+// If every replica called every other, a cold start of 200 would take 40,000 TLS handshakes. So
+// only a few replicas call all the listed addresses, and the rest call a handful.
+
+// leavingCalls is how often per interval a leaving replica asks whether it can exit.
+const leavingCalls = 20
+
+// Calls returns the addresses that are due to be called, and records them as called. random
+// returns a number in [0, n).
+func (s *State) Calls(random func(n int) int) (due []string) {
+	period := s.Interval
+	if s.leaving != staying && s.hasLeader() {
+		period /= leavingCalls
+	}
+	call := func(address string, period time.Duration) {
+		at, before := s.called[address]
+		if address != "" && !s.discovery.own[address] && (!before || s.now-at >= period) {
+			s.called[address] = s.now
+			due = append(due, address)
+		}
+	}
+	call(s.leader, period)
+	for _, address := range slices.Concat(s.hints(), s.toGreet(), s.toSearch(random)) {
+		call(address, s.Interval)
+	}
+	return due
+}
+
+// Pause returns how long the replica can wait before its next Update and Calls, if nothing arrives.
+func (s *State) Pause() time.Duration {
+	at, called := s.called[s.leader]
+	switch {
+	case s.leaving != staying:
+		return s.Interval / leavingCalls
+	case s.term != nil:
+		return s.Interval / 2
+	case called && s.rosterAt >= at:
+		return at + s.Interval - s.now
+	}
+	return s.Interval / 4
+}
+
+// hints returns the leaders that other replicas have named, if this replica needs them: it has no
+// leader, or it leads and they belong to another cluster.
+func (s *State) hints() (addresses []string) {
+	if s.term == nil && s.Attached() != nil {
+		return nil
+	}
+	for _, c := range s.contacts {
+		if c.Leader != "" && s.within(c.at, freshFor) && (s.term == nil || c.Cluster != s.cluster) {
+			addresses = append(addresses, c.Leader)
+		}
+	}
+	slices.Sort(addresses)
+	return addresses
+}
+
+// toGreet returns the listed addresses whose replicas might not know of this member's cluster (A1).
+// They might not find it themselves: an old replica leaves DNS before it exits.
+//
+// Every member greets a new address. The leader also greets any address that does not report to it,
+// because a new process can start at an old address. A new leader first lets the replicas find it.
+func (s *State) toGreet() (addresses []string) {
+	if !s.cluster.Known() || !s.isMember() || !s.applies("members greet newcomers") {
+		return nil
+	}
+	for _, address := range s.discovery.addresses {
+		c := s.contacts[address]
+		appeared, isNew := s.discovery.newcomers[address]
+		switch {
+		case isNew && (c == nil || c.at < appeared):
+		case s.term != nil && c != nil && c.Cluster != s.cluster:
+		case s.term != nil && !s.within(s.term.began, 1) && (c == nil || !s.within(c.at, freshFor)):
+		default:
+			continue
+		}
+		addresses = append(addresses, address)
+	}
+	return addresses
+}
+
+// toSearch returns where to look for a leader, or for the replicas to form a cluster with.
+func (s *State) toSearch(random func(n int) int) (addresses []string) {
+	// A leader that is late might have been replaced.
+	if s.term != nil || s.now-s.rosterAt <= s.Interval*3/2 || s.facts.Leader != "" && s.isMember() {
+		return nil
+	}
+	for _, m := range s.members() {
+		addresses = append(addresses, m.Address)
+	}
+	listed := s.discovery.addresses
+	switch {
+	case len(listed) == 0:
+		return addresses
+	case s.surveys():
+		return append(addresses, listed...)
+	}
+	if _, recent := s.called[listed[0]]; !recent {
+		addresses = append(addresses, listed[0], listed[random(len(listed))], listed[random(len(listed))])
+	}
+	return append(addresses, s.forming.proposerAddress)
+}
+
+// surveys reports whether this replica is one of the few that call every listed address while there
+// is no leader: a member, an heir, or the replica at the lowest address.
+func (s *State) surveys() bool {
+	listed := s.discovery.addresses
+	if s.cluster.Known() && s.within(s.leaderAt, 1) {
+		return false // an election is in progress
+	}
+	if s.isMember() || s.inherited() > 0 || len(listed) == 0 || s.discovery.own[listed[0]] {
+		return true
+	}
+	// That replica cannot declare a cluster lost that it does not know of.
+	first := s.contacts[listed[0]]
+	return s.RecoverAfter > 0 && s.isAdrift() && first != nil && first.Cluster != s.cluster
+}
+
+// Audience returns every address at which a replica might know of this replica's cluster.
+func (s *State) Audience() []string {
+	all := slices.Clone(s.discovery.addresses)
+	for address := range s.contacts {
+		all = append(all, address)
+	}
+	for _, m := range s.facts.Members {
+		all = append(all, m.Address)
+	}
+	slices.Sort(all)
+	return slices.DeleteFunc(slices.Compact(all), func(address string) bool { return s.discovery.own[address] })
+}

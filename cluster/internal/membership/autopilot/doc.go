@@ -1,0 +1,31 @@
+// Package autopilot lets identical replicas, which come and go with new names, addresses and empty
+// disks, run one cluster without an operator. The roles follow go-dqlite: a voter votes, a standby
+// has the log, and a spare has neither.
+//
+// Replicas know each other through one message. The caller sends its [Report], and the callee
+// replies with its own. Reports state facts rather than events, so losing or repeating one is
+// harmless. Discovery only says where to call, and Raft's configuration remains the only table of
+// members.
+//
+// A [State] makes every decision of one replica. It has no clock, disk or network, so sim_test.go
+// runs whole fleets of them:
+//
+//   - state.go keeps what the replica has heard, and discovery.go what discovery has listed.
+//   - calls.go decides whom to call.
+//   - form.go decides when to form a cluster, which is the only dangerous step.
+//   - lead.go collects the leader's view of the replicas, and plan.go maps it to the next step.
+//   - end.go ends a cluster, settles which of two clusters yields, and suspends the leader.
+//   - recover.go declares a cluster lost after quorum loss.
+//
+// A [Pilot] runs a State on a node: see pilot.go.
+//
+// # Invariants
+//
+//   - A1. A second cluster forms only among replicas that can neither discover the first one nor be
+//     reached by it.
+//   - A2. After every step of the planner, a quorum of the voters is alive.
+//   - A3. Silence alone never reduces the voters to fewer than three.
+//   - A4. A leader that knows of another cluster grants nothing until that cluster has ended, its
+//     leases have expired, and its tokens have been exceeded.
+//   - A5. With RecoverAfter, a lost cluster's leases have expired before its successor forms.
+package autopilot

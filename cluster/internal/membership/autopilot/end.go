@@ -1,0 +1,189 @@
+package autopilot
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/fsm/api"
+)
+
+// A cluster ends in one way: the planner reduces it to a single voter, which records the end in its
+// data directory. No other server can then be elected, so that record is the commit. Replicas pass
+// the Ending on in their reports, and each member that learns of it retires its data directory.
+//
+// When two clusters meet, their leaders call each other, and both stop granting (A4). The younger
+// one ends, but only while the older one's leader proves a live quorum. The older one resumes once
+// the Ending has told it which tokens to exceed and how long to wait. A cluster without a quorum
+// cannot end, so its replicas join the other one individually.
+
+// An ending is an Ending whose Quiet is kept as a deadline.
+type ending struct {
+	member.Ending
+	quietUntil time.Duration
+}
+
+// resume continues from a retirement.
+func (s *State) resume(r member.Retirement) {
+	if r.Ended {
+		s.learnEndings([]member.Ending{r.Ending})
+	}
+	s.supersede(r.Cluster)
+}
+
+// End records that a cluster has ended.
+func (s *State) End(e member.Ending) {
+	e.Quiet = min(e.Quiet, quietMax)
+	s.learnEndings([]member.Ending{e})
+}
+
+func (s *State) learnEndings(all []member.Ending) {
+	for _, e := range all {
+		if s.hasEnded(e.Cluster) {
+			continue
+		}
+		s.endings = append(s.endings, ending{e, s.now + e.Quiet})
+		if e.Cluster == s.cluster {
+			s.adopt(member.ClusterID{})
+			s.term = nil
+		}
+		for _, c := range s.contacts {
+			if c.Cluster == e.Cluster {
+				c.Cluster, c.Roster, c.Leader, c.Member = member.ClusterID{}, nil, "", true
+			}
+		}
+		// Keep the youngest, and the data directory's until it has been retired.
+		slices.SortFunc(s.endings, func(a, b ending) int { return compareAge(b.Cluster, a.Cluster) })
+		if n := len(s.endings); n > endingsMax && s.endings[n-1].Cluster != s.facts.Cluster {
+			s.endings = s.endings[:n-1]
+		}
+	}
+}
+
+// compareAge orders clusters from the oldest to the youngest: see member.NewClusterID.
+func compareAge(a, b member.ClusterID) int { return bytes.Compare(a[:], b[:]) }
+
+func (s *State) endingOf(cluster member.ClusterID) (_ member.Ending, ok bool) {
+	for _, e := range s.endings {
+		if e.Cluster == cluster {
+			e.Quiet = max(0, e.quietUntil-s.now)
+			return e.Ending, true
+		}
+	}
+	return member.Ending{}, false
+}
+
+func (s *State) hasEnded(cluster member.ClusterID) bool {
+	_, ended := s.endingOf(cluster)
+	return ended
+}
+
+func (s *State) knownEndings() (all []member.Ending) {
+	for _, e := range s.endings[:min(len(s.endings), endingsMax)] {
+		e.Quiet = max(0, e.quietUntil-s.now)
+		all = append(all, e.Ending)
+	}
+	return all
+}
+
+// supersede records that this replica has given up a cluster.
+func (s *State) supersede(cluster member.ClusterID) {
+	if cluster.Known() && !slices.Contains(s.earlier, cluster) {
+		s.earlier = slices.Insert(s.earlier[:min(len(s.earlier), endingsMax-1)], 0, cluster)
+	}
+}
+
+// Predecessors returns the clusters whose clients should move to this replica's: those that have
+// ended, and those that this replica has given up.
+func (s *State) Predecessors() []member.ClusterID {
+	all := slices.Clone(s.earlier)
+	for _, e := range s.endings {
+		if !slices.Contains(all, e.Cluster) {
+			all = append(all, e.Cluster)
+		}
+	}
+	return slices.DeleteFunc(all, func(c member.ClusterID) bool { return c == s.cluster })
+}
+
+// Rival returns the report of another cluster's leader, if one is fresh. Of several, it returns the
+// oldest cluster's.
+func (s *State) Rival() (rival *Report) {
+	for _, c := range s.contacts {
+		other := c.Roster != nil && c.Cluster != s.cluster && s.cluster.Known() && s.within(c.at, freshFor)
+		if other && (rival == nil || compareAge(c.Cluster, rival.Cluster) < 0) {
+			rival = &c.Report
+		}
+	}
+	return rival
+}
+
+// yields reports whether this cluster must end in favor of another.
+func (s *State) yields() bool {
+	rival := s.Rival()
+	return rival != nil && compareAge(rival.Cluster, s.cluster) < 0
+}
+
+// Retirement reports whether this replica must give up its data directory and start over: its
+// cluster has ended, or has had no leader for long while another cluster has one.
+func (s *State) Retirement() (_ member.Retirement, ok bool) {
+	own := s.facts.Cluster
+	if !own.Known() {
+		return member.Retirement{}, false
+	}
+	if e, ended := s.endingOf(own); ended {
+		return member.Retirement{Ending: e, Ended: true, Applied: s.facts.Applied}, true
+	}
+	return member.Retirement{Ending: member.Ending{Cluster: own}}, s.isAdrift() && s.Rival() != nil
+}
+
+// Floor returns the token that the cluster must exceed before it grants a lock.
+func (s *State) Floor() (floor api.Token) {
+	for _, e := range s.endings {
+		floor = max(floor, e.Token)
+	}
+	return floor
+}
+
+// A Suspension says when a leader must neither grant nor renew. It is valid even if the replica
+// makes no further decisions, for example because it is paused.
+type Suspension struct {
+	Until  time.Duration // suspended before this time
+	From   time.Duration // and from this time on
+	Reason string        // for an operator, if it is suspended now
+}
+
+const forever = time.Duration(math.MaxInt64)
+
+// Covers reports whether the leader is suspended at a time.
+func (p *Suspension) Covers(now time.Duration) bool { return now < p.Until || now >= p.From }
+
+// Suspension returns when this replica must not serve as the leader. Followers compute it too, so
+// that it applies from the moment they are elected.
+func (s *State) Suspension() Suspension {
+	p := Suspension{From: s.confirmedUntil()}
+	for _, e := range s.endings {
+		if s.applies("wait for the loser's leases") {
+			p.Until = max(p.Until, e.quietUntil)
+		}
+	}
+	rival := s.Rival()
+	established := s.MinReplicas == 1 || len(s.facts.Members) > 1 || s.term != nil && s.term.established
+	switch {
+	case s.hasEnded(s.facts.Cluster):
+		p.Until, p.Reason = forever, "the cluster has ended"
+	case rival != nil && s.applies("rivals stop granting"):
+		p.Until, p.Reason = forever, fmt.Sprintf("found a second cluster, whose leader is at %s", rival.Address)
+	case !established && s.applies("a new cluster waits for enough replicas"):
+		p.Until, p.Reason = forever, fmt.Sprintf("waiting until %d replicas know of the new cluster", s.MinReplicas)
+	case s.facts.LastToken < s.Floor() && s.applies("exceed the loser's tokens"):
+		p.Until, p.Reason = forever, "raising the tokens above those of an earlier cluster"
+	case s.now < p.Until:
+		p.Reason = "waiting until the leases of an earlier cluster have expired"
+	case s.now >= p.From:
+		p.Reason = "discovery does not list a quorum of the voters, so other replicas might replace this cluster"
+	}
+	return p
+}

@@ -1,0 +1,167 @@
+package autopilot
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/fsm/api"
+)
+
+// Joining is always safe. Forming is not: a second cluster would grant the same locks. A replica
+// forms a cluster only if all of this holds (A1):
+//
+//   - F1. Discovery lists the replica itself. An answer that omits a running replica can omit a
+//     whole cluster, as a Kubernetes Service does with pods that are not ready.
+//   - F2. Every listed address responds.
+//   - F3. No replica that has responded or called knows of a cluster.
+//   - F4. The list has not changed, and each replica has been running, for long enough that a
+//     cluster would have reached them.
+//   - F5. There are at least MinReplicas.
+//   - F6. Each of them has promised itself to this replica alone. Two replicas with different lists
+//     that overlap then cannot both proceed.
+//
+// A promise is a lease, which each call of the proposer renews. If the proposer dies, the others
+// start over. If it has formed a cluster and is cut off before they learn of it, it either is still
+// listed, and F2 stops them, or can neither be discovered nor reach them. Even then it grants
+// nothing until MinReplicas know of its cluster: see Suspension.
+
+// forming is a replica's part in the forming of a cluster.
+type forming struct {
+	proposing       bool
+	proposer        member.Ref // has this replica's promise
+	proposerAddress string
+	renewed         time.Duration // when it last asked for the promise
+}
+
+// promised returns the replica that has this one's promise, or zero.
+func (s *State) promised() member.Ref {
+	if !s.within(s.forming.renewed, settleFor) {
+		return member.Ref{}
+	}
+	return s.forming.proposer
+}
+
+// considerPromise gives or renews a promise if a report asks for one.
+func (s *State) considerPromise(r *Report) {
+	if !r.Proposing || s.cluster.Known() || s.facts.Cluster.Known() || s.leaving != staying {
+		return
+	}
+	if s.forming.proposing && !s.ranksBelow(r) {
+		return
+	}
+	if to := s.promised(); to == r.Ref || to == (member.Ref{}) {
+		s.forming = forming{proposer: r.Ref, proposerAddress: r.Address, renewed: s.now}
+	}
+}
+
+// ranksBelow reports whether another replica should form the cluster rather than this one: it has
+// more of a lost cluster's log, or as much and a lower address.
+func (s *State) ranksBelow(r *Report) bool {
+	if own := s.inherited(); r.Inherited != own {
+		return r.Inherited > own
+	}
+	return r.Proposing && r.Address < s.Address
+}
+
+// updateProposal starts or stops asking for promises.
+func (s *State) updateProposal() {
+	before := s.forming.proposing
+	s.forming.proposing = !s.cluster.Known() && s.surveys() && s.promised() == (member.Ref{}) && s.obstacle() == ""
+	if s.forming.proposing && !before {
+		clear(s.called)
+	}
+}
+
+// MayForm reports whether this replica should form a cluster now, and if so the highest feature
+// level that all the replicas support.
+func (s *State) MayForm() (level api.Level, ok bool) {
+	if !s.forming.proposing || s.obstacle() != "" {
+		return 0, false
+	}
+	level = s.Level
+	for _, address := range s.discovery.others() {
+		c := s.contacts[address]
+		if c == nil {
+			continue // only without F2
+		}
+		// The promise lasts for settleFor after the call arrived.
+		if (c.promised != s.Self || !s.within(c.asked, freshFor)) && s.applies("promises") {
+			return 0, false
+		}
+		level = min(level, c.Level)
+	}
+	return level, true
+}
+
+// obstacle returns the first of F1 to F5 that does not hold, as a phrase for an operator, or "".
+func (s *State) obstacle() string {
+	if s.leaving != staying || s.facts.Cluster.Known() {
+		return "this replica is leaving"
+	}
+	if s.Alone {
+		return ""
+	}
+	if why := s.viewObstacle(); why != "" {
+		return why
+	}
+	for _, c := range s.contacts {
+		knows := c.Cluster.Known() || c.Member
+		switch {
+		case knows && s.within(c.at, settleFor) && s.applies("no known cluster"):
+			return fmt.Sprintf("replica %s at %s knows of a cluster, whose leader has not responded", c.ID, c.Address)
+		case s.within(c.at, freshFor) && c.Leaving == staying && s.ranksBelow(&c.Report):
+			return fmt.Sprintf("waiting for replica %s at %s to form the cluster", c.ID, c.Address)
+		}
+	}
+	replicas, settled := map[member.Ref]bool{s.Self: true}, s.now-s.discovery.since
+	for _, address := range s.discovery.others() {
+		if c := s.contacts[address]; c != nil && s.within(c.at, freshFor) {
+			replicas[c.Ref] = true
+			settled = min(settled, c.Uptime)
+		} else if s.applies("all respond") {
+			return s.discovery.silence(address)
+		}
+	}
+	if len(replicas) < s.MinReplicas && s.applies("enough replicas") {
+		return fmt.Sprintf("found %d of the %d replicas that are needed to form a cluster", len(replicas), s.MinReplicas)
+	}
+	if settled < settleFor*s.Interval && s.applies("a stable view") {
+		return "waiting a few seconds for an existing cluster to announce itself"
+	}
+	return ""
+}
+
+func (s *State) viewObstacle() string {
+	const unready = "a headless Kubernetes Service needs publishNotReadyAddresses: true"
+	d := &s.discovery
+	switch {
+	case d.err != nil:
+		return fmt.Sprintf("discovery failed: %v (%s)", d.err, unready)
+	case !s.within(d.at, listedFor):
+		return "waiting for discovery to respond"
+	case !d.listsSelf():
+		return fmt.Sprintf("discovery does not list this replica's address, %s (%s)", s.Address, unready)
+	}
+	return ""
+}
+
+// Waiting explains why this replica has no leader, or returns "" if it has one.
+func (s *State) Waiting() string {
+	switch {
+	case s.hasLeader():
+		return ""
+	case s.cluster.Known():
+		return s.quorumLoss()
+	case !s.surveys() && s.viewObstacle() == "":
+		first := s.discovery.addresses[0]
+		if c := s.contacts[first]; c == nil || !s.within(c.at, freshFor) {
+			return "no cluster yet: " + s.discovery.silence(first)
+		}
+		return fmt.Sprintf("no cluster yet: waiting for the replica at %s to form one; its log says why it has not", first)
+	}
+	if why := s.obstacle(); why != "" {
+		return "no cluster yet: " + why
+	}
+	return "no cluster yet: waiting for the other replicas' promises"
+}

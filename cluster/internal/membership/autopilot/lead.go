@@ -1,0 +1,155 @@
+package autopilot
+
+import (
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
+)
+
+// A term is what a replica keeps while it leads.
+type term struct {
+	began    time.Duration
+	aliveAt  map[member.Ref]time.Duration // when each member was last alive, or was added
+	failedAt map[member.Ref]time.Duration // when a step last failed on a candidate
+	roster   *Roster                      // nil until the first Plan
+	// established means that MinReplicas know of the cluster. Only its first leader can doubt that.
+	established bool
+}
+
+func (s *State) updateTerm() {
+	if !s.facts.Leads || !s.cluster.Known() {
+		s.term = nil
+		return
+	}
+	if s.term == nil {
+		s.term = &term{
+			began: s.now, established: len(s.facts.Members) > 1,
+			aliveAt: make(map[member.Ref]time.Duration), failedAt: make(map[member.Ref]time.Duration),
+		}
+	}
+	before := s.term.aliveAt
+	s.term.aliveAt = make(map[member.Ref]time.Duration, len(s.facts.Members))
+	for _, m := range s.facts.Members {
+		at, known := before[m.Ref]
+		if m.Alive || !known {
+			at = s.now
+		}
+		s.term.aliveAt[m.Ref] = at
+	}
+	s.term.established = s.term.established || 1+len(s.reporting()) >= s.MinReplicas
+}
+
+// hasQuorum reports whether this leader is in contact with a quorum of its voters.
+func (s *State) hasQuorum() bool {
+	lead := 0
+	for _, m := range s.facts.Members {
+		switch {
+		case m.Voter && m.Alive:
+			lead++
+		case m.Voter:
+			lead--
+		}
+	}
+	return lead > 0
+}
+
+// reporting returns the latest reports of the other replicas of this cluster: the members', and the
+// fresh ones of the rest.
+func (s *State) reporting() map[member.Ref]*contact {
+	all := make(map[member.Ref]*contact)
+	for _, c := range s.contacts {
+		counts := c.Cluster == s.cluster && (s.within(c.at, freshFor) || s.inConfiguration(c.Ref))
+		if other := all[c.Ref]; counts && (other == nil || c.at > other.at) {
+			all[c.Ref] = c
+		}
+	}
+	return all
+}
+
+// Plan publishes the roster, and returns the next step if there is one. Call it only on the leader,
+// while the configuration in the facts is committed, and not while a step is in progress.
+func (s *State) Plan() (_ planner.Step, ok bool) {
+	if s.term == nil {
+		return planner.Step{}, false
+	}
+	f := s.fleet()
+	members := len(s.facts.Members)
+	s.term.roster = &Roster{Members: f.replicas[:members], Spares: len(f.replicas) - members, Level: s.facts.Level}
+	if s.yields() {
+		f = f.dissolving()
+	} else if !s.term.established && s.leaving == staying {
+		return planner.Step{}, false // the next leader would take the cluster for established
+	}
+	return f.next()
+}
+
+// StepFailed makes the planner prefer other replicas for a while. A spare that can call the leader
+// might still be unreachable from it.
+func (s *State) StepFailed(step planner.Step) {
+	if s.term == nil || step.Action != planner.Join {
+		return
+	}
+	for who, at := range s.term.failedAt {
+		if !s.within(at, deadAfter) {
+			delete(s.term.failedAt, who)
+		}
+	}
+	s.term.failedAt[member.Ref{ID: step.ID, Instance: step.Instance}] = s.now
+}
+
+// fleet returns the planner's input: the members, and then the spares.
+func (s *State) fleet() *fleet {
+	reports := s.reporting()
+	reports[s.Self] = &contact{Report: s.Report(), at: s.now}
+	f := &fleet{Goal: s.Goal, without: s.without}
+	f.incomplete = s.within(s.term.began, freshFor) && !s.Alone && s.applies("a new leader waits for reports")
+	for _, m := range s.facts.Members {
+		if c := reports[m.Ref]; c != nil {
+			s.describe(&m, c)
+		}
+		m.Dead = !m.Alive && s.isDead(m)
+		f.replicas = append(f.replicas, m)
+		delete(reports, m.Ref)
+	}
+	for _, c := range reports {
+		if !c.Member { // otherwise it was removed, and is about to start over
+			spare := Replica{Ref: c.Ref, Address: c.Address, Spare: true, Alive: true}
+			s.describe(&spare, c)
+			f.replicas = append(f.replicas, spare)
+		}
+	}
+	return f
+}
+
+// describe fills in what a replica has reported about itself.
+func (s *State) describe(r *Replica, c *contact) {
+	failedAt, failed := s.term.failedAt[r.Ref]
+	r.Zone = c.Zone
+	r.Leaving, r.LeavingFor = c.Leaving, c.LeavingFor
+	r.Uptime = c.Uptime + s.now - c.at
+	r.Stable = c.Uptime >= stableAfter*s.Interval || !s.applies("promote only stable replicas")
+	// A report from an earlier term would not show that the replica has since begun to leave.
+	r.Eligible = c.at >= s.term.began && c.Level >= s.facts.Level && (!failed || !s.within(failedAt, deadAfter))
+}
+
+// isDead reports whether a silent member should be given up. The leader does not wait if the member
+// has said that it is leaving, or if the leader itself is running out of time.
+func (s *State) isDead(m Replica) bool {
+	silentSince := max(s.term.aliveAt[m.Ref], s.awake)
+	if m.Leaving != staying || s.leaving == LeavingNow {
+		return !s.within(silentSince, 1)
+	}
+	return !s.within(silentSince, deadAfter)
+}
+
+// dissolving returns a fleet in which every member is leaving, so that the planner ends the
+// cluster.
+func (f *fleet) dissolving() *fleet {
+	all := &fleet{Goal: f.Goal}
+	for _, r := range f.replicas {
+		r.Leaving = LeavingNow
+		all.replicas = append(all.replicas, r)
+	}
+	return all
+}

@@ -1,0 +1,364 @@
+package autopilot
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/transport"
+)
+
+// A Node is what a Pilot acts on.
+type Node interface {
+	Facts() Facts
+
+	// These change the data directory durably. After an error, the node has stopped.
+
+	// Remember records the cluster that an empty node knows of, or that it knows of none.
+	Remember(member.ClusterID) error
+	// Form creates a cluster with this node as its only voter, unless it has just been admitted to
+	// one. With inherit, the cluster first restores the log that the node has set aside.
+	Form(level api.Level, inherit bool) error
+	// Retire makes the next start a new, empty node. Only the first call has an effect.
+	Retire(member.Retirement) error
+
+	// Restart stops a retired node, so that its owner opens it again.
+	Restart()
+	// CheckRemoved retires and stops the node if the leader confirms that it is no longer a member.
+	CheckRemoved(context.Context)
+
+	// The rest are for the leader.
+
+	// Barrier returns once all earlier configuration changes are committed.
+	Barrier(context.Context) error
+	Execute(context.Context, planner.Step) error
+	RaiseTokens(context.Context, api.Token) error
+	// Ending describes the cluster as of now. It fails unless this node is the only voter.
+	Ending(context.Context) (member.Ending, error)
+}
+
+// Options configure a Pilot.
+type Options struct {
+	Config
+	Node Node
+	// Discover lists the replicas' addresses. With an error, it may return some of them.
+	Discover func(context.Context) ([]string, error)
+	// Dial opens a transport.KindFleet stream.
+	Dial   func(ctx context.Context, address string) (*transport.Conn, error)
+	Logger *slog.Logger
+	// Alarm logs what an operator must see even if the program has no logger.
+	Alarm func(message string, args ...any)
+}
+
+// A Pilot runs a State: it feeds it reports, lookups and facts, and carries out its decisions. It
+// is safe for concurrent use.
+type Pilot struct {
+	options   Options
+	node      Node
+	startedAt time.Time
+	links     links
+	wakeRun   chan struct{} // capacity 1
+	wakeLead  chan struct{} // capacity 1
+	wakeLook  chan struct{} // capacity 1
+	released  chan struct{} // closed when a leaving replica can exit
+
+	suspension atomic.Pointer[Suspension]
+	ending     atomic.Bool // the leader is about to end its cluster
+
+	mu      sync.Mutex // guards the fields below; never held across I/O
+	state   *State
+	leader  string        // as last published
+	changed chan struct{} // see Status.Changed
+
+	// Used only by Run:
+	remembered member.ClusterID
+	alarmed    member.ClusterID // the last rival that was reported
+	waiting    string           // as last logged
+	checkedAt  time.Duration    // when CheckRemoved was last called
+}
+
+// New returns a Pilot that does nothing until Run is called.
+func New(o Options) *Pilot {
+	p := &Pilot{
+		options: o, node: o.Node, startedAt: time.Now(), links: newLinks(o.Dial), state: NewState(o.Config),
+		wakeRun: make(chan struct{}, 1), wakeLead: make(chan struct{}, 1), wakeLook: make(chan struct{}, 1),
+		released: make(chan struct{}), changed: make(chan struct{}), remembered: o.Seen,
+	}
+	p.with(func(*State) {})
+	return p
+}
+
+func (p *Pilot) now() time.Duration { return time.Since(p.startedAt) }
+
+// with calls f with the state as of now, and publishes what has changed.
+func (p *Pilot) with(f func(*State)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.state.Advance(p.now())
+	f(p.state)
+	p.suspension.Store(new(p.state.Suspension()))
+	leader := ""
+	if p.state.Attached() != nil {
+		leader = p.state.leader
+	}
+	if leader != p.leader {
+		p.leader = leader
+		close(p.changed)
+		p.changed = make(chan struct{})
+	}
+}
+
+// decisions are the results of one round of Run.
+type decisions struct {
+	cluster    member.ClusterID
+	calls      []string
+	form       bool
+	level      api.Level
+	inherit    bool
+	retire     bool
+	retirement member.Retirement
+	released   bool
+	removed    bool // this node takes itself for a member, but the leader does not
+	rival      *Report
+	waiting    string
+	pause      time.Duration
+}
+
+func decide(s *State) (d decisions) {
+	d.cluster, d.calls, d.pause = s.Cluster(), s.Calls(rand.IntN), s.Pause()
+	d.level, d.form = s.MayForm()
+	d.inherit = s.Inherits()
+	d.retirement, d.retire = s.Retirement()
+	d.released = s.leaving != staying && s.Released()
+	d.removed = s.SeemsRemoved()
+	d.waiting = s.Waiting()
+	if rival := s.Rival(); rival != nil {
+		d.rival = new(*rival)
+	}
+	return d
+}
+
+// Run runs the replica until ctx ends, or until it has retired.
+func (p *Pilot) Run(ctx context.Context) {
+	var tasks sync.WaitGroup
+	defer p.links.closeIdle(0)
+	defer tasks.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	tasks.Go(func() { p.lookUp(ctx) })
+	for ctx.Err() == nil {
+		facts := p.node.Facts()
+		var d decisions
+		p.with(func(s *State) {
+			s.Update(facts)
+			d = decide(s)
+			if s.NeedsLookups() {
+				wait.Wake(p.wakeLook)
+			}
+		})
+		p.log(&d)
+		if d.retire {
+			p.retire(ctx, d.retirement)
+			return
+		}
+		if p.save(&d, facts) != nil {
+			return
+		}
+		for _, address := range d.calls {
+			tasks.Go(func() { _ = p.call(ctx, address) })
+		}
+		if d.removed && p.now()-p.checkedAt > p.options.Interval {
+			p.checkedAt = p.now()
+			tasks.Go(func() { p.node.CheckRemoved(ctx) })
+		}
+		if d.released {
+			p.release()
+		}
+		p.links.closeIdle((freshFor + 1) * p.options.Interval)
+		wait.For(ctx, p.wakeRun, d.pause)
+	}
+}
+
+// Wake makes the Pilot read the node's facts again.
+func (p *Pilot) Wake() { wait.Wake(p.wakeRun) }
+
+// save carries out the decisions that change an empty data directory.
+func (p *Pilot) save(d *decisions, facts Facts) error {
+	switch {
+	case facts.Cluster.Known():
+		return nil
+	case d.form:
+		defer p.Wake()
+		return p.node.Form(d.level, d.inherit)
+	case d.cluster != p.remembered:
+		p.remembered = d.cluster
+		return p.node.Remember(d.cluster)
+	}
+	return nil
+}
+
+func (p *Pilot) log(d *decisions) {
+	if d.waiting != p.waiting && d.waiting != "" {
+		p.options.Logger.Info("no leader", "status", d.waiting)
+	}
+	p.waiting = d.waiting
+	if d.rival != nil && d.rival.Cluster != p.alarmed {
+		p.alarmed = d.rival.Cluster
+		p.options.Alarm("this fleet has two clusters, which might have granted the same locks: the younger one ends, "+
+			"and its holders lose their locks. Check that discovery lists every running replica",
+			"cluster", d.cluster.String(), "other_cluster", d.rival.Cluster.String(), "other_leader", d.rival.Address)
+	}
+}
+
+// retire gives up the data directory. If the cluster has ended, it first tells the other replicas,
+// which would otherwise wait for that cluster forever.
+func (p *Pilot) retire(ctx context.Context, r member.Retirement) {
+	if p.node.Retire(r) != nil {
+		return
+	}
+	if r.Lost {
+		p.options.Alarm("the cluster has lost quorum and is being replaced: its holders have lost their locks",
+			"cluster", r.Cluster.String())
+	}
+	if r.Ended {
+		p.announce(ctx)
+	}
+	var leaving bool
+	p.with(func(s *State) { leaving = s.leaving != staying })
+	if leaving {
+		p.release()
+		return
+	}
+	p.node.Restart()
+}
+
+// announce calls every known address once, and waits a short time for the replies.
+func (p *Pilot) announce(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, freshFor*p.options.Interval)
+	defer cancel()
+	var audience []string
+	p.with(func(s *State) { audience = s.Audience() })
+	var calls sync.WaitGroup
+	for _, address := range audience {
+		calls.Go(func() {
+			for p.call(ctx, address) == errBusy && wait.For(ctx, nil, p.options.Interval/leavingCalls) {
+			}
+		})
+	}
+	calls.Wait()
+}
+
+func (p *Pilot) release() {
+	select {
+	case <-p.released:
+	default:
+		close(p.released)
+	}
+}
+
+// patienceMax is how long a leaving voter waits for a newcomer to become ready, in intervals.
+const patienceMax = 3 * stableAfter
+
+// Leave announces that this replica is about to exit for good, and waits until it can do so without
+// taking a vote with it. The node is then retired. If ctx ends first, the node remains a voter.
+func (p *Pilot) Leave(ctx context.Context) error {
+	patience := patienceMax * p.options.Interval
+	if deadline, ok := ctx.Deadline(); ok {
+		patience = min(patience, time.Until(deadline)/2)
+	}
+	announce := func(how Leaving) {
+		p.with(func(s *State) { s.Leave(how) })
+		p.Wake()
+		wait.Wake(p.wakeLead)
+	}
+	announce(LeavingSoon)
+	hurry := time.AfterFunc(patience, func() { announce(LeavingNow) })
+	defer hurry.Stop()
+	select {
+	case <-p.released:
+		return p.node.Retire(member.Retirement{})
+	case <-ctx.Done():
+		why := "no other replica has taken over"
+		if status := p.Status(); status.Waiting != "" {
+			why = status.Waiting
+		}
+		return fmt.Errorf("this replica is still a member: %s: %w", why, context.Cause(ctx))
+	}
+}
+
+// lookupTimeout bounds one call of Options.Discover. It is a common timeout of DNS resolvers.
+const lookupTimeout = 5 * time.Second
+
+// lookUp polls discovery once per interval, while the state needs that.
+func (p *Pilot) lookUp(ctx context.Context) {
+	for {
+		select {
+		case <-p.wakeLook:
+		case <-ctx.Done():
+			return
+		}
+		for needed := true; needed && ctx.Err() == nil; {
+			asked := p.now()
+			limited, cancel := context.WithTimeout(ctx, lookupTimeout)
+			addresses, err := p.options.Discover(limited)
+			cancel()
+			p.with(func(s *State) {
+				s.Listed(asked, addresses, err)
+				needed = s.NeedsLookups()
+			})
+			p.Wake()
+			wait.For(ctx, nil, asked+p.options.Interval-p.now())
+		}
+	}
+}
+
+// Suspended reports whether this replica, if it leads, must neither grant nor renew now. It is
+// cheap enough to call for every command.
+func (p *Pilot) Suspended() bool { return p.ending.Load() || p.suspension.Load().Covers(p.now()) }
+
+// A Status is what a replica knows of its fleet.
+type Status struct {
+	Cluster      member.ClusterID
+	Predecessors []member.ClusterID
+	// Roster is the last one that the replica has received, or nil. Leader is the address of its
+	// sender while it is fresh.
+	Roster *Roster
+	Leader string
+	// Connected means that the replica has had a leader more recently than an election takes.
+	Connected bool
+	Waiting   string // why it has no leader, or ""
+	Suspended string // why it would not serve as the leader, or ""
+	// Changed is closed when Leader changes.
+	Changed <-chan struct{}
+}
+
+// Status returns what this replica knows now.
+func (p *Pilot) Status() (status Status) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	s := p.state
+	status = Status{
+		Cluster: s.cluster, Predecessors: s.Predecessors(), Roster: s.roster, Leader: p.leader, Waiting: s.Waiting(),
+		Connected: s.roster != nil && s.within(s.leaderAt, settleFor), Suspended: p.suspension.Load().Reason,
+		Changed: p.changed,
+	}
+	if s.term != nil {
+		status.Roster = s.term.roster
+	}
+	return status
+}
+
+// DeclareLost is State.DeclareLost.
+func (p *Pilot) DeclareLost(quiet time.Duration) (err error) {
+	p.with(func(s *State) { err = s.DeclareLost(quiet) })
+	p.Wake()
+	return err
+}

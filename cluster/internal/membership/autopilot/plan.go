@@ -1,0 +1,316 @@
+package autopilot
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
+)
+
+// A Goal is the shape that the planner gives a cluster if there are enough replicas.
+type Goal struct {
+	Voters   int // odd
+	Standbys int
+}
+
+// votersTolerant is the smallest number of voters that tolerates a failure.
+const votersTolerant = 3
+
+// End is the action by which the last voter ends its cluster.
+const End planner.Action = "end"
+
+// A fleet is the planner's input.
+type fleet struct {
+	Goal
+	replicas []Replica
+	// incomplete means that there might be replicas that have not reported to this leader yet.
+	incomplete bool
+	without    rule
+}
+
+// next returns the next step toward the goal, if there is one now. It keeps A2 and A3.
+func (f *fleet) next() (_ planner.Step, ok bool) {
+	for _, try := range []func() (planner.Step, bool){
+		f.transfer, f.promote, f.retireVoter, f.removeStandby, f.addStandby,
+	} {
+		if step, ok := try(); ok {
+			return step, true
+		}
+	}
+	return planner.Step{}, false
+}
+
+func isVoter(r Replica) bool   { return r.Voter }
+func isStandby(r Replica) bool { return !r.Voter && !r.Spare }
+
+// remains reports whether the planner can count on a replica.
+func remains(r Replica) bool { return r.Leaving == staying && !r.Dead }
+
+func keepsVote(r Replica) bool { return r.Voter && remains(r) }
+
+// isCandidate reports whether a replica could become a voter, given time.
+func isCandidate(r Replica) bool { return !r.Voter && remains(r) && r.Eligible }
+
+func isCaughtUp(r Replica) bool { return isCandidate(r) && !r.Spare && r.Alive && r.CaughtUp }
+
+// isReady reports whether a replica could become a voter now.
+func isReady(r Replica) bool { return isCaughtUp(r) && r.Stable }
+
+func (f *fleet) count(is func(Replica) bool) (n int) {
+	for _, r := range f.replicas {
+		if is(r) {
+			n++
+		}
+	}
+	return n
+}
+
+// target returns the number of voters that is possible with the given candidates. It is odd, or 0,
+// because one more voter would tolerate no more failures.
+//
+// Dead voters count up to three (A3): they might be only partitioned, and return. Beyond that they
+// do not, because five voters of which two are dead tolerate no failure, and the three alone one.
+func (f *fleet) target(candidate func(Replica) bool) int {
+	n := f.count(candidate) + f.count(keepsVote)
+	if f.without != "silence never shrinks" {
+		dead := f.count(func(r Replica) bool { return r.Voter && r.Leaving == staying && r.Dead })
+		n = max(n, min(n+dead, votersTolerant))
+	}
+	n = min(n, f.Voters)
+	if n%2 == 0 {
+		return max(0, n-1)
+	}
+	return n
+}
+
+// limit returns the number of voters to keep. A leaving voter waits for candidates that are not
+// ready yet, until it runs out of time.
+func (f *fleet) limit() int {
+	switch {
+	case f.isHurried():
+		return max(f.target(isReady), min(1, f.target(isCandidate)))
+	case f.incomplete:
+		return f.Voters
+	}
+	return f.target(isCandidate)
+}
+
+func (f *fleet) isHurried() bool {
+	return f.count(func(r Replica) bool { return r.Voter && r.Leaving == LeavingNow }) > 0
+}
+
+// promote gives a vote to a standby, if a voter is missing or if that spreads the voters over more
+// zones. The cluster then has at most one voter too many.
+func (f *fleet) promote() (_ planner.Step, ok bool) {
+	ready := isReady
+	if f.isHurried() && f.count(keepsVote) == 0 { // a process that might crash is better than none
+		ready = isCaughtUp
+	}
+	best, found := f.leastCrowded(ready, keepsVote)
+	voters := f.count(isVoter)
+	if !found || voters > f.Voters {
+		return planner.Step{}, false
+	}
+	if f.count(keepsVote) < f.target(ready) || voters == f.limit() && f.isSound() && f.spreads(best) {
+		return f.checked(planner.Promote, best)
+	}
+	return planner.Step{}, false
+}
+
+// retireVoter takes the vote from a voter that is not needed, or ends a cluster that has no replica
+// left.
+func (f *fleet) retireVoter() (_ planner.Step, ok bool) {
+	voters, limit := f.sorted(isVoter, f.compareDispensable), f.limit()
+	for _, r := range voters {
+		switch {
+		case r.Dead && f.isSuperseded(r): // its successor cannot join while the ID is taken
+			return f.checked(planner.Remove, r)
+		case len(voters) <= limit || remains(r) && f.count(keepsVote) <= limit:
+			continue
+		case len(voters) == 1:
+			return stepFor(End, r), true
+		case r.Leader:
+			continue
+		}
+		action := planner.Demote
+		if r.Dead {
+			action = planner.Remove
+		}
+		if step, ok := f.checked(action, r); ok {
+			return step, true
+		}
+	}
+	return planner.Step{}, false
+}
+
+// compareDispensable orders voters by which should lose its vote first.
+func (f *fleet) compareDispensable(a, b Replica) int {
+	class := func(r Replica) int {
+		switch {
+		case r.Dead:
+			return 0
+		case r.Leaving != staying:
+			return 1
+		case !r.Alive:
+			return 2
+		}
+		return 3
+	}
+	return cmp.Or(
+		cmp.Compare(class(a), class(b)),
+		cmp.Compare(b.LeavingFor, a.LeavingFor),
+		cmp.Compare(f.crowd(b, keepsVote), f.crowd(a, keepsVote)),
+		compareBool(a.Leader, b.Leader),
+		cmp.Compare(a.Uptime, b.Uptime),
+	)
+}
+
+// transfer moves leadership from a leaving replica to the voter that has run longest among those
+// that remain.
+func (f *fleet) transfer() (_ planner.Step, ok bool) {
+	if f.count(func(r Replica) bool { return r.Leader && remains(r) }) > 0 {
+		return planner.Step{}, false
+	}
+	successors := f.sorted(
+		func(r Replica) bool { return keepsVote(r) && r.Alive && r.CaughtUp && r.Eligible },
+		func(a, b Replica) int { return cmp.Compare(b.Uptime, a.Uptime) },
+	)
+	if len(successors) == 0 {
+		return planner.Step{}, false
+	}
+	return stepFor(planner.Transfer, successors[0]), true
+}
+
+// removeStandby removes a standby that is dead, or one too many. A leaving one stays a member while
+// it runs, so that it can serve its clients until they have moved.
+func (f *fleet) removeStandby() (_ planner.Step, ok bool) {
+	for _, r := range f.replicas {
+		if isStandby(r) && r.Dead {
+			return stepFor(planner.Remove, r), true
+		}
+	}
+	standbys := f.sorted(func(r Replica) bool { return isStandby(r) && remains(r) }, func(a, b Replica) int {
+		return cmp.Or(cmp.Compare(f.crowd(b, hasLog), f.crowd(a, hasLog)), cmp.Compare(a.Uptime, b.Uptime))
+	})
+	// A standby that is not ready might have been added for its zone.
+	unready := slices.ContainsFunc(standbys, func(r Replica) bool { return !isReady(r) })
+	if len(standbys) <= f.standbysWanted() || unready || !f.isSound() {
+		return planner.Step{}, false
+	}
+	return stepFor(planner.Remove, standbys[0]), true
+}
+
+// addStandby gives the log to a spare, if a standby is missing or if the spare's zone needs a
+// voter.
+func (f *fleet) addStandby() (_ planner.Step, ok bool) {
+	best, found := f.leastCrowded(func(r Replica) bool { return r.Spare && isCandidate(r) && !f.isTaken(r) }, hasLog)
+	if !found || f.count(func(r Replica) bool { return !r.Spare }) >= member.Max {
+		return planner.Step{}, false
+	}
+	standby := func(r Replica) bool { return isStandby(r) && isCandidate(r) }
+	missing := f.count(standby) < f.standbysWanted()
+	if missing || f.isSound() && best.Stable && f.spreads(best) && f.crowd(best, standby) == 0 {
+		step := stepFor(planner.Join, best)
+		step.Address = best.Address
+		return step, true
+	}
+	return planner.Step{}, false
+}
+
+// standbysWanted includes the standbys that are about to be promoted.
+func (f *fleet) standbysWanted() int {
+	return f.Standbys + max(0, f.target(isCandidate)-f.count(keepsVote))
+}
+
+func hasLog(r Replica) bool { return !r.Spare && remains(r) }
+
+// isSound reports whether every voter is alive and remains.
+func (f *fleet) isSound() bool {
+	return f.count(func(r Replica) bool { return r.Voter && (!remains(r) || !r.Alive) }) == 0
+}
+
+// isTaken reports whether a member has a spare's ID, or is alive at its address.
+func (f *fleet) isTaken(spare Replica) bool {
+	return f.count(func(r Replica) bool { return !r.Spare && (r.ID == spare.ID || r.Alive && r.Address == spare.Address) }) > 0
+}
+
+// isSuperseded reports whether a member has come back with an empty data directory.
+func (f *fleet) isSuperseded(m Replica) bool {
+	return f.count(func(r Replica) bool { return r.Spare && isCandidate(r) && r.ID == m.ID }) > 0
+}
+
+// crowd returns how many of the given replicas are in r's zone.
+func (f *fleet) crowd(r Replica, among func(Replica) bool) int {
+	return f.count(func(other Replica) bool { return other.Zone == r.Zone && among(other) })
+}
+
+// spreads reports whether giving r the vote of a replica in another zone would even out the zones.
+func (f *fleet) spreads(r Replica) bool {
+	own := f.crowd(r, keepsVote)
+	return slices.ContainsFunc(f.replicas, func(v Replica) bool { return v.Voter && f.crowd(v, keepsVote) > own+1 })
+}
+
+// leastCrowded returns the stable candidate whose zone has the fewest of the given replicas, and then
+// the fewest voters. Ties go to the one that has run longest.
+func (f *fleet) leastCrowded(candidate, among func(Replica) bool) (_ Replica, found bool) {
+	voters, others := make(map[string]int), make(map[string]int)
+	for _, r := range f.replicas {
+		if keepsVote(r) {
+			voters[r.Zone]++
+		}
+		if among(r) {
+			others[r.Zone]++
+		}
+	}
+	all := f.sorted(candidate, func(a, b Replica) int {
+		return cmp.Or(
+			compareBool(b.Stable, a.Stable),
+			cmp.Compare(others[a.Zone], others[b.Zone]),
+			cmp.Compare(voters[a.Zone], voters[b.Zone]),
+			cmp.Compare(b.Uptime, a.Uptime),
+		)
+	})
+	if len(all) == 0 {
+		return Replica{}, false
+	}
+	return all[0], true
+}
+
+// sorted returns the replicas that match. Their IDs break ties.
+func (f *fleet) sorted(is func(Replica) bool, compare func(a, b Replica) int) (all []Replica) {
+	for _, r := range f.replicas {
+		if is(r) {
+			all = append(all, r)
+		}
+	}
+	slices.SortFunc(all, func(a, b Replica) int { return cmp.Or(compare(a, b), cmp.Compare(a.ID, b.ID)) })
+	return all
+}
+
+// checked returns a step that changes the voters, unless it would lose quorum (A2).
+func (f *fleet) checked(action planner.Action, r Replica) (_ planner.Step, ok bool) {
+	var members planner.Nodes
+	for _, m := range f.replicas {
+		if !m.Spare {
+			members = append(members, planner.Node{Ref: m.Ref, Voter: m.Voter, Alive: m.Alive, Leader: m.Leader})
+		}
+	}
+	step := stepFor(action, r)
+	return step, step.Check(members) == nil || f.without == "keep a quorum"
+}
+
+func stepFor(action planner.Action, r Replica) planner.Step {
+	return planner.Step{Action: action, ID: r.ID, Instance: r.Instance}
+}
+
+// compareBool orders false before true.
+func compareBool(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
+}

@@ -1,0 +1,135 @@
+package autopilot
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/fsm/api"
+)
+
+// Without a quorum, replicas cannot tell a dead cluster from a partitioned one. RecoverAfter, R,
+// asserts that discovery can: a replica that it no longer lists is dead. In case that is wrong:
+//
+//   - R1. A leader serves only for R/2 after discovery has listed a quorum of its voters.
+//   - R2. No session's TTL exceeds R/2. The node enforces that.
+//   - R3. A replica declares the cluster lost only if every listed replica responds, none has had a
+//     leader for R, and no replica that might have had one has left the list for R.
+//   - R4. The replicas that respond are not a quorum, so they cannot elect a leader any moment.
+//
+// Suppose that the cluster renewed a lease at t. By R1, a quorum was listed after t - R/2, and one
+// of its voters stored the renewal. By R3, either that voter is still listed, and t is R ago, or it
+// left the list R ago, and t is R/2 ago. By R2, the lease has expired (A5).
+
+// confirmedUntil implements R1.
+func (s *State) confirmedUntil() time.Duration {
+	if s.RecoverAfter == 0 || s.Alone || !s.applies("a leader needs discovery") {
+		return forever
+	}
+	var listed []time.Duration
+	for _, m := range s.facts.Members {
+		if m.Voter {
+			listed = append(listed, s.lastListed(m))
+		}
+	}
+	if len(listed) == 0 {
+		return never
+	}
+	slices.Sort(listed)
+	return listed[(len(listed)-1)/2] + s.RecoverAfter/2
+}
+
+// lastListed returns when discovery last listed any address of a member.
+func (s *State) lastListed(m Replica) time.Duration {
+	last := never
+	for address, at := range s.discovery.listedAt {
+		c := s.contacts[address]
+		if address == m.Address || c != nil && c.Ref == m.Ref || m.Ref == s.Self && s.discovery.own[address] {
+			last = max(last, at)
+		}
+	}
+	return last
+}
+
+// hadNoLeader reports whether the replica at an address last said that it had no leader, and that
+// it is not a voter, which could have found one since.
+func (s *State) hadNoLeader(address string) bool {
+	c := s.contacts[address]
+	return c != nil && !c.Member && (c.Leaderless > 0 || !c.Cluster.Known())
+}
+
+// checkLost implements R3 and R4.
+func (s *State) checkLost() {
+	d := &s.discovery
+	if s.RecoverAfter == 0 || !s.cluster.Known() || s.now-s.leaderAt < s.RecoverAfter || !s.hasView() || !d.listsSelf() {
+		return
+	}
+	if s.now-d.departed < s.RecoverAfter && s.applies("wait after a departure") {
+		return
+	}
+	reports, present := []Report{s.Report()}, map[member.Ref]bool{s.Self: true}
+	for _, address := range d.others() {
+		c := s.contacts[address]
+		if c == nil || !s.within(c.asked, freshFor) {
+			return
+		}
+		reports = append(reports, c.Report)
+		present[c.Ref] = true
+	}
+	for _, r := range reports {
+		// A spare that has just started has had no leader either, and it stores no renewal.
+		recent := r.Leaderless == 0 || r.Member && r.Leaderless < s.RecoverAfter
+		if r.Cluster.Known() && (r.Cluster != s.cluster || recent || isQuorum(present, r.Voters)) {
+			return
+		}
+	}
+	s.End(member.Ending{Cluster: s.cluster, Token: s.facts.LastToken, Lost: true})
+}
+
+func isQuorum(present map[member.Ref]bool, voters []member.Ref) bool {
+	n := 0
+	for _, v := range voters {
+		if present[v] {
+			n++
+		}
+	}
+	return 2*n > len(voters)
+}
+
+// DeclareLost ends this replica's cluster on an operator's word that a quorum of its voters is
+// permanently gone. quiet is how long its leases can last. The error says why that is implausible.
+func (s *State) DeclareLost(quiet time.Duration) error {
+	switch {
+	case !s.cluster.Known():
+		return fmt.Errorf("this replica knows of no cluster: %s", s.Waiting())
+	case !s.isAdrift():
+		return fmt.Errorf("the cluster has had a leader within the last %v", deadAfter*s.Interval)
+	}
+	s.End(member.Ending{Cluster: s.cluster, Token: s.facts.LastToken, Quiet: quiet, Lost: true})
+	return nil
+}
+
+// inherited returns how much of a lost cluster's log this replica has set aside.
+func (s *State) inherited() api.Index {
+	if !s.Retired.Lost {
+		return 0
+	}
+	return s.Retired.Applied
+}
+
+// Inherits reports whether a cluster that this replica forms must restore the retired log.
+func (s *State) Inherits() bool { return s.inherited() > 0 }
+
+// quorumLoss explains why a known cluster has no leader.
+func (s *State) quorumLoss() string {
+	if !s.isAdrift() {
+		return fmt.Sprintf("looking for the leader of cluster %s", s.cluster)
+	}
+	remedy := "if most of its voters are gone for good, run lockd fleet recover; " +
+		"or scale to zero, wait until every replica has exited, and scale up"
+	if s.RecoverAfter > 0 {
+		remedy = fmt.Sprintf("a new one forms once discovery has not listed most of its voters for %v", s.RecoverAfter)
+	}
+	return fmt.Sprintf("cluster %s has no leader, and has probably lost quorum: %s", s.cluster, remedy)
+}

@@ -1,0 +1,128 @@
+package autopilot
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/fsm/api"
+)
+
+// A Report is what a replica says about itself. It is the only message between replicas.
+type Report struct {
+	member.Ref
+	Address string        `json:"address"`
+	Zone    string        `json:"zone,omitempty"`
+	Level   api.Level     `json:"level"` // the highest feature level that its build supports
+	Uptime  time.Duration `json:"uptime_ns"`
+	Leaving Leaving       `json:"leaving,omitempty"`
+	// LeavingFor is how long ago it began to leave.
+	LeavingFor time.Duration `json:"leaving_for_ns,omitempty"`
+
+	// Cluster is the cluster that the replica knows of, unless it also knows that it has ended.
+	Cluster member.ClusterID `json:"cluster_id,omitzero"`
+	// Member means that the replica is in its own copy of that cluster's configuration.
+	Member bool `json:"member,omitempty"`
+	// Leader is the address of the last leader that it knows of.
+	Leader string `json:"leader,omitempty"`
+	// Roster is set only by a leader that is in contact with a quorum.
+	Roster *Roster `json:"roster,omitempty"`
+	// Leaderless is how long it has had no leader, and Voters are the voters that it knew last.
+	Leaderless time.Duration `json:"leaderless_ns,omitempty"`
+	Voters     []member.Ref  `json:"voters,omitempty"`
+
+	// Proposing asks the receiver for its promise. See form.go.
+	Proposing bool       `json:"proposing,omitempty"`
+	Promised  member.Ref `json:"promised_to,omitzero"`
+	// Inherited is the last index of a lost cluster's log that the replica has set aside, or 0.
+	Inherited api.Index `json:"inherited,omitempty"`
+
+	// Endings lists the latest clusters that are known to have ended.
+	Endings []member.Ending `json:"endings,omitempty"`
+}
+
+// Leaving says whether a replica is about to exit for good.
+type Leaving uint8
+
+const (
+	staying Leaving = iota
+	// LeavingSoon can wait until a newcomer is ready to take its vote.
+	LeavingSoon
+	// LeavingNow has used half of its time, and settles for the replicas that are ready.
+	LeavingNow
+)
+
+// A Roster is the leader's view of its cluster. It is immutable once it has been published.
+type Roster struct {
+	// Members is a committed configuration.
+	Members []Replica `json:"members"`
+	Spares  int       `json:"spares"`
+	Level   api.Level `json:"level"`
+}
+
+// A Replica is a member or a spare, as the leader sees it.
+type Replica struct {
+	member.Ref
+	Address string  `json:"address"`
+	Zone    string  `json:"zone,omitempty"`
+	Voter   bool    `json:"voter,omitempty"`
+	Leader  bool    `json:"leader,omitempty"`
+	Alive   bool    `json:"alive,omitempty"` // in contact with the leader
+	Leaving Leaving `json:"leaving,omitempty"`
+
+	// These are only for the planner.
+	Spare      bool          `json:"-"` // not in the configuration
+	CaughtUp   bool          `json:"-"`
+	Dead       bool          `json:"-"` // silent for so long that it will be replaced
+	Eligible   bool          `json:"-"` // it has reported to this leader, and can join and read the log
+	Stable     bool          `json:"-"` // it has run for longer than a process in a crash loop
+	Uptime     time.Duration `json:"-"`
+	LeavingFor time.Duration `json:"-"`
+}
+
+// Limits of a Report.
+const (
+	// ZoneSizeMax is the length of a Kubernetes label value.
+	ZoneSizeMax = 63
+	// endingsMax covers every cluster that a replica which is still running can have known.
+	endingsMax = 8
+	// quietMax is the longest session TTL.
+	quietMax = time.Duration(api.TTLMax)
+)
+
+var errReport = errors.New("malformed report")
+
+// check validates a report from the network.
+func (r *Report) check() error {
+	valid := validReplica(r.Ref, r.Address, r.Zone) && r.Leaving <= LeavingNow &&
+		(r.Leader == "" || member.ValidAddress(r.Leader, member.Dialable) == nil) &&
+		len(r.Voters) <= member.Max && len(r.Endings) <= endingsMax
+	for _, e := range r.Endings {
+		valid = valid && e.Cluster.Known() && e.Token <= api.FloorLimit && e.Quiet >= 0 && e.Quiet <= quietMax
+	}
+	if r.Roster != nil {
+		invalid := func(m Replica) bool { return !validReplica(m.Ref, m.Address, m.Zone) }
+		valid = valid && r.Cluster.Known() && len(r.Roster.Members) <= member.Max &&
+			!slices.ContainsFunc(r.Roster.Members, invalid)
+	}
+	if !valid {
+		return errReport
+	}
+	return nil
+}
+
+func validReplica(who member.Ref, address, zone string) bool {
+	return member.ValidID(who.ID) == nil && member.ValidAddress(address, member.Dialable) == nil &&
+		api.ValidText(zone, ZoneSizeMax)
+}
+
+// find returns a member of the roster.
+func (r *Roster) find(who member.Ref) (_ Replica, ok bool) {
+	for _, m := range r.Members {
+		if m.Ref == who {
+			return m, true
+		}
+	}
+	return Replica{}, false
+}

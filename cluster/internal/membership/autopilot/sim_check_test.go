@@ -1,0 +1,185 @@
+package autopilot
+
+import (
+	"slices"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
+)
+
+// The checks use what is true in the world, not what the replicas have concluded.
+
+// check runs after every tick.
+func (w *world) check() {
+	for _, c := range w.clusters {
+		if c.hasEnded() {
+			continue
+		}
+		for _, r := range w.replicas {
+			if r.Cluster() == c.id {
+				c.knownTo[r] = true
+			} else if !w.canReach(c, r) {
+				r.unreachableAt[c] = w.now
+			}
+			if e, ended := r.endingOf(c.id); ended && !c.lost {
+				c.lost = true
+				w.checkLost(c, e.Lost)
+			}
+		}
+	}
+}
+
+// canReach reports whether a cluster's leader can discover and call a replica; or, on a side
+// without a leader, one of its members.
+func (w *world) canReach(c *simCluster, to *replica) bool {
+	for _, m := range c.members {
+		from := w.member(c, m)
+		if from == nil || from.side != to.side || c.leader != nil && c.leader.side == to.side && from != c.leader {
+			continue
+		}
+		if listed, _ := w.lookup(from); slices.Contains(listed, to.address) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkForming checks A1 when a replica forms a cluster.
+func (w *world) checkForming(r *replica) {
+	for _, c := range w.clusters {
+		if c.hasEnded() || c.lost || w.quorum(c, anySide) == nil {
+			continue
+		}
+		if r.met == c.id {
+			w.failf("%s forms a cluster next to %v, whose leader it has met", r.disk.ID, c)
+		}
+		if !slices.Contains(r.answer, r.address) {
+			w.failf("%s forms a cluster next to %v, although discovery has not listed it", r.disk.ID, c)
+		}
+		if len(r.answer) < r.MinReplicas {
+			w.failf("%s forms a cluster next to %v with %d replicas", r.disk.ID, c, len(r.answer))
+		}
+		for _, address := range r.answer {
+			listed := w.at(address)
+			if listed == nil {
+				continue
+			}
+			at, once := listed.unreachableAt[c]
+			cutOff := once && w.now-at <= settleFor*second || !w.canReach(c, listed)
+			discovered := listed.disk.cluster == c && c.has(listed.disk.Ref) && w.now-c.joinedAt[listed.disk.Ref] > second
+			if discovered || !cutOff {
+				w.failf("%s forms a cluster next to %v: discovered it %v, cut off %v, at %s",
+					r.disk.ID, c, discovered, cutOff, listed.disk.ID)
+			}
+		}
+	}
+}
+
+// checkStep checks A2 and A3.
+func (w *world) checkStep(c *simCluster, step planner.Step) {
+	if c.leader != nil && w.quorum(c, c.leader.side) == nil {
+		w.failf("%v has no quorum after: %v", c, step)
+	}
+	voters := len(slices.DeleteFunc(slices.Clone(c.members), func(m Replica) bool { return !m.Voter }))
+	if voters < c.votersMax && !w.anyLeft && len(w.clusters) == 1 {
+		w.failf("%v has fewer voters, although no replica has left: %v", c, step)
+	}
+	c.votersMax = max(c.votersMax, min(3, voters-1+voters%2))
+}
+
+// checkGrant checks A4, and the first grant of a cluster.
+func (w *world) checkGrant(c *simCluster) {
+	if len(c.knownTo) < w.config.MinReplicas && !w.anyLeft {
+		w.failf("%v grants a lock, but only %d replicas know of it", c, len(c.knownTo))
+	}
+	for _, loser := range w.clusters {
+		if loser.yieldedTo != c.id || w.faultAt >= loser.endedAt-tick {
+			continue
+		}
+		if w.now < loser.grantedAt+leaseTTL || c.token < loser.token {
+			w.failf("%v grants token %d, but %v granted %d at %v", c, c.token, loser, loser.token, loser.grantedAt)
+		}
+	}
+}
+
+// checkLost checks A5 when a replica first takes a cluster for ended that has not ended itself.
+func (w *world) checkLost(c *simCluster, declared bool) {
+	w.trace("%v is declared lost", c)
+	if !declared {
+		w.failf("%v is said to have ended", c)
+	}
+	// RecoverAfter asserts that all replicas get the same answers.
+	stale := time.Duration(w.dns.lagMax) * tick
+	if !w.dns.bySide && w.now < c.grantedAt+leaseTTL-stale {
+		w.failf("%v is declared lost, but granted a lock at %v", c, c.grantedAt)
+	}
+}
+
+// awaitsOperator reports whether a replica knows of a cluster that has lost quorum, or whose end it
+// could not hear.
+func (w *world) awaitsOperator() bool {
+	for _, c := range w.clusters {
+		known := slices.ContainsFunc(w.replicas, func(r *replica) bool { return r.Cluster() == c.id })
+		if known && (c.unheard || !c.hasEnded() && w.quorum(c, anySide) == nil) {
+			return w.config.RecoverAfter == 0
+		}
+	}
+	return false
+}
+
+// disorder says why the fleet is not in its final shape, or returns "".
+func (w *world) disorder() string {
+	if len(w.replicas) == 0 {
+		return ""
+	}
+	i := slices.IndexFunc(w.clusters, func(c *simCluster) bool { return c.id == w.replicas[0].Cluster() })
+	if i < 0 || w.clusters[i].leader == nil || w.clusters[i].grantedAt != w.now {
+		return "no cluster grants locks: " + w.replicas[0].Waiting()
+	}
+	c := w.clusters[i]
+	available, voting := make(map[string]int), make(map[string]int)
+	for _, r := range w.replicas {
+		available[r.zone]++
+		if r.Cluster() != c.id || r.Attached() == nil || r.leftAt > 0 {
+			return r.disk.ID + " is not attached: " + r.Waiting()
+		}
+	}
+	voters, dead := 0, 0
+	for _, m := range c.members {
+		r := w.member(c, m)
+		switch {
+		case m.Voter && r != nil:
+			voters++
+			voting[r.zone]++
+		case m.Voter:
+			dead++
+		case r == nil:
+			return "a dead standby is still a member"
+		}
+	}
+	return w.wrongShape(voters, dead, len(c.members), available, voting)
+}
+
+func (w *world) wrongShape(voters, dead, members int, available, voting map[string]int) string {
+	possible := min(len(w.replicas), w.config.Voters)
+	switch {
+	case (voters+dead)%2 == 0 || voters+dead > w.config.Voters:
+		return "an even number of voters, or too many"
+	case dead > 0 && voters < len(w.replicas):
+		return "a dead voter has not been replaced"
+	case dead > 0:
+		return ""
+	case voters < possible-1 || voters < possible && possible%2 == 1:
+		return "too few voters"
+	case members != min(len(w.replicas), voters+w.config.Standbys):
+		return "too many or too few standbys"
+	}
+	for zone, n := range available {
+		for _, crowd := range voting {
+			if voting[zone] < n && crowd > voting[zone]+1 {
+				return "the voters are not spread over the zones"
+			}
+		}
+	}
+	return ""
+}

@@ -1,0 +1,232 @@
+package autopilot
+
+import (
+	"flag"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+var (
+	histories = flag.Uint64("histories", 300, "number of histories that TestSimulation runs")
+	firstSeed = flag.Uint64("seed", 0, "seed of the first history; with -histories=1, its events are logged")
+)
+
+// simulate runs one history, and returns its violations.
+func simulate(seed uint64, without rule, trace func(string, ...any)) []string {
+	rng := rand.New(rand.NewPCG(seed, 0))
+	w := &world{rng: rng, now: tick, zones: 1 + rng.IntN(3), faultAt: never}
+	w.trace = func(format string, args ...any) { trace("%v: "+format, append([]any{w.now}, args...)...) }
+	w.config = Config{
+		Goal: Goal{Voters: 3 + 2*(rng.IntN(4)/3), Standbys: 2}, MinReplicas: 1, Interval: second, without: without,
+	}
+	w.dns = dns{lagMax: 4 * rng.IntN(3), dropsEarly: rng.IntN(2) == 0, lingering: make(map[string]time.Duration)}
+	if seed%3 == 0 {
+		w.orderly()
+	} else {
+		w.hostile()
+	}
+	return w.problems
+}
+
+// orderly is a fleet of three or more replicas, which fail one at a time and are replaced. It must
+// keep its one cluster, and that its quorum, through deployments and a crash loop.
+func (w *world) orderly() {
+	for range 3 + w.rng.IntN(5) {
+		w.start()
+	}
+	w.settle()
+	for range 3 {
+		var looping *replica
+		crashAt := w.rng.IntN(12)
+		loops := w.rng.IntN(3) == 0
+		for step := range 10 {
+			w.changeInOrder(step == crashAt, looping)
+			if loops {
+				looping = w.restart(looping)
+			}
+			w.run(time.Duration(1+w.rng.IntN(8)) * tick)
+			if len(w.clusters) != 1 || w.quorum(w.clusters[0], anySide) == nil {
+				w.failf("%d clusters, or quorum is lost: %s", len(w.clusters), w.describe(w.clusters[0]))
+				return
+			}
+		}
+		if looping != nil {
+			w.crash(looping)
+		}
+		w.settle()
+	}
+}
+
+// changeInOrder crashes a replica and replaces it, or takes a step of a deployment. It leaves the
+// replica in a crash loop alone.
+func (w *world) changeInOrder(crash bool, looping *replica) {
+	staying := slices.DeleteFunc(slices.Clone(w.replicas), func(r *replica) bool { return r.leftAt > 0 || r == looping })
+	ready := slices.DeleteFunc(slices.Clone(staying), func(r *replica) bool { return r.Attached() == nil })
+	switch {
+	case crash:
+		w.crash(staying[w.rng.IntN(len(staying))])
+		w.start()
+	case len(ready) > 3:
+		for _, r := range ready[:1+w.rng.IntN(len(ready)-3)] {
+			w.terminate(r)
+		}
+	case len(staying) < 7:
+		for range 1 + w.rng.IntN(3) {
+			w.start()
+		}
+	}
+}
+
+func (w *world) restart(looping *replica) *replica {
+	if looping != nil {
+		w.crash(looping)
+	}
+	return w.start()
+}
+
+// hostile is any sequence of starts, exits, crashes, partitions and faults of discovery.
+func (w *world) hostile() {
+	w.config.MinReplicas = []int{1, 1, 2, 3}[w.rng.IntN(4)]
+	w.config.RecoverAfter = time.Duration(w.rng.IntN(2)) * 2 * leaseTTL
+	w.dns.bySide = w.rng.IntN(3) == 0
+	crashes := w.rng.IntN(3) > 0
+	for range 1 + w.rng.IntN(5) {
+		w.start()
+	}
+	for range 4 + w.rng.IntN(12) {
+		w.disturb(crashes)
+		w.run(time.Duration(w.rng.IntN([]int{3, 12, 60}[w.rng.IntN(3)])) * tick)
+	}
+	w.heal()
+	w.dns.failing, w.dns.readyOnly = false, false
+	for len(w.replicas) < w.config.MinReplicas+w.leaving() {
+		w.start()
+	}
+	w.settle()
+}
+
+func (w *world) leaving() (n int) {
+	for _, r := range w.replicas {
+		if r.leftAt > 0 {
+			n++
+		}
+	}
+	return n
+}
+
+func (w *world) disturb(crashes bool) {
+	switch event := w.rng.IntN(12); {
+	case len(w.replicas) == 0 || event < 3 && len(w.replicas) < 8:
+		for range 1 + w.rng.IntN(3) {
+			w.start()
+		}
+	case event < 4:
+		w.terminate(w.pick())
+	case event == 4: // the replicas are replaced all at once, or scaled to zero
+		for _, r := range w.replicas {
+			w.terminate(r)
+		}
+		for range w.rng.IntN(4) {
+			w.start()
+		}
+	case event == 5 && crashes:
+		w.crash(w.pick())
+	case event == 6 && crashes: // a container restarts on its disk
+		if r := w.pick(); r.leftAt == 0 {
+			w.trace("%s restarts", r.disk.ID)
+			w.boot(r)
+		}
+	case event == 7:
+		w.partitioned = true
+		w.dns.dropsSide = !w.dns.bySide && w.rng.IntN(2) == 0
+		for _, r := range w.replicas {
+			r.side = w.rng.IntN(2)
+			w.trace("%s is on side %d", r.disk.ID, r.side)
+		}
+	case event == 8:
+		w.dns.failing = w.rng.IntN(2) == 0
+		w.dns.readyOnly = w.rng.IntN(2) == 0
+		w.trace("discovery fails: %v; lists only ready replicas: %v", w.dns.failing, w.dns.readyOnly)
+	case event == 9:
+		w.heal()
+	}
+}
+
+func (w *world) heal() {
+	w.trace("the network heals")
+	w.partitioned = false
+	for _, r := range w.replicas {
+		r.side = 0
+	}
+}
+
+// settle requires the fleet to reach its final shape, unless it needs an operator.
+func (w *world) settle() {
+	for calm, end := 0, w.now+90*second; calm < 3 && len(w.problems) == 0; calm++ {
+		w.run(second)
+		why := w.disorder()
+		switch {
+		case why == "":
+		case w.now < end:
+			calm = -1
+		case !w.awaitsOperator():
+			w.failf("the fleet is stuck: %s", why)
+		}
+	}
+}
+
+func TestSimulation(t *testing.T) {
+	t.Parallel()
+	trace := func(string, ...any) {}
+	if *histories == 1 {
+		trace = t.Logf
+	}
+	failures := 0
+	for seed := *firstSeed; seed < *firstSeed+*histories && failures < 10; seed++ {
+		if problems := simulate(seed, "", trace); problems != nil {
+			t.Errorf("-seed=%d -histories=1: %s", seed, problems[0])
+			failures++
+		}
+	}
+}
+
+// Leaving out any rule must produce a counterexample.
+func TestSimulationNeedsEveryRule(t *testing.T) {
+	for without, violation := range map[rule]string{
+		"listed itself":                           "has not listed it",
+		"a failed lookup is no view":              "has not listed it",
+		"all respond":                             "discovered it true",
+		"no known cluster":                        "forms a cluster next to",
+		"a stable view":                           "cut off false",
+		"enough replicas":                         "forms a cluster next to",
+		"promises":                                "cut off false",
+		"members greet newcomers":                 "cut off false",
+		"remember the cluster":                    "whose leader it has met",
+		"a new cluster waits for enough replicas": "replicas know of it",
+		"leave with the leader's consent":         "quorum is lost",
+		"keep a quorum":                           "has no quorum after",
+		"silence never shrinks":                   "fewer voters",
+		"promote only stable replicas":            "quorum is lost",
+		"a new leader waits for reports":          "",
+		"rivals stop granting":                    "grants token",
+		"wait for the loser's leases":             "grants token",
+		"exceed the loser's tokens":               "grants token",
+		"a leader needs discovery":                "is declared lost",
+		"wait after a departure":                  "is declared lost",
+	} {
+		t.Run(string(without), func(t *testing.T) {
+			t.Parallel()
+			for seed := range uint64(3000) {
+				problems := simulate(seed, without, func(string, ...any) {})
+				if len(problems) > 0 && strings.Contains(problems[0], violation) {
+					t.Logf("seed %d: %s", seed, problems[0])
+					return
+				}
+			}
+			t.Error("no counterexample")
+		})
+	}
+}

@@ -1,0 +1,337 @@
+package autopilot
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/fsm/api"
+)
+
+// Config is what a State knows from the start.
+type Config struct {
+	Self    member.Ref
+	Address string
+	Zone    string
+	Level   api.Level // the highest feature level that this build supports
+	Goal
+	MinReplicas  int           // at least 1
+	RecoverAfter time.Duration // 0 leaves quorum loss to an operator
+	// Interval is the time between two reports to the leader, and between two lookups. All other
+	// periods are multiples of it.
+	Interval time.Duration
+	// Alone means that there is no discovery, and so nothing to wait for.
+	Alone bool
+
+	// Seen is a cluster that this data directory has known before the process started.
+	Seen member.ClusterID
+	// Retired is how the previous contents of the data directory were retired, if they just were.
+	Retired member.Retirement
+
+	without rule // in tests, a rule to leave out
+}
+
+// Periods, in intervals.
+const (
+	// freshFor is how long a report describes its sender. It survives one lost call.
+	freshFor = 2
+	// settleFor is how long a running cluster needs to reach a newcomer: it looks the newcomer up,
+	// finds that an earlier report from that address is no longer fresh, and calls.
+	settleFor = 1 + freshFor + 1
+	// stableAfter is how long a process must have run before it is given a vote.
+	stableAfter = 3
+	// deadAfter is how long a member can be silent before it is replaced. It outlasts a few
+	// elections, and the restart of a process.
+	deadAfter = 7
+	// forgetAfter is how long the report of a replica that is no member is kept.
+	forgetAfter = 30
+)
+
+// contactsMax bounds the reports that a replica keeps. It far exceeds the size of any fleet.
+const contactsMax = 4096
+
+// A rule is a condition that the simulation leaves out to show that it is needed.
+type rule string
+
+func (c *Config) applies(r rule) bool { return c.without != r }
+
+// Facts are what a node knows from its own data directory and from Raft.
+type Facts struct {
+	Cluster member.ClusterID // of the data directory; zero until the node forms or is admitted
+	Leader  string           // Raft's leader's address, or ""
+	Leads   bool
+	// Members is the latest configuration. Ref, Address, Voter and Leader are always set; Alive and
+	// CaughtUp only on the leader.
+	Members   []Replica
+	Level     api.Level
+	Applied   api.Index
+	LastToken api.Token
+}
+
+// A State is one replica's knowledge of its fleet. Times are durations since the replica started,
+// and never decrease from one call to the next. It is not safe for concurrent use.
+type State struct {
+	Config
+	now   time.Duration
+	awake time.Duration // since when the process has run without a pause
+	facts Facts
+
+	leaving      Leaving
+	leavingSince time.Duration
+
+	discovery discovery
+	contacts  map[string]*contact      // by the address that was called, or that the caller advertises
+	called    map[string]time.Duration // when each address was last called
+
+	cluster  member.ClusterID // see Report.Cluster
+	leader   string           // see Report.Leader
+	roster   *Roster          // the last one from that cluster's leader, or nil
+	rosterAt time.Duration
+	leaderAt time.Duration // when this replica last had a leader
+	earlier  []member.ClusterID
+
+	forming forming
+	term    *term // nil unless this replica leads
+	endings []ending
+}
+
+// A contact is the last report from an address.
+type contact struct {
+	Report
+	at time.Duration // when it arrived
+	// asked is when the last call that got a reply was made, and promised is what that reply said.
+	// The age of a report that arrives as a call is unknown.
+	asked    time.Duration
+	promised member.Ref
+}
+
+// never is a time long before the start.
+const never = -1000 * time.Hour
+
+// NewState returns the state of a replica that has just started.
+func NewState(c Config) *State {
+	s := &State{
+		Config: c, discovery: newDiscovery(c.Address), cluster: c.Seen, rosterAt: never,
+		contacts: make(map[string]*contact), called: make(map[string]time.Duration),
+	}
+	s.resume(c.Retired)
+	return s
+}
+
+// within reports whether t was at most that many intervals ago.
+func (s *State) within(t time.Duration, intervals time.Duration) bool {
+	return s.now-t <= intervals*s.Interval
+}
+
+// Advance records the time, which the other methods use. Call it at least once per interval.
+func (s *State) Advance(now time.Duration) {
+	if now-s.now > freshFor*s.Interval { // what this replica did not hear in a pause proves nothing
+		s.discovery.since = now
+		s.awake = now
+	}
+	s.now = now
+}
+
+// Update records the node's facts, and draws the conclusions that need no further input.
+func (s *State) Update(facts Facts) {
+	s.facts = facts
+	if facts.Cluster.Known() && !s.hasEnded(facts.Cluster) {
+		s.adopt(facts.Cluster)
+	}
+	if facts.Leader != "" {
+		s.leader, s.leaderAt = facts.Leader, s.now
+	}
+	s.updateTerm()
+	s.updateProposal()
+	s.checkLost()
+	maps.DeleteFunc(s.contacts, func(_ string, c *contact) bool {
+		return !s.within(c.at, forgetAfter) && !s.inConfiguration(c.Ref)
+	})
+	maps.DeleteFunc(s.called, func(_ string, at time.Duration) bool { return !s.within(at, 1) })
+}
+
+// Leave announces that this replica is about to exit for good.
+func (s *State) Leave(how Leaving) {
+	if s.leaving == staying {
+		s.leavingSince = s.now
+	}
+	s.leaving = max(s.leaving, how)
+	clear(s.called)
+}
+
+// Report returns this replica's report.
+func (s *State) Report() Report {
+	r := Report{
+		Ref: s.Self, Address: s.Address, Zone: s.Zone, Level: s.Level, Uptime: s.now, Leaving: s.leaving,
+		Cluster: s.cluster, Proposing: s.forming.proposing, Promised: s.promised(), Inherited: s.inherited(),
+		Endings: s.knownEndings(),
+	}
+	if s.leaving != staying {
+		r.LeavingFor = s.now - s.leavingSince
+	}
+	if !s.cluster.Known() {
+		return r
+	}
+	r.Member, r.Leader = s.isMember(), s.leader
+	if s.term != nil && s.hasQuorum() {
+		r.Roster = s.term.roster
+	}
+	if !s.hasLeader() {
+		r.Leaderless, r.Voters = s.now-s.leaderAt, s.voters()
+	}
+	return r
+}
+
+// Receive records the report with which another replica has called. Reply with Report.
+func (s *State) Receive(r Report) { s.observe(r.Address, r) }
+
+// ReceiveReply records the reply to a call that was made at the time asked.
+func (s *State) ReceiveReply(address string, asked time.Duration, r Report) {
+	if c := s.observe(address, r); c != nil {
+		c.asked, c.promised = asked, r.Promised
+	}
+}
+
+func (s *State) observe(address string, r Report) *contact {
+	s.learnEndings(r.Endings)
+	if s.hasEnded(r.Cluster) {
+		r.Cluster, r.Roster, r.Leader = member.ClusterID{}, nil, ""
+		r.Member = true // so it does not count as a newcomer until it has heard of the ending too
+	}
+	s.learnCluster(&r)
+	s.considerPromise(&r)
+	c := s.contacts[address]
+	switch {
+	case c == nil && len(s.contacts) >= contactsMax:
+		return nil
+	case c == nil || c.Ref != r.Ref:
+		c = &contact{asked: never}
+		s.contacts[address] = c
+	}
+	r.Leaving = max(r.Leaving, c.Leaving) // a call and a reply can overtake each other
+	c.Report, c.at = r, s.now
+	return c
+}
+
+// learnCluster records what a report says about clusters and their leaders.
+//
+// A replica that knows of a cluster never forms one, so it must also learn when that cluster ends.
+// It therefore takes only the word of the leader, which will tell it, or of a member that is
+// staying. Other reports are hints for calls, and prevent forming only while they are recent.
+func (s *State) learnCluster(r *Report) {
+	leads := r.Roster != nil
+	switch {
+	case !r.Cluster.Known() || s.facts.Cluster.Known() && s.facts.Cluster != r.Cluster:
+		return
+	case !s.cluster.Known() && (leads || r.Member && r.Leaving == staying) && s.applies("remember the cluster"):
+		s.adopt(r.Cluster)
+		s.leader = r.Leader
+	case leads && s.isAdrift():
+		s.adopt(r.Cluster)
+	}
+	if leads && r.Cluster == s.cluster {
+		s.leader, s.roster = r.Address, r.Roster
+		s.rosterAt, s.leaderAt = s.now, s.now
+	} else if r.Address == s.leader {
+		s.rosterAt = never
+	}
+}
+
+// CallFailed records why a call got no reply.
+func (s *State) CallFailed(address string, err error) {
+	if address == s.leader {
+		s.rosterAt = never
+	}
+	if slices.Contains(s.discovery.addresses, address) {
+		s.discovery.failures[address] = err
+	}
+}
+
+// adopt makes a cluster this replica's. The zero ID means none.
+func (s *State) adopt(cluster member.ClusterID) {
+	if s.cluster == cluster {
+		return
+	}
+	s.supersede(s.cluster)
+	s.cluster, s.leader, s.roster = cluster, "", nil
+	s.rosterAt, s.leaderAt = never, s.now
+	s.forming = forming{}
+	if cluster.Known() {
+		s.Retired.Applied = 0 // too late to pass it on
+	}
+	clear(s.called)
+}
+
+// Cluster returns the cluster that this replica knows of, or zero.
+func (s *State) Cluster() member.ClusterID { return s.cluster }
+
+// Attached returns the leader's roster if it is fresh, and otherwise nil.
+func (s *State) Attached() *Roster {
+	if s.term != nil {
+		return s.term.roster
+	}
+	if !s.within(s.rosterAt, freshFor) {
+		return nil
+	}
+	return s.roster
+}
+
+// Released reports whether a leaving replica can exit without taking a vote with it.
+func (s *State) Released() bool {
+	if !s.cluster.Known() || !s.isMember() {
+		return true
+	}
+	roster := s.Attached()
+	if roster == nil || s.isVoter() {
+		return false
+	}
+	// Until the leader knows that this replica is leaving, it might be promoting it.
+	listed, _ := roster.find(s.Self)
+	return !listed.Voter && (listed.Leaving != staying || !s.applies("leave with the leader's consent"))
+}
+
+// SeemsRemoved reports whether this replica takes itself for a member, but the leader does not.
+func (s *State) SeemsRemoved() bool {
+	roster := s.Attached()
+	if roster == nil || !s.isMember() || s.facts.Leader != "" {
+		return false
+	}
+	_, found := roster.find(s.Self)
+	return !found
+}
+
+func (s *State) hasLeader() bool { return s.facts.Leader != "" || s.Attached() != nil }
+
+// isAdrift reports whether this replica has been without a leader for so long that it should join
+// any cluster that has one.
+func (s *State) isAdrift() bool { return s.cluster.Known() && !s.within(s.leaderAt, deadAfter) }
+
+func (s *State) isMember() bool { return s.inConfiguration(s.Self) }
+
+func (s *State) isVoter() bool {
+	own, _ := (&Roster{Members: s.facts.Members}).find(s.Self)
+	return own.Voter
+}
+
+func (s *State) inConfiguration(who member.Ref) bool {
+	_, found := (&Roster{Members: s.facts.Members}).find(who)
+	return found
+}
+
+// members returns the last configuration that this replica knows.
+func (s *State) members() []Replica {
+	if s.isMember() || s.roster == nil {
+		return s.facts.Members
+	}
+	return s.roster.Members
+}
+
+func (s *State) voters() (all []member.Ref) {
+	for _, m := range s.members() {
+		if m.Voter {
+			all = append(all, m.Ref)
+		}
+	}
+	return all
+}

@@ -1,0 +1,29 @@
+package member
+
+import (
+	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
+)
+
+// An Ending says that a cluster will never grant a lock again, and what a cluster that takes over
+// its clients must respect.
+type Ending struct {
+	Cluster ClusterID `json:"cluster_id"`
+	// Token is the last token that the cluster is known to have issued.
+	Token api.Token `json:"token,omitempty"`
+	// Quiet is how much longer its clients can consider their leases valid.
+	Quiet time.Duration `json:"quiet_ns,omitempty"`
+	// Lost means that it ended by quorum loss, and that its successor inherits its stored values.
+	Lost bool `json:"lost,omitempty"`
+}
+
+// A Retirement says why a node has given up its data directory's contents.
+type Retirement struct {
+	// Ending names the cluster that the node has left. Unless Ended is set, that cluster might still
+	// exist, and the other fields are zero.
+	Ending
+	Ended bool `json:"ended,omitempty"`
+	// Applied is the last entry that the node had applied.
+	Applied api.Index `json:"applied,omitempty"`
+}
