@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"log/slog"
 	"net"
@@ -89,12 +90,34 @@ type Config struct {
 	// cluster does not guard these names.
 	Guard []string
 
-	// ReplaceDeadAfter is how long a voter must be dead before the leader replaces it with a spare,
-	// that is, a live non-voter. Without a spare, the leader removes the dead voter if the number
-	// of voters is even, since one fewer tolerates as many failures. 0 disables replacement. It
-	// must be at least ten heartbeat timeouts, and should be longer than a restart and the same on
-	// all nodes.
-	ReplaceDeadAfter time.Duration
+	// Voters, if not 0, makes the nodes manage their own membership, and is how many of them vote: 1,
+	// 3, 5 or 7. All nodes must have the same. They form a cluster, add every node that they find,
+	// replace dead members, and hand over their votes in Node.Leave. Package cluster/fleet builds on
+	// this, and docs/guide/embedding.md says what it guarantees.
+	//
+	// Join or Discover must then list every running node, or the node is alone. BootstrapExpect is
+	// the minimum number of nodes to form a cluster, and defaults to 1. There is no gossip. A node
+	// that is no longer a member stops with ErrRetired.
+	Voters int
+
+	// StandbysMax is how many nodes besides the voters keep the log. The rest are spares, which
+	// direct their gRPC clients to the members and serve no other protocol. 0 means that every node
+	// keeps the log, up to 64. It requires Voters, like the next three fields.
+	StandbysMax int
+
+	// Zone names the node's failure domain. Voters are spread over as many as possible.
+	Zone string
+
+	// Discover returns the HOST:PORT of every running node, including this one, instead of Join. It
+	// is called about once a second, and must return when ctx ends.
+	Discover func(ctx context.Context) ([]string, error)
+
+	// RecoverAfter, if not 0, is how long after quorum loss the surviving nodes form a new cluster,
+	// which keeps the stored values and jobs. It asserts that a node which discovery no longer lists
+	// is dead. A leader then stops serving once discovery has not listed a quorum of its voters for
+	// half that time, and longer TTLs than that half are rejected. It must be at least 30 heartbeat
+	// timeouts, and the same on all nodes.
+	RecoverAfter time.Duration
 
 	// ClusterKey is the shared secret with which nodes authenticate each other on every connection:
 	// at least 16 random bytes. Required unless the node listens on and advertises only loopback
@@ -170,8 +193,6 @@ const (
 	trailingLogsDefault = 1024
 	// trailingLogsMax keeps the log from growing by gigabytes.
 	trailingLogsMax = 1 << 16
-	// replaceDeadMin, in heartbeat timeouts, outlasts a few elections.
-	replaceDeadMin = 10
 	// clusterKeySizeMin is the customary half of HMAC-SHA256's output size.
 	clusterKeySizeMin = 16
 	// bootstrapExpectMax is the largest practical cluster, since every write waits for a quorum.
@@ -225,9 +246,10 @@ func (c *Config) Validate() error {
 	for _, other := range c.Join {
 		address("Join", other, member.ValidAddress(other, member.Dialable))
 	}
-	refuse(c.BootstrapExpect < 0 || c.BootstrapExpect > bootstrapExpectMax, "BootstrapExpect",
+	refuse(c.BootstrapExpect < 0 || c.BootstrapExpect > bootstrapExpectMax && c.Voters == 0, "BootstrapExpect",
 		fmt.Sprint(c.BootstrapExpect), "not in 0..%d", bootstrapExpectMax)
 	wrong = append(wrong, c.conflicts()...)
+	wrong = append(wrong, c.invalidForAutopilot()...)
 	for _, prefix := range c.Guard {
 		refuse(!api.ValidName(prefix), "Guard", strconv.Quote(prefix), "must be a valid name prefix (%s)", api.LimitName)
 	}
@@ -236,12 +258,9 @@ func (c *Config) Validate() error {
 	refuse(key > 0 && key < clusterKeySizeMin, "ClusterKey", "", "%d bytes, at least %d are needed",
 		key, clusterKeySizeMin)
 	beat := c.HeartbeatTimeout
-	dead := c.ReplaceDeadAfter
 	every := c.SnapshotInterval
 	refuse(beat != 0 && (beat < heartbeatTimeoutMin || beat > heartbeatTimeoutMax), "HeartbeatTimeout", beat.String(),
 		"not in %v..%v", heartbeatTimeoutMin, heartbeatTimeoutMax)
-	refuse(dead != 0 && dead < replaceDeadMin*cmp.Or(beat, heartbeatTimeoutDefault), "ReplaceDeadAfter", dead.String(),
-		"less than %d heartbeat timeouts", replaceDeadMin)
 	refuse(c.SnapshotBytes < 0, "SnapshotBytes", fmt.Sprint(c.SnapshotBytes), "negative")
 	refuse(every != 0 && every < snapshotIntervalMin, "SnapshotInterval", every.String(), "less than %v",
 		snapshotIntervalMin)
@@ -257,6 +276,7 @@ func (c Config) withDefaults() Config {
 	c.HeartbeatTimeout = cmp.Or(c.HeartbeatTimeout, heartbeatTimeoutDefault)
 	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, snapshotBytesDefault)
 	c.TrailingLogs = cmp.Or(c.TrailingLogs, trailingLogsDefault)
+	c.NoGossip = c.NoGossip || c.Voters > 0
 	if c.Journal == nil {
 		c.Journal = func(fsm.Check) {}
 	}

@@ -21,6 +21,14 @@ func (c *Config) conflicts() (wrong []FieldError) {
 	refuse(c.BootstrapAlone && c.BootstrapExpect != 1, "BootstrapAlone", "requires BootstrapExpect 1")
 	refuse(c.AwaitBackup && c.BootstrapExpect == 0, "AwaitBackup",
 		"has no effect on a node that does not bootstrap: set bootstrap-expect too")
+	refuse(c.Voters > 0 && c.BootstrapAlone, "BootstrapAlone", "cannot be used with Voters")
+	refuse(c.Voters > 0 && c.AwaitBackup, "AwaitBackup", "cannot be used with Voters")
+	refuse(c.Voters > 0 && len(c.Guard) > 0, "Guard", "cannot be used with Voters")
+	refuse(c.Voters == 0 && c.StandbysMax != 0, "StandbysMax", "requires Voters")
+	refuse(c.Voters == 0 && c.Zone != "", "Zone", "requires Voters")
+	refuse(c.Voters == 0 && c.Discover != nil, "Discover", "requires Voters")
+	refuse(c.Voters == 0 && c.RecoverAfter != 0, "RecoverAfter", "requires Voters")
+	refuse(c.Discover != nil && len(c.Join) > 0, "Discover", "cannot be used with Join")
 	if c.Port != nil {
 		refuse(c.Credentials != nil && c.Credentials != c.Port.Credentials(), "Credentials",
 			"the Port does not use them: pass them to transport.Listen, in transport.Options")
@@ -54,7 +62,7 @@ func (n *Node) warnOfDirectory() {
 		n.warnOfConfig("await-backup has no effect, because this node is already a member: remove the setting. " +
 			"To replace a lost cluster, start with empty data directories")
 	}
-	if n.cfg.Moved && !isMember {
+	if n.cfg.Moved && !isMember && n.pilot == nil {
 		n.warnOfConfig("moved has no effect, because the data directory belongs to no cluster: " +
 			"use the member's directory, or remove the setting")
 	}

@@ -68,11 +68,10 @@ func TestConfigFields(t *testing.T) {
 		{"short heartbeat", func(c *Config) { c.HeartbeatTimeout = time.Millisecond }, "HeartbeatTimeout 1ms"},
 		{"guard", func(c *Config) { c.Guard = []string{"a/", "\x00"} }, "valid name prefix"},
 		{"alone among three", func(c *Config) { c.BootstrapAlone, c.BootstrapExpect = true, 3 }, "BootstrapAlone"},
-		{"replacement", func(c *Config) { c.ReplaceDeadAfter = 7 * time.Second }, ""},
-		{"early replacement", func(c *Config) { c.ReplaceDeadAfter = 6 * time.Second }, "ReplaceDeadAfter 6s"},
-		{"replacement within an election", func(c *Config) {
-			c.ReplaceDeadAfter, c.HeartbeatTimeout = time.Minute, time.Minute
-		}, "ReplaceDeadAfter"},
+		{"voters", func(c *Config) { c.Voters, c.Zone, c.RecoverAfter = 3, "a", 21*time.Second }, ""},
+		{"even voters", func(c *Config) { c.Voters = 4 }, "Voters 4"},
+		{"early recovery", func(c *Config) { c.Voters, c.RecoverAfter = 3, 20*time.Second }, "RecoverAfter 20s"},
+		{"a zone without voters", func(c *Config) { c.Zone = "a" }, "Zone"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c := testConfig()

@@ -104,6 +104,10 @@ func (n *Node) submit(
 		respond(c.Key(), refusal, nil)
 		return pending.Ticket{}, nil
 	}
+	if n.exceedsTTL(c) {
+		respond(c.Key(), api.Result{Status: api.StatusInvalid, Limit: api.LimitTTL}, nil)
+		return pending.Ticket{}, nil
+	}
 	backend.Admit(c)
 	return n.pending.Submit(client, c, view, respond)
 }

@@ -252,45 +252,6 @@ func TestMemberThatIsNeededStays(t *testing.T) {
 	}
 }
 
-// A dead voter is replaced by a spare, and not removed if there is none.
-func TestAutopilot(t *testing.T) {
-	w := newTestCluster(t, 3, func(c *Config) {
-		shortHeartbeat(c)
-		c.ReplaceDeadAfter = replaceDeadMin * c.HeartbeatTimeout
-	})
-	d := w.add("d")
-	w.mustChange(w.leader(), admin.MemberChange{Action: admin.AddMember, ID: "d", Address: d.address, NonVoter: true})
-	dead := w.follower()
-	for dead == d {
-		dead = w.follower()
-	}
-	w.kill(dead)
-	w.until("the spare to have its place", func() bool {
-		n := w.leader().members.Nodes()
-		spare, _ := n.Find("d")
-		_, there := n.Find(dead.id)
-		return spare.Voter && !there
-	})
-	w.grants(w.leader())
-}
-
-// A voter that recovers before its removal remains a member.
-func TestAutopilotKeepsARecoveredVoter(t *testing.T) {
-	w := newTestCluster(t, 3, func(c *Config) { c.ReplaceDeadAfter = time.Minute })
-	d := w.add("d")
-	w.mustChange(w.leader(), admin.MemberChange{Action: admin.AddMember, ID: "d", Address: d.address, NonVoter: true})
-	leader, back := w.leader(), w.nodes["a"]
-	if back == leader {
-		back = w.nodes["b"]
-	}
-	w.until("it to be alive", func() bool { n, _ := leader.members.Nodes().Find(back.id); return n.Alive })
-	leader.members.Replace(t.Context(), back.id, admin.MemberChange{Action: admin.PromoteMember, ID: "d"})
-	leader.members.Replace(t.Context(), back.id, admin.MemberChange{Action: admin.RemoveMember, ID: back.id})
-	if !leader.members.IsMember(back.members.Self()) || leader.isVoter("d") {
-		t.Errorf("%+v", leader.members.Nodes())
-	}
-}
-
 // A backup carries a lost cluster's counters over to a new one, which grants nothing while clients
 // may still consider their old leases valid. A cluster in use cannot be restored.
 func TestBackup(t *testing.T) {

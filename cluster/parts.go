@@ -66,6 +66,9 @@ func (n *Node) openDisk(writeTimeout time.Duration) (err error) {
 		return err
 	}
 	n.closers = append(n.closers, n.identity.Close)
+	if n.retired, err = n.identity.StartOver(); err != nil {
+		return err
+	}
 	n.storage, err = storage.Open(n.cfg.DataDir, storage.Options{
 		WriteTimeout: writeTimeout, Fail: n.fail, OnWrite: n.observeWrite, OnStored: n.hooks.onLogWrite, Logger: n.cfg.Logger,
 		OnAppend: func(last uint64) { n.raftTransport.Appending(last) },
@@ -91,7 +94,7 @@ func (n *Node) createParts(writeTimeout time.Duration) {
 			m, known := table.Member(id)
 			return m.ServerAddress, known
 		}, Moved: n.cfg.Moved, WallClock: n.hooks.wallClock,
-		CloseStreams: func(of member.Ref, except api.Nonce) { n.raftTransport.CloseStreams(of, except) }, Fail: n.fail,
+		CloseStreams: func(of member.Ref, except api.Nonce) { n.raftTransport.CloseStreams(of, except) }, Fail: n.refused,
 		Logger: n.cfg.Logger,
 	})
 	n.raftTransport = rafttransport.New(rafttransport.Options{
@@ -126,13 +129,15 @@ func (n *Node) createParts(writeTimeout time.Duration) {
 		Now: n.now, HeartbeatTimeout: n.cfg.HeartbeatTimeout, Log: n.cfg.Logger.Info,
 	})
 	n.members = membership.New(n.ctx, membership.Options{
-		ID: n.cfg.ID, Address: n.address, Join: n.cfg.Join, Moved: n.cfg.Moved,
-		ReplaceDeadAfter: n.cfg.ReplaceDeadAfter, HeartbeatTimeout: n.cfg.HeartbeatTimeout,
+		ID: n.cfg.ID, Address: n.address, Join: n.seeds(), Moved: n.cfg.Moved, HeartbeatTimeout: n.cfg.HeartbeatTimeout,
 		Table: table, Identity: n.identity, Peers: n.peers, Transport: n.raftTransport,
 		Leadership: n.leadership, Server: n.server, Link: n.link, Hints: n.hints, Applied: n.machine.AppliedIndex,
 		Barrier: func(ctx context.Context) error { _, err := n.readThroughLog(ctx); return err },
 		Now:     n.now, Fail: n.fail, Logger: n.cfg.Logger,
 	})
+	if n.cfg.Voters > 0 {
+		n.pilot = n.newPilot()
+	}
 }
 
 func (n *Node) startRaft() (err error) {
@@ -152,7 +157,8 @@ func (n *Node) startRaft() (err error) {
 		return leader
 	}))
 	n.driver = bootstrap.New(bootstrap.Options{
-		ID: n.cfg.ID, Seeds: n.cfg.Join, Expect: n.cfg.BootstrapExpect, Alone: n.cfg.BootstrapAlone, Await: n.cfg.AwaitBackup,
+		ID: n.cfg.ID, Seeds: n.seeds(), Expect: n.cfg.BootstrapExpect, Alone: n.cfg.BootstrapAlone, Await: n.cfg.AwaitBackup,
+		Passive:  n.pilot != nil,
 		Identity: n.identity, Peers: n.peers, Hints: n.hints, Logger: n.cfg.Logger,
 		Hooks: bootstrap.Hooks{
 			Bootstrap: n.members.Bootstrap, Begin: n.begin, AskLeader: n.members.AskLeader,
@@ -185,8 +191,11 @@ func (n *Node) locate(id raft.ServerID) (at member.ServerAddress, known bool) {
 	return at, known && at.Ref == who
 }
 
-// hints returns the addresses learned by gossip, or nil if gossip is disabled.
+// hints returns the addresses that gossip or the autopilot has learned.
 func (n *Node) hints() []string {
+	if n.pilot != nil {
+		return n.fleetLeader()
+	}
 	if n.gossip == nil {
 		return nil
 	}
@@ -240,7 +249,7 @@ func (n *Node) raftOptions() storage.RaftOptions {
 // start starts the background goroutines. All of them end with n.ctx.
 func (n *Node) start() {
 	n.background.Go(func() {
-		n.leadership.Run(n.routeCommands, n.catchUp, n.members.CheckAddresses, n.members.ReplaceDead, n.reportDeadNodes)
+		n.leadership.Run(n.routeCommands, n.catchUp, n.members.CheckAddresses, n.steer, n.reportDeadNodes)
 	})
 	n.background.Go(func() { n.link.Maintain(n.ctx) })
 	n.background.Go(func() { n.watchArrivals(n.ctx) })
@@ -257,6 +266,9 @@ func (n *Node) start() {
 	n.background.Go(func() { n.warnOfGuard(n.ctx) })
 	if n.cfg.AutoFinalize {
 		n.background.Go(func() { n.autoFinalize(n.ctx) })
+	}
+	if n.pilot != nil {
+		n.background.Go(func() { n.pilot.Run(n.ctx) })
 	}
 	n.background.Go(n.accept)
 	if n.gossip != nil {
@@ -277,7 +289,8 @@ func (n *Node) newProposer() *leader.Proposer {
 		Machine: n.machine, Propose: n.propose, Writing: n.storage.Writing, Now: n.now,
 		HeartbeatTimeout: n.cfg.HeartbeatTimeout, Floor: n.takeoverFloor,
 		Fail: n.fail, LastReading: n.lastLeaderTime, OnAwaited: n.announceCommitted, Forming: n.forming,
-		OnFull: func() { n.counters.inboxRefused.Add(1) }, InboxBytes: n.hooks.inboxBytes, Logger: n.cfg.Logger,
+		Suspended: n.suspended,
+		OnFull:    func() { n.counters.inboxRefused.Add(1) }, InboxBytes: n.hooks.inboxBytes, Logger: n.cfg.Logger,
 	})
 }
 

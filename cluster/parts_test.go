@@ -48,7 +48,7 @@ func wantAllSet(t *testing.T, value any, optional ...string) {
 // Most options of a node's components can be omitted, which silently disables a feature.
 func TestConfigReachesEveryComponent(t *testing.T) {
 	n := openEmpty(t, Config{
-		Join: []string{"127.0.0.1:2"}, Moved: true, ClusterKey: make([]byte, 16), ReplaceDeadAfter: time.Hour,
+		Join: []string{"127.0.0.1:2"}, Moved: true, ClusterKey: make([]byte, 16),
 		BootstrapExpect: 1, BootstrapAlone: true, AwaitBackup: true, HeartbeatTimeout: time.Minute,
 		SnapshotBytes: 1 << 20, SnapshotInterval: 2 * time.Hour, TrailingLogs: 77,
 		Logger: slog.New(slog.DiscardHandler),

@@ -56,12 +56,12 @@ func (n *Node) catchUp(ctx context.Context, current *leader.Leader) {
 // forming reports whether this node must not serve clients yet. A bootstrap node starts as the only
 // voter, so until it has added a quorum of the initial members, anything it acknowledged would be
 // on one disk only. It adds no member before the log has the cluster's first entries (see begin).
-// The grace period after a restore counts as forming too.
+// The grace period after a restore counts as forming too, and so does a suspension.
 func (n *Node) forming() bool {
 	if !n.formed.Load() && n.identity.Record().Formed() {
 		n.formed.Store(true) // permanent; later calls avoid the identity's lock
 	}
-	return !n.formed.Load() || n.machine.InGracePeriod()
+	return !n.formed.Load() || n.machine.InGracePeriod() || n.suspended()
 }
 
 // awaitFormed waits up to formingRead for forming to end. After that the caller must read again,
@@ -93,7 +93,9 @@ func (n *Node) Ready() error {
 		return errMismatch(mismatch)
 	case backup != nil:
 		return fmt.Errorf("cluster: %w", backup)
-	case current == n.caughtUp.Load():
+	case n.suspended():
+		return fmt.Errorf("cluster: %s", n.waitReason())
+	case current == n.caughtUp.Load(), n.isConnectedSpare():
 		return nil
 	case current.ID != "":
 		return fmt.Errorf("cluster: node %s is catching up with its leader %s", n.cfg.ID, current.ID)
@@ -118,6 +120,9 @@ func (n *Node) lacksBackup() error {
 // waitReason explains why this node is not yet a member or has no leader. It returns "" if the
 // reason is unknown.
 func (n *Node) waitReason() string {
+	if n.pilot != nil {
+		return n.fleetWaitReason()
+	}
 	if waits := n.driver.Status(); waits != "" {
 		return waits
 	}
@@ -158,7 +163,12 @@ func (n *Node) Leader() (id, address string) {
 
 // LeaderChanges returns a channel that is closed when the leader changes. Call it before Leader to
 // avoid missing a change.
-func (n internalNode) LeaderChanges() <-chan struct{} { return n.leadership.Current().Changed }
+func (n internalNode) LeaderChanges() <-chan struct{} {
+	if n.isSpare() {
+		return n.pilot.Status().Changed
+	}
+	return n.leadership.Current().Changed
+}
 
 // Status returns this node's view of the cluster. Only the leader and the nodes it reaches know
 // which other nodes are alive.
@@ -184,6 +194,9 @@ func (n *Node) Status(context.Context) (admin.Status, error) {
 	}
 	for _, m := range n.members.Nodes() {
 		s.Nodes = append(s.Nodes, admin.NodeStatus{ID: m.ID, Address: m.Address, Voter: m.Voter, Alive: m.Alive})
+	}
+	if n.pilot != nil {
+		n.addFleet(&s)
 	}
 	slices.SortFunc(s.Nodes, func(a, b admin.NodeStatus) int { return strings.Compare(a.ID, b.ID) })
 	return s, nil

@@ -23,7 +23,11 @@ func (n *Node) fail(why error) {
 	if !n.failure.CompareAndSwap(nil, &why) {
 		return
 	}
-	n.cfg.Logger.Error("node stops", "why", why)
+	if errors.Is(why, ErrRetired) {
+		n.cfg.Logger.Info("node starts over", "why", why)
+	} else {
+		n.cfg.Logger.Error("node stops", "why", why)
+	}
 	go func() {
 		<-n.opened
 		n.shutDown(fmt.Errorf("cluster: %w: %w", backend.ErrClosed, why))
@@ -50,8 +54,8 @@ func (n *Node) shutDown(why error) {
 // Done returns a channel that is closed when the node has been closed or has failed.
 func (n *Node) Done() <-chan struct{} { return n.done }
 
-// Err returns the reason why the node failed. The error wraps ErrDiverged, ErrCorrupt, ErrStorage
-// or ErrStuck, or says why the cluster rejected the node. It is nil while the node runs, and after
+// Err returns the reason why the node failed. The error wraps ErrDiverged, ErrCorrupt, ErrStorage,
+// ErrStuck or ErrRetired, or says why the cluster rejected the node. It is nil while the node runs, and after
 // Close if the node had not failed. A failed node must still be closed.
 func (n *Node) Err() error {
 	if why := n.failure.Load(); why != nil {
@@ -142,6 +146,9 @@ var (
 	// ErrStorage means that a log write failed or hung, so this node cannot safely acknowledge
 	// entries.
 	ErrStorage = failure.ErrStorage
+	// ErrRetired means that a node with Config.Voters is no longer a member: it was replaced, or its
+	// cluster has ended. Close it and open it again. It then starts as a new, empty node.
+	ErrRetired = errors.New("the node is no longer a member, and must be opened again")
 	// ErrStuck means that Raft is in a state from which it will not recover on its own.
 	ErrStuck = failure.ErrStuck
 )

@@ -23,9 +23,11 @@ const (
 	KindForward Kind = 'F'
 	// KindControl carries one request and one reply.
 	KindControl Kind = 'C'
+	// KindFleet carries the reports with which replicas manage their own membership.
+	KindFleet Kind = 'M'
 )
 
-var kinds = map[Kind]string{KindRaft: "raft", KindForward: "forward", KindControl: "control"}
+var kinds = map[Kind]string{KindRaft: "raft", KindForward: "forward", KindControl: "control", KindFleet: "fleet"}
 
 // String returns a name for logs.
 func (k Kind) String() string { return cmp.Or(kinds[k], fmt.Sprintf("kind %#x", byte(k))) }

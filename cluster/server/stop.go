@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 )
@@ -28,6 +29,18 @@ func (s *Server) Stop(ctx context.Context) error {
 	})
 	return s.stopErr
 }
+
+// Leave is Stop for a node with [cluster.Config.Voters] that will not come back: see
+// [cluster.Node.Leave]. The server is closed even after an error.
+func (s *Server) Leave(ctx context.Context) error {
+	err := s.node.Internal().Resign(ctx)
+	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+	defer cancel()
+	return errors.Join(err, s.Stop(ctx))
+}
+
+// drainTimeout is how long Leave waits for clients to move. Those that are running move at once.
+const drainTimeout = 2 * time.Second
 
 // Close disconnects all clients and closes the node immediately, even during a Stop. The outcome of
 // requests in flight is unknown, and if the node leads, the other nodes must elect a leader. The

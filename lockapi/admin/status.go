@@ -29,6 +29,17 @@ type Status struct {
 	Waiting string `json:"waiting,omitempty"`
 
 	Condition Condition `json:"condition,omitzero"`
+
+	// Fleet is set if the nodes manage their own membership.
+	Fleet *FleetStatus `json:"fleet,omitempty"`
+}
+
+// FleetStatus describes a cluster whose nodes manage their own membership.
+type FleetStatus struct {
+	// Spare reports that the responding node has no log. Its Nodes are what the leader last sent.
+	Spare bool `json:"spare"`
+	// Spares is the number of such nodes.
+	Spares int `json:"spares"`
 }
 
 // Condition is a node's report on itself, and the input of package internal/serving/diagnose. Disk,
@@ -58,6 +69,9 @@ type NodeStatus struct {
 	Address string `json:"address"`
 	Voter   bool   `json:"voter"`
 	Alive   bool   `json:"alive"` // in contact with the leader within an election timeout
+	// Zone and Leaving are set only if Status.Fleet is.
+	Zone    string `json:"zone,omitempty"`
+	Leaving bool   `json:"leaving,omitempty"`
 }
 
 // NodeHealth is one member's response to a health poll by another.

@@ -77,7 +77,8 @@ func (s *Server) refreshStatus(ctx context.Context) {
 		s.health.SetServingStatus("", serving)
 		s.health.SetServingStatus(lockdv1.Lockd_ServiceDesc.ServiceName, serving)
 	}
-	h.Draining = s.draining || now.Condition.Stalled // clients then use another node
+	isSpare := now.Fleet != nil && now.Fleet.Spare
+	h.Draining = s.draining || now.Condition.Stalled || isSpare // clients then use another node
 	if !proto.Equal(h, s.hello) {
 		s.broadcast(h)
 	}

@@ -5,7 +5,6 @@
 //
 //   - change.go runs an operator's change as a series of steps, on the node that received it.
 //   - step.go executes one step on the leader.
-//   - autopilot.go replaces dead voters with spares.
 //   - addresses.go commits this node's new address, and detects other clusters.
 //   - poll.go asks the other nodes whether this one was removed, and detects quorum loss.
 //   - transfer.go transfers leadership; failover.go campaigns when the leader's process exits.
@@ -15,5 +14,6 @@
 //   - member, which defines member IDs and addresses;
 //   - planner, which computes the steps of a change so that none of them loses quorum;
 //   - bootstrap, which lets an empty node form a cluster or join an existing one;
+//   - autopilot, which takes over from both the operator and bootstrap in a fleet;
 //   - gossip, which spreads node addresses as hints.
 package membership

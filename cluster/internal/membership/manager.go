@@ -24,9 +24,8 @@ import (
 type Options struct {
 	ID               string
 	Address          string   // advertised to other nodes
-	Join             []string // this and the next three are as in cluster.Config
+	Join             []string // this and the next two are as in cluster.Config
 	Moved            bool
-	ReplaceDeadAfter time.Duration
 	HeartbeatTimeout time.Duration
 
 	Table

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"net"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -12,7 +11,6 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/testing/require"
@@ -41,45 +39,6 @@ func TestChangeLock(t *testing.T) {
 	c.Release(true, 2*time.Hour)
 	take(2, 2*time.Hour+lockRetention/2, false) // its next step will come
 	take(2, 2*time.Hour+lockRetention, true)    // its node was lost
-}
-
-func TestFailureDetector(t *testing.T) {
-	// a is the leader. Capital letters are voters, and a dash marks a dead node.
-	nodes := func(text string) (all planner.Nodes) {
-		for _, id := range strings.Fields(text) {
-			name := strings.ToLower(strings.TrimPrefix(id, "-"))
-			all = append(all, planner.Node{Ref: member.Ref{ID: name}, Voter: !strings.Contains(id, name), Alive: id[0] != '-'})
-		}
-		return all
-	}
-	w := &failureDetector{alive: make(map[string]time.Duration), since: 10 * time.Second, checked: 10 * time.Second}
-	for _, c := range []struct {
-		at         time.Duration
-		now, wants string
-	}{
-		{11 * time.Second, "A -B C s", ""}, // it has just become the leader
-		{20 * time.Second, "A B C s", ""},
-		{22 * time.Second, "A -B C s", ""},
-		{24 * time.Second, "A -B C s", ""},
-		{25 * time.Second, "A -B C -s", ""}, // the spare is dead, too
-		{25 * time.Second, "A -B C s", "promote s"},
-		{26 * time.Second, "A -B C s", "promote s"},
-		{27 * time.Second, "A -B C S", "remove b"}, // even if another leader started it
-		{28 * time.Second, "A C S", ""},
-		// This process was paused, and the spare is the first to make contact.
-		{40 * time.Second, "A -B C s", ""},
-		{42500 * time.Millisecond, "A -B C s", ""}, // not a pause yet
-		{45 * time.Second, "A -B C s", "promote s"},
-		{48 * time.Second, "A -B C s", ""}, // a short pause
-	} {
-		got := ""
-		if dead, change := w.next(nodes(c.now), c.at, 5*time.Second); dead != "" {
-			got = string(change.Action) + " " + change.ID
-		}
-		if got != c.wants {
-			t.Errorf("at %v, %s: %q, want %q", c.at, c.now, got, c.wants)
-		}
-	}
 }
 
 // The voter with the highest applied index comes first. Silent nodes and non-voters are omitted.

@@ -105,28 +105,6 @@ func TestPollingRates(t *testing.T) {
 	})
 }
 
-// The autopilot runs only on the leader, and only if it is configured.
-func TestReplaceDead(t *testing.T) {
-	m := newTestManager(t, "-A C")
-	var log strings.Builder
-	m.Logger, m.HeartbeatTimeout = slog.New(slog.NewTextHandler(&log, nil)), time.Second
-	follower := m.Leadership.Current()
-	m.lead()
-	m.Barrier = func(context.Context) error { return backend.ErrUnknown }
-	for _, test := range []struct {
-		current  *leader.Leader
-		after    time.Duration
-		attempts int // each fails after replaceTimeout, or at the end
-	}{{follower, time.Minute, 0}, {m.Leadership.Current(), 0, 0}, {m.Leadership.Current(), time.Minute, 2}} {
-		log.Reset()
-		m.ReplaceDeadAfter = test.after
-		m.inBubble(t, 15*time.Minute, func(ctx context.Context, m *Manager) { m.ReplaceDead(ctx, test.current) })
-		if n := strings.Count(log.String(), `"dead node not replaced" dead=a`); n != test.attempts {
-			t.Errorf("%+v: %d attempts", test, n)
-		}
-	}
-}
-
 // A node that removes itself keeps running until the change returns. If the response is lost, a
 // poll shows that it succeeded.
 func TestNodeRemovesItself(t *testing.T) {

@@ -13,3 +13,6 @@ func lockDir(path string) (*os.File, error) {
 
 // lockToRead cannot detect a running node on this platform.
 func lockToRead(path string) (*os.File, error) { return os.Open(path) }
+
+// CheckOwner has nothing to check where a node cannot run.
+func CheckOwner(string) error { return nil }

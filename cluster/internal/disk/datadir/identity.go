@@ -59,6 +59,9 @@ type Record struct {
 	AwaitBackup bool `json:"await_backup,omitempty"`
 	// Seen is the first cluster that this node has met. It is set only until the node joins one.
 	Seen Sighting `json:"seen,omitzero"`
+	// Retired means that the node has given up this directory's contents: see StartOver. It is never
+	// modified in place.
+	Retired *member.Retirement `json:"retired,omitempty"`
 }
 
 // A Sighting is a cluster, and the address at which one of its members responded.
@@ -97,6 +100,7 @@ func (s Record) InUse() bool { return s.Cluster.Known() || s.Promised != member.
 
 func (s Record) Equal(t Record) bool {
 	return s.Version == t.Version && s.Ref == t.Ref && s.Cluster == t.Cluster && s.Seen == t.Seen &&
+		s.Retired == t.Retired &&
 		s.Promised == t.Promised && s.AwaitBackup == t.AwaitBackup && slices.Equal(s.InitialMembers, t.InitialMembers)
 }
 

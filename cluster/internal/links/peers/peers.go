@@ -180,7 +180,7 @@ func (p *Peers) Accept(ctx context.Context, nc net.Conn) (*transport.Conn, error
 			p.Logger.Error("refused a node from another cluster", "peer", host, "why", why)
 		}
 	}
-	if err != nil || c.Kind == transport.KindControl {
+	if err != nil || isOpen(c.Kind) {
 		return c, err
 	}
 	if err := p.checkAnnouncement(ctx, c); err != nil {
@@ -190,10 +190,22 @@ func (p *Peers) Accept(ctx context.Context, nc net.Conn) (*transport.Conn, error
 	return c, nil
 }
 
-// admit applies the checks that need only the handshake. Control streams are also open to nodes
-// that have not joined a cluster.
+// DialFleet opens a fleet stream. It names no cluster in the handshake, because two clusters of one
+// fleet must be able to settle which of them ends.
+func (p *Peers) DialFleet(ctx context.Context, address string) (*transport.Conn, error) {
+	me := p.Identity.Transport()
+	me.Cluster = member.ClusterID{}
+	return transport.Dial(ctx, address, transport.KindFleet, me, p.key, p.Credentials, nil)
+}
+
+// isOpen reports whether nodes outside the cluster may open a kind of stream.
+func isOpen(kind transport.Kind) bool {
+	return kind == transport.KindControl || kind == transport.KindFleet
+}
+
+// admit applies the checks that need only the handshake.
 func (p *Peers) admit(kind transport.Kind, peer transport.Identity) error {
-	if kind == transport.KindControl {
+	if isOpen(kind) {
 		return nil
 	}
 	switch me := p.Identity.ClusterID(); {

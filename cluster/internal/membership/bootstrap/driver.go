@@ -48,11 +48,14 @@ type Hooks struct {
 }
 
 type Options struct {
-	ID       string   // this node's ID
-	Seeds    []string // Config.Join
-	Expect   int      // Config.BootstrapExpect
-	Alone    bool     // Config.BootstrapAlone
-	Await    bool     // Config.AwaitBackup
+	ID     string   // this node's ID
+	Seeds  []string // Config.Join
+	Expect int      // Config.BootstrapExpect
+	Alone  bool     // Config.BootstrapAlone
+	Await  bool     // Config.AwaitBackup
+	// Passive means that the driver neither probes nor proposes. It waits until the node is admitted,
+	// or until Amend has given it initial members.
+	Passive  bool
 	Identity *datadir.Identity
 	Peers    *peers.Peers
 	Hooks    Hooks
@@ -169,6 +172,11 @@ func (d *Driver) logStatus(text string) {
 
 // join runs until this node has bootstrapped a cluster or been admitted to one.
 func (d *Driver) join(ctx context.Context, calls *sync.WaitGroup) error {
+	for d.Passive && !d.Identity.ClusterID().Known() {
+		if err := d.wait(ctx, time.Hour); err != nil {
+			return err
+		}
+	}
 	for due := time.Duration(0); ; {
 		ask, changed, err := d.decide()
 		switch {
@@ -218,6 +226,16 @@ func (d *Driver) decide() (ask []string, changed bool, err error) {
 		}
 		changed = true
 	}
+}
+
+// Amend durably changes the node's identity, atomically with respect to the driver's decisions.
+func (d *Driver) Amend(change func(*datadir.Record)) error {
+	defer d.wake()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	next := d.formation.self
+	change(&next)
+	return d.save(next)
 }
 
 // save persists a decision. If it fails, the decision must not be revealed to any other node.

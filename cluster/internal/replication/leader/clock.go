@@ -24,13 +24,15 @@ const (
 //   - anything beyond countedMax between two advances. The process was paused or starved, and
 //     renewals that would have kept sessions alive may still be in its socket buffers (T5);
 //   - any time after the entry in flight is older than heartbeatTimeout. The disk or the quorum has
-//     stalled, and renewals are queued behind the entry (T4).
+//     stalled, and renewals are queued behind the entry (T4);
+//   - any time for which the leader is suspended, and so accepts no renewals.
 type clock struct {
 	time             api.Instant   // machine time at the last advance
 	last             time.Duration // monotonic time of the last advance
 	heartbeatTimeout time.Duration
 	proposedAt       time.Duration // when the entry in flight was proposed
 	inFlight         bool          // an entry is in flight
+	suspended        bool          // see Options.Suspended
 	uncounted        time.Duration // time excluded in this term
 }
 
@@ -59,6 +61,9 @@ func (c *clock) advance(now time.Duration) api.Instant {
 	//fault:outage-counts-as-time false
 	if c.inFlight {
 		counted = min(counted, max(0, c.proposedAt+c.heartbeatTimeout-c.last))
+	}
+	if c.suspended {
+		counted = 0
 	}
 	//fault:outage-counts-as-time skip
 	counted = min(counted, countedMax)

@@ -88,6 +88,9 @@ type Options struct {
 	// Forming reports whether the cluster is still forming, so that a committed entry may be on too
 	// few disks to acknowledge.
 	Forming func() bool
+	// Suspended reports whether machine time must stand still, so that no lock expires and passes to
+	// a waiter. Forming must then be true too. Nil means never.
+	Suspended func() bool
 	// Floor returns the token floor for a takeover, or 0 if there is none at the feature level that
 	// this node has applied. Nil means always 0.
 	Floor func() api.Token
@@ -218,6 +221,7 @@ func (p *Proposer) Stalled() bool {
 func (p *Proposer) machineTime() api.Instant {
 	p.clockMu.Lock()
 	defer p.clockMu.Unlock()
+	p.clock.suspended = p.Suspended != nil && p.Suspended()
 	return p.clock.advance(p.Now())
 }
 

@@ -198,6 +198,13 @@ func (m *Machine) Facts() Facts {
 	return m.facts
 }
 
+// LongestLease is fsm.State.LongestLease. It blocks Apply while it visits every session.
+func (m *Machine) LongestLease() time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return time.Duration(m.state.LongestLease())
+}
+
 // Predecessors returns the clusters that this one has replaced. The caller must not modify the
 // slice.
 func (m *Machine) Predecessors() []string {

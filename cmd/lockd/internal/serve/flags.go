@@ -105,8 +105,6 @@ func (f *serveFlags) add(flags *pflag.FlagSet) {
 		"finalize an upgrade as soon as all nodes run this version (see lockd upgrade)")
 	flags.BoolVar(&f.config.Moved, "moved", false,
 		"confirm that this member has moved, and will never run at its old address again")
-	flags.DurationVar(&f.config.ReplaceDeadAfter, "replace-dead-after", 0,
-		"replace a voter with a non-voter after it has been dead this long (default: never)")
 	flags.StringVar(&f.keyFile, "gossip-key-file", "", "file with the cluster key, which all nodes share")
 	f.addTLS(flags)
 	flags.BoolVar(&f.config.NoGossip, "no-gossip", false, "disable gossip (on PORT+1), and find nodes only through --join")

@@ -37,13 +37,13 @@ func TestFlagsReachTheNode(t *testing.T) {
 	require.NoError(t, os.WriteFile("key", []byte(" secret\n"), 0o600))
 	require.NoError(t, os.WriteFile("yaml", []byte("join: [a:1, b:1]\nnode-id: other"), 0o600))
 	f := parsed(t, `--config yaml --gossip-key-file key --advertise localhost:2 --bootstrap-expect 3 --bootstrap-alone
-		--await-backup --auto-finalize --moved --no-gossip --replace-dead-after 4ns --heartbeat-timeout 5ns
+		--await-backup --auto-finalize --moved --no-gossip --heartbeat-timeout 5ns
 		--snapshot-bytes 6 --snapshot-interval 7ns --trailing-logs 8 --mirror redis://r --guard g/ --publish p/`)
 	require.NoError(t, f.check())
 	want := cluster.Config{
 		ID: "n1", DataDir: "d", Listen: "127.0.0.1:1", Advertise: "localhost:2", Join: []string{"a:1", "b:1"},
 		BootstrapExpect: 3, BootstrapAlone: true, AwaitBackup: true, AutoFinalize: true, Moved: true, NoGossip: true,
-		ReplaceDeadAfter: 4, HeartbeatTimeout: 5, SnapshotBytes: 6, SnapshotInterval: 7, TrailingLogs: 8,
+		HeartbeatTimeout: 5, SnapshotBytes: 6, SnapshotInterval: 7, TrailingLogs: 8,
 		Guard: []string{"g/"}, ClusterKey: []byte("secret"),
 	}
 	if !reflect.DeepEqual(f.config, want) {

@@ -1,0 +1,238 @@
+package cluster
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/cluster/internal/links/peers"
+	"github.com/lockd-io/lockd/cluster/internal/membership/autopilot"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
+	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport"
+)
+
+// This file connects the node to package autopilot, which implements Config.Voters.
+
+const (
+	// votersMax is the largest practical number, since every write waits for a quorum.
+	votersMax = 7
+	// recoverAfterMin, in heartbeat timeouts, lets a leader miss several lookups without stopping.
+	recoverAfterMin = 30
+)
+
+func (c *Config) invalidForAutopilot() (wrong []FieldError) {
+	refuse := func(bad bool, field string, value any, format string, args ...any) {
+		if bad {
+			wrong = append(wrong, FieldError{field, fmt.Sprint(value), fmt.Sprintf(format, args...)})
+		}
+	}
+	refuse(c.Voters != 0 && (c.Voters%2 != 1 || c.Voters > votersMax), "Voters", c.Voters, "must be 1, 3, 5 or 7")
+	refuse(c.StandbysMax < 0, "StandbysMax", c.StandbysMax, "negative")
+	refuse(!api.ValidText(c.Zone, autopilot.ZoneSizeMax), "Zone", "", "must be at most %d bytes of UTF-8",
+		autopilot.ZoneSizeMax)
+	least := recoverAfterMin * cmp.Or(c.HeartbeatTimeout, heartbeatTimeoutDefault)
+	refuse(c.RecoverAfter != 0 && c.RecoverAfter < least, "RecoverAfter", c.RecoverAfter, "less than %v", least)
+	refuse(c.Voters > 0 && c.isAlone() && c.BootstrapExpect > 1, "BootstrapExpect", c.BootstrapExpect,
+		"more than this node, which has no way to find others")
+	return wrong
+}
+
+func (c *Config) isAlone() bool { return len(c.Join) == 0 && c.Discover == nil }
+
+// seeds returns Config.Join, unless the autopilot uses it.
+func (n *Node) seeds() []string {
+	if n.cfg.Voters > 0 {
+		return nil
+	}
+	return n.cfg.Join
+}
+
+func (n *Node) newPilot() *autopilot.Pilot {
+	record, discover := n.identity.Record(), n.cfg.discover
+	if n.cfg.isAlone() {
+		discover = func(context.Context) ([]string, error) { return []string{n.address}, nil }
+	}
+	return autopilot.New(autopilot.Options{
+		Config: autopilot.Config{
+			Self: record.Ref, Address: n.address, Zone: n.cfg.Zone, Level: n.peers.MaxLevel,
+			Goal:        autopilot.Goal{Voters: n.cfg.Voters, Standbys: cmp.Or(n.cfg.StandbysMax, member.Max)},
+			MinReplicas: max(1, n.cfg.BootstrapExpect), RecoverAfter: n.cfg.RecoverAfter,
+			Interval: n.cfg.HeartbeatTimeout * 3 / 2, Alone: n.cfg.isAlone(),
+			Seen: record.Seen.Cluster, Retired: n.retired,
+		},
+		Node: pilotedNode{n}, Discover: discover, Dial: n.peers.DialFleet, Logger: n.cfg.Logger, Alarm: n.alarm,
+	})
+}
+
+// alarm logs an error even if the node has no logger.
+func (n *Node) alarm(message string, args ...any) {
+	if n.cfg.withoutLogger {
+		slog.Error("lockd: "+message, append(args, "node", n.cfg.ID)...)
+		return
+	}
+	n.cfg.Logger.Error(message, args...)
+}
+
+func (n *Node) serveFleet(conn *transport.Conn) {
+	if n.pilot == nil {
+		n.peers.LogRefusal(conn.Peer.ID, errors.New("it manages its own membership (Voters), and this node does not"))
+		conn.Close()
+		return
+	}
+	n.pilot.Serve(n.ctx, conn)
+}
+
+// steer is the leader.Dependent that runs the planner while this node leads.
+func (n *Node) steer(ctx context.Context, current *leader.Leader) {
+	if n.pilot == nil {
+		return
+	}
+	n.pilot.Wake()
+	if current.Proposer == nil {
+		return
+	}
+	for !n.identity.Record().Formed() { // the log must begin with the feature level
+		if !wait.For(ctx, nil, readyMin) {
+			return
+		}
+	}
+	if n.machine.Facts().AwaitsBackup {
+		n.restoreRetired(ctx)
+	}
+	n.pilot.Lead(ctx)
+}
+
+// restoreRetired restores the log of a lost cluster, which this node has set aside.
+func (n *Node) restoreRetired(ctx context.Context) {
+	dir := filepath.Join(n.cfg.DataDir, datadir.RetiredDir)
+	var saved bytes.Buffer
+	damage, err := SaveDataDir(dir, &saved)
+	if err != nil || damage != nil {
+		n.alarm("some or all of the lost cluster's stored values and jobs are unreadable", "dir", dir,
+			"error", errors.Join(err, damage))
+	}
+	if _, err := n.RestoreSnapshot(ctx, &saved, admin.Restore{NoBackup: err != nil}); err != nil && ctx.Err() == nil {
+		n.alarm("cannot restore the lost cluster's state: use lockd snapshot save --data-dir and lockd snapshot restore",
+			"dir", dir, "error", err)
+	}
+}
+
+// suspended reports whether this node leads, but must neither grant nor renew.
+func (n *Node) suspended() bool {
+	return n.pilot != nil && n.pilot.Suspended() && n.raft.State() == raft.Leader
+}
+
+// exceedsTTL reports whether c opens a session that could outlast a recovery.
+func (n *Node) exceedsTTL(c *api.Command) bool {
+	return n.cfg.RecoverAfter > 0 && c.Op == api.OpOpen && time.Duration(c.TTL) > n.cfg.RecoverAfter/2
+}
+
+// refused stops a node that the cluster has permanently refused. With the autopilot, one that was
+// merely removed starts over.
+func (n *Node) refused(why error) {
+	refusal, _ := errors.AsType[*peers.RefusedError](why)
+	if n.pilot == nil || refusal == nil || refusal.Code != peers.RefusedRemoved {
+		n.fail(why)
+		return
+	}
+	go func() { // the caller might hold the driver's lock
+		if (pilotedNode{n}).Retire(member.Retirement{Ending: member.Ending{Cluster: n.identity.ClusterID()}}) == nil {
+			n.fail(ErrRetired)
+		}
+	}()
+}
+
+// A pilotedNode implements autopilot.Node.
+type pilotedNode struct{ *Node }
+
+func (n pilotedNode) Facts() autopilot.Facts {
+	current := n.leadership.Current()
+	f := autopilot.Facts{
+		Cluster: n.identity.ClusterID(), Leader: current.Address, Leads: current.Proposer != nil,
+		Level: n.machine.Level(), Applied: n.machine.AppliedIndex(), LastToken: api.Token(n.machine.KeyspaceRevision()),
+	}
+	for _, m := range n.members.Nodes() {
+		f.Members = append(f.Members, autopilot.Replica{
+			Ref: m.Ref, Address: m.Address, Voter: m.Voter, Leader: m.Leader, Alive: m.Alive,
+			CaughtUp: f.Leads && n.members.CaughtUp(m.ID),
+		})
+	}
+	return f
+}
+
+// amend changes the identity, or stops the node.
+func (n pilotedNode) amend(change func(*datadir.Record)) error {
+	if n.ctx.Err() != nil { // the directory might belong to another node by now
+		return backend.ErrClosed
+	}
+	err := n.driver.Amend(change)
+	if err != nil {
+		n.fail(err)
+	}
+	return err
+}
+
+func (n pilotedNode) Remember(cluster member.ClusterID) error {
+	return n.amend(func(r *datadir.Record) {
+		if !r.Cluster.Known() {
+			r.Seen = datadir.Sighting{Cluster: cluster}
+		}
+	})
+}
+
+func (n pilotedNode) Form(level api.Level, inherit bool) error {
+	return n.amend(func(r *datadir.Record) {
+		if !r.Cluster.Known() {
+			r.Cluster, r.Seen, r.AwaitBackup = member.NewClusterID(time.Now()), datadir.Sighting{}, inherit
+			r.InitialMembers = []datadir.InitialMember{{Ref: r.Ref, Address: n.address, Level: level}}
+		}
+	})
+}
+
+func (n pilotedNode) Retire(why member.Retirement) error {
+	return n.amend(func(r *datadir.Record) { r.Retired = cmp.Or(r.Retired, &why) })
+}
+
+func (n pilotedNode) Restart() { n.fail(ErrRetired) }
+
+func (n pilotedNode) CheckRemoved(ctx context.Context) { n.members.CheckRemoved(ctx) }
+
+func (n pilotedNode) Barrier(ctx context.Context) error { return n.members.Barrier(ctx) }
+
+func (n pilotedNode) Execute(ctx context.Context, step planner.Step) error {
+	refusal := n.members.ExecuteStep(ctx, peers.Request{Kind: peers.RequestChange, Step: &step, Change: backend.NewNonce()})
+	if refusal != (peers.Refusal{}) {
+		return errors.New(refusal.Reason)
+	}
+	return nil
+}
+
+func (n pilotedNode) RaiseTokens(ctx context.Context, floor api.Token) error {
+	return n.commitLevel(ctx, n.machine.Level(), floor)
+}
+
+func (n pilotedNode) Ending(ctx context.Context) (member.Ending, error) {
+	if err := n.Barrier(ctx); err != nil {
+		return member.Ending{}, err
+	}
+	if !n.members.OnlyVoter() {
+		return member.Ending{}, errors.New("another node has become a voter")
+	}
+	return member.Ending{
+		Cluster: n.identity.ClusterID(), Token: api.Token(n.machine.KeyspaceRevision()), Quiet: n.machine.LongestLease(),
+	}, nil
+}

@@ -1,0 +1,132 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+)
+
+const (
+	portDefault = "7600"
+	// guessTimeout bounds the one lookup from which SetDefaults derives the advertised address.
+	guessTimeout = 2 * time.Second
+	// hostnameSizeMax keeps generated IDs readable. Kubernetes allows no longer pod names.
+	hostnameSizeMax = 63
+)
+
+// SetDefaults fills in the fields that differ between otherwise identical nodes, if they are empty.
+// It is for nodes with Voters, which need no fixed names.
+//
+//   - Listen is all addresses, at the port of the first address in Join, or 7600.
+//   - Advertise is the address of this host that discovery lists, or else the one that leads to the
+//     other nodes, or else the first that is not loopback.
+//   - DataDir is in the system's temporary directory, and named after the user and Advertise. A
+//     process that restarts at the same address therefore finds its disk.
+//   - ID is the one in DataDir, or the host name with a random suffix.
+//
+// The error is a *ConfigError. Nothing is created.
+func (c *Config) SetDefaults(ctx context.Context) error {
+	if c.Listen == "" && c.Port == nil {
+		port := portDefault
+		if len(c.Join) > 0 {
+			_, given, _ := net.SplitHostPort(c.Join[0]) // Validate reports the error
+			port = cmp.Or(given, port)
+		}
+		c.Listen = net.JoinHostPort("", port)
+	}
+	if c.Advertise == "" && member.Unspecified(c.bound()) {
+		host, err := c.ownHost(ctx)
+		if err != nil {
+			return &ConfigError{[]FieldError{{Field: "Advertise", Problem: "required: " + err.Error()}}}
+		}
+		_, port, _ := net.SplitHostPort(c.bound())
+		c.Advertise = net.JoinHostPort(host.String(), port)
+	}
+	if c.DataDir == "" {
+		name := fmt.Sprintf("lockd-%d-%s", os.Getuid(), plain(cmp.Or(c.Advertise, c.bound())))
+		c.DataDir = filepath.Join(os.TempDir(), name)
+		if err := datadir.CheckOwner(c.DataDir); err != nil {
+			return &ConfigError{[]FieldError{{Field: "DataDir", Problem: "required: " + err.Error()}}}
+		}
+	}
+	if c.ID == "" {
+		record, _ := datadir.ReadIdentity(c.DataDir) // Open reports any damage
+		c.ID = cmp.Or(record.ID, newID())
+	}
+	return nil
+}
+
+// plain replaces the characters that an ID must not contain.
+func plain(text string) string { return regexp.MustCompile(`[^\w.-]`).ReplaceAllString(text, "-") }
+
+func newID() string {
+	host, _ := os.Hostname() // the suffix alone is unique
+	host, _, _ = strings.Cut(host, ".")
+	host = plain(host[:min(len(host), hostnameSizeMax)])
+	return cmp.Or(host, "node") + "-" + strings.ToLower(rand.Text()[:5])
+}
+
+// ownHost returns the address at which other nodes most likely reach this host.
+func (c *Config) ownHost(ctx context.Context) (netip.Addr, error) {
+	ctx, cancel := context.WithTimeout(ctx, guessTimeout)
+	defer cancel()
+	own, err := interfaceAddresses()
+	if err != nil {
+		return netip.Addr{}, err
+	}
+	listed, _ := c.discover(ctx) // a new replica is often not listed yet
+	var others []netip.AddrPort
+	for _, address := range listed {
+		if at, err := netip.ParseAddrPort(address); err == nil {
+			others = append(others, at)
+		}
+	}
+	for _, at := range others {
+		if slices.Contains(own, at.Addr()) {
+			return at.Addr(), nil
+		}
+	}
+	for _, at := range others {
+		if conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(at)); err == nil { // sends nothing
+			source, err := netip.ParseAddrPort(conn.LocalAddr().String())
+			return source.Addr(), errors.Join(err, conn.Close())
+		}
+	}
+	if i := slices.IndexFunc(own, netip.Addr.IsGlobalUnicast); i >= 0 {
+		return own[i], nil
+	}
+	return netip.Addr{}, errors.New("this host has only loopback addresses")
+}
+
+// interfaceAddresses returns this host's addresses, IPv4 first.
+func interfaceAddresses() (own []netip.Addr, err error) {
+	all, err := net.InterfaceAddrs()
+	for _, a := range all {
+		if prefix, err := netip.ParsePrefix(a.String()); err == nil {
+			own = append(own, prefix.Addr())
+		}
+	}
+	slices.SortStableFunc(own, func(a, b netip.Addr) int { return cmp.Compare(a.BitLen(), b.BitLen()) })
+	return own, err
+}
+
+// discover lists the running nodes.
+func (c *Config) discover(ctx context.Context) ([]string, error) {
+	if c.Discover != nil {
+		return c.Discover(ctx)
+	}
+	return member.ResolveAll(ctx, c.Join)
+}

@@ -1,0 +1,74 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
+	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// RetiredDir is a subdirectory that is itself a data directory: the contents that the node had when
+// it last lost its cluster. "lockd snapshot save --data-dir" can read it.
+const RetiredDir = "retired"
+
+// StartOver makes the directory that of a new, empty node with the same ID, if its record says that
+// it is retired, and returns that retirement. Call it before the storage is opened.
+//
+// The new identity is written last, so after a crash the next start finishes the job. It keeps
+// knowing of a cluster that has not ended.
+func (i *Identity) StartOver() (member.Retirement, error) {
+	old := i.Record()
+	if old.Retired == nil {
+		return member.Retirement{}, nil
+	}
+	discard := i.remove
+	if old.Retired.Lost {
+		discard = func() error { return i.setAside(old) }
+	}
+	if err := errors.Join(discard(), raftlog.SyncDir(i.dir)); err != nil {
+		return member.Retirement{}, fmt.Errorf("cluster: empty the data directory %s: %w", i.dir, failure.Advise(err))
+	}
+	next := Record{Version: fsm.FormatVersion, Ref: member.Ref{ID: old.ID, Instance: member.Instance(backend.NewNonce())}}
+	if !old.Retired.Ended {
+		next.Seen.Cluster = old.Retired.Cluster
+	}
+	return *old.Retired, i.Save(next)
+}
+
+func storageFiles() []string { return []string{StoreFile, VoteFile, ReserveFile, LogDir, SnapshotDir} }
+
+func (i *Identity) remove() (err error) {
+	for _, name := range storageFiles() {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(i.dir, name)))
+	}
+	return err
+}
+
+// setAside moves the log and the snapshots to RetiredDir, replacing an earlier cluster's.
+func (i *Identity) setAside(old Record) error {
+	aside := filepath.Join(i.dir, RetiredDir)
+	if there, err := ReadIdentity(aside); err != nil || there.Ref != old.Ref { // otherwise this is a second attempt
+		data, err := encodeIdentity(old)
+		err = errors.Join(err, os.RemoveAll(aside), MakePrivateDir(aside))
+		if err := errors.Join(err, WriteDurably(filepath.Join(aside, IdentityFile), data)); err != nil {
+			return err
+		}
+	}
+	for _, name := range []string{LogDir, SnapshotDir} {
+		err := os.Rename(filepath.Join(i.dir, name), filepath.Join(aside, name))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	if err := raftlog.SyncDir(aside); err != nil {
+		return err
+	}
+	return i.remove()
+}

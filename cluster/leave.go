@@ -1,0 +1,59 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+var errManual = fmt.Errorf("cluster: %w: membership is manual, because Voters is not set", backend.ErrUnsupported)
+
+// Leave is Stop for a node with Config.Voters that will not come back. It first hands its vote to a
+// node that is staying, and waits for a new one to become ready if necessary. The last node to leave
+// ends the cluster, with its stored values. The data directory can then be deleted; a node that is
+// opened on it starts empty.
+//
+// Give ctx about 20 s: after half of its time the node settles for fewer voters. If ctx ends first,
+// as it does without a quorum, the error says why, and the node remains a member. The node is closed
+// in any case.
+func (n *Node) Leave(ctx context.Context) error {
+	err := n.Internal().Resign(ctx)
+	return errors.Join(err, n.Stop(ctx))
+}
+
+// Resign is the part of Leave that precedes Stop.
+func (n internalNode) Resign(ctx context.Context) error {
+	if n.pilot == nil {
+		return errManual
+	}
+	ctx, done := wait.Until(ctx, n.done)
+	defer done()
+	err := n.pilot.Leave(ctx)
+	switch failure := n.Err(); {
+	case err == nil, errors.Is(failure, ErrRetired):
+		return nil
+	case failure != nil:
+		return failure
+	}
+	return fmt.Errorf("cluster: leave: %w", err)
+}
+
+// DeclareLost ends a cluster with Config.Voters after quorum loss. The surviving nodes then start
+// over, and form a new cluster that keeps the stored values and jobs from the longest of their logs.
+// It returns once this node has begun that.
+//
+// The caller asserts that most voters are permanently gone. If they are only partitioned, they keep
+// granting locks next to the new cluster. The error is ErrRefused if this node has recently had a
+// leader.
+func (n *Node) DeclareLost() error {
+	if n.pilot == nil {
+		return errManual
+	}
+	if err := n.pilot.DeclareLost(max(n.machine.LongestLease(), backend.DefaultTTL)); err != nil {
+		return fmt.Errorf("cluster: %w: %w", backend.ErrRefused, err)
+	}
+	return nil
+}

@@ -1,0 +1,70 @@
+package cluster
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/lockd-io/lockd/lockapi/admin"
+)
+
+// With Config.Voters, a node that is not a member still knows its cluster from the leader's roster.
+// It reports that as its status, so that its clients find the members.
+
+// isSpare reports whether the node has an autopilot but no log.
+func (n *Node) isSpare() bool { return n.pilot != nil && n.raft.LastIndex() == 0 }
+
+// isConnectedSpare reports whether the node is ready without a log. One that is being made a standby
+// stays ready meanwhile.
+func (n *Node) isConnectedSpare() bool {
+	return n.cfg.StandbysMax > 0 && n.caughtUp.Load() == nil && n.leadership.Current().Proposer == nil &&
+		n.pilot.Status().Connected
+}
+
+// fleetLeader returns the leader's address, if the autopilot knows it.
+func (n *Node) fleetLeader() []string {
+	if address := n.pilot.Status().Leader; address != "" {
+		return []string{address}
+	}
+	return nil
+}
+
+func (n *Node) fleetWaitReason() string {
+	status := n.pilot.Status()
+	switch {
+	case n.suspended():
+		return cmp.Or(status.Suspended, "the cluster is suspended")
+	case status.Waiting == "" && n.isSpare() && n.cfg.StandbysMax == 0:
+		return "waiting for the leader to add this node"
+	}
+	return status.Waiting
+}
+
+// addFleet adds what the autopilot knows to a status.
+func (n *Node) addFleet(s *admin.Status) {
+	known := n.pilot.Status()
+	s.Fleet = &admin.FleetStatus{Spare: n.isSpare()}
+	s.Predecessors = slices.Clone(s.Predecessors)
+	for _, id := range known.Predecessors {
+		if text := id.String(); text != s.ClusterID && !slices.Contains(s.Predecessors, text) {
+			s.Predecessors = append(s.Predecessors, text)
+		}
+	}
+	if known.Roster == nil {
+		return
+	}
+	s.Fleet.Spares = known.Roster.Spares
+	if s.Fleet.Spare {
+		s.ClusterID, s.Level = known.Cluster.String(), known.Roster.Level
+	}
+	for _, m := range known.Roster.Members {
+		if s.Fleet.Spare {
+			s.Nodes = append(s.Nodes, admin.NodeStatus{ID: m.ID, Address: m.Address, Voter: m.Voter, Alive: m.Alive})
+		}
+		if s.Fleet.Spare && m.Leader && known.Leader != "" {
+			s.Leader = m.ID
+		}
+		if i := slices.IndexFunc(s.Nodes, func(other admin.NodeStatus) bool { return other.ID == m.ID }); i >= 0 {
+			s.Nodes[i].Zone, s.Nodes[i].Leaving = m.Zone, m.Leaving != 0
+		}
+	}
+}
