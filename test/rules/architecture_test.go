@@ -87,12 +87,14 @@ var layers = []layer{
 
 	// A node and its parts. Parts at the same level do not import each other: the node connects
 	// them.
+	{43, "cluster/fleet", nil},
 	{42, "cluster/server", []string{"github.com/prometheus/client_golang"}},
 	{40, "cluster", []string{"github.com/hashicorp/raft"}},
 	{38, "cluster/internal/membership", []string{"github.com/hashicorp/raft"}},
 	{38, "cluster/internal/replication", nil},
 	{38, "cluster/internal/links", nil},
 	{38, "cluster/internal/disk", nil},
+	{35, "cluster/internal/membership/autopilot", nil},
 	{35, "cluster/internal/membership/bootstrap", nil},
 	{35, "cluster/internal/replication/forward", nil},
 	{35, "cluster/internal/membership/gossip", []string{"github.com/hashicorp/memberlist"}},

@@ -13,10 +13,12 @@ import (
 // warning, as cluster/config_effect.go does.
 var reviewedOptions = map[string]string{
 	"cluster.Config": "ID DataDir Listen Advertise Join Moved AutoFinalize NoGossip BootstrapExpect BootstrapAlone " +
-		"AwaitBackup Guard ReplaceDeadAfter ClusterKey Credentials Port Logger Policy NextStart HeartbeatTimeout " +
-		"SnapshotBytes SnapshotInterval TrailingLogs Journal",
+		"AwaitBackup Guard Voters StandbysMax Zone Discover RecoverAfter ClusterKey Credentials Port Logger Policy " +
+		"NextStart HeartbeatTimeout SnapshotBytes SnapshotInterval TrailingLogs Journal",
 	"lockapi.Options": "TTL Label Require SessionFile WaitInDeadlocks OnWarning WarnBefore " +
 		"OnReport Logger",
+	"cluster/fleet.Config": "Peers Discover Key OtherKeys Name Zone Voters MinReplicas RecoverAfter Listen Advertise " +
+		"DataDir ID HeartbeatTimeout Client Logger",
 	"cluster/server.Config":                  "Node Insecure Protocols GRPC HTTP PolicyFile AuditFile AuditWriter",
 	"internal/serving/mirror.Options":        "URL Publish Guard Hold Follow Logger",
 	"lockapi/remote.Options":                 "Spread Cluster TokenFile Logger TLS Credentials Dial",

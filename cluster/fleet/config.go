@@ -1,0 +1,150 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/certs"
+)
+
+// Config configures a replica. All replicas can have the same. With the zero value, the replica is
+// alone: it listens only on loopback, and its locks exclude only its own goroutines.
+type Config struct {
+	// Peers is the HOST:PORT of a DNS name that resolves to all running replicas, or a list of
+	// HOST:PORTs that is separated by commas. It must include this replica.
+	Peers string
+
+	// Discover returns the HOST:PORT of every running replica, including this one, instead of Peers.
+	// A few replicas call it about once a second. It must return when ctx ends.
+	Discover func(ctx context.Context) ([]string, error)
+
+	// Key is the fleet's secret: at least 32 random bytes, such as the output of
+	// "openssl rand -base64 32". Any process that has it can take and release every lock.
+	Key []byte
+
+	// OtherKeys are trusted too, so that the key can be replaced in three deployments: see
+	// [certs.Fleet].
+	OtherKeys [][]byte
+
+	// Name separates fleets that might have the same key, such as staging and production.
+	Name string
+
+	// Zone names this replica's failure domain. The voters are spread over as many as possible.
+	Zone string
+
+	// Voters is how many replicas vote if there are enough: 3, the default, or 5 or 7.
+	Voters int
+
+	// MinReplicas is how many replicas must find each other to form a cluster. The default is 1. If
+	// it is more than half of all replicas that can run at once, including those of a deployment in
+	// progress, no two groups can each form one. A running cluster can shrink below it.
+	MinReplicas int
+
+	// RecoverAfter, if not 0, is how long after quorum loss the surviving replicas form a new cluster,
+	// which keeps the stored values and jobs. It asserts that a replica which discovery no longer
+	// lists is dead, and makes the fleet depend on discovery: if that fails for half this time, the
+	// leader stops serving. It must be at least 21 s, and twice the TTL.
+	RecoverAfter time.Duration
+
+	// Listen is the HOST:PORT to listen on. The default is all addresses, at the port in Peers or
+	// 7600.
+	Listen string
+
+	// Advertise is the HOST:PORT at which other replicas reach this one. The default is this host's
+	// address as discovery lists it.
+	Advertise string
+
+	// DataDir holds the log. The default is a temporary directory, which Leave deletes. A replica
+	// that finds its directory again after a crash or after Close resumes its role, even at a new
+	// address. So never copy the directory.
+	DataDir string
+
+	// ID names this replica in listings. The default is the host name with a random suffix.
+	ID string
+
+	// HeartbeatTimeout is [cluster.Config.HeartbeatTimeout]. All of a fleet's other delays are
+	// proportional to it.
+	HeartbeatTimeout time.Duration
+
+	// Client configures the replica's client. Its Logger defaults to Logger.
+	Client lockapi.Options
+
+	// Logger receives changes of membership and leadership. If it is nil, only long waits and grave
+	// events, such as a second cluster, are logged, to slog.Default.
+	Logger *slog.Logger
+}
+
+const (
+	votersDefault = 3
+	// standbys is enough to replace a voter and a second one right after it.
+	standbys = 2
+)
+
+func (c *Config) isAlone() bool { return c.Peers == "" && c.Discover == nil }
+
+// validate checks what package cluster does not. The error is a *cluster.ConfigError.
+func (c *Config) validate() error {
+	var wrong []cluster.FieldError
+	refuse := func(bad bool, field, problem string) {
+		if bad {
+			wrong = append(wrong, cluster.FieldError{Field: field, Problem: problem})
+		}
+	}
+	// Otherwise one missing variable would leave every replica alone, each granting every lock.
+	refuse(c.isAlone() && len(c.Key) > 0, "Peers", "required with a Key; for a replica that is alone, set neither")
+	refuse(c.isAlone() && len(c.OtherKeys) > 0, "OtherKeys", "requires Peers")
+	refuse(c.Peers != "" && len(c.peers()) == 0, "Peers", "contains no address")
+	refuse(c.Peers != "" && c.Discover != nil, "Discover", "cannot be used with Peers")
+	if err := c.keys().Validate(); err != nil {
+		refuse(true, "Key", err.Error())
+	}
+	ttl := cmp.Or(c.Client.TTL, lockapi.DefaultTTL)
+	refuse(c.RecoverAfter != 0 && c.RecoverAfter < 2*ttl, "RecoverAfter", fmt.Sprintf("less than twice the TTL of %v", ttl))
+	if wrong != nil {
+		return &cluster.ConfigError{Fields: wrong}
+	}
+	return nil
+}
+
+func (c *Config) peers() []string {
+	return strings.FieldsFunc(c.Peers, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+}
+
+// keys returns the fleet's keys. A replica that is alone gets a random one, so that other users of
+// its host cannot connect.
+func (c *Config) keys() certs.Fleet {
+	if c.isAlone() && len(c.Key) == 0 {
+		return certs.Fleet{Name: c.Name, Key: []byte(rand.Text() + rand.Text())}
+	}
+	return certs.Fleet{Name: c.Name, Key: c.Key, OtherKeys: c.OtherKeys}
+}
+
+func (c *Config) node() cluster.Config {
+	return cluster.Config{
+		ID: c.ID, DataDir: c.DataDir, Listen: c.Listen, Advertise: c.Advertise, Moved: c.DataDir != "",
+		Join: c.peers(), Discover: c.Discover, Zone: c.Zone,
+		Voters: cmp.Or(c.Voters, votersDefault), StandbysMax: standbys,
+		BootstrapExpect: c.MinReplicas, RecoverAfter: c.RecoverAfter,
+		HeartbeatTimeout: c.HeartbeatTimeout, Logger: c.Logger,
+	}
+}
+
+// inOwnFields renames the fields of a cluster.Config in an error.
+func inOwnFields(err error) error {
+	if bad, ok := errors.AsType[*cluster.ConfigError](err); ok {
+		names := map[string]string{"Join": "Peers", "BootstrapExpect": "MinReplicas"}
+		for i := range bad.Fields {
+			bad.Fields[i].Field = cmp.Or(names[bad.Fields[i].Field], bad.Fields[i].Field)
+		}
+	}
+	return err
+}

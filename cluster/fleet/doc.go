@@ -1,0 +1,36 @@
+// Package fleet gives the replicas of a service distributed locks, without another service and
+// without an operator. The replicas can come and go with new names, addresses and empty disks, as
+// in a Kubernetes Deployment or an autoscaling group.
+//
+//	locks, err := fleet.Open(ctx, fleet.Config{
+//		Peers: os.Getenv("LOCKD_PEERS"), // "billing-headless:7600"; no peers and no key: alone
+//		Key:   []byte(os.Getenv("LOCKD_FLEET_KEY")),
+//	})
+//	...
+//	defer locks.Leave(context.Background())
+//	http.Handle("/debug/lockd/", locks.Handler())
+//
+//	err = locks.Mutex("invoice/17").Do(ctx, func(ctx context.Context, token lockapi.Token) error { ... })
+//
+// Three replicas vote, two more keep the log as standbys, and the rest are spares. Every replica
+// takes locks in the same way, and keeps them when its role changes. Traffic is encrypted and
+// authenticated with the key.
+//
+// # What a fleet needs
+//
+//   - Discovery must list every running replica, ready or not. A headless Kubernetes Service needs
+//     publishNotReadyAddresses.
+//   - A replica must call [Replica.Leave] before it exits, as on SIGTERM. It then hands over its
+//     vote. A replica that just exits counts as crashed, and is replaced after about 7 s.
+//
+// # What it guarantees
+//
+// With three or more replicas, a fleet survives any deployment and any number of crashes, if they
+// happen one at a time. One or two replicas do not survive a crash of the voter without its disk.
+//
+// A second cluster can form only in a group of replicas that can neither discover the first one nor
+// be reached by it. Both then grant the same locks until they meet: see [Config.MinReplicas].
+//
+// After quorum loss the fleet grants nothing, until an operator intervenes or [Config.RecoverAfter]
+// has passed. Stored values and jobs end with the last replica, but fencing tokens keep rising.
+package fleet

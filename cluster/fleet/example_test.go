@@ -1,0 +1,29 @@
+package fleet_test
+
+import (
+	"context"
+	"fmt"
+	"log"
+
+	"github.com/lockd-io/lockd/cluster/fleet"
+	"github.com/lockd-io/lockd/lockapi"
+)
+
+// Without Peers and a Key, the replica is alone, as on a laptop.
+func Example() {
+	ctx := context.Background()
+	locks, err := fleet.Open(ctx, fleet.Config{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer locks.Leave(ctx)
+
+	err = locks.Mutex("invoice/17").Do(ctx, func(ctx context.Context, token lockapi.Token) error {
+		fmt.Println("billing invoice 17")
+		return nil
+	})
+	fmt.Println(err)
+	// Output:
+	// billing invoice 17
+	// <nil>
+}

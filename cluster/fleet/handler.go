@@ -1,0 +1,29 @@
+package fleet
+
+import (
+	"net/http"
+	"strings"
+)
+
+// Handler returns the read-only part of the HTTP API, for the program's own server. Register it for
+// a subtree of an http.ServeMux, or behind http.StripPrefix:
+//
+//	http.Handle("/debug/lockd/", locks.Handler())
+//
+// It serves readyz, healthz and metrics below that path.
+func (r *Replica) Handler() http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+		http.StripPrefix(mountPoint(request), r.node.Server().Handler()).ServeHTTP(w, request)
+	})
+}
+
+// mountPoint returns the part of a request's path that a ServeMux has matched, without the final
+// slash, or "" if that part has already been stripped.
+func mountPoint(r *http.Request) string {
+	_, path, _ := strings.Cut(r.Pattern, "/") // after any method and host
+	prefix := strings.TrimSuffix("/"+path, "/")
+	if !strings.HasPrefix(r.URL.Path, prefix+"/") {
+		return ""
+	}
+	return prefix
+}

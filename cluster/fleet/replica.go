@@ -1,0 +1,169 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/cluster/server"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/remote"
+)
+
+// leaveTimeout fits in the 30 s that Kubernetes, ECS and systemd allow after SIGTERM.
+const leaveTimeout = 20 * time.Second
+
+// A Replica is this process's part in a fleet, and a client of the fleet's locks. All methods are
+// safe for concurrent use.
+type Replica struct {
+	// The client talks to the leader, whatever this replica's role.
+	*lockapi.Client
+
+	backend   *remote.Backend
+	node      *server.Supervisor
+	temporary string // the data directory, if it is to be deleted
+
+	stopOnce sync.Once
+	stopErr  error
+}
+
+// Open starts a replica, and waits until it has joined the fleet's cluster or formed one. Joining
+// takes a round trip, and forming about five seconds. A longer wait is logged with its reason.
+//
+// ctx applies only to this call. If it ends first, the error says what was missing. For invalid
+// fields, the error is a *cluster.ConfigError. On error, nothing is left running.
+func Open(ctx context.Context, c Config) (*Replica, error) {
+	r := new(Replica)
+	if err := r.open(ctx, &c); err != nil {
+		return nil, fmt.Errorf("fleet: %w", errors.Join(inOwnFields(err), r.abandon()))
+	}
+	return r, nil
+}
+
+func (r *Replica) open(ctx context.Context, c *Config) (err error) {
+	if err := c.validate(); err != nil {
+		return err
+	}
+	node := c.node()
+	if c.isAlone() {
+		node.Listen = cmp.Or(node.Listen, "127.0.0.1:0")
+	}
+	if c.isAlone() && c.DataDir == "" {
+		if node.DataDir, err = os.MkdirTemp("", "lockd-"); err != nil {
+			return err
+		}
+		r.temporary = node.DataDir
+	}
+	if err := node.SetDefaults(ctx); err != nil {
+		return err
+	}
+	if err := server.UseFleetKey(&node, c.keys()); err != nil {
+		return err
+	}
+	if r.node, err = server.Supervise(server.Config{Node: node}); err != nil {
+		return err
+	}
+	if c.DataDir == "" {
+		r.temporary = node.DataDir // only now is it certain that no other process uses it
+	}
+	if err := r.node.WaitReady(ctx); err != nil {
+		return err
+	}
+	go r.reportFailure(c.Logger)
+	return r.connect(c, &node)
+}
+
+// connect creates the client. Its only endpoint is the replica's own node, which names the members.
+func (r *Replica) connect(c *Config, node *cluster.Config) (err error) {
+	own := cmp.Or(node.Advertise, r.node.Server().Addr().String())
+	if r.backend, err = remote.Open([]string{own}, remote.Options{Credentials: node.Credentials}); err != nil {
+		return err
+	}
+	c.Client.Logger = cmp.Or(c.Client.Logger, c.Logger)
+	r.Client, err = lockapi.New(r.backend, c.Client)
+	return err
+}
+
+// reportFailure logs why the node has failed if the node itself has no logger.
+func (r *Replica) reportFailure(logger *slog.Logger) {
+	<-r.Done()
+	if err := r.Err(); err != nil && logger == nil {
+		slog.Error("lockd: this replica's node has failed: restart the process", "error", err)
+	}
+}
+
+// abandon undoes an Open that has failed. The node might have been given a vote.
+func (r *Replica) abandon() error {
+	if r.node == nil {
+		return r.removeTemporary()
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), abandonTimeout)
+	defer cancel()
+	if r.backend != nil {
+		_ = r.backend.Close() // never fails
+	}
+	if r.node.Leave(ctx) != nil {
+		return nil // it is still a member, so its next start needs the directory
+	}
+	return r.removeTemporary()
+}
+
+// abandonTimeout is short, because the context of Open might have ended already.
+const abandonTimeout = 3 * time.Second
+
+func (r *Replica) removeTemporary() error { return os.RemoveAll(r.temporary) } // "" is no error
+
+// Leave ends this replica for good. It releases its locks, hands its vote to a replica that is
+// staying, and stops. If no such replica is ready yet, it waits for one. The last replica ends the
+// cluster, and with it the stored values.
+//
+// Leave usually takes less than a second, and at most 20 s or until ctx ends. After an error, the
+// replica has stopped too, but the fleet takes it for crashed. Further calls of Leave or Close
+// return the same result.
+func (r *Replica) Leave(ctx context.Context) error {
+	return r.stop(ctx, func(ctx context.Context) error {
+		return errors.Join(r.node.Leave(ctx), r.removeTemporary())
+	})
+}
+
+// Close is like Leave, but the replica remains a member. Use it if the process is about to restart
+// with the same DataDir. If that takes more than about 7 s, the fleet replaces the member, and the
+// process joins as a new one.
+func (r *Replica) Close(ctx context.Context) error { return r.stop(ctx, r.node.Stop) }
+
+func (r *Replica) stop(ctx context.Context, stopNode func(context.Context) error) error {
+	r.stopOnce.Do(func() {
+		ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
+		defer cancel()
+		// Without a leader, the client would use up the time that the node needs to wait for one.
+		releasing, cancelRelease := context.WithTimeout(ctx, leaveTimeout/4)
+		defer cancelRelease()
+		if err := errors.Join(r.Client.Close(releasing), r.backend.Close(), stopNode(ctx)); err != nil {
+			r.stopErr = fmt.Errorf("fleet: %w", err)
+		}
+	})
+	return r.stopErr
+}
+
+// Ready returns nil if this replica is in contact with a leader, and otherwise says why not.
+func (r *Replica) Ready() error { return r.node.Server().Node().Ready() }
+
+// Status returns this replica's view of the fleet.
+func (r *Replica) Status(ctx context.Context) (admin.Status, error) {
+	return r.node.Server().Node().Status(ctx)
+}
+
+// Done returns a channel that is closed when the replica has stopped, or its node has failed, for
+// example because of its disk. The fleet then replaces the node. The client works for as long as it
+// knows a member, but the process should exit.
+func (r *Replica) Done() <-chan struct{} { return r.node.Done() }
+
+// Err returns why the node has failed, or nil.
+func (r *Replica) Err() error { return r.node.Err() }

@@ -1,0 +1,276 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// Replicas that start together form one cluster, and exclude each other whatever their roles.
+func TestColdStart(t *testing.T) {
+	f := newTestFleet(t, nil)
+	all := f.start(6)
+	f.awaitShape(all, 3, 2)
+	for i, r := range all {
+		grant := f.hold(r, "x")
+		f.requireTaken(all[(i+1)%len(all)], "x")
+		require.NoError(t, grant.Release(t.Context()))
+	}
+}
+
+// Every replica but one is replaced. That one keeps its lock through every role, until it is alone.
+func TestRollingDeployment(t *testing.T) {
+	f := newTestFleet(t, nil)
+	all := f.start(3)
+	stays := f.start(1)[0]
+	held, id, last := f.hold(stays, "x"), stays.status().ClusterID, f.token(stays)
+	for i, old := range all {
+		all[i] = f.start(1)[0]
+		f.leave(old)
+		f.requireTaken(all[i], "x")
+		token := f.token(all[i])
+		require.True(t, token > last, "the token did not rise")
+		last = token
+	}
+	f.leave(all...)
+	f.awaitShape([]*testReplica{stays}, 1, 0)
+	require.True(t, stays.status().ClusterID == id, "the cluster was replaced")
+	require.NoError(t, held.Store(t.Context(), "still held"))
+}
+
+// All voters leave together, right after their only successor has started.
+func TestVotersLeaveTogether(t *testing.T) {
+	f := newTestFleet(t, nil)
+	old := f.start(3)
+	f.awaitShape(old, 3, 0)
+	next := f.start(1)[0]
+	held := f.hold(next, "x")
+	f.leave(old...)
+	require.NoError(t, held.Store(t.Context(), "still held"))
+}
+
+func TestScaleToZeroAndBack(t *testing.T) {
+	f := newTestFleet(t, nil)
+	old := f.start(3)
+	before := f.token(old[0])
+	f.leave(old...)
+	f.mu.Lock()
+	f.listed = []string{old[0].config.Listen}
+	f.mu.Unlock()
+	again := f.open(old[0].config)[0] // on a directory that has left
+	require.True(t, f.token(again) > before, "the token did not rise")
+}
+
+// A dead voter is replaced, even by a replica at its address.
+func TestCrashedVotersAreReplaced(t *testing.T) {
+	f := newTestFleet(t, nil)
+	all := f.start(3)
+	for range 2 {
+		dead := f.awaitShape(all, 3, 0)[0]
+		dead.kill()
+		c := dead.config
+		c.ID, c.DataDir = c.ID+"x", t.TempDir()
+		all = append(without(all, dead), f.open(c)...)
+	}
+	f.awaitShape(all, 3, 0)
+	f.token(all[0])
+}
+
+// A replica that keeps its disk resumes its role, or starts over if it has been replaced.
+func TestRestartOnItsDirectory(t *testing.T) {
+	f := newTestFleet(t, nil)
+	first := f.start(1)[0]
+	require.NoError(t, f.hold(first, "x").Store(t.Context(), "kept"))
+	require.NoError(t, first.Close(t.Context()))
+	first = f.open(first.config)[0]
+	stored, err := first.Load(t.Context(), "x")
+	require.True(t, err == nil && stored.Value == "kept", "the value was lost")
+
+	all := append(f.start(3), first)
+	dead := f.awaitShape(all, 3, 1)[0]
+	dead.kill()
+	all = without(all, dead)
+	f.awaitShape(all, 3, 0)
+	all = append(all, f.open(dead.config)...)
+	f.awaitShape(all, 3, 1)
+	f.token(all[3])
+}
+
+func TestVotersSpreadOverZones(t *testing.T) {
+	zone := "a"
+	f := newTestFleet(t, func(c *Config) { c.Zone = zone })
+	all := f.start(5)
+	f.awaitShape(all, 3, 2)
+	for _, zone = range []string{"b", "c"} {
+		all = append(all, f.start(1)...)
+	}
+	require.Eventually(t, "one voter in each zone", func() bool {
+		zones := map[string]bool{}
+		for _, r := range f.awaitShape(all, 3, 2) {
+			zones[r.config.Zone] = true
+		}
+		return len(zones) == 3
+	})
+}
+
+// Old replicas that have left discovery still keep a newcomer from forming a second cluster.
+func TestUnlistedClusterReachesNewcomer(t *testing.T) {
+	f := newTestFleet(t, nil)
+	old := f.start(1)[0]
+	f.hold(old, "x")
+	f.unlist(old)
+	f.requireTaken(f.start(1)[0], "x")
+}
+
+// Of two clusters that meet, the younger one ends. The other grants nothing until its lease has
+// expired, and then only higher tokens.
+func TestTwoClustersMeet(t *testing.T) {
+	f := newTestFleet(t, func(c *Config) { c.Client.TTL = 3 * time.Second })
+	other := &testFleet{t: t, config: f.config, started: 10}
+	older, younger := f.start(1)[0], other.start(1)[0]
+	if older.status().ClusterID > younger.status().ClusterID { // formed within the same second
+		older, younger = younger, older
+	}
+	id, held := older.status().ClusterID, f.hold(younger, "x")
+	f.mu.Lock()
+	f.listed = []string{older.config.Listen, younger.config.Listen}
+	f.mu.Unlock()
+	require.Eventually(t, "the younger cluster to end", func() bool { return younger.status().ClusterID == id })
+	next := f.hold(older, "x")
+	require.True(t, !held.Valid(), "two holders")
+	require.True(t, next.Token > held.Token, "the token did not rise")
+	f.requireTaken(younger, "x")
+	require.True(t, strings.Contains(f.log.String(), "this fleet has two clusters"), "no alarm was logged")
+}
+
+// After quorum loss nothing is granted, until an operator or RecoverAfter replaces the cluster.
+func TestQuorumLoss(t *testing.T) {
+	for name, recoverAfter := range map[string]time.Duration{"operator": 0, "RecoverAfter": 30 * heartbeat} {
+		t.Run(name, func(t *testing.T) {
+			if testing.Short() && recoverAfter > 0 {
+				t.Skip("waits for RecoverAfter, and then for the leases")
+			}
+			f := newTestFleet(t, func(c *Config) { c.RecoverAfter, c.Client.TTL = recoverAfter, 3*time.Second })
+			all := f.start(3)
+			f.awaitShape(all, 3, 0)
+			survivor := all[0]
+			held := f.hold(survivor, "x")
+			require.NoError(t, held.Store(t.Context(), "kept"))
+			require.Eventually(t, "the survivor's log to have the value", func() bool {
+				return survivor.status().AppliedIndex >= max(all[1].status().AppliedIndex, all[2].status().AppliedIndex)
+			})
+			require.ErrorIs(t, survivor.node.Server().Node().DeclareLost(), backend.ErrRefused)
+			f.crash(all[1:]...)
+			if recoverAfter == 0 {
+				require.Eventually(t, "the remedy", func() bool {
+					return strings.Contains(survivor.status().Waiting, "scale to zero")
+				})
+				require.NoError(t, survivor.node.Server().Node().DeclareLost())
+			}
+			next := f.hold(survivor, "x")
+			require.True(t, !held.Valid() && next.Token > held.Token, "two holders, or the token did not rise")
+			stored, err := survivor.Load(t.Context(), "x")
+			require.True(t, err == nil && stored.Value == "kept", "the value was lost")
+		})
+	}
+}
+
+// With RecoverAfter, a leader stops serving while discovery does not list it, and no session can
+// outlast a recovery.
+func TestRecoverAfterBindsTheLeader(t *testing.T) {
+	f := newTestFleet(t, func(c *Config) { c.RecoverAfter, c.Client.TTL = 30*heartbeat, time.Second })
+	r := f.start(1)[0]
+	lasting, err := lockapi.New(r.backend, lockapi.Options{TTL: time.Minute})
+	require.NoError(t, err)
+	defer lasting.Close(t.Context())
+	_, err = lasting.Mutex("y").Acquire(f.context())
+	require.ErrorIs(t, err, lockapi.ErrInvalid)
+
+	f.unlist(r)
+	require.Eventually(t, "the suspension", func() bool {
+		return strings.Contains(r.status().Waiting, "discovery does not list a quorum")
+	})
+	ctx, cancel := context.WithTimeout(t.Context(), 2*heartbeat)
+	defer cancel()
+	_, err = r.Mutex("x").Acquire(ctx)
+	require.ErrorIs(t, err, context.DeadlineExceeded)
+	f.mu.Lock()
+	f.listed = []string{r.config.Listen}
+	f.mu.Unlock()
+	f.hold(r, "x")
+}
+
+// Open says what it was waiting for.
+func TestOpenExplainsItsWait(t *testing.T) {
+	for want, change := range map[string]func(*testFleet, *Config){
+		"publishNotReadyAddresses": func(f *testFleet, _ *Config) { f.listed = nil },
+		"found 1 of the 3":         func(_ *testFleet, c *Config) { c.MinReplicas = 3 },
+		"key or name": func(f *testFleet, c *Config) {
+			other := &testFleet{t: f.t, config: func(c *Config) { c.Name = "staging" }}
+			f.listed = append(f.listed, other.start(1)[0].config.Listen)
+		},
+	} {
+		t.Run(want, func(t *testing.T) {
+			f := newTestFleet(t, nil)
+			c := f.list()
+			change(f, &c)
+			ctx, cancel := context.WithCancel(f.context())
+			defer cancel()
+			failed := make(chan error, 1)
+			go func() { _, err := Open(ctx, c); failed <- err }()
+			require.Eventually(t, "the reason in the log", func() bool { return strings.Contains(f.log.String(), want) })
+			cancel()
+			err := <-failed
+			require.ErrorIs(t, err, context.Canceled)
+			require.True(t, strings.Contains(err.Error(), want), err.Error())
+		})
+	}
+}
+
+func TestInvalidConfig(t *testing.T) {
+	key := []byte(testKey)
+	for field, c := range map[string]Config{
+		"Peers":        {Key: key},
+		"Key":          {Peers: "127.0.0.1:1"},
+		"MinReplicas":  {MinReplicas: 2},
+		"Voters":       {Voters: 2},
+		"RecoverAfter": {RecoverAfter: time.Minute, Client: lockapi.Options{TTL: time.Minute}},
+	} {
+		_, err := Open(t.Context(), c)
+		bad, _ := errors.AsType[*cluster.ConfigError](err)
+		if bad == nil || bad.Fields[0].Field != field || !strings.Contains(err.Error(), field) {
+			t.Errorf("%s: %v", field, err)
+		}
+	}
+}
+
+// A replica that is alone serves its handler wherever it is mounted, and leaves nothing behind.
+func TestAlone(t *testing.T) {
+	t.Parallel()
+	r, err := Open(t.Context(), Config{})
+	require.NoError(t, err)
+	mux := http.NewServeMux()
+	mux.Handle("/debug/lockd/", r.Handler())
+	mux.Handle("GET /stripped/", http.StripPrefix("/stripped", r.Handler()))
+	for _, path := range []string{"/debug/lockd/readyz", "/stripped/readyz"} {
+		response := httptest.NewRecorder()
+		mux.ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, nil))
+		if response.Code != http.StatusOK {
+			t.Errorf("%s: %d %s", path, response.Code, response.Body)
+		}
+	}
+	require.NoError(t, r.Leave(t.Context()))
+	<-r.Done()
+	_, err = os.Stat(r.temporary)
+	require.ErrorIs(t, err, os.ErrNotExist)
+}

@@ -1,0 +1,206 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/logtest"
+	"github.com/lockd-io/lockd/internal/testing/porttest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/admin"
+)
+
+const (
+	testKey   = "0123456789abcdef0123456789abcdef"
+	heartbeat = 250 * time.Millisecond
+)
+
+// A testFleet runs replicas in this process, with a discovery that the test controls.
+type testFleet struct {
+	t      *testing.T
+	config func(*Config)
+	log    logtest.Buffer
+
+	mu      sync.Mutex // guards the fields below
+	listed  []string
+	started int
+}
+
+type testReplica struct {
+	*Replica
+	config Config
+}
+
+func newTestFleet(t *testing.T, config func(*Config)) *testFleet {
+	t.Parallel()
+	f := &testFleet{t: t, config: config}
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(f.log.String())
+		}
+	})
+	return f
+}
+
+func (f *testFleet) discover(context.Context) ([]string, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Clone(f.listed), nil
+}
+
+// list returns the configuration of a new replica, which discovery lists from now on.
+func (f *testFleet) list() Config {
+	address := porttest.Address(f.t)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.started++
+	f.listed = append(f.listed, address)
+	id := fmt.Sprint("r", f.started)
+	c := Config{
+		Discover: f.discover, Key: []byte(testKey), ID: id, Listen: address, DataDir: f.t.TempDir(),
+		HeartbeatTimeout: heartbeat, Logger: slog.New(slog.NewTextHandler(&f.log, nil)).With("replica", id),
+		Client: lockapi.Options{TTL: time.Minute},
+	}
+	if f.config != nil {
+		f.config(&c)
+	}
+	return c
+}
+
+func (f *testFleet) unlist(r *testReplica) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.listed = slices.DeleteFunc(f.listed, func(address string) bool { return address == r.config.Listen })
+}
+
+func (f *testFleet) context() context.Context {
+	ctx, cancel := context.WithTimeout(f.t.Context(), 2*time.Minute)
+	f.t.Cleanup(cancel)
+	return ctx
+}
+
+// start starts n replicas together.
+func (f *testFleet) start(n int) []*testReplica {
+	f.t.Helper()
+	configs := make([]Config, n)
+	for i := range configs {
+		configs[i] = f.list()
+	}
+	return f.open(configs...)
+}
+
+func (f *testFleet) open(configs ...Config) []*testReplica {
+	f.t.Helper()
+	all, errs, ctx := make([]*testReplica, len(configs)), make([]error, len(configs)), f.context()
+	var opening sync.WaitGroup
+	for i, c := range configs {
+		opening.Go(func() {
+			all[i] = &testReplica{config: c}
+			if all[i].Replica, errs[i] = Open(ctx, c); errs[i] == nil {
+				f.t.Cleanup(all[i].kill)
+			}
+		})
+	}
+	opening.Wait()
+	require.NoError(f.t, errors.Join(errs...))
+	return all
+}
+
+// kill stops a replica without a word to the others.
+func (r *testReplica) kill() {
+	_ = r.backend.Close()
+	_ = r.node.Close()
+	ended, cancel := context.WithCancel(context.Background())
+	cancel()
+	_ = r.Client.Close(ended)
+}
+
+func (f *testFleet) crash(all ...*testReplica) {
+	for _, r := range all {
+		r.kill()
+		f.unlist(r)
+	}
+}
+
+// leave makes replicas leave together.
+func (f *testFleet) leave(all ...*testReplica) {
+	f.t.Helper()
+	errs := make([]error, len(all))
+	var leaving sync.WaitGroup
+	for i, r := range all {
+		leaving.Go(func() {
+			errs[i] = r.Leave(f.t.Context())
+			f.unlist(r)
+		})
+	}
+	leaving.Wait()
+	require.NoError(f.t, errors.Join(errs...))
+}
+
+func (r *testReplica) status() admin.Status {
+	status, _ := r.Status(context.Background()) // never fails
+	return status
+}
+
+// awaitShape waits until the replicas are one cluster with that many voters and standbys, all of
+// them alive, and returns the voters.
+func (f *testFleet) awaitShape(all []*testReplica, voters, standbys int) (voting []*testReplica) {
+	f.t.Helper()
+	require.Eventually(f.t, fmt.Sprintf("%d voters and %d standbys", voters, standbys), func() bool {
+		first := all[0].status()
+		leader := slices.IndexFunc(all, func(r *testReplica) bool { return r.config.ID == first.Leader })
+		if leader < 0 {
+			return false
+		}
+		voting = nil
+		members := all[leader].status().Nodes
+		for _, m := range members {
+			i := slices.IndexFunc(all, func(r *testReplica) bool { return r.config.ID == m.ID })
+			if i < 0 || !m.Alive {
+				return false
+			}
+			if m.Voter {
+				voting = append(voting, all[i])
+			}
+		}
+		apart := slices.ContainsFunc(all, func(r *testReplica) bool {
+			return r.status().ClusterID != first.ClusterID || r.Ready() != nil
+		})
+		return !apart && len(voting) == voters && len(members) == voters+standbys
+	})
+	return voting
+}
+
+// token takes and releases a lock, and returns its token.
+func (f *testFleet) token(r *testReplica) (token lockapi.Token) {
+	f.t.Helper()
+	require.NoError(f.t, r.Mutex("counter").Do(f.context(), func(_ context.Context, t lockapi.Token) error {
+		token = t
+		return nil
+	}))
+	return token
+}
+
+func (f *testFleet) hold(r *testReplica, name string) *lockapi.Grant {
+	f.t.Helper()
+	grant, err := r.Mutex(name).Acquire(f.context())
+	require.NoError(f.t, err)
+	return grant
+}
+
+func (f *testFleet) requireTaken(r *testReplica, name string) {
+	f.t.Helper()
+	_, err := r.Mutex(name).TryAcquire(f.context())
+	require.ErrorIs(f.t, err, lockapi.ErrNotAcquired)
+}
+
+func without(all []*testReplica, gone ...*testReplica) []*testReplica {
+	return slices.DeleteFunc(slices.Clone(all), func(r *testReplica) bool { return slices.Contains(gone, r) })
+}

@@ -1,0 +1,126 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"net"
+	"strconv"
+	"sync"
+
+	"github.com/lockd-io/lockd/cluster"
+)
+
+// A Supervisor runs a server, and opens it again whenever its node stops with
+// [cluster.ErrRetired]. A node with [cluster.Config.Voters] needs one. All methods are safe for
+// concurrent use.
+type Supervisor struct {
+	config Config
+	done   chan struct{}
+
+	mu       sync.Mutex // guards the fields below; held while a server is opened
+	current  *Server
+	replaced chan struct{} // closed when current is
+	stopping bool
+	err      error
+}
+
+// Supervise is like Open. The configuration must not have a Port, which serves only one node.
+func Supervise(c Config) (*Supervisor, error) {
+	if c.Node.Port != nil {
+		return nil, fieldError("Port", errors.New("cannot be opened again: set Listen instead"))
+	}
+	first, err := Open(c)
+	if err != nil {
+		return nil, err
+	}
+	if bound, ok := first.Addr().(*net.TCPAddr); ok { // port 0 must not pick another
+		host, _, _ := net.SplitHostPort(c.Node.Listen)
+		c.Node.Listen = net.JoinHostPort(host, strconv.Itoa(bound.Port))
+	}
+	s := &Supervisor{config: c, done: make(chan struct{}), current: first, replaced: make(chan struct{})}
+	go func() {
+		defer close(s.done)
+		for running := true; running; running = s.reopen() {
+			<-s.Server().Node().Done()
+		}
+	}()
+	return s, nil
+}
+
+// reopen replaces a server whose node has stopped, and reports whether it has.
+func (s *Supervisor) reopen() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	failure := s.current.Node().Err()
+	if !errors.Is(failure, cluster.ErrRetired) {
+		s.err = failure
+		return false
+	}
+	if s.stopping {
+		return false
+	}
+	if s.err = s.current.Close(); s.err != nil {
+		return false
+	}
+	next, err := Open(s.config)
+	if err != nil {
+		s.err = err
+		return false
+	}
+	close(s.replaced)
+	s.current, s.replaced = next, make(chan struct{})
+	return true
+}
+
+// Server returns the current server. Do not keep it, and stop the Supervisor instead of it.
+func (s *Supervisor) Server() *Server {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.current
+}
+
+// WaitReady is [cluster.Node.WaitReady], across restarts of the node.
+func (s *Supervisor) WaitReady(ctx context.Context) error {
+	for {
+		s.mu.Lock()
+		node, replaced := s.current.Node(), s.replaced
+		s.mu.Unlock()
+		err := node.WaitReady(ctx)
+		if !errors.Is(err, cluster.ErrRetired) {
+			return err
+		}
+		select {
+		case <-replaced:
+		case <-s.done:
+			return errors.Join(err, s.Err())
+		}
+	}
+}
+
+// Done returns a channel that is closed when the node has stopped and will not be opened again.
+func (s *Supervisor) Done() <-chan struct{} { return s.done }
+
+// Err returns why the node has failed or could not be opened again, or nil. The Supervisor must
+// still be closed.
+func (s *Supervisor) Err() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.err
+}
+
+// Leave is [Server.Leave].
+func (s *Supervisor) Leave(ctx context.Context) error { return s.last().Leave(ctx) }
+
+// Stop is [Server.Stop].
+func (s *Supervisor) Stop(ctx context.Context) error { return s.last().Stop(ctx) }
+
+// Close is [Server.Close].
+func (s *Supervisor) Close() error { return s.last().Close() }
+
+// last returns the current server, which is then never replaced.
+func (s *Supervisor) last() *Server {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stopping = true
+	return s.current
+}
