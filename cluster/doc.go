@@ -13,6 +13,9 @@
 // clients, the lockd command, metrics and the dashboard too, open it with package
 // [github.com/lockd-io/lockd/cluster/server] instead.
 //
+// If the instances come and go with new addresses and empty disks, use package
+// [github.com/lockd-io/lockd/cluster/fleet].
+//
 // # Running a node
 //
 // [Open] returns before the cluster has formed. Requests wait until it has, and so does
@@ -20,13 +23,14 @@
 // cannot be trusted stops permanently: exit when [Node.Done] is closed, and report [Node.Err].
 //
 // [Node.Stop] transfers leadership and waits for commands in flight, and [Node.Close] does neither.
-// Either way the node remains a member, and rejoins when its data directory is opened again.
+// Either way the node remains a member, and rejoins when its data directory is opened again. With
+// [Config.Voters], [Node.Leave] ends its membership.
 //
 // # The other methods
 //
 //   - To monitor the cluster: Status, Leader, Metrics and Follow.
 //   - To operate it, as the lockd command does: ChangeMembers, Transfer, ForceRelease,
-//     SaveSnapshot, RestoreSnapshot and Finalize.
+//     SaveSnapshot, RestoreSnapshot, Finalize and DeclareLost.
 //   - The rest are for packages lockapi, whose backend a node is, and cluster/server.
 //
 // # Security

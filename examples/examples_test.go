@@ -46,7 +46,7 @@ func buildAndRun(m *testing.M) int {
 	}
 	defer os.RemoveAll(dir)
 	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", dir, // links faster without symbols
-		"./twobackends", "./nightly", "./caching", "./printer", "./scheduler", "./serve")
+		"./twobackends", "./nightly", "./caching", "./printer", "./scheduler", "./serve", "./fleet")
 	if out, err := build.CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "%v\n%s", err, out)
 		return 1

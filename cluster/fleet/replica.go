@@ -26,6 +26,7 @@ type Replica struct {
 	// The client talks to the leader, whatever this replica's role.
 	*lockapi.Client
 
+	id        string
 	backend   *remote.Backend
 	node      *server.Supervisor
 	temporary string // the data directory, if it is to be deleted
@@ -64,6 +65,7 @@ func (r *Replica) open(ctx context.Context, c *Config) (err error) {
 	if err := node.SetDefaults(ctx); err != nil {
 		return err
 	}
+	r.id = node.ID
 	if err := server.UseFleetKey(&node, c.keys()); err != nil {
 		return err
 	}
@@ -151,6 +153,9 @@ func (r *Replica) stop(ctx context.Context, stopNode func(context.Context) error
 	})
 	return r.stopErr
 }
+
+// ID returns Config.ID, or its default. It suits an election's candidate.
+func (r *Replica) ID() string { return r.id }
 
 // Ready returns nil if this replica is in contact with a leader, and otherwise says why not.
 func (r *Replica) Ready() error { return r.node.Server().Node().Ready() }

@@ -65,8 +65,10 @@ func TestEmbedding(t *testing.T) {
 	const page = "docs/guide/embedding.md"
 	example, err := os.ReadFile("examples/embed/main.go")
 	require.NoError(t, err)
-	if programs := programsOf(t, page); !slices.Equal(programs, []string{string(example)}) {
-		t.Errorf("%s does not show the program of examples/embed, or shows others", page)
+	inFleet, err := os.ReadFile("examples/fleet/main.go")
+	require.NoError(t, err)
+	if programs := programsOf(t, page); !slices.Equal(programs, []string{string(inFleet), string(example)}) {
+		t.Errorf("%s does not show the programs of examples/fleet and examples/embed, or shows others", page)
 	}
 	text, err := os.ReadFile(page)
 	require.NoError(t, err)
@@ -97,6 +99,7 @@ func TestProtocolsAreOptional(t *testing.T) {
 	always := []string{module + "/cmd", "github.com/spf13", "github.com/yuin/gopher-lua"}
 	for dir, unwanted := range map[string][]string{
 		"./cluster":        slices.Concat(always, redis, etcd, []string{"google.golang.org", "github.com/prometheus"}),
+		"./cluster/fleet":  slices.Concat(always, redis, etcd),
 		"./cluster/server": slices.Concat(always, redis, etcd),
 		"./transport/resp": slices.Concat(always, etcd),
 		"./transport/etcd": slices.Concat(always, redis),

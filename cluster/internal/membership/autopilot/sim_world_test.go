@@ -346,7 +346,7 @@ func (w *world) execute(leader *replica, c *simCluster, step planner.Step) {
 func (w *world) form(r *replica) {
 	c := &simCluster{
 		members:  []Replica{{Ref: r.disk.Ref, Address: r.address, Voter: true}},
-		token:    api.Token(w.now), // the floor
+		token:    api.Token(w.now) + api.Token(w.rng.Int64N(int64(time.Minute))), // the floor, by a clock that is ahead
 		joinedAt: make(map[member.Ref]time.Duration), knownTo: make(map[*replica]bool), grantedAt: never, endedAt: forever,
 	}
 	c.id[0], c.id[15] = byte(len(w.clusters)/2), byte(len(w.clusters)+1)^byte(w.rng.IntN(2)<<7)

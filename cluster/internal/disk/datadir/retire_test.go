@@ -1,0 +1,51 @@
+package datadir
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// A retired directory becomes a new instance, even if the first attempt is interrupted. Only a lost
+// cluster's log is kept, and only a cluster that has not ended is remembered.
+func TestStartOver(t *testing.T) {
+	cluster := member.ClusterID{1}
+	for name, why := range map[string]member.Retirement{
+		"removed": {Ending: member.Ending{Cluster: cluster}},
+		"ended":   {Ending: member.Ending{Cluster: cluster}, Ended: true},
+		"lost":    {Ending: member.Ending{Cluster: cluster, Lost: true}, Ended: true, Applied: 7},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			i, err := Open(dir, "a")
+			require.NoError(t, err)
+			old := i.Record()
+			old.Cluster, old.Retired = cluster, &why
+			require.NoError(t, i.Save(old))
+			require.NoError(t, os.MkdirAll(filepath.Join(dir, LogDir, "segment"), 0o700))
+			crash := errors.New("crash")
+			i.Step = func(string) error { return crash }
+			_, err = i.StartOver()
+			require.ErrorIs(t, err, crash)
+			require.NoError(t, i.Close())
+
+			i, err = Open(dir, "a")
+			require.NoError(t, err)
+			defer i.Close()
+			got, err := i.StartOver()
+			require.NoError(t, err)
+			now := i.Record()
+			if got != why || now.Instance == old.Instance || now.InUse() || now.Seen.Cluster.Known() == why.Ended {
+				t.Errorf("got %+v, and the record %+v", got, now)
+			}
+			_, err = os.Stat(filepath.Join(dir, LogDir))
+			require.ErrorIs(t, err, os.ErrNotExist)
+			_, err = os.Stat(filepath.Join(dir, RetiredDir, LogDir, "segment"))
+			require.True(t, (err == nil) == why.Lost, "the wrong log was kept, or none")
+		})
+	}
+}

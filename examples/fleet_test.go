@@ -1,0 +1,40 @@
+//go:build linux
+
+package examples_test
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/lockd-io/lockd/internal/testing/porttest"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
+)
+
+// The service runs alone, takes a lock for a request, and exits cleanly on SIGTERM.
+func TestFleet(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	address := porttest.Address(t)
+	service := start(t, "fleet", address)
+	responds := func(method, path, want string) func() bool {
+		return func() bool {
+			request, err := http.NewRequestWithContext(t.Context(), method, "http://"+address+path, nil)
+			require.NoError(t, err)
+			response, err := http.DefaultClient.Do(request)
+			if err != nil {
+				return false
+			}
+			defer response.Body.Close()
+			body, _ := io.ReadAll(response.Body)
+			return strings.HasPrefix(string(body), want)
+		}
+	}
+	require.Eventually(t, "readiness", responds(http.MethodGet, "/debug/lockd/readyz", "ready"))
+	require.Eventually(t, "an invoice", responds(http.MethodPost, "/invoices/17", "billed"))
+	service.signal(syscall.SIGTERM)
+	service.success()
+}
