@@ -142,7 +142,9 @@ func (s *State) Retirement() (_ member.Retirement, ok bool) {
 // Floor returns the token that the cluster must exceed before it grants a lock.
 func (s *State) Floor() (floor api.Token) {
 	for _, e := range s.endings {
-		floor = max(floor, e.Token)
+		if s.applies("exceed the loser's tokens") {
+			floor = max(floor, e.Token)
+		}
 	}
 	return floor
 }
@@ -178,7 +180,7 @@ func (s *State) Suspension() Suspension {
 		p.Until, p.Reason = forever, fmt.Sprintf("found a second cluster, whose leader is at %s", rival.Address)
 	case !established && s.applies("a new cluster waits for enough replicas"):
 		p.Until, p.Reason = forever, fmt.Sprintf("waiting until %d replicas know of the new cluster", s.MinReplicas)
-	case s.facts.LastToken < s.Floor() && s.applies("exceed the loser's tokens"):
+	case s.facts.LastToken < s.Floor():
 		p.Until, p.Reason = forever, "raising the tokens above those of an earlier cluster"
 	case s.now < p.Until:
 		p.Reason = "waiting until the leases of an earlier cluster have expired"

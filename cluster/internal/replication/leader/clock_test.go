@@ -136,3 +136,16 @@ func TestClockIsNeverFast(t *testing.T) {
 		}
 	}
 }
+
+// Nothing expires while the leader is suspended, so no lock passes to a waiter.
+func TestClockStandsStillWhileSuspended(t *testing.T) {
+	now, suspended := time.Duration(0), false
+	p := NewProposer(Options{Now: func() time.Duration { return now }, Suspended: func() bool { return suspended }})
+	p.clock = newClock(0, 0, time.Second)
+	for i, want := range []time.Duration{ClockInterval, ClockInterval, 2 * ClockInterval} {
+		now, suspended = now+ClockInterval, i == 1
+		if got := time.Duration(p.machineTime()); got != want {
+			t.Errorf("step %d: machine time is %v, want %v", i, got, want)
+		}
+	}
+}
