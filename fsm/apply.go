@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/fsm/quota"
+	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
 
 // Apply applies one log entry and returns its outcomes: a response to each command (but see

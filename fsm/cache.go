@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/fsm/quota"
+	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
 
 // A client can keep a grant after its application has released the lock, and start further holds on

@@ -3,8 +3,8 @@ package fsm
 import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/codec"
+	"github.com/lockd-io/lockd/fsm/internal/quota"
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/fsm/quota"
 )
 
 // etcd clients lock by creating keys (package keyspace). Such a key holds or waits for its lock for

@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/fsm/quota"
+	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
 
 // A grant is one name of a successful acquire. An acquire of several names creates one such row per

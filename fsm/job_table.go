@@ -6,7 +6,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/ordered"
-	"github.com/lockd-io/lockd/fsm/quota"
+	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
 
 // A run is never rejected for lack of space. Instead, history beyond JobBytesMax is evicted from

@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/fsm/quota"
+	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
 
 // Limits that only the state machine and its drivers need. Package api has those that clients see.

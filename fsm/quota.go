@@ -2,11 +2,15 @@ package fsm
 
 import (
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/fsm/quota"
+	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
 
 // Fullest returns the cluster-wide limit that is closest to exhaustion, and its usage in percent.
 func (s *State) Fullest() (percent int, limit string) { return s.quotas.Fullest() }
+
+// QuotaShare returns one identity's quota of a resource, given the other identities' usage and the
+// limit that all share. Nodes apply the same rule to their own resources.
+func QuotaShare(others, limit int) int { return quota.Share(others, limit) }
 
 // limitOf maps a resource to its LimitID. Keyspace resources have none: their responses carry a
 // message.

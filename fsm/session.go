@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/fsm/quota"
+	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
 
 // A session holds a client's TTL, recent responses and unacknowledged events. Its grants and waits

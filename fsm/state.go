@@ -5,8 +5,8 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/ordered"
+	"github.com/lockd-io/lockd/fsm/internal/quota"
 	"github.com/lockd-io/lockd/fsm/keyspace"
-	"github.com/lockd-io/lockd/fsm/quota"
 )
 
 // State is the lock state machine. Only Apply changes it. It is not safe for concurrent use; other

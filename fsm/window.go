@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/fsm/quota"
+	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
 
 // A storedResponse is a command's result, kept until the client's mark passes it.

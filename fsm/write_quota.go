@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/fsm/quota"
+	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
 
 // A writtenKey is a key's state after a command's Writes so far.

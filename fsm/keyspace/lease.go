@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"github.com/lockd-io/lockd/fsm/internal/ordered"
-	"github.com/lockd-io/lockd/fsm/quota"
+	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
 
 // A Lease expires after its TTL unless it is renewed, and its keys are deleted with it. It is
@@ -14,9 +14,9 @@ type Lease struct {
 	TTL      int64 // seconds
 	End      int64 // machine time
 	Creator  Identity
-	Owner    *quota.Identity // charged for it
-	Noted    int64           // its time in State.due, which is never late
-	Canceled bool            // see cancel.go
+	Owner    *Owner // charged for it
+	Noted    int64  // its time in State.due, which is never late
+	Canceled bool   // see cancel.go
 }
 
 // leaseMark makes generated lease IDs as long as etcd's. A key that ends with its lease's ID joins

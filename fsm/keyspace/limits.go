@@ -1,6 +1,6 @@
 package keyspace
 
-import "github.com/lockd-io/lockd/fsm/quota"
+import "github.com/lockd-io/lockd/fsm/internal/quota"
 
 // Limits of the keyspace. A request that would exceed one changes nothing, and its response names
 // the limit.

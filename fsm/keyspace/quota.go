@@ -1,6 +1,17 @@
 package keyspace
 
-import "github.com/lockd-io/lockd/fsm/quota"
+import "github.com/lockd-io/lockd/fsm/internal/quota"
+
+// The keyspace charges its usage to the state machine's accounts. Other callers use New, and leave
+// every Owner nil.
+type (
+	// An Owner is the identity that is charged for a key or a lease.
+	Owner = quota.Identity
+	// Quotas holds the accounts of all owners.
+	Quotas = quota.Table
+	// A Resource is what an owner is charged for.
+	Resource = quota.Resource
+)
 
 // checkQuotas returns the limit that the transaction's puts would make its identity exceed.
 //
@@ -56,7 +67,7 @@ func (x *execution) fits(a added) (e quota.Excess, ok bool) {
 }
 
 // ownerOf returns the identity charged for p, which replaces old.
-func (x *execution) ownerOf(p, old *Pair) *quota.Identity {
+func (x *execution) ownerOf(p, old *Pair) *Owner {
 	if !x.takes && p.size() <= old.size() {
 		return old.Owner
 	}

@@ -1,10 +1,6 @@
 package keyspace
 
-import (
-	"slices"
-
-	"github.com/lockd-io/lockd/fsm/quota"
-)
+import "slices"
 
 // A Revision numbers a change, and the state after it. See the package comment.
 type Revision int64
@@ -24,7 +20,7 @@ type Pair struct {
 	Version    int64    // number of values since it was created, from 1
 	Lease      LeaseID
 	Use        Use
-	Owner      *quota.Identity // charged for the value
+	Owner      *Owner // charged for the value
 }
 
 // A Use is a key's role in locking.

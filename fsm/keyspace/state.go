@@ -2,7 +2,7 @@ package keyspace
 
 import (
 	"github.com/lockd-io/lockd/fsm/internal/ordered"
-	"github.com/lockd-io/lockd/fsm/quota"
+	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
 
 // Locks is the keyspace's interface to the lock table.
@@ -33,9 +33,9 @@ type State struct {
 	due   ordered.Tree[deadline] // derived
 	large map[LeaseID]int        // derived: the key count of each lease with more than a few
 
-	quotas *quota.Table
+	quotas *Quotas
 	// Asking is the identity charged for the next request; nil is the reserved one.
-	Asking *quota.Identity
+	Asking *Owner
 	// Cancels enables the cancellation of leases, which an older feature level lacks.
 	Cancels bool
 
@@ -80,7 +80,7 @@ func (d *data) own() *probes {
 func New() *State { return NewWith(quota.New(nil)) }
 
 // NewWith returns an empty keyspace that charges identities in the given table.
-func NewWith(quotas *quota.Table) *State {
+func NewWith(quotas *Quotas) *State {
 	return &State{
 		quotas: quotas,
 		data: data{
@@ -109,7 +109,7 @@ func (s *State) Unused() bool {
 func (s *State) Sizes() (pairs, leases int) { return s.pairs.Len(), s.leases.Len() }
 
 // Count calls count with each identity's usage.
-func (s *State) Count(count func(i *quota.Identity, r quota.Resource, n int)) {
+func (s *State) Count(count func(i *Owner, r Resource, n int)) {
 	for p := range s.pairs.Ascend {
 		count(p.Owner, quota.Pairs, 1)
 		count(p.Owner, quota.PairBytes, p.size())

@@ -205,7 +205,7 @@ var layers = []layer{
 	{1, "fsm/keyspace", nil},
 	{1, "fsm/api", nil},
 	{0, "fsm/internal/codec", nil},
-	{0, "fsm/quota", nil},
+	{0, "fsm/internal/quota", nil},
 	{-1, "fsm/internal/ordered", []string{"github.com/google/btree"}},
 }
 

@@ -8,10 +8,10 @@ import (
 // A client needs the state machine's vocabulary, package fsm/api, but must not link its state.
 func TestClientsDoNotDependOnTheState(t *testing.T) {
 	forbidden := map[string]bool{
-		module + "/fsm":           true,
-		module + "/fsm/keyspace":  true,
-		module + "/fsm/quota":     true,
-		"github.com/google/btree": true,
+		module + "/fsm":                true,
+		module + "/fsm/keyspace":       true,
+		module + "/fsm/internal/quota": true,
+		"github.com/google/btree":      true,
 	}
 	listing := run(t, ".", "list", `-f={{.ImportPath}} {{join .Deps " "}}`,
 		"./fsm/api", "./internal/session", "./internal/wire", "./lockapi", "./lockapi/admin", "./lockapi/backend",

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/lockd-io/lockd/fsm/quota"
+	"github.com/lockd-io/lockd/fsm"
 )
 
 // An audience is the set of connections subscribed to one channel or pattern.
@@ -124,7 +124,7 @@ func (s *topics) add(c *conn, identity, text string) error {
 	}
 	if t == nil {
 		t = &topic{audience: newAudience(), text: text, pattern: parsePattern(text)}
-		if own+t.pattern.cost() > quota.Share(others, similarPatternsMax) {
+		if own+t.pattern.cost() > fsm.QuotaShare(others, similarPatternsMax) {
 			return fmt.Errorf("%s has reached its quota of patterns with the same suffix at this node: "+
 				"end this one with :KEY, avoid metacharacters between two *, "+
 				"or subscribe to a channel", identity)

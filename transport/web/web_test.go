@@ -19,8 +19,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/fsm/quota"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/internal/serving/advice"
 	"github.com/lockd-io/lockd/internal/serving/host"
@@ -402,7 +402,7 @@ func TestReadLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := serverFor(t, &fakeNode{block: true}, fixture{}).Handler()
 		codes := make(chan int)
-		readsMax := quota.Share(0, usage.UnreadBytesMax) / pageMemory
+		readsMax := fsm.QuotaShare(0, usage.UnreadBytesMax) / pageMemory
 		for range readsMax {
 			go func() { codes <- get(h, "/v1/locks").Code }()
 		}

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/fsm/quota"
 	"github.com/lockd-io/lockd/internal/session/caller"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -90,7 +90,7 @@ func (a *Agent) startKeyed(r Request) (*keyedRequest, error) {
 		return f, nil
 	case a.closing:
 		return nil, backend.ErrClosed
-	case own >= quota.Share(len(a.keyed)-own, keyedRequestsMax):
+	case own >= fsm.QuotaShare(len(a.keyed)-own, keyedRequestsMax):
 		return nil, &backend.OverloadError{
 			What: fmt.Sprintf("acquires with keys at this node: %s has reached its quota, %d: wait until some have ended",
 				by, own), RetryAfter: time.Second,

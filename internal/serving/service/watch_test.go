@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm/quota"
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/serving/usage"
 	"github.com/lockd-io/lockd/internal/testing/assert"
@@ -30,7 +30,7 @@ func TestWatchesAreLimited(t *testing.T) {
 		defer b.Close()
 		s, err := New(b, Options{})
 		require.NoError(t, err)
-		most := quota.Share(0, usage.FollowersMax) // of one client
+		most := fsm.QuotaShare(0, usage.FollowersMax) // of one client
 		ended := make(chan error, most)
 		for range most {
 			go func() {

@@ -1,6 +1,6 @@
 // Package usage enforces per-identity quotas on the memory that clients use on a node.
 //
-// It applies the same rule as package fsm/quota does to the replicated state: an identity may use
+// It applies the same rule as package fsm/internal/quota does to the replicated state: an identity may use
 // half of what the other identities leave free, and less as the resource fills up. A greedy
 // identity therefore leaves enough for the rest, and nothing needs configuring. Operator requests
 // have a reserve.
@@ -17,7 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm/quota"
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -189,7 +189,7 @@ func (a *Account) add(r Resource, n int) (used, total int64) {
 
 func (a *Account) allowed(r Resource, used, total int64, by Rank) int64 {
 	limit := a.table.limits[r]
-	share := int64(quota.Share(int(total-used), int(limit)))
+	share := int64(fsm.QuotaShare(int(total-used), int(limit)))
 	if by == Ordinary {
 		return (share + 1) / 2
 	}

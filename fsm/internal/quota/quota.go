@@ -1,6 +1,6 @@
 // Package quota tracks each identity's resource usage, and decides whether it may use more.
-// Use its limits, such as [SessionsMax], and [Share] to work out how much a cluster allows one
-// client. The state machine keeps the accounts in a [Table].
+// Its limits, such as [SessionsMax], and [Share] determine how much a cluster allows one client.
+// The state machine keeps the accounts in a [Table].
 //
 // All identities share one limit per resource. An identity's quota is f*f/2 of the limit, where f
 // is the fraction that the other identities leave free. The first one can use half of a resource.

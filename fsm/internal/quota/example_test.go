@@ -3,7 +3,7 @@ package quota_test
 import (
 	"fmt"
 
-	"github.com/lockd-io/lockd/fsm/quota"
+	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
 
 // A client's quota shrinks as other clients use more, but a greedy one cannot lock it out.
