@@ -40,6 +40,7 @@ test-full: build ## those tests at full size and the large ones, with the covera
 	$(GOTESTSUM) -- $(TESTFLAGS) -coverprofile=bin/fsm.out -coverpkg=./fsm,./fsm/api ./fsm ./fsm/api $(ARGS)
 	$(GOTESTSUM) -- $(TESTFLAGS) -coverprofile=bin/core.out $(CORE) $(ARGS)
 	$(GOTESTSUM) -- $(TESTFLAGS) $$(go list ./... | grep -vxF "$$(go list ./fsm ./fsm/api $(CORE))") $(ARGS)
+	go test -C lockapi/otellockd
 	.ci/coverage bin/fsm.out bin/core.out
 
 # By default, the race detector sleeps for a second whenever a process exits.
@@ -77,6 +78,7 @@ lint: ## run the linters for Go, Python and JavaScript, and check the terminolog
 	.ci/phrases
 	.ci/clients lint
 	$(GOLANGCI_LINT) run
+	cd lockapi/otellockd && $(GOLANGCI_LINT) run
 
 fmt: ## format the Go, Python and JavaScript source
 	gofmt -w .
