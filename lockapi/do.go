@@ -91,6 +91,7 @@ func (g *Grant) conclude(ctx context.Context, result error) error {
 	defer cancel()
 	err := g.wrapError("release", g.state.Finish(ctx, endOf(job.EndOf(result))))
 	switch {
+	//fault:do-ignores-loss true
 	case err == nil:
 		return result
 	case result == nil:

@@ -114,6 +114,7 @@ func cancelAndSucceed(cancel func()) error {
 	return nil
 }
 
+//fault:do-ignores-loss
 func TestDoReportsALoss(t *testing.T) {
 	for _, cache := range []time.Duration{0, time.Minute} {
 		for _, result := range []error{nil, errWork} {

@@ -121,7 +121,7 @@ func (l *link) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Out
 func (st *stream) forward(ctx context.Context, events <-chan api.Outcome) {
 	var last api.EventID // a renewal can redeliver earlier events
 	for o := range events {
-		// The client handles one event at a time, and ignores those of other sessions. So once it
+		// The client handles one event at a time, and ignores other sessions' events. So once it
 		// has accepted the empty one, it has handled o.
 		if st.link.awaitConnection(ctx) != nil || !st.send(ctx, o) || !st.send(ctx, api.Outcome{}) {
 			return

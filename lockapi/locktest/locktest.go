@@ -66,7 +66,7 @@ func (s *Service) Client() *lockapi.Client {
 func (s *Service) ClientWith(o lockapi.Options) *lockapi.Client {
 	s.t.Helper()
 	l := &link{machine: s.machine, service: s}
-	// A client's own clock keeps running while the host sleeps, but stands still in a bubble.
+	// A client's own clock keeps running while the host sleeps, but stops in a bubble.
 	now := func() time.Duration { return time.Since(s.began) }
 	c, err := lockapi.New(session.Clocked{Backend: l, Now: now}, o)
 	if err != nil {

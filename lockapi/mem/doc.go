@@ -11,5 +11,5 @@
 // garbage collected. In a testing/synctest bubble, use New: bubbles must not share a state machine.
 //
 // Sessions and waits expire by the runtime's monotonic clock, so a test in a bubble can wait out a
-// TTL without delay.
+// TTL without delay. To lose a lock or partition a client in a test, use package locktest.
 package mem
