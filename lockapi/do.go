@@ -17,8 +17,8 @@ var errNoReturn = errors.New("the function panicked or ended its goroutine")
 // f's context derives from ctx, and is canceled when the lock is lost; its cause is then ErrLost,
 // and f must return promptly. An acquire under that context is nested in the grant: see Within.
 //
-// Do returns f's result unchanged if the lock was held throughout. Otherwise the error is never
-// nil, and matches both f's error and one of these:
+// Do returns f's result unchanged if the release confirms that the lock was held throughout.
+// Otherwise the error is never nil, and matches both f's error and one of these:
 //
 //   - ErrLost: another holder might have worked concurrently. Check the token at the resource.
 //   - ErrClosed: the client was closed, with the same consequence.

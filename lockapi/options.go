@@ -59,15 +59,15 @@ type Options struct {
 	// the TTL less the safety margin: 3 s for a TTL of 10 s.
 	WarnBefore time.Duration
 
-	// OnReport, if set, is called once for each acquire, with its wait and its outcome, and once for
-	// each lost grant. It gets the acquire's context, so it can add to the caller's trace. Calls
-	// can be concurrent. Module github.com/lockd-io/lockd/lockapi/otellockd has such a function for
-	// OpenTelemetry.
+	// OnReport, if set, is called once for each acquire, with its wait and its outcome, and once
+	// for each lost grant. It gets the acquire's context, so it can add to the caller's trace.
+	// Calls can be concurrent. Module github.com/lockd-io/lockd/lockapi/otellockd has such a
+	// function for OpenTelemetry.
 	//
-	// An acquire calls it just before returning, so it delays only that caller, and Close if that is
-	// AcquireAsync. A loss is reported on another goroutine, possibly after Release or Close has
-	// returned, with a context that is never canceled. Upgrades, downgrades and resumed waits do
-	// not count as acquires, but the loss of their grants is reported.
+	// An acquire calls it just before returning, so it delays only that acquire (and Close, which
+	// waits for AcquireAsync). A loss is reported on another goroutine, possibly after Release or
+	// Close has returned, with a context that is never canceled. Upgrades, downgrades and resumed
+	// waits do not count as acquires, but the loss of their grants is reported.
 	OnReport func(context.Context, Report)
 
 	// Logger receives the start and end of sessions, lost grants, and a cluster's outages: within

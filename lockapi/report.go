@@ -18,7 +18,7 @@ type Report struct {
 
 	// Wait is the time from an acquire's call until its outcome.
 	Wait time.Duration
-	// Queued is set if the acquire waited in a queue. Otherwise Wait was spent reaching the service.
+	// Queued is set if the acquire joined a queue. Otherwise Wait was spent reaching the service.
 	Queued bool
 	// Held is how long the client had a lost grant, until it learned of the loss.
 	Held time.Duration

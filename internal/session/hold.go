@@ -111,26 +111,33 @@ func (h Hold) Context() context.Context {
 // Both contexts are canceled in the same step. With context.AfterFunc, the work could still see a
 // live context after another goroutine has seen the loss.
 func (h Hold) ContextUnder(parent context.Context) (context.Context, error) {
-	g, own := h.grant, h.Context()
+	own := h.Context()
 	ctx, cancel := context.WithCancelCause(chainOf(own).in(parent))
-	s := g.session
-	s.mu.Lock()
-	s.expire(s.now())
-	err := g.cause
-	switch cancelOwn := g.cancel; {
-	case g.ctx != own, errors.Is(err, context.Canceled): // a cached grant's next hold has another context
-		err = backend.ErrNotHeld
-	case err == nil:
-		g.cancel = func(cause error) {
-			cancel(cause)
-			cancelOwn(cause)
-		}
-	}
-	s.unlock()
+	err := h.grant.cancelWith(own, cancel)
 	if err != nil {
 		cancel(err)
 	}
 	return ctx, err
+}
+
+// cancelWith has cancel called along with own, a hold's context, unless that hold has ended.
+func (g *Grant) cancelWith(own context.Context, cancel context.CancelCauseFunc) error {
+	s := g.session
+	s.mu.Lock()
+	defer s.unlock()
+	s.expire(s.now())
+	switch {
+	case g.ctx != own, errors.Is(g.cause, context.Canceled): // a cached grant's next hold has another context
+		return backend.ErrNotHeld
+	case g.cause != nil:
+		return g.cause
+	}
+	cancelOwn := g.cancel
+	g.cancel = func(cause error) {
+		cancel(cause)
+		cancelOwn(cause)
+	}
+	return nil
 }
 
 // TTL returns the TTL of the hold's session.

@@ -1,6 +1,6 @@
 // Package usage enforces per-identity quotas on the memory that clients use on a node.
 //
-// It applies the same rule as package fsm/internal/quota does to the replicated state: an identity may use
+// It applies the same rule as the state machine does to the replicated state: an identity may use
 // half of what the other identities leave free, and less as the resource fills up. A greedy
 // identity therefore leaves enough for the rest, and nothing needs configuring. Operator requests
 // have a reserve.
