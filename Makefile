@@ -10,6 +10,7 @@ FUZZTIME ?= 1m
 
 # Most tests wait, so more of them run at a time than there are CPUs. make lint runs go vet.
 TESTFLAGS := -vet=off -p=6 -parallel=12
+ADAPTERS := lockapi/otellockd lockapi/manager/prometheus
 CORE := ./cluster ./internal/session ./lockapi
 CONCURRENT := ./cluster/... ./cmd/... ./internal/... ./lockapi/... ./transport/... ./test/scenarios ./jepsen/workload
 
@@ -40,7 +41,7 @@ test-full: build ## those tests at full size and the large ones, with the covera
 	$(GOTESTSUM) -- $(TESTFLAGS) -coverprofile=bin/fsm.out -coverpkg=./fsm,./fsm/api ./fsm ./fsm/api $(ARGS)
 	$(GOTESTSUM) -- $(TESTFLAGS) -coverprofile=bin/core.out $(CORE) $(ARGS)
 	$(GOTESTSUM) -- $(TESTFLAGS) $$(go list ./... | grep -vxF "$$(go list ./fsm ./fsm/api $(CORE))") $(ARGS)
-	go test -C lockapi/otellockd
+	for adapter in $(ADAPTERS); do go test -C $$adapter || exit; done
 	.ci/coverage bin/fsm.out bin/core.out
 
 # By default, the race detector sleeps for a second whenever a process exits.
@@ -78,7 +79,7 @@ lint: ## run the linters for Go, Python and JavaScript, and check the terminolog
 	.ci/phrases
 	.ci/clients lint
 	$(GOLANGCI_LINT) run
-	cd lockapi/otellockd && $(GOLANGCI_LINT) run
+	for adapter in $(ADAPTERS); do (cd $$adapter && $(GOLANGCI_LINT) run) || exit; done
 
 fmt: ## format the Go, Python and JavaScript source
 	gofmt -w .

@@ -125,8 +125,6 @@ var layers = []layer{
 	{15, "lockapi/internal/delivery", nil},
 	{15, "lockapi/internal/machine", nil},
 	{0, "lockapi/internal/tlsfile", nil},
-	// Separate, so that the manager does not depend on Prometheus.
-	{30, "lockapi/manager/prometheus", []string{"github.com/prometheus/client_golang"}},
 	{20, "lockapi/manager", nil},
 	{40, "lockapi/remote", []string{"google.golang.org/grpc", "google.golang.org/protobuf"}},
 
