@@ -72,7 +72,7 @@ func (n *Node) newPilot() *autopilot.Pilot {
 			Goal:        autopilot.Goal{Voters: n.cfg.Voters, Standbys: cmp.Or(n.cfg.StandbysMax, member.Max)},
 			MinReplicas: max(1, n.cfg.BootstrapExpect), RecoverAfter: n.cfg.RecoverAfter,
 			Interval: n.cfg.HeartbeatTimeout * 3 / 2, Alone: n.cfg.isAlone(),
-			Seen: record.Seen.Cluster, Retired: n.retired,
+			Seen: record.Seen.Cluster, Retired: record.Previous, Awaited: record.Awaited, Resumed: record.Cluster.Known(),
 		},
 		Node: pilotedNode{n}, Discover: discover, Dial: n.peers.DialFleet, Logger: n.cfg.Logger, Alarm: n.alarm,
 	})
@@ -105,13 +105,20 @@ func (n *Node) steer(ctx context.Context, current *leader.Leader) {
 	if current.Proposer == nil {
 		return
 	}
-	for !n.identity.Record().Formed() { // the log must begin with the feature level
+	// The log must begin with the feature level, and this node must have applied it.
+	for !n.identity.Record().Formed() || n.members.Barrier(ctx) != nil {
 		if !wait.For(ctx, nil, readyMin) {
 			return
 		}
 	}
-	if n.machine.Facts().AwaitsBackup {
+	if n.machine.View().Unrestored() && n.identity.Record().Previous.Lost {
 		n.restoreRetired(ctx)
+	}
+	// Only this node has the old log, so it stays the only member until that is restored.
+	for n.machine.View().Unrestored() {
+		if !wait.For(ctx, nil, n.cfg.HeartbeatTimeout) {
+			return
+		}
 	}
 	n.pilot.Lead(ctx)
 }
@@ -163,7 +170,8 @@ func (n pilotedNode) Facts() autopilot.Facts {
 	current := n.leadership.Current()
 	f := autopilot.Facts{
 		Cluster: n.identity.ClusterID(), Leader: current.Address, Leads: current.Proposer != nil,
-		Level: n.machine.Level(), Applied: n.machine.AppliedIndex(), LastToken: api.Token(n.machine.KeyspaceRevision()),
+		Founding: len(n.identity.Record().InitialMembers) > 0,
+		Level:    n.machine.Level(), LastIndex: api.Index(n.lastIndex()), LastToken: api.Token(n.machine.KeyspaceRevision()),
 	}
 	for _, m := range n.members.Nodes() {
 		f.Members = append(f.Members, autopilot.Replica{
@@ -176,11 +184,8 @@ func (n pilotedNode) Facts() autopilot.Facts {
 
 // amend changes the identity, or stops the node.
 func (n pilotedNode) amend(change func(*datadir.Record)) error {
-	if n.ctx.Err() != nil { // the directory might belong to another node by now
-		return backend.ErrClosed
-	}
 	err := n.driver.Amend(change)
-	if err != nil {
+	if err != nil && n.ctx.Err() == nil {
 		n.fail(err)
 	}
 	return err
@@ -191,7 +196,14 @@ func (n pilotedNode) Remember(cluster member.ClusterID) error {
 		if !r.Cluster.Known() {
 			r.Seen = datadir.Sighting{Cluster: cluster}
 		}
+		if cluster.Known() {
+			r.Previous.LastIndex = 0 // too late to pass it on
+		}
 	})
+}
+
+func (n pilotedNode) Await(e member.Ending) error {
+	return n.amend(func(r *datadir.Record) { r.Awaited = e })
 }
 
 func (n pilotedNode) Form(level api.Level, inherit bool) error {
@@ -225,14 +237,20 @@ func (n pilotedNode) RaiseTokens(ctx context.Context, floor api.Token) error {
 	return n.commitLevel(ctx, n.machine.Level(), floor)
 }
 
-func (n pilotedNode) Ending(ctx context.Context) (member.Ending, error) {
-	if err := n.Barrier(ctx); err != nil {
-		return member.Ending{}, err
+func (n pilotedNode) LongestLease() time.Duration { return n.machine.LongestLease() }
+
+// Ending commits entries until one changes nothing, because the inbox can still hold commands that
+// it accepted before the suspension.
+func (n pilotedNode) Ending(ctx context.Context) (e member.Ending, err error) {
+	for before := (member.Ending{Quiet: -1}); e != before; {
+		before = e
+		if err := n.Barrier(ctx); err != nil {
+			return member.Ending{}, err
+		}
+		e.Cluster, e.Token, e.Quiet = n.identity.ClusterID(), api.Token(n.machine.KeyspaceRevision()), n.LongestLease()
 	}
 	if !n.members.OnlyVoter() {
 		return member.Ending{}, errors.New("another node has become a voter")
 	}
-	return member.Ending{
-		Cluster: n.identity.ClusterID(), Token: api.Token(n.machine.KeyspaceRevision()), Quiet: n.machine.LongestLease(),
-	}, nil
+	return e, nil
 }

@@ -19,7 +19,6 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/autopilot"
 	"github.com/lockd-io/lockd/cluster/internal/membership/bootstrap"
 	"github.com/lockd-io/lockd/cluster/internal/membership/gossip"
-	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
@@ -52,9 +51,8 @@ type Node struct {
 	started       atomic.Pointer[raft.Raft] // same as raft, for callbacks made during its startup
 	members       *membership.Manager
 	driver        *bootstrap.Driver
-	gossip        *gossip.Gossip    // nil if gossip is off
-	pilot         *autopilot.Pilot  // nil without Config.Voters
-	retired       member.Retirement // how the directory's previous contents were retired, if they just were
+	gossip        *gossip.Gossip   // nil if gossip is off
+	pilot         *autopilot.Pilot // nil without Config.Voters
 	listener      net.Listener
 
 	pending              *forward.PendingCommands

@@ -66,7 +66,7 @@ func (n *Node) openDisk(writeTimeout time.Duration) (err error) {
 		return err
 	}
 	n.closers = append(n.closers, n.identity.Close)
-	if n.retired, err = n.identity.StartOver(); err != nil {
+	if err := n.identity.StartOver(); err != nil {
 		return err
 	}
 	n.storage, err = storage.Open(n.cfg.DataDir, storage.Options{

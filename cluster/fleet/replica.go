@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -30,6 +31,7 @@ type Replica struct {
 	backend   *remote.Backend
 	node      *server.Supervisor
 	temporary string // the data directory, if it is to be deleted
+	resumed   bool   // the data directory is from an earlier process
 
 	stopOnce sync.Once
 	stopErr  error
@@ -66,6 +68,8 @@ func (r *Replica) open(ctx context.Context, c *Config) (err error) {
 		return err
 	}
 	r.id = node.ID
+	_, unused := datadir.ReadIdentity(node.DataDir)
+	r.resumed = unused == nil
 	if err := server.UseFleetKey(&node, c.keys()); err != nil {
 		return err
 	}
@@ -111,6 +115,9 @@ func (r *Replica) abandon() error {
 	if r.backend != nil {
 		_ = r.backend.Close() // never fails
 	}
+	if r.resumed { // it might have the only copy of the stored values
+		return r.node.Stop(ctx)
+	}
 	if r.node.Leave(ctx) != nil {
 		return nil // it is still a member, so its next start needs the directory
 	}
@@ -126,12 +133,16 @@ func (r *Replica) removeTemporary() error { return os.RemoveAll(r.temporary) } /
 // staying, and stops. If no such replica is ready yet, it waits for one. The last replica ends the
 // cluster, and with it the stored values.
 //
-// Leave usually takes less than a second, and at most 20 s or until ctx ends. After an error, the
-// replica has stopped too, but the fleet takes it for crashed. Further calls of Leave or Close
+// Leave usually takes less than a second, and at most 20 s or until ctx ends. A ctx that has
+// already ended, such as that of SIGTERM, does not count. After an error, the replica has stopped
+// too, but keeps its directory, and the fleet takes it for crashed. Further calls of Leave or Close
 // return the same result.
 func (r *Replica) Leave(ctx context.Context) error {
 	return r.stop(ctx, func(ctx context.Context) error {
-		return errors.Join(r.node.Leave(ctx), r.removeTemporary())
+		if err := r.node.Leave(ctx); err != nil {
+			return err // its next start might restore the quorum
+		}
+		return r.removeTemporary()
 	})
 }
 
@@ -142,6 +153,9 @@ func (r *Replica) Close(ctx context.Context) error { return r.stop(ctx, r.node.S
 
 func (r *Replica) stop(ctx context.Context, stopNode func(context.Context) error) error {
 	r.stopOnce.Do(func() {
+		if ctx.Err() != nil {
+			ctx = context.WithoutCancel(ctx)
+		}
 		ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 		defer cancel()
 		// Without a leader, the client would use up the time that the node needs to wait for one.

@@ -92,6 +92,10 @@ func TestRestartOnItsDirectory(t *testing.T) {
 	first := f.start(1)[0]
 	require.NoError(t, f.hold(first, "x").Store(t.Context(), "kept"))
 	require.NoError(t, first.Close(t.Context()))
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, err := Open(ended, first.config) // which must not end the cluster
+	require.ErrorIs(t, err, context.Canceled)
 	first = f.open(first.config)[0]
 	stored, err := first.Load(t.Context(), "x")
 	require.True(t, err == nil && stored.Value == "kept", "the value was lost")
@@ -269,7 +273,9 @@ func TestAlone(t *testing.T) {
 			t.Errorf("%s: %d %s", path, response.Code, response.Body)
 		}
 	}
-	require.NoError(t, r.Leave(t.Context()))
+	ended, cancel := context.WithCancel(t.Context()) // as after SIGTERM
+	cancel()
+	require.NoError(t, r.Leave(ended))
 	<-r.Done()
 	_, err = os.Stat(r.temporary)
 	require.ErrorIs(t, err, os.ErrNotExist)

@@ -59,9 +59,13 @@ type Record struct {
 	AwaitBackup bool `json:"await_backup,omitempty"`
 	// Seen is the first cluster that this node has met. It is set only until the node joins one.
 	Seen Sighting `json:"seen,omitzero"`
+	// Awaited is an earlier cluster of this fleet whose leases might not have expired yet.
+	Awaited member.Ending `json:"awaited,omitzero"`
 	// Retired means that the node has given up this directory's contents: see StartOver. It is never
 	// modified in place.
 	Retired *member.Retirement `json:"retired,omitempty"`
+	// Previous is the retirement from which this instance began, until it knows of a cluster.
+	Previous member.Retirement `json:"previous,omitzero"`
 }
 
 // A Sighting is a cluster, and the address at which one of its members responded.
@@ -100,7 +104,7 @@ func (s Record) InUse() bool { return s.Cluster.Known() || s.Promised != member.
 
 func (s Record) Equal(t Record) bool {
 	return s.Version == t.Version && s.Ref == t.Ref && s.Cluster == t.Cluster && s.Seen == t.Seen &&
-		s.Retired == t.Retired &&
+		s.Retired == t.Retired && s.Awaited == t.Awaited && s.Previous == t.Previous &&
 		s.Promised == t.Promised && s.AwaitBackup == t.AwaitBackup && slices.Equal(s.InitialMembers, t.InitialMembers)
 }
 
@@ -180,8 +184,13 @@ func (i *Identity) create(id string) error {
 	})
 }
 
-// Close unlocks the directory. Save must not be called afterwards.
-func (i *Identity) Close() error { return i.lock.Close() }
+// Close unlocks the directory. Later calls of Save fail.
+func (i *Identity) Close() error {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.saveErr = fmt.Errorf("cluster: identity of %s: %w", i.dir, backend.ErrClosed)
+	return i.lock.Close()
+}
 
 // Record returns the last saved record.
 func (i *Identity) Record() Record {

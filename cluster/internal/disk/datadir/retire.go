@@ -19,27 +19,28 @@ import (
 const RetiredDir = "retired"
 
 // StartOver makes the directory that of a new, empty node with the same ID, if its record says that
-// it is retired, and returns that retirement. Call it before the storage is opened.
+// it is retired. Call it before the storage is opened.
 //
 // The new identity is written last, so after a crash the next start finishes the job. It keeps
 // knowing of a cluster that has not ended.
-func (i *Identity) StartOver() (member.Retirement, error) {
+func (i *Identity) StartOver() error {
 	old := i.Record()
 	if old.Retired == nil {
-		return member.Retirement{}, nil
+		return nil
 	}
 	discard := i.remove
 	if old.Retired.Lost {
 		discard = func() error { return i.setAside(old) }
 	}
 	if err := errors.Join(discard(), raftlog.SyncDir(i.dir)); err != nil {
-		return member.Retirement{}, fmt.Errorf("cluster: empty the data directory %s: %w", i.dir, failure.Advise(err))
+		return fmt.Errorf("cluster: empty the data directory %s: %w", i.dir, failure.Advise(err))
 	}
 	next := Record{Version: fsm.FormatVersion, Ref: member.Ref{ID: old.ID, Instance: member.Instance(backend.NewNonce())}}
+	next.Previous = *old.Retired
 	if !old.Retired.Ended {
 		next.Seen.Cluster = old.Retired.Cluster
 	}
-	return *old.Retired, i.Save(next)
+	return i.Save(next)
 }
 
 func storageFiles() []string { return []string{StoreFile, VoteFile, ReserveFile, LogDir, SnapshotDir} }

@@ -17,7 +17,7 @@ func TestStartOver(t *testing.T) {
 	for name, why := range map[string]member.Retirement{
 		"removed": {Ending: member.Ending{Cluster: cluster}},
 		"ended":   {Ending: member.Ending{Cluster: cluster}, Ended: true},
-		"lost":    {Ending: member.Ending{Cluster: cluster, Lost: true}, Ended: true, Applied: 7},
+		"lost":    {Ending: member.Ending{Cluster: cluster, Lost: true}, Ended: true, LastIndex: 7},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -29,18 +29,17 @@ func TestStartOver(t *testing.T) {
 			require.NoError(t, os.MkdirAll(filepath.Join(dir, LogDir, "segment"), 0o700))
 			crash := errors.New("crash")
 			i.Step = func(string) error { return crash }
-			_, err = i.StartOver()
-			require.ErrorIs(t, err, crash)
+			require.ErrorIs(t, i.StartOver(), crash)
 			require.NoError(t, i.Close())
 
 			i, err = Open(dir, "a")
 			require.NoError(t, err)
 			defer i.Close()
-			got, err := i.StartOver()
+			require.NoError(t, i.StartOver())
+			now, err := ReadIdentity(dir)
 			require.NoError(t, err)
-			now := i.Record()
-			if got != why || now.Instance == old.Instance || now.InUse() || now.Seen.Cluster.Known() == why.Ended {
-				t.Errorf("got %+v, and the record %+v", got, now)
+			if now.Previous != why || now.Instance == old.Instance || now.InUse() || now.Seen.Cluster.Known() == why.Ended {
+				t.Errorf("the new record is %+v", now)
 			}
 			_, err = os.Stat(filepath.Join(dir, LogDir))
 			require.ErrorIs(t, err, os.ErrNotExist)

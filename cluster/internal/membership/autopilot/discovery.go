@@ -24,8 +24,7 @@ type discovery struct {
 	own       map[string]bool          // addresses that lead to this replica
 	newcomers map[string]time.Duration // when each recently added address appeared
 	listedAt  map[string]time.Duration // the start of the last lookup that listed each address
-	// departed is when an address last disappeared whose replica might have had a leader.
-	departed time.Duration
+	departed  time.Duration            // when an address last disappeared
 }
 
 func newDiscovery(own string) discovery {
@@ -57,7 +56,7 @@ func (s *State) Listed(asked time.Duration, addresses []string, err error) {
 		d.departed = s.now // addresses can have come and gone in the meantime
 	}
 	for _, address := range d.addresses {
-		if !slices.Contains(addresses, address) && !s.hadNoLeader(address) {
+		if !slices.Contains(addresses, address) {
 			d.departed = s.now
 		}
 	}

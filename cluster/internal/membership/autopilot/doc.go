@@ -25,7 +25,7 @@
 //     reached by it.
 //   - A2. After every step of the planner, a quorum of the voters is alive.
 //   - A3. Silence alone never reduces the voters to fewer than three.
-//   - A4. A leader that knows of another cluster grants nothing until that cluster has ended, its
-//     leases have expired, and its tokens have been exceeded.
+//   - A4. A leader grants nothing while it is in contact with another cluster's leader. Once it
+//     knows that a cluster has ended, it waits for that cluster's leases, and exceeds its tokens.
 //   - A5. With RecoverAfter, a lost cluster's leases have expired before its successor forms.
 package autopilot

@@ -26,12 +26,30 @@ type ending struct {
 	quietUntil time.Duration
 }
 
-// resume continues from a retirement.
-func (s *State) resume(r member.Retirement) {
-	if r.Ended {
-		s.learnEndings([]member.Ending{r.Ending})
+// resume continues from what the data directory says.
+func (s *State) resume() {
+	if s.Retired.Ended {
+		if s.Resumed || s.Seen.Known() {
+			s.Retired.Quiet = 0 // Awaited has what is left of it
+		}
+		s.End(s.Retired.Ending)
 	}
-	s.supersede(r.Cluster)
+	if s.Awaited.Cluster.Known() {
+		s.End(s.Awaited)
+	}
+	s.supersede(s.Retired.Cluster)
+}
+
+// Awaiting returns the Ending whose leases last longest, or zero if all have expired. The node must
+// keep it durably: after a restart it can be elected before any replica has reminded it.
+func (s *State) Awaiting() (last member.Ending) {
+	for _, e := range s.endings {
+		if left := e.quietUntil - s.now; left > last.Quiet && s.applies("remember the loser's leases") {
+			last = e.Ending
+			last.Quiet = left
+		}
+	}
+	return last
 }
 
 // End records that a cluster has ended.
@@ -134,7 +152,7 @@ func (s *State) Retirement() (_ member.Retirement, ok bool) {
 		return member.Retirement{}, false
 	}
 	if e, ended := s.endingOf(own); ended {
-		return member.Retirement{Ending: e, Ended: true, Applied: s.facts.Applied}, true
+		return member.Retirement{Ending: e, Ended: true, LastIndex: s.facts.LastIndex}, true
 	}
 	return member.Retirement{Ending: member.Ending{Cluster: own}}, s.isAdrift() && s.Rival() != nil
 }
@@ -171,6 +189,10 @@ func (s *State) Suspension() Suspension {
 			p.Until = max(p.Until, e.quietUntil)
 		}
 	}
+	if s.Resumed && len(s.voters()) == 1 && !s.Alone {
+		// The directory might be from a fleet that has long been replaced, and no other voter says so.
+		p.Until = max(p.Until, settleFor*s.Interval)
+	}
 	rival := s.Rival()
 	established := s.MinReplicas == 1 || len(s.facts.Members) > 1 || s.term != nil && s.term.established
 	switch {
@@ -183,7 +205,7 @@ func (s *State) Suspension() Suspension {
 	case s.facts.LastToken < s.Floor():
 		p.Until, p.Reason = forever, "raising the tokens above those of an earlier cluster"
 	case s.now < p.Until:
-		p.Reason = "waiting until the leases of an earlier cluster have expired"
+		p.Reason = "waiting until no other cluster's leases can be valid"
 	case s.now >= p.From:
 		p.Reason = "discovery does not list a quorum of the voters, so other replicas might replace this cluster"
 	}

@@ -37,7 +37,18 @@ func (s *State) updateTerm() {
 		}
 		s.term.aliveAt[m.Ref] = at
 	}
-	s.term.established = s.term.established || 1+len(s.reporting()) >= s.MinReplicas
+	s.term.established = s.term.established || s.knowing() >= s.MinReplicas
+}
+
+// knowing returns how many replicas know of this leader's cluster.
+func (s *State) knowing() int {
+	n := 1
+	for _, c := range s.reporting() {
+		if c.Cluster.Known() {
+			n++
+		}
+	}
+	return n
 }
 
 // hasQuorum reports whether this leader is in contact with a quorum of its voters.
@@ -59,7 +70,8 @@ func (s *State) hasQuorum() bool {
 func (s *State) reporting() map[member.Ref]*contact {
 	all := make(map[member.Ref]*contact)
 	for _, c := range s.contacts {
-		counts := c.Cluster == s.cluster && (s.within(c.at, freshFor) || s.inConfiguration(c.Ref))
+		ours := c.Cluster == s.cluster || !c.Cluster.Known() // a newcomer learns of it from the reply
+		counts := ours && (s.within(c.at, freshFor) || s.inConfiguration(c.Ref))
 		if other := all[c.Ref]; counts && (other == nil || c.at > other.at) {
 			all[c.Ref] = c
 		}
@@ -75,7 +87,10 @@ func (s *State) Plan() (_ planner.Step, ok bool) {
 	}
 	f := s.fleet()
 	members := len(s.facts.Members)
-	s.term.roster = &Roster{Members: f.replicas[:members], Spares: len(f.replicas) - members, Level: s.facts.Level}
+	s.term.roster = &Roster{
+		Members: f.replicas[:members], Spares: len(f.replicas) - members,
+		Level: s.facts.Level, LongestLease: s.facts.LongestLease,
+	}
 	if s.yields() {
 		f = f.dissolving()
 	} else if !s.term.established && s.leaving == staying {

@@ -2,6 +2,7 @@ package autopilot
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -24,6 +25,8 @@ type Node interface {
 
 	// Remember records the cluster that an empty node knows of, or that it knows of none.
 	Remember(member.ClusterID) error
+	// Await records the result of State.Awaiting.
+	Await(member.Ending) error
 	// Form creates a cluster with this node as its only voter, unless it has just been admitted to
 	// one. With inherit, the cluster first restores the log that the node has set aside.
 	Form(level api.Level, inherit bool) error
@@ -41,6 +44,7 @@ type Node interface {
 	Barrier(context.Context) error
 	Execute(context.Context, planner.Step) error
 	RaiseTokens(context.Context, api.Token) error
+	LongestLease() time.Duration
 	// Ending describes the cluster as of now. It fails unless this node is the only voter.
 	Ending(context.Context) (member.Ending, error)
 }
@@ -78,8 +82,13 @@ type Pilot struct {
 	leader  string        // as last published
 	changed chan struct{} // see Status.Changed
 
+	// Used only by Lead. Finding the longest lease visits every session.
+	longestLease time.Duration
+	leaseDue     time.Duration
+
 	// Used only by Run:
 	remembered member.ClusterID
+	awaited    member.ClusterID
 	alarmed    member.ClusterID // the last rival that was reported
 	waiting    string           // as last logged
 	checkedAt  time.Duration    // when CheckRemoved was last called
@@ -90,7 +99,7 @@ func New(o Options) *Pilot {
 	p := &Pilot{
 		options: o, node: o.Node, startedAt: time.Now(), links: newLinks(o.Dial), state: NewState(o.Config),
 		wakeRun: make(chan struct{}, 1), wakeLead: make(chan struct{}, 1), wakeLook: make(chan struct{}, 1),
-		released: make(chan struct{}), changed: make(chan struct{}), remembered: o.Seen,
+		released: make(chan struct{}), changed: make(chan struct{}), remembered: o.Seen, awaited: o.Awaited.Cluster,
 	}
 	p.with(func(*State) {})
 	return p
@@ -119,6 +128,7 @@ func (p *Pilot) with(f func(*State)) {
 // decisions are the results of one round of Run.
 type decisions struct {
 	cluster    member.ClusterID
+	awaiting   member.Ending
 	calls      []string
 	form       bool
 	level      api.Level
@@ -135,7 +145,7 @@ type decisions struct {
 func decide(s *State) (d decisions) {
 	d.cluster, d.calls, d.pause = s.Cluster(), s.Calls(rand.IntN), s.Pause()
 	d.level, d.form = s.MayForm()
-	d.inherit = s.Inherits()
+	d.inherit, d.awaiting = s.Inherits(), s.Awaiting()
 	d.retirement, d.retire = s.Retirement()
 	d.released = s.leaving != staying && s.Released()
 	d.removed = s.SeemsRemoved()
@@ -190,8 +200,14 @@ func (p *Pilot) Run(ctx context.Context) {
 // Wake makes the Pilot read the node's facts again.
 func (p *Pilot) Wake() { wait.Wake(p.wakeRun) }
 
-// save carries out the decisions that change an empty data directory.
+// save carries out the decisions that change the data directory.
 func (p *Pilot) save(d *decisions, facts Facts) error {
+	if d.awaiting.Cluster != p.awaited {
+		p.awaited = d.awaiting.Cluster
+		if err := p.node.Await(d.awaiting); err != nil {
+			return err
+		}
+	}
 	switch {
 	case facts.Cluster.Known():
 		return nil
@@ -240,7 +256,10 @@ func (p *Pilot) retire(ctx context.Context, r member.Retirement) {
 	p.node.Restart()
 }
 
-// announce calls every known address once, and waits a short time for the replies.
+// announceTries is small, because most addresses that fail are those of replicas that have exited.
+const announceTries = 3
+
+// announce calls every known address, and waits a short time for the replies.
 func (p *Pilot) announce(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, freshFor*p.options.Interval)
 	defer cancel()
@@ -249,7 +268,14 @@ func (p *Pilot) announce(ctx context.Context) {
 	var calls sync.WaitGroup
 	for _, address := range audience {
 		calls.Go(func() {
-			for p.call(ctx, address) == errBusy && wait.For(ctx, nil, p.options.Interval/leavingCalls) {
+			for failures := 0; failures < announceTries; wait.For(ctx, nil, p.options.Interval/leavingCalls) {
+				err := p.call(ctx, address)
+				if err == nil || ctx.Err() != nil {
+					return
+				}
+				if !errors.Is(err, errBusy) {
+					failures++
+				}
 			}
 		})
 	}

@@ -38,6 +38,10 @@ func (p *Pilot) step(ctx context.Context) (pause time.Duration, err error) {
 		floor api.Token
 	)
 	facts := p.node.Facts()
+	if now := p.now(); now >= p.leaseDue {
+		p.longestLease, p.leaseDue = p.node.LongestLease(), now+p.options.Interval/2
+	}
+	facts.LongestLease = p.longestLease
 	pause = p.options.Interval
 	p.with(func(s *State) {
 		first := s.term == nil || s.term.roster == nil

@@ -15,8 +15,8 @@ import (
 //   - R1. A leader serves only for R/2 after discovery has listed a quorum of its voters.
 //   - R2. No session's TTL exceeds R/2. The node enforces that.
 //   - R3. A replica declares the cluster lost only if every listed replica responds, none has had a
-//     leader for R, and no replica that might have had one has left the list for R.
-//   - R4. The replicas that respond are not a quorum, so they cannot elect a leader any moment.
+//     leader for R, and no address has left the list for R.
+//   - R4. No voter among them can be elected by them, which could happen at any moment.
 //
 // Suppose that the cluster renewed a lease at t. By R1, a quorum was listed after t - R/2, and one
 // of its voters stored the renewal. By R3, either that voter is still listed, and t is R ago, or it
@@ -52,13 +52,6 @@ func (s *State) lastListed(m Replica) time.Duration {
 	return last
 }
 
-// hadNoLeader reports whether the replica at an address last said that it had no leader, and that
-// it is not a voter, which could have found one since.
-func (s *State) hadNoLeader(address string) bool {
-	c := s.contacts[address]
-	return c != nil && !c.Member && (c.Leaderless > 0 || !c.Cluster.Known())
-}
-
 // checkLost implements R3 and R4.
 func (s *State) checkLost() {
 	d := &s.discovery
@@ -80,11 +73,25 @@ func (s *State) checkLost() {
 	for _, r := range reports {
 		// A spare that has just started has had no leader either, and it stores no renewal.
 		recent := r.Leaderless == 0 || r.Member && r.Leaderless < s.RecoverAfter
-		if r.Cluster.Known() && (r.Cluster != s.cluster || recent || isQuorum(present, r.Voters)) {
+		electable := slices.Contains(r.Voters, r.Ref) && isQuorum(present, r.Voters)
+		if r.Cluster.Known() && (r.Cluster != s.cluster || recent || electable) {
 			return
 		}
 	}
-	s.End(member.Ending{Cluster: s.cluster, Token: s.facts.LastToken, Lost: true})
+	// R2 does not bind holds without a session, such as an etcd client's.
+	quiet := s.longestLease()
+	if quiet <= s.RecoverAfter/2 {
+		quiet = 0
+	}
+	s.End(member.Ending{Cluster: s.cluster, Token: s.facts.LastToken, Quiet: quiet, Lost: true})
+}
+
+// longestLease returns the longest lease that the leader has last reported.
+func (s *State) longestLease() time.Duration {
+	if s.roster == nil {
+		return 0
+	}
+	return max(0, s.roster.LongestLease)
 }
 
 func isQuorum(present map[member.Ref]bool, voters []member.Ref) bool {
@@ -106,7 +113,7 @@ func (s *State) DeclareLost(quiet time.Duration) error {
 	case !s.isAdrift():
 		return fmt.Errorf("the cluster has had a leader within the last %v", deadAfter*s.Interval)
 	}
-	s.End(member.Ending{Cluster: s.cluster, Token: s.facts.LastToken, Quiet: quiet, Lost: true})
+	s.End(member.Ending{Cluster: s.cluster, Token: s.facts.LastToken, Quiet: max(quiet, s.longestLease()), Lost: true})
 	return nil
 }
 
@@ -115,7 +122,7 @@ func (s *State) inherited() api.Index {
 	if !s.Retired.Lost {
 		return 0
 	}
-	return s.Retired.Applied
+	return s.Retired.LastIndex
 }
 
 // Inherits reports whether a cluster that this replica forms must restore the retired log.
@@ -127,7 +134,7 @@ func (s *State) quorumLoss() string {
 		return fmt.Sprintf("looking for the leader of cluster %s", s.cluster)
 	}
 	remedy := "if most of its voters are gone for good, run lockd fleet recover; " +
-		"or scale to zero, wait until every replica has exited, and scale up"
+		"or scale to zero, wait until every replica has exited, and scale up on empty disks"
 	if s.RecoverAfter > 0 {
 		remedy = fmt.Sprintf("a new one forms once discovery has not listed most of its voters for %v", s.RecoverAfter)
 	}

@@ -59,6 +59,8 @@ type Roster struct {
 	Members []Replica `json:"members"`
 	Spares  int       `json:"spares"`
 	Level   api.Level `json:"level"`
+	// LongestLease lets replicas without a log wait long enough if the cluster is lost.
+	LongestLease time.Duration `json:"longest_lease_ns"`
 }
 
 // A Replica is a member or a spare, as the leader sees it.

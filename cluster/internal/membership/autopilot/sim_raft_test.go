@@ -108,7 +108,7 @@ func (w *world) facts(r *replica) Facts {
 	if c == nil {
 		return Facts{}
 	}
-	f := Facts{Cluster: c.id, Members: r.members, Applied: 1, LastToken: c.token}
+	f := Facts{Cluster: c.id, Members: r.members, LastIndex: 1, LastToken: c.token}
 	if c.leader == nil || c.leader.side != r.side || !c.has(r.disk.Ref) {
 		return f
 	}

@@ -193,36 +193,41 @@ func TestSimulation(t *testing.T) {
 	}
 }
 
-// Leaving out any rule must produce a counterexample.
+// Leaving out any rule must produce a counterexample. The search starts at the seed that last was one.
 func TestSimulationNeedsEveryRule(t *testing.T) {
-	for without, violation := range map[rule]string{
-		"listed itself":                           "has not listed it",
-		"a failed lookup is no view":              "has not listed it",
-		"all respond":                             "discovered it true",
-		"no known cluster":                        "forms a cluster next to",
-		"a stable view":                           "cut off false",
-		"enough replicas":                         "forms a cluster next to",
-		"promises":                                "cut off false",
-		"members greet newcomers":                 "cut off false",
-		"remember the cluster":                    "whose leader it has met",
-		"a new cluster waits for enough replicas": "replicas know of it",
-		"leave with the leader's consent":         "quorum is lost",
-		"keep a quorum":                           "has no quorum after",
-		"silence never shrinks":                   "fewer voters",
-		"promote only stable replicas":            "quorum is lost",
-		"a new leader waits for reports":          "",
-		"rivals stop granting":                    "grants token",
-		"wait for the loser's leases":             "grants token",
-		"exceed the loser's tokens":               "grants token",
-		"a leader needs discovery":                "is declared lost",
-		"wait after a departure":                  "is declared lost",
+	for _, test := range []struct {
+		without   rule
+		violation string
+		seed      uint64
+	}{
+		{"listed itself", "has not listed it", 58},
+		{"a failed lookup is no view", "has not listed it", 26},
+		{"all respond", "discovered it true", 992},
+		{"no known cluster", "forms a cluster next to", 3947},
+		{"a stable view", "cut off false", 65},
+		{"enough replicas", "forms a cluster next to", 280},
+		{"promises", "cut off false", 55},
+		{"members greet newcomers", "cut off false", 506},
+		{"remember the cluster", "whose leader it has met", 325},
+		{"a new cluster waits for enough replicas", "replicas know of it", 35},
+		{"leave with the leader's consent", "quorum is lost", 18},
+		{"keep a quorum", "has no quorum after", 157},
+		{"silence never shrinks", "fewer voters", 167},
+		{"promote only stable replicas", "quorum is lost", 33},
+		{"a new leader waits for reports", "quorum is lost", 0},
+		{"rivals stop granting", "grants token", 109},
+		{"wait for the loser's leases", "grants token", 109},
+		{"remember the loser's leases", "grants token", 7975},
+		{"exceed the loser's tokens", "grants token", 109},
+		{"a leader needs discovery", "is declared lost", 55},
+		{"wait after a departure", "is declared lost", 2338},
 	} {
-		t.Run(string(without), func(t *testing.T) {
+		t.Run(string(test.without), func(t *testing.T) {
 			t.Parallel()
-			for seed := range uint64(3000) {
-				problems := simulate(seed, without, func(string, ...any) {})
-				if len(problems) > 0 && strings.Contains(problems[0], violation) {
-					t.Logf("seed %d: %s", seed, problems[0])
+			for seed := test.seed; seed < test.seed+100_000; seed++ {
+				problems := simulate(seed, test.without, func(string, ...any) {})
+				if len(problems) > 0 && strings.Contains(problems[0], test.violation) {
+					t.Logf("%s: seed %d: %s", test.without, seed, problems[0])
 					return
 				}
 			}

@@ -77,6 +77,7 @@ type disk struct {
 	cluster *simCluster
 	seen    member.ClusterID
 	retired member.Retirement
+	awaited member.Ending
 }
 
 // A message is a call, or the reply to one.
@@ -119,7 +120,8 @@ func (w *world) start() *replica {
 func (w *world) boot(r *replica) {
 	c := w.config
 	c.Self, c.Address, c.Zone, c.Seen, c.Retired = r.disk.Ref, r.address, r.zone, r.disk.seen, r.disk.retired
-	r.disk.retired = member.Retirement{}
+	c.Resumed = r.disk.cluster != nil
+	c.Awaited, r.disk.retired = r.disk.awaited, member.Retirement{}
 	r.State, r.startedAt, r.lookupAt = NewState(c), w.now, never
 	r.met = member.ClusterID{}
 	r.unreachableAt = make(map[*simCluster]time.Duration)
@@ -240,6 +242,7 @@ func (w *world) act(r *replica) {
 			w.send(r, address)
 		}
 	}
+	r.disk.awaited = r.Awaiting()
 	_, forms := r.MayForm()
 	removed := r.SeemsRemoved() && !r.disk.cluster.has(r.disk.Ref)
 	switch {
@@ -340,6 +343,7 @@ func (w *world) execute(leader *replica, c *simCluster, step planner.Step) {
 	default:
 		w.failf("unexpected step %v", step)
 	}
+	leader.members = c.members
 	w.checkStep(c, step)
 }
 

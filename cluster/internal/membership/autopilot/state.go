@@ -26,8 +26,12 @@ type Config struct {
 
 	// Seen is a cluster that this data directory has known before the process started.
 	Seen member.ClusterID
-	// Retired is how the previous contents of the data directory were retired, if they just were.
+	// Retired is how the previous contents of the data directory were retired.
 	Retired member.Retirement
+	// Resumed means that the data directory already belonged to a cluster when the process started.
+	Resumed bool
+	// Awaited is what Awaiting last returned before the process started.
+	Awaited member.Ending
 
 	without rule // in tests, a rule to leave out
 }
@@ -61,11 +65,15 @@ type Facts struct {
 	Cluster member.ClusterID // of the data directory; zero until the node forms or is admitted
 	Leader  string           // Raft's leader's address, or ""
 	Leads   bool
+	// Founding means that the node has formed the cluster, and is still setting it up.
+	Founding bool
+	// LongestLease is how long a client's lease can last. Only Plan needs it.
+	LongestLease time.Duration
 	// Members is the latest configuration. Ref, Address, Voter and Leader are always set; Alive and
 	// CaughtUp only on the leader.
 	Members   []Replica
 	Level     api.Level
-	Applied   api.Index
+	LastIndex api.Index
 	LastToken api.Token
 }
 
@@ -115,7 +123,10 @@ func NewState(c Config) *State {
 		Config: c, discovery: newDiscovery(c.Address), cluster: c.Seen, rosterAt: never,
 		contacts: make(map[string]*contact), called: make(map[string]time.Duration),
 	}
-	s.resume(c.Retired)
+	if c.Resumed {
+		s.Retired.LastIndex = 0
+	}
+	s.resume()
 	return s
 }
 
@@ -258,7 +269,7 @@ func (s *State) adopt(cluster member.ClusterID) {
 	s.rosterAt, s.leaderAt = never, s.now
 	s.forming = forming{}
 	if cluster.Known() {
-		s.Retired.Applied = 0 // too late to pass it on
+		s.Retired.LastIndex = 0 // too late to pass it on
 	}
 	clear(s.called)
 }
@@ -280,7 +291,7 @@ func (s *State) Attached() *Roster {
 // Released reports whether a leaving replica can exit without taking a vote with it.
 func (s *State) Released() bool {
 	if !s.cluster.Known() || !s.isMember() {
-		return true
+		return !s.facts.Founding
 	}
 	roster := s.Attached()
 	if roster == nil || s.isVoter() {

@@ -24,6 +24,6 @@ type Retirement struct {
 	// exist, and the other fields are zero.
 	Ending
 	Ended bool `json:"ended,omitempty"`
-	// Applied is the last entry that the node had applied.
-	Applied api.Index `json:"applied,omitempty"`
+	// LastIndex is the last entry of the node's log.
+	LastIndex api.Index `json:"last_index,omitempty"`
 }
