@@ -209,7 +209,9 @@ func (n pilotedNode) Await(e member.Ending) error {
 func (n pilotedNode) Form(level api.Level, inherit bool) error {
 	return n.amend(func(r *datadir.Record) {
 		if !r.Cluster.Known() {
-			r.Cluster, r.Seen, r.AwaitBackup = member.NewClusterID(time.Now()), datadir.Sighting{}, inherit
+			r.Cluster = member.NewClusterID(time.Now())
+			r.Seen = datadir.Sighting{}
+			r.AwaitBackup = inherit
 			r.InitialMembers = []datadir.InitialMember{{Ref: r.Ref, Address: n.address, Level: level}}
 		}
 	})
@@ -226,7 +228,8 @@ func (n pilotedNode) CheckRemoved(ctx context.Context) { n.members.CheckRemoved(
 func (n pilotedNode) Barrier(ctx context.Context) error { return n.members.Barrier(ctx) }
 
 func (n pilotedNode) Execute(ctx context.Context, step planner.Step) error {
-	refusal := n.members.ExecuteStep(ctx, peers.Request{Kind: peers.RequestChange, Step: &step, Change: backend.NewNonce()})
+	request := peers.Request{Kind: peers.RequestChange, Step: &step, Change: backend.NewNonce()}
+	refusal := n.members.ExecuteStep(ctx, request)
 	if refusal != (peers.Refusal{}) {
 		return errors.New(refusal.Reason)
 	}
@@ -247,7 +250,9 @@ func (n pilotedNode) Ending(ctx context.Context) (e member.Ending, err error) {
 		if err := n.Barrier(ctx); err != nil {
 			return member.Ending{}, err
 		}
-		e.Cluster, e.Token, e.Quiet = n.identity.ClusterID(), api.Token(n.machine.KeyspaceRevision()), n.LongestLease()
+		e.Cluster = n.identity.ClusterID()
+		e.Token = api.Token(n.machine.KeyspaceRevision())
+		e.Quiet = n.LongestLease()
 	}
 	if !n.members.OnlyVoter() {
 		return member.Ending{}, errors.New("another node has become a voter")

@@ -12,13 +12,13 @@ import (
 var errManual = fmt.Errorf("cluster: %w: membership is manual, because Voters is not set", backend.ErrUnsupported)
 
 // Leave is Stop for a node with Config.Voters that will not come back. It first hands its vote to a
-// node that is staying, and waits for a new one to become ready if necessary. The last node to leave
-// ends the cluster, with its stored values. The data directory can then be deleted; a node that is
-// opened on it starts empty.
+// node that is staying, and waits for a new one to become ready if necessary. The last node to
+// leave ends the cluster, with its stored values. The data directory can then be deleted; a node
+// that is opened on it starts empty.
 //
 // Give ctx about 20 s: after half of its time the node settles for fewer voters. If ctx ends first,
-// as it does without a quorum, the error says why, and the node remains a member. The node is closed
-// in any case.
+// as it does without a quorum, the error says why, and the node remains a member. The node is
+// closed in any case.
 func (n *Node) Leave(ctx context.Context) error {
 	err := n.Internal().Resign(ctx)
 	return errors.Join(err, n.Stop(ctx))
@@ -42,8 +42,8 @@ func (n internalNode) Resign(ctx context.Context) error {
 }
 
 // DeclareLost ends a cluster with Config.Voters after quorum loss. The surviving nodes then start
-// over, and form a new cluster that keeps the stored values and jobs from the longest of their logs.
-// It returns once this node has begun that.
+// over, and form a new cluster that keeps the stored values and jobs from the longest of their
+// logs. It returns once this node has begun that.
 //
 // The caller asserts that most voters are permanently gone. If they are only partitioned, they keep
 // granting locks next to the new cluster. The error is ErrRefused if this node has recently had a

@@ -149,7 +149,7 @@ func (n *Node) WaitReady(ctx context.Context) error {
 			}
 			return backend.ErrClosed
 		case <-ctx.Done():
-			return fmt.Errorf("%w: %w", context.Cause(ctx), err)
+			return fmt.Errorf("%w: %w", context.Cause(ctx), cmp.Or(n.Ready(), err))
 		}
 	}
 }

@@ -13,8 +13,8 @@ import (
 // isSpare reports whether the node has an autopilot but no log.
 func (n *Node) isSpare() bool { return n.pilot != nil && n.raft.LastIndex() == 0 }
 
-// isConnectedSpare reports whether the node is ready without a log. One that is being made a standby
-// stays ready meanwhile.
+// isConnectedSpare reports whether the node is ready without a log. One that is being made a
+// standby stays ready meanwhile.
 func (n *Node) isConnectedSpare() bool {
 	return n.cfg.StandbysMax > 0 && n.caughtUp.Load() == nil && n.leadership.Current().Proposer == nil &&
 		n.pilot.Status().Connected

@@ -55,8 +55,8 @@ func (n *Node) shutDown(why error) {
 func (n *Node) Done() <-chan struct{} { return n.done }
 
 // Err returns the reason why the node failed. The error wraps ErrDiverged, ErrCorrupt, ErrStorage,
-// ErrStuck or ErrRetired, or says why the cluster rejected the node. It is nil while the node runs, and after
-// Close if the node had not failed. A failed node must still be closed.
+// ErrStuck or ErrRetired, or says why the cluster rejected the node. It is nil while the node runs,
+// and after Close if the node had not failed. A failed node must still be closed.
 func (n *Node) Err() error {
 	if why := n.failure.Load(); why != nil {
 		return *why

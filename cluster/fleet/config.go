@@ -45,8 +45,8 @@ type Config struct {
 	Voters int
 
 	// MinReplicas is how many replicas must find each other to form a cluster. The default is 1. If
-	// it is more than half of all replicas that can run at once, including those of a deployment in
-	// progress, no two groups can each form one. A running cluster can shrink below it.
+	// it is more than half of all replicas that can run at once, even during a
+	// deployment, no two groups can each form one. A running cluster can shrink below it.
 	MinReplicas int
 
 	// RecoverAfter, if not 0, is how long after quorum loss the surviving replicas form a new cluster,
@@ -108,7 +108,8 @@ func (c *Config) validate() error {
 		refuse(true, "Key", err.Error())
 	}
 	ttl := cmp.Or(c.Client.TTL, lockapi.DefaultTTL)
-	refuse(c.RecoverAfter != 0 && c.RecoverAfter < 2*ttl, "RecoverAfter", fmt.Sprintf("less than twice the TTL of %v", ttl))
+	refuse(c.RecoverAfter != 0 && c.RecoverAfter < 2*ttl, "RecoverAfter",
+		fmt.Sprintf("less than twice the TTL of %v", ttl))
 	if wrong != nil {
 		return &cluster.ConfigError{Fields: wrong}
 	}

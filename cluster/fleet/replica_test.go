@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -161,9 +162,7 @@ func TestTwoClustersMeet(t *testing.T) {
 func TestQuorumLoss(t *testing.T) {
 	for name, recoverAfter := range map[string]time.Duration{"operator": 0, "RecoverAfter": 30 * heartbeat} {
 		t.Run(name, func(t *testing.T) {
-			if testing.Short() && recoverAfter > 0 {
-				t.Skip("waits for RecoverAfter, and then for the leases")
-			}
+			testsize.Large(t) // it waits for the lost cluster's leases
 			f := newTestFleet(t, func(c *Config) { c.RecoverAfter, c.Client.TTL = recoverAfter, 3*time.Second })
 			all := f.start(3)
 			f.awaitShape(all, 3, 0)
@@ -231,7 +230,10 @@ func TestOpenExplainsItsWait(t *testing.T) {
 			ctx, cancel := context.WithCancel(f.context())
 			defer cancel()
 			failed := make(chan error, 1)
-			go func() { _, err := Open(ctx, c); failed <- err }()
+			go func() {
+				_, err := Open(ctx, c)
+				failed <- err
+			}()
 			require.Eventually(t, "the reason in the log", func() bool { return strings.Contains(f.log.String(), want) })
 			cancel()
 			err := <-failed

@@ -98,12 +98,15 @@ func (f *testFleet) start(n int) []*testReplica {
 
 func (f *testFleet) open(configs ...Config) []*testReplica {
 	f.t.Helper()
-	all, errs, ctx := make([]*testReplica, len(configs)), make([]error, len(configs)), f.context()
+	all := make([]*testReplica, len(configs))
+	errs := make([]error, len(configs))
+	ctx := f.context()
 	var opening sync.WaitGroup
 	for i, c := range configs {
 		opening.Go(func() {
 			all[i] = &testReplica{config: c}
-			if all[i].Replica, errs[i] = Open(ctx, c); errs[i] == nil {
+			all[i].Replica, errs[i] = Open(ctx, c)
+			if errs[i] == nil {
 				f.t.Cleanup(all[i].kill)
 			}
 		})

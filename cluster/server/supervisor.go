@@ -59,7 +59,8 @@ func (s *Supervisor) reopen() bool {
 	if s.stopping {
 		return false
 	}
-	if s.err = s.current.Close(); s.err != nil {
+	s.err = s.current.Close()
+	if s.err != nil {
 		return false
 	}
 	next, err := Open(s.config)

@@ -38,8 +38,8 @@ func lock(path string, flag, kind int, held string) (*os.File, error) {
 	return file, nil
 }
 
-// CheckOwner returns an error if path exists and belongs to another user, who could have prepared it
-// in a shared directory.
+// CheckOwner returns an error if path exists and belongs to another user, who could have prepared
+// it in a shared directory.
 func CheckOwner(path string) error {
 	var info unix.Stat_t
 	if unix.Lstat(path, &info) == nil && int(info.Uid) != os.Getuid() {

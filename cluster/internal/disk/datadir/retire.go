@@ -18,7 +18,7 @@ import (
 // it last lost its cluster. "lockd snapshot save --data-dir" can read it.
 const RetiredDir = "retired"
 
-// StartOver makes the directory that of a new, empty node with the same ID, if its record says that
+// StartOver turns the directory into a new, empty node with the same ID, if its record says that
 // it is retired. Call it before the storage is opened.
 //
 // The new identity is written last, so after a crash the next start finishes the job. It keeps

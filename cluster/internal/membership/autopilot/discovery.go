@@ -66,7 +66,9 @@ func (s *State) Listed(asked time.Duration, addresses []string, err error) {
 		}
 		d.listedAt[address] = asked
 	}
-	d.addresses, d.err, d.at = addresses, err, s.now
+	d.addresses = addresses
+	d.err = err
+	d.at = s.now
 	maps.DeleteFunc(d.failures, func(address string, _ error) bool { return !slices.Contains(addresses, address) })
 	maps.DeleteFunc(d.newcomers, func(_ string, at time.Duration) bool { return !s.within(at, forgetAfter) })
 	maps.DeleteFunc(d.listedAt, func(_ string, at time.Duration) bool {

@@ -70,7 +70,10 @@ func (s *State) learnEndings(all []member.Ending) {
 		}
 		for _, c := range s.contacts {
 			if c.Cluster == e.Cluster {
-				c.Cluster, c.Roster, c.Leader, c.Member = member.ClusterID{}, nil, "", true
+				c.Cluster = member.ClusterID{}
+				c.Roster = nil
+				c.Leader = ""
+				c.Member = true
 			}
 		}
 		// Keep the youngest, and the data directory's until it has been retired.
@@ -203,7 +206,7 @@ func (s *State) Suspension() Suspension {
 	case !established && s.applies("a new cluster waits for enough replicas"):
 		p.Until, p.Reason = forever, fmt.Sprintf("waiting until %d replicas know of the new cluster", s.MinReplicas)
 	case s.facts.LastToken < s.Floor():
-		p.Until, p.Reason = forever, "raising the tokens above those of an earlier cluster"
+		p.Until, p.Reason = forever, "raising the tokens above an earlier cluster's"
 	case s.now < p.Until:
 		p.Reason = "waiting until no other cluster's leases can be valid"
 	case s.now >= p.From:

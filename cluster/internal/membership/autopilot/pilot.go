@@ -143,7 +143,9 @@ type decisions struct {
 }
 
 func decide(s *State) (d decisions) {
-	d.cluster, d.calls, d.pause = s.Cluster(), s.Calls(rand.IntN), s.Pause()
+	d.cluster = s.Cluster()
+	d.calls = s.Calls(rand.IntN)
+	d.pause = s.Pause()
 	d.level, d.form = s.MayForm()
 	d.inherit, d.awaiting = s.Inherits(), s.Awaiting()
 	d.retirement, d.retire = s.Retirement()

@@ -232,7 +232,9 @@ func (f *fleet) isSound() bool {
 
 // isTaken reports whether a member has a spare's ID, or is alive at its address.
 func (f *fleet) isTaken(spare Replica) bool {
-	return f.count(func(r Replica) bool { return !r.Spare && (r.ID == spare.ID || r.Alive && r.Address == spare.Address) }) > 0
+	return slices.ContainsFunc(f.replicas, func(r Replica) bool {
+		return !r.Spare && (r.ID == spare.ID || r.Alive && r.Address == spare.Address)
+	})
 }
 
 // isSuperseded reports whether a member has come back with an empty data directory.
@@ -251,8 +253,8 @@ func (f *fleet) spreads(r Replica) bool {
 	return slices.ContainsFunc(f.replicas, func(v Replica) bool { return v.Voter && f.crowd(v, keepsVote) > own+1 })
 }
 
-// leastCrowded returns the stable candidate whose zone has the fewest of the given replicas, and then
-// the fewest voters. Ties go to the one that has run longest.
+// leastCrowded returns the stable candidate whose zone has the fewest of the given replicas, and
+// then the fewest voters. Ties go to the one that has run longest.
 func (f *fleet) leastCrowded(candidate, among func(Replica) bool) (_ Replica, found bool) {
 	voters, others := make(map[string]int), make(map[string]int)
 	for _, r := range f.replicas {

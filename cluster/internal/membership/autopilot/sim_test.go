@@ -193,7 +193,8 @@ func TestSimulation(t *testing.T) {
 	}
 }
 
-// Leaving out any rule must produce a counterexample. The search starts at the seed that last was one.
+// Leaving out any rule must produce a counterexample. The search starts at the seed that last was
+// one.
 func TestSimulationNeedsEveryRule(t *testing.T) {
 	for _, test := range []struct {
 		without   rule

@@ -207,7 +207,9 @@ func (s *State) ReceiveReply(address string, asked time.Duration, r Report) {
 func (s *State) observe(address string, r Report) *contact {
 	s.learnEndings(r.Endings)
 	if s.hasEnded(r.Cluster) {
-		r.Cluster, r.Roster, r.Leader = member.ClusterID{}, nil, ""
+		r.Cluster = member.ClusterID{}
+		r.Roster = nil
+		r.Leader = ""
 		r.Member = true // so it does not count as a newcomer until it has heard of the ending too
 	}
 	s.learnCluster(&r)
@@ -265,7 +267,9 @@ func (s *State) adopt(cluster member.ClusterID) {
 		return
 	}
 	s.supersede(s.cluster)
-	s.cluster, s.leader, s.roster = cluster, "", nil
+	s.cluster = cluster
+	s.leader = ""
+	s.roster = nil
 	s.rosterAt, s.leaderAt = never, s.now
 	s.forming = forming{}
 	if cluster.Known() {

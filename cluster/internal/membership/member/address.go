@@ -121,8 +121,8 @@ func withPort(hosts []string, port string) (all []string) {
 	return all
 }
 
-// ResolveAll resolves each HOST:PORT to all its addresses, however many. If a name does not resolve,
-// it returns the addresses of the others with the error.
+// ResolveAll resolves each HOST:PORT to all its addresses, however many. If a name does not
+// resolve, it returns the addresses of the others with the error.
 func ResolveAll(ctx context.Context, names []string) (all []string, failure error) {
 	for _, name := range names {
 		host, port, _ := net.SplitHostPort(name) // already validated

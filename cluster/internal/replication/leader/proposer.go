@@ -88,7 +88,7 @@ type Options struct {
 	// Forming reports whether the cluster is still forming, so that a committed entry may be on too
 	// few disks to acknowledge.
 	Forming func() bool
-	// Suspended reports whether machine time must stand still, so that no lock expires and passes to
+	// Suspended reports whether machine time must stop, so that no lock expires and passes to
 	// a waiter. Forming must then be true too. Nil means never.
 	Suspended func() bool
 	// Floor returns the token floor for a takeover, or 0 if there is none at the feature level that
