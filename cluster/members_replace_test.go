@@ -2,11 +2,9 @@ package cluster
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"testing"
 
-	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/internal/testing/assert"
 	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -62,9 +60,5 @@ func TestConcurrentPromotions(t *testing.T) {
 	}
 	callers.Wait()
 	assert.NoError(t, follower.ChangeMembers(ctx, promote, func(string) {}))
-	w.until("the same answer twice", func() bool {
-		isAdded := func(m member.Member) bool { return m.ID == "d" }
-		return slices.ContainsFunc(leader.members.Successors(), isAdded) &&
-			slices.ContainsFunc(leader.members.Successors(), isAdded)
-	})
+	require.True(t, leader.isVoter("d"), "the node is not a voter")
 }

@@ -22,5 +22,8 @@ func Tick(period time.Duration) time.Duration {
 }
 
 func tickAt(now, period time.Duration) time.Duration {
+	if period <= 0 {
+		return 0
+	}
 	return period - min(now%period, period/tickSlack)
 }

@@ -26,11 +26,33 @@ func (s *Server) watchLeader() {
 		for {
 			changed := s.service.LeaderChanges()
 			s.refreshStatus(s.ctx)
-			if !wait.For(s.ctx, changed, wait.Tick(statusInterval)) {
+			if !s.awaitRefresh(changed) {
 				return
 			}
 		}
 	})
+}
+
+// awaitRefresh waits until the leader changes, or until the next poll at which there are streams to
+// notify. It returns false if the server is closed.
+func (s *Server) awaitRefresh(changed <-chan struct{}) bool {
+	for wait.For(s.ctx, changed, wait.Tick(statusInterval)) {
+		select {
+		case <-changed:
+			return true
+		default:
+		}
+		s.mu.Lock()
+		due := len(s.streams) > 0 || changed == nil
+		if !due {
+			s.changed = nil // the next stream must not get the cached hello
+		}
+		s.mu.Unlock()
+		if due {
+			return true
+		}
+	}
+	return false
 }
 
 // refreshForStream is refreshStatus for a new stream, whose first hello must name the current

@@ -45,7 +45,7 @@ func (m *Manager) CheckAddresses(ctx context.Context, current *leader.Leader) {
 			m.findOtherClusters(ctx)
 			every = searchInterval
 		}
-		wait.For(ctx, nil, every)
+		wait.For(ctx, nil, wait.Tick(every))
 	}
 }
 

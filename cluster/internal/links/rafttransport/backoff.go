@@ -30,6 +30,8 @@ type followerState struct {
 	installing time.Time     // when the member last reported that it is installing a snapshot
 	term       uint64        // this node's term when Hurry was called
 	matched    uint64        // the last entry known or likely to match the member's log; see fill
+
+	heartbeatDue time.Time // see paceHeartbeat
 }
 
 // errReconnected is returned by an attempt that blocked until the member was reachable.

@@ -157,6 +157,7 @@ func (t *Transport) AppendEntries(
 	if !isHeartbeat(q) {
 		return t.appendEntries(id, at, q, a)
 	}
+	t.layer.paceHeartbeat(id)
 	t.layer.elections.settle()
 	err := t.sender.AppendEntries(id, at, q, a)
 	if err != nil {

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // Raft sends each member an empty request every 50 to 100 ms, in case the commit index has risen
@@ -16,7 +18,13 @@ import (
 //   - leadership is transferred to the member, for which Raft needs that goroutine; or
 //   - the pipeline or the transport is closed.
 //
-// Heartbeats have their own goroutine, and continue.
+// Heartbeats have their own goroutine, and continue. Raft sends them at random times, 70 to 140 ms
+// apart by default, and each wakes the leader. Those to resting members wait for a common tick
+// instead, every 150 ms.
+
+// heartbeatShare is that tick's period as a share of the heartbeat timeout. It is just above Raft's
+// longest interval, and by default a multiple of the interval of the leader's clock.
+const heartbeatShare = 3.0 / 14
 
 // restMax limits a rest, so that the goroutine of a deposed leader ends even if no entry follows.
 const restMax = 5 * time.Second
@@ -75,4 +83,17 @@ func (p *pipeline) rest(sent *raft.AppendEntriesRequest) {
 	case <-p.closed:
 	case <-p.t.layer.ctx.Done():
 	}
+}
+
+// paceHeartbeat waits until a heartbeat to a resting member is due. For other members it returns
+// immediately.
+func (l *streamLayer) paceHeartbeat(id raft.ServerID) {
+	l.mu.Lock()
+	woken, due := l.resting[id], l.followers[id].heartbeatDue
+	l.mu.Unlock()
+	if left := time.Until(due); woken != nil && left > 0 {
+		wait.For(l.ctx, woken, left)
+	}
+	period := time.Duration(float64(l.HeartbeatTimeout) * heartbeatShare).Round(time.Millisecond)
+	l.update(id, func(c *followerState) { c.heartbeatDue = time.Now().Add(wait.Tick(period)) })
 }

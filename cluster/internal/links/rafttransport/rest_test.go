@@ -58,3 +58,27 @@ func TestPipelineRests(t *testing.T) {
 		})
 	}
 }
+
+// Only heartbeats to a resting member wait, and never for longer than one period after the last.
+func TestHeartbeatsArePaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newStreamLayer(Options{HeartbeatTimeout: 700 * time.Millisecond})
+		defer l.Close()
+		l.appending = 7
+		l.beginRest("resting", 7)
+		for i, beat := range []struct {
+			to          raft.ServerID
+			after, want time.Duration
+		}{
+			{"busy", 0, 0}, {"busy", 0, 0},
+			{"resting", 0, 0}, {"resting", 70 * time.Millisecond, 80 * time.Millisecond}, {"resting", time.Second, 0},
+		} {
+			time.Sleep(beat.after)
+			began := time.Now()
+			l.paceHeartbeat(beat.to)
+			if waited := time.Since(began); waited != beat.want {
+				t.Errorf("heartbeat %d waited for %v of virtual time", i, waited)
+			}
+		}
+	})
+}

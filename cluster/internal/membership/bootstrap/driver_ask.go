@@ -38,6 +38,9 @@ func (d *Driver) probeAll(ctx context.Context, calls *sync.WaitGroup, ask []stri
 		}
 		calls.Go(func() { d.call(ctx, address, q) })
 	}
+	if len(addresses) == 0 && d.Expect == 0 { // this node can only be added
+		return wait.Tick(probeIntervalIdle)
+	}
 	if len(addresses) == 0 { // no calls to spread
 		return wait.Tick(probeInterval)
 	}
