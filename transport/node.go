@@ -91,7 +91,7 @@ func Connect(
 	return connect(ctx, nc, kind, me, key, nil, verify)
 }
 
-// connect implements Connect. credentials are those that nc uses, if known, and only explain errors.
+// connect implements Connect. credentials are nc's, if known, and only explain errors.
 func connect(
 	ctx context.Context, nc net.Conn, kind Kind, me Identity, key Key, credentials *certs.Credentials,
 	verify func(peer Identity) error,

@@ -88,7 +88,8 @@ func (c *Credentials) Explain(err error) error {
 
 // rejected returns the peer's certificate if err says that it failed verification, or nil.
 func rejected(err error) *x509.Certificate {
-	if failed, is := errors.AsType[*tls.CertificateVerificationError](err); is && len(failed.UnverifiedCertificates) > 0 {
+	failed, is := errors.AsType[*tls.CertificateVerificationError](err)
+	if is && len(failed.UnverifiedCertificates) > 0 {
 		return failed.UnverifiedCertificates[0]
 	}
 	return nil

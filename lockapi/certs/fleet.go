@@ -29,7 +29,7 @@ const (
 //
 // A process that has the key can act as any node and under any client name.
 //
-// To replace key A with key B without downtime, complete each step in all processes before the next:
+// To replace key A with key B without downtime, finish each step in all processes before the next:
 //
 //  1. Key is A, and OtherKeys contains B.
 //  2. Key is B, and OtherKeys contains A.
