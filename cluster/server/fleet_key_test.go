@@ -92,6 +92,18 @@ func TestFleetClientDialsAnyName(t *testing.T) {
 	require.True(t, strings.Contains(metrics, never), "an alert would report that the certificate has expired")
 }
 
+func TestEmptyURLUsesFleetKey(t *testing.T) {
+	f := fleetOf("a")
+	t.Setenv("LOCKD_ENDPOINTS", startInFleet(t, f).address())
+	t.Setenv("LOCKD_FLEET_KEY", string(f.Key))
+	t.Setenv("LOCKD_FLEET_NAME", f.Name)
+	client, err := lockapi.Open(t.Context(), "", lockapi.Options{})
+	require.NoError(t, err)
+	defer client.Close(t.Context())
+	_, err = client.Mutex("a").Acquire(t.Context())
+	require.NoError(t, err)
+}
+
 func TestFleetClientIsToldTheRemedy(t *testing.T) {
 	t.Parallel()
 	s := startInFleet(t, fleetOf("a"))
@@ -156,7 +168,7 @@ func TestUseFleetKey(t *testing.T) {
 	require.True(t, !node.NoGossip && string(node.ClusterKey) == "the operator's", "the cluster key was overridden")
 }
 
-// Two voters commit only if they connect, so each lock proves that two adjacent steps are compatible.
+// Two voters commit only if they connect, so each lock proves that adjacent steps are compatible.
 func TestFleetKeyRotation(t *testing.T) {
 	t.Parallel()
 	steps := []certs.Fleet{fleetOf("a"), fleetOf("a", "b"), fleetOf("b", "a"), fleetOf("b")}

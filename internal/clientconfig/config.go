@@ -30,6 +30,8 @@ type Settings struct {
 	// File names:
 	CA, Cert, Key string
 	TokenFile     string
+
+	Fleet Fleet // instead of CA, Cert and Key
 }
 
 // FromEnvironment returns the settings in the LOCKD_* variables.
@@ -37,6 +39,10 @@ func FromEnvironment() Settings {
 	s := Settings{
 		Backend: os.Getenv("LOCKD_BACKEND"), CA: os.Getenv("LOCKD_CA"), Cert: os.Getenv("LOCKD_CERT"),
 		Key: os.Getenv("LOCKD_KEY"), TokenFile: os.Getenv("LOCKD_TOKEN_FILE"),
+		Fleet: Fleet{
+			Name: os.Getenv("LOCKD_FLEET_NAME"), KeyFile: os.Getenv("LOCKD_FLEET_KEY_FILE"),
+			OtherKeyFile: os.Getenv("LOCKD_FLEET_OTHER_KEY_FILE"),
+		},
 	}
 	if list := os.Getenv("LOCKD_ENDPOINTS"); list != "" {
 		s.Endpoints = strings.Split(list, ",")
@@ -72,18 +78,25 @@ type Config struct {
 // /etc/lockd/client.yaml. The error names the file and the line, but never quotes a value.
 //
 // The file is not read if it could add nothing, so it may be private to another user. That includes
-// any given Backend, whose URL contains its own credentials.
+// any given Backend, whose URL contains its own credentials. With a fleet's key, the file adds only
+// the service, and no credentials.
 func Resolve(given Settings, path string) (Config, error) {
 	c := Config{Settings: given}
+	inFleet := c.Backend == "" && c.Fleet.Given()
 	switch {
 	case c.Backend != "" && c.Endpoints != nil:
 		return c, ErrTwoServices
-	case c.Backend != "", c.Endpoints != nil && c.CA != "" && c.hasIdentity():
+	case inFleet && (c.CA != "" || c.Cert != "" || c.Key != ""):
+		return c, errFleetAndFiles
+	case c.Backend != "", c.Endpoints != nil && (inFleet || c.CA != "" && c.hasIdentity()):
 		return c, nil
 	}
 	file, name, err := find(path)
 	if err != nil {
 		return c, err
+	}
+	if inFleet && file.Backend == "" {
+		file = Settings{Endpoints: file.Endpoints}
 	}
 	c.File, c.CA = name, cmp.Or(c.CA, file.CA)
 	if c.Endpoints == nil {

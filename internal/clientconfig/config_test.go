@@ -31,9 +31,9 @@ func TestPrecedence(t *testing.T) {
 		{"an empty file", "# nothing\n", Settings{}, Settings{Endpoints: []string{EndpointDefault}}},
 		{"a list as in the flag", "endpoints: a:1, b:1", Settings{}, Settings{Endpoints: file}},
 		{"only the file", cluster, Settings{},
-			Settings{file, "", in("ca.pem"), in("my/cert.pem"), in("key.pem"), in("token")}},
+			Settings{file, "", in("ca.pem"), in("my/cert.pem"), in("key.pem"), in("token"), Fleet{}}},
 		{"one node, with the file's credentials", cluster, Settings{Endpoints: given},
-			Settings{given, "", in("ca.pem"), in("my/cert.pem"), in("key.pem"), in("token")}},
+			Settings{given, "", in("ca.pem"), in("my/cert.pem"), in("key.pem"), in("token"), Fleet{}}},
 		{"another certificate, without the file's token", cluster, Settings{Cert: "c", Key: "k"},
 			Settings{Endpoints: file, CA: in("ca.pem"), Cert: "c", Key: "k"}},
 		{"another token, without the file's certificate", cluster, Settings{TokenFile: "t", CA: "ca"},
@@ -44,7 +44,7 @@ func TestPrecedence(t *testing.T) {
 		{"only the endpoints are missing", cluster, Settings{CA: "ca", Key: "k"},
 			Settings{Endpoints: file, CA: "ca", Key: "k"}},
 		{"only the identity is missing", cluster, Settings{Endpoints: given, CA: "ca"},
-			Settings{given, "", "ca", in("my/cert.pem"), in("key.pem"), in("token")}},
+			Settings{given, "", "ca", in("my/cert.pem"), in("key.pem"), in("token"), Fleet{}}},
 		{"the file's backend", "backend: local:///a", Settings{}, Settings{Backend: "local:///a"}},
 		{"endpoints replace it", "backend: local:///a", Settings{Endpoints: given}, Settings{Endpoints: given}},
 		{"the file is not needed", "invalid", Settings{Endpoints: given, CA: "ca", TokenFile: "t"},
@@ -135,7 +135,7 @@ func TestEveryVariableReachesItsField(t *testing.T) {
 		t.Setenv("LOCKD_"+name, name)
 	}
 	t.Setenv("LOCKD_ENDPOINTS", "a:1,b:1")
-	want := Settings{[]string{"a:1", "b:1"}, "BACKEND", "CA", "CERT", "KEY", "TOKEN_FILE"}
+	want := Settings{[]string{"a:1", "b:1"}, "BACKEND", "CA", "CERT", "KEY", "TOKEN_FILE", Fleet{}}
 	if got := FromEnvironment(); !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v", got)
 	}

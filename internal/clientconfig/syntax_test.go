@@ -77,7 +77,7 @@ func FuzzSubsetOfYAML(f *testing.F) {
 			TokenFile              string `yaml:"token-file"`
 		}
 		require.NoError(t, yaml.Unmarshal(text, &document))
-		want := Settings{nil, document.Backend, document.CA, document.Cert, document.Key, document.TokenFile}
+		want := Settings{nil, document.Backend, document.CA, document.Cert, document.Key, document.TokenFile, Fleet{}}
 		for _, item := range append(document.Endpoints.Content, &document.Endpoints) {
 			want.Endpoints = append(want.Endpoints, strings.Fields(strings.ReplaceAll(item.Value, ",", " "))...)
 		}

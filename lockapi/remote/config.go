@@ -19,8 +19,13 @@ func openConfigured(ctx context.Context) (backend.Backend, error) {
 	if c.Backend != "" {
 		return backend.Open(ctx, c.URL())
 	}
+	fleet, err := c.Fleet.Client()
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", backend.ErrInvalid, err)
+	}
 	b, err := Open(c.Endpoints, Options{
-		TLS: certs.Files{CA: c.CA, Cert: c.Cert, Key: c.Key}, TokenFile: c.TokenFile, source: c.Source(),
+		TLS: certs.Files{CA: c.CA, Cert: c.Cert, Key: c.Key}, Credentials: fleet, TokenFile: c.TokenFile,
+		source: c.Source(),
 	})
 	if err != nil {
 		return nil, c.Blame(err)

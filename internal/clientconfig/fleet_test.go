@@ -1,0 +1,57 @@
+package clientconfig
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+func TestFleetFromVariables(t *testing.T) {
+	t.Chdir(t.TempDir())
+	a, b := strings.Repeat("a", 32), strings.Repeat("b", 32)
+	require.NoError(t, os.WriteFile("b", []byte(b+"\n"), 0o600))
+	for variables, want := range map[string]string{
+		"KEY=" + a + " NAME=prod":        "prod " + a + " []",
+		"KEY_FILE=b OTHER_KEY=" + a:      " " + b + " [" + a + "]",
+		"KEY=" + a + " OTHER_KEY_FILE=b": " " + a + " [" + b + "]",
+		"KEY=" + a + " KEY_FILE=b":       "either LOCKD_FLEET_KEY or LOCKD_FLEET_KEY_FILE",
+		"KEY=short":                      "key has 5 bytes",
+		"KEY_FILE=b OTHER_KEY=short":     "other key 1 has 5 bytes",
+		"NAME=prod":                      "but not its key",
+		"OTHER_KEY=" + a:                 "but not its key",
+	} {
+		t.Run(variables, func(t *testing.T) {
+			for _, v := range strings.Fields(variables) {
+				name, value, _ := strings.Cut(v, "=")
+				t.Setenv("LOCKD_FLEET_"+name, value)
+			}
+			source := FromEnvironment().Fleet
+			f, err := source.Load()
+			got := fmt.Sprintf("%s %s %s", f.Name, f.Key, f.OtherKeys)
+			if err != nil {
+				got = err.Error()
+			}
+			require.True(t, source.Given() && strings.Contains(got, want), got)
+		})
+	}
+}
+
+// A fleet's client takes its endpoints from the file, but must not act under the file's identity.
+func TestFleetReplacesCredentials(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.WriteFile("f", []byte("endpoints: [a:1]\nca: a\ncert: c\nkey: k\ntoken-file: t\n"), 0o600))
+	fleet := Fleet{KeyFile: "key"}
+	c, err := Resolve(Settings{Fleet: fleet}, "f")
+	require.NoError(t, err)
+	require.True(t, c.Endpoints[0] == "a:1" && c.CA == "" && !c.hasIdentity(), fmt.Sprint(c))
+	_, err = Resolve(Settings{Fleet: fleet, Endpoints: []string{"b:1"}}, "missing")
+	require.NoError(t, err)
+	for _, given := range []Settings{{CA: "a"}, {Cert: "c"}, {Key: "k"}} {
+		given.Fleet = fleet
+		_, err = Resolve(given, "f")
+		require.ErrorIs(t, err, errFleetAndFiles)
+	}
+}
