@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/run"
+	"github.com/lockd-io/lockd/internal/clientconfig"
 )
 
 // fromEnvironment fills in the flags that the command line does not set: first from LOCKD_*
@@ -22,9 +23,10 @@ func fromEnvironment(command *cobra.Command, _ []string) error {
 }
 
 // unknownVariables returns the LOCKD_* variables that match no flag, which are probably typos. It
-// ignores those that run sets, and those that Kubernetes sets for a service named lockd.
+// ignores a fleet's keys, those that run sets, and those that Kubernetes sets for a service named
+// lockd.
 func unknownVariables(root *cobra.Command, environment []string) []string {
-	known := make(map[string]bool)
+	known := map[string]bool{clientconfig.FleetKeyVariable: true, clientconfig.FleetOtherKeyVariable: true}
 	for _, name := range run.Variables() {
 		known[name] = true
 	}

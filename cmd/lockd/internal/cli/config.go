@@ -47,7 +47,7 @@ func Configure(flags *pflag.FlagSet) (err error) {
 	}
 	s := file.service
 	given := clientconfig.Settings{
-		Backend: s.backend, CA: s.tls.CA, Cert: s.tls.Cert, Key: s.tls.Key, TokenFile: s.tokenFile,
+		Backend: s.backend, CA: s.tls.CA, Cert: s.tls.Cert, Key: s.tls.Key, TokenFile: s.tokenFile, Fleet: s.fleet,
 	}
 	if flags.Changed("endpoints") {
 		given.Endpoints = s.endpoints
@@ -65,6 +65,12 @@ func Configure(flags *pflag.FlagSet) (err error) {
 	s.tls = certs.Files{CA: c.CA, Cert: c.Cert, Key: c.Key}
 	if typedToken && c.TokenFile != "" && c.Backend != "" && c.URL() == c.Backend {
 		return Usagef("--token-file has no effect: it needs --endpoints, or a %s:// URL without token-file=", remote.Scheme)
+	}
+	if c.Backend == "" {
+		// The key is read only once, because its file can be a pipe.
+		if s.fleetClient, err = c.Fleet.Client(); err != nil {
+			return Usagef("%w", err)
+		}
 	}
 	return nil
 }

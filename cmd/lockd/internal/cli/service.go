@@ -52,6 +52,9 @@ type Service struct {
 	tokenFile string      // for a cluster
 	file      configFile
 	flags     *pflag.FlagSet // the command's
+
+	fleet       clientconfig.Fleet // instead of tls
+	fleetClient *certs.Credentials // issued by Configure; nil without a fleet
 }
 
 // AddFlags adds the flags that select the lock service.
@@ -64,6 +67,7 @@ func (s *Service) AddFlags(command *cobra.Command) {
 	s.flags.StringVar(&s.tls.CA, "ca", "", "use TLS, and verify the nodes with the CA certificate in `FILE`")
 	s.flags.StringVar(&s.tls.Cert, "cert", "", "use TLS, with the client certificate in `FILE`")
 	s.flags.StringVar(&s.tls.Key, "key", "", "read the private key for --cert from `FILE`")
+	AddFleetFlags(s.flags, &s.fleet)
 	s.flags.StringVar(&s.tokenFile, "token-file", "", "authenticate with the token in `FILE` (see lockd token)")
 	s.flags.Var(&s.file, configFlag, "read these settings from `FILE` "+
 		"(default: ~/.config/lockd/client.yaml, then /etc/lockd/client.yaml)")
@@ -81,6 +85,9 @@ func (s *Service) Check() error {
 		if slices.ContainsFunc(tlsFlags, s.flags.Changed) {
 			return Usagef("--ca, --cert and --key are for --endpoints. In a URL, write "+
 				"%s://HOST:PORT?ca=FILE&cert=FILE&key=FILE", remote.Scheme)
+		}
+		if slices.ContainsFunc(fleetFlags, s.flags.Changed) {
+			return Usagef("a fleet's key and name are for --endpoints, not for --backend")
 		}
 		return nil
 	}
@@ -129,7 +136,7 @@ func (s *Service) url() string {
 
 // dial opens a cluster, at the given nodes or else at the endpoints. It does not connect yet.
 func (s *Service) dial(at []string) (backend.Backend, error) {
-	o := remote.Options{TLS: s.tls, TokenFile: s.tokenFile, Spread: at != nil}
+	o := remote.Options{TLS: s.tls, Credentials: s.fleetClient, TokenFile: s.tokenFile, Spread: at != nil}
 	if at == nil {
 		at = s.endpoints
 	}
@@ -145,7 +152,7 @@ func (s *Service) Web() (*remote.Web, error) {
 	if err := s.Check(); err != nil {
 		return nil, err
 	}
-	endpoints, o := s.endpoints, remote.Options{TLS: s.tls, TokenFile: s.tokenFile}
+	endpoints, o := s.endpoints, remote.Options{TLS: s.tls, Credentials: s.fleetClient, TokenFile: s.tokenFile}
 	if s.backend != "" {
 		u, err := url.Parse(s.url())
 		if err != nil || u.Scheme != remote.Scheme {
@@ -236,6 +243,9 @@ func (s *Service) Endpoints() []string {
 	}
 	return s.endpoints
 }
+
+// UsesTLS reports whether connections to the endpoints use TLS.
+func (s *Service) UsesTLS() bool { return s.tls.Given() || s.fleetClient != nil }
 
 // String returns the service's URL without credentials, for messages.
 func (s *Service) String() string {

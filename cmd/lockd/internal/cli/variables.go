@@ -31,6 +31,9 @@ var serviceFlags = []string{"endpoints", "backend"}
 // tlsFlags configure TLS for --endpoints.
 var tlsFlags = []string{"ca", "cert", "key"}
 
+// fleetFlags are an alternative to the tlsFlags.
+var fleetFlags = []string{"fleet-key-file", "fleet-other-key-file", "fleet-name"}
+
 // Variable returns the environment variable that sets a flag.
 func Variable(flag string) string {
 	return "LOCKD_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
@@ -38,7 +41,7 @@ func Variable(flag string) string {
 
 // setFromVariables sets the flags that are not on the command line from LOCKD_*. Either of the
 // serviceFlags on the command line overrides the variables of both. The variables of the tlsFlags
-// are ignored with --backend.
+// and fleetFlags are ignored with --backend.
 func setFromVariables(flags *pflag.FlagSet) error {
 	var wrong []error
 	typed := slices.ContainsFunc(serviceFlags, flags.Changed)
@@ -46,7 +49,7 @@ func setFromVariables(flags *pflag.FlagSet) error {
 		text := os.Getenv(Variable(f.Name))
 		if f.Changed || text == "" || f.Name == "help" || f.Name == "version" || f.Annotations[TypedOnly] != nil ||
 			typed && slices.Contains(serviceFlags, f.Name) ||
-			flags.Changed("backend") && slices.Contains(tlsFlags, f.Name) {
+			flags.Changed("backend") && slices.Contains(slices.Concat(tlsFlags, fleetFlags), f.Name) {
 			return
 		}
 		wrong = append(wrong, ValueError(Variable(f.Name), flags.Set(f.Name, text)))
@@ -56,7 +59,8 @@ func setFromVariables(flags *pflag.FlagSet) error {
 
 // Inherit returns an environment in which another lockd process, or lockapi.Open(""), uses this
 // service: environment with the variables for the connection flags that were given. File names
-// become absolute, because that process might run in another directory.
+// become absolute, because that process might run in another directory. A fleet's key is passed
+// on as it was given: a key from a file never enters the environment.
 //
 // Settings from the default configuration file are not passed on. As variables, they would take
 // precedence over a file that the other process names with --config.
@@ -77,12 +81,23 @@ func (s *Service) Inherit(environment []string) []string {
 		without("backend")
 		set("endpoints", strings.Join(s.endpoints, ","))
 	}
-	for _, flag := range slices.Concat(tlsFlags, []string{"token-file", configFlag}) {
+	for _, flag := range slices.Concat(tlsFlags, fleetFlags, []string{"token-file", configFlag}) {
 		f := s.flags.Lookup(flag)
-		if file := f.Value.String(); f.Changed && file != "" {
-			set(flag, absolute(file))
-		} else if f.Changed {
+		switch value := f.Value.String(); {
+		case !f.Changed:
+		case value == "":
 			without(flag)
+		case flag == "fleet-name":
+			set(flag, value)
+		default:
+			set(flag, absolute(value))
+		}
+	}
+	for _, key := range []string{"fleet-key", "fleet-other-key"} {
+		if s.flags.Lookup(key+"-file").Value.String() != "" {
+			without(key) // the file has overridden it
+		} else if value := os.Getenv(Variable(key)); value != "" {
+			set(key, value)
 		}
 	}
 	if file := os.Getenv(Variable(configFlag)); file != "" && !s.flags.Changed(configFlag) {

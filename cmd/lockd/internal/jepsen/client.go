@@ -95,7 +95,7 @@ func (f *jepsenFlags) runConformance(ctx context.Context, flags *pflag.FlagSet, 
 		// A driver that does not know about fakes must not reach this host's cluster.
 		suite.Env = append(withoutHostSettings(), "LOCKD_ENDPOINTS=127.0.0.1:1")
 	case flags.Changed("endpoints"):
-		stop, err = f.openGiven(ctx, suite, flags)
+		stop, err = f.openGiven(ctx, suite)
 	default:
 		stop, err = openPrivate(ctx, suite, stderr)
 	}
@@ -115,8 +115,8 @@ func (f *jepsenFlags) runConformance(ctx context.Context, flags *pflag.FlagSet, 
 }
 
 // openGiven connects the suite to the cluster at --endpoints.
-func (f *jepsenFlags) openGiven(ctx context.Context, s *jepsen.Conformance, flags *pflag.FlagSet) (func(), error) {
-	if flags.Lookup("ca").Value.String() != "" || flags.Lookup("cert").Value.String() != "" {
+func (f *jepsenFlags) openGiven(ctx context.Context, s *jepsen.Conformance) (func(), error) {
+	if f.UsesTLS() {
 		return nil, cli.Usagef("--client cannot inject faults into TLS connections: omit --endpoints to use a " +
 			"private cluster")
 	}
@@ -181,7 +181,11 @@ func openPrivate(ctx context.Context, s *jepsen.Conformance, stderr io.Writer) (
 
 // withoutHostSettings returns the variables that hide this host's client configuration.
 func withoutHostSettings() []string {
-	return []string{"LOCKD_CONFIG=" + os.DevNull, "LOCKD_CA=", "LOCKD_CERT=", "LOCKD_KEY=", "LOCKD_TOKEN_FILE="}
+	return []string{
+		"LOCKD_CONFIG=" + os.DevNull, "LOCKD_CA=", "LOCKD_CERT=", "LOCKD_KEY=", "LOCKD_TOKEN_FILE=",
+		"LOCKD_FLEET_NAME=", "LOCKD_FLEET_KEY=", "LOCKD_FLEET_KEY_FILE=",
+		"LOCKD_FLEET_OTHER_KEY=", "LOCKD_FLEET_OTHER_KEY_FILE=",
+	}
 }
 
 func printCase(w io.Writer, r jepsen.Case) {

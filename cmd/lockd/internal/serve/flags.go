@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/internal/clientconfig"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/transport/web"
 )
@@ -22,8 +23,10 @@ type serveFlags struct {
 	keyFile      string
 	insecure     bool
 	tls          certs.Files
-	pprof        string // address; "" serves no profiles
-	journal      string // file; "" writes none
+	fleet        clientconfig.Fleet // instead of tls
+	fleetKeys    certs.Fleet        // loaded from fleet
+	pprof        string             // address; "" serves no profiles
+	journal      string             // file; "" writes none
 	log          logFlags
 	mirror       mirrorFlags
 	passwordFile string // for Redis clients; "" requires none
@@ -53,6 +56,9 @@ Off loopback, a node needs two things:
     bytes, for example from "openssl rand -base64 32");
   - --tls-ca, --tls-cert and --tls-key, from "lockd cert" or your own CA, which
     are reloaded when they change. On a trusted network, --insecure skips TLS.
+Alternatively, --fleet-key-file or LOCKD_FLEET_KEY replaces both. Nodes and
+clients then derive their certificates from that key (at least 32 random bytes),
+and gossip is off unless --gossip-key-file is given too.
 
 A member is bound to the address that it advertises. To change that address,
 start it once with --moved, but only if the process at the old address is

@@ -43,7 +43,8 @@ func (n *nextStart) problem() error {
 // the caller must not wait for it.
 func (n *nextStart) watch(ctx context.Context, node *cluster.Node) {
 	f := n.running
-	if slices.ContainsFunc([]string{f.given["config"], f.keyFile, f.passwordFile}, isPipe) {
+	files := []string{f.given["config"], f.keyFile, f.passwordFile, f.fleet.KeyFile, f.fleet.OtherKeyFile}
+	if slices.ContainsFunc(files, isPipe) {
 		return // its content is gone, and the next start will get a new one
 	}
 	for wait.For(ctx, nil, nextStartInterval) {
@@ -86,6 +87,9 @@ func (f *serveFlags) breakingChange(next *serveFlags) string {
 		return fmt.Sprintf("use --data-dir %s, but the data is in %s", now.DataDir, was.DataDir)
 	case next.advertised() != f.advertised() && !now.Moved:
 		return fmt.Sprintf("advertise %s instead of %s, which needs --moved", next.advertised(), f.advertised())
+	case !trusts(f.fleetKeys, next.fleetKeys), !trusts(next.fleetKeys, f.fleetKeys):
+		return "use a fleet key or name that cannot connect to nodes with the current one: " +
+			"rotate the key in steps (docs/operate/access.md)"
 	case !bytes.Equal(now.ClusterKey, was.ClusterKey):
 		return "use another cluster key (--gossip-key-file), which nodes with the current key reject"
 	case next.tls.Given() != f.tls.Given():
@@ -125,7 +129,7 @@ func (f *serveFlags) validate(running *serveFlags) error {
 			return cli.Usagef("--policy: %w", err)
 		}
 	}
-	if f.tls.Given() && (f.tls != running.tls || f.advertised() != running.advertised()) {
+	if f.fleet.Given() || f.tls.Given() && (f.tls != running.tls || f.advertised() != running.advertised()) {
 		if err := f.openCredentials(); err != nil {
 			return err
 		}

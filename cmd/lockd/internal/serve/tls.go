@@ -17,17 +17,24 @@ func (f *serveFlags) addTLS(flags *pflag.FlagSet) {
 	flags.StringVar(&f.tls.CA, "tls-ca", "", "`FILE` with the CA certificates for nodes and clients")
 	flags.StringVar(&f.tls.Cert, "tls-cert", "", "`FILE` with this node's TLS certificate")
 	flags.StringVar(&f.tls.Key, "tls-key", "", "`FILE` with this node's TLS key")
+	cli.AddFleetFlags(flags, &f.fleet)
 	flags.BoolVar(&f.insecure, "insecure", false, "allow addresses other than loopback without TLS")
 }
 
-// openCredentials loads the TLS certificate, if any, and checks that it is valid for this node and
-// its advertised address.
+// hasTLS reports whether the node has certificate files or a fleet's key.
+func (f *serveFlags) hasTLS() bool { return f.tls.Given() || f.fleet.Given() }
+
+// openCredentials issues the TLS certificate from a fleet's key, or loads it, if there is one, and
+// checks that it is valid for this node and its advertised address.
 func (f *serveFlags) openCredentials() error {
-	if !f.tls.Given() {
+	if !f.hasTLS() {
 		return nil
 	}
 	if f.insecure {
-		f.config.Logger.Warn("--insecure has no effect with --tls-cert: every connection needs TLS")
+		f.config.Logger.Warn("--insecure has no effect with --tls-cert or a fleet key: every connection needs TLS")
+	}
+	if f.fleet.Given() {
+		return f.useFleetKey()
 	}
 	address := f.advertised()
 	host, _, err := net.SplitHostPort(address)
@@ -47,13 +54,16 @@ func (f *serveFlags) openCredentials() error {
 
 // checkOffLoopback returns an error if the node is reachable from other hosts but unprotected.
 func (f *serveFlags) checkOffLoopback() error {
+	if f.fleet.Given() {
+		return nil
+	}
 	for _, address := range []string{f.config.Listen, f.config.Advertise} {
 		if address == "" || onLoopback(address) {
 			continue
 		}
 		if !f.tls.Given() && !f.insecure {
 			return cli.Usagef("%s is not on loopback, and traffic would be unencrypted. Use --tls-ca, --tls-cert and --tls-key "+
-				"(see lockd cert --help), or --insecure to accept that", address)
+				"(see lockd cert --help), --fleet-key-file, or --insecure to accept that", address)
 		}
 		if f.keyFile == "" {
 			return cli.Usagef("%s is not on loopback: --gossip-key-file is required, so that only your nodes can join", address)

@@ -1,0 +1,33 @@
+package serve
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/lockd-io/lockd/cluster/server"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/lockapi/certs"
+)
+
+// useFleetKey reads the fleet's keys, and secures the node with them.
+func (f *serveFlags) useFleetKey() (err error) {
+	if f.tls.Given() {
+		return cli.Usagef("use either a fleet key or --tls-ca, --tls-cert and --tls-key, not both " +
+			"(also check LOCKD_FLEET_KEY and LOCKD_FLEET_NAME)")
+	}
+	warnReadable(f.fleet.KeyFile, f.config.Logger)
+	warnReadable(f.fleet.OtherKeyFile, f.config.Logger)
+	if f.fleetKeys, err = f.fleet.Load(); err == nil {
+		err = server.UseFleetKey(&f.config, f.fleetKeys)
+	}
+	if err != nil {
+		return cli.Usagef("%w", err)
+	}
+	return nil
+}
+
+// trusts reports whether a node of fleet f accepts the certificates of fleet other.
+func trusts(f, other certs.Fleet) bool {
+	issues := func(key []byte) bool { return bytes.Equal(key, other.Key) }
+	return f.Name == other.Name && (issues(f.Key) || slices.ContainsFunc(f.OtherKeys, issues))
+}
