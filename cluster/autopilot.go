@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"strconv"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -173,6 +174,9 @@ func (n pilotedNode) Facts() autopilot.Facts {
 		Founding: len(n.identity.Record().InitialMembers) > 0,
 		Level:    n.machine.Level(), LastIndex: api.Index(n.lastIndex()), LastToken: api.Token(n.machine.KeyspaceRevision()),
 	}
+	if f.Leader == "" {
+		f.LastTerm = n.lastTerm()
+	}
 	for _, m := range n.members.Nodes() {
 		f.Members = append(f.Members, autopilot.Replica{
 			Ref: m.Ref, Address: m.Address, Voter: m.Voter, Leader: m.Leader, Alive: m.Alive,
@@ -180,6 +184,14 @@ func (n pilotedNode) Facts() autopilot.Facts {
 		})
 	}
 	return f
+}
+
+// lastTerm returns the term of the last entry, which Raft exports only among its statistics.
+func (n pilotedNode) lastTerm() uint64 {
+	stats := n.raft.Stats()
+	logged, _ := strconv.ParseUint(stats["last_log_term"], 10, 64)
+	compacted, _ := strconv.ParseUint(stats["last_snapshot_term"], 10, 64)
+	return max(logged, compacted)
 }
 
 // amend changes the identity, or stops the node.

@@ -217,6 +217,9 @@ func TestEveryFieldOfARecordCounts(t *testing.T) {
 		func(r *Record) { r.InitialMembers = []InitialMember{{}} },
 		func(r *Record) { r.AwaitBackup = true },
 		func(r *Record) { r.Seen.Cluster[0]++ },
+		func(r *Record) { r.Awaited.Token++ },
+		func(r *Record) { r.Retired = new(member.Retirement) },
+		func(r *Record) { r.Previous.LastIndex++ },
 	}
 	for i, change := range changes {
 		var changed Record

@@ -130,7 +130,7 @@ func (f *fleet) retireVoter() (_ planner.Step, ok bool) {
 			continue
 		case len(voters) == 1:
 			return stepFor(End, r), true
-		case r.Leader:
+		case r.Leader || r.Alive && f.awaitsVerdict():
 			continue
 		}
 		action := planner.Demote
@@ -142,6 +142,13 @@ func (f *fleet) retireVoter() (_ planner.Step, ok bool) {
 		}
 	}
 	return planner.Step{}, false
+}
+
+// awaitsVerdict reports whether a voter is silent, but not yet dead. A live voter then keeps its
+// vote: four voters of which one is silent tolerate no failure, and the five did.
+func (f *fleet) awaitsVerdict() bool {
+	silent := f.count(func(r Replica) bool { return r.Voter && !r.Alive && !r.Dead })
+	return silent > 0 && !f.isHurried() && f.without != "remove the silent first"
 }
 
 // compareDispensable orders voters by which should lose its vote first.

@@ -1,6 +1,7 @@
 package autopilot
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -15,12 +16,12 @@ import (
 //   - R1. A leader serves only for R/2 after discovery has listed a quorum of its voters.
 //   - R2. No session's TTL exceeds R/2. The node enforces that.
 //   - R3. A replica declares the cluster lost only if every listed replica responds, none has had a
-//     leader for R, and no address has left the list for R.
+//     leader for R, and no address has left the list, or passed to another process, for R.
 //   - R4. No voter among them can be elected by them, which could happen at any moment.
 //
 // Suppose that the cluster renewed a lease at t. By R1, a quorum was listed after t - R/2, and one
 // of its voters stored the renewal. By R3, either that voter is still listed, and t is R ago, or it
-// left the list R ago, and t is R/2 ago. By R2, the lease has expired (A5).
+// departed R ago, and t is R/2 ago. By R2, the lease has expired (A5).
 
 // confirmedUntil implements R1.
 func (s *State) confirmedUntil() time.Duration {
@@ -61,20 +62,21 @@ func (s *State) checkLost() {
 	if s.now-d.departed < s.RecoverAfter && s.applies("wait after a departure") {
 		return
 	}
-	reports, present := []Report{s.Report()}, map[member.Ref]bool{s.Self: true}
+	reports := []Report{s.Report()}
 	for _, address := range d.others() {
 		c := s.contacts[address]
 		if c == nil || !s.within(c.asked, freshFor) {
 			return
 		}
+		if c.Uptime < s.RecoverAfter && s.applies("wait after an address is reused") {
+			return
+		}
 		reports = append(reports, c.Report)
-		present[c.Ref] = true
 	}
 	for _, r := range reports {
 		// A spare that has just started has had no leader either, and it stores no renewal.
 		recent := r.Leaderless == 0 || r.Member && r.Leaderless < s.RecoverAfter
-		electable := slices.Contains(r.Voters, r.Ref) && isQuorum(present, r.Voters)
-		if r.Cluster.Known() && (r.Cluster != s.cluster || recent || electable) {
+		if r.Cluster.Known() && (r.Cluster != s.cluster || recent || isElectable(&r, reports)) {
 			return
 		}
 	}
@@ -94,14 +96,21 @@ func (s *State) longestLease() time.Duration {
 	return max(0, s.roster.LongestLease)
 }
 
-func isQuorum(present map[member.Ref]bool, voters []member.Ref) bool {
-	n := 0
-	for _, v := range voters {
-		if present[v] {
-			n++
+// isElectable reports whether a quorum of a candidate's voters is present and would vote for it.
+// Raft refuses a candidate whose log is behind the voter's (section 5.4.1 of the paper), so a stale
+// configuration in which the survivors are a quorum does not prevent a recovery.
+func isElectable(candidate *Report, present []Report) bool {
+	votes := 0
+	for _, voter := range candidate.Voters {
+		grants := func(r Report) bool {
+			ahead := cmp.Or(cmp.Compare(r.LastTerm, candidate.LastTerm), cmp.Compare(r.LastIndex, candidate.LastIndex))
+			return r.Ref == voter && ahead <= 0
+		}
+		if slices.ContainsFunc(present, grants) {
+			votes++
 		}
 	}
-	return 2*n > len(voters)
+	return slices.Contains(candidate.Voters, candidate.Ref) && 2*votes > len(candidate.Voters)
 }
 
 // DeclareLost ends this replica's cluster on an operator's word that a quorum of its voters is

@@ -31,6 +31,9 @@ type Report struct {
 	// Leaderless is how long it has had no leader, and Voters are the voters that it knew last.
 	Leaderless time.Duration `json:"leaderless_ns,omitempty"`
 	Voters     []member.Ref  `json:"voters,omitempty"`
+	// LastIndex and LastTerm identify its last log entry. They are set only without a leader.
+	LastIndex api.Index `json:"last_index,omitempty"`
+	LastTerm  uint64    `json:"last_term,omitempty"`
 
 	// Proposing asks the receiver for its promise. See form.go.
 	Proposing bool       `json:"proposing,omitempty"`

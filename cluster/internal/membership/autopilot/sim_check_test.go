@@ -11,6 +11,13 @@ import (
 
 // check runs after every tick.
 func (w *world) check() {
+	for _, r := range w.replicas {
+		for _, other := range w.replicas {
+			if r.side != other.side {
+				r.apartAt[other] = w.now
+			}
+		}
+	}
 	for _, c := range w.clusters {
 		if c.hasEnded() {
 			continue

@@ -15,6 +15,7 @@ import (
 type simCluster struct {
 	id        member.ClusterID
 	members   []Replica
+	changes   uint64 // of members; stands for the term of the last log entry
 	joinedAt  map[member.Ref]time.Duration
 	knownTo   map[*replica]bool
 	leader    *replica
@@ -92,7 +93,7 @@ func (w *world) replicate(c *simCluster) {
 	}
 	for _, m := range c.members {
 		if r := w.member(c, m); r != nil && r.side == c.leader.side {
-			r.members = c.members
+			r.members, r.changes = c.members, c.changes
 		}
 	}
 	c.leader.Update(w.facts(c.leader))
@@ -108,7 +109,7 @@ func (w *world) facts(r *replica) Facts {
 	if c == nil {
 		return Facts{}
 	}
-	f := Facts{Cluster: c.id, Members: r.members, LastIndex: 1, LastToken: c.token}
+	f := Facts{Cluster: c.id, Members: r.members, LastIndex: 1, LastTerm: r.changes, LastToken: c.token}
 	if c.leader == nil || c.leader.side != r.side || !c.has(r.disk.Ref) {
 		return f
 	}

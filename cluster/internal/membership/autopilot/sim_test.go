@@ -211,17 +211,19 @@ func TestSimulationNeedsEveryRule(t *testing.T) {
 		{"members greet newcomers", "cut off false", 506},
 		{"remember the cluster", "whose leader it has met", 325},
 		{"a new cluster waits for enough replicas", "replicas know of it", 35},
-		{"leave with the leader's consent", "quorum is lost", 18},
-		{"keep a quorum", "has no quorum after", 157},
+		{"leave with the leader's consent", "quorum is lost", 45},
+		{"keep a quorum", "has no quorum after", 195},
 		{"silence never shrinks", "fewer voters", 167},
-		{"promote only stable replicas", "quorum is lost", 33},
+		{"promote only stable replicas", "quorum is lost", 42},
 		{"a new leader waits for reports", "quorum is lost", 0},
 		{"rivals stop granting", "grants token", 109},
 		{"wait for the loser's leases", "grants token", 109},
-		{"remember the loser's leases", "grants token", 7975},
+		{"remember the loser's leases", "grants token", 23608},
 		{"exceed the loser's tokens", "grants token", 109},
 		{"a leader needs discovery", "is declared lost", 55},
 		{"wait after a departure", "is declared lost", 2338},
+		{"wait after an address is reused", "is declared lost", 68378},
+		{"remove the silent first", "quorum is lost", 6132},
 	} {
 		t.Run(string(test.without), func(t *testing.T) {
 			t.Parallel()

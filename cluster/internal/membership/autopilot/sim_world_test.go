@@ -66,9 +66,12 @@ type replica struct {
 	lookupAt  time.Duration
 	answer    []string         // of its last lookup; nil if that failed
 	members   []Replica        // its copy of the configuration
+	changes   uint64           // that its copy includes
 	met       member.ClusterID // the cluster whose leader called it while it knew of none
 	// unreachableAt is when each cluster was last unable to reach it.
 	unreachableAt map[*simCluster]time.Duration
+	// apartAt is when a partition last separated it from each replica, which might form a cluster.
+	apartAt map[*replica]time.Duration
 }
 
 // A disk is a data directory.
@@ -125,6 +128,7 @@ func (w *world) boot(r *replica) {
 	r.State, r.startedAt, r.lookupAt = NewState(c), w.now, never
 	r.met = member.ClusterID{}
 	r.unreachableAt = make(map[*simCluster]time.Duration)
+	r.apartAt = make(map[*replica]time.Duration)
 }
 
 // startOver retires a replica's disk, and restarts it as a new node with the same ID.
@@ -134,7 +138,7 @@ func (w *world) startOver(r *replica, why member.Retirement) {
 	if !why.Ended {
 		r.disk.seen = why.Cluster
 	}
-	r.members = nil
+	r.members, r.changes = nil, 0
 	w.boot(r)
 }
 
@@ -343,7 +347,8 @@ func (w *world) execute(leader *replica, c *simCluster, step planner.Step) {
 	default:
 		w.failf("unexpected step %v", step)
 	}
-	leader.members = c.members
+	c.changes++
+	leader.members, leader.changes = c.members, c.changes
 	w.checkStep(c, step)
 }
 
@@ -356,6 +361,9 @@ func (w *world) form(r *replica) {
 	c.id[0], c.id[15] = byte(len(w.clusters)/2), byte(len(w.clusters)+1)^byte(w.rng.IntN(2)<<7)
 	w.trace("%s forms %v", r.disk.ID, c)
 	w.checkForming(r)
+	for other, at := range r.apartAt {
+		other.unreachableAt[c] = at
+	}
 	w.clusters = append(w.clusters, c)
 	r.disk.cluster, r.members = c, c.members
 	r.Update(w.facts(r))

@@ -74,6 +74,7 @@ type Facts struct {
 	Members   []Replica
 	Level     api.Level
 	LastIndex api.Index
+	LastTerm  uint64 // of the entry at LastIndex; needed only without a leader
 	LastToken api.Token
 }
 
@@ -190,6 +191,7 @@ func (s *State) Report() Report {
 	}
 	if !s.hasLeader() {
 		r.Leaderless, r.Voters = s.now-s.leaderAt, s.voters()
+		r.LastIndex, r.LastTerm = s.facts.LastIndex, s.facts.LastTerm
 	}
 	return r
 }
