@@ -129,6 +129,8 @@ func TestVotersSpreadOverZones(t *testing.T) {
 }
 
 // Old replicas that have left discovery still keep a newcomer from forming a second cluster.
+//
+//fault:newcomer-not-greeted
 func TestUnlistedClusterReachesNewcomer(t *testing.T) {
 	f := newTestFleet(t, nil)
 	old := f.start(1)[0]
@@ -139,20 +141,23 @@ func TestUnlistedClusterReachesNewcomer(t *testing.T) {
 
 // Of two clusters that meet, the younger one ends. The other grants nothing until its lease has
 // expired, and then only higher tokens.
+//
+//fault:loser-leases-ignored
 func TestTwoClustersMeet(t *testing.T) {
-	f := newTestFleet(t, func(c *Config) { c.Client.TTL = 3 * time.Second })
+	f := newTestFleet(t, func(c *Config) { c.Client.TTL = 5 * time.Second })
 	other := &testFleet{t: t, config: f.config, started: 10}
 	older, younger := f.start(1)[0], other.start(1)[0]
 	if older.status().ClusterID > younger.status().ClusterID { // formed within the same second
 		older, younger = younger, older
 	}
 	id, held := older.status().ClusterID, f.hold(younger, "x")
+	lease := held.ValidUntil() // a holder that is not notified relies on it
 	f.mu.Lock()
 	f.listed = []string{older.config.Listen, younger.config.Listen}
 	f.mu.Unlock()
 	require.Eventually(t, "the younger cluster to end", func() bool { return younger.status().ClusterID == id })
 	next := f.hold(older, "x")
-	require.True(t, !held.Valid(), "two holders")
+	require.True(t, !held.Valid() && time.Now().After(lease), "two holders")
 	require.True(t, next.Token > held.Token, "the token did not rise")
 	f.requireTaken(younger, "x")
 	require.True(t, strings.Contains(f.log.String(), "this fleet has two clusters"), "no alarm was logged")
@@ -190,6 +195,8 @@ func TestQuorumLoss(t *testing.T) {
 
 // With RecoverAfter, a leader stops serving while discovery does not list it, and no session can
 // outlast a recovery.
+//
+//fault:unlisted-leader-serves
 func TestRecoverAfterBindsTheLeader(t *testing.T) {
 	f := newTestFleet(t, func(c *Config) { c.RecoverAfter, c.Client.TTL = 30*heartbeat, time.Second })
 	r := f.start(1)[0]

@@ -67,6 +67,7 @@ func (s *State) hints() (addresses []string) {
 // Every member greets a new address. The leader also greets any address that does not report to it,
 // because a new process can start at an old address. A new leader first lets the replicas find it.
 func (s *State) toGreet() (addresses []string) {
+	//fault:newcomer-not-greeted true
 	if !s.cluster.Known() || !s.isMember() || !s.applies("members greet newcomers") {
 		return nil
 	}

@@ -188,6 +188,7 @@ func (p *Suspension) Covers(now time.Duration) bool { return now < p.Until || no
 func (s *State) Suspension() Suspension {
 	p := Suspension{From: s.confirmedUntil()}
 	for _, e := range s.endings {
+		//fault:loser-leases-ignored false
 		if s.applies("wait for the loser's leases") {
 			p.Until = max(p.Until, e.quietUntil)
 		}

@@ -25,6 +25,7 @@ import (
 
 // confirmedUntil implements R1.
 func (s *State) confirmedUntil() time.Duration {
+	//fault:unlisted-leader-serves true
 	if s.RecoverAfter == 0 || s.Alone || !s.applies("a leader needs discovery") {
 		return forever
 	}
