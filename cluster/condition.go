@@ -39,8 +39,12 @@ func (n *Node) condition() admin.Condition {
 }
 
 // CheckDataDir returns an error if the data directory has been emptied or removed. The node keeps
-// working with its open files, but would restart without its state.
+// working with its open files, but would restart without its state. With Config.Voters that is no
+// error, because the node would join as a new one.
 func (n internalNode) CheckDataDir() error {
+	if n.pilot != nil {
+		return nil
+	}
 	if _, err := os.Stat(filepath.Join(n.cfg.DataDir, datadir.IdentityFile)); errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("the data directory %s was emptied while the node was running, so it will need "+
 			"lockd members replace %s %s %s after its next start", n.cfg.DataDir, n.cfg.ID, n.cfg.ID, n.address)

@@ -37,7 +37,9 @@ func (f *serveFlags) reread() (*serveFlags, error) {
 	for name, text := range f.given {
 		_ = flags.Set(name, text) // it was accepted before, and cobra's own flags do not matter
 	}
-	return next, fromFile(flags)
+	err := fromFile(flags)
+	next.keepDefaults(f)
+	return next, err
 }
 
 // fromFile fills in unset flags from the YAML file in --config, if any, whose keys are flag names.

@@ -32,6 +32,8 @@ type serveFlags struct {
 	passwordFile string // for Redis clients; "" requires none
 	externalURLs []string
 	access       accessFlags
+	leaveOnStop  bool
+	temporary    bool              // the data directory is the default one
 	probeOnly    bool              // check a running node's readiness instead of starting one
 	checkOnly    bool              // validate the settings instead of starting a node
 	given        map[string]string // see readConfig
@@ -64,6 +66,15 @@ A member is bound to the address that it advertises. To change that address,
 start it once with --moved, but only if the process at the old address is
 permanently gone. Otherwise there can be two leaders.
 
+With --voters, the nodes manage their own membership, as a fleet: they add new
+nodes and replace dead ones, without "lockd members". --join must then list
+every running node, for example as one DNS name, and --bootstrap-expect is the
+fewest nodes that form a cluster (default 1). --node-id, --data-dir and --listen
+are optional. A node with --leave-on-stop, or without --data-dir, does not
+expect to return: on SIGTERM it hands over its vote and leaves, within 20 s, or
+exits with 69 if it cannot. The last node to leave ends the cluster, with its
+stored values.
+
 Every flag can also be set as a LOCKD_* variable or as a key in the YAML file.`,
 		Example: `  # on each of three hosts, with its own ID and address
   lockd serve --node-id n1 --data-dir /var/lib/lockd --listen 10.0.0.1:7600 \
@@ -71,11 +82,18 @@ Every flag can also be set as a LOCKD_* variable or as a key in the YAML file.`,
     --gossip-key-file /etc/lockd/key --tls-ca /etc/lockd/ca.pem \
     --tls-cert /etc/lockd/cert.pem --tls-key /etc/lockd/key.pem
 
+  # on any number of identical hosts, which one DNS name lists
+  lockd serve --voters 3 --join lockd.internal:7600 \
+    --fleet-key-file /etc/lockd/key
+
   lockd serve --config /etc/lockd/lockd.yaml
   lockd serve --config /etc/lockd/lockd.yaml --check  # before a restart`,
 		RunE: func(command *cobra.Command, _ []string) error {
 			if err := f.readConfig(command.Flags()); err != nil {
 				return cli.Usagef("%w", err)
+			}
+			if err := f.setDefaults(command.Context(), command.Flags()); err != nil {
+				return err
 			}
 			switch {
 			case f.probeOnly && f.checkOnly:
@@ -111,6 +129,7 @@ func (f *serveFlags) add(flags *pflag.FlagSet) {
 		"finalize an upgrade as soon as all nodes run this version (see lockd upgrade)")
 	flags.BoolVar(&f.config.Moved, "moved", false,
 		"confirm that this member has moved, and will never run at its old address again")
+	f.addVoters(flags)
 	flags.StringVar(&f.keyFile, "gossip-key-file", "", "file with the cluster key, which all nodes share")
 	f.addTLS(flags)
 	flags.BoolVar(&f.config.NoGossip, "no-gossip", false, "disable gossip (on PORT+1), and find nodes only through --join")
@@ -154,7 +173,7 @@ func (f *serveFlags) check() error {
 	if _, _, err := splitListen(f.config.Listen); err != nil {
 		return err
 	}
-	if err := cmp.Or(f.mirror.check(), checkProfileAddress(f.pprof)); err != nil {
+	if err := cmp.Or(f.checkVoters(), f.mirror.check(), checkProfileAddress(f.pprof)); err != nil {
 		return err
 	}
 	f.config.Guard = f.mirror.options.Guard
@@ -199,7 +218,8 @@ func inFlags(err error) error {
 	}
 	wrong := make([]string, len(bad.Fields))
 	for i, f := range bad.Fields {
-		wrong[i] = strings.TrimSuffix("--"+flagName(f.Field)+" "+f.Value, " ") + ": " + f.Problem
+		wrong[i] = strings.TrimSuffix("--"+flagName(f.Field)+" "+f.Value, " ") + ": " +
+			strings.ReplaceAll(f.Problem, "Voters", "--voters")
 	}
 	return cli.Usagef("%s", strings.Join(wrong, "\n"))
 }

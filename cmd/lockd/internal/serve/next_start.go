@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/internal/serving/access"
 	"github.com/lockd-io/lockd/internal/wait"
@@ -41,14 +41,14 @@ func (n *nextStart) problem() error {
 
 // watch checks until ctx ends, and logs each new problem. A hung disk can block it for longer, so
 // the caller must not wait for it.
-func (n *nextStart) watch(ctx context.Context, node *cluster.Node) {
+func (n *nextStart) watch(ctx context.Context, s *server.Supervisor) {
 	f := n.running
 	files := []string{f.given["config"], f.keyFile, f.passwordFile, f.fleet.KeyFile, f.fleet.OtherKeyFile}
 	if slices.ContainsFunc(files, isPipe) {
 		return // its content is gone, and the next start will get a new one
 	}
 	for wait.For(ctx, nil, nextStartInterval) {
-		err := cmp.Or(node.Internal().CheckDataDir(), n.check())
+		err := cmp.Or(s.Server().Node().Internal().CheckDataDir(), n.check())
 		if err != nil && err.Error() != fmt.Sprint(n.problem()) {
 			f.config.Logger.Warn("do not restart this node yet", "error", err)
 		}

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"syscall"
 	"time"
 
@@ -83,7 +82,7 @@ func serve(command *cobra.Command, f *serveFlags) error {
 	next := &nextStart{running: f}
 	c.Node = f.config
 	c.Node.NextStart = next.problem
-	s, err := server.Open(c)
+	s, err := server.Supervise(c)
 	if errors.Is(err, syscall.EADDRNOTAVAIL) { // not exit code 64: a booting host might get the address soon
 		return fmt.Errorf("%w: this host does not have the --listen address; if it is an external address, use --advertise",
 			err)
@@ -91,37 +90,35 @@ func serve(command *cobra.Command, f *serveFlags) error {
 	if err != nil {
 		return inFlags(err)
 	}
-	go next.watch(ctx, s.Node())
-	c.Node.Logger.Info("started", "version", command.Root().Version, "listen", s.Addr().String(),
+	go next.watch(ctx, s)
+	c.Node.Logger.Info("started", "version", command.Root().Version, "listen", s.Server().Addr().String(),
 		"data_dir", f.config.DataDir)
 	announce(ctx, s, f.config.ID, out, manager)
-	return stopWhenDone(ctx, s, c.Node.Logger, manager)
+	return f.stopWhenDone(ctx, s, manager)
 }
 
 // announce reports that the node has started, and then that it is ready, unless it stops first.
-func announce(ctx context.Context, s *server.Server, id string, out io.Writer, manager *notifier) {
+func announce(ctx context.Context, s *server.Supervisor, id string, out io.Writer, manager *notifier) {
 	// systemd delays the boot until READY=1, so that must not depend on other hosts.
 	manager.notify("READY=1\nSTATUS=waiting for the cluster; lockd status says why")
-	if err := s.Node().WaitReady(ctx); err == nil {
-		fmt.Fprintf(out, "ready node=%s listen=%s\n", id, s.Addr())
+	if err := s.WaitReady(ctx); err == nil {
+		fmt.Fprintf(out, "ready node=%s listen=%s\n", id, s.Server().Addr())
 		manager.notify("STATUS=joined the cluster")
 	}
 }
 
 // stopWhenDone stops the server when ctx ends, or returns the error if the node fails first.
-func stopWhenDone(ctx context.Context, s *server.Server, logger *slog.Logger, manager *notifier) error {
+func (f *serveFlags) stopWhenDone(ctx context.Context, s *server.Supervisor, manager *notifier) error {
 	select {
 	case <-ctx.Done():
 		manager.notify("STOPPING=1")
-		draining, cancel := context.WithTimeout(context.Background(), drainTimeout)
-		defer cancel()
-		err := s.Stop(draining)
+		err := f.stop(s)
 		if err == nil {
-			logger.Info("stopped")
+			f.config.Logger.Info("stopped")
 		}
 		return err
-	case <-s.Node().Done():
-		err := s.Node().Err()
+	case <-s.Done():
+		err := s.Err()
 		_ = s.Close()
 		return cli.Error(cli.ExitSoftware, err)
 	}

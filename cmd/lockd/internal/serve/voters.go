@@ -1,0 +1,82 @@
+package serve
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/lockd-io/lockd/cluster/server"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+)
+
+// leaveTimeout fits in the 30 s that Kubernetes and ECS allow after SIGTERM.
+const leaveTimeout = 20 * time.Second
+
+func (f *serveFlags) addVoters(flags *pflag.FlagSet) {
+	flags.IntVar(&f.config.Voters, "voters", 0, "manage membership automatically, with this many voters: 1, 3, 5 or 7")
+	flags.StringVar(&f.config.Zone, "zone", "", "with --voters: `NAME` of this node's failure domain, to spread the voters")
+	flags.BoolVar(&f.leaveOnStop, "leave-on-stop", false,
+		"with --voters: leave the cluster on SIGTERM (default: only without --data-dir)")
+	flags.DurationVar(&f.config.RecoverAfter, "recover-after", 0,
+		"with --voters: replace a cluster this long after quorum loss (see lockd fleet recover)")
+}
+
+// setDefaults fills in what differs between the otherwise identical nodes of a fleet.
+func (f *serveFlags) setDefaults(ctx context.Context, flags *pflag.FlagSet) error {
+	if err := f.checkVoters(); err != nil || f.config.Voters == 0 {
+		return err
+	}
+	f.temporary = f.config.DataDir == ""
+	if !flags.Changed("leave-on-stop") {
+		f.leaveOnStop = f.temporary
+	}
+	return inFlags(f.config.SetDefaults(ctx))
+}
+
+// keepDefaults is setDefaults for the next start of a running node, without the lookups.
+func (f *serveFlags) keepDefaults(running *serveFlags) {
+	now, was := &f.config, &running.config
+	if now.Voters == 0 {
+		return
+	}
+	now.ID = cmp.Or(now.ID, was.ID)
+	now.Listen = cmp.Or(now.Listen, was.Listen)
+	if now.Listen == was.Listen {
+		now.Advertise = cmp.Or(now.Advertise, was.Advertise)
+	}
+	if running.temporary {
+		now.DataDir = cmp.Or(now.DataDir, was.DataDir)
+	}
+}
+
+// checkVoters validates the flags of automatic membership that cluster.Open does not.
+func (f *serveFlags) checkVoters() error {
+	switch {
+	case f.config.Voters == 0 && f.leaveOnStop:
+		return cli.Usagef("--leave-on-stop requires --voters")
+	case f.config.Voters != 0 && len(f.config.Join) == 0: // each node would be alone, and grant every lock
+		return cli.Usagef("--voters requires --join, with a DNS name or a list that includes every running node")
+	}
+	return nil
+}
+
+// stop ends a server after a signal.
+func (f *serveFlags) stop(s *server.Supervisor) error {
+	if !f.leaveOnStop {
+		ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
+		defer cancel()
+		return s.Stop(ctx)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
+	defer cancel()
+	if err := s.Leave(ctx); err != nil { // the directory stays: its next start might restore the quorum
+		return cli.Error(cli.ExitUnavailable, err)
+	}
+	if f.temporary {
+		return os.RemoveAll(f.config.DataDir)
+	}
+	return nil
+}
