@@ -18,7 +18,7 @@ func (n internalNode) Health(ctx context.Context) []admin.NodeHealth {
 	var polls sync.WaitGroup
 	for i, m := range status.Nodes {
 		all[i].ID = m.ID
-		if m.ID == n.cfg.ID {
+		if m.ID == n.cfg.ID || n.isSpare() { // members respond only to members
 			continue
 		}
 		polls.Go(func() {

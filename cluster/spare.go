@@ -58,7 +58,8 @@ func (n *Node) addFleet(s *admin.Status) {
 	}
 	for _, m := range known.Roster.Members {
 		if s.Fleet.Spare {
-			s.Nodes = append(s.Nodes, admin.NodeStatus{ID: m.ID, Address: m.Address, Voter: m.Voter, Alive: m.Alive})
+			alive := m.Alive && known.Leader != "" // otherwise the roster is stale
+			s.Nodes = append(s.Nodes, admin.NodeStatus{ID: m.ID, Address: m.Address, Voter: m.Voter, Alive: alive})
 		}
 		if s.Fleet.Spare && m.Leader && known.Leader != "" {
 			s.Leader = m.ID
@@ -67,4 +68,21 @@ func (n *Node) addFleet(s *admin.Status) {
 			s.Nodes[i].Zone, s.Nodes[i].Leaving = m.Zone, m.Leaving != 0
 		}
 	}
+	if s.Leader != "" {
+		s.Fleet.Tolerates = tolerated(s.Nodes)
+	}
+}
+
+// tolerated returns how many of the voters that are alive a quorum can do without.
+func tolerated(members []admin.NodeStatus) int {
+	voters, alive := 0, 0
+	for _, m := range members {
+		if m.Voter {
+			voters++
+		}
+		if m.Voter && m.Alive {
+			alive++
+		}
+	}
+	return max(0, alive-(voters/2+1))
 }

@@ -23,7 +23,12 @@ func StatusResponse(s admin.Status) *lockdv1.StatusResponse {
 		},
 	}
 	for _, n := range s.Nodes {
-		m.Members = append(m.Members, &lockdv1.Member{Id: n.ID, Address: n.Address, Voter: n.Voter, Alive: n.Alive})
+		m.Members = append(m.Members, &lockdv1.Member{
+			Id: n.ID, Address: n.Address, Voter: n.Voter, Alive: n.Alive, Zone: n.Zone, Leaving: n.Leaving,
+		})
+	}
+	if f := s.Fleet; f != nil {
+		m.Fleet = &lockdv1.Fleet{Spare: f.Spare, Spares: uint32(f.Spares), Tolerates: uint32(f.Tolerates)}
 	}
 	return m
 }
@@ -46,7 +51,11 @@ func StatusOf(m *lockdv1.StatusResponse) admin.Status {
 	for _, n := range m.GetMembers() {
 		s.Nodes = append(s.Nodes, admin.NodeStatus{
 			ID: n.GetId(), Address: n.GetAddress(), Voter: n.GetVoter(), Alive: n.GetAlive(),
+			Zone: n.GetZone(), Leaving: n.GetLeaving(),
 		})
+	}
+	if f := m.GetFleet(); f != nil {
+		s.Fleet = &admin.FleetStatus{Spare: f.GetSpare(), Spares: int(f.GetSpares()), Tolerates: int(f.GetTolerates())}
 	}
 	return s
 }

@@ -40,6 +40,9 @@ type FleetStatus struct {
 	Spare bool `json:"spare"`
 	// Spares is the number of such nodes.
 	Spares int `json:"spares"`
+	// Tolerates is how many more voters can fail at once without quorum loss. It is 0 while there is
+	// no leader.
+	Tolerates int `json:"tolerates"`
 }
 
 // Condition is a node's report on itself, and the input of package internal/serving/diagnose. Disk,

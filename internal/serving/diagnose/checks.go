@@ -32,7 +32,7 @@ func Checks() []Check {
 		{"invalid-file", Warning, "a file that a node reads at its next start is invalid", ofNodes(invalidFile), nil},
 		{"data-dir", Warning, "a member has restarted with an empty data directory", nil, emptied},
 		{"down", Warning, "a node is down", ofCluster(nodesDown), nil},
-		{"redundancy", Warning, "the cluster cannot tolerate any node failure", ofCluster(twoVoters), nil},
+		{"redundancy", Warning, "the cluster cannot tolerate any node failure", ofCluster(noRedundancy), nil},
 		{"address", Warning, "a running node is unreachable from this machine", nil, unreachable},
 		{"size", Warning, "sessions, locks, waiters or keys are near their limit", ofCluster(nearLimit), nil},
 		{"policy", Warning, "nodes have different access policies", ofCluster(policiesDiffer), accessDenied},
@@ -74,9 +74,12 @@ func noQuorum(s *Survey) (problem, remedy string) {
 	switch voters, alive := s.voters(); {
 	case voters == 0: // not in a cluster yet; notReady reports why
 	case alive <= voters/2:
+		remedy = "restart " + s.down() + "; if that is impossible, recover from quorum loss (docs/operate/runbook.md)"
+		if s.isFleet() {
+			remedy = "bring back " + s.down() + "; if the voters are gone for good, see lockd fleet recover --help"
+		}
 		return fmt.Sprintf("no quorum: %d of %d voters are alive; locks are not granted or released, and do not expire",
-				alive, voters),
-			"restart " + s.down() + "; if that is impossible, recover from quorum loss (docs/operate/runbook.md)"
+			alive, voters), remedy
 	case s.status.Leader == "":
 		return "no leader, although a quorum of voters is alive; locks are not granted or released",
 			"if this lasts more than a few seconds, check the logs and the network between the nodes"
@@ -133,15 +136,26 @@ func nodesDown(s *Survey) (problem, remedy string) {
 	if alive-1 <= voters/2 {
 		problem += "; if one more voter fails, the cluster loses quorum"
 	}
+	if s.isFleet() {
+		return problem, "the fleet replaces a silent member by itself; if this lasts, start another replica"
+	}
 	return problem, "restart or replace the node (lockd members replace --help)"
 }
 
-// twoVoters ignores single-node clusters, which are a deliberate choice.
-func twoVoters(s *Survey) (problem, remedy string) {
-	if voters, alive := s.voters(); voters != 2 || alive < voters {
-		return "", ""
+// noRedundancy ignores a single node with manual membership, which is a deliberate choice.
+func noRedundancy(s *Survey) (problem, remedy string) {
+	remedy = "add a third node (lockd members add --help)"
+	if s.isFleet() {
+		remedy = "run at least three replicas on different hosts, configured for at least three voters"
 	}
-	return "only two voters: if either fails, the cluster loses quorum", "add a third node (lockd members add --help)"
+	switch voters, alive := s.voters(); {
+	case alive < voters: // nodesDown or noQuorum reports that
+	case voters == 1 && s.isFleet():
+		return "only one voter: if it crashes, the fleet loses quorum", remedy
+	case voters == 2:
+		return "only two voters: if either fails, the cluster loses quorum", remedy
+	}
+	return "", ""
 }
 
 // nearLimit reports only once, because every node has the same state.

@@ -55,6 +55,7 @@ func unreachable(p *Probe) (problem, remedy string) {
 	switch {
 	case p.Err != nil && p.Alive && !errors.Is(p.Err, lockapi.ErrForbidden):
 		problem = fmt.Sprintf("running, but unreachable at %s: %v", p.Address, p.Err)
+	case p.Second.Fleet != nil && !p.Alive: // a new replica can have a dead one's address
 	case p.Err == nil && p.Second.Node != p.ID:
 		problem = fmt.Sprintf("its address %s leads to node %s", p.Address, p.Second.Node)
 	}
@@ -62,9 +63,9 @@ func unreachable(p *Probe) (problem, remedy string) {
 }
 
 // emptied finds a member that has lost its data. Other nodes only see that it is down, because they
-// do not accept the new process under the old ID.
+// do not accept the new process under the old ID. A fleet replaces such a member by itself.
 func emptied(p *Probe) (problem, remedy string) {
-	if p.Err != nil || p.Alive || p.Second.Node != p.ID || p.Second.ClusterID != "" {
+	if p.Err != nil || p.Alive || p.Second.Node != p.ID || p.Second.ClusterID != "" || p.Second.Fleet != nil {
 		return "", ""
 	}
 	return "running with an empty data directory, so it is not part of the cluster",

@@ -30,6 +30,8 @@ type Cluster struct {
 	Leader  string   `json:"leader"` // "" while there is none
 	Term    api.Term `json:"term"`
 	Waiting string   `json:"waiting,omitempty"` // as in GET /v1/status
+
+	Fleet *diagnose.Fleet `json:"fleet,omitempty"` // if the nodes manage their own membership
 }
 
 // A Member is a node of the cluster.
@@ -38,6 +40,8 @@ type Member struct {
 	Address  string   `json:"address"`
 	Voter    bool     `json:"voter"`
 	Alive    bool     `json:"alive"`
+	Zone     string   `json:"zone,omitempty"`
+	Leaving  bool     `json:"leaving,omitempty"`
 	Known    bool     `json:"known"` // the node has reported the fields below
 	Term     api.Term `json:"term"`
 	Behind   uint64   `json:"behind"` // log entries that other nodes have applied and this one has not

@@ -29,6 +29,7 @@ func (s *summary) page(v *Viewer) *Page {
 		Now: millis(s.at), Seconds: s.seconds, Problem: s.problem, Totals: s.totals,
 		Cluster: Cluster{
 			ID: s.status.ClusterID, Node: s.status.Node, Leader: s.status.Leader, Term: s.status.Term, Waiting: s.status.Waiting,
+			Fleet: diagnose.FleetOf(&s.status),
 		},
 		Nodes: s.members(),
 		May:   Rights{Who: v.caller.Identity(), Transfer: v.caller.MayDo(Transfer, ""), All: v.seesAll()},
@@ -49,9 +50,13 @@ func (s *summary) members() []Member {
 	all := make([]Member, 0, len(s.status.Nodes))
 	for _, n := range s.status.Nodes {
 		h := s.survey.Health(n.ID)
+		if s.status.Leader == "" && h.Responded { // only a leader knows which nodes are alive
+			n.Alive = true
+		}
 		all = append(all, Member{
 			ID: n.ID, Address: n.Address, Voter: n.Voter, Alive: n.Alive, Known: h.Responded, Term: h.Term,
 			Behind: h.Behind, DiskFree: h.DiskFree &^ diskStep, DiskSize: h.DiskSize, DiskLow: h.DiskLow,
+			Zone: n.Zone, Leaving: n.Leaving,
 		})
 	}
 	return all

@@ -2827,6 +2827,7 @@ type StatusResponse struct {
 	Predecessors  []string               `protobuf:"bytes,9,rep,name=predecessors,proto3" json:"predecessors,omitempty"`                       // as in Hello
 	AwaitsBackup  bool                   `protobuf:"varint,10,opt,name=awaits_backup,json=awaitsBackup,proto3" json:"awaits_backup,omitempty"` // as in Hello
 	Condition     *Condition             `protobuf:"bytes,11,opt,name=condition,proto3" json:"condition,omitempty"`                            // the responding node's
+	Fleet         *Fleet                 `protobuf:"bytes,12,opt,name=fleet,proto3" json:"fleet,omitempty"`                                    // set if the nodes manage their own membership
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2938,6 +2939,74 @@ func (x *StatusResponse) GetCondition() *Condition {
 	return nil
 }
 
+func (x *StatusResponse) GetFleet() *Fleet {
+	if x != nil {
+		return x.Fleet
+	}
+	return nil
+}
+
+// Fleet describes a cluster whose nodes manage their own membership.
+type Fleet struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Spare         bool                   `protobuf:"varint,1,opt,name=spare,proto3" json:"spare,omitempty"`         // the responding node has no log, and lists the members that the leader last sent
+	Spares        uint32                 `protobuf:"varint,2,opt,name=spares,proto3" json:"spares,omitempty"`       // the number of nodes without a log
+	Tolerates     uint32                 `protobuf:"varint,3,opt,name=tolerates,proto3" json:"tolerates,omitempty"` // how many more voters can fail at once without quorum loss
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Fleet) Reset() {
+	*x = Fleet{}
+	mi := &file_lockd_v1_lockd_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Fleet) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Fleet) ProtoMessage() {}
+
+func (x *Fleet) ProtoReflect() protoreflect.Message {
+	mi := &file_lockd_v1_lockd_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Fleet.ProtoReflect.Descriptor instead.
+func (*Fleet) Descriptor() ([]byte, []int) {
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *Fleet) GetSpare() bool {
+	if x != nil {
+		return x.Spare
+	}
+	return false
+}
+
+func (x *Fleet) GetSpares() uint32 {
+	if x != nil {
+		return x.Spares
+	}
+	return 0
+}
+
+func (x *Fleet) GetTolerates() uint32 {
+	if x != nil {
+		return x.Tolerates
+	}
+	return 0
+}
+
 // Condition is a node's report on itself.
 type Condition struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
@@ -2959,7 +3028,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[28]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2971,7 +3040,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[28]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2984,7 +3053,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{28}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Condition) GetBuild() string {
@@ -3077,14 +3146,16 @@ type Member struct {
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
 	Voter         bool                   `protobuf:"varint,3,opt,name=voter,proto3" json:"voter,omitempty"`
-	Alive         bool                   `protobuf:"varint,4,opt,name=alive,proto3" json:"alive,omitempty"` // the leader has received a message from it within an election timeout
+	Alive         bool                   `protobuf:"varint,4,opt,name=alive,proto3" json:"alive,omitempty"`     // the leader has received a message from it within an election timeout
+	Zone          string                 `protobuf:"bytes,5,opt,name=zone,proto3" json:"zone,omitempty"`        // its failure domain; only in a fleet
+	Leaving       bool                   `protobuf:"varint,6,opt,name=leaving,proto3" json:"leaving,omitempty"` // it is about to exit for good; only in a fleet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[29]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3096,7 +3167,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[29]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3109,7 +3180,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{29}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Member) GetId() string {
@@ -3140,6 +3211,20 @@ func (x *Member) GetAlive() bool {
 	return false
 }
 
+func (x *Member) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
+func (x *Member) GetLeaving() bool {
+	if x != nil {
+		return x.Leaving
+	}
+	return false
+}
+
 // ChangeMembersRequest is one change of the membership.
 type ChangeMembersRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3155,7 +3240,7 @@ type ChangeMembersRequest struct {
 
 func (x *ChangeMembersRequest) Reset() {
 	*x = ChangeMembersRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[30]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3167,7 +3252,7 @@ func (x *ChangeMembersRequest) String() string {
 func (*ChangeMembersRequest) ProtoMessage() {}
 
 func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[30]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3180,7 +3265,7 @@ func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMembersRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{30}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ChangeMembersRequest) GetAction() string {
@@ -3235,7 +3320,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[31]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3247,7 +3332,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[31]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3260,7 +3345,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{31}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Progress) GetText() string {
@@ -3282,7 +3367,7 @@ type ForceReleaseRequest struct {
 
 func (x *ForceReleaseRequest) Reset() {
 	*x = ForceReleaseRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[32]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3294,7 +3379,7 @@ func (x *ForceReleaseRequest) String() string {
 func (*ForceReleaseRequest) ProtoMessage() {}
 
 func (x *ForceReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[32]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3307,7 +3392,7 @@ func (x *ForceReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForceReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ForceReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{32}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ForceReleaseRequest) GetName() string {
@@ -3342,7 +3427,7 @@ type ForceReleaseResponse struct {
 
 func (x *ForceReleaseResponse) Reset() {
 	*x = ForceReleaseResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[33]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3354,7 +3439,7 @@ func (x *ForceReleaseResponse) String() string {
 func (*ForceReleaseResponse) ProtoMessage() {}
 
 func (x *ForceReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[33]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3367,7 +3452,7 @@ func (x *ForceReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForceReleaseResponse.ProtoReflect.Descriptor instead.
 func (*ForceReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{33}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ForceReleaseResponse) GetGrants() uint32 {
@@ -3394,7 +3479,7 @@ type AskRequest struct {
 
 func (x *AskRequest) Reset() {
 	*x = AskRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[34]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3406,7 +3491,7 @@ func (x *AskRequest) String() string {
 func (*AskRequest) ProtoMessage() {}
 
 func (x *AskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[34]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3419,7 +3504,7 @@ func (x *AskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskRequest.ProtoReflect.Descriptor instead.
 func (*AskRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{34}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AskRequest) GetName() string {
@@ -3439,7 +3524,7 @@ type AskResponse struct {
 
 func (x *AskResponse) Reset() {
 	*x = AskResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[35]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3451,7 +3536,7 @@ func (x *AskResponse) String() string {
 func (*AskResponse) ProtoMessage() {}
 
 func (x *AskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[35]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3464,7 +3549,7 @@ func (x *AskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskResponse.ProtoReflect.Descriptor instead.
 func (*AskResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{35}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *AskResponse) GetLock() *Lock {
@@ -3486,7 +3571,7 @@ type Person struct {
 
 func (x *Person) Reset() {
 	*x = Person{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[36]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3498,7 +3583,7 @@ func (x *Person) String() string {
 func (*Person) ProtoMessage() {}
 
 func (x *Person) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[36]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3511,7 +3596,7 @@ func (x *Person) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Person.ProtoReflect.Descriptor instead.
 func (*Person) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{36}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Person) GetAs() string {
@@ -3551,7 +3636,7 @@ type HoldRequest struct {
 
 func (x *HoldRequest) Reset() {
 	*x = HoldRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[37]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3563,7 +3648,7 @@ func (x *HoldRequest) String() string {
 func (*HoldRequest) ProtoMessage() {}
 
 func (x *HoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[37]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3576,7 +3661,7 @@ func (x *HoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldRequest.ProtoReflect.Descriptor instead.
 func (*HoldRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{37}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *HoldRequest) GetName() string {
@@ -3639,7 +3724,7 @@ type HoldResponse struct {
 
 func (x *HoldResponse) Reset() {
 	*x = HoldResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[38]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3651,7 +3736,7 @@ func (x *HoldResponse) String() string {
 func (*HoldResponse) ProtoMessage() {}
 
 func (x *HoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[38]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3664,7 +3749,7 @@ func (x *HoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldResponse.ProtoReflect.Descriptor instead.
 func (*HoldResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{38}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *HoldResponse) GetHeld() bool {
@@ -3693,7 +3778,7 @@ type FreeRequest struct {
 
 func (x *FreeRequest) Reset() {
 	*x = FreeRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[39]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3705,7 +3790,7 @@ func (x *FreeRequest) String() string {
 func (*FreeRequest) ProtoMessage() {}
 
 func (x *FreeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[39]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3718,7 +3803,7 @@ func (x *FreeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreeRequest.ProtoReflect.Descriptor instead.
 func (*FreeRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{39}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *FreeRequest) GetName() string {
@@ -3753,7 +3838,7 @@ type FreeResponse struct {
 
 func (x *FreeResponse) Reset() {
 	*x = FreeResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[40]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3765,7 +3850,7 @@ func (x *FreeResponse) String() string {
 func (*FreeResponse) ProtoMessage() {}
 
 func (x *FreeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[40]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3778,7 +3863,7 @@ func (x *FreeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreeResponse.ProtoReflect.Descriptor instead.
 func (*FreeResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{40}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *FreeResponse) GetFreed() bool {
@@ -3805,7 +3890,7 @@ type FinalizeRequest struct {
 
 func (x *FinalizeRequest) Reset() {
 	*x = FinalizeRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[41]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3817,7 +3902,7 @@ func (x *FinalizeRequest) String() string {
 func (*FinalizeRequest) ProtoMessage() {}
 
 func (x *FinalizeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[41]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3830,7 +3915,7 @@ func (x *FinalizeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinalizeRequest.ProtoReflect.Descriptor instead.
 func (*FinalizeRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{41}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *FinalizeRequest) GetDryRun() bool {
@@ -3852,7 +3937,7 @@ type FinalizeResponse struct {
 
 func (x *FinalizeResponse) Reset() {
 	*x = FinalizeResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[42]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3864,7 +3949,7 @@ func (x *FinalizeResponse) String() string {
 func (*FinalizeResponse) ProtoMessage() {}
 
 func (x *FinalizeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[42]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3877,7 +3962,7 @@ func (x *FinalizeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinalizeResponse.ProtoReflect.Descriptor instead.
 func (*FinalizeResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{42}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *FinalizeResponse) GetLevel() uint32 {
@@ -3912,7 +3997,7 @@ type NodeLevel struct {
 
 func (x *NodeLevel) Reset() {
 	*x = NodeLevel{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[43]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3924,7 +4009,7 @@ func (x *NodeLevel) String() string {
 func (*NodeLevel) ProtoMessage() {}
 
 func (x *NodeLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[43]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3937,7 +4022,7 @@ func (x *NodeLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLevel.ProtoReflect.Descriptor instead.
 func (*NodeLevel) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{43}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *NodeLevel) GetId() string {
@@ -3963,7 +4048,7 @@ type SaveSnapshotRequest struct {
 
 func (x *SaveSnapshotRequest) Reset() {
 	*x = SaveSnapshotRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[44]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3975,7 +4060,7 @@ func (x *SaveSnapshotRequest) String() string {
 func (*SaveSnapshotRequest) ProtoMessage() {}
 
 func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[44]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3988,7 +4073,7 @@ func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{44}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{45}
 }
 
 // SnapshotPart is the next part of a backup.
@@ -4001,7 +4086,7 @@ type SnapshotPart struct {
 
 func (x *SnapshotPart) Reset() {
 	*x = SnapshotPart{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[45]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4013,7 +4098,7 @@ func (x *SnapshotPart) String() string {
 func (*SnapshotPart) ProtoMessage() {}
 
 func (x *SnapshotPart) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[45]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4026,7 +4111,7 @@ func (x *SnapshotPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotPart.ProtoReflect.Descriptor instead.
 func (*SnapshotPart) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{45}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SnapshotPart) GetData() []byte {
@@ -4051,7 +4136,7 @@ type RestoreSnapshotRequest struct {
 
 func (x *RestoreSnapshotRequest) Reset() {
 	*x = RestoreSnapshotRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[46]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4063,7 +4148,7 @@ func (x *RestoreSnapshotRequest) String() string {
 func (*RestoreSnapshotRequest) ProtoMessage() {}
 
 func (x *RestoreSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[46]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4076,7 +4161,7 @@ func (x *RestoreSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*RestoreSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{46}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RestoreSnapshotRequest) GetEpoch() uint32 {
@@ -4133,7 +4218,7 @@ type RestoreSnapshotResponse struct {
 
 func (x *RestoreSnapshotResponse) Reset() {
 	*x = RestoreSnapshotResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[47]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4145,7 +4230,7 @@ func (x *RestoreSnapshotResponse) String() string {
 func (*RestoreSnapshotResponse) ProtoMessage() {}
 
 func (x *RestoreSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[47]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4158,7 +4243,7 @@ func (x *RestoreSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*RestoreSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{47}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RestoreSnapshotResponse) GetQuietNanos() int64 {
@@ -4399,7 +4484,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\rwaiting_nanos\x18\a \x01(\x03R\fwaitingNanos\x12\"\n" +
 	"\fdisconnected\x18\b \x01(\bR\fdisconnected\x12\x18\n" +
 	"\askipped\x18\t \x01(\bR\askipped\"\x0f\n" +
-	"\rStatusRequest\"\xec\x02\n" +
+	"\rStatusRequest\"\x93\x03\n" +
 	"\x0eStatusResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -4413,7 +4498,12 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\fpredecessors\x18\t \x03(\tR\fpredecessors\x12#\n" +
 	"\rawaits_backup\x18\n" +
 	" \x01(\bR\fawaitsBackup\x121\n" +
-	"\tcondition\x18\v \x01(\v2\x13.lockd.v1.ConditionR\tcondition\"\xda\x02\n" +
+	"\tcondition\x18\v \x01(\v2\x13.lockd.v1.ConditionR\tcondition\x12%\n" +
+	"\x05fleet\x18\f \x01(\v2\x0f.lockd.v1.FleetR\x05fleet\"S\n" +
+	"\x05Fleet\x12\x14\n" +
+	"\x05spare\x18\x01 \x01(\bR\x05spare\x12\x16\n" +
+	"\x06spares\x18\x02 \x01(\rR\x06spares\x12\x1c\n" +
+	"\ttolerates\x18\x03 \x01(\rR\ttolerates\"\xda\x02\n" +
 	"\tCondition\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\tR\x05build\x12\x16\n" +
 	"\x06latest\x18\x02 \x01(\rR\x06latest\x12\x1f\n" +
@@ -4429,12 +4519,14 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\vwrite_nanos\x18\n" +
 	" \x01(\x03R\n" +
 	"writeNanos\x12\x14\n" +
-	"\x05floor\x18\f \x01(\tR\x05floor\"^\n" +
+	"\x05floor\x18\f \x01(\tR\x05floor\"\x8c\x01\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05voter\x18\x03 \x01(\bR\x05voter\x12\x14\n" +
-	"\x05alive\x18\x04 \x01(\bR\x05alive\"\xa0\x01\n" +
+	"\x05alive\x18\x04 \x01(\bR\x05alive\x12\x12\n" +
+	"\x04zone\x18\x05 \x01(\tR\x04zone\x12\x18\n" +
+	"\aleaving\x18\x06 \x01(\bR\aleaving\"\xa0\x01\n" +
 	"\x14ChangeMembersRequest\x12\x16\n" +
 	"\x06action\x18\x01 \x01(\tR\x06action\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x18\n" +
@@ -4594,7 +4686,7 @@ func file_lockd_v1_lockd_proto_rawDescGZIP() []byte {
 }
 
 var file_lockd_v1_lockd_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_lockd_v1_lockd_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
+var file_lockd_v1_lockd_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
 var file_lockd_v1_lockd_proto_goTypes = []any{
 	(Kind)(0),                       // 0: lockd.v1.Kind
 	(Mode)(0),                       // 1: lockd.v1.Mode
@@ -4630,26 +4722,27 @@ var file_lockd_v1_lockd_proto_goTypes = []any{
 	(*Waiter)(nil),                  // 31: lockd.v1.Waiter
 	(*StatusRequest)(nil),           // 32: lockd.v1.StatusRequest
 	(*StatusResponse)(nil),          // 33: lockd.v1.StatusResponse
-	(*Condition)(nil),               // 34: lockd.v1.Condition
-	(*Member)(nil),                  // 35: lockd.v1.Member
-	(*ChangeMembersRequest)(nil),    // 36: lockd.v1.ChangeMembersRequest
-	(*Progress)(nil),                // 37: lockd.v1.Progress
-	(*ForceReleaseRequest)(nil),     // 38: lockd.v1.ForceReleaseRequest
-	(*ForceReleaseResponse)(nil),    // 39: lockd.v1.ForceReleaseResponse
-	(*AskRequest)(nil),              // 40: lockd.v1.AskRequest
-	(*AskResponse)(nil),             // 41: lockd.v1.AskResponse
-	(*Person)(nil),                  // 42: lockd.v1.Person
-	(*HoldRequest)(nil),             // 43: lockd.v1.HoldRequest
-	(*HoldResponse)(nil),            // 44: lockd.v1.HoldResponse
-	(*FreeRequest)(nil),             // 45: lockd.v1.FreeRequest
-	(*FreeResponse)(nil),            // 46: lockd.v1.FreeResponse
-	(*FinalizeRequest)(nil),         // 47: lockd.v1.FinalizeRequest
-	(*FinalizeResponse)(nil),        // 48: lockd.v1.FinalizeResponse
-	(*NodeLevel)(nil),               // 49: lockd.v1.NodeLevel
-	(*SaveSnapshotRequest)(nil),     // 50: lockd.v1.SaveSnapshotRequest
-	(*SnapshotPart)(nil),            // 51: lockd.v1.SnapshotPart
-	(*RestoreSnapshotRequest)(nil),  // 52: lockd.v1.RestoreSnapshotRequest
-	(*RestoreSnapshotResponse)(nil), // 53: lockd.v1.RestoreSnapshotResponse
+	(*Fleet)(nil),                   // 34: lockd.v1.Fleet
+	(*Condition)(nil),               // 35: lockd.v1.Condition
+	(*Member)(nil),                  // 36: lockd.v1.Member
+	(*ChangeMembersRequest)(nil),    // 37: lockd.v1.ChangeMembersRequest
+	(*Progress)(nil),                // 38: lockd.v1.Progress
+	(*ForceReleaseRequest)(nil),     // 39: lockd.v1.ForceReleaseRequest
+	(*ForceReleaseResponse)(nil),    // 40: lockd.v1.ForceReleaseResponse
+	(*AskRequest)(nil),              // 41: lockd.v1.AskRequest
+	(*AskResponse)(nil),             // 42: lockd.v1.AskResponse
+	(*Person)(nil),                  // 43: lockd.v1.Person
+	(*HoldRequest)(nil),             // 44: lockd.v1.HoldRequest
+	(*HoldResponse)(nil),            // 45: lockd.v1.HoldResponse
+	(*FreeRequest)(nil),             // 46: lockd.v1.FreeRequest
+	(*FreeResponse)(nil),            // 47: lockd.v1.FreeResponse
+	(*FinalizeRequest)(nil),         // 48: lockd.v1.FinalizeRequest
+	(*FinalizeResponse)(nil),        // 49: lockd.v1.FinalizeResponse
+	(*NodeLevel)(nil),               // 50: lockd.v1.NodeLevel
+	(*SaveSnapshotRequest)(nil),     // 51: lockd.v1.SaveSnapshotRequest
+	(*SnapshotPart)(nil),            // 52: lockd.v1.SnapshotPart
+	(*RestoreSnapshotRequest)(nil),  // 53: lockd.v1.RestoreSnapshotRequest
+	(*RestoreSnapshotResponse)(nil), // 54: lockd.v1.RestoreSnapshotResponse
 }
 var file_lockd_v1_lockd_proto_depIdxs = []int32{
 	8,  // 0: lockd.v1.ServerFrame.hello:type_name -> lockd.v1.Hello
@@ -4690,43 +4783,44 @@ var file_lockd_v1_lockd_proto_depIdxs = []int32{
 	28, // 35: lockd.v1.Lock.overlaps:type_name -> lockd.v1.Lock
 	1,  // 36: lockd.v1.Holder.mode:type_name -> lockd.v1.Mode
 	1,  // 37: lockd.v1.Waiter.mode:type_name -> lockd.v1.Mode
-	35, // 38: lockd.v1.StatusResponse.members:type_name -> lockd.v1.Member
-	34, // 39: lockd.v1.StatusResponse.condition:type_name -> lockd.v1.Condition
-	28, // 40: lockd.v1.AskResponse.lock:type_name -> lockd.v1.Lock
-	42, // 41: lockd.v1.HoldRequest.by:type_name -> lockd.v1.Person
-	28, // 42: lockd.v1.HoldResponse.lock:type_name -> lockd.v1.Lock
-	42, // 43: lockd.v1.FreeRequest.by:type_name -> lockd.v1.Person
-	28, // 44: lockd.v1.FreeResponse.lock:type_name -> lockd.v1.Lock
-	49, // 45: lockd.v1.FinalizeResponse.nodes:type_name -> lockd.v1.NodeLevel
-	6,  // 46: lockd.v1.Lockd.Stream:input_type -> lockd.v1.ClientFrame
-	18, // 47: lockd.v1.Lockd.Inspect:input_type -> lockd.v1.InspectRequest
-	15, // 48: lockd.v1.Lockd.Watch:input_type -> lockd.v1.WatchRequest
-	32, // 49: lockd.v1.Lockd.Status:input_type -> lockd.v1.StatusRequest
-	36, // 50: lockd.v1.Operator.ChangeMembers:input_type -> lockd.v1.ChangeMembersRequest
-	38, // 51: lockd.v1.Operator.ForceRelease:input_type -> lockd.v1.ForceReleaseRequest
-	40, // 52: lockd.v1.Operator.Ask:input_type -> lockd.v1.AskRequest
-	43, // 53: lockd.v1.Operator.Hold:input_type -> lockd.v1.HoldRequest
-	45, // 54: lockd.v1.Operator.Free:input_type -> lockd.v1.FreeRequest
-	47, // 55: lockd.v1.Operator.Finalize:input_type -> lockd.v1.FinalizeRequest
-	50, // 56: lockd.v1.Operator.SaveSnapshot:input_type -> lockd.v1.SaveSnapshotRequest
-	52, // 57: lockd.v1.Operator.RestoreSnapshot:input_type -> lockd.v1.RestoreSnapshotRequest
-	7,  // 58: lockd.v1.Lockd.Stream:output_type -> lockd.v1.ServerFrame
-	19, // 59: lockd.v1.Lockd.Inspect:output_type -> lockd.v1.InspectResponse
-	16, // 60: lockd.v1.Lockd.Watch:output_type -> lockd.v1.Events
-	33, // 61: lockd.v1.Lockd.Status:output_type -> lockd.v1.StatusResponse
-	37, // 62: lockd.v1.Operator.ChangeMembers:output_type -> lockd.v1.Progress
-	39, // 63: lockd.v1.Operator.ForceRelease:output_type -> lockd.v1.ForceReleaseResponse
-	41, // 64: lockd.v1.Operator.Ask:output_type -> lockd.v1.AskResponse
-	44, // 65: lockd.v1.Operator.Hold:output_type -> lockd.v1.HoldResponse
-	46, // 66: lockd.v1.Operator.Free:output_type -> lockd.v1.FreeResponse
-	48, // 67: lockd.v1.Operator.Finalize:output_type -> lockd.v1.FinalizeResponse
-	51, // 68: lockd.v1.Operator.SaveSnapshot:output_type -> lockd.v1.SnapshotPart
-	53, // 69: lockd.v1.Operator.RestoreSnapshot:output_type -> lockd.v1.RestoreSnapshotResponse
-	58, // [58:70] is the sub-list for method output_type
-	46, // [46:58] is the sub-list for method input_type
-	46, // [46:46] is the sub-list for extension type_name
-	46, // [46:46] is the sub-list for extension extendee
-	0,  // [0:46] is the sub-list for field type_name
+	36, // 38: lockd.v1.StatusResponse.members:type_name -> lockd.v1.Member
+	35, // 39: lockd.v1.StatusResponse.condition:type_name -> lockd.v1.Condition
+	34, // 40: lockd.v1.StatusResponse.fleet:type_name -> lockd.v1.Fleet
+	28, // 41: lockd.v1.AskResponse.lock:type_name -> lockd.v1.Lock
+	43, // 42: lockd.v1.HoldRequest.by:type_name -> lockd.v1.Person
+	28, // 43: lockd.v1.HoldResponse.lock:type_name -> lockd.v1.Lock
+	43, // 44: lockd.v1.FreeRequest.by:type_name -> lockd.v1.Person
+	28, // 45: lockd.v1.FreeResponse.lock:type_name -> lockd.v1.Lock
+	50, // 46: lockd.v1.FinalizeResponse.nodes:type_name -> lockd.v1.NodeLevel
+	6,  // 47: lockd.v1.Lockd.Stream:input_type -> lockd.v1.ClientFrame
+	18, // 48: lockd.v1.Lockd.Inspect:input_type -> lockd.v1.InspectRequest
+	15, // 49: lockd.v1.Lockd.Watch:input_type -> lockd.v1.WatchRequest
+	32, // 50: lockd.v1.Lockd.Status:input_type -> lockd.v1.StatusRequest
+	37, // 51: lockd.v1.Operator.ChangeMembers:input_type -> lockd.v1.ChangeMembersRequest
+	39, // 52: lockd.v1.Operator.ForceRelease:input_type -> lockd.v1.ForceReleaseRequest
+	41, // 53: lockd.v1.Operator.Ask:input_type -> lockd.v1.AskRequest
+	44, // 54: lockd.v1.Operator.Hold:input_type -> lockd.v1.HoldRequest
+	46, // 55: lockd.v1.Operator.Free:input_type -> lockd.v1.FreeRequest
+	48, // 56: lockd.v1.Operator.Finalize:input_type -> lockd.v1.FinalizeRequest
+	51, // 57: lockd.v1.Operator.SaveSnapshot:input_type -> lockd.v1.SaveSnapshotRequest
+	53, // 58: lockd.v1.Operator.RestoreSnapshot:input_type -> lockd.v1.RestoreSnapshotRequest
+	7,  // 59: lockd.v1.Lockd.Stream:output_type -> lockd.v1.ServerFrame
+	19, // 60: lockd.v1.Lockd.Inspect:output_type -> lockd.v1.InspectResponse
+	16, // 61: lockd.v1.Lockd.Watch:output_type -> lockd.v1.Events
+	33, // 62: lockd.v1.Lockd.Status:output_type -> lockd.v1.StatusResponse
+	38, // 63: lockd.v1.Operator.ChangeMembers:output_type -> lockd.v1.Progress
+	40, // 64: lockd.v1.Operator.ForceRelease:output_type -> lockd.v1.ForceReleaseResponse
+	42, // 65: lockd.v1.Operator.Ask:output_type -> lockd.v1.AskResponse
+	45, // 66: lockd.v1.Operator.Hold:output_type -> lockd.v1.HoldResponse
+	47, // 67: lockd.v1.Operator.Free:output_type -> lockd.v1.FreeResponse
+	49, // 68: lockd.v1.Operator.Finalize:output_type -> lockd.v1.FinalizeResponse
+	52, // 69: lockd.v1.Operator.SaveSnapshot:output_type -> lockd.v1.SnapshotPart
+	54, // 70: lockd.v1.Operator.RestoreSnapshot:output_type -> lockd.v1.RestoreSnapshotResponse
+	59, // [59:71] is the sub-list for method output_type
+	47, // [47:59] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_lockd_v1_lockd_proto_init() }
@@ -4740,7 +4834,7 @@ func file_lockd_v1_lockd_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_lockd_v1_lockd_proto_rawDesc), len(file_lockd_v1_lockd_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   48,
+			NumMessages:   49,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

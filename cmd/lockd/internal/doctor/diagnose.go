@@ -78,9 +78,11 @@ func examine(ctx context.Context, c cluster, fetch fetcher) (*report, error) {
 		return nil, err
 	}
 	all := filter(diagnose.AddProbes(fromNode, probes), false)
-	return &report{
-		Healthy: len(all) == 0, Nodes: max(1, len(reachable)), Findings: all, Unchecked: unchecked, leader: status.Leader,
-	}, nil
+	r := &report{
+		Healthy: len(all) == 0, Nodes: max(1, len(reachable)), Findings: all, Unchecked: unchecked, status: status,
+	}
+	r.addFleet(probes)
+	return r, nil
 }
 
 func sample(ctx context.Context, c cluster, address string) (s diagnose.Sample, err error) {

@@ -6,13 +6,16 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
+	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/nodes"
 	"github.com/lockd-io/lockd/internal/serving/diagnose"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
@@ -24,7 +27,36 @@ type report struct {
 	Findings []diagnose.Finding `json:"findings"` // most severe first; never null
 	// Unchecked lists the nodes whose version does not validate its configuration file.
 	Unchecked []string `json:"unchecked,omitempty"`
-	leader    string
+	// Fleet is set if the nodes manage their own membership.
+	Fleet *fleet `json:"fleet,omitempty"`
+
+	status admin.Status
+}
+
+type fleet struct {
+	diagnose.Fleet
+	Members []member `json:"members"`
+}
+
+type member struct {
+	admin.NodeStatus
+	Role string `json:"role"`
+}
+
+func (r *report) addFleet(probes []diagnose.Probe) {
+	summary := diagnose.FleetOf(&r.status)
+	if summary == nil {
+		return
+	}
+	r.Fleet = &fleet{Fleet: *summary}
+	r.status.Nodes = slices.Clone(r.status.Nodes)
+	for i := range r.status.Nodes {
+		n := &r.status.Nodes[i]
+		if p := &probes[i]; r.status.Leader == "" { // then no node knows which others are alive
+			n.Alive = p.Err == nil && p.Second.Node == n.ID && p.Second.Fleet != nil && !p.Second.Fleet.Spare
+		}
+		r.Fleet.Members = append(r.Fleet.Members, member{*n, diagnose.Role(&r.status, *n)})
+	}
 }
 
 // Command returns lockd doctor.
@@ -41,6 +73,9 @@ first. It takes a few seconds and changes nothing. The checks are:
 Run it where your clients run: it also tests that every node is reachable. Run it
 before you restart a node: each node validates the configuration file, policy,
 certificates and keys that it would read then.
+
+For a fleet, doctor first lists the roles and zones, and how many voters can fail
+right now. It checks the members, not the replicas that have no log.
 
 The exit code is 0 if the cluster is healthy, 65 if there are problems, and 69
 if no node responds.`,
@@ -102,14 +137,27 @@ func (r *report) print(out io.Writer, asJSON bool) (err error) {
 	if asJSON {
 		err = cli.PrintJSON(out, r)
 	} else {
-		err = printList(out, r.Findings, fmt.Sprintf("All is well. Nodes: %d. Leader: %s.", r.Nodes, r.leader))
-		if err == nil && r.Unchecked != nil {
-			_, err = fmt.Fprintf(out, "Not checked: the configuration of %s (older version). Run lockd serve --check there.\n",
-				cli.Printable(strings.Join(r.Unchecked, ", ")))
-		}
+		err = r.printText(out)
 	}
 	if err == nil && !r.Healthy {
 		return cli.Error(cli.ExitProblemsFound, nil)
+	}
+	return err
+}
+
+func (r *report) printText(out io.Writer) error {
+	if r.Fleet != nil {
+		table := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
+		cli.PrintMembers(table, r.status)
+		fmt.Fprintln(table)
+		if err := table.Flush(); err != nil {
+			return err
+		}
+	}
+	err := printList(out, r.Findings, fmt.Sprintf("All is well. Nodes: %d. Leader: %s.", r.Nodes, r.status.Leader))
+	if err == nil && r.Unchecked != nil {
+		_, err = fmt.Fprintf(out, "Not checked: the configuration of %s (older version). Run lockd serve --check there.\n",
+			cli.Printable(strings.Join(r.Unchecked, ", ")))
 	}
 	return err
 }

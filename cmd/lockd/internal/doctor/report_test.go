@@ -28,7 +28,7 @@ func TestReportSources(t *testing.T) {
 			return []diagnose.Finding{{Severity: diagnose.Advice}}, nil
 		})
 		require.NoError(t, err)
-		got := fmt.Sprintln(<-asked, <-asked, r.Nodes, r.leader, filter(r.Findings, true))
+		got := fmt.Sprintln(<-asked, <-asked, r.Nodes, r.status.Leader, filter(r.Findings, true))
 		require.True(t, got == "[n1:7600] [n1:7600 n3:7600] 2 n1 []\n", got)
 		_, err = examine(t.Context(), fakeBackend{w}, func(...string) ([]diagnose.Finding, error) { return nil, io.EOF })
 		require.ErrorIs(t, err, io.EOF)

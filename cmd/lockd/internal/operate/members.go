@@ -37,7 +37,7 @@ it is waiting for (on standard error with --json).` + readHelp,
 					return membersJSON(command.OutOrStdout(), s)
 				}
 				w := table(command.OutOrStdout())
-				printMembers(w, s)
+				cli.PrintMembers(w, s)
 				printWaiting(w, s)
 				return w.Flush()
 			})
@@ -62,21 +62,6 @@ func membersJSON(out io.Writer, s admin.Status) error {
 		}
 	}
 	return nil
-}
-
-func printMembers(w io.Writer, s admin.Status) {
-	fmt.Fprintln(w, "NODE\tADDRESS\tROLE\tALIVE")
-	for _, n := range s.Nodes {
-		role := "non-voter"
-		switch {
-		case n.ID == s.Leader:
-			role = "leader"
-		case n.Voter:
-			role = "voter"
-		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", cli.Printable(n.ID), cli.Printable(n.Address), role,
-			map[bool]string{true: "yes", false: "no"}[n.Alive])
-	}
 }
 
 // changeTimeout bounds a membership change. A new node might have to copy gigabytes first.
@@ -134,8 +119,8 @@ func membersChanges() []*cobra.Command {
 		newMembersChange("add ID HOST:PORT", "Add a node",
 			`Add a node to the cluster. Start it with an empty data directory and --join set
 to any member. It catches up first, and is then promoted to voter. With
---non-voter it stays a non-voter, which serves clients and can replace a dead
-voter (serve --replace-dead-after).`,
+--non-voter it stays a non-voter, which serves clients and can be promoted
+later. Nodes that run with --voters add each other, and do not need this.`,
 			`  lockd members add n4 10.0.0.4:7600`),
 		newMembersChange("remove ID", "Remove a node permanently",
 			`Remove a node, which can be dead. A running node transfers leadership if it

@@ -17,7 +17,8 @@ func newStatus() *cobra.Command {
 		Use:   "status",
 		Short: "Show the cluster's leader and nodes",
 		Long: `Show the cluster as the leader sees it or, if there is no leader, as the first
-responding endpoint sees it.` + readHelp,
+responding endpoint sees it. For a fleet, this includes the zones, how many
+replicas have no log, and how many voters can fail right now.` + readHelp,
 		Example: `  lockd status
   lockd status --json | jq -r .leader`,
 		RunE: func(command *cobra.Command, _ []string) error {
@@ -39,7 +40,10 @@ func printStatus(out io.Writer, s admin.Status) error {
 		cli.Printable(cmp.Or(s.ClusterID, "none yet")), cli.Printable(cmp.Or(s.Leader, "none")), s.Term, s.AppliedIndex,
 		cli.Printable(s.Node), s.Level)
 	if len(s.Nodes) > 0 {
-		printMembers(w, s)
+		cli.PrintMembers(w, s)
+	}
+	if s.Fleet != nil && s.Leader == "" && len(s.Nodes) > 0 {
+		fmt.Fprintln(w, "Only a leader knows which members are alive; lockd doctor asks each of them.")
 	}
 	printWaiting(w, s)
 	return w.Flush()

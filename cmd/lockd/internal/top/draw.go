@@ -1,11 +1,14 @@
 package top
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
 	"github.com/lockd-io/lockd/internal/serving/diagnose"
+	"github.com/lockd-io/lockd/internal/serving/overview"
 )
 
 // nodesHeightMin is the minimum terminal height for showing the nodes.
@@ -90,15 +93,24 @@ func (m *model) drawTotals() []line {
 	if alive < len(p.Nodes) {
 		nodes = span{fmt.Sprintf("%d of %d nodes", alive, len(p.Nodes)), bad}
 	}
-	return flow(m.width, leader, nodes, span{number(p.Totals.Held) + " held", plain},
+	facts := []span{leader, nodes}
+	if f := p.Cluster.Fleet; f != nil {
+		facts = append(facts, span{number(f.Spares) + " with no log", plain},
+			span{"tolerates " + plural(f.Tolerates, "failure"), plain})
+	}
+	return flow(m.width, append(facts, span{number(p.Totals.Held) + " held", plain},
 		span{number(p.Totals.Waiting) + " waiting", plain},
-		span{rate(p.Totals.Grants) + " grants/s", plain}, span{"seen by " + cli.Printable(p.Cluster.Node), plain})
+		span{rate(p.Totals.Grants) + " grants/s", plain}, span{"seen by " + cli.Printable(p.Cluster.Node), plain})...)
 }
 
 // drawNodes renders the nodes, within a limit of lines.
 func (m *model) drawNodes(limit int) []line {
 	t := table{columns: []column{{title: "NODE"}, {title: "ROLE", rank: 1}, {title: "BEHIND", right: true, rank: 3},
 		{title: "DISK FREE", right: true, rank: 4}, {title: "ADDRESS", rank: 2}}}
+	zones := slices.ContainsFunc(m.page.Nodes, func(n overview.Member) bool { return n.Zone != "" })
+	if zones {
+		t.columns = append(t.columns, column{title: "ZONE", rank: 5})
+	}
 	for _, n := range m.page.Nodes {
 		r := row{cells: []string{cli.Printable(n.ID), "follower", "-", "-", cli.Printable(n.Address)}}
 		switch {
@@ -106,8 +118,18 @@ func (m *model) drawNodes(limit int) []line {
 			r.cells[1], r.style = "down", bad
 		case n.ID == m.page.Cluster.Leader:
 			r.cells[1] = "leader"
+		case m.page.Cluster.Fleet != nil && n.Voter:
+			r.cells[1] = "voter"
+		case m.page.Cluster.Fleet != nil:
+			r.cells[1] = "standby"
 		case !n.Voter:
 			r.cells[1] = "non-voter"
+		}
+		if n.Leaving {
+			r.cells[1] += ", leaving"
+		}
+		if zones {
+			r.cells = append(r.cells, cli.Printable(cmp.Or(n.Zone, "-")))
 		}
 		if n.Known {
 			r.cells[2] = number(n.Behind)

@@ -1,13 +1,13 @@
 // The cluster's nodes.
 import { change } from './api.js';
 import { ask } from './ask.js';
-import { find } from './dom.js';
+import { find, text } from './dom.js';
 import { number, size } from './format.js';
 import { Rows } from './rows.js';
 
 const columns = [
-  { title: 'Node', header: true, value: (n) => n.id, note: (n) => (n.connected ? `${n.address}, this node` : n.address) },
-  { title: 'Role', value: roleOf, bad: (n) => !n.alive },
+  { title: 'Node', header: true, value: (n) => n.id, note: whereOf },
+  { title: 'Role', value: roleOf, note: (n) => (n.leaving ? 'leaving' : ''), bad: (n) => !n.alive },
   { title: 'Term', class: 'number wide', value: (n) => (n.known ? number(n.term) : '–') },
   {
     title: 'Behind',
@@ -33,14 +33,22 @@ export class NodeList {
   show({ nodes, cluster, may }) {
     this.#rows.show(nodes.map((node) => ({
       key: node.id, ...node, leads: node.id === cluster.leader, connected: node.id === cluster.node, mayTransfer: may.transfer,
+      inFleet: Boolean(cluster.fleet),
     })));
+    text(find('#fleet'), cluster.fleet?.summary ?? '');
+    find('#fleet').hidden = !cluster.fleet;
   }
+}
+
+function whereOf(node) {
+  return [node.address, node.zone && `zone ${node.zone}`, node.connected && 'this node'].filter(Boolean).join(', ');
 }
 
 function roleOf(node) {
   if (!node.alive) return 'Down';
   if (node.leads) return 'Leader';
-  return node.voter ? 'Voter' : 'Non-voter';
+  if (node.voter) return 'Voter';
+  return node.inFleet ? 'Standby' : 'Non-voter';
 }
 
 function diskOf(node) {
