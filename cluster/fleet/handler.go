@@ -10,7 +10,11 @@ import (
 //
 //	http.Handle("/debug/lockd/", locks.Handler())
 //
-// It serves readyz, healthz and metrics below that path.
+// Below that path it serves readyz, healthz, metrics, and the dashboard at ui. A replica without a
+// log gets the locks from a member.
+//
+// Like package net/http/pprof, it has no authentication. It changes nothing, but shows lock names,
+// holders and stored values, so keep it from untrusted clients.
 func (r *Replica) Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		http.StripPrefix(mountPoint(request), r.node.Server().Handler()).ServeHTTP(w, request)

@@ -73,7 +73,7 @@ func (r *Replica) open(ctx context.Context, c *Config) (err error) {
 	if err := server.UseFleetKey(&node, c.keys()); err != nil {
 		return err
 	}
-	if r.node, err = server.Supervise(server.Config{Node: node}); err != nil {
+	if r.node, err = server.Supervise(server.Config{Node: node, PublicHandler: true}); err != nil {
 		return err
 	}
 	if c.DataDir == "" {

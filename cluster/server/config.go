@@ -29,6 +29,9 @@ type Config struct {
 	// HTTP configures the HTTP server. Browsers can always use the host names in the node's
 	// addresses and certificate.
 	HTTP web.Options
+	// PublicHandler lets every client of [Server.Handler] read the node's state, even if the node
+	// has TLS. That includes lock names, holders and stored values. PolicyFile must be empty.
+	PublicHandler bool
 
 	// PolicyFile is the path of the YAML policy that authorizes clients of every protocol. It is
 	// reloaded when it changes. If it is empty, there is no policy: see the package comment.
@@ -59,6 +62,7 @@ func (c *Config) validate() error {
 	}
 	refuse(c.Node.Port == nil && c.Node.Listen == "", "Listen", "required without a Port")
 	refuse(c.Node.Policy != nil, "Policy", "authorizes no client: set PolicyFile instead")
+	refuse(c.PublicHandler && c.PolicyFile != "", "PublicHandler", "cannot be used with PolicyFile")
 	refuse(c.AuditFile != "" && c.AuditWriter != nil, "AuditWriter", "cannot be used with AuditFile")
 	refuse(c.AuditFile == auditToWriter, "AuditFile", "not a file: set AuditWriter instead")
 	listed := make(map[string]bool)

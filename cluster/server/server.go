@@ -72,7 +72,7 @@ func (s *Server) Addr() net.Addr { return s.port.Addr() }
 //
 // A request has the rights that it would have at the node's port without a client certificate. So
 // if the node has TLS, reading its state takes a policy that grants the right to a token or to
-// every client.
+// every client, or [Config.PublicHandler].
 func (s *Server) Handler() http.Handler { return s.handler }
 
 func (s *Server) openGuard(c *Config) (err error) {
@@ -110,7 +110,7 @@ func (s *Server) openNode(c *Config) (err error) {
 }
 
 // openHost starts what the protocols share.
-func (s *Server) openHost(*Config) error {
+func (s *Server) openHost(c *Config) error {
 	node := s.node.Internal()
 	svc, err := service.New(node, service.Options{
 		Logger: s.log, Guard: s.guard, Panics: s.port.Panics(), Usage: s.port.Usage(),
@@ -129,7 +129,28 @@ func (s *Server) openHost(*Config) error {
 			Survey: s.monitor.Survey,
 		},
 	}
+	if c.Node.Voters > 0 {
+		s.host.Relay = &host.Relay{Members: s.membersOfSpare, Credentials: s.port.Credentials()}
+	}
 	return nil
+}
+
+// membersOfSpare implements host.Relay.Members.
+func (s *Server) membersOfSpare(ctx context.Context) (addresses []string) {
+	status, _ := s.node.Status(ctx) // never fails
+	if !status.Fleet.Spare {
+		return nil
+	}
+	for _, n := range status.Nodes {
+		switch n.ID {
+		case status.Node: // it is about to get the log
+		case status.Leader:
+			addresses = slices.Insert(addresses, 0, n.Address)
+		default:
+			addresses = append(addresses, n.Address)
+		}
+	}
+	return addresses
 }
 
 // startProtocols serves no client until every protocol has started.
@@ -146,7 +167,7 @@ func (s *Server) startProtocols(c *Config) error {
 	if err != nil {
 		return err
 	}
-	s.handler = pages.ReadOnly(s.port.Credentials() != nil)
+	s.handler = pages.ReadOnly(s.port.Credentials() != nil && !c.PublicHandler)
 	// These drain first, because their clients move to another node when they are asked to.
 	s.host.Extensions = slices.Insert(s.host.Extensions, 0,
 		host.Extension{Server: rpc.New(&s.host, c.GRPC), Listener: s.port.Listener(transport.GRPC)},

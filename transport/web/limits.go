@@ -20,6 +20,8 @@ const (
 	idleTimeout = 2 * time.Minute
 	// readTimeout limits how long the node takes for a read. It exceeds the time to elect a leader.
 	readTimeout = 5 * time.Second
+	// relayDialTimeout leaves a node without a log time to try other members within readTimeout.
+	relayDialTimeout = time.Second
 	// pageMemory is what a read is charged in unread bytes: enough for a page of locks with long
 	// queues.
 	pageMemory = 1 << 20

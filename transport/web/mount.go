@@ -14,7 +14,8 @@ import (
 type mountedKey struct{}
 
 // ReadOnly returns a handler for the paths that change nothing, to mount on another HTTP server.
-// secure says whether the node's port requires TLS.
+// secure says whether its clients count as TLS clients without a certificate. Otherwise they count
+// as plaintext clients, which can read everything unless there is a policy.
 func (s *Server) ReadOnly(secure bool) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if s.stopping.Err() != nil {
@@ -55,4 +56,10 @@ func isEncrypted(r *http.Request) bool {
 		return r.TLS != nil
 	}
 	return access.From(r.Context()).Secure()
+}
+
+// isPublic reports whether a request came through a ReadOnly handler that asks for no credentials.
+func isPublic(r *http.Request) bool {
+	who := access.From(r.Context())
+	return isMounted(r.Context()) && !who.HasPolicy() && who.Known()
 }

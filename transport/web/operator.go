@@ -78,6 +78,27 @@ func (s *Server) transfer(w http.ResponseWriter, r *http.Request, _ string) erro
 	return respond(w, map[string][]string{"steps": steps})
 }
 
+// recoverFleet is the equivalent of lockd fleet recover.
+func (s *Server) recoverFleet(w http.ResponseWriter, r *http.Request, _ string) error {
+	if err := decode(r, new(struct{})); err != nil {
+		return err
+	}
+	operator, err := s.service.Operator()
+	if err != nil {
+		return err
+	}
+	node, ok := operator.(interface{ DeclareLost() error })
+	if !ok {
+		return backend.ErrUnsupported
+	}
+	before, _ := s.clusterID()
+	if err := node.DeclareLost(); err != nil {
+		return operatorError(err)
+	}
+	access.SetEffect(r.Context(), "declared cluster "+before+" lost")
+	return respond(w, map[string]string{"lost": before})
+}
+
 // operatorError tells the client whether a cluster change might have taken effect.
 func operatorError(err error) error {
 	switch {

@@ -44,9 +44,9 @@ func (s *Server) watch(r *http.Request) (viewer *overview.Viewer, end func(), er
 }
 
 // nextPage waits for the viewer's next page. At a read-only address, the page offers no actions.
-func nextPage(ctx context.Context, viewer *overview.Viewer) (*overview.Page, error) {
+func nextPage(ctx context.Context, r *http.Request, viewer *overview.Viewer) (*overview.Page, error) {
 	page, err := viewer.Next(ctx)
-	if err == nil && isMounted(ctx) {
+	if err == nil && (isMounted(ctx) || isRelayed(r)) {
 		page.May.Transfer = false
 		if page.Chosen != nil {
 			page.Chosen.MayRelease = false
@@ -63,7 +63,7 @@ func (s *Server) showOverview(w http.ResponseWriter, r *http.Request, _ string) 
 	}
 	defer end()
 	for {
-		page, err := nextPage(r.Context(), viewer)
+		page, err := nextPage(r.Context(), r, viewer)
 		if err != nil {
 			return err
 		}
@@ -103,7 +103,7 @@ func (s *Server) streamOverview(w http.ResponseWriter, r *http.Request) error {
 	var last []byte
 	for heard := time.Now(); access.From(r.Context()).Known(); {
 		ctx, cancel := context.WithDeadline(r.Context(), heard.Add(heartbeatInterval))
-		page, err := nextPage(ctx, viewer)
+		page, err := nextPage(ctx, r, viewer)
 		silent := ctx.Err() != nil && r.Context().Err() == nil // a heartbeat is due
 		cancel()
 		if err != nil && !silent {

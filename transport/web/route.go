@@ -35,9 +35,10 @@ type route struct {
 
 const (
 	// acquireLock can block until another request releases the lock.
-	acquireLock = "POST /v1/locks/{name}/acquire"
-	releaseLock = "POST /v1/locks/{name}/release"
-	showLock    = "GET /v1/locks/{name}"
+	acquireLock  = "POST /v1/locks/{name}/acquire"
+	releaseLock  = "POST /v1/locks/{name}/release"
+	showLock     = "GET /v1/locks/{name}"
+	showFindings = "GET /v1/findings"
 	// listLocks checks its own rights, because the names are in the query.
 	listLocks = "GET /v1/locks"
 	// showOverview and followEvents can stream indefinitely.
@@ -61,7 +62,7 @@ func routes() []route {
 		{listLocks, "locks, a page at a time: ?prefix= &after= &limit= &stale=", readTimeout, (*Server).locks},
 		{showOverview, "a summary, once or as text/event-stream, for the dashboard: ?lock=", readTimeout,
 			(*Server).showOverview},
-		{"GET /v1/findings", "problems and their remedies, most severe first", readTimeout, (*Server).showFindings},
+		{showFindings, "problems and their remedies, most severe first", readTimeout, (*Server).showFindings},
 		{"GET /v1/advice", "the evidence for findings about lock usage", readTimeout, (*Server).showAdvice},
 		{followEvents, "what happens to locks, as text/event-stream: ?prefix= &after=", readTimeout, nil},
 		{showLock, "one lock; write / in a name as %2F", readTimeout, (*Server).lock},
@@ -85,6 +86,8 @@ func routes() []route {
 		{overview.ForceRelease, `for operators: {"session","token"}`, changeTimeout, (*Server).forceRelease},
 		{"POST /v1/locks/{name}/ask", "asks the holders to release the lock", changeTimeout, (*Server).ask},
 		{overview.Transfer, `for operators: {"node"}`, transferTimeout, (*Server).transfer},
+		{"POST /v1/fleet/recover", "for operators: replaces a fleet's cluster after quorum loss", changeTimeout,
+			(*Server).recoverFleet},
 		{"LOCK /v1/terraform/{name}", "state locking for the http backend of Terraform and OpenTofu", changeTimeout,
 			(*Server).lockState},
 		{"UNLOCK /v1/terraform/{name}", "", changeTimeout, (*Server).unlockState},
@@ -181,6 +184,9 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) (failure error
 			r = r.WithContext(ctx)
 			defer func() { done(*effect, failure) }()
 		}
+	}
+	if served, err := s.relay(w, r, to.action); served {
+		return err
 	}
 	switch {
 	case to.action == showOverview && wantsEvents(r):

@@ -75,6 +75,8 @@ type Server struct {
 	subs    []host.SubHandler
 	http    http.Server
 
+	toMembers *host.Relay // nil if membership is manual
+
 	stopping context.Context // ends when Shutdown is called
 	stop     context.CancelFunc
 	streams  sync.WaitGroup // session streams, which the HTTP server does not track
@@ -87,7 +89,7 @@ func New(h *host.Host, o Options) (*Server, error) {
 	}
 	s := &Server{
 		service: h.Service, logger: logqueue.New(h.Logger), routes: routes(), hosts: map[string]bool{}, metrics: h.Metrics,
-		advisor: h.Advice, origins: map[string]bool{},
+		advisor: h.Advice, origins: map[string]bool{}, toMembers: h.Relay,
 	}
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	if h.Overview.Look != nil {

@@ -58,6 +58,7 @@ func TestChecks(t *testing.T) {
 		{ops.Check(leases), ""},
 		{app.Check(leases), "app needs the right to read all names"},
 		{ops.Check("POST /v1/leader"), ""},
+		{app.Check("POST /v1/fleet/recover"), "app needs the right to administer the cluster"},
 		{app.Check("POST /v1/leader"), "app needs the right to administer the cluster"},
 		{app.CheckAs("login", "acquire", "app/x"), ""},
 		{app.CheckAs("login", "acquire", "x"), `app needs the right to acquire "x"`},

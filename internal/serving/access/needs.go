@@ -60,7 +60,7 @@ func Needs() []Need {
 // httpActs returns the HTTP operator actions.
 func httpActs() []string {
 	return []string{"POST /v1/locks/{name}/force-release", "POST /v1/leader", "POST /v1/sessions/{id}/end",
-		"POST /v1/identities/{identity}/end", "POST /v1/locks/{name}/ask"}
+		"POST /v1/identities/{identity}/end", "POST /v1/locks/{name}/ask", "POST /v1/fleet/recover"}
 }
 
 // forOperators returns further actions that operators need when clients have exhausted their
@@ -128,7 +128,7 @@ func table() []row {
 		{"HTTP", Acquire | Release, Named, []string{"UNLOCK /v1/terraform/{name} (other holder)"}},
 		{"HTTP", Release, Named, []string{"POST /v1/locks/{name}/force-release"}},
 		{"HTTP", Admin, Everywhere, []string{"POST /v1/leader", "GET /v1/sessions", "POST /v1/sessions/{id}/end",
-			"POST /v1/identities/{identity}/end"}},
+			"POST /v1/identities/{identity}/end", "POST /v1/fleet/recover"}},
 		{"HTTP", Acquire, Somewhere, []string{"POST /v1/sessions"}},
 		{"HTTP", 0, Known, []string{"POST /v1/sessions/{id}/renew"}},
 		{"HTTP", 0, Known, []string{"GET /v1/stream"}}, // plus what its session commands need

@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/internal/serving/advice"
 	"github.com/lockd-io/lockd/internal/serving/overview"
 	"github.com/lockd-io/lockd/internal/serving/service"
+	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 // A Host is what a protocol gets from the server that starts it. The protocol owns none of it.
@@ -31,9 +32,20 @@ type Host struct {
 	// Advice backs GET /v1/advice. If it is nil, the path does not exist.
 	Advice *advice.Advisor
 
+	// Relay tells a node without a log where to send HTTP reads. It is nil if membership is manual.
+	Relay *Relay
+
 	// Extensions are the protocols that have started. gRPC and HTTP start last, and serve their
 	// services and paths.
 	Extensions []Extension
+}
+
+// A Relay leads from a node without a log to its cluster's members.
+type Relay struct {
+	// Members returns their addresses, the leader's first, or nil if the node has a log.
+	Members func(context.Context) []string
+	// Credentials are the node's, or nil without TLS.
+	Credentials *certs.Credentials
 }
 
 // An Extension is what a protocol adds to a server. Every field is optional.

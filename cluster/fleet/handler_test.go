@@ -1,0 +1,113 @@
+package fleet
+
+import (
+	"bufio"
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/lockd-io/lockd/internal/serving/overview"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/lockapi/remote"
+)
+
+func mounted(r *testReplica) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("/debug/lockd/", r.Handler())
+	return mux
+}
+
+// send sends a request from another host, without TLS or credentials.
+func send(t *testing.T, r *testReplica, method, path string) *httptest.ResponseRecorder {
+	response := httptest.NewRecorder()
+	mounted(r).ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), method, "/debug/lockd/"+path, nil))
+	return response
+}
+
+// awaitPage reads the dashboard's stream until a page is accepted.
+func (f *testFleet) awaitPage(r *testReplica, accept func(*overview.Page) bool) {
+	f.t.Helper()
+	server := httptest.NewServer(mounted(r))
+	defer server.Close()
+	request, err := http.NewRequestWithContext(f.context(), http.MethodGet, server.URL+"/debug/lockd/v1/overview", nil)
+	require.NoError(f.t, err)
+	request.Header.Set("Accept", "text/event-stream")
+	response, err := server.Client().Do(request)
+	require.NoError(f.t, err)
+	defer response.Body.Close()
+	lines := bufio.NewScanner(response.Body)
+	for lines.Scan() {
+		if data, found := strings.CutPrefix(lines.Text(), "data: "); found {
+			var page overview.Page
+			require.NoError(f.t, json.Unmarshal([]byte(data), &page))
+			require.True(f.t, !page.May.Transfer, "the page offers an action")
+			if accept(&page) {
+				return
+			}
+		}
+	}
+	f.t.Fatalf("%s: the stream ended: %s: %v", r.ID(), response.Status, lines.Err())
+}
+
+// Every replica shows the fleet and its locks, even one without a log.
+func TestHandlerInEveryRole(t *testing.T) {
+	f := newTestFleet(t, func(c *Config) { c.Zone = "east" })
+	all := f.start(6)
+	voter := f.awaitShape(all, 3, 2)[0]
+	spare := all[slices.IndexFunc(all, func(r *testReplica) bool { return r.status().Fleet.Spare })]
+	f.hold(voter, "invoice")
+	for _, r := range []*testReplica{voter, spare} {
+		for path, want := range map[string]string{
+			"readyz": "ready", "metrics": "lockd_findings", "ui": "<html", "ui/nodes.js": "Standby",
+			"v1/locks?prefix=inv": "invoice", "v1/jobs": `"jobs"`, "v1/findings": `"findings"`,
+		} {
+			require.Eventually(t, r.ID()+" to serve "+path, func() bool {
+				got := send(t, r, http.MethodGet, path)
+				return got.Code == http.StatusOK && strings.Contains(got.Body.String(), want)
+			})
+		}
+		for _, path := range []string{"v1/fleet/recover", "v1/locks/invoice/force-release"} {
+			require.True(t, send(t, r, http.MethodPost, path).Code == http.StatusForbidden, path+" is allowed")
+		}
+		f.awaitPage(r, func(p *overview.Page) bool {
+			fleet := p.Cluster.Fleet
+			return p.Totals.Held == 1 && fleet.Spares == 1 && fleet.Tolerates == 1 && p.Nodes[0].Zone == "east"
+		})
+	}
+	f.requireNeedsKey(spare)
+
+	f.crash(without(all, spare)...)
+	require.Eventually(t, "the spare to report the quorum loss", func() bool {
+		return strings.Contains(send(t, spare, http.MethodGet, "v1/findings").Body.String(), "lockd fleet recover")
+	})
+	require.True(t, send(t, spare, http.MethodGet, "v1/locks").Code == http.StatusServiceUnavailable,
+		"a replica without a log lists no locks instead of failing")
+}
+
+// requireNeedsKey checks that a spare's own port relays only for clients that have the fleet's key.
+func (f *testFleet) requireNeedsKey(spare *testReplica) {
+	own, err := certs.Fleet{Key: []byte(testKey)}.Client("operator")
+	require.NoError(f.t, err)
+	web, err := remote.OpenWeb([]string{spare.config.Listen}, remote.Options{Credentials: own})
+	require.NoError(f.t, err)
+	defer web.Close()
+	response, err := web.Get(f.context(), spare.config.Listen, "/v1/locks", http.Header{})
+	require.NoError(f.t, err)
+	require.NoError(f.t, response.Body.Close())
+	require.True(f.t, response.StatusCode == http.StatusOK, "with the key: "+response.Status)
+
+	anonymous := own.Call("localhost")
+	anonymous.GetClientCertificate = nil
+	anonymous.NextProtos = []string{certs.ProtocolHTTP}
+	transport := &http.Transport{TLSClientConfig: anonymous, DisableKeepAlives: true}
+	request, err := http.NewRequestWithContext(f.context(), http.MethodGet, "https://"+spare.config.Listen+"/v1/locks", nil)
+	require.NoError(f.t, err)
+	response, err = transport.RoundTrip(request)
+	require.NoError(f.t, err)
+	require.NoError(f.t, response.Body.Close())
+	require.True(f.t, response.StatusCode == http.StatusUnauthorized, "without the key: "+response.Status)
+}

@@ -1,0 +1,124 @@
+package web
+
+import (
+	"context"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"slices"
+
+	"github.com/lockd-io/lockd/internal/serving/access"
+	"github.com/lockd-io/lockd/lockapi/certs"
+)
+
+// A node without a log knows no locks, so it relays reads to a member. Otherwise its dashboard
+// would show an idle cluster.
+
+// headerRelayed marks a relayed request. It is never relayed again, and its page offers no actions.
+const headerRelayed = "Lockd-Relayed"
+
+// relayedActions returns the routes that read the replicated state.
+func relayedActions() []string {
+	return []string{
+		listLocks, showLock, showOverview, followEvents, showFindings, "GET /v1/advice", "GET /v1/jobs",
+		"GET /v1/jobs/{name}", "GET /v1/sessions",
+	}
+}
+
+func isRelayed(r *http.Request) bool { return r.Header.Get(headerRelayed) != "" }
+
+// relay serves a read from a member if this node has no log. If served is false, the node itself
+// must serve the request.
+func (s *Server) relay(w http.ResponseWriter, r *http.Request, action string) (served bool, err error) {
+	if s.toMembers == nil || !slices.Contains(relayedActions(), action) {
+		return false, nil
+	}
+	members := s.toMembers.Members(r.Context())
+	if len(members) == 0 {
+		return false, nil
+	}
+	// A member sees this node's rights, which equal the client's only without a policy.
+	if isRelayed(r) || s.service.Guard.HasPolicy() {
+		return true, newHTTPError(http.StatusServiceUnavailable, "this node has no log: use a member, such as "+members[0])
+	}
+	if err := s.checkRelayed(r, action); err != nil {
+		return true, err
+	}
+	for _, address := range members {
+		if s.relayTo(w, r, address) {
+			return true, nil
+		}
+	}
+	if action == showOverview || action == showFindings {
+		return false, nil // these show that the members are down
+	}
+	return true, newHTTPError(http.StatusServiceUnavailable, "this node has no log, and no member can serve the request")
+}
+
+// checkRelayed performs the checks that dispatch leaves to a route's handler.
+func (s *Server) checkRelayed(r *http.Request, action string) error {
+	if (action == showOverview || action == followEvents) && (!s.sameOrigin(r) || !sameSite(r)) {
+		return errOrigin
+	}
+	return access.From(r.Context()).Check(action)
+}
+
+// relayTo copies a member's response, which can be a stream. It returns false, and has written
+// nothing, if the member does not respond or is unavailable.
+func (s *Server) relayTo(w http.ResponseWriter, r *http.Request, address string) bool {
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	defer context.AfterFunc(s.stopping, cancel)()
+	response, err := s.getFrom(ctx, r, address)
+	if err != nil {
+		return false
+	}
+	defer response.Body.Close()
+	if response.StatusCode == http.StatusServiceUnavailable {
+		return false
+	}
+	response.Header.Del("Connection")
+	maps.Copy(w.Header(), response.Header)
+	to := newStream(w, nil)
+	defer to.extend()
+	to.WriteHeader(response.StatusCode)
+	if _, err := io.Copy(flushingWriter{to}, response.Body); err != nil && ctx.Err() == nil {
+		s.logger.Debug("a relayed response ended early", "member", address, "error", err)
+	}
+	return true
+}
+
+// getFrom repeats a client's request at a member, without the client's credentials.
+func (s *Server) getFrom(ctx context.Context, r *http.Request, address string) (*http.Response, error) {
+	transport := &http.Transport{
+		DialContext: (&net.Dialer{Timeout: relayDialTimeout}).DialContext, TLSHandshakeTimeout: relayDialTimeout,
+		ResponseHeaderTimeout: readTimeout, DisableKeepAlives: true, DisableCompression: true,
+	}
+	scheme := "http://"
+	if own := s.toMembers.Credentials; own != nil {
+		host, _, _ := net.SplitHostPort(address) // the roster's addresses are valid
+		scheme, transport.TLSClientConfig = "https://", own.Call(host)
+		transport.TLSClientConfig.NextProtos = []string{certs.ProtocolHTTP}
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+address+r.URL.RequestURI(), nil)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range []string{"Accept", "Last-Event-Id"} {
+		request.Header[name] = r.Header[name]
+	}
+	request.Header.Set(headerRelayed, "1")
+	return transport.RoundTrip(request)
+}
+
+// A flushingWriter sends each write immediately.
+type flushingWriter struct{ to *deadlineWriter }
+
+func (w flushingWriter) Write(b []byte) (int, error) {
+	n, err := w.to.Write(b)
+	if err != nil {
+		return n, err
+	}
+	return n, w.to.conn.Flush()
+}
