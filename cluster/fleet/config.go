@@ -18,6 +18,8 @@ import (
 
 // Config configures a replica. All replicas can have the same. With the zero value, the replica is
 // alone: it listens only on loopback, and its locks exclude only its own goroutines.
+//
+// Printing a Config does not reveal its keys.
 type Config struct {
 	// Peers is the HOST:PORT of a DNS name that resolves to all running replicas, or a list of
 	// HOST:PORTs that is separated by commas. It must include this replica.
@@ -81,6 +83,13 @@ type Config struct {
 	// Logger receives changes of membership and leadership. If it is nil, only long waits and grave
 	// events, such as a second cluster, are logged, to slog.Default.
 	Logger *slog.Logger
+}
+
+// Format implements fmt.Formatter. It prints the fields as usual, except that the keys are empty.
+func (c Config) Format(s fmt.State, verb rune) {
+	type withoutKeys Config // and without this method
+	c.Key, c.OtherKeys = nil, nil
+	fmt.Fprintf(s, fmt.FormatString(s, verb)+" (keys omitted)", withoutKeys(c))
 }
 
 const (
