@@ -11,6 +11,7 @@
 //	lockd top                              show them live in a terminal
 //	lockd watch [PREFIX]                   stream lock events
 //	lockd doctor                           diagnose a cluster
+//	lockd fleet recover                    recover a fleet from quorum loss
 //	lockd advise                           find lock-order inversions and long waits
 //	lockd cert                             issue certificates for nodes and clients
 //	lockd bench                            measure throughput and latency

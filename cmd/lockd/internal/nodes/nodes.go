@@ -96,22 +96,30 @@ func Read(ctx context.Context, web *remote.Web, endpoint, path string, handle fu
 // It tries the preferred addresses before the endpoints of web. See Decode for field.
 func Fetch[T any](ctx context.Context, web *remote.Web, path, field string, preferred ...string) (T, []byte, error) {
 	var failed []remote.EndpointError
-	var decoded T
 	for _, endpoint := range slices.Concat(preferred, web.Endpoints()) {
-		var raw []byte
-		body, err := get(ctx, web, endpoint, path)
+		decoded, raw, err := FetchFrom[T](ctx, web, endpoint, path, field)
 		if err == nil {
-			raw, err = io.ReadAll(io.LimitReader(body, SizeMax))
-			_ = body.Close()
-		}
-		if err == nil {
-			if decoded, err = Decode[T](raw, field); err == nil {
-				return decoded, raw, nil
-			}
+			return decoded, raw, nil
 		}
 		failed = append(failed, remote.EndpointError{Endpoint: endpoint, Err: err})
 	}
-	return decoded, nil, AllFailed(failed)
+	var none T
+	return none, nil, AllFailed(failed)
+}
+
+// FetchFrom is Fetch for one node.
+func FetchFrom[T any](
+	ctx context.Context, web *remote.Web, endpoint, path, field string,
+) (decoded T, raw []byte, err error) {
+	body, err := get(ctx, web, endpoint, path)
+	if err != nil {
+		return decoded, nil, err
+	}
+	defer body.Close()
+	if raw, err = io.ReadAll(io.LimitReader(body, SizeMax)); err == nil {
+		decoded, err = Decode[T](raw, field)
+	}
+	return decoded, raw, err
 }
 
 // Decode parses a JSON object. It returns ErrNotLockd unless the object has the given field, which
