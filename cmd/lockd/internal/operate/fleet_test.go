@@ -2,9 +2,15 @@ package operate
 
 import (
 	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/internal/testing/require"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -33,11 +39,34 @@ func TestMissingVoters(t *testing.T) {
 		for _, n := range missing {
 			got += n.ID + " "
 		}
-		if got += fmt.Sprint(err); !strings.HasPrefix(got, c.want) {
+		got += fmt.Sprint(err)
+		if !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s: %s, want %s", c.what, got, c.want)
 		}
 	}
 	if _, err := missingVoters(admin.Status{}, nil); !strings.Contains(fmt.Sprint(err), "manual") {
 		t.Errorf("manual membership: %v", err)
+	}
+}
+
+func TestFleetRecoverDryRun(t *testing.T) {
+	var declared atomic.Int32
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost {
+			declared.Add(1)
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_ = cli.PrintJSON(w, admin.Status{
+			ClusterID: "c", Node: "successor", Fleet: &admin.FleetStatus{Spare: true},
+			Nodes: []admin.NodeStatus{{ID: "dead", Address: r.Host, Voter: true}},
+		})
+	}))
+	defer node.Close()
+	for want, flag := range []string{"--dry-run", "--dry-run=false"} {
+		command := newFleetRecover()
+		command.SetArgs([]string{"--endpoints", node.Listener.Addr().String(), flag})
+		command.SetOut(io.Discard)
+		require.NoError(t, command.Execute())
+		require.True(t, int(declared.Load()) == want, flag+" has the wrong effect")
 	}
 }

@@ -64,7 +64,9 @@ func TestRequestsReachTheCluster(t *testing.T) {
 	}
 	type change = admin.MemberChange
 	root, all := newRoot()
-	untested := slices.DeleteFunc(all, func(c *cobra.Command) bool { return c.Flags().Lookup("dry-run") == nil })
+	untested := slices.DeleteFunc(all, func(c *cobra.Command) bool {
+		return c.Flags().Lookup("dry-run") == nil || c.Name() == "recover" // TestFleetRecoverDryRun covers it
+	})
 	for line, request := range map[string]any{
 		"members add n4 h:1 --non-voter": change{Action: admin.AddMember, ID: "n4", Address: "h:1", NonVoter: true},
 		"members replace n3 n4 h:1":      change{Action: admin.ReplaceMember, ID: "n4", Address: "h:1", Old: "n3"},

@@ -39,12 +39,7 @@ type serveFlags struct {
 	given        map[string]string // see readConfig
 }
 
-func Command() *cobra.Command {
-	var f serveFlags
-	command := &cobra.Command{
-		Use:   "serve --node-id ID --data-dir DIR --listen HOST:PORT",
-		Short: "Run one node of a cluster",
-		Long: `Run one node. Three nodes tolerate one failure, and five tolerate two.
+const serveHelp = `Run one node. Three nodes tolerate one failure, and five tolerate two.
 All protocols share one port. --join takes that port, and may include this node.
 
 The node prints "ready node=ID listen=HOST:PORT" once it has caught up with the
@@ -75,7 +70,14 @@ expect to return: on SIGTERM it hands over its vote and leaves, within 20 s, or
 exits with 69 if it cannot. The last node to leave ends the cluster, with its
 stored values.
 
-Every flag can also be set as a LOCKD_* variable or as a key in the YAML file.`,
+Every flag can also be set as a LOCKD_* variable or as a key in the YAML file.`
+
+func Command() *cobra.Command {
+	var f serveFlags
+	command := &cobra.Command{
+		Use:   "serve --node-id ID --data-dir DIR --listen HOST:PORT",
+		Short: "Run one node of a cluster",
+		Long:  serveHelp,
 		Example: `  # on each of three hosts, with its own ID and address
   lockd serve --node-id n1 --data-dir /var/lib/lockd --listen 10.0.0.1:7600 \
     --join 10.0.0.1:7600,10.0.0.2:7600,10.0.0.3:7600 --bootstrap-expect 3 \

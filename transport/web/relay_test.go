@@ -1,0 +1,37 @@
+package web
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/lockd-io/lockd/internal/serving/host"
+	"github.com/lockd-io/lockd/internal/testing/accesstest"
+)
+
+// A node without a log relays a read to the first member that can serve it. It never relays twice,
+// and never lends its own rights to a client of a policy.
+func TestRelay(t *testing.T) {
+	member := func(code int) string {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.WriteHeader(code)
+			_, _ = io.WriteString(w, r.RequestURI+" "+r.Header.Get(headerRelayed))
+		}))
+		t.Cleanup(server.Close)
+		return server.Listener.Addr().String()
+	}
+	members := []string{member(http.StatusServiceUnavailable), member(http.StatusOK)}
+	s := serverFor(t, &fakeNode{}, fixture{})
+	s.toMembers = &host.Relay{Members: func(context.Context) []string { return members }}
+	wantEqual(t, getMounted(s, "/v1/locks/a%2Fb?stale=true").Body.String(), "/v1/locks/a%2Fb?stale=true 1")
+
+	w, again := httptest.NewRecorder(), httptest.NewRequest("GET", "/v1/locks", nil)
+	again.Header.Set(headerRelayed, "1")
+	s.Handler().ServeHTTP(w, again)
+	wantEqual(t, w.Code, http.StatusServiceUnavailable)
+
+	s.service.Guard = accesstest.Open(t, "identities: []\n")
+	wantEqual(t, get(s.Handler(), "/v1/locks").Code, http.StatusServiceUnavailable)
+}
