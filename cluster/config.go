@@ -101,8 +101,8 @@ type Config struct {
 	Voters int
 
 	// StandbysMax is how many nodes besides the voters keep the log. The rest are spares, which
-	// direct their gRPC clients to the members, relay HTTP reads, and serve nothing else. 0 means that
-	// every node keeps the log, up to 64. It requires Voters, like the next three fields.
+	// direct their gRPC clients to the members, relay HTTP reads, and serve nothing else. 0 means
+	// that every node keeps the log, up to 64. It requires Voters, like the next three fields.
 	StandbysMax int
 
 	// Zone names the node's failure domain. Voters are spread over as many as possible.

@@ -104,7 +104,8 @@ func (f *testFleet) requireNeedsKey(spare *testReplica) {
 	anonymous.GetClientCertificate = nil
 	anonymous.NextProtos = []string{certs.ProtocolHTTP}
 	transport := &http.Transport{TLSClientConfig: anonymous, DisableKeepAlives: true}
-	request, err := http.NewRequestWithContext(f.context(), http.MethodGet, "https://"+spare.config.Listen+"/v1/locks", nil)
+	url := "https://" + spare.config.Listen + "/v1/locks"
+	request, err := http.NewRequestWithContext(f.context(), http.MethodGet, url, nil)
 	require.NoError(f.t, err)
 	response, err = transport.RoundTrip(request)
 	require.NoError(f.t, err)

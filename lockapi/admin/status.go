@@ -40,8 +40,8 @@ type FleetStatus struct {
 	Spare bool `json:"spare"`
 	// Spares is the number of such nodes.
 	Spares int `json:"spares"`
-	// Tolerates is how many more voters can fail at once without quorum loss. It is 0 while there is
-	// no leader.
+	// Tolerates is how many more voters can fail at once without quorum loss. It is 0 while there
+	// is no leader.
 	Tolerates int `json:"tolerates"`
 }
 

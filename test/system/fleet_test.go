@@ -34,7 +34,7 @@ func startFleet(t *testing.T, flags ...string) *cluster {
 	return c
 }
 
-// awaitVoters waits until the three nodes are the only members and all vote, and returns the status.
+// awaitVoters waits until the three nodes are the only members, and all vote.
 func (c *cluster) awaitVoters() (s admin.Status) {
 	c.t.Helper()
 	poll(c.t, "three voters", func() bool {

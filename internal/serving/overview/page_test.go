@@ -57,7 +57,8 @@ func TestPageHidesWhatOtherViewersMayRead(t *testing.T) {
 		locks:    map[string]*lockRow{"secret": {rate: 1}},
 	}
 	want := &Page{
-		Now: 1000, Cluster: Cluster{"c", "a", "b", 7, "w", nil}, Findings: s.findings[1:], Locks: []Lock{}, Sessions: []Session{},
+		Now: 1000, Cluster: Cluster{"c", "a", "b", 7, "w", nil}, Findings: s.findings[1:],
+		Locks: []Lock{}, Sessions: []Session{},
 		Nodes: []Member{{ID: "a", Address: "a:1", Voter: true, Alive: true}},
 	}
 	if diff := cmp.Diff(want, s.page(&Viewer{caller: only(t, "app/"), chosen: "secret"})); diff != "" {
