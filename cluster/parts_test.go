@@ -56,10 +56,11 @@ func TestConfigReachesEveryComponent(t *testing.T) {
 	wantAllSet(t, n.peers.Options, "Credentials")
 	for _, options := range []any{
 		n.machine.Options, n.members.Options, n.link.Options, n.server.ServerOptions,
-		n.driver.Options, n.driver.Hooks, n.raftOptions(),
+		n.driver.Hooks, n.raftOptions(),
 	} {
 		wantAllSet(t, options)
 	}
+	wantAllSet(t, n.driver.Options, "Passive") // only with Voters
 	wantAllSet(t, n.newProposer().Options, "InboxBytes")
 	wantEqual(t, "snapshot bytes", n.machine.SnapshotBytes, 1<<20)
 	wantEqual(t, "snapshot interval", n.raftOptions().SnapshotInterval, 2*time.Hour)
