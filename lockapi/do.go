@@ -78,11 +78,25 @@ func (g *Grant) Do(ctx context.Context, f func(ctx context.Context, token Token)
 	if err != nil {
 		return g.wrapError("use", err)
 	}
+	work, end, draining := g.state.Begin(work)
+	defer end()
+	if draining != nil {
+		return g.conclude(ctx, g.wrapError("use", draining))
+	}
 	result := errNoReturn
 	defer func() { err = g.conclude(ctx, result) }()
 	result = f(work, g.Token)
 	return result
 }
+
+// Drain prepares for Close. It cancels the context of every function that runs under Do, or under
+// an election's Run, with the cause ErrClosed. It then waits until they have returned and their
+// locks are released. From now on, Do calls no function and returns ErrClosed. Grants that are used
+// without Do are not affected.
+//
+// If ctx ends first, the error matches its cause, and a function is still running: Close would
+// release its lock. A function that runs under Do must not call Drain, which would wait for it.
+func (c *Client) Drain(ctx context.Context) error { return wrapError("drain", "", c.engine.Drain(ctx)) }
 
 // conclude releases the grant after work that had the given result, and returns the result of Do.
 func (g *Grant) conclude(ctx context.Context, result error) error {
@@ -94,7 +108,7 @@ func (g *Grant) conclude(ctx context.Context, result error) error {
 	//fault:do-ignores-loss true
 	case err == nil:
 		return result
-	case result == nil:
+	case result == nil, errors.Is(err, result): // the function has returned its context's cause
 		return err
 	}
 	return fmt.Errorf("%w; the function returned: %w", err, result)

@@ -174,6 +174,37 @@ func TestDoReportsAClosedClient(t *testing.T) {
 	})
 }
 
+func TestDrainWaitsForTheFunction(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, _ := w.Client(lockapi.Options{})
+		rival, _ := w.Client(lockapi.Options{})
+		began, finish, done := make(chan struct{}), make(chan struct{}), make(chan error)
+		go func() {
+			done <- c.Mutex("a").Do(w.Ctx, func(ctx context.Context, _ lockapi.Token) error {
+				close(began)
+				<-ctx.Done()
+				<-finish
+				return context.Cause(ctx)
+			})
+		}()
+		<-began
+		short, cancel := context.WithTimeout(w.Ctx, time.Minute)
+		defer cancel()
+		assert.ErrorIs(t, c.Drain(short), context.DeadlineExceeded)
+		_, err := rival.Mutex("a").TryAcquire(w.Ctx)
+		assert.ErrorIs(t, err, lockapi.ErrNotAcquired)
+		assert.ErrorIs(t, c.Mutex("b").Do(w.Ctx, uncalled(t)), lockapi.ErrClosed)
+
+		close(finish)
+		require.NoError(t, c.Drain(w.Ctx))
+		for _, name := range []string{"a", "b"} {
+			_, err = rival.Mutex(name).TryAcquire(w.Ctx)
+			assert.NoError(t, err)
+		}
+		assert.ErrorIs(t, <-done, lockapi.ErrClosed)
+	})
+}
+
 func TestDoDerivesANestedContext(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.Client(lockapi.Options{})

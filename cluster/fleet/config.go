@@ -47,8 +47,8 @@ type Config struct {
 	Voters int
 
 	// MinReplicas is how many replicas must find each other to form a cluster. The default is 1. If
-	// it is more than half of all replicas that can run at once, even during a
-	// deployment, no two groups can each form one. A running cluster can shrink below it.
+	// it is more than half of all replicas that can run at once, even during a deployment, no two
+	// groups can each form one. A running cluster can shrink below it.
 	MinReplicas int
 
 	// RecoverAfter, if not 0, is how long after quorum loss the surviving replicas form a new cluster,
@@ -77,11 +77,15 @@ type Config struct {
 	// proportional to it.
 	HeartbeatTimeout time.Duration
 
+	// ExternalURLs are where browsers reach [Replica.Handler] under a host name, such as
+	// "https://billing.example.com". An IP address or localhost needs none.
+	ExternalURLs []string
+
 	// Client configures the replica's client. Its Logger defaults to Logger.
 	Client lockapi.Options
 
-	// Logger receives changes of membership and leadership. If it is nil, only long waits and grave
-	// events, such as a second cluster, are logged, to slog.Default.
+	// Logger receives changes of membership and leadership. If it is nil, slog.Default gets only
+	// long waits, that the replica is alone, and grave events such as a second cluster.
 	Logger *slog.Logger
 }
 

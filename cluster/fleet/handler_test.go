@@ -88,6 +88,20 @@ func TestHandlerInEveryRole(t *testing.T) {
 		"a replica without a log lists no locks instead of failing")
 }
 
+func TestHandlerUnderAHostName(t *testing.T) {
+	f := newTestFleet(t, func(c *Config) { c.ExternalURLs = []string{"https://billing.example.com"} })
+	handler := mounted(f.start(1)[0])
+	for host, want := range map[string]int{"billing": http.StatusOK, "other": http.StatusMisdirectedRequest} {
+		request := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/debug/lockd/ui", nil)
+		request.Host = host + ".example.com"
+		request.Header.Set("Sec-Fetch-Mode", "navigate")
+		request.Header.Set("User-Agent", "Mozilla/5.0")
+		response := httptest.NewRecorder()
+		handler.ServeHTTP(response, request)
+		require.True(t, response.Code == want, host+": "+response.Result().Status)
+	}
+}
+
 // requireNeedsKey checks that a spare's own port relays only for clients that have the fleet's key.
 func (f *testFleet) requireNeedsKey(spare *testReplica) {
 	own, err := certs.Fleet{Key: []byte(testKey)}.Client("operator")

@@ -16,10 +16,15 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/transport/web"
 )
 
-// leaveTimeout fits in the 30 s that Kubernetes, ECS and systemd allow after SIGTERM.
-const leaveTimeout = 20 * time.Second
+const (
+	// leaveTimeout fits in the 30 s that Kubernetes, ECS and systemd allow after SIGTERM.
+	leaveTimeout = 20 * time.Second
+	// closeTimeout is the part of that in which the application's functions must return.
+	closeTimeout = 5 * time.Second
+)
 
 // A Replica is this process's part in a fleet, and a client of the fleet's locks. All methods are
 // safe for concurrent use.
@@ -73,7 +78,8 @@ func (r *Replica) open(ctx context.Context, c *Config) (err error) {
 	if err := server.UseFleetKey(&node, c.keys()); err != nil {
 		return err
 	}
-	if r.node, err = server.Supervise(server.Config{Node: node, PublicHandler: true}); err != nil {
+	served := server.Config{Node: node, HTTP: web.Options{ExternalURLs: c.ExternalURLs}, PublicHandler: true}
+	if r.node, err = server.Supervise(served); err != nil {
 		return err
 	}
 	if c.DataDir == "" {
@@ -81,6 +87,10 @@ func (r *Replica) open(ctx context.Context, c *Config) (err error) {
 	}
 	if err := r.node.WaitReady(ctx); err != nil {
 		return err
+	}
+	if c.isAlone() { // in a deployment that has lost its variables, every replica would lead
+		cmp.Or(c.Logger, slog.Default()).Info("lockd: running alone, so locks exclude no other process: " +
+			"set Peers and Key to share them")
 	}
 	go r.reportFailure(c.Logger)
 	return r.connect(c, &node)
@@ -133,6 +143,10 @@ func (r *Replica) removeTemporary() error { return os.RemoveAll(r.temporary) } /
 // staying, and stops. If no such replica is ready yet, it waits for one. The last replica ends the
 // cluster, and with it the stored values.
 //
+// Leave first cancels the functions that run under Do or an election's Run, and waits up to 5 s for
+// them: see [lockapi.Client.Drain]. If one is still running then, no lock is released before its
+// TTL expires. Work under a grant from Acquire must have ended before the call.
+//
 // Leave usually takes less than a second, and at most 20 s or until ctx ends. A ctx that has
 // already ended, such as that of SIGTERM, does not count. After an error, the replica has stopped
 // too, but keeps its directory, and the fleet takes it for crashed. Further calls of Leave or Close
@@ -158,14 +172,26 @@ func (r *Replica) stop(ctx context.Context, stopNode func(context.Context) error
 		}
 		ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 		defer cancel()
-		// Without a leader, the client would use up the time that the node needs to wait for one.
-		releasing, cancelRelease := context.WithTimeout(ctx, leaveTimeout/4)
-		defer cancelRelease()
-		if err := errors.Join(r.Client.Close(releasing), r.backend.Close(), stopNode(ctx)); err != nil {
+		if err := errors.Join(r.closeClient(ctx), stopNode(ctx)); err != nil {
 			r.stopErr = fmt.Errorf("fleet: %w", err)
 		}
 	})
 	return r.stopErr
+}
+
+// closeClient releases the locks, unless a function still runs under one of them.
+func (r *Replica) closeClient(ctx context.Context) error {
+	// Without a leader, the client would use up the time that the node needs to wait for one.
+	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
+	defer cancel()
+	//fault:leave-releases-under-work false
+	if err := r.Drain(ctx); err != nil {
+		_ = r.backend.Close()   // first, so that the session is not closed
+		_ = r.Client.Close(ctx) // fails without a backend
+		return fmt.Errorf("a function under Do has not returned, or its release is unconfirmed, "+
+			"so this replica's locks are left to expire: %w", err)
+	}
+	return errors.Join(r.Client.Close(ctx), r.backend.Close())
 }
 
 // ID returns Config.ID, or its default. It suits an election's candidate.

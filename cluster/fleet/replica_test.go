@@ -15,6 +15,7 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/election"
 )
 
 // Replicas that start together form one cluster, and exclude each other whatever their roles.
@@ -218,6 +219,35 @@ func TestRecoverAfterBindsTheLeader(t *testing.T) {
 	f.listed = []string{r.config.Listen}
 	f.mu.Unlock()
 	f.hold(r, "x")
+}
+
+// A leader that needs time to wind down keeps its leadership meanwhile.
+//
+//fault:leave-releases-under-work
+func TestLeaveWaitsForTheLeaderFunction(t *testing.T) {
+	f := newTestFleet(t, nil)
+	all := f.start(2)
+	elected, canceled, finish := make(chan struct{}), make(chan struct{}), make(chan struct{})
+	ran := make(chan error, 1)
+	go func() {
+		ran <- election.New(all[0].Client, "x", "old").Run(f.context(), func(ctx context.Context, _ lockapi.Token) error {
+			close(elected)
+			<-ctx.Done()
+			close(canceled)
+			<-finish
+			return nil
+		})
+	}()
+	<-elected
+	left := make(chan error, 1)
+	go func() { left <- all[0].Leave(f.context()) }()
+	<-canceled
+	f.requireTaken(all[1], "x")
+
+	require.ErrorIs(t, <-left, context.DeadlineExceeded)
+	f.requireTaken(all[1], "x") // the function has outlasted Leave, so the lock is left to expire
+	close(finish)
+	require.ErrorIs(t, <-ran, lockapi.ErrClosed)
 }
 
 // Open says what it was waiting for.

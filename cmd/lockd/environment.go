@@ -23,10 +23,13 @@ func fromEnvironment(command *cobra.Command, _ []string) error {
 }
 
 // unknownVariables returns the LOCKD_* variables that match no flag, which are probably typos. It
-// ignores a fleet's keys, those that run sets, and those that Kubernetes sets for a service named
+// ignores a fleet's settings, those that run sets, and those that Kubernetes sets for a service named
 // lockd.
 func unknownVariables(root *cobra.Command, environment []string) []string {
-	known := map[string]bool{clientconfig.FleetKeyVariable: true, clientconfig.FleetOtherKeyVariable: true}
+	known := map[string]bool{
+		clientconfig.FleetKeyVariable: true, clientconfig.FleetOtherKeyVariable: true,
+		"LOCKD_PEERS": true, // of the programs in the documentation
+	}
 	for _, name := range run.Variables() {
 		known[name] = true
 	}

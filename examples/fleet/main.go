@@ -34,8 +34,9 @@ func run(address string) (err error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	locks, err := fleet.Open(ctx, fleet.Config{
-		Peers: os.Getenv("LOCKD_PEERS"), // no peers and no key: alone
-		Key:   []byte(os.Getenv("LOCKD_FLEET_KEY")),
+		Peers:  os.Getenv("LOCKD_PEERS"), // no peers and no key: alone
+		Key:    []byte(os.Getenv("LOCKD_FLEET_KEY")),
+		Listen: os.Getenv("LOCKD_LISTEN"), // needed only if replicas share a host
 	})
 	if err != nil {
 		return err
@@ -53,7 +54,12 @@ func run(address string) (err error) {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		}
 	})
-	go func() { log.Print(election.New(locks.Client, "scheduler", locks.ID()).Run(ctx, schedule)) }()
+	go func() { // Leave waits until schedule has returned
+		err := election.New(locks.Client, "scheduler", locks.ID()).Run(ctx, schedule)
+		if ctx.Err() == nil {
+			log.Print(err)
+		}
+	}()
 
 	server := &http.Server{Addr: address, ReadHeaderTimeout: 10 * time.Second}
 	failed := make(chan error, 1)

@@ -25,6 +25,8 @@ type Client struct {
 	diagnoser    backend.Diagnoser // nil if the backend is none, or without Config.OutageLogger
 	stopReports  func()            // ends the logging of outages
 
+	running running // see Drain
+
 	// spareAcquires holds zeroed *pendingAcquire values, the largest allocation of a lock cycle.
 	spareAcquires sync.Pool
 

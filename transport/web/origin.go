@@ -40,7 +40,7 @@ func (s *Server) check(w http.ResponseWriter, r *http.Request, method string) er
 }
 
 // externalURLsOption names Options.ExternalURLs for both lockd serve and an embedding program.
-const externalURLsOption = "the node's --external-url (in Go, HTTP.ExternalURLs)"
+const externalURLsOption = "the node's --external-url (in Go, ExternalURLs)"
 
 var (
 	errOrigin = newHTTPError(http.StatusForbidden,

@@ -137,7 +137,7 @@ func (s *State) viewObstacle() string {
 	d := &s.discovery
 	switch {
 	case d.err != nil:
-		return fmt.Sprintf("discovery failed: %v (%s)", d.err, unready)
+		return fmt.Sprintf("discovery failed: %v (check the name; %s)", d.err, unready)
 	case !s.within(d.at, listedFor):
 		return "waiting for discovery to respond"
 	case !d.listsSelf():
