@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"strconv"
 	"time"
 
@@ -126,7 +125,7 @@ func (n *Node) steer(ctx context.Context, current *leader.Leader) {
 
 // restoreRetired restores the log of a lost cluster, which this node has set aside.
 func (n *Node) restoreRetired(ctx context.Context) {
-	dir := filepath.Join(n.cfg.DataDir, datadir.RetiredDir)
+	dir := datadir.RetiredDir(n.cfg.DataDir, n.identity.Record().Previous.Cluster)
 	var saved bytes.Buffer
 	damage, err := SaveDataDir(dir, &saved)
 	if err != nil || damage != nil {
@@ -134,9 +133,22 @@ func (n *Node) restoreRetired(ctx context.Context) {
 			"error", errors.Join(err, damage))
 	}
 	if _, err := n.RestoreSnapshot(ctx, &saved, admin.Restore{NoBackup: err != nil}); err != nil && ctx.Err() == nil {
-		n.alarm("cannot restore the lost cluster's state: use lockd snapshot save --data-dir and lockd snapshot restore",
-			"dir", dir, "error", err)
+		err = fmt.Errorf("the lost cluster's state must be restored by hand: on node %s, run lockd snapshot save "+
+			"--data-dir %s FILE, and then lockd snapshot restore FILE: %w", n.cfg.ID, dir, err)
+		n.restoreFailure.Store(&err)
+		n.alarm("nothing is granted", "error", err)
 	}
+}
+
+// awaitedBackup says what a cluster that has not been restored is waiting for.
+func (n *Node) awaitedBackup() error {
+	if n.pilot == nil {
+		return errAwaitsBackup
+	}
+	if failure := n.restoreFailure.Load(); failure != nil {
+		return *failure
+	}
+	return errors.New("the lost cluster's state is being restored")
 }
 
 // suspended reports whether this node leads, but must neither grant nor renew.

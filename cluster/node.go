@@ -74,6 +74,7 @@ type Node struct {
 	formed               atomic.Bool // see forming
 	waiters              pending.Waiters
 	outages              outage.Reporter
+	restoreFailure       atomic.Pointer[error] // see restoreRetired
 
 	ctx         context.Context // ends with Close, or when the node fails
 	cancel      context.CancelFunc

@@ -194,7 +194,7 @@ func (n *Node) locate(id raft.ServerID) (at member.ServerAddress, known bool) {
 // hints returns the addresses that gossip or the autopilot has learned.
 func (n *Node) hints() []string {
 	if n.pilot != nil {
-		return n.fleetLeader()
+		return n.fleetHints()
 	}
 	if n.gossip == nil {
 		return nil

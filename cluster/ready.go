@@ -110,7 +110,7 @@ func (n *Node) Ready() error {
 func (n *Node) lacksBackup() error {
 	switch {
 	case n.machine.Facts().AwaitsBackup:
-		return errAwaitsBackup
+		return n.awaitedBackup()
 	case n.machine.InGracePeriod():
 		return errRecovering
 	}

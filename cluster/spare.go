@@ -20,10 +20,15 @@ func (n *Node) isConnectedSpare() bool {
 		n.pilot.Status().Connected
 }
 
-// fleetLeader returns the leader's address, if the autopilot knows it.
-func (n *Node) fleetLeader() []string {
-	if address := n.pilot.Status().Leader; address != "" {
-		return []string{address}
+// fleetHints returns the leader's address, if the autopilot knows it. A member that has moved
+// otherwise needs every listed address, because all the other members might have moved too.
+func (n *Node) fleetHints() []string {
+	status := n.pilot.Status()
+	if status.Leader != "" {
+		return []string{status.Leader}
+	}
+	if at, known := n.members.Member(n.cfg.ID); known && at.Address != n.address {
+		return status.Listed
 	}
 	return nil
 }

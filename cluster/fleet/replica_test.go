@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -162,6 +163,8 @@ func TestTwoClustersMeet(t *testing.T) {
 	require.True(t, next.Token > held.Token, "the token did not rise")
 	f.requireTaken(younger, "x")
 	require.True(t, strings.Contains(f.log.String(), "this fleet has two clusters"), "no alarm was logged")
+	kept, _ := filepath.Glob(filepath.Join(younger.config.DataDir, "retired", "*", "*"))
+	require.True(t, len(kept) > 1, "the younger cluster's log was deleted")
 }
 
 // After quorum loss nothing is granted, until an operator or RecoverAfter replaces the cluster.

@@ -43,7 +43,7 @@ func run(address string) (err error) {
 	}
 	defer func() { err = errors.Join(err, locks.Leave(context.Background())) }()
 
-	http.Handle("/debug/lockd/", locks.Handler())
+	http.Handle("/debug/lockd/", locks.Handler()) // no authentication: do not route it to the public
 	http.HandleFunc("POST /invoices/{id}", func(w http.ResponseWriter, r *http.Request) {
 		invoice := "invoice/" + r.PathValue("id")
 		err := locks.Mutex(invoice).Do(r.Context(), func(ctx context.Context, token lockapi.Token) error {

@@ -22,6 +22,9 @@ const (
 	readTimeout = 5 * time.Second
 	// relayDialTimeout leaves a node without a log time to try other members within readTimeout.
 	relayDialTimeout = time.Second
+	// relaysMax bounds the reads and streams that a node relays at once. Each costs a member a
+	// connection, and counts against the quota of this node's own client.
+	relaysMax = 16
 	// pageMemory is what a read is charged in unread bytes: enough for a page of locks with long
 	// queues.
 	pageMemory = 1 << 20

@@ -45,6 +45,11 @@ func (s *Server) relay(w http.ResponseWriter, r *http.Request, action string) (s
 	if err := s.checkRelayed(r, action); err != nil {
 		return true, err
 	}
+	defer s.relays.Add(-1)
+	if s.relays.Add(1) > relaysMax {
+		return true, newHTTPError(http.StatusServiceUnavailable,
+			"this node has no log, and is relaying too many requests: retry, or use a member, such as "+members[0])
+	}
 	for _, address := range members {
 		if s.relayTo(w, r, address) {
 			return true, nil

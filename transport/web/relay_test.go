@@ -27,6 +27,10 @@ func TestRelay(t *testing.T) {
 	s.toMembers = &host.Relay{Members: func(context.Context) []string { return members }}
 	wantEqual(t, getMounted(s, "/v1/locks/a%2Fb?stale=true").Body.String(), "/v1/locks/a%2Fb?stale=true 1")
 
+	s.relays.Add(relaysMax)
+	wantEqual(t, getMounted(s, "/v1/locks").Code, http.StatusServiceUnavailable)
+	wantEqual(t, s.relays.Swap(0), relaysMax)
+
 	w, again := httptest.NewRecorder(), httptest.NewRequest("GET", "/v1/locks", nil)
 	again.Header.Set(headerRelayed, "1")
 	s.Handler().ServeHTTP(w, again)

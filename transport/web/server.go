@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
@@ -75,7 +76,8 @@ type Server struct {
 	subs    []host.SubHandler
 	http    http.Server
 
-	toMembers *host.Relay // nil if membership is manual
+	toMembers *host.Relay  // nil if membership is manual
+	relays    atomic.Int32 // in progress
 
 	stopping context.Context // ends when Shutdown is called
 	stop     context.CancelFunc

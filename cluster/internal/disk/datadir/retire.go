@@ -14,9 +14,11 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// RetiredDir is a subdirectory that is itself a data directory: the contents that the node had when
-// it last lost its cluster. "lockd snapshot save --data-dir" can read it.
-const RetiredDir = "retired"
+// RetiredDir returns where the data directory dir keeps what it had of a cluster that is gone. That
+// is itself a data directory, which "lockd snapshot save --data-dir" can read.
+func RetiredDir(dir string, cluster member.ClusterID) string {
+	return filepath.Join(dir, "retired", cluster.String())
+}
 
 // StartOver turns the directory into a new, empty node with the same ID, if its record says that
 // it is retired. Call it before the storage is opened.
@@ -29,7 +31,7 @@ func (i *Identity) StartOver() error {
 		return nil
 	}
 	discard := i.remove
-	if old.Retired.Lost {
+	if old.Retired.Orphaned {
 		discard = func() error { return i.setAside(old) }
 	}
 	if err := errors.Join(discard(), raftlog.SyncDir(i.dir)); err != nil {
@@ -52,9 +54,9 @@ func (i *Identity) remove() (err error) {
 	return err
 }
 
-// setAside moves the log and the snapshots to RetiredDir, replacing an earlier cluster's.
+// setAside moves the log and the snapshots to RetiredDir.
 func (i *Identity) setAside(old Record) error {
-	aside := filepath.Join(i.dir, RetiredDir)
+	aside := RetiredDir(i.dir, old.Retired.Cluster)
 	if there, err := ReadIdentity(aside); err != nil || there.Ref != old.Ref { // otherwise this is a second attempt
 		data, err := encodeIdentity(old)
 		err = errors.Join(err, os.RemoveAll(aside), MakePrivateDir(aside))

@@ -10,14 +10,15 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
-// A retired directory becomes a new instance, even if the first attempt is interrupted. Only a lost
-// cluster's log is kept, and only a cluster that has not ended is remembered.
+// A retired directory becomes a new instance, even if the first attempt is interrupted. Only an
+// orphaned log is kept, and only a cluster that has not ended is remembered.
 func TestStartOver(t *testing.T) {
 	cluster := member.ClusterID{1}
 	for name, why := range map[string]member.Retirement{
 		"removed": {Ending: member.Ending{Cluster: cluster}},
 		"ended":   {Ending: member.Ending{Cluster: cluster}, Ended: true},
-		"lost":    {Ending: member.Ending{Cluster: cluster, Lost: true}, Ended: true, LastIndex: 7},
+		"lost":    {Ending: member.Ending{Cluster: cluster, Lost: true}, Ended: true, Orphaned: true, LastIndex: 7},
+		"yielded": {Ending: member.Ending{Cluster: cluster}, Orphaned: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -43,8 +44,8 @@ func TestStartOver(t *testing.T) {
 			}
 			_, err = os.Stat(filepath.Join(dir, LogDir))
 			require.ErrorIs(t, err, os.ErrNotExist)
-			_, err = os.Stat(filepath.Join(dir, RetiredDir, LogDir, "segment"))
-			require.True(t, (err == nil) == why.Lost, "the wrong log was kept, or none")
+			_, err = os.Stat(filepath.Join(RetiredDir(dir, cluster), LogDir, "segment"))
+			require.True(t, (err == nil) == why.Orphaned, "the wrong log was kept, or none")
 		})
 	}
 }

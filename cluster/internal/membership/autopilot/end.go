@@ -155,9 +155,16 @@ func (s *State) Retirement() (_ member.Retirement, ok bool) {
 		return member.Retirement{}, false
 	}
 	if e, ended := s.endingOf(own); ended {
-		return member.Retirement{Ending: e, Ended: true, LastIndex: s.facts.LastIndex}, true
+		return s.retirementAfter(e), true
 	}
-	return member.Retirement{Ending: member.Ending{Cluster: own}}, s.isAdrift() && s.Rival() != nil
+	return member.Retirement{Ending: member.Ending{Cluster: own}, Orphaned: true}, s.isAdrift() && s.Rival() != nil
+}
+
+// retirementAfter returns how this replica retires when its cluster has ended.
+func (s *State) retirementAfter(e member.Ending) member.Retirement {
+	return member.Retirement{
+		Ending: e, Ended: true, Orphaned: e.Lost || s.leaving == staying, LastIndex: s.facts.LastIndex,
+	}
 }
 
 // Floor returns the token that the cluster must exceed before it grants a lock.

@@ -245,6 +245,9 @@ func (p *Pilot) retire(ctx context.Context, r member.Retirement) {
 	if r.Lost {
 		p.options.Alarm("the cluster has lost quorum and is being replaced: its holders have lost their locks",
 			"cluster", r.Cluster.String())
+	} else if r.Orphaned {
+		p.options.Alarm("this node gives up its cluster, whose stored values and jobs no other cluster has: "+
+			"its log is kept under retired in the data directory", "cluster", r.Cluster.String())
 	}
 	if r.Ended {
 		p.announce(ctx)
@@ -360,6 +363,8 @@ type Status struct {
 	// sender while it is fresh.
 	Roster *Roster
 	Leader string
+	// Listed is the last answer from discovery. The caller must not modify it.
+	Listed []string
 	// Connected means that the replica has had a leader more recently than an election takes.
 	Connected bool
 	Waiting   string // why it has no leader, or ""
@@ -376,7 +381,7 @@ func (p *Pilot) Status() (status Status) {
 	status = Status{
 		Cluster: s.cluster, Predecessors: s.Predecessors(), Roster: s.roster, Leader: p.leader, Waiting: s.Waiting(),
 		Connected: s.roster != nil && s.within(s.leaderAt, settleFor), Suspended: p.suspension.Load().Reason,
-		Changed: p.changed,
+		Changed: p.changed, Listed: s.discovery.addresses,
 	}
 	if s.term != nil {
 		status.Roster = s.term.roster

@@ -96,7 +96,9 @@ func (p *Pilot) end(ctx context.Context) error {
 		return err
 	}
 	ending.Quiet = min(ending.Quiet, quietMax)
-	if err := p.node.Retire(member.Retirement{Ending: ending, Ended: true}); err != nil {
+	var retirement member.Retirement
+	p.with(func(s *State) { retirement = s.retirementAfter(ending) })
+	if err := p.node.Retire(retirement); err != nil {
 		return err
 	}
 	p.options.Logger.Info("the cluster has ended", "cluster", ending.Cluster.String())

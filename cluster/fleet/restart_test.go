@@ -1,0 +1,26 @@
+package fleet
+
+import (
+	"testing"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// Pods with persistent volumes all get new addresses when they restart together.
+func TestEveryReplicaMoves(t *testing.T) {
+	f := newTestFleet(t, nil)
+	all := f.start(3)
+	f.awaitShape(all, 3, 0)
+	require.NoError(t, f.hold(all[0], "x").Store(t.Context(), "kept"))
+	f.crash(all...)
+	var configs []Config
+	for _, r := range all {
+		moved := f.list()
+		moved.ID, moved.DataDir = r.config.ID, r.config.DataDir
+		configs = append(configs, moved)
+	}
+	all = f.open(configs...)
+	f.awaitShape(all, 3, 0)
+	stored, err := all[0].Load(f.context(), "x")
+	require.True(t, err == nil && stored.Value == "kept", "the value was lost")
+}
