@@ -133,10 +133,11 @@ func (n *Node) restoreRetired(ctx context.Context) {
 			"error", errors.Join(err, damage))
 	}
 	if _, err := n.RestoreSnapshot(ctx, &saved, admin.Restore{NoBackup: err != nil}); err != nil && ctx.Err() == nil {
-		err = fmt.Errorf("the lost cluster's state must be restored by hand: on node %s, run lockd snapshot save "+
-			"--data-dir %s FILE, and then lockd snapshot restore FILE: %w", n.cfg.ID, dir, err)
-		n.restoreFailure.Store(&err)
-		n.alarm("nothing is granted", "error", err)
+		// The status omits the cause, which can name locks.
+		remedy := fmt.Errorf("the lost cluster's state must be restored by hand: on node %s, run "+
+			"lockd snapshot save --data-dir %s FILE, and then lockd snapshot restore FILE", n.cfg.ID, dir)
+		n.restoreFailure.Store(&remedy)
+		n.alarm(remedy.Error(), "error", err)
 	}
 }
 

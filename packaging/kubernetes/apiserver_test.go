@@ -1,0 +1,116 @@
+//go:build system
+
+package kubernetes
+
+import (
+	"crypto/tls"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+const dryRun = "?fieldValidation=Strict&dryRun=All"
+
+const namespace = `
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: billing
+  labels:
+    pod-security.kubernetes.io/warn: restricted
+`
+
+// A real API server accepts the fleet's example, and finds it within the restricted Pod Security
+// profile. No pod runs. It needs etcd and kube-apiserver in PATH: see .ci/deps.
+func TestFleetExampleOnAnAPIServer(t *testing.T) {
+	api := startAPIServer(t)
+	if problem := api.send(http.MethodPost, "/api/v1/namespaces", namespace); problem != "" {
+		t.Fatal(problem)
+	}
+	service, deployment, _ := strings.Cut(string(file(t, "../../examples/fleet/kubernetes.yaml")), "\n---\n")
+	const deployments = "/apis/apps/v1/namespaces/billing/deployments"
+	privileged := strings.Replace(deployment, "runAsNonRoot: true", "runAsNonRoot: false", 1)
+	if problem := api.send(http.MethodPost, deployments+dryRun, privileged); !strings.Contains(problem, "PodSecurity") {
+		t.Errorf("the profile is not checked: %q", problem)
+	}
+	for path, object := range map[string]string{"/api/v1/namespaces/billing/services": service, deployments: deployment} {
+		if problem := api.send(http.MethodPost, path+dryRun, object); problem != "" {
+			t.Error(problem)
+		}
+	}
+}
+
+type apiServer struct {
+	url    string
+	client http.Client
+}
+
+func startAPIServer(t *testing.T) *apiServer {
+	dir := t.TempDir()
+	key, tokens := filepath.Join(dir, "key"), filepath.Join(dir, "tokens")
+	if out, err := exec.Command("openssl", "genrsa", "-out", key).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	if err := os.WriteFile(tokens, []byte("test,test,1,system:masters\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	etcd, port := "http://127.0.0.1"+freePort(t), freePort(t)
+	background(t, "etcd", "--data-dir", filepath.Join(dir, "etcd"), "--listen-peer-urls", "http://127.0.0.1"+freePort(t),
+		"--listen-client-urls", etcd, "--advertise-client-urls", etcd)
+	background(t, "kube-apiserver", "--etcd-servers", etcd, "--bind-address", "127.0.0.1", "--secure-port", port[1:],
+		"--advertise-address", "192.0.2.1", "--endpoint-reconciler-type", "none", "--cert-dir", dir,
+		"--token-auth-file", tokens, "--service-account-key-file", key, "--service-account-signing-key-file", key,
+		"--service-account-issuer", "test", "--service-cluster-ip-range", "10.0.0.0/24")
+	api := &apiServer{url: "https://127.0.0.1" + port}
+	api.client.Transport = &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
+	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
+		problem := api.send(http.MethodGet, "/readyz", "")
+		if problem == "" {
+			return api
+		}
+		if time.Now().After(deadline) {
+			t.Fatal(problem)
+		}
+	}
+}
+
+// background runs a program until the test ends.
+func background(t *testing.T, program string, args ...string) {
+	cmd := exec.CommandContext(t.Context(), program, args...)
+	var log strings.Builder
+	cmd.Stderr = &log
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = cmd.Wait() // it was killed
+		if t.Failed() {
+			t.Log(log.String())
+		}
+	})
+}
+
+// send returns the error or the warnings that a request gets, or "".
+func (a *apiServer) send(method, path, yaml string) (problem string) {
+	request, err := http.NewRequest(method, a.url+path, strings.NewReader(yaml))
+	if err != nil {
+		return err.Error()
+	}
+	request.Header.Set("Authorization", "Bearer test")
+	request.Header.Set("Content-Type", "application/yaml")
+	response, err := a.client.Do(request)
+	if err != nil {
+		return err.Error()
+	}
+	defer response.Body.Close()
+	if response.StatusCode >= http.StatusBadRequest {
+		body, _ := io.ReadAll(response.Body)
+		return response.Status + ": " + string(body)
+	}
+	return strings.Join(response.Header.Values("Warning"), "\n")
+}
