@@ -60,7 +60,7 @@ test-system: build ## real processes under kills, pauses and partitions (root; m
 
 jepsen: build ## check histories under real faults (root; make deps): WORKLOAD=mixed ARGS=-duration=1m
 	go test -tags=jepsen -vet=off -count=1 -timeout=0 -v ./jepsen/suite \
-		-run='Test(Suite|Pauses|Local)/$(WORKLOAD)' \
+		-run='Test(Suite|Pauses|Local|Fleet)/$(WORKLOAD)' \
 		$(if $(WORKLOAD)$(filter -only% -duration%,$(ARGS)),,-enough) $(ARGS)
 
 faults: ## check that the tests detect each fault that is marked in the source

@@ -53,7 +53,7 @@ func TestSuite(t *testing.T) {
 	for _, s := range settings {
 		workloads = append(workloads, s.name)
 	}
-	checkSelection(t, append([]string{"pauses", "local"}, workloads...))
+	checkSelection(t, append([]string{"pauses", "local", "fleet"}, workloads...))
 	var all figures
 	began := time.Now()
 	for round := 0; ctx.Err() == nil; round++ {

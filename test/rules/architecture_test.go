@@ -61,6 +61,7 @@ var layers = []layer{
 
 	// The checkers are part of lockd jepsen. The rig for lockd's own clusters is above it.
 	{50, "jepsen/internal/testbed", []string{"golang.org/x/sys/unix"}},
+	{50, "jepsen/internal/fleetbed", []string{"github.com/miekg/dns"}},
 	{50, "internal/testing/console", []string{"golang.org/x/sys/unix"}},
 	// Shared by the mutation tests and the jepsen suite.
 	{55, "internal/testing/oldbuild", nil},

@@ -1,0 +1,17 @@
+package history
+
+// A ReplicaState is what a replica of a fleet knew at one time, on HostClock.
+type ReplicaState struct {
+	Client  int    `json:"client"`
+	At      int64  `json:"at"`
+	ID      string `json:"id"`
+	Cluster string `json:"cluster"`
+	Leader  bool   `json:"leader,omitempty"`
+	Spare   bool   `json:"spare,omitempty"`
+	// Voters maps each voter's ID to whether it is alive.
+	Voters map[string]bool `json:"voters,omitempty"`
+	// Granted means that the replica has just been granted a lock that no other replica wants.
+	Granted bool `json:"granted,omitempty"`
+	// Lost means that the replica has just lost the lock that it keeps while it runs.
+	Lost bool `json:"lost,omitempty"`
+}

@@ -1,0 +1,164 @@
+// Fleetreplica is a replica of a service that embeds lockd with package fleet. Package fleetbed
+// starts it, and reads its journals.
+//
+// It prints a history.ReplicaState after each grant of its own lock, and on SIGHUP. It appends its
+// holds of the contended locks to files in the directory -leases. On SIGTERM, it leaves the fleet.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/fleet"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/lockapi"
+)
+
+// period is the pause between two grants of a replica's own lock, and so the resolution of a stall.
+const period = 100 * time.Millisecond
+
+type replica struct {
+	*fleet.Replica
+	client int
+	leases string
+	idle   bool
+}
+
+func main() {
+	var r replica
+	flag.IntVar(&r.client, "client", 0, "this replica's number in the journals")
+	flag.StringVar(&r.leases, "leases", "", "directory with one journal per contended lock")
+	flag.BoolVar(&r.idle, "idle", false, "take no locks")
+	server := flag.String("dns", "", "HOST:PORT of the DNS server, instead of /etc/resolv.conf's")
+	flag.Parse()
+	net.DefaultResolver.PreferGo = true
+	net.DefaultResolver.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, *server)
+	}
+	check(r.run())
+}
+
+func check(err error) {
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "fleetreplica:", err)
+		os.Exit(1)
+	}
+}
+
+func (r *replica) run() (err error) {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP)
+	r.Replica, err = fleet.Open(ctx, fleet.Config{
+		Peers: os.Getenv("LOCKD_PEERS"), Key: []byte(os.Getenv("LOCKD_FLEET_KEY")),
+		Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
+	})
+	if ctx.Err() != nil && err != nil {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	var load sync.WaitGroup
+	if !r.idle {
+		load.Go(func() { r.probe(ctx) })
+		load.Go(func() { r.keep(ctx) })
+		load.Go(func() { r.contend(ctx, "a") })
+		load.Go(func() { r.contend(ctx, "b") })
+	}
+	for ctx.Err() == nil {
+		report(r.state(ctx))
+		select {
+		case <-hangups:
+		case <-ctx.Done():
+		case <-r.Done():
+			return errors.Join(errors.New("the node has stopped"), r.Err())
+		}
+	}
+	slog.Info("leaving")
+	load.Wait()
+	return r.Leave(context.Background())
+}
+
+func (r *replica) state(ctx context.Context) history.ReplicaState {
+	status, _ := r.Status(ctx) // an empty state says as much as the error
+	s := history.ReplicaState{
+		Client: r.client, At: history.HostClock(), ID: status.Node, Cluster: status.ClusterID,
+		Leader: status.Leader != "" && status.Leader == status.Node,
+		Spare:  status.Fleet != nil && status.Fleet.Spare, Voters: make(map[string]bool),
+	}
+	for _, node := range status.Nodes {
+		if node.Voter {
+			s.Voters[node.ID] = node.Alive
+		}
+	}
+	return s
+}
+
+func report(s history.ReplicaState) { check(json.NewEncoder(os.Stdout).Encode(s)) }
+
+// do calls f under a lock, again and again, with pauses.
+func (r *replica) do(ctx context.Context, name string, pause time.Duration, f func(*lockapi.Grant)) {
+	for ; ctx.Err() == nil; wait.For(ctx, nil, pause) {
+		grant, err := r.Mutex(name).Acquire(ctx)
+		if err == nil {
+			f(grant)
+			err = grant.Release(ctx)
+		}
+		if err != nil && ctx.Err() == nil {
+			slog.Info("lock failed", "name", name, "error", err)
+		}
+	}
+}
+
+// probe takes a lock that no other replica wants, so only the fleet itself can delay it.
+func (r *replica) probe(ctx context.Context) {
+	r.do(ctx, fmt.Sprint("own/", r.client), period, func(grant *lockapi.Grant) {
+		s := r.state(ctx)
+		s.Granted = grant.Valid()
+		report(s)
+	})
+}
+
+// keep holds a lock for as long as the replica runs, as an elected leader would.
+func (r *replica) keep(ctx context.Context) {
+	r.do(ctx, fmt.Sprint("kept/", r.client), period, func(grant *lockapi.Grant) {
+		select {
+		case <-ctx.Done():
+		case <-grant.Context().Done():
+			s := r.state(ctx)
+			s.Lost = ctx.Err() == nil
+			report(s)
+		}
+	})
+}
+
+// contend holds a lock that every replica wants. It is nearly always held, so faults hit holders.
+func (r *replica) contend(ctx context.Context, name string) {
+	journal, err := os.OpenFile(filepath.Join(r.leases, name), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	check(err)
+	defer journal.Close()
+	r.do(ctx, name, period, func(grant *lockapi.Grant) {
+		lease := history.LocalLease{Client: r.client, Token: uint64(grant.TokenOf(name)), From: history.HostClock()}
+		for checks := 2 + rand.IntN(10); checks > 0; checks-- {
+			if lease.To = history.HostClock(); !grant.Valid() {
+				return
+			}
+			check(history.WriteLease(journal, lease))
+			wait.For(ctx, nil, period/4)
+		}
+	})
+}

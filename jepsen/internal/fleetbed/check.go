@@ -1,0 +1,114 @@
+package fleetbed
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/harness/overlap"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/internal/checker"
+)
+
+// Check fails the test if holds have overlapped, a token has not increased, or two clusters have
+// granted locks at the same time. It returns how many holds and clusters it has checked.
+func (f *Fleet) Check() (holds, clusters int) {
+	f.t.Helper()
+	journals, err := os.ReadDir(f.leases())
+	require.NoError(f.t, err)
+	for _, journal := range journals {
+		text, err := os.ReadFile(filepath.Join(f.leases(), journal.Name()))
+		require.NoError(f.t, err)
+		leases, err := history.LoadLeases(bytes.NewReader(text))
+		require.NoError(f.t, err)
+		holds += len(leases)
+		for _, finding := range checker.MutualExclusion(leases) {
+			f.t.Errorf("lock %s: %s", journal.Name(), finding.What)
+		}
+	}
+	var earlier overlap.Checker[string]
+	lives := f.clusterLives()
+	for _, life := range lives {
+		if other, _ := earlier.Check(life); other.Record != nil {
+			f.t.Errorf("clusters %s and %s have granted locks at the same time", *other.Record, *life.Record)
+		}
+		earlier.Add(life)
+	}
+	return holds, len(lives)
+}
+
+// clusterLives returns the interval from each cluster's first grant to its last, in order.
+func (f *Fleet) clusterLives() []overlap.Hold[string] {
+	lives := make(map[string]overlap.Hold[string])
+	for _, r := range f.all {
+		for _, s := range r.journal() {
+			if !s.Granted || s.Cluster == "" {
+				continue
+			}
+			life, known := lives[s.Cluster]
+			if !known {
+				life = overlap.Hold[string]{Record: &s.Cluster, From: s.At, Tokenless: true}
+			}
+			life.From, life.To = min(life.From, s.At), max(life.To, s.At+1)
+			lives[s.Cluster] = life
+		}
+	}
+	return slices.SortedFunc(maps.Values(lives), func(a, b overlap.Hold[string]) int {
+		return cmp.Compare(a.From, b.From)
+	})
+}
+
+// An Impact is what an event has cost the replicas, each from its joining until it was told to stop.
+type Impact struct {
+	Stall  time.Duration // the longest time without a grant, including the load's pause of 0.1 s
+	Worst  *Replica      // had that stall
+	Losses int           // of the locks that the replicas keep
+	// Failed lists the replicas whose Leave has failed.
+	Failed []*Replica
+}
+
+// ImpactSince returns the impact of all that has happened since a time on history.HostClock.
+func (f *Fleet) ImpactSince(since int64) (impact Impact) {
+	for _, r := range f.all {
+		states, until := r.journal(), cmp.Or(r.stoppedAt, history.HostClock())
+		if len(states) == 0 || until < since {
+			continue
+		}
+		last := max(since, states[0].At)
+		granted := func(at int64) {
+			if stall := time.Duration(at - last); stall > impact.Stall {
+				impact.Stall, impact.Worst = stall, r
+			}
+			last = at
+		}
+		for _, s := range states {
+			switch {
+			case s.At < last || s.At > until:
+			case s.Lost:
+				impact.Losses++
+			case s.Granted:
+				granted(s.At)
+			}
+		}
+		granted(until)
+		if r.hasExited() && r.err != nil && !r.killed {
+			impact.Failed = append(impact.Failed, r)
+		}
+	}
+	return impact
+}
+
+// FirstGrant returns when the replica was first granted a lock, on history.HostClock, or 0.
+func (r *Replica) FirstGrant() int64 {
+	for _, s := range r.journal() {
+		if s.Granted {
+			return s.At
+		}
+	}
+	return 0
+}

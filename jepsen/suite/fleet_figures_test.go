@@ -1,0 +1,110 @@
+//go:build jepsen
+
+package suite_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/internal/fleetbed"
+)
+
+// BenchmarkFleet prints, for each event, the longest time without a grant on the worst replica that
+// stays. Above ten replicas, a small host measures its scheduler, so compare with the rows "calm".
+func BenchmarkFleet(b *testing.B) {
+	chooseSeed()
+	program := buildReplica(b)
+	row := func(name string, size int, event func(fleetTrial)) {
+		b.Run(name, func(b *testing.B) { measureFleet(b, program, size, event) })
+	}
+	for _, size := range []int{1, 2, 3, 10, 50} {
+		row(fmt.Sprint("cold-start-", size), 0, func(f fleetTrial) { f.Add(size) })
+	}
+	for _, size := range []int{3, 20, 50} {
+		row(fmt.Sprint("calm-", size), size, func(fleetTrial) { time.Sleep(10 * time.Second) })
+	}
+	for _, d := range []struct{ size, surge int }{{1, 1}, {3, 1}, {20, 1}, {20, 5}} { // 25 % of 3 is 1
+		row(fmt.Sprintf("deploy-%d-surge-%d", d.size, d.surge), d.size, func(f fleetTrial) {
+			f.Deploy(f.Running(), d.surge)
+		})
+	}
+	for _, s := range []struct{ from, to int }{{3, 50}, {50, 3}, {3, 1}} {
+		row(fmt.Sprintf("scale-%d-to-%d", s.from, s.to), s.from, func(f fleetTrial) { f.scale(s.to) })
+	}
+	row("kill-10-voters", 3, func(f fleetTrial) {
+		for range 10 {
+			f.Kill(f.victim(), false)
+			f.Add(1)
+			time.Sleep(30 * time.Second)
+		}
+	})
+	row("zero-and-back", 3, func(f fleetTrial) {
+		f.scale(0)
+		f.Add(3)
+	})
+}
+
+// measureFleet reports the impact of an event on a fleet of some size. For a cold start, the stall
+// is the time until every replica has been granted a lock.
+func measureFleet(b *testing.B, program string, size int, event func(fleetTrial)) {
+	f := fleetTrial{newFleet(b, program, false), rand.New(rand.NewPCG(*seed, 0))}
+	f.scale(size)
+	since := history.HostClock()
+	event(f)
+	f.Settle()
+	impact := f.ImpactSince(since)
+	if size == 0 {
+		for _, r := range f.Running() {
+			impact.Stall = max(impact.Stall, time.Duration(r.FirstGrant()-since))
+		}
+	}
+	_, clusters := f.Check()
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(impact.Stall.Seconds(), "s-without-grant")
+	b.ReportMetric(float64(impact.Losses), "locks-lost")
+	b.ReportMetric(float64(len(impact.Failed)), "failed-leaves")
+	b.ReportMetric(float64(clusters), "clusters")
+}
+
+// BenchmarkFleetIdle prints the percentage of a core that the busiest replica of each role uses.
+func BenchmarkFleetIdle(b *testing.B) {
+	const warmup, window = 10 * time.Second, 20 * time.Second
+	program := buildReplica(b)
+	for _, size := range []int{3, 20} {
+		b.Run(fmt.Sprint(size), func(b *testing.B) {
+			f := newFleet(b, program, true)
+			f.AwaitOpen(f.Add(size)...)
+			time.Sleep(warmup)
+			used := make(map[*fleetbed.Replica]time.Duration)
+			for _, r := range f.Running() {
+				f.Refresh(r)
+				used[r] = f.CPUTime(r)
+			}
+			time.Sleep(window)
+			busiest := make(map[string]time.Duration)
+			for r, before := range used {
+				role := roleOf(r.State())
+				busiest[role] = max(busiest[role], f.CPUTime(r)-before)
+			}
+			b.ReportMetric(0, "ns/op")
+			for role, d := range busiest {
+				b.ReportMetric(100*d.Seconds()/window.Seconds(), "%-"+role)
+			}
+		})
+	}
+}
+
+func roleOf(s history.ReplicaState) string {
+	switch _, votes := s.Voters[s.ID]; {
+	case s.Leader:
+		return "leader"
+	case s.Spare:
+		return "spare"
+	case votes:
+		return "follower"
+	}
+	return "standby"
+}
