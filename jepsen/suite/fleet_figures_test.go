@@ -61,12 +61,11 @@ func measureFleet(b *testing.B, program string, size int, event func(fleetTrial)
 			impact.Stall = max(impact.Stall, time.Duration(r.FirstGrant()-since))
 		}
 	}
-	_, clusters := f.Check()
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(impact.Stall.Seconds(), "s-without-grant")
 	b.ReportMetric(float64(impact.Losses), "locks-lost")
 	b.ReportMetric(float64(len(impact.Failed)), "failed-leaves")
-	b.ReportMetric(float64(clusters), "clusters")
+	b.ReportMetric(float64(f.Check().Clusters), "clusters")
 }
 
 // BenchmarkFleetIdle prints the percentage of a core that the busiest replica of each role uses.

@@ -16,7 +16,7 @@ func (p *plantedFault) isLocal() bool { return strings.HasPrefix(p.mutant[0].Fil
 // TestPlantedLocal is TestPlanted for lockapi/local.
 func TestPlantedLocal(t *testing.T) {
 	t.Parallel()
-	all := selected(t, true)
+	all := selected(t, func(p plantedFault) bool { return p.isLocal() })
 	if len(all) == 0 {
 		return
 	}

@@ -200,6 +200,7 @@ func findingKinds() map[string]string {
 		"was sure of the lock":     "two local leases overlapped",
 		"is sure of the lock":      "a local lease outlasted its lock",
 		"held the lock with token": "a later holder had a lower token",
+		"locks at the same time":   "two clusters granted locks",
 		"the fenced resource lost": "a write was lost",
 		"two clients hold":         "two holds overlapped",
 		"does not increase":        "a token did not increase",

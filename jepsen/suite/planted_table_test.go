@@ -16,11 +16,14 @@ const together = "together"
 // loss is the workload in which such clients keep running while the cluster loses its state.
 const loss = "loss"
 
+// fleet is the workload in which replicas that embed lockd come and go.
+const fleet = "fleet"
+
 // A plantedFault names a marked fault (see overlay.Fault) and the workload that must detect it.
 type plantedFault struct {
 	name     string
 	workload string
-	faults   string        // regexp of rig faults; "" uses a fault-free cluster on loopback
+	faults   string        // regexp of rig faults or fleet events; "" for none, on loopback
 	clients  bool          // plant it in the clients, not in the nodes
 	timeout  time.Duration // the clients' --timeout; 0: the default of the test
 	language string        // plant it in this language's package, which then contends with Go clients
@@ -69,6 +72,8 @@ func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 		{name: "floor-spares-sessions", workload: loss, faults: "all-disks-lost"},
 		{name: "floor-spares-grants", workload: loss, faults: "all-disks-lost"},
 		{name: "rolled-back-session-renewed", workload: loss, faults: "all-disks-old"},
+		{name: "floor-ignored", workload: fleet, faults: "scale-to-zero"},
+		{name: "unlisted-replica-forms", workload: fleet, faults: "dns-empty"},
 		{name: "python-lease-from-response", workload: together, language: "Python"},
 		{name: "javascript-lease-from-response", workload: together, language: "JavaScript"},
 		{name: "order-lock-stolen", workload: "mutex"},

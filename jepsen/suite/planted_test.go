@@ -83,7 +83,7 @@ func (p *plantedFault) durations() []time.Duration {
 // Each fault has its own cluster, and -parallel says how many run at a time.
 func TestPlanted(t *testing.T) {
 	t.Parallel()
-	all := selected(t, false)
+	all := selected(t, func(p plantedFault) bool { return !p.isLocal() && p.workload != fleet })
 	if len(all) == 0 {
 		return
 	}
@@ -164,8 +164,8 @@ func planter(t *testing.T, all []plantedFault, program string) func(t *testing.T
 	}
 }
 
-// selected returns the faults that -planted selects, either in lockapi/local or elsewhere.
-func selected(t *testing.T, local bool) []plantedFault {
+// selected returns the faults that -planted selects among those that match.
+func selected(t *testing.T, match func(plantedFault) bool) []plantedFault {
 	t.Helper()
 	pattern, err := regexp.Compile(*plantedPattern)
 	require.NoError(t, err)
@@ -174,7 +174,7 @@ func selected(t *testing.T, local bool) []plantedFault {
 	if len(all) == 0 {
 		t.Fatalf("no fault matches %q", *plantedPattern)
 	}
-	return slices.DeleteFunc(all, func(p plantedFault) bool { return p.isLocal() != local })
+	return slices.DeleteFunc(all, func(p plantedFault) bool { return !match(p) })
 }
 
 // checkBaseline checks that the clients find nothing without a fault.

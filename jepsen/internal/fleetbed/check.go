@@ -3,6 +3,7 @@ package fleetbed
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -15,9 +16,26 @@ import (
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
 )
 
-// Check fails the test if holds have overlapped, a token has not increased, or two clusters have
-// granted locks at the same time. It returns how many holds and clusters it has checked.
-func (f *Fleet) Check() (holds, clusters int) {
+// A Verdict is the result of checking a fleet's history.
+type Verdict struct {
+	Holds, Clusters int // how many were checked
+	// Findings describe holds that have overlapped, tokens that have not increased, and clusters that
+	// have granted locks at the same time.
+	Findings []string
+}
+
+// Check is Judge, but fails the test for each finding.
+func (f *Fleet) Check() Verdict {
+	f.t.Helper()
+	v := f.Judge()
+	for _, finding := range v.Findings {
+		f.t.Error(finding)
+	}
+	return v
+}
+
+// Judge checks all that has happened so far.
+func (f *Fleet) Judge() (v Verdict) {
 	f.t.Helper()
 	journals, err := os.ReadDir(f.leases())
 	require.NoError(f.t, err)
@@ -26,20 +44,21 @@ func (f *Fleet) Check() (holds, clusters int) {
 		require.NoError(f.t, err)
 		leases, err := history.LoadLeases(bytes.NewReader(text))
 		require.NoError(f.t, err)
-		holds += len(leases)
+		v.Holds += len(leases)
 		for _, finding := range checker.MutualExclusion(leases) {
-			f.t.Errorf("lock %s: %s", journal.Name(), finding.What)
+			v.Findings = append(v.Findings, fmt.Sprintf("lock %s: %s", journal.Name(), finding.What))
 		}
 	}
 	var earlier overlap.Checker[string]
-	lives := f.clusterLives()
-	for _, life := range lives {
+	for _, life := range f.clusterLives() {
+		v.Clusters++
 		if other, _ := earlier.Check(life); other.Record != nil {
-			f.t.Errorf("clusters %s and %s have granted locks at the same time", *other.Record, *life.Record)
+			v.Findings = append(v.Findings,
+				fmt.Sprintf("clusters %s and %s have granted locks at the same time", *other.Record, *life.Record))
 		}
 		earlier.Add(life)
 	}
-	return holds, len(lives)
+	return v
 }
 
 // clusterLives returns the interval from each cluster's first grant to its last, in order.

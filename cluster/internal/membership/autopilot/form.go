@@ -102,6 +102,7 @@ func (s *State) obstacle() string {
 	if s.Alone {
 		return ""
 	}
+	//fault:unlisted-replica-forms false
 	if why := s.viewObstacle(); why != "" {
 		return why
 	}

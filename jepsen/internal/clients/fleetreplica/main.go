@@ -44,6 +44,7 @@ func main() {
 	flag.BoolVar(&r.idle, "idle", false, "take no locks")
 	server := flag.String("dns", "", "HOST:PORT of the DNS server, instead of /etc/resolv.conf's")
 	flag.Parse()
+	slog.SetDefault(slog.New(slog.NewTextHandler(os.Stderr, nil)))
 	net.DefaultResolver.PreferGo = true
 	net.DefaultResolver.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, network, *server)
@@ -65,7 +66,7 @@ func (r *replica) run() (err error) {
 	signal.Notify(hangups, syscall.SIGHUP)
 	r.Replica, err = fleet.Open(ctx, fleet.Config{
 		Peers: os.Getenv("LOCKD_PEERS"), Key: []byte(os.Getenv("LOCKD_FLEET_KEY")),
-		Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
+		Logger: slog.Default(),
 	})
 	if ctx.Err() != nil && err != nil {
 		return nil
@@ -126,7 +127,12 @@ func (r *replica) do(ctx context.Context, name string, pause time.Duration, f fu
 
 // probe takes a lock that no other replica wants, so only the fleet itself can delay it.
 func (r *replica) probe(ctx context.Context) {
+	last := time.Now()
 	r.do(ctx, fmt.Sprint("own/", r.client), period, func(grant *lockapi.Grant) {
+		if stall := time.Since(last); stall > 4*period {
+			slog.Info("granted after a stall", "stall", stall)
+		}
+		last = time.Now()
 		s := r.state(ctx)
 		s.Granted = grant.Valid()
 		report(s)

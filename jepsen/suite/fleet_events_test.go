@@ -1,0 +1,182 @@
+//go:build jepsen || planted
+
+package suite_test
+
+import (
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/internal/fleetbed"
+)
+
+type fleetTrial struct {
+	*fleetbed.Fleet
+	random *rand.Rand
+}
+
+type fleetEvent struct {
+	name    string
+	sizeMin int // a crash needs three replicas
+	do      func(fleetTrial)
+}
+
+func fleetEvents() []fleetEvent {
+	return []fleetEvent{
+		{"deploy", 1, func(f fleetTrial) { f.Deploy(f.Running(), 1+f.random.IntN(3)) }},
+		{"rollback", 2, fleetTrial.rollBack},
+		{"scale", 1, func(f fleetTrial) { f.scale(1 + f.random.IntN(8)) }},
+		{"scale-to-zero", 1, fleetTrial.scaleToZero},
+		{"term-voters", 3, func(f fleetTrial) { f.replace(f.voters()) }},
+		{"term-all", 1, func(f fleetTrial) { f.replace(f.Running()) }},
+		{"term-successors", 3, fleetTrial.terminateSuccessors},
+		{"kill", 3, func(f fleetTrial) {
+			f.kill(f.victim())
+			f.Add(1)
+		}},
+		{"kill-reuse-address", 3, func(f fleetTrial) { f.Reuse(f.kill(f.victim())) }},
+		{"kill-in-handover", 4, fleetTrial.killInHandover},
+		{"crash-loop", 3, fleetTrial.crashLoop},
+		{"pause", 1, func(f fleetTrial) { f.victim().Pause(f.upTo(14 * time.Second)) }},
+		{"partition", 2, fleetTrial.partition},
+		{"dns-stale", 3, func(f fleetTrial) { f.breakDNS(fleetbed.DNSFault{Stale: true}) }},
+		{"dns-empty", 3, func(f fleetTrial) { f.breakDNS(fleetbed.DNSFault{Empty: true}) }},
+		{"dns-slow", 3, func(f fleetTrial) { f.breakDNS(fleetbed.DNSFault{Delay: f.upTo(7 * time.Second)}) }},
+	}
+}
+
+// fleetEventsMatching returns the events whose names match a pattern.
+func fleetEventsMatching(pattern *regexp.Regexp) []fleetEvent {
+	return slices.DeleteFunc(fleetEvents(), func(e fleetEvent) bool { return !pattern.MatchString(e.name) })
+}
+
+// runFor runs the events in random order, each equally often, and starts none after that time.
+func (f fleetTrial) runFor(t *testing.T, lasts time.Duration, events []fleetEvent) {
+	for i, began := 0, time.Now(); time.Since(began) < lasts; i = (i + 1) % len(events) {
+		if i == 0 {
+			f.random.Shuffle(len(events), func(i, j int) { events[i], events[j] = events[j], events[i] })
+		}
+		f.run(t, events[i])
+	}
+}
+
+func (f fleetTrial) run(t *testing.T, e fleetEvent) {
+	f.scale(max(e.sizeMin, len(f.Running())))
+	before, since, began := len(f.Running()), history.HostClock(), time.Now()
+	defer func() {
+		impact := f.ImpactSince(since)
+		t.Logf("%s %s, %d -> %d replicas, for %.1f s: stall of %.2f s (%v), %d locks lost, failed to leave: %v",
+			began.Format(time.TimeOnly), e.name, before, len(f.Running()), time.Since(began).Seconds(),
+			impact.Stall.Seconds(), impact.Worst, impact.Losses, impact.Failed)
+	}()
+	e.do(f)
+	f.Settle()
+}
+
+func (f fleetTrial) upTo(d time.Duration) time.Duration {
+	return time.Duration(f.random.Int64N(int64(d)))
+}
+
+func (f fleetTrial) scale(size int) {
+	f.Scale(size, f.random.Shuffle)
+	f.Settle()
+}
+
+func (f fleetTrial) voters() []*fleetbed.Replica {
+	return slices.DeleteFunc(f.Running(), func(r *fleetbed.Replica) bool {
+		s := r.State()
+		_, votes := s.Voters[s.ID]
+		return !votes
+	})
+}
+
+// leader returns the leader, or any replica during an election.
+func (f fleetTrial) leader() *fleetbed.Replica {
+	running := f.Running()
+	return running[max(0, slices.IndexFunc(running, func(r *fleetbed.Replica) bool { return r.State().Leader }))]
+}
+
+// victim returns the leader in at least half of all calls.
+func (f fleetTrial) victim() *fleetbed.Replica {
+	if running := f.Running(); f.random.IntN(2) == 0 {
+		return running[f.random.IntN(len(running))]
+	}
+	return f.leader()
+}
+
+func (f fleetTrial) kill(r *fleetbed.Replica) *fleetbed.Replica {
+	f.Kill(r, f.random.IntN(2) == 0)
+	return r
+}
+
+// replace terminates replicas together, and starts their successors up to a second later.
+func (f fleetTrial) replace(old []*fleetbed.Replica) {
+	f.Terminate(old...)
+	time.Sleep(f.upTo(time.Second))
+	f.Add(len(old))
+}
+
+func (f fleetTrial) rollBack() {
+	old := f.Running()
+	half := len(old) / 2
+	f.Deploy(old[:half], 1)
+	f.Deploy(f.Running()[len(old)-half:], 1)
+}
+
+func (f fleetTrial) scaleToZero() {
+	f.scale(0)
+	f.Add(1 + f.random.IntN(5))
+}
+
+// terminateSuccessors terminates the voters, and then the replicas that are taking their votes.
+func (f fleetTrial) terminateSuccessors() {
+	successors := f.Add(3)
+	f.AwaitOpen(successors...)
+	f.Terminate(f.voters()...)
+	time.Sleep(f.upTo(4 * time.Second))
+	f.replace(f.Running())
+}
+
+func (f fleetTrial) killInHandover() {
+	leader := f.leader()
+	f.Terminate(leader)
+	time.Sleep(f.upTo(30 * time.Millisecond))
+	f.kill(leader)
+	f.Add(1)
+}
+
+// crashLoop adds a new identity every few seconds, at one address or at many.
+func (f fleetTrial) crashLoop() {
+	r, reuse := f.Add(1)[0], f.random.IntN(2) == 0
+	for range 5 {
+		time.Sleep(f.upTo(3 * time.Second))
+		if f.kill(r); reuse {
+			r = f.Reuse(r)
+		} else {
+			r = f.Add(1)[0]
+		}
+	}
+	f.kill(r)
+}
+
+func (f fleetTrial) partition() {
+	group := []*fleetbed.Replica{f.victim()}
+	for _, r := range f.Running() {
+		if f.random.IntN(4) == 0 {
+			group = append(group, r)
+		}
+	}
+	defer f.Partition(group)()
+	time.Sleep(f.upTo(14 * time.Second))
+}
+
+// breakDNS replaces a replica while the name server fails, for longer than forming a cluster takes.
+func (f fleetTrial) breakDNS(fault fleetbed.DNSFault) {
+	f.SetDNS(fault)
+	defer f.SetDNS(fleetbed.DNSFault{})
+	f.replace([]*fleetbed.Replica{f.victim()})
+	time.Sleep(8 * time.Second)
+}
