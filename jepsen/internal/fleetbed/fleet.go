@@ -62,6 +62,7 @@ func New(t testing.TB, o Options) *Fleet {
 			<-r.exited
 		}
 	})
+	f.favorNetwork()
 	f.names, err = startNameServer(f.network.Hosts[0])
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, f.names.close()) })

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -39,7 +38,7 @@ func (f *Fleet) start(host *netns.Host) *Replica {
 	log, err := os.Create(filepath.Join(f.options.Dir, fmt.Sprintf("replica%d.log", r.number)))
 	require.NoError(f.t, err)
 	defer log.Close()
-	cmd := exec.Command(f.options.Program, fmt.Sprint("-client=", r.number), "-leases="+f.leases(),
+	cmd := f.command(fmt.Sprint("-client=", r.number), "-leases="+f.leases(),
 		fmt.Sprint("-idle=", f.options.Idle), fmt.Sprint("-dns=", f.names.conn.LocalAddr()))
 	cmd.Env = []string{"LOCKD_PEERS=replicas.fleet.test:7600", "LOCKD_FLEET_KEY=" + f.key, "TMPDIR=" + disk}
 	cmd.Stderr = log
