@@ -92,12 +92,17 @@ func (s *State) toSearch(random func(n int) int) (addresses []string) {
 	if s.term != nil || s.now-s.rosterAt <= s.Interval*3/2 || s.facts.Leader != "" && s.isMember() {
 		return nil
 	}
+	// Every spare searches after each leadership transfer, and each call is a TLS handshake that
+	// competes with the election. The next leader is most likely a voter, so those come first.
+	votersOnly := s.roster != nil && !s.isMember() && s.within(s.leaderAt, freshFor)
 	for _, m := range s.members() {
-		addresses = append(addresses, m.Address)
+		if m.Voter || !votersOnly {
+			addresses = append(addresses, m.Address)
+		}
 	}
 	listed := s.discovery.addresses
 	switch {
-	case len(listed) == 0:
+	case len(listed) == 0 || votersOnly:
 		return addresses
 	case s.surveys():
 		return append(addresses, listed...)
