@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -49,6 +50,22 @@ func TestRollingDeployment(t *testing.T) {
 	f.awaitShape([]*testReplica{stays}, 1, 0)
 	require.True(t, stays.status().ClusterID == id, "the cluster was replaced")
 	require.NoError(t, held.Store(t.Context(), "still held"))
+}
+
+// A leader that tried to add a replica that has exited would take no other step for seconds.
+//
+//fault:spare-leaves-silently
+func TestLeaderKnowsThatSpareHasLeft(t *testing.T) {
+	f := newTestFleet(t, func(c *Config) { c.HeartbeatTimeout = 3 * heartbeat })
+	members := f.start(5)
+	voters := f.awaitShape(members, 3, 2)
+	standby := slices.IndexFunc(members, func(r *testReplica) bool { return !slices.Contains(voters, r) })
+	first, second := f.start(1)[0], f.start(1)[0] // the leader prefers the one that has run longer
+	f.leave(first)
+	f.leave(members[standby])
+	members[standby] = second
+	f.awaitShape(members, 3, 2)
+	require.True(t, !strings.Contains(f.log.String(), first.config.ID+" joins"), "the leader tried to add it")
 }
 
 // All voters leave together, right after their only successor has started.

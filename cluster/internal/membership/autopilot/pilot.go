@@ -2,8 +2,6 @@ package autopilot
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"sync"
@@ -250,7 +248,9 @@ func (p *Pilot) retire(ctx context.Context, r member.Retirement) {
 			"its log is kept under retired in the data directory", "cluster", r.Cluster.String())
 	}
 	if r.Ended {
-		p.announce(ctx)
+		var audience []string
+		p.with(func(s *State) { audience = s.Audience() })
+		p.announce(ctx, audience, freshFor*p.options.Interval)
 	}
 	var leaving bool
 	p.with(func(s *State) { leaving = s.leaving != staying })
@@ -259,70 +259,6 @@ func (p *Pilot) retire(ctx context.Context, r member.Retirement) {
 		return
 	}
 	p.node.Restart()
-}
-
-// announceTries is small, because most addresses that fail are those of replicas that have exited.
-const announceTries = 3
-
-// announce calls every known address, and waits a short time for the replies.
-func (p *Pilot) announce(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, freshFor*p.options.Interval)
-	defer cancel()
-	var audience []string
-	p.with(func(s *State) { audience = s.Audience() })
-	var calls sync.WaitGroup
-	for _, address := range audience {
-		calls.Go(func() {
-			for failures := 0; failures < announceTries; wait.For(ctx, nil, p.options.Interval/leavingCalls) {
-				err := p.call(ctx, address)
-				if err == nil || ctx.Err() != nil {
-					return
-				}
-				if !errors.Is(err, errBusy) {
-					failures++
-				}
-			}
-		})
-	}
-	calls.Wait()
-}
-
-func (p *Pilot) release() {
-	select {
-	case <-p.released:
-	default:
-		close(p.released)
-	}
-}
-
-// patienceMax is how long a leaving voter waits for a newcomer to become ready, in intervals.
-const patienceMax = 3 * stableAfter
-
-// Leave announces that this replica is about to exit for good, and waits until it can do so without
-// taking a vote with it. The node is then retired. If ctx ends first, the node remains a voter.
-func (p *Pilot) Leave(ctx context.Context) error {
-	patience := patienceMax * p.options.Interval
-	if deadline, ok := ctx.Deadline(); ok {
-		patience = min(patience, time.Until(deadline)/2)
-	}
-	announce := func(how Leaving) {
-		p.with(func(s *State) { s.Leave(how) })
-		p.Wake()
-		wait.Wake(p.wakeLead)
-	}
-	announce(LeavingSoon)
-	hurry := time.AfterFunc(patience, func() { announce(LeavingNow) })
-	defer hurry.Stop()
-	select {
-	case <-p.released:
-		return p.node.Retire(member.Retirement{})
-	case <-ctx.Done():
-		why := "no other replica has taken over"
-		if status := p.Status(); status.Waiting != "" {
-			why = status.Waiting
-		}
-		return fmt.Errorf("this replica is still a member: %s: %w", why, context.Cause(ctx))
-	}
 }
 
 // lookupTimeout bounds one call of Options.Discover. It is a common timeout of DNS resolvers.
