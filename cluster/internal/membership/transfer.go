@@ -39,7 +39,7 @@ func (m *Manager) Transfer(ctx context.Context, to string) error {
 				return nil
 			}
 			last = m.tryTransfer(ctx, successor)
-			if last == nil {
+			if last == nil || m.Raft().State() != raft.Leader { // ctx can end with the leadership
 				return nil
 			}
 			m.Logger.Info("leadership transfer failed", "to", successor.ID, "error", last)
