@@ -12,8 +12,16 @@ import (
 	"github.com/lockd-io/lockd/jepsen/internal/fleetbed"
 )
 
+const (
+	// crowdedAbove is the number of replicas above which two cores measure their scheduler.
+	crowdedAbove = 10
+	// calmFor is about as long as a deployment of 20 replicas.
+	calmFor = 10 * time.Second
+)
+
 // BenchmarkFleet prints, for each event, the longest time without a grant on the worst replica that
-// stays. Above ten replicas, a small host measures its scheduler, so compare with the rows "calm".
+// stays. For a fleet of more than crowdedAbove replicas, "s-calm" is the same figure without any
+// membership change.
 func BenchmarkFleet(b *testing.B) {
 	chooseSeed()
 	program := buildReplica(b)
@@ -23,9 +31,7 @@ func BenchmarkFleet(b *testing.B) {
 	for _, size := range []int{1, 2, 3, 10, 50} {
 		row(fmt.Sprint("cold-start-", size), 0, func(f fleetTrial) { f.Add(size) })
 	}
-	for _, size := range []int{3, 20, 50} {
-		row(fmt.Sprint("calm-", size), size, func(fleetTrial) { time.Sleep(10 * time.Second) })
-	}
+	row("calm-3", 3, func(fleetTrial) { time.Sleep(calmFor) })
 	for _, d := range []struct{ size, surge int }{{1, 1}, {3, 1}, {20, 1}, {20, 5}} { // 25 % of 3 is 1
 		row(fmt.Sprintf("deploy-%d-surge-%d", d.size, d.surge), d.size, func(f fleetTrial) {
 			f.Deploy(f.Running(), d.surge)
@@ -52,6 +58,9 @@ func BenchmarkFleet(b *testing.B) {
 func measureFleet(b *testing.B, program string, size int, event func(fleetTrial)) {
 	f := fleetTrial{newFleet(b, program, false), rand.New(rand.NewPCG(*seed, 0))}
 	f.scale(size)
+	if size > crowdedAbove {
+		measureCalm(b, f)
+	}
 	since := history.HostClock()
 	event(f)
 	f.Settle()
@@ -61,11 +70,21 @@ func measureFleet(b *testing.B, program string, size int, event func(fleetTrial)
 			impact.Stall = max(impact.Stall, time.Duration(r.FirstGrant()-since))
 		}
 	}
+	if size <= crowdedAbove && len(f.Running()) > crowdedAbove {
+		measureCalm(b, f)
+	}
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(impact.Stall.Seconds(), "s-without-grant")
 	b.ReportMetric(float64(impact.Losses), "locks-lost")
 	b.ReportMetric(float64(len(impact.Failed)), "failed-leaves")
 	b.ReportMetric(float64(f.Check().Clusters), "clusters")
+}
+
+func measureCalm(b *testing.B, f fleetTrial) {
+	time.Sleep(2 * time.Second) // the leader adds standbys after the fleet has settled
+	since := history.HostClock()
+	time.Sleep(calmFor)
+	b.ReportMetric(f.ImpactSince(since).Stall.Seconds(), "s-calm")
 }
 
 // BenchmarkFleetIdle prints the percentage of a core that the busiest replica of each role uses.
