@@ -49,6 +49,7 @@ func (s *State) Listed(asked time.Duration, addresses []string, err error) {
 		addresses = append([]string{s.Address}, addresses...)
 	}
 	continuous := s.within(d.at, listedFor)
+	//fault:unlisted-replica-forms false
 	if err != nil || d.err != nil || !continuous || !slices.Equal(addresses, d.addresses) {
 		d.since = s.now
 	}
