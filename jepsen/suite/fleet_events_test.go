@@ -153,7 +153,8 @@ func (f fleetTrial) crashLoop() {
 	r, reuse := f.Add(1)[0], f.random.IntN(2) == 0
 	for range 5 {
 		time.Sleep(f.upTo(3 * time.Second))
-		if f.kill(r); reuse {
+		f.kill(r)
+		if reuse {
 			r = f.Reuse(r)
 		} else {
 			r = f.Add(1)[0]

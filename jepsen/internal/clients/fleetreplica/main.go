@@ -160,7 +160,8 @@ func (r *replica) contend(ctx context.Context, name string) {
 	r.do(ctx, name, period, func(grant *lockapi.Grant) {
 		lease := history.LocalLease{Client: r.client, Token: uint64(grant.TokenOf(name)), From: history.HostClock()}
 		for checks := 2 + rand.IntN(10); checks > 0; checks-- {
-			if lease.To = history.HostClock(); !grant.Valid() {
+			lease.To = history.HostClock()
+			if !grant.Valid() {
 				return
 			}
 			check(history.WriteLease(journal, lease))
