@@ -19,8 +19,8 @@ import (
 // A Verdict is the result of checking a fleet's history.
 type Verdict struct {
 	Holds, Clusters int // how many were checked
-	// Findings describe holds that have overlapped, tokens that have not increased, and clusters that
-	// have granted locks at the same time.
+	// Findings describe holds that have overlapped, tokens that have not increased, and clusters
+	// that have granted locks at the same time.
 	Findings []string
 }
 
@@ -82,7 +82,7 @@ func (f *Fleet) clusterLives() []overlap.Hold[string] {
 	})
 }
 
-// An Impact is what an event has cost the replicas, each from its joining until it was told to stop.
+// An Impact is what an event has cost the replicas, each from joining until it was told to stop.
 type Impact struct {
 	Stall  time.Duration // the longest time without a grant, including the load's pause of 0.1 s
 	Worst  *Replica      // had that stall
