@@ -90,10 +90,10 @@ type Config struct {
 	// cluster does not guard these names.
 	Guard []string
 
-	// Voters, if not 0, makes the nodes manage their own membership, and is how many of them vote: 1,
-	// 3, 5 or 7. All nodes must have the same. They form a cluster, add every node that they find,
-	// replace dead members, and hand over their votes in Node.Leave. Package cluster/fleet builds on
-	// this, and docs/guide/embedding.md says what it guarantees.
+	// Voters, if not 0, makes the nodes manage their own membership, and is how many of them vote:
+	// 1, 3, 5 or 7. All nodes must have the same. They form a cluster, add every node that they
+	// find, replace dead members, and hand over their votes in Node.Leave. Package cluster/fleet
+	// builds on this, and docs/guide/embedding.md says what it guarantees.
 	//
 	// Join or Discover must then list every running node, or the node is alone. BootstrapExpect is
 	// the minimum number of nodes to form a cluster, and defaults to 1. There is no gossip. A node
@@ -113,10 +113,10 @@ type Config struct {
 	Discover func(ctx context.Context) ([]string, error)
 
 	// RecoverAfter, if not 0, is how long after quorum loss the surviving nodes form a new cluster,
-	// which keeps the stored values and jobs. It asserts that a node which discovery no longer lists
-	// is dead. A leader then stops serving once discovery has not listed a quorum of its voters for
-	// half that time, and longer TTLs than that half are rejected. It must be at least 30 heartbeat
-	// timeouts, and the same on all nodes.
+	// which keeps the stored values and jobs. It asserts that a node which discovery no longer
+	// lists is dead. A leader then stops serving once discovery has not listed a quorum of its
+	// voters for half that time, and longer TTLs than that half are rejected. It must be at least
+	// 30 heartbeat timeouts, and the same on all nodes.
 	RecoverAfter time.Duration
 
 	// ClusterKey is the shared secret with which nodes authenticate each other on every connection:

@@ -25,8 +25,8 @@ type Config struct {
 	// HOST:PORTs that is separated by commas. It must include this replica.
 	Peers string
 
-	// Discover returns the HOST:PORT of every running replica, including this one, instead of Peers.
-	// A few replicas call it about once a second. It must return when ctx ends.
+	// Discover returns the HOST:PORT of every running replica, including this one, instead of
+	// Peers. A few replicas call it about once a second. It must return when ctx ends.
 	Discover func(ctx context.Context) ([]string, error)
 
 	// Key is the fleet's secret: at least 32 random bytes, such as the output of
@@ -51,10 +51,10 @@ type Config struct {
 	// groups can each form one. A running cluster can shrink below it.
 	MinReplicas int
 
-	// RecoverAfter, if not 0, is how long after quorum loss the surviving replicas form a new cluster,
-	// which keeps the stored values and jobs. It asserts that a replica which discovery no longer
-	// lists is dead, and makes the fleet depend on discovery: if that fails for half this time, the
-	// leader stops serving. It must be at least 21 s, and twice the TTL.
+	// RecoverAfter, if not 0, is how long after quorum loss the surviving replicas form a new
+	// cluster, which keeps the stored values and jobs. It asserts that a replica which discovery no
+	// longer lists is dead, and makes the fleet depend on discovery: if that fails for half this
+	// time, the leader stops serving. It must be at least 21 s, and twice the TTL.
 	RecoverAfter time.Duration
 
 	// Listen is the HOST:PORT to listen on. The default is all addresses, at the port in Peers or

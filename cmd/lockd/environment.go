@@ -23,8 +23,8 @@ func fromEnvironment(command *cobra.Command, _ []string) error {
 }
 
 // unknownVariables returns the LOCKD_* variables that match no flag, which are probably typos. It
-// ignores a fleet's settings, those that run sets, and those that Kubernetes sets for a service named
-// lockd.
+// ignores a fleet's settings, those that run sets, and those that Kubernetes sets for a service
+// named lockd.
 func unknownVariables(root *cobra.Command, environment []string) []string {
 	known := map[string]bool{
 		clientconfig.FleetKeyVariable: true, clientconfig.FleetOtherKeyVariable: true,

@@ -19,7 +19,8 @@ var reviewedOptions = map[string]string{
 		"OnReport Logger",
 	"cluster/fleet.Config": "Peers Discover Key OtherKeys Name Zone Voters MinReplicas RecoverAfter Listen Advertise " +
 		"DataDir ID HeartbeatTimeout Client Logger",
-	"cluster/server.Config":                  "Node Insecure Protocols GRPC HTTP PublicHandler PolicyFile AuditFile AuditWriter",
+	"cluster/server.Config": "Node Insecure Protocols GRPC HTTP PublicHandler PolicyFile " +
+		"AuditFile AuditWriter",
 	"internal/serving/mirror.Options":        "URL Publish Guard Hold Follow Logger",
 	"lockapi/remote.Options":                 "Spread Cluster TokenFile Logger TLS Credentials Dial",
 	"transport.Options":                      "Logger Credentials",

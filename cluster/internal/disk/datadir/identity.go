@@ -61,8 +61,8 @@ type Record struct {
 	Seen Sighting `json:"seen,omitzero"`
 	// Awaited is an earlier cluster of this fleet whose leases might not have expired yet.
 	Awaited member.Ending `json:"awaited,omitzero"`
-	// Retired means that the node has given up this directory's contents: see StartOver. It is never
-	// modified in place.
+	// Retired means that the node has given up this directory's contents: see StartOver. It is
+	// never modified in place.
 	Retired *member.Retirement `json:"retired,omitempty"`
 	// Previous is the retirement from which this instance began, until it knows of a cluster.
 	Previous member.Retirement `json:"previous,omitzero"`

@@ -201,7 +201,8 @@ func (s *State) Suspension() Suspension {
 		}
 	}
 	if s.Resumed && len(s.voters()) == 1 && !s.Alone {
-		// The directory might be from a fleet that has long been replaced, and no other voter says so.
+		// The directory might be from a fleet that has long been replaced, and no other voter says
+		// so.
 		p.Until = max(p.Until, settleFor*s.Interval)
 	}
 	rival := s.Rival()

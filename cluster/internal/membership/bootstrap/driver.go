@@ -53,8 +53,8 @@ type Options struct {
 	Expect int      // Config.BootstrapExpect
 	Alone  bool     // Config.BootstrapAlone
 	Await  bool     // Config.AwaitBackup
-	// Passive means that the driver neither probes nor proposes. It waits until the node is admitted,
-	// or until Amend has given it initial members.
+	// Passive means that the driver neither probes nor proposes. It waits until the node is
+	// admitted, or until Amend has given it initial members.
 	Passive  bool
 	Identity *datadir.Identity
 	Peers    *peers.Peers

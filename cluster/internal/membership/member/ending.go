@@ -20,12 +20,12 @@ type Ending struct {
 
 // A Retirement says why a node has given up its data directory's contents.
 type Retirement struct {
-	// Ending names the cluster that the node has left. Unless Ended is set, that cluster might still
-	// exist, and the rest of the Ending is zero.
+	// Ending names the cluster that the node has left. Unless Ended is set, that cluster might
+	// still exist, and the rest of the Ending is zero.
 	Ending
 	Ended bool `json:"ended,omitempty"`
-	// Orphaned means that the node might have the only copy of the cluster's stored values and jobs,
-	// and has not been told to give them up. Its log is then set aside instead of deleted.
+	// Orphaned means that the node might have the only copy of the cluster's stored values and
+	// jobs, and has not been told to give them up. Its log is then set aside instead of deleted.
 	Orphaned bool `json:"orphaned,omitempty"`
 	// LastIndex is the last entry of the node's log.
 	LastIndex api.Index `json:"last_index,omitempty"`
