@@ -18,7 +18,7 @@ var reviewedOptions = map[string]string{
 	"lockapi.Options": "TTL Label Require SessionFile WaitInDeadlocks OnWarning WarnBefore " +
 		"OnReport Logger",
 	"cluster/fleet.Config": "Peers Discover Key OtherKeys Name Zone Voters MinReplicas RecoverAfter Listen Advertise " +
-		"DataDir ID HeartbeatTimeout Client Logger",
+		"DataDir ID HeartbeatTimeout ExternalURLs Client Logger",
 	"cluster/server.Config": "Node Insecure Protocols GRPC HTTP PublicHandler PolicyFile " +
 		"AuditFile AuditWriter",
 	"internal/serving/mirror.Options":        "URL Publish Guard Hold Follow Logger",

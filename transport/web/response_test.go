@@ -66,7 +66,7 @@ func TestForeignPagesLearnWhichOptionAllowsThem(t *testing.T) {
 	for _, url := range []string{"http://localhost/v1/events", "http://localhost/v1/overview", "http://other.example/"} {
 		for _, header := range []string{"Origin: http://other.example", "Sec-Fetch-Site: cross-site"} {
 			body := served(gone, s, "GET", url, header).Body.String()
-			if !strings.Contains(body, "--external-url") || !strings.Contains(body, "HTTP.ExternalURLs") {
+			if !strings.Contains(body, "--external-url") || !strings.Contains(body, "ExternalURLs") {
 				t.Errorf("%s with %s: %s", url, header, body)
 			}
 		}
