@@ -44,8 +44,8 @@ import (
 
 func main() {
 	worker.Main()
-	if child.IsGuard() {
-		child.Guard()
+	if child.IsHelper() {
+		child.RunHelper()
 		return
 	}
 	logging.Disable() // go-redis would log to stderr in its own format

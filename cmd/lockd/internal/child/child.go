@@ -30,8 +30,8 @@ type Command struct {
 	// the command and leaves descendants behind.
 	Grace time.Duration
 	// Limit, if not 0, is how long the command may run. Its processes then get SIGTERM, and SIGKILL
-	// after Grace.
-	Limit time.Duration
+	// after LimitGrace. That can far exceed Grace, because the lease is still being renewed.
+	Limit, LimitGrace time.Duration
 	// Signals are forwarded to the command's group. See Notify.
 	Signals <-chan os.Signal
 	// OnWanted is sent to the command, but not its group, once Wanted, which can be nil, is closed.

@@ -27,8 +27,8 @@ import (
 const runnerVar, validVar, renewedVar = "CHILD_TEST_SCRIPT", "CHILD_TEST_VALID", "CHILD_TEST_RENEWED"
 
 func TestMain(m *testing.M) {
-	if IsGuard() {
-		Guard()
+	if IsHelper() {
+		RunHelper()
 		return
 	}
 	if script := os.Getenv(runnerVar); script != "" {
@@ -136,9 +136,9 @@ func TestLimit(t *testing.T) {
 		"trap 'exit 0' TERM; sleep 600 & wait": {TimedOut: true},
 	} {
 		c := shell(script)
-		c.Limit, c.Grace = 300*time.Millisecond, time.Minute
+		c.Limit, c.LimitGrace = 300*time.Millisecond, time.Minute
 		if want.Code == 137 {
-			c.Grace = time.Millisecond
+			c.LimitGrace = time.Millisecond
 		}
 		// On a busy host, the limit can come before the trap.
 		result, err := Run(newGrant(time.Hour), c)

@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/signal"
 	"strconv"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -18,7 +17,6 @@ import (
 const guardName = "lockd-guard"
 
 // A guard is the process that kills the command when the runner cannot (see the package comment).
-// It has its own session, so signals to the runner's group or from its terminal do not reach it.
 type guard struct {
 	process *os.Process
 	pipe    *os.File
@@ -69,20 +67,13 @@ func startGuard(mark string, warn func(text string)) *guard {
 }
 
 func (g *guard) start(mark string) error {
-	path, err := ownPath()
-	if err != nil {
-		return err
-	}
 	read, write, err := os.Pipe()
 	if err != nil {
 		return err
 	}
 	defer read.Close()
 	session, _ := unix.Getsid(0) // never fails for this process
-	g.process, err = os.StartProcess(path, []string{guardName, strconv.Itoa(session), mark}, &os.ProcAttr{
-		// A Go program needs all three to start, and /dev/null might not exist.
-		Dir: "/", Env: []string{}, Files: []*os.File{read, read, read}, Sys: &syscall.SysProcAttr{Setsid: true},
-	})
+	g.process, err = startHelper([]string{guardName, strconv.Itoa(session), mark}, read, read)
 	if err != nil {
 		_ = write.Close()
 		return err
@@ -144,12 +135,8 @@ func (g *guard) stop() {
 	g.pipe = nil
 }
 
-// IsGuard reports whether this process was started as a guard. If so, main must call Guard and
-// return.
-func IsGuard() bool { return len(os.Args) == 3 && os.Args[0] == guardName }
-
-// Guard runs the guard. It returns once the runner has exited and the command's processes are dead.
-func Guard() {
+// runGuard returns once the runner has exited and the command's processes are dead.
+func runGuard() {
 	signal.Ignore(unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM) // it exits when the runner does
 	session, err := strconv.Atoi(os.Args[1])
 	if err != nil {

@@ -1,6 +1,7 @@
 package child
 
 import (
+	"os"
 	"testing"
 	"time"
 
@@ -9,9 +10,10 @@ import (
 
 func TestLimitGivesGracePeriod(t *testing.T) {
 	simulate(t, time.Hour, "stubborn, job", func(t *testing.T, h *host, s *supervisor) {
+		s.limitGrace = 30 * time.Second
 		time.Sleep(s.enforceLimit())
 		s.enforceLimit()
-		h.want(t, time.Second, "0 CONT@0s, 0 KILL@1s, 0 TERM@0s, 1 TERM@0s")
+		h.want(t, 30*time.Second, "0 CONT@0s, 0 KILL@30s, 0 TERM@0s, 1 TERM@0s")
 	})
 }
 
@@ -22,11 +24,29 @@ func TestLimitDoesNotResumeCommandWithoutLock(t *testing.T) {
 	})
 }
 
-// A command that handles the limit's SIGTERM and exits with 0 leaves no process behind.
+// A command that handles the limit's SIGTERM and exits with 0 leaves no process behind, but
+// those processes get the rest of the grace period.
 func TestLimitEndsRemainingProcesses(t *testing.T) {
 	simulate(t, time.Hour, "zombie, stubborn", func(t *testing.T, h *host, s *supervisor) {
+		s.limitGrace = 30 * time.Second
 		s.enforceLimit()
 		require.True(t, s.result() == Result{TimedOut: true}, "the limit is not reported")
-		h.want(t, 1111*ms, "1 CONT@0s, 1 KILL@1.011s, 1 TERM@0s")
+		h.want(t, 30111*ms, "1 CONT@0s, 1 KILL@30.011s, 1 TERM@0s")
+	})
+}
+
+// The guard would otherwise kill processes that clean up for longer than one lease.
+//
+//fault:guard-misses-renewals
+func TestGuardLearnsOfRenewalsDuringCleanup(t *testing.T) {
+	simulate(t, time.Hour, "zombie, stubborn", func(t *testing.T, _ *host, s *supervisor) {
+		read, write, err := os.Pipe()
+		require.NoError(t, err)
+		defer read.Close()
+		defer write.Close()
+		s.guard, s.limitGrace = &guard{pipe: write}, time.Second
+		s.enforceLimit()
+		s.result()
+		require.True(t, s.guard.last.Until > 0, "the guard got no deadline")
 	})
 }

@@ -50,7 +50,8 @@ func Run(grant Grant, c Command) (Result, error) {
 	}
 	s := &supervisor{
 		grant: grant, grace: c.Grace, warn: c.Warn, process: p, terminal: t, runnerGroup: own, jobSignals: job,
-		signals: c.Signals, guard: g, limit: c.Limit, wanted: c.Wanted, onWanted: c.OnWanted,
+		signals: c.Signals, guard: g, limit: c.Limit, limitGrace: c.LimitGrace,
+		wanted: c.Wanted, onWanted: c.OnWanted,
 	}
 	defer s.restoreTerminal()
 	return s.supervise(), nil
@@ -61,6 +62,7 @@ type supervisor struct {
 	grant       Grant
 	grace       time.Duration
 	limit       time.Duration
+	limitGrace  time.Duration
 	warn        func(text string)
 	process     *process
 	terminal    *terminal
@@ -74,6 +76,7 @@ type supervisor struct {
 	terminating bool                 // SIGTERM was sent because the lease is expiring
 	killAt      time.Time            // once terminating
 	timedOut    bool                 // SIGTERM was sent because of the limit
+	limitKillAt time.Time            // once timedOut
 	asked       bool                 // onWanted was sent
 	refused     bool                 // this user cannot kill one of the command's processes
 	forwarded   map[unix.Signal]bool // the terminating signals that were received
@@ -129,9 +132,9 @@ func (s *supervisor) enforceLimit() time.Duration {
 	switch {
 	case s.process.hasEnded(), s.lost(): // a command whose lock is lost must not get SIGCONT
 	case !s.timedOut:
-		s.timedOut = true
+		s.timedOut, s.limitKillAt = true, time.Now().Add(s.limitGrace)
 		s.process.terminateAll()
-		return s.grace
+		return s.limitGrace
 	default:
 		if _, refused := s.process.killAll(); refused > 0 {
 			s.warnOnce("the command has reached its time limit, and this user is not allowed to kill it")
@@ -269,8 +272,11 @@ const emptyScans = 6
 // do not run alongside the next holder. While the lease lasts, it waits for those that this user
 // cannot kill.
 func (s *supervisor) terminateRemaining() {
-	killAt := time.Now().Add(s.grace)
-	left, refused := s.process.terminateAll(), 0
+	killAt, terminate := time.Now().Add(s.grace), s.process.terminateAll
+	if s.timedOut { // a second SIGTERM would interrupt their cleanup
+		killAt, terminate = s.limitKillAt, s.process.countAlive
+	}
+	left, refused := terminate(), 0
 	for pause, none := pollMin, 0; !s.lost(); pause = min(2*pause, pollMax) {
 		none++
 		if left > 0 {
@@ -279,6 +285,8 @@ func (s *supervisor) terminateRemaining() {
 		if none == emptyScans {
 			return
 		}
+		//fault:guard-misses-renewals skip
+		s.guard.update(s.grant.ValidUntil(), s.process.pid) // this can outlast the current lease
 		select {
 		case <-s.signals: // a second signal: kill immediately
 			killAt = time.Now()

@@ -27,5 +27,6 @@ func Run(Grant, Command) (Result, error) { return Result{}, errors.ErrUnsupporte
 func Notify(signals chan<- os.Signal)    { signal.Notify(signals, os.Interrupt) }
 func Privileged(string) string           { return "" }
 func ExitBySignal(syscall.Signal, bool)  {}
-func IsGuard() bool                      { return false }
-func Guard()                             {}
+func PassOn(_, _ *os.File) error         { return errors.ErrUnsupported }
+func IsHelper() bool                     { return false }
+func RunHelper()                         {}

@@ -26,8 +26,8 @@ import (
 type serviceKey struct{}
 
 func TestMain(m *testing.M) {
-	if child.IsGuard() {
-		child.Guard()
+	if child.IsHelper() {
+		child.RunHelper()
 		return
 	}
 	backend.Register("fake", func(ctx context.Context, _ *url.URL) (backend.Backend, error) {
@@ -93,6 +93,7 @@ func TestCommandLines(t *testing.T) {
 		{"--dry-run --on-deadlock ignore a", "", usage, `must be refuse or wait`},
 		{"--dry-run --ttl 8s --grace 2s a", "", 0, `free`},
 		{"--dry-run --ttl 8s --grace 2001ms a", "", usage, `quarter of --ttl, which is 2s$`},
+		{"--dry-run --ttl 8s --grace 1m --max-run 1h a", "", 0, `free`},
 		{"--dry-run --at-least -1ns a", "", usage, `^--at-least -1ns: must be`},
 		{"--dry-run --at-least " + longest.String() + " a", "", 0, `free`},
 		{"--dry-run --at-least " + (longest + 1).String() + " a", "", usage, `^--at-least .*: must be`},

@@ -16,9 +16,12 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// The grace period is at most a quarter of the TTL, and a tenth by default. A longer one would
-// terminate commands during an ordinary election.
+// When the lease expires, the grace period is at most a quarter of the TTL, and a tenth by default.
+// A longer one would terminate commands during an ordinary election.
 const graceParts, gracePartsDefault = 4, 10
+
+// limitGraceDefault is the grace period after --max-run, and the same as in Kubernetes.
+const limitGraceDefault = 30 * time.Second
 
 type runFlags struct {
 	cli.Service
@@ -119,7 +122,8 @@ func (f *runFlags) addFlags(command *cobra.Command) {
 	flags.DurationVar(&f.ttl, "ttl", lockapi.DefaultTTL, "how long the lock outlives a crash of this host, 500ms to "+
 		"24h; below 4s, an election can cost the lock (ignored by local://)")
 	flags.Var(&f.grace, "grace",
-		"time between SIGTERM and SIGKILL when COMMAND is terminated, at most a quarter of --ttl (default: a tenth)")
+		"time between SIGTERM and SIGKILL: after --max-run (default 30s), and otherwise at most a quarter of --ttl "+
+			"(default: a tenth)")
 	f.by.AddFlags(command)
 	f.by.AddAcquireFlags(command, "run under your own lockd hold, with its saved key")
 	f.job.add(command)
@@ -161,11 +165,9 @@ func (f *runFlags) validate(given func(flag string) bool) error {
 	if f.connectTimeout <= 0 {
 		return cli.Usagef("--connect-timeout %v: must be positive", f.connectTimeout)
 	}
-	if !f.grace.set {
-		f.grace.value = f.ttl / gracePartsDefault
-	}
-	if longest := f.ttl / graceParts; f.grace.value > longest {
-		return cli.Usagef("--grace %v: must be at most a quarter of --ttl, which is %v", f.grace.value, longest)
+	if longest := f.ttl / graceParts; f.grace.value > longest && f.job.maxRun == 0 {
+		return cli.Usagef("--grace %v: without --max-run, must be at most a quarter of --ttl, which is %v",
+			f.grace.value, longest)
 	}
 	if err := f.Check(); err != nil {
 		return err
@@ -187,6 +189,15 @@ func (f *runFlags) validate(given func(flag string) bool) error {
 		return f.notExecuted(err)
 	}
 	return nil
+}
+
+// gracePeriods returns the time between SIGTERM and SIGKILL when the lease expires, and when the
+// command has reached its time limit.
+func (f *runFlags) gracePeriods() (lease, limit time.Duration) {
+	if !f.grace.set {
+		return f.ttl / gracePartsDefault, limitGraceDefault
+	}
+	return min(f.grace.value, f.ttl/graceParts), f.grace.value
 }
 
 // completeNames completes the names of run, and leaves what follows -- to the shell.

@@ -30,7 +30,6 @@ func parsed(t *testing.T, line string) *runFlags {
 
 func TestFlagsReachTheAcquire(t *testing.T) {
 	f := parsed(t, "--ttl 1m --as anna --why fix --hold-key k --job j --every 2h --max-run 1h a")
-	require.True(t, f.grace.value == 6*time.Second, "the default grace period is not a tenth of the TTL")
 	f.job.manual = true
 	want := job.Spec{Name: "j", Every: 2 * time.Hour, MaxRun: time.Hour, User: "anna", Why: "fix", Manual: true}
 	if f.jobSpec() != want || f.isScheduled() {
@@ -138,5 +137,19 @@ func TestFinishGivesUp(t *testing.T) {
 				t.Errorf("%+v: %v after %v", c, err, took)
 			}
 		})
+	}
+}
+
+// A time limit is not a lost lease, and has no need to hurry.
+func TestGracePeriods(t *testing.T) {
+	for line, want := range map[string][2]time.Duration{
+		"--max-run 1h a":            {time.Second, 30 * time.Second},
+		"--max-run 1h --grace 2s a": {2 * time.Second, 2 * time.Second},
+		"--max-run 1h --grace 5m a": {2500 * time.Millisecond, 5 * time.Minute},
+		"--max-run 1h --grace 0s a": {0, 0},
+	} {
+		if lease, limit := parsed(t, line).gracePeriods(); lease != want[0] || limit != want[1] {
+			t.Errorf("%s: %v and %v, not %v", line, lease, limit, want)
+		}
 	}
 }

@@ -2,6 +2,7 @@ package run
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/signal"
@@ -10,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
@@ -51,7 +53,15 @@ func newTee(stdout, stderr *os.File) (*tee, error) {
 			return nil, err
 		}
 		t.files[i], t.readers = w, append(t.readers, r)
-		copies.Go(func() { t.copy(to, r) })
+		copies.Go(func() {
+			defer r.Close()
+			if open := t.copy(to, r); open {
+				// A daemon or a logger that the command has left behind would die of SIGPIPE.
+				if err := child.PassOn(to, r); err != nil {
+					fmt.Fprintf(stderr, "lockd: warning: the command's remaining processes lose their output: %v\n", err)
+				}
+			}
+		})
 	}
 	go func() {
 		copies.Wait()
@@ -66,8 +76,9 @@ func sameFile(a, b *os.File) bool {
 	return err == nil && other == nil && os.SameFile(first, second)
 }
 
-func (t *tee) copy(to io.Writer, from *os.File) {
-	defer from.Close()
+// copy passes on what the command has written, and reports whether a process that it has left
+// behind might write more.
+func (t *tee) copy(to io.Writer, from *os.File) (open bool) {
 	buffer := make([]byte, 32<<10)
 	for left := pipeSizeMax; left > 0; {
 		ended := t.ended.Load()
@@ -77,16 +88,17 @@ func (t *tee) copy(to io.Writer, from *os.File) {
 		n, err := from.Read(buffer)
 		t.keep(buffer[:n])
 		if _, failed := to.Write(buffer[:n]); errors.Is(failed, syscall.EPIPE) {
-			return // the command gets SIGPIPE, as it would without the tee
+			return false // the command gets SIGPIPE, as it would without the tee
 		}
 		if ended {
 			left -= max(n, pipeSizeMax/128) // a process that trickles must not keep this going
 		}
 		// A read that began before the command ended is woken up, and might have missed something.
 		if err != nil && (ended || !errors.Is(err, os.ErrDeadlineExceeded)) {
-			return
+			return errors.Is(err, os.ErrDeadlineExceeded)
 		}
 	}
+	return true
 }
 
 func (t *tee) keep(more []byte) {

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"errors"
 	"io"
 	"os"
 	"strings"
@@ -12,7 +13,8 @@ import (
 	"github.com/lockd-io/lockd/internal/testing/require"
 )
 
-// All output is passed on in order, even if a process that was left behind keeps the pipe open.
+// All output is passed on in order, even what a process that was left behind writes later. Only
+// the command's own is kept.
 func TestTee(t *testing.T) {
 	r, w, err := os.Pipe()
 	require.NoError(t, err)
@@ -23,9 +25,8 @@ func TestTee(t *testing.T) {
 	}()
 	output, err := newTee(w, w)
 	require.NoError(t, err)
-	leftBehind, err := unix.Dup(int(output.files[0].Fd()))
+	leftBehind, err := unix.FcntlInt(output.files[0].Fd(), unix.F_DUPFD_CLOEXEC, 0)
 	require.NoError(t, err)
-	defer unix.Close(leftBehind)
 	want := ""
 	for i := range 100 {
 		line := strings.Repeat(string(rune('a'+i%26)), 3000)
@@ -36,7 +37,9 @@ func TestTee(t *testing.T) {
 	output.end()
 	output.flush(nil)
 	require.NoError(t, w.Close())
-	if got := string(<-passed); got != want || output.end() != want[len(want)-api.RunOutputSizeMax:] {
+	_, err = unix.Write(leftBehind, []byte("later"))
+	require.NoError(t, errors.Join(err, unix.Close(leftBehind)))
+	if got := string(<-passed); got != want+"later" || output.end() != want[len(want)-api.RunOutputSizeMax:] {
 		t.Errorf("%d of %d bytes were passed on, and %d kept", len(got), len(want), len(output.end()))
 	}
 }

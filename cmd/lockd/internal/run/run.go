@@ -113,10 +113,11 @@ func (f *runFlags) supervise(
 		copy(files[1:], output.files[:])
 	}
 	chain := grant.Chain()
+	grace, limitGrace := f.gracePeriods()
 	result, err := child.Run(grant, child.Command{
 		Path: f.path, Args: f.args, Env: f.Inherit(environment(f.request.held(grant.TokenOf), chain)),
 		Mark:  chain[strings.LastIndexByte(chain, ' ')+1:],
-		Files: files, Grace: f.grace.value, Limit: f.job.maxRun, Signals: signals,
+		Files: files, Grace: grace, Limit: f.job.maxRun, LimitGrace: limitGrace, Signals: signals,
 		Wanted: f.wanted(grant), OnWanted: f.onWanted.signal,
 		Warn: func(text string) { fmt.Fprintf(stderr, "lockd: %s: %s\n", f.request, text) },
 	})
