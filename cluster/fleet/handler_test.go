@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/serving/overview"
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
@@ -55,6 +56,7 @@ func (f *testFleet) awaitPage(r *testReplica, accept func(*overview.Page) bool) 
 
 // Every replica shows the fleet and its locks, even one without a log.
 func TestHandlerInEveryRole(t *testing.T) {
+	testsize.Large(t)
 	f := newTestFleet(t, func(c *Config) { c.Zone = "east" })
 	all := f.start(6)
 	voter := f.awaitShape(all, 3, 2)[0]

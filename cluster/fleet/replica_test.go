@@ -56,7 +56,8 @@ func TestRollingDeployment(t *testing.T) {
 //
 //fault:spare-leaves-silently
 func TestLeaderKnowsThatSpareHasLeft(t *testing.T) {
-	f := newTestFleet(t, func(c *Config) { c.HeartbeatTimeout = 3 * heartbeat })
+	testsize.Large(t)
+	f := newTestFleet(t, func(c *Config) { c.HeartbeatTimeout = 2 * heartbeat })
 	members := f.start(5)
 	voters := f.awaitShape(members, 3, 2)
 	standby := slices.IndexFunc(members, func(r *testReplica) bool { return !slices.Contains(voters, r) })
@@ -70,6 +71,7 @@ func TestLeaderKnowsThatSpareHasLeft(t *testing.T) {
 
 // All voters leave together, right after their only successor has started.
 func TestVotersLeaveTogether(t *testing.T) {
+	testsize.Large(t)
 	f := newTestFleet(t, nil)
 	old := f.start(3)
 	f.awaitShape(old, 3, 0)
@@ -93,6 +95,7 @@ func TestScaleToZeroAndBack(t *testing.T) {
 
 // A dead voter is replaced, even by a replica at its address.
 func TestCrashedVotersAreReplaced(t *testing.T) {
+	testsize.Large(t)
 	f := newTestFleet(t, nil)
 	all := f.start(3)
 	for range 2 {
@@ -108,6 +111,7 @@ func TestCrashedVotersAreReplaced(t *testing.T) {
 
 // A replica that keeps its disk resumes its role, or starts over if it has been replaced.
 func TestRestartOnItsDirectory(t *testing.T) {
+	testsize.Large(t)
 	f := newTestFleet(t, nil)
 	first := f.start(1)[0]
 	require.NoError(t, f.hold(first, "x").Store(t.Context(), "kept"))
@@ -131,6 +135,7 @@ func TestRestartOnItsDirectory(t *testing.T) {
 }
 
 func TestVotersSpreadOverZones(t *testing.T) {
+	testsize.Large(t)
 	zone := "a"
 	f := newTestFleet(t, func(c *Config) { c.Zone = zone })
 	all := f.start(5)
@@ -219,6 +224,7 @@ func TestQuorumLoss(t *testing.T) {
 //
 //fault:unlisted-leader-serves
 func TestRecoverAfterBindsTheLeader(t *testing.T) {
+	testsize.Large(t)
 	f := newTestFleet(t, func(c *Config) { c.RecoverAfter, c.Client.TTL = 30*heartbeat, time.Second })
 	r := f.start(1)[0]
 	lasting, err := lockapi.New(r.backend, lockapi.Options{TTL: time.Minute})
@@ -245,6 +251,7 @@ func TestRecoverAfterBindsTheLeader(t *testing.T) {
 //
 //fault:leave-releases-under-work
 func TestLeaveWaitsForTheLeaderFunction(t *testing.T) {
+	testsize.Large(t)
 	f := newTestFleet(t, nil)
 	all := f.start(2)
 	elected, canceled, finish := make(chan struct{}), make(chan struct{}), make(chan struct{})

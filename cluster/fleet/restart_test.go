@@ -4,10 +4,12 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/internal/testing/testsize"
 )
 
 // Pods with persistent volumes all get new addresses when they restart together.
 func TestEveryReplicaMoves(t *testing.T) {
+	testsize.Large(t)
 	f := newTestFleet(t, nil)
 	all := f.start(3)
 	f.awaitShape(all, 3, 0)

@@ -19,8 +19,12 @@ import (
 
 const (
 	testKey   = "0123456789abcdef0123456789abcdef"
-	heartbeat = 250 * time.Millisecond
+	heartbeat = 400 * time.Millisecond
 )
+
+// running bounds the fleets that run at once. Their replicas share this process's CPU time, and on
+// a busy host fifty of them would spend it all on TLS handshakes that time out.
+var running = make(chan struct{}, 3)
 
 // A testFleet runs replicas in this process, with a discovery that the test controls.
 type testFleet struct {
@@ -40,6 +44,8 @@ type testReplica struct {
 
 func newTestFleet(t *testing.T, config func(*Config)) *testFleet {
 	t.Parallel()
+	running <- struct{}{}
+	t.Cleanup(func() { <-running })
 	f := &testFleet{t: t, config: config}
 	t.Cleanup(func() {
 		if t.Failed() {
