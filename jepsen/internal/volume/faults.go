@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/durable"
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
@@ -65,7 +66,8 @@ func (v *Volume) Fill() (end func() error, err error) {
 	stop := repeat(fillPause, func(context.Context) { size = takeSpace(file, size) })
 	return func() error {
 		stop()
-		return errors.Join(file.Close(), os.Remove(file.Name()))
+		// Without the fsync, a power failure would bring the file back for good.
+		return errors.Join(file.Close(), os.Remove(file.Name()), durable.SyncDirectory(v.Dir))
 	}, nil
 }
 
