@@ -28,6 +28,7 @@ func (e *Election) Run(ctx context.Context, lead func(ctx context.Context, token
 		if err == nil || errors.Is(err, lockapi.ErrUnknown) { // an unconfirmed resignation is no loss
 			return result
 		}
+		//fault:drained-candidate-campaigns false
 		if errors.Is(err, lockapi.ErrClosed) {
 			return err
 		}

@@ -110,3 +110,29 @@ func TestRunWithUnconfirmedResign(t *testing.T) {
 	})
 	assert.ErrorIs(t, err, done)
 }
+
+// A candidate whose client has been drained must not win and resign in a loop.
+//
+//fault:drained-candidate-campaigns
+func TestRunAfterDrain(t *testing.T) {
+	machine := mem.New()
+	defer machine.Close()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	campaigns := 0
+	c, err := lockapi.New(machine, lockapi.Options{OnReport: func(context.Context, lockapi.Report) {
+		campaigns++
+		if campaigns > 1 {
+			cancel()
+		}
+	}})
+	require.NoError(t, err)
+	defer c.Close(t.Context())
+	require.NoError(t, c.Drain(ctx))
+	err = election.New(c, "seat", "a").Run(ctx, func(context.Context, lockapi.Token) error {
+		t.Error("it leads")
+		return nil
+	})
+	assert.ErrorIs(t, err, lockapi.ErrClosed)
+	require.True(t, campaigns == 1, "it has campaigned again")
+}

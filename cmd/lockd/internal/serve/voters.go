@@ -17,7 +17,8 @@ const leaveTimeout = 20 * time.Second
 
 func (f *serveFlags) addVoters(flags *pflag.FlagSet) {
 	flags.IntVar(&f.config.Voters, "voters", 0, "manage membership automatically, with this many voters: 1, 3, 5 or 7")
-	flags.StringVar(&f.config.Zone, "zone", "", "with --voters: `NAME` of this node's failure domain, to spread the voters")
+	flags.StringVar(&f.config.Zone, "zone", "",
+		"with --voters: `NAME` of this node's failure domain, to spread the voters")
 	flags.BoolVar(&f.leaveOnStop, "leave-on-stop", false,
 		"with --voters: leave the cluster on SIGTERM (default: only without --data-dir)")
 	flags.DurationVar(&f.config.RecoverAfter, "recover-after", 0,

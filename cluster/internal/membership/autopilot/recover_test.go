@@ -1,0 +1,28 @@
+package autopilot
+
+import (
+	"testing"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+)
+
+// Of the voters a, b and c, only a and b are left. A recovery must wait exactly if b would vote for
+// a. The simulation needs about a thousand histories to find the difference.
+func TestElectableNeedsAnUpToDateLog(t *testing.T) {
+	a, b, c := member.Ref{ID: "a"}, member.Ref{ID: "b"}, member.Ref{ID: "c"}
+	candidate := Report{Ref: a, Voters: []member.Ref{a, b, c}, LastTerm: 2, LastIndex: 10}
+	for name, test := range map[string]struct {
+		other Report
+		want  bool
+	}{
+		"the same log":             {Report{Ref: b, LastTerm: 2, LastIndex: 10}, true},
+		"a longer, but older log":  {Report{Ref: b, LastTerm: 1, LastIndex: 20}, true},
+		"a longer log":             {Report{Ref: b, LastTerm: 2, LastIndex: 11}, false},
+		"a shorter, but newer log": {Report{Ref: b, LastTerm: 3, LastIndex: 5}, false},
+		"no vote":                  {Report{Ref: member.Ref{ID: "d"}}, false},
+	} {
+		if got := isElectable(&candidate, []Report{candidate, test.other}); got != test.want {
+			t.Errorf("next to a replica with %s: %v, want %v", name, got, test.want)
+		}
+	}
+}
