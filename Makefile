@@ -40,9 +40,11 @@ test: build ## unit and in-process tests; needs no root and no other servers
 test-full: build ## those tests at full size and the large ones, with the coverage gate
 	$(GOTESTSUM) -- $(TESTFLAGS) -coverprofile=bin/fsm.out -coverpkg=./fsm,./fsm/api ./fsm ./fsm/api $(ARGS)
 	$(GOTESTSUM) -- $(TESTFLAGS) -coverprofile=bin/core.out $(CORE) $(ARGS)
-	$(GOTESTSUM) -- $(TESTFLAGS) $$(go list ./... | grep -vxF "$$(go list ./fsm ./fsm/api $(CORE))") $(ARGS)
+	$(GOTESTSUM) -- $(TESTFLAGS) -coverprofile=bin/fleet.out -coverpkg=./cluster ./cluster/fleet $(ARGS)
+	$(GOTESTSUM) -- $(TESTFLAGS) \
+		$$(go list ./... | grep -vxF "$$(go list ./fsm ./fsm/api ./cluster/fleet $(CORE))") $(ARGS)
 	for adapter in $(ADAPTERS); do go test -C $$adapter || exit; done
-	.ci/coverage bin/fsm.out bin/core.out
+	.ci/coverage bin/fsm.out bin/core.out bin/fleet.out
 
 # By default, the race detector sleeps for a second whenever a process exits.
 test-race: export GORACE = atexit_sleep_ms=10 suppressions=$(CURDIR)/.ci/races
