@@ -282,5 +282,8 @@ func (n pilotedNode) Ending(ctx context.Context) (e member.Ending, err error) {
 	if !n.members.OnlyVoter() {
 		return member.Ending{}, errors.New("another node has become a voter")
 	}
+	// A successor derives its IDs from this token too, and only the floor exceeds all of those.
+	//fault:successor-repeats-ids skip
+	e.Token = max(e.Token, n.tokenFloor())
 	return e, nil
 }

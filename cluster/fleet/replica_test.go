@@ -167,6 +167,7 @@ func TestUnlistedClusterReachesNewcomer(t *testing.T) {
 // expired, and then only higher tokens.
 //
 //fault:loser-leases-ignored
+//fault:successor-repeats-ids
 func TestTwoClustersMeet(t *testing.T) {
 	f := newTestFleet(t, func(c *Config) { c.Client.TTL = 5 * time.Second })
 	other := &testFleet{t: t, config: f.config, started: 10}
@@ -176,6 +177,7 @@ func TestTwoClustersMeet(t *testing.T) {
 	}
 	id, held := older.status().ClusterID, f.hold(younger, "x")
 	lease := held.ValidUntil() // a holder that is not notified relies on it
+	session := younger.Session()
 	f.mu.Lock()
 	f.listed = []string{older.config.Listen, younger.config.Listen}
 	f.mu.Unlock()
@@ -183,6 +185,7 @@ func TestTwoClustersMeet(t *testing.T) {
 	next := f.hold(older, "x")
 	require.True(t, !held.Valid() && time.Now().After(lease), "two holders")
 	require.True(t, next.Token > held.Token, "the token did not rise")
+	require.True(t, older.Session() > session, "the session ID did not rise")
 	f.requireTaken(younger, "x")
 	require.True(t, strings.Contains(f.log.String(), "this fleet has two clusters"), "no alarm was logged")
 	kept, _ := filepath.Glob(filepath.Join(younger.config.DataDir, "retired", "*", "*"))

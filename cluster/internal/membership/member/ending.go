@@ -10,7 +10,8 @@ import (
 // its clients must respect.
 type Ending struct {
 	Cluster ClusterID `json:"cluster_id"`
-	// Token is the last token that the cluster is known to have issued.
+	// Token is at least the last token that the cluster is known to have issued. A successor raises
+	// its floor to it.
 	Token api.Token `json:"token,omitempty"`
 	// Quiet is how much longer its clients can consider their leases valid.
 	Quiet time.Duration `json:"quiet_ns,omitempty"`
