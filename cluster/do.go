@@ -7,6 +7,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/replication/forward"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/schedule"
 	"github.com/lockd-io/lockd/internal/session/caller"
 	"github.com/lockd-io/lockd/internal/session/pending"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -109,6 +110,7 @@ func (n *Node) submit(
 		return pending.Ticket{}, nil
 	}
 	backend.Admit(c)
+	schedule.Resolve(c)
 	return n.pending.Submit(client, c, view, respond)
 }
 

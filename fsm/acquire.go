@@ -75,7 +75,7 @@ func (s *State) acquire(ss *session, c *api.Command, hash uint64) api.Result {
 	if refusal := s.checkAcquireLimits(to, by, c); refusal.Status != 0 {
 		return refusal
 	}
-	plain := c.Behalf == api.BehalfSelf && c.MinHold == 0 && c.Converts == 0 && (c.Job == nil || c.Job.Every == 0)
+	plain := c.Behalf == api.BehalfSelf && c.MinHold == 0 && c.Converts == 0 && (c.Job == nil || c.Job.Tick == nil)
 	if position := s.guardConflict(c.Specs, plain); position > 0 {
 		return api.Result{Status: api.StatusGuarded, Position: position}
 	}
@@ -90,7 +90,10 @@ func (s *State) acquire(ss *session, c *api.Command, hash uint64) api.Result {
 		}
 	}
 	if c.Job != nil {
-		return s.acquireForJob(ss, &r, c, hash)
+		r.run = s.requestRun(c)
+		if c.Job.Tick != nil {
+			return s.admitTick(ss, &r, c, hash)
+		}
 	}
 	return s.admit(ss, to, &r, c, hash)
 }

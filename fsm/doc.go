@@ -106,7 +106,7 @@
 //	manual.go    take or change a manual hold
 //	guest.go     acquire under one's own manual hold
 //	store.go     values stored with a lock
-//	job.go       the history of scheduled jobs
+//	job.go       the history of jobs; job_tick.go: whether a scheduled one is due
 //	write.go     Redis clients' keys; write_pass.go: releases that pass a gate
 //	etcd.go      etcd clients' keys, with package keyspace
 //	guard.go     names that are also locked in a Redis server
@@ -143,8 +143,8 @@
 //	I12 A stored value was written by a then-current exclusive hold, no older than the hold
 //	    that wrote the previous value.
 //	I13 Everything that an identity owns is counted in its account, and no account is empty.
-//	I14 A run is running only while its grant lasts. A job has one scheduled run at a time, and
-//	    none starts too soon after a successful one.
+//	I14 A run is running only while its grant lasts. A job has one scheduled run at a time. Unless
+//	    it is forced, its slot is later than every successful one. A slot has at most one success.
 //	I15 A prefix is granted only while no name below it is held. While it is held, names below it
 //	    are granted only to requests that may pass its gate.
 //	I16 A grant that accepts recalls belongs to a session, and has been recalled, once, if a request

@@ -81,11 +81,15 @@ func (s *State) inheritJobs(jobs []*jobRecord) {
 				r.Result = api.RunLost
 				r.Ended = r.Started
 				r.grant = api.GrantRef{}
-				j.Failures++
+				if !r.HistoryOnly {
+					j.Failures++
+				}
+				if r.isScheduled() {
+					j.recordSlot(r.Slot.At, r.Result)
+				}
 			}
 			r.Started.At = s.now
 			r.Ended.At = s.now
-			r.overlapAt = 0
 		}
 		j.Runs = j.retain()
 		s.putJob(j)

@@ -11,23 +11,20 @@ import (
 // one grant. Its start travels in the acquire and its end in the release or close, so the history
 // costs no log entries. If the grant ends in any other way, so does the run, in the same entry.
 //
-// A job with an interval is not due while its last scheduled run succeeded recently. An acquire for
-// it then gets StatusNotDue, before it can take the lock or leave a MinHold behind. So cron can
-// tick many times, on every host, and the job runs until it has succeeded once (I14).
-//
 // A job needs no timer: readers work out whether it is late.
 //
 //	api/job.go     what readers see; api/job_report.go: what commands say
+//	job_tick.go    schedules and slots
 //	job_run.go     starting and ending runs, and OpJob
 //	job_table.go   the table, and eviction
-//	job_view.go    reading and encoding jobs
+//	job_view.go    reading jobs; job_codec.go: encoding them
 
 // A jobRecord is a job as the state keeps it. api.Job documents the exported fields. It is
 // immutable.
 type jobRecord struct {
-	Name     string
-	Lock     string
-	Every    api.Duration
+	Name string
+	Lock string
+	api.Calendar
 	Expect   api.Duration
 	Since    api.Stamp
 	Failures uint32
@@ -40,9 +37,8 @@ type jobRecord struct {
 // A runRecord is a run, and what no view reveals about it. It is immutable.
 type runRecord struct {
 	api.Run
-	grant     api.GrantRef // while it is running; without a proof
-	proof     uint64       // of its session, which a late report must present
-	overlapAt api.Instant  // of the last overlap
+	grant api.GrantRef // while it is running; without a proof
+	proof uint64       // of its session, which a late report must present
 }
 
 // last returns the latest run that matches, or nil. j can be nil.
@@ -63,17 +59,28 @@ func stampAt(t api.Stamp, now api.Instant) api.Stamp {
 	return api.Stamp{Wall: t.Wall + api.WallTime(now.Sub(t.At)), At: now}
 }
 
-func (j *jobRecord) isMonitored() bool { return j.Every > 0 || j.Expect > 0 }
+func (j *jobRecord) isMonitored() bool { return j.Schedule.Expression != "" || j.Expect > 0 }
 
-func (r *runRecord) succeededOnSchedule() bool { return r.Scheduled && r.Succeeded() }
-func (r *runRecord) runsOnSchedule() bool      { return r.Scheduled && r.Running() }
+func (r *runRecord) isScheduled() bool     { return r.Slot.At != 0 }
+func (r *runRecord) runsOnSchedule() bool  { return r.isScheduled() && r.Running() }
+func (r *runRecord) isJudgedSuccess() bool { return !r.HistoryOnly && r.Succeeded() }
+func (r *runRecord) isJudgedFailure() bool { return !r.HistoryOnly && r.Failed() }
+
+// decisive returns the runs that decide whether the job is due, late or failing. Some can be nil.
+func (j *jobRecord) decisive() []*runRecord {
+	return []*runRecord{
+		j.last((*runRecord).Succeeded), j.last((*runRecord).isJudgedSuccess), j.last((*runRecord).isJudgedFailure),
+		j.last((*runRecord).runsOnSchedule),
+	}
+}
 
 // retain returns the runs to keep: the running ones, the latest few, and as many that failed, so
 // that a job that runs every minute does not push out last night's failure.
 func (j *jobRecord) retain() (kept []*runRecord) {
-	success, scheduled := j.last((*runRecord).Succeeded), j.last((*runRecord).succeededOnSchedule)
+	decisive := j.decisive()
 	ended, failed := 0, 0
 	for _, r := range slices.Backward(j.Runs) {
+		needed := r.Running() || slices.Contains(decisive, r)
 		if !r.Running() {
 			ended++
 		}
@@ -83,7 +90,7 @@ func (j *jobRecord) retain() (kept []*runRecord) {
 				r = r.withoutOutput()
 			}
 		}
-		if r.Running() || ended <= JobRunsKept || r.Failed() && failed <= JobRunsKept || r == success || r == scheduled {
+		if needed || ended <= JobRunsKept || r.Failed() && failed <= JobRunsKept {
 			kept = append(kept, r)
 		}
 	}
@@ -91,12 +98,9 @@ func (j *jobRecord) retain() (kept []*runRecord) {
 	return kept
 }
 
-// essential returns the runs that decide whether a monitored job is due, late or failing.
+// essential returns what eviction leaves of a monitored job's runs.
 func (j *jobRecord) essential() (kept []*runRecord) {
-	needed := []*runRecord{
-		j.last((*runRecord).Succeeded), j.last((*runRecord).succeededOnSchedule), j.last((*runRecord).runsOnSchedule),
-		j.last((*runRecord).Failed),
-	}
+	needed := j.decisive()
 	for _, r := range j.Runs {
 		if slices.Contains(needed, r) {
 			kept = append(kept, r.withoutOutput())

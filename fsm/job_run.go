@@ -10,47 +10,30 @@ import (
 
 // A runRequest is the run that an acquire starts when it is granted. It is immutable.
 type runRequest struct {
-	api.JobReport
+	name string
+	api.Origin
+	api.RunTerms
+	slot  api.Slot // zero unless it is a tick
+	force bool     // see api.Tick
 	asked api.Stamp
 }
 
-// isScheduled reports whether the run starts only if its job is due. q can be nil.
-func (q *runRequest) isScheduled() bool { return q != nil && q.Every > 0 }
+// isScheduled reports whether the request is a tick. q can be nil.
+func (q *runRequest) isScheduled() bool { return q != nil && q.slot.At != 0 }
 
-// acquireForJob is State.admit for an acquire that starts a run.
-func (s *State) acquireForJob(ss *session, r *request, c *api.Command, hash uint64) (result api.Result) {
-	r.run, result = s.requestRun(c, r.identity)
-	if result.Status != 0 {
-		return result
+// requestRun returns the run that a command asks for.
+func (s *State) requestRun(c *api.Command) *runRequest {
+	q := &runRequest{
+		name: strings.Clone(c.Job.Name), Origin: cloneOrigin(c.Job.Origin), RunTerms: c.Job.RunTerms,
+		asked: api.Stamp{Wall: c.Clock, At: s.now},
 	}
-	if s.mayRun(r.run) == api.StatusNotDue { // whether or not the lock is free; admit checks the rest
-		return api.Result{Status: api.StatusNotDue}
+	if t := c.Job.Tick; t != nil {
+		q.slot, q.force = t.Slot, t.Force
 	}
-	result = s.admit(ss, ss, r, c, hash)
-	if result.Status == api.StatusBusy {
-		return s.skipTick(r.run, c, result)
-	}
-	return result
+	return q
 }
 
-// requestRun returns the run that a command asks for. If it states an interval, the job is
-// monitored from now on, so that it becomes late even if it never gets its lock.
-func (s *State) requestRun(c *api.Command, by *identity) (*runRequest, api.Result) {
-	q := &runRequest{asked: api.Stamp{Wall: c.Clock, At: s.now}, JobReport: api.JobReport{
-		Name: strings.Clone(c.Job.Name), Origin: cloneOrigin(c.Job.Origin), Every: c.Job.Every, MaxRun: c.Job.MaxRun,
-	}}
-	if old := s.job(q.Name); q.Every == 0 || old != nil && old.Every == q.Every {
-		return q, api.Result{}
-	}
-	return q, s.monitor(q.Name, by, q.asked, func(j *jobRecord) {
-		j.Every = q.Every
-		if len(c.Specs) > 0 {
-			j.Lock = strings.Clone(c.Specs[0].Name)
-		}
-	})
-}
-
-// monitor gives a job an interval or an expectation, within the identity's quota.
+// monitor gives a job a schedule or an expectation, within the identity's quota.
 func (s *State) monitor(name string, by *identity, now api.Stamp, set func(*jobRecord)) api.Result {
 	j := s.editJob(name, by.Title())
 	if !j.isMonitored() {
@@ -64,75 +47,18 @@ func (s *State) monitor(name string, by *identity, now api.Stamp, set func(*jobR
 	return api.Result{}
 }
 
-// mayRun returns 0 if a run can start now. A scheduled one gets StatusNotDue after a recent
-// success, and StatusBusy while another is running, whose locks need not exclude its own.
-func (s *State) mayRun(q *runRequest) api.Status {
-	if !q.isScheduled() {
-		return 0
-	}
-	j := s.job(q.Name)
-	last := j.last((*runRecord).succeededOnSchedule)
-	//fault:job-runs-twice false
-	if last != nil && stampAt(q.asked, s.now).Sub(last.Started) < q.Every-api.JobSlack(q.Every) {
-		return api.StatusNotDue
-	}
-	//fault:job-runs-overlap false
-	if j.last((*runRecord).runsOnSchedule) != nil {
-		return api.StatusBusy
-	}
-	return 0
-}
-
-// skipTick returns the response to an acquire that finds its lock busy. If it has lost to a run of
-// an earlier tick, that is an overlap. Only the first host of each tick learns of it, so that one
-// reports it: Token and Since are then the run's token and start, and Count is its overlaps.
-func (s *State) skipTick(q *runRequest, c *api.Command, busy api.Result) api.Result {
-	j := s.job(q.Name)
-	if j == nil || q.Manual || c.Wait != 0 {
-		return busy
-	}
-	at := slices.IndexFunc(j.Runs, (*runRecord).Running)
-	if at < 0 {
-		return busy
-	}
-	r := *j.Runs[at]
-	if s.now.Sub(max(r.Started.At, r.overlapAt)) < tickWidth(c.MinHold) {
-		return busy
-	}
-	// With an interval, extra ticks are only there for retries. They lose nothing to a run that
-	// takes as long as usual.
-	if last := j.last((*runRecord).Succeeded); q.isScheduled() && last != nil &&
-		s.now.Sub(r.Started.At)/2 < min(last.Took, q.Every/2) {
-		return busy
-	}
-	r.Overlaps, r.overlapAt = r.Overlaps+1, s.now
-	j = s.editJob(q.Name, j.owner)
-	j.Runs[at] = &r
-	s.putJob(j)
-	busy.Token = r.Token
-	busy.Since = r.Started.At
-	busy.Count = r.Overlaps
-	return busy
-}
-
-// tickWidth returns how far apart the hosts' acquires for one tick can be.
-func tickWidth(minHold api.Duration) api.Duration {
-	if minHold > 0 {
-		return minHold
-	}
-	return 60 * api.Second
-}
-
-func (q *runRequest) newRun(now api.Instant) *runRecord {
-	return &runRecord{Run: api.Run{
-		Origin: q.Origin, RunEnd: api.RunEnd{Result: api.RunRunning}, Scheduled: q.isScheduled(), MaxRun: q.MaxRun,
+func (j *jobRecord) newRun(q *runRequest, now api.Instant) *runRecord {
+	r := &runRecord{Run: api.Run{
+		Origin: q.Origin, RunEnd: api.RunEnd{Result: api.RunRunning}, RunTerms: q.RunTerms, Slot: q.slot,
 		Started: stampAt(q.asked, now),
 	}}
+	r.HistoryOnly = q.HistoryOnly && j.Expect == 0
+	return r
 }
 
 // startRun records the run of a request that was just granted.
 func (s *State) startRun(r *request, lock string, given *api.Result) {
-	j := s.editJob(r.run.Name, r.identity.Title())
+	j := s.editJob(r.run.name, r.identity.Title())
 	running := 0
 	for _, other := range j.Runs {
 		if other.Running() {
@@ -142,7 +68,7 @@ func (s *State) startRun(r *request, lock string, given *api.Result) {
 	if running >= JobRunningMax && !r.run.isScheduled() {
 		return
 	}
-	run := r.run.newRun(s.now)
+	run := j.newRun(r.run, s.now)
 	run.Token, run.grant = given.Token, api.GrantRef{Session: r.session, Grant: given.Grant}
 	run.proof = s.session(r.session).secret.Proof()
 	j.Lock, j.Runs = strings.Clone(lock), append(j.Runs, run)
@@ -201,18 +127,27 @@ func (s *State) endRun(j *jobRecord, at int, end api.RunEnd, now api.Stamp) {
 	wasRunning := r.Running()
 	r.RunEnd = end
 	r.grant = api.GrantRef{}
-	r.Output = strings.Clone(end.Output)
-	if r.Succeeded() {
-		r.Output = ""
+	r.Output = ""
+	if r.Failed() {
+		r.Output = strings.Clone(end.Output)
 	}
-	switch {
+	if r.isScheduled() {
+		r.Result = j.recordSlot(r.Slot.At, r.Result)
+	}
+	if wasRunning {
+		r.Ended = now
+	}
+	switch later := j.Runs[at+1:]; {
+	case r.HistoryOnly:
 	case wasRunning && r.Succeeded():
-		r.Ended, j.Failures = now, 0
-	case wasRunning:
-		r.Ended, j.Failures = now, j.Failures+1
+		j.Failures = 0
+	case wasRunning && r.Failed():
+		j.Failures++
 	case r.Succeeded():
-		later := slices.DeleteFunc(slices.Clone(j.Runs[at+1:]), func(r *runRecord) bool { return !r.Failed() })
-		j.Failures = min(j.Failures, uint32(len(later)))
+		failed := slices.DeleteFunc(slices.Clone(later), func(r *runRecord) bool { return !r.isJudgedFailure() })
+		j.Failures = min(j.Failures, uint32(len(failed)))
+	case !wasRunning && !r.Failed() && j.Failures > 0 && !slices.ContainsFunc(later, (*runRecord).isJudgedSuccess):
+		j.Failures-- // it was counted when it was lost
 	}
 	j.Runs[at] = &r
 	j.Runs = j.retain()
@@ -228,15 +163,15 @@ func (s *State) changeJob(c *api.Command) api.Result {
 	switch action := c.Job.Action; {
 	case action == api.JobNotStarted:
 		r = s.failToStart(c, by)
+	case action == api.JobSchedule:
+		r = s.setSchedule(name, c, by)
 	case action == api.JobExpect && c.Job.Expect > 0:
 		r = s.monitor(name, by, now, func(j *jobRecord) { j.Expect = c.Job.Expect })
 	case old == nil:
 		r.Status = api.StatusNotHeld
 	case action == api.JobExpect:
 		j := s.editJob(name, by.Title())
-		j.Every = 0
 		j.Expect = 0
-		j.Since = api.Stamp{}
 		s.putJob(j)
 	case action == api.JobForget:
 		s.deleteJob(old)
@@ -251,7 +186,9 @@ func (s *State) changeJob(c *api.Command) api.Result {
 
 // reportLate executes JobEnded. The report can arrive before the run's session has expired.
 func (s *State) reportLate(j *jobRecord, report *api.JobReport, now api.Stamp) api.Result {
-	at := slices.IndexFunc(j.Runs, func(r *runRecord) bool { return r.Token == report.Run && r.Result >= api.RunForced })
+	at := slices.IndexFunc(j.Runs, func(r *runRecord) bool {
+		return r.Token == report.Run && (r.Running() || r.Result == api.RunLost || r.Result == api.RunForced)
+	})
 	if at < 0 {
 		return api.Result{Status: api.StatusNotHeld}
 	}
@@ -269,16 +206,17 @@ func (s *State) reportLate(j *jobRecord, report *api.JobReport, now api.Stamp) a
 
 // failToStart executes JobNotStarted.
 func (s *State) failToStart(c *api.Command, by *identity) api.Result {
-	q, refusal := s.requestRun(c, by)
-	if refusal.Status != 0 || s.mayRun(q) != 0 {
-		return refusal
+	q := s.requestRun(c)
+	if c.Job.Tick != nil {
+		if refusal := s.checkTick(q, c, by); refusal.Status != 0 {
+			return refusal
+		}
+	} else if r := s.job(q.name).last(func(r *runRecord) bool { return !r.Failed() }); r != nil &&
+		s.now.Sub(r.Started.At) < api.TickSkewMax {
+		return api.Result{Status: api.StatusNotDue}
 	}
-	j := s.editJob(q.Name, by.Title())
-	if r := j.last(func(r *runRecord) bool { return !r.Failed() }); r != nil &&
-		s.now.Sub(r.Started.At) < tickWidth(c.MinHold) {
-		return api.Result{}
-	}
-	j.Runs = append(j.Runs, q.newRun(s.now))
+	j := s.editJob(q.name, by.Title())
+	j.Runs = append(j.Runs, j.newRun(q, s.now))
 	s.endRun(j, len(j.Runs)-1, c.Job.End, q.asked)
 	return api.Result{}
 }

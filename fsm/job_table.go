@@ -17,7 +17,10 @@ import (
 // jobOverhead and runOverhead are the memory use of a job and a run, apart from their strings.
 const jobOverhead, runOverhead = 300, 200
 
-// jobIndex is derived from the table of jobs.
+// slotOverhead is the memory use of a slot's result.
+const slotOverhead = 16
+
+// jobIndex is derived from the tables of jobs and of waiters.
 type jobIndex struct {
 	jobBytes    int
 	jobBytesMax int                      // JobBytesMax, except in tests
@@ -25,6 +28,8 @@ type jobIndex struct {
 	evictable   ordered.Tree[*jobRecord] // in the order of eviction, for each owner
 	spareOf     map[string]int           // evictable bytes by owner
 	bySpare     ordered.Tree[ownerSpare]
+
+	waitingTicks map[slotKey]int // more than one only if they are forced
 }
 
 type ownerSpare struct {
@@ -37,6 +42,7 @@ func jobLess(a, b *jobRecord) bool { return a.Name < b.Name }
 func newJobIndex() jobIndex {
 	return jobIndex{
 		jobBytesMax: JobBytesMax, running: make(map[api.GrantID]string), spareOf: make(map[string]int),
+		waitingTicks: make(map[slotKey]int),
 		evictable: ordered.New(func(a, b *jobRecord) bool {
 			if a.owner == b.owner && a.isMonitored() != b.isMonitored() {
 				return b.isMonitored()
@@ -57,7 +63,9 @@ func sizeOfRuns(runs []*runRecord) (size int) {
 }
 
 func (j *jobRecord) size() int {
-	return jobOverhead + len(j.Name) + len(j.Lock) + len(j.owner) + sizeOfRuns(j.Runs)
+	calendar := len(j.Schedule.Expression) + len(j.Schedule.Zone) + len(j.Rival.Expression) + len(j.Rival.Zone) +
+		slotOverhead*len(j.Results)
+	return jobOverhead + calendar + len(j.Name) + len(j.Lock) + len(j.owner) + sizeOfRuns(j.Runs)
 }
 
 // spare returns how many bytes evicting the job would free.
@@ -173,10 +181,12 @@ func (c *checker) jobs() {
 				c.broken("I14: run %d of %q is running without a grant", r.Token, j.Name)
 			}
 		}
+		c.slots(j)
 		if scheduled > 1 {
 			c.broken("I14: %q has %d scheduled runs at a time", j.Name, scheduled)
 		}
 	}
+	c.waitingTicks()
 	for o := range c.s.bySpare.Ascend {
 		spare -= o.bytes
 	}
@@ -184,5 +194,29 @@ func (c *checker) jobs() {
 		bytes > c.s.jobBytesMax && c.s.bySpare.Len() > 0 {
 		c.broken("I14: jobs take %d bytes, counted as %d; %d of %d runs are indexed", bytes, c.s.jobBytes,
 			len(c.s.running), running)
+	}
+}
+
+func (c *checker) slots(j *jobRecord) {
+	for i, r := range j.Results {
+		if i > 0 && r.At <= j.Results[i-1].At || r.Result == api.RunOK && r.At > j.Done {
+			c.broken("I14: slot %d of %q is out of order, or is due despite its success", r.At, j.Name)
+		}
+	}
+}
+
+func (c *checker) waitingTicks() {
+	counts := make(map[slotKey]int)
+	var keys []slotKey
+	for w := range c.s.parked.Ascend {
+		if w.run.isScheduled() {
+			key := slotKey{w.run.name, w.run.slot.At}
+			keys = append(keys, key)
+			counts[key]++
+		}
+	}
+	differs := func(key slotKey) bool { return counts[key] != c.s.waitingTicks[key] }
+	if len(counts) != len(c.s.waitingTicks) || slices.ContainsFunc(keys, differs) {
+		c.broken("I14: the waiting ticks are %v, but are indexed as %v", counts, c.s.waitingTicks)
 	}
 }

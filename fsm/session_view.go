@@ -33,7 +33,7 @@ func (v *View) addRuns(id api.SessionID, grants []api.GrantView) {
 	for j := range v.jobs.Ascend {
 		for _, r := range j.Runs {
 			if r.grant.Session == id {
-				runs[r.grant.Grant] = api.RunView{Job: j.Name, Token: r.Token, Running: v.now.Sub(r.Started.At)}
+				runs[r.grant.Grant] = api.RunView{Job: j.Name, Token: r.Token, Running: v.now.Sub(r.Started.At), Slot: r.Slot.At}
 			}
 		}
 	}
@@ -95,7 +95,7 @@ func (v *View) waitsOf(id api.SessionID, after api.Seq, limit, visits int) (page
 			Waiting: v.now.Sub(w.since), Deadline: w.deadline,
 		})
 		if w.run != nil {
-			page[len(page)-1].Job = w.run.Name
+			page[len(page)-1].Job = w.run.name
 		}
 	}
 	return page, false

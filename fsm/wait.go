@@ -144,6 +144,7 @@ func (s *State) enqueue(w *waiter) (position uint32) {
 		position = max(position, l.waiting)
 	}
 	s.indexGuest(w)
+	s.countWaitingTick(w.run, 1)
 	if w.awaitsRecall {
 		s.indexTry(w)
 	}
@@ -186,6 +187,7 @@ func (s *State) dequeue(w *waiter) {
 		s.audited.Delete(w)
 	}
 	s.unindexGuest(w)
+	s.countWaitingTick(w.run, -1)
 	s.timers.remove(w.timer)
 	s.quotas.Add(w.identity, quota.Waiters, -len(w.specs))
 	if ss := s.session(w.sender); ss != nil {
@@ -219,6 +221,9 @@ func (s *State) endWait(w *waiter, r api.Result) {
 	ss = s.own(ss)
 	if w.turn <= ss.lastInterrupted {
 		r.Incarnation = ss.incarnation
+	}
+	if w.run.isScheduled() {
+		r = s.describeTick(w.run, r)
 	}
 	r = s.addEvent(ss, api.OutcomeGranted, w.seq, r)
 	if r.Status == api.StatusDeadlock {

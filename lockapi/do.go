@@ -26,8 +26,9 @@ var errNoReturn = errors.New("the function panicked or ended its goroutine")
 //     The lease was valid throughout, but an operator might have forced a release. The client
 //     continues to release in the background.
 //
-// With WithJob, f's result is recorded as the run's: see Grant.Finish and job.EndOf. To skip the
-// work if the lock is held, call TryAcquire and then Grant.Do.
+// With WithJob, f's result is recorded as the run's: see Grant.Finish and job.EndOf. If f returns
+// the error of a canceled ctx, the run was stopped, and has not failed. To skip the work if the
+// lock is held, call TryAcquire and then Grant.Do.
 func (m *Mutex) Do(ctx context.Context, f func(ctx context.Context, token Token) error) error {
 	return m.q.do(ctx, f)
 }
@@ -81,12 +82,28 @@ func (g *Grant) Do(ctx context.Context, f func(ctx context.Context, token Token)
 	work, end, draining := g.state.Begin(work)
 	defer end()
 	if draining != nil {
-		return g.conclude(ctx, g.wrapError("use", draining))
+		return g.conclude(ctx, g.wrapError("use", draining), job.End{Result: job.Stopped})
 	}
 	result := errNoReturn
-	defer func() { err = g.conclude(ctx, result) }()
+	defer func() { err = g.conclude(ctx, result, endUnder(work, result)) }()
 	result = f(work, g.Token)
 	return result
+}
+
+// endUnder returns the end of a run whose function had the given context and result.
+func endUnder(work context.Context, result error) job.End {
+	end := job.EndOf(result)
+	if result == nil {
+		return end
+	}
+	switch cause := context.Cause(work); {
+	case errors.Is(cause, ErrLost):
+		end.Result = job.Interrupted
+	case errors.Is(work.Err(), context.Canceled) && !errors.Is(cause, context.DeadlineExceeded) &&
+		(errors.Is(result, context.Canceled) || errors.Is(result, cause)):
+		end.Result = job.Stopped
+	}
+	return end
 }
 
 // Drain prepares for Close. It cancels the context of every function that runs under Do, or under
@@ -99,11 +116,11 @@ func (g *Grant) Do(ctx context.Context, f func(ctx context.Context, token Token)
 func (c *Client) Drain(ctx context.Context) error { return wrapError("drain", "", c.engine.Drain(ctx)) }
 
 // conclude releases the grant after work that had the given result, and returns the result of Do.
-func (g *Grant) conclude(ctx context.Context, result error) error {
+func (g *Grant) conclude(ctx context.Context, result error, end job.End) error {
 	// Without a limit, an outage would block the caller, or its panic, indefinitely.
 	ctx, cancel := context.WithTimeout(ctx, g.state.TTL())
 	defer cancel()
-	err := g.wrapError("release", g.state.Finish(ctx, endOf(job.EndOf(result))))
+	err := g.wrapError("release", g.state.Finish(ctx, endOf(end)))
 	switch {
 	//fault:do-ignores-loss true
 	case err == nil:

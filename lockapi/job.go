@@ -13,14 +13,14 @@ import (
 	"github.com/lockd-io/lockd/lockapi/job"
 )
 
-// ErrNotDue means that a scheduled job has succeeded recently: see job.Spec.Every. The lock was not
-// acquired, and there is nothing to do.
+// ErrNotDue means that a scheduled job has nothing to do: its slot has succeeded, another tick has
+// claimed it, or its window has ended. The lock was not acquired. See job.Spec.Schedule.
 var ErrNotDue = backend.ErrNotDue
 
-// An OverlapError is the ErrNotAcquired of a job's TryAcquire that finds an earlier tick's run
-// still running: one that started longer ago than the min hold or, without one, a minute. Only one
-// client gets it for each tick. Report it, because the run might be hung.
-type OverlapError = backend.OverlapError
+// A TickError says why an acquire did not start a scheduled job, and names its slot. It matches
+// ErrNotDue, ErrNotAcquired if the slot was due but could not start in time, ErrConflict if the job
+// has another schedule, or ErrInvalid if the schedule or a clock is wrong. Report all but the first.
+type TickError = backend.TickError
 
 // WithJob returns a copy of m whose grants are recorded as runs of a job: see package job. End them
 // with Grant.Finish; they cannot be upgraded or downgraded. Without Capabilities.Jobs, or before
@@ -48,7 +48,8 @@ func startOf(s job.Spec, lock string) *api.JobReport {
 		return strings.ToValidUTF8(text[:min(len(text), size)], "")
 	}
 	return &api.JobReport{
-		Name: cmp.Or(s.Name, lock), Every: api.Duration(s.Every), MaxRun: api.Duration(s.MaxRun),
+		Name: cmp.Or(s.Name, lock), Tick: tickOf(s),
+		RunTerms: api.RunTerms{MaxRun: api.Duration(s.MaxRun), Grace: api.Duration(s.Grace), HistoryOnly: s.HistoryOnly},
 		Origin: api.Origin{
 			Host: fit(s.Host, api.LabelSizeMax), User: fit(s.User, api.LabelSizeMax), Why: fit(s.Why, api.RunWhySizeMax),
 			Manual: s.Manual,
@@ -56,12 +57,30 @@ func startOf(s job.Spec, lock string) *api.JobReport {
 	}
 }
 
+func tickOf(s job.Spec) *api.Tick {
+	t := api.Tick{
+		Schedule: api.Schedule{Expression: s.Schedule, Zone: s.Zone, Within: api.Duration(s.Within)},
+		Replaces: s.Replaces, Force: s.Force,
+	}
+	if t == (api.Tick{}) {
+		return nil
+	}
+	if t.Zone == "" {
+		t.Zone = job.LocalZone()
+	}
+	return &t
+}
+
+// Slot returns the scheduled time, in UTC, for which the grant runs its job, or the zero time
+// without a schedule. A retry has the same slot, so it can serve as an idempotency key.
+func (g *Grant) Slot() time.Time { return g.state.Slot() }
+
 // endOf never returns an invalid end, which would make the state machine reject the release.
 func endOf(e job.End) api.RunEnd {
-	if e.Result < job.OK || e.Result > job.Interrupted {
+	if !e.Result.Reportable() {
 		e.Result = job.Failed
 	}
-	if e.Result == job.OK {
+	if !e.Result.IsFailure() {
 		e.Output = ""
 	}
 	return api.RunEnd{Result: e.Result, Code: uint8(e.Code), Output: e.Output[max(0, len(e.Output)-api.RunOutputSizeMax):]}
@@ -106,31 +125,41 @@ func (c *Client) Job(ctx context.Context, name string) (*job.Job, error) {
 	return &all[0], nil
 }
 
+// ScheduleJob sets or replaces the schedule of the job s.Name, from s.Schedule, s.Zone and s.Within.
+// The job is created if necessary, and is late if it misses its next slot, even if it never ticks.
+// Ticks with another schedule are rejected from now on.
+//
+// The error is a TickError for an invalid schedule, or one of those of ExpectJob.
+func (c *Client) ScheduleJob(ctx context.Context, s job.Spec) error {
+	report := &api.JobReport{Name: s.Name, Action: api.JobSchedule, Tick: cmp.Or(tickOf(s), new(api.Tick))}
+	return wrapError("schedule job", s.Name, c.engine.ChangeJob(ctx, report))
+}
+
 // ExpectJob makes a job late whenever its last success is older than d, which is at most 400 days.
-// That overrides the deadline of job.Spec.Every. A job that does not exist is created, and is late
-// after d. With a d of 0, the job is never late until a run states an interval again.
+// It is for jobs without a schedule. A job that does not exist is created, and is late after d. A d
+// of 0 removes the expectation.
 //
 // It needs the right to acquire the name. The error is ErrLimit if too many jobs have a deadline,
 // ErrNotHeld if d is 0 and there is no such job, or ErrUnsupported. If ctx ends first, the change
 // might still take effect; repeating it is harmless.
 func (c *Client) ExpectJob(ctx context.Context, name string, d time.Duration) error {
 	report := &api.JobReport{Name: name, Action: api.JobExpect, Expect: api.Duration(d)}
-	return wrapError("expect job", name, c.engine.ChangeJob(ctx, report, 0))
+	return wrapError("expect job", name, c.engine.ChangeJob(ctx, report))
 }
 
-// ForgetJob deletes a job with its history and its deadline, so that a scheduled job is due again.
+// ForgetJob deletes a job with its history and its schedule, so that its current slot is due again.
 // It releases no lock. The error is ErrNotHeld if there is no such job; otherwise it is like
 // ExpectJob.
 func (c *Client) ForgetJob(ctx context.Context, name string) error {
-	return wrapError("forget job", name, c.engine.ChangeJob(ctx, &api.JobReport{Name: name, Action: api.JobForget}, 0))
+	return wrapError("forget job", name, c.engine.ChangeJob(ctx, &api.JobReport{Name: name, Action: api.JobForget}))
 }
 
 // ReportNotStarted records a run of the job s.Name that failed before it requested its lock, such
-// as a command that does not exist on this host. Nothing is recorded if the job is not due, or if
-// another run has started within minHold (0 means a minute) and has not failed. The errors are
-// those of ExpectJob.
-func (c *Client) ReportNotStarted(ctx context.Context, s job.Spec, minHold time.Duration, cause error) error {
+// as a command that does not exist on this host. The error is ErrNotDue, and nothing is recorded, if
+// the job is not due or, without a schedule, another run has started in the last two minutes and
+// has not failed. The other errors are those of ScheduleJob.
+func (c *Client) ReportNotStarted(ctx context.Context, s job.Spec, cause error) error {
 	report := startOf(s, "")
 	report.Action, report.End = api.JobNotStarted, endOf(job.End{Result: job.NotStarted, Output: cause.Error()})
-	return wrapError("report job", s.Name, c.engine.ChangeJob(ctx, report, minHold))
+	return wrapError("report job", s.Name, c.engine.ChangeJob(ctx, report))
 }

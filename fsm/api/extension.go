@@ -27,6 +27,8 @@ const (
 	extendedByFloor
 	extendedByObserved
 	extendedByRunProof
+	extendedByRunTerms
+	extendedByTick
 )
 
 func (c *Command) extensions() (has extensions) {
@@ -34,6 +36,12 @@ func (c *Command) extensions() (has extensions) {
 		has |= extendedByJob
 		if c.Job.Proof != 0 {
 			has |= extendedByRunProof
+		}
+		if c.Job.hasTerms() {
+			has |= extendedByRunTerms
+		}
+		if c.Job.Tick != nil {
+			has |= extendedByTick
 		}
 	}
 	if c.HoldKey != "" {
@@ -102,6 +110,15 @@ func (c *Command) codeExtension(x *codec.Coder[string]) {
 	}
 	if has&extendedByRunProof != 0 && c.Job != nil {
 		codec.Fixed(x, &c.Job.Proof)
+	}
+	if has&extendedByRunTerms != 0 && c.Job != nil {
+		c.Job.codeTerms(x)
+	}
+	if has&extendedByTick != 0 && c.Job != nil {
+		if x.Reads {
+			c.Job.Tick = new(Tick)
+		}
+		c.Job.Tick.code(x)
 	}
 	codec.Fixed(x, &c.Clock)
 	x.Check(has != 0 && has == c.extensions()) // every command has only one encoding

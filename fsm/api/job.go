@@ -6,16 +6,32 @@ import "slices"
 type Job struct {
 	Name string
 	Lock string // the first name of its latest acquire; "" if there was none
-	// Every is the interval that its latest scheduled acquire stated, or 0.
-	Every Duration
+	Calendar
 	// Expect, if not 0, is how old its last success can be before it is late.
 	Expect Duration
-	// Since is when it first had an Every or an Expect.
+	// Since is when it first had a schedule or an Expect.
 	Since Stamp
-	// Failures counts the runs that have ended without success since the last successful one.
+	// Failures counts the judged runs that have failed since the last one that succeeded.
 	Failures uint32
 	// Runs are in the order of their start. Only recent runs and recent failures are kept.
 	Runs []*Run
+}
+
+// A Calendar is a job's schedule, and what became of its slots. It is zero without a schedule.
+type Calendar struct {
+	Schedule  Schedule
+	FirstSlot WallTime     // earlier slots precede the schedule's registration, and cannot be missed
+	Done      WallTime     // the latest slot that has succeeded
+	Results   []SlotResult // of the latest SlotsKept slots in which a run has ended, in order
+	// Rival is the other schedule of a rejected tick. It needs attention until RivalUntil.
+	Rival      Schedule
+	RivalUntil WallTime
+}
+
+// A SlotResult is a slot's success, or otherwise the result of its last run.
+type SlotResult struct {
+	At     WallTime
+	Result RunResult
 }
 
 // A Run is one execution of a job. It is immutable.
@@ -23,11 +39,19 @@ type Run struct {
 	Token Token // of its first lock; 0 if it never had one
 	Origin
 	RunEnd
-	Scheduled bool     // its acquire stated an interval
-	MaxRun    Duration // the time limit that its client enforces; 0 means none
-	Started   Stamp
-	Ended     Stamp  // zero while it is running
-	Overlaps  uint32 // later ticks that were skipped because of it
+	RunTerms
+	Slot    Slot // zero unless a tick started it
+	Started Stamp
+	Ended   Stamp // zero while it is running
+}
+
+// RunTerms say how a run is judged.
+type RunTerms struct {
+	MaxRun Duration // the time limit that its client enforces; 0 means none
+	Grace  Duration // how long it can take to stop after MaxRun
+	// HistoryOnly marks a run that does not declare itself a job, such as a service or a deployment.
+	// It raises and clears no alarm. The mark is ignored if the job has an Expect.
+	HistoryOnly bool
 }
 
 // An Origin says who started a run, and where. It is the client's own claim.
@@ -47,7 +71,7 @@ type RunEnd struct {
 // A RunResult is the state of a run. Its values are part of the wire and log formats.
 type RunResult uint8
 
-// Clients report the results up to RunInterrupted.
+// The results. See Reportable.
 const (
 	_              RunResult = iota
 	RunOK                    // it succeeded
@@ -59,6 +83,8 @@ const (
 	RunForced                // an operator released its lock
 	RunLost                  // its grant ended without a report, so it might have succeeded
 	RunRunning
+	RunStopped  // it ended early on request, which is neither a success nor a failure
+	RunRepeated // it succeeded, but so had another run of its slot
 	runResultEnd
 )
 
@@ -70,8 +96,18 @@ func (r RunResult) String() string {
 	return [...]string{
 		RunOK: "ok", RunFailed: "failed", RunSignaled: "signaled", RunTimedOut: "timed_out", RunNotStarted: "not_started",
 		RunInterrupted: "interrupted", RunForced: "forced", RunLost: "lost", RunRunning: "running",
+		RunStopped: "stopped", RunRepeated: "repeated",
 	}[r]
 }
+
+// Reportable reports whether a client can end a run with this result.
+func (r RunResult) Reportable() bool { return r >= RunOK && r <= RunInterrupted || r == RunStopped }
+
+// IsSuccess reports whether a run with this result has succeeded.
+func (r RunResult) IsSuccess() bool { return r == RunOK || r == RunRepeated }
+
+// IsFailure reports whether a run with this result has ended, neither successfully nor on request.
+func (r RunResult) IsFailure() bool { return r >= RunFailed && r <= RunLost }
 
 // A WallTime is a wall-clock time, in nanoseconds since 1970 UTC.
 type WallTime int64
@@ -89,26 +125,14 @@ func (t Stamp) Sub(earlier Stamp) Duration {
 	return max(Duration(t.Wall-earlier.Wall), t.At.Sub(earlier.At))
 }
 
-// JobSlack returns by how much a job with an interval can be early or late: an eighth of the
-// interval, up to three hours. That covers a night's retries, clock skew and daylight saving time.
-func JobSlack(every Duration) Duration { return min(every/8, 3*Hour) }
-
-// LateAfter returns how old the job's last success can be before it is late, or 0 if it never is.
-func (j *Job) LateAfter() Duration {
-	if j.Expect > 0 {
-		return j.Expect
-	}
-	return j.Every + JobSlack(j.Every)
-}
-
 // Succeeded reports whether the run has succeeded.
-func (r *Run) Succeeded() bool { return r.Result == RunOK }
+func (r *Run) Succeeded() bool { return r.Result.IsSuccess() }
 
 // Running reports whether the run has not ended.
 func (r *Run) Running() bool { return r.Result == RunRunning }
 
-// Failed reports whether the run has ended without a reported success.
-func (r *Run) Failed() bool { return !r.Succeeded() && !r.Running() }
+// Failed reports whether the run has failed or was lost.
+func (r *Run) Failed() bool { return r.Result.IsFailure() }
 
 // Last returns the latest run that matches, or nil.
 func (j *Job) Last(matches func(*Run) bool) *Run {
@@ -126,4 +150,7 @@ type JobView struct {
 	// LockNow lists at most one holder and one waiter. If the lock has no holder, it is the
 	// outermost prefix lock above it that has one, if any.
 	LockNow LockView
+	// Slots are the latest SlotsKept slots from FirstSlot on that have begun, and then the next one.
+	// The node adds them. There are none if it cannot evaluate the schedule.
+	Slots []Slot
 }

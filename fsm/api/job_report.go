@@ -9,9 +9,11 @@ type JobReport struct {
 
 	// For OpAcquire and JobNotStarted.
 	Origin
-	// Every, if not 0, makes this a scheduled run, which starts only if the job is due.
-	Every  Duration
-	MaxRun Duration // see Run.MaxRun
+	RunTerms
+	// Tick, if not nil, starts the run only if its slot is due. JobSchedule needs it too.
+	Tick *Tick
+	// Every must be 0. Clients of the first draft sent an interval instead of a Tick.
+	Every Duration
 
 	End    RunEnd   // OpRelease, OpClose, JobEnded and JobNotStarted
 	Run    Token    // OpClose and JobEnded
@@ -25,17 +27,19 @@ type JobAction uint8
 
 const (
 	_ JobAction = iota
-	// JobExpect sets Job.Expect, and creates the job if necessary. 0 also clears Job.Every, so that
-	// the job is never late.
+	// JobExpect sets Job.Expect, and creates the job if necessary.
 	JobExpect
 	// JobForget deletes a job. The status is StatusNotHeld if there is none.
 	JobForget
 	// JobEnded reports the end of a run whose grant was lost. The status is StatusNotHeld if the
 	// run is unknown, is another session's, or has been reported before.
 	JobEnded
-	// JobNotStarted records a run that failed before it requested its lock, unless another host has
-	// taken care of this tick.
+	// JobNotStarted records a run that failed before it requested its lock. The status is
+	// StatusNotDue if another host has taken care of it.
 	JobNotStarted
+	// JobSchedule sets or replaces the schedule, and creates the job if necessary. It also clears a
+	// rival schedule, and successes in the future.
+	JobSchedule
 	jobActionEnd
 )
 
@@ -50,13 +54,17 @@ func (c *Command) validateJob() Result {
 	case c.Op != OpAcquire && c.Op != OpRelease && c.Op != OpClose && c.Op != OpJob,
 		c.Behalf != BehalfSelf, c.Converts != 0, c.MinHold < 0,
 		(c.Op == OpJob) != (j.Action != 0), j.Action >= jobActionEnd,
-		ends != (j.End.Result != 0), j.End.Result > RunInterrupted, j.End.Took < 0,
+		ends != (j.End.Result != 0), ends && !j.End.Result.Reportable(), j.End.Took < 0, j.Every != 0,
+		j.Tick == nil && j.Action == JobSchedule, j.Tick != nil && j.HistoryOnly,
+		j.Tick != nil && c.Op != OpAcquire && j.Action != JobNotStarted && j.Action != JobSchedule,
 		j.Action == JobNotStarted && j.End.Result != RunNotStarted:
 		return Result{Status: StatusInvalid}
 	case !ValidText(j.Name, NameSizeMax), j.Name == "" && c.Op != OpRelease:
 		return invalid(LimitName)
-	case min(j.Every, j.MaxRun, j.Expect) < 0, max(j.Every, j.MaxRun, j.Expect) > JobIntervalMax:
+	case min(j.Grace, j.MaxRun, j.Expect) < 0, max(j.Grace, j.MaxRun, j.Expect) > JobIntervalMax:
 		return invalid(LimitJobInterval)
+	case j.Tick != nil && !j.Tick.Valid():
+		return invalid(LimitSchedule)
 	case !ValidText(j.Host, LabelSizeMax), !ValidText(j.User, LabelSizeMax), !ValidText(j.Why, RunWhySizeMax),
 		len(j.End.Output) > RunOutputSizeMax:
 		return invalid(LimitRun)
@@ -75,9 +83,22 @@ func (j *JobReport) code(x *codec.Coder[string]) {
 	codec.Number(x, &j.Expect)
 }
 
+func (j *JobReport) hasTerms() bool { return j.Grace != 0 || j.HistoryOnly }
+
+func (j *JobReport) codeTerms(x *codec.Coder[string]) {
+	codec.Number(x, &j.Grace)
+	x.Flag(&j.HistoryOnly)
+}
+
 func (j *JobReport) hash(h uint64) uint64 {
 	var x codec.Coder[string]
 	j.code(&x)
+	if j.hasTerms() {
+		j.codeTerms(&x)
+	}
+	if j.Tick != nil {
+		j.Tick.codeRequest(&x)
+	}
 	if j.Proof != 0 {
 		h = codec.Mix(h, j.Proof)
 	}

@@ -88,6 +88,17 @@ const (
 	MaxHoldMax = 365 * 24 * Hour
 	// JobIntervalMax allows for a yearly job.
 	JobIntervalMax = 400 * 24 * Hour
+	// TickSkewMax is how far a tick's time can be from its node's. A host whose clock is further
+	// ahead would run every slot that much early.
+	TickSkewMax = 120 * Second
+)
+
+const (
+	// ExpressionSizeMax and ZoneSizeMax bound a schedule, which is never evicted.
+	ExpressionSizeMax = 128
+	ZoneSizeMax       = 64
+	// SlotsKept is how many of a job's latest slots readers see.
+	SlotsKept = 20
 )
 
 // IDs of limits and malformed fields. Their values are part of the wire format.
@@ -121,6 +132,7 @@ const (
 	LimitJobInterval
 	LimitRun
 	LimitPrefix
+	LimitSchedule
 	limitEnd
 )
 
@@ -150,8 +162,9 @@ var limitNames = [limitEnd]string{
 	LimitStored:         "value of a lock: at most 4096 bytes",
 	LimitPrefix:         "prefix: ends with / or :, has at most 8 of those, and covers no other name of the acquire",
 	LimitStoredAll:      "values of all locks, with their names: 64 MiB",
-	LimitJobs:           "jobs with an interval or an expectation: 2048",
-	LimitJobInterval:    "interval, expectation and time limit of a job: 0..400d",
+	LimitJobs:           "jobs with a schedule or an expectation: 2048",
+	LimitJobInterval:    "expectation, time limit and grace period of a job: 0..400d",
+	LimitSchedule:       "schedule: 1..128 bytes; its time zone: 1..64 bytes; its window: 0..400d",
 	LimitRun:            "host and user of a run: 128 bytes of UTF-8; its reason: 256; its output: 4096 bytes",
 }
 

@@ -62,11 +62,13 @@ const (
 	// StatusDeadlock: the acquire would wait forever. Result.Body holds the cycle (see
 	// DecodeLinks), except in the response to a retry. It can also end a wait.
 	StatusDeadlock
-	// StatusNotDue: the acquire was for a scheduled run of a job that has succeeded recently.
+	// StatusNotDue: the tick has nothing to do. Result.Tick says why.
 	StatusNotDue
 	// StatusRecallTimeout: the cached grant was lost because its session did not respond to its
 	// recall in time.
 	StatusRecallTimeout
+	// StatusBadTick: the tick's schedule or time is wrong. Result.Tick says how.
+	StatusBadTick
 	statusEnd
 )
 
@@ -106,6 +108,7 @@ var statusNames = [statusEnd]string{
 	StatusDeadlock:       "deadlock",
 	StatusNotDue:         "not_due",
 	StatusRecallTimeout:  "recall_timeout",
+	StatusBadTick:        "bad_tick",
 }
 
 // A Result is the response to one command. Results are comparable with ==.
@@ -138,7 +141,9 @@ type Result struct {
 	// Value depends on the op and the status. Each of its meanings has a method, such as BlockSize
 	// and NextSeq.
 	Value uint64
-	Body  string // OpKeyspace: see fsm.DecodeKeyspaceResponse; StatusDeadlock: see DecodeLinks
+	// Body is encoded. See fsm.DecodeKeyspaceResponse for OpKeyspace, DecodeLinks for
+	// StatusDeadlock, and Tick for a job's tick.
+	Body string
 }
 
 // OutcomeKind is the kind of an Outcome.

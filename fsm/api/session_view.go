@@ -28,6 +28,7 @@ type RunView struct {
 	Job     string
 	Token   Token
 	Running Duration
+	Slot    WallTime // 0 unless a tick started it
 }
 
 // A HeldView is one name of a grant. GrantView.Names is sorted by name, not in request order.

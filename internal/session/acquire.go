@@ -64,7 +64,7 @@ func newPendingAcquire(ctx context.Context, c *Client, q *Request, wait bool) *p
 	a.cmd.MaxHold, a.cmd.MinHold = api.Duration(q.MaxHold), api.Duration(q.MinHold)
 	a.observer = q.Observer
 	a.cmd.HoldKey = q.HoldKey
-	a.cmd.Job = q.Job
+	a.cmd.Job = tickNow(q.Job)
 	a.nest(ctx, c, q.Owner != "")
 	a.cmd.MaxWaiters, a.cmd.Need = uint32(q.MaxWaiters), uint32(q.Need)
 	if q.Specs == nil {
@@ -246,7 +246,8 @@ func (s *Session) granted(a *pendingAcquire, r api.Result) {
 	g := newGrant(s, &a.cmd, r)
 	g.within = a.within
 	if a.cmd.Job != nil {
-		g.run = &jobRun{name: a.cmd.Job.Name, token: r.Token, began: s.now()}
+		tick, _ := r.Tick()
+		g.run = &jobRun{name: a.cmd.Job.Name, token: r.Token, slot: tick.Slot, began: s.now()}
 	}
 	if a.cmd.Cache > 0 && r.BlockSize() > 0 {
 		g.cached = s.newCachedGrant(a, &r)
@@ -324,9 +325,6 @@ func (s *Session) awaitGrant(ctx context.Context, a *pendingAcquire) (*Grant, er
 
 // rejection returns the error of an acquire that ended without a grant.
 func rejection(a *pendingAcquire) error {
-	if r := a.result; a.cmd.Job != nil && r.Status == api.StatusBusy && r.Count > 0 {
-		return &backend.OverlapError{Token: uint64(r.Token), Running: time.Duration(r.At.Sub(r.Since)), Skipped: int(r.Count)}
-	}
 	err := backend.Refusal(a.cmd.Specs, *a.result)
 	if a.result.Status == api.StatusTimeout || a.result.Status == api.StatusUnconfirmed && a.cmd.Wait != 0 {
 		return fmt.Errorf("%w: %w", err, context.DeadlineExceeded)

@@ -15,6 +15,7 @@ import (
 type jobRun struct {
 	name  string
 	token api.Token      // not necessarily Grant.token after a resume, which sorts the names
+	slot  api.Slot       // zero without a schedule
 	began time.Duration  // on the lease clock
 	end   *api.JobReport // for the release; nil until Finish. Session.mu guards it.
 }
@@ -27,10 +28,59 @@ func (c *Client) checkJob(j *api.JobReport) error {
 	switch {
 	case !c.capabilities.Jobs:
 		return c.unsupported("jobs")
-	case min(j.Every, j.MaxRun, j.Expect) < 0, max(j.Every, j.MaxRun, j.Expect) > api.JobIntervalMax:
+	case min(j.Grace, j.MaxRun, j.Expect) < 0, max(j.Grace, j.MaxRun, j.Expect) > api.JobIntervalMax:
 		return fmt.Errorf("%w (%s)", backend.ErrInvalid, api.LimitJobInterval)
+	case j.Tick == nil:
+	case j.Tick.Expression == "":
+		return fmt.Errorf("%w: the job has no Schedule, which Zone, Within, Replaces and Force need", backend.ErrInvalid)
+	case j.HistoryOnly:
+		return fmt.Errorf("%w: a job with a Schedule cannot be HistoryOnly", backend.ErrInvalid)
+	case j.Tick.Zone == "":
+		return fmt.Errorf("%w: cannot tell the name of this host's time zone: set the job's Zone", backend.ErrInvalid)
+	case !j.Tick.Valid():
+		return fmt.Errorf("%w (%s)", backend.ErrInvalid, api.LimitSchedule)
 	}
 	return nil
+}
+
+// tickNow returns a report whose tick, if any, has the current time. j can be nil.
+func tickNow(j *api.JobReport) *api.JobReport {
+	if j == nil || j.Tick == nil {
+		return j
+	}
+	report, tick := *j, *j.Tick
+	tick.At = api.WallTime(time.Now().UnixNano())
+	report.Tick = &tick
+	return &report
+}
+
+// tick is Session.acquire for a scheduled job, which an outage or a pause can delay for hours. The
+// state machine cannot tell, because machine time stops too.
+func (s *Session) tick(ctx context.Context, q *Request, wait bool, queued *bool) (*Grant, error) {
+	const skewMax = time.Duration(api.TickSkewMax)
+	sent := s.now()
+	g, err := s.acquire(ctx, q, wait, queued)
+	if e, is := errors.AsType[*backend.TickError](err); is && s.now()-sent > skewMax/2 &&
+		(e.Verdict == api.TickSkewed || e.Verdict == api.TickFuture) {
+		return nil, nil // the clocks might be right: tick again
+	}
+	if g == nil || g.run == nil || g.run.slot.Deadline == 0 || q.Job.Tick.Force { // a resumed run has already started
+		return g, err
+	}
+	//fault:late-tick-runs true
+	if time.Since(backend.TimeOf(g.run.slot.Deadline)) <= skewMax {
+		return g, nil
+	}
+	s.client.Go(g.Discard)
+	return nil, backend.NewTickError(api.TickResult{Verdict: api.TickDue, Slot: g.run.slot})
+}
+
+// Slot returns the slot of the hold's run, or the zero time.
+func (h Hold) Slot() time.Time {
+	if h.grant.run == nil {
+		return time.Time{}
+	}
+	return backend.TimeOf(h.grant.run.slot.At)
 }
 
 // endRun sets the result of the grant's run, unless it has one, and returns its report.
@@ -80,14 +130,14 @@ func (c *Client) FinishAndClose(ctx context.Context, h Hold, end api.RunEnd) err
 func (g *Grant) reportLate(ctx context.Context, report api.JobReport) error {
 	report.Action = api.JobEnded
 	report.Proof = g.ref().Proof
-	if err := g.session.client.ChangeJob(ctx, &report, 0); err != nil && !errors.Is(err, backend.ErrNotHeld) {
+	if err := g.session.client.ChangeJob(ctx, &report); err != nil && !errors.Is(err, backend.ErrNotHeld) {
 		return fmt.Errorf("report the result: %w: %w", backend.ErrUnknown, err)
 	}
 	return nil
 }
 
 // ChangeJob sends an OpJob, opening sessions as needed. Executing one twice is harmless.
-func (c *Client) ChangeJob(ctx context.Context, report *api.JobReport, minHold time.Duration) error {
+func (c *Client) ChangeJob(ctx context.Context, report *api.JobReport) error {
 	if err := c.checkJob(report); err != nil {
 		return err
 	}
@@ -96,7 +146,7 @@ func (c *Client) ChangeJob(ctx context.Context, report *api.JobReport, minHold t
 		if err != nil {
 			return err
 		}
-		command := api.Command{Op: api.OpJob, Job: report, MinHold: api.Duration(minHold)}
+		command := api.Command{Op: api.OpJob, Job: tickNow(report)}
 		r, _, err := s.command(ctx, &command, Ordinary, retryUnavailable, func() {})
 		if err == nil {
 			err = backend.ErrorOf(r)

@@ -60,7 +60,12 @@ func (c *Client) acquire(ctx context.Context, q *Request, wait bool, queued *boo
 		s, err := c.Session(ctx)
 		if err == nil {
 			var g *Grant
-			if g, err = s.acquire(ctx, q, wait, queued); g != nil {
+			if q.Job != nil && q.Job.Tick != nil {
+				g, err = s.tick(ctx, q, wait, queued)
+			} else {
+				g, err = s.acquire(ctx, q, wait, queued)
+			}
+			if g != nil {
 				return g, nil
 			}
 		}

@@ -91,7 +91,9 @@ func (s *Session) adopt(left *api.SessionView) (grants []*Grant, waits []*Waitin
 		g.rest = v.Names[1:]
 		g.count = depth[at]
 		if run := v.Run; run.Job != "" {
-			g.run = &jobRun{name: run.Job, token: run.Token, began: s.now() - time.Duration(run.Running)}
+			g.run = &jobRun{
+				name: run.Job, token: run.Token, slot: api.Slot{At: run.Slot}, began: s.now() - time.Duration(run.Running),
+			}
 		}
 		s.grants[g.id] = g
 		grants, granted[v.Seq] = append(grants, g), true

@@ -38,6 +38,7 @@ func sessionGrant(g *api.GrantView) *lockdv1.SessionGrant {
 	m := &lockdv1.SessionGrant{
 		Grant: uint64(g.Grant), Seq: uint64(g.Seq), Owner: g.Owner, UntilNanos: int64(g.Until), SinceNanos: int64(g.Since),
 		Job: g.Run.Job, Run: uint64(g.Run.Token), RunningNanos: int64(g.Run.Running),
+		SlotUnixNanos: int64(g.Run.Slot),
 	}
 	for i := range g.Names {
 		h := &g.Names[i]
@@ -76,7 +77,10 @@ func sessionOf(m *lockdv1.Session) *api.SessionView {
 			Grant: api.GrantID(g.GetGrant()), Seq: api.Seq(g.GetSeq()), Owner: g.GetOwner(),
 			Until: api.Instant(g.GetUntilNanos()),
 			Since: api.Instant(g.GetSinceNanos()),
-			Run:   api.RunView{Job: g.GetJob(), Token: api.Token(g.GetRun()), Running: api.Duration(g.GetRunningNanos())},
+			Run: api.RunView{
+				Job: g.GetJob(), Token: api.Token(g.GetRun()), Running: api.Duration(g.GetRunningNanos()),
+				Slot: api.WallTime(g.GetSlotUnixNanos()),
+			},
 		}
 		for _, h := range g.GetNames() {
 			grant.Names = append(grant.Names, api.HeldView{LockSpec: wantOf(h.GetWant()), Token: api.Token(h.GetToken())})

@@ -49,10 +49,10 @@ type Attempt struct {
 	Prefix bool `json:"prefix,omitempty"`
 	// Within is the lock in which the acquire is nested.
 	Within string `json:"within,omitempty"`
-	// Job names the job that the hold is a run of, and Every is its interval. Succeeded means that
-	// the service acknowledged the run's success.
+	// Job names the job that the hold is a run of, and Slot is its slot, in nanoseconds since 1970.
+	// Succeeded means that the service acknowledged the run's success.
 	Job       string `json:"job,omitempty"`
-	Every     int64  `json:"every,omitempty"`
+	Slot      int64  `json:"slot,omitempty"`
 	Succeeded bool   `json:"succeeded,omitempty"`
 	// Person is the unique name under which the client requested a manual hold. Settled means that
 	// the service had refused or freed that hold by Left.

@@ -20,8 +20,8 @@ var (
 	ErrNotAcquired = errors.New("not acquired: held by another client")
 	// ErrDeadlock: the acquire would complete a cycle of waits. See DeadlockError.
 	ErrDeadlock = errors.New("deadlock: this acquire would wait forever; release your locks and start over")
-	// ErrNotDue: the acquire was for a scheduled job that has succeeded recently.
-	ErrNotDue = errors.New("not due: the job has succeeded recently")
+	// ErrNotDue: a scheduled job's tick has nothing to do. See TickError.
+	ErrNotDue = errors.New("not due: the job has nothing to do now")
 	// ErrNotHeld: there is no such grant.
 	ErrNotHeld = errors.New("not held: no such grant; nothing was changed")
 	// ErrSessionGone: the session has ended, and its grants with it.
@@ -108,12 +108,14 @@ func ErrorOf(r api.Result) error {
 	case api.StatusOK, api.StatusQueued:
 		return nil
 	case api.StatusBusy, api.StatusTimeout:
-		return ErrNotAcquired
+		return tickErrorOr(ErrNotAcquired, &r)
 	case api.StatusDeadlock:
 		links, _ := api.DecodeLinks(r.Body)
 		return &DeadlockError{Cycle: ShownLinks(links)}
 	case api.StatusNotDue:
-		return ErrNotDue
+		return tickErrorOr(ErrNotDue, &r)
+	case api.StatusBadTick:
+		return tickErrorOr(ErrInvalid, &r)
 	case api.StatusNotHeld:
 		return ErrNotHeld
 	case api.StatusMaxHold, api.StatusForced, api.StatusRecallTimeout:

@@ -1,16 +1,14 @@
 // Package job describes scheduled jobs: their runs, and whether they need attention.
 //
-// lockd does not schedule anything. Cron, or a timer in every instance of a program, tries to
-// acquire the job's lock, and the lock service keeps the history:
+// lockd starts nothing. Cron, or a timer in every instance of a program, ticks, and the lock service
+// lets each scheduled time, or slot, succeed once:
 //
-//	nightly := client.Mutex("report").WithJob(job.Spec{Every: 24 * time.Hour})
-//	grant, err := nightly.TryAcquire(ctx)
-//	if errors.Is(err, lockapi.ErrNotDue) || errors.Is(err, lockapi.ErrNotAcquired) {
+//	nightly := client.Mutex("report").WithJob(job.Spec{Schedule: "0 3 * * *"})
+//	err := nightly.Do(ctx, report)
+//	if errors.Is(err, lockapi.ErrNotDue) {
 //		return nil // it has succeeded tonight, or is running elsewhere
-//	} else if err != nil {
-//		return err
 //	}
-//	return grant.Finish(ctx, job.EndOf(report(grant.Context())))
+//	return err
 //
 // `lockd run` does the same for a command. Client.Jobs and `lockd jobs` read the history.
 package job
@@ -25,24 +23,51 @@ import (
 type Spec struct {
 	// Name is the job's name. The default is the first lock's.
 	Name string
-	// Every, if not 0, makes the run a scheduled one. It is not due, and the acquire returns
-	// ErrNotDue, while a scheduled run that succeeded started less than Every ago, less an eighth
-	// of it or three hours, whichever is shorter. Without a success for as much longer than Every,
-	// the job is late. At most 400 days.
-	Every time.Duration
-	// MaxRun is the time limit that the caller enforces, if any. It is only recorded: a run that
-	// outlasts it is shown as hung.
-	MaxRun time.Duration
+
+	// Schedule is a cron expression, optionally with a leading field for seconds, or the result of
+	// Every. It makes the acquire a tick for a slot: the latest scheduled time by this host's clock.
+	// The acquire returns ErrNotDue if that slot has succeeded, another tick has claimed it, or its
+	// window has ended. Otherwise it waits for the locks at most until the window ends. A slot that
+	// fails stays due, and one without a success makes the job late. See docs/guide/cron.md.
+	Schedule string
+	// Zone is the schedule's IANA time zone. The default is LocalZone.
+	Zone string
+	// Within is how long after its time a slot can start, at most until the next one. The default is
+	// half of that, but two minutes to three hours. With Every, it is the whole interval.
+	Within time.Duration
+	// Replaces is the job's previous Schedule. Without it, a tick with a new one gets ErrConflict.
+	Replaces string
+	// Force runs the slot even if it has succeeded, or its window has ended.
+	Force bool
+
+	// MaxRun is the time limit that the caller enforces, if any, and Grace how long the run can then
+	// take to stop. They are only recorded: a run that outlasts both by a minute is hung.
+	MaxRun, Grace time.Duration
+	// HistoryOnly records a run that is not a job, such as a service or a deployment. It raises and
+	// clears no alarm, unless Client.ExpectJob has made the name a job.
+	HistoryOnly bool
+
 	Host   string // the default is the host's name
 	User   string // for whom it runs
 	Why    string // a reason, or the URL of a pipeline
-	Manual bool   // a person started it, so it is not a tick that another run can make miss
+	Manual bool   // a person started it, and sees its errors
 }
+
+// Every returns the Schedule with a slot at midnight and after each interval, which must be whole
+// seconds and divide a day.
+func Every(interval time.Duration) string { return "@every " + interval.String() }
+
+// The values of TickError.Verdict that match ErrNotDue.
+const (
+	TickDone    = api.TickDone    // the slot has succeeded
+	TickClaimed = api.TickClaimed // another tick runs it, or waits for its lock
+	TickClosed  = api.TickClosed  // its window has ended without a success
+)
 
 // A Result is the state of a run. Its String is the name in JSON.
 type Result = api.RunResult
 
-// A client can report the results from OK to Interrupted.
+// A client can report the results from OK to Stopped.
 const (
 	OK          = api.RunOK
 	Failed      = api.RunFailed      // End.Code is the exit code
@@ -50,6 +75,8 @@ const (
 	TimedOut    = api.RunTimedOut    // its client ended it after Spec.MaxRun
 	NotStarted  = api.RunNotStarted  // its command could not be executed
 	Interrupted = api.RunInterrupted // its client ended it because the lock was lost
+	Stopped     = api.RunStopped     // it ended early on request: neither a success nor a failure
+	Repeated    = api.RunRepeated    // it succeeded, but so had another run of its slot
 	Forced      = api.RunForced      // an operator released its lock
 	Lost        = api.RunLost        // its grant ended without a report, so it might have succeeded
 	Running     = api.RunRunning
@@ -82,9 +109,11 @@ type Run struct {
 	Took            time.Duration
 	Host, User, Why string
 	Manual          bool
-	Scheduled       bool          // it had a Spec.Every
+	Slot            time.Time     // zero without a schedule
 	MaxRun          time.Duration // see Spec
-	Overlaps        int           // later ticks that were skipped because it was still running
+	HistoryOnly     bool          // see Spec
+	// Hung is set if it is still running beyond its time limit or, without one, at its next slot.
+	Hung bool
 }
 
 // A State sums up a job. If several apply, the first one in this list counts.
@@ -92,14 +121,15 @@ type State string
 
 // The states.
 const (
-	// StateHung: a run has made a later tick skip, or has outlasted its time limit.
-	StateHung State = "hung"
-	// StateFailed: the last run that ended did not succeed. A job without a deadline leaves this
+	StateHung          State = "hung"          // see Run.Hung
+	StateMisconfigured State = "misconfigured" // see Job.Problem
+	// StateFailed: a run has failed since the last success. A job without a deadline leaves this
 	// state as soon as it runs again, like a service that was restarted.
 	StateFailed   State = "failed"
 	StateLate     State = "late"   // the deadline has passed, and it has run before
 	StatePaused   State = "paused" // a manual hold blocks its lock
 	StateRunning  State = "running"
+	StateStopped  State = "stopped" // the last run ended on request
 	StateNeverRan State = "never_ran"
 	StateOK       State = "ok"
 )
@@ -109,16 +139,23 @@ type Job struct {
 	Name  string
 	Lock  string // the first lock of its latest run; "" if there was none, or it is not readable
 	State State
-	// NeedsAttention is set if the job is hung or late, or has failed. A failure that a person saw
-	// at a terminal counts only for a job with a deadline.
+	// Judged is false if the name only has a history: see Spec.HistoryOnly.
+	Judged bool
+	// NeedsAttention is set if a judged job is hung, misconfigured or late, or has failed. A failure
+	// that a person saw at a terminal counts only for a job with a deadline.
 	NeedsAttention bool
 	Now            time.Time // when it was read, by the clock of the node that responded
 
-	Every  time.Duration // the latest Spec.Every, or 0
+	Schedule, Zone string    // see Spec; "" without a schedule
+	Slots          []Slot    // the last 20 that have begun since the schedule was set, in order
+	Next           time.Time // the next slot
+	// Problem says why ticks are rejected or slots cannot be judged, or is "".
+	Problem string
+
 	Expect time.Duration // see Client.ExpectJob; 0 if not set
-	// Deadline is when the job is late unless a run succeeds. It is zero without Every and Expect.
+	// Deadline is when the job is late unless a run succeeds. It is zero without Schedule and Expect.
 	Deadline time.Time
-	Failures int // runs that have ended without success since the last one that succeeded
+	Failures int // runs that have failed since the last one that succeeded
 
 	// Runs are the running runs, the last 20 others, the last 20 failures and the last success,
 	// latest first. In a list of jobs, they have no Output.
@@ -135,24 +172,27 @@ type Pause struct {
 }
 
 // Late reports whether the deadline has passed.
-func (j *Job) Late() bool { return !j.Deadline.IsZero() && j.Now.After(j.Deadline) }
+func (j *Job) Late() bool { return !j.Deadline.IsZero() && !j.Now.Before(j.Deadline) }
 
 // Running returns the run that has been running longest, or nil.
 func (j *Job) Running() (oldest *Run) {
 	for i := range j.Runs {
-		if j.Runs[i].Result == Running {
-			oldest = &j.Runs[i]
+		if r := &j.Runs[i]; j.counts(r) && r.Result == Running {
+			oldest = r
 		}
 	}
 	return oldest
 }
 
-// LastFailure returns the run that most recently ended without success, or nil.
+// LastFailure returns the run that most recently failed, or nil.
 func (j *Job) LastFailure() (last *Run) {
 	for i := range j.Runs {
-		if r := &j.Runs[i]; r.Result != OK && r.Result != Running && (last == nil || r.Ended.After(last.Ended)) {
+		if r := &j.Runs[i]; j.counts(r) && r.Result.IsFailure() && (last == nil || r.Ended.After(last.Ended)) {
 			last = r
 		}
 	}
 	return last
 }
+
+// counts reports whether a run decides the state. A job's lock can have other uses, which do not.
+func (j *Job) counts(r *Run) bool { return !r.HistoryOnly || !j.Judged || j.Expect > 0 }

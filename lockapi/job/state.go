@@ -11,7 +11,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// overrunMax is how long a client gets to end a run at its time limit, and to report that.
+// overrunMax is how long a client gets to report a run that it has ended at its time limit.
 const overrunMax = time.Minute
 
 // List returns the jobs that a query selects, those that need attention first, and otherwise sorted
@@ -41,29 +41,21 @@ func wallTime(t api.Stamp) time.Time { return time.Unix(0, int64(t.Wall)).UTC() 
 // FromView returns a job's state at the moment when it was read. Like List, it is for servers.
 func FromView(v api.JobView, now api.Stamp, withOutput bool) Job {
 	j := Job{
-		Name: v.Name, Lock: v.Lock, Now: wallTime(now), Every: time.Duration(v.Every), Expect: time.Duration(v.Expect),
-		Failures: int(v.Failures), Runs: make([]Run, len(v.Runs)),
+		Name: v.Name, Lock: v.Lock, Now: wallTime(now), Schedule: v.Schedule.Expression, Zone: v.Schedule.Zone,
+		Expect: time.Duration(v.Expect), Failures: int(v.Failures),
 	}
-	var took []time.Duration
-	for i, r := range v.Runs {
-		run := &j.Runs[len(v.Runs)-1-i]
-		*run = runOf(r, now)
-		if !withOutput {
-			run.Output = ""
-		}
-		if r.Succeeded() {
-			j.LastSuccess, took = run, append(took, run.Took)
-		}
+	j.Judged = j.Schedule != "" || j.Expect > 0 || v.Last(func(r *api.Run) bool { return !r.HistoryOnly }) != nil
+	j.addRuns(v.Runs, now, withOutput)
+	if j.Schedule != "" {
+		j.addSlots(&v, now.Wall)
 	}
-	slices.Sort(took)
-	if len(took) > 0 {
-		j.Usually = took[len(took)/2]
-	}
-	if allowed, since := v.LateAfter(), v.Since; allowed > 0 {
+	if since := v.Since; v.Expect > 0 {
 		if last := v.Last((*api.Run).Succeeded); last != nil {
 			since = last.Ended
 		}
-		j.Deadline = j.Now.Add(time.Duration(allowed - now.Sub(since)))
+		if expected := j.Now.Add(time.Duration(v.Expect - now.Sub(since))); j.Schedule == "" || expected.Before(j.Deadline) {
+			j.Deadline = expected
+		}
 	}
 	for i := range v.LockNow.Holders {
 		h := &v.LockNow.Holders[i]
@@ -75,20 +67,75 @@ func FromView(v api.JobView, now api.Stamp, withOutput bool) Job {
 		}
 	}
 	j.State = j.state()
-	j.NeedsAttention = j.State == StateHung || j.Late() || j.State == StateFailed && !j.failedByHand()
+	j.NeedsAttention = j.State == StateHung || j.Problem != "" || j.Late() ||
+		j.Judged && j.State == StateFailed && !j.failedByHand()
 	return j
+}
+
+func (j *Job) addRuns(runs []*api.Run, now api.Stamp, withOutput bool) {
+	j.Runs = make([]Run, len(runs))
+	var took []time.Duration
+	failures := 0
+	for i, r := range runs {
+		run := &j.Runs[len(runs)-1-i]
+		*run = runOf(r, now)
+		if !withOutput {
+			run.Output = ""
+		}
+		if r.Succeeded() && j.counts(run) {
+			j.LastSuccess, took = run, append(took, run.Took)
+		}
+		if r.Failed() {
+			failures++
+		} else if !r.Running() {
+			failures = 0
+		}
+	}
+	if !j.Judged { // the state machine counts only judged runs
+		j.Failures = failures
+	}
+	slices.Sort(took)
+	if len(took) > 0 {
+		j.Usually = took[len(took)/2]
+	}
 }
 
 func runOf(r *api.Run, now api.Stamp) Run {
 	run := Run{
 		Token: uint64(r.Token), End: End{r.Result, int(r.Code), r.Output}, Started: wallTime(r.Started),
 		Ended: wallTime(r.Ended), Took: time.Duration(r.Took), Host: r.Host, User: r.User, Why: r.Why, Manual: r.Manual,
-		Scheduled: r.Scheduled, MaxRun: time.Duration(r.MaxRun), Overlaps: int(r.Overlaps),
+		Slot: backend.TimeOf(r.Slot.At), MaxRun: time.Duration(r.MaxRun), HistoryOnly: r.HistoryOnly,
 	}
 	if r.Running() {
 		run.Ended, run.Took = time.Time{}, time.Duration(now.Sub(r.Started))
+		run.Hung = isHung(r, now)
 	}
 	return run
+}
+
+// isHung reports whether a running run has taken too long.
+func isHung(r *api.Run, now api.Stamp) bool {
+	switch took := now.Sub(r.Started); {
+	case r.HistoryOnly:
+		return false
+	case r.MaxRun > 0:
+		return took > r.MaxRun+r.Grace+api.Duration(overrunMax)
+	case r.Slot.At == 0:
+		return false
+	case r.Slot.Deadline == r.Slot.Next: // it was allowed to start just before the next slot
+		return took > api.Duration(r.Slot.Next-r.Slot.At)
+	}
+	return now.Wall >= r.Slot.Next
+}
+
+// latest returns the latest run that decides the state, or nil.
+func (j *Job) latest() *Run {
+	for i := range j.Runs {
+		if j.counts(&j.Runs[i]) {
+			return &j.Runs[i]
+		}
+	}
+	return nil
 }
 
 func (j *Job) state() State {
@@ -96,24 +143,28 @@ func (j *Job) state() State {
 	switch {
 	case j.hung() != nil:
 		return StateHung
+	case j.Problem != "":
+		return StateMisconfigured
 	case j.Failures > 0 && (!running || !j.Deadline.IsZero()):
 		return StateFailed
-	case j.Late() && len(j.Runs) > 0:
+	case j.Late() && j.latest() != nil:
 		return StateLate
 	case j.Pause != nil && !running:
 		return StatePaused
 	case running:
 		return StateRunning
-	case len(j.Runs) == 0:
+	case j.latest() == nil:
 		return StateNeverRan
+	case j.latest().Result == Stopped:
+		return StateStopped
 	}
 	return StateOK
 }
 
-// hung returns a run that has made a tick skip or has outlasted its time limit, or nil.
+// hung returns a run that is hung, or nil.
 func (j *Job) hung() *Run {
 	for i := range j.Runs {
-		if r := &j.Runs[i]; r.Result == Running && (r.Overlaps > 0 || r.MaxRun > 0 && r.Took > r.MaxRun+overrunMax) {
+		if r := &j.Runs[i]; r.Hung {
 			return r
 		}
 	}
@@ -123,6 +174,7 @@ func (j *Job) hung() *Run {
 // failedByHand reports whether the job has no deadline, and people saw all of its recent failures.
 func (j *Job) failedByHand() bool {
 	return j.Deadline.IsZero() && !slices.ContainsFunc(j.Runs, func(r Run) bool {
-		return !r.Manual && r.Result != OK && (j.LastSuccess == nil || r.Ended.After(j.LastSuccess.Ended))
+		return !r.Manual && !r.HistoryOnly && r.Result.IsFailure() &&
+			(j.LastSuccess == nil || r.Ended.After(j.LastSuccess.Ended))
 	})
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A success is unusually short if it took less than a quarter of the usual time, as when a backup
@@ -20,10 +22,13 @@ func (j *Job) Summary(zone *time.Location) string {
 	if j.State == StateHung {
 		parts = append(parts, "hung: "+running.progress())
 	}
+	if j.Problem != "" {
+		parts = append(parts, j.Problem)
+	}
 	if last := j.LastFailure(); j.Failures > 0 && last != nil && j.State != StateRunning {
 		parts = append(parts, last.failure(j.Failures))
 	}
-	if j.Late() || len(j.Runs) == 0 {
+	if (j.Late() || j.latest() == nil) && (j.Schedule == "" || !j.Next.IsZero()) {
 		parts = append(parts, j.lateness())
 	}
 	if j.Pause != nil {
@@ -35,6 +40,8 @@ func (j *Job) Summary(zone *time.Location) string {
 	switch {
 	case len(parts) > 0:
 		return strings.Join(parts, "; ")
+	case j.State == StateStopped:
+		return "stopped on request"
 	case j.LastSuccess != nil && j.Usually >= usuallyMin && j.LastSuccess.Took < j.Usually/shortParts:
 		return "ok, but unusually short"
 	}
@@ -42,14 +49,7 @@ func (j *Job) Summary(zone *time.Location) string {
 }
 
 func (r *Run) progress() string {
-	text := fmt.Sprintf("running for %s on %s", FormatDuration(r.Took), r.Host)
-	switch {
-	case r.Overlaps == 1:
-		text += ", 1 tick skipped"
-	case r.Overlaps > 1:
-		text += fmt.Sprintf(", %d ticks skipped", r.Overlaps)
-	}
-	return text
+	return fmt.Sprintf("running for %s on %s", FormatDuration(r.Took), r.Host)
 }
 
 func (r *Run) failure(inARow int) string {
@@ -69,9 +69,13 @@ func (r *Run) Outcome() string {
 	case TimedOut:
 		return "time limit of " + FormatDuration(r.MaxRun)
 	case NotStarted:
-		return "cannot be executed"
+		return "could not start"
 	case Interrupted:
 		return "interrupted, lock lost"
+	case Stopped:
+		return "stopped on request"
+	case Repeated:
+		return "ok, repeated"
 	case Forced:
 		return "released by an operator"
 	case Lost:
@@ -82,11 +86,16 @@ func (r *Run) Outcome() string {
 }
 
 func (j *Job) lateness() string {
-	expected := "expected every " + FormatDuration(j.Every)
-	if j.Expect > 0 {
-		expected = "expected within " + FormatDuration(j.Expect)
-	}
-	switch {
+	expected := "expected within " + FormatDuration(j.Expect)
+	switch missed := j.missed(); {
+	case len(j.Slots) == api.SlotsKept && len(missed) > 0 && missed[0] == j.Slots[0]:
+		return "late: missed all recent slots"
+	case len(missed) > 1:
+		return fmt.Sprintf("late: missed %d slots", len(missed))
+	case len(missed) == 1:
+		return fmt.Sprintf("late: missed a slot %s ago", FormatDuration(j.Now.Sub(missed[0].At)))
+	case j.Expect == 0:
+		return "has not run yet"
 	case len(j.Runs) == 0 && j.Late():
 		return "late: never ran, " + expected
 	case len(j.Runs) == 0:
@@ -129,6 +138,14 @@ func FormatDuration(d time.Duration) string {
 		return in(time.Hour, time.Minute, "hm", 10*time.Hour)
 	}
 	return in(day, time.Hour, "dh", 10*day)
+}
+
+// FormatSlot is FormatTime with the seconds, unless they are 0.
+func FormatSlot(t, now time.Time) string {
+	if t.Second() != 0 {
+		return FormatTime(t, now) + t.Format(":05")
+	}
+	return FormatTime(t, now)
 }
 
 // FormatTime formats t in the zone of now, as briefly as is unambiguous: today 04:00, Sat 03:00, 2

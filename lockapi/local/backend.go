@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/schedule"
 	"github.com/lockd-io/lockd/internal/views/query"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/internal/delivery"
@@ -101,6 +102,7 @@ func (b *Backend) Do(ctx context.Context, c api.Command) (api.Result, error) {
 		return api.Result{Status: api.StatusLevel}, nil
 	}
 	backend.Admit(&c)
+	schedule.Resolve(&c)
 	if c.Op == api.OpOpen {
 		c.TTL = api.TTLMax // the session ends with this process
 	}

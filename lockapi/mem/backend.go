@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/schedule"
 	"github.com/lockd-io/lockd/internal/views/feed"
 	"github.com/lockd-io/lockd/internal/views/query"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -88,6 +89,7 @@ func (b *Backend) Submit(c api.Command, respond func(api.Key, api.Result, error)
 
 func (b *Backend) do(c api.Command) (api.Result, error) {
 	backend.Admit(&c)
+	schedule.Resolve(&c)
 	m := b.machine
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -123,6 +123,7 @@ var layers = []layer{
 	// For backends with an in-process state machine.
 	{12, "internal/views/feed", nil},
 	{12, "internal/views/query", nil},
+	{11, "internal/schedule", []string{"github.com/netresearch/go-cron"}},
 	{15, "lockapi/internal/delivery", nil},
 	{15, "lockapi/internal/machine", nil},
 	{0, "lockapi/internal/tlsfile", nil},

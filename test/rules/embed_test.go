@@ -34,7 +34,8 @@ var embedded = []string{
 	"github.com/hashicorp/raft-boltdb/v2",
 	"github.com/mattn/go-colorable",
 	"github.com/mattn/go-isatty",
-	"github.com/miekg/dns", // linked by memberlist, whose DNS lookups are unused
+	"github.com/miekg/dns",           // linked by memberlist, whose DNS lookups are unused
+	"github.com/netresearch/go-cron", // parses the schedules of jobs
 	"github.com/sean-/seed",
 	"go.etcd.io/bbolt",
 	"golang.org/x/mod",  // for dns's generators: required, not linked

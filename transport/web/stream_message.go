@@ -38,6 +38,7 @@ type streamMessage struct {
 	Tokens  []string        `json:"tokens,omitempty"`
 	Count   uint32          `json:"count,omitempty"`
 	Lock    json.RawMessage `json:"lock,omitempty"`
+	Tick    *streamTick     `json:"tick,omitempty"`
 }
 
 // A stamp is the exact machine time of a result, for api.Command.Observed. It has a fixed width,
@@ -69,7 +70,7 @@ func newResultMessage(id api.Seq, r *api.Result) streamMessage {
 		// Such a grant expires unless its client polls for confirmations. The client abandons it.
 		status = api.StatusGuarded
 	}
-	m := streamMessage{ID: id, Status: status.String()}
+	m := streamMessage{ID: id, Status: status.String(), Tick: newStreamTick(r)}
 	switch status {
 	case api.StatusQueued:
 	case api.StatusOK:

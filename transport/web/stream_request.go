@@ -72,6 +72,11 @@ type streamRequest struct {
 	Name          string       `json:"name"`
 	Value         string       `json:"value"`
 	Base64        []byte       `json:"value_base64"`
+
+	Job    *streamJob `json:"job"`
+	End    *streamEnd `json:"end"`
+	Token  api.Token  `json:"token,string"`
+	Secret string     `json:"secret"`
 }
 
 type streamLock struct {
@@ -102,13 +107,17 @@ func (q *streamRequest) command(session api.SessionID, proof uint64) (api.Comman
 		least, leastErr := milliseconds(q.MinHoldMillis, time.Duration(api.MaxHoldMax), api.LimitMinHold.String())
 		c.Op = api.OpAcquire
 		c.MaxHold, c.MinHold = api.Duration(hold), api.Duration(least)
-		err = cmp.Or(err, leastErr, q.addLocks(&c), q.addOwner(&c), q.addWait(&c, proof))
+		err = cmp.Or(err, leastErr, q.addLocks(&c), q.addOwner(&c), q.addWait(&c, proof), q.addJob(&c))
 		if q.Salt != 0 {
 			c.Salt(q.Salt)
 		}
 	case "release":
 		c.Op, c.Grant = api.OpRelease, q.Grant
 		c.Void = q.Void
+		err = cmp.Or(err, q.addEnd(&c))
+	case "report":
+		c.Op = api.OpJob
+		err = cmp.Or(err, q.addReport(&c))
 	case "watch":
 		c.Op, c.Grant = api.OpKeep, q.Grant
 	case "store":
@@ -125,7 +134,7 @@ func (q *streamRequest) command(session api.SessionID, proof uint64) (api.Comman
 	case "close":
 		c.Op = api.OpClose
 	default:
-		err = invalid("op must be acquire, abandon, release, extend, watch, store, inspect, renew or close")
+		err = invalid("op must be acquire, abandon, release, extend, watch, store, report, inspect, renew or close")
 	}
 	return c, err
 }

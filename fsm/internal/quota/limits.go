@@ -50,7 +50,7 @@ var limits = [resources]struct {
 	PairBytes:   {"bytes of etcd clients' keys and values", PairBytesMax},
 	Leases:      {"etcd clients' leases", LeasesMax},
 	Responses:   {"responses kept for clients", ResponsesMax},
-	Jobs:        {"jobs with an interval or an expectation", JobsMax},
+	Jobs:        {"jobs with a schedule or an expectation", JobsMax},
 	Cached:      {"cached grants", CachedMax},
 }
 

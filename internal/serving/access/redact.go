@@ -34,7 +34,7 @@ func (c *Caller) RedactJobs(all []api.JobView) {
 	for i := range all {
 		if j := *all[i].Job; j.Lock != "" && !c.May(Read, j.Lock) {
 			j.Lock = ""
-			all[i] = api.JobView{Job: &j}
+			all[i] = api.JobView{Job: &j, Slots: all[i].Slots}
 		}
 	}
 }

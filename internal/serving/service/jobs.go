@@ -19,8 +19,10 @@ import (
 // a CPU, however often clients ask.
 const (
 	// scanReusePerItem is how long a scan is reused for each job and run in it. fsm.JobBytesMax
-	// makes that at most about eight seconds.
+	// makes that at most about eight seconds, and schedules add up to ten.
 	scanReusePerItem = 50 * time.Microsecond
+	// itemsPerSchedule is the cost of evaluating a schedule.
+	itemsPerSchedule = 100
 	// scanReuseMin exempts scans that are as cheap as a page of locks. They are never reused.
 	scanReuseMin = 100 * time.Millisecond
 )
@@ -59,6 +61,9 @@ func (s *Service) scanJobs(ctx context.Context) (*jobScan, error) {
 		for _, v := range page.Jobs {
 			scan.add(scannedJob{v, api.Stamp{Wall: page.Clock, At: page.At}})
 			q.After, items = v.Name, items+1+len(v.Runs)
+			if v.Schedule.Expression != "" {
+				items += itemsPerSchedule
+			}
 		}
 		more = page.More
 	}
@@ -78,7 +83,10 @@ func (scan *jobScan) add(v scannedJob) {
 	if j.Deadline.IsZero() {
 		return
 	}
-	g := JobGauges{Deadline: j.Deadline, Failures: j.Failures, Running: j.Running() != nil, Hung: j.State == job.StateHung}
+	g := JobGauges{
+		Deadline: j.Deadline, Failures: j.Failures, Running: j.Running() != nil, Hung: j.State == job.StateHung,
+		Misconfigured: j.Problem != "",
+	}
 	if j.LastSuccess != nil {
 		g.LastSuccess = j.LastSuccess.Ended
 	}
@@ -131,7 +139,7 @@ func (s *Service) Jobs(ctx context.Context, who *access.Caller, prefix string, o
 // JobMetrics are the metrics of all jobs. The field tags are as in cluster.Metrics.
 type JobMetrics struct {
 	Total         int `gauge:"lockd_jobs" help:"Jobs that the cluster remembers."`
-	NeedAttention int `gauge:"lockd_jobs_needing_attention" help:"Jobs that are hung or late, or have failed."`
+	NeedAttention int `gauge:"lockd_jobs_needing_attention" help:"Jobs that are hung, late or misconfigured, or have failed."`
 	Hidden        int `gauge:"lockd_jobs_hidden" help:"Jobs with a deadline whose metrics this client lacks the right to read."`
 
 	ByName map[string]JobGauges
@@ -140,11 +148,12 @@ type JobMetrics struct {
 // JobGauges are the metrics of one job that has a deadline. Other jobs have none, because clients
 // can create far more of them than Prometheus should store.
 type JobGauges struct {
-	LastSuccess time.Time `gauge:"lockd_job_last_success_timestamp_seconds,name" help:"When the job's last successful run ended; 0 if there was none."`
-	Deadline    time.Time `gauge:"lockd_job_deadline_timestamp_seconds,name" help:"When the job is late unless a run succeeds."`
-	Failures    int       `gauge:"lockd_job_consecutive_failures,name" help:"Runs that have ended without success since the last success."`
-	Running     bool      `gauge:"lockd_job_running,name" help:"1 if the job is running."`
-	Hung        bool      `gauge:"lockd_job_hung,name" help:"1 if a run has made a later tick skip, or has outlasted its time limit."`
+	LastSuccess   time.Time `gauge:"lockd_job_last_success_timestamp_seconds,name" help:"When the job's last successful run ended; 0 if there was none."`
+	Deadline      time.Time `gauge:"lockd_job_deadline_timestamp_seconds,name" help:"When the job is late unless a run succeeds."`
+	Failures      int       `gauge:"lockd_job_consecutive_failures,name" help:"Runs that have failed since the last success."`
+	Running       bool      `gauge:"lockd_job_running,name" help:"1 if the job is running."`
+	Hung          bool      `gauge:"lockd_job_hung,name" help:"1 if a run has outlasted its time limit or, without one, its slot."`
+	Misconfigured bool      `gauge:"lockd_job_misconfigured,name" help:"1 if the job has two schedules, or its slots cannot be judged."`
 }
 
 // JobMetrics returns the metrics that a client can read. They are as recent as Jobs, and zero if

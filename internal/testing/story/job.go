@@ -20,11 +20,13 @@ func parseJobOption(t testing.TB, c *api.Command, key, value string) {
 		c.Clock = api.WallTime(parseDuration(t, value))
 	case "host":
 		j.Host = parseText(t, value)
+	case "historyonly":
+		j.HistoryOnly = true
 	case "manual":
 		j.Manual = true
 	case "result":
 		for j.End.Result = api.RunOK; j.End.Result.String() != value; j.End.Result++ {
-			if j.End.Result == api.RunRunning {
+			if j.End.Result == api.RunRepeated {
 				t.Fatalf("no result %q", value)
 			}
 		}
@@ -48,6 +50,36 @@ func parseJobOption(t testing.TB, c *api.Command, key, value string) {
 		j.Action, j.Expect = api.JobExpect, parseDuration(t, value)
 	case "forget":
 		j.Action = api.JobForget
+	case "reschedule":
+		j.Action = api.JobSchedule
+	default:
+		parseTickOption(t, c, key, value)
+	}
+}
+
+// parseTickOption parses the options of a tick. They replace a node's evaluation of its schedule:
+// "tick=51h" sets both clocks to 03:00 on the third day, for a job whose window is 03:00 to 06:00.
+func parseTickOption(t testing.TB, c *api.Command, key, value string) {
+	const hour, day = api.WallTime(api.Hour), api.WallTime(24 * api.Hour)
+	if c.Job.Tick == nil {
+		c.Job.Tick = &api.Tick{Schedule: api.Schedule{Expression: "nightly", Zone: "UTC"}}
+	}
+	switch tick := c.Job.Tick; key {
+	case "tick":
+		tick.At = api.WallTime(parseDuration(t, value))
+		c.Clock = tick.At
+		at := tick.At - (tick.At-3*hour)%day
+		tick.Slot = api.Slot{At: at, Deadline: at + 3*hour, Next: at + day}
+	case "schedule":
+		tick.Expression = value
+	case "tz":
+		tick.Zone = value
+	case "was":
+		tick.Replaces = value
+	case "forced":
+		tick.Force = true
+	case "badzone":
+		tick.Invalid = api.TickBadZone
 	default:
 		t.Fatalf("no option %q", key)
 	}

@@ -12,10 +12,14 @@ import (
 type Job struct {
 	Name           string    `json:"name"`
 	Lock           string    `json:"lock"`
-	State          job.State `json:"state"` // hung, failed, late, paused, running, never_ran, ok
+	State          job.State `json:"state"`
+	Judged         bool      `json:"judged"`
 	NeedsAttention bool      `json:"needs_attention"`
 	Summary        string    `json:"summary"`
-	EveryMS        int64     `json:"every_ms,omitempty"`
+	Schedule       string    `json:"schedule,omitempty"`
+	Zone           string    `json:"tz,omitempty"`
+	Slots          []Slot    `json:"slots,omitempty"` // latest last
+	Next           time.Time `json:"next_slot,omitzero"`
 	ExpectMS       int64     `json:"expect_ms,omitempty"`
 	Deadline       time.Time `json:"deadline,omitzero"`
 	Late           bool      `json:"late"`
@@ -28,23 +32,31 @@ type Job struct {
 	Runs           []Run     `json:"runs,omitempty"` // latest first; only for a single job
 }
 
+// Slot is one scheduled time of a job.
+type Slot struct {
+	At       time.Time     `json:"at"`
+	Deadline time.Time     `json:"deadline"`
+	State    job.SlotState `json:"state"`
+}
+
 // Run is one execution of a job.
 type Run struct {
 	Token uint64 `json:"token,string"`
-	// Result is running, ok, failed, signaled, timed_out, not_started, interrupted, forced or lost.
-	Result    string    `json:"result"`
-	Outcome   string    `json:"outcome"` // the result in words
-	Code      int       `json:"code"`    // the exit code or the signal
-	Started   time.Time `json:"started"`
-	Ended     time.Time `json:"ended,omitzero"`
-	TookMS    int64     `json:"took_ms"`
-	Host      string    `json:"host"`
-	User      string    `json:"user"`
-	Why       string    `json:"why,omitempty"`
-	Manual    bool      `json:"manual"`
-	Scheduled bool      `json:"scheduled"`
-	Overlaps  int       `json:"overlaps"`
-	Output    string    `json:"output,omitempty"` // invalid UTF-8 is replaced
+	// Result is running, ok, repeated, stopped, failed, signaled, timed_out, not_started,
+	// interrupted, forced or lost.
+	Result  string    `json:"result"`
+	Outcome string    `json:"outcome"` // the result in words
+	Code    int       `json:"code"`    // the exit code or the signal
+	Started time.Time `json:"started"`
+	Ended   time.Time `json:"ended,omitzero"`
+	TookMS  int64     `json:"took_ms"`
+	Host    string    `json:"host"`
+	User    string    `json:"user"`
+	Why     string    `json:"why,omitempty"`
+	Manual  bool      `json:"manual"`
+	Slot    time.Time `json:"slot,omitzero"`
+	Judged  bool      `json:"judged"`
+	Output  string    `json:"output,omitempty"` // invalid UTF-8 is replaced
 }
 
 // Pause is the manual hold that blocks a job.
@@ -56,9 +68,14 @@ type Pause struct {
 
 // NewJob converts a job to its JSON form in a list.
 func NewJob(j *job.Job) Job {
+	var slots []Slot
+	for _, slot := range j.Slots {
+		slots = append(slots, Slot(slot))
+	}
 	return Job{
 		Name: j.Name, Lock: j.Lock, State: j.State, NeedsAttention: j.NeedsAttention, Summary: j.Summary(time.UTC),
-		EveryMS: j.Every.Milliseconds(), ExpectMS: j.Expect.Milliseconds(), Deadline: j.Deadline, Late: j.Late(),
+		Judged: j.Judged, Schedule: j.Schedule, Zone: j.Zone, Slots: slots, Next: j.Next,
+		ExpectMS: j.Expect.Milliseconds(), Deadline: j.Deadline, Late: j.Late(),
 		Failures: j.Failures, UsuallyMS: j.Usually.Milliseconds(), LastSuccess: newRun(j.LastSuccess),
 		LastFailure: newRun(j.LastFailure()), Running: newRun(j.Running()), Pause: (*Pause)(j.Pause),
 	}
@@ -79,7 +96,7 @@ func newRun(r *job.Run) *Run {
 	}
 	return &Run{
 		Token: r.Token, Result: r.Result.String(), Outcome: r.Outcome(), Code: r.Code, Started: r.Started, Ended: r.Ended,
-		TookMS: r.Took.Milliseconds(), Host: r.Host, User: r.User, Why: r.Why, Manual: r.Manual, Scheduled: r.Scheduled,
-		Overlaps: r.Overlaps, Output: strings.ToValidUTF8(r.Output, "\uFFFD"),
+		TookMS: r.Took.Milliseconds(), Host: r.Host, User: r.User, Why: r.Why, Manual: r.Manual, Slot: r.Slot,
+		Judged: !r.HistoryOnly, Output: strings.ToValidUTF8(r.Output, "\uFFFD"),
 	}
 }

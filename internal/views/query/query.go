@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/schedule"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -59,5 +60,24 @@ func jobs(q backend.Query, v *fsm.View, limit int) (backend.View, error) {
 	} else if j, exists := v.Job(q.Name); exists {
 		found.Jobs = []api.JobView{j}
 	}
+	addSlots(&found)
 	return found, nil
+}
+
+// schedulesPerPage bounds the work of one query: a rare schedule takes up to a millisecond.
+const schedulesPerPage = 32
+
+// addSlots evaluates the jobs' schedules, and ends the page early if it has too many.
+func addSlots(page *backend.View) {
+	evaluated := 0
+	for i := range page.Jobs {
+		if evaluated == schedulesPerPage {
+			page.Jobs, page.More = page.Jobs[:i], true
+			return
+		}
+		if j := &page.Jobs[i]; j.Schedule.Expression != "" {
+			j.Slots = schedule.Slots(j.Job, page.Clock)
+			evaluated++
+		}
+	}
 }

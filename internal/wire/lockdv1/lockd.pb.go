@@ -394,21 +394,25 @@ const (
 	RunResult_RUN_RESULT_FORCED      RunResult = 7 // an operator released its lock
 	RunResult_RUN_RESULT_LOST        RunResult = 8 // its grant ended without a report
 	RunResult_RUN_RESULT_RUNNING     RunResult = 9
+	RunResult_RUN_RESULT_STOPPED     RunResult = 10 // it ended early on request
+	RunResult_RUN_RESULT_REPEATED    RunResult = 11 // it succeeded, but so had another run of its slot
 )
 
 // Enum value maps for RunResult.
 var (
 	RunResult_name = map[int32]string{
-		0: "RUN_RESULT_UNSPECIFIED",
-		1: "RUN_RESULT_OK",
-		2: "RUN_RESULT_FAILED",
-		3: "RUN_RESULT_SIGNALED",
-		4: "RUN_RESULT_TIMED_OUT",
-		5: "RUN_RESULT_NOT_STARTED",
-		6: "RUN_RESULT_INTERRUPTED",
-		7: "RUN_RESULT_FORCED",
-		8: "RUN_RESULT_LOST",
-		9: "RUN_RESULT_RUNNING",
+		0:  "RUN_RESULT_UNSPECIFIED",
+		1:  "RUN_RESULT_OK",
+		2:  "RUN_RESULT_FAILED",
+		3:  "RUN_RESULT_SIGNALED",
+		4:  "RUN_RESULT_TIMED_OUT",
+		5:  "RUN_RESULT_NOT_STARTED",
+		6:  "RUN_RESULT_INTERRUPTED",
+		7:  "RUN_RESULT_FORCED",
+		8:  "RUN_RESULT_LOST",
+		9:  "RUN_RESULT_RUNNING",
+		10: "RUN_RESULT_STOPPED",
+		11: "RUN_RESULT_REPEATED",
 	}
 	RunResult_value = map[string]int32{
 		"RUN_RESULT_UNSPECIFIED": 0,
@@ -421,6 +425,8 @@ var (
 		"RUN_RESULT_FORCED":      7,
 		"RUN_RESULT_LOST":        8,
 		"RUN_RESULT_RUNNING":     9,
+		"RUN_RESULT_STOPPED":     10,
+		"RUN_RESULT_REPEATED":    11,
 	}
 )
 
@@ -1652,17 +1658,23 @@ func (x *JobPage) GetClockUnixNanos() int64 {
 
 // Job is the history of a recurring task. Package lockapi/job works out its state.
 type Job struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Lock          string                 `protobuf:"bytes,2,opt,name=lock,proto3" json:"lock,omitempty"`                                   // the first name of its latest acquire
-	EveryNanos    int64                  `protobuf:"varint,3,opt,name=every_nanos,json=everyNanos,proto3" json:"every_nanos,omitempty"`    // the interval that its latest scheduled acquire stated, or 0
-	ExpectNanos   int64                  `protobuf:"varint,4,opt,name=expect_nanos,json=expectNanos,proto3" json:"expect_nanos,omitempty"` // how old its last success can be before it is late, or 0
-	Since         *Stamp                 `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`                                 // when it first had an interval or an expectation
-	Failures      uint32                 `protobuf:"varint,6,opt,name=failures,proto3" json:"failures,omitempty"`                          // runs that have ended without success since the last success
-	Runs          []*Run                 `protobuf:"bytes,7,rep,name=runs,proto3" json:"runs,omitempty"`                                   // in the order of their start
-	LockNow       *Lock                  `protobuf:"bytes,8,opt,name=lock_now,json=lockNow,proto3" json:"lock_now,omitempty"`              // with at most one holder and one waiter
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state               protoimpl.MessageState `protogen:"open.v1"`
+	Name                string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Lock                string                 `protobuf:"bytes,2,opt,name=lock,proto3" json:"lock,omitempty"`                                   // the first name of its latest acquire
+	ExpectNanos         int64                  `protobuf:"varint,4,opt,name=expect_nanos,json=expectNanos,proto3" json:"expect_nanos,omitempty"` // how old its last success can be before it is late, or 0
+	Since               *Stamp                 `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`                                 // when it first had a schedule or an expectation
+	Failures            uint32                 `protobuf:"varint,6,opt,name=failures,proto3" json:"failures,omitempty"`                          // runs that have ended without success since the last success
+	Runs                []*Run                 `protobuf:"bytes,7,rep,name=runs,proto3" json:"runs,omitempty"`                                   // in the order of their start
+	LockNow             *Lock                  `protobuf:"bytes,8,opt,name=lock_now,json=lockNow,proto3" json:"lock_now,omitempty"`              // with at most one holder and one waiter
+	Schedule            *Schedule              `protobuf:"bytes,9,opt,name=schedule,proto3" json:"schedule,omitempty"`
+	FirstSlotUnixNanos  int64                  `protobuf:"varint,10,opt,name=first_slot_unix_nanos,json=firstSlotUnixNanos,proto3" json:"first_slot_unix_nanos,omitempty"`    // earlier slots cannot be missed
+	DoneUnixNanos       int64                  `protobuf:"varint,11,opt,name=done_unix_nanos,json=doneUnixNanos,proto3" json:"done_unix_nanos,omitempty"`                     // the latest slot that has succeeded
+	Results             []*SlotResult          `protobuf:"bytes,12,rep,name=results,proto3" json:"results,omitempty"`                                                         // of the latest slots in which a run has ended, in order
+	Rival               *Schedule              `protobuf:"bytes,13,opt,name=rival,proto3" json:"rival,omitempty"`                                                             // the other schedule of a rejected tick
+	RivalUntilUnixNanos int64                  `protobuf:"varint,14,opt,name=rival_until_unix_nanos,json=rivalUntilUnixNanos,proto3" json:"rival_until_unix_nanos,omitempty"` // when the rival no longer needs attention
+	Slots               []*Slot                `protobuf:"bytes,15,rep,name=slots,proto3" json:"slots,omitempty"`                                                             // the recent slots and the next one; none if the node cannot tell
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *Job) Reset() {
@@ -1709,13 +1721,6 @@ func (x *Job) GetLock() string {
 	return ""
 }
 
-func (x *Job) GetEveryNanos() int64 {
-	if x != nil {
-		return x.EveryNanos
-	}
-	return 0
-}
-
 func (x *Job) GetExpectNanos() int64 {
 	if x != nil {
 		return x.ExpectNanos
@@ -1751,6 +1756,230 @@ func (x *Job) GetLockNow() *Lock {
 	return nil
 }
 
+func (x *Job) GetSchedule() *Schedule {
+	if x != nil {
+		return x.Schedule
+	}
+	return nil
+}
+
+func (x *Job) GetFirstSlotUnixNanos() int64 {
+	if x != nil {
+		return x.FirstSlotUnixNanos
+	}
+	return 0
+}
+
+func (x *Job) GetDoneUnixNanos() int64 {
+	if x != nil {
+		return x.DoneUnixNanos
+	}
+	return 0
+}
+
+func (x *Job) GetResults() []*SlotResult {
+	if x != nil {
+		return x.Results
+	}
+	return nil
+}
+
+func (x *Job) GetRival() *Schedule {
+	if x != nil {
+		return x.Rival
+	}
+	return nil
+}
+
+func (x *Job) GetRivalUntilUnixNanos() int64 {
+	if x != nil {
+		return x.RivalUntilUnixNanos
+	}
+	return 0
+}
+
+func (x *Job) GetSlots() []*Slot {
+	if x != nil {
+		return x.Slots
+	}
+	return nil
+}
+
+// Schedule says when a job runs.
+type Schedule struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Expression    string                 `protobuf:"bytes,1,opt,name=expression,proto3" json:"expression,omitempty"`
+	Zone          string                 `protobuf:"bytes,2,opt,name=zone,proto3" json:"zone,omitempty"`
+	WithinNanos   int64                  `protobuf:"varint,3,opt,name=within_nanos,json=withinNanos,proto3" json:"within_nanos,omitempty"` // 0 means the default window
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Schedule) Reset() {
+	*x = Schedule{}
+	mi := &file_lockd_v1_lockd_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Schedule) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Schedule) ProtoMessage() {}
+
+func (x *Schedule) ProtoReflect() protoreflect.Message {
+	mi := &file_lockd_v1_lockd_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Schedule.ProtoReflect.Descriptor instead.
+func (*Schedule) Descriptor() ([]byte, []int) {
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *Schedule) GetExpression() string {
+	if x != nil {
+		return x.Expression
+	}
+	return ""
+}
+
+func (x *Schedule) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
+func (x *Schedule) GetWithinNanos() int64 {
+	if x != nil {
+		return x.WithinNanos
+	}
+	return 0
+}
+
+// Slot is one scheduled time, the end of its window, and the following slot.
+type Slot struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	AtUnixNanos       int64                  `protobuf:"varint,1,opt,name=at_unix_nanos,json=atUnixNanos,proto3" json:"at_unix_nanos,omitempty"`
+	DeadlineUnixNanos int64                  `protobuf:"varint,2,opt,name=deadline_unix_nanos,json=deadlineUnixNanos,proto3" json:"deadline_unix_nanos,omitempty"`
+	NextUnixNanos     int64                  `protobuf:"varint,3,opt,name=next_unix_nanos,json=nextUnixNanos,proto3" json:"next_unix_nanos,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *Slot) Reset() {
+	*x = Slot{}
+	mi := &file_lockd_v1_lockd_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Slot) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Slot) ProtoMessage() {}
+
+func (x *Slot) ProtoReflect() protoreflect.Message {
+	mi := &file_lockd_v1_lockd_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Slot.ProtoReflect.Descriptor instead.
+func (*Slot) Descriptor() ([]byte, []int) {
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *Slot) GetAtUnixNanos() int64 {
+	if x != nil {
+		return x.AtUnixNanos
+	}
+	return 0
+}
+
+func (x *Slot) GetDeadlineUnixNanos() int64 {
+	if x != nil {
+		return x.DeadlineUnixNanos
+	}
+	return 0
+}
+
+func (x *Slot) GetNextUnixNanos() int64 {
+	if x != nil {
+		return x.NextUnixNanos
+	}
+	return 0
+}
+
+// SlotResult is a slot's success, or otherwise the result of its last run.
+type SlotResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	AtUnixNanos   int64                  `protobuf:"varint,1,opt,name=at_unix_nanos,json=atUnixNanos,proto3" json:"at_unix_nanos,omitempty"`
+	Result        RunResult              `protobuf:"varint,2,opt,name=result,proto3,enum=lockd.v1.RunResult" json:"result,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SlotResult) Reset() {
+	*x = SlotResult{}
+	mi := &file_lockd_v1_lockd_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SlotResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SlotResult) ProtoMessage() {}
+
+func (x *SlotResult) ProtoReflect() protoreflect.Message {
+	mi := &file_lockd_v1_lockd_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SlotResult.ProtoReflect.Descriptor instead.
+func (*SlotResult) Descriptor() ([]byte, []int) {
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *SlotResult) GetAtUnixNanos() int64 {
+	if x != nil {
+		return x.AtUnixNanos
+	}
+	return 0
+}
+
+func (x *SlotResult) GetResult() RunResult {
+	if x != nil {
+		return x.Result
+	}
+	return RunResult_RUN_RESULT_UNSPECIFIED
+}
+
 // Run is one execution of a job.
 type Run struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1763,18 +1992,19 @@ type Run struct {
 	Code          uint32                 `protobuf:"varint,7,opt,name=code,proto3" json:"code,omitempty"` // the exit code or the signal
 	TookNanos     int64                  `protobuf:"varint,8,opt,name=took_nanos,json=tookNanos,proto3" json:"took_nanos,omitempty"`
 	Output        []byte                 `protobuf:"bytes,9,opt,name=output,proto3" json:"output,omitempty"`                                  // the end of a failure's output; only if the request names the job
-	Scheduled     bool                   `protobuf:"varint,10,opt,name=scheduled,proto3" json:"scheduled,omitempty"`                          // its acquire stated an interval
 	MaxRunNanos   int64                  `protobuf:"varint,11,opt,name=max_run_nanos,json=maxRunNanos,proto3" json:"max_run_nanos,omitempty"` // the time limit that its client enforces, or 0
 	Started       *Stamp                 `protobuf:"bytes,12,opt,name=started,proto3" json:"started,omitempty"`
 	Ended         *Stamp                 `protobuf:"bytes,13,opt,name=ended,proto3" json:"ended,omitempty"`
-	Overlaps      uint32                 `protobuf:"varint,14,opt,name=overlaps,proto3" json:"overlaps,omitempty"` // later ticks that were skipped because of it
+	Slot          *Slot                  `protobuf:"bytes,15,opt,name=slot,proto3" json:"slot,omitempty"`                                   // unset unless a tick started it
+	GraceNanos    int64                  `protobuf:"varint,16,opt,name=grace_nanos,json=graceNanos,proto3" json:"grace_nanos,omitempty"`    // how long it can take to stop after its time limit
+	HistoryOnly   bool                   `protobuf:"varint,17,opt,name=history_only,json=historyOnly,proto3" json:"history_only,omitempty"` // it raises and clears no alarm
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Run) Reset() {
 	*x = Run{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[16]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1786,7 +2016,7 @@ func (x *Run) String() string {
 func (*Run) ProtoMessage() {}
 
 func (x *Run) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[16]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1799,7 +2029,7 @@ func (x *Run) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Run.ProtoReflect.Descriptor instead.
 func (*Run) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{16}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Run) GetToken() uint64 {
@@ -1865,13 +2095,6 @@ func (x *Run) GetOutput() []byte {
 	return nil
 }
 
-func (x *Run) GetScheduled() bool {
-	if x != nil {
-		return x.Scheduled
-	}
-	return false
-}
-
 func (x *Run) GetMaxRunNanos() int64 {
 	if x != nil {
 		return x.MaxRunNanos
@@ -1893,11 +2116,25 @@ func (x *Run) GetEnded() *Stamp {
 	return nil
 }
 
-func (x *Run) GetOverlaps() uint32 {
+func (x *Run) GetSlot() *Slot {
 	if x != nil {
-		return x.Overlaps
+		return x.Slot
+	}
+	return nil
+}
+
+func (x *Run) GetGraceNanos() int64 {
+	if x != nil {
+		return x.GraceNanos
 	}
 	return 0
+}
+
+func (x *Run) GetHistoryOnly() bool {
+	if x != nil {
+		return x.HistoryOnly
+	}
+	return false
 }
 
 // Stamp is a moment in wall-clock time and in machine time. Between two stamps, the longer of the
@@ -1912,7 +2149,7 @@ type Stamp struct {
 
 func (x *Stamp) Reset() {
 	*x = Stamp{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[17]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1924,7 +2161,7 @@ func (x *Stamp) String() string {
 func (*Stamp) ProtoMessage() {}
 
 func (x *Stamp) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[17]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1937,7 +2174,7 @@ func (x *Stamp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stamp.ProtoReflect.Descriptor instead.
 func (*Stamp) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{17}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Stamp) GetUnixNanos() int64 {
@@ -1971,7 +2208,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[18]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1983,7 +2220,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[18]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1996,7 +2233,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{18}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Session) GetSession() uint64 {
@@ -2061,19 +2298,20 @@ type SessionGrant struct {
 	Grant         uint64                 `protobuf:"varint,1,opt,name=grant,proto3" json:"grant,omitempty"`
 	Seq           uint64                 `protobuf:"varint,2,opt,name=seq,proto3" json:"seq,omitempty"` // seq of the acquire; 0 if another session has sent it on behalf of this one
 	Owner         string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
-	UntilNanos    int64                  `protobuf:"varint,4,opt,name=until_nanos,json=untilNanos,proto3" json:"until_nanos,omitempty"`       // when max_hold ends it; 0 means never
-	Names         []*Held                `protobuf:"bytes,5,rep,name=names,proto3" json:"names,omitempty"`                                    // in the order of names
-	SinceNanos    int64                  `protobuf:"varint,6,opt,name=since_nanos,json=sinceNanos,proto3" json:"since_nanos,omitempty"`       // for a guarded name: the machine time from which until_nanos counts in real time
-	Job           string                 `protobuf:"bytes,7,opt,name=job,proto3" json:"job,omitempty"`                                        // the job that the grant runs, if any
-	Run           uint64                 `protobuf:"varint,8,opt,name=run,proto3" json:"run,omitempty"`                                       // the token of that run
-	RunningNanos  int64                  `protobuf:"varint,9,opt,name=running_nanos,json=runningNanos,proto3" json:"running_nanos,omitempty"` // how long it has been running
+	UntilNanos    int64                  `protobuf:"varint,4,opt,name=until_nanos,json=untilNanos,proto3" json:"until_nanos,omitempty"`             // when max_hold ends it; 0 means never
+	Names         []*Held                `protobuf:"bytes,5,rep,name=names,proto3" json:"names,omitempty"`                                          // in the order of names
+	SinceNanos    int64                  `protobuf:"varint,6,opt,name=since_nanos,json=sinceNanos,proto3" json:"since_nanos,omitempty"`             // for a guarded name: the machine time from which until_nanos counts in real time
+	Job           string                 `protobuf:"bytes,7,opt,name=job,proto3" json:"job,omitempty"`                                              // the job that the grant runs, if any
+	Run           uint64                 `protobuf:"varint,8,opt,name=run,proto3" json:"run,omitempty"`                                             // the token of that run
+	RunningNanos  int64                  `protobuf:"varint,9,opt,name=running_nanos,json=runningNanos,proto3" json:"running_nanos,omitempty"`       // how long it has been running
+	SlotUnixNanos int64                  `protobuf:"varint,10,opt,name=slot_unix_nanos,json=slotUnixNanos,proto3" json:"slot_unix_nanos,omitempty"` // its slot, if any
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SessionGrant) Reset() {
 	*x = SessionGrant{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[19]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2085,7 +2323,7 @@ func (x *SessionGrant) String() string {
 func (*SessionGrant) ProtoMessage() {}
 
 func (x *SessionGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[19]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2098,7 +2336,7 @@ func (x *SessionGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionGrant.ProtoReflect.Descriptor instead.
 func (*SessionGrant) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{19}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SessionGrant) GetGrant() uint64 {
@@ -2164,6 +2402,13 @@ func (x *SessionGrant) GetRunningNanos() int64 {
 	return 0
 }
 
+func (x *SessionGrant) GetSlotUnixNanos() int64 {
+	if x != nil {
+		return x.SlotUnixNanos
+	}
+	return 0
+}
+
 // Held is one name of a grant.
 type Held struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2175,7 +2420,7 @@ type Held struct {
 
 func (x *Held) Reset() {
 	*x = Held{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[20]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2187,7 +2432,7 @@ func (x *Held) String() string {
 func (*Held) ProtoMessage() {}
 
 func (x *Held) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[20]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2200,7 +2445,7 @@ func (x *Held) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Held.ProtoReflect.Descriptor instead.
 func (*Held) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{20}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Held) GetWant() *Want {
@@ -2236,7 +2481,7 @@ type SessionWait struct {
 
 func (x *SessionWait) Reset() {
 	*x = SessionWait{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[21]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2248,7 +2493,7 @@ func (x *SessionWait) String() string {
 func (*SessionWait) ProtoMessage() {}
 
 func (x *SessionWait) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[21]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2261,7 +2506,7 @@ func (x *SessionWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionWait.ProtoReflect.Descriptor instead.
 func (*SessionWait) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{21}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SessionWait) GetSeq() uint64 {
@@ -2358,7 +2603,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[22]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2370,7 +2615,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[22]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2383,7 +2628,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{22}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Lock) GetName() string {
@@ -2475,7 +2720,7 @@ type Stored struct {
 
 func (x *Stored) Reset() {
 	*x = Stored{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[23]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2487,7 +2732,7 @@ func (x *Stored) String() string {
 func (*Stored) ProtoMessage() {}
 
 func (x *Stored) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[23]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2500,7 +2745,7 @@ func (x *Stored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stored.ProtoReflect.Descriptor instead.
 func (*Stored) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{23}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Stored) GetValue() []byte {
@@ -2548,7 +2793,7 @@ type Holder struct {
 
 func (x *Holder) Reset() {
 	*x = Holder{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[24]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2560,7 +2805,7 @@ func (x *Holder) String() string {
 func (*Holder) ProtoMessage() {}
 
 func (x *Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[24]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2573,7 +2818,7 @@ func (x *Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holder.ProtoReflect.Descriptor instead.
 func (*Holder) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{24}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Holder) GetSession() uint64 {
@@ -2685,7 +2930,7 @@ type Waiter struct {
 
 func (x *Waiter) Reset() {
 	*x = Waiter{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[25]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2697,7 +2942,7 @@ func (x *Waiter) String() string {
 func (*Waiter) ProtoMessage() {}
 
 func (x *Waiter) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[25]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2710,7 +2955,7 @@ func (x *Waiter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Waiter.ProtoReflect.Descriptor instead.
 func (*Waiter) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{25}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Waiter) GetSession() uint64 {
@@ -2785,7 +3030,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[26]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2797,7 +3042,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[26]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2810,7 +3055,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{26}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{29}
 }
 
 // StatusResponse is the state of the cluster as one node sees it.
@@ -2834,7 +3079,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[27]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2846,7 +3091,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[27]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2859,7 +3104,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{27}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *StatusResponse) GetClusterId() string {
@@ -2958,7 +3203,7 @@ type Fleet struct {
 
 func (x *Fleet) Reset() {
 	*x = Fleet{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[28]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2970,7 +3215,7 @@ func (x *Fleet) String() string {
 func (*Fleet) ProtoMessage() {}
 
 func (x *Fleet) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[28]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2983,7 +3228,7 @@ func (x *Fleet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fleet.ProtoReflect.Descriptor instead.
 func (*Fleet) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{28}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Fleet) GetSpare() bool {
@@ -3028,7 +3273,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[29]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3040,7 +3285,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[29]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3053,7 +3298,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{29}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Condition) GetBuild() string {
@@ -3155,7 +3400,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[30]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3167,7 +3412,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[30]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3180,7 +3425,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{30}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Member) GetId() string {
@@ -3240,7 +3485,7 @@ type ChangeMembersRequest struct {
 
 func (x *ChangeMembersRequest) Reset() {
 	*x = ChangeMembersRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[31]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3252,7 +3497,7 @@ func (x *ChangeMembersRequest) String() string {
 func (*ChangeMembersRequest) ProtoMessage() {}
 
 func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[31]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3265,7 +3510,7 @@ func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMembersRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{31}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ChangeMembersRequest) GetAction() string {
@@ -3320,7 +3565,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[32]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3332,7 +3577,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[32]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3345,7 +3590,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{32}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Progress) GetText() string {
@@ -3367,7 +3612,7 @@ type ForceReleaseRequest struct {
 
 func (x *ForceReleaseRequest) Reset() {
 	*x = ForceReleaseRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[33]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3379,7 +3624,7 @@ func (x *ForceReleaseRequest) String() string {
 func (*ForceReleaseRequest) ProtoMessage() {}
 
 func (x *ForceReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[33]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3392,7 +3637,7 @@ func (x *ForceReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForceReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ForceReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{33}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ForceReleaseRequest) GetName() string {
@@ -3427,7 +3672,7 @@ type ForceReleaseResponse struct {
 
 func (x *ForceReleaseResponse) Reset() {
 	*x = ForceReleaseResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[34]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3439,7 +3684,7 @@ func (x *ForceReleaseResponse) String() string {
 func (*ForceReleaseResponse) ProtoMessage() {}
 
 func (x *ForceReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[34]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3452,7 +3697,7 @@ func (x *ForceReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForceReleaseResponse.ProtoReflect.Descriptor instead.
 func (*ForceReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{34}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ForceReleaseResponse) GetGrants() uint32 {
@@ -3479,7 +3724,7 @@ type AskRequest struct {
 
 func (x *AskRequest) Reset() {
 	*x = AskRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[35]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3491,7 +3736,7 @@ func (x *AskRequest) String() string {
 func (*AskRequest) ProtoMessage() {}
 
 func (x *AskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[35]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3504,7 +3749,7 @@ func (x *AskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskRequest.ProtoReflect.Descriptor instead.
 func (*AskRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{35}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *AskRequest) GetName() string {
@@ -3524,7 +3769,7 @@ type AskResponse struct {
 
 func (x *AskResponse) Reset() {
 	*x = AskResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[36]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3536,7 +3781,7 @@ func (x *AskResponse) String() string {
 func (*AskResponse) ProtoMessage() {}
 
 func (x *AskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[36]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3549,7 +3794,7 @@ func (x *AskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskResponse.ProtoReflect.Descriptor instead.
 func (*AskResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{36}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *AskResponse) GetLock() *Lock {
@@ -3571,7 +3816,7 @@ type Person struct {
 
 func (x *Person) Reset() {
 	*x = Person{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[37]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3583,7 +3828,7 @@ func (x *Person) String() string {
 func (*Person) ProtoMessage() {}
 
 func (x *Person) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[37]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3596,7 +3841,7 @@ func (x *Person) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Person.ProtoReflect.Descriptor instead.
 func (*Person) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{37}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Person) GetAs() string {
@@ -3636,7 +3881,7 @@ type HoldRequest struct {
 
 func (x *HoldRequest) Reset() {
 	*x = HoldRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[38]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3648,7 +3893,7 @@ func (x *HoldRequest) String() string {
 func (*HoldRequest) ProtoMessage() {}
 
 func (x *HoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[38]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3661,7 +3906,7 @@ func (x *HoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldRequest.ProtoReflect.Descriptor instead.
 func (*HoldRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{38}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *HoldRequest) GetName() string {
@@ -3724,7 +3969,7 @@ type HoldResponse struct {
 
 func (x *HoldResponse) Reset() {
 	*x = HoldResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[39]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3736,7 +3981,7 @@ func (x *HoldResponse) String() string {
 func (*HoldResponse) ProtoMessage() {}
 
 func (x *HoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[39]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3749,7 +3994,7 @@ func (x *HoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldResponse.ProtoReflect.Descriptor instead.
 func (*HoldResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{39}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *HoldResponse) GetHeld() bool {
@@ -3778,7 +4023,7 @@ type FreeRequest struct {
 
 func (x *FreeRequest) Reset() {
 	*x = FreeRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[40]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3790,7 +4035,7 @@ func (x *FreeRequest) String() string {
 func (*FreeRequest) ProtoMessage() {}
 
 func (x *FreeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[40]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3803,7 +4048,7 @@ func (x *FreeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreeRequest.ProtoReflect.Descriptor instead.
 func (*FreeRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{40}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *FreeRequest) GetName() string {
@@ -3838,7 +4083,7 @@ type FreeResponse struct {
 
 func (x *FreeResponse) Reset() {
 	*x = FreeResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[41]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3850,7 +4095,7 @@ func (x *FreeResponse) String() string {
 func (*FreeResponse) ProtoMessage() {}
 
 func (x *FreeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[41]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3863,7 +4108,7 @@ func (x *FreeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreeResponse.ProtoReflect.Descriptor instead.
 func (*FreeResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{41}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *FreeResponse) GetFreed() bool {
@@ -3890,7 +4135,7 @@ type FinalizeRequest struct {
 
 func (x *FinalizeRequest) Reset() {
 	*x = FinalizeRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[42]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3902,7 +4147,7 @@ func (x *FinalizeRequest) String() string {
 func (*FinalizeRequest) ProtoMessage() {}
 
 func (x *FinalizeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[42]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3915,7 +4160,7 @@ func (x *FinalizeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinalizeRequest.ProtoReflect.Descriptor instead.
 func (*FinalizeRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{42}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *FinalizeRequest) GetDryRun() bool {
@@ -3937,7 +4182,7 @@ type FinalizeResponse struct {
 
 func (x *FinalizeResponse) Reset() {
 	*x = FinalizeResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[43]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3949,7 +4194,7 @@ func (x *FinalizeResponse) String() string {
 func (*FinalizeResponse) ProtoMessage() {}
 
 func (x *FinalizeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[43]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3962,7 +4207,7 @@ func (x *FinalizeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinalizeResponse.ProtoReflect.Descriptor instead.
 func (*FinalizeResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{43}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *FinalizeResponse) GetLevel() uint32 {
@@ -3997,7 +4242,7 @@ type NodeLevel struct {
 
 func (x *NodeLevel) Reset() {
 	*x = NodeLevel{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[44]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4009,7 +4254,7 @@ func (x *NodeLevel) String() string {
 func (*NodeLevel) ProtoMessage() {}
 
 func (x *NodeLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[44]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4022,7 +4267,7 @@ func (x *NodeLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLevel.ProtoReflect.Descriptor instead.
 func (*NodeLevel) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{44}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *NodeLevel) GetId() string {
@@ -4048,7 +4293,7 @@ type SaveSnapshotRequest struct {
 
 func (x *SaveSnapshotRequest) Reset() {
 	*x = SaveSnapshotRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[45]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4060,7 +4305,7 @@ func (x *SaveSnapshotRequest) String() string {
 func (*SaveSnapshotRequest) ProtoMessage() {}
 
 func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[45]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4073,7 +4318,7 @@ func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{45}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{48}
 }
 
 // SnapshotPart is the next part of a backup.
@@ -4086,7 +4331,7 @@ type SnapshotPart struct {
 
 func (x *SnapshotPart) Reset() {
 	*x = SnapshotPart{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[46]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4098,7 +4343,7 @@ func (x *SnapshotPart) String() string {
 func (*SnapshotPart) ProtoMessage() {}
 
 func (x *SnapshotPart) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[46]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4111,7 +4356,7 @@ func (x *SnapshotPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotPart.ProtoReflect.Descriptor instead.
 func (*SnapshotPart) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{46}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SnapshotPart) GetData() []byte {
@@ -4136,7 +4381,7 @@ type RestoreSnapshotRequest struct {
 
 func (x *RestoreSnapshotRequest) Reset() {
 	*x = RestoreSnapshotRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[47]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4148,7 +4393,7 @@ func (x *RestoreSnapshotRequest) String() string {
 func (*RestoreSnapshotRequest) ProtoMessage() {}
 
 func (x *RestoreSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[47]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4161,7 +4406,7 @@ func (x *RestoreSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*RestoreSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{47}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RestoreSnapshotRequest) GetEpoch() uint32 {
@@ -4218,7 +4463,7 @@ type RestoreSnapshotResponse struct {
 
 func (x *RestoreSnapshotResponse) Reset() {
 	*x = RestoreSnapshotResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[48]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4230,7 +4475,7 @@ func (x *RestoreSnapshotResponse) String() string {
 func (*RestoreSnapshotResponse) ProtoMessage() {}
 
 func (x *RestoreSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[48]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4243,7 +4488,7 @@ func (x *RestoreSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*RestoreSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{48}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *RestoreSnapshotResponse) GetQuietNanos() int64 {
@@ -4373,17 +4618,37 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x04jobs\x18\x06 \x01(\v2\x11.lockd.v1.JobPageR\x04jobs\"V\n" +
 	"\aJobPage\x12!\n" +
 	"\x04jobs\x18\x01 \x03(\v2\r.lockd.v1.JobR\x04jobs\x12(\n" +
-	"\x10clock_unix_nanos\x18\x02 \x01(\x03R\x0eclockUnixNanos\"\x82\x02\n" +
+	"\x10clock_unix_nanos\x18\x02 \x01(\x03R\x0eclockUnixNanos\"\xa7\x04\n" +
 	"\x03Job\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04lock\x18\x02 \x01(\tR\x04lock\x12\x1f\n" +
-	"\vevery_nanos\x18\x03 \x01(\x03R\n" +
-	"everyNanos\x12!\n" +
+	"\x04lock\x18\x02 \x01(\tR\x04lock\x12!\n" +
 	"\fexpect_nanos\x18\x04 \x01(\x03R\vexpectNanos\x12%\n" +
 	"\x05since\x18\x05 \x01(\v2\x0f.lockd.v1.StampR\x05since\x12\x1a\n" +
 	"\bfailures\x18\x06 \x01(\rR\bfailures\x12!\n" +
 	"\x04runs\x18\a \x03(\v2\r.lockd.v1.RunR\x04runs\x12)\n" +
-	"\block_now\x18\b \x01(\v2\x0e.lockd.v1.LockR\alockNow\"\x95\x03\n" +
+	"\block_now\x18\b \x01(\v2\x0e.lockd.v1.LockR\alockNow\x12.\n" +
+	"\bschedule\x18\t \x01(\v2\x12.lockd.v1.ScheduleR\bschedule\x121\n" +
+	"\x15first_slot_unix_nanos\x18\n" +
+	" \x01(\x03R\x12firstSlotUnixNanos\x12&\n" +
+	"\x0fdone_unix_nanos\x18\v \x01(\x03R\rdoneUnixNanos\x12.\n" +
+	"\aresults\x18\f \x03(\v2\x14.lockd.v1.SlotResultR\aresults\x12(\n" +
+	"\x05rival\x18\r \x01(\v2\x12.lockd.v1.ScheduleR\x05rival\x123\n" +
+	"\x16rival_until_unix_nanos\x18\x0e \x01(\x03R\x13rivalUntilUnixNanos\x12$\n" +
+	"\x05slots\x18\x0f \x03(\v2\x0e.lockd.v1.SlotR\x05slotsJ\x04\b\x03\x10\x04\"a\n" +
+	"\bSchedule\x12\x1e\n" +
+	"\n" +
+	"expression\x18\x01 \x01(\tR\n" +
+	"expression\x12\x12\n" +
+	"\x04zone\x18\x02 \x01(\tR\x04zone\x12!\n" +
+	"\fwithin_nanos\x18\x03 \x01(\x03R\vwithinNanos\"\x82\x01\n" +
+	"\x04Slot\x12\"\n" +
+	"\rat_unix_nanos\x18\x01 \x01(\x03R\vatUnixNanos\x12.\n" +
+	"\x13deadline_unix_nanos\x18\x02 \x01(\x03R\x11deadlineUnixNanos\x12&\n" +
+	"\x0fnext_unix_nanos\x18\x03 \x01(\x03R\rnextUnixNanos\"]\n" +
+	"\n" +
+	"SlotResult\x12\"\n" +
+	"\rat_unix_nanos\x18\x01 \x01(\x03R\vatUnixNanos\x12+\n" +
+	"\x06result\x18\x02 \x01(\x0e2\x13.lockd.v1.RunResultR\x06result\"\xcf\x03\n" +
 	"\x03Run\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x04R\x05token\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x12\n" +
@@ -4394,13 +4659,15 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x04code\x18\a \x01(\rR\x04code\x12\x1d\n" +
 	"\n" +
 	"took_nanos\x18\b \x01(\x03R\ttookNanos\x12\x16\n" +
-	"\x06output\x18\t \x01(\fR\x06output\x12\x1c\n" +
-	"\tscheduled\x18\n" +
-	" \x01(\bR\tscheduled\x12\"\n" +
+	"\x06output\x18\t \x01(\fR\x06output\x12\"\n" +
 	"\rmax_run_nanos\x18\v \x01(\x03R\vmaxRunNanos\x12)\n" +
 	"\astarted\x18\f \x01(\v2\x0f.lockd.v1.StampR\astarted\x12%\n" +
-	"\x05ended\x18\r \x01(\v2\x0f.lockd.v1.StampR\x05ended\x12\x1a\n" +
-	"\boverlaps\x18\x0e \x01(\rR\boverlaps\"A\n" +
+	"\x05ended\x18\r \x01(\v2\x0f.lockd.v1.StampR\x05ended\x12\"\n" +
+	"\x04slot\x18\x0f \x01(\v2\x0e.lockd.v1.SlotR\x04slot\x12\x1f\n" +
+	"\vgrace_nanos\x18\x10 \x01(\x03R\n" +
+	"graceNanos\x12!\n" +
+	"\fhistory_only\x18\x11 \x01(\bR\vhistoryOnlyJ\x04\b\n" +
+	"\x10\vJ\x04\b\x0e\x10\x0f\"A\n" +
 	"\x05Stamp\x12\x1d\n" +
 	"\n" +
 	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x12\x19\n" +
@@ -4413,7 +4680,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\tttl_nanos\x18\x05 \x01(\x03R\bttlNanos\x12#\n" +
 	"\rexpires_nanos\x18\x06 \x01(\x03R\fexpiresNanos\x12.\n" +
 	"\x06grants\x18\a \x03(\v2\x16.lockd.v1.SessionGrantR\x06grants\x12+\n" +
-	"\x05waits\x18\b \x03(\v2\x15.lockd.v1.SessionWaitR\x05waits\"\xfd\x01\n" +
+	"\x05waits\x18\b \x03(\v2\x15.lockd.v1.SessionWaitR\x05waits\"\xa5\x02\n" +
 	"\fSessionGrant\x12\x14\n" +
 	"\x05grant\x18\x01 \x01(\x04R\x05grant\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x14\n" +
@@ -4425,7 +4692,9 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"sinceNanos\x12\x10\n" +
 	"\x03job\x18\a \x01(\tR\x03job\x12\x10\n" +
 	"\x03run\x18\b \x01(\x04R\x03run\x12#\n" +
-	"\rrunning_nanos\x18\t \x01(\x03R\frunningNanos\"@\n" +
+	"\rrunning_nanos\x18\t \x01(\x03R\frunningNanos\x12&\n" +
+	"\x0fslot_unix_nanos\x18\n" +
+	" \x01(\x03R\rslotUnixNanos\"@\n" +
 	"\x04Held\x12\"\n" +
 	"\x04want\x18\x01 \x01(\v2\x0e.lockd.v1.WantR\x04want\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x04R\x05token\"\xb5\x02\n" +
@@ -4646,7 +4915,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x10EVENT_KIND_ENDED\x10\x02\x12\x17\n" +
 	"\x13EVENT_KIND_EXTENDED\x10\x03\x12\x15\n" +
 	"\x11EVENT_KIND_QUEUED\x10\x04\x12\x13\n" +
-	"\x0fEVENT_KIND_LEFT\x10\x05*\x80\x02\n" +
+	"\x0fEVENT_KIND_LEFT\x10\x05*\xb1\x02\n" +
 	"\tRunResult\x12\x1a\n" +
 	"\x16RUN_RESULT_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rRUN_RESULT_OK\x10\x01\x12\x15\n" +
@@ -4657,7 +4926,10 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x16RUN_RESULT_INTERRUPTED\x10\x06\x12\x15\n" +
 	"\x11RUN_RESULT_FORCED\x10\a\x12\x13\n" +
 	"\x0fRUN_RESULT_LOST\x10\b\x12\x16\n" +
-	"\x12RUN_RESULT_RUNNING\x10\t2\xf5\x01\n" +
+	"\x12RUN_RESULT_RUNNING\x10\t\x12\x16\n" +
+	"\x12RUN_RESULT_STOPPED\x10\n" +
+	"\x12\x17\n" +
+	"\x13RUN_RESULT_REPEATED\x10\v2\xf5\x01\n" +
 	"\x05Lockd\x12:\n" +
 	"\x06Stream\x12\x15.lockd.v1.ClientFrame\x1a\x15.lockd.v1.ServerFrame(\x010\x01\x12>\n" +
 	"\aInspect\x12\x18.lockd.v1.InspectRequest\x1a\x19.lockd.v1.InspectResponse\x123\n" +
@@ -4686,7 +4958,7 @@ func file_lockd_v1_lockd_proto_rawDescGZIP() []byte {
 }
 
 var file_lockd_v1_lockd_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_lockd_v1_lockd_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
+var file_lockd_v1_lockd_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
 var file_lockd_v1_lockd_proto_goTypes = []any{
 	(Kind)(0),                       // 0: lockd.v1.Kind
 	(Mode)(0),                       // 1: lockd.v1.Mode
@@ -4710,39 +4982,42 @@ var file_lockd_v1_lockd_proto_goTypes = []any{
 	(*InspectResponse)(nil),         // 19: lockd.v1.InspectResponse
 	(*JobPage)(nil),                 // 20: lockd.v1.JobPage
 	(*Job)(nil),                     // 21: lockd.v1.Job
-	(*Run)(nil),                     // 22: lockd.v1.Run
-	(*Stamp)(nil),                   // 23: lockd.v1.Stamp
-	(*Session)(nil),                 // 24: lockd.v1.Session
-	(*SessionGrant)(nil),            // 25: lockd.v1.SessionGrant
-	(*Held)(nil),                    // 26: lockd.v1.Held
-	(*SessionWait)(nil),             // 27: lockd.v1.SessionWait
-	(*Lock)(nil),                    // 28: lockd.v1.Lock
-	(*Stored)(nil),                  // 29: lockd.v1.Stored
-	(*Holder)(nil),                  // 30: lockd.v1.Holder
-	(*Waiter)(nil),                  // 31: lockd.v1.Waiter
-	(*StatusRequest)(nil),           // 32: lockd.v1.StatusRequest
-	(*StatusResponse)(nil),          // 33: lockd.v1.StatusResponse
-	(*Fleet)(nil),                   // 34: lockd.v1.Fleet
-	(*Condition)(nil),               // 35: lockd.v1.Condition
-	(*Member)(nil),                  // 36: lockd.v1.Member
-	(*ChangeMembersRequest)(nil),    // 37: lockd.v1.ChangeMembersRequest
-	(*Progress)(nil),                // 38: lockd.v1.Progress
-	(*ForceReleaseRequest)(nil),     // 39: lockd.v1.ForceReleaseRequest
-	(*ForceReleaseResponse)(nil),    // 40: lockd.v1.ForceReleaseResponse
-	(*AskRequest)(nil),              // 41: lockd.v1.AskRequest
-	(*AskResponse)(nil),             // 42: lockd.v1.AskResponse
-	(*Person)(nil),                  // 43: lockd.v1.Person
-	(*HoldRequest)(nil),             // 44: lockd.v1.HoldRequest
-	(*HoldResponse)(nil),            // 45: lockd.v1.HoldResponse
-	(*FreeRequest)(nil),             // 46: lockd.v1.FreeRequest
-	(*FreeResponse)(nil),            // 47: lockd.v1.FreeResponse
-	(*FinalizeRequest)(nil),         // 48: lockd.v1.FinalizeRequest
-	(*FinalizeResponse)(nil),        // 49: lockd.v1.FinalizeResponse
-	(*NodeLevel)(nil),               // 50: lockd.v1.NodeLevel
-	(*SaveSnapshotRequest)(nil),     // 51: lockd.v1.SaveSnapshotRequest
-	(*SnapshotPart)(nil),            // 52: lockd.v1.SnapshotPart
-	(*RestoreSnapshotRequest)(nil),  // 53: lockd.v1.RestoreSnapshotRequest
-	(*RestoreSnapshotResponse)(nil), // 54: lockd.v1.RestoreSnapshotResponse
+	(*Schedule)(nil),                // 22: lockd.v1.Schedule
+	(*Slot)(nil),                    // 23: lockd.v1.Slot
+	(*SlotResult)(nil),              // 24: lockd.v1.SlotResult
+	(*Run)(nil),                     // 25: lockd.v1.Run
+	(*Stamp)(nil),                   // 26: lockd.v1.Stamp
+	(*Session)(nil),                 // 27: lockd.v1.Session
+	(*SessionGrant)(nil),            // 28: lockd.v1.SessionGrant
+	(*Held)(nil),                    // 29: lockd.v1.Held
+	(*SessionWait)(nil),             // 30: lockd.v1.SessionWait
+	(*Lock)(nil),                    // 31: lockd.v1.Lock
+	(*Stored)(nil),                  // 32: lockd.v1.Stored
+	(*Holder)(nil),                  // 33: lockd.v1.Holder
+	(*Waiter)(nil),                  // 34: lockd.v1.Waiter
+	(*StatusRequest)(nil),           // 35: lockd.v1.StatusRequest
+	(*StatusResponse)(nil),          // 36: lockd.v1.StatusResponse
+	(*Fleet)(nil),                   // 37: lockd.v1.Fleet
+	(*Condition)(nil),               // 38: lockd.v1.Condition
+	(*Member)(nil),                  // 39: lockd.v1.Member
+	(*ChangeMembersRequest)(nil),    // 40: lockd.v1.ChangeMembersRequest
+	(*Progress)(nil),                // 41: lockd.v1.Progress
+	(*ForceReleaseRequest)(nil),     // 42: lockd.v1.ForceReleaseRequest
+	(*ForceReleaseResponse)(nil),    // 43: lockd.v1.ForceReleaseResponse
+	(*AskRequest)(nil),              // 44: lockd.v1.AskRequest
+	(*AskResponse)(nil),             // 45: lockd.v1.AskResponse
+	(*Person)(nil),                  // 46: lockd.v1.Person
+	(*HoldRequest)(nil),             // 47: lockd.v1.HoldRequest
+	(*HoldResponse)(nil),            // 48: lockd.v1.HoldResponse
+	(*FreeRequest)(nil),             // 49: lockd.v1.FreeRequest
+	(*FreeResponse)(nil),            // 50: lockd.v1.FreeResponse
+	(*FinalizeRequest)(nil),         // 51: lockd.v1.FinalizeRequest
+	(*FinalizeResponse)(nil),        // 52: lockd.v1.FinalizeResponse
+	(*NodeLevel)(nil),               // 53: lockd.v1.NodeLevel
+	(*SaveSnapshotRequest)(nil),     // 54: lockd.v1.SaveSnapshotRequest
+	(*SnapshotPart)(nil),            // 55: lockd.v1.SnapshotPart
+	(*RestoreSnapshotRequest)(nil),  // 56: lockd.v1.RestoreSnapshotRequest
+	(*RestoreSnapshotResponse)(nil), // 57: lockd.v1.RestoreSnapshotResponse
 }
 var file_lockd_v1_lockd_proto_depIdxs = []int32{
 	8,  // 0: lockd.v1.ServerFrame.hello:type_name -> lockd.v1.Hello
@@ -4760,67 +5035,73 @@ var file_lockd_v1_lockd_proto_depIdxs = []int32{
 	2,  // 12: lockd.v1.Event.why:type_name -> lockd.v1.Status
 	1,  // 13: lockd.v1.Event.mode:type_name -> lockd.v1.Mode
 	10, // 14: lockd.v1.Event.within:type_name -> lockd.v1.GrantRef
-	28, // 15: lockd.v1.InspectResponse.locks:type_name -> lockd.v1.Lock
-	24, // 16: lockd.v1.InspectResponse.session:type_name -> lockd.v1.Session
+	31, // 15: lockd.v1.InspectResponse.locks:type_name -> lockd.v1.Lock
+	27, // 16: lockd.v1.InspectResponse.session:type_name -> lockd.v1.Session
 	20, // 17: lockd.v1.InspectResponse.jobs:type_name -> lockd.v1.JobPage
 	21, // 18: lockd.v1.JobPage.jobs:type_name -> lockd.v1.Job
-	23, // 19: lockd.v1.Job.since:type_name -> lockd.v1.Stamp
-	22, // 20: lockd.v1.Job.runs:type_name -> lockd.v1.Run
-	28, // 21: lockd.v1.Job.lock_now:type_name -> lockd.v1.Lock
-	5,  // 22: lockd.v1.Run.result:type_name -> lockd.v1.RunResult
-	23, // 23: lockd.v1.Run.started:type_name -> lockd.v1.Stamp
-	23, // 24: lockd.v1.Run.ended:type_name -> lockd.v1.Stamp
-	25, // 25: lockd.v1.Session.grants:type_name -> lockd.v1.SessionGrant
-	27, // 26: lockd.v1.Session.waits:type_name -> lockd.v1.SessionWait
-	26, // 27: lockd.v1.SessionGrant.names:type_name -> lockd.v1.Held
-	9,  // 28: lockd.v1.Held.want:type_name -> lockd.v1.Want
-	9,  // 29: lockd.v1.SessionWait.wants:type_name -> lockd.v1.Want
-	0,  // 30: lockd.v1.Lock.kind:type_name -> lockd.v1.Kind
-	30, // 31: lockd.v1.Lock.holders:type_name -> lockd.v1.Holder
-	31, // 32: lockd.v1.Lock.waiters:type_name -> lockd.v1.Waiter
-	13, // 33: lockd.v1.Lock.why:type_name -> lockd.v1.Link
-	29, // 34: lockd.v1.Lock.stored:type_name -> lockd.v1.Stored
-	28, // 35: lockd.v1.Lock.overlaps:type_name -> lockd.v1.Lock
-	1,  // 36: lockd.v1.Holder.mode:type_name -> lockd.v1.Mode
-	1,  // 37: lockd.v1.Waiter.mode:type_name -> lockd.v1.Mode
-	36, // 38: lockd.v1.StatusResponse.members:type_name -> lockd.v1.Member
-	35, // 39: lockd.v1.StatusResponse.condition:type_name -> lockd.v1.Condition
-	34, // 40: lockd.v1.StatusResponse.fleet:type_name -> lockd.v1.Fleet
-	28, // 41: lockd.v1.AskResponse.lock:type_name -> lockd.v1.Lock
-	43, // 42: lockd.v1.HoldRequest.by:type_name -> lockd.v1.Person
-	28, // 43: lockd.v1.HoldResponse.lock:type_name -> lockd.v1.Lock
-	43, // 44: lockd.v1.FreeRequest.by:type_name -> lockd.v1.Person
-	28, // 45: lockd.v1.FreeResponse.lock:type_name -> lockd.v1.Lock
-	50, // 46: lockd.v1.FinalizeResponse.nodes:type_name -> lockd.v1.NodeLevel
-	6,  // 47: lockd.v1.Lockd.Stream:input_type -> lockd.v1.ClientFrame
-	18, // 48: lockd.v1.Lockd.Inspect:input_type -> lockd.v1.InspectRequest
-	15, // 49: lockd.v1.Lockd.Watch:input_type -> lockd.v1.WatchRequest
-	32, // 50: lockd.v1.Lockd.Status:input_type -> lockd.v1.StatusRequest
-	37, // 51: lockd.v1.Operator.ChangeMembers:input_type -> lockd.v1.ChangeMembersRequest
-	39, // 52: lockd.v1.Operator.ForceRelease:input_type -> lockd.v1.ForceReleaseRequest
-	41, // 53: lockd.v1.Operator.Ask:input_type -> lockd.v1.AskRequest
-	44, // 54: lockd.v1.Operator.Hold:input_type -> lockd.v1.HoldRequest
-	46, // 55: lockd.v1.Operator.Free:input_type -> lockd.v1.FreeRequest
-	48, // 56: lockd.v1.Operator.Finalize:input_type -> lockd.v1.FinalizeRequest
-	51, // 57: lockd.v1.Operator.SaveSnapshot:input_type -> lockd.v1.SaveSnapshotRequest
-	53, // 58: lockd.v1.Operator.RestoreSnapshot:input_type -> lockd.v1.RestoreSnapshotRequest
-	7,  // 59: lockd.v1.Lockd.Stream:output_type -> lockd.v1.ServerFrame
-	19, // 60: lockd.v1.Lockd.Inspect:output_type -> lockd.v1.InspectResponse
-	16, // 61: lockd.v1.Lockd.Watch:output_type -> lockd.v1.Events
-	33, // 62: lockd.v1.Lockd.Status:output_type -> lockd.v1.StatusResponse
-	38, // 63: lockd.v1.Operator.ChangeMembers:output_type -> lockd.v1.Progress
-	40, // 64: lockd.v1.Operator.ForceRelease:output_type -> lockd.v1.ForceReleaseResponse
-	42, // 65: lockd.v1.Operator.Ask:output_type -> lockd.v1.AskResponse
-	45, // 66: lockd.v1.Operator.Hold:output_type -> lockd.v1.HoldResponse
-	47, // 67: lockd.v1.Operator.Free:output_type -> lockd.v1.FreeResponse
-	49, // 68: lockd.v1.Operator.Finalize:output_type -> lockd.v1.FinalizeResponse
-	52, // 69: lockd.v1.Operator.SaveSnapshot:output_type -> lockd.v1.SnapshotPart
-	54, // 70: lockd.v1.Operator.RestoreSnapshot:output_type -> lockd.v1.RestoreSnapshotResponse
-	59, // [59:71] is the sub-list for method output_type
-	47, // [47:59] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	26, // 19: lockd.v1.Job.since:type_name -> lockd.v1.Stamp
+	25, // 20: lockd.v1.Job.runs:type_name -> lockd.v1.Run
+	31, // 21: lockd.v1.Job.lock_now:type_name -> lockd.v1.Lock
+	22, // 22: lockd.v1.Job.schedule:type_name -> lockd.v1.Schedule
+	24, // 23: lockd.v1.Job.results:type_name -> lockd.v1.SlotResult
+	22, // 24: lockd.v1.Job.rival:type_name -> lockd.v1.Schedule
+	23, // 25: lockd.v1.Job.slots:type_name -> lockd.v1.Slot
+	5,  // 26: lockd.v1.SlotResult.result:type_name -> lockd.v1.RunResult
+	5,  // 27: lockd.v1.Run.result:type_name -> lockd.v1.RunResult
+	26, // 28: lockd.v1.Run.started:type_name -> lockd.v1.Stamp
+	26, // 29: lockd.v1.Run.ended:type_name -> lockd.v1.Stamp
+	23, // 30: lockd.v1.Run.slot:type_name -> lockd.v1.Slot
+	28, // 31: lockd.v1.Session.grants:type_name -> lockd.v1.SessionGrant
+	30, // 32: lockd.v1.Session.waits:type_name -> lockd.v1.SessionWait
+	29, // 33: lockd.v1.SessionGrant.names:type_name -> lockd.v1.Held
+	9,  // 34: lockd.v1.Held.want:type_name -> lockd.v1.Want
+	9,  // 35: lockd.v1.SessionWait.wants:type_name -> lockd.v1.Want
+	0,  // 36: lockd.v1.Lock.kind:type_name -> lockd.v1.Kind
+	33, // 37: lockd.v1.Lock.holders:type_name -> lockd.v1.Holder
+	34, // 38: lockd.v1.Lock.waiters:type_name -> lockd.v1.Waiter
+	13, // 39: lockd.v1.Lock.why:type_name -> lockd.v1.Link
+	32, // 40: lockd.v1.Lock.stored:type_name -> lockd.v1.Stored
+	31, // 41: lockd.v1.Lock.overlaps:type_name -> lockd.v1.Lock
+	1,  // 42: lockd.v1.Holder.mode:type_name -> lockd.v1.Mode
+	1,  // 43: lockd.v1.Waiter.mode:type_name -> lockd.v1.Mode
+	39, // 44: lockd.v1.StatusResponse.members:type_name -> lockd.v1.Member
+	38, // 45: lockd.v1.StatusResponse.condition:type_name -> lockd.v1.Condition
+	37, // 46: lockd.v1.StatusResponse.fleet:type_name -> lockd.v1.Fleet
+	31, // 47: lockd.v1.AskResponse.lock:type_name -> lockd.v1.Lock
+	46, // 48: lockd.v1.HoldRequest.by:type_name -> lockd.v1.Person
+	31, // 49: lockd.v1.HoldResponse.lock:type_name -> lockd.v1.Lock
+	46, // 50: lockd.v1.FreeRequest.by:type_name -> lockd.v1.Person
+	31, // 51: lockd.v1.FreeResponse.lock:type_name -> lockd.v1.Lock
+	53, // 52: lockd.v1.FinalizeResponse.nodes:type_name -> lockd.v1.NodeLevel
+	6,  // 53: lockd.v1.Lockd.Stream:input_type -> lockd.v1.ClientFrame
+	18, // 54: lockd.v1.Lockd.Inspect:input_type -> lockd.v1.InspectRequest
+	15, // 55: lockd.v1.Lockd.Watch:input_type -> lockd.v1.WatchRequest
+	35, // 56: lockd.v1.Lockd.Status:input_type -> lockd.v1.StatusRequest
+	40, // 57: lockd.v1.Operator.ChangeMembers:input_type -> lockd.v1.ChangeMembersRequest
+	42, // 58: lockd.v1.Operator.ForceRelease:input_type -> lockd.v1.ForceReleaseRequest
+	44, // 59: lockd.v1.Operator.Ask:input_type -> lockd.v1.AskRequest
+	47, // 60: lockd.v1.Operator.Hold:input_type -> lockd.v1.HoldRequest
+	49, // 61: lockd.v1.Operator.Free:input_type -> lockd.v1.FreeRequest
+	51, // 62: lockd.v1.Operator.Finalize:input_type -> lockd.v1.FinalizeRequest
+	54, // 63: lockd.v1.Operator.SaveSnapshot:input_type -> lockd.v1.SaveSnapshotRequest
+	56, // 64: lockd.v1.Operator.RestoreSnapshot:input_type -> lockd.v1.RestoreSnapshotRequest
+	7,  // 65: lockd.v1.Lockd.Stream:output_type -> lockd.v1.ServerFrame
+	19, // 66: lockd.v1.Lockd.Inspect:output_type -> lockd.v1.InspectResponse
+	16, // 67: lockd.v1.Lockd.Watch:output_type -> lockd.v1.Events
+	36, // 68: lockd.v1.Lockd.Status:output_type -> lockd.v1.StatusResponse
+	41, // 69: lockd.v1.Operator.ChangeMembers:output_type -> lockd.v1.Progress
+	43, // 70: lockd.v1.Operator.ForceRelease:output_type -> lockd.v1.ForceReleaseResponse
+	45, // 71: lockd.v1.Operator.Ask:output_type -> lockd.v1.AskResponse
+	48, // 72: lockd.v1.Operator.Hold:output_type -> lockd.v1.HoldResponse
+	50, // 73: lockd.v1.Operator.Free:output_type -> lockd.v1.FreeResponse
+	52, // 74: lockd.v1.Operator.Finalize:output_type -> lockd.v1.FinalizeResponse
+	55, // 75: lockd.v1.Operator.SaveSnapshot:output_type -> lockd.v1.SnapshotPart
+	57, // 76: lockd.v1.Operator.RestoreSnapshot:output_type -> lockd.v1.RestoreSnapshotResponse
+	65, // [65:77] is the sub-list for method output_type
+	53, // [53:65] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_lockd_v1_lockd_proto_init() }
@@ -4834,7 +5115,7 @@ func file_lockd_v1_lockd_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_lockd_v1_lockd_proto_rawDesc), len(file_lockd_v1_lockd_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   49,
+			NumMessages:   52,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -9,7 +9,7 @@ import (
 )
 
 // jobFindings checks that each scheduled job has one run at a time, whichever locks its runs hold,
-// and that none starts too soon after a recorded success.
+// and that none is for a slot that has a recorded success.
 func jobFindings(s *history.Trace) (found []Finding) {
 	jobs := make(map[string][]history.Attempt)
 	for _, t := range s.Attempts {
@@ -27,16 +27,15 @@ func jobFindings(s *history.Trace) (found []Finding) {
 	return found
 }
 
-// earlyRuns finds runs that were not due. A job is due an eighth of its interval early. Each run
-// started at some point during its acquire, so the check assumes the longest possible distance.
+// earlyRuns finds runs that were not due.
 func (j *lockChecker) earlyRuns() {
 	var success *history.Attempt
 	for i := range j.attempts {
 		run := &j.attempts[i]
-		if success != nil && run.Token > success.Token && run.From-success.Requested < run.Every-run.Every/8 &&
+		if success != nil && run.Token > success.Token && run.Slot <= success.Slot &&
 			!lostBetween(j.trace, success.Requested, run.From) {
-			j.add(success, run, fmt.Sprintf("%s runs again at most %.3f s after a success, with an interval of %.3f s",
-				j.name, seconds(run.From-success.Requested), seconds(run.Every)))
+			j.add(success, run, fmt.Sprintf("%s runs again for slot %.0f, although slot %.0f has succeeded",
+				j.name, seconds(run.Slot), seconds(success.Slot)))
 		}
 		if run.Succeeded {
 			success = run

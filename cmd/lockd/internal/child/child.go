@@ -48,6 +48,9 @@ type Result struct {
 	Code int
 	// Signaled reports that a signal killed it.
 	Signaled bool
+	// Stopped reports that it was asked to stop: by a signal for the runner, at the terminal, or
+	// through Command.OnWanted.
+	Stopped bool
 	// TimedOut reports that it was terminated because of Command.Limit.
 	TimedOut bool
 	// Lost reports that the lease expired, or was about to, before the command ended.

@@ -257,6 +257,9 @@ func (s *supervisor) result() Result {
 	case had && (sig == unix.SIGINT || sig == unix.SIGQUIT):
 		result.Signal, result.FromTerminal = sig, true
 	}
+	// Services survive SIGHUP and SIGUSR1, so a later crash is not a stop.
+	result.Stopped = s.asked || s.forwarded[unix.SIGTERM] || s.forwarded[unix.SIGINT] || result.FromTerminal ||
+		status.Signaled() && s.forwarded[status.Signal()]
 	s.process.reap()
 	return result
 }

@@ -17,16 +17,16 @@ import (
 	"github.com/lockd-io/lockd/lockapi/job"
 )
 
-const jobsHelp = `List the jobs, those that need attention first: failed, hung, late or never run.
-With NAME, show that job's runs, and the output of its last failures.
+const jobsHelp = `List the jobs, those that need attention first: failed, hung, late or
+misconfigured. With NAME, show its runs, and the output of its last failures.
 
-Every lockd run is recorded as a run of a job, named by --job or by its first
-lock. A job can be late only if it has an interval (lockd run --every) or an
-expectation (lockd jobs expect). To pause one, use lockd hold. For a job that is
-named like a subcommand, write lockd jobs -- NAME. See docs/guide/cron.md.
+Every lockd run is recorded, under --job or its first lock. Only jobs raise
+alarms: runs with --schedule, --every or --job, and names with an expectation.
+To pause one, use lockd hold. For a job that is named like a subcommand, write
+lockd jobs -- NAME. See docs/guide/cron.md.
 
 Exits with 65 if --check is set and a job needs attention, and with 66 if there
-is no job NAME.`
+is no job NAME, or if --check finds no job to check.`
 
 type jobsFlags struct {
 	readFlags
@@ -58,9 +58,41 @@ func newJobs() *cobra.Command {
 		},
 	}
 	f.add(command, "print one JSON object per job")
-	command.Flags().BoolVar(&f.check, "check", false, "exit with 65 if a job needs attention")
+	command.Flags().BoolVar(&f.check, "check", false,
+		"exit with 65 if a job needs attention, and with 66 if there is none")
 	command.Flags().StringVar(&f.prefix, "prefix", "", "only the jobs whose names begin with `PREFIX`")
-	command.AddCommand(newExpect(), newForget())
+	command.AddCommand(newSchedule(), newExpect(), newForget())
+	return command
+}
+
+func newSchedule() *cobra.Command {
+	var f jobsFlags
+	var s cli.Schedule
+	command := &cobra.Command{
+		Use:   "schedule NAME EXPRESSION",
+		Short: "Set or change a job's schedule",
+		Long: `Give the job NAME a schedule, as in lockd run --schedule, and keep its history.
+Ticks with any other schedule or zone are then rejected, so change the crontabs
+too. This also ends an alarm about two schedules.
+
+A job's first tick sets its schedule. Set it in advance to get an alarm even if
+that tick never comes. lockd does not start the job.`,
+		Example: `  lockd jobs schedule nightly '30 4 * * *' --tz Europe/Berlin
+  lockd jobs schedule sync '@every 15m'      # for lockd run --every 15m`,
+		ValidArgsFunction: f.CompleteJobs,
+		RunE: func(command *cobra.Command, args []string) error {
+			s.Expression = args[1]
+			if err := s.Check(); err != nil {
+				return err
+			}
+			done := fmt.Sprintf("has the schedule %q in %s", s.Expression, s.Zone)
+			return f.change(command, args[0], done, func(ctx context.Context, client *lockapi.Client) error {
+				return client.ScheduleJob(ctx, job.Spec{Name: args[0], Schedule: s.Expression, Zone: s.Zone, Within: s.Within})
+			})
+		},
+	}
+	s.AddFlags(command)
+	f.AddFlags(command)
 	return command
 }
 
@@ -70,13 +102,9 @@ func newExpect() *cobra.Command {
 		Use:   "expect NAME DURATION",
 		Short: "Raise the alarm if a job has not succeeded for some time",
 		Long: `Make the job NAME late whenever its last success is older than DURATION. This
-works even for a job that has never run, so put it into the script that installs
-the crontab. It overrides the deadline that follows from lockd run --every.
-
-Allow for the job's duration and for daylight saving time: use 26h for a nightly
-job. With 0, the job is never late, until it runs with --every again.`,
-		Example: `  lockd jobs expect nightly 26h
-  lockd jobs expect weekdays 75h      # it skips weekends`,
+is for jobs without a schedule, such as one that each upload triggers, and works
+even if it has never run. A DURATION of 0 removes the expectation.`,
+		Example:           "  lockd jobs expect import 26h",
 		ValidArgsFunction: f.CompleteJobs,
 		RunE: func(command *cobra.Command, args []string) error {
 			d, err := cli.ParseDuration(args[1])
@@ -85,7 +113,7 @@ job. With 0, the job is never late, until it runs with --every again.`,
 			}
 			done := "is late after " + job.FormatDuration(d) + " without a success"
 			if d == 0 {
-				done = "has no deadline"
+				done = "has no expectation"
 			}
 			return f.change(command, args[0], done, func(ctx context.Context, client *lockapi.Client) error {
 				return client.ExpectJob(ctx, args[0], d)
@@ -101,7 +129,7 @@ func newForget() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "forget NAME",
 		Short: "Delete a retired job's history and alarm",
-		Long: `Delete the job NAME with its history and its deadline. No lock is released.
+		Long: `Delete the job NAME with its history and its schedule. No lock is released.
 
 Remove the job from every crontab first. Its next tick would create it again, and
 run it even if it has just succeeded. Exits with 66 if there is no such job.`,
@@ -159,13 +187,13 @@ func noSuchJob(name string) error {
 
 func (f *jobsFlags) list(ctx context.Context, client *lockapi.Client, out io.Writer) error {
 	all, err := client.Jobs(ctx, f.prefix)
-	if err == nil {
+	if err == nil && (len(all) > 0 || !f.check) {
 		err = printJobs(out, all, f.asJSON, time.Local)
 	}
-	if err == nil && len(all) > 0 {
-		return f.verdict(&all[0])
+	if err != nil {
+		return err
 	}
-	return err
+	return f.verdict(all...)
 }
 
 func (f *jobsFlags) show(ctx context.Context, client *lockapi.Client, name string, out io.Writer) error {
@@ -179,11 +207,19 @@ func (f *jobsFlags) show(ctx context.Context, client *lockapi.Client, name strin
 	if err := printJob(out, j, f.asJSON, time.Local); err != nil {
 		return err
 	}
-	return f.verdict(j)
+	return f.verdict(*j)
 }
 
-func (f *jobsFlags) verdict(worst *job.Job) error {
-	if f.check && worst.NeedsAttention {
+// verdict returns the result of --check. A mistyped prefix must not pass as "all is well".
+func (f *jobsFlags) verdict(worstFirst ...job.Job) error {
+	switch {
+	case !f.check:
+		return nil
+	case len(worstFirst) == 0 && f.prefix != "":
+		return cli.Error(cli.ExitNotHeld, fmt.Errorf("no job begins with %q: lockd jobs lists them", f.prefix))
+	case len(worstFirst) == 0:
+		return cli.Error(cli.ExitNotHeld, errors.New("there is no job to check: none has run, or has a schedule"))
+	case worstFirst[0].NeedsAttention:
 		return cli.Error(cli.ExitProblemsFound, nil)
 	}
 	return nil

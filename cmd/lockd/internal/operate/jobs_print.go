@@ -34,7 +34,7 @@ func printJobs(out io.Writer, all []job.Job, asJSON bool, zone *time.Location) e
 	now := all[0].Now.In(zone)
 	fmt.Fprintf(out, "%s (%s)\n", headline(all), now.Format("Mon 2 Jan 15:04 MST"))
 	w := table(out)
-	fmt.Fprintln(w, "  JOB\tSTATE\tLAST SUCCESS\tTOOK\tUSUALLY\tHOST")
+	fmt.Fprintln(w, "  JOB\tSTATE\tSLOTS\tNEXT\tLAST SUCCESS\tTOOK\tUSUALLY\tHOST")
 	for i := range all {
 		j := &all[i]
 		mark := " "
@@ -46,7 +46,16 @@ func printJobs(out io.Writer, all []job.Job, asJSON bool, zone *time.Location) e
 			success = fmt.Sprintf("%s\t%s\t%s\t%s", job.FormatTime(r.Started, now), job.FormatDuration(r.Took),
 				job.FormatDuration(j.Usually), cli.Printable(r.Host))
 		}
-		fmt.Fprintf(w, "%s %s\t%s\t%s\n", mark, cli.Printable(j.Name), cli.Printable(j.Summary(zone)), success)
+		next := "-"
+		if !j.Next.IsZero() {
+			next = job.FormatSlot(j.Next, now)
+		}
+		recent := marks(j.Slots[max(0, len(j.Slots)-slotsListed):])
+		fmt.Fprintf(w, "%s %s\t%s\t%s\t%s\t%s\n", mark, cli.Printable(j.Name), cli.Printable(j.Summary(zone)),
+			cmp.Or(recent, "-"), next, success)
+	}
+	if slices.ContainsFunc(all, func(j job.Job) bool { return len(j.Slots) > 0 }) {
+		fmt.Fprintln(w, "Slots, "+legend)
 	}
 	if all[0].NeedsAttention {
 		fmt.Fprintf(w, "See the runs and their output: lockd jobs %s\n", shellWord(all[0].Name))
@@ -55,6 +64,23 @@ func printJobs(out io.Writer, all []job.Job, asJSON bool, zone *time.Location) e
 		fmt.Fprint(w, hungHint(&all[at]))
 	}
 	return w.Flush()
+}
+
+// slotsListed keeps the table narrow. A single job shows more.
+const slotsListed = 10
+
+// The marks are ASCII, because cron mails them.
+const legend = "latest last: + ok, x failed, ! missed, > running, . due"
+
+func marks(slots []job.Slot) string {
+	symbols := map[job.SlotState]byte{
+		job.SlotOK: '+', job.SlotFailed: 'x', job.SlotMissed: '!', job.SlotRunning: '>', job.SlotDue: '.',
+	}
+	row := make([]byte, len(slots))
+	for i, slot := range slots {
+		row[i] = symbols[slot.State]
+	}
+	return string(row)
 }
 
 func headline(all []job.Job) string {
@@ -82,7 +108,7 @@ func shellWord(name string) string {
 	if !regexp.MustCompile(`^[\w./:@+-]+$`).MatchString(word) {
 		word = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 	}
-	if strings.HasPrefix(name, "-") || name == "expect" || name == "forget" {
+	if strings.HasPrefix(name, "-") || name == "schedule" || name == "expect" || name == "forget" {
 		return "-- " + word
 	}
 	return word
@@ -95,17 +121,18 @@ func printJob(out io.Writer, j *job.Job, asJSON bool, zone *time.Location) error
 	}
 	now, w := j.Now.In(zone), table(out)
 	fmt.Fprintf(w, "%s: %s\n", cli.Printable(j.Name), cli.Printable(j.Summary(zone)))
+	printSchedule(w, j, now)
 	if !j.Deadline.IsZero() && !j.Late() {
-		fmt.Fprintf(w, "Late without a success by %s %s.\n", job.FormatTime(j.Deadline, now), now.Format("MST"))
+		fmt.Fprintf(w, "Late without a success by %s %s.\n", job.FormatTime(j.Deadline, now), j.Deadline.In(zone).Format("MST"))
 	}
 	if j.State == job.StateHung {
 		fmt.Fprint(w, hungHint(j))
 	}
 	if len(j.Runs) > 0 {
-		fmt.Fprintf(w, "\nSTARTED (%s)\tRESULT\tTOOK\tHOST\tTOKEN\tBY\n", now.Format("MST"))
+		fmt.Fprintf(w, "\nSTARTED (%s)\tSLOT\tRESULT\tTOOK\tHOST\tTOKEN\tBY\n", now.Format("MST"))
 	}
 	for i := range j.Runs {
-		printRun(w, &j.Runs[i], zone)
+		printRun(w, &j.Runs[i], now)
 	}
 	if err := w.Flush(); err != nil {
 		return err
@@ -124,12 +151,28 @@ func printJob(out io.Writer, j *job.Job, asJSON bool, zone *time.Location) error
 	return nil
 }
 
-func printRun(w io.Writer, r *job.Run, zone *time.Location) {
-	result := r.Outcome()
+func printSchedule(w io.Writer, j *job.Job, now time.Time) {
+	if !j.Judged {
+		fmt.Fprintln(w, "Its runs raise no alarm, because they have neither --schedule nor --job.")
+	}
+	if !j.Next.IsZero() {
+		fmt.Fprintf(w, "Schedule: %q in %s. Next: %s %s.\n", j.Schedule, cli.Printable(j.Zone),
+			job.FormatSlot(j.Next, now), j.Next.In(now.Location()).Format("MST"))
+	}
+	if len(j.Slots) > 0 {
+		fmt.Fprintf(w, "Slots: %s  (%s)\n", marks(j.Slots), legend)
+	}
+	if j.Problem != "" {
+		fmt.Fprintf(w, "Correct the hosts, and then confirm the schedule: lockd jobs schedule %s EXPRESSION\n", shellWord(j.Name))
+	}
+}
+
+func printRun(w io.Writer, r *job.Run, now time.Time) {
+	slot := "-"
 	token := "-"
 	by := r.User
-	if r.Overlaps > 0 {
-		result += fmt.Sprintf(" (ticks skipped: %d)", r.Overlaps)
+	if !r.Slot.IsZero() {
+		slot = job.FormatSlot(r.Slot, now)
 	}
 	if r.Token != 0 {
 		token = fmt.Sprint(r.Token)
@@ -140,6 +183,6 @@ func printRun(w io.Writer, r *job.Run, zone *time.Location) {
 	if r.Why != "" {
 		by += ": " + r.Why
 	}
-	fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", r.Started.In(zone).Format(time.DateTime), result,
+	fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", r.Started.In(now.Location()).Format(time.DateTime), slot, r.Outcome(),
 		job.FormatDuration(r.Took), cli.Printable(r.Host), token, cli.Printable(cmp.Or(by, "-")))
 }

@@ -69,8 +69,8 @@ func (f *runFlags) acquireLocks(
 	}
 	locks := f.request.lock(client).WithMinHold(f.minHold).WithMaxWaiters(int(f.maxWaiters))
 	grant, err := f.acquireAsJob(cli.Within(ctx), locks, stderr)
-	if overlap, is := errors.AsType[*lockapi.OverlapError](err); is {
-		return nil, f.overlapError(ctx, client, overlap)
+	if tick, is := errors.AsType[*lockapi.TickError](err); is {
+		return nil, f.tickError(ctx, b, client, tick)
 	}
 	if errors.Is(err, lockapi.ErrNotAcquired) && f.wait.set && !f.quiet {
 		if name, by, _, _ := f.heldBy(ctx, b); by != "" { // it may be free by now
@@ -81,19 +81,15 @@ func (f *runFlags) acquireLocks(
 	return grant, f.acquireError(err, cmp.Or(f.wait.value, f.contactLimit()))
 }
 
-// acquireInTime waits for at most --wait. Only an acquire that does not wait learns of an overlap,
-// so a tick that has waited in vain tries once more.
-func (f *runFlags) acquireInTime(ctx context.Context, locks *lockapi.All, isTick bool) (*lockapi.Grant, error) {
+// acquireInTime waits for at most --wait.
+func (f *runFlags) acquireInTime(ctx context.Context, locks *lockapi.All) (*lockapi.Grant, error) {
 	if !f.wait.set {
 		return locks.Acquire(ctx)
 	}
 	if f.wait.value > 0 {
 		waiting, cancel := context.WithTimeout(ctx, f.wait.value)
 		defer cancel()
-		grant, err := locks.Acquire(waiting)
-		if !isTick || !errors.Is(err, lockapi.ErrNotAcquired) || errors.Is(err, lockapi.ErrUnknown) {
-			return grant, err
-		}
+		return locks.Acquire(waiting)
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.contactLimit())
 	defer cancel()
@@ -127,8 +123,6 @@ func (f *runFlags) acquireError(err error, within time.Duration) error {
 	var conflict *lockapi.ConflictError
 	var deadlock *lockapi.DeadlockError
 	switch {
-	case errors.Is(err, lockapi.ErrNotDue):
-		return f.notDue()
 	case errors.As(err, &deadlock):
 		return cli.Error(cli.ExitDeadlock, fmt.Errorf("%s: %w", f.request, deadlock))
 	case errors.As(err, &conflict):
@@ -153,14 +147,10 @@ func (f *runFlags) acquireError(err error, within time.Duration) error {
 
 // whyNotWaiting explains the refusal of a run that would have waited indefinitely.
 func (f *runFlags) whyNotWaiting() string {
-	var causes []string
 	if f.maxWaiters > 0 {
-		causes = append(causes, fmt.Sprintf("the queue is full (--max-waiters %d)", f.maxWaiters))
+		return fmt.Sprintf("the queue is full (--max-waiters %d)", f.maxWaiters)
 	}
-	if f.job.every > 0 {
-		causes = append(causes, "another scheduled run of the job is in progress")
-	}
-	return cmp.Or(strings.Join(causes, ", or "), "the service has ended the wait")
+	return "the service has ended the wait"
 }
 
 // usesCluster reports whether the service is a cluster, through --endpoints or --backend.

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"os"
@@ -25,8 +26,9 @@ const limitGraceDefault = 30 * time.Second
 
 type runFlags struct {
 	cli.Service
-	by  cli.Requester
-	job jobFlags
+	by       cli.Requester
+	job      jobFlags
+	schedule scheduleFlags
 
 	wait           optionalDuration
 	minHold        time.Duration
@@ -50,7 +52,7 @@ const runHelp = `Acquire the named locks, run COMMAND, and release them when it 
 
 Examples:
   lockd run deploy -- ./deploy.sh
-  lockd run --wait 0 --every 24h --quiet nightly -- ./report.sh    # for cron
+  lockd run --schedule '0 3 * * *' nightly -- ./report.sh          # for cron
   lockd run --permits 1 --limit 3 downloads -- ./fetch.sh          # 3 at a time
 
 COMMAND gets the lock's name in LOCKD_NAME and its fencing token in LOCKD_TOKEN.
@@ -59,8 +61,9 @@ The run is recorded for lockd jobs. For crontab lines, see docs/guide/cron.md; f
 signals, job control and setuid programs, docs/guide/run.md.
 
 Exit codes: COMMAND's own, 128+n if signal n killed it, or
-  0    the job is not due (--every)
-  64   invalid command line, or NAME is in use as another kind of lock
+  0    the job is not due (--schedule, --every)
+  64   invalid command line, NAME is in use as another kind of lock, the job
+       has another schedule, or a clock is wrong
   69   the service is unavailable, so the holder is unknown
   74   the lock was lost before COMMAND exited
   75   another client holds the lock (or --busy-exit)
@@ -106,7 +109,8 @@ func (f *runFlags) addFlags(command *cobra.Command) {
 	flags.Uint32Var(&f.request.need, "need", 0,
 		"acquire only this many of the names, whichever are free first (default: all)")
 	flags.BoolVar(&f.dry, "dry-run", false, "only report whether the lock is free, and exit with 0 or 75")
-	flags.BoolVar(&f.quiet, "quiet", false, "print nothing if another client holds the lock, unless it is an earlier tick")
+	flags.BoolVar(&f.quiet, "quiet", false,
+		"print nothing if another client holds the lock, unless that makes a job miss a slot")
 	flags.Uint8Var(&f.busyExit, "busy-exit", cli.ExitNotAcquired, "the exit `code` if another client holds the lock")
 	flags.DurationVar(&f.connectTimeout, "connect-timeout", contactTimeout,
 		"how long to look for a node with a leader, in addition to --wait")
@@ -127,6 +131,7 @@ func (f *runFlags) addFlags(command *cobra.Command) {
 	f.by.AddFlags(command)
 	f.by.AddAcquireFlags(command, "run under your own lockd hold, with its saved key")
 	f.job.add(command)
+	f.schedule.add(command)
 	f.AddFlags(command)
 }
 
@@ -159,7 +164,7 @@ func (f *runFlags) validate(given func(flag string) bool) error {
 	if f.minHold < 0 || api.Duration(f.minHold) > api.MaxHoldMax {
 		return cli.Usagef("--at-least %v: must be 0 to %v", f.minHold, time.Duration(api.MaxHoldMax))
 	}
-	if err := f.job.check(f.minHold); err != nil {
+	if err := cmp.Or(f.job.check(), f.schedule.check(given)); err != nil {
 		return err
 	}
 	if f.connectTimeout <= 0 {
@@ -185,7 +190,7 @@ func (f *runFlags) validate(given func(flag string) bool) error {
 	f.path = path
 	longest := func(string) lockapi.Token { return math.MaxUint64 }
 	if err := child.Check(path, f.args,
-		f.Inherit(environment(f.request.held(longest), strings.Repeat("x", chainSizeMax)))); err != nil {
+		f.Inherit(environment(f.request.held(longest), strings.Repeat("x", chainSizeMax), time.Now()))); err != nil {
 		return f.notExecuted(err)
 	}
 	return nil

@@ -142,21 +142,24 @@ const chainSizeMax = api.WithinMax * len("18446744073709551615:18446744073709551
 
 // Variables returns the names of the variables that run sets for its command.
 func Variables() []string {
-	return []string{"LOCKD_NAME", "LOCKD_TOKEN", "LOCKD_GRANTS", cli.WithinVariable}
+	return []string{"LOCKD_NAME", "LOCKD_TOKEN", "LOCKD_GRANTS", "LOCKD_SLOT", cli.WithinVariable}
 }
 
 // environment returns this process's environment plus the variables that describe the locks. chain
 // identifies them to nested runs.
-func environment(held []heldName, chain string) []string {
+func environment(held []heldName, chain string, slot time.Time) []string {
 	own := []string{
 		"LOCKD_NAME=" + held[0].Name, "LOCKD_TOKEN=" + held[0].Token.String(), "LOCKD_GRANTS=" + plainJSON(held),
 		cli.WithinVariable + "=" + chain,
+	}
+	if !slot.IsZero() {
+		own = append(own, "LOCKD_SLOT="+slot.Format(time.RFC3339))
 	}
 	// Some programs use the first of two variables with the same name. In a nested run, that would
 	// be the outer run's token.
 	inherited := slices.DeleteFunc(os.Environ(), func(v string) bool {
 		key, _, _ := strings.Cut(v, "=")
-		return slices.Contains(Variables(), key)
+		return slices.ContainsFunc(own, func(set string) bool { return strings.HasPrefix(set, key+"=") })
 	})
 	return append(inherited, own...)
 }

@@ -75,7 +75,7 @@ func (f *runFlags) execute(
 	for len(signals) > 0 {
 		<-signals // meant for the command; they must not interrupt the release
 	}
-	end := endOf(result, output.end())
+	end := f.job.endOf(result, output.end())
 	defer output.flush(signals)
 	switch {
 	case err != nil:
@@ -89,12 +89,12 @@ func (f *runFlags) execute(
 			f.request, f.args[0], f.job.maxRun))
 	case result.Signal != 0:
 		err = cli.SignalError(result.Signal, result.FromTerminal)
-	case result.Code != 0:
+	case end.Result != job.OK:
 		err = cli.Error(result.Code, nil)
 	}
 	if failed := f.finish(client, grant, end, signals); failed != nil && !result.Lost {
 		fmt.Fprintf(stderr, "lockd: %s: cannot release: the lock will expire after its TTL: %v\n", f.request, failed)
-		if f.job.every > 0 && end.Result == job.OK {
+		if f.schedule.isSet() && end.Result == job.OK {
 			fmt.Fprintf(stderr, "lockd: %s: the success might not be recorded, so the job might run again\n", f.request)
 		}
 	}
@@ -115,7 +115,7 @@ func (f *runFlags) supervise(
 	chain := grant.Chain()
 	grace, limitGrace := f.gracePeriods()
 	result, err := child.Run(grant, child.Command{
-		Path: f.path, Args: f.args, Env: f.Inherit(environment(f.request.held(grant.TokenOf), chain)),
+		Path: f.path, Args: f.args, Env: f.Inherit(environment(f.request.held(grant.TokenOf), chain, grant.Slot())),
 		Mark:  chain[strings.LastIndexByte(chain, ' ')+1:],
 		Files: files, Grace: grace, Limit: f.job.maxRun, LimitGrace: limitGrace, Signals: signals,
 		Wanted: f.wanted(grant), OnWanted: f.onWanted.signal,

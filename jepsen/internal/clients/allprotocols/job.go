@@ -20,7 +20,7 @@ func scheduled(ctx context.Context, c *client, name string) (*hold, error) {
 		return nil, err
 	}
 	c.backOff = jobEvery / 10
-	lock := client.Mutex(name).WithJob(job.Spec{Name: jobName, Every: jobEvery})
+	lock := client.Mutex(name).WithJob(job.Spec{Name: jobName, Schedule: job.Every(jobEvery), Zone: "UTC"})
 	acquire := lock.TryAcquire
 	if c.rng.IntN(3) == 0 {
 		acquire = lock.Acquire
@@ -29,7 +29,7 @@ func scheduled(ctx context.Context, c *client, name string) (*hold, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.current.Job, c.current.Every = jobName, int64(jobEvery)
+	c.current.Job, c.current.Slot = jobName, grant.Slot().UnixNano()
 	end := job.End{Result: job.OK}
 	if c.rng.IntN(2) == 0 {
 		end.Result = job.Failed

@@ -1,6 +1,6 @@
 // One job in detail: its runs, and the output of its failures.
 import { el, find, text } from './dom.js';
-import { moment, plural, took } from './format.js';
+import { moment, took } from './format.js';
 import { lockLinks } from './locks.js';
 import { Rows } from './rows.js';
 
@@ -9,8 +9,8 @@ const columns = [
   {
     title: 'Result',
     value: (r) => r.outcome,
-    note: (r) => (r.overlaps > 0 ? `${plural(r.overlaps, 'tick')} skipped` : ''),
-    bad: (r) => r.result !== 'ok' && r.result !== 'running',
+    note: (r) => (r.slot ? `for ${moment(r.slot)}` : ''),
+    bad: (r) => !['ok', 'repeated', 'running', 'stopped'].includes(r.result),
   },
   { title: 'Took', class: 'number', value: (r) => took(r.took_ms) },
   { title: 'Host', value: (r) => r.host },
@@ -76,9 +76,23 @@ export function summary({ summary: line, pause }) {
   return line.slice(0, at) + lead + line.slice(at + lead.length).replace(/^.*?\d\d:\d\d/, moment(pause.until));
 }
 
+const symbols = { ok: '✓', failed: '✕', missed: '!', running: '▸', due: '·' };
+
+/** slotMarks returns a row with a mark for each slot. They differ in shape as well as in color. */
+export function slotMarks(slots) {
+  const marks = slots.map(({ at, state }) => el('span', { class: `slot-${state}`, title: `${moment(at)}: ${state}` }, symbols[state] ?? '?'));
+  const label = `Slots, latest last: ${slots.map((slot) => slot.state).join(', ')}`;
+  return el('span', { class: 'slots', role: 'img', 'aria-label': label }, ...marks);
+}
+
 function facts(job) {
-  const deadline = job.deadline ? [`${job.late ? 'Late since' : 'Late without a success by'} ${moment(job.deadline)}. `] : [];
-  return job.lock ? [...deadline, 'Lock: ', ...lockLinks([job.lock])] : deadline;
+  const parts = [];
+  if (job.slots) parts.push(slotMarks(job.slots), ' ');
+  if (job.next_slot) parts.push('Schedule: ', el('code', {}, job.schedule), ` in ${job.tz}. Next: ${moment(job.next_slot)}. `);
+  if (job.deadline) parts.push(`${job.late ? 'Late since' : 'Late without a success by'} ${moment(job.deadline)}. `);
+  if (!job.judged) parts.push('Not a job: its runs raise no alarm. ');
+  if (job.lock) parts.push('Lock: ', ...lockLinks([job.lock]));
+  return parts;
 }
 
 function outputs(job, runs) {

@@ -3,18 +3,21 @@
 import { request, Refused } from './api.js';
 import { attribute, el, find, text } from './dom.js';
 import { moment, number, plural, took } from './format.js';
-import { JobView, summary } from './job.js';
+import { JobView, slotMarks, summary } from './job.js';
 import { Rows } from './rows.js';
 
 const POLL_INTERVAL = 5000;
 const ROWS = 200;
+const SLOTS = 10;
 
 const ofSuccess = (show) => (j) => (j.last_success ? show(j.last_success, j) : '–');
 
 const columns = [
   { title: 'Job', header: true, value: (j) => el('a', { href: `#job=${encodeURIComponent(j.name)}` }, j.name) },
   { title: 'State', value: (j) => [...mark(j), summary(j)], bad: (j) => j.needs_attention },
-  { title: 'Last success', class: 'word', value: ofSuccess((run) => moment(run.started)) },
+  { title: 'Slots', value: (j) => (j.slots ? slotMarks(j.slots.slice(-SLOTS)) : '–'), tooltip: 'The recent scheduled times, latest last' },
+  { title: 'Next', class: 'word wide', value: (j) => (j.next_slot ? moment(j.next_slot) : '–') },
+  { title: 'Last success', class: 'word wide', value: ofSuccess((run) => moment(run.started)) },
   { title: 'Took', class: 'number wide', value: ofSuccess((run) => took(run.took_ms)) },
   { title: 'Usually', class: 'number wide', value: ofSuccess((_, j) => took(j.usually_ms)), tooltip: 'The median of the recent successes' },
   { title: 'Host', class: 'wide', value: ofSuccess((run) => run.host) },

@@ -1,0 +1,129 @@
+package fsm
+
+import (
+	"math"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
+)
+
+// Backups of the first draft must stay readable. Where its records had an interval, later ones have
+// withSlots, which was too short to be one, and then further fields at their end.
+const withSlots api.Duration = 1
+
+func codeStamp[T string | []byte](x *codec.Coder[T], t *api.Stamp) {
+	codec.Signed(x, &t.Wall)
+	codec.Number(x, &t.At)
+}
+
+func codeJob[T string | []byte](x *codec.Coder[T], j *jobRecord) {
+	x.Text(&j.Name, api.NameSizeMax)
+	x.Text(&j.Lock, api.NameSizeMax)
+	format := withSlots
+	codec.Number(x, &format)
+	codec.Number(x, &j.Expect)
+	codeStamp(x, &j.Since)
+	codec.Number(x, &j.Failures)
+	x.Text(&j.owner, api.IdentitySizeMax)
+	codec.Number(x, &j.used)
+	for i := range codec.Length(x, &j.Runs, math.MaxUint8) {
+		if x.Reads {
+			j.Runs[i] = new(runRecord)
+		}
+		codeRun(x, j.Runs[i])
+	}
+	if format == withSlots {
+		codeCalendar(x, &j.Calendar)
+	} else if j.Expect == 0 {
+		j.Expect = min(format, api.JobIntervalMax) / 8 * 9 // the interval's alarm stays on
+	}
+	x.Check(api.ValidName(j.Name) && j.used > 0)
+}
+
+func codeCalendar[T string | []byte](x *codec.Coder[T], c *api.Calendar) {
+	api.CodeSchedule(x, &c.Schedule)
+	codec.Signed(x, &c.FirstSlot)
+	codec.Signed(x, &c.Done)
+	for i := range codec.Length(x, &c.Results, api.SlotsKept) {
+		codec.Signed(x, &c.Results[i].At)
+		codec.Number(x, &c.Results[i].Result)
+	}
+	api.CodeSchedule(x, &c.Rival)
+	codec.Signed(x, &c.RivalUntil)
+}
+
+func codeRun[T string | []byte](x *codec.Coder[T], r *runRecord) {
+	codec.Number(x, &r.Token)
+	api.CodeOrigin(x, &r.Origin)
+	api.CodeRunEnd(x, &r.RunEnd)
+	const withProof, withSlot = 2, 4 // only the first draft omitted them, and used 1
+	flags := uint8(withProof | withSlot)
+	var unused uint64
+	codec.Number(x, &flags)
+	codec.Number(x, &r.MaxRun)
+	codeStamp(x, &r.Started)
+	codeStamp(x, &r.Ended)
+	codec.Number(x, &unused)
+	codec.Number(x, &r.grant.Session)
+	codec.Number(x, &r.grant.Grant)
+	codec.Number(x, &unused)
+	if flags&withProof != 0 {
+		codec.Fixed(x, &r.proof)
+	}
+	if flags&withSlot != 0 {
+		codeSlotAndTerms(x, &r.Slot, &r.RunTerms)
+	}
+	x.Check(flags <= withProof|withSlot)
+	x.Check(r.Result > 0 && r.Result <= api.RunRepeated && r.Running() == (r.grant.Grant != 0))
+}
+
+func codeSlotAndTerms[T string | []byte](x *codec.Coder[T], slot *api.Slot, terms *api.RunTerms) {
+	api.CodeSlot(x, slot)
+	codec.Number(x, &terms.Grace)
+	x.Flag(&terms.HistoryOnly)
+}
+
+// A waitingRun is a snapshot's record of a waiter's run.
+type waitingRun struct {
+	sender api.SessionID
+	seq    api.Seq
+	runRequest
+}
+
+func (v *View) waitingRuns(visit func(*waitingRun) bool) {
+	v.parked.Ascend(func(w *waiter) bool { return w.run == nil || visit(&waitingRun{w.sender, w.seq, *w.run}) })
+}
+
+func codeWaitingRun(x *codec.Coder[[]byte], w *waitingRun) {
+	codec.Number(x, &w.sender)
+	codec.Number(x, &w.seq)
+	x.Text(&w.name, api.NameSizeMax)
+	api.CodeOrigin(x, &w.Origin)
+	format := withSlots
+	codec.Number(x, &format)
+	codec.Number(x, &w.MaxRun)
+	codeStamp(x, &w.asked)
+	if format == withSlots {
+		codeSlotAndTerms(x, &w.slot, &w.RunTerms)
+		x.Flag(&w.force)
+	}
+	x.Check(api.ValidName(w.name))
+}
+
+func (s *State) loadJob(j *jobRecord) bool {
+	if s.level < api.LevelSecond || s.job(j.Name) != nil {
+		return false
+	}
+	s.insertJob(j)
+	return true
+}
+
+func (s *State) loadWaitingRun(r *waitingRun) bool {
+	w := s.waiter(r.sender, r.seq)
+	if s.level < api.LevelSecond || w == nil || w.run != nil {
+		return false
+	}
+	w.run = &r.runRequest
+	s.countWaitingTick(w.run, 1)
+	return true
+}

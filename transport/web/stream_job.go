@@ -1,0 +1,116 @@
+package web
+
+import (
+	"cmp"
+	"encoding/hex"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// A streamJob makes an acquire a run of a job.
+type streamJob struct {
+	Name         string `json:"name"`
+	Host         string `json:"host"`
+	MaxRunMillis int64  `json:"max_run_ms"`
+	Schedule     string `json:"schedule"`
+	Zone         string `json:"tz"`
+	WithinMillis int64  `json:"within_ms"`
+	Replaces     string `json:"replaces"`
+	Force        bool   `json:"force"`
+	ClockMillis  int64  `json:"clock_ms"`
+}
+
+// A streamEnd says how a run ended.
+type streamEnd struct {
+	Result     string `json:"result"`
+	Code       uint8  `json:"code"`
+	Output     string `json:"output"`
+	TookMillis int64  `json:"took_ms"`
+}
+
+// A streamTick is the part of a result that concerns a scheduled job.
+type streamTick struct {
+	Verdict  string `json:"verdict"`
+	Slot     int64  `json:"slot_ms"`
+	Deadline int64  `json:"deadline_ms"`
+	Next     int64  `json:"next_ms"`
+}
+
+// newStreamTick returns nil unless the result is a tick's.
+func newStreamTick(r *api.Result) *streamTick {
+	t, is := r.Tick()
+	if !is {
+		return nil
+	}
+	const unit = api.WallTime(time.Millisecond)
+	return &streamTick{t.Verdict.String(), int64(t.Slot.At / unit), int64(t.Slot.Deadline / unit), int64(t.Slot.Next / unit)}
+}
+
+// addJob adds an acquire's job, if any.
+func (q *streamRequest) addJob(c *api.Command) error {
+	j := q.Job
+	if j == nil {
+		return nil
+	}
+	maxRun, err := milliseconds(j.MaxRunMillis, time.Duration(api.JobIntervalMax), api.LimitJobInterval.String())
+	tick, tickErr := j.tick()
+	fit := func(text string, size int) string { return strings.ToValidUTF8(text[:min(len(text), size)], "") }
+	c.Job = &api.JobReport{Name: j.Name, Tick: tick, RunTerms: api.RunTerms{MaxRun: api.Duration(maxRun)}}
+	c.Job.Origin = api.Origin{
+		Host: fit(j.Host, api.LabelSizeMax), User: fit(q.Who, api.LabelSizeMax), Why: fit(q.Why, api.RunWhySizeMax),
+	}
+	return cmp.Or(err, tickErr)
+}
+
+// tick returns nil if the job has no schedule.
+func (j *streamJob) tick() (*api.Tick, error) {
+	switch {
+	case j.Schedule == "" && (j.Zone != "" || j.WithinMillis != 0 || j.Replaces != "" || j.Force):
+		return nil, invalid("tz, within_ms, replaces and force need a schedule")
+	case j.Schedule == "":
+		return nil, nil
+	case j.Zone == "" || j.ClockMillis == 0:
+		return nil, invalid("a schedule needs tz and clock_ms")
+	}
+	within, err := milliseconds(j.WithinMillis, time.Duration(api.JobIntervalMax), api.LimitSchedule.String())
+	clock, clockErr := milliseconds(j.ClockMillis, math.MaxInt64, "clock_ms must be milliseconds since 1970")
+	return &api.Tick{
+		Schedule: api.Schedule{Expression: j.Schedule, Zone: j.Zone, Within: api.Duration(within)},
+		At:       api.WallTime(clock), Replaces: j.Replaces, Force: j.Force,
+	}, cmp.Or(err, clockErr)
+}
+
+// addEnd adds the end of a run, if any.
+func (q *streamRequest) addEnd(c *api.Command) error {
+	e := q.End
+	if e == nil {
+		return nil
+	}
+	took, err := milliseconds(e.TookMillis, math.MaxInt64, "took_ms must not be negative")
+	for result := api.RunOK; result <= api.RunStopped; result++ {
+		if result.Reportable() && result.String() == e.Result {
+			output := e.Output[max(0, len(e.Output)-api.RunOutputSizeMax):]
+			c.Job = &api.JobReport{End: api.RunEnd{Result: result, Code: e.Code, Took: api.Duration(took), Output: output}}
+			return err
+		}
+	}
+	return invalid("result must be ok, failed, signaled, timed_out, not_started, interrupted or stopped")
+}
+
+// addReport adds the end of a run whose grant was lost.
+func (q *streamRequest) addReport(c *api.Command) error {
+	secret, err := hex.DecodeString(q.Secret)
+	if err != nil || len(secret) != len(api.Secret{}) || q.End == nil {
+		return invalid("report needs name, token, end, and the secret of the session that held the grant")
+	}
+	if err := q.addEnd(c); err != nil {
+		return err
+	}
+	c.Job.Name, c.Job.Action = q.Name, api.JobEnded
+	c.Job.Run, c.Job.Proof = q.Token, backend.Ref(0, api.Secret(secret), 0).Proof
+	return nil
+}
