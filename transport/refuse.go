@@ -7,15 +7,22 @@ import (
 	"time"
 )
 
-// refuse sends text as a refusal in protocol p and closes c, taking at most lingerTimeout. code is
-// the status code for gRPC clients.
+// refuse sends text as a refusal in protocol p and closes c. code is the status code for gRPC
+// clients.
 func refuse(c *conn, p Protocol, text, code string) {
 	defer c.Close()
-	if text == "" || c.SetDeadline(time.Now().Add(lingerTimeout)) != nil {
-		return
-	}
-	if p.Name == GRPC.Name {
+	switch {
+	case text == "":
+	case p.Name == GRPC.Name:
 		refuseCall(c, text, code)
+	default:
+		sendLast(c, text)
+	}
+}
+
+// sendLast writes the last bytes of a connection and lingers, taking at most lingerTimeout.
+func sendLast(c *conn, text string) {
+	if c.SetDeadline(time.Now().Add(lingerTimeout)) != nil {
 		return
 	}
 	if _, err := io.WriteString(c, text); err == nil {
@@ -35,6 +42,10 @@ func linger(c *conn) {
 // never shown to the user, and makes the client reconnect hundreds of times a second, because it
 // retries calls that never started (grpc-go 1.85).
 func refuseCall(c *conn, text, code string) {
+	// The call comes a round trip after the first bytes, so it gets as much time as they did.
+	if c.SetDeadline(time.Now().Add(c.port.options.sniffTimeout)) != nil {
+		return
+	}
 	if _, err := io.WriteString(c, http2Frame(frameSettings, 0, 0, "")); err != nil {
 		return
 	}
@@ -52,9 +63,7 @@ func refuseCall(c *conn, text, code string) {
 		}
 		if header[3] == frameHeaders {
 			stream := binary.BigEndian.Uint32(header[5:])
-			if _, err := io.WriteString(c, http2Frame(frameHeaders, flagsWhole, stream, callError(text, code))); err == nil {
-				linger(c)
-			}
+			sendLast(c, http2Frame(frameHeaders, flagsWhole, stream, callError(text, code)))
 			return
 		}
 	}

@@ -88,12 +88,15 @@ func TestIntruders(t *testing.T) {
 	target, third := c.leader(), c.followers()[0] // only the leader changes members
 	all := intrudersOf(t, c, target, third)
 	cells := make([][]string, len(all)+1)
+	// One way at a time: on a busy host, ninety handshakes together outlast the port's timeouts.
 	var work sync.WaitGroup
 	for r := range all {
 		cells[r] = make([]string, len(ways))
-		for k := range ways {
-			work.Go(func() { cells[r][k] = all[r].cell(t, &ways[k], target.Address) })
-		}
+		work.Go(func() {
+			for k := range ways {
+				cells[r][k] = all[r].cell(t, &ways[k], target.Address)
+			}
+		})
 	}
 	cells[len(all)] = stolenSession(t, c, target.Address)
 	work.Wait()
