@@ -116,6 +116,9 @@ func (b *Backend) send(a *call) {
 	}
 	state.unknown = state.mayHaveEffect()
 	state.sentOn, state.sentAt = l, l.now()
+	if a.Callers() > 1 { // it can get stuck here too, and its caller has already retried
+		b.addOverdue(l, overdueCommand{key: a.Key})
+	}
 	if a.Op == api.OpAttach {
 		var c api.Command
 		_ = api.DecodeClientCommand(string(a.Raw), &c) // this package encoded it

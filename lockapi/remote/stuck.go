@@ -65,10 +65,15 @@ func (b *Backend) isStuck(l *link, a *call, urgent bool) bool {
 // noteRetry records that a caller has retried a, which was sent on the current link.
 func (b *Backend) noteRetry(a *call) {
 	l, urgent := b.link, clock()-a.State.started < urgentWithin
-	l.progress.overdue = append(l.progress.overdue, overdueCommand{a.Key, urgent})
+	b.addOverdue(l, overdueCommand{a.Key, urgent})
 	if b.isStuck(l, a, urgent) {
 		l.markSuspect()
 	}
+}
+
+// addOverdue has checkOverdue watch a command that was sent on l.
+func (b *Backend) addOverdue(l *link, d overdueCommand) {
+	l.progress.overdue = append(l.progress.overdue, d)
 	b.checkOverdueLater(l)
 }
 

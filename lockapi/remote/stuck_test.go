@@ -74,12 +74,15 @@ func TestIsStuck(t *testing.T) {
 
 // The leader responds to everything but one acquire, so its link is never silent. The caller's
 // retry goes to the other node. Otherwise one stuck command could cost the session.
+// That holds even if the leader wins the race for the next link, and the command gets stuck again.
 func TestStuckCommandOnBusyLink(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2)
+	w.nodes[1].proxy.SetDown(true)
 	b := w.open(Options{}, 0, 1)
 	u, other := w.user(b, 1), w.user(b, 2)
 	until(t, "connected to the leader", func() bool { return b.connectedTo() == "n0" })
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), require.Timeout)
 	defer cancel()
 	stop := make(chan struct{})
 	var others sync.WaitGroup
@@ -102,14 +105,21 @@ func TestStuckCommandOnBusyLink(t *testing.T) {
 			t.Errorf("%+v, %v", r, err)
 		}
 	}
-	answered.Go(ask)
-	until(t, "the command is sent", func() bool {
+	var last *link
+	sentOnNewLink := func() bool {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		a := b.pending.Get(c.Key())
-		return a != nil && a.State.sentOn != nil
-	})
+		before := last
+		if a := b.pending.Get(c.Key()); a != nil && a.State.sentOn != nil {
+			last = a.State.sentOn
+		}
+		return last != before
+	}
 	answered.Go(ask)
+	until(t, "the command is sent", sentOnNewLink)
+	answered.Go(ask)
+	until(t, "the command is resent to the leader", sentOnNewLink)
+	w.nodes[1].proxy.SetDown(false)
 	answered.Wait()
 	close(stop)
 	others.Wait()
