@@ -96,20 +96,10 @@ func installedSnapshot(t *testing.T) trial {
 // resets resets client connections at random, and kills leaders.
 func resets(t *testing.T) trial {
 	c := startCluster(t)
-	// Under -short, the CPU is shared by so many tests that a handshake alone can take 300 ms.
-	lifetime := testsize.Pick(300*time.Millisecond, time.Second)
 	through := ""
 	var count atomic.Int64
 	for _, n := range c.nodes {
-		proxy := servers.Proxy(t, func(conn *tcpproxy.Conn) {
-			// The reset can come in the middle of a message, or before the first byte.
-			reset := time.AfterFunc(rand.N(lifetime), func() {
-				count.Add(1)
-				conn.Reset()
-			})
-			defer reset.Stop()
-			conn.Forward(n.Address, nil)
-		})
+		proxy := servers.Proxy(t, func(conn *tcpproxy.Conn) { forwardUntilReset(conn, n.Address, &count) })
 		through += "," + proxy.Address()
 	}
 	return trial{
@@ -122,4 +112,23 @@ func resets(t *testing.T) trial {
 			}
 		},
 	}
+}
+
+// forwardUntilReset resets a connection a random time after a random number of chunks. With time
+// alone, no connection would last for a handshake and a request on a busy host.
+func forwardUntilReset(conn *tcpproxy.Conn, address string, count *atomic.Int64) {
+	const chunksMax, delayMax = 32, 300 * time.Millisecond // those take about a dozen chunks
+	reset := time.AfterFunc(time.Hour, func() {
+		count.Add(1)
+		conn.Reset()
+	})
+	defer reset.Stop()
+	var chunks atomic.Int64
+	last := 1 + rand.Int64N(chunksMax)
+	conn.Forward(address, func(tcpproxy.Chunk) bool {
+		if chunks.Add(1) == last {
+			reset.Reset(rand.N(delayMax))
+		}
+		return true
+	})
 }

@@ -64,9 +64,26 @@ func runShells(t *testing.T, try trial, dir string, jobs func(shell, round int) 
 	t.Logf("%d runs in %v", runsTotal(), time.Since(started).Round(time.Millisecond))
 }
 
-// increment returns a command that increments the number in each of the files.
+// increment returns a command that increments the number in each of the files. It also appends the
+// number that it read to FILE.log, which needs no lock.
 func increment(files ...string) string {
-	return fmt.Sprintf("for f in %s; do n=$(cat $D/$f); echo $((n+1)) > $D/$f; done", strings.Join(files, " "))
+	return fmt.Sprintf("for f in %s; do n=$(cat $D/$f); echo $((n+1)) > $D/$f; echo $n >> $D/$f.log; done",
+		strings.Join(files, " "))
+}
+
+// wantIncrements checks a counter. It tells a lost update from a run that never happened.
+func wantIncrements(t *testing.T, file string, want int) {
+	t.Helper()
+	read := strings.Fields(readFile(t, file+".log"))
+	for i, n := range read {
+		if n != fmt.Sprint(i) {
+			t.Fatalf("LOST UPDATE: the increments of %s read %v", filepath.Base(file), read)
+		}
+	}
+	wantNumber(t, file, len(read))
+	if len(read) != want {
+		t.Errorf("%d increments of %s ran, not %d; none of those was lost", len(read), filepath.Base(file), want)
+	}
 }
 
 // meet returns a command that records the number of concurrent holders. The first n wait for each
@@ -89,7 +106,7 @@ func exclusive(t *testing.T, try trial) {
 	file := filepath.Join(dir, "n")
 	writeFile(t, file, "0\n")
 	runShells(t, try, dir, func(int, int) job { return job{"counter", increment("n")} })
-	wantNumber(t, file, runsTotal())
+	wantIncrements(t, file, runsTotal())
 }
 
 // About half of the runs increment two counters in sequence, and the rest compare them under a
@@ -110,8 +127,8 @@ func readersAmongWriters(t *testing.T, try trial) {
 		}
 		return job{"--shared counter", meet(2) + "; test $(cat $D/n) = $(cat $D/m) || exit 1"}
 	})
-	wantNumber(t, filepath.Join(dir, "n"), writes)
-	wantNumber(t, filepath.Join(dir, "m"), writes)
+	wantIncrements(t, filepath.Join(dir, "n"), writes)
+	wantIncrements(t, filepath.Join(dir, "m"), writes)
 	most, often := 0, 0
 	for line := range strings.Lines(readFile(t, filepath.Join(dir, "together"))) {
 		if n := int(number(t, line)); n > 1 {
@@ -170,6 +187,6 @@ func severalNames(t *testing.T, try trial) {
 		return job{strings.Join(set, " "), increment(set...)}
 	})
 	for name, n := range want {
-		wantNumber(t, filepath.Join(dir, name), n)
+		wantIncrements(t, filepath.Join(dir, name), n)
 	}
 }
