@@ -11,6 +11,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -121,19 +122,34 @@ func TestScripts(t *testing.T) {
 }
 
 // code N COMMAND...: asserts that the command exits with N.
+//
+// An argument BRIEFLY is a short duration for --wait. A wait that ends before the cluster has
+// responded exits with 69, so the command is then rerun with a longer one.
 func code(ts *testscript.TestScript, _ bool, args []string) {
 	want, err := strconv.Atoi(args[0])
 	ts.Check(err)
-	got := 0
-	err = ts.Exec(args[1], args[2:]...)
+	briefly := slices.Index(args, "BRIEFLY")
+	for wait := 100 * time.Millisecond; ; wait *= 4 {
+		if briefly >= 0 {
+			args[briefly] = wait.String()
+		}
+		got := exitCodeOf(ts, args[1:])
+		if got == want {
+			return
+		}
+		if briefly < 0 || got != cli.ExitUnavailable || wait > time.Minute {
+			ts.Fatalf("exit code %d, want %d", got, want)
+		}
+	}
+}
+
+func exitCodeOf(ts *testscript.TestScript, command []string) int {
+	err := ts.Exec(command[0], command[1:]...)
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-		got = exit.ExitCode()
-	} else {
-		ts.Check(err)
+		return exit.ExitCode()
 	}
-	if got != want {
-		ts.Fatalf("exit code %d, want %d", got, want)
-	}
+	ts.Check(err)
+	return 0
 }
 
 // await TEXT COMMAND...: runs the command until it prints the text.
