@@ -16,8 +16,23 @@ func (n *Node) isSpare() bool { return n.pilot != nil && n.raft.LastIndex() == 0
 // isConnectedSpare reports whether the node is ready without a log. One that is being made a
 // standby stays ready meanwhile.
 func (n *Node) isConnectedSpare() bool {
-	return n.cfg.StandbysMax > 0 && n.caughtUp.Load() == nil && n.leadership.Current().Proposer == nil &&
-		n.pilot.Status().Connected
+	if n.cfg.StandbysMax == 0 || n.caughtUp.Load() != nil || n.leadership.Current().Proposer != nil {
+		return false
+	}
+	status := n.pilot.Status()
+	return status.Connected && status.Incompatible == ""
+}
+
+// outdatedSpares returns a spare that runs an older version than the leader, if there is one.
+func (n *Node) outdatedSpares() []admin.NodeLevel {
+	if n.pilot == nil {
+		return nil
+	}
+	roster := n.pilot.Status().Roster
+	if roster == nil || roster.Outdated.ID == "" {
+		return nil
+	}
+	return []admin.NodeLevel{{ID: roster.Outdated.ID, Latest: roster.Outdated.Level}}
 }
 
 // fleetHints returns the leader's address, if the autopilot knows it. A member that has moved
@@ -36,6 +51,8 @@ func (n *Node) fleetHints() []string {
 func (n *Node) fleetWaitReason() string {
 	status := n.pilot.Status()
 	switch {
+	case status.Incompatible != "" && status.Connected: // otherwise quorum loss needs explaining
+		return status.Incompatible
 	case n.suspended():
 		return cmp.Or(status.Suspended, "the cluster is suspended")
 	case status.Waiting == "" && n.isSpare() && n.cfg.StandbysMax == 0:

@@ -66,6 +66,7 @@ func (n *Node) upgrade(ctx context.Context) admin.Upgrade {
 		})
 	}
 	asked.Wait()
+	u.Nodes = append(u.Nodes, n.outdatedSpares()...)
 	for _, known := range u.Nodes {
 		u.Latest = max(u.Latest, known.Latest)
 	}

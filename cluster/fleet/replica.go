@@ -43,7 +43,8 @@ type Replica struct {
 }
 
 // Open starts a replica, and waits until it has joined the fleet's cluster or formed one. Joining
-// takes a round trip, and forming about five seconds. A longer wait is logged with its reason.
+// takes a round trip, and forming about five seconds. A longer wait is logged with its reason. A
+// build that cannot apply the cluster's log waits until that cluster has ended.
 //
 // ctx applies only to this call. If it ends first, the error says what was missing. For invalid
 // fields, the error is a *cluster.ConfigError. On error, nothing is left running.

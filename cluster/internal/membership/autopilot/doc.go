@@ -15,6 +15,7 @@
 //   - form.go decides when to form a cluster, which is the only dangerous step.
 //   - lead.go collects the leader's view of the replicas, and plan.go maps it to the next step.
 //   - end.go ends a cluster, settles which of two clusters yields, and suspends the leader.
+//   - builds.go keeps out replicas that cannot apply the log.
 //   - recover.go declares a cluster lost after quorum loss.
 //
 // A [Pilot] runs a State on a node: see pilot.go.

@@ -89,7 +89,7 @@ func (s *State) Plan() (_ planner.Step, ok bool) {
 	members := len(s.facts.Members)
 	s.term.roster = &Roster{
 		Members: f.replicas[:members], Spares: len(f.replicas) - members,
-		Level: s.facts.Level, LongestLease: s.facts.LongestLease,
+		Level: s.facts.Level, LongestLease: s.facts.LongestLease, Outdated: s.outdatedSpare(),
 	}
 	if s.yields() {
 		f = f.dissolving()
@@ -145,7 +145,7 @@ func (s *State) describe(r *Replica, c *contact) {
 	r.Uptime = c.Uptime + s.now - c.at
 	r.Stable = c.Uptime >= stableAfter*s.Interval || !s.applies("promote only stable replicas")
 	// A report from an earlier term would not show that the replica has since begun to leave.
-	r.Eligible = c.at >= s.term.began && c.Level >= s.facts.Level && (!failed || !s.within(failedAt, deadAfter))
+	r.Eligible = c.at >= s.term.began && s.canFollow(c) && (!failed || !s.within(failedAt, deadAfter))
 }
 
 // isDead reports whether a silent member should be given up. The leader does not wait if the member

@@ -89,6 +89,7 @@ type Pilot struct {
 	awaited    member.ClusterID
 	alarmed    member.ClusterID // the last rival that was reported
 	waiting    string           // as last logged
+	refused    string           // why a build cannot join, as last logged
 	checkedAt  time.Duration    // when CheckRemoved was last called
 }
 
@@ -136,6 +137,7 @@ type decisions struct {
 	released   bool
 	removed    bool // this node takes itself for a member, but the leader does not
 	rival      *Report
+	refusal    refusal
 	waiting    string
 	pause      time.Duration
 }
@@ -150,6 +152,7 @@ func decide(s *State) (d decisions) {
 	d.released = s.leaving != staying && s.Released()
 	d.removed = s.SeemsRemoved()
 	d.waiting = s.Waiting()
+	d.refusal = s.refusal()
 	if rival := s.Rival(); rival != nil {
 		d.rival = new(*rival)
 	}
@@ -226,6 +229,10 @@ func (p *Pilot) log(d *decisions) {
 		p.options.Logger.Info("no leader", "status", d.waiting)
 	}
 	p.waiting = d.waiting
+	if why := d.refusal.why; why != p.refused && why != "" {
+		p.options.Alarm("a replica cannot join the cluster", "refused", d.refusal.id, "why", why)
+	}
+	p.refused = d.refusal.why
 	if d.rival != nil && d.rival.Cluster != p.alarmed {
 		p.alarmed = d.rival.Cluster
 		p.options.Alarm("this fleet has two clusters, which might have granted the same locks: the younger one ends, "+
@@ -305,6 +312,8 @@ type Status struct {
 	Connected bool
 	Waiting   string // why it has no leader, or ""
 	Suspended string // why it would not serve as the leader, or ""
+	// Incompatible says why its build cannot join the cluster, or is "".
+	Incompatible string
 	// Changed is closed when Leader changes.
 	Changed <-chan struct{}
 }
@@ -317,7 +326,7 @@ func (p *Pilot) Status() (status Status) {
 	status = Status{
 		Cluster: s.cluster, Predecessors: s.Predecessors(), Roster: s.roster, Leader: p.leader, Waiting: s.Waiting(),
 		Connected: s.roster != nil && s.within(s.leaderAt, settleFor), Suspended: p.suspension.Load().Reason,
-		Changed: p.changed, Listed: s.discovery.addresses,
+		Changed: p.changed, Listed: s.discovery.addresses, Incompatible: s.incompatible,
 	}
 	if s.term != nil {
 		status.Roster = s.term.roster

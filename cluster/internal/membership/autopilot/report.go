@@ -12,9 +12,9 @@ import (
 // A Report is what a replica says about itself. It is the only message between replicas.
 type Report struct {
 	member.Ref
+	Build
 	Address string        `json:"address"`
 	Zone    string        `json:"zone,omitempty"`
-	Level   api.Level     `json:"level"` // the highest feature level that its build supports
 	Uptime  time.Duration `json:"uptime_ns"`
 	Leaving Leaving       `json:"leaving,omitempty"`
 	// LeavingFor is how long ago it began to leave.
@@ -62,6 +62,8 @@ type Roster struct {
 	Members []Replica `json:"members"`
 	Spares  int       `json:"spares"`
 	Level   api.Level `json:"level"`
+	// Outdated prevents an upgrade from being finalized, unless it is zero.
+	Outdated OutdatedSpare `json:"outdated,omitzero"`
 	// LongestLease lets replicas without a log wait long enough if the cluster is lost.
 	LongestLease time.Duration `json:"longest_lease_ns"`
 }

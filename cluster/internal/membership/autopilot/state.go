@@ -14,7 +14,7 @@ type Config struct {
 	Self    member.Ref
 	Address string
 	Zone    string
-	Level   api.Level // the highest feature level that this build supports
+	Build
 	Goal
 	MinReplicas  int           // at least 1
 	RecoverAfter time.Duration // 0 leaves quorum loss to an operator
@@ -99,6 +99,8 @@ type State struct {
 	rosterAt time.Duration
 	leaderAt time.Duration // when this replica last had a leader
 	earlier  []member.ClusterID
+	// incompatible says why this replica cannot follow that leader, or is "".
+	incompatible string
 
 	forming forming
 	term    *term // nil unless this replica leads
@@ -153,6 +155,7 @@ func (s *State) Update(facts Facts) {
 	}
 	if facts.Leader != "" {
 		s.leader, s.leaderAt = facts.Leader, s.now
+		s.incompatible = ""
 	}
 	s.updateTerm()
 	s.updateProposal()
@@ -175,7 +178,7 @@ func (s *State) Leave(how Leaving) {
 // Report returns this replica's report.
 func (s *State) Report() Report {
 	r := Report{
-		Ref: s.Self, Address: s.Address, Zone: s.Zone, Level: s.Level, Uptime: s.now, Leaving: s.leaving,
+		Ref: s.Self, Address: s.Address, Zone: s.Zone, Build: s.Build, Uptime: s.now, Leaving: s.leaving,
 		Cluster: s.cluster, Proposing: s.forming.proposing, Promised: s.promised(), Inherited: s.inherited(),
 		Endings: s.knownEndings(),
 	}
@@ -248,6 +251,7 @@ func (s *State) learnCluster(r *Report) {
 	if leads && r.Cluster == s.cluster {
 		s.leader, s.roster = r.Address, r.Roster
 		s.rosterAt, s.leaderAt = s.now, s.now
+		s.incompatible = s.conflict(r.Build, r.Roster.Level)
 	} else if r.Address == s.leader {
 		s.rosterAt = never
 	}
@@ -272,6 +276,7 @@ func (s *State) adopt(cluster member.ClusterID) {
 	s.cluster = cluster
 	s.leader = ""
 	s.roster = nil
+	s.incompatible = ""
 	s.rosterAt, s.leaderAt = never, s.now
 	s.forming = forming{}
 	if cluster.Known() {

@@ -1,0 +1,46 @@
+package fleet
+
+import (
+	"testing"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi"
+)
+
+// The voter is replaced. It returns its cached lock when it leaves, and the next leader recalls the
+// locks that another replica has cached: an unused one immediately, and one in use at its release.
+func TestCachedLocksInDeployment(t *testing.T) {
+	f := newTestFleet(t, nil)
+	cache := func(r *testReplica, name string) *lockapi.Grant {
+		mutex := r.Mutex(name).WithCache(time.Hour)
+		first, err := mutex.Acquire(f.context())
+		require.NoError(t, err)
+		_ = first.Release(f.context()) // on a busy host, a cached hold can lapse
+		grant, err := mutex.Acquire(f.context())
+		require.NoError(t, err)
+		return grant
+	}
+	old := f.start(1)[0]
+	stays := f.start(1)[0]
+	left, unused, used := cache(old, "left"), cache(stays, "unused"), cache(stays, "used")
+	_ = left.Release(f.context())
+	_ = unused.Release(f.context())
+	f.leave(old)
+	next := f.start(1)[0]
+	lock, err := next.Inspect(f.context(), "left")
+	require.NoError(t, err)
+	require.True(t, len(lock.Holders) == 0, "a replica that has left still holds its cached lock")
+	require.True(t, f.hold(next, "left").Token > left.Token, "the token did not rise")
+	require.True(t, f.hold(next, "unused").Token > unused.Token, "the token did not rise")
+
+	grant, err := next.Mutex("used").TryAcquire(f.context())
+	if err == nil {
+		require.True(t, used.Context().Err() != nil, "two holders")
+	} else {
+		require.ErrorIs(t, err, lockapi.ErrNotAcquired)
+		_ = used.Release(f.context())
+		grant = f.hold(next, "used")
+	}
+	require.True(t, grant.Token > used.Token, "the token did not rise")
+}

@@ -1,0 +1,73 @@
+package autopilot
+
+import (
+	"fmt"
+
+	"github.com/lockd-io/lockd/fsm/api"
+)
+
+// A deployment can start replicas whose build cannot apply the cluster's log. They still exchange
+// reports, so that they form no second cluster (A1), and learn of the first one's end (A4). But
+// they must not become ready: the deployment would go on to stop every replica that can vote.
+
+// A Build says which logs a replica can apply.
+type Build struct {
+	Level api.Level `json:"level"`           // the highest feature level that it supports
+	Draft int       `json:"draft,omitempty"` // of that level: see fsm.Draft
+}
+
+// conflict says why this build cannot follow a leader in a cluster of that level, or returns "".
+func (b Build) conflict(leader Build, level api.Level) string {
+	const remedy = "deploy the leader's build of lockd; or stop all of its replicas, which ends the cluster " +
+		"with its stored values and jobs"
+	switch {
+	case b.Level < level:
+		return fmt.Sprintf("the replica's build supports feature level %d, and the cluster is at level %d: %s",
+			b.Level, level, remedy)
+	case b.Level == leader.Level && b.Draft != leader.Draft:
+		return fmt.Sprintf("the replica's build has draft %d of feature level %d, and the leader's has draft %d: %s",
+			b.Draft, b.Level, leader.Draft, remedy)
+	}
+	return ""
+}
+
+// canFollow reports whether a replica's build can apply this leader's log.
+func (s *State) canFollow(c *contact) bool { return c.conflict(s.Build, s.facts.Level) == "" }
+
+// A refusal names a replica that cannot join because of its build.
+type refusal struct{ id, why string }
+
+// refusal returns this replica if it cannot join. On the leader, it returns the first such replica
+// by ID. Otherwise it returns zero.
+func (s *State) refusal() (first refusal) {
+	if s.incompatible != "" {
+		return refusal{s.Self.ID, s.incompatible}
+	}
+	if s.term == nil {
+		return refusal{}
+	}
+	for _, c := range s.contacts {
+		if !s.canFollow(c) && (first.id == "" || c.ID < first.id) {
+			first = refusal{c.ID, c.conflict(s.Build, s.facts.Level)}
+		}
+	}
+	return first
+}
+
+// outdatedSpare returns the first spare by ID that could no longer join if the cluster's feature
+// level were raised to this leader's, or zero.
+func (s *State) outdatedSpare() (first OutdatedSpare) {
+	for _, c := range s.contacts {
+		outdated := c.Level < s.Level && s.canFollow(c) && c.Leaving == staying
+		if outdated && s.within(c.at, freshFor) && !s.inConfiguration(c.Ref) && (first.ID == "" || c.ID < first.ID) {
+			first = OutdatedSpare{c.ID, c.Level}
+		}
+	}
+	return first
+}
+
+// An OutdatedSpare is a replica without a log whose build is older than the leader's.
+type OutdatedSpare struct {
+	ID    string    `json:"id"`
+	Level api.Level `json:"level"` // the highest that it supports
+}
