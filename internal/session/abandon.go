@@ -14,6 +14,35 @@ import (
 // confirmed before it returns ErrUnknown.
 const withdrawTimeout = 100 * time.Millisecond
 
+// A withdrawalWait is the context value of WithWithdrawalWait.
+type withdrawalWait struct {
+	ctx   context.Context
+	extra time.Duration
+}
+
+type withdrawalWaitKey struct{}
+
+// WithWithdrawalWait is for callers that prefer a definite error to a prompt one. If a queued
+// acquire ends with a context that is derived from the result, it waits up to extra longer for its
+// withdrawal to be confirmed, unless ctx itself ends.
+func WithWithdrawalWait(ctx context.Context, extra time.Duration) context.Context {
+	return context.WithValue(ctx, withdrawalWaitKey{}, withdrawalWait{ctx, extra})
+}
+
+// awaitWithdrawal spends the time that WithWithdrawalWait allows, if any.
+func (s *Session) awaitWithdrawal(ctx context.Context, a *pendingAcquire) {
+	allowed, ok := ctx.Value(withdrawalWaitKey{}).(withdrawalWait)
+	if !ok {
+		return
+	}
+	select {
+	case <-a.withdrawn:
+	case <-s.ctx.Done():
+	case <-allowed.ctx.Done():
+	case <-time.After(allowed.extra):
+	}
+}
+
 // withdraw cancels an acquire whose ctx has ended, so that neither a hold nor a queue position
 // remains, and returns its error. It uses a response that has just arrived.
 func (s *Session) withdraw(ctx context.Context, a *pendingAcquire, why error) error {
@@ -46,7 +75,11 @@ func (s *Session) withdraw(ctx context.Context, a *pendingAcquire, why error) er
 		s.unlock()
 		return a.grant.cause
 	}
+	queued := a.queued
 	s.unlock()
+	if queued {
+		s.awaitWithdrawal(ctx, a)
+	}
 	var late <-chan time.Time
 	if a.observer == nil {
 		timer := time.NewTimer(withdrawTimeout)

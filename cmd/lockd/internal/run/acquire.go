@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/lockd/internal/cli"
+	"github.com/lockd-io/lockd/internal/session"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
@@ -21,6 +22,10 @@ import (
 // the lock, and does not count against --wait: a tick during an election would otherwise be lost
 // on every host.
 const contactTimeout = 30 * time.Second
+
+// withdrawalTimeout is how long after --wait the service has to confirm that run has left the
+// queue. Only then is "held by another client" certain. It covers a distant cluster or an election.
+const withdrawalTimeout = 5 * time.Second
 
 // openInTime opens the lock service with a timeout. The local backend blocks while another process,
 // which might be paused, opens or cleans its directory.
@@ -43,6 +48,7 @@ func (f *runFlags) acquire(
 	ctx context.Context, b backend.Backend, client *lockapi.Client, signals <-chan os.Signal, stderr io.Writer,
 ) (*lockapi.Grant, error) {
 	ctx, done := cancelOnSignal(ctx, signals)
+	ctx = session.WithWithdrawalWait(ctx, min(withdrawalTimeout, f.contactLimit()))
 	reporting, stop := context.WithCancel(ctx)
 	var reporter sync.WaitGroup
 	reporter.Go(func() { f.reportWait(reporting, b, stderr) })
