@@ -34,6 +34,9 @@ func (b Build) conflict(leader Build, level api.Level) string {
 // canFollow reports whether a replica's build can apply this leader's log.
 func (s *State) canFollow(c *contact) bool { return c.conflict(s.Build, s.facts.Level) == "" }
 
+// isPresent reports whether a replica is running, and not about to exit.
+func (s *State) isPresent(c *contact) bool { return c.Leaving == staying && s.within(c.at, freshFor) }
+
 // A refusal names a replica that cannot join because of its build.
 type refusal struct{ id, why string }
 
@@ -47,7 +50,7 @@ func (s *State) refusal() (first refusal) {
 		return refusal{}
 	}
 	for _, c := range s.contacts {
-		if !s.canFollow(c) && (first.id == "" || c.ID < first.id) {
+		if s.isPresent(c) && !s.canFollow(c) && (first.id == "" || c.ID < first.id) {
 			first = refusal{c.ID, c.conflict(s.Build, s.facts.Level)}
 		}
 	}
@@ -58,8 +61,8 @@ func (s *State) refusal() (first refusal) {
 // level were raised to this leader's, or zero.
 func (s *State) outdatedSpare() (first OutdatedSpare) {
 	for _, c := range s.contacts {
-		outdated := c.Level < s.Level && s.canFollow(c) && c.Leaving == staying
-		if outdated && s.within(c.at, freshFor) && !s.inConfiguration(c.Ref) && (first.ID == "" || c.ID < first.ID) {
+		outdated := c.Level < s.Level && s.canFollow(c)
+		if outdated && s.isPresent(c) && !s.inConfiguration(c.Ref) && (first.ID == "" || c.ID < first.ID) {
 			first = OutdatedSpare{c.ID, c.Level}
 		}
 	}
