@@ -71,6 +71,38 @@ func TestPrefixLeavesNoWaiterStuck(t *testing.T) {
 	expectFinding(t, "", s, prefix, below, holdOf("p/b", 1, 2, 290), late)
 }
 
+func TestOnlyAFreezeOvertakes(t *testing.T) {
+	s := history.Trace{Events: []history.Event{{Kind: history.Healthy, From: 1, To: 220}}}
+	manual := func(t history.Attempt) history.Attempt {
+		t.Person = "anna"
+		return t
+	}
+	running, queued := holdOf("p/q/a", 1, 2, 190), waitFor("p/q/a", 5, 220)
+	freeze := manual(holdOf("p/q/", 2, 200, 210))
+	expectFinding(t, "", s, running, queued, freeze)
+	expectFinding(t, "", s, running, waitFor("p/q/", 5, 220), freeze)
+	expectFinding(t, "still waiting", s, running, manual(waitFor("p/q/", 5, 220)), freeze)
+	expectFinding(t, "still waiting", s, running, waitFor("p/", 5, 220), freeze)
+	expectFinding(t, "still waiting", s, running, queued, holdOf("p/q/", 2, 200, 210))
+	expectFinding(t, "still waiting", s, running, queued, manual(holdOf("p/q/a", 2, 200, 210)))
+	expectFinding(t, "still waiting", s, running, queued, freeze, holdOf("p/q/a", 3, 213, 215))
+}
+
+func TestFreezeSparesOnlyWhatAHolderNeeds(t *testing.T) {
+	s := history.Trace{Events: []history.Event{{Kind: history.Healthy, From: 1, To: 220}}}
+	running, queued := holdOf("p/a", 1, 2, 190), waitFor("p/a", 5, 220)
+	spared := holdOf("p/a", 2, 200, 210)
+	spared.Requested, spared.Within = 150, "db"
+	freeze, needs := waitFor("p/", 160, 220), waitFor("db", 170, 220)
+	needs.Within = "p/b"
+	expectFinding(t, "still waiting", s, running, queued, spared, freeze, needs)
+	freeze.Person = "anna"
+	expectFinding(t, "", s, running, queued, spared, freeze, needs)
+	expectFinding(t, "still waiting", s, running, queued, spared, freeze, waitFor("db", 170, 220))
+	freeze.Requested = 10
+	expectFinding(t, "still waiting", s, running, queued, spared, freeze, needs)
+}
+
 func TestRunsOfAJob(t *testing.T) {
 	run := func(succeeded bool, t history.Attempt) history.Attempt {
 		t.Job, t.Every, t.Succeeded = "j", 80, succeeded

@@ -71,3 +71,41 @@ func (j *lockChecker) passesGate(t *history.Attempt) bool {
 		return covers(&prefix, t.Within) && prefix.Requested < t.From && t.Requested < prefix.Left
 	})
 }
+
+// freezes reports whether t is a manual hold of a prefix that goes ahead of an earlier request: one
+// below the prefix, or one for the prefix itself that is not manual too.
+func freezes(t, earlier *history.Attempt) bool {
+	return t.Prefix && t.Person != "" && (covers(t, earlier.Name) || t.Name == earlier.Name && earlier.Person == "")
+}
+
+// isSpared reports whether a freeze, which arrived while t waited, held back an earlier request and
+// had to let t start.
+func (j *lockChecker) isSpared(t, earlier *history.Attempt) bool {
+	return slices.ContainsFunc(j.attempts, func(freeze history.Attempt) bool {
+		if !freezes(&freeze, earlier) || !covers(&freeze, t.Name) || freeze.Requested > t.From {
+			return false
+		}
+		// The freeze can have arrived later than it was sent, by the same margin as any request.
+		if t.Requested > min(freeze.Requested+j.timeout, cmp.Or(freeze.From, freeze.Left)) {
+			return false
+		}
+		needed := j.neededBelow(&freeze, t.From)
+		return needed[t.Within] || needed[t.With]
+	})
+}
+
+// neededBelow returns the names for which the holders below a freeze waited, directly or through
+// other requests, between its arrival and until.
+func (j *lockChecker) neededBelow(freeze *history.Attempt, until int64) map[string]bool {
+	needed := make(map[string]bool)
+	for known := -1; known < len(needed); {
+		known = len(needed)
+		for _, t := range j.trace.Attempts {
+			waited := t.Requested < min(until, freeze.Left) && cmp.Or(t.From, t.Left) > freeze.Requested
+			if waited && (covers(freeze, t.Within) || needed[t.Within] || needed[t.With]) {
+				needed[t.Name] = true
+			}
+		}
+	}
+	return needed
+}
