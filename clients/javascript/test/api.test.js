@@ -115,6 +115,19 @@ both('wanted aborts for a waiter, even an earlier one', async cluster => {
   assert.equal((await waiting).wanted.aborted, false);
 });
 
+both('a semaphore asks only as many holders as it needs', async cluster => {
+  const pool = cluster.client().semaphore('asked', 2);
+  const grants = [await pool.acquire(), await pool.acquire()];
+  const asked = () => grants.filter(grant => grant.wanted.aborted).length;
+  const waiting = [pool.acquire()];
+  await until(() => asked() > 0);
+  await untilWaiters(cluster, 'asked', 1);
+  assert.equal(asked(), 1);
+  waiting.push(pool.acquire());
+  await until(() => asked() === 2);
+  await Promise.all([...grants.map(grant => grant.release()), ...waiting]);
+});
+
 both('values outlive their grant, and an empty one deletes', async cluster => {
   const lock = cluster.client().lock('value');
   assert.equal(await lock.load(), null);

@@ -182,6 +182,17 @@ class LockTests:
             self.assertTrue(grant.wanted.wait(PATIENCE) and grant.wanted)
         self.assertTrue(waiter())
 
+    def test_semaphore_asks_only_for_what_it_needs(self):
+        locks = [self.client().semaphore(self.name, 2) for _ in range(4)]
+        with locks[0] as first, locks[1] as second:
+            wanted = [first.wanted, second.wanted]
+            waiters = [in_thread(locks[2].acquire)]
+            until(lambda: any(wanted))
+            self.assertFalse(all(event.wait(0.05) for event in wanted))
+            waiters.append(in_thread(locks[3].acquire))
+            until(lambda: all(wanted))
+        self.assertTrue(all(waiter() for waiter in waiters))
+
     def test_loss_ends_the_wait_for_wanted(self):
         lock = self.client().lock(self.name)
         lock.acquire()

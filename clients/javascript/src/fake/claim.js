@@ -71,6 +71,23 @@ class FakeLock {
     return limits.length > 0 ? Math.min(...limits) : undefined;
   }
 
+  /** Whether another holder is to be notified. A semaphore asks only for the permits it lacks. */
+  get isWanted() {
+    if (this.waiters.size === 0) {
+      return false;
+    }
+    const [[first, { mode, limit = 1 }]] = this.waiters;
+    if (mode !== 'permits') {
+      return true;
+    }
+    const staying = [...this.holders].filter(
+      ([holder]) =>
+        holder.watch !== 'notified' || holder.state === 'lingers' || first.within.includes(holder),
+    );
+    const needed = [...staying, ...this.waiters].reduce((n, [, { permits = 1 }]) => n + permits, 0);
+    return needed > Math.min(limit, this.limit ?? limit);
+  }
+
   /**
    * Reports whether the name is in use as a semaphore and the spec is for a lock, or the reverse.
    * @param {LockSpec} spec

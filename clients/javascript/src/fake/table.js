@@ -71,6 +71,7 @@ class LockTable {
     claim.state = 'lingers';
     claim.maxHold.cancel();
     claim.claimant.forget(claim);
+    this.#notifyWatchers(claim.names);
   }
 
   /**
@@ -212,6 +213,7 @@ class LockTable {
         }
       }
     }
+    this.#notifyWatchers(changed);
   }
 
   /** @param {Claim} claim */
@@ -232,11 +234,12 @@ class LockTable {
 
   /** @param {string[]} names */
   #notifyWatchers(names) {
-    const awaited = names.map(name => this.lock(name)).filter(lock => lock.waiters.size > 0);
-    for (const holder of awaited.flatMap(lock => [...lock.holders.keys()])) {
-      if (holder.state === 'holds' && holder.watch === 'watched') {
-        holder.watch = 'notified';
-        holder.claimant.notify({ event: 'wanted', grant: String(holder.id) });
+    for (const lock of names.map(name => this.lock(name))) {
+      for (const holder of lock.holders.keys()) {
+        if (holder.state === 'holds' && holder.watch === 'watched' && lock.isWanted) {
+          holder.watch = 'notified';
+          holder.claimant.notify({ event: 'wanted', grant: String(holder.id) });
+        }
       }
     }
   }

@@ -68,7 +68,7 @@ class Node:
             _notify(entry, result)
         for name in {part.name for waiter in self.table.queue for part in waiter.parts}:
             for entry in self.table.holders(name):
-                if entry.is_watched and not entry.was_wanted:
+                if entry.is_watched and not entry.was_wanted and self.table.is_wanted(name):
                     entry.was_wanted = True
                     _notify(entry, Message(event="wanted", grant=entry.grant))
 

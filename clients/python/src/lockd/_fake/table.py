@@ -46,6 +46,21 @@ class Table:
     def waiters(self, name: str) -> list[Entry]:
         return _with_name(self.queue, name)
 
+    def is_wanted(self, name: str) -> bool:
+        """Returns whether another holder of an awaited name is to be notified."""
+        waiting = [entry.part(name) for entry in self.waiters(name)]
+        if waiting[0].mode != "permits":
+            return True
+        pinned = self.waiters(name)[0].within
+        holders = self.holders(name)
+        staying = [
+            entry.part(name)
+            for entry in holders
+            if not entry.was_wanted or entry.session is None or entry.grant in pinned
+        ]
+        limit = min(waiting[0].limit, *(entry.part(name).limit for entry in holders))
+        return sum(part.permits for part in staying + waiting) > limit
+
     def conflicts(self, entry: Entry) -> bool:
         """Returns whether a name is in use as a semaphore instead of a lock, or the reverse."""
         return any(
