@@ -127,12 +127,12 @@ func (s *State) updateLine(e *queueEntry) {
 	s.noteLine(l)
 	switch {
 	case s.isSkipped(l, w):
-		s.lines.Delete(e)
+		s.leaveLine(e)
 	case s.lines.Has(e), s.reenters(l, &w.holder, e.spec.Mode), s.gateOf(&w.request, l.name) != "":
 	//fault:returning-waiter-ignores-gates true
 	case s.prefixes == 0 || !s.stopAtGate(w, l.name, ""):
 		s.useLock(e.spec)
-		s.lines.ReplaceOrInsert(e)
+		s.joinLine(e)
 	}
 }
 

@@ -26,6 +26,7 @@ type request struct {
 	keyHash  string // see Command.HoldKey
 	notify   bool   // Command.Notify
 	detect   bool   // Command.Detect, from LevelSecond on: see deadlock_audit.go
+	spared   bool   // no later freeze holds it back: see freeze.go
 	// awaitsRecall marks an acquire that waits only for the responses to recalls: see try.go.
 	awaitsRecall bool
 }
@@ -131,6 +132,9 @@ func (s *State) admit(ss, to *session, r *request, c *api.Command, hash uint64) 
 		return refusal
 	}
 	r.detect = c.Detect && s.level >= api.LevelSecond
+	if r.manual != nil && c.Specs[0].Kind == api.KindPrefix {
+		r.detect, r.spared = true, true // see freeze.go
+	}
 	return s.park(*r, c.Specs, c.Wait, hash)
 }
 
@@ -177,6 +181,9 @@ func (s *State) checkSpec(r *request, w *api.LockSpec) (admitted bool, refusal a
 	}
 	if r.mayBeGuest(w) && r.presents(l.value()) {
 		return s.admitsGuest(l, r), api.Result{}
+	}
+	if freeze := s.firstFreeze(l.name); freeze != nil {
+		return freeze.turn == r.turn && l.holds == 0 && s.isClearBelow(l.name, 0), api.Result{}
 	}
 	return l.fits(w.Mode, w.Permits, w.Limit) && !s.overtakes(l, r) && s.clearsPrefixes(r, w), api.Result{}
 }
@@ -250,6 +257,9 @@ func (s *State) next(l *lock) *waiter {
 			return guest
 		}
 	}
+	if freeze := s.firstFreeze(l.name); freeze != nil && s.grantable(freeze) {
+		return freeze
+	}
 	if first := s.firstInLine(l); first != nil && s.grantable(first) {
 		return first
 	}
@@ -291,9 +301,9 @@ func (s *State) updateReentries(l *lock, h holder) (any bool) {
 		s.steps++
 		if s.reenters(l, &h, e.spec.Mode) {
 			any = true
-			s.lines.Delete(e)
+			s.leaveLine(e)
 		} else if s.gateOf(&e.waiter.request, l.name) == "" && !s.isSkipped(l, e.waiter) {
-			s.lines.ReplaceOrInsert(e)
+			s.joinLine(e)
 		}
 		return true
 	})

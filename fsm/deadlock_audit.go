@@ -9,7 +9,7 @@ import (
 // A cycle can also close long after its requests have arrived: a disconnected waiter returns, a
 // gate opens, an any-of request gets one name rather than another, a cached grant turns out to be
 // in use. Any list of such events would be incomplete. So every entry ends with an audit of the
-// waiters that have Command.Detect, which looks for cycles in the wait-for graph (wait_graph.go).
+// freezes and the waiters with Command.Detect, which looks for cycles in a graph (wait_graph.go).
 // It also finds those for which the search on arrival had no budget.
 //
 // The graph can overlook a cycle among many holds that are going to end. But each release is an
@@ -94,6 +94,9 @@ func (s *State) auditFrom(graph *waitGraph, turn api.WaiterID) (next api.WaiterI
 // breakCycle breaks the cycle that a stuck waiter is in or behind, and reports whether it did.
 // Restoring the order at a gate comes first, because it fails no request.
 func (s *State) breakCycle(graph *waitGraph, stuck *waitNode) bool {
+	if s.breakFreezeCycle(graph) {
+		return true
+	}
 	for _, e := range graph.overtakers {
 		if !graph.nodes[e.waiter].cleared {
 			return s.returnToGate(e)
@@ -131,7 +134,7 @@ func (s *State) victimOf(n *waitNode) (victim *waitNode) {
 		visits[n]++
 		inCycle := visits[n] == 2
 		// A later request is in the way only if it keeps a hold that has let it pass a gate.
-		keeps := n.obstacle.hold != nil || n.before(&n.blocker.request)
+		keeps := n.obstacle.hold != nil || n.before(&n.blocker.request) && !n.blocker.isFreeze()
 		if inCycle && keeps && (victim == nil || n.blocker.turn > victim.turn) {
 			victim = n.blocker
 		}
@@ -155,15 +158,9 @@ func codeAudit(x *codec.Coder[[]byte], a *audit) {
 	x.Check(a.spent >= 0 && a.periodEnd > 0)
 }
 
-// auditedWaiters visits the waiters that have a codeAuditedWaiter record.
+// auditedWaiters visits the waiters that have a recordAuditedWaiter.
 func (v *View) auditedWaiters(visit func(*waiter) bool) {
 	v.parked.Ascend(func(w *waiter) bool { return !w.detect || visit(w) })
-}
-
-// codeAuditedWaiter codes what a waiter's record, whose format is frozen, has no room for.
-func codeAuditedWaiter(x *codec.Coder[[]byte], w *waiter) {
-	codec.Number(x, &w.sender)
-	codec.Number(x, &w.seq)
 }
 
 func (s *State) loadAuditedWaiter(record *waiter) bool {

@@ -79,6 +79,9 @@ func (f *deadlockSearch) obstaclesBelow(w *waiter, spec *api.LockSpec, visit fun
 			break
 		}
 		precedes := func(o *waiter) bool {
+			if w.isFreeze() {
+				return false // o might be held back
+			}
 			at := f.gateOf(o, l.name)
 			return at == "" || api.IsBelow(at, spec.Name) || o.before(&w.request) && (at == spec.Name || at == own)
 		}

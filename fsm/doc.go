@@ -51,6 +51,7 @@
 //	gate         where requests for names below a prefix wait while the prefix is held or awaited
 //	stop         the record that a waiter waits at a gate
 //	line         the waiters in a queue that block later ones: not stopped, skipped or re-entering
+//	freeze       a waiter for a manual hold of a prefix
 //	guest        a hold acquired under a manual hold, by presenting that hold's key
 //	placeholder  an etcd key that shows etcd clients a holder or waiter without a key of its own
 //	guarded      a name that is also locked in a Redis server, which must confirm each grant
@@ -100,6 +101,7 @@
 //	yield.go     semaphore waiters with a lower limit
 //	convert.go   upgrade and downgrade
 //	prefix.go    prefix locks, and the gates (gate.go) at which requests below them wait
+//	freeze.go    manual holds of a prefix, which hold back earlier waiters
 //	recall.go    notify holders that a request waits; listener.go has their table
 //	cache.go     grants that a client reuses; try.go: non-blocking acquires that meet them
 //	deadlock.go  deadlock detection on arrival; deadlock_audit.go: among waiters
@@ -130,8 +132,8 @@
 //	    as issued with the grant.
 //	I4  Every grant belongs to one hold of an open session, and every hold has a grant.
 //	I5  Every waiter belongs to open sessions, and is in the queue of each of its names.
-//	I6  Queues are ordered and served by arrival, except that conversions come first, and that
-//	    a waiter that is stopped at a gate is overtaken by requests that may pass it. An
+//	I6  Queues are ordered and served by arrival, except that conversions and freezes come first,
+//	    and that a waiter that is stopped at a gate is overtaken by requests that may pass it. An
 //	    absent or yielding waiter keeps its position, but blocks no other. For the one
 //	    case in which a gate costs a waiter its position, see State.returnToGate.
 //	I7  Every deadline has a timer that is not late, and nothing else has a timer.
@@ -148,6 +150,8 @@
 //	I15 A prefix is granted only while no name below it is held. While it is held, names below it
 //	    are granted only to requests that may pass its gate.
 //	I16 A grant that accepts recalls belongs to a session, and has been recalled, once, if a request
-//	    waits for it.
+//	    waits for it. A semaphore's waiters recall only enough grants to cover their permits.
 //	I17 A cached grant holds one lock, and has a deadline if and only if it has been recalled.
+//	I18 While a freeze is in line, its prefix's gate is closed to earlier requests too. Names below
+//	    it are granted only to requests that may pass, are spared, or are bound by I11.
 package fsm

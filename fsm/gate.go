@@ -21,7 +21,7 @@ import (
 //     requested can then take its remaining locks, and finish.
 //
 // This is decided when the request reaches the gate. A request that has passed stays ahead of the
-// prefix's waiters even if its enclosing grant ends, with one exception: see State.sendBack.
+// prefix's waiters even if its enclosing grant ends, except in State.sendBack and State.holdBack.
 
 // A stop records that the waiter with this turn is stopped at a prefix's gate on its way to a name.
 type stop struct {
@@ -82,6 +82,7 @@ func (s *State) nextGate(r *request, name, passed string) (gate string) {
 		switch l := s.prefixLock(prefix); {
 		case l != nil && (s.ownHold(l, &r.holder) != nil || r.presents(l.value())):
 			gate = "" // this hold is past the outer gates too
+		case r.spared && s.overtakingFreeze(l, r) != nil:
 		case gate == "" && s.isClosed(prefix, l, r.turn):
 			for len(within) > 0 && !s.reaches(within[0], prefix) {
 				within = within[1:] // it reaches no inner prefix either
@@ -102,7 +103,7 @@ func (s *State) isClosed(prefix string, l *lock, turn api.WaiterID) bool {
 	if l != nil && l.holds > 0 {
 		return true
 	}
-	if l != nil && s.overtakes(l, &request{turn: turn}) {
+	if l != nil && s.overtakes(l, &request{turn: turn}) || s.firstFreeze(prefix) != nil {
 		return true
 	}
 	first, found := s.firstStop(prefix)
@@ -157,16 +158,21 @@ func (s *State) openGate(prefix string) {
 		if s.isClosed(prefix, s.prefixLock(prefix), t.turn) {
 			return
 		}
-		s.removeStop(t)
-		if e := s.entryOf(t.name, t.turn); !s.stopAtGate(e.waiter, t.name, t.prefix) {
-			s.arrive(e)
-		} else if e.waiter.awaitsRecall {
-			s.wakeQueue(t.name) // the next gate might decide the try
-		}
+		s.passGate(t)
 		if s.isSpent() {
 			s.wakeQueue(t.prefix)
 			return
 		}
+	}
+}
+
+// passGate moves a stopped waiter to its next closed gate, or into line.
+func (s *State) passGate(t stop) {
+	s.removeStop(t)
+	if e := s.entryOf(t.name, t.turn); !s.stopAtGate(e.waiter, t.name, t.prefix) {
+		s.arrive(e)
+	} else if e.waiter.awaitsRecall {
+		s.wakeQueue(t.name) // the next gate might decide the try
 	}
 }
 
@@ -182,7 +188,7 @@ func (s *State) sendBack(prefix *lock) {
 	}
 	s.steps += 3
 	l := s.locks.firstActiveBelow(prefix.name)
-	if l == nil || l.holds > 0 {
+	if l == nil || l.holds > 0 || s.holdBackFirst(l) {
 		return
 	}
 	w := s.firstInLine(l)
@@ -211,11 +217,16 @@ func (s *State) returnToGate(e *queueEntry) bool {
 		s.joinQueues(again)
 		s.wakeQueues(again)
 	default:
-		s.addStop(stop{gate, w.turn, name})
-		s.lines.Delete(e)
-		s.wakeQueue(name)
+		s.stopAgain(e, gate)
 	}
 	return true
+}
+
+// stopAgain takes an entry out of line, and stops it at a gate that it had passed.
+func (s *State) stopAgain(e *queueEntry, gate string) {
+	s.addStop(stop{gate, e.waiter.turn, e.spec.Name})
+	s.leaveLine(e)
+	s.wakeQueue(e.spec.Name)
 }
 
 // isEtcdKeyPast reports whether an etcd key behind an entry might have passed a gate. It can have
@@ -255,7 +266,7 @@ func (s *State) arrive(e *queueEntry) {
 	case s.guardsSpec(e.spec):
 		s.renumber(e.waiter)
 	case !s.reenters(l, &e.waiter.holder, e.spec.Mode) && !s.isSkipped(l, e.waiter):
-		s.lines.ReplaceOrInsert(e)
+		s.joinLine(e)
 	}
 	s.wakeQueue(l.name)
 }

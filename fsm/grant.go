@@ -193,6 +193,7 @@ func (s *State) addHold(w *api.LockSpec, r *request, token api.Token) *grant {
 		}
 		g.owner, g.since = r.keptOwner(), s.now
 		l.take(w.Mode, w.Permits, w.Limit)
+		s.wakeSemaphore(l)
 	}
 	l.grants++
 	s.quotas.Add(r.identity, quota.Grants, 1)

@@ -141,7 +141,7 @@ func (s *State) confirm(c *api.Command) api.Result {
 	case c.MaxHold == 0:
 		return s.denyTurn(holds, w)
 	case w != nil:
-		if !s.isNext(w) {
+		if !s.isNext(w) || s.holdBack(w) {
 			return api.Result{Status: api.StatusBusy}
 		}
 		s.grantWaiter(w, name, &guard{turn: w.turn, since: c.Since, until: until})

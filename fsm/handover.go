@@ -37,6 +37,10 @@ func (s *State) handOver() {
 // grantQueue grants waiters from the head of a queue.
 func (s *State) grantQueue(name string) {
 	for l := s.lock(name); l != nil; l = s.lock(name) {
+		if s.holdBackFirst(l) {
+			s.wakeQueue(name)
+			return
+		}
 		w := s.next(l)
 		if w == nil {
 			if l.isIdle() {
@@ -46,7 +50,9 @@ func (s *State) grantQueue(name string) {
 			}
 			break
 		}
-		s.grantWaiter(w, name, nil)
+		if !s.holdBack(w) {
+			s.grantWaiter(w, name, nil)
+		}
 		if s.isSpent() {
 			s.wakeQueue(name)
 			return
@@ -64,7 +70,7 @@ func (s *State) grantQueue(name string) {
 func (s *State) grantReentries(m wakeup) {
 	for e := s.ownersWaiter(&m, 0); e != nil; e = s.ownersWaiter(&m, e.waiter.turn) {
 		s.steps++
-		if s.reenters(s.lock(m.name), &m.holder, e.spec.Mode) && s.grantable(e.waiter) {
+		if s.reenters(s.lock(m.name), &m.holder, e.spec.Mode) && s.mayStart(e.waiter) {
 			s.grantWaiter(e.waiter, "", nil)
 		}
 	}

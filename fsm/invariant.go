@@ -34,7 +34,9 @@ func (s *State) Check() (err error) {
 	}
 	c.guests()
 	c.listeners()
+	c.demands()
 	c.prefixLocks()
+	c.freezes()
 	c.etcdKeys()
 	c.timers()
 	if len(s.opens) != s.sessions.Len()-1 {

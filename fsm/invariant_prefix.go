@@ -50,3 +50,20 @@ func (c *checker) stop(t stop) bool {
 	return s.isClosed(t.prefix, s.prefixLock(t.prefix), t.turn) || s.backlog.Len() > 0 ||
 		c.broken("I2: waiter %d is stopped at the open gate of %q", t.turn, t.prefix)
 }
+
+// freezes checks that exactly the freezes in line close their gates (I18), and that they are audited.
+func (c *checker) freezes() {
+	count := 0
+	for e := range c.s.lines.Ascend {
+		if !e.waiter.isFreeze() {
+			continue
+		}
+		count++
+		if !c.s.freezes.Has(e) || !c.s.audited.Has(e.waiter) {
+			c.broken("I18: the freeze of %q is not indexed, or not audited", e.spec.Name)
+		}
+	}
+	if count != c.s.freezes.Len() {
+		c.broken("I18: %d freezes are in line, and %d are indexed", count, c.s.freezes.Len())
+	}
+}

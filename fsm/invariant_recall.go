@@ -66,3 +66,24 @@ func (c *checker) unrecalled(n *listener, g *grant) {
 		c.broken("I16: %q is wanted, and grant %d was not recalled", g.name, g.id)
 	}
 }
+
+// demands checks the sums on which I16 relies for semaphores.
+func (c *checker) demands() {
+	counted := make(demands)
+	for e := range c.s.lines.Ascend {
+		counted.add(e.spec.Name, demand{awaited: int64(e.spec.Permits)})
+	}
+	for n := range c.s.listeners.Ascend {
+		for _, g := range c.s.namesOf(n.Session, n.Grant) {
+			counted.add(g.name, demand{recalled: n.recalledPermits(g)})
+		}
+	}
+	for l := range c.s.locks.from("") {
+		if d := c.s.demands[l.name]; d != counted[l.name] {
+			c.broken("I16: %q counts the permits %+v, and has %+v", l.name, d, counted[l.name])
+		}
+	}
+	if len(counted) != len(c.s.demands) {
+		c.broken("I16: %d semaphores are in demand, and %d are indexed", len(counted), len(c.s.demands))
+	}
+}

@@ -9,7 +9,7 @@ import (
 
 // Draft numbers the versions of LevelLatest until a release freezes it. Raise it with any change
 // to what that level does with the same bytes. Nodes with different drafts refuse each other.
-const Draft = 1
+const Draft = 2
 
 func errLevel(l api.Level) error {
 	return fmt.Errorf("written at feature level %d, this build supports %d: "+

@@ -46,6 +46,7 @@ type recallIndex struct {
 	unrecalled ordered.Tree[heldName]    // the names of the listeners that were not recalled
 	cached     ordered.Tree[heldName]    // the names of the cached grants
 	tries      ordered.Tree[*queueEntry] // the entries of the waiters with awaitsRecall
+	demands    demands                   // of the semaphores
 }
 
 func newRecallIndex() recallIndex {
@@ -53,6 +54,7 @@ func newRecallIndex() recallIndex {
 		unrecalled: ordered.New(heldNameLess),
 		cached:     ordered.New(heldNameLess),
 		tries:      ordered.New(queueLess),
+		demands:    make(demands),
 	}
 }
 
@@ -89,6 +91,7 @@ func (s *State) addListener(n *listener, rows []*grant) {
 	s.steps += changeSteps * len(rows)
 	for _, g := range rows {
 		h := heldName{g.name, n.isCached(), n.GrantRef}
+		s.demands.add(g.name, demand{recalled: n.recalledPermits(g)})
 		if !n.recalled {
 			s.unrecalled.ReplaceOrInsert(h)
 		}
@@ -111,6 +114,7 @@ func (s *State) removeListener(rows []*grant) *listener {
 	s.steps += changeSteps * len(rows)
 	for _, g := range rows {
 		h := heldName{g.name, n.isCached(), n.GrantRef}
+		s.demands.add(g.name, demand{recalled: -n.recalledPermits(g)})
 		s.unrecalled.Delete(h)
 		if h.cached {
 			s.cached.Delete(h)
@@ -172,6 +176,7 @@ func (s *State) loadListeningWaiter(record *waiter) bool {
 	w.awaitsRecall = record.awaitsRecall
 	if w.awaitsRecall {
 		s.indexTry(w)
+		s.freezes.Delete(&w.entries[0]) // loadManualWaiter could not know
 	}
 	return true
 }

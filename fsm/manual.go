@@ -96,6 +96,9 @@ func (s *State) asKey(r *request, name string) *request {
 	granted.holder = holder{api.ReservedSession, holderValue, r.manual.Value}
 	granted.maxHold = max(0, r.manual.TTL)
 	s.movePlaceholder(name, r.holder, 0, granted.holder)
+	if s.guests.Len() > 0 { // waiters that it has overtaken at a gate might have its key
+		s.wakeQueue(name)
+	}
 	return &granted
 }
 
@@ -141,5 +144,8 @@ func (s *State) loadManualWaiter(record *waiter) bool {
 		return false
 	}
 	w.manual = record.manual
+	if w.isFreeze() && s.lines.Has(&w.entries[0]) {
+		s.freezes.ReplaceOrInsert(&w.entries[0])
+	}
 	return len(w.specs) == 1 && w.specs[0].Mode == api.Exclusive && w.key.Hi != 0
 }

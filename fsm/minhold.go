@@ -40,6 +40,7 @@ func (s *State) keepHold(l *lock, ended *grant, until api.Instant) {
 	s.grants.ReplaceOrInsert(g)
 	l.holders.put(g)
 	l.grants++
+	s.wakeSemaphore(l)
 	s.quotas.Add(g.identity, quota.Grants, 1)
 	s.own(s.session(api.ReservedSession)).grants++
 	s.movePlaceholder(g.name, ended.holder(), 0, g.holder())

@@ -12,7 +12,8 @@ import "github.com/lockd-io/lockd/fsm/api"
 //     gate or is due to.
 //
 // Both rules follow arrival order. If s1 holds deploy/a, s2 waits for deploy/, and s3 requests the
-// idle name deploy/b, then s3 waits for s2. Otherwise a stream of deployments could starve s2.
+// idle name deploy/b, then s3 waits for s2. Otherwise a stream of deployments could starve s2. Only
+// a manual hold goes ahead of earlier requests: see freeze.go.
 //
 // Neither rule visits the names below a prefix, of which there can be millions: see lockTable.
 // While State.prefixes is 0, neither is evaluated.

@@ -82,6 +82,9 @@ func (s *State) reviewRecalls(name string) {
 	if first, found := firstFrom(s.unrecalled, heldName{name: name, cached: true}); found && first.name == name {
 		wanted, converts := s.isWanted(l)
 		done = s.recallWhile(name, func(h heldName) bool {
+			if wanted && l.kind == api.KindSemaphore { // each recall lowers the need
+				wanted, _ = s.isWanted(l)
+			}
 			return h.name == name && (wanted || h.cached && s.isWatched(l))
 		}, converts, urgent)
 	}
@@ -98,7 +101,7 @@ func (s *State) reviewRecalls(name string) {
 
 // isWanted reports whether a request waits for a lock, for a prefix above it or, if it is a prefix
 // lock, for a name below it. If the only one is a conversion, converts is its grant, which it does
-// not wait for.
+// not wait for. A semaphore's own waiters count only while they lack permits: see recall_permits.go.
 func (s *State) isWanted(l *lock) (wanted bool, converts api.GrantID) {
 	if s.prefixes > 0 {
 		if _, stopped := s.firstStop(l.name); stopped && l.kind == api.KindPrefix {
@@ -109,6 +112,9 @@ func (s *State) isWanted(l *lock) (wanted bool, converts api.GrantID) {
 				return true, 0
 			}
 		}
+	}
+	if l.kind == api.KindSemaphore {
+		return s.lacksPermits(l), 0
 	}
 	if l.waiting == 1 {
 		s.walkQueue(&s.probe.outer, l.name, func(e *queueEntry) bool {

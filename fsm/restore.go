@@ -147,6 +147,8 @@ func (s *State) load(kind byte, x *codec.Coder[[]byte]) bool {
 		return s.loadGuest(read(x, codeGuest))
 	case recordManualWaiter:
 		return s.loadManualWaiter(read(x, codeManualWaiter))
+	case recordSparedWaiter:
+		return s.loadSparedWaiter(read(x, codeWaiterRef))
 	case recordListeningWaiter:
 		return s.loadListeningWaiter(read(x, codeListeningWaiter))
 	case recordListener:
@@ -155,7 +157,7 @@ func (s *State) load(kind byte, x *codec.Coder[[]byte]) bool {
 		codec.Number(x, &s.reservedUntil)
 		return s.level >= api.LevelSecond
 	case recordAuditedWaiter:
-		return s.loadAuditedWaiter(read(x, codeAuditedWaiter))
+		return s.loadAuditedWaiter(read(x, codeWaiterRef))
 	case recordAudit:
 		codeAudit(x, &s.audit)
 		return s.level >= api.LevelSecond

@@ -60,6 +60,7 @@ const (
 	recordAudit
 	recordGaps
 	recordCanceledLease
+	recordSparedWaiter
 )
 
 // A snapshotWriter buffers records for large writes.
@@ -96,13 +97,14 @@ func (v *View) WriteTo(w io.Writer) (int64, error) {
 	writeAll(sw, recordWaiter, v.parked.Ascend, codeWaiter)
 	writeAll(sw, recordGuest, v.waitingGuests, codeGuest)
 	writeAll(sw, recordManualWaiter, v.manualWaiters, codeManualWaiter)
+	writeAll(sw, recordSparedWaiter, v.sparedWaiters, codeWaiterRef)
 	writeAll(sw, recordListeningWaiter, v.listeningWaiters, codeListeningWaiter)
 	writeAll(sw, recordListener, v.listeners.Ascend, codeListener)
 	if v.reservedUntil > 0 {
 		write(sw, recordReserved, &v.reservedUntil, codec.Number)
 	}
 	if v.audit.periodEnd > 0 {
-		writeAll(sw, recordAuditedWaiter, v.auditedWaiters, codeAuditedWaiter)
+		writeAll(sw, recordAuditedWaiter, v.auditedWaiters, codeWaiterRef)
 		write(sw, recordAudit, &v.audit, codeAudit)
 	}
 	if len(v.gaps) > 0 && v.level >= api.LevelSecond {

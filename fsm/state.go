@@ -30,6 +30,7 @@ type State struct {
 	tombstones  map[idempotencyKey]*tombstone  // index of tombstonesByEnd
 	onBehalf    ordered.Tree[*waiter]          // waiters on behalf of others, by session, key, turn
 	guests      ordered.Tree[*queueEntry]      // waiters with a hold key, by name, key, turn
+	freezes     ordered.Tree[*queueEntry]      // freezes in line, by name, turn
 	audited     ordered.Tree[*waiter]          // waiters with Command.Detect, by turn
 	spareLocks  spares[lock]
 	spareGrants spares[grant]
@@ -178,6 +179,7 @@ func NewAt(level api.Level) *State {
 		keys:        make(map[idempotencyKey]api.GrantID),
 		onBehalf:    ordered.New(onBehalfLess),
 		guests:      ordered.New(guestLess),
+		freezes:     ordered.New(queueLess),
 		audited:     ordered.New(turnLess),
 	}
 	s.space = keyspace.NewWith(s.quotas)

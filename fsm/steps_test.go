@@ -114,6 +114,25 @@ var costly = []struct {
 		}
 		return api.Command{Op: api.OpRelease, Session: 1, Grant: g}
 	}},
+	{api.OpRelease, "release after which a freeze holds back 10,000 waiters", func(c *costs) api.Command {
+		g := c.do(api.Command{Op: api.OpAcquire, Session: 1, Specs: nameBelow(0)}).Grant
+		for i := range 10_000 {
+			c.do(api.Command{Op: api.OpAcquire, Session: 2, Owner: fmt.Sprint(i), Specs: nameBelow(0), Wait: api.Forever})
+		}
+		c.do(api.Command{
+			Op: api.OpAcquire, Session: 3, Specs: prefixSpec("p/"), Wait: api.Forever, Behalf: api.BehalfNobody,
+			Owner: "anna", Nonce: api.Nonce{Hi: 1}.Remembered(), Manual: &api.ManualHold{Value: "why"},
+		})
+		return api.Command{Op: api.OpRelease, Session: 1, Grant: g}
+	}},
+	{api.OpAcquire, "acquire that recalls 10,000 holders of a semaphore", func(c *costs) api.Command {
+		spec := api.LockSpec{Name: "x", Kind: api.KindSemaphore, Mode: api.Counted, Permits: 1, Limit: 10_000}
+		for range spec.Limit {
+			c.do(api.Command{Op: api.OpAcquire, Session: 2, Specs: []api.LockSpec{spec}, Notify: true})
+		}
+		spec.Permits = spec.Limit
+		return api.Command{Op: api.OpAcquire, Session: 1, Specs: []api.LockSpec{spec}, Wait: api.Forever}
+	}},
 	{api.OpClose, "close of a session with 60,000 locks", func(c *costs) api.Command {
 		for i := range 60_000 {
 			c.do(api.Command{

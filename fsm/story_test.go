@@ -58,6 +58,10 @@ func ParseWith(
 //fault:etcd-queue-skips-waiter
 //fault:returning-waiter-ignores-gates
 //fault:gate-ignores-holder
+//fault:freeze-lets-queued-start
+//fault:freeze-blocks-holder
+//fault:semaphore-recalls-all
+//fault:semaphore-recalls-too-few
 func TestStories(t *testing.T) { runStories(t, false) }
 
 // TestStoriesAcrossRestore runs each storybook again. It encodes and decodes every entry, and

@@ -54,6 +54,9 @@ func (s *State) dependsOnRecall(r *request, w *api.LockSpec, scan int) bool {
 		first := s.firstGuest(l)
 		return l.holds == 1 && first != nil && first.awaitsRecall
 	}
+	if s.firstFreeze(w.Name) != nil {
+		return false
+	}
 	if l != nil && w.Kind == api.KindPrefix && s.overtakes(l, r) {
 		scan = 1 // the first in line checks them
 	}
@@ -98,7 +101,7 @@ func (s *State) isInUse(l *lock, r *request) bool {
 		return l.holds > l.cached
 	}
 	first := s.firstInLine(l)
-	return first != nil && !first.awaitsRecall && first.before(r)
+	return first != nil && !first.awaitsRecall && first.before(r) || s.firstFreeze(l.name) != nil
 }
 
 // isInUseBelow reports whether one of the first names below a prefix is in use. The others come

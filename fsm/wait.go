@@ -109,6 +109,9 @@ func (s *State) joinQueues(w *waiter) (position uint32) {
 		}
 		s.wakeListeners(l.name)
 	}
+	if w.isFreeze() { // it might be blocked only by waiters
+		s.wakeQueues(w)
+	}
 	return position
 }
 
@@ -138,7 +141,7 @@ func (s *State) enqueue(w *waiter) (position uint32) {
 		s.ownerQueues.ReplaceOrInsert(&w.entries[i])
 		l := s.ownLock(s.lock(w.specs[i].Name))
 		if !s.reenters(l, &w.holder, w.specs[i].Mode) && s.gateOf(&w.request, l.name) == "" && !s.isSkipped(l, w) {
-			s.lines.ReplaceOrInsert(&w.entries[i])
+			s.joinLine(&w.entries[i])
 		}
 		l.waiting++
 		position = max(position, l.waiting)
@@ -151,6 +154,28 @@ func (s *State) enqueue(w *waiter) (position uint32) {
 		return s.positionOf(w)
 	}
 	return position
+}
+
+// joinLine puts an entry in line, unless it already is.
+func (s *State) joinLine(e *queueEntry) {
+	if _, was := s.lines.ReplaceOrInsert(e); was {
+		return
+	}
+	s.demands.add(e.spec.Name, demand{awaited: int64(e.spec.Permits)})
+	if e.waiter.isFreeze() {
+		s.freezes.ReplaceOrInsert(e)
+	}
+}
+
+// leaveLine takes an entry out of line, if it is in line.
+func (s *State) leaveLine(e *queueEntry) {
+	if _, was := s.lines.Delete(e); !was {
+		return
+	}
+	s.demands.add(e.spec.Name, demand{awaited: -int64(e.spec.Permits)})
+	if e.waiter.isFreeze() {
+		s.freezes.Delete(e)
+	}
 }
 
 // withdraw removes a waiter that is not granted from its queues.
@@ -195,7 +220,7 @@ func (s *State) dequeue(w *waiter) {
 	for i := range w.entries {
 		s.queues.Delete(&w.entries[i])
 		s.ownerQueues.Delete(&w.entries[i])
-		s.lines.Delete(&w.entries[i])
+		s.leaveLine(&w.entries[i])
 		if w.awaitsRecall {
 			s.tries.Delete(&w.entries[i])
 		}

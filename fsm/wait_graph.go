@@ -23,6 +23,7 @@ type waitGraph struct {
 	released, drained map[string]bool
 	// overtakers are the obstacles that have lost their right to be past a gate.
 	overtakers []*queueEntry
+	frozen     []freezeEdge
 }
 
 // A waitNode is what the graph knows about a waiter.
@@ -151,6 +152,8 @@ func (g *waitGraph) isBlocked(w *waiter, spec *api.LockSpec) bool {
 	case w.mayBeGuest(spec) && w.presents(l.value()):
 		first := g.s.firstGuest(l)
 		return g.isHeld(l, spec, 0) || first.before(&w.request) && g.blame(first, obstacle{entry: first.entry(l.name)})
+	case g.s.firstFreeze(l.name) == w:
+		return g.isHeld(l, spec, 0) || g.isUsedBelow(spec)
 	case l.kind == api.KindSemaphore: // only the first waiter needs to count the permits
 		return g.isAwaited(l, w.turn) || g.isGated(w, l.name) || g.isHeld(l, spec, 0)
 	}
@@ -165,7 +168,8 @@ func (g *waitGraph) isGated(w *waiter, name string) bool {
 		return false
 	}
 	l := g.s.prefixLock(gate)
-	return l != nil && (g.isHeld(l, &api.LockSpec{Name: gate, Mode: api.Exclusive}, 0) || g.isAwaited(l, w.turn))
+	return l != nil && (g.isHeld(l, &api.LockSpec{Name: gate, Mode: api.Exclusive}, 0) || g.isAwaited(l, w.turn) ||
+		g.isFrozen(l, name))
 }
 
 // isAwaited reports whether the first waiter in line for a lock is stuck, and precedes a turn.

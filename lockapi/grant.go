@@ -93,7 +93,8 @@ func (g *Grant) ValidUntil() time.Time { return g.state.ValidUntil() }
 // Wanted returns a channel that is closed once another request waits for one of the grant's locks,
 // or an operator asks for it ("lockd ask"). A holder can then release at a convenient point, but
 // need not. A failed TryAcquire does not count, unless the lock is cached. The channel is not
-// closed when the grant ends: select on Context too.
+// closed when the grant ends: select on Context too. A semaphore asks only as many holders as its
+// waiters need.
 //
 // The first call subscribes in the background, and also reports a request that is already waiting.
 // Without Capabilities.Recalls, the channel is never closed. Neither is it on a cluster below

@@ -70,11 +70,12 @@ or --until sets. No process needs to keep running. Clients that want the lock
 wait, and see who holds it, until when, and why.
 
 If the lock is held, even by the same user, hold names the holder and exits with
-75. With --wait, it joins the queue instead.
+75. With --wait, it joins the queue instead, behind those already waiting.
 
 With --recursive, NAME is a prefix that ends with / or :, and the hold excludes
 every lock that begins with it. With --wait, their current holders finish, and
-no new ones start. See docs/guide/prefixes.md.
+no new ones start. Requests that were already queued wait too, and keep their
+order. For the exceptions, see docs/guide/prefixes.md.
 
 A hold is identified by its key. hold generates the key and saves it for
 your account, separately for each CI pipeline and each --as. "lockd free" uses
@@ -103,7 +104,7 @@ func newHold() *cobra.Command {
   lockd hold deploy --mine --for 2d         # extend it
   lockd run --mine deploy -- ./hotfix.sh    # everyone else stays out
   lockd free deploy
-  lockd hold deploy --wait 30m              # after the running deployment
+  lockd hold deploy --wait 30m              # after running and queued ones
   lockd hold deploy/ --recursive --wait 1h  # deploy/web, deploy/api, ...`,
 		ValidArgsFunction: h.CompleteNames,
 		RunE: func(command *cobra.Command, args []string) error {
