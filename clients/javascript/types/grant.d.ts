@@ -57,6 +57,7 @@ export class Grant {
     /**
      * Aborts once another request waits for one of the locks, or an operator asks for it. You can
      * then release at a convenient point, but need not. It does not abort when the grant ends.
+     * A semaphore asks only as many holders as its waiters need.
      *
      * The first read subscribes in the background, and also reports a request that already waits.
      * @returns {AbortSignal}

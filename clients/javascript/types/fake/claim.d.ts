@@ -56,6 +56,8 @@ export class FakeLock {
     get isUnused(): boolean;
     /** A semaphore's limit: the lowest among its holders. */
     get limit(): number | undefined;
+    /** Whether another holder is to be notified. A semaphore asks only for the permits it lacks. */
+    get isWanted(): boolean;
     /**
      * Reports whether the name is in use as a semaphore and the spec is for a lock, or the reverse.
      * @param {LockSpec} spec
