@@ -11,6 +11,7 @@ import os
 import queue
 import sys
 import threading
+from concurrent.futures import Future
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "src"))
 
@@ -24,6 +25,7 @@ FEATURES = [
     "all",
     "election",
     "inspect",
+    "jobs",
     "lost",
     "max_hold",
     "min_hold",
@@ -36,6 +38,7 @@ FEATURES = [
 ]
 
 ERROR_CODES = {
+    lockd.BadTick: "bad_tick",
     lockd.Deadlock: "deadlock",
     lockd.Forbidden: "forbidden",
     lockd.Invalid: "invalid",
@@ -90,6 +93,70 @@ def pose_as_inside(grants):
         owner.blocks[Claim(owner, grant._engine, request)] = None
 
 
+class OrderedFailure(Exception):
+    """What a job's function raises for a `release` with `fail`."""
+
+
+class JobCall:
+    """Calls a job in the background, with a function that runs until `finish`."""
+
+    def __init__(self, job, force, uses_asyncio):
+        self._uses_asyncio = uses_asyncio
+        self._started = Future()
+        self._order = Future()
+        self._returned = Future()
+        function = job(self._work_async if uses_asyncio else self._work)
+        call = self._call(function.force if force else function)
+        if uses_asyncio:
+            self._task = asyncio.create_task(call)
+        else:
+            threading.Thread(target=next, args=(call.__await__(), None), daemon=True).start()
+
+    async def start(self):
+        """Returns the run, or None if the job is not due."""
+        try:
+            return await self._wait(self._started)
+        except asyncio.CancelledError:
+            self._task.cancel()
+            await asyncio.wait([self._task])
+            raise
+
+    async def finish(self, failure):
+        if failure:
+            self._order.set_exception(OrderedFailure(failure))
+        else:
+            self._order.set_result(None)
+        try:
+            await self._wait(self._returned)
+        except OrderedFailure:
+            if self._started.result().grant.lost:
+                raise lockd.LockLost from None
+
+    def _work(self):
+        self._started.set_result(lockd.current_run())
+        self._order.result()
+
+    async def _work_async(self):
+        self._started.set_result(lockd.asyncio.current_run())
+        await self._wait(self._order)
+
+    async def _call(self, function):
+        try:
+            await result(function())
+        except Exception as error:
+            self._outcome().set_exception(error)
+        else:
+            self._outcome().set_result(None)
+
+    def _outcome(self):
+        return self._returned if self._started.done() else self._started
+
+    async def _wait(self, future):
+        if self._uses_asyncio:
+            return await asyncio.shield(asyncio.wrap_future(future))
+        return future.result()
+
+
 class Driver:
     """Each method named op_* serves one op, and returns the response's fields."""
 
@@ -98,6 +165,7 @@ class Driver:
         self.clients = {}
         self.grants = {}
         self.tasks = {}
+        self.job_calls = {}
         self.fake = None
 
     async def serve(self, request):
@@ -168,7 +236,31 @@ class Driver:
         self.clients[request.get("client", 0)] = client
         return {"ok": True, "features": [*FEATURES, "cancel"] if self.uses_asyncio else FEATURES}
 
+    async def start_job(self, request):
+        terms = request["job"]
+        job = self.client(request).job(
+            terms["name"],
+            schedule=terms.get("schedule"),
+            tz=terms.get("tz"),
+            within=seconds(terms.get("within_ms")),
+            lock=self.lock(request),
+            replaces=terms.get("replaces"),
+        )
+        call = JobCall(job, terms.get("force"), self.uses_asyncio)
+        try:
+            run = await call.start()
+        except lockd.NotAcquired:
+            return {"ok": False}
+        if run is None:
+            return {"ok": False, "not_due": True}
+        self.grants[request["id"]] = run.grant
+        self.job_calls[request["id"]] = call
+        slot_ms = round(run.slot.timestamp() * 1000) if run.slot else 0
+        return {"ok": True, "tokens": [str(run.grant.token)], "slot_ms": slot_ms}
+
     async def op_acquire(self, request):
+        if "job" in request:
+            return await self.start_job(request)
         lock = self.lock(request)
         wait_ms = request.get("wait_ms", 0)
         pose_as_inside(self.grants[i] for i in request.get("within", []) if i in self.grants)
@@ -189,7 +281,10 @@ class Driver:
         return await self.while_held(self.grants.get(request["grant"]), lambda g: g.store(value))
 
     async def op_release(self, request):
-        return await self.while_held(self.grants.pop(request["grant"], None), lambda g: g.release())
+        grant = self.grants.pop(request["grant"], None)
+        if call := self.job_calls.pop(request["grant"], None):
+            return await self.while_held(grant, lambda _: call.finish(request.get("fail")))
+        return await self.while_held(grant, lambda g: g.release())
 
     async def op_watch(self, request):
         def watch(grant):

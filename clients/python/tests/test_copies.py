@@ -39,7 +39,7 @@ class CopyTest(Case):
         first.lock(self.name).is_locked()
         original = first._engine._session
         copy = second._engine._session
-        copy._secret = original._secret
+        copy.lease.secret = original.lease.secret
         copy.id = original.id
         copy.window.next_id = original.window.next_id
         return first, second

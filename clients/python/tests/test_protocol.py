@@ -9,7 +9,7 @@ from unittest import mock
 from world import lockd
 
 from lockd._protocol.engine import Engine, EngineOptions
-from lockd._protocol.requests import Acquire, Extend, Inspect, Release, Store, Watch
+from lockd._protocol.requests import Acquire, Extend, Inspect, Release, Report, Store, Watch
 from lockd._protocol.session import SessionOptions
 from lockd._protocol.spec import Part, Spec, Terms
 from lockd._protocol.window import WINDOW_SIZE
@@ -95,6 +95,33 @@ class ProtocolTest(unittest.TestCase):
         self.assertEqual(renewal["op"], "renew")
         self.receive(event="opened", session="7")
         self.assertEqual(self.sent(), [])
+
+    def release_run(self):
+        hold = self.grant(self.request())
+        return self.request(Release(hold, Report("job", hold, {"result": "ok"})))
+
+    def test_release_reports_its_run(self):
+        release = self.release_run()
+        self.assertEqual(self.line["end"], {"result": "ok"})
+        self.respond(release)
+        self.assertTrue(release.report.done)
+        self.assertEqual(self.sent(), [])
+
+    def test_report_follows_a_failed_release(self):
+        release = self.release_run()
+        self.respond(release, "not_held", error="gone")
+        self.assertFalse(release.report.done)
+        self.answer("report")
+        self.assertTrue(release.report.done)
+
+    def test_report_outlives_sessions(self):
+        self.release_run()
+        for session in "8", "9":
+            self.receive(event="ended")
+            self.connect()
+            self.receive(event="opened", session=session)
+            [line] = self.sent("report")
+            self.assertEqual((line["token"], line["secret"]), ("5", self.hello["secret"]))
 
     def test_message_split_across_reads(self):
         request = self.request()

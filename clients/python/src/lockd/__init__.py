@@ -10,13 +10,16 @@ All times are in seconds. `lockd.asyncio` has the same classes for asyncio, and 
 a cluster in memory for tests.
 """
 
+from ._core.job import Job
+from ._core.run import Run
 from ._records import AcquireEvent, Stats, Stored
 from ._sync.client import Client
-from ._sync.grant import Grant, Lost, Wanted
+from ._sync.grant import Grant, Lost, Wanted, current_run
 from ._sync.lock import Election, Lock, RWLock, Semaphore
 from ._sync.manager import LockManager
 from .errors import (
     Ambiguous,
+    BadTick,
     Deadlock,
     Error,
     Forbidden,
@@ -31,6 +34,7 @@ from .errors import (
 __all__ = [
     "AcquireEvent",
     "Ambiguous",
+    "BadTick",
     "Client",
     "Deadlock",
     "Election",
@@ -38,6 +42,7 @@ __all__ = [
     "Forbidden",
     "Grant",
     "Invalid",
+    "Job",
     "Lock",
     "LockLost",
     "LockManager",
@@ -45,10 +50,12 @@ __all__ = [
     "NotAcquired",
     "NotHeld",
     "RWLock",
+    "Run",
     "Semaphore",
     "Stats",
     "Stored",
     "Unavailable",
     "Unsupported",
     "Wanted",
+    "current_run",
 ]

@@ -6,7 +6,7 @@ class Error(Exception):
 
 
 class NotAcquired(Error, TimeoutError):
-    """A `with` block did not start, because another holder had the lock until the timeout."""
+    """A `with` block or a due job did not start, because its lock was held for too long."""
 
 
 class LockLost(Error):
@@ -45,6 +45,13 @@ class Forbidden(Error, PermissionError):
 
 class Invalid(Error, ValueError):
     """An argument or the configuration is wrong. Nothing was changed."""
+
+
+class BadTick(Invalid):
+    """A job did not run, because the cluster rejects its schedule, its zone or this host's clock.
+
+    The message says which, and what to do.
+    """
 
 
 class Unsupported(Error):

@@ -11,27 +11,44 @@ from __future__ import annotations
 
 import weakref
 from contextlib import suppress
+from dataclasses import dataclass
+from datetime import datetime
 
 from ._async.client import Client as AsyncClient
 from ._core.calls import call, close
 from ._core.client import Hook
+from ._core.run import slot_time
 from ._fake.dialer import FakeDialer
 from ._protocol.engine import Engine
 from ._protocol.requests import Inspect
 from ._sync.client import Client
 from ._waiting import run
-from .errors import Unavailable
+from .errors import Invalid, Unavailable
 
-__all__ = ["FakeCluster"]
+__all__ = ["FakeCluster", "RecordedRun"]
 
 _TTL = 10
+
+
+@dataclass(frozen=True)
+class RecordedRun:
+    """A run in a job's history, from `FakeCluster.runs`."""
+
+    slot: datetime | None
+    """As `Run.slot`. The first slot is the minute of the first call, and each next is one later."""
+
+    result: str
+    """As in `lockd jobs`: running, ok, repeated, failed, stopped, interrupted, forced or lost."""
+
+    output: str
+    """The end of the traceback, if the function has failed."""
 
 
 class FakeCluster:
     """Locks for the clients of one process. It needs no server, and reads no configuration.
 
-    It has FIFO queues, increasing tokens, max and min holds, deadlock detection, `wanted` and
-    stored values. It has no access policy and no outages. As a context manager, it closes its
+    It has FIFO queues, increasing tokens, max and min holds, deadlock detection, `wanted`, stored
+    values and jobs. It has no access policy and no outages. As a context manager, it closes its
     clients at the end.
     """
 
@@ -74,6 +91,33 @@ class FakeCluster:
         """Returns how many acquires wait for a lock."""
         with self._dialer.mutex:
             return len(self._dialer.node.table.waiters(name))
+
+    def next_slot(self, name: str) -> None:
+        """Makes a job due again. A call that still waits for the job's lock raises NotAcquired.
+
+        The fake neither checks nor evaluates schedules: a slot stays open until this call.
+
+        Raises:
+            Invalid: No job with this name and a schedule has been called.
+        """
+        with self._dialer.mutex:
+            job = self._dialer.node.jobs.get(name)
+            if job is None or not job.schedule:
+                raise Invalid(f"{name!r} has no slot yet: call the scheduled job first")
+            self._dialer.node.next_slot(name)
+
+    def runs(self, name: str) -> list[RecordedRun]:
+        """Returns a job's runs, oldest first. A call that was not due is not a run."""
+        with self._dialer.mutex:
+            job = self._dialer.node.jobs.get(name)
+            return [
+                RecordedRun(
+                    slot_time(entry.slot_ms) if entry.slot_ms else None,
+                    end["result"],
+                    end.get("output", ""),
+                )
+                for entry, end in (job.runs.items() if job else ())
+            ]
 
     def close(self) -> None:
         """Closes all of the cluster's clients."""

@@ -1,6 +1,7 @@
 from __future__ import annotations
 
 from .._core.grant import BaseGrant, BaseLost, BaseWanted
+from .._core.run import Run, current
 from .._waiting import run_async
 
 
@@ -92,7 +93,17 @@ class Grant(BaseGrant):
         """Releases the grant, which is no longer valid whatever happens. A second call is harmless.
 
         Raises:
+            Ambiguous: The grant is a job's, which releases it itself.
             LockLost: The grant had already been lost, so another holder might have overlapped.
             Unavailable: No node has confirmed the release, which continues in the background.
         """
         await run_async(self._release())
+
+
+def current_run() -> Run[Grant]:
+    """Returns the run of the innermost job that the caller's `contextvars` context is inside.
+
+    Raises:
+        NotHeld: There is none. To use a run on another thread, pass it there.
+    """
+    return current(Grant)

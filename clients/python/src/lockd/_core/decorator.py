@@ -42,10 +42,22 @@ class _AsyncBlock(Generic[G]):
         return exit_async(self._lock, block, error_type)
 
 
+def is_generator_function(function: Callable[..., object]) -> bool:
+    original = inspect.unwrap(function)  # such as the generator beneath `contextmanager`
+    return inspect.isgeneratorfunction(original) or inspect.isasyncgenfunction(original)
+
+
+def discard_deferred(result: object) -> bool:
+    """Returns whether a function's result is work that has yet to run. It closes a coroutine."""
+    if inspect.iscoroutine(result):
+        result.close()
+        return True
+    return inspect.isgenerator(result) or inspect.isasyncgen(result)
+
+
 def decorate(lock: BaseLock[Any], function: F) -> F:
     """Returns a function that holds the lock for the whole of each call, or raises TypeError."""
-    original = inspect.unwrap(function)  # such as the generator beneath `contextmanager`
-    if inspect.isgeneratorfunction(original) or inspect.isasyncgenfunction(original):
+    if is_generator_function(function):
         raise TypeError("a generator runs after its call has returned: put `with lock:` inside it")
     if inspect.isclass(function) or isinstance(function, (staticmethod, classmethod)):
         raise TypeError("a lock decorates a function: put it directly above the `def`")
@@ -74,9 +86,7 @@ def _decorate_plain(
     def locked(*args: object, **kwargs: object) -> object:
         with lock:
             result = function(*args, **kwargs)
-        if inspect.iscoroutine(result):
-            result.close()
-        elif not inspect.isgenerator(result) and not inspect.isasyncgen(result):
+        if not discard_deferred(result):
             return result
         # Another decorator has hidden what kind of function it is.
         raise TypeError(

@@ -10,7 +10,7 @@ from .._protocol.lease import Hold, Wanted
 from .._protocol.requests import Extend, Release, Store, Watch
 from .._protocol.spec import to_milliseconds
 from .._waiting import Steps
-from ..errors import Error, Invalid, LockLost, NotHeld, Unavailable
+from ..errors import Ambiguous, Error, Invalid, LockLost, NotHeld, Unavailable
 from .calls import call, refuse_pickling, wait_for
 
 _VALUE_SIZE_MAX = 4096
@@ -89,6 +89,10 @@ class BaseGrant:
 
     def _release(self) -> Steps[None]:
         """Starts the release now, so that it proceeds even if the steps are never run."""
+        if self._spec.job is not None:  # its slot would be due again while the function runs
+            raise Ambiguous(
+                f"the job releases {self._spec.name!r} itself: return from its function"
+            )
         hold = self._hold
         was_valid = hold.remaining() > 0
         request = Release(hold)

@@ -7,8 +7,9 @@ from math import inf
 from typing import Any
 
 from .._native import now
-from .._protocol.messages import Holder, LockView, Message, StoredValue
+from .._protocol.messages import End, Holder, LockView, Message, StoredValue
 from .._protocol.spec import Part
+from .jobs import Job, tick
 from .table import Entry, Table
 
 Line = dict[str, Any]
@@ -27,6 +28,7 @@ def _time() -> int:
 class Node:
     def __init__(self) -> None:
         self.table = Table()
+        self.jobs: dict[str, Job] = {}
         self._values: dict[str, tuple[StoredValue, int]] = {}  # with the time of the store
 
     def handle(self, session: Session, line: Line) -> None:
@@ -53,6 +55,13 @@ class Node:
         self.advance()
         return len(holders)
 
+    def next_slot(self, name: str) -> None:
+        self.jobs[name].next_slot()
+        for entry in self.table.queue:
+            if entry.job == name and entry.slot_ms and not entry.is_forced:
+                entry.timeout_at = 0
+        self.advance()
+
     def advance(self) -> None:
         """Ends the holds and waits that are due, and grants what has become free."""
         time = _time()
@@ -62,7 +71,7 @@ class Node:
             self.table.queue.remove(entry)
             _notify(entry, Message(event="done", id=entry.request_id, status="timeout"))
         for entry in self.table.grant_waiters(time):
-            result = _granted(entry)
+            result = self._start(entry)
             result["event"] = "done"
             result["id"] = entry.request_id
             _notify(entry, result)
@@ -78,6 +87,9 @@ class Node:
             return self._acquire(session, line)
         if op == "inspect":
             return Message(status="ok", lock=self._inspect(line["name"]))
+        if op == "report":
+            is_new = self.jobs[line["name"]].end(int(line["token"]), line["end"])
+            return Message(status="ok") if is_new else _NOT_HELD.copy()
         if "grant" in line:
             entry = self.table.grants.get(line["grant"])
             if entry is None or entry.session is not session:
@@ -99,8 +111,10 @@ class Node:
         if op == "watch":
             entry.is_watched = True
         elif op == "release" and line.get("void"):
-            self.table.remove(entry)
+            self._void(entry)
         elif op == "release":
+            if "end" in line:
+                self._end_run(entry, line["end"])
             self._release(entry)
         return Message(status="ok")
 
@@ -119,6 +133,8 @@ class Node:
         names = [part.name for part in entry.parts]
         if len(set(names)) < len(names) or any("\0" in name for name in names):
             return Message(status="invalid", error="names must be distinct, and contain no NUL")
+        if "job" in line and (refusal := self._tick(entry, line["job"])):
+            return refusal
         if self.table.conflicts(entry):
             return Message(status="kind_conflict", error="the name is in use as another kind")
         for holder in self.table.holders(names[0]):
@@ -126,7 +142,7 @@ class Node:
                 return Message(status="invalid", error="this candidate already leads: resign first")
         if self.table.admits(entry):
             self.table.grant(entry, _time())
-            return _granted(entry)
+            return self._start(entry)
         if wait_ms == 0:
             return Message(status="busy")
         if entry.within and self.table.would_deadlock(entry):
@@ -134,16 +150,51 @@ class Node:
         self.table.queue.append(entry)
         return Message(status="queued")
 
+    def _tick(self, entry: Entry, terms: Line) -> Message | None:
+        """Makes an acquire a job's, and returns its result if it must not take its locks."""
+        entry.job = terms["name"]
+        job = self.jobs.setdefault(entry.job, Job())
+        if "schedule" not in terms:
+            return None
+        if not job.adopt(
+            terms["schedule"], terms["tz"], terms.get("replaces", ""), terms["clock_ms"]
+        ):
+            error = (
+                f"the job's schedule is {job.schedule!r} in {job.tz}, not {terms['schedule']!r} "
+                f"in {terms['tz']}: to change it, pass the old expression as `replaces`"
+            )
+            return Message(status="bad_tick", error=error, tick=tick(entry, "conflict"))
+        entry.slot_ms = job.slot_ms
+        entry.is_forced = terms.get("force", False)
+        return job.refusal(entry, self.table.queue)
+
+    def _start(self, entry: Entry) -> Message:
+        """Returns the result of an acquire that the table has just granted."""
+        if entry.job and (refusal := self.jobs[entry.job].start(entry)):
+            self.table.remove(entry)
+            return refusal
+        return _granted(entry)
+
+    def _end_run(self, entry: Entry, end: End) -> None:
+        if entry.job:
+            self.jobs[entry.job].end(entry.tokens[0], end)
+
+    def _void(self, entry: Entry) -> None:
+        self.table.remove(entry)
+        if entry.job:
+            del self.jobs[entry.job].runs[entry]
+
     def _abandon(self, session: Session, request_id: int) -> None:
         for entry in [*self.table.queue, *self.table.grants.values()]:
             if entry.session is not session or entry.request_id != request_id:
                 continue
             if entry.grant:
-                self.table.remove(entry)
+                self._void(entry)
             else:
                 self.table.queue.remove(entry)
 
     def _release(self, entry: Entry) -> None:
+        self._end_run(entry, End(result="lost"))
         if entry.min_hold and entry.kept_until > _time():
             entry.session = None
             entry.ends_at = entry.kept_until
@@ -151,6 +202,7 @@ class Node:
             self.table.remove(entry)
 
     def _lose(self, entry: Entry, status: str, reason: str) -> None:
+        self._end_run(entry, End(result="forced" if status == "forced" else "lost"))
         self.table.remove(entry)
         _notify(entry, Message(event="lost", grant=entry.grant, status=status, error=reason))
 
@@ -188,6 +240,8 @@ def _granted(entry: Entry) -> Message:
     result = Message(status="ok", grant=entry.grant, tokens=list(map(str, entry.tokens)), count=1)
     if entry.max_hold:
         result["until_ms"] = int(entry.ends_at)
+    if entry.slot_ms:
+        result["tick"] = tick(entry, "due")
     return result
 
 

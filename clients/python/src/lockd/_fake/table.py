@@ -28,6 +28,9 @@ class Entry:
     kept_until: int = 0
     is_watched: bool = False
     was_wanted: bool = False
+    job: str = ""
+    slot_ms: int = 0  # Unix time; 0 unless the job has a schedule
+    is_forced: bool = False
 
     def part(self, name: str) -> Part:
         return next(part for part in self.parts if part.name == name)

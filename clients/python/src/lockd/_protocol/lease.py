@@ -30,6 +30,7 @@ class Lease:
         self.pid = os.getpid()  # the only process in which it is valid
         self.ttl_ms = int(ttl * 1000)
         self.ends_ms = 0
+        self.secret = ""  # the session's, which a late report needs after the session has ended
         self.next_max_hold_ms = inf  # the engine must look for expired holds by then
         self._margin = safety_margin(ttl)
         self._offset = -inf

@@ -1,10 +1,19 @@
-"""The JSON objects that a node sends."""
+"""The JSON objects that a client and a node exchange."""
 
 from __future__ import annotations
 
 from typing import TypedDict
 
-from ..errors import Deadlock, Error, Forbidden, Invalid, LockLost, Unavailable, Unsupported
+from ..errors import (
+    BadTick,
+    Deadlock,
+    Error,
+    Forbidden,
+    Invalid,
+    LockLost,
+    Unavailable,
+    Unsupported,
+)
 
 
 class Holder(TypedDict):
@@ -30,6 +39,23 @@ class LockView(TypedDict, total=False):
     stored: StoredValue
 
 
+class Tick(TypedDict):
+    """What became of an acquire for a scheduled job. Times are in Unix milliseconds."""
+
+    verdict: str
+    slot_ms: int
+    deadline_ms: int
+
+
+class End(TypedDict, total=False):
+    """How a job's run has ended."""
+
+    result: str
+    code: int
+    output: str
+    took_ms: int
+
+
 class Message(TypedDict, total=False):
     """A response, or an event."""
 
@@ -48,9 +74,11 @@ class Message(TypedDict, total=False):
     tokens: list[str]
     count: int
     lock: LockView
+    tick: Tick
 
 
 _ERRORS: dict[str, type[Error]] = {
+    "bad_tick": BadTick,
     "deadlock": Deadlock,
     "forbidden": Forbidden,
     "guarded": Unsupported,

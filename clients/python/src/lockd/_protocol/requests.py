@@ -10,7 +10,7 @@ from typing import ClassVar
 
 from ..errors import Error
 from .lease import Hold
-from .messages import Message
+from .messages import End, Message
 from .promise import Promise
 from .spec import Spec
 
@@ -40,7 +40,7 @@ class Request(Promise):
 
 
 class Acquire(Request):
-    """If it succeeds without a `hold`, another holder has the lock."""
+    """If it succeeds without a `hold`, another holder has the lock, or its job is not due."""
 
     __slots__ = ("deadline", "early_result", "hold", "queued", "salt", "spec", "within")
     op = "acquire"
@@ -67,6 +67,8 @@ class Acquire(Request):
         # An earlier session's grants have ended, so they are left out too.
         if self.within and (within := [hold.id for hold in self.within if hold.remaining()]):
             fields += f',"within":{json.dumps(within)}'
+        if self.spec.job is not None:
+            fields += f',"job":{self.spec.job.encode()}'
         return fields
 
 
@@ -96,16 +98,34 @@ class HoldRequest(Request):
         return f',"grant":"{self.hold.id}"'
 
 
-class Release(HoldRequest):
-    __slots__ = ("void",)
-    op = "release"
+class Report(Request):
+    """The end of a run. It is sent, in any session, only if its `Release` does not succeed."""
 
-    def __init__(self, hold: Hold) -> None:
-        super().__init__(hold)
-        # A grant that no caller has received must not leave its min hold behind.
-        self.void = hold.spec.has_min_hold and not hold.is_delivered
+    __slots__ = ("_run", "end")
+    op = "report"
+
+    def __init__(self, job: str, hold: Hold, end: End) -> None:
+        super().__init__()
+        self._run = {"name": job, "token": hold.tokens[0], "secret": hold.lease.secret}
+        self.end = f',"end":{json.dumps(end)}'
 
     def fields(self) -> str:
+        return "," + json.dumps(self._run)[1:-1] + self.end
+
+
+class Release(HoldRequest):
+    __slots__ = ("report", "void")
+    op = "release"
+
+    def __init__(self, hold: Hold, report: Report | None = None) -> None:
+        super().__init__(hold)
+        self.report = report
+        # A grant that no caller has received must not leave its min hold or a lost run behind.
+        self.void = (hold.spec.has_min_hold or hold.spec.job is not None) and not hold.is_delivered
+
+    def fields(self) -> str:
+        if self.report is not None:
+            return super().fields() + self.report.end
         if self.void:
             return super().fields() + ',"void":true'
         return super().fields()

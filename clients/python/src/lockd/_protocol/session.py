@@ -61,7 +61,6 @@ class Session:
         self.holds: dict[str, Hold] = {}
         self.closing: Close | None = None
         self._label = options.label()
-        self._secret = ""
         self._stamp = ""  # the highest so far, by which a cluster notices that it was rolled back
         self._acquires: dict[int, Acquire] = {}  # sent, and not yet finished
         self._unconfirmed: dict[int, _Unconfirmed] = {}  # by the id of the acquire
@@ -74,10 +73,10 @@ class Session:
     def connected(self, cluster: str) -> None:
         """Starts the output for a new connection."""
         # The secret is chosen only now, so that copies of an unused client differ.
-        self._secret = self._secret or os.urandom(32).hex()
+        self.lease.secret = self.lease.secret or os.urandom(32).hex()
         line: dict[str, object] = {
             "op": "open",
-            "secret": self._secret,
+            "secret": self.lease.secret,
             "ttl_ms": self.lease.ttl_ms,
             "label": self._label,
             "cluster": cluster,
@@ -106,6 +105,8 @@ class Session:
         if self.holds.get(hold.id) is not hold:
             # It was released or lost. Its ID could belong to another grant by now.
             _finish_without_hold(request, hold.error or LockLost("it was released"))
+            if isinstance(request, Release) and request.report:
+                self.submit(request.report)
             return
         if isinstance(request, Release):
             del self.holds[hold.id]
@@ -198,10 +199,12 @@ class Session:
         self._unconfirmed.clear()
         self._stores.clear()
 
-        unfinished = []
+        unfinished: list[Request] = []
         for request in requests:
             if isinstance(request, HoldRequest):
                 _finish_without_hold(request, loss)
+                if isinstance(request, Release) and request.report:
+                    unfinished.append(request.report)
             elif not isinstance(request, (Renew, Abandon, Close)) and not request.done:
                 unfinished.append(request)
         return unfinished
@@ -291,6 +294,12 @@ class Session:
             hold.revoke(request.error)
         if isinstance(request, Extend) and "until_ms" in request.response:
             hold.until_ms = max(hold.until_ms, request.response["until_ms"])
+        elif isinstance(request, Release) and request.report:
+            if request.error:
+                self.submit(request.report)
+            else:
+                request.report.response = request.response
+                request.report.settle()
         elif isinstance(request, Watch) and request.error:
             hold.wanted.error = request.error
             hold.wanted.settle()
@@ -312,7 +321,8 @@ class Session:
 
     def _handle_result(self, acquire: Acquire, result: Message) -> None:
         status = result["status"]
-        if status in ("busy", "timeout"):
+        acquire.response = result
+        if status in ("busy", "timeout", "not_due"):
             self._forget(acquire)
             acquire.settle()
         elif status != "ok":

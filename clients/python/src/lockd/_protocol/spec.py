@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import socket
+import time
 from collections.abc import Sequence
 from math import ceil
 from typing import Literal, NamedTuple
@@ -10,9 +12,9 @@ from typing import Literal, NamedTuple
 from ..errors import Invalid
 
 YEAR = 365 * 86400
+NAME_SIZE_MAX = 512
 
 _LOCKS_MAX = 64
-_NAME_SIZE_MAX = 512
 
 
 class Part(NamedTuple):
@@ -34,16 +36,37 @@ class Terms(NamedTuple):
     why: str = ""
 
 
-class Spec:
-    __slots__ = ("fields", "has_min_hold", "name", "parts", "terms")
+class JobTerms(NamedTuple):
+    """What makes an acquire a run of a job. The zero values are not sent."""
 
-    def __init__(self, parts: Sequence[Part], terms: Terms) -> None:
+    name: str
+    max_run_ms: int = 0
+    schedule: str = ""
+    tz: str = ""
+    within_ms: int = 0
+    replaces: str = ""
+    force: bool = False
+
+    def encode(self) -> str:
+        """Returns the JSON for a new request, which has the current wall-clock time."""
+        members = {key: value for key, value in self._asdict().items() if value}
+        members["host"] = socket.gethostname()
+        if self.schedule:
+            members["clock_ms"] = int(time.time() * 1000)
+        return json.dumps(members)
+
+
+class Spec:
+    __slots__ = ("fields", "has_min_hold", "job", "name", "parts", "terms")
+
+    def __init__(self, parts: Sequence[Part], terms: Terms, job: JobTerms | None = None) -> None:
         if not 0 < len(parts) <= _LOCKS_MAX:
             raise Invalid(f"an acquire takes 1 to {_LOCKS_MAX} locks")
         for part in parts:
-            check_text("a lock's name", part.name, _NAME_SIZE_MAX)
+            check_text("a lock's name", part.name, NAME_SIZE_MAX)
         self.parts = tuple(parts)
         self.terms = terms
+        self.job = job
         self.name = ", ".join(part.name for part in parts)
         self.has_min_hold = terms.min_hold_ms > 0
         members = {"locks": [_encode(part) for part in parts]}

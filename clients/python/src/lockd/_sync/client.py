@@ -4,6 +4,7 @@ from collections.abc import Iterable
 
 from .._core.calls import close
 from .._core.client import BaseClient
+from .._core.job import Job, job_terms
 from .._protocol.spec import Part, Spec
 from .._waiting import run
 from .lock import Election, Lock, RWLock, Semaphore
@@ -94,6 +95,40 @@ class Client(BaseClient):
     def election(self, name: str, candidate: str) -> Election:
         """Returns a handle on an election, for a candidate whose name has 1 to 128 bytes."""
         return Election(self, self._election_spec(name, candidate))
+
+    def job(
+        self,
+        name: str,
+        *,
+        schedule: str | None = None,
+        tz: str | None = None,
+        within: float | None = None,
+        lock: str | Lock | None = None,
+        max_run: float | None = None,
+        replaces: str | None = None,
+    ) -> Job:
+        """Returns a decorator that runs a function once per slot, however many processes call it.
+
+        It starts nothing: a scheduler must call the function. See `Job.__call__` for what a call
+        returns and raises.
+
+        Args:
+            name: 1 to 512 bytes in UTF-8. It alone identifies the job, whatever a call's arguments.
+            schedule: A cron expression, which the cluster checks at the first call. Without one,
+                every call waits for the lock, runs, and is recorded.
+            tz: The schedule's IANA time zone. The default is this host's.
+            within: The seconds after a scheduled time in which its run can start. The default is
+                half the time to the next one, from 2 minutes to 3 hours.
+            lock: What a run holds: a name, or one of this client's locks. The default is `name`.
+            max_run: The seconds after which a run is shown as hung. It is not stopped.
+            replaces: The job's previous cron expression, to change it on purpose.
+
+        Raises:
+            Invalid: An argument is out of range, or `tz` is needed because the host's has no name.
+        """
+        terms = job_terms(name, schedule, tz, within, max_run, replaces)
+        lock = name if lock is None else lock
+        return Job(self, terms, self.lock(lock) if isinstance(lock, str) else lock)
 
     def close(self) -> None:
         """Ends all grants, and fails all pending and later calls. A second call is harmless.

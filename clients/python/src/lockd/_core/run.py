@@ -1,0 +1,195 @@
+"""One call of a job's function: the tick before it, and the report after it."""
+
+from __future__ import annotations
+
+import os
+import time
+import traceback
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
+from dataclasses import dataclass
+from datetime import datetime, timezone
+from typing import Any, Generic, TypeVar
+
+from .._native import now
+from .._protocol.engine import Engine
+from .._protocol.lease import Hold
+from .._protocol.messages import End, Tick
+from .._protocol.requests import Release, Report
+from .._protocol.spec import JobTerms, Spec
+from .._waiting import Steps
+from ..errors import BadTick, LockLost, NotAcquired, NotHeld
+from .calls import logger, wait_for
+from .grant import BaseGrant
+from .lock import BaseLock
+from .owner import Claim, current_owner
+
+G = TypeVar("G", bound=BaseGrant)
+
+_OUTPUT_SIZE_MAX = 4096  # what a node keeps
+_STALE_TICK = 60  # after this many seconds in flight, a tick's clock can look skewed
+_LATE_START_MAX = 120  # seconds past a deadline; nodes tolerate clocks that are this far off
+
+
+@dataclass(frozen=True)
+class Run(Generic[G]):
+    """One execution of a job's function, from `current_run`."""
+
+    job: str
+    """The job's name."""
+
+    grant: G
+    """The grant of the job's lock. The job releases it once the function has returned."""
+
+    slot: datetime | None
+    """The scheduled time that the run is for, in UTC, or None if the job has no schedule."""
+
+
+_current: ContextVar[Run[BaseGrant]] = ContextVar("lockd.run")
+
+
+def current(new_grant: Callable[[Engine, Hold], G]) -> Run[G]:
+    """Returns the caller's run, with a grant of the caller's API."""
+    run = _current.get(None)
+    if run is None:
+        raise NotHeld("not inside a job: call current_run() in the job's function, and pass it on")
+    return Run(run.job, new_grant(run.grant._engine, run.grant._hold), run.slot)
+
+
+def slot_time(slot_ms: int) -> datetime:
+    return datetime.fromtimestamp(slot_ms / 1000, timezone.utc)
+
+
+class Attempt:
+    """Its caller runs `start`, then the function inside `running`, and always `finish`."""
+
+    def __init__(self, lock: BaseLock[Any], job: JobTerms) -> None:
+        self._lock = type(lock)(lock._client, Spec(lock._spec.parts, lock._spec.terms, job))
+        self._wait = lock._block_timeout
+        self._job = job
+        self._claim: Claim[BaseGrant] | None = None
+        self._end = End(result="stopped")  # if KeyboardInterrupt strikes outside the function
+        self._is_closing = False
+
+    def start(self, *, blocks_thread: bool) -> Steps[Run[BaseGrant] | None]:
+        """Returns the run, or None if the job is not due."""
+        claim = yield from self._tick(blocks_thread)
+        result = claim.request.response
+        tick = result.get("tick")
+        name = self._job.name
+        if result["status"] == "not_due":
+            _log_not_due(name, result["tick"])
+            return None
+        if claim.grant is None:
+            raise NotAcquired(
+                f"job {name!r} was skipped: another run, or a holder of {self._lock.name!r}, "
+                "blocked it for as long as it could wait"
+            )
+        if tick is None:
+            return Run(name, claim.grant, None)
+        if not self._job.force and time.time() > tick["deadline_ms"] / 1000 + _LATE_START_MAX:
+            reason = "the grant arrived after the slot's window had ended"
+            self._end = End(result="not_started", output=reason)
+            raise NotAcquired(f"job {name!r} was skipped: {reason}")
+        return Run(name, claim.grant, slot_time(tick["slot_ms"]))
+
+    def _tick(self, blocks_thread: bool) -> Steps[Claim[BaseGrant]]:
+        while True:
+            claim = self._lock._claim(current_owner(), self._wait, blocks_thread)
+            self._claim = claim
+            try:
+                yield from self._lock._take(claim, Claim.begin_block)
+                return claim
+            except BadTick:
+                is_skewed = claim.request.response["tick"]["verdict"] == "skewed"
+                if not is_skewed or now() - claim.request.sent < _STALE_TICK:
+                    raise
+
+    @contextmanager
+    def running(self, run: Run[BaseGrant]) -> Iterator[None]:
+        """Makes the run current, and notes how the function ends."""
+        began = now()
+        previous = _current.set(run)
+        try:
+            yield
+            self._end = End(result="ok")
+        except BaseException as error:
+            self._is_closing = isinstance(error, GeneratorExit)
+            self._end = _end_of(error, run.grant._hold)
+            raise
+        finally:
+            self._end["took_ms"] = int((now() - began) * 1000)
+            with suppress(ValueError):  # a coroutine can be closed in any context
+                _current.reset(previous)
+
+    def finish(self) -> Steps[None]:
+        """Releases the grant, if any, and waits until the cluster has recorded the run's end."""
+        claim = self._claim
+        if claim is None or claim.grant is None:
+            return
+        hold = claim.grant._hold
+        was_valid = hold.remaining() > 0
+        report = Report(self._job.name, hold, self._end)
+        release = Release(hold, report)
+        claim.engine.submit(release)
+        if was_valid:
+            hold.released = True
+        claim.end_block()
+        # A coroutine that is being closed must not suspend, and a fork's parent owns the run.
+        if self._is_closing or claim.engine.pid != os.getpid():
+            return
+        yield from self._confirm(claim.engine, report)
+        loss = release.error if isinstance(release.error, LockLost) else hold.error
+        if loss and self._end["result"] == "ok":  # otherwise it would hide the function's exception
+            raise claim.grant._loss(loss)
+
+    def __enter__(self) -> Attempt:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        """Frees the lock if KeyboardInterrupt has cut `finish` short."""
+        if self._claim is not None and self._claim.grant is not None:
+            self._claim.withdraw()
+
+    def _confirm(self, engine: Engine, report: Report) -> Steps[None]:
+        if not engine.closed:
+            yield from wait_for(engine, report, engine.options.timeout)
+        if report.response.get("status") in ("ok", "not_held"):  # the latter: reported before
+            return
+        # It is not raised, because a scheduler might then retry work that has succeeded.
+        logger.warning(
+            "the result of job %r (%s) might not be recorded, so its slot might run again: %s",
+            self._job.name,
+            self._end["result"],
+            "the client was closed"
+            if engine.closed
+            else report.error or engine.failover.describe(),
+        )
+
+
+def _log_not_due(name: str, tick: Tick) -> None:
+    slot = slot_time(tick["slot_ms"])
+    if tick["verdict"] != "closed":
+        logger.debug("job %r is not due: its slot %s is %s", name, slot, tick["verdict"])
+        return
+    logger.warning(
+        "job %r did not run: the window of its slot %s ended at %s. Check that the scheduler has "
+        "the same schedule and time zone, increase `within`, or call the function's force()",
+        name,
+        slot,
+        slot_time(tick["deadline_ms"]),
+    )
+
+
+def _end_of(error: BaseException, hold: Hold) -> End:
+    # Even sys.exit(0) is no success: a SIGTERM handler can call it halfway through the work.
+    if not isinstance(error, Exception) and not (isinstance(error, SystemExit) and error.code):
+        return End(result="stopped")
+    frames = error.__traceback__
+    while frames is not None and frames.tb_frame.f_globals.get("__package__") == __package__:
+        frames = frames.tb_next
+    text = "".join(traceback.format_exception(type(error), error, frames))
+    output = text.encode(errors="backslashreplace")[-_OUTPUT_SIZE_MAX:].decode(errors="ignore")
+    result = "interrupted" if isinstance(error, LockLost) and hold.error else "failed"
+    return End(result=result, code=1, output=output)
