@@ -39,6 +39,8 @@ type Request struct {
 	Grant         ID       `json:"grant,omitempty"`
 	Name          string   `json:"name,omitempty"`
 	Value         string   `json:"value,omitempty"`
+	Job           *Job     `json:"job,omitempty"`  // makes an acquire a tick
+	Fail          string   `json:"fail,omitempty"` // makes a release raise this text in the job's function
 
 	Fake   bool `json:"fake,omitempty"`   // makes connect create a client of the program's in-memory fake
 	Client int  `json:"client,omitempty"` // which client of the fake
@@ -50,6 +52,16 @@ type Lock struct {
 	Mode    string `json:"mode,omitempty"` // "shared" or "permits"; empty means "exclusive"
 	Permits int    `json:"permits,omitempty"`
 	Limit   int    `json:"limit,omitempty"`
+}
+
+// A Job is what a tick passes to the library's job wrapper.
+type Job struct {
+	Name         string `json:"name"`
+	Schedule     string `json:"schedule,omitempty"`
+	Zone         string `json:"tz,omitempty"`
+	WithinMillis int64  `json:"within_ms,omitempty"`
+	Replaces     string `json:"replaces,omitempty"`
+	Force        bool   `json:"force,omitempty"`
 }
 
 // A Response is one line of the program's stdout.
@@ -68,6 +80,9 @@ type Response struct {
 	Message   string   `json:"message,omitempty"`
 	Lost      ID       `json:"lost,omitempty"`   // a loss notification, which has no other field
 	Wanted    ID       `json:"wanted,omitempty"` // likewise, that another request waits for a watched grant
+
+	NotDue     bool  `json:"not_due,omitempty"` // a tick had nothing to do
+	SlotMillis int64 `json:"slot_ms,omitempty"` // the Unix time of the slot that a tick runs
 }
 
 // A Service is an adapter's description of its lock service. docs/reference/jepsen-adapters.md

@@ -1,7 +1,6 @@
 package conformance
 
 import (
-	"sync/atomic"
 	"time"
 
 	"github.com/lockd-io/lockd/internal/harness/clientdriver"
@@ -99,13 +98,7 @@ func lostResponse(t *trial) {
 	t.require(info.HolderCount == 1 && info.Holders[0].Count == 1 && info.WaiterCount == 0,
 		"the acquire did not execute exactly once: %+v", info)
 
-	var release atomic.Int64
-	c.net.cutAt(func(m *message) bool {
-		if m.Op == "release" {
-			release.Store(m.ID)
-		}
-		return m.isResponse() && m.ID == release.Load()
-	})
+	c.net.cutAtResponse("release")
 	c.release(g)
 	t.awaitLock("a", 0, 0)
 }

@@ -104,8 +104,8 @@ func Cases(only *regexp.Regexp) (names []string) {
 }
 
 func selectCases(only *regexp.Regexp) []testCase {
-	all := slices.Concat(leaseCases(), reconnectCases(), identityCases(), holdCases(), messageCases(),
-		lockCases(), lifecycleCases(), loadCases())
+	all := slices.Concat(leaseCases(), reconnectCases(), identityCases(), holdCases(), jobCases(),
+		messageCases(), lockCases(), lifecycleCases(), loadCases())
 	return slices.DeleteFunc(all, func(c testCase) bool { return only != nil && !only.MatchString(c.name) })
 }
 

@@ -141,6 +141,15 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		{"deletes no value", "^values$", "the client loaded"},
 		{"stores concurrently", "^values-order$", `loaded "first"`},
 		{"stores after a loss", "^values-lost$", "stored a value"},
+		{"reports only failures", "^job-once$", "[failed] instead of [ok]"},
+		{"reports only successes", "^job-failure$", "had to run"},
+		{"only tries a job's lock", "^job-waits$", "did not wait"},
+		{"swallows a tick's errors", "^job-conflict$", "not an error"},
+		{"swallows a tick's errors", "^job-window$", "skipped slot"},
+		{"retries with a new id", "^job-lost-response$", "had to run"},
+		{"never reports late", "^job-(revoked|release-fails)$", "instead of [ok]"},
+		{"takes ended for a release", "^job-release-fails$", "instead of [ok]"},
+		{"ignores deadlines", "^job-stale$", "after its deadline"},
 	})
 }
 

@@ -134,4 +134,9 @@ func (r *goRival) revoke(name string) {
 	r.t.must(err)
 }
 
-func (r *goRival) close(ctx context.Context) { _ = r.client.Close(ctx) }
+func (r *goRival) close(ctx context.Context) {
+	for _, name := range r.t.jobs { // or they would raise alarms from tomorrow on
+		_ = r.client.ForgetJob(ctx, name)
+	}
+	_ = r.client.Close(ctx)
+}

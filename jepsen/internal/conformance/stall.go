@@ -3,6 +3,7 @@ package conformance
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -112,6 +113,17 @@ func (n *network) cutAt(matches func(*message) bool) *trap {
 		return true
 	})
 	return p
+}
+
+// cutAtResponse is cutAt for the response to a request with this op.
+func (n *network) cutAtResponse(op string) *trap {
+	var id atomic.Int64
+	return n.cutAt(func(m *message) bool {
+		if m.Op == op {
+			id.Store(m.ID)
+		}
+		return m.isResponse() && m.ID == id.Load()
+	})
 }
 
 // withholdGrants drops every response that delivers a grant, and catches the first.

@@ -24,11 +24,15 @@ type line struct {
 	Stamp                         string
 	ID, Seen                      int64
 	Event, Status, Session, Grant string
-	Cluster                       string
+	Cluster, Error                string
 	Tokens                        []clientdriver.Token
 	AtMillis                      int64 `json:"at_ms"`
 	UntilMillis                   int64 `json:"until_ms"`
-	Lock                          struct {
+	Tick                          struct {
+		SlotMillis     int64 `json:"slot_ms"`
+		DeadlineMillis int64 `json:"deadline_ms"`
+	}
+	Lock struct {
 		Holders, Waiters []struct{ Owner string }
 		Stored           struct{ Value, Token string }
 	}

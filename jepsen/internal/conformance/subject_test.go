@@ -39,6 +39,7 @@ type hold struct {
 	clientdriver.Request
 	call      int64 // the id of its request; 0 once that has a final result
 	result    line
+	secret    string // of the session that sent it
 	delivered bool
 	ended     bool
 }
@@ -90,7 +91,7 @@ func (s *subject) execute(r clientdriver.Request) {
 		s.endpoints, s.ttl = r.Endpoints, time.Duration(r.TTLMillis)*time.Millisecond
 		features := []string{
 			"shared", "permits", "all", "max_hold", "cancel", "lost", "inspect", "election", "within",
-			"min_hold", "note", "wanted", "values",
+			"min_hold", "note", "wanted", "values", "jobs",
 		}
 		if s.bug == "no features" {
 			features = nil
@@ -204,6 +205,10 @@ func (s *subject) notifyWanted(grant string) {
 
 // change releases or extends a grant.
 func (s *subject) change(r clientdriver.Request, h *hold, answer func(bool)) {
+	if h.Job != nil {
+		s.finishRun(h, r.Fail, answer)
+		return
+	}
 	if !s.check(h) {
 		answer(false)
 		return
@@ -249,7 +254,11 @@ func (s *subject) acquire(h *hold) {
 		request["owner"] = admin.RunOwner(h.Who, h.Why)
 		request["who"], request["why"] = "", ""
 	}
+	if h.Job != nil {
+		s.addJob(request, h.Job)
+	}
 	h.call = s.send(request, func(l line) { s.finish(h, l) })
+	h.secret = s.secret
 }
 
 // finish handles an acquire's response or done event.
@@ -258,6 +267,9 @@ func (s *subject) finish(h *hold, l line) {
 		s.send(fields{"op": "release", "grant": l.Grant}, nil)
 	}
 	if h.ended || h.call == 0 || l.Status == "queued" || l.Status == "ended" {
+		return
+	}
+	if h.Job != nil && s.skipsTick(h, l) {
 		return
 	}
 	switch l.Status {
@@ -290,7 +302,7 @@ func (s *subject) deliver(h *hold) {
 	if s.bug == "tokens are floats" {
 		h.result.Tokens[0] = clientdriver.Token(float64(h.result.Tokens[0]))
 	}
-	s.respond(clientdriver.Response{ID: h.ID, OK: true, Tokens: h.result.Tokens})
+	s.respond(clientdriver.Response{ID: h.ID, OK: true, Tokens: h.result.Tokens, SlotMillis: h.result.Tick.SlotMillis})
 }
 
 // fail ends an acquire, unless it has finished.

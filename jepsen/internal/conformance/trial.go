@@ -31,6 +31,7 @@ type trial struct {
 	cancel context.CancelCauseFunc
 	began  time.Time
 	rival  rival
+	jobs   []string // their names
 
 	fake        *fakeRival // the rival, if the suite tests a fake
 	fakeClients int        // apart from the rival

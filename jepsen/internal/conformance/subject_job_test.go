@@ -1,0 +1,74 @@
+//go:build unix
+
+package conformance
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/harness/clientdriver"
+)
+
+// addJob makes an acquire a tick.
+func (s *subject) addJob(request fields, j *clientdriver.Job) {
+	request["job"] = fields{
+		"name": j.Name, "schedule": j.Schedule, "tz": j.Zone, "within_ms": j.WithinMillis, "replaces": j.Replaces,
+		"force": j.Force, "clock_ms": time.Now().UnixMilli(),
+	}
+	if s.bug == "only tries a job's lock" {
+		request["wait_ms"] = 0
+	}
+}
+
+// skipsTick responds to a tick whose result starts no run, and reports whether it has.
+func (s *subject) skipsTick(h *hold, l line) bool {
+	isStale := time.Since(time.UnixMilli(l.Tick.DeadlineMillis)) > 2*time.Minute && !h.Job.Force
+	switch {
+	case l.Status == "not_due", l.Status != "ok" && s.bug == "swallows a tick's errors":
+		s.respond(clientdriver.Response{ID: h.ID, NotDue: true})
+	case l.Status == "bad_tick":
+		s.respond(clientdriver.Response{ID: h.ID, Error: l.Status, Message: l.Error})
+	case l.Status == "ok" && isStale && s.bug != "ignores deadlines":
+		s.send(fields{"op": "release", "grant": l.Grant, "end": fields{"result": "not_started"}}, nil)
+		s.respond(clientdriver.Response{ID: h.ID})
+	default:
+		return false
+	}
+	h.ended = true
+	return true
+}
+
+// finishRun releases a job's grant with its result.
+func (s *subject) finishRun(h *hold, failure string, answer func(bool)) {
+	end := fields{"result": "ok"}
+	if failure != "" && s.bug != "reports only successes" || s.bug == "reports only failures" {
+		end = fields{"result": "failed", "code": 1, "output": fmt.Sprintf("%.1024s", failure)}
+	}
+	if !s.check(h) {
+		s.reportLate(h, end, answer)
+		return
+	}
+	h.ended = true
+	s.send(fields{"op": "release", "grant": h.result.Grant, "end": end}, func(l line) {
+		if l.Status == "ok" || l.Status == "ended" && s.bug == "takes ended for a release" {
+			answer(true)
+		} else {
+			s.reportLate(h, end, answer)
+		}
+	})
+}
+
+func (s *subject) reportLate(h *hold, end fields, answer func(bool)) {
+	if s.bug == "never reports late" {
+		answer(false)
+		return
+	}
+	report := fields{"op": "report", "name": h.Job.Name, "token": h.result.Tokens[0], "secret": h.secret, "end": end}
+	s.send(report, func(l line) {
+		if l.Status == "ended" {
+			s.reportLate(h, end, answer)
+		} else {
+			answer(false)
+		}
+	})
+}
