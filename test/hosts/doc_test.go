@@ -25,4 +25,17 @@
 //
 // To add a host, pin it in environments.txt or package.json, add its rows to python_test.go or
 // javascript_test.go, and run TestGuides with -update.
+//
+// # Schedulers
+//
+// runSchedulers has a trial of its own. Three replicas of a scheduler tick the job $LOCK every two
+// seconds. The test orders a run to hang, and kills its replica. Runs must never overlap, no slot
+// may succeed twice, later slots must succeed, and the cluster's history must agree with these
+// events in the journal:
+//
+//	tick    The scheduler has fired, whether or not the job is due. One process per replica says so.
+//	run     The job's function begins. DETAIL is its slot, in Unix milliseconds.
+//	hang    It follows the order "hang".
+//	done    It is about to return.
+//	error   A call failed. A window that ends while the killed run holds the lock is no error.
 package hosts

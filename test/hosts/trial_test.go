@@ -49,10 +49,12 @@ type trial struct {
 	reader  *bufio.Reader // of the journal's file
 	partial string        // the part of a line that has been read
 	journal *journal
+	apply   func(line string) error // the journal's, unless the trial is of a scheduler
 }
 
 func newTrial(t *testing.T, r row, endpoints string) *trial {
 	tr := &trial{row: r, t: t, dir: t.TempDir(), journal: newJournal()}
+	tr.apply = tr.journal.apply
 	tools := cached(t, npm, "node_modules")
 	tr.env = []string{
 		endpoints,
@@ -184,7 +186,7 @@ func (tr *trial) read() error {
 		require.NoError(tr.t, err)
 		line := strings.TrimSpace(tr.partial)
 		tr.partial = ""
-		if err := tr.journal.apply(line); err != nil {
+		if err := tr.apply(line); err != nil {
 			return err
 		}
 	}
