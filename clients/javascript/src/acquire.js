@@ -5,14 +5,14 @@ const { now } = require('./clock.js');
 const { InvalidError } = require('./errors.js');
 const { Grant } = require('./grant.js');
 const { LIMITS } = require('./protocol.js');
-const { RELEASED, errorOf, isBusy, lost } = require('./results.js');
+const { RELEASED, errorOf, isRefusal, lost } = require('./results.js');
 const { messageOf, timers, warn } = require('./runtime.js');
 const { newSalt } = require('./unique.js');
-const { validateDuration, validateOptions } = require('./validate.js');
+const { validateDuration, validateOptions, validateSignal } = require('./validate.js');
 
 /** @import { Core } from './core.js' */
 /** @import { Hold } from './holds.js' */
-/** @import { AcquireCommand, LockSpec, Result } from './protocol.js' */
+/** @import { AcquireCommand, JobSpec, LockSpec, Result } from './protocol.js' */
 /** @import { CallOptions, Session } from './session.js' */
 /** @import { AcquireReport } from './settings.js' */
 
@@ -33,12 +33,17 @@ const { validateDuration, validateOptions } = require('./validate.js');
  * @property {string} [who]
  * @property {string} [why]
  * @property {string} [candidate] Makes the acquire a campaign.
+ * @property {JobSpec} [job] Makes the grant a run of a job.
+ * @property {number} [time] The Unix time in milliseconds for which a scheduler has just fired.
  */
 
 const OPTIONS = ['timeout', 'signal', 'within'];
 
 /** How long after its timeout an acquire still waits for the node's response, in ms. */
 const RESPONSE_GRACE = 1000;
+
+/** The age, in ms, from which a tick's delay can explain that a node rejects its time. */
+const TICK_AGE_MAX = LIMITS.skew / 2;
 
 /** @type {Result} */
 const ALREADY_LEADING = {
@@ -67,13 +72,10 @@ class Acquisition {
    */
   constructor(core, target, options, defaultTimeout) {
     const { timeout = defaultTimeout, signal, within } = validateOptions(options, OPTIONS);
-    if (signal && typeof signal.aborted !== 'boolean') {
-      throw new InvalidError('signal must be an AbortSignal');
-    }
     this.#core = core;
     this.#target = target;
     this.#timeout = validateDuration('timeout', timeout, 0);
-    this.#signal = signal;
+    this.#signal = validateSignal(signal);
     this.#within = within === undefined ? [] : [within].flat();
     if (!this.#within.every(grant => grant instanceof Grant)) {
       throw new InvalidError('within must be a grant or an array of grants');
@@ -91,8 +93,7 @@ class Acquisition {
   }
 
   /**
-   * Resolves to the grant, or to a result that says that another holder has the lock. Every other
-   * failure rejects.
+   * Resolves to the grant, or to a refusal, such as `busy`. Every other failure rejects.
    * @returns {Promise<Grant | Result>}
    */
   async run() {
@@ -101,6 +102,7 @@ class Acquisition {
     try {
       while (!this.#signal?.aborted) {
         const session = this.#core.session();
+        const sent = now();
         const response = await session.call(this.#command(session), this.#callOptions);
         const result = response.hold ? await this.#accept(session, response.hold) : response;
         if (result instanceof Grant) {
@@ -108,13 +110,13 @@ class Acquisition {
           return result;
         }
         const hasSessionExpired = result === session.ended && result?.status === 'lost';
-        if (!result || hasSessionExpired || this.#signal?.aborted) {
+        if (!result || hasSessionExpired || isOutdatedTick(result, sent) || this.#signal?.aborted) {
           continue;
         }
-        if (!isBusy(result)) {
+        if (!isRefusal(result)) {
           throw errorOf(result);
         }
-        outcome = 'not_acquired';
+        outcome = result.status === 'bad_tick' ? 'failed' : 'not_acquired';
         return result;
       }
       throw this.#signal.reason;
@@ -128,7 +130,7 @@ class Acquisition {
    * @returns {AcquireCommand}
    */
   #command(session) {
-    const { locks, maxHold, minHold, who, why, candidate } = this.#target;
+    const { locks, maxHold, minHold, who, why, candidate, job } = this.#target;
     const within = this.#within.flatMap(grant => Grant.idIn(session, grant) ?? []);
     return {
       op: 'acquire',
@@ -141,7 +143,14 @@ class Acquisition {
       who,
       why,
       within: within.length > 0 ? within.slice(0, LIMITS.within) : undefined,
+      job: job?.schedule ? { ...job, clock_ms: this.#tickTime() } : job,
     };
+  }
+
+  /** Returns `clock_ms`, which a node compares with its own clock. */
+  #tickTime() {
+    const { time = -Infinity } = this.#target;
+    return Date.now() - time < TICK_AGE_MAX ? time : Date.now();
   }
 
   /** Returns `wait_ms`. A node accepts a timeout of up to a year. */
@@ -228,6 +237,16 @@ class Acquisition {
       }
     });
   }
+}
+
+/**
+ * Reports whether a tick might have been rejected only because an outage has delayed it.
+ * @param {Result} result
+ * @param {number} sent The local time of the request.
+ */
+function isOutdatedTick({ tick }, sent) {
+  const blamesClock = tick?.verdict === 'skewed' || tick?.verdict === 'future';
+  return blamesClock && now() - sent > TICK_AGE_MAX;
 }
 
 module.exports = { Acquisition };

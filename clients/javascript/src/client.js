@@ -3,6 +3,7 @@
 const { resolveConfig } = require('./config.js');
 const { socketNetwork } = require('./connection.js');
 const { Core, kNetwork } = require('./core.js');
+const { Job } = require('./job.js');
 const { Election, Lock, ReadWriteLock } = require('./lock.js');
 const { LIMITS } = require('./protocol.js');
 const { settingsOf } = require('./settings.js');
@@ -15,6 +16,8 @@ const {
 } = require('./validate.js');
 
 /** @import { Target } from './acquire.js' */
+/** @import { Grant } from './grant.js' */
+/** @import { JobFunction, JobOptions } from './job.js' */
 /** @import { LockSpec } from './protocol.js' */
 /** @import { ClientOptions } from './settings.js' */
 
@@ -116,6 +119,26 @@ class Client {
   }
 
   /**
+   * Returns a function for a scheduler to call on every replica. If the current slot is due, it
+   * calls `work` under the job's lock, records the outcome, and settles as `lock.run` would.
+   * Otherwise it resolves to undefined. A slot stays due until a run succeeds or its window ends.
+   *
+   * The function also rejects with NotAcquiredError if the window ends while it waits for the lock,
+   * and with InvalidError if the cluster rejects the schedule or the clock. A rejection that no
+   * code awaits becomes a process warning. So does a result that no node confirms in time: the
+   * slot might then run again.
+   * @template {unknown[]} Args
+   * @template Value
+   * @param {string} name
+   * @param {JobOptions} options
+   * @param {(grant: Grant, ...args: Args) => Value} work Also gets the scheduler's arguments.
+   * @returns {JobFunction<Args, Awaited<Value>>}
+   */
+  job(name, options, work) {
+    return new Job(this.#core, name, options).wrap(work);
+  }
+
+  /**
    * Ends all grants, and rejects pending and later calls with ClosedError. It never rejects itself:
    * if no node responds within the client's timeout, the locks stay held for up to the TTL.
    * @returns {Promise<void>}
@@ -130,6 +153,14 @@ class Client {
    */
   [Symbol.asyncDispose]() {
     return this.close();
+  }
+
+  /**
+   * Not public. Returns the client's core, for adapters.
+   * @param {Client} client
+   */
+  static coreOf(client) {
+    return client.#core;
   }
 
   /**

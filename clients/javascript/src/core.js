@@ -2,6 +2,7 @@
 
 const { Cluster } = require('./cluster.js');
 const { ClosedError } = require('./errors.js');
+const { Reports } = require('./reports.js');
 const { errorOf } = require('./results.js');
 const { Session } = require('./session.js');
 
@@ -18,6 +19,8 @@ const CLOSED = 'the client was closed';
 class Core {
   /** @readonly */
   settings;
+  /** @readonly */
+  reports = new Reports(() => new Session(this.settings, this.#cluster));
 
   #cluster;
   /** @type {Session | undefined} */
@@ -66,6 +69,7 @@ class Core {
     this.#isClosed = true;
     this.#closing ??= this.#session?.close(CLOSED);
     await this.#closing;
+    await this.reports.settled();
   }
 }
 

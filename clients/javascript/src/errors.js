@@ -68,8 +68,8 @@ class ForbiddenError extends LockdError {
 }
 
 /**
- * An argument or the configuration is wrong (`invalid`), or the nodes belong to another cluster
- * (`wrong_cluster`). The call had no effect.
+ * An argument or the configuration is wrong (`invalid`), a job's schedule or clock is rejected
+ * (`bad_tick`), or the nodes belong to another cluster (`wrong_cluster`). The call had no effect.
  */
 class InvalidError extends LockdError {
   name = 'InvalidError';

@@ -57,6 +57,16 @@ class Grant {
   }
 
   /**
+   * The scheduled time for which the grant runs a job, or undefined without a schedule. A retry has
+   * the same slot, so it can serve as an idempotency key.
+   * @returns {Date | undefined}
+   */
+  get slot() {
+    const { tick } = this.#hold;
+    return tick && new Date(tick.slot_ms);
+  }
+
+  /**
    * Aborts when the grant ends, with the error that `check` then throws. Reading it consults the
    * clock, but a signal that you stored earlier cannot abort while the event loop is blocked.
    * @returns {AbortSignal}
@@ -204,6 +214,14 @@ class Grant {
   }
 
   /**
+   * Not public. Returns what a job needs to report its run.
+   * @param {Grant} grant
+   */
+  static stateOf(grant) {
+    return { session: grant.#session, hold: grant.#hold };
+  }
+
+  /**
    * Not public. Sets the function to call at the first release, even of a lost grant.
    * @param {Grant} grant
    * @param {() => void} listener
@@ -239,9 +257,12 @@ class Grant {
     if (ended) {
       return ended.status === 'closed' ? undefined : ended;
     }
+    const hasResult = this.#hold.runEnd !== undefined;
     const result = await this.#session.call(this.#hold.releaseCommand());
     switch (result.status) {
       case 'ok':
+        this.#hold.isReported = hasResult;
+        return undefined;
       case 'lost': // the grant was valid until now, and a session that has ended holds nothing
       case 'closed':
         return undefined;

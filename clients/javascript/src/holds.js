@@ -4,7 +4,7 @@
 const { Lease } = require('./lease.js');
 const { errorOf, lost } = require('./results.js');
 
-/** @import { AcquireCommand, Command, Granted, Result } from './protocol.js' */
+/** @import { AcquireCommand, Command, Granted, Result, RunEnd } from './protocol.js' */
 
 const MAX_HOLD_EXPIRED = lost('its max hold expired');
 const LEASE_EXPIRED = lost('the session was not renewed in time');
@@ -25,8 +25,20 @@ class Hold {
    * @readonly
    */
   isReentry;
+  /**
+   * Whether a min hold or a job's run would outlast the release.
+   * @readonly
+   */
+  leavesTrace;
   /** @readonly */
-  hasMinHold;
+  tick;
+  /**
+   * The result of the job's run, once it has one.
+   * @type {RunEnd | undefined}
+   */
+  runEnd;
+  /** Whether the release has delivered `runEnd`. */
+  isReported = false;
   /**
    * Identifies the election and the candidate, if the hold is a term.
    * @readonly
@@ -57,18 +69,19 @@ class Hold {
     this.tokens = granted.tokens;
     this.until = granted.until_ms ?? Infinity;
     this.isReentry = granted.count > 1;
-    this.hasMinHold = command.min_hold_ms !== undefined;
+    this.leavesTrace = Boolean(command.min_hold_ms || command.job);
+    this.tick = granted.tick;
     this.candidacy = command.owner && `${command.owner}\0${command.locks[0].name}`;
   }
 
-  /** Whether the release must cancel a min hold, because no work has run under the grant. */
+  /** Whether the release must cancel a min hold or a run, because no work has begun. */
   get isVoid() {
-    return this.hasMinHold && !this.isDelivered;
+    return this.leavesTrace && !this.isDelivered;
   }
 
   /** @returns {Command} */
   releaseCommand() {
-    return { op: 'release', grant: this.id, void: this.isVoid || undefined };
+    return { op: 'release', grant: this.id, void: this.isVoid || undefined, end: this.runEnd };
   }
 }
 
@@ -185,7 +198,7 @@ class Holds {
     }
   }
 
-  /** Returns the releases that would cancel the min holds of undelivered grants. */
+  /** Returns the releases that would cancel the min holds and runs of undelivered grants. */
   voidReleases() {
     return [...this.#active.values()]
       .filter(hold => hold.isVoid)

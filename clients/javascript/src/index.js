@@ -3,6 +3,7 @@
 // A call passes through these modules, from the API down to the socket:
 //
 //   client, lock, grant, manager   the public classes, which validate arguments
+//   job, run, reports              run a function once per slot, and record its result
 //   acquire                        turns one acquire into requests, and delivers only valid grants
 //   session                        sends requests until they have a result, and renews itself
 //   holds, lease, clock            decide locally whether a grant is still valid
@@ -35,6 +36,12 @@ const { LockManager } = require('./manager.js');
 /** @typedef {import('./settings.js').ClientOptions} ClientOptions */
 /** @typedef {import('./lock.js').Election} Election */
 /** @typedef {import('./grant.js').Grant} Grant */
+/**
+ * @template {unknown[]} [Args=[]]
+ * @template [Value=unknown]
+ * @typedef {import('./job.js').JobFunction<Args, Value>} JobFunction
+ */
+/** @typedef {import('./job.js').JobOptions} JobOptions */
 /** @typedef {import('./lock.js').Lock} Lock */
 /** @typedef {import('./client.js').LockOptions} LockOptions */
 /** @typedef {import('./manager.js').ManagerStats} ManagerStats */

@@ -5,6 +5,7 @@ const { InvalidError } = require('./errors.js');
 const { Grant } = require('./grant.js');
 const { LIMITS } = require('./protocol.js');
 const { errorOf } = require('./results.js');
+const { validateWorkResult } = require('./validate.js');
 
 /** @import { AcquireOptions, Target } from './acquire.js' */
 /** @import { Core } from './core.js' */
@@ -17,8 +18,6 @@ const { errorOf } = require('./results.js');
  * @property {bigint} token The fencing token of the grant that stored it.
  * @property {number} age Milliseconds since it was stored.
  */
-
-const GENERATOR = /^\[object (Async)?Generator\]$/;
 
 /**
  * A mutex, one side of a read-write lock, or some permits of a semaphore. It has no state: every
@@ -87,12 +86,7 @@ class Lock {
     const grant = await this.acquire(options);
     let value;
     try {
-      value = await work(grant);
-      if (GENERATOR.test(Object.prototype.toString.call(value))) {
-        throw new InvalidError(
-          'a generator would run after the release: acquire the lock inside it',
-        );
-      }
+      value = validateWorkResult(await work(grant));
     } catch (cause) {
       await Grant.releaseAfterWork(grant, { cause });
       throw cause;

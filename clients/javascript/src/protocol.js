@@ -22,6 +22,40 @@
  * @property {string} [who]
  * @property {string} [why]
  * @property {string[]} [within]
+ * @property {JobSpec} [job]
+ */
+
+/**
+ * Makes an acquire a run of a job.
+ * @typedef {object} JobSpec
+ * @property {string} name
+ * @property {string} host
+ * @property {number} [max_run_ms]
+ * @property {string} [schedule]
+ * @property {string} [tz]
+ * @property {number} [within_ms]
+ * @property {string} [replaces]
+ * @property {boolean} [force]
+ * @property {number} [clock_ms]
+ */
+
+/** @typedef {{ verdict: string, slot_ms: number, deadline_ms: number }} Tick */
+
+/**
+ * @typedef {object} RunEnd
+ * @property {'ok' | 'failed' | 'not_started' | 'interrupted' | 'stopped'} result
+ * @property {number} took_ms
+ * @property {number} [code]
+ * @property {string} [output]
+ */
+
+/**
+ * @typedef {object} ReportCommand
+ * @property {'report'} op
+ * @property {string} name
+ * @property {string} token
+ * @property {string} secret
+ * @property {RunEnd} end
  */
 
 /**
@@ -37,8 +71,9 @@
  * A request without its `id`, `mark` and `seen`.
  * @typedef {AcquireCommand
  *   | StoreCommand
+ *   | ReportCommand
  *   | { op: 'abandon', target: number }
- *   | { op: 'release', grant: string, void?: true }
+ *   | { op: 'release', grant: string, void?: true, end?: RunEnd }
  *   | { op: 'extend', grant: string, max_hold_ms: number }
  *   | { op: 'watch', grant: string }
  *   | { op: 'inspect', name: string }
@@ -73,6 +108,7 @@
  * @property {string[]} [tokens]
  * @property {number} [count]
  * @property {LockState} [lock]
+ * @property {Tick} [tick]
  * @property {import('./holds.js').Hold} [hold] The session adds it to a granted acquire's result.
  */
 
@@ -122,6 +158,9 @@ const LIMITS = Object.freeze({
   noteSize: 1024,
   clusterSize: 64,
   valueSize: 4096,
+  outputSize: 4096,
+  scheduleSize: 128,
+  zoneSize: 64,
   locks: 64,
   within: 64,
   permits: 2 ** 32 - 1,
@@ -129,6 +168,8 @@ const LIMITS = Object.freeze({
   ttlMin: 500,
   ttlMax: DAY,
   hold: 365 * DAY,
+  jobInterval: 400 * DAY,
+  skew: 120_000,
 });
 
 module.exports = { LIMITS };

@@ -39,17 +39,21 @@ class Request {
 
   /**
    * Returns what must execute before the session closes, if this unfinished request could
-   * otherwise leave the min hold of a grant that no caller has received.
+   * otherwise leave the min hold or the run of a grant that no caller has received, or lose a
+   * run's result.
    * @returns {Command | undefined}
    */
   withdrawal() {
     const { command, id } = this;
     switch (command.op) {
       case 'acquire':
-        return command.min_hold_ms && id !== 0 ? { op: 'abandon', target: id } : undefined;
+        return (command.min_hold_ms || command.job) && id !== 0
+          ? { op: 'abandon', target: id }
+          : undefined;
       case 'release':
-        return command.void ? command : undefined;
+        return command.void || command.end ? command : undefined;
       case 'abandon':
+      case 'report':
         return command;
       default:
         return undefined;

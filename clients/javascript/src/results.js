@@ -6,6 +6,7 @@ const errors = require('./errors.js');
 /** @import { Result } from './protocol.js' */
 
 const ERROR_CLASSES = new Map([
+  ['bad_tick', errors.InvalidError],
   ['busy', errors.NotAcquiredError],
   ['closed', errors.ClosedError],
   ['deadlock', errors.DeadlockError],
@@ -24,6 +25,8 @@ const ERROR_CLASSES = new Map([
   ['unsupported', errors.UnsupportedError],
   ['wrong_cluster', errors.InvalidError],
 ]);
+
+const REFUSALS = ['busy', 'timeout', 'not_due', 'bad_tick'];
 
 /** @type {Result} */
 const RELEASED = { status: 'not_held', error: 'the lock was released' };
@@ -46,11 +49,12 @@ function isFromNode(result) {
 }
 
 /**
- * Reports whether an acquire failed because another holder has the lock.
+ * Reports whether an acquire certainly failed: another holder has the lock, or it is a job's tick
+ * that is not due or was rejected.
  * @param {Result} result
  */
-function isBusy(result) {
-  return result.status === 'busy' || result.status === 'timeout';
+function isRefusal(result) {
+  return REFUSALS.includes(result.status);
 }
 
 /**
@@ -64,4 +68,4 @@ function errorOf({ status, error = status, cause }, options = cause ? { cause } 
   return new ErrorClass(error, status, options);
 }
 
-module.exports = { RELEASED, errorOf, isBusy, isFromNode, lost };
+module.exports = { RELEASED, errorOf, isFromNode, isRefusal, lost };

@@ -6,7 +6,7 @@ const { cancelCloseAtExit, closeAtExit } = require('./exit.js');
 const { Holds } = require('./holds.js');
 const { Link } = require('./link.js');
 const { Request, RequestWindow } = require('./requests.js');
-const { isBusy, isFromNode, lost } = require('./results.js');
+const { isFromNode, isRefusal, lost } = require('./results.js');
 const { timers } = require('./runtime.js');
 const { newSecret } = require('./unique.js');
 
@@ -86,6 +86,11 @@ class Session {
     this.#window = new RequestWindow(this.#link, this);
     this.#timer = timers.setInterval(() => this.#tick(), TICK).unref();
     closeAtExit(this);
+  }
+
+  /** Proves, in a later session, that a run was this session's. */
+  get secret() {
+    return this.#secret;
   }
 
   /**
@@ -290,7 +295,7 @@ class Session {
   #finish(request, result) {
     const { command } = request;
     if (command.op === 'acquire') {
-      const mightBeGranted = request.id !== 0 && !isBusy(result);
+      const mightBeGranted = request.id !== 0 && !isRefusal(result);
       if (result.status === 'ok') {
         result.hold = this.holds.add(command, /** @type {Granted} */ (result));
       } else if (mightBeGranted) {

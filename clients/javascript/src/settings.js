@@ -30,7 +30,7 @@ const { validateDuration, validateOptions, validateText } = require('./validate.
  * @property {string[]} names The locks that were requested.
  * @property {number} wait How long the call took, in milliseconds.
  * @property {'acquired' | 'not_acquired' | 'failed'} outcome `not_acquired` means that another
- *   holder had the lock. An aborted acquire has `failed`.
+ *   holder had the lock, or that a job was not due. An aborted acquire has `failed`.
  * @property {boolean} queued Whether the acquire had to wait in the lock's queue.
  */
 

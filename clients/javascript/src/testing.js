@@ -7,6 +7,7 @@ const { FakeNode } = require('./fake/node.js');
 const { LockTable } = require('./fake/table.js');
 
 /** @import { Network } from './cluster.js' */
+/** @import { RecordedRun } from './fake/jobs.js' */
 /** @import { ClientOptions } from './settings.js' */
 
 /**
@@ -76,6 +77,25 @@ class FakeCluster {
    */
   waiters(name) {
     return this.#table.lock(name).waiters.size;
+  }
+
+  /**
+   * Makes a job due again. The fake evaluates no schedule, so a job has one slot until this call.
+   * A tick that still waits for its lock rejects with NotAcquiredError.
+   * @param {string} name
+   * @returns {void}
+   */
+  nextSlot(name) {
+    this.#table.nextSlot(name);
+  }
+
+  /**
+   * Returns a job's runs, oldest first.
+   * @param {string} name
+   * @returns {RecordedRun[]}
+   */
+  runs(name) {
+    return [...this.#table.job(name).runs.values()].map(run => ({ ...run }));
   }
 }
 

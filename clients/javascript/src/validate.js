@@ -7,6 +7,7 @@ const { marginOf } = require('./lease.js');
 const { LIMITS } = require('./protocol.js');
 
 const LONE_SURROGATE = /\p{Surrogate}/u;
+const GENERATOR = /^\[object (Async)?Generator\]$/;
 
 /**
  * Returns the number, rounded up.
@@ -87,6 +88,25 @@ function validateValue(value) {
   );
 }
 
+/** @param {AbortSignal | undefined} signal */
+function validateSignal(signal) {
+  if (signal && typeof signal.aborted !== 'boolean') {
+    throw new InvalidError('signal must be an AbortSignal');
+  }
+  return signal;
+}
+
+/**
+ * @template Value
+ * @param {Value} value What a function has returned under a lock.
+ */
+function validateWorkResult(value) {
+  if (GENERATOR.test(Object.prototype.toString.call(value))) {
+    throw new InvalidError('a generator would run after the release: acquire the lock inside it');
+  }
+  return value;
+}
+
 /**
  * @param {unknown} value
  * @returns {value is string}
@@ -100,6 +120,8 @@ module.exports = {
   validateMaxHold,
   validateNumber,
   validateOptions,
+  validateSignal,
   validateText,
   validateValue,
+  validateWorkResult,
 };

@@ -19,6 +19,7 @@ const FEATURES = [
   'cancel',
   'election',
   'inspect',
+  'jobs',
   'lost',
   'max_hold',
   'min_hold',
@@ -35,6 +36,8 @@ const clients = new Map();
 /** Grants, and the AbortControllers of unfinished acquires, by the ID of the acquire. */
 const grants = new Map();
 const cancels = new Map();
+/** The jobs whose functions are running, by the ID of the acquire. */
+const runs = new Map();
 let fakeCluster;
 
 function print(message) {
@@ -66,6 +69,51 @@ function lockOf(client, { name, mode, permits, limit }, request) {
   }
 }
 
+/** Returns the response to a granted acquire. */
+function deliver({ id, locks: specs }, grant) {
+  grants.set(id, grant);
+  const { signal, tokens } = grant;
+  onAbort(signal, () => {
+    if (signal.reason instanceof LockLostError) {
+      print({ lost: id });
+    }
+  });
+  return { ok: true, tokens: specs.map(({ name }) => String(tokens[name])) };
+}
+
+/** Calls a job whose function blocks until `release`. */
+function tick(request, client) {
+  const { name, schedule, tz, within_ms: within, replaces, force } = request.job;
+  const options = { schedule, tz, within, replaces, lock: request.locks[0].name };
+  return new Promise((respond, reject) => {
+    const job = client.job(name, options, async grant => {
+      respond({ ...deliver(request, grant), slot_ms: grant.slot?.getTime() });
+      const failure = await new Promise(finish => runs.set(request.id, { finish, outcome }));
+      if (failure) {
+        throw failure;
+      }
+    });
+    const outcome = force ? job.force() : job();
+    outcome.then(
+      () => respond({ ok: false, not_due: true }),
+      error => (error instanceof NotAcquiredError ? respond({ ok: false }) : reject(error)),
+    );
+  });
+}
+
+/** Makes a job's function return or throw, and waits for its wrapper. */
+async function finishRun(id, text) {
+  const { finish, outcome } = runs.get(id);
+  const failure = text && new Error(text);
+  runs.delete(id);
+  finish(failure);
+  await outcome.catch(error => {
+    if (error !== failure) {
+      throw error;
+    }
+  });
+}
+
 async function acquire(request, client) {
   const { id, locks: specs = [], wait_ms: wait = 0, within = [] } = request;
   const locks = specs.map(spec => lockOf(client, spec, request));
@@ -81,14 +129,7 @@ async function acquire(request, client) {
       locks.length === 1
         ? await locks[0].acquire(options)
         : await new LockManager(client).acquireAll(locks, options);
-    grants.set(id, grant);
-    const { signal, tokens } = grant;
-    onAbort(signal, () => {
-      if (signal.reason instanceof LockLostError) {
-        print({ lost: id });
-      }
-    });
-    return { ok: true, tokens: specs.map(({ name }) => String(tokens[name])) };
+    return deliver(request, grant);
   } catch (error) {
     if (error instanceof NotAcquiredError) {
       return { ok: false };
@@ -120,7 +161,9 @@ function cancel(controller) {
 }
 
 const operations = {
-  acquire,
+  acquire(request, client) {
+    return request.job ? tick(request, client) : acquire(request, client);
+  },
 
   connect({ client = 0, endpoints, ttl_ms: ttl, fake }) {
     const options = { ttl: ttl || undefined };
@@ -139,10 +182,10 @@ const operations = {
     return whileHeld(grant, held => held.extend(maxHold));
   },
 
-  release({ grant }) {
+  release({ grant, fail }) {
     return whileHeld(grant, held => {
       grants.delete(grant);
-      return held.release();
+      return runs.has(grant) ? finishRun(grant, fail) : held.release();
     });
   },
 
@@ -187,7 +230,7 @@ const operations = {
 
 /** Returns the suite's name for an error, which does not distinguish all codes. */
 function codeOf(error) {
-  if (error instanceof InvalidError) {
+  if (error instanceof InvalidError && error.code !== 'bad_tick') {
     return 'invalid';
   }
   return error instanceof UnsupportedError ? 'unsupported' : error.code;

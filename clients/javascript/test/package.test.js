@@ -31,6 +31,7 @@ async function runRestricted(code, dir) {
 test('CommonJS and ES modules get the same classes', async () => {
   for (const [specifier, entry] of [
     ['lockd', '../src/index.mjs'],
+    ['lockd/node-cron', '../src/node-cron.mjs'],
     ['lockd/testing', '../src/testing.mjs'],
   ]) {
     const imported = await import(entry);

@@ -71,6 +71,11 @@ class Script {
     return script;
   }
 
+  /** The latest connection. */
+  get socket() {
+    return this.#socket;
+  }
+
   /** Advances the time, and runs the timers. */
   async pass(ms) {
     for (let left = ms; left > 0; left -= STEP) {

@@ -26,6 +26,14 @@ export type Target = {
      * Makes the acquire a campaign.
      */
     candidate?: string | undefined;
+    /**
+     * Makes the grant a run of a job.
+     */
+    job?: JobSpec | undefined;
+    /**
+     * The Unix time in milliseconds for which a scheduler has just fired.
+     */
+    time?: number | undefined;
 };
 /** One call of `acquire`, `tryAcquire` or `run`. It can take several requests and sessions. */
 export class Acquisition {
@@ -37,8 +45,7 @@ export class Acquisition {
      */
     constructor(core: Core, target: Target, options: AcquireOptions, defaultTimeout: number);
     /**
-     * Resolves to the grant, or to a result that says that another holder has the lock. Every other
-     * failure rejects.
+     * Resolves to the grant, or to a refusal, such as `busy`. Every other failure rejects.
      * @returns {Promise<Grant | Result>}
      */
     run(): Promise<Grant | Result>;
@@ -46,5 +53,6 @@ export class Acquisition {
 }
 import { Grant } from "./grant.js";
 import type { LockSpec } from './protocol.js';
+import type { JobSpec } from './protocol.js';
 import type { Result } from './protocol.js';
 import type { Core } from './core.js';

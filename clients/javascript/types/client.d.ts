@@ -31,6 +31,11 @@ export type LockOptions = {
  */
 export class Client {
     /**
+     * Not public. Returns the client's core, for adapters.
+     * @param {Client} client
+     */
+    static coreOf(client: Client): Core;
+    /**
      * Arguments override the `LOCKD_*` variables, which override the client configuration file.
      * @param {string | readonly string[]} [endpoints] The nodes, as HOST:PORT.
      * @param {ClientOptions} [options]
@@ -70,6 +75,23 @@ export class Client {
      */
     election(name: string, candidate: string, options?: Pick<LockOptions, "maxHold" | "minHold">): Election;
     /**
+     * Returns a function for a scheduler to call on every replica. If the current slot is due, it
+     * calls `work` under the job's lock, records the outcome, and settles as `lock.run` would.
+     * Otherwise it resolves to undefined. A slot stays due until a run succeeds or its window ends.
+     *
+     * The function also rejects with NotAcquiredError if the window ends while it waits for the lock,
+     * and with InvalidError if the cluster rejects the schedule or the clock. A rejection that no
+     * code awaits becomes a process warning. So does a result that no node confirms in time: the
+     * slot might then run again.
+     * @template {unknown[]} Args
+     * @template Value
+     * @param {string} name
+     * @param {JobOptions} options
+     * @param {(grant: Grant, ...args: Args) => Value} work Also gets the scheduler's arguments.
+     * @returns {JobFunction<Args, Awaited<Value>>}
+     */
+    job<Args extends unknown[], Value>(name: string, options: JobOptions, work: (grant: Grant, ...args: Args) => Value): JobFunction<Args, Awaited<Value>>;
+    /**
      * Ends all grants, and rejects pending and later calls with ClosedError. It never rejects itself:
      * if no node responds within the client's timeout, the locks stay held for up to the TTL.
      * @returns {Promise<void>}
@@ -85,4 +107,8 @@ export class Client {
 import { Lock } from "./lock.js";
 import { ReadWriteLock } from "./lock.js";
 import { Election } from "./lock.js";
+import type { JobOptions } from './job.js';
+import type { Grant } from './grant.js';
+import type { JobFunction } from './job.js';
+import { Core } from "./core.js";
 import type { ClientOptions } from './settings.js';

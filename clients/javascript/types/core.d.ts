@@ -7,6 +7,8 @@ export class Core {
     constructor(settings: Settings, network: Network);
     /** @readonly */
     readonly settings: Settings;
+    /** @readonly */
+    readonly reports: Reports;
     /** Returns the current session, which is a new one if the last has ended. */
     session(): Session;
     /**
@@ -23,6 +25,7 @@ export class Core {
 /** The key of an internal client option: the Network to use instead of sockets. */
 export const kNetwork: unique symbol;
 import type { Settings } from './settings.js';
+import { Reports } from "./reports.js";
 import { Session } from "./session.js";
 import type { LockState } from './protocol.js';
 import type { Network } from './cluster.js';

@@ -24,6 +24,14 @@ export class Grant {
      */
     static endOf(grant: Grant): Result | undefined;
     /**
+     * Not public. Returns what a job needs to report its run.
+     * @param {Grant} grant
+     */
+    static stateOf(grant: Grant): {
+        session: Session;
+        hold: Hold;
+    };
+    /**
      * Not public. Sets the function to call at the first release, even of a lost grant.
      * @param {Grant} grant
      * @param {() => void} listener
@@ -48,6 +56,12 @@ export class Grant {
      * @returns {Readonly<Record<string, bigint>>}
      */
     get tokens(): Readonly<Record<string, bigint>>;
+    /**
+     * The scheduled time for which the grant runs a job, or undefined without a schedule. A retry has
+     * the same slot, so it can serve as an idempotency key.
+     * @returns {Date | undefined}
+     */
+    get slot(): Date | undefined;
     /**
      * Aborts when the grant ends, with the error that `check` then throws. Reading it consults the
      * clock, but a signal that you stored earlier cannot abort while the event loop is blocked.

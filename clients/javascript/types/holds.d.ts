@@ -18,8 +18,20 @@ export class Hold {
      * @readonly
      */
     readonly isReentry: boolean;
+    /**
+     * Whether a min hold or a job's run would outlast the release.
+     * @readonly
+     */
+    readonly leavesTrace: boolean;
     /** @readonly */
-    readonly hasMinHold: boolean;
+    readonly tick: import("./protocol.js").Tick | undefined;
+    /**
+     * The result of the job's run, once it has one.
+     * @type {RunEnd | undefined}
+     */
+    runEnd: RunEnd | undefined;
+    /** Whether the release has delivered `runEnd`. */
+    isReported: boolean;
     /**
      * Identifies the election and the candidate, if the hold is a term.
      * @readonly
@@ -40,7 +52,7 @@ export class Hold {
      * @type {AbortController | undefined}
      */
     wantedController: AbortController | undefined;
-    /** Whether the release must cancel a min hold, because no work has run under the grant. */
+    /** Whether the release must cancel a min hold or a run, because no work has begun. */
     get isVoid(): boolean;
     /** @returns {Command} */
     releaseCommand(): Command;
@@ -91,7 +103,7 @@ export class Holds {
      * @param {Result} reason
      */
     endAll(reason: Result): void;
-    /** Returns the releases that would cancel the min holds of undelivered grants. */
+    /** Returns the releases that would cancel the min holds and runs of undelivered grants. */
     voidReleases(): Command[];
     /**
      * Handles the event `lost`.
@@ -121,6 +133,7 @@ export class Holds {
     leads({ candidacy }: Hold): boolean;
     #private;
 }
+import type { RunEnd } from './protocol.js';
 import type { Result } from './protocol.js';
 import type { Command } from './protocol.js';
 import type { AcquireCommand } from './protocol.js';

@@ -4,6 +4,8 @@ export type AcquireReport = import("./settings.js").AcquireReport;
 export type ClientOptions = import("./settings.js").ClientOptions;
 export type Election = import("./lock.js").Election;
 export type Grant = import("./grant.js").Grant;
+export type JobFunction<Args extends unknown[] = [], Value = unknown> = import("./job.js").JobFunction<Args, Value>;
+export type JobOptions = import("./job.js").JobOptions;
 export type Lock = import("./lock.js").Lock;
 export type LockOptions = import("./client.js").LockOptions;
 export type ManagerStats = import("./manager.js").ManagerStats;

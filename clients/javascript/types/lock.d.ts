@@ -29,6 +29,16 @@ export class Election extends Lock {
     leader(): Promise<string | null>;
     #private;
 }
+/** @import { AcquireOptions, Target } from './acquire.js' */
+/** @import { Core } from './core.js' */
+/**
+ * A value that a holder has stored with a lock.
+ * @template [Value=string]
+ * @typedef {object} Stored
+ * @property {Value} value
+ * @property {bigint} token The fencing token of the grant that stored it.
+ * @property {number} age Milliseconds since it was stored.
+ */
 /**
  * A mutex, one side of a read-write lock, or some permits of a semaphore. It has no state: every
  * acquire is a separate owner with its own grant, so tasks can share a Lock, and exclude each

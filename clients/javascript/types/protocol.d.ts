@@ -21,6 +21,39 @@ export type AcquireCommand = {
     who?: string | undefined;
     why?: string | undefined;
     within?: string[] | undefined;
+    job?: JobSpec | undefined;
+};
+/**
+ * Makes an acquire a run of a job.
+ */
+export type JobSpec = {
+    name: string;
+    host: string;
+    max_run_ms?: number | undefined;
+    schedule?: string | undefined;
+    tz?: string | undefined;
+    within_ms?: number | undefined;
+    replaces?: string | undefined;
+    force?: boolean | undefined;
+    clock_ms?: number | undefined;
+};
+export type Tick = {
+    verdict: string;
+    slot_ms: number;
+    deadline_ms: number;
+};
+export type RunEnd = {
+    result: "ok" | "failed" | "not_started" | "interrupted" | "stopped";
+    took_ms: number;
+    code?: number | undefined;
+    output?: string | undefined;
+};
+export type ReportCommand = {
+    op: "report";
+    name: string;
+    token: string;
+    secret: string;
+    end: RunEnd;
 };
 export type StoreCommand = {
     op: "store";
@@ -32,13 +65,14 @@ export type StoreCommand = {
 /**
  * A request without its `id`, `mark` and `seen`.
  */
-export type Command = AcquireCommand | StoreCommand | {
+export type Command = AcquireCommand | StoreCommand | ReportCommand | {
     op: "abandon";
     target: number;
 } | {
     op: "release";
     grant: string;
     void?: true;
+    end?: RunEnd;
 } | {
     op: "extend";
     grant: string;
@@ -88,6 +122,7 @@ export type Result = {
     tokens?: string[] | undefined;
     count?: number | undefined;
     lock?: LockState | undefined;
+    tick?: Tick | undefined;
     /**
      * The session adds it to a granted acquire's result.
      */
@@ -160,6 +195,9 @@ export const LIMITS: Readonly<{
     noteSize: 1024;
     clusterSize: 64;
     valueSize: 4096;
+    outputSize: 4096;
+    scheduleSize: 128;
+    zoneSize: 64;
     locks: 64;
     within: 64;
     permits: number;
@@ -167,4 +205,6 @@ export const LIMITS: Readonly<{
     ttlMin: 500;
     ttlMax: 86400000;
     hold: number;
+    jobInterval: number;
+    skew: 120000;
 }>;

@@ -28,7 +28,8 @@ export class Request {
     resolve: ((result: Result) => void) | undefined;
     /**
      * Returns what must execute before the session closes, if this unfinished request could
-     * otherwise leave the min hold of a grant that no caller has received.
+     * otherwise leave the min hold or the run of a grant that no caller has received, or lose a
+     * run's result.
      * @returns {Command | undefined}
      */
     withdrawal(): Command | undefined;

@@ -10,15 +10,16 @@ export function errorOf({ status, error, cause }: Result, options?: {
     cause?: unknown;
 }): errors.LockdError;
 /**
- * Reports whether an acquire failed because another holder has the lock.
- * @param {Result} result
- */
-export function isBusy(result: Result): boolean;
-/**
  * Reports whether a result is a node's, and not a local failure.
  * @param {Result} result
  */
 export function isFromNode(result: Result): boolean;
+/**
+ * Reports whether an acquire certainly failed: another holder has the lock, or it is a job's tick
+ * that is not due or was rejected.
+ * @param {Result} result
+ */
+export function isRefusal(result: Result): boolean;
 /**
  * Returns the result that says why a lock was lost.
  * @param {string} why

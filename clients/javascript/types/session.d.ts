@@ -49,6 +49,8 @@ export class Session {
     ended: Result | undefined;
     /** A clock that stops while the event loop is blocked, which is no node's fault. */
     awakeTime: number;
+    /** Proves, in a later session, that a run was this session's. */
+    get secret(): string;
     /**
      * Sends a command, and resolves to its result or to a local failure. It never rejects.
      * @param {Command} command

@@ -58,7 +58,7 @@ export type AcquireReport = {
     wait: number;
     /**
      * `not_acquired` means that another
-     * holder had the lock. An aborted acquire has `failed`.
+     * holder had the lock, or that a job was not due. An aborted acquire has `failed`.
      */
     outcome: "acquired" | "not_acquired" | "failed";
     /**

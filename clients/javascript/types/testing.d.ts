@@ -1,4 +1,5 @@
 /** @import { Network } from './cluster.js' */
+/** @import { RecordedRun } from './fake/jobs.js' */
 /** @import { ClientOptions } from './settings.js' */
 /**
  * A cluster that needs no server, socket or configuration file. Its clients are real ones.
@@ -43,7 +44,21 @@ export class FakeCluster {
      * @returns {number}
      */
     waiters(name: string): number;
+    /**
+     * Makes a job due again. The fake evaluates no schedule, so a job has one slot until this call.
+     * A tick that still waits for its lock rejects with NotAcquiredError.
+     * @param {string} name
+     * @returns {void}
+     */
+    nextSlot(name: string): void;
+    /**
+     * Returns a job's runs, oldest first.
+     * @param {string} name
+     * @returns {RecordedRun[]}
+     */
+    runs(name: string): RecordedRun[];
     #private;
 }
 import type { ClientOptions } from './settings.js';
 import { Client } from "./client.js";
+import type { RecordedRun } from './fake/jobs.js';

@@ -27,6 +27,8 @@ export function validateNumber(what: string, value: unknown, min: number, max?: 
  * @param {readonly string[]} known
  */
 export function validateOptions<Options extends object>(options: Options, known: readonly string[]): Options;
+/** @param {AbortSignal | undefined} signal */
+export function validateSignal(signal: AbortSignal | undefined): AbortSignal | undefined;
 /**
  * @param {string} what
  * @param {unknown} value
@@ -43,3 +45,8 @@ export function validateValue(value: unknown): {
 } | {
     value_base64: string;
 };
+/**
+ * @template Value
+ * @param {Value} value What a function has returned under a lock.
+ */
+export function validateWorkResult<Value>(value: Value): Value;

@@ -1,6 +1,6 @@
 // Compiled, not run: an ES module uses the declarations, without the types of Node.js.
 import { Client, LockLostError, LockManager } from 'lockd';
-import type { AcquireReport, Grant, Lock, Stored } from 'lockd';
+import type { AcquireReport, Grant, JobFunction, Lock, Stored } from 'lockd';
 import { FakeCluster } from 'lockd/testing';
 
 const waits: number[] = [];
@@ -12,6 +12,20 @@ const lock: Lock = client.election('a', 'ann', { minHold: 1000 });
 export const token: bigint = await lock.run(async (grant: Grant) => grant.token);
 export const stored: Stored | null = await lock.load();
 export const held: number = new LockManager(client).stats.held;
+
+const report = client.job(
+  'report',
+  { schedule: '0 3 * * *' },
+  async (_grant, pages: number) => pages,
+);
+export const named: JobFunction<[number], number> = report;
+export const forced: number = await report.force(3);
+// @ts-expect-error: the result is undefined if the job is not due.
+export const ticked: number = await report(3);
+setInterval(
+  client.job('sync', { schedule: '@every 1m' }, grant => grant.slot?.getTime()),
+  10_000,
+);
 
 try {
   await using grant = await lock.acquire({ timeout: 5000 });

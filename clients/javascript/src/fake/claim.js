@@ -4,6 +4,7 @@
 const { TimerGroup } = require('./timers.js');
 
 /** @import { AcquireCommand, LockSpec, Message } from '../protocol.js' */
+/** @import { FakeJob } from './jobs.js' */
 
 /**
  * The session behind a claim.
@@ -28,6 +29,8 @@ class Claim {
   /** One timer for the acquire and one for each extension. The last one ends the grant. */
   maxHold = new TimerGroup();
   minHold = new TimerGroup();
+  /** @type {FakeJob | undefined} */
+  job;
 
   claimant;
   /** The request's ID, which is also the grant's. */

@@ -121,11 +121,16 @@ class FakeSession {
       case 'acquire':
         return this.#acquire(id, command);
       case 'abandon':
-        return this.#withClaim(command.target, claim => this.#table.end(claim));
+        return this.#withClaim(command.target, claim => this.#table.abandon(claim));
       case 'release':
-        return this.#withClaim(command.grant, claim =>
-          command.void ? this.#table.end(claim) : this.#table.release(claim),
-        );
+        return this.#withClaim(command.grant, claim => {
+          if (command.end) {
+            claim.job?.report(claim.tokens[0], command.end);
+          }
+          return command.void ? this.#table.abandon(claim) : this.#table.release(claim);
+        });
+      case 'report':
+        return this.#table.job(command.name).report(command.token, command.end) ? OK : NOT_HELD;
       case 'extend':
         return this.#withClaim(command.grant, claim => {
           if (claim.command.max_hold_ms) {

@@ -3,6 +3,7 @@
 
 const { marginOf } = require('../lease.js');
 const { FakeLock } = require('./claim.js');
+const { FakeJob } = require('./jobs.js');
 
 /** @import { Result } from '../protocol.js' */
 /** @import { Claim } from './claim.js' */
@@ -18,6 +19,8 @@ const DEADLOCK = {
 class LockTable {
   /** @type {Map<string, FakeLock>} */
   #locks = new Map();
+  /** @type {Map<string, FakeJob>} */
+  #jobs = new Map();
   #lastToken = 0;
 
   /**
@@ -28,13 +31,33 @@ class LockTable {
     return this.#locks.get(name) ?? new FakeLock();
   }
 
+  /** @param {string} name */
+  job(name) {
+    const job = this.#jobs.get(name) ?? new FakeJob();
+    this.#jobs.set(name, job);
+    return job;
+  }
+
+  /** @param {string} name A job's. */
+  nextSlot(name) {
+    for (const claim of this.job(name).nextSlot()) {
+      this.#timeOut(claim);
+    }
+  }
+
   /**
    * Grants, queues or rejects a new claim.
    * @param {Claim} claim
    * @returns {Result}
    */
   acquire(claim) {
-    const { locks, wait_ms: wait } = claim.command;
+    const { locks, wait_ms: wait, job } = claim.command;
+    claim.job = job && this.job(job.name);
+    const tickRefusal = claim.job?.admit(claim);
+    if (tickRefusal) {
+      this.end(claim);
+      return tickRefusal;
+    }
     if (locks.some(spec => this.lock(spec.name).isOtherKind(spec))) {
       this.end(claim);
       return { status: 'kind_conflict', error: 'the name is in use as another kind of lock' };
@@ -83,6 +106,15 @@ class LockTable {
   }
 
   /**
+   * Ends a claim whose caller never received the grant, so nothing has run.
+   * @param {Claim} claim
+   */
+  abandon(claim) {
+    claim.job?.runs.delete(claim);
+    this.end(claim);
+  }
+
+  /**
    * Makes a grant last at least this long. A real client gives up a safety margin early.
    * @param {Claim} claim
    * @param {number} maxHold In milliseconds.
@@ -109,7 +141,7 @@ class LockTable {
     const holders = [...this.lock(name).holders.keys()];
     for (const holder of holders) {
       this.#notifyLoss(holder, 'forced');
-      this.#remove(holder);
+      this.#remove(holder, 'forced');
     }
     this.#serveWaiters(holders.flatMap(holder => holder.names));
   }
@@ -160,6 +192,11 @@ class LockTable {
    * @returns {Result}
    */
   #grant(claim) {
+    const refusal = claim.job?.refusalIfDone(claim);
+    if (refusal) {
+      this.#remove(claim);
+      return refusal;
+    }
     const { locks, max_hold_ms: maxHold, min_hold_ms: minHold } = claim.command;
     const reentered = this.lock(locks[0].name).reenteredBy(claim);
     claim.state = 'holds';
@@ -181,11 +218,16 @@ class LockTable {
       });
     }
     const count = reentered.length + 1;
-    return { status: 'ok', grant: String(claim.id), tokens: claim.tokens, count };
+    const tick = claim.job?.start(claim);
+    return { status: 'ok', grant: String(claim.id), tokens: claim.tokens, count, tick };
   }
 
-  /** @param {Claim} claim */
-  #remove(claim) {
+  /**
+   * @param {Claim} claim
+   * @param {'lost' | 'forced'} [unreported] The result of its run, unless that has one.
+   */
+  #remove(claim, unreported = 'lost') {
+    claim.job?.remove(claim, unreported);
     claim.state = 'ended';
     claim.timeout.cancel();
     claim.maxHold.cancel();

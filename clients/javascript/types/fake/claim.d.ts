@@ -10,6 +10,7 @@ export type Claimant = {
     forget: (claim: Claim) => void;
 };
 /** @import { AcquireCommand, LockSpec, Message } from '../protocol.js' */
+/** @import { FakeJob } from './jobs.js' */
 /**
  * The session behind a claim.
  * @typedef {object} Claimant
@@ -39,6 +40,8 @@ export class Claim {
     /** One timer for the acquire and one for each extension. The last one ends the grant. */
     maxHold: TimerGroup;
     minHold: TimerGroup;
+    /** @type {FakeJob | undefined} */
+    job: FakeJob | undefined;
     claimant: Claimant;
     /** The request's ID, which is also the grant's. */
     id: number;
@@ -75,5 +78,6 @@ export class FakeLock {
 }
 import type { Message } from '../protocol.js';
 import { TimerGroup } from "./timers.js";
+import type { FakeJob } from './jobs.js';
 import type { AcquireCommand } from '../protocol.js';
 import type { LockSpec } from '../protocol.js';

@@ -4,6 +4,10 @@ export class LockTable {
      * @param {string} name
      */
     lock(name: string): FakeLock;
+    /** @param {string} name */
+    job(name: string): FakeJob;
+    /** @param {string} name A job's. */
+    nextSlot(name: string): void;
     /**
      * Grants, queues or rejects a new claim.
      * @param {Claim} claim
@@ -21,6 +25,11 @@ export class LockTable {
      */
     end(claim: Claim): void;
     /**
+     * Ends a claim whose caller never received the grant, so nothing has run.
+     * @param {Claim} claim
+     */
+    abandon(claim: Claim): void;
+    /**
      * Makes a grant last at least this long. A real client gives up a safety margin early.
      * @param {Claim} claim
      * @param {number} maxHold In milliseconds.
@@ -33,5 +42,6 @@ export class LockTable {
     #private;
 }
 import { FakeLock } from "./claim.js";
+import { FakeJob } from "./jobs.js";
 import type { Claim } from './claim.js';
 import type { Result } from '../protocol.js';
