@@ -7,14 +7,18 @@ function record(event, detail = '') {
   appendFileSync('journal', `${event} ${process.pid} ${detail}\n`);
 }
 
-/** Works under the lock. */
-exports.hold = async function hold(grant) {
-  record('enter', grant.token);
+async function hangIfOrdered() {
   if (existsSync('hang')) {
     unlinkSync('hang');
     record('hang');
     await sleep(3_600_000);
   }
+}
+
+/** Works under the lock. */
+exports.hold = async function hold(grant) {
+  record('enter', grant.token);
+  await hangIfOrdered();
   await sleep(2);
   grant.check();
   record('leave', grant.token);
@@ -33,5 +37,23 @@ exports.repeat = async function repeat(step) {
   } catch (error) {
     record('error', JSON.stringify(String(error)));
     throw error;
+  }
+};
+
+/** Works as a scheduled job. */
+exports.runSlot = async function runSlot(slot) {
+  record('run', slot.getTime());
+  await hangIfOrdered();
+  record('done');
+};
+
+exports.tick = function tick() {
+  record('tick');
+};
+
+/** Records an error, unless a slot's window has ended behind the killed run. */
+exports.tickFailed = function tickFailed(error) {
+  if (error.name !== 'NotAcquiredError') {
+    record('error', JSON.stringify(String(error)));
   }
 };

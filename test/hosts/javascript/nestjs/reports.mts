@@ -1,0 +1,1 @@
+export { runSlot as writeReport } from '../journal.cjs';

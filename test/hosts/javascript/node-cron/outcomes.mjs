@@ -1,0 +1,158 @@
+// Each way in which one of node-cron's executions can end, and what a real cluster then records.
+import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { resolve } from 'node:path';
+import test from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import cron from 'node-cron';
+import { Client } from 'lockd';
+import { LockdCoordinator } from 'lockd/node-cron';
+
+/** It outlasts a stall of the host. */
+const PATIENCE = 120_000;
+const quiet = { info() {}, warn() {}, error() {}, debug() {} };
+
+async function get(path, name) {
+  const url = `http://${process.env.LOCKD_ENDPOINTS}/v1/${path}/${encodeURIComponent(name)}`;
+  return (await fetch(url)).json();
+}
+
+async function until(condition) {
+  const signal = AbortSignal.timeout(PATIENCE);
+  while (!(await condition())) {
+    await sleep(20, undefined, { signal });
+  }
+}
+
+function event(task, name) {
+  return new Promise(resolve => task.once(name, resolve));
+}
+
+/** Returns the path of a background task. */
+function background(t, body) {
+  const path = resolve(`${t.name}.mjs`);
+  writeFileSync(path, `export function task() { ${body}; }`);
+  return path;
+}
+
+/** Creates a task with the test's name, which runs once after it is started. */
+function create(t, work, { pattern = '* * * * * *', job = {}, ...options } = {}) {
+  const client = new Client(undefined, { ttl: PATIENCE, timeout: PATIENCE });
+  const coordinator = new LockdCoordinator(client, cron, { [t.name]: job });
+  const task = cron.createTask(pattern, work, {
+    name: t.name,
+    distributed: true,
+    runCoordinator: coordinator,
+    maxExecutions: 1,
+    noOverlap: true,
+    startTimeout: PATIENCE,
+    logger: quiet,
+    ...options,
+  });
+  t.after(() => {
+    task.forkProcess ? task.forkProcess.kill('SIGKILL') : task.destroy();
+    return client.close();
+  });
+  return { client, coordinator, task };
+}
+
+/** Waits for the end of the job's first run, and checks it. */
+async function expectRun(t, result, output = /^$/) {
+  let job;
+  await until(async () => {
+    job = await get('jobs', t.name);
+    return job.runs?.length > 0 && job.runs.at(-1).result !== 'running';
+  });
+  assert.equal(job.runs.at(-1).result, result);
+  assert.match(job.runs.at(-1).output ?? '', output);
+  return job;
+}
+
+test('a success: with its grant and its zone', async t => {
+  const work = context => assert.deepEqual(coordinator.grant(context).slot, context.date);
+  const { coordinator, task } = create(t, work, { timezone: 'Asia/Tokyo' });
+  task.start();
+  assert.equal((await expectRun(t, 'ok')).tz, 'Asia/Tokyo');
+});
+
+test('a rejection without a reason', async t => {
+  create(t, () => Promise.reject()).task.start();
+  await expectRun(t, 'failed', /undefined/);
+});
+
+test('a failure after a manual execution has succeeded', async t => {
+  const { task } = create(t, async ({ execution }) => {
+    if (execution.reason === 'scheduled') {
+      await task.execute();
+      throw new Error('no disk');
+    }
+  });
+  task.start();
+  await expectRun(t, 'failed', /no disk/);
+});
+
+test('a failure whose event a broken logger prevents', async t => {
+  const logger = { ...quiet, error: assert.fail };
+  create(t, assert.fail, { logger }).task.start();
+  await expectRun(t, 'failed', /without a result/);
+});
+
+test('a shutdown during the run', async t => {
+  const { client, task } = create(t, async () => {
+    await event(task, 'task:stopped');
+    assert.ok(await client.lock(t.name).isLocked());
+  });
+  task.start();
+  await until(() => task.isBusy());
+  await cron.shutdown(PATIENCE);
+  await client.close();
+  await expectRun(t, 'ok');
+});
+
+test('a stop during the random delay', async t => {
+  t.mock.method(Math, 'random', () => 0.5);
+  const { task } = create(t, assert.fail, { maxRandomDelay: 3_600_000 });
+  task.start();
+  await until(() => task.isBusy());
+  task.stop();
+  await expectRun(t, 'stopped');
+});
+
+test('another schedule than the pattern', async t => {
+  const options = { pattern: '1-59 * * * * *', job: { schedule: '@every 1m' } };
+  const { task } = create(t, assert.fail, options);
+  task.on('execution:skipped', () => task.stop());
+  task.start();
+  await expectRun(t, 'not_started', /correct the schedule/);
+});
+
+test('a stop while the tick waits', async t => {
+  const { client, task } = create(t, assert.fail, { pattern: '*/3 * * * * *' });
+  const blocker = await client.lock(t.name).acquire();
+  task.start();
+  await until(async () => (await get('locks', t.name)).waiters.length > 0);
+  task.stop();
+  await blocker.release();
+  await client.lock(t.name).acquire();
+  assert.equal(task.lastRun(), null);
+});
+
+for (const [name, body, ...expected] of [
+  ['returns', 'return 1', 'ok'],
+  ['throws', "throw new Error('no disk')", 'failed', /no disk/],
+  ['exits with 0', 'process.exit(0)', 'failed', /exited/],
+  ['is killed', "process.kill(process.pid, 'SIGKILL')", 'failed', /exited/],
+]) {
+  test(`a background task that ${name}`, async t => {
+    await create(t, background(t, body)).task.start();
+    await expectRun(t, ...expected);
+  });
+}
+
+test('a background task that gives up its wait', async t => {
+  const { client, task } = create(t, background(t, ''), { pattern: '*/10 * * * * *' });
+  const blocker = await client.lock(t.name).acquire();
+  await Promise.all([event(task, 'execution:skipped'), task.start()]);
+  await blocker.release();
+  await client.lock(t.name).acquire({ timeout: PATIENCE });
+});

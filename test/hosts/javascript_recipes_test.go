@@ -1,0 +1,26 @@
+package hosts
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/lockd-io/lockd/internal/testing/require"
+)
+
+// TestJavaScriptRecipes checks that the guide has the code and the versions that
+// TestJavaScriptSchedulers runs.
+func TestJavaScriptRecipes(t *testing.T) {
+	guide, err := os.ReadFile("../../docs/guide/frameworks.md")
+	require.NoError(t, err)
+	for framework, path := range map[string]string{
+		"node-cron":        "javascript/node-cron/app.mjs",
+		"@nestjs/schedule": "javascript/nestjs/report.service.mts",
+	} {
+		code, err := os.ReadFile(path)
+		require.NoError(t, err)
+		for _, want := range []string{string(code) + "```", framework + " " + readPins(t)[npm][framework]} {
+			require.True(t, strings.Contains(string(guide), want), "docs/guide/frameworks.md lacks\n"+want)
+		}
+	}
+}
