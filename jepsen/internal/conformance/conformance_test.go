@@ -155,12 +155,15 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 
 func wantCaught(t *testing.T, s Suite, bugs []plantedBug) {
 	var running sync.WaitGroup
+	slots := make(chan struct{}, parallelMax) // more subjects can starve the node in this process
 	for _, c := range bugs {
 		missed := func(r Result) bool {
 			return r.Outcome != Violated || !strings.Contains(r.Detail, c.want) || r.Rule == "" || len(r.Exchange) == 0
 		}
 		// A stall of this machine can hide a bug, by ending the lease that the bug would overstay.
 		running.Go(func() {
+			slots <- struct{}{}
+			defer func() { <-slots }()
 			var results []Result
 			for try := range 5 {
 				s := s
