@@ -141,17 +141,29 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		{"deletes no value", "^values$", "the client loaded"},
 		{"stores concurrently", "^values-order$", `loaded "first"`},
 		{"stores after a loss", "^values-lost$", "stored a value"},
+		{"reports only failures", "^job-once$", "[failed] instead of [ok]"},
+		{"reports only successes", "^job-failure$", "had to run"},
+		{"only tries a job's lock", "^job-waits$", "did not wait"},
+		{"swallows a tick's errors", "^job-conflict$", "not an error"},
+		{"swallows a tick's errors", "^job-window$", "skipped slot"},
+		{"retries with a new id", "^job-lost-response$", "had to run"},
+		{"never reports late", "^job-(revoked|release-fails)$", "instead of [ok]"},
+		{"takes ended for a release", "^job-release-fails$", "instead of [ok]"},
+		{"ignores deadlines", "^job-stale$", "after its deadline"},
 	})
 }
 
 func wantCaught(t *testing.T, s Suite, bugs []plantedBug) {
 	var running sync.WaitGroup
+	slots := make(chan struct{}, parallelMax) // more subjects can starve the node in this process
 	for _, c := range bugs {
 		missed := func(r Result) bool {
 			return r.Outcome != Violated || !strings.Contains(r.Detail, c.want) || r.Rule == "" || len(r.Exchange) == 0
 		}
 		// A stall of this machine can hide a bug, by ending the lease that the bug would overstay.
 		running.Go(func() {
+			slots <- struct{}{}
+			defer func() { <-slots }()
 			var results []Result
 			for try := range 5 {
 				s := s
