@@ -1,0 +1,21 @@
+module github.com/lockd-io/lockd/lockapi/tusdlockd
+
+go 1.26.0
+
+require (
+	github.com/lockd-io/lockd v0.0.0
+	github.com/tus/tusd/v2 v2.9.1
+)
+
+require (
+	github.com/google/btree v1.1.3 // indirect
+	golang.org/x/exp v0.0.0-20250106191152-7588d65b2ba8 // indirect
+	golang.org/x/net v0.60.0 // indirect
+	golang.org/x/sys v0.50.0 // indirect
+	golang.org/x/text v0.42.0 // indirect
+	google.golang.org/genproto/googleapis/rpc v0.0.0-20260817212433-ac3dfec99bb1 // indirect
+	google.golang.org/grpc v1.85.0 // indirect
+	google.golang.org/protobuf v1.36.12 // indirect
+)
+
+replace github.com/lockd-io/lockd => ../..

@@ -1,0 +1,54 @@
+package tusdlockd
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"sync/atomic"
+
+	"github.com/tus/tusd/v2/pkg/handler"
+
+	"github.com/lockd-io/lockd/lockapi"
+)
+
+// Guard wraps tusd's handler, so that a request's body fails with handler.ErrUploadInterrupted once
+// its lock is lost or wanted. A Locker alone cannot ensure that:
+//
+//   - If tusd is asked to unlock before it starts to read the body, it reads the whole body, and
+//     ignores all further requests to unlock.
+//   - A server that resumes after a pause can append data before it is asked to unlock.
+func Guard(uploads http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Body != nil {
+			body := &guardedBody{ReadCloser: r.Body}
+			r = r.WithContext(context.WithValue(r.Context(), bodyKey{}, body))
+			r.Body = body
+		}
+		uploads.ServeHTTP(w, r)
+	})
+}
+
+// bodyKey finds the request's guardedBody in the context that tusd passes to Lock.
+type bodyKey struct{}
+
+type guardedBody struct {
+	io.ReadCloser
+	grant atomic.Pointer[lockapi.Grant]
+}
+
+func (b *guardedBody) Read(p []byte) (int, error) {
+	grant := b.grant.Load()
+	if grant == nil {
+		return b.ReadCloser.Read(p)
+	}
+	select {
+	case <-grant.Wanted():
+		return 0, handler.ErrUploadInterrupted
+	default:
+	}
+	n, err := b.ReadCloser.Read(p)
+	if !grant.Valid() { // after the read, which can block for longer than the lease
+		return 0, handler.ErrUploadInterrupted
+	}
+	return n, err
+}
