@@ -1,0 +1,170 @@
+package kubelockd_test
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"k8s.io/client-go/tools/leaderelection"
+	"k8s.io/client-go/tools/leaderelection/resourcelock"
+	"k8s.io/klog/v2"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/testing/require"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/kubelockd"
+	"github.com/lockd-io/lockd/lockapi/locktest"
+	"github.com/lockd-io/lockd/lockapi/mem"
+)
+
+const name = "operator"
+
+type timing struct{ lease, renew, retry time.Duration }
+
+// An election runs client-go's electors in virtual time, and fails its test if two lead.
+type election struct {
+	*locktest.Service
+	leader atomic.Pointer[candidate]
+}
+
+type candidate struct {
+	*kubelockd.Lock
+	client *lockapi.Client
+	stop   func()
+}
+
+// elect returns once the first of three candidates leads.
+func elect(t *testing.T, times timing, release bool) (*election, *candidate) {
+	e := &election{Service: locktest.New(t)}
+	for range 3 {
+		ctx, stop := context.WithCancel(klog.NewContext(t.Context(), klog.Logger{}))
+		client := e.ClientWith(lockapi.Options{TTL: 2 * time.Second})
+		c := &candidate{kubelockd.New(client, name), client, stop}
+		go leaderelection.RunOrDie(ctx, leaderelection.LeaderElectionConfig{
+			Lock: c, LeaseDuration: times.lease, RenewDeadline: times.renew, RetryPeriod: times.retry,
+			ReleaseOnCancel: release,
+			Callbacks: leaderelection.LeaderCallbacks{
+				OnStartedLeading: func(ctx context.Context) {
+					if e.leader.Swap(c) != nil {
+						t.Error("two leaders")
+					}
+					<-ctx.Done()
+					e.leader.CompareAndSwap(c, nil)
+				},
+				OnStoppedLeading: func() {},
+			},
+		})
+		synctest.Wait()
+	}
+	require.True(t, e.leader.Load() != nil, "no first leader")
+	return e, e.leader.Load()
+}
+
+func TestNeverTwoLeaders(t *testing.T) {
+	faults := map[string]func(*election, *candidate){
+		"partition":       func(e *election, c *candidate) { e.Partition(c.client) },
+		"closed client":   func(_ *election, c *candidate) { _ = c.client.Close(context.Background()) },
+		"stopped elector": func(_ *election, c *candidate) { c.stop() },
+		"unnoticed forced release": func(e *election, c *candidate) {
+			e.Partition(c.client)
+			e.Lose(name)
+		},
+	}
+	for what, fault := range faults {
+		for _, times := range []timing{
+			{15 * time.Second, 10 * time.Second, 2 * time.Second},
+			{60 * time.Second, 59 * time.Second, 49 * time.Second}, // the longest that client-go accepts
+			{60 * time.Second, 59 * time.Second, 15 * time.Second},
+			{999 * time.Millisecond, 990 * time.Millisecond, 100 * time.Millisecond},
+		} {
+			t.Run(fmt.Sprint(what, "/", times.lease, times.renew, times.retry), func(t *testing.T) {
+				for round := range 20 { // the candidates poll at random times
+					synctest.Test(t, func(t *testing.T) {
+						e, first := elect(t, times, round%2 == 0)
+						time.Sleep(3*times.lease + times.retry*time.Duration(round)/20 + time.Millisecond)
+						require.True(t, e.leader.Load() == first, "a healthy leader was replaced")
+						fault(e, first)
+						time.Sleep(2*times.lease + 5*times.retry + 5*time.Second)
+						next := e.leader.Load()
+						require.True(t, next != nil && next.Token() > first.Token(), "no leader with a higher token")
+					})
+				}
+			})
+		}
+	}
+}
+
+func TestLeaderOutlastsItsSession(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e, first := elect(t, timing{15 * time.Second, 10 * time.Second, 2 * time.Second}, true)
+		e.Partition(first.client)
+		time.Sleep(5 * time.Second)
+		e.Heal(first.client)
+		time.Sleep(time.Minute)
+		require.True(t, e.leader.Load() == first, "an outage below RenewDeadline replaced the leader")
+	})
+}
+
+func renew(t *testing.T, l *kubelockd.Lock) error {
+	return l.Update(t.Context(), resourcelock.LeaderElectionRecord{HolderIdentity: l.Identity(), LeaseDurationSeconds: 15})
+}
+
+func TestRenewalAfterGet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		locks := locktest.New(t)
+		first, second := kubelockd.New(locks.Client(), name), kubelockd.New(locks.Client(), name)
+		require.NoError(t, renew(t, first))
+		_, _, err := second.Get(t.Context())
+		require.NoError(t, err)
+		time.Sleep(time.Minute)
+		require.NoError(t, renew(t, first))
+		locks.Lose(name)
+		require.ErrorIs(t, renew(t, second), lockapi.ErrNotAcquired)
+	})
+}
+
+func TestShutdownDuringRenewal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		locks := locktest.New(t)
+		client := locks.Client()
+		first, second := kubelockd.New(client, name), kubelockd.New(locks.Client(), name)
+		require.NoError(t, renew(t, first))
+		locks.Partition(client)
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(time.Second, cancel)
+		require.ErrorIs(t, first.Update(ctx, resourcelock.LeaderElectionRecord{HolderIdentity: first.Identity()}),
+			context.Canceled)
+		locks.Heal(client)
+		require.NoError(t, first.Update(t.Context(), resourcelock.LeaderElectionRecord{}))
+		require.NoError(t, renew(t, second), "after the leader has stepped down")
+	})
+}
+
+// slowResponses delays each response after its command has taken effect.
+type slowResponses struct{ backend.Backend }
+
+func (s slowResponses) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	defer time.Sleep(3 * time.Second)
+	return s.Backend.Do(ctx, c)
+}
+
+func TestLateResponseIsNoRenewal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		service := mem.New()
+		defer service.Close()
+		client, err := lockapi.New(slowResponses{service}, lockapi.Options{TTL: time.Minute})
+		require.NoError(t, err)
+		defer client.Close(t.Context())
+		lock := kubelockd.New(client, name)
+		require.True(t, renew(t, lock) != nil, "a late response counts as a renewal")
+		require.True(t, lock.Update(t.Context(), resourcelock.LeaderElectionRecord{}) != nil,
+			"a leader that might still be working has stepped down")
+		record, _, err := lock.Get(t.Context())
+		require.NoError(t, err)
+		require.True(t, record.HolderIdentity == lock.Identity(), "the record does not name the leader")
+	})
+}
