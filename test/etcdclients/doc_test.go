@@ -2,6 +2,7 @@
 // cluster. Install them and run the tests with:
 //
 //	.ci/deps clients
+//	.ci/deps vault
 //	go test -tags clients -timeout 0 ./test/etcdclients
 //
 // TestAnswers sends the same edge cases to each server and compares the responses with
