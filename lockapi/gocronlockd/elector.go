@@ -1,0 +1,73 @@
+package gocronlockd
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/lockd-io/lockd/lockapi"
+)
+
+// ErrNotLeader means that this replica must not start jobs now.
+var ErrNotLeader = errors.New("gocronlockd: this replica does not lead")
+
+// retryDelay spaces the campaigns, and their log lines, while the service rejects them.
+const retryDelay = 5 * time.Second
+
+// An Elector gives all ticks to one replica. It is safe for concurrent use.
+type Elector struct{ grant atomic.Pointer[lockapi.Grant] }
+
+var _ gocron.Elector = (*Elector)(nil)
+
+// NewElector campaigns for the named mutex in the background, until the client is closed. Shut the
+// scheduler down first, and then close the client.
+//
+// skew is how far apart the replicas' ticks can be. A new leader waits that long, so that it does
+// not repeat its predecessor's last tick. Ticks without a leader are skipped. NewElector panics
+// unless skew is positive.
+func NewElector(client *lockapi.Client, name string, skew time.Duration) *Elector {
+	if skew <= 0 {
+		panic("gocronlockd: NewElector needs a positive skew")
+	}
+	e := new(Elector)
+	go e.campaign(client.Mutex(name), skew)
+	return e
+}
+
+// IsLeader returns nil if this replica leads, and otherwise ErrNotLeader. It sends nothing.
+func (e *Elector) IsLeader(context.Context) error {
+	if grant := e.grant.Load(); grant == nil || !grant.Valid() {
+		return ErrNotLeader
+	}
+	return nil
+}
+
+func (e *Elector) campaign(mutex *lockapi.Mutex, skew time.Duration) {
+	for {
+		grant, err := mutex.Acquire(context.Background())
+		switch {
+		case errors.Is(err, lockapi.ErrClosed):
+			return
+		case err != nil:
+			slog.Error("gocronlockd: cannot campaign, so this replica runs no jobs", "error", err)
+			time.Sleep(retryDelay)
+		default:
+			e.lead(grant, skew)
+		}
+	}
+}
+
+// lead returns when the grant has ended.
+func (e *Elector) lead(grant *lockapi.Grant, skew time.Duration) {
+	ended := grant.Context().Done()
+	select {
+	case <-time.After(skew):
+		e.grant.Store(grant)
+		<-ended
+	case <-ended:
+	}
+}

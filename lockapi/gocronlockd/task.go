@@ -1,0 +1,41 @@
+package gocronlockd
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/job"
+)
+
+// NewTask returns a task that calls f under the mutex spec.Name, if the current slot of
+// spec.Schedule is due, and records its error or panic. Give gocron the same schedule and time zone.
+// NewTask panics if the name or the schedule is empty.
+//
+// If the slot is not due, the task returns nil, so gocron's listeners see a success. Otherwise it
+// returns the result of lockapi.Mutex.Do. After ErrUnknown, the slot might run again.
+func NewTask(client *lockapi.Client, spec job.Spec, f func(context.Context, lockapi.Token) error) gocron.Task {
+	if spec.Name == "" || spec.Schedule == "" {
+		panic("gocronlockd: NewTask needs a job.Spec with a Name and a Schedule")
+	}
+	mutex := client.Mutex(spec.Name).WithJob(spec)
+	return gocron.NewTask(func(ctx context.Context) error {
+		grant, err := mutex.Acquire(ctx) // apart from Do, because f's error can match ErrNotDue too
+		if tick, ok := errors.AsType[*lockapi.TickError](err); ok && tick.Verdict == job.TickClosed {
+			slog.Warn("gocronlockd: the tick is too late for its slot", "job", spec.Name, "error", err)
+		}
+		if errors.Is(err, lockapi.ErrNotDue) {
+			return nil
+		}
+		if err == nil {
+			err = grant.Do(ctx, f)
+		}
+		if err != nil && ctx.Err() == nil {
+			slog.Error("gocronlockd: the job did not succeed", "job", spec.Name, "error", err)
+		}
+		return err
+	})
+}
