@@ -15,7 +15,7 @@ CORE := ./cluster ./internal/session ./lockapi
 CONCURRENT := ./cluster/... ./cmd/... ./internal/... ./lockapi/... ./transport/... ./test/scenarios ./jepsen/workload
 
 .PHONY: build run install test test-full test-race test-system jepsen faults fuzz bench nightly
-.PHONY: compile-race lint fmt proto deps package release clean help
+.PHONY: compile-race lint lint-adapters fmt proto deps package release clean help
 
 build: ## build bin/lockd
 	@.ci/build bin/lockd ./cmd/lockd
@@ -77,10 +77,12 @@ bench: build ## compare this tree's speed with that of .ci/baseline, or ARGS=-be
 nightly: ## all suites that are too slow for .ci/run (root; hours)
 	.ci/nightly
 
-lint: ## run the linters for Go, Python and JavaScript, and check the terminology
+lint: lint-adapters ## run the linters for Go, Python and JavaScript, and check the terminology
 	.ci/phrases
 	.ci/clients lint
 	$(GOLANGCI_LINT) run
+
+lint-adapters:
 	for adapter in $(ADAPTERS); do (cd $$adapter && $(GOLANGCI_LINT) run) || exit; done
 
 fmt: ## format the Go, Python and JavaScript source

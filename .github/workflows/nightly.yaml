@@ -20,7 +20,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        group: [platforms, clients, hosts, adapters, system, jepsen, faults, fuzz, bench, repeat]
+        group: [platforms, clients, hosts, modules, adapters, system, jepsen, faults, fuzz, bench, repeat]
     steps:
       - uses: actions/checkout@v5
         with:
@@ -30,6 +30,6 @@ jobs:
         with:
           node-version: 22
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - if: matrix.group == 'adapters' || matrix.group == 'hosts' # programs from conda-forge
+      - if: matrix.group == 'adapters' || matrix.group == 'clients' || matrix.group == 'hosts' # programs from conda-forge
         uses: mamba-org/setup-micromamba@v2
       - run: .ci/nightly ${{ matrix.group }}
