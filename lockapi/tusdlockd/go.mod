@@ -9,6 +9,7 @@ require (
 
 require (
 	github.com/google/btree v1.1.3 // indirect
+	github.com/netresearch/go-cron v0.19.0 // indirect
 	golang.org/x/exp v0.0.0-20250106191152-7588d65b2ba8 // indirect
 	golang.org/x/net v0.60.0 // indirect
 	golang.org/x/sys v0.50.0 // indirect
