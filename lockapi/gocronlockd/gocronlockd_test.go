@@ -68,7 +68,8 @@ func TestFastJobRunsOnce(t *testing.T) {
 					require.True(t, runs.Load() == want, fmt.Sprintf("%s: %d runs, want %d", what, runs.Load(), want))
 				}
 				time.Sleep(30 * time.Second)
-				clients := []*lockapi.Client{locks.Client(), locks.Client(), locks.Client()}
+				// The last session outlasts its partition, because its end would also end the tick.
+				clients := []*lockapi.Client{locks.Client(), locks.Client(), locks.ClientWith(lockapi.Options{TTL: time.Hour})}
 				for i, client := range clients {
 					start(t, client, 4*i, func() { runs.Add(1) })
 					synctest.Wait()

@@ -12,7 +12,7 @@ import (
 )
 
 // NewTask returns a task that calls f under the mutex spec.Name, if the current slot of
-// spec.Schedule is due, and records its error or panic. Give gocron the same schedule and time zone.
+// spec.Schedule is due, and records its error or panic. Give gocron the same schedule and zone.
 // NewTask panics if the name or the schedule is empty.
 //
 // If the slot is not due, the task returns nil, so gocron's listeners see a success. Otherwise it

@@ -12,8 +12,8 @@ const storeTimeMax = 2 * time.Second
 
 // termOf returns how long a leader might work after it has started to store a renewal.
 //
-// client-go tells a lock only its LeaseDuration, rounded down to seconds. It requires that to exceed
-// RenewDeadline, and RenewDeadline to exceed RetryPeriod, so their sum is less than twice as long.
+// client-go tells a lock only its LeaseDuration, rounded down to seconds. That must exceed
+// RenewDeadline, which must exceed RetryPeriod, so their sum is less than twice as long.
 func termOf(r resourcelock.LeaderElectionRecord) time.Duration {
 	return 2*time.Duration(r.LeaseDurationSeconds+1)*time.Second + storeTimeMax
 }
