@@ -71,8 +71,10 @@ func (s *Session) tick(ctx context.Context, q *Request, wait bool, queued *bool)
 	if time.Since(backend.TimeOf(g.run.slot.Deadline)) <= skewMax {
 		return g, nil
 	}
+	late := backend.NewTickError(api.TickResult{Verdict: api.TickDue, Slot: g.run.slot})
+	g.endRun(api.RunEnd{Result: api.RunNotStarted, Output: late.Error()})
 	s.client.Go(g.Discard)
-	return nil, backend.NewTickError(api.TickResult{Verdict: api.TickDue, Slot: g.run.slot})
+	return nil, late
 }
 
 // Slot returns the slot of the hold's run, or the zero time.

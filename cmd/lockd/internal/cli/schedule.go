@@ -25,6 +25,8 @@ func (s *Schedule) AddFlags(command *cobra.Command) {
 	flags.StringVar(&s.Zone, "tz", "", "the schedule's time `zone`, such as Europe/Berlin (default: this host's)")
 	flags.Var((*Duration)(&s.Within), "within",
 		"how long after its time a slot can start (default: half the time to the next, from 2m to 3h)")
+	flags.Lookup("tz").Annotations = map[string][]string{TypedOnly: {}}
+	flags.Lookup("within").Annotations = map[string][]string{TypedOnly: {}} // see WithinVariable
 }
 
 // Check sets the default zone, and returns a usage error that says more than a node's would.

@@ -32,6 +32,10 @@ func (s *scheduleFlags) add(command *cobra.Command) {
 	flags.StringVar(&s.replaces, "replaces", "", "change the job's schedule if it still is this `expression`")
 	flags.BoolVar(&s.force, "force", false, "run a scheduled job now, even if it is not due")
 	s.AddFlags(command)
+	// From the environment, these would also apply to every run that the command starts.
+	for _, name := range []string{"schedule", "every", "replaces", "force"} {
+		flags.Lookup(name).Annotations = map[string][]string{cli.TypedOnly: {}}
+	}
 }
 
 func (s *scheduleFlags) isSet() bool { return s.Expression != "" }
