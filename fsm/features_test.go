@@ -213,8 +213,10 @@ func (b *blend) command(n *native) api.Command {
 			&api.JobReport{Name: "job", Action: api.JobEnded, End: end.End, Run: end.Run, Proof: api.Secret{1}.Proof()},
 			&api.JobReport{Name: "job", Action: anyOf(b, api.JobExpect, api.JobForget), Expect: anyOf(b, 0, api.Hour)},
 			&api.JobReport{
-				Name: "job", Action: api.JobNotStarted, End: api.RunEnd{Result: api.RunNotStarted}, Every: 8 * api.Second,
+				Name: "job", Action: api.JobNotStarted, End: api.RunEnd{Result: api.RunNotStarted},
+				Tick: tickOf(8*api.Second, b.s.now),
 			})
+		c.Clock = api.WallTime(b.s.now)
 		if b.oneIn(4) {
 			c.Op, c.Job = api.OpClose, end
 		}
@@ -288,7 +290,8 @@ func (b *blend) acquire(c *api.Command) {
 		c.Within = []api.GrantRef{{Session: other, Grant: anyOf(b, all...).id, Proof: api.Secret{1}.Proof()}}
 	}
 	if b.oneIn(2) {
-		c.Job = &api.JobReport{Name: anyOf(b, "job", "job", "other"), Every: anyOf(b, 0, 8*api.Second)}
+		c.Job = &api.JobReport{Name: anyOf(b, "job", "job", "other"), Tick: tickOf(anyOf(b, 0, 8*api.Second), b.s.now)}
+		c.Clock = api.WallTime(b.s.now)
 	} else if other != api.ReservedSession && b.oneIn(4) {
 		c.Behalf = api.BehalfAnother
 		c.For = other

@@ -14,8 +14,11 @@ import (
 
 func printJob(b *strings.Builder, j *jobRecord) {
 	fmt.Fprintf(b, "job %s", j.Name)
-	if j.isMonitored() {
-		fmt.Fprintf(b, ", late after %v", time.Duration(j.view().LateAfter()))
+	if j.Schedule.Expression != "" {
+		fmt.Fprintf(b, ", %v from %v", j.Schedule, time.Duration(j.FirstSlot))
+	}
+	if j.Expect > 0 {
+		fmt.Fprintf(b, ", late after %v", time.Duration(j.Expect))
 	}
 	if j.Failures > 0 {
 		fmt.Fprintf(b, ", %d failures in a row", j.Failures)
@@ -29,10 +32,24 @@ func printJob(b *strings.Builder, j *jobRecord) {
 		if r.Took > 0 {
 			line += fmt.Sprintf(" took %v", time.Duration(r.Took))
 		}
-		if r.Overlaps > 0 {
-			line += fmt.Sprintf(" overlaps %d", r.Overlaps)
+		if r.isScheduled() {
+			line += fmt.Sprintf(" for %v", time.Duration(r.Slot.At))
 		}
 		fmt.Fprintln(b, "  "+strings.Join(strings.Fields(line+" "+r.Output), " "))
+	}
+}
+
+// tickOf returns a resolved tick of an interval, or nil if that is 0. Its slots are a nanosecond
+// after the interval's multiples, because 0 means none.
+func tickOf(every api.Duration, now api.Instant) *api.Tick {
+	if every == 0 {
+		return nil
+	}
+	at := api.WallTime(now - now%api.Instant(every) + 1)
+	next := at + api.WallTime(every)
+	return &api.Tick{
+		Schedule: api.Schedule{Expression: "interval", Zone: "UTC"}, At: api.WallTime(now),
+		Slot: api.Slot{At: at, Deadline: next, Next: next},
 	}
 }
 
@@ -65,7 +82,7 @@ func (h *jobHost) do(c api.Command) api.Result {
 func (h *jobHost) start(name string, every api.Duration, mode api.Mode) api.Result {
 	return h.do(api.Command{
 		Op: api.OpAcquire, Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: mode}}, Owner: fmt.Sprint(h.seq),
-		Job: &api.JobReport{Name: name, Every: every},
+		Job: &api.JobReport{Name: name, Tick: tickOf(every, 0)},
 	})
 }
 
@@ -99,11 +116,11 @@ func TestJobRetention(t *testing.T) {
 	for range 25 {
 		h.run("x", 0, runFailed)
 	}
-	wantPrinted(t, "oo"+strings.Repeat("f", 17)+"FFF 25", h.results("x"), h.s.job("x").Failures)
+	wantPrinted(t, "o"+strings.Repeat("f", 17)+"FFF 25", h.results("x"), h.s.job("x").Failures)
 	for range 25 {
 		h.run("x", 0, runOK)
 	}
-	wantPrinted(t, "o"+strings.Repeat("f", 17)+"FFF"+strings.Repeat("o", 20)+" 0 not_due", h.results("x"),
+	wantPrinted(t, strings.Repeat("f", 17)+"FFF"+strings.Repeat("o", 20)+" 0 not_due", h.results("x"),
 		h.s.job("x").Failures, h.start("x", api.Hour, api.Exclusive).Status)
 }
 
@@ -115,7 +132,7 @@ func TestJobRunningMax(t *testing.T) {
 		}
 	}
 	h.start("x", api.Hour, api.Shared)
-	wantPrinted(t, fmt.Sprint(JobRunningMax+1, " busy"), len(h.results("x")), h.start("x", api.Hour, api.Shared).Status)
+	wantPrinted(t, fmt.Sprint(JobRunningMax+1, " not_due"), len(h.results("x")), h.start("x", api.Hour, api.Shared).Status)
 }
 
 // A client that invents names loses its own history, and nothing that decides whether a job runs.
@@ -200,7 +217,8 @@ func TestJobReportValidation(t *testing.T) {
 		"user":              func(_ *api.Command, j *api.JobReport) { j.User = long(api.LabelSizeMax) },
 		"why":               func(_ *api.Command, j *api.JobReport) { j.Why = long(api.RunWhySizeMax) },
 		"output":            func(_ *api.Command, j *api.JobReport) { j.End.Output = long(api.RunOutputSizeMax) },
-		"long interval":     func(_ *api.Command, j *api.JobReport) { j.Every = api.JobIntervalMax + 1 },
+		"old interval":      func(_ *api.Command, j *api.JobReport) { j.Every = api.Hour },
+		"empty schedule":    func(_ *api.Command, j *api.JobReport) { j.Tick = new(api.Tick) },
 		"negative interval": func(_ *api.Command, j *api.JobReport) { j.MaxRun = -1 },
 		"action":            func(_ *api.Command, j *api.JobReport) { j.Action = api.JobForget },
 		"end":               func(_ *api.Command, j *api.JobReport) { j.End.Result = api.RunOK },
@@ -244,7 +262,7 @@ func TestSumIgnoresClock(t *testing.T) {
 
 // TestScheduledRunsKeepApart lets hosts try, wait, succeed, fail, give up and die at random, with
 // little room for history. From the outcomes alone, no scheduled run may start during another, or
-// too soon after one that succeeded. A replica that is restored before every entry must agree.
+// for a slot that has succeeded. A replica that is restored before every entry must agree.
 //
 //fault:job-runs-twice
 func TestScheduledRunsKeepApart(t *testing.T) {
@@ -253,13 +271,14 @@ func TestScheduledRunsKeepApart(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s, replica := New(), New()
 		s.jobBytesMax = room
-		seqs, scheduled := map[api.SessionID]api.Seq{}, map[api.Key]bool{}
+		seqs, scheduled := map[api.SessionID]api.Seq{}, map[api.Key]api.WallTime{}
 		var running api.GrantRef
-		var started api.Instant
-		succeeded := api.Instant(-every)
+		var started, succeeded api.WallTime // slots
 		for range 1 + pick(t, "entries", 80) {
 			c := randomJobCommand(t, s, seqs, every)
-			scheduled[c.Key()] = c.Op == api.OpAcquire && c.Job.Every > 0
+			if c.Op == api.OpAcquire && c.Job.Tick != nil {
+				scheduled[c.Key()] = c.Job.Tick.Slot.At
+			}
 			e := &Entry{Now: s.now.Add(api.Duration(pick(t, "seconds", 12)) * api.Second), Commands: []api.Command{c}}
 			e.Commands[0].Clock = api.WallTime(e.Now)
 			replica = restored(t, replica)
@@ -271,11 +290,11 @@ func TestScheduledRunsKeepApart(t *testing.T) {
 				case o.Kind == api.OutcomeResponse && c.Op == api.OpRelease && r.Grant == running.Grant &&
 					c.Job.End.Result == api.RunOK:
 					succeeded = started
-				case o.Kind != api.OutcomeEnded && scheduled[o.Key]:
-					if s.grant(running.Session, running.Grant) != nil || s.now.Sub(succeeded) < every*7/8 {
-						t.Fatalf("a run starts at %v; the last success started at %v", s.now, succeeded)
+				case o.Kind != api.OutcomeEnded && scheduled[o.Key] > 0:
+					if s.grant(running.Session, running.Grant) != nil || scheduled[o.Key] <= succeeded {
+						t.Fatalf("a run starts at %v; the last success was for %v", s.now, succeeded)
 					}
-					running, started = api.GrantRef{Session: o.Key.Session, Grant: r.Grant}, s.now
+					running, started = api.GrantRef{Session: o.Key.Session, Grant: r.Grant}, scheduled[o.Key]
 				}
 			}
 			if err := s.Check(); err != nil || !bytes.Equal(snapshot(t, s), snapshot(t, replica)) {
@@ -304,7 +323,7 @@ func randomJobCommand(t *rapid.T, s *State, seqs map[api.SessionID]api.Seq, ever
 	default:
 		c.Op = api.OpAcquire
 		c.Owner = fmt.Sprint(c.Seq)
-		c.Job = &api.JobReport{Name: "nightly", Every: every}
+		c.Job = &api.JobReport{Name: "nightly", Tick: tickOf(every, s.now)}
 		c.Specs = []api.LockSpec{
 			{Name: fmt.Sprint(pick(t, "lock", 2)), Kind: api.KindLock, Mode: api.Mode(1 + pick(t, "mode", 2))},
 		}

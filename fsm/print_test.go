@@ -254,6 +254,8 @@ func printResult(b *strings.Builder, r *api.Result, applied api.Index) {
 		for _, l := range links {
 			b.WriteString("\n    " + l.String())
 		}
+	} else if tick, is := r.Tick(); is && r.Body == tick.Encode() {
+		b.WriteString(" (slot " + time.Duration(tick.Slot.At).String() + " " + tick.Verdict.String() + ")")
 	} else if r.Body != "" {
 		b.WriteString(" " + response(r.Body))
 	}

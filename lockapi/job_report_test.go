@@ -17,10 +17,10 @@ func TestJobReportsCarryEveryField(t *testing.T) {
 		c, l := w.Client(lockapi.Options{})
 		host, _ := os.Hostname()
 		spec := job.Spec{
-			Name: "j", Every: 2 * time.Hour, MaxRun: time.Hour, User: "an\x00na", Why: "fix\xff", Manual: true,
+			Name: "j", Grace: 2 * time.Hour, MaxRun: time.Hour, User: "an\x00na", Why: "fix\xff", Manual: true,
 		}
 		want := api.JobReport{
-			Name: "j", Every: 2 * api.Hour, MaxRun: api.Hour,
+			Name: "j", RunTerms: api.RunTerms{Grace: 2 * api.Hour, MaxRun: api.Hour},
 			Origin: api.Origin{Host: host, User: "anna", Why: "fix", Manual: true},
 		}
 		time.Sleep(time.Second)
@@ -31,10 +31,9 @@ func TestJobReportsCarryEveryField(t *testing.T) {
 		require.NoError(t, g.Finish(w.Ctx, job.End{Result: job.OK, Output: "kept only for a failure"}))
 		wantEqual(t, l.Sent(api.OpRelease)[0].Job.End, api.RunEnd{Result: job.OK, Took: api.Second})
 
-		require.NoError(t, c.ReportNotStarted(w.Ctx, spec, time.Hour, errors.New("not found")))
+		require.ErrorIs(t, c.ReportNotStarted(w.Ctx, spec, errors.New("not found")), lockapi.ErrNotDue)
 		want.Action, want.End = api.JobNotStarted, api.RunEnd{Result: job.NotStarted, Output: "not found"}
 		wantEqual(t, *l.Sent(api.OpJob)[0].Job, want)
-		wantEqual(t, l.Sent(api.OpJob)[0].MinHold, api.Hour)
 
 		for prefix, n := range map[string]int{"j": 1, "k": 0} {
 			all, err := c.Jobs(w.Ctx, prefix)

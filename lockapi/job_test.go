@@ -61,13 +61,14 @@ func TestJobRuns(t *testing.T) {
 // A host that cannot start the job says so, but does not spoil another host's run.
 func TestReportNotStarted(t *testing.T) {
 	a, b, history := jobClients(t)
-	ctx, nightly, missing := t.Context(), job.Spec{Name: "x", Every: 24 * time.Hour}, errors.New("not found")
-	require.NoError(t, a.ReportNotStarted(ctx, nightly, 0, missing))
-	g, err := b.Mutex("x").WithJob(nightly).TryAcquire(ctx)
+	yearly := job.Spec{Name: "x", Schedule: "@yearly", Within: 400 * 24 * time.Hour}
+	ctx, missing := t.Context(), errors.New("not found")
+	require.NoError(t, a.ReportNotStarted(ctx, yearly, missing))
+	g, err := b.Mutex("x").WithJob(yearly).TryAcquire(ctx)
 	require.NoError(t, err)
-	require.NoError(t, a.ReportNotStarted(ctx, nightly, 0, missing))
+	require.ErrorIs(t, a.ReportNotStarted(ctx, yearly, missing), lockapi.ErrNotDue)
 	require.NoError(t, g.Finish(ctx, job.EndOf(nil)))
-	require.NoError(t, a.ReportNotStarted(ctx, nightly, 0, missing))
+	require.ErrorIs(t, a.ReportNotStarted(ctx, yearly, missing), lockapi.ErrNotDue)
 	j, err := a.Job(ctx, "x")
 	require.NoError(t, err)
 	if got := history(); got != "x (x): ok not_started; " || j.Runs[1].Output != "not found" {
@@ -80,12 +81,18 @@ func TestJobErrors(t *testing.T) {
 	ctx := t.Context()
 	_, err := a.Job(ctx, "")
 	require.ErrorIs(t, err, lockapi.ErrInvalid)
-	_, err = a.Mutex("x").WithJob(job.Spec{Every: -1}).TryAcquire(ctx)
-	require.ErrorIs(t, err, lockapi.ErrInvalid)
+	for _, spec := range []job.Spec{
+		{MaxRun: -1}, {Force: true}, {Schedule: "daily"}, {Schedule: "@daily", Zone: "Europe/Atlantis"},
+		{Schedule: "@daily", Within: -1}, {Schedule: "@daily", HistoryOnly: true},
+	} {
+		_, err = a.Mutex("x").WithJob(spec).TryAcquire(ctx)
+		require.ErrorIs(t, err, lockapi.ErrInvalid)
+	}
+	require.ErrorIs(t, a.ScheduleJob(ctx, job.Spec{Name: "x"}), lockapi.ErrInvalid)
 	require.ErrorIs(t, a.ExpectJob(ctx, "x", 401*24*time.Hour), lockapi.ErrInvalid)
 	require.ErrorIs(t, a.ExpectJob(ctx, "x", 0), lockapi.ErrNotHeld)
 	require.ErrorIs(t, a.ForgetJob(ctx, "x"), lockapi.ErrNotHeld)
-	require.ErrorIs(t, a.ReportNotStarted(ctx, job.Spec{}, 0, err), lockapi.ErrInvalid)
+	require.ErrorIs(t, a.ReportNotStarted(ctx, job.Spec{}, err), lockapi.ErrInvalid)
 	if got := history(); got != "" {
 		t.Error(got)
 	}

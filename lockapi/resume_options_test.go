@@ -71,7 +71,7 @@ type resumedOption struct {
 	check func(*restart, *lockapi.Grant)
 }
 
-var everyDay = job.Spec{Name: "daily", Every: 24 * time.Hour}
+var everyDay = job.Spec{Name: "daily", Schedule: job.Every(24 * time.Hour), Zone: "UTC"}
 
 var resumedOptions = map[string]resumedOption{
 	"WithOwner": {

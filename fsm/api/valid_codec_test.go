@@ -68,7 +68,11 @@ func TestValidCommandsCanBeRead(t *testing.T) {
 		if c.Op == api.OpJob || r.IntN(8) == 0 {
 			c.Job = &api.JobReport{
 				Name: texts[r.IntN(len(texts))], Action: api.JobAction(r.IntN(3)), Origin: api.Origin{Host: texts[r.IntN(4)]},
-				Every: span(), End: api.RunEnd{Result: api.RunResult(r.IntN(2)), Took: span(), Output: texts[r.IntN(len(texts))]},
+				RunTerms: api.RunTerms{Grace: span()},
+				End:      api.RunEnd{Result: api.RunResult(r.IntN(2)), Took: span(), Output: texts[r.IntN(len(texts))]},
+			}
+			if r.IntN(4) == 0 {
+				c.Job.Tick = &api.Tick{Schedule: api.Schedule{Expression: c.Job.Name, Zone: c.Job.Host, Within: span()}}
 			}
 		}
 		if r.IntN(4) == 0 {

@@ -45,7 +45,7 @@ func TestValidateAtLimits(t *testing.T) {
 			}
 		}},
 		{"s1#1 store x", 0, func(c *api.Command, n int) { c.Op += api.Op(n) * (api.OpEnd - c.Op) }},
-		{acquire + " job=x", 0, func(c *api.Command, n int) { c.Job.Every = api.JobIntervalMax + api.Duration(n) }},
+		{acquire + " job=x", 0, func(c *api.Command, n int) { c.Job.Grace = api.JobIntervalMax + api.Duration(n) }},
 		{acquire + " job=x", api.RunWhySizeMax, func(c *api.Command, n int) { c.Job.Why = text(n) }},
 		{"s1#1 release g1 result=failed", api.RunOutputSizeMax, func(c *api.Command, n int) { c.Job.End.Output = text(n) }},
 		{"s1#1 store x", api.WithinMax, func(c *api.Command, n int) { c.Within = make([]api.GrantRef, n) }},

@@ -25,9 +25,9 @@ func Example() {
 	ctx := context.Background()
 	client, _ := lockapi.Open(ctx, "mem://", lockapi.Options{})
 	defer client.Close(ctx)
-	nightly := client.Mutex("report").WithJob(job.Spec{Every: 24 * time.Hour, Host: "web1"})
+	yearly := client.Mutex("report").WithJob(job.Spec{Schedule: "0 3 1 1 *", Within: 366 * 24 * time.Hour, Host: "web1"})
 	for _, result := range []error{errors.New("the database is down"), nil, nil} { // three ticks
-		grant, err := nightly.TryAcquire(ctx)
+		grant, err := yearly.Acquire(ctx)
 		if errors.Is(err, lockapi.ErrNotDue) {
 			fmt.Println("not due")
 			continue
@@ -52,6 +52,7 @@ type host struct {
 type line struct {
 	backend.Backend
 	down     atomic.Bool
+	delay    atomic.Int64 // of the responses to acquires, in nanoseconds
 	commands atomic.Int32 // apart from renewals
 }
 
@@ -61,6 +62,9 @@ func (l *line) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	}
 	if c.Op != api.OpRenew {
 		l.commands.Add(1)
+	}
+	if c.Op == api.OpAcquire {
+		defer time.Sleep(time.Duration(l.delay.Load()))
 	}
 	return l.Backend.Do(ctx, c)
 }
@@ -117,42 +121,117 @@ func (h *host) want(want string) {
 	}
 }
 
-var ok, failed, nightly = job.EndOf(nil), job.End{Result: job.Failed, Code: 2}, job.Spec{Every: day}
+var ok, failed = job.EndOf(nil), job.End{Result: job.Failed, Code: 2}
 
+var nightly = job.Spec{Schedule: "0 0 * * *", Zone: "UTC"} // virtual time begins at midnight
+
+//fault:slot-succeeds-twice
 func TestNightlyJob(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
 		a.run(nightly, time.Hour, ok)
-		time.Sleep(27 * time.Hour)
+		time.Sleep(26*time.Hour - time.Second)
 		b.want("ok (ok)")
 		time.Sleep(time.Second)
-		b.want("!late (late: no success for 27h, expected every 24h)")
-		a.run(nightly, 0, failed)
-		b.run(nightly, time.Second, job.End{Result: job.Signaled, Code: 9})
-		retry := a.start(nightly)
+		a.run(job.Spec{HistoryOnly: true}, 0, ok) // another use of the lock
+		b.want("!late (late: missed a slot 3h ago)")
+		forced := nightly
+		forced.Force = true
+		a.run(forced, 0, failed)
+		b.run(forced, time.Second, job.End{Result: job.Signaled, Code: 9})
+		retry := a.start(forced)
 		time.Sleep(time.Hour)
-		b.want("!failed (failed 2 times in a row, last on web: killed by signal 9; late: no success for 28h, " +
-			"expected every 24h; running for 1h on web)")
+		b.want("!failed (failed 2 times in a row, last on web: killed by signal 9; running for 1h on web)")
 		require.NoError(t, retry.Finish(t.Context(), ok))
-		a.run(job.Spec{}, time.Minute, ok)
+		a.run(forced, time.Minute, ok)
 		b.want("ok (ok, but unusually short)")
+		j, err := b.Job(t.Context(), "x")
+		require.NoError(t, err)
+		require.True(t, j.Runs[0].Result == job.Repeated && j.Runs[1].Result == job.OK, "the slot has two successes")
+	})
+}
+
+// An interval's window ends when the next slot runs, which must not hide that it was missed.
+func TestMissedIntervalRaisesTheAlarm(t *testing.T) {
+	withHosts(t, func(t *testing.T, a, b *host) {
+		hourly := job.Spec{Schedule: job.Every(time.Hour), Zone: "UTC"}
+		a.run(hourly, 0, ok)
+		time.Sleep(2 * time.Hour)
+		a.run(hourly, 0, ok)
+		b.want("!late (late: missed a slot 1h ago)")
+		time.Sleep(30 * time.Minute)
+		b.want("ok (ok)")
+	})
+}
+
+//fault:job-has-two-schedules
+func TestSecondScheduleRaisesTheAlarm(t *testing.T) {
+	withHosts(t, func(t *testing.T, a, b *host) {
+		a.run(nightly, 0, ok)
+		weekly := job.Spec{Name: "x", Schedule: "0 0 * * 6", Zone: "UTC"}
+		_, err := b.try(weekly)
+		require.ErrorIs(t, err, lockapi.ErrConflict)
+		time.Sleep(day)
+		a.run(nightly, 0, ok)
+		b.want(`!misconfigured (two schedules: "0 0 * * *" in UTC runs, and "0 0 * * 6" in UTC is rejected)`)
+		require.NoError(t, b.ScheduleJob(t.Context(), weekly))
+		time.Sleep(5 * day)
+		b.want("ok (ok)")
+	})
+}
+
+//fault:late-tick-runs
+func TestDelayedTick(t *testing.T) {
+	withHosts(t, func(t *testing.T, a, b *host) {
+		brief := nightly
+		brief.Within = 10 * time.Minute
+		a.delay.Store(int64(13 * time.Minute))
+		_, err := a.try(brief)
+		require.ErrorIs(t, err, lockapi.ErrNotAcquired)
+		synctest.Wait()
+		b.want("!failed (failed on web: could not start; late: missed a slot 13m ago)")
+
+		a.delay.Store(0)
+		a.down.Store(true)
+		time.AfterFunc(5*time.Minute, func() { a.down.Store(false) })
+		a.run(nightly, 0, ok) // an outage is not clock skew
 	})
 }
 
 func TestHungJob(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
-		g := a.start(job.Spec{MaxRun: time.Hour})
+		a.start(job.Spec{MaxRun: 50 * time.Minute, Grace: 10 * time.Minute})
 		time.Sleep(61 * time.Minute)
 		b.want("running (running for 1h1m on web)")
 		time.Sleep(time.Second)
 		b.want("!hung (hung: running for 1h1m on web)")
-		_, first := b.try(job.Spec{})
-		_, second := b.try(job.Spec{})
-		want := lockapi.OverlapError{Token: uint64(g.Token), Running: 61*time.Minute + time.Second, Skipped: 1}
-		if overlap, is := errors.AsType[*lockapi.OverlapError](first); !is || *overlap != want ||
-			!errors.Is(first, lockapi.ErrNotAcquired) || errors.As(second, &overlap) {
-			t.Errorf("the first host gets %v, and the second %v", first, second)
+	})
+}
+
+func TestOnlyJobsAreJudged(t *testing.T) {
+	withHosts(t, func(t *testing.T, a, b *host) {
+		a.run(job.Spec{HistoryOnly: true}, 0, failed)
+		b.want("failed (failed on web: exit 2)")
+		ctx, stop := context.WithCancel(t.Context())
+		err := a.start(job.Spec{}).Do(ctx, func(ctx context.Context, _ lockapi.Token) error {
+			stop()
+			<-ctx.Done()
+			return ctx.Err()
+		})
+		require.ErrorIs(t, err, context.Canceled)
+		synctest.Wait()
+		b.want("stopped (stopped on request)")
+	})
+}
+
+func TestListHasEverySchedule(t *testing.T) {
+	withHosts(t, func(t *testing.T, a, b *host) {
+		const many = 100 // more than a node evaluates for one page
+		for i := range many {
+			require.NoError(t, a.ScheduleJob(t.Context(), job.Spec{Name: fmt.Sprint(i), Schedule: "@daily"}))
 		}
-		b.want("!hung (hung: running for 1h1m on web, 1 tick skipped)")
+		all, err := b.Jobs(t.Context(), "")
+		require.NoError(t, err)
+		require.True(t, len(all) == many && !all[0].NeedsAttention, "a job or its slots are missing")
 	})
 }
 
@@ -173,7 +252,7 @@ func TestJobWithoutDeadline(t *testing.T) {
 func TestExpectation(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
 		require.NoError(t, a.ExpectJob(t.Context(), "x", 26*time.Hour))
-		time.Sleep(26 * time.Hour)
+		time.Sleep(26*time.Hour - time.Second)
 		require.NoError(t, a.ExpectJob(t.Context(), "x", 26*time.Hour)) // the next deployment
 		b.want("never_ran (never ran, expected within 26h)")
 		time.Sleep(time.Second)

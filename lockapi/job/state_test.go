@@ -3,13 +3,17 @@ package job
 import (
 	"testing"
 	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Each rule of a job's state, next to the case that it must not match.
 func TestStateNearMisses(t *testing.T) {
 	now := time.Date(2031, 5, 1, 12, 0, 0, 0, time.UTC)
-	running := func(took, maxRun time.Duration, overlaps int) Run {
-		return Run{End: End{Result: Running}, Host: "h", Took: took, MaxRun: maxRun, Overlaps: overlaps}
+	running := func(took, maxRun time.Duration, nextSlot api.WallTime) Run {
+		r := &api.Run{RunEnd: api.RunEnd{Result: Running}, Slot: api.Slot{At: min(1, nextSlot), Next: nextSlot}}
+		r.Host, r.MaxRun = "h", api.Duration(maxRun)
+		return runOf(r, api.Stamp{Wall: api.WallTime(took)})
 	}
 	failed := Run{End: End{Result: TimedOut}, Host: "h", MaxRun: time.Hour}
 	pause := &Pause{By: "anna", Why: "freeze", Until: now.Add(time.Hour)}
@@ -19,10 +23,10 @@ func TestStateNearMisses(t *testing.T) {
 		summary string
 	}{
 		{Job{Runs: []Run{running(time.Hour, 0, 0)}}, StateRunning, "running for 1h on h"},
-		{Job{Runs: []Run{running(time.Hour, 0, 2)}}, StateHung, "hung: running for 1h on h, 2 ticks skipped"},
-		{Job{Runs: []Run{running(time.Hour+overrunMax, time.Hour, 0)}}, StateRunning, "running for 1h1m on h"},
+		{Job{Runs: []Run{running(time.Hour, 0, 2)}}, StateHung, "hung: running for 1h on h"},
+		{Job{Runs: []Run{running(time.Hour+overrunMax, time.Hour, 2)}}, StateRunning, "running for 1h1m on h"},
 		{Job{Runs: []Run{running(time.Hour+overrunMax+1, time.Hour, 0)}}, StateHung, "hung: running for 1h1m on h"},
-		{Job{Runs: []Run{{End: End{Result: OK}, Overlaps: 1}}}, StateOK, "ok"},
+		{Job{Runs: []Run{{End: End{Result: Stopped}}}}, StateStopped, "stopped on request"},
 		{Job{Runs: []Run{{End: End{Result: OK}}}, Pause: pause}, StatePaused, "paused by anna until 13:00: freeze"},
 		{Job{Runs: []Run{running(0, 0, 0)}, Pause: &Pause{By: "ben"}}, StateRunning, "paused by ben; running for 0s on h"},
 		{Job{Runs: []Run{failed}, Failures: 1}, StateFailed, "failed on h: time limit of 1h"},

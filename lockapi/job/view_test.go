@@ -27,12 +27,12 @@ func TestViewIsTranslated(t *testing.T) {
 	note := admin.Note{Operation: admin.NoteByHand, Who: "anna", Identity: "ops", Info: "freeze"}
 	view := api.JobView{
 		Job: &api.Job{
-			Name: "j", Lock: "x", Every: api.Hour, Expect: 200 * api.Second, Failures: 1, Since: stampAt(5),
+			Name: "j", Lock: "x", Expect: 200 * api.Second, Failures: 1, Since: stampAt(5),
 			Runs: []*api.Run{{
-				Token: 1, Origin: api.Origin{Host: "h", User: "u", Why: "w", Manual: true}, MaxRun: 4, Overlaps: 5,
+				Token: 1, Origin: api.Origin{Host: "h", User: "u", Why: "w", Manual: true}, RunTerms: api.RunTerms{MaxRun: 4},
 				RunEnd:  api.RunEnd{Result: Failed, Code: 2, Took: 3, Output: "o"},
 				Started: stampAt(10), Ended: stampAt(20),
-			}, {Token: 6, RunEnd: api.RunEnd{Result: Running}, Scheduled: true, Started: stampAt(40)}},
+			}, {Token: 6, RunEnd: api.RunEnd{Result: Running}, Started: stampAt(40)}},
 		},
 		LockNow: api.LockView{Holders: []api.HolderView{
 			{Owner: note.String(), Expires: 50 * api.Second},
@@ -41,9 +41,9 @@ func TestViewIsTranslated(t *testing.T) {
 	}
 	wantEqual(t, FromView(view, stampAt(100), true), Job{
 		Name: "j", Lock: "x", State: StateFailed, NeedsAttention: true, Now: timeAt(100),
-		Every: time.Hour, Expect: 200 * time.Second, Deadline: timeAt(205), Failures: 1,
-		Runs: []Run{{Token: 6, End: End{Result: Running}, Scheduled: true, Started: timeAt(40), Took: time.Minute}, {
-			Token: 1, Host: "h", User: "u", Why: "w", Manual: true, MaxRun: 4, Overlaps: 5,
+		Judged: true, Expect: 200 * time.Second, Deadline: timeAt(205), Failures: 1,
+		Runs: []Run{{Token: 6, End: End{Result: Running}, Started: timeAt(40), Took: time.Minute}, {
+			Token: 1, Host: "h", User: "u", Why: "w", Manual: true, MaxRun: 4,
 			End: End{Failed, 2, "o"}, Took: 3, Started: timeAt(10), Ended: timeAt(20),
 		}},
 		Pause: &Pause{By: "anna (ops)", Why: "freeze", Until: timeAt(150)},
@@ -74,11 +74,11 @@ func TestSummaryPicksItsRunAndZone(t *testing.T) {
 		{End: End{Result: Running}, Host: "new"}, {End: End{Result: Running}, Host: "old"},
 	}}
 	wantEqual(t, j.Summary(time.FixedZone("", 3600)), "paused by anna until 01:01; running for 0s on old")
-	j.Runs[0].Overlaps = 1
+	j.Runs[0].Hung = true
 	j.State, j.Pause = StateHung, nil
-	wantEqual(t, j.Summary(time.UTC), "hung: running for 0s on new, 1 tick skipped")
+	wantEqual(t, j.Summary(time.UTC), "hung: running for 0s on new")
 	for result, want := range map[Result]string{
-		NotStarted: "cannot be executed", Interrupted: "interrupted, lock lost",
+		NotStarted: "could not start", Interrupted: "interrupted, lock lost",
 		Forced: "released by an operator", OK: "ok",
 	} {
 		wantEqual(t, (&Run{End: End{Result: result}}).Outcome(), want)

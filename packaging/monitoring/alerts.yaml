@@ -75,6 +75,13 @@ groups:
         annotations:
           summary: "The job {{ $labels.name }} is hung"
           description: "A run is blocking later ones, or has outlasted its time limit. `lockd jobs NAME` shows its host, and how to end it."
+      - alert: LockdJobMisconfigured
+        expr: max by (name) (lockd_job_misconfigured and on (instance) lockd_ready == 1) == 1
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Ticks of the job {{ $labels.name }} are rejected"
+          description: "It has two schedules, or a clock was wrong. `lockd jobs NAME` says which."
       - alert: LockdJobsHidden
         expr: max(lockd_jobs_hidden) > 0
         for: 10m

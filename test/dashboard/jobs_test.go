@@ -23,7 +23,8 @@ func TestJobs(t *testing.T) {
 	c := start(t, 3)
 	client, failing := c.client("cron"), "reports/"+markup
 	runOnce := func(name string, result error) {
-		grant, err := client.Mutex(name).WithJob(job.Spec{Every: 24 * time.Hour, Host: "web1"}).TryAcquire(t.Context())
+		spec := job.Spec{Schedule: "@yearly", Within: 400 * 24 * time.Hour, Host: "web1"}
+		grant, err := client.Mutex(name).WithJob(spec).TryAcquire(t.Context())
 		require.NoError(t, err)
 		require.NoError(t, grant.Finish(t.Context(), job.EndOf(result)))
 	}
@@ -44,6 +45,8 @@ func TestJobs(t *testing.T) {
 	if got := ask[[]string](b, rows); !slices.Equal(got, []string{failing, "backup", "cleanup"}) {
 		t.Errorf("the list has %q", got)
 	}
+
+	b.until("the slots", `[...document.querySelectorAll('#jobs .slots')].map((row) => row.textContent).join() === '✕,✓'`)
 
 	backup, err := client.Job(t.Context(), "backup")
 	require.NoError(t, err)

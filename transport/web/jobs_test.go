@@ -33,7 +33,8 @@ func serverWithJobs(t *testing.T) *testServer {
 	t.Cleanup(func() { _ = client.Close(context.Background()) })
 	failure := errors.New("disk full\xff")
 	for name, result := range map[string]error{"app/a": nil, "app/z": failure, "other/a": nil, "other/z": failure} {
-		grant, err := client.Mutex("secret").WithJob(job.Spec{Name: name, Every: time.Hour}).TryAcquire(t.Context())
+		spec := job.Spec{Name: name, Schedule: "@yearly", Within: 400 * 24 * time.Hour}
+		grant, err := client.Mutex("secret").WithJob(spec).TryAcquire(t.Context())
 		require.NoError(t, err)
 		require.NoError(t, grant.Finish(t.Context(), job.EndOf(result)))
 	}

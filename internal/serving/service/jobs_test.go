@@ -56,18 +56,18 @@ func TestJobMetrics(t *testing.T) {
 		"identities: [{name: app, tokens: [%s], rules: [{prefix: app/, rights: [read]}]}]\n", access.HashToken("app"),
 	)).Anonymous("test").With("app")
 	withJobs(t, func(s *Service, _ *countedQueries, run func(job.Spec, job.Result)) {
-		const every, late = 8 * time.Hour, 9 * time.Hour
+		const every, late = 8 * time.Hour, 16 * time.Hour
 		start := time.Now().UTC()
-		run(job.Spec{Name: "app/ok", Every: every}, job.OK)
-		run(job.Spec{Name: "app/failed", Every: every}, job.Failed)
-		run(job.Spec{Name: "app/hung", Every: every, MaxRun: time.Minute}, job.Running)
+		run(job.Spec{Name: "app/ok", Schedule: job.Every(every), Zone: "UTC"}, job.OK)
+		run(job.Spec{Name: "app/failed", Schedule: job.Every(every), Zone: "UTC"}, job.Failed)
+		run(job.Spec{Name: "app/hung", Schedule: job.Every(every), Zone: "UTC", MaxRun: time.Minute}, job.Running)
 		run(job.Spec{Name: "app/no deadline"}, job.Failed)
-		run(job.Spec{Name: "secret", Every: every}, job.OK)
+		run(job.Spec{Name: "secret", Schedule: job.Every(every), Zone: "UTC"}, job.OK)
 		time.Sleep(time.Hour)
 		m, deadline := s.JobMetrics(t.Context(), app), start.Add(late)
 		if m.Total != 5 || m.NeedAttention != 3 || m.Hidden != 1 || !maps.Equal(m.ByName, map[string]JobGauges{
 			"app/ok":     {LastSuccess: start, Deadline: deadline},
-			"app/failed": {Deadline: deadline, Failures: 1},
+			"app/failed": {Deadline: start.Add(every), Failures: 1},
 			"app/hung":   {Deadline: deadline, Running: true, Hung: true},
 		}) {
 			t.Errorf("%+v", m)

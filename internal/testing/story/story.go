@@ -62,7 +62,7 @@
 //
 // An acquire on behalf of another also takes expires=INSTANT and kept=NONCE.
 //
-// An acquire starts a run with START: job=NAME [every=D] [host=TEXT] [manual]. A release ends it
+// An acquire starts a run with START: job=NAME [tick=D] [host=TEXT] [manual]. A release ends it
 // with END: result=ok|failed|... [code=N] [took=D] [output=TEXT]. clock=D is the wall-clock time.
 //
 // Leases are hexadecimal. A transaction compares version, created, modified, value or lease, using

@@ -70,23 +70,25 @@ func TestJobKeepsEveryField(t *testing.T) {
 	start, end := time.Unix(1, 0), time.Unix(2, 0)
 	j := &job.Job{
 		Name: "j", Lock: "l", State: job.StateHung, NeedsAttention: true, Now: end, Deadline: start, Failures: 4,
-		Every: time.Second, Expect: 2 * time.Second, Usually: 3 * time.Second, Pause: &job.Pause{By: "anna"},
+		Judged: true, Schedule: "s", Zone: "z", Next: end, Slots: []job.Slot{{At: start, State: job.SlotOK}},
+		Expect: 2 * time.Second, Usually: 3 * time.Second, Pause: &job.Pause{By: "anna"},
 		Runs: []job.Run{{End: job.End{Result: job.Running}}, {End: job.End{Result: job.OK}}, {
 			Token: 5, End: job.End{Result: job.Failed, Code: 6, Output: "a\xff"}, Started: start, Ended: end, Took: time.Second,
-			Host: "h", User: "u", Why: "w", Manual: true, Scheduled: true, Overlaps: 7,
+			Host: "h", User: "u", Why: "w", Manual: true, Slot: start, HistoryOnly: true,
 		}},
 	}
 	j.LastSuccess = &j.Runs[1]
-	runs := []jsondoc.Run{{Result: "running"}, {Result: "ok"}, {
+	runs := []jsondoc.Run{{Result: "running", Judged: true}, {Result: "ok", Judged: true}, {
 		Token: 5, Result: "failed", Code: 6, Output: "a\uFFFD", Started: start, Ended: end, TookMS: 1000,
-		Host: "h", User: "u", Why: "w", Manual: true, Scheduled: true, Overlaps: 7,
+		Host: "h", User: "u", Why: "w", Manual: true, Slot: start,
 	}}
 	for i := range runs {
 		runs[i].Outcome = j.Runs[i].Outcome()
 	}
 	want := jsondoc.Job{
 		Name: "j", Lock: "l", State: job.StateHung, NeedsAttention: true, Summary: j.Summary(time.UTC), Deadline: start,
-		Late: true, Failures: 4, EveryMS: 1000, ExpectMS: 2000, UsuallyMS: 3000, Pause: &jsondoc.Pause{By: "anna"},
+		Judged: true, Schedule: "s", Zone: "z", Next: end, Slots: []jsondoc.Slot{{At: start, State: job.SlotOK}},
+		Late: true, Failures: 4, ExpectMS: 2000, UsuallyMS: 3000, Pause: &jsondoc.Pause{By: "anna"},
 		Running: &runs[0], LastSuccess: &runs[1], LastFailure: &runs[2], Runs: runs,
 	}
 	if diff := cmp.Diff(want, jsondoc.NewJobWithRuns(j)); diff != "" {

@@ -105,7 +105,7 @@ func TestFreezeSparesOnlyWhatAHolderNeeds(t *testing.T) {
 
 func TestRunsOfAJob(t *testing.T) {
 	run := func(succeeded bool, t history.Attempt) history.Attempt {
-		t.Job, t.Every, t.Succeeded = "j", 80, succeeded
+		t.Job, t.Slot, t.Succeeded = "j", t.From/80, succeeded
 		return t
 	}
 	var s history.Trace

@@ -70,16 +70,16 @@ func TestJobOutput(t *testing.T) {
 	out, zone := new(strings.Builder), time.FixedZone("Z", 3600)
 	r := job.Run{
 		Token: 7, End: job.End{Result: job.OK, Output: "a\r\nb"}, Started: time.Unix(0, 0), Took: time.Minute,
-		Host: "h\x1b", User: "u\x1b", Why: "fix", Manual: true, Overlaps: 2,
+		Host: "h\x1b", User: "u\x1b", Why: "fix", Manual: true, Slot: time.Unix(5, 0),
 	}
 	j := job.Job{
 		Name: "j\x1b", Lock: "-it's", State: job.StateHung, NeedsAttention: true, Now: r.Started, Usually: time.Hour,
-		Runs:        []job.Run{{End: job.End{Result: job.Running}, Took: time.Hour, MaxRun: time.Minute}, r},
+		Runs:        []job.Run{{End: job.End{Result: job.Running}, Took: time.Hour, Hung: true}, r},
 		LastSuccess: &r,
 	}
 	const hint = `release --force -- '-it'\''s'`
 	wantPrinted(t, out, printJob(out, &j, false, zone), hint,
-		"01:00:00 ok (ticks skipped: 2) 1m h? 7 u? (by hand): fix", "01:00:00 on h? (ok): a b")
+		"01:00:00 today 01:00:05 ok 1m h? 7 u? (by hand): fix", "01:00:00 on h? (ok): a b")
 	wantPrinted(t, out, printJobs(out, []job.Job{j, j}, false, zone), hint, "All 2 jobs", "01:00 Z", "1m 1h h?")
 }
 

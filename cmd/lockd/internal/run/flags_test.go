@@ -29,9 +29,9 @@ func parsed(t *testing.T, line string) *runFlags {
 }
 
 func TestFlagsReachTheAcquire(t *testing.T) {
-	f := parsed(t, "--ttl 1m --as anna --why fix --hold-key k --job j --every 2h --max-run 1h a")
+	f := parsed(t, "--ttl 1m --as anna --why fix --hold-key k --job j --grace 2h --max-run 1h a")
 	f.job.manual = true
-	want := job.Spec{Name: "j", Every: 2 * time.Hour, MaxRun: time.Hour, User: "anna", Why: "fix", Manual: true}
+	want := job.Spec{Name: "j", Grace: 2 * time.Hour, MaxRun: time.Hour, User: "anna", Why: "fix", Manual: true}
 	if f.jobSpec() != want || f.isScheduled() {
 		t.Errorf("%+v, scheduled: %t", f.jobSpec(), f.isScheduled())
 	}
@@ -86,7 +86,7 @@ func TestFlagsThatServiceLacks(t *testing.T) {
 		{"", 0, "^$"},
 		{"--job j", 0, "not recorded"},
 		{"--keep-output", 0, "not recorded"},
-		{"--every 1h", cli.ExitUsage, "^--every"},
+		{"--every 1h", cli.ExitUsage, "^a schedule"},
 		{"--on-wanted TERM", cli.ExitUsage, "^--on-wanted"},
 	} {
 		var said strings.Builder

@@ -27,7 +27,7 @@ var dryRunFlags = []string{
 	"--wait 1s", "--at-least 1m", "--max-waiters 1", "--need 1", "--quiet", "--busy-exit 3", "--connect-timeout 1m",
 	"--on-deadlock wait", "--on-wanted TERM", "--shared", "--recursive", "--permits 1 --limit 2", "--ttl 1m",
 	"--grace 1s", "--as anna", "--why test", "--hold-key k", "--mine", "--job j", "--every 1d", "--max-run 1h",
-	"--keep-output", "--dry-run",
+	"--keep-output", "--dry-run", "--ok-exit 24", "--schedule @daily --tz UTC --within 1h --replaces @hourly --force",
 }
 
 // A dry run sends no command and starts none, with any flag, even if its command cannot start.
@@ -95,12 +95,13 @@ func TestEveryEndIsRecorded(t *testing.T) {
 		{"j", "exit 137", 137, "exit 137"},
 		{"j", "kill -KILL $$", 137, "killed by signal 9"},
 		{"--max-run 1ms --grace 10ms j", "exec sleep 600", cli.ExitTimedOut, "time limit of 1ms"},
-		{"--every 1d j -- /no/such", "", cli.ExitNoCommand, "cannot be executed"},
-		{"--at-least 1m j -- /no/such", "", cli.ExitNoCommand, "cannot be executed"},
-		{"--job j a -- /", "", cli.ExitNoExecute, "cannot be executed"},
+		{"--every 1d j -- /no/such", "", cli.ExitNoCommand, "could not start"},
+		{"--ok-exit 3,24 j", "exit 24", 0, "ok"},
+		{"--ok-exit 137 j", "kill -KILL $$", 137, "killed by signal 9"},
+		{"--job j a -- /", "", cli.ExitNoExecute, "could not start"},
 		{"j -- /no/such", "", cli.ExitNoCommand, ""},
 		{"--every 1m --at-least 1m j", "true", 0, "ok"},
-		{"--every 1m --at-least 61s j", "true", cli.ExitUsage, ""},
+		{"--every 1m --wait 0 j", "true", cli.ExitUsage, ""},
 		{"--every 401d j", "true", cli.ExitUsage, ""},
 		{"--max-run 401d j", "true", cli.ExitUsage, ""},
 	} {
@@ -116,7 +117,7 @@ func TestEveryEndIsRecorded(t *testing.T) {
 			}
 		})
 	}
-	if end := endOf(child.Result{Lost: true, TimedOut: true}, ""); end.Result != job.Interrupted {
+	if end := new(jobFlags).endOf(child.Result{Lost: true, TimedOut: true}, ""); end.Result != job.Interrupted {
 		t.Errorf("a run that has lost its lock is recorded as %v", end.Result)
 	}
 }
@@ -124,29 +125,28 @@ func TestEveryEndIsRecorded(t *testing.T) {
 // A job is due until it succeeds. After that a tick is silent, because cron would mail any output.
 func TestTickRunsOnlyWhenDue(t *testing.T) {
 	s := newJobService(t)
-	s.run("--every 1d j", "exit 1", 1, "")
-	s.run("--every 1d j", "echo ran", 0, "^ran\n$")
-	s.run("--every 1d j", "echo ran", 0, "^exit code 0$")
+	s.run("--schedule @yearly --within 400d j", "exit 1", 1, "")
+	s.run("--schedule @yearly --within 400d j", "echo ran", 0, "^ran\n$")
+	s.run("--schedule @yearly --within 400d j", "echo ran", 0, "^exit code 0$")
 	s.run("--as anna --why again j", "echo ran", 0, "^ran\n$")
 	if runs := s.runs("j"); len(runs) != 3 || runs[0].User != "anna" || runs[0].Why != "again" {
 		t.Errorf("runs %+v, want three, the last by anna", runs)
 	}
 }
 
-// A tick that finds an earlier one running says so, even with --quiet, and even after a wait.
+// A slot that an earlier run blocks for its whole window is reported, even with --quiet.
 func TestOverlappingTick(t *testing.T) {
-	for _, wait := range []time.Duration{0, time.Minute} {
-		synctest.Test(t, func(t *testing.T) {
-			b := newJobService(t).Backend
-			f := runFlags{quiet: true, busyExit: 9, job: jobFlags{every: time.Minute}, wait: optionalDuration{wait, true}}
-			f.request.names = []string{"j"}
-			_, err := newClient(t, b).Mutex("j").WithJob(f.jobSpec()).Acquire(t.Context())
-			require.NoError(t, err)
-			time.Sleep(2 * time.Minute)
-			_, err = f.acquireLocks(t.Context(), b, newClient(t, b), io.Discard)
-			wantExit(t, err, "", 9, `skipped: an earlier run has been running for \dm on `)
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		b := newJobService(t).Backend
+		f := runFlags{quiet: true, busyExit: 9}
+		f.schedule.Schedule = cli.Schedule{Expression: "* * * * *", Zone: "UTC"}
+		f.request.names = []string{"j"}
+		_, err := newClient(t, b).Mutex("j").WithJob(f.jobSpec()).Acquire(t.Context())
+		require.NoError(t, err)
+		time.Sleep(2 * time.Minute)
+		_, err = f.acquireLocks(t.Context(), b, newClient(t, b), io.Discard)
+		wantExit(t, err, "", 9, `skipped the slot of today 00:02 UTC: an earlier run has been running for 3m on `)
+	})
 }
 
 // Go ends a process for a broken pipe only on descriptors 1 and 2, so this needs a real process, as
