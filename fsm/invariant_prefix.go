@@ -51,7 +51,8 @@ func (c *checker) stop(t stop) bool {
 		c.broken("I2: waiter %d is stopped at the open gate of %q", t.turn, t.prefix)
 }
 
-// freezes checks that exactly the freezes in line close their gates (I18), and that they are audited.
+// freezes checks that exactly the freezes in line close their gates (I18), and that they are
+// audited.
 func (c *checker) freezes() {
 	count := 0
 	for e := range c.s.lines.Ascend {

@@ -150,7 +150,8 @@ func (s *State) setSchedule(name string, c *api.Command, by *identity) api.Resul
 
 // forgetFuture deletes the results of slots that only a wrong clock can have reached.
 func (j *jobRecord) forgetFuture(clock api.WallTime) {
-	j.Results = slices.DeleteFunc(slices.Clone(j.Results), func(r api.SlotResult) bool { return api.IsFuture(r.At, clock) })
+	isFuture := func(r api.SlotResult) bool { return api.IsFuture(r.At, clock) }
+	j.Results = slices.DeleteFunc(slices.Clone(j.Results), isFuture)
 	j.Done = 0
 	for _, r := range j.Results {
 		if r.Result == api.RunOK {

@@ -101,7 +101,8 @@ func (s *State) reviewRecalls(name string) {
 
 // isWanted reports whether a request waits for a lock, for a prefix above it or, if it is a prefix
 // lock, for a name below it. If the only one is a conversion, converts is its grant, which it does
-// not wait for. A semaphore's own waiters count only while they lack permits: see recall_permits.go.
+// not wait for. A semaphore's own waiters count only while they lack permits: see
+// recall_permits.go.
 func (s *State) isWanted(l *lock) (wanted bool, converts api.GrantID) {
 	if s.prefixes > 0 {
 		if _, stopped := s.firstStop(l.name); stopped && l.kind == api.KindPrefix {

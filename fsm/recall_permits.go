@@ -3,8 +3,9 @@ package fsm
 import "github.com/lockd-io/lockd/fsm/api"
 
 // A semaphore recalls listeners only until the free permits and the recalled holders' permits cover
-// the waiters in line (I16). Otherwise one newcomer would empty a pool of jobs. No holder is matched
-// with a waiter: every wakeup compares the sums, so more are recalled whenever the need grows.
+// the waiters in line (I16). Otherwise one newcomer would empty a pool of jobs. No holder is
+// matched with a waiter: every wakeup compares the sums, so more are recalled whenever the need
+// grows.
 
 // A demand sums up the permits of a semaphore's waiters in line, and of its recalled holders.
 type demand struct{ awaited, recalled int64 }

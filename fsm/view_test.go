@@ -210,11 +210,14 @@ func TestHashCoversOutcome(t *testing.T) {
 func TestCommandHashCoversContent(t *testing.T) {
 	c := api.Command{
 		Behalf: api.BehalfAnother, Specs: []api.LockSpec{{}}, Writes: []api.Write{{}}, Within: []api.GrantRef{{}},
-		Past: &api.Past{Clusters: []string{""}}, Job: &api.JobReport{}, Manual: &api.ManualHold{},
+		Past: &api.Past{Clusters: []string{""}}, Job: &api.JobReport{Tick: &api.Tick{}}, Manual: &api.ManualHold{},
 	}
 	covered, before := 0, c.Hash()
 	changeEachField("", reflect.ValueOf(&c).Elem(), func(field string) {
 		now := c.Hash()
+		if strings.HasPrefix(field, ".Job.Tick.Slot") || field == ".Job.Tick.Invalid" {
+			field = ".Clock" // like that, each node sets it for its own copy
+		}
 		switch field, _, _ := strings.Cut(field[1:], "."); field {
 		case "Session", "Incarnation", "Seq", "Mark", "Seen", "Secret", "TTL", "Label", "Identity", "Turn", "Since",
 			"Past", "Level", "Clock", "Floor", "Observed",

@@ -19,7 +19,8 @@ var ErrNotDue = backend.ErrNotDue
 
 // A TickError says why an acquire did not start a scheduled job, and names its slot. It matches
 // ErrNotDue, ErrNotAcquired if the slot was due but could not start in time, ErrConflict if the job
-// has another schedule, or ErrInvalid if the schedule or a clock is wrong. Report all but the first.
+// has another schedule, or ErrInvalid if the schedule or a clock is wrong. Report all but the
+// first.
 type TickError = backend.TickError
 
 // WithJob returns a copy of m whose grants are recorded as runs of a job: see package job. End them
@@ -125,9 +126,9 @@ func (c *Client) Job(ctx context.Context, name string) (*job.Job, error) {
 	return &all[0], nil
 }
 
-// ScheduleJob sets or replaces the schedule of the job s.Name, from s.Schedule, s.Zone and s.Within.
-// The job is created if necessary, and is late if it misses its next slot, even if it never ticks.
-// Ticks with another schedule are rejected from now on.
+// ScheduleJob sets or replaces the schedule of the job s.Name, from s.Schedule, s.Zone and
+// s.Within. The job is created if necessary, and is late if it misses its next slot, even if it
+// never ticks. Ticks with another schedule are rejected from now on.
 //
 // The error is a TickError for an invalid schedule, or one of those of ExpectJob.
 func (c *Client) ScheduleJob(ctx context.Context, s job.Spec) error {
@@ -155,8 +156,8 @@ func (c *Client) ForgetJob(ctx context.Context, name string) error {
 }
 
 // ReportNotStarted records a run of the job s.Name that failed before it requested its lock, such
-// as a command that does not exist on this host. The error is ErrNotDue, and nothing is recorded, if
-// the job is not due or, without a schedule, another run has started in the last two minutes and
+// as a command that does not exist on this host. The error is ErrNotDue, and nothing is recorded,
+// if the job is not due or, without a schedule, another run has started in the last two minutes and
 // has not failed. The other errors are those of ScheduleJob.
 func (c *Client) ReportNotStarted(ctx context.Context, s job.Spec, cause error) error {
 	report := startOf(s, "")

@@ -49,8 +49,8 @@ type Run struct {
 type RunTerms struct {
 	MaxRun Duration // the time limit that its client enforces; 0 means none
 	Grace  Duration // how long it can take to stop after MaxRun
-	// HistoryOnly marks a run that does not declare itself a job, such as a service or a deployment.
-	// It raises and clears no alarm. The mark is ignored if the job has an Expect.
+	// HistoryOnly marks a run that does not declare itself a job, such as a service or a
+	// deployment. It raises and clears no alarm. The mark is ignored if the job has an Expect.
 	HistoryOnly bool
 }
 
@@ -150,7 +150,7 @@ type JobView struct {
 	// LockNow lists at most one holder and one waiter. If the lock has no holder, it is the
 	// outermost prefix lock above it that has one, if any.
 	LockNow LockView
-	// Slots are the latest SlotsKept slots from FirstSlot on that have begun, and then the next one.
-	// The node adds them. There are none if it cannot evaluate the schedule.
+	// Slots are the latest SlotsKept slots from FirstSlot on that have begun, and then the next
+	// one. The node adds them. There are none if it cannot evaluate the schedule.
 	Slots []Slot
 }

@@ -111,7 +111,8 @@ func canonical(expression string) string {
 			fields[1] = formatInterval(every)
 		}
 	}
-	switch expression = strings.Join(fields, " "); expression {
+	expression = strings.Join(fields, " ")
+	switch expression {
 	case "@hourly":
 		return "0 * * * *"
 	case "@daily", "@midnight":

@@ -14,8 +14,9 @@ const (
 	earlyMax   = 2 * time.Second
 	earlyParts = 4
 
-	// By default, a window is half of the time until the next slot, so that a missed slot raises its
-	// alarm well before that. It allows for clock skew, and keeps a nightly job out of the morning.
+	// By default, a window is half of the time until the next slot, so that a missed slot raises
+	// its alarm well before that. It allows for clock skew, and keeps a nightly job out of the
+	// morning.
 	windowMin = time.Duration(api.TickSkewMax)
 	windowMax = 3 * time.Hour
 )

@@ -12,8 +12,8 @@ import (
 // schedule, and otherwise ErrInvalid.
 type TickError struct {
 	Verdict api.Verdict
-	// Slot is the tick's slot, Deadline the end of its window, and Next the following slot. They are
-	// zero if the schedule is invalid.
+	// Slot is the tick's slot, Deadline the end of its window, and Next the following slot. They
+	// are zero if the schedule is invalid.
 	Slot, Deadline, Next time.Time
 
 	details api.TickResult
@@ -45,7 +45,8 @@ func (e *TickError) Error() string {
 		return "not due: " + slot + " could start only until " + e.Deadline.Format(time.RFC3339)
 	case api.TickConflict:
 		return fmt.Sprintf("two schedules: the job has %v, and this tick has %v; give each job its own name, "+
-			"or change the schedule with lockd jobs schedule or the option \"replaces\"", t.Stored, t.Given)
+			"or change the schedule with lockd jobs schedule, or by passing the old one as --replaces (in code: replaces)",
+			t.Stored, t.Given)
 	case api.TickSkewed:
 		return fmt.Sprintf("clock skew: the tick's time is %v from the node's, and the limit is %v; synchronize the clocks",
 			time.Duration(t.Skew).Abs().Round(time.Second), time.Duration(api.TickSkewMax))

@@ -1,7 +1,7 @@
 // Package job describes scheduled jobs: their runs, and whether they need attention.
 //
-// lockd starts nothing. Cron, or a timer in every instance of a program, ticks, and the lock service
-// lets each scheduled time, or slot, succeed once:
+// lockd starts nothing. Cron, or a timer in every instance of a program, ticks, and the lock
+// service lets each scheduled time, or slot, succeed once:
 //
 //	nightly := client.Mutex("report").WithJob(job.Spec{Schedule: "0 3 * * *"})
 //	err := nightly.Do(ctx, report)
@@ -25,23 +25,24 @@ type Spec struct {
 	Name string
 
 	// Schedule is a cron expression, optionally with a leading field for seconds, or the result of
-	// Every. It makes the acquire a tick for a slot: the latest scheduled time by this host's clock.
-	// The acquire returns ErrNotDue if that slot has succeeded, another tick has claimed it, or its
-	// window has ended. Otherwise it waits for the locks at most until the window ends. A slot that
-	// fails stays due, and one without a success makes the job late. See docs/guide/cron.md.
+	// Every. It makes the acquire a tick for a slot: the latest scheduled time by this host's
+	// clock. The acquire returns ErrNotDue if that slot has succeeded, another tick has claimed it,
+	// or its window has ended. Otherwise it waits for the locks at most until the window ends. A
+	// slot that fails stays due, and one without a success makes the job late. See
+	// docs/guide/cron.md.
 	Schedule string
 	// Zone is the schedule's IANA time zone. The default is LocalZone.
 	Zone string
-	// Within is how long after its time a slot can start, at most until the next one. The default is
-	// half of that, but two minutes to three hours. With Every, it is the whole interval.
+	// Within is how long after its time a slot can start, at most until the next one. The default
+	// is half of that, but two minutes to three hours. With Every, it is the whole interval.
 	Within time.Duration
 	// Replaces is the job's previous Schedule. Without it, a tick with a new one gets ErrConflict.
 	Replaces string
 	// Force runs the slot even if it has succeeded, or its window has ended.
 	Force bool
 
-	// MaxRun is the time limit that the caller enforces, if any, and Grace how long the run can then
-	// take to stop. They are only recorded: a run that outlasts both by a minute is hung.
+	// MaxRun is the time limit that the caller enforces, if any, and Grace how long the run can
+	// then take to stop. They are only recorded: a run that outlasts both by a minute is hung.
 	MaxRun, Grace time.Duration
 	// HistoryOnly records a run that is not a job, such as a service or a deployment. It raises and
 	// clears no alarm, unless Client.ExpectJob has made the name a job.
@@ -141,8 +142,8 @@ type Job struct {
 	State State
 	// Judged is false if the name only has a history: see Spec.HistoryOnly.
 	Judged bool
-	// NeedsAttention is set if a judged job is hung, misconfigured or late, or has failed. A failure
-	// that a person saw at a terminal counts only for a job with a deadline.
+	// NeedsAttention is set if a judged job is hung, misconfigured or late, or has failed. A
+	// failure that a person saw at a terminal counts only for a job with a deadline.
 	NeedsAttention bool
 	Now            time.Time // when it was read, by the clock of the node that responded
 
@@ -153,7 +154,8 @@ type Job struct {
 	Problem string
 
 	Expect time.Duration // see Client.ExpectJob; 0 if not set
-	// Deadline is when the job is late unless a run succeeds. It is zero without Schedule and Expect.
+	// Deadline is when the job is late unless a run succeeds. It is zero without Schedule and
+	// Expect.
 	Deadline time.Time
 	Failures int // runs that have failed since the last one that succeeded
 

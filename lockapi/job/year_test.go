@@ -223,6 +223,9 @@ func (y *year) check(jobs []*yearJob, settled bool) {
 			late = n == 0 && (j.wasDown || !j.isOpen(y.now))
 		}
 		v, _ := view.Job(j.name)
+		if older := len(j.slots) - 3; older >= 0 { // the whole row of marks would take most of the time
+			v.FirstSlot = max(v.FirstSlot, api.WallTime(j.slots[older].UnixNano()))
+		}
 		v.Slots = schedule.Slots(v.Job, now.Wall)
 		if shown := job.FromView(v, now, false); shown.NeedsAttention != late {
 			y.t.Fatalf("%v: %s is %s", y.now, j.name, shown.Summary(y.zone))

@@ -46,7 +46,8 @@ func TestJobs(t *testing.T) {
 		t.Errorf("the list has %q", got)
 	}
 
-	b.until("the slots", `[...document.querySelectorAll('#jobs .slots')].map((row) => row.textContent).join() === '✕,✓'`)
+	b.until("the slots",
+		`[...document.querySelectorAll('#jobs .slots')].map((row) => row.textContent).join() === '✕,✓'`)
 
 	backup, err := client.Job(t.Context(), "backup")
 	require.NoError(t, err)

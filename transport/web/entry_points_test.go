@@ -35,7 +35,11 @@ var routeBodies = map[string]string{
 
 // streamFields has the fields of each op of a stream, in all the ways in which it can carry a name.
 var streamFields = map[string][]string{
-	"acquire": {`"locks":[{"name":NAME}]`, `"locks":[{"name":"mine/first"},{"name":NAME}]`},
+	"acquire": {
+		`"locks":[{"name":NAME}]`, `"locks":[{"name":"mine/first"},{"name":NAME}]`,
+		`"locks":[{"name":"mine/job"}],"job":{"name":NAME}`,
+	},
+	"report":  {`"name":NAME,"token":"1","end":{"result":"ok"},"secret":"` + strings.Repeat("1", 64) + `"`},
 	"inspect": {`"name":NAME`},
 	"store":   {`"grant":"1","name":NAME,"value":"v"`},
 	"abandon": nil, "release": nil, "extend": nil, "watch": nil, "renew": nil, "close": nil,

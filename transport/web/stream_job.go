@@ -47,7 +47,10 @@ func newStreamTick(r *api.Result) *streamTick {
 		return nil
 	}
 	const unit = api.WallTime(time.Millisecond)
-	return &streamTick{t.Verdict.String(), int64(t.Slot.At / unit), int64(t.Slot.Deadline / unit), int64(t.Slot.Next / unit)}
+	return &streamTick{
+		Verdict: t.Verdict.String(), Slot: int64(t.Slot.At / unit), Deadline: int64(t.Slot.Deadline / unit),
+		Next: int64(t.Slot.Next / unit),
+	}
 }
 
 // addJob adds an acquire's job, if any.
@@ -55,6 +58,9 @@ func (q *streamRequest) addJob(c *api.Command) error {
 	j := q.Job
 	if j == nil {
 		return nil
+	}
+	if !api.ValidName(j.Name) {
+		return invalid("the job's " + api.LimitName.String())
 	}
 	maxRun, err := milliseconds(j.MaxRunMillis, time.Duration(api.JobIntervalMax), api.LimitJobInterval.String())
 	tick, tickErr := j.tick()
@@ -104,7 +110,7 @@ func (q *streamRequest) addEnd(c *api.Command) error {
 // addReport adds the end of a run whose grant was lost.
 func (q *streamRequest) addReport(c *api.Command) error {
 	secret, err := hex.DecodeString(q.Secret)
-	if err != nil || len(secret) != len(api.Secret{}) || q.End == nil {
+	if err != nil || len(secret) != len(api.Secret{}) || q.End == nil || !api.ValidName(q.Name) {
 		return invalid("report needs name, token, end, and the secret of the session that held the grant")
 	}
 	if err := q.addEnd(c); err != nil {

@@ -206,7 +206,7 @@ func TestSignalAtTheEnd(t *testing.T) {
 	signals := make(chan os.Signal, 1)
 	signals <- unix.SIGTERM
 	s.signals = signals
-	if result := s.result(); result != (Result{}) {
+	if result := s.result(); result != (Result{Stopped: true}) {
 		t.Errorf("%+v", result)
 	}
 	awaitDeath(t, left)

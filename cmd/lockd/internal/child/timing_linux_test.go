@@ -79,7 +79,7 @@ func TestResultSignal(t *testing.T) {
 	} {
 		simulate(t, time.Hour, "zombie", func(t *testing.T, _ *host, s *supervisor) {
 			s.forwarded[sig], s.process.status = true, unix.WaitStatus(sig)
-			if result := s.result(); result != (Result{Code: 128 + int(sig), Signaled: true, Signal: want}) {
+			if result := s.result(); result != (Result{Code: 128 + int(sig), Signaled: true, Stopped: true, Signal: want}) {
 				t.Errorf("%v: %+v", sig, result)
 			}
 		})

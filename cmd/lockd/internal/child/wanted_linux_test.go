@@ -24,7 +24,7 @@ func TestWantedSignal(t *testing.T) {
 			return h.send(pid, sig)
 		}
 		time.AfterFunc(2*time.Second, func() { close(s.process.ended) })
-		require.True(t, s.supervise() == Result{}, "the command did not end normally")
+		require.True(t, s.supervise() == Result{Stopped: true}, "the command did not end normally")
 		h.want(t, time.Since(h.start), "0 TERM@2s, 0 USR1@1s, 1 TERM@2s")
 	})
 }

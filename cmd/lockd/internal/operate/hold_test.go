@@ -108,7 +108,8 @@ func TestValueNeedsTheEnclosingGrant(t *testing.T) {
 
 func TestJobsCommand(t *testing.T) {
 	term := serveBackend(t, mem.New())
-	term.run("jobs --check", 0, "^No jobs yet")
+	term.run("jobs", 0, "^No jobs yet")
+	term.run("jobs --check", cli.ExitNotHeld, "no job to check")
 	for name, end := range map[string]job.End{
 		"a": {Result: job.OK}, "b;": {Result: job.Failed, Code: 3, Output: "\x1bfull"},
 	} {

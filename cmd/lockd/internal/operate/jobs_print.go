@@ -123,7 +123,8 @@ func printJob(out io.Writer, j *job.Job, asJSON bool, zone *time.Location) error
 	fmt.Fprintf(w, "%s: %s\n", cli.Printable(j.Name), cli.Printable(j.Summary(zone)))
 	printSchedule(w, j, now)
 	if !j.Deadline.IsZero() && !j.Late() {
-		fmt.Fprintf(w, "Late without a success by %s %s.\n", job.FormatTime(j.Deadline, now), j.Deadline.In(zone).Format("MST"))
+		fmt.Fprintf(w, "Late without a success by %s %s.\n", job.FormatSlot(j.Deadline, now),
+			j.Deadline.In(zone).Format("MST"))
 	}
 	if j.State == job.StateHung {
 		fmt.Fprint(w, hungHint(j))
@@ -163,7 +164,8 @@ func printSchedule(w io.Writer, j *job.Job, now time.Time) {
 		fmt.Fprintf(w, "Slots: %s  (%s)\n", marks(j.Slots), legend)
 	}
 	if j.Problem != "" {
-		fmt.Fprintf(w, "Correct the hosts, and then confirm the schedule: lockd jobs schedule %s EXPRESSION\n", shellWord(j.Name))
+		fmt.Fprintf(w, "Correct the hosts, and then confirm the schedule: lockd jobs schedule %s EXPRESSION\n",
+			shellWord(j.Name))
 	}
 }
 

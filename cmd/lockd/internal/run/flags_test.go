@@ -32,10 +32,11 @@ func TestFlagsReachTheAcquire(t *testing.T) {
 	f := parsed(t, "--ttl 1m --as anna --why fix --hold-key k --job j --grace 2h --max-run 1h a")
 	f.job.manual = true
 	want := job.Spec{Name: "j", Grace: 2 * time.Hour, MaxRun: time.Hour, User: "anna", Why: "fix", Manual: true}
-	if f.jobSpec() != want || f.isScheduled() {
-		t.Errorf("%+v, scheduled: %t", f.jobSpec(), f.isScheduled())
+	if f.jobSpec() != want {
+		t.Errorf("%+v", f.jobSpec())
 	}
-	wantExit(t, f.notDue(), "", 0, `"j" is not due`)
+	f.quiet = true // a person gets the reason anyway
+	wantExit(t, cli.Error(0, f.notDue(&lockapi.TickError{Verdict: job.TickDone})), "", 0, `"j" is not due`)
 	sent := make(chan api.Command, 10)
 	b := newFakeService(t, fault{before: func(c api.Command) error {
 		if c.Op == api.OpAcquire {

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -87,7 +88,7 @@ func TestNestedRunEnvironment(t *testing.T) {
 	t.Setenv("LOCKD_GRANTS", "[]")
 	t.Setenv("LOCKD_WITHIN", "6:1:0")
 	var own []string
-	for _, v := range environment([]heldName{{Name: "inner", Token: 2, Mode: "exclusive"}}, "7:1:0") {
+	for _, v := range environment([]heldName{{Name: "inner", Token: 2, Mode: "exclusive"}}, "7:1:0", time.Time{}) {
 		if key, _, _ := strings.Cut(v, "="); key == "LOCKD_NAME" || key == "LOCKD_TOKEN" || key == "LOCKD_GRANTS" ||
 			key == "LOCKD_WITHIN" {
 			own = append(own, v)

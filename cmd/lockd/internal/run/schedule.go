@@ -65,7 +65,9 @@ func (s *scheduleFlags) check(given func(flag string) bool) error {
 }
 
 // tickError returns the outcome of a tick that does not run its command.
-func (f *runFlags) tickError(ctx context.Context, b backend.Backend, client *lockapi.Client, e *lockapi.TickError) error {
+func (f *runFlags) tickError(
+	ctx context.Context, b backend.Backend, client *lockapi.Client, e *lockapi.TickError,
+) error {
 	name := f.jobSpec().Name
 	switch {
 	case errors.Is(e, lockapi.ErrNotDue):
@@ -105,6 +107,6 @@ func (f *runFlags) notDue(e *lockapi.TickError) error {
 		why = "could start only until " + f.schedule.Format(e.Deadline)
 	default:
 	}
-	return fmt.Errorf("%q is not due: the slot of %s %s, and the next is %s; to run it now, add --force",
+	return fmt.Errorf("%q is not due: the slot of %s %s, and the next is %s; to run it now, use lockd run --force",
 		f.jobSpec().Name, f.schedule.Format(e.Slot), why, f.schedule.Format(e.Next))
 }
