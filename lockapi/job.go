@@ -92,8 +92,8 @@ func endOf(e job.End) api.RunEnd {
 // job.Failed. If the grant is not for a job, Finish only releases it.
 //
 // The errors are those of Release. After ErrLost, Finish has still reported the result, in a new
-// session if necessary, unless the error also matches ErrUnknown. A scheduled job whose success was
-// not reported runs again.
+// session if necessary, unless the error also matches ErrUnknown. The client then keeps trying
+// until it is closed. Until a success is reported, another tick can run its slot again.
 func (g *Grant) Finish(ctx context.Context, end job.End) error {
 	return wrapError("release", g.Name, g.state.Finish(ctx, endOf(end)))
 }

@@ -8,6 +8,7 @@ package schedule
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -84,6 +85,10 @@ func (s *Schedule) parseFields(expression string) error {
 	fields := strings.Fields(expression)
 	if len(fields) != 5 && len(fields) != 6 || strings.Contains(expression, "=") {
 		return errors.New("need five fields (minute, hour, day, month, weekday), or six with the second first")
+	}
+	// The search is bounded only if every field has a value, which the parser does not check.
+	if slices.Contains(strings.Split(strings.Join(fields, ","), ","), "") {
+		return errors.New("a list has an empty element")
 	}
 	parsed, err := cron.MustNewParser(syntax).WithMaxSearchYears(searchYears).Parse(expression)
 	if err != nil {

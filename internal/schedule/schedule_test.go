@@ -50,7 +50,7 @@ func TestSlots(t *testing.T) {
 func TestInvalidSchedules(t *testing.T) {
 	for _, expression := range []string{
 		"0 3 * *", "61 3 * * *", "0 3 30 2 *", "@every 7h", "@every 48h", "@every 500ms", "@every 0s", "@reboot",
-		"TZ=UTC 0 3 * * *", "0 3 L,L-1,L-2,L-3,L-4,L-5 * *",
+		"0,,30 3 * * *", "TZ=UTC 0 3 * * *", "0 3 L,L-1,L-2,L-3,L-4,L-5 * *",
 	} {
 		require.True(t, resolve(expression, "UTC", time.Now()).Invalid == api.TickBadExpression, expression)
 	}

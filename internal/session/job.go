@@ -103,6 +103,15 @@ func (g *Grant) Finish(ctx context.Context, end api.RunEnd) error {
 		return g.Release(ctx)
 	}
 	report := g.endRun(end)
+	err := g.releaseAndReport(ctx, report)
+	//fault:report-gives-up false
+	if errors.Is(err, backend.ErrUnknown) { // without its report, a successful slot would run again
+		g.session.client.Go(func() { _ = g.releaseAndReport(context.Background(), report) })
+	}
+	return err
+}
+
+func (g *Grant) releaseAndReport(ctx context.Context, report *api.JobReport) error {
 	err := g.Release(ctx)
 	if errors.Is(err, backend.ErrLost) {
 		return errors.Join(err, g.reportLate(ctx, *report))

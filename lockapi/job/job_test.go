@@ -207,6 +207,37 @@ func TestHungJob(t *testing.T) {
 	})
 }
 
+func TestForcedRunIsNotHungAtTheNextSlot(t *testing.T) {
+	withHosts(t, func(t *testing.T, a, b *host) {
+		time.Sleep(23 * time.Hour)
+		a.start(job.Spec{Schedule: "@daily", Zone: "UTC", Force: true})
+		time.Sleep(2 * time.Hour)
+		b.want("running (running for 2h on web)")
+	})
+}
+
+//fault:report-gives-up
+func TestReportOutlastsItsCaller(t *testing.T) {
+	for _, heals := range []bool{true, false} { // otherwise the report must not block Close
+		withHosts(t, func(t *testing.T, a, b *host) {
+			err := a.start(nightly).Do(t.Context(), func(context.Context, lockapi.Token) error {
+				a.down.Store(true)
+				return nil
+			})
+			require.ErrorIs(t, err, lockapi.ErrUnknown)
+			time.Sleep(time.Minute)
+			a.down.Store(!heals)
+			time.Sleep(30 * time.Minute)
+			if heals {
+				b.want("ok (ok)")
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			_ = a.Client.Close(ctx)
+		})
+	}
+}
+
 func TestOnlyJobsAreJudged(t *testing.T) {
 	withHosts(t, func(t *testing.T, a, b *host) {
 		a.run(job.Spec{HistoryOnly: true}, 0, failed)

@@ -122,7 +122,8 @@ func isHung(r *api.Run, now api.Stamp) bool {
 		return took > r.MaxRun+r.Grace+api.Duration(overrunMax)
 	case r.Slot.At == 0:
 		return false
-	case r.Slot.Deadline == r.Slot.Next: // it was allowed to start just before the next slot
+	case r.Slot.Deadline == r.Slot.Next, r.Started.Wall >= r.Slot.Deadline:
+		// Its window, or force, allowed it to start just before the next slot.
 		return took > api.Duration(r.Slot.Next-r.Slot.At)
 	}
 	return now.Wall >= r.Slot.Next

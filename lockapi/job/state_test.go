@@ -11,7 +11,7 @@ import (
 func TestStateNearMisses(t *testing.T) {
 	now := time.Date(2031, 5, 1, 12, 0, 0, 0, time.UTC)
 	running := func(took, maxRun time.Duration, nextSlot api.WallTime) Run {
-		r := &api.Run{RunEnd: api.RunEnd{Result: Running}, Slot: api.Slot{At: min(1, nextSlot), Next: nextSlot}}
+		r := &api.Run{RunEnd: api.RunEnd{Result: Running}, Slot: api.Slot{At: min(1, nextSlot), Deadline: 1, Next: nextSlot}}
 		r.Host, r.MaxRun = "h", api.Duration(maxRun)
 		return runOf(r, api.Stamp{Wall: api.WallTime(took)})
 	}
