@@ -124,7 +124,12 @@ func forwardUntilReset(conn *tcpproxy.Conn, address string, count *atomic.Int64)
 	})
 	defer reset.Stop()
 	var chunks atomic.Int64
-	last := 1 + rand.Int64N(chunksMax)
+	last := rand.Int64N(chunksMax)
+	if last == 0 { // before the first byte
+		count.Add(1)
+		conn.Reset()
+		return
+	}
 	conn.Forward(address, func(tcpproxy.Chunk) bool {
 		if chunks.Add(1) == last {
 			reset.Reset(rand.N(delayMax))

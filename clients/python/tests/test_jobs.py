@@ -1,6 +1,7 @@
 """Jobs, on a real node and on the fake."""
 
 import asyncio
+import concurrent.futures
 import contextlib
 import inspect
 import json
@@ -130,6 +131,10 @@ class Contract:
 
     def test_hidden_coroutine_is_no_success(self):
         self.assertRaises(TypeError, self.job()(lambda: asyncio.sleep(0)))
+        self.assertEqual(self.results(), ["failed"])
+
+    def test_future_is_no_success(self):
+        self.assertRaises(TypeError, self.job()(lambda: concurrent.futures.Future()))
         self.assertEqual(self.results(), ["failed"])
 
     def test_async_function(self):

@@ -201,7 +201,7 @@ func (j *lockChecker) passedOver() {
 			for _, t := range j.holders() {
 				later := t.Requested > since && !t.Converted // a conversion arrived with the hold that it converts
 				overtakes := later && t.From < min(waits.Left, healthy.To) && (waits.From == 0 || waits.From > t.From)
-				if overtakes && !j.passesGate(&t) && !freezes(&t, waits) && !j.isSpared(&t, waits) {
+				if overtakes && !j.passesGate(&t) && !j.freezes(&t, waits) && !j.isSpared(&t, waits) {
 					j.add(waits, &t, fmt.Sprintf("%q goes to a client that came %.3f s after one that is still waiting",
 						j.name, seconds(t.Requested-waits.Requested)))
 					break

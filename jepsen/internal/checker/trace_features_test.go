@@ -86,6 +86,13 @@ func TestOnlyAFreezeOvertakes(t *testing.T) {
 	expectFinding(t, "still waiting", s, running, queued, holdOf("p/q/", 2, 200, 210))
 	expectFinding(t, "still waiting", s, running, queued, manual(holdOf("p/q/a", 2, 200, 210)))
 	expectFinding(t, "still waiting", s, running, queued, freeze, holdOf("p/q/a", 3, 213, 215))
+
+	outer := manual(holdOf("p/", 2, 200, 210))
+	queued.Revision = true
+	for _, keeps := range []history.Attempt{queued, manual(waitFor("p/q/", 5, 220))} {
+		expectFinding(t, "still waiting", s, running, keeps, outer)
+		expectFinding(t, "", s, holdOf("p/", 1, 2, 190), keeps, outer)
+	}
 }
 
 func TestFreezeSparesOnlyWhatAHolderNeeds(t *testing.T) {

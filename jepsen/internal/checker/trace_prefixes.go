@@ -74,15 +74,28 @@ func (j *lockChecker) passesGate(t *history.Attempt) bool {
 
 // freezes reports whether t is a manual hold of a prefix that goes ahead of an earlier request: one
 // below the prefix, or one for the prefix itself that is not manual too.
-func freezes(t, earlier *history.Attempt) bool {
-	return t.Prefix && t.Person != "" && (covers(t, earlier.Name) || t.Name == earlier.Name && earlier.Person == "")
+//
+// An inner freeze and an etcd client keep their positions, unless another prefix had stopped them.
+func (j *lockChecker) freezes(t, earlier *history.Attempt) bool {
+	switch {
+	case !t.Prefix || t.Person == "":
+		return false
+	case !covers(t, earlier.Name):
+		return t.Name == earlier.Name && earlier.Person == ""
+	case earlier.Revision || earlier.Prefix && earlier.Person != "":
+		return slices.ContainsFunc(j.attempts, func(other history.Attempt) bool {
+			return covers(&other, earlier.Name) && other.Requested < earlier.Requested+j.timeout &&
+				earlier.Requested < other.Left+j.timeout
+		})
+	}
+	return true
 }
 
 // isSpared reports whether a freeze, which arrived while t waited, held back an earlier request and
 // had to let t start.
 func (j *lockChecker) isSpared(t, earlier *history.Attempt) bool {
 	return slices.ContainsFunc(j.attempts, func(freeze history.Attempt) bool {
-		if !freezes(&freeze, earlier) || !covers(&freeze, t.Name) || freeze.Requested > t.From {
+		if !j.freezes(&freeze, earlier) || !covers(&freeze, t.Name) || freeze.Requested > t.From {
 			return false
 		}
 		// The freeze can have arrived later than it was sent, by the same margin as any request.

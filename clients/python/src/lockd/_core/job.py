@@ -6,6 +6,7 @@ import functools
 import inspect
 import sys
 from collections.abc import Awaitable, Callable, Coroutine
+from concurrent.futures import Future
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar, overload
 
 from .._protocol.spec import NAME_SIZE_MAX, JobTerms, check_text, to_milliseconds
@@ -175,7 +176,12 @@ def _wrap_async(
 
 
 def _completed(result: object) -> object:
-    """Keeps work that has not begun from being recorded as a success."""
+    """Keeps work that has not ended from being recorded as a success."""
+    if isinstance(result, (Future, Awaitable)) and not inspect.iscoroutine(result):
+        raise TypeError(
+            f"the function returned a {type(result).__name__}, which can fail after the job: "
+            "wait for its result in the function"
+        )
     if discard_deferred(result):
         raise TypeError(
             f"the function returned a {type(result).__name__}, which would run after the job: "
